@@ -1,0 +1,113 @@
+# Alert rules for Prometheus. MONITORING.md says how to load them, and RUNBOOK.md has a row for each alert.
+# They expect the job name "slipring". With several clusters, give the targets of each a label "cluster".
+groups:
+  - name: slipring
+    rules:
+      # With less than one read a second the ratio says nothing.
+      - record: slipring:hit_ratio:rate5m
+        expr: sum without (worker) (rate(slipring_get_hits_total[5m])) / (sum without (worker) (rate(slipring_cmd_get_total[5m])) >= 1)
+
+      - alert: SlipringNodeDown
+        expr: up{job="slipring"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus gets no metrics from {{ $labels.instance }}."
+          runbook: "RUNBOOK.md, row SlipringNodeDown"
+
+      - alert: SlipringMemberDead
+        expr: count by (job, cluster, peer) (slipring_peer_state{state="dead"} == 1)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Other nodes of the cluster have declared {{ $labels.peer }} dead."
+          runbook: "RUNBOOK.md, row SlipringMemberDead"
+
+      - alert: SlipringNodeNotReady
+        expr: slipring_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready for clients."
+          runbook: "RUNBOOK.md, row SlipringNodeNotReady"
+
+      - alert: SlipringNoMajority
+        expr: slipring_copies_lease_held == 0 and slipring_copies_led_slots > 0 and ignoring (state) slipring_copies_state{state="kept"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not hear a majority of the cluster, and refuses requests."
+          runbook: "RUNBOOK.md, row SlipringNoMajority"
+
+      # systemd restarts such a node within seconds, so one sample is enough for these two.
+      - alert: SlipringWorkerStalled
+        expr: max_over_time(slipring_worker_stalled[5m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} stopped polling its card."
+          runbook: "RUNBOOK.md, row SlipringWorkerStalled"
+
+      - alert: SlipringWorkerDeaf
+        expr: max_over_time(slipring_worker_deaf[5m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} received nothing, though its card got frames."
+          runbook: "RUNBOOK.md, row SlipringWorkerDeaf"
+
+      - alert: SlipringHitRatioFalling
+        expr: >-
+          slipring:hit_ratio:rate5m < avg_over_time(slipring:hit_ratio:rate5m[6h] offset 30m) - 0.1
+          and sum without (worker) (rate(slipring_store_evictions_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} evicts items, and its hit ratio has fallen by more than 10 points."
+          runbook: "RUNBOOK.md, row SlipringHitRatioFalling"
+
+      - alert: SlipringUnknownClusterKey
+        expr: rate(slipring_cluster_refused_packets_total{reason="key_unknown"}[2m]) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets packets that are sealed with a key that it does not have."
+          runbook: "RUNBOOK.md, row SlipringUnknownClusterKey"
+
+      - alert: SlipringReplicasMissing
+        expr: max by (job, cluster) (slipring_copies_short_slots) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some keys have fewer copies than cluster.replication_factor says."
+          runbook: "RUNBOOK.md, row SlipringReplicasMissing"
+
+      - alert: SlipringCopiesWaiting
+        expr: max by (job, cluster) (slipring_copies_state{state="waiting"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Each key has one copy, although more are wanted."
+          runbook: "RUNBOOK.md, row SlipringCopiesWaiting"
+
+      - alert: SlipringKeysLost
+        expr: max by (job, cluster) (increase(slipring_cluster_slots_emptied_total[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "All nodes that had some keys died or restarted. These keys are gone."
+          runbook: "RUNBOOK.md, row SlipringKeysLost"
+
+      # Many caches are meant to be full, so this one wakes nobody.
+      - alert: SlipringMemoryFull
+        expr: max without (worker) ((slipring_store_active_bytes + slipring_store_table_bytes) / slipring_store_budget_bytes) > 0.9
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} has filled its memory. New items push others out."
+          runbook: "RUNBOOK.md, row SlipringMemoryFull"
+
+      - alert: SlipringWritesRefused
+        expr: sum without (worker) (rate(slipring_store_refused_memory_total[2m]) + rate(slipring_store_refused_retired_total[2m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes for lack of memory."
+          runbook: "RUNBOOK.md, row SlipringWritesRefused"
