@@ -131,7 +131,7 @@ PYTEST := /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
 
 # Its parts run side by side and print when they end. One build (pure, -O1) serves the purity
 # check and the unit tests; `make test` runs the latter again as released, and fuzzes.
-check: ## the fast ones, under a minute: rules of the tree, unit tests, thread roles
+check: ## the fast ones, about a minute: rules of the tree, unit tests, thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=pure check-unit check-roles check-rules
 
 check-rules: pure $(BUILD)/gen/pmds.def

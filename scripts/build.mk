@@ -2,7 +2,7 @@
 # A lib folder becomes one archive; leaves (LAYERS) go into libleaf.a, their C11
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
-LIBS := forward copies cluster link serve net tcp proto store ring wire seal base
+LIBS := sim forward copies cluster link serve net tcp proto store ring wire seal base
 LEAVES := lib/store/hugemem.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)
 
@@ -19,9 +19,9 @@ LIBMACHINE := $(BUILD)/libmachine.a
 LIBCONTROL := $(BUILD)/libcontrol.a
 
 # Parts of the daemon that need neither DPDK nor a network: unit tests link them, a fuzzer those that read settings.
-SETTINGS := $(addprefix config/,value schema schema_yaml schema_print keys config verify print profile) $(addprefix core/,peer_text floor)
+SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print keys config verify print profile) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
-PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise check_nic clock_file interface_lock memory rights segments \
+PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise farewell reload config/secrets check_nic clock_file interface_lock memory rights segments \
   xdp_note config/keyfile core/resolver core/copied worker/hearing worker/local
 LIBSETTINGS := $(BUILD)/libsettings.a
 LIBPLAIN := $(BUILD)/libplain.a
@@ -53,6 +53,14 @@ $(BUILD)/gen/pmds.def: scripts/pmds scripts/build.mk
 	$(Q)scripts/pmds $(DPDK_CARDS:%=$(DPDK_ARCHIVES)/librte_net_%.a) >$@.new && mv $@.new $@
 $(BUILD)/obj/lib/machine/pmd.o: $(BUILD)/gen/pmds.def
 CFLAGS_lib_machine = -I$(BUILD)/gen
+
+# The live page is part of slipringd. Its folder is a prerequisite so that a deleted file is noticed.
+PAGE := $(sort $(wildcard $(addprefix app/slipringd/page/*.,html css js svg)))
+$(BUILD)/gen/page_files.o: scripts/embed-page app/slipringd/api/page.h app/slipringd/page $(PAGE)
+	$(call say,GEN,$@)
+	$(folder)
+	$(Q)scripts/embed-page $(PAGE) >$(@:.o=.c) && $(CC) $(CFLAGS) -Iapp -c $(@:.o=.c) -o $@
+$(LIBPLAIN) $(BUILD)/slipringd: $(BUILD)/gen/page_files.o
 
 # What compares and wipes secrets is compiled by itself: nothing is to be known of its callers.
 CFLAGS_lib_seal = $(if $(LTO),-fno-lto)
@@ -155,10 +163,11 @@ $(BUILD)/slipringd: $(call obj,$(call in,app/slipringd)) $(LIBCONTROL) $(LIBCORE
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS_WHOLE) -o $@ $(filter-out %.a,$^) $(LIBCONTROL) $(LIBIO) $(LIBMACHINE) $(LIBCORE) $(LIBLEAF) $(LIBCORE) $(LEAF_LIBS) -lyaml $(CONTROL_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
 
-$(BUILD)/slipring: $(call obj,$(wildcard app/slipring/*.c)) $(LIBMACHINE) $(LIBCLIENT)
+# The core is for rehearsals, which simulate a cluster.
+$(BUILD)/slipring: $(call obj,$(wildcard app/slipring/*.c)) $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $^ -lcurl -ljansson $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -ljansson $(CORE_LIBS)
 
 .PRECIOUS: $(BUILD)/%.o $(BUILD)/%.a
 .SECONDARY:

@@ -74,6 +74,8 @@ def trouble(node, count):
     alive = 1 + sum(peer["status"] == "Alive" for peer in seen["peers"]) if seen else 0
     if alive != count:
         return f"{node} sees {alive} of {count} nodes alive"
+    if seen.get("copies", {}).get("slots_moving"):
+        return f"{node}: {seen['copies']['slots_moving']} slots are on their way to other nodes"
     return None
 
 

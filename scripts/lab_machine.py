@@ -206,7 +206,7 @@ def helper_start(netns, command, name, comm):
     write(f"{RUN}/{name}.json", json.dumps({"pid": pid, "started": started}))
 
 
-def end(pid, number=signal.SIGTERM, seconds=20):  # a node has up to 16 to leave its cluster
+def end(pid, number=signal.SIGTERM, seconds=40):  # a node has up to 16 to leave its cluster, and serves its clients until they go
     started = started_at(pid)
     try:
         os.kill(pid, number)

@@ -75,6 +75,10 @@ struct cli {
 	uint32_t workers;
 	uint64_t memory;      /* bytes, 0 not given */
 	bool take_nic, yes;
+	/* rehearse */
+	uint32_t seeds;
+	const char *saved;    /* what the cluster was like */
+	bool verbose;
 	struct owned *owned; /* freed at the end */
 };
 
@@ -161,6 +165,7 @@ void json_set_bytes(json_t *object, const char *name, const void *data, size_t l
 void json_set_number(json_t *object, const char *name, uint64_t number);
 void json_set_text(json_t *object, const char *name, const char *format, ...) __attribute__((format(printf, 3, 4)));
 int json_print(json_t *object); /* consumes it; returns EXIT_OK */
+const char *json_text(const json_t *object, const char *name); /* of a member; "" if it is no text */
 void print_bytes(const struct cli *cli, const void *data, size_t len);
 /* For people: what would steer a terminal, or is no UTF-8, becomes \x1b; but for the characters in `kept`. To be freed. */
 char *text_shown(const void *data, size_t len, const char *kept);
@@ -207,7 +212,11 @@ int command_join(struct cli *cli, int argc, char **argv);
 int command_leave(struct cli *cli, int argc, char **argv);
 int command_drain(struct cli *cli, int argc, char **argv);
 int command_undrain(struct cli *cli, int argc, char **argv);
+int command_pause(struct cli *cli, int argc, char **argv);
+int command_resume(struct cli *cli, int argc, char **argv);
 int command_probe(struct cli *cli, int argc, char **argv);
+int command_rehearse(struct cli *cli, int argc, char **argv);
+int command_reload(struct cli *cli, int argc, char **argv);
 int command_keys(struct cli *cli, int argc, char **argv);
 int command_nic(struct cli *cli, int argc, char **argv);
 int command_doctor(struct cli *cli, int argc, char **argv);

@@ -95,12 +95,16 @@ print_copies(const json_t *copies)
 	if (!copies)
 		return;
 	printf("copies             %s%s\n", text_of(copies, "state"), !kept ? "" : number_of(copies, "slots_short") > 0 ? ", some are missing" :
-	    ", complete");
+	    number_of(copies, "slots_moving") > 0 ? ", some on their way" : ", complete");
 	if (advice)
 		printf("                   %s\n", advice);
 	if (kept)
 		printf("lease              %s, ended too early %lld times\n", json_is_true(json_object_get(copies, "lease_held")) ? "held" : "not held",
 		    number_of(copies, "leases_expired"));
+	if (number_of(copies, "slots_moving") > 0)
+		printf("moving             %lld slots, which stay with their former owners until the new ones have all keys\n", number_of(copies, "slots_moving"));
+	if (json_is_true(json_object_get(copies, "paused")))
+		printf("paused             this node fills no others; slipring resume goes on\n");
 	if (number_of(copies, "writes_short") > 0)
 		printf("short of copies    %lld writes\n", number_of(copies, "writes_short"));
 	if (number_of(copies, "slots_emptied") > 0)

@@ -70,8 +70,24 @@ const struct command commands[] = {
 	  "The node asks the other one to take it in; its seeds do that by themselves." },
 	{ "leave", command_leave, 0, 0, WAY_CONTROL, "", "", "Have a node give its keys away and leave for good", "" },
 	{ "drain", command_drain, 0, 0, WAY_CONTROL, "", "", "Have a node give its keys away and stay", "" },
+	{ "pause", command_pause, 0, 0, WAY_CONTROL, "", "", "Have a node stop filling others with its keys, until `resume`", "" },
+	{ "resume", command_resume, 0, 0, WAY_CONTROL, "", "", "Have a node go on filling others", "" },
 	{ "undrain", command_undrain, 0, 0, WAY_CONTROL, "", "", "Have a node that was drained take keys again", "" },
 	{ "probe", command_probe, 1, 1, WAY_CONTROL, "", "NODE", "Have a node ping another one now", "" },
+	{ "rehearse", command_rehearse, 1, 2, WAY_NOBODY, OPTIONS_CONTROL "SJX1", "OPERATION [NODE]", "Try out beforehand what an operation does to the cluster",
+	  "Asks a node's control plane what the cluster is like, and plays the operation --seeds times in\n"
+	  "simulated clusters like it, each time with a second failure at some moment: another node dies,\n"
+	  "a link is cut, or packets are lost. It tells how long the operation takes, for how long a slot\n"
+	  "cannot be written, and whether acknowledged writes are lost. The live cluster is not touched.\n\n"
+	  "  slipring rehearse drain n3          n3 gives its keys away\n"
+	  "  slipring rehearse kill n3           n3 dies for good\n"
+	  "  slipring rehearse join n6           a new node comes\n"
+	  "  slipring rehearse upgrade           all nodes are restarted, one after the other\n\n"
+	  "Exit status 1: in some runs keys were lost, or the cluster did not recover by itself." },
+	{ "reload", command_reload, 0, 0, WAY_CONTROL, "", "", "Have a node read its configuration again",
+	  "Cluster keys, tokens, the certificate, consistency levels, memory and tcp.stop_timeout\n"
+	  "change at once. Other settings that differ are named: they need a restart. When a file\n"
+	  "has a mistake nothing changes, and the exit status is 4." },
 	{ "bench", command_bench, 0, 0, WAY_NODE, "qdnvbgozPNeDIlS", "", "Measure latency and throughput from here",
 	  "Stores --keys values, then measures: a closed loop of one operation at a time, a\n"
 	  "closed loop of --batch in flight, and an open loop, whose operations start at Poisson\n"

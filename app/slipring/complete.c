@@ -12,7 +12,8 @@
 /* Arguments that are one of a few words. */
 static const struct {
 	const char *command, *words;
-} choices[] = { { "stats", "drops store workers sockets memcached" }, { "completion", "bash zsh" }, { "nic", "use release apply" } };
+} choices[] = { { "stats", "drops store workers sockets memcached" }, { "completion", "bash zsh" }, { "nic", "use release apply" },
+	{ "rehearse", "drain kill join upgrade" } };
 
 static const char *
 words_of(const struct command *command)

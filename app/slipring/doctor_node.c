@@ -122,26 +122,18 @@ run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *complain
 	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 
-static const char *
-text_of(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-
-	return text ? text : "";
-}
-
 static void
 take_plan(const json_t *plan, struct doctor_node *node)
 {
 	const json_t *workers = json_object_get(plan, "workers"), *worker;
 	size_t i;
 
-	snprintf(node->id, sizeof node->id, "%s", text_of(plan, "node_id"));
-	snprintf(node->driver, sizeof node->driver, "%s", text_of(plan, "driver"));
+	snprintf(node->id, sizeof node->id, "%s", json_text(plan, "node_id"));
+	snprintf(node->driver, sizeof node->driver, "%s", json_text(plan, "driver"));
 	if (!node->file[0] && !node->assumed)
-		snprintf(node->file, sizeof node->file, "%s", text_of(plan, "configuration"));
+		snprintf(node->file, sizeof node->file, "%s", json_text(plan, "configuration"));
 	if (!node->control_socket[0])
-		snprintf(node->control_socket, sizeof node->control_socket, "%s", text_of(plan, "control_socket"));
+		snprintf(node->control_socket, sizeof node->control_socket, "%s", json_text(plan, "control_socket"));
 	node->floats = json_is_true(json_object_get(plan, "float_lcores"));
 	node->busy = json_is_true(json_object_get(plan, "busy"));
 	node->huge_pages = json_is_true(json_object_get(plan, "huge_pages"));
@@ -151,7 +143,7 @@ take_plan(const json_t *plan, struct doctor_node *node)
 		if (i == WORKER_MAX)
 			break;
 		node->workers[i].cpu = (int)json_integer_value(json_object_get(worker, "cpu")) % CPU_SETSIZE;
-		snprintf(node->workers[i].interface, sizeof node->workers[i].interface, "%s", text_of(worker, "interface"));
+		snprintf(node->workers[i].interface, sizeof node->workers[i].interface, "%s", json_text(worker, "interface"));
 		node->worker_count++;
 	}
 }
@@ -254,13 +246,13 @@ add_settings(const json_t *settings, struct arguments *arguments, struct doctor_
 
 	add_argument(arguments, "--config=/dev/null");
 	json_array_foreach(settings, i, setting) {
-		const char *key = text_of(setting, "key"), *origin = text_of(setting, "origin"), *end = strstr(origin, ".yaml:");
+		const char *key = json_text(setting, "key"), *origin = json_text(setting, "origin"), *end = strstr(origin, ".yaml:");
 		char name[64], value[1000];
 
 		if (end && !node->file[0])
 			snprintf(node->file, sizeof node->file, "%.*s", (int)(end + 5 - origin), origin);
 		snprintf(name, sizeof name, " %s ", key);
-		print_flag_value(text_of(setting, "value"), value, sizeof value);
+		print_flag_value(json_text(setting, "value"), value, sizeof value);
 		if (strstr(wanted, name) && value[0])
 			add_argument(arguments, "--%s=%s", key, value);
 	}

@@ -15,14 +15,6 @@ struct follower {
 	bool heard;    /* this stream has brought something */
 };
 
-static const char *
-text_of(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-
-	return text ? text : "";
-}
-
 static void
 print_time(json_int_t ms)
 {
@@ -38,12 +30,12 @@ print_time(json_int_t ms)
 static void
 print_event(const json_t *event)
 {
-	const char *name = text_of(event, "event"), *node = text_of(event, "node_id"), *before = text_of(event, "status_before");
+	const char *name = json_text(event, "event"), *node = json_text(event, "node_id"), *before = json_text(event, "status_before");
 	double duration_ms = json_number_value(json_object_get(event, "duration_ms"));
 
 	print_time(json_integer_value(json_object_get(event, "time_ms")));
 	if (strcmp(name, "state") == 0)
-		printf("%s %s%s%s (incarnation %lld)\n", node, before, *before ? " -> " : "is ", text_of(event, "status"),
+		printf("%s %s%s%s (incarnation %lld)\n", node, before, *before ? " -> " : "is ", json_text(event, "status"),
 		    (long long)json_integer_value(json_object_get(event, "incarnation")));
 	else if (strcmp(name, "epoch") == 0)
 		printf("epoch %lld is in force\n", (long long)json_integer_value(json_object_get(event, "epoch")));

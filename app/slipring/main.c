@@ -113,7 +113,7 @@ run(struct cli *cli, int argc, char **argv)
 int
 main(int argc, char **argv)
 {
-	struct cli cli = { .reads = 90, .keys = 10000, .value_len = 64, .batch = 64, .frames = 10000, .flows = 1024, .seed = 1 };
+	struct cli cli = { .reads = 90, .keys = 10000, .value_len = 64, .batch = 64, .frames = 10000, .flows = 1024, .seed = 1, .seeds = 1000 };
 	int at = options_parse(&cli, argc, argv);
 
 	if (at < 0)

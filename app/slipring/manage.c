@@ -1,4 +1,4 @@
-/* Commands that change the cluster: join, leave, drain, undrain, probe. The node acts later; the answer says where to look. */
+/* Commands that change the cluster: join, leave, drain, undrain, pause, resume, probe. The node acts later; the answer says where to look. */
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -81,6 +81,22 @@ command_undrain(struct cli *cli, int argc, char **argv)
 	(void)argc;
 	(void)argv;
 	return order(cli, "/cluster/undrain", NULL, "the node takes slots again; slipring ring shows it");
+}
+
+int
+command_pause(struct cli *cli, int argc, char **argv)
+{
+	(void)argc;
+	(void)argv;
+	return order(cli, "/cluster/pause", NULL, "the node stops filling others with its keys; slipring resume goes on, slipring status shows it");
+}
+
+int
+command_resume(struct cli *cli, int argc, char **argv)
+{
+	(void)argc;
+	(void)argv;
+	return order(cli, "/cluster/resume", NULL, "the node fills others with its keys; slipring status shows how far it is");
 }
 
 int

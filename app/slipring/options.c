@@ -42,7 +42,10 @@ static const struct option_spec specs[] = {
 	{ 'l', 'l', "flows", "N", "with --sources: different addresses and ports; default 1024" },
 	{ 'e', 'e', "part", "all|fill|mix", "in the pcap: sets of every key, the mix, or first those and then the mix; default all" },
 	{ 'z', 'z', "zipf", "SKEW", "few keys are asked for most of the time, 0.01 to 0.99; default: all alike" },
-	{ 'S', 'S', "seed", "N", "of keys and times; default 1" },
+	{ 'S', 'S', "seed", "N", "number that decides all that is random; default 1" },
+	{ 'J', 'n', "seeds", "N", "runs, each with the next seed; default 1000" },
+	{ 'X', 'v', "verbose", NULL, "play the run of --seed alone, and tell each step" },
+	{ '1', 'c', "cluster", "FILE", "the cluster as FILE describes it; a new file gets what the live one is like" },
 	{ 'f', 'f', "from", "LINE", "begin with this line of the file; what came before is skipped" },
 	{ 'w', 'w', "window", "N", "operations in flight, 1 to 4096; default 256" },
 	{ 'i', 'i', "interval", "TIME", "time between two looks, 100ms to 1h; default 1s" },
@@ -280,6 +283,9 @@ take_control(struct cli *cli, int letter, const char *text)
 	case 'L': return cli->follow = true;
 	case 'G': cli->config = text; return true;
 	case 'm': return take_number(cli, "limit", text, 1, UINT64_MAX, &cli->limit);
+	case 'J': return take_u32(cli, "seeds", text, 1, 100000, &cli->seeds);
+	case 'X': return cli->verbose = true;
+	case '1': cli->saved = text; return true;
 	case 'u': return cli->local = true;
 	default: return take_many(cli, letter, text);
 	}

@@ -105,6 +105,14 @@ json_set_text(json_t *object, const char *name, const char *format, ...)
 	free(shown);
 }
 
+const char *
+json_text(const json_t *object, const char *name)
+{
+	const char *text = json_string_value(json_object_get(object, name));
+
+	return text ? text : "";
+}
+
 int
 json_print(json_t *object)
 {

@@ -11,6 +11,7 @@
 #include "slipringd/clock_file.h"
 #include "slipringd/config/compose.h"
 #include "slipringd/config/config.h"
+#include "slipringd/farewell.h"
 #include "slipringd/foreign_log.h"
 #include "slipringd/log.h"
 #include "slipringd/memory.h"
@@ -19,6 +20,7 @@
 #include "slipringd/preflight.h"
 #include "slipringd/config/profile.h"
 #include "slipringd/config/secrets.h"
+#include "slipringd/reload.h"
 #include "slipringd/supervise.h"
 #include "slipringd/usocket.h"
 #include "slipringd/witness/witness.h"
@@ -36,8 +38,23 @@ struct daemon {
 	struct api *api;
 	struct api_telemetry *telemetry;
 	struct condition condition;
+	struct reload reload;
+	struct api_reload api_reload;
 	uint64_t clock_due_ms; /* clock_ms() at which the clock's file is written again */
 };
+
+/* For the control plane. */
+static bool
+run_reload(void *reload, struct config_changes *changes, struct problems *problems)
+{
+	return reload_run(reload, changes, problems);
+}
+
+static void
+show_config(void *reload, struct config *config)
+{
+	reload_config(reload, config);
+}
 
 /* The ladder up; stop() is the same ladder down, from wherever this got to. */
 static ON_MAIN enum status
@@ -58,7 +75,9 @@ start(struct daemon *d, struct error *error)
 	if (!d->node)
 		return error->status;
 	preflight_remember(&d->preflight, &d->config);
-	const struct api_config api = { &d->config, d->node, &d->condition, d->security };
+	reload_init(&d->reload, &d->config, d->node, d->security);
+	d->api_reload = (struct api_reload){ run_reload, show_config, &d->reload };
+	const struct api_config api = { &d->config, d->node, &d->condition, d->security, &d->api_reload };
 	d->api = api_start(&api, error);
 	if (!d->api)
 		return error->status;
@@ -145,20 +164,30 @@ step(void *context)
 		keep_clock(d);
 }
 
-/* SIGHUP: log files were rotated, or the tokens file was changed. */
+/* SIGHUP: log files were rotated, or the configuration was changed. */
 static void
 reload(void *context)
 {
+	static struct config_changes changes;
+	static struct problems problems;
 	struct daemon *d = context;
-	struct error error;
 
 	log_reopen();
-	if (api_reload(&d->config, d->security, &error) != STATUS_OK)
-		log_error("reload: %s; the former tokens stay in force", error.text);
-	else if (d->security)
-		log_info("reload: %s read again", d->config.control_tokens_file);
-	else
-		log_info("reload: no tokens to read again (control.listen is not set)");
+	reload_run(&d->reload, &changes, &problems);
+}
+
+/* The node was asked to stop, and still answers. */
+static ON_MAIN void
+part(struct daemon *d)
+{
+	const atomic_bool *hurry = supervise_hurry();
+	static struct config now; /* others than at the start, perhaps */
+
+	reload_config(&d->reload, &now);
+	node_hand_over(d->node, hurry);
+	farewell_to_clients(&(struct farewell_clients){ .node = d->node, .condition = &d->condition, .hurry = hurry,
+	    .patience_ms = now.tcp_stop_timeout / NS_PER_MS, .step = step, .context = d });
+	node_leave(d->node, hurry);
 }
 
 static ON_MAIN int
@@ -175,7 +204,7 @@ run(struct daemon *d)
 		if (supervise_run(&(struct supervision){ d->node, &d->condition, reload, step, d }) == 0)
 			status = EXIT_REFUSED;
 		else
-			node_leave(d->node, supervise_hurry());
+			part(d);
 		keep_clock(d);
 	} else {
 		log_error("%s", error.text);
@@ -187,7 +216,7 @@ run(struct daemon *d)
 
 /* A witness has no node behind it: no card, no workers, no store. */
 static ON_MAIN int
-run_witness(const struct config *config)
+run_witness(const struct config *config, struct reload *reload)
 {
 	bool refused = false;
 	struct error error;
@@ -195,7 +224,7 @@ run_witness(const struct config *config)
 
 	supervise_block_signals();
 	if (log_open(config->node_id, (enum log_level)config->log_level, config->log_format == LOG_FORMAT_JSON, config->log_file,
-	    &error) == STATUS_OK && witness_run(config, &refused, &error) == STATUS_OK) {
+	    &error) == STATUS_OK && witness_run(config, reload, &refused, &error) == STATUS_OK) {
 		status = refused ? EXIT_REFUSED : EXIT_STOPPED;
 	} else {
 		log_error("%s", error.text);
@@ -257,6 +286,8 @@ main(int argc, char **argv)
 	enum config_action action;
 
 	role_main_begin();
+	daemon.reload.argc = argc;
+	daemon.reload.argv = argv;
 	config_load(&daemon.config, argc, argv, environ, &action, &problems);
 	if (informed(action))
 		return EXIT_STOPPED;
@@ -280,6 +311,6 @@ main(int argc, char **argv)
 	else if (action == CONFIG_CHECK)
 		printf("the configuration is valid\n");
 	else
-		return daemon.config.cluster_witness ? run_witness(&daemon.config) : run(&daemon);
+		return daemon.config.cluster_witness ? run_witness(&daemon.config, &daemon.reload) : run(&daemon);
 	return EXIT_STOPPED;
 }

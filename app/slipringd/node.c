@@ -11,9 +11,11 @@
 #include "proto/stream.h"
 #include "ring/slot.h"
 #include "seal/seal.h"
+#include "proto/relay.h"
 #include "slipringd/facts.h"
 #include "slipringd/nic.h"
 #include "store/reclaim.h"
+#include "slipringd/usage.h"
 
 enum {
 	SHARED_POLLS = 64,   /* some 16 us: a client on the same machine has asked again by then */
@@ -33,6 +35,8 @@ struct node {
 	const struct serve_ring *_Atomic ring; /* in force; what workers read */
 	struct net_shared net_shared;        /* of all workers */
 	struct script_cache scripts;         /* likewise */
+	struct relays *relays;               /* likewise */
+	struct stream_usage usage;           /* likewise */
 	_Atomic uint32_t unlinked;           /* bit i: worker i's port has no link */
 	uint32_t launched;
 	bool io_started, reclaim_started;
@@ -159,7 +163,9 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.tcp.hops_max = (uint8_t)(node->config.io.worker_count - 1);
 	config.serve.worker_count = node->config.io.worker_count;
 	config.serve.store = node->store;
+	config.serve.usage = &node->usage;
 	config.serve.scripts = &node->scripts;
+	config.serve.relays = node->relays;
 	config.serve.counters = &node->counters[i];
 	config.serve.unlinked = &node->unlinked;
 	config.serve.ring = node->core ? &node->ring : NULL;
@@ -219,6 +225,7 @@ create_core(struct node *node, struct error *error)
 	memcpy(config->net.mac, node->config.mac, 6);
 	config->link = &node->net_shared.link;
 	config->store = node->store;
+	config->relays = node->relays;
 	config->boot = node->config.serve.boot;
 	config->resp_port = node->config.serve.resp_port;
 	config->cards_know_items = node->config.store.share != NULL;
@@ -248,6 +255,9 @@ start(struct node *node, struct error *error)
 	node->store = store_create(&node->config.store, error);
 	if (!node->store)
 		return error->status;
+	node->relays = relays_create(node->config.io.worker_count, node->config.serve.connections_max);
+	if (!node->relays)
+		return error_set(error, STATUS_NO_MEMORY, "no memory for what workers know of each other's connections");
 	if (open_ports(node, error) != STATUS_OK)
 		return error->status;
 	compose_facts(node);
@@ -308,6 +318,7 @@ node_stop(struct node *node)
 	for (uint32_t i = 0; i < WORKER_MAX; i++)
 		if (node->ports[i])
 			port_close(node->ports[i]);
+	relays_destroy(node->relays);
 	if (node->store)
 		store_destroy(node->store);
 	if (node->reclaim_started)
@@ -377,6 +388,12 @@ node_port_info(const struct node *node, uint32_t worker, struct port_info *info)
 	port_info(node->ports[worker], info);
 }
 
+void
+node_note_usage(struct node *node)
+{
+	usage_note(&node->usage, node->store);
+}
+
 struct store *
 node_store(const struct node *node)
 {
@@ -393,6 +410,35 @@ const struct counters *
 node_core_counters(const struct node *node)
 {
 	return node->core ? &node->core_counters : NULL;
+}
+
+void
+node_hand_over(struct node *node, const atomic_bool *hurry)
+{
+	if (node->core)
+		core_hand_over(node->core, hurry);
+}
+
+bool
+node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
+{
+	bool all = true;
+
+	*left = 0;
+	for (uint32_t i = 0; i < node->config.io.worker_count; i++) {
+		uint32_t of_worker;
+
+		all &= worker_close(node->workers[i], how, &of_worker);
+		*left += of_worker;
+	}
+	return all;
+}
+
+void
+node_set_read_level(struct node *node, enum level level)
+{
+	for (uint32_t i = 0; i < node->config.io.worker_count; i++)
+		serve_set_read_level(node->workers[i]->serve, level);
 }
 
 void

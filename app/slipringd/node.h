@@ -58,14 +58,24 @@ uint32_t node_look_at_links(struct node *node) ON_MAIN;
 uint32_t node_unlinked(const struct node *node);
 void node_port_info(const struct node *node, uint32_t worker, struct port_info *info);
 struct store *node_store(const struct node *node);
+/* Tells the workers what the process has used (usage.h). */
+void node_note_usage(struct node *node);
 /* The mails by which the process itself asks its workers; valid until node_stop. */
 struct local *node_local(const struct node *node);
 /* The control core; NULL for a single node. */
 struct core *node_core(const struct node *node);
 /* What the control core counts, beside the workers'; NULL for a single node. */
 const struct counters *node_core_counters(const struct node *node);
-/* A node of a cluster tells the others that it leaves; bounded, and shorter when `hurry` becomes true. */
+/*
+ * Before node_stop, in this order; each is bounded, and shorter when `hurry` becomes true. node_hand_over: a node of a cluster has others answer for its keys. Then
+ * it goes on serving its clients (farewell.h). node_leave: it says goodbye to the cluster.
+ */
+void node_hand_over(struct node *node, const atomic_bool *hurry) ON_MAIN;
 void node_leave(struct node *node, const atomic_bool *hurry) ON_MAIN;
+/* worker_close() for all workers: how many connections are left. False: not all have looked yet. */
+bool node_close(struct node *node, enum tcp_stopping how, uint32_t *left) ON_MAIN;
+/* serve_set_read_level() for all workers. Any thread. */
+void node_set_read_level(struct node *node, enum level level);
 /* Mails a mail that local_take gave to a worker. Any thread. */
 void node_mail(const struct node *node, uint32_t worker, struct mail *mail);
 

@@ -201,6 +201,7 @@ supervise_run(const struct supervision *supervision)
 	watchdog_init(&watchdog, node_config(node)->io.worker_count);
 	hearing_init(&hearing, node_config(node)->io.worker_count);
 	busy_init(&busy, node_config(node)->io.worker_count, io_cycles());
+	node_note_usage(node);
 	do {
 		tell_links(node, &unlinked);
 		number = wait_for_signal(&set, step_ms < clock_ms() + LINK_STEP_MS ? step_ms : clock_ms() + LINK_STEP_MS);
@@ -213,6 +214,7 @@ supervise_run(const struct supervision *supervision)
 			find_busy(&busy, node, supervision->condition);
 			tell_duplicates(node, &duplicates);
 			store_trim(node_store(node));
+			node_note_usage(node);
 			if (supervision->step)
 				supervision->step(supervision->context);
 			step_ms = clock_ms() + WATCHDOG_STEP_MS;
@@ -222,6 +224,7 @@ supervise_run(const struct supervision *supervision)
 	} while (number < 0 || number == SIGHUP);
 	sigdelset(&set, SIGHUP);
 	arm_press(&set);
+	atomic_store_explicit(&supervision->condition->stopping, true, memory_order_relaxed);
 	log_info("stopping: %s", strsignal(number));
 	notify_send("STOPPING=1");
 	return number;

@@ -127,11 +127,23 @@ Wrong keys, values and times are refused before anything is sent.
 *undrain*
 	Has a node that was drained take keys again.
 
+*pause*, *resume*
+	Has the node stop filling other nodes with its keys, and go on. Keys on their way
+	stay where they were until then. Each node is told by itself.
+
 *leave*
 	Has the node give its keys away and leave for good. Started again, it joins again.
 
 *probe* _NODE_
 	Has the node ping another one now; *events* tells of its answer.
+
+*rehearse* *drain* _NODE_|*kill* _NODE_|*join* _NODE_|*upgrade*
+	Tries out in simulated clusters what this will do to the live one; see *REHEARSALS*.
+
+*reload*
+	Has the node read its configuration again, as SIGHUP does (*slipringd*(8)), and prints
+	which settings have changed, and which differ and need a restart. When a file has a
+	mistake, that is told, nothing changes, and the exit status is 4.
 
 *bench*
 	Measures latency and throughput from this machine; see *BENCH*.
@@ -199,7 +211,7 @@ with *-*.
 
 ## Commands about the cluster
 
-*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *leave* and *probe* ask
+*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *pause*, *resume*, *leave*, *probe*, *rehearse* and *reload* ask
 the control plane: *-H* then names a node by its _node_id_, whose socket is
 _HOST_.sock in *$SLIPRING_RUN_DIR*, or the host of a control plane over TCP, port 7480
 (a port behind _HOST_ is that of the native protocol, and does not matter here). When there
@@ -318,6 +330,55 @@ the lowest line that is not stored: all before it are, some behind it may be, an
 exit status 5. Ctrl-C ends in the same way, with status 130. On a terminal a bar on
 standard error shows how far it is. With *--json* the outcome is an object with
 _stored_, _skipped_ and _seconds_, after a failure also _line_, _error_ and _exit_.
+
+# REHEARSALS
+
+*slipring rehearse* tells beforehand what an operation does to the cluster. It asks one node's control plane
+for members, owners, settings, sizes and rates, and changes nothing there. Then it plays the
+operation 1000 times in simulated clusters like the live one:
+
+[[ *drain* _NODE_
+:- the node gives its keys away and stays a member
+|  *kill* _NODE_
+:  the node dies and does not come back
+|  *join* _NODE_
+:  a new node comes, with the weight of the others; or a dead one comes back, empty
+|  *upgrade*
+:  all nodes are stopped and started, one after the other, each when all copies are complete again
+
+At a random moment of each run something else fails, too: another node dies for good, a link between two nodes is cut
+for 1 to 10 seconds, or 5 to 30 % of all packets are lost for so long. For each kind of second failure, and for a run without any, the
+table tells
+
+- how long it takes until all nodes that are up have all keys they should have,
+- the longest time in which some slot could not be written,
+- in how many runs keys were lost whose writes had been acknowledged,
+- in how many the cluster did not recover by itself, as when no majority is left.
+
+Ctrl-C ends it and tells of the runs so far.
+
+*What is simulated* is the nodes' own code for members, epochs, owners and leases. *What is modelled* is the keys: they are only sizes, and 64 slots
+stand for all. Filling a node takes as long as its bytes do, at the rate at which the node that was asked last filled another one; when
+it has filled none, links of 1 Gbit/s are assumed. Packets take 0.1 to 0.5 ms, a stopped node is back after 5 seconds, and the node that was
+asked stands for all others in size and load. The output names these figures. So times are estimates, good for comparing and for
+finding what goes wrong; a node short of CPU or memory takes longer.
+
+*-n*, *--seeds* _N_
+	Runs, 1000 by default.
+
+*-S*, *--seed* _N_
+	Seed of the first run, 1 by default. Everything random in a run follows from its seed. The run with seed 0 is the one
+	without a second failure.
+
+*-v*, *--verbose*
+	Plays the run of *--seed* alone and tells what happens, step by step.
+
+*-c*, *--cluster* _FILE_
+	When there is no such file, keeps in it what the live cluster is like. Else takes that from the file and asks
+	nobody, so that runs can be repeated exactly, or without a way to the cluster.
+
+With *--json* the answer has _results_, one for each kind of _second_failure_ (_none_ and _any_ among them), _worst_seed_,
+and the figures that were assumed in _based_on_.
 
 # NETWORK DEVICES
 
@@ -476,7 +537,8 @@ _failures_ all that had no good answer.
 	Not found, not stored, or the version differs. *mget*: at least one key was
 	not found.
 
-	Of *doctor*: there are problems.
+	Of *doctor*: there are problems. Of *rehearse*: in some runs keys were lost, or the
+	cluster did not recover by itself.
 
 *2*
 	The command line is wrong, or what it names (a file, a key file), or no node

@@ -81,21 +81,27 @@ the cluster as the nodes: name, key, _seed_nodes_, _gossip_interval_, _lease_tim
 
 SIGTERM stops it, and the cluster waits for its return as long as it takes: meanwhile the nodes go
 on, but none of them may die. SIGUSR1 has it leave the cluster for good, and end. Only a witness
-listens to this signal. It has no control socket; *slipring status* at any node shows it.
+listens to this signal. SIGHUP has it read its keys again, as a node. It has no control socket; *slipring status* at any node shows it.
 
 # SIGNALS
 
 SIGTERM, SIGINT
-	Stop: a node of a cluster hands its keys over to others, which takes some seconds at most;
-	workers finish their round, the interface is given back, and the process ends with 0.
-	With a second signal, a second or more later, it does not wait for the others; a third, a second
-	or more after that, ends it at once.
+	Stop: a node of a cluster hands its keys over to others, which takes some seconds at most. Then
+	it refuses new TCP connections, and serves those that are open until their clients end them or
+	_tcp.stop_timeout_ is over. The rest get their last answers and end. The interface is given
+	back, and the process ends with 0. With a second signal, a second or more later, it does not
+	wait for other nodes, and a second at most for clients; a third, a second or more after that,
+	ends it at once.
 
 SIGHUP
 	Open _log_file_ anew, for programs such as *logrotate*(8) that have renamed it; when that fails, the
-	former file stays in use and says why, as does standard error. Read _control.tokens_file_ again: a
-	file that is not what it should be changes nothing, and the log says what is wrong with it. Nothing
-	else is read again.
+	former file stays in use and says why, as does standard error. Read the configuration again, and
+	the files that it names for keys, tokens and certificates. These change at once:
+	_cluster.key_file_, _cluster.previous_key_file_, _cluster.write_consistency_,
+	_cluster.read_consistency_, _control.tokens_file_, _control.tls_cert_, _control.tls_key_,
+	_tcp.stop_timeout_, _log_level_, and _memory_ up to what the node started with. The log names
+	other settings that differ: they need a restart. When a file is not what it should be nothing
+	changes, and the log says what is wrong and where.
 
 # EXIT STATUS
 

@@ -13,6 +13,8 @@ enum change_kind {
 	CHANGE_FLUSH = 3,   /* no key: versions below its own are gone, in all slots that the leader has. Only earlier releases say so */
 	CHANGE_FLUSH_SLOTS = 4, /* the same in the slots of a struct slot_set, which is the key */
 	CHANGE_OUTCOME = 5, /* no key: what became of a numbered write (base/outcome.h), which the record behind it has made, if there is one */
+	CHANGE_COMPARE = 6, /* changes nothing: what the key's value comes to. The version is a digest, 0: there is no such key */
+	CHANGE_CAS = 7,     /* no key: the version is the CAS value that a client gave the item of the next record */
 };
 
 #endif

@@ -70,12 +70,14 @@ counters_operations(const struct counters *const *all, uint32_t count)
 
 /* Each connection that was accepted ends in one of these. */
 uint64_t
-counters_ended(const struct counters *const *all, uint32_t count)
+counters_open(const struct counters *const *all, uint32_t count)
 {
 	static const enum counter kinds[] = { COUNTER_TCP_CLOSED, COUNTER_TCP_RESETS_IN, COUNTER_TCP_TIMED_OUT,
 		COUNTER_TCP_IDLE, COUNTER_TCP_ABORTED, COUNTER_TCP_NO_MEMORY, COUNTER_TCP_LIMIT };
+	uint64_t ended = sum_of_kinds(all, count, kinds, sizeof kinds / sizeof *kinds); /* first, or there might be more of them than were accepted */
+	uint64_t accepted = counters_sum(all, count, COUNTER_TCP_ACCEPTED);
 
-	return sum_of_kinds(all, count, kinds, sizeof kinds / sizeof *kinds);
+	return accepted > ended ? accepted - ended : 0;
 }
 
 uint64_t

@@ -35,17 +35,20 @@ counter_is_core(enum counter counter)
 	return counter >= COUNTER_CORE_BUSY_CYCLES && counter <= COUNTER_CLUSTER_FLOOR_FAILURES;
 }
 
+enum { COUNTERS_OPERATIONS = 64 };
+
 struct counters {
 	uint64_t drops[DROP_COUNT];
 	uint64_t values[COUNTER_COUNT];
 	struct durations rounds;    /* those that found work */
 	struct durations forwarded; /* the core's: frames with operations on other nodes' keys, until all were answered */
+	struct durations commands[COUNTERS_OPERATIONS]; /* a worker's: a sample of requests, by operation (serve/timing.h) */
 } __attribute__((aligned(64)));
 
-/* Sums over `count` workers: of one counter; of the operations they have run; of the connections that have ended; of those there was no room for. */
+/* Sums over `count` workers: of one counter; of the operations they have run; of the connections that are open; of those there was no room for. */
 uint64_t counters_sum(const struct counters *const *all, uint32_t count, enum counter counter);
 uint64_t counters_operations(const struct counters *const *all, uint32_t count);
-uint64_t counters_ended(const struct counters *const *all, uint32_t count);
+uint64_t counters_open(const struct counters *const *all, uint32_t count);
 uint64_t counters_rejected(const struct counters *const *all, uint32_t count);
 
 const char *drop_name(enum drop drop);          /* metric name, "none" for DROP_NONE */

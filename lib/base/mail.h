@@ -86,12 +86,15 @@ struct mail {
 	bool inner;          /* of these: the client speaks memcached (proto/native/native.h, inner flags) */
 	bool near;           /* SERVICE_ASK: it went to a worker, not to the control core (serve/ask.h) */
 	bool slots_true;     /* the slots that the frame names for `ops` are those of the keys */
+	bool repaired;       /* forwarded: replicas were asked for what this node does not have */
 	bool local;          /* from the control plane: what this very node holds, whoever leads the slots */
 
 	/* what became of it: written by whoever has it */
 	uint64_t asks;       /* operations that the control core is to ask for after this burst */
+	uint64_t stamp;      /* of a request that is timed (serve/timing.h); 0: none is */
 	uint64_t ran;        /* operations that a worker ran before the mail went on with `asks` */
 	uint64_t stale;      /* forwarded: operations whose keys are not this node's */
+	uint64_t missed;     /* forwarded: nothing was run, as replicas are to be asked for these operations first (serve/repair.h) */
 	struct answers *answers; /* memcached: other nodes' responses; NULL: none */
 	_Atomic bool *lent;  /* answers are in the control core's memory, until this is cleared; NULL: they are in `reply` */
 	uint32_t reply_len;  /* bytes of `reply` that are used */
@@ -118,16 +121,16 @@ static inline void
 mail_reset(struct mail *mail)
 {
 	mail->next_free = NULL;
-	mail->ops = mail->asks = mail->ran = mail->stale = mail->target = mail->flush_epoch = 0;
+	mail->ops = mail->asks = mail->ran = mail->stale = mail->missed = mail->target = mail->flush_epoch = 0;
 	mail->ask = NULL;
 	mail->copying = NULL;
 	mail->answers = NULL;
 	mail->lent = NULL;
-	mail->room_since_ns = 0;
+	mail->room_since_ns = mail->stamp = 0;
 	mail->reply_len = 0;
 	mail->payload_len = 0;
 	mail->first_op = mail->reply_state = 0;
-	mail->done = mail->local = mail->forwarded = mail->inner = mail->near = mail->slots_true = mail->answered = mail->waited = false;
+	mail->done = mail->local = mail->forwarded = mail->inner = mail->near = mail->slots_true = mail->repaired = mail->answered = mail->waited = false;
 	mail->proven = true;
 }
 

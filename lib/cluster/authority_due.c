@@ -76,6 +76,13 @@ round_elsewhere(const struct authority *authority, const struct members *members
 	    proposer->record.state < PEER_SUSPECTED;
 }
 
+/* Whether sync_draw() completes what is proposed. */
+static bool
+is_drawn(const struct authority *authority)
+{
+	return authority->proposal.copied || authority->committed.copied || (authority->config.sync && authority->config.sync->moves);
+}
+
 /*
  * What is wanted, as one number, so that a change of it is noticed. With copies the table itself is drawn up only when this node is to propose
  * it: sync->key stands for it.
@@ -85,7 +92,7 @@ digest_wanted(struct authority *authority)
 {
 	struct authority_table *proposal = &authority->proposal;
 
-	if (proposal->copied || authority->committed.copied) {
+	if (is_drawn(authority)) {
 		proposal->digest = 0;
 		return authority->config.sync->key;
 	}
@@ -143,5 +150,5 @@ authority_due(struct authority *authority, const struct members *members, uint64
 	}
 	if (!is_our_turn(authority, members, now_ns, is_urgent(authority, now_ns)))
 		return false;
-	return proposal->copied || authority->committed.copied ? sync_draw(authority, members, proposal) : true;
+	return !is_drawn(authority) || sync_draw(authority, members, proposal);
 }

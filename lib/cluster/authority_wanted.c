@@ -19,12 +19,32 @@ authority_is_lost(const struct authority *authority, const struct member *member
 	return member->record.state == PEER_DEAD && (config->removal || MUTATED(config, REMOVAL_FORCED)) && now_ns >= since + delay;
 }
 
-/* With copies a dead node stays when there would be too few without it. It has no marks any more, so nobody misses it. */
+/* Whether most owners are configured with one owner a slot: then copies end as soon as each slot's data is where it will be. */
 static bool
-is_needed(const struct authority *authority, const struct authority_table *wanted)
+are_copies_over(const struct members *members, const struct authority_table *wanted)
+{
+	uint32_t owners = 0, votes = 0;
+
+	for (uint16_t i = 0; i < wanted->ring.count; i++) {
+		const struct member *member = members_find(members, wanted->ring.members[i].id);
+
+		owners += ring_state_owns(wanted->ring.members[i].state);
+		votes += ring_state_owns(wanted->ring.members[i].state) && member && member->record.replication == 1;
+	}
+	return votes * 2 > owners;
+}
+
+/*
+ * With copies a dead node stays when there would be too few without it. It has no marks any more, so nobody misses it. When copies are to end it goes: it
+ * might be the one that a slot's data waits for.
+ */
+static bool
+is_needed(const struct authority *authority, const struct members *members, const struct authority_table *wanted)
 {
 	uint32_t owners = 0;
 
+	if (are_copies_over(members, wanted))
+		return false;
 	for (uint16_t i = 0; authority->committed.copied && i < wanted->ring.count; i++)
 		owners += ring_state_owns(wanted->ring.members[i].state);
 	return authority->committed.copied && owners <= SYNC_OWNERS_MIN && !MUTATED(&authority->config, THREE_TO_TWO);
@@ -38,7 +58,7 @@ authority_is_able(const struct authority *authority, const struct member *member
 
 /* What the table should say of a member that it has already. */
 static uint8_t
-state_wanted(const struct authority *authority, const struct member *member, uint8_t now, uint64_t now_ns,
+state_wanted(const struct authority *authority, const struct members *members, const struct member *member, uint8_t now, uint64_t now_ns,
     const struct authority_table *wanted)
 {
 	switch (member->record.state) {
@@ -49,7 +69,7 @@ state_wanted(const struct authority *authority, const struct member *member, uin
 	case PEER_LEFT:
 		return RING_LEFT;
 	case PEER_DEAD:
-		return authority_is_lost(authority, member, now_ns) && !is_needed(authority, wanted) ? RING_LEFT : now;
+		return authority_is_lost(authority, member, now_ns) && !is_needed(authority, members, wanted) ? RING_LEFT : now;
 	default: /* Suspected keeps what it has; so does a former life whose successor is still joining */
 		return now;
 	}
@@ -116,13 +136,13 @@ member_new(const struct authority *authority, const struct members *members, con
 
 /* Brings the entry at a position in line with its member; whether anything changed. */
 static bool
-member_known(const struct authority *authority, const struct member *member, struct authority_table *wanted, uint16_t position,
-    uint64_t now_ns)
+member_known(const struct authority *authority, const struct members *members, const struct member *member, struct authority_table *wanted,
+    uint16_t position, uint64_t now_ns)
 {
 	struct ring_member *entry = &wanted->ring.members[position], before = *entry;
 	uint64_t *boot = &wanted->boots[position], boot_before = *boot;
 
-	entry->state = state_wanted(authority, member, entry->state, now_ns, wanted);
+	entry->state = state_wanted(authority, members, member, entry->state, now_ns, wanted);
 	if (member_stays(member)) {
 		*boot = member->record.boot;
 		entry->weight = member->record.weight;
@@ -159,7 +179,7 @@ authority_wanted(const struct authority *authority, const struct members *member
 		bool owns = false;
 
 		if (position != RING_NOBODY) {
-			changed |= member_known(authority, member, wanted, position, now_ns);
+			changed |= member_known(authority, members, member, wanted, position, now_ns);
 			owns = ring_state_owns(wanted->ring.members[position].state);
 		} else if (is_welcome(authority, member)) {
 			changed |= owns = member_new(authority, members, member, wanted);

@@ -99,12 +99,20 @@ alone(const struct cluster_config *config)
 	return true;
 }
 
+static uint8_t
+abilities_of(const struct cluster_config *config)
+{
+	if (config->witness)
+		return PEER_WITNESS | PEER_KEEPS_BESIDE;
+	return config->copies ? PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | PEER_KEEPS_BESIDE : 0;
+}
+
 static struct peer_record
 own_record(const struct cluster_config *config, uint8_t state)
 {
 	struct peer_record record = { .boot = config->boot, .incarnation = 1, .rack = config->rack,
 		.address = config->address, .api = config->api, .weight = config->weight, .workers = config->workers,
-		.replication = config->replication, .abilities = config->witness ? PEER_WITNESS : config->copies ? PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES : 0, .state = state };
+		.replication = config->replication, .abilities = abilities_of(config), .state = state };
 
 	record.id_len = (uint8_t)strnlen(config->id, PEER_ID_MAX);
 	memcpy(record.id, config->id, record.id_len);
@@ -550,14 +558,30 @@ heartbeats(struct cluster *c)
 		c->health--; /* doubt fades: in about five seconds at 50 ms */
 }
 
-/* Others can do without this node: it owns nothing, and keeps nothing that nobody else has. */
-static bool
-is_free(const struct cluster *c)
+bool
+cluster_keeps(const struct cluster *c)
 {
 	const struct authority_table *table = &c->authority.committed;
 
-	return !ring_is_owner(&table->ring, c->self->id) &&
-	    (!table->copied || !ring_is_keeper(table->marks, ring_find_id(&table->ring, c->self->id)));
+	return table->copied && ring_is_keeper(table->marks, ring_find_id(&table->ring, c->self->id));
+}
+
+bool
+cluster_is_free(const struct cluster *c)
+{
+	return !ring_is_owner(&c->authority.committed.ring, c->self->id) && !cluster_keeps(c);
+}
+
+/* Leaving takes too long. But while others are filled with what this node has, it may last. */
+static bool
+is_late(struct cluster *c)
+{
+	if (c->now_ns < c->leave_at_ns)
+		return false;
+	if (!cluster_keeps(c) || cluster_lease_ns(c) <= c->now_ns)
+		return true;
+	c->leave_at_ns = c->now_ns + c->config.heartbeat_ns; /* look again */
+	return false;
 }
 
 /* Leaving ends when the topology has done without us, or when it takes too long. */
@@ -566,7 +590,7 @@ leave_tick(struct cluster *c)
 {
 	if (c->leave_at_ns == 0 || c->left)
 		return;
-	if (c->standing == PEER_LEAVING && (c->now_ns >= c->leave_at_ns || is_free(c))) {
+	if (c->standing == PEER_LEAVING && (is_late(c) || cluster_is_free(c))) {
 		c->standing = PEER_LEFT;
 		gossip_self(c, PEER_LEFT, c->self->record.incarnation);
 		c->leave_at_ns = c->now_ns + 4 * c->config.heartbeat_ns; /* say it a few times more */

@@ -235,6 +235,11 @@ void cluster_step(struct cluster *cluster, struct now now, const struct cluster_
  */
 const struct ring_marks *cluster_marks(const struct cluster *cluster);
 
+/* Whether this node has data of slots that it does not own any more, and that their owners do not have yet. */
+bool cluster_keeps(const struct cluster *cluster);
+/* Others can do without this node: it owns nothing, and keeps nothing that they do not have. */
+bool cluster_is_free(const struct cluster *cluster);
+
 /* Whether the table in force means this life of the node. If not, the node leads nothing, and has no part in copies. */
 bool cluster_is_named(const struct cluster *cluster);
 

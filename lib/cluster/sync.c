@@ -68,7 +68,7 @@ marked_note(struct sync *sync)
 	memset(sync->marked, 0, sizeof sync->marked);
 	memset(sync->spare, 0, sizeof sync->spare);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned n = 0; n < before->owner_count; n++) {
+		for (unsigned n = 0; n < ring_places(before, slot); n++) {
 			uint16_t owner = before->owners[n][slot];
 
 			if (!ring_is_synced(before, slot, n))
@@ -272,10 +272,12 @@ bool
 sync_look(const struct authority *authority, const struct members *members, uint64_t now_ns, struct authority_table *wanted, bool changed)
 {
 	struct sync *sync = authority->config.sync;
+
 	wanted->copied = wants_copies(authority, members, &wanted->ring);
 	sync->urgent = sync->unclear = sync->forced = false;
 	sync->dead_voters = 0;
-	if (!wanted->copied && !authority->committed.copied)
+	sync->moves = changed && !wanted->copied && !authority->committed.copied && authority->committed.ring.epoch > 0;
+	if (!wanted->copied && !authority->committed.copied && !sync->moves)
 		return changed;
 	for (uint16_t i = 0; i < authority->committed.ring.count; i++)
 		member_judge(authority, members, now_ns, wanted, i);
@@ -284,5 +286,6 @@ sync_look(const struct authority *authority, const struct members *members, uint
 	if (!changed && !sync->forced && wanted->copied == authority->committed.copied && is_calm(authority))
 		return false;
 	sync->key = key_of(authority, wanted);
+	sync->urgent &= !sync->moves;
 	return sync->key != sync->drawn_key;
 }

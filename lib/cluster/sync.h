@@ -10,6 +10,7 @@
  *   this owner would read the next one as if it had been in sync all the time, and bring its old data back.
  * How: sync_look() is cheap and runs all the time. Only when something has changed, and it is this node's turn to propose, sync_draw() computes owners of
  *   all slots, which takes some milliseconds.
+ * Moves: with one owner a slot there are copies only while slots go from one living node to another.
  * Early removal: who is Suspected and silent to the proposer itself loses its marks at once. That is safe, since it is filled again when it comes back. So
  *   requests wait for a dead node for a fifth of a second, and not until it is declared Dead.
  * Threads: none. Memory: sync_create(), some 600 KiB.
@@ -41,7 +42,6 @@ struct sync {
 	uint64_t marked[RING_MEMBERS_MAX / 64]; /* who is in sync in some slot, by position in force */
 	uint64_t spare[RING_MEMBERS_MAX / 64];  /* who is so in a slot that has others in sync, too */
 	uint8_t left[SLOT_COUNT];          /* bit n: owner n of `before` is in sync in the next table, if it has a place there */
-	uint16_t first[SLOT_COUNT];        /* who is to have a slot alone, when there are to be no copies any more */
 	uint16_t was[RING_MEMBERS_MAX];    /* position in the table in force, by position in the next one */
 	uint16_t will_be[RING_MEMBERS_MAX];/* and the other way round */
 	uint8_t worth[RING_MEMBERS_MAX];   /* enum sync_worth, by position in force */
@@ -52,6 +52,8 @@ struct sync {
 	bool urgent;                       /* requests wait for the next table */
 	bool unclear;                      /* somebody is silent, and not known to be dead */
 	bool forced;                       /* another epoch is needed though it may say the same */
+	bool moves;                        /* there are no copies, and slots may go to others: sync_draw() sees to it that their data go first */
+	bool beside;                       /* a keeper has a place beside the owners that are drawn up */
 	uint64_t key, drawn_key;           /* of all that the next table depends on; when it was last drawn up and nothing was new */
 	uint32_t dead_voters;              /* others are to vote in their place */
 	void *scratch;                     /* ring_build()'s */

@@ -26,7 +26,7 @@ marks_left(const struct authority *authority, uint16_t slot)
 	uint8_t synced = before->synced[slot], sure, heard, silent = 0, nothing = 0, little = 0;
 	uint16_t leader = synced ? before->owners[__builtin_ctz(synced)][slot] : RING_NOBODY;
 
-	for (unsigned n = 0; n < before->owner_count; n++) {
+	for (unsigned n = 0; n < ring_places(before, slot); n++) {
 		uint16_t owner = before->owners[n][slot];
 		enum claim claim = leader == RING_NOBODY || leader == owner ? CLAIM_NONE : claims_find(&sync->claims, leader, owner);
 		uint8_t bit = (uint8_t)(1u << n);
@@ -51,66 +51,74 @@ marks_left(const struct authority *authority, uint16_t slot)
 static bool
 has_all(const struct sync *sync, uint16_t slot, uint16_t position)
 {
-	for (unsigned n = 0; n < sync->before.owner_count; n++)
+	for (unsigned n = 0; n < ring_places(&sync->before, slot); n++)
 		if (sync->left[slot] >> n & 1 && sync->before.owners[n][slot] == sync->was[position])
 			return true;
 	return false;
 }
 
-/* Whoever keeps a slot's data until an owner has them: somebody who is heard, if possible. */
+/*
+ * The best of those who have everything of a slot, by position in the next table: somebody who is heard, if possible. `beside`: none of the slot's new
+ * owners.
+ */
 static uint16_t
-keeper_of(const struct sync *sync, uint16_t slot)
+former_of(const struct sync *sync, uint16_t slot, bool beside)
 {
-	uint16_t keeper = RING_NOBODY;
+	uint16_t former = RING_NOBODY;
 
-	for (unsigned n = 0; n < sync->before.owner_count; n++) {
+	for (unsigned n = 0; n < ring_places(&sync->before, slot); n++) {
 		uint16_t owner = sync->before.owners[n][slot];
 
-		if (!(sync->left[slot] >> n & 1) || sync->will_be[owner] == RING_NOBODY)
+		if (!(sync->left[slot] >> n & 1) || sync->will_be[owner] == RING_NOBODY || (beside && ring_owns(&sync->after, slot, sync->will_be[owner])))
 			continue;
-		if (keeper == RING_NOBODY || sync->worth[owner] < sync->worth[keeper])
-			keeper = owner;
+		if (former == RING_NOBODY || sync->worth[owner] < sync->worth[former])
+			former = owner;
 	}
-	return keeper == RING_NOBODY ? RING_NOBODY : sync->will_be[keeper];
+	return former == RING_NOBODY ? RING_NOBODY : sync->will_be[former];
 }
 
-/* Marks a slot's owners by the next table. `guest` has a place among them in any case, unless a keeper needs it. */
+/* Marks a slot's owners by the next table. As long as one of them lacks data, a former owner keeps them, too. */
 static void
-slot_mark(const struct authority *authority, uint16_t slot, uint16_t guest, struct ring_marks *marks)
+slot_mark(const struct authority *authority, uint16_t slot, struct ring_marks *marks)
 {
 	const struct sync *sync = authority->config.sync;
 	const struct ring_table *after = &sync->after;
-	unsigned last = after->owner_count - 1u;
-	uint8_t synced = 0;
-	uint16_t keeper = guest != RING_NOBODY && !ring_owns(after, slot, guest) ? guest : RING_NOBODY;
+	const unsigned count = after->owner_count, all = (1u << count) - 1;
+	uint16_t keeper = RING_NOBODY;
+	unsigned synced = 0;
 
-	for (unsigned n = 0; n <= last; n++)
-		synced |= (uint8_t)(has_all(sync, slot, n == last && keeper != RING_NOBODY ? keeper : after->owners[n][slot]) << n);
+	for (unsigned n = 0; n < count; n++)
+		synced |= (unsigned)has_all(sync, slot, after->owners[n][slot]) << n;
 	if (MUTATED(&authority->config, OWNERS_IN_SYNC))
-		synced = (uint8_t)((1u << after->owner_count) - 1);
-	if (synced == 0 && sync->left[slot] && !MUTATED(&authority->config, NO_KEEPERS)) {
-		uint16_t former = keeper_of(sync, slot);
-
-		if (former != RING_NOBODY) {
-			keeper = former;
-			synced = (uint8_t)(1u << last);
-		}
-	}
-	marks->synced[slot] = synced;
+		synced = all;
+	if (synced != all && (sync->beside || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
+		keeper = former_of(sync, slot, true);
+	if (keeper != RING_NOBODY)
+		synced |= 1u << (sync->beside ? count : count - 1);
+	marks->synced[slot] = (uint8_t)synced;
 	marks->keeper[slot] = keeper == RING_NOBODY ? 0 : (uint16_t)(keeper + 1);
 }
 
+/* Whether the member that is to have a slot alone leads it already. One that has all its data does not answer before the former leader's lease is over. */
+static bool
+first_owner_leads(const struct sync *sync, uint32_t slot)
+{
+	uint8_t synced = sync->before.synced[slot], leader = synced & (uint8_t)-synced;
+
+	return (sync->left[slot] & leader) && sync->before.owners[__builtin_ctz(leader)][slot] == sync->was[sync->after.owners[0][slot]];
+}
+
 /*
- * Whether each slot's first owner by sync->after has all its data, so that there need not be copies. If not, *missed is somebody who has what
- * is missing, by position in the next table.
+ * Whether there need not be copies, as each slot's first owner by sync->after leads it. If not, *missed is somebody who has a slot's data, by position in
+ * the next table.
  */
 static bool
 first_owners_suffice(const struct sync *sync, uint16_t *missed)
 {
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint16_t former = sync->left[slot] ? keeper_of(sync, slot) : RING_NOBODY;
+		uint16_t former = sync->left[slot] ? former_of(sync, (uint16_t)slot, false) : RING_NOBODY;
 
-		if (former != RING_NOBODY && !has_all(sync, slot, sync->after.owners[0][slot])) {
+		if (former != RING_NOBODY && !first_owner_leads(sync, slot)) {
 			*missed = former;
 			return false;
 		}
@@ -118,19 +126,34 @@ first_owners_suffice(const struct sync *sync, uint16_t *missed)
 	return true;
 }
 
+/* Whether all nodes know keepers that have a place beside a slot's owners. */
+static bool
+all_know_beside(const struct members *members, const struct ring_topology *ring)
+{
+	for (uint16_t i = 0; i < ring->count; i++) {
+		const struct member *member = members_find(members, ring->members[i].id);
+
+		if (ring->members[i].state != RING_LEFT && !(member && member->record.abilities & PEER_KEEPS_BESIDE))
+			return false;
+	}
+	return true;
+}
+
 /*
- * There are to be no copies any more, but the nodes that are to have a slot alone do not have all its data yet. Until then copies are kept, and these
- * nodes are among the owners. That takes two owners at least: somebody who leaves stays.
+ * There are to be no copies, but the nodes that are to have a slot alone do not have all its data yet. Until then there are copies. Nodes of older releases
+ * know no keepers beside a single owner: with them, two owners a slot remain until they are upgraded, and somebody who leaves stays if he is one of two.
  */
 static void
 copies_go_on(struct sync *sync, struct authority_table *wanted, uint16_t missed)
 {
-	memcpy(sync->first, sync->after.owners[0], sizeof sync->first);
 	wanted->copied = true;
+	if (sync->beside)
+		return;
 	if (wanted->ring.replication < 2)
 		wanted->ring.replication = 2;
 	if (ring_owner_count(&wanted->ring) < 2)
 		wanted->ring.members[missed].state = RING_ALIVE;
+	ring_build(&wanted->ring, sync->scratch, &sync->after);
 }
 
 /* --- voters --------------------------------------------------------------------------------------- */
@@ -266,20 +289,18 @@ sync_draw(const struct authority *authority, const struct members *members, stru
 {
 	struct sync *sync = authority->config.sync;
 	uint16_t missed = RING_NOBODY;
-	bool ends = !wanted->copied;
 
 	sync_owners(authority);
 	positions_map(authority, wanted);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		sync->left[slot] = marks_left(authority, slot);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
-	if (ends && !first_owners_suffice(sync, &missed) && !MUTATED(&authority->config, COPIES_END_EARLY)) {
+	sync->beside = sync->after.owner_count < RING_OWNERS_MAX && all_know_beside(members, &wanted->ring);
+	if (!wanted->copied && (!sync->moves || sync->beside) && !first_owners_suffice(sync, &missed) && !MUTATED(&authority->config, COPIES_END_EARLY))
 		copies_go_on(sync, wanted, missed);
-		ring_build(&wanted->ring, sync->scratch, &sync->after);
-	}
 	if (wanted->copied) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-			slot_mark(authority, slot, ends ? sync->first[slot] : RING_NOBODY, wanted->marks);
+			slot_mark(authority, slot, wanted->marks);
 		voters_choose(authority, members, wanted);
 	}
 	if (!is_in_force(authority, wanted) || sync->forced)

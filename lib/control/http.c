@@ -98,7 +98,15 @@ static void
 on_tcp(void *context, struct MHD_Connection *connection, void **socket_context,
     enum MHD_ConnectionNotificationCode what)
 {
-	on_connection(context, connection, true, socket_context, what);
+	struct http *http = context;
+	struct http_connection *ours = *socket_context;
+
+	if (what == MHD_CONNECTION_NOTIFY_CLOSED && ours)
+		tls_leave(http->config.security, ours->tls);
+	on_connection(http, connection, true, socket_context, what);
+	ours = *socket_context;
+	if (what == MHD_CONNECTION_NOTIFY_STARTED && ours)
+		ours->tls = tls_renew(http->config.security, connection);
 }
 
 /* A connection past its deadline is shut down here; libmicrohttpd sees its end and closes it. */

@@ -62,6 +62,8 @@ success_response(enum route_id id)
 
 	if (route->reply == REPLY_TEXT)
 		content = json_pack("{s:{s:{s:s}}}", "text/plain", "schema", "type", "string");
+	else if (route->reply == REPLY_FILE)
+		content = json_pack("{s:{s:{s:s}}}", "*/*", "schema", "type", "string");
 	else if (route->reply == REPLY_EVENTS)
 		content = json_pack("{s:{s:o}}", "text/event-stream", "schema", members(id));
 	else if (route->reply == REPLY_BYTES)
@@ -223,6 +225,7 @@ print_route(enum route_id id, FILE *out)
 
 	fprintf(out, "\n## %s %s\n\n%s\n\nScope: %s. Answers %s", route->method, route->path, route->text,
 	    scope_name(route->scope), route->reply == REPLY_TEXT ? "text" :
+	    route->reply == REPLY_FILE ? "a file" :
 	    route->reply == REPLY_BYTES ? "bytes, or a JSON object" :
 	    route->reply == REPLY_EVENTS ? "server-sent events, each a JSON object" :
 	    route->reply == REPLY_LIST ? "a JSON list of objects" : "a JSON object");
@@ -267,7 +270,8 @@ openapi_reference(FILE *out)
 	    "# The control plane over HTTP\n\n"
 	    "<!-- Written by `slipringd --dump-http-md` from lib/control/routes.def and fields.def; a test compares them. -->\n\n"
 	    "HTTP/1.1 on the UNIX socket `run_dir/node_id.sock`, and on TCP where `control.listen` says so. A path is\n"
-	    "matched as it is sent; `GET` also answers `HEAD`. `GET /openapi.json` is this page for programs.\n\n"
+	    "matched as it is sent; `GET` also answers `HEAD`. `GET /openapi.json` is this page for programs.\n"
+	    "A browser finds [the live page](LIVE-PAGE.md) at `/`. [Certificates](CERTIFICATES.md) sets up TLS.\n\n"
 	    "**Who may.** Each path asks for a scope: none, read, write or admin; each includes the one before. The UNIX\n"
 	    "socket (mode 0600; the kernel says who connects) gives its owner and root admin. Over TCP a caller sends\n"
 	    "`Authorization: Bearer TOKEN`, and `control.tokens_file` says what it may do, one line a caller:\n"

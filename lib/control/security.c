@@ -40,14 +40,39 @@ load_tokens(const struct security_files *files, struct error *error)
 	return NULL;
 }
 
+static bool
+read_tls(struct security *security, const struct security_files *files, struct error *error)
+{
+	return read_optional("control.tls_cert", files->cert, false, &security->cert, error) &&
+	    read_optional("control.tls_key", files->key, true, &security->key, error) &&
+	    read_optional("control.tls_client_ca", files->client_ca, false, &security->client_ca, error);
+}
+
+static struct tls_credentials *
+load_tls(const struct security_files *files, struct error *error)
+{
+	struct security texts = { .cert = NULL };
+	struct tls_credentials *tls = read_tls(&texts, files, error) ? tls_load(&texts, error) : NULL;
+
+	secret_file_free(texts.cert);
+	secret_file_free(texts.key);
+	secret_file_free(texts.client_ca);
+	return tls;
+}
+
 enum status
 security_reload(struct security *security, const struct security_files *files, struct error *error)
 {
 	struct tokens *tokens = load_tokens(files, error);
+	struct tls_credentials *tls = tokens && security->cert ? load_tls(files, error) : NULL;
 
-	if (!tokens)
+	if (!tokens || (security->cert && !tls)) {
+		tokens_free(tokens);
 		return error->status;
+	}
 	tokens_free(atomic_exchange(&security->tokens_next, tokens)); /* nobody has looked since */
+	if (tls)
+		tls_free(atomic_exchange(&security->tls_next, tls));
 	return STATUS_OK;
 }
 
@@ -74,10 +99,7 @@ security_load(const struct security_files *files, struct error *error)
 		return NULL;
 	}
 	security->tokens = load_tokens(files, error);
-	if (security->tokens &&
-	    read_optional("control.tls_cert", files->cert, false, &security->cert, error) &&
-	    read_optional("control.tls_key", files->key, true, &security->key, error) &&
-	    read_optional("control.tls_client_ca", files->client_ca, false, &security->client_ca, error) &&
+	if (security->tokens && read_tls(security, files, error) &&
 	    (!security->cert || tls_check(security, error) == STATUS_OK))
 		return security;
 	security_free(security);
@@ -116,5 +138,7 @@ security_free(struct security *security)
 	secret_file_free(security->client_ca);
 	tokens_free(security->tokens);
 	tokens_free(atomic_load(&security->tokens_next));
+	tls_free(security->tls);
+	tls_free(atomic_load(&security->tls_next));
 	free(security);
 }

@@ -1,6 +1,8 @@
 /* TLS by GnuTLS through libmicrohttpd: what is checked before the start, and the client's name. */
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
+#include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "control/server.h"
@@ -29,17 +31,69 @@ load(gnutls_certificate_credentials_t credentials, const struct security *securi
 	return STATUS_OK;
 }
 
+struct tls_credentials {
+	gnutls_certificate_credentials_t credentials;
+	uint32_t users; /* connections that have them */
+};
+
+void
+tls_free(struct tls_credentials *tls)
+{
+	if (!tls)
+		return;
+	gnutls_certificate_free_credentials(tls->credentials);
+	free(tls);
+}
+
+struct tls_credentials *
+tls_load(const struct security *security, struct error *error)
+{
+	struct tls_credentials *tls = calloc(1, sizeof *tls);
+
+	if (!tls || gnutls_certificate_allocate_credentials(&tls->credentials) < 0) {
+		error_set(error, STATUS_NO_MEMORY, "no memory for TLS");
+		free(tls);
+		return NULL;
+	}
+	if (load(tls->credentials, security, error) == STATUS_OK)
+		return tls;
+	tls_free(tls);
+	return NULL;
+}
+
 enum status
 tls_check(const struct security *security, struct error *error)
 {
-	gnutls_certificate_credentials_t credentials;
-	enum status status;
+	struct tls_credentials *tls = tls_load(security, error);
 
-	if (gnutls_certificate_allocate_credentials(&credentials) < 0)
-		return error_set(error, STATUS_NO_MEMORY, "no memory for TLS");
-	status = load(credentials, security, error);
-	gnutls_certificate_free_credentials(credentials);
-	return status;
+	tls_free(tls);
+	return tls ? STATUS_OK : error->status;
+}
+
+/* libmicrohttpd gives each connection what it was started with, and has no call to change that; but the handshake has not begun yet. */
+struct tls_credentials *
+tls_renew(struct security *security, struct MHD_Connection *connection)
+{
+	struct tls_credentials *next = atomic_exchange(&security->tls_next, NULL);
+	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+
+	if (next) {
+		if (security->tls && security->tls->users == 0)
+			tls_free(security->tls); /* else with its last connection */
+		security->tls = next;
+	}
+	if (!security->tls || !info || !info->tls_session ||
+	    gnutls_credentials_set(info->tls_session, GNUTLS_CRD_CERTIFICATE, security->tls->credentials) < 0)
+		return NULL;
+	security->tls->users++;
+	return security->tls;
+}
+
+void
+tls_leave(const struct security *security, struct tls_credentials *tls)
+{
+	if (tls && --tls->users == 0 && tls != security->tls)
+		tls_free(tls);
 }
 
 /* Signed by the authority, in its time, and meant for clients. */

@@ -15,10 +15,11 @@ copies_init(struct copies *copies, const struct copies_config *config)
 	copies->peers = calloc(config->peers_max, sizeof *copies->peers);
 	copies->by_position = calloc(RING_MEMBERS_MAX, sizeof *copies->by_position);
 	copies->readable.committed = calloc((size_t)config->peers_max * WORKER_MAX, sizeof *copies->readable.committed);
-	copies->read_buffers = calloc(COPIES_READS_MAX, LINK_MESSAGE_MAX);
+	copies->read_buffers = calloc(COPIES_READS_MAX, LINK_MESSAGE_MAX + COPIES_NAMES_LEN);
 	copies->scratch = calloc(1, LINK_MESSAGE_MAX);
 	copies->below = calloc(SLOT_COUNT, sizeof *copies->below);
 	if (blocks_init(&copies->blocks, config->memory ? config->memory : COPIES_BLOCKS) &&
+	    backlog_init(&copies->backlog, config->backlog ? config->backlog : COPIES_BACKLOG) &&
 	    mail_pool_init(&copies->mails, MAIL_HOME_CORE, COPIES_MAILS_MAX, sizeof(struct copies_mail), 1) &&
 	    copies->peers && copies->by_position && copies->readable.committed && copies->read_buffers && copies->scratch && copies->below)
 		return true;
@@ -32,6 +33,7 @@ copies_deinit(struct copies *copies)
 	mail_pool_deinit(&copies->mails);
 	if (copies->blocks.region)
 		blocks_deinit(&copies->blocks);
+	backlog_deinit(&copies->backlog);
 	free(copies->readable.committed);
 	free(copies->peers);
 	free(copies->by_position);
@@ -55,6 +57,8 @@ copies_mail_take(struct copies *copies, enum copying_kind kind)
 	mail->batch = NULL;
 	mail->clearing = NULL;
 	mail->stream = NULL;
+	mail->compare = NULL;
+	mail->asker = mail->cursor = 0;
 	return mail;
 }
 
@@ -89,13 +93,21 @@ copies_take(struct copies *copies, struct mail *mail)
 		copies_applied(copies, job);
 		break;
 	case COPYING_READ:
-		copies_read_out(copies, job);
+	case COPYING_NAMED:
+		(job->asker ? copies_want_read : copies_read_out)(copies, job);
 		break;
 	case COPYING_AGAIN:
 		copies_staged_again(copies, job);
 		break;
 	case COPYING_CLEAR:
+	case COPYING_FORGET:
 		copies_cleared(copies, job);
+		break;
+	case COPYING_COMPARE:
+		copies_compare_read(copies, job);
+		break;
+	case COPYING_REPAIR:
+		copies_repaired(copies, job);
 		break;
 	}
 }
@@ -132,15 +144,19 @@ peer_reset(struct copies *copies, struct copies_peer *peer)
 		copies_inflow_reset(copies, &peer->in[s], true);
 		copies_read_give(copies, &peer->out[s]);
 		memset(&peer->out[s], 0, sizeof peer->out[s]);
-		peer->in[s].run = peer->in[s].applied = 0;
+		peer->in[s].run = peer->in[s].applied = peer->in[s].reached = 0;
 	}
 	copies_reads_forget(copies, peer);
+	copies_compare_forget(copies, peer);
+	copies_repair_forget(copies, peer);
 	copies->half |= peer->half;
 	peer->half = false;
 	peer->boot = peer->busy_ns = 0;
 	peer->fill = COPIES_FILL_NONE;
 	peer->filled = peer->filled_last = (struct copies_filled){ 0 };
-	peer->silent = peer->ready = peer->ready_told = false;
+	peer->silent = peer->ready = peer->ready_told = peer->little = peer->keeps = false;
+	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
+	memset(&peer->away.slots, 0, sizeof peer->away.slots);
 	peer->clearing = peer->cleared = peer->clear_run = peer->whole_run = peer->void_run = 0;
 	peer->owes = 0;
 }
@@ -189,7 +205,7 @@ peers_map(struct copies *copies, uint16_t self)
 	if (!copies->copied)
 		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned n = 0; ring_owns(&ring->table, slot, self) && n < ring->table.owner_count; n++)
+		for (unsigned n = 0; ring_owns(&ring->table, slot, self) && n < ring_places(&ring->table, slot); n++)
 			near[ring_owner(&ring->table, slot, n)] = true;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) { /* whoever led a slot before has something to tell its new leader */
 		uint16_t leader = copies_leader(copies, slot), before = copies_before(copies, slot);
@@ -215,7 +231,7 @@ peers_map(struct copies *copies, uint16_t self)
 static unsigned
 rank_of(const struct ring_table *table, uint16_t slot, uint16_t self)
 {
-	for (unsigned n = 0; n < table->owner_count; n++)
+	for (unsigned n = 0; n < ring_places(table, slot); n++)
 		if (table->owners[n][slot] == self)
 			return n;
 	return RING_OWNERS_MAX;
@@ -282,17 +298,20 @@ replicas_judge(struct copies *copies, uint16_t self)
 		struct copies_peer *peer = &copies->peers[i];
 
 		peer->synced = peer->leads = peer->lacks = false;
+		memset(&peer->led, 0, sizeof peer->led);
 		memset(&peer->wanted, 0, sizeof peer->wanted);
 		memset(&peer->missing, 0, sizeof peer->missing);
 	}
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		struct copies_peer *leader = copies_leader(copies, slot) == RING_NOBODY ? NULL : copies_peer_at(copies, copies_leader(copies, slot));
 
+		if (leader)
+			slot_set_add(&leader->led, slot);
 		if (leader && (slot_set_has(&copies->whole, slot) || slot_set_has(&copies->vacated, slot) || copies_before(copies, slot) == self))
 			leader->leads = true;
 		if (!slot_set_has(&copies->own, slot) && !slot_set_has(&copies->pending, slot))
 			continue;
-		for (unsigned n = 1; n < table->owner_count; n++) {
+		for (unsigned n = 1; n < ring_places(table, slot); n++) {
 			struct copies_peer *peer = copies_peer_at(copies, ring_owner(table, slot, n));
 
 			if (!peer)
@@ -324,6 +343,7 @@ peers_begin(struct copies *copies, struct now now)
 				copies_doubt(&peer->in[s].unsure);
 			copies_orphans_add(copies, &peer->in[s].unsure, ring_find_id(&copies->ring->topology, peer->id));
 		}
+		copies_compare_forget(copies, peer);
 		copies_fill_begin(peer);
 		for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 			copies_stream_restart(copies, now, peer, w);
@@ -354,6 +374,7 @@ copies_ring(struct copies *copies, struct now now, const struct copies_table *ta
 	const struct ring_snapshot *ring = table->ring;
 	uint16_t self = ring_find_id(&ring->topology, copies->config.self);
 	bool first = copies->ring == NULL, unfinished = copies->any_pending;
+	uint64_t former = copies->epoch;
 
 	if (first)
 		memset(copies->before, 0xff, sizeof copies->before);
@@ -374,6 +395,7 @@ copies_ring(struct copies *copies, struct now now, const struct copies_table *ta
 	replicas_judge(copies, self);
 	copies_scant_note(copies);
 	peers_begin(copies, now);
+	copies_missed_ring(copies, former, table->follows);
 	copies->cleared = !slot_set_any(&copies->vacated);
 	copies->clears_due = copies->copied;
 	copies_takeover_begin(copies, now.mono_ns + table->lease_wait_ns, unfinished, table->follows && !first);
@@ -437,6 +459,14 @@ record_came(struct copies *copies, struct now now, struct copies_peer *peer, con
 	case COPY_CLEAR:
 	case COPY_WHOLE:
 		copies_clear_came(copies, peer, record);
+		break;
+	case COPY_HELD:
+	case COPY_DIFFERS:
+		copies_compare_came(copies, peer, record);
+		break;
+	case COPY_WANT:
+	case COPY_FOUND:
+		copies_repair_came(copies, peer, record);
 		break;
 	default:
 		copies_fill_answered(copies, now, peer, record);
@@ -526,7 +556,9 @@ copies_tick(struct copies *copies, struct now now)
 			copies_streams_tick(copies, now, peer);
 			copies_fill_tick(copies, now, peer);
 			copies_inflow_go_on(copies, peer);
+			copies_compare_tick(copies, now, peer);
 		}
+		copies_repair_tick(copies, now);
 		fills_judge(copies, now);
 		copies_reads_judge(copies);
 	}
@@ -537,7 +569,7 @@ copies_tick(struct copies *copies, struct now now)
 static bool
 is_busy(const struct copies *copies)
 {
-	if (!copies->settled || copies->any_pending || copies->orphans.first || !copies->cleared || copies->clears_due)
+	if (!copies->settled || copies->any_pending || copies->want_count > 0 || copies->orphans.first || !copies->cleared || copies->clears_due)
 		return true;
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
 		const struct copies_peer *peer = &copies->peers[i];
@@ -572,7 +604,9 @@ copies_deadline(const struct copies *copies, struct now now)
 				return now.mono_ns;
 	if (is_busy(copies))
 		return now.mono_ns + TICK_NS;
-	return is_incomplete(copies) ? now.mono_ns + FILL_TICK_NS : UINT64_MAX;
+	if (is_incomplete(copies))
+		return now.mono_ns + FILL_TICK_NS;
+	return copies_compare_deadline(copies);
 }
 
 uint32_t

@@ -12,16 +12,19 @@
  *   of, and the new leader stages what it has itself of these keys once more. When this is committed, all owners are equal. It executes requests only
  *   then, and not before the old leader has stopped for certain: it said so, or its lease is over.
  *   Rejected: to send whole logs around. A key's present state says the same, and nothing has to be undone.
+ * Groups (groups.c): a replica applies the writes of a transaction together or not at all. So it does with what a new leader stages once more.
  * An owner that is not in sync (fill.c): removes what it has of the slot, and gets all items from the leader, in the stream with the live changes. Then
- *   the leader reports it, and the next epoch names it.
+ *   the leader reports it, and the next epoch names it. If it was away for a moment, it keeps what it has, and gets what was written meanwhile (missed.c).
  * What comes in and goes out: tables, messages of other nodes, mails that workers have done, and time come in. Messages to post, mails for workers,
  *   commits, and the set of slots that this node executes go out, when the caller asks for them.
+ * Evicted keys (repair.c): a leader that does not find a key may ask its replicas for it.
+ * Comparing (compare.c): leader and replicas look all the time, a few items at a time, whether they have the same.
  * Reads (reads.c): workers may answer as a replica what is known to be committed.
  * Threads: none of its own; the control core's. `commit` and `readable` are read by workers.
  * Memory: copies_init() takes it all. Pure.
  * Invariants: 1. a change is committed only when all owners in sync have it, and all that were reported as filled in this epoch. 2. `own` and `pending`
- *   have no slot in common, and this node leads both. 3. a replica applies messages of one run in their order.
- * Bounds: COPIES_WINDOW messages and COPIES_WINDOW_BYTES are on their way in a stream. COPIES_BLOCKS bytes of received changes are kept: what
+ *   have no slot in common, and this node leads both. 3. a replica applies messages of one run in their order, and never goes back to an earlier state.
+ * Bounds: COPIES_BACKLOG bytes of names of keys that absent owners miss; who misses more gets everything. COPIES_WINDOW messages are on their way in a stream, and as many bytes as pace.h allows. COPIES_BLOCKS bytes of received changes are kept: what
  *   finds no room is sent again. So a slow replica slows writes down, and memory stays as it is.
  */
 #ifndef COPIES_COPIES_H
@@ -33,6 +36,8 @@
 #include "base/mail.h"
 #include "base/now.h"
 #include "base/pkt.h"
+#include "copies/backlog.h"
+#include "copies/pace.h"
 #include "proto/copying.h"
 #include "proto/peer/change.h"
 #include "proto/peer/copy.h"
@@ -44,15 +49,19 @@
 
 enum {
 	COPIES_WINDOW = 64,              /* messages of a stream that are not acknowledged */
-	COPIES_WINDOW_BYTES = 2 << 20,
 	COPIES_MESSAGE_LEN = 128 << 10,  /* of several changes; one alone may be longer */
+	COPIES_GROUP_BYTES = 8 << 20,    /* a replica holds so much back until a group is whole; a longer one is applied in parts */
 	COPIES_EARLY_MAX = 64,           /* messages of a stream that overtook others */
 	COPIES_MAILS_MAX = 512,
 	COPIES_BLOCKS = 64 << 20,
 	COPIES_READS_MAX = 4,            /* parts of shards that are read out at the same time */
 	COPIES_READ_LEN = 64 << 10,
+	COPIES_NAMES_LEN = 16 << 10,     /* names of keys that are read out at once */
+	COPIES_NAMES_STEPS = 4096,       /* names that are looked at for it */
+	COPIES_BACKLOG = 32 << 20,       /* names of keys that absent owners miss */
 	COPIES_PARTS_MAX = 64,           /* messages of a report of unsure keys */
 	COPIES_CLAIMS_MAX = 512,
+	COPIES_WANTS_MAX = 64,           /* keys that replicas are asked for at the same time */
 };
 
 /* Without an acknowledgement a stream is sent again after so long, then after twice as long, and so on. */
@@ -66,6 +75,7 @@ struct copies_stream {
 	uint64_t run;             /* messages are numbered anew in each run; 0: there was none */
 	uint64_t next;            /* number of the first change that was not looked at */
 	uint64_t message, arrived; /* last message sent, and the last one that arrived with all before it */
+	uint64_t received;        /* the last one that the replica has, applied or not */
 	uint64_t safe;            /* changes up to this one are there, as far as they concern the replica */
 	uint64_t told_commit;     /* the replica knows that changes up to this one are committed */
 	uint64_t moved_ns;        /* last acknowledgement, or when the oldest message that waits for one was sent last */
@@ -75,9 +85,15 @@ struct copies_stream {
 	bool behind;              /* the replica said that it does not know the table yet */
 	uint64_t tell_ns;         /* the replica is told of commits then */
 	uint32_t bytes_out;
-	struct copies_sent { uint64_t upto, cursor; uint32_t bytes; } sent[COPIES_WINDOW]; /* by message */
+	uint32_t group_bytes;        /* sent of a group that goes on in the next message; 0: none does */
+	struct pace pace;
+	struct copies_sent { uint64_t upto, cursor, at_ns; uint32_t bytes, bytes_out; bool more, page; } sent[COPIES_WINDOW]; /* by message */
 	/* filling */
+	uint64_t compared;        /* where comparing goes on */
 	uint64_t cursor, safe_cursor; /* where reading goes on; where it goes on after a new run */
+	uint64_t read_upto;       /* the last part that was sent has the state after this change */
+	uint32_t pages_out;       /* parts that are not acknowledged */
+	uint32_t live_bytes;      /* so much of the changes that wait goes before the next part */
 	uint32_t positions;       /* where it ends; 0: not known yet */
 	struct copies_mail *read; /* a part of the shard: being read, or to be sent */
 	bool read_done;           /* ... to be sent */
@@ -90,7 +106,11 @@ struct copies_batch {
 	uint64_t mark;        /* of its changes, in struct replica_reads; 0: it is no leader's stream */
 	uint32_t workers;     /* bit w: worker w has something to apply, and was not told yet */
 	uint32_t out;         /* workers that are at it */
+	uint32_t staging;     /* keys that are staged once more: bit w, worker w is not through with them */
+	bool more, page;      /* COPY_MORE, COPY_PAGE */
 	bool doubt;           /* copies_doubt() */
+	bool compares;        /* it changes nothing: a leader's items are compared with ours */
+	uint32_t differ;      /* keys of which we have something else */
 	uint32_t len, size;   /* of bytes; of the block */
 	struct slot_set *flushed; /* CHANGE_FLUSH: slots of the leader */
 	uint8_t bytes[];
@@ -102,6 +122,7 @@ struct copies_list { struct copies_batch *first, *last; };
 struct copies_inflow {
 	uint64_t run, next;       /* next: number of the message that is applied next */
 	uint64_t applied;         /* messages up to this one have been applied */
+	uint64_t reached;         /* workers got the changes up to this one, in whatever run */
 	struct copies_list line;  /* in order: with workers, or waiting for mails */
 	struct copies_batch *early; /* overtook others; by number */
 	uint32_t early_count;
@@ -116,6 +137,39 @@ struct copies_filled {
 	uint32_t number; /* of the peer's fills that went to their end; 0: none did */
 	uint32_t slots;
 	uint64_t bytes, begun_ns, took_ns;
+	bool little;     /* only what it had missed */
+};
+
+/* Comparing what a leader and a replica have (compare.c). */
+struct copies_compare {
+	uint64_t held_ns, ours_ns, theirs_ns; /* when keys that were named are read out; the next ones of ours; when keys are named to the leader */
+	uint32_t turn;             /* as the leader: worker that reads next */
+	struct copies_batch *held; /* as the leader: keys that the replica has; NULL: none are named */
+	uint32_t held_left;        /* bit w: worker w has not read out its part of them */
+	uint32_t worker;           /* as the replica: worker that reads, and where it goes on */
+	uint64_t cursor;
+	struct copies_mail *read;  /* ... keys that are to be named */
+	bool read_done;
+	struct copies_batch *differs; /* ... keys that are to be sent again; NULL: none are */
+};
+
+/* A key that this node may have evicted (repair.c). */
+enum copies_want_state { COPIES_WANT_FREE = 0, COPIES_WANT_DUE, COPIES_WANT_ASKED, COPIES_WANT_STORING, COPIES_WANT_DONE };
+
+struct copies_want {
+	uint8_t state;              /* enum copies_want_state */
+	uint8_t rank;               /* of the replica that is asked, among the slot's owners */
+	uint16_t slot;
+	uint64_t tag, question;     /* the caller's; which question has it */
+	uint64_t after;             /* this node's last write when it was asked for */
+	uint64_t asked_ns, deadline_ns;
+	struct copies_batch *name;  /* the key; then what was found */
+};
+
+/* Slots that an owner had when an epoch ended, and where the names of keys begin that were written since. */
+struct copies_absence {
+	struct slot_set slots;
+	uint64_t epoch, from;
 };
 
 struct copies_peer {
@@ -123,16 +177,22 @@ struct copies_peer {
 	uint64_t busy_ns;         /* the link takes nothing for it until then */
 	bool synced;              /* it is in sync in some of our slots */
 	bool leads;               /* we are in sync in some of its slots */
+	bool lacks;               /* it is not in sync in some of ours */
+	struct slot_set led;      /* it leads these slots */
 	struct slot_set wanted;   /* changes in these slots go there */
 	/* filling it */
 	struct slot_set missing;  /* our slots in which it is an owner and not in sync */
-	bool lacks;               /* there are some */
 	struct slot_set filling;  /* those that are being filled */
 	uint8_t fill;             /* enum copies_fill */
+	bool silent;
+	bool little;              /* the fill brings only what it missed, of which names_end is the end */
+	bool keeps;               /* what we have is kept while it fills us */
 	uint64_t fill_run, fill_ns; /* next try */
 	uint64_t broken_run;      /* what is on its way in runs up to this one may be of a fill that broke */
 	struct copies_filled filled, filled_last; /* so far; of the last one that went to its end */
-	bool silent;
+	uint64_t names_end;
+	struct slot_set synced_slots, was_synced; /* by the table in force; by the former one */
+	struct copies_absence away;
 	/* takeover: of our slots */
 	bool expected;            /* it is in sync in pending slots, so it must tell what it is unsure of */
 	bool former;              /* it led some of them before */
@@ -150,6 +210,8 @@ struct copies_peer {
 	uint64_t clear_run, whole_run; /* to be answered; 0: nothing is */
 	uint64_t void_run;        /* changes of runs up to this one may be of a fill that broke, and come too late */
 	uint32_t owes;            /* bit s: stream s is to be acknowledged */
+	struct copies_compare compare;
+	struct mail_line found;   /* items that it has asked for */
 	struct copies_stream out[WORKER_MAX];
 	struct copies_inflow in[WORKER_MAX];
 };
@@ -161,16 +223,29 @@ struct copies_clearing {
 	uint64_t leader, run; /* who is told; 0: an epoch has declared them empty, or they are not ours any more */
 	uint64_t epoch;
 	bool vacate;         /* declared empty */
+	bool keep;           /* items stay */
 };
 
 struct copies_mail {
 	struct mail mail; /* first: a mail that comes home is one of these */
 	struct copying copying;
 	struct copies_batch *batch; /* APPLY, AGAIN */
+	uint64_t cursor;            /* AGAIN: where the job stood when it was sent */
 	struct copies_clearing *clearing; /* CLEAR */
-	struct copies_stream *stream; /* READ; NULL: it has no use for it any more */
+	struct copies_stream *stream; /* READ and the like; NULL: it has no use for it any more */
+	struct copies_compare *compare; /* COMPARE as a replica; NULL: it has no use for it any more */
+	struct copies_want *want;   /* REPAIR */
+	uint64_t asker;             /* NAMED for a leader that may have evicted the key: its id; 0: the mail has a stream */
+	uint64_t question;          /* ... and its question */
 	struct slot_set slots;      /* READ */
 	uint8_t buffer;             /* READ */
+};
+
+/* What a new leader's workers stage once more: one group each (groups.c). */
+struct copies_tail {
+	uint64_t from[WORKER_MAX], upto[WORKER_MAX]; /* the writes behind `from` */
+	uint32_t open;                               /* bit w: worker w is still at it */
+	bool begun;                                  /* under this table */
 };
 
 struct copies_config {
@@ -180,6 +255,7 @@ struct copies_config {
 	const struct store *store;
 	uint64_t silent_ns; /* a replica that acknowledges nothing for so long is reported */
 	uint64_t memory;    /* for received changes; 0: COPIES_BLOCKS */
+	uint32_t backlog;   /* for names of keys; 0: COPIES_BACKLOG */
 	uint32_t mutation;
 };
 
@@ -199,6 +275,8 @@ struct copies_counters {
 	uint64_t dropped;   /* messages without room, or of another epoch */
 	uint64_t takeovers, unsure; /* keys that new leaders have staged again */
 	uint64_t fills, filled, fills_broken, malformed;
+	uint64_t compared, differences; /* keys of replicas */
+	uint64_t fills_little; /* of those filled: only what they had missed */
 	uint64_t scant_writes; /* committed when fewer nodes than wanted had them */
 };
 
@@ -207,6 +285,8 @@ struct copies {
 	const struct ring_snapshot *ring;
 	uint64_t epoch;
 	bool copied, named;
+	bool halts;               /* this node is about to stop, and must not be filled: writes would wait for it. Set by whoever runs this */
+	bool paused;              /* owners that are not in sync get no items for now. Set by whoever runs this */
 	bool settled;             /* no worker is in a round that began under an older table */
 	bool cleared;             /* nothing old is left in slots that this table declares empty */
 	bool clears_due;          /* there are slots to be cleared, as soon as workers have stopped writing there */
@@ -230,6 +310,7 @@ struct copies {
 	_Atomic uint64_t commit[WORKER_MAX]; /* workers may commit up to this write */
 	uint64_t lost_upto[WORKER_MAX];      /* writes up to this one may be in slots that went to others */
 	uint64_t needed[WORKER_MAX];         /* takeover: committed up to here, all owners are equal */
+	struct copies_tail tail;
 	uint64_t run;             /* the last one that was begun */
 	struct copies_peer *peers;
 	uint16_t *by_position;    /* of the ring's members: peer + 1 */
@@ -249,12 +330,24 @@ struct copies {
 		uint8_t kind;             /* enum copy_kind */
 		uint8_t stream;
 		bool numbered, page;      /* CHANGES: it has some; they are a part of the shard */
+		bool more;                /* CHANGES: COPY_MORE */
 		uint64_t next;            /* CHANGES: the stream goes on there */
 		uint64_t committed;       /* CHANGES: the replica is told that so many are */
 		uint32_t bytes, keys;
 		uint32_t acks;            /* APPLIED: bit s, of stream s */
 		bool last;                /* UNSURE */
 	} posting;
+	struct copies_want wants[COPIES_WANTS_MAX];
+	uint32_t want_count;
+	uint64_t question;          /* the last one */
+	/* absences (missed.c) */
+	struct backlog backlog;
+	struct slot_set synced;     /* this node is in sync by the table in force, and has everything */
+	struct copies_absence away; /* its own */
+	struct slot_set noted;      /* keys of these slots are noted */
+	uint64_t noted_from;        /* somebody misses keys from here on */
+	uint64_t noted_upto[WORKER_MAX]; /* own writes up to this one have been looked at */
+	bool notes;                 /* there are slots in `noted` */
 	uint64_t fills_ns, filled_ns; /* the first fill of this table began, the first one ended */
 	uint32_t wake;            /* bit w: worker w may commit more */
 	uint32_t reads;           /* bit i: buffer i is in use */
@@ -293,6 +386,13 @@ void copies_lost(struct copies *copies, struct now now, uint64_t tag);
 void copies_gone(struct copies *copies, struct now now, uint64_t member);
 /* A worker has done a job (SERVICE_COPY). */
 void copies_take(struct copies *copies, struct mail *mail);
+
+/*
+ * Asks replicas for a key that this node leads and may have evicted. False: nobody can be asked. Otherwise copies_had() says so when they were, and a worker has
+ * stored what there was. At most a tenth of a second.
+ */
+bool copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag);
+bool copies_had(struct copies *copies, uint64_t *tag);
 
 /* The next message to be posted; its views live until copies_posted(). False: none. */
 struct copies_post {

@@ -26,6 +26,7 @@ copies_fill_break(struct copies *copies, struct now now, struct copies_peer *pee
 	slot_set_remove_all(&peer->wanted, &peer->filling);
 	peer->broken_run = copies->run;
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+		pace_timed_out(&peer->out[w].pace);
 		copies_stream_restart(copies, now, peer, w);
 		peer->out[w].waits = false;
 	}
@@ -45,8 +46,25 @@ buffer_take(struct copies *copies)
 	return -1;
 }
 
-static void
-read_end(struct copies *copies, struct copies_mail *mail)
+struct copies_mail *
+copies_read_take(struct copies *copies, enum copying_kind kind)
+{
+	int buffer = buffer_take(copies);
+	struct copies_mail *mail = buffer < 0 ? NULL : copies_mail_take(copies, kind);
+
+	if (!mail) {
+		copies->reads &= buffer < 0 ? UINT32_MAX : ~(1u << buffer);
+		return NULL;
+	}
+	mail->buffer = (uint8_t)buffer;
+	mail->copying.slots = &mail->slots;
+	mail->copying.out = copies->read_buffers + (size_t)buffer * (LINK_MESSAGE_MAX + COPIES_NAMES_LEN);
+	mail->copying.out_size = LINK_MESSAGE_MAX - COPY_HEAD_LEN;
+	return mail;
+}
+
+void
+copies_read_end(struct copies *copies, struct copies_mail *mail)
 {
 	copies->reads &= ~(1u << mail->buffer);
 	copies_mail_give(copies, mail);
@@ -58,7 +76,7 @@ copies_read_give(struct copies *copies, struct copies_stream *stream)
 	if (!stream->read)
 		return;
 	if (stream->read_done)
-		read_end(copies, stream->read);
+		copies_read_end(copies, stream->read);
 	else
 		stream->read->stream = NULL; /* it ends when the worker is through */
 	stream->read = NULL;
@@ -69,52 +87,53 @@ void
 copies_read_out(struct copies *copies, struct copies_mail *mail)
 {
 	if (!mail->stream) {
-		read_end(copies, mail);
+		copies_read_end(copies, mail);
 		return;
 	}
 	mail->stream->read_done = true;
 	mail->stream->positions = mail->copying.positions;
 }
 
-/* Has a worker read out the next part of its shard. */
-static void
+/* Has a worker read out the next part of its shard. False: what the peer missed is not known any more. */
+static bool
 read_start(struct copies *copies, struct copies_peer *peer, uint32_t worker)
 {
 	struct copies_stream *stream = &peer->out[worker];
 	struct copies_mail *mail;
-	int buffer;
 
-	if (stream->read || stream->cursor == COPYING_END || stream->message - stream->arrived >= COPIES_WINDOW / 4)
-		return;
-	buffer = buffer_take(copies);
-	mail = buffer < 0 ? NULL : copies_mail_take(copies, COPYING_READ);
-	if (!mail) {
-		copies->reads &= buffer < 0 ? UINT32_MAX : ~(1u << buffer);
-		return;
-	}
-	mail->buffer = (uint8_t)buffer;
+	if (copies->paused || stream->read || stream->cursor == COPYING_END || stream->pages_out >= COPIES_WINDOW / 4)
+		return true;
+	mail = copies_read_take(copies, COPYING_READ);
+	if (!mail)
+		return true;
 	mail->slots = peer->filling;
 	mail->stream = stream;
-	mail->copying.slots = &mail->slots;
 	mail->copying.cursor = stream->cursor;
-	mail->copying.out = copies->read_buffers + (size_t)buffer * LINK_MESSAGE_MAX;
-	mail->copying.out_size = LINK_MESSAGE_MAX - COPY_HEAD_LEN;
-	mail->copying.out_want = COPIES_READ_LEN;
+	mail->copying.out_want = pace_window(&stream->pace) / 2 < COPIES_READ_LEN ? pace_window(&stream->pace) / 2 : COPIES_READ_LEN;
+	if (stream->cursor & COPIES_NAMED && stream->cursor < COPYING_OUTCOMES &&
+	    !copies_missed_read(copies, peer, worker, stream->cursor, mail->copying.out + LINK_MESSAGE_MAX, &mail->copying)) {
+		copies_read_end(copies, mail);
+		return false;
+	}
 	stream->read = mail;
 	stream->read_done = false;
 	copies_mail_to(copies, mail, worker);
+	return true;
 }
 
 static void
-read_on(struct copies *copies, struct copies_peer *peer)
+read_on(struct copies *copies, struct now now, struct copies_peer *peer)
 {
 	bool all = true;
 
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		const struct copies_stream *stream = &peer->out[w];
 
-		read_start(copies, peer, w);
-		all &= !stream->read && stream->safe_cursor == COPYING_END;
+		if (!read_start(copies, peer, w)) {
+			copies_fill_break(copies, now, peer);
+			return;
+		}
+		all &= !stream->read && stream->safe_cursor == COPYING_END && stream->safe >= stream->read_upto;
 	}
 	if (!all)
 		return;
@@ -130,12 +149,13 @@ copies_fill_tick(struct copies *copies, struct now now, struct copies_peer *peer
 	if (peer->fill == COPIES_FILL_NONE && now.mono_ns >= peer->fill_ns) {
 		peer->fill = COPIES_FILL_CLEARING;
 		peer->filling = peer->missing;
+		peer->little = copies_missed_is_little(copies, peer);
 		peer->fill_run = ++copies->run;
 		peer->fill_ns = 0;
 		peer->filled = (struct copies_filled){ .begun_ns = now.mono_ns };
 		copies->counters.fills++;
 	} else if (peer->fill == COPIES_FILL_READING) {
-		read_on(copies, peer);
+		read_on(copies, now, peer);
 	}
 }
 
@@ -146,6 +166,7 @@ note_filled(struct copies_peer *peer, struct now now)
 
 	peer->filled_last = peer->filled;
 	peer->filled_last.number = number;
+	peer->filled_last.little = peer->little;
 	peer->filled_last.took_ns = now.mono_ns - peer->filled.begun_ns;
 	peer->filled_last.slots = slot_set_count(&peer->filling);
 }
@@ -156,11 +177,16 @@ copies_fill_answered(struct copies *copies, struct now now, struct copies_peer *
 	if (record->run != peer->fill_run)
 		return;
 	if (record->kind == COPY_CLEARED && peer->fill == COPIES_FILL_CLEARING) {
+		peer->little = record->flags & COPY_KEEP;
+		if (peer->little && !copies_missed_told(copies, peer, record->body)) {
+			copies_fill_break(copies, now, peer);
+			return;
+		}
 		peer->fill = COPIES_FILL_READING;
 		if (!MUTATED(&copies->config, FILL_WITHOUT_LIVE))
 			slot_set_add_all(&peer->wanted, &peer->filling);
 		for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-			peer->out[w].safe_cursor = 0;
+			peer->out[w].safe_cursor = peer->little ? peer->away.from | COPIES_NAMED : 0;
 			copies_stream_restart(copies, now, peer, w);
 		}
 	} else if (record->kind == COPY_WHOLE_HEARD && peer->fill == COPIES_FILL_ENDING) {
@@ -168,6 +194,7 @@ copies_fill_answered(struct copies *copies, struct now now, struct copies_peer *
 		note_filled(peer, now);
 		copies->reports_due = true;
 		copies->counters.filled++;
+		copies->counters.fills_little += peer->little;
 	}
 }
 
@@ -182,7 +209,7 @@ note_missing(const struct copies *copies, const struct copies_peer *peer, struct
 
 	memset(slots, 0, sizeof *slots);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned n = 1; copies_leader(copies, slot) == leader && n < table->owner_count; n++)
+		for (unsigned n = 1; copies_leader(copies, slot) == leader && n < ring_places(table, slot); n++)
 			if (ring_owner(table, slot, n) == self && !ring_is_synced(table, slot, n))
 				slot_set_add(slots, slot);
 }
@@ -201,7 +228,7 @@ clear(struct copies *copies, const struct copies_clearing *wanted)
 	*clearing = *wanted;
 	clearing->epoch = copies->epoch;
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-		struct copies_mail *mail = copies_mail_take(copies, COPYING_CLEAR);
+		struct copies_mail *mail = copies_mail_take(copies, wanted->keep ? COPYING_FORGET : COPYING_CLEAR);
 
 		CHECK(mail);
 		mail->clearing = clearing;
@@ -227,7 +254,7 @@ copies_clear_came(struct copies *copies, struct copies_peer *peer, const struct 
 {
 	struct copies_clearing wanted = { .leader = peer->id, .run = record->run };
 
-	if (!copies_is_drained(copies))
+	if (!copies_is_drained(copies) || copies->halts)
 		return; /* it will ask again */
 	if (record->run < peer->clearing)
 		return; /* of an earlier fill: it would remove what this one has brought */
@@ -243,8 +270,12 @@ copies_clear_came(struct copies *copies, struct copies_peer *peer, const struct 
 	} else if (peer->clearing != record->run) {
 		void_old_runs(copies, peer, record->upto);
 		note_missing(copies, peer, &wanted.slots);
+		wanted.keep = (record->flags & COPY_KEEP) && copies_missed_keeps(copies, &wanted.slots, record->message);
 		if (!clear(copies, &wanted))
 			return;
+		if (!wanted.keep)
+			copies_missed_forget(copies, &wanted.slots);
+		peer->keeps = wanted.keep;
 		peer->clearing = record->run;
 		slot_set_remove_all(&copies->whole, &wanted.slots);
 	}
@@ -254,13 +285,11 @@ copies_clear_came(struct copies *copies, struct copies_peer *peer, const struct 
 void
 copies_clear_start(struct copies *copies)
 {
-	struct copies_clearing vacate = { .slots = copies->vacated, .vacate = true }, drop = { .slots = copies->dropped };
-
 	if (!copies->clears_due || !copies_is_drained(copies))
 		return;
-	if (!copies->cleared && !clear(copies, &vacate))
+	if (!copies->cleared && !clear(copies, &(struct copies_clearing){ .slots = copies->vacated, .vacate = true }))
 		return;
-	copies->clears_due = slot_set_any(&copies->dropped) && !clear(copies, &drop);
+	copies->clears_due = slot_set_any(&copies->dropped) && !clear(copies, &(struct copies_clearing){ .slots = copies->dropped });
 }
 
 static void
@@ -272,6 +301,7 @@ note_cleared(struct copies *copies, const struct copies_clearing *clearing)
 		return; /* another table may say something else */
 	if (clearing->vacate) {
 		slot_set_add_all(&copies->whole, &clearing->slots);
+		slot_set_add_all(&copies->synced, &clearing->slots);
 		copies->readable_due = true;
 		copies->cleared = true;
 	} else if (!clearing->leader) {
@@ -300,6 +330,24 @@ copies_cleared(struct copies *copies, struct copies_mail *mail)
 
 /* --- messages ----------------------------------------------------------------------------------- */
 
+/* What this node has is kept; its leader must hear of what it is unsure. False: that has become too much, and the leader will ask for all to be removed. */
+static bool
+tell_unsure(struct copies *copies, struct copies_peer *peer, struct copy_record *record)
+{
+	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
+	struct slot_set slots;
+
+	note_missing(copies, peer, &slots);
+	if (!copies_missed_tell(copies, &slots, &out)) {
+		copies_missed_forget(copies, &slots);
+		peer->clearing = peer->cleared = peer->clear_run = 0;
+		return false;
+	}
+	record->flags = COPY_KEEP;
+	record->body = view_of(copies->scratch + COPY_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - COPY_HEAD_LEN);
+	return true;
+}
+
 bool
 copies_fill_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
 {
@@ -308,15 +356,17 @@ copies_fill_post(struct copies *copies, struct now now, struct copies_peer *peer
 	if (peer->clear_run || peer->whole_run) {
 		record.kind = peer->clear_run ? COPY_CLEARED : COPY_WHOLE_HEARD;
 		record.run = peer->clear_run ? peer->clear_run : peer->whole_run;
+		if (peer->clear_run && peer->keeps && !tell_unsure(copies, peer, &record))
+			return false;
 	} else if ((peer->fill == COPIES_FILL_CLEARING || peer->fill == COPIES_FILL_ENDING) && now.mono_ns >= peer->fill_ns) {
 		record.kind = peer->fill == COPIES_FILL_CLEARING ? COPY_CLEAR : COPY_WHOLE;
 		record.run = peer->fill_run;
 		record.upto = peer->broken_run;
+		record.flags = peer->fill == COPIES_FILL_CLEARING && peer->little ? COPY_KEEP : 0;
+		record.message = record.flags ? peer->away.epoch : 0;
 	} else {
 		return false;
 	}
-	copies->posting = (struct copies_posting){ .peer = peer, .kind = record.kind };
-	copy_record_compose(&record, copies->scratch);
-	*post = (struct copies_post){ .member = peer->id, .head = view_of(copies->scratch, COPY_HEAD_LEN) };
+	copies_hand_out(copies, peer, &record, post);
 	return true;
 }

@@ -22,31 +22,38 @@ take(uint64_t *below, const void *named, uint64_t version)
 		}
 }
 
-/* Below which version each slot was flushed, by what this node is unsure of. */
-static void
+/* Below which version each slot was flushed, by what this node is unsure of. False: none was. `below` is all zero between messages. */
+static bool
 find(const struct copies *copies)
 {
-	memset(copies->below, 0, SLOT_COUNT * sizeof *copies->below);
+	bool any = false;
+
 	for (const struct copies_batch *batch = copies->orphans.first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
 		while (change_next(&in, &change))
-			if (change_is_flush(&change))
+			if (change_is_flush(&change)) {
 				take(copies->below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
+				any = true;
+			}
 	}
+	return any;
 }
 
 void
 copies_flushes_compose(const struct copies *copies, struct writer *out)
 {
-	find(copies);
+	if (!find(copies))
+		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		struct slot_set slots = { { 0 } };
-		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = copies->below[slot], .key = view_of((const uint8_t *)&slots, sizeof slots) };
+		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = copies->below[slot] };
+		struct slot_set slots;
 
 		if (flush.version == 0)
 			continue;
+		memset(&slots, 0, sizeof slots);
+		flush.key = view_of((const uint8_t *)&slots, sizeof slots);
 		for (uint32_t other = slot; other < SLOT_COUNT; other++)
 			if (copies->below[other] == flush.version) {
 				slot_set_add(&slots, (uint16_t)other);

@@ -5,6 +5,14 @@
 #define UNSURE_AGAIN_NS (50 * NS_PER_MS)
 #define ASK_AGAIN_NS (100 * NS_PER_MS)
 
+void
+copies_hand_out(struct copies *copies, struct copies_peer *peer, const struct copy_record *record, struct copies_post *post)
+{
+	copies->posting = (struct copies_posting){ .peer = peer, .kind = record->kind };
+	copy_record_compose(record, copies->scratch);
+	*post = (struct copies_post){ .member = peer->id, .head = view_of(copies->scratch, COPY_HEAD_LEN), .body = record->body };
+}
+
 /* All acknowledgements for a peer in one message. */
 static bool
 post_acks(struct copies *copies, struct copies_peer *peer, struct copies_post *post)
@@ -19,7 +27,7 @@ post_acks(struct copies *copies, struct copies_peer *peer, struct copies_post *p
 		const struct copies_inflow *inflow = &peer->in[stream];
 
 		copy_record_compose(&(struct copy_record){ .kind = COPY_APPLIED, .stream = (uint8_t)stream, .flags = inflow->behind ? COPY_BEHIND : 0,
-			.epoch = copies->epoch, .run = inflow->run, .message = inflow->applied }, at);
+			.epoch = copies->epoch, .run = inflow->run, .message = inflow->applied, .upto = inflow->next - 1 }, at);
 	}
 	*post = (struct copies_post){ .member = peer->id, .head = view_of(copies->scratch, (uint32_t)(at - copies->scratch)) };
 	return true;
@@ -35,7 +43,8 @@ post_to(struct copies *copies, struct now now, struct copies_peer *peer, uint32_
 		return true;
 	if (!copies->copied || !copies->named)
 		return false;
-	return (worker == 0 && (copies_fill_post(copies, now, peer, post) || copies_unsure_post(copies, now, peer, post))) ||
+	return (worker == 0 && (copies_fill_post(copies, now, peer, post) || copies_unsure_post(copies, now, peer, post) || copies_repair_post(copies, now, peer, post) ||
+	    copies_compare_post(copies, peer, post))) ||
 	    copies_changes_post(copies, now, peer, worker, post);
 }
 
@@ -82,6 +91,14 @@ copies_posted(struct copies *copies, struct now now, bool taken)
 		peer->part = posting->last ? 0 : peer->part + 1;
 		peer->skip = posting->last ? 0 : posting->keys;
 		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS : 0;
+		break;
+	case COPY_HELD:
+	case COPY_DIFFERS:
+		copies_compare_posted(copies, peer, (enum copy_kind)posting->kind);
+		break;
+	case COPY_WANT:
+	case COPY_FOUND:
+		copies_repair_posted(copies, now, peer);
 		break;
 	case COPY_CLEARED:
 		peer->clear_run = 0;

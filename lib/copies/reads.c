@@ -51,24 +51,16 @@ copies_reads_ring(struct copies *copies)
 void
 copies_reads_judge(struct copies *copies)
 {
-	const struct ring_table *table;
-	bool leads[RING_MEMBERS_MAX] = { false }; /* whether the member at a position executes requests */
+	struct slot_set ready;
 
 	if (!copies->readable_due)
 		return;
 	copies->readable_due = false;
-	table = &copies->ring->table;
-	for (uint16_t i = 0; i < copies->ring->topology.count; i++)
-		leads[i] = copies_peer_at(copies, i) && copies_peer_at(copies, i)->ready;
-	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++) {
-		uint64_t ready = 0;
-
-		for (uint64_t left = copies->copied && copies->named ? copies->whole.bits[word] : 0; left != 0; left &= left - 1) {
-			uint32_t slot = word * 64 + (uint32_t)__builtin_ctzll(left);
-
-			if ((table->synced[slot] & 1) && leads[table->owners[0][slot]])
-				ready |= left & -left;
-		}
-		atomic_store_explicit(&copies->readable.ready[word], ready, memory_order_release);
-	}
+	ready = (struct slot_set){ { 0 } };
+	for (uint16_t i = 0; copies->copied && copies->named && i < copies->peer_count; i++)
+		if (copies->peers[i].id != 0 && copies->peers[i].ready)
+			slot_set_add_all(&ready, &copies->peers[i].led);
+	slot_set_keep_all(&ready, &copies->whole);
+	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
+		atomic_store_explicit(&copies->readable.ready[word], ready.bits[word], memory_order_release);
 }

@@ -16,7 +16,7 @@ copies_batch_take(struct copies *copies, const struct copy_record *record)
 		return NULL;
 	}
 	*batch = (struct copies_batch){ .message = record->message, .upto = record->upto, .leader_ms = record->wall_ms,
-		.len = record->body.len, .size = size };
+		.len = record->body.len, .size = size, .more = record->flags & COPY_MORE, .page = record->flags & COPY_PAGE };
 	if (record->body.len > 0)
 		memcpy(batch->bytes, record->body.data, record->body.len);
 	return batch;
@@ -35,21 +35,12 @@ copies_batch_give(struct copies *copies, struct copies_batch *batch)
 static bool
 note_flushed(struct copies *copies, const struct copies_peer *peer, struct copies_batch *batch)
 {
-	uint16_t position = peer ? ring_find_id(&copies->ring->topology, peer->id) : RING_NOBODY;
-
 	if (batch->flushed)
 		return true;
 	batch->flushed = blocks_take(&copies->blocks, sizeof *batch->flushed);
 	if (!batch->flushed)
 		return false;
-	if (!peer) {
-		*batch->flushed = copies->pending;
-		return true;
-	}
-	memset(batch->flushed, 0, sizeof *batch->flushed);
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (copies_leader(copies, slot) == position)
-			slot_set_add(batch->flushed, slot);
+	*batch->flushed = peer ? peer->led : copies->pending;
 	return true;
 }
 
@@ -60,7 +51,10 @@ copies_divide(struct copies *copies, const struct copies_peer *peer, struct copi
 	struct change change;
 
 	while (change_next(&in, &change)) {
-		if (!change_is_flush(&change) && batch->mark != 0)
+		if (copies->notes)
+			copies_missed_note(copies, &change);
+		batch->compares |= change.kind == CHANGE_COMPARE; /* a message of these has no others */
+		if (!change_is_flush(&change) && !batch->compares && batch->mark != 0)
 			replica_note(&copies->readable, change.slot, batch->mark);
 		if (!change_is_flush(&change))
 			batch->workers |= 1u << slot_worker(change.slot, copies->config.worker_count);
@@ -96,7 +90,7 @@ copies_batch_start(struct copies *copies, struct copies_batch *batch, enum copyi
 
 /* The first batches of a line that have been applied are acknowledged. Until they are committed, this node is unsure of them. */
 static void
-settle_line(struct copies_peer *peer, uint32_t stream)
+settle_line(struct copies *copies, struct copies_peer *peer, uint32_t stream)
 {
 	struct copies_inflow *inflow = &peer->in[stream];
 
@@ -105,17 +99,26 @@ settle_line(struct copies_peer *peer, uint32_t stream)
 
 		inflow->applied = batch->message;
 		peer->owes |= 1u << stream;
-		copies_list_add(&inflow->unsure, batch);
+		if (batch->compares)
+			copies_compare_applied(copies, peer, batch);
+		else
+			copies_list_add(&inflow->unsure, batch);
 	}
 }
 
 static void
 go_on(struct copies *copies, struct copies_peer *peer, uint32_t stream)
 {
-	for (struct copies_batch *batch = peer->in[stream].line.first; batch; batch = batch->next)
-		if (!copies_batch_start(copies, batch, COPYING_APPLY))
-			break;
-	settle_line(peer, stream);
+	struct copies_inflow *inflow = &peer->in[stream];
+	struct copies_batch *batch = inflow->line.first, *last;
+
+	while ((last = copies_group_end(copies, batch)) != NULL) {
+		for (; batch != last->next; batch = batch->next)
+			CHECK(copies_batch_start(copies, batch, COPYING_APPLY));
+		if (last->upto > inflow->reached)
+			inflow->reached = last->upto;
+	}
+	settle_line(copies, peer, stream);
 }
 
 void
@@ -130,6 +133,7 @@ void
 copies_applied(struct copies *copies, struct copies_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
+	mail->batch->differ += mail->copying.keys;
 	mail->batch->out--; /* the next tick looks at the line that it stands in */
 	copies_mail_give(copies, mail);
 }
@@ -156,7 +160,7 @@ copies_inflow_reset(struct copies *copies, struct copies_inflow *inflow, bool al
 
 	forget_early(copies, inflow);
 	while ((batch = copies_list_take(&inflow->line)) != NULL) {
-		if (batch->out == 0 && batch->workers != 0) {
+		if (batch->out == 0 && (batch->workers != 0 || batch->compares)) {
 			copies_batch_give(copies, batch);
 			continue;
 		}
@@ -200,6 +204,15 @@ put_early(struct copies *copies, struct copies_inflow *inflow, struct copies_bat
 static bool
 take_next(struct copies *copies, struct copies_peer *peer, struct copies_inflow *inflow, struct copies_batch *batch)
 {
+	/*
+	 * A new run repeats changes. If its leader died halfway, keys would be older here than the outcomes say that this node remembers. So workers get an empty
+	 * job instead: when that is back, they have applied what they got before.
+	 */
+	if (batch->upto < inflow->reached && !batch->page && !MUTATED(&copies->config, STEPS_BACK)) {
+		batch->len = 0;
+		batch->workers = (1u << copies->config.worker_count) - 1;
+	}
+	peer->owes |= (uint32_t)batch->more << (inflow - peer->in); /* the leader hears that its group is arriving */
 	batch->mark = copies_reads_mark(copies, peer, (uint32_t)(inflow - peer->in), batch->upto);
 	if (!copies_divide(copies, peer, batch)) {
 		copies_batch_give(copies, batch);

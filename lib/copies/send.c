@@ -23,11 +23,25 @@ copies_stream_restart(struct copies *copies, struct now now, struct copies_peer 
 		stream->safe = copies->commit[worker];
 	stream->run = ++copies->run;
 	stream->next = stream->safe + 1;
-	stream->message = stream->arrived = stream->bytes_out = 0;
+	stream->message = stream->arrived = stream->received = stream->bytes_out = stream->group_bytes = stream->pages_out = 0;
 	stream->cursor = stream->safe_cursor;
 	stream->moved_ns = now.mono_ns;
 	copies_read_give(copies, stream);
 	copies->counters.runs++;
+}
+
+/* A message was acknowledged: the next one is not given up much sooner than this one took. */
+static void
+note_answered(struct copies_stream *stream, struct now now, const struct copies_sent *sent)
+{
+	uint64_t took_ns = now.mono_ns - sent->at_ns;
+
+	pace_answered(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
+	stream->retry_ns = 2 * took_ns < COPIES_RETRY_NS ? COPIES_RETRY_NS : 2 * took_ns < COPIES_RETRY_MAX_NS ? 2 * took_ns : COPIES_RETRY_MAX_NS;
+	stream->bytes_out -= sent->bytes;
+	stream->pages_out -= sent->page;
+	stream->safe = sent->more ? stream->safe : sent->upto; /* half a group is not committed */
+	stream->safe_cursor = sent->cursor;
 }
 
 static bool
@@ -40,7 +54,7 @@ is_out(const struct copies_stream *stream)
 static void
 note_safe(struct copies_stream *stream)
 {
-	if (is_out(stream) || stream->next == 0)
+	if (is_out(stream) || stream->next == 0 || stream->group_bytes > 0)
 		return;
 	stream->safe = stream->next - 1;
 	stream->safe_cursor = stream->cursor;
@@ -61,18 +75,16 @@ copies_arrived(struct copies *copies, struct now now, struct copies_peer *peer, 
 		stream->behind = true;
 		return;
 	}
+	if (record->upto > stream->received && record->upto <= stream->message) {
+		stream->received = record->upto;
+		stream->moved_ns = stream->heard_ns = now.mono_ns;
+	}
 	if (record->message <= stream->arrived)
 		return;
-	for (uint64_t m = stream->arrived + 1; m <= record->message; m++) {
-		const struct copies_sent *sent = sent_at(stream, m);
-
-		stream->bytes_out -= sent->bytes;
-		stream->safe = sent->upto;
-		stream->safe_cursor = sent->cursor;
-	}
+	for (uint64_t m = stream->arrived + 1; m <= record->message; m++)
+		note_answered(stream, now, sent_at(stream, m));
 	stream->arrived = record->message;
 	stream->moved_ns = stream->heard_ns = now.mono_ns;
-	stream->retry_ns = COPIES_RETRY_NS;
 	stream->behind = false;
 	stream->waits = is_out(stream);
 	if (peer->silent) {
@@ -97,6 +109,7 @@ copies_commit(struct copies *copies)
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		uint64_t upto = store_told(copies->config.store, w), commit = copies->commit[w];
 
+		copies_missed_written(copies, w, upto);
 		if (copies->copied && !copies->settled && !MUTATED(&copies->config, COMMIT_UNSETTLED))
 			continue; /* workers may still write in slots that went to others */
 		for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++)
@@ -132,6 +145,7 @@ change_of(const struct store_change *told)
 	change.expiry_ms = item_expiry_ms(told->item);
 	change.client_flags = told->item->client_flags;
 	change.state = item_state(told->item);
+	change.cas = item_own_cas(told->item);
 	return change;
 }
 
@@ -156,20 +170,29 @@ compose_told(const struct store_change *told, struct writer *out)
 }
 
 /*
- * Writes changes from stream->next to `upto`, as many as a message takes. Returns the number of the first one that was not looked at.
+ * Writes changes from stream->next to `upto`, as many as a message takes. Returns the number of the first one that was not looked at. *more: that one
+ * belongs to the last one in the message.
  */
 static uint64_t
-compose_changes(const struct copies *copies, const struct copies_peer *peer, uint32_t worker, uint64_t upto, struct writer *out)
+compose_changes(const struct copies *copies, const struct copies_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
 {
-	const uint8_t *start = out->at;
-	uint64_t number = peer->out[worker].next;
+	const struct copies_stream *stream = &peer->out[worker];
+	uint32_t len = pace_window(&stream->pace) / 2 < COPIES_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : COPIES_MESSAGE_LEN;
+	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : len); /* the end of a long group has a message of its own */
+	uint64_t number = stream->next;
 
 	for (; number <= upto; number++) {
 		struct store_change told;
+		bool joined;
 
 		store_change(copies->config.store, worker, number, &told);
-		if (concerns(peer, &told) && ((out->at - start) > COPIES_MESSAGE_LEN || !compose_told(&told, out)))
+		if (!concerns(peer, &told))
+			continue;
+		joined = copies_is_joined(copies, worker, number, &told);
+		if ((out->at > enough && !joined) || !compose_told(&told, out)) {
+			*more = joined && stream->group_bytes < COPIES_GROUP_BYTES;
 			break;
+		}
 	}
 	return number;
 }
@@ -178,7 +201,7 @@ compose_changes(const struct copies *copies, const struct copies_peer *peer, uin
 static uint64_t
 limit_of(const struct copies *copies, const struct copies_stream *stream, uint32_t worker)
 {
-	uint64_t told = store_told(copies->config.store, worker);
+	uint64_t told = copies_sendable(copies, worker);
 
 	return stream->read && stream->read->copying.written < told ? stream->read->copying.written : told;
 }
@@ -187,7 +210,7 @@ static bool
 is_open(const struct copies_peer *peer, const struct copies_stream *stream)
 {
 	return (peer->synced || peer->fill >= COPIES_FILL_READING) && stream->message - stream->arrived < COPIES_WINDOW &&
-	    stream->bytes_out < COPIES_WINDOW_BYTES && (!stream->read || stream->read_done);
+	    (stream->bytes_out < pace_window(&stream->pace) || stream->group_bytes > 0) && (!stream->read || stream->read_done);
 }
 
 bool
@@ -196,7 +219,7 @@ copies_stream_due(const struct copies *copies, const struct copies_peer *peer, u
 	const struct copies_stream *stream = &peer->out[worker];
 
 	return is_open(peer, stream) && (stream->next <= limit_of(copies, stream, worker) ||
-	    (stream->read && store_told(copies->config.store, worker) >= stream->read->copying.written));
+	    (stream->read && copies_sendable(copies, worker) >= stream->read->copying.written));
 }
 
 /*
@@ -227,8 +250,8 @@ hand_out(struct copies *copies, struct now now, struct copies_peer *peer, uint32
 {
 	const struct copies_stream *stream = &peer->out[worker];
 	struct copies_posting *posting = &copies->posting;
-	bool ready = copies_is_ready(copies);
-	struct copy_record record = { .kind = COPY_CHANGES, .stream = (uint8_t)worker, .flags = ready ? COPY_READY : 0, .epoch = copies->epoch,
+	uint8_t flags = (uint8_t)((copies_is_ready(copies) ? COPY_READY : 0) | (posting->more ? COPY_MORE : 0) | (posting->page ? COPY_PAGE : 0));
+	struct copy_record record = { .kind = COPY_CHANGES, .stream = (uint8_t)worker, .flags = flags, .epoch = copies->epoch,
 		.run = stream->run, .message = posting->numbered ? stream->message + 1 : 0, .upto = posting->next - 1,
 		.committed = published(copies, worker), .wall_ms = now.wall_ms, .body = body };
 
@@ -242,6 +265,16 @@ hand_out(struct copies *copies, struct now now, struct copies_peer *peer, uint32
 		.tag = posting->numbered ? COPIES_TAG | (uint64_t)(peer - copies->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
 }
 
+/*
+ * A part of a fill need not wait for the changes before it: nobody counts on these slots yet, and when the changes have followed, the keys are right again. So
+ * parts and changes take turns, and a fill has half of the stream however much is written.
+ */
+static bool
+is_page_next(const struct copies_stream *stream)
+{
+	return stream->read && stream->read->copying.kind != COPYING_COMPARE && stream->live_bytes == 0 && stream->group_bytes == 0;
+}
+
 bool
 copies_changes_post(struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post)
 {
@@ -251,7 +284,7 @@ copies_changes_post(struct copies *copies, struct now now, struct copies_peer *p
 
 	*posting = (struct copies_posting){ .next = stream->next };
 	if (copies_stream_due(copies, peer, worker)) {
-		uint64_t next = compose_changes(copies, peer, worker, limit_of(copies, stream, worker), &out);
+		uint64_t next = is_page_next(stream) ? stream->next : compose_changes(copies, peer, worker, limit_of(copies, stream, worker), &out, &posting->more);
 		uint32_t len = (uint32_t)(out.at - copies->scratch) - COPY_HEAD_LEN;
 
 		posting->next = next;
@@ -261,7 +294,9 @@ copies_changes_post(struct copies *copies, struct now now, struct copies_peer *p
 			return true;
 		}
 		stream->next = next; /* nothing of it concerns this peer */
-		if (stream->read && next > stream->read->copying.written) {
+		if (stream->read && next > stream->read->copying.written && stream->read->copying.kind == COPYING_COMPARE && stream->read->copying.out_len == 0) {
+			copies_read_give(copies, stream);
+		} else if (stream->read && (next > stream->read->copying.written || is_page_next(stream))) {
 			posting->numbered = posting->page = true;
 			hand_out(copies, now, peer, worker, view_of(stream->read->copying.out, stream->read->copying.out_len), post);
 			return true;
@@ -300,12 +335,22 @@ copies_changes_posted(struct copies *copies, struct now now)
 	}
 	copies_stream_waits(stream, now);
 	stream->next = posting->next;
-	if (posting->page) {
+	if (posting->page && stream->read->copying.kind == COPYING_COMPARE) {
+		copies->counters.compared += stream->read->copying.keys;
+	} else if (posting->page) {
 		peer->filled.bytes += posting->bytes;
 		stream->cursor = stream->read->copying.cursor;
-		copies_read_give(copies, stream);
+		stream->read_upto = stream->read->copying.written;
+		stream->live_bytes = posting->bytes;
+	} else {
+		stream->live_bytes -= posting->bytes < stream->live_bytes ? posting->bytes : stream->live_bytes;
 	}
-	*sent_at(stream, ++stream->message) = (struct copies_sent){ .upto = stream->next - 1, .cursor = stream->cursor, .bytes = posting->bytes };
+	if (posting->page)
+		copies_read_give(copies, stream);
+	*sent_at(stream, ++stream->message) = (struct copies_sent){ .upto = stream->next - 1, .cursor = stream->cursor, .at_ns = now.mono_ns,
+		.bytes = posting->bytes, .bytes_out = stream->bytes_out + posting->bytes, .more = posting->more, .page = posting->page };
+	stream->pages_out += posting->page;
+	stream->group_bytes = posting->more ? stream->group_bytes + posting->bytes : 0;
 	stream->bytes_out += posting->bytes;
 	copies->counters.bytes_out += posting->bytes;
 	copies->counters.changes_out++;
@@ -321,12 +366,23 @@ is_stuck(const struct copies *copies, const struct copies_peer *peer, uint32_t w
 	return !peer->synced && peer->out[worker].waits && !is_out(&peer->out[worker]) && copies_stream_due(copies, peer, worker);
 }
 
+/* The link loses nothing without saying so. Only a replica does, so there is no hurry to repeat what may just be long: once before it counts as silent is enough. */
+static uint64_t
+patience_ns(const struct copies *copies, const struct copies_stream *stream)
+{
+	uint64_t way_ns = stream->behind ? 0 : (uint64_t)stream->bytes_out * PACE_BYTE_NS;
+
+	return stream->retry_ns + (way_ns < copies->config.silent_ns / 2 ? way_ns : copies->config.silent_ns / 2);
+}
+
 void
 copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *peer)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		struct copies_stream *stream = &peer->out[w];
 
+		if (!is_out(stream) && !stream->read && stream->next > store_told(copies->config.store, w))
+			stream->waits = false; /* what was on its way is not repeated: it was only to be compared */
 		if (!is_out(stream) && !is_stuck(copies, peer, w))
 			continue;
 		if (now.mono_ns >= stream->heard_ns + copies->config.silent_ns && !peer->silent && must_have(copies, peer)) {
@@ -337,9 +393,10 @@ copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *p
 			peer->silent = true;
 			copies->reports_due = true;
 		}
-		if (!is_out(stream) || now.mono_ns < stream->moved_ns + stream->retry_ns)
+		if (!is_out(stream) || now.mono_ns < stream->moved_ns + patience_ns(copies, stream))
 			continue;
 		stream->retry_ns = 2 * stream->retry_ns < COPIES_RETRY_MAX_NS ? 2 * stream->retry_ns : COPIES_RETRY_MAX_NS;
+		pace_timed_out(&stream->pace);
 		copies_stream_restart(copies, now, peer, w);
 	}
 }

@@ -2,7 +2,9 @@
  * state.h - what the files of lib/copies share; nobody else includes this.
  *
  * Parts: copies.c (tables, time, life), send.c (changes to replicas, commits), receive.c (changes of leaders), takeover.c (a new leader and what
- *   owners are unsure of), flushes.c (flushes among that), reads.c (what replicas may answer), fill.c (owners that are not in sync), lineage.c (whose writes this node
+ *   owners are unsure of), flushes.c (flushes among that), groups.c (changes that belong together), reads.c (what replicas may answer), fill.c (owners that are not in sync), missed.c and backlog.c (those
+ *   that were away for a moment), compare.c (whether owners have the same), repair.c (keys that the leader has
+ *   evicted), lineage.c (whose writes this node
  *   remembers), post.c (one message after the other), view.c and census.c (what people see).
  * Threads: none. Memory: struct copies'.
  */
@@ -14,6 +16,8 @@
 #include "copies/copies.h"
 
 #define COPIES_TAG (1ull << 63)
+/* A stream's cursor while it fills: with this bit, a position in the backlog. */
+#define COPIES_NAMED (1ull << 61)
 
 static inline void
 copies_list_add(struct copies_list *list, struct copies_batch *batch)
@@ -62,6 +66,11 @@ void copies_mail_give(struct copies *copies, struct copies_mail *mail);
 /* Whether workers have nothing staged any more in slots that went to others. */
 bool copies_is_drained(const struct copies *copies);
 
+/* post.c */
+
+/* A message of one record, whose head stands in `scratch` until copies_posted(). Its body may stand behind that. */
+void copies_hand_out(struct copies *copies, struct copies_peer *peer, const struct copy_record *record, struct copies_post *post);
+
 /* send.c */
 
 /* Messages of the stream begin anew, behind what has arrived. */
@@ -77,6 +86,19 @@ void copies_stream_waits(struct copies_stream *stream, struct now now);
 void copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *peer);
 /* Whether there is something that copies_changes_post would tell now. */
 bool copies_stream_due(const struct copies *copies, const struct copies_peer *peer, uint32_t worker);
+
+/* groups.c */
+
+/* Whether a replica may not have the change before this one without this one. */
+bool copies_is_joined(const struct copies *copies, uint32_t worker, uint64_t number, const struct store_change *change);
+/* The last change of a worker that may be sent: it ends a group. */
+uint64_t copies_sendable(const struct copies *copies, uint32_t worker);
+/* Workers are about to stage the keys of copies->again. */
+void copies_tail_begin(struct copies *copies);
+/* One of these jobs is back. stuck: it cannot go on before something is committed. */
+void copies_tail_staged(struct copies *copies, uint32_t worker, uint64_t written, bool stuck);
+/* Replica: the last batch of the group that begins with this one. NULL: it is not here yet, or there are not mails enough for all of it. */
+struct copies_batch *copies_group_end(const struct copies *copies, struct copies_batch *first);
 
 /* receive.c */
 
@@ -130,6 +152,8 @@ void copies_orphans_sweep(struct copies *copies);
  * came with them may be wrong.
  */
 void copies_doubt(struct copies_list *list);
+/* Keys to be staged once more. False: no memory. */
+bool copies_again(struct copies *copies, const struct copy_record *record);
 /* Moves changes to the orphans whose slots have another leader than the one that sent them; `from` leads at a position. */
 void copies_orphans_add(struct copies *copies, struct copies_list *list, uint16_t from);
 
@@ -146,6 +170,9 @@ void copies_fill_tick(struct copies *copies, struct now now, struct copies_peer 
 void copies_fill_break(struct copies *copies, struct now now, struct copies_peer *peer);
 void copies_fill_answered(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
 void copies_read_out(struct copies *copies, struct copies_mail *mail);
+/* A buffer for something that a worker reads out; NULL: all are in use. */
+struct copies_mail *copies_read_take(struct copies *copies, enum copying_kind kind);
+void copies_read_end(struct copies *copies, struct copies_mail *mail);
 /* The part that was read out for a stream is not needed any more. */
 void copies_read_give(struct copies *copies, struct copies_stream *stream);
 /* Owner: a leader is about to fill us. */
@@ -158,6 +185,55 @@ copies_is_ready(const struct copies *copies)
 {
 	return copies->settled && !copies->any_pending;
 }
+
+/* missed.c */
+
+/* Another table: who is away now. `former` is the epoch of the table before. follows: nothing was decided between the two that this node does not know. */
+void copies_missed_ring(struct copies *copies, uint64_t former, bool follows);
+/* A change that this node has made or was told. Costs little while nobody is away (copies->notes). */
+void copies_missed_note(struct copies *copies, const struct change *change);
+/* A worker's writes up to this one, before they are committed. */
+void copies_missed_written(struct copies *copies, uint32_t worker, uint64_t upto);
+/* Nothing that anybody has in these slots can be completed. */
+void copies_missed_forget(struct copies *copies, const struct slot_set *slots);
+/* Owner: whether it has what it needs to get only what it missed of these slots since an epoch, and can say of what it is unsure in one message. */
+bool copies_missed_keeps(const struct copies *copies, const struct slot_set *slots, uint64_t epoch);
+/* Writes the names of keys of which it is unsure. False: there are too many by now. */
+bool copies_missed_tell(const struct copies *copies, const struct slot_set *slots, struct writer *out);
+/* Leader: whether it knows all that a peer missed. */
+bool copies_missed_is_little(const struct copies *copies, const struct copies_peer *peer);
+/* The peer says of what it is unsure. False: the leader does not know any more what it missed. */
+bool copies_missed_told(struct copies *copies, struct copies_peer *peer, struct view names);
+/* The next names for a worker, in COPIES_NAMES_LEN bytes of room. False: they are not there any more. */
+bool copies_missed_read(struct copies *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct copying *job);
+
+/* compare.c */
+
+void copies_compare_tick(struct copies *copies, struct now now, struct copies_peer *peer);
+uint64_t copies_compare_deadline(const struct copies *copies);
+/* A worker has read out what is to be compared. */
+void copies_compare_read(struct copies *copies, struct copies_mail *mail);
+/* Replica: a batch that compares has been applied. */
+void copies_compare_applied(struct copies *copies, struct copies_peer *peer, struct copies_batch *batch);
+/* HELD and DIFFERS. */
+void copies_compare_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
+bool copies_compare_post(struct copies *copies, struct copies_peer *peer, struct copies_post *post);
+void copies_compare_posted(struct copies *copies, struct copies_peer *peer, enum copy_kind kind);
+/* Another life of the peer. */
+void copies_compare_forget(struct copies *copies, struct copies_peer *peer);
+
+/* repair.c */
+
+void copies_repair_tick(struct copies *copies, struct now now);
+/* WANT and FOUND. */
+void copies_repair_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
+bool copies_repair_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
+void copies_repair_posted(struct copies *copies, struct now now, struct copies_peer *peer);
+/* A worker has stored what was found; it has looked what there is of a key that a leader wants. */
+void copies_repaired(struct copies *copies, struct copies_mail *mail);
+void copies_want_read(struct copies *copies, struct copies_mail *mail);
+/* Another life of the peer. */
+void copies_repair_forget(struct copies *copies, struct copies_peer *peer);
 
 /* lineage.c */
 

@@ -197,19 +197,18 @@ copies_unsure_post(struct copies *copies, struct now now, struct copies_peer *pe
 {
 	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
 	struct copy_record record = { .kind = COPY_UNSURE, .epoch = copies->epoch, .message = peer->part };
-	struct copies_posting *posting = &copies->posting;
 	uint32_t keys = peer->skip;
+	bool last;
 
 	if (!copies->reported || !peer->leads || peer->ready || now.mono_ns < peer->unsure_ns)
 		return false;
-	*posting = (struct copies_posting){ .peer = peer, .kind = COPY_UNSURE };
-	posting->last = compose_unsure(copies, ring_find_id(&copies->ring->topology, peer->id), &keys, &out);
-	posting->keys = keys;
-	record.upto = posting->last ? peer->part + 1 : 0;
+	last = compose_unsure(copies, ring_find_id(&copies->ring->topology, peer->id), &keys, &out);
+	record.upto = last ? peer->part + 1 : 0;
 	record.committed = copies->heir_quiet_ns > now.mono_ns ? (copies->heir_quiet_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
 	record.body = view_of(copies->scratch + COPY_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - COPY_HEAD_LEN);
-	copy_record_compose(&record, copies->scratch);
-	*post = (struct copies_post){ .member = peer->id, .head = view_of(copies->scratch, COPY_HEAD_LEN), .body = record.body };
+	copies_hand_out(copies, peer, &record, post);
+	copies->posting.last = last;
+	copies->posting.keys = keys;
 	return true;
 }
 
@@ -223,7 +222,7 @@ give_again(struct copies *copies)
 
 	copies->again = (struct copies_list){ NULL, NULL };
 	while ((batch = copies_list_take(&all)) != NULL) {
-		batch->workers = 0;
+		batch->workers = batch->staging = 0;
 		if (batch->out > 0)
 			copies_list_add(&copies->again, batch);
 		else
@@ -238,7 +237,7 @@ expect_owners(struct copies *copies, uint16_t slot, uint64_t quiet_ns, bool foll
 	uint16_t before = copies_before(copies, slot);
 	struct copies_peer *former = before == RING_NOBODY ? NULL : copies_peer_at(copies, before);
 
-	for (unsigned n = 1; n < copies->ring->table.owner_count; n++) {
+	for (unsigned n = 1; n < ring_places(&copies->ring->table, slot); n++) {
 		struct copies_peer *peer = copies_peer_at(copies, ring_owner(&copies->ring->table, slot, n));
 
 		if (peer && ring_is_synced(&copies->ring->table, slot, n))
@@ -254,6 +253,8 @@ void
 copies_takeover_begin(struct copies *copies, uint64_t quiet_ns, bool unfinished, bool follows)
 {
 	give_again(copies);
+	copies->tail.open = 0;
+	copies->tail.begun = false;
 	if (unfinished && copies->quiet_ns > copies->old_quiet_ns)
 		copies->old_quiet_ns = copies->quiet_ns;
 	copies->quiet_ns = quiet_ns;
@@ -266,9 +267,8 @@ copies_takeover_begin(struct copies *copies, uint64_t quiet_ns, bool unfinished,
 			expect_owners(copies, slot, quiet_ns, follows);
 }
 
-/* Keys to be staged once more. False: no memory. */
-static bool
-add_again(struct copies *copies, const struct copy_record *record)
+bool
+copies_again(struct copies *copies, const struct copy_record *record)
 {
 	struct copies_batch *batch;
 
@@ -281,6 +281,7 @@ add_again(struct copies *copies, const struct copy_record *record)
 		copies_batch_give(copies, batch);
 		return true;
 	}
+	batch->staging = batch->workers;
 	copies_list_add(&copies->again, batch);
 	copies->counters.unsure++;
 	return true;
@@ -297,7 +298,7 @@ copies_unsure_came(struct copies *copies, struct now now, struct copies_peer *pe
 		peer->ready_told = false; /* it asks again, as it did not hear that we are ready */
 		return;
 	}
-	if (!add_again(copies, record))
+	if (!copies_again(copies, record))
 		return;
 	peer->parts |= 1ull << record->message;
 	if (record->upto > 0)
@@ -311,7 +312,11 @@ copies_staged_again(struct copies *copies, struct copies_mail *mail)
 {
 	uint32_t worker = mail->mail.to;
 
+	if (mail->copying.cursor == COPYING_END)
+		mail->batch->staging &= ~(1u << worker);
+	copies_tail_staged(copies, worker, mail->copying.written, mail->copying.cursor == mail->cursor);
 	if (mail->copying.cursor != COPYING_END) {
+		mail->cursor = mail->copying.cursor;
 		copies_mail_to(copies, mail, worker);
 		return;
 	}
@@ -348,7 +353,17 @@ copies_quiet(struct copies *copies, uint64_t member)
 		peer->quiet = true;
 }
 
-/* All owners in sync have told what they are unsure of, and no former leader answers any more. */
+/* All owners in sync have told what they are unsure of, this node among them. */
+static bool
+has_heard_all(const struct copies *copies)
+{
+	for (uint16_t i = 0; i < copies->peer_count && !MUTATED(&copies->config, UNSURE_NOT_ASKED); i++)
+		if (copies->peers[i].id != 0 && copies->peers[i].expected && !has_said_all(&copies->peers[i]))
+			return false;
+	return copies->reported;
+}
+
+/* No former leader answers any more. */
 static bool
 is_quiet(const struct copies *copies, struct now now)
 {
@@ -357,11 +372,8 @@ is_quiet(const struct copies *copies, struct now now)
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
 		const struct copies_peer *peer = &copies->peers[i];
 
-		if (peer->id == 0 || has_said_all(peer))
-			continue;
-		if (peer->expected && !MUTATED(&copies->config, UNSURE_NOT_ASKED))
-			return false;
-		left &= !peer->former || peer->quiet;
+		if (peer->id != 0 && !has_said_all(peer))
+			left &= !peer->former || peer->quiet;
 	}
 	if (MUTATED(&copies->config, LEASE_NOT_AWAITED))
 		return true;
@@ -402,7 +414,7 @@ report(struct copies *copies)
 
 		last = compose_unsure(copies, self, &skip, &out);
 		record.body.len = (uint32_t)(out.at - copies->scratch);
-		if (!add_again(copies, &record)) {
+		if (!copies_again(copies, &record)) {
 			copies->reported = false; /* once more, when there is memory */
 			return;
 		}
@@ -433,9 +445,12 @@ copies_takeover_tick(struct copies *copies, struct now now)
 	copies_clear_start(copies);
 	if (!copies->reported && copies->cleared && copies_is_drained(copies))
 		report(copies);
-	if (copies->cleared) /* or what this table declares empty would go to the replicas */
+	if (copies->any_pending && !copies->tail.begun && has_heard_all(copies))
+		copies_tail_begin(copies);
+	/* Not before slots are cleared, or what this table declares empty would go to the replicas. */
+	if (copies->cleared && (copies->tail.begun || !copies->any_pending))
 		go_on_again(copies);
-	if (copies->reported && copies->any_pending && is_quiet(copies, now) && is_equal(copies))
+	if (copies->tail.begun && copies->any_pending && is_quiet(copies, now) && is_equal(copies))
 		finish(copies);
 	copies_orphans_sweep(copies);
 }

@@ -58,8 +58,10 @@ progress_of(const struct copies *copies, const struct copies_peer *peer)
 	for (uint32_t w = 0; w < workers; w++) {
 		const struct copies_stream *stream = &peer->out[w];
 
-		if (stream->safe_cursor == COPYING_END)
+		if (stream->safe_cursor >= COPYING_OUTCOMES)
 			sum += 1000;
+		else if (stream->safe_cursor & COPIES_NAMED)
+			sum += ((stream->safe_cursor & ~COPIES_NAMED) - peer->away.from) * 1000 / (peer->names_end - peer->away.from + 1);
 		else if (stream->positions > 0)
 			sum += stream->safe_cursor * 1000 / stream->positions;
 	}
@@ -95,6 +97,7 @@ show_replica(const struct copies *copies, struct now now, const struct copies_pe
 void
 copies_view(const struct copies *copies, struct now now, struct copies_view *view)
 {
+	view->paused = copies->paused;
 	view->own = slot_set_count(&copies->own);
 	view->pending = slot_set_count(&copies->pending);
 	view->counters = copies->counters;

@@ -25,6 +25,7 @@ struct copies_replica {
 };
 
 struct copies_view {
+	bool paused;              /* nobody is filled by this node for now */
 	uint32_t own, pending;    /* slots that this node executes; slots that it leads and does not execute yet */
 	struct copies_counters counters;
 	uint16_t count;

@@ -175,7 +175,7 @@ forward_ask_compose(struct forward *forward, struct now now, const struct forwar
 		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = call->ops };
 
 	if (call->job->inner)
-		forward_memcached_parse(forward, now, call->job->mail);
+		forward_memcached_parse(forward, now, call->job);
 	batch_head_compose(&out, (uint32_t)__builtin_popcountll(call->ops), now);
 	for (uint64_t left = call->ops; left != 0; left &= left - 1) {
 		uint32_t i = (uint32_t)__builtin_ctzll(left);

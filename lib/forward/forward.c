@@ -127,6 +127,10 @@ tell(struct forward_job *job, uint64_t ops, enum op_status status)
 void
 forward_fail(struct forward_job *job, uint64_t ops, enum op_status status)
 {
+	if (ops & job->doubtful) { /* this time nobody has executed it */
+		tell(job, ops & job->doubtful, OP_STATUS_OWNER_TIMEOUT);
+		ops &= ~job->doubtful;
+	}
 	tell(job, ops & job->flushes, OP_STATUS_PARTIAL);
 	tell(job, ops & ~job->flushes, status);
 }
@@ -330,7 +334,7 @@ parse(struct forward *forward, struct now now, const struct forward_job *job)
 	uint32_t count;
 
 	if (job->inner)
-		return forward_memcached_parse(forward, now, job->mail);
+		return forward_memcached_parse(forward, now, job);
 	if (job->ask)
 		return forward_ask_parse(forward, job);
 	if (!forward_parse(forward, now, job->mail, &count))
@@ -510,7 +514,7 @@ ask_again(struct forward *forward, struct now now, struct forward_job *job, uint
 }
 
 void
-forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops)
+forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops, enum op_status why)
 {
 	struct forward_call *call = call_take(forward, job, member, ops);
 
@@ -519,6 +523,7 @@ forward_wait(struct forward *forward, struct now now, struct forward_job *job, u
 		return;
 	}
 	call->state = FORWARD_WAITING;
+	call->why = (uint8_t)why;
 	call->retry_ns = now.mono_ns + FORWARD_RETRY_NS;
 	queue_add(&forward->waiting, call);
 }
@@ -537,7 +542,7 @@ on_stale(struct forward *forward, struct now now, const struct forward_call *cal
 	else if (forward->ring->topology.epoch != call->epoch)
 		ask_again(forward, now, job, ops);
 	else
-		forward_wait(forward, now, job, call->member, ops);
+		forward_wait(forward, now, job, call->member, ops, OP_STATUS_STALE_EPOCH);
 }
 
 /* Frames of lengths that a packet can have, a tag's room included, to the last byte. */
@@ -607,8 +612,10 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 		forward_call_fail(forward, call, ops, record->status);
 		return;
 	}
-	if (!call->pull)
+	if (!call->pull && (ops & call->job->flushes)) {
+		forward_call_fail(forward, call, ops & call->job->flushes & ops_of(call, forward_flushes_refused(now, call, record->body)), OP_STATUS_BUSY);
 		ops &= ~call->job->flushes;
+	}
 	if (ops != 0)
 		ops &= ~keep_results(forward, now, call, ops, record->body);
 	if (call->pull)
@@ -648,22 +655,42 @@ forward_answer(struct forward *forward, struct now now, uint64_t from, const str
 	forward_finish_if_done(forward, now, job);
 }
 
-/* It will not answer: what only reads is asked again, of what writes nobody knows. */
+/*
+ * Which operations of a call may be asked for again though they may have been executed: reads, and numbered writes where all owners know which of them were. Streams
+ * repeat their writes by themselves (serve/ask.h).
+ */
+static uint64_t
+find_repeatable(struct forward *forward, struct now now, const struct forward_call *call)
+{
+	struct forward_job *job = call->job;
+	uint32_t count;
+
+	if (job->mail->target || call->pull)
+		return 0;
+	count = parse(forward, now, job);
+	if (forward->ring && forward->ring->exact && !job->ask && (call->ops & job->flushes) == 0 && forward_is_numbered(forward, count, call->ops)) {
+		job->doubtful |= call->ops & ~job->reads;
+		return job->inner ? forward_repeatable(forward, count, call->ops) : call->ops; /* memcached promises the order of a frame */
+	}
+	return forward_repeatable(forward, count, call->ops) & job->reads;
+}
+
+/* It will not answer: some operations are asked for again, of others nobody knows. */
 static void
 on_lost(struct forward *forward, struct now now, struct forward_call *call)
 {
 	struct forward_job *job = call->job;
-	uint64_t reads = job->mail->target || call->pull ? 0 : forward_repeatable(forward, parse(forward, now, job), call->ops) & job->reads;
+	uint64_t again = find_repeatable(forward, now, call);
 
 	if (call->pull)
 		job->pull_status = OP_STATUS_CHANGED; /* as for a new owner */
 	else
-		forward_call_fail(forward, call, call->ops & ~reads, OP_STATUS_OWNER_TIMEOUT);
+		forward_call_fail(forward, call, call->ops & ~again, OP_STATUS_OWNER_TIMEOUT);
 	forward_call_end(forward, call);
-	if (reads != 0 && forward->ring)
-		ask_again(forward, now, job, reads);
+	if (again != 0 && forward->ring)
+		ask_again(forward, now, job, again);
 	else
-		forward_fail(job, reads, OP_STATUS_OWNER_TIMEOUT);
+		forward_fail(job, again, OP_STATUS_OWNER_TIMEOUT);
 	forward_finish_if_done(forward, now, job);
 }
 
@@ -692,6 +719,10 @@ forward_lost(struct forward *forward, struct now now, uint64_t tag)
 void
 forward_gone(struct forward *forward, struct now now, uint64_t member)
 {
+	uint16_t position = forward->ring ? ring_find_id(&forward->ring->topology, member) : RING_NOBODY;
+
+	if (position != RING_NOBODY)
+		forward->gone_ns[forward->ring->topology.members[position].index] = now.mono_ns;
 	for (uint32_t i = 0; i < FORWARD_CALLS_MAX; i++)
 		if (forward->calls[i].state == FORWARD_ASKED && forward->calls[i].member == member)
 			on_lost(forward, now, &forward->calls[i]);
@@ -726,7 +757,7 @@ static enum op_status
 status_of(const struct forward_call *call)
 {
 	return call->state == FORWARD_ASKED ? OP_STATUS_OWNER_TIMEOUT :
-	    call->state == FORWARD_WAITING ? OP_STATUS_STALE_EPOCH : OP_STATUS_BUSY;
+	    call->state == FORWARD_WAITING ? call->why : OP_STATUS_BUSY;
 }
 
 static void
@@ -793,7 +824,7 @@ follow_leaders(struct forward *forward, struct now now)
 	for (uint32_t i = 0; i < FORWARD_CALLS_MAX; i++) {
 		struct forward_call *call = &forward->calls[i];
 
-		if (call->state == FORWARD_ASKED && !call->pull && !call->job->inner && call->job->mail->target == 0 &&
+		if (call->state == FORWARD_ASKED && !call->pull && (!call->job->inner || call->job->batch) && call->job->mail->target == 0 &&
 		    (call->ops & call->job->flushes) == 0 && call->epoch != forward->ring->topology.epoch && is_moved(forward, now, call))
 			on_lost(forward, now, call);
 	}

@@ -17,7 +17,8 @@
  *   memcached mails (memcached.c): commands become native operations, in frames of their
  *   owners; results become the mail's `answers`. Commands before a flush are asked before it, those
  *   behind it after it. The rest of a large value is pulled by ranges; every round is a new deadline. A frame with a
- *   command that says more, or is told more, than native words can, goes to each owner as a batch, as asks do.
+ *   command that says more, or is told more, than native words can, goes to each owner as a batch, as asks do. So does one
+ *   with writes where slots have copies: they get numbers here, so that the next leader can be asked for them.
  *   Mails of asks (ask.c), for connections: the requests are the ask's own, and go to their owners in
  *   batches (proto/peer/batch.h); responses go into the ask, and their values into blocks that are lent until the worker
  *   has composed. For another node's requests there is an ask of our own, which the workers run.
@@ -97,6 +98,7 @@ struct forward_call {
 	uint32_t pull_from;                    /* offset of the first range */
 	bool pull;                             /* ops are ranges of the job's pull_op */
 	uint8_t state;                         /* enum forward_call_state */
+	uint8_t why;                           /* waiting: status if nothing comes of it */
 };
 
 struct forward_job {
@@ -105,12 +107,14 @@ struct forward_job {
 	struct forward_call *calls;
 	uint64_t start_ns, deadline_ns;
 	uint64_t reads, flushes;            /* operations, of those kinds */
+	uint64_t doubtful;                  /* writes that may have been executed: they were asked for, and then again */
 	uint64_t flush_epoch;               /* of the table by which flushes were asked of all; 0: none was */
 	uint64_t told;                      /* operations whose status stands below */
 	uint8_t statuses[FRAME_OPS_MAX];
 	/* memcached */
 	bool inner;
 	bool batch;                         /* some command says, or asks for, what native words do not: all go in batches */
+	uint64_t sequence;                  /* number of its first command, if writes are numbered; else 0 */
 	uint8_t tries, pull_shift;
 	uint8_t pull_op;
 	uint8_t pull_status;                /* of the round under way; OK so far */
@@ -151,6 +155,7 @@ struct forward_ask {
 struct forward_frame {
 	struct mail mail; /* first: a mail that comes home is one of these */
 	uint64_t member, call;    /* who asked, and its number for it */
+	uint8_t repairs;          /* keys that replicas are being asked for, before it is run (repair.c) */
 };
 
 /* An answer without a mail: nothing was run. */
@@ -176,17 +181,20 @@ struct forward {
 	const struct ring_snapshot *ring; /* NULL: none yet */
 	uint16_t self;                    /* our position in it */
 	uint64_t replaced[RING_MEMBERS_MAX / 64]; /* bit i: member i leads slots of which others have everything, too */
+	uint64_t gone_ns[RING_MEMBERS_MAX];       /* by node index: since when a member is known to be gone, if it is */
 	struct forward_job *jobs, *free_jobs, *first_job, *last_job;
 	struct forward_call *calls, *free_calls;
 	struct forward_queue { struct forward_call *first, *last; } queued, waiting;
 	struct mail_pool mails; /* each a struct forward_frame */
 	struct mail_line mail, home;      /* to be mailed; answers to be posted */
+	struct mail_line missing;         /* frames with keys of which replicas are to be asked */
 	struct mail_line home_aside;      /* answers for clogged members */
 	struct forward_refusal *refusals;
 	uint32_t refusal_first, refusal_count;
 	uint64_t clogged[FORWARD_CLOGGED_MAX]; /* members whose answers wait until again_ns */
 	uint32_t clogged_count;
 	uint64_t again_ns;
+	uint64_t sequence;                /* the last one that a memcached job got */
 	/* the message last handed out */
 	enum { FORWARD_NOTHING, FORWARD_REFUSAL, FORWARD_HOME, FORWARD_BATCH, FORWARD_CALL } posting;
 	uint8_t head[CALL_RECORD_LEN];
@@ -231,6 +239,15 @@ void forward_gone(struct forward *forward, struct now now, uint64_t member);
 void forward_tick(struct forward *forward, struct now now);
 /* When to call it: mono_ns, UINT64_MAX never. */
 uint64_t forward_deadline(const struct forward *forward);
+
+/* The next key of this node that replicas are to be asked for, as a read did not find it. It lives until the next call of anything here. False: none. */
+struct forward_wanted {
+	struct view key;
+	uint64_t tag;
+};
+bool forward_want(struct forward *forward, struct now now, struct forward_wanted *wanted);
+/* They were, whatever came of it. Once for each key. */
+void forward_had(struct forward *forward, uint64_t tag);
 
 /* The next message to be posted; its views live until forward_posted(). False: none. */
 struct forward_post {

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/pkt.h"
+#include "base/prng.h"
 #include "forward/state.h"
 #include "proto/memcached/memcached.h"
 #include "proto/native/rule.h"
@@ -30,15 +31,40 @@ forward_memcached_deinit(struct forward *forward)
 	free(forward->loans);
 }
 
-uint32_t
-forward_memcached_parse(struct forward *forward, struct now now, struct mail *mail)
+/* This life of the control core is the client. Numbered jobs keep their deadlines, so the first of them is the oldest. */
+static void
+number_writes(struct forward *forward, const struct forward_job *job, uint32_t count)
 {
+	const struct forward_job *oldest = forward->first_job;
+
+	while (oldest->sequence == 0)
+		oldest = oldest->after;
+	for (uint32_t i = 0; i < count; i++) {
+		struct request *request = &forward->requests[i];
+
+		if (op_has_key(request->op))
+			request->slot = slot_of_key(request->key);
+		if (!op_has_trait(request->op, OP_TRAIT_WRITE))
+			continue;
+		request->flags |= REQUEST_ONCE;
+		request->client = prng_first(forward->config.self ^ forward->config.boot) | 1;
+		request->sequence = job->sequence + i;
+		request->floor = oldest->sequence;
+	}
+}
+
+uint32_t
+forward_memcached_parse(struct forward *forward, struct now now, const struct forward_job *job)
+{
+	struct mail *mail = job->mail;
 	struct datagram datagram = { .payload = mail->payload, .payload_len = mail->payload_len,
 		.service = SERVICE_MEMCACHED, .mail = mail };
 	struct frame frame;
 	bool whole = memcached_parse(&datagram, &now, &frame, forward->requests, FRAME_OPS_MAX);
 
 	CHECK(whole); /* the worker has parsed it before */
+	if (job->sequence != 0)
+		number_writes(forward, job, frame.count);
 	return frame.count;
 }
 
@@ -246,9 +272,7 @@ forward_memcached_results(struct forward *forward, struct now now, struct forwar
 	uint64_t had = 0;
 
 	while (reader_left(&frames) > 0) {
-		uint16_t len = reader_le16(&frames);
-		struct view frame = reader_view(&frames, len);
-		struct reader in = reader_of(frame.data + NATIVE_HEADER_LEN, frame.len - NATIVE_HEADER_LEN);
+		struct reader in = forward_next_results(&frames);
 		struct native_result result;
 
 		while (native_result_parse(&in, &result)) {
@@ -388,16 +412,16 @@ start_stage(struct forward *forward, struct forward_job *job, uint32_t count)
 static bool
 is_beyond_native(const struct request *request)
 {
-	enum { BEYOND = REQUEST_STALE | REQUEST_VIVIFY | REQUEST_RECACHE | REQUEST_RENEW };
-	bool read = native_rule(request->op)->answer == NATIVE_ANSWER_ITEM;
+	enum { BEYOND = REQUEST_STALE | REQUEST_VIVIFY | REQUEST_RECACHE | REQUEST_RENEW | REQUEST_NEW_CAS | REQUEST_EMPTY | REQUEST_CREATE_EMPTY };
+	bool counts = request->op == OP_INCR || request->op == OP_DECR; /* there the bit is REQUEST_KEEP_WIDTH */
 
-	return (request->options & BEYOND) || (read && (request->flags & REQUEST_STATE));
+	return (request->options & BEYOND) || (!counts && (request->flags & REQUEST_MEMCACHED));
 }
 
 void
 forward_memcached_start(struct forward *forward, struct now now, struct forward_job *job)
 {
-	uint32_t count = forward_memcached_parse(forward, now, job->mail);
+	uint32_t count = forward_memcached_parse(forward, now, job);
 
 	forward_note_kinds(forward, job, count);
 	forward->counters.asked += (uint64_t)__builtin_popcountll(job->mail->ops);
@@ -407,6 +431,10 @@ forward_memcached_start(struct forward *forward, struct now now, struct forward_
 	}
 	for (uint64_t left = job->mail->ops; left != 0; left &= left - 1)
 		job->batch |= is_beyond_native(&forward->requests[__builtin_ctzll(left)]);
+	if (forward->ring->exact && (job->mail->ops & ~job->reads & ~job->flushes)) {
+		job->sequence = forward->sequence += FRAME_OPS_MAX;
+		job->batch = true;
+	}
 	job->later = job->mail->ops;
 	start_stage(forward, job, count);
 }
@@ -415,7 +443,7 @@ forward_memcached_start(struct forward *forward, struct now now, struct forward_
 static void
 start_pulls(struct forward *forward, struct now now, struct forward_job *job)
 {
-	uint32_t count = forward_memcached_parse(forward, now, job->mail);
+	uint32_t count = forward_memcached_parse(forward, now, job);
 	uint32_t op = (uint32_t)__builtin_ctzll(job->partial), size, most;
 	const struct response *response = &job->answers->responses[op];
 	uint32_t at = (uint32_t)response->number, total = response->value.len;
@@ -468,7 +496,7 @@ end_pulls(struct forward *forward, struct now now, struct forward_job *job)
 	} else if (job->pull_status != OP_STATUS_BUSY) {
 		job->partial &= ~bit;
 		job->answers->ops &= ~bit;
-		forward_ask_owners(forward, job, forward_memcached_parse(forward, now, job->mail), bit);
+		forward_ask_owners(forward, job, forward_memcached_parse(forward, now, job), bit);
 	}
 	job->pull_end = 0;
 }
@@ -482,7 +510,7 @@ forward_memcached_next(struct forward *forward, struct now now, struct forward_j
 		else if (job->partial != 0)
 			start_pulls(forward, now, job);
 		else if (job->later != 0)
-			start_stage(forward, job, forward_memcached_parse(forward, now, job->mail));
+			start_stage(forward, job, forward_memcached_parse(forward, now, job));
 		else
 			return false;
 	}

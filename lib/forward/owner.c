@@ -158,6 +158,10 @@ forward_ran(struct forward *forward, struct now now, struct mail *mail)
 	const struct forward_frame *own = (const struct forward_frame *)mail;
 	struct call_record record;
 
+	if (mail->missed != 0) {
+		forward_repair_hold(forward, mail);
+		return;
+	}
 	if (mail->ask) {
 		forward_ask_ran(forward, now, mail);
 		return;

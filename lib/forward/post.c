@@ -116,7 +116,7 @@ compose_message(struct forward *forward, struct now now, struct forward_post *po
 	const struct forward_call *first = forward->queued.first, *call = first;
 	struct writer out = writer_of(forward->message, FORWARD_MESSAGE_MAX);
 
-	forward_memcached_parse(forward, now, first->job->mail);
+	forward_memcached_parse(forward, now, first->job);
 	forward->posting_count = 0;
 	while (call && call->job == first->job && call->member == first->member &&
 	    forward_memcached_compose(forward, now, call, &out)) {
@@ -158,7 +158,7 @@ own_record(struct forward *forward, struct now now, const struct forward_call *c
 	struct call_record record;
 	struct reader in;
 
-	forward_memcached_parse(forward, now, call->job->mail);
+	forward_memcached_parse(forward, now, call->job);
 	if (!forward_memcached_compose(forward, now, call, &out))
 		CHECK(!"a call is smaller than a message");
 	in = reader_of(forward->message, (size_t)(out.at - forward->message));
@@ -216,13 +216,22 @@ forward_post(struct forward *forward, struct now now, struct forward_post *post)
 	return forward->posting != FORWARD_NOTHING;
 }
 
-/* Whether another owner has a dead one's keys, too, and will lead them by the next table. */
+/*
+ * Whether another owner has a dead one's keys, too, and may lead them by the next table. If there is no such table after a while, that owner is dead as well:
+ * a client that asks for key after key must not wait for each of them.
+ */
 static bool
-is_replaced(const struct forward *forward, const struct forward_call *call)
+is_replaced(struct forward *forward, struct now now, const struct forward_call *call)
 {
 	uint16_t position = forward->ring && call->job->mail->target == 0 && !call->pull ? ring_find_id(&forward->ring->topology, call->member) : RING_NOBODY;
+	uint64_t *gone_ns;
 
-	return position != RING_NOBODY && forward->replaced[position / 64] >> position % 64 & 1;
+	if (position == RING_NOBODY || !(forward->replaced[position / 64] >> position % 64 & 1))
+		return false;
+	gone_ns = &forward->gone_ns[forward->ring->topology.members[position].index];
+	if (*gone_ns == 0) /* before we knew it */
+		*gone_ns = now.mono_ns;
+	return now.mono_ns - *gone_ns < FORWARD_PATIENCE_NS;
 }
 
 /* A call's message: taken, or not to be had. */
@@ -235,8 +244,8 @@ call_posted(struct forward *forward, struct now now, struct forward_call *call, 
 	call->epoch = forward->ring ? forward->ring->topology.epoch : 0;
 	if (result == FORWARD_SENT)
 		return;
-	if (result == FORWARD_UNREACHABLE && is_replaced(forward, call)) {
-		forward_wait(forward, now, job, call->member, call->ops);
+	if (result == FORWARD_UNREACHABLE && is_replaced(forward, now, call)) {
+		forward_wait(forward, now, job, call->member, call->ops, OP_STATUS_OWNER_DEAD);
 		forward_call_end(forward, call);
 		return;
 	}

@@ -1,6 +1,7 @@
 /*
  * state.h - what forward.c (jobs and calls), life.c (start and end), post.c (messages out), memcached.c
- *   (jobs of memcached frames), ask.c (jobs of connections' asks) and owner.c (other nodes' frames) share.
+ *   (jobs of memcached frames), ask.c (jobs of connections' asks), owner.c (other nodes' frames), flushed.c and
+ *   repair.c share.
  *
  * Threads: none. Memory: struct forward's. Nobody else includes this.
  */
@@ -9,19 +10,30 @@
 
 #include "forward/forward.h"
 #include "proto/answers.h"
+#include "proto/native/native.h"
 #include "proto/peer/batch.h"
 
 /* forward.c */
 
 /* The mail's operations parsed into forward->requests; false: not a frame that can be run. */
 bool forward_parse(struct forward *forward, struct now now, struct mail *mail, uint32_t *count);
+/* The results of the next response frame in an answer, whose frames have been found to fit. */
+static inline struct reader
+forward_next_results(struct reader *frames)
+{
+	uint16_t len = reader_le16(frames);
+	struct view frame = reader_view(frames, len);
+
+	return reader_of(frame.data + NATIVE_HEADER_LEN, frame.len - NATIVE_HEADER_LEN);
+}
+
 /* What a member says to a call; `from` must be whom it asked. */
 void forward_answer(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
 void forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to);
 
 struct forward_call *forward_queue_take(struct forward_queue *queue);
-/* Asked again soon, of whom the table names then. */
-void forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops);
+/* Asked again soon, of whom the table names then; `why` is the answer if the job's time ends before. */
+void forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops, enum op_status why);
 /* The number before the first one of the call at `index`, in a life of the node. */
 uint64_t forward_call_first(uint64_t boot, uint32_t index);
 /* Back to the free ones; its number is another one then. */
@@ -50,7 +62,7 @@ void forward_extend(struct forward *forward, struct now now, struct forward_job 
 bool forward_memcached_init(struct forward *forward);
 void forward_memcached_deinit(struct forward *forward);
 /* Requests of the frame into forward->requests; returns how many. */
-uint32_t forward_memcached_parse(struct forward *forward, struct now now, struct mail *mail);
+uint32_t forward_memcached_parse(struct forward *forward, struct now now, const struct forward_job *job);
 /* A place for the answers of a mail, in the mail. */
 void forward_memcached_open(struct forward_job *job);
 void forward_memcached_start(struct forward *forward, struct now now, struct forward_job *job);
@@ -130,6 +142,16 @@ bool forward_is_behind(const struct forward *forward, const struct call_record *
 bool forward_needs_table(const struct forward *forward, const struct request *request);
 /* The worker of a request: its shard's owner; what has none goes to any. */
 uint32_t forward_worker_of(const struct forward *forward, const struct request *request);
+
+/* flushed.c */
+
+/* Bits of a record, among them flushes that the member which answers did not carry out. */
+uint64_t forward_flushes_refused(struct now now, const struct forward_call *call, struct view body);
+
+/* repair.c */
+
+/* Keeps a frame that a worker has given back, until replicas were asked. */
+void forward_repair_hold(struct forward *forward, struct mail *mail);
 
 /* settled.c, of the requests parsed last */
 

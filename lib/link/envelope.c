@@ -9,7 +9,7 @@
 #include "base/mutation.h"
 #include "seal/digest.h"
 
-enum { WINDOW_WORDS = ENVELOPE_WINDOW / 64 };
+enum { WINDOW_WORDS = ENVELOPE_WINDOW / 64, KEY_NONE = ENVELOPE_KEYS_MAX /* key_index of a life whose key is out of use */ };
 
 /* One life of one sender, under one key and algorithm. */
 struct envelope_life {
@@ -20,6 +20,17 @@ struct envelope_life {
 	uint8_t key_index;
 	struct aead_key key;
 };
+
+/* Those of the configuration. */
+static void
+use_keys(struct envelope *envelope)
+{
+	const struct envelope_config *config = &envelope->config;
+
+	for (uint8_t i = 0; i < config->key_count; i++)
+		envelope->key_tags[i] = aead_key_tag(config->keys[i]);
+	aead_derive(&envelope->sealing, config->keys[0], envelope->boot, config->algorithm ? (enum aead_algorithm)config->algorithm : aead_best());
+}
 
 bool
 envelope_init(struct envelope *envelope, const struct envelope_config *config, uint64_t boot)
@@ -36,13 +47,8 @@ envelope_init(struct envelope *envelope, const struct envelope_config *config, u
 	envelope->table_mask = buckets - 1;
 	envelope->name_len = (uint32_t)strnlen(config->name, ENVELOPE_NAME_MAX);
 	memcpy(envelope->ad + ENVELOPE_HEADER_LEN, config->name, envelope->name_len);
-	for (uint8_t i = 0; i < config->key_count; i++)
-		envelope->key_tags[i] = aead_key_tag(config->keys[i]);
-	if (!config->insecure) {
-		enum aead_algorithm algorithm = config->algorithm ? (enum aead_algorithm)config->algorithm : aead_best();
-
-		aead_derive(&envelope->sealing, config->keys[0], boot, algorithm);
-	}
+	if (!config->insecure)
+		use_keys(envelope);
 	envelope->lives = aligned_alloc(64, (config->lives_max * sizeof *envelope->lives + 63) / 64 * 64);
 	envelope->table = calloc(buckets, sizeof *envelope->table);
 	if (!envelope->lives || !envelope->table) {
@@ -64,6 +70,32 @@ envelope_deinit(struct envelope *envelope)
 	envelope->life_count = 0;
 	envelope->lives = NULL;
 	envelope->table = NULL;
+}
+
+void
+envelope_rekey(struct envelope *envelope, const uint8_t keys[][AEAD_CLUSTER_KEY_LEN], uint8_t key_count)
+{
+	struct envelope_config *config = &envelope->config;
+	uint8_t places[ENVELOPE_KEYS_MAX + 1]; /* where each of the former keys is now */
+
+	CHECK(!config->insecure && key_count > 0 && key_count <= ENVELOPE_KEYS_MAX && config->key_count <= ENVELOPE_KEYS_MAX);
+	memset(places, KEY_NONE, sizeof places);
+	for (uint8_t i = 0; i < config->key_count; i++)
+		for (uint8_t k = 0; k < key_count; k++)
+			if (memcmp(config->keys[i], keys[k], AEAD_CLUSTER_KEY_LEN) == 0)
+				places[i] = k;
+	for (uint32_t i = 0; i < envelope->life_count; i++) {
+		struct envelope_life *life = &envelope->lives[i];
+
+		life->key_index = places[life->key_index];
+		if (life->key_index == KEY_NONE)
+			aead_wipe(&life->key);
+	}
+	explicit_bzero(config->keys, sizeof config->keys);
+	memcpy(config->keys, keys, (size_t)key_count * AEAD_CLUSTER_KEY_LEN);
+	config->key_count = key_count;
+	aead_wipe(&envelope->sealing);
+	use_keys(envelope);
 }
 
 /* Clear text: SipHash under the cluster's name, over header and payload. */

@@ -87,6 +87,11 @@ struct envelope {
 /* False: no memory. boot is this process's nonce: random, never 0, never used before. */
 bool envelope_init(struct envelope *envelope, const struct envelope_config *config, uint64_t boot);
 void envelope_deinit(struct envelope *envelope);
+/*
+ * Other keys from now on, 1 to ENVELOPE_KEYS_MAX; not when insecure. What is known of lives stays, so nothing can be replayed that was taken under
+ * a former key. The counter goes on, so that a key that comes back never seals two packets with one number.
+ */
+void envelope_rekey(struct envelope *envelope, const uint8_t keys[][AEAD_CLUSTER_KEY_LEN], uint8_t key_count);
 
 /*
  * Seals len bytes that stand at packet + ENVELOPE_HEADER_LEN; returns the packet's length

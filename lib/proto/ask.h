@@ -40,6 +40,8 @@ struct ask {
 	bool waits;                /* its writes find no room yet: this worker is asked like another one */
 	bool flushed;              /* a flush was run here, which is to be committed before the pass is answered */
 	uint64_t flush_epoch;      /* as in base/mail.h */
+	uint64_t since;            /* the round in which the pass was parsed (serve/track.h) */
+	uint64_t stamp;            /* as in its frame */
 	uint64_t unsure;           /* writes that were asked for again: an earlier try may have been executed */
 	uint8_t repeats;           /* how often that was done */
 	bool abandoned;            /* the connection is gone, and has left what follows */

@@ -6,14 +6,17 @@
  *   APPLY  a leader's changes (proto/peer/change.h) are applied here, those of this worker's slots. They are not staged: what a replica holds
  *          is read by nobody. Where writes of this node are still staged, from the time when it led the slot, the leader's changes take their place.
  *   READ   live items of some slots are written as changes, for a replica that has none of them.
+ *   NAMED  the same of some keys: their present state, or that they are gone, for a replica that has the others.
+ *   COMPARE  what the values of some items come to, so that a replica can look whether it has the same: of those in `changes`, or of the next ones.
+ *   REPAIR  one item that this node had given up, as a replica has it, is stored again if nobody has written the key since write `written`.
  *   AGAIN  the present state of keys is staged once more, so that it goes to all replicas. Of `changes` only the keys count; a flush takes
  *          what `slots` have below its version, as far as it names them, or nothing without them.
- *   CLEAR  items of some slots are removed, and so are the slots' fences.
+ *   CLEAR  items of some slots are removed, and so are the slots' fences. FORGET: only what is remembered of writes there.
  *   Before any job the worker takes notice of the table in force. So when a mail is home that was sent after a table was published, its worker runs
  *   nothing under older ones any more, and has ended the wait of all answers in slots that this table takes from the node (serve/exit.h).
  * Threads: the core until the mail is sent, and again when it is home; the worker in between.
  * Memory: the core's.
- * Bounds: READ, AGAIN and CLEAR do a part at a time. They are sent again with the cursor that came back until it is COPYING_END. AGAIN may come back
+ * Bounds: READ, NAMED, COMPARE, AGAIN and CLEAR do a part at a time. They are sent again with the cursor that came back until it is COPYING_END. AGAIN may come back
  *   as it was: then too many writes are staged, and it goes on after the next commit.
  */
 #ifndef PROTO_COPYING_H
@@ -22,23 +25,26 @@
 #include "base/view.h"
 #include "ring/slot.h"
 
-enum copying_kind { COPYING_APPLY = 1, COPYING_READ, COPYING_AGAIN, COPYING_CLEAR };
+enum copying_kind { COPYING_APPLY = 1, COPYING_READ, COPYING_AGAIN, COPYING_CLEAR, COPYING_NAMED, COPYING_FORGET, COPYING_COMPARE, COPYING_REPAIR };
 
 #define COPYING_END UINT64_MAX
+/* READ: behind the items come outcomes, from here on. */
+#define COPYING_OUTCOMES (1ull << 62)
 
 struct copying {
 	uint8_t kind;                 /* enum copying_kind */
 	uint64_t epoch;               /* AGAIN: it counts only while this table is in force. A newer one may have declared the slots empty */
-	struct view changes;          /* APPLY, AGAIN */
+	struct view changes;          /* APPLY, AGAIN; NAMED: only the keys count, and the version is the cursor that leads to each */
 	uint64_t leader_ms;           /* APPLY: the leader's wall_ms when it sent them; expiries are moved by the difference */
-	const struct slot_set *slots; /* READ, CLEAR; APPLY, AGAIN: whose items a flush takes */
-	uint64_t cursor;              /* READ, AGAIN, CLEAR: where to go on, 0 at first */
-	uint8_t *out;                 /* READ: room for at least CHANGE_LEN_MAX */
-	uint32_t out_size, out_len;   /* READ: fills the room until `out_want` bytes are used */
+	const struct slot_set *slots; /* READ, COMPARE, CLEAR, FORGET; APPLY, AGAIN: whose items a flush takes */
+	uint64_t cursor;              /* READ, COMPARE, AGAIN, CLEAR: where to go on, 0 at first; NAMED: where to go on when all of these are told */
+	uint8_t *out;                 /* READ, NAMED, COMPARE: room for at least CHANGE_LEN_MAX */
+	uint32_t out_size, out_len;   /* fills the room until `out_want` bytes are used */
 	uint32_t out_want;
 	/* what the worker says */
-	uint32_t positions;           /* READ: the cursor goes up to here */
-	uint64_t written;             /* READ, AGAIN: number of the shard's last write when it was done: the state told is the one after that write */
+	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE: keys in `out` */
+	uint32_t positions;           /* READ: the cursor goes up to here, as long as items are read */
+	uint64_t written;             /* READ, NAMED, COMPARE, AGAIN: number of the shard's last write when it was done: the state told is the one after that write. REPAIR: see there */
 };
 
 #endif

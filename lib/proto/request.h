@@ -25,6 +25,8 @@ enum op_status {
 	 * after BUSY, and would give up after a status that they do not know.
 	 */
 	OP_STATUS_NOT_JOINED = 255,
+	/* Only for what Redis clients ask: the key has a hash where a string is wanted, or the other way round. */
+	OP_STATUS_WRONG_TYPE = 254,
 };
 
 const char *op_status_name(enum op_status status); /* "unknown" for a number without a name */
@@ -42,6 +44,7 @@ enum request_flag {
 	/* memcached meta: the rest of what changes execution */
 	REQUEST_NO_VALUE = 256, /* GET: hit or miss only */
 	REQUEST_KEEP_WIDTH = 512, /* INCR, DECR in memcached's way: see memcached.h */
+	REQUEST_MEMCACHED = 512,  /* the same bit with GET, GAT, TOUCH, META: the response's version is item_cas(), and its offset is the seconds since the last use, and 1 */
 	REQUEST_NO_BUMP = 1024, /* GET: not to be counted for eviction */
 	/* a cluster */
 	REQUEST_WITH_TTL = 2048, /* GET, GAT of another node: the answer tells the time left */
@@ -68,6 +71,9 @@ enum request_option {
 	REQUEST_VIVIFY = 4096,    /* GAT: make an empty item with expiry `initial` when missing; it has the token to refill */
 	REQUEST_RECACHE = 8192,   /* GET, GAT: of what ends a second before `handle` (wall ms), one reader gets the token */
 	REQUEST_RENEW = 16384,    /* INCR, DECR: a number that is there has expiry `handle` from now on */
+	REQUEST_NEW_CAS = 1 << 15, /* an item that is stored has the CAS value request_new_cas() */
+	REQUEST_EMPTY = 1 << 16,   /* DELETE: store an empty value instead, with `client_flags` and `expiry_ms` */
+	REQUEST_DETAILS = 1 << 17, /* KEYS with WIDE: KEYS_DETAILS_LEN bytes follow each key, and the response's offset says so */
 	/* RESP */
 	REQUEST_TTL_ADD = 1 << 20, /* TOUCH: `expiry_ms` milliseconds are added to the present expiry (with TTL_SOME) */
 	REQUEST_WIDE = 1 << 21,    /* KEYS: lengths of keys have two bytes, little-endian, and pages KEYS_WIDE_MAX */
@@ -77,12 +83,16 @@ enum request_option {
 	REQUEST_PAST = 1 << 25,    /* TOUCH, GAT: an expiry that has passed deletes at once */
 	REQUEST_FIRST = 1 << 26,   /* SIGNED INCR: the expiry is set only when the sum is `delta` */
 	REQUEST_ANEW = 1 << 27,    /* SIGNED INCR: what has no expiry counts as missing */
+	REQUEST_HASHES = 1 << 29,  /* KEYS: only those of hashes */
+	REQUEST_STRINGS = 1 << 30, /* KEYS: only the others */
 	/* serve */
 	REQUEST_HELD = 1 << 28,    /* KEYS: also copies of what other nodes lead */
 };
 
 /* Bytes of a page of KEYS with REQUEST_WIDE: a key of RESP_KEY_LEN_MAX fits. */
 enum { KEYS_WIDE_MAX = 16384 };
+/* Little-endian: u64 CAS value, u64 ms left (0: no expiry), u32 seconds since the last use, u32 value length, u32 client flags, u8 whether it was read. */
+enum { KEYS_DETAILS_LEN = 29 };
 
 /* The latest expiry: an item has room for 48 bits of milliseconds, until the year 10889. */
 #define EXPIRY_MS_MAX ((1ull << 48) - 1)
@@ -94,6 +104,13 @@ expiry_at(int64_t wall_ms)
 	if (wall_ms <= 0)
 		return 1;
 	return (uint64_t)wall_ms < EXPIRY_MS_MAX ? (uint64_t)wall_ms : EXPIRY_MS_MAX;
+}
+
+/* An expiry, or 0, by a clock that is `ahead` ms ahead of the one that it was told by. The latest is the latest by every clock. */
+static inline uint64_t
+expiry_moved(uint64_t expiry_ms, int64_t ahead)
+{
+	return expiry_ms == 0 || expiry_ms == EXPIRY_MS_MAX ? expiry_ms : expiry_at((int64_t)(expiry_ms + (uint64_t)ahead));
 }
 
 struct request {
@@ -123,13 +140,28 @@ struct request {
 	struct item *item;    /* REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what it found in this burst */
 };
 
+/* 0: none. It stands in two fields that no such write needs otherwise. */
+static inline uint64_t
+request_new_cas(const struct request *request)
+{
+	return request->options & REQUEST_NEW_CAS ? (uint64_t)request->length << 32 | request->offset : 0;
+}
+
+static inline void
+request_set_new_cas(struct request *request, uint64_t cas)
+{
+	request->options |= cas ? REQUEST_NEW_CAS : 0;
+	request->length = (uint32_t)(cas >> 32);
+	request->offset = (uint32_t)cas;
+}
+
 /* Of an item before the request: memcached's meta commands. */
 enum response_state {
 	RESPONSE_FETCHED = 1,    /* it was read since it was stored */
 	RESPONSE_STALE = 2,
 	RESPONSE_TOKEN_SENT = 4, /* another reader was told to refill it */
 	RESPONSE_WON = 8,        /* this one is */
-	RESPONSE_MADE = 16,      /* INCR, DECR: it was not there */
+	RESPONSE_MADE = 16,      /* INCR, DECR: it was not there. Nodes of earlier releases look at it */
 };
 
 struct response {
@@ -163,6 +195,7 @@ struct frame {
 	bool uncommitted;     /* it wrote to this worker's shard, or read what is staged there (serve/exit.h) */
 	uint8_t travel_to;
 	uint16_t travel_from;
+	uint64_t stamp;       /* of a request that is timed (serve/timing.h); 0: none is */
 	/* native */
 	uint64_t client, sequence, cookie;
 	uint32_t epoch;

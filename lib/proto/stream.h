@@ -23,6 +23,7 @@ enum {
 	/* A value of at least so many bytes that is not whole yet goes to its item directly. */
 	STREAM_BODY_MIN = 1024,
 	STREAM_STATE_SIZE = 40,
+	STREAM_LINE_SIZE = 1024, /* what is said about a connection */
 };
 
 /* One connection's place in its protocol; each protocol lays its own struct over `bytes`. All zero: just opened. */
@@ -32,6 +33,7 @@ struct stream_state {
 
 /* What a pass may need to know of the connection and its node, for CLIENT, INFO and the like. */
 struct stream_facts;
+struct stream_client;
 
 struct stream_pass {
 	/* in */
@@ -68,6 +70,17 @@ struct stream_reply {
 	struct blocks *blocks;
 	struct outq *out;
 	const struct stream_facts *facts;
+	/* out: for a client that caches (proto/tracking.h) */
+	uint64_t cached;             /* bit i: it may keep what request i has read */
+	bool tracks;                 /* it has changed what it wants to be told */
+};
+
+/* Something that a connection is told without having asked: keys that its client, or another connection's, has cached are not as they were. */
+struct stream_notice {
+	enum { NOTICE_KEY, NOTICE_ALL, NOTICE_BROKEN /* `redirect` is gone, which was to be told */ } kind;
+	bool redirected;             /* another connection has cached them */
+	struct view key;
+	uint64_t redirect;
 };
 
 /* A protocol; constant. */
@@ -78,6 +91,12 @@ struct stream_protocol {
 	bool (*compose)(struct stream_reply *reply);
 	/* Gives back what the state holds. */
 	void (*release)(struct stream_state *state, struct blocks *blocks);
+	/* Appends a notice, if the client understands one. False: no room. NULL, as the next one: clients of this protocol do not cache. */
+	bool (*notify)(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks, struct outq *out);
+	/* Whether a notice may stand behind what was composed so far: no reply is under way. */
+	bool (*is_between)(const struct stream_state *state);
+	/* A line of text about one of its connections, for OP_CLIENTS. NULL: they are not listed. */
+	void (*describe)(const struct stream_facts *facts, const struct stream_client *client, const struct now *now, char line[STREAM_LINE_SIZE]);
 };
 
 /* Looks at the first bytes: text and meta, or binary (0x80). */

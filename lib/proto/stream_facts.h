@@ -18,6 +18,7 @@
 struct ring_text;
 struct script_cache;
 struct stream_state;
+struct tracking;
 
 /* A connection, as CLIENT LIST tells of it. */
 struct stream_client {
@@ -28,6 +29,7 @@ struct stream_client {
 	uint8_t ip[16];                   /* ours, that it came to */
 	uint8_t service;                  /* enum service */
 	const struct stream_state *state; /* its protocol's */
+	const struct tracking *tracking;  /* what it wants to be told; NULL: nobody can be told anything */
 	uint32_t input_len, output_len;   /* unread bytes; bytes not acknowledged */
 };
 
@@ -44,6 +46,14 @@ struct stream_store_figures {
 	uint64_t evictions, expired_reclaimed, total_items;
 };
 
+/* What the process has used. Workers may not ask the kernel, so another thread does from time to time. */
+struct stream_usage {
+	_Atomic uint64_t user_us, system_us;
+	_Atomic uint64_t resident_bytes; /* with huge pages */
+	_Atomic uint64_t peak_bytes;     /* of items and tables */
+	_Atomic uint64_t machine_bytes;
+};
+
 struct stream_facts {
 	/* the node; set once */
 	const char *version;    /* of the release */
@@ -56,21 +66,75 @@ struct stream_facts {
 	uint32_t connections_max;    /* of the node */
 	uint16_t resp_port, memcached_port; /* 0: not served */
 	uint8_t ip[16];         /* of the node, as clients reach it */
+	uint32_t database;      /* the one number that SELECT accepts */
+	const struct stream_usage *usage; /* NULL: not known */
 	bool redirect;          /* another node's key is answered with MOVED instead of being asked for */
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
+	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct script_cache *scripts; /* of the node */
 	/* what moves */
 	uint32_t connections;        /* of the node */
 	uint64_t connections_total;  /* ever accepted */
+	uint32_t tracking_clients;   /* connections of the node whose clients cache */
 	uint64_t operations_per_second; /* of the node, lately */
 	struct stream_store_figures store;
 	const struct ring_snapshot *ring; /* NULL: a single node */
 	const struct stream_node *nodes;  /* by position among the ring's members; NULL without a ring */
 	uint16_t self;                    /* this node's position there; RING_NOBODY: not there yet */
 	struct ring_text *ring_text;      /* answers that tell of the whole ring; NULL: they are composed each time */
+	const uint64_t *const *ids;       /* of every worker, by index of connection: its id, or 0. NULL: not known */
 	/* this pass's connection */
 	const struct stream_client *client;
 	const struct stream_client *clients; /* list of this worker's */
+	struct tracking *tracking;           /* as in client */
 };
+
+static inline void
+stream_count(const struct stream_facts *facts, enum counter counter)
+{
+	if (facts && facts->own_counters)
+		counter_add(facts->own_counters, counter, 1);
+}
+
+/*
+ * The position of the first member that has slots, in the order of their indexes, from `index` on; RING_NOBODY: there is none. A
+ * member keeps its index as long as it is one, so whatever the ring does meanwhile, no key that stays where it is is passed over.
+ */
+static inline uint16_t
+stream_member_from(const struct stream_facts *facts, uint32_t index)
+{
+	const struct ring_topology *topology = &facts->ring->topology;
+	uint16_t found = RING_NOBODY;
+
+	for (uint16_t i = 0; i < topology->count; i++) {
+		const struct ring_member *member = &topology->members[i];
+
+		if (ring_state_owns(member->state) && member->index >= index &&
+		    (found == RING_NOBODY || member->index < topology->members[found].index))
+			found = i;
+	}
+	return found;
+}
+
+/* Where the connection with an id is, if there is one: ids are given so that they tell. */
+static inline uint32_t
+stream_client_worker(const struct stream_facts *facts, uint64_t id)
+{
+	return (uint32_t)((id - 1) % facts->worker_count);
+}
+
+static inline uint32_t
+stream_client_index(const struct stream_facts *facts, uint64_t id)
+{
+	return (uint32_t)((id - 1) / facts->worker_count % (facts->connections_max / facts->worker_count));
+}
+
+/* Whether a connection of this node is open. Any worker. */
+static inline bool
+stream_client_lives(const struct stream_facts *facts, uint64_t id)
+{
+	return id != 0 && facts->ids &&
+	    __atomic_load_n(&facts->ids[stream_client_worker(facts, id)][stream_client_index(facts, id)], __ATOMIC_RELAXED) == id;
+}
 
 #endif

@@ -20,13 +20,13 @@ put_first(struct ring_table *table, uint32_t slot, unsigned n)
 void
 ring_mark(struct ring_table *table, const struct ring_marks *marks)
 {
-	uint16_t *last = table->owner_count > 0 ? table->owners[table->owner_count - 1] : NULL;
+	const unsigned count = table->owner_count;
 
 	table->copied = true;
 	memcpy(table->synced, marks->synced, sizeof table->synced);
-	for (uint32_t slot = 0; last && slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = 0; count > 0 && slot < SLOT_COUNT; slot++)
 		if (marks->keeper[slot])
-			last[slot] = (uint16_t)(marks->keeper[slot] - 1);
+			table->owners[marks->synced[slot] >> count ? count : count - 1][slot] = (uint16_t)(marks->keeper[slot] - 1);
 }
 
 void
@@ -69,15 +69,14 @@ ring_marks_full(const struct ring_marks *marks, uint16_t owner_count)
 bool
 ring_marks_check(const struct ring_marks *marks, const struct ring_topology *topology)
 {
-	uint16_t owner_count = ring_owner_count(topology);
-	uint8_t seen = 0;
-	uint16_t keeper = 0;
+	uint16_t owner_count = ring_owner_count(topology), room = owner_count > 0 && owner_count < RING_OWNERS_MAX, keeper = 0;
+	uint32_t beyond = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		seen |= marks->synced[slot];
+		beyond |= (uint32_t)marks->synced[slot] >> (owner_count + (marks->keeper[slot] ? room : 0));
 		keeper = marks->keeper[slot] > keeper ? marks->keeper[slot] : keeper;
 	}
-	return seen >> owner_count == 0 && keeper <= topology->count;
+	return beyond == 0 && keeper <= topology->count;
 }
 
 bool

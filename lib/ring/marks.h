@@ -5,8 +5,9 @@
  *   epoch can change that.
  * How: the table of owners follows from the topology alone (table.h), so that clients can compute it. The marks come with the epoch, a bit for each
  *   owner. ring_lead() puts a slot's leader first, so that whoever asks for the first owner gets the node that executes.
- * Keepers: when members come and go, it happens that none of a slot's new owners was an owner before. The data would be lost. So a former owner in sync
- *   keeps the last place among the owners until another one is in sync, too.
+ * Keepers: when members come and go, a slot gets owners that have nothing of it yet. Until they are filled, a former owner in sync has a place behind
+ *   them. So a slot has as many complete copies as before, and no data are lost even if there is only one. Beside RING_OWNERS_MAX owners there is no room,
+ *   and nodes of older releases know no such place: there the keeper takes the last owner's place, and only if no owner is in sync.
  * Threads: none of its own. Memory: the caller's. Pure.
  * Invariants: a slot without anybody in sync has lost its data. Nobody executes it until the next epoch names owners that begin with an empty one.
  */
@@ -17,7 +18,7 @@
 
 struct ring_marks {
 	uint8_t synced[SLOT_COUNT];  /* bit n: owner n of the table that ring_build() makes, with the keeper in its place */
-	uint16_t keeper[SLOT_COUNT]; /* 1 + position of the member that has the last place here, whatever the topology says; 0: there is none */
+	uint16_t keeper[SLOT_COUNT]; /* 1 + position of the keeper; 0: there is none. Behind owner_count owners it has bit owner_count of `synced` */
 };
 
 /* Makes `table` one with copies, and leaves each owner at its rank. */

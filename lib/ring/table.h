@@ -10,7 +10,7 @@
  * Memory: everything is the caller's; nothing is allocated. A snapshot has 184 KiB.
  * Invariants: 1. members ascend by id, strictly; indexes are distinct.
  *   2. the owners of a slot are distinct members that own (ring_state_owns).
- *   3. ranks past owner_count hold RING_NOBODY. 4. a member owns at most its capacity.
+ *   3. ranks past ring_places() hold RING_NOBODY. 4. a member owns at most its capacity.
  * Bounds: RING_MEMBERS_MAX members, RING_OWNERS_MAX owners a slot.
  */
 #ifndef RING_TABLE_H
@@ -60,7 +60,7 @@ struct ring_topology {
 struct ring_table {
 	uint64_t epoch;
 	uint64_t digest;       /* of the topology it was built from */
-	uint16_t owner_count;  /* owners of every slot: min(replication, owning members) */
+	uint16_t owner_count;  /* owners of every slot: min(replication, owning members). See ring_places() */
 	uint16_t member_count; /* of the topology */
 	bool copied;           /* several owners hold a slot's items, and the first of those in sync leads (ring/marks.h); false: the first owner has them alone */
 	uint8_t pad[3];        /* 0 */
@@ -138,6 +138,13 @@ ring_owner(const struct ring_table *table, uint16_t slot, unsigned n)
 	return table->owners[n][slot];
 }
 
+/* Owners that a slot has. With copies a former owner may have a place behind the others, until these are in sync (ring/marks.h). */
+static inline unsigned
+ring_places(const struct ring_table *table, uint32_t slot)
+{
+	return table->owner_count + (table->owner_count < RING_OWNERS_MAX && table->owners[table->owner_count][slot] != RING_NOBODY);
+}
+
 /* Position of the member that executes requests for a slot's keys: the first owner. RING_NOBODY: the slot has none. */
 static inline uint16_t
 ring_executor(const struct ring_table *table, uint16_t slot)
@@ -149,7 +156,7 @@ ring_executor(const struct ring_table *table, uint16_t slot)
 static inline bool
 ring_owns(const struct ring_table *table, uint16_t slot, uint16_t position)
 {
-	for (unsigned n = 0; n < table->owner_count; n++)
+	for (unsigned n = 0; n < ring_places(table, slot); n++)
 		if (table->owners[n][slot] == position)
 			return true;
 	return false;

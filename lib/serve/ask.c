@@ -241,8 +241,8 @@ ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, stru
 
 	if (serve->config.worker_count == 1 && !serve->config.ring && !waits)
 		return NULL;
-	if (serve->config.read_level != LEVEL_DEFAULT)
-		level_set_reads(serve->config.read_level, requests, count);
+	if (serve_read_level(serve) != LEVEL_DEFAULT)
+		level_set_reads(serve_read_level(serve), requests, count);
 	if (!plan_make(serve, requests, count, first_bits(count), waits, &plan))
 		return NULL;
 	ask = plan.core != 0 || plan.workers != 0 ? ask_take(turn->blocks, input, requests, count) : NULL;
@@ -420,6 +420,19 @@ ask_doubt(const struct ask *ask, struct response *responses)
 			respond(&responses[__builtin_ctzll(left)], OP_STATUS_OWNER_TIMEOUT);
 }
 
+/* A guard changes nothing. One that is alone in its pass is asked again as a read is, and one with others has their number. */
+static bool
+is_reading(const struct request *request)
+{
+	return op_is_read(request->op) || (request->op == OP_GUARD && request->length == 0);
+}
+
+static bool
+is_writing(const struct request *request)
+{
+	return op_is_write(request->op) && !is_reading(request);
+}
+
 /* An answer that says nothing: a write's outcome is not known, or a read met a change of leader. */
 static bool
 is_lost(const struct serve *serve, const struct ask *ask, uint32_t i)
@@ -427,7 +440,7 @@ is_lost(const struct serve *serve, const struct ask *ask, uint32_t i)
 	const struct request *request = &ask->requests[i];
 	uint8_t status = ask->responses[i].status;
 
-	if (op_is_read(request->op))
+	if (is_reading(request))
 		return status == OP_STATUS_OWNER_TIMEOUT || (status == OP_STATUS_BUSY && !route_is_ours(serve, request->slot));
 	return (request->flags & REQUEST_ONCE) && !(request->options & REQUEST_ITEM) &&
 	    (status == OP_STATUS_OWNER_TIMEOUT || ((ask->unsure >> i & 1) && is_refusal(status)));
@@ -440,7 +453,7 @@ is_followed(const struct ask *ask, uint32_t i, uint64_t but)
 	for (uint32_t k = i + 1; k < ask->count; k++) {
 		const struct request *request = &ask->requests[k];
 
-		if (request->op == OP_FLUSH || (op_is_write(request->op) && request->slot == ask->requests[i].slot && !(but >> k & 1)))
+		if (request->op == OP_FLUSH || (is_writing(request) && request->slot == ask->requests[i].slot && !(but >> k & 1)))
 			return true;
 	}
 	return false;
@@ -456,13 +469,35 @@ reads_behind(struct ask *ask, uint32_t i)
 	uint64_t again = 0;
 
 	for (uint32_t k = i + 1; k < ask->count; k++) {
-		if (!op_is_read(ask->requests[k].op) || ask->requests[k].slot != ask->requests[i].slot || !(ask->answered >> k & 1))
+		if (!is_reading(&ask->requests[k]) || ask->requests[k].slot != ask->requests[i].slot || !(ask->answered >> k & 1))
 			continue;
 		drop_value(ask, k);
 		respond(&ask->responses[k], OP_STATUS_BUSY);
 		again |= (uint64_t)!is_followed(ask, k, 0) << k;
 	}
 	return again;
+}
+
+/* A guard and what it guards are asked for again together. So if one of these answers is lost, all are. */
+static void
+lose_groups(const struct serve *serve, struct ask *ask)
+{
+	for (uint32_t i = 0; i < ask->count; i++) {
+		const struct request *guard = &ask->requests[i];
+		uint32_t end = i + 1 + guard->length < ask->count ? i + 1 + guard->length : ask->count;
+		bool lost = false;
+
+		if (guard->op != OP_GUARD || !(guard->flags & REQUEST_ONCE))
+			continue;
+		for (uint32_t k = i; k < end; k++)
+			lost |= (ask->answered >> k & 1) && (ask->requests[k].flags & REQUEST_ONCE) && is_lost(serve, ask, k);
+		for (uint32_t k = i; lost && k < end; k++) {
+			if (!(ask->requests[k].flags & REQUEST_ONCE))
+				continue;
+			drop_value(ask, k);
+			respond(&ask->responses[k], k == i && MUTATED(&serve->config, GUARDS_LEFT_OUT) ? OP_STATUS_OK : OP_STATUS_OWNER_TIMEOUT);
+		}
+	}
 }
 
 /* What is to be asked for again, from the last to the first: the requests of a slot run in their order. */
@@ -472,7 +507,7 @@ find_lost(const struct serve *serve, struct ask *ask)
 	uint64_t again = 0;
 
 	for (uint32_t i = ask->count; i-- > 0;) {
-		bool read = op_is_read(ask->requests[i].op);
+		bool read = is_reading(&ask->requests[i]);
 
 		if (!(ask->answered >> i & 1) || !is_lost(serve, ask, i) || is_followed(ask, i, read ? 0 : again))
 			continue;
@@ -493,6 +528,7 @@ ask_repeat(struct serve *serve, struct ask *ask)
 
 	if (ask->abandoned || !serve->ring || !serve->ring->snapshot.exact || ask->repeats == ASK_REPEATS_MAX)
 		return false;
+	lose_groups(serve, ask);
 	again = find_lost(serve, ask);
 	if (again == 0)
 		return false;

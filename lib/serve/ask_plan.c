@@ -1,6 +1,7 @@
 #include "serve/ask_plan.h"
 
 #include "base/mutation.h"
+#include "serve/repair.h"
 #include "serve/route.h"
 
 static void
@@ -40,6 +41,7 @@ add_reads(const struct serve *serve, struct plan *plan, const struct request *re
 bool
 plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all, struct plan *plan)
 {
+	uint64_t missing = serve->repairs ? repair_misses(serve, requests, count, false) : 0; /* replicas may have these */
 	struct route route = { .to = ROUTE_ANY };
 	uint32_t guarded = 0;
 
@@ -51,6 +53,8 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 			continue;
 		if (i >= guarded) {
 			route = route_of(serve, ASKER_CLIENT, request);
+			if (missing >> i & 1)
+				route = (struct route){ .to = ROUTE_NODE };
 			if (route.to == ROUTE_ANY && op_is_read(request->op))
 				plan->reads |= 1ull << i;
 		}

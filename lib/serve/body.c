@@ -10,7 +10,7 @@
 static bool
 is_whole_value(const struct request *request)
 {
-	return request->op == OP_SET && !(request->options & REQUEST_COMPARE);
+	return request->op == OP_SET && !(request->options & (REQUEST_COMPARE | REQUEST_NEW_CAS));
 }
 
 /* Items of values on their way have a quarter of the shard: whoever announces much and sends nothing evicts no more. */
@@ -21,6 +21,13 @@ has_share(const struct serve *serve, uint64_t bytes)
 
 	shard_stats(serve->shard, &stats);
 	return serve->streams.body_bytes + bytes <= stats.budget_bytes / 4;
+}
+
+/* A write can be asked of the next leader only while the connection has its value (ask_repeat). That is worth a copy, as long as blocks are plenty. */
+static bool
+is_kept(const struct serve *serve, const struct blocks *blocks, uint32_t len)
+{
+	return serve->copied && blocks->used + blocks_rounded(len) <= blocks->region_size / 4;
 }
 
 static uint64_t
@@ -53,7 +60,7 @@ find_room(struct serve *serve, const struct now *now, struct blocks *blocks, str
 	}
 	route_find_slot(request);
 	/* What has to wait for room comes into a block, and is stored when it is whole. */
-	if (route_is_here(serve, request->slot) && is_whole_value(request) && has_share(serve, size) &&
+	if (route_is_here(serve, request->slot) && is_whole_value(request) && !is_kept(serve, blocks, body->len) && has_share(serve, size) &&
 	    room_has(serve, now, size)) {
 		body->item = write_take(serve, now, request->key, body->len, &response);
 		body->status = body->item ? OP_STATUS_OK : response.status;

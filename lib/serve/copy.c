@@ -5,9 +5,16 @@
 #include "base/check.h"
 #include "base/mutation.h"
 #include "proto/peer/change.h"
+#include "seal/digest.h"
+#include "serve/route.h"
 #include "serve/state.h"
 
-enum { OUTCOME_STEPS = ONCE_RESULTS / 8 }; /* looked at in one job */
+enum {
+	OUTCOME_STEPS = ONCE_RESULTS / 8, /* looked at in one job */
+	COMPARE_STEPS = 1024,             /* items, in one job */
+	COMPARE_LEFT_MS = 5000,
+	COMPARE_BYTES = 256 << 10, /* of values that are read in one job */
+};
 
 /* Whether this worker has the slot. What names a key of another slot is passed over: a node with a fault may say so. */
 static bool
@@ -16,13 +23,124 @@ is_mine(const struct serve *serve, const struct change *change)
 	return serve_owner(serve, change->slot) == serve->config.worker && (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot);
 }
 
+static struct change
+change_of(const struct item *item, uint16_t slot)
+{
+	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item), .version = item->version,
+		.expiry_ms = item_expiry_ms(item), .client_flags = item->client_flags, .state = item_state(item), .cas = item_own_cas(item) };
+}
+
+static ON_WORKER const struct item *
+find(struct serve *serve, const struct now *now, struct view key)
+{
+	return shard_now(serve->shard, now, key, store_digest(serve->config.store, key));
+}
+
+/* --- COMPARE ---------------------------------------------------------------------------------- */
+
+/* Of value and flags. Not of the version, which a replica may have to move, nor of the expiry, as clocks differ. Never 0. */
+static uint64_t
+digest_of(const struct item *item)
+{
+	static const uint8_t secret[16] = "same everywhere";
+	struct view value = item_value(item);
+
+	return (digest_siphash13(secret, value.data, value.len) ^ item->client_flags) | 1;
+}
+
+/* An item that expires in a moment may be there and not here. */
+static bool
+is_lasting(const struct now *now, const struct item *item)
+{
+	return item_expiry_ms(item) == 0 || item_expiry_ms(item) > now->wall_ms + COMPARE_LEFT_MS;
+}
+
+/*
+ * Marks a key of which this replica has something else than its leader. What it had to give up is no difference, nor what is flushed on one side only: another
+ * worker of the leader tells of that, a moment before or later.
+ */
+static ON_WORKER void
+compare(struct serve *serve, const struct now *now, struct copying *job, const struct change *change)
+{
+	const struct item *item = find(serve, now, change->key);
+	bool same;
+
+	if (change->version == 0)
+		same = !item || item->version < change->expiry_ms || !is_lasting(now, item);
+	else if (!item)
+		same = change->expiry_ms < shard_hidden_below(serve->shard, now, change->slot) || shard_has_lost(serve->shard);
+	else
+		same = digest_of(item) == change->version;
+	if (same)
+		return;
+	change_mark(change);
+	job->keys++;
+}
+
+static ON_WORKER void
+compose_digest(struct copying *job, struct writer *out, uint16_t slot, struct view key, const struct item *item, uint64_t hidden)
+{
+	change_compose(out, &(struct change){ .kind = CHANGE_COMPARE, .slot = slot, .key = key, .version = item ? digest_of(item) : 0,
+	    .expiry_ms = item ? item->version : hidden });
+	job->keys += !out->failed;
+}
+
+static ON_WORKER void
+digest_named(struct serve *serve, const struct now *now, struct copying *job, struct writer *out)
+{
+	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct change name;
+	uint32_t bytes = 0;
+
+	while (bytes < COMPARE_BYTES && change_next(&in, &name)) {
+		bool ours = is_mine(serve, &name) && slot_set_has(job->slots, name.slot);
+		const struct item *item = ours ? find(serve, now, name.key) : NULL;
+
+		if (!ours || !(item ? is_lasting(now, item) : !shard_has_lost(serve->shard)))
+			continue;
+		compose_digest(job, out, name.slot, name.key, item, shard_hidden_below(serve->shard, now, name.slot));
+		bytes += item ? item->value_len : 0;
+	}
+}
+
+static ON_WORKER void
+digest_next(struct serve *serve, const struct now *now, struct copying *job, struct writer *out)
+{
+	uint32_t position = (uint32_t)job->cursor, steps = COMPARE_STEPS, bytes = 0;
+	const struct item *item;
+
+	while (bytes < COMPARE_BYTES && job->out_size - writer_left(out) < job->out_want && (item = shard_walk(serve->shard, now, &position, &steps))) {
+		uint16_t slot = slot_of_key(item_key(item));
+
+		if (!slot_set_has(job->slots, slot) || !is_lasting(now, item))
+			continue;
+		compose_digest(job, out, slot, item_key(item), item, 0);
+		bytes += item->value_len;
+	}
+	position = shard_walk_from(serve->shard, position);
+	job->cursor = position < shard_positions(serve->shard) ? position : COPYING_END;
+}
+
+static ON_WORKER void
+digest(struct serve *serve, const struct now *now, struct copying *job)
+{
+	struct writer out = writer_of(job->out, job->out_size);
+
+	job->keys = 0;
+	if (job->changes.len > 0)
+		digest_named(serve, now, job, &out);
+	else
+		digest_next(serve, now, job, &out);
+	job->out_len = job->out_size - (uint32_t)writer_left(&out);
+}
+
 /* --- APPLY ------------------------------------------------------------------------------------ */
 
 /* An expiry by this node's clock. */
 static uint64_t
 moved_expiry(const struct now *now, const struct copying *job, const struct change *change)
 {
-	return change->expiry_ms == 0 ? 0 : expiry_at((int64_t)(change->expiry_ms - job->leader_ms + now->wall_ms));
+	return expiry_moved(change->expiry_ms, (int64_t)(now->wall_ms - job->leader_ms));
 }
 
 static ON_WORKER void
@@ -39,11 +157,18 @@ flush(struct serve *serve, const struct copying *job, const struct change *chang
 	shard_follow(serve->shard, change->version);
 }
 
-static ON_WORKER void
-apply(struct serve *serve, const struct now *now, const struct copying *job, const struct change *change)
+static struct store_copy
+copy_of(const struct serve *serve, const struct now *now, const struct copying *job, const struct change *change)
 {
-	struct store_copy copy = { .key = change->key, .value = change->value, .version = change->version, .slot = change->slot,
-		.client_flags = change->client_flags, .state = change->state };
+	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version, .slot = change->slot,
+		.client_flags = change->client_flags, .state = change->state, .digest = store_digest(serve->config.store, change->key),
+		.expiry_ms = moved_expiry(now, job, change), .cas = change->cas };
+}
+
+static ON_WORKER void
+apply(struct serve *serve, const struct now *now, struct copying *job, const struct change *change)
+{
+	struct store_copy copy;
 
 	if (change_is_flush(change)) {
 		flush(serve, job, change);
@@ -51,45 +176,78 @@ apply(struct serve *serve, const struct now *now, const struct copying *job, con
 	}
 	if (!is_mine(serve, change))
 		return;
+	if (change->kind == CHANGE_COMPARE) {
+		compare(serve, now, job, change);
+		return;
+	}
 	if (change->kind == CHANGE_OUTCOME) {
 		const struct outcome outcome = change_outcome(change);
 
 		once_learn(serve->once, now, change->slot, &outcome);
 		return;
 	}
-	copy.digest = store_digest(serve->config.store, copy.key);
-	copy.expiry_ms = moved_expiry(now, job, change);
+	copy = copy_of(serve, now, job, change);
 	if (change->kind == CHANGE_SET)
 		shard_apply(serve->shard, now, &copy);
 	else
 		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);
 }
 
+/* The outcome of a write, and the change that it made. If the outcome has the version of the item that is there before, the write was answered with that item's value. */
+static ON_WORKER void
+keep_old(struct serve *serve, const struct now *now, const struct outcome *outcome, const struct change *change)
+{
+	const struct item *item;
+
+	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change) || !is_mine(serve, change))
+		return;
+	item = find(serve, now, change->key);
+	if (item && item->version == outcome->version)
+		olds_keep(&serve->olds, outcome->client, outcome->sequence, outcome->version,
+		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
+}
+
 static ON_WORKER void
 apply_all(struct serve *serve, const struct now *now, struct copying *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct outcome outcome = { 0 };
 	struct change change;
 
-	while (change_next(&in, &change))
+	while (change_next(&in, &change)) {
+		keep_old(serve, now, &outcome, &change);
+		outcome = change.kind == CHANGE_OUTCOME ? change_outcome(&change) : (struct outcome){ 0 };
 		apply(serve, now, job, &change);
+	}
 	job->cursor = COPYING_END;
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
 
-static struct change
-change_of(const struct item *item, uint16_t slot)
+/*
+ * A flush of no slots: it only lifts the versions of the node that is filled above all flushes that it missed. Otherwise, if its clock is behind and it leads
+ * later, the other replicas would take its writes for flushed. False: no room.
+ */
+static ON_WORKER bool
+tell_fence(const struct serve *serve, struct writer *out)
 {
-	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item), .version = item->version,
-		.expiry_ms = item_expiry_ms(item), .client_flags = item->client_flags, .state = item_state(item) };
+	static const struct slot_set none;
+	const struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .key = view_of((const uint8_t *)&none, sizeof none),
+		.version = store_highest_fence(serve->config.store) };
+
+	if (flush.version == 0 || MUTATED(&serve->config, FILL_WITHOUT_FENCE))
+		return true;
+	if (change_len(&flush) > writer_left(out))
+		return false;
+	change_compose(out, &flush);
+	return true;
 }
 
-/* Behind the items: what this worker remembers of writes in the slots. The cursor goes on behind the shard's positions. */
+/* Behind the items: what this worker remembers of writes in the slots. */
 static ON_WORKER void
 read_outcomes(const struct serve *serve, struct copying *job, struct writer *out)
 {
-	uint32_t positions = shard_positions(serve->shard), at = (uint32_t)job->cursor - positions;
+	uint32_t at = (uint32_t)(job->cursor - COPYING_OUTCOMES);
 	uint32_t end = at + OUTCOME_STEPS < ONCE_RESULTS ? at + OUTCOME_STEPS : ONCE_RESULTS;
 	struct outcome outcome;
 	uint16_t slot;
@@ -97,7 +255,7 @@ read_outcomes(const struct serve *serve, struct copying *job, struct writer *out
 	while (writer_left(out) >= CHANGE_OUTCOME_LEN && job->out_size - writer_left(out) < job->out_want &&
 	    once_next(serve->once, job->slots, &at, end, &slot, &outcome))
 		change_outcome_compose(out, slot, &outcome);
-	job->cursor = at == ONCE_RESULTS ? COPYING_END : positions + at;
+	job->cursor = at == ONCE_RESULTS && tell_fence(serve, out) ? COPYING_END : COPYING_OUTCOMES + at;
 }
 
 static ON_WORKER void
@@ -118,7 +276,8 @@ read_items(struct serve *serve, const struct now *now, struct copying *job, stru
 		}
 		change_compose(out, &change);
 	}
-	job->cursor = shard_walk_from(serve->shard, position);
+	position = shard_walk_from(serve->shard, position);
+	job->cursor = position < shard_positions(serve->shard) ? position : COPYING_OUTCOMES;
 }
 
 static ON_WORKER void
@@ -127,14 +286,41 @@ read_out(struct serve *serve, const struct now *now, struct copying *job)
 	struct writer out = writer_of(job->out, job->out_size);
 
 	CHECK(job->out_size >= CHANGE_LEN_MAX);
-	job->positions = shard_positions(serve->shard) + ONCE_RESULTS;
-	if (job->cursor < shard_positions(serve->shard))
+	job->positions = shard_positions(serve->shard);
+	if (job->cursor < COPYING_OUTCOMES)
 		read_items(serve, now, job, &out);
-	if (job->cursor >= shard_positions(serve->shard) && MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES))
+	if (job->cursor >= COPYING_OUTCOMES && MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES))
 		job->cursor = COPYING_END;
-	else if (job->cursor >= shard_positions(serve->shard))
+	else if (job->cursor >= COPYING_OUTCOMES)
 		read_outcomes(serve, job, &out);
 	job->out_len = job->out_size - writer_left(&out);
+}
+
+/* --- NAMED ------------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+read_named(struct serve *serve, const struct now *now, struct copying *job)
+{
+	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct writer out = writer_of(job->out, job->out_size);
+	struct change name;
+
+	while (change_next(&in, &name)) {
+		struct change change = { .kind = CHANGE_DELETE, .slot = name.slot, .key = name.key };
+		const struct item *item;
+
+		if (!is_mine(serve, &name))
+			continue;
+		item = find(serve, now, name.key);
+		if (item)
+			change = change_of(item, name.slot);
+		if (job->out_size - writer_left(&out) >= job->out_want || change_len(&change) > writer_left(&out)) {
+			job->cursor = name.version;
+			break;
+		}
+		change_compose(&out, &change);
+	}
+	job->out_len = job->out_size - (uint32_t)writer_left(&out);
 }
 
 /* --- AGAIN ------------------------------------------------------------------------------------ */
@@ -201,7 +387,23 @@ write_again(struct serve *serve, const struct now *now, struct copying *job)
 	job->cursor = cursor < job->changes.len && !in.failed ? cursor : COPYING_END;
 }
 
-/* --- CLEAR ------------------------------------------------------------------------------------ */
+/* --- REPAIR ------------------------------------------------------------------------------------ */
+
+static ON_WORKER void
+repair(struct serve *serve, const struct now *now, const struct copying *job)
+{
+	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct change change;
+	struct store_copy copy;
+
+	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !is_mine(serve, &change) || !route_is_ours(serve, change.slot))
+		return;
+	copy = copy_of(serve, now, job, &change);
+	if (shard_repair(serve->shard, now, &copy, job->written))
+		serve_count(serve, COUNTER_READ_REPAIRS);
+}
+
+/* --- CLEAR, FORGET ------------------------------------------------------------------------------------ */
 
 static ON_WORKER void
 clear(struct serve *serve, struct copying *job)
@@ -238,6 +440,19 @@ serve_copy(struct serve *serve, const struct now *now, struct mail *mail)
 		break;
 	case COPYING_CLEAR:
 		clear(serve, job);
+		break;
+	case COPYING_NAMED:
+		read_named(serve, now, job);
+		break;
+	case COPYING_COMPARE:
+		digest(serve, now, job);
+		break;
+	case COPYING_REPAIR:
+		repair(serve, now, job);
+		break;
+	case COPYING_FORGET:
+		once_clear(serve->once, job->slots);
+		job->cursor = COPYING_END;
 		break;
 	}
 	job->written = shard_written(serve->shard);

@@ -50,4 +50,30 @@ decimal_compose(uint64_t number, char out[DECIMAL_LEN_MAX])
 	return DECIMAL_LEN_MAX - at;
 }
 
+/* Digits and '-' as Redis' string2ll takes them: no blanks, no leading zeros. */
+static inline bool
+decimal_parse_signed(struct view text, int64_t *number)
+{
+	bool negative = text.len > 1 && text.data[0] == '-';
+	struct view digits = view_of(text.data + negative, text.len - negative);
+	uint64_t n;
+
+	if (digits.len == 0 || digits.len > 19 || (digits.data[0] == '0' && text.len > 1))
+		return false;
+	if (digits.data[0] == ' ' || digits.data[digits.len - 1] == ' ' || !decimal_parse(digits, &n) ||
+	    n > (uint64_t)INT64_MAX + negative)
+		return false;
+	*number = negative ? (int64_t)(0 - n) : (int64_t)n;
+	return true;
+}
+
+static inline uint32_t
+decimal_compose_signed(int64_t number, char out[DECIMAL_LEN_MAX + 1])
+{
+	bool negative = number < 0;
+
+	out[0] = '-';
+	return negative + decimal_compose(negative ? 0 - (uint64_t)number : (uint64_t)number, out + negative);
+}
+
 #endif

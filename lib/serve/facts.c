@@ -21,7 +21,11 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->resp_port = config->resp_port;
 	f->memcached_port = config->memcached_port;
 	f->redirect = config->resp_redirect;
+	f->database = config->resp_database;
+	f->usage = config->usage;
+	f->own_counters = config->counters;
 	f->scripts = config->scripts;
+	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;
 	f->self = RING_NOBODY;
 	memcpy(f->ip, config->ip, sizeof f->ip);
 	for (uint32_t i = 0; i < config->worker_count; i++)
@@ -42,12 +46,10 @@ sum_counters(struct facts *facts, uint64_t now_ns)
 {
 	struct stream_facts *f = &facts->facts;
 	const struct counters *const *all = (const struct counters *const *)f->counters;
-	uint64_t gone = counters_ended(all, f->worker_count); /* first, or there might be more of them than were accepted */
-	uint64_t accepted = counters_sum(all, f->worker_count, COUNTER_TCP_ACCEPTED);
 	uint64_t done = counters_operations(all, f->worker_count), passed_ns = now_ns - facts->summed_ns;
 
-	f->connections_total = accepted;
-	f->connections = accepted > gone ? (uint32_t)(accepted - gone) : 0;
+	f->connections = (uint32_t)counters_open(all, f->worker_count);
+	f->connections_total = counters_sum(all, f->worker_count, COUNTER_TCP_ACCEPTED);
 	if (facts->summed_ns != 0 && passed_ns > 0)
 		f->operations_per_second = (done - facts->operations) * MS_PER_SEC / (passed_ns / NS_PER_MS + 1);
 	facts->operations = done;
@@ -66,6 +68,14 @@ sum_store(struct stream_facts *f, struct store *store)
 		.evictions = sum.evictions, .expired_reclaimed = sum.expired_reclaimed, .total_items = sum.total_items };
 }
 
+static void
+sum_tracking(struct stream_facts *f, const struct relays *relays)
+{
+	f->tracking_clients = 0;
+	for (uint32_t i = 0; relays && i < relays->worker_count; i++)
+		f->tracking_clients += __atomic_load_n(&relays->tracking[i], __ATOMIC_RELAXED);
+}
+
 void
 facts_refresh(struct serve *serve, const struct now *now)
 {
@@ -81,9 +91,32 @@ facts_refresh(struct serve *serve, const struct now *now)
 	facts->due_ns = now->mono_ns + FACTS_PERIOD_NS;
 	sum_counters(facts, now->mono_ns);
 	sum_store(&facts->facts, serve->config.store);
+	sum_tracking(&facts->facts, serve->config.relays);
 }
 
 /* --- connections ----------------------------------------------------------------------------- */
+
+/* Told by an id: the worker, and the index there (stream_client_worker). */
+static uint64_t
+new_id(struct facts *facts, uint32_t index)
+{
+	const struct stream_facts *f = &facts->facts;
+
+	return (facts->opened++ * (f->connections_max / f->worker_count) + index) * f->worker_count + f->worker + 1;
+}
+
+static void
+note_id(struct serve *serve, uint32_t index, uint64_t id)
+{
+	if (serve->config.relays)
+		__atomic_store_n(&serve->config.relays->ids[serve->config.worker][index], id, __ATOMIC_RELAXED);
+}
+
+static struct tracking *
+tracking_of(const struct serve *serve, uint32_t index)
+{
+	return serve->tracks.trackers ? &serve->tracks.trackers[index].tracking : NULL;
+}
 
 void
 facts_open(struct serve *serve, const struct turn *turn, const struct stream_state *state)
@@ -91,8 +124,11 @@ facts_open(struct serve *serve, const struct turn *turn, const struct stream_sta
 	struct facts *facts = &serve->facts;
 	struct facts_client *entry = &facts->table[turn->id.index];
 
-	*entry = (struct facts_client){ .client = { .id = facts->opened++ * facts->facts.worker_count + facts->facts.worker + 1,
-		.opened_ns = turn->opened_ns, .peer = turn->peer, .service = turn->service, .state = state } };
+	*entry = (struct facts_client){ .client = { .id = new_id(facts, turn->id.index), .opened_ns = turn->opened_ns, .heard_ns = turn->opened_ns,
+		.peer = turn->peer, .service = turn->service, .state = state, .tracking = tracking_of(serve, turn->id.index) } };
+	if (turn->id.index >= facts->index_end)
+		facts->index_end = turn->id.index + 1;
+	note_id(serve, turn->id.index, entry->client.id);
 	memcpy(entry->client.ip, facts->facts.ip, sizeof entry->client.ip);
 	if (facts->first) {
 		entry->client.next = &facts->first->client;
@@ -115,6 +151,7 @@ facts_close(struct serve *serve, uint32_t index)
 	else
 		facts->first = next;
 	facts->facts.clients = facts->first ? &facts->first->client : NULL;
+	note_id(serve, index, 0);
 }
 
 const struct stream_facts *
@@ -126,9 +163,35 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 
 	f->password = *password ? password : NULL;
 	f->client = client;
+	f->tracking = tracking_of(serve, turn->id.index);
 	if (turn->input.len > 0)
 		client->heard_ns = now->mono_ns;
 	client->input_len = turn->input.len;
 	client->output_len = turn->out ? turn->out->len : 0;
 	return f;
+}
+
+void
+facts_list_clients(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	const struct facts *facts = &serve->facts;
+	char *page = (char *)serve->scratch + serve->scratch_used;
+	uint32_t index = (uint32_t)request->handle, len = 0;
+
+	if (SCRATCH_SIZE - serve->scratch_used < KEYS_WIDE_MAX) {
+		respond(response, OP_STATUS_BUSY);
+		return;
+	}
+	for (; index < facts->index_end && len + STREAM_LINE_SIZE <= KEYS_WIDE_MAX; index++) {
+		const struct stream_protocol *protocol = serve->config.protocols[serve->streams.table[index].service];
+
+		if (!protocol || !protocol->describe)
+			continue;
+		protocol->describe(&facts->facts, &facts->table[index].client, now, page + len);
+		len += (uint32_t)strlen(page + len);
+	}
+	respond(response, OP_STATUS_OK);
+	response->value = view_of(page, len);
+	response->number = index < facts->index_end ? index : 0;
+	serve->scratch_used += len;
 }

@@ -26,6 +26,7 @@ struct facts {
 	struct facts_client *table; /* by index of connection */
 	struct facts_client *first;
 	uint64_t opened;            /* connections of this worker, ever */
+	uint32_t index_end;         /* none of them had this index or a higher one */
 	uint64_t due_ns;
 	uint64_t operations, summed_ns; /* at the last summing */
 };
@@ -40,5 +41,7 @@ void facts_open(struct serve *serve, const struct turn *turn, const struct strea
 void facts_close(struct serve *serve, uint32_t index) ON_WORKER;
 /* The facts as this connection's pass is to see them. */
 const struct stream_facts *facts_visit(struct serve *serve, const struct turn *turn, const struct now *now) ON_WORKER;
+/* OP_CLIENTS: a page of lines in serve's scratch. The response's number is where the next one begins; 0: that was the last. */
+void facts_list_clients(struct serve *serve, const struct now *now, const struct request *request, struct response *response) ON_WORKER;
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "proto/answers.h"
 #include "serve/read.h"
+#include "serve/repair.h"
 #include "serve/route.h"
 
 /* A datagram in a cluster. */
@@ -83,6 +84,7 @@ send_native(const struct parcel *parcel)
 		outbox_add(&parcel->burst->outbox, mail, MAIL_CORE);
 	}
 	mail->cookie = frame->cookie;
+	timing_pass_on(parcel->frame, mail, parcel->away);
 	mail->flush_epoch = parcel->here != 0 ? parcel->serve->ring->snapshot.topology.epoch : 0;
 	count_sent(parcel);
 	for (uint32_t i = 0; i < frame->count; i++) {
@@ -138,15 +140,33 @@ take_answers(struct serve *serve, const struct burst *burst, const struct frame 
 	}
 }
 
-/* Takes out of a frame what is not run here, from its first such request on. */
+/* A frame from the control core that asks for what may be at replicas only: nothing of it is run yet. Other frames: the reads that are to go to the core. */
+static ON_WORKER uint64_t __attribute__((noinline))
+look_for_misses(const struct serve *serve, const struct frame *frame, struct request *requests)
+{
+	struct mail *mail = frame->datagram->mail;
+	bool here = mail && mail->forwarded, process = mail && mail->home == MAIL_HOME_LOCAL && !mail->local && mail->target == 0;
+	uint64_t missing = mail && !process && (!here || mail->repaired) ? 0 : repair_misses(serve, requests, frame->count, here);
+
+	if (!here || missing == 0)
+		return missing;
+	for (uint32_t i = 0; i < frame->count; i++) {
+		mail->missed |= (missing >> i & 1) << requests[i].index;
+		requests[i].flags |= REQUEST_FOREIGN;
+		requests[i].op = OP_NONE;
+	}
+	return 0;
+}
+
+/* Takes out of a frame what is not run here, from its first such request on. `missing`: bit i of request i, which replicas may have. */
 static ON_WORKER void __attribute__((noinline))
-take_out(struct parcel *parcel, enum route_asker asker, uint32_t first)
+take_out(struct parcel *parcel, enum route_asker asker, uint32_t first, uint64_t missing)
 {
 	for (uint32_t i = first; i < parcel->frame->count; i++) {
 		struct request *request = &parcel->requests[i];
 		struct route route = route_node(parcel->serve, asker, request);
 
-		if (route.to == ROUTE_ANY)
+		if (route.to == ROUTE_ANY && !(missing >> i & 1))
 			continue;
 		if (route.to == ROUTE_NOBODY) {
 			refuse(parcel, request, route.status);
@@ -170,6 +190,7 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 		struct frame *frame = &burst->frames[f];
 		struct request *requests = burst->requests + frame->first;
 		struct mail *mail = frame->datagram->mail;
+		uint64_t missing = serve->repairs && !frame->turn ? look_for_misses(serve, frame, requests) : 0;
 		enum route_asker asker;
 		uint32_t i = 0;
 
@@ -182,10 +203,10 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 			i = mail->first_op; /* those before it have been executed */
 		}
 		asker = route_asker(serve, frame);
-		while (i < frame->count && route_node(serve, asker, &requests[i]).to == ROUTE_ANY)
+		while (i < frame->count && !(missing >> i & 1) && route_node(serve, asker, &requests[i]).to == ROUTE_ANY)
 			i++;
 		if (i < frame->count)
-			take_out(&(struct parcel){ .serve = serve, .burst = burst, .frame = frame, .requests = requests }, asker, i);
+			take_out(&(struct parcel){ .serve = serve, .burst = burst, .frame = frame, .requests = requests }, asker, i, missing);
 	}
 }
 
@@ -193,7 +214,7 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 
 /* Copies the frame for a worker, once, and names the request to run there. False: no mail left. */
 static bool
-hand_over_native(struct serve *serve, struct hand_over *over, const struct frame *frame, struct request *request, uint32_t to)
+hand_over_native(struct serve *serve, struct hand_over *over, struct frame *frame, struct request *request, uint32_t to)
 {
 	if (!(over->workers & 1u << to)) {
 		struct mail *mail = mail_take(&serve->mails, frame->datagram);
@@ -205,6 +226,7 @@ hand_over_native(struct serve *serve, struct hand_over *over, const struct frame
 		outbox_add(&over->burst->outbox, mail, to);
 	}
 	over->mails[to]->ops |= 1ull << request->index;
+	timing_pass_on(frame, over->mails[to], 1ull << request->index);
 	request->flags |= REQUEST_FOREIGN;
 	return true;
 }

@@ -19,7 +19,7 @@ name_missing(struct serve *serve, uint16_t slot)
 
 	if (room < RING_OWNERS_MAX * (SERVE_NAME_SIZE + 2))
 		return view_of(NULL, 0);
-	for (unsigned n = 0; n < table->owner_count; n++) {
+	for (unsigned n = 0; n < ring_places(table, slot); n++) {
 		uint16_t position = ring_owner(table, slot, n);
 
 		if (position == RING_NOBODY || ring_has_all(table, slot, n))
@@ -91,7 +91,7 @@ level_set_reads(enum level level, struct request *requests, uint32_t count)
 static bool
 is_replica(const struct serve_ring *ring, uint16_t slot)
 {
-	for (unsigned n = 1; ring->copied && n < ring->snapshot.table.owner_count; n++)
+	for (unsigned n = 1; ring->copied && n < ring_places(&ring->snapshot.table, slot); n++)
 		if (ring_owner(&ring->snapshot.table, slot, n) == ring->self)
 			return ring_is_synced(&ring->snapshot.table, slot, n);
 	return false;

@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "proto/native/native.h"
 #include "ring/slot.h"
+#include "serve/read.h"
 
 /* An answer that says where to go on: position 0 is where one begins, and so the end. */
 static void
@@ -16,12 +17,6 @@ answer(struct serve *serve, struct response *response, uint32_t position, uint32
 	response->number = end ? 0 : position;
 	response->total_len = items;
 	response->client_flags = serve->config.worker_count;
-}
-
-static bool
-begins_with(struct view key, struct view prefix)
-{
-	return prefix.len == 0 || (key.len >= prefix.len && memcmp(key.data, prefix.data, prefix.len) == 0);
 }
 
 /* Whether some items in the shard are copies that another node tells of. */
@@ -56,13 +51,17 @@ tally(struct serve *serve, const struct now *now, const struct request *request)
 
 /* Keys that are too long for a protocol's pages are left out of them. */
 static bool
-is_wanted(const struct request *request, struct view key)
+is_wanted(const struct request *request, const struct item *item)
 {
+	struct view key = item_key(item);
+
+	if (request->options & (item->client_flags == HASH_FLAGS ? REQUEST_STRINGS : REQUEST_HASHES))
+		return false;
 	if (!(request->options & REQUEST_WIDE) && key.len > KEY_LEN_MAX)
 		return false;
 	if ((request->options & REQUEST_IN_SLOT) && slot_of_key(key) != request->slot)
 		return false;
-	return begins_with(key, request->key);
+	return view_begins_with(key, request->key);
 }
 
 static uint32_t
@@ -71,21 +70,32 @@ page_size(const struct request *request)
 	return request->options & REQUEST_WIDE ? (uint32_t)KEYS_WIDE_MAX : (uint32_t)NATIVE_KEYS_MAX;
 }
 
+static void
+put_details(struct writer *out, const struct now *now, const struct item *item)
+{
+	writer_le64(out, item_cas(item));
+	writer_le64(out, item_expiry_ms(item) ? item_expiry_ms(item) - now->wall_ms : 0);
+	writer_le32(out, read_idle_s(now, item));
+	writer_le32(out, item->value_len);
+	writer_le32(out, item->client_flags);
+	writer_u8(out, (item_state(item) & ITEM_FETCHED) != 0);
+}
+
 static ON_WORKER void
 keys(struct serve *serve, const struct now *now, const struct request *request, uint32_t steps,
     struct response *response)
 {
 	bool wide = request->options & REQUEST_WIDE;
 	struct writer out = writer_of(serve->scratch + serve->scratch_used, page_size(request));
-	uint32_t position = (uint32_t)request->handle, count = 0;
+	uint32_t position = (uint32_t)request->handle, count = 0, details = request->options & REQUEST_DETAILS ? KEYS_DETAILS_LEN : 0;
 	const struct item *item;
 
 	while (count < request->length && (item = shard_walk(serve->shard, now, &position, &steps))) {
 		struct view key = item_key(item);
 
-		if (!is_wanted(request, key) || !is_led_here(serve, request, item))
+		if (!is_wanted(request, item) || !is_led_here(serve, request, item))
 			continue;
-		if (writer_left(&out) < 2u + key.len) {
+		if (writer_left(&out) < 2u + key.len + details) {
 			position--; /* this one begins the next page */
 			break;
 		}
@@ -94,9 +104,12 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 		else
 			writer_u8(&out, (uint8_t)key.len);
 		writer_bytes(&out, key.data, key.len);
+		if (details)
+			put_details(&out, now, item);
 		count++;
 	}
 	answer(serve, response, shard_walk_from(serve->shard, position), count);
+	response->offset = details;
 	response->value = view_of(serve->scratch + serve->scratch_used,
 	    (uint32_t)(out.at - (serve->scratch + serve->scratch_used)));
 	serve->scratch_used += response->value.len;
@@ -194,7 +207,9 @@ evict(struct serve *serve, const struct now *now, const struct request *request,
 void
 list_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	if (request->op == OP_KEYS && request->length == 0)
+	if (request->op == OP_CLIENTS)
+		facts_list_clients(serve, now, request, response);
+	else if (request->op == OP_KEYS && request->length == 0)
 		respond(response, OP_STATUS_BAD_REQUEST); /* it would not get anywhere */
 	else if (request->op != OP_EVICT && !(request->options & REQUEST_RANDOM) &&
 	    request->handle >= shard_positions(serve->shard)) {

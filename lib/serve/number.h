@@ -4,7 +4,9 @@
  * Purpose: native clients number their writes themselves (once.h). Redis and memcached clients do not, so their worker does it for them. Then a write may be asked for
  *   again when the answer of the key's leader is lost, or when the slot goes to another leader before the write is committed.
  * When: only where all owners remember each other's writes (ring_snapshot.exact). Nowhere else can anybody tell whether a write was executed.
- * Not numbered: transactions, whose guard could take their own first run for somebody else's write; and uploads.
+ * Guards (WATCH, MSETNX) have the number of the first write that they guard. By it the slot's leader knows the first run of a transaction that is asked for
+ *   again, and does not take it for somebody else's write (owner.c). A guard that refuses remembers that under this number, too.
+ * Not numbered: uploads; and transactions with guards that also read, as nobody can read again what there was then.
  * Threads: the worker's lcore. Memory: in struct serve.
  * Bounds: numbers of NUMBERS_MAX writes in a row can be under way. More are not numbered.
  */

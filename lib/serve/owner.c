@@ -1,8 +1,11 @@
 #include "serve/owner.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "base/mutation.h"
 #include "serve/level.h"
+#include "serve/read.h"
 #include "serve/write.h"
 
 static ON_WORKER void
@@ -98,6 +101,30 @@ answer_unknown(struct serve *serve, struct response *response)
 	respond(response, OP_STATUS_OUTCOME_UNKNOWN);
 }
 
+/* The value that was there before the write, if it is known. */
+static ON_WORKER void
+replay_old(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	const struct item *item = response->has_item ? shard_find(serve->shard, now, request->key, request->digest) : NULL;
+	const struct old *old = olds_find(&serve->olds, request->client, request->sequence, response->version);
+	uint8_t status = response->status;
+
+	if (!response->has_item)
+		return; /* there was none */
+	if (item && item->version == response->version) { /* it was not replaced */
+		respond_item(response, item);
+		response->value = item_value(item);
+		response->status = status;
+	} else if (old && old->len <= sizeof serve->scratch - serve->scratch_used) {
+		response->value = view_of(serve->scratch + serve->scratch_used, old->len);
+		response->total_len = old->len;
+		memcpy(serve->scratch + serve->scratch_used, old->bytes, old->len);
+		serve->scratch_used += old->len;
+	} else {
+		answer_unknown(serve, response);
+	}
+}
+
 /* Connections are told more than is remembered. The item knows it, if it is still the one that the write has made. */
 static ON_WORKER void
 replay_item(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
@@ -105,7 +132,7 @@ replay_item(struct serve *serve, const struct now *now, const struct request *re
 	uint64_t version = response->version, number = response->number;
 	const struct item *item = version == 0 ? NULL : shard_find(serve->shard, now, request->key, request->digest);
 
-	if ((request->options & REQUEST_OLD) || (request->flags & REQUEST_STATE) || !item || item->version != version) {
+	if ((request->flags & REQUEST_STATE) || !item || item->version != version) {
 		answer_unknown(serve, response);
 		return;
 	}
@@ -118,8 +145,20 @@ replay_item(struct serve *serve, const struct now *now, const struct request *re
 static bool
 tells_item(const struct request *request)
 {
-	return (request->options & (REQUEST_OLD | REQUEST_FLOAT)) || (request->flags & REQUEST_STATE) || request->op == OP_APPEND ||
+	return (request->options & REQUEST_FLOAT) || (request->flags & REQUEST_STATE) || request->op == OP_APPEND ||
 	    request->op == OP_PREPEND || request->op == OP_SETRANGE;
+}
+
+/*
+ * Guards have the number of the first write behind them (number.h). If that write was executed, the guard holds, though the version is another one by now: the group's
+ * own, or somebody's who came later. If a guard has refused it, the result is CHANGED, and number is that guard's length: those before it held.
+ */
+static void
+replay_guard(const struct request *guard, const struct once_result *result, struct response *response)
+{
+	bool refused = result->status == OP_STATUS_CHANGED && result->number >= guard->length;
+
+	respond(response, refused || result->status == OP_STATUS_OUTCOME_UNKNOWN ? result->status : OP_STATUS_OK);
 }
 
 /* The answer again; a GAT's value as it is now. */
@@ -127,6 +166,12 @@ static ON_WORKER void
 replay(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
     const struct once_result *result, struct response *response)
 {
+	if (request->op == OP_GUARD) {
+		replay_guard(request, result, response);
+		if (MUTATED(&serve->config, GUARDS_JUDGE_AGAIN))
+			execute(serve, now, frame, request, response);
+		return;
+	}
 	serve_count(serve, COUNTER_ONCE_REPLAYED);
 	respond(response, result->status);
 	response->number = result->number;
@@ -140,7 +185,10 @@ replay(struct serve *serve, const struct now *now, const struct frame *frame, co
 			return;
 		}
 		respond_item(response, item);
+		read_for_memcached(now, request, item, response);
 		response->value = item_value(item);
+	} else if (frame->service != SERVICE_NATIVE && (request->options & REQUEST_OLD)) {
+		replay_old(serve, now, request, response);
 	} else if (frame->service != SERVICE_NATIVE && result->status == OP_STATUS_OK && tells_item(request)) {
 		replay_item(serve, now, request, response);
 	}
@@ -195,10 +243,14 @@ execute_once(struct serve *serve, const struct now *now, const struct frame *fra
 	struct once_result result;
 
 	execute(serve, now, frame, request, response);
-	if (!is_final(response->status))
-		return;
+	if (!is_final(response->status) || (request->op == OP_GUARD && response->status == OP_STATUS_OK))
+		return; /* what a guard lets through is remembered when it has been executed */
 	result = (struct once_result){ response->has_item ? response->version : 0, response->number, response->status };
+	if (request->op == OP_GUARD)
+		result.number = request->length;
 	once_tell(serve->once, request->client, request->sequence, &result);
+	if (frame->service != SERVICE_NATIVE && (request->options & REQUEST_OLD) && response->has_item)
+		olds_keep(&serve->olds, request->client, request->sequence, response->version, response->value);
 	if (__builtin_expect(serve->copied, 0))
 		tell_owners(serve, request, &result, written);
 }

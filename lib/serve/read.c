@@ -1,6 +1,7 @@
 #include "serve/read.h"
 
 #include "base/check.h"
+#include "base/version.h"
 
 static ON_WORKER void
 get_range(struct read_tally *tally, const struct request *request, const struct item *item,
@@ -42,8 +43,39 @@ read_state(const struct request *request, const struct item *item, struct respon
 		response->state |= item_win(item) ? RESPONSE_WON : RESPONSE_TOKEN_SENT;
 }
 
+uint32_t
+read_idle_s(const struct now *now, const struct item *item)
+{
+	const struct item_extra *extra = item_extra(item);
+	uint32_t read_s = extra ? __atomic_load_n(&extra->read_s, __ATOMIC_RELAXED) : 0;
+	uint64_t used_ms = read_s ? read_s * MS_PER_SEC : version_wall_ms(item->version);
+
+	return now->wall_ms > used_ms ? (uint32_t)((now->wall_ms - used_ms) / MS_PER_SEC) : 0;
+}
+
+/* At most one store a second: workers that read the same item then share its cache line. */
 void
-read_other(struct read_tally *tally, const struct request *request, const struct item *item,
+read_note(const struct now *now, const struct item *item)
+{
+	struct item_extra *extra = item_extra(item);
+
+	if (extra && __atomic_load_n(&extra->read_s, __ATOMIC_RELAXED) != now->wall_ms / MS_PER_SEC)
+		__atomic_store_n(&extra->read_s, (uint32_t)(now->wall_ms / MS_PER_SEC), __ATOMIC_RELAXED);
+}
+
+void
+read_for_memcached(const struct now *now, const struct request *request, const struct item *item, struct response *response)
+{
+	if (request->flags & REQUEST_MEMCACHED) {
+		response->version = item_cas(item);
+		response->offset = read_idle_s(now, item) + 1;
+	}
+	if (request->op != OP_META && !(request->flags & REQUEST_NO_BUMP))
+		read_note(now, item);
+}
+
+void
+read_other(struct read_tally *tally, const struct now *now, const struct request *request, const struct item *item,
     struct response *response)
 {
 	if (request->op == OP_GET && !((request->flags & REQUEST_RANGE) && request->offset > 0))
@@ -67,6 +99,8 @@ read_other(struct read_tally *tally, const struct request *request, const struct
 		if (!(request->flags & REQUEST_NO_VALUE))
 			response->value = item_value(item);
 	}
+	if (item && response->status == OP_STATUS_OK)
+		read_for_memcached(now, request, item, response);
 }
 
 void

@@ -15,7 +15,7 @@ struct read_tally {
 	uint64_t gets, hits, expired;
 };
 
-/* GET without RANGE, NO_VALUE or STATE: the path that must stay short. */
+/* GET without RANGE, NO_VALUE, STATE or MEMCACHED: the path that must stay short. */
 static inline ON_WORKER void
 read_get(struct read_tally *tally, const struct item *item, struct response *response)
 {
@@ -39,11 +39,18 @@ read_get(struct read_tally *tally, const struct item *item, struct response *res
  */
 void read_state(const struct request *request, const struct item *item, struct response *response) ON_WORKER;
 
+/* Seconds since an item was stored, or read if that was noted. */
+uint32_t read_idle_s(const struct now *now, const struct item *item);
+/* Notes the time of a read, if the item has room for it. */
+void read_note(const struct now *now, const struct item *item);
+/* Behind respond_item: tells what REQUEST_MEMCACHED asks for, and then notes the read. */
+void read_for_memcached(const struct now *now, const struct request *request, const struct item *item, struct response *response);
+
 /*
- * GET with RANGE, NO_VALUE or STATE, and META. Only a read from offset 0 counts as a get. A range
+ * GET with RANGE, NO_VALUE, STATE or MEMCACHED, and META. Only a read from offset 0 counts as a get. A range
  * that names version 0 takes any version: the first read of a value of unknown length.
  */
-void read_other(struct read_tally *tally, const struct request *request, const struct item *item,
+void read_other(struct read_tally *tally, const struct now *now, const struct request *request, const struct item *item,
     struct response *response) ON_WORKER;
 
 /*

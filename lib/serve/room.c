@@ -41,7 +41,7 @@ bytes_for(struct serve *serve, const struct now *now, struct request *request)
 		size += request->length;
 	else if (request->op == OP_SET)
 		size = request->options & REQUEST_ITEM ? 0 : size;
-	else if (request->op == OP_DELETE && !(request->options & REQUEST_STALE))
+	else if (request->op == OP_DELETE && !(request->options & (REQUEST_STALE | REQUEST_EMPTY)))
 		size = serve->exit ? size : 0; /* replicas may have a key that is not here: it is noted down (store.h, shard_remove_absent) */
 	else
 		size += present_len(serve, now, request) + (request->op == OP_SETRANGE ? request->offset : 0);

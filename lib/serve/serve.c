@@ -59,6 +59,8 @@ serve_create(const struct serve_config *config, struct error *error)
 		goto no_streams;
 	if (!facts_init(&serve->facts, config))
 		goto no_facts;
+	if (!track_init(&serve->tracks, config))
+		goto no_exit;
 	if ((config->commit_delay > 0 && !(serve->exit = exit_create(config->commit_delay))) ||
 	    (config->commit && !(serve->exit_later = exit_create(0))))
 		goto no_exit;
@@ -74,6 +76,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	return serve;
 
 no_exit:
+	track_deinit(&serve->tracks);
 	facts_deinit(&serve->facts);
 no_facts:
 	free(serve->streams.table);
@@ -94,6 +97,7 @@ serve_destroy(struct serve *serve)
 	role_worker_begin(); /* the worker has stopped: main is the owner now */
 	exit_destroy(serve);
 	streams_deinit(serve);
+	track_deinit(&serve->tracks);
 	facts_deinit(&serve->facts);
 	uploads_deinit(&serve->uploads);
 	once_destroy(serve->once);
@@ -119,6 +123,12 @@ serve_mail(struct serve *serve, const struct datagram *datagram)
 	return mail_take(&serve->mails, datagram);
 }
 
+void
+serve_set_read_level(struct serve *serve, enum level level)
+{
+	__atomic_store_n(&serve->config.read_level, (uint8_t)level, __ATOMIC_RELAXED);
+}
+
 uint64_t
 serve_written(const struct serve *serve)
 {
@@ -133,9 +143,15 @@ serve_waits(const struct serve *serve)
 }
 
 bool
+serve_is_watching(const struct serve *serve)
+{
+	return (serve->config.worker_count > 1 || serve->config.ring) && shard_is_watched(serve->shard);
+}
+
+bool
 serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 {
 	uploads_tick(&serve->uploads, now);
 	flush_tick(serve, now);
-	return shard_tick(serve->shard, now, steps) || exit_is_due(serve);
+	return shard_tick(serve->shard, now, steps) || exit_is_due(serve) || serve->tracks.told || serve->tracks.behind;
 }

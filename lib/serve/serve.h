@@ -28,6 +28,7 @@
 #include "store/store.h"
 
 struct serve;
+struct relays;
 struct replica_reads;
 
 /* Sources that share their first `bits` of 128; IPv4 a.b.c.d/n is mapped: bits = 96 + n. */
@@ -79,6 +80,7 @@ struct serve_config {
 	uint16_t refer_min;                           /* so long values are referred to by native replies, rather than copied; 0: none */
 	uint16_t boot;                                /* boot id in cookies: native_boot_id() */
 	bool require_auth;
+	bool notes_reads;                             /* items remember when they were read; needs store_config.extra_all */
 	uint8_t shared_key[32];
 	struct serve_prefix memcached_allow[SERVE_PREFIXES_MAX]; /* who may speak memcached over UDP */
 	uint32_t memcached_allow_count;               /* 0: nobody */
@@ -91,7 +93,10 @@ struct serve_config {
 	uint8_t ip[16];                               /* of the node, as clients reach it */
 	uint16_t resp_port, memcached_port;           /* 0: not served */
 	bool resp_redirect;                           /* another node's key is answered with MOVED */
+	uint32_t resp_database;                       /* the one number that SELECT accepts */
+	const struct stream_usage *usage;             /* of the process; NULL: not known */
 	struct script_cache *scripts;                 /* of the node, for RESP; NULL: none are kept */
+	struct relays *relays;                        /* of the node (relay.h); NULL: no client is told when keys change that it has cached */
 	char resp_password[128];                      /* "": nobody must give one */
 	char memcached_password[128];                 /* USER:PASSWORD; "": likewise */
 	const struct stream_protocol *protocols[SERVICE_ASK]; /* what is spoken over streams, by service; NULL: nothing */
@@ -104,6 +109,7 @@ struct serve_config {
 	 */
 	const _Atomic uint64_t *commit;               /* the control core says up to which write this worker's shard may commit; NULL: no replicas ever. The store can stage */
 	const struct replica_reads *replica;          /* what this node may answer as a replica (proto/replica.h); NULL: nothing */
+	bool read_repair;                             /* a leader asks its replicas for keys that it may have evicted (repair.h) */
 	uint8_t read_level;                           /* enum level of reads that name none; LEVEL_DEFAULT is quorum */
 	const _Atomic uint64_t *lease_ns;             /* until then (mono_ns) what was read may be answered, in a table with copies; NULL: always */
 	uint32_t commit_delay;                        /* for tests: writes are committed so many rounds later (exit.h); 0: at once. The store can stage */
@@ -137,6 +143,8 @@ struct burst {
 	uint32_t reply_count;
 	struct mail *answered[BURST_MAX]; /* mails come home with other nodes' response frames */
 	uint32_t answered_count;
+	uint32_t timed_count;
+	uint64_t timed[BURST_MAX]; /* stamps of requests that were answered, for timing_count() */
 	struct outbox outbox;
 };
 
@@ -171,10 +179,14 @@ void serve_compose(struct serve *serve, struct burst *burst) ON_WORKER;
 void serve_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_WORKER;
 /* A mail with a copy of a datagram, for the worker's own mail; NULL: none is free. It comes home as all do. */
 struct mail *serve_mail(struct serve *serve, const struct datagram *datagram) ON_WORKER;
+/* Another read_level of struct serve_config. Any thread. */
+void serve_set_read_level(struct serve *serve, enum level level);
 /* Number of the last write that replicas are to have; 0 without copies. */
 uint64_t serve_written(const struct serve *serve) ON_WORKER;
 /* Whether writes or answers wait to be committed (exit.h). */
 bool serve_waits(const struct serve *serve) ON_WORKER;
+/* Whether clients may have to be told what other workers change (track.h): the worker should not sleep for long. */
+bool serve_is_watching(const struct serve *serve) ON_WORKER;
 /* Background: uploads that timed out, shard_tick. True: there is more to do, so this is no time to sleep. */
 bool serve_tick(struct serve *serve, const struct now *now, uint32_t steps) ON_WORKER;
 

@@ -70,11 +70,12 @@ serve_send_home(struct serve *serve, struct burst *burst, struct mail *mail)
 
 /* Where a frame's mail goes now: on to the worker whose turn it is, or home. */
 static ON_WORKER void
-settle_mail(struct serve *serve, struct burst *burst, const struct frame *frame)
+settle_mail(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct mail *mail = frame->datagram->mail;
 
 	if (frame->travels) {
+		timing_pass_on(frame, mail, UINT64_MAX);
 		mail->asks = 0;
 		outbox_add(&burst->outbox, mail, frame->travel_to);
 		return;
@@ -137,6 +138,7 @@ send_answered(struct serve *serve, struct burst *burst, struct mail *mail)
 		burst->replies[burst->reply_count].pkt = pkt;
 		adopt(serve, mail, frame, &burst->replies[burst->reply_count++]);
 	}
+	timing_end(burst, mail->stamp);
 	mail_give(&serve->mails, mail);
 }
 
@@ -152,6 +154,7 @@ serve_compose(struct serve *serve, struct burst *burst)
 
 		if (frame->turn) {
 			stream_compose(serve, burst, frame);
+			timing_end(burst, frame->stamp);
 			continue;
 		}
 		n = compose(serve, burst, frame);
@@ -163,6 +166,7 @@ serve_compose(struct serve *serve, struct burst *burst)
 		burst->reply_count += n;
 		if (mail)
 			settle_mail(serve, burst, frame);
+		timing_end(burst, frame->stamp);
 	}
 	for (uint32_t i = 0; i < burst->answered_count; i++)
 		send_answered(serve, burst, burst->answered[i]);

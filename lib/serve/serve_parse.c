@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
+#include "serve/repair.h"
 #include "serve/state.h"
 
 /* Answers a frame of which nothing is executed; never with more bytes than it had. */
@@ -127,7 +128,7 @@ parse_memcached(struct serve *serve, struct burst *burst, struct frame *frame)
 	return true;
 }
 
-static bool
+static ON_WORKER bool
 parse(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct datagram *datagram = frame->datagram;
@@ -139,6 +140,8 @@ parse(struct serve *serve, struct burst *burst, struct frame *frame)
 	if (datagram->service == SERVICE_ASK) {
 		frame->boot = 0;
 		ask_parse(burst, frame);
+		if (__builtin_expect(serve->tracks.abroad != 0, 0) && datagram->mail->home == MAIL_HOME_CORE)
+			track_foreign(serve, burst->requests + frame->first, frame->count);
 		return true;
 	}
 	return false; /* another stage answers it */
@@ -151,8 +154,16 @@ serve_see_table(struct serve *serve, const struct now *now)
 	serve->epoch = serve->ring ? serve->ring->epoch : 0;
 	serve->strict = serve->ring && serve->ring->strict;
 	serve->now = *now;
+	serve->repairs = repair_is_due(serve);
 	if (serve->config.commit && serve->copied != (serve->ring && serve->ring->copied))
 		exit_switch(serve, now);
+}
+
+/* Over RESP, and is to be told of changes: clients of this worker, of others, or of other nodes. */
+static inline bool
+somebody_caches(const struct serve *serve)
+{
+	return serve->caches || shard_is_watched(serve->shard) || (serve->config.ring && track_is_called(&serve->tracks));
 }
 
 void
@@ -160,7 +171,9 @@ serve_parse(struct serve *serve, struct burst *burst)
 {
 	if (__builtin_expect(serve->config.ring != NULL, 0))
 		serve_see_table(serve, &burst->now);
-	burst->frame_count = burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = 0;
+	if (__builtin_expect(somebody_caches(serve), 0))
+		track_round(serve, burst);
+	burst->frame_count = burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
 	serve->room_kept = 0;
 	admit_turn(&serve->admit, &burst->now);
 	for (uint32_t i = 0; i < burst->datagram_count; i++) {
@@ -174,9 +187,14 @@ serve_parse(struct serve *serve, struct burst *burst)
 		if (!parse(serve, burst, frame))
 			continue;
 		frame->proven = true;
+		frame->stamp = 0;
+		if (__builtin_expect(burst->datagrams[i].mail != NULL, 0))
+			timing_take_over(frame, burst->datagrams[i].mail);
 		burst->request_count += frame->count;
 		burst->frame_count++;
 	}
+	if (timing_is_due(&serve->timing, burst->now.mono_ns, burst->request_count))
+		timing_stamp_burst(&serve->timing, burst);
 	if (burst->turn_count > 0)
 		streams_parse(serve, burst);
 }

@@ -29,7 +29,7 @@ serve_ring_level(const struct serve_ring *before, struct serve_ring *ring, enum 
 	bool moved = !before || before->snapshot.topology.epoch != ring->snapshot.topology.epoch, named = write != LEVEL_DEFAULT;
 
 	ring->write_level = (uint8_t)level_of_writes(ring, write);
-	if (!moved) {
+	if (!moved && before->write_level == ring->write_level) {
 		ring->scant = before->scant;
 		ring->strict = before->strict;
 		return;

@@ -24,14 +24,15 @@ struct run {
 	struct burst *burst;
 	const struct now *now;
 	struct frame *frame;  /* of the request at hand */
-	uint32_t next;        /* index of the frame after it */
+	struct frame *next;   /* the frame after it */
 	uint32_t frame_end;   /* behind its last request */
 	uint32_t from;        /* its requests before this one have been answered by another worker */
 	uint64_t written;     /* digests written in this batch, one bit each of 64 */
 	bool tight;           /* the burst's datagrams may want more than is free */
-	uint64_t staged;      /* 1: before this batch, writes of this worker's shard were not committed. Reads do not find them */
+	uint64_t careful;     /* 1: all reads take read_again(), as writes of this worker's shard are not committed yet, or reads are noted */
 	bool waits;           /* this frame's writes find no room yet: they are mailed to this worker itself */
-	uint32_t barred;      /* requests before this one are not run: their guard has failed */
+	uint32_t barred;      /* requests before this one are not run: their guard has failed, */
+	uint8_t why;          /* with this status */
 	uint64_t mailed;      /* digests of this frame's mailed writes, likewise */
 	struct hand_over over; /* their mails */
 	struct read_tally tally;
@@ -99,7 +100,7 @@ prefetch_value(const struct item *item)
 static ON_WORKER void
 look_up(struct run *run, struct request *requests, uint32_t n, struct batch *batch)
 {
-	uint64_t expired = 0, gets = 0;
+	uint64_t expired = 0;
 	uint32_t wanted = 0;
 
 	for (uint32_t i = 0; i < n; i++) {
@@ -107,7 +108,6 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 
 		if (!prepare(run, request))
 			continue;
-		gets |= (uint64_t)(request->op == OP_GET) << wanted;
 		batch->places[wanted] = (uint8_t)i;
 		batch->lookups[wanted++] = (struct lookup){ request->key, request->digest,
 			serve_owner(run->serve, request->slot) };
@@ -122,7 +122,8 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		if (item)
 			prefetch_value(item);
 	}
-	run->tally.expired += (uint64_t)__builtin_popcountll(expired & gets);
+	for (; expired != 0; expired &= expired - 1)
+		run->tally.expired += requests[batch->places[__builtin_ctzll(expired)]].op == OP_GET;
 }
 
 /* A key of this worker whose newest value only this worker sees yet. */
@@ -171,7 +172,7 @@ run_elsewhere(struct run *run, struct request *request, uint32_t to, struct resp
 
 /* An ask is not for all requests of its pass: those behind the guard are counted by their index there. */
 static void
-bar(struct run *run, const struct request *guard, uint32_t place)
+bar(struct run *run, const struct request *guard, uint32_t place, uint8_t why)
 {
 	const struct request *requests = run->burst->requests;
 	bool ask = run->frame->service == SERVICE_ASK;
@@ -180,9 +181,10 @@ bar(struct run *run, const struct request *guard, uint32_t place)
 	while (end < run->frame_end && (ask ? (uint32_t)requests[end].index - guard->index : end - place) <= guard->length)
 		end++;
 	run->barred = end;
+	run->why = why;
 }
 
-/* A request whose guard has failed. */
+/* A request whose guard has failed. It gets the guard's status: only CHANGED says that a key has changed. */
 static ON_WORKER void
 skip(struct run *run, const struct request *request, struct response *response)
 {
@@ -190,7 +192,7 @@ skip(struct run *run, const struct request *request, struct response *response)
 		return;
 	if (op_is_write(request->op) && (request->options & REQUEST_ITEM))
 		shard_give(run->serve->shard, request->item);
-	respond(response, OP_STATUS_CHANGED);
+	respond(response, run->why);
 }
 
 /* A write, or a job for a whole shard: only the slot's worker executes it. */
@@ -214,7 +216,7 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		owner_execute(serve, run->now, run->frame, request, response);
 		run->frame->uncommitted |= response->status != OP_STATUS_BUSY && !level_has_refused(response->status); /* these tell nothing of the key */
 		if (request->op == OP_GUARD && response->status != OP_STATUS_OK)
-			bar(run, request, place);
+			bar(run, request, place, response->status);
 	}
 }
 
@@ -250,6 +252,12 @@ read_all(struct run *run, struct request *request, const struct item **item, str
 	return level_read_all(serve, run->now, request, item, response);
 }
 
+static inline bool
+is_plain_get(const struct request *request)
+{
+	return request->op == OP_GET && !(request->flags & (REQUEST_RANGE | REQUEST_NO_VALUE | REQUEST_STATE | REQUEST_MEMCACHED));
+}
+
 /* The rare turns of a read. False: it was mailed, or is answered. */
 static ON_WORKER bool
 read_again(struct run *run, struct request *request, const struct item **item, struct response *response)
@@ -277,19 +285,21 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 			return false;
 		}
 	}
+	if (run->serve->config.notes_reads && *item && is_plain_get(request) && !(request->flags & REQUEST_NO_BUMP))
+		read_note(run->now, *item);
 	return true;
 }
 
 static ON_WORKER void
 run_read(struct run *run, struct request *request, const struct item *item, struct response *response)
 {
-	if (__builtin_expect(!item || (run->written | run->mailed | run->staged | (request->flags & REQUEST_LEVEL)) != 0, 0) &&
+	if (__builtin_expect(!item || (run->written | run->mailed | run->careful | (request->flags & REQUEST_LEVEL)) != 0, 0) &&
 	    !read_again(run, request, &item, response))
 		return;
-	if (request->op == OP_GET && !(request->flags & (REQUEST_RANGE | REQUEST_NO_VALUE | REQUEST_STATE)))
+	if (is_plain_get(request))
 		read_get(&run->tally, item, response);
 	else
-		read_other(&run->tally, request, item, response);
+		read_other(&run->tally, run->now, request, item, response);
 }
 
 static ON_WORKER void
@@ -357,7 +367,7 @@ next_frame(struct run *run, uint32_t place)
 	struct mail *mail;
 
 	do
-		run->frame = &run->burst->frames[run->next++];
+		run->frame = run->next++;
 	while (place >= run->frame->first + run->frame->count);
 	mail = run->frame->datagram->mail;
 	run->frame_end = run->frame->first + run->frame->count;
@@ -365,6 +375,10 @@ next_frame(struct run *run, uint32_t place)
 	run->mailed = 0;
 	run->over.workers = 0;
 	run->waits = false;
+	if (__builtin_expect(run->serve->copied, 0))
+		shard_group(run->serve->shard, true); /* a transaction is one frame */
+	if (__builtin_expect(shard_is_watched(run->serve->shard), 0))
+		track_author(run->serve, run->frame);
 	if (__builtin_expect(mail || run->tight, 0))
 		wait_for_room(run, mail);
 }
@@ -377,7 +391,7 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 	struct batch batch;
 
 	run->written = 0;
-	run->staged = __builtin_expect(run->serve->exit != NULL, 0) && serve_waits(run->serve);
+	run->careful = run->serve->config.notes_reads | (__builtin_expect(run->serve->exit != NULL, 0) && serve_waits(run->serve));
 	look_up(run, requests, n, &batch);
 	for (uint32_t i = 0; i < n; i++) {
 		uint32_t place = first + i;
@@ -419,13 +433,17 @@ add_counters(const struct run *run)
 static ON_WORKER void
 run_all(struct serve *serve, struct burst *burst)
 {
-	struct run run = { .serve = serve, .burst = burst, .now = &burst->now, .tight = room_is_tight(serve), .over.burst = burst };
+	struct run run = { .serve = serve, .burst = burst, .now = &burst->now, .next = burst->frames, .tight = room_is_tight(serve), .over.burst = burst };
 
 	for (uint32_t first = 0; first < burst->request_count; first += LOOKUP_BATCH_MAX) {
 		uint32_t left = burst->request_count - first;
 
 		run_batch(&run, first, left < LOOKUP_BATCH_MAX ? left : LOOKUP_BATCH_MAX);
 	}
+	if (__builtin_expect(shard_is_watched(serve->shard), 0))
+		track_author(serve, NULL);
+	if (__builtin_expect(serve->copied, 0))
+		shard_group(serve->shard, false);
 	add_counters(&run);
 }
 
@@ -433,7 +451,7 @@ run_all(struct serve *serve, struct burst *burst)
 static void
 set_levels(const struct serve *serve, struct burst *burst)
 {
-	enum level level = serve->config.read_level;
+	enum level level = serve_read_level(serve);
 
 	for (uint32_t f = 0; f < burst->frame_count; f++) {
 		const struct frame *frame = &burst->frames[f];
@@ -448,7 +466,7 @@ serve_run(struct serve *serve, struct burst *burst)
 {
 	serve->scratch_used = 0;
 	if (serve->config.ring) {
-		if (__builtin_expect(serve->config.read_level != LEVEL_DEFAULT, 0))
+		if (__builtin_expect(serve_read_level(serve) != LEVEL_DEFAULT, 0))
 			set_levels(serve, burst);
 		hand_over_burst(serve, burst);
 	}

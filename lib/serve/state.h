@@ -7,15 +7,19 @@
 #define SERVE_STATE_H
 
 #include "seal/seal.h"
+#include "proto/hash.h"
 #include "serve/admit.h"
 #include "serve/ask.h"
 #include "serve/exit.h"
 #include "serve/mails.h"
 #include "serve/facts.h"
 #include "serve/number.h"
+#include "serve/olds.h"
 #include "serve/once.h"
 #include "serve/serve.h"
 #include "serve/stream.h"
+#include "serve/timing.h"
+#include "serve/track.h"
 #include "serve/upload.h"
 
 /* Text of one burst's STATS: several pages of everything, or one of 16 workers' counters. */
@@ -35,17 +39,23 @@ struct serve {
 	struct facts facts;
 	struct asks asks;
 	struct numbers numbers;
+	struct timing timing;
 	struct exit *exit;             /* NULL: answers do not wait */
 	struct exit *exit_later;       /* ... under this table: it is here until there are copies */
+	bool caches;                   /* some connection has to do with clients that cache (track.h) */
 	bool copied;                   /* other nodes hold copies of what this one stores, by the table in this burst */
 	const struct serve_ring *ring; /* in this burst; NULL: single node, or no topology yet */
 	uint32_t epoch;                /* what frames of this burst carry */
+	bool repairs;                  /* reads that find nothing ask the replicas (repair.h) */
 	bool strict;                   /* by this table some writes are refused that name no level (level.h) */
 	struct now now;                /* in a cluster: of this burst */
 	uint64_t room_kept;    /* bytes for writes of this burst that were told that there is room (room.h) */
 	uint32_t scratch_used; /* in this burst */
 	uint32_t list_left;    /* positions of the shard that KEYS and the like may still look at in this burst */
+	struct tracks tracks;          /* large: what every burst looks at stands before it */
 	uint8_t scratch[SCRATCH_SIZE];
+	struct olds olds;
+	uint32_t hash_places[HASH_PLACES_MAX]; /* of one write to a hash; pages come with their first use */
 };
 
 /* The worker that owns a slot; its shard has the same number. */
@@ -77,6 +87,13 @@ void serve_see_table(struct serve *serve, const struct now *now) ON_WORKER;
 
 /* A mail that is done goes home, or is free if this is its home. */
 void serve_send_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_WORKER;
+
+/* Of reads that name none; it may change at any time. */
+static inline enum level
+serve_read_level(const struct serve *serve)
+{
+	return (enum level)__atomic_load_n(&serve->config.read_level, __ATOMIC_RELAXED);
+}
 
 /* An answer without an item. */
 static inline void

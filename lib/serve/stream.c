@@ -47,6 +47,8 @@ end(struct serve *serve, struct stream *stream)
 
 	if (stream->service == 0)
 		return;
+	if (serve->caches)
+		track_close(serve, (uint32_t)(stream - serve->streams.table));
 	facts_close(serve, (uint32_t)(stream - serve->streams.table));
 	if (ask) {
 		ask->abandoned = true;
@@ -75,7 +77,7 @@ has_room(const struct burst *burst)
 }
 
 static void
-add_frame(struct visit *v, struct view input, uint32_t count)
+add_frame(struct visit *v, struct view input, uint32_t count, uint64_t stamp)
 {
 	struct burst *burst = v->burst;
 	struct datagram *datagram = &burst->passes[burst->pass_count++];
@@ -83,7 +85,7 @@ add_frame(struct visit *v, struct view input, uint32_t count)
 
 	*datagram = (struct datagram){ .service = v->stream->service, .peer = v->turn->peer };
 	*frame = (struct frame){ .datagram = datagram, .first = burst->request_count, .count = (uint16_t)count,
-		.service = v->stream->service, .proven = true, .turn = v->turn, .input = input };
+		.service = v->stream->service, .proven = true, .turn = v->turn, .input = input, .stamp = stamp };
 	burst->request_count += count;
 }
 
@@ -93,18 +95,23 @@ go(struct visit *v, struct view input, uint32_t count)
 {
 	struct burst *burst = v->burst;
 	struct stream *stream = v->stream;
+	uint64_t stamp = 0;
 
+	if (timing_is_due(&v->serve->timing, burst->now.mono_ns, count))
+		stamp = timing_stamp_pass(&v->serve->timing, burst->now.mono_ns, burst->requests + burst->request_count, count);
 	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
 		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
 	stream->ask = ask_pass(v->serve, burst, v->turn, input, count, stream->body && stream->body->parsed && stream->body->item);
 	if (stream->ask) {
+		stream->ask->since = v->serve->tracks.round;
+		stream->ask->stamp = stamp;
 		v->turn->pause = true;
 		return;
 	}
 	if (stream->body && stream->body->parsed)
 		body_claim(v->serve, &burst->now, stream->body, &burst->requests[burst->request_count],
 		    &burst->responses[burst->request_count]);
-	add_frame(v, input, count);
+	add_frame(v, input, count, stamp);
 }
 
 /* The connection's next bytes are the value's; it ends when they will not come. */
@@ -229,7 +236,7 @@ resume(struct visit *v)
 	if (stream->body && stream->body->parsed)
 		body_claim(v->serve, &v->burst->now, stream->body, &v->burst->requests[v->burst->request_count],
 		    &v->burst->responses[v->burst->request_count]);
-	add_frame(v, view_of(ask->bytes, ask->bytes_len), ask->count);
+	add_frame(v, view_of(ask->bytes, ask->bytes_len), ask->count, ask->stamp);
 	v->burst->frames[v->burst->frame_count - 1].uncommitted = ask->flushed;
 	if (stream->body && !stream->body->parsed) {
 		turn->again = false;
@@ -280,6 +287,8 @@ take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 		begin(&v);
 	if (v.stream->service == 0 || v.stream->generation != turn->id.generation)
 		return; /* it ended before it had a turn */
+	if (__builtin_expect(serve->caches, 0) && !turn->closed)
+		track_deliver(serve, turn, v.stream);
 	if (turn->closed)
 		end(serve, v.stream);
 	else if (v.stream->ask)
@@ -333,6 +342,8 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 		return NULL;
 	ask->id = turn->id;
 	ask->service = frame->service;
+	ask->stamp = frame->stamp;
+	ask->since = stream->ask ? stream->ask->since : serve->tracks.round;
 	for (uint32_t i = 0; i < ask->count; i++)
 		ask->requests[i].index = (uint8_t)i;
 	ask_keep(ask, burst->responses + frame->first, UINT64_MAX >> (64 - frame->count));
@@ -370,6 +381,10 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 	}
 	if (!turn->abort && !protocol_of(serve, frame->service)->compose(&reply))
 		turn->abort = true;
+	if (__builtin_expect(reply.cached != 0 || reply.tracks, 0))
+		track_reply(serve, &reply, turn->id.index, asked ? stream->ask->since : serve->tracks.round);
+	if (__builtin_expect(serve->caches, 0))
+		track_deliver(serve, turn, stream);
 	if (serve->numbers.floor != serve->numbers.next)
 		numbers_settle(&serve->numbers, burst->requests + frame->first, frame->count);
 	if (asked || (!stream->ask && stream->body))

@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 #include "serve/decimal.h"
+#include "serve/read.h"
+#include "serve/write_hash.h"
 #include "serve/write_text.h"
 #include "serve/write_meta.h"
 
@@ -15,7 +17,7 @@ write_allowed(struct serve *serve, const struct request *request, const struct i
 			serve_count(serve, COUNTER_CAS_MISSES);
 			return OP_STATUS_NOT_FOUND;
 		}
-		if (present->version != request->version) {
+		if (!item_is_known_as(present, request->version)) {
 			serve_count(serve, COUNTER_CAS_BADVAL);
 			return OP_STATUS_EXISTS;
 		}
@@ -26,6 +28,15 @@ write_allowed(struct serve *serve, const struct request *request, const struct i
 	if ((request->flags & REQUEST_REPLACE) && !present)
 		return OP_STATUS_NOT_STORED;
 	return OP_STATUS_OK;
+}
+
+bool
+write_meets_hash(const struct item *present, struct response *response)
+{
+	if (!present || present->client_flags != HASH_FLAGS)
+		return false;
+	respond(response, OP_STATUS_WRONG_TYPE);
+	return true;
 }
 
 struct item *
@@ -80,6 +91,33 @@ write_publish(struct serve *serve, const struct now *now, struct item *item, uin
 	}
 }
 
+/* Few writes have a CAS value of their own. So their item is made like any other, and moved to one with room for it here. */
+static ON_WORKER struct item * __attribute__((noinline, cold))
+move_to_extra(struct serve *serve, const struct now *now, struct item *plain, uint64_t cas, struct response *response)
+{
+	struct item *item;
+
+	if (shard_take_extra(serve->shard, now, item_key(plain), plain->value_len, cas, &item) == STORE_OK) {
+		memcpy(item, plain, item_size(plain->key_len, plain->value_len));
+		item->mark |= ITEM_EXTRA;
+	} else {
+		serve_count(serve, COUNTER_NO_MEMORY);
+		respond(response, OP_STATUS_OUT_OF_MEMORY);
+	}
+	shard_give(serve->shard, plain);
+	return item;
+}
+
+struct item *
+write_publish_as(struct serve *serve, const struct now *now, struct item *item, uint64_t digest, uint64_t cas, struct response *response)
+{
+	if (__builtin_expect(cas != 0, 0))
+		item = move_to_extra(serve, now, item, cas, response);
+	if (item)
+		write_publish(serve, now, item, digest, response);
+	return response->status == OP_STATUS_OK ? item : NULL;
+}
+
 void
 write_forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest)
 {
@@ -109,7 +147,7 @@ write_value(struct serve *serve, const struct now *now, const struct request *re
 	if (item) {
 		item->client_flags = request->client_flags;
 		item_set_expiry_ms(item, expiry_ms);
-		write_publish(serve, now, item, request->digest, response);
+		write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	}
 	if (response->status != OP_STATUS_OK)
 		write_forget(serve, now, request->key, request->digest);
@@ -129,7 +167,8 @@ guard(struct serve *serve, const struct now *now, const struct request *request,
 	bool same = request->options & REQUEST_COMPARE ? item && view_equal(item_value(item), request->value) :
 	    request->version == (item ? item->version : 0);
 
-	respond(response, same ? OP_STATUS_OK : OP_STATUS_CHANGED);
+	if (!(request->options & REQUEST_COMPARE) || !write_meets_hash(item, response))
+		respond(response, same ? OP_STATUS_OK : OP_STATUS_CHANGED);
 }
 
 static ON_WORKER void
@@ -160,8 +199,10 @@ delete(struct serve *serve, const struct now *now, const struct request *request
 	if (!item) {
 		serve_count(serve, COUNTER_DELETE_MISSES);
 		write_remove_absent(serve, request, response);
-	} else if ((request->flags & REQUEST_CAS) && request->version != item->version) {
+	} else if ((request->flags & REQUEST_CAS) && !item_is_known_as(item, request->version)) {
 		respond(response, OP_STATUS_EXISTS);
+	} else if (request->options & REQUEST_EMPTY) {
+		write_meta_empty(serve, now, request, response);
 	} else if (request->options & REQUEST_STALE) {
 		write_meta_mark_stale(serve, now, request, item, response);
 	} else {
@@ -202,11 +243,12 @@ write_touch(struct serve *serve, const struct now *now, const struct request *re
 		item_set_expiry_ms(item, expiry_ms);
 		item_keep_state(item, old, ITEM_STATES, ITEM_FETCHED); /* a touch is a read, says memcached */
 		memcpy(value_room(item), item_value(old).data, old->value_len);
-		write_publish(serve, now, item, request->digest, response);
+		item = write_publish_as(serve, now, item, request->digest, item_own_cas(old), response);
 	}
-	if (response->status != OP_STATUS_OK)
+	if (!item)
 		return;
 	serve_count(serve, COUNTER_TOUCH_HITS);
+	read_for_memcached(now, request, item, response);
 	if (request->op == OP_GAT) {
 		item_read(item);
 		response->value = item_value(item);
@@ -241,7 +283,7 @@ create_number(struct serve *serve, const struct now *now, const struct request *
 	item->client_flags = 0;
 	item_set_expiry_ms(item, request->expiry_ms);
 	memcpy(value_room(item), text, len);
-	write_publish(serve, now, item, request->digest, response);
+	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	response->number = request->initial;
 	response->state = RESPONSE_MADE;
 }
@@ -274,7 +316,7 @@ put_number(struct serve *serve, const struct now *now, const struct request *req
 		item_set_expiry_ms(item, request->handle);
 	memcpy(value_room(item), text, len);
 	memset(value_room(item) + len, ' ', room - len);
-	write_publish(serve, now, item, request->digest, response);
+	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	response->number = number;
 	response->state = 0;
 }
@@ -292,7 +334,7 @@ count(struct serve *serve, const struct now *now, const struct request *request,
 			create_number(serve, now, request, response);
 		else
 			respond(response, OP_STATUS_NOT_FOUND);
-	} else if ((request->flags & REQUEST_CAS) && request->version != old->version && old->value_len > 0) {
+	} else if ((request->flags & REQUEST_CAS) && !item_is_known_as(old, request->version) && old->value_len > 0) {
 		respond(response, OP_STATUS_EXISTS);
 	} else if (!decimal_parse(item_value(old), &number)) {
 		respond(response, OP_STATUS_NOT_A_NUMBER);
@@ -309,16 +351,16 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 	struct view added = request->value;
 	bool append = request->op == OP_APPEND;
 
+	serve_count(serve, COUNTER_CMD_SET);
 	if (!old && (request->options & REQUEST_CREATE_EMPTY)) {
-		set(serve, now, request, response);
+		write_value(serve, now, request, request->expiry_ms, response);
 		return;
 	}
-	serve_count(serve, COUNTER_CMD_SET);
-	if (!old) {
+	if (!old || old->client_flags == HASH_FLAGS) {
 		respond(response, OP_STATUS_NOT_STORED);
 		return;
 	}
-	if ((request->flags & REQUEST_CAS) && request->version != old->version) {
+	if ((request->flags & REQUEST_CAS) && !item_is_known_as(old, request->version)) {
 		respond(response, OP_STATUS_EXISTS);
 		return;
 	}
@@ -328,7 +370,7 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 	memcpy(value_room(item) + (append ? 0 : added.len), item_value(old).data, old->value_len);
 	if (added.len > 0)
 		memcpy(value_room(item) + (append ? old->value_len : 0), added.data, added.len);
-	write_publish(serve, now, item, request->digest, response);
+	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 }
 
 void
@@ -371,6 +413,11 @@ write_execute(struct serve *serve, const struct now *now, const struct request *
 		break;
 	case OP_SETRANGE:
 		write_range(serve, now, request, response);
+		break;
+	case OP_HSET:
+	case OP_HDEL:
+	case OP_HINCR:
+		write_hash(serve, now, request, response);
 		break;
 	case OP_GUARD:
 		guard(serve, now, request, response);

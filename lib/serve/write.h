@@ -20,6 +20,9 @@ void write_execute(struct serve *serve, const struct now *now, const struct requ
 /* What ADD, REPLACE and CAS of a request say about the present item (NULL: none); counts. */
 enum op_status write_allowed(struct serve *serve, const struct request *request, const struct item *present);
 
+/* Whether the present item (NULL: none) is a hash, for a Redis client that wants a string. The response then says so. */
+bool write_meets_hash(const struct item *present, struct response *response);
+
 /* Takes an item, or says in the response why not. */
 struct item *write_take(struct serve *serve, const struct now *now, struct view key, uint32_t value_len,
     struct response *response) ON_WORKER;
@@ -46,6 +49,9 @@ void write_touch(struct serve *serve, const struct now *now, const struct reques
 
 /* Publishes an item whose value and fields are set; answers with it. */
 void write_publish(struct serve *serve, const struct now *now, struct item *item, uint64_t digest,
+    struct response *response) ON_WORKER;
+/* The same under a CAS value of a client's choice, unless that is 0. Returns the item that was published, which may be another one; NULL: none was. */
+struct item *write_publish_as(struct serve *serve, const struct now *now, struct item *item, uint64_t digest, uint64_t cas,
     struct response *response) ON_WORKER;
 
 #endif

@@ -18,9 +18,10 @@ vivify(struct serve *serve, const struct now *now, const struct request *request
 		return;
 	item_set_expiry_ms(item, request->initial);
 	item_set_state(item, ITEM_TOKEN_SENT);
-	write_publish(serve, now, item, request->digest, response);
-	if (response->status != OP_STATUS_OK)
+	item = write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
+	if (!item)
 		return;
+	read_for_memcached(now, request, item, response);
 	response->state = RESPONSE_WON;
 	if (!(request->flags & REQUEST_NO_BUMP))
 		item_read(item);
@@ -47,8 +48,7 @@ renew(struct serve *serve, const struct now *now, const struct request *request,
 	item_set_expiry_ms(item, request->expiry_ms);
 	item_keep_state(item, old, ITEM_STATES, 0);
 	memcpy(value_room(item), item_value(old).data, old->value_len);
-	write_publish(serve, now, item, request->digest, response);
-	return response->status == OP_STATUS_OK ? item : NULL;
+	return write_publish_as(serve, now, item, request->digest, item_own_cas(old), response);
 }
 
 static ON_WORKER void
@@ -85,6 +85,7 @@ write_meta_get(struct serve *serve, const struct now *now, const struct request 
 	}
 	response->number = 0;
 	read_state(request, item, response);
+	read_for_memcached(now, request, item, response);
 	if (!(request->flags & REQUEST_NO_BUMP))
 		item_read(item);
 	if (!(request->flags & REQUEST_NO_VALUE))
@@ -105,7 +106,20 @@ write_meta_mark_stale(struct serve *serve, const struct now *now, const struct r
 	/* The next reader can win the token again. */
 	item_keep_state(item, old, ITEM_FETCHED, ITEM_STALE);
 	memcpy(value_room(item), item_value(old).data, old->value_len);
-	write_publish(serve, now, item, request->digest, response);
+	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
+}
+
+void
+write_meta_empty(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	struct item *item = write_take(serve, now, request->key, 0, response);
+
+	if (!item)
+		return;
+	item->client_flags = request->client_flags;
+	item_set_expiry_ms(item, request->expiry_ms);
+	item_set_state(item, request->options & REQUEST_STALE ? ITEM_STALE : 0);
+	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 }
 
 bool
@@ -115,7 +129,7 @@ write_meta_set_stale(struct serve *serve, const struct now *now, const struct re
 	const struct item *old = shard_find(serve->shard, now, request->key, request->digest);
 	struct item *item;
 
-	if (!old || !(request->flags & REQUEST_CAS) || request->version == 0 || request->version >= old->version)
+	if (!old || !(request->flags & REQUEST_CAS) || request->version == 0 || request->version >= item_cas(old))
 		return false;
 	serve_count(serve, COUNTER_CMD_SET);
 	serve_count(serve, COUNTER_CAS_HITS);
@@ -125,6 +139,6 @@ write_meta_set_stale(struct serve *serve, const struct now *now, const struct re
 	item->client_flags = request->client_flags;
 	item_set_expiry_ms(item, item_expiry_ms(old));
 	item_keep_state(item, old, ITEM_TOKEN_SENT, ITEM_STALE);
-	write_publish(serve, now, item, request->digest, response);
+	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	return true;
 }

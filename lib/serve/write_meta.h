@@ -25,4 +25,7 @@ void write_meta_mark_stale(struct serve *serve, const struct now *now, const str
 bool write_meta_set_stale(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;
 
+/* DELETE with EMPTY, of a key that is there. */
+void write_meta_empty(struct serve *serve, const struct now *now, const struct request *request, struct response *response) ON_WORKER;
+
 #endif

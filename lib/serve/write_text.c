@@ -9,23 +9,6 @@
 #include "serve/decimal.h"
 #include "serve/write.h"
 
-/* Digits and '-' as Redis' string2ll takes them: no blanks, no leading zeros. */
-static bool
-signed_parse(struct view text, int64_t *number)
-{
-	bool negative = text.len > 1 && text.data[0] == '-';
-	struct view digits = view_of(text.data + negative, text.len - negative);
-	uint64_t n;
-
-	if (digits.len == 0 || digits.len > 19 || (digits.data[0] == '0' && text.len > 1))
-		return false;
-	if (digits.data[0] == ' ' || digits.data[digits.len - 1] == ' ' || !decimal_parse(digits, &n) ||
-	    n > (uint64_t)INT64_MAX + negative)
-		return false;
-	*number = negative ? (int64_t)(0 - n) : (int64_t)n;
-	return true;
-}
-
 /* A value like the present one's, or a first one. */
 static ON_WORKER struct item *
 take_text(struct serve *serve, const struct now *now, const struct request *request, const struct item *old,
@@ -73,8 +56,6 @@ write_signed(struct serve *serve, const struct now *now, const struct request *r
 	struct item *old = shard_find(serve->shard, now, request->key, request->digest);
 	char text[DECIMAL_LEN_MAX + 1];
 	int64_t number = 0, sum;
-	bool negative;
-	uint32_t len;
 
 	serve_count(serve, old ? COUNTER_INCR_HITS : COUNTER_INCR_MISSES);
 	if (!old && (request->flags & REQUEST_REPLACE)) {
@@ -83,7 +64,9 @@ write_signed(struct serve *serve, const struct now *now, const struct request *r
 	}
 	if (old && (request->options & REQUEST_ANEW) && item_expiry_ms(old) == 0)
 		old = NULL;
-	if (old && !signed_parse(item_value(old), &number)) {
+	if (write_meets_hash(old, response))
+		return;
+	if (old && !decimal_parse_signed(item_value(old), &number)) {
 		respond(response, OP_STATUS_NOT_A_NUMBER);
 		return;
 	}
@@ -91,10 +74,7 @@ write_signed(struct serve *serve, const struct now *now, const struct request *r
 		respond(response, OP_STATUS_BAD_RANGE);
 		return;
 	}
-	negative = sum < 0;
-	text[0] = '-';
-	len = negative + decimal_compose(negative ? 0 - (uint64_t)sum : (uint64_t)sum, text + negative);
-	put_text(serve, now, request, old, renews(request, old, sum), text, len, response);
+	put_text(serve, now, request, old, renews(request, old, sum), text, decimal_compose_signed(sum, text), response);
 	response->number = (uint64_t)sum;
 }
 
@@ -150,6 +130,8 @@ write_float(struct serve *serve, const struct now *now, const struct request *re
 	char text[FLOAT_LEN_MAX];
 
 	serve_count(serve, old ? COUNTER_INCR_HITS : COUNTER_INCR_MISSES);
+	if (write_meets_hash(old, response))
+		return;
 	if ((old && !float_parse(item_value(old), &number)) || !float_parse(request->value, &delta)) {
 		respond(response, OP_STATUS_NOT_A_NUMBER);
 		return;
@@ -173,6 +155,8 @@ write_range(struct serve *serve, const struct now *now, const struct request *re
 	uint8_t *room;
 
 	serve_count(serve, COUNTER_CMD_SET);
+	if (write_meets_hash(old, response))
+		return;
 	if (end > VALUE_LEN_MAX) {
 		respond(response, OP_STATUS_TOO_LARGE);
 		return;
@@ -196,6 +180,8 @@ write_range(struct serve *serve, const struct now *now, const struct request *re
 static enum op_status
 set_objection(const struct request *request, const struct item *old)
 {
+	if ((request->options & (REQUEST_OLD | REQUEST_COMPARE)) && old && old->client_flags == HASH_FLAGS)
+		return OP_STATUS_WRONG_TYPE;
 	if ((request->flags & REQUEST_ADD) && old)
 		return OP_STATUS_NOT_STORED;
 	if ((request->flags & REQUEST_REPLACE) && !old)
@@ -244,6 +230,8 @@ write_delete_old(struct serve *serve, const struct now *now, const struct reques
 	struct item *old = shard_find(serve->shard, now, request->key, request->digest);
 
 	serve_count(serve, COUNTER_CMD_DELETE);
+	if (write_meets_hash(old, response))
+		return;
 	if (!old) {
 		serve_count(serve, COUNTER_DELETE_MISSES);
 		write_remove_absent(serve, request, response);
@@ -287,6 +275,8 @@ write_touch_if(struct serve *serve, const struct now *now, const struct request 
 	uint64_t present = old ? item_expiry_ms(old) : 0, expiry = request->expiry_ms;
 
 	serve_count(serve, COUNTER_CMD_TOUCH);
+	if ((request->op == OP_GAT || (request->options & REQUEST_COMPARE)) && write_meets_hash(old, response))
+		return;
 	if (request->options & REQUEST_TTL_ADD)
 		expiry = extended(present, (int64_t)expiry);
 	if (!old) {

@@ -71,6 +71,20 @@ spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item,
 	return true;
 }
 
+uint64_t
+shard_hidden_below(const struct shard *shard, const struct now *now, uint16_t slot)
+{
+	uint64_t floor = shard_flushed_below(shard, now->wall_ms), since = fence_since(shard->fence, slot);
+
+	return floor > since ? floor : since;
+}
+
+bool
+shard_has_lost(const struct shard *shard)
+{
+	return figure_read(&shard->evictions) + figure_read(&shard->refused_memory) + figure_read(&shard->refused_retired) > 0;
+}
+
 bool
 evict(struct shard *shard, const struct now *now)
 {
@@ -134,7 +148,7 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 	bool forgotten = shard->expiry.missed > 0;
 
 	if (shard->sweep_position == 0) {
-		shard->sweep = (struct swept){ shard->floor, fence_newest(shard->fence) };
+		shard->sweep = (struct swept){ shard->floor, fence_raised(shard->fence) };
 		if (shard->swept.floor == shard->sweep.floor && shard->swept.fence == shard->sweep.fence && !forgotten)
 			return;
 		shard->expiry.missed = 0;
@@ -161,6 +175,6 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 bool
 evict_has_swept(const struct shard *shard, const struct now *now)
 {
-	return shard->sweep_position == 0 && shard->expiry.missed == 0 && shard->swept.fence == fence_newest(shard->fence) &&
+	return shard->sweep_position == 0 && shard->expiry.missed == 0 && shard->swept.fence == fence_raised(shard->fence) &&
 	    shard->swept.floor == shard_flushed_below(shard, now->wall_ms);
 }

@@ -23,6 +23,7 @@
 
 struct fence {
 	uint64_t newest;            /* atomic; 0: none was raised */
+	uint64_t raised;            /* atomic: how often one was */
 	uint64_t since[SLOT_COUNT]; /* atomic: versions below it are gone */
 	uint64_t told[SLOT_COUNT];  /* atomic: the same, as leaders of the slot said: what they tell below it is gone, however late it comes */
 };
@@ -32,6 +33,13 @@ static inline uint64_t
 fence_newest(const struct fence *fence)
 {
 	return __atomic_load_n(&fence->newest, __ATOMIC_ACQUIRE);
+}
+
+/* Changes with every fence. `newest` may not: a replica gets fences from several leaders, in any order. */
+static inline uint64_t
+fence_raised(const struct fence *fence)
+{
+	return __atomic_load_n(&fence->raised, __ATOMIC_ACQUIRE);
 }
 
 static inline uint64_t
@@ -65,6 +73,7 @@ fence_raise(struct fence *fence, const struct slot_set *slots, uint64_t version)
 		if (slot_set_has(slots, (uint16_t)slot))
 			fence_lift(&fence->since[slot], version);
 	fence_lift(&fence->newest, version);
+	__atomic_fetch_add(&fence->raised, 1, __ATOMIC_RELEASE);
 }
 
 #endif

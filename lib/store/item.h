@@ -5,7 +5,7 @@
  *   below saturation only), mark and pins. 2. An update publishes a new item; the old
  *   one is freed after a grace period and with pins == 0.
  * Layout: 28 bytes of header, then key_len bytes of key, then value_len bytes
- *   of value. No padding; the allocator rounds.
+ *   of value. No padding; the allocator rounds. Few items have a struct item_extra behind that.
  */
 #ifndef STORE_ITEM_H
 #define STORE_ITEM_H
@@ -38,8 +38,10 @@ enum item_state {
 	ITEM_FETCHED = 0x04,    /* in freq: read since it was stored; two readers at once may lose it once */
 	ITEM_STALE = 0x10,      /* in mark: set before it is published */
 	ITEM_TOKEN_SENT = 0x20, /* in mark: one reader was told to refill it */
+	ITEM_EXTRA = 0x40,      /* in mark, from the item's beginning to its end: it has a struct item_extra */
 	ITEM_FREQ_MASK = 0x03,
 	ITEM_MARK_STATES = ITEM_STALE | ITEM_TOKEN_SENT,
+	ITEM_MARK_OWN = ITEM_MARK_STATES | ITEM_EXTRA, /* the bits that are not eviction's */
 	ITEM_STATES = ITEM_FETCHED | ITEM_MARK_STATES,
 };
 
@@ -83,7 +85,7 @@ item_win(const struct item *item)
 static inline uint8_t
 item_queue(const struct item *item)
 {
-	return __atomic_load_n(&item->mark, __ATOMIC_RELAXED) & (uint8_t)~ITEM_MARK_STATES;
+	return __atomic_load_n(&item->mark, __ATOMIC_RELAXED) & (uint8_t)~ITEM_MARK_OWN;
 }
 
 static inline void
@@ -91,7 +93,7 @@ item_set_queue(struct item *item, uint8_t queue)
 {
 	uint8_t now = __atomic_load_n(&item->mark, __ATOMIC_RELAXED);
 
-	while (!__atomic_compare_exchange_n(&item->mark, &now, (uint8_t)(queue | (now & ITEM_MARK_STATES)), true,
+	while (!__atomic_compare_exchange_n(&item->mark, &now, (uint8_t)(queue | (now & ITEM_MARK_OWN)), true,
 	    __ATOMIC_RELAXED, __ATOMIC_RELAXED))
 		;
 }
@@ -100,6 +102,53 @@ static inline size_t
 item_size(uint32_t key_len, uint32_t value_len)
 {
 	return (size_t)ITEM_HEADER_LEN + key_len + value_len;
+}
+
+/* What only some clients of memcached want. It stands behind the value, at the next multiple of 4. */
+struct item_extra {
+	uint8_t cas[8];  /* the CAS value that a client gave the item; 0: that is its version */
+	uint32_t read_s; /* atomic: wall time of the last read, in seconds; 0: none was noted */
+};
+
+enum { ITEM_EXTRA_SIZE = 16 };
+
+/* NULL: it has none. */
+static inline struct item_extra *
+item_extra(const struct item *item)
+{
+	if (!(__atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA))
+		return NULL;
+	return (struct item_extra *)(uintptr_t)(item->bytes + ((item->key_len + item->value_len + 3) & ~3u));
+}
+
+/* Bytes that it was taken with. */
+static inline size_t
+item_taken(const struct item *item)
+{
+	return item_size(item->key_len, item->value_len) + (__atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA) / (ITEM_EXTRA / ITEM_EXTRA_SIZE);
+}
+
+/* 0: no client gave it one. */
+static inline uint64_t
+item_own_cas(const struct item *item)
+{
+	const struct item_extra *extra = item_extra(item);
+
+	return extra ? load_le64(extra->cas) : 0;
+}
+
+/* The CAS value that memcached's clients see. */
+static inline uint64_t
+item_cas(const struct item *item)
+{
+	return item_own_cas(item) ? item_own_cas(item) : item->version;
+}
+
+/* Whether a client of any protocol knows the item by this number. */
+static inline bool
+item_is_known_as(const struct item *item, uint64_t cas)
+{
+	return cas == item->version || cas == item_cas(item);
 }
 
 static inline struct view

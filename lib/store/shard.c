@@ -1,6 +1,8 @@
 /* shard.c - what the owner of a shard does to it. */
 #include "store/shard.h"
 
+#include <stdlib.h>
+
 #include "base/check.h"
 #include "store/flush.h"
 #include "store/reclaim.h"
@@ -14,6 +16,9 @@ enum { SHARED_EXTRA = 64 << 20 };
 
 /* For each step of the tick so many positions are swept, and items freed, after a flush: a worker at work does 16 a round. */
 enum { SWEEPS_PER_STEP = 4, RETIRE_MANY = 1024 };
+
+/* While the budget shrinks, it is so small a part above what is in use: less than short_of() wants to be free. */
+enum { SHRINK_PART = 64 };
 
 /* The reserve for SETs falls by an eighth so often: to half in 1.3 s. */
 #define RESERVE_EASE_NS (250 * NS_PER_MS)
@@ -63,9 +68,10 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->clock.node = config->node;
 	shard->flush = flush;
 	shard->fence = fence;
+	shard->extra_all = config->extra_all;
 	shard->entries = buckets * KEYMAP_BUCKET_POSITIONS;
 	shard->items_limit = limit_of(buckets);
-	shard->budget_bytes = config->memory_bytes / config->shard_count;
+	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / config->shard_count;
 	shard->map_bytes = (uint64_t)buckets * KEYMAP_BUCKET_BYTES;
 	if (shard->map_bytes > shard->budget_bytes / 2)
 		return error_set(error, STATUS_INVALID,
@@ -84,6 +90,9 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 			return error->status;
 		shard->map_bytes += staged_bytes(shard->staged);
 	}
+	shard->news = calloc(1, sizeof *shard->news);
+	if (!shard->news)
+		return error_set(error, STATUS_NO_MEMORY, "store: no memory to tell which keys change");
 	count_tables(shard);
 	shard->map = keymap_create(buckets, config->secret, error);
 	if (!shard->map)
@@ -102,6 +111,7 @@ shard_deinit(struct shard *shard)
 	if (shard->map)
 		keymap_destroy(shard->map);
 	staged_destroy(shard->staged);
+	free(shard->news);
 	slots_deinit(&shard->slots);
 	taken_deinit(&shard->shown);
 	taken_deinit(&shard->taken);
@@ -260,11 +270,10 @@ shard_take_name(struct shard *shard, struct view key)
 	return item;
 }
 
-enum store_result
-shard_take(struct shard *shard, const struct now *now, struct view key, uint32_t value_len,
-    struct item **item)
+static inline __attribute__((always_inline)) enum store_result
+take_item(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, uint32_t extra_size, struct item **item)
 {
-	size_t size = item_size(key.len, value_len);
+	size_t size = item_size(key.len, value_len) + extra_size;
 	uint64_t rounded = arena_rounded(size), limit = arena_limit(shard);
 
 	*item = NULL;
@@ -289,10 +298,31 @@ shard_take(struct shard *shard, const struct now *now, struct view key, uint32_t
 	return STORE_OK;
 }
 
+enum store_result
+shard_take_extra(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, uint64_t cas, struct item **item)
+{
+	enum store_result result = take_item(shard, now, key, value_len, ITEM_EXTRA_SIZE, item);
+
+	if (result != STORE_OK)
+		return result;
+	(*item)->mark = ITEM_EXTRA;
+	store_le64(item_extra(*item)->cas, cas);
+	item_extra(*item)->read_s = 0;
+	return STORE_OK;
+}
+
+enum store_result
+shard_take(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, struct item **item)
+{
+	if (__builtin_expect(shard->extra_all, 0))
+		return shard_take_extra(shard, now, key, value_len, 0, item);
+	return take_item(shard, now, key, value_len, 0, item);
+}
+
 void
 shard_give(struct shard *shard, struct item *item)
 {
-	arena_give(shard->arena, item, item_size(item->key_len, item->value_len));
+	arena_give(shard->arena, item, item_taken(item));
 }
 
 /* Every flush is seen here before anything is stored behind it: so all that is there then was flushed by it. */
@@ -305,6 +335,25 @@ count_stale(struct shard *shard, uint64_t flushed_below)
 	shard->stale = shard->items;
 	slots_flush(&shard->slots, flushed_below);
 	taken_clear(&shard->shown);
+}
+
+bool
+shard_is_watched(const struct shard *shard)
+{
+	return __atomic_load_n(&shard->watched, __ATOMIC_RELAXED) != 0;
+}
+
+void
+shard_write_news(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
+{
+	if (!shard_hides(shard, item, figure_read(&shard->floor)))
+		news_put(shard->news, digest, author, item_key(item));
+}
+
+void
+shard_set_author(struct shard *shard, uint64_t author)
+{
+	shard->author = author;
 }
 
 void
@@ -371,14 +420,16 @@ static inline __attribute__((always_inline)) bool
 replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & ITEM_FREQ_MASK;
-	uint64_t old_bytes = item_bytes(old), bytes = item_bytes(item);
+	size_t old_size = item_taken(old), size = item_taken(item);
 
 	/* A write is a use of the key like a read. */
 	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq < S3FIFO_FREQ_MAX ? freq + 1 : S3FIFO_FREQ_MAX));
-	item->mark = (uint8_t)((item->mark & ITEM_MARK_STATES) | item_queue(old));
+	item->mark = (uint8_t)((item->mark & ITEM_MARK_OWN) | item_queue(old));
 	if (!staged_replace(shard, position, old, item, digest, keeps))
 		return false;
-	if (bytes != old_bytes) {
+	if (size != old_size) {
+		uint64_t old_bytes = arena_rounded(old_size), bytes = arena_rounded(size);
+
 		s3fifo_resize(&shard->queue, item_queue(item), old_bytes, bytes);
 		count_items(shard, 0, (int64_t)bytes - (int64_t)old_bytes);
 	}
@@ -461,7 +512,7 @@ void
 shard_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
 {
 	count_out(shard, position, item);
-	staged_unlink(shard, position, item, digest);
+	staged_unlink(shard, position, item, digest, false);
 }
 
 void
@@ -476,7 +527,8 @@ shard_remove(struct shard *shard, struct item *item, uint64_t digest)
 		count_out(shard, position, item);
 		staged_remove(shard, position, item, digest);
 	} else {
-		shard_unlink(shard, position, item, digest);
+		count_out(shard, position, item);
+		staged_unlink(shard, position, item, digest, true);
 	}
 }
 
@@ -538,7 +590,8 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 	struct item *item;
 	uint32_t position;
 
-	if (shard_take(shard, now, copy->key, copy->value.len, &item) != STORE_OK) {
+	if ((copy->cas ? shard_take_extra(shard, now, copy->key, copy->value.len, copy->cas, &item) :
+	    shard_take(shard, now, copy->key, copy->value.len, &item)) != STORE_OK) {
 		shard_apply_delete(shard, copy->key, copy->digest, copy->version);
 		return false;
 	}
@@ -562,6 +615,17 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 	return true;
 }
 
+bool
+shard_repair(struct shard *shard, const struct now *now, const struct store_copy *copy, uint64_t after)
+{
+	uint64_t floor = settle_flush(shard, now), since = fence_since(shard->fence, copy->slot);
+
+	if (!shard->staging || staged_last(shard->staging, copy->digest) > after || copy->version < floor || copy->version < since ||
+	    shard_now(shard, now, copy->key, copy->digest))
+		return false;
+	return shard_apply(shard, now, copy);
+}
+
 void
 shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, uint64_t version)
 {
@@ -575,6 +639,7 @@ shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, uint64
 		return;
 	count_out(shard, position, item);
 	keymap_remove(shard->map, position, digest);
+	shard_tell_change(shard, digest, item, 0);
 	retire_put(&shard->retired, item);
 }
 
@@ -597,10 +662,30 @@ flush_cache(struct shard *shard)
 	shard->cache_flushed = true;
 }
 
+/*
+ * Follows another budget. A smaller one comes as fast as items go. Until then the limit is so little above what is in use that the tick goes on evicting
+ * (short_of), and writes still find room. True: there is more to do.
+ */
+static bool
+follow_budget(struct shard *shard)
+{
+	uint64_t goal = figure_read(&shard->budget_goal), active, next;
+
+	if (__builtin_expect(shard->budget_bytes == goal, 1))
+		return false;
+	active = arena_active(shard->arena);
+	next = shard->table_bytes + active + active / SHRINK_PART;
+	if (goal > shard->budget_bytes || next < goal)
+		next = goal;
+	if (goal > shard->budget_bytes || next < shard->budget_bytes)
+		figure_set(&shard->budget_bytes, next);
+	return shard->budget_bytes != goal && shard->retired.chain.count > 0;
+}
+
 bool
 shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 {
-	bool due;
+	bool due, shrinks = follow_budget(shard);
 
 	figure_set(&shard->floor, shard_flushed_below(shard, now->wall_ms));
 	count_tables(shard);
@@ -616,7 +701,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 		evict_sweep_queue(shard);
 	evict_swept(shard, now, SWEEPS_PER_STEP * steps);
 	flush_cache(shard);
-	return due || shard->sweep_position > 0 || retire_has_free(&shard->retired);
+	return due || shrinks || shard->sweep_position > 0 || retire_has_free(&shard->retired);
 }
 
 void
@@ -627,7 +712,7 @@ shard_stats(const struct shard *shard, struct shard_stats *stats)
 		.item_bytes = figure_read(&shard->item_bytes),
 		.active_bytes = arena_active(shard->arena),
 		.table_bytes = figure_read(&shard->table_bytes),
-		.budget_bytes = shard->budget_bytes,
+		.budget_bytes = figure_read(&shard->budget_bytes),
 		.retired = figure_read(&shard->retired_count),
 		.evictions = figure_read(&shard->evictions),
 		.evictions_table_full = figure_read(&shard->evictions_table_full),

@@ -11,6 +11,7 @@
 #ifndef STORE_SHARD_H
 #define STORE_SHARD_H
 
+#include "base/news.h"
 #include "base/version.h"
 #include "store/arena.h"
 #include "store/chain.h"
@@ -55,10 +56,13 @@ struct shard {
 	struct fence *fence;        /* the store's */
 	uint32_t entries;           /* positions of map */
 	uint32_t items_limit;       /* below what they have room for */
-	uint64_t budget_bytes;      /* this shard's part */
-	uint64_t map_bytes;
+	uint64_t budget_max;        /* this shard's part of the memory for which the tables were made */
 	uint64_t floor; /* atomic: versions below were flushed */
+	uint32_t watched; /* atomic: how many workers read `news`; 0: nothing is written there. On the cache line that every write reads */
+	bool extra_all;   /* as in store_config */
+	uint64_t map_bytes;
 	struct staged *staged; /* memory for staged writes, or NULL (staged.h) */
+	struct news *news; /* keys that have changed */
 
 	/* owner */
 	struct version_clock clock __attribute__((aligned(64)));
@@ -72,18 +76,21 @@ struct shard {
 		uint64_t reserve;      /* bytes to keep free: as many were lately taken while a grace period passed */
 		uint64_t eased_ns;     /* when it last fell */
 	} demand;
+	uint64_t budget_bytes; /* atomic: what holds now */
+	uint64_t budget_goal;  /* atomic: what is to hold; any thread writes it (store_resize) */
 	uint64_t wanted_bytes; /* a SET found no room for these; the tick makes it */
 	uint64_t wanted_until_ms;
 	uint64_t stale_floor;  /* items below this version, `stale` of them, were flushed and are here still */
 	uint64_t stale;
 	struct swept {
 		uint64_t floor;    /* flushes up to this one were swept out */
-		uint64_t fence;    /* and fences up to this one */
+		uint64_t fence;    /* and so many fences */
 	} swept, sweep;        /* done; and what the sweep under way is for */
 	uint32_t sweep_position;
 	struct taken taken;    /* positions that hold an item */
 	struct taken shown;    /* ... that was not flushed: what walks tell of */
 	struct slot_counts slots;
+	uint64_t author;       /* whose requests are run at the moment (shard_author) */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
 
@@ -103,6 +110,20 @@ uint64_t shard_flushed_below(const struct shard *shard, uint64_t wall_ms);
 
 /* Owner, before it tells what there is: takes notice of a flush. */
 void shard_see_flush(struct shard *shard, const struct now *now);
+
+/* The entry, unless the item was flushed or fenced: then readers saw nothing before. */
+void shard_write_news(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author) __attribute__((cold));
+
+/*
+ * Readers see another item under this key than before, or none. While nobody wants to know that costs a branch, on a cache line that is read for
+ * every write anyway. author: who asked for it (shard_set_author); 0: nobody, as with an eviction.
+ */
+static inline void
+shard_tell_change(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
+{
+	if (__builtin_expect(__atomic_load_n(&shard->watched, __ATOMIC_RELAXED) != 0, 0))
+		shard_write_news(shard, digest, item, author);
+}
 
 /* Takes the item that the owner sees at a position out of the table and retires it. */
 void shard_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest);
@@ -154,7 +175,7 @@ figure_read(const uint64_t *figure)
 static inline uint64_t
 item_bytes(const struct item *item)
 {
-	return arena_rounded(item_size(item->key_len, item->value_len));
+	return arena_rounded(item_taken(item));
 }
 
 /* Whether there may be one more item: each has to find a place on the retire list one day. */

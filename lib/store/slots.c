@@ -6,14 +6,15 @@
 enum status
 slots_init(struct slot_counts *slots, struct error *error)
 {
-	*slots = (struct slot_counts){ .counts = calloc(SLOT_COUNT, sizeof *slots->counts) };
-	return slots->counts ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "store: no memory to count the keys of slots");
+	*slots = (struct slot_counts){ .counts = calloc(SLOT_COUNT, sizeof *slots->counts), .fences = calloc(SLOT_COUNT, sizeof *slots->fences) };
+	return slots->counts && slots->fences ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "store: no memory to count the keys of slots");
 }
 
 void
 slots_deinit(struct slot_counts *slots)
 {
 	free(slots->counts);
+	free(slots->fences);
 }
 
 static uint32_t *
@@ -26,14 +27,18 @@ count_of(struct slot_counts *slots, const struct item *item)
 static void
 see_fences(struct slot_counts *slots, const struct fence *fence)
 {
-	uint64_t newest = fence_newest(fence);
+	uint64_t raised = fence_raised(fence);
 
-	if (newest == slots->fenced)
+	if (raised == slots->fenced)
 		return;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (__atomic_load_n(&fence->since[slot], __ATOMIC_RELAXED) > slots->fenced)
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+		uint64_t since = fence_since(fence, (uint16_t)slot);
+
+		if (since != 0 && since != slots->fences[slot])
 			slots->counts[slot] = 0;
-	slots->fenced = newest;
+		slots->fences[slot] = since;
+	}
+	slots->fenced = raised;
 }
 
 static bool
@@ -46,7 +51,7 @@ void
 slots_add(struct slot_counts *slots, const struct fence *fence, const struct item *item)
 {
 	see_fences(slots, fence);
-	++*count_of(slots, item);
+	*count_of(slots, item) += !fence_hides(fence, item); /* a leader may tell of an item after the flush that hides it */
 }
 
 void

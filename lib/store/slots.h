@@ -5,7 +5,7 @@
  * How: a key counts from its first store until its item leaves the table. A flush or a fence hides many items at once, so
  *   their slots begin again at 0, and what is hidden is not taken off a second time when it leaves.
  *   Replacing a key's value changes nothing here: the usual SET pays for two comparisons.
- * Threads: the owner. Memory: taken at init, 64 KiB a shard.
+ * Threads: the owner. Memory: taken at init, 64 KiB a shard, and 128 KiB that are touched with the first fence.
  */
 #ifndef STORE_SLOTS_H
 #define STORE_SLOTS_H
@@ -17,7 +17,8 @@ enum { SLOTS_BYTES = SLOT_COUNT * sizeof(uint32_t) };
 
 struct slot_counts {
 	uint32_t *counts; /* by slot */
-	uint64_t fenced;  /* fences up to this one have been seen */
+	uint64_t *fences; /* by slot: its fence, as last seen */
+	uint64_t fenced;  /* how many fences have been seen */
 	uint64_t floor;   /* items below this version were flushed */
 };
 

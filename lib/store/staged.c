@@ -14,7 +14,7 @@ staged_create(uint32_t writes_max, struct error *error)
 	while (limit < writes_max && limit < 1u << 31)
 		limit *= 2;
 	if (staged)
-		*staged = (struct staged){ .limit = limit, .writes = calloc(limit, sizeof *staged->writes),
+		*staged = (struct staged){ .limit = limit, .group_from = UINT64_MAX, .writes = calloc(limit, sizeof *staged->writes),
 			.outcomes = calloc(limit, sizeof *staged->outcomes), .by_key = calloc(limit, sizeof(uint64_t)), .by_position = calloc(limit, sizeof(uint64_t)) };
 	if (staged && staged->writes && staged->outcomes && staged->by_key && staged->by_position)
 		return staged;
@@ -63,6 +63,12 @@ static uint64_t *
 position_head(const struct staged *staged, uint32_t position)
 {
 	return &staged->by_position[position & (staged->limit - 1)];
+}
+
+uint64_t
+staged_last(const struct staged *staged, uint64_t digest)
+{
+	return *key_head(staged, digest);
 }
 
 /* The newest staged write of a key, or NULL. A write that was committed ends the search: those before it were, too. */
@@ -129,6 +135,7 @@ push(struct staged *staged, struct staged_write write)
 	CHECK(count_of(staged) < staged->limit);
 	if (write.item)
 		write.slot = slot_of_key(item_key(write.item));
+	write.joined = staged->put > staged->group_from && write_at(staged, staged->put)->slot == write.slot;
 	write.older_by_key = *by_key;
 	write.older_by_position = *by_position;
 	*by_key = *by_position = ++staged->put;
@@ -172,7 +179,7 @@ staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_
 	if (!has_room(shard, 1))
 		return false;
 	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
-	    .kind = CHANGE_SET, .keeps = keeps, .stores = true });
+	    .author = shard->author, .kind = CHANGE_SET, .keeps = keeps, .stores = true });
 	return true;
 }
 
@@ -186,6 +193,7 @@ staged_take_back(struct shard *shard, uint32_t position, struct item *item, uint
 		return;
 	}
 	keymap_remove(shard->map, position, digest);
+	shard_tell_change(shard, digest, item, 0);
 	retire_put(&shard->retired, item);
 }
 
@@ -199,7 +207,7 @@ void
 staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
 {
 	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = last_version(shard), .position = position,
-	    .kind = CHANGE_DELETE, .removes = true });
+	    .author = shard->author, .kind = CHANGE_DELETE, .removes = true });
 }
 
 bool
@@ -224,9 +232,12 @@ staged_forget(struct shard *shard, uint64_t digest, struct view key)
 		write->ended = true;
 		last = write->item;
 	}
-	if (shown != &keymap_nothing && shown != last)
-		retire_put(&shard->retired, shown);
 	keymap_remove(shard->map, position, digest);
+	if (shown == &keymap_nothing)
+		return true;
+	shard_tell_change(shard, digest, shown, 0);
+	if (shown != last)
+		retire_put(&shard->retired, shown);
 	return true;
 }
 
@@ -274,10 +285,12 @@ shard_commit(struct shard *shard, uint64_t number)
 	while (staged->gone < number) {
 		const struct staged_write *write = write_at(staged, staged->gone + 1);
 
-		if (!write->ended)
+		if (!write->ended) {
 			publish(shard, write);
-		else if (write->drops)
+			shard_tell_change(shard, write->digest, write->item, write->author);
+		} else if (write->drops) {
 			retire_put(&shard->retired, write->item);
+		}
 		staged->gone++;
 	}
 	__atomic_store_n(&staged->committed, number, __ATOMIC_RELEASE);
@@ -290,6 +303,13 @@ shard_stage(struct shard *shard, bool on)
 	CHECK(!on || shard->staged); /* store_config.staged_max */
 	CHECK(!shard->staged || count_of(shard->staged) == 0);
 	shard->staging = on ? shard->staged : NULL;
+}
+
+void
+shard_group(struct shard *shard, bool begins)
+{
+	if (shard->staging)
+		shard->staging->group_from = begins ? shard->staging->put : UINT64_MAX;
 }
 
 uint64_t
@@ -326,6 +346,15 @@ shard_remove_absent(struct shard *shard, struct view key, uint64_t digest)
 	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .kind = CHANGE_DELETE,
 	    .drops = true, .ended = true });
 	return true;
+}
+
+const struct item *
+shard_now(const struct shard *shard, const struct now *now, struct view key, uint64_t digest)
+{
+	uint32_t position;
+	const struct item *item = staged_find(shard, digest, key, &position);
+
+	return item && !shard_gone(shard, item, now->wall_ms) ? item : NULL;
 }
 
 bool
@@ -405,6 +434,6 @@ staged_tell(const struct staged *staged, uint64_t number, struct store_change *c
 	*change = (struct store_change){ .kind = CHANGE_NOTHING };
 	if (number <= __atomic_load_n(&staged->committed, __ATOMIC_ACQUIRE))
 		return;
-	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot, .kind = write->kind,
+	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot, .kind = write->kind, .joined = write->joined,
 		.outcome = write->numbered ? &staged->outcomes[number & (staged->limit - 1)] : NULL };
 }

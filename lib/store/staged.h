@@ -30,6 +30,7 @@ struct staged_write {
 	uint64_t older_by_key;      /* the write before it with the same low bits of the digest */
 	uint64_t older_by_position; /* ... and with the same low bits of the position */
 	uint64_t version;
+	uint64_t author;            /* shard_set_author() */
 	uint32_t position;          /* in the table */
 	uint16_t slot;
 	uint8_t kind;               /* enum change_kind */
@@ -39,6 +40,7 @@ struct staged_write {
 	bool drops;                 /* the item is in no table: its memory is given back */
 	bool ended;                 /* it says nothing about its key any more */
 	bool numbered;              /* its outcome stands beside it */
+	bool joined;                /* it is in one group with the write before it */
 };
 
 struct staged {
@@ -47,7 +49,8 @@ struct staged {
 	struct outcome *outcomes;       /* by the same place */
 	uint64_t *by_key, *by_position; /* the last write for the low bits of a digest, and of a position */
 	uint64_t put, gone;             /* writes that were ever staged, and committed: those between are staged now */
-	uint64_t apart;                 /* what others read has a cache line of its own */
+	uint64_t group_from;            /* writes behind this one may be a group; UINT64_MAX: none may */
+	/* what others read has a cache line of its own */
 	uint64_t committed;             /* atomic: `gone`, for others */
 	uint64_t told;                  /* atomic: the core may look at the writes up to this one */
 };
@@ -108,13 +111,19 @@ staged_at(const struct shard *shard, uint32_t position)
 	return __builtin_expect(!shard->staging || !item, 1) ? item : staged_newest(shard->staging, position, item);
 }
 
+/* Number of the last write of a key, or of one that shares its place. */
+uint64_t staged_last(const struct staged *staged, uint64_t digest);
+
 /* Adds a key that the owner does not see; false: no room. */
 static inline bool
 staged_put(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint32_t *position)
 {
-	if (__builtin_expect(!shard->staging, 1))
-		return keymap_put(shard->map, digest, item, position);
-	return staged_add(shard, item, digest, keeps, position);
+	if (__builtin_expect(shard->staging != NULL, 0))
+		return staged_add(shard, item, digest, keeps, position);
+	if (!keymap_put(shard->map, digest, item, position))
+		return false;
+	shard_tell_change(shard, digest, item, shard->author);
+	return true;
 }
 
 /* Puts an item in the place of the one that the owner sees, and retires that one; false: no room. */
@@ -124,19 +133,21 @@ staged_replace(struct shard *shard, uint32_t position, struct item *old, struct 
 	if (__builtin_expect(shard->staging != NULL, 0))
 		return staged_change(shard, position, item, digest, keeps);
 	keymap_replace(shard->map, position, digest, item);
+	shard_tell_change(shard, digest, item, shard->author);
 	retire_put(&shard->retired, old);
 	return true;
 }
 
-/* Takes the item that the owner sees out, not as a write but because it was evicted or is hidden. */
+/* Takes the item that the owner sees out, because it was evicted or is hidden, or as a write (by_author) while nothing is staged. */
 static inline void
-staged_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
+staged_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, bool by_author)
 {
 	if (__builtin_expect(shard->staging != NULL, 0)) {
 		staged_take_back(shard, position, item, digest);
 		return;
 	}
 	keymap_remove(shard->map, position, digest);
+	shard_tell_change(shard, digest, item, by_author ? shard->author : 0);
 	retire_put(&shard->retired, item);
 }
 

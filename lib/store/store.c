@@ -65,6 +65,25 @@ store_shard_count(const struct store *store)
 	return store->shard_count;
 }
 
+void
+store_watch(struct store *store, bool on)
+{
+	for (uint32_t i = 0; i < store->shard_count; i++)
+		__atomic_fetch_add(&store->shards[i].watched, on ? 1 : UINT32_MAX, __ATOMIC_RELAXED);
+}
+
+const struct news *
+store_news(const struct store *store, uint32_t shard)
+{
+	return store->shards[shard].news;
+}
+
+uint64_t
+store_hidden(const struct store *store, const struct now *now)
+{
+	return shard_flushed_below(&store->shards[0], now->wall_ms) + fence_raised(store->fence);
+}
+
 uint64_t
 store_committed(const struct store *store, uint32_t shard)
 {
@@ -255,6 +274,12 @@ store_fence_below(struct store *store, const struct slot_set *slots, uint64_t ve
 	fence_raise(store->fence, slots, version);
 }
 
+uint64_t
+store_highest_fence(const struct store *store)
+{
+	return fence_newest(store->fence);
+}
+
 void
 store_unfence(struct store *store, uint16_t slot)
 {
@@ -300,6 +325,19 @@ store_flush_by(struct store *store, const struct now *now, bool slots)
 		store_flush_later(store, flush_time(word));
 	if (when_ms != 0)
 		store_flush(store, now, when_ms);
+}
+
+bool
+store_resize(struct store *store, uint64_t memory_bytes)
+{
+	uint64_t bytes = memory_bytes / store->shard_count;
+
+	for (uint32_t i = 0; i < store->shard_count; i++)
+		if (bytes > store->shards[i].budget_max || bytes / 2 < store->shards[i].map_bytes)
+			return false;
+	for (uint32_t i = 0; i < store->shard_count; i++)
+		figure_set(&store->shards[i].budget_goal, bytes);
+	return true;
 }
 
 void

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "base/limits.h"
+#include "base/news.h"
 #include "base/now.h"
 #include "base/outcome.h"
 #include "base/roles.h"
@@ -29,6 +30,7 @@ struct store_config {
 	uint32_t expected_item_size; /* bytes of key + value, for sizing tables */
 	uint16_t node;               /* node index in versions, 0..1023 */
 	uint8_t secret[16];          /* of the keyed hash; random per process */
+	bool extra_all;              /* every item has a struct item_extra, so that its reads can be noted */
 	uint32_t staged_max;         /* writes of a shard that may be staged at once; 0: there are no replicas to wait for */
 	bool (*share)(void *memory, uint64_t len); /* makes items' pages known to devices (arena.h); NULL: none reads items */
 };
@@ -97,6 +99,9 @@ struct item *shard_find(struct shard *shard, const struct now *now, struct view 
  */
 enum store_result shard_take(struct shard *shard, const struct now *now, struct view key,
     uint32_t value_len, struct item **item) MUST_USE ON_WORKER;
+/* The same with a struct item_extra that has this CAS value. */
+enum store_result shard_take_extra(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, uint64_t cas,
+    struct item **item) MUST_USE ON_WORKER;
 /*
  * Owner. How many bytes may be taken at once for the items of a frame. What is evicted for more is free only after a grace
  * period, in a later round.
@@ -137,6 +142,8 @@ void shard_remove(struct shard *shard, struct item *item, uint64_t digest) ON_WO
  */
 /* Owner. Turns staging on (staged_max is not 0 then) or off. All writes are committed at that moment. */
 void shard_stage(struct shard *shard, bool on) ON_WORKER;
+/* Owner. Ends a group of writes, and perhaps begins the next. Writes in one slot that follow each other in a group reach a replica together or not at all. */
+void shard_group(struct shard *shard, bool begins) ON_WORKER;
 /* Owner. The number of the last write: SETs that were stored, removals, and flushes. */
 uint64_t shard_written(const struct shard *shard);
 /* Owner. Whether there is room to stage one more write. While staging is off, there always is. */
@@ -151,6 +158,12 @@ bool shard_remove_absent(struct shard *shard, struct view key, uint64_t digest) 
  * changes here. False: there is no room. While staging is off, nothing happens.
  */
 bool shard_again(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
+/* Versions below this are flushed in a slot. Any thread. */
+uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint16_t slot);
+/* Whether a key may be missing here that nobody has removed: something was evicted, or found no room. Any thread. */
+bool shard_has_lost(const struct shard *shard);
+/* Owner. What a key has now, committed or not; NULL: nothing. */
+const struct item *shard_now(const struct shard *shard, const struct now *now, struct view key, uint64_t digest) ON_WORKER;
 /* Owner. Whether the key's newest write may be staged, so that store_find does not tell it. False: it is not. */
 bool shard_is_staged(const struct shard *shard, uint64_t digest);
 /* Owner. Publishes all writes up to this number, which is at most shard_written(). */
@@ -166,6 +179,7 @@ struct store_change {
 	uint64_t version;        /* SET: the item's; FLUSH: versions below it are gone; DELETE: the last one that the shard gave */
 	uint16_t slot;           /* but for FLUSH */
 	uint8_t kind;            /* enum change_kind */
+	bool joined;             /* it is in one group with the change before it (shard_group) */
 	const struct outcome *outcome; /* of the numbered write that made the change; NULL: it had no number. OUTCOME: that is all there is to tell */
 };
 /* Owner, right after a write: what became of it, if its client has numbered it. */
@@ -183,12 +197,31 @@ uint64_t store_told(const struct store *store, uint32_t shard);
 void store_change(const struct store *store, uint32_t shard, uint64_t number, struct store_change *change);
 
 /*
+ * Changes, for workers whose clients cache values (serve/track.h).
+ *   - Each key that readers find changed is an entry of its shard's news: stored, removed, expired, evicted, or told by another node. `about` is the
+ *     key's digest, `by` the author. It is written when readers see the change, so who reads the entry and then the key has the new value, or a newer one.
+ *   - Flushes and fences name no keys. They change store_hidden().
+ * Owners that are at work when store_watch(true) is called may not know of it until a grace period is over (reclaim.h).
+ */
+/* Any thread. One worker more, or one less, that reads the news. While there is none, nothing is written there. */
+void store_watch(struct store *store, bool on);
+/* Any thread. */
+const struct news *store_news(const struct store *store, uint32_t shard);
+/* Any thread. A number that changes when something stored before was hidden, by a flush or a fence. */
+uint64_t store_hidden(const struct store *store, const struct now *now);
+/* Any thread. Whether somebody reads a shard's news. */
+bool shard_is_watched(const struct shard *shard);
+/* Owner. Who asks for the writes that follow; 0: nobody in particular. */
+void shard_set_author(struct shard *shard, uint64_t author);
+
+/*
  * What a replica does: the slot's leader tells it. Nothing of this is staged or numbered, as nobody reads it here.
  */
 struct store_copy {
 	struct view key, value;
 	uint64_t digest;       /* store_digest(key) */
 	uint64_t version;
+	uint64_t cas;          /* item_own_cas() */
 	uint64_t expiry_ms;    /* by this node's clock; 0: never */
 	uint32_t client_flags;
 	uint16_t slot;         /* slot_of_key(key) */
@@ -199,6 +232,11 @@ struct store_copy {
  * version, the item gets the lowest that is seen. False: there is no room, and the key is gone, with its old value.
  */
 bool shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy) ON_WORKER;
+/*
+ * Owner. Stores what a replica still has of a key that was missing here, unless it was written since write `after`, or flushed. Replicas are not told. False:
+ * nothing was stored.
+ */
+bool shard_repair(struct shard *shard, const struct now *now, const struct store_copy *copy, uint64_t after) ON_WORKER;
 /* Owner. Removes a key if it is here. */
 void shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, uint64_t version) ON_WORKER;
 /* Owner. Later versions of this shard are above this one. */
@@ -217,6 +255,8 @@ uint32_t shard_clear(struct shard *shard, const struct slot_set *slots, uint32_t
 bool store_flush_slots(struct store *store, uint32_t shard, const struct slot_set *slots, uint64_t version) ON_WORKER;
 /* Any thread. What is in these slots below a version is gone, says their leader. */
 void store_fence_below(struct store *store, const struct slot_set *slots, uint64_t version);
+/* No slot hides this version or a higher one. 0: there has been no fence. */
+uint64_t store_highest_fence(const struct store *store);
 /* Owner of the slot's items, which were all removed: items may come with any version. */
 void store_unfence(struct store *store, uint16_t slot);
 /* Any thread. Slots are to be flushed at this time, and not when an earlier call said; 0: never. */
@@ -252,6 +292,12 @@ uint32_t shard_evict(struct shard *shard, const struct now *now, uint32_t count)
  * True: there is more of it to do, so this is no time to sleep.
  */
 bool shard_tick(struct shard *shard, const struct now *now, uint32_t steps) ON_WORKER;
+
+/*
+ * Another budget for all shards together, at most what the store was created with and at least twice its tables: else false, and nothing changes. Shards follow
+ * in their ticks; for a smaller budget they evict items, while writes go on. Any thread.
+ */
+bool store_resize(struct store *store, uint64_t memory_bytes);
 
 /*
  * Hands pages that hold no item back to the system when they are many. Items come and go without

@@ -170,6 +170,8 @@ tcp_open_listen(struct tcp *tcp, struct tcp_parsed *p, bool reused, uint32_t pas
 	uint8_t service = tcp_open_service(tcp, p->peer.local_port);
 	struct tcp_half *half, made;
 
+	if (tcp->stopping && p->flags & TCP_SYN)
+		service = SERVICE_NONE;
 	/* RFC 9293 3.10.7.2: first RST is ignored, second an ACK is answered by a RST, third a SYN opens, fourth all else is dropped. */
 	if (service == SERVICE_NONE || p->flags & (TCP_ACK | TCP_RST)) {
 		tcp_close_unknown(tcp, p);
@@ -258,6 +260,9 @@ tcp_open_conn(struct tcp *tcp, const struct tcp_half *half, struct tcp_parsed *p
 	first_rtt(tcp, conn, half, p);
 	tcp_timers_arm(tcp, conn);
 	counter_add(tcp->counters, COUNTER_TCP_ACCEPTED, 1);
+	for (uint32_t i = 0; i < tcp->config.listen_count; i++)
+		if (tcp->config.listen[i].port == conn->peer.local_port && tcp->config.listen[i].announces)
+			tcp_news(tcp, conn);
 	return conn;
 }
 

@@ -340,6 +340,8 @@ struct tcp {
 	bool cookies_sent;              /* ever */
 	uint64_t blocks_told;           /* blocks.used as the counters have it */
 	uint32_t relief_ms;             /* when ending connections did not bring enough memory back (relief.c) */
+	uint32_t stop_ms, stop_left;    /* when stop.c last looked at all connections, and how many were left */
+	uint8_t stopping;               /* enum tcp_stopping */
 };
 
 static inline uint32_t
@@ -567,6 +569,10 @@ void tcp_relieve(struct tcp *tcp);
 bool tcp_is_backlogged(const struct tcp *tcp, const struct tcp_conn *conn);
 /* May more requests be kept that it sends meanwhile? */
 bool tcp_may_keep(const struct tcp *tcp, const struct tcp_conn *conn);
+
+/* stop.c */
+/* The node stops: whether the peer is taken to have said all. */
+bool tcp_stop_finished(const struct tcp *tcp, const struct tcp_conn *conn);
 
 /* close.c */
 /* The connection is over: out of the table, its memory back; it is told in its last turn. */

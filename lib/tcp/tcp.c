@@ -307,7 +307,7 @@ fill_turn(struct tcp *tcp, struct tcp_conn *conn, struct turn *turn)
 		.id = { conn_index(tcp, conn), conn->generation },
 		.service = tcp_open_service(tcp, conn->peer.local_port),
 		.opened = !conn_is(conn, CONN_OPENED),
-		.finished = conn_is(conn, CONN_FIN_IN) && tcp_in_rest(conn) == 0,
+		.finished = (conn_is(conn, CONN_FIN_IN) || tcp_stop_finished(tcp, conn)) && tcp_in_rest(conn) == 0,
 		.closed = conn->state == TCP_GONE,
 		.reason = conn->state == TCP_GONE ? conn->reason : 0,
 		.out = &conn->out,
@@ -432,7 +432,7 @@ tcp_resume(struct tcp *tcp, struct connection id)
 {
 	struct tcp_conn *conn = conn_of(tcp, id);
 
-	if (!conn || conn->state == TCP_GONE || !conn_is(conn, CONN_PAUSED))
+	if (!conn || conn->state == TCP_GONE)
 		return;
 	conn->flags &= ~CONN_PAUSED;
 	conn->flags |= CONN_FORCE;

@@ -36,6 +36,7 @@ struct tcp_config {
 	struct {
 		uint16_t port;   /* host order */
 		uint8_t service; /* enum service */
+		bool announces;  /* a connection has its first turn when it is open, not with its first bytes */
 	} listen[TCP_PORTS_MAX];
 	uint32_t listen_count;
 	uint32_t connections_max;     /* of this worker; 1..2^20 */
@@ -99,10 +100,20 @@ uint32_t tcp_turns(struct tcp *tcp, uint64_t now_ns, struct turn *turns, uint32_
  * by tcp_output(). After tcp_turns(), in the same round, before the frames of tcp_input() are freed.
  */
 void tcp_apply(struct tcp *tcp, uint64_t now_ns, struct turn *turns, uint32_t count);
-/* A paused connection has a turn again, with input or without. Nothing happens when it is gone. */
+/* The connection has a turn, with input or without, and is not paused any more. Nothing happens when it is gone. */
 void tcp_resume(struct tcp *tcp, struct connection id);
-/* RST at once, outside of a turn (shutdown, CLIENT KILL); its end is still told. */
+/* RST at once, outside of a turn (CLIENT KILL); its end is still told. */
 void tcp_abort(struct tcp *tcp, struct connection id);
+
+/*
+ * The node stops. Once a round from then on, before tcp_turns(), and `how` only ever moves on:
+ *   REFUSING   a SYN is answered by a RST, as on a closed port; open connections go on
+ *   ENDING     a peer that is not in the middle of a request counts as one that has sent its FIN (turn.finished): the application answers and closes
+ *   RESETTING  a peer that has not acknowledged its last answer gets a RST
+ * Returns how many connections are left: those whose peer has not acknowledged our FIN.
+ */
+enum tcp_stopping { TCP_SERVING = 0, TCP_REFUSING, TCP_ENDING, TCP_RESETTING };
+uint32_t tcp_stop(struct tcp *tcp, uint64_t now_ns, enum tcp_stopping how);
 
 /*
  * Segments to send, at most `max`: written into fresh packets from `spares`, TCP header and payload behind the room that L3 needs;

@@ -18,7 +18,8 @@ BATCH = 200  # keys in a request
 def together(d: Drill, bound: float = 60) -> bool:
     """All slots have all their copies again."""
     def whole() -> bool:
-        return d.lab.settled() and all(d.lab.status(node)["copies"]["slots_short"] == 0 for node in d.nodes)
+        told = [d.lab.status(node)["copies"] for node in d.nodes]
+        return d.lab.settled() and all(copies["slots_short"] == copies["slots_moving"] == 0 for copies in told)
     return bool(d.within("every slot has all its copies", d.until(whole, bound), bound))
 
 

@@ -1,7 +1,9 @@
 """Clients go on while nodes are restarted one after the other, with another release or with another number of copies."""
 import os
+import time
 
 from kit import Drill, drill  # first: it finds the others
+import loads
 from copies import COPIES, Clients, together
 
 LEASE = "cluster.lease_time"  # the lab sets it, and releases without copies do not know it
@@ -23,6 +25,7 @@ def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
         d.lab("start", node, *settings)
         d.settles(f"{node} is back", 30)
     together(d)
+    time.sleep(loads.TCP_TIMEOUT)  # for so long a client waits for the answers of a node that has stopped
     clients.keep()
 
 

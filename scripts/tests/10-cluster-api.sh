@@ -15,7 +15,7 @@ is "which is a number above 0" true "$(manage 1 /cluster/status '.epoch > 0')"
 is "ring_size is nodes x virtual_nodes" "$((NODES * 64))" "$(from_all .ring_size /cluster/status)"
 is "each key is to be on $RF nodes" "$RF" "$(from_all .replication_factor /cluster/status)"
 comes "and is" 20 complete
-is "there is no read repair yet" false "$(from_all .read_repair_enabled /cluster/status)"
+is "read repair is off, as configured" false "$(from_all .read_repair_enabled /cluster/status)"
 is "members are $NODES, too" "$NODES" "$(from_all '.members | length' /cluster/members)"
 is "each knows which one it is" "$NODES" "$(from_all '.node_id' /cluster/members | wc -l)"
 is "one partition table" 1 "$(from_all .table_digest /cluster/ring | wc -l)"

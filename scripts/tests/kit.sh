@@ -44,7 +44,7 @@ read_all() {
 right() { read_all "$@" | grep -c ' right$'; }
 wrong() { read_all "$@" | grep -c ' wrong$'; }
 # Whether all nodes say that each key is on as many nodes as wanted.
-complete() { [ "$(from_all '[.copies.state, .copies.slots_short]' /cluster/status)" = '["kept",0]' ]; }
+complete() { [ "$(from_all '[.copies.state, .copies.slots_short, .copies.slots_moving]' /cluster/status)" = '["kept",0,0]' ]; }
 # copies FILE: on how many nodes the keys are, each number once, and "wrong" when a node has another value. "3": each key is on three.
 copies() {
 	local n

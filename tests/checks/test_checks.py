@@ -112,6 +112,7 @@ def test_headers(tree, text, expected):
     ("See [it](doc/GONE.md).\n", "names doc/GONE.md"),
     ("See lib/base/size.{c,py}.\n", "does not exist"),
     ("Run `make tea`.\n", "`make tea`"),
+    ("# Tea time\nSee [it](#tea-time) and [that](README.md#coffee).\n", "links to README.md#coffee"),
 ])
 def test_docs(tree, text, expected):
     status, said = check("docs", tree(files={"README.md": text}))

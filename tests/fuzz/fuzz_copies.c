@@ -47,7 +47,7 @@ table(uint8_t choice)
 		copies_settled(&copies);
 }
 
-/* Posts and mails go out; workers have nothing, and say so. */
+/* Posts and mails go out; workers have nothing, and say so. Whatever is compared differs. */
 static void
 outcome(void)
 {
@@ -60,6 +60,7 @@ outcome(void)
 	while ((mail = copies_mail(&copies)) != NULL) {
 		mail->copying->cursor = COPYING_END;
 		mail->copying->out_len = 0;
+		mail->copying->keys = 1;
 		mail->done = true;
 		copies_take(&copies, mail);
 	}
@@ -71,7 +72,7 @@ static void
 message(const uint8_t *at, uint32_t len)
 {
 	static uint8_t bytes[COPY_HEAD_LEN + 4096];
-	struct copy_record record = { .kind = (uint8_t)(COPY_CHANGES + at[1] % 8), .stream = at[1] >> 4, .flags = at[2] % 4,
+	struct copy_record record = { .kind = (uint8_t)(COPY_CHANGES + at[1] % (COPY_KIND_END - COPY_CHANGES)), .stream = at[1] >> 4, .flags = at[2] % 4,
 		.epoch = copies.epoch - (at[2] >> 2 & 1), .run = copies.run + at[3] % 8 - 3, .message = at[4] % 16, .upto = at[4] >> 4, .committed = at[5],
 		.wall_ms = now().wall_ms, .body = { .data = at + 6, .len = len } };
 
@@ -95,7 +96,7 @@ static void
 begin(void)
 {
 	struct copies_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES, .silent_ns = 500 * NS_PER_MS,
-		.memory = 4 << 20 };
+		.memory = 4 << 20, .backlog = 1 << 15 };
 
 	if (!store)
 		begin_once();

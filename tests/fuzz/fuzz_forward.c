@@ -228,9 +228,9 @@ new_slot(struct reader *in, bool memcached)
 static struct request
 request_of(struct reader *in)
 {
-	static const uint8_t ops[] = { OP_GET, OP_SET, OP_DELETE, OP_GUARD, OP_INCR, OP_META, OP_SETRANGE, OP_GAT };
+	static const uint8_t ops[] = { OP_GET, OP_SET, OP_DELETE, OP_GUARD, OP_INCR, OP_META, OP_SETRANGE, OP_GAT, OP_HSET, OP_HDEL, OP_HINCR };
 	static const char *const keys[] = { "a", "b", "c", "d", "e", "f", "g", "h" };
-	struct request request = { .op = ops[byte(in) % 8], .key = view_text(keys[byte(in) % 8]), .length = byte(in) % 4 };
+	struct request request = { .op = ops[byte(in) % sizeof ops], .key = view_text(keys[byte(in) % 8]), .length = byte(in) % 4 };
 	static uint8_t large[VALUE_LEN_MAX];
 
 	if (request.op == OP_SET)

@@ -69,6 +69,7 @@ calls_send(struct calls *calls, struct now now, struct request *request, uint64_
 	calls->sequence++;
 	call->begun_ns = now.mono_ns;
 	call->asker = NULL;
+	call->unsure = false;
 	call->out = true;
 	return call;
 }
@@ -131,12 +132,19 @@ is_lost(struct calls *calls, struct call *call)
 	return send_frame(calls, call);
 }
 
+/* Nothing was executed this time. */
+static bool
+is_refusal(uint8_t status)
+{
+	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH || status == OP_STATUS_STALE_BOOT;
+}
+
 /* A result, or a cookie to ask again with. */
 void
 calls_reply(struct calls *calls, const struct reply *reply)
 {
 	struct view frame = view_of(reply->pkt->data + PKT_UDP_PAYLOAD_OFFSET, reply->payload_len);
-	struct native_result result;
+	struct native_result result = { .status = OP_STATUS_BUSY };
 	struct native_header header;
 	struct call *call;
 
@@ -153,6 +161,11 @@ calls_reply(struct calls *calls, const struct reply *reply)
 	}
 	if (!parse_result(frame, &result))
 		sim_fail(calls->sim, "sequence %" PRIu64 " was answered by other than one result", header.sequence);
-	if (!is_lost(calls, call))
-		end_call(calls, call, &result);
+	if (is_lost(calls, call)) {
+		call->unsure |= !is_refusal(result.status);
+		return;
+	}
+	if (call->unsure && is_refusal(result.status)) /* as libslipring does (lane_receive.c) */
+		result.status = OP_STATUS_OUTCOME_UNKNOWN;
+	end_call(calls, call, &result);
 }

@@ -208,7 +208,7 @@ quorum_check(struct sim *sim, const struct authority_table *table)
 		sim_fail(sim, "epoch %" PRIu64 " is in force with the votes of %u lives of %u", table->ring.epoch, votes, voters);
 }
 
-/* A node that said it leaves owns nothing any more. */
+/* A node that said it leaves owns nothing any more. If it took that back for a while, a table of that time may be decided late. */
 static void
 leavers_check(struct sim *sim, const struct ring_topology *ring)
 {
@@ -219,7 +219,7 @@ leavers_check(struct sim *sim, const struct ring_topology *ring)
 		uint16_t position = ring_find_id(ring, member->id), node = sim_find(sim, member->id);
 
 		if (member->state == RING_LEAVING && position != RING_NOBODY && sim->nodes[node].leaving &&
-		    ring_state_owns(ring->members[position].state))
+		    sim->nodes[node].undrained_ns <= sim->nodes[node].started_ns && ring_state_owns(ring->members[position].state))
 			sim_fail(sim, "epoch %" PRIu64 " gives slots back to n%u, which is leaving", ring->epoch, node + 1u);
 	}
 }
@@ -692,6 +692,8 @@ checker_quiet(struct sim *sim, uint64_t ns)
 		/* Heartbeats to all; comparing, absent seeds and dead members on top. */
 		double allowed = seconds * (20.0 * (sim->node_count - 1) * 1.2 + 25);
 
+		if (cluster_marks(cluster)) /* items are compared (lib/copies/compare.c) */
+			allowed += seconds * 24 * (sim->node_count - 1);
 		if (cluster_marks(cluster)) /* questions for leases, and answers */
 			allowed += seconds * 2 * (double)NS_PER_SEC * 4 / (double)cluster->config.lease_ns * (sim->node_count - 1) * 1.2;
 

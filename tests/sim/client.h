@@ -159,8 +159,12 @@ struct pipes *stack_pipes(const struct sim *sim, const struct client_socket *soc
 /* What a node that has no connections may not have; NULL: nothing. */
 const char *stack_leak(const struct sim *sim, uint16_t node);
 bool stack_ready(const struct sim *sim, uint16_t node);
-/* The number that the leader of a key has there; 0: none. *whole: at all times somebody had everything that was acknowledged in its slot. */
+/* The newest number of a key, at whatever node, as its leader may have evicted it; 0: none. *whole: at all times somebody had everything that was acknowledged in its slot. */
 uint64_t stack_number(struct sim *sim, const char *key, bool *whole);
+/* What a node has of a key, if it is in sync there; else NULL. */
+const struct item *stack_copy(const struct sim *sim, uint16_t node, const char *key);
+/* The newest table that some node goes by; NULL: there is none. */
+const struct serve_ring *stack_ring(const struct sim *sim);
 /* Whether all replicas in sync have this version of a key, or a later one, or none any more. */
 bool stack_is_everywhere(const struct sim *sim, struct view key, uint64_t version);
 /* Whether one of the node's workers stood still for long, within so many nanoseconds or shortly before. */

@@ -1,5 +1,7 @@
 #include "tests/sim/copier.h"
 
+#include <inttypes.h>
+
 #include "base/check.h"
 
 void
@@ -9,7 +11,7 @@ copier_start(struct copier *copier, struct sim *sim, uint16_t node, struct worke
 
 	*copier = (struct copier){ .own_changes = 0 };
 	CHECK(copies_init(&copier->copies, &(struct copies_config){ .self = sim_id(sim, node), .worker_count = workers->count,
-	    .peers_max = config->members_max, .store = workers->store, .silent_ns = 5 * config->heartbeat_ns, .memory = 16 << 20, .mutation = config->mutation }));
+	    .peers_max = config->members_max, .store = workers->store, .silent_ns = 5 * config->heartbeat_ns, .memory = 16 << 20, .backlog = 1 << 16, .mutation = config->mutation }));
 }
 
 void
@@ -111,6 +113,19 @@ look_for_quiet(struct copies *copies, const struct cluster *cluster, struct now 
 }
 
 void
+copier_repair(struct copier *copier, struct forward *forward, struct now now)
+{
+	struct forward_wanted wanted;
+	uint64_t tag;
+
+	while (forward_want(forward, now, &wanted))
+		if (!copies_want(&copier->copies, now, wanted.key, wanted.tag))
+			forward_had(forward, wanted.tag);
+	while (copies_had(&copier->copies, &tag))
+		forward_had(forward, tag);
+}
+
+void
 copier_round(struct copier *copier, struct sim *sim, uint16_t node, struct workers *workers)
 {
 	struct copies *copies = &copier->copies;
@@ -132,6 +147,8 @@ copier_round(struct copier *copier, struct sim *sim, uint16_t node, struct worke
 	for (; copies->wake != 0; copies->wake &= copies->wake - 1)
 		workers_wake(workers, (uint32_t)__builtin_ctz(copies->wake));
 	report(copier, sim, node);
+	if (copies->counters.differences > 0 && !copier->damaged)
+		sim_fail(sim, "n%u found %" PRIu64 " keys of which a replica has something else", node + 1u, copies->counters.differences);
 }
 
 uint64_t

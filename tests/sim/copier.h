@@ -9,6 +9,7 @@
 #define TESTS_SIM_COPIER_H
 
 #include "copies/copies.h"
+#include "forward/forward.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/workers.h"
 
@@ -18,6 +19,7 @@ struct copier {
 	uint64_t own_changes;       /* as published */
 	uint64_t settles_ns;        /* the table in force is settled then; 0: it is */
 	uint64_t reported_epoch;
+	bool damaged;               /* comparing may find something */
 };
 
 void copier_start(struct copier *copier, struct sim *sim, uint16_t node, struct workers *workers);
@@ -30,6 +32,8 @@ bool copier_has_news(const struct copier *copier);
 
 /* False: the action is not about copies. */
 bool copier_action(struct copier *copier, struct sim *sim, uint16_t node, const struct cluster_action *action);
+/* Reads that found nothing ask the replicas, as in the daemon (core/calls.c). */
+void copier_repair(struct copier *copier, struct forward *forward, struct now now);
 /* Everything that there is to do now. */
 void copier_round(struct copier *copier, struct sim *sim, uint16_t node, struct workers *workers);
 uint64_t copier_deadline(const struct copier *copier, const struct sim *sim, uint16_t node);

@@ -169,6 +169,7 @@ drill_leaving(uint64_t seed, uint32_t mutation)
 		if (node < 2 && replicas_losses(&sim) > 0)
 			sim_fail(&sim, "n%u left, and with it data that nobody else has", node + 1u);
 	}
+	run_ms(2000); /* slots may still be on their way between the two */
 	if (!sim.failure[0] && cluster_marks(&sim.nodes[4].cluster))
 		sim_fail(&sim, "two nodes still keep copies");
 }

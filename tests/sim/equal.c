@@ -56,7 +56,7 @@ equal_check(struct sim *sim, const struct ring_snapshot *ring)
 	for (uint32_t slot = 0; slot < SLOT_COUNT && !sim->failure[0]; slot++) {
 		uint16_t leader = sim_find(sim, ring->topology.members[ring_owner(&ring->table, slot, 0)].id);
 
-		for (unsigned n = 1; n < ring->table.owner_count; n++) {
+		for (unsigned n = 1; n < ring_places(&ring->table, slot); n++) {
 			uint16_t node = sim_find(sim, ring->topology.members[ring_owner(&ring->table, slot, n)].id);
 
 			if (sums[node][slot] != sums[leader][slot])

@@ -181,6 +181,8 @@ ask_text(struct sim *sim, struct rival *rival, const struct linear_op *op, const
 		rival->connected = stack_connect(sim, rival->node, rival->service, (uint16_t)(1024 + below(rivals, 60000)), &rival->socket);
 	if (!rival->connected)
 		return false;
+	if (rivals->counts && rival->service == SERVICE_RESP && (rivals->transactions || rival->watches || below(rivals, 2)))
+		return guarded_ask(sim, rival);
 	len = compose_text(rival, op, key, text, sizeof text);
 	rival->in_len = 0;
 	CHECK(pipe_write(stack_pipe(sim, &rival->socket), (const uint8_t *)text, len) == len);
@@ -215,11 +217,11 @@ choose_node(struct sim *sim, struct rival *rival)
 {
 	struct rivals *rivals = stack_rivals(sim);
 
-	if (stack_ready(sim, rival->node) && below(rivals, 8))
+	if (stack_ready(sim, rival->node) && (rival->watches || below(rivals, 8)))
 		return;
 	if (rival->connected && stack_pipe(sim, &rival->socket))
 		stack_pipe(sim, &rival->socket)->dead = true;
-	rival->connected = false;
+	rival->connected = rival->watches = false;
 	rival->node = (uint16_t)below(rivals, sim->node_count);
 }
 
@@ -420,6 +422,10 @@ read_rival(struct sim *sim, struct rival *rival)
 	}
 	part = pipe_read(stack_pipes(sim, &rival->socket), pipe, rival->in + rival->in_len, RIVAL_INPUT_MAX - 1 - rival->in_len);
 	rival->in_len += part;
+	if (rival->guarded) {
+		guarded_read(sim, rival);
+		return;
+	}
 	fate = part > 0 ? parse_text(rival, &result) : SENT;
 	if (fate == NO_ANSWER)
 		sim_fail(sim, "key race-%u: %s", rival->number, (const char *)rival->in);
@@ -442,11 +448,14 @@ rivals_read(struct sim *sim, uint16_t node)
 enum { COUNTED_KEY = 1000000 };
 
 void
-rivals_count(struct sim *sim)
+rivals_count(struct sim *sim, bool transactions)
 {
 	struct rivals *rivals = stack_rivals(sim);
 
 	rivals->counts = true;
+	rivals->transactions = transactions;
+	for (uint32_t i = 0; i < RIVALS && transactions; i++)
+		rivals->at[i].service = SERVICE_RESP;
 	stack_clients(sim)->flushes = false;
 	rivals->histories[0] = (struct history){ .number = COUNTED_KEY };
 }
@@ -462,12 +471,13 @@ rivals_sum(struct sim *sim)
 	snprintf(key, sizeof key, "race-%u", COUNTED_KEY);
 	sum = stack_number(sim, key, &whole);
 	if (sim->verbose)
-		printf("%" PRIu64 " increments were acknowledged, %" PRIu64 " may have happened: %" PRIu64 "\n", rivals->counted, rivals->unknown, sum);
-	if (!whole)
-		return; /* with so many packets lost, one owner may be all that is in sync */
-	if (sum < rivals->counted || sum > rivals->counted + rivals->unknown)
+		printf("%" PRIu64 " increments were acknowledged, %" PRIu64 " may have happened: %" PRIu64 "%s\n", rivals->counted, rivals->unknown, sum,
+		    whole ? "" : ", after all owners in sync had died");
+	/* With so many packets lost, one owner may be all that is in sync. */
+	if (whole && (sum < rivals->counted || sum > rivals->counted + rivals->unknown))
 		sim_fail(sim, "%" PRIu64 " increments were acknowledged and %" PRIu64 " more may have happened, but the sum is %" PRIu64, rivals->counted,
 		    rivals->unknown, sum);
+	guarded_sum(sim);
 }
 
 /* --- ends ------------------------------------------------------------------------------------------------------- */
@@ -484,6 +494,7 @@ rivals_node_ends(struct sim *sim, uint16_t node)
 
 		if (rival->node != node)
 			continue;
+		guarded_node_ends(sim, rival);
 		if (rival->busy)
 			note_answer(sim, rival, UNKNOWN, 0);
 		rival->connected = false;

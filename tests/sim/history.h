@@ -17,7 +17,7 @@
 #include "tests/sim/client.h"
 #include "tests/sim/linear.h"
 
-enum { RIVALS = 6, LOOKERS = 8, HISTORIES = 2, RIVAL_INPUT_MAX = 512 };
+enum { RIVALS = 6, LOOKERS = 8, HISTORIES = 2, RIVAL_INPUT_MAX = 512, GUARDED_GROUPS = 3 };
 
 /* What became of one key. */
 struct history {
@@ -41,6 +41,9 @@ struct rival {
 	/* What it read last, to be compared: */
 	uint32_t read_number;        /* key */
 	uint64_t read, version;
+	/* guarded.c */
+	bool guarded;                /* that is what it has asked for */
+	bool watches;                /* WATCH was answered, and the key was `read`: EXEC is next, or under way */
 };
 
 /* Somebody who reads the same keys at level one, from any node. What it is told must be committed. */
@@ -48,6 +51,12 @@ struct looker {
 	bool busy;
 	uint16_t node;
 	uint32_t number; /* of the key */
+};
+
+/* Transactions of some of them while all count (guarded.c). */
+struct guarded {
+	uint64_t done[2], unknown[2]; /* writes to each key that were acknowledged; that may have happened */
+	uint64_t refused;             /* by nil */
 };
 
 struct rivals {
@@ -60,15 +69,25 @@ struct rivals {
 	uint64_t value;  /* last one that was written */
 	uint64_t judged, operations, undecided, looked;
 	/* Instead of all that, they increment one number (rivals_count). */
-	bool counts;
+	bool counts, transactions; /* transactions: by nothing else */
 	uint64_t counted, unknown; /* increments that were acknowledged; that may have happened */
+	struct guarded guarded[GUARDED_GROUPS];
 };
 
 void rivals_open(struct sim *sim, struct rivals *rivals);
-/* From now on all of them increment the same number, whatever becomes of nodes. */
-void rivals_count(struct sim *sim);
+/* From now on all of them increment the same number, whatever becomes of nodes; or all are Redis clients and count by transactions. */
+void rivals_count(struct sim *sim, bool transactions);
 /* It is what they were told: no less than was acknowledged, no more than may have happened. */
 void rivals_sum(struct sim *sim);
+
+/* guarded.c: the next step of a transaction. The connection is there. */
+bool guarded_ask(struct sim *sim, struct rival *rival);
+/* More was answered. */
+void guarded_read(struct sim *sim, struct rival *rival);
+void guarded_node_ends(struct sim *sim, struct rival *rival);
+/* As rivals_sum(). */
+void guarded_sum(struct sim *sim);
+
 /* Some of them do something. */
 void rivals_act(struct sim *sim);
 /* What a node has answered on connections, and to a native call. */

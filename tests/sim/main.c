@@ -133,6 +133,45 @@ static const char *const mutation_texts[] = { "none",
 
 enum { COPIES_TRIES = 12 };
 
+static bool
+seed_shows(simulation *run, uint64_t seed, uint32_t mutation)
+{
+	alarm(300); /* one that never ends is found as well */
+	if (!run(&sim, seed, mutation, false)) {
+		printf("      %s SEED=%" PRIu64 ": %s\n", target_of(run), seed, sim.failure);
+		return true;
+	}
+	alarm(0);
+	sim_close(&sim);
+	return false;
+}
+
+/* A little of everything in each round, as most bugs show at once in one kind of run and never in the others. */
+static bool
+shows(uint32_t mutation, uint64_t first, uint64_t tries)
+{
+	enum { ROUNDS = 8 }; /* in some drills it matters who is first to propose */
+	char failure[SIM_TEXT_MAX];
+
+	for (uint64_t round = 0; round < ROUNDS; round++) {
+		uint64_t seed = first + round;
+
+		if (!drills_run(seed, mutation, failure, sizeof failure) ||
+		    (round < 2 && !(drills_copies_run(seed, mutation, failure, sizeof failure) && drills_witness_run(seed, mutation, failure, sizeof failure))) ||
+		    !mistakes_run(seed, mutation, failure, sizeof failure)) {
+			printf("      drill with seed %" PRIu64 ": %s\n", seed, failure);
+			return true;
+		}
+		for (uint64_t k = round * tries / ROUNDS; k < (round + 1) * tries / ROUNDS; k++)
+			if (seed_shows(mixed(k), first + k, mutation))
+				return true;
+		for (uint64_t k = round; k < COPIES_TRIES; k += ROUNDS)
+			if (seed_shows(swarm_replicas, first + k, mutation))
+				return true;
+	}
+	return false;
+}
+
 /* Looks for one bug with up to `tries` seeds, in a process of its own: a broken CHECK finds it too. */
 static bool
 mutant_found(uint32_t mutation, uint64_t first, uint64_t tries)
@@ -142,41 +181,8 @@ mutant_found(uint32_t mutation, uint64_t first, uint64_t tries)
 
 	fflush(stdout);
 	child = fork();
-	if (child == 0) {
-		char failure[SIM_TEXT_MAX];
-
-		for (uint64_t k = 0; k < 8; k++) /* in some it matters who is first to propose */
-			if (!drills_run(first + k, mutation, failure, sizeof failure)) {
-				printf("      drill: %s\n", failure);
-				exit(1);
-			}
-		for (uint64_t k = 0; k < 2; k++)
-			if (!drills_copies_run(first + k, mutation, failure, sizeof failure)) {
-				printf("      drill: %s\n", failure);
-				exit(1);
-			}
-		for (uint64_t k = 0; k < 2; k++)
-			if (!drills_witness_run(first + k, mutation, failure, sizeof failure)) {
-				printf("      drill: %s\n", failure);
-				exit(1);
-			}
-		for (uint64_t k = 0; k < 8; k++)
-			if (!mistakes_run(first + k, mutation, failure, sizeof failure)) {
-				printf("      mistake: %s\n", failure);
-				exit(1);
-			}
-		for (uint64_t k = 0; k < tries + COPIES_TRIES; k++) {
-			simulation *run = k < COPIES_TRIES ? swarm_replicas : mixed(k - COPIES_TRIES);
-
-			alarm(60); /* one that never ends is found as well */
-			if (!run(&sim, first + k, mutation, false)) {
-				printf("      %s SEED=%" PRIu64 " (try %" PRIu64 "): %s\n", target_of(run), first + k, k + 1, sim.failure);
-				exit(1);
-			}
-			sim_close(&sim);
-		}
-		exit(0);
-	}
+	if (child == 0)
+		exit(shows(mutation, first, tries));
 	if (child < 0 || waitpid(child, &status, 0) != child)
 		return false;
 	if (WIFSIGNALED(status))
@@ -190,6 +196,10 @@ run_mutants(uint64_t first, uint64_t tries, int only)
 {
 	int found = 0, total = 0;
 
+	if (!only && mutant_found(MUTATION_NONE, first, tries)) {
+		printf("  FAIL  this fails without a deliberate bug, so every bug would seem to be found\n");
+		return 1;
+	}
 	for (int m = MUTATION_NONE + 1; m < MUTATION_COUNT; m++) {
 		bool shown;
 
@@ -220,13 +230,13 @@ run_drills(const char *what, bool (*run)(uint64_t seed, uint32_t mutation, char 
 
 /* Increments of one number while leaders die. */
 static int
-run_counts(uint64_t first, uint64_t count, bool verbose)
+run_counts(uint64_t first, uint64_t count, uint32_t mutation, bool verbose)
 {
 	char failure[SIM_TEXT_MAX];
 	uint64_t failed = 0;
 
 	for (uint64_t k = 0; k < count; k++) {
-		if (!counts_run(first + k, verbose, failure, sizeof failure)) {
+		if (!counts_run(first + k, mutation, verbose, failure, sizeof failure)) {
 			printf("  FAIL  seed %" PRIu64 ": %s\n", first + k, failure);
 			failed++;
 		}
@@ -280,7 +290,8 @@ main(int argc, char **argv)
 		return run_drills("drills", drills_run, seed, 1, MUTATION_NONE) || run_drills("drills with copies", drills_copies_run, seed, 1, MUTATION_NONE) ||
 		    run_drills("drills with a witness", drills_witness_run, seed, 1, MUTATION_NONE);
 	if (strcmp(mode, "counts") == 0)
-		return argc > 3 && strcmp(argv[3], "-v") == 0 ? run_counts(seed, 1, true) : run_counts(seed, count, false);
+		return argc > 3 && strcmp(argv[3], "-v") == 0 ? run_counts(seed, 1, MUTATION_NONE, true) :
+		    run_counts(seed, count, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE, false);
 	if (strcmp(mode, "mistakes") == 0)
 		return run_drills("mistakes that others made", mistakes_run, seed, argc > 3 ? count : 1, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE);
 	if (strcmp(mode, "copies-drills") == 0)

@@ -2,10 +2,14 @@
  * Faults that cost other systems acknowledged writes, each as a scenario: five nodes with stores, three copies, and native, Redis and memcached
  * clients all the while. What clients are told must have an order (history.h), and stack_verify() compares all owners in the end.
  */
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mutation.h"
+#include "tests/sim/equal.h"
+#include "tests/sim/heavy.h"
 #include "tests/sim/history.h"
 #include "tests/sim/scene.h"
 #include "tests/sim/stack.h"
@@ -143,6 +147,20 @@ counted_twice(void)
 	sim.network.loss = 0;
 }
 
+/* The same with transactions, on a slow network: many of them are under way when their leader dies, and are asked for again. */
+static void
+executed_twice(void)
+{
+	sim.network.delay_min_ns = 5 * NS_PER_MS;
+	sim.network.delay_max_ns = 30 * NS_PER_MS;
+	for (uint32_t round = 0; round < 2 * NODES; round++) {
+		crash(round % NODES);
+		run_ms(1000);
+		restart(round % NODES);
+		run_ms(1500);
+	}
+}
+
 /* One direction of one link is cut. */
 static void
 one_way(void)
@@ -243,44 +261,190 @@ emptied_slots(void)
 	}
 }
 
+/*
+ * A leader's last writes reach one replica only. The leader dies, and this replica is cut off, so the others go on without these writes. When it is back it has something
+ * that nobody else knows of.
+ */
 static void
-heal(void)
+lone_write(void)
+{
+	for (uint32_t round = 0; round < 8 && !sim.failure[0]; round++) {
+		uint16_t leader = (uint16_t)(round % NODES), replica = (uint16_t)((round + 1 + round / NODES) % NODES);
+
+		for (uint32_t to = 0; to < NODES; to++)
+			if (to != leader && to != replica)
+				sim_pair(&sim, leader, to)->cut = true;
+		run_ms(30);
+		crash(leader);
+		cut_from_all(replica, true);
+		for (uint32_t to = 0; to < NODES; to++)
+			sim_pair(&sim, leader, to)->cut = to == replica;
+		run_ms(600);
+		cut_from_all(replica, false);
+		run_ms(1500);
+		restart(leader);
+		run_ms(2000);
+	}
+}
+
+/* A replica does not have what its leaders have, for whatever reason. They find it, and mend it while clients write. */
+static void
+damaged_replica(void)
+{
+	for (uint16_t i = 0; i < 2 && !sim.failure[0]; i++) {
+		for (int tries = 0; tries < 20 && stack_damage(&sim, i) < 10; tries++) /* it is filled yet */
+			run_ms(500);
+		run_ms(15000);
+	}
+}
+
+/* Each key is on one node. Nodes come and go under load, some at the same time, and nothing is lost. */
+static void
+single_copies(void)
+{
+	stack_hold(&sim);
+	restart(3);
+	run_ms(500 + prng_below(&sim.prng, 1000));
+	restart(4);
+	run_ms(3000);
+	for (uint16_t i = 0; i < 3; i++) {
+		sim_command(&sim, i, CLUSTER_DRAIN);
+		run_ms(1500 + prng_below(&sim.prng, 3000));
+		sim_command(&sim, i, CLUSTER_UNDRAIN);
+		run_ms(500 + prng_below(&sim.prng, 3000));
+	}
+	run_ms(3000);
+}
+
+/* A leader dies while long transactions are on their way to its replicas. On a slow network it has sent some of them twice by then. */
+static void
+torn_transaction(void)
+{
+	struct heavy_pair pair = { .compared = 0 };
+
+	stack_quiet(&sim);
+	run_ms(3000);
+	for (uint32_t round = 0; round < 12 && !sim.failure[0]; round++) {
+		sim.network.delay_min_ns = sim.network.delay_max_ns = (round % 4 < 2 ? 1 : 12) * NS_PER_MS;
+		heavy_pair_send(&sim, &pair, round);
+		heavy_pair_watch(&sim, &pair, 1 + prng_below(&sim.prng, round % 4 < 2 ? 60 : 600));
+		crash(pair.leader);
+		heavy_pair_watch(&sim, &pair, 1000);
+		restart(pair.leader);
+		run_ms(3000);
+	}
+	if (pair.compared == 0)
+		sim_fail(&sim, "no transaction reached a replica");
+}
+
+/* Nodes whose clocks are an hour ahead flush. One with a right clock is filled with nothing, and then leads. Its replicas must not hide its writes. */
+static void
+flushed_before(void)
+{
+	stack_quiet(&sim);
+	run_ms(3000);
+	rivals_close(&sim);
+	clients_drain(&sim);
+	crash(3);
+	for (uint16_t node = 0; node < 3; node++)
+		sim.nodes[node].wall_offset_ms += 3600000;
+	run_ms(2000);
+	for (uint16_t node = 0; node < 3; node++)
+		heavy_write_at(&sim, node, "FLUSHALL\r\n");
+	restart(3);
+	run_ms(4000);
+	heavy_write_at(&sim, 3, "");
+}
+
+/* Whether a node leads slots, and no copy is missing. */
+static bool
+is_filled(uint16_t node)
+{
+	const struct ring_snapshot *ring = &stack_ring(&sim)->snapshot;
+	uint16_t position = ring_find_id(&ring->topology, sim_id(&sim, node));
+	bool leads = false;
+
+	for (uint32_t slot = 0; slot < SLOT_COUNT && position != RING_NOBODY; slot++)
+		leads |= ring_executor(&ring->table, (uint16_t)slot) == position;
+	return leads && (!ring->table.copied || equal_missing(&ring->table) == 0);
+}
+
+/* Clients send each node twice as much as its cable to the others carries. A fourth node joins, and is filled all the same. */
+static void
+flooded(void)
+{
+	enum { CABLE_BYTES_PER_S = 12000000, PATIENCE_MS = 20000 }; /* 100 Mbit/s */
+	static struct heavy_flood flood;
+	uint64_t ms = 0;
+
+	stack_hold(&sim);
+	stack_quiet(&sim);
+	run_ms(3000);
+	rivals_close(&sim);
+	clients_drain(&sim);
+	sim.network.bytes_per_s = CABLE_BYTES_PER_S;
+	sim.network.delay_min_ns = sim.network.delay_max_ns = NS_PER_MS / 10;
+	heavy_flood_open(&sim, &flood, 2 * sim.network.bytes_per_s);
+	heavy_flood_run(&sim, &flood, 1000);
+	restart(3);
+	for (; ms < PATIENCE_MS && !is_filled(3); ms += 100)
+		heavy_flood_run(&sim, &flood, 100);
+	if (ms == PATIENCE_MS)
+		sim_fail(&sim, "n4 is not filled after %" PRIu64 " ms", ms);
+	heavy_flood_close(&sim, &flood);
+	if (getenv("SCENARIO"))
+		printf("filled after %" PRIu64 " ms; %" PRIu64 " writes acknowledged, %" PRIu64 " refused\n", ms, flood.acknowledged, flood.refused);
+	sim.network.bytes_per_s = 0;
+}
+
+/* Everything works again. Clients go on for so long. */
+static void
+heal(uint64_t ms)
 {
 	sim.network.loss = sim.network.duplicate = 0;
 	sim.network.delay_min_ns = NS_PER_MS / 10;
 	sim.network.delay_max_ns = NS_PER_MS;
-	for (uint32_t i = 0; i < NODES; i++)
+	for (uint32_t i = 0; i < sim.node_count; i++)
 		restart(i);
 	if (!sim.failure[0] && checker_agreement_ms(&sim, 20000) >= 20000)
 		sim_fail(&sim, "no agreement after healing: %s", checker_disagreement(&sim));
-	run_ms(3000);
+	run_ms(ms);
 }
 
-struct scenario { const char *name; void (*run)(void); };
+struct scenario { const char *name; void (*run)(void); bool single; /* one owner a slot, and three nodes at first */ };
+
+/* Whether clients increment one number, and do nothing else. */
+static bool
+is_counting(const struct scenario *scenario)
+{
+	return scenario->run == counted_twice || scenario->run == executed_twice;
+}
 
 static bool
 play(const struct scenario *scenario, uint64_t seed, uint32_t mutation, bool verbose)
 {
+	const bool counts = is_counting(scenario);
 	struct cluster_config config;
 
 	swarm_config(&config);
 	config.mutation = mutation;
 	config.copies = true;
-	config.replication = 3;
+	config.replication = scenario->single ? 1 : 3;
 	config.link_bytes = 4 << 20;
-	sim_open(&sim, seed, NODES, &config);
+	sim_open(&sim, seed, scenario->run == counted_twice ? (uint16_t)(3 + seed % 3) : NODES, &config);
 	sim.verbose = verbose;
 	stack_open_clients(&sim);
-	if (scenario->run == counted_twice)
-		rivals_count(&sim);
-	for (uint32_t n = 0; n < NODES; n++)
+	stack_clients(&sim)->flushes |= scenario->run == flushed_before;
+	if (counts)
+		rivals_count(&sim, scenario->run == executed_twice);
+	for (uint32_t n = 0; n < (scenario->single || scenario->run == flooded ? 3 : sim.node_count); n++)
 		sim_start(&sim, n);
-	run_ms(4000);
+	run_ms(counts ? 2500 : 4000); /* all owners are in sync by then */
 	scenario->run();
-	heal();
+	heal(counts ? 500 : 3000);
 	if (!sim.failure[0])
 		stack_verify(&sim);
-	if (!sim.failure[0] && scenario->run == counted_twice)
+	if (!sim.failure[0] && counts)
 		rivals_sum(&sim);
 	return !sim.failure[0];
 }
@@ -289,15 +453,22 @@ bool
 mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
 	static const struct scenario all[] = {
-		{ "silent replica", silent_replica }, { "uncommitted read", uncommitted_read }, { "paused leader", paused_leader },
-		{ "two leaders", two_leaders }, { "killed while filling", killed_while_filling }, { "quick restart", quick_restart },
-		{ "overlapping changes", overlapping_changes }, { "repeated writes", repeated_writes }, { "counted twice", counted_twice }, { "one way", one_way },
-		{ "filled under load", filled_under_load }, { "late news", late_news }, { "late leaver", late_leaver },
-		{ "broken fill", broken_fill }, { "emptied slots", emptied_slots },
+		{ "silent replica", silent_replica, false }, { "uncommitted read", uncommitted_read, false }, { "paused leader", paused_leader, false },
+		{ "two leaders", two_leaders, false }, { "killed while filling", killed_while_filling, false }, { "quick restart", quick_restart, false },
+		{ "overlapping changes", overlapping_changes, false }, { "repeated writes", repeated_writes, false }, { "counted twice", counted_twice, false },
+		{ "executed twice", executed_twice, false }, { "one way", one_way, false },
+		{ "filled under load", filled_under_load, false }, { "late news", late_news, false }, { "late leaver", late_leaver, false },
+		{ "broken fill", broken_fill, false }, { "emptied slots", emptied_slots, false },
+		{ "damaged replica", damaged_replica, false }, { "lone write", lone_write, false },
+		{ "single copies", single_copies, true }, { "torn transaction", torn_transaction, false },
+		{ "flooded", flooded, false }, { "flooded single copies", flooded, true }, { "flushed before", flushed_before, false },
 	};
+	const char *only = getenv("SCENARIO"); /* a name from the list */
 	bool good = true;
 
 	for (size_t i = 0; i < sizeof all / sizeof all[0] && good; i++) {
+		if (only && strcmp(only, all[i].name) != 0)
+			continue;
 		good = play(&all[i], seed, mutation, false);
 		snprintf(failure, size, "%s: %s", all[i].name, sim.failure);
 		sim_close(&sim);
@@ -306,11 +477,13 @@ mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 }
 
 bool
-counts_run(uint64_t seed, bool verbose, char *failure, size_t size)
+counts_run(uint64_t seed, uint32_t mutation, bool verbose, char *failure, size_t size)
 {
-	bool good = play(&(struct scenario){ "counted twice", counted_twice }, seed, MUTATION_NONE, verbose);
+	static const struct scenario all[] = { { "counted twice", counted_twice, false }, { "executed twice", executed_twice, false } };
+	const struct scenario *one = &all[seed % 64 == 63]; /* transactions take ten times as long */
+	bool good = play(one, seed, mutation, verbose);
 
-	snprintf(failure, size, "%s", sim.failure);
+	snprintf(failure, size, "%s: %s", one->name, sim.failure);
 	sim_close(&sim);
 	return good;
 }

@@ -95,7 +95,7 @@ epoch_of(const struct sim *sim, uint64_t epoch)
 static uint16_t
 node_at(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, unsigned rank)
 {
-	uint16_t position = rank < table->table->owner_count ? table->table->owners[rank][slot] : RING_NOBODY;
+	uint16_t position = rank < ring_places(table->table, slot) ? table->table->owners[rank][slot] : RING_NOBODY;
 	uint16_t node = position == RING_NOBODY ? SIM_NOBODY : sim_find(sim, table->ring->members[position].id);
 
 	return node != SIM_NOBODY && sim->nodes[node].up && sim->nodes[node].config.boot == table->boots[position] ? node : SIM_NOBODY;
@@ -104,7 +104,7 @@ node_at(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, uns
 static unsigned
 rank_of(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, uint16_t node)
 {
-	for (unsigned rank = 0; rank < table->table->owner_count; rank++)
+	for (unsigned rank = 0; rank < ring_places(table->table, slot); rank++)
 		if (node_at(sim, table, slot, rank) == node)
 			return rank;
 	return RING_OWNERS_MAX;
@@ -122,7 +122,7 @@ life_in(const struct sim_epoch *table, uint64_t id, uint64_t boot)
 static bool
 was_in_sync(const struct sim_epoch *table, uint16_t slot, uint16_t position)
 {
-	for (unsigned n = 0; position != RING_NOBODY && n < table->table->owner_count; n++)
+	for (unsigned n = 0; position != RING_NOBODY && n < ring_places(table->table, slot); n++)
 		if (table->table->owners[n][slot] == position)
 			return ring_is_synced(table->table, slot, n);
 	return false;
@@ -157,7 +157,7 @@ mark_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoc
 static void
 loss_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, uint64_t gone)
 {
-	for (unsigned rank = 0; rank < base->table->owner_count; rank++) {
+	for (unsigned rank = 0; rank < ring_places(base->table, slot); rank++) {
 		uint16_t node = node_at(sim, base, slot, rank), position = base->table->owners[rank][slot];
 
 		if (node == SIM_NOBODY || !ring_is_synced(base->table, slot, rank) || sim->nodes[node].leaving || gone >> node & 1)
@@ -172,7 +172,7 @@ loss_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoc
 static bool
 has_survivor(const struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, uint64_t gone)
 {
-	for (unsigned rank = 0; rank < base->table->owner_count; rank++) {
+	for (unsigned rank = 0; rank < ring_places(base->table, slot); rank++) {
 		uint16_t position = base->table->owners[rank][slot], node = node_at(sim, base, slot, rank);
 
 		if (ring_is_synced(base->table, slot, rank) && node != SIM_NOBODY && !(gone >> node & 1) && !sim->nodes[node].leaving &&
@@ -204,7 +204,7 @@ replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_
 	table_make(sim, entry, table);
 	for (uint32_t slot = 0; slot < SLOT_COUNT && !sim->failure[0]; slot++) {
 		if (table->copied || (follows && base->table->copied && has_survivor(sim, entry, base, slot, gone)))
-			for (unsigned rank = 0; rank < entry->table->owner_count; rank++)
+			for (unsigned rank = 0; rank < ring_places(entry->table, slot); rank++)
 				if (ring_is_synced(entry->table, slot, rank))
 					mark_check(sim, entry, base, slot, rank);
 		if (follows && base->table->copied && entry->table->synced[slot] == 0)
@@ -252,7 +252,7 @@ lacks_note(struct sim *sim, uint16_t node, const struct sim_epoch *table)
 	bool lacks[RING_MEMBERS_MAX] = { false };
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned rank = 1; rank < table->table->owner_count; rank++)
+		for (unsigned rank = 1; rank < ring_places(table->table, slot); rank++)
 			if (table->table->owners[0][slot] == self && table->table->synced[slot] & 1 && !ring_is_synced(table->table, slot, rank))
 				lacks[table->table->owners[rank][slot]] = true;
 	memset(holder->lacks, 0, sizeof holder->lacks);
@@ -319,7 +319,7 @@ spread(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i
 	struct replicas *r = sim->replicas;
 	bool all = true;
 
-	for (unsigned rank = 1; rank < table->table->owner_count; rank++) {
+	for (unsigned rank = 1; rank < ring_places(table->table, slot_at(i)); rank++) {
 		uint16_t replica = node_at(sim, table, slot_at(i), rank);
 		uint16_t owner = sim_find(sim, table->ring->members[table->table->owners[rank][slot_at(i)]].id);
 
@@ -347,7 +347,7 @@ take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 	bool all = now.mono_ns >= held->ready_ns ||
 	    (held->former != SIM_NOBODY && cluster_is_quiet(&sim->nodes[node].cluster, now, sim_id(sim, held->former)));
 
-	for (unsigned rank = 1; rank < table->table->owner_count; rank++) {
+	for (unsigned rank = 1; rank < ring_places(table->table, slot_at(i)); rank++) {
 		uint16_t replica = node_at(sim, table, slot_at(i), rank);
 
 		if (!ring_is_synced(table->table, slot_at(i), rank))
@@ -541,7 +541,7 @@ replicas_lack(const struct sim *sim)
 		    sim_now(sim, node).mono_ns >= cluster_lease_ns(&sim->nodes[node].cluster))
 			return text;
 		for (unsigned i = 0; i < SLOTS; i++)
-			for (unsigned rank = 0; rank < table->table->owner_count; rank++) {
+			for (unsigned rank = 0; rank < ring_places(table->table, slot_at(i)); rank++) {
 				if (!sim->nodes[node].config.dead_node_removal_enabled && node_at(sim, table, slot_at(i), 0) == SIM_NOBODY)
 					continue; /* its leader is dead, and nobody else has the data */
 				snprintf(text, sizeof text, "n%u owns slot %u, and is not in sync", node + 1u, slot_at(i));

@@ -15,6 +15,8 @@
 #include "ring/tenure.h"
 #include "store/reclaim.h"
 #include "tests/sim/copier.h"
+#include "tests/sim/damage.h"
+#include "tests/sim/emptied.h"
 #include "tests/sim/equal.h"
 #include "tests/sim/history.h"
 
@@ -48,10 +50,7 @@ struct stack {
 	struct clients *clients; /* NULL: there are none, and no rivals either */
 	struct rivals rivals;
 	struct prng rounds; /* order of the workers' rounds, and their pauses */
-	/* copies: who had everything of each slot by the newest table, and which slots lost all that they had */
-	uint64_t epoch;
-	uint64_t lives[SLOT_COUNT][RING_OWNERS_MAX];
-	struct slot_set emptied;
+	struct emptied emptied;
 };
 
 static struct now
@@ -197,6 +196,7 @@ stack_start(struct sim *sim, uint16_t node)
 		n->copier = calloc(1, sizeof *n->copier);
 		CHECK(n->copier);
 		serve.commit = n->copier->copies.commit;
+		serve.read_repair = true;
 		serve.lease_ns = &n->copier->lease_ns;
 		serve.replica = &n->copier->copies.readable;
 	}
@@ -397,6 +397,8 @@ core_round(void *context, uint32_t node)
 	inbox->count = 0;
 	answers = answers_for(sim, (uint16_t)node) != NULL;
 	if (n->copier)
+		copier_repair(n->copier, &n->forward, now);
+	if (n->copier)
 		copier_round(n->copier, sim, (uint16_t)node, &n->workers);
 	if (!answers)
 		check_alone(sim, (uint16_t)node);
@@ -437,49 +439,10 @@ stack_stood(const struct sim *sim, uint16_t node, uint64_t ago_ns)
 	return sim->stack->nodes[node]->workers.stood_ns + ago_ns + NS_PER_SEC > now_of(sim, node).mono_ns;
 }
 
-/* Of the owners of a slot, the life of one in sync; 0: it is none. */
-static uint64_t
-life_in_sync(const struct authority_table *decided, const struct ring_table *table, uint16_t slot, unsigned n)
+void
+stack_hold(struct sim *sim)
 {
-	uint16_t owner = n < table->owner_count && ring_is_synced(table, slot, n) ? ring_owner(table, slot, n) : RING_NOBODY;
-
-	return owner == RING_NOBODY ? 0 : decided->ring.members[owner].id ^ decided->boots[owner];
-}
-
-/* Whether none of those who had everything of a slot still has it. */
-static bool
-is_emptied(const uint64_t before[RING_OWNERS_MAX], const uint64_t now[RING_OWNERS_MAX])
-{
-	for (unsigned a = 0; a < RING_OWNERS_MAX; a++)
-		for (unsigned b = 0; b < RING_OWNERS_MAX; b++)
-			if (before[a] != 0 && before[a] == now[b])
-				return false;
-	return true;
-}
-
-/* The first node that has a new table: which slots lose what was acknowledged, because everybody who had it is gone. Returns how many. */
-static uint32_t
-emptied_note(struct sim *sim, uint16_t node, const struct ring_table *table)
-{
-	struct stack *stack = sim->stack;
-	const struct authority_table *decided = &sim->nodes[node].cluster.authority.committed;
-	uint32_t count = 0;
-
-	if (decided->ring.epoch <= stack->epoch)
-		return 0;
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint64_t lives[RING_OWNERS_MAX];
-
-		for (unsigned n = 0; n < RING_OWNERS_MAX; n++)
-			lives[n] = life_in_sync(decided, table, slot, n);
-		if (is_emptied(stack->lives[slot], lives)) {
-			slot_set_add(&stack->emptied, slot);
-			count++;
-		}
-		memcpy(stack->lives[slot], lives, sizeof lives);
-	}
-	stack->epoch = decided->ring.epoch;
-	return count;
+	emptied_hold(&sim->stack->emptied);
 }
 
 /* Without copies, what is stored in slots that go or come is gone. */
@@ -509,7 +472,7 @@ ring_publish(struct sim *sim, uint16_t node)
 	ring->epoch = (uint32_t)ring->snapshot.topology.epoch;
 	if (n->copier) {
 		copier_ring(n->copier, sim, node, before, ring);
-		solid = emptied_note(sim, node, &ring->snapshot.table) == 0 && ring->snapshot.table.copied;
+		solid = emptied_note(&sim->stack->emptied, &sim->nodes[node].cluster.authority.committed, &ring->snapshot.table) == 0 && ring->snapshot.table.copied;
 	}
 	if (!ring->snapshot.table.copied && !(before && before->snapshot.table.copied))
 		fence(sim, node, before, ring);
@@ -577,6 +540,10 @@ stack_issue(struct sim *sim)
 
 	if (sim->stack->quiet)
 		return 0;
+	if (sim->stack->rivals.counts && !sim->stack->rivals.transactions) { /* nothing else, so that many seeds can be run */
+		rivals_act(sim);
+		return sim->now_ns + prng_below(&sim->prng, 40 * NS_PER_MS);
+	}
 	if (sim->stack->clients) {
 		clients_act(sim);
 		if (prng_below(&sim->stack->rivals.prng, 8) == 0)
@@ -619,29 +586,44 @@ stack_leak(const struct sim *sim, uint16_t node)
 	    forward->asks.first || forward->asks_aside.first ? "another node's requests" : forward->blocks.used != lent_bytes(forward) ? "a batch's block" : NULL;
 }
 
+/* What all readers see of a key at a node; NULL: nothing. */
+static const struct item *
+item_at(const struct sim *sim, uint16_t node, struct view key)
+{
+	const struct stack_node *n = sim->stack->nodes[node];
+	struct lookup lookup = { .key = key, .digest = store_digest(n->workers.store, key), .shard = slot_of_key(key) % n->workers.count };
+	struct now now = now_of(sim, node);
+	const struct item *item;
+	uint64_t expired = 0;
+
+	store_find(n->workers.store, &now, &lookup, 1, &item, &expired);
+	return item;
+}
+
+const struct item *
+stack_copy(const struct sim *sim, uint16_t node, const char *key)
+{
+	const struct stack_node *n = sim->stack->nodes[node];
+
+	return n && slot_set_has(&n->copier->copies.synced, slot_of_key(view_text(key))) ? item_at(sim, node, view_text(key)) : NULL;
+}
+
 uint64_t
 stack_number(struct sim *sim, const char *name, bool *whole)
 {
-	struct view key = view_text(name);
-	uint16_t slot = slot_of_key(key);
+	uint64_t newest = 0;
 	char number[24] = "";
 
-	*whole = !slot_set_has(&sim->stack->emptied, slot);
+	*whole = !slot_set_has(&sim->stack->emptied.slots, slot_of_key(view_text(name)));
 	for (uint16_t i = 0; i < sim->node_count; i++) {
-		struct stack_node *n = sim->stack->nodes[i];
-		const struct serve_ring *ring = n ? atomic_load(&n->published) : NULL;
-		struct now now = now_of(sim, i);
-		const struct item *item;
-		uint64_t expired = 0;
+		const struct item *item = sim->stack->nodes[i] ? item_at(sim, i, view_text(name)) : NULL;
 
-		if (!ring || !slot_set_has(&ring->own, slot))
+		if (!item || item->version < newest)
 			continue;
-		store_find(n->workers.store, &now, &(struct lookup){ key, store_digest(n->workers.store, key), slot % n->workers.count }, 1, &item, &expired);
-		if (item)
-			snprintf(number, sizeof number, "%.*s", (int)item_value(item).len, item_value(item).data);
-		return strtoull(number, NULL, 10);
+		newest = item->version;
+		snprintf(number, sizeof number, "%.*s", (int)item->value_len, item_value(item).data);
 	}
-	return 0;
+	return strtoull(number, NULL, 10);
 }
 
 /* For who reads along: what every node has of a key, and what it is there. */
@@ -654,19 +636,13 @@ stack_print_key(struct sim *sim, const char *name)
 	for (uint16_t i = 0; i < sim->node_count; i++) {
 		struct stack_node *n = sim->stack->nodes[i];
 		const struct serve_ring *ring = n ? atomic_load(&n->published) : NULL;
-		struct now now = now_of(sim, i);
-		struct lookup lookup = { .key = key };
-		const struct item *item;
-		uint64_t expired = 0;
+		const struct item *item = ring ? item_at(sim, i, key) : NULL;
 
 		if (!ring)
 			continue;
-		lookup.digest = store_digest(n->workers.store, key);
-		lookup.shard = slot % n->workers.count;
-		store_find(n->workers.store, &now, &lookup, 1, &item, &expired);
 		printf("%10.3f n%u: %s slot %u epoch %u%s%s, owners", (double)sim->now_ns / 1e9, i + 1u, name, slot, ring->epoch,
 		    slot_set_has(&ring->own, slot) ? " own" : "", n->copier && slot_set_has(&n->copier->copies.whole, slot) ? " whole" : "");
-		for (unsigned k = 0; k < ring->snapshot.table.owner_count; k++)
+		for (unsigned k = 0; k < ring_places(&ring->snapshot.table, slot); k++)
 			printf(" n%u%s", sim_find(sim, ring->snapshot.topology.members[ring_owner(&ring->snapshot.table, slot, k)].id) + 1u,
 			    ring_is_synced(&ring->snapshot.table, slot, k) ? "*" : "");
 		if (item)
@@ -679,19 +655,13 @@ stack_print_key(struct sim *sim, const char *name)
 static uint64_t
 version_at(const struct sim *sim, uint16_t node, struct view key)
 {
-	const struct stack_node *n = sim->stack->nodes[node];
-	struct lookup lookup = { .key = key, .digest = store_digest(n->workers.store, key), .shard = slot_of_key(key) % n->workers.count };
-	struct now now = now_of(sim, node);
-	const struct item *item;
-	uint64_t expired = 0;
+	const struct item *item = item_at(sim, node, key);
 
-	store_find(n->workers.store, &now, &lookup, 1, &item, &expired);
 	return item ? item->version : 0;
 }
 
-/* The newest table that some node goes by; NULL: there is none. */
-static const struct serve_ring *
-newest_ring(const struct sim *sim)
+const struct serve_ring *
+stack_ring(const struct sim *sim)
 {
 	const struct serve_ring *newest = NULL;
 
@@ -707,11 +677,11 @@ newest_ring(const struct sim *sim)
 bool
 stack_is_everywhere(const struct sim *sim, struct view key, uint64_t version)
 {
-	const struct serve_ring *ring = newest_ring(sim);
+	const struct serve_ring *ring = stack_ring(sim);
 	const struct ring_table *table = ring ? &ring->snapshot.table : NULL;
 	uint16_t slot = slot_of_key(key);
 
-	for (unsigned n = 0; table && table->copied && n < table->owner_count; n++) {
+	for (unsigned n = 0; table && table->copied && n < ring_places(table, slot); n++) {
 		uint16_t owner = ring_is_synced(table, slot, n) ? sim_find(sim, ring->snapshot.topology.members[ring_owner(table, slot, n)].id) : sim->node_count;
 		uint64_t there = owner < sim->node_count && sim->stack->nodes[owner] ? version_at(sim, owner, key) : 0;
 
@@ -730,10 +700,10 @@ executed_by_leader(struct sim *sim, uint32_t number)
 
 	key_of(number, key);
 	slot = slot_of_key(view_text(key));
-	for (uint16_t i = 0; i < sim->node_count && !slot_set_has(&sim->stack->emptied, slot); i++) {
+	for (uint16_t i = 0; i < sim->node_count && !slot_set_has(&sim->stack->emptied.slots, slot); i++) {
 		const struct serve_ring *ring = sim->stack->nodes[i] ? atomic_load(&sim->stack->nodes[i]->published) : NULL;
 
-		if (ring && slot_set_has(&ring->own, slot))
+		if (ring && ring->epoch == stack_ring(sim)->epoch && slot_set_has(&ring->own, slot)) /* a node that has left keeps its last table */
 			return (int)executed_here(sim, i, number);
 	}
 	return -1;
@@ -825,6 +795,34 @@ copies_verify(struct sim *sim)
 	equal_check(sim, &ring->snapshot);
 }
 
+/* The node that leads a key evicts all that it has: reads find it at the replicas. */
+static void
+evictions_check(struct sim *sim, uint32_t number)
+{
+	char name[16];
+	uint16_t slot = slot_of_key(view_of((const uint8_t *)name, (uint32_t)snprintf(name, sizeof name, "op-%u", number)));
+
+	for (uint16_t i = 0; i < sim->node_count && !sim->failure[0]; i++) {
+		struct stack_node *n = sim->stack->nodes[i];
+
+		if (!ready(sim, i) || !damage_leader(n->copier, &n->workers, now_of(sim, i), slot))
+			continue;
+		for (uint16_t reader = 0; reader < sim->node_count && !sim->failure[0]; reader++)
+			read_check(sim, reader, number);
+	}
+}
+
+uint32_t
+stack_damage(struct sim *sim, uint16_t node)
+{
+	struct stack_node *n = sim->stack->nodes[node];
+
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		if (sim->stack->nodes[i])
+			sim->stack->nodes[i]->copier->damaged = true;
+	return damage_replica(n->copier, &n->workers, sim_now(sim, node));
+}
+
 void
 stack_verify(struct sim *sim)
 {
@@ -859,5 +857,7 @@ stack_verify(struct sim *sim)
 			    op_status_name(sim->stack->ops[number].status) : "no answer");
 		for (uint16_t reader = 0; reader < sim->node_count && !sim->failure[0]; reader++)
 			read_check(sim, reader, number);
+		if (writer == 0 && sim->nodes[0].config.copies && sim->nodes[0].config.replication > 1 && !sim->failure[0])
+			evictions_check(sim, number);
 	}
 }

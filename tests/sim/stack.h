@@ -22,10 +22,15 @@ void stack_open(struct sim *sim);
 void stack_open_clients(struct sim *sim);
 bool stack_has_clients(const struct sim *sim);
 void stack_close(struct sim *sim);
+/* Whatever was acknowledged so far, and is from now on, must be there in the end, also where each slot has one owner. */
+void stack_hold(struct sim *sim);
 /* No operations from now on. */
 void stack_quiet(struct sim *sim);
 /* After healing: everything is answered, and a key written at any node is read at every other. */
 void stack_verify(struct sim *sim);
+
+/* Damages what a node has as a replica (damage.h), and lets all of them find it. Returns how many keys that were. */
+uint32_t stack_damage(struct sim *sim, uint16_t node);
 
 void stack_print_key(struct sim *sim, const char *name);
 

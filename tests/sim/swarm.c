@@ -161,12 +161,12 @@ fault_clog(struct sim *sim, uint16_t a)
 		}
 }
 
-/* May a node lose its epoch floor? Not while it knows of a higher epoch, or vote, than any other: doc/CLUSTER.md. */
+/* May a node lose its epoch floor? Only when all others have had an epoch in force that is as high as any that it knew of or voted on: doc/CLUSTER.md. */
 static bool
 may_forget(const struct sim *sim, uint16_t a)
 {
 	for (uint16_t b = 0; b < sim->node_count; b++)
-		if (sim->nodes[b].floor < sim->nodes[a].floor)
+		if (sim->nodes[b].highest < sim->nodes[a].floor)
 			return false;
 	return true;
 }
@@ -238,8 +238,15 @@ fault_leave(struct sim *sim, uint16_t a)
 {
 	uint16_t leaving = 0;
 
-	for (uint16_t i = 0; i < sim->node_count; i++)
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		const struct cluster *cluster = &sim->nodes[i].cluster;
+
+		if (sim->nodes[i].up && !sim->nodes[i].paused && sim->nodes[i].leaving && cluster->standing == PEER_LEAVING && cluster->leave_at_ns == 0) {
+			sim_command(sim, i, CLUSTER_UNDRAIN);
+			return;
+		}
 		leaving = (uint16_t)(leaving + (sim->nodes[i].leaving || !sim->nodes[i].up));
+	}
 	if (sim->nodes[a].up && !sim->nodes[a].paused && leaving == 0 && sim->nodes[a].cluster.standing == PEER_ALIVE)
 		sim_command(sim, a, chance(sim, 0.5) ? CLUSTER_LEAVE : CLUSTER_DRAIN);
 }
@@ -460,7 +467,7 @@ run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, enum traffi
 	config.mutation = mutation;
 	if (traffic >= COPIES) {
 		config.copies = true;
-		config.replication = (uint8_t)(2 + config.replication % 2);
+		config.replication = (uint8_t)(traffic == COPIES && seed % 4 == 1 ? 1 : 2 + config.replication % 2);
 	}
 	brief = traffic == REPLICAS && seed % 8 != 7;
 	nodes = (uint16_t)(3 + prng_below(&prng, brief ? 3 : 5));

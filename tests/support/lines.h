@@ -229,6 +229,7 @@ lines_release(struct stream_state *state, struct blocks *blocks)
 		blocks_give(blocks, lines_state(state)->held, 64);
 }
 
-static const struct stream_protocol lines_protocol = { "lines", lines_parse, lines_compose, lines_release };
+static const struct stream_protocol lines_protocol = { .name = "lines", .parse = lines_parse, .compose = lines_compose,
+	.release = lines_release };
 
 #endif

@@ -16,16 +16,18 @@
 #include "proto/resp/script_cache.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
+#include "proto/tracking.h"
 #include "serve/serve.h"
 #include "store/reclaim.h"
 #include "store/store.h"
 
-enum { RESP_END_BLOCKS = 64 << 20, RESP_END_CONNECTIONS = 4 };
+enum { RESP_END_BLOCKS = 64 << 20, RESP_END_CONNECTIONS = 4, RESP_END_CONNECTIONS_MAX = 1000 };
 
 /* One connection. */
 struct resp_conn {
 	struct stream_state state;
 	struct stream_client client;
+	struct tracking tracking; /* nobody is told anything */
 	uint8_t *input;
 	uint32_t len, size, wanted;
 	struct outq out;
@@ -42,6 +44,8 @@ struct resp_node {
 	struct counters counters;
 	struct blocks blocks;
 	struct stream_facts facts;
+	uint64_t ids[RESP_END_CONNECTIONS_MAX];
+	const uint64_t *all_ids[1];
 	struct script_cache scripts;
 	struct burst burst;
 	struct turn turn;
@@ -102,13 +106,16 @@ resp_node_create(const char *password)
 	CHECK(node->serve);
 	node->facts = (struct stream_facts){ .version = "0.0.0", .node_name = "n1", .password = password,
 		.start_wall_ms = node->now.wall_ms, .process_id = 1, .memory_bytes = 256 << 20, .worker_count = 1,
-		.connections_max = 1000, .resp_port = 6379, .ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .counters = { &node->counters },
+		.connections_max = RESP_END_CONNECTIONS_MAX, .resp_port = 6379, .ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .counters = { &node->counters },
 		.scripts = &node->scripts,
 		.connections = 1, .connections_total = 1, .self = RING_NOBODY };
+	node->facts.ids = node->all_ids;
+	node->all_ids[0] = node->ids;
 	for (uint32_t i = 0; i < RESP_END_CONNECTIONS; i++) {
+		node->ids[i] = i + 1;
 		node->conns[i].client = (struct stream_client){ .next = i > 0 ? &node->conns[i - 1].client : NULL, .id = i + 1,
 			.opened_ns = node->now.mono_ns, .heard_ns = node->now.mono_ns, .service = SERVICE_RESP,
-			.ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .state = &node->conns[i].state };
+			.ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .state = &node->conns[i].state, .tracking = &node->conns[i].tracking };
 		memcpy(node->conns[i].client.peer.ip, node->conns[i].client.ip, 16);
 	}
 	node->facts.clients = &node->conns[RESP_END_CONNECTIONS - 1].client;
@@ -119,6 +126,7 @@ static inline void
 resp_conn_reset(struct resp_node *node, struct resp_conn *conn)
 {
 	resp_stream_protocol.release(&conn->state, &node->blocks);
+	tracking_clear(&conn->tracking, &node->blocks);
 	outq_clear(&node->blocks, &conn->out);
 	free(conn->body);
 	free(conn->body_key);
@@ -201,6 +209,7 @@ resp_conn_pass(struct resp_node *node, struct resp_conn *conn)
 		return false;
 	}
 	node->facts.client = &conn->client;
+	node->facts.tracking = &conn->tracking;
 	if (node->exact) {
 		exact = malloc(pass.input.len > 0 ? pass.input.len : 1);
 		CHECK(exact);

@@ -49,6 +49,16 @@ class Asker:
         self.connection.close()
 
 
+def are_moving(lab, node):
+    """Whether slots are on their way from one node to another, as this node says."""
+    asker = Asker(f"/run/slipring-lab/{lab.name}/{node}.sock", 5)
+    try:
+        copies, ring = (json.loads(asker("GET", path)[2]) for path in ("/cluster/status", "/cluster/ring"))
+    finally:
+        asker.close()
+    return bool(copies.get("copies", {}).get("slots_moving") or (ring.get("copied") and ring["replication_factor"] == 1))
+
+
 class Cluster(rack.Lab):
     def running(self):
         with open(f"/run/slipring-lab/{self.name}/lab.json") as f:
@@ -118,7 +128,9 @@ class Cluster(rack.Lab):
         return self.get(node, "/dist/metrics")
 
     def settled(self, nodes=None, alive=None):
-        """Every node is ready, sees just these alive, and all have one table with just these as owners. Witnesses do not count."""
+        """Every node is ready, sees just these alive, and all have one table with just these as owners, which have all their keys.
+
+        Witnesses do not count."""
         nodes = nodes or self.nodes()
         alive = set(alive or nodes)
         try:
@@ -130,7 +142,8 @@ class Cluster(rack.Lab):
                     return False
             if len(self.epochs(nodes)) != 1:
                 return False
-            return {m["node_id"] for m in self.get(nodes[0], "/cluster/ring")["members"] if m["first_slots"]} == alive
+            ring = self.get(nodes[0], "/cluster/ring")
+            return not are_moving(self, nodes[0]) and {m["node_id"] for m in ring["members"] if m["first_slots"]} == alive
         except (OSError, http.client.HTTPException):
             return False
 

@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -98,6 +99,29 @@ def test_tokens_over_tcp_and_the_socket_beside_it(start, netns, tokens):
     assert ask(netns, "/healthz", "-H", "Host: evil.example")[1]["code"] == "unknown_host"
     assert node.get("/v1/me") == {"name": "uid:0", "by": "unix", "scope": "admin"}
     assert {s["protocol"] for s in node.get("/sockets")} == {"udp", "unix", "tcp"}
+    assert node.stop() == 0
+
+
+def test_a_certificate_is_renewed(start, netns, tokens, certificates):
+    """From the next connection on; one whose key is missing changes nothing."""
+    def served():
+        done = subprocess.run(["ip", "netns", "exec", netns, "openssl", "s_client", "-connect", f"127.0.0.1:{PORT}"], text=True,
+                              input="", capture_output=True, timeout=10)
+        return re.search(r"subject=CN ?= ?(\w+)", done.stdout)[1]
+    loopback_up(netns)
+    node = start("--interfaces", "e0", "--control.listen", f"127.0.0.1:{PORT}", "--control.tokens-file", tokens,
+                 "--control.tls-cert", str(certificates / "server.pem"), "--control.tls-key", str(certificates / "server.key")).ready()
+    assert served() == "server"
+    (certificates / "server.pem").write_bytes((certificates / "machine.pem").read_bytes())
+    body = node.get("/config/reload", "-X", "POST")
+    assert body["code"] == "bad_config" and "control.tls_cert and control.tls_key" in body["error"]
+    assert served() == "server"
+    (certificates / "server.key").write_bytes((certificates / "machine.key").read_bytes())
+    assert node.get("/config/reload", "-X", "POST") == {"changed": [], "restart": []}
+    for _ in range(3):
+        assert served() == "machine"
+        assert node.get("/config/reload", "-X", "POST")["changed"] == []
+    assert ask(netns, "/v1/me", "--cacert", certificates / "ca.pem", *bearer("read-token"), scheme="https")[0] == 200
     assert node.stop() == 0
 
 

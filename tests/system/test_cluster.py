@@ -11,6 +11,7 @@ import time
 
 import pytest
 import rack
+from cluster import are_moving
 from nodes import BUILD
 from rack import wait_for
 
@@ -46,11 +47,11 @@ def three():
 
 
 def agreed(lab, nodes):
-    """All of them tell the same topology, and in it all are alive."""
+    """All of them tell the same topology, in it all are alive, and they have the keys of their slots."""
     told = [topology(lab, n) for n in nodes]
     alive = {lab.address(n) for n in nodes}
     return all(t and t == told[0] for t in told) and \
-        {m[0] for m in told[0][1].values() if m[3] == ALIVE} == alive and told[0]
+        {m[0] for m in told[0][1].values() if m[3] == ALIVE} == alive and not are_moving(lab, nodes[0]) and told[0]
 
 
 def test_three_nodes_agree_on_one_topology(three):

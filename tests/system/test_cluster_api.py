@@ -52,7 +52,8 @@ def settled(lab):
     seen = [get(lab, node, "/cluster/status") for node in NODES]
     return len({s["epoch"] for s in seen}) == 1 and all(
         s["node_count"] == 3 and all(p["status"] == "Alive" for p in s["peers"]) and
-        (s["copies"]["state"], s["copies"]["slots_short"]) == ("kept", 0) for s in seen) and seen[0]["epoch"]
+        s["copies"]["state"] == "kept" and s["copies"]["slots_short"] == s["copies"]["slots_moving"] == 0
+        for s in seen) and seen[0]["epoch"]
 
 
 def test_every_node_tells_the_same_cluster(three):
@@ -109,7 +110,8 @@ def copies(lab, node):
 def complete(lab):
     """Two copies of every key, and a leader for each."""
     told = [copies(lab, node) for node in NODES]
-    return all((c["state"], c["slots_short"], c["slots_taking_over"], c["lease_held"]) == ("kept", 0, 0, True) for c in told) and told
+    return told and all((c["state"], c["lease_held"]) == ("kept", True) and
+                        c["slots_short"] == c["slots_moving"] == c["slots_taking_over"] == 0 for c in told) and told
 
 
 def test_each_node_tells_what_it_holds_itself(three):

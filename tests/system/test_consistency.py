@@ -19,7 +19,7 @@ def three():
 
 
 def is_complete(lab):
-    return lab.settled() and all((s["state"], s["slots_short"], s["slots_taking_over"]) == ("kept", 0, 0)
+    return lab.settled() and all((s["state"], s["slots_short"], s["slots_moving"], s["slots_taking_over"]) == ("kept", 0, 0, 0)
                                  for s in (lab.status(node)["copies"] for node in lab.nodes()))
 
 

@@ -162,7 +162,7 @@ def test_a_dead_owner_is_said_and_then_its_keys_move(three):
 
 
 def test_a_slot_that_comes_back_brings_nothing_old(three):
-    """A node that was silent keeps what it had, and so do those that stood in for it. What was overwritten meanwhile is gone."""
+    """A node that was silent keeps what it had. What was written elsewhere meanwhile comes with the slot, and nothing else does."""
     keys, client, pid = keys_of(three, "n3", 8), three.client("n1"), three.pid("n3")
 
     def written(value):
@@ -187,7 +187,7 @@ def test_a_slot_that_comes_back_brings_nothing_old(three):
     try:
         assert silent() == {None}
         wait_for(lambda: written(b"second"), 5, "writes elsewhere")
-        assert back() == {None}
+        assert back() == {b"second"}
         wait_for(lambda: written(b"third"), 5, "writes at n3")
         assert silent() == {None}
     finally:

@@ -40,7 +40,7 @@ def copies(lab, node):
 
 
 def are_kept(lab, node):
-    return copies(lab, node)["state"] == "kept" and copies(lab, node)["slots_short"] == 0
+    return copies(lab, node)["state"] == "kept" and copies(lab, node)["slots_short"] == copies(lab, node)["slots_moving"] == 0
 
 
 def test_two_nodes_keep_copies_with_a_witness(pair):

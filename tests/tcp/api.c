@@ -12,4 +12,4 @@
 const struct tcp_api TABLE = { .name = NAME,
 	.defaults = tcp_defaults, .create = tcp_create, .destroy = tcp_destroy, .blocks = tcp_blocks, .input = tcp_input,
 	.timers = tcp_timers, .deadline = tcp_deadline, .turns = tcp_turns, .apply = tcp_apply, .resume = tcp_resume,
-	.abort = tcp_abort, .output = tcp_output, .icmp = tcp_icmp, .figures = tcp_figures, .check = tcp_check };
+	.abort = tcp_abort, .stop = tcp_stop, .output = tcp_output, .icmp = tcp_icmp, .figures = tcp_figures, .check = tcp_check };

@@ -23,6 +23,7 @@ struct tcp_api {
 	void (*apply)(struct tcp *tcp, uint64_t now_ns, struct turn *turns, uint32_t count);
 	void (*resume)(struct tcp *tcp, struct connection id);
 	void (*abort)(struct tcp *tcp, struct connection id);
+	uint32_t (*stop)(struct tcp *tcp, uint64_t now_ns, enum tcp_stopping how);
 	uint32_t (*output)(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_frame *frames, uint32_t max);
 	bool (*icmp)(struct tcp *tcp, uint64_t now_ns, const struct tcp_icmp *error);
 	void (*figures)(const struct tcp *tcp, struct tcp_figures *figures);

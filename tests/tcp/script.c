@@ -325,6 +325,8 @@ figure_line(struct script *script)
 		value = figures.blocks_used;
 	} else if (strcmp(what, "drained") == 0) {
 		value = script->drained;
+	} else if (strcmp(what, "left") == 0) {
+		value = script->left;
 	} else if (strcmp(what, "turns") == 0) {
 		value = script->peer->turns;
 	} else if (strcmp(what, "opened") == 0) {
@@ -412,6 +414,26 @@ bind_line(struct script *script)
 		script_fail(script, "bind NAME seq|ack|win|tsval|len|isn, or = N");
 }
 
+/* stop refusing|ending|resetting: the node does, and looks at its connections twice. */
+static void
+stop_line(struct script *script)
+{
+	static const char *const names[] = { [TCP_REFUSING] = "refusing", [TCP_ENDING] = "ending", [TCP_RESETTING] = "resetting" };
+	int how = TCP_REFUSING;
+
+	while (how <= TCP_RESETTING && strcmp(names[how], script->words[1]) != 0)
+		how++;
+	if (how > TCP_RESETTING) {
+		script_fail(script, "stop refusing, ending or resetting");
+		return;
+	}
+	for (int look = 0; look < 2; look++) {
+		script->rig.now_ns += 5 * NS_PER_MS;
+		script->left = script->rig.api->stop(script->rig.tcp, script->rig.now_ns, (enum tcp_stopping)how);
+		rig_round(&script->rig);
+	}
+}
+
 /* Every line but those that look at what was sent wants all of it to have been expected. */
 static void
 nothing_left(struct script *script)
@@ -447,6 +469,8 @@ action_line(struct script *script, const char *verb)
 		script->mark_ns = script->rig.now_ns;
 	} else if (strcmp(verb, "round") == 0) {
 		rig_round(&script->rig);
+	} else if (strcmp(verb, "stop") == 0 && script->word_count == 2) {
+		stop_line(script);
 	} else if (strcmp(verb, "icmp") == 0) {
 		icmp_line(script);
 	} else if (!script_app_line(script)) {

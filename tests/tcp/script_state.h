@@ -68,6 +68,7 @@ struct script {
 	struct sent last;      /* the segment that was matched last */
 	uint64_t mark_ns;
 	uint32_t drained;
+	uint32_t left;         /* connections, as the last `stop` was told */
 	uint8_t word_bytes[WORD_BYTES_MAX];
 };
 

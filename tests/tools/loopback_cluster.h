@@ -14,6 +14,7 @@
 #include "forward/forward.h"
 #include "proto/resp/script_cache.h"
 #include "proto/native/topology.h"
+#include "proto/relay.h"
 #include "serve/serve.h"
 #include "tests/tools/loopback_shim.h"
 
@@ -55,6 +56,7 @@ struct node {
 	uint16_t first_port;
 	struct store *store;
 	struct script_cache scripts;
+	struct relays *relays;
 	struct worker workers[WORKER_MAX];
 	uint32_t worker_count;
 	/* of a cluster */

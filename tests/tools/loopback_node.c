@@ -332,6 +332,9 @@ start_node(struct node *node, struct error *error)
 
 	snprintf(config.memcached_password, sizeof config.memcached_password, "%s", settings.memcached_password);
 	script_cache_clear(&node->scripts);
+	config.relays = node->relays = relays_create(settings.workers, CONNECTIONS_MAX);
+	if (!node->relays)
+		return false;
 	node->store = config.store = start_store(node->number - 1, error);
 	if (!node->store)
 		return false;
@@ -368,6 +371,7 @@ stop_node(struct node *node)
 	if (all.node_count > 1)
 		forward_deinit(&node->forward);
 	store_destroy(node->store);
+	relays_destroy(node->relays);
 	node->running = false;
 }
 

@@ -502,6 +502,28 @@ configure(void)
 	snprintf(config.control_host_names.values[0], VALUE_ITEM_SIZE, "cache.example");
 }
 
+static inline bool
+read_again(void *context, struct config_changes *changes, struct problems *problems)
+{
+	const char *mistake = *(const char **)context;
+
+	*problems = (struct problems){ .count = 0 };
+	*changes = (struct config_changes){ .live = { 1, { CONFIG_memory } }, .restart = { 2, { CONFIG_workers, CONFIG_native_port } } };
+	if (mistake)
+		problems_add(problems, false, "%s", mistake);
+	return !mistake;
+}
+
+static inline void
+show_config(void *context, struct config *now)
+{
+	(void)context;
+	snprintf(now->cluster_name, sizeof now->cluster_name, "since_then");
+}
+
+static const char *config_mistake;
+static const struct api_reload reload_of_rig = { read_again, show_config, &config_mistake };
+
 static inline int
 start(void **state)
 {
@@ -517,7 +539,7 @@ start(void **state)
 	}
 	if (api_security(&config, &security, &error) != STATUS_OK)
 		return -1;
-	api = api_start(&(struct api_config){ &config, NULL, &condition, security }, &error);
+	api = api_start(&(struct api_config){ &config, NULL, &condition, security, &reload_of_rig }, &error);
 	return api ? 0 : -1;
 }
 

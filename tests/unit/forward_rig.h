@@ -11,6 +11,7 @@
 #include "tests/unit/ring_rig.h"
 
 #include "forward/forward.h"
+#include "forward/watch.h"
 
 enum { FLEET_MESSAGES = 4096 };
 
@@ -24,6 +25,7 @@ struct fleet_message {
 static struct fleet {
 	uint32_t node_count;
 	struct forward forwards[RIG_NODES];
+	struct watch watches[RIG_NODES]; /* of nodes whose clients may cache */
 	uint64_t ids[RIG_NODES];
 	struct serve_ring rings[RIG_NODES][2]; /* the one in force and the next one */
 	unsigned turns[RIG_NODES];
@@ -37,8 +39,10 @@ static struct fleet {
 	bool full;             /* the link takes nothing */
 	bool clogged[RIG_NODES]; /* nothing for these */
 	bool backwards;        /* the last message arrives first */
+	bool unwilling[RIG_NODES]; /* answers flushes by BUSY */
 	struct prng prng;
 	double loss;           /* share of messages that are lost, and known to be later */
+	double watch_loss;     /* ... of those about what clients cache */
 } fleet;
 
 static inline unsigned
@@ -86,6 +90,7 @@ fleet_publish(unsigned node, uint64_t epoch, uint32_t count, const uint8_t *stat
 	atomic_store(&fleet.published[node], ring);
 	rig_node = node;
 	forward_ring(&fleet.forwards[node], rig.now, &ring->snapshot);
+	watch_ring(&fleet.watches[node], &ring->snapshot.topology);
 	rig_node = before;
 }
 
@@ -103,6 +108,7 @@ fleet_start(uint32_t nodes, uint32_t workers)
 		fleet.ids[rig_node] = config.self = ring_member_id(name, strlen(name));
 		rig_start(workers, fleet_configure);
 		assert_true(forward_init(&fleet.forwards[rig_node], &config));
+		assert_true(watch_init(&fleet.watches[rig_node], config.self, rig_node, rig.config.relays));
 		rig_prove();
 	}
 	rig_node = 0;
@@ -125,6 +131,7 @@ fleet_stop(void)
 	for (rig_node = fleet.node_count; rig_node-- > 0;) {
 		rig_stop();
 		forward_deinit(&fleet.forwards[rig_node]);
+		watch_deinit(&fleet.watches[rig_node]);
 		if (rig_node == 0)
 			break;
 	}
@@ -135,6 +142,7 @@ static inline enum forward_result
 fleet_send(const struct forward_post *post)
 {
 	struct fleet_message *message = &fleet.messages[fleet.message_count];
+	const uint32_t at = CALL_RECORD_LEN + 2 + NATIVE_HEADER_LEN; /* of the first result in an answer */
 
 	if (fleet.dead[fleet_node(post->member)])
 		return FORWARD_UNREACHABLE;
@@ -149,6 +157,8 @@ fleet_send(const struct forward_post *post)
 	memcpy(message->bytes, post->head.data, post->head.len);
 	if (post->body.len)
 		memcpy(message->bytes + post->head.len, post->body.data, post->body.len);
+	if (fleet.unwilling[rig_node] && message->len > at + 1 && message->bytes[at] == OP_FLUSH)
+		message->bytes[at + 1] = OP_STATUS_BUSY;
 	fleet.message_bytes += message->len;
 	return FORWARD_SENT;
 }
@@ -158,7 +168,9 @@ static inline bool
 fleet_core(void)
 {
 	struct forward *forward = &fleet.forwards[rig_node];
+	struct watch *watch = &fleet.watches[rig_node];
 	struct forward_post post;
+	struct watch_post told;
 	struct mail *mail;
 	bool moved = rig.core_count > 0;
 
@@ -171,6 +183,9 @@ fleet_core(void)
 		if (fleet.full)
 			break;
 	}
+	watch_tick(watch, rig.now);
+	for (; watch_post(watch, &told); moved = true)
+		watch_posted(watch, fleet_send(&(struct forward_post){ told.member, told.tag, told.head, told.body }) == FORWARD_SENT);
 	while ((mail = forward_mail(forward)) != NULL) {
 		moved = true;
 		if (mail->to == MAIL_HOME_LOCAL) {
@@ -187,6 +202,7 @@ fleet_core(void)
 static inline void
 fleet_deliver(struct fleet_message message)
 {
+	struct watch_record record;
 	unsigned before = rig_node;
 
 	rig_node = fleet_node(message.to);
@@ -196,6 +212,12 @@ fleet_deliver(struct fleet_message message)
 		rig_node = message.from;
 		if (message.tag)
 			forward_lost(&fleet.forwards[rig_node], rig.now, message.tag);
+		watch_lost(&fleet.watches[rig_node], message.tag);
+	} else if (watch_parse(view_of(message.bytes, message.len), &record)) {
+		if (fleet.watch_loss > 0 && prng_unit(&fleet.prng) < fleet.watch_loss)
+			watch_lost(&fleet.watches[message.from], message.tag);
+		else
+			watch_message(&fleet.watches[rig_node], rig.now, fleet.ids[message.from], &record);
 	} else {
 		forward_message(&fleet.forwards[rig_node], rig.now, fleet.ids[message.from],
 		    view_of(message.bytes, message.len));

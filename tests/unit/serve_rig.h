@@ -20,6 +20,7 @@
 #include "proto/native/native.h"
 #include "proto/native/topology.h"
 #include "ring/slot.h"
+#include "proto/relay.h"
 #include "serve/serve.h"
 #include "store/reclaim.h"
 #include "tests/support/serving.h"
@@ -133,6 +134,7 @@ rig_stop(void)
 		serve_destroy(rig.workers[i]->s.serve);
 		free(rig.workers[i]);
 	}
+	relays_destroy(rig.config.relays);
 	store_destroy(rig.store);
 	if (rig_node == 0)
 		reclaim_unregister();

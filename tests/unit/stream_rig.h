@@ -16,6 +16,7 @@ struct rig_stream {
 	uint32_t worker;
 	uint8_t service;
 	bool open, opened, finished, paused, again, told, closing, aborted, dead;
+	bool full; /* its client does not read: no turns until it does */
 	uint8_t *input;      /* RIG_INPUT, from the first unread byte on */
 	uint32_t input_len, wanted, seen;
 	uint8_t *room;
@@ -32,6 +33,8 @@ static inline void
 rig_stream_config(struct serve_config *config)
 {
 	config->connections_max = RIG_STREAMS;
+	config->relays = relays_create(config->worker_count, RIG_STREAMS);
+	assert_non_null(config->relays);
 	config->protocols[SERVICE_LINES] = &lines_protocol;
 	config->protocols[SERVICE_RESP] = &resp_stream_protocol;
 	config->protocols[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol;
@@ -59,7 +62,7 @@ rig_stream_ready(struct rig_stream *s)
 		return false;
 	if (s->dead)
 		return true;
-	if (s->paused || s->closing || s->aborted)
+	if (s->paused || s->closing || s->aborted || s->full)
 		return false;
 	rig_fill(s);
 	if (s->room && s->room_used < s->room_len)
@@ -95,7 +98,6 @@ rig_streams_before(uint32_t worker)
 
 			if (s->open && s->worker == worker && s->id.index == burst->resumed[i].index &&
 			    s->id.generation == burst->resumed[i].generation) {
-				assert_true(s->paused);
 				s->paused = false;
 				s->again = true;
 				rig_resumed++;

@@ -186,7 +186,8 @@ static void
 strange_requests_are_refused(void **state)
 {
 	(void)state;
-	assert_int_equal(ask("GET", "/", "", NULL), 404);
+	assert_int_equal(ask("GET", "/nothing", "", NULL), 404);
+	assert_int_equal(ask("GET", "/page/nothing.js", "", NULL), 404);
 	assert_int_equal(ask("GET", "/stats/", "", NULL), 404);
 	assert_int_equal(ask("POST", "/stats", "x", NULL), 405);
 	assert_int_equal(ask("PUT", "/stats", "x", NULL), 405);
@@ -199,7 +200,7 @@ a_socket_in_use_is_not_taken(void **state)
 	struct error error;
 
 	(void)state;
-	assert_null(api_start(&(struct api_config){ &config, NULL, &condition, NULL }, &error));
+	assert_null(api_start(&(struct api_config){ &config, NULL, &condition, NULL, NULL }, &error));
 	assert_non_null(strstr(error.text, "another process listens on"));
 	assert_int_equal(ask("GET", "/healthz", "", NULL), 200); /* the first still answers */
 }

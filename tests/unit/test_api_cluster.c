@@ -40,6 +40,7 @@ fill_copies(void)
 	fixed_view.cluster.leases_expired = 1;
 	fixed_view.cluster.slots_emptied = 2;
 	fixed_view.census.scant = 100;
+	fixed_view.census.moving = 7;
 	copies->own = 5000;
 	copies->pending = 20;
 	copies->counters.scant_writes = 12;
@@ -47,6 +48,7 @@ fill_copies(void)
 	copies->count = 2;
 	copies->replicas[0] = (struct copies_replica){ .id = ring_member_id("n2", 2), .synced = 300, .lag = 3, .lag_ns = 7 * NS_PER_MS,
 		.left_ns = UINT64_MAX };
+	copies->replicas[0].last = (struct copies_filled){ .number = 1, .slots = 300, .bytes = 5000000, .took_ns = 2 * NS_PER_SEC };
 	copies->replicas[1] = (struct copies_replica){ .id = ring_member_id("n3", 2), .synced = 5, .missing = 100, .filling = true, .permille = 250,
 		.left_ns = 1500 * NS_PER_MS };
 }
@@ -67,17 +69,18 @@ copies_are_told_as_they_stand(void **state)
 	json_decref(body);
 	assert_non_null(strstr(json_string_value(json_object_get(copies, "advice")), "n4 is dead"));
 	json_object_del(copies, "advice");
-	expect_json(copies, "{\"state\": \"kept\", \"slots_short\": 100, \"slots_emptied\": 2, \"lease_held\": true, \"leases_expired\": 1,"
+	expect_json(copies, "{\"state\": \"kept\", \"slots_short\": 100, \"slots_moving\": 7, \"slots_emptied\": 2, \"paused\": false, \"lease_held\": true, \"leases_expired\": 1,"
 	    " \"slots_led\": 5020, \"slots_taking_over\": 20, \"writes_short\": 12, \"takeovers\": 4, \"replicas\": ["
-	    "{\"node_id\": \"n2\", \"slots_in_sync\": 300, \"slots_missing\": 0, \"lag_records\": 3, \"lag_ms\": 7, \"filling\": null},"
+	    "{\"node_id\": \"n2\", \"slots_in_sync\": 300, \"slots_missing\": 0, \"lag_records\": 3, \"lag_ms\": 7, \"filling\": null,"
+	    " \"filled\": {\"slots\": 300, \"bytes\": 5000000, \"duration_ms\": 2000}},"
 	    "{\"node_id\": \"n3\", \"slots_in_sync\": 5, \"slots_missing\": 100, \"lag_records\": 0, \"lag_ms\": 0,"
-	    " \"filling\": {\"progress\": 0.25, \"remaining_ms\": 1500}}]}");
+	    " \"filling\": {\"progress\": 0.25, \"remaining_ms\": 1500}, \"filled\": null}]}");
 	assert_int_equal(ask("GET", "/metrics", "", NULL), 200);
 	for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
 		if (!strstr(answer, lines[i]))
 			fail_msg("no line %s", lines[i]);
 	memset(&fixed_view.copies, 0, sizeof fixed_view.copies);
-	fixed_view.census.scant = 0;
+	fixed_view.census.scant = fixed_view.census.moving = 0;
 	fill_members();
 }
 
@@ -331,16 +334,15 @@ metrics_tell_of_every_peer(void **state)
 	assert_null(strstr(answer, "peer=\"n1\""));
 }
 
-/* The runbook named metrics by names that they had lost. */
-static void
-the_metrics_that_the_manual_names_are_there(void **state)
+/* Returns how many metrics a page names. */
+static int
+look_for_metrics_of(const char *page)
 {
-	static char manual[1 << 17];
-	FILE *file = fopen("doc/OPERATIONS.md", "r");
+	char manual[1 << 17] = "";
+	FILE *file = fopen(page, "r");
 	char type[128];
 	int count = 0;
 
-	(void)state;
 	assert_non_null(file); /* else: run from the top of the tree */
 	assert_true(fread(manual, 1, sizeof manual - 1, file) < sizeof manual - 1);
 	fclose(file);
@@ -350,9 +352,19 @@ the_metrics_that_the_manual_names_are_there(void **state)
 
 		snprintf(type, sizeof type, "\n# TYPE %.*s ", len, at);
 		if (!strstr(answer, type))
-			fail_msg("doc/OPERATIONS.md: there is no metric %.*s", len, at);
+			fail_msg("%s: there is no metric %.*s", page, len, at);
 	}
-	assert_true(count > 5);
+	return count;
+}
+
+/* The runbook named metrics by names that they had lost. */
+static void
+the_metrics_that_the_manual_names_are_there(void **state)
+{
+	(void)state;
+	assert_true(look_for_metrics_of("doc/OPERATIONS.md") > 0);
+	assert_true(look_for_metrics_of("doc/MONITORING.md") > 5);
+	assert_true(look_for_metrics_of("doc/RUNBOOK.md") > 5);
 }
 
 /* --- readiness --------------------------------------------------------------------------- */
@@ -513,6 +525,11 @@ orders_are_for_nodes_that_can_follow_them(void **state)
 		expect_command("/cluster/undrain", "", drain[phase], "not_member");
 		assert_int_equal(command_given.kind, drain[phase] == 202 ? CLUSTER_UNDRAIN : 0);
 		memset(&command_given, 0, sizeof command_given);
+		memset(&command_given, 0, sizeof command_given);
+		expect_command("/cluster/pause", "", 202, NULL);
+		assert_true(command_given.order == CORE_PAUSE && command_given.kind == 0);
+		expect_command("/cluster/resume", "", 202, NULL);
+		assert_int_equal(command_given.order, CORE_RESUME);
 		expect_command("/cluster/join", "{\"address\": \"10.9.0.2\"}", join[phase], "not_member");
 		assert_int_equal(command_given.kind, join[phase] == 202 ? CLUSTER_JOIN : 0);
 		if (phase == CORE_LEFT) /* it was accepted, and nothing came of it */

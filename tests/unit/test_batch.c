@@ -171,6 +171,8 @@ dates_pass_between_nodes_whose_clocks_were_set(void **state)
 		assert_true(batch_response_next(&batch, &index, &answer));
 		assert_int_equal(answer.expiry_ms, to->wall_ms + 300);
 	}
+	assert_int_equal(expiry_moved(EXPIRY_MS_MAX, -7200000), EXPIRY_MS_MAX);
+	assert_int_equal(expiry_moved(0, 7200000), 0);
 }
 
 static void

@@ -366,7 +366,7 @@ metrics_keep_to_prometheus_conventions(void **state)
 	}
 	free(text);
 	assert_in_range(samples, COUNTER_COUNT, 10000);
-	assert_int_equal(buckets.complete, 5); /* rounds of two workers and the core, forwarding, requests like this */
+	assert_int_equal(buckets.complete, 7); /* rounds of two workers and the core, get, set, forwarding, requests like this */
 }
 
 static void
@@ -441,7 +441,7 @@ replies_are_what_openapi_says(void **state)
 		    "200", "content", "application/json", "schema", NULL });
 		char url[128];
 
-		if (routes[i].reply == REPLY_TEXT) {
+		if (routes[i].reply == REPLY_TEXT || routes[i].reply == REPLY_FILE) {
 			assert_null(schema);
 			continue;
 		}
@@ -503,6 +503,29 @@ the_configuration_is_told_without_secrets(void **state)
 	assert_true(found);
 	assert_null(strstr(answer, "boss-token"));
 	json_decref(body);
+}
+
+static void
+the_configuration_is_read_again(void **state)
+{
+	json_t *body, *key;
+
+	(void)state;
+	assert_int_equal(ask("POST", "/config/reload", "", &body), 200);
+	assert_string_equal(json_string_value(json_array_get(json_object_get(body, "changed"), 0)), "memory");
+	assert_string_equal(json_string_value(json_array_get(json_object_get(body, "restart"), 1)), "native.port");
+	json_decref(body);
+	assert_int_equal(ask("GET", "/config", "", &body), 200);
+	key = json_array_get(body, CONFIG_cluster_name);
+	assert_string_equal(json_string_value(json_object_get(key, "value")), "since_then");
+	json_decref(body);
+
+	config_mistake = "n1.yaml:3:1: nod_id: unknown key";
+	assert_int_equal(ask("POST", "/config/reload", "", &body), 409);
+	assert_string_equal(json_string_value(json_object_get(body, "code")), "bad_config");
+	assert_string_equal(json_string_value(json_object_get(body, "error")), config_mistake);
+	json_decref(body);
+	config_mistake = NULL;
 }
 
 /* --- the cache over HTTP, short of the cache -------------------------------------------------- */
@@ -707,6 +730,7 @@ main(void)
 		cmocka_unit_test(replies_are_what_openapi_says),
 		cmocka_unit_test(every_route_asks_for_its_scope),
 		cmocka_unit_test(the_configuration_is_told_without_secrets),
+		cmocka_unit_test(the_configuration_is_read_again),
 		cmocka_unit_test(the_caches_statuses_have_their_http_statuses),
 		cmocka_unit_test(no_consistency_is_promised_that_is_not_there),
 		cmocka_unit_test(every_error_is_told_with_its_status_where_it_comes),

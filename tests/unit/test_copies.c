@@ -7,7 +7,8 @@
 
 #include <cmocka.h>
 
-#include "copies/copies.h"
+#include "base/check.h"
+#include "copies/state.h"
 #include "store/shard.h"
 #include "store/store.h"
 #include "tests/support/numbered_ring.h"
@@ -75,7 +76,7 @@ jobs(enum copying_kind kind, enum copying_kind but, struct mail **kept)
 
 	copies_tick(&copies, now);
 	while ((mail = copies_mail(&copies)) != NULL) {
-		count += mail->copying->kind == kind;
+		count += mail->copying->kind == kind && (kind != COPYING_APPLY || mail->copying->changes.len > 0);
 		if (kept && mail->copying->kind == but) {
 			*kept = mail;
 			continue;
@@ -176,6 +177,21 @@ late_changes_of_a_fill_that_broke_are_not_applied(void **state)
 	assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 1);
 }
 
+/* It would be in sync again for a moment, and then writes would wait for it. */
+static void
+a_node_that_stops_is_not_filled(void **state)
+{
+	(void)state;
+	table(SELF, true);
+	jobs(COPYING_CLEAR, 0, NULL);
+	copies.halts = true;
+	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 0);
+	copies.halts = false;
+	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1);
+}
+
 static void
 nothing_is_told_of_a_slot_before_it_has_been_emptied(void **state)
 {
@@ -190,7 +206,8 @@ nothing_is_told_of_a_slot_before_it_has_been_emptied(void **state)
 	change.kind = CHANGE_DELETE;
 	assert_int_equal(jobs(COPYING_AGAIN, COPYING_CLEAR, &clear), 0);
 	assert_non_null(clear);
-	tell(LEADER, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, &change);
+	for (uint64_t id = 2; id <= NODES; id++)
+		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, id == LEADER ? &change : NULL);
 	assert_int_equal(jobs(COPYING_AGAIN, COPYING_CLEAR, &clear), 0);
 	clear->copying->cursor = COPYING_END;
 	clear->done = true;
@@ -307,15 +324,257 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 	shard_commit(store_shard(store, 0), 1);
 }
 
+/* The next message of a kind; its body is copied. */
+static struct copy_record
+posted(uint8_t kind, uint8_t body[4096])
+{
+	struct copy_record record = { 0 };
+	struct copies_post post;
+
+	for (uint32_t i = 0; i < 64 && record.kind != kind && copies_post(&copies, now, &post); i++) {
+		struct reader in = reader_of(post.head.data, post.head.len);
+
+		store_le32((uint8_t *)(uintptr_t)post.head.data, COPY_HEAD_LEN);
+		assert_true(copy_record_next(&in, &record) && post.body.len <= 4096);
+		if (post.body.len > 0)
+			memcpy(body, post.body.data, post.body.len);
+		record.body = view_of(body, post.body.len);
+		copies_posted(&copies, now, true);
+	}
+	assert_int_equal(record.kind, kind);
+	return record;
+}
+
+static void
+who_was_away_for_a_moment_keeps_what_it_has_and_says_what_is_not_certain(void **state)
+{
+	struct copy_record news = { .kind = COPY_CHANGES, .run = 5, .flags = COPY_READY }, message = news, answer;
+	struct copy_record clear = { .kind = COPY_CLEAR, .run = 9, .flags = COPY_KEEP };
+	struct change change, named;
+	uint8_t body[4096];
+	struct reader in;
+
+	(void)state;
+	table(0, true);
+	jobs(COPYING_CLEAR, 0, NULL);
+	change = change_at(LEADER);
+	tell(LEADER, news, NULL);
+	message.message = message.upto = 1;
+	tell(LEADER, message, &change); /* not committed when the table ends */
+	jobs(COPYING_APPLY, 0, NULL);
+	clear.message = epoch;
+	table(SELF, true);
+	jobs(COPYING_CLEAR, 0, NULL);
+	tell(LEADER, clear, NULL);
+	assert_int_equal(jobs(COPYING_FORGET, 0, NULL), 1);
+	answer = posted(COPY_CLEARED, body);
+	assert_int_equal(answer.flags, COPY_KEEP);
+	in = reader_of(answer.body.data, answer.body.len);
+	assert_true(change_next(&in, &named) && view_equal(named.key, change.key) && named.slot == change.slot);
+	assert_false(change_next(&in, &named));
+	clear.run++;
+	clear.message--; /* another absence: what was there may have been declared gone since */
+	tell(LEADER, clear, NULL);
+	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1);
+	assert_int_equal(posted(COPY_CLEARED, body).flags, 0);
+	clear.run++;
+	clear.message++;
+	tell(LEADER, clear, NULL);
+	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1); /* there is nothing any more that could be kept */
+}
+
+static void
+a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
+{
+	struct mail *read = NULL;
+	struct copy_record clear;
+	struct change change, named;
+	struct copies_peer *peer;
+	uint8_t body[4096];
+	struct reader in;
+
+	(void)state;
+	take_over(0, true);
+	clear.epoch = epoch;
+	table(LEADER, true);
+	jobs(COPYING_CLEAR, 0, NULL);
+	take_over(LEADER, true);
+	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
+	now.mono_ns += NS_PER_SEC;
+	jobs(COPYING_CLEAR, 0, NULL);
+	assert_true(peer->lacks && peer->little);
+	assert_int_equal(posted(COPY_CLEAR, body).message, clear.epoch);
+	change = change_at(SELF);
+	while (!slot_set_has(&peer->missing, change.slot)) { /* of those that this node leads, the peer has some */
+		static char key[16];
+		static uint32_t number;
+
+		snprintf(key, sizeof key, "other-%u", number++);
+		change.key = view_text(key);
+		change.slot = slot_of_key(change.key);
+	}
+	change.kind = CHANGE_DELETE;
+	tell(LEADER, (struct copy_record){ .kind = COPY_CLEARED, .run = peer->fill_run, .flags = COPY_KEEP }, &change);
+	jobs(0, COPYING_NAMED, &read);
+	CHECK(read);
+	in = reader_of(read->copying->changes.data, read->copying->changes.len);
+	assert_true(change_next(&in, &named) && view_equal(named.key, change.key));
+	assert_false(change_next(&in, &named));
+	read->copying->out_len = 0;
+	read->done = true;
+	copies_take(&copies, read);
+}
+
+/* What is only compared is not sent again. So nobody waits for it: the next write, much later, does not find a silent replica. */
+static void
+a_comparison_that_was_lost_accuses_nobody(void **state)
+{
+	struct mail *read = NULL;
+	struct copies_claim claim;
+	struct writer out;
+
+	(void)state;
+	take_over(0, true);
+	deliver(0);
+	now.mono_ns += 2 * NS_PER_SEC;
+	jobs(0, COPYING_COMPARE, &read);
+	CHECK(read && read->copying->out);
+	out = writer_of(read->copying->out, read->copying->out_size);
+	change_compose(&out, &(struct change){ .kind = CHANGE_COMPARE, .key = view_text("key"), .version = 1 });
+	read->copying->out_len = read->copying->out_size - (uint32_t)writer_left(&out);
+	read->done = true;
+	copies_take(&copies, read);
+	for (struct copies_post post; copies_post(&copies, now, &post);) {
+		copies_posted(&copies, now, true);
+		copies_lost(&copies, now, post.tag);
+	}
+	now.mono_ns += 10 * NS_PER_SEC;
+	jobs(0, 0, NULL);
+	shard_stage(store_shard(store, 0), true);
+	assert_true(store_flush_slots(store, 0, &copies.own, 0));
+	shard_tell(store_shard(store, 0));
+	for (struct copies_post post; copies_post(&copies, now, &post);)
+		copies_posted(&copies, now, true);
+	now.mono_ns += NS_PER_MS;
+	jobs(0, 0, NULL);
+	assert_int_equal(copies_claims(&copies, &claim, 1), 0);
+	shard_commit(store_shard(store, 0), 1);
+}
+
+/* How many jobs workers get when a message of the leader comes. */
+static uint32_t
+applied(uint64_t run, uint64_t message, uint64_t upto, uint8_t flags)
+{
+	const struct change change = change_at(LEADER);
+
+	tell(LEADER, (struct copy_record){ .kind = COPY_CHANGES, .run = run, .message = message, .upto = upto, .flags = flags }, &change);
+	return jobs(COPYING_APPLY, 0, NULL);
+}
+
+static void
+half_a_group_is_never_applied(void **state)
+{
+	struct copy_record answer;
+	uint8_t body[4096];
+
+	(void)state;
+	table(0, true);
+	jobs(COPYING_CLEAR, 0, NULL);
+	assert_int_equal(applied(5, 1, 1, COPY_MORE), 0);
+	answer = posted(COPY_APPLIED, body);
+	assert_true(answer.message == 0 && answer.upto == 1);
+	assert_int_equal(applied(5, 3, 3, 0), 0);
+	assert_int_equal(applied(5, 2, 2, COPY_MORE), 3);
+	assert_int_equal(applied(5, 4, 4, COPY_MORE), 0);
+	table(LEADER, true);
+	assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 0);
+}
+
+static void
+a_run_that_repeats_changes_does_not_take_a_replica_back(void **state)
+{
+	uint8_t body[4096];
+
+	(void)state;
+	table(0, true);
+	jobs(COPYING_CLEAR, 0, NULL);
+	assert_int_equal(applied(5, 1, 10, 0) + applied(5, 2, 20, 0), 2);
+	assert_int_equal(applied(6, 1, 15, 0), 0);
+	assert_int_equal(copies_peer_of(&copies, LEADER)->in[0].applied, 0); /* not before workers are through with the first run */
+	jobs(0, 0, NULL);
+	assert_int_equal(posted(COPY_APPLIED, body).message, 1);
+	assert_int_equal(applied(6, 2, 25, 0), 1);
+	copies_gone(&copies, now, LEADER); /* its next life counts from 1 */
+	assert_int_equal(applied(1, 1, 1, 0), 1);
+}
+
+/* Bytes of changes that go to a node now; *messages counts. */
+static uint32_t
+changes_sent(uint64_t to, uint32_t *messages)
+{
+	uint32_t bytes = 0;
+
+	for (struct copies_post post; copies_post(&copies, now, &post); copies_posted(&copies, now, true))
+		if (post.member == to && post.head.data[5] == COPY_CHANGES && post.body.len > 0) {
+			bytes += post.body.len;
+			++*messages;
+		}
+	return bytes;
+}
+
+static void
+a_new_leader_sends_its_tail_as_one_group(void **state)
+{
+	static char key[RESP_KEY_LEN_MAX];
+	struct shard *shard = store_shard(store, 0);
+	struct mail *again = NULL;
+	struct change change;
+	uint32_t messages = 0;
+	uint64_t replica;
+
+	(void)state;
+	table(0, true);
+	jobs(COPYING_CLEAR, 0, NULL);
+	change = change_at(SELF);
+	replica = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 1)].id;
+	for (uint64_t id = 2; id <= NODES; id++) {
+		assert_int_equal(jobs(COPYING_AGAIN, 0, NULL), 0); /* not before all have spoken */
+		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, id == 2 ? &change : NULL);
+	}
+	jobs(0, COPYING_AGAIN, &again);
+	CHECK(again);
+	shard_stage(shard, true);
+	snprintf(key, sizeof key, "{%s}", (const char *)change.key.data);
+	for (uint32_t round = 0; round < 40; round++) {
+		assert_true(shard_again(shard, &now, view_of(key, sizeof key), 1));
+		shard_tell(shard);
+		assert_int_equal(changes_sent(replica, &messages), 0);
+	}
+	again->copying->cursor = COPYING_END;
+	again->copying->written = shard_written(shard);
+	again->done = true;
+	copies_take(&copies, again);
+	assert_int_equal(changes_sent(replica, &messages), 40 * (CHANGE_HEADER_LEN + sizeof key));
+	assert_int_equal(messages, 1);
+	shard_commit(shard, shard_written(shard));
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(workers_are_told_what_is_committed, start, stop),
 		cmocka_unit_test_setup_teardown(late_changes_of_a_fill_that_broke_are_not_applied, start, stop),
+		cmocka_unit_test_setup_teardown(a_node_that_stops_is_not_filled, start, stop),
 		cmocka_unit_test_setup_teardown(nothing_is_told_of_a_slot_before_it_has_been_emptied, start, stop),
 		cmocka_unit_test_setup_teardown(a_leader_that_loses_slots_says_which_ones_it_was_flushing, start, stop),
+		cmocka_unit_test_setup_teardown(who_was_away_for_a_moment_keeps_what_it_has_and_says_what_is_not_certain, start, stop),
+		cmocka_unit_test_setup_teardown(a_leader_reads_out_what_an_owner_missed_and_what_that_one_names, start, stop),
+		cmocka_unit_test_setup_teardown(a_comparison_that_was_lost_accuses_nobody, start, stop),
 		cmocka_unit_test_setup_teardown(writes_do_not_wait_for_a_node_that_was_filled_and_is_gone, start, stop),
+		cmocka_unit_test_setup_teardown(half_a_group_is_never_applied, start, stop),
+		cmocka_unit_test_setup_teardown(a_run_that_repeats_changes_does_not_take_a_replica_back, start, stop),
+		cmocka_unit_test_setup_teardown(a_new_leader_sends_its_tail_as_one_group, start, stop),
 	};
 
 	return cmocka_run_group_tests_name("copies", tests, NULL, NULL);

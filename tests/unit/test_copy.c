@@ -599,6 +599,74 @@ slots_are_cleared_with_their_fences(void **state)
 	assert_int_equal(held(gone)->version, 3); /* no fence stands above it */
 }
 
+static void
+keys_that_were_missed_are_read_out_by_name(void **state)
+{
+	static uint8_t names[4096], out[CHANGE_LEN_MAX];
+	struct writer writer = writer_of(names, sizeof names);
+	const char *there = rig_key_of(0, 0), *missing = rig_key_of(0, 1), *last = rig_key_of(0, 2);
+	struct copying job = { .kind = COPYING_NAMED, .cursor = 99, .out = out, .out_size = sizeof out, .out_want = 64 };
+	struct change change;
+	struct reader in;
+
+	(void)state;
+	set_all((const char *[]){ there, last }, 2);
+	for (uint32_t i = 0; i < 3; i++) {
+		change = change_of(CHANGE_DELETE, (const char *[]){ there, missing, last }[i], "");
+		change.version = i;
+		change_compose(&writer, &change);
+	}
+	job.changes = view_of(names, (uint32_t)(writer.at - names));
+	do_job(0, &job);
+	assert_int_equal(job.cursor, 2); /* enough for one part: it goes on with the third one */
+	in = reader_of(out, job.out_len);
+	assert_true(change_next(&in, &change) && change.kind == CHANGE_SET && view_equal(change.value, view_text("value")) && change.version > 5);
+	assert_true(change_next(&in, &change) && change.kind == CHANGE_DELETE && view_equal(change.key, view_text(missing)));
+	assert_false(change_next(&in, &change));
+	job.changes = view_of(names, (uint32_t)(writer.at - names));
+	job.out_want = 4096;
+	job.cursor = 99;
+	do_job(0, &job);
+	assert_int_equal(job.cursor, 99);
+}
+
+static bool
+repair(const char *key, uint64_t written)
+{
+	static uint8_t bytes[256];
+	struct writer out = writer_of(bytes, sizeof bytes);
+	struct change change = change_of(CHANGE_SET, key, "old");
+	struct copying job = { .kind = COPYING_REPAIR, .written = written };
+
+	change_compose(&out, &change);
+	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
+	do_job(0, &job);
+	return held(key) && view_equal(item_value(held(key)), view_text("old"));
+}
+
+static void
+an_evicted_key_comes_back_unless_it_was_written_since(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct now now = rig.now;
+	struct slot_set all;
+	uint64_t written;
+
+	(void)state;
+	set_all(&key, 1);
+	written = shard_written(serve_of(0)->shard);
+	assert_int_equal(shard_evict(serve_of(0)->shard, &now, 1), 1);
+	assert_null(held(key));
+	assert_true(repair(key, written));
+	assert_int_equal(run(0, rig_request(OP_DELETE, key)).status, OP_STATUS_OK);
+	assert_false(repair(key, written)); /* asked before it was deleted */
+	written = shard_written(serve_of(0)->shard);
+	memset(&all, 0xff, sizeof all);
+	assert_true(store_flush_slots(rig.store, 0, &all, 0));
+	assert_false(repair(key, written + 1));
+	settle();
+}
+
 #define copy_test(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -624,6 +692,8 @@ main(void)
 		copy_test(a_leaders_changes_are_applied_by_the_workers_whose_slots_they_are_in),
 		copy_test(all_items_of_some_slots_are_read_out_in_parts),
 		copy_test(keys_are_staged_again_as_far_as_there_is_room),
+		copy_test(keys_that_were_missed_are_read_out_by_name),
+		copy_test(an_evicted_key_comes_back_unless_it_was_written_since),
 		copy_test(slots_are_cleared_with_their_fences),
 	};
 

@@ -177,6 +177,40 @@ lives_are_bounded(void **state)
 	envelope_deinit(&to);
 }
 
+/* Two nodes go through the three steps of a change, one after the other, and hear each other all the time. */
+static void
+keys_change_in_running_nodes(void **state)
+{
+	struct envelope_config config = config_of(1, "a");
+	uint8_t keys[3][AEAD_CLUSTER_KEY_LEN], steps[3][2] = { { 0, 1 }, { 1, 0 }, { 1, 1 } }, early[256], packet[256];
+	struct envelope nodes[2];
+	size_t early_len;
+
+	(void)state;
+	for (uint8_t i = 0; i < 3; i++)
+		memset(keys[i], i + 1, sizeof keys[i]);
+	assert_int_not_equal(aead_key_tag(keys[0]), aead_key_tag(keys[1]));
+	assert_true(envelope_init(&nodes[0], &config, 77) && envelope_init(&nodes[1], &config, 78));
+	early_len = seal_text(&nodes[0], early, "early");
+	assert_int_equal(open_copy(&nodes[1], early, early_len), ENVELOPE_OK);
+	for (int step = 0; step < 3; step++)
+		for (int changed = 0; changed < 2; changed++) {
+			uint8_t now[2][AEAD_CLUSTER_KEY_LEN];
+
+			memcpy(now[0], keys[steps[step][0]], sizeof now[0]);
+			memcpy(now[1], keys[steps[step][1]], sizeof now[1]);
+			envelope_rekey(&nodes[changed], now, step < 2 ? 2 : 1);
+			for (int from = 0; from < 2; from++)
+				assert_int_equal(open_copy(&nodes[!from], packet, seal_text(&nodes[from], packet, "x")), ENVELOPE_OK);
+			/* What was taken under the old key is not taken again, whether or not that is still known. */
+			assert_int_equal(open_copy(&nodes[1], early, early_len), step == 2 && changed ? ENVELOPE_KEY_UNKNOWN : ENVELOPE_REPLAYED);
+			envelope_check(&nodes[changed]);
+		}
+	assert_int_equal(nodes[0].counter, 7);
+	envelope_deinit(&nodes[0]);
+	envelope_deinit(&nodes[1]);
+}
+
 int
 main(void)
 {
@@ -186,6 +220,7 @@ main(void)
 		cmocka_unit_test(another_key_another_cluster_and_clear_text_are_refused),
 		cmocka_unit_test(a_packet_is_taken_once_in_any_order_within_the_window),
 		cmocka_unit_test(a_new_key_is_rolled_out_without_a_gap),
+		cmocka_unit_test(keys_change_in_running_nodes),
 		cmocka_unit_test(lives_are_bounded),
 	};
 

@@ -756,6 +756,17 @@ a_target_is_asked_whatever_it_owns(void **state)
 	assert_status(local_result(mail_local(fleet.ids[2], rig_request(OP_FLUSH, ""), 0)), OP_STATUS_OWNER_DEAD);
 }
 
+/* A member may have no time for it: then it has not flushed, and nobody may be told that all have. */
+static void
+a_flush_that_a_member_refuses_is_partial(void **state)
+{
+	(void)state;
+	assert_status(fleet_do(0, rig_request(OP_FLUSH, "")), OP_STATUS_OK);
+	fleet.unwilling[1] = true;
+	assert_status(fleet_do(0, rig_request(OP_FLUSH, "")), OP_STATUS_PARTIAL);
+	assert_string_equal(fleet_say(0, "flush_all\r\n"), "SERVER_ERROR partial: some nodes did not take part\r\n");
+}
+
 int
 main(void)
 {
@@ -765,6 +776,7 @@ main(void)
 		FLEET_TEST(memcached_datagrams_ask_other_nodes_for_what_native_has_no_word_for),
 		FLEET_TEST(what_a_datagram_has_done_is_not_done_again_when_slots_move),
 		FLEET_TEST(a_dead_owner_is_said_at_once),
+		FLEET_TEST(a_flush_that_a_member_refuses_is_partial),
 		FLEET_TEST(memcached_has_a_miss_for_a_dead_owner_and_an_error_for_a_write),
 		FLEET_TEST(an_owner_that_dies_over_an_operation_is_dead_to_a_read_and_silent_to_a_write),
 		FLEET_TEST(a_read_lost_with_a_life_is_asked_of_the_next_one),

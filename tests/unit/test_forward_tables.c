@@ -177,6 +177,96 @@ tables_that_never_agree_end_as_stale_epoch(void **state)
 	assert_int_equal(fleet.forwards[1].counters.asked, 0); /* it never asked on */
 }
 
+/* To node 0: every slot has two owners that have everything. */
+static void
+publish_copies(struct ring_snapshot *ring)
+{
+	*ring = atomic_load(&fleet.published[0])->snapshot;
+	ring->table.copied = true;
+	memset(ring->table.synced, 3, sizeof ring->table.synced);
+	forward_ring(&fleet.forwards[0], rig.now, ring);
+}
+
+static void
+a_dead_leader_is_waited_for_until_another_would_have_taken_over(void **state)
+{
+	struct ring_snapshot *ring = malloc(sizeof *ring);
+	const char *key = fleet_key_of(1, 0);
+
+	(void)state;
+	for (int life = 0; life < 2; life++) { /* it comes back, and dies again */
+		publish_copies(ring);
+		fleet.dead[1] = true;
+		forward_gone(&fleet.forwards[0], rig.now, fleet.ids[1]);
+		assert_status(fleet_do_late(0, rig_request(OP_GET, key), FORWARD_PATIENCE_NS), OP_STATUS_OWNER_DEAD);
+		assert_status(fleet_do(0, rig_request(OP_GET, key)), OP_STATUS_OWNER_DEAD); /* at once */
+		assert_status(fleet_do(0, rig_set(key, "x")), OP_STATUS_OWNER_DEAD);
+		fleet.dead[1] = false;
+		assert_status(fleet_do(0, rig_set(key, "x")), OP_STATUS_OK);
+		fleet_wait(FORWARD_PATIENCE_NS);
+	}
+	fleet_publish(0, 2, 3, NULL); /* ours ends here */
+	free(ring);
+}
+
+/* The leader dies with a write on its way: the node that was asked repeats it, if all owners tell each other what was executed. */
+static void
+a_numbered_write_is_asked_of_the_next_leader(void **state)
+{
+	const char *key = fleet_key_of(1, 0);
+
+	(void)state;
+	for (int exact = 0; exact < 2; exact++) {
+		struct native_result result;
+
+		fleet.deaf[1] = true;
+		rig_node = 0;
+		rig_clear();
+		rig_frame();
+		rig_add(rig_set(key, "x"));
+		rig_send_frame(0);
+		fleet_settle();
+		assert_int_equal(rig.reply_count, 0);
+		for (unsigned i = 0; i < 3; i++)
+			fleet_publish(i, 2, 3, without_n2);
+		fleet.rings[0][fleet.turns[0] % 2].snapshot.exact = exact;
+		forward_gone(&fleet.forwards[0], rig.now, fleet.ids[1]);
+		fleet_settle();
+		assert_true(rig_result(rig.header.sequence, 0, &result));
+		assert_status(result, exact ? OP_STATUS_OK : OP_STATUS_OWNER_TIMEOUT);
+		rig_next_frame();
+		fleet.deaf[1] = false;
+		for (unsigned i = 0; i < 3; i++)
+			fleet_publish(i, 3, 3, NULL);
+	}
+}
+
+/* The first answer is lost after the write was executed. The read before the write cannot be repeated. */
+static void
+a_memcached_datagram_is_asked_for_again_and_counts_once(void **state)
+{
+	const char *key = fleet_key_of(1, 0);
+	char text[256];
+
+	(void)state;
+	fleet.rings[0][fleet.turns[0] % 2].snapshot.exact = true;
+	assert_status(fleet_do(1, rig_set(key, "10")), OP_STATUS_OK);
+	for (int reads = 0; reads < 2; reads++) {
+		snprintf(text, sizeof text, reads ? "mg %s v\r\nincr %s 1\r\n" : "incr %s 1\r\nmg %s v\r\n", key, key);
+		fleet.deaf[0] = true;
+		assert_string_equal(fleet_say(0, text), "");
+		fleet.deaf[0] = false;
+		rig_node = 0;
+		forward_gone(&fleet.forwards[0], rig.now, fleet.ids[1]);
+		fleet_settle();
+		if (reads)
+			assert_true(strstr(fleet_text(), "SERVER_ERROR") && strstr(fleet_text(), "\r\n12\r\n"));
+		else
+			assert_string_equal(fleet_text(), "11\r\nVA 2\r\n11\r\n");
+	}
+	assert_value(fleet_do(1, rig_request(OP_GET, key)), "12");
+}
+
 /* What n2 answers n1 to a call that was forwarded `hops` times, about its own key: one SET, as a frame or in a batch. */
 static uint8_t
 answer_to_call(enum call_kind kind, uint8_t hops, struct request request)
@@ -291,6 +381,24 @@ a_batch_of_memcached_whose_owner_changes_is_asked_of_the_next_one(void **state)
 }
 
 static void
+newer_meta_flags_of_a_datagram_reach_the_owner(void **state)
+{
+	const char *key = fleet_key_of(1, 0);
+	const char *const steps[][2] = {
+		{ "ms %s 1 MA N0\r\n4\r\n", "HD\r\n" }, { "ms %s 1 MA s\r\n1\r\n", "HD s2\r\n" }, { "ma %s E7 v\r\n", "VA 2\r\n42\r\n" },
+		{ "gets %s\r\n", "VALUE %s 0 2 7\r\n42\r\nEND\r\n" }, { "md %s x C7\r\n", "HD\r\n" }, { "mg %s s\r\n", "HD s0\r\n" },
+	};
+	char text[128], expected[128];
+
+	(void)state;
+	for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+		snprintf(text, sizeof text, steps[i][0], key);
+		snprintf(expected, sizeof expected, steps[i][1], key);
+		assert_string_equal(fleet_say(0, text), expected);
+	}
+}
+
+static void
 a_node_without_a_table_is_busy(void **state)
 {
 	(void)state;
@@ -314,6 +422,10 @@ main(void)
 		FLEET_TEST(nor_does_it_run_a_batch),
 		FLEET_TEST(a_native_client_that_knows_more_is_told_to_come_again),
 		FLEET_TEST(tables_that_never_agree_end_as_stale_epoch),
+		FLEET_TEST(a_dead_leader_is_waited_for_until_another_would_have_taken_over),
+		FLEET_TEST(a_numbered_write_is_asked_of_the_next_leader),
+		FLEET_TEST(newer_meta_flags_of_a_datagram_reach_the_owner),
+		FLEET_TEST(a_memcached_datagram_is_asked_for_again_and_counts_once),
 		FLEET_TEST(what_was_forwarded_more_than_once_is_not_run),
 		FLEET_TEST(what_has_become_our_own_is_run_here),
 		FLEET_TEST(a_memcached_frame_whose_owner_changes_is_asked_of_the_next_one),

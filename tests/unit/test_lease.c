@@ -197,7 +197,7 @@ who_can_keep_copies_is_asked_for(void **state)
 	(void)state;
 	member->record.abilities = 0;
 	pass(400);
-	assert_int_equal(member->record.abilities, PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES);
+	assert_int_equal(member->record.abilities, PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | PEER_KEEPS_BESIDE);
 	assert_int_equal(in_sync(0), 3 * SLOT_COUNT);
 }
 

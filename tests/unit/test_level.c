@@ -455,6 +455,22 @@ only_what_reads_or_writes_a_key_has_a_level(void **state)
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_FLUSH, "")), NULL), OP_STATUS_BAD_REQUEST);
 }
 
+/* The configuration was read again, and no epoch came meanwhile. */
+static void
+another_level_holds_in_the_same_epoch(void **state)
+{
+	static struct serve_ring strict, lenient;
+
+	(void)state;
+	publish(3, 3, LEVEL_ONE);
+	strict = lenient = *atomic_load(&published);
+	assert_false(strict.strict);
+	serve_ring_level(atomic_load(&published), &strict, LEVEL_ALL);
+	assert_true(strict.strict && slot_set_count(&strict.scant) == SLOT_COUNT);
+	serve_ring_level(&strict, &lenient, LEVEL_ONE);
+	assert_true(!lenient.strict && slot_set_count(&lenient.scant) == 0);
+}
+
 #define level_test(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -472,6 +488,7 @@ main(void)
 		level_test(a_read_of_level_all_waits_for_the_replicas),
 		level_test(a_read_without_a_level_has_that_of_the_configuration),
 		cmocka_unit_test(levels_have_names_and_synonyms),
+		level_test(another_level_holds_in_the_same_epoch),
 		level_test(only_what_reads_or_writes_a_key_has_a_level),
 	};
 

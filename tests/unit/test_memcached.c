@@ -389,7 +389,7 @@ meta_flags_return_in_the_order_asked(void **state)
 	assert_string_equal(compose(SPARES), "VA 2 s2 f5 t-1 c77 kfoo O123\r\nhi\r\n");
 	parse("mg foo t T30\r\n");
 	assert_int_equal(rig.requests[0].op, OP_GAT);
-	assert_int_equal(rig.requests[0].flags, REQUEST_NO_VALUE | REQUEST_STATE);
+	assert_int_equal(rig.requests[0].flags, REQUEST_NO_VALUE | REQUEST_STATE | REQUEST_MEMCACHED);
 	rig.responses[0] = hit("hi");
 	rig.responses[0].expiry_ms = now.wall_ms + 29001;
 	assert_string_equal(compose(SPARES), "HD t30\r\n");

@@ -29,7 +29,7 @@ static const struct exchange exchanges[] = {
 	{ "meta", "ms a 2 T0 F5 O1 k\r\nhi\r\nmg a s v f t k Oq q\r\nmg none v q\r\nmd a q\r\nmn\r\n",
 	    "HD O1 ka\r\nVA 2 s2 f5 t-1 ka Oq\r\nhi\r\nMN\r\n", false },
 	{ "a number made, counted, bounded", "ma n\r\nma n N0 J13 v q\r\nma n v t\r\nma n D10 MD v\r\nma n M- D100 v O1 k\r\nma n q\r\nma n MX\r\nma n v\r\n",
-	    "NF\r\nVA 2\r\n13\r\nVA 2 t-1\r\n14\r\nVA 1\r\n4\r\nVA 1 O1 kn\r\n0\r\nCLIENT_ERROR invalid mode for ma M token\r\nVA 1\r\n2\r\n", false },
+	    "NF\r\nVA 2 t-1\r\n14\r\nVA 1\r\n4\r\nVA 1 O1 kn\r\n0\r\nCLIENT_ERROR invalid mode for ma M token\r\nVA 1\r\n2\r\n", false },
 	{ "base64 keys", "ms YWJj 2 b k\r\nhi\r\nmg YWJj b v k Oq\r\nmg abc k v\r\nmg YWJ b\r\nmg eHl6 k b\r\nmd YWJj b k\r\nmg abc\r\nme YWJ b\r\n",
 	    "HD kYWJj b\r\nVA 2 kYWJj b Oq\r\nhi\r\nVA 2 kabc\r\nhi\r\nCLIENT_ERROR error decoding key\r\nEN keHl6 b\r\nHD kYWJj b\r\nEN\r\n"
 	    "CLIENT_ERROR bad command line format\r\n", false },

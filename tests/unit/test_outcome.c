@@ -199,18 +199,18 @@ mailed(void)
 	return rig.core_mail[0]->ask;
 }
 
+/* `command` and `rest` stand around the key, and set it to 1. */
 static void
-a_write_whose_slot_goes_away_is_asked_for_at_the_new_leader(void **state)
+write_while_the_slot_goes_away(const char *command, const char *rest)
 {
 	const char *key = rig_key_of(0, 0);
 	struct rig_stream *s;
 	const struct request *request;
 	char text[64];
 
-	(void)state;
 	publish_exact(EPOCH + 1, SLOT_COUNT);
 	s = rig_connect(0, 0);
-	snprintf(text, sizeof text, "set %s 1\n", key);
+	snprintf(text, sizeof text, "%s %s %s", command, key, rest);
 	rig_write(s, text);
 	poll_all(3);
 	assert_string_equal(rig_read(s), ""); /* replicas do not have it yet */
@@ -218,12 +218,27 @@ a_write_whose_slot_goes_away_is_asked_for_at_the_new_leader(void **state)
 	poll_all(3);
 	request = &mailed()->requests[0];
 	assert_true(request->op == OP_SET && (request->flags & REQUEST_ONCE) && request->sequence > 0);
+	assert_true(view_equal(request->value, view_text("1")));
 	rig.core_mail[0]->ask->responses[0] = (struct response){ .status = OP_STATUS_OK, .has_item = true, .version = 9 };
 	rig.core_mail[0]->done = true;
 	rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
 	rig.core_count = 0;
 	poll_all(3);
 	assert_string_equal(rig_read(s), "ok\n");
+}
+
+static void
+a_write_whose_slot_goes_away_is_asked_for_at_the_new_leader(void **state)
+{
+	(void)state;
+	write_while_the_slot_goes_away("set", "1\n");
+}
+
+static void
+so_is_a_value_that_came_in_pieces(void **state)
+{
+	(void)state;
+	write_while_the_slot_goes_away("body", "1\n1\n");
 }
 
 /* The first try may have been executed. */
@@ -250,17 +265,313 @@ a_write_that_was_asked_for_again_is_not_called_refused(void **state)
 	assert_string_equal(rig_read(s), "owner_timeout\n");
 }
 
+/* --- guards ------------------------------------------------------------------------------------- */
+
+enum { GROUP_MAX = 4 };
+
+/* What a connection of another node asks for: its first write has number `sequence`, and so have the guards before it. */
+static void
+ask_group(struct request *requests, uint32_t count, uint64_t sequence, struct response *responses)
+{
+	struct rig_worker *worker = rig.workers[0];
+	static struct mail mail;
+	static struct ask ask;
+	static uint8_t reply[1024], values[GROUP_MAX][1024];
+
+	for (uint32_t i = 0; i < count; i++) {
+		requests[i].slot = slot_of_key(requests[i].key);
+		requests[i].index = (uint8_t)i;
+		requests[i].flags |= REQUEST_ONCE;
+		requests[i].client = CLIENT;
+		requests[i].sequence = sequence;
+		sequence += requests[i].op != OP_GUARD;
+		responses[i] = (struct response){ .status = OP_STATUS_BUSY };
+	}
+	ask = (struct ask){ .count = count, .requests = requests, .responses = responses };
+	mail_reset(&mail);
+	mail.service = SERVICE_ASK;
+	mail.home = MAIL_HOME_CORE;
+	mail.forwarded = true;
+	mail.ask = &ask;
+	mail.ops = (1ull << count) - 1;
+	mail.reply = reply;
+	mail.reply_size = sizeof reply;
+	worker->inbox[worker->inbox_count++] = &mail;
+	for (uint32_t i = 0; i < 5 && rig.core_count == 0; i++) {
+		poll_all(1);
+		commit_told();
+	}
+	assert_int_equal(rig.core_count, 1);
+	rig.core_count = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		struct response *response = &responses[i];
+
+		if (response->value.len > 0)
+			response->value.data = memcpy(values[i], response->value.data, response->value.len);
+		if (response->pins)
+			outq_unpin(response->pins);
+	}
+}
+
+/* Only if `key` has this value, or none when it is NULL: another one. */
+static struct request
+guard_of(const char *key, const char *value, uint32_t length)
+{
+	return (struct request){ .op = OP_GUARD, .key = view_text(key), .options = value ? REQUEST_COMPARE : 0, .value = view_text(value ? value : ""), .length = length };
+}
+
+static struct request
+set_of(const char *key, const char *value)
+{
+	return (struct request){ .op = OP_SET, .key = view_text(key), .value = view_text(value) };
+}
+
+static void
+check_value(const char *key, const char *value)
+{
+	struct native_result result = run(0, (struct request){ .op = OP_GET, .key = view_text(key), .slot = slot_of_key(view_text(key)) });
+
+	assert_int_equal(result.status, OP_STATUS_OK);
+	assert_true(view_equal(result.value, view_text(value)));
+}
+
+/* The transaction was executed, and its answer was lost. Then somebody else wrote the key. */
+static void
+a_guard_knows_the_first_run_of_its_own_group(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct request requests[] = { guard_of(key, NULL, 2), set_of(key, "mine"), set_of(key, "mine, too") };
+	struct response responses[3];
+
+	(void)state;
+	ask_group(requests, 3, 10, responses);
+	assert_true(responses[0].status == OP_STATUS_OK && responses[2].status == OP_STATUS_OK);
+	assert_int_equal(run(0, rig_set(key, "theirs")).status, OP_STATUS_OK);
+	ask_group(requests, 3, 10, responses);
+	assert_true(responses[0].status == OP_STATUS_OK && responses[1].status == OP_STATUS_OK && responses[2].status == OP_STATUS_OK);
+	check_value(key, "theirs");
+	ask_group(requests, 3, 20, responses); /* another transaction */
+	assert_true(responses[0].status == OP_STATUS_CHANGED && responses[1].status == OP_STATUS_CHANGED && responses[2].status == OP_STATUS_CHANGED);
+}
+
+/* A repetition that comes late must not do what was refused, though the key is now as the guard wants it. */
+static void
+a_guard_that_has_refused_refuses_again(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct request requests[] = { guard_of(key, "free", 1), set_of(key, "mine") };
+	struct response responses[2];
+	struct store_change told;
+
+	(void)state;
+	ask_group(requests, 2, 10, responses);
+	assert_int_equal(responses[1].status, OP_STATUS_CHANGED);
+	store_change(rig.store, 0, store_told(rig.store, 0), &told);
+	assert_int_equal(told.kind, CHANGE_NOTHING); /* committed */
+	assert_int_equal(run(0, rig_set(key, "free")).status, OP_STATUS_OK);
+	ask_group(requests, 2, 10, responses);
+	assert_true(responses[0].status == OP_STATUS_CHANGED && responses[1].status == OP_STATUS_CHANGED);
+	check_value(key, "free");
+	ask_group(requests, 2, 11, responses);
+	assert_int_equal(responses[1].status, OP_STATUS_OK);
+}
+
+/* MSETNX in a transaction: what it does not do is no reason not to do the rest. */
+static void
+guards_within_a_group_answer_for_themselves(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct request requests[] = { guard_of(key, "there", 3), guard_of(key, NULL, 1), set_of(key, "new"), set_of(key, "changed") };
+	struct response responses[GROUP_MAX];
+
+	(void)state;
+	assert_int_equal(run(0, rig_set(key, "there")).status, OP_STATUS_OK);
+	for (int i = 0; i < 2; i++) {
+		ask_group(requests, GROUP_MAX, 10, responses);
+		assert_int_equal(responses[0].status, OP_STATUS_OK);
+		assert_true(responses[1].status == OP_STATUS_CHANGED && responses[2].status == OP_STATUS_CHANGED);
+		assert_int_equal(responses[3].status, OP_STATUS_OK);
+	}
+	check_value(key, "changed");
+}
+
+/* A new leader was told of the write by the former one, and nobody else knows whether it counts: then nobody can tell what the guard saw. */
+static void
+a_guard_doubts_with_its_write(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .status = OP_STATUS_OUTCOME_UNKNOWN, .kind = OUTCOME_DONE };
+	struct request requests[] = { guard_of(key, "theirs", 2), set_of(key, "mine"), set_of(key, "mine, too") };
+	struct response responses[3];
+
+	(void)state;
+	apply(key, "theirs", &outcome);
+	ask_group(requests, 3, 10, responses);
+	for (int i = 0; i < 3; i++)
+		assert_int_equal(responses[i].status, OP_STATUS_OUTCOME_UNKNOWN);
+	check_value(key, "theirs");
+}
+
+/* Of a transaction that was run here, and then at the new leader, whose answer came in part. */
+static void
+a_group_is_asked_for_again_as_a_whole(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct rig_stream *s;
+	struct ask *ask;
+	char text[128];
+
+	(void)state;
+	publish_exact(EPOCH + 1, SLOT_COUNT);
+	s = rig_connect(0, 0);
+	snprintf(text, sizeof text, "guard %s 0 2;set %s 1;set %s 2\n", key, key, key);
+	rig_write(s, text);
+	poll_all(3);
+	publish_exact(EPOCH + 2, slot_of_key(view_text(key)));
+	for (uint32_t round = 0; round < 2; round++) {
+		poll_all(3);
+		ask = mailed();
+		assert_int_equal(rig.core_mail[0]->ops, 7);
+		assert_true((ask->requests[0].flags & REQUEST_ONCE) && ask->requests[0].sequence == ask->requests[1].sequence);
+		assert_int_equal(ask->requests[2].sequence, ask->requests[1].sequence + 1);
+		for (uint32_t i = 0; i < 3; i++)
+			ask->responses[i] = (struct response){ .status = round == 0 && i == 2 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
+		rig.core_mail[0]->done = true;
+		rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
+		rig.core_count = 0;
+	}
+	poll_all(3);
+	assert_string_equal(rig_read(s), "ok\nok\nok\n");
+}
+
+/* Guards of keys in several slots have a pass of their own. They change nothing, so they look once more. */
+static void
+a_guard_by_itself_is_asked_again(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct rig_stream *s;
+	char text[64];
+
+	(void)state;
+	publish_exact(EPOCH + 1, slot_of_key(view_text(key)));
+	s = rig_connect(0, 0);
+	snprintf(text, sizeof text, "guard %s 0 0\n", key);
+	rig_write(s, text);
+	for (uint32_t round = 0; round < 2; round++) {
+		poll_all(3);
+		mailed()->responses[0] = (struct response){ .status = round == 0 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
+		rig.core_mail[0]->done = true;
+		rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
+		rig.core_count = 0;
+	}
+	poll_all(3);
+	assert_string_equal(rig_read(s), "ok\n");
+}
+
+/* --- old values ----------------------------------------------------------------------------------- */
+
+/* SET with GET, or GETDEL when the value is NULL. Whatever number it has, this is its answer. */
+static void
+check_old(const char *key, const char *value, uint64_t sequence, const char *old)
+{
+	struct request request = value ? set_of(key, value) : (struct request){ .op = OP_DELETE, .key = view_text(key) };
+	struct response response;
+
+	request.options = REQUEST_OLD;
+	ask_group(&request, 1, sequence, &response);
+	assert_int_equal(response.status, OP_STATUS_OK);
+	assert_int_equal(response.has_item, old != NULL);
+	if (old)
+		assert_true(view_equal(response.value, view_text(old)));
+}
+
+static void
+a_write_that_is_asked_for_again_tells_the_same_old_value(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct request add = set_of(key, "late");
+	struct response response;
+
+	(void)state;
+	for (int i = 0; i < 2; i++)
+		check_old(key, "first", 10, NULL);
+	for (int i = 0; i < 2; i++)
+		check_old(key, "second", 11, "first");
+	add.flags = REQUEST_ADD;
+	add.options = REQUEST_OLD;
+	for (int i = 0; i < 2; i++) {
+		ask_group(&add, 1, 12, &response);
+		assert_true(response.status == OP_STATUS_NOT_STORED && view_equal(response.value, view_text("second")));
+	}
+	for (int i = 0; i < 2; i++)
+		check_old(key, NULL, 13, "second");
+	check_old(key, "third", 11, "first");
+}
+
+/* It had the old item when it was told of the change. */
+static void
+a_new_leader_knows_the_old_value_of_a_write(void **state)
+{
+	static char long_value[OLD_LEN_MAX + 2];
+	const char *key = rig_key_of(0, 0);
+	struct outcome outcome = { .client = CLIENT, .sequence = 9, .version = 5, .status = OP_STATUS_OK, .kind = OUTCOME_DONE };
+	struct request request = set_of(key, "new");
+	struct response response;
+	uint64_t version;
+
+	(void)state;
+	assert_int_equal(run(0, rig_set(key, "old")).status, OP_STATUS_OK);
+	version = run(0, (struct request){ .op = OP_GET, .key = view_text(key), .slot = slot_of_key(view_text(key)) }).version;
+	outcome.version = version;
+	outcome.sequence = 10;
+	apply(key, "new", &outcome);
+	check_old(key, "new", 10, "old");
+	memset(long_value, 'x', OLD_LEN_MAX + 1);
+	assert_int_equal(run(0, rig_set(key, long_value)).status, OP_STATUS_OK);
+	outcome.version = run(0, (struct request){ .op = OP_META, .key = view_text(key), .slot = slot_of_key(view_text(key)) }).version;
+	outcome.sequence = 11;
+	apply(key, "new", &outcome);
+	request.options = REQUEST_OLD;
+	ask_group(&request, 1, 11, &response);
+	assert_int_equal(response.status, OP_STATUS_OUTCOME_UNKNOWN); /* it is too long to be kept */
+}
+
+/* --- numbers ------------------------------------------------------------------------------------ */
+
+static void
+guards_have_the_number_of_what_they_guard(void **state)
+{
+	static struct numbers numbers;
+	struct request group[] = { { .op = OP_GUARD, .length = 3 }, { .op = OP_GUARD, .length = 1 }, { .op = OP_SET }, { .op = OP_SET }, { .op = OP_SET } };
+	struct request reads[] = { { .op = OP_GUARD, .length = 2 }, { .op = OP_SET }, { .op = OP_GET }, { .op = OP_SET } };
+	struct request alone = { .op = OP_GUARD };
+
+	(void)state;
+	numbers_init(&numbers, CLIENT);
+	numbers_give(&numbers, group, 5);
+	assert_true((group[0].flags & group[1].flags & group[2].flags & group[3].flags & group[4].flags) & REQUEST_ONCE);
+	assert_true(group[0].sequence == group[2].sequence && group[1].sequence == group[2].sequence && group[3].sequence == group[2].sequence + 1);
+	numbers_give(&numbers, reads, 4);
+	assert_false((reads[0].flags | reads[1].flags | reads[2].flags) & REQUEST_ONCE); /* what was read cannot be read again */
+	assert_true(reads[3].flags & REQUEST_ONCE);
+	numbers_give(&numbers, &alone, 1);
+	assert_false(alone.flags & REQUEST_ONCE);
+	numbers_settle(&numbers, group, 5);
+	numbers_settle(&numbers, reads, 4);
+	assert_int_equal(numbers.floor, numbers.next);
+}
+
 static void
 numbers_are_settled_in_any_order(void **state)
 {
 	static struct numbers numbers;
-	struct request requests[4] = { { .op = OP_SET }, { .op = OP_GET }, { .op = OP_GUARD, .length = 1 }, { .op = OP_SET } }, first, second;
+	struct request requests[2] = { { .op = OP_SET }, { .op = OP_GET } }, first, second;
 
 	(void)state;
 	numbers_init(&numbers, CLIENT);
-	numbers_give(&numbers, requests, 4);
+	numbers_give(&numbers, requests, 2);
 	assert_true((requests[0].flags & REQUEST_ONCE) && requests[0].client == CLIENT);
-	assert_false((requests[1].flags | requests[2].flags | requests[3].flags) & REQUEST_ONCE); /* a read, and a transaction */
+	assert_false(requests[1].flags & REQUEST_ONCE);
 	first = requests[0];
 	second = (struct request){ .op = OP_INCR };
 	numbers_give(&numbers, &second, 1);
@@ -293,7 +604,17 @@ main(void)
 		outcome_test(a_new_leader_tells_all_owners_what_counts),
 		outcome_test(an_owner_that_is_filled_gets_the_outcomes_too),
 		outcome_test(a_write_whose_slot_goes_away_is_asked_for_at_the_new_leader),
+		outcome_test(so_is_a_value_that_came_in_pieces),
 		outcome_test(a_write_that_was_asked_for_again_is_not_called_refused),
+		outcome_test(a_guard_knows_the_first_run_of_its_own_group),
+		outcome_test(a_guard_that_has_refused_refuses_again),
+		outcome_test(guards_within_a_group_answer_for_themselves),
+		outcome_test(a_guard_doubts_with_its_write),
+		outcome_test(a_group_is_asked_for_again_as_a_whole),
+		outcome_test(a_write_that_is_asked_for_again_tells_the_same_old_value),
+		outcome_test(a_new_leader_knows_the_old_value_of_a_write),
+		outcome_test(a_guard_by_itself_is_asked_again),
+		cmocka_unit_test(guards_have_the_number_of_what_they_guard),
 		cmocka_unit_test(numbers_are_settled_in_any_order),
 	};
 

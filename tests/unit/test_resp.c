@@ -809,6 +809,7 @@ test_dates_follow_the_wall_clock_and_lifetimes_do_not(void **state)
 		snprintf(answer, sizeof answer, ":3600000\r\n+OK\r\n:60000\r\n:%llu\r\n:1\r\n:%llu\r\n$1\r\n1\r\n:60002\r\n:1\r\n$-1\r\n+OK\r\n",
 		    date, date + 1);
 		expect(ask, answer);
+		expect("SET late 1 PXAT 500000000000000\r\nPEXPIRETIME late\r\n", "+OK\r\n:281474976710655\r\n");
 	}
 }
 

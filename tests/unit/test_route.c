@@ -94,6 +94,10 @@ static const struct {
 	{ OP_EVICT, { "worker 2", "worker 2", "worker 2", "worker 2" } },
 	{ OP_EXPIRE, { "worker 2", "worker 2", "worker 2", "worker 2" } },
 	{ OP_ANSWERED, { "any", "any", "any", "any" } },
+	{ OP_HSET, { "worker 2", "worker 2", "node", "not_joined" } },
+	{ OP_HDEL, { "worker 2", "worker 2", "node", "not_joined" } },
+	{ OP_HINCR, { "worker 2", "worker 2", "node", "not_joined" } },
+	{ OP_CLIENTS, { "worker 2", "worker 2", "worker 2", "worker 2" } },
 	{ OP_SETRANGE, { "worker 2", "worker 2", "node", "not_joined" } },
 	{ OP_GUARD, { "worker 2", "worker 2", "node", "not_joined" } },
 };

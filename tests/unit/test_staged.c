@@ -339,6 +339,33 @@ a_copy_without_room_takes_the_old_value_along(void **state)
 }
 
 static void
+a_flush_counts_though_another_leader_flushed_at_a_higher_version(void **state)
+{
+	struct store *replica = new_staging_store(one_shard);
+	struct shard *shard = store_shard(replica, 0);
+	struct now now = at_ms(0);
+	struct store_copy copy = copy_for(replica, "k", "old", 1000);
+	struct slot_set others = { 0 }, ours = { 0 };
+	struct shard_stats stats;
+
+	(void)state;
+	slot_set_add(&others, (uint16_t)(copy.slot + 1));
+	slot_set_add(&ours, copy.slot);
+	assert_true(shard_apply(shard, &now, &copy));
+	store_fence_below(replica, &others, 9000);
+	settle(replica, now);
+	assert_int_equal(shard_live_in(shard, &now, copy.slot), 1);
+	store_fence_below(replica, &ours, 2000);
+	assert_int_equal(shard_live_in(shard, &now, copy.slot), 0);
+	settle(replica, now);
+	shard_stats(shard, &stats);
+	assert_int_equal(stats.items, 0);
+	assert_true(shard_apply(shard, &now, &copy)); /* told late */
+	assert_int_equal(shard_live_in(shard, &now, copy.slot), 0);
+	store_destroy(replica);
+}
+
+static void
 a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 {
 	struct store *store = new_staging_store(one_shard), *replica = new_staging_store(one_shard);
@@ -795,6 +822,7 @@ static const struct CMUnitTest staged_tests[] = {
 	cmocka_unit_test(what_a_leader_tells_is_there_at_once),
 	cmocka_unit_test(a_copy_without_room_takes_the_old_value_along),
 	cmocka_unit_test(a_flush_of_slots_is_a_write_and_holds_everywhere),
+	cmocka_unit_test(a_flush_counts_though_another_leader_flushed_at_a_higher_version),
 	cmocka_unit_test(random_writes_and_commits),
 };
 

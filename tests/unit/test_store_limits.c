@@ -172,10 +172,45 @@ flushed_items_are_taken_back_without_a_pause(void **state)
 	store_destroy(store);
 }
 
+/* Of 32 MB to 12 and back, while a client writes all the time. */
+static void
+the_budget_changes_while_writes_go_on(void **state)
+{
+	enum { MIB = 1 << 20 };
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 * MIB, .items_max = 40000 });
+	const uint64_t budgets[] = { 32 * MIB, 12 * MIB, 32 * MIB };
+	struct shard *shard = store_shard(store, 0);
+	static uint8_t value[1000];
+	struct shard_stats stats;
+	uint32_t number = 0;
+	char key[16];
+
+	(void)state;
+	assert_false(store_resize(store, 33 * MIB)); /* the tables are not made for it */
+	assert_false(store_resize(store, shard->map_bytes));
+	for (uint32_t i = 0; i < 3; i++) {
+		assert_true(store_resize(store, budgets[i]));
+		for (uint32_t step = 0; step < 50000; step++) {
+			struct now now = at_ms(number);
+
+			snprintf(key, sizeof key, "k%u", number++);
+			assert_int_equal(set(store, now, key, view_of(value, sizeof value), 0), STORE_OK);
+			reclaim_quiescent();
+			shard_tick(shard, &now, 4);
+		}
+		shard_stats(shard, &stats);
+		assert_int_equal(stats.budget_bytes, budgets[i]);
+		assert_true(stats.active_bytes + stats.table_bytes <= budgets[i]);
+		assert_true(stats.active_bytes + stats.table_bytes > budgets[i] / 8 * 7);
+	}
+	store_destroy(store);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_budget_changes_while_writes_go_on),
 		cmocka_unit_test(tables_too_large_for_the_budget_are_refused_with_a_hint),
 		cmocka_unit_test(tables_follow_from_memory_and_the_expected_size),
 		cmocka_unit_test(churn_leaves_no_more_queue_entries_than_positions),

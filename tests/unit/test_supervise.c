@@ -16,6 +16,12 @@ store_trim(struct store *store)
 	steps++;
 }
 
+void
+node_note_usage(struct node *node)
+{
+	(void)node;
+}
+
 uint32_t
 node_duplicates(const struct node *node)
 {

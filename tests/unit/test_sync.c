@@ -39,7 +39,7 @@ begin(uint16_t nodes, uint8_t replication)
 	assert_non_null(sync_);
 	for (uint16_t i = 0; i < nodes; i++) {
 		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64, .replication = replication,
-			.abilities = PEER_KEEPS_COPIES, .address = { .port = (uint16_t)(i + 1) }, .rack = i / 2u };
+			.abilities = PEER_KEEPS_COPIES | PEER_KEEPS_BESIDE, .address = { .port = (uint16_t)(i + 1) }, .rack = i / 2u };
 
 		record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "n%d", i + 1);
 		members_add(&members, &record, 0)->heard_ns = now_ns;
@@ -129,7 +129,7 @@ marked(uint16_t position)
 	ring_build(&authority.committed.ring, sync_->scratch, &table);
 	ring_mark(&table, authority.committed.marks);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned n = 0; n < table.owner_count; n++)
+		for (unsigned n = 0; n < ring_places(&table, slot); n++)
 			slots += table.owners[n][slot] == position && ring_is_synced(&table, slot, n);
 	return slots;
 }
@@ -258,12 +258,53 @@ a_suspicion_alone_takes_marks_once_in_five_seconds(void **state)
 	assert_int_equal(marked(2), 0);
 }
 
-/* Somebody comes while only one owner of many slots has their data. It must not be pushed out by that. */
+/* Another node, which can do what the first one can. */
+static void
+join(const char *name)
+{
+	struct peer_record record = member_of(0)->record;
+
+	record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "%s", name);
+	members_add(&members, &record, now_ns)->heard_ns = now_ns;
+	count++;
+}
+
+/* Slots with fewer owners in sync than so many. */
+static uint32_t
+fewer_than(int synced)
+{
+	uint32_t slots = 0;
+
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		slots += __builtin_popcount(authority.committed.marks->synced[slot]) < synced;
+	return slots;
+}
+
+/* Slots with a keeper, and the fewest owners in sync that a slot has. */
+static uint32_t
+kept(int *fewest)
+{
+	const struct ring_marks *marks = authority.committed.marks;
+	uint32_t keepers = 0;
+
+	*fewest = RING_OWNERS_MAX;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+		int synced = __builtin_popcount(marks->synced[slot]);
+
+		keepers += marks->keeper[slot] != 0;
+		*fewest = synced < *fewest ? synced : *fewest;
+	}
+	return keepers;
+}
+
+/*
+ * Somebody comes while only one owner of many slots has their data. It must not be pushed out by that. A node of an older release knows no place beside
+ * the owners.
+ */
 static void
 data_stay_when_owners_change(void **state)
 {
-	struct peer_record record;
-	uint32_t keepers = 0;
+	int fewest;
 
 	(void)state;
 	teardown(NULL);
@@ -273,15 +314,14 @@ data_stay_when_owners_change(void **state)
 	assert_true(next());
 	state_set(4, PEER_ALIVE);
 	pass(10);
-	record = member_of(0)->record;
-	record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "another");
-	members_add(&members, &record, now_ns)->heard_ns = now_ns;
+	member_of(1)->record.abilities = PEER_KEEPS_COPIES;
+	join("another");
 	assert_true(next());
 	assert_int_equal(authority.committed.ring.count, 6);
-	assert_int_equal(vacant(), 0);
+	assert_in_range(kept(&fewest), 100, 4000);
+	assert_int_equal(fewest, 1);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		keepers += authority.committed.marks->keeper[slot] != 0;
-	assert_in_range(keepers, 100, 4000);
+		assert_true(authority.committed.marks->synced[slot] >> 2 == 0);
 }
 
 /* A member lost its marks, and is back. */
@@ -319,15 +359,100 @@ copies_end_when_each_first_owner_has_all(void **state)
 	for (uint16_t i = 0; i < count; i++)
 		member_of(i)->record.replication = 1;
 	assert_true(next());
-	assert_true(authority.committed.copied && authority.committed.ring.replication == 2 && vacant() == 0);
+	assert_true(authority.committed.copied && authority.committed.ring.replication == 1 && vacant() == 0);
 	assert_false(next());
-	for (int round = 0; round < 3 && authority.committed.copied; round++) { /* a keeper may have the place of whoever is to have the slot */
-		fill_all();
-		assert_true(next());
-		assert_true(!authority.committed.copied || vacant() == 0);
-	}
+	fill_all();
+	assert_true(next()); /* they lead first: */
+	assert_true(authority.committed.copied && next());
 	assert_true(!authority.committed.copied && authority.committed.ring.replication == 1);
 	assert_false(next());
+}
+
+/* A slot has as many complete copies while an owner changes as before. In a few slots two change at once, as all nodes are to own equally many. */
+static void
+no_copy_is_given_up_before_another_one_is_complete(void **state)
+{
+	int fewest;
+
+	(void)state;
+	join("another");
+	assert_true(next());
+	assert_in_range(kept(&fewest), SLOT_COUNT / 3, SLOT_COUNT * 2 / 3);
+	assert_int_equal(fewest, 2);
+	assert_in_range(fewer_than(3), 0, SLOT_COUNT / 20);
+	assert_false(next());
+	fill_all();
+	assert_true(next());
+	assert_true(ring_marks_full(authority.committed.marks, 3));
+	state_set(1, PEER_LEAVING);
+	assert_true(next());
+	assert_true(ring_is_keeper(authority.committed.marks, 1));
+	assert_in_range(fewer_than(3), 0, SLOT_COUNT / 20);
+	fill_all();
+	assert_true(next());
+	assert_false(ring_is_keeper(authority.committed.marks, 1));
+	assert_true(ring_marks_full(authority.committed.marks, 3));
+}
+
+/* A table with one owner a slot is in force. */
+static void
+setup_single(uint16_t nodes)
+{
+	teardown(NULL);
+	begin(nodes, 1);
+	assert_true(next());
+	assert_false(authority.committed.copied || next());
+}
+
+/* With one owner a slot there are copies while slots move, and only of these. */
+static void
+a_single_copy_moves_before_its_owner_goes(void **state)
+{
+	int fewest;
+
+	(void)state;
+	setup_single(1);
+	for (int round = 0; round < 4; round++) {
+		if (round < 2)
+			join(round ? "another" : "the first one after");
+		else
+			state_set((uint16_t)(round - 2), PEER_LEAVING);
+		assert_true(next());
+		assert_true(authority.committed.copied && authority.committed.ring.replication == 1);
+		assert_in_range(kept(&fewest), SLOT_COUNT / 4, SLOT_COUNT * 3 / 4);
+		assert_int_equal(fewest, 1);
+		assert_false(next());
+		fill_all();
+		assert_true(next());
+		assert_true(authority.committed.copied && next());
+		assert_false(authority.committed.copied || next());
+	}
+}
+
+static void
+a_single_copy_that_is_gone_is_waited_for_by_nobody(void **state)
+{
+	(void)state;
+	setup_single(4);
+	state_set(2, PEER_DEAD);
+	pass(11000);
+	assert_true(next());
+	assert_false(authority.committed.copied || next());
+	member_of(1)->record.boot = 2;
+	assert_true(next());
+	assert_false(authority.committed.copied || next());
+}
+
+/* Nodes of older releases know no copies of a single owner's slots: there slots move as they always did. */
+static void
+a_single_copy_is_given_up_beside_an_older_node(void **state)
+{
+	(void)state;
+	setup_single(3);
+	member_of(1)->record.abilities = 0;
+	join("another");
+	assert_true(next());
+	assert_false(authority.committed.copied || next());
 }
 
 static void
@@ -343,6 +468,7 @@ two_nodes_keep_no_copies_and_lose_nothing_on_the_way(void **state)
 	assert_true(ring_is_keeper(authority.committed.marks, 1)); /* nobody else has what it shared with the one that is empty */
 	fill_all();
 	assert_true(next());
+	assert_true(authority.committed.copied && next());
 	assert_false(authority.committed.copied);
 }
 
@@ -487,6 +613,10 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_suspicion_alone_takes_marks_once_in_five_seconds, setup, teardown),
 		cmocka_unit_test_setup_teardown(data_stay_when_owners_change, setup, teardown),
 		cmocka_unit_test_setup_teardown(copies_end_when_each_first_owner_has_all, setup, teardown),
+		cmocka_unit_test_setup_teardown(no_copy_is_given_up_before_another_one_is_complete, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_single_copy_moves_before_its_owner_goes, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_single_copy_that_is_gone_is_waited_for_by_nobody, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_single_copy_is_given_up_beside_an_older_node, setup, teardown),
 		cmocka_unit_test_setup_teardown(two_nodes_keep_no_copies_and_lose_nothing_on_the_way, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_node_that_keeps_no_copies_has_no_slots, setup, teardown),
 		cmocka_unit_test_setup_teardown(seven_vote_and_stay_while_they_live, setup, teardown),

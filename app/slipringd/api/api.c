@@ -15,6 +15,8 @@
 #include "slipringd/api/events.h"
 #include "slipringd/api/keys.h"
 #include "slipringd/api/metrics.h"
+#include "slipringd/api/page.h"
+#include "slipringd/api/reload.h"
 #include "slipringd/api/replicas.h"
 #include "slipringd/api/sweep.h"
 #include "slipringd/log.h"
@@ -97,6 +99,12 @@ get_config(void *context, const struct http_request *request, struct http_reply 
 
 	(void)request;
 	reply->json = api_body_config(&api->config);
+}
+
+static void
+post_reload(void *context, const struct http_request *request, struct http_reply *reply)
+{
+	api_reload_post(&((struct api *)context)->config, request, reply);
 }
 
 static void
@@ -321,6 +329,8 @@ get_openapi_yaml(void *context, const struct http_request *request, struct http_
 }
 
 static const http_handler handlers[ROUTE_COUNT] = {
+	[ROUTE_PAGE] = api_page_get,
+	[ROUTE_PAGE_FILE] = api_page_get,
 	[ROUTE_HEALTHZ] = get_health,
 	[ROUTE_READYZ] = get_ready,
 	[ROUTE_METRICS] = get_metrics,
@@ -328,6 +338,7 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_WORKERS] = get_workers,
 	[ROUTE_SOCKETS] = get_sockets,
 	[ROUTE_CONFIG] = get_config,
+	[ROUTE_CONFIG_RELOAD] = post_reload,
 	[ROUTE_DEBUG_VARS] = get_debug_vars,
 	[ROUTE_LOG_LEVEL_GET] = get_log_level,
 	[ROUTE_LOG_LEVEL_PUT] = put_log_level,
@@ -343,7 +354,7 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_CLUSTER_JOIN] = post_command,
 	[ROUTE_CLUSTER_LEAVE] = post_command,
 	[ROUTE_CLUSTER_DRAIN] = post_command,
-	[ROUTE_CLUSTER_UNDRAIN] = post_command,
+	[ROUTE_CLUSTER_UNDRAIN] = post_command, [ROUTE_CLUSTER_PAUSE] = post_command, [ROUTE_CLUSTER_RESUME] = post_command,
 	[ROUTE_CLUSTER_PROBE] = post_command,
 	[ROUTE_OWNERS] = get_owners,
 	[ROUTE_DIST_METRICS] = get_dist_metrics,
@@ -358,41 +369,6 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_EXPIRE] = post_sweep,
 	[ROUTE_CLEAR] = post_sweep,
 };
-
-static struct security_files
-security_files(const struct config *config)
-{
-	return (struct security_files){ config->control_tokens_file, config->control_tls_cert, config->control_tls_key,
-		config->control_tls_client_ca };
-}
-
-enum status
-api_security(const struct config *config, struct security **security, struct error *error)
-{
-	const struct security_files files = security_files(config);
-
-	*security = NULL;
-	if (!*config->control_listen)
-		return STATUS_OK;
-	*security = security_load(&files, error);
-	return *security ? STATUS_OK : error->status;
-}
-
-uint32_t
-api_security_check(const struct config *config, struct error errors[SECURITY_FILES])
-{
-	const struct security_files files = security_files(config);
-
-	return *config->control_listen ? security_check(&files, errors) : 0;
-}
-
-enum status
-api_reload(const struct config *config, struct security *security, struct error *error)
-{
-	const struct security_files files = security_files(config);
-
-	return security ? security_reload(security, &files, error) : STATUS_OK;
-}
 
 _Static_assert((int)VALUE_LIST_MAX + 1 <= (int)HTTP_HOSTS_MAX, "the node's name and every host name fit");
 

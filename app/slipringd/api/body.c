@@ -2,6 +2,7 @@
 
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "slipringd/api/cluster.h"
@@ -63,6 +64,9 @@ api_body_ready(struct api_view *view, bool *ready)
 	unready = api_cluster_unready(view);
 	if (unready)
 		json_array_append_new(reasons, json_string(unready));
+	if (atomic_load_explicit(&config->condition->stopping, memory_order_relaxed))
+		json_array_append_new(reasons, json_sprintf("stopping, TCP connections left: %u",
+		    atomic_load_explicit(&config->condition->connections, memory_order_relaxed)));
 	for (uint32_t i = 0; i < worker_count(config); i++) {
 		if (node_unlinked(config->node) >> i & 1 && io_queue_of(&node_config(config->node)->io, i) == 0)
 			json_array_append_new(reasons, json_sprintf("interface %s: link down", node_config(config->node)->io.interfaces[i]));
@@ -236,15 +240,22 @@ json_t *
 api_body_config(const struct api_config *config)
 {
 	const struct schema schema = config_schema(0);
+	struct config *now = malloc(sizeof *now);
 	json_t *array = json_array();
 	char value[CONFIG_VALUE_SIZE], place[PLACE_SIZE];
 
+	if (!now)
+		return array;
+	*now = *config->config;
+	if (config->reload)
+		config->reload->show(config->reload->context, now);
 	for (uint32_t i = 0; i < schema.count; i++) {
-		schema_print_value(&schema.keys[i], config->config, value, sizeof value);
-		config_place(config->config, &schema, i, place, sizeof place);
+		schema_print_value(&schema.keys[i], now, value, sizeof value);
+		config_place(now, &schema, i, place, sizeof place);
 		json_array_append_new(array, json_pack("{s:s, s:s, s:s}", "key", schema.keys[i].path, "value", value, "origin",
 		    place));
 	}
+	free(now);
 	return array;
 }
 

@@ -84,7 +84,8 @@ api_cluster_status(struct api_view *view)
 	}
 	return json_pack("{s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:o}", "node_id", view->config->config->node_id, "node_count",
 	    count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
-	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled", 0, "copies",
+	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
+	    view->config->config->cluster_read_repair_enabled, "copies",
 	    api_copies_status(view));
 }
 
@@ -309,7 +310,7 @@ fill_owners(const struct api_view *view, struct view key, struct http_reply *rep
 	uint16_t slot = slot_of_key(key);
 	json_t *owners = json_array();
 
-	for (unsigned n = 0; n < view->snapshot.table.owner_count; n++)
+	for (unsigned n = 0; n < ring_places(&view->snapshot.table, slot); n++)
 		json_array_append_new(owners, owner_object(view, slot, n));
 	reply->json = json_object();
 	api_set_bytes(reply->json, "key", "key_encoding", key);

@@ -1,4 +1,4 @@
-/* POST /cluster/join, leave, drain, undrain, probe: asked of the control core, which acts later. */
+/* POST /cluster/join, leave, drain, undrain, pause, resume, probe: asked of the control core, which acts later. */
 #include <string.h>
 
 #include "slipringd/api/cluster.h"
@@ -93,6 +93,10 @@ read_command(const struct api_view *view, const struct http_request *request, st
 	case ROUTE_CLUSTER_PROBE:
 		command->kind = CLUSTER_PROBE;
 		return read_probe(view, request, reply, command);
+	case ROUTE_CLUSTER_PAUSE:
+	case ROUTE_CLUSTER_RESUME:
+		command->order = request->route == ROUTE_CLUSTER_PAUSE ? CORE_PAUSE : CORE_RESUME;
+		return true;
 	case ROUTE_CLUSTER_LEAVE:
 		command->kind = CLUSTER_LEAVE;
 		return may_go(view, true, reply);

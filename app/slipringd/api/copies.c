@@ -49,14 +49,23 @@ fill_json(const struct copies_replica *replica)
 }
 
 static json_t *
+filled_json(const struct copies_filled *last)
+{
+	if (last->number == 0)
+		return json_null();
+	return json_pack("{s:I, s:I, s:I}", "slots", (json_int_t)last->slots, "bytes", (json_int_t)last->bytes, "duration_ms",
+	    (json_int_t)(last->took_ns / NS_PER_MS));
+}
+
+static json_t *
 replica_object(const struct api_view *view, const struct copies_replica *replica)
 {
 	char name[PEER_ID_MAX + 1];
 
 	api_copies_name(view, replica->id, name);
-	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o}", "node_id", name, "slots_in_sync", (json_int_t)replica->synced, "slots_missing",
+	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "node_id", name, "slots_in_sync", (json_int_t)replica->synced, "slots_missing",
 	    (json_int_t)replica->missing, "lag_records", (json_int_t)replica->lag, "lag_ms", (json_int_t)(replica->lag_ns / NS_PER_MS),
-	    "filling", fill_json(replica));
+	    "filling", fill_json(replica), "filled", filled_json(&replica->last));
 }
 
 json_t *
@@ -70,9 +79,9 @@ api_copies_status(const struct api_view *view)
 	copied_advice(cluster, &view->now.census, advice);
 	for (uint16_t i = 0; i < copies->count; i++)
 		json_array_append_new(replicas, replica_object(view, &copies->replicas[i]));
-	return json_pack("{s:s, s:o, s:I, s:I, s:b, s:I, s:I, s:I, s:I, s:I, s:o}", "state", copied_name(copied_of(cluster)), "advice",
-	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.scant, "slots_emptied",
-	    (json_int_t)cluster->slots_emptied, "lease_held", api_copies_is_leased(view), "leases_expired",
+	return json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:o}", "state", copied_name(copied_of(cluster)), "advice",
+	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.scant, "slots_moving",
+	    (json_int_t)view->now.census.moving, "slots_emptied", (json_int_t)cluster->slots_emptied, "paused", copies->paused, "lease_held", api_copies_is_leased(view), "leases_expired",
 	    (json_int_t)cluster->leases_expired, "slots_led", (json_int_t)copies->own + copies->pending, "slots_taking_over",
 	    (json_int_t)copies->pending, "writes_short", (json_int_t)copies->counters.scant_writes, "takeovers",
 	    (json_int_t)copies->counters.takeovers, "replicas", replicas);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "control/exposition.h"
+#include "proto/operation.h"
+#include "slipringd/api/body.h"
 #include "slipringd/api/copies.h"
 #include "slipringd/api/process.h"
 #include "slipringd/core/copied.h"
@@ -76,7 +78,7 @@ put_counters(struct metrics *m)
 static void
 put_drops(struct metrics *m)
 {
-	exposition_family(&m->e, "slipring_dropped_frames_total", "counter", "Frames dropped, by reason (doc/OPERATIONS.md explains each)");
+	exposition_family(&m->e, "slipring_dropped_frames_total", "counter", "Frames dropped, by reason (doc/RUNBOOK.md explains each)");
 	for (uint32_t i = 0; i < m->workers; i++)
 		for (int d = DROP_NONE + 1; d < DROP_COUNT; d++)
 			exposition_integer(&m->e, drop_read(counters_of(m, i), d),
@@ -154,6 +156,27 @@ put_gauge(struct metrics *m, const char *name, uint64_t value, const char *help)
 {
 	exposition_family(&m->e, name, "gauge", help);
 	exposition_integer(&m->e, value, NULL);
+}
+
+/* Of all workers together. An operation appears when it was first timed; get and set are always there. */
+static void
+put_clients(struct metrics *m)
+{
+	const struct counters *all[WORKER_MAX];
+
+	for (uint32_t i = 0; i < m->workers; i++)
+		all[i] = counters_of(m, i);
+	put_gauge(m, "slipring_connected_clients", counters_open(all, m->workers), "TCP connections of Redis and memcached clients that are open");
+	exposition_family(&m->e, "slipring_command_duration_seconds", "histogram",
+	    "Seconds from a request's arrival to its answer, with the wait for other nodes; a sample of the requests");
+	for (unsigned op = 0; op < OP_NUMBERS; op++) {
+		struct durations sum = { 0 };
+
+		for (uint32_t i = 0; i < m->workers; i++)
+			durations_merge(&sum, &all[i]->commands[op]);
+		if (op == OP_GET || op == OP_SET || durations_count(&sum) > 0)
+			exposition_durations(&m->e, &sum, (const char *const []){ "command", op_name(op), NULL });
+	}
 }
 
 /* Named as Prometheus' own client libraries name them. */
@@ -324,6 +347,7 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 {
 	const struct api_config *config = view->config;
 	struct metrics m = { .config = config, .workers = node_config(config->node)->io.worker_count };
+	bool ready;
 
 	if (!exposition_open(&m.e))
 		return NULL;
@@ -335,10 +359,13 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_core(&m);
 	put_drops(&m);
 	put_busy(&m);
+	put_clients(&m);
 	put_store(&m);
 	put_ports(&m);
 	put_process(&m);
 	put_http(&m, http);
+	json_decref(api_body_ready(view, &ready));
+	put_gauge(&m, "slipring_ready", ready, "1 while /readyz says that clients may be sent to this node, otherwise 0");
 	api_view_take(view);
 	if (view->core)
 		put_cluster(&m, view);

@@ -55,7 +55,7 @@ read_stat(struct process_figures *figures)
 	figures->threads = threads;
 	figures->virtual_bytes = virtual;
 	figures->resident_bytes = resident * (uint64_t)sysconf(_SC_PAGESIZE);
-	figures->start_seconds = (uint64_t)((double)(now.tv_sec - boot.tv_sec) + (double)start / ticks);
+	figures->start_seconds = (uint64_t)((double)(now.tv_sec - boot.tv_sec) + (double)(now.tv_nsec - boot.tv_nsec) / 1e9 + (double)start / ticks);
 }
 
 void

@@ -14,7 +14,7 @@ api_replicas_of(const struct api_view *view, struct view key)
 	uint16_t slot = slot_of_key(key);
 	char name[PEER_ID_MAX + 1];
 
-	for (unsigned n = 0; view->placed && n < table->owner_count; n++) {
+	for (unsigned n = 0; view->placed && n < ring_places(table, slot); n++) {
 		if (api_copies_has(view, slot, n)) {
 			replicas.effective++;
 		} else if (table->copied) {
@@ -22,6 +22,8 @@ api_replicas_of(const struct api_view *view, struct view key)
 			json_array_append_new(replicas.missing, json_string(name));
 		}
 	}
+	if (replicas.effective >= view->snapshot.topology.replication) /* nobody is missing: an owner is filled, and a former one stands in for it */
+		json_array_clear(replicas.missing);
 	return replicas;
 }
 

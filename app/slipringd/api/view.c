@@ -138,7 +138,7 @@ api_view_owners(const struct api_view *view, uint16_t slot, char text[API_OWNERS
 	size_t at = 0;
 
 	text[0] = '\0';
-	for (unsigned n = 0; view->placed && n < view->snapshot.table.owner_count; n++) {
+	for (unsigned n = 0; view->placed && n < ring_places(&view->snapshot.table, slot); n++) {
 		api_view_name(view, ring_owner(&view->snapshot.table, slot, n), name);
 		at += (size_t)snprintf(text + at, API_OWNERS_SIZE - at, "%s%s", n ? ", " : "", name);
 	}

@@ -87,7 +87,7 @@ fill_telemetry(const struct config *config, struct io_config *io)
 		log_warn("run_dir and node_id are too long for DPDK's telemetry socket; there is none");
 		return;
 	}
-	snprintf(io->runtime_dir, sizeof io->runtime_dir, "%s", config->run_dir);
+	snprintf(io->runtime_dir, sizeof io->runtime_dir, "%.*s", (int)sizeof io->runtime_dir - 1, config->run_dir);
 	snprintf(io->name, sizeof io->name, "%s", config->node_id);
 }
 
@@ -96,6 +96,7 @@ fill_store(const struct config *config, struct store_config *store)
 {
 	store->shard_count = config->workers;
 	store->memory_bytes = config->memory;
+	store->extra_all = config->memcached_last_access;
 	store->items_max = config->items_max;
 	store->expected_item_size = config->expected_item_size;
 }
@@ -104,6 +105,7 @@ static void
 listen_on(struct tcp_config *tcp, uint32_t port, enum service service)
 {
 	tcp->listen[tcp->listen_count].port = (uint16_t)port;
+	tcp->listen[tcp->listen_count].announces = service == SERVICE_RESP; /* for CLIENT LIST */
 	tcp->listen[tcp->listen_count++].service = (uint8_t)service;
 }
 
@@ -152,10 +154,12 @@ fill_services(const struct config *config, struct node_config *node)
 {
 	node->serve.native_port = (uint16_t)config->native_port;
 	node->serve.require_auth = config->native_require_auth;
+	node->serve.notes_reads = config->memcached_last_access;
+	node->serve.resp_database = config->resp_database;
 	node->serve.resp_redirect = config->resp_cluster == RESP_REDIRECT;
 	node->serve.connections_max = config->tcp_connections;
-	if (config->cluster_read_consistency != LEVEL_QUORUM) /* which is what reads are without a level */
-		node->serve.read_level = (uint8_t)config->cluster_read_consistency;
+	node->serve.read_repair = config->cluster_read_repair_enabled;
+	node->serve.read_level = (uint8_t)compose_read_level(config);
 	node->serve.resp_port = config->resp_enabled ? (uint16_t)config->resp_port : 0;
 	node->serve.memcached_port = config->memcached_tcp ? (uint16_t)config->memcached_port : 0;
 	node->serve.process_id = (uint64_t)getpid();

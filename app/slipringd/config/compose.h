@@ -13,6 +13,13 @@
 #include "slipringd/config/config.h"
 #include "slipringd/node.h"
 
+/* For struct serve_config: quorum is what reads are without a level. */
+static inline enum level
+compose_read_level(const struct config *config)
+{
+	return config->cluster_read_consistency == LEVEL_QUORUM ? LEVEL_DEFAULT : (enum level)config->cluster_read_consistency;
+}
+
 /* Errors name the key to change, or say what to run. */
 enum status compose_node(const struct config *config, const struct io_profile *profile,
     struct node_config *node, struct error *error) MUST_USE;

@@ -113,7 +113,7 @@ compose_figures(const struct config *config, struct cluster_config *cluster)
 	cluster->workers = (uint8_t)config->workers;
 	cluster->replication = (uint8_t)config->cluster_replication_factor;
 	cluster->witness = config->cluster_witness;
-	cluster->copies = cluster->replication > 1 || cluster->witness;
+	cluster->copies = true; /* with one owner a slot while slots move */
 	cluster->lease_ns = config->cluster_lease_time;
 	cluster->phi_threshold = config->cluster_phi_threshold;
 	cluster->dead_node_removal_enabled = config->cluster_dead_node_removal_enabled;

@@ -287,9 +287,9 @@ verify_cluster(const struct verify *verify)
 	verify_gateway(verify);
 	verify_routes(verify);
 	verify_ipv6(verify);
-	if (config->cluster_read_repair_enabled)
-		complain(verify, CONFIG_cluster_read_repair_enabled, "there is no read repair in this release: a key's data has "
-		    "one owner; leave it false");
+	if (config->cluster_read_repair_enabled && config->cluster_replication_factor < 2)
+		complain(verify, CONFIG_cluster_read_repair_enabled, "keys are on one node each (cluster.replication_factor: 1), so no other has what one "
+		    "has given up; set 2 or more, or leave it false");
 	if (!config->cluster_enabled)
 		return;
 	if (!*config->cluster_key_file && !config->cluster_insecure)

@@ -189,11 +189,27 @@ tell_absent(struct calls *calls, struct now now, const struct cluster *cluster)
 	calls->tell_ns = now.mono_ns + NS_PER_SEC;
 }
 
+/* Keys that reads did not find, as they may have been evicted here: replicas are asked, and the reads go on afterwards. */
+static ON_CORE bool
+ask_replicas(struct calls *calls, struct now now)
+{
+	struct forward_wanted wanted;
+	bool any = false;
+	uint64_t tag;
+
+	for (; forward_want(&calls->forward, now, &wanted); any = true)
+		if (!copies_want(calls->copies, now, wanted.key, wanted.tag))
+			forward_had(&calls->forward, wanted.tag);
+	for (; copies_had(calls->copies, &tag); any = true)
+		forward_had(&calls->forward, tag);
+	return any;
+}
+
 bool
 calls_send(struct calls *calls, struct now now, struct cluster *cluster)
 {
 	struct mail *mail;
-	bool ran, any = false;
+	bool ran, any = ask_replicas(calls, now);
 
 	forward_tick(&calls->forward, now);
 	tell_absent(calls, now, cluster);

@@ -7,9 +7,9 @@
 enum copied
 copied_of(const struct cluster_view *cluster)
 {
-	if (cluster->copied)
-		return COPIED_KEPT;
-	return cluster->replication_factor >= 2 ? COPIED_WAITING : COPIED_NONE;
+	if (cluster->replication_factor < 2)
+		return COPIED_NONE; /* while slots move there are some */
+	return cluster->copied ? COPIED_KEPT : COPIED_WAITING;
 }
 
 const char *
@@ -133,5 +133,5 @@ copied_advice(const struct cluster_view *cluster, const struct copies_census *ce
 	text[0] = '\0';
 	if (copied_of(cluster) == COPIED_WAITING)
 		return advise_waiting(cluster, text);
-	return cluster->copied && (census->scant > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
+	return copied_of(cluster) == COPIED_KEPT && (census->scant > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
 }

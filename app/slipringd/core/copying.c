@@ -84,24 +84,6 @@ report(struct core *core)
 	core->reported_epoch = core->copies.epoch;
 }
 
-/* This node is to stop: it says so, and waits until it leads nothing any more and has told the new leaders what it knows. */
-static ON_CORE void
-halt(struct core *core)
-{
-	struct copies *copies = &core->copies;
-	uint8_t halt = atomic_load_explicit(&core->halt, memory_order_relaxed);
-
-	if (halt == HALT_WANTED) {
-		halt = copies->ring && copies->copied && copies->named ? HALT_UNDER_WAY : HALT_ALONE;
-		copies->reports_due = true;
-	} else if (halt == HALT_UNDER_WAY && copies_is_idle(copies)) {
-		halt = HALT_DONE;
-	} else {
-		return;
-	}
-	atomic_store(&core->halt, halt);
-}
-
 /* A new leader need not wait for those who died long enough ago. */
 static ON_CORE void
 look_for_quiet(struct core *core)
@@ -123,7 +105,7 @@ core_copying_round(struct core *core)
 	bool any = false;
 
 	atomic_store_explicit(&core->lease_ns, cluster_lease_ns(&core->cluster), memory_order_relaxed);
-	halt(core);
+	core_halt_round(core);
 	if (!copies->ring)
 		return false;
 	look_for_quiet(core);

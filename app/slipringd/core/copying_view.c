@@ -78,6 +78,21 @@ tell_state(struct core *core, const struct cluster_view *cluster)
 	told->news = news;
 }
 
+/* Owners change, and the new ones are filled first. */
+static void
+tell_moves(struct core *core)
+{
+	uint32_t moving = core->window.view.census.moving;
+
+	if ((moving > 0) == core->copying_told.moving)
+		return;
+	core->copying_told.moving = moving > 0;
+	if (moving > 0)
+		log_info("cluster: %u slots go to other nodes. Their former owners keep them until the new ones have all keys", moving);
+	else
+		log_info("cluster: all slots are with their new owners");
+}
+
 static void
 tell_emptied(struct core *core, const struct cluster_view *cluster)
 {
@@ -87,6 +102,18 @@ tell_emptied(struct core *core, const struct cluster_view *cluster)
 		return;
 	core->copying_told.emptied = cluster->slots_emptied;
 	log_warn("copies: %llu slots are empty now: all nodes that had their keys have died or restarted", (unsigned long long)emptied);
+}
+
+static void
+tell_differences(struct core *core, const struct copies_view *copies)
+{
+	uint64_t count = copies->counters.differences - core->copying_told.differences;
+
+	if (count == 0)
+		return;
+	core->copying_told.differences = copies->counters.differences;
+	log_warn("copies: replicas had something else than this node under %llu keys, which were sent again. This should not happen: please report it",
+	    (unsigned long long)count);
 }
 
 static const char *
@@ -107,8 +134,8 @@ tell_filled(struct core *core, const struct copies_view *copies)
 		const struct copies_replica *replica = &copies->replicas[i];
 
 		if (replica->last.number > 0 && replica->last.begun_ns + replica->last.took_ns > core->copying_told.filled_ns)
-			log_limited(&limit, LOG_LEVEL_INFO, "copies: %s has the keys of %u slots from this node: %.1f MB in %.1f s", name_of(core, replica->id),
-			    replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
+			log_limited(&limit, LOG_LEVEL_INFO, "copies: %s has %s of %u slots from this node: %.1f MB in %.2f s", name_of(core, replica->id),
+			    replica->last.little ? "what it missed" : "the keys", replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
 	}
 	core->copying_told.filled = copies->counters.filled;
 	core->copying_told.filled_ns = core->now.mono_ns;
@@ -144,7 +171,7 @@ name_missing(const struct serve_ring *ring, char *text, size_t size)
 	size_t len = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned n = 0; slot_set_has(&ring->scant, (uint16_t)slot) && n < table->owner_count; n++)
+		for (unsigned n = 0; slot_set_has(&ring->scant, (uint16_t)slot) && n < ring_places(table, slot); n++)
 			missing[ring_owner(table, (uint16_t)slot, n)] |= !ring_has_all(table, (uint16_t)slot, n);
 	text[0] = '\0';
 	for (uint32_t i = 0; i < ring->snapshot.topology.count && len < size; i++)
@@ -178,7 +205,9 @@ core_copying_tell(struct core *core)
 	const struct core_view *view = &core->window.view;
 
 	tell_state(core, &view->cluster);
+	tell_moves(core);
 	tell_emptied(core, &view->cluster);
+	tell_differences(core, &view->copies);
 	tell_filled(core, &view->copies);
 	tell_leases(core, &view->cluster);
 	tell_refused(core);

@@ -19,18 +19,6 @@ enum {
 
 /* --- the loop ------------------------------------------------------------------------------ */
 
-/* Nobody is left to take its slots. */
-static bool
-is_alone(const struct core *core)
-{
-	const struct members *members = &core->cluster.members;
-
-	for (uint16_t i = 0; i < members->count; i++)
-		if (members_at(members, i) != core->cluster.self && member_live(members_at(members, i)) && !member_is_witness(members_at(members, i)))
-			return false;
-	return true;
-}
-
 static ON_CORE bool
 commands(struct core *core)
 {
@@ -38,7 +26,9 @@ commands(struct core *core)
 	bool any = false;
 
 	while (core_view_command(core, &command)) {
-		if (command.kind == CLUSTER_LEAVE && is_alone(core))
+		if (command.order != CORE_STEP)
+			core->copies.paused = command.order == CORE_PAUSE;
+		else if (command.kind == CLUSTER_LEAVE && core_halt_is_alone(core))
 			core->over = true;
 		else
 			core_step(core, &(struct cluster_event){ .kind = command.kind, .from = command.address, .id = command.id });
@@ -74,9 +64,11 @@ round_of(struct core *core)
 	counter_add(core->counters, COUNTER_CORE_ROUNDS, 1);
 	busy = core_receive(core);
 	busy |= commands(core);
+	core_settings_take(core);
 	calls_receive(core->calls, core->now);
 	busy |= calls_send(core->calls, core->now, &core->cluster);
 	busy |= core_copying_round(core);
+	busy |= core_watching_round(core);
 	busy |= due(core);
 	core_net_tick(core);
 	core_net_lives(core);
@@ -107,6 +99,7 @@ wait_of(struct core *core)
 	uint64_t wait_us;
 
 	deadline = earlier(deadline, copies_deadline(&core->copies, core->now));
+	deadline = earlier(deadline, watch_deadline(&core->watch, core->now));
 	if (may_step(core))
 		deadline = earlier(deadline, cluster_deadline(&core->cluster));
 	io_now(&core->now);
@@ -187,6 +180,8 @@ init(struct core *core, struct error *error)
 		goto no_cluster;
 	if (!core_copying_init(core))
 		goto no_copies;
+	if (!core_watching_init(core))
+		goto no_calls;
 	core->calls = calls_create(core->cluster.self->id, config->boot, config->workers, core->mailbox, error);
 	if (!core->calls)
 		goto no_calls;
@@ -196,6 +191,7 @@ init(struct core *core, struct error *error)
 	return true;
 
 no_calls:
+	watch_deinit(&core->watch);
 	copies_deinit(&core->copies);
 no_copies:
 	cluster_deinit(&core->cluster);
@@ -276,58 +272,6 @@ core_connect_host(struct core *core, const struct calls_host *host)
 	calls_connect_host(core->calls, host);
 }
 
-static bool
-has_handed_over(const struct core *core)
-{
-	return atomic_load(&core->halt) >= HALT_DONE;
-}
-
-static bool
-has_left(const struct core *core)
-{
-	return core_phase(core) >= CORE_LEFT;
-}
-
-/* Waits for the core, as long as a node may take to leave. */
-static void
-await(const struct core *core, bool (*is_over)(const struct core *core), const atomic_bool *hurry)
-{
-	const struct timespec step = { 0, 5 * 1000 * 1000 };
-	uint64_t bound_ns = core->config.cluster.leave_ns + NS_PER_SEC;
-
-	for (uint64_t ns = 0; ns < bound_ns && !is_over(core) && !atomic_load(hurry); ns += (uint64_t)step.tv_nsec)
-		nanosleep(&step, NULL);
-}
-
-/* Waits until others lead what this node leads. False: nobody else has copies. */
-static bool
-hand_over(struct core *core, const atomic_bool *hurry)
-{
-	uint8_t halt;
-
-	atomic_store(&core->halt, HALT_WANTED);
-	mailbox_kick(peer_io_bell(core->io));
-	await(core, has_handed_over, hurry);
-	halt = atomic_load(&core->halt);
-	if (halt == HALT_ALONE)
-		return false;
-	if (halt == HALT_DONE)
-		log_info("cluster %s: other nodes have taken over", core->config.cluster.name);
-	else
-		log_warn("cluster %s: stopped before other nodes had taken over; what only this node had is lost", core->config.cluster.name);
-	return true;
-}
-
-void
-core_leave(struct core *core, const atomic_bool *hurry)
-{
-	if (!core->started || (core_phase(core) == CORE_MEMBER && hand_over(core, hurry)) ||
-	    !core_command(core, &(struct core_command){ .kind = CLUSTER_LEAVE }))
-		return;
-	await(core, has_left, hurry);
-	log_info("cluster %s: %s", core->config.cluster.name, core_phase(core) == CORE_LEFT ? "left" : "gone without goodbye");
-}
-
 void
 core_stop(struct core *core)
 {
@@ -347,9 +291,11 @@ core_destroy(struct core *core)
 {
 	if (!core)
 		return;
+	core_settings_deinit(core);
 	core_view_deinit(core);
 	core_ring_deinit(core);
 	calls_destroy(core->calls);
+	watch_deinit(&core->watch);
 	copies_deinit(&core->copies);
 	cluster_deinit(&core->cluster);
 	mailbox_destroy(core->mailbox);

@@ -21,6 +21,7 @@ struct core_config {
 	char seed_hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE]; /* names of cluster.seeds; "": given by address */
 	char seed_ids[RESOLVER_NAMES_MAX][PEER_ID_MAX + 1]; /* node ids expected there; "": any */
 	struct store *store;           /* whose slots come and go */
+	struct relays *relays;         /* of the workers; NULL: no client caches */
 	uint16_t port;                 /* UDP port of the peers */
 	enum level write_level;        /* of writes that name none; LEVEL_DEFAULT: by the replication factor (serve/level.h) */
 	uint16_t boot;                 /* boot id that clients know */
@@ -51,11 +52,25 @@ const struct replica_reads *core_replica(const struct core *core);
 void core_connect(struct core *core, struct mailbox *const mailboxes[MAIL_HOMES]) ON_MAIN;
 /* on_worker: who runs other nodes' mails for worker 0 in the core's round. Before core_start. */
 void core_connect_host(struct core *core, const struct calls_host *host) ON_MAIN;
-/* Tells the others that this node leaves, and waits until they know: at most cluster.leave_ns and a second, or until `hurry` is true. */
+/*
+ * Has others take this node's slots, or lead them, and waits until they do: at most cluster.leave_ns and a second, or until `hurry` is true. Afterwards the node
+ * is a member still, and forwards what clients ask it.
+ */
+void core_hand_over(struct core *core, const atomic_bool *hurry) ON_MAIN;
+/* Then tells them that it leaves, if it is not to come back to its slots; with the same bounds. */
 void core_leave(struct core *core, const atomic_bool *hurry) ON_MAIN;
 void core_stop(struct core *core) ON_MAIN; /* ends the thread; rounds do nothing from now on */
 /* The workers have stopped. NULL is nothing. */
 void core_destroy(struct core *core) ON_MAIN;
+
+/* Settings that may change while the node runs. */
+struct core_settings {
+	uint8_t keys[ENVELOPE_KEYS_MAX][AEAD_CLUSTER_KEY_LEN];
+	uint8_t key_count; /* 0: those in use stay */
+	enum level write_level;
+};
+/* The core goes over to them within a tenth of a second. Any thread. False: no memory, nothing changes. */
+bool core_set(struct core *core, const struct core_settings *settings);
 
 /* Any thread. */
 enum core_phase core_phase(const struct core *core);

@@ -190,7 +190,7 @@ ring_make(struct core *core, const struct serve_ring *before, struct serve_ring 
 static bool
 is_same(const struct serve_ring *a, const struct serve_ring *b)
 {
-	return a && a->epoch == b->epoch && a->snapshot.exact == b->snapshot.exact && a->topology_len == b->topology_len &&
+	return a && a->epoch == b->epoch && a->snapshot.exact == b->snapshot.exact && a->topology_len == b->topology_len && a->write_level == b->write_level &&
 	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0;
 }
 
@@ -204,6 +204,7 @@ publish(struct core *core, int32_t position)
 	core->tables[position].used = true;
 	core->in_force = position;
 	calls_ring(core->calls, core->now, core->tables[position].ring);
+	watch_ring(&core->watch, &core->tables[position].ring->snapshot.topology);
 	if (former >= 0)
 		core->tables[former].stamp = reclaim_stamp();
 }

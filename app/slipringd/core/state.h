@@ -3,7 +3,8 @@
  *
  * Parts: core.c (thread and loop), receive.c (packets in), step.c (what the cluster wants done), net.c (packets out,
  *   neighbours), ring.c (tables for the workers), text.c (what Redis clients are told of them), view.c (what other threads see),
- *   copying.c (copies of slots), copying_view.c (what is told of them), floor.c (the epoch on disk).
+ *   copying.c (copies of slots), copying_view.c (what is told of them), watching.c (keys that clients cache),
+ *   floor.c (the epoch on disk), halt.c (before the node stops), settings.c (what changes without a restart).
  * Threads: the core's own, but for what view.c guards with `mutex` and the atomics.
  */
 #ifndef SLIPRINGD_CORE_STATE_H
@@ -13,6 +14,7 @@
 #include <stdatomic.h>
 
 #include "copies/copies.h"
+#include "forward/watch.h"
 #include "net/neighbour.h"
 #include "serve/serve.h"
 #include "slipringd/core/calls.h"
@@ -26,8 +28,8 @@ enum {
 	CORE_BURST = 32,
 };
 
-/* A node with copies stops: others lead its slots before it is gone, and it stays their owner. */
-enum core_halt { HALT_NONE = 0, HALT_WANTED, HALT_UNDER_WAY, HALT_DONE, HALT_ALONE /* nobody else has copies */ };
+/* A node that stops. With copies others lead its slots before it is gone, and it stays their owner; else they get its slots. */
+enum core_halt { HALT_NONE = 0, HALT_WANTED, HALT_UNDER_WAY, HALT_DRAINS, HALT_DONE, HALT_DRAINED, HALT_ALONE /* there is nobody else */ };
 
 struct core_table {
 	struct serve_ring *ring;
@@ -53,8 +55,9 @@ struct core_copying_told {
 	enum core_copying_news news;
 	uint64_t since_ns; /* it was so until then */
 	uint64_t due_ns;   /* lines so far are paid for until then */
-	uint64_t emptied, leases, filled, filled_ns;
+	uint64_t emptied, differences, leases, filled, filled_ns;
 	bool strict;       /* writes are refused in some slots */
+	bool moving;       /* slots go from one node to another */
 };
 
 struct core {
@@ -72,6 +75,7 @@ struct core {
 	struct neighbours neighbours;
 	struct calls *calls;
 	struct copies copies;
+	struct watch watch;
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of the workers */
 	uint64_t own_published; /* copies.own_changes, as workers know them */
 	uint64_t reported_epoch;
@@ -98,7 +102,9 @@ struct core {
 	_Atomic uint32_t phase; /* enum core_phase */
 	_Atomic uint32_t absent; /* bit i: no live member is at seed i's address */
 	atomic_bool stop;
+	atomic_bool keeps;     /* cluster_keeps() */
 	_Atomic uint8_t halt;  /* enum core_halt: main asks, the core answers */
+	struct core_settings *_Atomic settings; /* new ones, for the core to take; NULL: none */
 };
 
 /* Each of these files calls only those below it: core.c, receive.c, step.c, net.c. */
@@ -144,6 +150,24 @@ void core_copying_settled(struct core *core) ON_CORE;
 bool core_copying_action(struct core *core, const struct cluster_action *action) ON_CORE;
 /* Whether there was anything to post, to mail or to commit. */
 bool core_copying_round(struct core *core) ON_CORE;
+
+/* watching.c */
+bool core_watching_init(struct core *core);
+/* True: the action was about keys that clients cache, and nothing else. */
+bool core_watching_action(struct core *core, const struct cluster_action *action) ON_CORE;
+/* Whether there was anything to post. */
+bool core_watching_round(struct core *core) ON_CORE;
+
+/* halt.c */
+/* Whether no other node is left to take its slots. */
+bool core_halt_is_alone(const struct core *core);
+/* When main has asked for it, has others lead this node's slots or own them, and says when they do. */
+void core_halt_round(struct core *core) ON_CORE;
+
+/* settings.c */
+/* Takes new settings, if there are any. */
+void core_settings_take(struct core *core) ON_CORE;
+void core_settings_deinit(struct core *core);
 
 /* copying_view.c */
 void core_copying_view(const struct core *core, struct core_view *view) ON_CORE;

@@ -44,7 +44,7 @@ core_outcome(struct core *core)
 		case CLUSTER_LOST:
 			break;
 		}
-		if (!core_copying_action(core, action))
+		if (!core_watching_action(core, action) && !core_copying_action(core, action))
 			calls_action(core->calls, core->now, action);
 	}
 }

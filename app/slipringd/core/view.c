@@ -152,6 +152,8 @@ counters_copy(struct core *core)
 		{ COUNTER_COPIES_DROPPED, copies->dropped }, { COUNTER_COPIES_MALFORMED, copies->malformed },
 		{ COUNTER_COPIES_TAKEOVERS, copies->takeovers }, { COUNTER_COPIES_FILLS, copies->fills },
 		{ COUNTER_COPIES_FILLED, copies->filled }, { COUNTER_COPIES_FILLS_BROKEN, copies->fills_broken },
+		{ COUNTER_COPIES_FILLED_MISSED, copies->fills_little }, { COUNTER_COPIES_COMPARED, copies->compared },
+		{ COUNTER_COPIES_DIFFERENCES, copies->differences },
 	};
 
 	for (size_t i = 0; i < sizeof figures / sizeof figures[0]; i++)
@@ -187,6 +189,7 @@ core_view_tick(struct core *core)
 		return;
 	counters_copy(core);
 	atomic_store_explicit(&core->phase, phase_of(core), memory_order_relaxed);
+	atomic_store_explicit(&core->keeps, cluster_keeps(&core->cluster), memory_order_relaxed);
 	atomic_store_explicit(&core->absent, core->resolver ? seeds_absent(&core->cluster) : 0, memory_order_relaxed);
 	if (phase_of(core) == CORE_JOINING)
 		news_tell_joining(&core->cluster, core->config.seed_hosts, &core->told_ns);

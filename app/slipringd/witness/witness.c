@@ -36,6 +36,7 @@ struct witness {
 	struct cluster_actions actions;
 	struct now now;
 	struct resolver *resolver; /* NULL: no seed was given by name */
+	struct reload *reload;
 	int packets, signals;      /* descriptors */
 	int moved[2];              /* a pipe from the resolver's thread: struct moved */
 	uint64_t floor;            /* on disk */
@@ -158,6 +159,26 @@ read_moved(struct witness *w)
 		step(w, &(struct cluster_event){ .kind = CLUSTER_SEED, .id = moved.seed, .from = moved.address });
 }
 
+/* In the middle of reload_run(). */
+static void
+take_keys(void *context, const struct core_settings *settings)
+{
+	struct witness *w = context;
+
+	if (settings->key_count > 0)
+		envelope_rekey(&w->cluster.envelope, settings->keys, settings->key_count);
+}
+
+static void
+read_settings(struct witness *w)
+{
+	static struct config_changes changes;
+	static struct problems problems;
+
+	log_reopen();
+	reload_run(w->reload, &changes, &problems);
+}
+
 /* A second wish to stop is one not to wait. */
 static void
 read_signal(struct witness *w)
@@ -167,7 +188,7 @@ read_signal(struct witness *w)
 	if (read(w->signals, &signal, sizeof signal) != sizeof signal)
 		return;
 	if (signal.ssi_signo == SIGHUP) {
-		log_reopen();
+		read_settings(w);
 	} else if (signal.ssi_signo == SIGUSR1 && !w->leaving) {
 		log_info("leaving cluster %s for good", w->config.cluster.name);
 		w->leaving = true;
@@ -300,7 +321,7 @@ start(struct witness *w, const struct config *config, struct error *error)
 }
 
 enum status
-witness_run(const struct config *config, bool *refused, struct error *error)
+witness_run(const struct config *config, struct reload *reload, bool *refused, struct error *error)
 {
 	static struct witness w; /* too large for a stack */
 	char address[NEWS_ADDRESS_SIZE];
@@ -308,6 +329,10 @@ witness_run(const struct config *config, bool *refused, struct error *error)
 	log_info("slipringd %s starting as a witness%s%s", SLIPRING_VERSION, *config->file ? ", configuration " : "", config->file);
 	if (start(&w, config, error) != STATUS_OK)
 		return error->status; /* the process ends, and with it whatever was taken */
+	w.reload = reload;
+	w.reload->rekey = take_keys;
+	w.reload->context = &w;
+	reload_init(w.reload, config, NULL, NULL);
 	news_address(&w.config.cluster.address, address);
 	log_info("ready: witness of cluster %s, at %s", w.config.cluster.name, address);
 	notify_send("READY=1\nSTATUS=joining cluster %s", w.config.cluster.name);

@@ -11,12 +11,13 @@
 #define SLIPRINGD_WITNESS_WITNESS_H
 
 #include "base/roles.h"
-#include "slipringd/config/config.h"
+#include "slipringd/reload.h"
 
 /*
  * Runs until a signal ends it; supervise_block_signals() was called. SIGTERM and SIGINT: it stops, and the cluster waits for its return. SIGUSR1: it leaves the
- * cluster for good first. SIGHUP: the log is opened anew. *refused: another process has its node id, or the cluster is full.
+ * cluster for good first. SIGHUP: the log is opened anew, and the configuration is read again by `reload`, which is initialized here. *refused: another process has its
+ * node id, or the cluster is full.
  */
-enum status witness_run(const struct config *config, bool *refused, struct error *error) MUST_USE ON_MAIN;
+enum status witness_run(const struct config *config, struct reload *reload, bool *refused, struct error *error) MUST_USE ON_MAIN;
 
 #endif

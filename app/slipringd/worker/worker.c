@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "net/frag.h"
 #include "serve/copy.h"
+#include "serve/timing.h"
 #include "slipringd/worker/stray.h"
 #include "store/reclaim.h"
 
@@ -17,6 +18,7 @@ enum {
 	TICK_STEPS_BUSY = 4,
 	TICK_STEPS_IDLE = 64,
 	ROUNDS_AFTER_SLEEP = 64,
+	WATCHING_SLEEP_US = 1000, /* clients are told so late that another worker has changed what they have cached */
 	GUEST_ROUNDS = 4, /* a busy worker's, to one of its guest's */
 };
 
@@ -179,12 +181,22 @@ peers_in(struct worker *w)
 	return n;
 }
 
+/* The node stops. */
+static ON_WORKER void
+close_connections(struct worker *w, enum tcp_stopping how)
+{
+	uint32_t left = tcp_stop(w->tcp, w->burst.now.mono_ns, how);
+
+	atomic_store_explicit(&w->closed, (uint64_t)how << 32 | left, memory_order_relaxed);
+}
+
 /* Connections that have something for the application: their turns join the burst. */
 static ON_WORKER uint32_t
 streams_in(struct worker *w)
 {
 	struct burst *b = &w->burst;
 	uint64_t now_ns = b->now.mono_ns;
+	uint32_t closing;
 
 	if (!w->tcp)
 		return 0;
@@ -197,6 +209,9 @@ streams_in(struct worker *w)
 	for (uint32_t i = 0; i < b->resumed_count; i++)
 		tcp_resume(w->tcp, b->resumed[i]);
 	b->resumed_count = 0;
+	closing = atomic_load_explicit(&w->closing, memory_order_relaxed);
+	if (__builtin_expect(closing != TCP_SERVING, 0))
+		close_connections(w, (enum tcp_stopping)closing);
 	b->turns = w->turns;
 	b->turn_count = tcp_turns(w->tcp, now_ns, w->turns, WORKER_TURNS_MAX);
 	return b->turn_count;
@@ -235,6 +250,17 @@ note_ran(struct worker *w)
 	w->burst.ran_ns = now.mono_ns;
 }
 
+static ON_WORKER void
+note_answered(struct worker *w)
+{
+	struct now now;
+
+	if (__builtin_expect(w->burst.timed_count == 0, 1))
+		return;
+	io_now(&now);
+	timing_count(&w->burst, now.mono_ns, w->counters);
+}
+
 /* One round: each stage takes the whole burst. */
 static ON_WORKER enum round
 worker_poll(struct worker *w)
@@ -265,6 +291,7 @@ worker_poll(struct worker *w)
 	transmit(w, frames);
 	mailbox_post(w, true);
 	wake_core(w);
+	note_answered(w);
 	w->unfinished = serve_tick(w->serve, &b->now, frames ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
 	reclaim_quiescent();
 	if (peers)
@@ -324,6 +351,7 @@ worker_run(void *worker, struct now now, struct mail *const *mails, uint32_t n)
 	} else {
 		take_back(&b->spares, used);
 	}
+	note_answered(w);
 }
 
 /* A round that found work: what came in it waited no longer than it took. */
@@ -362,13 +390,16 @@ stay_awake(struct worker *w)
 }
 
 /* Until a connection's timer is due, at most as long as may be slept. */
-static uint32_t
+static ON_WORKER uint32_t
 sleep_us(const struct worker *w)
 {
 	uint64_t deadline = w->tcp ? tcp_deadline(w->tcp) : UINT64_MAX, now = w->burst.now.mono_ns;
 	uint64_t left = deadline <= now ? 0 : (deadline - now + NS_PER_US - 1) / NS_PER_US;
+	uint64_t most = w->config.idle_sleep_ms * 1000ull;
 
-	return (uint32_t)(left < w->config.idle_sleep_ms * 1000ull ? left : w->config.idle_sleep_ms * 1000ull);
+	if (most > WATCHING_SLEEP_US && serve_is_watching(w->serve))
+		most = WATCHING_SLEEP_US;
+	return (uint32_t)(left < most ? left : most);
 }
 
 /*
@@ -546,4 +577,18 @@ worker_stop(struct worker *w)
 {
 	atomic_store_explicit(&w->stop, true, memory_order_relaxed);
 	mailbox_kick(w->mailbox);
+}
+
+bool
+worker_close(struct worker *w, enum tcp_stopping how, uint32_t *left)
+{
+	uint64_t closed = atomic_load_explicit(&w->closed, memory_order_relaxed);
+
+	*left = 0;
+	if (!w->tcp)
+		return true;
+	atomic_store_explicit(&w->closing, how, memory_order_relaxed);
+	mailbox_kick(w->mailbox); /* it may sleep, and is to look again */
+	*left = (uint32_t)closed;
+	return closed >> 32 == how;
 }

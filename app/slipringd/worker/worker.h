@@ -85,6 +85,9 @@ struct worker {
 	struct counters *counters;
 	/* written by the main thread */
 	atomic_bool stop;
+	_Atomic uint32_t closing;    /* enum tcp_stopping: what becomes of its connections */
+	/* written by the worker for the main thread */
+	_Atomic uint64_t closed;     /* what `closing` was when it last looked << 32 | connections left then */
 };
 
 /* counters: of all workers, indexed; the worker writes its own. */
@@ -101,5 +104,10 @@ void worker_connect_guest(struct worker *worker, const struct worker_guest *gues
 void worker_destroy(struct worker *worker) ON_MAIN;
 int worker_main(void *worker); /* returns 0 after worker_stop */
 void worker_stop(struct worker *worker);
+/*
+ * A node that stops ends its connections first: tcp_stop(), round by round. Any thread. False: the worker has not looked at them since; else *left
+ * is how many are left.
+ */
+bool worker_close(struct worker *worker, enum tcp_stopping how, uint32_t *left);
 
 #endif

@@ -58,6 +58,7 @@ add(struct parser *p, enum op op)
 	*request = (struct request){
 		.op = (uint8_t)op, .verb = p->header.wire_opcode, .index = (uint8_t)p->count, .length = p->header.opaque,
 		.text_at = p->at, .key = op_has_key(op) ? p->key : view_of(NULL, 0),
+		.flags = op == OP_GET || op == OP_GAT || op == OP_TOUCH ? REQUEST_MEMCACHED : 0,
 	};
 	p->count++;
 	return request;
@@ -147,6 +148,7 @@ parse_store(struct parser *p)
 
 	if (p->value_len > VALUE_LEN_MAX) {
 		skip_value(p);
+		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
 		/* A set leaves no stale value behind. */
 		add(p, h->opcode == BINARY_SET ? OP_DELETE : OP_NONE)->local = BINARY_TOO_LARGE;
 		return true;

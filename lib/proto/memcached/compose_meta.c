@@ -41,12 +41,14 @@ put_ttl(struct memcached_composer *c, uint64_t expiry_ms)
 		put_flag(c, 't', (left + MS_PER_SEC - 1) / MS_PER_SEC);
 }
 
-/* Seconds since it was stored, counted or touched: reads leave no time behind. Versions are times. */
+/* Seconds since it was last used. Nodes of earlier releases do not tell; versions are times. */
 static uint64_t
 age_of(const struct memcached_composer *c, const struct response *response)
 {
 	uint64_t stored_ms = version_wall_ms(response->version);
 
+	if (response->offset > 0)
+		return response->offset - 1;
 	return c->now->wall_ms > stored_ms ? (c->now->wall_ms - stored_ms) / MS_PER_SEC : 0;
 }
 
@@ -130,7 +132,8 @@ void
 memcached_composer_meta_get(struct memcached_composer *c, const struct request *request,
     const struct response *response)
 {
-	bool value = !(request->flags & REQUEST_NO_VALUE);
+	/* With C the client says which value it has already. */
+	bool value = !(request->flags & REQUEST_NO_VALUE) && !(response->status == OP_STATUS_OK && request->version == response->version);
 
 	if (response->status == OP_STATUS_NOT_FOUND) {
 		if (request->verb & VERB_QUIET)
@@ -155,11 +158,18 @@ memcached_composer_meta_get(struct memcached_composer *c, const struct request *
 	}
 }
 
+/* The CAS value of what a write has stored. */
+static uint64_t
+cas_stored(const struct request *request, const struct response *response)
+{
+	return request_new_cas(request) ? request_new_cas(request) : response->version;
+}
+
 /* HD, EX, NF or NS: quiet hides HD only. ms returns the CAS value, c0 when nothing was stored. */
 void
 memcached_composer_meta_status(struct memcached_composer *c, const struct request *request, const struct response *response)
 {
-	struct response stored = { .version = 0 };
+	struct response stored = { .total_len = request->value.len };
 	const char *code;
 
 	switch (memcached_composer_line_of(request, response->status, LINE_STORED)) {
@@ -174,10 +184,11 @@ memcached_composer_meta_status(struct memcached_composer *c, const struct reques
 	if (response->status == OP_STATUS_OK) {
 		if (request->verb & VERB_QUIET)
 			return;
-		stored.version = response->version;
+		stored.version = cas_stored(request, response);
+		stored.total_len = request->op == OP_SET ? request->value.len : response->total_len;
 	}
 	memcached_stream_text(&c->stream, code);
-	put_flags(c, request, &stored, (request->verb & VERB_MASK) == VERB_META_SET ? "c" : "");
+	put_flags(c, request, &stored, (request->verb & VERB_MASK) == VERB_META_SET ? "cs" : "");
 	memcached_composer_crlf(c);
 }
 
@@ -193,7 +204,7 @@ put_count(struct memcached_composer *c, const struct request *request, const str
 	memcached_stream_text(&c->stream, value ? "VA " : "HD");
 	if (value)
 		memcached_stream_number(&c->stream, digits);
-	put_flags(c, request, response, "tc");
+	put_flags(c, request, &(struct response){ .version = cas_stored(request, response), .expiry_ms = response->expiry_ms }, "tc");
 	memcached_composer_crlf(c);
 	if (value) {
 		memcached_stream_number(&c->stream, response->number);
@@ -201,13 +212,12 @@ put_count(struct memcached_composer *c, const struct request *request, const str
 	}
 }
 
-/* ma: quiet hides a number that was there before, not one that was made. */
 void
 memcached_composer_meta_count(struct memcached_composer *c, const struct request *request,
     const struct response *response)
 {
 	if (response->status == OP_STATUS_OK) {
-		if (!(request->verb & VERB_QUIET) || (response->state & RESPONSE_MADE))
+		if (!(request->verb & VERB_QUIET))
 			put_count(c, request, response);
 	} else if (response->status == OP_STATUS_NOT_FOUND || response->status == OP_STATUS_EXISTS) {
 		memcached_stream_text(&c->stream, response->status == OP_STATUS_EXISTS ? "EX" : "NF");

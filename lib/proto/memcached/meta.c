@@ -4,11 +4,11 @@ enum { META_TOKENS_MAX = 19, META_OPAQUE_LEN_MAX = 32 };
 
 struct flags {
 	bool quiet, value, has_ttl, has_cas, no_bump, stale, opaque_too_long, binary;
-	bool vivify, recache;
+	bool vivify, recache, empty, size;
 	bool vivify_last; /* N stands behind T, and so has the last word on an item made here */
 	uint8_t mode;
 	uint32_t client_flags;
-	uint64_t expiry_ms, vivify_ms, recache_ms, cas, initial, delta;
+	uint64_t expiry_ms, vivify_ms, recache_ms, cas, new_cas, initial, delta;
 	enum memcached_line error; /* something wrong that does not end the scan */
 };
 
@@ -55,6 +55,7 @@ scan_argument(struct view token, const struct now *now, struct flags *flags)
 			flags->error = LINE_BAD_FORMAT;
 		break;
 	case 'C': flags->has_cas = argument_u64(token, flags, LINE_META_BAD_TOKEN, &flags->cas); break;
+	case 'E': argument_u64(token, flags, LINE_META_BAD_TOKEN, &flags->new_cas); break;
 	case 'M':
 		if (argument.len == 1)
 			flags->mode = argument.data[0];
@@ -72,9 +73,11 @@ static bool
 scan_flag(struct view token, const struct now *now, struct flags *flags)
 {
 	switch (token.data[0]) {
-	case 'k': case 's': case 't': case 'c': case 'f': case 'h': case 'l': case 'P': case 'L':
+	case 'k': case 't': case 'c': case 'f': case 'h': case 'l': case 'P': case 'L':
 		break;
 	case 'b': flags->binary = true; break;
+	case 's': flags->size = true; break;
+	case 'x': flags->empty = true; break;
 	case 'v': flags->value = true; break;
 	case 'q': flags->quiet = true; break;
 	case 'u': flags->no_bump = true; break;
@@ -137,13 +140,15 @@ quiet_verb(const struct flags *flags, enum memcached_verb verb)
 static void
 get_options(struct request *request, const struct flags *flags)
 {
-	request->flags = (uint16_t)(REQUEST_STATE | (flags->value ? 0 : REQUEST_NO_VALUE) |
+	request->flags = (uint16_t)(REQUEST_STATE | REQUEST_MEMCACHED | (flags->value ? 0 : REQUEST_NO_VALUE) |
 	    (flags->no_bump ? REQUEST_NO_BUMP : 0));
 	request->expiry_ms = flags->expiry_ms;
 	request->initial = flags->has_ttl && !flags->vivify_last ? flags->expiry_ms : flags->vivify_ms;
 	request->handle = flags->recache_ms;
 	request->options = (flags->vivify ? REQUEST_VIVIFY : 0) | (flags->recache ? REQUEST_RECACHE : 0) |
 	    (flags->has_ttl ? 0 : REQUEST_KEEP_TTL);
+	request->version = flags->cas; /* for the composer */
+	request_set_new_cas(request, flags->new_cas);
 }
 
 /* mg key flags*: with T or N the owner of the key runs it. */
@@ -209,6 +214,17 @@ set_error(struct memcached_parser *p, struct memcached_tokens *tokens, struct fl
 	return flags->opaque_too_long ? LINE_META_OPAQUE : LINE_NONE;
 }
 
+/* ms that appends or prepends. Only the key's owner knows the new size. */
+static void
+join_options(struct request *request, const struct flags *flags)
+{
+	request->flags |= flags->size ? REQUEST_MEMCACHED : 0;
+	if (!flags->vivify)
+		return;
+	request->options |= REQUEST_CREATE_EMPTY;
+	request->expiry_ms = flags->vivify_ms;
+}
+
 /* ms key length flags* and a data block, which errors in the flags swallow. */
 void
 memcached_meta_set(struct memcached_parser *p, struct memcached_tokens *tokens)
@@ -246,15 +262,14 @@ memcached_meta_set(struct memcached_parser *p, struct memcached_tokens *tokens)
 		memcached_parser_line(p, error ? error : LINE_BAD_CHUNK, false);
 		return;
 	}
-	if (len > VALUE_LEN_MAX)
-		request = memcached_parser_add(p, OP_DELETE, VERB_TOO_LARGE);
-	else
-		request = memcached_parser_add(p, op, quiet_verb(&flags, VERB_META_SET));
+	if (len > VALUE_LEN_MAX) {
+		memcached_parser_too_large(p, tokens->at[1], true, 0);
+		return;
+	}
+	request = memcached_parser_add(p, op, quiet_verb(&flags, VERB_META_SET));
 	if (!request)
 		return;
 	request->key = tokens->at[1];
-	if (request->op == OP_DELETE)
-		return;
 	request->flags = request_flags;
 	/* I lets a CAS value that is too old store an item marked stale. */
 	if (flags.stale && op == OP_SET && request_flags == REQUEST_CAS)
@@ -263,6 +278,9 @@ memcached_meta_set(struct memcached_parser *p, struct memcached_tokens *tokens)
 	request->client_flags = flags.client_flags;
 	request->expiry_ms = flags.expiry_ms;
 	request->version = flags.cas;
+	request_set_new_cas(request, flags.new_cas);
+	if (op != OP_SET)
+		join_options(request, &flags);
 }
 
 /* What md and ma have in common, key flags*: whatever is wrong with the flags has one text. */
@@ -296,10 +314,12 @@ memcached_meta_delete(struct memcached_parser *p, struct memcached_tokens *token
 	request->key = tokens->at[1];
 	request->flags = flags.has_cas ? REQUEST_CAS : 0;
 	request->version = flags.cas;
-	if (!flags.stale)
+	if (!flags.stale && !flags.empty)
 		return;
-	request->options = REQUEST_STALE | (flags.has_ttl ? 0 : REQUEST_KEEP_TTL);
+	request->options = (flags.stale ? REQUEST_STALE : 0) | (flags.empty ? REQUEST_EMPTY : 0) | (flags.has_ttl ? 0 : REQUEST_KEEP_TTL);
 	request->expiry_ms = flags.expiry_ms;
+	request->client_flags = flags.client_flags;
+	request_set_new_cas(request, flags.new_cas);
 }
 
 /* The operation of an ma mode. False: no such mode. */
@@ -339,6 +359,7 @@ memcached_meta_count(struct memcached_parser *p, struct memcached_tokens *tokens
 	request->expiry_ms = flags.has_ttl && !flags.vivify_last ? flags.expiry_ms : flags.vivify_ms;
 	request->options = flags.has_ttl ? REQUEST_RENEW : 0;
 	request->handle = flags.expiry_ms;
+	request_set_new_cas(request, flags.new_cas);
 }
 
 /* me key [b] */

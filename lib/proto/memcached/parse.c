@@ -21,6 +21,7 @@ memcached_parser_add(struct memcached_parser *p, enum op op, uint32_t verb)
 		.verb = (uint8_t)verb,
 		.index = (uint8_t)p->count,
 		.text_at = p->text_at,
+		.flags = (verb & VERB_MASK) == VERB_GETS || verb == VERB_META_DEBUG ? REQUEST_MEMCACHED : 0,
 	};
 	p->count++;
 	return request;
@@ -203,11 +204,10 @@ has_noreply(const struct memcached_tokens *tokens)
 	return memcached_text_is(tokens->at[tokens->count - 1], "noreply");
 }
 
-/* What is too large is thrown away, and by a set also what was there, so that no stale value stays. */
-static void
-store_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet, uint32_t len)
+void
+memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet)
 {
-	memcached_parser_skip(p, len);
+	stream_count(p->facts, COUNTER_TOO_LARGE);
 	if (set)
 		add_keyed(p, OP_DELETE, VERB_TOO_LARGE | quiet, key);
 	else
@@ -239,7 +239,8 @@ parse_store(struct memcached_parser *p, const struct memcached_tokens *tokens, e
 		return;
 	}
 	if (len > VALUE_LEN_MAX) {
-		store_too_large(p, tokens->at[1], op == OP_SET && flags == 0, quiet, (uint32_t)len);
+		memcached_parser_skip(p, (uint32_t)len);
+		memcached_parser_too_large(p, tokens->at[1], op == OP_SET && flags == 0, quiet);
 		return;
 	}
 	state = memcached_parser_data(p, (uint32_t)len, &data);
@@ -399,7 +400,7 @@ parse_flush(struct memcached_parser *p, const struct memcached_tokens *tokens)
 enum kind {
 	KIND_UNKNOWN = 0,
 	KIND_GET, KIND_STORE, KIND_DELETE, KIND_ARITHMETIC, KIND_TOUCH,
-	KIND_STATS, KIND_VERSION, KIND_VERBOSITY, KIND_FLUSH, KIND_QUIT, KIND_SHUTDOWN, KIND_WATCH,
+	KIND_STATS, KIND_VERSION, KIND_VERBOSITY, KIND_FLUSH, KIND_QUIT, KIND_SHUTDOWN, KIND_WATCH, KIND_CRAWLER,
 	KIND_META_GET, KIND_META_SET, KIND_META_DELETE, KIND_META_COUNT, KIND_META_DEBUG, KIND_META_NOOP,
 };
 
@@ -440,6 +441,7 @@ static const struct command {
 	{ "quit", 1, ANY, KIND_QUIT, 0, 0, 0 },
 	{ "shutdown", 1, ANY, KIND_SHUTDOWN, 0, 0, 0 },
 	{ "watch", 1, ANY, KIND_WATCH, 0, 0, 0 },
+	{ "lru_crawler", 3, 3, KIND_CRAWLER, 0, 0, 0 },
 };
 
 static const struct command *
@@ -486,6 +488,7 @@ parse_command(struct memcached_parser *p, const struct command *command,
 	case KIND_QUIT: p->stop = true; break;
 	case KIND_SHUTDOWN: memcached_parser_line(p, LINE_NO_SHUTDOWN, false); break;
 	case KIND_WATCH: memcached_parser_line(p, LINE_NO_WATCH, false); break;
+	case KIND_CRAWLER: memcached_dump_begin(p, tokens); break;
 	case KIND_META_GET: memcached_meta_get(p, tokens); break;
 	case KIND_META_SET: memcached_meta_set(p, tokens); break;
 	case KIND_META_DELETE: memcached_meta_delete(p, tokens); break;

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "proto/memcached/text.h"
 #include "proto/request.h"
+#include "proto/stream_facts.h"
 
 /* What the composer is to make of a request's response (request->verb), with flags. */
 enum memcached_verb {
@@ -30,6 +31,7 @@ enum memcached_verb {
 	VERB_META_DELETE,
 	VERB_META_COUNT,
 	VERB_META_DEBUG,
+	VERB_DUMP,      /* a page of lru_crawler metadump, alone in its pass */
 
 	VERB_MASK = 31,
 	VERB_END = 64,    /* last key of a get command */
@@ -52,6 +54,7 @@ struct memcached_parser {
 	/* a connection; session is NULL for a datagram */
 	struct memcached_session *session;
 	struct blocks *blocks;
+	const struct stream_facts *facts; /* or NULL */
 	uint32_t wanted;       /* the command needs its value, which ends there: it is given back until then */
 	bool first;            /* ... or until it is the first of its pass */
 	bool value;            /* the last request's value comes later, straight to its item */
@@ -74,6 +77,13 @@ void memcached_parser_line(struct memcached_parser *p, enum memcached_line line,
 enum memcached_data memcached_parser_data(struct memcached_parser *p, uint32_t len, struct view *data);
 /* Throws them away; of a connection also those that are still to come. */
 void memcached_parser_skip(struct memcached_parser *p, uint32_t len);
+
+/* Refuses a value over the limit. A set also deletes what was there, so that no stale value stays. */
+void memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet);
+
+/* lru_crawler; and the request for the next page while the session is at STEP_DUMP. */
+void memcached_dump_begin(struct memcached_parser *p, const struct memcached_tokens *tokens);
+void memcached_dump_ask(struct memcached_parser *p);
 
 /* One command line; the command's data block follows at p->at. */
 void memcached_parser_command(struct memcached_parser *p, struct view line);

@@ -218,19 +218,23 @@ parse_text(struct stream_pass *pass)
 	struct memcached_session *session = memcached_session_of(pass->state);
 	struct memcached_parser p = {
 		.payload = pass->input, .now = pass->now, .requests = pass->requests, .session = session,
-		.blocks = pass->blocks,
+		.blocks = pass->blocks, .facts = pass->facts,
 	};
 	bool on = true;
 
 	skip_data(&p);
 	if (session->step == STEP_VALUE)
 		on = take_value(&p, pass);
+	else if (session->step == STEP_DUMP)
+		memcached_dump_ask(&p);
 	else if (session->get_op != 0)
 		memcached_parser_go_on(&p);
-	while (on && !p.stop && session->skip == 0 && p.at < p.payload.len && p.count < FRAME_OPS_MAX)
+	while (on && session->step != STEP_DUMP && !p.stop && session->skip == 0 && p.at < p.payload.len && p.count < FRAME_OPS_MAX)
 		on = take_command(&p, pass);
 	pass->count = p.count;
 	pass->consumed = p.at;
+	if (session->step == STEP_DUMP)
+		pass->more = pass->settle = true; /* the composer says where the next page begins */
 	if (session->get_op != 0 || (session->held && session->step == STEP_COMMAND))
 		pass->settle = true; /* an error would make the rest of a get silent; what is held is let go then */
 	if (session->get_op != 0 || (p.count == FRAME_OPS_MAX && p.at < p.payload.len))
@@ -265,7 +269,7 @@ compose(struct stream_reply *reply)
 {
 	if (memcached_session_of(reply->state)->language == LANGUAGE_BINARY)
 		return memcached_binary_compose(reply);
-	return memcached_compose_pass(reply);
+	return reply->count == 1 && reply->requests->verb == VERB_DUMP ? memcached_dump_compose(reply) : memcached_compose_pass(reply);
 }
 
 static void
@@ -274,4 +278,5 @@ release(struct stream_state *state, struct blocks *blocks)
 	let_go(memcached_session_of(state), blocks);
 }
 
-const struct stream_protocol memcached_stream_protocol = { "memcached", parse, compose, release };
+const struct stream_protocol memcached_stream_protocol = { .name = "memcached", .parse = parse, .compose = compose,
+	.release = release };

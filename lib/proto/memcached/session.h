@@ -25,7 +25,7 @@ enum {
 };
 
 enum memcached_language { LANGUAGE_UNKNOWN = 0, LANGUAGE_TEXT, LANGUAGE_BINARY };
-enum memcached_step { STEP_COMMAND = 0, STEP_VALUE };
+enum memcached_step { STEP_COMMAND = 0, STEP_VALUE, STEP_DUMP };
 
 /*
  * What a pass needs until its reply is made and has no place in its input: keys that were base64, and the line of
@@ -52,7 +52,10 @@ struct memcached_session {
 	uint32_t line_left;     /* bytes of keys in the line of the get that goes on */
 	uint32_t scanned;       /* unread bytes that are known to hold no line end */
 	uint32_t owed_opaque;   /* binary, and its opcode stands in get_verb */
-	uint64_t get_expiry_ms;
+	union {
+		uint64_t get_expiry_ms;
+		struct memcached_dump { uint32_t position; uint16_t member, shard; } dump; /* STEP_DUMP: the next page; member: its index in the ring */
+	};
 	struct memcached_held *held;
 };
 
@@ -66,5 +69,7 @@ memcached_session_of(struct stream_state *state)
 
 /* Replies of the text protocol. */
 bool memcached_compose_pass(struct stream_reply *reply);
+/* ... of a pass that is a page of a dump. */
+bool memcached_dump_compose(struct stream_reply *reply);
 
 #endif

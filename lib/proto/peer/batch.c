@@ -25,7 +25,7 @@ batch_head_compose(struct writer *out, uint32_t records, struct now now)
 static uint64_t
 date_of(struct now now, uint64_t wall_ms)
 {
-	return wall_ms == 0 ? 0 : expiry_at((int64_t)now_date_of(&now, wall_ms));
+	return expiry_moved(wall_ms, now.stepped_ms);
 }
 
 /* Whether expiry_ms is a point in time. With REQUEST_TTL_ADD it is a duration. */
@@ -119,7 +119,7 @@ batch_open(struct batch_reader *batch, struct view bytes, struct now now)
 static uint64_t
 moved(const struct batch_reader *batch, uint64_t date_ms)
 {
-	return date_ms == 0 ? 0 : expiry_at((int64_t)(date_ms + (uint64_t)batch->ahead));
+	return expiry_moved(date_ms, batch->ahead);
 }
 
 /* Returns the next record if its lengths add up, or NULL. */

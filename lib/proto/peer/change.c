@@ -20,6 +20,8 @@ makes_sense(const struct change *change, uint32_t key_len, uint32_t left)
 bool
 change_next(struct reader *in, struct change *change)
 {
+	uint64_t cas = 0;
+
 	while (!in->failed && reader_left(in) > 0) {
 		uint32_t len = reader_left(in) >= CHANGE_HEADER_LEN ? load_le32(in->at) : 0, left = len - CHANGE_HEADER_LEN, key_len;
 		const uint8_t *at = len >= CHANGE_HEADER_LEN ? reader_take(in, len) : NULL;
@@ -28,11 +30,13 @@ change_next(struct reader *in, struct change *change)
 			in->failed = true;
 			return false;
 		}
-		if (at[4] < CHANGE_SET || at[4] > CHANGE_OUTCOME)
+		if (at[4] == CHANGE_CAS)
+			cas = load_le64(at + 8);
+		if (at[4] < CHANGE_SET || at[4] > CHANGE_COMPARE)
 			continue;
 		key_len = load_le16(at + 28);
 		*change = (struct change){ .kind = at[4], .state = at[5], .slot = load_le16(at + 6), .version = load_le64(at + 8),
-			.expiry_ms = load_le64(at + 16), .client_flags = load_le32(at + 24) };
+			.expiry_ms = load_le64(at + 16), .client_flags = load_le32(at + 24), .cas = cas };
 		in->failed = !makes_sense(change, key_len, left);
 		if (in->failed)
 			return false;
@@ -50,7 +54,14 @@ change_compose(struct writer *out, const struct change *change)
 
 	if (!at)
 		return;
-	store_le32(at, change_len(change));
+	if (change->cas) {
+		memset(at, 0, CHANGE_HEADER_LEN);
+		store_le32(at, CHANGE_HEADER_LEN);
+		at[4] = CHANGE_CAS;
+		store_le64(at + 8, change->cas);
+		at += CHANGE_HEADER_LEN;
+	}
+	store_le32(at, CHANGE_HEADER_LEN + change->key.len + change->value.len);
 	at[4] = change->kind;
 	at[5] = change->state;
 	store_le16(at + 6, change->slot);

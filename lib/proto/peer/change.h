@@ -12,6 +12,8 @@
  *   32 key, then the value
  *   OUTCOME: version, expiry (as it is) and state are version, number and status of the result, client flags enum outcome_kind; 24 bytes stand for a key: u64
  *   client, u64 sequence, u64 floor.
+ *   COMPARE: version is a digest of value and flags, and expiry the item's version; without an item 0, and versions below expiry are flushed there. Whoever
+ *     applies it sets state to 1 if it has something else.
  * Versions: a reader skips a kind that it does not know, by the record's length.
  * Threads: any. Memory: borrowed; views die with the bytes. Pure.
  * Invariants: readers never touch a byte outside the message, and what they accept fits an item.
@@ -24,11 +26,12 @@
 #include "base/limits.h"
 #include "base/outcome.h"
 
-enum { CHANGE_HEADER_LEN = 32, CHANGE_OUTCOME_KEY = 24, CHANGE_OUTCOME_LEN = CHANGE_HEADER_LEN + CHANGE_OUTCOME_KEY, CHANGE_LEN_MAX = CHANGE_HEADER_LEN + RESP_KEY_LEN_MAX + VALUE_LEN_MAX };
+enum { CHANGE_HEADER_LEN = 32, CHANGE_OUTCOME_KEY = 24, CHANGE_OUTCOME_LEN = CHANGE_HEADER_LEN + CHANGE_OUTCOME_KEY, CHANGE_LEN_MAX = 2 * CHANGE_HEADER_LEN + RESP_KEY_LEN_MAX + VALUE_LEN_MAX };
 
 struct change {
 	struct view key, value;
 	uint64_t version, expiry_ms;
+	uint64_t cas; /* SET: if not 0, a record of kind CAS stands before it */
 	uint32_t client_flags;
 	uint16_t slot;
 	uint8_t kind;  /* enum change_kind */
@@ -45,13 +48,20 @@ change_is_flush(const struct change *change)
 static inline uint32_t
 change_len(const struct change *change)
 {
-	return CHANGE_HEADER_LEN + change->key.len + change->value.len;
+	return (change->cas ? 2 : 1) * CHANGE_HEADER_LEN + change->key.len + change->value.len;
 }
 
 /* The next record of a known kind; false at the end, and when the rest makes no sense (in->failed). */
 bool change_next(struct reader *in, struct change *change);
 /* Appends a record; without room for it nothing is written, and out->failed is set. */
 void change_compose(struct writer *out, const struct change *change);
+
+/* The mark of a COMPARE that came to a difference, in the record itself. */
+static inline void
+change_mark(const struct change *change)
+{
+	((uint8_t *)(uintptr_t)change->key.data)[5 - CHANGE_HEADER_LEN] = 1;
+}
 
 /* An outcome as a record, and back. */
 void change_outcome_compose(struct writer *out, uint16_t slot, const struct outcome *outcome);

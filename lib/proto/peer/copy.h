@@ -24,23 +24,37 @@ enum copy_kind {
 	 * upto: number of the last change that it covers. committed: so many changes are committed.
 	 */
 	COPY_CHANGES = 16,
-	COPY_APPLIED = 17,  /* and back: all messages of the run up to `message` */
+	COPY_APPLIED = 17,  /* and back: all messages of the run up to `message`. Those up to `upto` have arrived, and may wait for the rest of their group */
 	/*
 	 * An owner to a slot's new leader: keys that may differ between owners, as changes of which only the keys count. It executes nothing in these slots
 	 * any more. message: number of this part, from 0; upto: number of parts; committed: milliseconds that it would have waited itself for older leases.
 	 */
 	COPY_UNSURE = 18,
-	/* Leader to an owner that is not in sync: remove what you have of my slots, you will be filled. upto: changes of runs up to this one are not for you any more. */
+	/*
+	 * Leader to an owner that is not in sync: remove what you have of my slots, you will be filled. upto: changes of runs up to this one are not for you any more.
+	 * COPY_KEEP: or keep it, if you were in sync in epoch `message`, and say in your answer which keys you are unsure of, as in UNSURE.
+	 */
 	COPY_CLEAR = 19,
-	COPY_CLEARED = 20,  /* and back */
+	COPY_CLEARED = 20,  /* and back. COPY_KEEP: it is kept */
 	COPY_WHOLE = 21,    /* leader to this owner: you have everything of my slots */
 	COPY_WHOLE_HEARD = 22, /* and back */
+	COPY_HELD = 23,     /* a replica to its leader: some keys that it has, as COMPARE (change.h), so that the leader compares these */
+	COPY_DIFFERS = 24,  /* and keys of which it has something else than the leader, as DELETE: they are to be sent again */
+	/*
+	 * A leader to a replica: what do you have of these keys, which stand there as DELETEs? run is the question's number, which the answers repeat. Each of
+	 * them has items, and DELETEs for keys that are missing.
+	 */
+	COPY_WANT = 25,
+	COPY_FOUND = 26,
 	COPY_KIND_END
 };
 
 enum copy_flag {
 	COPY_READY = 1,  /* CHANGES: the leader executes requests in all its slots */
+	COPY_KEEP = 1,   /* CLEAR, CLEARED */
 	COPY_BEHIND = 2, /* APPLIED: the replica does not know the epoch yet; send again soon */
+	COPY_MORE = 4,   /* CHANGES: it ends in the middle of a group, and is applied together with the next message. Earlier releases apply it at once */
+	COPY_PAGE = 8,   /* CHANGES: items as they were read out, perhaps later than change `upto` */
 };
 
 struct copy_record {

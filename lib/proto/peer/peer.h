@@ -81,6 +81,7 @@ enum peer_ability {
 	PEER_KEEPS_COPIES = 1,
 	PEER_WITNESS = 2, /* it votes, and never owns slots: it is Leaving as long as it lives, so that older releases give it none */
 	PEER_TELLS_OUTCOMES = 4, /* as a leader it tells what became of numbered writes, and the last 16 bits of its boot are the boot id that clients know */
+	PEER_KEEPS_BESIDE = 8, /* it knows tables in which a former owner has a place beside a slot's owners (ring/marks.h) */
 };
 
 /* What a table says of copies, in each part. */

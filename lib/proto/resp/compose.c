@@ -61,11 +61,30 @@ note_written(struct resp_compose *c, const struct resp_run *run, const struct ri
 	}
 }
 
+static uint64_t
+written(const struct resp_compose *c)
+{
+	return (uint64_t)c->out.queue->len + c->out.used;
+}
+
+/* Whether replies are whole, for who wants to say something between two of them. `owed`, `before`: as things were before this run. */
+static void
+note_unfinished(struct resp_compose *c, const struct resp_run *run, uint32_t owed, uint64_t before)
+{
+	struct resp_memory *memory = c->state->memory;
+
+	memory->unfinished = run->part && !run->last;
+	if (owed > 0 && (run->part ? run->last : written(c) != before))
+		memory->owed = owed - 1;
+}
+
 static void
 compose_run(struct resp_compose *c, struct resp_run *run)
 {
 	const struct ring_snapshot *ring = c->reply->facts->ring;
 	struct resp_memory *memory = c->state->memory;
+	uint32_t owed = memory ? memory->owed : 0;
+	uint64_t before = written(c);
 
 	if (ring && ring->table.copied && run->command && (run->command->flags & RESP_FLAG_WRITE))
 		note_written(c, run, &ring->table);
@@ -79,11 +98,15 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 	}
 	if (run->last)
 		c->state->shown &= (uint8_t)~RESP_SHOWN_SKIP;
+	if (__builtin_expect(c->state->shown & RESP_SHOWN_TRACKS, 0))
+		resp_note_cached(c, run);
 	/* Whatever the operation: it is OP_ANSWERED when the request was asked for with others. */
 	if (run->requests->local != RESP_REPLY_COMPOSED && run->requests->op != OP_FLUSH)
 		resp_compose_reply(c, run);
 	else
 		run->command->compose(c, run);
+	if (memory)
+		note_unfinished(c, run, owed, before);
 }
 
 bool

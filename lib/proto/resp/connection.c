@@ -37,10 +37,15 @@ resp_compose_ping(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 
 	resp_args_of(c, run, &args);
-	if (args.count == 1)
+	if (!c->resp3 && (c->state->shown & RESP_SHOWN_LISTENS)) {
+		resp_array(&c->out, 2);
+		resp_bulk_text(&c->out, "pong");
+		resp_bulk(&c->out, args.count == 1 ? view_of("", 0) : args.at[1]);
+	} else if (args.count == 1) {
 		resp_simple(&c->out, "PONG");
-	else
+	} else {
 		resp_bulk(&c->out, args.at[1]);
+	}
 }
 
 void
@@ -68,7 +73,7 @@ resp_parse_select(struct resp_parse *p)
 	if (!resp_number(p->args.at[1], &number) || number < INT32_MIN || number > INT32_MAX)
 		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
 	else
-		resp_refuse(p, number == 0 ? RESP_REPLY_OK : RESP_REPLY_BAD_DB);
+		resp_refuse(p, number == p->pass->facts->database ? RESP_REPLY_OK : RESP_REPLY_BAD_DB);
 }
 
 void
@@ -106,6 +111,7 @@ void
 resp_compose_reset(struct resp_compose *c, const struct resp_run *run)
 {
 	(void)run;
+	resp_stop_tracking(c);
 	c->state->shown = 0;
 	c->resp3 = false;
 	c->out.muted = false;
@@ -200,6 +206,8 @@ resp_parse_hello(struct resp_parse *p)
 	}
 	if (code == RESP_REPLY_COMPOSED && !(p->state->mode & RESP_MODE_KNOWN))
 		code = RESP_REPLY_NO_AUTH_HELLO;
+	if (p->state->mode & RESP_MODE_SUBSCRIBED)
+		p->stop = p->pass->settle = true; /* what may follow depends on the version */
 	refuse_at(p, code, bad);
 }
 
@@ -319,13 +327,6 @@ resp_compose_client_getname(struct resp_compose *c, const struct resp_run *run)
 }
 
 void
-resp_compose_client_getredir(struct resp_compose *c, const struct resp_run *run)
-{
-	(void)run;
-	resp_integer(&c->out, -1);
-}
-
-void
 resp_compose_client_id(struct resp_compose *c, const struct resp_run *run)
 {
 	(void)run;
@@ -337,12 +338,6 @@ void
 resp_parse_client_switch(struct resp_parse *p)
 {
 	resp_refuse(p, resp_is(p->args.at[2], "on") || resp_is(p->args.at[2], "off") ? RESP_REPLY_OK : RESP_REPLY_SYNTAX);
-}
-
-void
-resp_parse_client_tracking(struct resp_parse *p)
-{
-	resp_refuse(p, resp_is(p->args.at[2], "off") ? RESP_REPLY_OK : RESP_REPLY_NO_TRACKING);
 }
 
 void
@@ -371,8 +366,8 @@ resp_compose_client_reply(struct resp_compose *c, const struct resp_run *run)
 	}
 }
 
-static bool
-is_client_type(struct view type)
+bool
+resp_is_client_type(struct view type)
 {
 	return resp_is(type, "normal") || resp_is(type, "master") || resp_is(type, "replica") || resp_is(type, "slave") ||
 	    resp_is(type, "pubsub");
@@ -397,7 +392,7 @@ kill_filter(const struct resp_parse *p, uint32_t at, struct kill *kill)
 		return RESP_REPLY_COMPOSED;
 	}
 	if (resp_is(name, "type"))
-		return is_client_type(value) ? RESP_REPLY_COMPOSED : RESP_REPLY_BAD_CLIENT_TYPE;
+		return resp_is_client_type(value) ? RESP_REPLY_COMPOSED : RESP_REPLY_BAD_CLIENT_TYPE;
 	if (resp_is(name, "skipme") && (resp_is(value, "yes") || resp_is(value, "no"))) {
 		kill->spares = resp_is(value, "yes");
 		return RESP_REPLY_COMPOSED;
@@ -433,102 +428,4 @@ resp_compose_client_kill(struct resp_compose *c, const struct resp_run *run)
 {
 	(void)run;
 	resp_integer(&c->out, 1);
-}
-
-void
-resp_parse_client_list(struct resp_parse *p)
-{
-	const struct resp_args *args = &p->args;
-	int64_t id;
-
-	p->stop = p->pass->settle = true;
-	if (args->count == 2) {
-		resp_refuse(p, RESP_REPLY_COMPOSED);
-	} else if (args->count == 4 && resp_is(args->at[2], "type")) {
-		refuse_at(p, is_client_type(args->at[3]) ? RESP_REPLY_COMPOSED : RESP_REPLY_BAD_CLIENT_TYPE, 3);
-	} else if (args->count > 3 && resp_is(args->at[2], "id")) {
-		for (uint32_t i = 3; i < args->held; i++) {
-			if (!resp_number(args->at[i], &id)) {
-				resp_refuse(p, RESP_REPLY_BAD_CLIENT_ID);
-				return;
-			}
-		}
-		resp_refuse(p, RESP_REPLY_COMPOSED);
-	} else {
-		resp_refuse(p, RESP_REPLY_SYNTAX);
-	}
-}
-
-static void
-put_address(struct resp_out *out, const char *label, const uint8_t ip[16], uint16_t port)
-{
-	char host[RESP_HOST_SIZE];
-
-	resp_host(ip, host);
-	resp_format(out, strchr(host, ':') ? " %s=[%s]:%u" : " %s=%s:%u", label, host, port);
-}
-
-static void
-put_client(struct resp_out *out, const struct stream_client *client, const struct now *now)
-{
-	const struct resp_state *state = (const struct resp_state *)client->state->bytes;
-	const struct resp_memory *memory = state->memory;
-	bool multi = state->mode & RESP_MODE_MULTI;
-
-	resp_format(out, "id=%llu", (unsigned long long)client->id);
-	put_address(out, "addr", client->peer.ip, client->peer.port);
-	put_address(out, "laddr", client->ip, client->peer.local_port);
-	resp_format(out, " name=%s age=%llu idle=%llu flags=%s db=0 sub=0 psub=0 ssub=0 multi=%lld", memory ? memory->name : "",
-	    (unsigned long long)((now->mono_ns - client->opened_ns) / NS_PER_SEC),
-	    (unsigned long long)(now->mono_ns > client->heard_ns ? (now->mono_ns - client->heard_ns) / NS_PER_SEC : 0),
-	    multi ? "x" : "N", multi && memory ? (long long)memory->queue_count : multi ? 0LL : -1LL);
-	resp_format(out, " qbuf=%u obl=%u user=default redir=-1 resp=%d lib-name=%s lib-ver=%s\n", client->input_len,
-	    client->output_len, state->shown & RESP_SHOWN_3 ? 3 : 2, memory ? memory->lib_name : "",
-	    memory ? memory->lib_version : "");
-}
-
-static bool
-is_listed(const struct stream_client *client, const struct stream_client *own, const struct resp_args *args)
-{
-	int64_t id;
-
-	/* States of other protocols are theirs to read. */
-	if (client->service != own->service)
-		return false;
-	if (args->count == 2)
-		return true;
-	if (resp_is(args->at[2], "type"))
-		return resp_is(args->at[3], "normal");
-	for (uint32_t i = 3; i < args->held; i++)
-		if (resp_number(args->at[i], &id) && (uint64_t)id == client->id)
-			return true;
-	return false;
-}
-
-void
-resp_compose_client_list(struct resp_compose *c, const struct resp_run *run)
-{
-	const struct stream_facts *facts = c->reply->facts;
-	struct outq queue = { 0 };
-	struct resp_args args;
-	struct resp_out text;
-
-	resp_args_of(c, run, &args);
-	resp_out_begin(&text, c->reply->blocks, &queue);
-	for (const struct stream_client *client = facts->clients; client; client = client->next)
-		if (is_listed(client, facts->client, &args))
-			put_client(&text, client, c->reply->now);
-	resp_verbatim(c, &text);
-}
-
-void
-resp_compose_client_info(struct resp_compose *c, const struct resp_run *run)
-{
-	struct outq queue = { 0 };
-	struct resp_out text;
-
-	(void)run;
-	resp_out_begin(&text, c->reply->blocks, &queue);
-	put_client(&text, c->reply->facts->client, c->reply->now);
-	resp_verbatim(c, &text);
 }

@@ -19,7 +19,7 @@ void
 resp_compose_type(struct resp_compose *c, const struct resp_run *run)
 {
 	if (!resp_failed(c, run->responses))
-		resp_simple(&c->out, run->responses->status == OP_STATUS_OK ? "string" : "none");
+		resp_simple(&c->out, resp_is_hash(run->responses) ? "hash" : run->responses->status == OP_STATUS_OK ? "string" : "none");
 }
 
 /* TTL, PTTL, EXPIRETIME, PEXPIRETIME. */
@@ -39,7 +39,7 @@ resp_compose_ttl(struct resp_compose *c, const struct resp_run *run)
 	if (verb == RESP_TTL || verb == RESP_PTTL)
 		ms = ms > now ? ms - now : 0;
 	else
-		ms = now_date_of(c->reply->now, ms);
+		ms = expiry_moved(ms, c->reply->now->stepped_ms);
 	if (verb == RESP_TTL || verb == RESP_EXPIRETIME)
 		ms = (ms + 500) / 1000;
 	resp_integer(&c->out, (int64_t)ms);
@@ -74,7 +74,7 @@ resp_compose_object_encoding(struct resp_compose *c, const struct resp_run *run)
 
 	if (is_missing(c, run->responses))
 		return;
-	resp_bulk_text(&c->out, resp_number(value, &number) ? "int" : value.len <= 44 ? "embstr" : "raw");
+	resp_bulk_text(&c->out, resp_is_hash(run->responses) ? "listpack" : resp_number(value, &number) ? "int" : value.len <= 44 ? "embstr" : "raw");
 }
 
 void
@@ -268,26 +268,6 @@ covers_cluster(const struct stream_facts *facts)
 }
 
 /*
- * The position of the first member that has slots, in the order of their indexes, from `index` on; RING_NOBODY: there is none. A
- * member keeps its index as long as it is one, so whatever the ring does meanwhile, no key that stays where it is is passed over.
- */
-static uint16_t
-member_from(const struct stream_facts *facts, uint32_t index)
-{
-	const struct ring_topology *topology = &facts->ring->topology;
-	uint16_t found = RING_NOBODY;
-
-	for (uint16_t i = 0; i < topology->count; i++) {
-		const struct ring_member *member = &topology->members[i];
-
-		if (ring_state_owns(member->state) && member->index >= index &&
-		    (found == RING_NOBODY || member->index < topology->members[found].index))
-			found = i;
-	}
-	return found;
-}
-
-/*
  * A page of the shard where the walk is, whichever member's. When that member is gone it goes on at the next one; behind the last
  * nothing is asked, and the composer finds an empty page.
  */
@@ -301,7 +281,7 @@ ask_there(struct resp_parse *p, uint32_t options, uint32_t length)
 
 	if (!covers_cluster(facts))
 		return ask_page(p, memory->shard, options, length);
-	position = member_from(facts, memory->member);
+	position = stream_member_from(facts, memory->member);
 	if (position != RING_NOBODY && facts->ring->topology.members[position].index != memory->member) {
 		memory->member = facts->ring->topology.members[position].index;
 		memory->shard = 0;
@@ -326,7 +306,7 @@ move_on(struct resp_compose *c, const struct response *response)
 		return true;
 	memory->shard = 0;
 	memory->member++;
-	return covers_cluster(c->reply->facts) && member_from(c->reply->facts, memory->member) != RING_NOBODY;
+	return covers_cluster(c->reply->facts) && stream_member_from(c->reply->facts, memory->member) != RING_NOBODY;
 }
 
 /*
@@ -355,7 +335,7 @@ static bool
 walk_failed(struct resp_compose *c, const struct response *response)
 {
 	const struct stream_facts *facts = c->reply->facts;
-	uint16_t position = covers_cluster(facts) ? member_from(facts, c->state->memory->member) : RING_NOBODY;
+	uint16_t position = covers_cluster(facts) ? stream_member_from(facts, c->state->memory->member) : RING_NOBODY;
 	bool dead = response->status == OP_STATUS_OWNER_DEAD;
 
 	if (position == RING_NOBODY || (!dead && response->status != OP_STATUS_OWNER_TIMEOUT))
@@ -421,29 +401,12 @@ put_gathered(struct resp_compose *c)
 		outq_splice(c->reply->out, &memory->gathered);
 }
 
-/* The command is answered, and whatever its parser would ask next it need not. */
-static bool
-is_over(struct resp_parse *p)
-{
-	if (!p->state->memory->finished)
-		return false;
-	resp_went_on(p);
-	p->stop = false;
-	return true;
-}
-
-static bool
-goes_on(const struct resp_parse *p)
-{
-	return p->replayed && p->state->memory->going != RESP_NONE;
-}
-
 void
 resp_parse_dbsize(struct resp_parse *p)
 {
-	if (!goes_on(p))
+	if (!resp_goes_on(p))
 		resp_go_on(p);
-	else if (!is_over(p))
+	else if (!resp_is_over(p))
 		ask_there(p, REQUEST_TALLY, 1);
 }
 
@@ -467,9 +430,9 @@ resp_compose_dbsize(struct resp_compose *c, const struct resp_run *run)
 void
 resp_parse_keys(struct resp_parse *p)
 {
-	if (!goes_on(p))
+	if (!resp_goes_on(p))
 		resp_go_on(p);
-	else if (!is_over(p))
+	else if (!resp_is_over(p))
 		ask_there(p, 0, UINT32_MAX)->key = prefix_of(p->args.at[1]);
 }
 
@@ -492,13 +455,6 @@ resp_compose_keys(struct resp_compose *c, const struct resp_run *run)
 enum { SCAN_ROUNDS = 16 };
 #define SCAN_EMPTY_NS (100 * NS_PER_MS)
 
-struct scan {
-	uint64_t cursor;
-	int64_t count;
-	struct view pattern;
-	bool has_pattern, nothing; /* nothing: a type that no key has */
-};
-
 static bool
 cursor_parse(struct view text, uint64_t *cursor)
 {
@@ -512,13 +468,13 @@ cursor_parse(struct view text, uint64_t *cursor)
 	return true;
 }
 
-static enum resp_reply_code
-scan_options(const struct resp_args *args, struct scan *scan)
+enum resp_reply_code
+resp_scan_options(const struct resp_args *args, uint32_t at, struct resp_scan *scan)
 {
-	*scan = (struct scan){ .count = 10 };
-	if (!cursor_parse(args->at[1], &scan->cursor))
+	*scan = (struct resp_scan){ .count = 10 };
+	if (!cursor_parse(args->at[at], &scan->cursor))
 		return RESP_REPLY_BAD_CURSOR;
-	for (uint32_t i = 2; i < args->held; i += 2) {
+	for (uint32_t i = at + 1; i < args->held; i += 2) {
 		bool more = i + 1 < args->held;
 
 		if (more && resp_is(args->at[i], "count")) {
@@ -529,8 +485,9 @@ scan_options(const struct resp_args *args, struct scan *scan)
 		} else if (more && resp_is(args->at[i], "match")) {
 			scan->pattern = args->at[i + 1];
 			scan->has_pattern = true;
-		} else if (more && resp_is(args->at[i], "type")) {
-			scan->nothing = !resp_is(args->at[i + 1], "string");
+		} else if (more && at == 1 && resp_is(args->at[i], "type")) {
+			scan->only = resp_is(args->at[i + 1], "string") ? REQUEST_STRINGS : resp_is(args->at[i + 1], "hash") ? REQUEST_HASHES : 0;
+			scan->nothing = scan->only == 0;
 		} else {
 			return RESP_REPLY_SYNTAX;
 		}
@@ -543,17 +500,17 @@ resp_parse_scan(struct resp_parse *p)
 {
 	struct resp_memory *memory = p->state->memory;
 	enum resp_reply_code code;
-	struct scan scan;
+	struct resp_scan scan;
 	uint64_t left;
 
-	if (goes_on(p) && is_over(p))
+	if (resp_goes_on(p) && resp_is_over(p))
 		return;
-	code = scan_options(&p->args, &scan);
+	code = resp_scan_options(&p->args, 1, &scan);
 	if (code != RESP_REPLY_COMPOSED) {
 		resp_refuse(p, code);
 		return;
 	}
-	if (!goes_on(p)) {
+	if (!resp_goes_on(p)) {
 		if (!resp_go_on(p))
 			return;
 		go_to(p->state->memory, scan.cursor);
@@ -561,13 +518,13 @@ resp_parse_scan(struct resp_parse *p)
 		return;
 	}
 	left = (uint64_t)scan.count - (memory->gathered_count < (uint64_t)scan.count ? memory->gathered_count : 0);
-	ask_there(p, 0, left < UINT32_MAX ? (uint32_t)left : UINT32_MAX)->key =
+	ask_there(p, scan.only, left < UINT32_MAX ? (uint32_t)left : UINT32_MAX)->key =
 	    scan.has_pattern ? prefix_of(scan.pattern) : view_of(NULL, 0);
 }
 
 /* Whether a call asks for another page, when there is one. */
 static bool
-scan_goes_on(const struct resp_compose *c, const struct scan *scan)
+scan_goes_on(const struct resp_compose *c, const struct resp_scan *scan)
 {
 	const struct resp_memory *memory = c->state->memory;
 
@@ -581,12 +538,12 @@ resp_compose_scan(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
 	struct resp_args args;
-	struct scan scan;
+	struct resp_scan scan;
 	char text[24];
 	bool more;
 
 	resp_args_of(c, run, &args);
-	scan_options(&args, &scan);
+	resp_scan_options(&args, 1, &scan);
 	if (take_page(c, run->responses, scan.nothing ? &(struct view){ NULL, 0 } : scan.has_pattern ? &scan.pattern : NULL) !=
 	    PAGE_TAKEN)
 		return;
@@ -609,9 +566,9 @@ resp_parse_randomkey(struct resp_parse *p)
 {
 	struct resp_memory *memory = p->state->memory;
 
-	if (!goes_on(p)) {
+	if (!resp_goes_on(p)) {
 		resp_go_on(p);
-	} else if (is_over(p)) {
+	} else if (resp_is_over(p)) {
 		return;
 	} else if (memory->phase == TALLIES) {
 		ask_there(p, REQUEST_TALLY, 1);
@@ -696,9 +653,9 @@ resp_parse_cluster_slot_keys(struct resp_parse *p)
 		resp_refuse(p, RESP_REPLY_BAD_SLOT_KEYS);
 	} else if (most == 0) {
 		resp_refuse(p, RESP_REPLY_EMPTY);
-	} else if (!goes_on(p)) {
+	} else if (!resp_goes_on(p)) {
 		resp_go_on(p);
-	} else if (is_over(p)) {
+	} else if (resp_is_over(p)) {
 		return;
 	} else if (memory->phase == TALLIES) {
 		ask_page(p, (uint32_t)slot, REQUEST_IN_SLOT | REQUEST_TALLY, 1);

@@ -69,6 +69,8 @@ refuse_item(struct resp_parse *p, const struct resp_hole *hole)
 	struct resp_memory *memory = p->state->memory;
 	uint32_t step = step_of(memory);
 
+	if (hole->error == RESP_REPLY_TOO_LARGE)
+		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
 	if (!memory->failed) /* which has been told */
 		resp_refuse(p, hole->error);
 	p->pass->consumed += hole->consumed;

@@ -20,8 +20,8 @@ resp_memory(struct resp_state *state, struct blocks *blocks)
 	return state->memory;
 }
 
-static bool
-piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size)
+bool
+resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size)
 {
 	uint8_t *bytes;
 
@@ -44,7 +44,7 @@ piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size)
 bool
 resp_piece_add(struct resp_piece *piece, struct blocks *blocks, const void *bytes, uint32_t len)
 {
-	if (!piece_reserve(piece, blocks, (uint64_t)piece->len + len))
+	if (!resp_piece_reserve(piece, blocks, (uint64_t)piece->len + len))
 		return false;
 	if (len > 0)
 		memcpy(piece->bytes + piece->len, bytes, len);
@@ -105,6 +105,8 @@ forget_text(struct resp_memory *memory, struct blocks *blocks)
 	memory->text_at = memory->text_count = 0;
 	memory->text_exec = false;
 	memory->going = RESP_NONE;
+	memory->unfinished = false;
+	memory->owed = 0;
 }
 
 static void
@@ -117,6 +119,7 @@ release(struct stream_state *stream_state, struct blocks *blocks)
 		forget_text(state->memory, blocks);
 		outq_clear(blocks, &state->memory->gathered);
 		resp_piece_give(&state->memory->words, blocks);
+		resp_piece_give(&state->memory->made, blocks);
 		blocks_give(blocks, state->memory, sizeof *state->memory);
 	}
 	memset(stream_state, 0, sizeof *stream_state);
@@ -236,6 +239,22 @@ resp_went_on(struct resp_parse *p)
 	p->stop = true;
 }
 
+bool
+resp_goes_on(const struct resp_parse *p)
+{
+	return p->replayed && p->state->memory->going != RESP_NONE;
+}
+
+bool
+resp_is_over(struct resp_parse *p)
+{
+	if (!p->state->memory->finished)
+		return false;
+	resp_went_on(p);
+	p->stop = false;
+	return true;
+}
+
 /* --- one command -------------------------------------------------------------------- */
 
 /* Whether a transaction may have another piece. */
@@ -295,6 +314,16 @@ is_elsewhere(const struct resp_parse *p)
 	return first > 0 && first < p->args.held && resp_elsewhere(facts, slot_of_key(p->args.at[first]));
 }
 
+/* Over RESP2, what a subscribed connection receives could not be told from replies. */
+static bool
+is_silent(const struct resp_parse *p)
+{
+	enum resp_verb verb = p->command->verb;
+
+	return (p->state->mode & RESP_MODE_SUBSCRIBED) && !(p->state->shown & RESP_SHOWN_3) && !p->replayed && verb != RESP_PING && verb != RESP_QUIT &&
+	    verb != RESP_RESET && verb != RESP_SUBSCRIBE && verb != RESP_UNSUBSCRIBE;
+}
+
 enum resp_reply_code
 resp_objection(struct resp_parse *p)
 {
@@ -311,7 +340,7 @@ resp_objection(struct resp_parse *p)
 		return RESP_REPLY_NO_AUTH;
 	if (is_elsewhere(p))
 		return RESP_REPLY_MOVED;
-	return RESP_REPLY_COMPOSED;
+	return is_silent(p) ? RESP_REPLY_SILENT : RESP_REPLY_COMPOSED;
 }
 
 /* HTTP on this port is somebody's browser, led here by somebody else: Redis closes at once, and so it is here. */
@@ -345,7 +374,7 @@ run_command(struct resp_parse *p)
 		p->stop = true;
 	} else if (code != RESP_REPLY_COMPOSED && p->command && p->command->verb == RESP_EXEC) {
 		resp_forget_transaction(p->state, p->pass->blocks);
-		resp_refuse(p, code == RESP_REPLY_ARITY ? RESP_REPLY_EXEC_ARITY : RESP_REPLY_EXEC_NO_AUTH);
+		resp_refuse(p, code == RESP_REPLY_ARITY ? RESP_REPLY_EXEC_ARITY : code == RESP_REPLY_SILENT ? RESP_REPLY_EXEC_SILENT : RESP_REPLY_EXEC_NO_AUTH);
 	} else if (code != RESP_REPLY_COMPOSED) {
 		if (queues)
 			p->state->mode |= RESP_MODE_ABORTED;
@@ -504,6 +533,8 @@ stop_refused(struct resp_parse *p, const struct resp_hole *hole)
 	p->command = NULL;
 	if (p->state->mode & RESP_MODE_MULTI)
 		p->state->mode |= RESP_MODE_ABORTED;
+	if (hole->error == RESP_REPLY_TOO_LARGE)
+		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
 	resp_refuse(p, hole->error);
 	p->state->skip_bytes = hole->skip_bytes;
 	p->state->skip_args = hole->skip_args;
@@ -560,6 +591,10 @@ parse_behind_body(struct resp_parse *p)
 	request->value = pass->body_value;
 	if (args->count > 0)
 		resp_set_request(request, p->command->verb, &options);
+	if (options.equal.data && pass->body_value.data)
+		resp_set_if_equal(p, options.equal);
+	else if (options.equal.data) /* there was no room for the value; what the key has now must stay */
+		*request = (struct request){ .op = OP_NONE, .verb = request->verb, .local = RESP_REPLY_NO_MEMORY };
 }
 
 /* Room for an inline command that is quoted: one a pass, as composers read its words, too. */
@@ -573,7 +608,7 @@ words_of(struct resp_parse *p, uint32_t wanted)
 		return NULL;
 	}
 	memory = resp_memory(p->state, p->pass->blocks);
-	if (!memory || !piece_reserve(&memory->words, p->pass->blocks, wanted)) {
+	if (!memory || !resp_piece_reserve(&memory->words, p->pass->blocks, wanted)) {
 		p->retry = true;
 		resp_refuse(p, RESP_REPLY_NO_BLOCK);
 		p->pass->close = true;
@@ -701,5 +736,6 @@ parse(struct stream_pass *pass)
 }
 
 const struct stream_protocol resp_stream_protocol = {
-	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = release,
+	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = release, .notify = resp_notify,
+	.is_between = resp_is_between, .describe = resp_describe,
 };

@@ -277,6 +277,10 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 	case RESP_REPLY_BAD_EXPIRY:
 		resp_format(out, "-ERR invalid expire time in '%s' command\r\n", run->command->name);
 		break;
+	case RESP_REPLY_SILENT:
+		resp_format(out, "-ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context\r\n",
+		    run->command->name);
+		break;
 	case RESP_REPLY_MOVED:
 		moved(c, &args, run->command);
 		break;
@@ -336,6 +340,8 @@ resp_error_of(uint8_t status)
 		return RESP_REPLY_BAD_KEY;
 	case OP_STATUS_NOT_A_NUMBER:
 		return RESP_REPLY_NOT_INTEGER;
+	case OP_STATUS_WRONG_TYPE:
+		return RESP_REPLY_WRONG_TYPE;
 	case OP_STATUS_OUT_OF_MEMORY:
 		return RESP_REPLY_NO_MEMORY;
 	case OP_STATUS_BUSY:
@@ -369,5 +375,14 @@ resp_failed(struct resp_compose *c, const struct response *response)
 	if (code == RESP_REPLY_COUNT)
 		return false;
 	resp_reply(c, code);
+	return true;
+}
+
+bool
+resp_string_failed(struct resp_compose *c, const struct response *response)
+{
+	if (!resp_is_hash(response))
+		return resp_failed(c, response);
+	resp_reply(c, RESP_REPLY_WRONG_TYPE);
 	return true;
 }

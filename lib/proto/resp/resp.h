@@ -1,7 +1,7 @@
 /*
  * resp.h - what the files of RESP share: a connection's state, the commands, a pass being parsed, a reply being composed.
  *
- * Purpose: Redis' protocol, versions 2 and 3, over a stream (proto/stream.h): strings and keys, and what clients
+ * Purpose: Redis' protocol, versions 2 and 3, over a stream (proto/stream.h): strings, hashes and keys, and what clients
  *   send besides. Wording and grammar are Redis 7.0's; doc/COMPATIBILITY.md lists what differs.
  * How: read.c finds a command's arguments; parse.c looks it up in command.def and has its parser make
  *   requests. Composers run when the requests have: in order, a run of requests (those of one command) at a time, and
@@ -21,6 +21,7 @@
 #include "base/blocks.h"
 #include "base/limits.h"
 #include "base/outq.h"
+#include "proto/hash.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
 
@@ -82,6 +83,7 @@ enum resp_mode {
 	RESP_MODE_ABORTED = 4,   /* a command of the transaction was refused: EXEC will be */
 	RESP_MODE_ASKING = 8,    /* the next command is served here, whoever owns its key */
 	RESP_MODE_READONLY = 16, /* any replica in sync may answer reads (proto/level.h) */
+	RESP_MODE_SUBSCRIBED = 32, /* over RESP2, little else can be asked then */
 };
 
 /* The composer's. */
@@ -90,6 +92,8 @@ enum resp_shown {
 	RESP_SHOWN_MUTE = 2,     /* CLIENT REPLY OFF */
 	RESP_SHOWN_SKIP = 4,     /* CLIENT REPLY SKIP: the next command's reply */
 	RESP_SHOWN_VOID = 8,     /* a guard failed: what EXEC would have run is not answered */
+	RESP_SHOWN_TRACKS = 16,  /* CLIENT TRACKING ON */
+	RESP_SHOWN_LISTENS = 32, /* subscribed to what other connections have cached */
 };
 
 struct resp_memory;
@@ -138,10 +142,12 @@ struct resp_memory {
 	bool failed;                  /* composer: a guard failed */
 	uint8_t refused;              /* composer: failed, of EXEC: what it is answered; enum resp_reply_code */
 	bool finished;                /* composer: there is nothing more to be asked */
+	bool unfinished;              /* composer: a part of a reply was composed, and the rest is still to come */
 	uint8_t ends;                 /* composer: times that a walk came to its end */
 	uint32_t next, next_at;       /* parser: items asked for, and where the next one stands in text */
 	struct resp_mark whole;       /* ... its arguments and its length, or all zero: each pass would read all of it to know them */
 	uint32_t total, done;         /* items of it, and those answered */
+	uint32_t owed;                /* composer: elements of EXEC's reply that are still to come */
 	uint64_t sum;
 	uint64_t cursor;
 	uint32_t member, shard;       /* where a walk through all keys is; member: its index in the ring */
@@ -159,6 +165,8 @@ struct resp_memory {
 	uint8_t long_verb;
 	/* words of an inline command that was quoted */
 	struct resp_piece words;
+	/* a value that no argument has as it is: fields of a hash, what RENAME has read. Its command ends the pass, and its composer gives it back */
+	struct resp_piece made;
 	/* CLIENT SETNAME, SETINFO */
 	char name[RESP_NAME_MAX + 1], lib_name[RESP_NAME_MAX + 1], lib_version[RESP_NAME_MAX + 1];
 };
@@ -268,6 +276,7 @@ struct resp_parse {
 
 /* The connection's memory, taken if there is none; NULL: no block. */
 struct resp_memory *resp_memory(struct resp_state *state, struct blocks *blocks);
+bool resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size);
 bool resp_piece_add(struct resp_piece *piece, struct blocks *blocks, const void *bytes, uint32_t len);
 void resp_piece_give(struct resp_piece *piece, struct blocks *blocks);
 
@@ -277,12 +286,18 @@ struct request *resp_request(struct resp_parse *p, enum op op);
 struct request *resp_key_request(struct resp_parse *p, enum op op, struct view key);
 /* ... of a command of many keys: for one of them; of value-less commands `value` is empty. */
 void resp_each_request(struct resp_parse *p, struct view key, struct view value, uint8_t part);
+/* Whether one of the keys of a command of many keys is empty or too long. */
+bool resp_has_bad_key(struct resp_parse *p);
 /* This is the command's reply. */
 void resp_refuse(struct resp_parse *p, enum resp_reply_code code);
 /* Whether n requests have room; if not now then in the next pass (retry). n <= FRAME_OPS_MAX. */
 bool resp_room(struct resp_parse *p, uint32_t n);
 /* The command will take more than one pass: it is moved to the text, and its parser is called again. False: refused. */
 bool resp_go_on(struct resp_parse *p);
+/* Whether the command at hand is the one that goes on. */
+bool resp_goes_on(const struct resp_parse *p);
+/* Whether its composer has answered it (`finished`); it does not go on any more then. */
+bool resp_is_over(struct resp_parse *p);
 /* The last part of a command that goes on has been asked for. */
 void resp_went_on(struct resp_parse *p);
 /* Requests with these keys run on one worker of one node. */
@@ -312,13 +327,30 @@ uint64_t resp_expiry_at(const struct resp_parse *p, int64_t ms);
 /* What follows a value in SET, or the key in GETEX; refused: false. */
 struct resp_set_options {
 	bool nx, xx, get, keep_ttl, persist;
-	bool has_expiry, absolute;
+	bool has_expiry;
 	uint64_t expiry_ms;
+	struct view equal; /* IFEQ; data NULL: it was not given */
 };
 bool resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, bool getex,
     struct resp_set_options *options);
 /* Makes the SET of a verb; options are SET's. */
 void resp_set_request(struct request *request, enum resp_verb verb, const struct resp_set_options *options);
+
+/* IFEQ: puts a guard before the pass's last request, a SET. There is room for RESP_IFEQ_REQUESTS with that one. */
+enum { RESP_IFEQ_REQUESTS = 3 };
+void resp_set_if_equal(struct resp_parse *p, struct view equal);
+/* A write to a hash, with these names, or names and values. NULL: refused. */
+struct request *resp_hash_request(struct resp_parse *p, enum op op, struct view key, const struct view *strings, uint32_t count);
+
+/* Arguments of SCAN and HSCAN, from the cursor on, which is argument `at`. */
+struct resp_scan {
+	uint64_t cursor;
+	int64_t count;
+	struct view pattern;
+	uint32_t only;             /* enum request_option, for TYPE */
+	bool has_pattern, nothing; /* nothing: a type that no key has */
+};
+enum resp_reply_code resp_scan_options(const struct resp_args *args, uint32_t at, struct resp_scan *scan);
 
 /* --- composing ---------------------------------------------------------------------- */
 
@@ -375,10 +407,27 @@ void resp_out_begin(struct resp_out *out, struct blocks *blocks, struct outq *qu
 void resp_reply(struct resp_compose *c, enum resp_reply_code code);
 /* The error a status comes to; false: it is none. */
 bool resp_failed(struct resp_compose *c, const struct response *response);
+static inline bool
+resp_is_hash(const struct response *response)
+{
+	return response->status == OP_STATUS_OK && response->client_flags == HASH_FLAGS;
+}
+/* As resp_failed, for who has read a string: a hash is an error, too. */
+bool resp_string_failed(struct resp_compose *c, const struct response *response);
 /* The error that a status is; RESP_REPLY_COUNT: it is none. */
 enum resp_reply_code resp_error_of(uint8_t status);
 /* The composer of the protocol. */
 bool resp_compose_pass(struct stream_reply *reply);
+/* A run is about to be composed: notes which of its keys the client may cache. */
+void resp_note_cached(struct resp_compose *c, const struct resp_run *run);
+/* The connection wants to be told nothing any more. */
+void resp_stop_tracking(struct resp_compose *c);
+/* As stream_protocol says. */
+bool resp_notify(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks, struct outq *out);
+bool resp_is_between(const struct stream_state *state);
+void resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now, char line[STREAM_LINE_SIZE]);
+/* Whether CLIENT LIST and CLIENT KILL know a type of this name. */
+bool resp_is_client_type(struct view type);
 /* The arguments of a run's command again. */
 void resp_args_of(struct resp_compose *c, const struct resp_run *run, struct resp_args *args);
 
@@ -400,7 +449,7 @@ enum resp_action {
 	RESP_SCRIPT_SWAP, RESP_SCRIPT_SWAP_MS, RESP_SCRIPT_SWAP_S,
 	RESP_SCRIPT_PEXPIRE, RESP_SCRIPT_EXPIRE, RESP_SCRIPT_EXTEND, RESP_SCRIPT_EXTEND_ALL,
 	RESP_SCRIPT_ACQUIRE_ALL, RESP_SCRIPT_ACQUIRE, RESP_SCRIPT_ACQUIRE_S, RESP_SCRIPT_OBTAIN, RESP_SCRIPT_LOCK, RESP_SCRIPT_TELL,
-	RESP_SCRIPT_INCRBY, RESP_SCRIPT_INCRBY_PRESENT,
+	RESP_SCRIPT_INCRBY, RESP_SCRIPT_INCRBY_PRESENT, RESP_SCRIPT_ENTRY,
 	RESP_SCRIPT_COUNT, RESP_SCRIPT_HIT, RESP_SCRIPT_HIT_ANEW, RESP_SCRIPT_COUNT_ANEW,
 };
 

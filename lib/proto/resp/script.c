@@ -313,6 +313,20 @@ ask_counter(struct resp_parse *p, uint8_t number, const struct view *argv)
 }
 
 static void
+ask_entry(struct resp_parse *p, const struct view *argv)
+{
+	const struct view fields[] = { view_text("absexp"), argv[0], view_text("sldexp"), argv[1], view_text("data"), argv[3] };
+	struct request *request;
+	uint64_t expiry_ms = 0;
+
+	if (!view_equal(argv[2], view_text("-1")) && !ttl_argument(p, argv[2], true, false, &expiry_ms))
+		return;
+	request = resp_hash_request(p, OP_HSET, p->args.at[3], fields, sizeof fields / sizeof *fields);
+	if (request)
+		request->expiry_ms = expiry_ms;
+}
+
+static void
 ask(struct resp_parse *p, uint8_t number, uint32_t keys, const struct view *argv)
 {
 	enum resp_action action = resp_script(number)->action;
@@ -356,6 +370,9 @@ ask(struct resp_parse *p, uint8_t number, uint32_t keys, const struct view *argv
 	case RESP_SCRIPT_INCRBY:
 	case RESP_SCRIPT_INCRBY_PRESENT:
 		ask_count(p, action == RESP_SCRIPT_INCRBY_PRESENT, argv);
+		break;
+	case RESP_SCRIPT_ENTRY:
+		ask_entry(p, argv);
 		break;
 	case RESP_SCRIPT_COUNT:
 		ask_counter(p, number, argv);
@@ -430,6 +447,8 @@ compose_left(struct resp_compose *c, const struct response *response, bool secon
 static void
 compose_tell(struct resp_compose *c, const struct response *response)
 {
+	if (resp_string_failed(c, response))
+		return;
 	resp_array(&c->out, 2);
 	if (response->status == OP_STATUS_OK)
 		resp_value(c, response);
@@ -461,6 +480,10 @@ resp_compose_eval(struct resp_compose *c, const struct resp_run *run)
 		done += response[i].status == OP_STATUS_OK;
 	if (run->part && c->state->memory->going != RESP_NONE) {
 		c->state->memory->failed = done != run->count;
+		return;
+	}
+	if (script->action == RESP_SCRIPT_ENTRY) {
+		resp_compose_hash_write(c, run);
 		return;
 	}
 	if (script->action >= RESP_SCRIPT_COUNT) {

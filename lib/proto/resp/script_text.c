@@ -38,6 +38,7 @@ static const struct {
 } rules[] = {
 	{ "#!lua", "" },
 	{ "'unlink'", "'del'" },
+	{ "'hmset'", "'hset'" },
 	/* A command takes a number as its text; compared or returned it is another thing. */
 	{ "KEYS[1],tonumber(ARGV[1])", "KEYS[1],ARGV[1]" },
 	{ "KEYS[1],tonumber(ARGV[2])", "KEYS[1],ARGV[2]" },

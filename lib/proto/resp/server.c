@@ -23,9 +23,9 @@ line(struct info *info, const char *name, uint64_t number)
 	resp_format(&info->out, "%s:%llu\r\n", name, (unsigned long long)number);
 }
 
-/* As people read bytes: 1.50M. */
+/* Two lines; the second one as people read bytes: 1.50M. */
 static void
-line_human(struct info *info, const char *name, uint64_t bytes)
+line_bytes(struct info *info, const char *name, uint64_t bytes)
 {
 	static const char units[] = "BKMGTP";
 	double shown = (double)bytes;
@@ -35,7 +35,8 @@ line_human(struct info *info, const char *name, uint64_t bytes)
 		shown /= 1024;
 		unit++;
 	}
-	resp_format(&info->out, "%s:%.*f%c\r\n", name, unit > 0 ? 2 : 0, shown, units[unit]);
+	line(info, name, bytes);
+	resp_format(&info->out, "%s_human:%.*f%c\r\n", name, unit > 0 ? 2 : 0, shown, units[unit]);
 }
 
 static void
@@ -75,22 +76,47 @@ clients(struct info *info)
 	line(info, "connected_clients", info->facts->connections);
 	line(info, "maxclients", info->facts->connections_max);
 	line(info, "blocked_clients", 0);
-	line(info, "tracking_clients", 0);
+	line(info, "tracking_clients", info->facts->tracking_clients);
+}
+
+static const struct stream_usage *
+usage_of(const struct info *info)
+{
+	static const struct stream_usage unknown;
+
+	return info->facts->usage ? info->facts->usage : &unknown;
 }
 
 static void
 memory(struct info *info)
 {
 	const struct stream_store_figures *store = &info->facts->store;
+	uint64_t used = store->active_bytes + store->table_bytes, needed = store->item_bytes + store->table_bytes;
+	uint64_t peak = usage_of(info)->peak_bytes;
 
-	line(info, "used_memory", store->active_bytes + store->table_bytes);
-	line_human(info, "used_memory_human", store->active_bytes + store->table_bytes);
+	line_bytes(info, "used_memory", used);
+	line_bytes(info, "used_memory_rss", usage_of(info)->resident_bytes);
+	line_bytes(info, "used_memory_peak", peak > used ? peak : used);
 	line(info, "used_memory_dataset", store->item_bytes);
 	line(info, "used_memory_overhead", store->table_bytes);
-	line(info, "maxmemory", info->facts->memory_bytes);
-	line_human(info, "maxmemory_human", info->facts->memory_bytes);
+	line_bytes(info, "total_system_memory", usage_of(info)->machine_bytes);
+	line_bytes(info, "used_memory_lua", 0);
+	line_bytes(info, "maxmemory", info->facts->memory_bytes);
 	line_text(info, "maxmemory_policy", "allkeys-lfu");
+	/* Of the allocator's pages. The process also has packet buffers, which are no waste. */
+	resp_format(&info->out, "mem_fragmentation_ratio:%.2f\r\n", needed > 0 && used > needed ? (double)used / (double)needed : 1.0);
+	line(info, "mem_fragmentation_bytes", used > needed ? used - needed : 0);
 	line_text(info, "mem_allocator", "jemalloc");
+}
+
+static void
+cpu(struct info *info)
+{
+	uint64_t system_us = usage_of(info)->system_us, user_us = usage_of(info)->user_us;
+
+	resp_format(&info->out, "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n", (double)system_us / 1e6, (double)user_us / 1e6);
+	line_text(info, "used_cpu_sys_children", "0.000000");
+	line_text(info, "used_cpu_user_children", "0.000000");
 }
 
 /* Nothing is written to disk; tools look for these lines all the same. */
@@ -163,7 +189,7 @@ static void
 keyspace(struct info *info)
 {
 	if (info->facts->store.items > 0)
-		resp_format(&info->out, "db0:keys=%llu,expires=0,avg_ttl=0\r\n", (unsigned long long)info->facts->store.items);
+		resp_format(&info->out, "db%u:keys=%llu,expires=0,avg_ttl=0\r\n", info->facts->database, (unsigned long long)info->facts->store.items);
 }
 
 static const struct {
@@ -173,7 +199,7 @@ static const struct {
 } sections[] = {
 	{ "server", "Server", server, true }, { "clients", "Clients", clients, true }, { "memory", "Memory", memory, true },
 	{ "persistence", "Persistence", persistence, true }, { "stats", "Stats", stats, true },
-	{ "replication", "Replication", replication, true }, { "commandstats", "Commandstats", command_stats, false },
+	{ "replication", "Replication", replication, true }, { "cpu", "CPU", cpu, true }, { "commandstats", "Commandstats", command_stats, false },
 	{ "cluster", "Cluster", cluster, true }, { "keyspace", "Keyspace", keyspace, true },
 };
 
@@ -224,6 +250,7 @@ struct setting {
 
 static uint64_t maxmemory(const struct stream_facts *facts) { return facts->memory_bytes; }
 static uint64_t maxclients(const struct stream_facts *facts) { return facts->connections_max; }
+static uint64_t databases(const struct stream_facts *facts) { return facts->database + 1ull; }
 static uint64_t port(const struct stream_facts *facts) { return facts->resp_port; }
 static const char *cluster_enabled(const struct stream_facts *facts) { return facts->ring ? "yes" : "no"; }
 
@@ -231,7 +258,7 @@ static const char *cluster_enabled(const struct stream_facts *facts) { return fa
 static const struct setting settings[] = {
 	{ "appendonly", .text = "no" },
 	{ "cluster-enabled", .word = cluster_enabled },
-	{ "databases", .text = "1" },
+	{ "databases", .number = databases },
 	{ "io-threads", .text = "1" },
 	{ "latency-monitor-threshold", .text = "0" },
 	{ "lfu-log-factor", .text = "0" },

@@ -47,10 +47,12 @@ resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, 
 	for (uint32_t i = 0; i < count; i++) {
 		bool has_expiry = expiry.data != NULL;
 
-		if (!getex && resp_is(args[i], "nx") && !options->xx) {
+		if (!getex && resp_is(args[i], "nx") && !options->xx && !options->equal.data) {
 			options->nx = true;
-		} else if (!getex && resp_is(args[i], "xx") && !options->nx) {
+		} else if (!getex && resp_is(args[i], "xx") && !options->nx && !options->equal.data) {
 			options->xx = true;
+		} else if (!getex && resp_is(args[i], "ifeq") && i + 1 < count && !options->nx && !options->xx && !options->equal.data) {
+			options->equal = args[++i];
 		} else if (!getex && resp_is(args[i], "get")) {
 			options->get = true;
 		} else if (!getex && resp_is(args[i], "keepttl") && !has_expiry) {
@@ -68,7 +70,6 @@ resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, 
 		}
 	}
 	options->has_expiry = expiry.data != NULL;
-	options->absolute = was_absolute;
 	return !options->has_expiry || resp_expiry(p, expiry, was_seconds, was_absolute, &options->expiry_ms);
 }
 
@@ -89,6 +90,23 @@ resp_set_request(struct request *request, enum resp_verb verb, const struct resp
 	if (options->keep_ttl)
 		request->options |= REQUEST_KEEP_TTL;
 	request->expiry_ms = options->has_expiry ? options->expiry_ms : 0;
+}
+
+/* With GET the old value is told even if the guard refuses, so it is read first. */
+void
+resp_set_if_equal(struct resp_parse *p, struct view equal)
+{
+	struct request set = p->pass->requests[--p->pass->count], *guard;
+
+	if (set.options & REQUEST_OLD)
+		resp_request(p, OP_GET)->key = set.key;
+	guard = resp_request(p, OP_GUARD);
+	guard->key = set.key;
+	guard->value = equal;
+	guard->options = REQUEST_COMPARE;
+	guard->length = 1;
+	set.options &= ~(uint32_t)REQUEST_OLD;
+	*resp_request(p, OP_SET) = set;
 }
 
 void
@@ -117,21 +135,29 @@ resp_parse_set(struct resp_parse *p)
 	} else if (p->args.count > 3 && !resp_set_options(p, args + 3, p->args.count - 3, false, &options)) {
 		return;
 	}
+	if (options.equal.data && !resp_room(p, RESP_IFEQ_REQUESTS))
+		return;
 	request = resp_key_request(p, OP_SET, args[1]);
 	if (!request)
 		return;
 	resp_set_request(request, verb, &options);
 	request->value = args[has_ttl ? 3 : 2];
+	if (options.equal.data)
+		resp_set_if_equal(p, options.equal);
 }
 
 void
 resp_compose_set(struct resp_compose *c, const struct resp_run *run)
 {
-	const struct response *response = run->responses;
+	const struct response *response = &run->responses[run->count - 1];
 
 	if (resp_failed(c, response))
 		return;
-	if (run->command->verb == RESP_SETNX)
+	if (run->count == RESP_IFEQ_REQUESTS && response->status == OP_STATUS_OK)
+		resp_bulk(&c->out, run->requests[1].value); /* the guard has found that this was there */
+	else if (run->count == RESP_IFEQ_REQUESTS)
+		resp_compose_value(c, run);
+	else if (run->command->verb == RESP_SETNX)
 		resp_integer(&c->out, response->status == OP_STATUS_OK);
 	else if ((run->requests->options & REQUEST_OLD) && response->has_item)
 		resp_value(c, response);
@@ -146,9 +172,9 @@ resp_compose_value(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct response *response = run->responses;
 
-	if (response->status == OP_STATUS_OK)
+	if (response->status == OP_STATUS_OK && !resp_is_hash(response))
 		resp_value(c, response);
-	else if (!resp_failed(c, response))
+	else if (!resp_string_failed(c, response))
 		resp_null(c);
 }
 
@@ -158,7 +184,7 @@ resp_compose_getex(struct resp_compose *c, const struct resp_run *run)
 	struct request complaint = { .op = OP_NONE, .local = (uint8_t)run->requests->length, .text_at = run->requests->text_at };
 	struct resp_run alone = { .command = run->command, .requests = &complaint, .responses = run->responses, .count = 1 };
 
-	if (run->requests->length != 0 && run->responses->status == OP_STATUS_OK)
+	if (run->requests->length != 0 && run->responses->status == OP_STATUS_OK && !resp_is_hash(run->responses))
 		resp_compose_reply(c, &alone);
 	else
 		resp_compose_value(c, run);
@@ -171,6 +197,17 @@ resp_parse_getdel(struct resp_parse *p)
 
 	if (request)
 		request->options = REQUEST_OLD;
+}
+
+void
+resp_parse_delifeq(struct resp_parse *p)
+{
+	struct request *request = resp_key_request(p, OP_DELETE, p->args.at[1]);
+
+	if (!request)
+		return;
+	request->options = REQUEST_COMPARE;
+	request->value = p->args.at[2];
 }
 
 void
@@ -198,7 +235,7 @@ resp_parse_getex(struct resp_parse *p)
 	if (!request)
 		return;
 	request->expiry_ms = options.expiry_ms;
-	request->options = options.absolute ? REQUEST_PAST : 0;
+	request->options = REQUEST_PAST;
 }
 
 /* --- counters ----------------------------------------------------------------------- */
@@ -278,14 +315,16 @@ resp_parse_append(struct resp_parse *p)
 void
 resp_compose_append(struct resp_compose *c, const struct resp_run *run)
 {
-	if (!resp_failed(c, run->responses))
+	if (run->responses->status == OP_STATUS_NOT_STORED) /* a missing key would have been made */
+		resp_reply(c, RESP_REPLY_WRONG_TYPE);
+	else if (!resp_failed(c, run->responses))
 		resp_integer(&c->out, run->responses->total_len);
 }
 
 void
 resp_compose_strlen(struct resp_compose *c, const struct resp_run *run)
 {
-	if (!resp_failed(c, run->responses))
+	if (!resp_string_failed(c, run->responses))
 		resp_integer(&c->out, run->responses->status == OP_STATUS_OK ? run->responses->total_len : 0);
 }
 
@@ -307,8 +346,8 @@ resp_compose_getrange(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 	int64_t from, to, len = part.value.len;
 
-	if (part.status != OP_STATUS_OK) {
-		if (!resp_failed(c, &part))
+	if (part.status != OP_STATUS_OK || resp_is_hash(&part)) {
+		if (!resp_string_failed(c, &part))
 			resp_bulk_text(&c->out, "");
 		return;
 	}
@@ -409,8 +448,8 @@ ask_keys(struct resp_parse *p, struct resp_walk *walk, uint8_t part)
 	return asked;
 }
 
-static bool
-has_bad_key(struct resp_parse *p)
+bool
+resp_has_bad_key(struct resp_parse *p)
 {
 	struct resp_walk walk = resp_walk_from(&p->args, 1);
 	struct view key, value;
@@ -444,7 +483,7 @@ resp_parse_each(struct resp_parse *p)
 			resp_went_on(p);
 	} else if (step == 2 && p->args.count % 2 == 0) {
 		resp_refuse(p, RESP_REPLY_ARITY);
-	} else if (has_bad_key(p)) {
+	} else if (resp_has_bad_key(p)) {
 		resp_refuse(p, RESP_REPLY_BAD_KEY);
 	} else if (n > FRAME_OPS_MAX) {
 		resp_go_on(p);
@@ -498,7 +537,7 @@ resp_compose_mget(struct resp_compose *c, const struct resp_run *run)
 	if (run->first)
 		resp_array(&c->out, run->part ? c->state->memory->total : run->count);
 	for (uint32_t i = 0; i < run->count; i++) {
-		if (run->responses[i].status == OP_STATUS_OK)
+		if (run->responses[i].status == OP_STATUS_OK && !resp_is_hash(&run->responses[i]))
 			resp_value(c, &run->responses[i]);
 		else
 			resp_null(c);
@@ -570,7 +609,7 @@ resp_parse_msetnx(struct resp_parse *p)
 		}
 	} else if (p->args.count % 2 == 0) {
 		resp_refuse(p, RESP_REPLY_ARITY);
-	} else if (has_bad_key(p)) {
+	} else if (resp_has_bad_key(p)) {
 		resp_refuse(p, RESP_REPLY_BAD_KEY);
 	} else if (pairs > FRAME_OPS_MAX) {
 		resp_refuse(p, RESP_REPLY_MSETNX_MANY);

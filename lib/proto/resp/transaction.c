@@ -290,5 +290,6 @@ resp_compose_exec(struct resp_compose *c, const struct resp_run *run)
 		resp_reply(c, refused);
 	} else {
 		resp_array(&c->out, memory->text_count);
+		memory->owed = c->out.muted ? 0 : memory->text_count;
 	}
 }

@@ -1,5 +1,5 @@
 /* The engine: a queue of events, links, clocks, lives. */
-#include "tests/sim/sim.h"
+#include "sim/sim.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,8 +9,6 @@
 #include <xxhash.h>
 
 #include "base/check.h"
-#include "tests/sim/replicas.h"
-#include "tests/sim/stack.h"
 
 struct peer_address
 sim_address(uint16_t node)
@@ -47,6 +45,7 @@ ids_note(struct sim *sim)
 	sim->by_id_mask = 4 * SIM_NODES_MAX - 1;
 	if (sim->node_count < 32)
 		sim->by_id_mask = 127;
+	free(sim->by_id);
 	sim->by_id = calloc(sim->by_id_mask + 1, sizeof *sim->by_id);
 	CHECK(sim->by_id);
 	for (uint16_t i = 0; i < sim->node_count; i++) {
@@ -163,8 +162,8 @@ timer_set(struct sim *sim, uint16_t node)
 	struct sim_node *n = &sim->nodes[node];
 	uint64_t deadline = cluster_deadline(&n->cluster), lived, at;
 
-	if (sim->stack && !n->cluster.left && stack_deadline(sim, node) < deadline)
-		deadline = stack_deadline(sim, node);
+	if (sim->watch->deadline && sim->watch->deadline(sim, node) < deadline)
+		deadline = sim->watch->deadline(sim, node);
 	if (deadline == UINT64_MAX)
 		return;
 	lived = deadline > n->mono_base ? deadline - n->mono_base : 0;
@@ -188,6 +187,17 @@ clog_end(const struct sim *sim, uint16_t node)
 	return sim->now_ns >= n->clog_from_ns ? n->clog_until_ns : 0;
 }
 
+/* A packet waits for its turn on a cable: *at_ns grows by that time. False: the queue is full. */
+static bool
+cable_take(const struct sim *sim, uint64_t *busy_ns, uint16_t len, uint64_t *at_ns)
+{
+	if (*busy_ns > sim->now_ns + SIM_QUEUE_NS)
+		return false;
+	*busy_ns = (*busy_ns > sim->now_ns ? *busy_ns : sim->now_ns) + len * NS_PER_SEC / sim->network.bytes_per_s;
+	*at_ns += *busy_ns - sim->now_ns;
+	return true;
+}
+
 static void
 packet_fly(struct sim *sim, const struct sim_packet *packet)
 {
@@ -198,6 +208,9 @@ packet_fly(struct sim *sim, const struct sim_packet *packet)
 	struct sim_packet *copy;
 
 	if (prng_unit(&sim->prng) < network->loss)
+		return;
+	if (network->bytes_per_s > 0 && !(cable_take(sim, &sim->nodes[packet->from].sending_ns, packet->len, &at) &&
+	    cable_take(sim, &sim->nodes[packet->to].receiving_ns, packet->len, &at)))
 		return;
 	if (clogged < clog_end(sim, packet->from))
 		clogged = clog_end(sim, packet->from);
@@ -288,9 +301,8 @@ actions_run(struct sim *sim, uint16_t node)
 			continue;
 		}
 		trace_add(sim, told, sizeof told);
-		checker_action(sim, node, action);
-		if (sim->stack)
-			stack_action(sim, node, action);
+		if (sim->watch->acted)
+			sim->watch->acted(sim, node, action);
 	}
 }
 
@@ -302,15 +314,10 @@ step(struct sim *sim, uint16_t node, const struct cluster_event *event)
 	cluster_step(&n->cluster, sim_now(sim, node), event, &sim->actions);
 	sim->steps++;
 	actions_run(sim, node);
-	if (sim->stack)
-		stack_pump(sim, node);
-	if (sim->stack && sim->verbose && getenv("KEY") && sim->steps % 200 == 0)
-		stack_print_key(sim, getenv("KEY"));
 	n->floor = cluster_epoch_floor(&n->cluster);
 	n->known = cluster_epoch_known(&n->cluster);
-	checker_step(sim, node);
-	if (sim->replicas && !sim->failure[0])
-		replicas_run(sim, node);
+	if (sim->watch->stepped)
+		sim->watch->stepped(sim, node);
 	timer_set(sim, node);
 }
 
@@ -346,7 +353,8 @@ packet_arrive(struct sim *sim, struct sim_packet *packet)
 	refused = refused_sum(&n->cluster);
 	former = n->cluster.counters.former_life;
 	step(sim, packet->to, &event);
-	checker_packet(sim, packet->to, packet, refused_sum(&n->cluster) == refused);
+	if (sim->watch->arrived)
+		sim->watch->arrived(sim, packet->to, packet, refused_sum(&n->cluster) == refused);
 	if (packet->sent_ns < n->started_ns && refused_sum(&n->cluster) == refused && !packet->corrupted &&
 	    n->cluster.counters.former_life == former && n->cluster.counters.malformed == 0)
 		sim_fail(sim, "n%u took a packet that is older than its life", packet->to + 1u);
@@ -375,8 +383,8 @@ sim_start(struct sim *sim, uint16_t node)
 	n->leaving = n->removed = false;
 	CHECK(cluster_init(&n->cluster, &n->config, sim_now(sim, node), prng_next(&sim->prng)));
 	n->made = n->up = true;
-	if (sim->stack)
-		stack_start(sim, node);
+	if (sim->watch->started)
+		sim->watch->started(sim, node);
 	n->paused = false;
 	sim_disturb(sim, node);
 	for (uint16_t i = 0; i < sim->node_count; i++) {
@@ -404,8 +412,8 @@ sim_crash(struct sim *sim, uint16_t node)
 	struct sim_node *n = &sim->nodes[node];
 
 	CHECK(n->up);
-	if (sim->stack)
-		stack_stop(sim, node);
+	if (sim->watch->stopping)
+		sim->watch->stopping(sim, node);
 	n->up = n->paused = n->made = false;
 	cluster_deinit(&n->cluster);
 	held_drop(sim, n);
@@ -460,6 +468,10 @@ sim_command(struct sim *sim, uint16_t node, enum cluster_event_kind kind)
 	if (kind == CLUSTER_LEAVE || kind == CLUSTER_DRAIN) {
 		sim->nodes[node].leaving = true;
 		sim->nodes[node].leave_boot = sim->nodes[node].config.boot;
+	} else if (kind == CLUSTER_UNDRAIN) {
+		sim->nodes[node].leaving = false;
+		sim->nodes[node].leave_boot = 0;
+		sim->nodes[node].undrained_ns = sim->now_ns;
 	}
 	step(sim, node, &event);
 }
@@ -473,12 +485,13 @@ sim_probe(struct sim *sim, uint16_t node, uint16_t about)
 }
 
 void
-sim_open(struct sim *sim, uint64_t seed, uint16_t node_count, const struct cluster_config *config)
+sim_create(struct sim *sim, uint64_t seed, uint16_t node_count, const struct cluster_config *config, const struct sim_watch *watch)
 {
 	bool verbose = sim->verbose;
 
 	memset(sim, 0, sizeof *sim);
 	sim->verbose = verbose;
+	sim->watch = watch;
 	sim->seed = seed;
 	sim->prng.state = seed;
 	sim->node_count = node_count;
@@ -506,6 +519,16 @@ sim_open(struct sim *sim, uint64_t seed, uint16_t node_count, const struct clust
 }
 
 void
+sim_name(struct sim *sim, uint16_t node, const char *id)
+{
+	struct sim_node *n = &sim->nodes[node];
+
+	snprintf(n->config.id, sizeof n->config.id, "%s", id);
+	n->id = ring_member_id(n->config.id, strlen(n->config.id));
+	ids_note(sim);
+}
+
+void
 sim_call(struct sim *sim, uint64_t at_ns)
 {
 	queue_push(sim, (struct sim_event){ .at_ns = at_ns, .node = SIM_NOBODY });
@@ -514,8 +537,8 @@ sim_call(struct sim *sim, uint64_t at_ns)
 void
 sim_close(struct sim *sim)
 {
-	stack_close(sim);
-	replicas_close(sim);
+	if (sim->watch->closing)
+		sim->watch->closing(sim);
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (sim->nodes[i].up)
 			sim_crash(sim, i);
@@ -527,16 +550,6 @@ sim_close(struct sim *sim)
 		free(sim->free_packets);
 		sim->free_packets = next;
 	}
-	for (size_t i = 0; i < sim->epoch_count; i++) {
-		free(sim->epochs[i].ring);
-		free(sim->epochs[i].boots);
-		free(sim->epochs[i].table);
-	}
-	free(sim->epochs);
-	free(sim->proposals);
-	free(sim->votes);
-	free(sim->claims);
-	free(sim->taken);
 	free(sim->heap);
 	free(sim->nodes);
 	free(sim->pairs);
@@ -552,7 +565,7 @@ sim_run(struct sim *sim, uint64_t until_ns)
 
 		sim->now_ns = event.at_ns;
 		if (event.node == SIM_NOBODY) {
-			uint64_t next = stack_issue(sim);
+			uint64_t next = sim->watch->called(sim);
 
 			if (next)
 				sim_call(sim, next);

@@ -1,4 +1,4 @@
-/* Tables that were built lately: all nodes of a simulated cluster build the same ones. The linker puts this in front of ring_build() (scripts/sim.mk). */
+/* Tables that were built lately: all nodes of a simulated cluster build the same ones. The linker puts this in front of ring_build() (scripts/sim.mk, build.mk). */
 #include <string.h>
 
 #include "ring/table.h"

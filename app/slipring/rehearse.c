@@ -1,0 +1,148 @@
+/* slipring rehearse: what an operation on the live cluster will do, from many simulated ones. */
+#include "rehearse.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "control.h"
+#include "seal/seal.h"
+
+static const char *const kinds[] = { [REHEARSE_DRAIN] = "drain", [REHEARSE_KILL] = "kill", [REHEARSE_JOIN] = "join", [REHEARSE_UPGRADE] = "upgrade" };
+enum { KIND_COUNT = sizeof kinds / sizeof kinds[0] };
+
+/* --- the order -------------------------------------------------------------------------------- */
+
+/* A node that is to join is like the others. */
+static int
+add_node(struct cli *cli, struct rehearse_facts *facts, const char *id, uint16_t *number)
+{
+	struct rehearse_node *node = &facts->nodes[facts->node_count];
+
+	if (strlen(id) > PEER_ID_MAX)
+		return cli_fail(cli, EXIT_USAGE, "%s: a node's name has at most %d characters", id, PEER_ID_MAX);
+	snprintf(node->id, sizeof node->id, "%s", id);
+	node->weight = RING_WEIGHT_DEFAULT;
+	for (uint16_t i = facts->node_count; i-- > 0;)
+		if (!facts->nodes[i].witness)
+			node->weight = facts->nodes[i].weight;
+	node->state = REHEARSE_ABSENT;
+	*number = facts->node_count++;
+	return EXIT_OK;
+}
+
+static int
+fail_unknown(struct cli *cli, const struct rehearse_facts *facts, const char *id)
+{
+	char names[REHEARSE_NODES_MAX * (PEER_ID_MAX + 2)] = "";
+	size_t used = 0;
+
+	for (uint16_t i = 0; i < facts->node_count; i++)
+		used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "", facts->nodes[i].id);
+	return cli_fail(cli, EXIT_USAGE, "%s: no such node in the cluster; there are %s", id, names);
+}
+
+static int
+find_node(struct cli *cli, struct rehearse_facts *facts, const char *id, struct rehearse_order *order)
+{
+	bool joins = order->kind == REHEARSE_JOIN;
+	uint16_t i = 0;
+
+	while (i < facts->node_count && strcmp(facts->nodes[i].id, id) != 0)
+		i++;
+	if (i == facts->node_count)
+		return joins ? add_node(cli, facts, id, &order->node) : fail_unknown(cli, facts, id);
+	order->node = i;
+	if (joins != (facts->nodes[i].state == REHEARSE_DEAD))
+		return cli_fail(cli, EXIT_USAGE, joins ? "%s is a member already" : "%s is dead already", id);
+	if (order->kind == REHEARSE_DRAIN && (facts->nodes[i].witness || facts->nodes[i].state == REHEARSE_DRAINED))
+		return cli_fail(cli, EXIT_USAGE, "%s owns no slots that it could give away", id);
+	return EXIT_OK;
+}
+
+static int
+order_parse(struct cli *cli, int argc, char **argv, struct rehearse_order *order)
+{
+	int kind = 0;
+
+	while (kind < KIND_COUNT && strcmp(kinds[kind], argv[0]) != 0)
+		kind++;
+	*order = (struct rehearse_order){ (enum rehearse_kind)kind, SIM_NOBODY };
+	if (kind == KIND_COUNT)
+		return cli_fail(cli, EXIT_USAGE, "%s: no operation; there are drain NODE, kill NODE, join NODE and upgrade", argv[0]);
+	if ((argc == 1) != (kind == REHEARSE_UPGRADE))
+		return cli_fail(cli, EXIT_USAGE, kind == REHEARSE_UPGRADE ? "upgrade is about all nodes and takes no name" : "%s which node?", argv[0]);
+	return EXIT_OK;
+}
+
+/* --- playing ------------------------------------------------------------------------------------- */
+
+/* Ready to be copied for each run; EXIT_OK, or what to exit with after complaining. */
+static int
+prepare(struct cli *cli, const struct rehearse_facts *facts)
+{
+	const char *lack;
+
+	if (!seal_start())
+		return cli_fail(cli, EXIT_REFUSED, "libsodium cannot be used");
+	lack = rehearse_prepare(facts);
+	return lack ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not come to rest like the live one: %s", lack) : EXIT_OK;
+}
+
+static int
+play_one(const struct rehearse_facts *facts, const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns)
+{
+	struct rehearse_outcome outcome;
+
+	rehearse_play(order, seed, usual_ns, true, &outcome);
+	rehearse_print_one(facts, &outcome);
+	return rehearse_is_bad(&outcome) ? EXIT_NO : EXIT_OK;
+}
+
+static int
+play_many(struct cli *cli, const struct rehearse_facts *facts, const struct rehearse_order *order, const struct rehearse_outcome *usual)
+{
+	struct rehearse_outcome *outcomes = cli_alloc(cli, cli->seeds * sizeof *outcomes);
+	struct rehearsal rehearsal = { .facts = facts, .order = order, .name = kinds[order->kind], .saved = cli->saved, .usual = usual, .outcomes = outcomes };
+	bool bad = rehearse_is_bad(usual);
+
+	rehearsal.count = rehearse_many(order, cli->seed, cli->seeds, usual->took_ns, outcomes);
+	if (rehearsal.count == 0)
+		return interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "no process can be started for a run");
+	for (uint32_t i = 0; i < rehearsal.count; i++)
+		bad |= rehearse_is_bad(&outcomes[i]);
+	if (cli->json)
+		json_print(rehearse_json(&rehearsal));
+	else
+		rehearse_print(&rehearsal);
+	return interrupted() ? EXIT_INTERRUPTED : bad ? EXIT_NO : EXIT_OK;
+}
+
+int
+command_rehearse(struct cli *cli, int argc, char **argv)
+{
+	struct rehearse_facts *facts = cli_alloc(cli, sizeof *facts);
+	struct rehearse_outcome usual;
+	struct rehearse_order order;
+	int code = order_parse(cli, argc, argv, &order);
+
+	if (code == EXIT_OK && cli->seed == 0 && !cli->verbose)
+		code = cli_fail(cli, EXIT_USAGE, "--seed 0 is the run without a second failure, which is always played; --verbose tells its steps");
+	if (code == EXIT_OK)
+		code = rehearse_look(cli, facts);
+	if (code == EXIT_OK && argc > 1)
+		code = find_node(cli, facts, argv[1], &order);
+	if (code == EXIT_OK)
+		code = prepare(cli, facts);
+	if (code != EXIT_OK)
+		return code;
+	interrupt_catch();
+	if (rehearse_many(&order, 0, 1, 0, &usual) == 0)
+		code = interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "no process can be started for a run");
+	else if (cli->verbose)
+		code = play_one(facts, &order, cli->seed, cli->seed ? usual.took_ns : 0);
+	else
+		code = play_many(cli, facts, &order, &usual);
+	rehearse_close();
+	return code;
+}

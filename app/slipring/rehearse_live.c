@@ -1,0 +1,290 @@
+/* What the live cluster is like: answers of one node's control plane, or a file in which they were kept. */
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "control.h"
+#include "rehearse.h"
+
+enum { SAMPLE_MS = 1000 };      /* between two looks at counters */
+#define LINK_RATE 125e6         /* 1 Gbit/s: assumed of a node's link where no fill has been measured */
+#define DEAD_DELAY_MAX_NS (20 * NS_PER_SEC) /* nothing happens while it lasts, and simulating that takes long */
+#define FILL_BYTES_MIN 1e6      /* less says nothing of a rate */
+
+static double
+number_of(const json_t *object, const char *name)
+{
+	return json_number_value(json_object_get(object, name));
+}
+
+/* --- asking ------------------------------------------------------------------------------- */
+
+static int
+ask_all(struct cli *cli, json_t *live)
+{
+	static const struct { const char *name, *path; } answers[] = { { "status", "/cluster/status" }, { "members", "/cluster/members" },
+		{ "ring", "/cluster/ring?slots=true" }, { "config", "/config" }, { "stats", "/stats" }, { "stats_later", "/stats" },
+		{ "status_later", "/cluster/status" } };
+	int code = control_open(cli);
+
+	for (size_t i = 0; i < sizeof answers / sizeof answers[0] && code == EXIT_OK; i++) {
+		struct control_answer answer;
+
+		if (strcmp(answers[i].name, "stats_later") == 0)
+			usleep(1000 * SAMPLE_MS);
+		code = control_ask(cli, "GET", answers[i].path, NULL, &answer);
+		if (code != EXIT_OK)
+			break;
+		json_object_set(live, answers[i].name, answer.json);
+		control_free(&answer);
+	}
+	return code;
+}
+
+/* From the file that --cluster names, or from the cluster, and then to this file. */
+static int
+live_get(struct cli *cli, json_t **live)
+{
+	json_error_t error;
+	int code;
+
+	if (cli->saved && access(cli->saved, F_OK) == 0) {
+		*live = json_load_file(cli->saved, 0, &error);
+		return *live ? EXIT_OK : cli_fail(cli, EXIT_USAGE, "--cluster %s: line %d: %s", cli->saved, error.line, error.text);
+	}
+	*live = json_object();
+	code = ask_all(cli, *live);
+	if (code == EXIT_OK && cli->saved && json_dump_file(*live, cli->saved, JSON_COMPACT) != 0)
+		code = cli_fail(cli, EXIT_USAGE, "--cluster %s: cannot write it", cli->saved);
+	return code;
+}
+
+/* --- settings ------------------------------------------------------------------------------- */
+
+static const char *
+setting(const json_t *live, const char *key)
+{
+	json_t *entry;
+	size_t i;
+
+	json_array_foreach(json_object_get(live, "config"), i, entry)
+		if (strcmp(json_text(entry, "key"), key) == 0)
+			return json_text(entry, "value");
+	return NULL;
+}
+
+static bool
+setting_time(const json_t *live, const char *key, uint64_t *ns)
+{
+	const char *text = setting(live, key);
+	uint64_t ms;
+
+	if (!text || !duration_parse(text, &ms) || ms == 0)
+		return false;
+	*ns = ms * NS_PER_MS;
+	return true;
+}
+
+static void
+read_settings(const json_t *live, struct rehearse_facts *facts)
+{
+	struct cluster_config config;
+	const char *phi = setting(live, "cluster.phi_threshold"), *removal = setting(live, "cluster.dead_node_removal_enabled");
+
+	cluster_config_default(&config);
+	facts->gossip_ns = config.heartbeat_ns;
+	facts->lease_ns = config.lease_ns;
+	facts->dead_delay_ns = config.dead_delay_ns;
+	facts->phi_threshold = phi ? strtod(phi, NULL) : config.phi_threshold;
+	facts->removes_dead = !removal || strcmp(removal, "false") != 0;
+	facts->settings_known = setting_time(live, "cluster.gossip_interval", &facts->gossip_ns);
+	facts->settings_known &= setting_time(live, "cluster.lease_time", &facts->lease_ns);
+	facts->settings_known &= setting_time(live, "cluster.dead_delay", &facts->dead_delay_ns);
+	if (facts->dead_delay_ns > DEAD_DELAY_MAX_NS) {
+		facts->left_out_ns = facts->dead_delay_ns - DEAD_DELAY_MAX_NS;
+		facts->dead_delay_ns = DEAD_DELAY_MAX_NS;
+	}
+}
+
+/* --- members and slots ------------------------------------------------------------------------- */
+
+static const json_t *
+find_named(const json_t *list, const char *id)
+{
+	json_t *entry;
+	size_t i;
+
+	json_array_foreach((json_t *)list, i, entry)
+		if (strcmp(json_text(entry, "node_id"), id) == 0)
+			return entry;
+	return NULL;
+}
+
+/* How a member of the table in force begins; false: it has no part in a rehearsal. */
+static bool
+state_of(const json_t *entry, const json_t *member, uint8_t *state)
+{
+	const char *status = member ? json_text(member, "status") : "Dead";
+	double slots = number_of(entry, "slots");
+
+	if (strcmp(status, "Dead") == 0 || strcmp(status, "Left") == 0) {
+		*state = REHEARSE_DEAD;
+		return slots > 0;
+	}
+	*state = strcmp(status, "Leaving") == 0 ? REHEARSE_DRAINED : REHEARSE_UP;
+	if (*state == REHEARSE_UP && json_object_get(entry, "slots_in_sync") && number_of(entry, "slots_in_sync") < slots)
+		*state = REHEARSE_BEHIND;
+	return true;
+}
+
+/* Fills nodes with the members of the table, and says which of them each position is. */
+static int
+read_nodes(struct cli *cli, const json_t *live, struct rehearse_facts *facts, uint16_t numbers[RING_MEMBERS_MAX])
+{
+	const json_t *members = json_object_get(json_object_get(live, "members"), "members");
+	json_t *entry;
+	size_t i;
+
+	json_array_foreach(json_object_get(json_object_get(live, "ring"), "members"), i, entry) {
+		const json_t *member = find_named(members, json_text(entry, "node_id"));
+		struct rehearse_node *node = &facts->nodes[facts->node_count];
+
+		numbers[i % RING_MEMBERS_MAX] = SIM_NOBODY;
+		if (!state_of(entry, member, &node->state))
+			continue;
+		if (facts->node_count == REHEARSE_NODES_MAX - 1)
+			return cli_fail(cli, EXIT_USAGE, "a rehearsal has room for %d nodes, and the cluster has more", REHEARSE_NODES_MAX - 1);
+		snprintf(node->id, sizeof node->id, "%s", json_text(entry, "node_id"));
+		node->weight = (uint16_t)number_of(entry, "weight");
+		node->rack = (uint32_t)number_of(entry, "rack");
+		node->witness = json_is_true(json_object_get(entry, "witness")) || json_is_true(json_object_get(member, "witness"));
+		numbers[i % RING_MEMBERS_MAX] = facts->node_count++;
+	}
+	return EXIT_OK;
+}
+
+static void
+read_owners(const json_t *live, struct rehearse_facts *facts, const uint16_t numbers[RING_MEMBERS_MAX])
+{
+	json_t *ranks = json_object_get(json_object_get(live, "ring"), "slots");
+
+	facts->owners_known = json_array_size(ranks) > 0;
+	for (unsigned i = 0; i < REHEARSE_SLOTS; i++)
+		for (unsigned rank = 0; rank < RING_OWNERS_MAX; rank++) {
+			const json_t *owner = json_array_get(json_array_get(ranks, rank), rehearse_slot(i));
+			json_int_t position = owner ? json_integer_value(owner) : RING_NOBODY;
+
+			facts->owners[i][rank] = position >= 0 && position < RING_MEMBERS_MAX ? numbers[position] : SIM_NOBODY;
+		}
+}
+
+/* --- sizes and rates ------------------------------------------------------------------------------- */
+
+/* Three digits: what a replay is told some seconds later is then mostly the same. */
+static double
+rounded(double number)
+{
+	double unit = number > 0 ? pow(10, floor(log10(number)) - 1) : 1;
+
+	return floor(number / unit + 0.5) * unit;
+}
+
+static double
+writes_of(const json_t *stats)
+{
+	static const char *const names[] = { "cmd_set", "cmd_delete", "cmd_touch", "incr_hits", "incr_misses", "decr_hits", "decr_misses" };
+	double sum = 0;
+
+	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+		sum += number_of(json_object_get(stats, "counters"), names[i]);
+	return sum;
+}
+
+/* The node that was asked stands for all: keys are spread over slots evenly. */
+static void
+read_sizes(const json_t *live, struct rehearse_facts *facts)
+{
+	const json_t *ring = json_object_get(live, "ring"), *own, *store = json_object_get(json_object_get(live, "stats"), "store");
+	double slots, firsts, seconds = SAMPLE_MS / 1000.0, writes;
+
+	own = find_named(json_object_get(ring, "members"), facts->asked);
+	slots = number_of(own, facts->copied ? "slots" : "first_slots");
+	firsts = number_of(own, "first_slots");
+	writes = writes_of(json_object_get(live, "stats_later")) - writes_of(json_object_get(live, "stats"));
+	if (slots > 0) {
+		facts->slot_bytes = rounded(number_of(store, "item_bytes") / slots);
+		facts->slot_items = rounded(number_of(store, "items") / slots);
+	}
+	if (firsts > 0 && writes > 0)
+		facts->writes = rounded(writes / seconds * SLOT_COUNT / firsts);
+}
+
+/* The slowest of the last fills by the node that was asked. All other leaders fill the same replica meanwhile, each a part. */
+static void
+read_fill_rate(const json_t *live, struct rehearse_facts *facts)
+{
+	json_t *replica;
+	size_t i;
+
+	facts->fill_rate = LINK_RATE;
+	json_array_foreach(json_object_get(json_object_get(json_object_get(live, "status"), "copies"), "replicas"), i, replica) {
+		const json_t *filled = json_object_get(replica, "filled");
+		double ms = number_of(filled, "duration_ms"), rate = ms > 0 ? rounded(number_of(filled, "bytes") / ms * 1000 * (facts->node_count - 1)) : 0;
+
+		if (rate > 0 && number_of(filled, "bytes") >= FILL_BYTES_MIN && (!facts->fill_measured || rate < facts->fill_rate)) {
+			facts->fill_rate = rate;
+			facts->fill_measured = true;
+		}
+	}
+}
+
+/* Whether leases ended too early, or the table changed, while we looked. */
+static bool
+is_restless(const json_t *live)
+{
+	const json_t *before = json_object_get(live, "status"), *after = json_object_get(live, "status_later");
+
+	return after && (number_of(before, "epoch") != number_of(after, "epoch") ||
+	    number_of(json_object_get(before, "copies"), "leases_expired") != number_of(json_object_get(after, "copies"), "leases_expired"));
+}
+
+static int
+read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
+{
+	const json_t *ring = json_object_get(live, "ring"), *status = json_object_get(live, "status");
+	uint16_t numbers[RING_MEMBERS_MAX];
+	int code;
+
+	snprintf(facts->asked, sizeof facts->asked, "%s", json_text(status, "node_id"));
+	facts->epoch = (uint64_t)number_of(ring, "epoch");
+	if (facts->epoch == 0)
+		return cli_fail(cli, EXIT_USAGE, "%s runs by itself or has not joined yet: there is no cluster to rehearse with", facts->asked);
+	if (!json_is_array(json_object_get(ring, "members")) || !json_object_get(ring, "copied"))
+		return cli_fail(cli, EXIT_USAGE, "%s does not say who has copies of which slots: a rehearsal needs a node of a newer release", facts->asked);
+	facts->replication = (uint8_t)number_of(ring, "replication_factor");
+	facts->copied = json_is_true(json_object_get(ring, "copied"));
+	read_settings(live, facts);
+	code = read_nodes(cli, live, facts, numbers);
+	if (code != EXIT_OK)
+		return code;
+	read_owners(live, facts, numbers);
+	read_sizes(live, facts);
+	read_fill_rate(live, facts);
+	facts->restless = is_restless(live);
+	return EXIT_OK;
+}
+
+int
+rehearse_look(struct cli *cli, struct rehearse_facts *facts)
+{
+	json_t *live = NULL;
+	int code = live_get(cli, &live);
+
+	if (code == EXIT_OK)
+		code = read_live(cli, live, facts);
+	json_decref(live);
+	control_close(cli);
+	return code;
+}

@@ -1,0 +1,126 @@
+/*
+ * Many runs at once. Each is a process of its own, a copy of this one with its prepared cluster: so all begin with the same, and that is made only once.
+ */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "clock.h"
+#include "rehearse.h"
+
+enum { AT_ONCE_MAX = 64, PROGRESS_MS = 200 };
+
+/* What is under way. */
+struct runs {
+	struct { pid_t process; uint64_t seed; } list[AT_ONCE_MAX];
+	uint32_t count, max;
+	int ends[2]; /* of the pipe on which outcomes come */
+};
+
+static void
+play_apart(const struct runs *runs, const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns)
+{
+	struct rehearse_outcome outcome;
+
+	signal(SIGINT, SIG_IGN); /* a terminal sends it to all; the first process ends the others */
+	rehearse_play(order, seed, usual_ns, false, &outcome);
+	_exit(write(runs->ends[1], &outcome, sizeof outcome) != sizeof outcome);
+}
+
+static bool
+run_begin(struct runs *runs, const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns)
+{
+	pid_t process;
+
+	fflush(stdout);
+	process = fork();
+	if (process == 0)
+		play_apart(runs, order, seed, usual_ns);
+	if (process < 0)
+		return false;
+	runs->list[runs->count].process = process;
+	runs->list[runs->count++].seed = seed;
+	return true;
+}
+
+/* Waits for any of them. One that ended badly has told nothing. False: a signal came first. */
+static bool
+run_end(struct runs *runs, struct rehearse_outcome *outcome)
+{
+	int status = 0;
+	pid_t process = waitpid(-1, &status, 0);
+	uint32_t i = 0;
+
+	while (i < runs->count && runs->list[i].process != process)
+		i++;
+	if (i == runs->count)
+		return false;
+	*outcome = (struct rehearse_outcome){ .seed = runs->list[i].seed, .broken = true };
+	runs->list[i] = runs->list[--runs->count];
+	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && read(runs->ends[0], outcome, sizeof *outcome) != sizeof *outcome)
+		return false;
+	return true;
+}
+
+static void
+runs_stop(struct runs *runs)
+{
+	for (uint32_t i = 0; i < runs->count; i++)
+		kill(runs->list[i].process, SIGKILL);
+	for (uint32_t i = 0; i < runs->count; i++)
+		while (waitpid(runs->list[i].process, NULL, 0) < 0 && errno == EINTR)
+			;
+	close(runs->ends[0]);
+	close(runs->ends[1]);
+}
+
+/* On a terminal, several times a second. */
+static void
+tell_progress(uint32_t done, uint32_t count)
+{
+	static uint64_t told_ns;
+	uint64_t now_ns = clock_ns();
+
+	if (count < 2 || !isatty(STDERR_FILENO) || (done < count && now_ns < told_ns + PROGRESS_MS * NS_PER_MS))
+		return;
+	told_ns = now_ns;
+	if (done < count)
+		fprintf(stderr, "\r%u of %u runs ", done, count);
+	else
+		fprintf(stderr, "\r%30s\r", "");
+}
+
+static int
+by_seed(const void *a, const void *b)
+{
+	uint64_t x = ((const struct rehearse_outcome *)a)->seed, y = ((const struct rehearse_outcome *)b)->seed;
+
+	return (x > y) - (x < y);
+}
+
+uint32_t
+rehearse_many(const struct rehearse_order *order, uint64_t first, uint32_t count, uint64_t usual_ns, struct rehearse_outcome *outcomes)
+{
+	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+	struct runs runs = { .max = cpus < 1 ? 1 : cpus > AT_ONCE_MAX ? AT_ONCE_MAX : (uint32_t)cpus };
+	uint32_t begun = 0, done = 0;
+
+	if (pipe(runs.ends) != 0)
+		return 0;
+	while (done < count && !interrupted()) {
+		if (begun < count && runs.count < runs.max && run_begin(&runs, order, first + begun, usual_ns))
+			begun++;
+		else if (runs.count == 0)
+			break; /* no process can be started */
+		else
+			done += run_end(&runs, &outcomes[done]);
+		tell_progress(done, count);
+	}
+	tell_progress(count, count);
+	runs_stop(&runs);
+	qsort(outcomes, done, sizeof *outcomes, by_seed);
+	return done;
+}

@@ -1,0 +1,151 @@
+/* Tables of the simulated cluster, as the model of copies needs them, and what is lost from one to the next. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "rehearse_state.h"
+
+/* Without copies only the first owner counts. */
+static unsigned
+places_of(const struct rehearse_copies *copies, const struct plan *plan, uint32_t slot)
+{
+	return plan->copied ? ring_places(&copies->table, slot) : plan->owner_count;
+}
+
+static void
+count_slots(const struct rehearse_copies *copies, struct plan *plan, const uint16_t nodes[RING_MEMBERS_MAX])
+{
+	const struct ring_table *table = &copies->table;
+
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		for (unsigned rank = 0; rank < places_of(copies, plan, slot); rank++) {
+			uint16_t owner = table->owners[rank][slot], leader = table->owners[0][slot];
+
+			if (owner == RING_NOBODY)
+				continue;
+			plan->owned[nodes[owner]]++;
+			plan->lacking[nodes[leader]][nodes[owner]] += plan->copied && !ring_is_synced(table, (uint16_t)slot, rank);
+		}
+}
+
+static void
+copy_slots(const struct rehearse_copies *copies, struct plan *plan, const uint16_t nodes[RING_MEMBERS_MAX])
+{
+	const struct ring_table *table = &copies->table;
+
+	for (unsigned i = 0; i < SLOTS; i++) {
+		plan->places[i] = (uint8_t)places_of(copies, plan, rehearse_slot(i));
+		plan->synced[i] = plan->copied ? table->synced[rehearse_slot(i)] : plan->owner_count > 0;
+		for (unsigned rank = 0; rank < plan->places[i]; rank++) {
+			uint16_t owner = table->owners[rank][rehearse_slot(i)];
+
+			plan->owners[i][rank] = owner == RING_NOBODY ? SIM_NOBODY : nodes[owner];
+		}
+	}
+}
+
+uint32_t
+rehearse_slots_missing(const struct plan *plan, uint16_t node)
+{
+	uint32_t sum = 0;
+
+	for (int leader = 0; leader < NODES; leader++)
+		sum += plan->lacking[leader][node];
+	return sum;
+}
+
+/* Whether a slot's data are still somewhere by the new table. */
+static bool
+has_data(const struct plan *plan, const struct plan *former, unsigned i)
+{
+	for (unsigned rank = 0; rank < plan->places[i]; rank++) {
+		uint16_t node = plan->owners[i][rank];
+
+		if (!(plan->synced[i] >> rank & 1) || node == SIM_NOBODY)
+			continue;
+		if (plan->copied && former->copied)
+			return true; /* marks are given to nobody else */
+		for (unsigned n = 0; n < former->places[i]; n++)
+			if (former->owners[i][n] == node && former->synced[i] >> n & 1 && former->boots[node] == plan->boots[node])
+				return true;
+	}
+	return false;
+}
+
+static void
+note_losses(struct rehearse_copies *copies, const struct plan *plan, const struct plan *former)
+{
+	uint32_t before = rehearse_copies_lost(copies);
+
+	for (unsigned i = 0; i < SLOTS; i++)
+		if (copies->emptied[i] < plan->epoch && (!former || !has_data(plan, former, i))) {
+			copies->lost[i] |= copies->counts && former && former->synced[i];
+			copies->emptied[i] = plan->epoch;
+			copies->acknowledged[i] = 0;
+		}
+	if (rehearse_copies_lost(copies) > before)
+		rehearse_copies_tell(copies, "KEYS ARE LOST: nobody who had them is left, in %.0f %% of the slots", 100.0 * rehearse_copies_lost(copies) / SLOTS);
+}
+
+/* Who is not in sync, by a table that nobody had before. */
+static void
+tell_plan(const struct rehearse_copies *copies, const struct plan *plan)
+{
+	char text[400] = "";
+	size_t used = 0;
+
+	for (uint16_t node = 0; node < copies->facts->node_count && used < sizeof text; node++) {
+		uint32_t missing = rehearse_slots_missing(plan, node);
+
+		if (missing > 0)
+			used += (size_t)snprintf(text + used, sizeof text - used, "%s %s in %u", used ? "," : "", copies->facts->nodes[node].id, missing);
+	}
+	rehearse_copies_tell(copies, "epoch %" PRIu64 ": %s%s%s", plan->epoch, used ? "not in sync are" : plan->copied ? "all owners are in sync" :
+	    "each slot has one owner", text, used ? " slots" : "");
+}
+
+const struct plan *
+rehearse_plan_of(struct rehearse_copies *copies, const struct cluster *cluster)
+{
+	const struct authority_table *table = &cluster->authority.committed;
+	uint16_t nodes[RING_MEMBERS_MAX] = { 0 };
+	struct plan *plan;
+
+	for (plan = copies->plans; plan; plan = plan->older)
+		if (plan->epoch == table->ring.epoch && plan->digest == table->digest)
+			return plan;
+	plan = calloc(1, sizeof *plan);
+	CHECK(plan);
+	ring_build(&table->ring, copies->scratch, &copies->table);
+	if (table->copied)
+		ring_lead(&copies->table, table->marks);
+	plan->epoch = table->ring.epoch;
+	plan->digest = table->digest;
+	plan->copied = table->copied;
+	plan->owner_count = table->copied ? copies->table.owner_count : copies->table.owner_count > 0;
+	for (uint16_t i = 0; i < table->ring.count; i++) {
+		nodes[i] = sim_find(copies->sim, table->ring.members[i].id);
+		plan->boots[nodes[i]] = table->boots[i];
+	}
+	count_slots(copies, plan, nodes);
+	copy_slots(copies, plan, nodes);
+	plan->older = copies->plans;
+	copies->plans = plan;
+	if (!copies->newest || copies->newest->epoch < plan->epoch) {
+		note_losses(copies, plan, copies->newest);
+		copies->newest = plan;
+		tell_plan(copies, plan);
+	}
+	return plan;
+}
+
+uint16_t
+rehearse_owner_at(const struct rehearse_copies *copies, const struct plan *plan, unsigned i, unsigned rank)
+{
+	uint16_t node = rank < plan->places[i] ? plan->owners[i][rank] : SIM_NOBODY;
+	const struct sim_node *n = node == SIM_NOBODY ? NULL : &copies->sim->nodes[node];
+
+	return n && n->up && n->config.boot == plan->boots[node] ? node : SIM_NOBODY;
+}

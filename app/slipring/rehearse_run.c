@@ -1,0 +1,400 @@
+/* One run: a simulated cluster like the live one, the operation, and a second failure at some moment of it. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "rehearse.h"
+
+#define STEP_NS (5 * NS_PER_MS)
+#define RESTART_NS (5 * NS_PER_SEC)  /* from the end of a process until its node is up again: assumed */
+
+struct fault {
+	enum rehearse_fault kind;
+	uint64_t at_ns, end_ns; /* since the order; end_ns 0: it has not begun */
+	uint16_t a, b;
+};
+
+struct run {
+	const struct rehearse_order *order;
+	struct rehearse_outcome *outcome;
+	struct fault fault;
+	struct prng prng;
+	uint64_t patience_until_ns; /* of the simulation */
+	uint16_t busy;              /* the node that is being restarted, or that the order is about */
+	bool last;                  /* nothing more is to be done: the second failure must come now, if it has not yet */
+};
+
+static struct sim sim;
+static struct rehearse_copies *copies;
+static const struct rehearse_facts *facts;
+
+/* A failure shows within this time. */
+static uint64_t
+notice_ns(void)
+{
+	return NS_PER_SEC + 10 * facts->gossip_ns;
+}
+
+/* Whoever died has lost its slots by then, if it is to lose them. A suspicion lasts 24 heartbeats at most. */
+static uint64_t
+removal_ns(void)
+{
+	return notice_ns() + (facts->removes_dead ? facts->dead_delay_ns + 2 * NS_PER_SEC + 40 * facts->gossip_ns : 0);
+}
+
+/* A cluster that has not recovered by then does not. */
+static uint64_t
+patience_ns(void)
+{
+	return 30 * NS_PER_SEC + 100 * facts->gossip_ns + 2 * facts->dead_delay_ns;
+}
+
+/* --- a cluster like the live one ------------------------------------------------------------ */
+
+static void
+compose_config(struct cluster_config *config)
+{
+	cluster_config_default(config);
+	cluster_config_interval(config, facts->gossip_ns);
+	config->members_max = 2 * REHEARSE_NODES_MAX;
+	config->insecure = true; /* nobody listens */
+	snprintf(config->name, sizeof config->name, "rehearsal");
+	config->link_bytes = 1 << 20;
+	config->replication = facts->replication;
+	config->copies = true;
+	config->lease_ns = facts->lease_ns;
+	config->phi_threshold = facts->phi_threshold;
+	config->dead_delay_ns = facts->dead_delay_ns;
+	config->dead_node_removal_enabled = facts->removes_dead;
+}
+
+/* Nodes that are there found the cluster; one that is to join knows them. */
+static void
+compose_node(uint16_t node)
+{
+	struct cluster_config *config = &sim.nodes[node].config;
+
+	sim_name(&sim, node, facts->nodes[node].id);
+	config->weight = facts->nodes[node].weight;
+	config->rack = facts->nodes[node].rack;
+	config->witness = facts->nodes[node].witness;
+	config->copies |= config->witness;
+	config->seed_count = 0;
+	for (uint16_t i = 0; i < facts->node_count && config->seed_count < 5; i++)
+		if (facts->nodes[i].state != REHEARSE_ABSENT)
+			config->seeds[config->seed_count++] = sim_address(i);
+}
+
+/* Until nothing is missing; else why. */
+static const char *
+rest(void)
+{
+	const char *lack = "";
+
+	for (uint64_t end_ns = sim.now_ns + patience_ns(); lack && sim.now_ns < end_ns && !sim.failure[0];) {
+		sim_run(&sim, sim.now_ns + 50 * NS_PER_MS);
+		rehearse_copies_skip(copies, UINT64_MAX);
+		lack = rehearse_copies_lack(copies);
+	}
+	return sim.failure[0] ? sim.failure : lack;
+}
+
+const char *
+rehearse_prepare(const struct rehearse_facts *given)
+{
+	struct cluster_config config;
+	const char *lack;
+
+	facts = given;
+	compose_config(&config);
+	sim_create(&sim, 1, facts->node_count, &config, &rehearse_watch);
+	copies = rehearse_copies_open(&sim, facts);
+	for (uint16_t node = 0; node < facts->node_count; node++)
+		compose_node(node);
+	for (uint16_t node = 0; node < facts->node_count; node++)
+		if (facts->nodes[node].state != REHEARSE_ABSENT)
+			sim_start(&sim, node);
+	lack = rest();
+	for (uint16_t node = 0; node < facts->node_count && !lack; node++)
+		if (facts->nodes[node].state == REHEARSE_DRAINED && !facts->nodes[node].witness) {
+			sim_command(&sim, node, CLUSTER_DRAIN);
+			lack = rest();
+		}
+	return lack;
+}
+
+uint32_t
+rehearse_differs(void)
+{
+	return rehearse_copies_differ(copies);
+}
+
+void
+rehearse_close(void)
+{
+	sim_close(&sim);
+}
+
+/* Who is dead in the live cluster dies now, and who is being filled there begins to be filled. */
+static void
+make_ill(void)
+{
+	for (uint16_t node = 0; node < facts->node_count; node++)
+		if (facts->nodes[node].state == REHEARSE_DEAD || facts->nodes[node].state == REHEARSE_BEHIND)
+			sim_crash(&sim, node);
+	sim_run(&sim, sim.now_ns + 300 * NS_PER_MS);
+	for (uint16_t node = 0; node < facts->node_count; node++)
+		if (facts->nodes[node].state == REHEARSE_BEHIND)
+			sim_start(&sim, node);
+	sim_run(&sim, sim.now_ns + 700 * NS_PER_MS);
+}
+
+/* --- the second failure ----------------------------------------------------------------------- */
+
+/* Somebody who is up, and neither what the order is about nor `other`; SIM_NOBODY: there is nobody. */
+static uint16_t
+draw_node(struct run *run, uint16_t other)
+{
+	uint16_t found = SIM_NOBODY, count = 0;
+
+	for (uint16_t node = 0; node < sim.node_count; node++)
+		if (sim.nodes[node].up && node != run->busy && node != other && prng_below(&run->prng, ++count) == 0)
+			found = node;
+	return found;
+}
+
+static void
+cut(uint16_t a, uint16_t b, bool is_cut)
+{
+	sim_pair(&sim, a, b)->cut = sim_pair(&sim, b, a)->cut = is_cut;
+}
+
+static void
+fault_begin(struct run *run)
+{
+	struct fault *fault = &run->fault;
+	uint64_t lasts_ns = NS_PER_SEC + prng_below(&run->prng, 9 * NS_PER_SEC);
+
+	fault->end_ns = rehearse_copies_ns(copies) + lasts_ns;
+	fault->a = draw_node(run, SIM_NOBODY);
+	fault->b = fault->kind == FAULT_LINK ? draw_node(run, fault->a) : SIM_NOBODY;
+	if (fault->kind == FAULT_LINK && fault->b == SIM_NOBODY && run->busy != SIM_NOBODY && sim.nodes[run->busy].up)
+		fault->b = run->busy;
+	if (fault->a == SIM_NOBODY || (fault->kind == FAULT_LINK && fault->b == SIM_NOBODY))
+		fault->kind = FAULT_LOSS; /* too few are left for anything else */
+	if (fault->kind == FAULT_LOSS) {
+		sim.network.loss = 0.05 + 0.25 * prng_unit(&run->prng);
+		rehearse_copies_tell(copies, "SECOND FAILURE: %.0f %% of all packets are lost for %.1f s", 100 * sim.network.loss, (double)lasts_ns / 1e9);
+	} else if (fault->kind == FAULT_LINK) {
+		cut(fault->a, fault->b, true);
+		rehearse_copies_tell(copies, "SECOND FAILURE: the link between %s and %s is cut for %.1f s", facts->nodes[fault->a].id, facts->nodes[fault->b].id,
+		    (double)lasts_ns / 1e9);
+	} else {
+		sim_crash(&sim, fault->a);
+		rehearse_copies_tell(copies, "SECOND FAILURE: %s dies", facts->nodes[fault->a].id);
+	}
+	run->outcome->fault = fault->kind;
+	run->outcome->fault_ns = rehearse_copies_ns(copies);
+	run->outcome->fault_a = fault->a;
+	run->outcome->fault_b = fault->b;
+	run->patience_until_ns += fault->kind == FAULT_DEATH ? facts->dead_delay_ns : lasts_ns;
+}
+
+static void
+fault_end(struct run *run)
+{
+	struct fault *fault = &run->fault;
+
+	if (fault->kind == FAULT_LOSS) {
+		sim.network.loss = 0;
+		rehearse_copies_tell(copies, "no packets are lost any more");
+	} else if (fault->kind == FAULT_LINK) {
+		cut(fault->a, fault->b, false);
+		rehearse_copies_tell(copies, "the link is mended");
+	}
+	fault->kind = FAULT_NONE;
+}
+
+/* --- time passes --------------------------------------------------------------------------------- */
+
+static bool
+has_patience(const struct run *run)
+{
+	return sim.now_ns < run->patience_until_ns && !sim.failure[0];
+}
+
+/* A moment, in which the second failure may begin or end. Fills are shortened while nothing else happens. */
+static void
+advance(struct run *run)
+{
+	struct fault *fault = &run->fault;
+	uint64_t now_ns = rehearse_copies_ns(copies), next_ns = fault->kind == FAULT_NONE ? UINT64_MAX : fault->end_ns ? fault->end_ns : fault->at_ns;
+
+	if (now_ns >= next_ns) {
+		if (fault->end_ns)
+			fault_end(run);
+		else
+			fault_begin(run);
+		return;
+	}
+	if ((!fault->end_ns || fault->kind == FAULT_NONE || fault->kind == FAULT_DEATH) && !rehearse_copies_waits(copies, removal_ns()))
+		next_ns -= rehearse_copies_skip(copies, next_ns - now_ns);
+	sim_run(&sim, sim.now_ns + (next_ns - now_ns < STEP_NS ? next_ns - now_ns : STEP_NS));
+}
+
+static void
+pass(struct run *run, uint64_t ns)
+{
+	for (uint64_t end_ns = rehearse_copies_ns(copies) + ns; rehearse_copies_ns(copies) < end_ns && has_patience(run);)
+		advance(run);
+}
+
+/* Whether the second failure has shown all that comes of it, or need not have come yet. */
+static bool
+is_over(const struct run *run)
+{
+	const struct fault *fault = &run->fault;
+
+	if (fault->kind == FAULT_NONE || !fault->end_ns)
+		return fault->kind == FAULT_NONE || !run->last;
+	return rehearse_copies_ns(copies) >= run->outcome->fault_ns + notice_ns();
+}
+
+/* Until all that are up have all they should. False: they do not get there. */
+static bool
+settle(struct run *run)
+{
+	uint64_t whole_ns = 0;
+
+	while (has_patience(run)) {
+		const char *lack = rehearse_copies_lack(copies);
+
+		if (lack)
+			whole_ns = 0;
+		else if (whole_ns == 0)
+			whole_ns = rehearse_copies_ns(copies);
+		if (whole_ns && !rehearse_copies_waits(copies, removal_ns()) && is_over(run)) {
+			run->outcome->took_ns = whole_ns;
+			return true;
+		}
+		advance(run);
+	}
+	return false;
+}
+
+/* --- operations ------------------------------------------------------------------------------------ */
+
+/* As a process that is told to stop does: others lead its slots first, or get them where there are no copies. */
+static void
+stop_node(struct run *run, uint16_t node)
+{
+	const struct cluster *cluster = &sim.nodes[node].cluster;
+	uint64_t bound_ns = cluster->config.leave_ns + NS_PER_SEC, end_ns = rehearse_copies_ns(copies) + bound_ns;
+	bool copied = cluster_marks(cluster) != NULL && cluster_topology(cluster)->replication > 1; /* with one copy there are marks only while slots move */
+
+	rehearse_copies_tell(copies, "%s is told to stop", facts->nodes[node].id);
+	if (facts->nodes[node].witness)
+		return; /* it has nothing to give away */
+	if (copied)
+		rehearse_copies_halt(copies, node);
+	else
+		sim_command(&sim, node, CLUSTER_LEAVE);
+	while (rehearse_copies_ns(copies) < end_ns && has_patience(run) && !(copied ? rehearse_copies_is_idle(copies, node) : cluster->left)) {
+		advance(run);
+		if (cluster_keeps(cluster)) /* others are being filled with what only this node has */
+			end_ns = rehearse_copies_ns(copies) + bound_ns;
+	}
+}
+
+static bool
+restart(struct run *run, uint16_t node)
+{
+	run->busy = node;
+	if (sim.nodes[node].up) {
+		stop_node(run, node);
+		sim_crash(&sim, node);
+		rehearse_copies_tell(copies, "%s is down, and started again after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
+		pass(run, RESTART_NS);
+	}
+	sim_start(&sim, node);
+	return settle(run);
+}
+
+static int
+by_name(const void *a, const void *b)
+{
+	return strverscmp(facts->nodes[*(const uint16_t *)a].id, facts->nodes[*(const uint16_t *)b].id);
+}
+
+static bool
+upgrade(struct run *run)
+{
+	uint16_t nodes[REHEARSE_NODES_MAX];
+
+	for (uint16_t i = 0; i < sim.node_count; i++)
+		nodes[i] = i;
+	qsort(nodes, sim.node_count, sizeof nodes[0], by_name);
+	for (uint16_t i = 0; i < sim.node_count; i++) {
+		uint16_t node = nodes[i];
+
+		run->last = i + 1 == sim.node_count;
+		run->patience_until_ns = sim.now_ns + RESTART_NS + patience_ns();
+		if (facts->nodes[node].state != REHEARSE_DEAD && !restart(run, node))
+			return false;
+	}
+	return true;
+}
+
+static bool
+carry_out(struct run *run)
+{
+	uint16_t node = run->order->node;
+
+	switch (run->order->kind) {
+	case REHEARSE_DRAIN: sim_command(&sim, node, CLUSTER_DRAIN); break;
+	case REHEARSE_KILL: sim_crash(&sim, node); break;
+	case REHEARSE_JOIN: sim_start(&sim, node); break;
+	default: return upgrade(run);
+	}
+	return settle(run);
+}
+
+/* All that is random in a run follows from its seed. */
+static void
+draw(struct run *run, uint64_t seed, uint64_t usual_ns)
+{
+	run->prng.state = prng_first(seed);
+	sim.prng.state = prng_next(&run->prng);
+	for (uint16_t node = 0; node < sim.node_count; node++)
+		if (sim.nodes[node].up)
+			sim.nodes[node].cluster.prng.state = prng_next(&run->prng);
+	run->fault.kind = usual_ns ? (enum rehearse_fault)(FAULT_DEATH + prng_below(&run->prng, FAULT_COUNT - FAULT_DEATH)) : FAULT_NONE;
+	run->fault.at_ns = usual_ns ? prng_below(&run->prng, usual_ns) : 0;
+	sim_run(&sim, sim.now_ns + prng_below(&run->prng, NS_PER_SEC));
+}
+
+void
+rehearse_play(const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns, bool verbose, struct rehearse_outcome *outcome)
+{
+	struct run run = { .order = order, .outcome = outcome, .busy = order->node, .last = true };
+
+	*outcome = (struct rehearse_outcome){ .seed = seed, .fault_a = SIM_NOBODY, .fault_b = SIM_NOBODY };
+	make_ill();
+	draw(&run, seed, usual_ns);
+	rehearse_copies_begin(copies);
+	sim.verbose = verbose;
+	run.patience_until_ns = sim.now_ns + patience_ns();
+	outcome->ended = carry_out(&run);
+	rehearse_copies_end(copies);
+	outcome->gap_ns = rehearse_copies_gap_ns(copies);
+	outcome->lost = rehearse_copies_lost(copies);
+	outcome->broken = sim.failure[0] != '\0';
+	outcome->keeps = rehearse_copies_waits(copies, UINT64_MAX / 2);
+	if (!outcome->ended) {
+		const char *lack = outcome->broken ? sim.failure : rehearse_copies_lack(copies);
+
+		outcome->took_ns = rehearse_copies_ns(copies);
+		snprintf(outcome->lack, sizeof outcome->lack, "%.79s", lack ? lack : "a dead node still owns slots");
+	}
+	sim.verbose = false;
+}

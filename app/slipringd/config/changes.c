@@ -1,0 +1,81 @@
+#include "slipringd/config/changes.h"
+
+#include <string.h>
+
+/* What reload.c gives to the running node, or reads anew each time. */
+static const uint16_t live_keys[] = {
+	CONFIG_log_level, CONFIG_memory, CONFIG_tcp_stop_timeout, CONFIG_control_tokens_file, CONFIG_control_tls_cert, CONFIG_control_tls_key,
+	CONFIG_cluster_write_consistency, CONFIG_cluster_read_consistency, CONFIG_cluster_key_file, CONFIG_cluster_previous_key_file,
+};
+
+static bool
+is_live(uint32_t key)
+{
+	for (size_t i = 0; i < sizeof live_keys / sizeof *live_keys; i++)
+		if (live_keys[i] == key)
+			return true;
+	return false;
+}
+
+/* Values are the same when they are printed the same: what is unused of a text or a list does not count. */
+static bool
+is_same(const struct key *key, const struct config *a, const struct config *b)
+{
+	char text_a[CONFIG_VALUE_SIZE], text_b[CONFIG_VALUE_SIZE];
+
+	schema_print_value(key, a, text_a, sizeof text_a);
+	schema_print_value(key, b, text_b, sizeof text_b);
+	return strcmp(text_a, text_b) == 0;
+}
+
+void
+config_compare(const struct config *before, const struct config *after, struct config_changes *changes)
+{
+	const struct schema schema = config_schema(0);
+
+	changes->live.count = changes->restart.count = 0;
+	for (uint32_t i = 0; i < schema.count; i++) {
+		struct config_list *list = is_live(i) ? &changes->live : &changes->restart;
+
+		if (!is_same(&schema.keys[i], before, after))
+			list->keys[list->count++] = (uint16_t)i;
+	}
+}
+
+void
+config_take(struct config *config, const struct config *from, enum config_key key)
+{
+	const struct schema schema = config_schema(0);
+	const struct key *field = &schema.keys[key];
+
+	memcpy((char *)config + field->offset, (const char *)from + field->offset, field->size);
+	config->origins[key] = from->origins[key];
+}
+
+void
+config_defer(struct config_changes *changes, enum config_key key)
+{
+	struct config_list *live = &changes->live, *restart = &changes->restart;
+	uint32_t from = 0, to = restart->count;
+
+	while (from < live->count && live->keys[from] != key)
+		from++;
+	if (from == live->count)
+		return;
+	live->count--;
+	memmove(live->keys + from, live->keys + from + 1, (live->count - from) * sizeof *live->keys);
+	for (; to > 0 && restart->keys[to - 1] > key; to--)
+		restart->keys[to] = restart->keys[to - 1];
+	restart->keys[to] = (uint16_t)key;
+	restart->count++;
+}
+
+void
+config_list_print(const struct config_list *list, char *text, size_t size)
+{
+	const struct schema schema = config_schema(0);
+	size_t at = (size_t)snprintf(text, size, "%s", list->count ? "" : "none");
+
+	for (uint32_t i = 0; i < list->count && at < size; i++)
+		at += (size_t)snprintf(text + at, size - at, "%s%s", i ? ", " : "", schema.keys[list->keys[i]].path);
+}

@@ -1,0 +1,48 @@
+/* Settings of the control core that change without a restart: somebody leaves new ones, and the core takes them in its next round. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "slipringd/core/state.h"
+
+static void
+settings_free(struct core_settings *settings)
+{
+	if (!settings)
+		return;
+	explicit_bzero(settings, sizeof *settings);
+	free(settings);
+}
+
+bool
+core_set(struct core *core, const struct core_settings *settings)
+{
+	struct core_settings *next = malloc(sizeof *next);
+
+	if (!next)
+		return false;
+	*next = *settings;
+	settings_free(atomic_exchange(&core->settings, next)); /* nobody has looked since */
+	mailbox_kick(peer_io_bell(core->io));
+	return true;
+}
+
+void
+core_settings_take(struct core *core)
+{
+	struct core_settings *next;
+
+	if (__builtin_expect(!atomic_load_explicit(&core->settings, memory_order_relaxed), 1))
+		return;
+	next = atomic_exchange(&core->settings, NULL);
+	if (next->key_count > 0)
+		envelope_rekey(&core->cluster.envelope, next->keys, next->key_count);
+	core->ring_dirty |= core->config.write_level != next->write_level;
+	core->config.write_level = next->write_level;
+	settings_free(next);
+}
+
+void
+core_settings_deinit(struct core *core)
+{
+	settings_free(atomic_exchange(&core->settings, NULL));
+}

@@ -1,0 +1,85 @@
+// Decides what is wrong. A finding is { level, title, detail }: "bad" needs somebody now, "warn" is worth a look.
+
+import { age, count, counted, namesAre, sentence } from "./format.js";
+
+const bad = (title, detail) => ({ level: "bad", title, detail });
+const warn = (title, detail) => ({ level: "warn", title, detail });
+
+const REMEMBER_SECONDS = 30;
+const counters = (...names) => names.map((name) => [`${name}_total`]);
+const drops = (...reasons) => reasons.map((reason) => ["dropped_frames_total", { reason }]);
+
+// Counters that stand still on a healthy node.
+const SYMPTOMS = [
+  { ...bad("Keys were lost", "All nodes with a complete copy of some slots died or restarted."), series: counters("cluster_slots_emptied") },
+  { ...bad("Writes were refused", "This node had no memory for them, even after evicting."), series: counters("store_no_memory") },
+  { ...bad("Address conflict", "Another machine uses an IP address of this node."), series: counters("address_conflicts") },
+  {
+    ...warn("Requests failed", "The owner of their key was dead, slow or changing, or too few replicas were in sync."),
+    series: counters("forward_owner_dead", "forward_owner_timeout", "forward_stale_epoch", "forward_busy", "level_refused"),
+  },
+  {
+    ...warn("This node was overloaded", "It dropped frames because it had no room for them; see Dropped frames."),
+    series: [
+      ...counters("port_rx_missed_frames", "port_rx_nombuf_frames"),
+      ...drops("no_spare", "tx_full", "deferred_full", "control_full", "peer_full", "tcp_memory", "tcp_connections"),
+    ],
+  },
+  {
+    ...warn("Unknown cluster key", "Another node seals its packets with a key that is not in this node's cluster.key_file."),
+    series: [["cluster_refused_packets_total", { reason: "key_unknown" }]],
+  },
+];
+const lastSeen = new Map();
+
+// A symptom stays for a while after its counter has stopped, so that there is time to read it.
+function* ofCounters({ metrics }, rates) {
+  for (const { level, title, detail, series } of SYMPTOMS) {
+    if (series.some(([name, labels]) => rates.increase(name, labels) > 0)) lastSeen.set(title, metrics.at);
+    const since = metrics.at - lastSeen.get(title);
+    if (since < REMEMBER_SECONDS) yield { level, title, detail: since ? `${detail} It stopped ${age(since)} ago.` : detail };
+  }
+}
+
+function* ofThisNode({ name, unready, copies }) {
+  if (unready.length) {
+    const planned = unready.every((reason) => /^(draining|leaving)/.test(reason));
+    yield (planned ? warn : bad)(`${name} is not ready`, unready.map(sentence).join(" "));
+  }
+  if (copies.state === "kept" && copies.slots_led > 0 && !copies.lease_held)
+    yield bad(`${name} cannot answer for its keys`, "Too few nodes confirm its lease. They are down, or this node is cut off from them.");
+}
+
+function* ofMembers({ members, ring }) {
+  const having = (status) => members.filter((member) => member.status === status);
+  const ownsSlots = (member) => ring.members.some((place) => place.node_id === member.node_id && place.slots > 0);
+  const dead = having("Dead");
+  if (dead.some(ownsSlots)) yield bad(`${namesAre(dead)} dead`, "Check the machine, its network and the slipring service.");
+  else if (dead.length) yield warn(`${namesAre(dead)} dead`, "The other nodes own all slots.");
+  if (having("Suspected").length) yield warn(`${namesAre(having("Suspected"))} suspected`, "Heartbeats are overdue.");
+  for (const status of ["Joining", "Leaving"]) {
+    const others = having(status).filter((member) => !member.self);
+    if (others.length) yield warn(`${namesAre(others)} ${status.toLowerCase()}`, "Slots change their owners.");
+  }
+}
+
+function* ofCopies({ name, copies, ring }) {
+  if (!ring.owners) return; // a node that has not joined knows nothing of the cluster's copies
+  const missing = copies.slots_short > 0 || copies.state === "waiting";
+  if (copies.advice) yield warn(missing ? "Copies are missing" : "No further node may fail", sentence(copies.advice));
+  else if (copies.slots_moving) yield warn("Slots are moving", `${counted(copies.slots_moving, "slot")} must still be copied to new owners.`);
+  if (copies.paused) yield warn("Refill is paused", `${name} fills no other nodes until POST /cluster/resume.`);
+}
+
+function allWell({ name, clustered, members, copies, ring }) {
+  const alive = members.filter((member) => member.status === "Alive").length;
+  const kept = copies.state === "kept" ? `${ring.owners} copies` : "one copy";
+  const cluster = `${count(alive)} ${alive === 1 ? "node is" : "nodes are"} alive, and each key has ${kept}.`;
+  return { level: "ok", title: "All is well", detail: `${name} is ready. ${clustered ? cluster : "It runs by itself, without a cluster."}` };
+}
+
+// At least one finding, the worst one first.
+export function findings(state, rates) {
+  const found = [...ofThisNode(state), ...ofMembers(state), ...ofCopies(state), ...ofCounters(state, rates)];
+  return found.length ? found.sort((a, b) => (b.level === "bad") - (a.level === "bad")) : [allWell(state)];
+}

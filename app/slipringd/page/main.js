@@ -1,0 +1,71 @@
+// Asks the node once a second, and hands its answers to the parts of the page.
+
+import { NoAnswer, readState } from "./api.js";
+import { showCommands } from "./commands.js";
+import { byId, show } from "./dom.js";
+import { showDrops } from "./drops.js";
+import { addEvent, showEvents } from "./events.js";
+import { findings } from "./findings.js";
+import { age, clock, counted, sentence } from "./format.js";
+import { askForToken, forgetToken, hideLogin } from "./login.js";
+import { showNodes } from "./nodes.js";
+import { Rates } from "./rates.js";
+import { showRefill } from "./refill.js";
+import { showRing } from "./ring.js";
+import { showTiles } from "./tiles.js";
+import { token } from "./token.js";
+import { showVerdict } from "./verdict.js";
+
+const REFRESH_MS = 1000;
+
+const rates = new Rates();
+let shown = null; // the state that is on the screen
+let stale = false;
+
+function showHeader({ name, metrics, uptime, readAt }) {
+  for (const element of document.querySelectorAll(".node-name")) show(element, name);
+  const clients = counted(metrics.sum("connected_clients"), "TCP client");
+  show(byId("about"), `${metrics.values("build_info", "version")[0]} · up ${age(uptime)} · ${clients} · updated ${clock(readAt)}`);
+}
+
+async function showState(state) {
+  await showEvents(state);
+  if (rates.add(state.metrics)) addEvent(`${state.name} has restarted`, "warn");
+  for (const part of [showHeader, showTiles, showNodes, showRing, showRefill, showCommands, showDrops]) part(state, rates);
+  showVerdict(findings(state, rates), state.name);
+  if (stale) addEvent(`${state.name} answers this page again`, "ok");
+  byId("figures").hidden = false;
+  shown = state;
+  stale = false;
+}
+
+function showFailure(error) {
+  const name = shown?.name ?? "The node";
+  const [title, cause] = error instanceof NoAnswer
+    ? [`${name} does not answer`, "It is down, or this browser cannot reach it."]
+    : [`${name} cannot be read`, sentence(error.message)];
+  const figures = shown ? ` The figures below are ${age((Date.now() - shown.readAt) / 1000)} old.` : "";
+  const others = shown?.clustered ? " Another node's page shows how the cluster is doing." : "";
+  showVerdict([{ level: "bad", title, detail: `${cause}${figures} This page keeps trying.${others}` }], shown?.name);
+  if (!stale) addEvent(title, "bad");
+  stale = true;
+}
+
+async function refresh() {
+  try {
+    await showState(await readState());
+  } catch (error) {
+    if (error.denied) {
+      askForToken(error).then(refresh);
+      return;
+    }
+    showFailure(error);
+  }
+  hideLogin();
+  byId("forget").hidden = !token;
+  document.body.classList.toggle("stale", stale);
+  setTimeout(refresh, REFRESH_MS);
+}
+
+byId("forget").onclick = forgetToken;
+refresh();

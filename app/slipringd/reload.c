@@ -1,0 +1,159 @@
+#include "slipringd/reload.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "slipringd/api/api.h"
+#include "slipringd/config/compose.h"
+#include "slipringd/config/secrets.h"
+#include "slipringd/log.h"
+
+enum { LIST_SIZE = 1024 };
+
+void
+reload_init(struct reload *reload, const struct config *config, struct node *node, struct security *security)
+{
+	reload->node = node;
+	reload->security = security;
+	pthread_mutex_init(&reload->mutex, NULL);
+	reload->config = *config;
+}
+
+void
+reload_config(struct reload *reload, struct config *config)
+{
+	pthread_mutex_lock(&reload->mutex);
+	*config = reload->config;
+	pthread_mutex_unlock(&reload->mutex);
+}
+
+/* --- steps that may fail ------------------------------------------------------------------- */
+
+static bool
+fail(struct problems *problems, const struct error *error)
+{
+	problems_add(problems, false, "%s", error->text);
+	return false;
+}
+
+/* What the node will have: what is in force, but for settings that it can take. */
+static bool
+merge(const struct reload *reload, const struct config *read, struct config *next, struct config_changes *changes, struct problems *problems)
+{
+	const struct schema schema = config_schema((uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE));
+
+	*next = reload->config;
+	config_compare(next, read, changes);
+	/* A certificate can be renewed, but clear text does not become TLS, or the reverse. */
+	if (!*next->control_tls_cert != !*read->control_tls_cert) {
+		config_defer(changes, CONFIG_control_tls_cert);
+		config_defer(changes, CONFIG_control_tls_key);
+	}
+	for (uint32_t i = 0; i < changes->live.count; i++)
+		config_take(next, read, (enum config_key)changes->live.keys[i]);
+	config_verify(&schema, next, problems);
+	return problems->errors == 0;
+}
+
+/* Files that hold secrets are read whether or not their names differ: what they hold may. */
+static bool
+read_secrets(const struct reload *reload, const struct config *next, struct core_settings *core, struct problems *problems)
+{
+	struct cluster_config cluster = { .key_count = 0 };
+	struct error error;
+	enum status status = STATUS_OK;
+
+	core->write_level = (enum level)next->cluster_write_consistency;
+	if (next->cluster_enabled)
+		status = secrets_cluster(next, &cluster, &error);
+	core->key_count = cluster.key_count;
+	memcpy(core->keys, cluster.keys, sizeof core->keys);
+	explicit_bzero(&cluster, sizeof cluster);
+	/* The last step that may fail, and it changes nothing then. */
+	if (status == STATUS_OK)
+		status = api_reload(next, reload->security, &error);
+	return status == STATUS_OK || fail(problems, &error);
+}
+
+/* --- steps that may not -------------------------------------------------------------------- */
+
+static void
+apply_to_node(const struct reload *reload, struct config *next, const struct core_settings *core, struct config_changes *changes)
+{
+	if (next->memory != reload->config.memory && !store_resize(node_store(reload->node), next->memory)) {
+		config_take(next, &reload->config, CONFIG_memory);
+		config_defer(changes, CONFIG_memory);
+	}
+	node_set_read_level(reload->node, compose_read_level(next));
+	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
+		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
+}
+
+static void
+apply(struct reload *reload, struct config *next, const struct core_settings *core, struct config_changes *changes)
+{
+	if (next->log_level != reload->config.log_level)
+		log_level_set((enum log_level)next->log_level);
+	if (reload->node)
+		apply_to_node(reload, next, core, changes);
+	else
+		reload->rekey(reload->context, core);
+	reload->config = *next;
+}
+
+/* --- all of it ----------------------------------------------------------------------------- */
+
+static void
+tell(const struct reload *reload, bool good, const struct config_changes *changes, const struct problems *problems)
+{
+	const char *file = *reload->config.file ? reload->config.file : "no file";
+	char text[LIST_SIZE];
+
+	for (uint32_t i = 0; i < problems->count; i++)
+		log_write(problems->list[i].warning ? LOG_LEVEL_WARN : LOG_LEVEL_ERROR, "reload: %s", problems->list[i].text);
+	if (!good) {
+		log_error("reload: nothing was changed");
+		return;
+	}
+	config_list_print(&changes->live, text, sizeof text);
+	log_info("reload: read %s, and the files of keys, tokens and certificates; settings changed: %s", file, text);
+	config_list_print(&changes->restart, text, sizeof text);
+	if (changes->restart.count > 0)
+		log_warn("reload: these settings differ and need a rolling restart: %s", text);
+}
+
+static bool
+run(struct reload *reload, struct config_changes *changes, struct problems *problems)
+{
+	struct config *read = calloc(2, sizeof *read), *next = read + 1;
+	struct core_settings core = { .key_count = 0 };
+	enum config_action action;
+	bool good = false;
+
+	if (read) {
+		config_load(read, reload->argc, reload->argv, environ, &action, problems);
+		good = problems->errors == 0 && merge(reload, read, next, changes, problems) && read_secrets(reload, next, &core, problems);
+	} else {
+		problems_add(problems, false, "no memory to read the configuration again");
+	}
+	if (good)
+		apply(reload, next, &core, changes);
+	explicit_bzero(&core, sizeof core);
+	free(read);
+	return good;
+}
+
+bool
+reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems)
+{
+	bool good;
+
+	*problems = (struct problems){ .count = 0 };
+	*changes = (struct config_changes){ .live.count = 0 };
+	pthread_mutex_lock(&reload->mutex);
+	good = run(reload, changes, problems);
+	tell(reload, good, changes, problems);
+	pthread_mutex_unlock(&reload->mutex);
+	return good;
+}

@@ -1,0 +1,81 @@
+#include "base/news.h"
+
+#include "base/check.h"
+
+/* Before the name: `about`, `by`, its length. */
+enum { HEAD_WORDS = 3 };
+
+static uint32_t
+words_of(uint32_t len)
+{
+	return (len + 7) / 8;
+}
+
+/* Release, so that whoever reads the word also sees that `begun` was raised before. */
+static void
+store_word(struct news *news, uint64_t at, uint64_t word)
+{
+	__atomic_store_n(&news->words[at % NEWS_WORDS], word, __ATOMIC_RELEASE);
+}
+
+static uint64_t
+load_word(const struct news *news, uint64_t at)
+{
+	return __atomic_load_n(&news->words[at % NEWS_WORDS], __ATOMIC_ACQUIRE);
+}
+
+void
+news_put(struct news *news, uint64_t about, uint64_t by, struct view name)
+{
+	uint64_t at = __atomic_load_n(&news->head, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
+
+	CHECK(name.len <= RESP_KEY_LEN_MAX);
+	__atomic_store_n(&news->begun, end, __ATOMIC_RELAXED);
+	store_word(news, at++, about);
+	store_word(news, at++, by);
+	store_word(news, at++, name.len);
+	for (uint32_t done = 0; done < name.len; done += 8) {
+		uint32_t left = name.len - done;
+		uint64_t word = 0;
+
+		memcpy(&word, name.data + done, left < 8 ? left : 8);
+		store_word(news, at++, word);
+	}
+	__atomic_store_n(&news->head, end, __ATOMIC_RELEASE);
+}
+
+/* Whether the writer has come round to this place, after words from there on were read. */
+static bool
+is_lost(const struct news *news, uint64_t at)
+{
+	return __atomic_load_n(&news->begun, __ATOMIC_RELAXED) - at > NEWS_WORDS;
+}
+
+static enum news_found
+lose(const struct news *news, uint64_t *at)
+{
+	*at = news_end(news);
+	return NEWS_LOST;
+}
+
+enum news_found
+news_next(const struct news *news, uint64_t *at, struct news_entry *entry)
+{
+	uint64_t from = *at, len;
+
+	if (news_end(news) == from)
+		return NEWS_NONE;
+	entry->about = load_word(news, from);
+	entry->by = load_word(news, from + 1);
+	len = load_word(news, from + 2);
+	if (is_lost(news, from))
+		return lose(news, at);
+	CHECK(len <= RESP_KEY_LEN_MAX);
+	entry->len = (uint32_t)len;
+	for (uint32_t i = 0; i < words_of(entry->len); i++)
+		entry->words[i] = load_word(news, from + HEAD_WORDS + i);
+	if (is_lost(news, from))
+		return lose(news, at);
+	*at = from + HEAD_WORDS + words_of(entry->len);
+	return NEWS_ENTRY;
+}

@@ -1,0 +1,119 @@
+#include "copies/backlog.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/check.h"
+
+enum { HEAD_LEN = 4, GAP = UINT16_MAX }; /* a length that says: go on at the start of the region */
+
+bool
+backlog_init(struct backlog *backlog, uint32_t size)
+{
+	CHECK(size > 0 && (size & (size - 1)) == 0);
+	*backlog = (struct backlog){ .bytes = calloc(1, size), .size = size, .seen = calloc(BACKLOG_SEEN, sizeof *backlog->seen) };
+	if (backlog->bytes && backlog->seen)
+		return true;
+	backlog_deinit(backlog);
+	return false;
+}
+
+void
+backlog_deinit(struct backlog *backlog)
+{
+	free(backlog->bytes);
+	free(backlog->seen);
+	*backlog = (struct backlog){ .size = 0 };
+}
+
+static uint8_t *
+at(const struct backlog *backlog, uint64_t position)
+{
+	return backlog->bytes + (position & (backlog->size - 1));
+}
+
+static uint32_t
+left_until_wrap(const struct backlog *backlog, uint64_t position)
+{
+	return backlog->size - (uint32_t)(position & (backlog->size - 1));
+}
+
+static uint32_t
+room_of(uint32_t key_len)
+{
+	return (HEAD_LEN + key_len + 3) & ~3u;
+}
+
+/* Where the entry behind this one stands. */
+static uint64_t
+behind(const struct backlog *backlog, uint64_t position)
+{
+	uint16_t len = load_le16(at(backlog, position));
+
+	return position + (len == GAP ? left_until_wrap(backlog, position) : room_of(len));
+}
+
+static void
+make_room(struct backlog *backlog, uint32_t len)
+{
+	while (backlog->end + len - backlog->first > backlog->size)
+		backlog->first = behind(backlog, backlog->first);
+}
+
+static bool
+is_known(const struct backlog *backlog, uint16_t slot, struct view key)
+{
+	uint64_t position = backlog->seen[slot % BACKLOG_SEEN];
+	const uint8_t *entry = at(backlog, position);
+
+	return position >= backlog->fresh && position >= backlog->first && position < backlog->end && load_le16(entry) == key.len &&
+	    memcmp(entry + HEAD_LEN, key.data, key.len) == 0;
+}
+
+void
+backlog_add(struct backlog *backlog, uint16_t slot, struct view key)
+{
+	uint32_t len = room_of(key.len), left = left_until_wrap(backlog, backlog->end);
+	uint8_t *entry;
+
+	CHECK(key.len < GAP && len <= backlog->size / 2);
+	if (is_known(backlog, slot, key))
+		return;
+	if (len > left) {
+		make_room(backlog, left);
+		store_le16(at(backlog, backlog->end), GAP);
+		backlog->end += left;
+	}
+	make_room(backlog, len);
+	entry = at(backlog, backlog->end);
+	store_le16(entry, (uint16_t)key.len);
+	store_le16(entry + 2, slot);
+	memcpy(entry + HEAD_LEN, key.data, key.len);
+	backlog->seen[slot % BACKLOG_SEEN] = backlog->end;
+	backlog->end += len;
+}
+
+uint64_t
+backlog_mark(struct backlog *backlog)
+{
+	backlog->fresh = backlog->end;
+	return backlog->end;
+}
+
+bool
+backlog_next(const struct backlog *backlog, uint64_t *position, uint64_t end, uint16_t *slot, struct view *key)
+{
+	const uint8_t *entry;
+
+	CHECK(*position >= backlog->first && end <= backlog->end);
+	if (*position < end && load_le16(at(backlog, *position)) == GAP)
+		*position = behind(backlog, *position);
+	if (*position >= end)
+		return false;
+	entry = at(backlog, *position);
+	*slot = load_le16(entry + 2);
+	*key = view_of(entry + HEAD_LEN, load_le16(entry));
+	*position = behind(backlog, *position);
+	return true;
+}

@@ -1,0 +1,262 @@
+/*
+ * Leader and replicas look all the time whether they have the same, some items every COMPARE_NS. The leader reads out what values come to, in the stream of
+ * changes, so that the replica compares them with what it has at the same point. The keys are the leader's, one after the other, and some that the replica
+ * names: it may have a key that was deleted. Of what differs, the leader sends the present state once more, to all replicas.
+ *   An item that a full node has given up is no difference.
+ *   Rejected: digests of whole slots. Nodes evict different items, and a slot that is written all the time is never the same on both sides.
+ */
+#include "copies/state.h"
+
+enum { COMPARE_LEN = 32 << 10 }; /* of digests, at once */
+#define COMPARE_NS NS_PER_SEC
+#define SOON_NS (10 * NS_PER_MS) /* there was no room to read, or more is named: what a replica names meanwhile is not taken */
+
+/* --- the leader ----------------------------------------------------------------------------------- */
+
+/* Has a worker say what its next items come to, or those that the replica has named (`held`). False: there is no room for it now. */
+static bool
+read_ours(struct copies *copies, struct copies_peer *peer, struct copies_batch *held)
+{
+	struct copies_compare *compare = &peer->compare;
+	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % copies->config.worker_count;
+	struct copies_stream *stream = &peer->out[worker];
+	struct copies_mail *mail = stream->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
+
+	if (!mail)
+		return false;
+	mail->slots = peer->wanted;
+	mail->stream = stream;
+	mail->copying.cursor = stream->compared;
+	mail->copying.out_want = COMPARE_LEN;
+	if (held) {
+		mail->copying.changes = view_of(held->bytes, held->len);
+		mail->batch = held;
+		held->out++;
+		compare->held_left &= compare->held_left - 1;
+	} else {
+		compare->turn++;
+	}
+	stream->read = mail;
+	stream->read_done = false;
+	copies_mail_to(copies, mail, worker);
+	return true;
+}
+
+static void
+ours_read(struct copies *copies, struct copies_mail *mail)
+{
+	if (mail->batch)
+		mail->batch->out--;
+	else if (mail->stream)
+		mail->stream->compared = mail->copying.cursor == COPYING_END ? 0 : mail->copying.cursor;
+	mail->batch = NULL;
+	if (mail->stream)
+		mail->stream->read_done = true;
+	else
+		copies_read_end(copies, mail);
+}
+
+/* --- the replica ----------------------------------------------------------------------------------- */
+
+/* Has a worker name its next items in slots that the peer leads. False: there is no room for it now. */
+static bool
+read_theirs(struct copies *copies, struct copies_peer *peer)
+{
+	struct copies_compare *compare = &peer->compare;
+	struct copies_mail *mail = compare->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
+
+	if (!mail)
+		return false;
+	mail->slots = peer->led;
+	slot_set_keep_all(&mail->slots, &copies->synced);
+	mail->compare = compare;
+	mail->copying.cursor = compare->cursor;
+	mail->copying.out_want = COMPARE_LEN;
+	compare->read = mail;
+	compare->read_done = false;
+	copies_mail_to(copies, mail, compare->worker);
+	return true;
+}
+
+static void
+theirs_read(struct copies *copies, struct copies_mail *mail)
+{
+	struct copies_compare *compare = mail->compare;
+
+	if (!compare) {
+		copies_read_end(copies, mail);
+		return;
+	}
+	if (mail->copying.cursor == COPYING_END)
+		compare->worker = (compare->worker + 1) % copies->config.worker_count;
+	compare->cursor = mail->copying.cursor == COPYING_END ? 0 : mail->copying.cursor;
+	compare->read_done = mail->copying.out_len > 0;
+	if (compare->read_done)
+		return;
+	compare->read = NULL;
+	copies_read_end(copies, mail);
+}
+
+void
+copies_compare_read(struct copies *copies, struct copies_mail *mail)
+{
+	if (mail->compare || (!mail->stream && !mail->batch))
+		theirs_read(copies, mail);
+	else
+		ours_read(copies, mail);
+}
+
+/* Keys that differ, as they are told to the leader. */
+static bool
+compose_differing(const struct copies_batch *batch, struct writer *out)
+{
+	struct reader in = reader_of(batch->bytes, batch->len);
+	struct change change;
+
+	while (change_next(&in, &change))
+		if (change.state != 0)
+			change_compose(out, &(struct change){ .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key });
+	return !out->failed;
+}
+
+void
+copies_compare_applied(struct copies *copies, struct copies_peer *peer, struct copies_batch *batch)
+{
+	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
+	struct copy_record record = { .kind = COPY_DIFFERS };
+
+	if (batch->differ > 0 && !peer->compare.differs && compose_differing(batch, &out)) {
+		record.body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch));
+		peer->compare.differs = copies_batch_take(copies, &record);
+	}
+	copies_batch_give(copies, batch);
+}
+
+/* --- messages ---------------------------------------------------------------------------------------- */
+
+/* How many keys a replica names, all of them in slots that are executed here; 0: some are not. */
+static uint32_t
+count_own(const struct copies *copies, struct view body)
+{
+	struct reader in = reader_of(body.data, body.len);
+	struct change change;
+	uint32_t count = 0;
+
+	for (; change_next(&in, &change); count++)
+		if (!slot_set_has(&copies->own, change.slot))
+			return 0;
+	return count;
+}
+
+void
+copies_compare_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+{
+	struct copies_compare *compare = &peer->compare;
+	uint32_t count = copies_is_ready(copies) && peer->synced ? count_own(copies, record->body) : 0;
+
+	if (count == 0)
+		return;
+	if (record->kind == COPY_DIFFERS) {
+		copies->counters.differences += count;
+		copies_again(copies, record);
+	} else if (!compare->held) {
+		compare->held = copies_batch_take(copies, record);
+		compare->held_left = compare->held ? (1u << copies->config.worker_count) - 1 : 0;
+		compare->held_ns = 0;
+	}
+}
+
+bool
+copies_compare_post(struct copies *copies, struct copies_peer *peer, struct copies_post *post)
+{
+	const struct copies_compare *compare = &peer->compare;
+	struct copy_record record = { .kind = compare->differs ? COPY_DIFFERS : COPY_HELD, .epoch = copies->epoch };
+
+	if (compare->differs)
+		record.body = view_of(compare->differs->bytes, compare->differs->len);
+	else if (compare->read && compare->read_done)
+		record.body = view_of(compare->read->copying.out, compare->read->copying.out_len);
+	else
+		return false;
+	copies_hand_out(copies, peer, &record, post);
+	return true;
+}
+
+void
+copies_compare_posted(struct copies *copies, struct copies_peer *peer, enum copy_kind kind)
+{
+	struct copies_compare *compare = &peer->compare;
+
+	if (kind == COPY_DIFFERS) {
+		copies_batch_give(copies, compare->differs);
+		compare->differs = NULL;
+	} else {
+		copies_read_end(copies, compare->read);
+		compare->read = NULL;
+		compare->read_done = false;
+	}
+}
+
+/* --- time -------------------------------------------------------------------------------------------- */
+
+/* As its leader, as its replica, or neither. */
+static bool
+has_work(const struct copies *copies, const struct copies_peer *peer)
+{
+	return peer->id != 0 && (peer->synced || peer->leads) && peer->fill == COPIES_FILL_NONE && !copies->any_pending;
+}
+
+void
+copies_compare_tick(struct copies *copies, struct now now, struct copies_peer *peer)
+{
+	struct copies_compare *compare = &peer->compare;
+
+	if (compare->held && compare->held_left == 0 && compare->held->out == 0) {
+		copies_batch_give(copies, compare->held);
+		compare->held = NULL;
+	}
+	if (!has_work(copies, peer))
+		return;
+	if (compare->held_left != 0 && now.mono_ns >= compare->held_ns) {
+		read_ours(copies, peer, compare->held);
+		compare->held_ns = now.mono_ns + SOON_NS;
+	}
+	if (now.mono_ns >= compare->ours_ns)
+		compare->ours_ns = now.mono_ns + (!peer->synced || !copies_is_ready(copies) || read_ours(copies, peer, NULL) ? COMPARE_NS : SOON_NS);
+	if (now.mono_ns >= compare->theirs_ns)
+		compare->theirs_ns = now.mono_ns + (!peer->leads || !peer->ready || read_theirs(copies, peer) ? COMPARE_NS : SOON_NS);
+}
+
+uint64_t
+copies_compare_deadline(const struct copies *copies)
+{
+	uint64_t deadline = UINT64_MAX;
+
+	for (uint16_t i = 0; i < copies->peer_count; i++) {
+		const struct copies_compare *compare = &copies->peers[i].compare;
+		uint64_t next = compare->ours_ns < compare->theirs_ns ? compare->ours_ns : compare->theirs_ns;
+
+		if (compare->held_left != 0 && compare->held_ns < next)
+			next = compare->held_ns;
+		if (has_work(copies, &copies->peers[i]) && next < deadline)
+			deadline = next;
+	}
+	return deadline;
+}
+
+void
+copies_compare_forget(struct copies *copies, struct copies_peer *peer)
+{
+	struct copies_compare *compare = &peer->compare;
+
+	if (compare->read && compare->read_done)
+		copies_read_end(copies, compare->read);
+	else if (compare->read)
+		compare->read->compare = NULL; /* it ends when the worker is through */
+	if (compare->differs)
+		copies_batch_give(copies, compare->differs);
+	compare->read = NULL;
+	compare->differs = NULL;
+	compare->read_done = false;
+	compare->held_left = 0; /* what workers still read is given back by a later tick */
+}

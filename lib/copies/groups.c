@@ -1,0 +1,72 @@
+/*
+ * Changes that a replica applies together or not at all, so that no new leader finds half a transaction.
+ *
+ * There are two kinds of groups. One is what a frame wrote in a slot (shard_group). The other is the tail: the keys that a new leader stages once more. It
+ * completes or undoes transactions at the replicas, and this leader may die as well.
+ * A message ends between groups. A group that is too long for one goes on in the next (COPY_MORE), and the replica waits for that.
+ */
+#include "copies/state.h"
+
+bool
+copies_is_joined(const struct copies *copies, uint32_t worker, uint64_t number, const struct store_change *change)
+{
+	if (MUTATED(&copies->config, GROUPS_CUT))
+		return false;
+	return change->joined || (number > copies->tail.from[worker] + 1 && number <= copies->tail.upto[worker]);
+}
+
+/* Workers tell their writes at the end of a round, when all frames are whole. A tail may take several rounds. */
+uint64_t
+copies_sendable(const struct copies *copies, uint32_t worker)
+{
+	const struct copies_tail *tail = &copies->tail;
+	uint64_t told = store_told(copies->config.store, worker);
+
+	return (tail->open >> worker & 1) || told < tail->upto[worker] ? tail->from[worker] : told;
+}
+
+static uint32_t
+workers_staging(const struct copies *copies)
+{
+	uint32_t workers = 0;
+
+	for (const struct copies_batch *batch = copies->again.first; batch; batch = batch->next)
+		workers |= batch->staging;
+	return workers;
+}
+
+void
+copies_tail_begin(struct copies *copies)
+{
+	struct copies_tail *tail = &copies->tail;
+
+	tail->begun = true;
+	tail->open = workers_staging(copies);
+	for (uint32_t w = 0; w < copies->config.worker_count; w++)
+		tail->from[w] = tail->upto[w] = store_told(copies->config.store, w);
+}
+
+void
+copies_tail_staged(struct copies *copies, uint32_t worker, uint64_t written, bool stuck)
+{
+	struct copies_tail *tail = &copies->tail;
+
+	if (!(tail->open >> worker & 1))
+		return;
+	tail->upto[worker] = written;
+	if (stuck || !(workers_staging(copies) >> worker & 1))
+		tail->open &= ~(1u << worker);
+}
+
+struct copies_batch *
+copies_group_end(const struct copies *copies, struct copies_batch *first)
+{
+	uint32_t mails = copies->mails.out;
+
+	for (struct copies_batch *batch = first; batch; batch = batch->next) {
+		mails += (uint32_t)__builtin_popcount(batch->workers);
+		if (!batch->more)
+			return mails <= copies->mails.count ? batch : NULL;
+	}
+	return NULL;
+}

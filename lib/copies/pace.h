@@ -1,0 +1,55 @@
+/*
+ * pace.h - how much of a stream of changes may be on its way, and how long its sender waits.
+ *
+ * Purpose: clients can write faster than the link to a replica carries. What is posted then stands in the link's queue, and acknowledgements of the other
+ *   direction stand behind it. If that queue grows long, a healthy replica looks silent and loses its mark. So changes wait in the shard instead.
+ * How: the window follows the delay, as in LEDBAT (RFC 6817). It shrinks while answers take much longer than the fastest one did, and grows while it is
+ *   used and they do not.
+ * Threads: none. Memory: the caller's; all zero at first. Pure.
+ * Bounds: PACE_WINDOW_MIN to PACE_WINDOW_MAX bytes.
+ */
+#ifndef COPIES_PACE_H
+#define COPIES_PACE_H
+
+#include <stdint.h>
+
+#include "base/now.h"
+
+enum { PACE_WINDOW_MIN = 32 << 10, PACE_WINDOW_MAX = 2 << 20 };
+
+#define PACE_QUEUE_NS (25 * NS_PER_MS) /* a tenth of the time after which a replica is silent by default */
+#define PACE_BYTE_NS 1000              /* 1 MB/s: a stream that is slower is sent again */
+
+struct pace {
+	uint64_t fastest_ns; /* of all answers; 0: none came yet */
+	uint32_t grown;      /* the window, less PACE_WINDOW_MIN */
+};
+
+static inline uint32_t
+pace_window(const struct pace *pace)
+{
+	return PACE_WINDOW_MIN + pace->grown;
+}
+
+/* A message of `bytes` was acknowledged after so long. bytes_out were on their way with it when it left. */
+static inline void
+pace_answered(struct pace *pace, uint32_t bytes, uint32_t bytes_out, uint64_t took_ns)
+{
+	uint32_t step = bytes / 2, room = PACE_WINDOW_MAX - pace_window(pace);
+
+	if (pace->fastest_ns == 0 || took_ns < pace->fastest_ns)
+		pace->fastest_ns = took_ns | 1;
+	if (took_ns > pace->fastest_ns + PACE_QUEUE_NS)
+		pace->grown -= step < pace->grown ? step : pace->grown;
+	else if (bytes_out >= pace_window(pace) / 2)
+		pace->grown += step < room ? step : room;
+}
+
+/* No answer came, and messages are sent again. The first ones may still be on their way. */
+static inline void
+pace_timed_out(struct pace *pace)
+{
+	pace->grown /= 2;
+}
+
+#endif

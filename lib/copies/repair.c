@@ -1,0 +1,271 @@
+/*
+ * A leader asks its replicas for keys that it may have evicted, and stores what they have.
+ *   It asks one replica after the other, and only when this one has applied all that the leader had written before: an older value must not come back, nor a key
+ * that was deleted. If the key is written meanwhile, what comes is left out (shard_repair).
+ * Bounds: COPIES_WANTS_MAX keys at a time, WANT_PATIENCE_NS for each.
+ */
+#include "copies/state.h"
+
+#include <string.h>
+
+#define WANT_PATIENCE_NS (100 * NS_PER_MS)
+#define WANT_AGAIN_NS (20 * NS_PER_MS)
+
+/* --- the leader ----------------------------------------------------------------------------------- */
+
+bool
+copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag)
+{
+	uint16_t slot = slot_of_key(key);
+	struct copies_want *want = copies->wants;
+	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
+	struct copy_record record = { .kind = COPY_WANT };
+
+	if (!copies->copied || !copies_is_ready(copies) || !slot_set_has(&copies->own, slot) || copies->want_count == COPIES_WANTS_MAX)
+		return false;
+	while (want->state != COPIES_WANT_FREE)
+		want++;
+	change_compose(&out, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
+	record.body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch));
+	want->name = copies_batch_take(copies, &record);
+	if (!want->name)
+		return false;
+	want->state = COPIES_WANT_DUE;
+	want->slot = slot;
+	want->rank = 1;
+	want->tag = tag;
+	want->after = store_told(copies->config.store, slot_worker(slot, copies->config.worker_count));
+	want->deadline_ns = now.mono_ns + WANT_PATIENCE_NS;
+	copies->want_count++;
+	return true;
+}
+
+/* The first one behind `want`; NULL: there is none. */
+static struct copies_want *
+next_want(struct copies *copies, struct copies_want *want)
+{
+	want = want ? want + 1 : copies->wants;
+	while (copies->want_count > 0 && want < copies->wants + COPIES_WANTS_MAX && want->state == COPIES_WANT_FREE)
+		want++;
+	return copies->want_count > 0 && want < copies->wants + COPIES_WANTS_MAX ? want : NULL;
+}
+
+bool
+copies_had(struct copies *copies, uint64_t *tag)
+{
+	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
+		if (want->state == COPIES_WANT_DONE) {
+			*tag = want->tag;
+			copies_batch_give(copies, want->name);
+			want->name = NULL;
+			want->state = COPIES_WANT_FREE;
+			copies->want_count--;
+			return true;
+		}
+	return false;
+}
+
+/* The replica whose turn it is; NULL: all have been asked. */
+static struct copies_peer *
+next_replica(const struct copies *copies, struct copies_want *want)
+{
+	const struct ring_table *table = &copies->ring->table;
+
+	for (; want->rank < ring_places(table, want->slot); want->rank++) {
+		struct copies_peer *peer = copies_peer_at(copies, ring_owner(table, want->slot, want->rank));
+
+		if (peer && !peer->silent && ring_is_synced(table, want->slot, want->rank))
+			return peer;
+	}
+	return NULL;
+}
+
+static bool
+is_due(struct copies *copies, struct copies_want *want, const struct copies_peer *peer)
+{
+	return want->state == COPIES_WANT_DUE && next_replica(copies, want) == peer &&
+	    peer->out[slot_worker(want->slot, copies->config.worker_count)].safe >= want->after;
+}
+
+/* Names all keys that a peer is to be asked for now, as far as there is room. Each belongs to this question then. */
+static void
+compose_question(struct copies *copies, const struct copies_peer *peer, struct writer *out)
+{
+	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;) {
+		if (!is_due(copies, want, peer) || want->name->len > writer_left(out))
+			continue;
+		writer_bytes(out, want->name->bytes, want->name->len);
+		want->question = copies->question;
+	}
+}
+
+void
+copies_repair_tick(struct copies *copies, struct now now)
+{
+	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;) {
+		if (want->state == COPIES_WANT_ASKED && now.mono_ns >= want->asked_ns + WANT_AGAIN_NS)
+			want->state = COPIES_WANT_DUE;
+		if ((want->state == COPIES_WANT_DUE || want->state == COPIES_WANT_ASKED) &&
+		    (now.mono_ns >= want->deadline_ns || !slot_set_has(&copies->own, want->slot) || !next_replica(copies, want)))
+			want->state = COPIES_WANT_DONE;
+	}
+}
+
+static struct copies_want *
+asked_for(struct copies *copies, uint64_t question, const struct change *change)
+{
+	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
+		if (want->state == COPIES_WANT_ASKED && want->question == question && want->slot == change->slot &&
+		    view_equal(change->key, view_of(want->name->bytes + CHANGE_HEADER_LEN, want->name->len - CHANGE_HEADER_LEN)))
+			return want;
+	return NULL;
+}
+
+/* A worker stores what a replica has. False: there is no memory for it. */
+static bool
+store(struct copies *copies, struct copies_want *want, const struct change *change, uint64_t wall_ms)
+{
+	struct copy_record record = { .kind = COPY_FOUND, .body = view_of(change->key.data - CHANGE_HEADER_LEN, change_len(change)) };
+	struct copies_batch *found = copies_batch_take(copies, &record);
+	struct copies_mail *mail = found ? copies_mail_take(copies, COPYING_REPAIR) : NULL;
+
+	if (!mail) {
+		if (found)
+			copies_batch_give(copies, found);
+		return false;
+	}
+	copies_batch_give(copies, want->name);
+	want->name = found;
+	want->state = COPIES_WANT_STORING;
+	mail->want = want;
+	mail->copying.changes = view_of(found->bytes, found->len);
+	mail->copying.leader_ms = wall_ms;
+	mail->copying.written = want->after;
+	copies_mail_to(copies, mail, slot_worker(want->slot, copies->config.worker_count));
+	return true;
+}
+
+static void
+take_found(struct copies *copies, const struct copy_record *record)
+{
+	struct reader in = reader_of(record->body.data, record->body.len);
+	struct change change;
+
+	while (change_next(&in, &change)) {
+		struct copies_want *want = asked_for(copies, record->run, &change);
+
+		if (want && change.kind != CHANGE_SET) {
+			want->rank++;
+			want->state = COPIES_WANT_DUE;
+		} else if (want && !store(copies, want, &change, record->wall_ms)) {
+			want->state = COPIES_WANT_DONE;
+		}
+	}
+}
+
+void
+copies_repaired(struct copies *copies, struct copies_mail *mail)
+{
+	mail->want->state = COPIES_WANT_DONE;
+	copies_mail_give(copies, mail);
+}
+
+/* --- the replica ----------------------------------------------------------------------------------- */
+
+/* Which workers have keys that are named. */
+static uint32_t
+workers_of(const struct copies *copies, struct view names)
+{
+	struct reader in = reader_of(names.data, names.len);
+	struct change name;
+	uint32_t workers = 0;
+
+	while (change_next(&in, &name))
+		if (slot_set_has(&copies->synced, name.slot))
+			workers |= 1u << slot_worker(name.slot, copies->config.worker_count);
+	return workers;
+}
+
+/* Has workers look what there is of some keys. */
+static void
+take_question(struct copies *copies, const struct copies_peer *peer, const struct copy_record *record)
+{
+	uint32_t workers = record->body.len <= COPIES_NAMES_LEN ? workers_of(copies, record->body) : 0;
+
+	for (; workers != 0; workers &= workers - 1) {
+		struct copies_mail *mail = copies_read_take(copies, COPYING_NAMED);
+
+		if (!mail)
+			return; /* it will ask again */
+		memcpy(mail->copying.out + LINK_MESSAGE_MAX, record->body.data, record->body.len);
+		mail->copying.changes = view_of(mail->copying.out + LINK_MESSAGE_MAX, record->body.len);
+		mail->copying.out_want = UINT32_MAX;
+		mail->asker = peer->id;
+		mail->question = record->run;
+		copies_mail_to(copies, mail, (uint32_t)__builtin_ctz(workers));
+	}
+}
+
+void
+copies_want_read(struct copies *copies, struct copies_mail *mail)
+{
+	struct copies_peer *peer = copies_peer_of(copies, mail->asker);
+
+	if (peer)
+		mail_line_add(&peer->found, &mail->mail);
+	else
+		copies_read_end(copies, mail);
+}
+
+void
+copies_repair_forget(struct copies *copies, struct copies_peer *peer)
+{
+	while (peer->found.first)
+		copies_read_end(copies, (struct copies_mail *)mail_line_take(&peer->found));
+}
+
+/* --- messages --------------------------------------------------------------------------------------- */
+
+void
+copies_repair_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+{
+	if (record->kind == COPY_WANT)
+		take_question(copies, peer, record);
+	else
+		take_found(copies, record);
+}
+
+bool
+copies_repair_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+{
+	const struct copies_mail *found = (const struct copies_mail *)peer->found.first;
+	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, COPIES_NAMES_LEN);
+	struct copy_record record = { .kind = found ? COPY_FOUND : COPY_WANT, .epoch = copies->epoch, .wall_ms = now.wall_ms };
+
+	if (found) {
+		record.run = found->question;
+		record.body = view_of(found->copying.out, found->copying.out_len);
+	} else {
+		record.run = ++copies->question;
+		compose_question(copies, peer, &out);
+		record.body = view_of(copies->scratch + COPY_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - COPY_HEAD_LEN);
+		if (record.body.len == 0)
+			return false;
+	}
+	copies_hand_out(copies, peer, &record, post);
+	return true;
+}
+
+void
+copies_repair_posted(struct copies *copies, struct now now, struct copies_peer *peer)
+{
+	if (copies->posting.kind == COPY_FOUND) {
+		copies_read_end(copies, (struct copies_mail *)mail_line_take(&peer->found));
+		return;
+	}
+	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
+		if (want->state == COPIES_WANT_DUE && want->question == copies->question) {
+			want->state = COPIES_WANT_ASKED;
+			want->asked_ns = now.mono_ns;
+		}
+}

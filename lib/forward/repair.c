@@ -1,0 +1,61 @@
+/*
+ * Reads of this node's own keys that it may have evicted. A worker has given such a frame back (serve/repair.h); it waits here until the replicas have been
+ * asked for each of these keys, and is then run, whatever came of it.
+ */
+#include "base/check.h"
+#include "forward/state.h"
+
+void
+forward_repair_hold(struct forward *forward, struct mail *mail)
+{
+	((struct forward_frame *)mail)->repairs = 0;
+	mail_line_add(&forward->missing, mail);
+}
+
+static const struct request *
+find(const struct forward *forward, uint32_t count, uint32_t index)
+{
+	for (uint32_t i = 0; i < count; i++)
+		if (forward->requests[i].index == index)
+			return &forward->requests[i];
+	return NULL;
+}
+
+bool
+forward_want(struct forward *forward, struct now now, struct forward_wanted *wanted)
+{
+	struct mail *mail = forward->missing.first;
+	struct forward_frame *frame = (struct forward_frame *)mail;
+	const struct request *request;
+	uint32_t index, count;
+
+	if (!mail)
+		return false;
+	index = (uint32_t)__builtin_ctzll(mail->missed);
+	mail->missed &= mail->missed - 1;
+	frame->repairs++;
+	if (mail->missed == 0)
+		mail_line_take(&forward->missing);
+	if (mail->ask)
+		request = &mail->ask->requests[index];
+	else
+		request = forward_parse(forward, now, mail, &count) ? find(forward, count, index) : NULL;
+	CHECK(request);
+	*wanted = (struct forward_wanted){ .key = request->key, .tag = (uint64_t)(uintptr_t)frame };
+	return true;
+}
+
+void
+forward_had(struct forward *forward, uint64_t tag)
+{
+	struct forward_frame *frame = (struct forward_frame *)(uintptr_t)tag;
+	struct mail *mail = &frame->mail;
+
+	CHECK(frame->repairs > 0);
+	if (--frame->repairs > 0 || mail->missed != 0)
+		return;
+	mail->repaired = true;
+	mail->done = false;
+	mail->stale = mail->reply_len = 0;
+	forward_mail_to(forward, mail, mail->to);
+}

@@ -1,0 +1,309 @@
+#include "forward/watch.h"
+
+#include <stdlib.h>
+
+/* Tags of the link: those of copies have the highest bit, calls count from below. */
+#define TAG_WATCH (1ull << 62)
+enum { TAG_ID_BITS = 58 };
+#define TAG_ID_MASK ((1ull << TAG_ID_BITS) - 1)
+
+bool
+watch_init(struct watch *watch, uint64_t self, uint64_t seed, struct relays *relays)
+{
+	*watch = (struct watch){ .relays = relays, .self = self, .numbers = seed << 16 | 1 };
+	if (!relays)
+		return true;
+	watch->peers = calloc(RING_MEMBERS_MAX, sizeof *watch->peers);
+	return watch->peers != NULL;
+}
+
+void
+watch_deinit(struct watch *watch)
+{
+	free(watch->peers);
+}
+
+static struct watch_peer *
+peer_of(struct watch *watch, uint64_t id)
+{
+	for (uint32_t i = 0; i < watch->peer_count; i++)
+		if (watch->peers[i].id == id)
+			return &watch->peers[i];
+	return NULL;
+}
+
+static void
+add(uint64_t *number)
+{
+	__atomic_fetch_add(number, 1, __ATOMIC_RELEASE);
+}
+
+/* --- what other nodes tell --------------------------------------------------------------- */
+
+/* Workers look at the list when `heard_changes` has grown. */
+static void
+publish_heard(struct watch *watch, bool lost)
+{
+	struct relays *relays = watch->relays;
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < watch->peer_count; i++)
+		if (watch->peers[i].heard)
+			__atomic_store_n(&relays->heard[count++], watch->peers[i].id, __ATOMIC_RELAXED);
+	__atomic_store_n(&relays->heard_count, count, __ATOMIC_RELAXED);
+	if (lost)
+		add(&relays->lost_changes);
+	add(&relays->heard_changes);
+}
+
+static void
+hear(struct watch *watch, struct watch_peer *peer, uint64_t run)
+{
+	bool lost = peer->heard != 0;
+
+	if (peer->heard == run)
+		return;
+	peer->heard = run;
+	publish_heard(watch, lost);
+}
+
+static void
+take_names(struct watch *watch, struct view names)
+{
+	struct reader in = reader_of(names.data, names.len);
+
+	while (!in.failed && reader_left(&in) > 0) {
+		struct view name = reader_view(&in, reader_le16(&in));
+
+		if (!in.failed && name.len <= RESP_KEY_LEN_MAX)
+			news_put(watch->relays->told, RELAY_NODES, 0, name);
+	}
+}
+
+/* --- what they are told ------------------------------------------------------------------ */
+
+/* Workers begin to remember what other nodes read. */
+static void
+begin(struct watch *watch)
+{
+	struct relays *relays = watch->relays;
+
+	if (relays->abroad != 0)
+		return;
+	for (uint32_t i = 0; i < relays->worker_count; i++)
+		watch->at[i] = news_end(relays->news[i]);
+	__atomic_store_n(&relays->abroad, ++watch->numbers, __ATOMIC_RELEASE);
+}
+
+static bool
+is_ready(const struct relays *relays)
+{
+	for (uint32_t i = 0; i < relays->worker_count; i++)
+		if (__atomic_load_n(&relays->ready[i], __ATOMIC_ACQUIRE) != relays->abroad)
+			return false;
+	return relays->abroad != 0;
+}
+
+/* False: no room. */
+static bool
+add_name(struct watch *watch, struct view name)
+{
+	if (watch->names_len + 2 + name.len > WATCH_NAMES_LEN)
+		return false;
+	store_le16(watch->names + watch->names_len, (uint16_t)name.len);
+	if (name.len > 0)
+		memcpy(watch->names + watch->names_len + 2, name.data, name.len);
+	watch->names_len += 2 + name.len;
+	return true;
+}
+
+/* What workers have noticed since the last round, as far as there is room. */
+static void
+gather(struct watch *watch)
+{
+	struct relays *relays = watch->relays;
+	struct news_entry entry;
+
+	watch->names_len = 0;
+	for (uint32_t i = 0; i < relays->worker_count; i++) {
+		enum news_found found;
+		uint64_t at = watch->at[i];
+
+		while ((found = news_next(relays->news[i], &at, &entry)) != NEWS_NONE) {
+			struct view name = found == NEWS_LOST ? view_of("", 0) : news_name(&entry);
+
+			if ((found == NEWS_LOST || entry.about == RELAY_NODES) && !add_name(watch, name))
+				return;
+			watch->at[i] = at;
+		}
+	}
+}
+
+/* --- messages ---------------------------------------------------------------------------- */
+
+void
+watch_ring(struct watch *watch, const struct ring_topology *topology)
+{
+	struct watch_peer *peers;
+	uint32_t count = 0;
+
+	if (!watch->relays)
+		return;
+	peers = calloc(RING_MEMBERS_MAX, sizeof *peers);
+	if (!peers)
+		return; /* the members that were there before go on */
+	for (uint32_t i = 0; i < topology->count; i++) {
+		const struct watch_peer *known = peer_of(watch, topology->members[i].id);
+
+		if (topology->members[i].id != watch->self)
+			peers[count++] = known ? *known : (struct watch_peer){ .id = topology->members[i].id };
+	}
+	free(watch->peers);
+	watch->peers = peers;
+	watch->peer_count = count;
+	watch->next = 0;
+	publish_heard(watch, false); /* clients forget everything by a new table in any case */
+}
+
+void
+watch_message(struct watch *watch, struct now now, uint64_t from, const struct watch_record *record)
+{
+	struct watch_peer *peer = watch->relays ? peer_of(watch, from) : NULL;
+
+	if (!peer)
+		return;
+	if (record->what == WATCH_CHANGED) {
+		take_names(watch, record->names);
+	} else if (record->what == WATCH_BEGUN) {
+		hear(watch, peer, record->run);
+	} else if (record->what == WATCH_WANTED) {
+		peer->until_ns = now.mono_ns + WATCH_LAPSE_NS;
+		if (peer->run != 0 && peer->run != record->run) /* it has not heard that */
+			peer->owed |= 1 << WATCH_BEGUN;
+		begin(watch);
+	}
+}
+
+static uint64_t
+tag_of(const struct watch_peer *peer, enum watch_what what)
+{
+	return TAG_WATCH | (uint64_t)what << TAG_ID_BITS | (peer->id & TAG_ID_MASK);
+}
+
+/* What a message would have said is not known there. */
+static void
+fail(struct watch *watch, struct watch_peer *peer, enum watch_what what)
+{
+	if (what == WATCH_WANTED)
+		hear(watch, peer, 0);
+	else
+		peer->run = 0;
+}
+
+void
+watch_lost(struct watch *watch, uint64_t tag)
+{
+	for (uint32_t i = 0; i < watch->peer_count; i++)
+		for (uint32_t what = WATCH_WANTED; what <= WATCH_CHANGED; what++)
+			if (tag == tag_of(&watch->peers[i], what))
+				fail(watch, &watch->peers[i], what);
+}
+
+/* --- rounds ------------------------------------------------------------------------------ */
+
+/* Whether clients here would cache keys of other nodes. */
+static bool
+is_wanted(const struct relays *relays)
+{
+	uint32_t tracking = 0;
+
+	for (uint32_t i = 0; i < relays->worker_count; i++)
+		tracking |= __atomic_load_n(&relays->tracking[i], __ATOMIC_RELAXED);
+	return tracking && __atomic_load_n(&relays->foreign, __ATOMIC_RELAXED);
+}
+
+static void
+look_at_peer(struct watch *watch, struct now now, struct watch_peer *peer, bool wanted, bool ready)
+{
+	if (peer->until_ns <= now.mono_ns)
+		peer->until_ns = peer->run = 0;
+	if (peer->run && watch->names_len > 0)
+		peer->owed |= 1 << WATCH_CHANGED;
+	if (peer->until_ns && !peer->run && ready) {
+		peer->run = ++watch->numbers;
+		peer->owed |= 1 << WATCH_BEGUN;
+	}
+	if (!wanted) {
+		hear(watch, peer, 0);
+	} else if (peer->ask_ns <= now.mono_ns) {
+		peer->ask_ns = now.mono_ns + WATCH_PERIOD_NS;
+		peer->owed |= 1 << WATCH_WANTED;
+	}
+}
+
+void
+watch_tick(struct watch *watch, struct now now)
+{
+	struct relays *relays = watch->relays;
+	bool wanted, ready, watched = false;
+
+	if (!relays)
+		return;
+	watch->next = watch->names_len = 0;
+	if (relays->abroad != 0)
+		gather(watch);
+	wanted = is_wanted(relays);
+	ready = is_ready(relays);
+	for (uint32_t i = 0; i < watch->peer_count; i++) {
+		look_at_peer(watch, now, &watch->peers[i], wanted, ready);
+		watched |= watch->peers[i].until_ns != 0;
+	}
+	if (relays->abroad != 0 && !watched)
+		__atomic_store_n(&relays->abroad, 0, __ATOMIC_RELEASE);
+}
+
+bool
+watch_post(struct watch *watch, struct watch_post *post)
+{
+	struct watch_record record = { 0 };
+	const struct watch_peer *peer;
+
+	while (watch->next < watch->peer_count && watch->peers[watch->next].owed == 0)
+		watch->next++;
+	if (watch->next == watch->peer_count)
+		return false;
+	peer = &watch->peers[watch->next];
+	record.what = (uint8_t)__builtin_ctz(peer->owed);
+	record.run = record.what == WATCH_WANTED ? peer->heard : peer->run;
+	if (record.what == WATCH_CHANGED)
+		record.names = view_of(watch->names, watch->names_len);
+	watch_compose(&record, watch->head);
+	*post = (struct watch_post){ .member = peer->id, .tag = tag_of(peer, record.what),
+		.head = view_of(watch->head, WATCH_HEAD_LEN), .body = record.names };
+	return true;
+}
+
+void
+watch_posted(struct watch *watch, bool taken)
+{
+	struct watch_peer *peer = &watch->peers[watch->next];
+	uint32_t what = (uint32_t)__builtin_ctz(peer->owed);
+
+	peer->owed &= (uint8_t)(peer->owed - 1);
+	if (!taken)
+		fail(watch, peer, what);
+}
+
+uint64_t
+watch_deadline(const struct watch *watch, struct now now)
+{
+	uint64_t deadline = UINT64_MAX;
+
+	if (!watch->relays)
+		return deadline;
+	if (watch->relays->abroad != 0)
+		return now.mono_ns + WATCH_LOOK_NS;
+	for (uint32_t i = 0; i < watch->peer_count && is_wanted(watch->relays); i++)
+		deadline = watch->peers[i].ask_ns < deadline ? watch->peers[i].ask_ns : deadline;
+	return deadline;
+}

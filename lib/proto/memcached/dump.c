@@ -1,0 +1,114 @@
+/*
+ * dump.c - lru_crawler metadump: a line for each item, in a cluster for those of all nodes.
+ *
+ * Each pass asks one shard for one page of keys. A connection has no turn while its output is full, so a dump of any size needs little memory.
+ */
+#include <ctype.h>
+#include <stdio.h>
+
+#include "base/bytes.h"
+#include "proto/memcached/composer.h"
+#include "proto/memcached/session.h"
+
+void
+memcached_dump_begin(struct memcached_parser *p, const struct memcached_tokens *tokens)
+{
+	if (!p->session || !memcached_text_is(tokens->at[1], "metadump")) {
+		memcached_parser_line(p, LINE_ERROR, false);
+	} else if (!memcached_text_is(tokens->at[2], "all") && !memcached_text_is(tokens->at[2], "hash")) {
+		memcached_parser_line(p, LINE_BAD_CLASS, false);
+	} else {
+		p->session->step = STEP_DUMP;
+		p->session->dump = (struct memcached_dump){ 0 };
+	}
+}
+
+/* Behind the last member nothing is asked, and the composer ends the dump. */
+void
+memcached_dump_ask(struct memcached_parser *p)
+{
+	const struct ring_snapshot *ring = p->facts ? p->facts->ring : NULL;
+	struct memcached_dump *dump = &p->session->dump;
+	uint16_t position = ring ? stream_member_from(p->facts, dump->member) : dump->member == 0 ? 0 : RING_NOBODY;
+	struct request *request = memcached_parser_add(p, position == RING_NOBODY ? OP_NONE : OP_KEYS, VERB_DUMP);
+
+	if (position == RING_NOBODY)
+		return;
+	if (ring && ring->topology.members[position].index != dump->member)
+		*dump = (struct memcached_dump){ .member = ring->topology.members[position].index };
+	if (ring && position != p->facts->self)
+		request->delta = ring->topology.members[position].id;
+	request->options = REQUEST_WIDE | REQUEST_DETAILS;
+	request->slot = dump->shard;
+	request->handle = dump->position;
+	request->length = UINT32_MAX;
+}
+
+/* RFC 3986 2.3: all but the unreserved characters are escaped. */
+static void
+put_escaped(struct memcached_stream *out, struct view key)
+{
+	char escaped[4];
+
+	for (uint32_t i = 0; i < key.len; i++) {
+		uint8_t c = key.data[i];
+
+		if ((c < 128 && isalnum(c)) || c == '-' || c == '.' || c == '_' || c == '~')
+			memcached_stream_char(out, (char)c);
+		else
+			memcached_stream_put(out, view_of(escaped, (uint32_t)snprintf(escaped, sizeof escaped, "%%%02X", c)));
+	}
+}
+
+/* cls and size are as `me` shows them. */
+static void
+put_item(struct memcached_composer *c, struct view key, const uint8_t details[KEYS_DETAILS_LEN])
+{
+	uint64_t date_ms = now_date_of(c->now, c->now->wall_ms), left_ms = load_le64(details + 8);
+	char text[160];
+
+	snprintf(text, sizeof text, " exp=%lld la=%llu cas=%llu fetch=%s cls=0 size=%u flags=%u\n", left_ms ? (long long)((date_ms + left_ms) / MS_PER_SEC) : -1,
+	    (unsigned long long)(date_ms / MS_PER_SEC - load_le32(details + 16)), (unsigned long long)load_le64(details), details[28] ? "yes" : "no",
+	    key.len + load_le32(details + 20), load_le32(details + 24));
+	memcached_stream_text(&c->stream, "key=");
+	put_escaped(&c->stream, key);
+	memcached_stream_text(&c->stream, text);
+}
+
+static void
+put_page(struct memcached_composer *c, const struct response *response, struct memcached_dump *dump)
+{
+	struct reader in = reader_of(response->value.data, response->value.len);
+
+	while (reader_left(&in) > 0 && !in.failed) {
+		struct view key = reader_view(&in, reader_le16(&in));
+		const uint8_t *details = reader_take(&in, KEYS_DETAILS_LEN);
+
+		if (details && key.len <= KEY_LEN_MAX) /* longer keys are for Redis clients only */
+			put_item(c, key, details);
+	}
+	dump->position = (uint32_t)response->number;
+	if (dump->position == 0 && ++dump->shard >= response->client_flags)
+		*dump = (struct memcached_dump){ .member = (uint16_t)(dump->member + 1) };
+}
+
+/* A dump without some node's keys ends with an error instead of END. A node of an earlier release tells no details. */
+bool
+memcached_dump_compose(struct stream_reply *reply)
+{
+	struct memcached_session *session = memcached_session_of(reply->state);
+	const struct response *response = reply->responses;
+	uint8_t gather[MEMCACHED_STREAM_GATHER];
+	struct memcached_composer c = { .session = session, .now = reply->now, .stream = memcached_stream_of_outq(reply->blocks, reply->out, gather) };
+
+	if (reply->requests->op == OP_NONE) {
+		memcached_stream_text(&c.stream, "END\r\n");
+		session->step = STEP_COMMAND;
+	} else if (response->status == OP_STATUS_OK && response->offset == KEYS_DETAILS_LEN) {
+		put_page(&c, response, &session->dump);
+	} else if (response->status != OP_STATUS_BUSY) {
+		memcached_composer_status(&c, reply->requests, response->status == OP_STATUS_OK ? OP_STATUS_PARTIAL : response->status, LINE_NONE);
+		session->step = STEP_COMMAND;
+	}
+	return memcached_stream_flush(&c.stream);
+}

@@ -1,0 +1,38 @@
+/*
+ * watch.h - what nodes tell each other about keys that clients cache (forward/watch.h).
+ *
+ * Format, little-endian; a message is one record:
+ *    0 u32 length, this head of 40 bytes included  4 u8 version (1)  5 u8 kind (8)  6 u8 what  7 u8 0
+ *    8 u64 run    BEGUN, CHANGED: a new number whenever something may have been missed
+ *   16 24 bytes 0
+ *   40 CHANGED: names, each behind its length in two bytes; an empty one: all keys
+ *   It begins like a call (call.h), so that nodes which do not know it skip it.
+ * Threads: any. Memory: borrowed; views die with the message.
+ */
+#ifndef PROTO_PEER_WATCH_H
+#define PROTO_PEER_WATCH_H
+
+#include <stdbool.h>
+
+#include "base/bytes.h"
+
+enum { WATCH_VERSION = 1, WATCH_KIND = 8, WATCH_HEAD_LEN = 40 };
+
+enum watch_what {
+	WATCH_WANTED = 1, /* tell me which keys change, of those that I ask you for */
+	WATCH_BEGUN = 2,  /* from now on I do */
+	WATCH_CHANGED = 3,
+};
+
+struct watch_record {
+	uint8_t what; /* enum watch_what */
+	uint64_t run;
+	struct view names;
+};
+
+/* False: it is another message. */
+bool watch_parse(struct view message, struct watch_record *record);
+/* Writes the head of a message whose names follow. */
+void watch_compose(const struct watch_record *record, uint8_t out[WATCH_HEAD_LEN]);
+
+#endif

@@ -1,0 +1,35 @@
+#include "proto/relay.h"
+
+#include <stdlib.h>
+
+struct relays *
+relays_create(uint32_t worker_count, uint32_t connections_max)
+{
+	struct relays *relays = calloc(1, sizeof *relays);
+
+	if (!relays)
+		return NULL;
+	relays->worker_count = worker_count;
+	relays->told = calloc(1, sizeof *relays->told);
+	for (uint32_t i = 0; i < worker_count; i++) {
+		relays->ids[i] = calloc(connections_max + 1, sizeof(uint64_t));
+		relays->news[i] = calloc(1, sizeof(struct news));
+		if (!relays->told || !relays->ids[i] || !relays->news[i]) {
+			relays_destroy(relays);
+			return NULL;
+		}
+	}
+	return relays;
+}
+
+void
+relays_destroy(struct relays *relays)
+{
+	for (uint32_t i = 0; relays && i < relays->worker_count; i++) {
+		free(relays->ids[i]);
+		free(relays->news[i]);
+	}
+	if (relays)
+		free(relays->told);
+	free(relays);
+}

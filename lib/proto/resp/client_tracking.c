@@ -1,0 +1,436 @@
+/*
+ * client_tracking.c - clients that cache: CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR, the one channel that can be
+ * subscribed to, and the notices themselves (proto/tracking.h).
+ */
+#include "proto/resp/resp.h"
+#include "proto/tracking.h"
+
+#define CHANNEL "__redis__:invalidate"
+
+/* --- CLIENT TRACKING ---------------------------------------------------------------- */
+
+struct options {
+	uint16_t mode;
+	uint64_t redirect;
+	uint32_t prefix_count;
+	struct view prefixes[TRACKING_PREFIXES_MAX];
+};
+
+static const struct {
+	const char *word;
+	enum tracking_mode mode;
+} modes[] = {
+	{ "bcast", TRACKING_BCAST }, { "optin", TRACKING_OPTIN }, { "optout", TRACKING_OPTOUT }, { "noloop", TRACKING_NOLOOP },
+};
+
+static enum resp_reply_code
+read_redirect(const struct resp_compose *c, struct view arg, struct options *options)
+{
+	int64_t id;
+
+	if (options->redirect != 0)
+		return RESP_REPLY_REDIRECT_TWICE;
+	if (!resp_number(arg, &id))
+		return RESP_REPLY_NOT_INTEGER;
+	if (id <= 0 || !stream_client_lives(c->reply->facts, (uint64_t)id))
+		return RESP_REPLY_REDIRECT_NOBODY;
+	options->redirect = (uint64_t)id;
+	return RESP_REPLY_COMPOSED;
+}
+
+static enum resp_reply_code
+read_option(const struct resp_compose *c, struct resp_walk *walk, struct view name, struct options *options)
+{
+	struct view arg;
+
+	for (uint32_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
+		if (resp_is(name, modes[i].word)) {
+			options->mode |= modes[i].mode;
+			return RESP_REPLY_COMPOSED;
+		}
+	}
+	if (resp_is(name, "redirect") && resp_walk_next(walk, &arg))
+		return read_redirect(c, arg, options);
+	if (!resp_is(name, "prefix") || !resp_walk_next(walk, &arg))
+		return RESP_REPLY_SYNTAX;
+	if (options->prefix_count == TRACKING_PREFIXES_MAX)
+		return RESP_REPLY_PREFIXES_MANY;
+	options->prefixes[options->prefix_count++] = arg;
+	return RESP_REPLY_COMPOSED;
+}
+
+/* Why a client may not ask for this, while it tracks as it does. */
+static enum resp_reply_code
+mode_objection(const struct tracking *tracking, const struct options *options)
+{
+	uint16_t now = tracking->mode, next = options->mode;
+
+	if (!(next & TRACKING_BCAST) && options->prefix_count > 0)
+		return RESP_REPLY_PREFIX_ALONE;
+	if ((now & TRACKING_ON) && ((now ^ next) & TRACKING_BCAST))
+		return RESP_REPLY_BCAST_SWITCH;
+	if ((next & TRACKING_BCAST) && (next & (TRACKING_OPTIN | TRACKING_OPTOUT)))
+		return RESP_REPLY_BCAST_OPT;
+	if ((next & TRACKING_OPTIN) && (next & TRACKING_OPTOUT))
+		return RESP_REPLY_OPT_BOTH;
+	if (((next & TRACKING_OPTIN) && (now & TRACKING_OPTOUT)) || ((next & TRACKING_OPTOUT) && (now & TRACKING_OPTIN)))
+		return RESP_REPLY_OPT_SWITCH;
+	return RESP_REPLY_COMPOSED;
+}
+
+static bool
+overlap(struct view a, struct view b)
+{
+	return view_begins_with(a, b) || view_begins_with(b, a);
+}
+
+static void
+refuse_overlap(struct resp_compose *c, struct view prefix, const char *with, struct view other)
+{
+	resp_text(&c->out, "-ERR Prefix '");
+	resp_put(&c->out, prefix.data, prefix.len);
+	resp_text(&c->out, "' overlaps with ");
+	resp_text(&c->out, with);
+	resp_text(&c->out, " prefix '");
+	resp_put(&c->out, other.data, other.len);
+	resp_text(&c->out, "'. Prefixes for a single client must not overlap.\r\n");
+}
+
+/* Whether prefixes overlap, which is then the reply. */
+static bool
+prefixes_overlap(struct resp_compose *c, const struct tracking *tracking, const struct options *options)
+{
+	struct view other;
+
+	for (uint32_t i = 0; i < options->prefix_count; i++) {
+		for (uint32_t at = 0; tracking_next_prefix(tracking, &at, &other);) {
+			if (overlap(options->prefixes[i], other)) {
+				refuse_overlap(c, options->prefixes[i], "an existing", other);
+				return true;
+			}
+		}
+		for (uint32_t k = i + 1; k < options->prefix_count; k++) {
+			if (overlap(options->prefixes[i], options->prefixes[k])) {
+				refuse_overlap(c, options->prefixes[i], "another provided", options->prefixes[k]);
+				return true;
+			}
+		}
+	}
+	return false;
+}
+
+/* Without prefixes, the empty one: that of all keys. */
+static bool
+add_prefixes(struct resp_compose *c, struct tracking *tracking, const struct options *options)
+{
+	if (!(options->mode & TRACKING_BCAST))
+		return true;
+	if (options->prefix_count == 0)
+		return tracking_add_prefix(tracking, c->reply->blocks, view_of("", 0));
+	for (uint32_t i = 0; i < options->prefix_count; i++)
+		if (!tracking_add_prefix(tracking, c->reply->blocks, options->prefixes[i]))
+			return false;
+	return true;
+}
+
+static void
+switch_on(struct resp_compose *c, struct tracking *tracking, const struct options *options)
+{
+	enum resp_reply_code code = mode_objection(tracking, options);
+
+	if (code != RESP_REPLY_COMPOSED) {
+		resp_reply(c, code);
+		return;
+	}
+	if (prefixes_overlap(c, tracking, options))
+		return;
+	c->reply->tracks = true;
+	c->state->shown |= RESP_SHOWN_TRACKS;
+	tracking->mode = (uint16_t)((tracking->mode & (TRACKING_CACHING | TRACKING_SPENT)) | TRACKING_ON | options->mode);
+	tracking->redirect = options->redirect;
+	resp_reply(c, add_prefixes(c, tracking, options) ? RESP_REPLY_OK : RESP_REPLY_NO_BLOCK);
+}
+
+static void
+switch_off(struct resp_compose *c, struct tracking *tracking)
+{
+	c->reply->tracks = true;
+	c->state->shown &= (uint8_t)~RESP_SHOWN_TRACKS;
+	tracking_clear(tracking, c->reply->blocks);
+}
+
+void
+resp_compose_client_tracking(struct resp_compose *c, const struct resp_run *run)
+{
+	struct tracking *tracking = c->reply->facts->tracking;
+	enum resp_reply_code code = RESP_REPLY_COMPOSED;
+	struct options options = { 0 };
+	struct resp_args args;
+	struct resp_walk walk;
+	struct view name;
+
+	resp_args_of(c, run, &args);
+	walk = resp_walk_from(&args, 3);
+	while (code == RESP_REPLY_COMPOSED && resp_walk_next(&walk, &name))
+		code = read_option(c, &walk, name, &options);
+	if (code != RESP_REPLY_COMPOSED) {
+		resp_reply(c, code);
+	} else if (resp_is(args.at[2], "on")) {
+		if (tracking)
+			switch_on(c, tracking, &options);
+		else
+			resp_reply(c, RESP_REPLY_NO_TRACKING);
+	} else if (resp_is(args.at[2], "off")) {
+		if (tracking)
+			switch_off(c, tracking);
+		resp_reply(c, RESP_REPLY_OK);
+	} else {
+		resp_reply(c, RESP_REPLY_SYNTAX);
+	}
+}
+
+void
+resp_stop_tracking(struct resp_compose *c)
+{
+	if (c->state->shown & RESP_SHOWN_TRACKS)
+		switch_off(c, c->reply->facts->tracking);
+}
+
+/* --- CLIENT CACHING, TRACKINGINFO, GETREDIR ------------------------------------------- */
+
+/* What this connection wants to be told; NULL: nothing. */
+static struct tracking *
+tracking_of(struct resp_compose *c)
+{
+	struct tracking *tracking = c->state->shown & RESP_SHOWN_TRACKS ? c->reply->facts->tracking : NULL;
+
+	return tracking && (tracking->mode & TRACKING_ON) ? tracking : NULL;
+}
+
+void
+resp_compose_client_caching(struct resp_compose *c, const struct resp_run *run)
+{
+	struct tracking *tracking = tracking_of(c);
+	enum resp_reply_code code = RESP_REPLY_OK;
+	struct resp_args args;
+
+	resp_args_of(c, run, &args);
+	if (!tracking)
+		code = RESP_REPLY_CACHING_OFF;
+	else if (resp_is(args.at[2], "yes"))
+		code = tracking->mode & TRACKING_OPTIN ? RESP_REPLY_OK : RESP_REPLY_CACHING_YES;
+	else if (resp_is(args.at[2], "no"))
+		code = tracking->mode & TRACKING_OPTOUT ? RESP_REPLY_OK : RESP_REPLY_CACHING_NO;
+	else
+		code = RESP_REPLY_SYNTAX;
+	if (code == RESP_REPLY_OK)
+		tracking->mode = (uint16_t)((tracking->mode & ~TRACKING_SPENT) | TRACKING_CACHING);
+	resp_reply(c, code);
+}
+
+void
+resp_compose_client_getredir(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct tracking *tracking = tracking_of(c);
+
+	(void)run;
+	resp_integer(&c->out, tracking ? (int64_t)tracking->redirect : -1);
+}
+
+void
+resp_compose_client_trackinginfo(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct tracking *tracking = tracking_of(c);
+	uint16_t mode = tracking ? tracking->mode : 0;
+	const char *flags[8];
+	struct view prefix;
+	uint32_t count = 0;
+
+	(void)run;
+	flags[count++] = mode & TRACKING_ON ? "on" : "off";
+	if (mode & TRACKING_BCAST)
+		flags[count++] = "bcast";
+	if (mode & TRACKING_OPTIN)
+		flags[count++] = "optin";
+	if ((mode & TRACKING_OPTIN) && (mode & TRACKING_CACHING))
+		flags[count++] = "caching-yes";
+	if (mode & TRACKING_OPTOUT)
+		flags[count++] = "optout";
+	if ((mode & TRACKING_OPTOUT) && (mode & TRACKING_CACHING))
+		flags[count++] = "caching-no";
+	if (mode & TRACKING_NOLOOP)
+		flags[count++] = "noloop";
+	if (mode & TRACKING_BROKEN)
+		flags[count++] = "broken_redirect";
+	resp_map(c, 3);
+	resp_bulk_text(&c->out, "flags");
+	resp_set(c, count);
+	for (uint32_t i = 0; i < count; i++)
+		resp_bulk_text(&c->out, flags[i]);
+	resp_bulk_text(&c->out, "redirect");
+	resp_integer(&c->out, tracking ? (int64_t)tracking->redirect : -1);
+	resp_bulk_text(&c->out, "prefixes");
+	resp_array(&c->out, tracking ? tracking->prefix_count : 0);
+	for (uint32_t at = 0; tracking && tracking_next_prefix(tracking, &at, &prefix);)
+		resp_bulk(&c->out, prefix);
+}
+
+/* --- what may be cached --------------------------------------------------------------- */
+
+/* CACHING is for the command behind it, or for the transaction. */
+static void
+spend_caching(struct resp_compose *c, const struct resp_run *run, struct tracking *tracking)
+{
+	const struct resp_memory *memory = c->state->memory;
+	bool executed = (run->requests->text_at & RESP_IN_TEXT) && memory && memory->queue_at > 0;
+
+	if (!(tracking->mode & TRACKING_CACHING) || executed)
+		return;
+	if (tracking->mode & TRACKING_SPENT)
+		tracking->mode &= (uint16_t)~(TRACKING_CACHING | TRACKING_SPENT);
+	else if (!run->command || (run->command->verb != RESP_MULTI && strncmp(run->command->name, "client", 6) != 0 && run->requests->local != RESP_REPLY_QUEUED))
+		tracking->mode |= TRACKING_SPENT;
+}
+
+void
+resp_note_cached(struct resp_compose *c, const struct resp_run *run)
+{
+	struct tracking *tracking = tracking_of(c);
+	uint32_t first = (uint32_t)(run->requests - c->reply->requests);
+	bool caching;
+
+	if (!tracking)
+		return;
+	spend_caching(c, run, tracking);
+	caching = tracking->mode & TRACKING_CACHING;
+	if (!run->command || !(run->command->flags & RESP_FLAG_READ) || ((tracking->mode & TRACKING_OPTIN) && !caching) ||
+	    ((tracking->mode & TRACKING_OPTOUT) && caching))
+		return;
+	for (uint32_t i = 0; i < run->count; i++)
+		if (op_has_key(run->requests[i].op) || run->requests[i].op == OP_ANSWERED)
+			c->reply->cached |= (uint64_t)(run->requests[i].key.len > 0) << (first + i);
+}
+
+/* --- SUBSCRIBE ------------------------------------------------------------------------ */
+
+void
+resp_parse_subscribe(struct resp_parse *p)
+{
+	struct resp_walk walk = resp_walk_from(&p->args, 1);
+	struct view channel;
+
+	p->stop = p->pass->settle = true;
+	while (resp_walk_next(&walk, &channel)) {
+		if (!view_equal(channel, view_text(CHANNEL)) || !p->pass->facts->tracking) {
+			resp_refuse(p, RESP_REPLY_NO_CHANNEL);
+			return;
+		}
+	}
+	p->state->mode |= RESP_MODE_SUBSCRIBED;
+	resp_refuse(p, RESP_REPLY_COMPOSED);
+}
+
+void
+resp_parse_unsubscribe(struct resp_parse *p)
+{
+	struct resp_walk walk = resp_walk_from(&p->args, 1);
+	struct view channel;
+
+	p->stop = p->pass->settle = true;
+	if (p->args.count == 1)
+		p->state->mode &= (uint8_t)~RESP_MODE_SUBSCRIBED;
+	while (resp_walk_next(&walk, &channel))
+		if (view_equal(channel, view_text(CHANNEL)))
+			p->state->mode &= (uint8_t)~RESP_MODE_SUBSCRIBED;
+	resp_refuse(p, RESP_REPLY_COMPOSED);
+}
+
+/* An array of so many elements that no command is answered with: RESP3 has a type for it. */
+static void
+put_push(struct resp_out *out, bool resp3, uint32_t count, const char *kind)
+{
+	resp_format(out, "%c%u\r\n", resp3 ? '>' : '*', count);
+	resp_bulk_text(out, kind);
+}
+
+static void
+put_subscription(struct resp_compose *c, const char *kind, const struct view *channel)
+{
+	put_push(&c->out, c->resp3, 3, kind);
+	if (channel)
+		resp_bulk(&c->out, *channel);
+	else
+		resp_null(c);
+	resp_integer(&c->out, (c->state->shown & RESP_SHOWN_LISTENS) != 0);
+}
+
+void
+resp_compose_subscribe(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_args args;
+	struct resp_walk walk;
+	struct view channel;
+
+	resp_args_of(c, run, &args);
+	c->state->shown |= RESP_SHOWN_LISTENS;
+	for (walk = resp_walk_from(&args, 1); resp_walk_next(&walk, &channel);)
+		put_subscription(c, "subscribe", &channel);
+}
+
+void
+resp_compose_unsubscribe(struct resp_compose *c, const struct resp_run *run)
+{
+	struct view channel = view_text(CHANNEL);
+	bool listens = c->state->shown & RESP_SHOWN_LISTENS;
+	struct resp_args args;
+	struct resp_walk walk;
+
+	resp_args_of(c, run, &args);
+	if (args.count == 1) {
+		c->state->shown &= (uint8_t)~RESP_SHOWN_LISTENS;
+		put_subscription(c, "unsubscribe", listens ? &channel : NULL);
+	}
+	for (walk = resp_walk_from(&args, 1); resp_walk_next(&walk, &channel);) {
+		if (view_equal(channel, view_text(CHANNEL)))
+			c->state->shown &= (uint8_t)~RESP_SHOWN_LISTENS;
+		put_subscription(c, "unsubscribe", &channel);
+	}
+}
+
+/* --- notices -------------------------------------------------------------------------- */
+
+bool
+resp_notify(const struct stream_state *stream_state, const struct stream_notice *notice, struct blocks *blocks, struct outq *queue)
+{
+	const struct resp_state *state = (const struct resp_state *)stream_state->bytes;
+	bool resp3 = state->shown & RESP_SHOWN_3;
+	struct resp_out out;
+
+	if (!resp3 && (notice->kind == NOTICE_BROKEN || !notice->redirected || !(state->shown & RESP_SHOWN_LISTENS)))
+		return true;
+	resp_out_begin(&out, blocks, queue);
+	if (notice->kind == NOTICE_BROKEN) {
+		put_push(&out, resp3, 2, "tracking-redir-broken");
+		resp_integer(&out, (int64_t)notice->redirect);
+	} else {
+		put_push(&out, resp3, resp3 ? 2 : 3, resp3 ? "invalidate" : "message");
+		if (!resp3)
+			resp_bulk_text(&out, CHANNEL);
+		if (notice->kind == NOTICE_KEY) {
+			resp_array(&out, 1);
+			resp_bulk(&out, notice->key);
+		} else {
+			resp_text(&out, resp3 ? "_\r\n" : "$-1\r\n");
+		}
+	}
+	resp_flush(&out);
+	return !out.failed;
+}
+
+bool
+resp_is_between(const struct stream_state *stream_state)
+{
+	const struct resp_memory *memory = ((const struct resp_state *)stream_state->bytes)->memory;
+
+	return !memory || (!memory->unfinished && memory->owed == 0);
+}

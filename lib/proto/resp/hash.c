@@ -1,0 +1,252 @@
+/* hash.c - commands on hashes. Writes are operations of their own. Reads get the whole hash (proto/hash.h), and pick their fields from it here. */
+#include "proto/resp/resp.h"
+
+/* --- writes ------------------------------------------------------------------------- */
+
+static struct request *
+ask_with_list(struct resp_parse *p, enum op op, struct view key, struct view list)
+{
+	struct request *request;
+
+	if (list.len > VALUE_LEN_MAX) {
+		resp_refuse(p, RESP_REPLY_HASH_TOO_LARGE);
+		return NULL;
+	}
+	request = resp_key_request(p, op, key);
+	if (request)
+		request->value = list;
+	return request;
+}
+
+struct request *
+resp_hash_request(struct resp_parse *p, enum op op, struct view key, const struct view *strings, uint32_t count)
+{
+	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
+	struct request *request;
+	uint32_t len = 0;
+	uint8_t *at;
+
+	for (uint32_t i = 0; i < count; i++)
+		len += hash_string_size(strings[i]);
+	if (!memory || !resp_piece_reserve(&memory->made, p->pass->blocks, len)) {
+		resp_refuse(p, RESP_REPLY_NO_BLOCK);
+		return NULL;
+	}
+	at = memory->made.bytes;
+	for (uint32_t i = 0; i < count; i++)
+		at = hash_put_string(at, strings[i]);
+	p->stop = p->pass->settle = true;
+	request = ask_with_list(p, op, key, view_of(memory->made.bytes, len));
+	if (!request)
+		resp_piece_give(&memory->made, p->pass->blocks);
+	return request;
+}
+
+/* HSET, HMSET, HSETNX, HDEL. What a client sends behind the key is a list as it is, unless somebody typed it. */
+void
+resp_parse_hash_write(struct resp_parse *p)
+{
+	const struct resp_args *args = &p->args;
+	enum op op = p->command->verb == RESP_HDEL ? OP_HDEL : OP_HSET;
+	uint32_t at = resp_walk_from(args, 2).at;
+	struct request *request;
+
+	if (op == OP_HSET && args->count % 2 != 0) {
+		resp_refuse(p, RESP_REPLY_ARITY);
+		return;
+	}
+	request = args->is_inline ? resp_hash_request(p, op, args->at[1], args->at + 2, args->count - 2) :
+	    ask_with_list(p, op, args->at[1], view_of(args->text.data + at, args->text.len - at));
+	if (request && p->command->verb == RESP_HSETNX)
+		request->flags = REQUEST_ADD;
+}
+
+void
+resp_parse_hincrby(struct resp_parse *p)
+{
+	struct request *request;
+	int64_t delta;
+
+	if (!resp_number(p->args.at[3], &delta)) {
+		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
+		return;
+	}
+	request = ask_with_list(p, OP_HINCR, p->args.at[1], p->args.at[2]);
+	if (request)
+		request->delta = (uint64_t)delta;
+}
+
+/* Also of the script that stores an entry, which returns 1. */
+void
+resp_compose_hash_write(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_memory *memory = c->state->memory;
+	uint8_t status = run->responses->status;
+
+	if (memory && run->requests->value.data == memory->made.bytes)
+		resp_piece_give(&memory->made, c->reply->blocks);
+	if (status == OP_STATUS_TOO_LARGE)
+		resp_reply(c, RESP_REPLY_HASH_TOO_LARGE);
+	else if (status == OP_STATUS_NOT_A_NUMBER)
+		resp_reply(c, RESP_REPLY_FIELD_NOT_INTEGER);
+	else if (status == OP_STATUS_OK && run->command->verb == RESP_HMSET)
+		resp_reply(c, RESP_REPLY_OK);
+	else if (status == OP_STATUS_OK && (run->command->flags & RESP_FLAG_NUMKEYS))
+		resp_reply(c, RESP_REPLY_ONE);
+	else
+		resp_compose_number(c, run);
+}
+
+/* --- reads -------------------------------------------------------------------------- */
+
+/* The hash that was read; a missing one is empty. False: an error is the reply. */
+static bool
+read_hash(struct resp_compose *c, const struct resp_run *run, struct view *hash)
+{
+	const struct response *response = run->responses;
+
+	*hash = resp_is_hash(response) ? response->value : view_of(NULL, 0);
+	if (response->status != OP_STATUS_OK || resp_is_hash(response))
+		return !resp_failed(c, response);
+	resp_reply(c, RESP_REPLY_WRONG_TYPE);
+	return false;
+}
+
+/* A large value is sent from the item. */
+static void
+put_value(struct resp_compose *c, const struct resp_run *run, struct view value)
+{
+	resp_value(c, &(struct response){ .value = value, .pins = run->responses->pins });
+}
+
+/* HGET, HEXISTS, HSTRLEN. */
+void
+resp_compose_hash_field(struct resp_compose *c, const struct resp_run *run)
+{
+	struct view hash, value;
+	struct resp_args args;
+	bool found;
+
+	if (!read_hash(c, run, &hash))
+		return;
+	resp_args_of(c, run, &args);
+	found = hash_find(hash, args.at[2], &value);
+	if (run->command->verb == RESP_HEXISTS)
+		resp_integer(&c->out, found);
+	else if (run->command->verb == RESP_HSTRLEN)
+		resp_integer(&c->out, found ? value.len : 0);
+	else if (found)
+		put_value(c, run, value);
+	else
+		resp_null(c);
+}
+
+void
+resp_compose_hmget(struct resp_compose *c, const struct resp_run *run)
+{
+	struct hash_index index;
+	struct resp_args args;
+	struct view hash, name;
+	uint32_t size, *places;
+
+	if (!read_hash(c, run, &hash))
+		return;
+	size = hash_index_places(hash, true) * (uint32_t)sizeof *places;
+	places = blocks_take(c->reply->blocks, size);
+	if (!places) {
+		resp_reply(c, RESP_REPLY_NO_BLOCK);
+		return;
+	}
+	hash_index_build(&index, places, hash, true, c->reply->now->mono_ns);
+	resp_args_of(c, run, &args);
+	resp_array(&c->out, args.count - 2);
+	for (struct resp_walk walk = resp_walk_from(&args, 2); resp_walk_next(&walk, &name);) {
+		const uint32_t *place = hash_index_find(&index, name);
+
+		if (*place)
+			put_value(c, run, hash_index_value(&index, place));
+		else
+			resp_null(c);
+	}
+	blocks_give(c->reply->blocks, places, size);
+}
+
+void
+resp_compose_hlen(struct resp_compose *c, const struct resp_run *run)
+{
+	struct view hash;
+
+	if (read_hash(c, run, &hash))
+		resp_integer(&c->out, hash_count(hash));
+}
+
+/* HGETALL, HKEYS, HVALS. */
+void
+resp_compose_hash_all(struct resp_compose *c, const struct resp_run *run)
+{
+	enum resp_verb verb = run->command->verb;
+	struct view hash, name, value;
+
+	if (!read_hash(c, run, &hash))
+		return;
+	if (verb == RESP_HGETALL)
+		resp_map(c, hash_count(hash));
+	else
+		resp_array(&c->out, hash_count(hash));
+	while (hash_next(&hash, &name, &value)) {
+		if (verb != RESP_HVALS)
+			resp_bulk(&c->out, name);
+		if (verb != RESP_HKEYS)
+			put_value(c, run, value);
+	}
+}
+
+/* Redis looks at the cursor first, then at the key, and at the options only if there is a hash. */
+void
+resp_parse_hscan(struct resp_parse *p)
+{
+	struct resp_scan scan;
+
+	if (resp_scan_options(&p->args, 2, &scan) == RESP_REPLY_BAD_CURSOR)
+		resp_refuse(p, RESP_REPLY_BAD_CURSOR);
+	else
+		resp_parse_get(p);
+}
+
+static bool
+next_match(struct view *rest, const struct resp_scan *scan, struct view *name, struct view *value)
+{
+	while (hash_next(rest, name, value))
+		if (!scan->has_pattern || view_equal(scan->pattern, view_text("*")) || resp_glob(scan->pattern, *name, false))
+			return true;
+	return false;
+}
+
+/* All fields in one call, whatever the cursor and COUNT say: so does Redis with small hashes. */
+void
+resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
+{
+	struct view hash, name, value;
+	enum resp_reply_code code;
+	struct resp_args args;
+	struct resp_scan scan;
+	uint64_t count = 0;
+
+	if (!read_hash(c, run, &hash))
+		return;
+	resp_args_of(c, run, &args);
+	code = resp_scan_options(&args, 2, &scan);
+	if (code != RESP_REPLY_COMPOSED && hash.len > 0) {
+		resp_reply(c, code);
+		return;
+	}
+	for (struct view rest = hash; next_match(&rest, &scan, &name, &value);)
+		count++;
+	resp_array(&c->out, 2);
+	resp_bulk_text(&c->out, "0");
+	resp_array(&c->out, 2 * count);
+	while (next_match(&hash, &scan, &name, &value)) {
+		resp_bulk(&c->out, name);
+		put_value(c, run, value);
+	}
+}

@@ -1,0 +1,35 @@
+#include "serve/olds.h"
+
+#include <string.h>
+
+_Static_assert(sizeof(struct old) == 1024, "the header's figures");
+
+/* A client's numbers follow one another, and so do their places. */
+static uint32_t
+place_of(uint64_t client, uint64_t sequence)
+{
+	return (uint32_t)(((client * 0x9e3779b97f4a7c15ull >> 32) + sequence) % OLDS);
+}
+
+void
+olds_keep(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value)
+{
+	struct old *old = &olds->at[place_of(client, sequence)];
+
+	if (value.len > OLD_LEN_MAX)
+		return;
+	old->client = client;
+	old->sequence = sequence;
+	old->version = version;
+	old->len = value.len;
+	if (value.len > 0)
+		memcpy(old->bytes, value.data, value.len);
+}
+
+const struct old *
+olds_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version)
+{
+	const struct old *old = &olds->at[place_of(client, sequence)];
+
+	return version != 0 && old->version == version && old->client == client && old->sequence == sequence ? old : NULL;
+}

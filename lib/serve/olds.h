@@ -1,0 +1,41 @@
+/*
+ * olds.h - values that were there before a write, for writes that are answered with them.
+ *
+ * Purpose: SET with GET, GETSET and GETDEL tell the old value. When such an answer is lost, the write is asked for again (number.h), and by then the value is gone. The
+ *   outcome of the write (once.h) has no room for it.
+ * How: whoever executes or applies such a write has the old item at that moment, and keeps a copy under the write's number. The outcome says which version the
+ *   old item had, and by that a replica knows what to keep. So nothing more travels between nodes.
+ * Rejected: old values within outcomes. Each would travel twice, and be kept in three nodes whatever its length is.
+ * Threads: the owner's lcore. Memory: in struct serve; pages come with their first use.
+ * Bounds: values up to OLD_LEN_MAX bytes, and the last OLDS of them, or less: a number has one place, and the newest takes it. What is not here is answered OUTCOME_UNKNOWN.
+ */
+#ifndef SERVE_OLDS_H
+#define SERVE_OLDS_H
+
+#include <stdint.h>
+
+#include "base/view.h"
+
+enum {
+#ifdef MUTATIONS
+	OLDS = 64, /* simulated nodes start by the million */
+#else
+	OLDS = 2048, /* 2 MiB */
+#endif
+	OLD_LEN_MAX = 996,
+};
+
+struct old {
+	uint64_t client, sequence; /* of the write */
+	uint64_t version;          /* of the item that had the value; 0: the place is free */
+	uint32_t len;
+	uint8_t bytes[OLD_LEN_MAX];
+};
+
+struct olds { struct old at[OLDS]; };
+
+void olds_keep(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
+/* Lives until the next olds_keep(). NULL: it is not known. */
+const struct old *olds_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version);
+
+#endif

@@ -1,0 +1,107 @@
+/*
+ * track.h - tells clients that cache values when these have changed.
+ *
+ * Purpose: a client that has read a key over RESP may keep the value, and is told when it is not to be used any more (CLIENT TRACKING, doc/COMPATIBILITY.md).
+ *   Whatever a client keeps is as new as what it was told last.
+ * How, once a round, before anything is read for clients:
+ *   1. The worker reads which keys have changed in any shard (store_news). Their clients are told, and the keys forgotten.
+ *   2. Then requests are run. What they read is remembered when the reply is composed. A change after that is in the next round's news.
+ *   A reply that has waited for others (proto/ask.h) may be older than what was told meanwhile. `recent` says whether its keys may have
+ *   changed since. If so, the client is told again, behind the reply.
+ * What is always right is to tell a client to forget everything. That is done when
+ *   - stored items were hidden, by FLUSHALL or because slots moved (store_hidden);
+ *   - another table is in force, or this node's lease has run out: others may write now what this node has told;
+ *   - news were lost, as this worker was too slow;
+ *   - it has begun to track, and other workers may not have known yet that somebody reads the news;
+ *   - more than TRACK_PENDING_MAX bytes wait for it, as it does not read.
+ * Keys of other nodes: their leader tells this node when they change (forward/watch.h), as long as it is `heard`. Else clients are told right behind
+ *   the reply, so that they cache none of them. The other way round, all other nodes together are one more client (TRACK_ABROAD) of each worker.
+ * Nobody waits: writers write news without looking at readers, and notices wait beside a connection's output until it has a turn.
+ * Threads: the worker's lcore. Memory: taken at creation, touched when clients track; notices stand in the connections' blocks.
+ * Invariants: 1. between reading a value and remembering it, no news are read. 2. a tracker in no list has no life. 3. `waiting` trackers have something
+ *   in `pending`, or are lost.
+ * Bounds: track_table.h; TRACK_NEWS_MAX changes and TRACK_WAKES connections a round. Each change costs a comparison for each client that tracks by
+ *   prefixes. While no client of the node tracks, a write costs a branch.
+ */
+#ifndef SERVE_TRACK_H
+#define SERVE_TRACK_H
+
+#include "base/outq.h"
+#include "proto/tracking.h"
+#include "proto/relay.h"
+#include "serve/serve.h"
+#include "serve/track_table.h"
+
+enum {
+	TRACK_NEWS_MAX = 1024,
+	TRACK_WAKES = BURST_MAX / 2,
+	TRACK_PENDING_MAX = 16 * 1024,
+	TRACK_RECENT = 4096, /* a key that was told counts as changed when one of so many others was */
+};
+
+#define TRACK_ABROAD UINT32_MAX /* in the place of a connection: other nodes */
+
+struct stream;
+
+/* A connection; all zero when it has nothing to do with caching. */
+struct tracker {
+	struct tracking tracking;      /* first; the protocol writes it */
+	struct tracker *next, **at;    /* in its list; at NULL: it is in none */
+	struct tracker *next_told;
+	struct outq pending;           /* notices that it has not been sent */
+	uint64_t forgot;               /* round in which it was last told to forget everything */
+	uint32_t life;                 /* of what it has cached since (track_table.h) */
+	bool told;                     /* it is in the line of those that are to have a turn */
+	bool lost;                     /* a notice found no memory: the connection ends, and with it what the client has cached */
+};
+
+struct tracks {
+	/* set once */
+	struct tracker *trackers;      /* by index of connection; NULL: nobody can track */
+	struct relays *relays;
+	/* owner lcore */
+	struct tracker *by_key, *by_prefix; /* lists of those that track */
+	struct tracker *told, *last_told;
+	uint32_t count, waiting, lives;
+	bool watching;                 /* this worker reads the news */
+	bool settled;                  /* ... and every other one knows it */
+	bool leased, behind;
+	uint64_t stamp;                /* the grace period after which they do */
+	uint64_t round, hidden, epoch;
+	uint64_t at[WORKER_MAX], relayed[WORKER_MAX]; /* places in news */
+	/* other nodes */
+	uint64_t abroad;               /* as relays->abroad; 0: they read nothing that is to be remembered */
+	uint64_t told_at;              /* place in relays->told */
+	uint64_t heard_changes, lost_changes;
+	uint64_t heard_round;          /* since when `heard` is as it is */
+	uint32_t abroad_life, heard_count;
+	uint64_t heard[RING_MEMBERS_MAX]; /* as relays->heard was at the beginning of the round */
+	uint64_t recent[TRACK_RECENT]; /* by digest: round in which such a key was last told */
+	struct track_table table;
+};
+
+/* Nobody can track without config->relays. False: no memory. */
+bool track_init(struct tracks *tracks, const struct serve_config *config);
+void track_deinit(struct tracks *tracks);
+
+/* Whether other nodes begin or end to want to know what changes here. */
+static inline bool
+track_is_called(const struct tracks *tracks)
+{
+	return tracks->relays && __atomic_load_n(&tracks->relays->abroad, __ATOMIC_ACQUIRE) != tracks->abroad;
+}
+
+/* Once a burst, before its turns: reads the news; connections that are to be told something join burst->resumed. */
+void track_round(struct serve *serve, struct burst *burst) ON_WORKER;
+/* Notices go to the connection's output, if no reply is under way there. */
+void track_deliver(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
+/* A reply was composed; what it tells was read in round `since`, or later. */
+void track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t connection, uint64_t since) ON_WORKER;
+/* Requests of another node, before they are run: what they read is remembered. */
+void track_foreign(struct serve *serve, const struct request *requests, uint32_t count) ON_WORKER;
+/* The connection is gone. */
+void track_close(struct serve *serve, uint32_t connection) ON_WORKER;
+/* The writes that follow are a connection's, or nobody's. */
+void track_author(struct serve *serve, const struct frame *frame) ON_WORKER;
+
+#endif

@@ -1,0 +1,109 @@
+"""The configuration is read again while a cluster runs: a new key on all nodes, other levels, less memory, and what needs a restart."""
+import os
+import re
+import signal
+import time
+
+import pytest
+
+from rack import wait_for
+from test_cluster import agreed
+
+NODES = ("n1", "n2", "n3")
+
+
+def run_dir(lab):
+    return f"/run/slipring-lab/{lab.name}"
+
+
+def edit(lab, node, **lines):
+    """Sets lines of a node's file below `cluster:`, or takes them out (None)."""
+    path = f"{run_dir(lab)}/{node}.yaml"
+    with open(path) as f:
+        text = f.read()
+    for name, value in lines.items():
+        text = re.sub(rf"^  {name}: .*\n", "", text, flags=re.M)
+        if value is not None:
+            text = re.sub(r"^cluster:\n", f"cluster:\n  {name}: {value}\n", text, flags=re.M)
+    with open(path, "w") as f:
+        f.write(text)
+
+
+def key_of(lab, name):
+    """Draws one."""
+    path = f"{run_dir(lab)}/{name}"
+    with open(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600), "w") as f:
+        f.write(os.urandom(32).hex())
+    return path
+
+
+def refused(lab):
+    """Packets of others that no key of n1 or n2 opened."""
+    return sum(lab.counters(node)["cluster_key_unknown"] + lab.counters(node)["cluster_forged"] for node in ("n1", "n2"))
+
+
+@pytest.fixture
+def three(fresh):
+    lab = fresh(nodes=3, cluster=True, settings={"cluster.replication_factor": 3, "memory": "64M"})
+    wait_for(lambda: agreed(lab, NODES), 20, "agreement")
+    wait_for(lambda: "complete, each key is on 3 nodes" in lab.log("n1") + lab.log("n2") + lab.log("n3"), 20, "copies")
+    return lab
+
+
+def test_a_new_key_without_a_restart(fresh):
+    """The three steps of doc/OPERATIONS.md for two nodes and a witness: no packet is refused, nobody missed, and no key lost."""
+    # With heartbeats every 50 ms a node is suspected when it gets no CPU for a fifth of a second. A wrong key would last for seconds.
+    lab = fresh(nodes=2, cluster=True, settings={"cluster.replication_factor": 2, "cluster.gossip_interval": "200ms"})
+    lab("add", "--witness", "n3", "--set", "cluster.gossip_interval=200ms")
+    wait_for(lambda: "complete, each key is on 2 nodes" in lab.log("n1") + lab.log("n2"), 20, "copies")
+    pids = [lab.pid(node) for node in NODES]
+    old, new = f"{run_dir(lab)}/cluster.key", key_of(lab, "new.key")
+    lab.client().set(b"k", b"v")
+    # Of 256 keys one cannot be told from the old one.
+    while "would not tell" in lab("in", "n1", "slipringd", "--check-config", "--config", f"{run_dir(lab)}/n1.yaml",
+                                  "--cluster.previous-key-file", new, check=False).stderr:
+        new = key_of(lab, "new.key")
+    for step in ({"previous_key_file": new}, {"key_file": new, "previous_key_file": old}, {"previous_key_file": None}):
+        for node in NODES:
+            edit(lab, node, **step)
+            lines = lab.log(node).count("reload: read")
+            os.kill(lab.pid(node), signal.SIGHUP)
+            wait_for(lambda n=node, before=lines: lab.log(n).count("reload: read") > before, 5, "the log")
+            time.sleep(0.3)
+    time.sleep(2)
+    assert refused(lab) == 0
+    assert [lab.pid(node) for node in NODES] == pids and agreed(lab, ("n1", "n2"))
+    assert not re.findall(r".*(?:Suspected|sealed with a key).*", "".join(map(lab.log, NODES)))
+    assert lab.client("n2").get(b"k") == b"v"
+    os.rename(old, f"{old}.gone")  # nobody needs it any more
+    assert "no setting differs" in lab.cli("-H", "n1", "reload").stdout
+
+
+def test_levels_memory_and_what_needs_a_restart(three):
+    """By `slipring reload`, which says what came of it."""
+    edit(three, "n1", write_consistency="all", name="other")
+    path = f"{run_dir(three)}/n1.yaml"
+    with open(path) as f:
+        text = f.read()
+    with open(path, "w") as f:
+        f.write(text.replace("memory: 64M", "memory: 32M"))
+    said = three.cli("-H", "n1", "reload").stdout
+    assert said == "changed: memory, cluster.write_consistency\nneeds a rolling restart: cluster.name\n"
+    wait_for(lambda: three.counters("n1")["budget_bytes"] == 32 << 20, 5, "the budget")
+    three("pause", "n3")
+    wait_for(lambda: "n3 is Suspected" in three.log("n1"), 10, "suspicion")
+
+    def refused_keys():
+        """n1 refuses writes to keys that it leads; the other leader has another level."""
+        cli = ("in", "client", "redis-cli", "-h", three.address("n1"))
+        return [key for key in range(20) if "NOREPLICAS" in three(*cli, "SET", key, "v").stdout]
+    wait_for(refused_keys, 10, "refusal")
+    edit(three, "n1", write_consistency="one")
+    three.cli("-H", "n1", "reload")
+    wait_for(lambda: not refused_keys(), 10, "writes")
+    three("resume", "n3")
+
+    edit(three, "n1", write_consistency="most")
+    done = three.cli("-H", "n1", "reload", check=False)
+    assert done.returncode == 4 and re.search(r"n1.yaml:\d+:\d+: cluster.write_consistency: 'most'", done.stderr), done
+    assert not refused_keys()

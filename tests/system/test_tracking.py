@@ -1,0 +1,90 @@
+"""A client of one node of three caches what it reads, whichever node leads the keys, and is told when it changes."""
+import socket
+import time
+
+import pytest
+
+import clients
+import cluster as lab_cluster
+
+KEYS = [f"cached-{i}" for i in range(40)]
+
+
+class Client:
+    """A connection over RESP3 that keeps notices apart from replies."""
+
+    def __init__(self, lab, node):
+        self.socket = lab.socket(kind=socket.SOCK_STREAM)
+        self.socket.settimeout(10)
+        self.socket.connect((lab.address(node), 6379))
+        self.file, self.told = self.socket.makefile("rb"), []
+        self.ask("HELLO", "3")
+
+    def element(self):
+        kind, *rest = self.file.readline().decode().rstrip("\r\n")
+        rest = "".join(rest)
+        if kind == "$":
+            return self.file.read(int(rest) + 2)[:-2].decode()
+        if kind in "*>":
+            return [self.element() for _ in range(int(rest))]
+        if kind == "%":
+            return {self.element(): self.element() for _ in range(int(rest))}
+        assert kind in "+:_", kind + rest
+        return None if kind == "_" else rest
+
+    def ask(self, *words):
+        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word.encode()) for word in words))
+        while self.file.peek(1)[:1] == b">":
+            self.told.append(self.element()[1])
+        return self.element()
+
+    def notices(self):
+        """Names of keys told so far; None: all."""
+        self.ask("PING")
+        told, self.told = self.told, []
+        return {name for names in told for name in (names or [None])}
+
+
+@pytest.fixture(scope="module")
+def lab():
+    with lab_cluster.cluster("c", nodes=3, settings=clients.settings()) as lab:
+        lab.await_settled()
+        yield lab
+
+
+def wait_for(what, condition, seconds=10):
+    end = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < end, what
+        time.sleep(0.05)
+
+
+def read_all(client):
+    """Whether the client may keep all of them: nothing is told behind the replies."""
+    for key in KEYS:
+        client.ask("GET", key)
+    time.sleep(0.05)
+    return not client.notices()
+
+
+def test_keys_of_all_nodes_are_cached(lab):
+    reader, writer = Client(lab, "n1"), Client(lab, "n2")
+    assert reader.ask("CLIENT", "TRACKING", "ON") == "OK"
+    wait_for("some keys cannot be cached", lambda: read_all(reader))
+    for value in "12":
+        for key in KEYS:
+            assert writer.ask("SET", key, value) == "OK"
+        told = set()
+        wait_for("the reader was not told of all keys", lambda: told.update(reader.notices()) or told >= set(KEYS))
+        assert None not in told
+        assert [reader.ask("GET", key) for key in KEYS] == [value] * len(KEYS)
+    time.sleep(3)
+    assert not reader.notices(), "nothing has happened, and yet the client was told to forget"
+
+
+def test_all_is_forgotten_when_a_node_dies(lab):
+    reader = Client(lab, "n1")
+    assert reader.ask("CLIENT", "TRACKING", "ON") == "OK"
+    wait_for("some keys cannot be cached", lambda: read_all(reader))
+    lab("kill", "n3", "-9")
+    wait_for("the reader still trusts a dead node's keys", lambda: None in reader.notices(), 20)

@@ -1,0 +1,109 @@
+/* Names of keys that absent owners miss: lib/copies/backlog. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/prng.h"
+#include "copies/backlog.h"
+#include "ring/slot.h"
+
+enum { SIZE = 1 << 12, KEYS = 300, ROUNDS = 20000 };
+
+/* Of different lengths, all of them unlike. */
+static struct view
+key_of(uint32_t number)
+{
+	static char key[64];
+	int len = snprintf(key, sizeof key, "%u%.*s", number, (int)(number % 40), "----------------------------------------");
+
+	return view_of((const uint8_t *)key, (uint32_t)len);
+}
+
+/* Counts how often each key is named between two positions. */
+static void
+read_all(const struct backlog *backlog, uint64_t from, uint32_t named[KEYS])
+{
+	struct view key;
+	uint16_t slot;
+
+	memset(named, 0, KEYS * sizeof *named);
+	while (backlog_next(backlog, &from, backlog->end, &slot, &key)) {
+		uint32_t number = 0;
+
+		for (uint32_t i = 0; i < key.len && key.data[i] != '-'; i++)
+			number = number * 10 + key.data[i] - '0';
+		assert_true(number < KEYS && view_equal(key, key_of(number)));
+		assert_int_equal(slot, slot_of_key(key));
+		named[number]++;
+	}
+}
+
+static void
+whoever_reads_from_a_mark_finds_every_key_that_was_written_since(void **state)
+{
+	struct prng prng = { .state = 5 };
+	uint32_t named[KEYS], lost = 0, kept = 0;
+	bool written[KEYS] = { false };
+	struct backlog backlog;
+	uint64_t mark;
+
+	(void)state;
+	assert_true(backlog_init(&backlog, SIZE));
+	mark = backlog_mark(&backlog);
+	for (uint32_t i = 0; i < ROUNDS; i++) {
+		uint32_t number = (uint32_t)prng_below(&prng, KEYS);
+
+		backlog_add(&backlog, slot_of_key(key_of(number)), key_of(number));
+		written[number] = true;
+		assert_true(backlog.end - backlog.first <= SIZE);
+		if (prng_below(&prng, 40) > 0)
+			continue;
+		if (mark >= backlog.first) {
+			read_all(&backlog, mark, named);
+			for (uint32_t k = 0; k < KEYS; k++)
+				assert_int_equal(named[k] > 0, written[k]);
+			kept++;
+		} else {
+			lost++;
+		}
+		mark = backlog_mark(&backlog);
+		memset(written, 0, sizeof written);
+	}
+	assert_true(kept > 100 && lost > 0);
+	backlog_deinit(&backlog);
+}
+
+static void
+a_key_that_is_written_all_the_time_takes_one_place(void **state)
+{
+	uint32_t named[KEYS];
+	struct backlog backlog;
+	uint64_t mark;
+
+	(void)state;
+	assert_true(backlog_init(&backlog, SIZE));
+	for (uint32_t i = 0; i < ROUNDS; i++)
+		backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
+	read_all(&backlog, 0, named);
+	assert_int_equal(named[7], 1);
+	mark = backlog_mark(&backlog); /* whoever begins here has not heard of it */
+	backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
+	read_all(&backlog, mark, named);
+	assert_int_equal(named[7], 1);
+	backlog_deinit(&backlog);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(whoever_reads_from_a_mark_finds_every_key_that_was_written_since),
+		cmocka_unit_test(a_key_that_is_written_all_the_time_takes_one_place),
+	};
+
+	return cmocka_run_group_tests_name("backlog", tests, NULL, NULL);
+}

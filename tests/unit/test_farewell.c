@@ -1,0 +1,167 @@
+/*
+ * Unit tests of how long a node that stops serves its clients, and of what it asks of its workers meanwhile.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "app/slipringd/farewell.h"
+
+/* --- workers ------------------------------------------------------------------------------ */
+
+static uint32_t connections; /* what the workers say */
+static int looks[TCP_RESETTING + 1], steps;
+static int looks_until_end;  /* from then on no connection is left */
+
+bool
+node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
+{
+	(void)node;
+	*left = connections;
+	if (looks[how]++ == 0)
+		return false; /* they have not looked since */
+	if (how == TCP_REFUSING && looks[how] >= looks_until_end)
+		*left = connections = 0;
+	if (how == TCP_ENDING)
+		connections = 0;
+	return true;
+}
+
+static void
+step(void *context)
+{
+	(void)context;
+	steps++;
+}
+
+static int
+start(void **state)
+{
+	(void)state;
+	for (int i = 0; i <= TCP_RESETTING; i++)
+		looks[i] = 0;
+	steps = 0;
+	return 0;
+}
+
+/* --- when --------------------------------------------------------------------------------- */
+
+static void
+clients_are_served_until_the_time_is_over(void **state)
+{
+	struct farewell f;
+
+	(void)state;
+	farewell_begin(&f, 1000, 10000);
+	assert_true(farewell_step(&f, 1000, 3, false));
+	assert_true(farewell_step(&f, 10999, 3, false));
+	assert_int_equal(f.how, TCP_REFUSING);
+	assert_true(farewell_step(&f, 11000, 3, false));
+	assert_int_equal(f.how, TCP_ENDING);
+	assert_true(farewell_step(&f, 11000 + FAREWELL_END_MS - 1, 2, false));
+	assert_int_equal(f.how, TCP_ENDING);
+	assert_true(farewell_step(&f, 11000 + FAREWELL_END_MS, 1, false));
+	assert_int_equal(f.how, TCP_RESETTING);
+	assert_false(farewell_step(&f, 11000 + FAREWELL_END_MS + FAREWELL_RESET_MS, 1, false));
+}
+
+static void
+without_connections_it_is_over_at_once(void **state)
+{
+	struct farewell f;
+
+	(void)state;
+	farewell_begin(&f, 1000, 10000);
+	assert_false(farewell_step(&f, 1000, 0, false));
+	farewell_begin(&f, 1000, 10000);
+	assert_true(farewell_step(&f, 1000, 1, false));
+	assert_false(farewell_step(&f, 1200, 0, false));
+}
+
+static void
+no_patience_means_the_last_answers_and_no_more(void **state)
+{
+	struct farewell f;
+
+	(void)state;
+	farewell_begin(&f, 1000, 0);
+	assert_true(farewell_step(&f, 1000, 1, false));
+	assert_int_equal(f.how, TCP_ENDING);
+}
+
+/* Also when the last answers are under way already; and only the first look after the signal counts. */
+static void
+a_second_signal_shortens_it(void **state)
+{
+	struct farewell f;
+
+	(void)state;
+	farewell_begin(&f, 1000, 10000);
+	assert_true(farewell_step(&f, 2000, 1, true));
+	assert_int_equal(f.how, TCP_ENDING);
+	assert_true(farewell_step(&f, 2000 + FAREWELL_HURRY_MS - 1, 1, true));
+	assert_int_equal(f.how, TCP_ENDING);
+	assert_true(farewell_step(&f, 2000 + FAREWELL_HURRY_MS, 1, true));
+	assert_int_equal(f.how, TCP_RESETTING);
+
+	farewell_begin(&f, 1000, 0);
+	assert_true(farewell_step(&f, 1000, 1, false));
+	assert_true(farewell_step(&f, 1100, 1, true));
+	assert_true(farewell_step(&f, 1100 + FAREWELL_HURRY_MS, 1, true));
+	assert_int_equal(f.how, TCP_RESETTING);
+}
+
+/* --- what workers are asked ---------------------------------------------------------------- */
+
+static void
+part(uint64_t patience_ms)
+{
+	static struct condition condition;
+	static atomic_bool hurry;
+
+	farewell_to_clients(&(struct farewell_clients){ .condition = &condition, .hurry = &hurry, .patience_ms = patience_ms, .step = step });
+	assert_int_equal(atomic_load(&condition.connections), 0);
+}
+
+static void
+clients_that_end_are_not_closed(void **state)
+{
+	(void)state;
+	connections = 2;
+	looks_until_end = 5;
+	part(60000);
+	assert_int_equal(looks[TCP_REFUSING], 5);
+	assert_int_equal(looks[TCP_ENDING], 0);
+	assert_int_equal(steps, 1);
+}
+
+/* What workers said before they knew that they are to end connections does not count. */
+static void
+clients_that_stay_are_closed(void **state)
+{
+	(void)state;
+	connections = 2;
+	looks_until_end = INT32_MAX;
+	part(20);
+	assert_true(looks[TCP_REFUSING] > 1);
+	assert_int_equal(looks[TCP_ENDING], 3);
+	assert_int_equal(looks[TCP_RESETTING], 0);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(clients_are_served_until_the_time_is_over),
+		cmocka_unit_test(without_connections_it_is_over_at_once),
+		cmocka_unit_test(no_patience_means_the_last_answers_and_no_more),
+		cmocka_unit_test(a_second_signal_shortens_it),
+		cmocka_unit_test_setup(clients_that_end_are_not_closed, start),
+		cmocka_unit_test_setup(clients_that_stay_are_closed, start),
+	};
+
+	return cmocka_run_group_tests_name("farewell", tests, NULL, NULL);
+}

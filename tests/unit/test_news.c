@@ -1,0 +1,123 @@
+/* A ring of names whose readers may be too slow. */
+#include <pthread.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "base/news.h"
+
+static void
+entries_come_as_they_were_written(void **state)
+{
+	static const uint32_t lens[] = { 0, 1, 7, 8, 9, 250, RESP_KEY_LEN_MAX };
+	struct news *news = calloc(1, sizeof *news);
+	struct news_entry entry;
+	char name[RESP_KEY_LEN_MAX];
+	uint64_t at = 0;
+
+	(void)state;
+	memset(name, 'n', sizeof name);
+	assert_int_equal(news_next(news, &at, &entry), NEWS_NONE);
+	for (uint32_t round = 0; round < 1000; round++) {
+		uint32_t len = lens[round % (sizeof lens / sizeof *lens)];
+
+		news_put(news, round, ~round, view_of(name, len));
+		assert_int_equal(news_next(news, &at, &entry), NEWS_ENTRY);
+		assert_true(entry.about == round && entry.by == ~round && view_equal(news_name(&entry), view_of(name, len)));
+		assert_int_equal(news_next(news, &at, &entry), NEWS_NONE);
+	}
+	free(news);
+}
+
+static void
+who_is_a_ring_behind_is_told_so_once(void **state)
+{
+	struct news *news = calloc(1, sizeof *news);
+	struct news_entry entry;
+	uint64_t at = 0;
+
+	(void)state;
+	for (uint32_t i = 0; i <= NEWS_WORDS / 4; i++)
+		news_put(news, i, 0, view_text("12345678"));
+	assert_int_equal(news_next(news, &at, &entry), NEWS_LOST);
+	assert_int_equal(news_next(news, &at, &entry), NEWS_NONE);
+	news_put(news, 7, 0, view_text("x"));
+	assert_int_equal(news_next(news, &at, &entry), NEWS_ENTRY);
+	assert_int_equal(entry.about, 7);
+	free(news);
+}
+
+enum { ENTRIES = 300000 };
+
+/* Each name repeats a byte that follows from its number. */
+static uint32_t
+make_name(uint64_t number, char name[64])
+{
+	uint32_t len = (uint32_t)(number * 7 % 61);
+
+	memset(name, (int)('a' + number % 26), len);
+	return len;
+}
+
+static void *
+read_all(void *argument)
+{
+	const struct news *news = argument;
+	uint64_t at = 0, last = 0;
+	struct news_entry entry;
+	char name[64];
+
+	while (last < ENTRIES) {
+		enum news_found found = news_next(news, &at, &entry);
+
+		if (found != NEWS_ENTRY)
+			continue;
+		if (entry.about <= last || !view_equal(news_name(&entry), view_of(name, make_name(entry.about, name))))
+			return NULL;
+		last = entry.about;
+	}
+	return argument;
+}
+
+static void
+readers_see_whole_entries_in_order_or_none(void **state)
+{
+	struct news *news = calloc(1, sizeof *news);
+	uint64_t number = 0;
+	pthread_t readers[2];
+	char name[64];
+	void *done;
+
+	(void)state;
+	for (uint32_t i = 0; i < 2; i++)
+		assert_int_equal(pthread_create(&readers[i], NULL, read_all, news), 0);
+	while (number++ < ENTRIES)
+		news_put(news, number, 0, view_of(name, make_name(number, name)));
+	for (uint32_t i = 0; i < 2; i++) {
+		/* A reader that has missed the last ones waits for others. */
+		while (pthread_tryjoin_np(readers[i], &done) != 0) {
+			news_put(news, number, 0, view_of(name, make_name(number, name)));
+			number++;
+			usleep(100);
+		}
+		assert_ptr_equal(done, news);
+	}
+	free(news);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(entries_come_as_they_were_written),
+		cmocka_unit_test(who_is_a_ring_behind_is_told_so_once),
+		cmocka_unit_test(readers_see_whole_entries_in_order_or_none),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,92 @@
+/* Which clients have cached which keys, when there are more than the table holds. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "base/prng.h"
+#include "serve/track_table.h"
+
+static struct view
+key_of(uint32_t number, char text[128])
+{
+	return view_of(text, (uint32_t)snprintf(text, 128, "%s%u", number % 3 ? "key-" : "a-key-whose-name-is-longer-than-what-an-entry-has-room-for-which-is-told-", number));
+}
+
+/* Few digests, so that keys share them. */
+static uint64_t
+digest_of(uint32_t number)
+{
+	return number / 2 * 0x9e3779b97f4a7c15ull;
+}
+
+static void
+all_clients_of_a_key_are_found_once(void **state)
+{
+	struct track_table table;
+	struct track_entry entry;
+	uint64_t found = 0;
+	char text[128];
+
+	(void)state;
+	assert_true(track_table_init(&table));
+	for (uint32_t round = 0; round < 2; round++) /* the second time they are there */
+		for (uint32_t client = 0; client < 40; client++)
+			for (uint32_t key = 0; key < 10; key++)
+				assert_false(track_table_put(&table, digest_of(key), key_of(key, text), client, client + 1, &entry));
+	while (track_table_take(&table, digest_of(3), key_of(3, text), &entry)) {
+		assert_true(entry.life == entry.connection + 1 && !(found >> entry.connection & 1));
+		found |= 1ull << entry.connection;
+	}
+	assert_true(found == (1ull << 40) - 1);
+	assert_true(track_table_take(&table, digest_of(2), key_of(2, text), &entry));
+	track_table_deinit(&table);
+}
+
+/* Every key is either there, or was pushed out and told. */
+static void
+a_full_table_tells_what_it_gives_up(void **state)
+{
+	static bool there[2 * TRACK_ENTRIES];
+	struct track_table table;
+	struct track_entry entry;
+	struct prng prng = { 3 };
+	uint32_t count = 0;
+	char text[128];
+
+	(void)state;
+	assert_true(track_table_init(&table));
+	for (uint32_t i = 0; i < 4 * TRACK_ENTRIES; i++) {
+		uint32_t key = prng_below(&prng, 2 * TRACK_ENTRIES);
+
+		if (prng_below(&prng, 8) == 0) {
+			assert_int_equal(track_table_take(&table, digest_of(key), key_of(key, text), &entry), there[key]);
+			count -= there[key];
+			there[key] = false;
+			continue;
+		}
+		if (track_table_put(&table, digest_of(key), key_of(key, text), key, 1, &entry)) {
+			assert_true(there[entry.connection] && entry.len == key_of(entry.connection, text).len);
+			there[entry.connection] = false;
+			count--;
+		}
+		count += !there[key];
+		there[key] = true;
+		assert_true(count <= TRACK_ENTRIES);
+	}
+	assert_true(count > TRACK_ENTRIES / 10 * 8);
+	track_table_deinit(&table);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(all_clients_of_a_key_are_found_once),
+		cmocka_unit_test(a_full_table_tells_what_it_gives_up),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
