@@ -23,7 +23,13 @@ class Wire:
         self.socket.sendall(b"".join(pack(c) for c in commands))
 
     def read(self):
-        """A reply of RESP2 or RESP3; an error is a ValueError that is returned."""
+        """The next reply. Notices before it are skipped: they are about older values."""
+        while self.file.peek(1)[:1] == b">":
+            self.element()
+        return self.element()
+
+    def element(self):
+        """Of RESP2 or RESP3; an error is a ValueError that is returned."""
         line = self.file.readline()
         assert line.endswith(b"\r\n"), f"closed after {line!r}"
         kind, rest = line[:1], line[1:-2]
@@ -45,9 +51,9 @@ class Wire:
             text = self.file.read(int(rest) + 2)[:-2].decode(errors="replace")
             return text[4:] if kind == b"=" else text
         if kind in b"*~>":
-            return None if rest == b"-1" else [self.read() for _ in range(int(rest))]
+            return None if rest == b"-1" else [self.element() for _ in range(int(rest))]
         assert kind == b"%", line
-        return {self.read(): self.read() for _ in range(int(rest))}
+        return {self.element(): self.element() for _ in range(int(rest))}
 
 
 def pack(command):
@@ -70,6 +76,8 @@ CLIENTS = {
                             ["CLUSTER NODES"], ["GET __Booksleeve_TieBreak", "ECHO checks"]],
     "StackExchange.Redis without INFO": [["SET 4f1d9b0c-guid 1 PX 1 NX"], ["ECHO checks"]],
     "rueidis without its cache": [["HELLO 3", *SETINFO]],
+    "rueidis, valkey-go": [["HELLO 3", "CLIENT TRACKING ON OPTIN", *SETINFO]],
+    "redis-py 5.2 with its cache": [["HELLO 3"], [SETINFO[0]], [SETINFO[1]], ["CLIENT TRACKING ON"]],
     "redis-cli -3": [["HELLO 3"], ["COMMAND DOCS"]],
     "redis-benchmark": [["CONFIG GET save", "CONFIG GET appendonly"]],
     "ioredis": [["hello 3"], SETINFO, ["info"]],
@@ -99,6 +107,33 @@ for client, segments in CLIENTS.items():
         wire.send([["PING"]])
         assert wire.read() == "PONG"
         wire.socket.close()
+# What each sends to read a key that it will cache, and which of the replies is the value.
+CACHES = {
+    "rueidis": ("CLIENT TRACKING ON OPTIN", ["CLIENT CACHING YES", "MULTI", "PTTL {}", "GET {}", "EXEC"], lambda replies: replies[-1][1]),
+    "redis-py": ("CLIENT TRACKING ON", ["GET {}"], lambda replies: replies[-1]),
+}
+for client, (begin, read, value) in CACHES.items():
+    with checks(f"{client} caches, and is told when to forget"):
+        wire, other = Wire(), Wire()
+        for end in (wire, other):
+            end.send([["HELLO", "3", *(["AUTH", "default", password] if password else [])]])
+            end.read()
+        wire.send([begin.split()])
+        assert wire.read() == "OK"
+        key = f"cached-by-{client}"
+        named = 0
+        for text in map(str, range(20)):
+            other.send([["SET", key, text]])
+            assert other.read() == "OK"
+            wire.send([command.format(key).split() for command in read])
+            replies = [wire.read() for _ in read]
+            assert value(replies) == text, replies
+            other.send([["DEL", key]])
+            assert other.read() == 1
+            notice = wire.element()
+            assert notice in (["invalidate", [key]], ["invalidate", None]), notice
+            named += notice[1] is not None
+        assert named >= 19, named  # a client that has just begun may be told once to forget everything
 with checks("HELLO says who it is"):
     for version in ("2", "3"):
         wire = Wire()

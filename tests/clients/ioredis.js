@@ -78,6 +78,46 @@ run(name, version(name), [
 		for await (const keys of c.scanStream({ match: P + 'm*', count: 30 })) for (const key of keys) found.add(key);
 		assert.equal(found.size, 100);
 	}],
+	['hashes', async () => {
+		const h = P + 'hash';
+		assert.equal(await c.hset(h, { a: '1', b: 'two' }), 2);
+		assert.equal(await c.hmset(h, { c: '' }), 'OK');
+		assert.deepEqual([await c.hsetnx(h, 'a', 'other'), await c.hsetnx(h, 'd', '4')], [0, 1]);
+		assert.equal(await c.hincrby(h, 'a', 9), 10);
+		assert.equal(await c.hget(h, 'b'), 'two');
+		assert.deepStrictEqual(await c.hmget(h, ['a', 'x', 'c']), ['10', null, '']);
+		assert.deepEqual(await c.hgetall(h), { a: '10', b: 'two', c: '', d: '4' });
+		assert.deepEqual((await c.hkeys(h)).sort(), ['a', 'b', 'c', 'd']);
+		assert.deepEqual((await c.hvals(h)).sort(), ['', '10', '4', 'two']);
+		assert.deepEqual([await c.hlen(h), await c.hstrlen(h, 'b'), await c.hexists(h, 'c'), await c.hexists(h, 'x')], [4, 3, 1, 0]);
+		assert.deepEqual(await c.hscan(h, 0, 'MATCH', 'b*'), ['0', ['b', 'two']]);
+		await c.hset(h, 'a', body(300000));
+		assert((await c.hgetBuffer(h, 'a')).equals(body(300000)));
+		assert.equal(await c.hdel(h, ['a', 'b', 'c', 'd', 'x']), 4);
+		assert.equal(await c.exists(h), 0);
+	}],
+	['hashes: WRONGTYPE, rename, expiry', async () => {
+		const h = P + 'before', other = P + 'after';
+		await c.hset(h, 'a', '1');
+		await c.set(other, 'text');
+		await rejects(c.get(h), 'WRONGTYPE');
+		await rejects(c.hset(other, 'a', '1'), 'WRONGTYPE');
+		await rejects(c.hgetall(other), 'WRONGTYPE');
+		await c.expire(h, 100);
+		assert.equal(await c.rename(h, other), 'OK');
+		await rejects(c.rename(h, other), 'no such key');
+		assert.equal(await c.type(other), 'hash');
+		assert.equal(await c.hincrby(other, 'a', 1), 2);
+		assert((await c.ttl(other)) > 90);
+		await c.pexpire(other, 50);
+		await sleep(80);
+		assert.deepEqual(await c.hgetall(other), {});
+	}],
+	['hashes in a transaction', async () => {
+		const h = P + '{h}1', other = P + '{h}2';
+		const answers = await c.multi().hset(h, 'a', '1').hincrby(h, 'a', 2).rename(h, other).hgetall(other).del(other).exec();
+		assert.deepEqual(answers, [1, 3, 'OK', { a: '3' }, 1].map((answer) => [null, answer]));
+	}],
 	['errors', async () => {
 		await c.set(P + 'w', 'word');
 		await rejects(c.incr(P + 'w'), 'not an integer');

@@ -55,6 +55,21 @@ run(`node-redis/RESP${RESP}`, version('redis'), [
 	['multi exec', async () => {
 		assert.deepEqual(await c.multi().set(`${P}{x}1`, '1').incr(`${P}{x}1`).get(`${P}{x}1`).exec(), ['OK', 2, '2']);
 	}],
+	...(RESP === 3 ? [['client-side cache', async () => {
+		const cache = new redis.BasicClientSideCache({ ttl: 0, maxEntries: 0, evictPolicy: 'LRU' });
+		const caching = redis.createClient({ socket: { host, port, connectTimeout: 5000 }, password, RESP, clientSideCache: cache });
+		await caching.connect();
+		for (let i = 0; i < 20; i++) {
+			await c.set(P + 'cached', String(i));
+			for (let tries = 0; await caching.get(P + 'cached') !== String(i); tries++) {
+				assert(tries < 100, 'it was not told that the key has changed');
+				await sleep(5);
+			}
+		}
+		for (let i = 0; i < 100; i++) assert.equal(await caching.get(P + 'cached'), '19');
+		assert(cache.stats().hitCount >= 99, JSON.stringify(cache.stats()));
+		caching.destroy();
+	}]] : []),
 	['watch', async () => {
 		const other = make();
 		await other.connect();
@@ -74,6 +89,46 @@ run(`node-redis/RESP${RESP}`, version('redis'), [
 		assert((await c.clientId()) > 0);
 		await c.clientSetName('checks');
 		assert.equal(await c.clientGetName(), 'checks');
+	}],
+	['hashes', async () => {
+		const h = P + 'hash';
+		assert.equal(await c.hSet(h, { a: '1', b: 'two' }), 2);
+		assert.equal(await c.sendCommand(['HMSET', h, 'c', '']), 'OK');
+		assert.deepEqual([await c.hSetNX(h, 'a', 'other'), await c.hSetNX(h, 'd', '4')], [0, 1]);
+		assert.equal(await c.hIncrBy(h, 'a', 9), 10);
+		assert.equal(await c.hGet(h, 'b'), 'two');
+		assert.deepStrictEqual(await c.hmGet(h, ['a', 'x', 'c']), ['10', null, '']);
+		assert.deepEqual(await c.hGetAll(h), { a: '10', b: 'two', c: '', d: '4' });
+		assert.deepEqual((await c.hKeys(h)).sort(), ['a', 'b', 'c', 'd']);
+		assert.deepEqual((await c.hVals(h)).sort(), ['', '10', '4', 'two']);
+		assert.deepEqual([await c.hLen(h), await c.hStrLen(h, 'b'), await c.hExists(h, 'c'), await c.hExists(h, 'x')], [4, 3, 1, 0]);
+		assert.deepEqual(await c.hScan(h, '0', { MATCH: 'b*' }), { cursor: '0', entries: [{ field: 'b', value: 'two' }] });
+		await c.hSet(h, 'a', body(300000));
+		assert((await raw.hGet(h, 'a')).equals(body(300000)));
+		assert.equal(await c.hDel(h, ['a', 'b', 'c', 'd', 'x']), 4);
+		assert.equal(await c.exists(h), 0);
+	}],
+	['hashes: WRONGTYPE, rename, expiry', async () => {
+		const h = P + 'before', other = P + 'after';
+		await c.hSet(h, 'a', '1');
+		await c.set(other, 'text');
+		await rejects(c.get(h), 'WRONGTYPE');
+		await rejects(c.hSet(other, 'a', '1'), 'WRONGTYPE');
+		await rejects(c.hGetAll(other), 'WRONGTYPE');
+		await c.expire(h, 100);
+		assert.equal(await c.rename(h, other), 'OK');
+		await rejects(c.rename(h, other), 'no such key');
+		assert.equal(await c.type(other), 'hash');
+		assert.equal(await c.hIncrBy(other, 'a', 1), 2);
+		assert((await c.ttl(other)) > 90);
+		await c.pExpire(other, 50);
+		await sleep(80);
+		assert.deepEqual(await c.hGetAll(other), {});
+	}],
+	['hashes in a transaction', async () => {
+		const h = P + '{h}1', other = P + '{h}2';
+		const answers = await c.multi().hSet(h, 'a', '1').hIncrBy(h, 'a', 2).rename(h, other).hGetAll(other).del(other).exec();
+		assert.deepEqual(answers, [1, 3, 'OK', { a: '3' }, 1]);
 	}],
 	['errors', async () => {
 		await c.set(P + 'w', 'word');

@@ -57,9 +57,11 @@ with checks("buffered and without replies"):
     for i in range(200):
         q.set(P + f"q{i}", i)
     deadline = time.monotonic() + 3
-    while c.get(P + "q199") != 199 and time.monotonic() < deadline:
+    wanted = {f"q{i}": i for i in range(200)}
+    # Keys of several workers: the last one may be there before another one is.
+    while c.get_multi(list(wanted), key_prefix=P) != wanted and time.monotonic() < deadline:
         time.sleep(0.01)
-    assert c.get_multi([f"q{i}" for i in range(200)], key_prefix=P) == {f"q{i}": i for i in range(200)}
+    assert c.get_multi(list(wanted), key_prefix=P) == wanted
 with checks("expiry and touch"):
     assert c.set(P + "e1", 1, time=1) and c.set(P + "e2", 1, time=100) and c.touch(P + "e2", 1) and c.set(P + "e3", 1, time=100)
     time.sleep(2.1)

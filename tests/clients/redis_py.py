@@ -1,5 +1,7 @@
 """redis-py: redis_py.py HOST PORT [hiredis|python|proxy] [password=TEXT]"""
+import contextlib
 import os
+import socket
 import sys
 import time
 
@@ -171,6 +173,108 @@ def locks():
         raises(redis.exceptions.NoScriptError, r.evalsha, "f" * 40, 0)
 
 
+def hashes():
+    h, none = k("hash"), k("none")
+    with checks("hash: set and read"):
+        assert r.hset(h, mapping={"a": "1", "b": "old"}) == 2 and r.hset(h, "b", "two") == 0 and r.hmset(h, {"c": ""}) is True
+        assert r.hsetnx(h, "a", "other") == 0 and r.hsetnx(h, "d", "4") == 1
+        assert r.hget(h, "b") == b"two" and r.hget(h, "x") is None and r.hmget(h, "a", "x", "c") == [b"1", None, b""]
+        assert r.hgetall(h) == dict(zip(r.hkeys(h), r.hvals(h))) == {b"a": b"1", b"b": b"two", b"c": b"", b"d": b"4"}
+        assert r.hlen(h) == 4 and r.hstrlen(h, "b") == 3 and r.hexists(h, "c") and not r.hexists(h, "x")
+    with checks("hash: a missing one is empty"):
+        assert r.hgetall(none) == {} and r.hkeys(none) == r.hvals(none) == [] and r.hmget(none, "a", "b") == [None, None]
+        assert r.hlen(none) == r.hstrlen(none, "a") == r.hdel(none, "a") == 0 and r.hscan(none) == (0, {})
+    with checks("hash: counters"):
+        assert r.hincrby(h, "a", 9) == 10 and r.hincrby(h, "n", -3) == -3
+        raises(ResponseError, r.hincrby, h, "b", text="hash value is not an integer")
+        raises(ResponseError, r.hincrby, h, "a", 2**63 - 1, text="would overflow")
+    with checks("hash: the key goes with the last field"):
+        assert r.hdel(h, "a", "a", "x") == 1 and r.hdel(h, "b", "c", "d", "n") == 4 and r.exists(h) == 0
+    with checks("hash: fields of any bytes, large values"):
+        fields = {bytes(range(256)) + b"%d" % size: body(size) for size in SIZES[:-1]}
+        assert r.hset(h, mapping=fields) == len(fields) and r.hgetall(h) == fields and r.delete(h) == 1
+    with checks("hash: 1000 fields, hscan"):
+        fields = {b"f%d" % i: b"%d" % i for i in range(1000)}
+        assert r.hset(h, mapping=fields) == 1000 and r.hmget(h, list(fields)) == list(fields.values())
+        assert dict(r.hscan_iter(h, count=50)) == fields and len(dict(r.hscan_iter(h, match="f99?"))) == 10
+        assert r.hdel(h, *fields) == 1000
+    with checks("hash: eight threads lose no change"):
+        def work(n):
+            for i in range(25):
+                r.hincrby(h, "n")
+                r.hset(h, f"{n}-{i}", i)
+        together(work, 8)
+        assert r.hget(h, "n") == b"200" and r.hlen(h) == 201 and r.delete(h) == 1
+
+
+def hashes_as_keys():
+    h, other, text = k("{h}1"), k("{h}2"), k("{h}text")
+    with checks("hash: WRONGTYPE"):
+        assert r.hset(h, "a", "1") == 1 and r.set(text, "1")
+        for command in ("HSET a 1", "HMSET a 1", "HSETNX a 1", "HGET a", "HMGET a", "HGETALL", "HDEL a", "HEXISTS a", "HLEN", "HKEYS",
+                        "HVALS", "HSTRLEN a", "HINCRBY a 1", "HSCAN 0",
+                        "GET", "GETDEL", "GETSET 1", "INCR", "APPEND 1", "STRLEN", "GETRANGE 0 1", "SETRANGE 0 1"):
+            name, *rest = command.split()
+            raises(ResponseError, r.execute_command, name, text if name.startswith("H") else h, *rest, text="WRONGTYPE")
+        assert r.mget(h, text) == [None, b"1"] and r.hgetall(h) == {b"a": b"1"}
+    with checks("hash: type, and SET replaces it"):
+        assert r.type(h) == b"hash" and set(r.scan_iter(match=k("{h}*"), count=1000, _type="hash")) == {h.encode()}
+        assert r.set(h, "1") and r.type(h) == b"string" and r.delete(h) == 1
+    with checks("hash: expiry"):
+        assert r.hset(h, "a", "1") == 1 and r.ttl(h) == -1 and r.expire(h, 100)
+        assert r.hset(h, "b", "2") == 1 and r.hincrby(h, "b") == 3 and r.hdel(h, "a") == 1 and 90 < r.ttl(h) <= 100
+        assert r.pexpire(h, 50)
+        time.sleep(0.08)
+        assert r.hgetall(h) == {} and r.hset(h, "a", "1") == 1 and r.ttl(h) == -1
+    with checks("rename"):
+        names = [h, *(k(f"renamed{i}") for i in range(10)), other, h]  # enough names to change workers
+        assert r.expire(h, 100) and r.set(names[1], "replaced")
+        for old, new in zip(names, names[1:]):
+            assert r.rename(old, new) and r.exists(old) == 0 and r.hgetall(new) == {b"a": b"1"} and 90 < r.ttl(new) <= 100
+        assert r.rename(h, h) and r.rename(text, h) and r.get(h) == b"1" and r.ttl(h) == -1 and r.delete(h) == 1
+        raises(ResponseError, r.rename, h, other, text="no such key")
+    with checks("hash: in a transaction"):
+        with r.pipeline() as p:
+            p.hset(other, mapping={"a": 1, "b": 2}).hincrby(other, "a").hdel(other, "b").expire(other, 100).rename(other, h).hgetall(h)
+            assert p.execute() == [2, 2, 1, True, True, {b"a": b"2"}]
+            p.watch(h)
+            r.hset(h, "a", "other")
+            p.multi()
+            raises(WatchError, p.hset(h, "a", "mine").execute)
+        assert r.hget(h, "a") == b"other" and r.delete(h) == 1
+
+
+def await_client_list(condition):
+    """A server learns of a connection, and of its end, a little after the client."""
+    for _ in range(100):
+        rows = {int(row["addr"].rpartition(":")[2]): row for row in r.client_list()}
+        if condition(rows.keys()):
+            return rows
+        time.sleep(0.02)
+    raise AssertionError(f"CLIENT LIST has the ports {sorted(rows)}")
+
+
+def monitoring():
+    with checks("client_info"):
+        with redis.Redis(host=host, port=port, password=password, client_name="asking", single_connection_client=True) as c:
+            info = c.client_info()
+            assert (info["id"], info["name"], info["db"], info["multi"], info["flags"]) == (c.client_id(), "asking", 0, -1, "N"), info
+            assert [row["addr"] for row in r.client_list(client_id=[str(info["id"])])] == [info["addr"]]
+    with checks("client_list has connections that never sent a byte"):
+        with contextlib.ExitStack() as stack:  # sixteen, so that each worker has some
+            ports = {stack.enter_context(socket.create_connection((host, port), 5)).getsockname()[1] for _ in range(16)}
+            rows = await_client_list(ports.issubset)
+            assert len({rows[p]["id"] for p in ports}) == 16 and {rows[p]["name"] for p in ports} == {""}, rows
+        await_client_list(ports.isdisjoint)
+    with checks("info cpu"):
+        cpu = r.info("cpu")
+        assert cpu["used_cpu_sys"] + cpu["used_cpu_user"] > 0 and "used_memory" not in cpu, cpu
+    with checks("info memory"):
+        memory = r.info("memory")
+        assert memory["used_memory_peak"] >= memory["used_memory"] > 0, memory
+        assert memory["used_memory_rss"] > 0 and memory["mem_fragmentation_ratio"] > 0, memory
+
+
 def server():
     with checks("ping echo time dbsize"):
         r.set(k("db"), "1")
@@ -266,7 +370,7 @@ def connections():
 
 parts = [strings, conditions, pipelines]
 if how != "proxy":
-    parts += [transactions, locks, server, errors, connections]
+    parts += [transactions, locks, hashes, hashes_as_keys, server, monitoring, errors, connections]
 for part in parts:
     part()
 checks.end()

@@ -30,16 +30,17 @@ class Comparison:
     def ask(self, text, ours=None, commands=(), refused=False):
         """Of a datagram whose errors end it, memcached is asked the commands one by one until there is one.
         refused: a set that may be, after which memcached reads its value as commands."""
-        theirs = b""
+        theirs = behind = b""
         for part in commands or [text]:
             theirs += self.memcached.ask(part)
             if commands and ERROR.search(theirs):
-                theirs = until_error(theirs)
+                theirs, behind = until_error(theirs), theirs[len(until_error(theirs)):]
                 break
         reply = self.node.ask(ours or text, expect=bool(theirs))
-        if refused and theirs.startswith(reply):
-            if b"get k0\r\n" in text:  # a value that memcached has read as a command; `mg` tells who was ever fetched
-                self.node.ask(b"get k0\r\n")
+        skipped = refused and theirs.startswith(reply)
+        if b"VALUE k0 " in (theirs[len(reply):] if skipped else behind):
+            self.node.ask(b"get k0\r\n")  # memcached has read a value as this command, and `mg` tells who was ever fetched
+        if skipped:
             return
         if not (NO_ROOM in reply and len(theirs) > TRAVELLING_MAX):
             compare(theirs, reply, self.cas)

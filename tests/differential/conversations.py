@@ -131,7 +131,7 @@ class Talker:
 
     def meta_set(self):
         key, value = self.random.choice(TEXT_KEYS), self.text_value()
-        flags = self.meta_flags([b"k", b"c", b"O", b"q", b"T" + self.exptime(), b"F" + self.flags(), b"s", b"I"])
+        flags = self.meta_flags([b"k", b"c", b"O", b"q", b"T" + self.exptime(), b"F" + self.flags(), b"I"])
         mode = self.random.choice((b"", b"", b"S", b"E", b"A", b"P", b"R", b"e", b"X"))
         if mode:
             flags.append(b"M" + mode)
@@ -153,7 +153,7 @@ class Talker:
         if self.random.random() < .2:
             flags.append(self.random.choice((b"C%CAS%", b"C%CAS%", b"C0", b"C77777777")))
         if any(flag[:1] in (b"T", b"N") for flag in flags):
-            flags = [flag for flag in flags if flag != b"t"]
+            flags = [flag for flag in flags if flag not in (b"t", b"q")]  # ttl-shown-after-touch, quiet-count
         return Command(b" ".join([b"ma", key] + flags) + self.end(), cas_key=key)
 
     def meta_delete(self):
@@ -187,6 +187,10 @@ class Talker:
             self.bend(words)
             bent = Command(b" ".join(words) + self.end() + rest, command.cas_key, command.touches, odd=True)
             if re.match(rb" *mg .* O[^ ]{32}", bent.text, re.S):  # as above
+                continue
+            if re.match(rb" *m[gsda] [^\n]* [xE]", bent.text):  # newer-flags
+                continue
+            if re.match(rb" *b?gets? +[^ ]+ .*K{251}", bent.text):  # bad-key-spares-the-others: memcached has fetched those before it
                 continue
             if not starves(bent.text) and not expires_soon(bent.text):
                 return bent

@@ -48,6 +48,8 @@ DEVIATIONS = [
     Deviation("stats-of-slabs", b"stats slabs\r\nstats items\r\nstats sizes\r\nstats conns\r\n", rb"STAT .*END\r\n",
               rb"STAT active_slabs 0\r\nSTAT total_malloced \d+\r\nEND\r\nEND\r\nSTAT sizes_status disabled\r\nEND\r\nEND\r\n"),
     Deviation("cachedump-is-empty", b"stats cachedump 1 0\r\n", rb"(ITEM a .*)?END\r\n", rb"END\r\n", (b"set a 0 0 1\r\nx\r\n",)),
+    Deviation("newer-flags", b"md nothing x E5\r\n", rb"CLIENT_ERROR invalid or duplicate flag\r\n", rb"NF\r\n"),
+    Deviation("quiet-count", b"ma made N0 q\r\nmn\r\n", rb"HD\r\nMN\r\n", rb"MN\r\n"),
     Deviation("administration", b"cache_memlimit 64\r\n", rb"OK\r\n", rb"ERROR\r\n"),
     Deviation("watch", b"watch fetchers\r\n", None, rb"SERVER_ERROR there is no log to watch\r\n"),
     Deviation("debug-figures", b"me a\r\n", rb"ME a exp=-1 la=0 cas=\d+ fetch=no cls=1 size=\d\d\r\n",

@@ -142,7 +142,10 @@ def test_stats_are_names_and_values(node):
 def test_expiry_in_real_time(memcached, node):
     """memcached's clock ticks once a second: asked well before and well after."""
     both(memcached, node, b"flush_all\r\nset a 0 2 1\r\nx\r\nset b 0 100 1\r\ny\r\ntouch b 2\r\nset c 0 2 1\r\nz\r\n"
-         b"touch c 0\r\nset d 0 %d 1\r\nw\r\nms e 1 T2\r\ne\r\n" % (time.time() + 2))
+         b"touch c 0\r\nms e 1 T2\r\ne\r\n")
+    for end in (memcached, node):  # a date by each one's own clock: memcached does not follow when the machine's is set
+        date = int(re.search(rb"STAT time (\d+)", end.ask(b"stats\r\n"))[1])
+        assert end.ask(b"set d 0 %d 1\r\nw\r\n" % (date + 2)) == b"STORED\r\n"
     both(memcached, node, b"get a b c d\r\nmg e v\r\n")
     time.sleep(3.2)
     assert both(memcached, node, b"get a b c d\r\nmg e v\r\n") == b"VALUE c 0 1\r\nz\r\nEND\r\nEN\r\n"

@@ -24,6 +24,7 @@ VALUES = [b"", b"x", b"hello", b"hello world\r\n", b"\x00\x01\xff", b"v" * 44, b
 NO_TIMES = [b"abc", b"-1", b"0", b"9223372036854775807", b"-9223372036854775808"]
 TIMES = [b"60000", b"300000", b"1000000", b"0", b"-1", b"abc", b"9223372036854775807", b"-9223372036854775808", b"10000000000"]
 WALLS = {"S": [b"4000000000", b"5000000000", b"1", b"0", b"-5"], "MS": [b"4000000000000", b"5000000000000", b"1", b"0", b"-5"]}
+FIELDS = [b"f", b"g", b"name", b"", b"12", b"\x00\xff\r\n$1", b"n" * 100]
 OFFSETS = [b"0", b"1", b"2", b"5", b"-1", b"-2", b"-100", b"100", b"3000", b"abc", b"-9223372036854775808"]
 
 
@@ -91,6 +92,22 @@ class Commands:
     def make_part(self):
         return self.pick([["APPEND", self.key(), self.pick(VALUES)], ["SETRANGE", self.key(), self.pick(OFFSETS), self.pick(VALUES)],
                           [self.pick(["GETRANGE", "SUBSTR"]), self.key(), self.pick(OFFSETS), self.pick(OFFSETS)]])
+
+    def fields(self):
+        return [self.pick(FIELDS) for _ in range(self.random.randint(1, 4))]
+
+    def make_hash(self):
+        return [self.pick(["HSET", "HSET", "HMSET"]), self.key(), *[part for name in self.fields() for part in (name, self.pick(VALUES + NUMBERS))]]
+
+    def make_hash_change(self):
+        return self.pick([["HSETNX", self.key(), self.pick(FIELDS), self.pick(VALUES)], ["HDEL", self.key(), *self.fields()],
+                          ["HINCRBY", self.key(), self.pick(FIELDS), self.pick(NUMBERS)], ["RENAME", self.key(), self.key()]])
+
+    def make_hash_read(self):
+        return self.pick([[self.pick(["HGET", "HEXISTS", "HSTRLEN"]), self.key(), self.pick(FIELDS)], ["HMGET", self.key(), *self.fields()],
+                          [self.pick(["HGETALL", "HKEYS", "HVALS", "HLEN"]), self.key()],
+                          ["HSCAN", self.key(), self.pick(["0", "0", "7", "x"]),
+                           *self.pick([[], ["MATCH", self.pick(["*", "n*", "?", "1*", ""])], ["COUNT", self.pick(NUMBERS)], ["TYPE", "hash"]])]])
 
     def make_many(self):
         return [self.pick(["DEL", "UNLINK", "EXISTS", "TOUCH", "MGET"]), *self.keys()]
@@ -198,8 +215,10 @@ def nested_times(theirs, ours):
                                                int(x[1:]) > 60) for x, y in zip(a, b))
 
 
-def run_stream(pair, seed, count):
+def run_stream(pair, seed, count, hashes=0):
+    """hashes: so many times more of their commands."""
     commands = Commands(random.Random(seed))
+    commands.makers += [commands.make_hash, commands.make_hash_change, commands.make_hash_read] * hashes
     stream = [commands.make() for _ in range(count)]
     print(f"seed {seed}")
     for start in range(0, count, 40):
@@ -219,7 +238,7 @@ def test_random_streams(pair, request):
     for i in range(12):
         pair.renew()
         pair.both("FLUSHALL")
-        run_stream(pair, seed + i, 400)
+        run_stream(pair, seed + i, 400, hashes=i % 2 * 12)
 
 
 # --- directed -------------------------------------------------------------------------
@@ -532,12 +551,14 @@ def test_the_document_lists_the_same_deviations():
 
 
 @of_a_node
-def test_client_list_tells_of_one_worker(pair):
+def test_client_list_tells_of_all_workers_and_of_silent_connections(pair):
     if pair.start is resp_ends.start_node:
         pytest.skip("that is one worker")
     ends = {end: [resp_ends.End(getattr(pair, f"{end}_address")) for _ in range(12)] for end in ("redis", "node")}
-    listed = {end: getattr(pair, end).ask("CLIENT", "LIST").count(b"\n") - 2 for end in ends}
-    assert listed["redis"] == 13 and 1 <= listed["node"] < 13
+    for name, connections in ends.items():
+        ids = [int(connection.ask("CLIENT", "ID")[1:]) for connection in connections[-4:]]
+        assert getattr(pair, name).ask("CLIENT", "LIST").count(b" addr=") == 13
+        assert getattr(pair, name).ask("CLIENT", "LIST", "ID", *ids).count(b" addr=") == 4
     for connection in ends["redis"] + ends["node"]:
         connection.close()
 

@@ -256,6 +256,25 @@ def test_scripts_of_rate_limiters(pair, name):
                 both_same(pair, "PTTL", "n")
 
 
+@pytest.mark.parametrize("command", ("HSET", "HMSET"))
+def test_script_that_stores_an_entry_of_asp_net_core(pair, command):
+    script = (f"redis.call('{command}', KEYS[1], 'absexp', ARGV[1], 'sldexp', ARGV[2], 'data', ARGV[4])\r\n"
+              "if ARGV[3] ~= '-1' then redis.call('EXPIRE', KEYS[1], ARGV[3]) end return 1")
+    for before in (["DEL", "e"], ["HSET", "e", "other", "1", "data", "old"], ["EXPIRE", "e", "500"], ["SET", "e", "a string"]):
+        for ttl, data in (("-1", b"\0\xff"), ("0", b"x"), ("1200", b""), ("90", b"large" * 100000)):
+            both_same(pair, *before)
+            both_same(pair, "EVAL", script, "1", "e", "-1", "12000000000", ttl, data)
+            both_same(pair, "HGETALL", "e")
+            both_same(pair, "PTTL", "e")
+
+
+@pytest.mark.parametrize("script", SINGLE)
+def test_scripts_of_locks_leave_a_hash_alone(pair, script):
+    both_same(pair, "HSET", "lock", "f", "v")
+    both_same(pair, "EVAL", script.replace("pcall", "call"), "1", "lock", "mine", "100000", "1")
+    both_same(pair, "HGETALL", "lock")
+
+
 def test_other_scripts_are_refused(pair):
     for script in NOT_KNOWN:
         assert pair.node.ask("SCRIPT", "LOAD", script).startswith(b"-ERR scripts are not run"), script
@@ -298,4 +317,4 @@ def test_a_script_is_answered_after_it_was_forgotten(pair):
 def test_the_document_names_these_libraries():
     with open(f"{resp_ends.ROOT}/doc/COMPATIBILITY.md") as file:
         listed = re.findall(r"^\| scripts: `([\w.-]+)` \|", file.read(), re.M)
-    assert sorted(listed) == sorted([*LIBRARIES, "django-redis", *(name for name in LIMITERS if re.fullmatch("rate-[a-z-]+|limits", name))])
+    assert sorted(listed) == sorted([*LIBRARIES, "django-redis", "aspnetcore", *(name for name in LIMITERS if re.fullmatch("rate-[a-z-]+|limits", name))])

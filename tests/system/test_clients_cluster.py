@@ -122,6 +122,13 @@ def test_client_that_knows_of_one_server(ends, client, wanted):
     assert forwarded(ends["node"]) - before > 100
 
 
+@pytest.mark.parametrize("recording", ("aspnet-script.resp", "aspnet.resp", "spring-session.resp", "dalli-5.memcached"))
+def test_recording_at_one_node_of_three(ends, recording):
+    before = forwarded(ends["node"])
+    ends["node"].program("replay.py", recording.partition(".")[2], recording)
+    rack.wait_for(lambda: forwarded(ends["node"]) > before, what="some keys belong to other nodes")
+
+
 def test_cli_follows_and_asks_around(end):
     have("redis-cli")
     for i in range(8):

@@ -15,6 +15,7 @@ CLIENTS = {
     "php-memcached-text": ("php_client.php", ["memcached-text"], ["php", "/usr/share/doc/php-memcached"]),
     "php-memcached-binary": ("php_client.php", ["memcached-binary"], ["php", "/usr/share/doc/php-memcached"]),
     "dalli": ("ruby_client.rb", ["dalli"], ["ruby", "/usr/share/doc/ruby-dalli"]),
+    "dalli-5": ("replay.py", ["dalli-5.memcached"], []),
     "memjs": ("memjs.js", [], ["npm:memjs"]),
     "memcached-npm": ("memcached_npm.js", [], ["npm:memcached"]),
     "cache-memcached-fast": ("perl_client.pl", ["memcached"], ["/usr/share/doc/libcache-memcached-fast-perl"]),

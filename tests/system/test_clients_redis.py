@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 
-from clients import MODULES, PROGRAMS, REDIGO, have
+import rack
+from clients import MODULES, PROGRAMS, REDIGO, End, have, settings
 
 HIREDIS = "/usr/include/hiredis/hiredis.h"
 
@@ -22,6 +23,10 @@ CLIENTS = {
     "redigo": ("redigo.go", [], ["go", REDIGO]),
     "django-redis": ("django_cache.py", ["django-redis"], ["py:django", "py:django_redis"]),
     "first-words": ("connects.py", [], []),
+    "aspnet-script": ("replay.py", ["aspnet-script.resp"], []),
+    "aspnet": ("replay.py", ["aspnet.resp"], []),
+    "aspnet-resp3": ("replay.py", ["aspnet-resp3.resp"], []),
+    "spring-session": ("replay.py", ["spring-session.resp"], []),
     "200-connections": ("many.py", ["resp"], []),
 }
 
@@ -103,6 +108,22 @@ def test_cli_looks_around(end):
 def stat_lines(end):
     said = end.run("timeout", "1", "stdbuf", "-oL", "redis-cli", "-h", "H", "-p", "R", "--stat", "-i", "0.2", check=False).stdout
     return len([line for line in said.splitlines() if re.match(r"\d+ ", line)])
+
+
+def test_node_with_database_1():
+    """For applications whose URL ends in /1. A connection that selects nothing has the same keys."""
+    have("redis-cli", "py:redis")
+    with rack.lab("d", settings=settings(**{"resp.database": 1}), no_huge=True) as lab:
+        end = End(lab, "node", lab.address())
+        program = "import redis, sys; r = redis.from_url(sys.argv[1]); print(r.set('key', 'one'), r.client_info()['db'])"
+        assert end.run("/usr/bin/python3", "-B", "-c", program, "redis://H:R/1").stdout == "True 1\n"
+        assert cli(end, "select", "1").stdout == "OK\n"
+        assert cli(end, "-n", "1", "get", "key").stdout == cli(end, "get", "key").stdout == "one\n"
+        for number in (0, 2):
+            assert "DB index is out of range" in cli(end, "select", number).stdout
+        rack.wait_for(lambda: "db1:keys=1," in cli(end, "info", "keyspace").stdout, what="INFO counts the key in db1")
+        # StackExchange.Redis refuses a database that is not below this number.
+        assert cli(end, "config", "get", "databases").stdout.split() == ["databases", "2"]
 
 
 # --- redis-benchmark --------------------------------------------------------------------

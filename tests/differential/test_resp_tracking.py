@@ -1,0 +1,329 @@
+"""Clients that cache: what Redis 7.0 and a Slipring node answer to CLIENT TRACKING and its kin, and what they tell of their own accord.
+
+Notices may come a moment later than from Redis, and each key in one of its own. So they are read until the expected ones have come, and
+compared as sets; those that must not come are waited for in vain.
+
+    /usr/bin/python3 -m pytest tests/differential/test_resp_tracking.py
+"""
+import random
+import select
+import shlex
+import time
+
+import pytest
+
+import resp_ends
+
+CHANNEL = "__redis__:invalidate"
+WAIT_S = 0.05  # Redis has told everything by then
+ENDS = {"one_worker": ("--workers", "1"), "three_workers": ("--workers", "3")}
+
+
+class Client:
+    """A connection that can tell notices from replies."""
+
+    def __init__(self, address):
+        self.end, self.notices, self.resp3 = resp_ends.End(address), [], False
+        self.id = int(self.end.ask("CLIENT", "ID")[1:])
+
+    def is_notice(self, reply):
+        return reply.startswith((b">2\r\n$10\r\ninvalidate", b">2\r\n$21\r\ntracking-redir-broken", b"*3\r\n$7\r\nmessage\r\n"))
+
+    def ask(self, *args):
+        self.end.socket.sendall(resp_ends.command(*args))
+        while True:
+            reply = self.end.reply()
+            if not self.is_notice(reply):
+                return reply
+            self.notices.append(reply)
+
+    def listen(self, seconds):
+        """What comes without being asked for."""
+        end = time.monotonic() + seconds
+        while self.end.left or select.select([self.end.socket], [], [], max(0, end - time.monotonic()))[0]:
+            self.notices.append(self.end.reply())
+
+    def told(self):
+        """Names of keys; None for all; a number for a redirection that is broken."""
+        keys = set()
+        for notice in self.notices:
+            what = resp_ends.tree(notice.replace(b">", b"*", 1))[0][-1]
+            keys |= set(what) if isinstance(what, list) else {what}
+        self.notices = []
+        return keys
+
+
+class Both:
+    """The same clients at both ends, by name."""
+
+    def __init__(self, pair):
+        self.pair, self.clients = pair, {}
+
+    def of(self, name):
+        if name not in self.clients:
+            self.clients[name] = [Client(address) for address in (self.pair.redis_address, self.pair.node_address)]
+        return self.clients[name]
+
+    def named(self, reply, end):
+        """Ids of clients are each end's own."""
+        for name, ends in self.clients.items():
+            reply = reply.replace(b":%d\r\n" % ends[end].id, b"@%s\r\n" % name.encode())
+        return reply
+
+    def ask(self, name, *args):
+        """`@x` in a command is the id of client x."""
+        replies = [client.ask(*[self.of(arg[1:])[end].id if arg.startswith("@") else arg for arg in args])
+                   for end, client in enumerate(self.of(name))]
+        if args[0] == "HELLO":
+            return
+        if args[-1] in ("GETREDIR", "TRACKINGINFO"):
+            replies = [self.named(reply, end) for end, reply in enumerate(replies)]
+        assert replies[0] == replies[1], f"{name}: {args}\n redis:    {replies[0]!r}\n slipring: {replies[1]!r}"
+
+    def settle(self):
+        """All clients have been told the same; returns what."""
+        time.sleep(WAIT_S)
+        told = {}
+        for name, (redis, node) in self.clients.items():
+            redis.listen(0)
+            node.listen(0)
+            theirs, ours = redis.told(), node.told()
+            broken = {redis.id: node.id for redis, node in self.clients.values()}
+            theirs = {broken.get(what, what) if isinstance(what, int) else what for what in theirs}
+            end = time.monotonic() + 5
+            while not theirs <= ours and time.monotonic() < end:
+                node.listen(0.01)
+                ours |= node.told()
+            assert theirs == ours, f"{name} is told: redis {theirs}, slipring {ours}"
+            told[name] = ours
+        return told
+
+    def run(self, script):
+        """Lines of `client command`, or `client < keys` for what it has been told by then."""
+        for line in script.strip().splitlines():
+            name, *args = shlex.split(line)
+            if args[0] == "<":
+                told = self.settle()[name]
+                assert told == {None if arg == "all" else arg for arg in args[1:]}, line
+            else:
+                self.ask(name, *args)
+
+    def close(self):
+        for client in self.clients.values():
+            for end in client:
+                end.end.close()
+
+
+@pytest.fixture(scope="module", params=ENDS)
+def pair(request):
+    pair = resp_ends.Pair(node_options=ENDS[request.param], start=resp_ends.start_workers)
+    pair.redis.close()
+    pair.node.close()
+    yield pair
+    pair.close()
+
+
+@pytest.fixture
+def both(pair):
+    both = Both(pair)
+    both.ask("first", "FLUSHALL")
+    # One that tracks all the time: then the others are not told to forget everything because the node has only begun to watch keys.
+    for i in range(3):
+        both.run(f"watch{i} HELLO 3\nwatch{i} CLIENT TRACKING ON")
+    time.sleep(WAIT_S)
+    for client in both.clients.values():
+        for end in client:
+            end.listen(0)
+            end.told()
+    yield both
+    both.close()
+
+
+def test_keys_that_were_read(both):
+    both.run("""
+        a HELLO 3
+        a CLIENT TRACKING ON
+        a GET k
+        b SET k 1
+        a < k
+        b SET k 2
+        a <
+        a MGET k l m
+        b MSET k 1 l 2 n 3
+        a < k l
+        a STRLEN k
+        a SET k 3
+        a < k
+        a EXISTS k
+        b EXPIRE k 100
+        a < k
+        a TTL k
+        b PERSIST k
+        a < k
+        a TYPE k
+        b GETEX k
+        b TOUCH k
+        a <
+        b APPEND k x
+        a < k
+        a GETEX k
+        b DEL k
+        b DEL k
+        a <
+        a GET k
+        b FLUSHALL
+        a < all
+        b SET k 1
+        a <
+        a GET k
+        a CLIENT TRACKING OFF
+        b SET k 1
+        a <""")
+
+
+def test_keys_that_expire(both):
+    both.run("b SET k 1 PX 30\na HELLO 3\na CLIENT TRACKING ON\na GET k")
+    time.sleep(0.3)
+    both.run("b GET k\na < k")
+
+
+def test_optin(both):
+    both.run("""
+        a HELLO 3
+        a CLIENT TRACKING ON OPTIN
+        a GET k
+        b SET k 1
+        a <
+        a CLIENT CACHING YES
+        a GET k
+        a GET l
+        b MSET k 1 l 1
+        a < k
+        a CLIENT CACHING YES
+        a MULTI
+        a PTTL k
+        a GET l
+        a EXEC
+        a GET m
+        b MSET k 1 l 1 m 1
+        a < k l""")
+
+
+def test_optout(both):
+    both.run("""
+        a HELLO 3
+        a CLIENT TRACKING ON OPTOUT
+        a GET k
+        a CLIENT CACHING NO
+        a GET l
+        b MSET k 1 l 1
+        a < k""")
+
+
+def test_noloop(both):
+    both.run("""
+        a HELLO 3
+        a CLIENT TRACKING ON NOLOOP
+        a MGET k l
+        a SET k 1
+        b SET l 1
+        a < l
+        a GET k
+        b SET k 1
+        a < k
+        a GET k
+        a DEL k
+        a <""")
+
+
+def test_bcast(both):
+    both.run("""
+        a HELLO 3
+        a CLIENT TRACKING ON BCAST
+        c HELLO 3
+        c CLIENT TRACKING ON BCAST PREFIX user: PREFIX b
+        d HELLO 3
+        d CLIENT TRACKING ON BCAST NOLOOP
+        b MSET user:1 x b x other x
+        a < user:1 b other
+        b MSET user:1 x b x other x
+        c < user:1 b
+        d SET d 1
+        d <
+        b FLUSHALL
+        c < all""")
+
+
+def test_redirect(both):
+    both.run(f"""
+        s PING
+        a CLIENT TRACKING ON REDIRECT @s
+        a CLIENT GETREDIR
+        a GET k
+        b SET k 1
+        s <
+        s SUBSCRIBE {CHANNEL}
+        a GET k
+        b SET k 1
+        s < k
+        b FLUSHALL
+        s < all
+        s UNSUBSCRIBE
+        s PING
+        a GET k
+        b SET k 1
+        s <""")
+
+
+def test_redirect_over_resp3(both):
+    both.run("""
+        s HELLO 3
+        a HELLO 3
+        a CLIENT TRACKING ON REDIRECT @s
+        a GET k
+        b SET k 1
+        s < k
+        a GET k""")
+    for end in both.clients.pop("s"):
+        end.end.close()
+    time.sleep(WAIT_S)
+    for name in "b":
+        both.ask(name, "SET", "k", "1")
+    time.sleep(WAIT_S)
+    for end in both.clients["a"]:
+        end.listen(0)
+        assert len(end.notices) == 1 and b"tracking-redir-broken" in end.notices.pop()
+        assert b"broken_redirect" in end.ask("CLIENT", "TRACKINGINFO")
+
+
+# Two of the same prefix in one command: Redis 7.0.15 answers twice. CLIENT TRACKING ON BCAST PREFIX a PREFIX ab is tested below.
+def options(random_):
+    chosen = []
+    for _ in range(random_.choice([0, 0, 1, 1, 2, 3])):
+        chosen += random_.choice([["BCAST"], ["OPTIN"], ["optout"], ["NOLOOP"], ["FOO"], ["PREFIX"],
+                                  ["REDIRECT", random_.choice(["0", "x", "77777", "-1"])]])
+    return chosen + random_.choice([[], [], ["BCAST", "PREFIX", random_.choice(["a", "ab", "b", "", "c"])]])
+
+
+def test_random_options(both, request):
+    seed = request.config.getoption("--seed")
+    seed = random.SystemRandom().randrange(10**9) if seed is None else seed
+    print(f"seed {seed}")
+    random_ = random.Random(seed)
+    for i in range(30):
+        name = f"random{i}"
+        both.run(f"{name} HELLO {random_.choice('23')}")
+        for _ in range(30):
+            both.ask(name, *random_.choice([
+                ["CLIENT", "TRACKING", random_.choice(["ON", "ON", "on", "OFF", "x"]), *options(random_)], ["CLIENT", "TRACKINGINFO"],
+                ["CLIENT", "GETREDIR"], ["CLIENT", "CACHING", random_.choice(["yes", "no", "x"])], ["PING"], ["GET", "nothing"],
+                ["MULTI"], ["EXEC"], ["SUBSCRIBE", CHANNEL], ["UNSUBSCRIBE"], ["UNSUBSCRIBE", "a"], ["RESET"]]))
+
+
+def test_overlapping_prefixes(both):
+    both.run("""
+        a CLIENT TRACKING ON BCAST PREFIX foo
+        a CLIENT TRACKING ON BCAST PREFIX fo
+        a CLIENT TRACKING ON BCAST PREFIX bar PREFIX ba
+        a CLIENT TRACKING ON BCAST PREFIX baz
+        a CLIENT TRACKINGINFO""")
