@@ -9,6 +9,7 @@ import time
 import pytest
 
 import native
+from rack import wait_for
 from wall import Wall
 
 HOURS = 7200  # of a step
@@ -134,6 +135,7 @@ def test_versions_grow_over_a_restart_with_an_earlier_clock(wall, fresh):
     lab("kill", "n1", "-9")
     wall.set(-HOURS)
     lab("start", "n1")
+    wait_for(lab.client().topology, what="a table")  # until then the node is busy
     assert lab.client().set(b"a", b"2") > before
     lab.env.pop("LD_PRELOAD")
     node = Node(lab)
