@@ -1,4 +1,4 @@
-"""Clients of all nodes at the same time, beside Redis with a replica; and how soon a node that was away has all its copies again."""
+"""Clients of all nodes at the same time, beside Redis with a replica; each consistency level; how soon a node that was away is complete."""
 from __future__ import annotations
 
 import contextlib
@@ -25,6 +25,7 @@ SETTINGS = {"cluster.lease_time": "100ms", "memory": "256M"}  # as they are by d
 COUNTS = (1, 10, 100, 1000)  # clients, each with one request in flight
 MIXES = (95, 50)             # of 100 requests so many read
 TURNS = 3
+LEVELS = ("one", "quorum", "all")
 AWAY = (1, 10, 60)           # seconds
 RATE = 2000                  # requests a second meanwhile, half of them writes
 AWAY_PATIENCE = 60
@@ -57,8 +58,9 @@ class Servers:
 # --- the servers ------------------------------------------------------------------
 
 @contextlib.contextmanager
-def slipring(copies: int) -> Iterator[Servers]:
-    with cluster.cluster("clients", nodes=NODES, settings=SETTINGS, arguments=("--rf", copies)) as lab:
+def slipring(copies: int, **settings: str) -> Iterator[Servers]:
+    settings = {**SETTINGS, **{f"cluster.{key}": value for key, value in settings.items()}}
+    with cluster.cluster("clients", nodes=NODES, settings=settings, arguments=("--rf", copies)) as lab:
         await_copies(lab)
         yield Servers(lab, [lab.address(node) for node in lab.nodes()], [lab.pid(node) for node in lab.nodes()])
 
@@ -137,11 +139,33 @@ def show_loads(runs: list[dict[str, Any]]) -> None:
         table(rows)
 
 
+# --- consistency levels --------------------------------------------------------------
+
+def levels(args: Namespace) -> list[dict[str, Any]]:
+    """The same clients of clusters that differ in nothing but their levels."""
+    runs: list[dict[str, Any]] = []
+    for turn in range(min(args.repeat, TURNS)):
+        for level in in_turn(list(LEVELS), turn):
+            with slipring(NODES, read_consistency=level, write_consistency=level) as servers:
+                servers.measure(0.5, 50, 10)
+                runs.append({"level": level, "turn": turn, **servers.measure(2 * args.seconds, 50, 10)})
+    return runs
+
+
+def show_levels(runs: list[dict[str, Any]]) -> None:
+    rows = [["level, 3 copies, 10 clients", "GET p50 us", "p99", "SET p50 us", "p99"]]
+    for level in LEVELS:
+        same = [run for run in runs if run["level"] == level]
+        times = [median([run[op]["latency_us"][p] for run in same]) for op in ("get", "set") for p in ("p50", "p99")]
+        rows.append([level] + [f"{time:.0f}" for time in times])
+    table(rows)
+
+
 # --- a node that was away -----------------------------------------------------------
 
 def is_whole(lab: cluster.Cluster) -> bool:
     copies = lab.status("n1")["copies"]
-    return bool(copies["state"] == "kept" and copies["slots_short"] == 0)
+    return bool(copies["state"] == "kept" and copies["slots_short"] == copies["slots_moving"] == 0)
 
 
 def returns() -> list[dict[str, Any]]:
@@ -179,6 +203,8 @@ def part_clients(args: Namespace, judge: Judge) -> dict[str, Any]:
         rates = [median([run["ops_per_s"] for run in runs if (run["reads"], run["connections"], run["server"]) == (reads, 100, server)])
                  for server in ("slipring, 2 copies", "redis 7.0, a replica, WAIT 1")]
         judge(f"operations a second of 100 clients, {reads} % reads, of Redis' with as many copies", rates[0] / rates[1], 1, at_least=True)
+    by_level = levels(args)
+    show_levels(by_level)
     away = returns()
     show_returns(away)
-    return {"settings": SETTINGS, "runs": runs, "away": away}
+    return {"settings": SETTINGS, "runs": runs, "levels": by_level, "away": away}
