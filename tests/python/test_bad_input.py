@@ -93,5 +93,12 @@ def test_nobody_there():
 def test_a_library_that_is_not_there_is_named(monkeypatch):
     from slipring import _library
     monkeypatch.setenv("SLIPRING_LIBRARY", "/nonexistent/libslipring.so.0")
-    with pytest.raises(ImportError, match="SLIPRING_LIBRARY"):
+    with pytest.raises(ImportError, match="package libslipring0 .* SLIPRING_LIBRARY"):
+        _library.load.__wrapped__()
+
+
+def test_a_library_that_lacks_a_function_is_named(monkeypatch):
+    from slipring import _library
+    monkeypatch.setenv("SLIPRING_LIBRARY", "libc.so.6")
+    with pytest.raises(ImportError, match=r"libc.so.6 has no slipring_\w+, so it is older .* libslipring0"):
         _library.load.__wrapped__()

@@ -187,6 +187,10 @@ PROTOTYPES = {
 }
 
 
+_HOW_TO_INSTALL = ("install the Debian package libslipring0 (`make deb` in Slipring's source builds it), or run `make install` there, "
+                   "or name the library's file in SLIPRING_LIBRARY")
+
+
 def _candidates():
     """Where the library may be: named by the user, beside an installed package, where the loader looks."""
     named = os.environ.get("SLIPRING_LIBRARY")
@@ -208,7 +212,9 @@ def load():
             problem = error
             continue
         for name, (returns, takes) in PROTOTYPES.items():
-            function = getattr(library, name)
+            function = getattr(library, name, None)
+            if not function:
+                raise ImportError(f"{path} has no {name}, so it is older than this Python package; {_HOW_TO_INSTALL}")
             function.restype, function.argtypes = returns, takes
         return library
-    raise ImportError(f"libslipring.so.0 cannot be loaded ({problem}); install it, or name it in SLIPRING_LIBRARY")
+    raise ImportError(f"libslipring.so.0 cannot be loaded ({problem}); {_HOW_TO_INSTALL}")
