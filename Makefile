@@ -1,7 +1,9 @@
 # Slipring. `make help` lists what can be made.
 
 FLAVOUR ?= release
-BUILD := build/$(FLAVOUR)
+# Builds for different CPUs need folders of their own.
+OUT := build
+BUILD := $(OUT)/$(FLAVOUR)
 Q := $(if $(V),,@)
 # What is made, and a folder for it. Make does both itself: a process each for every file were a tenth of a build.
 say = $(if $(V),,$(info $()  $(1)	$(2)))
@@ -14,6 +16,7 @@ endif
 CC := gcc
 MARCH ?= x86-64-v3
 PREFIX ?= /usr/local
+LIBDIR ?= $(PREFIX)/lib
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla -Werror
 # Copies and clears are libc's or written out: what GCC puts in their place for a generic x86-64, rep movs and rep stos, takes longer
 # to begin than a hundred bytes take.
@@ -58,10 +61,11 @@ endif
 PIC := $(if $(filter release profile train,$(FLAVOUR)),,-fPIC)
 # Asked for once, and only by what needs it: `make run` may have to install pkg-config first.
 DPDK_CFLAGS = $(eval DPDK_CFLAGS := $$(shell pkg-config --cflags libdpdk | sed 's/-march=[^ ]*//; s/-I/-isystem /g'))$(DPDK_CFLAGS)
+# A packager's own flags go into EXTRA_CFLAGS and EXTRA_LDFLAGS. They come last, and so they win.
 CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(WARN) $(SAN) -ffile-prefix-map=$(CURDIR)/= \
-  -fno-strict-aliasing -D_GNU_SOURCE -DSLIPRING_VERSION='"$(VERSION)"' -Ilib
-LDFLAGS := $(SAN) $(if $(LTO),-fno-lto)
-LDFLAGS_WHOLE := $(SAN) $(LTO) $(if $(LTO),-Wno-stringop-overflow) # each file was warned of by itself
+  -fno-strict-aliasing -D_GNU_SOURCE -DSLIPRING_VERSION='"$(VERSION)"' -Ilib $(EXTRA_CFLAGS)
+LDFLAGS := $(SAN) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
+LDFLAGS_WHOLE := $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-Wno-stringop-overflow) # each file was warned of by itself
 
 include scripts/build.mk
 include scripts/train.mk
@@ -142,7 +146,7 @@ check-roles: roles
 check-unit: $(UNIT)
 	@SUITE=unit TEST_JOBS=4 scripts/run-tests $(UNIT)
 
-test: ## everything: installs what is missing, all suites, sanitizers, the lab; under 25 min
+test: ## everything: installs what is missing, all suites, sanitizers, the lab; half an hour or more
 	@scripts/deps test
 	@scripts/run-all $(SUITES)
 

@@ -32,7 +32,7 @@ $(CLIENT_SO): $(CLIENT_PIC) lib/client/slipring.map
 
 $(BUILD)/slipring.pc: lib/client/slipring.pc.in $(BUILD)/prefix
 	$(folder)
-	$(Q)sed 's|@PREFIX@|$(PREFIX)|; s|@VERSION@|$(VERSION)|' $< > $@
+	$(Q)sed 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(patsubst $(PREFIX)/%,$${prefix}/%,$(LIBDIR))|; s|@VERSION@|$(VERSION)|' $< > $@
 
 # Examples are built as an application would: installed header, shared library.
 $(BUILD)/examples/%: doc/examples/%.c $(CLIENT_SO) lib/client/slipring.h

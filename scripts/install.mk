@@ -1,4 +1,4 @@
-# make install and uninstall: PREFIX (/usr/local), SYSCONFDIR (/etc), DESTDIR for packagers.
+# make install and uninstall: PREFIX (/usr/local), LIBDIR (PREFIX/lib), SYSCONFDIR (/etc), DESTDIR for packagers.
 # An existing configuration is never touched.
 
 SYSCONFDIR ?= /etc
@@ -6,6 +6,8 @@ UNITDIR ?= $(if $(filter /usr,$(PREFIX)),/lib/systemd/system,/etc/systemd/system
 MAN := $(patsubst doc/man/%.scd,$(BUILD)/man/%,$(wildcard doc/man/*.scd)) $(BUILD)/man/slipring.yaml.5
 PROFILES := $(wildcard drivers-config/*)
 SHARE := $(DESTDIR)$(PREFIX)/share
+# Debian's zsh looks into one folder below /usr, and into another one below /usr/local.
+ZSHDIR := $(SHARE)/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
 # Where Debian's Python looks: one folder for all versions below /usr, one a version elsewhere.
 PYTHON := /usr/bin/python3
 PYTHONDIR ?= $(PREFIX)/lib/$(if $(filter /usr,$(PREFIX)),python3,$(shell $(PYTHON) -c 'import sys; print("python%d.%d" % sys.version_info[:2])'))/dist-packages
@@ -15,8 +17,8 @@ PYTHON_PACKAGE := $(wildcard lib/client/python/slipring/*)
 CFLAGS_app_slipringd += -DSLIPRING_PREFIX='"$(PREFIX)"'
 $(BUILD)/prefix: FORCE
 	$(folder)
-	$(Q)echo '$(PREFIX)' | cmp -s - $@ || echo '$(PREFIX)' >$@
-$(BUILD)/obj/app/slipringd/profile.o: $(BUILD)/prefix
+	$(Q)echo '$(PREFIX) $(LIBDIR)' | cmp -s - $@ || echo '$(PREFIX) $(LIBDIR)' >$@
+$(BUILD)/obj/app/slipringd/config/profile.o: $(BUILD)/prefix
 
 $(BUILD)/man/%: doc/man/%.scd
 	$(call say,MAN,$@)
@@ -38,13 +40,13 @@ man: $(MAN)
 install: all client man $(BUILD)/completion.bash $(BUILD)/completion.zsh ## install programs, library, man pages, profiles and the systemd unit
 	$(Q)install -D -m 755 $(BUILD)/slipringd $(DESTDIR)$(PREFIX)/sbin/slipringd
 	$(Q)install -D -m 755 $(BUILD)/slipring $(DESTDIR)$(PREFIX)/bin/slipring
-	$(Q)install -D -m 644 $(LIBCLIENT) $(DESTDIR)$(PREFIX)/lib/libslipring.a
-	$(Q)install -D -m 755 $(CLIENT_SO) $(DESTDIR)$(PREFIX)/lib/libslipring.so.0
-	$(Q)ln -sf libslipring.so.0 $(DESTDIR)$(PREFIX)/lib/libslipring.so
+	$(Q)install -D -m 644 $(LIBCLIENT) $(DESTDIR)$(LIBDIR)/libslipring.a
+	$(Q)install -D -m 755 $(CLIENT_SO) $(DESTDIR)$(LIBDIR)/libslipring.so.0
+	$(Q)ln -sf libslipring.so.0 $(DESTDIR)$(LIBDIR)/libslipring.so
 	$(Q)install -D -m 644 lib/client/slipring.h $(DESTDIR)$(PREFIX)/include/slipring.h
-	$(Q)install -D -m 644 $(BUILD)/slipring.pc $(DESTDIR)$(PREFIX)/lib/pkgconfig/slipring.pc
+	$(Q)install -D -m 644 $(BUILD)/slipring.pc $(DESTDIR)$(LIBDIR)/pkgconfig/slipring.pc
 	$(Q)install -D -m 644 $(BUILD)/completion.bash $(SHARE)/bash-completion/completions/slipring
-	$(Q)install -D -m 644 $(BUILD)/completion.zsh $(SHARE)/zsh/site-functions/_slipring
+	$(Q)install -D -m 644 $(BUILD)/completion.zsh $(ZSHDIR)/_slipring
 	$(Q)install -d $(DESTDIR)$(PYTHONDIR)/slipring
 	$(Q)install -m 644 $(filter-out %/__pycache__,$(PYTHON_PACKAGE)) $(DESTDIR)$(PYTHONDIR)/slipring
 	$(Q)for page in $(MAN); do install -D -m 644 $$page $(SHARE)/man/man$${page##*.}/$${page##*/} || exit; done
@@ -62,12 +64,21 @@ install: all client man $(BUILD)/completion.bash $(BUILD)/completion.zsh ## inst
 
 uninstall: ## remove what install put there, but not the configuration
 	$(Q)rm -f $(DESTDIR)$(PREFIX)/sbin/slipringd $(DESTDIR)$(PREFIX)/bin/slipring \
-	  $(addprefix $(DESTDIR)$(PREFIX)/lib/,libslipring.a libslipring.so.0 libslipring.so pkgconfig/slipring.pc) \
+	  $(addprefix $(DESTDIR)$(LIBDIR)/,libslipring.a libslipring.so.0 libslipring.so pkgconfig/slipring.pc) \
 	  $(DESTDIR)$(PREFIX)/include/slipring.h $(addprefix $(DESTDIR)$(UNITDIR)/,slipring.service slipring-witness.service slipring-nic.service)
 	$(Q)for page in $(notdir $(MAN)); do rm -f $(SHARE)/man/man$${page##*.}/$$page; done
-	$(Q)rm -f $(SHARE)/bash-completion/completions/slipring $(SHARE)/zsh/site-functions/_slipring
+	$(Q)rm -f $(SHARE)/bash-completion/completions/slipring $(ZSHDIR)/_slipring
 	$(Q)rm -rf $(SHARE)/slipring $(DESTDIR)$(PYTHONDIR)/slipring
 	$(Q)[ -n "$(DESTDIR)" ] || ldconfig
+
+# In a package this stands in slipringd's place, and must run on any x86-64.
+$(BUILD)/launcher: app/launcher/main.c $(BUILD)/prefix
+	$(call say,LD,$@)
+	$(Q)$(CC) $(CFLAGS) -march=x86-64 -DSLIPRING_PREFIX='"$(PREFIX)"' $(LDFLAGS) -o $@ $<
+
+deb: ## Debian packages of node, library and Python package, in build/deb
+	@scripts/deps deb
+	@scripts/build-deb $(VERSION)
 
 FORCE:
 .PHONY: FORCE

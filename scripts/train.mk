@@ -3,21 +3,22 @@
 # A function that was changed since is compiled without its counts: after large changes, `make train`.
 # Not the comparisons of secrets (lib/seal/seal.c): they are to take the same time whichever way they go.
 
-TRAINED := build/train/done
-TRAINERS := $(patsubst %,build/train/bench/bench_%,hops pipeline tcp)
+TRAINED := $(OUT)/train/done
+TRAINERS := $(patsubst %,$(OUT)/train/bench/bench_%,hops pipeline tcp)
 
-ifneq ($(filter release profile,$(FLAVOUR)),)
+# TRAIN=no builds without counts.
+ifneq ($(and $(filter release profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),yes))),)
 TRAINED_OBJ := $(call obj,$(filter-out lib/seal/seal.c,$(wildcard lib/*/*.c lib/*/*/*.c)))
 $(TRAINED_OBJ): | $(TRAINED)
 # The counts lie beside the objects of build/train, which were warned of everything.
-$(TRAINED_OBJ): COUNTS = -fprofile-use -fprofile-partial-training -dumpdir build/train/obj/$(<D)/ -w
+$(TRAINED_OBJ): COUNTS = -fprofile-use -fprofile-partial-training -dumpdir $(OUT)/train/obj/$(<D)/ -w
 endif
 
 $(TRAINED):
 	$(Q)$(MAKE) --no-print-directory FLAVOUR=train train-run
 
 train: ## count anew which ways through the code are taken; the next build uses it
-	$(Q)rm -rf build/train build/release/obj/lib build/profile/obj/lib
+	$(Q)rm -rf $(OUT)/train $(OUT)/release/obj/lib $(OUT)/profile/obj/lib
 	$(Q)$(MAKE) --no-print-directory $(TRAINED)
 
 ifeq ($(FLAVOUR),train)

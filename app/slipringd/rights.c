@@ -1,7 +1,9 @@
 #include "rights.h"
 
+#include <limits.h>
 #include <linux/capability.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 
@@ -52,6 +54,7 @@ rights_check(const struct io_profile *profile, struct error *error)
 {
 	struct missing missing = { .have = effective_capabilities() };
 	bool xdp = strcmp(profile->driver, "net_af_xdp") == 0;
+	char program[PATH_MAX];
 
 	if (xdp || strcmp(profile->driver, "net_af_packet") == 0) {
 		need(&missing, CAP_NET_RAW, "cap_net_raw");
@@ -63,8 +66,11 @@ rights_check(const struct io_profile *profile, struct error *error)
 	}
 	if (!*missing.names)
 		return STATUS_OK;
+	/* In a package the command slipringd only starts this program, and rights given to that one would be lost. */
+	if (!realpath("/proc/self/exe", program))
+		snprintf(program, sizeof program, "slipringd");
 	return error_set(error, STATUS_UNAVAILABLE, "profile %s needs rights this process lacks (%s): run it as root, "
-	    "or: setcap %s+ep slipringd", profile->name, missing.names, missing.names);
+	    "or: setcap %s+ep %s", profile->name, missing.names, missing.names, program);
 }
 
 /* Without cap_sys_admin /proc/self/pagemap shows no physical addresses. iopl(2) wants cap_sys_rawio. */

@@ -51,6 +51,12 @@ def test_what_is_installed_is_removed_again_but_for_the_configuration(tmp_path):
     assert files(stage) == ["etc/slipring/slipring.yaml"]
 
 
+def test_another_prefix_is_compiled_into_the_daemon():
+    """It looks for its profiles there. After `make`, `make install PREFIX=/opt` installed a daemon that looked in /usr/local."""
+    plan = subprocess.run(["make", "-n", "V=1", "all", "PREFIX=/opt/elsewhere"], cwd=ROOT, text=True, capture_output=True, check=True).stdout
+    assert re.search(r"-DSLIPRING_PREFIX='\"/opt/elsewhere\"'.* app/slipringd/config/profile.c ", plan)
+
+
 PREFIX = "/usr/local"
 
 

@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from nodes import connect, ip, netns, start, xdp_of  # noqa: F401 (fixtures)
+from nodes import DAEMON, connect, ip, netns, start, xdp_of  # noqa: F401 (fixtures)
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
@@ -136,6 +136,7 @@ def test_a_strangers_xdp_program_is_left_alone(start, netns, tmp_path):
 def test_missing_rights_are_named(start):
     refusal = start("--interfaces", "e0", wrap=("setpriv", "--bounding-set=-net_raw,-net_admin")).refused()
     assert refusal.startswith("profile af_xdp needs rights this process lacks (cap_net_raw,cap_net_admin): run it as root")
+    assert refusal.endswith(f"setcap cap_net_raw,cap_net_admin+ep {os.path.realpath(DAEMON)}")
 
 
 def test_huge_pages_that_are_not_there(start, tmp_path):

@@ -1,0 +1,69 @@
+"""An empty Debian 12 in a folder: what apt needs and nothing else, from the archives that this machine uses."""
+import contextlib
+import pathlib
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from rack import wait_for
+
+# The mounts are private to one command, so nothing is mounted below the folder when it is removed.
+ENTER = 'for folder in dev proc sys; do mount --rbind /$folder "$0/$folder"; done; exec chroot "$0" "$@"'
+ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
+
+
+def sources():
+    """Lines for sources.list. Updates count, as the packages depend on the versions of libraries that they were built with."""
+    known = subprocess.run(["apt-get", "indextargets", "--format", "deb $(REPO_URI) $(RELEASE) main", "Identifier: Packages",
+                            "Origin: Debian", "Component: main"], text=True, capture_output=True).stdout
+    return sorted(set(re.findall(r"^deb \S+ bookworm(?:-updates|-security)? main$", known, re.M)))
+
+
+class Root:
+    def __init__(self, folder):
+        self.folder = pathlib.Path(folder)
+        if not sources():
+            pytest.skip("apt knows no archive with Debian 12: apt-get update")
+        done = subprocess.run(["mmdebstrap", "--variant=apt", "--skip=cleanup/apt/lists", "bookworm", folder, *sources()],
+                              text=True, capture_output=True, stdin=subprocess.DEVNULL, timeout=900)
+        if done.returncode:
+            pytest.skip(f"mmdebstrap cannot build a Debian here: {done.stderr[-300:]}")
+        shutil.copy("/etc/hosts", self / "etc/hosts")
+
+    def __truediv__(self, path):
+        return self.folder / path.lstrip("/")
+
+    def command(self, script, netns):
+        network = ["ip", "netns", "exec", netns] if netns else []
+        return [*network, "unshare", "--mount", "sh", "-ec", ENTER, self.folder, "bash", "-ec", script]
+
+    def run(self, script, netns=None, check=True, **environment):
+        """What a shell script prints in there."""
+        done = subprocess.run(self.command(script, netns), env={**ENVIRONMENT, **environment}, text=True, stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600)
+        assert done.returncode == 0 or not check, f"{script}: status {done.returncode}\n{done.stdout[-3000:]}"
+        return done.stdout
+
+    def paths(self, word):
+        """All that have the word in them."""
+        found = subprocess.run(["find", self.folder, "-printf", "/%P\n"], text=True, capture_output=True, check=True).stdout
+        return {path for path in found.splitlines() if word in path}
+
+    @contextlib.contextmanager
+    def service(self, unit, netns, **environment):
+        """Runs what the unit's file says, as there is no systemd, until the node is ready. It must stop cleanly."""
+        start = re.search(r"^ExecStart=(.*)", (self / unit).read_text(), re.M)[1]
+        log = self / "tmp/service.log"
+        with open(log, "w") as file:
+            process = subprocess.Popen(self.command(f"exec {start}", netns), env={**ENVIRONMENT, **environment}, stderr=file)
+        try:
+            wait_for(lambda: " ready: " in log.read_text() or process.poll() is not None, 60, "the start")
+            assert process.poll() is None, log.read_text()
+            yield process
+            process.terminate()
+            assert process.wait(30) == 0, log.read_text()
+        finally:
+            process.kill()
+            process.wait()

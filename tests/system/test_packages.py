@@ -1,0 +1,208 @@
+"""`make deb`, and the life of its packages in an empty Debian: install, the README's first minutes, upgrade, remove, purge.
+
+The tests share that Debian, and each goes on where the one before it has ended. With SLIPRING_KEEP_DEBS=1 they take the packages that
+are in build/deb, which saves some minutes.
+"""
+import glob
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+
+import pytest
+
+import rack
+from clients import have
+from debian_root import Root
+
+DEBS = pathlib.Path(rack.ROOT, "build/deb")
+PACKAGES = "slipring libslipring0 libslipring-dev python3-slipring"
+LIBDIR = "/usr/lib/x86_64-linux-gnu"
+UNIT = "/lib/systemd/system/slipring.service"
+CONFIG = "/etc/slipring/slipring.yaml"
+OLDER_CPU = {"GLIBC_TUNABLES": "glibc.cpu.hwcaps=-AVX2"}
+LOADED = "python3 -c 'import slipring; slipring.slot(\"k\"); print(open(\"/proc/self/maps\").read())'"
+
+
+def run(*command):
+    done = subprocess.run(command, cwd=rack.ROOT, text=True, capture_output=True, timeout=2400)
+    assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def debs():
+    have("dpkg-buildpackage", "dh", "dh_python3")
+    if not os.environ.get("SLIPRING_KEEP_DEBS"):
+        run("make", "-s", "deb")
+    return DEBS
+
+
+@pytest.fixture(scope="module")
+def root(debs, tmp_path_factory):
+    """With the packages installed, and nothing that they only recommend."""
+    have("mmdebstrap")
+    folder = tmp_path_factory.mktemp("debian")
+    try:
+        it = Root(folder)
+        shutil.copytree(debs, it / "tmp/deb", symlinks=True)
+        it.said = it.run("cd /tmp/deb; apt-get install -y --no-install-recommends ./slipring_*.deb")
+        yield it
+    finally:
+        shutil.rmtree(folder)
+
+
+@pytest.fixture(scope="module")
+def wire():
+    """A network with the place for a node."""
+    with rack.lab("deb", empty=1) as lab:
+        yield lab
+
+
+def configure(root, wire):
+    """The two settings that the file asks for."""
+    root.run(f"sed -i 's|^#ipv4: .*|ipv4: {wire.address()}/24|; s|^#interfaces: .*|interfaces: [e0]|' {CONFIG}")
+    root.run(f"echo {wire.address()} n1 >>/etc/hosts")
+
+
+def node(root, wire, unit=UNIT, **environment):
+    """It takes no huge pages, which other tests count."""
+    return root.service(unit, f"{wire.name}-n1", SLIPRING_HUGE_PAGES="no", **environment)
+
+
+def client(root, wire, script, **environment):
+    return root.run(script, f"{wire.name}-client", SLIPRING_HOST="n1", **environment)
+
+
+def first_minutes():
+    """{language: its code blocks} of that part of the README."""
+    text = pathlib.Path(rack.ROOT, "README.md").read_text().split("## The first fifteen minutes")[1].split("\n## ")[0]
+    blocks = {}
+    for language, code in re.findall(r"^```(\w*)\n(.*?)^```", text, re.M | re.S):
+        blocks[language] = blocks.get(language, "") + code
+    return blocks
+
+
+def walk_the_first_minutes(root, wire, tmp_path, prefix, libdir):
+    blocks = first_minutes()
+    commands = re.findall(r"^scripts/lab exec (.*?)(?: +#.*)?$", blocks[""], re.M)
+    assert len(commands) > 10
+    said = {}
+    for command in commands:  # clients that others wrote are this machine's
+        ours = command.startswith("slipring ")
+        said[command] = client(root, wire, command) if ours else wire.exec("bash", "-ec", command).stdout
+    assert said["slipring get greeting"] == "hello"
+    assert 0 < int(said["redis-cli -h n1 ttl greeting"]) <= 600
+    include, _, code = blocks["c"].partition("\n")
+    (tmp_path / "first.c").write_text(f"{include}\nint main(void) {{{code}}}\n")
+    run("gcc", "-o", root / "tmp/first", tmp_path / "first.c", "-idirafter", root / f"{prefix}/include", root / f"{libdir}/libslipring.so")
+    assert client(root, wire, "slipring del greeting; /tmp/first; slipring get greeting").endswith("hello, world")
+    assert "b'hello, world'" in client(root, wire, f"python3 -c {shlex.quote(blocks['python'])}")
+
+
+def test_lintian_finds_nothing(debs):
+    have("lintian")
+    run("lintian", "--allow-root", "--fail-on", "error,warning", *glob.glob(f"{debs}/*.changes"))
+
+
+def test_debians_flags_reach_every_compiler_and_linker(debs):
+    lines = [line for line in (debs / "build.log").read_text().replace("\\\n", " ").splitlines() if line.startswith("gcc ")]
+    compiled, linked = [line for line in lines if re.search(r"\.c\b", line)], [line for line in lines if " -c " not in line]
+    assert len(compiled) > 500 and linked
+    assert not [line for line in compiled if "-D_FORTIFY_SOURCE=2" not in line or "-fstack-protector-strong" not in line]
+    assert not [line for line in linked if "-Wl,-z,now" not in line]
+
+
+def test_all_that_the_packages_are_built_with_is_in_deps():
+    wanted = re.search(r"^Build-Depends:(.*?)\n\w", pathlib.Path(rack.ROOT, "scripts/debian/control").read_text(), re.M | re.S)[1]
+    names = {part.split()[0] for part in wanted.split(",")} - {"debhelper-compat", "dh-sequence-python3"}
+    assert names and names <= set(run("scripts/deps", "--list", "deb").split())
+
+
+def test_files_are_in_their_usual_places(root):
+    assert root.run(f"dpkg-query -W -f='${{db:Status-Status}} ' {PACKAGES}").split() == ["installed"] * 4
+    for path in (CONFIG, UNIT, "/lib/systemd/system/slipring-nic.service", "/lib/systemd/system/slipring-witness.service",
+                 "/etc/logrotate.d/slipring", "/usr/include/slipring.h", f"{LIBDIR}/libslipring.a", "/usr/share/slipring/witness.yaml",
+                 "/usr/share/man/man1/slipring.1.gz", "/usr/share/man/man3/libslipring.3.gz", "/usr/share/man/man5/slipring.yaml.5.gz",
+                 "/usr/share/man/man8/slipringd.8.gz", "/usr/share/bash-completion/completions/slipring",
+                 "/usr/share/zsh/vendor-completions/_slipring", "/usr/share/doc/slipring/doc/RUNBOOK.md"):
+        assert (root / path).is_file(), path
+    assert run("pkg-config", "--variable=libdir", root / f"{LIBDIR}/pkgconfig/slipring.pc").strip() == LIBDIR
+    root.run("python3 -c 'import importlib.metadata as m, slipring; assert m.version(\"slipring\") == slipring.__version__'")
+
+
+def test_the_service_waits_for_its_configuration(root):
+    assert "systemctl enable --now slipring" in root.said
+    assert not [path for path in root.paths("slipring") if path.startswith("/etc/systemd")]
+    assert "ipv4: not given" in root.run(f"slipringd --check-config --config {CONFIG}", check=False)
+
+
+def test_the_first_minutes_of_the_readme(root, wire, tmp_path):
+    configure(root, wire)
+    with node(root, wire):
+        walk_the_first_minutes(root, wire, tmp_path, "/usr", LIBDIR)
+        assert "configuration: node n1" in root.run("slipring doctor", f"{wire.name}-n1", check=False)
+
+
+@pytest.mark.parametrize("level", ("x86-64-v3", "x86-64-v2"))
+def test_the_cpu_decides_which_build_runs(root, wire, level):
+    if f"{level} (supported" not in run("/usr/bin/ld.so", "--help"):
+        pytest.skip(f"this CPU is not {level}")
+    cpu = OLDER_CPU if level == "x86-64-v2" else {}
+    with node(root, wire, **cpu) as process:
+        assert os.readlink(f"/proc/{process.pid}/exe").endswith(f"/usr/libexec/slipring/{level}/slipringd")
+        assert client(root, wire, "slipring set k v >/dev/null; slipring get k", **cpu) == "v"
+    assert ("glibc-hwcaps/x86-64-v3/libslipring" in root.run(LOADED, **cpu)) == (level == "x86-64-v3")
+
+
+def test_an_emulated_cpu_without_avx_runs_them(root, wire):
+    """The emulator has no AF_XDP, so the daemon only reads its configuration there."""
+    have("qemu-x86_64")
+
+    def emulated(cpu, program, *arguments):
+        return wire.exec("env", f"SLIPRING_PROFILES={root / 'usr/share/slipring/drivers-config'}",
+                         "qemu-x86_64", "-cpu", *cpu.split(), root / program, *arguments, check=False)
+    assert "x86-64-v2/slipringd" in emulated("Nehalem -strace", "usr/sbin/slipringd", "--version").stderr
+    checked = emulated("Nehalem", "usr/libexec/slipring/x86-64-v2/slipringd", "--check-config", "--config", root / CONFIG)
+    assert checked.stdout == "the configuration is valid\n", checked
+    with node(root, wire):
+        assert emulated("Nehalem", "usr/bin/slipring", "set", "k", "old").returncode == 0
+        assert emulated("Nehalem", "usr/bin/slipring", "get", "k").stdout == "old"
+    refused = emulated("core2duo", "usr/sbin/slipringd", "--version")
+    assert refused.returncode == 3 and "older than x86-64-v2" in refused.stderr
+
+
+def test_an_upgrade_keeps_the_configuration_and_the_node(root, wire):
+    mine = (root / CONFIG).read_text()
+    root.run("cd /tmp; dpkg-deb -R deb/slipring_[0-9]*.deb next; sed -i 's/^Version: .*/&+next/' next/DEBIAN/control;"
+             "dpkg-deb -Znone -b next next.deb; rm -r next")
+    with node(root, wire):
+        client(root, wire, "slipring set kept yes")
+        assert "until you restart it" in root.run("apt-get install -y --no-install-recommends /tmp/next.deb")
+        assert client(root, wire, "slipring get kept") == "yes"
+    assert root.run("dpkg-query -W slipring").endswith("+next\n") and (root / CONFIG).read_text() == mine
+
+
+def test_removing_leaves_only_what_purging_removes(root):
+    # What an operator, systemd and a node add in the course of time.
+    root.run(f"""mkdir -p /var/lib/slipring /var/log/slipring /etc/systemd/system/multi-user.target.wants
+        touch /etc/slipring/cluster.key /var/lib/slipring/n1.epoch /var/log/slipring/n1.log
+        ln -s {UNIT} /etc/systemd/system/multi-user.target.wants/""")
+    mine = (root / CONFIG).read_text()
+    root.run(f"apt-get remove -y {PACKAGES}")
+    assert not [path for path in root.paths("slipring") if path.startswith("/usr/")]
+    assert (root / CONFIG).read_text() == mine and (root / "var/lib/slipring/n1.epoch").exists()
+    root.run("apt-get purge -y slipring")
+    assert not [path for path in root.paths("slipring") if not path.startswith(("/tmp/", "/run/"))]
+
+
+def test_what_make_install_leaves_needs_no_checkout(root, wire, tmp_path):
+    """That Debian has never seen the tree. The libraries that the packages depended on are still there."""
+    run("make", "-s", "install", f"DESTDIR={root.folder}")
+    root.run("ldconfig")
+    configure(root, wire)
+    with node(root, wire, "/etc/systemd/system/slipring.service") as process:
+        assert os.readlink(f"/proc/{process.pid}/exe").endswith("/usr/local/sbin/slipringd")
+        walk_the_first_minutes(root, wire, tmp_path, "/usr/local", "/usr/local/lib")
