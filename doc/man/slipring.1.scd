@@ -157,7 +157,7 @@ Wrong keys, values and times are refused before anything is sent.
 
 *completion* *bash*|*zsh*
 	Prints the script by which a shell completes commands, options and files.
-	_make install_ puts both where the shells look; by hand:
+	The Debian package and _make install_ put both where the shells look; by hand:
 	*source <(slipring completion bash)*
 
 *help* [_COMMAND_]

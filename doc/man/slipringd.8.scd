@@ -185,6 +185,10 @@ _/run/slipring/_
 _/var/lib/slipring/_
 	A cluster node's highest epoch, and how far the clock of its versions has come (_state_dir_).
 
+_/usr/libexec/slipring/_
+	In the Debian package: the daemon, built for x86-64-v2 and for x86-64-v3. The command
+	*slipringd* starts the faster one that the CPU can run.
+
 # SEE ALSO
 
 *slipring*(1), *slipring.yaml*(5)
