@@ -127,3 +127,14 @@ def test_a_node_that_is_back_counts_when_it_is_filled(three):
     await_complete(three)
     wait_for(lambda: put(three, "n3", "key", "after", "all")[0] == 200, 5, "a write with three replicas")
     assert ask(three, "n2", "GET", "key", "all")[2] == b"after"
+
+
+def test_a_node_that_is_cut_off_is_not_ready(three):
+    """It refuses every key, so a load balancer must not send it clients."""
+    three("partition", "n1,n2", "n3")
+    wait_for(lambda: b"no majority" in three.http("n3", "GET", "/readyz")[2], 10, "n3 says why")
+    assert three.http("n3", "GET", "/readyz")[0] == 503
+    wait_for(lambda: three.status("n1")["dead_nodes"] == ["n3"], 10, "n1 misses n3")
+    assert [three.http(node, "GET", "/readyz")[0] for node in ("n1", "n2")] == [200, 200]
+    three("heal")
+    await_complete(three)

@@ -7,12 +7,35 @@
 #include "slipringd/api/copies.h"
 #include "slipringd/api/json.h"
 
+/* It has no lease and hears half of the members at most, so it refuses every key. A lease that is only late makes no node unready. */
+static bool
+is_cut_off(const struct api_view *view)
+{
+	uint32_t heard = 0, silent = 0;
+
+	if (!view->now.cluster.copied || api_copies_is_leased(view))
+		return false;
+	for (uint16_t position = 0; position < view->snapshot.topology.count; position++) {
+		const struct cluster_member_view *member = api_view_member(view, position);
+
+		if (!member || member->state == PEER_LEFT)
+			continue;
+		if (member->state == PEER_SUSPECTED || member->state == PEER_DEAD)
+			silent++;
+		else
+			heard++;
+	}
+	return heard <= silent;
+}
+
 const char *
 api_cluster_unready(const struct api_view *view)
 {
 	switch (view->now.phase) {
 	case CORE_MEMBER:
-		return view->placed ? NULL : "warming: no partition table yet";
+		if (!view->placed)
+			return "warming: no partition table yet";
+		return is_cut_off(view) ? "no majority: this node does not hear most of the cluster" : NULL;
 	case CORE_JOINING:
 		return "joining: the cluster has not taken this node in yet";
 	case CORE_DRAINING:
