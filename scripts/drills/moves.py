@@ -1,5 +1,6 @@
 """Nodes join, are drained, stop for good and are replaced under load, and no key is lost: with three copies, and with a single one."""
 import subprocess
+import threading
 import time
 from collections.abc import Callable
 
@@ -55,20 +56,73 @@ def replace(d: Drill) -> None:
     moved(d, d.nodes)
 
 
+def is_moving(d: Drill) -> None:
+    d.within("slots are on their way", d.until(lambda: d.lab.status("n1")["copies"]["slots_moving"] > 0, SOON), SOON)
+
+
+def overlap(d: Drill) -> None:
+    """Faults come while slots are on their way. n1 fills nobody until the fault has begun, so that this is certain."""
+    d.lab.post("n1", "/cluster/pause")
+    d.lab("add", "n6", "--no-wait")
+    d.lab.post("n4", "/cluster/drain")
+    is_moving(d)
+    d.lab("kill", "n5", "-9")
+    d.lab.post("n1", "/cluster/resume")
+    time.sleep(2)
+    d.lab("start", "n5")
+    d.lab.post("n4", "/cluster/undrain")
+    moved(d, d.nodes + ["n6"])
+
+    d.lab.post("n1", "/cluster/pause")
+    d.lab.post("n6", "/cluster/drain")
+    is_moving(d)
+    d.lab("partition", "n3", "n1,n2,n4,n5,n6")
+    d.lab.post("n1", "/cluster/resume")
+    time.sleep(2)
+    d.lab("heal")
+    leave(d, "n6")
+    moved(d, d.nodes)
+
+    for copies in (4, 3):  # the third of five nodes makes the majority
+        for node in ("n3", "n4", "n5"):
+            d.lab("kill", node)
+            d.lab("start", node, "--set", f"cluster.replication_factor={copies}")
+            if node == "n5":
+                d.lab("partition", "n3", "n4")
+                time.sleep(2)
+                d.lab("heal")
+            moved(d, d.nodes)
+        d.check(f"the replication factor is {copies}", d.lab.status("n1")["replication_factor"] == copies)
+
+
+def write_flood(d: Drill, node: str, ending: threading.Event) -> None:
+    """redis-benchmark ends when a write is refused, and is started again then."""
+    while not ending.wait(0.05):
+        writer = subprocess.Popen([LAB, "exec", *FLOOD, d.lab.address(node)], env=d.lab.env, stdout=subprocess.DEVNULL,
+                                  stderr=subprocess.DEVNULL)
+        while writer.poll() is None and not ending.wait(0.05):
+            pass
+        writer.terminate()
+        writer.wait()
+
+
 def flood(d: Drill) -> None:
     """All that clients write has to go over links that carry less, and the fill has to go the same way."""
     d.lab("delay", "n3", "10")
-    writers = [subprocess.Popen([LAB, "exec", *FLOOD, d.lab.address(node)], env=d.lab.env, stdout=subprocess.DEVNULL)
-               for node in ("n1", "n2")]
+    ending = threading.Event()
+    writers = [threading.Thread(target=write_flood, args=(d, node, ending)) for node in ("n1", "n2")]
+    for writer in writers:
+        writer.start()
     try:
         time.sleep(2)
-        d.lab("add", "n6")
+        before = d.lab.counters("n1")["tcp_segments_in"]
+        d.lab("add", "n6", "--no-wait")
         moved(d, d.nodes + ["n6"])
-        d.tell("writers that ended, as redis-benchmark does when a write is refused", sum(writer.poll() is not None for writer in writers))
+        d.tell("segments that clients sent to n1 meanwhile", d.lab.counters("n1")["tcp_segments_in"] - before)
     finally:
+        ending.set()
         for writer in writers:
-            writer.terminate()
-            writer.wait()
+            writer.join()
         d.lab("heal")
     leave(d, "n6")
     moved(d, d.nodes)
@@ -94,5 +148,5 @@ def register(name: str, what: str, function: Callable[[Drill], None], kinds: tup
 register("join", "a sixth node joins and stops for good", join)
 register("drain", "a node is drained, and takes keys again", drain)
 register("replace", "a node is replaced by another one", replace)
-# With three copies a node behind a slow link falls out of sync then, writes are refused, and redis-benchmark ends.
-register("flood", "a node joins while clients write as much as links carry", flood, kinds=(1,))
+register("overlap", "a node dies and one is cut off while others join, are drained and change the number of copies", overlap, kinds=(3,))
+register("flood", "a node joins while clients write as much as links carry", flood)
