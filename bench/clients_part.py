@@ -26,7 +26,7 @@ COUNTS = (1, 10, 100, 1000)  # clients, each with one request in flight
 MIXES = (95, 50)             # of 100 requests so many read
 TURNS = 3
 LEVELS = ("one", "quorum", "all")
-AWAY = (1, 10, 60)           # seconds
+AWAY = [int(seconds) for seconds in os.environ.get("BENCH_AWAY_SECONDS", "1 10 60").split()]
 RATE = 2000                  # requests a second meanwhile, half of them writes
 AWAY_PATIENCE = 60
 

@@ -6,6 +6,8 @@ import subprocess
 
 import pytest
 
+from clients import have
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 HUGE = "/proc/sys/vm/nr_hugepages"
 
@@ -76,6 +78,25 @@ def test_forwarded_gets_beside_direct_ones(programs):
     table = rows(bench("forward"))
     for client in ("a CPU each, sleeps, 1", "3 on 2 CPUs, spins, 16", "3 on 2 CPUs, redis-benchmark, 128"):
         assert all(float(cell) > 0 for cell in table[client])
+
+
+def test_clients_of_a_cluster_beside_redis(programs, monkeypatch):
+    """What `make bench-cluster` runs."""
+    monkeypatch.setenv("BENCH_AWAY_SECONDS", "1")
+    lines = [re.split(r"\s{2,}", line.strip()) for line in bench("clients").splitlines()]
+    loads = [cells for cells in lines if cells[0].isdigit()]
+    assert len(loads) == 2 * 4 * 3 and {cells[0] for cells in loads} == {"1", "10", "100", "1000"}  # mixes, counts, servers
+    assert all(cells[-1] == "0" for cells in loads), "wrong values"
+    assert {"one", "quorum", "all", "1 s"} <= {cells[0] for cells in lines}
+
+
+def test_a_flame_graph_shows_the_workers_code(programs, tmp_path):
+    """What `make profile` runs, with the programs that are built already."""
+    have("perf")
+    done = subprocess.run([f"{ROOT}/scripts/profile", "-s", "1", "-o", tmp_path / "profile.svg"], text=True, capture_output=True, timeout=120,
+                          env={**os.environ, "SLIPRING_BUILD": f"{ROOT}/build/release"})
+    assert done.returncode == 0, done.stderr
+    assert re.search(r"<title>(worker|serve|net)_[\w.]+: \d+ samples", (tmp_path / "profile.svg").read_text())
 
 
 def test_round_trips_over_the_lab(programs):
