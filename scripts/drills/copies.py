@@ -30,12 +30,16 @@ class Clients:
     def __init__(self, d: Drill, nodes: Sequence[str] = ASKED, kept: bool = True, copies: int = COPIES) -> None:
         self.d, self.copies, self.ending, seed = d, copies, threading.Event(), int.from_bytes(os.urandom(3), "little")
         d.tell("seed", seed)
+        self.evicted = self.evictions()
         self.all = [kind(d.lab, seed * 10 + i, seed, self.ending, nodes[i % len(nodes)]) for i, kind in enumerate(KINDS * 2)]
         if kept:
             self.keep()
         for client in self.all:
             client.start()
         time.sleep(1)
+
+    def evictions(self) -> int:
+        return int(sum(self.d.lab.counters(node)["evictions"] for node in self.d.nodes))
 
     def keep(self) -> None:
         for client in self.all:
@@ -54,6 +58,9 @@ class Clients:
             self.d.check(f"{who}: nothing was answered wrongly in {new} operations, and it went on to the end",
                          client.wrong is None and new > old, client.wrong or f"{client.unknown} outcomes unknown, {client.refused} refused")
         together(self.d)
+        evicted = self.evictions() - self.evicted
+        if evicted > 0:
+            self.d.tell("memory was full, which may explain missing keys; items evicted", evicted)
         may_be = {key: values for client in self.all for key, values in client.may_be.items()}
         self.compare(may_be)
 

@@ -9,6 +9,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import cluster  # noqa: E402
 from cluster import WHOLE  # noqa: E402
+from rack import wait_for  # noqa: E402
 
 NODES = 5
 DELAY = 3  # cluster.dead_delay of the drills' lab, in seconds: slots of the dead move sooner than by default
@@ -92,6 +93,8 @@ def recover(lab, count, witness):
         else:
             lab("start", node)
     lab.await_settled(60, alive=[f"n{i + 1}" for i in range(count)])
+    # The keys of several drills would fill the nodes, and evicted keys look like lost ones.
+    wait_for(lambda: lab.http("n1", "POST", "/v1/cache/clear")[0] == 200, 60, "an empty cache")
 
 
 def run(names):

@@ -9,7 +9,7 @@ from kit import Drill, drill
 from rack import LAB
 
 SOON = 60     # seconds until keys have moved
-FLOOD = ("redis-benchmark", "-t", "set", "-r", "20000", "-n", "100000000", "-d", "4000", "-c", "200", "-q", "-h")
+FLOOD = ("redis-benchmark", "-t", "set", "-r", "5000", "-n", "100000000", "-d", "4000", "-c", "200", "-q", "-h")
 
 
 def moved(d: Drill, nodes: list[str]) -> bool:
