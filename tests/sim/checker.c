@@ -70,6 +70,8 @@ removal_check(struct sim *sim, uint16_t proposer, uint16_t node, uint64_t epoch)
 
 	if (n->leave_boot && sim_pair(sim, proposer, node)->seen.boot == n->leave_boot)
 		return; /* this life of it was told to leave */
+	if (n->undrained_ns && sim_pair(sim, proposer, node)->seen.state == PEER_LEAVING)
+		return; /* it was drained, and the proposer has not heard yet that this was taken back */
 	if (!n->config.dead_node_removal_enabled)
 		sim_fail(sim, "n%u wants n%u removed by epoch %" PRIu64 ", though nodes only watch", proposer + 1u, node + 1u, epoch);
 	if (!since || sim->now_ns < since + delay)
@@ -134,8 +136,8 @@ proposal_check(struct sim *sim, uint16_t node)
 	drawn = authority->config.sync ? proposal_like(sim, base->epoch, proposal->ring.digest) : NULL;
 	sim->proposals[sim->proposal_count++] = (struct sim_proposal){ proposal->digest,
 		base->epoch < proposal->ring.epoch ? base->epoch : 0, proposal->ring.digest, node, gone_nodes(sim, node) };
-	if (drawn) { /* it only learnt that marks are outdated */
-		sim->proposals[sim->proposal_count - 1].gone = drawn->gone;
+	if (drawn) { /* it only learnt that marks are outdated; or it is another proposer, who may have missed somebody for longer */
+		sim->proposals[sim->proposal_count - 1].gone |= drawn->gone;
 		return;
 	}
 	for (uint16_t i = 0; base->epoch < proposal->ring.epoch && i < base->count; i++) {
