@@ -38,7 +38,7 @@ $(BUILD)/slipring.pc: lib/client/slipring.pc.in $(BUILD)/prefix
 $(BUILD)/examples/%: doc/examples/%.c $(CLIENT_SO) lib/client/slipring.h
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) -std=c11 -O2 $(WARN) $(SAN) -Ilib/client -o $@ $< -L$(BUILD) -lslipring -Wl,-rpath,'$$ORIGIN/..'
+	$(Q)$(CC) -std=c11 -O2 $(WARN) $(SAN) $(EXTRA_CFLAGS) $(EXTRA_LDFLAGS) -Ilib/client -o $@ $< -L$(BUILD) -lslipring -Wl,-rpath,'$$ORIGIN/..'
 
 $(BUILD)/tests/tools/%: $(BUILD)/obj/tests/tools/%.o $(LIBCLIENT) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
