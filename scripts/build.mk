@@ -65,6 +65,13 @@ $(LIBPLAIN) $(BUILD)/slipringd: $(BUILD)/gen/page_files.o
 # What compares and wipes secrets is compiled by itself: nothing is to be known of its callers.
 CFLAGS_lib_seal = $(if $(LTO),-fno-lto)
 
+# Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
+# in every release build, so that the tests meet the same.
+FORTIFIED := lib/machine lib/control app/slipring app/slipringd $(addprefix app/slipringd/,api config witness)
+ifeq ($(FLAVOUR)$(findstring _FORTIFY_SOURCE,$(EXTRA_CFLAGS)),release)
+$(call obj,$(wildcard $(FORTIFIED:%=%/*.c))): CFLAGS += -D_FORTIFY_SOURCE=2
+endif
+
 # Folders that see DPDK's headers.
 CFLAGS_lib_io = $(DPDK_CFLAGS)
 CFLAGS_lib_store = $(DPDK_CFLAGS)

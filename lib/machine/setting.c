@@ -14,7 +14,7 @@
 
 static const char unsafe_mode[] = "/sys/module/vfio/parameters/enable_unsafe_noiommu_mode";
 
-/* Name in files; the command for it, where 1 is the interface or card, 2 the value. */
+/* Name in files; the command for it, where 1 is the interface or card, 2 the value. A format may not skip 1, so "%1$.0s" prints nothing of it. */
 static const struct {
 	const char *name, *command;
 	bool optional;
@@ -26,9 +26,9 @@ static const struct {
 	[SETTING_LRO] = { "lro", "ethtool -K %s lro %s", true },
 	[SETTING_VLAN] = { "rxvlan", "ethtool -K %s rxvlan %s", true },
 	[SETTING_IPV6] = { "ipv6", "sysctl -w net.ipv6.conf.%s.disable_ipv6=%s", true },
-	[SETTING_NOIOMMU] = { "noiommu", "modprobe vfio; echo %2$s >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", false },
+	[SETTING_NOIOMMU] = { "noiommu", "modprobe vfio; echo %1$.0s%2$s >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", false },
 	[SETTING_DRIVER] = { "driver", "dpdk-devbind.py -b %2$s %1$s", false },
-	[SETTING_PAGES] = { "pages", "sysctl -w vm.nr_hugepages=%2$s", true },
+	[SETTING_PAGES] = { "pages", "sysctl -w vm.nr_hugepages=%1$.0s%2$s", true },
 };
 
 const char *

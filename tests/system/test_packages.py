@@ -146,6 +146,14 @@ def test_the_first_minutes_of_the_readme(root, wire, tmp_path):
         assert "configuration: node n1" in root.run("slipring doctor", f"{wire.name}-n1", check=False)
 
 
+def test_the_node_answers_as_memcached_and_redis(root, wire):
+    """Debian's flags add checks to the data path that no other build has."""
+    with node(root, wire):
+        done = wire.exec("/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/differential",
+                         f"--target={wire.address()}", "--conversations=10", cwd=rack.ROOT, timeout=300, check=False)
+    assert done.returncode == 0, done.stdout[-8000:]
+
+
 @pytest.mark.parametrize("level", ("x86-64-v3", "x86-64-v2"))
 def test_the_cpu_decides_which_build_runs(root, wire, level):
     if f"{level} (supported" not in run("/usr/bin/ld.so", "--help"):
