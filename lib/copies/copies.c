@@ -325,7 +325,7 @@ replicas_judge(struct copies *copies, uint16_t self)
 
 /* What was between us under the former table. */
 static void
-peers_begin(struct copies *copies, struct now now)
+peers_begin(struct copies *copies, struct now now, bool follows)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++)
 		copies->half |= copies->peers[i].id != 0 && copies->peers[i].half;
@@ -344,7 +344,7 @@ peers_begin(struct copies *copies, struct now now)
 			copies_orphans_add(copies, &peer->in[s].unsure, ring_find_id(&copies->ring->topology, peer->id));
 		}
 		copies_compare_forget(copies, peer);
-		copies_fill_begin(peer);
+		copies_fill_begin(peer, follows);
 		for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 			copies_stream_restart(copies, now, peer, w);
 			peer->out[w].waits = peer->out[w].behind = false;
@@ -394,7 +394,7 @@ copies_ring(struct copies *copies, struct now now, const struct copies_table *ta
 	peers_sweep(copies);
 	replicas_judge(copies, self);
 	copies_scant_note(copies);
-	peers_begin(copies, now);
+	peers_begin(copies, now, table->follows);
 	copies_missed_ring(copies, former, table->follows);
 	copies->cleared = !slot_set_any(&copies->vacated);
 	copies->clears_due = copies->copied;

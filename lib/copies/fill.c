@@ -8,9 +8,10 @@
 /* --- the leader ------------------------------------------------------------------------------- */
 
 void
-copies_fill_begin(struct copies_peer *peer)
+copies_fill_begin(struct copies_peer *peer, bool follows)
 {
-	if (peer->fill >= COPIES_FILL_READING && !peer->silent && peer->lacks && slot_set_covers(&peer->filling, &peer->missing)) {
+	/* A table that this node has missed may have taken slots from the owner, which has then removed what it had got. */
+	if (follows && peer->fill >= COPIES_FILL_READING && !peer->silent && peer->lacks && slot_set_covers(&peer->filling, &peer->missing)) {
 		/* The same leader, and no other slots: what is there already counts. */
 		slot_set_add_all(&peer->wanted, &peer->missing);
 		peer->filling = peer->missing;

@@ -165,7 +165,7 @@ void copies_flushes_compose(const struct copies *copies, struct writer *out);
 /* fill.c */
 
 /* Leader: which owners are to be filled, by the table in force. */
-void copies_fill_begin(struct copies_peer *peer);
+void copies_fill_begin(struct copies_peer *peer, bool follows);
 void copies_fill_tick(struct copies *copies, struct now now, struct copies_peer *peer);
 void copies_fill_break(struct copies *copies, struct now now, struct copies_peer *peer);
 void copies_fill_answered(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
