@@ -252,14 +252,31 @@ read_inline(struct view bytes, struct resp_piece *words, struct resp_args *args,
 
 /* --- multibulk commands ------------------------------------------------------------- */
 
-/* The number behind the byte at `*at`, up to CR and one byte more. */
-static enum resp_found
+/* Most lengths are from 1 to 99. Returns how many bytes such a one takes with the * or $ before it and the line end; 0: it is another, or not all there. */
+static inline uint32_t
+read_short_length(const uint8_t *line, uint32_t left, int64_t *number)
+{
+	if (left < 5 || line[1] < '1' || line[1] > '9')
+		return 0;
+	*number = line[1] - '0';
+	if (line[2] == '\r')
+		return 4;
+	*number = *number * 10 + line[2] - '0';
+	return line[2] >= '0' && line[2] <= '9' && line[3] == '\r' ? 5 : 0;
+}
+
+/* The number behind the byte at `*at`, which is no CR, up to CR and one byte more. */
+static inline enum resp_found
 read_length(struct view bytes, uint32_t *at, int64_t *number, uint8_t too_big, uint8_t bad, struct resp_hole *hole)
 {
-	uint32_t left = bytes.len - *at;
-	const uint8_t *start = bytes.data + *at, *end = left > 0 ? memchr(start, '\r', left) : NULL;
+	const uint8_t *start = bytes.data + *at, *end;
+	uint32_t left = bytes.len - *at, taken = read_short_length(start, left, number);
 
 	hole->wanted = bytes.len + 1;
+	*at += taken;
+	if (taken > 0)
+		return RESP_WHOLE;
+	end = left > 0 ? memchr(start, '\r', left) : NULL;
 	if (!end) {
 		hole->error = too_big;
 		return left > RESP_LINE_MAX ? RESP_BROKEN : RESP_CUT;
