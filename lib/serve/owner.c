@@ -8,7 +8,7 @@
 #include "serve/read.h"
 #include "serve/write.h"
 
-static ON_WORKER void
+static ON_WORKER void __attribute__((noinline))
 begin(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
 {
@@ -61,7 +61,7 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 }
 
 /* CHUNK, COMMIT and ABORT. */
-static ON_WORKER void
+static ON_WORKER void __attribute__((noinline))
 go_on(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
 {
@@ -162,7 +162,7 @@ replay_guard(const struct request *guard, const struct once_result *result, stru
 }
 
 /* The answer again; a GAT's value as it is now. */
-static ON_WORKER void
+static ON_WORKER void __attribute__((noinline))
 replay(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
     const struct once_result *result, struct response *response)
 {

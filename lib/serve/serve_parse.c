@@ -166,6 +166,30 @@ somebody_caches(const struct serve *serve)
 	return serve->caches || shard_is_watched(serve->shard) || (serve->config.ring && track_is_called(&serve->tracks));
 }
 
+static ON_WORKER void
+parse_datagrams(struct serve *serve, struct burst *burst)
+{
+	struct datagram *datagram = burst->datagrams, *end = datagram + burst->datagram_count;
+	struct frame *frame = burst->frames;
+
+	for (; datagram < end; datagram++) {
+		frame->datagram = datagram;
+		frame->first = burst->request_count;
+		frame->service = datagram->service;
+		frame->travels = frame->uncommitted = false;
+		frame->turn = NULL;
+		if (!parse(serve, burst, frame))
+			continue;
+		frame->proven = true;
+		frame->stamp = 0;
+		if (__builtin_expect(datagram->mail != NULL, 0))
+			timing_take_over(frame, datagram->mail);
+		burst->request_count += frame->count;
+		frame++;
+	}
+	burst->frame_count = (uint32_t)(frame - burst->frames);
+}
+
 void
 serve_parse(struct serve *serve, struct burst *burst)
 {
@@ -173,26 +197,10 @@ serve_parse(struct serve *serve, struct burst *burst)
 		serve_see_table(serve, &burst->now);
 	if (__builtin_expect(somebody_caches(serve), 0))
 		track_round(serve, burst);
-	burst->frame_count = burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
+	burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
 	serve->room_kept = 0;
 	admit_turn(&serve->admit, &burst->now);
-	for (uint32_t i = 0; i < burst->datagram_count; i++) {
-		struct frame *frame = &burst->frames[burst->frame_count];
-
-		frame->datagram = &burst->datagrams[i];
-		frame->first = burst->request_count;
-		frame->service = burst->datagrams[i].service;
-		frame->travels = frame->uncommitted = false;
-		frame->turn = NULL;
-		if (!parse(serve, burst, frame))
-			continue;
-		frame->proven = true;
-		frame->stamp = 0;
-		if (__builtin_expect(burst->datagrams[i].mail != NULL, 0))
-			timing_take_over(frame, burst->datagrams[i].mail);
-		burst->request_count += frame->count;
-		burst->frame_count++;
-	}
+	parse_datagrams(serve, burst);
 	if (timing_is_due(&serve->timing, burst->now.mono_ns, burst->request_count))
 		timing_stamp_burst(&serve->timing, burst);
 	if (burst->turn_count > 0)

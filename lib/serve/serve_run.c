@@ -29,6 +29,8 @@ struct run {
 	uint32_t from;        /* its requests before this one have been answered by another worker */
 	uint64_t written;     /* digests written in this batch, one bit each of 64 */
 	bool tight;           /* the burst's datagrams may want more than is free */
+	bool watched;         /* somebody is told which keys change, and by whom */
+	bool rare;            /* tight, watched or copied: every frame needs begin_rare_frame() */
 	uint64_t careful;     /* 1: all reads take read_again(), as writes of this worker's shard are not committed yet, or reads are noted */
 	bool waits;           /* this frame's writes find no room yet: they are mailed to this worker itself */
 	uint32_t barred;      /* requests before this one are not run: their guard has failed, */
@@ -362,25 +364,34 @@ wait_for_room(struct run *run, struct mail *mail)
 }
 
 static ON_WORKER void
+begin_rare_frame(struct run *run, struct mail *mail)
+{
+	if (run->serve->copied)
+		shard_group(run->serve->shard, true); /* a transaction is one frame */
+	if (run->watched)
+		track_author(run->serve, run->frame);
+	if (mail)
+		run->from += mail->first_op;
+	if (mail || run->tight)
+		wait_for_room(run, mail);
+}
+
+static ON_WORKER void
 next_frame(struct run *run, uint32_t place)
 {
-	struct mail *mail;
+	struct frame *frame = run->next;
 
-	do
-		run->frame = run->next++;
-	while (place >= run->frame->first + run->frame->count);
-	mail = run->frame->datagram->mail;
-	run->frame_end = run->frame->first + run->frame->count;
-	run->from = run->frame->first + (mail ? mail->first_op : 0);
+	while (place >= frame->first + frame->count)
+		frame++;
+	run->frame = frame;
+	run->next = frame + 1;
+	run->from = frame->first;
+	run->frame_end = frame->first + frame->count;
 	run->mailed = 0;
 	run->over.workers = 0;
 	run->waits = false;
-	if (__builtin_expect(run->serve->copied, 0))
-		shard_group(run->serve->shard, true); /* a transaction is one frame */
-	if (__builtin_expect(shard_is_watched(run->serve->shard), 0))
-		track_author(run->serve, run->frame);
-	if (__builtin_expect(mail || run->tight, 0))
-		wait_for_room(run, mail);
+	if (__builtin_expect(frame->datagram->mail || run->rare, 0))
+		begin_rare_frame(run, frame->datagram->mail);
 }
 
 static ON_WORKER void
@@ -435,12 +446,14 @@ run_all(struct serve *serve, struct burst *burst)
 {
 	struct run run = { .serve = serve, .burst = burst, .now = &burst->now, .next = burst->frames, .tight = room_is_tight(serve), .over.burst = burst };
 
+	run.watched = shard_is_watched(serve->shard);
+	run.rare = run.tight || run.watched || serve->copied;
 	for (uint32_t first = 0; first < burst->request_count; first += LOOKUP_BATCH_MAX) {
 		uint32_t left = burst->request_count - first;
 
 		run_batch(&run, first, left < LOOKUP_BATCH_MAX ? left : LOOKUP_BATCH_MAX);
 	}
-	if (__builtin_expect(shard_is_watched(serve->shard), 0))
+	if (__builtin_expect(run.watched, 0))
 		track_author(serve, NULL);
 	if (__builtin_expect(serve->copied, 0))
 		shard_group(serve->shard, false);
