@@ -46,9 +46,8 @@ heavy_write_at(struct sim *sim, uint16_t node, const char *more)
 /* --- long transactions -------------------------------------------------------------------------- */
 
 void
-heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round)
+heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round, uint16_t count, uint32_t len)
 {
-	uint32_t len = round % 2 ? 230000 : 30000; /* longer than any message; longer than a usual one */
 	char text[512], change[64];
 
 	*pair = (struct heavy_pair){ .epoch = stack_ring(sim)->epoch, .compared = pair->compared };
@@ -58,7 +57,7 @@ heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round)
 	snprintf(change, sizeof change, "SETRANGE {heavy-%u} %u x\r\n", round, len);
 	snprintf(text, sizeof text, "MULTI\r\nINCR %s\r\n%s%s%s%s%sDEL {heavy-%u}\r\nINCR %s\r\nEXEC\r\n", pair->first, change, change, change, change, change,
 	    round, pair->second);
-	for (uint16_t port = 1; port <= 3; port++)
+	for (uint16_t port = 1; port <= count; port++)
 		if (stack_connect(sim, pair->leader, SERVICE_RESP, port, &pair->socket))
 			send_text(sim, &pair->socket, text);
 }

@@ -22,8 +22,8 @@ struct heavy_pair {
 	uint32_t compared;
 };
 
-/* Sends three of them to the slot's leader, with keys of their own for each `round`. */
-void heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round);
+/* Sends `count` of them, nine at most, to the slot's leader, with keys of their own for each `round`. The large value has `len` bytes. */
+void heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round, uint16_t count, uint32_t len);
 /* Lets time pass. Both numbers must be equal at every owner in sync, and may not fall while the table is the same. */
 void heavy_pair_watch(struct sim *sim, struct heavy_pair *pair, uint64_t ms);
 

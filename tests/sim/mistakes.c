@@ -326,9 +326,39 @@ torn_transaction(void)
 	run_ms(3000);
 	for (uint32_t round = 0; round < 12 && !sim.failure[0]; round++) {
 		sim.network.delay_min_ns = sim.network.delay_max_ns = (round % 4 < 2 ? 1 : 12) * NS_PER_MS;
-		heavy_pair_send(&sim, &pair, round);
+		heavy_pair_send(&sim, &pair, round, 3, round % 2 ? 230000 : 30000); /* longer than any message; longer than a usual one */
 		heavy_pair_watch(&sim, &pair, 1 + prng_below(&sim.prng, round % 4 < 2 ? 60 : 600));
 		crash(pair.leader);
+		heavy_pair_watch(&sim, &pair, 1000);
+		restart(pair.leader);
+		run_ms(3000);
+	}
+	if (pair.compared == 0)
+		sim_fail(&sim, "no transaction reached a replica");
+}
+
+/*
+ * A leader does not hear that its changes have arrived, sends them again over a slow cable, and dies halfway. Replicas remember the outcomes of all these writes, so
+ * they may not go back to the values of the first ones.
+ */
+static void
+repeated_changes(void)
+{
+	struct heavy_pair pair = { .compared = 0 };
+
+	stack_quiet(&sim);
+	run_ms(3000);
+	for (uint32_t round = 0; round < 4 && !sim.failure[0]; round++) {
+		heavy_pair_send(&sim, &pair, round, 9, 600);
+		sim.network.bytes_per_s = 4000000;
+		for (uint16_t from = 0; from < NODES; from++)
+			cut(from, pair.leader, from != pair.leader);
+		heavy_pair_watch(&sim, &pair, 60 + prng_below(&sim.prng, 40));
+		for (uint16_t from = 0; from < NODES; from++)
+			cut(from, pair.leader, false);
+		heavy_pair_watch(&sim, &pair, 1 + prng_below(&sim.prng, 40));
+		crash(pair.leader);
+		sim.network.bytes_per_s = 0;
 		heavy_pair_watch(&sim, &pair, 1000);
 		restart(pair.leader);
 		run_ms(3000);
@@ -460,7 +490,7 @@ mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 		{ "filled under load", filled_under_load, false }, { "late news", late_news, false }, { "late leaver", late_leaver, false },
 		{ "broken fill", broken_fill, false }, { "emptied slots", emptied_slots, false },
 		{ "damaged replica", damaged_replica, false }, { "lone write", lone_write, false },
-		{ "single copies", single_copies, true }, { "torn transaction", torn_transaction, false },
+		{ "single copies", single_copies, true }, { "torn transaction", torn_transaction, false }, { "repeated changes", repeated_changes, false },
 		{ "flooded", flooded, false }, { "flooded single copies", flooded, true }, { "flushed before", flushed_before, false },
 	};
 	const char *only = getenv("SCENARIO"); /* a name from the list */
