@@ -109,43 +109,6 @@ test_sha1(void **state)
 	expect_sha1(text, "c1c8bbdc22796e28c0e15163d20899b65621d65a");
 }
 
-static void
-test_numbers(void **state)
-{
-	static const char *const good[] = { "0", "1", "-1", "9223372036854775807", "-9223372036854775808" };
-	static const char *const bad[] = { "", "-", "-0", "00", "01", "+1", " 1", "1 ", "9223372036854775808",
-		"-9223372036854775809", "99999999999999999999", "1.0", "0x1" };
-	int64_t number;
-
-	(void)state;
-	for (uint32_t i = 0; i < sizeof good / sizeof good[0]; i++) {
-		char text[24];
-
-		assert_true(resp_number(view_text(good[i]), &number));
-		snprintf(text, sizeof text, "%lld", (long long)number);
-		assert_string_equal(text, good[i]);
-	}
-	for (uint32_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
-		assert_false(resp_number(view_text(bad[i]), &number));
-}
-
-/* A pattern of many stars takes time in proportion to the lengths' product, and not exponential. */
-static void
-test_glob_of_many_stars(void **state)
-{
-	char pattern[201], text[2001];
-
-	(void)state;
-	for (uint32_t i = 0; i < 200; i++)
-		pattern[i] = i % 2 ? 'a' : '*';
-	pattern[200] = 0;
-	memset(text, 'a', 2000);
-	text[2000] = 0;
-	assert_true(resp_glob(view_text(pattern), view_text(text), false));
-	text[1999] = 'b';
-	assert_false(resp_glob(view_text(pattern), view_text(text), false));
-}
-
 /* --- a connection ------------------------------------------------------------------- */
 
 static void
@@ -870,7 +833,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_commands_ascend), cmocka_unit_test(test_every_command_is_found), cmocka_unit_test(test_sha1),
-		ONE(test_dates_follow_the_wall_clock_and_lifetimes_do_not), cmocka_unit_test(test_numbers), cmocka_unit_test(test_glob_of_many_stars), ONE(test_every_portion_gives_the_same),
+		ONE(test_dates_follow_the_wall_clock_and_lifetimes_do_not), ONE(test_every_portion_gives_the_same),
 		ONE(test_many_arguments_a_byte_at_a_time), ONE(test_blocks_come_back_in_the_middle_of_anything),
 		ONE(test_a_transaction_of_many_blocks),
 		ONE(test_without_blocks_commands_are_refused), ONE(test_names_and_info), ONE(test_info_tells_of_connections_there_was_no_room_for), ONE(test_connections_are_apart),

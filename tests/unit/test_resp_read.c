@@ -1,0 +1,82 @@
+/* RESP's numbers, lengths and patterns, read without a node. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "proto/resp/resp.h"
+
+static void
+test_numbers(void **state)
+{
+	static const char *const good[] = { "0", "1", "-1", "9223372036854775807", "-9223372036854775808" };
+	static const char *const bad[] = { "", "-", "-0", "00", "01", "+1", " 1", "1 ", "9223372036854775808",
+		"-9223372036854775809", "99999999999999999999", "1.0", "0x1" };
+	int64_t number;
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof good / sizeof good[0]; i++) {
+		char text[24];
+
+		assert_true(resp_number(view_text(good[i]), &number));
+		snprintf(text, sizeof text, "%lld", (long long)number);
+		assert_string_equal(text, good[i]);
+	}
+	for (uint32_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
+		assert_false(resp_number(view_text(bad[i]), &number));
+}
+
+/* Short lengths are read another way than long ones. Each is taken just when all of it has come, and wrong ones are refused. */
+static void
+test_lengths(void **state)
+{
+	static const char *const wrong[] = { "01", "1x", "x1", "1:", "1/", "-1", "12x", "" };
+	static char text[256];
+	static struct resp_args args;
+	struct resp_hole hole;
+
+	(void)state;
+	for (int len = 0; len <= 120; len++) {
+		uint32_t whole = (uint32_t)snprintf(text, sizeof text, "*1\r\n$%d\r\n%*s\r\n", len, len, "");
+
+		for (uint32_t cut = 0; cut < whole; cut++)
+			assert_int_equal(resp_read(view_of(text, cut), true, NULL, &args, &hole), RESP_CUT);
+		assert_int_equal(resp_read(view_of(text, whole), true, NULL, &args, &hole), RESP_WHOLE);
+		assert_int_equal(args.at[0].len, len);
+		assert_int_equal(args.text.len, whole);
+	}
+	for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+		snprintf(text, sizeof text, "*1\r\n$%s\r\n%100s", wrong[i], "");
+		assert_int_equal(resp_read(view_text(text), true, NULL, &args, &hole), RESP_BROKEN);
+	}
+}
+
+/* A pattern of many stars takes time in proportion to the lengths' product, and not exponential. */
+static void
+test_glob_of_many_stars(void **state)
+{
+	char pattern[201], text[2001];
+
+	(void)state;
+	for (uint32_t i = 0; i < 200; i++)
+		pattern[i] = i % 2 ? 'a' : '*';
+	pattern[200] = 0;
+	memset(text, 'a', 2000);
+	text[2000] = 0;
+	assert_true(resp_glob(view_text(pattern), view_text(text), false));
+	text[1999] = 'b';
+	assert_false(resp_glob(view_text(pattern), view_text(text), false));
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_numbers),
+		cmocka_unit_test(test_lengths),
+		cmocka_unit_test(test_glob_of_many_stars),
+	};
+
+	return cmocka_run_group_tests_name("resp_read", tests, NULL, NULL);
+}
