@@ -48,13 +48,14 @@ stop(void **state)
 	return 0;
 }
 
-/* The next table: all owners are in sync, but for one member, or all (0). */
+/* A table in which all owners are in sync, but for one member, or all (0). This node has missed so many before it. */
 static void
-table(uint64_t lacking, bool vacant)
+table_after(uint32_t missed, uint64_t lacking, bool vacant)
 {
 	static struct ring_marks marks;
-	struct ring_snapshot *ring = &rings[++epoch % 2];
+	struct ring_snapshot *ring = &rings[copies.ring == &rings[0]];
 
+	epoch += missed + 1;
 	*ring = all;
 	ring->topology.epoch = epoch;
 	ring_marks_fill(&marks, ring->table.owner_count);
@@ -63,8 +64,14 @@ table(uint64_t lacking, bool vacant)
 			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking)
 				marks.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &marks);
-	copies_ring(&copies, now, &(struct copies_table){ .ring = ring, .named = true, .follows = true, .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS });
+	copies_ring(&copies, now, &(struct copies_table){ .ring = ring, .named = true, .follows = missed == 0, .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS });
 	copies_settled(&copies);
+}
+
+static void
+table(uint64_t lacking, bool vacant)
+{
+	table_after(0, lacking, vacant);
 }
 
 /* Jobs of a kind that workers get now. All are done at once, but for those of `but`, which are kept. */
@@ -324,6 +331,24 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 	shard_commit(store_shard(store, 0), 1);
 }
 
+/* The table that was missed may have taken slots from the owner, which has then removed their items. */
+static void
+a_fill_counts_under_the_next_table_but_not_after_a_missed_one(void **state)
+{
+	struct copies_peer *peer;
+
+	(void)state;
+	take_over(LEADER, true);
+	peer = copies_peer_of(&copies, LEADER);
+	peer->boot = 1;
+	peer->fill = COPIES_FILLED;
+	peer->filling = peer->missing;
+	table(LEADER, false);
+	assert_int_equal(peer->fill, COPIES_FILLED);
+	table_after(1, LEADER, false);
+	assert_int_equal(peer->fill, COPIES_FILL_NONE);
+}
+
 /* The next message of a kind; its body is copied. */
 static struct copy_record
 posted(uint8_t kind, uint8_t body[4096])
@@ -573,6 +598,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_comparison_that_was_lost_accuses_nobody, start, stop),
 		cmocka_unit_test_setup_teardown(writes_do_not_wait_for_a_node_that_was_filled_and_is_gone, start, stop),
 		cmocka_unit_test_setup_teardown(half_a_group_is_never_applied, start, stop),
+		cmocka_unit_test_setup_teardown(a_fill_counts_under_the_next_table_but_not_after_a_missed_one, start, stop),
 		cmocka_unit_test_setup_teardown(a_run_that_repeats_changes_does_not_take_a_replica_back, start, stop),
 		cmocka_unit_test_setup_teardown(a_new_leader_sends_its_tail_as_one_group, start, stop),
 	};
