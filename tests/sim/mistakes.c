@@ -351,11 +351,11 @@ repeated_changes(void)
 	for (uint32_t round = 0; round < 4 && !sim.failure[0]; round++) {
 		heavy_pair_send(&sim, &pair, round, 9, 600);
 		sim.network.bytes_per_s = 4000000;
-		for (uint16_t from = 0; from < NODES; from++)
-			cut(from, pair.leader, from != pair.leader);
+		for (uint32_t from = 0; from < NODES; from++)
+			cut((uint16_t)from, pair.leader, from != pair.leader);
 		heavy_pair_watch(&sim, &pair, 60 + prng_below(&sim.prng, 40));
-		for (uint16_t from = 0; from < NODES; from++)
-			cut(from, pair.leader, false);
+		for (uint32_t from = 0; from < NODES; from++)
+			cut((uint16_t)from, pair.leader, false);
 		heavy_pair_watch(&sim, &pair, 1 + prng_below(&sim.prng, 40));
 		crash(pair.leader);
 		sim.network.bytes_per_s = 0;
