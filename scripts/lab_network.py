@@ -104,12 +104,12 @@ def network_is_whole():
 # --- impairments -----------------------------------------------------------------
 
 def impairments():
-    """cut: pairs between which nothing passes; oneway: [from, to]; loss and delay by node."""
+    """cut: pairs between which nothing passes; oneway: [from, to]; loss, delay and rate by node."""
     return {**no_impairments(), **read_json(f"{RUN}/impairments.json", {})}
 
 
 def no_impairments():
-    return {"cut": [], "oneway": [], "loss": {}, "delay": {}}
+    return {"cut": [], "oneway": [], "loss": {}, "delay": {}, "rate": {}}
 
 
 def apply_impairments(state):
@@ -129,6 +129,15 @@ def apply_impairments(state):
     table = f"table bridge lab\ndelete table bridge lab\ntable bridge lab {{\nchain impair {{\n{body}\n}}\n}}\n"
     run("ip", "netns", "exec", namespace("sw"), "nft", "-f", "-", text=table)
     write(f"{RUN}/impairments.json", json.dumps(state))
+
+
+def rate_limit(node, mbit):
+    """Frames for the node wait at its port of the switch, for 20 ms at most; more are dropped. 0: no limit."""
+    tc, port = ("tc", "-n", namespace("sw"), "qdisc"), ("dev", f"p{node[1:]}", "root")
+    if mbit:
+        run(*tc, "replace", *port, "tbf", "rate", f"{mbit:g}mbit", "burst", str(max(16384, round(mbit * 500))), "latency", "20ms")
+    else:
+        run(*tc, "del", *port, check=False)
 
 
 def relay_pid(node):

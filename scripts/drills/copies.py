@@ -62,27 +62,28 @@ class Clients:
         if evicted > 0:
             self.d.tell("memory was full, which may explain missing keys; items evicted", evicted)
         may_be = {key: values for client in self.all for key, values in client.may_be.items()}
-        self.compare(may_be)
+        compare(self.d, self.copies, may_be)
 
-    def compare(self, may_be: dict[bytes, set[bytes | None]]) -> None:
-        """Each key is on as many nodes as wanted or on none, with one value, and that is one it may have."""
-        keys = sorted(may_be)
-        found: dict[bytes, list[tuple[bytes, str]]] = {key: [] for key in keys}
-        for node in self.d.nodes:
-            for first in range(0, len(keys), BATCH):
-                part = keys[first:first + BATCH]
-                answer = self.d.lab.post(node, "/v1/cache/batch/get?local=true", {"items": [{"key": key.decode()} for key in part]})
-                for key, item in zip(part, answer["items"]):
-                    if item["status"] == "ok":
-                        value = base64.b64decode(item["value"]) if item["encoding"] == "base64" else item["value"].encode()
-                        found[key].append((value, item["version"]))
-        uneven = [key for key in keys if len(found[key]) not in (0, self.copies) or len(set(found[key])) > 1]
-        gone = [key for key in keys if not found[key] and None not in may_be[key]]
-        self.d.check(f"{len(keys)} keys have {self.copies} equal copies, or none", not uneven,
-                     ", ".join(f"{key.decode()}: {len(found[key])} copies of {len(set(found[key]))} kinds" for key in uneven[:5]))
-        wrong = [key for key in keys if any(value not in may_be[key] for value, _ in found[key])]
-        self.d.check("every copy has the last value that was acknowledged, or a later one", not wrong, wrong[:5] or "")
-        self.d.check("no key is missing that has a value", not gone, gone[:5] or "")
+
+def compare(d: Drill, copies: int, may_be: dict[bytes, set[bytes | None]]) -> None:
+    """Each key is on as many nodes as wanted or on none, with one value, and that is one it may have."""
+    keys = sorted(may_be)
+    found: dict[bytes, list[tuple[bytes, str]]] = {key: [] for key in keys}
+    for node in d.nodes:
+        for first in range(0, len(keys), BATCH):
+            part = keys[first:first + BATCH]
+            answer = d.lab.post(node, "/v1/cache/batch/get?local=true", {"items": [{"key": key.decode()} for key in part]})
+            for key, item in zip(part, answer["items"]):
+                if item["status"] == "ok":
+                    value = base64.b64decode(item["value"]) if item["encoding"] == "base64" else item["value"].encode()
+                    found[key].append((value, item["version"]))
+    uneven = [key for key in keys if len(found[key]) not in (0, copies) or len(set(found[key])) > 1]
+    gone = [key for key in keys if not found[key] and None not in may_be[key]]
+    d.check(f"{len(keys)} keys have {copies} equal copies, or none", not uneven,
+            ", ".join(f"{key.decode()}: {len(found[key])} copies of {len(set(found[key]))} kinds" for key in uneven[:5]))
+    wrong = [key for key in keys if any(value not in may_be[key] for value, _ in found[key])]
+    d.check("every copy has the last value that was acknowledged, or a later one", not wrong, wrong[:5] or "")
+    d.check("no key is missing that has a value", not gone, gone[:5] or "")
 
 
 def copied(name: str, what: str, seconds: float) -> Callable[[Callable[[Drill], None]], Callable[[Drill], None]]:

@@ -1,15 +1,15 @@
 """Nodes join, are drained, stop for good and are replaced under load, and no key is lost: with three copies, and with a single one."""
+import json
 import subprocess
-import threading
 import time
 from collections.abc import Callable
 
-from copies import Clients
 from kit import Drill, drill
-from rack import LAB
+from copies import ASKED, Clients, compare
+from flood import Flood
 
-SOON = 60     # seconds until keys have moved
-FLOOD = ("redis-benchmark", "-t", "set", "-r", "5000", "-n", "100000000", "-d", "4000", "-c", "200", "-q", "-h")
+SOON = 60          # seconds until keys have moved
+CABLE = 5_000_000  # bytes a second of a slow one
 
 
 def moved(d: Drill, nodes: list[str]) -> bool:
@@ -37,10 +37,14 @@ def join(d: Drill) -> None:
     moved(d, d.nodes)
 
 
+def is_drained(d: Drill, node: str) -> bool:
+    return node not in d.lab.slots("n1") and d.lab.status("n1")["copies"]["slots_moving"] == 0
+
+
 def drain(d: Drill) -> None:
     """A node is drained, and takes keys again."""
     d.lab.post("n4", "/cluster/drain")
-    took = d.until(lambda: "n4" not in d.lab.slots("n1") and d.lab.status("n1")["copies"]["slots_moving"] == 0, SOON)
+    took = d.until(lambda: is_drained(d, "n4"), SOON)
     d.within("drained: it owns nothing any more, and others have its keys", took, SOON)
     d.lab.post("n4", "/cluster/undrain")
     moved(d, d.nodes)
@@ -95,37 +99,51 @@ def overlap(d: Drill) -> None:
         d.check(f"the replication factor is {copies}", d.lab.status("n1")["replication_factor"] == copies)
 
 
-def write_flood(d: Drill, node: str, ending: threading.Event) -> None:
-    """redis-benchmark ends when a write is refused, and is started again then."""
-    while not ending.wait(0.05):
-        writer = subprocess.Popen([LAB, "exec", *FLOOD, d.lab.address(node)], env=d.lab.env, stdout=subprocess.DEVNULL,
-                                  stderr=subprocess.DEVNULL)
-        while writer.poll() is None and not ending.wait(0.05):
-            pass
-        writer.terminate()
-        writer.wait()
+def owned_by(d: Drill, node: str) -> set[int]:
+    ring = d.lab.get("n1", "/cluster/ring?slots=true")
+    position = [member["node_id"] for member in ring["members"]].index(node)
+    return {slot for owners in ring["slots"] for slot, owner in enumerate(owners) if owner == position}
+
+
+def carried(d: Drill, node: str) -> int:
+    """Bytes that have gone through the slow cable to a node."""
+    told = subprocess.check_output(["tc", "-n", f"{d.lab.name}-sw", "-s", "-j", "qdisc", "show", "dev", f"p{node[1:]}"])
+    return int(json.loads(told)[0]["bytes"])
+
+
+def fill_in_flood(d: Drill, writer: Flood) -> None:
+    time.sleep(2)
+    before, begin = writer.acknowledged, time.monotonic()
+    time.sleep(2)
+    times = (writer.acknowledged - before) / (time.monotonic() - begin) / CABLE
+    d.check("clients write twice what the cable to n5 carries, all in slots that it is to get", times >= 2, f"{times:.2f} times")
+    before, through, begin = writer.acknowledged, carried(d, "n5"), time.monotonic()
+    d.lab.post("n5", "/cluster/undrain")
+    moved(d, d.nodes)
+    seconds = time.monotonic() - begin
+    used = (carried(d, "n5") - through) / seconds / CABLE
+    d.check("the cable was busy meanwhile", used >= 0.5, f"{used:.0%} of its rate")
+    written = (writer.acknowledged - before) / seconds
+    d.check("writes went on", written > 0, f"{written / 1e6:.1f} MB/s acknowledged, {writer.refused} writes refused")
 
 
 def flood(d: Drill) -> None:
-    """All that clients write has to go over links that carry less, and the fill has to go the same way."""
-    d.lab("delay", "n3", "10")
-    ending = threading.Event()
-    writers = [threading.Thread(target=write_flood, args=(d, node, ending)) for node in ("n1", "n2")]
-    for writer in writers:
-        writer.start()
+    """A node gets its slots back over a slow cable. Clients want to write twice as much to these slots as it carries, to the end."""
+    slots = owned_by(d, "n5")
+    d.lab.post("n5", "/cluster/drain")
+    d.within("n5 is drained", d.until(lambda: is_drained(d, "n5"), SOON), SOON)
+    d.lab("rate", "n5", CABLE * 8 / 1e6)
+    writer = Flood(d.lab, ASKED, slots, 2.2 * CABLE)
+    writer.start()
     try:
-        time.sleep(2)
-        before = d.lab.counters("n1")["tcp_segments_in"]
-        d.lab("add", "n6", "--no-wait")
-        moved(d, d.nodes + ["n6"])
-        d.tell("segments that clients sent to n1 meanwhile", d.lab.counters("n1")["tcp_segments_in"] - before)
+        fill_in_flood(d, writer)
+        d.check("n5 owns the slots that were written", slots <= owned_by(d, "n5"))
     finally:
-        ending.set()
-        for writer in writers:
-            writer.join()
         d.lab("heal")
-    leave(d, "n6")
+        writer.end()
+    d.check("every write was answered", writer.wrong is None, writer.wrong or "")
     moved(d, d.nodes)
+    compare(d, d.lab.status("n1")["replication_factor"], writer.may_be)
 
 
 def register(name: str, what: str, function: Callable[[Drill], None], kinds: tuple[int, ...] = (3, 1)) -> None:
@@ -149,4 +167,4 @@ register("join", "a sixth node joins and stops for good", join)
 register("drain", "a node is drained, and takes keys again", drain)
 register("replace", "a node is replaced by another one", replace)
 register("overlap", "a node dies and one is cut off while others join, are drained and change the number of copies", overlap, kinds=(3,))
-register("flood", "a node joins while clients write as much as links carry", flood)
+register("flood", "a node is filled while clients write twice as much as its cable carries", flood)

@@ -2,6 +2,7 @@
 import json
 import os
 import signal
+import socket
 import subprocess
 import time
 
@@ -138,6 +139,25 @@ def test_delay_is_added_each_way(fresh):
     assert float(out.split("=")[-1].split("/")[0]) < 10
 
 
+def test_a_slow_cable_carries_no_more_than_its_rate(fresh):
+    lab = fresh()
+
+    def seconds_for_a_megabyte():
+        with lab.socket(kind=socket.SOCK_STREAM) as connection:
+            connection.settimeout(20)
+            connection.connect((lab.address(), 6379))
+            begin = time.monotonic()
+            connection.sendall(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n" + b"x" * 1000000 + b"\r\n")
+            assert connection.recv(5) == b"+OK\r\n"
+            return time.monotonic() - begin
+
+    lab("rate", "n1", "4")
+    assert "4 Mbit/s" in lab("status").stdout and lab.is_impaired()
+    assert seconds_for_a_megabyte() > 1.9
+    lab("heal")
+    assert seconds_for_a_megabyte() < 1.9 and not lab.is_impaired()
+
+
 @pytest.mark.parametrize("seconds", [0.1, 0.2, 0.4])
 def test_ctrl_c_while_it_comes_up_leaves_what_down_takes_away(seconds):
     """Wherever it stops, `down` finds everything: namespaces, processes, sockets."""
@@ -184,6 +204,7 @@ def test_down_leaves_strangers_alone(fresh):
     (("loss", "n1", "120%"), "100"),
     (("loss", "n1", "some"), "some: a loss is 0 to 100 %"),
     (("delay", "n1", "-5"), "a delay is 0 to 60000 ms"),
+    (("rate", "n1", "-5"), "a rate is 1 to 10000 Mbit/s"),
     (("in", "nobody", "true"), "no node"),
     (("cut", "n1", "n1"), "the same node"),
     (("pause", "n7"), "no node"),

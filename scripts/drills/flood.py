@@ -1,0 +1,97 @@
+"""Redis clients that write at a fixed rate, whether or not answers come, and know what their keys may hold."""
+import binascii
+import collections
+import itertools
+import select
+import socket
+import threading
+import time
+from collections.abc import Sequence
+
+import loads
+from rack import Lab
+
+CONNECTIONS = 16
+KEYS = 128        # of each connection
+VALUE_LEN = 4000
+WAITING = 64      # a connection with so many writes unanswered skips its turn
+PATIENCE = 30     # seconds for the last answers
+
+
+class Line:
+    """One connection and its keys."""
+
+    def __init__(self, connection: socket.socket, keys: list[bytes]) -> None:
+        self.connection, self.keys = connection, itertools.cycle(keys)
+        self.waiting: collections.deque[tuple[bytes, bytes]] = collections.deque()
+        self.unsent, self.unread = bytearray(), b""
+
+
+class Flood(threading.Thread):
+    """SETs of keys in some slots, through some nodes."""
+
+    def __init__(self, lab: Lab, nodes: Sequence[str], slots: set[int], bytes_per_s: float) -> None:
+        super().__init__(daemon=True)
+        self.bytes_per_s, self.ending = bytes_per_s, threading.Event()
+        self.acknowledged, self.refused = 0, 0  # bytes; writes
+        self.may_be: dict[bytes, set[bytes | None]] = {}
+        self.wrong: Exception | None = None
+        keys = (key for key in (b"flood:%d" % i for i in itertools.count()) if binascii.crc_hqx(key, 0) % 16384 in slots)
+        self.lines: list[Line] = []
+        for i in range(CONNECTIONS):
+            connection = lab.socket(kind=socket.SOCK_STREAM)
+            connection.settimeout(loads.TCP_TIMEOUT)
+            connection.connect((lab.address(nodes[i % len(nodes)]), loads.RedisLoad.port))
+            connection.setblocking(False)
+            self.lines.append(Line(connection, list(itertools.islice(keys, KEYS))))
+
+    def offer(self, number: int) -> None:
+        line = self.lines[number % CONNECTIONS]
+        if len(line.waiting) < WAITING:
+            key, value = next(line.keys), (b"%d" % number).ljust(VALUE_LEN)
+            line.waiting.append((key, value))
+            line.unsent += b"*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n" % (len(key), key, len(value), value)
+
+    def read(self, line: Line) -> None:
+        got = line.connection.recv(65536)
+        if not got:
+            raise ConnectionError("a node has hung up")
+        *answers, line.unread = (line.unread + got).split(b"\r\n")
+        for answer in answers:
+            key, value = line.waiting.popleft()
+            if answer == b"+OK":
+                self.may_be[key] = {value}
+                self.acknowledged += len(value)
+            else:
+                self.may_be.setdefault(key, {None}).add(value)
+                self.refused += 1
+
+    def exchange(self) -> None:
+        by_socket = {line.connection: line for line in self.lines}
+        readable, writable, _ = select.select(by_socket, [line.connection for line in self.lines if line.unsent], [], 0.005)
+        for line in map(by_socket.__getitem__, writable):
+            del line.unsent[:line.connection.send(line.unsent)]
+        for connection in readable:
+            self.read(by_socket[connection])
+
+    def run(self) -> None:
+        begin, offered = time.monotonic(), 0
+        try:
+            while not self.ending.is_set():
+                while offered * VALUE_LEN < (time.monotonic() - begin) * self.bytes_per_s:
+                    self.offer(offered)
+                    offered += 1
+                self.exchange()
+            until = time.monotonic() + PATIENCE
+            while any(line.waiting for line in self.lines):
+                if time.monotonic() > until:
+                    raise TimeoutError(f"answers are missing after {PATIENCE} s")
+                self.exchange()
+        except OSError as problem:  # told by the main thread
+            self.wrong = problem
+
+    def end(self) -> None:
+        self.ending.set()
+        self.join()
+        for line in self.lines:
+            line.connection.close()
