@@ -133,7 +133,7 @@ def over_vhost(args, judge):
     for other, theirs in all_runs.items():
         cycles = {name: tuple([r["server"]["busy_cycles_per_op"] for r in side if r["load"] == name] for side in (runs, theirs))
                   for name in LOADS}
-        result["beside"] = {"build": other, "vhost": theirs, "ratios": compare("busy cycles each", args.beside, cycles, judge)}
+        result["beside"] = {"build": args.beside, "vhost": theirs, "ratios": compare("busy cycles each", args.beside, cycles, judge)}
     return result
 
 
