@@ -327,3 +327,9 @@ def test_overlapping_prefixes(both):
         a CLIENT TRACKING ON BCAST PREFIX bar PREFIX ba
         a CLIENT TRACKING ON BCAST PREFIX baz
         a CLIENT TRACKINGINFO""")
+
+
+def test_a_prefix_does_not_end_the_error_that_names_it(both):
+    for prefix in ("x\r\n+OK\r\n", "x\r\n+OK\r\n:1\r\n", "x\r\n+OK\r\n\0behind"):
+        both.ask("a", "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", prefix)
+        both.ask("a", "PING")

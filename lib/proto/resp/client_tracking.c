@@ -88,11 +88,11 @@ static void
 refuse_overlap(struct resp_compose *c, struct view prefix, const char *with, struct view other)
 {
 	resp_text(&c->out, "-ERR Prefix '");
-	resp_put(&c->out, prefix.data, prefix.len);
+	resp_sent(&c->out, prefix, 128);
 	resp_text(&c->out, "' overlaps with ");
 	resp_text(&c->out, with);
 	resp_text(&c->out, " prefix '");
-	resp_put(&c->out, other.data, other.len);
+	resp_sent(&c->out, other, 128);
 	resp_text(&c->out, "'. Prefixes for a single client must not overlap.\r\n");
 }
 

@@ -181,9 +181,8 @@ resp_verbatim(struct resp_compose *c, struct resp_out *from)
 	resp_text(&c->out, "\r\n");
 }
 
-/* Text sent by a client, up to a NUL and `most` bytes; line ends would end the error. */
-static void
-put_sent(struct resp_out *out, struct view text, uint32_t most)
+void
+resp_sent(struct resp_out *out, struct view text, uint32_t most)
 {
 	char clean[160];
 	uint32_t len = (uint32_t)strnlen((const char *)text.data, text.len < most ? text.len : most);
@@ -201,14 +200,14 @@ unknown_command(struct resp_out *out, const struct resp_args *args)
 	uint32_t len = 0;
 
 	resp_text(out, "-ERR unknown command '");
-	put_sent(out, args->at[0], 128);
+	resp_sent(out, args->at[0], 128);
 	resp_text(out, "', with args beginning with: ");
 	for (uint32_t i = 1; i < args->held && len < 128; i++) {
 		uint32_t most = 128 - len;
 		uint32_t had = (uint32_t)strnlen((const char *)args->at[i].data, args->at[i].len < most ? args->at[i].len : most);
 
 		resp_text(out, "'");
-		put_sent(out, args->at[i], most);
+		resp_sent(out, args->at[i], most);
 		resp_text(out, "' ");
 		len += had + 3;
 	}
@@ -266,7 +265,7 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 	case RESP_REPLY_SUB_ARITY:
 		resp_text(out, code == RESP_REPLY_UNKNOWN_SUB ? "-ERR unknown subcommand '" :
 		    "-ERR unknown subcommand or wrong number of arguments for '");
-		put_sent(out, args.at[1], 128);
+		resp_sent(out, args.at[1], 128);
 		resp_text(out, "'. Try ");
 		resp_upper(out, run->command->name);
 		resp_text(out, " HELP.\r\n");
@@ -288,7 +287,7 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 		resp_text(out, code == RESP_REPLY_BAD_OPTION ? "-ERR Unsupported option " : code == RESP_REPLY_UNKNOWN_NODE ? "-ERR Unknown node " :
 		    code == RESP_REPLY_BAD_HELLO ? "-ERR Syntax error in HELLO option '" :
 		    code == RESP_REPLY_BAD_SETINFO ? "-ERR Unrecognized option '" : "-ERR Unknown client type '");
-		put_sent(out, args.at[last], 128);
+		resp_sent(out, args.at[last], 128);
 		resp_text(out, code == RESP_REPLY_BAD_OPTION || code == RESP_REPLY_UNKNOWN_NODE ? "\r\n" : "'\r\n");
 		break;
 	}

@@ -384,6 +384,8 @@ struct resp_run {
 
 void resp_put(struct resp_out *out, const void *bytes, uint32_t len);
 void resp_text(struct resp_out *out, const char *text);
+/* For errors: text that a client has sent, up to a NUL and `most` bytes. Line ends would end the error, and become blanks. */
+void resp_sent(struct resp_out *out, struct view text, uint32_t most);
 void resp_format(struct resp_out *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void resp_flush(struct resp_out *out);
 void resp_integer(struct resp_out *out, int64_t number);
