@@ -13,21 +13,27 @@
 
 /* --- the leader ----------------------------------------------------------------------------------- */
 
+/* A copy of one change; NULL: no memory. */
+static struct copies_batch *
+batch_of(struct copies *copies, const struct change *change)
+{
+	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
+
+	change_compose(&out, change);
+	return copies_batch_take(copies, &(struct copy_record){ .body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch)) });
+}
+
 bool
 copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag)
 {
 	uint16_t slot = slot_of_key(key);
 	struct copies_want *want = copies->wants;
-	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
-	struct copy_record record = { .kind = COPY_WANT };
 
 	if (!copies->copied || !copies_is_ready(copies) || !slot_set_has(&copies->own, slot) || copies->want_count == COPIES_WANTS_MAX)
 		return false;
 	while (want->state != COPIES_WANT_FREE)
 		want++;
-	change_compose(&out, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
-	record.body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch));
-	want->name = copies_batch_take(copies, &record);
+	want->name = batch_of(copies, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
 	if (!want->name)
 		return false;
 	want->state = COPIES_WANT_DUE;
@@ -125,8 +131,7 @@ asked_for(struct copies *copies, uint64_t question, const struct change *change)
 static bool
 store(struct copies *copies, struct copies_want *want, const struct change *change, uint64_t wall_ms)
 {
-	struct copy_record record = { .kind = COPY_FOUND, .body = view_of(change->key.data - CHANGE_HEADER_LEN, change_len(change)) };
-	struct copies_batch *found = copies_batch_take(copies, &record);
+	struct copies_batch *found = batch_of(copies, change);
 	struct copies_mail *mail = found ? copies_mail_take(copies, COPYING_REPAIR) : NULL;
 
 	if (!mail) {

@@ -15,6 +15,12 @@ def three():
         yield lab
 
 
+def own_cas(key):
+    """Every other key is stored with a CAS value of the client's choice, which is to come back with it."""
+    number = int(key[4:])
+    return number if number % 2 else 0
+
+
 class Memcached:
     def __init__(self, lab, node):
         self.socket = lab.socket(kind=socket.SOCK_STREAM)
@@ -23,16 +29,18 @@ class Memcached:
         self.lines = self.socket.makefile("rb")
 
     def store(self, keys):
-        self.socket.sendall(b"".join(b"set %s 0 0 %d\r\n%s\r\n" % (key, SIZE, key.ljust(SIZE, b".")) for key in keys))
+        self.socket.sendall(b"".join(b"ms %s %d%s\r\n%s\r\n" % (key, SIZE, b" E%d" % own_cas(key) if own_cas(key) else b"", key.ljust(SIZE, b"."))
+                                     for key in keys))
         return [self.lines.readline() for _ in keys]
 
     def read(self, keys):
         """Those that are there."""
-        self.socket.sendall(b"get " + b" ".join(keys) + b"\r\n")
+        self.socket.sendall(b"gets " + b" ".join(keys) + b"\r\n")
         found = []
         while (line := self.lines.readline()) != b"END\r\n":
             assert line.startswith(b"VALUE "), line
             found.append(line.split()[1])
+            assert own_cas(found[-1]) in (0, int(line.split()[4])), line
             assert self.lines.read(SIZE + 2) == found[-1].ljust(SIZE, b".") + b"\r\n"
         return found
 
@@ -46,7 +54,7 @@ def test_a_leader_that_is_full_gets_keys_back_from_replicas(three):
     keys = [b"key-%05d" % i for i in range(COUNT)]
     stored = 0
     for at in range(0, COUNT, 50):
-        stored += client.store(keys[at:at + 50]).count(b"STORED\r\n")
+        stored += client.store(keys[at:at + 50]).count(b"HD\r\n")
         client.read(keys[at // 10:at // 10 + 20])  # some are popular, which only their leaders know
     assert stored > COUNT * 0.9
     assert all(three.counters(node)["evictions"] > 0 for node in three.nodes())
