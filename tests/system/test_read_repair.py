@@ -29,8 +29,8 @@ class Memcached:
         self.lines = self.socket.makefile("rb")
 
     def store(self, keys):
-        self.socket.sendall(b"".join(b"ms %s %d%s\r\n%s\r\n" % (key, SIZE, b" E%d" % own_cas(key) if own_cas(key) else b"", key.ljust(SIZE, b"."))
-                                     for key in keys))
+        flags = (b" E%d" % own_cas(key) if own_cas(key) else b"" for key in keys)
+        self.socket.sendall(b"".join(b"ms %s %d%s\r\n%s\r\n" % (key, SIZE, flag, key.ljust(SIZE, b".")) for key, flag in zip(keys, flags)))
         return [self.lines.readline() for _ in keys]
 
     def read(self, keys):
