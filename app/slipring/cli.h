@@ -155,6 +155,8 @@ bool value_read(struct cli *cli, const char *argument, struct bytes *value);
  */
 enum { SMALL_FILE_MAX = 4096, SMALL_TEXT_SIZE = TEXTFILE_ROOM(SMALL_FILE_MAX) };
 bool small_text_read(const struct cli *cli, const char *option, const char *path, char text[SMALL_TEXT_SIZE]);
+/* The same for a file of at most `max` bytes; text has room for TEXTFILE_ROOM(max). */
+bool text_read(const struct cli *cli, const char *option, const char *path, size_t max, char *text);
 bool number_parse(const char *text, uint64_t max, uint64_t *number);
 /* "90", "90s", "15m", "12h", "7d", "500ms" */
 bool duration_parse(const char *text, uint64_t *ms);

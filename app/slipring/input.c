@@ -1,6 +1,7 @@
 /* Arguments: keys, values, numbers, durations, hosts with a port. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli.h"
@@ -98,26 +99,34 @@ value_read(struct cli *cli, const char *argument, struct bytes *value)
 }
 
 bool
-small_text_read(const struct cli *cli, const char *option, const char *path, char text[SMALL_TEXT_SIZE])
+text_read(const struct cli *cli, const char *option, const char *path, size_t max, char *text)
 {
 	FILE *file = fopen(path, "re");
-	char bytes[SMALL_FILE_MAX + 1];
 	const char *wrong = NULL;
+	char *bytes, longer[40];
 	size_t len, text_len;
 
 	text[0] = '\0';
 	if (!file)
 		return cli_fail(cli, EXIT_USAGE, "%s %s: %s", option, path, strerror(errno)) == EXIT_OK;
-	len = fread(bytes, 1, sizeof bytes, file);
-	if (ferror(file))
+	snprintf(longer, sizeof longer, "longer than %zu KiB", max >> 10);
+	bytes = malloc(max + 1);
+	len = bytes ? fread(bytes, 1, max + 1, file) : 0;
+	if (!bytes || ferror(file))
 		wrong = strerror(errno);
-	else if (len > SMALL_FILE_MAX)
-		wrong = "longer than 4 KiB";
 	else
-		wrong = textfile_whole(bytes, len, text, &text_len);
+		wrong = len > max ? longer : textfile_whole(bytes, len, text, &text_len);
 	fclose(file);
-	explicit_bzero(bytes, sizeof bytes);
+	if (bytes)
+		explicit_bzero(bytes, len);
+	free(bytes);
 	return !wrong || cli_fail(cli, EXIT_USAGE, "%s %s: %s", option, path, wrong) == EXIT_OK;
+}
+
+bool
+small_text_read(const struct cli *cli, const char *option, const char *path, char text[SMALL_TEXT_SIZE])
+{
+	return text_read(cli, option, path, SMALL_FILE_MAX, text);
 }
 
 bool

@@ -9,6 +9,7 @@
 #include "rehearse.h"
 
 enum { SAMPLE_MS = 1000 };      /* between two looks at counters */
+enum { SAVED_MAX = 8 << 20 };   /* bytes of a file */
 #define LINK_RATE 125e6         /* 1 Gbit/s: assumed of a node's link where no fill has been measured */
 #define DEAD_DELAY_MAX_NS (20 * NS_PER_SEC) /* nothing happens while it lasts, and simulating that takes long */
 #define FILL_BYTES_MIN 1e6      /* less says nothing of a rate */
@@ -51,7 +52,11 @@ live_get(struct cli *cli, json_t **live)
 	int code;
 
 	if (cli->saved && access(cli->saved, F_OK) == 0) {
-		*live = json_load_file(cli->saved, 0, &error);
+		char *text = cli_alloc(cli, TEXTFILE_ROOM((size_t)SAVED_MAX));
+
+		if (!text_read(cli, "--cluster", cli->saved, SAVED_MAX, text))
+			return EXIT_USAGE;
+		*live = json_loads(text, 0, &error);
 		return *live ? EXIT_OK : cli_fail(cli, EXIT_USAGE, "--cluster %s: line %d: %s", cli->saved, error.line, error.text);
 	}
 	*live = json_object();
@@ -147,11 +152,12 @@ read_nodes(struct cli *cli, const json_t *live, struct rehearse_facts *facts, ui
 	json_t *entry;
 	size_t i;
 
+	for (i = 0; i < RING_MEMBERS_MAX; i++)
+		numbers[i] = SIM_NOBODY;
 	json_array_foreach(json_object_get(json_object_get(live, "ring"), "members"), i, entry) {
 		const json_t *member = find_named(members, json_text(entry, "node_id"));
 		struct rehearse_node *node = &facts->nodes[facts->node_count];
 
-		numbers[i % RING_MEMBERS_MAX] = SIM_NOBODY;
 		if (!state_of(entry, member, &node->state))
 			continue;
 		if (facts->node_count == REHEARSE_NODES_MAX - 1)
@@ -250,6 +256,32 @@ is_restless(const json_t *live)
 	    number_of(json_object_get(before, "copies"), "leases_expired") != number_of(json_object_get(after, "copies"), "leases_expired"));
 }
 
+/* People edit a kept file to try another cluster. The limits are those of a node's settings. */
+static int
+check_facts(struct cli *cli, const struct rehearse_facts *facts, double replication)
+{
+	const char *from = cli->saved ? cli->saved : facts->asked;
+
+	if (replication < 1 || replication > RING_OWNERS_MAX)
+		return cli_fail(cli, EXIT_USAGE, "%s: replication_factor is %g, and must be from 1 to %d", from, replication, RING_OWNERS_MAX);
+	if (facts->gossip_ns < 5 * NS_PER_MS || facts->gossip_ns > 10 * NS_PER_SEC)
+		return cli_fail(cli, EXIT_USAGE, "%s: cluster.gossip_interval must be from 5ms to 10s", from);
+	if (facts->lease_ns < 10 * NS_PER_MS || facts->lease_ns > CLUSTER_LEASE_MAX_NS)
+		return cli_fail(cli, EXIT_USAGE, "%s: cluster.lease_time must be from 10ms to 500ms", from);
+	if (!(facts->phi_threshold >= 1 && facts->phi_threshold <= 16))
+		return cli_fail(cli, EXIT_USAGE, "%s: cluster.phi_threshold must be from 1 to 16", from);
+	for (uint16_t i = 0; i < facts->node_count; i++) {
+		const struct rehearse_node *node = &facts->nodes[i];
+
+		if (!node->id[0] || node->weight == 0)
+			return cli_fail(cli, EXIT_USAGE, "%s: each member of the ring needs a node_id, and a weight of 1 or more", from);
+		for (uint16_t k = 0; k < i; k++)
+			if (strcmp(facts->nodes[k].id, node->id) == 0)
+				return cli_fail(cli, EXIT_USAGE, "%s: the ring has two members named %s", from, node->id);
+	}
+	return facts->node_count > 0 ? EXIT_OK : cli_fail(cli, EXIT_USAGE, "%s: the ring has no members", from);
+}
+
 static int
 read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 {
@@ -263,12 +295,14 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 		return cli_fail(cli, EXIT_USAGE, "%s runs by itself or has not joined yet: there is no cluster to rehearse with", facts->asked);
 	if (!json_is_array(json_object_get(ring, "members")) || !json_object_get(ring, "copied"))
 		return cli_fail(cli, EXIT_USAGE, "%s does not say who has copies of which slots: a rehearsal needs a node of a newer release", facts->asked);
-	facts->replication = (uint8_t)number_of(ring, "replication_factor");
 	facts->copied = json_is_true(json_object_get(ring, "copied"));
 	read_settings(live, facts);
 	code = read_nodes(cli, live, facts, numbers);
+	if (code == EXIT_OK)
+		code = check_facts(cli, facts, number_of(ring, "replication_factor"));
 	if (code != EXIT_OK)
 		return code;
+	facts->replication = (uint8_t)number_of(ring, "replication_factor");
 	read_owners(live, facts, numbers);
 	read_sizes(live, facts);
 	read_fill_rate(live, facts);

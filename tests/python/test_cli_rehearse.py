@@ -200,3 +200,32 @@ def test_errors(plane, tmp_path, clusters):
     assert "n1 runs by itself" in said("kill", "n1", "-c", alone)
     alone.write_text("{")
     assert "alone.json: line 1: " in said("kill", "n1", "-c", alone)
+
+
+@pytest.mark.parametrize("encoding", ("utf-8-sig", "utf-16", "utf-16-be"))
+def test_a_kept_file_as_editors_save_it(tmp_path, clusters, encoding):
+    file = tmp_path / "cluster.json"
+    text = json.dumps(json.loads(clusters[3, 3].read_text()), indent=1)
+    file.write_bytes(text.replace("\n", "\r\n").encode(encoding))
+    assert rehearse(file, "kill", "n2", seeds=1) == rehearse(clusters[3, 3], "kill", "n2", seeds=1)
+
+
+def test_a_file_without_end_is_refused():
+    done = run("kill", "n2", "-c", "/dev/zero")
+    assert done.returncode == USAGE and "longer than 8192 KiB" in done.stderr
+
+
+@pytest.mark.parametrize("before, after, words", (
+    ('"replication_factor": 3', '"replication_factor": 9', "replication_factor is 9, and must be from 1 to 5"),
+    ('"replication_factor": 3', '"replication_factor": 0', "replication_factor is 0"),
+    ('"weight": 64', '"weight": 0', "a weight of 1 or more"),
+    ('"n3"', '""', "needs a node_id"),
+    ('"n3"', '"n2"', "two members named n2"),
+    ('"50ms"', '"1h"', "gossip_interval must be from 5ms to 10s"),
+    ('"100ms"', '"1h"', "lease_time must be from 10ms to 500ms"),
+    ('"value": "8"', '"value": "x"', "phi_threshold must be from 1 to 16")))
+def test_a_kept_file_that_was_edited_wrongly(tmp_path, clusters, before, after, words):
+    file = tmp_path / "edited.json"
+    file.write_text(clusters[3, 3].read_text().replace(before, after))
+    done = run("kill", "n2", "-c", file)
+    assert done.returncode == USAGE and "edited.json: " in done.stderr and words in done.stderr
