@@ -126,6 +126,14 @@ def test_pause_and_resume(fresh):
     assert time.monotonic() - begin < 5, "a stopped node is ended, too"
 
 
+def test_a_misspelt_setting_is_not_kept_for_the_next_start(fresh):
+    lab = fresh()
+    lab("kill", "n1")
+    assert "unknown key 'memroy'" in lab("start", "n1", "--set", "memroy=32M", check=False).stderr
+    lab("start", "n1")
+    assert reaches(lab, "n1")
+
+
 def test_delay_is_added_each_way(fresh):
     lab = fresh(nodes=2)
     lab("delay", "n1", "20")
