@@ -57,6 +57,7 @@ static void
 test_glob_of_many_stars(void **state)
 {
 	char pattern[201], text[2001];
+	struct resp_effort effort = { 0 };
 
 	(void)state;
 	for (uint32_t i = 0; i < 200; i++)
@@ -64,9 +65,27 @@ test_glob_of_many_stars(void **state)
 	pattern[200] = 0;
 	memset(text, 'a', 2000);
 	text[2000] = 0;
-	assert_true(resp_glob(view_text(pattern), view_text(text), false));
+	assert_true(resp_glob(view_text(pattern), view_text(text), false, &effort));
 	text[1999] = 'b';
-	assert_false(resp_glob(view_text(pattern), view_text(text), false));
+	assert_false(resp_glob(view_text(pattern), view_text(text), false, &effort));
+	assert_false(effort.too_much);
+}
+
+static void
+test_glob_gives_up_for_good(void **state)
+{
+	static uint8_t pattern[1 << 19], text[1 << 20];
+	struct resp_effort effort = { 0 };
+
+	(void)state;
+	memset(pattern, 'a', sizeof pattern);
+	memset(text, 'a', sizeof text);
+	assert_true(resp_glob(view_of(pattern, sizeof pattern), view_of(text, sizeof pattern), false, &effort));
+	pattern[0] = '*';
+	assert_false(resp_glob(view_of(pattern, sizeof pattern), view_of(text, sizeof text), false, &effort));
+	assert_true(effort.too_much);
+	assert_in_range(effort.steps, 32 * sizeof text, 64 * sizeof text);
+	assert_false(resp_glob(view_text("*"), view_text("a"), false, &effort));
 }
 
 int
@@ -76,6 +95,7 @@ main(void)
 		cmocka_unit_test(test_numbers),
 		cmocka_unit_test(test_lengths),
 		cmocka_unit_test(test_glob_of_many_stars),
+		cmocka_unit_test(test_glob_gives_up_for_good),
 	};
 
 	return cmocka_run_group_tests_name("resp_read", tests, NULL, NULL);

@@ -315,12 +315,12 @@ resp_compose_command_docs(struct resp_compose *c, const struct resp_run *run)
 
 /* Whether COMMAND LIST's filter takes a command. */
 static bool
-listed(const struct resp_command *command, const struct resp_args *args)
+listed(const struct resp_command *command, const struct resp_args *args, struct resp_effort *effort)
 {
 	if (args->count == 2)
 		return true;
 	if (resp_is(args->at[3], "pattern"))
-		return resp_glob(args->at[4], view_text(command->name), true);
+		return resp_glob(args->at[4], view_text(command->name), true, effort);
 	if (resp_is(args->at[3], "aclcat"))
 		return (category_of(command) && resp_is(args->at[4], category_of(command))) ||
 		    resp_is(args->at[4], command->flags & RESP_FLAG_WRITE ? "write" :
@@ -343,17 +343,22 @@ void
 resp_compose_command_list(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_args args;
+	struct resp_effort counting = { 0 }, writing = { 0 };
 	uint32_t count = 0;
 
 	resp_args_of(c, run, &args);
 	for (uint32_t i = RESP_NONE + 1; i < RESP_VERB_COUNT; i++)
-		count += (args.count > 2 || !is_subcommand(&commands[i])) && listed(&commands[i], &args);
+		count += (args.count > 2 || !is_subcommand(&commands[i])) && listed(&commands[i], &args, &counting);
+	if (counting.too_much) {
+		resp_reply(c, RESP_REPLY_PATTERN_TOO_SLOW);
+		return;
+	}
 	if (args.count > 2)
 		resp_array(&c->out, count);
 	else
 		resp_set(c, count);
 	for (uint32_t i = RESP_NONE + 1; i < RESP_VERB_COUNT; i++)
-		if ((args.count > 2 || !is_subcommand(&commands[i])) && listed(&commands[i], &args))
+		if ((args.count > 2 || !is_subcommand(&commands[i])) && listed(&commands[i], &args, &writing))
 			resp_bulk_text(&c->out, commands[i].name);
 }
 

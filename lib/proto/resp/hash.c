@@ -214,10 +214,10 @@ resp_parse_hscan(struct resp_parse *p)
 }
 
 static bool
-next_match(struct view *rest, const struct resp_scan *scan, struct view *name, struct view *value)
+next_match(struct view *rest, const struct resp_scan *scan, struct resp_effort *effort, struct view *name, struct view *value)
 {
 	while (hash_next(rest, name, value))
-		if (!scan->has_pattern || view_equal(scan->pattern, view_text("*")) || resp_glob(scan->pattern, *name, false))
+		if (!scan->has_pattern || view_equal(scan->pattern, view_text("*")) || resp_glob(scan->pattern, *name, false, effort))
 			return true;
 	return false;
 }
@@ -230,6 +230,7 @@ resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 	enum resp_reply_code code;
 	struct resp_args args;
 	struct resp_scan scan;
+	struct resp_effort counting = { 0 }, writing = { 0 };
 	uint64_t count = 0;
 
 	if (!read_hash(c, run, &hash))
@@ -240,12 +241,16 @@ resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 		resp_reply(c, code);
 		return;
 	}
-	for (struct view rest = hash; next_match(&rest, &scan, &name, &value);)
+	for (struct view rest = hash; next_match(&rest, &scan, &counting, &name, &value);)
 		count++;
+	if (counting.too_much) {
+		resp_reply(c, RESP_REPLY_PATTERN_TOO_SLOW);
+		return;
+	}
 	resp_array(&c->out, 2);
 	resp_bulk_text(&c->out, "0");
 	resp_array(&c->out, 2 * count);
-	while (next_match(&hash, &scan, &name, &value)) {
+	while (next_match(&hash, &scan, &writing, &name, &value)) {
 		resp_bulk(&c->out, name);
 		put_value(c, run, value);
 	}

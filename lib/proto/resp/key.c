@@ -353,6 +353,7 @@ take_page(struct resp_compose *c, const struct response *response, const struct 
 {
 	struct resp_memory *memory = c->state->memory;
 	struct reader in = reader_of(response->value.data, response->value.len);
+	struct resp_effort effort = { 0 };
 	struct resp_out out;
 
 	if (response->status == OP_STATUS_BUSY)
@@ -370,15 +371,15 @@ take_page(struct resp_compose *c, const struct response *response, const struct 
 	while (reader_left(&in) > 0) {
 		struct view key = reader_view(&in, reader_le16(&in));
 
-		if (in.failed || (pattern && !resp_glob(*pattern, key, false)))
+		if (in.failed || (pattern && !resp_glob(*pattern, key, false, &effort)))
 			continue;
 		resp_bulk(&out, key);
 		memory->gathered_count++;
 	}
 	resp_flush(&out);
-	if (out.failed) {
+	if (out.failed || effort.too_much) {
 		outq_clear(c->reply->blocks, &memory->gathered);
-		resp_reply(c, RESP_REPLY_TOO_MANY_KEYS);
+		resp_reply(c, out.failed ? RESP_REPLY_TOO_MANY_KEYS : RESP_REPLY_PATTERN_TOO_SLOW);
 		memory->finished = true;
 		return PAGE_FAILED;
 	}

@@ -230,8 +230,15 @@ bool resp_walk_next(struct resp_walk *walk, struct view *arg);
 bool resp_number(struct view text, int64_t *number);
 /* Whether an argument is this word (lower case), in any case. */
 bool resp_is(struct view arg, const char *word);
+
+/* What matching has cost in one go of a command; begins as zeros. */
+struct resp_effort {
+	uint64_t steps, bytes;
+	bool too_much; /* nothing matches any more, and the command is to reply RESP_REPLY_PATTERN_TOO_SLOW */
+};
+
 /* Redis' stringmatchlen: * ? [set] and backslash. */
-bool resp_glob(struct view pattern, struct view text, bool ignore_case);
+bool resp_glob(struct view pattern, struct view text, bool ignore_case, struct resp_effort *effort);
 
 /* --- commands ----------------------------------------------------------------------- */
 

@@ -278,13 +278,13 @@ enum { SETTINGS = sizeof settings / sizeof settings[0] };
 
 /* *name: as it was asked for, or the setting's own where that was a pattern. */
 static bool
-is_asked(const struct setting *setting, const struct resp_args *args, struct view *name)
+is_asked(const struct setting *setting, const struct resp_args *args, struct resp_effort *effort, struct view *name)
 {
 	struct resp_walk walk = resp_walk_from(args, 2);
 	struct view pattern;
 
 	while (resp_walk_next(&walk, &pattern)) {
-		if (!resp_glob(pattern, view_text(setting->name), true))
+		if (!resp_glob(pattern, view_text(setting->name), true, effort))
 			continue;
 		*name = resp_is(pattern, setting->name) ? pattern : view_text(setting->name);
 		return true;
@@ -296,18 +296,23 @@ void
 resp_compose_config_get(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_args args;
+	struct resp_effort counting = { 0 }, writing = { 0 };
 	struct view name;
 	uint32_t count = 0;
 
 	resp_args_of(c, run, &args);
 	for (uint32_t i = 0; i < SETTINGS; i++)
-		count += is_asked(&settings[i], &args, &name);
+		count += is_asked(&settings[i], &args, &counting, &name);
+	if (counting.too_much) {
+		resp_reply(c, RESP_REPLY_PATTERN_TOO_SLOW);
+		return;
+	}
 	resp_map(c, count);
 	for (uint32_t i = 0; i < SETTINGS; i++) {
 		char number[SETTING_SIZE];
 		const char *text = settings[i].text ? settings[i].text : number;
 
-		if (!is_asked(&settings[i], &args, &name))
+		if (!is_asked(&settings[i], &args, &writing, &name))
 			continue;
 		resp_bulk(&c->out, name);
 		if (settings[i].number)

@@ -1,0 +1,106 @@
+/* glob.c - patterns of KEYS, SCAN and their like, with a bound on the time that they take. */
+#include <ctype.h>
+
+#include "proto/resp/resp.h"
+
+/*
+ * A step reads one byte of a pattern, in a nanosecond or two. Patterns that people write take a few for each byte of text, but a long one
+ * on a long name could take hours, in which the worker would answer nobody.
+ */
+enum { STEPS_FREE = 4 << 20, STEPS_A_BYTE = 32 };
+
+/* One step of a set [...] of a pattern; *at stands on the '[' and then on its last byte. */
+static bool
+glob_set(struct view pattern, uint32_t *at, int c, bool ignore_case)
+{
+	uint32_t i = *at + 1;
+	bool negated = i < pattern.len && pattern.data[i] == '^', match = false;
+
+	i += negated;
+	for (;; i++) {
+		if (i >= pattern.len) {
+			i--; /* no end: what there is counts */
+			break;
+		}
+		if (pattern.data[i] == '\\' && pattern.len - i >= 2) {
+			match |= pattern.data[++i] == c;
+		} else if (pattern.data[i] == ']') {
+			break;
+		} else if (pattern.len - i >= 3 && pattern.data[i + 1] == '-') {
+			int low = pattern.data[i], high = pattern.data[i + 2], seen = c;
+
+			if (low > high) {
+				low = high;
+				high = pattern.data[i];
+			}
+			if (ignore_case) {
+				low = tolower(low);
+				high = tolower(high);
+				seen = tolower(c);
+			}
+			i += 2;
+			match |= seen >= low && seen <= high;
+		} else {
+			match |= ignore_case ? tolower(pattern.data[i]) == tolower(c) : pattern.data[i] == c;
+		}
+	}
+	*at = i;
+	return match != negated;
+}
+
+static bool
+glob_one(struct view pattern, uint32_t *at, int c, bool ignore_case)
+{
+	int p = pattern.data[*at];
+
+	if (p == '?')
+		return true;
+	if (p == '[')
+		return glob_set(pattern, at, c, ignore_case);
+	if (p == '\\' && pattern.len - *at >= 2)
+		p = pattern.data[++*at];
+	return ignore_case ? tolower(p) == tolower(c) : p == c;
+}
+
+/* False: that was too much. */
+static bool
+spend(struct resp_effort *effort, uint32_t steps)
+{
+	effort->steps += steps;
+	effort->too_much |= effort->steps > STEPS_FREE + effort->bytes * STEPS_A_BYTE;
+	return !effort->too_much;
+}
+
+/*
+ * Without recursion: of several stars only the last one may have to take more, as what matched before it would
+ * match then, too. Steps are the product of the lengths at worst.
+ */
+bool
+resp_glob(struct view pattern, struct view text, bool ignore_case, struct resp_effort *effort)
+{
+	uint32_t p = 0, t = 0, star = UINT32_MAX, star_text = 0;
+
+	if (effort->too_much)
+		return false;
+	effort->bytes += text.len;
+	while (t < text.len || (p < pattern.len && pattern.data[p] == '*')) {
+		uint32_t from = p, at = p;
+
+		if (p < pattern.len && pattern.data[p] == '*') {
+			star = p++;
+			star_text = t;
+		} else if (p < pattern.len && glob_one(pattern, &at, text.data[t], ignore_case)) {
+			p = at + 1;
+			t++;
+		} else if (star != UINT32_MAX) {
+			p = star + 1;
+			t = ++star_text;
+		} else {
+			spend(effort, at + 1 - from);
+			return false;
+		}
+		if (!spend(effort, at + 1 - from))
+			return false;
+	}
+	return p == pattern.len;
+}
