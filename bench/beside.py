@@ -27,11 +27,13 @@ def in_turn(names: Sequence[str], turn: int) -> list[str]:
 
 
 def compare(what: str, other: str, cycles: dict[str, tuple[list[float], list[float]]], judge: Callable[..., None]) -> dict[str, float]:
-    """`cycles` has two lists for each load, ours and the other build's. Prints both medians, and judges their ratio. On a busy machine the
-    lowest values say more: other programs' time slices are in all the others."""
-    ratios = {load: median(ours) / median(theirs) for load, (ours, theirs) in cycles.items()}
-    table([[f"{what}, medians", "this build", other, "ratio", "of the lowest"]] +
-          [[load, f"{median(ours):.0f}", f"{median(theirs):.0f}", f"{ratios[load]:.2f}", f"{min(ours) / min(theirs):.2f}"]
+    """`cycles` has two lists for each load, ours and the other build's, with a value for each turn. Prints both medians, and judges the
+    median of the turns' ratios. On a busy machine the lowest values say more: other programs' time slices are in all the others."""
+    by_turn = {load: [a / b for a, b in zip(ours, theirs)] for load, (ours, theirs) in cycles.items()}
+    ratios = {load: median(each) for load, each in by_turn.items()}
+    table([[f"{what}, medians", "this build", other, "ratio", "in single turns", "of the lowest"]] +
+          [[load, f"{median(ours):.0f}", f"{median(theirs):.0f}", f"{ratios[load]:.2f}",
+            f"{min(by_turn[load]):.2f}..{max(by_turn[load]):.2f}", f"{min(ours) / min(theirs):.2f}"]
            for load, (ours, theirs) in cycles.items()])
     for load, ratio in ratios.items():
         judge(f"{load}: cycles with this build, of those with {other}", ratio, NOISE)

@@ -37,10 +37,11 @@ def program(name, build=BUILD):
 
 def start(command, log=None, limit=600, **how):
     """A process of its own group, ended at our exit and after `limit` seconds in any case."""
-    command = ["timeout", "-k", "2", str(limit)] + [str(c) for c in command]
+    words = [str(c) for c in command]
     out = open(log, "w") if log else subprocess.PIPE
-    process = subprocess.Popen(command, stdout=out, stderr=subprocess.STDOUT if log else subprocess.PIPE,
+    process = subprocess.Popen(["timeout", "-k", "2", str(limit), *words], stdout=out, stderr=subprocess.STDOUT if log else subprocess.PIPE,
                                text=True, start_new_session=True, **how)
+    process.command = " ".join(words)
     if log:
         out.close()
     running.append(process)
@@ -64,15 +65,18 @@ def end_all():
         end(process, signal.SIGKILL)
 
 
-def run_json(command, limit=120, **how):
-    """Runs a benchmark program to its end; returns the JSON objects that it printed."""
-    process = start(command, limit=limit, stdin=subprocess.DEVNULL, **how)
+def json_of(process):
+    """Waits for the end of a benchmark program; returns the JSON objects that it printed."""
     out, err = process.communicate()
     running.remove(process)
     if process.returncode:
         said = "\n".join(err.strip().splitlines()[-3:])
-        raise BenchError(f"{' '.join(map(str, command))}\n  ended with status {process.returncode}: {said}")
+        raise BenchError(f"{process.command}\n  ended with status {process.returncode}: {said}")
     return [json.loads(line) for line in out.splitlines() if line.startswith("{")]
+
+
+def run_json(command, limit=120, **how):
+    return json_of(start(command, limit=limit, stdin=subprocess.DEVNULL, **how))
 
 
 def redis_figures(said):

@@ -8,8 +8,14 @@ from harness import BUILD, ROOT, BenchError, end, program, read, run_json, start
 
 SERVER_CPU, CLIENT_CPU = 0, 1
 HUGE_PAGES = 160  # a server of KEYS keys takes 60, the generator 30; asked for anew at each start
+GENERATOR_PAGES = HUGE_PAGES // 4
 KEYS, VALUE = 1000000, 64
 EAL = ["--no-pci", "--no-telemetry", "--in-memory", "--iova-mode=va"]
+
+
+def port_was_not_ready(error):
+    """On a busy machine the other end may listen before it is ready to negotiate."""
+    return "port does not start" in str(error)
 
 
 class Vhost:
@@ -18,17 +24,18 @@ class Vhost:
     def __init__(self, folder):
         self.folder, self.socket = folder, f"{folder}/port"
 
+    def generator(self, *options):
+        return [program("bench/bench_generator"), "--lcores", f"0@{CLIENT_CPU}", *EAL, "--single-file-segments",
+                "--log-level=error", "--vdev", f"net_virtio_user0,path={self.socket},queues=1,queue_size=1024",
+                "--", *options]
+
     def generate(self, *options):
-        command = [program("bench/bench_generator"), "--lcores", f"0@{CLIENT_CPU}", *EAL, "--single-file-segments",
-                   "--log-level=error", "--vdev", f"net_virtio_user0,path={self.socket},queues=1,queue_size=1024",
-                   "--", *options]
         for tries in range(3):
             try:
-                take_huge_pages(HUGE_PAGES // 4)
-                return run_json(command)[0]
+                take_huge_pages(GENERATOR_PAGES)
+                return run_json(self.generator(*options))[0]
             except BenchError as error:
-                # On a busy machine the other end may listen before it is ready to negotiate.
-                if "port does not start" not in str(error) or tries == 2:
+                if not port_was_not_ready(error) or tries == 2:
                     raise
                 time.sleep(1)
 
@@ -87,14 +94,17 @@ LOADS = {
 }
 
 
-def slipring_loads(vhost, args, names=tuple(LOADS), build=BUILD, settings=""):
+def udp_loads(args, names=tuple(LOADS)):
+    """The generator's options for each load."""
+    return {name: ["--window", args.window, "--keys", KEYS, "--value", VALUE, *LOADS[name]] for name in names}
+
+
+def slipring_loads(vhost, args):
     """Figures of each load, one after the other, by one node; the first GET stores the keys."""
-    process, results = start_slipring(vhost, build, settings), {}
+    process, results = start_slipring(vhost), {}
     try:
-        for name in names:
-            loaded = ["--loaded"] if "GET" in results else []
-            results[name] = vhost.generate("--window", args.window, "--seconds", args.seconds,
-                                           "--keys", KEYS, "--value", VALUE, *LOADS[name], *loaded)
+        for name, options in udp_loads(args).items():
+            results[name] = vhost.generate(*options, "--seconds", args.seconds, *(["--loaded"] if "GET" in results else []))
     finally:
         end(process)
     return results

@@ -1,9 +1,8 @@
 """One node alone, with cluster.enabled off and on, and beside the programs of another commit: what the cluster's code costs who has no cluster."""
-import tempfile
-
-from beside import NOISE, builds, in_turn
+from beside import NOISE, builds
 from harness import BUILD, median, spread, table
-from places import Vhost, slipring_loads
+from places import udp_loads
+from slices import in_slices
 
 LOADS = ("GET", "GET, 16 a frame", "SET")
 CLUSTER_OF_ONE = """cluster:
@@ -15,11 +14,7 @@ CLUSTER_OF_ONE = """cluster:
 def part_single(args, judge):
     nodes = {"cluster.enabled off": (BUILD, ""), "on, no other member": (BUILD, CLUSTER_OF_ONE)}
     nodes.update({"off, " + args.beside: (other, "") for other in builds(args)[1:]})
-    turns = []
-    with tempfile.TemporaryDirectory() as folder:
-        vhost = Vhost(folder)
-        for turn in range(args.repeat):
-            turns.append({name: slipring_loads(vhost, args, LOADS, *nodes[name]) for name in in_turn(list(nodes), turn)})
+    turns = in_slices(nodes, udp_loads(args, LOADS), "GET", args)
     cycles = {name: {load: [turn[name][load]["server"]["busy_cycles_per_frame"] for turn in turns] for load in LOADS} for name in nodes}
     table([["one node over vhost, cycles a frame"] + list(LOADS)] +
           [[name] + [spread(of[load]) for load in LOADS] for name, of in cycles.items()])

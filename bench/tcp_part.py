@@ -6,9 +6,9 @@ import subprocess
 import tempfile
 import time
 
-from beside import builds, compare, in_turn
-from harness import BUILD, ROOT, end, median, program, read, redis_figures, run_json, table, take_huge_pages, wait_for
+from harness import ROOT, end, median, program, read, redis_figures, run_json, table, take_huge_pages, wait_for
 from places import CLIENT_CPU, HUGE_PAGES, KEYS, SERVER_CPU, Lab, Vhost, start_slipring
+from slices import compare_nodes
 
 STAGES = {
     "GET, RESP": [],
@@ -96,15 +96,16 @@ LOADS = {
 }
 
 
-def tcp_loads(vhost, args, build):
+def tcp_options(args):
+    return {name: ["--mode", "tcp", "--connections", args.window, "--keys", KEYS, "--checksums", *options] for name, options in LOADS.items()}
+
+
+def tcp_loads(vhost, args):
     """Figures of each load, one after the other, by one node; the first stores the keys."""
-    process, runs = start_slipring(vhost, build), []
+    process, runs = start_slipring(vhost), []
     try:
-        for name, options in LOADS.items():
-            loaded = ["--loaded"] if runs else []
-            run = vhost.generate("--mode", "tcp", "--connections", args.window, "--seconds", args.seconds, "--keys", KEYS,
-                                 "--checksums", *options, *loaded)
-            runs.append({"load": name, **run})
+        for name, options in tcp_options(args).items():
+            runs.append({"load": name, **vhost.generate(*options, "--seconds", args.seconds, *(["--loaded"] if runs else []))})
     finally:
         end(process)
     return runs
@@ -112,12 +113,8 @@ def tcp_loads(vhost, args, build):
 
 def over_vhost(args, judge):
     """Our generator's TCP at the other end of a vhost port: what a worker does in a second, and its busy cycles."""
-    all_runs = {build: [] for build in builds(args)}
     with tempfile.TemporaryDirectory() as folder:
-        for turn in range(args.repeat):
-            for build in in_turn(list(all_runs), turn):
-                all_runs[build] += tcp_loads(Vhost(folder), args, build)
-    runs = all_runs.pop(BUILD)
+        runs = [run for _ in range(args.repeat) for run in tcp_loads(Vhost(folder), args)]
     rows = [["TCP over vhost, connections " + str(args.window), "operations/s", "cycles each", "p50 us", "p99 us", "sent again", "wrong"]]
     of = {name: [r for r in runs if r["load"] == name] for name in LOADS}
     for name, same in of.items():
@@ -129,12 +126,7 @@ def over_vhost(args, judge):
     judge("busy cycles of a GET over TCP", median([r["server"]["busy_cycles_per_op"] for r in of["GET, RESP"]]), 1700)
     for name, aim in (("GET, RESP", 1.5), ("GET, RESP, pipeline of 16", 4)):
         judge(f"million {name} a second", median([r["ops_per_s"] for r in of[name]]) / 1e6, aim, at_least=True)
-    result = {"vhost": runs}
-    for other, theirs in all_runs.items():
-        cycles = {name: tuple([r["server"]["busy_cycles_per_op"] for r in side if r["load"] == name] for side in (runs, theirs))
-                  for name in LOADS}
-        result["beside"] = {"build": args.beside, "vhost": theirs, "ratios": compare("busy cycles each", args.beside, cycles, judge)}
-    return result
+    return {"vhost": runs}
 
 
 SERVERS = {
@@ -182,7 +174,7 @@ def one_client(args, cycles_hz):
 
 def part_tcp(args, judge):
     if args.beside:
-        return over_vhost(args, judge)  # the rest asks how a node stands beside other servers
+        return compare_nodes("busy cycles each", "busy_cycles_per_op", tcp_options(args), "GET, RESP", args, judge)
     inside = stages(args)
     hz = inside["GET, RESP"][0]["tsc_hz"]
     return {"stages": inside, **over_vhost(args, judge), "one_client": one_client(args, hz), "runs": beside_redis(args, hz)}

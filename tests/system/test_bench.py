@@ -74,6 +74,18 @@ def test_a_node_with_and_without_its_cluster(programs):
     assert pages() == before
 
 
+@pytest.mark.parametrize("part, loads", [("transport", ("echo service", "GET", "SET")), ("tcp", ("GET, RESP", "SET, RESP", "connection, GET, end"))])
+def test_two_builds_take_turns_in_slices(programs, tmp_path, part, loads):
+    (tmp_path / "slipringd").symlink_to(f"{ROOT}/build/release/slipringd")
+    before = pages()
+    table = rows(bench(part, "--beside", str(tmp_path)))
+    for load in loads:
+        ours, theirs, ratio = map(float, table[load][:3])
+        assert ratio == pytest.approx(ours / theirs, abs=0.02), load
+    assert pages() == before
+    assert subprocess.run(["pgrep", "-f", f"{tmp_path}/slipringd"], capture_output=True).stdout == b"", "a stopped node is left"
+
+
 def test_forwarded_gets_beside_direct_ones(programs):
     table = rows(bench("forward"))
     for client in ("a CPU each, sleeps, 1", "3 on 2 CPUs, spins, 16", "3 on 2 CPUs, redis-benchmark, 128"):

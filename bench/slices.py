@@ -1,0 +1,135 @@
+"""Several nodes under the same load at the same time: each has the two CPUs for 20 ms, while the others are stopped.
+
+Most cycles of a frame over vhost are spent waiting for the other CPU's cache. In a virtual machine that wait doubles and halves from one
+second to the next, so two runs of one build, one after the other, differ more than most changes do. In slices all nodes meet the same
+machine.
+"""
+from __future__ import annotations
+
+import os
+import signal
+import tempfile
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from subprocess import DEVNULL, Popen
+from typing import Any, NamedTuple
+
+from beside import builds, compare, in_turn
+from harness import BenchError, end, json_of, start, take_huge_pages
+from places import CLIENT_CPU, GENERATOR_PAGES, Vhost, port_was_not_ready, start_slipring
+
+SLICE_S = 0.02
+DRAIN_S = 0.002  # a node answers what is in flight before it is stopped: else the pause would count as busy cycles
+TRIES = 3
+
+Options = Sequence[object]
+Figures = dict[str, Any]
+Turn = dict[str, dict[str, Figures]]  # by node and load
+
+
+class Node(NamedTuple):
+    vhost: Vhost
+    process: Popen[str]
+
+
+def pause(process: Popen[str]) -> None:
+    """Stops the program, but not the `timeout` around it, which ends it if we are killed meanwhile."""
+    if process.poll() is None:
+        os.killpg(process.pid, signal.SIGSTOP)
+        os.kill(process.pid, signal.SIGCONT)
+
+
+def resume(process: Popen[str]) -> None:
+    if process.poll() is None:
+        os.killpg(process.pid, signal.SIGCONT)
+
+
+def finish(process: Popen[str]) -> None:
+    resume(process)
+    end(process)
+
+
+@contextmanager
+def off_the_servers_cpu() -> Iterator[None]:
+    """We wake a hundred times a second, which a node would count as its own cycles."""
+    cpus = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {CLIENT_CPU})
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, cpus)
+
+
+def one_load(nodes: Sequence[Node], options: Options) -> list[Figures]:
+    """What each node's generator says in the end. The nodes are stopped before and after."""
+    take_huge_pages(GENERATOR_PAGES * len(nodes))
+    with ExitStack() as stack:
+        generators = []
+        for node in nodes:
+            generators.append(start(node.vhost.generator(*options), limit=120, stdin=DEVNULL))
+            stack.callback(finish, generators[-1])
+            pause(generators[-1])
+        with off_the_servers_cpu():
+            while any(generator.poll() is None for generator in generators):
+                for node, generator in zip(nodes, generators):
+                    resume(node.process)
+                    resume(generator)
+                    time.sleep(SLICE_S)
+                    pause(generator)
+                    time.sleep(DRAIN_S)
+                    pause(node.process)
+        figures = [json_of(generator)[0] for generator in generators]
+    return figures
+
+
+def one_load_with_tries(nodes: Sequence[Node], options: Options) -> list[Figures]:
+    for _ in range(TRIES - 1):
+        try:
+            return one_load(nodes, options)
+        except BenchError as error:
+            if not port_was_not_ready(error):
+                raise
+    return one_load(nodes, options)
+
+
+def one_turn(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options], stores: str, seconds: float) -> Turn:
+    with ExitStack() as stack:
+        started = []
+        for build, settings in nodes.values():
+            vhost = Vhost(stack.enter_context(tempfile.TemporaryDirectory()))
+            started.append(Node(vhost, start_slipring(vhost, build, settings)))
+            stack.callback(finish, started[-1].process)
+            vhost.generate(*loads[stores], "--warm", 0, "--seconds", 0.01)
+            pause(started[-1].process)
+        runs = {load: one_load_with_tries(started, [*options, "--loaded", "--seconds", seconds * len(nodes)])
+                for load, options in loads.items()}
+    return {name: {load: runs[load][i] for load in loads} for i, name in enumerate(nodes)}
+
+
+def in_slices(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options], stores: str, args: Namespace) -> list[Turn]:
+    """`nodes` has a build and more settings for each name. `loads` has the generator's options; the one that `stores` names puts the keys
+    in first. Of the generator's figures only cycles and counts mean something: rates and latencies include the pauses."""
+    turns = []
+    for turn in range(args.repeat):
+        turns.append(one_turn({name: nodes[name] for name in in_turn(list(nodes), turn)}, loads, stores, args.seconds))
+        for name, runs in turns[-1].items():
+            for load, run in runs.items():
+                if run["not_found"] or run["refused"]:
+                    raise BenchError(f"{name}, {load}: {run['not_found']} keys not found and {run['refused']} requests refused, "
+                                     "so its cycles are not those of the same work")
+    return turns
+
+
+def compare_nodes(what: str, figure: str, loads: Mapping[str, Options], stores: str, args: Namespace,
+                  judge: Callable[..., None]) -> Figures:
+    """One of the server's figures, with our build and with that of `--beside`. Returns what the history keeps."""
+    ours, theirs = builds(args)
+    turns = in_slices({"this build": (ours, ""), args.beside: (theirs, "")}, loads, stores, args)
+
+    def of(name: str, load: str) -> list[float]:
+        return [turn[name][load]["server"][figure] for turn in turns]
+
+    cycles = {load: (of("this build", load), of(args.beside, load)) for load in loads}
+    return {"beside": {"build": args.beside, "slice_s": SLICE_S, figure: cycles, "ratios": compare(what, args.beside, cycles, judge)}}
