@@ -9,7 +9,7 @@ TRAINERS := $(patsubst %,$(OUT)/train/bench/bench_%,hops pipeline tcp)
 # TRAIN=no builds without counts.
 ifneq ($(and $(filter release profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),yes))),)
 TRAINED_OBJ := $(call obj,$(filter-out lib/seal/seal.c,$(wildcard lib/*/*.c lib/*/*/*.c)))
-$(TRAINED_OBJ): | $(TRAINED)
+$(TRAINED_OBJ): $(TRAINED)
 # The counts lie beside the objects of build/train, which were warned of everything.
 $(TRAINED_OBJ): COUNTS = -fprofile-use -fprofile-partial-training -dumpdir $(OUT)/train/obj/$(<D)/ -w
 endif
@@ -18,7 +18,7 @@ $(TRAINED):
 	$(Q)$(MAKE) --no-print-directory FLAVOUR=train train-run
 
 train: ## count anew which ways through the code are taken; the next build uses it
-	$(Q)rm -rf $(OUT)/train $(OUT)/release/obj/lib $(OUT)/profile/obj/lib
+	$(Q)rm -rf $(OUT)/train
 	$(Q)$(MAKE) --no-print-directory $(TRAINED)
 
 ifeq ($(FLAVOUR),train)

@@ -37,6 +37,11 @@ def rows(text):
     return {cells[0]: cells[1:] for cells in split}
 
 
+def test_the_next_build_uses_the_counts_of_a_new_training(programs):
+    plan = subprocess.run(["make", "-n", "-W", "build/train/done", "build/release/slipringd"], cwd=ROOT, text=True, capture_output=True)
+    assert re.search(r"-fprofile-use .*lib/serve/serve_run\.c", plan.stdout), plan.stderr
+
+
 def test_pipeline_tells_every_stage(programs):
     before = pages()
     table = rows(bench("pipeline"))
