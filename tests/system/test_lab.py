@@ -132,6 +132,9 @@ def test_a_misspelt_setting_is_not_kept_for_the_next_start(fresh):
     assert "unknown key 'memroy'" in lab("start", "n1", "--set", "memroy=32M", check=False).stderr
     lab("start", "n1")
     assert reaches(lab, "n1")
+    assert "unknown key 'memroy'" in lab("add", "n2", "--set", "memroy=32M", check=False).stderr
+    lab("start", "n2", "--no-huge")
+    assert reaches(lab, "n2")
 
 
 def test_delay_is_added_each_way(fresh):
