@@ -1,8 +1,7 @@
 """Several nodes under the same load at the same time: each has the two CPUs for 20 ms, while the others are stopped.
 
-Most cycles of a frame over vhost are spent waiting for the other CPU's cache. In a virtual machine that wait doubles and halves from one
-second to the next, so two runs of one build, one after the other, differ more than most changes do. In slices all nodes meet the same
-machine.
+In a virtual machine the cycles of a frame over vhost double and halve within seconds, so two runs of one build, one after the other,
+differ more than most changes do. In slices all nodes meet the same machine.
 """
 from __future__ import annotations
 

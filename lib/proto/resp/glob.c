@@ -4,8 +4,8 @@
 #include "proto/resp/resp.h"
 
 /*
- * A step reads one byte of a pattern, in a nanosecond or two. Patterns that people write take a few for each byte of text, but a long one
- * on a long name could take hours, in which the worker would answer nobody.
+ * A step reads one byte of a pattern. Patterns that people write take a few for each byte of text. A long one on a long name could take
+ * 10^11, and the worker would answer nobody meanwhile.
  */
 enum { STEPS_FREE = 4 << 20, STEPS_A_BYTE = 32 };
 
