@@ -3,6 +3,7 @@
  * other end this test holds. As a NIC it may keep frames as long as it likes: the items they refer to must stay, whatever
  * becomes of key, connection and worker.
  */
+#include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -166,22 +167,39 @@ sum_of(const struct rte_mbuf *mbuf)
 	return sum;
 }
 
+/* The next frame of this protocol for the client's port, or NULL after `ms`. Others are dropped: TCP repeats itself to a client that is gone. */
+static struct rte_mbuf *
+next_frame(uint8_t protocol, uint32_t ms)
+{
+	uint64_t until = io_cycles() + ms * io_cycles_hz() / 1000;
+	struct rte_mbuf *mbuf;
+
+	for (;;) {
+		if (rte_ring_dequeue(t.from, (void **)&mbuf) == 0) {
+			const uint8_t *frame = rte_pktmbuf_mtod(mbuf, const uint8_t *);
+
+			if (frame[ETHERNET_HEADER_LEN + 9] == protocol && load_be16(frame + TCP_AT + 2) == t.link.port)
+				return mbuf;
+			rte_pktmbuf_free(mbuf);
+		} else if (io_cycles() > until) {
+			return NULL;
+		}
+	}
+}
+
 /* Takes the next segment into `got`, in order; `hold`: the NIC keeps the frame. False: none came within `ms`. */
 static bool
 receive(uint32_t ms, bool hold, struct seg *seg)
 {
-	uint64_t until = io_cycles() + ms * io_cycles_hz() / 1000;
-	struct rte_mbuf *mbuf;
+	struct rte_mbuf *mbuf = next_frame(IPPROTO_TCP, ms);
 	uint8_t ours[16], theirs[16];
 	const uint8_t *bytes;
 	uint32_t len;
 
-	while (rte_ring_dequeue(t.from, (void **)&mbuf) != 0)
-		if (io_cycles() > until)
-			return false;
+	if (!mbuf)
+		return false;
 	bytes = gather(mbuf, &len);
 	assert_int_equal(len, mbuf->pkt_len);
-	assert_int_equal(bytes[ETHERNET_HEADER_LEN + 9], 6);
 	endpoint_map_ipv4(ours, t.link.ip);
 	endpoint_map_ipv4(theirs, t.link.peer_ip);
 	assert_int_equal(seg_checksum(theirs, ours, bytes + TCP_AT, len - TCP_AT), 0);
@@ -341,11 +359,9 @@ get_native(uint64_t sequence, uint64_t cookie)
 	frame_checksum(frame, (uint16_t)(TEMPLATE_NATIVE + len));
 	mbuf->data_len = mbuf->pkt_len = TEMPLATE_NATIVE + len;
 	assert_int_equal(rte_ring_enqueue(t.to, mbuf), 0);
-	for (uint64_t until = io_cycles() + LOST_S * io_cycles_hz(); io_cycles() < until;)
-		if (rte_ring_dequeue(t.from, (void **)&mbuf) == 0)
-			return mbuf;
-	fail_msg("no answer");
-	return NULL;
+	mbuf = next_frame(IPPROTO_UDP, LOST_S * 1000);
+	assert_non_null(mbuf);
+	return mbuf;
 }
 
 /* The answer's value is right, and so is the UDP checksum over all of it. */
