@@ -13,9 +13,15 @@ KEYS, VALUE = 1000000, 64
 EAL = ["--no-pci", "--no-telemetry", "--in-memory", "--iova-mode=va"]
 
 
-def port_was_not_ready(error):
-    """On a busy machine the other end may listen before it is ready to negotiate."""
-    return "port does not start" in str(error)
+def with_tries(generate):
+    """Calls what runs a generator, up to three times: on a busy machine the other end may listen before it is ready to negotiate."""
+    for tries in range(3):
+        try:
+            return generate()
+        except BenchError as error:
+            if "port does not start" not in str(error) or tries == 2:
+                raise
+            time.sleep(1)
 
 
 class Vhost:
@@ -30,14 +36,11 @@ class Vhost:
                 "--", *options]
 
     def generate(self, *options):
-        for tries in range(3):
-            try:
-                take_huge_pages(GENERATOR_PAGES)
-                return run_json(self.generator(*options))[0]
-            except BenchError as error:
-                if not port_was_not_ready(error) or tries == 2:
-                    raise
-                time.sleep(1)
+        def once():
+            take_huge_pages(GENERATOR_PAGES)
+            return run_json(self.generator(*options))[0]
+
+        return with_tries(once)
 
     def await_socket(self):
         wait_for(lambda: os.path.exists(self.socket), 10, "the vhost socket")
@@ -99,12 +102,12 @@ def udp_loads(args, names=tuple(LOADS)):
     return {name: ["--window", args.window, "--keys", KEYS, "--value", VALUE, *LOADS[name]] for name in names}
 
 
-def slipring_loads(vhost, args):
-    """Figures of each load, one after the other, by one node; the first GET stores the keys."""
+def slipring_loads(vhost, loads, stores, args):
+    """Figures of each load, one after the other, by one node; the one that `stores` names puts the keys in."""
     process, results = start_slipring(vhost), {}
     try:
-        for name, options in udp_loads(args).items():
-            results[name] = vhost.generate(*options, "--seconds", args.seconds, *(["--loaded"] if "GET" in results else []))
+        for name, options in loads.items():
+            results[name] = vhost.generate(*options, "--seconds", args.seconds, *(["--loaded"] if stores in results else []))
     finally:
         end(process)
     return results

@@ -12,16 +12,16 @@ import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from subprocess import DEVNULL, Popen
 from typing import Any, NamedTuple
 
 from beside import builds, compare, in_turn
 from harness import BenchError, end, json_of, start, take_huge_pages
-from places import CLIENT_CPU, GENERATOR_PAGES, Vhost, port_was_not_ready, start_slipring
+from places import CLIENT_CPU, GENERATOR_PAGES, Vhost, start_slipring, with_tries
 
 SLICE_S = 0.02
 DRAIN_S = 0.002  # a node answers what is in flight before it is stopped: else the pause would count as busy cycles
-TRIES = 3
 
 Options = Sequence[object]
 Figures = dict[str, Any]
@@ -34,7 +34,7 @@ class Node(NamedTuple):
 
 
 def pause(process: Popen[str]) -> None:
-    """Stops the program, but not the `timeout` around it, which ends it if we are killed meanwhile."""
+    """Stops the program, but not the `timeout` around it, which wakes it to end it: when we say so, or if we are killed."""
     if process.poll() is None:
         os.killpg(process.pid, signal.SIGSTOP)
         os.kill(process.pid, signal.SIGCONT)
@@ -43,11 +43,6 @@ def pause(process: Popen[str]) -> None:
 def resume(process: Popen[str]) -> None:
     if process.poll() is None:
         os.killpg(process.pid, signal.SIGCONT)
-
-
-def finish(process: Popen[str]) -> None:
-    resume(process)
-    end(process)
 
 
 @contextmanager
@@ -68,7 +63,7 @@ def one_load(nodes: Sequence[Node], options: Options) -> list[Figures]:
         generators = []
         for node in nodes:
             generators.append(start(node.vhost.generator(*options), limit=120, stdin=DEVNULL))
-            stack.callback(finish, generators[-1])
+            stack.callback(end, generators[-1])
             pause(generators[-1])
         with off_the_servers_cpu():
             while any(generator.poll() is None for generator in generators):
@@ -83,26 +78,16 @@ def one_load(nodes: Sequence[Node], options: Options) -> list[Figures]:
     return figures
 
 
-def one_load_with_tries(nodes: Sequence[Node], options: Options) -> list[Figures]:
-    for _ in range(TRIES - 1):
-        try:
-            return one_load(nodes, options)
-        except BenchError as error:
-            if not port_was_not_ready(error):
-                raise
-    return one_load(nodes, options)
-
-
 def one_turn(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options], stores: str, seconds: float) -> Turn:
     with ExitStack() as stack:
         started = []
         for build, settings in nodes.values():
             vhost = Vhost(stack.enter_context(tempfile.TemporaryDirectory()))
             started.append(Node(vhost, start_slipring(vhost, build, settings)))
-            stack.callback(finish, started[-1].process)
+            stack.callback(end, started[-1].process)
             vhost.generate(*loads[stores], "--warm", 0, "--seconds", 0.01)
             pause(started[-1].process)
-        runs = {load: one_load_with_tries(started, [*options, "--loaded", "--seconds", seconds * len(nodes)])
+        runs = {load: with_tries(partial(one_load, started, [*options, "--loaded", "--seconds", seconds * len(nodes)]))
                 for load, options in loads.items()}
     return {name: {load: runs[load][i] for load in loads} for i, name in enumerate(nodes)}
 

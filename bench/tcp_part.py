@@ -7,7 +7,7 @@ import tempfile
 import time
 
 from harness import ROOT, end, median, program, read, redis_figures, run_json, table, take_huge_pages, wait_for
-from places import CLIENT_CPU, HUGE_PAGES, KEYS, SERVER_CPU, Lab, Vhost, start_slipring
+from places import CLIENT_CPU, HUGE_PAGES, KEYS, SERVER_CPU, Lab, Vhost, slipring_loads
 from slices import compare_nodes
 
 STAGES = {
@@ -96,25 +96,15 @@ LOADS = {
 }
 
 
-def tcp_options(args):
+def tcp_loads(args):
     return {name: ["--mode", "tcp", "--connections", args.window, "--keys", KEYS, "--checksums", *options] for name, options in LOADS.items()}
-
-
-def tcp_loads(vhost, args):
-    """Figures of each load, one after the other, by one node; the first stores the keys."""
-    process, runs = start_slipring(vhost), []
-    try:
-        for name, options in tcp_options(args).items():
-            runs.append({"load": name, **vhost.generate(*options, "--seconds", args.seconds, *(["--loaded"] if runs else []))})
-    finally:
-        end(process)
-    return runs
 
 
 def over_vhost(args, judge):
     """Our generator's TCP at the other end of a vhost port: what a worker does in a second, and its busy cycles."""
     with tempfile.TemporaryDirectory() as folder:
-        runs = [run for _ in range(args.repeat) for run in tcp_loads(Vhost(folder), args)]
+        turns = [slipring_loads(Vhost(folder), tcp_loads(args), "GET, RESP", args) for _ in range(args.repeat)]
+    runs = [{"load": name, **run} for turn in turns for name, run in turn.items()]
     rows = [["TCP over vhost, connections " + str(args.window), "operations/s", "cycles each", "p50 us", "p99 us", "sent again", "wrong"]]
     of = {name: [r for r in runs if r["load"] == name] for name in LOADS}
     for name, same in of.items():
@@ -174,7 +164,7 @@ def one_client(args, cycles_hz):
 
 def part_tcp(args, judge):
     if args.beside:
-        return compare_nodes("busy cycles each", "busy_cycles_per_op", tcp_options(args), "GET, RESP", args, judge)
+        return compare_nodes("busy cycles each", "busy_cycles_per_op", tcp_loads(args), "GET, RESP", args, judge)
     inside = stages(args)
     hz = inside["GET, RESP"][0]["tsc_hz"]
     return {"stages": inside, **over_vhost(args, judge), "one_client": one_client(args, hz), "runs": beside_redis(args, hz)}
