@@ -167,7 +167,7 @@ sum_of(const struct rte_mbuf *mbuf)
 	return sum;
 }
 
-/* The next frame of this protocol for the client's port, or NULL after `ms`. Others are dropped: TCP repeats itself to a client that is gone. */
+/* The next frame of this protocol for the client, or NULL after `ms`. Any other must be a segment, as TCP repeats itself; it is dropped. */
 static struct rte_mbuf *
 next_frame(uint8_t protocol, uint32_t ms)
 {
@@ -177,9 +177,11 @@ next_frame(uint8_t protocol, uint32_t ms)
 	for (;;) {
 		if (rte_ring_dequeue(t.from, (void **)&mbuf) == 0) {
 			const uint8_t *frame = rte_pktmbuf_mtod(mbuf, const uint8_t *);
+			uint8_t found = frame[ETHERNET_HEADER_LEN + 9];
 
-			if (frame[ETHERNET_HEADER_LEN + 9] == protocol && load_be16(frame + TCP_AT + 2) == t.link.port)
+			if (found == protocol && load_be16(frame + TCP_AT + 2) == t.link.port)
 				return mbuf;
+			assert_int_equal(found, IPPROTO_TCP);
 			rte_pktmbuf_free(mbuf);
 		} else if (io_cycles() > until) {
 			return NULL;
