@@ -93,9 +93,15 @@ all: $(PROGRAMS) ## build the daemon and the CLI
 
 # --- see it run ---------------------------------------------------------------------
 
-run: ## install what is missing, build, bring one node up on a virtual NIC
+# Only root can make the lab. Other users get nodes on the kernel's sockets.
+ROOT := $(filter 0,$(shell id -u))
+
+run: ## install what is missing, build, bring one node up: as root on a virtual NIC, else on loopback
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
+ifeq ($(ROOT),)
+	@scripts/local-nodes up
+else
 	@scripts/lab up
 	@echo
 	@echo "Try:   scripts/lab exec slipring set greeting hello"
@@ -105,11 +111,15 @@ run: ## install what is missing, build, bring one node up on a virtual NIC
 	@echo "       redis-cli -p 16379 get greeting            (from here by a relay, and so slow; memcached: port 21211)"
 	@echo "       scripts/lab exec redis-cli -h n1 get greeting"
 	@echo "Then:  scripts/lab logs -f n1, scripts/lab status, make stop"
+endif
 
 NODES ?= 5
 cluster: ## a cluster of NODES (5) nodes with RF (3) copies of each key, LOG_LEVEL=debug
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
+ifeq ($(ROOT),)
+	@scripts/local-nodes up $(NODES) $(or $(RF),3)
+else
 	@scripts/lab up --cluster --nodes $(NODES) --rf $(or $(RF),3)
 	@echo
 	@echo "Try:   TOKEN=dev-token"
@@ -119,17 +129,20 @@ cluster: ## a cluster of NODES (5) nodes with RF (3) copies of each key, LOG_LEV
 	@echo "       scripts/lab exec slipring status"
 	@echo "       scripts/lab kill n3 -9; scripts/lab start n3; scripts/lab add n$$(($(NODES) + 1))"
 	@echo "Then:  scripts/lab logs -f n1, scripts/lab status, make stop; doc/TOUR.md shows more"
+endif
 
 stop: ## end what `make run` or `make cluster` started
-	@scripts/lab down
+	@$(if $(ROOT),scripts/lab,scripts/local-nodes) down
 
 # --- tests --------------------------------------------------------------------------
 
 # Behind a +: what computes, beside suites that mostly wait.
 SUITES := programs check fuzz-slice python+unit differential+dpdk system+sim-test+tcp-sim-test+race+asan soak-slice \
-  test-cluster+late-commits drill-slice+drills-pci-slice
+  chaos-slice test-cluster+late-commits containers-slice drill-slice+drills-pci-slice
+NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
 include scripts/sim.mk
 include scripts/tcp.mk
+include scripts/container.mk
 CHECKS := layers purity length headers docs words requirements lint
 PYTEST := /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
 
@@ -148,9 +161,9 @@ check-unit: $(UNIT)
 
 test: ## everything: installs what is missing, all suites, sanitizers, the lab; half an hour or more
 	@scripts/deps test
-	@scripts/run-all $(SUITES)
+	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES)
 
-TEST_TOOLS := $(patsubst tests/tools/%.c,$(BUILD)/tests/tools/%,$(wildcard tests/tools/*.c))
+TEST_TOOLS := $(patsubst tests/tools/%.c,$(BUILD)/tests/tools/%,$(wildcard tests/tools/*.c)) $(FAILING_CARD)
 programs: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) $(UNIT) $(DPDK_TESTS) $(SIM) $(TCPSIM)
 
 unit: $(UNIT) ## unit tests, two programs at a time (TEST_JOBS)
@@ -200,7 +213,7 @@ fuzz-run: $(FUZZERS)
 fuzz-slice:
 	@$(MAKE) --no-print-directory FUZZ_SECONDS=7 fuzz
 
-system: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) ## the lab: real nodes, real frames (root)
+system: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) ## real nodes; those in the lab need root
 	@$(PYTEST) tests/system
 
 test-cluster: all ## two scripts against a cluster of their own: its interface, and a node killed under it
@@ -249,6 +262,14 @@ soak: all ## a node under load and random faults for SOAK_SECONDS (600); prints 
 
 soak-slice: all
 	@scripts/soak 20
+
+CHAOS_SECONDS ?= 600
+CHAOS_JOBS ?= 1
+chaos: all client ## a cluster under random faults for CHAOS_SECONDS (600), CHAOS_JOBS (1) pieces at a time; result kept
+	@scripts/keep chaos $(CHAOS_SECONDS) scripts/chaos --seconds $(CHAOS_SECONDS) --jobs $(CHAOS_JOBS)
+
+chaos-slice: all client
+	@scripts/chaos --seconds 120 --pieces 2 --jobs 2 --transport card sockets
 
 # --- the rest -----------------------------------------------------------------------
 

@@ -2,7 +2,7 @@
 # A lib folder becomes one archive; leaves (LAYERS) go into libleaf.a, their C11
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
-LIBS := sim forward copies cluster link serve net tcp proto store ring wire seal base
+LIBS := sim node forward copies cluster link serve net tcp proto store ring wire seal base
 LEAVES := lib/store/hugemem.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)
 
@@ -16,16 +16,19 @@ LIBLEAF := $(BUILD)/libleaf.a
 LIBMODEL := $(BUILD)/libmodel.a
 LIBIO := $(BUILD)/libio.a
 LIBMACHINE := $(BUILD)/libmachine.a
+LIBSOCK := $(BUILD)/libsock.a
 LIBCONTROL := $(BUILD)/libcontrol.a
 
 # Parts of the daemon that need neither DPDK nor a network: unit tests link them, a fuzzer those that read settings.
-SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print keys config verify print profile) $(addprefix core/,peer_text floor)
+SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print keys config defaults limits verify \
+  print profile) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise farewell reload config/secrets check_nic clock_file interface_lock memory rights segments \
-  xdp_note config/keyfile core/resolver core/copied worker/hearing worker/local
+  xdp_note config/keyfile config/compose_sockets core/resolver core/copied worker/hearing worker/local
 LIBSETTINGS := $(BUILD)/libsettings.a
 LIBPLAIN := $(BUILD)/libplain.a
-$(LIBSETTINGS): $(call obj,$(SETTINGS:%=app/slipringd/%.c) lib/control/listen.c)
+$(LIBSETTINGS): $(call obj,$(SETTINGS:%=app/slipringd/%.c) lib/control/listen.c lib/sock/address.c \
+  lib/machine/cgroup.c lib/machine/sysfs.c lib/machine/user_dirs.c)
 $(LIBPLAIN): $(call obj,$(PLAIN:%=app/slipringd/%.c))
 
 $(LIBCORE): $(call obj,$(pure_src))
@@ -33,6 +36,7 @@ $(LIBCORE): $(call obj,$(pure_src))
 $(LIBLEAF): $(call obj,$(if $(filter asan,$(FLAVOUR)),$(LEAVES:lib/store/arena.c=tests/model/arena.c),$(LEAVES)))
 $(LIBMODEL): $(call obj,$(MODELS))
 $(LIBIO): $(call obj,$(wildcard lib/io/*.c))
+$(LIBSOCK): $(call obj,$(wildcard lib/sock/*.c))
 $(LIBMACHINE): $(call obj,$(wildcard lib/machine/*.c))
 $(LIBCONTROL): $(call obj,$(wildcard lib/control/*.c))
 
@@ -96,7 +100,9 @@ DPDK_WHOLE := bus_vdev bus_pci bus_auxiliary bus_vmbus mempool_ring common_iavf 
   net_af_xdp net_af_packet net_ring net_vhost $(DPDK_CARDS:%=net_%)
 DPDK_GROUP := vhost cryptodev dmadev hash rcu ethdev mbuf mempool ring eal telemetry kvargs net meter pci \
   gso security ip_frag timer bpf cmdline metrics cfgfile sched bitratestats
-DPDK_LIBS := -Wl,--whole-archive $(DPDK_WHOLE:%=-l:librte_%.a) -Wl,--no-whole-archive \
+# lib/io/tsc_rate.c replaces a function of EAL.
+DPDK_LIBS := -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_freq \
+  -Wl,--whole-archive $(DPDK_WHOLE:%=-l:librte_%.a) -Wl,--no-whole-archive \
   -Wl,--start-group $(DPDK_GROUP:%=-l:librte_%.a) -Wl,--end-group \
   -lmlx5 -lmlx4 -libverbs -lxdp -lbpf -lelf -lz -lnuma -lfdt -lbsd -lcrypto -ljansson -lm -ldl -lpthread -latomic -lIPSec_MB -lpcap
 LEAF_LIBS := -lurcu-qsbr -lurcu-common -ljemalloc
@@ -118,7 +124,8 @@ CLIENT_PURE := $(filter-out lib/seal/aead.c lib/seal/gcm.c,$(foreach l,proto rin
 LIBCLIENT := $(BUILD)/libslipring.a
 $(LIBCLIENT): $(call obj,$(wildcard lib/client/*.c)) $(call obj,$(CLIENT_PURE))
 
-$(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSETTINGS) $(LIBMACHINE) $(LIBCONTROL) $(LIBCLIENT) $(LIBCORE) $(LIBMODEL)
+$(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSETTINGS) $(LIBMACHINE) \
+  $(LIBCONTROL) $(LIBCLIENT) $(LIBSOCK) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(filter %.a,$^) $(LIBCORE) -lcmocka -lyaml $(CONTROL_LIBS) $(CORE_LIBS)
@@ -132,8 +139,8 @@ $(DIFFERENTIAL): $(BUILD)/tests/differential/%: $(BUILD)/obj/tests/differential/
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBCORE) $(CORE_LIBS)
 
-# The control core's tables, as it publishes them.
-$(BUILD)/tests/race/test_ring: $(call obj,app/slipringd/core/ring.c app/slipringd/core/text.c)
+# It looks at the moment at which the control core fences slots.
+$(BUILD)/tests/race/test_ring: LDFLAGS += -Wl,--wrap=store_fence
 
 $(RACE): $(BUILD)/tests/race/%: $(BUILD)/obj/tests/race/%.o $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
@@ -141,9 +148,12 @@ $(RACE): $(BUILD)/tests/race/%: $(BUILD)/obj/tests/race/%.o $(LIBCORE) $(LIBMODE
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(LIBCORE) $(LIBMODEL) $(LIBCORE) -lcmocka $(CORE_LIBS)
 
 # The daemon's poll loop, run on two lcores.
-$(BUILD)/tests/dpdk/test_workers: $(call obj,app/slipringd/worker/worker.c app/slipringd/worker/stray.c app/slipringd/core/peer_io.c)
-$(BUILD)/tests/dpdk/test_tails: $(call obj,app/slipringd/worker/worker.c app/slipringd/worker/stray.c app/slipringd/core/peer_io.c tests/tcp/segment.c)
+POLL_LOOP := $(call obj,$(patsubst %,app/slipringd/%.c,worker/worker worker/transport worker/stray core/peer_io) \
+  $(wildcard lib/sock/*.c))
+$(BUILD)/tests/dpdk/test_workers: $(POLL_LOOP)
+$(BUILD)/tests/dpdk/test_tails: $(POLL_LOOP) $(call obj,tests/tcp/segment.c)
 $(BUILD)/tests/dpdk/test_peer_io: $(call obj,app/slipringd/core/peer_io.c)
+$(BUILD)/tests/dpdk/test_shared_port: LDFLAGS += -Wl,--wrap=rte_eth_stats_get
 
 $(DPDK_TESTS): $(BUILD)/tests/dpdk/%: $(BUILD)/obj/tests/dpdk/%.o $(LIBCORE) $(LIBLEAF) $(LIBIO)
 	$(call say,LD,$@)
@@ -165,10 +175,23 @@ $(BENCHES): $(BUILD)/bench/%: $(BUILD)/obj/bench/%.o $(LIBCLIENT) $(LIBCORE) $(L
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS_WHOLE) -o $@ $(filter-out %.a,$^) $(LIBIO) $(LIBCLIENT) $(LIBCORE) $(LIBLEAF) $(LIBCORE) $(LEAF_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
 
-$(BUILD)/slipringd: $(call obj,$(call in,app/slipringd)) $(LIBCONTROL) $(LIBCORE) $(LIBLEAF) $(LIBIO) $(LIBMACHINE)
+DAEMON_PARTS := $(call obj,$(call in,app/slipringd)) $(LIBCONTROL) $(LIBCORE) $(LIBLEAF) $(LIBIO) $(LIBSOCK) \
+  $(LIBMACHINE)
+DAEMON_LIBS := $(LIBCONTROL) $(LIBIO) $(LIBSOCK) $(LIBMACHINE) $(LIBCORE) $(LIBLEAF) $(LIBCORE) $(LEAF_LIBS) -lyaml \
+  $(CONTROL_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
+$(BUILD)/slipringd: $(DAEMON_PARTS)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS_WHOLE) -o $@ $(filter-out %.a,$^) $(LIBCONTROL) $(LIBIO) $(LIBMACHINE) $(LIBCORE) $(LIBLEAF) $(LIBCORE) $(LEAF_LIBS) -lyaml $(CONTROL_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
+	$(Q)$(CC) $(LDFLAGS_WHOLE) -o $@ $(filter-out %.a,$^) $(DAEMON_LIBS)
+
+# The daemon with a card that fails on request, for the system tests.
+FAILING_CARD := $(BUILD)/tests/system/failing_card
+FAILING_CARD_WRAPS := dev_start dev_info_get xstats_get_id_by_name xstats_get_by_id
+CFLAGS_tests_system = $(CFLAGS_tests_dpdk)
+$(FAILING_CARD): $(BUILD)/obj/tests/system/failing_card.o $(BUILD)/gen/page_files.o $(DAEMON_PARTS)
+	$(call say,LD,$@)
+	$(folder)
+	$(Q)$(CC) $(LDFLAGS) $(FAILING_CARD_WRAPS:%=-Wl,--wrap=rte_eth_%) -o $@ $(filter-out %.a,$^) $(DAEMON_LIBS)
 
 # The core is for rehearsals, which simulate a cluster.
 $(BUILD)/slipring: $(call obj,$(wildcard app/slipring/*.c)) $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)

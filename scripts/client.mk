@@ -40,10 +40,15 @@ $(BUILD)/examples/%: doc/examples/%.c $(CLIENT_SO) lib/client/slipring.h
 	$(folder)
 	$(Q)$(CC) -std=c11 -O2 $(WARN) $(SAN) $(EXTRA_CFLAGS) $(EXTRA_LDFLAGS) -Ilib/client -o $@ $< -L$(BUILD) -lslipring -Wl,-rpath,'$$ORIGIN/..'
 
-$(BUILD)/tests/tools/%: $(BUILD)/obj/tests/tools/%.o $(LIBCLIENT) $(LIBCORE) $(LIBMODEL)
+$(BUILD)/tests/tools/%: $(BUILD)/obj/tests/tools/%.o $(LIBCLIENT) $(LIBSOCK) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(CORE_LIBS)
+
+# Its nodes get their tables by commands, and their messages over a link of its own.
+$(LOOPBACK_NODE): LDFLAGS += -Wl,--wrap=cluster_post,--wrap=cluster_step,--wrap=store_fence
+# And it can receive in small portions.
+$(LOOPBACK_NODE): LDFLAGS += -Wl,--wrap=recv
 
 # The CLI uses histograms and headers, which the static library keeps to itself.
 $(BUILD)/slipring: $(LIBCORE)

@@ -71,6 +71,19 @@ def build_node(index, workers):
     ip_batch([f"addr add {NET}.1.{index}/24 dev ctl0"], name)
 
 
+def set_kernel_addresses(node, wanted):
+    """Gives the node's addresses to the kernel of its namespace, for a daemon without a card, or takes them away."""
+    name, index = namespace(node), int(node[1:])
+    if wanted:  # the switch must see single frames, so that it loses them one by one
+        run("ip", "netns", "exec", name, "ethtool", "-K", "e0", "tso", "off", "tx-udp-segmentation", "off")
+    ip_batch([f"addr replace {NET}.0.{index}/24 dev e0" if wanted else "addr flush dev e0"], name)
+    if read_json(f"{RUN}/lab.json", {}).get("ipv6"):
+        run("ip", "netns", "exec", name, "sysctl", "-qw", "net.ipv6.conf.e0.accept_dad=0",
+            "net.ipv6.conf.e0.accept_ra=0", f"net.ipv6.conf.e0.disable_ipv6={int(not wanted)}")
+        if wanted:
+            ip_batch([f"addr replace {NET6}::{index:x}/64 dev e0 nodad"], name)
+
+
 def build_network(count, workers, cluster=None, ipv6=False):
     os.makedirs(RUN, exist_ok=True)
     have = namespaces()
@@ -154,6 +167,7 @@ def relay_stop(node):
     sw = namespace("sw")
     run("ip", "-n", sw, "link", "del", f"r{index}", check=False)
     run("ip", "-n", sw, "link", "set", f"p{index}", "master", "br0", check=False)
+    run("ip", "netns", "exec", namespace(node), "ethtool", "-K", "e0", "tx", "on", check=False)
 
 
 def relay_start(node, delay_ms, jitter_ms):
@@ -163,5 +177,7 @@ def relay_start(node, delay_ms, jitter_ms):
     ip_batch([f"link set p{index} nomaster", f"link add r{index} type veth peer name d{index}",
               f"link set r{index} master br0 up", f"link set d{index} up"], sw)
     run("ip", "netns", "exec", sw, "ethtool", "-K", f"r{index}", "tx", "off", "tso", "off", "gso", "off")
+    # The relay would pass on frames whose checksum the node's kernel has left to the card.
+    run("ip", "netns", "exec", namespace(node), "ethtool", "-K", "e0", "tx", "off")
     helper_start(sw, [f"{ROOT}/scripts/lab-relay", f"p{index}", f"d{index}", str(delay_ms), str(jitter_ms)],
                  f"{node}.relay", "lab-relay")

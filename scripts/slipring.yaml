@@ -1,6 +1,9 @@
 # Configuration of slipringd; slipring.yaml(5) describes every key.
 # Check changes with: slipringd --check-config --config /etc/slipring/slipring.yaml
 
+# Without the next two settings the node serves this machine only, through the
+# kernel's sockets. With them it takes a network card and bypasses the kernel.
+
 # The address this node answers on. It must not be an address of this machine:
 # the node has a network stack of its own.
 #ipv4: 192.0.2.10/24
@@ -16,3 +19,8 @@ workers: 1
 
 # For items; packet buffers come on top. A size, or a share of the RAM (50%).
 memory: 256M
+
+# Redis clients see a standalone server. In a cluster, change this to forward,
+# so that clients that know clusters can connect too.
+resp:
+  cluster: off

@@ -45,7 +45,7 @@ cli_fail(const struct cli *cli, int code, const char *format, ...)
 	va_end(arguments);
 	if (cli->complaint && cli->complaint->hold) {
 		cli->complaint->code = code;
-		memcpy(cli->complaint->text, text, sizeof text);
+		snprintf(cli->complaint->text, sizeof cli->complaint->text, "%s", text);
 	} else if (cli->json) {
 		json_t *object = json_object();
 

@@ -19,7 +19,7 @@
 /* Exit codes, documented in slipring(1). */
 enum exit_code {
 	EXIT_OK = 0,
-	EXIT_NO = 1,          /* not found, not stored, version differs; doctor: there are problems */
+	EXIT_NO = 1,          /* not found, not stored, version differs; doctor: problems; --wait: timed out */
 	EXIT_USAGE = 2,       /* the command line, or what it names; nothing was sent */
 	EXIT_UNREACHABLE = 3, /* no answer in time */
 	EXIT_REFUSED = 4,     /* the node answered with an error */
@@ -34,7 +34,7 @@ enum { FLOWS_MAX = 49152 }; /* each has a port of its own */
 struct complaint {
 	bool hold; /* cli_fail keeps it here instead of printing it */
 	int code;
-	char text[512];
+	char text[1024];
 };
 
 /* What the options say, as options_parse leaves it. */
@@ -43,13 +43,17 @@ struct cli {
 	struct slipring *cache; /* open, when the command talks to a node over its native protocol */
 	struct slipring_options options; /* with which it was opened */
 	struct control *control; /* open, when it talks to the control plane (control.h) */
+	struct control *control_memory; /* reused when the control plane is opened again */
 	struct complaint *complaint; /* the control plane's last one, when the command could talk to either */
 	const char *control_at, *token_file, *ca_file, *cert_file, *cert_key_file;
 	const char *config;   /* doctor */
+	bool wait;            /* status */
 	bool follow;          /* events */
 	uint64_t limit;       /* keys */
 	const char *host, *key_file, *pcap;
+	bool host_implied;    /* host is not from -H */
 	uint16_t port;
+	const char *timeout;  /* as it was typed */
 	uint32_t timeout_ms;
 	bool json, hex, raw, spin, help, version;
 	bool local;           /* get */
@@ -147,6 +151,8 @@ struct bytes {
 };
 /* The key an argument names: as it is, or hexadecimal with --hex. False after complaining. */
 bool key_parse(struct cli *cli, const char *argument, struct bytes *key);
+/* The same with another limit than SLIPRING_KEY_MAX. */
+bool key_parse_up_to(struct cli *cli, const char *argument, size_t len_max, struct bytes *key);
 /* VALUE, `-` for standard input, `@FILE`; `@@text` and `--` are for values that start so. */
 bool value_read(struct cli *cli, const char *argument, struct bytes *value);
 /*

@@ -103,6 +103,8 @@ print_copies(const json_t *copies)
 		    number_of(copies, "leases_expired"));
 	if (number_of(copies, "slots_moving") > 0)
 		printf("moving             %lld slots, which stay with their former owners until the new ones have all keys\n", number_of(copies, "slots_moving"));
+	if (json_is_true(json_object_get(copies, "table_changing")))
+		printf("table              moving to another version; each step needs all members to be up\n");
 	if (json_is_true(json_object_get(copies, "paused")))
 		printf("paused             this node fills no others; slipring resume goes on\n");
 	if (number_of(copies, "writes_short") > 0)
@@ -114,7 +116,7 @@ print_copies(const json_t *copies)
 static void
 print_status(const json_t *status)
 {
-	json_t *peers = json_object_get(status, "peers"), *peer;
+	json_t *peers = json_object_get(status, "peers"), *peer, *warning;
 	size_t index;
 
 	printf("node               %s\nnodes              %lld\nepoch              %lld\nreplication factor %lld\n"
@@ -122,6 +124,9 @@ print_status(const json_t *status)
 	    number_of(status, "epoch"), number_of(status, "replication_factor"), number_of(status, "ring_size"),
 	    json_is_true(json_object_get(status, "read_repair_enabled")) ? "on" : "off");
 	print_copies(json_object_get(status, "copies"));
+	json_array_foreach(json_object_get(status, "warnings"), index, warning)
+		if (json_is_string(warning))
+			printf("warning            %s\n", json_string_value(warning));
 	if (json_array_size(peers) > 0)
 		printf("\n%-16s %-10s %-22s %8s %12s\n", "PEER", "STATUS", "API", "PHI", "INCARNATION");
 	json_array_foreach(peers, index, peer)
@@ -134,13 +139,16 @@ int
 command_status(struct cli *cli, int argc, char **argv)
 {
 	struct control_answer answer;
-	int code = look(cli, "/cluster/status", &answer);
+	int code = cli->wait ? status_wait(cli, &answer) : control_ask(cli, "GET", "/cluster/status", NULL, &answer);
 
 	(void)argc;
 	(void)argv;
-	if (code != EXIT_OK || cli->json)
+	if (code != EXIT_OK)
 		return code;
-	print_status(answer.json);
+	if (cli->json)
+		json_print(json_incref(answer.json));
+	else
+		print_status(answer.json);
 	control_free(&answer);
 	return EXIT_OK;
 }
@@ -157,11 +165,14 @@ command_members(struct cli *cli, int argc, char **argv)
 	(void)argv;
 	if (code != EXIT_OK || cli->json)
 		return code;
-	printf("%-16s %-10s %-22s %-22s %6s %8s %12s\n", "NODE", "STATUS", "GOSSIP", "API", "WEIGHT", "PHI", "INCARNATION");
+	printf("%-16s %-10s %-22s %-22s %6s %8s %12s  %s\n", "NODE", "STATUS", "GOSSIP", "API", "WEIGHT", "PHI",
+	    "INCARNATION", "RESP");
 	json_array_foreach(json_object_get(answer.json, "members"), index, member)
-		printf("%-16s %-10s %-22s %-22s %6lld %8.2f %12lld%s%s\n", text_of(member, "node_id"), text_of(member, "status"),
+		printf("%-16s %-10s %-22s %-22s %6lld %8.2f %12lld  %s%s%s\n",
+		    text_of(member, "node_id"), text_of(member, "status"),
 		    text_of(member, "address"), text_of(member, "api_addr"), number_of(member, "weight"), real_of(member, "phi"),
-		    number_of(member, "incarnation"), json_is_true(json_object_get(member, "self")) ? "  (asked)" : "", witness_mark(member));
+		    number_of(member, "incarnation"), text_of(member, "resp_addr"),
+		    json_is_true(json_object_get(member, "self")) ? "  (asked)" : "", witness_mark(member));
 	printf("\nmembership version %lld, epoch %lld\n", number_of(answer.json, "version"), number_of(answer.json, "epoch"));
 	control_free(&answer);
 	return EXIT_OK;

@@ -32,16 +32,20 @@ const struct command commands[] = {
 	  "For each key found: the key, a blank, the length of the value, a newline, the\n"
 	  "value's bytes and a newline. Keys not found are named on standard error, and the\n"
 	  "exit status is then 1." },
-	{ "import", command_import, 1, 1, WAY_NODE, "fwa", "FILE|-", "Store many keys from a file of JSON lines",
-	  "Each line is an object: key or key_base64, value or value_base64, and if wanted flags\n"
-	  "and ttl_ms, as `slipring export` writes them. --window of them are in flight at once.\n"
+	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY", "FILE|-", "Store many keys from a file of JSON lines",
+	  "Each line is an object: key or key_base64, value or value_base64, and if wanted flags,\n"
+	  "ttl_ms and expires_at_ms, as `slipring export` writes them. Lines whose date has passed\n"
+	  "are skipped. --window of them are in flight at once. Keys over 250 bytes go through\n"
+	  "the node's control plane.\n"
 	  "With --add keys that are there are left alone. It stops at the first line that cannot\n"
 	  "be read or stored and says with which --from to go on: all lines before were stored.\n\n"
 	  "  slipring export keys | slipring -H n2 import -" },
-	{ "export", command_export, 1, 1, WAY_NODE, "fx", "KEYFILE|-", "Print many keys with their values as JSON lines",
+	{ "export", command_export, 1, 1, WAY_NODE, "fxUkAEY", "KEYFILE|-",
+	  "Print many keys with their values as JSON lines",
 	  "KEYFILE has one key a line (hexadecimal with --hex); empty lines are skipped. Lines\n"
-	  "come out in the order of the keys, with the TTL that was left. Keys not found are\n"
-	  "named on standard error, and the exit status is then 1." },
+	  "come out in the order of the keys, with the TTL that was left and the date of expiry.\n"
+	  "Keys not found are named on standard error, and the exit status is then 1. Keys over\n"
+	  "250 bytes go through the node's control plane." },
 	{ "top", command_top, 0, 0, WAY_EITHER, "iO", "", "Watch a node: workers, operations, hits, memory, drops",
 	  "On a terminal it redraws the screen until q or Ctrl-C; elsewhere it prints one table\n"
 	  "after the other. --json prints one object a line. Rates are of the last interval." },
@@ -52,7 +56,12 @@ const struct command commands[] = {
 	{ "workers", command_workers, 0, 0, WAY_EITHER, "", "", "List the workers: lcore, port, queue, load", "" },
 	{ "sockets", command_sockets, 0, 0, WAY_EITHER, "", "", "List what listens on the node's NIC",
 	  "The node takes frames from its NIC past the kernel, so ss(8) cannot know." },
-	{ "status", command_status, 0, 0, WAY_CONTROL, "", "", "Tell of the cluster as a node sees it", "" },
+	{ "status", command_status, 0, 0, WAY_CONTROL, "2", "", "Tell of the cluster as a node sees it",
+	  "With --wait it first waits until the node is ready, every key has all its copies, no slots\n"
+	  "are moving and no node is suspected. Then the next node can be restarted. The node need not\n"
+	  "be running yet. --timeout limits the whole wait (default 10m). After that the reason is\n"
+	  "printed, and the exit status is 1, or 3 if the node does not answer.\n\n"
+	  "  systemctl restart slipring && slipring status --wait --timeout 1h" },
 	{ "members", command_members, 0, 0, WAY_CONTROL, "", "", "List the cluster's nodes with their addresses", "" },
 	{ "ring", command_ring, 0, 0, WAY_CONTROL, "", "", "Show which node owns how much", "" },
 	{ "owners", command_owners, 1, 1, WAY_CONTROL, "x", "KEY", "Name the nodes that own a key, the first one first",

@@ -4,11 +4,15 @@
 #include <curl/curl.h>
 #include <dirent.h>
 #include <errno.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/limits.h"
+#include "machine/user_dirs.h"
 
 enum { TIMEOUT_MS = 5000, PORT = 7480, PATH_SIZE = 1024, TOKEN_SIZE = 512 };
 
@@ -26,8 +30,12 @@ static const char *
 run_dir(void)
 {
 	const char *folder = getenv("SLIPRING_RUN_DIR");
+	static char own[USER_DIR_SIZE];
 
-	return folder && folder[0] ? folder : "/run/slipring";
+	if (folder && folder[0])
+		return folder;
+	user_run_dir(own);
+	return geteuid() != 0 && access(SYSTEM_RUN_DIR, W_OK) != 0 && user_owns_dir(own) ? own : SYSTEM_RUN_DIR;
 }
 
 static bool
@@ -38,9 +46,9 @@ is_socket(const char *path)
 	return stat(path, &st) == 0 && S_ISSOCK(st.st_mode);
 }
 
-/* The one socket of this machine, when there is one only. */
-static bool
-only_socket(char *path, size_t size)
+/* Counts the control sockets of this machine, and gives the path of the first one. */
+static int
+count_sockets(char *path, size_t size)
 {
 	DIR *folder = opendir(run_dir());
 	struct dirent *entry;
@@ -58,7 +66,7 @@ only_socket(char *path, size_t size)
 	}
 	if (folder)
 		closedir(folder);
-	return count == 1;
+	return count;
 }
 
 /* A path, or a URL without a path. */
@@ -121,7 +129,7 @@ control_find_socket(const struct cli *cli, char *path, size_t size)
 		snprintf(path, size, "%s", cli->control_at);
 	else if (host && host[0])
 		snprintf(path, size, "%s/%s.sock", run_dir(), host);
-	else if (!only_socket(path, size))
+	else if (count_sockets(path, size) != 1)
 		snprintf(path, size, "%s/n1.sock", run_dir());
 	return is_socket(path);
 }
@@ -151,6 +159,7 @@ find_place(struct cli *cli, struct control *control)
 	const char *where = cli->control_at ? cli->control_at : getenv("SLIPRING_CONTROL");
 	const char *host = cli->host ? cli->host : getenv("SLIPRING_HOST");
 	char path[PATH_SIZE];
+	int sockets;
 
 	if (where && where[0] && (cli->control_at || !cli->host))
 		return at_place(cli, control, where);
@@ -158,8 +167,11 @@ find_place(struct cli *cli, struct control *control)
 		cli->host = host;
 		return cli_split_port(cli) ? at_host(cli, control) : EXIT_USAGE;
 	}
-	if (only_socket(path, sizeof path))
+	sockets = count_sockets(path, sizeof path);
+	if (sockets == 1)
 		return at_place(cli, control, path);
+	if (sockets == 0 && cli->wait)
+		return cli_fail(cli, EXIT_UNREACHABLE, "no node has a control socket in %s", run_dir());
 	snprintf(path, sizeof path, "%s/n1.sock", run_dir());
 	if (is_socket(path))
 		return at_place(cli, control, path);
@@ -190,9 +202,11 @@ find_token(struct cli *cli, struct control *control)
 int
 control_open(struct cli *cli)
 {
-	struct control *control = cli_alloc(cli, sizeof *control);
-	int code = find_place(cli, control);
+	struct control *control = cli->control_memory ? cli->control_memory : cli_alloc(cli, sizeof *control);
+	int code;
 
+	cli->control_memory = memset(control, 0, sizeof *control);
+	code = find_place(cli, control);
 	if (code == EXIT_OK)
 		code = find_token(cli, control);
 	if (code != EXIT_OK)
@@ -234,7 +248,7 @@ static void
 prepare(struct cli *cli, const char *method, const char *path, struct curl_slist *fields)
 {
 	struct control *control = cli->control;
-	char url[2 * PATH_SIZE];
+	char url[2 * PATH_SIZE + 3 * RESP_KEY_LEN_MAX];
 
 	curl_easy_reset(control->curl);
 	snprintf(url, sizeof url, "%s%s", control->url, path);
@@ -284,39 +298,40 @@ control_unreached(const struct cli *cli)
 
 	if (control->failed == CURLE_SSL_CERTPROBLEM || control->failed == CURLE_SSL_CACERT_BADFILE)
 		return cli_fail(cli, EXIT_USAGE, "%s", why);
+	if (control->failed == CURLE_COULDNT_CONNECT && control->socket[0]) /* curl would name port 80 of localhost */
+		return cli_fail(cli, EXIT_UNREACHABLE, "%s: cannot connect: the node has ended, or this user may not "
+		    "open its socket", control->socket);
 	return cli_fail(cli, EXIT_UNREACHABLE, "%s: %s%s", control_place(cli), why, advice(cli));
 }
 
 static struct curl_slist *
-fields_of(const struct control *control, bool body)
+fields_of(const struct control *control, const char *const *headers)
 {
 	struct curl_slist *fields = curl_slist_append(NULL, "Accept: application/json, */*");
 
 	if (control->token[0])
 		fields = curl_slist_append(fields, control->token);
-	if (body)
-		fields = curl_slist_append(fields, "Content-Type: application/json");
+	for (; headers && *headers; headers++)
+		fields = curl_slist_append(fields, *headers);
 	return fields;
 }
 
-/* Any status is an answer: EXIT_OK unless the node was not reached. */
-static int
-ask(struct cli *cli, const char *method, const char *path, json_t *body, struct control_answer *answer)
+int
+control_send(struct cli *cli, const struct control_request *request, struct control_answer *answer)
 {
-	struct curl_slist *fields = fields_of(cli->control, body != NULL);
-	char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+	struct curl_slist *fields = fields_of(cli->control, request->headers);
 
 	*answer = (struct control_answer){ 0 };
-	prepare(cli, method, path, fields);
-	if (strcmp(method, "POST") == 0)
-		curl_easy_setopt(cli->control->curl, CURLOPT_POSTFIELDS, text ? text : "");
+	prepare(cli, request->method, request->path, fields);
+	if (request->body) {
+		curl_easy_setopt(cli->control->curl, CURLOPT_POSTFIELDSIZE, (long)request->body_len);
+		curl_easy_setopt(cli->control->curl, CURLOPT_POSTFIELDS, request->body);
+	}
 	curl_easy_setopt(cli->control->curl, CURLOPT_TIMEOUT_MS, (long)(cli->timeout_ms ? cli->timeout_ms : TIMEOUT_MS));
 	curl_easy_setopt(cli->control->curl, CURLOPT_WRITEFUNCTION, gather);
 	curl_easy_setopt(cli->control->curl, CURLOPT_WRITEDATA, answer);
 	cli->control->failed = curl_easy_perform(cli->control->curl);
 	curl_slist_free_all(fields);
-	json_decref(body);
-	free(text);
 	if (cli->control->failed != CURLE_OK) {
 		control_free(answer);
 		return control_unreached(cli);
@@ -325,6 +340,25 @@ ask(struct cli *cli, const char *method, const char *path, json_t *body, struct 
 	if (answer->text)
 		answer->json = json_loadb(answer->text, answer->len, JSON_ALLOW_NUL, NULL);
 	return EXIT_OK;
+}
+
+/* control_send() with a body of JSON, which it frees, or with none. */
+static int
+ask(struct cli *cli, const char *method, const char *path, json_t *body, struct control_answer *answer)
+{
+	static const char *const json_headers[] = { "Content-Type: application/json", NULL };
+	struct control_request request = { .method = method, .path = path, .headers = body ? json_headers : NULL };
+	char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+	int code;
+
+	if (strcmp(method, "POST") == 0) {
+		request.body = text ? text : "";
+		request.body_len = strlen(request.body);
+	}
+	code = control_send(cli, &request, answer);
+	json_decref(body);
+	free(text);
+	return code;
 }
 
 /* Says why the node refuses, as it says it. */
@@ -344,16 +378,33 @@ complain(struct cli *cli, const struct control_answer *answer)
 	    answer->status);
 }
 
+/* Complains of an answer that is no success, and frees it. */
+static int
+require_success(struct cli *cli, struct control_answer *answer)
+{
+	int code;
+
+	if (answer->status / 100 == 2)
+		return EXIT_OK;
+	code = complain(cli, answer);
+	control_free(answer);
+	return code;
+}
+
 int
 control_ask(struct cli *cli, const char *method, const char *path, json_t *body, struct control_answer *answer)
 {
 	int code = ask(cli, method, path, body, answer);
 
-	if (code == EXIT_OK && answer->status / 100 != 2) {
-		code = complain(cli, answer);
-		control_free(answer);
-	}
-	return code;
+	return code == EXIT_OK ? require_success(cli, answer) : code;
+}
+
+int
+control_ask_allowing(struct cli *cli, const char *path, long status, struct control_answer *answer)
+{
+	int code = ask(cli, "GET", path, NULL, answer);
+
+	return code == EXIT_OK && answer->status != status ? require_success(cli, answer) : code;
 }
 
 void
@@ -412,7 +463,7 @@ control_lines(struct cli *cli, const char *path, uint32_t idle_ms, bool (*line)(
     void *context)
 {
 	struct lines lines = { .cli = cli, .line = line, .context = context };
-	struct curl_slist *fields = fields_of(cli->control, false);
+	struct curl_slist *fields = fields_of(cli->control, NULL);
 	int code = EXIT_OK;
 
 	prepare(cli, "GET", path, fields);
@@ -471,4 +522,31 @@ control_query(char *path, size_t size, const char *name, const void *value, size
 		return false;
 	snprintf(path + at, size - at, "%c%s=", strchr(path, '?') ? '&' : '?', name);
 	return control_escape(path, size, value, len);
+}
+
+/* --- keys and items ----------------------------------------------------------------------- */
+
+/* The first byte is always written as %XX: /v1/cache/keys is another path than that of the key "keys". */
+bool
+control_key_path(char *path, size_t size, const uint8_t *key, size_t key_len, const char *flag)
+{
+	snprintf(path, size, "/v1/cache/%%%02X", key[0]);
+	return control_escape(path, size, key + 1, key_len - 1) && control_query(path, size, flag, "true", 4);
+}
+
+bool
+control_item_value(const json_t *item, uint8_t *value, size_t *len)
+{
+	const json_t *text = json_object_get(item, "value");
+	const char *encoding = json_string_value(json_object_get(item, "encoding"));
+	size_t text_len = json_string_length(text);
+
+	if (!json_is_string(text) || !encoding)
+		return false;
+	if (strcmp(encoding, "base64") == 0)
+		return sodium_base642bin(value, text_len, json_string_value(text), text_len, NULL, len, NULL,
+		    sodium_base64_VARIANT_ORIGINAL) == 0;
+	memcpy(value, json_string_value(text), text_len);
+	*len = text_len;
+	return true;
 }

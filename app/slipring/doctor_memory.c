@@ -19,7 +19,8 @@ check_configuration(const struct facts *facts, struct finding *finding)
 		finding_add(finding->text, "that of the running node");
 		return VERDICT_UNKNOWN;
 	}
-	if (!node->assumed && !node->workers[0].interface[0] && strcmp(node->driver, "net_ring") != 0) {
+	if (!node->assumed && node->driver[0] && !node->workers[0].interface[0] &&
+	    strcmp(node->driver, "net_ring") != 0) {
 		finding_add(finding->text, "%s names no interfaces; this lists them, and prepares one", node->file);
 		finding_add(finding->now, "slipring nic\n");
 		return VERDICT_PROBLEM;
@@ -28,6 +29,8 @@ check_configuration(const struct facts *facts, struct finding *finding)
 		finding_add(finding->text, "none; the machine is judged for a node of default settings");
 	else
 		finding_add(finding->text, "node %s, %s", node->id, node->running ? "which runs" : node->file);
+	if (!node->assumed && !node->driver[0])
+		finding_add(finding->text, ", on the kernel's sockets; `slipring nic` lists cards that it could take");
 	return VERDICT_GOOD;
 }
 

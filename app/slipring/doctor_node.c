@@ -253,6 +253,8 @@ add_settings(const json_t *settings, struct arguments *arguments, struct doctor_
 			snprintf(node->file, sizeof node->file, "%.*s", (int)(end + 5 - origin), origin);
 		snprintf(name, sizeof name, " %s ", key);
 		print_flag_value(json_text(setting, "value"), value, sizeof value);
+		if (strcmp(key, "profile") == 0 && strcmp(origin, "default") == 0)
+			continue; /* naming it would ask for a card */
 		if (strstr(wanted, name) && value[0])
 			add_argument(arguments, "--%s=%s", key, value);
 	}

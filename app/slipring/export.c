@@ -4,6 +4,8 @@
  * A key is asked for twice, value and metadata, since only the latter tells the TTL;
  * when the versions differ, it was written in between and is asked again. Lines come
  * out in the order of the keys: what answered early waits in its place of a ring.
+ * The date of an expiry is counted from the time of the request, so it is never too late.
+ * A key that is too long for the native protocol is read when it is first in the ring.
  * A line that holds no key ends the reading; it is told when those before it are out.
  */
 #include <stdlib.h>
@@ -11,9 +13,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "clock.h"
 #include "transfer.h"
 
 enum { WINDOW = 64 /* each may hold a value of 1 MiB */, TRIES_MAX = 4, POLL_US = 1000000 };
+enum { DATE_ERROR_MAX_MS = 1000 }; /* a slower answer with a TTL is asked for again, as after blocked output */
 
 struct place {
 	struct export *export;
@@ -22,6 +26,7 @@ struct place {
 	enum slipring_status status; /* first failure of the two */
 	char why[256];
 	uint64_t value_version, meta_version;
+	uint64_t asked_ms, answered_ms; /* dates of the request for the TTL, and of its answer */
 	unsigned waiting, tries;
 };
 
@@ -77,7 +82,8 @@ got_meta(void *context, const struct slipring_result *result)
 	if (result->status != SLIPRING_OK)
 		note_failure(place, result->status);
 	place->meta_version = result->version;
-	place->record.ttl_ms = result->ttl_ms == SLIPRING_TTL_NEVER ? 0 : result->ttl_ms ? result->ttl_ms : 1;
+	place->answered_ms = clock_date_ms();
+	record_set_ttl(&place->record, result->ttl_ms);
 }
 
 static void
@@ -99,6 +105,7 @@ static void
 ask_both(struct place *place)
 {
 	place->tries++;
+	place->asked_ms = clock_date_ms();
 	ask(place, SLIPRING_OP_GET, got_value);
 	ask(place, SLIPRING_OP_META, got_meta);
 }
@@ -110,8 +117,9 @@ take_key(struct export *export, struct record *record)
 	const struct lines *lines = &export->lines;
 	size_t len = export->cli->hex ? lines->len / 2 : lines->len;
 
-	if (len < 1 || len > SLIPRING_KEY_MAX) {
-		snprintf(export->problem, PROBLEM_SIZE, "the key has %zu bytes; keys have 1 to %d", len, SLIPRING_KEY_MAX);
+	if (len < 1 || len > RECORD_KEY_MAX) {
+		snprintf(export->problem, PROBLEM_SIZE, "the key has %zu bytes; keys have 1 to %d", len,
+		    RECORD_KEY_MAX);
 		return false;
 	}
 	record->key_len = len;
@@ -158,7 +166,8 @@ fill(struct export *export)
 		if (export->ended)
 			break;
 		export->next++;
-		ask_both(place);
+		if (place->record.key_len <= SLIPRING_KEY_MAX)
+			ask_both(place);
 	}
 }
 
@@ -182,13 +191,37 @@ name_missing(struct export *export, const struct place *place)
 	free(key);
 }
 
+/* EXIT_OK if the place has its answer now, which may be that the key is missing. */
+static int
+read_long_key(struct export *export, struct place *place)
+{
+	char why[EXPLAIN_SIZE];
+	int code;
+
+	slipring_flush(export->cli->cache);
+	place->asked_ms = place->answered_ms = clock_date_ms();
+	code = long_key_get(export->cli, &place->record, why);
+	if (code == EXIT_NO)
+		place->status = SLIPRING_NOT_FOUND;
+	return code == EXIT_OK || code == EXIT_NO ? EXIT_OK : fail_at(export, place->line, code, why);
+}
+
+static bool
+is_date_inexact(const struct place *place)
+{
+	return place->record.ttl_ms != 0 && place->answered_ms > place->asked_ms + DATE_ERROR_MAX_MS;
+}
+
 /* The first place is done with when this says EXIT_OK and first has moved. */
 static int
 settle(struct export *export)
 {
 	struct place *place = &export->places[export->first % WINDOW];
+	int code = place->record.key_len > SLIPRING_KEY_MAX ? read_long_key(export, place) : EXIT_OK;
 	bool good = true;
 
+	if (code != EXIT_OK)
+		return code;
 	while (place->waiting > 0)
 		slipring_poll(export->cli->cache, POLL_US);
 	if (place->status == SLIPRING_OK && place->value_version != place->meta_version) {
@@ -198,6 +231,11 @@ settle(struct export *export)
 		}
 		note_failure(place, SLIPRING_CHANGED);
 	}
+	if (place->status == SLIPRING_OK && is_date_inexact(place) && place->tries < TRIES_MAX) {
+		ask_both(place);
+		return EXIT_OK;
+	}
+	place->record.expires_at_ms = place->record.ttl_ms ? place->asked_ms + place->record.ttl_ms : 0;
 	if (place->status == SLIPRING_NOT_FOUND)
 		name_missing(export, place);
 	else if (place->status != SLIPRING_OK)

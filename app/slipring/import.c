@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "clock.h"
 #include "transfer.h"
 
 enum { WINDOW = 256, BYTES_MAX = 16 << 20 /* of values in flight */, POLL_US = 1000000 };
@@ -24,7 +25,7 @@ struct import {
 	struct lines lines;
 	struct progress progress;
 	struct entry *free;
-	uint64_t stored, skipped;
+	uint64_t stored, skipped, expired;
 	size_t bytes; /* of values in flight */
 	/* the lowest line that failed, 0: none; code 0: by status */
 	uint64_t failed_line;
@@ -46,6 +47,18 @@ fail(struct import *import, uint64_t line, int code, enum slipring_status status
 }
 
 static void
+release_entry(struct entry *entry)
+{
+	struct import *import = entry->import;
+
+	import->bytes -= entry->record.value_len;
+	free(entry->record.value);
+	entry->record.value = NULL;
+	entry->next = import->free;
+	import->free = entry;
+}
+
+static void
 stored(void *context, const struct slipring_result *result)
 {
 	struct entry *entry = context;
@@ -59,11 +72,22 @@ stored(void *context, const struct slipring_result *result)
 	else
 		fail(import, entry->line, exit_code_of(result->status), result->status,
 		    why[0] ? why : slipring_status_text(result->status));
-	import->bytes -= entry->record.value_len;
-	free(entry->record.value);
-	entry->record.value = NULL;
-	entry->next = import->free;
-	import->free = entry;
+	release_entry(entry);
+}
+
+static void
+store_long_key(struct import *import, struct entry *entry)
+{
+	char why[EXPLAIN_SIZE];
+	int code = long_key_set(import->cli, &entry->record, why);
+
+	if (code == EXIT_OK)
+		import->stored++;
+	else if (code == EXIT_NO)
+		import->skipped++;
+	else
+		fail(import, entry->line, code, SLIPRING_OK, why);
+	release_entry(entry);
 }
 
 static void
@@ -113,7 +137,14 @@ take_line(struct import *import)
 	import->free = entry->next;
 	entry->line = import->lines.number;
 	import->bytes += entry->record.value_len;
-	submit(import, entry);
+	if (!record_apply_date(&entry->record, clock_date_ms())) {
+		import->expired++;
+		release_entry(entry);
+	} else if (entry->record.key_len > SLIPRING_KEY_MAX) {
+		store_long_key(import, entry);
+	} else {
+		submit(import, entry);
+	}
 }
 
 static bool
@@ -146,6 +177,7 @@ set_counts(const struct import *import, json_t *object)
 {
 	json_set_number(object, "stored", import->stored);
 	json_set_number(object, "skipped", import->skipped);
+	json_set_number(object, "expired", import->expired);
 	json_object_set_new(object, "seconds", json_real(progress_seconds(&import->progress)));
 }
 
@@ -186,6 +218,8 @@ report(const struct import *import)
 	printf("%llu stored", (unsigned long long)import->stored);
 	if (import->cli->add)
 		printf(", %llu were there", (unsigned long long)import->skipped);
+	if (import->expired > 0)
+		printf(", %llu had expired", (unsigned long long)import->expired);
 	putchar('\n');
 	return EXIT_OK;
 }

@@ -35,26 +35,32 @@ hex_decode(const char *text, struct bytes *out)
 }
 
 static bool
-is_key(const struct cli *cli, const char *argument, struct bytes *key)
+is_key(const struct cli *cli, const char *argument, size_t len_max, struct bytes *key)
 {
 	if (cli->hex && !hex_decode(argument, key))
 		cli_fail(cli, EXIT_USAGE, "key \"%s\": with --hex a key is an even number of hexadecimal digits", argument);
-	else if (key->len < 1 || key->len > SLIPRING_KEY_MAX)
-		cli_fail(cli, EXIT_USAGE, "the key has %zu bytes; keys have 1 to %d", key->len, SLIPRING_KEY_MAX);
+	else if (key->len < 1 || key->len > len_max)
+		cli_fail(cli, EXIT_USAGE, "the key has %zu bytes; keys have 1 to %zu", key->len, len_max);
 	else
 		return true;
 	return false;
 }
 
 bool
-key_parse(struct cli *cli, const char *argument, struct bytes *key)
+key_parse_up_to(struct cli *cli, const char *argument, size_t len_max, struct bytes *key)
 {
 	size_t len = strlen(argument);
 
 	key->data = cli_alloc(cli, len + 1);
 	key->len = len;
 	memcpy(key->data, argument, len);
-	return is_key(cli, argument, key);
+	return is_key(cli, argument, len_max, key);
+}
+
+bool
+key_parse(struct cli *cli, const char *argument, struct bytes *key)
+{
+	return key_parse_up_to(cli, argument, SLIPRING_KEY_MAX, key);
 }
 
 /* One byte more than allowed is enough to know. */

@@ -2,16 +2,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/limits.h"
 #include "control.h"
 
-enum { PATH_SIZE = 2048 };
+enum { PATH_SIZE = 2048, STALL_PAUSE_US = 20000, STALL_PAGES_MAX = 500 };
 
 struct listing {
 	struct cli *cli;
+	struct bytes prefix; /* a node takes at most KEY_LEN_MAX bytes of it; the rest is compared here */
 	json_t *absent; /* {"n4": true} */
 	json_t *all;    /* --json: every key */
 	uint64_t told, limit;
+	uint32_t stalls; /* pages in a row that did not move the cursor */
 	char cursor[128];
 };
 
@@ -50,14 +54,30 @@ tell(struct listing *listing, const json_t *object)
 
 	if (!bytes || !encoding)
 		abort();
-	if (listing->all) {
-		json_array_append(listing->all, (json_t *)object);
-	} else {
-		print_bytes(listing->cli, bytes, decode(json_string_value(key), len, encoding, bytes));
-		putchar('\n');
+	len = decode(json_string_value(key), len, encoding, bytes);
+	if (len >= listing->prefix.len && memcmp(bytes, listing->prefix.data, listing->prefix.len) == 0) {
+		if (listing->all) {
+			json_array_append(listing->all, (json_t *)object);
+		} else {
+			print_bytes(listing->cli, bytes, len);
+			putchar('\n');
+		}
+		listing->told++;
 	}
 	free(bytes);
-	listing->told++;
+}
+
+/* The node has begun the listing again. What was printed cannot be taken back. */
+static void
+restart_listing(struct listing *listing)
+{
+	json_object_clear(listing->absent);
+	if (listing->all) {
+		json_array_clear(listing->all);
+		listing->told = 0;
+	} else if (listing->told > 0) {
+		fprintf(stderr, "slipring: leaders have changed; the listing starts again, so keys repeat\n");
+	}
 }
 
 static void
@@ -67,6 +87,11 @@ take_page(struct listing *listing, const json_t *page)
 	json_t *object;
 	size_t index;
 
+	if (json_is_true(json_object_get(page, "restarted")))
+		restart_listing(listing);
+	listing->stalls = cursor && strcmp(cursor, listing->cursor) == 0 ? listing->stalls + 1 : 0;
+	if (listing->stalls > 0)
+		usleep(STALL_PAUSE_US); /* a node is busy, or is taking slots over */
 	json_array_foreach(json_object_get(page, "keys"), index, object)
 		if (listing->limit == 0 || listing->told < listing->limit)
 			tell(listing, object);
@@ -101,8 +126,9 @@ command_keys(struct cli *cli, int argc, char **argv)
 	struct bytes prefix = { (uint8_t *)"", 0 };
 	int code = EXIT_OK;
 
-	if (argc > 0 && argv[0][0] && !key_parse(cli, argv[0], &prefix))
+	if (argc > 0 && argv[0][0] && !key_parse_up_to(cli, argv[0], RESP_KEY_LEN_MAX, &prefix))
 		return EXIT_USAGE;
+	listing.prefix = prefix;
 	if (cli->json)
 		listing.all = json_array();
 	interrupt_catch();
@@ -110,7 +136,8 @@ command_keys(struct cli *cli, int argc, char **argv)
 		struct control_answer answer;
 		char path[PATH_SIZE] = "/v1/cache/keys?limit=1000";
 
-		control_query(path, sizeof path, "prefix", prefix.data, prefix.len);
+		control_query(path, sizeof path, "prefix", prefix.data,
+		    prefix.len < KEY_LEN_MAX ? prefix.len : KEY_LEN_MAX);
 		if (*listing.cursor)
 			control_query(path, sizeof path, "cursor", listing.cursor, strlen(listing.cursor));
 		code = control_ask(cli, "GET", path, NULL, &answer);
@@ -118,7 +145,11 @@ command_keys(struct cli *cli, int argc, char **argv)
 			break;
 		take_page(&listing, answer.json);
 		control_free(&answer);
-	} while (*listing.cursor && !interrupted() && !ferror(stdout) && (listing.limit == 0 || listing.told < listing.limit));
+		if (listing.stalls == STALL_PAGES_MAX)
+			code = cli_fail(cli, EXIT_UNREACHABLE, "the listing is incomplete: a node stays busy or keeps "
+			    "taking over slots; see `slipring status`");
+	} while (code == EXIT_OK && *listing.cursor && !interrupted() && !ferror(stdout) &&
+	    (listing.limit == 0 || listing.told < listing.limit));
 	if (code == EXIT_OK)
 		code = interrupted() ? EXIT_INTERRUPTED : finish(&listing);
 	json_decref(listing.absent);

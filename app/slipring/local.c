@@ -1,5 +1,4 @@
 /* slipring get --local: the copy of an item that one node has, byte for byte. */
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,25 +7,6 @@
 #include "control.h"
 
 enum { PATH_SIZE = 1024 };
-
-/* The value's bytes, of cli_alloc. False: the answer is not one of this interface. */
-static bool
-value_of(struct cli *cli, const json_t *item, struct bytes *value)
-{
-	const json_t *text = json_object_get(item, "value");
-	const char *encoding = json_string_value(json_object_get(item, "encoding"));
-	size_t len = json_string_length(text);
-
-	if (!json_is_string(text) || !encoding)
-		return false;
-	value->data = cli_alloc(cli, len + 1);
-	value->len = len;
-	if (strcmp(encoding, "base64") == 0)
-		return sodium_base642bin(value->data, len, json_string_value(text), len, NULL, &value->len, NULL,
-		    sodium_base64_VARIANT_ORIGINAL) == 0;
-	memcpy(value->data, json_string_value(text), len);
-	return true;
-}
 
 /* As `slipring get --json` has it, and the TTL, since copies are compared by all of it. */
 static int
@@ -43,16 +23,6 @@ print_object(const struct bytes *key, const struct bytes *value, json_t *item)
 	return json_print(object);
 }
 
-/* The first byte always as %XX: /v1/cache/keys is another path than that of the key "keys". */
-static bool
-compose_path(char *path, size_t size, const struct bytes *key)
-{
-	int len = snprintf(path, size, "/v1/cache/%%%02X", key->data[0]);
-
-	return control_escape(path + len, size - (size_t)len, key->data + 1, key->len - 1) &&
-	    control_query(path, size, "local", "true", 4);
-}
-
 int
 command_get_local(struct cli *cli, const char *text)
 {
@@ -61,12 +31,13 @@ command_get_local(struct cli *cli, const char *text)
 	struct bytes key, value;
 	int code;
 
-	if (!key_parse(cli, text, &key) || !compose_path(path, sizeof path, &key))
+	if (!key_parse(cli, text, &key) || !control_key_path(path, sizeof path, key.data, key.len, "local"))
 		return EXIT_USAGE;
 	code = control_ask(cli, "GET", path, NULL, &answer);
 	if (code != EXIT_OK)
 		return code;
-	if (!value_of(cli, answer.json, &value)) {
+	value.data = cli_alloc(cli, json_string_length(json_object_get(answer.json, "value")) + 1);
+	if (!control_item_value(answer.json, value.data, &value.len)) {
 		code = cli_fail(cli, EXIT_REFUSED, "%s: the answer is no item; is the node of an older release?", control_place(cli));
 	} else if (cli->json) {
 		code = print_object(&key, &value, answer.json);

@@ -1,5 +1,6 @@
 /* slipring: the command line tool. Finds the command, parses options, opens the node, runs. */
 #include <errno.h>
+#include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,17 +23,89 @@ resolves(const char *name)
 	return true;
 }
 
-/* -H, else the environment, else the lab's first node when we are in the lab. */
+/* Whether a UDP socket of this machine receives on 127.0.0.1. Binding the port to find out could fail a start. */
 static bool
+is_served_locally(unsigned port)
+{
+	FILE *sockets = fopen("/proc/net/udp", "re");
+	char line[256], loopback[16], wildcard[16];
+	bool found = false;
+
+	snprintf(loopback, sizeof loopback, ": %08X:%04X", htonl(INADDR_LOOPBACK), port & 0xffff);
+	snprintf(wildcard, sizeof wildcard, ": %08X:%04X", INADDR_ANY, port & 0xffff);
+	while (sockets && !found && fgets(line, sizeof line, sockets))
+		found = strstr(line, loopback) || strstr(line, wildcard);
+	if (sockets)
+		fclose(sockets);
+	return found;
+}
+
+/* -H, else the environment, else a node on loopback, else the lab's first node when we are in the lab. */
+static void
 find_host(struct cli *cli)
 {
 	const char *host = getenv("SLIPRING_HOST");
 
+	cli->host_implied = !cli->host;
 	if (!cli->host && host && host[0])
 		cli->host = host;
+	if (!cli->host && is_served_locally(cli->port ? cli->port : SLIPRING_PORT))
+		cli->host = "127.0.0.1";
 	if (!cli->host && resolves("n1"))
 		cli->host = "n1";
-	return cli->host != NULL;
+}
+
+/* The first address of the kernel's at which a node serves the native protocol, from its list of sockets; or NULL. */
+static const char *
+native_address(struct cli *cli, const json_t *sockets)
+{
+	const json_t *entry;
+	size_t i;
+
+	json_array_foreach(sockets, i, entry) {
+		const char *local = json_text(entry, "local"), *port = strrchr(local, ':');
+		size_t size = strlen(local) + sizeof "127.0.0.1";
+		char *address;
+
+		if (!port || strcmp(json_text(entry, "service"), "native") != 0 ||
+		    !strstr(json_text(entry, "detail"), "kernel"))
+			continue;
+		address = cli_alloc(cli, size);
+		if (strncmp(local, "0.0.0.0:", 8) == 0 || strncmp(local, "[::]:", 5) == 0)
+			snprintf(address, size, "%s%s", local[0] == '[' ? "[::1]" : "127.0.0.1", port);
+		else
+			snprintf(address, size, "%s", local);
+		return address;
+	}
+	return NULL;
+}
+
+/*
+ * Nodes of this machine have no host names, and may have shifted ports. So the node's control socket is asked for its
+ * address. If that fails, nothing changes, and the caller reports the name.
+ */
+static void
+find_local_node(struct cli *cli)
+{
+	struct complaint held = { .hold = true }, *complaint = cli->complaint;
+	char *path = cli_alloc(cli, PATH_MAX);
+	struct control_answer answer;
+	const char *address = NULL;
+
+	if (cli->port || !control_find_socket(cli, path, PATH_MAX) || (cli->host && resolves(cli->host)))
+		return;
+	cli->complaint = &held;
+	cli->control_at = path;
+	if (control_open(cli) == EXIT_OK && control_ask(cli, "GET", "/sockets", NULL, &answer) == EXIT_OK) {
+		address = native_address(cli, answer.json);
+		control_free(&answer);
+	}
+	control_close(cli);
+	cli->complaint = complaint;
+	if (address)
+		cli->host = address;
+	else
+		cli->control_at = NULL;
 }
 
 static bool
@@ -54,9 +127,12 @@ open_cache(struct cli *cli)
 	struct slipring_options options;
 
 	slipring_options_init(&options);
-	if (!find_host(cli))
-		return cli_fail(cli, EXIT_USAGE, "no node named: say -H HOST or set SLIPRING_HOST. Inside the lab the node is n1: "
-		    "scripts/lab exec slipring %s ...", cli->command->name);
+	find_host(cli);
+	find_local_node(cli);
+	if (!cli->host)
+		return cli_fail(cli, EXIT_USAGE, "no node named, and none runs on 127.0.0.1: start slipringd, "
+		    "say -H HOST or set SLIPRING_HOST. Inside the lab the node is n1: scripts/lab exec slipring %s ...",
+		    cli->command->name);
 	if (!cli_split_port(cli))
 		return EXIT_USAGE;
 	if (cli->key_file && !read_shared_key(cli, options.shared_key))
@@ -98,7 +174,7 @@ run(struct cli *cli, int argc, char **argv)
 		cli->complaint = cli_alloc(cli, sizeof *cli->complaint);
 	if ((way == WAY_NODE && !cli->pcap) || (way == WAY_EITHER && !by_control))
 		code = open_cache(cli);
-	else if (way == WAY_CONTROL || by_control)
+	else if ((way == WAY_CONTROL || by_control) && !cli->wait) /* --wait opens it again for each attempt */
 		code = control_open(cli);
 	if (code == EXIT_OK)
 		code = command->run(cli, argc, argv);

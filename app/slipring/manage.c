@@ -1,5 +1,4 @@
 /* Commands that change the cluster: join, leave, drain, undrain, pause, resume, probe. The node acts later; the answer says where to look. */
-#include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -24,25 +23,35 @@ order(struct cli *cli, const char *path, json_t *body, const char *what)
 	return EXIT_OK;
 }
 
-/* A node takes addresses only: names are looked up here. */
+/* A node takes addresses only: names are looked up here, IPv4 first. IPv6 addresses pass unchanged. */
 static bool
 resolve(struct cli *cli, const char *given, char *text, size_t size)
 {
-	const struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_DGRAM };
+	const struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM };
 	const char *at = strchr(given, '@'), *host = at ? at + 1 : given, *colon = strchr(host, ':');
-	char name[256], address[INET_ADDRSTRLEN];
-	struct addrinfo *found;
+	char name[256], address[NI_MAXHOST];
+	struct addrinfo *found, *chosen;
 	int failed;
 
+	if (colon != strrchr(host, ':')) {
+		snprintf(text, size, "%s", host);
+		return true;
+	}
 	snprintf(name, sizeof name, "%.*s", (int)(colon ? colon - host : (long)strlen(host)), host);
 	failed = getaddrinfo(name, NULL, &hints, &found);
+	if (!failed) {
+		for (chosen = found; chosen && chosen->ai_family != AF_INET;)
+			chosen = chosen->ai_next;
+		chosen = chosen ? chosen : found;
+		failed = getnameinfo(chosen->ai_addr, chosen->ai_addrlen, address, sizeof address, NULL, 0,
+		    NI_NUMERICHOST);
+		freeaddrinfo(found);
+	}
 	if (failed) {
 		cli_fail(cli, EXIT_USAGE, "%s: %s", name, gai_strerror(failed));
 		return false;
 	}
-	inet_ntop(AF_INET, &((struct sockaddr_in *)(void *)found->ai_addr)->sin_addr, address, sizeof address);
-	freeaddrinfo(found);
-	snprintf(text, size, "%s%s", address, colon ? colon : "");
+	snprintf(text, size, strchr(address, ':') ? "[%.64s]%s" : "%.64s%s", address, colon ? colon : "");
 	return true;
 }
 

@@ -145,6 +145,20 @@ print_use(const struct cli *cli, const struct plan *plan, const struct device *d
 	fflush(stdout);
 }
 
+/* The command repeats the options, because the queues and huge pages that were shown depend on them. */
+static void
+print_command_to_confirm(const struct cli *cli, const char *name)
+{
+	printf("Nothing was changed yet; this does it: slipring nic use %s", name);
+	if (cli->profile)
+		printf(" --profile %s", cli->profile);
+	if (cli->workers)
+		printf(" --workers %u", (unsigned)cli->workers);
+	if (cli->memory)
+		printf(" --memory %lluM", (unsigned long long)cli->memory >> 20);
+	printf("%s --yes\n", cli->take_nic ? " --take-nic" : "");
+}
+
 int
 nic_use(struct cli *cli, const struct devices *devices, const char *name)
 {
@@ -178,7 +192,7 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		return json_print(object);
 	}
 	if (!cli->yes && changes)
-		printf("Nothing was changed yet; this does it: slipring nic use %s --yes\n", name);
+		print_command_to_confirm(cli, name);
 	else if (!systemd)
 		printf("After each start of the machine: slipring nic apply\n");
 	printf("\n# for /etc/slipring/slipring.yaml, in place of the keys that are there\n");

@@ -10,7 +10,7 @@
 #include "proto/level.h"
 
 static const struct option_spec specs[] = {
-	{ 'H', 'H', "host", "HOST[:PORT]", "node to talk to; default $SLIPRING_HOST; n1 inside the lab" },
+	{ 'H', 'H', "host", "HOST[:PORT]", "node to talk to; default $SLIPRING_HOST, 127.0.0.1, or n1 in the lab" },
 	{ 'p', 'p', "port", "PORT", "its UDP port; default 7411" },
 	{ 't', 't', "timeout", "TIME", "give up after this long without an answer; default 2s, of a control plane 5s" },
 	{ 'K', 'K', "key-file", "FILE", "shared key, 64 hexadecimal digits: frames are signed" },
@@ -54,6 +54,7 @@ static const struct option_spec specs[] = {
 	{ 'A', 'A', "ca", "FILE", "certificate of the authority that signed the control plane's, PEM" },
 	{ 'E', 'E', "cert", "FILE", "client certificate for a control plane that wants one, PEM" },
 	{ 'Y', 'Y', "key", "FILE", "private key of --cert, PEM; default: in the same file" },
+	{ '2', 'w', "wait", NULL, "first wait until the node is ready and all copies are complete" },
 	{ 'L', 'f', "follow", NULL, "go on with what happens, until Ctrl-C" },
 	{ 'm', 'm', "limit", "N", "at most so many keys" },
 	{ 'O', 'O', "once", NULL, "look once and end" },
@@ -280,6 +281,7 @@ take_control(struct cli *cli, int letter, const char *text)
 	case 'A': cli->ca_file = text; return true;
 	case 'E': cli->cert_file = text; return true;
 	case 'Y': cli->cert_key_file = text; return true;
+	case '2': return cli->wait = true;
 	case 'L': return cli->follow = true;
 	case 'G': cli->config = text; return true;
 	case 'm': return take_number(cli, "limit", text, 1, UINT64_MAX, &cli->limit);
@@ -303,7 +305,7 @@ take(struct cli *cli, int letter, const char *text)
 			return false;
 		cli->port = (uint16_t)port;
 		return true;
-	case 't': return take_time(cli, "timeout", text, 1, 60000, &cli->timeout_ms);
+	case 't': cli->timeout = text; return true; /* its range depends on options that may follow */
 	case 'K': cli->key_file = text; return true;
 	case 's': return cli->spin = true;
 	case 'j': return cli->json = true;
@@ -313,6 +315,20 @@ take(struct cli *cli, int letter, const char *text)
 	case 'r': return cli->raw = true;
 	default: return take_control(cli, letter, text);
 	}
+}
+
+/* The limit of one request, or with --wait that of the whole wait. */
+static bool
+take_timeout(struct cli *cli)
+{
+	uint64_t ms;
+
+	if (!cli->wait)
+		return take_time(cli, "timeout", cli->timeout, 1, 60000, &cli->timeout_ms);
+	if (!duration_parse(cli->timeout, &ms) || ms < 1 || ms > 7 * 24 * 3600000u)
+		return complain(cli, "timeout", cli->timeout, "not a time from 1ms to 7d");
+	cli->timeout_ms = (uint32_t)ms;
+	return true;
 }
 
 /* With --local a command that talks to a node over its native protocol asks the control plane instead. */
@@ -413,5 +429,5 @@ options_parse(struct cli *cli, int argc, char **argv)
 	}
 	if (without != UNKNOWN && !cli->local)
 		return refuse(cli, specs[without].name, "not an option of this command without --local");
-	return optind;
+	return cli->command && cli->timeout && !take_timeout(cli) ? -1 : optind;
 }

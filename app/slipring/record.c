@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/request.h"
 #include "transfer.h"
 
 static bool __attribute__((format(printf, 2, 3)))
@@ -48,17 +49,19 @@ take_bytes(json_t *object, const char *name, uint8_t *to, size_t room, size_t *l
 	return true;
 }
 
+/* JSON has one kind of number, and tools such as pandas write 7 as 7.0. `most` is below 2^53, so a double is exact. */
 static bool
 take_count(json_t *object, const char *name, uint64_t most, uint64_t *number, char problem[PROBLEM_SIZE])
 {
 	json_t *member = json_object_get(object, name);
+	double real = json_number_value(member);
 
 	*number = 0;
 	if (!member || json_is_null(member))
 		return true;
-	if (!json_is_integer(member) || json_integer_value(member) < 0 || (uint64_t)json_integer_value(member) > most)
+	if (!json_is_number(member) || real < 0 || real > (double)most || (double)(uint64_t)real < real)
 		return say(problem, "%s: not a whole number from 0 to %llu", name, (unsigned long long)most);
-	*number = (uint64_t)json_integer_value(member);
+	*number = (uint64_t)real;
 	return true;
 }
 
@@ -72,14 +75,17 @@ say_unknown(char problem[PROBLEM_SIZE], const char *name)
 	for (char *at = shown; *at; at++)
 		if ((unsigned char)*at < ' ' || *at == 0x7f)
 			*at = '?';
-	return say(problem, "\"%s\" is none of key, key_base64, value, value_base64, flags, ttl_ms", shown);
+	return say(problem, "\"%s\" is none of key, key_base64, value, value_base64, flags, ttl_ms, expires_at_ms",
+	    shown);
 }
 
 /* A name that is none of ours is likelier a slip than a wish to be ignored. */
 static bool
 know_members(json_t *object, char problem[PROBLEM_SIZE])
 {
-	static const char *const known[] = { "key", "key_base64", "value", "value_base64", "flags", "ttl_ms" };
+	static const char *const known[] = {
+		"key", "key_base64", "value", "value_base64", "flags", "ttl_ms", "expires_at_ms",
+	};
 	const char *name;
 	json_t *member;
 
@@ -105,12 +111,15 @@ take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 	    !take_bytes(object, "key", record->key, sizeof record->key, &record->key_len, problem) ||
 	    !take_bytes(object, "value", record->value, SLIPRING_VALUE_MAX, &record->value_len, problem) ||
 	    !take_count(object, "flags", UINT32_MAX, &flags, problem) ||
-	    !take_count(object, "ttl_ms", SLIPRING_TTL_MS_MAX, &record->ttl_ms, problem))
+	    !take_count(object, "ttl_ms", SLIPRING_TTL_MS_MAX, &record->ttl_ms, problem) ||
+	    !take_count(object, "expires_at_ms", EXPIRY_MS_MAX, &record->expires_at_ms, problem))
 		return false;
 	if (record->key_len == 0)
 		return say(problem, "the key is empty");
-	if (record->ttl_ms == 0 && json_is_integer(json_object_get(object, "ttl_ms")))
+	if (record->ttl_ms == 0 && json_is_number(json_object_get(object, "ttl_ms")))
 		return say(problem, "ttl_ms: 0; without it, or null, an item never expires");
+	if (record->expires_at_ms == 0 && json_is_number(json_object_get(object, "expires_at_ms")))
+		return say(problem, "expires_at_ms: 0; leave it out, or write null, for an item without a date");
 	record->flags = (uint32_t)flags;
 	return true;
 }
@@ -169,7 +178,34 @@ record_write(FILE *to, const struct record *record)
 		json_set_number(object, "flags", record->flags);
 	if (record->ttl_ms)
 		json_set_number(object, "ttl_ms", record->ttl_ms);
+	if (record->expires_at_ms)
+		json_set_number(object, "expires_at_ms", record->expires_at_ms);
 	good = json_dumpf(object, to, JSON_COMPACT) == 0 && putc('\n', to) != EOF;
 	json_decref(object);
 	return good;
+}
+
+/* Redis clients can set an expiry that is later than the longest TTL of an import. */
+static uint64_t
+limit_ttl(uint64_t ttl_ms)
+{
+	return ttl_ms < SLIPRING_TTL_MS_MAX ? ttl_ms : SLIPRING_TTL_MS_MAX;
+}
+
+void
+record_set_ttl(struct record *record, uint64_t left_ms)
+{
+	record->ttl_ms = left_ms == SLIPRING_TTL_NEVER ? 0 : left_ms == 0 ? 1 : limit_ttl(left_ms);
+}
+
+bool
+record_apply_date(struct record *record, uint64_t date_ms)
+{
+	if (record->expires_at_ms == 0)
+		return true;
+	if (record->expires_at_ms <= date_ms)
+		return false;
+	if (record->ttl_ms == 0 || record->expires_at_ms - date_ms < record->ttl_ms)
+		record->ttl_ms = limit_ttl(record->expires_at_ms - date_ms);
+	return true;
 }

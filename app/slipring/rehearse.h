@@ -42,6 +42,7 @@ struct rehearse_facts {
 	char asked[PEER_ID_MAX + 1];       /* the node that answered */
 	uint64_t epoch;
 	uint8_t replication;
+	bool runs;                         /* the table is of version 2 */
 	bool copied;
 	bool removes_dead;
 	bool settings_known;               /* else the next four are defaults */

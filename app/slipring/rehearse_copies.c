@@ -29,11 +29,12 @@ slot_adopt(struct rehearse_copies *copies, uint16_t node, const struct plan *bef
 	const struct cluster *cluster = &copies->sim->nodes[node].cluster;
 	unsigned rank;
 	bool marked = is_marked(copies, holder->plan, i, node, &rank);
+	bool eligible = rank < holder->plan->places[i] && holder->plan->eligible[i] >> rank & 1;
 
 	if (marked && !held->whole)
 		*held = (struct held){ .number = copies->emptied[i] << 32 };
 	held->kept = !marked && rank < holder->plan->places[i] && before && (held->whole || held->kept);
-	held->whole = marked;
+	held->whole = marked || (eligible && held->whole);
 	held->own = marked && rank == 0 && held->own && before;
 	if (!held->led || !before) {
 		held->ready_ns = sim_now(copies->sim, node).mono_ns + cluster_lease_wait_ns(cluster);
@@ -60,6 +61,7 @@ adopt(struct rehearse_copies *copies, uint16_t node)
 	holder->plan = rehearse_plan_of(copies, &n->cluster);
 	memset(holder->missed_ns, 0, sizeof holder->missed_ns);
 	memset(holder->claims, 0, sizeof holder->claims);
+	holder->unfreezes = false;
 	for (unsigned i = 0; i < SLOTS; i++) {
 		bool was_whole = holder->slots[i].whole;
 
@@ -182,6 +184,10 @@ slot_work(struct rehearse_copies *copies, uint16_t node, unsigned i)
 		take_over(copies, node, i);
 		return;
 	}
+	if (plan->eligible[i]) { /* the model's writes have level `one`, so the leader asks to unfreeze the slot */
+		copies->holders[node].unfreezes = true;
+		return;
+	}
 	held->number++;
 	if (!spread(copies, node, i))
 		return;
@@ -294,14 +300,18 @@ rehearse_report(struct rehearse_copies *copies, uint16_t node)
 {
 	const struct holder *holder = &copies->holders[node];
 	struct sim *sim = copies->sim;
-	struct cluster_report reports[NODES];
+	struct cluster_report reports[NODES + 1];
+	uint64_t epoch = cluster_topology(&sim->nodes[node].cluster)->epoch; /* the model adopts tables at once */
 	uint32_t count = 0;
 
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (i != node && holder->claims[i])
-			reports[count++] = (struct cluster_report){ sim_id(sim, i), sim->nodes[i].config.boot, holder->claims[i] };
+			reports[count++] = (struct cluster_report){ sim_id(sim, i), sim->nodes[i].config.boot,
+				holder->claims[i], epoch, NULL };
 	if (holder->halts)
-		reports[count++] = (struct cluster_report){ sim_id(sim, node), holder->boot, CLUSTER_SILENT };
+		reports[count++] = (struct cluster_report){ sim_id(sim, node), 0, CLUSTER_SILENT, epoch, NULL };
+	if (holder->unfreezes)
+		reports[count++] = (struct cluster_report){ sim_id(sim, node), 0, CLUSTER_UNFREEZE, epoch, NULL };
 	cluster_report(&sim->nodes[node].cluster, sim_now(sim, node), reports, count);
 }
 
@@ -343,7 +353,7 @@ on_step(struct sim *sim, uint16_t node)
 		slot_work(copies, node, i);
 	for (uint16_t other = 0; holder->plan->copied && other < sim->node_count; other++)
 		changed |= other != node && peer_work(copies, node, other, passed_ns);
-	if (changed && holder->plan->copied)
+	if ((changed || holder->unfreezes) && holder->plan->copied)
 		rehearse_report(copies, node);
 	holder->reported = holder->plan;
 }

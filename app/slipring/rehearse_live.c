@@ -303,6 +303,7 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 	if (code != EXIT_OK)
 		return code;
 	facts->replication = (uint8_t)number_of(ring, "replication_factor");
+	facts->runs = number_of(ring, "table_version") >= 2;
 	read_owners(live, facts, numbers);
 	read_sizes(live, facts);
 	read_fill_rate(live, facts);

@@ -38,6 +38,7 @@ copy_slots(const struct rehearse_copies *copies, struct plan *plan, const uint16
 	for (unsigned i = 0; i < SLOTS; i++) {
 		plan->places[i] = (uint8_t)places_of(copies, plan, rehearse_slot(i));
 		plan->synced[i] = plan->copied ? table->synced[rehearse_slot(i)] : plan->owner_count > 0;
+		plan->eligible[i] = table->eligible[rehearse_slot(i)];
 		for (unsigned rank = 0; rank < plan->places[i]; rank++) {
 			uint16_t owner = table->owners[rank][rehearse_slot(i)];
 

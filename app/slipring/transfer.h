@@ -2,9 +2,10 @@
  * transfer.h - what import and export share: lines of a file, records, a progress bar.
  *
  * Purpose: one JSON object a line,
- *     {"key":"greeting","value":"hello","flags":7,"ttl_ms":60000}
+ *     {"key":"greeting","value":"hello","flags":7,"ttl_ms":60000,"expires_at_ms":1798000060000}
  *   with key_base64 and value_base64 (RFC 4648, padded) in place of what is no UTF-8.
- *   flags 0 and a TTL of "never" are left out.
+ *   flags 0 and a TTL of "never" are left out. expires_at_ms is the date of the expiry, in milliseconds since 1970.
+ *   Version 1 of the format had only ttl_ms, the time left at the export, and keys of up to SLIPRING_KEY_MAX bytes.
  * Memory: a line is at most LINE_SIZE_MAX bytes, whatever the file holds.
  */
 #ifndef SLIPRING_TRANSFER_H
@@ -12,11 +13,13 @@
 
 #include <stdio.h>
 
+#include "base/limits.h"
 #include "cli.h"
 
 enum {
 	INPUT_SIZE = 1 << 16,
 	LINE_SIZE_MAX = 8 << 20, /* a value of 1 MiB takes at most 6 MiB, when each byte is written \u00xx */
+	RECORD_KEY_MAX = RESP_KEY_LEN_MAX,
 	PROBLEM_SIZE = 200,
 	EXPLAIN_SIZE = 700, /* a problem with an example and a command */
 };
@@ -46,13 +49,19 @@ void lines_close(struct lines *lines);
 enum line lines_next(struct lines *lines, char problem[PROBLEM_SIZE]);
 
 struct record {
-	uint8_t key[SLIPRING_KEY_MAX];
+	uint8_t key[RECORD_KEY_MAX];
 	size_t key_len;
 	uint8_t *value; /* of malloc */
 	size_t value_len;
 	uint32_t flags;
-	uint64_t ttl_ms; /* 0: never expires */
+	uint64_t ttl_ms; /* 0: none is given */
+	uint64_t expires_at_ms; /* 0: none is given */
 };
+
+/* Sets ttl_ms to the time that a node says is left; that may be SLIPRING_TTL_NEVER. */
+void record_set_ttl(struct record *record, uint64_t left_ms);
+/* Shortens ttl_ms so that an item which is stored now ends by expires_at_ms. False: that date has passed. */
+bool record_apply_date(struct record *record, uint64_t date_ms);
 
 /* Fills *record, whose value is then the caller's to free. False: problem says why. */
 bool record_parse(const char *line, size_t len, struct record *record, char problem[PROBLEM_SIZE]);
@@ -63,6 +72,13 @@ bool record_parse(const char *line, size_t len, struct record *record, char prob
 void explain_format(const struct lines *lines, const char *problem, char text[EXPLAIN_SIZE]);
 /* Writes a line; false when the stream failed. */
 bool record_write(FILE *to, const struct record *record);
+
+/*
+ * Read and store a record whose key has more than SLIPRING_KEY_MAX bytes (long_key.c). They return EXIT_OK; EXIT_NO if
+ * the key is missing, or is there in spite of --add; or what to exit with, and then `why` has the reason.
+ */
+int long_key_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE]);
+int long_key_set(struct cli *cli, const struct record *record, char why[EXPLAIN_SIZE]);
 
 /* A bar on a terminal's standard error, redrawn ten times a second at most. */
 struct progress {

@@ -2,6 +2,7 @@
  * clock.h - the monotonic clock of threads that have no worker's time (struct now).
  *
  * Purpose: how old something is, and until when somebody may work. Workers and the core take io_now().
+ *   Never compare the two. This clock stands still during a suspend, as the service manager's watchdog does.
  * Threads: any. Memory: none.
  */
 #ifndef SLIPRINGD_CLOCK_H

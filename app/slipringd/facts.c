@@ -2,11 +2,13 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 #include <arpa/inet.h>
 
 #include "base/check.h"
 #include "io/io.h"
+#include "machine/cpulist.h"
 #include "slipringd/config/value.h"
 
 /* What becomes of large values, by enum port_tails. */
@@ -14,6 +16,21 @@ static const char *const tails[] = {
 	[PORT_TAILS_REFERRED] = "referred", [PORT_TAILS_OFF] = "copied:profile",
 	[PORT_TAILS_DRIVER] = "copied:driver", [PORT_TAILS_MEMORY] = "copied:memory",
 };
+
+/* Floating workers have the same CPUs as the main thread. A list that is too long ends with ",...". */
+static void
+print_floating_cpus(char *text, size_t size)
+{
+	cpu_set_t allowed;
+	char all[256];
+
+	CPU_ZERO(&allowed);
+	sched_getaffinity(getpid(), sizeof allowed, &allowed);
+	cpulist_print(&allowed, all, sizeof all);
+	if (strlen(all) >= size)
+		memcpy(memrchr(all, ',', size - strlen("...") - 1), ",...", sizeof ",...");
+	memcpy(text, all, strlen(all) + 1);
+}
 
 void
 facts_worker(const struct node_config *config, const struct port_info *port, uint32_t worker,
@@ -26,7 +43,7 @@ facts_worker(const struct node_config *config, const struct port_info *port, uin
 	facts->numa = port->numa_node;
 	facts->cycles_hz = io_cycles_hz();
 	if (config->io.float_lcores)
-		snprintf(facts->cpus, sizeof facts->cpus, "0-%ld", sysconf(_SC_NPROCESSORS_ONLN) - 1);
+		print_floating_cpus(facts->cpus, sizeof facts->cpus);
 	else
 		snprintf(facts->cpus, sizeof facts->cpus, "%u", config->io.worker_cpus[worker]);
 	snprintf(facts->device, sizeof facts->device, "%s", port->device);
@@ -73,8 +90,8 @@ add_sockets(const struct node_config *config, const char *protocol, uint32_t por
 	return 1u + config->ipv6_count;
 }
 
-uint32_t
-facts_sockets(const struct node_config *config, struct facts_socket sockets[FACTS_SOCKETS_MAX])
+static uint32_t
+list_card(const struct node_config *config, struct facts_socket *sockets)
 {
 	uint32_t count = 0;
 	char detail[24];
@@ -91,6 +108,39 @@ facts_sockets(const struct node_config *config, struct facts_socket sockets[FACT
 		    config->tcp.listen[i].service == SERVICE_RESP ? "resp" : "memcached", "all workers", &sockets[count]);
 	if (config->cluster) /* nodes speak IPv4 to each other */
 		fill_socket(config, "udp", ENDPOINT_IPV4, config->core.port, "peer", "control core", &sockets[count++]);
+	return count;
+}
+
+static void
+describe_listener(const struct sock_listener *listener, struct facts_socket *socket)
+{
+	static const char *const protocols[] = {
+		[SOCK_KIND_UDP] = "udp", [SOCK_KIND_TCP] = "tcp", [SOCK_KIND_UNIX] = "unix",
+	};
+	static const char *const services[] = {
+		[SERVICE_NATIVE] = "native", [SERVICE_MEMCACHED] = "memcached", [SERVICE_ECHO] = "echo",
+		[SERVICE_PEER] = "peer", [SERVICE_MEMCACHED_STREAM] = "memcached", [SERVICE_RESP] = "resp",
+	};
+
+	snprintf(socket->protocol, sizeof socket->protocol, "%s", protocols[listener->kind]);
+	snprintf(socket->service, sizeof socket->service, "%s", services[listener->service]);
+	if (listener->kind == SOCK_KIND_UNIX)
+		memcpy(socket->local, listener->path, sizeof socket->local);
+	else
+		sock_ip_print(listener->ip, listener->port, socket->local);
+	if (listener->kind == SOCK_KIND_UDP)
+		snprintf(socket->detail, sizeof socket->detail, "worker %u, kernel", listener->worker);
+	else
+		snprintf(socket->detail, sizeof socket->detail, "all workers, kernel");
+}
+
+uint32_t
+facts_sockets(const struct node_config *config, struct facts_socket sockets[FACTS_SOCKETS_MAX])
+{
+	uint32_t count = io_has_card(&config->io) ? list_card(config, sockets) : 0;
+
+	for (uint32_t i = 0; i < config->sockets.count; i++)
+		describe_listener(&config->sockets.list[i], &sockets[count++]);
 	return count;
 }
 

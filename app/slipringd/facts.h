@@ -13,9 +13,9 @@
 #include "slipringd/node.h"
 
 enum {
-	FACTS_SOCKETS_MAX = (WORKER_MAX + 2 + TCP_PORTS_MAX) * (1 + NET_IPV6_MAX) + 1,
+	FACTS_SOCKETS_MAX = (WORKER_MAX + 2 + TCP_PORTS_MAX) * (1 + NET_IPV6_MAX) + 1 + SOCK_LISTENERS_MAX,
 	FACTS_WORKERS_SIZE = WORKER_MAX * 512,
-	FACTS_SOCKETS_SIZE = FACTS_SOCKETS_MAX * 112,
+	FACTS_SOCKETS_SIZE = FACTS_SOCKETS_MAX * 160,
 };
 
 struct facts_worker {
@@ -28,12 +28,12 @@ struct facts_worker {
 };
 
 struct facts_socket {
-	char protocol[8], local[64], service[16], detail[24];
+	char protocol[8], local[SOCK_PATH_SIZE], service[16], detail[24];
 };
 
 void facts_worker(const struct node_config *config, const struct port_info *port, uint32_t worker,
     struct facts_worker *facts);
-/* Sockets on the NIC, which ss(8) cannot know; returns how many. */
+/* Lists what listens on the card, which ss(8) cannot know, and on the kernel's sockets. Returns how many. */
 uint32_t facts_sockets(const struct node_config *config, struct facts_socket sockets[FACTS_SOCKETS_MAX]);
 
 /* STATS text: "worker0_lcore 1\n..." of one worker, appended at *at. */

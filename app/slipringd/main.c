@@ -15,18 +15,20 @@
 #include "slipringd/foreign_log.h"
 #include "slipringd/log.h"
 #include "slipringd/memory.h"
-#include "slipringd/notify.h"
 #include "slipringd/plan.h"
 #include "slipringd/preflight.h"
 #include "slipringd/config/profile.h"
 #include "slipringd/config/secrets.h"
 #include "slipringd/reload.h"
+#include "slipringd/sockets.h"
+#include "slipringd/startup.h"
 #include "slipringd/supervise.h"
+#include "slipringd/user_files.h"
 #include "slipringd/usocket.h"
 #include "slipringd/witness/witness.h"
 
 /* slipringd(8) documents them. 130: a third signal (supervise.c). */
-enum { EXIT_STOPPED = 0, EXIT_BAD_CONFIG = 2, EXIT_CANNOT_START = 3, EXIT_REFUSED = 4 };
+enum { EXIT_STOPPED = 0, EXIT_BAD_CONFIG = 2, EXIT_CANNOT_START = 3, EXIT_REFUSED = 4, EXIT_CARD_FAILED = 5 };
 
 struct daemon {
 	struct config config;
@@ -39,6 +41,7 @@ struct daemon {
 	struct api_telemetry *telemetry;
 	struct condition condition;
 	struct reload reload;
+	struct startup startup;
 	struct api_reload api_reload;
 	uint64_t clock_due_ms; /* clock_ms() at which the clock's file is written again */
 };
@@ -64,9 +67,11 @@ start(struct daemon *d, struct error *error)
 	    d->config.log_file, error) != STATUS_OK)
 		return error->status;
 	foreign_log_route();
-	log_info("slipringd %s starting, profile %s%s%s", SLIPRING_VERSION, d->profile.name,
+	log_info("slipringd %s starting%s%s%s%s", SLIPRING_VERSION,
+	    config_has_card(&d->config) ? ", profile " : " on the kernel's sockets", d->profile.name,
 	    *d->config.file ? ", configuration " : "", d->config.file);
-	if (api_security(&d->config, &d->security, error) != STATUS_OK ||
+	if (user_files_prepare(&d->config, error) != STATUS_OK ||
+	    api_security(&d->config, &d->security, error) != STATUS_OK ||
 	    preflight_run(&d->preflight, &d->config, &d->profile, error) != STATUS_OK ||
 	    compose_node(&d->config, &d->profile, &d->node_config, error) != STATUS_OK)
 		return error->status;
@@ -128,16 +133,30 @@ stop(struct daemon *d)
 }
 
 static void
-tell_ready(const struct daemon *d)
+report_startup(struct daemon *d)
+{
+	struct readiness_report report = { .readiness = READINESS_READY };
+
+	if (node_core(d->node))
+		core_readiness(node_core(d->node), &report);
+	startup_step(&d->startup, &report, clock_ms() * NS_PER_MS);
+}
+
+static void
+tell_ready(struct daemon *d)
 {
 	const struct config *c = &d->config;
-	char address[32];
+	char address[SOCK_ADDRESS_TEXT_SIZE];
 
-	value_ipv4_prefix_print(&c->ipv4, address, sizeof address);
+	sockets_log(&node_config(d->node)->sockets);
+	if (config_has_card(c))
+		value_ipv4_prefix_print(&c->ipv4, address, sizeof address);
+	else
+		sock_ip_print(node_config(d->node)->address, 0, address);
 	log_info("ready: %s, native port %u, %u worker%s", address, c->native_port, c->workers,
 	    c->workers == 1 ? "" : "s");
-	notify_send("READY=1\nSTATUS=serving on %s with %u worker%s", address, c->workers,
-	    c->workers == 1 ? "" : "s");
+	startup_begin(&d->startup, address, c->workers, clock_ms() * NS_PER_MS);
+	report_startup(d);
 }
 
 /* A node of a cluster writes down how far its clock has come: at once, every hour and at the end. */
@@ -160,6 +179,8 @@ step(void *context)
 	struct daemon *d = context;
 
 	preflight_answer(&d->preflight);
+	if (!atomic_load(&d->condition.stopping))
+		report_startup(d);
 	if (clock_ms() >= d->clock_due_ms)
 		keep_clock(d);
 }
@@ -201,8 +222,12 @@ run(struct daemon *d)
 		tell_copied(d);
 		tell_notices(d);
 		tell_ready(d);
-		if (supervise_run(&(struct supervision){ d->node, &d->condition, reload, step, d }) == 0)
+		int cause = supervise_run(&(struct supervision){ d->node, &d->condition, reload, step, d });
+
+		if (cause == SUPERVISE_REFUSED)
 			status = EXIT_REFUSED;
+		else if (cause == SUPERVISE_CARD_FAILED) /* a handover would need the card */
+			status = EXIT_CARD_FAILED;
 		else
 			part(d);
 		keep_clock(d);
@@ -291,7 +316,7 @@ main(int argc, char **argv)
 	config_load(&daemon.config, argc, argv, environ, &action, &problems);
 	if (informed(action))
 		return EXIT_STOPPED;
-	if (!problems.errors && !daemon.config.cluster_witness)
+	if (!problems.errors && config_has_card(&daemon.config))
 		profile_load(&daemon.profile, daemon.config.profile, &problems);
 	if (!problems.errors && (action == CONFIG_CHECK || action == CONFIG_MACHINE))
 		secrets_check(&daemon.config, &problems);
@@ -303,7 +328,7 @@ main(int argc, char **argv)
 	if (action == CONFIG_PRINT)
 		config_print(&daemon.config, stdout);
 	else if (daemon.config.cluster_witness && (action == CONFIG_PLAN || action == CONFIG_MACHINE))
-		printf("a witness needs nothing but the address of ipv4: no card, no huge pages, no CPU of its own\n");
+		printf("a witness needs nothing but the address it listens on: no card, huge pages or own CPU\n");
 	else if (action == CONFIG_PLAN)
 		return plan_print(&daemon.config, &daemon.profile, stdout) ? EXIT_STOPPED : EXIT_BAD_CONFIG;
 	else if (action == CONFIG_MACHINE)

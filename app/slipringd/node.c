@@ -12,8 +12,10 @@
 #include "ring/slot.h"
 #include "seal/seal.h"
 #include "proto/relay.h"
+#include "slipringd/connection_file.h"
 #include "slipringd/facts.h"
 #include "slipringd/nic.h"
+#include "slipringd/sockets.h"
 #include "store/reclaim.h"
 #include "slipringd/usage.h"
 
@@ -27,12 +29,13 @@ _Static_assert(PORT_TAIL_MIN >= sizeof(struct pkt_tail), "a reply's tail leaves 
 struct node {
 	struct node_config config;
 	struct store *store;
-	struct port *ports[WORKER_MAX];
+	struct port *ports[WORKER_MAX];      /* NULL without a card */
+	struct sock_group *sockets;          /* NULL without sockets */
 	struct worker *workers[WORKER_MAX];
 	struct local *local;
-	struct peer_io *peer_io;             /* these three: NULL for a single node */
+	struct connection_file connections;
+	struct peer_io *peer_io;             /* these two: NULL for a single node */
 	struct core *core;
-	const struct serve_ring *_Atomic ring; /* in force; what workers read */
 	struct net_shared net_shared;        /* of all workers */
 	struct script_cache scripts;         /* likewise */
 	struct relays *relays;               /* likewise */
@@ -105,7 +108,7 @@ fill_net(struct node *node, uint32_t worker, struct net_config *net)
 	const struct node_config *config = &node->config;
 	struct port_info info;
 
-	port_info(node->ports[worker], &info);
+	node_port_info(node, worker, &info);
 	memset(net, 0, sizeof *net);
 	memcpy(net->mac, config->mac, 6);
 	memcpy(net->ipv4, config->ipv4, 4);
@@ -138,7 +141,7 @@ compose_facts(struct node *node)
 	size_t at = 0;
 
 	for (uint32_t i = 0; i < node->config.io.worker_count; i++) {
-		port_info(node->ports[i], &info);
+		node_port_info(node, i, &info);
 		facts_worker(&node->config, &info, i, &facts);
 		facts_print_worker(&facts, i, node->worker_facts, sizeof node->worker_facts, &at);
 	}
@@ -159,8 +162,10 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 		config.idle_polls = SHARED_POLLS;
 	config.serve.worker = i;
 	config.serve.node_name = node->config.name;
-	endpoint_map_ipv4(config.serve.ip, node->config.ipv4);
+	memcpy(config.serve.ip, node->config.address, sizeof config.serve.ip);
+	config.sockets = node->sockets;
 	config.tcp.hops_max = (uint8_t)(node->config.io.worker_count - 1);
+	connection_file_assign(&node->connections, &node->config, i, &config.tcp);
 	config.serve.worker_count = node->config.io.worker_count;
 	config.serve.store = node->store;
 	config.serve.usage = &node->usage;
@@ -168,17 +173,15 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.relays = node->relays;
 	config.serve.counters = &node->counters[i];
 	config.serve.unlinked = &node->unlinked;
-	config.serve.ring = node->core ? &node->ring : NULL;
-	config.serve.commit = node->core ? core_commit(node->core, i) : NULL;
-	config.serve.lease_ns = node->core ? core_lease_ns(node->core) : NULL;
-	config.serve.replica = node->core ? core_replica(node->core) : NULL;
+	if (node->core)
+		core_connect_worker(node->core, i, &config.serve);
 	config.serve.protocols[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol;
 	config.serve.protocols[SERVICE_RESP] = &resp_stream_protocol;
 	config.serve.core_counters = node->core ? &node->core_counters : NULL;
 	for (uint32_t w = 0; w < node->config.io.worker_count; w++)
 		config.serve.all_counters[w] = &node->counters[w];
 	fill_net(node, i, &config.net);
-	port_info(node->ports[i], &info);
+	node_port_info(node, i, &info);
 	config.tcp.refer_min = config.serve.refer_min = info.tails == PORT_TAILS_REFERRED ? PORT_TAIL_MIN : 0;
 	seal_random(config.fragment_secret, sizeof config.fragment_secret);
 	node->workers[i] = worker_create(&config, node->ports[i], &node->counters[i], error);
@@ -206,7 +209,7 @@ launch_workers(struct node *node, struct error *error)
 	if (node->core && node->config.core.on_worker) {
 		mailbox_move(peer_io_bell(node->peer_io), node->workers[0]->mailbox);
 		worker_connect_guest(node->workers[0], &(struct worker_guest){ core_round, core_wait_us, core_take, node->core });
-		core_connect_host(node->core, &(struct calls_host){ worker_run, node->workers[0] });
+		core_connect_host(node->core, &(struct core_host){ worker_run, node->workers[0] });
 	}
 	for (; node->launched < count; node->launched++)
 		if (io_launch(node->launched, worker_main, node->workers[node->launched]) != STATUS_OK)
@@ -227,13 +230,16 @@ create_core(struct node *node, struct error *error)
 	config->store = node->store;
 	config->relays = node->relays;
 	config->boot = node->config.serve.boot;
-	config->resp_port = node->config.serve.resp_port;
+	config->cluster.clients.resp_port = node->config.serve.resp_port;
+	config->cluster.clients.resp_cluster_port = node->config.serve.resp_cluster_port;
+	config->cluster.clients.resp_redirects = node->config.serve.resp_redirect;
 	config->cards_know_items = node->config.store.share != NULL;
 	config->net.vlan = node->config.vlan;
+	config->on_sockets = !io_has_card(&node->config.io);
 	node->peer_io = peer_io_create(node->config.io.worker_count, error);
 	if (!node->peer_io)
 		return error->status;
-	node->core = core_create(config, node->peer_io, &node->ring, &node->core_counters, error);
+	node->core = core_create(config, node->peer_io, &node->core_counters, error);
 	explicit_bzero(config->cluster.keys, sizeof config->cluster.keys);
 	return node->core ? STATUS_OK : error->status;
 }
@@ -242,6 +248,11 @@ create_core(struct node *node, struct error *error)
 static ON_MAIN enum status
 start(struct node *node, struct error *error)
 {
+	if (node->config.sockets.count > 0) {
+		node->sockets = sockets_open(&node->config.sockets, node->config.io.worker_count, error);
+		if (!node->sockets)
+			return error->status;
+	}
 	if (io_start(&node->config.io, error) != STATUS_OK)
 		return error->status;
 	node->io_started = true;
@@ -258,8 +269,9 @@ start(struct node *node, struct error *error)
 	node->relays = relays_create(node->config.io.worker_count, node->config.serve.connections_max);
 	if (!node->relays)
 		return error_set(error, STATUS_NO_MEMORY, "no memory for what workers know of each other's connections");
-	if (open_ports(node, error) != STATUS_OK)
+	if (io_has_card(&node->config.io) && open_ports(node, error) != STATUS_OK)
 		return error->status;
+	connection_file_open(&node->connections, &node->config);
 	compose_facts(node);
 	node_look_at_links(node);
 	node->local = local_create(error);
@@ -273,8 +285,12 @@ start(struct node *node, struct error *error)
 struct node *
 node_start(const struct node_config *config, struct error *error)
 {
-	struct node *node = aligned_alloc(64, (sizeof *node + 63) / 64 * 64);
+	struct node *node;
 
+	arena_use_huge_pages(config->transparent_huge);
+	if (config->transparent_huge == ARENA_HUGE_NOTHING) /* memory is scarce (limits_huge_pages) */
+		arena_purge_early();
+	node = aligned_alloc(64, (sizeof *node + 63) / 64 * 64);
 	if (!node) {
 		error_set(error, STATUS_NO_MEMORY, "no memory for the node");
 		return NULL;
@@ -309,6 +325,8 @@ node_stop(struct node *node)
 	if (node->core)
 		core_stop(node->core);
 	stop_workers(node);
+	sockets_close(&node->config.sockets, node->sockets);
+	connection_file_close(&node->connections, &node->config);
 	core_destroy(node->core);
 	peer_io_destroy(node->peer_io);
 	local_destroy(node->local);
@@ -354,9 +372,9 @@ has_link(const struct node *node, uint32_t worker)
 	const struct io_config *io = &node->config.io;
 	struct port_info info;
 
+	node_port_info(node, worker, &info);
 	if (strcmp(io->profile.driver, "net_af_xdp") == 0 || strcmp(io->profile.driver, "net_af_packet") == 0)
-		return nic_has_carrier(io->interfaces[worker]);
-	port_info(node->ports[worker], &info);
+		return info.usable && nic_has_carrier(io->interfaces[worker]);
 	return info.link_up;
 }
 
@@ -375,6 +393,12 @@ node_look_at_links(struct node *node)
 	return unlinked;
 }
 
+const char *
+node_port_failure(const struct node *node, uint32_t worker)
+{
+	return node->ports[worker] ? port_failure(node->ports[worker]) : NULL;
+}
+
 uint32_t
 node_unlinked(const struct node *node)
 {
@@ -385,7 +409,11 @@ void
 node_port_info(const struct node *node, uint32_t worker, struct port_info *info)
 {
 	CHECK(worker < node->config.io.worker_count);
-	port_info(node->ports[worker], info);
+	if (node->ports[worker])
+		port_info(node->ports[worker], info);
+	else
+		*info = (struct port_info){ .device = "-", .driver = "sockets", .numa_node = -1,
+			.tails = PORT_TAILS_OFF, .usable = true, .link_up = true, .notice = "" };
 }
 
 void

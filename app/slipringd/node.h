@@ -15,17 +15,22 @@
 #include "slipringd/core/node.h"
 #include "slipringd/worker/local.h"
 #include "slipringd/worker/worker.h"
+#include "store/arena.h"
 #include "store/store.h"
 
 struct node_config {
 	char name[SERVE_NAME_SIZE]; /* node id */
 	uint64_t started_ms;        /* clock_ms() */
 	char clock_file[224];       /* of a cluster's node (clock_file.h), else empty */
+	char connection_file[224];  /* path (connection_file.h); empty: none is kept */
+	enum arena_huge transparent_huge; /* what is placed on transparent huge pages */
 	struct io_config io;
 	struct store_config store; /* shard_count is set from io.worker_count, secret is drawn */
 	struct serve_config serve; /* what operators set: auth, allow-list, native_port; the rest is filled in */
 	enum worker_idle idle;
 	uint32_t idle_polls, idle_sleep_ms; /* as in struct worker_config */
+	struct sock_listeners sockets; /* count 0: none */
+	uint8_t address[16];       /* at which clients reach a single node: the card's, or the first one bound */
 	uint8_t ipv4[4], ipv4_len; /* address, and of its prefix */
 	uint8_t ipv6_count;        /* 0: no IPv6; else the first is link-local, filled in once the MAC is known */
 	uint8_t ipv6[NET_IPV6_MAX][16];
@@ -35,7 +40,7 @@ struct node_config {
 	uint8_t mac[6];
 	uint16_t memcached_port;   /* 0: off */
 	uint16_t echo_port;        /* 0: off */
-	struct tcp_config tcp;     /* each worker's; listen_count 0: no TCP. The secret is drawn */
+	struct tcp_config tcp;     /* each worker's; listen_count 0: no TCP on the card. The secret is drawn */
 	bool cluster;              /* core below counts */
 	struct core_config core;   /* MAC and boot are filled in */
 };
@@ -56,6 +61,8 @@ uint32_t node_duplicates(const struct node *node);
 uint32_t node_look_at_links(struct node *node) ON_MAIN;
 /* The same as of the last look. */
 uint32_t node_unlinked(const struct node *node);
+/* port_failure() of a worker's port. */
+const char *node_port_failure(const struct node *node, uint32_t worker) ON_MAIN;
 void node_port_info(const struct node *node, uint32_t worker, struct port_info *info);
 struct store *node_store(const struct node *node);
 /* Tells the workers what the process has used (usage.h). */

@@ -13,6 +13,7 @@
 #include "machine/binding.h"
 #include "nic.h"
 #include "rights.h"
+#include "slipringd/config/compose_sockets.h"
 #include "usocket.h"
 #include "xdp_note.h"
 
@@ -65,7 +66,8 @@ look_at_control_socket(const struct config *config, pid_t self, struct problems 
 {
 	if (usocket_is_listening(config->control_socket) && usocket_owner_of(config->control_socket) != self)
 		problems_add(problems, false, "a node answers on %s already: stop it, or give this one another "
-		    "node_id", config->control_socket);
+		    "node_id%s", config->control_socket,
+		    config_has_card(config) ? "" : " and other ports; --port-offset 1 does both");
 }
 
 static void
@@ -181,13 +183,15 @@ preflight_look(const struct config *config, const struct io_profile *profile, pi
 	struct devices devices = { 0 };
 	struct error error;
 
-	if (!config->interfaces.count && !is_driver(profile, "net_ring"))
+	if (*profile->driver && !config->interfaces.count && !is_driver(profile, "net_ring"))
 		problems_add(problems, false, "no interface is given, and profile %s needs one: interfaces: [...] "
 		    "in the configuration, or --interfaces NAME", profile->name);
 	tell(problems, rights_check(profile, &error), &error);
 	preflight_look_at_folder("run_dir", config->run_dir, problems);
 	look_at_control_socket(config, self, problems);
-	look_at_address(config, problems);
+	if (config_has_card(config))
+		look_at_address(config, problems);
+	compose_sockets_warn(config, problems);
 	if (is_driver(profile, "pci"))
 		tell(problems, devices_read("", &devices, &error), &error);
 	for (uint32_t i = 0; i < config->interfaces.count; i++)

@@ -79,19 +79,21 @@ read_secrets(const struct reload *reload, const struct config *next, struct core
 /* --- steps that may not -------------------------------------------------------------------- */
 
 static void
-apply_to_node(const struct reload *reload, struct config *next, const struct core_settings *core, struct config_changes *changes)
+apply_to_node(const struct reload *reload, struct config *next, struct core_settings *core,
+    struct config_changes *changes)
 {
 	if (next->memory != reload->config.memory && !store_resize(node_store(reload->node), next->memory)) {
 		config_take(next, &reload->config, CONFIG_memory);
 		config_defer(changes, CONFIG_memory);
 	}
+	core->memory_mib = (uint32_t)(next->memory >> 20);
 	node_set_read_level(reload->node, compose_read_level(next));
 	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
 		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
 }
 
 static void
-apply(struct reload *reload, struct config *next, const struct core_settings *core, struct config_changes *changes)
+apply(struct reload *reload, struct config *next, struct core_settings *core, struct config_changes *changes)
 {
 	if (next->log_level != reload->config.log_level)
 		log_level_set((enum log_level)next->log_level);

@@ -17,6 +17,7 @@
 #include "watchdog.h"
 
 enum { STATUS_FORCED = 130, PATIENCE_MS = 1000, LINK_STEP_MS = 250 };
+enum { REFILL_BUFFERS = 2 * BURST_MAX }; /* drivers refill a receive queue in batches, or not at all */
 
 static struct timespec asked; /* when the latest signal came that counted; set before the handler is, and by it */
 static atomic_bool hurry;
@@ -75,10 +76,14 @@ listen_to(const struct node *node, uint32_t worker)
 	struct hearing_figures figures = { 0 };
 	struct port_info info;
 
+	if (!io_has_card(io))
+		return figures;
 	while (strcmp(io->interfaces[figures.interface], io->interfaces[worker]) != 0)
 		figures.interface++;
 	node_port_info(node, worker, &info);
 	figures.missed = info.rx_missed + info.rx_nombuf;
+	figures.shares_port = info.queue > 0;
+	figures.out_of_buffers = info.buffers_free < REFILL_BUFFERS;
 	figures.arrived = kernels ? nic_received(io->interfaces[worker]) : 0;
 	figures.heard = counter_read(node_counters(node, worker), COUNTER_RX_FRAMES);
 	return figures;
@@ -111,9 +116,13 @@ find_deaf(struct hearing *hearing, const struct node *node)
 		figures[i] = listen_to(node, i);
 	uint32_t deaf = hearing_step(hearing, figures);
 	if (deaf) {
-		log_limited(&limit, LOG_LEVEL_ERROR, "worker %d does not receive what comes to its port %s: is its XDP program "
-		    "still attached (ip link show)?", __builtin_ctz(deaf),
-		    node_config(node)->io.interfaces[__builtin_ctz(deaf)]);
+		const struct io_config *io = &node_config(node)->io;
+		bool xdp = strcmp(io->profile.driver, "net_af_xdp") == 0;
+
+		log_limited(&limit, LOG_LEVEL_ERROR, "worker %d does not receive what comes to its port %s: %s",
+		    __builtin_ctz(deaf), io->interfaces[__builtin_ctz(deaf)],
+		    xdp ? "is its XDP program still attached (ip link show)?" :
+		    "the driver drops the frames; see rx_missed and rx_nombuf in /workers");
 		notify_send("STATUS=worker %d is deaf", __builtin_ctz(deaf));
 	}
 	return deaf;
@@ -163,6 +172,32 @@ tell_links(struct node *node, uint32_t *told)
 	*told = unlinked;
 }
 
+/*
+ * Reports the first card that has failed for good. The service manager gets no STOPPING=1, so its watchdog still ends
+ * a process that hangs in the driver of the dead card.
+ */
+static ON_MAIN bool
+find_failed_card(const struct supervision *supervision)
+{
+	const struct io_config *io = &node_config(supervision->node)->io;
+	uint32_t failed = 0;
+
+	io_run_timers();
+	for (uint32_t i = 0; i < io->worker_count; i++) {
+		const char *reason = node_port_failure(supervision->node, i);
+
+		if (reason && !failed) {
+			log_error("interface %s: %s; the node ends, and a restart sets the card up again",
+			    io->interfaces[i], reason);
+			notify_send("STATUS=interface %s: %s", io->interfaces[i], reason);
+		}
+		failed |= (uint32_t)(reason != NULL) << i;
+	}
+	if (failed)
+		atomic_store_explicit(&supervision->condition->deaf, failed, memory_order_relaxed);
+	return failed != 0;
+}
+
 static void
 watch(struct watchdog *watchdog, struct hearing *hearing, const struct supervision *supervision)
 {
@@ -203,12 +238,16 @@ supervise_run(const struct supervision *supervision)
 	busy_init(&busy, node_config(node)->io.worker_count, io_cycles());
 	node_note_usage(node);
 	do {
+		if (find_failed_card(supervision))
+			return SUPERVISE_CARD_FAILED;
 		tell_links(node, &unlinked);
 		number = wait_for_signal(&set, step_ms < clock_ms() + LINK_STEP_MS ? step_ms : clock_ms() + LINK_STEP_MS);
 		if (number == SIGHUP)
 			supervision->reload(supervision->context);
 		if (number < 0 && errno == EINTR) /* the process was stopped, and its workers with it */
 			step_ms = clock_ms() + WATCHDOG_STEP_MS;
+		if (node_config(node)->transparent_huge == ARENA_HUGE_NOTHING) /* memory is scarce: trim more often */
+			store_trim(node_store(node));
 		if (clock_ms() >= step_ms) {
 			watch(&watchdog, &hearing, supervision);
 			find_busy(&busy, node, supervision->condition);
@@ -220,7 +259,7 @@ supervise_run(const struct supervision *supervision)
 			step_ms = clock_ms() + WATCHDOG_STEP_MS;
 		}
 		if (node_core(node) && core_phase(node_core(node)) == CORE_REFUSED)
-			return 0;
+			return SUPERVISE_REFUSED;
 	} while (number < 0 || number == SIGHUP);
 	sigdelset(&set, SIGHUP);
 	arm_press(&set);

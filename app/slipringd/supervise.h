@@ -25,9 +25,12 @@ struct supervision {
 	void *context;
 };
 
+enum { SUPERVISE_REFUSED = 0, SUPERVISE_CARD_FAILED = -1 };
+
 /*
- * Returns with the number of the signal that asked to stop, or 0 when the cluster does not let
- * this node in. From then on a second one, a second or more later, is a wish to hurry, and a third one, later by as much
+ * Returns SUPERVISE_REFUSED when the cluster does not let this node in, SUPERVISE_CARD_FAILED when a card has stopped
+ * working, or the number of the signal that asked to stop.
+ * From then on a second one, a second or more later, is a wish to hurry, and a third one, later by as much
  * again, ends the process at once with status 130.
  */
 int supervise_run(const struct supervision *supervision) ON_MAIN;

@@ -6,6 +6,8 @@
 #ifndef BASE_CHANGE_KIND_H
 #define BASE_CHANGE_KIND_H
 
+#include <stdbool.h>
+
 enum change_kind {
 	CHANGE_NOTHING = 0, /* never travels: a write that nobody has to be told of */
 	CHANGE_SET = 1,     /* the key has this value */
@@ -15,6 +17,14 @@ enum change_kind {
 	CHANGE_OUTCOME = 5, /* no key: what became of a numbered write (base/outcome.h), which the record behind it has made, if there is one */
 	CHANGE_COMPARE = 6, /* changes nothing: what the key's value comes to. The version is a digest, 0: there is no such key */
 	CHANGE_CAS = 7,     /* no key: the version is the CAS value that a client gave the item of the next record */
+	CHANGE_FLUSH_LATER = 8, /* the slots of the key are to be flushed at the expiry; 0: never (store/deadline.h) */
 };
+
+/* Whether the key of such a change is a struct slot_set. */
+static inline bool
+change_names_slots(unsigned kind)
+{
+	return kind == CHANGE_FLUSH_SLOTS || kind == CHANGE_FLUSH_LATER;
+}
 
 #endif

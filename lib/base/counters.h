@@ -75,6 +75,29 @@ counter_add(struct counters *counters, enum counter counter, uint64_t n)
 	counters_bump(&counters->values[counter], n);
 }
 
+/* Counts how far the use of tcp.memory has moved from *reported, and updates that. */
+static inline void
+counters_follow_memory(struct counters *counters, uint64_t used, uint64_t *reported)
+{
+	if (used != *reported)
+		counter_add(counters, used > *reported ? COUNTER_TCP_MEMORY_TAKEN : COUNTER_TCP_MEMORY_GIVEN,
+		    used > *reported ? used - *reported : *reported - used);
+	*reported = used;
+}
+
+struct counter_value {
+	enum counter counter;
+	uint64_t value;
+};
+
+/* Publishes totals that their owner counts elsewhere. */
+static inline void
+counters_set(struct counters *counters, const struct counter_value *values, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		__atomic_store_n(&counters->values[values[i].counter], values[i].value, __ATOMIC_RELAXED);
+}
+
 static inline uint64_t
 counter_read(const struct counters *counters, enum counter counter)
 {

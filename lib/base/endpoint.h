@@ -16,11 +16,12 @@ struct endpoint {
 	uint16_t port;       /* the peer's, host order */
 	uint16_t local_port; /* ours, host order */
 	uint8_t mac[6];      /* the peer's (or its gateway's) */
-	uint8_t local;       /* ENDPOINT_IPV4, or 1 + the position among our IPv6 addresses */
-	uint8_t pad;
+	uint8_t local;       /* ENDPOINT_IPV4, or 1 + the position among our IPv6 addresses; or see sock/udp.h */
+	uint8_t socket;      /* ENDPOINT_CARD, ENDPOINT_ANY_SOCKET, or 1 + the position of a UDP socket */
 };
 
 enum { ENDPOINT_IPV4 = 0 };
+enum { ENDPOINT_CARD = 0, ENDPOINT_ANY_SOCKET = UINT8_MAX };
 
 static inline bool
 endpoint_is_ipv6(const struct endpoint *endpoint)

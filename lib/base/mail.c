@@ -31,7 +31,7 @@ mail_pool_take(struct mail_pool *table)
 	if (mail) {
 		table->free = mail->next_free;
 	} else if (table->fresh < table->count) {
-		mail = (struct mail *)(table->mails + (size_t)table->fresh * table->size);
+		mail = mail_pool_at(table, table->fresh);
 		mail->home = table->home;
 		mail->reply = table->replies + (size_t)table->fresh * table->reply_size;
 		mail->reply_size = table->reply_size;

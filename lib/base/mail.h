@@ -19,7 +19,8 @@
  *   - Requests that other nodes send to this one: the control core is the home of these mails (`forwarded`). A worker that
  *     finds a key of another node among them says so in `stale`. It never forwards them again.
  *   - TCP connections: the mail names requests of an ask (proto/ask.h) and has no copy of anything.
- * Threads: one thread at a time has a mail. The release and acquire of the mailbox's ring hand it over.
+ * Threads: one thread at a time has a mail, except for `progressed`. The release and acquire of the mailbox's
+ *   ring hand it over.
  * Bounds: each worker has MAILS_MAX. When all are in use, clients get BUSY (native) or "SERVER_ERROR busy" (memcached).
  */
 #ifndef BASE_MAIL_H
@@ -65,6 +66,14 @@ enum {
 	MAIL_CORE = MAIL_HOME_CORE,
 };
 
+/* The state of a mail whose writes run in slices (serve/budget.h). */
+enum mail_budget {
+	MAIL_RUNNING,
+	MAIL_PAUSED,  /* it has requests left, and is queued when this slice has been composed */
+	MAIL_GRANTED, /* it has left the queue, and may run a slice */
+	MAIL_REFUSED, /* it has waited too long */
+};
+
 struct answers; /* proto/answers.h */
 struct ask;     /* proto/ask.h */
 struct copying; /* proto/copying.h */
@@ -88,6 +97,7 @@ struct mail {
 	bool slots_true;     /* the slots that the frame names for `ops` are those of the keys */
 	bool repaired;       /* forwarded: replicas were asked for what this node does not have */
 	bool local;          /* from the control plane: what this very node holds, whoever leads the slots */
+	bool flush_failed;   /* the sender's own part of a native flush was refused, or was not committed in time */
 
 	/* what became of it: written by whoever has it */
 	uint64_t asks;       /* operations that the control core is to ask for after this burst */
@@ -98,16 +108,18 @@ struct mail {
 	struct answers *answers; /* memcached: other nodes' responses; NULL: none */
 	_Atomic bool *lent;  /* answers are in the control core's memory, until this is cleared; NULL: they are in `reply` */
 	uint32_t reply_len;  /* bytes of `reply` that are used */
-	uint8_t first_op;    /* memcached: the operations before this one are answered in `reply` */
+	uint8_t first_op;    /* the requests before this one have been answered; memcached: in `reply` */
 	uint8_t reply_state; /* memcached's composer: whether something had to be left out; 0 at first */
 	bool answered;       /* native: `reply` has response frames, which the home worker sends */
 	bool done;           /* it is on its way home */
-	bool waited;         /* its answers had to wait for a commit (serve/exit.h): it left in a later burst than it was run in */
 
 	/* where it waits */
 	uint64_t room_since_ns;     /* since when its writes wait for memory (serve/room.h); 0: they do not */
 	uint64_t room_since_period; /* the grace period in which that began */
-	struct mail *next_free;     /* in its home's list of free mails, or in a list of the control core */
+	uint64_t paused_ns;         /* when it was queued for its next slice */
+	struct mail *next_free;     /* in its home's list of free mails, or in a list of whoever has the mail */
+	_Atomic bool progressed;    /* its queue has moved; the control core clears this at any time */
+	uint8_t budget;             /* enum mail_budget */
 	uint8_t to;                 /* in the control core's list: the mailbox it goes to */
 
 	/* set once */
@@ -130,7 +142,9 @@ mail_reset(struct mail *mail)
 	mail->reply_len = 0;
 	mail->payload_len = 0;
 	mail->first_op = mail->reply_state = 0;
-	mail->done = mail->local = mail->forwarded = mail->inner = mail->near = mail->slots_true = mail->repaired = mail->answered = mail->waited = false;
+	mail->budget = MAIL_RUNNING;
+	mail->done = mail->local = mail->forwarded = mail->inner = mail->near = mail->slots_true = false;
+	mail->repaired = mail->answered = mail->flush_failed = false;
 	mail->proven = true;
 }
 
@@ -159,6 +173,12 @@ void mail_line_add(struct mail_line *line, struct mail *mail);
 /* NULL: there is none. */
 struct mail *mail_line_take(struct mail_line *line);
 
+static inline struct mail *
+mail_pool_at(const struct mail_pool *table, uint32_t index)
+{
+	return (struct mail *)(table->mails + (size_t)index * table->size);
+}
+
 /* The mail's number in its pool, from 0. */
 static inline uint32_t
 mail_index(const struct mail_pool *table, const struct mail *mail)
@@ -178,8 +198,16 @@ struct outbox {
 	struct {
 		struct mail *mail;
 		uint8_t to;
-	} mails[MAILS_MAX + BURST_MAX];
+	} mails[MAILS_MAX + BURST_MAX + 1];
 	uint32_t count;
 };
+
+static inline void
+outbox_add(struct outbox *outbox, struct mail *mail, uint32_t to)
+{
+	outbox->mails[outbox->count].mail = mail;
+	outbox->mails[outbox->count].to = (uint8_t)to;
+	outbox->count++;
+}
 
 #endif

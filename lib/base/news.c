@@ -27,7 +27,7 @@ load_word(const struct news *news, uint64_t at)
 void
 news_put(struct news *news, uint64_t about, uint64_t by, struct view name)
 {
-	uint64_t at = __atomic_load_n(&news->head, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
+	uint64_t at = __atomic_load_n(&news->begun, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
 
 	CHECK(name.len <= RESP_KEY_LEN_MAX);
 	__atomic_store_n(&news->begun, end, __ATOMIC_RELAXED);
@@ -41,7 +41,16 @@ news_put(struct news *news, uint64_t about, uint64_t by, struct view name)
 		memcpy(&word, name.data + done, left < 8 ? left : 8);
 		store_word(news, at++, word);
 	}
-	__atomic_store_n(&news->head, end, __ATOMIC_RELEASE);
+	if (!news->grouped)
+		__atomic_store_n(&news->head, end, __ATOMIC_RELEASE);
+}
+
+void
+news_group(struct news *news, bool begin)
+{
+	if (news->grouped)
+		__atomic_store_n(&news->head, __atomic_load_n(&news->begun, __ATOMIC_RELAXED), __ATOMIC_RELEASE);
+	news->grouped = begin;
 }
 
 /* Whether the writer has come round to this place, after words from there on were read. */

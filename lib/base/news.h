@@ -13,6 +13,7 @@
 #ifndef BASE_NEWS_H
 #define BASE_NEWS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/limits.h"
@@ -22,6 +23,7 @@ enum { NEWS_WORDS = 1 << 17 };
 
 struct news {
 	uint64_t begun, head; /* atomic: words ever; as far as they may be written over, and as far as they can be read */
+	bool grouped;         /* the writer's: `head` stays where it is until the group ends */
 	uint64_t words[NEWS_WORDS];
 };
 
@@ -39,6 +41,8 @@ news_name(const struct news_entry *entry)
 
 /* The writer. A name has at most RESP_KEY_LEN_MAX bytes. */
 void news_put(struct news *news, uint64_t about, uint64_t by, struct view name);
+/* The writer. Ends the open group, if any, and may begin another. A group's entries become readable together. */
+void news_group(struct news *news, bool begin);
 
 enum news_found { NEWS_NONE, NEWS_ENTRY, NEWS_LOST };
 

@@ -23,6 +23,13 @@ struct now {
 #define NS_PER_SEC 1000000000ull
 #define MS_PER_SEC 1000ull
 
+/* The earlier of two times by the same clock. */
+static inline uint64_t
+now_earlier(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
 /* A date of the wall clock (ms since 1970) as a wall_ms. May be negative. */
 static inline int64_t
 now_of_date(const struct now *now, int64_t date_ms)

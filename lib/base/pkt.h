@@ -65,6 +65,13 @@ enum service { SERVICE_NONE = 0, SERVICE_NATIVE, SERVICE_MEMCACHED, SERVICE_ECHO
 	SERVICE_ASK, /* no bytes: requests of another worker or node, as they are (proto/ask.h) */
 	SERVICE_COPY /* no request: a job of the control core (proto/copying.h) */ };
 
+/* Such a service answers another node's answers too, so one datagram with a forged source would go to and fro. */
+static inline bool
+service_answers_all(uint8_t service)
+{
+	return service == SERVICE_MEMCACHED || service == SERVICE_ECHO;
+}
+
 struct mail; /* base/mail.h */
 
 /*

@@ -1,8 +1,8 @@
 /*
  * turn.h - a connection's turn: what came in on it, and what the application makes of that.
  *
- * Purpose: the seam between a byte stream (tcp/tcp.h) and what serves it (serve/stream.h), which know nothing
- *   of each other. The stream fills the upper part, the application the lower one, and the
+ * Purpose: the seam between a byte stream (tcp/tcp.h, sock/sock.h) and what serves it (serve/stream.h), which
+ *   know nothing of each other. The stream fills the upper part, the application the lower one, and the
  *   stream then does what is asked there. Any stream of bytes can stand on the one side.
  * Threads: the owner lcore's. Memory: views die when the turn is given back (tcp_apply).
  */
@@ -30,6 +30,7 @@ struct turn {
 	struct outq *out;         /* replies are appended here */
 	struct blocks *blocks;    /* memory for them, and for whatever else the connection needs */
 	struct endpoint peer;
+	const uint8_t *local_ip;  /* the address that the peer has connected to; NULL: the node's own */
 	uint64_t opened_ns;       /* opened: mono_ns of when it was; else 0 */
 
 	/* by the application; all zero: nothing was read */

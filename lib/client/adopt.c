@@ -34,6 +34,7 @@ read_members(const struct topology *topology, struct draft *draft)
 	memset(ring, 0, sizeof *ring);
 	ring->epoch = topology->epoch;
 	ring->replication = topology->replication;
+	ring->stage = ring_stage_of(topology->table_version);
 	ring->count = topology->node_count;
 	draft->count = topology->node_count;
 	for (uint32_t i = 0; i < draft->count; i++)

@@ -48,10 +48,12 @@ static void
 name_way(const struct lane *lane, char *text, size_t size)
 {
 	const struct path *detour = &lane->detour;
-	int len = snprintf(text, size, "%s:%u", lane->node->name, lane->direct.port);
+	char where[NODE_TEXT_SIZE];
+	int len = snprintf(text, size, "%s", node_print(lane->node, lane->direct.port, where));
 
 	if (lane->path == detour && len >= 0 && (size_t)len < size)
-		snprintf(text + len, size - (size_t)len, " by way of %s:%u", detour->node->name, detour->port);
+		snprintf(text + len, size - (size_t)len, " by way of %s",
+		    node_print(detour->node, detour->port, where));
 }
 
 enum slipring_status
@@ -70,8 +72,7 @@ lane_explain(const struct lane *lane, enum slipring_status status)
 	case SLIPRING_UNREACHABLE:
 		return handle_fail(handle, status, "%s: %s", way, strerror(lane->path->network_error));
 	case SLIPRING_OWNER_TIMEOUT:
-		/* The wire's text warns of writes, but one that may have happened ends as OUTCOME_UNKNOWN. */
-		return handle_fail(handle, status, "%s: the key's owner did not answer in time", way);
+		return handle_fail(handle, status, "%s: %s", way, text);
 	default:
 		/* Of one node there is nothing to tell apart. */
 		return handle->member_count > 1 ? handle_fail(handle, status, "%s: %s", way, text) :

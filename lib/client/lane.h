@@ -63,10 +63,12 @@ struct pending {
 	uint64_t due_ns;      /* when to send it (again) */
 	uint64_t sent_ns;     /* last time */
 	uint64_t frame;       /* sequence of operation 0 of the frame it last went in */
+	const struct node *via; /* the node that the last send went to; only compared */
 	lane_run run;
 	void *context;
 	slipring_done done;
 	uint32_t tag;
+	uint32_t epoch;       /* known at the first send that may have been executed */
 	uint16_t wire_len;
 	uint16_t key_len;
 	uint8_t key_at;       /* where in wire the key starts */
@@ -78,6 +80,7 @@ struct pending {
 	bool refused;         /* so did the last */
 	bool told;            /* boot was told by an owner that refused it */
 	bool turned;          /* due because its path changed, not because nobody answered */
+	bool strayed;         /* an unanswered send may still wait at another node than the one that answers now */
 	bool hedged;          /* a read that was asked of a second node as well */
 };
 

@@ -1,6 +1,7 @@
 /* One worker's lane, the way in: answers find their operations. */
 #include "base/check.h"
 #include "client/pending.h"
+#include "proto/level.h"
 
 /* Only of operations sent once (Karn's rule), and by one path. */
 static void
@@ -66,12 +67,23 @@ asks_again(struct lane *lane, struct pending *pending, enum op_status status)
 		handle_want_topology(lane->handle, NULL);
 		break;
 	case OP_STATUS_OWNER_TIMEOUT:
+		pending->strayed = true;
 		break; /* executed or not: the same number may come again */
 	default:
 		return false;
 	}
 	pending->said = (uint8_t)status;
 	return !lane->own;
+}
+
+/*
+ * Whether an earlier send may take effect although this one was refused by its level. It may wait at another node,
+ * which does not learn of the refusal before it leads, or a former leader may hold it uncommitted.
+ */
+static bool
+may_outlive_refusal(const struct pending *pending, const struct completion *from)
+{
+	return pending->strayed || (!pending->clean && pending->epoch != from->epoch);
 }
 
 static void
@@ -96,6 +108,9 @@ on_result(struct path *path, uint64_t sequence, const struct native_result *resu
 	}
 	/* This sending was not executed, but an earlier one may have been. */
 	if (status == SLIPRING_OWNER_DEAD && op_is_once((enum op)pending->op) && !pending->clean)
+		status = SLIPRING_OUTCOME_UNKNOWN;
+	if (level_refusal_is_local(result->op, result->status) && op_is_once((enum op)pending->op) &&
+	    may_outlive_refusal(pending, from))
 		status = SLIPRING_OUTCOME_UNKNOWN;
 	grow(lane);
 	lane_settle(lane, pending, status, result, from);

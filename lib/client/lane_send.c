@@ -26,6 +26,10 @@ slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t b
 	struct slipring *handle = lane->handle;
 
 	pending->clean = pending->tries == 0 || (pending->clean && pending->refused);
+	pending->strayed |= !pending->clean && pending->via != lane->path->node;
+	pending->via = lane->path->node;
+	if (pending->clean)
+		pending->epoch = handle->epoch;
 	/* Nobody executes for a boot that nobody has. */
 	pending->refused = boot == NATIVE_BOOT_NOBODY;
 	pending->turned = false;

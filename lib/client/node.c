@@ -1,5 +1,6 @@
 #include "client/node.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,6 +39,13 @@ node_stands_at(const struct node *node, const struct node_address *address, uint
 {
 	return memcmp(node->address.ip, address->ip, sizeof address->ip) == 0 && node->address.scope == address->scope &&
 	    node->first_port == first_port;
+}
+
+const char *
+node_print(const struct node *node, uint32_t port, char text[NODE_TEXT_SIZE])
+{
+	snprintf(text, NODE_TEXT_SIZE, strchr(node->name, ':') ? "[%s]:%u" : "%s:%u", node->name, port);
+	return text;
 }
 
 static bool

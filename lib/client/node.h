@@ -23,6 +23,7 @@ enum {
 	NODE_BACKOFF_MS_MIN = 100,
 	NODE_BACKOFF_DOUBLINGS = 5, /* to 3.2 s */
 	SEEDS_MAX = 16,
+	NODE_TEXT_SIZE = 272,
 };
 
 /* IPv4 mapped (RFC 4291 2.5.5.2). */
@@ -59,6 +60,9 @@ struct node *node_create(char *name, const struct node_address *address, uint16_
 void node_destroy(struct node *node);
 
 bool node_stands_at(const struct node *node, const struct node_address *address, uint16_t first_port);
+
+/* "host:port" for messages, with brackets around an IPv6 address. Returns text. */
+const char *node_print(const struct node *node, uint32_t port, char text[NODE_TEXT_SIZE]);
 
 static inline bool
 node_is_up(const struct node *node)

@@ -137,9 +137,12 @@ adopt(struct slipring *handle, uint64_t now_ns)
 		refresh->confirmed_ns = now_ns;
 	free(refresh->bytes);
 	refresh->bytes = NULL;
-	if (!done)
-		handle_fail(handle, SLIPRING_BAD_REPLY, "the topology that %s:%u tells cannot be read", refresh->lane->node->name,
-		    refresh->lane->direct.port);
+	if (!done) {
+		char where[NODE_TEXT_SIZE];
+
+		handle_fail(handle, SLIPRING_BAD_REPLY, "the topology that %s tells cannot be read",
+		    node_print(refresh->lane->node, refresh->lane->direct.port, where));
+	}
 	finish(handle, done ? SLIPRING_OK : SLIPRING_BAD_REPLY);
 	if (done && handle->incomplete) {
 		refresh->wanted = true;

@@ -41,7 +41,9 @@ handle_worker_lane(struct slipring *handle, struct node *node, uint32_t worker)
 	if (lane)
 		return lane;
 	if (!node->reachable || handle->lane_count >= LANES_MAX) {
-		handle_fail(handle, SLIPRING_UNREACHABLE, "%s:%u: %s", node->name, node->first_port + worker,
+		char where[NODE_TEXT_SIZE];
+
+		handle_fail(handle, SLIPRING_UNREACHABLE, "%s: %s", node_print(node, node->first_port + worker, where),
 		    node->reachable ? "too many workers are talked to already" :
 		    "the node asked does not know where it is");
 		return NULL;

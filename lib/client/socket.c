@@ -51,6 +51,8 @@ socket_open(struct slipring *handle, const struct node *node, uint16_t port)
 	struct sockaddr_storage address;
 	socklen_t len = place(&node->address, port, &address);
 	int fd = socket(address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	char where[NODE_TEXT_SIZE];
+	const char *why;
 
 	if (fd < 0)
 		goto failed;
@@ -60,7 +62,8 @@ socket_open(struct slipring *handle, const struct node *node, uint16_t port)
 	    connect(fd, (const struct sockaddr *)&address, len) == 0)
 		return fd;
 failed:
-	handle_fail(handle, SLIPRING_UNREACHABLE, "no socket to %s:%u: %s", node->name, port, strerror(errno));
+	why = strerror(errno);
+	handle_fail(handle, SLIPRING_UNREACHABLE, "no socket to %s: %s", node_print(node, port, where), why);
 	if (fd >= 0)
 		close(fd);
 	return -1;

@@ -37,5 +37,6 @@ slipring_status_text(enum slipring_status status)
 {
 	unsigned at = (unsigned)status - OWN_FIRST;
 
-	return at < OWN_COUNT ? own[at].text : op_status_text((enum op_status)status);
+	/* A write that may have happened ends as OUTCOME_UNKNOWN, so no other text needs to warn of one. */
+	return at < OWN_COUNT ? own[at].text : op_status_text_of_read((enum op_status)status);
 }

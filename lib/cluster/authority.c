@@ -57,7 +57,11 @@ authority_founders(struct authority *authority, const struct peer_address *found
 	struct authority_config *config = &authority->config;
 
 	CHECK(count > 0 && count <= AUTHORITY_FOUNDERS_MAX);
-	if (authority->committed.ring.epoch > 0 || authority->instance > 0)
+	/*
+	 * A promise does not bind this node to its list. A proposer makes one to itself, so nodes that learn the
+	 * addresses of their seeds at different times would each stay with another list.
+	 */
+	if (authority->committed.ring.epoch > 0 || authority->accepted_first != 0)
 		return;
 	memcpy(config->founders, founders, count * sizeof *founders);
 	config->founder_count = count;
@@ -176,7 +180,8 @@ adopt(struct authority *authority, const struct authority_table *table, struct a
 	authority->follows = table->ring.epoch <= now->epoch + 1 || had_our_vote(authority, table) ? now->epoch : 0;
 	authority->accepted_first = 0;
 	authority->accepted_others = false;
-	authority->slots_emptied += sync_lost(&authority->committed, table);
+	authority->slots_emptied += authority_count_lost(authority, table);
+	authority->slots_restored += sync_restored(&authority->committed, table);
 	authority_table_copy(&authority->committed, table);
 	if (table->ring.epoch > authority->floor)
 		authority->floor = table->ring.epoch;
@@ -517,7 +522,8 @@ authority_tick(struct authority *authority, const struct members *members, uint6
 	if (now_ns < authority->next_ns)
 		return;
 	authority->next_ns = now_ns + AUTHORITY_TICK_NS;
-	if (!authority_sees_majority(authority, members))
+	authority->alone = !authority_sees_majority(authority, members);
+	if (authority->alone)
 		authority->alone_ns = now_ns;
 	if (authority->phase != AUTHORITY_IDLE && now_ns > authority->round_ns + AUTHORITY_ROUND_NS)
 		proposer_give_up(authority, now_ns);

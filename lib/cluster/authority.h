@@ -61,6 +61,7 @@ struct authority_config {
 	uint8_t replication;
 	bool removal;               /* false: monitor only */
 	bool witness;               /* this node votes, and proposes nothing */
+	bool knows_runs;            /* false: this node takes only tables of version 1 */
 	uint64_t dead_delay_ns;     /* Dead so long, and a majority in view: its slots move */
 	uint64_t settle_ns;         /* nothing new for so long: propose */
 	uint64_t found_delay_ns;    /* after start: found a cluster, vote with a new life */
@@ -97,7 +98,9 @@ struct authority {
 	uint64_t start_ns, floor, founding_digest, conflicts;
 	uint64_t known; /* highest epoch that was in force here, or has this node's vote, in this life or a former one */
 	uint64_t slots_emptied; /* slots that lost their data, as all who were in sync are gone */
+	uint64_t slots_restored; /* slots that eligible replicas took over from the last in-sync nodes */
 	uint64_t alone_ns; /* last time without a majority in view */
+	bool alone;        /* no majority was in view at the last tick */
 	/* acceptor of epoch `instance` */
 	uint64_t instance;
 	struct authority_ballot promised, accepted_ballot;
@@ -149,7 +152,7 @@ struct authority_out {
 
 void authority_init(struct authority *authority, const struct authority_config *config, uint64_t now_ns, uint64_t seed);
 
-/* Other founders. Nothing changes once there is a table, or a vote was given here on the first one. */
+/* Other founders. Nothing changes once there is a table, or this node has accepted a proposal for the first one. */
 void authority_founders(struct authority *authority, const struct peer_address *founders, uint8_t count);
 
 /* Time passed, or membership changed. */
@@ -181,6 +184,9 @@ void authority_hurry(struct authority *authority, uint64_t now_ns);
 /* The table of this epoch and digest, if it is at hand; *committed says whether it is in force. */
 const struct authority_table *authority_find(const struct authority *authority, uint64_t epoch, uint64_t digest,
     bool *committed);
+
+/* Whether the cluster is to move to another version of the table, or is on its way there. */
+bool authority_changes_version(const struct authority *authority, const struct members *members);
 
 void authority_check(const struct authority *authority);
 

@@ -72,4 +72,15 @@ bool authority_is_lost(const struct authority *authority, const struct member *m
 /* Whether a member can keep copies; NULL: one that only the table in force knows. */
 bool authority_is_able(const struct authority *authority, const struct member *member);
 
+/* --- authority_stage.c */
+
+/* The stage for the next table. `ring` has its members and the current stage; `changed`: other members than now. */
+uint8_t authority_stage_wanted(const struct authority *authority, const struct members *members,
+    const struct ring_topology *ring, bool changed);
+
+/* --- loss.c */
+
+/* Slots that lose their keys when `next` replaces the current table. authority->follows must be set for `next`. */
+uint32_t authority_count_lost(const struct authority *authority, const struct authority_table *next);
+
 #endif

@@ -159,7 +159,7 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 	struct peer_voter voter;
 
 	if (part->count > RING_MEMBERS_MAX || is_past(authority, part->epoch) || part->copies > PEER_COPIES_MARKED ||
-	    (part->copies && !authority->config.sync))
+	    (part->copies && !authority->config.sync) || (part->stage && !authority->config.knows_runs))
 		return false;
 	if (!coming_begin(authority, part->epoch, part->digest, committed))
 		return false;
@@ -169,6 +169,7 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 		memset(coming->voters, 0, sizeof coming->voters);
 		coming->ring.count = part->count;
 		coming->ring.replication = part->replication;
+		coming->ring.stage = part->stage;
 		coming->copied = part->copies != PEER_COPIES_NONE;
 	}
 	for (uint16_t i = part->first; i < part->first + part->here && peer_voter_parse(voters, &voter); i++) {

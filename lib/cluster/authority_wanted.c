@@ -192,6 +192,9 @@ authority_wanted(const struct authority *authority, const struct members *member
 		owning += ring_state_owns(wanted->ring.members[i].state);
 	wanted->ring.replication = replication_wanted(votes, owning, wanted->ring.replication);
 	changed |= wanted->ring.replication != authority->committed.ring.replication;
+	if (authority->config.knows_runs)
+		wanted->ring.stage = authority_stage_wanted(authority, members, &wanted->ring, changed);
+	changed |= wanted->ring.stage != authority->committed.ring.stage;
 	if (authority->config.sync)
 		changed = sync_look(authority, members, now_ns, wanted, changed);
 	return changed && owning > 0;

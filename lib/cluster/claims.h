@@ -5,6 +5,8 @@
  *   epoch marks owners accordingly.
  * How: members are called by their positions in the table in force, and all is forgotten with the next table. A leader always
  *   says all it has to say, so what it said before is replaced.
+ * Scope: a claim is about one epoch, and about the slots that its leader leads in that epoch. cluster_report() checks
+ *   both before a claim enters the list. A packet names the epoch and the table's digest in its header.
  * Threads: none. Memory: by value, 16 KiB.
  * Invariants: the list ascends by leader, then by replica.
  * Bounds: CLAIMS_MAX of all leaders, CLAIMS_OF_ONE_MAX of one. More find no place in this epoch, and are said again in the next one.
@@ -22,6 +24,9 @@ enum claim {
 	CLAIM_FILLED = 1,    /* the replica has everything of the slots that this leader leads */
 	CLAIM_SILENT = 2,    /* it does not acknowledge; of the leader itself: it leads nothing any more */
 	CLAIM_WITHDRAWN = 3, /* the same, and it was said to be filled before. The leader waits for it until the epoch ends, so another one must come */
+	/* A node can make these two claims about itself only. They are bits, and combine with CLAIM_SILENT. */
+	CLAIM_NO_DATA = 4,   /* the table lists it as in sync or eligible in slots whose data it does not have */
+	CLAIM_UNFREEZE = 8,  /* a write waits in a frozen slot that it leads, so the eligible replicas must go */
 };
 
 struct claims {

@@ -8,7 +8,7 @@
 #include "cluster/cluster_state.h"
 
 enum { VOTERS_PER_PART = 46 };
-_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + 24 + VOTERS_PER_PART * PEER_VOTER_LEN <= PEER_PAYLOAD_MAX,
+_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + 25 + VOTERS_PER_PART * PEER_VOTER_LEN <= PEER_PAYLOAD_MAX,
     "a part of a table fits a packet");
 
 static uint64_t
@@ -42,6 +42,7 @@ cluster_config_default(struct cluster_config *config)
 	memset(config, 0, sizeof *config);
 	cluster_config_interval(config, 50 * NS_PER_MS);
 	config->replication = 3;
+	config->runs = CLUSTER_RUNS_WANTED;
 	config->weight = RING_WEIGHT_DEFAULT;
 	config->workers = 1;
 	config->members_max = CLUSTER_MEMBERS_MAX;
@@ -84,6 +85,7 @@ authority_config_of(const struct cluster *c, struct authority_config *out)
 		.epoch_floor = config->epoch_floor,
 		.epoch_known = config->epoch_known ? config->epoch_known : config->epoch_floor, .mutation = config->mutation, .sync = c->sync,
 		.silence_ns = 2 * config->heartbeat_ns, .lease_wait_ns = cluster_lease_wait_ns(c), .witness = config->witness };
+	out->knows_runs = c->sync && config->runs != CLUSTER_RUNS_UNKNOWN;
 	out->founder_count = founders_of(config, out->founders);
 }
 
@@ -102,9 +104,13 @@ alone(const struct cluster_config *config)
 static uint8_t
 abilities_of(const struct cluster_config *config)
 {
+	uint8_t tables = PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE;
+
+	if (config->runs != CLUSTER_RUNS_UNKNOWN)
+		tables |= PEER_KNOWS_RUNS | (config->runs == CLUSTER_RUNS_DECLINED ? PEER_DECLINES_RUNS : 0);
 	if (config->witness)
-		return PEER_WITNESS | PEER_KEEPS_BESIDE;
-	return config->copies ? PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | PEER_KEEPS_BESIDE : 0;
+		return PEER_WITNESS | tables;
+	return config->copies ? PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | tables : 0;
 }
 
 static struct peer_record
@@ -114,6 +120,9 @@ own_record(const struct cluster_config *config, uint8_t state)
 		.address = config->address, .api = config->api, .weight = config->weight, .workers = config->workers,
 		.replication = config->replication, .abilities = abilities_of(config), .state = state };
 
+	record.clients = config->clients;
+	if (config->clients.resp_cluster_port != 0)
+		record.abilities |= PEER_HAS_CLUSTER_PORT;
 	record.id_len = (uint8_t)strnlen(config->id, PEER_ID_MAX);
 	memcpy(record.id, config->id, record.id_len);
 	return record;
@@ -196,14 +205,14 @@ table_part(struct draft *draft, const struct authority_table *table, uint16_t fi
 {
 	struct peer_part part = { .epoch = table->ring.epoch, .digest = table->digest, .count = table->ring.count,
 		.first = first, .here = (uint16_t)(table->ring.count - first), .replication = table->ring.replication,
-		.copies = (uint8_t)copies_of(table) };
+		.copies = (uint8_t)copies_of(table), .stage = table->ring.stage };
 	uint8_t *section;
 
 	if (!draft->packet)
 		return;
 	if (part.here > VOTERS_PER_PART)
 		part.here = VOTERS_PER_PART;
-	if (writer_left(&draft->out) < PEER_SECTION_LEN + 24u + part.here * PEER_VOTER_LEN)
+	if (writer_left(&draft->out) < PEER_SECTION_LEN + 24u + (part.stage != 0) + part.here * PEER_VOTER_LEN)
 		return; /* it will be asked for */
 	section = peer_section_begin(&draft->out, PEER_TABLE_PART, committed ? PEER_COMMITTED : 0);
 	peer_part_compose(&draft->out, &part);
@@ -214,6 +223,7 @@ table_part(struct draft *draft, const struct authority_table *table, uint16_t fi
 
 		peer_voter_compose(&draft->out, &voter);
 	}
+	peer_part_end(&draft->out, &part);
 	peer_section_end(&draft->out, section);
 }
 
@@ -422,6 +432,7 @@ sender_heard(struct arrival *arrival)
 
 	probe_heard(c, member);
 	member->table_digest = arrival->header.table_digest;
+	member->epoch = arrival->header.epoch;
 	record.incarnation = arrival->header.incarnation;
 	record.state = arrival->header.state;
 	record.accuser = 0;
@@ -532,7 +543,8 @@ packet_in(struct cluster *c, const struct cluster_event *event)
 static void
 heartbeats(struct cluster *c)
 {
-	struct peer_heartbeat heartbeat = { c->heartbeats + 1, (uint32_t)(c->config.heartbeat_ns / NS_PER_US) };
+	struct peer_heartbeat heartbeat = { c->heartbeats + 1, (uint32_t)(c->config.heartbeat_ns / NS_PER_US),
+		c->config.memory_mib };
 	struct draft draft;
 
 	if (c->now_ns < c->heartbeat_next_ns)
@@ -601,7 +613,7 @@ leave_tick(struct cluster *c)
 }
 
 /*
- * A seed has another address. Before the first vote it stands for another founder, too: whoever voted on a first table
+ * A seed has another address. That changes the founders too, until this node accepts a first table. From then on it
  * keeps the list that it voted for, or two lists could each have a majority.
  */
 static void
@@ -614,6 +626,10 @@ seed_set(struct cluster *c, const struct cluster_event *event)
 	c->config.seeds[event->id] = event->from;
 	authority_founders(&c->authority, founders, founders_of(&c->config, founders));
 	c->reconnect_next_ns = c->now_ns;
+	if (c->standing == PEER_JOINING && !c->refused && alone(&c->config)) { /* no other node could admit it */
+		c->standing = PEER_ALIVE;
+		gossip_self(c, PEER_ALIVE, c->self->record.incarnation);
+	}
 }
 
 static void
@@ -640,12 +656,6 @@ command(struct cluster *c, const struct cluster_event *event)
 	}
 }
 
-static uint64_t
-earlier(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 static void
 timers(struct cluster *c)
 {
@@ -663,13 +673,14 @@ timers(struct cluster *c)
 	lease_tick(c);
 	if (c->watch_dirty)
 		probe_watch(c);
-	c->deadline_ns = earlier(earlier(c->heartbeat_next_ns, c->gossip_next_ns), probe_deadline(c));
-	c->deadline_ns = earlier(earlier(c->deadline_ns, c->reconnect_next_ns), authority_deadline(&c->authority));
-	c->deadline_ns = earlier(c->deadline_ns, lease_deadline(c));
+	c->deadline_ns = now_earlier(now_earlier(c->heartbeat_next_ns, c->gossip_next_ns), probe_deadline(c));
+	c->deadline_ns = now_earlier(c->deadline_ns, c->reconnect_next_ns);
+	c->deadline_ns = now_earlier(c->deadline_ns, authority_deadline(&c->authority));
+	c->deadline_ns = now_earlier(c->deadline_ns, lease_deadline(c));
 	if (c->urgent_ns)
-		c->deadline_ns = earlier(c->deadline_ns, c->urgent_ns);
+		c->deadline_ns = now_earlier(c->deadline_ns, c->urgent_ns);
 	if (c->leave_at_ns)
-		c->deadline_ns = earlier(c->deadline_ns, c->leave_at_ns);
+		c->deadline_ns = now_earlier(c->deadline_ns, c->leave_at_ns);
 }
 
 void
@@ -707,7 +718,7 @@ cluster_step(struct cluster *c, struct now now, const struct cluster_event *even
 uint64_t
 cluster_deadline(const struct cluster *c)
 {
-	return c->left ? UINT64_MAX : earlier(c->deadline_ns, link_deadline(&c->link));
+	return c->left ? UINT64_MAX : now_earlier(c->deadline_ns, link_deadline(&c->link));
 }
 
 uint64_t
@@ -735,6 +746,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 	view->replication_factor = cluster_topology(c)->replication;
 	view->heartbeat_ns = c->config.heartbeat_ns;
 	view->phi_threshold = c->config.phi_threshold;
+	view->changes_version = authority_changes_version(&c->authority, &c->members);
 	view->copied = c->authority.committed.copied;
 	view->lease_ns = cluster_lease_ns(c);
 	view->leases_expired = c->lease.expired;
@@ -748,6 +760,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		memcpy(out->id, member->record.id, sizeof out->id);
 		out->address = member->record.address;
 		out->api = member->record.api;
+		out->clients = member->record.clients;
 		out->witness = member_is_witness(member);
 		out->state = member_stays(member) ? PEER_ALIVE : member->record.state;
 		out->incarnation = member->record.incarnation;
@@ -757,6 +770,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		out->heard_ns = member->heard_ns;
 		out->watched = member->watched;
 		out->self = member == c->self;
+		out->memory_mib = out->self ? c->config.memory_mib : member->watched ? member->memory_mib : 0;
 		out->able = member->record.abilities & PEER_KEEPS_COPIES;
 		out->phi = member->watched ? phi_value(&member->phi, &phi, now.mono_ns) : 0;
 	}

@@ -33,6 +33,7 @@
 #include "link/link.h"
 #include "proto/peer/peer.h"
 #include "ring/marks.h"
+#include "ring/presence.h"
 #include "ring/table.h"
 
 enum {
@@ -45,10 +46,18 @@ enum {
 };
 #define CLUSTER_LEASE_MAX_NS (500 * NS_PER_MS)
 
+/* A node's attitude to version 2 of the table (ring/table.h). */
+enum cluster_runs {
+	CLUSTER_RUNS_UNKNOWN = 0, /* it cannot read such a table, like an earlier release; for the simulator */
+	CLUSTER_RUNS_DECLINED,    /* it keeps the cluster at version 1, or moves it back there */
+	CLUSTER_RUNS_WANTED,
+};
+
 struct cluster_config {
 	char id[PEER_ID_MAX + 1];
 	uint64_t boot;             /* nonce of this life, never used before: cluster_boot() */
 	struct peer_address address, api; /* where packets reach this node; where clients do */
+	struct peer_clients clients;      /* how Redis clients reach this node */
 	struct peer_address seeds[CLUSTER_SEEDS_MAX];
 	uint8_t seed_count;
 	uint8_t replication;       /* owners wanted a slot; what most members are configured with holds */
@@ -71,6 +80,8 @@ struct cluster_config {
 	uint64_t leave_ns;         /* a leaving node waits so long for an epoch without it */
 	bool copies;               /* this node can keep copies (lib/copies); tables have them only when all owners can */
 	bool witness;              /* this node votes and grants leases, and never owns slots; wants `copies`, too */
+	uint8_t runs;              /* enum cluster_runs; without `copies` a node knows only version 1 */
+	uint32_t memory_mib;       /* of the cache, for others to compare; 0: none. May change between two steps */
 	uint64_t lease_ns;         /* of a leader; the same on all nodes */
 	uint64_t epoch_floor;
 	uint64_t epoch_known;      /* cluster_epoch_known() of the former life; 0: it was not kept, and epoch_floor stands for it */
@@ -179,6 +190,7 @@ struct cluster {
 	uint64_t heard_ns;     /* last packet of any member; 0: none yet */
 	uint64_t former_ns;    /* last asked whether a former life of this node lives */
 	uint64_t peers_digest; /* members.digest when the link was last told who can be reached */
+	uint64_t clients_learned; /* times that a known member's record got its `clients`; no action reports that */
 	uint64_t digest_from;  /* id where the next comparison of tables begins */
 	uint16_t hot_from;     /* position where passing on goes on */
 	uint16_t recent;       /* place of the member that was asked for last */
@@ -191,11 +203,13 @@ struct cluster {
 struct cluster_member_view {
 	char id[PEER_ID_MAX + 1];
 	struct peer_address address, api;
+	struct peer_clients clients;
 	uint8_t state; /* enum peer_state; a witness that is up is Alive */
 	double phi;    /* 0 when others watch it */
 	uint32_t incarnation, rack;
 	uint64_t boot;
 	uint64_t heard_ns; /* mono_ns of the last packet from it; 0: none yet */
+	uint32_t memory_mib; /* of its cache; 0: not known */
 	uint16_t weight;
 	bool self, watched; /* watched: this node judges its heartbeats */
 	bool able;          /* it says that it can keep copies */
@@ -209,6 +223,7 @@ struct cluster_view {
 	double phi_threshold;
 	uint32_t ring_size;
 	uint8_t replication_factor;
+	bool changes_version;   /* the cluster is to move to another version of the table, or is on its way */
 	bool copied;            /* by the table in force several nodes have a copy of each slot; the rest is for this case */
 	uint64_t lease_ns;      /* cluster_lease_ns() */
 	uint64_t leases_expired;/* times it ended before the next one was granted */
@@ -243,6 +258,14 @@ bool cluster_is_free(const struct cluster *cluster);
 /* Whether the table in force means this life of the node. If not, the node leads nothing, and has no part in copies. */
 bool cluster_is_named(const struct cluster *cluster);
 
+/* Fills ring->boots, for a snapshot of the current topology. */
+void cluster_boots(const struct cluster *cluster, struct ring_snapshot *ring);
+/* Finds out which of the processes that a snapshot names are still running. The snapshot may be of an older epoch. */
+void cluster_presence(const struct cluster *cluster, const struct ring_snapshot *ring, struct ring_presence *presence);
+
+/* Whether this node hears a majority of the members. It notices a loss with the authority's next tick. */
+bool cluster_hears_majority(const struct cluster *cluster);
+
 /* Whether this life of the node has a vote on the next table. */
 bool cluster_votes(const struct cluster *cluster);
 
@@ -270,15 +293,29 @@ bool cluster_is_quiet(const struct cluster *cluster, struct now now, uint64_t id
 enum cluster_claim {
 	CLUSTER_FILLED = 1, /* it holds everything of the slots that this node leads */
 	CLUSTER_SILENT = 2, /* it does not acknowledge. Of the node itself: it is about to stop and leads nothing any more */
+	CLUSTER_NO_DATA = 4,  /* about the node itself: the table counts on it for slots whose data it does not have */
+	CLUSTER_UNFREEZE = 8, /* about the node itself: a write waits in a frozen slot that it leads (ring/marks.h) */
 };
 
 struct cluster_report {
-	uint64_t id, boot;
-	uint8_t claim; /* enum cluster_claim */
+	uint64_t id, boot;            /* the boot id is ignored in a claim about this node itself */
+	uint8_t claim;                /* enum cluster_claim */
+	uint64_t epoch;               /* of the table under which the claim was made */
+	const struct slot_set *slots; /* CLUSTER_FILLED: the resynchronized slots; NULL: all that this node leads */
 };
 
-/* All that this node has to say in the epoch in force, in the place of what it said before. Not during a step. */
+/*
+ * Replaces this node's claims. Not during a step. The caller may still work under an older table than the cluster
+ * does. So a claim is dropped if it names another epoch than the current one, or if it is CLUSTER_FILLED and leaves
+ * out a slot that the replica needs from this node.
+ */
 void cluster_report(struct cluster *cluster, struct now now, const struct cluster_report *reports, uint32_t count);
+
+/*
+ * Returns the slots that tables have declared empty since the last call. A caller that skips a table learns from this
+ * that its data of these slots are out of date.
+ */
+void cluster_take_emptied(struct cluster *cluster, struct slot_set *slots);
 
 enum cluster_post {
 	CLUSTER_POST_OK,
@@ -296,6 +333,11 @@ enum cluster_post {
  */
 enum cluster_post cluster_post(struct cluster *cluster, struct now now, uint64_t id, struct view head, struct view body,
     uint64_t tag);
+/*
+ * When the link to a member last made progress while more data waited, in either direction, or when this process
+ * last resumed after a pause. An answer that is late for these reasons says nothing against the member. 0: never.
+ */
+uint64_t cluster_bulk_ns(const struct cluster *cluster, uint64_t id);
 
 /* Somebody who is up, or expected back soon, has this address; this node itself, too. */
 bool cluster_lives_at(const struct cluster *cluster, const struct peer_address *address);

@@ -124,6 +124,10 @@ uint64_t probe_deadline(const struct cluster *c);
 bool probe_fresh(const struct cluster *c, const struct member *member);
 struct phi_config probe_phi(const struct cluster *c, const struct member *member);
 
+/* pause.c */
+/* This process was stopped. Timeouts that wait for other nodes do not count that time. */
+void pause_postpone_timers(struct cluster *c, uint64_t stopped_ns);
+
 /* join.c */
 void join_hello(struct arrival *arrival, const struct peer_section *section);
 void join_refused(struct arrival *arrival, const struct peer_section *section);

@@ -232,6 +232,23 @@ death_doubtful(const struct cluster *c, const struct member *member)
 	    (member->record.state == PEER_SUSPECTED && c->now_ns < member->since_ns + patience_ns(c));
 }
 
+/*
+ * Nodes of older releases pass records on without `clients`. It is constant for one boot, so any record of that boot
+ * may supply it, even an outdated one.
+ */
+static void
+clients_merge(struct cluster *c, struct member *member, struct peer_record *record)
+{
+	if (record->boot != member->record.boot)
+		return;
+	if (!record->clients.known) {
+		record->clients = member->record.clients;
+	} else if (!member->record.clients.known) {
+		member->record.clients = record->clients;
+		c->clients_learned++;
+	}
+}
+
 void
 gossip_learn(struct arrival *arrival, const struct peer_record *record)
 {
@@ -251,6 +268,7 @@ gossip_learn(struct arrival *arrival, const struct peer_record *record)
 	}
 	if (taken.abilities == 0 && arrival->header.sender != id)
 		taken.abilities = member->record.abilities; /* nodes of older releases pass records on without them */
+	clients_merge(c, member, &taken);
 	newer = member_compare(record, &member->record);
 	if (MUTATED(&c->config, RANK_REVERSED) && record->incarnation == member->record.incarnation &&
 	    record->boot == member->record.boot)
@@ -442,18 +460,22 @@ partner(struct cluster *c)
 	return differing ? differing : any;
 }
 
-/* Asks somebody who is not known to keep copies for its own record: others may have passed it on without that. */
+/* Asks a member that seems to be of an earlier release for its own record: others may have dropped its end. */
 static void
 abilities_ask(struct cluster *c)
 {
 	struct member *asked = NULL;
 	struct draft draft;
 	uint32_t count = 0;
+	uint8_t expected = c->authority.config.knows_runs ? PEER_KNOWS_RUNS : UINT8_MAX;
 
 	for (uint16_t i = 0; i < c->members.count; i++) {
 		struct member *member = members_at(&c->members, i);
+		bool incomplete = !(member->record.abilities & expected) ||
+		    (c->config.clients.known && !member->record.clients.known);
 
-		if ((member->record.state == PEER_ALIVE || member->record.state == PEER_LEAVING) && member->record.abilities == 0 && prng_below(&c->prng, ++count) == 0)
+		if ((member->record.state == PEER_ALIVE || member->record.state == PEER_LEAVING) && incomplete &&
+		    prng_below(&c->prng, ++count) == 0)
 			asked = member;
 	}
 	if (!asked)

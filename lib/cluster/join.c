@@ -30,6 +30,28 @@ id_taken(const struct cluster *c, const struct member *holder, const struct peer
 	    (!holder->watched || probe_fresh(c, holder));
 }
 
+/*
+ * A container that restarts keeps its node id and host name, gets another address, and may be back before its silence
+ * was noticed. So such a process is refused only when the holder of the id has been heard since its first hello. Until
+ * then the holder is asked, and the process gets no answer and tries again.
+ */
+static bool
+may_have_moved(struct cluster *c, struct member *holder, const struct peer_record *record)
+{
+	const char *host = record->clients.host;
+
+	if (holder == c->self || !*host || strcmp(host, holder->record.clients.host) != 0)
+		return false;
+	if (holder->rival_boot != record->boot) {
+		holder->rival_boot = record->boot;
+		holder->rival_ns = c->now_ns;
+	}
+	if (holder->heard_ns > holder->rival_ns)
+		return false;
+	join_send(c, &holder->record.address, holder->record.boot);
+	return true;
+}
+
 static void
 refuse(struct arrival *arrival, const struct member *holder, const struct peer_record *record)
 {
@@ -117,7 +139,7 @@ join_hello(struct arrival *arrival, const struct peer_section *section)
 	}
 	holder = members_find(&c->members, id);
 	if (holder && record.boot != holder->record.boot && id_taken(c, holder, &record)) {
-		if (holder != c->self || record.state == PEER_JOINING)
+		if ((holder != c->self || record.state == PEER_JOINING) && !may_have_moved(c, holder, &record))
 			refuse(arrival, holder, &record);
 		return;
 	}

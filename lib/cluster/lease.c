@@ -6,9 +6,8 @@
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
 
-/* The position of this very life of a member in the table in force; RING_NOBODY: the table means another life, or has no copies. */
-static uint16_t
-position_of(const struct cluster *c, uint64_t id, uint64_t boot)
+uint16_t
+lease_position(const struct cluster *c, uint64_t id, uint64_t boot)
 {
 	const struct authority_table *table = &c->authority.committed;
 	uint16_t position = table->copied ? ring_find_id(&table->ring, id) : RING_NOBODY;
@@ -19,7 +18,7 @@ position_of(const struct cluster *c, uint64_t id, uint64_t boot)
 static uint16_t
 own_position(const struct cluster *c)
 {
-	return position_of(c, c->self->id, c->config.boot);
+	return lease_position(c, c->self->id, c->config.boot);
 }
 
 /* The place of a voter among all voters. */
@@ -176,7 +175,7 @@ sender_position(const struct arrival *arrival)
 
 	if (arrival->header.epoch != table->ring.epoch || arrival->header.epoch_digest != table->digest)
 		return RING_NOBODY;
-	return position_of(arrival->c, arrival->header.sender, arrival->boot);
+	return lease_position(arrival->c, arrival->header.sender, arrival->boot);
 }
 
 static void
@@ -230,6 +229,14 @@ lease_section(struct arrival *arrival, const struct peer_section *section)
 	}
 }
 
+static bool
+is_claim_valid(uint16_t claim, uint16_t sender)
+{
+	unsigned kind = claim & 15;
+
+	return kind != CLAIM_NONE && (kind <= CLAIM_WITHDRAWN || (claim >> 4 == sender && !(kind & CLAIM_FILLED)));
+}
+
 void
 lease_claims(struct arrival *arrival, struct view body)
 {
@@ -244,7 +251,7 @@ lease_claims(struct arrival *arrival, struct view body)
 		uint16_t claim = reader_le16(&in);
 
 		if ((count > 0 && claim >> 4 <= list[count - 1] >> 4) || claim >> 4 >= c->authority.committed.ring.count ||
-		    (claim & 15) < CLAIM_FILLED || (claim & 15) > CLAIM_WITHDRAWN) {
+		    !is_claim_valid(claim, position)) {
 			c->counters.malformed++;
 			return;
 		}
@@ -287,47 +294,4 @@ bool
 cluster_votes(const struct cluster *c)
 {
 	return cluster_is_named(c) && authority_votes(&c->authority.committed, ring_find_id(cluster_topology(c), c->self->id));
-}
-
-/* What this node says now of a member, after what it has said in this epoch. */
-static enum claim
-claim_now(struct sync *sync, uint16_t self, uint16_t position, uint8_t claim)
-{
-	uint64_t *filled = &sync->filled[position / 64], bit = 1ull << position % 64;
-
-	if (position == self)
-		return claim == CLUSTER_SILENT ? CLAIM_SILENT : CLAIM_NONE;
-	if (claim == CLUSTER_SILENT)
-		return *filled & bit ? CLAIM_WITHDRAWN : CLAIM_SILENT;
-	*filled |= bit;
-	return CLAIM_FILLED;
-}
-
-void
-cluster_report(struct cluster *c, struct now now, const struct cluster_report *reports, uint32_t count)
-{
-	const struct authority_table *table = &c->authority.committed;
-	struct sync *sync = c->authority.config.sync;
-	uint8_t claims[RING_MEMBERS_MAX] = { CLAIM_NONE };
-	uint16_t self = own_position(c), list[CLAIMS_OF_ONE_MAX];
-	uint32_t said = 0;
-
-	CHECK(!c->actions);
-	if (self == RING_NOBODY)
-		return;
-	for (uint32_t i = 0; i < count; i++) {
-		uint16_t position = position_of(c, reports[i].id, reports[i].boot);
-
-		if (position != RING_NOBODY)
-			claims[position] = (uint8_t)claim_now(sync, self, position, reports[i].claim);
-	}
-	for (uint16_t i = 0; i < table->ring.count && said < CLAIMS_OF_ONE_MAX; i++)
-		if (claims[i])
-			list[said++] = claim_of(i, claims[i]);
-	if (!claims_set(&sync->claims, self, list, said))
-		return;
-	authority_hurry(&c->authority, now.mono_ns);
-	c->lease.next_ns = now.mono_ns;
-	if (c->deadline_ns > now.mono_ns)
-		c->deadline_ns = now.mono_ns;
 }

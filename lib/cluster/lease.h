@@ -41,6 +41,8 @@ struct cluster;
 struct arrival;
 struct peer_section;
 
+/* A process's position in the current table; RING_NOBODY if the table names another boot id or has no copies. */
+uint16_t lease_position(const struct cluster *c, uint64_t id, uint64_t boot);
 /* Another table is in force. */
 void lease_begin(struct cluster *c);
 /* Asks voters when it is time to. */

@@ -27,17 +27,22 @@ struct member {
 	uint64_t id;           /* ring_member_id() of record.id */
 	uint64_t since_ns;     /* in this state, by our clock */
 	uint64_t heard_ns;     /* last packet from its present life that was meant for ours */
+	uint64_t stopped_ns;   /* how long this process has been stopped since then */
 	uint64_t vouched_ns;   /* until then somebody's word counts: it answered a probe */
 	uint64_t told_ns;      /* last told what it is accused of */
 	uint64_t tried_ns;     /* Dead: last tried to reach */
 	uint64_t unmarked_ns;  /* with copies: an epoch took its marks last, as it was Suspected */
 	uint64_t granted_ns;   /* this node granted it a lease last; 0: never */
 	uint64_t table_digest; /* what it last said it believes */
+	uint64_t epoch;        /* of its table, as of its last packet that was not data */
 	uint64_t interval_ns;  /* of its heartbeats */
 	uint64_t sequence_in;  /* of its heartbeats */
 	uint64_t probe_nonce;  /* of the probe in flight; 0: none */
 	uint64_t probe_ns;     /* when it left */
+	uint64_t rival_boot;   /* of the last process that claimed its id and host name from another address */
+	uint64_t rival_ns;     /* when that process did so first */
 	uint64_t accusers[MEMBER_ACCUSERS_MAX];
+	uint32_t memory_mib;   /* as in its last heartbeat */
 	uint8_t accuser_count;
 	uint8_t hot;           /* how often its record is still to be passed on */
 	bool used;
@@ -69,6 +74,13 @@ static inline bool
 member_stays(const struct member *member)
 {
 	return member->record.state == PEER_ALIVE || (member->record.state == PEER_LEAVING && member_is_witness(member));
+}
+
+/* When its silence began, not counting the time in which this process was stopped. */
+static inline uint64_t
+member_silent_since_ns(const struct member *member)
+{
+	return member->heard_ns + member->stopped_ns;
 }
 
 /* False: no memory. */

@@ -23,6 +23,15 @@ cluster_post(struct cluster *c, struct now now, uint64_t id, struct view head, s
 	return link_post(&c->link, now.mono_ns, peer_of(c, member), head, body, tag) ? CLUSTER_POST_OK : CLUSTER_POST_BUSY;
 }
 
+uint64_t
+cluster_bulk_ns(const struct cluster *c, uint64_t id)
+{
+	const struct member *member = members_find(&c->members, id);
+	const struct link_peer *peer = member ? &c->link.peers[member - c->members.places] : NULL;
+
+	return peer && peer->id == id ? peer->bulk_ns : 0;
+}
+
 /* Copies what the link wants done into the actions of this step. */
 static void
 link_acted(struct cluster *c)

@@ -38,7 +38,7 @@ probe_fresh(const struct cluster *c, const struct member *member)
 	if (!member->heard_ns || !member_live(member))
 		return false;
 	if (!member->watched) /* it is not ours to judge, but who speaks to us lives */
-		return c->now_ns < member->heard_ns + patience_ns(c);
+		return c->now_ns < member_silent_since_ns(member) + patience_ns(c);
 	return c->now_ns < suspect_at(c, member) || c->now_ns < member->vouched_ns;
 }
 
@@ -223,6 +223,7 @@ probe_heartbeat(struct arrival *arrival, const struct peer_heartbeat *heartbeat)
 		return; /* reordered or repeated: no news */
 	member->sequence_in = heartbeat->sequence;
 	member->interval_ns = heartbeat->interval_us * NS_PER_US;
+	member->memory_mib = heartbeat->memory_mib;
 	config = probe_phi(arrival->c, member);
 	if (member->watched && arrival->c->now_ns >= member->phi.last_ns)
 		phi_heartbeat(&member->phi, &config, arrival->c->now_ns);
@@ -394,6 +395,7 @@ probe_heard(struct cluster *c, struct member *member)
 	if (c->heard_ns && c->now_ns > c->heard_ns + patience_ns(c) && !MUTATED(&c->config, NO_PAUSE_GUARD))
 		c->guard_until_ns = c->now_ns + patience_ns(c);
 	c->heard_ns = member->heard_ns = c->now_ns;
+	member->stopped_ns = 0;
 }
 
 /* We were stopped: nobody is to blame for what we did not hear. */
@@ -414,7 +416,7 @@ probe_pause(struct cluster *c, uint64_t late_ns)
 		if (member->watched)
 			phi_resume(&member->phi, c->now_ns);
 		member->doubted = false;
-		member->since_ns += late_ns;
 	}
+	pause_postpone_timers(c, late_ns);
 	news_add(c, CLUSTER_PAUSED, c->self, c->self->record.state, late_ns);
 }

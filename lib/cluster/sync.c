@@ -45,6 +45,9 @@ sync_begin(struct authority *authority)
 	memset(sync->filled, 0, sizeof sync->filled);
 	memset(sync->seen, 0, sizeof sync->seen);
 	sync->vacant = table->copied && memchr(table->marks->synced, 0, sizeof table->marks->synced) != NULL;
+	for (uint32_t slot = 0; sync->vacant && slot < SLOT_COUNT; slot++)
+		if (table->marks->synced[slot] == 0)
+			slot_set_add(&sync->emptied, slot);
 }
 
 uint32_t
@@ -55,6 +58,34 @@ sync_lost(const struct authority_table *from, const struct authority_table *to)
 	for (uint32_t slot = 0; to->copied && from->ring.epoch > 0 && slot < SLOT_COUNT; slot++)
 		count += to->marks->synced[slot] == 0 && (!from->copied || from->marks->synced[slot] != 0);
 	return count;
+}
+
+/* Bits name owners by rank, so they can be compared only between tables with the same owners. */
+uint32_t
+sync_restored(const struct authority_table *from, const struct authority_table *to)
+{
+	uint32_t count = 0;
+
+	if (!from->copied || !to->copied || from->ring.digest != to->ring.digest)
+		return 0;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+		uint8_t synced = to->marks->synced[slot];
+
+		count += synced != 0 && (synced & ~from->marks->eligible[slot]) == 0;
+	}
+	return count;
+}
+
+bool
+sync_all_can(const struct members *members, const struct ring_topology *ring, uint8_t ability)
+{
+	for (uint16_t i = 0; i < ring->count; i++) {
+		const struct member *member = members_find(members, ring->members[i].id);
+
+		if (ring->members[i].state != RING_LEFT && !(member && member->record.abilities & ability))
+			return false;
+	}
+	return true;
 }
 
 /* --- the table in force ------------------------------------------------------------------------ */
@@ -74,7 +105,7 @@ marked_note(struct sync *sync)
 			if (!ring_is_synced(before, slot, n))
 				continue;
 			sync->marked[owner / 64] |= 1ull << owner % 64;
-			if (before->synced[slot] & (before->synced[slot] - 1))
+			if (before->synced[slot] & (before->synced[slot] - 1) || ring_is_frozen(before, slot))
 				sync->spare[owner / 64] |= 1ull << owner % 64;
 		}
 }
@@ -133,7 +164,8 @@ wants_copies(const struct authority *authority, const struct members *members, c
 static bool
 is_silent(const struct authority *authority, const struct member *member, uint64_t now_ns)
 {
-	return member->id != authority->config.id && now_ns > member->heard_ns + authority->config.silence_ns && now_ns >= member->vouched_ns;
+	return member->id != authority->config.id && now_ns >= member->vouched_ns &&
+	    now_ns > member_silent_since_ns(member) + authority->config.silence_ns;
 }
 
 /* Suspected again soon after it lost its marks: somebody's links are bad, and it would be filled again and again. It may still die. */
@@ -144,12 +176,18 @@ is_excused(const struct member *member, uint64_t now_ns)
 	    now_ns < member->unmarked_ns + EXCUSED_NS;
 }
 
+static bool
+asks_for_removal(const struct sync *sync, uint16_t position)
+{
+	return claims_find(&sync->claims, position, position) & ~CLAIM_UNFREEZE;
+}
+
 static enum sync_worth
 worth_of(const struct authority *authority, const struct member *member, uint16_t position, uint64_t now_ns)
 {
 	const struct sync *sync = authority->config.sync;
 
-	if (claims_find(&sync->claims, position, position) != CLAIM_NONE)
+	if (asks_for_removal(sync, position))
 		return SYNC_WORTH_LITTLE;
 	if (!member || member->record.state < PEER_SUSPECTED || is_excused(member, now_ns))
 		return SYNC_WORTH_ALL;
@@ -183,6 +221,11 @@ member_judge(const struct authority *authority, const struct members *members, u
 	    (!member || member->record.boot == table->boots[position]))
 		worth = (uint8_t)worth_of(authority, member, position, now_ns);
 	sync->worth[position] = worth;
+	if (worth == SYNC_WORTH_LITTLE && member && member->record.state == PEER_SUSPECTED &&
+	    !asks_for_removal(sync, position))
+		sync->suspect[position / 64] |= 1ull << position % 64;
+	if (!member || is_silent(authority, member, now_ns))
+		sync->unheard[position / 64] |= 1ull << position % 64;
 	sync->dead_voters += member && member->record.state == PEER_DEAD && authority_votes(table, position);
 	if (!ring_state_owns(table->ring.members[position].state) || !member)
 		return;
@@ -250,7 +293,7 @@ key_of(const struct authority *authority, const struct authority_table *wanted)
 	for (uint16_t i = 0; i < wanted->ring.count; i++)
 		key = mixed(key, wanted->boots[i]);
 	for (uint16_t i = 0; i < table->ring.count; i++)
-		key = mixed(key, sync->worth[i]);
+		key = mixed(key, 2u * sync->worth[i] + sync_has(sync->suspect, i));
 	for (uint32_t i = 0; i < sync->claims.count; i++)
 		key = mixed(key, sync->claims.list[i]);
 	for (uint32_t i = 0; sync->vacant && i < RING_MEMBERS_MAX / 64; i++)
@@ -276,6 +319,8 @@ sync_look(const struct authority *authority, const struct members *members, uint
 	wanted->copied = wants_copies(authority, members, &wanted->ring);
 	sync->urgent = sync->unclear = sync->forced = false;
 	sync->dead_voters = 0;
+	memset(sync->unheard, 0, sizeof sync->unheard);
+	memset(sync->suspect, 0, sizeof sync->suspect);
 	sync->moves = changed && !wanted->copied && !authority->committed.copied && authority->committed.ring.epoch > 0;
 	if (!wanted->copied && !authority->committed.copied && !sync->moves)
 		return changed;

@@ -17,44 +17,39 @@ positions_map(const struct authority *authority, const struct authority_table *w
 		sync->will_be[i] = ring_find_id(&wanted->ring, now->members[i].id);
 }
 
-/* Which of a slot's owners keep or get a mark. */
-static uint8_t
-marks_left(const struct authority *authority, uint16_t slot)
-{
-	const struct sync *sync = authority->config.sync;
-	const struct ring_table *before = &sync->before;
-	uint8_t synced = before->synced[slot], sure, heard, silent = 0, nothing = 0, little = 0;
-	uint16_t leader = synced ? before->owners[__builtin_ctz(synced)][slot] : RING_NOBODY;
-
-	for (unsigned n = 0; n < ring_places(before, slot); n++) {
-		uint16_t owner = before->owners[n][slot];
-		enum claim claim = leader == RING_NOBODY || leader == owner ? CLAIM_NONE : claims_find(&sync->claims, leader, owner);
-		uint8_t bit = (uint8_t)(1u << n);
-
-		if (claim == CLAIM_FILLED || (leader == RING_NOBODY && sync_has(sync->seen, owner)))
-			synced |= bit;
-		silent |= claim >= CLAIM_SILENT ? bit : 0;
-		nothing |= sync->worth[owner] == SYNC_WORTH_NOTHING ? bit : 0;
-		little |= sync->worth[owner] == SYNC_WORTH_LITTLE ? bit : 0;
-	}
-	synced &= (uint8_t)~nothing;
-	heard = synced & (uint8_t)~little;
-	sure = heard & (uint8_t)~silent; /* the leader's word: if it lives, it is one of these itself */
-	if (MUTATED(&authority->config, LAST_MARK_TAKEN))
-		return sure;
-	if (MUTATED(&authority->config, VACANT_AT_ONCE) && synced == 0)
-		return (uint8_t)((1u << before->owner_count) - 1);
-	return sure ? sure : heard ? heard : synced;
-}
-
-/* Whether a member, by its position in the next table, has everything of a slot. */
+/* Whether a member, by its position in the next table, is among some of a slot's current owners. */
 static bool
-has_all(const struct sync *sync, uint16_t slot, uint16_t position)
+is_among(const struct sync *sync, uint16_t slot, uint8_t owners, uint16_t position)
 {
 	for (unsigned n = 0; n < ring_places(&sync->before, slot); n++)
-		if (sync->left[slot] >> n & 1 && sync->before.owners[n][slot] == sync->was[position])
+		if (owners >> n & 1 && sync->before.owners[n][slot] == sync->was[position])
 			return true;
 	return false;
+}
+
+/* Translates a set of a slot's current owners into the same members' bits in the next table. */
+static unsigned
+next_bits(const struct sync *sync, uint16_t slot, uint8_t owners)
+{
+	unsigned bits = 0;
+
+	for (unsigned n = 0; owners && n < sync->after.owner_count; n++)
+		bits |= (unsigned)is_among(sync, slot, owners, sync->after.owners[n][slot]) << n;
+	return bits;
+}
+
+/* Returns a slot's eligible and returning replicas in the next table, given its in-sync set there. */
+static uint8_t
+eligible_of(const struct sync *sync, uint16_t slot, unsigned synced, unsigned replication)
+{
+	unsigned returning = next_bits(sync, slot, sync->returning[slot]) & synced;
+	unsigned eligible = next_bits(sync, slot, sync->reserve[slot]) & ~synced;
+
+	if (!sync->lists_eligible || synced == 0)
+		return 0;
+	if (2 * (unsigned)__builtin_popcount(synced) > replication)
+		eligible = 0;
+	return (uint8_t)(returning == synced ? eligible : eligible | returning);
 }
 
 /*
@@ -79,16 +74,15 @@ former_of(const struct sync *sync, uint16_t slot, bool beside)
 
 /* Marks a slot's owners by the next table. As long as one of them lacks data, a former owner keeps them, too. */
 static void
-slot_mark(const struct authority *authority, uint16_t slot, struct ring_marks *marks)
+slot_mark(const struct authority *authority, uint16_t slot, struct authority_table *wanted)
 {
+	struct ring_marks *marks = wanted->marks;
 	const struct sync *sync = authority->config.sync;
 	const struct ring_table *after = &sync->after;
 	const unsigned count = after->owner_count, all = (1u << count) - 1;
 	uint16_t keeper = RING_NOBODY;
-	unsigned synced = 0;
+	unsigned synced = next_bits(sync, slot, sync->left[slot]);
 
-	for (unsigned n = 0; n < count; n++)
-		synced |= (unsigned)has_all(sync, slot, after->owners[n][slot]) << n;
 	if (MUTATED(&authority->config, OWNERS_IN_SYNC))
 		synced = all;
 	if (synced != all && (sync->beside || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
@@ -96,6 +90,7 @@ slot_mark(const struct authority *authority, uint16_t slot, struct ring_marks *m
 	if (keeper != RING_NOBODY)
 		synced |= 1u << (sync->beside ? count : count - 1);
 	marks->synced[slot] = (uint8_t)synced;
+	marks->eligible[slot] = eligible_of(sync, slot, synced, wanted->ring.replication);
 	marks->keeper[slot] = keeper == RING_NOBODY ? 0 : (uint16_t)(keeper + 1);
 }
 
@@ -103,7 +98,7 @@ slot_mark(const struct authority *authority, uint16_t slot, struct ring_marks *m
 static bool
 first_owner_leads(const struct sync *sync, uint32_t slot)
 {
-	uint8_t synced = sync->before.synced[slot], leader = synced & (uint8_t)-synced;
+	unsigned leader = ring_leader_bit(&sync->before, slot);
 
 	return (sync->left[slot] & leader) && sync->before.owners[__builtin_ctz(leader)][slot] == sync->was[sync->after.owners[0][slot]];
 }
@@ -122,19 +117,6 @@ first_owners_suffice(const struct sync *sync, uint16_t *missed)
 			*missed = former;
 			return false;
 		}
-	}
-	return true;
-}
-
-/* Whether all nodes know keepers that have a place beside a slot's owners. */
-static bool
-all_know_beside(const struct members *members, const struct ring_topology *ring)
-{
-	for (uint16_t i = 0; i < ring->count; i++) {
-		const struct member *member = members_find(members, ring->members[i].id);
-
-		if (ring->members[i].state != RING_LEFT && !(member && member->record.abilities & PEER_KEEPS_BESIDE))
-			return false;
 	}
 	return true;
 }
@@ -293,14 +275,18 @@ sync_draw(const struct authority *authority, const struct members *members, stru
 	sync_owners(authority);
 	positions_map(authority, wanted);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		sync->left[slot] = marks_left(authority, slot);
+		sync_slot_judge(authority, slot);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
-	sync->beside = sync->after.owner_count < RING_OWNERS_MAX && all_know_beside(members, &wanted->ring);
+	sync->beside = sync->after.owner_count < RING_OWNERS_MAX &&
+	    sync_all_can(members, &wanted->ring, PEER_KEEPS_BESIDE);
+	/* With two copies, writes go on with one of them by default. Freezing slots would only delay that. */
+	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL) &&
+	    sync_all_can(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
 	if (!wanted->copied && (!sync->moves || sync->beside) && !first_owners_suffice(sync, &missed) && !MUTATED(&authority->config, COPIES_END_EARLY))
 		copies_go_on(sync, wanted, missed);
 	if (wanted->copied) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-			slot_mark(authority, slot, wanted->marks);
+			slot_mark(authority, slot, wanted);
 		voters_choose(authority, members, wanted);
 	}
 	if (!is_in_force(authority, wanted) || sync->forced)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/textfile.h"
@@ -42,6 +43,27 @@ read_text(int fd, char *text)
 	return wrong;
 }
 
+/*
+ * Kubernetes mounts secrets with mode 0440, owned by root and by a supplementary group of the process (fsGroup).
+ * With an access control list the group bits are the list's mask, and may stand for any user (acl(5)).
+ */
+static bool
+is_own_group(int fd, const struct stat *st)
+{
+	if (fgetxattr(fd, "system.posix_acl_access", NULL, 0) > 0)
+		return false;
+	return st->st_gid == getegid() || group_member(st->st_gid);
+}
+
+/* Returns what the file's mode allows that a secret's must not, or NULL. */
+static const char *
+exposure(int fd, const struct stat *st)
+{
+	if (st->st_mode & S_IRWXO || (st->st_mode & S_IRWXG && !is_own_group(fd, st)))
+		return "others may read it";
+	return st->st_mode & S_IWGRP ? "its group may write it" : NULL;
+}
+
 static char *
 read_open(int fd, const char *key, const char *path, bool secret, struct error *error)
 {
@@ -53,9 +75,10 @@ read_open(int fd, const char *key, const char *path, bool secret, struct error *
 		error_set(error, STATUS_INVALID, "%s %s: not a regular file", key, path);
 		return NULL;
 	}
-	if (secret && st.st_mode & 077) {
-		error_set(error, STATUS_INVALID, "%s %s: others may read it (mode %04o): chmod 600 %s", key, path,
-		    st.st_mode & 07777, path);
+	wrong = secret ? exposure(fd, &st) : NULL;
+	if (wrong) {
+		error_set(error, STATUS_INVALID, "%s %s: %s (mode %04o): chmod 600 %s (or 640, with a group of this "
+		    "process)", key, path, wrong, st.st_mode & 07777, path);
 		return NULL;
 	}
 	text = malloc(TEXT_SIZE);

@@ -2,8 +2,8 @@
  * secret_file.h - reads the files that secure a node.
  *
  * Purpose: passwords, tokens, keys and certificates into memory, with one wording of what may
- *   be wrong with them; what is secret must be its owner's alone. The text is UTF-8
- *   with LF, however the file was saved (base/textfile.h).
+ *   be wrong with them; a secret may be read by its owner and by a group of this process, and
+ *   written by its owner only. The text is UTF-8 with LF, however the file was saved (base/textfile.h).
  * Threads: main thread at start. Memory: the caller gives the text back.
  * Bounds: SECRET_FILE_MAX bytes, no NUL among them.
  */

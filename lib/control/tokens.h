@@ -3,7 +3,7 @@
  *
  * Purpose: one line a caller, "NAME SCOPE TOKEN"; a word that begins with '#' starts a comment. A line whose
  *   token is "-" gives a scope to a client certificate whose common name is NAME.
- *   The file must be its owner's alone: a token that others can read is no secret.
+ *   The file is a secret (secret_file.h): a token that others can read is no secret.
  * Threads: loaded on the main thread, then read-only.
  * Memory: TOKENS_MAX entries of fixed size. Tokens themselves are not kept, but
  *   their tags (SipHash, 128 bits, under a key drawn at the start): comparing takes

@@ -1,5 +1,5 @@
 /*
- * census.h - how many copies there are, by a table.
+ * census.h - how many copies there are, by a table and by which of its processes are still running.
  *
  * Purpose: counts slots with too few copies, and the slots that each member has or is to get. `slipring status`, the log and /cluster/ring tell them.
  * Threads: any, on a snapshot of its own. Memory: the caller's. Pure.
@@ -9,6 +9,7 @@
 #define COPIES_CENSUS_H
 
 #include "ring/marks.h"
+#include "ring/presence.h"
 
 /* What a table with copies says; zero of one without. */
 struct copies_census {
@@ -25,6 +26,11 @@ copies_is_scant(const struct ring_snapshot *ring, uint16_t slot)
 	return __builtin_popcount(ring->table.synced[slot]) < ring->topology.replication;
 }
 
-void copies_census(const struct ring_snapshot *ring, struct copies_census *census);
+/* `presence` is NULL for a table that copies_drop_absent() has corrected already. */
+void copies_census(const struct ring_snapshot *ring, const struct ring_presence *presence,
+    struct copies_census *census);
+
+/* Takes the owners whose process has ended out of the in-sync sets. Only for a copy of a table that is to be shown. */
+void copies_drop_absent(struct ring_table *table, const struct ring_presence *presence);
 
 #endif

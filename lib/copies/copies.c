@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/seen.h"
 #include "copies/state.h"
 
 /* --- life ------------------------------------------------------------------------------------ */
@@ -11,6 +12,7 @@ bool
 copies_init(struct copies *copies, const struct copies_config *config)
 {
 	*copies = (struct copies){ .config = *config };
+	memset(&copies->blank, 0xff, sizeof copies->blank);
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX && config->peers_max > 0);
 	copies->peers = calloc(config->peers_max, sizeof *copies->peers);
 	copies->by_position = calloc(RING_MEMBERS_MAX, sizeof *copies->by_position);
@@ -18,7 +20,8 @@ copies_init(struct copies *copies, const struct copies_config *config)
 	copies->read_buffers = calloc(COPIES_READS_MAX, LINK_MESSAGE_MAX + COPIES_NAMES_LEN);
 	copies->scratch = calloc(1, LINK_MESSAGE_MAX);
 	copies->below = calloc(SLOT_COUNT, sizeof *copies->below);
-	if (blocks_init(&copies->blocks, config->memory ? config->memory : COPIES_BLOCKS) &&
+	copies->orphans_seen = calloc(1, sizeof *copies->orphans_seen);
+	if (copies->orphans_seen && blocks_init(&copies->blocks, config->memory ? config->memory : COPIES_BLOCKS) &&
 	    backlog_init(&copies->backlog, config->backlog ? config->backlog : COPIES_BACKLOG) &&
 	    mail_pool_init(&copies->mails, MAIL_HOME_CORE, COPIES_MAILS_MAX, sizeof(struct copies_mail), 1) &&
 	    copies->peers && copies->by_position && copies->readable.committed && copies->read_buffers && copies->scratch && copies->below)
@@ -40,6 +43,7 @@ copies_deinit(struct copies *copies)
 	free(copies->read_buffers);
 	free(copies->scratch);
 	free(copies->below);
+	free(copies->orphans_seen);
 }
 
 /* --- mails ------------------------------------------------------------------------------------ */
@@ -109,6 +113,15 @@ copies_take(struct copies *copies, struct mail *mail)
 	case COPYING_REPAIR:
 		copies_repaired(copies, job);
 		break;
+	case COPYING_HOT_LIST:
+		copies_hot_listed(copies, job);
+		break;
+	case COPYING_HOT_MARK:
+		copies_hot_marked(copies, job);
+		break;
+	case COPYING_HOT_READ:
+		copies_hot_read(copies, job);
+		break;
 	}
 }
 
@@ -149,6 +162,7 @@ peer_reset(struct copies *copies, struct copies_peer *peer)
 	copies_reads_forget(copies, peer);
 	copies_compare_forget(copies, peer);
 	copies_repair_forget(copies, peer);
+	copies_hot_forget(copies, peer);
 	copies->half |= peer->half;
 	peer->half = false;
 	peer->boot = peer->busy_ns = 0;
@@ -246,6 +260,39 @@ is_leader_same(const struct copies *copies, uint16_t slot)
 	return leader != RING_NOBODY && copies_before(copies, slot) == leader;
 }
 
+/*
+ * Decides what this node has of a slot. `counted`: the table lists it as in sync or eligible. Without the data that is
+ * right only if the slot begins empty. Otherwise another node must lead, unless no other one is listed.
+ */
+static void
+data_judge(struct copies *copies, uint16_t slot, unsigned rank, bool counted)
+{
+	const struct ring_table *table = &copies->ring->table;
+	bool was_counted = slot_set_has(&copies->synced, slot) || slot_set_has(&copies->eligible, slot);
+	bool starts_empty = slot_set_has(&copies->blank, slot) || MUTATED(&copies->config, STALE_CLAIMS);
+
+	if (!counted) {
+		/* A resync that has ended stays valid under the same leader, which keeps sending its writes. */
+		if (was_counted || rank == RING_OWNERS_MAX || !is_leader_same(copies, slot))
+			slot_set_remove(&copies->whole, slot);
+		slot_set_put(&copies->blank, slot, table->synced[slot] == 0);
+	}
+	if (!counted || slot_set_has(&copies->whole, slot)) {
+		slot_set_remove(&copies->no_data, slot);
+		return;
+	}
+	if (!starts_empty) {
+		copies->counters.slots_without_data += !slot_set_has(&copies->no_data, slot);
+		slot_set_add(&copies->no_data, slot);
+		if ((table->synced[slot] | table->eligible[slot]) != 1u << rank)
+			return;
+		slot_set_add(&copies->blank, slot);
+	}
+	slot_set_remove(&copies->no_data, slot);
+	if (!MUTATED(&copies->config, EMPTIED_KEPT))
+		slot_set_add(&copies->vacated, slot);
+}
+
 /* What this node may execute, and what it has, of one slot. `had`: it executed the slot under the former table, and nobody else did since. */
 static void
 slot_judge(struct copies *copies, uint16_t slot, uint16_t self, bool had)
@@ -253,18 +300,31 @@ slot_judge(struct copies *copies, uint16_t slot, uint16_t self, bool had)
 	const struct ring_table *table = &copies->ring->table;
 	unsigned rank = self == RING_NOBODY ? RING_OWNERS_MAX : rank_of(table, slot, self);
 	bool synced = rank < RING_OWNERS_MAX && copies->named && ring_is_synced(table, slot, rank);
-	bool leads = synced && rank == 0, whole = slot_set_has(&copies->whole, slot);
+	bool eligible = rank < RING_OWNERS_MAX && copies->named && ring_is_eligible(table, slot, rank);
+	bool leads = synced && rank == 0, retakes = leads && had && copies_must_retake(copies, slot);
 
 	if (leads)
-		slot_set_add(had ? &copies->own : &copies->pending, slot);
-	if (synced && !whole && !MUTATED(&copies->config, EMPTIED_KEPT))
-		slot_set_add(&copies->vacated, slot);
+		slot_set_add(had && !retakes ? &copies->own : &copies->pending, slot);
+	if (retakes)
+		slot_set_add(&copies->retaken, slot);
+	data_judge(copies, slot, rank, synced || eligible);
+	slot_set_put(&copies->eligible, slot, eligible);
+	slot_set_put(&copies->frozen, slot, (synced || eligible) && ring_is_frozen(table, slot));
 	if (rank < RING_OWNERS_MAX)
 		slot_set_add(&copies->held, slot);
 	else if (slot_set_has(&copies->held, slot))
 		slot_set_add(&copies->dropped, slot);
-	if (!synced && !(whole && rank < RING_OWNERS_MAX && is_leader_same(copies, slot)))
-		slot_set_remove(&copies->whole, slot);
+}
+
+/* A table without copies. An only copy is whole, as far as there is any, and slots that come begin empty. */
+static void
+single_copy_judge(struct copies *copies)
+{
+	copies->whole = copies->own;
+	memset(&copies->blank, 0xff, sizeof copies->blank);
+	memset(&copies->no_data, 0, sizeof copies->no_data);
+	memset(&copies->eligible, 0, sizeof copies->eligible);
+	memset(&copies->frozen, 0, sizeof copies->frozen);
 }
 
 static void
@@ -276,6 +336,7 @@ slots_judge(struct copies *copies, uint16_t self, bool follows)
 	memset(&copies->pending, 0, sizeof copies->pending);
 	memset(&copies->vacated, 0, sizeof copies->vacated);
 	memset(&copies->dropped, 0, sizeof copies->dropped);
+	memset(&copies->retaken, 0, sizeof copies->retaken);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (copies->copied)
 			slot_judge(copies, slot, self, follows && slot_set_has(&own, slot));
@@ -283,7 +344,9 @@ slots_judge(struct copies *copies, uint16_t self, bool follows)
 			slot_set_add(&copies->own, slot);
 	}
 	if (!copies->copied)
-		copies->whole = copies->own; /* an only copy is whole, as far as there is any */
+		single_copy_judge(copies);
+	copies->any_frozen = slot_set_any(&copies->frozen);
+	copies->any_no_data = slot_set_any(&copies->no_data);
 	copies->any_pending = slot_set_any(&copies->pending);
 	copies->own_changes++;
 }
@@ -301,6 +364,7 @@ replicas_judge(struct copies *copies, uint16_t self)
 		memset(&peer->led, 0, sizeof peer->led);
 		memset(&peer->wanted, 0, sizeof peer->wanted);
 		memset(&peer->missing, 0, sizeof peer->missing);
+		memset(&peer->eligible, 0, sizeof peer->eligible);
 	}
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		struct copies_peer *leader = copies_leader(copies, slot) == RING_NOBODY ? NULL : copies_peer_at(copies, copies_leader(copies, slot));
@@ -317,8 +381,12 @@ replicas_judge(struct copies *copies, uint16_t self)
 			if (!peer)
 				continue;
 			peer->synced |= ring_is_synced(table, slot, n);
-			peer->lacks |= !ring_is_synced(table, slot, n);
-			slot_set_add(ring_is_synced(table, slot, n) ? &peer->wanted : &peer->missing, slot);
+			/* A returning replica needs no items, but its resync ends in the claim that lets it lead. */
+			peer->lacks |= !ring_is_synced(table, slot, n) || (table->returning[slot] >> n & 1);
+			if (ring_is_eligible(table, slot, n))
+				slot_set_add(&peer->eligible, slot);
+			else
+				slot_set_add(ring_is_synced(table, slot, n) ? &peer->wanted : &peer->missing, slot);
 		}
 	}
 }
@@ -382,10 +450,13 @@ copies_ring(struct copies *copies, struct now now, const struct copies_table *ta
 	copies->epoch = ring->topology.epoch;
 	copies->copied = ring->table.copied;
 	copies->named = table->named;
-	copies->settled = copies->reported = false;
+	copies->settled = copies->reported = copies->unfreezes = false;
 	for (uint16_t i = 0; i < copies->before_count; i++)
 		copies->before_now[i] = ring_find_id(&ring->topology, copies->before_ids[i]);
 	peers_map(copies, self);
+	if (!MUTATED(&copies->config, STALE_CLAIMS))
+		slot_set_remove_all(&copies->whole, &table->emptied);
+	slot_set_add_all(&copies->blank, &table->emptied);
 	if (first)
 		/* Of what is declared empty, an empty store has everything. */
 		memset(table->vacant ? &copies->whole : &copies->held, 0xff, sizeof copies->whole);
@@ -399,6 +470,7 @@ copies_ring(struct copies *copies, struct now now, const struct copies_table *ta
 	copies->cleared = !slot_set_any(&copies->vacated);
 	copies->clears_due = copies->copied;
 	copies_takeover_begin(copies, now.mono_ns + table->lease_wait_ns, unfinished, table->follows && !first);
+	copies_hot_ring(copies);
 	copies_lineage(copies, table->boots);
 	leaders_note(copies);
 	copies->reports_due = true;
@@ -446,6 +518,10 @@ record_came(struct copies *copies, struct now now, struct copies_peer *peer, con
 	}
 	if (record->kind == COPY_APPLIED) { /* its run says what it is about */
 		copies_arrived(copies, now, peer, record);
+		return;
+	}
+	if (record->kind == COPY_HOT || record->kind == COPY_HOT_ACK || record->kind == COPY_HOT_MISSING) {
+		copies_hot_came(copies, peer, record); /* advice that holds in any epoch */
 		return;
 	}
 	if (record->epoch != copies->epoch || !copies->copied || !copies->named) {
@@ -532,7 +608,7 @@ fills_judge(struct copies *copies, struct now now)
 		more |= peer->id != 0 && (peer->fill == COPIES_FILL_READING || peer->fill == COPIES_FILL_ENDING ||
 		    (peer->fill == COPIES_FILL_CLEARING && now.mono_ns < copies->fills_ns + CLEAR_PATIENCE_NS));
 	}
-	if (!any || copies->fills_told)
+	if (!any || copies->fills_told || !copies_is_ready(copies))
 		return;
 	if (copies->filled_ns == 0)
 		copies->filled_ns = now.mono_ns;
@@ -558,6 +634,7 @@ copies_tick(struct copies *copies, struct now now)
 			copies_inflow_go_on(copies, peer);
 			copies_compare_tick(copies, now, peer);
 		}
+		copies_hot_tick(copies, now);
 		copies_repair_tick(copies, now);
 		fills_judge(copies, now);
 		copies_reads_judge(copies);
@@ -604,23 +681,8 @@ copies_deadline(const struct copies *copies, struct now now)
 				return now.mono_ns;
 	if (is_busy(copies))
 		return now.mono_ns + TICK_NS;
-	if (is_incomplete(copies))
-		return now.mono_ns + FILL_TICK_NS;
-	return copies_compare_deadline(copies);
-}
-
-uint32_t
-copies_claims(const struct copies *copies, struct copies_claim *claims, uint32_t max)
-{
-	uint32_t count = 0;
-
-	for (uint16_t i = 0; copies->copied && i < copies->peer_count && count < max; i++) {
-		const struct copies_peer *peer = &copies->peers[i];
-
-		if (peer->id != 0 && peer->boot != 0 && (peer->silent || (peer->fill == COPIES_FILLED && copies->fills_told)))
-			claims[count++] = (struct copies_claim){ peer->id, peer->boot, !peer->silent };
-	}
-	return count;
+	return copies_hot_deadline(copies, now,
+	    is_incomplete(copies) ? now.mono_ns + FILL_TICK_NS : copies_compare_deadline(copies));
 }
 
 bool

@@ -15,12 +15,15 @@
  * Groups (groups.c): a replica applies the writes of a transaction together or not at all. So it does with what a new leader stages once more.
  * An owner that is not in sync (fill.c): removes what it has of the slot, and gets all items from the leader, in the stream with the live changes. Then
  *   the leader reports it, and the next epoch names it. If it was away for a moment, it keeps what it has, and gets what was written meanwhile (missed.c).
+ * Frozen slots (eligible.c): while a slot has an eligible replica, no write is acknowledged in it.
+ * Claims (claims.c): what this node reports to the cluster about its replicas and about itself.
  * What comes in and goes out: tables, messages of other nodes, mails that workers have done, and time come in. Messages to post, mails for workers,
  *   commits, and the set of slots that this node executes go out, when the caller asks for them.
  * Evicted keys (repair.c): a leader that does not find a key may ask its replicas for it.
  * Comparing (compare.c): leader and replicas look all the time, a few items at a time, whether they have the same.
+ * Hot keys (hot.h): owners report to each other what their clients read, so that all of them keep those keys.
  * Reads (reads.c): workers may answer as a replica what is known to be committed.
- * Threads: none of its own; the control core's. `commit` and `readable` are read by workers.
+ * Threads: none of its own; the control core's. Workers read `readable`, and the caller publishes `commit` to them.
  * Memory: copies_init() takes it all. Pure.
  * Invariants: 1. a change is committed only when all owners in sync have it, and all that were reported as filled in this epoch. 2. `own` and `pending`
  *   have no slot in common, and this node leads both. 3. a replica applies messages of one run in their order, and never goes back to an earlier state.
@@ -37,6 +40,7 @@
 #include "base/now.h"
 #include "base/pkt.h"
 #include "copies/backlog.h"
+#include "copies/hot.h"
 #include "copies/pace.h"
 #include "proto/copying.h"
 #include "proto/peer/change.h"
@@ -61,6 +65,7 @@ enum {
 	COPIES_BACKLOG = 32 << 20,       /* names of keys that absent owners miss */
 	COPIES_PARTS_MAX = 64,           /* messages of a report of unsure keys */
 	COPIES_CLAIMS_MAX = 512,
+	COPIES_BUSY_FACTOR = 4,          /* a replica whose link is busy is silent after this many times silent_ns */
 	COPIES_WANTS_MAX = 64,           /* keys that replicas are asked for at the same time */
 };
 
@@ -159,6 +164,7 @@ enum copies_want_state { COPIES_WANT_FREE = 0, COPIES_WANT_DUE, COPIES_WANT_ASKE
 struct copies_want {
 	uint8_t state;              /* enum copies_want_state */
 	uint8_t rank;               /* of the replica that is asked, among the slot's owners */
+	bool background;            /* no caller waits for it (copies_want_hot) */
 	uint16_t slot;
 	uint64_t tag, question;     /* the caller's; which question has it */
 	uint64_t after;             /* this node's last write when it was asked for */
@@ -175,16 +181,19 @@ struct copies_absence {
 struct copies_peer {
 	uint64_t id, boot;        /* id 0: free; boot 0: not known yet */
 	uint64_t busy_ns;         /* the link takes nothing for it until then */
+	uint64_t bulk_ns;         /* set by the caller: when the link last made progress with queued data of it */
 	bool synced;              /* it is in sync in some of our slots */
 	bool leads;               /* we are in sync in some of its slots */
 	bool lacks;               /* it is not in sync in some of ours */
 	struct slot_set led;      /* it leads these slots */
 	struct slot_set wanted;   /* changes in these slots go there */
 	/* filling it */
-	struct slot_set missing;  /* our slots in which it is an owner and not in sync */
+	struct slot_set missing;  /* our slots in which it is an owner, and neither in sync nor eligible */
+	struct slot_set eligible; /* our slots in which it is eligible: it needs no items of these */
 	struct slot_set filling;  /* those that are being filled */
 	uint8_t fill;             /* enum copies_fill */
 	bool silent;
+	bool unreachable;         /* it has not answered the request that begins its resync */
 	bool little;              /* the fill brings only what it missed, of which names_end is the end */
 	bool keeps;               /* what we have is kept while it fills us */
 	uint64_t fill_run, fill_ns; /* next try */
@@ -207,10 +216,12 @@ struct copies_peer {
 	uint64_t unsure_ns;       /* it is told again then what we are unsure of */
 	/* being filled by it */
 	uint64_t clearing, cleared; /* fills for which our slots are being emptied, and have been */
+	bool resyncs_us;          /* it has begun a resync of this node, and not ended it */
 	uint64_t clear_run, whole_run; /* to be answered; 0: nothing is */
 	uint64_t void_run;        /* changes of runs up to this one may be of a fill that broke, and come too late */
 	uint32_t owes;            /* bit s: stream s is to be acknowledged */
 	struct copies_compare compare;
+	struct hot_peer hot;
 	struct mail_line found;   /* items that it has asked for */
 	struct copies_stream out[WORKER_MAX];
 	struct copies_inflow in[WORKER_MAX];
@@ -238,6 +249,7 @@ struct copies_mail {
 	uint64_t asker;             /* NAMED for a leader that may have evicted the key: its id; 0: the mail has a stream */
 	uint64_t question;          /* ... and its question */
 	struct slot_set slots;      /* READ */
+	struct slot_set outcome_slots; /* READ */
 	uint8_t buffer;             /* READ */
 };
 
@@ -267,6 +279,7 @@ struct copies_table {
 	bool vacant;            /* the store has no items at all */
 	uint64_t lease_wait_ns; /* after so long no lease of an older table is left */
 	const uint16_t *boots;  /* boot ids that clients know, by position; 0: it does not tell outcomes, or is not known. NULL: nobody does */
+	struct slot_set emptied; /* declared empty since the former table, by this one or by tables that were skipped */
 };
 
 struct copies_counters {
@@ -276,7 +289,11 @@ struct copies_counters {
 	uint64_t takeovers, unsure; /* keys that new leaders have staged again */
 	uint64_t fills, filled, fills_broken, malformed;
 	uint64_t compared, differences; /* keys of replicas */
+	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
 	uint64_t fills_little; /* of those filled: only what they had missed */
+	uint64_t resync_pages_out; /* pages of resyncs that replicas have acknowledged */
+	uint64_t resync_pages_in, resync_bytes_in;
+	uint64_t slots_without_data; /* tables counted on this node for them, and it did not have their data */
 	uint64_t scant_writes; /* committed when fewer nodes than wanted had them */
 };
 
@@ -295,6 +312,11 @@ struct copies {
 	struct slot_set pending;  /* led here, and not executed yet */
 	struct slot_set whole;    /* this node has everything of them */
 	struct slot_set vacated;  /* declared empty: to be cleared */
+	struct slot_set blank;    /* known to begin empty, so this node may be in sync there without a resync */
+	struct slot_set no_data;  /* the table counts on this node for them, and it does not have their data */
+	struct slot_set frozen;   /* this node is in sync or eligible, and the slot has an eligible replica */
+	struct slot_set eligible; /* this node is an eligible replica */
+	struct slot_set retaken;  /* led here before as well, and pending again because they are or were frozen */
 	struct slot_set held;     /* there may be items of them here */
 	struct slot_set dropped;  /* held, and not ours any more: to be cleared as well */
 	struct slot_set scant;    /* fewer owners are in sync than the topology wants */
@@ -318,6 +340,7 @@ struct copies {
 	bool readable_due;          /* it is to be said anew which slots may be read here */
 	struct blocks blocks;
 	struct copies_list orphans; /* changes whose leader is another one now: their keys are unsure until that one is ready */
+	struct seen *orphans_seen;  /* scratch of copies_orphans_compact() */
 	struct copies_list again;   /* keys that this node stages once more */
 	struct mail_pool mails;
 	struct mail_line line;    /* to be sent */
@@ -340,6 +363,7 @@ struct copies {
 	struct copies_want wants[COPIES_WANTS_MAX];
 	uint32_t want_count;
 	uint64_t question;          /* the last one */
+	struct hot_node hot;
 	/* absences (missed.c) */
 	struct backlog backlog;
 	struct slot_set synced;     /* this node is in sync by the table in force, and has everything */
@@ -357,6 +381,8 @@ struct copies {
 	bool half;                /* a leader that is gone had told changes, and did not execute yet */
 	bool reports_due, fills_told;
 	bool any_pending, any_scant; /* slots of these sets */
+	bool any_frozen, any_no_data;
+	bool unfreezes;           /* a write waits for a table without eligible replicas */
 	struct copies_counters counters;
 };
 
@@ -410,8 +436,22 @@ void copies_tick(struct copies *copies, struct now now);
 /* When to call it: mono_ns, UINT64_MAX never. */
 uint64_t copies_deadline(const struct copies *copies, struct now now);
 
-/* What this leader says of its replicas: enum cluster_claim by peer. Returns how many of `max` there are. */
-struct copies_claim { uint64_t id, boot; bool filled; };
+/* The values are those of enum cluster_claim, which explains them. */
+enum copies_claim_kind {
+	COPIES_CLAIM_FILLED = 1,
+	COPIES_CLAIM_SILENT = 2,
+	COPIES_CLAIM_NO_DATA = 4,
+	COPIES_CLAIM_UNFREEZE = 8,
+};
+
+struct copies_claim {
+	uint64_t id, boot;            /* of the replica; boot is 0 in a claim about this node itself */
+	uint8_t kind;                 /* enum copies_claim_kind */
+	uint64_t epoch;               /* the claim holds under this table only */
+	const struct slot_set *slots; /* FILLED: the resynchronized slots. Valid until the next call into lib/copies */
+};
+
+/* Lists this node's claims about its replicas and about itself. Returns their number, at most `max`. */
 uint32_t copies_claims(const struct copies *copies, struct copies_claim *claims, uint32_t max);
 
 /* Whether this node leads nothing, and nobody waits for what it knows. */

@@ -108,6 +108,11 @@ read_start(struct copies *copies, struct copies_peer *peer, uint32_t worker)
 	if (!mail)
 		return true;
 	mail->slots = peer->filling;
+	if (slot_set_any(&peer->eligible)) {
+		mail->outcome_slots = peer->filling;
+		slot_set_add_all(&mail->outcome_slots, &peer->eligible);
+		mail->copying.outcome_slots = &mail->outcome_slots;
+	}
 	mail->stream = stream;
 	mail->copying.cursor = stream->cursor;
 	mail->copying.out_want = pace_window(&stream->pace) / 2 < COPIES_READ_LEN ? pace_window(&stream->pace) / 2 : COPIES_READ_LEN;
@@ -151,12 +156,15 @@ copies_fill_tick(struct copies *copies, struct now now, struct copies_peer *peer
 		peer->fill = COPIES_FILL_CLEARING;
 		peer->filling = peer->missing;
 		peer->little = copies_missed_is_little(copies, peer);
+		peer->unreachable = false;
 		peer->fill_run = ++copies->run;
 		peer->fill_ns = 0;
 		peer->filled = (struct copies_filled){ .begun_ns = now.mono_ns };
 		copies->counters.fills++;
 	} else if (peer->fill == COPIES_FILL_READING) {
 		read_on(copies, now, peer);
+	} else if (peer->fill == COPIES_FILL_CLEARING) {
+		peer->unreachable = now.mono_ns >= peer->filled.begun_ns + copies->config.silent_ns / 2;
 	}
 }
 
@@ -211,7 +219,8 @@ note_missing(const struct copies *copies, const struct copies_peer *peer, struct
 	memset(slots, 0, sizeof *slots);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 1; copies_leader(copies, slot) == leader && n < ring_places(table, slot); n++)
-			if (ring_owner(table, slot, n) == self && !ring_is_synced(table, slot, n))
+			if (ring_owner(table, slot, n) == self && !ring_is_synced(table, slot, n) &&
+			    !ring_is_eligible(table, slot, n))
 				slot_set_add(slots, slot);
 }
 
@@ -259,6 +268,7 @@ copies_clear_came(struct copies *copies, struct copies_peer *peer, const struct 
 		return; /* it will ask again */
 	if (record->run < peer->clearing)
 		return; /* of an earlier fill: it would remove what this one has brought */
+	peer->resyncs_us = record->kind != COPY_WHOLE;
 	if (record->kind == COPY_WHOLE) {
 		if (peer->cleared != record->run)
 			return;
@@ -303,6 +313,7 @@ note_cleared(struct copies *copies, const struct copies_clearing *clearing)
 	if (clearing->vacate) {
 		slot_set_add_all(&copies->whole, &clearing->slots);
 		slot_set_add_all(&copies->synced, &clearing->slots);
+		slot_set_remove_all(&copies->synced, &copies->eligible);
 		copies->readable_due = true;
 		copies->cleared = true;
 	} else if (!clearing->leader) {
@@ -317,8 +328,7 @@ copies_cleared(struct copies *copies, struct copies_mail *mail)
 {
 	struct copies_clearing *clearing = mail->clearing;
 
-	/* Under another table these slots may be filled already: what is left there is not old any more, or will be cleared anew. */
-	if (mail->copying.cursor != COPYING_END && (clearing->epoch == copies->epoch || MUTATED(&copies->config, CLEAR_GOES_ON))) {
+	if (mail->copying.cursor != COPYING_END) { /* the worker ends the job when it sees another table */
 		copies_mail_to(copies, mail, mail->mail.to);
 		return;
 	}

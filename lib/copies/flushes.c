@@ -6,6 +6,30 @@
 
 #include <string.h>
 
+void
+copies_flush_restrict(const struct change *change, const struct slot_set *led)
+{
+	struct slot_set slots;
+
+	memcpy(&slots, change->key.data, sizeof slots);
+	slot_set_keep_all(&slots, led);
+	memcpy((void *)(uintptr_t)change->key.data, &slots, sizeof slots); /* the bytes are a batch's own copy */
+}
+
+bool
+copies_flush_is_orphan(const struct copies *copies, const struct change *change, uint16_t from)
+{
+	struct slot_set slots;
+
+	if (!change_names_slots(change->kind) || MUTATED(&copies->config, FLUSH_LEFT_UNEQUAL))
+		return false;
+	memcpy(&slots, change->key.data, sizeof slots);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (slot_set_has(&slots, (uint16_t)slot) && copies_leader(copies, (uint16_t)slot) != from)
+			return true;
+	return false;
+}
+
 static void
 take(uint64_t *below, const void *named, uint64_t version)
 {
@@ -33,7 +57,7 @@ find(const struct copies *copies)
 		struct change change;
 
 		while (change_next(&in, &change))
-			if (change_is_flush(&change)) {
+			if (change_is_flush(&change) && change.kind != CHANGE_FLUSH_LATER) {
 				take(copies->below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
 				any = true;
 			}
@@ -41,9 +65,33 @@ find(const struct copies *copies)
 	return any;
 }
 
+/* One record names all slots whose deadline may be uncommitted. As with keys, the new leader's state counts. */
+static void
+compose_deadlines(const struct copies *copies, struct writer *out)
+{
+	struct slot_set all = { { 0 } }, some;
+	struct change record = { .kind = CHANGE_FLUSH_LATER, .key = view_of((const uint8_t *)&all, sizeof all) };
+
+	for (const struct copies_batch *batch = copies->orphans.first; batch; batch = batch->next) {
+		struct reader in = reader_of(batch->bytes, batch->len);
+		struct change change;
+
+		while (change_next(&in, &change)) {
+			if (change.kind != CHANGE_FLUSH_LATER)
+				continue;
+			memcpy(&some, change.key.data, sizeof some);
+			slot_set_add_all(&all, &some);
+			record.version = change.version > record.version ? change.version : record.version;
+		}
+	}
+	if (slot_set_any(&all))
+		change_compose(out, &record);
+}
+
 void
 copies_flushes_compose(const struct copies *copies, struct writer *out)
 {
+	compose_deadlines(copies, out);
 	if (!find(copies))
 		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {

@@ -55,7 +55,7 @@ copies_missed_note(struct copies *copies, const struct change *change)
 
 	if (change_is_flush(change)) { /* all keys: that is no moment's work */
 		memset(&flushed, 0xff, sizeof flushed);
-		if (change->kind == CHANGE_FLUSH_SLOTS)
+		if (change_names_slots(change->kind))
 			memcpy(&flushed, change->key.data, sizeof flushed);
 		copies_missed_forget(copies, &flushed);
 		return;

@@ -45,7 +45,8 @@ post_to(struct copies *copies, struct now now, struct copies_peer *peer, uint32_
 		return false;
 	return (worker == 0 && (copies_fill_post(copies, now, peer, post) || copies_unsure_post(copies, now, peer, post) || copies_repair_post(copies, now, peer, post) ||
 	    copies_compare_post(copies, peer, post))) ||
-	    copies_changes_post(copies, now, peer, worker, post);
+	    copies_changes_post(copies, now, peer, worker, post) ||
+	    (worker == 0 && copies_hot_post(copies, now, peer, post));
 }
 
 bool
@@ -76,6 +77,8 @@ copies_posted(struct copies *copies, struct now now, bool taken)
 	CHECK(peer);
 	if (!taken) {
 		peer->busy_ns = now.mono_ns + BUSY_NS;
+		if (posting->kind == COPY_UNSURE)
+			peer->unsure_ns = now.mono_ns + copies_orphans_pause_ns(copies);
 		if (posting->numbered)
 			copies_stream_waits(&peer->out[posting->stream], now);
 		return;
@@ -90,7 +93,7 @@ copies_posted(struct copies *copies, struct now now, bool taken)
 	case COPY_UNSURE:
 		peer->part = posting->last ? 0 : peer->part + 1;
 		peer->skip = posting->last ? 0 : posting->keys;
-		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS : 0;
+		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + copies_orphans_pause_ns(copies) : 0;
 		break;
 	case COPY_HELD:
 	case COPY_DIFFERS:
@@ -99,6 +102,10 @@ copies_posted(struct copies *copies, struct now now, bool taken)
 	case COPY_WANT:
 	case COPY_FOUND:
 		copies_repair_posted(copies, now, peer);
+		break;
+	case COPY_HOT:
+	case COPY_HOT_ACK:
+	case COPY_HOT_MISSING:
 		break;
 	case COPY_CLEARED:
 		peer->clear_run = 0;

@@ -51,6 +51,8 @@ copies_divide(struct copies *copies, const struct copies_peer *peer, struct copi
 	struct change change;
 
 	while (change_next(&in, &change)) {
+		if (peer && change_names_slots(change.kind))
+			copies_flush_restrict(&change, &peer->led);
 		if (copies->notes)
 			copies_missed_note(copies, &change);
 		batch->compares |= change.kind == CHANGE_COMPARE; /* a message of these has no others */
@@ -58,7 +60,7 @@ copies_divide(struct copies *copies, const struct copies_peer *peer, struct copi
 			replica_note(&copies->readable, change.slot, batch->mark);
 		if (!change_is_flush(&change))
 			batch->workers |= 1u << slot_worker(change.slot, copies->config.worker_count);
-		else if ((peer && change.kind == CHANGE_FLUSH_SLOTS) || note_flushed(copies, peer, batch))
+		else if ((peer && change_names_slots(change.kind)) || note_flushed(copies, peer, batch))
 			batch->workers = (1u << copies->config.worker_count) - 1;
 		else
 			return false;
@@ -211,6 +213,10 @@ take_next(struct copies *copies, struct copies_peer *peer, struct copies_inflow 
 	if (batch->upto < inflow->reached && !batch->page && !MUTATED(&copies->config, STEPS_BACK)) {
 		batch->len = 0;
 		batch->workers = (1u << copies->config.worker_count) - 1;
+	}
+	if (batch->page && peer->resyncs_us) {
+		copies->counters.resync_pages_in++;
+		copies->counters.resync_bytes_in += batch->len;
 	}
 	peer->owes |= (uint32_t)batch->more << (inflow - peer->in); /* the leader hears that its group is arriving */
 	batch->mark = copies_reads_mark(copies, peer, (uint32_t)(inflow - peer->in), batch->upto);

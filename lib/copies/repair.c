@@ -23,8 +23,8 @@ batch_of(struct copies *copies, const struct change *change)
 	return copies_batch_take(copies, &(struct copy_record){ .body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch)) });
 }
 
-bool
-copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag)
+static bool
+add_want(struct copies *copies, struct now now, struct view key, uint64_t tag, bool background)
 {
 	uint16_t slot = slot_of_key(key);
 	struct copies_want *want = copies->wants;
@@ -40,10 +40,33 @@ copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag
 	want->slot = slot;
 	want->rank = 1;
 	want->tag = tag;
+	want->background = background;
 	want->after = store_told(copies->config.store, slot_worker(slot, copies->config.worker_count));
 	want->deadline_ns = now.mono_ns + WANT_PATIENCE_NS;
 	copies->want_count++;
 	return true;
+}
+
+bool
+copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag)
+{
+	return add_want(copies, now, key, tag, false);
+}
+
+bool
+copies_want_hot(struct copies *copies, struct now now, struct view key)
+{
+	/* Half of the entries stay free for reads that clients wait for. */
+	return copies->want_count < COPIES_WANTS_MAX / 2 && add_want(copies, now, key, 0, true);
+}
+
+static void
+free_want(struct copies *copies, struct copies_want *want)
+{
+	copies_batch_give(copies, want->name);
+	want->name = NULL;
+	want->state = COPIES_WANT_FREE;
+	copies->want_count--;
 }
 
 /* The first one behind `want`; NULL: there is none. */
@@ -60,12 +83,9 @@ bool
 copies_had(struct copies *copies, uint64_t *tag)
 {
 	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
-		if (want->state == COPIES_WANT_DONE) {
+		if (want->state == COPIES_WANT_DONE && !want->background) {
 			*tag = want->tag;
-			copies_batch_give(copies, want->name);
-			want->name = NULL;
-			want->state = COPIES_WANT_FREE;
-			copies->want_count--;
+			free_want(copies, want);
 			return true;
 		}
 	return false;
@@ -114,6 +134,8 @@ copies_repair_tick(struct copies *copies, struct now now)
 		if ((want->state == COPIES_WANT_DUE || want->state == COPIES_WANT_ASKED) &&
 		    (now.mono_ns >= want->deadline_ns || !slot_set_has(&copies->own, want->slot) || !next_replica(copies, want)))
 			want->state = COPIES_WANT_DONE;
+		if (want->state == COPIES_WANT_DONE && want->background)
+			free_want(copies, want);
 	}
 }
 

@@ -1,7 +1,7 @@
 /* As a leader: changes to replicas, and what is committed. */
 #include "copies/state.h"
 
-#include "store/item.h"
+#include "store/heat.h"
 
 #define BEHIND_RETRY_NS (2 * NS_PER_MS)
 
@@ -81,8 +81,12 @@ copies_arrived(struct copies *copies, struct now now, struct copies_peer *peer, 
 	}
 	if (record->message <= stream->arrived)
 		return;
-	for (uint64_t m = stream->arrived + 1; m <= record->message; m++)
-		note_answered(stream, now, sent_at(stream, m));
+	for (uint64_t m = stream->arrived + 1; m <= record->message; m++) {
+		const struct copies_sent *sent = sent_at(stream, m);
+
+		copies->counters.resync_pages_out += sent->page && peer->fill == COPIES_FILL_READING;
+		note_answered(stream, now, sent);
+	}
 	stream->arrived = record->message;
 	stream->moved_ns = stream->heard_ns = now.mono_ns;
 	stream->behind = false;
@@ -115,6 +119,8 @@ copies_commit(struct copies *copies)
 		for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++)
 			if (must_have(copies, &copies->peers[i]) && copies->peers[i].out[w].safe < upto)
 				upto = copies->peers[i].out[w].safe;
+		if (copies->any_frozen)
+			upto = copies_frozen_limit(copies, w, upto);
 		if (upto <= commit)
 			continue;
 		if (copies->any_scant)
@@ -129,7 +135,10 @@ copies_commit(struct copies *copies)
 static bool
 concerns(const struct copies_peer *peer, const struct store_change *change)
 {
-	return change->kind == CHANGE_FLUSH_SLOTS || (change->kind != CHANGE_NOTHING && slot_set_has(&peer->wanted, change->slot));
+	if (peer->lacks && copies_is_refusal_for(peer, change))
+		return true;
+	return change_names_slots(change->kind) ||
+	    (change->kind != CHANGE_NOTHING && slot_set_has(&peer->wanted, change->slot));
 }
 
 static struct change
@@ -139,13 +148,15 @@ change_of(const struct store_change *told)
 
 	change.key = item_key(told->item);
 	change.version = told->item->version;
+	if (told->kind == CHANGE_SET || told->kind == CHANGE_FLUSH_LATER)
+		change.expiry_ms = item_expiry_ms(told->item);
 	if (told->kind != CHANGE_SET)
 		return change;
 	change.value = item_value(told->item);
-	change.expiry_ms = item_expiry_ms(told->item);
 	change.client_flags = told->item->client_flags;
 	change.state = item_state(told->item);
 	change.cas = item_own_cas(told->item);
+	change.heat = item_heat(told->item);
 	return change;
 }
 
@@ -179,7 +190,8 @@ compose_changes(const struct copies *copies, const struct copies_peer *peer, uin
 	const struct copies_stream *stream = &peer->out[worker];
 	uint32_t len = pace_window(&stream->pace) / 2 < COPIES_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : COPIES_MESSAGE_LEN;
 	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : len); /* the end of a long group has a message of its own */
-	uint64_t number = stream->next;
+	uint64_t number = stream->next, whole = 0; /* the number behind the last change with a key, if there is one */
+	uint8_t *whole_at = NULL;
 
 	for (; number <= upto; number++) {
 		struct store_change told;
@@ -190,8 +202,16 @@ compose_changes(const struct copies *copies, const struct copies_peer *peer, uin
 			continue;
 		joined = copies_is_joined(copies, worker, number, &told);
 		if ((out->at > enough && !joined) || !compose_told(&told, out)) {
-			*more = joined && stream->group_bytes < COPIES_GROUP_BYTES;
-			break;
+			*more = joined && (stream->group_bytes < COPIES_GROUP_BYTES || whole == 0);
+			if (!joined || *more)
+				break;
+			/* A long group is cut here. Outcomes of merged writes (staged.h) must stay with their item. */
+			out->at = whole_at;
+			return whole;
+		}
+		if (told.kind != CHANGE_OUTCOME) {
+			whole = number + 1;
+			whole_at = out->at;
 		}
 	}
 	return number;
@@ -265,6 +285,13 @@ hand_out(struct copies *copies, struct now now, struct copies_peer *peer, uint32
 		.tag = posting->numbered ? COPIES_TAG | (uint64_t)(peer - copies->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
 }
 
+/* Whether what was read out for the stream belongs to a resync, and not to comparing or to hot keys. */
+static bool
+is_resync_page(const struct copies_stream *stream)
+{
+	return stream->read->copying.kind == COPYING_READ || stream->read->copying.kind == COPYING_NAMED;
+}
+
 /*
  * A part of a fill need not wait for the changes before it: nobody counts on these slots yet, and when the changes have followed, the keys are right again. So
  * parts and changes take turns, and a fill has half of the stream however much is written.
@@ -272,7 +299,7 @@ hand_out(struct copies *copies, struct now now, struct copies_peer *peer, uint32
 static bool
 is_page_next(const struct copies_stream *stream)
 {
-	return stream->read && stream->read->copying.kind != COPYING_COMPARE && stream->live_bytes == 0 && stream->group_bytes == 0;
+	return stream->read && is_resync_page(stream) && stream->live_bytes == 0 && stream->group_bytes == 0;
 }
 
 bool
@@ -294,7 +321,8 @@ copies_changes_post(struct copies *copies, struct now now, struct copies_peer *p
 			return true;
 		}
 		stream->next = next; /* nothing of it concerns this peer */
-		if (stream->read && next > stream->read->copying.written && stream->read->copying.kind == COPYING_COMPARE && stream->read->copying.out_len == 0) {
+		if (stream->read && next > stream->read->copying.written && !is_resync_page(stream) &&
+		    stream->read->copying.out_len == 0) {
 			copies_read_give(copies, stream);
 		} else if (stream->read && (next > stream->read->copying.written || is_page_next(stream))) {
 			posting->numbered = posting->page = true;
@@ -337,6 +365,8 @@ copies_changes_posted(struct copies *copies, struct now now)
 	stream->next = posting->next;
 	if (posting->page && stream->read->copying.kind == COPYING_COMPARE) {
 		copies->counters.compared += stream->read->copying.keys;
+	} else if (posting->page && stream->read->copying.kind == COPYING_HOT_READ) {
+		copies->counters.hot_resent += stream->read->copying.keys;
 	} else if (posting->page) {
 		peer->filled.bytes += posting->bytes;
 		stream->cursor = stream->read->copying.cursor;
@@ -375,6 +405,35 @@ patience_ns(const struct copies *copies, const struct copies_stream *stream)
 	return stream->retry_ns + (way_ns < copies->config.silent_ns / 2 ? way_ns : copies->config.silent_ns / 2);
 }
 
+/*
+ * Changes and their acknowledgements queue behind other data on the link. So the time in which the link made progress
+ * with such data does not count as waiting, up to `limit_ns` of it. Returns the adjusted start of the wait.
+ */
+static uint64_t
+wait_start_ns(const struct copies_peer *peer, uint64_t since_ns, uint64_t limit_ns)
+{
+	return peer->bulk_ns > since_ns ? now_earlier(peer->bulk_ns, since_ns + limit_ns) : since_ns;
+}
+
+static bool
+is_silent(const struct copies *copies, struct now now, const struct copies_peer *peer,
+    const struct copies_stream *stream)
+{
+	uint64_t silent_ns = copies->config.silent_ns;
+
+	return now.mono_ns >= wait_start_ns(peer, stream->heard_ns, (COPIES_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
+}
+
+/* To send again what is still queued would only lengthen the queue. A replica that is behind has dropped it. */
+static bool
+is_retry_due(const struct copies *copies, struct now now, const struct copies_peer *peer,
+    const struct copies_stream *stream)
+{
+	uint64_t limit_ns = stream->behind ? 0 : copies->config.silent_ns;
+
+	return now.mono_ns >= wait_start_ns(peer, stream->moved_ns, limit_ns) + patience_ns(copies, stream);
+}
+
 void
 copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *peer)
 {
@@ -385,7 +444,7 @@ copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *p
 			stream->waits = false; /* what was on its way is not repeated: it was only to be compared */
 		if (!is_out(stream) && !is_stuck(copies, peer, w))
 			continue;
-		if (now.mono_ns >= stream->heard_ns + copies->config.silent_ns && !peer->silent && must_have(copies, peer)) {
+		if (is_silent(copies, now, peer, stream) && !peer->silent && must_have(copies, peer)) {
 			if (!peer->synced && peer->fill != COPIES_FILLED) {
 				copies_fill_break(copies, now, peer);
 				return;
@@ -393,7 +452,7 @@ copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *p
 			peer->silent = true;
 			copies->reports_due = true;
 		}
-		if (!is_out(stream) || now.mono_ns < stream->moved_ns + patience_ns(copies, stream))
+		if (!is_out(stream) || !is_retry_due(copies, now, peer, stream))
 			continue;
 		stream->retry_ns = 2 * stream->retry_ns < COPIES_RETRY_MAX_NS ? 2 * stream->retry_ns : COPIES_RETRY_MAX_NS;
 		pace_timed_out(&stream->pace);

@@ -4,8 +4,10 @@
  * Parts: copies.c (tables, time, life), send.c (changes to replicas, commits), receive.c (changes of leaders), takeover.c (a new leader and what
  *   owners are unsure of), flushes.c (flushes among that), groups.c (changes that belong together), reads.c (what replicas may answer), fill.c (owners that are not in sync), missed.c and backlog.c (those
  *   that were away for a moment), compare.c (whether owners have the same), repair.c (keys that the leader has
- *   evicted), lineage.c (whose writes this node
+ *   evicted), hot.c (keys that clients read), lineage.c (whose writes this node
  *   remembers), post.c (one message after the other), view.c and census.c (what people see).
+ *   orphans.c keeps the list of keys in doubt short.
+ *   eligible.c has the rules for frozen slots, and claims.c what this node reports to the cluster.
  * Threads: none. Memory: struct copies'.
  */
 #ifndef COPIES_STATE_H
@@ -130,6 +132,13 @@ void copies_reads_ring(struct copies *copies);
 /* Says which slots may be read here, if that has changed. */
 void copies_reads_judge(struct copies *copies);
 
+/* orphans.c */
+
+/* Removes duplicates from `orphans`. Once in an epoch, before any leader gets a report of them. */
+void copies_orphans_compact(struct copies *copies);
+/* The time to let pass before a report is composed again, because that reads the whole list. 0 for a short list. */
+uint64_t copies_orphans_pause_ns(const struct copies *copies);
+
 /* takeover.c */
 
 /*
@@ -157,8 +166,26 @@ bool copies_again(struct copies *copies, const struct copy_record *record);
 /* Moves changes to the orphans whose slots have another leader than the one that sent them; `from` leads at a position. */
 void copies_orphans_add(struct copies *copies, struct copies_list *list, uint16_t from);
 
+/* eligible.c */
+
+/* Whether a leader that keeps a slot must take it over again. copies->frozen is still that of the former table. */
+bool copies_must_retake(const struct copies *copies, uint16_t slot);
+/* Whether an uncommitted change must be remembered until its slot is no longer frozen. */
+bool copies_keeps_in_doubt(const struct copies *copies, const struct change *change);
+/* Whether a change records a refused write that a returning eligible replica must not execute later. */
+bool copies_is_refusal_for(const struct copies_peer *peer, const struct store_change *change);
+/* Returns the last write of a worker, at most `upto`, that may be committed. Asks to unfreeze slots if one waits. */
+uint64_t copies_frozen_limit(struct copies *copies, uint32_t worker, uint64_t upto);
+
 /* flushes.c */
 
+/*
+ * Removes the slots from a received flush that its sender does not lead any more. Their new leader has decided whether
+ * that flush counts, and the other owners of these slots may never receive it.
+ */
+void copies_flush_restrict(const struct change *change, const struct slot_set *led);
+/* Whether a flush or a deadline is for a slot that the node at position `from` does not lead. */
+bool copies_flush_is_orphan(const struct copies *copies, const struct change *change, uint16_t from);
 /* All flushes among the orphans; `out` is an empty message, which has room for 500 of them. */
 void copies_flushes_compose(const struct copies *copies, struct writer *out);
 
@@ -229,11 +256,30 @@ void copies_repair_tick(struct copies *copies, struct now now);
 void copies_repair_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
 bool copies_repair_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
 void copies_repair_posted(struct copies *copies, struct now now, struct copies_peer *peer);
+/* Like copies_want(), but nobody waits for the result. False: ask again later. */
+bool copies_want_hot(struct copies *copies, struct now now, struct view key);
 /* A worker has stored what was found; it has looked what there is of a key that a leader wants. */
 void copies_repaired(struct copies *copies, struct copies_mail *mail);
 void copies_want_read(struct copies *copies, struct copies_mail *mail);
 /* Another life of the peer. */
 void copies_repair_forget(struct copies *copies, struct copies_peer *peer);
+
+/* hot.c */
+
+/* Another table: every hot key is reported once more. */
+void copies_hot_ring(struct copies *copies);
+void copies_hot_tick(struct copies *copies, struct now now);
+/* The earlier of `deadline` and the time at which copies_hot_tick() has work. */
+uint64_t copies_hot_deadline(const struct copies *copies, struct now now, uint64_t deadline);
+/* HOT, HOT_ACK and HOT_MISSING. A message that the link refuses is dropped. */
+void copies_hot_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
+bool copies_hot_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
+/* A worker has done HOT_LIST, HOT_MARK or HOT_READ. */
+void copies_hot_listed(struct copies *copies, struct copies_mail *mail);
+void copies_hot_marked(struct copies *copies, struct copies_mail *mail);
+void copies_hot_read(struct copies *copies, struct copies_mail *mail);
+/* The peer has restarted or shares no slot with this node any more. */
+void copies_hot_forget(struct copies *copies, struct copies_peer *peer);
 
 /* lineage.c */
 

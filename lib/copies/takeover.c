@@ -7,7 +7,7 @@ enum { LOST_BLOCK_LEN = 64 << 10 };
 
 /* --- unsure keys ------------------------------------------------------------------------------ */
 
-/* Whether another node than `from` leads a slot of the batch. */
+/* Whether another node than `from` leads a slot of the batch, or a slot is frozen. */
 static bool
 is_orphan(const struct copies *copies, const struct copies_batch *batch, uint16_t from)
 {
@@ -15,7 +15,9 @@ is_orphan(const struct copies *copies, const struct copies_batch *batch, uint16_
 	struct change change;
 
 	while (change_next(&in, &change))
-		if (from == RING_NOBODY || (!change_is_flush(&change) && copies_leader(copies, change.slot) != from))
+		if (from == RING_NOBODY || (change_is_flush(&change) ? copies_flush_is_orphan(copies, &change, from) :
+		    copies_leader(copies, change.slot) != from) ||
+		    copies_keeps_in_doubt(copies, &change))
 			return true;
 	return false;
 }
@@ -45,8 +47,10 @@ is_known(const struct copies *copies, const struct change *change)
 	uint16_t leader = copies_leader(copies, change->slot);
 	const struct copies_peer *peer = leader == RING_NOBODY ? NULL : copies_peer_at(copies, leader);
 
+	if (copies_keeps_in_doubt(copies, change))
+		return false;
 	if (change_is_flush(change))
-		return copies->reported;
+		return copies->reported && !copies->any_pending;
 	if (slot_set_has(&copies->own, change->slot))
 		return true;
 	return peer ? peer->ready : leader != RING_NOBODY && !slot_set_has(&copies->pending, change->slot);
@@ -97,7 +101,10 @@ copies_orphans_sweep(struct copies *copies)
 static bool
 is_lost(const struct copies *copies, const struct store_change *told)
 {
-	if (told->kind == CHANGE_FLUSH_SLOTS)
+	if (change_names_slots(told->kind))
+		return true;
+	if (told->kind != CHANGE_NOTHING &&
+	    (slot_set_has(&copies->retaken, told->slot) || slot_set_has(&copies->frozen, told->slot)))
 		return true;
 	return told->kind != CHANGE_NOTHING && !slot_set_has(&copies->own, told->slot) && !slot_set_has(&copies->pending, told->slot);
 }
@@ -106,7 +113,8 @@ is_lost(const struct copies *copies, const struct store_change *told)
 static bool
 compose_lost(const struct store_change *told, struct writer *out)
 {
-	struct change change = { .kind = told->kind == CHANGE_FLUSH_SLOTS ? CHANGE_FLUSH_SLOTS : CHANGE_DELETE, .slot = told->slot, .version = told->version };
+	struct change change = { .kind = change_names_slots(told->kind) ? told->kind : CHANGE_DELETE,
+		.slot = told->slot, .version = told->version };
 	uint32_t len = told->outcome ? CHANGE_OUTCOME_LEN : 0;
 
 	if (told->item) {
@@ -154,9 +162,16 @@ copies_takeover_settled(struct copies *copies)
 		for (uint64_t number = copies->commit[w] + 1; number <= told;)
 			number = note_lost(copies, w, number, told);
 	}
+	copies_orphans_compact(copies);
 }
 
 /* --- telling leaders ---------------------------------------------------------------------------- */
+
+static bool
+is_in_sync(const struct copies *copies, uint16_t frozen_slot)
+{
+	return slot_set_has(&copies->frozen, frozen_slot) && !slot_set_has(&copies->eligible, frozen_slot);
+}
 
 /*
  * Keys of slots that a position leads, behind the first *skip of them, and all flushes. Returns whether these are the last ones; *skip then counts them, too.
@@ -177,6 +192,8 @@ compose_unsure(const struct copies *copies, uint16_t leader, uint32_t *skip, str
 
 			if (change_is_flush(&change) || copies_leader(copies, change.slot) != leader)
 				continue;
+			if (ring_is_frozen(&copies->ring->table, change.slot) && !is_in_sync(copies, change.slot))
+				continue; /* the leader does not wait for this node, and may write nothing later */
 			if (change.kind == CHANGE_OUTCOME)
 				key = change;
 			if (change.kind == CHANGE_OUTCOME && own && batch->doubt)
@@ -243,6 +260,8 @@ expect_owners(struct copies *copies, uint16_t slot, uint64_t quiet_ns, bool foll
 		if (peer && ring_is_synced(&copies->ring->table, slot, n))
 			peer->expected = true;
 	}
+	if (slot_set_has(&copies->retaken, slot))
+		return; /* nobody else had a lease for it */
 	if (former && follows)
 		former->former = true;
 	else
@@ -437,6 +456,19 @@ go_on_again(struct copies *copies)
 	}
 }
 
+/* Such a takeover would replicate the absence of keys. The node waits for a table that names another leader. */
+static bool
+leads_without_data(const struct copies *copies)
+{
+	struct slot_set slots;
+
+	if (!copies->any_no_data)
+		return false;
+	slots = copies->no_data;
+	slot_set_keep_all(&slots, &copies->pending);
+	return slot_set_any(&slots);
+}
+
 void
 copies_takeover_tick(struct copies *copies, struct now now)
 {
@@ -445,7 +477,7 @@ copies_takeover_tick(struct copies *copies, struct now now)
 	copies_clear_start(copies);
 	if (!copies->reported && copies->cleared && copies_is_drained(copies))
 		report(copies);
-	if (copies->any_pending && !copies->tail.begun && has_heard_all(copies))
+	if (copies->any_pending && !copies->tail.begun && has_heard_all(copies) && !leads_without_data(copies))
 		copies_tail_begin(copies);
 	/* Not before slots are cleared, or what this table declares empty would go to the replicas. */
 	if (copies->cleared && (copies->tail.begun || !copies->any_pending))

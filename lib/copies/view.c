@@ -90,6 +90,7 @@ show_replica(const struct copies *copies, struct now now, const struct copies_pe
 
 	slot_set_remove_all(&synced, &peer->missing);
 	*out = (struct copies_replica){ .id = peer->id, .synced = slot_set_count(&synced), .missing = slot_set_count(&peer->missing) };
+	out->missing += slot_set_count(&peer->eligible);
 	show_lag(copies, now, peer, out);
 	show_fill(copies, now, peer, out);
 }
@@ -110,5 +111,21 @@ copies_view(const struct copies *copies, struct now now, struct copies_view *vie
 			continue;
 		show_replica(copies, now, peer, out);
 		view->count += out->synced + out->missing > 0;
+	}
+}
+
+void
+copies_view_drop_absent(struct copies_view *view, const struct ring_topology *topology,
+    const struct ring_presence *presence)
+{
+	for (uint16_t i = 0; i < view->count; i++) {
+		struct copies_replica *replica = &view->replicas[i];
+		uint16_t position = ring_find_id(topology, replica->id);
+
+		if (position == RING_NOBODY || presence_has_keys(presence, position))
+			continue;
+		replica->missing += replica->synced;
+		replica->synced = replica->permille = 0;
+		replica->filling = false;
 	}
 }

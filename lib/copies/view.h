@@ -11,6 +11,7 @@
 #define COPIES_VIEW_H
 
 #include "copies/copies.h"
+#include "ring/presence.h"
 
 /* An owner of slots that this node leads. */
 struct copies_replica {
@@ -33,5 +34,8 @@ struct copies_view {
 };
 
 void copies_view(const struct copies *copies, struct now now, struct copies_view *view);
+/* Shows all slots of a replica as missing if its process has ended. `presence` belongs to `topology`. */
+void copies_view_drop_absent(struct copies_view *view, const struct ring_topology *topology,
+    const struct ring_presence *presence);
 
 #endif

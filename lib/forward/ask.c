@@ -10,7 +10,6 @@
 enum { BODY_MAX = LINK_MESSAGE_MAX - CALL_RECORD_LEN - BATCH_HEAD_LEN };
 
 _Static_assert(BODY_MAX >= BATCH_REQUEST_LEN + BATCH_NUMBER_LEN + RESP_KEY_LEN_MAX + VALUE_LEN_MAX, "any one request fits a message");
-_Static_assert(BODY_MAX >= BATCH_RESPONSE_LEN + VALUE_LEN_MAX, "any one response does");
 
 bool
 forward_ask_init(struct forward *forward)
@@ -41,9 +40,8 @@ give_pieces(struct forward *forward, struct forward_piece *piece)
 	}
 }
 
-/* What workers have let go of. */
-static void
-take_back(struct forward *forward)
+void
+forward_take_back(struct forward *forward)
 {
 	for (uint32_t i = 0; i < FORWARD_LENT_MAX && forward->lent_count > 0; i++) {
 		struct forward_lent *lent = &forward->lents[i];
@@ -56,16 +54,27 @@ take_back(struct forward *forward)
 	}
 }
 
+/* Large batches leave a sixteenth of the blocks to small ones. */
+static struct forward_piece *
+take_block(struct forward *forward, uint32_t size)
+{
+	uint64_t used = forward->blocks.used + blocks_rounded(size);
+
+	if (size > blocks_rounded(FLOW_SMALL) && used > FORWARD_BLOCKS - FORWARD_BLOCKS / 16)
+		return NULL;
+	return blocks_take(&forward->blocks, size);
+}
+
 /* A piece for `len` bytes and what is needed to find it again; NULL: too much is kept already. */
 static struct forward_piece *
 take_piece(struct forward *forward, uint32_t len)
 {
 	uint32_t size = (uint32_t)sizeof(struct forward_piece) + len;
-	struct forward_piece *piece = size <= BLOCK_MAX ? blocks_take(&forward->blocks, size) : NULL;
+	struct forward_piece *piece = size <= BLOCK_MAX ? take_block(forward, size) : NULL;
 
 	if (!piece && size <= BLOCK_MAX && forward->lent_count > 0) {
-		take_back(forward);
-		piece = blocks_take(&forward->blocks, size);
+		forward_take_back(forward);
+		piece = take_block(forward, size);
 	}
 	if (piece)
 		*piece = (struct forward_piece){ .size = size };
@@ -122,6 +131,7 @@ void
 forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
 {
 	uint64_t batch = 0, size = 0, left = ops;
+	struct forward_call *call;
 
 	while (left != 0) {
 		uint64_t group = group_at(job->ask, (uint32_t)__builtin_ctzll(left), left);
@@ -138,8 +148,11 @@ forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t me
 		left &= ~group;
 	}
 	job->later |= left;
-	if (batch != 0)
-		forward_call_add(forward, job, member, batch);
+	call = batch != 0 ? forward_call_new(forward, job, member, batch) : NULL;
+	if (call && size > FLOW_SMALL && member != forward->config.self)
+		forward_flow_request(forward, call, (uint32_t)size);
+	else if (call)
+		forward_call_queue(forward, call);
 }
 
 bool
@@ -174,6 +187,8 @@ forward_ask_compose(struct forward *forward, struct now now, const struct forwar
 	struct call_record record = { .kind = CALL_BATCH, .hops = 1, .call = call->id,
 		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = call->ops };
 
+	if (call->job->ask)
+		record.flags = forward->first_job == forward->last_job ? CALL_PACED | CALL_EAGER : CALL_PACED;
 	if (call->job->inner)
 		forward_memcached_parse(forward, now, call->job);
 	batch_head_compose(&out, (uint32_t)__builtin_popcountll(call->ops), now);
@@ -231,10 +246,14 @@ forward_ask_finish(struct forward *forward, struct forward_job *job)
 {
 	struct forward_lent *lent = forward->lents;
 
+	if (forward->flow.favoured == job) {
+		forward->flow.favoured = NULL;
+		forward->flow.due_ns = 0;
+	}
 	if (!job->pieces)
 		return;
 	if (forward->lent_count == FORWARD_LENT_MAX)
-		take_back(forward);
+		forward_take_back(forward);
 	if (forward->lent_count == FORWARD_LENT_MAX) {
 		drop_values(forward, job);
 		job->pieces = NULL;
@@ -263,7 +282,9 @@ ask_take(struct forward *forward, uint64_t from, const struct call_record *recor
 	if (!piece)
 		return NULL;
 	own = (struct forward_ask *)(void *)piece->bytes;
-	*own = (struct forward_ask){ .member = from, .call = record->call, .piece = piece };
+	*own = (struct forward_ask){ .member = from, .call = record->call, .piece = piece,
+		.paced = record->flags & CALL_PACED,
+		.pulled = (record->flags & CALL_EAGER) || from == forward->config.self };
 	own->ask.count = count;
 	own->ask.requests = (struct request *)(void *)(own + 1);
 	own->ask.responses = (struct response *)(void *)(own->ask.requests + count);
@@ -312,8 +333,8 @@ ask_read(struct forward_ask *own, struct now now, uint64_t ops)
 	return !batch.in.failed && own->ops == ops;
 }
 
-static void
-ask_give(struct forward *forward, struct forward_ask *own)
+void
+forward_ask_give(struct forward *forward, struct forward_ask *own)
 {
 	for (uint64_t left = own->ops; left != 0; left &= left - 1)
 		if (own->ask.responses[__builtin_ctzll(left)].pins)
@@ -328,10 +349,10 @@ ask_give(struct forward *forward, struct forward_ask *own)
 }
 
 static bool
-any_slot(const struct forward *forward, const struct forward_ask *own)
+any_slot(const struct forward *forward, const struct call_record *record, const struct forward_ask *own)
 {
 	for (uint64_t left = own->ops; left != 0; left &= left - 1)
-		if (forward_needs_table(forward, &own->ask.requests[__builtin_ctzll(left)]))
+		if (forward_needs_table(forward, record, &own->ask.requests[__builtin_ctzll(left)]))
 			return true;
 	return false;
 }
@@ -386,10 +407,11 @@ forward_ask_run(struct forward *forward, struct now now, uint64_t from, const st
 		return;
 	}
 	refused = !ask_read(own, now, record->ops) ? OP_STATUS_BAD_REQUEST :
-	    forward_is_behind(forward, record) && any_slot(forward, own) ? OP_STATUS_STALE_EPOCH : OP_STATUS_OK;
+	    forward_tables_differ(forward, record) && any_slot(forward, record, own) ? OP_STATUS_STALE_EPOCH :
+	    OP_STATUS_OK;
 	if (refused != OP_STATUS_OK) {
 		own->ops = 0;
-		ask_give(forward, own);
+		forward_ask_give(forward, own);
 		forward_refuse_call(forward, now, from, record, record->ops, refused);
 		return;
 	}
@@ -414,102 +436,19 @@ forward_ask_ran(struct forward *forward, struct now now, struct mail *mail)
 		ask_finish(forward, now, own);
 }
 
-/* As many responses as a message holds; those of others come in the next. */
-static struct call_record
-compose(struct forward *forward, struct now now, const struct forward_ask *own)
-{
-	struct writer out = writer_of(forward->batch + CALL_RECORD_LEN, LINK_MESSAGE_MAX - CALL_RECORD_LEN);
-	struct call_record record = { .kind = CALL_BATCH_ANSWER, .call = own->call,
-		.epoch = forward->ring ? forward->ring->topology.epoch : 0 };
-	uint64_t size = 0;
-
-	for (uint64_t left = own->ops & ~own->sent; left != 0; left &= left - 1) {
-		if (!(own->stale & left & -left))
-			size += batch_response_size(&own->ask.responses[__builtin_ctzll(left)]);
-		if (size > BODY_MAX)
-			break;
-		record.ops |= left & -left;
-	}
-	record.stale = record.ops & own->stale;
-	batch_head_compose(&out, (uint32_t)__builtin_popcountll(record.ops & ~record.stale), now);
-	for (uint64_t left = record.ops & ~record.stale; left != 0; left &= left - 1)
-		batch_response_compose(&out, (uint32_t)__builtin_ctzll(left), &own->ask.responses[__builtin_ctzll(left)], now);
-	CHECK(!out.failed && record.ops != 0);
-	record.body = view_of(forward->batch + CALL_RECORD_LEN, (uint32_t)(out.at - forward->batch) - CALL_RECORD_LEN);
-	call_record_compose(&record, forward->batch);
-	return record;
-}
-
-static void
-line_add(struct forward_asks *line, struct forward_ask *own)
-{
-	own->next = NULL;
-	if (line->last)
-		line->last->next = own;
-	else
-		line->first = own;
-	line->last = own;
-}
-
-static struct forward_ask *
-line_take(struct forward_asks *line)
-{
-	struct forward_ask *own = line->first;
-
-	line->first = own->next;
-	if (!line->first)
-		line->last = NULL;
-	return own;
-}
-
 /* All of it has been run: the answer waits to be posted, or is ours. */
 static void
 ask_finish(struct forward *forward, struct now now, struct forward_ask *own)
 {
 	if (own->member == forward->config.self) {
 		while (own->ops & ~own->sent) {
-			struct call_record record = compose(forward, now, own);
+			struct call_record record = forward_answer_compose(forward, now, own);
 
 			own->sent |= record.ops;
 			forward_answer(forward, now, own->member, &record);
 		}
-		ask_give(forward, own);
+		forward_ask_give(forward, own);
 		return;
 	}
-	line_add(&forward->asks, own);
-}
-
-bool
-forward_ask_due(struct forward *forward)
-{
-	while (forward->asks.first && forward_is_clogged(forward, forward->asks.first->member))
-		line_add(&forward->asks_aside, line_take(&forward->asks));
-	return forward->asks.first != NULL;
-}
-
-void
-forward_ask_again(struct forward *forward)
-{
-	while (forward->asks_aside.first)
-		line_add(&forward->asks, line_take(&forward->asks_aside));
-}
-
-struct call_record
-forward_ask_answer(struct forward *forward, struct now now)
-{
-	struct call_record record = compose(forward, now, forward->asks.first);
-
-	forward->posting_ops = record.ops;
-	return record;
-}
-
-void
-forward_ask_answered(struct forward *forward, bool gone)
-{
-	struct forward_ask *own = forward->asks.first;
-
-	own->sent |= forward->posting_ops;
-	if (!gone && (own->ops & ~own->sent))
-		return;
-	ask_give(forward, line_take(&forward->asks));
+	forward_asks_add(&forward->asks, own);
 }

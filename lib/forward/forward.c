@@ -16,99 +16,10 @@ forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to)
 	mail_line_add(&forward->mail, mail);
 }
 
-static void
-queue_add(struct forward_queue *queue, struct forward_call *call)
-{
-	call->next = NULL;
-	if (queue->last)
-		queue->last->next = call;
-	else
-		queue->first = call;
-	queue->last = call;
-}
-
-struct forward_call *
-forward_queue_take(struct forward_queue *queue)
-{
-	struct forward_call *call = queue->first;
-
-	queue->first = call->next;
-	if (!queue->first)
-		queue->last = NULL;
-	call->next = NULL;
-	return call;
-}
-
-/* --- calls -------------------------------------------------------------------------------- */
-
-enum { INDEX_BITS = 12, INDEX_MASK = (1 << INDEX_BITS) - 1 };
-_Static_assert(FORWARD_CALLS_MAX <= 1 << INDEX_BITS, "a call's index is part of its number");
-
-/* The highest bit is of the tags of copies; the one below it leaves room to count. */
-uint64_t
-forward_call_first(uint64_t boot, uint32_t index)
-{
-	return (boot << INDEX_BITS & UINT64_MAX >> 2) | index;
-}
-
-void
-forward_call_release(struct forward *forward, struct forward_call *call)
-{
-	call->state = FORWARD_FREE;
-	call->id += 1 << INDEX_BITS; /* what is still said to the old number is late */
-	call->next = forward->free_calls;
-	forward->free_calls = call;
-}
-
-static struct forward_call *
-call_take(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
-{
-	struct forward_call *call = forward->free_calls;
-
-	if (!call)
-		return NULL;
-	forward->free_calls = call->next;
-	call->next = NULL;
-	call->job = job;
-	call->member = member;
-	call->ops = ops;
-	call->frame = 0;
-	call->pull = false;
-	call->before = NULL;
-	call->after = job->calls;
-	if (job->calls)
-		job->calls->before = call;
-	job->calls = call;
-	return call;
-}
-
-/* Out of its job. While it stands in a queue, the queue lets go of it later. */
-void
-forward_call_end(struct forward *forward, struct forward_call *call)
-{
-	if (call->before)
-		call->before->after = call->after;
-	else
-		call->job->calls = call->after;
-	if (call->after)
-		call->after->before = call->before;
-	call->job = NULL;
-	if (call->state == FORWARD_ASKED)
-		forward_call_release(forward, call);
-}
-
-static struct forward_call *
-call_find(struct forward *forward, uint64_t id)
-{
-	struct forward_call *call = &forward->calls[id & INDEX_MASK];
-
-	return call->id == id && call->state == FORWARD_ASKED ? call : NULL;
-}
-
 /* --- jobs --------------------------------------------------------------------------------- */
 
-static void
-tell(struct forward_job *job, uint64_t ops, enum op_status status)
+void
+forward_tell(struct forward_job *job, uint64_t ops, enum op_status status)
 {
 	if (job->inner) {
 		forward_memcached_tell(job, ops, status);
@@ -128,31 +39,12 @@ void
 forward_fail(struct forward_job *job, uint64_t ops, enum op_status status)
 {
 	if (ops & job->doubtful) { /* this time nobody has executed it */
-		tell(job, ops & job->doubtful, OP_STATUS_OWNER_TIMEOUT);
+		forward_tell(job, ops & job->doubtful, OP_STATUS_OWNER_TIMEOUT);
 		ops &= ~job->doubtful;
 	}
-	tell(job, ops & job->flushes, OP_STATUS_PARTIAL);
-	tell(job, ops & ~job->flushes, status);
-}
-
-static void
-note_absent(struct forward *forward, uint64_t member)
-{
-	for (uint32_t i = 0; i < forward->absent_count; i++)
-		if (forward->absent[i] == member)
-			return;
-	if (forward->absent_count < FORWARD_ABSENT_MAX)
-		forward->absent[forward->absent_count++] = member;
-}
-
-uint32_t
-forward_absent(struct forward *forward, uint64_t members[FORWARD_ABSENT_MAX])
-{
-	uint32_t count = forward->absent_count;
-
-	memcpy(members, forward->absent, count * sizeof *members);
-	forward->absent_count = 0;
-	return count;
+	job->flush_failed |= (ops & job->flushes) != 0;
+	forward_tell(job, ops & job->flushes, OP_STATUS_PARTIAL);
+	forward_tell(job, ops & ~job->flushes, status);
 }
 
 /* The same of a call's; a range that fails is a matter of its round. */
@@ -160,7 +52,7 @@ void
 forward_call_fail(struct forward *forward, const struct forward_call *call, uint64_t ops, enum op_status status)
 {
 	if (!call->pull && (ops & call->job->flushes))
-		note_absent(forward, call->member);
+		forward_note_absent(forward, call->member);
 	if (!call->pull)
 		forward_fail(call->job, ops, status);
 	else if (ops != 0 && call->job->pull_status == OP_STATUS_OK)
@@ -280,23 +172,10 @@ go_home(struct forward *forward, struct forward_job *job)
 	forward_mail_to(forward, mail, mail->home);
 }
 
-/*
- * Whether a flush was carried out under another table than by the others. A slot that got another leader between the two may have been flushed by neither.
- */
-static bool
-is_split(const struct forward *forward, const struct forward_job *job, uint64_t epoch)
-{
-	return job->flush_epoch != 0 && forward->ring && forward->ring->table.copied && epoch != job->flush_epoch;
-}
-
 static void
 job_finish(struct forward *forward, struct now now, struct forward_job *job)
 {
-	bool here = !job->inner && !job->ask && job->mail->flush_epoch != 0; /* the home worker has flushed already; else it will */
-
-	if (is_split(forward, job, forward->ring ? forward->ring->topology.epoch : 0) || (here && is_split(forward, job, job->mail->flush_epoch)))
-		forward_fail(job, job->flushes, OP_STATUS_PARTIAL);
-	job->mail->flush_epoch = job->flush_epoch;
+	forward_flush_finish(forward, job);
 	durations_add(&forward->counters.durations, now.mono_ns - job->start_ns);
 	go_home(forward, job);
 	job_release(forward, job);
@@ -305,6 +184,8 @@ job_finish(struct forward *forward, struct now now, struct forward_job *job)
 void
 forward_finish_if_done(struct forward *forward, struct now now, struct forward_job *job)
 {
+	if (!job->calls && job->flush_round != 0)
+		forward_flush_next(forward, now, job);
 	while (!job->calls && job->ask && forward_ask_next(forward, now, job))
 		;
 	if (!job->calls && !(job->inner && forward_memcached_next(forward, now, job)))
@@ -355,23 +236,30 @@ owner_of(const struct forward *forward, const struct mail *asked, const struct r
 }
 
 struct forward_call *
-forward_call_add(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
+forward_call_new(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
 {
-	struct forward_call *call = call_take(forward, job, member, ops);
+	struct forward_call *call = forward_call_take(forward, job, member, ops);
 
 	if (!call) {
 		if (ops & job->flushes)
-			note_absent(forward, member);
+			forward_note_absent(forward, member);
 		forward_fail(job, ops, OP_STATUS_BUSY);
-		return NULL;
 	}
-	call->state = FORWARD_QUEUED;
-	queue_add(&forward->queued, call);
 	return call;
 }
 
-static void
-ask(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
+struct forward_call *
+forward_call_add(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
+{
+	struct forward_call *call = forward_call_new(forward, job, member, ops);
+
+	if (call)
+		forward_call_queue(forward, call);
+	return call;
+}
+
+void
+forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
 {
 	if (job->inner)
 		forward_memcached_ask(forward, job, member, ops);
@@ -379,20 +267,6 @@ ask(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t 
 		forward_ask_member(forward, job, member, ops);
 	else
 		forward_call_add(forward, job, member, ops);
-}
-
-/* Every other member that may have items; those that are dead do not take part. */
-void
-forward_ask_all(struct forward *forward, struct forward_job *job, uint64_t ops)
-{
-	const struct ring_topology *topology = &forward->ring->topology;
-
-	tell(job, ops, OP_STATUS_OK);
-	if (job->flush_epoch == 0) /* the first of several */
-		job->flush_epoch = topology->epoch;
-	for (uint16_t i = 0; i < topology->count; i++)
-		if (i != forward->self && ring_state_owns(topology->members[i].state))
-			ask(forward, job, topology->members[i].id, ops);
 }
 
 /* Calls for requests [0, count) in forward->requests of the operations `ops`, one for each owner. */
@@ -424,7 +298,7 @@ forward_ask_owners(struct forward *forward, struct forward_job *job, uint32_t co
 		if (owner == RING_NOBODY)
 			forward_fail(job, same, OP_STATUS_BUSY);
 		else
-			ask(forward, job, topology->members[owner].id, same);
+			forward_ask_one(forward, job, topology->members[owner].id, same);
 	}
 }
 
@@ -472,7 +346,7 @@ refuse_slot(struct forward *forward, struct mail *mail)
 
 	if (mail->service == SERVICE_MEMCACHED)
 		forward_memcached_open(&job);
-	tell(&job, mail->ops, OP_STATUS_BUSY);
+	forward_tell(&job, mail->ops, OP_STATUS_BUSY);
 	go_home(forward, &job);
 }
 
@@ -511,21 +385,6 @@ ask_again(struct forward *forward, struct now now, struct forward_job *job, uint
 	ops &= ~settled;
 	forward->counters.retried += (uint64_t)__builtin_popcountll(ops);
 	forward_ask_owners(forward, job, count, ops);
-}
-
-void
-forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops, enum op_status why)
-{
-	struct forward_call *call = call_take(forward, job, member, ops);
-
-	if (!call) {
-		forward_fail(job, ops, OP_STATUS_BUSY);
-		return;
-	}
-	call->state = FORWARD_WAITING;
-	call->why = (uint8_t)why;
-	call->retry_ns = now.mono_ns + FORWARD_RETRY_NS;
-	queue_add(&forward->waiting, call);
 }
 
 /* Not the owner, it says. If our table is another one by now, that is why; else time will tell. */
@@ -578,9 +437,8 @@ keep_frames(struct mail *mail, struct view body)
 	return body.len > 0;
 }
 
-/* Bits of a record as operations of the call. */
-static uint64_t
-ops_of(const struct forward_call *call, uint64_t bits)
+uint64_t
+forward_ops_of(const struct forward_call *call, uint64_t bits)
 {
 	return call->job->inner && !call->job->batch ? forward_memcached_ops(call, bits) : bits;
 }
@@ -600,10 +458,7 @@ keep_results(struct forward *forward, struct now now, struct forward_call *call,
 	return keep_frames(job->mail, body) ? ops : 0;
 }
 
-/*
- * A flush is told at the end what it was; of the others there are results, or one status for all. A result may be missing, for
- * want of packets there or of room here.
- */
+/* There are results, or one status for all. A result may be missing, for want of packets there or of room here. */
 static void
 take_results(struct forward *forward, struct now now, struct forward_call *call, uint64_t ops,
     const struct call_record *record)
@@ -612,9 +467,9 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 		forward_call_fail(forward, call, ops, record->status);
 		return;
 	}
-	if (!call->pull && (ops & call->job->flushes)) {
-		forward_call_fail(forward, call, ops & call->job->flushes & ops_of(call, forward_flushes_refused(now, call, record->body)), OP_STATUS_BUSY);
-		ops &= ~call->job->flushes;
+	if ((ops & call->job->doubtful) && !call->pull && forward_has_level_refusal(now, call->job, record->body)) {
+		forward_unheard(call->job, ops, OP_STATUS_BUSY); /* frames are passed on whole or not at all */
+		return;
 	}
 	if (ops != 0)
 		ops &= ~keep_results(forward, now, call, ops, record->body);
@@ -627,8 +482,8 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 void
 forward_answer(struct forward *forward, struct now now, uint64_t from, const struct call_record *record)
 {
-	struct forward_call *call = call_find(forward, record->call);
-	uint64_t ops = call ? ops_of(call, record->ops) & call->ops : 0, stale;
+	struct forward_call *call = forward_call_find(forward, record->call);
+	uint64_t ops = call ? forward_ops_of(call, record->ops) & call->ops : 0, stale;
 	struct forward_job *job;
 	bool batch;
 
@@ -642,11 +497,17 @@ forward_answer(struct forward *forward, struct now now, uint64_t from, const str
 		forward->counters.malformed++;
 		return;
 	}
-	if ((ops & job->flushes) && !call->pull && is_split(forward, job, record->epoch))
-		forward_fail(job, ops & job->flushes, OP_STATUS_PARTIAL);
-	stale = record->status == OP_STATUS_STALE_EPOCH ? ops : ops_of(call, record->stale) & ops;
+	stale = record->status == OP_STATUS_STALE_EPOCH ? ops : forward_ops_of(call, record->stale) & ops;
+	forward_flow_leave(forward, call);
+	if (ops & ~stale & ~job->flushes) /* the others may be asked again and again, until the deadline */
+		forward_flow_heard(forward, now, call);
 	forward->counters.answered += (uint64_t)__builtin_popcountll(ops & ~stale);
-	take_results(forward, now, call, ops & ~stale, record);
+	if ((ops & job->flushes) && !call->pull) { /* a flush has calls of its own */
+		forward_flush_answer(forward, now, call, ops, record);
+		stale = 0;
+	} else {
+		take_results(forward, now, call, ops & ~stale, record);
+	}
 	call->ops &= ~ops;
 	if (stale != 0)
 		on_stale(forward, now, call, stale);
@@ -684,7 +545,7 @@ on_lost(struct forward *forward, struct now now, struct forward_call *call)
 
 	if (call->pull)
 		job->pull_status = OP_STATUS_CHANGED; /* as for a new owner */
-	else
+	else if (!forward_flush_lost(forward, call))
 		forward_call_fail(forward, call, call->ops & ~again, OP_STATUS_OWNER_TIMEOUT);
 	forward_call_end(forward, call);
 	if (again != 0 && forward->ring)
@@ -697,7 +558,7 @@ on_lost(struct forward *forward, struct now now, struct forward_call *call)
 void
 forward_lost(struct forward *forward, struct now now, uint64_t tag)
 {
-	struct forward_call *call = call_find(forward, tag), *next;
+	struct forward_call *call = forward_call_find(forward, tag), *next;
 	uint64_t member;
 
 	if (!call)
@@ -739,6 +600,12 @@ forward_message(struct forward *forward, struct now now, uint64_t from, struct v
 			forward_run(forward, now, from, &record);
 		else if (record.kind == CALL_BATCH)
 			forward_ask_run(forward, now, from, &record);
+		else if (record.kind == CALL_HELD)
+			forward_flow_held(forward, now, from, &record);
+		else if (record.kind == CALL_PULL)
+			forward_held_pull(forward, now, from, &record);
+		else if (record.kind == CALL_WORKING)
+			forward_working_heard(forward, now, from, record.call);
 		else
 			forward_answer(forward, now, from, &record);
 	}
@@ -760,17 +627,28 @@ status_of(const struct forward_call *call)
 	    call->state == FORWARD_WAITING ? call->why : OP_STATUS_BUSY;
 }
 
+/* Calls that wait for their turn outlive the deadline; all others fail. */
 static void
 give_up(struct forward *forward, struct now now, struct forward_job *job)
 {
-	while (job->calls) {
-		forward_call_fail(forward, job->calls, job->calls->ops, status_of(job->calls));
-		forward_call_end(forward, job->calls);
+	struct forward_call *next;
+
+	for (struct forward_call *call = job->calls; call; call = next) {
+		next = call->after;
+		if (forward_flow_outlives_deadline(call))
+			continue;
+		forward_flow_timed_out(forward, call);
+		forward_call_fail(forward, call, call->ops, status_of(call));
+		forward_call_end(forward, call);
+		if (job->ask) /* later requests must not overtake those that have timed out */
+			forward_ask_cut(job);
+	}
+	if (job->calls) {
+		forward_extend(forward, now, job);
+		return;
 	}
 	if (job->inner)
 		forward_memcached_cut(job);
-	if (job->ask)
-		forward_ask_cut(job);
 	job_finish(forward, now, job);
 }
 
@@ -779,7 +657,7 @@ retry(struct forward *forward, struct now now)
 {
 	struct forward_call *call = forward_queue_take(&forward->waiting);
 	struct forward_job *job = call->job;
-	uint64_t ops = call->ops;
+	uint64_t ops = call->ops, member = call->member;
 
 	call->state = FORWARD_ASKED; /* in no queue: it may end */
 	if (!job) {
@@ -787,7 +665,10 @@ retry(struct forward *forward, struct now now)
 		return;
 	}
 	forward_call_end(forward, call);
-	ask_again(forward, now, job, ops);
+	if (ops & job->flushes)
+		forward_flush_retry(forward, job, member, ops);
+	else
+		ask_again(forward, now, job, ops);
 	forward_finish_if_done(forward, now, job);
 }
 
@@ -796,7 +677,7 @@ note_replaced(struct forward *forward, const struct ring_table *table)
 {
 	memset(forward->replaced, 0, sizeof forward->replaced);
 	for (uint32_t slot = 0; table->copied && slot < SLOT_COUNT; slot++)
-		if (table->synced[slot] & 1 && table->synced[slot] > 1)
+		if (table->synced[slot] & 1 && (table->synced[slot] | table->eligible[slot]) > 1)
 			forward->replaced[table->owners[0][slot] / 64] |= 1ull << table->owners[0][slot] % 64;
 }
 
@@ -833,11 +714,14 @@ follow_leaders(struct forward *forward, struct now now)
 void
 forward_ring(struct forward *forward, struct now now, const struct ring_snapshot *ring)
 {
-	const struct forward_call *last = forward->waiting.last;
+	const struct forward_call *last;
 
 	forward->ring = ring;
 	forward->self = ring_find_id(&ring->topology, forward->config.self);
 	note_replaced(forward, &ring->table);
+	forward_flow_reroute(forward, now);
+	last = forward->waiting.last;
+	forward_flush_follow(forward, now);
 	if (ring->exact)
 		follow_leaders(forward, now);
 	while (last && forward->waiting.first) {
@@ -857,6 +741,8 @@ forward_tick(struct forward *forward, struct now now)
 	while (forward->waiting.first &&
 	    (!forward->waiting.first->job || forward->waiting.first->retry_ns <= now.mono_ns))
 		retry(forward, now);
+	forward_held_expire(forward, now);
+	forward_working_report(forward, now);
 }
 
 uint64_t
@@ -866,8 +752,12 @@ forward_deadline(const struct forward *forward)
 
 	if (forward->waiting.first && forward->waiting.first->retry_ns < deadline)
 		deadline = forward->waiting.first->retry_ns;
-	if ((forward->home.first || forward->asks.first || forward->refusal_count > 0 || forward->clogged_count > 0) &&
+	if ((forward->home.first || forward->asks.first || forward->notice_count > 0 || forward->clogged_count > 0) &&
 	    forward->again_ns < deadline)
 		deadline = forward->again_ns;
+	if (forward->flow.first)
+		deadline = now_earlier(deadline, forward->flow.due_ns);
+	if (forward->asks_held.first)
+		deadline = now_earlier(deadline, forward->asks_held.first->expiry_ns);
 	return deadline;
 }

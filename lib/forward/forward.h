@@ -7,12 +7,13 @@
  *   messages to post and mails to send come out, one by one, when the caller asks for them.
  *
  *   A job is one mail that waits; a call is one member asked for some of its operations.
+ *     Held    -> Queued   a large batch has its turn (flow.h)
  *     Queued  -> Asked    the message was taken by the link
  *     Asked   -> done     answered: response frames, or a status
  *             -> Waiting  the member does not own the keys: its table or ours is behind
  *             -> Queued   lost with the member's life, and only reads (writes: OWNER_TIMEOUT)
  *     Waiting -> Queued   our table has moved, or FORWARD_RETRY_NS passed: to whom owns it then
- *   A job ends when all its calls have, or at its deadline.
+ *   A job ends when all its calls have, or at its deadline. For a connection that runs only while nothing arrives.
  *   Native mails: a call carries the client's frame; response frames are kept as they come.
  *   memcached mails (memcached.c): commands become native operations, in frames of their
  *   owners; results become the mail's `answers`. Commands before a flush are asked before it, those
@@ -43,6 +44,7 @@
 #include "base/mail.h"
 #include "base/durations.h"
 #include "base/now.h"
+#include "forward/flow.h"
 #include "proto/ask.h"
 #include "proto/peer/call.h"
 #include "proto/peer/link.h"
@@ -52,7 +54,7 @@ enum {
 	FORWARD_JOBS_MAX = 2048,
 	FORWARD_CALLS_MAX = 4096,
 	FORWARD_MAILS_MAX = 512,
-	FORWARD_REFUSALS_MAX = 1024,
+	FORWARD_NOTICES_MAX = 1024,
 	/* memcached's large values: what does not fit a mail's reply has a loan. */
 	FORWARD_LOANS = 8,
 	FORWARD_LOAN_SIZE = SPARE_MAX * 1408, /* more cannot be answered over UDP */
@@ -73,6 +75,8 @@ enum {
 };
 
 #define FORWARD_PATIENCE_NS (800 * NS_PER_MS)
+/* A flush waits out takeovers and new epochs for at most this long. */
+#define FORWARD_FLUSH_NS (3 * NS_PER_SEC)
 /* A table on its way by gossip is there soon after. */
 #define FORWARD_RETRY_NS (10 * NS_PER_MS)
 /* The link takes no more answers for a member: again then. */
@@ -85,7 +89,7 @@ struct forward_config {
 	uint32_t mutation; /* enum mutation; 0 but in the simulator */
 };
 
-enum forward_call_state { FORWARD_FREE = 0, FORWARD_QUEUED, FORWARD_ASKED, FORWARD_WAITING };
+enum forward_call_state { FORWARD_FREE = 0, FORWARD_QUEUED, FORWARD_ASKED, FORWARD_WAITING, FORWARD_HELD };
 
 struct forward_call {
 	struct forward_call *next;             /* free list, queue, or those that wait */
@@ -99,6 +103,7 @@ struct forward_call {
 	bool pull;                             /* ops are ranges of the job's pull_op */
 	uint8_t state;                         /* enum forward_call_state */
 	uint8_t why;                           /* waiting: status if nothing comes of it */
+	struct flow_call flow;
 };
 
 struct forward_job {
@@ -109,6 +114,10 @@ struct forward_job {
 	uint64_t reads, flushes;            /* operations, of those kinds */
 	uint64_t doubtful;                  /* writes that may have been executed: they were asked for, and then again */
 	uint64_t flush_epoch;               /* of the table by which flushes were asked of all; 0: none was */
+	uint64_t flush_round;               /* the flush that is under way, if it may be repeated (flushed.c) */
+	bool flush_copied;                  /* the round's table has replicas */
+	bool flush_outdated;                /* the round can only be completed under a newer table */
+	bool flush_failed;                  /* a member has failed the round for good */
 	uint64_t told;                      /* operations whose status stands below */
 	uint8_t statuses[FRAME_OPS_MAX];
 	/* memcached */
@@ -124,6 +133,7 @@ struct forward_job {
 	uint64_t partial;                   /* values not whole yet; response.number: bytes that are */
 	struct answers *answers;
 	/* asks */
+	uint32_t turns;                     /* large requests that were sent since the last result (flow.h) */
 	struct ask *ask;
 	struct forward_piece *pieces;       /* what values of its responses stand in */
 };
@@ -148,6 +158,8 @@ struct forward_ask {
 	struct mail *mails; /* home again: values of responses may stand in their replies */
 	uint64_t member, call;
 	uint64_t ops, stale, sent;
+	uint64_t expiry_ns; /* while it is held */
+	bool paced, pulled; /* the asker pulls large values; it has allowed a message */
 	struct forward_piece *piece; /* where all of it stands */
 };
 
@@ -158,10 +170,10 @@ struct forward_frame {
 	uint8_t repairs;          /* keys that replicas are being asked for, before it is run (repair.c) */
 };
 
-/* An answer without a mail: nothing was run. */
-struct forward_refusal {
+/* A record without a body, to be posted: a refusal, or a pull. */
+struct forward_notice {
 	uint64_t member, call, ops;
-	uint8_t status;
+	uint8_t kind, flags, status;
 };
 
 struct forward_counters {
@@ -180,6 +192,7 @@ struct forward {
 	struct forward_config config;
 	const struct ring_snapshot *ring; /* NULL: none yet */
 	uint16_t self;                    /* our position in it */
+	bool taking_over;                 /* set by the caller: this node does not execute all slots that it leads */
 	uint64_t replaced[RING_MEMBERS_MAX / 64]; /* bit i: member i leads slots of which others have everything, too */
 	uint64_t gone_ns[RING_MEMBERS_MAX];       /* by node index: since when a member is known to be gone, if it is */
 	struct forward_job *jobs, *free_jobs, *first_job, *last_job;
@@ -189,14 +202,14 @@ struct forward {
 	struct mail_line mail, home;      /* to be mailed; answers to be posted */
 	struct mail_line missing;         /* frames with keys of which replicas are to be asked */
 	struct mail_line home_aside;      /* answers for clogged members */
-	struct forward_refusal *refusals;
-	uint32_t refusal_first, refusal_count;
+	struct forward_notice *notices;
+	uint32_t notice_first, notice_count;
 	uint64_t clogged[FORWARD_CLOGGED_MAX]; /* members whose answers wait until again_ns */
 	uint32_t clogged_count;
 	uint64_t again_ns;
 	uint64_t sequence;                /* the last one that a memcached job got */
 	/* the message last handed out */
-	enum { FORWARD_NOTHING, FORWARD_REFUSAL, FORWARD_HOME, FORWARD_BATCH, FORWARD_CALL } posting;
+	enum { FORWARD_NOTHING, FORWARD_NOTICE, FORWARD_HOME, FORWARD_BATCH, FORWARD_CALL } posting;
 	uint8_t head[CALL_RECORD_LEN];
 	uint32_t posting_count;           /* calls in it */
 	uint64_t posting_member;          /* whom it is for */
@@ -208,6 +221,9 @@ struct forward {
 	struct forward_lent *lents;
 	uint32_t lent_count;              /* of them out, or not known to be back */
 	struct forward_asks { struct forward_ask *first, *last; } asks, asks_aside; /* run, to be answered; for clogged members */
+	struct forward_asks asks_held;    /* wait for a pull, by expiry */
+	struct flow flow;
+	uint64_t working_ns;              /* when to look next for batches that workers are still busy with */
 	uint64_t posting_ops;             /* of the first one, in the message last handed out */
 	uint8_t *batch;                   /* scratch: LINK_MESSAGE_MAX */
 	uint64_t absent[FORWARD_ABSENT_MAX]; /* members that failed a flush, until forward_absent() */

@@ -11,11 +11,11 @@ forward_init(struct forward *forward, const struct forward_config *config)
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX);
 	forward->jobs = calloc(FORWARD_JOBS_MAX, sizeof *forward->jobs);
 	forward->calls = calloc(FORWARD_CALLS_MAX, sizeof *forward->calls);
-	forward->refusals = calloc(FORWARD_REFUSALS_MAX, sizeof *forward->refusals);
+	forward->notices = calloc(FORWARD_NOTICES_MAX, sizeof *forward->notices);
 	forward->requests = calloc(FRAME_OPS_MAX, sizeof *forward->requests);
 	if (!mail_pool_init(&forward->mails, MAIL_HOME_CORE, FORWARD_MAILS_MAX, sizeof(struct forward_frame),
 	    MAIL_REPLY_CLUSTER) || !forward_memcached_init(forward) || !forward_ask_init(forward) || !forward->jobs ||
-	    !forward->calls || !forward->refusals || !forward->requests) {
+	    !forward->calls || !forward->notices || !forward->requests) {
 		forward_deinit(forward);
 		return false;
 	}
@@ -38,7 +38,7 @@ forward_deinit(struct forward *forward)
 	forward_ask_deinit(forward);
 	free(forward->jobs);
 	free(forward->calls);
-	free(forward->refusals);
+	free(forward->notices);
 	free(forward->requests);
 }
 
@@ -68,5 +68,7 @@ forward_check(const struct forward *forward)
 		deadline_ns = job->deadline_ns;
 		check_job(job);
 	}
+	for (const struct forward_call *call = forward->flow.first; call; call = call->flow.after)
+		CHECK(call->flow.held && call->flow.charge == 0 && call->job && call->job->ask);
 	CHECK(forward->clogged_count > 0 || (!forward->home_aside.first && !forward->asks_aside.first));
 }

@@ -429,6 +429,8 @@ forward_memcached_start(struct forward *forward, struct now now, struct forward_
 		forward_memcached_tell(job, job->mail->ops, OP_STATUS_BUSY);
 		return;
 	}
+	/* Native frames lack parts of the binary protocol, such as an increment under a CAS value. */
+	job->batch |= job->mail->payload[MEMCACHED_UDP_HEADER_LEN] == MEMCACHED_BINARY_MAGIC;
 	for (uint64_t left = job->mail->ops; left != 0; left &= left - 1)
 		job->batch |= is_beyond_native(&forward->requests[__builtin_ctzll(left)]);
 	if (forward->ring->exact && (job->mail->ops & ~job->reads & ~job->flushes)) {
@@ -505,7 +507,9 @@ bool
 forward_memcached_next(struct forward *forward, struct now now, struct forward_job *job)
 {
 	while (!job->calls) {
-		if (job->pull_end != 0)
+		if (job->flush_round != 0)
+			forward_flush_next(forward, now, job);
+		else if (job->pull_end != 0)
 			end_pulls(forward, now, job);
 		else if (job->partial != 0)
 			start_pulls(forward, now, job);

@@ -28,16 +28,13 @@ forward_slot_take(struct forward *forward, uint64_t from, const struct call_reco
 	return mail;
 }
 
+/* A member that asks so much that its refusals find no room runs into its timeout. */
 static void
 refuse(struct forward *forward, uint64_t member, uint64_t call, uint64_t ops, enum op_status status)
 {
-	uint32_t at = (forward->refusal_first + forward->refusal_count) % FORWARD_REFUSALS_MAX;
-
 	forward->counters.refused += (uint64_t)__builtin_popcountll(ops);
-	if (forward->refusal_count == FORWARD_REFUSALS_MAX)
-		return; /* whoever asks so much more than is answered finds out by the clock */
-	forward->refusals[at] = (struct forward_refusal){ member, call, ops, (uint8_t)status };
-	forward->refusal_count++;
+	forward_notify(forward, (struct forward_notice){ .member = member, .call = call, .ops = ops,
+	    .kind = CALL_ANSWER, .status = (uint8_t)status });
 }
 
 void
@@ -52,15 +49,17 @@ forward_refuse_call(struct forward *forward, struct now now, uint64_t from, cons
 }
 
 bool
-forward_is_behind(const struct forward *forward, const struct call_record *record)
+forward_tables_differ(const struct forward *forward, const struct call_record *record)
 {
-	return forward->ring && record->epoch > forward->ring->topology.epoch;
+	return forward->ring && record->epoch != forward->ring->topology.epoch;
 }
 
 bool
-forward_needs_table(const struct forward *forward, const struct request *request)
+forward_needs_table(const struct forward *forward, const struct call_record *record, const struct request *request)
 {
-	return op_has_key(request->op) || (request->op == OP_FLUSH && forward->ring->table.copied);
+	if (request->op == OP_FLUSH)
+		return forward->ring->table.copied;
+	return op_has_key(request->op) && record->epoch > forward->ring->topology.epoch;
 }
 
 uint32_t
@@ -74,10 +73,10 @@ forward_worker_of(const struct forward *forward, const struct request *request)
 }
 
 static bool
-any_slot(const struct forward *forward, uint32_t count)
+any_slot(const struct forward *forward, const struct call_record *record, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++)
-		if (forward_needs_table(forward, &forward->requests[i]))
+		if (forward_needs_table(forward, record, &forward->requests[i]))
 			return true;
 	return false;
 }
@@ -136,7 +135,7 @@ forward_run(struct forward *forward, struct now now, uint64_t from, const struct
 	}
 	mail->ops = record->ops;
 	if (forward_parse(forward, now, mail, &count)) {
-		if (forward_is_behind(forward, record) && any_slot(forward, count)) {
+		if (forward_tables_differ(forward, record) && any_slot(forward, record, count)) {
 			mail_pool_give(&forward->mails, mail);
 			forward_refuse_call(forward, now, from, record, record->ops, OP_STATUS_STALE_EPOCH);
 			return;

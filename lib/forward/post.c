@@ -23,17 +23,26 @@ put_off(struct forward *forward, struct now now, uint64_t member)
 	forward->clogged[forward->clogged_count++] = member;
 }
 
-/* Whether there is a refusal that the link may take; it is the first one then. */
-static bool
-refusal_due(struct forward *forward)
+bool
+forward_notify(struct forward *forward, struct forward_notice notice)
 {
-	for (uint32_t left = forward->refusal_count; left > 0; left--) {
-		uint32_t first = forward->refusal_first, end = (first + forward->refusal_count) % FORWARD_REFUSALS_MAX;
+	if (forward->notice_count == FORWARD_NOTICES_MAX)
+		return false;
+	forward->notices[(forward->notice_first + forward->notice_count++) % FORWARD_NOTICES_MAX] = notice;
+	return true;
+}
 
-		if (!forward_is_clogged(forward, forward->refusals[first].member))
+/* Whether there is a notice that the link may take; it is the first one then. */
+static bool
+notice_due(struct forward *forward)
+{
+	for (uint32_t left = forward->notice_count; left > 0; left--) {
+		uint32_t first = forward->notice_first, end = (first + forward->notice_count) % FORWARD_NOTICES_MAX;
+
+		if (!forward_is_clogged(forward, forward->notices[first].member))
 			return true;
-		forward->refusals[end] = forward->refusals[first];
-		forward->refusal_first = (first + 1) % FORWARD_REFUSALS_MAX;
+		forward->notices[end] = forward->notices[first];
+		forward->notice_first = (first + 1) % FORWARD_NOTICES_MAX;
 	}
 	return false;
 }
@@ -59,15 +68,16 @@ try_again(struct forward *forward)
 }
 
 static void
-post_refusal(struct forward *forward, struct forward_post *post)
+post_notice(struct forward *forward, struct forward_post *post)
 {
-	const struct forward_refusal *refusal = &forward->refusals[forward->refusal_first];
-	const struct call_record record = { .kind = CALL_ANSWER, .status = refusal->status, .call = refusal->call,
-		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = refusal->ops };
+	const struct forward_notice *notice = &forward->notices[forward->notice_first];
+	const struct call_record record = { .kind = notice->kind, .flags = notice->flags, .status = notice->status,
+		.call = notice->call, .epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = notice->ops };
 
 	call_record_compose(&record, forward->head);
-	post->member = refusal->member;
-	forward->posting = FORWARD_REFUSAL;
+	post->member = notice->member;
+	post->tag = notice->kind == CALL_PULL ? notice->call : 0;
+	forward->posting = FORWARD_NOTICE;
 }
 
 /* What a worker has run. The mail is empty if it had no packet to answer in. */
@@ -90,10 +100,8 @@ post_home(struct forward *forward, struct forward_post *post)
 static void
 post_answer(struct forward *forward, struct now now, struct forward_post *post)
 {
-	const struct call_record record = forward_ask_answer(forward, now);
-
 	post->member = forward->asks.first->member;
-	post->head = view_of(forward->batch, CALL_RECORD_LEN + record.body.len);
+	post->head = forward_ask_answer(forward, now);
 	forward->posting = FORWARD_BATCH;
 }
 
@@ -188,6 +196,7 @@ run_own(struct forward *forward, struct now now)
 	forward_queue_take(&forward->queued);
 	call->state = FORWARD_ASKED;
 	call->epoch = record.epoch;
+	call->flow.asked_ns = now.mono_ns;
 	if (record.kind == CALL_BATCH)
 		forward_ask_run(forward, now, forward->config.self, &record);
 	else
@@ -200,12 +209,13 @@ forward_post(struct forward *forward, struct now now, struct forward_post *post)
 {
 	CHECK(forward->posting == FORWARD_NOTHING);
 	*post = (struct forward_post){ .head = view_of(forward->head, CALL_RECORD_LEN) };
+	forward_flow_step(forward, now);
 	while (forward->queued.first && run_own(forward, now))
 		;
 	if (forward->clogged_count > 0 && now.mono_ns >= forward->again_ns)
 		try_again(forward);
-	if (refusal_due(forward))
-		post_refusal(forward, post);
+	if (notice_due(forward))
+		post_notice(forward, post);
 	else if (home_due(forward))
 		post_home(forward, post);
 	else if (forward_ask_due(forward))
@@ -242,8 +252,16 @@ call_posted(struct forward *forward, struct now now, struct forward_call *call, 
 
 	call->state = FORWARD_ASKED;
 	call->epoch = forward->ring ? forward->ring->topology.epoch : 0;
+	call->flow.asked_ns = now.mono_ns;
 	if (result == FORWARD_SENT)
 		return;
+	/* A connection is slowed down by a full link. Clients of datagrams repeat their requests themselves. */
+	if (result == FORWARD_BUSY && job->ask && job->mail->target == 0 && (call->ops & job->flushes) == 0) {
+		forward_wait(forward, now, job, call->member, call->ops, OP_STATUS_BUSY);
+		forward_call_end(forward, call);
+		forward_finish_if_done(forward, now, job);
+		return;
+	}
 	if (result == FORWARD_UNREACHABLE && is_replaced(forward, now, call)) {
 		forward_wait(forward, now, job, call->member, call->ops, OP_STATUS_OWNER_DEAD);
 		forward_call_end(forward, call);
@@ -267,10 +285,10 @@ forward_posted(struct forward *forward, struct now now, enum forward_result resu
 	} else if (result == FORWARD_BUSY) {
 		put_off(forward, now, forward->posting_member); /* answers stay, and so hold new frames off */
 	} else if (posting == FORWARD_BATCH) {
-		forward_ask_answered(forward, result != FORWARD_SENT);
-	} else if (posting == FORWARD_REFUSAL) {
-		forward->refusal_first = (forward->refusal_first + 1) % FORWARD_REFUSALS_MAX;
-		forward->refusal_count--;
+		forward_ask_answered(forward, now, result != FORWARD_SENT);
+	} else if (posting == FORWARD_NOTICE) {
+		forward->notice_first = (forward->notice_first + 1) % FORWARD_NOTICES_MAX;
+		forward->notice_count--;
 	} else {
 		mail_pool_give(&forward->mails, mail_line_take(&forward->home));
 	}

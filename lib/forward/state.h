@@ -1,7 +1,7 @@
 /*
- * state.h - what forward.c (jobs and calls), life.c (start and end), post.c (messages out), memcached.c
- *   (jobs of memcached frames), ask.c (jobs of connections' asks), owner.c (other nodes' frames), flushed.c and
- *   repair.c share.
+ * state.h - what the files of this folder share: forward.c (jobs), calls.c, life.c (start and end), post.c (messages
+ *   out), memcached.c (jobs of memcached frames), ask.c (jobs of connections' asks), flow.c and held.c (flow control),
+ *   owner.c (other nodes' frames), flushed.c and repair.c.
  *
  * Threads: none. Memory: struct forward's. Nobody else includes this.
  */
@@ -31,15 +31,8 @@ forward_next_results(struct reader *frames)
 void forward_answer(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
 void forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to);
 
-struct forward_call *forward_queue_take(struct forward_queue *queue);
-/* Asked again soon, of whom the table names then; `why` is the answer if the job's time ends before. */
-void forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops, enum op_status why);
-/* The number before the first one of the call at `index`, in a life of the node. */
-uint64_t forward_call_first(uint64_t boot, uint32_t index);
-/* Back to the free ones; its number is another one then. */
-void forward_call_release(struct forward *forward, struct forward_call *call);
-/* Out of its job; while it stands in a queue, the queue lets go of it later. */
-void forward_call_end(struct forward *forward, struct forward_call *call);
+/* As forward_call_take(), but answers `ops` by BUSY if there is no call left. */
+struct forward_call *forward_call_new(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Operations of a call that are answered by a status of this node; a range that fails is a matter of its round. */
 void forward_call_fail(struct forward *forward, const struct forward_call *call, uint64_t ops, enum op_status status);
 /* The mail goes home when all calls of the job have ended, and none follow. */
@@ -53,9 +46,33 @@ struct forward_call *forward_call_add(struct forward *forward, struct forward_jo
 /* Calls to the owners of the operations named, requests [0, count) being in forward->requests. */
 void forward_ask_owners(struct forward *forward, struct forward_job *job, uint32_t count, uint64_t ops);
 void forward_note_kinds(struct forward *forward, struct forward_job *job, uint32_t count);
-void forward_ask_all(struct forward *forward, struct forward_job *job, uint64_t ops);
+/* Calls to one member, in the job's protocol. */
+void forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
+/* Sets the status of operations, whatever it was before. */
+void forward_tell(struct forward_job *job, uint64_t ops, enum op_status status);
+/* Bits of a record as operations of the call. */
+uint64_t forward_ops_of(const struct forward_call *call, uint64_t bits);
 /* From now on for another FORWARD_PATIENCE_NS. */
 void forward_extend(struct forward *forward, struct now now, struct forward_job *job);
+
+/* calls.c */
+
+struct forward_call *forward_queue_take(struct forward_queue *queue);
+/* The call with this number if it was asked and has not ended, or NULL. */
+struct forward_call *forward_call_find(struct forward *forward, uint64_t id);
+/* A new call of a job, in no queue yet. NULL: there is none left. */
+struct forward_call *forward_call_take(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
+/* Appends a call to those that are to be posted. */
+void forward_call_queue(struct forward *forward, struct forward_call *call);
+/* Asked again soon, of whom the table names then; `why` is the answer if the job's time ends before. */
+void forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops,
+    enum op_status why);
+/* The number before the first one of the call at `index`, in a life of the node. */
+uint64_t forward_call_first(uint64_t boot, uint32_t index);
+/* Back to the free ones; its number is another one then. */
+void forward_call_release(struct forward *forward, struct forward_call *call);
+/* Out of its job; while it stands in a queue, the queue lets go of it later. */
+void forward_call_end(struct forward *forward, struct forward_call *call);
 
 /* memcached.c */
 
@@ -88,6 +105,8 @@ void forward_memcached_finish(const struct forward_job *job);
 
 /* post.c */
 
+/* Queues a record without a body. False: too many are queued. */
+bool forward_notify(struct forward *forward, struct forward_notice notice);
 /* Answers for this member wait, and others' pass them. */
 bool forward_is_clogged(const struct forward *forward, uint64_t member);
 
@@ -114,14 +133,54 @@ void forward_ask_finish(struct forward *forward, struct forward_job *job);
 void forward_ask_run(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
 /* A worker has run its part. */
 void forward_ask_ran(struct forward *forward, struct now now, struct mail *mail);
+/* Frees another node's ask, with its pins and mails. */
+void forward_ask_give(struct forward *forward, struct forward_ask *own);
+/* Frees the blocks that workers have returned. */
+void forward_take_back(struct forward *forward);
+
+/* working.c */
+
+/* Owner: tells the askers of batches that wait for their turns at a worker. */
+void forward_working_report(struct forward *forward, struct now now);
+/* Asker: the deadline of the call's job starts again. */
+void forward_working_heard(struct forward *forward, struct now now, uint64_t from, uint64_t id);
+
+/* held.c */
+
+void forward_asks_add(struct forward_asks *line, struct forward_ask *own);
+/* The next answer of an ask, in forward->batch. Its `ops` are 0 if all responses wait for a pull. */
+struct call_record forward_answer_compose(struct forward *forward, struct now now, const struct forward_ask *own);
 /* Whether there is an answer that the link may take; it is the first one then. */
 bool forward_ask_due(struct forward *forward);
 /* Those that were put off are due, too. */
 void forward_ask_again(struct forward *forward);
-/* The first one, in forward->batch. */
-struct call_record forward_ask_answer(struct forward *forward, struct now now);
+/* The next message of the first one, in forward->batch. */
+struct view forward_ask_answer(struct forward *forward, struct now now);
 /* It was taken, or its asker is gone. */
-void forward_ask_answered(struct forward *forward, bool gone);
+void forward_ask_answered(struct forward *forward, struct now now, bool gone);
+/* A CALL_PULL has arrived. */
+void forward_held_pull(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
+/* Drops the answers that their askers no longer want. */
+void forward_held_expire(struct forward *forward, struct now now);
+
+/* flow.c */
+
+/* Holds a new call, whose request has `bytes`, until its turn. */
+void forward_flow_request(struct forward *forward, struct forward_call *call, uint32_t bytes);
+/* Whether the call waits for its turn, and so does not fail at its job's deadline. */
+bool forward_flow_outlives_deadline(const struct forward_call *call);
+/* Results of the call have arrived: restarts deadlines. */
+void forward_flow_heard(struct forward *forward, struct now now, struct forward_call *call);
+/* A CALL_HELD has arrived. */
+void forward_flow_held(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
+/* Takes the call out of its window and out of the held calls. */
+void forward_flow_leave(struct forward *forward, struct forward_call *call);
+/* The call has timed out. If it was a transfer, the calls that are held for its member fail in the next step. */
+void forward_flow_timed_out(struct forward *forward, const struct forward_call *call);
+/* Gives held calls their turns. */
+void forward_flow_step(struct forward *forward, struct now now);
+/* There is a new table: requests that were not sent yet go to the waiting calls, which are routed again. */
+void forward_flow_reroute(struct forward *forward, struct now now);
 
 /* owner.c */
 /* Runs a frame here: for another member, or for ourselves when the slots have become ours meanwhile. */
@@ -133,20 +192,39 @@ void forward_refuse_call(struct forward *forward, struct now now, uint64_t from,
     uint64_t ops, enum op_status status);
 /* A mail for an asker's call, forwarded; NULL: there is none. */
 struct mail *forward_slot_take(struct forward *forward, uint64_t from, const struct call_record *record);
+/* Whether the asker has another epoch than this node. */
+bool forward_tables_differ(const struct forward *forward, const struct call_record *record);
 /*
- * Whoever asks knows a newer table than ours. That may give us slots that were another node's meanwhile, of which we have
- * nothing but old values: what has a key is not run before we know that table, too (store/fence.h).
+ * Whether that keeps a request from being run. A newer table may give us slots that were another node's meanwhile, of
+ * which we have only old values (store/fence.h). Leaders flush their slots only under the asker's epoch (flushed.c).
  */
-bool forward_is_behind(const struct forward *forward, const struct call_record *record);
-/* Whether it matters by which table a request is run: it has a key, or is a flush where slots are flushed by their leaders. */
-bool forward_needs_table(const struct forward *forward, const struct request *request);
+bool forward_needs_table(const struct forward *forward, const struct call_record *record,
+    const struct request *request);
 /* The worker of a request: its shard's owner; what has none goes to any. */
 uint32_t forward_worker_of(const struct forward *forward, const struct request *request);
 
 /* flushed.c */
 
-/* Bits of a record, among them flushes that the member which answers did not carry out. */
-uint64_t forward_flushes_refused(struct now now, const struct forward_call *call, struct view body);
+/* Starts a round of flushes with the other members. */
+void forward_ask_all(struct forward *forward, struct forward_job *job, uint64_t ops);
+void forward_flush_answer(struct forward *forward, struct now now, const struct forward_call *call, uint64_t ops,
+    const struct call_record *record);
+/* The member will not answer. True: the call is a flush, and its job waits for the next epoch instead of failing. */
+bool forward_flush_lost(struct forward *forward, const struct forward_call *call);
+/* A call has waited (forward_wait). */
+void forward_flush_retry(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
+/* All calls of job->flush_round have ended: makes further calls, or ends the round. */
+void forward_flush_next(struct forward *forward, struct now now, struct forward_job *job);
+/* There is a new table: rounds of earlier epochs stop waiting for answers. */
+void forward_flush_follow(struct forward *forward, struct now now);
+/* A job ends: its flushes are PARTIAL unless they were carried out under one epoch. */
+void forward_flush_finish(struct forward *forward, struct forward_job *job);
+void forward_note_absent(struct forward *forward, uint64_t member);
+
+/* refused.c */
+
+/* Whether the body of an answer refuses a write because of its consistency level. */
+bool forward_has_level_refusal(struct now now, const struct forward_job *job, struct view body);
 
 /* repair.c */
 

@@ -68,15 +68,15 @@ hear(struct watch *watch, struct watch_peer *peer, uint64_t run)
 }
 
 static void
-take_names(struct watch *watch, struct view names)
+take_names(struct watch *watch, const struct watch_record *record)
 {
-	struct reader in = reader_of(names.data, names.len);
+	struct reader in = reader_of(record->names.data, record->names.len);
 
 	while (!in.failed && reader_left(&in) > 0) {
 		struct view name = reader_view(&in, reader_le16(&in));
 
 		if (!in.failed && name.len <= RESP_KEY_LEN_MAX)
-			news_put(watch->relays->told, RELAY_NODES, 0, name);
+			news_put(watch->relays->told, RELAY_NODES, record->flushed ? RELAY_FLUSH : RELAY_UNKNOWN, name);
 	}
 }
 
@@ -125,6 +125,7 @@ gather(struct watch *watch)
 	struct news_entry entry;
 
 	watch->names_len = 0;
+	watch->unknown_changes = false;
 	for (uint32_t i = 0; i < relays->worker_count; i++) {
 		enum news_found found;
 		uint64_t at = watch->at[i];
@@ -134,6 +135,8 @@ gather(struct watch *watch)
 
 			if ((found == NEWS_LOST || entry.about == RELAY_NODES) && !add_name(watch, name))
 				return;
+			watch->unknown_changes |= found == NEWS_LOST ||
+			    (entry.about == RELAY_NODES && name.len == 0 && entry.by != RELAY_FLUSH);
 			watch->at[i] = at;
 		}
 	}
@@ -162,7 +165,7 @@ watch_ring(struct watch *watch, const struct ring_topology *topology)
 	watch->peers = peers;
 	watch->peer_count = count;
 	watch->next = 0;
-	publish_heard(watch, false); /* clients forget everything by a new table in any case */
+	publish_heard(watch, false); /* if a member with slots has gone, workers see that in the table */
 }
 
 void
@@ -173,7 +176,7 @@ watch_message(struct watch *watch, struct now now, uint64_t from, const struct w
 	if (!peer)
 		return;
 	if (record->what == WATCH_CHANGED) {
-		take_names(watch, record->names);
+		take_names(watch, record);
 	} else if (record->what == WATCH_BEGUN) {
 		hear(watch, peer, record->run);
 	} else if (record->what == WATCH_WANTED) {
@@ -275,8 +278,10 @@ watch_post(struct watch *watch, struct watch_post *post)
 	peer = &watch->peers[watch->next];
 	record.what = (uint8_t)__builtin_ctz(peer->owed);
 	record.run = record.what == WATCH_WANTED ? peer->heard : peer->run;
-	if (record.what == WATCH_CHANGED)
+	if (record.what == WATCH_CHANGED) {
 		record.names = view_of(watch->names, watch->names_len);
+		record.flushed = !watch->unknown_changes;
+	}
 	watch_compose(&record, watch->head);
 	*post = (struct watch_post){ .member = peer->id, .tag = tag_of(peer, record.what),
 		.head = view_of(watch->head, WATCH_HEAD_LEN), .body = record.names };

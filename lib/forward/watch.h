@@ -6,7 +6,7 @@
  *   heard: from then on its keys may be cached here, and what it says has changed goes to all workers.
  * How, where keys are led: `relays->abroad` has the workers remember what other nodes read. When all of them do, BEGUN is said. What they
  *   notice is sent to all nodes that have asked, in one message a round.
- * What can go wrong, and what is then right, that clients forget everything:
+ * Changes can be missed in these ways, after which the workers invalidate every cached key (serve/track.h):
  *   - A message with changes is lost. The link says so, or it was not taken: the next BEGUN has another run, by which the other side knows.
  *   - A WANTED is lost: the member is not heard any more. It may be cut off, and its leader's changes with it.
  *   - Nothing was WANTED for WATCH_LAPSE_NS: nothing is told any more; the next one begins another run.
@@ -49,6 +49,7 @@ struct watch {
 	uint64_t numbers;         /* of runs and watches */
 	uint64_t at[WORKER_MAX];  /* places in the workers' news */
 	uint32_t names_len;
+	bool unknown_changes;     /* `names` has an empty name that does not stand for a flush */
 	uint8_t head[WATCH_HEAD_LEN];
 	uint8_t names[WATCH_NAMES_LEN];
 };

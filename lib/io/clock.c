@@ -1,8 +1,9 @@
 /*
- * The clock: TSC between two looks at the kernel's clocks.
+ * The clock: the TSC between two readings of the kernel's clocks. tsc.h has the arithmetic and its bounds.
  *
- * wall_ms is CLOCK_BOOTTIME, which nobody can set and which counts while the machine sleeps, plus an origin that all
- * threads share. NTP's slewing reaches both clocks alike, so they part only when the wall clock is set.
+ * mono_ns follows CLOCK_BOOTTIME, which nobody can set and which counts while the machine is suspended, so a lease
+ * expires during a suspend. wall_ms is the same clock plus an origin that all threads share. NTP's slewing reaches it
+ * and the wall clock alike, so they part only when the wall clock is set.
  */
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -12,13 +13,15 @@
 
 #include "base/version.h"
 #include "io/io.h"
+#include "io/tsc.h"
 
-enum { REFRESH_US = 200, DAY_MS = 24 * 3600 * 1000 };
+enum { DAY_MS = 24 * 3600 * 1000 };
 
 struct base {
-	uint64_t tsc, mono_ns, wall_ms, refresh_cycles;
+	struct tsc_clock clock;
+	struct tsc_cycles cycles;
+	uint64_t wall_ms;
 	int64_t stepped_ms;
-	double ns_per_cycle;
 };
 
 static _Thread_local struct base base;
@@ -28,7 +31,7 @@ static _Atomic int64_t stepped_ms;
 uint64_t
 io_cycles(void)
 {
-	return rte_rdtsc();
+	return tsc_cycles_read(&base.cycles, rte_rdtsc());
 }
 
 uint64_t
@@ -40,7 +43,7 @@ io_cycles_hz(void)
 uint64_t
 io_cycles_ns(uint64_t cycles)
 {
-	return (uint64_t)((double)cycles * base.ns_per_cycle);
+	return (uint64_t)((double)cycles * base.clock.ns_per_cycle);
 }
 
 static uint64_t
@@ -64,11 +67,17 @@ io_clock_start(uint64_t least_ms)
 }
 
 static uint64_t
-steady_ns(void)
+origin(void)
 {
 	if (atomic_load_explicit(&origin_ns, memory_order_relaxed) == 0)
 		io_clock_start(0);
-	return read_ns(CLOCK_BOOTTIME) + atomic_load_explicit(&origin_ns, memory_order_relaxed);
+	return atomic_load_explicit(&origin_ns, memory_order_relaxed);
+}
+
+static uint64_t
+steady_ns(void)
+{
+	return origin() + read_ns(CLOCK_BOOTTIME);
 }
 
 uint64_t
@@ -93,23 +102,13 @@ look_at_wall(uint64_t steady)
 	return known;
 }
 
-static void
+static __attribute__((noinline)) void
 refresh(uint64_t tsc)
 {
-	if (base.refresh_cycles == 0) {
-		uint64_t hz = rte_get_tsc_hz();
+	uint64_t boot_ns = read_ns(CLOCK_BOOTTIME), steady;
 
-		base.ns_per_cycle = 1e9 / (double)hz;
-		base.refresh_cycles = hz / (1000000 / REFRESH_US);
-	}
-	/* Never back: what was extrapolated may be ahead of the kernel by its error. */
-	uint64_t mono_ns = read_ns(CLOCK_MONOTONIC);
-	uint64_t told = base.mono_ns + (uint64_t)((double)(tsc - base.tsc) * base.ns_per_cycle);
-
-	base.mono_ns = base.tsc && mono_ns < told ? told : mono_ns;
-	base.tsc = tsc;
-	uint64_t steady = steady_ns();
-
+	tsc_clock_refresh(&base.clock, rte_get_tsc_hz(), tsc, boot_ns, rte_rdtsc());
+	steady = boot_ns + origin();
 	base.stepped_ms = look_at_wall(steady);
 	base.wall_ms = steady / NS_PER_MS;
 }
@@ -119,9 +118,9 @@ io_now(struct now *now)
 {
 	uint64_t tsc = rte_rdtsc();
 
-	if (tsc - base.tsc >= base.refresh_cycles)
+	if (__builtin_expect(tsc_clock_is_due(&base.clock, tsc), 0))
 		refresh(tsc);
-	now->mono_ns = base.mono_ns + (uint64_t)((double)(tsc - base.tsc) * base.ns_per_cycle);
+	now->mono_ns = tsc_clock_read(&base.clock, tsc);
 	now->wall_ms = base.wall_ms;
 	now->stepped_ms = base.stepped_ms;
 }

@@ -1,4 +1,5 @@
 /* EAL start-up: from a configuration to an argument vector. */
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +24,7 @@ static char telemetry_folder[sizeof((struct io_config *)0)->runtime_dir + sizeof
 
 struct arguments {
 	char text[ARGUMENTS_MAX][ARGUMENT_SIZE];
+	char lcores[ARGUMENT_SIZE + CPU_SETSIZE * sizeof "1023"]; /* may list every CPU */
 	char *vector[ARGUMENTS_MAX + 1];
 	int count;
 };
@@ -40,26 +42,40 @@ add(struct arguments *a, const char *format, ...)
 	a->count++;
 }
 
+/* All lcores share the CPUs that the process inherited, as in "(0-2)@(4,5,8)". */
+static int
+print_floating(const struct io_config *config, char *text, size_t size)
+{
+	int at = snprintf(text, size, "(0-%u)@(", config->worker_count);
+	cpu_set_t allowed;
+
+	CHECK(sched_getaffinity(0, sizeof allowed, &allowed) == 0);
+	for (uint32_t cpu = 0; cpu < CPU_SETSIZE; cpu++)
+		if (CPU_ISSET(cpu, &allowed))
+			at += snprintf(text + at, size - (size_t)at, "%u,", cpu);
+	text[at - 1] = ')';
+	return at;
+}
+
+static int
+print_pinned(const struct io_config *config, char *text, size_t size)
+{
+	int at = snprintf(text, size, "0@%u", config->control_cpu);
+
+	for (uint32_t i = 0; i < config->worker_count; i++)
+		at += snprintf(text + at, size - (size_t)at, ",%u@%u", i + 1, config->worker_cpus[i]);
+	return at;
+}
+
 /* lcore 0 is the main thread; lcore i + 1 is worker i. */
 static void
 add_lcores(struct arguments *a, const struct io_config *config)
 {
-	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
-	char text[ARGUMENT_SIZE];
-	int at = 0;
+	int len = (config->float_lcores ? print_floating : print_pinned)(config, a->lcores, sizeof a->lcores);
 
-	for (uint32_t lcore = 0; lcore <= config->worker_count; lcore++) {
-		uint32_t cpu = lcore ? config->worker_cpus[lcore - 1] : config->control_cpu;
-
-		if (config->float_lcores)
-			at += snprintf(text + at, sizeof text - (size_t)at, "%s%u@(0-%ld)",
-			    lcore ? "," : "", lcore, cpus - 1);
-		else
-			at += snprintf(text + at, sizeof text - (size_t)at, "%s%u@%u",
-			    lcore ? "," : "", lcore, cpu);
-	}
+	CHECK((size_t)len < sizeof a->lcores);
 	add(a, "--lcores");
-	add(a, "%s", text);
+	a->vector[a->count++] = a->lcores;
 }
 
 /* Whether a card wants physical addresses: there is no IOMMU in most virtual machines. */
@@ -148,7 +164,7 @@ add_devices(struct arguments *a, const struct io_config *config)
 
 	if (!wants_pci(config))
 		add(a, "--no-pci");
-	for (uint32_t i = 0; i < config->worker_count; i++) {
+	for (uint32_t i = 0; i < config->worker_count && io_has_card(config); i++) {
 		if (device_is_shared(config, i))
 			continue;
 		device_dpdk_name(config, i, name);

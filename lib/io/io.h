@@ -52,6 +52,13 @@ struct io_config {
 
 struct port;
 
+/* False: EAL runs without a port, for a node that has kernel sockets only. */
+static inline bool
+io_has_card(const struct io_config *config)
+{
+	return config->profile.driver[0] != '\0';
+}
+
 /* Which of its device's queues worker i serves: how many earlier workers share the device. */
 uint32_t io_queue_of(const struct io_config *config, uint32_t worker);
 
@@ -115,12 +122,19 @@ struct port_info {
 	int numa_node;
 	bool tx_checksum;      /* what the port offers and the profile allows */
 	enum port_tails tails;
+	bool usable;           /* false: the device has failed, or its driver is recovering it; it has no link then */
 	bool link_up;          /* a card's or interface's carrier; vhost: a guest is connected; others say yes */
 	const char *notice;    /* what the operator is to know of the port, "" or sentences; as long as the port lives */
+	/* Totals of the device. Its queue 0 reports them and the others report 0, so a sum over workers is right. */
 	uint64_t rx_missed, rx_nombuf, tx_errors;
 	uint32_t buffers, buffers_free; /* for packets; the rest waits in the card's queues, to be filled or sent */
 };
-void port_info(const struct port *port, struct port_info *info);
+void port_info(struct port *port, struct port_info *info);
+
+/* Runs the drivers' timers, such as ENA's watchdog. Call it several times a second. */
+void io_run_timers(void) ON_MAIN;
+/* Why the port's device will not work again until it is opened by a new process, or NULL. */
+const char *port_failure(const struct port *port) ON_MAIN;
 
 /* Mailboxes: one a worker, many producers. A mail is a pointer. */
 struct mailbox;
@@ -149,14 +163,17 @@ void mailbox_move(struct mailbox *bell, struct mailbox *to);
 void io_wait(struct port *port, struct mailbox *mailbox, int timeout_ms) ON_WORKER;
 /* The same to the microsecond. */
 void io_wait_us(struct port *port, struct mailbox *mailbox, uint32_t timeout_us);
+/* The same, but it also wakes when `fd` is readable; -1: there is none. */
+void io_wait_also(struct port *port, int fd, struct mailbox *mailbox, uint32_t timeout_us);
 
 /*
  * Clock: TSC-based, refreshed from the kernel's clocks. wall_ms begins with the first look at it, or here: at the wall
- * clock's time, and not before least_ms. Any thread.
+ * clock's time, and not before least_ms. Any thread. A thread's mono_ns counts a suspend, never goes back, and stays
+ * within 15 us of every other thread's (tsc.h).
  */
 void io_clock_start(uint64_t least_ms);
 uint64_t io_wall_ms(void); /* now->wall_ms, for threads that need no more */
-uint64_t io_cycles(void);
+uint64_t io_cycles(void); /* for durations within one thread; never goes back */
 uint64_t io_cycles_hz(void);
 uint64_t io_cycles_ns(uint64_t cycles); /* on a thread that has called io_now */
 void io_now(struct now *now);

@@ -155,10 +155,10 @@ arm(const struct port *port, uint32_t wait_us)
 }
 
 static void
-sleep_on(struct port *port, int event, uint32_t wait_us)
+sleep_on(struct port *port, int event, int other, uint32_t wait_us)
 {
 	int fd = port ? port->fd : -1;
-	struct pollfd fds[2] = { { event, POLLIN, 0 }, { fd, POLLIN, 0 } };
+	struct pollfd fds[3] = { { event, POLLIN, 0 }, { fd, POLLIN, 0 }, { other, POLLIN, 0 } }; /* -1 is skipped */
 	struct timespec timeout;
 
 	if (port && port->interrupts)
@@ -166,7 +166,7 @@ sleep_on(struct port *port, int event, uint32_t wait_us)
 	else if (port && fd < 0)
 		wait_us = blind(port, wait_us);
 	timeout = (struct timespec){ wait_us / 1000000, wait_us % 1000000 * 1000l };
-	ppoll(fds, fd >= 0 ? 2 : 1, &timeout, NULL);
+	ppoll(fds, 3, &timeout, NULL);
 	if (fds[0].revents & POLLIN)
 		drain(event);
 	if (port && port->interrupts) {
@@ -186,8 +186,8 @@ any_mail(const struct mailbox *bell)
 	return any;
 }
 
-static void
-wait(struct port *port, struct mailbox *mailbox, uint32_t timeout_us)
+void
+io_wait_also(struct port *port, int fd, struct mailbox *mailbox, uint32_t timeout_us)
 {
 	if (port && port->late)
 		port_find_interrupts(port);
@@ -196,18 +196,18 @@ wait(struct port *port, struct mailbox *mailbox, uint32_t timeout_us)
 	 * this look sees the flag and kicks. */
 	atomic_thread_fence(memory_order_seq_cst);
 	if (!any_mail(mailbox))
-		sleep_on(port, mailbox->event, timeout_us);
+		sleep_on(port, mailbox->event, fd, timeout_us);
 	atomic_store_explicit(&mailbox->sleeping, false, memory_order_relaxed);
 }
 
 void
 io_wait(struct port *port, struct mailbox *mailbox, int timeout_ms)
 {
-	wait(port, mailbox, (uint32_t)timeout_ms * 1000);
+	io_wait_also(port, -1, mailbox, (uint32_t)timeout_ms * 1000);
 }
 
 void
 io_wait_us(struct port *port, struct mailbox *mailbox, uint32_t timeout_us)
 {
-	wait(port, mailbox, timeout_us);
+	io_wait_also(port, -1, mailbox, timeout_us);
 }

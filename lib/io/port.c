@@ -1,6 +1,7 @@
 /* Opening and closing ports. */
 #include "io/port.h"
 
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 
+#include "io/health.h"
 #include "io/setup.h"
 
 /* AF_XDP and AF_PACKET ports have a socket to poll, which the PMD does not tell:
@@ -122,7 +124,9 @@ start(struct port *port, const struct io_config *config, struct error *error)
 	int rc;
 
 	mark_sockets(seen);
-	status = setup_device(port, config, error);
+	status = port->owns_device ? health_subscribe(port, error) : STATUS_OK;
+	if (status == STATUS_OK)
+		status = setup_device(port, config, error);
 	if (status == STATUS_OK)
 		status = setup_pools(port, config, error);
 	if (status == STATUS_OK)
@@ -136,6 +140,7 @@ start(struct port *port, const struct io_config *config, struct error *error)
 			return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s did not start: %s",
 			    port->interface, port->driver, rte_strerror(-rc));
 		hear(port, config);
+		health_find_counters(port, port->queue + 1u);
 	}
 	port->fd = new_socket(seen);
 	port->late = port->fd < 0 && setup_may_interrupt(port);
@@ -228,11 +233,31 @@ is_up(const struct port *port)
 	return rte_eth_link_get_nowait(port->id, &link) != 0 || link.link_status;
 }
 
-void
-port_info(const struct port *port, struct port_info *info)
+/*
+ * Drivers accumulate their statistics without a lock, and several threads ask for them. After a reading that failed the
+ * previous one is repeated, because a counter that falls to 0 and rises again would look like new losses.
+ */
+static void
+read_losses(struct port *port, struct port_info *info)
 {
-	struct rte_eth_stats stats = { 0 };
+	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+	struct rte_eth_stats stats;
 
+	pthread_mutex_lock(&lock);
+	if (health_is_good(port) && rte_eth_stats_get(port->id, &stats) == 0) {
+		port->rx_missed = stats.imissed;
+		port->rx_nombuf = stats.rx_nombuf;
+		port->tx_errors = stats.oerrors;
+	}
+	info->rx_missed = port->rx_missed;
+	info->rx_nombuf = port->rx_nombuf;
+	info->tx_errors = port->tx_errors;
+	pthread_mutex_unlock(&lock);
+}
+
+void
+port_info(struct port *port, struct port_info *info)
+{
 	memset(info, 0, sizeof *info);
 	rte_eth_dev_get_name_by_port(port->id, info->device);
 	memcpy(info->driver, port->driver, sizeof info->driver);
@@ -242,12 +267,11 @@ port_info(const struct port *port, struct port_info *info)
 	info->numa_node = rte_eth_dev_socket_id(port->id);
 	info->tails = port->tails;
 	info->tx_checksum = port->tx_checksum;
-	info->link_up = is_up(port);
+	info->usable = health_is_good(port);
+	info->link_up = info->usable && is_up(port);
 	info->notice = port->notice;
-	rte_eth_stats_get(port->id, &stats);
-	info->rx_missed = stats.imissed;
-	info->rx_nombuf = stats.rx_nombuf;
-	info->tx_errors = stats.oerrors;
+	if (port->owns_device)
+		read_losses(port, info);
 	info->buffers = port->pool->size;
 	info->buffers_free = rte_mempool_avail_count(port->pool);
 }

@@ -11,6 +11,8 @@
 #include "io/io.h"
 #include "io/netdev.h"
 
+enum { PORT_FATAL_PER_QUEUE = 4 };
+
 struct port {
 	/* set once */
 	uint16_t id, queue;
@@ -29,6 +31,10 @@ struct port {
 	struct rte_ether_addr own; /* the device's address as it came */
 	char notice[600]; /* port_info.notice */
 	uint8_t rss_key[DEVICE_RSS_KEY_MAX]; /* drivers read it again when the device starts */
+	uint64_t fatal_ids[PORT_FATAL_PER_QUEUE * WORKER_MAX]; /* xstats that mean a failed device (health.c) */
+	uint32_t fatal_count;
+	/* any thread, under the lock of read_losses() */
+	uint64_t rx_missed, rx_nombuf, tx_errors;
 	/* owner lcore */
 	uint32_t blind_us; /* next wait without anything to wake us */
 };

@@ -82,6 +82,7 @@ struct link_buffer {
 struct link_peer {
 	uint64_t id, boot;   /* id 0: nobody has this number */
 	uint64_t due_ns;     /* UINT64_MAX: never */
+	uint64_t bulk_ns;    /* last progress, in either direction, while more data waited; or the last link_pause() */
 	uint32_t heap_at;    /* index + 1; 0: not in the heap */
 	uint32_t attached_at;
 	uint32_t ready_next; /* in the list of peers with something to send */

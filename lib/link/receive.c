@@ -79,6 +79,7 @@ piece_take(struct link *link, struct link_peer *peer, const struct link_chunk *p
 		return BROKEN;
 	memcpy(link->buffers[peer->buffer].data + peer->filled, piece->data.data, piece->data.len);
 	peer->filled += piece->data.len;
+	peer->bulk_ns = link->now_ns;
 	if (last) {
 		hand_over(link, peer, view_of(link->buffers[peer->buffer].data, peer->total));
 		link->buffers[peer->buffer].next = link->spent;

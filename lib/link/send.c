@@ -253,6 +253,8 @@ link_acknowledged(struct link *link, struct link_peer *peer, const struct link_h
 	acknowledged_bitmap(link, peer, header, &news);
 	if (news.count == 0 && peer->oldest == oldest)
 		return true;
+	if (peer->queue.count > 0)
+		peer->bulk_ns = link->now_ns;
 	if (news.count > 0)
 		measure(link, peer, header);
 	peer->order_acknowledged = news.order;

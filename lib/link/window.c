@@ -10,11 +10,16 @@ window_init(struct window *window)
 	*window = (struct window){ .size = WINDOW_FIRST, .threshold = LINK_WINDOW, .reorder = WINDOW_REORDER_FIRST };
 }
 
-/* A quarter faster than the window empties, so that pacing is never what limits (RFC 9002 7.7). */
+/*
+ * A quarter faster than the window empties, so that pacing is never what limits (RFC 9002 7.7). After a node has
+ * stalled, the smoothed round trip stays far too long for many samples, and slow pacing would make these rare.
+ */
 static void
 interval_set(struct window *window)
 {
-	window->interval_ns = window->srtt_ns * 4 / (5 * window->size);
+	uint64_t rtt_ns = window->srtt_ns < 2 * window->rtt_last_ns ? window->srtt_ns : 2 * window->rtt_last_ns;
+
+	window->interval_ns = rtt_ns * 4 / (5 * window->size);
 }
 
 void
@@ -24,6 +29,8 @@ window_measured(struct window *window, uint64_t rtt_ns)
 
 	if (rtt_ns == 0)
 		rtt_ns = 1;
+	if (rtt_ns > WINDOW_RTO_MAX_NS) /* one of the two nodes was stopped */
+		rtt_ns = WINDOW_RTO_MAX_NS;
 	window->rtt_last_ns = rtt_ns;
 	if (window->srtt_ns == 0) {
 		window->srtt_ns = window->rtt_min_ns = rtt_ns;

@@ -221,17 +221,14 @@ default_workers(const struct maker *m, const struct cpus *cpus)
 }
 
 /*
- * As slipringd counts it: packet buffers of 20 MiB a worker, 12 MiB for rings and DPDK itself, and tables, whose size is a power
- * of two: an eighth of the budget, or up to twice that.
+ * An upper bound of what slipringd asks for (io_memory_mb) with the profiles that are shipped and the default
+ * expected_item_size: 12 MiB for DPDK itself, 8192 packet buffers of 4.2 KiB for each worker, and the tables, which
+ * take 5.22 % of the budget with the margin that the node adds. A system test compares the two.
  */
 static uint64_t
 bytes_needed(uint32_t workers, uint64_t memory)
 {
-	uint64_t share = memory / workers / 9 * 8, tables = 1 << 20;
-
-	while (tables < share)
-		tables *= 2;
-	return (12ull << 20) + workers * ((20ull << 20) + tables / 8);
+	return (12ull << 20) + workers * (34ull << 20) + memory / 10000 * 522;
 }
 
 static void

@@ -2,13 +2,6 @@
 
 #include "net/stages.h"
 
-/* Services that answer whatever comes, also another node's answers: one datagram with a forged source would go to and fro. */
-static inline bool
-answers_all(uint8_t service)
-{
-	return service == SERVICE_MEMCACHED || service == SERVICE_ECHO;
-}
-
 /* room: bytes of the IP packet behind its header. addresses: the sum of both. */
 static inline enum drop
 verdict(const struct net *net, const struct wire_udp *udp, uint32_t room, uint64_t addresses, bool ipv6)
@@ -32,7 +25,9 @@ verdict(const struct net *net, const struct wire_udp *udp, uint32_t room, uint64
 	service = net->services[be16(udp->destination_port)];
 	if (udp->source_port == 0 || service == SERVICE_NONE)
 		return DROP_UDP_PORT;
-	return answers_all(service) && answers_all(net->services[be16(udp->source_port)]) ? DROP_UDP_LOOP : DROP_NONE;
+	if (service_answers_all(service) && service_answers_all(net->services[be16(udp->source_port)]))
+		return DROP_UDP_LOOP;
+	return DROP_NONE;
 }
 
 /* What a datagram says of itself; its payload and the peer's address are the caller's. */
@@ -46,6 +41,7 @@ fill(const struct net *net, struct pkt *pkt, const struct wire_udp *udp, uint8_t
 	datagram->peer.port = be16(udp->source_port);
 	datagram->peer.local_port = be16(udp->destination_port);
 	datagram->peer.local = local;
+	datagram->peer.socket = ENDPOINT_CARD;
 	memcpy(datagram->peer.mac, ethernet_of(pkt)->source, 6);
 }
 

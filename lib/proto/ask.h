@@ -30,7 +30,7 @@ struct ask {
 	struct connection id;      /* who waits */
 	_Atomic bool *lent;        /* values of responses stand in the control core's memory, until this is cleared; NULL: none do */
 	struct blocks *blocks;     /* where its memory is from */
-	uint64_t copied;           /* responses whose values have blocks of their own */
+	uint64_t copied;           /* responses whose values have blocks of their own; equal ones may share a block */
 	uint64_t answered;         /* requests whose response is there */
 	uint64_t ops;              /* asked for now; they are answered when all mails are home. In exit.h: run here, and not committed yet */
 	uint32_t count;            /* requests of the pass */
@@ -38,7 +38,9 @@ struct ask {
 	uint32_t size, bytes_len;  /* of the blocks */
 	bool ready;                /* nothing is left to be asked for */
 	bool waits;                /* its writes find no room yet: this worker is asked like another one */
+	bool granted;              /* its unfinished reply has its turn (serve/budget.h) */
 	bool flushed;              /* a flush was run here, which is to be committed before the pass is answered */
+	uint64_t flushed_epoch;    /* of the table under which it was run */
 	uint64_t flush_epoch;      /* as in base/mail.h */
 	uint64_t since;            /* the round in which the pass was parsed (serve/track.h) */
 	uint64_t stamp;            /* as in its frame */

@@ -12,6 +12,11 @@
  *   AGAIN  the present state of keys is staged once more, so that it goes to all replicas. Of `changes` only the keys count; a flush takes
  *          what `slots` have below its version, as far as it names them, or nothing without them.
  *   CLEAR  items of some slots are removed, and so are the slots' fences. FORGET: only what is remembered of writes there.
+ *          CLEAR ends early when the worker has a newer table than `epoch`.
+ *   HOT_LIST  lists keys that clients have read here in `out` (proto/peer/hot_key.h): first those that eviction has
+ *          just passed, then those among the next `steps` items from `cursor` on.
+ *   HOT_MARK  raises the heat of the keys listed in `changes`. Hot keys that are missing here are listed in `out`.
+ *   HOT_READ  writes the items of the keys listed in `changes` as changes. `cursor` returns the list's bytes used.
  *   Before any job the worker takes notice of the table in force. So when a mail is home that was sent after a table was published, its worker runs
  *   nothing under older ones any more, and has ended the wait of all answers in slots that this table takes from the node (serve/exit.h).
  * Threads: the core until the mail is sent, and again when it is home; the worker in between.
@@ -25,7 +30,10 @@
 #include "base/view.h"
 #include "ring/slot.h"
 
-enum copying_kind { COPYING_APPLY = 1, COPYING_READ, COPYING_AGAIN, COPYING_CLEAR, COPYING_NAMED, COPYING_FORGET, COPYING_COMPARE, COPYING_REPAIR };
+enum copying_kind {
+	COPYING_APPLY = 1, COPYING_READ, COPYING_AGAIN, COPYING_CLEAR, COPYING_NAMED, COPYING_FORGET, COPYING_COMPARE,
+	COPYING_REPAIR, COPYING_HOT_LIST, COPYING_HOT_MARK, COPYING_HOT_READ,
+};
 
 #define COPYING_END UINT64_MAX
 /* READ: behind the items come outcomes, from here on. */
@@ -37,12 +45,16 @@ struct copying {
 	struct view changes;          /* APPLY, AGAIN; NAMED: only the keys count, and the version is the cursor that leads to each */
 	uint64_t leader_ms;           /* APPLY: the leader's wall_ms when it sent them; expiries are moved by the difference */
 	const struct slot_set *slots; /* READ, COMPARE, CLEAR, FORGET; APPLY, AGAIN: whose items a flush takes */
+	const struct slot_set *outcome_slots; /* READ: `slots`, and slots of which only refusals are read; or NULL */
 	uint64_t cursor;              /* READ, COMPARE, AGAIN, CLEAR: where to go on, 0 at first; NAMED: where to go on when all of these are told */
 	uint8_t *out;                 /* READ, NAMED, COMPARE: room for at least CHANGE_LEN_MAX */
 	uint32_t out_size, out_len;   /* fills the room until `out_want` bytes are used */
 	uint32_t out_want;
+	uint32_t steps;               /* HOT_LIST: items to sweep */
+	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
 	/* what the worker says */
-	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE: keys in `out` */
+	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE, HOT_READ: keys in `out`;
+	                                 HOT_LIST: items that eviction had passed */
 	uint32_t positions;           /* READ: the cursor goes up to here, as long as items are read */
 	uint64_t written;             /* READ, NAMED, COMPARE, AGAIN: number of the shard's last write when it was done: the state told is the one after that write. REPAIR: see there */
 };

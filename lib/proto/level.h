@@ -58,6 +58,16 @@ level_has_refused(uint8_t status)
 	return status == OP_STATUS_NO_QUORUM || status == OP_STATUS_NOT_ALL_IN_SYNC;
 }
 
+/*
+ * Whether a leader refused a write that a former leader may hold uncommitted, if it was sent there before. The former
+ * leader may lead again, so the outcome of such a write is in doubt.
+ */
+static inline bool
+level_refusal_is_local(uint8_t op, uint8_t status)
+{
+	return level_has_refused(status) || (op == OP_UPLOAD_COMMIT && status == OP_STATUS_UPLOAD_UNKNOWN);
+}
+
 const char *level_name(enum level level); /* "one", ...; "default" */
 /* A level by its name or its synonym. False: there is none of this name. */
 bool level_parse(const char *text, enum level *level);

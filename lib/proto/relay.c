@@ -13,8 +13,9 @@ relays_create(uint32_t worker_count, uint32_t connections_max)
 	relays->told = calloc(1, sizeof *relays->told);
 	for (uint32_t i = 0; i < worker_count; i++) {
 		relays->ids[i] = calloc(connections_max + 1, sizeof(uint64_t));
+		relays->receivers[i] = calloc(connections_max + 1, sizeof(uint64_t));
 		relays->news[i] = calloc(1, sizeof(struct news));
-		if (!relays->told || !relays->ids[i] || !relays->news[i]) {
+		if (!relays->told || !relays->ids[i] || !relays->receivers[i] || !relays->news[i]) {
 			relays_destroy(relays);
 			return NULL;
 		}
@@ -27,6 +28,7 @@ relays_destroy(struct relays *relays)
 {
 	for (uint32_t i = 0; relays && i < relays->worker_count; i++) {
 		free(relays->ids[i]);
+		free(relays->receivers[i]);
 		free(relays->news[i]);
 	}
 	if (relays)

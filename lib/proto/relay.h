@@ -18,9 +18,13 @@
 
 #define RELAY_NODES 0ull
 
+/* `by` of an entry about RELAY_NODES whose name is empty: why all keys may have changed. */
+enum relay_cause { RELAY_UNKNOWN, RELAY_FLUSH };
+
 struct relays {
 	uint32_t worker_count;
 	uint64_t *ids[WORKER_MAX];     /* atomic, by index of connection; 0: none is open there */
+	uint64_t *receivers[WORKER_MAX]; /* atomic, likewise: the id, once another worker has sent it a notice */
 	struct news *news[WORKER_MAX];
 	uint32_t tracking[WORKER_MAX]; /* atomic: connections whose clients cache */
 	uint64_t ready[WORKER_MAX];    /* atomic: the last value of `abroad` under which the worker misses no change */

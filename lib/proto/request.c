@@ -8,6 +8,8 @@ op_status_name(enum op_status status)
 #include "proto/op_status.def"
 #undef OP_STATUS
 	case OP_STATUS_WRONG_TYPE: return "wrong_type";
+	case OP_STATUS_HAS_LEFT:
+	case OP_STATUS_NO_MAJORITY:
 	case OP_STATUS_NOT_JOINED: return "busy";
 	}
 	return "unknown";
@@ -22,6 +24,14 @@ op_status_text(enum op_status status)
 #undef OP_STATUS
 	case OP_STATUS_WRONG_TYPE: return "a hash where a string is wanted, or the other way round";
 	case OP_STATUS_NOT_JOINED: return "this node has not joined its cluster yet";
+	case OP_STATUS_HAS_LEFT: return "this node has left its cluster";
+	case OP_STATUS_NO_MAJORITY: return "this node cannot reach a majority of its cluster";
 	}
 	return "a status this version does not know";
+}
+
+const char *
+op_status_text_of_read(enum op_status status)
+{
+	return status == OP_STATUS_OWNER_TIMEOUT ? "the key's owner did not answer in time" : op_status_text(status);
 }

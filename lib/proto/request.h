@@ -25,15 +25,20 @@ enum op_status {
 	 * after BUSY, and would give up after a status that they do not know.
 	 */
 	OP_STATUS_NOT_JOINED = 255,
+	/* Likewise, for a node that has left its cluster or has no majority (serve/condition.h). */
+	OP_STATUS_HAS_LEFT = 253,
+	OP_STATUS_NO_MAJORITY = 252,
 	/* Only for what Redis clients ask: the key has a hash where a string is wanted, or the other way round. */
 	OP_STATUS_WRONG_TYPE = 254,
 };
 
 const char *op_status_name(enum op_status status); /* "unknown" for a number without a name */
 const char *op_status_text(enum op_status status);
+/* The same where nothing can have changed: the text does not warn of a write. */
+const char *op_status_text_of_read(enum op_status status);
 
 enum request_flag {
-	REQUEST_ADD = 1,       /* SET, UPLOAD_COMMIT only when missing */
+	REQUEST_ADD = 1,       /* SET, UPLOAD_COMMIT only when missing; GUARD: claim the item */
 	REQUEST_REPLACE = 2,   /* SET, UPLOAD_COMMIT, SIGNED INCR only when present */
 	REQUEST_CAS = 4,       /* only when the version is `version` */
 	REQUEST_CREATE = 8,    /* INCR, DECR: create from `initial` when missing */
@@ -74,6 +79,7 @@ enum request_option {
 	REQUEST_NEW_CAS = 1 << 15, /* an item that is stored has the CAS value request_new_cas() */
 	REQUEST_EMPTY = 1 << 16,   /* DELETE: store an empty value instead, with `client_flags` and `expiry_ms` */
 	REQUEST_DETAILS = 1 << 17, /* KEYS with WIDE: KEYS_DETAILS_LEN bytes follow each key, and the response's offset says so */
+	REQUEST_WAS_READ = 1 << 19, /* ANSWERED, in a datagram: the operation that another node answered was a read */
 	/* RESP */
 	REQUEST_TTL_ADD = 1 << 20, /* TOUCH: `expiry_ms` milliseconds are added to the present expiry (with TTL_SOME) */
 	REQUEST_WIDE = 1 << 21,    /* KEYS: lengths of keys have two bytes, little-endian, and pages KEYS_WIDE_MAX */
@@ -86,6 +92,7 @@ enum request_option {
 	REQUEST_HASHES = 1 << 29,  /* KEYS: only those of hashes */
 	REQUEST_STRINGS = 1 << 30, /* KEYS: only the others */
 	/* serve */
+	REQUEST_MAY_PAUSE = 1 << 18, /* writes: other clients' requests may run before this one (serve/budget.h) */
 	REQUEST_HELD = 1 << 28,    /* KEYS: also copies of what other nodes lead */
 };
 
@@ -167,7 +174,7 @@ enum response_state {
 struct response {
 	struct view key;      /* in the item, when there is one: the frame may be overwritten */
 	struct view value;    /* in the item (GET, GAT), in serve's scratch (STATS, TOPOLOGY, KEYS) */
-	uint64_t version;
+	uint64_t version;     /* KEYS: epoch of the table by which the keys were chosen; 0: none */
 	uint64_t expiry_ms;   /* absolute; 0 never */
 	uint64_t number;      /* INCR, DECR: new value; UPLOAD_BEGIN: handle; KEYS, EXPIRE: next cursor, 0 at the end; META: uses of late */
 	uint32_t offset;      /* where value starts in the whole value */
@@ -198,6 +205,7 @@ struct frame {
 	uint64_t stamp;       /* of a request that is timed (serve/timing.h); 0: none is */
 	/* native */
 	uint64_t client, sequence, cookie;
+	struct mail *flush_mail; /* asks other nodes for its flush, once this node's part is committed; NULL: none */
 	uint32_t epoch;
 	uint16_t boot;        /* the only one that may execute its writes; 0 any */
 	/* memcached UDP */

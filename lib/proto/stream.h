@@ -15,6 +15,7 @@
 #ifndef PROTO_STREAM_H
 #define PROTO_STREAM_H
 
+#include "base/bytes.h"
 #include "base/now.h"
 #include "base/turn.h"
 #include "proto/request.h"
@@ -70,18 +71,53 @@ struct stream_reply {
 	struct blocks *blocks;
 	struct outq *out;
 	const struct stream_facts *facts;
+	uint32_t work_max;           /* the limit for work_fits() (proto/work.h); 0: none */
+	/* out */
+	uint32_t first;              /* earlier calls have composed the replies to the requests before this one */
+	uint32_t unfinished;         /* requests left at the limit: call again with the same pass. Only with `settle` */
+	uint64_t work;               /* that this call has done */
 	/* out: for a client that caches (proto/tracking.h) */
 	uint64_t cached;             /* bit i: it may keep what request i has read */
 	bool tracks;                 /* it has changed what it wants to be told */
 };
 
+/* Whether a reply needs led_keys of the facts. A parser says so in the last request of its pass. */
+static inline bool
+stream_wants_key_count(const struct stream_reply *reply)
+{
+	const struct request *last = reply->count > 0 ? &reply->requests[reply->count - 1] : NULL;
+
+	return last && last->op != OP_KEYS && (last->options & REQUEST_TALLY);
+}
+
 /* Something that a connection is told without having asked: keys that its client, or another connection's, has cached are not as they were. */
 struct stream_notice {
-	enum { NOTICE_KEY, NOTICE_ALL, NOTICE_BROKEN /* `redirect` is gone, which was to be told */ } kind;
+	enum {
+		NOTICE_KEY,
+		NOTICE_KEYS,   /* `key` holds several keys, each behind its length in two bytes */
+		NOTICE_FLUSH,  /* all keys were flushed */
+		NOTICE_LOST,   /* unknown keys have changed; no protocol can say that, so notify() fails */
+		NOTICE_BROKEN, /* the connection `redirect` is gone */
+	} kind;
 	bool redirected;             /* another connection has cached them */
 	struct view key;
 	uint64_t redirect;
 };
+
+/* Walks through the keys that a notice names; *at begins at 0. False: there are no more. */
+static inline bool
+stream_notice_next_key(const struct stream_notice *notice, uint32_t *at, struct view *key)
+{
+	if (*at >= notice->key.len)
+		return false;
+	*key = notice->key;
+	if (notice->kind == NOTICE_KEYS) {
+		*key = view_of(notice->key.data + *at + 2, load_le16(notice->key.data + *at));
+		*at += 2;
+	}
+	*at += key->len;
+	return true;
+}
 
 /* A protocol; constant. */
 struct stream_protocol {
@@ -89,9 +125,14 @@ struct stream_protocol {
 	void (*parse)(struct stream_pass *pass);
 	/* False: no room for all of it; the connection is then ended by RST, as its stream would be out of step. */
 	bool (*compose)(struct stream_reply *reply);
+	/* Whether a request must run atomically with the one before it in its pass. NULL: none must. */
+	bool (*is_joined)(const struct request *request);
 	/* Gives back what the state holds. */
 	void (*release)(struct stream_state *state, struct blocks *blocks);
-	/* Appends a notice, if the client understands one. False: no room. NULL, as the next one: clients of this protocol do not cache. */
+	/*
+	 * Appends a notice, if the client understands one. False: it needs this one, but cannot get it.
+	 * NULL, as the next function: clients of this protocol do not cache.
+	 */
 	bool (*notify)(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks, struct outq *out);
 	/* Whether a notice may stand behind what was composed so far: no reply is under way. */
 	bool (*is_between)(const struct stream_state *state);

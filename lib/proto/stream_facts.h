@@ -13,6 +13,7 @@
 #include "base/counters.h"
 #include "base/endpoint.h"
 #include "base/limits.h"
+#include "proto/condition.h"
 #include "ring/table.h"
 
 struct ring_text;
@@ -33,11 +34,15 @@ struct stream_client {
 	uint32_t input_len, output_len;   /* unread bytes; bytes not acknowledged */
 };
 
+enum { STREAM_HOST_SIZE = 128 };
+
 /* How clients reach a member of the ring over RESP. */
 struct stream_node {
 	const char *name; /* node id */
+	const char *host; /* the name or address that clients are given instead of `ip`; NULL: none */
 	uint8_t ip[16];   /* all zero: not known */
 	uint16_t port;    /* 0: it does not serve RESP, or that is not known */
+	uint16_t replica_port; /* where it is listed as a replica (proto/resp/cluster.c); 0: it is not listed as one */
 };
 
 /* Figures of all shards together (store/figure.def). */
@@ -61,6 +66,7 @@ struct stream_facts {
 	const char *password;   /* what AUTH and SASL ask for; NULL: nothing */
 	uint64_t start_wall_ms;
 	uint64_t process_id;
+	uint16_t boot;          /* boot id */
 	uint64_t memory_bytes;  /* the store's budget */
 	uint32_t worker, worker_count;
 	uint32_t connections_max;    /* of the node */
@@ -68,7 +74,7 @@ struct stream_facts {
 	uint8_t ip[16];         /* of the node, as clients reach it */
 	uint32_t database;      /* the one number that SELECT accepts */
 	const struct stream_usage *usage; /* NULL: not known */
-	bool redirect;          /* another node's key is answered with MOVED instead of being asked for */
+	bool standalone;        /* Redis clients get the answers of a Redis without cluster support */
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct script_cache *scripts; /* of the node */
@@ -78,12 +84,16 @@ struct stream_facts {
 	uint32_t tracking_clients;   /* connections of the node whose clients cache */
 	uint64_t operations_per_second; /* of the node, lately */
 	struct stream_store_figures store;
-	const struct ring_snapshot *ring; /* NULL: a single node */
+	uint64_t led_keys, led_keys_expiring; /* in the slots that this node leads; counted only for INFO */
+	enum node_condition condition;
+	const struct ring_snapshot *ring; /* NULL: a single node, or one that has no table yet */
 	const struct stream_node *nodes;  /* by position among the ring's members; NULL without a ring */
 	uint16_t self;                    /* this node's position there; RING_NOBODY: not there yet */
 	struct ring_text *ring_text;      /* answers that tell of the whole ring; NULL: they are composed each time */
 	const uint64_t *const *ids;       /* of every worker, by index of connection: its id, or 0. NULL: not known */
 	/* this pass's connection */
+	bool redirect;    /* another node's key is answered with MOVED, and listings cover only this node's slots */
+	bool replicas_redirect; /* with `redirect`: so is a key of which this node is a replica */
 	const struct stream_client *client;
 	const struct stream_client *clients; /* list of this worker's */
 	struct tracking *tracking;           /* as in client */
@@ -94,26 +104,6 @@ stream_count(const struct stream_facts *facts, enum counter counter)
 {
 	if (facts && facts->own_counters)
 		counter_add(facts->own_counters, counter, 1);
-}
-
-/*
- * The position of the first member that has slots, in the order of their indexes, from `index` on; RING_NOBODY: there is none. A
- * member keeps its index as long as it is one, so whatever the ring does meanwhile, no key that stays where it is is passed over.
- */
-static inline uint16_t
-stream_member_from(const struct stream_facts *facts, uint32_t index)
-{
-	const struct ring_topology *topology = &facts->ring->topology;
-	uint16_t found = RING_NOBODY;
-
-	for (uint16_t i = 0; i < topology->count; i++) {
-		const struct ring_member *member = &topology->members[i];
-
-		if (ring_state_owns(member->state) && member->index >= index &&
-		    (found == RING_NOBODY || member->index < topology->members[found].index))
-			found = i;
-	}
-	return found;
 }
 
 /* Where the connection with an id is, if there is one: ids are given so that they tell. */

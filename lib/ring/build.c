@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "ring/runs.h"
 #include "ring/score.h"
 #include "ring/share.h"
 #include "ring/table.h"
@@ -47,6 +48,7 @@ struct scratch {
 	struct score_log log;
 	struct share share;
 	const struct ring_topology *topology;
+	struct ring_table target; /* version 2, for a stage between the versions */
 };
 
 size_t
@@ -342,7 +344,6 @@ take_out(struct scratch *s, const struct candidate *full)
 static void
 settle(struct scratch *s, uint32_t slot, struct ring_table *table)
 {
-	settle_first(s);
 	for (uint16_t n = 0; n < s->chosen_count; n++) {
 		const struct candidate *owner = &s->chosen[n];
 		uint16_t rack = s->share.rack[owner->position];
@@ -355,15 +356,13 @@ settle(struct scratch *s, uint32_t slot, struct ring_table *table)
 	}
 }
 
-void
-ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table)
+/* Fills *table with version 2 if `runs` is set, otherwise with version 1. */
+static void
+build_version(struct scratch *s, bool runs, struct ring_table *table)
 {
-	struct scratch *s = scratch;
+	const struct ring_topology *topology = s->topology;
 
-	CHECK(ring_topology_check(topology) == RING_OK);
-	CHECK((uintptr_t)scratch % 64 == 0);
-	s->topology = topology;
-	share_init(&s->share, topology);
+	share_init(&s->share, topology, runs);
 	table->epoch = topology->epoch;
 	table->digest = ring_topology_digest(topology);
 	table->member_count = topology->count;
@@ -371,6 +370,8 @@ ring_build(const struct ring_topology *topology, void *scratch, struct ring_tabl
 	table->copied = false;
 	memset(table->pad, 0, sizeof table->pad);
 	memset(table->synced, 0, sizeof table->synced);
+	memset(table->eligible, 0, sizeof table->eligible);
+	memset(table->returning, 0, sizeof table->returning);
 	memset(table->owners, 0xff, sizeof table->owners);
 	if (table->owner_count == 0)
 		return;
@@ -380,8 +381,27 @@ ring_build(const struct ring_topology *topology, void *scratch, struct ring_tabl
 	set_capacities(s);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		s->remaining = SLOT_COUNT - slot;
-		draw_keys(s, slot);
+		draw_keys(s, runs ? slot / RING_RUN_SLOTS : slot);
 		choose(s);
+		if (!runs)
+			settle_first(s);
 		settle(s, slot, table);
 	}
+	if (runs)
+		runs_balance(&s->share, topology, table);
+}
+
+void
+ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table)
+{
+	struct scratch *s = scratch;
+
+	CHECK(ring_topology_check(topology) == RING_OK);
+	CHECK((uintptr_t)scratch % 64 == 0);
+	s->topology = topology;
+	build_version(s, topology->stage == RING_STAGE_LAST, table);
+	if (topology->stage == 0 || topology->stage == RING_STAGE_LAST)
+		return;
+	build_version(s, true, &s->target);
+	runs_blend(&s->share, topology, &s->target, table);
 }

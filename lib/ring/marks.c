@@ -4,17 +4,25 @@
 
 #include "ring/score.h"
 
+/* Returns the bits of a slot's owners after owner n has moved to the front. */
+static uint8_t
+bits_put_first(uint8_t bits, unsigned n)
+{
+	return (uint8_t)((bits & ~((2u << n) - 1)) | (bits & ((1u << n) - 1)) << 1 | (bits >> n & 1));
+}
+
 /* Moves owner n of a slot to the front. */
 static void
 put_first(struct ring_table *table, uint32_t slot, unsigned n)
 {
 	uint16_t leader = table->owners[n][slot];
-	uint8_t marks = table->synced[slot], before = (uint8_t)(marks & ((1u << n) - 1));
 
 	for (unsigned i = n; i > 0; i--)
 		table->owners[i][slot] = table->owners[i - 1][slot];
 	table->owners[0][slot] = leader;
-	table->synced[slot] = (uint8_t)((marks & ~((2u << n) - 1)) | before << 1 | 1);
+	table->synced[slot] = bits_put_first(table->synced[slot], n);
+	table->eligible[slot] = bits_put_first(table->eligible[slot], n);
+	table->returning[slot] = bits_put_first(table->returning[slot], n);
 }
 
 void
@@ -24,6 +32,10 @@ ring_mark(struct ring_table *table, const struct ring_marks *marks)
 
 	table->copied = true;
 	memcpy(table->synced, marks->synced, sizeof table->synced);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+		table->eligible[slot] = marks->eligible[slot] & ~marks->synced[slot];
+		table->returning[slot] = marks->eligible[slot] & marks->synced[slot];
+	}
 	for (uint32_t slot = 0; count > 0 && slot < SLOT_COUNT; slot++)
 		if (marks->keeper[slot])
 			table->owners[marks->synced[slot] >> count ? count : count - 1][slot] = (uint16_t)(marks->keeper[slot] - 1);
@@ -34,8 +46,8 @@ ring_lead(struct ring_table *table, const struct ring_marks *marks)
 {
 	ring_mark(table, marks);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (table->synced[slot] > 1 && !(table->synced[slot] & 1))
-			put_first(table, slot, (unsigned)__builtin_ctz(table->synced[slot]));
+		if (ring_leader_bit(table, slot) > 1)
+			put_first(table, slot, (unsigned)__builtin_ctz(ring_leader_bit(table, slot)));
 }
 
 uint16_t
@@ -53,6 +65,7 @@ ring_marks_fill(struct ring_marks *marks, uint16_t owner_count)
 {
 	memset(marks->synced, (1 << owner_count) - 1, sizeof marks->synced);
 	memset(marks->keeper, 0, sizeof marks->keeper);
+	memset(marks->eligible, 0, sizeof marks->eligible);
 }
 
 bool
@@ -62,7 +75,7 @@ ring_marks_full(const struct ring_marks *marks, uint16_t owner_count)
 	uint32_t differ = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		differ |= (uint32_t)(marks->synced[slot] ^ all) | marks->keeper[slot];
+		differ |= (uint32_t)(marks->synced[slot] ^ all) | marks->keeper[slot] | marks->eligible[slot];
 	return differ == 0;
 }
 
@@ -74,6 +87,8 @@ ring_marks_check(const struct ring_marks *marks, const struct ring_topology *top
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		beyond |= (uint32_t)marks->synced[slot] >> (owner_count + (marks->keeper[slot] ? room : 0));
+		beyond |= (uint32_t)marks->eligible[slot] >> owner_count;
+		beyond |= marks->eligible[slot] && !(marks->synced[slot] & ~marks->eligible[slot]); /* no leader */
 		keeper = marks->keeper[slot] > keeper ? marks->keeper[slot] : keeper;
 	}
 	return beyond == 0 && keeper <= topology->count;
@@ -108,5 +123,11 @@ digest_bytes(const void *data, size_t len)
 uint64_t
 ring_marks_digest(const struct ring_marks *marks)
 {
-	return score_mix(digest_bytes(marks->synced, sizeof marks->synced) ^ score_mix(digest_bytes(marks->keeper, sizeof marks->keeper)));
+	uint64_t digest = score_mix(digest_bytes(marks->keeper, sizeof marks->keeper));
+	uint8_t eligible = 0;
+
+	digest = score_mix(digest_bytes(marks->synced, sizeof marks->synced) ^ digest);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		eligible |= marks->eligible[slot];
+	return eligible ? score_mix(digest ^ digest_bytes(marks->eligible, sizeof marks->eligible)) : digest;
 }

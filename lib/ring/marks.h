@@ -8,6 +8,11 @@
  * Keepers: when members come and go, a slot gets owners that have nothing of it yet. Until they are filled, a former owner in sync has a place behind
  *   them. So a slot has as many complete copies as before, and no data are lost even if there is only one. Beside RING_OWNERS_MAX owners there is no room,
  *   and nodes of older releases know no such place: there the keeper takes the last owner's place, and only if no owner is in sync.
+ * Eligible replicas: an owner that leaves the in-sync set while less than a majority stays in it is listed as eligible.
+ *   No write is acknowledged in a slot that has an eligible replica (the slot is "frozen"), so this replica keeps
+ *   every acknowledged write and may lead later. Kafka's eligible leader replicas (KIP-966) follow the same idea.
+ * Returning replicas: an eligible replica may lack unacknowledged writes that clients have read at the leader. So it
+ *   returns in two epochs. In the first one it is in sync, but does not lead, and the leader sends it these keys.
  * Threads: none of its own. Memory: the caller's. Pure.
  * Invariants: a slot without anybody in sync has lost its data. Nobody executes it until the next epoch names owners that begin with an empty one.
  */
@@ -19,6 +24,7 @@
 struct ring_marks {
 	uint8_t synced[SLOT_COUNT];  /* bit n: owner n of the table that ring_build() makes, with the keeper in its place */
 	uint16_t keeper[SLOT_COUNT]; /* 1 + position of the keeper; 0: there is none. Behind owner_count owners it has bit owner_count of `synced` */
+	uint8_t eligible[SLOT_COUNT]; /* bits as in `synced`; an owner with both bits is returning */
 };
 
 /* Makes `table` one with copies, and leaves each owner at its rank. */
@@ -35,6 +41,29 @@ static inline bool
 ring_is_synced(const struct ring_table *table, uint16_t slot, unsigned n)
 {
 	return table->synced[slot] >> n & 1;
+}
+
+/* The bit of a slot's leader among its owners; 0 if nobody is in sync. */
+static inline unsigned
+ring_leader_bit(const struct ring_table *table, uint32_t slot)
+{
+	unsigned candidates = table->synced[slot] & ~table->returning[slot];
+
+	return candidates & -candidates;
+}
+
+/* Whether owner n of a slot is an eligible replica. */
+static inline bool
+ring_is_eligible(const struct ring_table *table, uint16_t slot, unsigned n)
+{
+	return table->eligible[slot] >> n & 1;
+}
+
+/* Whether a slot has an eligible replica, so that no write may be acknowledged in it. */
+static inline bool
+ring_is_frozen(const struct ring_table *table, uint16_t slot)
+{
+	return table->eligible[slot] != 0;
 }
 
 /* Whether owner n has everything of a slot. Without copies that is the first one alone. */
@@ -57,7 +86,7 @@ bool ring_marks_check(const struct ring_marks *marks, const struct ring_topology
 /* Whether a member has a place among the owners only because it keeps the data of a slot. */
 bool ring_is_keeper(const struct ring_marks *marks, uint16_t position);
 
-/* 64 bits that differ when a mark or a keeper differs. */
+/* 64 bits that differ when any field differs. Without eligible replicas, older releases compute the same digest. */
 uint64_t ring_marks_digest(const struct ring_marks *marks);
 
 #endif

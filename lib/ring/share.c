@@ -73,11 +73,12 @@ find_level(struct share *share, const struct ring_topology *topology, uint32_t t
 }
 
 void
-share_init(struct share *share, const struct ring_topology *topology)
+share_init(struct share *share, const struct ring_topology *topology, bool runs)
 {
 	uint16_t members = 0;
 	uint32_t total = 0;
 
+	share->percent = runs ? 100 : CAPACITY_PERCENT;
 	share->rack_count = 0;
 	for (uint16_t i = 0; i < topology->count; i++) {
 		const struct ring_member *member = &topology->members[i];
@@ -114,7 +115,7 @@ share_capacity(const struct share *share, const struct ring_topology *topology, 
 		over = weight * share->level_owners;
 		under = share->level_weight;
 	}
-	over *= CAPACITY_PERCENT * (uint64_t)SLOT_COUNT;
+	over *= share->percent * (uint64_t)SLOT_COUNT;
 	under *= 100 * (uint64_t)divisor;
 	capacity = (over + under - 1) / under;
 	return capacity < SLOT_COUNT ? (uint16_t)capacity : SLOT_COUNT;
@@ -125,7 +126,7 @@ ring_capacities(const struct ring_topology *topology, uint16_t *capacities)
 {
 	struct share share;
 
-	share_init(&share, topology);
+	share_init(&share, topology, ring_version(topology) == 2);
 	for (uint16_t i = 0; i < topology->count; i++)
 		capacities[i] = share.rack[i] == RING_NOBODY ? 0 : share_capacity(&share, topology, i, 1);
 }

@@ -20,6 +20,7 @@ struct share {
 	uint16_t owner_count; /* owners of a slot: min(replication, members that own) */
 	uint16_t rack_count;  /* racks of members that own; a member without one is a rack */
 	bool distinct;        /* racks enough: no rack owns a slot twice */
+	uint8_t percent;      /* of its fair share that a member may own */
 	uint32_t threshold;   /* bisected: weights above it are full vessels */
 	uint64_t level_weight, level_owners; /* a free vessel gets weight * level_owners / level_weight of the slots */
 	uint16_t rack[RING_MEMBERS_MAX];        /* of a position; RING_NOBODY: owns nothing */
@@ -28,9 +29,10 @@ struct share {
 	uint32_t rack_name[RING_MEMBERS_MAX];   /* 0 for a member of its own */
 };
 
-void share_init(struct share *share, const struct ring_topology *topology);
+/* `runs`: for version 2 of the table, whose capacities have no margin. */
+void share_init(struct share *share, const struct ring_topology *topology, bool runs);
 
-/* ceil(1.02 * fair share / divisor) of a position, at most SLOT_COUNT. divisor owner_count: of first owners. */
+/* ceil(percent of the fair share / divisor) of a position, at most SLOT_COUNT. divisor owner_count: of first owners. */
 uint16_t share_capacity(const struct share *share, const struct ring_topology *topology, uint16_t position,
     uint16_t divisor);
 

@@ -58,7 +58,7 @@ slot_crc16(const void *data, uint32_t len)
 struct view
 slot_hashed_part(struct view key)
 {
-	const uint8_t *end = key.data + key.len, *open, *close;
+	const uint8_t *open, *close;
 
 	if (key.len == 0)
 		return key;
@@ -66,7 +66,7 @@ slot_hashed_part(struct view key)
 	if (!open)
 		return key;
 	open++;
-	close = memchr(open, '}', (size_t)(end - open));
+	close = memchr(open, '}', (size_t)(key.data + key.len - open));
 	return close && close > open ? view_of(open, (uint32_t)(close - open)) : key;
 }
 

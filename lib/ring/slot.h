@@ -67,6 +67,15 @@ slot_set_remove(struct slot_set *set, uint16_t slot)
 	set->bits[slot / 64] &= ~(1ull << slot % 64);
 }
 
+static inline void
+slot_set_put(struct slot_set *set, uint16_t slot, bool member)
+{
+	if (member)
+		slot_set_add(set, slot);
+	else
+		slot_set_remove(set, slot);
+}
+
 static inline bool
 slot_set_any(const struct slot_set *set)
 {

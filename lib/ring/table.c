@@ -35,6 +35,8 @@ ring_topology_check(const struct ring_topology *topology)
 		return RING_BAD_COUNT;
 	if (topology->replication == 0 || topology->replication > RING_OWNERS_MAX)
 		return RING_BAD_REPLICATION;
+	if (topology->stage > RING_STAGE_LAST)
+		return RING_BAD_STAGE;
 	for (uint16_t i = 0; i < topology->count; i++) {
 		const struct ring_member *member = &topology->members[i];
 		enum ring_fault fault = member_check(member);
@@ -69,7 +71,7 @@ ring_topology_digest(const struct ring_topology *topology)
 		    member->weight);
 		digest = digest_add(digest, member->state);
 	}
-	return digest;
+	return topology->stage ? digest_add(digest, topology->stage) : digest;
 }
 
 /* Where a member of this id is, or would be. */

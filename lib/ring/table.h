@@ -5,12 +5,15 @@
  *   slots, each with min(replication, owning members) distinct owners, best first. The
  *   table is a pure function of the topology: the same bytes in every node and client.
  *   doc/RING.md specifies it to the bit; tests/vectors/ring.json holds examples.
+ * Versions: version 1 draws owners for each slot, version 2 for each run of slots. A topology's stage says which one
+ *   applies. The stages in between mix the two: from one to the next a slot changes at most one owner.
  * Threads: none of its own. A snapshot is written before it is published and never
  *   after; workers read it under RCU through one pointer.
- * Memory: everything is the caller's; nothing is allocated. A snapshot has 184 KiB.
+ * Memory: everything is the caller's; nothing is allocated. A snapshot has 232 KiB.
  * Invariants: 1. members ascend by id, strictly; indexes are distinct.
  *   2. the owners of a slot are distinct members that own (ring_state_owns).
- *   3. ranks past ring_places() hold RING_NOBODY. 4. a member owns at most its capacity.
+ *   3. ranks past ring_places() hold RING_NOBODY. 4. a member owns at most its capacity,
+ *   except at the stages between the versions.
  * Bounds: RING_MEMBERS_MAX members, RING_OWNERS_MAX owners a slot.
  */
 #ifndef RING_TABLE_H
@@ -27,6 +30,9 @@ enum {
 	RING_OWNERS_MAX = 5,
 	RING_WEIGHT_DEFAULT = 64, /* virtual_nodes: the unit of weight */
 	RING_NOBODY = 0xffff,
+	RING_RUN_SLOTS = 18, /* 911 runs. With those that capacities cut in two, 16 members stay below 1024 ranges */
+	RING_MOVE_PARTS = 8, /* each stage begins to move one more of these parts of the slots */
+	RING_STAGE_LAST = RING_MOVE_PARTS + RING_OWNERS_MAX - 1,
 };
 
 /* What a topology says of a member. On the wire of TOPOLOGY too. */
@@ -53,7 +59,8 @@ struct ring_topology {
 	uint64_t digest; /* ring_topology_digest(): of all but epoch */
 	uint16_t count;
 	uint8_t replication; /* owners wanted a slot, 1..RING_OWNERS_MAX */
-	uint8_t pad[5];      /* 0 */
+	uint8_t stage;       /* 0: table version 1; RING_STAGE_LAST: version 2; otherwise a mix of the two */
+	uint8_t pad[4];      /* 0 */
 	struct ring_member members[RING_MEMBERS_MAX];
 };
 
@@ -67,6 +74,8 @@ struct ring_table {
 	/* Positions in members, a row a rank: first owners fill 32 KiB, which a worker's cache can keep. */
 	uint16_t owners[RING_OWNERS_MAX][SLOT_COUNT];
 	uint8_t synced[SLOT_COUNT]; /* copied: bit n, owner n holds everything that was acknowledged */
+	uint8_t eligible[SLOT_COUNT]; /* copied: bit n, owner n is an eligible replica (ring/marks.h) */
+	uint8_t returning[SLOT_COUNT]; /* copied: bit n, owner n is in sync again, and must not lead yet */
 };
 
 /* What workers read. */
@@ -74,6 +83,8 @@ struct ring_snapshot {
 	struct ring_topology topology;
 	struct ring_table table;
 	bool exact; /* with copies: all owners remember each other's writes, so that one that may have been executed can be asked for again at a new leader */
+	uint64_t boots[RING_MEMBERS_MAX]; /* by position: boot nonce of the process that this epoch names */
+	uint64_t leaders_epoch; /* no slot has changed its leader since this epoch, as far as this node knows */
 };
 
 /* What is wrong with a topology. */
@@ -85,6 +96,7 @@ enum ring_fault {
 	RING_BAD_INDEX,       /* out of range, or given twice */
 	RING_BAD_WEIGHT,      /* 0 */
 	RING_BAD_STATE,       /* none of enum ring_state */
+	RING_BAD_STAGE,       /* over RING_STAGE_LAST */
 };
 
 /* How much differs between two tables, in (slot, owner) pairs. */
@@ -99,13 +111,27 @@ ring_state_owns(uint8_t state)
 	return state >= RING_ALIVE && state <= RING_DEAD;
 }
 
+/* The table version, 1 or 2, that is nearer to a topology's stage. */
+static inline uint8_t
+ring_version(const struct ring_topology *topology)
+{
+	return topology->stage > RING_STAGE_LAST / 2 ? 2 : 1;
+}
+
+/* The stage of a table version. A version from a later release is treated as the newest known one. */
+static inline uint8_t
+ring_stage_of(uint8_t version)
+{
+	return version >= 2 ? RING_STAGE_LAST : 0;
+}
+
 /* The id of a node: FNV-1a (64 bits) of the node id's text, mixed. Never 0. */
 uint64_t ring_member_id(const char *text, size_t len);
 
 /* The first fault found; ring_build() wants RING_OK. */
 enum ring_fault ring_topology_check(const struct ring_topology *topology);
 
-/* Digest of replication and members; the same for the same members whatever the epoch. */
+/* Digest of replication, members and stage; the same for the same members whatever the epoch. */
 uint64_t ring_topology_digest(const struct ring_topology *topology);
 
 /* Position of a member by id or by index; RING_NOBODY when there is none. */

@@ -17,8 +17,8 @@ first_bits(uint32_t count)
 	return count == 64 ? UINT64_MAX : (1ull << count) - 1;
 }
 
-static void
-line_add(struct ask_line *line, struct ask *ask)
+void
+ask_line_add(struct ask_line *line, struct ask *ask)
 {
 	ask->next = NULL;
 	if (line->last)
@@ -28,8 +28,8 @@ line_add(struct ask_line *line, struct ask *ask)
 	line->last = ask;
 }
 
-static struct ask *
-line_take(struct ask_line *line)
+struct ask *
+ask_line_take(struct ask_line *line)
 {
 	struct ask *ask = line->first;
 
@@ -114,7 +114,10 @@ flush(struct serve *serve, const struct now *now, struct ask *ask, uint64_t bit,
 	enum op_status here = flush_execute(serve, now, ask->requests[__builtin_ctzll(bit)].expiry_ms, ask->flush_epoch);
 
 	serve_count(serve, COUNTER_CMD_FLUSH);
-	ask->flushed |= serve->copied;
+	if (serve->copied && !ask->flushed) {
+		ask->flushed = true;
+		ask->flushed_epoch = serve->ring->snapshot.topology.epoch;
+	}
 	answer(ask, bit, status == OP_STATUS_OK ? here : status);
 }
 
@@ -163,11 +166,11 @@ start_line(struct serve *serve, struct burst *burst, struct ask_line *line)
 
 		if (left && !mail_plan(serve, burst, ask, &plan))
 			return;
-		line_take(line);
+		ask_line_take(line);
 		if (!left)
 			ask_finish(serve, burst, ask);
 		else if (ask->out == 0) /* the ring is gone: on with what else there is */
-			line_add(line, ask);
+			ask_line_add(line, ask);
 	}
 }
 
@@ -232,10 +235,11 @@ refuse(struct burst *burst, const struct plan *plan, uint32_t count)
 }
 
 struct ask *
-ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, struct view input, uint32_t count, uint32_t held)
+ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, struct view input, uint32_t count,
+    uint32_t held, bool deferred)
 {
 	struct request *requests = burst->requests + burst->request_count;
-	bool waits = room_lacks(serve, &burst->now, requests + held, count - held);
+	bool waits = deferred || room_lacks(serve, &burst->now, requests + held, count - held);
 	struct plan plan;
 	struct ask *ask;
 
@@ -260,7 +264,7 @@ ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, stru
 		}
 	}
 	ask->waits = waits;
-	line_add(line_of(serve, &plan), ask);
+	ask_line_add(line_of(serve, &plan), ask);
 	return ask;
 }
 
@@ -268,6 +272,23 @@ void
 ask_lose(struct response *response, const struct request *request)
 {
 	respond(response, op_is_write(request->op) || request->op == OP_FLUSH ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_BUSY);
+}
+
+/* The responses of `ops` that have the value of response i. Only long values are shared, as by pipelined HGETs. */
+static uint64_t
+find_sharers(const struct ask *ask, uint32_t i, uint64_t ops)
+{
+	enum { SHARED_MIN = 1024 };
+	struct view value = ask->responses[i].value;
+	uint64_t same = ops & 1ull << i;
+
+	for (; value.len >= SHARED_MIN && ops != 0; ops &= ops - 1) {
+		const struct response *other = &ask->responses[__builtin_ctzll(ops)];
+
+		if (other->value.data == value.data && other->value.len == value.len && !other->pins)
+			same |= ops & -ops;
+	}
+	return same;
 }
 
 /* Values that stand in memory which others wait for move to blocks; those in items stay. */
@@ -279,7 +300,7 @@ copy_values(struct ask *ask, uint64_t ops)
 		struct response *response = &ask->responses[i];
 		uint8_t *bytes;
 
-		if (response->pins || response->value.len == 0)
+		if (response->pins || response->value.len == 0 || (ask->copied >> i & 1))
 			continue;
 		bytes = blocks_take(ask->blocks, response->value.len);
 		if (!bytes) {
@@ -287,8 +308,10 @@ copy_values(struct ask *ask, uint64_t ops)
 			continue;
 		}
 		memcpy(bytes, response->value.data, response->value.len);
-		response->value.data = bytes;
-		ask->copied |= left & -left;
+		for (uint64_t same = find_sharers(ask, i, left); same != 0; same &= same - 1) {
+			ask->responses[__builtin_ctzll(same)].value.data = bytes;
+			ask->copied |= same & -same;
+		}
 	}
 }
 
@@ -330,7 +353,7 @@ drop_value(struct ask *ask, uint32_t i)
 
 	if (response->pins)
 		outq_unpin(response->pins);
-	if (ask->copied >> i & 1)
+	if ((ask->copied >> i & 1) && find_sharers(ask, i, ask->copied) == 1ull << i)
 		blocks_give(ask->blocks, (void *)(uintptr_t)response->value.data, response->value.len);
 	ask->copied &= ~(1ull << i);
 }
@@ -394,15 +417,21 @@ ask_home(struct serve *serve, struct burst *burst, struct mail *mail)
 		ask_finish(serve, burst, ask);
 }
 
-/* Others are asked once more: the core's memory is not kept for so long. */
-static void
-wait_again(struct ask_line *line, struct ask *ask)
+void
+ask_return_loan(struct ask *ask)
 {
 	if (ask->lent)
 		copy_values(ask, ask->answered);
 	end_loan(ask);
+}
+
+/* Queues the ask for another attempt. It returns the control core's memory first, as the wait may be long. */
+static void
+wait_again(struct ask_line *line, struct ask *ask)
+{
+	ask_return_loan(ask);
 	ask->ready = false;
-	line_add(line, ask);
+	ask_line_add(line, ask);
 }
 
 /* Whether an answer says that nothing was executed, and that it might be a moment later. */
@@ -415,9 +444,13 @@ is_refusal(uint8_t status)
 void
 ask_doubt(const struct ask *ask, struct response *responses)
 {
-	for (uint64_t left = ask->unsure; left != 0; left &= left - 1)
-		if (is_refusal(responses[__builtin_ctzll(left)].status))
-			respond(&responses[__builtin_ctzll(left)], OP_STATUS_OWNER_TIMEOUT);
+	for (uint64_t left = ask->unsure; left != 0; left &= left - 1) {
+		struct response *response = &responses[__builtin_ctzll(left)];
+
+		/* A former leader may hold the write uncommitted, and may lead again. */
+		if (is_refusal(response->status) || level_has_refused(response->status))
+			respond(response, OP_STATUS_OWNER_TIMEOUT);
+	}
 }
 
 /* A guard changes nothing. One that is alone in its pass is asked again as a read is, and one with others has their number. */
@@ -539,6 +572,14 @@ ask_repeat(struct serve *serve, struct ask *ask)
 	return true;
 }
 
+/* A flush that was staged under a former table may have been lost with a slot, though it counts as committed. */
+static bool
+is_flush_in_doubt(const struct serve *serve, const struct ask *ask, uint32_t i)
+{
+	return ask->flushed && ask->requests[i].op == OP_FLUSH && ask->responses[i].status == OP_STATUS_OK &&
+	    serve->ring && serve->ring->snapshot.topology.epoch != ask->flushed_epoch;
+}
+
 bool
 ask_restore(struct serve *serve, struct burst *burst, struct ask *ask)
 {
@@ -555,7 +596,9 @@ ask_restore(struct serve *serve, struct burst *burst, struct ask *ask)
 		uint32_t i = (uint32_t)__builtin_ctzll(left);
 
 		responses[i] = ask->responses[i];
-		if (responses[i].status == OP_STATUS_OWNER_DEAD)
+		if (is_flush_in_doubt(serve, ask, i))
+			respond(&responses[i], OP_STATUS_PARTIAL);
+		if (responses[i].status == OP_STATUS_OWNER_DEAD && ask->service != SERVICE_RESP)
 			read_dead(serve, &requests[i], &responses[i]);
 		requests[i].op = OP_ANSWERED;
 	}

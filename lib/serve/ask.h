@@ -28,14 +28,19 @@ enum { ASKS_NEAR_MAX = MAILS_MAX / 4 };
 /* A pass waits for its answers again so often: each time for as long as forwarding has patience, so for three seconds in all. */
 enum { ASK_REPEATS_MAX = 3 };
 
+void ask_line_add(struct ask_line *line, struct ask *ask);
+/* The line must not be empty. */
+struct ask *ask_line_take(struct ask_line *line);
+
 /* At home. */
 
 /*
  * A pass that has been parsed, its requests behind the burst's. NULL: it is to be run now; what nobody can be asked for is
  * answered BUSY. Else it waits, and the connection with it. So many of its first requests as `held` says have their items already.
+ * `deferred`: its writes are too much work for this round (budget.h), so this worker is asked like another one.
  */
 struct ask *ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, struct view input,
-    uint32_t count, uint32_t held) ON_WORKER;
+    uint32_t count, uint32_t held, bool deferred) ON_WORKER;
 /* Sends what waits for a mail, as far as there are any, or flushes. Once a burst, behind its requests, which may be of the same connection. */
 void asks_start(struct serve *serve, struct burst *burst) ON_WORKER;
 /* A mail came home. When it was the last one, the connection is resumed. */
@@ -45,6 +50,8 @@ void ask_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_WO
  * False: others are to be asked first, because of a flush, or because slots have moved to other nodes meanwhile. Then the connection waits again.
  */
 bool ask_restore(struct serve *serve, struct burst *burst, struct ask *ask) ON_WORKER;
+/* Copies the values that are in the control core's memory, and returns that memory. */
+void ask_return_loan(struct ask *ask);
 /* Lets go of all that it has: blocks, pins, what the core has lent. */
 void ask_release(struct serve *serve, struct ask *ask) ON_WORKER;
 

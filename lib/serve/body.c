@@ -1,6 +1,7 @@
 #include "serve/body.h"
 
 #include "base/check.h"
+#include "serve/level.h"
 #include "serve/room.h"
 #include "serve/route.h"
 #include "serve/state.h"
@@ -114,16 +115,38 @@ body_value(const struct stream_body *body)
 	return view_of(bytes_of(body), body->len);
 }
 
+/* A SET whose value found no room removes the old value, here and at the replicas. */
+static ON_WORKER void
+remove_old_value(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	struct view key = request->key;
+	uint64_t digest = store_digest(serve->config.store, key), written = shard_written(serve->shard);
+
+	/* The removal is a write, which would cost a frozen slot its eligible replicas. */
+	if (level_is_frozen(serve, request->slot) && level_refuses(serve, now, NULL, request, response)) {
+		response->value = view_of(NULL, 0); /* the names are in scratch memory, which serve_run() reuses */
+		return;
+	}
+	if (!shard_can_write(serve->shard)) {
+		respond(response, OP_STATUS_BUSY);
+		return;
+	}
+	write_forget(serve, now, key, digest);
+	write_replicate_miss(serve, now, key, digest, written, response);
+}
+
 void
 body_claim(struct serve *serve, const struct now *now, struct stream_body *body, struct request *request, struct response *response)
 {
 	if (request->op == OP_NONE || request->op == OP_ANSWERED)
 		return;
 	if (body->status != OP_STATUS_OK) {
-		if (request->op == OP_SET && route_is_here(serve, request->slot))
-			write_forget(serve, now, request->key, store_digest(serve->config.store, request->key));
-		request->op = OP_ANSWERED;
 		respond(response, body->status);
+		/* With these conditions the SET might not have replaced the old value. */
+		if (request->op == OP_SET && !(request->flags & (REQUEST_ADD | REQUEST_CAS)) &&
+		    route_is_here(serve, request->slot))
+			remove_old_value(serve, now, request, response);
+		request->op = OP_ANSWERED;
 	} else if (body->item && request->op == OP_SET && route_is_here(serve, request->slot)) {
 		request->options |= REQUEST_ITEM;
 		request->item = let_go(serve, body);

@@ -4,10 +4,15 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
+#include "proto/level.h"
 #include "proto/peer/change.h"
+#include "proto/peer/hot_key.h"
 #include "seal/digest.h"
+#include "serve/hot_keys.h"
 #include "serve/route.h"
 #include "serve/state.h"
+#include "store/deadline.h"
+#include "store/heat.h"
 
 enum {
 	OUTCOME_STEPS = ONCE_RESULTS / 8, /* looked at in one job */
@@ -27,7 +32,8 @@ static struct change
 change_of(const struct item *item, uint16_t slot)
 {
 	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item), .version = item->version,
-		.expiry_ms = item_expiry_ms(item), .client_flags = item->client_flags, .state = item_state(item), .cas = item_own_cas(item) };
+		.expiry_ms = item_expiry_ms(item), .client_flags = item->client_flags, .state = item_state(item),
+		.cas = item_own_cas(item), .heat = item_heat(item) };
 }
 
 static ON_WORKER const struct item *
@@ -151,10 +157,21 @@ flush(struct serve *serve, const struct copying *job, const struct change *chang
 	if (change->kind == CHANGE_FLUSH_SLOTS) {
 		memcpy(&slots, change->key.data, sizeof slots);
 		store_fence_below(serve->config.store, &slots, change->version);
+		if (change->state == CHANGE_SOURCE_EVICTED)
+			shard_inherit_evictions(serve->shard);
 	} else if (job->slots) {
 		store_fence_below(serve->config.store, job->slots, change->version);
 	}
 	shard_follow(serve->shard, change->version);
+}
+
+static ON_WORKER void
+apply_deadline(struct serve *serve, const struct now *now, const struct copying *job, const struct change *change)
+{
+	struct deadline deadline = { .due_ms = moved_expiry(now, job, change), .version = change->version };
+
+	memcpy(&deadline.slots, change->key.data, sizeof deadline.slots);
+	deadline_apply(serve->config.store, serve->config.worker, &deadline);
 }
 
 static struct store_copy
@@ -162,7 +179,7 @@ copy_of(const struct serve *serve, const struct now *now, const struct copying *
 {
 	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version, .slot = change->slot,
 		.client_flags = change->client_flags, .state = change->state, .digest = store_digest(serve->config.store, change->key),
-		.expiry_ms = moved_expiry(now, job, change), .cas = change->cas };
+		.expiry_ms = moved_expiry(now, job, change), .cas = change->cas, .heat = change->heat };
 }
 
 static ON_WORKER void
@@ -170,6 +187,10 @@ apply(struct serve *serve, const struct now *now, struct copying *job, const str
 {
 	struct store_copy copy;
 
+	if (change->kind == CHANGE_FLUSH_LATER) {
+		apply_deadline(serve, now, job, change);
+		return;
+	}
 	if (change_is_flush(change)) {
 		flush(serve, job, change);
 		return;
@@ -227,19 +248,43 @@ apply_all(struct serve *serve, const struct now *now, struct copying *job)
 /*
  * A flush of no slots: it only lifts the versions of the node that is filled above all flushes that it missed. Otherwise, if its clock is behind and it leads
  * later, the other replicas would take its writes for flushed. False: no room.
+ * The record also says whether this shard has evicted keys, because the resynced node then lacks them too.
  */
 static ON_WORKER bool
 tell_fence(const struct serve *serve, struct writer *out)
 {
 	static const struct slot_set none;
 	const struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .key = view_of((const uint8_t *)&none, sizeof none),
+		.state = shard_has_lost(serve->shard) ? CHANGE_SOURCE_EVICTED : 0,
 		.version = store_highest_fence(serve->config.store) };
 
-	if (flush.version == 0 || MUTATED(&serve->config, FILL_WITHOUT_FENCE))
+	if ((flush.version == 0 && flush.state == 0) || MUTATED(&serve->config, FILL_WITHOUT_FENCE))
 		return true;
 	if (change_len(&flush) > writer_left(out))
 		return false;
 	change_compose(out, &flush);
+	return true;
+}
+
+/* The delayed flushes of this worker's slots among those that are resynced. False: no room. */
+static ON_WORKER bool
+compose_deadlines(const struct serve *serve, const struct copying *job, struct writer *out)
+{
+	struct slot_set slots = { { 0 } };
+	struct deadline deadline;
+
+	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+		if (slot_set_has(job->slots, (uint16_t)slot))
+			slot_set_add(&slots, (uint16_t)slot);
+	while (!MUTATED(&serve->config, RESYNC_WITHOUT_DEADLINE) &&
+	    deadline_next(serve->config.store, &slots, &deadline)) {
+		const struct change change = { .kind = CHANGE_FLUSH_LATER, .expiry_ms = deadline.due_ms,
+			.key = view_of(&deadline.slots, sizeof deadline.slots), .version = deadline.version };
+
+		if (change_len(&change) > writer_left(out))
+			return false;
+		change_compose(out, &change);
+	}
 	return true;
 }
 
@@ -253,9 +298,13 @@ read_outcomes(const struct serve *serve, struct copying *job, struct writer *out
 	uint16_t slot;
 
 	while (writer_left(out) >= CHANGE_OUTCOME_LEN && job->out_size - writer_left(out) < job->out_want &&
-	    once_next(serve->once, job->slots, &at, end, &slot, &outcome))
-		change_outcome_compose(out, slot, &outcome);
-	job->cursor = at == ONCE_RESULTS && tell_fence(serve, out) ? COPYING_END : COPYING_OUTCOMES + at;
+	    once_next(serve->once, job->outcome_slots ? job->outcome_slots : job->slots, &at, end, &slot, &outcome))
+		if (slot_set_has(job->slots, slot) || level_has_refused(outcome.status))
+			change_outcome_compose(out, slot, &outcome);
+	if (at == ONCE_RESULTS && tell_fence(serve, out) && compose_deadlines(serve, job, out))
+		job->cursor = COPYING_END;
+	else
+		job->cursor = COPYING_OUTCOMES + at;
 }
 
 static ON_WORKER void
@@ -323,6 +372,32 @@ read_named(struct serve *serve, const struct now *now, struct copying *job)
 	job->out_len = job->out_size - (uint32_t)writer_left(&out);
 }
 
+/* --- HOT_READ --------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+read_hot_items(struct serve *serve, const struct now *now, struct copying *job)
+{
+	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct writer out = writer_of(job->out, job->out_size);
+	struct hot_key hot;
+
+	while (job->out_size - writer_left(&out) < job->out_want && hot_key_next(&in, &hot)) {
+		const struct item *item = slot_set_has(job->slots, hot.slot) ? find(serve, now, hot.key) : NULL;
+
+		if (item && slot_of_key(hot.key) == hot.slot) {
+			struct change change = change_of(item, hot.slot);
+
+			if (change_len(&change) > writer_left(&out))
+				break;
+			change.heat |= HEAT_MAIN; /* it may be hot only at another replica */
+			change_compose(&out, &change);
+			job->keys++;
+		}
+		job->cursor = (uint64_t)(in.at - job->changes.data);
+	}
+	job->out_len = job->out_size - (uint32_t)writer_left(&out);
+}
+
 /* --- AGAIN ------------------------------------------------------------------------------------ */
 
 /* A flush that some owners may have missed, as far as the slots are ours now. */
@@ -334,10 +409,12 @@ flush_again(struct serve *serve, const struct copying *job, const struct change 
 	if (!job->slots || !serve->copied)
 		return true;
 	slots = *job->slots;
-	if (change->kind == CHANGE_FLUSH_SLOTS) {
+	if (change_names_slots(change->kind)) {
 		memcpy(&some, change->key.data, sizeof some);
 		slot_set_keep_all(&slots, &some);
 	}
+	if (change->kind == CHANGE_FLUSH_LATER)
+		return deadline_replicate(serve->config.store, serve->config.worker, &slots, change->version);
 	return store_flush_slots(serve->config.store, serve->config.worker, &slots, change->version);
 }
 
@@ -358,6 +435,26 @@ outcome_again(struct serve *serve, const struct now *now, const struct change *c
 	return shard_tell_outcome(serve->shard, change->slot, &known);
 }
 
+/*
+ * Every owner reports what it is in doubt about, so a new leader hears most names several times. Nothing changes in a
+ * slot that is being taken over, so each of its names is staged only once. False: no room.
+ */
+static ON_WORKER bool
+name_again(struct serve *serve, const struct now *now, const struct copying *job, const struct change *change)
+{
+	bool once = serve->ring && !slot_set_has(&serve->ring->own, change->slot), done;
+	uint64_t name[CHANGE_OUTCOME_NAME_WORDS];
+	uint64_t digest = store_digest(serve->config.store, change_name(change, false, name));
+
+	if (once && seen_has(&serve->restaged, job->epoch, digest))
+		return true;
+	done = change->kind == CHANGE_OUTCOME ? outcome_again(serve, now, change) :
+	    shard_again(serve->shard, now, change->key, digest);
+	if (done && once)
+		seen_add(&serve->restaged, job->epoch, digest);
+	return done;
+}
+
 static ON_WORKER void
 write_again(struct serve *serve, const struct now *now, struct copying *job)
 {
@@ -376,10 +473,8 @@ write_again(struct serve *serve, const struct now *now, struct copying *job)
 			break;
 		if (change_is_flush(&change))
 			done = flush_again(serve, job, &change);
-		else if (change.kind == CHANGE_OUTCOME)
-			done = !is_mine(serve, &change) || outcome_again(serve, now, &change);
 		else if (is_mine(serve, &change))
-			done = shard_again(serve->shard, now, change.key, store_digest(serve->config.store, change.key));
+			done = name_again(serve, now, job, &change);
 		if (!done)
 			break; /* too many writes wait for a commit */
 		cursor = (uint64_t)(in.at - job->changes.data);
@@ -410,12 +505,19 @@ clear(struct serve *serve, struct copying *job)
 {
 	uint32_t position = (uint32_t)job->cursor, steps = COPY_STEPS;
 
+	/* Under a newer table these slots may have new items. The old ones are then fenced, or cleared by a new job. */
+	if (serve->ring && serve->ring->snapshot.topology.epoch > job->epoch &&
+	    !MUTATED(&serve->config, CLEAR_GOES_ON)) {
+		job->cursor = COPYING_END;
+		return;
+	}
 	shard_clear(serve->shard, job->slots, &position, &steps);
 	job->cursor = position;
 	if (position < shard_positions(serve->shard))
 		return;
 	job->cursor = COPYING_END;
 	once_clear(serve->once, job->slots);
+	deadline_clear(serve->config.store, serve->config.worker, job->slots);
 	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
 		if (slot_set_has(job->slots, (uint16_t)slot))
 			store_unfence(serve->config.store, (uint16_t)slot);
@@ -449,6 +551,15 @@ serve_copy(struct serve *serve, const struct now *now, struct mail *mail)
 		break;
 	case COPYING_REPAIR:
 		repair(serve, now, job);
+		break;
+	case COPYING_HOT_LIST:
+		hot_keys_list(serve, now, job);
+		break;
+	case COPYING_HOT_MARK:
+		hot_keys_mark(serve, now, job);
+		break;
+	case COPYING_HOT_READ:
+		read_hot_items(serve, now, job);
 		break;
 	case COPYING_FORGET:
 		once_clear(serve->once, job->slots);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/mutation.h"
 #include "serve/state.h"
 
 /* Frames wait for this worker's shard. */
@@ -17,6 +18,7 @@ struct kept {
 	struct kept *next;
 	struct ask *ask;          /* its requests and responses */
 	uint64_t number;          /* the shard's write that must be committed */
+	uint64_t flush;           /* the node's flush that must be committed (struct exit_flushes); 0: none */
 	uint64_t until_ns;
 	struct frame frame;       /* of a connection: `turn` is not NULL, and the ask is all there is */
 	struct datagram datagram; /* with the frame's mail, if it came in one */
@@ -111,13 +113,16 @@ void
 exit_switch(struct serve *serve, const struct now *now)
 {
 	serve->copied = !serve->copied;
-	store_flush_by(serve->config.store, now, serve->copied);
 	if (!serve->copied) { /* this node alone has what it stores: no one is to be waited for */
+		static const struct slot_set none;
+
+		store_flush_as_whole(serve->config.store, now, serve->ring ? &serve->ring->own : &none);
 		shard_tell(serve->shard);
 		shard_commit(serve->shard, shard_written(serve->shard));
 		shard_stage(serve->shard, false);
 		return;
 	}
+	store_flush_by_slots(serve->config.store, now);
 	if (!serve->exit) {
 		serve->exit = serve->exit_later;
 		serve->exit_later = NULL;
@@ -134,6 +139,11 @@ has_lost(const struct kept *kept, const struct serve_ring *ring)
 		const struct request *request = &kept->ask->requests[__builtin_ctzll(left)];
 
 		if ((op_has_key(request->op) || op_is_write(request->op)) && !slot_set_has(&ring->own, request->slot))
+			return true;
+		/* These name no slot. A flush counts as committed in slots that have gone, but may be lost there. */
+		if (request->op == OP_FLUSH || (op_is_shard_job(request->op) && kept->flush != 0))
+			return true;
+		if (request->op == OP_KEYS) /* the page would leave with the epoch of a table that it was not made by */
 			return true;
 	}
 	return false;
@@ -193,6 +203,37 @@ follow(struct serve *serve, const struct serve_ring *ring)
 	}
 }
 
+/* --- flushes ---------------------------------------------------------------------------------- */
+
+static bool
+is_flushing(const struct exit *exit)
+{
+	return exit->flushes.committed != exit->flushes.staged;
+}
+
+/* After the burst was run. It awaits a fixed set of flushes at a time, so that later ones cannot delay an answer. */
+static void
+follow_flushes(struct serve *serve)
+{
+	struct exit_flushes *flushes = &serve->exit->flushes;
+	const struct store *store = serve->config.store;
+	const _Atomic uint64_t *commits = serve->config.commit - serve->config.worker;
+
+	if (!MUTATED(&serve->config, FLUSH_READ_UNCOMMITTED))
+		flushes->staged = store_flushes_staged(store);
+	while (__builtin_expect(is_flushing(serve->exit), 0)) {
+		if (flushes->awaited == flushes->committed) {
+			flushes->awaited = flushes->staged;
+			for (uint32_t w = 0; w < serve->config.worker_count; w++)
+				flushes->upto[w] = store_last_flush(store, w);
+		}
+		for (uint32_t w = 0; w < serve->config.worker_count; w++)
+			if (atomic_load_explicit(&commits[w], memory_order_acquire) < flushes->upto[w])
+				return;
+		flushes->committed = flushes->awaited;
+	}
+}
+
 /* --- frames that must wait -------------------------------------------------------------------- */
 
 /* The requests that were answered here, by their place in the frame. */
@@ -205,7 +246,7 @@ answered_here(const struct burst *burst, const struct frame *frame)
 	uint64_t ops = 0;
 
 	for (uint32_t i = from; i < end; i++)
-		if (!(requests[i].flags & REQUEST_FOREIGN))
+		if (!(requests[i].flags & REQUEST_FOREIGN) || requests[i].op == OP_FLUSH) /* a flush runs everywhere */
 			ops |= 1ull << i;
 	return ops;
 }
@@ -214,7 +255,8 @@ answered_here(const struct burst *burst, const struct frame *frame)
 static bool
 is_carrier(const struct mail *mail)
 {
-	return mail->service == SERVICE_NATIVE && !mail_keeps_reply(mail) && mail->asks == 0;
+	return mail->service == SERVICE_NATIVE && !mail_keeps_reply(mail) && mail->asks == 0 &&
+	    mail->budget != MAIL_PAUSED;
 }
 
 static ON_WORKER struct ask *
@@ -233,8 +275,6 @@ keep_datagram(struct serve *serve, struct burst *burst, const struct frame *fram
 	if (mail && is_carrier(mail)) {
 		kept->mail = NULL;
 		serve_send_home(serve, burst, mail);
-	} else if (mail) {
-		mail->waited = true;
 	}
 	return ask;
 }
@@ -248,6 +288,7 @@ keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 	if (!kept)
 		return false;
 	*kept = (struct kept){ .number = shard_written(serve->shard), .frame = *frame,
+		.flush = is_flushing(exit) ? exit->flushes.staged : 0,
 		.until_ns = burst->now.mono_ns + EXIT_WAIT_MS * NS_PER_MS };
 	kept->ask = frame->turn ? stream_keep(serve, burst, frame) : keep_datagram(serve, burst, frame, &kept->datagram);
 	if (!kept->ask) {
@@ -364,7 +405,8 @@ let_go(struct serve *serve, struct burst *burst)
 	for (uint32_t n = 0; n < BURST_MAX; n++) {
 		struct exit_queue *queue = exit->ended.first ? &exit->ended : &exit->waiting;
 		struct kept *kept = queue->first;
-		bool late = queue == &exit->waiting && kept && (kept->number > committed || burst->ran_ns >= exit->lease_ns);
+		bool late = queue == &exit->waiting && kept && (kept->number > committed ||
+		    kept->flush > exit->flushes.committed || burst->ran_ns >= exit->lease_ns);
 
 		if (!kept || (late && now_ns < kept->until_ns)) {
 			exit->more = false;
@@ -424,13 +466,15 @@ exit_copied(struct serve *serve, struct burst *burst)
 {
 	struct exit *exit = serve->exit;
 	const struct serve_ring *newest;
+	bool leased;
 
 	follow(serve, serve->ring);
 	commit(serve);
+	follow_flushes(serve);
 	/* Only now: a table that came during the burst is older than what the core has just said (serve.h). */
 	newest = atomic_load_explicit(serve->config.ring, memory_order_acquire);
-	take_out(serve, burst, shard_committed(serve) == shard_written(serve->shard),
-	    !serve->copied || (burst->ran_ns < exit->lease_ns && epoch_of(newest) == epoch_of(serve->ring)));
+	leased = !serve->copied || (burst->ran_ns < exit->lease_ns && epoch_of(newest) == epoch_of(serve->ring));
+	take_out(serve, burst, shard_committed(serve) == shard_written(serve->shard), leased && !is_flushing(exit));
 	follow(serve, newest);
 	if (!newest || !newest->copied)
 		exit->lease_ns = UINT64_MAX;

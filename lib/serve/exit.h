@@ -14,6 +14,9 @@
  * Who commits: the control core says up to which write (serve_config.commit), when all replicas have it.
  * Lease: another node may lead a slot before this one knows. It executes nothing before the lease of this node is over (cluster.h). So what was
  *   read here may be answered if the lease was still valid after the reading. Else the frame waits, too, until there is a lease again.
+ * Flushes: a flush is a write of one shard, but hides items of all shards at once. So while any shard has an
+ *   uncommitted flush, every frame that looked at a key or a listing waits for that commit, at every worker. The core
+ *   wakes all workers for it.
  * Tables: when a slot has gone to another node, nobody knows here what became of the writes that were not committed. Frames that wait and
  *   have to do with such a slot are answered at once, as if they had waited too long; those of connections ask the new leader instead (ask_repeat). Where that
  *   one may be of an older release, results that are remembered for repetitions (once.h) are worth nothing any more, even if the slot comes back.
@@ -40,6 +43,14 @@ enum {
 
 struct kept;
 
+/* Follows the commits of flushes in all shards. Flushes are counted as by store_flushes_staged(). */
+struct exit_flushes {
+	uint64_t staged;           /* when this burst had been run */
+	uint64_t committed;        /* all flushes up to this one are */
+	uint64_t awaited;          /* becomes `committed` when each worker's commit point has reached `upto` */
+	uint64_t upto[WORKER_MAX];
+};
+
 struct exit {
 	struct blocks blocks;
 	struct exit_queue {
@@ -49,6 +60,7 @@ struct exit {
 	uint64_t epoch;            /* of the table by which waiting frames were looked at last */
 	uint64_t lost[SLOT_COUNT]; /* once_stamp() when a slot was last another node's */
 	uint64_t lease_ns;         /* what the core said in this burst; UINT64_MAX: there is no need for a lease */
+	struct exit_flushes flushes;
 	bool more;                 /* this burst had no room for all that may leave */
 	/* serve_config.commit_delay */
 	uint32_t delay, round;

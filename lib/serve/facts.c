@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "serve/condition.h"
 #include "serve/state.h"
 
 bool
@@ -20,7 +21,8 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->connections_max = config->connections_max * config->worker_count;
 	f->resp_port = config->resp_port;
 	f->memcached_port = config->memcached_port;
-	f->redirect = config->resp_redirect;
+	f->standalone = config->resp_standalone;
+	f->boot = config->boot;
 	f->database = config->resp_database;
 	f->usage = config->usage;
 	f->own_counters = config->counters;
@@ -81,6 +83,7 @@ facts_refresh(struct serve *serve, const struct now *now)
 {
 	struct facts *facts = &serve->facts;
 
+	facts->facts.condition = serve_condition(serve);
 	facts->facts.ring = serve->ring ? &serve->ring->snapshot : NULL;
 	facts->facts.nodes = serve->ring ? serve->ring->nodes : NULL;
 	facts->facts.self = serve->ring ? serve->ring->self : RING_NOBODY;
@@ -92,6 +95,17 @@ facts_refresh(struct serve *serve, const struct now *now)
 	sum_counters(facts, now->mono_ns);
 	sum_store(&facts->facts, serve->config.store);
 	sum_tracking(&facts->facts, serve->config.relays);
+}
+
+void
+facts_count_keys(struct serve *serve, const struct now *now)
+{
+	struct store_keys count = { 0, 0 };
+
+	if (condition_refusal(serve) == OP_STATUS_OK)
+		count = store_count_keys(serve->config.store, now, serve->ring ? &serve->ring->own : NULL);
+	serve->facts.facts.led_keys = count.keys;
+	serve->facts.facts.led_keys_expiring = count.expiring;
 }
 
 /* --- connections ----------------------------------------------------------------------------- */
@@ -129,7 +143,7 @@ facts_open(struct serve *serve, const struct turn *turn, const struct stream_sta
 	if (turn->id.index >= facts->index_end)
 		facts->index_end = turn->id.index + 1;
 	note_id(serve, turn->id.index, entry->client.id);
-	memcpy(entry->client.ip, facts->facts.ip, sizeof entry->client.ip);
+	memcpy(entry->client.ip, turn->local_ip ? turn->local_ip : facts->facts.ip, sizeof entry->client.ip);
 	if (facts->first) {
 		entry->client.next = &facts->first->client;
 		facts->first->before = entry;
@@ -160,9 +174,15 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 	struct stream_facts *f = &serve->facts.facts;
 	struct stream_client *client = &serve->facts.table[turn->id.index].client;
 	const char *password = turn->service == SERVICE_RESP ? serve->config.resp_password : serve->config.memcached_password;
+	bool second = serve->config.resp_cluster_port != 0 &&
+	    client->peer.local_port == serve->config.resp_cluster_port;
 
 	f->password = *password ? password : NULL;
 	f->client = client;
+	f->redirect = serve->config.resp_redirect != second; /* one port redirects, and the other one forwards */
+	if (serve->config.sockets_forward && client->peer.socket != ENDPOINT_CARD)
+		f->redirect = false;
+	f->replicas_redirect = f->redirect && second;
 	f->tracking = tracking_of(serve, turn->id.index);
 	if (turn->input.len > 0)
 		client->heard_ns = now->mono_ns;

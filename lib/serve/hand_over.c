@@ -1,6 +1,7 @@
 #include "serve/hand_over.h"
 
 #include "proto/answers.h"
+#include "serve/condition.h"
 #include "serve/read.h"
 #include "serve/repair.h"
 #include "serve/route.h"
@@ -81,7 +82,10 @@ send_native(const struct parcel *parcel)
 		}
 		mail->ops = parcel->away;
 		mail->slots_true = slots_true(parcel);
-		outbox_add(&parcel->burst->outbox, mail, MAIL_CORE);
+		if (parcel->here != 0 && parcel->serve->copied)
+			parcel->frame->flush_mail = mail;
+		else
+			outbox_add(&parcel->burst->outbox, mail, MAIL_CORE);
 	}
 	mail->cookie = frame->cookie;
 	timing_pass_on(parcel->frame, mail, parcel->away);
@@ -133,6 +137,8 @@ take_answers(struct serve *serve, const struct burst *burst, const struct frame 
 			read_dead(serve, request, &responses[i]);
 		if (responses[i].status == OP_STATUS_TOO_LARGE && (request->op == OP_APPEND || request->op == OP_PREPEND))
 			responses[i].status = OP_STATUS_NOT_STORED; /* memcached's word for it; the composer sees no op any more */
+		if (op_is_read(request->op))
+			request->options |= REQUEST_WAS_READ;
 		if (request->op == OP_FLUSH)
 			request->local = responses[i].status; /* what it came to elsewhere */
 		else
@@ -201,6 +207,9 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 				take_answers(serve, burst, frame, mail->answers);
 			mail->stale = 0;
 			i = mail->first_op; /* those before it have been executed */
+		} else if (__builtin_expect(serve->refusal != OP_STATUS_OK, 0) && frame->service == SERVICE_MEMCACHED) {
+			condition_refuse(serve, requests, burst->responses + frame->first, frame->count);
+			missing = 0;
 		}
 		asker = route_asker(serve, frame);
 		while (i < frame->count && !(missing >> i & 1) && route_node(serve, asker, &requests[i]).to == ROUTE_ANY)

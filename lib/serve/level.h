@@ -10,18 +10,29 @@
  *   Reads of level all: the leader reads, and then sends the replicas what it has of the key once more. The answer waits until all of them have that. A replica
  *     that knows a newer table does not follow this leader any more, so nobody has to trust a clock. The same repairs a replica that has lost the key.
  * When copies begin in a running cluster, each slot has one replica until the others are filled. So a level that no request names is demanded in a slot only
- *   after it was reached there once.
+ *   after it was reached there once. Eligible replicas count for that, so a node that has just started knows it too.
  * Threads: the worker's lcore, but for serve_ring_level() (serve.h).
  * Cost without copies: one branch for a write, none for a read.
  */
 #ifndef SERVE_LEVEL_H
 #define SERVE_LEVEL_H
 
+#include "ring/marks.h"
 #include "serve/state.h"
 
-/* Whether a write has too few replicas. Then *response says so, and the request's item or upload is given back. */
+/*
+ * Whether a write has too few replicas. Then *response says so, and the request's item or upload is given back.
+ * `frame` is needed only for an upload.
+ */
 bool level_refuses(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
     struct response *response) ON_WORKER;
+
+/* Whether a slot has an eligible replica, so that no write may be acknowledged in it (copies/eligible.c). */
+static inline bool
+level_is_frozen(const struct serve *serve, uint16_t slot)
+{
+	return serve->ring && ring_is_frozen(&serve->ring->snapshot.table, slot);
+}
 
 /* Gives reads without a level that of the configuration. */
 void level_set_reads(enum level level, struct request *requests, uint32_t count);

@@ -4,8 +4,12 @@
 #include "base/check.h"
 #include "base/prng.h"
 #include "proto/native/native.h"
+#include "proto/walk.h"
 #include "ring/slot.h"
 #include "serve/read.h"
+#include "store/keymap.h"
+
+_Static_assert(KEYMAP_BUCKETS_MAX * KEYMAP_BUCKET_POSITIONS <= 1 << WALK_POSITION_BITS, "a cursor holds any position");
 
 /* An answer that says where to go on: position 0 is where one begins, and so the end. */
 static void
@@ -15,6 +19,7 @@ answer(struct serve *serve, struct response *response, uint32_t position, uint32
 
 	respond(response, OP_STATUS_OK);
 	response->number = end ? 0 : position;
+	response->version = serve->ring ? serve->ring->snapshot.topology.epoch : 0;
 	response->total_len = items;
 	response->client_flags = serve->config.worker_count;
 }
@@ -30,6 +35,20 @@ static bool
 is_led_here(const struct serve *serve, const struct request *request, const struct item *item)
 {
 	return !has_copies(serve, request) || slot_set_has(&serve->ring->own, slot_of_key(item_key(item)));
+}
+
+/* Whether the answer would lack slots that the table gives to this node, because it is still taking them over. */
+static bool
+lacks_slots(const struct serve *serve, const struct request *request)
+{
+	const struct serve_ring *ring = serve->ring;
+
+	if (request->op != OP_KEYS || !has_copies(serve, request) || !ring->unfinished)
+		return false;
+	if (!(request->options & REQUEST_IN_SLOT))
+		return true;
+	return request->slot < SLOT_COUNT && ring_executor(&ring->snapshot.table, request->slot) == ring->self &&
+	    !slot_set_has(&ring->own, request->slot);
 }
 
 /* Items of the shard, or of one slot. */
@@ -211,6 +230,8 @@ list_execute(struct serve *serve, const struct now *now, const struct request *r
 		facts_list_clients(serve, now, request, response);
 	else if (request->op == OP_KEYS && request->length == 0)
 		respond(response, OP_STATUS_BAD_REQUEST); /* it would not get anywhere */
+	else if (lacks_slots(serve, request))
+		respond(response, OP_STATUS_BUSY);
 	else if (request->op != OP_EVICT && !(request->options & REQUEST_RANDOM) &&
 	    request->handle >= shard_positions(serve->shard)) {
 		answer(serve, response, 0, 0);

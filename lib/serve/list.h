@@ -4,6 +4,7 @@
  * Purpose: each call does a bounded part and answers where to go on; who asks until the
  *   cursor is 0, shard after shard, has been through the node.
  * With copies: only keys of slots that this node leads are told and counted, as other nodes tell the rest. The control plane may ask for all (REQUEST_HELD).
+ *   The response's version is the table's epoch. While the node takes slots over, KEYS is BUSY.
  * Promise of KEYS: a key that is there from the first call to the last is told at least
  *   once (store.h, walks).
  * Threads: the shard's owner. Memory: the burst's scratch, SCRATCH_SIZE a burst.

@@ -23,7 +23,10 @@ begin(struct serve *serve, const struct now *now, const struct frame *frame,
 		}
 		item = write_take(serve, now, request->key, request->length, response);
 		if (!item) {
+			uint64_t written = shard_written(serve->shard);
+
 			write_forget(serve, now, request->key, request->digest);
+			write_replicate_miss(serve, now, request->key, request->digest, written, response);
 			return;
 		}
 		item->client_flags = request->client_flags;
@@ -38,7 +41,9 @@ static ON_WORKER void
 commit(struct serve *serve, const struct now *now, const struct request *request,
     struct upload *upload, struct response *response)
 {
-	uint64_t digest = upload->digest;
+	uint64_t digest = upload->digest, written = shard_written(serve->shard);
+	uint8_t key_bytes[KEY_LEN_MAX]; /* a write that fails gives the item back, and the key with it */
+	struct view key = view_of(key_bytes, upload->item->key_len);
 	struct item *item, *present;
 	enum op_status status;
 
@@ -48,7 +53,9 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 	}
 	serve_count(serve, COUNTER_CMD_SET);
 	item = upload_end(&serve->uploads, upload);
-	present = shard_find(serve->shard, now, item_key(item), digest);
+	CHECK(key.len <= sizeof key_bytes);
+	memcpy(key_bytes, item_key(item).data, key.len);
+	present = shard_find(serve->shard, now, key, digest);
 	status = write_allowed(serve, request, present);
 	if (status == OP_STATUS_OK) {
 		write_publish(serve, now, item, digest, response);
@@ -58,6 +65,7 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 		shard_give(serve->shard, item);
 		respond(response, status);
 	}
+	write_replicate_miss(serve, now, key, digest, written, response);
 }
 
 /* CHUNK, COMMIT and ABORT. */
@@ -80,6 +88,19 @@ go_on(struct serve *serve, const struct now *now, const struct frame *frame,
 	}
 }
 
+/* Every write of one key passes through here while writes are staged, whatever its protocol and operation. */
+static ON_WORKER void __attribute__((noinline))
+execute_staged(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	uint64_t written = shard_written(serve->shard);
+
+	write_execute(serve, now, request, response);
+	if (request->op == OP_GUARD && level_is_frozen(serve, request->slot))
+		return; /* a staged removal would cost the slot its eligible replicas, even if the writes are refused */
+	if (request->op == OP_DELETE || !MUTATED(&serve->config, MISS_NOT_REPLICATED))
+		write_replicate_miss(serve, now, request->key, request->digest, written, response);
+}
+
 static ON_WORKER void
 execute(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
@@ -90,6 +111,8 @@ execute(struct serve *serve, const struct now *now, const struct frame *frame,
 		begin(serve, now, frame, request, response);
 	else if (op_is_upload(request->op))
 		go_on(serve, now, frame, request, response);
+	else if (__builtin_expect(serve->exit != NULL, 0))
+		execute_staged(serve, now, request, response);
 	else
 		write_execute(serve, now, request, response);
 }
@@ -263,28 +286,37 @@ give_item(struct serve *serve, const struct request *request)
 		shard_give(serve->shard, request->item);
 }
 
+/* Whether a remembered write may have come to nothing. In a frozen slot, the eligible replicas may lack it. */
+static ON_WORKER bool
+is_in_doubt(const struct serve *serve, uint16_t slot, const struct once_result *result)
+{
+	return exit_doubts(serve, slot, once_replayed(serve->once)) ||
+	    (level_is_frozen(serve, slot) && !level_has_refused(result->status));
+}
+
 void
 owner_execute(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
 {
+	enum once_verdict verdict = ONCE_RUN;
 	struct once_result result;
 
-	if (__builtin_expect(serve->exit != NULL, 0) && !shard_can_write(serve->shard)) {
-		give_item(serve, request);
-		respond(response, OP_STATUS_BUSY); /* too many writes wait for a commit */
-		return;
-	}
-	if (!(request->flags & REQUEST_ONCE)) {
-		execute(serve, now, frame, request, response);
-		return;
-	}
-	switch (once_ask(serve->once, now, request->client, request->sequence, request->floor, &result)) {
+	/* This comes first: BUSY says that a write was not executed, which may be untrue of a repeated one. */
+	if (request->flags & REQUEST_ONCE)
+		verdict = once_ask(serve->once, now, request->client, request->sequence, request->floor, &result);
+	switch (verdict) {
 	case ONCE_RUN:
-		if (!is_of_another_boot(serve, frame, request, response))
+		if (__builtin_expect(serve->exit != NULL, 0) && !shard_can_write(serve->shard)) {
+			respond(response, OP_STATUS_BUSY); /* too many writes wait for a commit */
+			break;
+		}
+		if (!(request->flags & REQUEST_ONCE))
+			execute(serve, now, frame, request, response);
+		else if (!is_of_another_boot(serve, frame, request, response))
 			execute_once(serve, now, frame, request, response);
 		return;
 	case ONCE_REPLAY:
-		if (__builtin_expect(serve->exit != NULL, 0) && exit_doubts(serve, request->slot, once_replayed(serve->once)))
+		if (__builtin_expect(serve->exit != NULL, 0) && is_in_doubt(serve, request->slot, &result))
 			answer_unknown(serve, response);
 		else
 			replay(serve, now, frame, request, &result, response);

@@ -56,6 +56,7 @@ void read_other(struct read_tally *tally, const struct now *now, const struct re
 /*
  * The key's node is dead. A cache whose node is dead has nothing, so a get is a miss; `response` keeps the status of anything else. With copies it keeps
  * this one, too: who is taken for dead may come back with the only copy.
+ * This is not called for Redis clients, which always get the error.
  */
 void read_dead(struct serve *serve, const struct request *request, struct response *response);
 

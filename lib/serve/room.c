@@ -34,15 +34,18 @@ static ON_WORKER uint64_t
 bytes_for(struct serve *serve, const struct now *now, struct request *request)
 {
 	uint64_t size = item_size(request->key.len, request->value.len);
+	/* A write that makes no item may still have to stage the removal of its key (write_replicate_miss). */
+	uint64_t removal = serve->exit ? item_size(request->key.len, 0) : 0;
 
-	if (!op_has_key(request->op) || !op_is_write(request->op) || request->op == OP_GUARD || !is_here(serve, request))
+	if (!op_has_key(request->op) || !op_is_write(request->op) || !is_here(serve, request))
 		return 0;
 	if (request->op == OP_UPLOAD_BEGIN)
 		size += request->length;
 	else if (request->op == OP_SET)
-		size = request->options & REQUEST_ITEM ? 0 : size;
-	else if (request->op == OP_DELETE && !(request->options & (REQUEST_STALE | REQUEST_EMPTY)))
-		size = serve->exit ? size : 0; /* replicas may have a key that is not here: it is noted down (store.h, shard_remove_absent) */
+		size = request->options & REQUEST_ITEM ? removal : size;
+	else if (request->op == OP_GUARD ||
+	    (request->op == OP_DELETE && !(request->options & (REQUEST_STALE | REQUEST_EMPTY))))
+		size = removal;
 	else
 		size += present_len(serve, now, request) + (request->op == OP_SETRANGE ? request->offset : 0);
 	return size + size / 4;
@@ -81,7 +84,8 @@ room_waits(const struct now *now, struct mail *mail)
 		mail->room_since_ns = now->mono_ns;
 		mail->room_since_period = period;
 	}
-	waited_ns = now->mono_ns - mail->room_since_ns;
+	/* The wait may have begun on another worker, whose clock can be a few microseconds ahead. */
+	waited_ns = now->mono_ns > mail->room_since_ns ? now->mono_ns - mail->room_since_ns : 0;
 	return waited_ns < ROOM_WAIT_MS * NS_PER_MS ||
 	    (period < mail->room_since_period + ROOM_WAIT_PERIODS && waited_ns < ROOM_WAIT_MAX_MS * NS_PER_MS);
 }

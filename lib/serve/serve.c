@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "proto/native/native.h"
 #include "seal/digest.h"
-#include "serve/flush.h"
 #include "serve/state.h"
 
 static void
@@ -96,6 +95,7 @@ serve_destroy(struct serve *serve)
 {
 	role_worker_begin(); /* the worker has stopped: main is the owner now */
 	exit_destroy(serve);
+	budget_deinit(serve);
 	streams_deinit(serve);
 	track_deinit(&serve->tracks);
 	facts_deinit(&serve->facts);
@@ -109,6 +109,9 @@ void
 serve_home(struct serve *serve, struct burst *burst, struct mail *mail)
 {
 	CHECK(burst->answered_count < BURST_MAX);
+	/* A flush is executed here, and the last burst's table may be outdated. */
+	if (mail->ask && serve->config.ring)
+		serve_see_table(serve, &burst->now);
 	if (mail->ask)
 		ask_home(serve, burst, mail);
 	else if (mail->answered)
@@ -138,6 +141,8 @@ serve_written(const struct serve *serve)
 bool
 serve_waits(const struct serve *serve)
 {
+	if (serve->budget.writes.first || serve->budget.replies.first)
+		return true;
 	return serve->exit && (serve->exit->waiting.first || serve->exit->ended.first ||
 	    shard_written(serve->shard) > store_committed(serve->config.store, serve->config.worker));
 }
@@ -152,6 +157,7 @@ bool
 serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 {
 	uploads_tick(&serve->uploads, now);
-	flush_tick(serve, now);
-	return shard_tick(serve->shard, now, steps) || exit_is_due(serve) || serve->tracks.told || serve->tracks.behind;
+	if (shard_tick(serve->shard, now, steps) || (serve->budget.active && budget_is_due(serve)))
+		return true;
+	return exit_is_due(serve) || serve->tracks.told || serve->tracks.behind;
 }

@@ -53,6 +53,7 @@ struct serve_ring {
 	struct slot_set scant; /* slots with too few replicas in sync for such writes (level.h) */
 	struct stream_node nodes[RING_MEMBERS_MAX]; /* by position in snapshot.topology.members */
 	char names[RING_MEMBERS_MAX][SERVE_NAME_SIZE];
+	char hosts[RING_MEMBERS_MAX][STREAM_HOST_SIZE];
 	struct ring_text *ring_text; /* what CLUSTER SLOTS and the like answer; NULL: RESP is not served, or there was no memory */
 	uint32_t topology_len;
 	uint8_t topology[TOPOLOGY_SIZE_MAX]; /* rule 2: what TOPOLOGY answers */
@@ -76,6 +77,7 @@ struct serve_config {
 	uint16_t native_port;                         /* of worker 0; worker i listens on + i */
 	uint32_t epoch;                               /* of the single node; with a ring, the ring's */
 	const struct serve_ring *_Atomic *ring;       /* NULL: single node; *ring NULL: no topology yet */
+	const _Atomic uint8_t *condition;             /* enum node_condition; NULL: only `ring` decides it */
 	uint8_t cookie_secret[16];                    /* the same on all workers; random per boot */
 	uint16_t refer_min;                           /* so long values are referred to by native replies, rather than copied; 0: none */
 	uint16_t boot;                                /* boot id in cookies: native_boot_id() */
@@ -93,6 +95,9 @@ struct serve_config {
 	uint8_t ip[16];                               /* of the node, as clients reach it */
 	uint16_t resp_port, memcached_port;           /* 0: not served */
 	bool resp_redirect;                           /* another node's key is answered with MOVED */
+	bool sockets_forward;                         /* clients of sockets beside a card get no MOVED */
+	bool resp_standalone;                         /* resp.cluster: off */
+	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
 	uint32_t resp_database;                       /* the one number that SELECT accepts */
 	const struct stream_usage *usage;             /* of the process; NULL: not known */
 	struct script_cache *scripts;                 /* of the node, for RESP; NULL: none are kept */
@@ -106,6 +111,7 @@ struct serve_config {
 	const char *worker_facts, *socket_facts;      /* more lines of STATS' groups "workers" and "sockets"; NULL: none */
 	/*
 	 * Copies. The core publishes a table before it commits writes in slots that the table takes from this node, and before the lease of that table.
+	 * `commit` points into an array with the commit points of all workers: answers also wait for others' flushes.
 	 */
 	const _Atomic uint64_t *commit;               /* the control core says up to which write this worker's shard may commit; NULL: no replicas ever. The store can stage */
 	const struct replica_reads *replica;          /* what this node may answer as a replica (proto/replica.h); NULL: nothing */
@@ -183,7 +189,7 @@ struct mail *serve_mail(struct serve *serve, const struct datagram *datagram) ON
 void serve_set_read_level(struct serve *serve, enum level level);
 /* Number of the last write that replicas are to have; 0 without copies. */
 uint64_t serve_written(const struct serve *serve) ON_WORKER;
-/* Whether writes or answers wait to be committed (exit.h). */
+/* Whether writes or answers wait to be committed (exit.h), or for their turn (budget.h). */
 bool serve_waits(const struct serve *serve) ON_WORKER;
 /* Whether clients may have to be told what other workers change (track.h): the worker should not sleep for long. */
 bool serve_is_watching(const struct serve *serve) ON_WORKER;

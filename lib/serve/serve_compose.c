@@ -68,12 +68,26 @@ serve_send_home(struct serve *serve, struct burst *burst, struct mail *mail)
 		outbox_add(&burst->outbox, mail, mail->home);
 }
 
+/* The control core answers a native flush when it has asked the other nodes. It must know how this node's part went. */
+static ON_WORKER void __attribute__((noinline, cold))
+send_to_core(struct burst *burst, const struct frame *frame, struct mail *mail)
+{
+	for (uint32_t i = frame->first; i < frame->first + frame->count; i++)
+		mail->flush_failed |= burst->requests[i].op == OP_FLUSH && burst->responses[i].status != OP_STATUS_OK;
+	outbox_add(&burst->outbox, mail, MAIL_CORE);
+}
+
 /* Where a frame's mail goes now: on to the worker whose turn it is, or home. */
 static ON_WORKER void
 settle_mail(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct mail *mail = frame->datagram->mail;
 
+	if (__builtin_expect(mail->budget == MAIL_PAUSED, 0)) {
+		timing_pass_on(frame, mail, UINT64_MAX);
+		budget_queue_mail(serve, burst, frame);
+		return;
+	}
 	if (frame->travels) {
 		timing_pass_on(frame, mail, UINT64_MAX);
 		mail->asks = 0;
@@ -84,7 +98,7 @@ settle_mail(struct serve *serve, struct burst *burst, struct frame *frame)
 		mail->ran = mail->ops & ~mail->asks;
 		mail->ops = mail->asks;
 		mail->asks = 0;
-		outbox_add(&burst->outbox, mail, MAIL_CORE);
+		send_to_core(burst, frame, mail);
 		return;
 	}
 	serve_send_home(serve, burst, mail);
@@ -166,8 +180,13 @@ serve_compose(struct serve *serve, struct burst *burst)
 		burst->reply_count += n;
 		if (mail)
 			settle_mail(serve, burst, frame);
+		else if (__builtin_expect(frame->flush_mail != NULL, 0))
+			send_to_core(burst, frame, frame->flush_mail);
 		timing_end(burst, frame->stamp);
 	}
+	/* A connection's flush may have been staged just now. The core must see it before this round counts as over. */
+	if (__builtin_expect(serve->copied, 0))
+		shard_tell(serve->shard);
 	for (uint32_t i = 0; i < burst->answered_count; i++)
 		send_answered(serve, burst, burst->answered[i]);
 	burst->answered_count = 0;

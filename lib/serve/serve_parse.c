@@ -1,6 +1,8 @@
 #include "base/check.h"
 #include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
+#include "serve/condition.h"
+#include "serve/flush.h"
 #include "serve/repair.h"
 #include "serve/state.h"
 
@@ -115,14 +117,11 @@ parse_memcached(struct serve *serve, struct burst *burst, struct frame *frame)
 		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_SOURCE);
 		return false;
 	}
-	if (memcached_is_binary(datagram)) {
-		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_BINARY);
-		return false;
-	}
 	if (!memcached_parse(datagram, &burst->now, frame, burst->requests + burst->request_count,
 	    FRAME_OPS_MAX)) {
 		CHECK(!datagram->mail);
-		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_HEADER);
+		pkt_drop(datagram->pkt, serve->config.counters,
+		    memcached_is_binary(datagram) ? DROP_MEMCACHED_BINARY : DROP_MEMCACHED_HEADER);
 		return false;
 	}
 	return true;
@@ -153,6 +152,7 @@ serve_see_table(struct serve *serve, const struct now *now)
 	serve->ring = atomic_load_explicit(serve->config.ring, memory_order_acquire);
 	serve->epoch = serve->ring ? serve->ring->epoch : 0;
 	serve->strict = serve->ring && serve->ring->strict;
+	serve->refusal = (uint8_t)condition_refusal(serve);
 	serve->now = *now;
 	serve->repairs = repair_is_due(serve);
 	if (serve->config.commit && serve->copied != (serve->ring && serve->ring->copied))
@@ -178,6 +178,7 @@ parse_datagrams(struct serve *serve, struct burst *burst)
 		frame->service = datagram->service;
 		frame->travels = frame->uncommitted = false;
 		frame->turn = NULL;
+		frame->flush_mail = NULL;
 		if (!parse(serve, burst, frame))
 			continue;
 		frame->proven = true;
@@ -195,10 +196,14 @@ serve_parse(struct serve *serve, struct burst *burst)
 {
 	if (__builtin_expect(serve->config.ring != NULL, 0))
 		serve_see_table(serve, &burst->now);
+	if (__builtin_expect(serve->copied, 0))
+		flush_if_due(serve, &burst->now);
 	if (__builtin_expect(somebody_caches(serve), 0))
 		track_round(serve, burst);
 	burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
 	serve->room_kept = 0;
+	if (__builtin_expect(serve->budget.active, 0))
+		budget_begin_burst(serve, burst);
 	admit_turn(&serve->admit, &burst->now);
 	parse_datagrams(serve, burst);
 	if (timing_is_due(&serve->timing, burst->now.mono_ns, burst->request_count))

@@ -38,7 +38,8 @@ serve_ring_level(const struct serve_ring *before, struct serve_ring *ring, enum 
 	ring->strict = false;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		unsigned wants = level_wants((enum level)ring->write_level, replication);
-		bool reached = named || (before && before->copied &&
+		unsigned complete = ring->snapshot.table.synced[slot] | ring->snapshot.table.eligible[slot];
+		bool reached = named || (unsigned)__builtin_popcount(complete) >= wants || (before && before->copied &&
 		    (slot_set_has(&before->scant, (uint16_t)slot) || level_synced(before, (uint16_t)slot) >= wants));
 
 		if (level_synced(ring, (uint16_t)slot) >= wants || !reached)

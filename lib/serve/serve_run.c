@@ -32,7 +32,8 @@ struct run {
 	bool watched;         /* somebody is told which keys change, and by whom */
 	bool rare;            /* tight, watched or copied: every frame needs begin_rare_frame() */
 	uint64_t careful;     /* 1: all reads take read_again(), as writes of this worker's shard are not committed yet, or reads are noted */
-	bool waits;           /* this frame's writes find no room yet: they are mailed to this worker itself */
+	uint32_t wait_from;   /* writes from this request on wait for room or budget, in a mail to this worker itself */
+	uint32_t planned_end; /* the budget was planned for the requests before this one */
 	uint32_t barred;      /* requests before this one are not run: their guard has failed, */
 	uint8_t why;          /* with this status */
 	uint64_t mailed;      /* digests of this frame's mailed writes, likewise */
@@ -197,6 +198,36 @@ skip(struct run *run, const struct request *request, struct response *response)
 	respond(response, run->why);
 }
 
+/* Plans a datagram from the wire when its first rewrite is reached, so that GET and SET pay nothing for that. */
+static ON_WORKER void __attribute__((noinline))
+plan_datagram(struct run *run, uint32_t place)
+{
+	struct budget_slice slice;
+
+	run->planned_end = run->frame_end;
+	if (run->frame->turn || run->frame->datagram->mail || place >= run->wait_from)
+		return;
+	slice = budget_plan_frame(run->serve, run->burst, run->frame, place);
+	budget_charge_writes(run->serve, run->now, slice.work);
+	run->wait_from = place + slice.count;
+}
+
+/* A write of this worker's own that has to wait. */
+static ON_WORKER void __attribute__((noinline))
+postpone_write(struct run *run, struct request *request, struct response *response)
+{
+	struct mail *mail = run->frame->datagram->mail;
+
+	/* Waiting writes leave some mails to other clients. */
+	if (mail ? mail->budget == MAIL_REFUSED : run->serve->budget.active && run->serve->mails.out >= MAILS_MAX / 2) {
+		respond(response, OP_STATUS_BUSY);
+		return;
+	}
+	run_elsewhere(run, request, run->serve->config.worker, response);
+	if (mail)
+		mail->budget = MAIL_PAUSED;
+}
+
 /* A write, or a job for a whole shard: only the slot's worker executes it. */
 static ON_WORKER void
 run_owned(struct run *run, struct request *request, uint32_t place, struct response *response)
@@ -204,10 +235,14 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 	struct serve *serve = run->serve;
 	struct route route = route_worker(serve, request);
 
+	if (__builtin_expect(budget_may_rewrite(1ull << request->op % OP_NUMBERS), 0) && place >= run->planned_end)
+		plan_datagram(run, place);
 	if (route.to == ROUTE_NOBODY) {
 		respond(response, route.status);
-	} else if (route.worker != serve->config.worker || run->waits) {
+	} else if (route.worker != serve->config.worker) {
 		run_elsewhere(run, request, route.worker, response);
+	} else if (place >= run->wait_from) {
+		postpone_write(run, request, response);
 	} else if (op_is_shard_job(request->op)) {
 		run->written = UINT64_MAX; /* whatever this batch has looked up may be gone */
 		run->frame->uncommitted = true;
@@ -345,22 +380,91 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 	}
 }
 
-/* A frame that came in a mail goes back to the mailbox as a whole; of another one, what is this worker's to write. */
-static ON_WORKER void
-wait_for_room(struct run *run, struct mail *mail)
+/* The mail's frame does not run in this round. */
+static void
+return_mail(struct run *run, const struct mail *mail)
+{
+	run->frame->travels = true;
+	run->frame->travel_to = (uint8_t)run->serve->config.worker;
+	run->frame->travel_from = mail->first_op;
+}
+
+/* Requests of other slices of a mail are neither executed nor answered now. */
+static void
+leave_out(struct run *run, uint32_t from, uint32_t end)
+{
+	for (uint32_t i = from; i < end; i++) {
+		run->burst->requests[i].flags |= REQUEST_FOREIGN;
+		run->burst->requests[i].op = OP_NONE;
+	}
+}
+
+/* The mail runs up to request `end` now, and continues later. */
+static void
+pause_mail(struct run *run, struct mail *mail, uint32_t end)
 {
 	struct frame *frame = run->frame;
 
-	if (frame->turn || frame->travels || /* passes were asked about before (ask.h) */
-	    !room_lacks(run->serve, run->now, run->burst->requests + run->from, run->frame_end - run->from))
+	if (end == run->from) {
+		return_mail(run, mail);
+	} else if (frame->service == SERVICE_MEMCACHED) {
+		run->wait_from = end; /* it may travel to another worker before that */
 		return;
-	if (!mail) {
-		run->waits = run->serve->mails.out < MAILS_MAX;
-	} else if (room_waits(run->now, mail)) {
-		frame->travels = true;
-		frame->travel_to = (uint8_t)run->serve->config.worker;
-		frame->travel_from = mail->first_op;
+	} else {
+		leave_out(run, end, run->frame_end);
+		frame->travel_from = (uint16_t)(end - frame->first);
 	}
+	mail->budget = MAIL_PAUSED;
+}
+
+static ON_WORKER struct budget_slice
+plan_frame(struct run *run)
+{
+	uint32_t count = run->frame_end - run->from;
+
+	if (!budget_applies(run->burst->requests + run->from, count))
+		return (struct budget_slice){ count, 0 };
+	return budget_plan_frame(run->serve, run->burst, run->frame, run->from);
+}
+
+/* Runs as much of a mail as the budget allows. If that finds no room, the mail goes back to the mailbox. */
+static ON_WORKER void
+begin_mail(struct run *run, struct mail *mail)
+{
+	struct budget_slice slice;
+
+	run->from += mail->first_op;
+	if (run->frame->travels)
+		return;
+	if (run->frame->service != SERVICE_MEMCACHED)
+		leave_out(run, run->frame->first, run->from);
+	if (mail->budget == MAIL_REFUSED) {
+		run->wait_from = run->from;
+		return;
+	}
+	slice = plan_frame(run);
+	if (room_lacks(run->serve, run->now, run->burst->requests + run->from, slice.count) &&
+	    room_waits(run->now, mail)) {
+		return_mail(run, mail);
+		return;
+	}
+	mail->budget = MAIL_RUNNING;
+	if (slice.work != 0)
+		budget_charge_writes(run->serve, run->now, slice.work);
+	if (run->from + slice.count < run->frame_end) {
+		mail->room_since_ns = 0; /* each slice may wait for room */
+		pause_mail(run, mail, run->from + slice.count);
+	}
+}
+
+/* If a datagram finds no room, its writes for this worker wait. Passes were asked about before (ask.h). */
+static ON_WORKER void
+wait_for_room(struct run *run)
+{
+	if (!run->frame->turn && !run->frame->travels &&
+	    room_lacks(run->serve, run->now, run->burst->requests + run->from, plan_frame(run).count) &&
+	    run->serve->mails.out < MAILS_MAX)
+		run->wait_from = run->from;
 }
 
 static ON_WORKER void
@@ -371,9 +475,9 @@ begin_rare_frame(struct run *run, struct mail *mail)
 	if (run->watched)
 		track_author(run->serve, run->frame);
 	if (mail)
-		run->from += mail->first_op;
-	if (mail || run->tight)
-		wait_for_room(run, mail);
+		begin_mail(run, mail);
+	else if (run->tight)
+		wait_for_room(run);
 }
 
 static ON_WORKER void
@@ -389,7 +493,7 @@ next_frame(struct run *run, uint32_t place)
 	run->frame_end = frame->first + frame->count;
 	run->mailed = 0;
 	run->over.workers = 0;
-	run->waits = false;
+	run->wait_from = UINT32_MAX;
 	if (__builtin_expect(frame->datagram->mail || run->rare, 0))
 		begin_rare_frame(run, frame->datagram->mail);
 }

@@ -8,8 +8,10 @@
 
 #include "seal/seal.h"
 #include "proto/hash.h"
+#include "base/seen.h"
 #include "serve/admit.h"
 #include "serve/ask.h"
+#include "serve/budget.h"
 #include "serve/exit.h"
 #include "serve/mails.h"
 #include "serve/facts.h"
@@ -25,6 +27,13 @@
 /* Text of one burst's STATS: several pages of everything, or one of 16 workers' counters. */
 enum { SCRATCH_SIZE = 64 * 1024 };
 
+/* When this worker last made sure that no slot of the node is overdue for a flush (flush.h). */
+struct flush_checked {
+	uint64_t expirations; /* deadline_expirations() */
+	uint64_t epoch;       /* of the table; the node gets slots with a new epoch, or when its takeover finishes */
+	bool unfinished;
+};
+
 struct serve {
 	/* set once */
 	struct serve_config config;
@@ -38,6 +47,7 @@ struct serve {
 	struct streams streams;
 	struct facts facts;
 	struct asks asks;
+	struct budget budget;
 	struct numbers numbers;
 	struct timing timing;
 	struct exit *exit;             /* NULL: answers do not wait */
@@ -46,15 +56,18 @@ struct serve {
 	bool copied;                   /* other nodes hold copies of what this one stores, by the table in this burst */
 	const struct serve_ring *ring; /* in this burst; NULL: single node, or no topology yet */
 	uint32_t epoch;                /* what frames of this burst carry */
+	uint8_t refusal;               /* enum op_status of data commands in this burst (condition.h); OK: none */
 	bool repairs;                  /* reads that find nothing ask the replicas (repair.h) */
 	bool strict;                   /* by this table some writes are refused that name no level (level.h) */
 	struct now now;                /* in a cluster: of this burst */
+	struct flush_checked flush_checked;
 	uint64_t room_kept;    /* bytes for writes of this burst that were told that there is room (room.h) */
 	uint32_t scratch_used; /* in this burst */
 	uint32_t list_left;    /* positions of the shard that KEYS and the like may still look at in this burst */
 	struct tracks tracks;          /* large: what every burst looks at stands before it */
 	uint8_t scratch[SCRATCH_SIZE];
 	struct olds olds;
+	struct seen restaged; /* keys and outcomes that the current takeover has staged again */
 	uint32_t hash_places[HASH_PLACES_MAX]; /* of one write to a hash; pages come with their first use */
 };
 
@@ -71,19 +84,22 @@ serve_count(struct serve *serve, enum counter counter)
 	counter_add(serve->config.counters, counter, 1);
 }
 
-static inline void
-outbox_add(struct outbox *outbox, struct mail *mail, uint32_t to)
-{
-	outbox->mails[outbox->count].mail = mail;
-	outbox->mails[outbox->count].to = (uint8_t)to;
-	outbox->count++;
-}
-
 /*
  * Takes the table in force for what follows, and does what a change of it asks for. In a cluster, before each burst and each job of the core; the
  * worker's grace period keeps the table alive for so long.
  */
 void serve_see_table(struct serve *serve, const struct now *now) ON_WORKER;
+
+/* The node's condition. NODE_SERVING and NODE_NO_MAJORITY imply that a cluster's node has a table in this burst. */
+static inline enum node_condition
+serve_condition(const struct serve *serve)
+{
+	enum node_condition condition = NODE_SERVING;
+
+	if (serve->config.condition)
+		condition = (enum node_condition)atomic_load_explicit(serve->config.condition, memory_order_relaxed);
+	return serve->config.ring && !serve->ring && condition != NODE_LEFT ? NODE_NOT_JOINED : condition;
+}
 
 /* A mail that is done goes home, or is free if this is its home. */
 void serve_send_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_WORKER;

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "serve/ask.h"
+#include "serve/condition.h"
 #include "serve/state.h"
 
 /* A turn at work. */
@@ -86,6 +87,8 @@ add_frame(struct visit *v, struct view input, uint32_t count, uint64_t stamp)
 	*datagram = (struct datagram){ .service = v->stream->service, .peer = v->turn->peer };
 	*frame = (struct frame){ .datagram = datagram, .first = burst->request_count, .count = (uint16_t)count,
 		.service = v->stream->service, .proven = true, .turn = v->turn, .input = input, .stamp = stamp };
+	if (__builtin_expect(v->stream->body != NULL, 0)) /* body_claim() may have staged a removal */
+		frame->uncommitted = v->stream->body->parsed && v->stream->body->status != OP_STATUS_OK;
 	burst->request_count += count;
 }
 
@@ -95,19 +98,29 @@ go(struct visit *v, struct view input, uint32_t count)
 {
 	struct burst *burst = v->burst;
 	struct stream *stream = v->stream;
-	uint64_t stamp = 0;
+	struct request *requests = burst->requests + burst->request_count;
+	uint64_t stamp = 0, work = 0;
 
 	if (timing_is_due(&v->serve->timing, burst->now.mono_ns, count))
 		stamp = timing_stamp_pass(&v->serve->timing, burst->now.mono_ns, burst->requests + burst->request_count, count);
+	if (__builtin_expect(v->serve->refusal != OP_STATUS_OK, 0))
+		condition_refuse(v->serve, burst->requests + burst->request_count,
+		    burst->responses + burst->request_count, count);
 	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
 		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
-	stream->ask = ask_pass(v->serve, burst, v->turn, input, count, stream->body && stream->body->parsed && stream->body->item);
+	if (budget_applies(requests, count))
+		work = budget_plan_pass(v->serve, &burst->now, v->protocol, requests, count);
+	stream->ask = ask_pass(v->serve, burst, v->turn, input, count,
+	    stream->body && stream->body->parsed && stream->body->item, work == BUDGET_DEFERRED);
 	if (stream->ask) {
+		stream->ask->waits |= work != 0; /* it runs in a later round, under that round's budget */
 		stream->ask->since = v->serve->tracks.round;
 		stream->ask->stamp = stamp;
 		v->turn->pause = true;
 		return;
 	}
+	if (__builtin_expect(work != 0, 0) && work != BUDGET_DEFERRED)
+		budget_charge_writes(v->serve, &burst->now, work);
 	if (stream->body && stream->body->parsed)
 		body_claim(v->serve, &burst->now, stream->body, &burst->requests[burst->request_count],
 		    &burst->responses[burst->request_count]);
@@ -237,7 +250,7 @@ resume(struct visit *v)
 		body_claim(v->serve, &v->burst->now, stream->body, &v->burst->requests[v->burst->request_count],
 		    &v->burst->responses[v->burst->request_count]);
 	add_frame(v, view_of(ask->bytes, ask->bytes_len), ask->count, ask->stamp);
-	v->burst->frames[v->burst->frame_count - 1].uncommitted = ask->flushed;
+	v->burst->frames[v->burst->frame_count - 1].uncommitted |= ask->flushed;
 	if (stream->body && !stream->body->parsed) {
 		turn->again = false;
 		give_room(v);
@@ -287,8 +300,8 @@ take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 		begin(&v);
 	if (v.stream->service == 0 || v.stream->generation != turn->id.generation)
 		return; /* it ended before it had a turn */
-	if (__builtin_expect(serve->caches, 0) && !turn->closed)
-		track_deliver(serve, turn, v.stream);
+	if (__builtin_expect(serve->caches, 0) && !turn->closed && !track_begin_turn(serve, turn, v.stream))
+		return;
 	if (turn->closed)
 		end(serve, v.stream);
 	else if (v.stream->ask)
@@ -331,6 +344,17 @@ restore_ops(struct request *requests, const struct ask *ask)
 		requests[i].op = ask->requests[i].op;
 }
 
+static void
+pause_turn(struct turn *turn, struct stream *stream)
+{
+	turn->pause = true;
+	turn->again = turn->close = false;
+	if (stream->body && !stream->body->parsed) { /* its room is given when the connection is resumed */
+		stream->body->given = turn->room_len = 0;
+		turn->room = NULL;
+	}
+}
+
 struct ask *
 stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 {
@@ -356,13 +380,44 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 		ask_release(serve, stream->ask);
 	}
 	stream->ask = ask;
-	turn->pause = true;
-	turn->again = turn->close = false;
-	if (stream->body && !stream->body->parsed) { /* its room is given when the connection is resumed */
-		stream->body->given = turn->room_len = 0;
-		turn->room = NULL;
-	}
+	pause_turn(turn, stream);
 	return ask;
+}
+
+/* The rest of the reply waits for its turn (budget.h). False: there is no memory to wait in. */
+static ON_WORKER bool
+defer_reply(struct serve *serve, struct burst *burst, struct frame *frame, struct stream *stream)
+{
+	struct ask *ask = stream->ask ? stream->ask : stream_keep(serve, burst, frame);
+
+	if (!ask)
+		return false;
+	ask_keep(ask, burst->responses + frame->first, (UINT64_MAX >> (64 - frame->count)) & ~ask->answered);
+	ask->ops = 0;
+	/* The client may be slow to read this much, and all connections share the control core's memory. */
+	if (frame->turn->out->len > STREAM_LOAN_OUTPUT_MAX)
+		ask_return_loan(ask);
+	pause_turn(frame->turn, stream);
+	budget_queue_reply(serve, ask);
+	frame->stamp = 0; /* the ask has it */
+	return true;
+}
+
+/* After a reply that took work or is unfinished. */
+static ON_WORKER void __attribute__((noinline))
+account_reply(struct serve *serve, struct burst *burst, struct frame *frame, struct stream_reply *reply)
+{
+	struct turn *turn = frame->turn;
+	uint32_t first = reply->first;
+
+	if (turn->abort)
+		reply->unfinished = 0;
+	if (reply->unfinished && !defer_reply(serve, burst, frame, &serve->streams.table[turn->id.index])) {
+		reply->work_max = 0;
+		turn->abort = !protocol_of(serve, frame->service)->compose(reply);
+		reply->first = first;
+	}
+	budget_charge_reply(serve, reply->work);
 }
 
 void
@@ -375,18 +430,26 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 		.responses = burst->responses + frame->first, .count = frame->count, .now = &burst->now,
 		.state = &stream->state, .blocks = turn->blocks, .out = turn->out, .facts = facts_visit(serve, turn, &burst->now) };
 
+	reply.work_max = WORK_SLICE;
+	if (__builtin_expect(serve->budget.active, 0) && !(asked && stream->ask->granted))
+		reply.work_max = budget_reply_limit(serve);
 	if (asked) {
 		restore_ops(burst->requests + frame->first, stream->ask);
 		ask_doubt(stream->ask, burst->responses + frame->first);
+		condition_explain(serve, reply.requests, burst->responses + frame->first, frame->count);
 	}
+	if (__builtin_expect(stream_wants_key_count(&reply), 0))
+		facts_count_keys(serve, &burst->now);
 	if (!turn->abort && !protocol_of(serve, frame->service)->compose(&reply))
 		turn->abort = true;
-	if (__builtin_expect(reply.cached != 0 || reply.tracks, 0))
+	if (__builtin_expect(reply.work != 0 || reply.unfinished, 0))
+		account_reply(serve, burst, frame, &reply);
+	if (__builtin_expect(serve->caches || reply.tracks, 0))
 		track_reply(serve, &reply, turn->id.index, asked ? stream->ask->since : serve->tracks.round);
-	if (__builtin_expect(serve->caches, 0))
-		track_deliver(serve, turn, stream);
 	if (serve->numbers.floor != serve->numbers.next)
 		numbers_settle(&serve->numbers, burst->requests + frame->first, frame->count);
-	if (asked || (!stream->ask && stream->body))
+	if (asked ? !reply.unfinished : !stream->ask && stream->body)
 		settle(serve, turn, stream);
+	if (__builtin_expect(serve->caches, 0))
+		track_deliver(serve, turn, stream);
 }

@@ -14,6 +14,7 @@
  * Threads: the worker's lcore. Memory: one struct stream a connection, taken at creation and touched by its first turn; the
  *   rest from the turn's blocks.
  * Bounds: STREAM_PASSES_MAX passes of a turn, BURST_PASSES_MAX of a burst; what is behind has its turn in the next round.
+ *   Costly commands have a budget of work as well (serve/budget.h).
  */
 #ifndef SERVE_STREAM_H
 #define SERVE_STREAM_H
@@ -22,7 +23,7 @@
 #include "serve/body.h"
 #include "serve/serve.h"
 
-enum { STREAM_PASSES_MAX = 4 };
+enum { STREAM_PASSES_MAX = 4, STREAM_LOAN_OUTPUT_MAX = 64 << 10 };
 
 struct ask;
 

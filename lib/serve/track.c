@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "serve/route.h"
 #include "serve/state.h"
+#include "serve/track_notice.h"
 #include "store/reclaim.h"
 
 bool
@@ -45,139 +46,161 @@ track_author(struct serve *serve, const struct frame *frame)
 	shard_set_author(serve->shard, author);
 }
 
-/* --- notices --------------------------------------------------------------------------- */
+/* --- invalidations --------------------------------------------------------------------- */
 
-static uint32_t
-index_of(const struct tracks *tracks, const struct tracker *tracker)
+static ON_WORKER void
+invalidate_key(struct serve *serve, struct tracker *tracker, struct view key)
 {
-	return (uint32_t)(tracker - tracks->trackers);
+	track_notice_send(serve, tracker, (struct stream_notice){ .kind = NOTICE_KEY, .key = key });
 }
 
+/* Reports a key, or with an empty name all keys, to the other nodes. The control core sends it. */
 static void
-line_up(struct tracks *tracks, struct tracker *tracker)
+report_to_nodes(struct serve *serve, struct view key, enum relay_cause cause)
 {
-	if (tracker->told)
-		return;
-	tracker->told = true;
-	tracker->next_told = NULL;
-	if (tracks->told)
-		tracks->last_told->next_told = tracker;
-	else
-		tracks->told = tracker;
-	tracks->last_told = tracker;
+	if (serve->tracks.abroad != 0)
+		news_put(serve->tracks.relays->news[serve->config.worker], RELAY_NODES, cause, key);
 }
 
-static bool
-is_waiting(const struct tracker *tracker)
-{
-	return tracker->pending.len > 0 || tracker->lost;
-}
-
-/* To a connection of this worker. Where notices pile up, one that covers them all takes their place. */
-static void
-send_notice(struct serve *serve, struct tracker *tracker, const struct stream_notice *notice)
+/* For an entry that was taken out of the table although its key is not known to have changed. */
+static ON_WORKER void
+invalidate_entry(struct serve *serve, const struct track_entry *entry)
 {
 	struct tracks *tracks = &serve->tracks;
-	const struct stream *stream = &serve->streams.table[index_of(tracks, tracker)];
-	const struct stream_protocol *protocol = stream->service ? serve->config.protocols[stream->service] : NULL;
-	const struct stream_notice all = { .kind = NOTICE_ALL, .redirected = notice->redirected };
-	struct blocks *blocks = serve->streams.blocks;
-	bool waited = is_waiting(tracker);
+	struct view key = track_table_name(&tracks->table, entry);
 
-	if (!protocol || !protocol->notify || tracker->lost)
-		return;
-	if (!protocol->notify(&stream->state, notice, blocks, &tracker->pending) || tracker->pending.len > TRACK_PENDING_MAX) {
-		outq_clear(blocks, &tracker->pending);
-		tracker->lost = !protocol->notify(&stream->state, &all, blocks, &tracker->pending);
-	}
-	tracks->waiting += is_waiting(tracker) - waited;
-	if (is_waiting(tracker))
-		line_up(tracks, tracker);
-}
-
-/* To whoever is to be told what this connection has cached. */
-static void
-tell(struct serve *serve, struct tracker *tracker, struct stream_notice notice)
-{
-	struct tracks *tracks = &serve->tracks;
-	const struct stream_facts *facts = &serve->facts.facts;
-	uint64_t to = tracker->tracking.redirect;
-
-	notice.redirected = to != 0;
-	if (to == 0) {
-		send_notice(serve, tracker, &notice);
-	} else if (!stream_client_lives(facts, to)) {
-		tracker->tracking.mode |= TRACKING_BROKEN;
-		send_notice(serve, tracker, &(struct stream_notice){ .kind = NOTICE_BROKEN, .redirect = to });
-	} else if (stream_client_worker(facts, to) == serve->config.worker) {
-		send_notice(serve, &tracks->trackers[stream_client_index(facts, to)], &notice);
-	} else {
-		news_put(tracks->relays->news[serve->config.worker], to, notice.kind, notice.key);
+	if (entry->connection == TRACK_ABROAD) {
+		if (entry->life == tracks->abroad_life)
+			report_to_nodes(serve, key, RELAY_UNKNOWN);
+	} else if (entry->life == tracks->trackers[entry->connection].life) {
+		invalidate_key(serve, &tracks->trackers[entry->connection], key);
 	}
 }
 
-static void
-tell_key(struct serve *serve, struct tracker *tracker, struct view key)
-{
-	tell(serve, tracker, (struct stream_notice){ .kind = NOTICE_KEY, .key = key });
-}
-
-static void
-forget_all(struct serve *serve, struct tracker *tracker)
-{
-	tracker->life = ++serve->tracks.lives;
-	tracker->forgot = serve->tracks.round;
-	tell(serve, tracker, (struct stream_notice){ .kind = NOTICE_ALL });
-}
-
-/* All other nodes together: the control core tells them. */
-static void
-tell_nodes(struct serve *serve, struct view key)
-{
-	news_put(serve->tracks.relays->news[serve->config.worker], RELAY_NODES, 0, key);
-}
-
-static void
-all_forget_all(struct serve *serve)
+/*
+ * A single node forgets what its clients have read, as Redis does. A cluster must not: its nodes flush one after
+ * another, so a client may have read a new value meanwhile, and it may ignore the null invalidation.
+ */
+static ON_WORKER void
+announce_flush(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
+	const struct stream_notice flush = { .kind = NOTICE_FLUSH };
 
-	if (tracks->abroad != 0) {
-		tracks->abroad_life = ++tracks->lives;
-		tell_nodes(serve, view_of("", 0));
+	tracks->reset_round = tracks->round;
+	for (struct tracker *tracker = tracks->by_key; tracker; tracker = tracker->next) {
+		if (!serve->config.ring)
+			tracker->life = ++tracks->lives;
+		track_notice_send(serve, tracker, flush);
 	}
-	for (struct tracker *tracker = tracks->by_key; tracker; tracker = tracker->next)
-		forget_all(serve, tracker);
 	for (struct tracker *tracker = tracks->by_prefix; tracker; tracker = tracker->next)
-		forget_all(serve, tracker);
+		track_notice_send(serve, tracker, flush);
 }
 
-void
-track_deliver(struct serve *serve, struct turn *turn, const struct stream *stream)
+/* Any key may have changed. A sweep that is under way goes on from where it is, for another full circle. */
+static ON_WORKER void
+invalidate_all(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct tracker *tracker = &tracks->trackers[turn->id.index];
 
-	if (tracker->lost)
-		turn->abort = true;
-	if (tracker->pending.len == 0 || !serve->config.protocols[stream->service]->is_between(&stream->state))
-		return;
-	outq_splice(turn->out, &tracker->pending);
-	tracks->waiting--;
+	tracks->reset_round = tracks->round;
+	tracks->sweep_left = TRACK_ENTRIES;
+	for (struct tracker *tracker = tracks->by_prefix; tracker; tracker = tracker->next)
+		track_notice_send(serve, tracker, (struct stream_notice){ .kind = NOTICE_LOST });
 }
 
-/* --- news ------------------------------------------------------------------------------ */
+/* Keys that other nodes have read here stay in the table, as their changes must still be reported. */
+static ON_WORKER void
+sweep(struct serve *serve)
+{
+	struct tracks *tracks = &serve->tracks;
+	struct track_entry entry;
+
+	for (uint32_t visited = 0; tracks->sweep_left > 0 && visited < TRACK_SWEEP_MAX; tracks->sweep_left--) {
+		uint32_t number = tracks->sweep_at = tracks->sweep_at % TRACK_ENTRIES + 1;
+
+		if (number >= tracks->table.fresh)
+			continue;
+		visited++;
+		if (tracks->table.entries[number].connection != TRACK_ABROAD &&
+		    track_table_take_at(&tracks->table, number, &entry))
+			invalidate_entry(serve, &entry);
+	}
+	tracks->behind |= tracks->sweep_left > 0;
+}
+
+/* --- changed keys ---------------------------------------------------------------------- */
 
 static bool
 has_changed_itself(const struct serve *serve, const struct tracker *tracker, uint64_t author)
 {
-	uint32_t index = index_of(&serve->tracks, tracker);
+	uint32_t index = track_index(&serve->tracks, tracker);
 
 	return (tracker->tracking.mode & TRACKING_NOLOOP) &&
-	    author == author_of(serve->config.worker, (struct connection){ index, serve->streams.table[index].generation });
+	    author == author_of(serve->config.worker,
+	    (struct connection){ index, serve->streams.table[index].generation });
 }
 
-static void
+enum { BATCH_HEAD_LEN = 10 };
+
+/* Redis sends a BCAST client one message for each prefix, with all keys that have changed. */
+static ON_WORKER void
+send_batch_for_prefix(struct serve *serve, struct tracker *tracker, struct view prefix)
+{
+	const struct tracks *tracks = &serve->tracks;
+	uint8_t keys[RESP_KEY_LEN_MAX]; /* a relayed notice holds no more */
+	struct stream_notice notice = { .kind = NOTICE_KEYS, .key = view_of(keys, 0) };
+
+	for (uint32_t at = 0; at < tracks->batch_len;) {
+		const uint8_t *change = tracks->batch + at;
+		struct view key = view_of(change + BATCH_HEAD_LEN, load_le16(change + 8));
+
+		at += BATCH_HEAD_LEN + key.len;
+		if (!view_begins_with(key, prefix) || has_changed_itself(serve, tracker, load_le64(change)))
+			continue;
+		if (2 + key.len > sizeof keys) {
+			invalidate_key(serve, tracker, key);
+			continue;
+		}
+		if (notice.key.len + 2 + key.len > sizeof keys) {
+			track_notice_send(serve, tracker, notice);
+			notice.key.len = 0;
+		}
+		memcpy(keys + notice.key.len, change + 8, 2 + key.len);
+		notice.key.len += 2 + key.len;
+	}
+	if (notice.key.len > 0)
+		track_notice_send(serve, tracker, notice);
+}
+
+static ON_WORKER void
+send_batch(struct serve *serve)
+{
+	struct tracks *tracks = &serve->tracks;
+	struct view prefix;
+
+	for (struct tracker *tracker = tracks->by_prefix; tracker && tracks->batch_len > 0; tracker = tracker->next)
+		for (uint32_t at = 0; tracking_next_prefix(&tracker->tracking, &at, &prefix);)
+			send_batch_for_prefix(serve, tracker, prefix);
+	tracks->batch_len = 0;
+}
+
+static ON_WORKER void
+add_to_batch(struct serve *serve, struct view key, uint64_t author)
+{
+	struct tracks *tracks = &serve->tracks;
+	uint8_t *change;
+
+	if (tracks->batch_len + BATCH_HEAD_LEN + key.len > TRACK_BATCH_SIZE)
+		send_batch(serve);
+	change = tracks->batch + tracks->batch_len;
+	store_le64(change, author);
+	store_le16(change + 8, (uint16_t)key.len);
+	memcpy(change + BATCH_HEAD_LEN, key.data, key.len);
+	tracks->batch_len += BATCH_HEAD_LEN + key.len;
+}
+
+static ON_WORKER void
 key_has_changed(struct serve *serve, const struct news_entry *news)
 {
 	struct tracks *tracks = &serve->tracks;
@@ -185,49 +208,53 @@ key_has_changed(struct serve *serve, const struct news_entry *news)
 	struct track_entry entry;
 
 	tracks->recent[news->about % TRACK_RECENT] = tracks->round;
-	while (track_table_take(&tracks->table, news->about, key, &entry)) {
-		struct tracker *tracker = entry.connection == TRACK_ABROAD ? NULL : &tracks->trackers[entry.connection];
-
-		if (!tracker && tracks->abroad_life == entry.life)
-			tell_nodes(serve, key);
-		else if (tracker && tracker->life == entry.life && !has_changed_itself(serve, tracker, news->by))
-			tell_key(serve, tracker, key);
-	}
-	for (struct tracker *tracker = tracks->by_prefix; tracker; tracker = tracker->next)
-		if (tracking_has_prefix_of(&tracker->tracking, key) && !has_changed_itself(serve, tracker, news->by))
-			tell_key(serve, tracker, key);
+	while (track_table_take(&tracks->table, news->about, key, &entry))
+		if (entry.connection == TRACK_ABROAD ||
+		    !has_changed_itself(serve, &tracks->trackers[entry.connection], news->by))
+			invalidate_entry(serve, &entry);
+	if (tracks->by_prefix)
+		add_to_batch(serve, key, news->by);
 }
 
-/* What other nodes say has changed there. False: that may be anything. */
-static bool
-read_told(struct serve *serve)
+/* Changes that come without the names of their keys. */
+struct unnamed {
+	bool flush, unknown;
+};
+
+/* Reads the changes that other nodes have reported. */
+static ON_WORKER struct unnamed
+read_reports(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
 	struct news_entry entry;
 	enum news_found found;
-	bool all = false;
+	uint64_t lost = __atomic_load_n(&tracks->relays->lost_changes, __ATOMIC_ACQUIRE);
+	struct unnamed unnamed = { .unknown = lost != tracks->lost_changes };
 
+	tracks->lost_changes = lost;
 	while ((found = news_next(tracks->relays->told, &tracks->told_at, &entry)) != NEWS_NONE) {
-		all |= found == NEWS_LOST || entry.len == 0;
-		entry.by = 0;
 		if (found == NEWS_ENTRY && entry.len > 0) {
+			entry.by = 0;
 			entry.about = store_digest(serve->config.store, news_name(&entry));
 			key_has_changed(serve, &entry);
+		} else if (found == NEWS_ENTRY && entry.by == RELAY_FLUSH) {
+			unnamed.flush = true;
+		} else {
+			unnamed.unknown = true;
 		}
 	}
-	return !all;
+	return unnamed;
 }
 
 /* False: news were lost. */
-static bool
+static ON_WORKER bool
 read_news(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
 	struct news_entry entry;
 	uint32_t left = TRACK_NEWS_MAX;
-	bool lost = !read_told(serve);
+	bool lost = false;
 
-	tracks->behind = false;
 	for (uint32_t i = 0; i < serve->config.worker_count; i++) {
 		const struct news *news = store_news(serve->config.store, i);
 		enum news_found found = NEWS_NONE;
@@ -243,54 +270,28 @@ read_news(struct serve *serve)
 	return !lost;
 }
 
-/* What connections of other workers have cached, for one of this worker's. */
-static void
-relay(struct serve *serve, const struct news_entry *entry)
-{
-	const struct stream_facts *facts = &serve->facts.facts;
-
-	if (entry->about != RELAY_NODES && stream_client_worker(facts, entry->about) == serve->config.worker && stream_client_lives(facts, entry->about))
-		send_notice(serve, &serve->tracks.trackers[stream_client_index(facts, entry->about)],
-		    &(struct stream_notice){ .kind = entry->by, .redirected = true, .key = news_name(entry) });
-}
-
-/* Nobody knows which connections were meant: all that understand it forget everything. */
-static void
-relay_lost(struct serve *serve)
-{
-	for (const struct facts_client *client = serve->facts.first; client; client = (const struct facts_client *)client->client.next)
-		send_notice(serve, &serve->tracks.trackers[client - serve->facts.table],
-		    &(struct stream_notice){ .kind = NOTICE_ALL, .redirected = true });
-}
-
-static void
-read_relays(struct serve *serve)
-{
-	struct tracks *tracks = &serve->tracks;
-	struct news_entry entry;
-	enum news_found found;
-
-	for (uint32_t i = 0; i < serve->config.worker_count; i++) {
-		if (i == serve->config.worker)
-			continue;
-		for (uint32_t left = TRACK_NEWS_MAX; left > 0; left--) {
-			found = news_next(tracks->relays->news[i], &tracks->relayed[i], &entry);
-			if (found == NEWS_NONE)
-				break;
-			if (found == NEWS_ENTRY)
-				relay(serve, &entry);
-			else
-				relay_lost(serve);
-		}
-	}
-}
-
 /* --- rounds ---------------------------------------------------------------------------- */
 
 static uint64_t
 epoch_now(const struct serve *serve)
 {
 	return serve->ring ? serve->ring->snapshot.topology.epoch : 0;
+}
+
+/* Changes when a slot gets another leader. */
+static uint64_t
+digest_leaders(const struct serve *serve)
+{
+	uint64_t digest = 0;
+
+	for (uint32_t slot = 0; serve->ring && slot < SLOT_COUNT; slot++) {
+		uint16_t leader = ring_executor(&serve->ring->snapshot.table, (uint16_t)slot);
+
+		digest ^= leader == RING_NOBODY ? 0 : serve->ring->snapshot.topology.members[leader].id;
+		digest *= 0x9e3779b97f4a7c15ull;
+		digest ^= digest >> 32;
+	}
+	return digest;
 }
 
 static bool
@@ -309,7 +310,11 @@ watch(struct serve *serve, const struct now *now, bool on)
 	store_watch(serve->config.store, on);
 	for (uint32_t i = 0; i < serve->config.worker_count; i++)
 		tracks->at[i] = news_end(store_news(serve->config.store, i));
-	tracks->hidden = store_hidden(serve->config.store, now);
+	tracks->flush_stamp = store_flush_stamp(serve->config.store, now);
+	tracks->move_stamp = store_move_stamp(serve->config.store);
+	tracks->sweep_left = 0;
+	if (tracks->epoch != epoch_now(serve))
+		tracks->leaders_digest = digest_leaders(serve);
 	tracks->epoch = epoch_now(serve);
 	tracks->leased = has_lease(serve, now);
 	tracks->lost_changes = __atomic_load_n(&tracks->relays->lost_changes, __ATOMIC_ACQUIRE);
@@ -318,23 +323,79 @@ watch(struct serve *serve, const struct now *now, bool on)
 	tracks->stamp = reclaim_stamp();
 }
 
-/* Whether anything that clients have cached may not be true any more. */
+/* Most epochs only change which replicas are in sync. But in a skipped epoch a slot may have left and come back. */
 static bool
-is_all_in_doubt(struct serve *serve, const struct now *now)
+have_leaders_changed(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
-	uint64_t hidden = store_hidden(serve->config.store, now), epoch = epoch_now(serve);
-	bool leased = has_lease(serve, now), settled = tracks->settled || reclaim_completed() > tracks->stamp;
-	uint64_t lost = __atomic_load_n(&tracks->relays->lost_changes, __ATOMIC_ACQUIRE);
-	bool doubt = hidden != tracks->hidden || epoch != tracks->epoch || (tracks->leased && !leased) || settled != tracks->settled ||
-	    lost != tracks->lost_changes;
+	uint64_t epoch = tracks->epoch, digest = tracks->leaders_digest;
 
-	tracks->hidden = hidden;
-	tracks->epoch = epoch;
+	if (epoch == epoch_now(serve))
+		return false;
+	tracks->epoch = epoch_now(serve);
+	tracks->leaders_digest = digest_leaders(serve);
+	return tracks->epoch != epoch + 1 || tracks->leaders_digest != digest;
+}
+
+/* Reads the changes of this node. */
+static ON_WORKER struct unnamed
+read_own_changes(struct serve *serve, const struct now *now)
+{
+	struct tracks *tracks = &serve->tracks;
+	uint64_t flush_stamp = store_flush_stamp(serve->config.store, now);
+	uint64_t move_stamp = store_move_stamp(serve->config.store);
+	bool leased = has_lease(serve, now);
+	struct unnamed unnamed = { .flush = flush_stamp != tracks->flush_stamp,
+		.unknown = move_stamp != tracks->move_stamp || (tracks->leased && !leased) };
+
+	tracks->flush_stamp = flush_stamp;
+	tracks->move_stamp = move_stamp;
 	tracks->leased = leased;
-	tracks->settled = settled;
-	tracks->lost_changes = lost;
-	return doubt;
+	unnamed.unknown |= have_leaders_changed(serve);
+	unnamed.unknown |= !read_news(serve);
+	return unnamed;
+}
+
+static ON_WORKER void
+read_changes(struct serve *serve, const struct now *now)
+{
+	struct unnamed abroad = read_reports(serve), here = read_own_changes(serve, now);
+
+	send_batch(serve);
+	/* Other nodes cache only this node's keys. Passing their own reports back to them would never end. */
+	if (here.flush)
+		report_to_nodes(serve, view_of("", 0), RELAY_FLUSH);
+	if (here.unknown)
+		report_to_nodes(serve, view_of("", 0), RELAY_UNKNOWN);
+	if (here.flush || abroad.flush)
+		announce_flush(serve);
+	if (here.unknown || abroad.unknown)
+		invalidate_all(serve);
+	sweep(serve);
+}
+
+static void
+resume_paused(struct tracks *tracks, struct tracker *list)
+{
+	for (struct tracker *tracker = list; tracker; tracker = tracker->next)
+		if (tracker->paused)
+			track_notice_schedule(tracks, tracker);
+}
+
+/* After the grace period every worker reports its changes. */
+static void
+check_settled(struct serve *serve)
+{
+	struct tracks *tracks = &serve->tracks;
+
+	if (!tracks->settled && reclaim_completed() > tracks->stamp) {
+		tracks->settled = true;
+		resume_paused(tracks, tracks->by_key);
+		resume_paused(tracks, tracks->by_prefix);
+	}
+	tracks->behind |= !tracks->settled;
+	if (tracks->settled)
+		__atomic_store_n(&tracks->relays->ready[serve->config.worker], tracks->abroad, __ATOMIC_RELEASE);
 }
 
 /* Which nodes tell this one what changes there, and whether they want to be told. */
@@ -357,21 +418,6 @@ look_abroad(struct tracks *tracks)
 		tracks->heard[i] = __atomic_load_n(&relays->heard[i], __ATOMIC_RELAXED);
 }
 
-/* Connections with notices have a turn in the next round. */
-static void
-wake(struct tracks *tracks, const struct serve *serve, struct burst *burst)
-{
-	for (uint32_t i = 0; i < TRACK_WAKES && tracks->told && burst->resumed_count < BURST_MAX; i++) {
-		struct tracker *tracker = tracks->told;
-		uint32_t index = index_of(tracks, tracker);
-
-		tracks->told = tracker->next_told;
-		tracker->told = false;
-		if (is_waiting(tracker))
-			burst->resumed[burst->resumed_count++] = (struct connection){ index, serve->streams.table[index].generation };
-	}
-}
-
 void
 track_round(struct serve *serve, struct burst *burst)
 {
@@ -381,21 +427,32 @@ track_round(struct serve *serve, struct burst *burst)
 	if (!tracks->trackers)
 		return;
 	tracks->round++;
+	tracks->behind = false;
 	look_abroad(tracks);
 	wanted = tracks->count > 0 || tracks->abroad != 0;
 	if (tracks->watching != wanted)
 		watch(serve, &burst->now, wanted);
 	if (tracks->watching) {
-		bool doubt = is_all_in_doubt(serve, &burst->now);
-
-		if (!read_news(serve) || doubt)
-			all_forget_all(serve);
-		if (tracks->settled)
-			__atomic_store_n(&tracks->relays->ready[serve->config.worker], tracks->abroad, __ATOMIC_RELEASE);
+		read_changes(serve, &burst->now);
+		check_settled(serve);
 	}
-	read_relays(serve);
-	wake(tracks, serve, burst);
-	serve->caches = tracks->count + tracks->waiting + tracks->watching > 0;
+	track_notice_receive(serve);
+	track_notice_wake(serve, burst);
+	serve->caches = tracks->count + tracks->waiting + tracks->watching > 0 || tracks->behind || tracks->told;
+}
+
+bool
+track_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream)
+{
+	struct tracker *tracker = &serve->tracks.trackers[turn->id.index];
+
+	track_deliver(serve, turn, stream);
+	if (turn->abort)
+		return false;
+	if (serve->tracks.settled || !tracker->at || stream->ask)
+		return true;
+	turn->pause = tracker->paused = true;
+	return false;
 }
 
 /* --- replies --------------------------------------------------------------------------- */
@@ -450,53 +507,37 @@ is_heard(struct serve *serve, const struct request *request, uint64_t since)
 }
 
 static bool
-may_have_changed(struct serve *serve, const struct tracker *tracker, const struct request *request, uint64_t digest, uint64_t since)
+may_have_changed(struct serve *serve, const struct request *request, uint64_t digest, uint64_t since)
 {
 	const struct tracks *tracks = &serve->tracks;
 
-	return !tracks->watching || tracker->forgot > since || tracks->recent[digest % TRACK_RECENT] > since ||
+	return !tracks->settled || tracks->reset_round > since || tracks->recent[digest % TRACK_RECENT] > since ||
 	    (!route_is_ours(serve, slot_of_key(request->key)) && !is_heard(serve, request, since));
 }
 
-/* Into the table. Whose key had to go for it is told. */
-static void
+/* Puts a key into the table, and invalidates the entries that have to make room for it. */
+static ON_WORKER void
 keep(struct serve *serve, uint64_t digest, struct view key, uint32_t connection, uint32_t life)
 {
-	struct tracks *tracks = &serve->tracks;
-	struct tracker *tracker;
-	struct track_entry out;
-	struct view name;
+	struct track_entry evicted;
 
-	if (!track_table_put(&tracks->table, digest, key, connection, life, &out))
-		return;
-	name = out.len <= TRACK_NAME_MAX ? view_of(out.name, out.len) : view_of("", 0);
-	if (out.connection == TRACK_ABROAD) {
-		if (out.life == tracks->abroad_life)
-			tell_nodes(serve, name);
-		return;
-	}
-	tracker = &tracks->trackers[out.connection];
-	if (tracker->life != out.life)
-		return;
-	if (name.len > 0)
-		tell_key(serve, tracker, name);
-	else
-		forget_all(serve, tracker);
+	while (track_table_put(&serve->tracks.table, digest, key, connection, life, &evicted))
+		invalidate_entry(serve, &evicted);
 }
 
-static void
+static ON_WORKER void
 remember(struct serve *serve, struct tracker *tracker, const struct request *request, uint64_t since)
 {
 	struct view key = request->key;
 	uint64_t digest = store_digest(serve->config.store, key);
 
-	if (may_have_changed(serve, tracker, request, digest, since)) {
+	if (may_have_changed(serve, request, digest, since)) {
 		if (!(tracker->tracking.mode & TRACKING_BCAST) || tracking_has_prefix_of(&tracker->tracking, key))
-			tell_key(serve, tracker, key);
+			invalidate_key(serve, tracker, key);
 		return;
 	}
 	if (!(tracker->tracking.mode & TRACKING_BCAST))
-		keep(serve, digest, key, index_of(&serve->tracks, tracker), tracker->life);
+		keep(serve, digest, key, track_index(&serve->tracks, tracker), tracker->life);
 }
 
 void
@@ -507,17 +548,57 @@ track_foreign(struct serve *serve, const struct request *requests, uint32_t coun
 			keep(serve, store_digest(serve->config.store, requests[i].key), requests[i].key, TRACK_ABROAD, serve->tracks.abroad_life);
 }
 
+/*
+ * The client must be able to read its own write, so the invalidation leaves together with the reply. The report of the
+ * change would come only in a later round, or from another node.
+ */
+static ON_WORKER void
+invalidate_written(struct serve *serve, struct tracker *tracker, const struct stream_reply *reply)
+{
+	for (uint32_t i = reply->first; i < reply->count - reply->unfinished; i++) {
+		const struct request *request = &reply->requests[i];
+
+		if (op_is_write(request->op) && op_has_key(request->op) && request->op != OP_GUARD &&
+		    reply->responses[i].status == OP_STATUS_OK && track_table_remove(&serve->tracks.table,
+		    store_digest(serve->config.store, request->key), request->key, tracker->life))
+			invalidate_key(serve, tracker, request->key);
+	}
+}
+
+/* A flush since the beginning of this round. Any read of the round may be older or newer than it. */
+static ON_WORKER void
+check_late_flush(struct serve *serve, const struct now *now)
+{
+	struct tracks *tracks = &serve->tracks;
+	uint64_t flush_stamp = store_flush_stamp(serve->config.store, now);
+
+	if (flush_stamp == tracks->flush_stamp)
+		return;
+	tracks->flush_stamp = flush_stamp;
+	report_to_nodes(serve, view_of("", 0), RELAY_FLUSH);
+	announce_flush(serve);
+	tracks->reset_round = tracks->round + 1;
+}
+
 void
 track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t connection, uint64_t since)
 {
-	struct tracker *tracker = &serve->tracks.trackers[connection];
+	struct tracks *tracks = &serve->tracks;
+	struct tracker *tracker = &tracks->trackers[connection];
 
+	if (tracker->at)
+		check_late_flush(serve, reply->now);
 	for (uint64_t left = reply->cached; left != 0; left &= left - 1)
 		remember(serve, tracker, &reply->requests[__builtin_ctzll(left)], since);
-	if (reply->tracks) {
-		change(serve, tracker);
-		serve->caches = true; /* the next round sees whether that is so */
-	}
+	if (tracker->at && !(tracker->tracking.mode & (TRACKING_BCAST | TRACKING_NOLOOP)))
+		invalidate_written(serve, tracker, reply);
+	if (!reply->tracks)
+		return;
+	change(serve, tracker);
+	serve->caches = true; /* the next round sees whether that is so */
+	/* A BCAST client expects every change from the moment that it has this reply. */
+	if (tracks->count > 0 && !tracks->watching)
+		watch(serve, reply->now, true);
 }
 
 void
@@ -526,9 +607,7 @@ track_close(struct serve *serve, uint32_t connection)
 	struct tracks *tracks = &serve->tracks;
 	struct tracker *tracker = &tracks->trackers[connection];
 
-	tracks->waiting -= is_waiting(tracker);
-	outq_clear(serve->streams.blocks, &tracker->pending);
-	tracker->lost = false;
+	track_notice_discard(serve, tracker);
 	tracking_clear(&tracker->tracking, serve->streams.blocks);
 	change(serve, tracker);
 }

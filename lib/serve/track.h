@@ -8,20 +8,22 @@
  *   2. Then requests are run. What they read is remembered when the reply is composed. A change after that is in the next round's news.
  *   A reply that has waited for others (proto/ask.h) may be older than what was told meanwhile. `recent` says whether its keys may have
  *   changed since. If so, the client is told again, behind the reply.
- * What is always right is to tell a client to forget everything. That is done when
- *   - stored items were hidden, by FLUSHALL or because slots moved (store_hidden);
- *   - another table is in force, or this node's lease has run out: others may write now what this node has told;
- *   - news were lost, as this worker was too slow;
- *   - it has begun to track, and other workers may not have known yet that somebody reads the news;
- *   - more than TRACK_PENDING_MAX bytes wait for it, as it does not read.
+ * Start: other workers report changes only a grace period after this one has begun to watch. Until then, the commands
+ *   that follow CLIENT TRACKING ON wait, so that nothing is read whose change could be missed.
+ * A flush is sent as the null invalidation. Nothing else is, because clients such as Lettuce ignore that message.
+ * Changes may have been missed when
+ *   - slots have other leaders, or this node's lease has expired, so that other nodes may write its keys;
+ *   - this worker was too slow to read a ring buffer of changes, or reports of another node were lost.
+ *   Then a sweep through the table invalidates every key by its name. The keys of a BCAST client are not known, so the
+ *   connection that receives its invalidations is closed.
  * Keys of other nodes: their leader tells this node when they change (forward/watch.h), as long as it is `heard`. Else clients are told right behind
  *   the reply, so that they cache none of them. The other way round, all other nodes together are one more client (TRACK_ABROAD) of each worker.
  * Nobody waits: writers write news without looking at readers, and notices wait beside a connection's output until it has a turn.
  * Threads: the worker's lcore. Memory: taken at creation, touched when clients track; notices stand in the connections' blocks.
- * Invariants: 1. between reading a value and remembering it, no news are read. 2. a tracker in no list has no life. 3. `waiting` trackers have something
- *   in `pending`, or are lost.
- * Bounds: track_table.h; TRACK_NEWS_MAX changes and TRACK_WAKES connections a round. Each change costs a comparison for each client that tracks by
- *   prefixes. While no client of the node tracks, a write costs a branch.
+ * Invariants: 1. between reading a value and remembering it, no news are read. 2. a tracker in no list has no life.
+ * Bounds: track_table.h and track_notice.h; TRACK_NEWS_MAX changes, TRACK_SWEEP_MAX swept keys and TRACK_WAKES
+ *   connections a round. Each change costs a comparison for each prefix of each BCAST client. While no client of the
+ *   node tracks, a write costs a branch.
  */
 #ifndef SERVE_TRACK_H
 #define SERVE_TRACK_H
@@ -35,7 +37,8 @@
 enum {
 	TRACK_NEWS_MAX = 1024,
 	TRACK_WAKES = BURST_MAX / 2,
-	TRACK_PENDING_MAX = 16 * 1024,
+	TRACK_SWEEP_MAX = 256,
+	TRACK_BATCH_SIZE = 32 << 10,
 	TRACK_RECENT = 4096, /* a key that was told counts as changed when one of so many others was */
 };
 
@@ -49,10 +52,11 @@ struct tracker {
 	struct tracker *next, **at;    /* in its list; at NULL: it is in none */
 	struct tracker *next_told;
 	struct outq pending;           /* notices that it has not been sent */
-	uint64_t forgot;               /* round in which it was last told to forget everything */
+	struct outq deferred;          /* ... and that wait for the reply to its own write */
 	uint32_t life;                 /* of what it has cached since (track_table.h) */
 	bool told;                     /* it is in the line of those that are to have a turn */
-	bool lost;                     /* a notice found no memory: the connection ends, and with it what the client has cached */
+	bool lost;                     /* a notice could not be queued, so the connection is reset */
+	bool paused;                   /* its next command waits until `settled` */
 };
 
 struct tracks {
@@ -67,7 +71,10 @@ struct tracks {
 	bool settled;                  /* ... and every other one knows it */
 	bool leased, behind;
 	uint64_t stamp;                /* the grace period after which they do */
-	uint64_t round, hidden, epoch;
+	uint64_t round, queued_bytes;
+	uint64_t flush_stamp, move_stamp, epoch, leaders_digest; /* as they were at the beginning of the round */
+	uint64_t reset_round;          /* last round that found a flush, or that changes may have been missed */
+	uint32_t sweep_at, sweep_left; /* the last entry that the sweep has visited; how many it still has to */
 	uint64_t at[WORKER_MAX], relayed[WORKER_MAX]; /* places in news */
 	/* other nodes */
 	uint64_t abroad;               /* as relays->abroad; 0: they read nothing that is to be remembered */
@@ -78,7 +85,16 @@ struct tracks {
 	uint64_t heard[RING_MEMBERS_MAX]; /* as relays->heard was at the beginning of the round */
 	uint64_t recent[TRACK_RECENT]; /* by digest: round in which such a key was last told */
 	struct track_table table;
+	/* Changes of this round for BCAST clients: the author in 8 bytes, the key's length in 2, the key. */
+	uint32_t batch_len;
+	uint8_t batch[TRACK_BATCH_SIZE];
 };
+
+static inline uint32_t
+track_index(const struct tracks *tracks, const struct tracker *tracker)
+{
+	return (uint32_t)(tracker - tracks->trackers);
+}
 
 /* Nobody can track without config->relays. False: no memory. */
 bool track_init(struct tracks *tracks, const struct serve_config *config);
@@ -93,6 +109,8 @@ track_is_called(const struct tracks *tracks)
 
 /* Once a burst, before its turns: reads the news; connections that are to be told something join burst->resumed. */
 void track_round(struct serve *serve, struct burst *burst) ON_WORKER;
+/* Delivers notices at the beginning of a connection's turn. False: nothing more may happen in this turn. */
+bool track_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
 /* Notices go to the connection's output, if no reply is under way there. */
 void track_deliver(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
 /* A reply was composed; what it tells was read in round `since`, or later. */

@@ -2,12 +2,21 @@
 
 #include <stdlib.h>
 
+#include "base/limits.h"
+
+struct name_header {
+	uint32_t number; /* of the entry that the name was appended for */
+	uint32_t size;   /* of header and name, rounded up to 8 */
+};
+
 bool
 track_table_init(struct track_table *table)
 {
 	*table = (struct track_table){ .fresh = 1, .hand = 1, .entries = calloc(TRACK_ENTRIES + 1, sizeof *table->entries),
 		.by_key = calloc(TRACK_ENTRIES, sizeof(uint32_t)), .by_client = calloc(TRACK_ENTRIES, sizeof(uint32_t)) };
-	return table->entries && table->by_key && table->by_client;
+	/* A name is never split: the last one may reach beyond the end of the ring. */
+	table->names = malloc(TRACK_NAMES_SIZE + RESP_KEY_LEN_MAX);
+	return table->entries && table->by_key && table->by_client && table->names;
 }
 
 void
@@ -16,6 +25,7 @@ track_table_deinit(struct track_table *table)
 	free(table->entries);
 	free(table->by_key);
 	free(table->by_client);
+	free(table->names);
 }
 
 static uint32_t *
@@ -31,11 +41,24 @@ client_head(const struct track_table *table, uint64_t digest, uint32_t life)
 	return &table->by_client[(digest ^ (life * 0x9e3779b97f4a7c15ull) >> 20) % TRACK_ENTRIES];
 }
 
-static bool
-is_of_key(const struct track_entry *entry, uint64_t digest, struct view key)
+static struct name_header *
+header_at(const struct track_table *table, uint64_t position)
 {
-	return entry->digest == digest && entry->len == key.len &&
-	    memcmp(entry->name, key.data, key.len < TRACK_NAME_MAX ? key.len : TRACK_NAME_MAX) == 0;
+	return (struct name_header *)(void *)(table->names + position % TRACK_NAMES_SIZE);
+}
+
+struct view
+track_table_name(const struct track_table *table, const struct track_entry *entry)
+{
+	if (entry->len <= TRACK_NAME_MAX)
+		return view_of(entry->name, entry->len);
+	return view_of(header_at(table, entry->name_at) + 1, entry->len);
+}
+
+static bool
+is_of_key(const struct track_table *table, const struct track_entry *entry, uint64_t digest, struct view key)
+{
+	return entry->digest == digest && view_equal(track_table_name(table, entry), key);
 }
 
 static void
@@ -55,24 +78,83 @@ unlink_entry(struct track_table *table, uint32_t number)
 		table->entries[entry->next].before = entry->before;
 }
 
-/* An unused entry. True: it was in use, and *out is what it was. */
-static bool
-find_place(struct track_table *table, uint32_t *number, struct track_entry *out)
+bool
+track_table_take_at(struct track_table *table, uint32_t number, struct track_entry *out)
 {
-	if (table->free) {
-		*number = table->free;
-		table->free = table->entries[*number].next;
+	struct track_entry *entry = &table->entries[number];
+
+	if (number >= table->fresh || entry->life == 0)
 		return false;
-	}
-	if (table->fresh <= TRACK_ENTRIES) {
-		*number = table->fresh++;
-		return false;
-	}
-	*number = table->hand;
-	table->hand = table->hand == TRACK_ENTRIES ? 1 : table->hand + 1;
-	*out = table->entries[*number];
-	unlink_entry(table, *number);
+	*out = *entry;
+	unlink_entry(table, number);
+	entry->life = 0;
+	entry->next = table->free;
+	table->free = number;
 	return true;
+}
+
+/* Bytes that a key takes in `names`. */
+static uint32_t
+name_size(struct view key)
+{
+	return key.len <= TRACK_NAME_MAX ? 0 : (uint32_t)sizeof(struct name_header) + (key.len + 7) / 8 * 8;
+}
+
+/* Evicts an entry if there is no room for the key. False: there is room. */
+static bool
+evict_for(struct track_table *table, struct view key, struct track_entry *out)
+{
+	uint32_t oldest = table->hand;
+
+	while (table->names_head + name_size(key) - table->names_tail > TRACK_NAMES_SIZE) {
+		uint64_t position = table->names_tail;
+		const struct name_header *header = header_at(table, position);
+		const struct track_entry *entry = &table->entries[header->number];
+
+		table->names_tail += header->size;
+		if (entry->life != 0 && entry->len > TRACK_NAME_MAX && entry->name_at == position)
+			return track_table_take_at(table, header->number, out);
+	}
+	if (table->free || table->fresh <= TRACK_ENTRIES)
+		return false;
+	table->hand = oldest % TRACK_ENTRIES + 1;
+	return track_table_take_at(table, oldest, out);
+}
+
+static void
+store_name(struct track_table *table, uint32_t number, struct view key)
+{
+	struct track_entry *entry = &table->entries[number];
+	struct name_header *header = header_at(table, table->names_head);
+
+	if (key.len <= TRACK_NAME_MAX) {
+		memcpy(entry->name, key.data, key.len);
+		return;
+	}
+	*header = (struct name_header){ number, name_size(key) };
+	memcpy(header + 1, key.data, key.len);
+	entry->name_at = table->names_head;
+	table->names_head += header->size;
+}
+
+/* The entry of a client for a key, or 0. */
+static uint32_t
+find_of_client(const struct track_table *table, uint64_t digest, struct view key, uint32_t life)
+{
+	uint32_t at = *client_head(table, digest, life);
+
+	while (at && (table->entries[at].life != life || !is_of_key(table, &table->entries[at], digest, key)))
+		at = table->entries[at].next_of_client;
+	return at;
+}
+
+bool
+track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t life)
+{
+	uint32_t number = find_of_client(table, digest, key, life);
+	struct track_entry entry;
+
+	return number != 0 && track_table_take_at(table, number, &entry);
 }
 
 bool
@@ -80,20 +162,22 @@ track_table_put(struct track_table *table, uint64_t digest, struct view key, uin
 {
 	uint32_t *of_client = client_head(table, digest, life), *of_key = key_head(table, digest), number;
 	struct track_entry *entry;
-	bool pushed;
 
-	for (uint32_t at = *of_client; at; at = table->entries[at].next_of_client)
-		if (table->entries[at].life == life && is_of_key(&table->entries[at], digest, key))
-			return false;
-	pushed = find_place(table, &number, out);
+	if (find_of_client(table, digest, key, life) != 0)
+		return false;
+	if (evict_for(table, key, out))
+		return true;
+	number = table->free ? table->free : table->fresh++;
 	entry = &table->entries[number];
+	if (table->free)
+		table->free = entry->next;
 	*entry = (struct track_entry){ .digest = digest, .life = life, .connection = connection, .next = *of_key,
 		.next_of_client = *of_client, .len = (uint16_t)key.len };
-	memcpy(entry->name, key.data, key.len < TRACK_NAME_MAX ? key.len : TRACK_NAME_MAX);
+	store_name(table, number, key);
 	if (*of_key)
 		table->entries[*of_key].before = number;
 	*of_key = *of_client = number;
-	return pushed;
+	return false;
 }
 
 bool
@@ -101,14 +185,7 @@ track_table_take(struct track_table *table, uint64_t digest, struct view key, st
 {
 	uint32_t at = *key_head(table, digest);
 
-	while (at && !is_of_key(&table->entries[at], digest, key))
+	while (at && !is_of_key(table, &table->entries[at], digest, key))
 		at = table->entries[at].next;
-	if (!at)
-		return false;
-	*out = table->entries[at];
-	unlink_entry(table, at);
-	table->entries[at].life = 0;
-	table->entries[at].next = table->free;
-	table->free = at;
-	return true;
+	return at != 0 && track_table_take_at(table, at, out);
 }

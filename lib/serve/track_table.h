@@ -7,7 +7,10 @@
  *   A client is known by its `life`, a number that nobody else ever has. One that forgets everything gets another one, and its
  *   old entries say nothing any more. They go when their key changes, or when their place is needed.
  * Threads: one owner. Memory: taken by track_table_init; pages come with their first use.
- * Bounds: TRACK_ENTRIES. When all are in use, the oldest place is used again, and the caller has to tell its client.
+ * Names: an invalidation has to name its key, so every key is kept in full. A long one is appended to the ring
+ *   buffer `names`, behind a header that points back to its entry.
+ * Bounds: TRACK_ENTRIES and TRACK_NAMES_SIZE. When either is used up, the oldest entries are evicted, and the caller
+ *   has to invalidate them.
  */
 #ifndef SERVE_TRACK_TABLE_H
 #define SERVE_TRACK_TABLE_H
@@ -19,7 +22,8 @@
 
 enum {
 	TRACK_ENTRIES = 1 << 17,  /* 12 MiB a worker, when all are in use */
-	TRACK_NAME_MAX = 64,      /* of longer keys only so much is kept */
+	TRACK_NAME_MAX = 64,      /* longer keys are kept in `names` */
+	TRACK_NAMES_SIZE = 8 << 20,
 };
 
 struct track_entry {
@@ -29,23 +33,40 @@ struct track_entry {
 	uint32_t next, before;        /* of the same key, or of one in the same place; 0: none. Entries are counted from 1 */
 	uint32_t next_of_client;
 	uint16_t len;                 /* of the key */
-	uint8_t name[TRACK_NAME_MAX];
+	union {
+		uint8_t name[TRACK_NAME_MAX];
+		uint64_t name_at;     /* of a longer key: position of its header in `names` */
+	};
 };
 
 struct track_table {
 	struct track_entry *entries;  /* NULL: there are none */
 	uint32_t *by_key, *by_client; /* first entries, by hash */
 	uint32_t free, fresh, hand;   /* given back; never used from here on; the next one to be used again */
+	uint8_t *names;
+	uint64_t names_head, names_tail; /* bytes ever appended, and ever released */
 };
 
 /* False: no memory. */
 bool track_table_init(struct track_table *table);
 void track_table_deinit(struct track_table *table);
 
-/* Remembers a key of a client. True: *out is an entry that had to go for it; its name is whole up to TRACK_NAME_MAX. */
+/*
+ * Remembers a key of a client and returns false. If there is no room, it evicts one entry into *out instead and
+ * returns true; the caller then tries again.
+ */
 bool track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t life, struct track_entry *out);
 
 /* Takes out one of the entries of a key. False: there is none. */
 bool track_table_take(struct track_table *table, uint64_t digest, struct view key, struct track_entry *out);
+
+/* Removes one client's entry of a key. False: there is none. */
+bool track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t life);
+
+/* Takes out entry `number` (1..TRACK_ENTRIES). False: it is not in use. */
+bool track_table_take_at(struct track_table *table, uint32_t number, struct track_entry *out);
+
+/* The key of an entry. For one that was taken out, the view dies with the next track_table_put(). */
+struct view track_table_name(const struct track_table *table, const struct track_entry *entry);
 
 #endif

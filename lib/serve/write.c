@@ -125,16 +125,15 @@ write_forget(struct serve *serve, const struct now *now, struct view key, uint64
 
 	if (item)
 		shard_remove(serve->shard, item, digest);
-	else
-		shard_remove_absent(serve->shard, key, digest);
 }
 
 void
-write_remove_absent(struct serve *serve, const struct request *request, struct response *response)
+write_replicate_miss(struct serve *serve, const struct now *now, struct view key, uint64_t digest, uint64_t written,
+    struct response *response)
 {
-	if (shard_remove_absent(serve->shard, request->key, request->digest))
-		respond(response, OP_STATUS_NOT_FOUND);
-	else
+	if (shard_written(serve->shard) != written || shard_find(serve->shard, now, key, digest))
+		return;
+	if (!shard_remove_absent(serve->shard, key, digest))
 		respond(response, OP_STATUS_BUSY);
 }
 
@@ -163,11 +162,13 @@ find(struct serve *serve, const struct now *now, const struct request *request)
 static ON_WORKER void
 guard(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	const struct item *item = find(serve, now, request);
+	struct item *item = find(serve, now, request);
 	bool same = request->options & REQUEST_COMPARE ? item && view_equal(item_value(item), request->value) :
 	    request->version == (item ? item->version : 0);
 
-	if (!(request->options & REQUEST_COMPARE) || !write_meets_hash(item, response))
+	if (same && item && (request->flags & REQUEST_ADD))
+		respond(response, item_claim(item) ? OP_STATUS_OK : OP_STATUS_NOT_STORED);
+	else if (!(request->options & REQUEST_COMPARE) || !write_meets_hash(item, response))
 		respond(response, same ? OP_STATUS_OK : OP_STATUS_CHANGED);
 }
 
@@ -198,7 +199,7 @@ delete(struct serve *serve, const struct now *now, const struct request *request
 	serve_count(serve, COUNTER_CMD_DELETE);
 	if (!item) {
 		serve_count(serve, COUNTER_DELETE_MISSES);
-		write_remove_absent(serve, request, response);
+		respond(response, OP_STATUS_NOT_FOUND);
 	} else if ((request->flags & REQUEST_CAS) && !item_is_known_as(item, request->version)) {
 		respond(response, OP_STATUS_EXISTS);
 	} else if (request->options & REQUEST_EMPTY) {

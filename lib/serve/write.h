@@ -36,8 +36,14 @@ void write_value(struct serve *serve, const struct now *now, const struct reques
     struct response *response) ON_WORKER;
 /* Removes what a SET that was refused was to replace. */
 void write_forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest) ON_WORKER;
-/* A DELETE of a missing key: replicas may still have it. */
-void write_remove_absent(struct serve *serve, const struct request *request, struct response *response) ON_WORKER;
+/*
+ * Completes a write to a key; `written` is shard_written() from before that write. If the write staged nothing and the
+ * key is missing here, replicas may still have it, because nodes evict independently. This stages the key's removal,
+ * so that its old value cannot return after a failover. Without room for that the response becomes BUSY: the write
+ * has changed nothing and may be sent again.
+ */
+void write_replicate_miss(struct serve *serve, const struct now *now, struct view key, uint64_t digest,
+    uint64_t written, struct response *response) ON_WORKER;
 
 /* Takes a new item like `old`, with room for value_len bytes, which the caller fills. */
 struct item *write_take_like(struct serve *serve, const struct now *now, const struct item *old, uint32_t value_len,

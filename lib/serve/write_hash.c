@@ -3,16 +3,30 @@
 #include "serve/decimal.h"
 #include "serve/write.h"
 
-/* A new hash is made twice: first only to know its length, then in its item. */
+/*
+ * A new hash is made twice: first only to know its length, then in its item. The first time reads all fields and finds
+ * the span of those that the request names. The second time reads only that span, and copies the rest in one piece.
+ */
 struct merge {
 	const struct request *request;
 	struct view old;
 	struct hash_index given; /* HSET, HDEL: what the request names */
+	uint64_t filter;         /* filter_bit() of each name in the request */
 	struct view sum;         /* HINCR: the field's new value */
+	uint32_t from, to, end;  /* offsets in `old`: the span, and the end of the last whole field */
 	uint8_t *at;             /* NULL: the first time */
 	uint32_t len;
 	uint32_t counted;        /* fields that were added or removed */
 };
+
+/* Rules out most fields without hashing their names. */
+static uint64_t
+filter_bit(struct view name)
+{
+	uint32_t tail = name.len < 2 ? 0 : name.data[name.len - 1] + 11u * name.data[name.len - 2];
+
+	return 1ull << (tail + name.len) % 64;
+}
 
 static void
 put_field(struct merge *merge, struct view name, struct view value)
@@ -24,56 +38,85 @@ put_field(struct merge *merge, struct view name, struct view value)
 		merge->at = hash_put_string(hash_put_string(merge->at, name), value);
 }
 
-/* Fields keep their places, and new ones follow. */
 static void
-merge_set(struct merge *merge)
+put_unchanged(struct merge *merge, uint32_t from, uint32_t to)
 {
-	uint32_t done = merge->at ? 2 * HASH_MARK : HASH_MARK, *place;
-	bool replaces = !(merge->request->flags & REQUEST_ADD);
+	merge->len += to - from;
+	if (!merge->at || to == from)
+		return;
+	memcpy(merge->at, merge->old.data + from, to - from);
+	merge->at += to - from;
+}
+
+/* Marks a name of an HSET whose field has been put. */
+static uint32_t
+done_mark(const struct merge *merge)
+{
+	return merge->at ? 2 * HASH_MARK : HASH_MARK;
+}
+
+static bool
+is_named(const struct merge *merge, struct view name)
+{
+	if (!(merge->filter & filter_bit(name)))
+		return false;
+	if (merge->request->op == OP_HINCR)
+		return view_equal(name, merge->request->value);
+	return *hash_index_find(&merge->given, name) != 0;
+}
+
+static void
+change_field(struct merge *merge, struct view name, struct view value)
+{
+	uint32_t *place;
+
+	if (merge->request->op == OP_HINCR) {
+		put_field(merge, name, merge->sum);
+	} else if (merge->request->op == OP_HDEL) {
+		merge->counted++;
+	} else {
+		place = hash_index_find(&merge->given, name);
+		if (!(merge->request->flags & REQUEST_ADD))
+			value = hash_index_value(&merge->given, place);
+		put_field(merge, name, value);
+		*place |= done_mark(merge);
+	}
+}
+
+/* Fields keep their places. */
+static void
+merge_old_fields(struct merge *merge)
+{
+	uint32_t at = merge->at ? merge->from : 0, end = merge->at ? merge->to : merge->old.len, copied = 0;
+	struct view rest = view_of(at > 0 ? merge->old.data + at : merge->old.data, end - at), name, value;
+
+	for (; hash_next(&rest, &name, &value); at = end - rest.len) {
+		if (!is_named(merge, name))
+			continue;
+		merge->from = copied == 0 ? at : merge->from;
+		put_unchanged(merge, copied, at);
+		change_field(merge, name, value);
+		copied = end - rest.len;
+	}
+	merge->to = copied;
+	merge->end = merge->at ? merge->end : at;
+	put_unchanged(merge, copied, merge->end);
+}
+
+static void
+add_new_fields(struct merge *merge)
+{
 	struct view name, value;
 
-	for (struct view rest = merge->old; hash_next(&rest, &name, &value);) {
-		place = hash_index_find(&merge->given, name);
-		put_field(merge, name, *place && replaces ? hash_index_value(&merge->given, place) : value);
-		*place |= *place ? done : 0;
-	}
 	for (struct view rest = merge->given.list; hash_next(&rest, &name, &value);) {
-		place = hash_index_find(&merge->given, name);
-		if (*place & done)
+		uint32_t *place = hash_index_find(&merge->given, name);
+
+		if (*place & done_mark(merge))
 			continue;
-		*place |= done;
+		*place |= done_mark(merge);
 		put_field(merge, name, hash_index_value(&merge->given, place));
 		merge->counted++;
 	}
-}
-
-static void
-merge_delete(struct merge *merge)
-{
-	struct view name, value;
-
-	for (struct view rest = merge->old; hash_next(&rest, &name, &value);) {
-		if (*hash_index_find(&merge->given, name))
-			merge->counted++;
-		else
-			put_field(merge, name, value);
-	}
-}
-
-static void
-merge_sum(struct merge *merge)
-{
-	struct view name, value;
-	bool found = false;
-
-	for (struct view rest = merge->old; hash_next(&rest, &name, &value);) {
-		bool meant = view_equal(name, merge->request->value);
-
-		put_field(merge, name, meant ? merge->sum : value);
-		found |= meant;
-	}
-	if (!found)
-		put_field(merge, merge->request->value, merge->sum);
 }
 
 static void
@@ -81,12 +124,22 @@ merge_into(struct merge *merge, uint8_t *room)
 {
 	merge->at = room;
 	merge->len = merge->counted = 0;
+	merge_old_fields(merge);
 	if (merge->request->op == OP_HSET)
-		merge_set(merge);
-	else if (merge->request->op == OP_HDEL)
-		merge_delete(merge);
-	else
-		merge_sum(merge);
+		add_new_fields(merge);
+	else if (merge->request->op == OP_HINCR && merge->to == 0)
+		put_field(merge, merge->request->value, merge->sum);
+}
+
+static uint64_t
+filter_of(struct view list, bool values)
+{
+	struct view name, value;
+	uint64_t filter = 0;
+
+	while (hash_next_string(&list, &name) && (!values || hash_next_string(&list, &value)))
+		filter |= filter_bit(name);
+	return filter;
 }
 
 static ON_WORKER void
@@ -98,7 +151,7 @@ store_merged(struct serve *serve, const struct now *now, struct merge *merge, st
 	merge_into(merge, NULL);
 	respond(response, OP_STATUS_OK);
 	if (!old && merge->len == 0) {
-		write_remove_absent(serve, request, response);
+		respond(response, OP_STATUS_NOT_FOUND);
 	} else if (merge->len == 0) {
 		shard_remove(serve->shard, old, request->digest);
 	} else if (merge->counted > 0 || (request->op != OP_HDEL && !(request->flags & REQUEST_ADD))) {
@@ -141,9 +194,11 @@ write_hash(struct serve *serve, const struct now *now, const struct request *req
 	if (old && old->client_flags != HASH_FLAGS) {
 		respond(response, OP_STATUS_WRONG_TYPE);
 	} else if (request->op == OP_HINCR) {
+		merge.filter = filter_bit(request->value);
 		add_to_field(serve, now, merge, old, response);
 	} else {
 		serve_count(serve, COUNTER_CMD_SET);
+		merge.filter = filter_of(request->value, request->op == OP_HSET);
 		hash_index_build(&merge.given, serve->hash_places, request->value, request->op == OP_HSET, request->digest);
 		store_merged(serve, now, &merge, old, response);
 	}

@@ -234,7 +234,7 @@ write_delete_old(struct serve *serve, const struct now *now, const struct reques
 		return;
 	if (!old) {
 		serve_count(serve, COUNTER_DELETE_MISSES);
-		write_remove_absent(serve, request, response);
+		respond(response, OP_STATUS_NOT_FOUND);
 	} else if ((request->options & REQUEST_COMPARE) && !view_equal(item_value(old), request->value)) {
 		respond(response, OP_STATUS_EXISTS);
 	} else {

@@ -160,10 +160,8 @@ static void
 timer_set(struct sim *sim, uint16_t node)
 {
 	struct sim_node *n = &sim->nodes[node];
-	uint64_t deadline = cluster_deadline(&n->cluster), lived, at;
+	uint64_t deadline = sim->driver ? sim->driver->deadline(sim, node) : cluster_deadline(&n->cluster), lived, at;
 
-	if (sim->watch->deadline && sim->watch->deadline(sim, node) < deadline)
-		deadline = sim->watch->deadline(sim, node);
 	if (deadline == UINT64_MAX)
 		return;
 	lived = deadline > n->mono_base ? deadline - n->mono_base : 0;
@@ -306,18 +304,28 @@ actions_run(struct sim *sim, uint16_t node)
 	}
 }
 
-static void
-step(struct sim *sim, uint16_t node, const struct cluster_event *event)
+void
+sim_stepped(struct sim *sim, uint16_t node)
 {
 	struct sim_node *n = &sim->nodes[node];
 
-	cluster_step(&n->cluster, sim_now(sim, node), event, &sim->actions);
 	sim->steps++;
 	actions_run(sim, node);
 	n->floor = cluster_epoch_floor(&n->cluster);
 	n->known = cluster_epoch_known(&n->cluster);
 	if (sim->watch->stepped)
 		sim->watch->stepped(sim, node);
+}
+
+static void
+step(struct sim *sim, uint16_t node, const struct cluster_event *event)
+{
+	if (sim->driver) {
+		sim->driver->run(sim, node, event);
+	} else {
+		cluster_step(&sim->nodes[node].cluster, sim_now(sim, node), event, &sim->actions);
+		sim_stepped(sim, node);
+	}
 	timer_set(sim, node);
 }
 
@@ -332,33 +340,63 @@ refused_sum(const struct cluster *cluster)
 }
 
 static void
-packet_arrive(struct sim *sim, struct sim_packet *packet)
+packet_deliver(struct sim *sim, struct sim_packet *packet)
 {
 	struct sim_node *n = &sim->nodes[packet->to];
 	struct cluster_event event = { .kind = CLUSTER_PACKET, .from = sim_address(packet->from),
 		.data = packet->bytes, .len = packet->len };
 	uint64_t refused, former;
 
-	if (!n->up || n->cluster.left || (starved(sim, packet->to) && prng_below(&sim->prng, 2))) {
-		packet_give(sim, packet);
-		return;
-	}
-	if (n->paused) { /* the socket's buffer keeps them */
-		*n->held_end = packet;
-		n->held_end = &packet->next;
-		return;
-	}
 	trace_add(sim, packet->bytes, packet->len);
 	sim->delivered++;
 	refused = refused_sum(&n->cluster);
 	former = n->cluster.counters.former_life;
-	step(sim, packet->to, &event);
+	if (!sim->driver) {
+		step(sim, packet->to, &event);
+	} else if (!sim->driver->step(sim, packet->to, &event)) {
+		packet_give(sim, packet);
+		return;
+	} else {
+		sim_stepped(sim, packet->to);
+	}
 	if (sim->watch->arrived)
 		sim->watch->arrived(sim, packet->to, packet, refused_sum(&n->cluster) == refused);
 	if (packet->sent_ns < n->started_ns && refused_sum(&n->cluster) == refused && !packet->corrupted &&
 	    n->cluster.counters.former_life == former && n->cluster.counters.malformed == 0)
 		sim_fail(sim, "n%u took a packet that is older than its life", packet->to + 1u);
 	packet_give(sim, packet);
+}
+
+static void
+packet_arrive(struct sim *sim, struct sim_packet *packet)
+{
+	struct sim_node *n = &sim->nodes[packet->to];
+
+	if (!n->up || n->cluster.left || (starved(sim, packet->to) && prng_below(&sim->prng, 2))) {
+		packet_give(sim, packet);
+	} else if (n->paused || sim->driver) { /* the socket's buffer keeps them */
+		*n->held_end = packet;
+		n->held_end = &packet->next;
+		if (!n->paused)
+			sim_command(sim, packet->to, CLUSTER_TICK);
+	} else {
+		packet_deliver(sim, packet);
+	}
+}
+
+bool
+sim_receive(struct sim *sim, uint16_t node)
+{
+	struct sim_node *n = &sim->nodes[node];
+	struct sim_packet *packet = n->held;
+
+	if (!packet)
+		return false;
+	n->held = packet->next;
+	if (!n->held)
+		n->held_end = &n->held;
+	packet_deliver(sim, packet);
+	return true;
 }
 
 void
@@ -376,7 +414,7 @@ sim_start(struct sim *sim, uint16_t node)
 	n->lives++;
 	n->config.boot = cluster_boot(prng_next(&sim->prng), (uint16_t)(n->lives * 64 + node + 1));
 	n->config.epoch_floor = n->floor;
-	n->config.epoch_known = n->known;
+	n->config.epoch_known = sim->driver ? 0 : n->known; /* the daemon does not keep it */
 	n->started_ns = n->anchor_ns = sim->now_ns;
 	n->mono_base = prng_below(&sim->prng, 1000000 * NS_PER_SEC);
 	n->timer_ns = n->epoch = 0;
@@ -431,11 +469,13 @@ void
 sim_resume(struct sim *sim, uint16_t node)
 {
 	struct sim_node *n = &sim->nodes[node];
-	struct sim_packet *held = n->held;
+	struct sim_packet *held = sim->driver ? NULL : n->held;
 
 	n->paused = false;
-	n->held = NULL;
-	n->held_end = &n->held;
+	if (held) {
+		n->held = NULL;
+		n->held_end = &n->held;
+	}
 	sim_disturb(sim, node);
 	while (held && n->up) {
 		struct sim_packet *next = held->next;

@@ -41,6 +41,7 @@ struct sim_node {
 	uint64_t anchor_ns; /* simulated time at which its clock showed mono_base */
 	uint64_t mono_base, wall_offset_ms;
 	uint32_t rate;      /* clock ticks in thousandths of true time */
+	uint32_t lives;
 	uint64_t timer_ns;  /* simulated time of its next timer in the queue */
 	uint64_t clog_from_ns, clog_until_ns; /* what is sent to it or by it then arrives afterwards */
 	uint64_t starved_until_ns; /* until then it lacks buffers: few packets leave a step, half of what arrives is lost */
@@ -50,9 +51,8 @@ struct sim_node {
 	uint64_t highest;   /* epoch in force in any life since it lost its floor */
 	uint64_t floor;     /* cluster_epoch_floor(), kept over restarts, unless a fault takes it away */
 	uint64_t known;     /* cluster_epoch_known(), likewise */
-	uint32_t lives;
 	uint64_t probed;    /* answers to probes that it told of */
-	struct sim_packet *held; /* arrived while paused, oldest first */
+	struct sim_packet *held; /* arrived and not taken yet, oldest first */
 	struct sim_packet **held_end;
 };
 
@@ -63,7 +63,7 @@ struct sim_pair {
 	/* of those who watch */
 	uint64_t dead_at;    /* holds it for Dead since then; 0: does not */
 	uint64_t saw_suspected, saw_dead; /* first time ever */
-	uint64_t suspicion_ns; /* began last */
+	uint64_t suspicion_ns; /* began last, by the clock of the node that suspects */
 	struct { uint64_t boot; uint32_t incarnation; uint8_t state; } seen; /* what it believed last */
 	struct { uint64_t boot; uint32_t incarnation; } accused; /* what it last suspected of its own */
 };
@@ -94,11 +94,22 @@ struct sim_watch {
 	void (*stepped)(struct sim *sim, uint16_t node);
 	/* A packet has been given to the core; taken: it was not refused. */
 	void (*arrived)(struct sim *sim, uint16_t node, const struct sim_packet *packet, bool taken);
-	/* When the node is to have a step though its core needs none: by its clock, UINT64_MAX for never. */
-	uint64_t (*deadline)(const struct sim *sim, uint16_t node);
 	/* The time of sim_call() has come; returns the next one, 0: none. */
 	uint64_t (*called)(struct sim *sim);
 	void (*closing)(struct sim *sim);
+};
+
+/*
+ * Runs the cluster cores in the engine's place, inside whole nodes with threads of their own. Packets then wait until
+ * the node takes them by sim_receive().
+ */
+struct sim_driver {
+	/* The node does all that it can do now. The event is a command for it, or CLUSTER_TICK. */
+	void (*run)(struct sim *sim, uint16_t node, const struct cluster_event *event);
+	/* Steps the node's core with a packet, into sim->actions. False: it takes no more. */
+	bool (*step)(struct sim *sim, uint16_t node, const struct cluster_event *event);
+	/* When the node must run next: by its clock, UINT64_MAX for never. */
+	uint64_t (*deadline)(const struct sim *sim, uint16_t node);
 };
 
 /* What those who watch keep. */
@@ -111,6 +122,7 @@ struct sim_vote;
 
 struct sim {
 	const struct sim_watch *watch;
+	const struct sim_driver *driver; /* NULL: the engine steps the cores */
 	uint64_t seed, now_ns, trace, order, packet_number, delivered, steps;
 	struct prng prng;
 	struct sim_network network;
@@ -164,6 +176,11 @@ void sim_crash(struct sim *sim, uint16_t node);
 void sim_pause(struct sim *sim, uint16_t node);
 void sim_resume(struct sim *sim, uint16_t node);
 void sim_command(struct sim *sim, uint16_t node, enum cluster_event_kind kind);
+
+/* For a driver: gives the node's core the next packet that waits. False: there is none. */
+bool sim_receive(struct sim *sim, uint16_t node);
+/* For a driver: the node's core has made another step than by sim_receive(). Carries out sim->actions. */
+void sim_stepped(struct sim *sim, uint16_t node);
 
 /* The node is to ping another one. */
 void sim_probe(struct sim *sim, uint16_t node, uint16_t about);

@@ -10,16 +10,22 @@
 #include "base/check.h"
 
 /*
- * Read by jemalloc before main. Transparent huge pages for the arenas; items of
- * 16 KiB and more bypass the caches.
+ * Read by jemalloc before main. Only arenas with huge_hooks get transparent huge pages, whatever the kernel's default
+ * is. Items of 16 KiB and more bypass the caches.
  */
-const char *malloc_conf = "thp:always,metadata_thp:auto,tcache_max:16384,"
+const char *malloc_conf = "thp:never,tcache_max:16384,"
     "tcache_nslots_small_max:64,percpu_arena:disabled,background_thread:false";
 
 enum {
 	PAGE_LEN = 4096,
 	/* Dirty pages below this, and below 1/16 of the active ones, stay: they are used again. */
 	DIRTY_MIN = 2 << 20,
+	/*
+	 * With arena_purge_early, the owner purges a pool that has shrunk by EARLY_BYTES. Larger pools than
+	 * EARLY_POOL_MAX are left to arena_trim: they may have enough dirty pages for a purge to stall the worker.
+	 */
+	EARLY_BYTES = 8 << 20,
+	EARLY_POOL_MAX = 1 << 30,
 	/*
 	 * Pages are shared with devices so many bytes at a time, and in so many steps at most: a vfio container knows 65535 pieces
 	 * for all shards (dma_entry_limit). jemalloc is to ask for few more than it needs.
@@ -42,6 +48,7 @@ struct pool {
 	unsigned index;         /* jemalloc's arena */
 	int flags;              /* of mallocx and sdallocx */
 	const size_t *pages;    /* its count of active pages; jemalloc's, atomic */
+	uint64_t peak_bytes;    /* the most active bytes since the owner's last purge */
 };
 
 /*
@@ -67,6 +74,55 @@ struct arena {
 	void **blocks; /* of all lists */
 	struct region region; /* base NULL: there is none */
 };
+
+/* Set once by arena_use_huge_pages. huge_hooks are jemalloc's own hooks, except for alloc. */
+static extent_hooks_t *default_hooks, huge_hooks;
+
+static bool purges_early;
+
+void
+arena_purge_early(void)
+{
+	purges_early = true;
+}
+
+static void *
+take_huge(extent_hooks_t *hooks, void *wish, size_t size, size_t alignment, bool *zero, bool *commit, unsigned index)
+{
+	void *memory = default_hooks->alloc(default_hooks, wish, size, alignment, zero, commit, index);
+
+	(void)hooks;
+	if (memory)
+		madvise(memory, size, MADV_HUGEPAGE);
+	return memory;
+}
+
+/* Creates a jemalloc arena, on huge pages if arena_use_huge_pages has asked for them. Returns 0 or an errno. */
+static int
+create_plain(unsigned *index)
+{
+	extent_hooks_t *hooks = &huge_hooks;
+	size_t len = sizeof *index;
+
+	if (!huge_hooks.alloc)
+		return mallctl("arenas.create", index, &len, NULL, 0);
+	return mallctl("arenas.create", index, &len, &hooks, sizeof hooks);
+}
+
+void
+arena_use_huge_pages(enum arena_huge what)
+{
+	size_t len = sizeof default_hooks;
+	unsigned index;
+
+	if (what == ARENA_HUGE_NOTHING)
+		return;
+	CHECK(mallctl("arena.0.extent_hooks", &default_hooks, &len, NULL, 0) == 0);
+	huge_hooks = *default_hooks;
+	huge_hooks.alloc = take_huge;
+	if (what == ARENA_HUGE_ALL && create_plain(&index) == 0)
+		CHECK(mallctl("thread.arena", NULL, NULL, &index, sizeof index) == 0);
+}
 
 static void *
 region_take(extent_hooks_t *hooks, void *wish, size_t size, size_t alignment, bool *zero, bool *commit, unsigned index)
@@ -161,7 +217,7 @@ create(struct pool *pool, struct region *region)
 	int failed;
 
 	if (!region->base)
-		return mallctl("arenas.create", &pool->index, &len, NULL, 0);
+		return create_plain(&pool->index);
 	failed = mallctl("arenas.create", &pool->index, &len, &hooks, sizeof hooks);
 	snprintf(name, sizeof name, "arena.%u.retain_grow_limit", pool->index);
 	return failed ? failed : mallctl(name, NULL, NULL, &grow, sizeof grow);
@@ -267,6 +323,20 @@ arena_destroy(struct arena *arena)
 	free(arena);
 }
 
+/* The owner calls this when it gives memory back to jemalloc. */
+static void
+purge_if_shrunk(struct pool *pool)
+{
+	uint64_t bytes = (uint64_t)__atomic_load_n(pool->pages, __ATOMIC_RELAXED) * PAGE_LEN;
+
+	if (bytes > pool->peak_bytes)
+		pool->peak_bytes = bytes;
+	if (pool->peak_bytes - bytes < EARLY_BYTES || pool->peak_bytes > EARLY_POOL_MAX)
+		return;
+	pool->peak_bytes = bytes;
+	pool_call(pool, "purge");
+}
+
 /* Gives up to `count` of a class back to jemalloc, those first that have waited longest. */
 static void
 let_go(struct arena *arena, struct waiting *waiting, uint32_t count)
@@ -286,6 +356,8 @@ ease(struct arena *arena)
 
 	arena->gives = 0;
 	let_go(arena, waiting, (waiting->unused + 1) / 2);
+	if (purges_early)
+		purge_if_shrunk(&arena->small);
 }
 
 static inline void
@@ -319,6 +391,8 @@ arena_give(struct arena *arena, void *memory, size_t size)
 
 	if (size >= ARENA_LARGE_MIN) {
 		sdallocx(memory, size, arena->large.flags);
+		if (purges_early)
+			purge_if_shrunk(&arena->large);
 		return;
 	}
 	waiting = &arena->waiting[class_of(size)];

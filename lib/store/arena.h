@@ -12,7 +12,7 @@
  *   or full: its own way takes some 500 instructions for both. What waits unused is given back to jemalloc, so that the
  *   pages of a size that is no longer stored come free.
  * Memory: no reservation; pages given back stay with the process ("dirty")
- *   until arena_trim, so that no worker ever calls madvise. With arena_pages, addresses are
+ *   until arena_trim, so that no worker calls madvise (but see arena_purge_early). With arena_pages, addresses are
  *   reserved, and pages taken with their first use; those stay: a device may know them by
  *   what the IOMMU was told once, and what the system put in their place later it would not see.
  */
@@ -35,6 +35,27 @@ struct arena_pages {
 	bool (*share)(void *memory, uint64_t len); /* makes pages known to the devices; false: impossible, and there is no more memory. The owner, or main */
 	uint64_t bytes_max; /* as many there may be; addresses are reserved for so many */
 };
+
+/*
+ * What is placed on transparent huge pages. They save TLB misses, but one written byte makes 2 MiB resident, and most
+ * tables of a node are sized for the worst case and sparsely used: on huge pages an idle cluster node takes ten times
+ * the memory.
+ */
+enum arena_huge {
+	ARENA_HUGE_NOTHING = 0,
+	ARENA_HUGE_ITEMS, /* arenas created from now on */
+	ARENA_HUGE_ALL,   /* those, and whatever the calling thread gets from malloc from now on */
+};
+
+/* Main thread, once, before it creates the store and the workers. Arenas with arena_pages always have huge pages. */
+void arena_use_huge_pages(enum arena_huge what);
+
+/*
+ * Lets owners give dirty pages back themselves, a few MiB at a time. When large items replace small ones or the
+ * reverse, the pages of one kind cannot hold the other, and between two calls of arena_trim the process can grow to
+ * twice its budget. Under a memory limit that would be fatal. Main thread, before the workers start.
+ */
+void arena_purge_early(void);
 
 /* Main thread. pages NULL: no device reads items. NULL with *error when the system refuses. */
 struct arena *arena_create(const struct arena_pages *pages, struct error *error) MUST_USE;

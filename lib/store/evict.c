@@ -8,6 +8,12 @@ enum {
 	 */
 	LOOKS_MAX = 128,
 	/*
+	 * Keys that were loaded together form long runs of hot items, which would lose one item in LOOKS_MAX on every
+	 * pass. So an eviction may look further, on a credit that each eviction raises by LOOKS_EARNED.
+	 */
+	LOOKS_ON_CREDIT_MAX = 4096,
+	LOOKS_EARNED = 8,
+	/*
 	 * Stale entries one eviction drops. Most are told by a bit, in some nanoseconds each; the sweep keeps
 	 * them below 1/16 of the positions.
 	 */
@@ -66,8 +72,10 @@ spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item,
 		count = S3FIFO_FREQ_MAX; /* it may not go: its turn comes again */
 	if (s3fifo_judge(&shard->queue, entry, digest, item_bytes(item), &queue, &count))
 		return false;
+	if (shard->staging && (freq & ITEM_UNREPORTED) && (freq & ITEM_FREQ_MASK) >= S3FIFO_PROMOTE_FREQ)
+		taken_add(&shard->spared, entry->position);
 	item_set_queue(item, queue);
-	__atomic_store_n(&item->freq, (uint8_t)((freq & ~ITEM_FREQ_MASK) | count), __ATOMIC_RELAXED);
+	__atomic_store_n(&item->freq, (uint8_t)((freq & ~(ITEM_FREQ_MASK | ITEM_CLAIMED)) | count), __ATOMIC_RELAXED);
 	return true;
 }
 
@@ -82,10 +90,29 @@ shard_hidden_below(const struct shard *shard, const struct now *now, uint16_t sl
 bool
 shard_has_lost(const struct shard *shard)
 {
-	return figure_read(&shard->evictions) + figure_read(&shard->refused_memory) + figure_read(&shard->refused_retired) > 0;
+	return figure_read(&shard->evictions) + figure_read(&shard->refused_memory) +
+	    figure_read(&shard->refused_retired) + figure_read(&shard->evictions_inherited) > 0;
 }
 
-bool
+void
+shard_inherit_evictions(struct shard *shard)
+{
+	figure_set(&shard->evictions_inherited, 1);
+}
+
+/* Whether an eviction that has looked at `looks` items may look at another. The credit is one look per position. */
+static bool
+may_look(struct shard *shard, uint32_t looks)
+{
+	if (looks < LOOKS_MAX)
+		return true;
+	if (looks >= LOOKS_ON_CREDIT_MAX || shard->looks_owed >= shard->entries)
+		return false;
+	shard->looks_owed++;
+	return true;
+}
+
+uint32_t
 evict(struct shard *shard, const struct now *now)
 {
 	struct s3fifo_entry entry;
@@ -94,8 +121,8 @@ evict(struct shard *shard, const struct now *now)
 	uint32_t last_position = 0, looks = 0, stale = 0;
 
 	if (evict_expired(shard, now, 4) > 0)
-		return true;
-	while (looks < LOOKS_MAX && stale < STALE_MAX && s3fifo_next(&shard->queue, &entry)) {
+		return 1;
+	while (may_look(shard, looks) && stale < STALE_MAX && s3fifo_next(&shard->queue, &entry)) {
 		item = resolve(shard, &entry);
 		if (!item) {
 			stale++;
@@ -104,7 +131,7 @@ evict(struct shard *shard, const struct now *now)
 		looks++;
 		if (shard_gone(shard, item, now->wall_ms)) {
 			take_back(shard, item, entry.position);
-			return true;
+			return 1 + looks / LOOKS_MAX;
 		}
 		digest = keymap_digest_of(shard->map, item);
 		if (!is_staged(shard, entry.position)) {
@@ -116,10 +143,11 @@ evict(struct shard *shard, const struct now *now)
 			break;
 	}
 	if (!last)
-		return false;
+		return 0;
 	shard_unlink(shard, last_position, last, last_digest);
 	figure_add(&shard->evictions, 1);
-	return true;
+	shard->looks_owed -= shard->looks_owed < LOOKS_EARNED ? shard->looks_owed : LOOKS_EARNED;
+	return 1 + (looks - 1) / LOOKS_MAX;
 }
 
 void

@@ -24,6 +24,8 @@
 struct fence {
 	uint64_t newest;            /* atomic; 0: none was raised */
 	uint64_t raised;            /* atomic: how often one was */
+	uint64_t flushes, moves;    /* atomic: fences that this node raised for a flush, and for slots that moved */
+	uint64_t staged;            /* atomic: store_flushes_staged() */
 	uint64_t since[SLOT_COUNT]; /* atomic: versions below it are gone */
 	uint64_t told[SLOT_COUNT];  /* atomic: the same, as leaders of the slot said: what they tell below it is gone, however late it comes */
 };
@@ -45,7 +47,7 @@ fence_raised(const struct fence *fence)
 static inline uint64_t
 fence_since(const struct fence *fence, uint16_t slot)
 {
-	return __atomic_load_n(&fence->since[slot], __ATOMIC_RELAXED);
+	return __atomic_load_n(&fence->since[slot], __ATOMIC_ACQUIRE);
 }
 
 static inline bool
@@ -74,6 +76,14 @@ fence_raise(struct fence *fence, const struct slot_set *slots, uint64_t version)
 			fence_lift(&fence->since[slot], version);
 	fence_lift(&fence->newest, version);
 	__atomic_fetch_add(&fence->raised, 1, __ATOMIC_RELEASE);
+}
+
+/* Raises the fence for a flush of slots that this node leads. */
+static inline void
+fence_flush(struct fence *fence, const struct slot_set *slots, uint64_t version)
+{
+	fence_raise(fence, slots, version);
+	__atomic_fetch_add(&fence->flushes, 1, __ATOMIC_RELEASE);
 }
 
 #endif

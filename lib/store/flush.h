@@ -34,7 +34,6 @@ enum { FLUSH_SKEW_MS = 1000 };
 struct flush {
 	uint64_t word;  /* atomic: the last flush asked for */
 	uint64_t floor; /* atomic: boundary of those before it that were in effect */
-	uint64_t later_ms; /* atomic: when slots are to be flushed instead (store.h, "Flushes when nodes hold copies"); 0: never */
 };
 
 static inline uint64_t

@@ -11,18 +11,17 @@ ghost_init(struct ghost *ghost, uint32_t entries, uint64_t window_max, struct er
 	uint32_t set_count = entries / GHOST_WAYS + 1;
 
 	*ghost = (struct ghost){ .set_count = set_count, .unit = window_max / TICKS + 1 };
-	ghost->sets = aligned_alloc(64, set_count * sizeof ghost->sets[0]);
-	if (!ghost->sets)
+	ghost->memory = calloc(1, set_count * sizeof ghost->sets[0] + 63); /* pages stay untouched until used */
+	if (!ghost->memory)
 		return error_set(error, STATUS_NO_MEMORY, "store: no memory for %u ghost entries", entries);
-	for (uint32_t i = 0; i < set_count; i++)
-		ghost->sets[i] = (struct ghost_set){ { 0 }, { 0 } };
+	ghost->sets = (struct ghost_set *)(ghost->memory + (-(uintptr_t)ghost->memory & 63));
 	return STATUS_OK;
 }
 
 void
 ghost_deinit(struct ghost *ghost)
 {
-	free(ghost->sets);
+	free(ghost->memory);
 }
 
 uint64_t

@@ -33,6 +33,7 @@ struct ghost {
 	uint32_t set_count;
 	uint64_t unit;  /* bytes a tick of `times` */
 	uint64_t clock; /* bytes put */
+	uint8_t *memory; /* the allocation in which `sets` is aligned to a cache line */
 };
 
 /* window_max: bytes of the longest window. */

@@ -24,7 +24,7 @@ struct item {
 	uint32_t client_flags;
 	uint32_t value_len;    /* 0..VALUE_LEN_MAX */
 	uint16_t key_len;      /* 1.. */
-	uint8_t freq;          /* atomic; S3-FIFO's 2-bit counter; ITEM_FETCHED */
+	uint8_t freq;          /* atomic; S3-FIFO's 2-bit counter; ITEM_FETCHED, ITEM_UNREPORTED, ITEM_CLAIMED */
 	uint8_t mark;          /* atomic; the owner's: queue; ITEM_STALE; anybody's: ITEM_TOKEN_SENT */
 	/* key, then value: item_key, item_value. offsetof is 28; sizeof would pad. */
 	uint8_t bytes[];
@@ -36,6 +36,8 @@ _Static_assert(ITEM_HEADER_LEN == 28, "header budget");
 /* What memcached's meta commands know of an item, in bits that eviction leaves free. */
 enum item_state {
 	ITEM_FETCHED = 0x04,    /* in freq: read since it was stored; two readers at once may lose it once */
+	ITEM_UNREPORTED = 0x08, /* in freq: read on this node since its heat was last reported (heat.h) */
+	ITEM_CLAIMED = 0x80,    /* in freq: a RENAME is moving it; a hint, which a concurrent read may erase */
 	ITEM_STALE = 0x10,      /* in mark: set before it is published */
 	ITEM_TOKEN_SENT = 0x20, /* in mark: one reader was told to refill it */
 	ITEM_EXTRA = 0x40,      /* in mark, from the item's beginning to its end: it has a struct item_extra */
@@ -79,6 +81,18 @@ item_win(const struct item *item)
 	uint8_t *mark = (uint8_t *)(uintptr_t)&item->mark;
 
 	return !(__atomic_fetch_or(mark, ITEM_TOKEN_SENT, __ATOMIC_RELAXED) & ITEM_TOKEN_SENT);
+}
+
+/*
+ * The owner. False: the item was claimed before. Items that replace it do not inherit the claim. item_read() does not
+ * count reads of a claimed item, so the claim marks it as hot, and eviction drops the claim when it spares the item.
+ */
+static inline bool
+item_claim(struct item *item)
+{
+	uint8_t bits = ITEM_CLAIMED | ITEM_UNREPORTED | ITEM_FETCHED | ITEM_FREQ_MASK;
+
+	return !(__atomic_fetch_or(&item->freq, bits, __ATOMIC_RELAXED) & ITEM_CLAIMED);
 }
 
 /* The part of mark that is eviction's. The owner. */

@@ -192,7 +192,7 @@ guess(const struct keymap *map, uint64_t digest)
 void
 keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[])
 {
-	uint64_t further = 0; /* keys that may stand in another bucket than their home */
+	uint64_t further = 0; /* keys that need the full search */
 
 	CHECK(n > 0 && n <= LOOKUP_BATCH_MAX);
 	for (uint32_t i = 0; i < n; i++)
@@ -201,10 +201,18 @@ keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t
 		uint32_t home = home_of(map, *digests[i]);
 		const struct bucket *bucket = &map->buckets[home];
 		uint32_t ways = ways_with(bucket, tag_of(*digests[i]));
-		uint64_t word = ways ? __atomic_load_n(&bucket->words[__builtin_ctz(ways)], __ATOMIC_ACQUIRE) : 0;
 
-		items[i] = word ? item_of(word) : NULL;
-		if (!word && passed(bucket, *digests[i])) {
+		if (ways) {
+			uint64_t word = __atomic_load_n(&bucket->words[__builtin_ctz(ways)], __ATOMIC_ACQUIRE);
+
+			items[i] = item_of(word);
+			/* If this item was removed just now, another word may still have the same tag. */
+			if (__builtin_expect(word == 0, 0))
+				further |= 1ull << i;
+			continue;
+		}
+		items[i] = NULL;
+		if (passed(bucket, *digests[i])) {
 			__builtin_prefetch(&map->buckets[next_of(map, home, *digests[i])]);
 			further |= 1ull << i;
 		}

@@ -4,7 +4,6 @@
 
 enum {
 	SMALL_PERCENT = 10,
-	PROMOTE_FREQ = 2,
 	GENERATION_MASK = (1 << (32 - S3FIFO_POSITION_BITS)) - 1,
 	POSITION_MASK = (1 << S3FIFO_POSITION_BITS) - 1,
 };
@@ -50,12 +49,9 @@ enqueue(struct s3fifo *queue, uint32_t position, uint8_t mark)
 	CHECK(chain_push(&queue->pool, mark & S3FIFO_MARK_MAIN ? &queue->main : &queue->small, &record));
 }
 
-uint8_t
-s3fifo_insert(struct s3fifo *queue, uint32_t position, uint64_t digest, uint64_t bytes)
+static inline uint8_t
+insert_into(struct s3fifo *queue, uint32_t position, bool in_main, uint64_t bytes)
 {
-	/* As long as the main queue is meant to be. */
-	uint64_t window = (queue->small_bytes + queue->main_bytes) / 100 * (100 - SMALL_PERCENT);
-	bool in_main = ghost_take(&queue->ghost, digest, window);
 	uint8_t mark;
 
 	queue->generation = (queue->generation + 1) & GENERATION_MASK;
@@ -63,6 +59,21 @@ s3fifo_insert(struct s3fifo *queue, uint32_t position, uint64_t digest, uint64_t
 	enqueue(queue, position, mark);
 	weigh(queue, in_main, 1, (int64_t)bytes);
 	return mark;
+}
+
+uint8_t
+s3fifo_insert(struct s3fifo *queue, uint32_t position, uint64_t digest, uint64_t bytes)
+{
+	/* As long as the main queue is meant to be. */
+	uint64_t window = (queue->small_bytes + queue->main_bytes) / 100 * (100 - SMALL_PERCENT);
+
+	return insert_into(queue, position, ghost_take(&queue->ghost, digest, window), bytes);
+}
+
+uint8_t
+s3fifo_insert_main(struct s3fifo *queue, uint32_t position, uint64_t bytes)
+{
+	return insert_into(queue, position, true, bytes);
 }
 
 void
@@ -109,7 +120,7 @@ s3fifo_judge(struct s3fifo *queue, const struct s3fifo_entry *entry, uint64_t di
 {
 	bool in_main = entry->mark & S3FIFO_MARK_MAIN;
 
-	if (in_main ? *freq == 0 : *freq < PROMOTE_FREQ) {
+	if (in_main ? *freq == 0 : *freq < S3FIFO_PROMOTE_FREQ) {
 		if (!in_main)
 			ghost_put(&queue->ghost, digest, bytes);
 		return true;

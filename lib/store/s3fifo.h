@@ -28,6 +28,7 @@
 
 enum {
 	S3FIFO_FREQ_MAX = 3,
+	S3FIFO_PROMOTE_FREQ = 2,
 	S3FIFO_POSITION_BITS = 28,
 	S3FIFO_MARK_MAIN = 0x80, /* in item.mark: in the main queue; low 4 bits: generation */
 };
@@ -56,6 +57,8 @@ uint64_t s3fifo_bytes(const struct s3fifo *queue);
 
 /* A new item; returns its mark. There must be fewer than `positions` entries (s3fifo_sweep_due). */
 uint8_t s3fifo_insert(struct s3fifo *queue, uint32_t position, uint64_t digest, uint64_t bytes);
+/* The same for an item that is known to be popular: it starts in the main queue. */
+uint8_t s3fifo_insert_main(struct s3fifo *queue, uint32_t position, uint64_t bytes);
 /* An item left the table. */
 void s3fifo_remove(struct s3fifo *queue, uint8_t mark, uint64_t bytes);
 /* An item was replaced in its place. */

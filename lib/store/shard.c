@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "store/flush.h"
+#include "store/heat.h"
 #include "store/reclaim.h"
 #include "store/staged.h"
 
@@ -88,7 +89,9 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 		shard->staged = staged_create(config->staged_max, error);
 		if (!shard->staged)
 			return error->status;
-		shard->map_bytes += staged_bytes(shard->staged);
+		if (taken_init(&shard->spared, shard->entries, error) != STATUS_OK)
+			return error->status;
+		shard->map_bytes += staged_bytes(shard->staged) + taken_bytes(&shard->spared);
 	}
 	shard->news = calloc(1, sizeof *shard->news);
 	if (!shard->news)
@@ -113,6 +116,7 @@ shard_deinit(struct shard *shard)
 	staged_destroy(shard->staged);
 	free(shard->news);
 	slots_deinit(&shard->slots);
+	taken_deinit(&shard->spared);
 	taken_deinit(&shard->shown);
 	taken_deinit(&shard->taken);
 	expiry_deinit(&shard->expiry);
@@ -159,7 +163,7 @@ static bool
 short_of(const struct shard *shard, uint64_t more)
 {
 	uint64_t limit = arena_limit(shard), active = arena_active(shard->arena);
-	uint64_t leaving = shard->retired.bytes, reserve = shard->demand.reserve;
+	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes, reserve = shard->demand.reserve;
 
 	if (reserve < limit / 32)
 		reserve = limit / 32;
@@ -193,8 +197,8 @@ follow_demand(struct shard *shard, const struct now *now)
 static void
 make_room(struct shard *shard, const struct now *now, uint64_t more, uint32_t limit)
 {
-	while (limit-- > 0 && short_of(shard, more) && evict(shard, now))
-		;
+	for (uint32_t work = 1, done = 0; work > 0 && done < limit && short_of(shard, more); done += work)
+		work = evict(shard, now);
 }
 
 static void
@@ -354,6 +358,7 @@ void
 shard_set_author(struct shard *shard, uint64_t author)
 {
 	shard->author = author;
+	news_group(shard->news, author != 0);
 }
 
 void
@@ -419,11 +424,11 @@ count_items(struct shard *shard, int64_t items, int64_t bytes)
 static inline __attribute__((always_inline)) bool
 replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
-	uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & ITEM_FREQ_MASK;
+	uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_UNREPORTED | ITEM_FREQ_MASK);
 	size_t old_size = item_taken(old), size = item_taken(item);
 
 	/* A write is a use of the key like a read. */
-	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq < S3FIFO_FREQ_MAX ? freq + 1 : S3FIFO_FREQ_MAX));
+	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
 	item->mark = (uint8_t)((item->mark & ITEM_MARK_OWN) | item_queue(old));
 	if (!staged_replace(shard, position, old, item, digest, keeps))
 		return false;
@@ -453,7 +458,7 @@ make_place(struct shard *shard, const struct now *now)
 
 /* The queue is read by nobody but the owner, so it may be set after the item is published. */
 static inline __attribute__((always_inline)) bool
-insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint32_t *position)
+insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint8_t heat, uint32_t *position)
 {
 	uint64_t bytes = item_bytes(item);
 
@@ -462,7 +467,8 @@ insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, u
 	taken_add(&shard->taken, *position);
 	taken_add(&shard->shown, *position);
 	slots_add(&shard->slots, shard->fence, item);
-	item_set_queue(item, s3fifo_insert(&shard->queue, *position, digest, bytes));
+	item_set_queue(item, heat_is_popular(heat) ? s3fifo_insert_main(&shard->queue, *position, bytes) :
+	    s3fifo_insert(&shard->queue, *position, digest, bytes));
 	count_items(shard, 1, (int64_t)bytes);
 	return true;
 }
@@ -478,7 +484,7 @@ shard_publish(struct shard *shard, const struct now *now, struct item *item, uin
 	item->version = fresh_version(shard, now);
 	if (!old) {
 		make_place(shard, now);
-		done = insert(shard, item, digest, keeps, &position);
+		done = insert(shard, item, digest, keeps, 0, &position);
 	} else if (retire_has_room(&shard->retired)) {
 		done = replace(shard, position, old, item, digest, keeps);
 	}
@@ -553,7 +559,7 @@ forget_staged(struct shard *shard, struct view key, uint64_t digest)
 
 /* Puts an item into the table at once, also while writes are staged; none of its key is. */
 static bool
-put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint32_t *position)
+put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint8_t heat, uint32_t *position)
 {
 	struct staged *staging = shard->staging;
 	struct item *old;
@@ -564,7 +570,7 @@ put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint32_t *
 	if (old)
 		done = shard_has_place(shard) && replace(shard, *position, old, item, digest, 0);
 	else
-		done = insert(shard, item, digest, 0, position);
+		done = insert(shard, item, digest, 0, heat, position);
 	shard->staging = staging;
 	return done;
 }
@@ -599,12 +605,13 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 		memcpy(item->bytes + item->key_len, copy->value.data, copy->value.len);
 	item->client_flags = copy->client_flags;
 	item_set_expiry_ms(item, copy->expiry_ms);
+	item->freq = copy->heat & HEAT_COUNT;
 	item_set_state(item, copy->state & ITEM_STATES);
 	item->version = version_of(shard, now, copy);
 	shard_follow(shard, item->version);
 	make_place(shard, now);
 	forget_staged(shard, copy->key, copy->digest);
-	if (!put_unstaged(shard, item, copy->digest, &position)) {
+	if (!put_unstaged(shard, item, copy->digest, copy->heat, &position)) {
 		shard_give(shard, item);
 		shard_apply_delete(shard, copy->key, copy->digest, copy->version);
 		return false;

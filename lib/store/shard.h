@@ -80,6 +80,7 @@ struct shard {
 	uint64_t budget_goal;  /* atomic: what is to hold; any thread writes it (store_resize) */
 	uint64_t wanted_bytes; /* a SET found no room for these; the tick makes it */
 	uint64_t wanted_until_ms;
+	uint64_t superseded_bytes; /* of staged items that a later staged write replaces: commits will free them */
 	uint64_t stale_floor;  /* items below this version, `stale` of them, were flushed and are here still */
 	uint64_t stale;
 	struct swept {
@@ -87,9 +88,12 @@ struct shard {
 		uint64_t fence;    /* and so many fences */
 	} swept, sweep;        /* done; and what the sweep under way is for */
 	uint32_t sweep_position;
+	uint32_t looks_owed;   /* items that evictions have examined beyond their own limit (evict.c) */
 	struct taken taken;    /* positions that hold an item */
 	struct taken shown;    /* ... that was not flushed: what walks tell of */
 	struct slot_counts slots;
+	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
+	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
@@ -99,11 +103,16 @@ struct shard {
 	uint64_t items, item_bytes, table_bytes, retired_count;
 	uint64_t evictions, evictions_table_full, expired_reclaimed, total_items;
 	uint64_t refused_memory, refused_retired;
+	uint64_t evictions_inherited; /* 1 after a resync from a node that had evicted keys */
 } __attribute__((aligned(64)));
 
 enum status shard_init(struct shard *shard, const struct store_config *config, const struct flush *flush,
     struct fence *fence, struct error *error) MUST_USE ON_MAIN;
 void shard_deinit(struct shard *shard) ON_MAIN;
+
+/* A version above every one that any shard gave, and above all fences. Any thread. */
+uint64_t store_next_fence(const struct store *store);
+struct deadlines *store_deadlines(const struct store *store);
 
 /* Versions below this are flushed at wall_ms. Any thread. */
 uint64_t shard_flushed_below(const struct shard *shard, uint64_t wall_ms);
@@ -131,8 +140,8 @@ void shard_unlink(struct shard *shard, uint32_t position, struct item *item, uin
 /* An item that only has a key, and will be in no table. NULL: there is no room. */
 struct item *shard_take_name(struct shard *shard, struct view key);
 
-/* Evicts one item, an expired one first; false when there is none. */
-bool evict(struct shard *shard, const struct now *now);
+/* Evicts one item, an expired one first. Returns the work done, in ordinary evictions; 0 if there is no item. */
+uint32_t evict(struct shard *shard, const struct now *now);
 /* Looks at up to `limit` positions whose time has come; returns how many items it took back. */
 uint32_t evict_expired(struct shard *shard, const struct now *now, uint32_t limit);
 /* Takes flushed and forgotten expired items back, `limit` positions a call, when there may be any. */

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "base/change_kind.h"
 #include "base/check.h"
 
 struct staged *
@@ -173,11 +172,45 @@ staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 	return staged_change(shard, *position, item, digest, keeps);
 }
 
+/* Whether the last write can be replaced by one that joins its group, and the core has not seen it yet. */
+static bool
+can_merge(const struct staged *staged, const struct staged_write *write)
+{
+	return write == write_at(staged, staged->put) && staged->put > staged->group_from && staged->put > staged->told;
+}
+
+/*
+ * A key is written again while a large version of it is staged. Replicas apply a group as a whole, so a version that
+ * the next write of its group replaces is dropped, and only its outcome is sent. Any other version stays until its
+ * commit. Returns the `keeps` of the new write.
+ */
+static uint8_t __attribute__((noinline))
+supersede(struct shard *shard, uint32_t position, uint8_t keeps)
+{
+	struct staged_write *write = newest_at(shard->staging, position);
+
+	if (!write || !write->stores || write->removes || write->item->value_len < STAGED_LARGE_LEN)
+		return keeps;
+	if (!can_merge(shard->staging, write)) {
+		write->superseded = true;
+		shard->superseded_bytes += item_bytes(write->item);
+		return keeps;
+	}
+	retire_put(&shard->retired, write->item);
+	write->item = NULL;
+	write->kind = write->numbered ? CHANGE_OUTCOME : CHANGE_NOTHING;
+	write->stores = false;
+	write->ended = true;
+	return keeps & write->keeps;
+}
+
 bool
 staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	if (!has_room(shard, 1))
 		return false;
+	if (__builtin_expect(item->value_len >= STAGED_LARGE_LEN, 0))
+		keeps = supersede(shard, position, keeps);
 	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
 	    .author = shard->author, .kind = CHANGE_SET, .keeps = keeps, .stores = true });
 	return true;
@@ -278,13 +311,19 @@ void
 shard_commit(struct shard *shard, uint64_t number)
 {
 	struct staged *staged = shard->staging;
+	bool watched;
 
 	if (!staged || number <= staged->gone)
 		return;
 	CHECK(number <= staged->put);
+	watched = shard_is_watched(shard);
+	if (watched)
+		news_group(shard->news, true);
 	while (staged->gone < number) {
 		const struct staged_write *write = write_at(staged, staged->gone + 1);
 
+		if (__builtin_expect(write->superseded, 0))
+			shard->superseded_bytes -= item_bytes(write->item);
 		if (!write->ended) {
 			publish(shard, write);
 			shard_tell_change(shard, write->digest, write->item, write->author);
@@ -293,6 +332,8 @@ shard_commit(struct shard *shard, uint64_t number)
 		}
 		staged->gone++;
 	}
+	if (watched)
+		news_group(shard->news, false);
 	__atomic_store_n(&staged->committed, number, __ATOMIC_RELEASE);
 	shard->cache_flushed = false; /* old items are on their way back to the arena */
 }
@@ -376,14 +417,21 @@ shard_again(struct shard *shard, const struct now *now, struct view key, uint64_
 }
 
 bool
-staged_flush(struct shard *shard, const struct slot_set *slots, uint64_t version)
+staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *slots, uint64_t version,
+    uint64_t due_ms)
 {
 	struct item *item = shard_can_write(shard) ? shard_take_name(shard, view_of((const uint8_t *)slots, sizeof *slots)) : NULL;
 
 	if (!item)
 		return false;
 	item->version = version;
-	push(shard->staging, (struct staged_write){ .item = item, .version = version, .kind = CHANGE_FLUSH_SLOTS, .drops = true, .ended = true });
+	item_set_expiry_ms(item, due_ms);
+	push(shard->staging, (struct staged_write){ .item = item, .version = version, .kind = (uint8_t)kind,
+	    .drops = true, .ended = true });
+	if (slot_set_any(slots)) {
+		__atomic_store_n(&shard->staging->last_flush, shard->staging->put, __ATOMIC_RELEASE);
+		__atomic_fetch_add(&shard->fence->staged, 1, __ATOMIC_RELEASE);
+	}
 	return true;
 }
 

@@ -11,17 +11,23 @@
  *   Rejected: the newest item in the table with a link to the committed one. Every GET would have to follow it.
  * What the control core reads: `item`, `version`, `slot`, `kind` and the outcome of each write, as far as shard_tell() went (store.h, struct store_change).
  *   They do not change after that. Eviction and expiry of a staged item set other fields.
+ * Several versions of one key: if a frame rewrites a large item in consecutive writes, only the last version stays
+ *   staged. Other superseded versions wait for their commit, and no item is evicted to make room for them.
  * Keys that another node leads now: what it tells takes the place of the writes that are still staged here (staged_forget).
  * Threads: the owner; `committed` is read by anyone, and writes by the core as well.
  * Memory: taken by staged_create; 136 bytes for each write that may be staged, of which 48 are touched only by writes that their clients have numbered.
  * Invariants: 1. the number of a write is its place in the ring. 2. the table has a position for every key with a staged write that is not `ended`.
- *   3. no item of a staged write is freed before its commit. 4. eviction takes only keys without such a write.
+ *   3. no item that the core may read is freed before its commit. 4. eviction takes only keys without such a write.
  * Bounds: when the ring is full, every write is refused.
  */
 #ifndef STORE_STAGED_H
 #define STORE_STAGED_H
 
+#include "base/change_kind.h"
 #include "store/shard.h"
+
+/* Superseded versions with shorter values are not worth a lookup for every write. */
+enum { STAGED_LARGE_LEN = 1024 };
 
 /* Writes are counted from 1. */
 struct staged_write {
@@ -41,6 +47,7 @@ struct staged_write {
 	bool ended;                 /* it says nothing about its key any more */
 	bool numbered;              /* its outcome stands beside it */
 	bool joined;                /* it is in one group with the write before it */
+	bool superseded;            /* its item is counted in shard.superseded_bytes */
 };
 
 struct staged {
@@ -53,6 +60,7 @@ struct staged {
 	/* what others read has a cache line of its own */
 	uint64_t committed;             /* atomic: `gone`, for others */
 	uint64_t told;                  /* atomic: the core may look at the writes up to this one */
+	uint64_t last_flush;            /* atomic: store_last_flush() */
 };
 
 _Static_assert(offsetof(struct staged, committed) == 64, "a cache line");
@@ -76,9 +84,11 @@ bool staged_forget(struct shard *shard, uint64_t digest, struct view key);
 
 /*
  * Stages a flush of these slots below a version. It names them: when it goes to replicas, another table may be in force, by which this node leads other ones.
+ * CHANGE_FLUSH_LATER: their deadline instead, with `due_ms`. Call it before any reader can see the effect.
  * False: no room for it now.
  */
-bool staged_flush(struct shard *shard, const struct slot_set *slots, uint64_t version);
+bool staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *slots, uint64_t version,
+    uint64_t due_ms);
 
 /* The core. */
 uint64_t staged_told(const struct staged *staged);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "store/deadline.h"
 #include "store/fence.h"
 #include "store/flush.h"
 #include "store/shard.h"
@@ -14,6 +15,7 @@ struct store {
 	uint32_t shard_count;
 	struct flush flush;
 	struct fence *fence;
+	struct deadlines *deadlines;
 	struct shard shards[];
 };
 
@@ -33,9 +35,11 @@ store_create(const struct store_config *config, struct error *error)
 	store->shard_count = config->shard_count;
 	memcpy(store->secret, config->secret, sizeof store->secret);
 	store->fence = calloc(1, sizeof *store->fence);
-	error_set(error, STATUS_NO_MEMORY, "store: no memory for the fences of slots");
+	store->deadlines = deadlines_create();
+	error_set(error, STATUS_NO_MEMORY, "store: no memory for the fences and deadlines of slots");
 	for (uint32_t i = 0; i < config->shard_count; i++) {
-		if (!store->fence || shard_init(&store->shards[i], config, &store->flush, store->fence, error) != STATUS_OK) {
+		if (!store->fence || !store->deadlines ||
+		    shard_init(&store->shards[i], config, &store->flush, store->fence, error) != STATUS_OK) {
 			store_destroy(store);
 			return NULL;
 		}
@@ -48,6 +52,7 @@ store_destroy(struct store *store)
 {
 	for (uint32_t i = store->shard_count; i-- > 0;)
 		shard_deinit(&store->shards[i]);
+	free(store->deadlines);
 	free(store->fence);
 	free(store);
 }
@@ -79,9 +84,16 @@ store_news(const struct store *store, uint32_t shard)
 }
 
 uint64_t
-store_hidden(const struct store *store, const struct now *now)
+store_flush_stamp(const struct store *store, const struct now *now)
 {
-	return shard_flushed_below(&store->shards[0], now->wall_ms) + fence_raised(store->fence);
+	return shard_flushed_below(&store->shards[0], now->wall_ms) +
+	    __atomic_load_n(&store->fence->flushes, __ATOMIC_ACQUIRE);
+}
+
+uint64_t
+store_move_stamp(const struct store *store)
+{
+	return __atomic_load_n(&store->fence->moves, __ATOMIC_ACQUIRE);
 }
 
 uint64_t
@@ -90,6 +102,12 @@ store_committed(const struct store *store, uint32_t shard)
 	const struct staged *staged = store->shards[shard].staged;
 
 	return staged ? __atomic_load_n(&staged->committed, __ATOMIC_ACQUIRE) : 0;
+}
+
+uint64_t
+store_evictions(const struct store *store, uint32_t shard)
+{
+	return figure_read(&store->shards[shard].evictions);
 }
 
 uint64_t
@@ -204,8 +222,9 @@ item_read(const struct item *item)
 	uint8_t *freq = (uint8_t *)(uintptr_t)&item->freq;
 	uint8_t now = __atomic_load_n(freq, __ATOMIC_RELAXED), count = now & ITEM_FREQ_MASK;
 
-	if (now < (ITEM_FETCHED | S3FIFO_FREQ_MAX))
-		__atomic_store_n(freq, ITEM_FETCHED | (count < S3FIFO_FREQ_MAX ? count + 1 : count), __ATOMIC_RELAXED);
+	if (now < (ITEM_UNREPORTED | ITEM_FETCHED | S3FIFO_FREQ_MAX))
+		__atomic_store_n(freq, ITEM_UNREPORTED | ITEM_FETCHED | (count < S3FIFO_FREQ_MAX ? count + 1 : count),
+		    __ATOMIC_RELAXED);
 }
 
 /* The furthest any shard's clock or `ms` has come, in ms since VERSION_EPOCH_MS. */
@@ -244,9 +263,14 @@ store_flush(struct store *store, const struct now *now, uint64_t when_ms)
 	    flush_word(VERSION_EPOCH_MS + from, latest_clock(store, before) - from), __ATOMIC_RELEASE);
 }
 
-/* Above every version that any shard gave, and above all fences. */
-static uint64_t
-next_fence(const struct store *store)
+struct deadlines *
+store_deadlines(const struct store *store)
+{
+	return store->deadlines;
+}
+
+uint64_t
+store_next_fence(const struct store *store)
 {
 	uint64_t clock = fence_newest(store->fence) >> VERSION_NODE_BITS;
 
@@ -261,8 +285,10 @@ next_fence(const struct store *store)
 void
 store_fence(struct store *store, const struct slot_set *slots)
 {
-	if (slot_set_count(slots) > 0)
-		fence_raise(store->fence, slots, next_fence(store));
+	if (slot_set_count(slots) == 0)
+		return;
+	fence_raise(store->fence, slots, store_next_fence(store));
+	__atomic_fetch_add(&store->fence->moves, 1, __ATOMIC_RELEASE);
 }
 
 void
@@ -291,38 +317,44 @@ bool
 store_flush_slots(struct store *store, uint32_t shard, const struct slot_set *slots, uint64_t version)
 {
 	if (version == 0)
-		version = next_fence(store);
-	if (!staged_flush(&store->shards[shard], slots, version))
+		version = store_next_fence(store);
+	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, slots, version, 0))
 		return false;
-	fence_raise(store->fence, slots, version);
+	fence_flush(store->fence, slots, version);
 	return true;
 }
 
-void
-store_flush_later(struct store *store, uint64_t when_ms)
+uint64_t
+store_flushes_staged(const struct store *store)
 {
-	__atomic_store_n(&store->flush.later_ms, when_ms, __ATOMIC_RELAXED);
+	return __atomic_load_n(&store->fence->staged, __ATOMIC_ACQUIRE);
 }
 
-bool
-store_flush_is_due(struct store *store, const struct now *now)
+uint64_t
+store_last_flush(const struct store *store, uint32_t shard)
 {
-	uint64_t when_ms = __atomic_load_n(&store->flush.later_ms, __ATOMIC_RELAXED);
+	const struct staged *staged = store->shards[shard].staged;
 
-	return when_ms != 0 && when_ms <= now->wall_ms &&
-	    __atomic_compare_exchange_n(&store->flush.later_ms, &when_ms, 0, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED);
+	return staged ? __atomic_load_n(&staged->last_flush, __ATOMIC_ACQUIRE) : 0;
 }
 
 void
-store_flush_by(struct store *store, const struct now *now, bool slots)
+store_flush_by_slots(struct store *store, const struct now *now)
 {
-	uint64_t word = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE), when_ms = 0;
+	uint64_t word = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE);
 
-	if (!slots)
-		when_ms = __atomic_exchange_n(&store->flush.later_ms, 0, __ATOMIC_RELAXED);
-	else if (word != FLUSH_NONE && !flush_active(word, now->wall_ms) &&
-	    __atomic_compare_exchange_n(&store->flush.word, &word, FLUSH_NONE, false, __ATOMIC_RELEASE, __ATOMIC_RELAXED))
-		store_flush_later(store, flush_time(word));
+	if (word == FLUSH_NONE || flush_active(word, now->wall_ms))
+		return;
+	if (__atomic_compare_exchange_n(&store->flush.word, &word, FLUSH_NONE, false, __ATOMIC_RELEASE,
+	    __ATOMIC_RELAXED))
+		deadline_set_for_node(store, flush_time(word));
+}
+
+void
+store_flush_as_whole(struct store *store, const struct now *now, const struct slot_set *own)
+{
+	uint64_t when_ms = deadline_take(store, own);
+
 	if (when_ms != 0)
 		store_flush(store, now, when_ms);
 }
@@ -345,6 +377,19 @@ store_trim(struct store *store)
 {
 	for (uint32_t i = 0; i < store->shard_count; i++)
 		arena_trim(store->shards[i].arena);
+}
+
+struct store_keys
+store_count_keys(struct store *store, const struct now *now, const struct slot_set *slots)
+{
+	struct store_keys sum = { 0, 0 };
+
+	for (uint32_t i = 0; i < store_shard_count(store); i++) {
+		const struct shard *shard = store_shard(store, i);
+
+		slots_sum(&shard->slots, shard->fence, shard_flushed_below(shard, now->wall_ms), slots, &sum);
+	}
+	return sum;
 }
 
 void

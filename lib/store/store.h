@@ -137,6 +137,7 @@ void shard_remove(struct shard *shard, struct item *item, uint64_t digest) ON_WO
  *   - Eviction takes only keys without staged writes. Until the commit, the old and the new item count against the budget.
  *   - Flushes and fences take effect at once for everybody, like an eviction. They hide exactly the writes that were made
  *     before them: one that is committed later stays hidden. An item that expires while it is staged is removed by its commit.
+ *     No answer may show a flush before its commit, though: see store_flushes_staged().
  *   - An upload is no write before it is published.
  * While staging is off, nothing is staged or numbered.
  */
@@ -160,8 +161,12 @@ bool shard_remove_absent(struct shard *shard, struct view key, uint64_t digest) 
 bool shard_again(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
 /* Versions below this are flushed in a slot. Any thread. */
 uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint16_t slot);
+/* Any thread. How many items a shard has evicted. */
+uint64_t store_evictions(const struct store *store, uint32_t shard);
 /* Whether a key may be missing here that nobody has removed: something was evicted, or found no room. Any thread. */
 bool shard_has_lost(const struct shard *shard);
+/* Owner. The shard was resynced from a node that had evicted keys, so shard_has_lost() is true from now on. */
+void shard_inherit_evictions(struct shard *shard) ON_WORKER;
 /* Owner. What a key has now, committed or not; NULL: nothing. */
 const struct item *shard_now(const struct shard *shard, const struct now *now, struct view key, uint64_t digest) ON_WORKER;
 /* Owner. Whether the key's newest write may be staged, so that store_find does not tell it. False: it is not. */
@@ -200,15 +205,18 @@ void store_change(const struct store *store, uint32_t shard, uint64_t number, st
  * Changes, for workers whose clients cache values (serve/track.h).
  *   - Each key that readers find changed is an entry of its shard's news: stored, removed, expired, evicted, or told by another node. `about` is the
  *     key's digest, `by` the author. It is written when readers see the change, so who reads the entry and then the key has the new value, or a newer one.
- *   - Flushes and fences name no keys. They change store_hidden().
+ *   - Flushes and fences name no keys. They change store_flush_stamp() or store_move_stamp(), unless they
+ *     only concern slots of which this node is a replica.
+ *   - The entries of one author's frame, and those of one commit, become readable together.
  * Owners that are at work when store_watch(true) is called may not know of it until a grace period is over (reclaim.h).
  */
 /* Any thread. One worker more, or one less, that reads the news. While there is none, nothing is written there. */
 void store_watch(struct store *store, bool on);
 /* Any thread. */
 const struct news *store_news(const struct store *store, uint32_t shard);
-/* Any thread. A number that changes when something stored before was hidden, by a flush or a fence. */
-uint64_t store_hidden(const struct store *store, const struct now *now);
+/* Any thread. These numbers change when a flush, or store_fence(), hides items that this node leads. */
+uint64_t store_flush_stamp(const struct store *store, const struct now *now);
+uint64_t store_move_stamp(const struct store *store);
 /* Any thread. Whether somebody reads a shard's news. */
 bool shard_is_watched(const struct shard *shard);
 /* Owner. Who asks for the writes that follow; 0: nobody in particular. */
@@ -226,6 +234,7 @@ struct store_copy {
 	uint32_t client_flags;
 	uint16_t slot;         /* slot_of_key(key) */
 	uint8_t state;         /* enum item_state */
+	uint8_t heat;          /* item_heat() at the sender; used if the key is new here (heat.h) */
 };
 /*
  * Owner. Stores an item under the leader's version; later versions of this shard are above it. If something that was flushed here hides that
@@ -259,12 +268,17 @@ void store_fence_below(struct store *store, const struct slot_set *slots, uint64
 uint64_t store_highest_fence(const struct store *store);
 /* Owner of the slot's items, which were all removed: items may come with any version. */
 void store_unfence(struct store *store, uint16_t slot);
-/* Any thread. Slots are to be flushed at this time, and not when an earlier call said; 0: never. */
-void store_flush_later(struct store *store, uint64_t when_ms);
-/* Any thread. True once, when that time has come: the caller flushes. */
-bool store_flush_is_due(struct store *store, const struct now *now);
-/* Any thread. From now on slots are flushed, or the store as a whole: a flush that is still to come comes in the other way. */
-void store_flush_by(struct store *store, const struct now *now, bool slots);
+/*
+ * Any thread. How many flushes and deadlines (deadline.h) were staged in all shards. A flush hides items at once, so a
+ * reader asks this after reading. If the number has grown, its answer must wait until each shard may commit the
+ * write that store_last_flush() names.
+ */
+uint64_t store_flushes_staged(const struct store *store);
+uint64_t store_last_flush(const struct store *store, uint32_t shard);
+/* Any thread. Replication begins: a delayed store_flush() becomes the node's deadline. */
+void store_flush_by_slots(struct store *store, const struct now *now);
+/* Any thread. Replication ends, and this node has the slots in `own`: their deadline becomes a store_flush(). */
+void store_flush_as_whole(struct store *store, const struct now *now, const struct slot_set *own);
 
 /*
  * Owner. Walks of all items, a part a call: a position belongs to one key from its first store
@@ -315,5 +329,11 @@ struct shard_stats {
 void shard_stats(const struct shard *shard, struct shard_stats *stats);
 /* All shards together. Any thread. */
 void store_stats(struct store *store, struct shard_stats *sum);
+
+struct store_keys {
+	uint64_t keys, expiring; /* `expiring` of the keys have an expiry */
+};
+/* Counts the keys of some slots (NULL: all) in all shards. An expired key counts until it is reclaimed. Any thread. */
+struct store_keys store_count_keys(struct store *store, const struct now *now, const struct slot_set *slots);
 
 #endif

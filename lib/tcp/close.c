@@ -11,18 +11,26 @@ enum {
 	ISN_STEP = 1 << 17,        /* a new connection begins so far beyond the old one's last byte */
 };
 
-static const enum counter end_counters[] = {
-	[TCP_CLOSED] = COUNTER_TCP_CLOSED, [TCP_RESET] = COUNTER_TCP_RESETS_IN, [TCP_TIMED_OUT] = COUNTER_TCP_TIMED_OUT,
-	[TCP_IDLE] = COUNTER_TCP_IDLE, [TCP_ABORTED] = COUNTER_TCP_ABORTED, [TCP_NO_MEMORY] = COUNTER_TCP_NO_MEMORY,
-	[TCP_LIMIT] = COUNTER_TCP_LIMIT,
-};
+enum counter
+tcp_end_counter(enum tcp_reason reason)
+{
+	static const enum counter counters[] = {
+		[TCP_CLOSED] = COUNTER_TCP_CLOSED, [TCP_RESET] = COUNTER_TCP_RESETS_IN,
+		[TCP_TIMED_OUT] = COUNTER_TCP_TIMED_OUT, [TCP_IDLE] = COUNTER_TCP_IDLE,
+		[TCP_ABORTED] = COUNTER_TCP_ABORTED, [TCP_NO_MEMORY] = COUNTER_TCP_NO_MEMORY,
+		[TCP_LIMIT] = COUNTER_TCP_LIMIT,
+	};
+
+	return counters[reason];
+}
 
 /* All but the table, where something else may stand for it. */
 static void
 over(struct tcp *tcp, struct tcp_conn *conn, enum tcp_reason reason)
 {
 	wheel_remove(&tcp->wheel, conn_index(tcp, conn));
-	tcp_sources_give(tcp, conn->peer.ip);
+	tcp_sources_give(&tcp->sources, conn->peer.ip);
+	tcp_orphans_note_end(tcp, conn);
 	tcp_in_clear(tcp, conn);
 	tcp_ooo_clear(tcp, conn);
 	tcp_rtx_clear(tcp, conn);
@@ -30,7 +38,7 @@ over(struct tcp *tcp, struct tcp_conn *conn, enum tcp_reason reason)
 	conn->state = TCP_GONE;
 	conn->reason = (uint8_t)reason;
 	conn->flags &= ~(CONN_TIMER | CONN_PERSIST | CONN_ACK | CONN_ZERO | CONN_PARTIAL);
-	counter_add(tcp->counters, end_counters[reason], 1);
+	counter_add(tcp->counters, tcp_end_counter(reason), 1);
 	tcp_list_turn(tcp, conn);
 }
 

@@ -499,7 +499,7 @@ parse(struct tcp *tcp, struct tcp_segment *segment, struct tcp_parsed *p)
 	p->peer.port = load_be16(header);
 	p->peer.local_port = load_be16(header + 2);
 	memcpy(p->peer.mac, segment->mac, 6);
-	p->peer.pad = 0;
+	p->peer.socket = ENDPOINT_CARD;
 	p->peer.local = segment->local;
 	if (segment->local == ENDPOINT_IPV4 && !endpoint_is_mapped(segment->source))
 		p->peer.local = ENDPOINT_IPV4 + 1;
@@ -536,6 +536,8 @@ unknown(struct tcp *tcp, struct tcp_parsed *p)
 			tcp_close_unknown(tcp, p);
 		return;
 	}
+	if (p->flags & TCP_RST)
+		tcp_orphans_on_reset(tcp, &p->peer);
 	/* The NIC chose this worker, but a connection stays where it was opened: another one may have it. */
 	if (p->flags & (TCP_ACK | TCP_RST) && p->segment->hops < tcp->config.hops_max &&
 	    tcp_open_service(tcp, p->peer.local_port) != SERVICE_NONE) {

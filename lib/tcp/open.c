@@ -234,13 +234,13 @@ tcp_open_conn(struct tcp *tcp, const struct tcp_half *half, struct tcp_parsed *p
 {
 	struct tcp_conn *conn;
 
-	if (!tcp_sources_take(tcp, half->peer.ip)) {
+	if (!tcp_sources_take(&tcp->sources, half->peer.ip)) {
 		tcp_drop(tcp, p->segment, DROP_TCP_SOURCE_LIMIT);
 		return NULL;
 	}
 	conn = tcp_conn_take(tcp, &p->peer, p->hash);
 	if (!conn) {
-		tcp_sources_give(tcp, half->peer.ip);
+		tcp_sources_give(&tcp->sources, half->peer.ip);
 		tcp_drop(tcp, p->segment, DROP_TCP_CONNECTIONS);
 		return NULL;
 	}
@@ -259,6 +259,7 @@ tcp_open_conn(struct tcp *tcp, const struct tcp_half *half, struct tcp_parsed *p
 	conn->challenge_ms = tcp->now_ms - 60000;
 	first_rtt(tcp, conn, half, p);
 	tcp_timers_arm(tcp, conn);
+	tcp_orphans_note_open(tcp, conn);
 	counter_add(tcp->counters, COUNTER_TCP_ACCEPTED, 1);
 	for (uint32_t i = 0; i < tcp->config.listen_count; i++)
 		if (tcp->config.listen[i].port == conn->peer.local_port && tcp->config.listen[i].announces)

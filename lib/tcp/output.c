@@ -440,17 +440,6 @@ send_conn(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *b
 	return emit(tcp, conn, sink, &cut);
 }
 
-static void
-tell_memory(struct tcp *tcp)
-{
-	uint64_t used = tcp->blocks.used, told = tcp->blocks_told;
-
-	if (used != told)
-		counter_add(tcp->counters, used > told ? COUNTER_TCP_MEMORY_TAKEN : COUNTER_TCP_MEMORY_GIVEN,
-		    used > told ? used - told : told - used);
-	tcp->blocks_told = used;
-}
-
 uint32_t
 tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_frame *frames, uint32_t max)
 {
@@ -474,6 +463,6 @@ tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_f
 			tcp_list_output(tcp, conn); /* the others first */
 	}
 	counter_add(tcp->counters, COUNTER_TCP_SEGMENTS_OUT, sink.count);
-	tell_memory(tcp);
+	counters_follow_memory(tcp->counters, tcp->blocks.used, &tcp->blocks_told);
 	return sink.count;
 }

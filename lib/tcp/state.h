@@ -28,6 +28,7 @@
 #include "base/now.h"
 #include "base/prng.h"
 #include "base/wheel.h"
+#include "tcp/sources.h"
 #include "tcp/tcp.h"
 
 /* Sequence numbers, modulo 2^32 (RFC 9293 3.4). */
@@ -261,12 +262,6 @@ struct tcp_table {
 	uint32_t changes;       /* counts puts and removes: a ref found before one may be old */
 };
 
-/* Connections of each address, or /64. */
-struct tcp_sources {
-	struct tcp_entry *entries; /* hash of the address, number of connections */
-	uint32_t mask;
-};
-
 struct tcp_offer {
 	struct pkt *pkt;
 	const uint8_t *data;
@@ -311,6 +306,12 @@ struct tcp_bucket {
 	uint32_t left;
 };
 
+/* How far the probing of orphans has come (orphans.h). */
+struct tcp_probing {
+	uint32_t round, next;   /* next: index of the orphan that is probed next */
+	uint32_t due_ms;
+};
+
 struct tcp {
 	struct tcp_config config;
 	struct counters *counters;
@@ -342,6 +343,7 @@ struct tcp {
 	uint32_t relief_ms;             /* when ending connections did not bring enough memory back (relief.c) */
 	uint32_t stop_ms, stop_left;    /* when stop.c last looked at all connections, and how many were left */
 	uint8_t stopping;               /* enum tcp_stopping */
+	struct tcp_probing probing;     /* while config.orphan_count > 0 */
 };
 
 static inline uint32_t
@@ -430,8 +432,6 @@ uint32_t tcp_table_find(const struct tcp *tcp, const struct endpoint *peer, uint
 void tcp_table_put(struct tcp *tcp, uint32_t hash, uint32_t ref);
 void tcp_table_remove(struct tcp *tcp, const struct endpoint *peer, uint32_t ref);
 void tcp_table_replace(struct tcp *tcp, const struct endpoint *peer, uint32_t from, uint32_t to);
-bool tcp_sources_take(struct tcp *tcp, const uint8_t ip[16]);
-void tcp_sources_give(struct tcp *tcp, const uint8_t ip[16]);
 static inline bool
 endpoint_same(const struct endpoint *a, const struct endpoint *b)
 {
@@ -569,6 +569,14 @@ void tcp_relieve(struct tcp *tcp);
 bool tcp_is_backlogged(const struct tcp *tcp, const struct tcp_conn *conn);
 /* May more requests be kept that it sends meanwhile? */
 bool tcp_may_keep(const struct tcp *tcp, const struct tcp_conn *conn);
+
+/* orphans.c */
+void tcp_orphans_note_open(struct tcp *tcp, const struct tcp_conn *conn);
+void tcp_orphans_note_end(struct tcp *tcp, const struct tcp_conn *conn);
+/* A RST came for a connection that this worker does not have. If that is an orphan, it needs no more probes. */
+void tcp_orphans_on_reset(struct tcp *tcp, const struct endpoint *peer);
+/* Sends the probes that are due. Call it only while there are orphans. */
+void tcp_orphans_probe(struct tcp *tcp);
 
 /* stop.c */
 /* The node stops: whether the peer is taken to have said all. */

@@ -107,43 +107,58 @@ tcp_table_replace(struct tcp *tcp, const struct endpoint *peer, uint32_t from, u
 
 /* --- how many connections an address has ---------------------------------------------------- */
 
-static uint32_t
-source_entry(const struct tcp *tcp, const uint8_t ip[16], uint32_t *hash)
+bool
+tcp_sources_init(struct tcp_sources *sources, const struct tcp_config *config)
 {
-	const struct tcp_sources *sources = &tcp->sources;
+	struct tcp_table table = { 0 };
+	bool done = config->per_source_max == 0 || tcp_table_init(&table, config->connections_max + 1ull);
+
+	*sources = (struct tcp_sources){ config, table.entries, table.mask };
+	return done;
+}
+
+void
+tcp_sources_deinit(struct tcp_sources *sources)
+{
+	free(sources->entries);
+}
+
+static uint32_t
+source_entry(const struct tcp_sources *sources, const uint8_t ip[16], uint32_t *hash)
+{
 	uint32_t at;
 
 	/* Of IPv6 the first half: every host has 2^64 addresses of one /64. Two of one hash share a count: 2^-32, and nobody can aim. */
-	*hash = (uint32_t)digest_siphash13(tcp->config.secret, ip, endpoint_is_mapped(ip) ? 16 : 8);
+	*hash = (uint32_t)digest_siphash13(sources->config->secret, ip, endpoint_is_mapped(ip) ? 16 : 8);
 	for (at = *hash & sources->mask; sources->entries[at].ref && sources->entries[at].hash != *hash;)
 		at = (at + 1) & sources->mask;
 	return at;
 }
 
 bool
-tcp_sources_take(struct tcp *tcp, const uint8_t ip[16])
+tcp_sources_take(struct tcp_sources *sources, const uint8_t ip[16])
 {
 	uint32_t hash, at;
 
-	if (!tcp->sources.entries)
+	if (!sources->entries)
 		return true;
-	at = source_entry(tcp, ip, &hash);
-	if (tcp->sources.entries[at].ref >= tcp->config.per_source_max)
+	at = source_entry(sources, ip, &hash);
+	if (sources->entries[at].ref >= sources->config->per_source_max)
 		return false;
-	tcp->sources.entries[at].hash = hash;
-	tcp->sources.entries[at].ref++;
+	sources->entries[at].hash = hash;
+	sources->entries[at].ref++;
 	return true;
 }
 
 void
-tcp_sources_give(struct tcp *tcp, const uint8_t ip[16])
+tcp_sources_give(struct tcp_sources *sources, const uint8_t ip[16])
 {
 	uint32_t hash, at;
 
-	if (!tcp->sources.entries)
+	if (!sources->entries)
 		return;
-	at = source_entry(tcp, ip, &hash);
-	CHECK(tcp->sources.entries[at].ref > 0);
-	if (--tcp->sources.entries[at].ref == 0)
-		close_gap(tcp->sources.entries, tcp->sources.mask, at);
+	at = source_entry(sources, ip, &hash);
+	CHECK(sources->entries[at].ref > 0);
+	if (--sources->entries[at].ref == 0)
+		close_gap(sources->entries, sources->mask, at);
 }

@@ -63,13 +63,8 @@ take_memory(struct tcp *tcp)
 	tcp->waits = lines(config->wait_max, sizeof *tcp->waits);
 	if (!tcp->conns || !tcp->halves || !tcp->waits || !tcp_table_init(&tcp->table, entries))
 		return false;
-	if (config->per_source_max) {
-		struct tcp_table sources;
-
-		if (!tcp_table_init(&sources, config->connections_max))
-			return false;
-		tcp->sources = (struct tcp_sources){ sources.entries, sources.mask };
-	}
+	if (!tcp_sources_init(&tcp->sources, config))
+		return false;
 	tcp->turns.indexes = lines(config->connections_max, sizeof *tcp->turns.indexes);
 	tcp->outputs.indexes = lines(config->connections_max, sizeof *tcp->outputs.indexes);
 	if (!tcp->turns.indexes || !tcp->outputs.indexes)
@@ -99,6 +94,7 @@ tcp_create(const struct tcp_config *config, struct counters *counters, uint64_t 
 		return NULL;
 	}
 	tcp_now(tcp, now_ns);
+	tcp->probing.due_ms = tcp->now_ms;
 	wheel_init(&tcp->wheel, &tcp->conns[0].node, sizeof *tcp->conns, tcp->now_ms);
 	return tcp;
 }
@@ -108,12 +104,15 @@ tcp_destroy(struct tcp *tcp)
 {
 	if (!tcp)
 		return;
-	for (uint32_t i = 0; i < tcp->conn_next; i++)
+	for (uint32_t i = 0; i < tcp->conn_next; i++) {
 		if (tcp->conns[i].state != TCP_FREE)
 			outq_clear(&tcp->blocks, &tcp->conns[i].out); /* items are unpinned */
+		if (tcp->conns[i].state == TCP_FIN_WAIT_2) /* the client has our FIN and waits for nothing */
+			tcp_orphans_note_end(tcp, &tcp->conns[i]);
+	}
 	blocks_deinit(&tcp->blocks);
 	free(tcp->table.entries);
-	free(tcp->sources.entries);
+	tcp_sources_deinit(&tcp->sources);
 	free(tcp->turns.indexes);
 	free(tcp->outputs.indexes);
 	free(tcp->conns);

@@ -22,12 +22,17 @@
 #include "base/pkt.h"
 #include "base/status.h"
 #include "base/turn.h"
+#include "tcp/orphans.h"
 
 struct tcp;
 
 enum {
 	TCP_PORTS_MAX = 8,
 	TCP_HEADER_LEN = 20,
+	TCP_FIN_WAIT_S = 60,       /* for the peer's FIN after ours */
+	TCP_KEEPALIVE_STEP_S = 15,
+	TCP_KEEPALIVES_MAX = 5,    /* probes without an answer before a connection is given up */
+	TCP_STUCK_S = 10,          /* for a peer that reads no replies, and whose requests cannot be kept any more */
 	/* Where TCP's header stands in a packet to send, whatever its peer's family: what IPv6 and a tag need more, goes before. */
 	TCP_FRAME_OFFSET = ETHERNET_HEADER_LEN + IPV4_HEADER_LEN,
 };
@@ -56,6 +61,9 @@ struct tcp_config {
 	uint64_t ooo_bytes_max;       /* of blocks with input beyond a gap, all connections together */
 	uint32_t resets_per_s;        /* RSTs to segments of no connection, a second */
 	uint32_t challenges_per_s;    /* challenge ACKs of all connections, a second; the exact number is drawn (CVE-2016-5696) */
+	struct tcp_peer *peers;       /* connections_max zeroed records that outlive a crash (orphans.h), or NULL */
+	struct tcp_peer *orphans;     /* connections of a former process, sorted by tcp_peer_compare() */
+	uint32_t orphan_count;
 };
 
 /* A segment as net_input delivers it: L2 and L3 are checked, TCP's header is not read yet. */
@@ -94,6 +102,7 @@ uint64_t tcp_deadline(const struct tcp *tcp);
  * over output_max. The ends of all connections are told, each once.
  */
 enum tcp_reason { TCP_CLOSED = 0, TCP_RESET, TCP_TIMED_OUT, TCP_IDLE, TCP_ABORTED, TCP_NO_MEMORY, TCP_LIMIT };
+enum counter tcp_end_counter(enum tcp_reason reason);
 uint32_t tcp_turns(struct tcp *tcp, uint64_t now_ns, struct turn *turns, uint32_t max);
 /*
  * Does what the application has asked for in its turns; what it left unread is kept, and what it wrote is sent

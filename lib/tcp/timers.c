@@ -5,9 +5,9 @@
 #include "tcp/state.h"
 
 enum {
-	FIN_WAIT_2_MS = 60000,
-	KEEPALIVE_STEP_MS = 15000, KEEPALIVES_MAX = 5, /* probes without an answer before it is given up */
-	STUCK_MS = 10000,
+	FIN_WAIT_2_MS = TCP_FIN_WAIT_S * 1000,
+	KEEPALIVE_STEP_MS = TCP_KEEPALIVE_STEP_S * 1000,
+	STUCK_MS = TCP_STUCK_S * 1000,
 	LEAP_MS = 1000, /* later than that no timer comes but by a leap */
 };
 
@@ -120,7 +120,7 @@ is_over(const struct tcp *tcp, uint32_t since_ms, uint32_t limit_s)
 static void
 keepalive(struct tcp *tcp, struct tcp_conn *conn)
 {
-	if (conn->keepalives == KEEPALIVES_MAX) {
+	if (conn->keepalives == TCP_KEEPALIVES_MAX) {
 		tcp_close_reset(tcp, conn, TCP_TIMED_OUT);
 		return;
 	}
@@ -189,6 +189,8 @@ tcp_timers(struct tcp *tcp, uint64_t now_ns)
 	}
 	tcp_open_timers(tcp);
 	tcp_close_timers(tcp);
+	if (__builtin_expect(tcp->config.orphan_count > 0, 0))
+		tcp_orphans_probe(tcp);
 }
 
 /* A tick of 32 bits near to now, as nanoseconds. */
@@ -215,6 +217,10 @@ tcp_deadline(const struct tcp *tcp)
 		}
 	if (tcp->wait_queue.first) {
 		at = ns_of(tcp, tcp->waits[tcp->wait_queue.first - 1].due_ms);
+		deadline = at < deadline ? at : deadline;
+	}
+	if (tcp->config.orphan_count > 0) {
+		at = ns_of(tcp, tcp->probing.due_ms);
 		deadline = at < deadline ? at : deadline;
 	}
 	return deadline;

@@ -14,28 +14,56 @@
 
 #include "wire/wire.h"
 
+/*
+ * The sum of the 32-bit words of `count` blocks of 32 bytes. The vectors are explicit because GCC does not vectorize a
+ * loop that its profile calls cold.
+ */
+static inline uint64_t
+checksum_of_blocks(const uint8_t *p, uint32_t count)
+{
+	uint64_t __attribute__((vector_size(32))) sums = { 0 }, block;
+
+	for (; count > 0; count--, p += sizeof block) {
+		memcpy(&block, p, sizeof block);
+		sums += (block & UINT32_MAX) + (block >> 32);
+	}
+	return sums[0] + sums[1] + sums[2] + sums[3];
+}
+
 /* Adds len bytes to a running sum; len up to 64 KiB cannot overflow 64 bits. */
 static inline uint64_t
 checksum_add(uint64_t sum, const void *data, uint32_t len)
 {
 	const uint8_t *p = data;
+	uint32_t words[4];
+	uint16_t half = 0;
 
-	/* Whole words of 32 bits: a loop that compilers turn into vector additions. */
-	uint32_t words = len / 4;
-
-	for (uint32_t i = 0; i < words; i++) {
-		uint32_t word;
-
-		memcpy(&word, p + 4 * i, sizeof word);
-		sum += word;
+	if (len >= 32) {
+		sum += checksum_of_blocks(p, len / 32);
+		p += len & ~31u;
 	}
-	p += 4 * words;
-	len &= 3;
-	if (len) {
-		uint32_t word = 0;
-
-		memcpy(&word, p, len);
-		sum += word;
+	if (len & 16) {
+		memcpy(words, p, 16);
+		sum += (uint64_t)words[0] + words[1] + words[2] + words[3];
+		p += 16;
+	}
+	if (len & 8) {
+		memcpy(words, p, 8);
+		sum += (uint64_t)words[0] + words[1];
+		p += 8;
+	}
+	if (len & 4) {
+		memcpy(words, p, 4);
+		sum += words[0];
+		p += 4;
+	}
+	if (len & 1) {
+		memcpy(&half, p + (len & 2), 1);
+		sum += half;
+	}
+	if (len & 2) {
+		memcpy(&half, p, 2);
+		sum += half;
 	}
 	return sum;
 }

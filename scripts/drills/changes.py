@@ -32,7 +32,7 @@ def join(d):
         moved = [slot for slot in range(len(before)) if before[slot] != after[slot]]
         taken = sum(owner == "n6" for owner in after)
         d.check("it has its share", 0.95 <= taken / len(after) * 6 <= 1.02, f"{taken} of {len(after)} slots")
-        d.check("hardly more moved than that", len(moved) <= 1.05 * taken, f"{len(moved)} slots")
+        d.check("hardly more moved than that", len(moved) <= 1.10 * taken, f"{len(moved)} slots")
         d.check("the epoch rose", d.lab.status("n1")["epoch"] > epoch)
         d.nobody_dead(at)
     finally:

@@ -36,7 +36,7 @@ is "each is on $RF nodes" "$RF" "$(copies "$before")"
 holds "node $victim leads slots" test "$(slots_of first_slots)" -gt 0
 
 echo "node $victim is killed"
-"$LAB" kill "n$victim" -9
+kill_node "n$victim"
 up=$(seq $((NODES - 1)))
 comes "$KEYS more keys are written" 5 writes 1 "$during"
 comes "others lead its slots" 5 leads_nothing
@@ -58,7 +58,7 @@ if [ "$NODES" -gt "$RF" ] && [ "$NODES" -gt 3 ]; then # copies need three nodes,
 fi
 
 echo "it comes back"
-"$LAB" start "n$victim"
+start_node "n$victim"
 comes "all see it alive" 10 all_see Alive
 up=$(seq "$NODES")
 comes "all count $NODES nodes" 10 all_count "$NODES"

@@ -2,6 +2,9 @@
 # API and MANAGEMENT are the first ports of `make cluster`, TOKEN its token, NODES how many nodes there are, RF how many have each key.
 API=${API:-8081} MANAGEMENT=${MANAGEMENT:-9081} TOKEN=${TOKEN:-dev-token} READER=${READER:-dev-reader-token} NODES=${NODES:-5} RF=${RF:-3}
 LAB=$(dirname "${BASH_SOURCE[0]}")/../lab
+# COMPOSE="docker compose" runs the scripts against the cluster of compose.yaml instead of a lab.
+kill_node() { if [ -n "$COMPOSE" ]; then $COMPOSE kill "$1"; else "$LAB" kill "$1" -9; fi; }
+start_node() { ${COMPOSE:-"$LAB"} start "$1"; }
 scratch=$(mktemp -d) || exit 1
 trap 'rm -rf "$scratch"' EXIT
 passed=0 failed=0

@@ -231,6 +231,26 @@ def test_what_failed_is_said_again_at_the_end(tmp_path):
     assert "failed in good" not in done.stdout
 
 
+def test_what_was_skipped_is_named_at_the_end_with_its_reason(tmp_path):
+    """For a cmocka program, for pytest, and for a target that needs root."""
+    (tmp_path / "program").write_text("#!/bin/sh\nprintf '[ RUN      ] a\\nneeds a card\\n[  SKIPPED ] a\\n"
+                                      "[  SKIPPED ] 1 test(s), listed below:\\n[  SKIPPED ] a\\n'\n")
+    (tmp_path / "program").chmod(0o755)
+    shutil.copy(os.path.join(ROOT, "tests/conftest.py"), tmp_path)
+    (tmp_path / "test_b.py").write_text("import pytest\ndef test_c(): pytest.skip('needs a browser')\n"
+                                        "def test_d(): pass\n")
+    (tmp_path / "Makefile").write_text(f"c:\n\t@{ROOT}/scripts/run-tests ./program\nlab:\n\t@true\n"
+                                       "python:\n\t@/usr/bin/python3 -B -m pytest -q test_b.py\n")
+    env = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MAKELEVEL", "MAKE")}
+    done = subprocess.run([os.path.join(ROOT, "scripts/run-all"), "c", "python", "lab"], cwd=tmp_path, text=True,
+                          env={**env, "NEED_ROOT": "lab"}, capture_output=True)
+    expected = ["  skip  program (a): needs a card", "  skip  test_b.py (test_c): needs a browser"]
+    expected += ["  skip  make lab: needs root for network namespaces"] * (os.geteuid() != 0)
+    end = done.stdout.partition("== skipped in c\n")[2].splitlines()
+    assert [line for line in end if line.startswith("  skip")] == expected, done.stdout
+    assert done.returncode == 0 and end[-1] == f"1 passed, 0 failed, {len(expected)} skipped"
+
+
 def test_run_tests_counts_crashes(tmp_path):
     """A program that dies before cmocka speaks is one failure, not silence."""
     (tmp_path / "dies").write_text("#!/bin/sh\nkill -SEGV $$\n")

@@ -8,7 +8,8 @@ import pytest
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 
-@pytest.mark.parametrize("program", ("scripts/lab", "scripts/drill", "scripts/soak", "bench/run", "scripts/drills/guest"))
+@pytest.mark.parametrize("program", ("scripts/lab", "scripts/drill", "scripts/soak", "scripts/chaos", "bench/run",
+                                     "scripts/drills/guest"))
 def test_help_names_every_option(program):
     told = subprocess.run([os.path.join(ROOT, program), "--help"], text=True, capture_output=True, timeout=60)
     assert told.returncode == 0 and not told.stderr, told.stderr

@@ -1,7 +1,8 @@
-"""What Redis clients say when they connect, sent byte for byte as recorded: connects.py HOST PORT [password=TEXT]
+"""What Redis clients say when they connect, sent byte for byte as recorded: connects.py HOST PORT [WORD]...
 
 For clients that do not come with Debian or npm. Each conversation goes over a connection of its own, every
-command is answered, and the connection lives on: a PING at the end says so."""
+command is answered, and the connection lives on: a PING at the end says so. The words are password=TEXT,
+and `oracle` or `standalone` for a server that may refuse some commands."""
 import socket
 import sys
 
@@ -84,13 +85,14 @@ CLIENTS = {
     "ioredis cluster": [["client setname ioredis-cluster(refresher)"], SETINFO, ["cluster SLOTS"], ["cluster INFO"]],
     "redis exporter": [["CLIENT SETNAME redis_exporter"], ["CONFIG GET *"], ["INFO ALL"], ["LATENCY LATEST"], ["SLOWLOG LEN"], ["SLOWLOG GET 1"]],
 }
-# Redis alone has no cluster, and 7.0 no CLIENT SETINFO; a node has both.
-REDIS_REFUSES = ("This instance has cluster support disabled", "unknown subcommand 'SETINFO'")
+# Redis alone has no cluster, and 7.0 no CLIENT SETINFO; a node has both, unless resp.cluster is off ("standalone").
+NO_CLUSTER = "This instance has cluster support disabled"
+REFUSALS = {"oracle": (NO_CLUSTER, "unknown subcommand 'SETINFO'"), "standalone": (NO_CLUSTER,)}
 
 
 def refused(command, answer):
     return isinstance(answer, ValueError) and not command.startswith(MAY_FAIL) and \
-        not any(text in str(answer) for text in REDIS_REFUSES if "oracle" in sys.argv)
+        not any(text in str(answer) for server in sys.argv for text in REFUSALS.get(server, ()))
 
 
 for client, segments in CLIENTS.items():
@@ -110,7 +112,6 @@ for client, segments in CLIENTS.items():
 # What each sends to read a key that it will cache, and which of the replies is the value.
 CACHES = {
     "rueidis": ("CLIENT TRACKING ON OPTIN", ["CLIENT CACHING YES", "MULTI", "PTTL {}", "GET {}", "EXEC"], lambda replies: replies[-1][1]),
-    "redis-py": ("CLIENT TRACKING ON", ["GET {}"], lambda replies: replies[-1]),
 }
 for client, (begin, read, value) in CACHES.items():
     with checks(f"{client} caches, and is told when to forget"):
@@ -121,7 +122,6 @@ for client, (begin, read, value) in CACHES.items():
         wire.send([begin.split()])
         assert wire.read() == "OK"
         key = f"cached-by-{client}"
-        named = 0
         for text in map(str, range(20)):
             other.send([["SET", key, text]])
             assert other.read() == "OK"
@@ -131,9 +131,7 @@ for client, (begin, read, value) in CACHES.items():
             other.send([["DEL", key]])
             assert other.read() == 1
             notice = wire.element()
-            assert notice in (["invalidate", [key]], ["invalidate", None]), notice
-            named += notice[1] is not None
-        assert named >= 19, named  # a client that has just begun may be told once to forget everything
+            assert notice == ["invalidate", [key]], notice
 with checks("HELLO says who it is"):
     for version in ("2", "3"):
         wire = Wire()
@@ -142,6 +140,7 @@ with checks("HELLO says who it is"):
         hello = hello if version == "3" else dict(zip(hello[::2], hello[1::2]))
         assert hello["server"] == "redis" and hello["proto"] == int(version) and hello["role"] == "master" and hello["id"] > 0, hello
         assert hello["mode"] in ("standalone", "cluster") and hello["version"].count(".") == 2 and hello["modules"] == [], hello
+        assert "oracle" in sys.argv or [int(n) for n in hello["version"].split(".")] >= [7, 4], hello
     wire.send([["HELLO", "4"]])
     assert str(wire.read()).startswith("NOPROTO")
     wire.send([["PING"]])

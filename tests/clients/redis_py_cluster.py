@@ -1,6 +1,4 @@
-"""redis-py's cluster client: redis_py_cluster.py HOST PORT [forward]
-
-forward: each node tells of all nodes' keys, to clients that ask one."""
+"""redis-py's cluster client: redis_py_cluster.py HOST PORT"""
 import os
 import sys
 
@@ -44,10 +42,9 @@ with checks("lock"):
     with r.lock(f"{P}lock", timeout=10) as lock:
         assert lock.owned() and not r.lock(f"{P}lock").acquire(blocking=False)
     assert r.get(f"{P}lock") is None
-if "forward" not in sys.argv:
-    with checks("dbsize and scan of all"):
-        assert r.dbsize(target_nodes=RedisCluster.PRIMARIES) >= COUNT
-        assert len(set(r.scan_iter(match=P + "m*", count=100))) == 100
+with checks("dbsize and scan of all"):
+    assert r.dbsize(target_nodes=RedisCluster.PRIMARIES) >= COUNT
+    assert len(list(r.scan_iter(match=P + "m*", count=100))) == 100
 with checks("info of all"):
     assert all("redis_version" in info for info in r.info(target_nodes=RedisCluster.PRIMARIES).values())
 with checks("cluster commands"):

@@ -83,6 +83,15 @@ class Comparison:
 
 def difference(pair, conversation):
     """What is first said differently, or None; after a difference both start anew."""
+    error = first_difference(pair, conversation)
+    # memcached 1.6 looks for a minus sign beyond the end of a number of 2^63 or more, and may find one that an earlier
+    # item has left there. A restarted memcached has none of those.
+    if error and str(error).startswith("[b'CLIENT_ERROR', b'cannot', b'increment'"):
+        return first_difference(pair, conversation)
+    return error
+
+
+def first_difference(pair, conversation):
     try:
         Comparison(pair.memcached, pair.node).hold(conversation)
     except AssertionError as error:

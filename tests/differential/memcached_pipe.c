@@ -23,6 +23,8 @@
 #include "store/store.h"
 #include "tests/support/serving.h"
 
+/* A request may be as long as one that a node reassembles from fragments. */
+enum { REQUEST_MAX = DATAGRAM_LEN_MAX - UDP_HEADER_LEN, REQUEST_ROOM = PKT_UDP_PAYLOAD_OFFSET + REQUEST_MAX + 1 };
 enum { ROOM = 2048, QUEUE_SIZE = 2 * MAILS_MAX * WORKER_MAX };
 
 struct worker {
@@ -39,7 +41,7 @@ static struct pipe {
 	struct store *store;
 	struct worker workers[WORKER_MAX];
 	/* Bursts are run one at a time, so one set of packets does for all workers. */
-	uint8_t request_rooms[BURST_MAX][ROOM];
+	uint8_t request_rooms[BURST_MAX][REQUEST_ROOM];
 	uint8_t spare_rooms[SPARE_MAX][ROOM];
 	struct pkt request_pkts[BURST_MAX], spare_pkts[SPARE_MAX];
 	struct request requests[BURST_REQUESTS_MAX];
@@ -143,10 +145,10 @@ receive(struct pipe *p, struct worker *worker)
 	struct datagram *datagram;
 	ssize_t len;
 
-	*pkt = (struct pkt){ .data = p->request_rooms[0], .room = ROOM };
-	len = recvfrom(p->fd, pkt->data + PKT_UDP_PAYLOAD_OFFSET, UDP_PAYLOAD_MAX + 1, 0,
+	*pkt = (struct pkt){ .data = p->request_rooms[0], .room = REQUEST_ROOM };
+	len = recvfrom(p->fd, pkt->data + PKT_UDP_PAYLOAD_OFFSET, REQUEST_MAX + 1, 0,
 	    (struct sockaddr *)&from, &from_len);
-	if (len < 0 || len > UDP_PAYLOAD_MAX)
+	if (len < 0 || len > REQUEST_MAX)
 		return;
 	begin_burst(p, burst);
 	datagram = &burst->datagrams[burst->datagram_count++];

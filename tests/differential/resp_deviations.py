@@ -19,7 +19,8 @@ RENEW = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpir
 COUNT = "return redis.call('incrby', KEYS[1], ARGV[1])"
 
 DEVIATIONS = [
-    Deviation("version", ("INFO", "server"), rb".*redis_version:7\.0\.15\r\n.*", rb".*redis_version:7\.2\.4\r\nslipring_version:.*"),
+    Deviation("version", ("INFO", "server"), rb".*redis_version:7\.0\.15\r\n.*",
+              rb".*redis_version:7\.4\.0\r\nslipring_version:.*"),
     Deviation("empty-key", ("SET", "", "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
     Deviation("key-of-8192", ("SET", "k" * 8193, "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
     Deviation("value-of-1-mib", ("SETRANGE", "a", 1 << 20, "x"), rb":1048577\r\n",
@@ -43,6 +44,8 @@ DEVIATIONS = [
     Deviation("inline-of-65", b"DEL" + b" a" * 65, rb":0\r\n\+OK\r\n", rb"-ERR too many words in an inline request: 65 at most\r\n\+OK\r\n"),
     Deviation("hash-of-1-mib", ("HSET", "h", "g", "v" * 600000), rb":1\r\n", rb"-ERR a hash has 1048576 bytes at most.*", (("HSET", "h", "f", "v" * 600000),)),
     Deviation("ifeq", ("SET", "a", "y", "IFEQ", "x"), rb"-ERR syntax error\r\n", rb"\+OK\r\n", (("SET", "a", "x"),)),
+    Deviation("novalues", ("HSCAN", "h", "0", "NOVALUES", "MATCH", "f"), rb"-ERR syntax error\r\n",
+              rb"\*2\r\n\$1\r\n0\r\n\*1\r\n\$1\r\nf\r\n", (("HSET", "h", "f", "v", "g", "w"),)),
     Deviation("capa", ("CLIENT", "CAPA", "redirect"), UNKNOWN_SUB, rb"\+OK\r\n"),
     Deviation("client-list", ("CLIENT", "LIST"), rb"\$.* tot-mem=\d+ .* cmd=client\|list .*", rb"\$(?!.* (fd|cmd)=).* resp=2 .*"),
     Deviation("command-tips", ("COMMAND", "INFO", "get"), rb".*begin_search.*", rb"\*1\r\n\*10\r\n.*(\*0\r\n){3}"),

@@ -352,8 +352,13 @@ def test_what_is_wrong_within_a_long_command(pair):
     """What stands before it has been done, what stands behind it is left out, and the stream is in step."""
     bad_key, large = b"-ERR key is empty or longer than 8192 bytes\r\n", b"-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n"
     names = [part for i in range(3000) for part in (f"w:{i}", "v" * 1000)]
-    for wrong, error in ((["", "x"], bad_key), (["k" * 8193, "x"], bad_key), (["k" * (1 << 20 | 1), "x"], large), (["big", "z" * (1 << 20 | 1)], large)):
-        assert pair.node.ask_all([["FLUSHALL"], ["MSET", *names, *wrong, *names, "w:last", "x"], ["EXISTS", "w:2999", "w:last"]])[1:] == [error, b":1\r\n"]
+    partly = b"-ERR partly executed (keys changed: 3000, in doubt: 0): "
+    for wrong, error, left in ((["", "x"], bad_key, 1), (["k" * 8193, "x"], bad_key, 1),
+                               (["k" * (1 << 20 | 1), "x"], large, 1), (["big", "z" * (1 << 20 | 1)], large, 0)):
+        mset = ["MSET", *names, *wrong, *names[2:], "w:last", "x"]
+        exists = [["EXISTS", "w:0", "w:last"], ["EXISTS", "w:2999"]]  # keys behind an oversized value are deleted
+        replies = pair.node.ask_all([["FLUSHALL"], mset, *exists])
+        assert replies[1:] == [partly + error[5:], b":1\r\n", b":%d\r\n" % left]
         assert pair.node.ask_all([["DEL", *names * 2, wrong[0], *names], ["PING"]])[1] == b"+PONG\r\n"
     too_long = b"-ERR command is too large: 2031616 bytes at most, but for a value that it ends with\r\n"
     for args in (["MSET", *names, "odd"], ["MGET", *names], ["MSETNX", *names]):

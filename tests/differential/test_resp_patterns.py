@@ -31,7 +31,7 @@ def test_a_pattern_that_takes_too_long_is_refused_quickly(pair, command):
     begin = time.monotonic()
     refusal, pong = pair.node.ask_all([command, ["PING"]])
     assert time.monotonic() - begin < 5
-    assert refusal.startswith(b"-ERR this pattern takes more than 32 steps") and pong == b"+PONG\r\n"
+    assert refusal.startswith(b"-ERR this pattern takes more than 4 steps") and pong == b"+PONG\r\n"
 
 
 def test_long_patterns_and_long_names_are_no_reason_to_refuse(pair):

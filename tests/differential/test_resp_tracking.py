@@ -127,14 +127,6 @@ def pair(request):
 def both(pair):
     both = Both(pair)
     both.ask("first", "FLUSHALL")
-    # One that tracks all the time: then the others are not told to forget everything because the node has only begun to watch keys.
-    for i in range(3):
-        both.run(f"watch{i} HELLO 3\nwatch{i} CLIENT TRACKING ON")
-    time.sleep(WAIT_S)
-    for client in both.clients.values():
-        for end in client:
-            end.listen(0)
-            end.told()
     yield both
     both.close()
 
@@ -318,6 +310,18 @@ def test_random_options(both, request):
                 ["CLIENT", "TRACKING", random_.choice(["ON", "ON", "on", "OFF", "x"]), *options(random_)], ["CLIENT", "TRACKINGINFO"],
                 ["CLIENT", "GETREDIR"], ["CLIENT", "CACHING", random_.choice(["yes", "no", "x"])], ["PING"], ["GET", "nothing"],
                 ["MULTI"], ["EXEC"], ["SUBSCRIBE", CHANNEL], ["UNSUBSCRIBE"], ["UNSUBSCRIBE", "a"], ["RESET"]]))
+
+
+def test_caching_inside_a_transaction_ends_with_it(both):
+    both.run("""
+        a HELLO 3
+        a CLIENT TRACKING ON OPTOUT
+        a MULTI
+        a CLIENT CACHING NO
+        a CLIENT TRACKINGINFO
+        a EXEC
+        a CLIENT TRACKINGINFO
+    """)
 
 
 def test_overlapping_prefixes(both):

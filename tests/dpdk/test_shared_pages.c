@@ -43,6 +43,7 @@ needs_jemalloc(void)
 {
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer)
+	print_message("needs jemalloc, which the address sanitizer replaces\n");
 	skip();
 #endif
 #endif

@@ -7,6 +7,7 @@
 #include "tests/dpdk/eal.h"
 
 #include "base/prng.h"
+#include "store/arena.h"
 
 /* The address sanitizer's build takes items from malloc, and keeps what was freed for a while. */
 #if defined(__has_feature)
@@ -181,11 +182,43 @@ memory_keeps_to_the_budget_while_the_size_mix_shifts(void **state)
 	store_destroy(run.store);
 }
 
+/* The pages of evicted small items cannot hold large ones, so the process grew to twice its budget until a trim. */
+static void
+early_purges_bound_the_process_without_trimming(void **state)
+{
+	struct run run = { .now = at_ms(0), .prng = { 12 } };
+	uint64_t peak = 0;
+
+	(void)state;
+	if (FROM_MALLOC)
+		skip();
+	arena_purge_early();
+	run.store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = BUDGET,
+	    .items_max = 200000, .secret = "sixteen bytes.." });
+	run.resident_empty = resident();
+	for (uint32_t i = 0; i < small_mix.operations / 2; i++) {
+		operate(&run, &small_mix);
+		if (i % small_mix.poll_every == 0)
+			poll(&run, small_mix.polls);
+	}
+	for (uint32_t i = 0; i < large_mix.operations / 4; i++) {
+		operate(&run, &large_mix);
+		poll(&run, large_mix.polls);
+		uint64_t now = resident();
+
+		peak = now > peak ? now : peak;
+	}
+	print_message("peak %.1f MiB above the empty process\n", (double)(peak - run.resident_empty) / 1048576.0);
+	assert_true(peak - run.resident_empty <= BUDGET + BUDGET / 4);
+	store_destroy(run.store);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(memory_keeps_to_the_budget_while_the_size_mix_shifts),
+		cmocka_unit_test(early_purges_bound_the_process_without_trimming),
 	};
 
 	eal_start();

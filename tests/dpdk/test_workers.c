@@ -93,6 +93,7 @@ static struct guest {
 	struct mail mails[BURST_MAX];
 	uint8_t replies[BURST_MAX][NATIVE_FRAME_MAX + 2];
 	uint32_t spares_used;
+	uint32_t taken; /* mails that came back */
 	bool answers; /* a client of the worker's has asked what the first mail holds */
 } guest;
 
@@ -129,12 +130,20 @@ guest_round(void *context)
 		mails[i] = &guest.mails[i];
 	io_now(&now);
 	guest.spares_used = worker->burst.spares.used;
+	guest.taken = 0;
 	worker_run(worker, now, mails, BURST_MAX);
 	guest.spares_used = worker->burst.spares.used - guest.spares_used;
 	if (guest.answers)
 		bring_home(worker, now);
 	atomic_store(&guest.armed, false);
 	return true;
+}
+
+static void
+guest_take(void *context, struct now now, struct mail *mail)
+{
+	(void)context, (void)now;
+	guest.taken += mail->done;
 }
 
 static uint32_t
@@ -174,7 +183,7 @@ start(void **state)
 	t.link.port = 40000;
 	for (uint32_t i = 0; i < WORKERS; i++)
 		worker_connect(t.workers[i], t.workers, WORKERS);
-	worker_connect_guest(t.workers[0], &(struct worker_guest){ .round = guest_round, .wait_us = guest_wait_us });
+	worker_connect_guest(t.workers[0], &(struct worker_guest){ guest_round, guest_wait_us, guest_take, NULL });
 	for (uint32_t i = 0; i < WORKERS; i++)
 		assert_int_equal(io_launch(i, worker_main, t.workers[i]), STATUS_OK);
 	for (uint32_t i = 0; i < KEYS; i++)
@@ -429,6 +438,7 @@ a_guests_slots_are_run_between_rounds(void **state)
 		while (atomic_load(&guest.armed))
 			usleep(10);
 		assert_int_equal(guest.spares_used, 0);
+		assert_int_equal(guest.taken, BURST_MAX);
 		for (uint32_t i = 0; i < BURST_MAX; i++) {
 			struct native_result result = answer_of(i);
 

@@ -2,6 +2,7 @@
  * Fuzzes what a leader tells its replicas: the reader of changes, and then the worker that applies them, or stages their keys again.
  *
  * Input: a control byte, and changes. Control: bit 0 "make the slots good" (each record gets its key's), bit 1 stage the keys again instead.
+ * With bit 2 the input is a list of hot keys, which the worker marks and then reads out.
  *
  * Checked, besides the CHECKs of the code: what was read is composed as a record that gives the same change again; a job comes to its end;
  * once all slots are cleared no memory is held.
@@ -11,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "proto/peer/change.h"
+#include "proto/peer/hot_key.h"
 #include "ring/slot.h"
 #include "serve/exit.h"
 #include "store/reclaim.h"
@@ -59,7 +61,8 @@ static bool
 is_same(const struct change *a, const struct change *b)
 {
 	return view_equal(a->key, b->key) && view_equal(a->value, b->value) && a->version == b->version && a->expiry_ms == b->expiry_ms &&
-	    a->client_flags == b->client_flags && a->slot == b->slot && a->kind == b->kind && a->state == b->state;
+	    a->client_flags == b->client_flags && a->slot == b->slot && a->kind == b->kind && a->state == b->state &&
+	    a->heat == b->heat;
 }
 
 static void
@@ -107,6 +110,43 @@ do_job(struct copying *job)
 	}
 }
 
+/* Stores every other key of the list. Each entry must compose to the bytes that it was read from. */
+static void
+store_hot_keys(struct view list)
+{
+	static uint8_t bytes[HOT_KEY_LEN_MAX];
+	struct reader in = reader_of(list.data, list.len);
+	struct hot_key hot;
+
+	for (uint32_t count = 0; hot_key_next(&in, &hot); count++) {
+		struct writer out = writer_of(bytes, sizeof bytes);
+
+		hot_key_compose(&out, &hot);
+		CHECK(!out.failed && memcmp(bytes, in.at - hot_key_len(&hot), hot_key_len(&hot)) == 0);
+		if (count % 2 == 0)
+			shard_apply(store_shard(store, 0), &now, &(struct store_copy){ .key = hot.key, .version = 1,
+			    .slot = slot_of_key(hot.key), .digest = store_digest(store, hot.key) });
+	}
+}
+
+static void
+use_hot_keys(uint8_t *bytes, uint32_t len)
+{
+	static uint8_t items[CHANGE_LEN_MAX];
+	struct copying job = { .kind = COPYING_HOT_READ, .changes = view_of(bytes, len), .slots = &every, .out = items,
+		.out_size = sizeof items, .out_want = INPUT_MAX };
+	struct mail mail = { .copying = &job };
+
+	store_hot_keys(job.changes);
+	serve_copy(serving.serve, &now, &mail);
+	CHECK(job.cursor <= len);
+	compose_again(view_of(items, job.out_len));
+	job = (struct copying){ .kind = COPYING_HOT_MARK, .changes = view_of(bytes, len), .out = bytes,
+		.out_size = len };
+	serve_copy(serving.serve, &now, &mail);
+	CHECK(job.out_len <= len);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int
@@ -128,8 +168,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	job.changes = view_of(bytes, (uint32_t)size - 1);
 	job.kind = data[0] & 2 ? COPYING_AGAIN : COPYING_APPLY;
 	compose_again(job.changes);
-	do_job(&job);
-	job = (struct copying){ .kind = COPYING_CLEAR, .slots = &every };
+	if (data[0] & 4)
+		use_hot_keys(bytes, job.changes.len);
+	else
+		do_job(&job);
+	job = (struct copying){ .kind = COPYING_CLEAR, .slots = &every, .epoch = 1 };
 	do_job(&job);
 	for (uint32_t i = 0; i < 4; i++)
 		round_of(NULL);

@@ -35,6 +35,7 @@ read_back(const struct config *config)
 	schema_defaults(&schema, &again);
 	schema_read_yaml(&schema, "again", text, strlen(text), &again, again.origins, &problems);
 	CHECK(problems.count == 0);
+	again.port_offset = config->port_offset; /* it is printed as a comment, because the ports include it */
 	for (uint32_t i = 0; i < schema.count; i++)
 		CHECK(memcmp((const char *)config + schema.keys[i].offset,
 		    (const char *)&again + schema.keys[i].offset, schema.keys[i].size) == 0);

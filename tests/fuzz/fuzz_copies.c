@@ -47,7 +47,10 @@ table(uint8_t choice)
 		copies_settled(&copies);
 }
 
-/* Posts and mails go out; workers have nothing, and say so. Whatever is compared differs. */
+/*
+ * Posts and mails go out; workers have nothing, and say so. Whatever is compared differs, and every reported key is
+ * missing.
+ */
 static void
 outcome(void)
 {
@@ -59,7 +62,7 @@ outcome(void)
 		copies_posted(&copies, now(), i % 8 != 7);
 	while ((mail = copies_mail(&copies)) != NULL) {
 		mail->copying->cursor = COPYING_END;
-		mail->copying->out_len = 0;
+		mail->copying->out_len = mail->copying->kind == COPYING_HOT_MARK ? mail->copying->changes.len : 0;
 		mail->copying->keys = 1;
 		mail->done = true;
 		copies_take(&copies, mail);

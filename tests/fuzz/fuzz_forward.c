@@ -329,7 +329,12 @@ answer(struct reader *in)
 	i = byte(in) % asked_count;
 	record = (struct call_record){ .kind = CALL_ANSWER, .call = asked[i].call, .ops = asked[i].ops,
 		.stale = byte(in) & asked[i].ops, .status = byte(in) & 1 ? byte(in) % 24 : 0 };
-	if (asked[i].kind == CALL_BATCH && byte(in) < 250) {
+	if (asked[i].kind == CALL_BATCH && record.status == OP_STATUS_NOT_FOUND) { /* the owner holds its answer */
+		static const uint8_t held_bytes[CALL_HELD_LEN] = { 0, 0, 16, 0 };
+
+		record = (struct call_record){ .kind = CALL_HELD, .call = record.call, .ops = record.ops,
+			.body = view_of(held_bytes, sizeof held_bytes) };
+	} else if (asked[i].kind == CALL_BATCH && byte(in) < 250) {
 		record.kind = CALL_BATCH_ANSWER;
 		if (record.status == 0)
 			record.body = byte(in) < 230 ? responses_of(in, record.ops & ~record.stale) : bytes(in, 3000);
@@ -401,6 +406,7 @@ turn(struct reader *in)
 	case 11: {
 		struct call_record record = { .kind = CALL_BATCH, .hops = 1 + byte(in) % 2, .call = byte(in) };
 
+		record.flags = (uint8_t)record.call & (CALL_PACED | CALL_EAGER);
 		record.body = batch_of(in, &record.ops);
 		message(in, &record, ids[1 + byte(in) % 2]);
 		break;
@@ -423,8 +429,8 @@ finish(void)
 	struct reader none = reader_of(&nothing, 0);
 	uint64_t kept = 0;
 
-	for (int i = 0; i < 100 && (forward.first_job || held_count || forward.home.first || forward.asks.first || forward.refusal_count ||
-	    forward.clogged_count); i++) {
+	for (int i = 0; i < 100 && (forward.first_job || held_count || forward.home.first || forward.asks.first ||
+	    forward.notice_count || forward.clogged_count || forward.asks_held.first); i++) {
 		while (held_count)
 			run_held(&none);
 		now.mono_ns += FORWARD_PATIENCE_NS;

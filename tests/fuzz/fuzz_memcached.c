@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/mail.h"
 #include "base/prng.h"
-#include "proto/memcached/memcached.h"
+#include "proto/memcached/binary.h"
 
 enum { SPARES = 256, PKT_ROOM = 1536, TEXT_MAX = SPARES * MEMCACHED_UDP_REPLY_MAX };
 
@@ -87,6 +87,17 @@ compose(const struct frame *frame, uint32_t spares)
 	return n;
 }
 
+/* Whether a reply consists of complete packets of the binary protocol. */
+static bool
+is_whole_packets(const struct text *text)
+{
+	uint64_t at = 0;
+
+	while (at + BINARY_HEADER_LEN <= text->len && text->bytes[at] == BINARY_RESPONSE_MAGIC)
+		at += memcached_binary_packet_len(text->bytes + at);
+	return at == text->len;
+}
+
 /* Puts the datagrams together again. */
 static void
 collect(uint32_t n, uint16_t request_id, struct text *text)
@@ -102,7 +113,7 @@ collect(uint32_t n, uint16_t request_id, struct text *text)
 		memcpy(text->bytes + text->len, at + 8, len - 8);
 		text->len += len - 8;
 	}
-	CHECK(text->len == 0 || text->bytes[text->len - 1] == '\n');
+	CHECK(text->len == 0 || text->bytes[text->len - 1] == '\n' || is_whole_packets(text));
 }
 
 /* The same frame answered by two workers, the first up to request `from`. */

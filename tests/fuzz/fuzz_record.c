@@ -24,6 +24,7 @@ read_back(const struct record *record)
 	CHECK(again.key_len == record->key_len && memcmp(again.key, record->key, record->key_len) == 0);
 	CHECK(again.value_len == record->value_len && memcmp(again.value, record->value, record->value_len) == 0);
 	CHECK(again.flags == record->flags && again.ttl_ms == record->ttl_ms);
+	CHECK(again.expires_at_ms == record->expires_at_ms);
 	free(again.value);
 	free(line);
 }

@@ -153,7 +153,8 @@ static void
 settle(void)
 {
 	while (workers[0]->s.burst.datagram_count + workers[1]->s.burst.datagram_count +
-	    workers[0]->mail_count + workers[1]->mail_count > 0) {
+	    workers[0]->mail_count + workers[1]->mail_count > 0 ||
+	    serve_waits(workers[0]->s.serve) || serve_waits(workers[1]->s.serve)) {
 		poll_worker(workers[0]);
 		poll_worker(workers[1]);
 	}

@@ -22,7 +22,7 @@ check_written_back(const struct topology *topology, const uint8_t *value, size_t
 		CHECK(node.worker_count > 0 && node.first_port + node.worker_count <= UINT16_MAX + 1u);
 		if (topology->rule == TOPOLOGY_RENDEZVOUS) {
 			CHECK(node.weight > 0 && node.state >= TOPOLOGY_NODE_ALIVE && node.state <= TOPOLOGY_NODE_LEFT);
-			topology_member_compose(&out, &node);
+			topology_member_compose(&out, topology, &node);
 		} else {
 			topology_node_compose(&out, &node);
 		}

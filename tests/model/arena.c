@@ -91,3 +91,15 @@ arena_trim(struct arena *arena)
 {
 	(void)arena;
 }
+
+/* malloc decides which pages it takes and when it returns them. */
+void
+arena_use_huge_pages(enum arena_huge what)
+{
+	(void)what;
+}
+
+void
+arena_purge_early(void)
+{
+}

@@ -96,6 +96,42 @@ def test_add_leaves_what_is_there(node, cache):
     assert cache.get("add:1") == b"mine" and cache.get("add:2") == b"x"
 
 
+def test_an_export_has_the_date_of_each_expiry(node, cache):
+    before = time.time()
+    cache.set("dated", b"v", ttl=5000)
+    line = json.loads(run(node.port, "export", "-", data="dated\n")[1])
+    assert before + 4970 < line["expires_at_ms"] / 1000 <= time.time() + 5000 and line["ttl_ms"] <= 5000_000
+
+
+def test_import_does_not_revive_or_prolong_keys(node, cache):
+    now = int(time.time() * 1000)
+    cache.set("date:newer", b"mine")
+    data = (record(b"date:past", b"v", ttl_ms=9000_000, expires_at_ms=now - 1)
+            + record(b"date:newer", b"old", expires_at_ms=now - 1)
+            + record(b"date:first", b"v", ttl_ms=9000_000, expires_at_ms=now + 1000_000)
+            + record(b"date:ttl-first", b"v", ttl_ms=1000_000, expires_at_ms=now + 9000_000)
+            + record(b"date:only", b"v", expires_at_ms=now + 1000_000)
+            + record(b"date:far", b"v", expires_at_ms=2**48 - 1))
+    assert run(node.port, "import", "-", data=data) == (OK, "4 stored, 2 had expired\n", "")
+    assert cache.mget([b"date:past", b"date:newer"]) == {b"date:newer": b"mine"}
+    assert all(900 < cache.meta(key).ttl <= 1000 + 30 for key in ("date:first", "date:ttl-first", "date:only"))
+    assert cache.meta("date:far").ttl > 99 * 365 * 86400
+    assert json.loads(run(node.port, "-j", "import", "-", data=data)[1])["expired"] == 2
+
+
+def test_whole_numbers_may_be_written_as_reals(node, cache):
+    data = '{"key":"real","value":"v","flags":7.0,"ttl_ms":6e6,"expires_at_ms":null}\n'
+    assert run(node.port, "import", "-", data=data) == (OK, "1 stored\n", "")
+    assert cache.meta("real").flags == 7 and 5900 < cache.meta("real").ttl <= 6000
+
+
+def test_a_long_key_without_a_control_plane_fails_the_export(node, cache, tmp_path):
+    cache.set("short", b"v")
+    status, out, err = run(node.port, "export", "--control", tmp_path / "absent", "-", data="short\n" + "k" * 251)
+    assert status == UNREACHABLE and json.loads(out)["key"] == "short"
+    assert "standard input:2: a key of 251 bytes needs the control plane" in err and "Go on with --from 2" in err
+
+
 def test_missing_keys_are_named(node, cache):
     cache.set("there", b"1")
     status, out, err = run(node.port, "export", "-", data="nowhere\n\nthere\nnor here\n")
@@ -113,7 +149,12 @@ def test_missing_keys_are_named(node, cache):
     ('{"key":"a","value":"","ttl_ms":3153600000001}', "ttl_ms: not a whole number from 0 to 3153600000000"),
     ('{"key":"a","value":"","flags":4294967296}', "flags: not a whole number"),
     ('{"key":"a","value":"","flags":"1"}', "flags: not a whole number"), ('{"key":"a","key":"b","value":""}', "not JSON"),
-    ('{"key":"%s","value":""}' % ("k" * 251), "the key has 251 bytes; the limit is 250"),
+    ('{"key":"%s","value":""}' % ("k" * 8193), "the key has 8193 bytes; the limit is 8192"),
+    ('{"key":"%s","value":""}' % ("k" * 251), "a key of 251 bytes needs the control plane (--control SOCKET|URL)"),
+    ('{"key":"a","value":"","flags":7.5}', "flags: not a whole number"),
+    ('{"key":"a","value":"","flags":1e30}', "flags: not a whole number"),
+    ('{"key":"a","value":"","ttl_ms":0.0}', "ttl_ms: 0"),
+    ('{"key":"a","value":"","expires_at_ms":0}', "expires_at_ms: 0"),
     ('{"key":"a","value":"%s"}' % ("v" * (1 << 20) + "v"), "the value has 1048577 bytes"),
     ('{"key":"a","value_base64":"%s"}' % base64.b64encode(b"v" * ((1 << 20) + 1)).decode(), "over 1048576 bytes"),
     ("x" * (9 << 20), "a line over 8388608 bytes"), ("{\"key\":\"\\ud800\",\"value\":\"\"}", "not JSON"),
@@ -176,11 +217,11 @@ def test_export_stops_and_tells_where(node, cache):
     keys = [f"stop:{i}" for i in range(100)]
     cache.mset(dict.fromkeys(keys, b"v"))
     for good in (1, 30, 100):  # fewer and more than are asked for ahead
-        data = "\n".join(keys[:good] + ["k" * 251] + keys) + "\n"
+        data = "\n".join(keys[:good] + ["k" * 8193] + keys) + "\n"
         status, out, err = run(node.port, "export", "-", data=data)
         assert status == USAGE and [json.loads(line)["key"] for line in out.splitlines()] == keys[:good]
-        assert err == (f"slipring: standard input:{good + 1}: the key has 251 bytes; keys have 1 to 250; {good} exported. "
-                       f"Go on with --from {good + 1}\n")
+        assert err == (f"slipring: standard input:{good + 1}: the key has 8193 bytes; keys have 1 to 8192; "
+                       f"{good} exported. Go on with --from {good + 1}\n")
         status, out, _ = run(node.port, "export", "--from", good + 2, "-", data=data)
         assert status == OK and len(out.splitlines()) == len(keys)
     status, out, err = run(node.port, "export", "--hex", "-", data="0g\n")

@@ -25,7 +25,8 @@ def named(count, **how):
 @pytest.mark.parametrize("vector", VECTORS["tables"], ids=lambda v: v["name"])
 def test_tables_are_those_of_the_vectors(vector):
     members = members_of(vector)
-    table = ring.build(reversed(members), vector["replication"])
+    version = vector.get("version", 1)
+    table = ring.build(reversed(members), vector["replication"], version)
     assert table.members == members
     assert table.capacities == vector["capacities"]
     for slot, owners in vector["owners"].items():
@@ -37,7 +38,7 @@ def test_tables_are_those_of_the_vectors(vector):
                 counts[position] += 1
         assert counts == vector[key]
     assert f"{table.digest():016x}" == vector["table_digest"]
-    assert f"{ring.topology_digest(members, vector['replication']):016x}" == vector["topology_digest"]
+    assert f"{ring.topology_digest(members, vector['replication'], version):016x}" == vector["topology_digest"]
 
 
 def test_ids_are_those_of_the_vectors():
@@ -55,6 +56,11 @@ def test_owners_of_a_key_are_members():
     owners = table.owners_of_key("greeting")
     assert len(set(owners)) == 2 and set(owners) <= set(members)
     assert owners == table.owners_of_key("other {greeting}")
+
+
+def test_an_unknown_version_is_refused():
+    with pytest.raises(ValueError, match="table version 3"):
+        ring.build(named(3), 2, 3)
 
 
 @pytest.mark.parametrize("members, replication, problem", [

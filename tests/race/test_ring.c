@@ -3,6 +3,8 @@
  * publishes ever new ones, others read them between quiescent states, and one looks at
  * whether a table that somebody reads is ever written again.
  */
+#include <pthread.h>
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,76 +16,27 @@
 
 #include "base/check.h"
 #include "base/outq.h"
+#include "node/state.h"
 #include "proto/resp/ring_text.h"
-#include "slipringd/core/state.h"
 #include "store/reclaim.h"
 
 enum { READERS = 3, EPOCHS = 150, MEMBERS = 6 };
 
-static struct core *core;
-static const struct serve_ring *_Atomic published;
+static struct cluster cluster;
+static struct node_logic logic;
 static struct counters counters;
 static atomic_bool stop;
 static _Atomic uint32_t reading[READERS]; /* epoch; 0: nothing */
 static uint64_t told;   /* epochs that were news */
 static uint64_t fenced; /* tables with which slots came or went */
 
-/* What slipringd/core/ring.c asks of the other files of the core. */
-void
-core_view_epoch(struct core *c)
-{
-	(void)c;
-	told++;
-}
-
-void
-calls_ring(struct calls *calls, struct now now, const struct serve_ring *ring)
-{
-	(void)calls, (void)now;
-	CHECK(ring == atomic_load(&published));
-}
-
-/* Without copies a node executes the slots that the table gives it. */
-static struct slot_set own;
-
-void
-core_copying_ring(struct core *c, const struct serve_ring *before, const struct serve_ring *ring, const uint16_t *boots)
-{
-	(void)c, (void)before, (void)boots;
-	own = ring->own;
-}
-
-const struct slot_set *
-core_copying_own(struct core *c)
-{
-	(void)c;
-	return &own;
-}
-
-bool
-core_copying_has_news(const struct core *c)
-{
-	(void)c;
-	return false;
-}
-
-void
-core_copying_settled(struct core *c)
-{
-	(void)c;
-}
-
-void
-copies_ring_moved(struct copies *copies, const struct ring_snapshot *ring)
-{
-	(void)copies, (void)ring;
-}
+void __wrap_store_fence(struct store *store, const struct slot_set *slots);
 
 /* Slots come and go: nobody reads what is older than the table in force, so nobody takes them for the node's by it. */
 void
-store_fence(struct store *store, const struct slot_set *slots)
+__wrap_store_fence(struct store *store, const struct slot_set *slots)
 {
-	const struct serve_ring *ring = atomic_load(&published);
+	const struct serve_ring *ring = atomic_load(&logic.published.table);
 
 	(void)store;
 	fenced += slot_set_count(slots) > 0;
@@ -97,16 +50,17 @@ store_fence(struct store *store, const struct slot_set *slots)
 static void
 topology_set(uint64_t epoch)
 {
-	struct ring_topology *topology = &core->cluster.authority.committed.ring;
+	struct ring_topology *topology = &cluster.authority.committed.ring;
 
 	memset(topology, 0, sizeof *topology);
 	topology->replication = 1;
 	for (uint16_t i = 0; i <= epoch % MEMBERS; i++)
-		CHECK(ring_topology_add(topology, &(struct ring_member){ .id = i ? 1000 + i : core->cluster.self->id, .index = i,
-		    .weight = 64, .state = RING_ALIVE }));
+		CHECK(ring_topology_add(topology, &(struct ring_member){ .id = i ? 1000u + i : cluster.self->id,
+		    .index = i, .weight = 64, .state = RING_ALIVE }));
 	topology->epoch = epoch;
-	core->config.resp_port = epoch % 15 == 1 ? 6379 : 0; /* answers take long to compose under the sanitizer */
-	core->ring_dirty = true;
+	/* Answers take long to compose under the sanitizer. */
+	cluster.config.clients.resp_port = epoch % 15 == 1 ? 6379 : 0;
+	logic.table_dirty = true;
 }
 
 /* All of a table speaks of one epoch. */
@@ -165,7 +119,7 @@ reader_main(void *argument)
 	role_worker_begin();
 	reclaim_register();
 	while (!atomic_load(&stop)) {
-		const struct serve_ring *ring = atomic_load_explicit(&published, memory_order_acquire);
+		const struct serve_ring *ring = atomic_load_explicit(&logic.published.table, memory_order_acquire);
 
 		if (ring) {
 			CHECK(ring->epoch >= epoch); /* never back */
@@ -192,21 +146,23 @@ reader_main(void *argument)
 static int
 start(void **state)
 {
+	struct store_config items = { .shard_count = 1, .memory_bytes = 16 << 20, .expected_item_size = 256 };
+	struct node_logic_config parts = { .cluster = &cluster, .counters = &counters };
 	struct cluster_config config;
+	struct error error;
 
 	(void)state;
-	core = calloc(1, sizeof *core);
 	cluster_config_default(&config);
 	memcpy(config.id, "n1", 3);
 	config.boot = 1;
 	config.address.port = 7946;
 	config.api.port = 7411;
 	config.members_max = 8;
+	config.workers = 1;
 	config.insecure = true;
-	assert_true(core && cluster_init(&core->cluster, &config, (struct now){ .mono_ns = NS_PER_SEC }, 1));
-	core->published = &published;
-	core->counters = &counters;
-	assert_true(core_ring_init(core));
+	assert_true(cluster_init(&cluster, &config, (struct now){ .mono_ns = NS_PER_SEC }, 1));
+	parts.store = store_create(&items, &error);
+	assert_true(parts.store && node_logic_init(&logic, &parts));
 	return 0;
 }
 
@@ -214,10 +170,21 @@ static int
 end(void **state)
 {
 	(void)state;
-	core_ring_deinit(core);
-	cluster_deinit(&core->cluster);
-	free(core);
+	node_logic_deinit(&logic);
+	cluster_deinit(&cluster);
+	store_destroy(logic.config.store);
 	return 0;
+}
+
+/* Whether a table was published. */
+static bool
+publish(void)
+{
+	struct node_action action = { .kind = NODE_NOTHING };
+
+	publish_step(&logic, &action);
+	told += action.new_epoch;
+	return action.new_table;
 }
 
 static void
@@ -235,11 +202,11 @@ a_table_is_whole_while_anybody_reads_it(void **state)
 	}
 	for (uint64_t epoch = 1; epoch <= EPOCHS; epoch++) {
 		topology_set(epoch);
-		while (core_ring_waits(core)) { /* until then the core sleeps but shortly */
-			ticks_told += core_ring_tick(core);
+		while (tables_wait(&logic)) { /* until then the core sleeps but shortly */
+			ticks_told += publish();
 			sched_yield();
 		}
-		assert_int_equal(atomic_load(&published)->epoch, epoch);
+		assert_int_equal(atomic_load(&logic.published.table)->epoch, epoch);
 	}
 	atomic_store(&stop, true);
 	for (int i = 0; i < READERS; i++) {
@@ -254,14 +221,55 @@ a_table_is_whole_while_anybody_reads_it(void **state)
 static void
 what_says_the_same_is_not_published_again(void **state)
 {
-	const struct serve_ring *ring = atomic_load(&published);
+	const struct serve_ring *ring = atomic_load(&logic.published.table);
 
 	(void)state;
 	role_core_begin();
-	core->ring_dirty = true;
-	assert_false(core_ring_tick(core));
-	assert_false(core_ring_waits(core));
-	assert_ptr_equal(atomic_load(&published), ring);
+	logic.table_dirty = true;
+	assert_false(publish());
+	assert_false(tables_wait(&logic));
+	assert_ptr_equal(atomic_load(&logic.published.table), ring);
+}
+
+/* A worker stalls in a round, so the table after the next one has to wait. */
+static void
+a_lease_is_not_published_before_its_table(void **state)
+{
+	(void)state;
+	role_core_begin();
+	role_worker_begin();
+	reclaim_register();
+	topology_set(EPOCHS + 2);
+	cluster.lease.until_ns = 2 * NS_PER_SEC;
+	assert_true(publish());
+	assert_int_equal(atomic_load(&logic.published.lease_ns), 2 * NS_PER_SEC);
+
+	topology_set(EPOCHS + 3);
+	cluster.lease.until_ns = 3 * NS_PER_SEC;
+	assert_false(publish());
+	assert_int_equal(atomic_load(&logic.published.lease_ns), 2 * NS_PER_SEC);
+
+	reclaim_quiescent();
+	assert_true(publish());
+	assert_int_equal(atomic_load(&logic.published.lease_ns), 3 * NS_PER_SEC);
+	reclaim_unregister();
+}
+
+/* Neither an epoch nor an event reports that a member's record has been completed. */
+static void
+a_host_name_that_is_learned_late_is_published(void **state)
+{
+	const struct serve_ring *ring;
+
+	(void)state;
+	role_core_begin();
+	cluster.self->record.clients = (struct peer_clients){ .known = true, .resp_port = 7000, .host = "cache1" };
+	cluster.clients_learned++;
+	while (!publish() && tables_wait(&logic))
+		sched_yield();
+	ring = atomic_load(&logic.published.table);
+	assert_int_equal(ring->nodes[ring->self].port, 7000);
+	assert_string_equal(ring->nodes[ring->self].host, "cache1");
 }
 
 int
@@ -270,6 +278,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_table_is_whole_while_anybody_reads_it),
 		cmocka_unit_test(what_says_the_same_is_not_published_again),
+		cmocka_unit_test(a_lease_is_not_published_before_its_table),
+		cmocka_unit_test(a_host_name_that_is_learned_late_is_published),
 	};
 
 	return cmocka_run_group_tests(tests, start, end);

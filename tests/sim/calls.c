@@ -156,11 +156,11 @@ calls_reply(struct calls *calls, const struct reply *reply)
 		sim_fail(calls->sim, "sequence %" PRIu64 " was answered from another port than it was sent to", header.sequence);
 	calls->cookie = header.cookie;
 	if (header.flags & NATIVE_FLAG_CHALLENGE && header.error == OP_STATUS_UNPROVEN) {
-		CHECK(send_frame(calls, call));
-		return;
-	}
-	if (!parse_result(frame, &result))
+		if (send_frame(calls, call))
+			return; /* else the port's queue is full, and the call ends as a refusal */
+	} else if (!parse_result(frame, &result)) {
 		sim_fail(calls->sim, "sequence %" PRIu64 " was answered by other than one result", header.sequence);
+	}
 	if (is_lost(calls, call)) {
 		call->unsure |= !is_refusal(result.status);
 		return;

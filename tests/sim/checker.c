@@ -262,16 +262,17 @@ static const char *
 marks_text(const struct ring_marks *marks)
 {
 	static char text[100];
-	uint32_t count[RING_OWNERS_MAX + 1] = { 0 }, keepers = 0;
+	uint32_t count[RING_OWNERS_MAX + 1] = { 0 }, keepers = 0, frozen = 0;
 
 	if (!marks)
 		return "";
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		count[__builtin_popcount(marks->synced[slot])]++;
 		keepers += marks->keeper[slot] != 0;
+		frozen += (marks->eligible[slot] & ~marks->synced[slot]) != 0;
 	}
-	snprintf(text, sizeof text, ", in sync 0..5: %u %u %u %u %u %u, keepers %u", count[0], count[1], count[2], count[3], count[4],
-	    count[5], keepers);
+	snprintf(text, sizeof text, ", in sync 0..5: %u %u %u %u %u %u, keepers %u, frozen %u", count[0], count[1],
+	    count[2], count[3], count[4], count[5], keepers, frozen);
 	return text;
 }
 
@@ -385,12 +386,13 @@ conviction_check(struct sim *sim, uint16_t node, uint16_t about, const struct cl
 	const struct members *members = &sim->nodes[node].cluster.members;
 	const struct member *accused = members_find(members, action->id);
 	uint32_t witnesses = confirmers(&sim->nodes[node], accused), agree = 0;
-	uint64_t suspected_ns = sim->now_ns - sim_pair(sim, node, about)->suspicion_ns;
+	uint64_t suspected_ns = sim->nodes[node].cluster.now_ns - sim_pair(sim, node, about)->suspicion_ns;
 
 	if (claimed(sim, SIM_NOBODY, about, accused->record.boot, action->incarnation, action->incarnation))
 		return; /* somebody did before, and this one was told */
 	claim_note(sim, SIM_NOBODY, about, accused->record.boot, action->incarnation);
-	if (suspected_ns < sim->nodes[node].config.suspicion_min_ns * 3 / 4) /* clocks may be slow or fast */
+	/* By the times that its steps were given: a clock may be fast, and a node may stall after reading it. */
+	if (suspected_ns < sim->nodes[node].config.suspicion_min_ns)
 		sim_fail(sim, "n%u declares n%u Dead after %.0f ms of suspicion", node + 1u, about + 1u, (double)suspected_ns / NS_PER_MS);
 	/* A doubt lasts over a refutation that was heard from others only: it confirms the next accusation at once, and may end in the same step. */
 	for (uint16_t i = 0; i < sim->node_count; i++)
@@ -409,7 +411,7 @@ state_check(struct sim *sim, uint16_t node, const struct cluster_action *action)
 		return;
 	if (action->state == PEER_SUSPECTED) {
 		sim->suspected_count++;
-		sim_pair(sim, node, about)->suspicion_ns = sim->now_ns;
+		sim_pair(sim, node, about)->suspicion_ns = sim->nodes[node].cluster.now_ns;
 		if (!sim_pair(sim, node, about)->saw_suspected)
 			sim_pair(sim, node, about)->saw_suspected = sim->now_ns;
 	}
@@ -546,6 +548,16 @@ digests_check(struct sim *sim, uint16_t node)
 	}
 }
 
+/* A loose bound, which only an endless exchange of messages exceeds. */
+static uint64_t
+packets_per_s_max(const struct sim *sim)
+{
+	uint64_t gossip = sim->node_count * (sim->node_count - 1u) * 100 + 1000;
+
+	return gossip * (stack_has_clients(sim) ? 8 : sim->nodes[0].config.copies ? 5 : 1) +
+	    stack_load_packets_per_s(sim);
+}
+
 void
 checker_step(struct sim *sim, uint16_t node)
 {
@@ -559,7 +571,7 @@ checker_step(struct sim *sim, uint16_t node)
 		sim->nodes[node].highest = n->epoch;
 	if (sim->light)
 		return;
-	if (sim->delivered > (sim->now_ns / NS_PER_SEC + 5) * (sim->node_count * (sim->node_count - 1u) * 100 + 1000) * (stack_has_clients(sim) ? 8 : sim->nodes[node].config.copies ? 5 : 1))
+	if (sim->delivered > (sim->now_ns / NS_PER_SEC + 5) * packets_per_s_max(sim))
 		sim_fail(sim, "more packets than anything needs: %" PRIu64, sim->delivered);
 	order_check(sim, node);
 	proposal_check(sim, node);

@@ -183,7 +183,7 @@ read_client(struct sim *sim, struct client *client)
 		while (judge_answer(sim, client))
 			client->progress_ns = sim->now_ns;
 	}
-	if (!pipe->closing)
+	if (!pipe->closing || pipes->in_round)
 		return;
 	if (!client->hung_up || client->count > 0 || client->in_len > 0)
 		sim_fail(sim, "client %ld: n%u ended the connection with %u commands unanswered", (long)(client - stack_clients(sim)->at),

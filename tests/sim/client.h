@@ -165,7 +165,10 @@ uint64_t stack_number(struct sim *sim, const char *key, bool *whole);
 const struct item *stack_copy(const struct sim *sim, uint16_t node, const char *key);
 /* The newest table that some node goes by; NULL: there is none. */
 const struct serve_ring *stack_ring(const struct sim *sim);
-/* Whether all replicas in sync have this version of a key, or a later one, or none any more. */
+/*
+ * Whether all replicas in sync have this version of a key, or a later one, or none any more. A returning replica does
+ * not count: it may still lack a write that was read while the slot was frozen (ring/marks.h).
+ */
 bool stack_is_everywhere(const struct sim *sim, struct view key, uint64_t version);
 /* Whether one of the node's workers stood still for long, within so many nanoseconds or shortly before. */
 bool stack_stood(const struct sim *sim, uint16_t node, uint64_t ago_ns);

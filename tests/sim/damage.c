@@ -23,7 +23,7 @@ put(struct workers *workers, struct now now, struct view key, const char *value,
 
 /* A shard's items, every other one of which is removed or changed. */
 static uint32_t
-damage_shard(const struct copier *copier, struct workers *workers, uint32_t worker, struct now now)
+damage_shard(const struct copies *copies, struct workers *workers, uint32_t worker, struct now now)
 {
 	struct shard *shard = store_shard(workers->store, worker);
 	uint32_t position = 0, done = 0;
@@ -34,7 +34,7 @@ damage_shard(const struct copier *copier, struct workers *workers, uint32_t work
 		uint8_t bytes[RESP_KEY_LEN_MAX];
 		struct view key;
 
-		if (!item || item_expiry_ms(item) != 0 || !is_replica(&copier->copies, slot_of_key(item_key(item))))
+		if (!item || item_expiry_ms(item) != 0 || !is_replica(copies, slot_of_key(item_key(item))))
 			continue;
 		key = view_of(bytes, item->key_len);
 		memcpy(bytes, item_key(item).data, key.len);
@@ -47,18 +47,18 @@ damage_shard(const struct copier *copier, struct workers *workers, uint32_t work
 }
 
 uint32_t
-damage_replica(const struct copier *copier, struct workers *workers, struct now now)
+damage_replica(const struct copies *copies, struct workers *workers, struct now now)
 {
 	uint32_t done = 0;
 
 	for (uint32_t w = 0; w < workers->count; w++)
-		done += damage_shard(copier, workers, w, now);
+		done += damage_shard(copies, workers, w, now);
 	for (uint32_t i = 0; i < EXTRA; i++) {
 		char name[16];
 		int len = snprintf(name, sizeof name, "deleted-%u", i);
 		struct view key = view_of((const uint8_t *)name, (uint32_t)len);
 
-		if (!is_replica(&copier->copies, slot_of_key(key)))
+		if (!is_replica(copies, slot_of_key(key)))
 			continue;
 		put(workers, now, key, "back again", 1);
 		done++;
@@ -67,9 +67,9 @@ damage_replica(const struct copier *copier, struct workers *workers, struct now 
 }
 
 bool
-damage_leader(const struct copier *copier, struct workers *workers, struct now now, uint16_t slot)
+damage_leader(const struct copies *copies, struct workers *workers, struct now now, uint16_t slot)
 {
-	if (!copier->copies.copied || !slot_set_has(&copier->copies.own, slot))
+	if (!copies->copied || !slot_set_has(&copies->own, slot))
 		return false;
 	for (uint32_t w = 0; w < workers->count; w++)
 		while (shard_evict(store_shard(workers->store, w), &now, SHARD_EVICT_MAX) > 0)

@@ -2,11 +2,12 @@
 
 #include <string.h>
 
-/* Of the owners of a slot, the life of one in sync; 0: it is none. */
+/* Identifies the process of owner n of a slot; 0 if that owner is not `listed`. */
 static uint64_t
-life_in_sync(const struct authority_table *decided, const struct ring_table *table, uint16_t slot, unsigned n)
+process_of(const struct authority_table *decided, const struct ring_table *table, uint16_t slot, unsigned n,
+    bool listed)
 {
-	uint16_t owner = n < ring_places(table, slot) && ring_has_all(table, slot, n) ? ring_owner(table, slot, n) : RING_NOBODY;
+	uint16_t owner = n < ring_places(table, slot) && listed ? ring_owner(table, slot, n) : RING_NOBODY;
 
 	return owner == RING_NOBODY ? 0 : decided->ring.members[owner].id ^ decided->boots[owner];
 }
@@ -32,20 +33,27 @@ emptied_note(struct emptied *emptied, const struct authority_table *decided, con
 	bool kept = table->copied || emptied->copied;
 	uint32_t count = 0;
 
-	if (decided->ring.epoch <= emptied->epoch || emptied->held)
+	if (decided->ring.epoch <= emptied->epoch)
 		return 0;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		uint64_t lives[RING_OWNERS_MAX];
-		bool had;
+		bool had, had_eligible, replaced, restored;
 
 		for (unsigned n = 0; n < RING_OWNERS_MAX; n++)
-			lives[n] = life_in_sync(decided, table, (uint16_t)slot, n);
-		if (is_emptied(emptied->lives[slot], lives, &had) || !kept) {
-			if (had)
-				slot_set_add(&emptied->slots, (uint16_t)slot);
-			count++;
+			lives[n] = process_of(decided, table, slot, n, ring_has_all(table, slot, n));
+		replaced = is_emptied(emptied->lives[slot], lives, &had) || !kept;
+		restored = replaced && !is_emptied(emptied->eligible[slot], lives, &had_eligible);
+		if (replaced && had && !restored && !emptied->held)
+			slot_set_add(&emptied->slots, (uint16_t)slot);
+		count += restored || (replaced && !emptied->held);
+		for (unsigned n = 0; n < RING_OWNERS_MAX; n++) {
+			/* A returning replica may still lack unacknowledged writes, like an eligible one. */
+			bool returning = table->copied && (table->returning[slot] >> n & 1);
+
+			emptied->lives[slot][n] = returning ? 0 : lives[n];
+			emptied->eligible[slot][n] =
+			    process_of(decided, table, slot, n, returning || ring_is_eligible(table, slot, n));
 		}
-		memcpy(emptied->lives[slot], lives, sizeof lives);
 	}
 	emptied->epoch = decided->ring.epoch;
 	emptied->copied = table->copied;

@@ -267,10 +267,10 @@ judge_count(struct sim *sim, struct client *client, const struct command *comman
 enum fate
 judge_fate(struct view text)
 {
-	static const char *const unknown[] = { "-ERR the key's owner", "-ERR some nodes", "SERVER_ERROR owner_timeout",
-		"SERVER_ERROR partial", "SERVER_ERROR outcome_unknown" };
+	static const char *const unknown[] = { "-ERR the key's owner", "-ERR some nodes", "-ERR partly executed",
+		"SERVER_ERROR owner_timeout", "SERVER_ERROR partial", "SERVER_ERROR outcome_unknown" };
 	static const char *const refused[] = { "-TRYAGAIN", "-CLUSTERDOWN", "SERVER_ERROR owner_dead", "SERVER_ERROR stale_epoch",
-		"SERVER_ERROR busy", "SERVER_ERROR too many operations" };
+		"SERVER_ERROR busy", "SERVER_ERROR too many operations", "-NOREPLICAS", "SERVER_ERROR no_quorum" };
 
 	for (uint32_t i = 0; i < sizeof unknown / sizeof *unknown; i++)
 		if (text.len >= strlen(unknown[i]) && memcmp(text.data, unknown[i], strlen(unknown[i])) == 0)
@@ -344,8 +344,6 @@ judge_refusal(struct sim *sim, struct client *client, const struct command *comm
 
 	if (fate == SENT || command->kind == PING || command->kind == UNWATCH || command->kind == MULTI || command->kind == QUEUED)
 		wrong(sim, client, command, text);
-	if (command->count > 1)
-		fate = UNKNOWN; /* that is one of them */
 	if (command->kind == INCR && fate == UNKNOWN)
 		stack_clients(sim)->keys[command->keys[0]].loose = true;
 	if (command->kind == SET || command->kind == DEL || command->kind == MSET)

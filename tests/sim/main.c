@@ -26,17 +26,39 @@ seconds(void)
 
 typedef bool simulation(struct sim *, uint64_t seed, uint32_t mutation, bool verbose);
 
+/* The kinds of runs that a seed can have. The name is the mode on the command line, and a target of make. */
+static const struct kind {
+	const char *name, *target;
+	simulation *run;
+} kinds[] = {
+	{ "copies", "sim-copies", swarm_copies }, { "witness", "sim-witness", swarm_witness },
+	{ "traffic", "sim-traffic", swarm_traffic }, { "streams", "sim-streams", swarm_streams },
+	{ "replicas", "sim-replicas", swarm_replicas }, { "stalls", "sim-stalls", promise_run },
+	{ "versions", "sim-versions", versions_run },
+};
+
+enum { KINDS = sizeof kinds / sizeof *kinds };
+
 /* The k-th of many: most have members alone, some copies, some stores and operations on top, a few connections as well. */
 static simulation *
 mixed(uint64_t k)
 {
-	return k % 20 == 11 ? swarm_replicas : k % 40 == 39 ? swarm_streams : k % 8 == 7 ? swarm_traffic : k % 24 == 19 ? swarm_witness : k % 8 == 3 ? swarm_copies : swarm_run;
+	if (k % 20 == 11)
+		return swarm_replicas;
+	if (k % 15 == 2)
+		return promise_run;
+	if (k % 8 == 7)
+		return k % 40 == 39 ? swarm_streams : swarm_traffic;
+	return k % 24 == 19 ? swarm_witness : k % 8 == 3 ? swarm_copies : swarm_run;
 }
 
 static const char *
 target_of(simulation *run)
 {
-	return run == swarm_replicas ? "sim-replicas" : run == swarm_witness ? "sim-witness" : run == swarm_copies ? "sim-copies" : run == swarm_streams ? "sim-streams" : run == swarm_traffic ? "sim-traffic" : "sim";
+	for (size_t i = 0; i < KINDS; i++)
+		if (kinds[i].run == run)
+			return kinds[i].target;
+	return "sim";
 }
 
 /* What a node believed at the end. */
@@ -79,7 +101,7 @@ run_one(uint64_t seed, bool verbose, uint32_t mutation, simulation *run)
 
 /* `count` seeds from `first` on, or as many as fit `limit` seconds; `run` NULL: mixed. Counts failures. */
 static int
-run_many(uint64_t first, uint64_t count, double limit, simulation *run)
+run_many(uint64_t first, uint64_t count, double limit, simulation *run, uint32_t mutation)
 {
 	double begin = seconds(), simulated = 0, took;
 	uint64_t done = 0, failed = 0;
@@ -87,7 +109,7 @@ run_many(uint64_t first, uint64_t count, double limit, simulation *run)
 	for (; done < count && (limit <= 0 || seconds() < begin + limit); done++) {
 		uint64_t seed = first + done;
 		simulation *one = run ? run : mixed(done);
-		bool good = one(&sim, seed, MUTATION_NONE, false);
+		bool good = one(&sim, seed, mutation, false);
 
 		simulated += (double)sim.now_ns / 1e9;
 		if (!good) {
@@ -131,7 +153,7 @@ static const char *const mutation_texts[] = { "none",
 #undef MUTATION
 };
 
-enum { COPIES_TRIES = 12 };
+enum { COPIES_TRIES = 12, STALLS_TRIES = 16 /* in each round */ };
 
 static bool
 seed_shows(simulation *run, uint64_t seed, uint32_t mutation)
@@ -146,6 +168,13 @@ seed_shows(simulation *run, uint64_t seed, uint32_t mutation)
 	return false;
 }
 
+static bool
+drill_shows(uint64_t seed, const char *failure)
+{
+	printf("      drill with seed %" PRIu64 ": %s\n", seed, failure);
+	return true;
+}
+
 /* A little of everything in each round, as most bugs show at once in one kind of run and never in the others. */
 static bool
 shows(uint32_t mutation, uint64_t first, uint64_t tries)
@@ -158,10 +187,13 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 
 		if (!drills_run(seed, mutation, failure, sizeof failure) ||
 		    (round < 2 && !(drills_copies_run(seed, mutation, failure, sizeof failure) && drills_witness_run(seed, mutation, failure, sizeof failure))) ||
-		    !mistakes_run(seed, mutation, failure, sizeof failure)) {
-			printf("      drill with seed %" PRIu64 ": %s\n", seed, failure);
-			return true;
-		}
+		    !in_sync_run(seed, mutation, failure, sizeof failure))
+			return drill_shows(seed, failure);
+		for (uint64_t k = 0; k < STALLS_TRIES; k++)
+			if (seed_shows(promise_run, first + round * STALLS_TRIES + k, mutation))
+				return true;
+		if (!mistakes_run(seed, mutation, failure, sizeof failure))
+			return drill_shows(seed, failure);
 		for (uint64_t k = round * tries / ROUNDS; k < (round + 1) * tries / ROUNDS; k++)
 			if (seed_shows(mixed(k), first + k, mutation))
 				return true;
@@ -190,7 +222,7 @@ mutant_found(uint32_t mutation, uint64_t first, uint64_t tries)
 	return WIFSIGNALED(status) || WEXITSTATUS(status) == 1;
 }
 
-/* Every deliberate bug; fails when fewer than 95 % show. */
+/* Every deliberate bug; fails when one does not show. */
 static int
 run_mutants(uint64_t first, uint64_t tries, int only)
 {
@@ -211,7 +243,7 @@ run_mutants(uint64_t first, uint64_t tries, int only)
 		printf("  %s %2d %s\n", shown ? "found" : "MISS ", m, mutation_texts[m]);
 	}
 	printf("%d of %d deliberate bugs found, %.0f %%\n", found, total, 100.0 * found / total);
-	return found * 100 < total * 95;
+	return found < total;
 }
 
 static int
@@ -252,7 +284,9 @@ main(int argc, char **argv)
 {
 	const char *mode = argc > 1 ? argv[1] : "";
 	uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 0) : (uint64_t)time(NULL);
-	uint64_t count = argc > 3 ? strtoull(argv[3], NULL, 0) : 100;
+	uint64_t count = argc > 3 ? strtoull(argv[3], NULL, 0) : 100, rounds = argc > 3 ? count : 1;
+	uint32_t mutation = argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE;
+	bool verbose = argc > 3 && strcmp(argv[3], "-v") == 0;
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	mallopt(M_MMAP_THRESHOLD, 1 << 20); /* else nodes that restart clear megabytes that they never use: twice the time */
@@ -260,26 +294,15 @@ main(int argc, char **argv)
 		return 1;
 	aead_start();
 	if (strcmp(mode, "seed") == 0)
-		return run_one(seed, argc > 3 && strcmp(argv[3], "-v") == 0, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE, swarm_run);
-	if (strcmp(mode, "traffic") == 0)
-		return argc > 3 && strcmp(argv[3], "-v") == 0 ? run_one(seed, true, MUTATION_NONE, swarm_traffic) :
-		    run_many(seed, count, 0, swarm_traffic);
-	if (strcmp(mode, "streams") == 0)
-		return argc > 3 && strcmp(argv[3], "-v") == 0 ?
-		    run_one(seed, true, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE, swarm_streams) : run_many(seed, count, 0, swarm_streams);
-	if (strcmp(mode, "copies") == 0)
-		return argc > 3 && strcmp(argv[3], "-v") == 0 ?
-		    run_one(seed, true, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE, swarm_copies) : run_many(seed, count, 0, swarm_copies);
-	if (strcmp(mode, "witness") == 0)
-		return argc > 3 && strcmp(argv[3], "-v") == 0 ?
-		    run_one(seed, true, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE, swarm_witness) : run_many(seed, count, 0, swarm_witness);
-	if (strcmp(mode, "replicas") == 0)
-		return argc > 3 && strcmp(argv[3], "-v") == 0 ?
-		    run_one(seed, true, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE, swarm_replicas) : run_many(seed, count, 0, swarm_replicas);
+		return run_one(seed, verbose, mutation, swarm_run);
+	for (size_t i = 0; i < KINDS; i++)
+		if (strcmp(mode, kinds[i].name) == 0)
+			return verbose ? run_one(seed, true, mutation, kinds[i].run) :
+			    run_many(seed, count, 0, kinds[i].run, mutation);
 	if (strcmp(mode, "many") == 0)
-		return run_many(seed, count, 0, swarm_run);
+		return run_many(seed, count, 0, swarm_run, mutation);
 	if (strcmp(mode, "for") == 0)
-		return run_many(seed, UINT64_MAX, (double)count, NULL);
+		return run_many(seed, UINT64_MAX, (double)count, NULL, MUTATION_NONE);
 	if (strcmp(mode, "scale") == 0)
 		return scale_run(seed, (uint16_t)(argc > 3 ? count : 1000));
 	if (strcmp(mode, "twice") == 0)
@@ -287,19 +310,26 @@ main(int argc, char **argv)
 	if (strcmp(mode, "promises") == 0)
 		return scenarios_run(seed, argc <= 3 || strcmp(argv[3], "long") != 0) > 0;
 	if (strcmp(mode, "drills") == 0)
-		return run_drills("drills", drills_run, seed, 1, MUTATION_NONE) || run_drills("drills with copies", drills_copies_run, seed, 1, MUTATION_NONE) ||
-		    run_drills("drills with a witness", drills_witness_run, seed, 1, MUTATION_NONE);
+		return run_drills("drills", drills_run, seed, rounds, mutation) ||
+		    run_drills("drills with copies", drills_copies_run, seed, rounds, mutation) ||
+		    run_drills("drills with a witness", drills_witness_run, seed, rounds, mutation);
 	if (strcmp(mode, "counts") == 0)
-		return argc > 3 && strcmp(argv[3], "-v") == 0 ? run_counts(seed, 1, MUTATION_NONE, true) :
-		    run_counts(seed, count, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE, false);
+		return run_counts(seed, verbose ? 1 : count, mutation, verbose);
 	if (strcmp(mode, "mistakes") == 0)
-		return run_drills("mistakes that others made", mistakes_run, seed, argc > 3 ? count : 1, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE);
+		return run_drills("mistakes that others made", mistakes_run, seed, rounds, mutation);
+	if (strcmp(mode, "in-sync") == 0)
+		return run_drills("scenarios for the in-sync set", in_sync_run, seed, rounds, mutation);
 	if (strcmp(mode, "copies-drills") == 0)
-		return run_drills("drills with copies", drills_copies_run, seed, argc > 3 ? count : 1, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE);
+		return run_drills("drills with copies", drills_copies_run, seed, rounds, mutation);
 	if (strcmp(mode, "witness-drills") == 0)
-		return run_drills("drills with a witness", drills_witness_run, seed, argc > 3 ? count : 1, argc > 4 ? (uint32_t)atoi(argv[4]) : MUTATION_NONE);
+		return run_drills("drills with a witness", drills_witness_run, seed, rounds, mutation);
 	if (strcmp(mode, "mutants") == 0)
-		return run_mutants(seed, count, argc > 4 ? atoi(argv[4]) : 0);
-	fprintf(stderr, "sim seed N [-v [MUTATION]] | many FIRST COUNT | copies FIRST COUNT | copies N -v [MUTATION] | witness FIRST COUNT | witness N -v [MUTATION] | traffic FIRST COUNT | streams FIRST COUNT | streams N -v [MUTATION] | for FIRST SECONDS | twice N | drills N | promises N [long] | scale N [NODES] | mutants FIRST TRIES [WHICH]\n");
+		return run_mutants(seed, count, (int)mutation);
+	fprintf(stderr, "sim KIND FIRST COUNT [BUG] | KIND N -v [BUG] | seed N [-v [BUG]] | many FIRST COUNT [BUG] |\n"
+	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
+	    "    mutants FIRST TRIES [BUG]\n"
+	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions or counts\n"
+	    "DRILLS: drills, copies-drills, witness-drills, mistakes or in-sync\n"
+	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;
 }

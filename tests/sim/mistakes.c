@@ -493,8 +493,8 @@ mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 		{ "single copies", single_copies, true }, { "torn transaction", torn_transaction, false }, { "repeated changes", repeated_changes, false },
 		{ "flooded", flooded, false }, { "flooded single copies", flooded, true }, { "flushed before", flushed_before, false },
 	};
-	const char *only = getenv("SCENARIO"); /* a name from the list */
-	bool good = true;
+	const char *only = getenv("SCENARIO"); /* a name from the list, or "writes" */
+	bool good = (only && strcmp(only, "writes") != 0) || drills_writes_run(seed, mutation, failure, size);
 
 	for (size_t i = 0; i < sizeof all / sizeof all[0] && good; i++) {
 		if (only && strcmp(only, all[i].name) != 0)

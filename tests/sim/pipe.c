@@ -61,7 +61,7 @@ ready(struct pipe *pipe)
 bool
 pipes_ready(struct pipes *pipes)
 {
-	for (uint32_t i = 0; i < PIPES_MAX; i++)
+	for (uint32_t i = 0; i < pipes->used; i++)
 		if (ready(&pipes->at[i]))
 			return true;
 	return false;
@@ -87,7 +87,8 @@ pipes_before(struct pipes *pipes, struct burst *burst)
 {
 	burst->turns = pipes->turns;
 	burst->turn_count = 0;
-	for (uint32_t i = 0; i < PIPES_MAX; i++)
+	pipes->in_round = true;
+	for (uint32_t i = 0; i < pipes->used; i++)
 		if (ready(&pipes->at[i]))
 			pipes->turns[burst->turn_count++] = turn_of(pipes, &pipes->at[i]);
 }
@@ -102,7 +103,7 @@ apply(struct pipes *pipes, struct pipe *pipe, const struct turn *turn)
 	CHECK(turn->consumed <= turn->input.len);
 	memmove(pipe->input, pipe->input + turn->consumed, pipe->input_len - turn->consumed);
 	pipe->input_len -= turn->consumed;
-	pipe->seen = pipe->input_len;
+	pipe->seen = turn->input.len - turn->consumed; /* more may have come during the round */
 	pipe->wanted = turn->wanted;
 	if (pipe->room_used == pipe->room_len)
 		pipe->room = NULL;
@@ -132,6 +133,7 @@ pipes_after(struct pipes *pipes, struct burst *burst)
 		pipe->again = true;
 	}
 	burst->resumed_count = burst->turn_count = 0;
+	pipes->in_round = false;
 }
 
 struct pipe *
@@ -145,6 +147,7 @@ pipe_open(struct pipes *pipes, uint8_t service, struct now now)
 		*pipe = (struct pipe){ .id = { i, ++pipes->generation }, .service = service, .open = true, .opened_ns = now.mono_ns };
 		pipe->input = malloc(PIPE_INPUT_MAX);
 		CHECK(pipe->input);
+		pipes->used = i < pipes->used ? pipes->used : i + 1;
 		return pipe;
 	}
 	return NULL;
@@ -166,8 +169,9 @@ pipe_read(struct pipes *pipes, struct pipe *pipe, uint8_t *bytes, uint32_t size)
 {
 	uint32_t part = pipe->out.len < size ? pipe->out.len : size;
 
-	if (part > 0)
-		outq_read(&pipe->out, 0, bytes, part);
+	if (part == 0 || pipes->in_round)
+		return 0;
+	outq_read(&pipe->out, 0, bytes, part);
 	outq_drop(&pipes->blocks, &pipe->out, part);
 	return part;
 }

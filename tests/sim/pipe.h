@@ -30,6 +30,8 @@ struct pipes {
 	struct pipe at[PIPES_MAX];
 	struct turn turns[PIPES_MAX];
 	uint32_t generation;
+	uint32_t used; /* no pipe from this one on was ever open */
+	bool in_round; /* the worker has the turns, and nothing leaves before it has finished them */
 };
 
 void pipes_init(struct pipes *pipes);

@@ -32,6 +32,7 @@ struct holder {
 	uint64_t fill_ns[NODES_MAX];   /* it will be filled then */
 	uint8_t claims[NODES_MAX];     /* enum cluster_claim */
 	bool filled[NODES_MAX];        /* it was reported as filled */
+	bool unfreezes;                /* it has a write of level `one` for a frozen slot */
 	bool lacks[NODES_MAX];         /* it is an owner of slots that this node leads, and not in sync */
 };
 
@@ -119,12 +120,19 @@ life_in(const struct sim_epoch *table, uint64_t id, uint64_t boot)
 	return position != RING_NOBODY && table->boots[position] == boot ? position : RING_NOBODY;
 }
 
+/* In sync or eligible. */
 static bool
-was_in_sync(const struct sim_epoch *table, uint16_t slot, uint16_t position)
+has_data(const struct sim_epoch *table, uint16_t slot, unsigned rank)
+{
+	return ring_is_synced(table->table, slot, rank) || ring_is_eligible(table->table, slot, rank);
+}
+
+static bool
+had_data(const struct sim_epoch *table, uint16_t slot, uint16_t position)
 {
 	for (unsigned n = 0; position != RING_NOBODY && n < ring_places(table->table, slot); n++)
 		if (table->table->owners[n][slot] == position)
-			return ring_is_synced(table->table, slot, n);
+			return has_data(table, slot, n);
 	return false;
 }
 
@@ -147,7 +155,7 @@ mark_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoc
 	uint16_t position = entry->table->owners[rank][slot], former = base ? life_in(base, entry->ring->members[position].id, entry->boots[position]) : RING_NOBODY;
 	uint64_t id = entry->ring->members[position].id;
 
-	if (former != RING_NOBODY && (was_in_sync(base, slot, former) || base->table->synced[slot] == 0 ||
+	if (former != RING_NOBODY && (had_data(base, slot, former) || base->table->synced[slot] == 0 ||
 	    was_reported(sim, base, slot, id, entry->boots[position])))
 		return;
 	sim_fail(sim, "epoch %" PRIu64 " says that n%u is in sync in slot %u, which nobody reported", entry->epoch, sim_find(sim, id) + 1u, slot);
@@ -160,7 +168,7 @@ loss_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoc
 	for (unsigned rank = 0; rank < ring_places(base->table, slot); rank++) {
 		uint16_t node = node_at(sim, base, slot, rank), position = base->table->owners[rank][slot];
 
-		if (node == SIM_NOBODY || !ring_is_synced(base->table, slot, rank) || sim->nodes[node].leaving || gone >> node & 1)
+		if (node == SIM_NOBODY || !has_data(base, slot, rank) || sim->nodes[node].leaving || gone >> node & 1)
 			continue;
 		if (life_in(entry, base->ring->members[position].id, base->boots[position]) == RING_NOBODY)
 			continue; /* a restart that this node does not know of itself yet */
@@ -205,7 +213,7 @@ replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_
 	for (uint32_t slot = 0; slot < SLOT_COUNT && !sim->failure[0]; slot++) {
 		if (table->copied || (follows && base->table->copied && has_survivor(sim, entry, base, slot, gone)))
 			for (unsigned rank = 0; rank < ring_places(entry->table, slot); rank++)
-				if (ring_is_synced(entry->table, slot, rank))
+				if (has_data(entry, slot, rank))
 					mark_check(sim, entry, base, slot, rank);
 		if (follows && base->table->copied && entry->table->synced[slot] == 0)
 			loss_check(sim, entry, base, slot, gone);
@@ -230,10 +238,11 @@ slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const
 	unsigned rank = rank_of(sim, table, slot_at(i), node);
 	bool follows = before != NULL;
 	bool synced = rank < RING_OWNERS_MAX && ring_is_synced(table->table, slot_at(i), rank);
+	bool counted = rank < RING_OWNERS_MAX && has_data(table, slot_at(i), rank);
 
-	if (synced && !held->whole)
+	if (counted && !held->whole)
 		*held = (struct held){ .number = r->emptied[i] << 32 };
-	held->whole = synced;
+	held->whole = counted;
 	held->own = synced && rank == 0 && held->own && follows;
 	if (!held->led || !follows) {
 		held->ready_ns = sim_now(sim, node).mono_ns + cluster_lease_wait_ns(&sim->nodes[node].cluster);
@@ -253,7 +262,8 @@ lacks_note(struct sim *sim, uint16_t node, const struct sim_epoch *table)
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned rank = 1; rank < ring_places(table->table, slot); rank++)
-			if (table->table->owners[0][slot] == self && table->table->synced[slot] & 1 && !ring_is_synced(table->table, slot, rank))
+			if (table->table->owners[0][slot] == self && table->table->synced[slot] & 1 &&
+			    (!ring_is_synced(table->table, slot, rank) || table->table->returning[slot] >> rank & 1))
 				lacks[table->table->owners[rank][slot]] = true;
 	memset(holder->lacks, 0, sizeof holder->lacks);
 	for (uint16_t i = 0; i < table->ring->count; i++)
@@ -277,6 +287,7 @@ replicas_adopt(struct sim *sim, uint16_t node)
 	memset(holder->fill_ns, 0, sizeof holder->fill_ns);
 	memset(holder->claims, 0, sizeof holder->claims);
 	memset(holder->filled, 0, sizeof holder->filled);
+	holder->unfreezes = false;
 	lacks_note(sim, node, table);
 	for (unsigned i = 0; i < SLOTS; i++) {
 		bool was_whole = holder->slots[i].whole;
@@ -323,7 +334,8 @@ spread(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i
 		uint16_t replica = node_at(sim, table, slot_at(i), rank);
 		uint16_t owner = sim_find(sim, table->ring->members[table->table->owners[rank][slot_at(i)]].id);
 
-		if (!ring_is_synced(table->table, slot_at(i), rank) && !r->holders[node].filled[owner])
+		if (!ring_is_synced(table->table, slot_at(i), rank) &&
+		    (!r->holders[node].filled[owner] || ring_is_eligible(table->table, slot_at(i), rank)))
 			continue;
 		if (replica == SIM_NOBODY) { /* the life that the table means is over */
 			all = replica_note(sim, node, owner, false);
@@ -394,6 +406,12 @@ slot_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 	}
 	if (leased)
 		answer_check(sim, node, i);
+	/* Writes are refused here, but in every fourth run they have level `one`. */
+	if (ring_is_frozen(table->table, slot_at(i))) {
+		r->holders[node].unfreezes |= sim->seed % 4 == 0;
+		r->acknowledged_ns[i] = leased ? sim->now_ns : r->acknowledged_ns[i];
+		return;
+	}
 	held->number++;
 	if (!spread(sim, table, node, i))
 		return;
@@ -457,7 +475,8 @@ fill(struct sim *sim, const struct sim_epoch *table, uint16_t node, uint16_t oth
 	struct said said = { table->epoch, sim->nodes[other].config.boot, node, other };
 
 	for (unsigned i = 0; i < SLOTS; i++)
-		if (r->holders[node].slots[i].own && rank_of(sim, table, slot_at(i), other) < RING_OWNERS_MAX) {
+		if (r->holders[node].slots[i].own && rank_of(sim, table, slot_at(i), other) < RING_OWNERS_MAX &&
+		    !ring_is_eligible(table->table, slot_at(i), rank_of(sim, table, slot_at(i), other))) {
 			r->holders[other].slots[i].number = r->holders[node].slots[i].number;
 			r->holders[other].slots[i].whole = true;
 		}
@@ -499,7 +518,11 @@ report(struct sim *sim, uint16_t node)
 
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (holder->claims[i])
-			reports[count++] = (struct cluster_report){ sim_id(sim, i), sim->nodes[i].config.boot, holder->claims[i] };
+			reports[count++] = (struct cluster_report){ sim_id(sim, i), sim->nodes[i].config.boot,
+				holder->claims[i], holder->epoch, NULL };
+	if (holder->unfreezes)
+		reports[count++] = (struct cluster_report){ .id = sim_id(sim, node), .claim = CLUSTER_UNFREEZE,
+			.epoch = holder->epoch };
 	cluster_report(&sim->nodes[node].cluster, sim_now(sim, node), reports, count);
 }
 
@@ -518,7 +541,7 @@ replicas_run(struct sim *sim, uint16_t node)
 		slot_work(sim, table, node, i);
 	for (uint16_t other = 0; other < sim->node_count; other++)
 		changed |= other != node && peer_work(sim, table, node, other);
-	if (changed)
+	if (changed || holder->unfreezes)
 		report(sim, node);
 }
 

@@ -72,6 +72,12 @@ bool swarm_witness(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 /* With copies of each slot, clients, and everything that was acknowledged there in the end. */
 bool swarm_replicas(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
+/* promise.c: whole nodes under the faults that must cost no acknowledged write. Odd seeds have full caches. */
+bool promise_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+
+/* versions.c: a cluster with stores and clients moves to version 2 of the table and back. */
+bool versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+
 /* scenario.c: the measured promises; number that failed. */
 int scenarios_run(uint64_t seed, bool quick);
 /* scale.c: figures of clusters of up to `largest` nodes, a line of JSON each. */
@@ -83,8 +89,12 @@ int scale_run(uint64_t seed, uint16_t largest);
 double scale_removal_ms(uint64_t seed, uint16_t nodes, uint64_t delay_max_ms);
 /* mistakes.c: what cost others acknowledged writes, with stores and clients; the first failure's text. */
 bool mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
+/* drill_writes.c: evicted keys, flushes and cleared slots; part of mistakes_run(). */
+bool drills_writes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 /* One of them: increments while leaders die. */
 bool counts_run(uint64_t seed, uint32_t mutation, bool verbose, char *failure, size_t size);
+/* in_sync.c: stalls and cut links shrink the in-sync set, and then its last member is lost. */
+bool in_sync_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 /* drill_witness.c: two owners and a witness, the same way. */
 bool drills_witness_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 /* drill.c: single faults with a known outcome; the first failure's text. */

@@ -12,26 +12,23 @@
 #include "base/counters.h"
 #include "forward/forward.h"
 #include "ring/slot.h"
-#include "ring/tenure.h"
-#include "store/reclaim.h"
-#include "tests/sim/copier.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/emptied.h"
 #include "tests/sim/equal.h"
 #include "tests/sim/history.h"
+#include "tests/sim/load.h"
+#include "tests/sim/process.h"
 
 enum { STACK_OPS_MAX = 1 << 16 };
 /* A mail has FORWARD_PATIENCE_NS; clocks and timers add a little. */
 #define ANSWERED_NS (FORWARD_PATIENCE_NS + 200 * NS_PER_MS)
 
 struct stack_node {
-	struct workers workers;
-	struct forward forward;
-	const struct serve_ring *_Atomic published;
-	struct serve_ring rings[2]; /* the one in force and the next one */
-	uint32_t turn;
+	struct process process;
 	struct calls calls;
-	struct copier *copier; /* NULL: this run has no copies */
+	struct slot_set late; /* slots that went away during a worker's round, which may have written there */
+	uint64_t lease_ns;    /* as check_alone() has seen it */
+	bool damaged;         /* comparing may find something */
 };
 
 /* What became of an operation. */
@@ -46,9 +43,9 @@ struct stack {
 	struct stack_op ops[STACK_OPS_MAX];
 	uint32_t op_count;
 	bool quiet;
-	void *scratch;
 	struct clients *clients; /* NULL: there are none, and no rivals either */
 	struct rivals rivals;
+	struct load *load; /* NULL: caches do not fill up */
 	struct prng rounds; /* order of the workers' rounds, and their pauses */
 	struct emptied emptied;
 };
@@ -61,15 +58,29 @@ now_of(const struct sim *sim, uint16_t node)
 
 /* --- lives ------------------------------------------------------------------------------- */
 
+static void run_node(struct sim *sim, uint16_t node, const struct cluster_event *event);
+
+static bool
+step_cluster(struct sim *sim, uint16_t node, const struct cluster_event *event)
+{
+	return node_logic_event(&stack_process(sim, node)->logic, event);
+}
+
+static uint64_t
+deadline_of(const struct sim *sim, uint16_t node)
+{
+	return process_deadline(stack_process(sim, node));
+}
+
 void
 stack_open(struct sim *sim)
 {
+	static const struct sim_driver driver = { .run = run_node, .step = step_cluster, .deadline = deadline_of };
+
 	sim->stack = calloc(1, sizeof *sim->stack);
 	CHECK(sim->stack && sim->node_count <= 64);
-	sim->stack->scratch = aligned_alloc(64, (ring_scratch_size() + 63) / 64 * 64);
-	CHECK(sim->stack->scratch);
+	sim->driver = &driver;
 	sim->stack->rounds.state = sim->seed ^ 0x807d5;
-	reclaim_register();
 	sim_call(sim, sim->now_ns + NS_PER_MS);
 }
 
@@ -83,10 +94,29 @@ stack_open_clients(struct sim *sim)
 	rivals_open(sim, &sim->stack->rivals);
 }
 
+void
+stack_open_load(struct sim *sim)
+{
+	stack_open(sim);
+	sim->stack->load = load_create(sim);
+}
+
+uint64_t
+stack_load_packets_per_s(const struct sim *sim)
+{
+	return sim->stack && sim->stack->load ? load_bytes_per_s_max(sim->stack->load) / UDP_PAYLOAD_MAX : 0;
+}
+
+struct process *
+stack_process(const struct sim *sim, uint16_t node)
+{
+	return sim->stack->nodes[node] ? &sim->stack->nodes[node]->process : NULL;
+}
+
 bool
 stack_has_clients(const struct sim *sim)
 {
-	return sim->stack && sim->stack->clients;
+	return sim->stack && (sim->stack->clients || sim->stack->load);
 }
 
 struct clients *
@@ -110,7 +140,8 @@ stack_calls(const struct sim *sim, uint16_t node)
 struct pipes *
 stack_pipes(const struct sim *sim, const struct client_socket *socket)
 {
-	struct workers *workers = sim->stack->nodes[socket->node] ? &sim->stack->nodes[socket->node]->workers : NULL;
+	struct workers *workers = sim->stack->nodes[socket->node] ?
+	    &sim->stack->nodes[socket->node]->process.workers : NULL;
 
 	return workers ? &workers->at[XXH3_64bits(&socket->peer, sizeof socket->peer) % workers->count]->pipes : NULL;
 }
@@ -143,11 +174,10 @@ stack_close(struct sim *sim)
 		return;
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		stack_stop(sim, i);
-	reclaim_unregister();
 	if (sim->stack->clients)
 		clients_close(sim->stack->clients);
 	free(sim->stack->clients);
-	free(sim->stack->scratch);
+	load_destroy(sim->stack->load);
 	free(sim->stack);
 	sim->stack = NULL;
 }
@@ -172,43 +202,27 @@ mail_came_home(void *sim, uint32_t node, struct mail *mail)
 	calls_home(&((struct sim *)sim)->stack->nodes[node]->calls, mail);
 }
 
+static void published(struct process *process, const struct node_action *action);
+static void fenced(struct process *process, const struct slot_set *slots);
+
 void
 stack_start(struct sim *sim, uint16_t node)
 {
-	struct stack_node *n = calloc(1, sizeof *n);
-	uint64_t lives = sim->nodes[node].lives;
-	struct store_config store = { .memory_bytes = 16ull << 20, .items_max = 16384, .expected_item_size = 64, .node = node,
-		.secret = "secret of stores" };
-	struct serve_config serve = { .native_port = NATIVE_PORT, .boot = (uint16_t)sim->nodes[node].config.boot,
-		.start_wall_ms = now_of(sim, node).wall_ms, .cookie_secret = "cookie's secret", .version = "simulated" };
-	struct forward_config forward = { .self = sim_id(sim, node), .boot = sim->nodes[node].config.boot,
-		.mutation = sim->nodes[node].config.mutation };
+	struct stack_node *n = aligned_alloc(_Alignof(struct stack_node), sizeof *n);
+	uint64_t lives = sim->nodes[node].lives, drawn = prng_first(sim->seed ^ (lives << 32 | node));
+	struct process_config config = { .worker_count = (uint32_t)(1 + drawn % WORKERS_MAX), .hosted = drawn >> 32 & 1,
+		.connections = stack_has_clients(sim), .prng = &sim->stack->rounds, .on_reply = reply_came,
+		.on_home = mail_came_home, .on_published = published, .on_fence = fenced };
 
 	CHECK(n && !sim->stack->nodes[node]);
-	serve.mutation = forward.mutation;
-	serve.ring = &n->published;
-	serve.connections_max = sim->stack->clients ? PIPES_MAX : 0;
-	serve.protocols[SERVICE_RESP] = &resp_stream_protocol;
-	serve.protocols[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol;
-	n->workers = (struct workers){ .count = (uint32_t)(1 + prng_first(sim->seed ^ (lives << 32 | node)) % WORKERS_MAX),
-		.prng = &sim->stack->rounds, .context = sim, .node = node, .on_reply = reply_came, .on_home = mail_came_home };
-	if (sim->nodes[node].config.copies) {
-		n->copier = calloc(1, sizeof *n->copier);
-		CHECK(n->copier);
-		serve.commit = n->copier->copies.commit;
-		serve.read_repair = true;
-		serve.lease_ns = &n->copier->lease_ns;
-		serve.replica = &n->copier->copies.readable;
-	}
-	workers_start(&n->workers, &store, &serve);
-	if (n->copier)
-		copier_start(n->copier, sim, node, &n->workers);
+	memset(n, 0, sizeof *n);
+	if (sim->stack->load)
+		load_size_node(sim->stack->load, &config);
+	process_start(&n->process, sim, node, &config);
 	n->calls.sim = sim;
-	n->calls.workers = &n->workers;
+	n->calls.workers = &n->process.workers;
 	n->calls.sequence = 1000000 * lives;
 	n->calls.on_answer = answered;
-	forward.worker_count = n->workers.count;
-	CHECK(forward_init(&n->forward, &forward));
 	sim->stack->nodes[node] = n;
 }
 
@@ -222,7 +236,7 @@ key_of(uint32_t number, char key[16])
 static bool
 owns(const struct stack_node *n, uint16_t slot)
 {
-	const struct serve_ring *ring = atomic_load(&n->published);
+	const struct serve_ring *ring = node_logic_table(&n->process.logic);
 
 	return ring && ring->self != RING_NOBODY && ring_owner(&ring->snapshot.table, slot, 0) == ring->self;
 }
@@ -239,10 +253,11 @@ executed_here(struct sim *sim, uint16_t node, uint32_t number)
 	char key[16];
 
 	key_of(number, key);
-	lookup = (struct lookup){ .key = view_text(key), .digest = store_digest(n->workers.store, view_text(key)),
-		.shard = slot_of_key(view_text(key)) % n->workers.count };
-	store_find(n->workers.store, &now, &lookup, 1, &item, &expired);
-	if (item && !owns(n, slot_of_key(view_text(key))))
+	lookup = (struct lookup){ .key = view_text(key),
+		.digest = store_digest(n->process.workers.store, view_text(key)),
+		.shard = slot_of_key(view_text(key)) % n->process.workers.count };
+	store_find(n->process.workers.store, &now, &lookup, 1, &item, &expired);
+	if (item && !owns(n, slot_of_key(view_text(key))) && !slot_set_has(&n->late, slot_of_key(view_text(key))))
 		sim_fail(sim, "operation %u was executed by n%u, which does not own its slot", number, node + 1u);
 	return item ? (uint64_t)(item_value(item).data[0] - '0') : 0;
 }
@@ -260,9 +275,9 @@ is_among(uint32_t number, const struct slot_set *slots)
 static void
 executed_note(struct sim *sim, uint16_t node, const struct slot_set *slots)
 {
-	if (sim->stack->nodes[node]->copier)
+	if (sim->nodes[node].config.copies)
 		return; /* others have it, too */
-	workers_commit(&sim->stack->nodes[node]->workers);
+	workers_commit(&sim->stack->nodes[node]->process.workers);
 	for (uint32_t i = 0; i < sim->stack->op_count; i++)
 		if (sim->stack->ops[i].op == OP_INCR && (!slots || is_among(i, slots))) {
 			struct stack_op *op = &sim->stack->ops[i];
@@ -289,11 +304,9 @@ stack_stop(struct sim *sim, uint16_t node)
 		rivals_node_ends(sim, node);
 		judge_blind(sim->stack->clients, node);
 	}
-	workers_stop(&n->workers);
-	forward_deinit(&n->forward);
-	if (n->copier)
-		copier_stop(n->copier);
-	free(n->copier);
+	if (sim->stack->load)
+		load_node_ends(sim->stack->load, node);
+	process_stop(&n->process);
 	free(n);
 	sim->stack->nodes[node] = NULL;
 }
@@ -350,16 +363,15 @@ answered(struct sim *sim, uint32_t node, struct call *call, const struct native_
 
 /* --- a node's rounds -------------------------------------------------------------------------- */
 
-static void ring_publish(struct sim *sim, uint16_t node);
-
 /* A node's slots that it may answer for now; NULL: none, or there are no copies. */
 static const struct slot_set *
 answers_for(const struct sim *sim, uint16_t node)
 {
 	const struct stack_node *n = sim->stack->nodes[node];
-	const struct serve_ring *ring = n ? atomic_load(&n->published) : NULL;
+	const struct serve_ring *ring = n ? node_logic_table(&n->process.logic) : NULL;
 
-	return ring && ring->copied && now_of(sim, node).mono_ns < atomic_load(&n->copier->lease_ns) ? &ring->own : NULL;
+	return ring && ring->copied && now_of(sim, node).mono_ns < atomic_load(&n->process.logic.published.lease_ns) ?
+	    &ring->own : NULL;
 }
 
 /* With copies no two nodes may answer for a slot. To be called when what answers_for() says of a node has grown. */
@@ -377,66 +389,69 @@ check_alone(struct sim *sim, uint16_t node)
 			}
 }
 
-/* What the control core does for forwarding and copies: takes mails and posts messages. */
+/* After every step of a core that has published something. */
 static void
-core_round(void *context, uint32_t node)
+published(struct process *process, const struct node_action *action)
 {
-	struct sim *sim = context;
-	struct stack_node *n = sim->stack->nodes[node];
-	struct inbox *inbox = &n->workers.core;
-	struct now now = now_of(sim, (uint16_t)node);
-	struct forward_post post;
-	struct mail *mail;
-	bool answers;
+	struct sim *sim = process->sim;
+	struct stack_node *n = sim->stack->nodes[process->node];
+	const struct serve_ring *ring = node_logic_table(&process->logic);
+	bool lapsed = n->lease_ns <= now_of(sim, process->node).mono_ns;
 
-	for (uint32_t i = 0; i < inbox->count; i++)
-		if (inbox->mails[i]->service == SERVICE_COPY)
-			copies_take(&n->copier->copies, inbox->mails[i]);
-		else
-			forward_take(&n->forward, now, inbox->mails[i]);
-	inbox->count = 0;
-	answers = answers_for(sim, (uint16_t)node) != NULL;
-	if (n->copier)
-		copier_repair(n->copier, &n->forward, now);
-	if (n->copier)
-		copier_round(n->copier, sim, (uint16_t)node, &n->workers);
-	if (!answers)
-		check_alone(sim, (uint16_t)node);
-	if (n->copier && copier_has_news(n->copier))
-		ring_publish(sim, (uint16_t)node);
-	forward_tick(&n->forward, now);
-	while (forward_post(&n->forward, now, &post)) {
-		enum cluster_post posted = cluster_post(&sim->nodes[node].cluster, now, post.member, post.head, post.body, post.tag);
+	n->lease_ns = atomic_load(&process->logic.published.lease_ns);
+	if (action->new_table || lapsed)
+		check_alone(sim, process->node);
+	if (action->new_epoch) {
+		const struct authority_table *decided = &sim->nodes[process->node].cluster.authority.committed;
+		bool solid = sim->nodes[process->node].config.copies &&
+		    emptied_note(&sim->stack->emptied, decided, &ring->snapshot.table) == 0 && ring->copied;
 
-		forward_posted(&n->forward, now, posted == CLUSTER_POST_OK ? FORWARD_SENT :
-		    posted == CLUSTER_POST_BUSY ? FORWARD_BUSY : FORWARD_UNREACHABLE);
+		if (sim->stack->clients && !solid)
+			judge_view(sim->stack->clients, process->node, &ring->snapshot);
 	}
-	while ((mail = forward_mail(&n->forward)) != NULL)
-		workers_send(&n->workers, mail, mail->to);
 }
 
-void
-stack_pump(struct sim *sim, uint16_t node)
+/* Without copies, what is stored in slots that go or come is about to be dropped. */
+static void
+fenced(struct process *process, const struct slot_set *slots)
+{
+	struct stack_node *n = process->sim->stack->nodes[process->node];
+
+	executed_note(process->sim, process->node, slots);
+	for (uint32_t w = 0; w < process->workers.count; w++)
+		for (uint32_t i = 0; process->workers.at[w]->step != WORKER_BEGIN && i < SLOT_COUNT / 64; i++)
+			n->late.bits[i] |= slots->bits[i];
+}
+
+static void
+run_node(struct sim *sim, uint16_t node, const struct cluster_event *event)
 {
 	struct stack_node *n = sim->stack->nodes[node];
-	/* In half of the runs nobody pauses so long that answers may be late. */
-	uint64_t pause_ns = sim->stack->quiet ? 0 : sim->seed % 2 ? 1500 * NS_PER_MS : PAUSE_SHORT_NS;
+	uint64_t differences;
 
-	core_round(sim, node);
-	while (workers_step(&n->workers, now_of(sim, node), pause_ns, core_round))
-		;
+	/* In half of the runs no worker pauses long enough to delay answers. */
+	n->process.pause_ns = sim->stack->quiet ? 0 : sim->seed % 2 ? 1500 * NS_PER_MS : PAUSE_SHORT_NS;
+	process_run(&n->process, event);
 	if (sim->stack->clients) {
 		clients_read(sim, node);
 		rivals_read(sim, node);
 	}
+	if (sim->stack->load)
+		load_read(sim->stack->load, node);
+	differences = n->process.logic.copies.counters.differences;
+	if (differences > 0 && !n->damaged)
+		sim_fail(sim, "n%u found %" PRIu64 " keys of which a replica has something else", node + 1u,
+		    differences);
+	if (n->process.logic.copies.counters.slots_without_data > 0 && !n->damaged)
+		sim_fail(sim, "n%u is in sync in slots whose data it does not have", node + 1u);
 	if (sim->steps % 64 == 0)
-		forward_check(&n->forward);
+		forward_check(&n->process.logic.forward);
 }
 
 bool
 stack_stood(const struct sim *sim, uint16_t node, uint64_t ago_ns)
 {
-	return sim->stack->nodes[node]->workers.stood_ns + ago_ns + NS_PER_SEC > now_of(sim, node).mono_ns;
+	return sim->stack->nodes[node]->process.stood_ns + ago_ns + NS_PER_SEC > now_of(sim, node).mono_ns;
 }
 
 void
@@ -445,78 +460,15 @@ stack_hold(struct sim *sim)
 	emptied_hold(&sim->stack->emptied);
 }
 
-/* Without copies, what is stored in slots that go or come is gone. */
-static void
-fence(struct sim *sim, uint16_t node, const struct serve_ring *before, const struct serve_ring *ring)
-{
-	struct stack_node *n = sim->stack->nodes[node];
-	struct slot_set broken;
-
-	ring_tenure(before ? &before->snapshot : NULL, &ring->snapshot,
-	    before && cluster_follows(&sim->nodes[node].cluster, before->snapshot.topology.epoch), sim_id(sim, node), &broken);
-	executed_note(sim, node, &broken);
-	store_fence(n->workers.store, &broken);
-}
-
-static void
-ring_publish(struct sim *sim, uint16_t node)
-{
-	struct stack_node *n = sim->stack->nodes[node];
-	const struct serve_ring *before = atomic_load(&n->published);
-	struct serve_ring *ring = &n->rings[++n->turn % 2];
-	bool solid = false;
-
-	ring->snapshot.topology = *cluster_topology(&sim->nodes[node].cluster);
-	ring_build(&ring->snapshot.topology, sim->stack->scratch, &ring->snapshot.table);
-	serve_ring_own(ring, sim_id(sim, node));
-	ring->epoch = (uint32_t)ring->snapshot.topology.epoch;
-	if (n->copier) {
-		copier_ring(n->copier, sim, node, before, ring);
-		solid = emptied_note(&sim->stack->emptied, &sim->nodes[node].cluster.authority.committed, &ring->snapshot.table) == 0 && ring->snapshot.table.copied;
-	}
-	if (!ring->snapshot.table.copied && !(before && before->snapshot.table.copied))
-		fence(sim, node, before, ring);
-	atomic_store(&n->published, ring);
-	check_alone(sim, node);
-	if (sim->stack->clients && !solid)
-		judge_view(sim->stack->clients, node, &ring->snapshot);
-	forward_ring(&n->forward, now_of(sim, node), &ring->snapshot);
-}
-
 void
 stack_action(struct sim *sim, uint16_t node, const struct cluster_action *action)
 {
-	struct forward *forward = &sim->stack->nodes[node]->forward;
-	struct copier *copier = sim->stack->nodes[node]->copier;
-	struct now now = now_of(sim, node);
+	const struct serve_ring *ring = node_logic_table(&stack_process(sim, node)->logic);
+	bool gone = action->kind == CLUSTER_NEWS && (action->news == CLUSTER_RESTARTED ||
+	    (action->news == CLUSTER_STATE && (action->state == PEER_DEAD || action->state == PEER_LEFT)));
 
-	if (copier && copier_action(copier, sim, node, action))
-		return;
-	if (action->kind == CLUSTER_TOPOLOGY)
-		ring_publish(sim, node);
-	else if (action->kind == CLUSTER_MESSAGE)
-		forward_message(forward, now, action->id, action->message);
-	else if (action->kind == CLUSTER_LOST)
-		forward_lost(forward, now, action->tag);
-	else if (action->kind == CLUSTER_NEWS && (action->news == CLUSTER_RESTARTED ||
-	    (action->news == CLUSTER_STATE && (action->state == PEER_DEAD || action->state == PEER_LEFT)))) {
-		const struct serve_ring *ring = atomic_load(&sim->stack->nodes[node]->published);
-
-		forward_gone(forward, now, action->id);
-		if (sim->stack->clients && !(ring && ring->snapshot.table.copied)) /* keys that a dead node has alone are not found */
-			judge_bump(sim->stack->clients);
-	}
-}
-
-uint64_t
-stack_deadline(const struct sim *sim, uint16_t node)
-{
-	const struct stack_node *n = sim->stack->nodes[node];
-	uint64_t forward = forward_deadline(&n->forward), workers = workers_deadline(&n->workers);
-	uint64_t copier = n->copier ? copier_deadline(n->copier, sim, node) : UINT64_MAX;
-
-	forward = forward < copier ? forward : copier;
-	return forward < workers ? forward : workers;
+	if (gone && sim->stack->clients && !(ring && ring->copied)) /* keys that a dead node has alone are not found */
+		judge_bump(sim->stack->clients);
 }
 
 static bool
@@ -540,6 +492,8 @@ stack_issue(struct sim *sim)
 
 	if (sim->stack->quiet)
 		return 0;
+	if (sim->stack->load)
+		return load_act(sim->stack->load);
 	if (sim->stack->rivals.counts && !sim->stack->rivals.transactions) { /* nothing else, so that many seeds can be run */
 		rivals_act(sim);
 		return sim->now_ns + prng_below(&sim->prng, 40 * NS_PER_MS);
@@ -575,15 +529,16 @@ const char *
 stack_leak(const struct sim *sim, uint16_t node)
 {
 	struct stack_node *n = sim->stack->nodes[node];
-	const struct forward *forward = &n->forward;
+	const struct forward *forward = &n->process.logic.forward;
 	uint32_t calls = 0;
 
 	for (const struct forward_call *call = forward->free_calls; call; call = call->next)
 		calls++;
-	if (workers_leak(&n->workers))
-		return workers_leak(&n->workers);
+	if (workers_leak(&n->process.workers))
+		return workers_leak(&n->process.workers);
 	return forward->first_job ? "a job" : calls != FORWARD_CALLS_MAX ? "a call" : forward->mails.out > 0 ? "another node's slot" :
-	    forward->asks.first || forward->asks_aside.first ? "another node's requests" : forward->blocks.used != lent_bytes(forward) ? "a batch's block" : NULL;
+	    forward->asks.first || forward->asks_aside.first || forward->asks_held.first ? "another node's requests" :
+	    forward->blocks.used != lent_bytes(forward) ? "a batch's block" : NULL;
 }
 
 /* What all readers see of a key at a node; NULL: nothing. */
@@ -591,12 +546,13 @@ static const struct item *
 item_at(const struct sim *sim, uint16_t node, struct view key)
 {
 	const struct stack_node *n = sim->stack->nodes[node];
-	struct lookup lookup = { .key = key, .digest = store_digest(n->workers.store, key), .shard = slot_of_key(key) % n->workers.count };
+	struct lookup lookup = { .key = key, .digest = store_digest(n->process.workers.store, key),
+		.shard = slot_of_key(key) % n->process.workers.count };
 	struct now now = now_of(sim, node);
 	const struct item *item;
 	uint64_t expired = 0;
 
-	store_find(n->workers.store, &now, &lookup, 1, &item, &expired);
+	store_find(n->process.workers.store, &now, &lookup, 1, &item, &expired);
 	return item;
 }
 
@@ -605,7 +561,8 @@ stack_copy(const struct sim *sim, uint16_t node, const char *key)
 {
 	const struct stack_node *n = sim->stack->nodes[node];
 
-	return n && slot_set_has(&n->copier->copies.synced, slot_of_key(view_text(key))) ? item_at(sim, node, view_text(key)) : NULL;
+	return n && slot_set_has(&n->process.logic.copies.synced, slot_of_key(view_text(key))) ?
+	    item_at(sim, node, view_text(key)) : NULL;
 }
 
 uint64_t
@@ -635,13 +592,14 @@ stack_print_key(struct sim *sim, const char *name)
 
 	for (uint16_t i = 0; i < sim->node_count; i++) {
 		struct stack_node *n = sim->stack->nodes[i];
-		const struct serve_ring *ring = n ? atomic_load(&n->published) : NULL;
+		const struct serve_ring *ring = n ? node_logic_table(&n->process.logic) : NULL;
 		const struct item *item = ring ? item_at(sim, i, key) : NULL;
 
 		if (!ring)
 			continue;
 		printf("%10.3f n%u: %s slot %u epoch %u%s%s, owners", (double)sim->now_ns / 1e9, i + 1u, name, slot, ring->epoch,
-		    slot_set_has(&ring->own, slot) ? " own" : "", n->copier && slot_set_has(&n->copier->copies.whole, slot) ? " whole" : "");
+		    slot_set_has(&ring->own, slot) ? " own" : "",
+		    slot_set_has(&n->process.logic.copies.whole, slot) ? " whole" : "");
 		for (unsigned k = 0; k < ring_places(&ring->snapshot.table, slot); k++)
 			printf(" n%u%s", sim_find(sim, ring->snapshot.topology.members[ring_owner(&ring->snapshot.table, slot, k)].id) + 1u,
 			    ring_is_synced(&ring->snapshot.table, slot, k) ? "*" : "");
@@ -666,7 +624,8 @@ stack_ring(const struct sim *sim)
 	const struct serve_ring *newest = NULL;
 
 	for (uint16_t i = 0; i < sim->node_count; i++) {
-		const struct serve_ring *ring = sim->stack->nodes[i] ? atomic_load(&sim->stack->nodes[i]->published) : NULL;
+		const struct serve_ring *ring = sim->stack->nodes[i] ?
+		    node_logic_table(&sim->stack->nodes[i]->process.logic) : NULL;
 
 		if (ring && (!newest || ring->snapshot.topology.epoch > newest->snapshot.topology.epoch))
 			newest = ring;
@@ -685,7 +644,7 @@ stack_is_everywhere(const struct sim *sim, struct view key, uint64_t version)
 		uint16_t owner = ring_is_synced(table, slot, n) ? sim_find(sim, ring->snapshot.topology.members[ring_owner(table, slot, n)].id) : sim->node_count;
 		uint64_t there = owner < sim->node_count && sim->stack->nodes[owner] ? version_at(sim, owner, key) : 0;
 
-		if (there != 0 && there < version)
+		if (there != 0 && there < version && !(table->returning[slot] >> n & 1))
 			return false;
 	}
 	return true;
@@ -701,7 +660,8 @@ executed_by_leader(struct sim *sim, uint32_t number)
 	key_of(number, key);
 	slot = slot_of_key(view_text(key));
 	for (uint16_t i = 0; i < sim->node_count && !slot_set_has(&sim->stack->emptied.slots, slot); i++) {
-		const struct serve_ring *ring = sim->stack->nodes[i] ? atomic_load(&sim->stack->nodes[i]->published) : NULL;
+		const struct serve_ring *ring = sim->stack->nodes[i] ?
+		    node_logic_table(&sim->stack->nodes[i]->process.logic) : NULL;
 
 		if (ring && ring->epoch == stack_ring(sim)->epoch && slot_set_has(&ring->own, slot)) /* a node that has left keeps its last table */
 			return (int)executed_here(sim, i, number);
@@ -783,15 +743,18 @@ copies_verify(struct sim *sim)
 		sim_run(sim, sim->now_ns + 250 * NS_PER_MS);
 		for (uint16_t i = 0; i < sim->node_count; i++)
 			if (ready(sim, i) && owners_here(sim, i))
-				ring = atomic_load(&sim->stack->nodes[i]->published);
+				ring = node_logic_table(&sim->stack->nodes[i]->process.logic);
 		if (!ring || !ring->snapshot.table.copied)
 			return;
 	} while (equal_missing(&ring->snapshot.table) > 0 && sim->now_ns < limit && !sim->failure[0]);
 	if (equal_missing(&ring->snapshot.table) > 0)
 		sim_fail(sim, "30 s after everything healed %u slots miss copies", equal_missing(&ring->snapshot.table));
+	if (sim->stack->load)
+		return; /* owners evict different keys; load_verify() compares what they have */
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (sim->stack->nodes[i])
-			equal_note(sim, i, &sim->stack->nodes[i]->workers, !sim->stack->clients || !sim->stack->clients->flushes);
+			equal_note(sim, i, &sim->stack->nodes[i]->process.workers,
+			    !sim->stack->clients || !sim->stack->clients->flushes);
 	equal_check(sim, &ring->snapshot);
 }
 
@@ -805,11 +768,20 @@ evictions_check(struct sim *sim, uint32_t number)
 	for (uint16_t i = 0; i < sim->node_count && !sim->failure[0]; i++) {
 		struct stack_node *n = sim->stack->nodes[i];
 
-		if (!ready(sim, i) || !damage_leader(n->copier, &n->workers, now_of(sim, i), slot))
+		if (!ready(sim, i) ||
+		    !damage_leader(&n->process.logic.copies, &n->process.workers, now_of(sim, i), slot))
 			continue;
 		for (uint16_t reader = 0; reader < sim->node_count && !sim->failure[0]; reader++)
 			read_check(sim, reader, number);
 	}
+}
+
+void
+stack_expect_damage(struct sim *sim)
+{
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		if (sim->stack->nodes[i])
+			sim->stack->nodes[i]->damaged = true;
 }
 
 uint32_t
@@ -817,10 +789,8 @@ stack_damage(struct sim *sim, uint16_t node)
 {
 	struct stack_node *n = sim->stack->nodes[node];
 
-	for (uint16_t i = 0; i < sim->node_count; i++)
-		if (sim->stack->nodes[i])
-			sim->stack->nodes[i]->copier->damaged = true;
-	return damage_replica(n->copier, &n->workers, sim_now(sim, node));
+	stack_expect_damage(sim);
+	return damage_replica(&n->process.logic.copies, &n->process.workers, sim_now(sim, node));
 }
 
 void
@@ -834,7 +804,7 @@ stack_verify(struct sim *sim)
 	}
 	for (uint16_t i = 0; sim->verbose && i < sim->node_count; i++)
 		if (sim->stack->nodes[i])
-			workers_print(&sim->stack->nodes[i]->workers);
+			workers_print(&sim->stack->nodes[i]->process.workers);
 	for (uint32_t i = 0; i < sim->stack->op_count && !sim->failure[0]; i++) {
 		const struct stack_op *op = &sim->stack->ops[i];
 
@@ -845,6 +815,10 @@ stack_verify(struct sim *sim)
 	}
 	if (sim->nodes[0].config.copies && !sim->failure[0])
 		copies_verify(sim);
+	if (sim->stack->load) {
+		load_verify(sim->stack->load);
+		return;
+	}
 	for (uint16_t writer = 0; writer < sim->node_count && !sim->failure[0]; writer++) {
 		uint32_t number = sim->stack->op_count;
 

@@ -1,9 +1,9 @@
 /*
  * stack.h - what stands on the cluster in a node: forwarding, serve and store, under the simulator.
  *
- * Purpose: each simulated node has one to three workers (workers.h: lib/serve over lib/store, on the model leaves) and its
- *   half of forwarding (lib/forward/forward.h), joined to its cluster core as the daemon joins them. A restart may change the
- *   number of workers. Operations are given to random nodes: half of them as the control plane gives its own, the others as
+ * Purpose: each simulated node is a process (process.h) with one to three workers and the daemon's own logic. A restart
+ *   may change the number of workers, and whether worker 0 hosts the core.
+ *   Operations are given to random nodes: half of them as the control plane gives its own, the others as
  *   native frames over UDP, mostly to the port of the worker that owns the key.
  * Checked: every operation of a life that lives on is answered, once, in time; a write is executed at most
  *   once in all lives of all nodes; done means executed, and what says "not executed" means that.
@@ -14,12 +14,17 @@
 
 #include "tests/sim/sim.h"
 
+struct process;
 struct stack;
 
 /* Gives all nodes started from now on a store, and calls for them every few milliseconds until stack_quiet(). */
 void stack_open(struct sim *sim);
 /* The same, with clients that hold connections (client.h). */
 void stack_open_clients(struct sim *sim);
+/* Or with small caches, and nothing but clients that keep them full (load.h). */
+void stack_open_load(struct sim *sim);
+/* How many packets between nodes the values of such clients may take in a second; 0 without them. */
+uint64_t stack_load_packets_per_s(const struct sim *sim);
 bool stack_has_clients(const struct sim *sim);
 void stack_close(struct sim *sim);
 /* Whatever was acknowledged so far, and is from now on, must be there in the end, also where each slot has one owner. */
@@ -29,8 +34,13 @@ void stack_quiet(struct sim *sim);
 /* After healing: everything is answered, and a key written at any node is read at every other. */
 void stack_verify(struct sim *sim);
 
+/* The running nodes may find differences between replicas, or slots whose data they lack. */
+void stack_expect_damage(struct sim *sim);
 /* Damages what a node has as a replica (damage.h), and lets all of them find it. Returns how many keys that were. */
 uint32_t stack_damage(struct sim *sim, uint16_t node);
+
+/* NULL: the node is down. */
+struct process *stack_process(const struct sim *sim, uint16_t node);
 
 void stack_print_key(struct sim *sim, const char *name);
 
@@ -38,10 +48,6 @@ void stack_print_key(struct sim *sim, const char *name);
 void stack_start(struct sim *sim, uint16_t node);
 void stack_stop(struct sim *sim, uint16_t node);
 void stack_action(struct sim *sim, uint16_t node, const struct cluster_action *action);
-/* All that the node's worker and core can do now; messages are posted to its cluster core. */
-void stack_pump(struct sim *sim, uint16_t node);
-/* Local time at which it wants to be pumped next. */
-uint64_t stack_deadline(const struct sim *sim, uint16_t node);
 /* Time for another operation; returns when the next one is due. */
 uint64_t stack_issue(struct sim *sim);
 

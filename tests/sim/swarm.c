@@ -4,6 +4,7 @@
 
 #include "tests/sim/replicas.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/stalls.h"
 
 void
 swarm_config(struct cluster_config *config)
@@ -40,6 +41,7 @@ struct mix {
 	bool partition, one_way, link, star, clog, swizzle, crash, forget, pause, starve, clock, leave;
 	uint64_t gap_ns;    /* mean time between faults */
 	uint64_t stable_ns; /* a partition stays at least so long, and so does the whole network afterwards */
+	uint64_t stall_gap_ns; /* mean time between stalls of threads; 0: there are none */
 	uint64_t links_until_ns; /* nobody touches links before */
 	bool varied;          /* nodes differ by weight and rack, and come back with other settings */
 	struct prng settings; /* draws them */
@@ -496,6 +498,7 @@ run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, enum traffi
 	network_draw(sim);
 	clocks_draw(sim);
 	mix = mix_draw(sim);
+	mix.stall_gap_ns = sim->stack && chance(sim, 0.5) ? stalls_draw_gap(sim) : 0;
 	mix.settings = (struct prng){ seed ^ 0xa5a5 };
 	mix.varied = prng_below(&mix.settings, 2);
 	for (uint16_t i = 0; i < sim->node_count; i++) {
@@ -508,10 +511,11 @@ run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, enum traffi
 	end = sim->now_ns + (brief ? 4 * NS_PER_SEC + prng_below(&sim->prng, 6 * NS_PER_SEC) :
 	    10 * NS_PER_SEC + prng_below(&sim->prng, 15 * NS_PER_SEC));
 	while (sim->now_ns < end && !sim->failure[0]) {
-		sim_run(sim, sim->now_ns + prng_below(&sim->prng, 2 * mix.gap_ns));
+		stalls_run(sim, sim->now_ns + prng_below(&sim->prng, 2 * mix.gap_ns), mix.stall_gap_ns);
 		if (!sim->failure[0])
 			fault_draw(sim, &mix);
 	}
+	stalls_end(sim);
 	heal(sim, &mix);
 	majority_start(sim);
 	settle(sim, brief);

@@ -29,19 +29,11 @@ on_action(struct sim *sim, uint16_t node, const struct cluster_action *action)
 static void
 on_step(struct sim *sim, uint16_t node)
 {
-	if (sim->stack)
-		stack_pump(sim, node);
 	if (sim->stack && sim->verbose && getenv("KEY") && sim->steps % 200 == 0)
 		stack_print_key(sim, getenv("KEY"));
 	checker_step(sim, node);
 	if (sim->replicas && !sim->failure[0])
 		replicas_run(sim, node);
-}
-
-static uint64_t
-deadline_of(const struct sim *sim, uint16_t node)
-{
-	return sim->stack && !sim->nodes[node].cluster.left ? stack_deadline(sim, node) : UINT64_MAX;
 }
 
 static void
@@ -65,7 +57,7 @@ void
 sim_open(struct sim *sim, uint64_t seed, uint16_t node_count, const struct cluster_config *config)
 {
 	static const struct sim_watch watch = { .started = on_start, .stopping = on_stop, .acted = on_action, .stepped = on_step,
-		.arrived = checker_packet, .deadline = deadline_of, .called = stack_issue, .closing = on_close };
+		.arrived = checker_packet, .called = stack_issue, .closing = on_close };
 
 	sim_create(sim, seed, node_count, config, &watch);
 }

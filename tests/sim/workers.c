@@ -8,22 +8,18 @@
 #include "base/check.h"
 #include "base/prng.h"
 #include "serve/state.h"
-#include "store/reclaim.h"
 
-enum { SPARES = 64, TICK_STEPS = 4, STAGED_MAX = 4096 };
-/* So often even a worker polls for which nothing has come: its shard has work of its own. */
-#define POLL_NS (5 * NS_PER_MS)
+enum { SPARES = 64, TICK_STEPS_BUSY = 4, TICK_STEPS_IDLE = 64 };
 
 void
-workers_start(struct workers *workers, struct store_config *store, struct serve_config *config)
+workers_start(struct workers *workers, struct serve_config *config)
 {
 	struct serving *servings[WORKERS_MAX];
 	struct error error;
 
-	store->shard_count = config->worker_count = workers->count;
-	store->staged_max = config->commit ? STAGED_MAX : serving_staged_max();
-	workers->store = config->store = store_create(store, &error);
-	CHECK(workers->store && workers->count <= WORKERS_MAX);
+	CHECK(workers->count <= WORKERS_MAX);
+	config->worker_count = workers->count;
+	config->store = workers->store;
 	for (uint32_t i = 0; i < workers->count; i++) {
 		workers->at[i] = calloc(1, sizeof *workers->at[i]);
 		CHECK(workers->at[i]);
@@ -43,7 +39,6 @@ workers_stop(struct workers *workers)
 		pipes_deinit(&workers->at[i]->pipes);
 		free(workers->at[i]);
 	}
-	store_destroy(workers->store);
 }
 
 static void
@@ -51,12 +46,6 @@ inbox_add(struct inbox *inbox, struct mail *mail)
 {
 	CHECK(inbox->count < INBOX_MAX);
 	inbox->mails[inbox->count++] = mail;
-}
-
-void
-workers_wake(struct workers *workers, uint32_t worker)
-{
-	workers->at[worker]->awake = true;
 }
 
 void
@@ -97,14 +86,13 @@ workers_commit(struct workers *workers)
 
 /* --- a round -------------------------------------------------------------------------------------- */
 
-/* At most half of the burst is mail, as in the daemon. Returns how much came. */
+/* Returns how many of them were news. */
 static uint32_t
 take_mails(struct workers *workers, struct worker_model *w)
 {
-	struct burst *burst = &w->s.burst;
-	uint32_t taken = 0;
+	uint32_t taken = 0, own;
 
-	while (taken < w->inbox.count && taken < BURST_MAX / 2) {
+	while (taken < w->inbox.count && taken < HOST_MAILS_MAX) {
 		struct mail *mail = w->inbox.mails[taken++];
 
 		if (serving_mail(&w->s, mail))
@@ -113,8 +101,9 @@ take_mails(struct workers *workers, struct worker_model *w)
 	w->inbox.count -= taken;
 	for (uint32_t i = 0; i < w->inbox.count; i++)
 		w->inbox.mails[i] = w->inbox.mails[taken + i];
-	CHECK(burst->datagram_count + burst->answered_count <= taken);
-	return taken;
+	own = taken < w->own_mails ? taken : w->own_mails;
+	w->own_mails -= own;
+	return taken - own;
 }
 
 static uint32_t
@@ -134,94 +123,108 @@ take_frames(struct worker_model *w)
 	return taken;
 }
 
-/* One round of the worker's loop. Whether there was anything to do. */
-static bool
-worker_round(struct workers *workers, struct worker_model *w, struct now now)
+/* The replies and mails of a burst leave. */
+static void
+send_burst(struct workers *workers, uint32_t worker)
 {
-	struct burst *burst = &w->s.burst;
-	uint32_t mails, frames;
-	bool streams = pipes_ready(&w->pipes), unfinished;
+	struct worker_model *w = workers->at[worker];
+	const struct burst *burst = &w->s.burst;
 
-	burst->datagram_count = 0;
-	serving_begin(&w->s, now, SPARES);
-	mails = take_mails(workers, w);
-	frames = take_frames(w);
-	pipes_before(&w->pipes, burst);
-	serving_run(&w->s);
-	pipes_after(&w->pipes, burst);
 	for (uint32_t i = 0; i < burst->reply_count; i++)
 		workers->on_reply(workers->context, workers->node, &burst->replies[i]);
-	memmove(w->frames, w->frames + frames, (w->frame_count - frames) * sizeof *w->frames);
-	w->frame_count -= frames;
-	for (uint32_t i = 0; i < burst->outbox.count; i++)
-		workers_send(workers, burst->outbox.mails[i].mail, burst->outbox.mails[i].to);
-	serve_tick(w->s.serve, &burst->now, TICK_STEPS);
-	unfinished = exit_is_due(w->s.serve);
-	reclaim_quiescent();
-	w->polled_ns = now.mono_ns;
-	return mails + frames > 0 || streams || unfinished;
+	for (uint32_t i = 0; i < burst->outbox.count; i++) {
+		struct mail *mail = burst->outbox.mails[i].mail;
+		uint32_t to = burst->outbox.mails[i].to;
+
+		w->own_mails += to == worker;
+		w->busy |= to != worker;
+		if (to == MAIL_CORE && worker == 0 && workers->guest)
+			node_logic_take(workers->guest, burst->now, mail);
+		else
+			workers_send(workers, mail, to);
+	}
 }
 
-/* --- whose turn it is -------------------------------------------------------------------------------- */
-
-static bool
-has_work(struct worker_model *w)
-{
-	return w->awake || w->inbox.count + w->frame_count > 0 || pipes_ready(&w->pipes);
-}
-
-/* Most rounds follow each other at once. One of some hundred is followed by a pause, and one of some thousand by a longer one. */
 static void
-draw_pause(struct workers *workers, struct worker_model *w, struct now now, uint64_t longest_ns)
+parse(struct workers *workers, struct worker_model *w)
 {
-	uint64_t drawn = prng_below(workers->prng, 4096), pause_ns;
+	struct burst *burst = &w->s.burst;
+	uint32_t mails;
 
-	if (drawn >= 16)
-		return;
-	pause_ns = prng_below(workers->prng, drawn == 0 ? longest_ns : PAUSE_SHORT_NS);
-	w->stands_until_ns = now.mono_ns + pause_ns;
-	if (pause_ns > PAUSE_SHORT_NS && w->stands_until_ns > workers->stood_ns)
-		workers->stood_ns = w->stands_until_ns;
+	burst->datagram_count = 0;
+	w->woken = false;
+	mails = take_mails(workers, w);
+	w->frames_taken = take_frames(w);
+	pipes_before(&w->pipes, burst);
+	w->busy = mails + w->frames_taken + burst->turn_count > 0;
+	serve_parse(w->s.serve, burst);
+}
+
+static void
+answer(struct workers *workers, uint32_t worker)
+{
+	struct worker_model *w = workers->at[worker];
+	struct burst *burst = &w->s.burst;
+
+	serve_compose(w->s.serve, burst);
+	pipes_after(&w->pipes, burst);
+	send_burst(workers, worker);
+	w->frame_count -= w->frames_taken;
+	memmove(w->frames, w->frames + w->frames_taken, w->frame_count * sizeof *w->frames);
+	workers->core_woken |= serve_written(w->s.serve) != w->written;
+	w->written = serve_written(w->s.serve);
+	w->unfinished = serve_tick(w->s.serve, &burst->now, w->busy ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
+	w->unfinished |= w->own_mails > 0;
+	w->woken |= exit_is_due(w->s.serve) && !w->s.serve->asks.foreign.first;
+	grace_quiescent(&workers->grace, worker);
 }
 
 bool
-workers_step(struct workers *workers, struct now now, uint64_t pause_ns, void (*core)(void *context, uint32_t node))
+workers_step(struct workers *workers, uint32_t worker, struct now now)
 {
-	uint32_t ready[WORKERS_MAX + 1], count = 0, drawn;
+	struct worker_model *w = workers->at[worker];
 
-	for (uint32_t i = 0; i < workers->count; i++) {
-		struct worker_model *w = workers->at[i];
-
-		if (now.mono_ns >= w->stands_until_ns && (has_work(w) || now.mono_ns >= w->polled_ns + POLL_NS))
-			ready[count++] = i;
-	}
-	if (workers->core.count > 0)
-		ready[count++] = MAIL_CORE;
-	if (count == 0)
-		return false;
-	drawn = ready[count == 1 ? 0 : prng_below(workers->prng, count)];
-	if (drawn == MAIL_CORE) {
-		core(workers->context, workers->node);
+	switch (w->step) {
+	case WORKER_BEGIN:
+		grace_quiescent(&workers->grace, worker);
+		serving_begin(&w->s, now, SPARES);
+		break;
+	case WORKER_PARSE:
+		parse(workers, w);
+		break;
+	case WORKER_RUN:
+		serve_run(w->s.serve, &w->s.burst);
+		break;
+	case WORKER_READ_CLOCK:
+		w->s.burst.ran_ns = now.mono_ns;
+		break;
+	case WORKER_ANSWER:
+		answer(workers, worker);
+		w->step = WORKER_BEGIN;
 		return true;
 	}
-	workers->at[drawn]->awake = worker_round(workers, workers->at[drawn], now);
-	if (pause_ns > 0)
-		draw_pause(workers, workers->at[drawn], now, pause_ns);
-	return true;
+	w->step++;
+	return false;
 }
 
-uint64_t
-workers_deadline(const struct workers *workers)
+void
+workers_host(struct workers *workers, const struct node_action *action, struct now now)
 {
-	uint64_t deadline = UINT64_MAX;
+	struct worker_model *w = workers->at[0];
+	struct burst *burst = &w->s.burst;
 
-	for (uint32_t i = 0; i < workers->count; i++) {
-		struct worker_model *w = workers->at[i];
+	serving_begin(&w->s, workers->guest->now, SPARES);
+	host_run(w->s.serve, burst, &w->s.counters, action->mails, action->count);
+	burst->ran_ns = now.mono_ns;
+	serve_compose(w->s.serve, burst);
+	send_burst(workers, 0);
+}
 
-		if (w->stands_until_ns > w->polled_ns && w->stands_until_ns < deadline && has_work(w))
-			deadline = w->stands_until_ns;
-	}
-	return deadline;
+bool
+workers_has_work(struct worker_model *w)
+{
+	return w->step != WORKER_BEGIN || w->woken || w->busy || w->inbox.count > w->own_mails || w->frame_count > 0 ||
+	    pipes_ready(&w->pipes);
 }
 
 void

@@ -60,6 +60,7 @@ driver_run(struct pass_driver *d, const struct stream_pass *pass)
 	struct burst *burst = &worker->burst;
 	struct datagram datagram = { .service = SERVICE_MEMCACHED };
 	struct stream_reply reply;
+	struct turn turn = { 0 }; /* a pass is never mailed while it runs, as a datagram may be */
 
 	burst->now = rig.now;
 	burst->requests = worker->requests;
@@ -68,7 +69,8 @@ driver_run(struct pass_driver *d, const struct stream_pass *pass)
 	burst->request_count = pass->count;
 	burst->outbox.count = 0;
 	burst->frames[0] = (struct frame){ .datagram = &datagram, .count = (uint16_t)pass->count,
-		.service = SERVICE_MEMCACHED, .proven = true, .input = view_of(pass->input.data, pass->consumed) };
+		.service = SERVICE_MEMCACHED, .proven = true, .turn = &turn,
+		.input = view_of(pass->input.data, pass->consumed) };
 	serve_run(worker->serve, burst);
 	reply = (struct stream_reply){ .frame = &burst->frames[0], .input = burst->frames[0].input,
 		.requests = burst->requests, .responses = burst->responses, .count = pass->count, .now = &rig.now,

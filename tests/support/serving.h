@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/mail.h"
+#include "node/host.h"
 #include "serve/copy.h"
 #include "serve/serve.h"
 
@@ -86,15 +87,7 @@ static inline bool
 serving_mail(struct serving *s, struct mail *mail)
 {
 	CHECK(s->burst.datagram_count < BURST_MAX);
-	if (mail->service == SERVICE_COPY && !mail->done) {
-		serve_copy(s->serve, &s->burst.now, mail);
-		return true;
-	}
-	if (mail->done)
-		serve_home(s->serve, &s->burst, mail);
-	else
-		serve_accept(mail, spares_take(&s->burst.spares), &s->burst.datagrams[s->burst.datagram_count++]);
-	return false;
+	return !host_accept(s->serve, &s->burst, &s->counters, mail);
 }
 
 static inline void

@@ -146,3 +146,22 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 2m, exp_samples: []}
       - {expr: *firing, eval_time: 4m, exp_samples: [{labels: '{alertname="SlipringWritesRefused", instance="bad"}', value: 1}]}
+
+  - name: all nodes restart, and count the loss before they are scraped
+    interval: 30s
+    input_series:
+      # "again" had the same count before its restart, and "late" was down for longer than the alert looks back.
+      - {series: 'slipring_cluster_slots_emptied_total{instance="a", cluster="again"}', values: 16384x130}
+      - {series: 'process_start_time_seconds{instance="a", cluster="again"}', values: -5000x59 1790x70}
+      - {series: 'slipring_cluster_slots_emptied_total{instance="b", cluster="late"}', values: 0x3 _x56 16384x70}
+      - {series: 'process_start_time_seconds{instance="b", cluster="late"}', values: -5000x3 _x56 1790x70}
+      - {series: 'slipring_cluster_slots_emptied_total{instance="c", cluster="founded"}', values: _x60 0x70}
+      - {series: 'process_start_time_seconds{instance="c", cluster="founded"}', values: _x60 1790x70}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m, exp_samples: []}
+      - expr: *firing
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{alertname="SlipringKeysLost", cluster="again"}', value: 1}
+          - {labels: '{alertname="SlipringKeysLost", cluster="late"}', value: 1}
+      - {expr: *firing, eval_time: 46m, exp_samples: []}

@@ -1,4 +1,4 @@
-"""Clients that others wrote, run in the lab's client namespace: against the server they know, and against a node."""
+"""Clients that others wrote, run against the server they know, a node with a card, and a node on kernel sockets."""
 import contextlib
 import os
 import re
@@ -9,6 +9,7 @@ import tempfile
 
 import pytest
 
+import loopback
 import rack
 
 PROGRAMS = os.path.join(rack.ROOT, "tests/clients")
@@ -16,10 +17,12 @@ MODULES = os.path.join(rack.ROOT, "build/clients/node_modules")
 PATH = os.environ["PATH"] + ":/usr/sbin:/usr/bin:/usr/local/bin"
 RUNNERS = {".py": ["/usr/bin/python3", "-B"], ".js": ["node"], ".rb": ["ruby"], ".php": ["php"], ".pl": ["perl"]}
 BUILT = os.path.join(rack.ROOT, "build/clients")
+REDIS_PY = os.path.join(BUILT, "redis-py")  # a newer one than Debian has
 GOPATH = "/usr/share/gocode"
 GOMEMCACHE, REDIGO = (f"{GOPATH}/src/github.com/{name}" for name in ("bradfitz/gomemcache", "gomodule/redigo"))
 SPYMEMCACHED = "/usr/share/java/spymemcached.jar"
 SETTINGS = {"memory": "128M"}
+TRANSPORTS = ("card", "sockets")
 
 
 def is_there(what):
@@ -37,6 +40,11 @@ def have(*wanted):
     for what in wanted:
         if not is_there(what):
             pytest.skip(f"{what} is not installed: scripts/deps test")
+
+
+def have_current_redis_py():
+    if not os.path.isdir(os.path.join(REDIS_PY, "redis")):
+        pytest.skip("a current redis-py is not installed: scripts/deps test fetches it where micromamba is installed")
 
 
 def compiled(target, sources, command, **env):
@@ -72,6 +80,12 @@ class End:
     def __init__(self, lab, kind, host, resp=6379, memcached=11211):
         self.lab, self.kind, self.host, self.port = lab, kind, host, {"resp": resp, "memcached": memcached}
 
+    def mode(self):
+        """The arguments that tell connects.py which refusals are right. A single node on sockets has no cluster."""
+        if self.kind == "oracle":
+            return ["oracle"]
+        return ["standalone"] if isinstance(self.lab, loopback.Loopback) else []
+
     def __repr__(self):
         return self.kind
 
@@ -81,7 +95,7 @@ class End:
         words = [names.get(w, re.sub(r"\b[HRM]\b(?=:)|(?<=:)[RM]\b", lambda m: names[m.group()], w)) for w in map(str, command)]
         how = {"text": True, "capture_output": True, **how}
         # Not by scripts/lab, whose names of hosts nobody needs here: it takes longer to start than most clients run.
-        done = subprocess.run(["ip", "netns", "exec", f"{self.lab.name}-client", *words], timeout=timeout, env={**self.lab.env, "PATH": PATH}, **how)
+        done = subprocess.run([*self.lab.in_client, *words], timeout=timeout, env={**self.lab.env, "PATH": PATH}, **how)
         assert not check or done.returncode == 0, f"{' '.join(words)}: status {done.returncode}\n{done.stdout}{done.stderr}"
         return done
 
@@ -98,8 +112,9 @@ class End:
     def background(self, *command, ready=None, seconds=10):
         """A server beside the test, in the client's namespace, until `ready()` holds; ended with the block."""
         with tempfile.TemporaryFile("w+") as log:
-            process = subprocess.Popen(["ip", "netns", "exec", f"{self.lab.name}-client", *map(str, command)],
-                                       stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+            process = subprocess.Popen([*self.lab.in_client, *map(str, command)],
+                                       stdout=log, stderr=log, stdin=subprocess.DEVNULL,
+                                       env={**os.environ, "PATH": PATH})
             try:
                 def up():
                     log.seek(0)
@@ -119,7 +134,7 @@ class End:
         """True when someone on loopback of the client's namespace accepts."""
         sock = self.lab.socket(kind=1)
         try:
-            return sock.connect_ex(("127.0.0.1", port)) == 0
+            return sock.connect_ex((self.lab.local, port)) == 0
         finally:
             sock.close()
 
@@ -137,6 +152,23 @@ def oracle(lab, resp=6379, memcached=11211):
             stack.enter_context(end.background("memcached", "-l", "127.0.0.1", "-p", memcached, "-u", "nobody", "-I", "2m",
                                                ready=lambda: end.listens(memcached)))
         yield end
+
+
+@contextlib.contextmanager
+def node(transport, suffix, **more):
+    """A node of the test's own, with these settings."""
+    with (loopback.nodes(1, settings(**more)) if transport == "sockets" else
+          rack.lab(suffix, settings=settings(**more), no_huge=True)) as lab:
+        yield End(lab, "node", lab.address())
+
+
+@contextlib.contextmanager
+def surviving(end, nodes=("n1",)):
+    """Fails unless the nodes outlive the block."""
+    pids = [end.lab.pid(name) for name in nodes]
+    yield end
+    assert [end.lab.pid(name) for name in nodes] == pids, \
+        "a node did not survive:\n" + "".join(end.lab.log(name)[-3000:] for name in nodes)
 
 
 shared = contextlib.ExitStack()  # what lives as long as the session, or until the look at what is left

@@ -51,11 +51,13 @@ class Asker:
 
 def are_moving(lab, node):
     """Whether slots are on their way from one node to another, as this node says."""
-    asker = Asker(f"/run/slipring-lab/{lab.name}/{node}.sock", 5)
+    asker = Asker(lab.socket_path(node), 5)
     try:
         copies, ring = (json.loads(asker("GET", path)[2]) for path in ("/cluster/status", "/cluster/ring"))
     finally:
         asker.close()
+    if copies.get("copies", {}).get("table_changing"):
+        return True
     return bool(copies.get("copies", {}).get("slots_moving") or (ring.get("copied") and ring["replication_factor"] == 1))
 
 
@@ -72,9 +74,6 @@ class Cluster(rack.Lab):
     def nodes(self):
         """Those that run, but for witnesses, whom nobody can ask."""
         return [node for node in self.running() if not self.is_witness(node)]
-
-    def socket_path(self, node):
-        return f"/run/slipring-lab/{self.name}/{node}.sock"
 
     def http(self, node, method, path, body=None, headers=None, timeout=5):
         """(status, headers, bytes)"""
@@ -232,9 +231,11 @@ class Watch:
 
 
 @contextlib.contextmanager
-def cluster(suffix="", nodes=5, settings=None, arguments=()):
-    """A cluster of its own name, down again whatever happens."""
+def cluster(suffix="", nodes=5, settings=None, arguments=(), build=None):
+    """A cluster of its own name, down again whatever happens. `build` is the folder of another build's programs."""
     it = Cluster(f"t{os.getpid()}{suffix}")
+    if build:
+        it.env["SLIPRING_BUILD"] = build
     try:
         it("up", "--cluster", "--nodes", nodes, "--no-huge", *arguments,
            *(f"--set={k}={v}" for k, v in (settings or {}).items()), timeout=120)

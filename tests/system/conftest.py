@@ -29,8 +29,6 @@ def huge_page_count():
 
 
 def pytest_configure(config):
-    if os.geteuid() != 0:
-        raise pytest.UsageError("the system tests make network namespaces: run them as root")
     config.before, config.huge_pages_before = machine(), huge_page_count()
 
 
@@ -76,10 +74,28 @@ def ends_session():
     clients.shared.close()
 
 
-@pytest.fixture(params=("oracle", "node"))
-def end(ends_session, request):
-    """One of them; the node must outlive each test."""
-    it = ends_session[request.param]
-    pid = it.lab.pid()
-    yield it
-    assert it.lab.pid() == pid, "the node did not survive:\n" + it.lab.log()[-3000:]
+@pytest.fixture(scope="session")
+def sockets_session():
+    """A node with two workers on kernel sockets."""
+    with clients.node("sockets", "", workers=2) as it:
+        yield it
+
+
+def chosen_end(request):
+    if request.param == "sockets":
+        return request.getfixturevalue("sockets_session")
+    return request.getfixturevalue("ends_session")["node" if request.param == "card" else "oracle"]
+
+
+@pytest.fixture(params=("oracle", *clients.TRANSPORTS))
+def end(request):
+    """Each server in turn; the node must outlive each test."""
+    with clients.surviving(chosen_end(request)) as it:
+        yield it
+
+
+@pytest.fixture(params=clients.TRANSPORTS)
+def node_end(request):
+    """The same without Redis and memcached."""
+    with clients.surviving(chosen_end(request)) as it:
+        yield it

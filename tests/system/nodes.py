@@ -7,6 +7,8 @@ import subprocess
 
 import pytest
 
+from rack import need_root
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("SLIPRING_BUILD") or os.path.join(ROOT, "build/release")
 DAEMON = os.path.join(BUILD, "slipringd")
@@ -20,6 +22,7 @@ def ip(*arguments):
 @pytest.fixture
 def netns():
     """A namespace with e0, e1 and q0 (two queues), up and without addresses; their peers pe0… stand beside them."""
+    need_root()
     name = PREFIX + "-a"
     ip("netns", "add", name)
     try:

@@ -8,6 +8,7 @@ import socket
 import subprocess
 import threading
 import time
+import unittest
 
 import native
 
@@ -15,6 +16,12 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 LAB = os.path.join(ROOT, "scripts/lab")
 CLONE_NEWNET = 0x40000000
 libc = ctypes.CDLL(None, use_errno=True)
+
+
+def need_root(reason="network namespaces"):
+    """Skips the calling test, or the tests of the calling fixture, for an ordinary user."""
+    if os.geteuid() != 0:
+        raise unittest.SkipTest(f"needs root for {reason}")
 
 
 class Maker:
@@ -48,8 +55,12 @@ class Maker:
 
 
 class Lab:
+    local = "127.0.0.1"  # where servers beside a client listen
+
     def __init__(self, name):
+        need_root()
         self.name, self.makers = name, {}
+        self.in_client = ["ip", "netns", "exec", f"{name}-client"]  # runs a command in the client's namespace
         self.net = os.environ.get("SLIPRING_TEST_SUBNET", "10.9")
         self.env = {k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")}
         self.env.update(SLIPRING_LAB=name, SLIPRING_LAB_SUBNET=self.net)
@@ -68,6 +79,15 @@ class Lab:
 
     def cli(self, *arguments, **how):
         return self.exec("slipring", *arguments, **how)
+
+    def kill(self, node):
+        self("kill", node, "-9")
+
+    def start(self, node):
+        self("start", node)
+
+    def socket_path(self, node):
+        return f"/run/slipring-lab/{self.name}/{node}.sock"
 
     def log(self, node="n1"):
         return self("logs", node).stdout

@@ -183,8 +183,8 @@ def test_files_that_are_not_what_they_should_be_stop_the_start(start, tokens, ce
     server = "--control.tls-cert", certificates / "server.pem"
     (certificates / "machine.key").chmod(0o600)
     assert "control.tls_cert and control.tls_key: " in refused(*good, *server, "--control.tls-key", certificates / "machine.key")
-    (certificates / "server.key").chmod(0o640)
-    assert "others may read it (mode 0640)" in refused(*good, *server, "--control.tls-key", certificates / "server.key")
+    (certificates / "server.key").chmod(0o644)
+    assert "others may read it (mode 0644)" in refused(*good, *server, "--control.tls-key", certificates / "server.key")
     (certificates / "server.key").chmod(0o600)
     assert "control.tls_client_ca: " in refused(*good, *server, "--control.tls-key", certificates / "server.key",
                                                 "--control.tls-client-ca", tokens)

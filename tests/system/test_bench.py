@@ -2,11 +2,13 @@
 import json
 import os
 import re
+import shutil
 import subprocess
 
 import pytest
 
 from clients import have
+from rack import need_root
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 HUGE = "/proc/sys/vm/nr_hugepages"
@@ -23,7 +25,8 @@ def programs():
 
 
 def bench(part, *arguments):
-    done = subprocess.run([f"{ROOT}/bench/run", part, "--seconds", "0.2", "--repeat", "1", "--no-history", *arguments],
+    """A smoke run, because `make test` runs simulators on the same CPUs."""
+    done = subprocess.run([f"{ROOT}/bench/run", part, "--seconds", "0.2", "--repeat", "1", "--smoke", *arguments],
                           text=True, capture_output=True, timeout=240)
     if "more huge pages" in done.stderr or "free huge pages" in done.stderr:
         pytest.skip(done.stderr.strip())
@@ -50,6 +53,15 @@ def test_pipeline_tells_every_stage(programs):
     assert pages() == before
 
 
+def test_footprint_tells_start_time_and_memory(programs):
+    if not shutil.which("redis-benchmark"):
+        pytest.skip("needs redis-benchmark")
+    table = rows(bench("footprint", "--seconds", "0.05"))
+    for setup in ("single node", "three nodes, three copies"):
+        start_ms, idle_mb, peak_mb = map(float, table[setup])
+        assert start_ms > 0 and 0 < idle_mb < peak_mb
+
+
 def test_transport_answers_every_load_with_right_values(programs):
     before = pages()
     table = rows(bench("transport"))
@@ -69,6 +81,16 @@ def test_tcp_answers_every_load_with_right_values(programs):
                             (f"{load}: {other}", "one client over veth, 64 connections")):
             assert float(table[name][0]) > 0 and table[name][table[wrong].index("wrong")] == "0", name
     assert pages() == before
+
+
+def test_sockets_compares_every_load_with_another_server(programs):
+    """The part itself fails on a wrong value, a miss or an error."""
+    table = rows(bench("sockets", "--seconds", "0.05"))
+    for protocol, other in (("RESP", "redis-server"), ("memcached", "memcached")):
+        for load in (f"{op}, {protocol}{more}" for op in ("GET", "SET") for more in ("", ", pipeline of 16")):
+            ours, theirs = table[f"{load}: slipring"], table[f"{load}: {other}"]
+            assert float(ours[0]) > 0 and float(ours[2]) > 0, load
+            assert float(theirs[5]) == pytest.approx(float(theirs[2]) / float(ours[2]), rel=0.05, abs=0.01), load
 
 
 def test_a_node_with_and_without_its_cluster(programs):
@@ -91,7 +113,20 @@ def test_two_builds_take_turns_in_slices(programs, tmp_path, part, loads):
     assert subprocess.run(["pgrep", "-f", f"{tmp_path}/slipringd"], capture_output=True).stdout == b"", "a stopped node is left"
 
 
+def test_failover_beside_another_build(programs, tmp_path):
+    need_root()
+    started = tmp_path / "started"
+    (tmp_path / "slipring").symlink_to(f"{ROOT}/build/release/slipring")
+    (tmp_path / "slipringd").write_text(f'#!/bin/sh\necho >>{started}\nexec {ROOT}/build/release/slipringd "$@"\n')
+    (tmp_path / "slipringd").chmod(0o755)
+    said = bench("replication", "--kills", "1", "--beside", str(tmp_path))
+    ours, theirs = map(float, re.findall(r"were not acknowledged for +(\d+)", said))
+    assert float(re.search(r"relative to \S+: ([\d.]+)", said)[1]) == pytest.approx(ours / theirs, rel=0.03, abs=0.01)
+    assert len(started.read_text().splitlines()) == 6, "five nodes and one restart run the other build"
+
+
 def test_forwarded_gets_beside_direct_ones(programs):
+    need_root()
     table = rows(bench("forward"))
     for client in ("a CPU each, sleeps, 1", "3 on 2 CPUs, spins, 16", "3 on 2 CPUs, redis-benchmark, 128"):
         assert all(float(cell) > 0 for cell in table[client])
@@ -99,6 +134,7 @@ def test_forwarded_gets_beside_direct_ones(programs):
 
 def test_clients_of_a_cluster_beside_redis(programs, monkeypatch):
     """What `make bench-cluster` runs."""
+    need_root()
     monkeypatch.setenv("BENCH_AWAY_SECONDS", "1")
     lines = [re.split(r"\s{2,}", line.strip()) for line in bench("clients").splitlines()]
     loads = [cells for cells in lines if cells[0].isdigit()]
@@ -109,6 +145,7 @@ def test_clients_of_a_cluster_beside_redis(programs, monkeypatch):
 
 def test_a_flame_graph_shows_the_workers_code(programs, tmp_path):
     """What `make profile` runs, with the programs that are built already."""
+    need_root()
     have("perf")
     done = subprocess.run([f"{ROOT}/scripts/profile", "-s", "1", "-o", tmp_path / "profile.svg"], text=True, capture_output=True, timeout=120,
                           env={**os.environ, "SLIPRING_BUILD": f"{ROOT}/build/release"})
@@ -117,6 +154,7 @@ def test_a_flame_graph_shows_the_workers_code(programs, tmp_path):
 
 
 def test_round_trips_over_the_lab(programs):
+    need_root()
     table = rows(bench("pingpong"))
     for trip in ("bare, spinning", "GET, spinning", "bare, blocking", "GET, blocking"):
         assert float(table[trip][0].split()[0]) > 0

@@ -8,6 +8,7 @@ import pytest
 
 import clients
 import cluster as lab_cluster
+import loopback
 import rack
 from clients import GOMEMCACHE, REDIGO, SPYMEMCACHED, End, have
 
@@ -32,26 +33,40 @@ def redis_cluster(lab):
         yield end
 
 
+def three_nodes(transport, suffix, **more):
+    if transport == "sockets":
+        return loopback.nodes(3, clients.settings(**more))
+    return lab_cluster.cluster(suffix, nodes=3, settings=clients.settings(**more))
+
+
 @pytest.fixture(scope="module")
-def ends():
-    with lab_cluster.cluster("k", nodes=3, settings=clients.settings()) as lab, contextlib.ExitStack() as stack:
+def card_cluster():
+    with three_nodes("card", "k") as lab:
         lab.await_settled()
-        found = {"node": End(lab, "node", lab.address())}
-        try:
-            found["oracle"] = stack.enter_context(redis_cluster(lab))
-        except pytest.skip.Exception:
-            pass
-        yield found
+        yield End(lab, "node", lab.address())
 
 
-@pytest.fixture(params=("oracle", "node"))
-def end(ends, request):
-    if request.param not in ends:
-        pytest.skip("redis-server is not installed: scripts/deps test")
-    it = ends[request.param]
-    pids = [it.lab.pid(node) for node in NODES]
-    yield it
-    assert [it.lab.pid(node) for node in NODES] == pids, "a node did not survive:\n" + "".join(it.lab.log(node)[-1500:] for node in NODES)
+@pytest.fixture(scope="module")
+def sockets_cluster():
+    with three_nodes("sockets", "k") as lab:
+        yield End(lab, "node", lab.address())
+
+
+@pytest.fixture(scope="module")
+def oracle_cluster(card_cluster):
+    with redis_cluster(card_cluster.lab) as end:
+        yield end
+
+
+@pytest.fixture(params=clients.TRANSPORTS)
+def node_end(request):
+    return request.getfixturevalue(f"{request.param}_cluster")
+
+
+@pytest.fixture(params=("oracle", *clients.TRANSPORTS))
+def end(request):
+    with clients.surviving(request.getfixturevalue(f"{request.param}_cluster"), NODES) as it:
+        yield it
 
 
 def forwarded(end):
@@ -73,9 +88,16 @@ def test_client_goes_to_the_owner(end, client):
     program, arguments, wanted = CLIENTS[client]
     have(*wanted)
     before = forwarded(end) if end.kind == "node" else 0
-    end.program(program, "resp", *arguments, *(["forward"] if end.kind == "node" else []))
+    end.program(program, "resp", *arguments)
     if end.kind == "node":
         assert forwarded(end) - before < 60, "the client's slots are not the owners'"
+
+
+@pytest.mark.parametrize("kind", ("plain", "cluster"))
+def test_redis_py_caches(node_end, kind):
+    clients.have_current_redis_py()
+    end = node_end
+    end.program("redis_py_cache.py", "resp", clients.REDIS_PY, f"other={end.lab.address('n2')}", kind)
 
 
 SHARING = {
@@ -86,10 +108,10 @@ SHARING = {
 
 
 @pytest.fixture(scope="module")
-def three_memcached(ends):
+def three_memcached(card_cluster):
     """Three servers of memcached on loopback of the client's namespace."""
     have("memcached")
-    end = End(ends["node"].lab, "oracle", "127.0.0.1", memcached=MEMCACHED_PORTS[0])
+    end = End(card_cluster.lab, "oracle", "127.0.0.1", memcached=MEMCACHED_PORTS[0])
     with contextlib.ExitStack() as stack:
         for port in MEMCACHED_PORTS:
             stack.enter_context(end.background("memcached", "-l", "127.0.0.1", "-p", port, "-u", "nobody", "-I", "2m",
@@ -97,36 +119,37 @@ def three_memcached(ends):
         yield end
 
 
-@pytest.mark.parametrize("kind", ("oracle", "node"))
+@pytest.mark.parametrize("kind", ("oracle", *clients.TRANSPORTS))
 @pytest.mark.parametrize("client", SHARING)
-def test_client_that_shares_keys_among_servers(ends, request, client, kind):
+def test_client_that_shares_keys_among_servers(request, client, kind):
     """memcached's clients know of no cluster: they choose among the servers by a hash of their own, mostly not the owner."""
     program, arguments, wanted = SHARING[client]
     have(*wanted)
+    nodes = request.getfixturevalue("sockets_cluster" if kind == "sockets" else "card_cluster")
     if kind == "oracle":
         end, others = request.getfixturevalue("three_memcached"), [f"127.0.0.1:{port}" for port in MEMCACHED_PORTS[1:]]
     else:
-        end = ends["node"]
+        end = nodes
         others = [f"{end.lab.address(node)}:{end.port['memcached']}" for node in NODES[1:]]
-    before = forwarded(ends["node"])
+    before = forwarded(nodes)
     end.program(program, "memcached", *arguments, *others)
-    assert (forwarded(ends["node"]) - before > 100) == (kind == "node")
+    assert (forwarded(nodes) - before > 100) == (kind != "oracle")
 
 
 @pytest.mark.parametrize("client,wanted", (("redigo.go", ["go", REDIGO]), ("django_cache.py", ["py:django", "py:django_redis"])))
-def test_client_that_knows_of_one_server(ends, client, wanted):
+def test_client_that_knows_of_one_server(node_end, client, wanted):
     """What test_clients_redis.py compares with Redis, at one node of three: most keys are another's."""
     have(*wanted)
-    before = forwarded(ends["node"])
-    ends["node"].program(client, "resp", *(["django-redis"] if client == "django_cache.py" else []))
-    assert forwarded(ends["node"]) - before > 100
+    before = forwarded(node_end)
+    node_end.program(client, "resp", *(["django-redis"] if client == "django_cache.py" else []))
+    assert forwarded(node_end) - before > 100
 
 
 @pytest.mark.parametrize("recording", ("aspnet-script.resp", "aspnet.resp", "spring-session.resp", "dalli-5.memcached"))
-def test_recording_at_one_node_of_three(ends, recording):
-    before = forwarded(ends["node"])
-    ends["node"].program("replay.py", recording.partition(".")[2], recording)
-    rack.wait_for(lambda: forwarded(ends["node"]) > before, what="some keys belong to other nodes")
+def test_recording_at_one_node_of_three(node_end, recording):
+    before = forwarded(node_end)
+    node_end.program("replay.py", recording.partition(".")[2], recording)
+    rack.wait_for(lambda: forwarded(node_end) > before, what="some keys belong to other nodes")
 
 
 def test_cli_follows_and_asks_around(end):
@@ -154,7 +177,7 @@ def test_benchmark_in_cluster_mode(end):
         assert forwarded(end) - before < 60
 
 
-def test_any_node_takes_any_key(ends):
+def test_any_node_takes_any_key(node_end):
     """A client that knows nothing of slots, at each node: what one stored the others find, over both protocols."""
     have("py:redis", "py:pymemcache")
     script = """
@@ -189,15 +212,15 @@ with r[1].pipeline() as p:
 assert r[2].delete(*names) == 150 and m[0].get_many(names) == {}
 print("ok all")
 """
-    lab = ends["node"].lab
-    before = forwarded(ends["node"])
+    lab = node_end.lab
+    before = forwarded(node_end)
     done = lab.exec("/usr/bin/python3", "-c", script, *(lab.address(node) for node in NODES))
-    assert done.stdout == "ok all\n" and forwarded(ends["node"]) - before > 300
+    assert done.stdout == "ok all\n" and forwarded(node_end) - before > 300
 
 
-def test_any_node_tells_of_every_key(ends):
+def test_any_node_tells_of_every_key(node_end):
     have("redis-cli")
-    end = ends["node"]
+    end = node_end
     names = {f"told{i}" for i in range(300)}
 
     def ask(node, *words):
@@ -212,10 +235,11 @@ def test_any_node_tells_of_every_key(ends):
     assert len(random) > 1 and random <= names
 
 
-def test_moved_when_that_is_asked_for():
+@pytest.mark.parametrize("transport", clients.TRANSPORTS)
+def test_moved_when_that_is_asked_for(transport):
     """resp.cluster redirect: MOVED with the owner's address, which cluster-aware clients follow."""
     have("redis-cli", "py:redis")
-    with lab_cluster.cluster("m", nodes=3, settings=clients.settings(**{"resp.cluster": "redirect"})) as lab:
+    with three_nodes(transport, "m", **{"resp.cluster": "redirect"}) as lab:
         lab.await_settled()
         end = End(lab, "node", lab.address())
         said = [end.run("redis-cli", "-h", "H", "-p", "R", "set", f"moved{i}", i, check=False).stdout for i in range(12)]
@@ -229,10 +253,10 @@ def test_moved_when_that_is_asked_for():
         assert forwarded(end) == 0
 
 
-def test_a_client_survives_a_node(ends):
+def test_a_client_survives_a_node(node_end):
     """Kill one of three: a cluster-aware client finds the new owners by itself."""
     have("py:redis")
-    lab = ends["node"].lab
+    lab = node_end.lab
     script = """
 import sys, time
 from redis.cluster import RedisCluster
@@ -254,13 +278,13 @@ while left and time.monotonic() < deadline:
 assert not left, f"{len(left)} keys without an owner"
 print("served", flush=True)
 """
-    process = subprocess.Popen(["ip", "netns", "exec", f"{lab.name}-client", "/usr/bin/python3", "-c", script, lab.address("n1")],
+    process = subprocess.Popen([*lab.in_client, "/usr/bin/python3", "-c", script, lab.address("n1")],
                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     try:
         assert process.stdout.readline() == "ready\n", process.communicate()[1]
-        lab("kill", "n3", "-9")
+        lab.kill("n3")
         out, err = process.communicate("\n", timeout=60)
         assert out == "served\n", err[-2000:]
     finally:
         process.kill()
-        lab("start", "n3")
+        lab.start("n3")

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from clients import GOMEMCACHE, PATH, PROGRAMS, SPYMEMCACHED, have
+from clients import GOMEMCACHE, PATH, SPYMEMCACHED, have, runner
 
 CLIENTS = {
     "pymemcache": ("pymemcache_client.py", [], ["py:pymemcache"]),
@@ -102,7 +102,7 @@ http {{
   client_max_body_size 2m; client_body_buffer_size 2m;
   upstream cache {{ server {host}:{port}; keepalive 8; }}
   server {{
-    listen 127.0.0.1:8480;
+    listen {local}:8480;
     location /plain/ {{ set $memcached_key $uri; memcached_pass cache; memcached_buffer_size 64k; }}
     {memc}
   }}
@@ -117,10 +117,11 @@ def test_nginx(end, tmp_path):
     memc = os.path.exists(MEMC_MODULE)
     config = tmp_path / "nginx.conf"
     config.write_text(NGINX.format(load=f"load_module {MEMC_MODULE};" if memc else "", memc=MEMC if memc else "", dir=tmp_path,
-                                   host=end.host, port=end.port["memcached"]))
+                                   host=end.host, port=end.port["memcached"], local=end.lab.local))
 
     def curl(path, *arguments, **how):
-        return end.run("curl", "-sS", "-w", "\n%{http_code}", *arguments, f"http://127.0.0.1:8480{path}", **how).stdout
+        url = f"http://{end.lab.local}:8480{path}"
+        return end.run("curl", "-sS", "-w", "\n%{http_code}", *arguments, url, **how).stdout
 
     with end.background("nginx", "-c", config, "-e", tmp_path / "error.log", "-p", tmp_path, ready=lambda: end.listens(8480)):
         large = "<html>" + "z" * 300_000
@@ -141,10 +142,12 @@ def test_nginx(end, tmp_path):
 def test_nutcracker(end, tmp_path):
     have("nutcracker", "py:pymemcache")
     config = tmp_path / "nutcracker.yml"
-    config.write_text(f"memcached:\n  listen: 127.0.0.1:22122\n  hash: fnv1a_64\n  distribution: ketama\n  timeout: 5000\n"
+    here = end.lab.local
+    config.write_text(f"memcached:\n  listen: {here}:22122\n  hash: fnv1a_64\n  distribution: ketama\n  timeout: 5000\n"
                       f"  servers:\n   - {end.host}:{end.port['memcached']}:1\n")
-    with end.background("nutcracker", "-c", config, "-s", "22228", "-m", "16384", ready=lambda: end.listens(22122)):
-        lines = end.run("/usr/bin/python3", "-B", os.path.join(PROGRAMS, "pymemcache_client.py"), "127.0.0.1", 22122, "proxy", check=False).stdout
+    with end.background("nutcracker", "-c", config, "-o", tmp_path / "log", "-a", here, "-s", "22228", "-m", "16384",
+                        ready=lambda: end.listens(22122)):
+        lines = end.run(*runner("pymemcache_client.py"), here, 22122, "proxy", check=False).stdout
     assert "not ok" not in lines and "\nok " in lines, lines
 
 

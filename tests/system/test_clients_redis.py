@@ -5,8 +5,9 @@ import subprocess
 
 import pytest
 
+import clients
 import rack
-from clients import MODULES, PROGRAMS, REDIGO, End, have, settings
+from clients import MODULES, PROGRAMS, REDIGO, REDIS_PY, have, have_current_redis_py
 
 HIREDIS = "/usr/include/hiredis/hiredis.h"
 
@@ -35,7 +36,13 @@ CLIENTS = {
 def test_client(end, client):
     program, arguments, wanted = CLIENTS[client]
     have(*wanted)
-    end.program(program, "resp", *arguments, *(["oracle"] if client == "first-words" and end.kind == "oracle" else []))
+    end.program(program, "resp", *arguments, *(end.mode() if client == "first-words" else []))
+
+
+def test_redis_py_caches(node_end):
+    """It refuses to cache with Debian's Redis, so there is no oracle."""
+    have_current_redis_py()
+    node_end.program("redis_py_cache.py", "resp", REDIS_PY)
 
 
 def test_hiredis(end, tmp_path):
@@ -110,11 +117,11 @@ def stat_lines(end):
     return len([line for line in said.splitlines() if re.match(r"\d+ ", line)])
 
 
-def test_node_with_database_1():
+@pytest.mark.parametrize("transport", clients.TRANSPORTS)
+def test_node_with_database_1(transport):
     """For applications whose URL ends in /1. A connection that selects nothing has the same keys."""
     have("redis-cli", "py:redis")
-    with rack.lab("d", settings=settings(**{"resp.database": 1}), no_huge=True) as lab:
-        end = End(lab, "node", lab.address())
+    with clients.node(transport, "d", **{"resp.database": 1}) as end:
         program = "import redis, sys; r = redis.from_url(sys.argv[1]); print(r.set('key', 'one'), r.client_info()['db'])"
         assert end.run("/usr/bin/python3", "-B", "-c", program, "redis://H:R/1").stdout == "True 1\n"
         assert cli(end, "select", "1").stdout == "OK\n"
@@ -135,9 +142,9 @@ def test_benchmark(end, arguments):
 
 @pytest.mark.parametrize("arguments", (["-c", "20", "-n", "2000", "-d", "20000"], ["-c", "200", "-n", "50000", "-P", "100", "--threads", "2"]),
                          ids=" ".join)
-def test_benchmark_of_large_values_and_long_pipelines(ends_session, arguments):
+def test_benchmark_of_large_values_and_long_pipelines(node_end, arguments):
     """An MSET of ten such values is longer than the window that is offered at first."""
-    benchmark(ends_session["node"], arguments)
+    benchmark(node_end, arguments)
 
 
 def benchmark(end, arguments):
@@ -154,8 +161,8 @@ def benchmark(end, arguments):
 def test_exporter(end):
     have("prometheus-redis-exporter", "curl")
     with end.background("prometheus-redis-exporter", "-redis.addr", f"redis://{end.host}:{end.port['resp']}",
-                        "-web.listen-address", "127.0.0.1:9121", ready=lambda: end.listens(9121)):
-        said = end.run("curl", "-sS", "http://127.0.0.1:9121/metrics").stdout
+                        "-web.listen-address", f"{end.lab.local}:9121", ready=lambda: end.listens(9121)):
+        said = end.run("curl", "-sS", f"http://{end.lab.local}:9121/metrics").stdout
     figures = dict(re.findall(r"^(redis_\w+)(?:\{\})? (\S+)$", said, re.M))
     assert figures["redis_up"] == "1", said
     assert re.search(r'^redis_exporter_last_scrape_error\{err=""\} 0$', said, re.M), said
@@ -168,10 +175,13 @@ def test_exporter(end):
 def test_nutcracker(end, tmp_path):
     have("nutcracker", "py:redis")
     config = tmp_path / "nutcracker.yml"
-    config.write_text(f"redis:\n  listen: 127.0.0.1:22121\n  redis: true\n  hash: fnv1a_64\n  distribution: ketama\n  timeout: 5000\n"
+    here = end.lab.local
+    config.write_text(f"redis:\n  listen: {here}:22121\n  redis: true\n  hash: fnv1a_64\n"
+                      "  distribution: ketama\n  timeout: 5000\n"
                       f"  servers:\n   - {end.host}:{end.port['resp']}:1\n")
-    with end.background("nutcracker", "-c", config, "-s", "22229", ready=lambda: end.listens(22121)):
-        lines = end.run("/usr/bin/python3", "-B", os.path.join(PROGRAMS, "redis_py.py"), "127.0.0.1", 22121, "proxy", check=False).stdout
+    with end.background("nutcracker", "-c", config, "-o", tmp_path / "log", "-a", here, "-s", "22229",
+                        ready=lambda: end.listens(22121)):
+        lines = end.run(*clients.runner("redis_py.py"), here, 22121, "proxy", check=False).stdout
     assert "not ok" not in lines and "\nok " in lines, lines
 
 

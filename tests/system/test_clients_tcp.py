@@ -1,4 +1,5 @@
 """What real clients' TCP does to a node: Nagle's algorithm, small packets, a password, loss."""
+import contextlib
 import re
 import struct
 import subprocess
@@ -38,27 +39,36 @@ def test_packets_of_every_size(ends_session, mtu, size):
     ends_session["node"].program("sizes.py", "memcached", "text")
 
 
-def test_values_pass_a_link_that_loses(fresh):
+@pytest.mark.parametrize("transport", clients.TRANSPORTS)
+def test_values_pass_a_link_that_loses(fresh, transport):
     """One packet of a hundred lost each way: slower, but every byte."""
-    lab = fresh(settings=clients.settings(), no_huge=True)
+    lab = fresh(settings=clients.settings(), no_huge=True, **({"sockets": True} if transport == "sockets" else {}))
     end = End(lab, "node", lab.address())
     lab("loss", "n1", "1%")
     end.program("many.py", "resp", "resp", "50", timeout=100)
     end.program("many.py", "memcached", "text", "50", timeout=100)
 
 
-def test_clients_with_a_password(fresh, tmp_path):
+@pytest.fixture(params=clients.TRANSPORTS)
+def with_password(request, tmp_path):
+    """Starts a node whose password file for a protocol has this text."""
+    def start(protocol, text):
+        secret = tmp_path / "password"
+        secret.touch(0o600)
+        secret.write_text(text)
+        return stack.enter_context(clients.node(request.param, "p", **{f"{protocol}.password_file": secret}))
+    with contextlib.ExitStack() as stack:
+        yield start
+
+
+def test_clients_with_a_password(with_password):
     """AUTH for Redis's clients; who has no password is refused."""
     have("py:redis", "npm:redis", "npm:ioredis")
-    secret = tmp_path / "password"
-    secret.touch(0o600)
-    secret.write_text("open-sesame\n")
-    lab = fresh(settings=clients.settings(**{"resp.password_file": secret}), no_huge=True)
-    end = End(lab, "node", lab.address())
+    end = with_password("resp", "open-sesame\n")
     end.program("redis_py.py", "resp", "python", "password=open-sesame")
     end.program("node_redis.js", "resp", "3", "password=open-sesame")
     end.program("ioredis.js", "resp", "ioredis", "password=open-sesame")
-    end.program("connects.py", "resp", "password=open-sesame")
+    end.program("connects.py", "resp", "password=open-sesame", *end.mode())
     refused = end.run("redis-cli", "-h", "H", "-p", "R", "get", "k", check=False)
     assert "NOAUTH Authentication required." in refused.stdout + refused.stderr
     assert end.run("redis-cli", "-h", "H", "-p", "R", "--no-auth-warning", "-a", "open-sesame", "ping").stdout == "PONG\n"
@@ -66,14 +76,10 @@ def test_clients_with_a_password(fresh, tmp_path):
     assert "WRONGPASS" in wrong.stdout + wrong.stderr
 
 
-def test_binary_clients_with_a_password(fresh, tmp_path):
+def test_binary_clients_with_a_password(with_password):
     """SASL PLAIN; without it, and over the text protocol, nobody is served."""
     have("npm:memjs", "ruby", "/usr/share/doc/ruby-dalli", "py:pylibmc")
-    secret = tmp_path / "password"
-    secret.touch(0o600)
-    secret.write_text("cache:open-sesame\n")
-    lab = fresh(settings=clients.settings(**{"memcached.password_file": secret}), no_huge=True)
-    end = End(lab, "node", lab.address())
+    end = with_password("memcached", "cache:open-sesame\n")
     end.program("memjs.js", "memcached", "cache:open-sesame")
     end.program("ruby_client.rb", "memcached", "dalli", "cache:open-sesame")
     end.program("pylibmc_client.py", "memcached", "binary", "cache:open-sesame")

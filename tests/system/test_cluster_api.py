@@ -14,7 +14,8 @@ from nodes import netns, start  # noqa: F401
 from rack import wait_for
 
 NODES = ["n1", "n2", "n3"]
-FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor", "read_repair_enabled", "copies"}
+FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor",
+          "read_repair_enabled", "copies", "warnings"}
 PEER = {"node_id", "api_addr", "phi", "status", "incarnation"}
 
 
@@ -319,7 +320,7 @@ def listed(lab, node, **query):
 
 
 def test_any_node_lists_evicts_and_clears_for_all(fresh):
-    lab = fresh(nodes=3, cluster=True, no_huge=True, settings={"memory": "16M"})
+    lab = fresh(nodes=3, cluster=True, no_huge=True, settings={"memory": "16M", "cluster.dead_delay": "300s"})
     wanted = {f"any:{i}" for i in range(60)}
     for i, key in enumerate(sorted(wanted)):
         status, body = ask(lab, NODES[i % 3], f"/v1/cache/{key}", "-X", "PUT", "-d", key)
@@ -385,7 +386,7 @@ def test_a_node_by_itself_is_a_cluster_of_one(lab):
     status = get(lab, "n1", "/cluster/status")
     assert status.pop("copies")["state"] == "none"
     assert status == {"node_id": "n1", "node_count": 1, "peers": [], "dead_nodes": [], "ring_size": 64, "epoch": 0,
-                      "replication_factor": 1, "read_repair_enabled": False}
+                      "replication_factor": 1, "read_repair_enabled": False, "warnings": []}
     assert get(lab, "n1", "/cluster/ring")["members"][0]["share"] == 1
     assert [o["node_id"] for o in get(lab, "n1", "/v1/owners/k")["owners"]] == ["n1"]
     for path in ("/cluster/join", "/cluster/leave", "/cluster/drain", "/cluster/probe"):

@@ -46,8 +46,12 @@ def test_status_members_and_ring_are_tables_and_json(three):
 
 
 def test_owners_take_any_key(three):
+    # While slots move, and for one epoch after that, owners prints roles too.
+    good(three, "status", "--wait", "--timeout", "25s")
+    wait_for(lambda: not json.loads(good(three, "owners", "-j", "greeting"))["copied"], 25, "the end of the moves")
     lines = good(three, "owners", "greeting").splitlines()
-    assert re.match(r"slot 12714, epoch \d+$", lines[0]) and re.match(r"1  n\d +10\.9\.0\.\d:7411 +Alive$", lines[1])
+    assert re.match(r"slot 12714, epoch \d+$", lines[0])
+    assert re.match(r"1  n\d +10\.9\.0\.\d:7411 +Alive$", lines[1])
     assert json.loads(good(three, "owners", "-j", "--hex", "ff00"))["key_encoding"] == "base64"
     assert json.loads(good(three, "owners", "-j", "{tag}a/b ?%"))["key"] == "{tag}a/b ?%"
 

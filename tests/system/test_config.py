@@ -96,6 +96,12 @@ def test_what_is_printed_is_read_again(file):
     assert values(second.stdout) == values(first.stdout)
 
 
+def test_what_a_node_on_sockets_prints_asks_for_no_card(file):
+    first = slipringd("--print-config", "--config", "/dev/null", "--port-offset", "1")
+    second = slipringd("--print-config", "--config", file(first.stdout))
+    assert second.returncode == 0 and "port: 6380" in second.stdout, second.stderr
+
+
 def test_a_stranger_in_the_environment_is_warned_of(file):
     done = slipringd("--check-config", "--config", file(GOOD), SLIPRING_WORKER="2")
     assert done.returncode == 0

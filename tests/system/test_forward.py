@@ -81,6 +81,21 @@ def test_memcached_at_any_node(three):
     assert at["n2"].ask(b"get %s\r\n" % keys) == b"".join(b"VALUE many%d 0 2\r\n%02d\r\n" % (i, i) for i in range(20)) + b"END\r\n"
 
 
+def test_binary_memcached_over_udp_at_any_node(three):
+    def ask(node, opcode, extras, value=b"", cas=0):
+        """(status, CAS value, body)"""
+        body = extras + b"binary" + value
+        reply = At(three, node).ask(struct.pack("!BBHBBHIIQ", 0x80, opcode, 6, len(extras), 0, 0, len(body), 9, cas)
+                                    + body)
+        return (*struct.unpack_from("!6xH8xQ", reply), reply[24:])
+
+    for node in NODES:
+        cas = ask(node, 0x01, struct.pack("!II", 7, 0), b"5")[1]
+        increment = struct.pack("!QQI", 1, 0, 0)
+        assert [ask(node, 0x05, increment, cas=given)[0] for given in (cas + 1, cas)] == [2, 0]
+        assert ask(node, 0x00, b"")[::2] == (0, b"\0\0\0\7" + b"6")
+
+
 def test_a_large_value_through_nodes_that_do_not_own_it(three):
     value = os.urandom(1 << 20)
     path = f"/tmp/{three.name}-large"
@@ -155,6 +170,8 @@ def test_a_dead_owner_is_said_and_then_its_keys_move(three):
     for key in keys:
         wait_for(lambda: three.client("n2").call(native.SET, key, b"again", native.set_extras()).status == native.OK, 5, "a write")
         assert client.get(key) == b"again"
+    # The survivors also exchange slots, and a native flush that meets a change of the table is partial.
+    wait_for(lambda: agreed(three, ("n1", "n2")), 15, "the end of the move")
     assert client.call(native.FLUSH, extras=struct.pack("<Q", 0)).status == native.OK
     three("start", "n3")
     wait_for(lambda: agreed(three, NODES), 10, "agreement after the return")

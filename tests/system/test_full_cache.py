@@ -4,6 +4,7 @@ import socket
 
 import pytest
 
+import cluster
 import rack
 
 RESP, MEMCACHED = 6379, 11211
@@ -51,3 +52,23 @@ def test_many_connections_at_once(lab, length, depth, rounds):
             for _, stream in ends:
                 assert [stream.readline() for _ in range(depth)] == [b"+OK\r\n"] * depth
     assert refused(lab) == 0
+
+
+def test_forwarded_writes_wait_for_memory_at_a_worker_that_hosts_the_core():
+    """EXPIRE copies the item, so a pipeline of them needs more memory at once than a full cache has free."""
+    pages, value = range(30), b"v" * 300000
+    with cluster.cluster("f", nodes=3, arguments=["--rf=3"], settings={"memory": "32M"}) as lab:
+        lab.await_settled()
+        rack.wait_for(lambda: lab.status("n1")["copies"]["slots_short"] == 0, 30, "three copies")
+        with connection(lab, MEMCACHED) as (sock, stream):
+            for key in [b"filler-%d" % i for i in range(100)] + [b"page-%d" % i for i in pages]:
+                sock.sendall(b"set %s 0 0 %d\r\n%s\r\n" % (key, len(value), value))
+                stream.readline()
+        assert all(lab.counters(node)["evictions"] > 0 for node in lab.nodes())
+        with connection(lab, RESP) as (sock, stream):
+            replies = []
+            for turn in range(10):
+                sock.sendall(b"".join(b"EXPIRE page-%d %d\r\n" % (i, 600 + turn) for i in pages))
+                replies += [stream.readline() for _ in pages]
+        assert len(lab.running()) == 3
+        assert b":1\r\n" in replies and b"" not in replies

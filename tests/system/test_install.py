@@ -37,9 +37,9 @@ def test_what_is_installed_is_removed_again_but_for_the_configuration(tmp_path):
     assert "ExecStart=/usr/local/sbin/slipringd --config /etc/slipring/slipring.yaml" in unit
     profiles = {**os.environ, "SLIPRING_PROFILES": str(stage / "usr/local/share/slipring/drivers-config")}
     config = stage / "etc/slipring/slipring.yaml"
-    refused = subprocess.run([stage / "usr/local/sbin/slipringd", "--check-config", "--config", config],
+    shipped = subprocess.run([stage / "usr/local/sbin/slipringd", "--print-config", "--config", config],
                              env=profiles, text=True, capture_output=True)
-    assert refused.returncode == 2 and "ipv4: not given" in refused.stderr  # it must be edited first
+    assert shipped.returncode == 0 and "127.0.0.1" in shipped.stdout  # unedited, it serves this machine only
     config.write_text(config.read_text().replace("#ipv4", "ipv4").replace("#interfaces", "interfaces"))
     edited = subprocess.run([stage / "usr/local/sbin/slipringd", "--check-config", "--config", config],
                             env=profiles, text=True, capture_output=True)

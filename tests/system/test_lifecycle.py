@@ -136,7 +136,7 @@ GOOD = "node_id: n1\ninterfaces: [e0]\nipv4: 10.9.0.1/24\n"
     (GOOD + "ipv4: 10.9.0.300/24\n", [":4", "ipv4"]),
     (GOOD + "profile: no_such\n", ["no_such"]),
     ("interfaces: [e0\n", [":"]),
-    ("node_id: n1\n", ["ipv4"]),
+    ("node_id: n1\ninterfaces: [e0]\n", ["ipv4"]),
 ])
 def test_a_bad_configuration_is_refused(tmp_path, text, words):
     """With the file, the line and what to write instead; exit status 2, before anything is touched."""

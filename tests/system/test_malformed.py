@@ -80,7 +80,7 @@ BAD = {
         datagram(b"\0\1\0\0", 11211),
         datagram(struct.pack("!HHHH", 1, 0, 2, 0) + b"get a\r\n", 11211),
     ],
-    "memcached_binary": [datagram(struct.pack("!HHHH", 1, 0, 1, 0) + b"\x80\x0b" + bytes(22), 11211)],
+    "memcached_binary": [datagram(struct.pack("!HHHH", 1, 0, 1, 0) + b"\x80\x0b" + bytes(21), 11211)],
     "memcached_source": [datagram(struct.pack("!HHHH", 1, 0, 1, 0) + b"get a\r\n", 11211, source="10.200.0.1")],
 }
 

@@ -143,3 +143,6 @@ def test_alerts_see_real_faults(lab, query):
     expect("NodeNotReady")
     lab("kill", "n1", "-9")
     expect("NodeDown")
+    assert not query('ALERTS{alertname="SlipringKeysLost"}')
+    lab("start", "n1", "n2")  # both are needed to found the cluster again
+    expect("KeysLost")

@@ -1,16 +1,20 @@
 """`slipring nic`: devices are listed, taken, taken again after a restart, and given back, on a machine of files and veth pairs."""
 import json
 import os
+import subprocess
 
 import pytest
 
 from machine import Machine, ip
+from nodes import DAEMON
+from rack import need_root
 
 CARD, SECOND = "0000:03:00.0", "0000:03:00.1"
 
 
 @pytest.fixture
 def machine(tmp_path):
+    need_root()
     machine = Machine(tmp_path)
     yield machine
     machine.close()
@@ -22,6 +26,19 @@ def link(machine, interface):
 
 def pages(machine):
     return int(machine.read("proc/sys/vm/nr_hugepages"))
+
+
+@pytest.mark.parametrize("workers, memory", [(1, "256M"), (4, "256M"), (3, "2G")])
+def test_as_many_huge_pages_are_reserved_as_the_node_asks_for(machine, workers, memory):
+    machine.add_card(CARD, "eth1", group=7)
+    size = ["--workers", str(workers), "--memory", memory]
+    suggested = machine.nic("use", "eth1", *size).split("this does it: slipring nic ")[1].splitlines()[0]
+    machine.nic(*suggested.split())
+    plan = subprocess.run([DAEMON, "--print-plan", "--profile", "ice", "--interfaces", CARD, "--ipv4", "10.9.0.1/24",
+                           "--float-lcores", *size], text=True, capture_output=True, timeout=20)
+    assert plan.returncode == 0, plan.stderr
+    needed = json.loads(plan.stdout)["dpdk_bytes"] / (2 << 20)
+    assert needed <= pages(machine) <= needed * 1.07
 
 
 def test_a_card_goes_to_vfio_and_comes_back_as_it_was(machine):

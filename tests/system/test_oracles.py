@@ -1,13 +1,24 @@
-"""A node on the lab's link, memcached 1.6.18 and Redis 7.0 hold the same conversations."""
+"""A node on either transport, memcached 1.6.18 and Redis 7.0 hold the same conversations."""
 import pytest
 
+import loopback
 import rack
+
+
+def compare(lab):
+    """Runs the differential tests where the lab's clients are."""
+    done = lab.exec("/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/differential",
+                    f"--target={lab.address()}", "--conversations=30", cwd=rack.ROOT, timeout=180, check=False)
+    assert done.returncode == 0, done.stdout[max(0, done.stdout.find("====")):][:8000]
 
 
 @pytest.mark.parametrize("workers", (1, 3))
 def test_a_node_answers_as_memcached_and_redis(fresh, workers):
-    """The differential tests, from the client's namespace; with three workers, writes travel."""
-    lab = fresh(workers=workers)
-    done = lab.exec("/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/differential",
-                    f"--target={lab.address()}", "--conversations=30", cwd=rack.ROOT, timeout=180, check=False)
-    assert done.returncode == 0, done.stdout[max(0, done.stdout.find("====")):][:8000]
+    """With three workers, writes travel."""
+    compare(fresh(workers=workers))
+
+
+def test_a_node_on_sockets_answers_as_memcached_and_redis():
+    """The comparison expects the answers to CLUSTER that a node with a card gives by default."""
+    with loopback.nodes(settings={"workers": 3, "resp.cluster": "forward"}) as group:
+        compare(group)

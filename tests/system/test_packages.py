@@ -44,6 +44,7 @@ def debs():
 def root(debs, tmp_path_factory):
     """With the packages installed, and nothing that they only recommend."""
     have("mmdebstrap")
+    rack.need_root("an empty Debian in a chroot")
     folder = tmp_path_factory.mktemp("debian")
     try:
         it = Root(folder)
@@ -133,10 +134,10 @@ def test_files_are_in_their_usual_places(root):
     root.run("python3 -c 'import importlib.metadata as m, slipring; assert m.version(\"slipring\") == slipring.__version__'")
 
 
-def test_the_service_waits_for_its_configuration(root):
+def test_the_service_is_not_enabled_and_would_serve_only_this_machine(root):
     assert "systemctl enable --now slipring" in root.said
     assert not [path for path in root.paths("slipring") if path.startswith("/etc/systemd")]
-    assert "ipv4: not given" in root.run(f"slipringd --check-config --config {CONFIG}", check=False)
+    assert "127.0.0.1" in root.run(f"slipringd --print-config --config {CONFIG} | grep bind:")
 
 
 def test_the_first_minutes_of_the_readme(root, wire, tmp_path):
@@ -148,7 +149,9 @@ def test_the_first_minutes_of_the_readme(root, wire, tmp_path):
 
 def test_the_node_answers_as_memcached_and_redis(root, wire):
     """Debian's flags add checks to the data path that no other build has."""
-    with node(root, wire, SLIPRING_MEMCACHED__UDP="true", SLIPRING_MEMCACHED__ALLOW=f"{wire.net}.0.0/24"):
+    # The comparisons expect the default of resp.cluster, and the shipped file says off.
+    with node(root, wire, SLIPRING_MEMCACHED__UDP="true", SLIPRING_MEMCACHED__ALLOW=f"{wire.net}.0.0/24",
+              SLIPRING_RESP__CLUSTER="forward"):
         done = wire.exec("/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/differential",
                          f"--target={wire.address()}", "--conversations=10", cwd=rack.ROOT, timeout=300, check=False)
     assert done.returncode == 0, done.stdout[-8000:]

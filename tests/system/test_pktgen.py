@@ -56,8 +56,9 @@ def test_pktgen_and_the_node_count_the_same_frames(tmp_path):
     program = os.environ.get("PKTGEN") or shutil.which("pktgen")
     if not program:
         pytest.skip("needs Pktgen, which Debian does not have: $PKTGEN or $PATH")
-    done = subprocess.run([RUN, "--no-history", "--pktgen", program, "--trial-seconds", "0.5", "--resolution", "50", "--keys", "1000",
-                           "--plot", tmp_path / "plot.svg"], text=True, capture_output=True, timeout=400)
+    done = subprocess.run([RUN, "--smoke", "--pktgen", program, "--trial-seconds", "0.5", "--resolution", "50",
+                           "--keys", "1000", "--plot", tmp_path / "plot.svg"],
+                          text=True, capture_output=True, timeout=400)
     skip_without_pages(done.stderr)
     assert done.returncode == 0, done.stdout + done.stderr
     rows = [line.split() for line in done.stdout.splitlines() if line.startswith(("  trial ", "  latency "))]

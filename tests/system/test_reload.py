@@ -81,6 +81,7 @@ def test_a_new_key_without_a_restart(fresh):
 
 def test_levels_memory_and_what_needs_a_restart(three):
     """By `slipring reload`, which says what came of it."""
+    assert "warning" not in three.cli("-H", "n2", "status").stdout
     edit(three, "n1", write_consistency="all", name="other")
     path = f"{run_dir(three)}/n1.yaml"
     with open(path) as f:
@@ -90,6 +91,9 @@ def test_levels_memory_and_what_needs_a_restart(three):
     said = three.cli("-H", "n1", "reload").stdout
     assert said == "changed: memory, cluster.write_consistency\nneeds a rolling restart: cluster.name\n"
     wait_for(lambda: three.counters("n1")["budget_bytes"] == 32 << 20, 5, "the budget")
+    warning = r"^warning +n1 has less memory than n[23] \(32 MiB for 16384 slots, against 64 MiB .* memory setting\.$"
+    for node in ("n1", "n2"):
+        wait_for(lambda: re.search(warning, three.cli("-H", node, "status").stdout, re.M), 20, "the warning")
     three("pause", "n3")
     wait_for(lambda: "n3 is Suspected" in three.log("n1"), 10, "suspicion")
 

@@ -12,10 +12,10 @@ from test_api import certificates, tokens  # noqa: F401
 KEY = "0123456789abcdef" * 4 + "\n"
 
 
-def check(*arguments):
+def check(*arguments, **options):
     done = subprocess.run([DAEMON, "--check-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0", *map(str, arguments)],
                           env={k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")},  # a test run sets some
-                          text=True, capture_output=True, timeout=20)
+                          text=True, capture_output=True, timeout=20, **options)
     return done.returncode, done.stderr.splitlines()
 
 
@@ -44,11 +44,26 @@ CASES = {
 def test_a_file_that_is_not_what_it_should_be_is_told_as_a_start_tells_it(key, start, secret, tmp_path):
     around, good, bad, why = CASES[key]
     assert check(*around, key, secret(good)) == (0, [])
-    for path, reason in ((secret(good, 0o640), "others may read it (mode 0640): chmod 600"), (secret(bad), why),
+    for path, reason in ((secret(good, 0o644), "others may read it (mode 0644): chmod 600"), (secret(bad), why),
+                         (secret(good, 0o660), "its group may write it (mode 0660): chmod 600"),
                          (tmp_path / "none", "No such file or directory"), (tmp_path, "not a regular file")):
         status, lines = check(*around, key, path)
         assert status == 2 and len(lines) == 1 and reason in lines[0] and str(path) in lines[0], lines
         assert lines[0] == "slipringd: " + start("--interfaces", "e0", *around, key, str(path)).refused()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to choose the groups of a file and a process")
+@pytest.mark.parametrize("key", CASES)
+def test_a_group_of_the_process_may_read_a_secret(key, secret, tmp_path):
+    """Kubernetes mounts a secret behind symbolic links, with mode 0440 and a supplementary group of the process."""
+    around, good, _, _ = CASES[key]
+    path, link = secret(good, 0o440), tmp_path / "link"
+    os.chown(path, 0, 4242)
+    link.symlink_to(path)
+    assert check(*around, key, link, extra_groups=[4242]) == (0, [])
+    assert check(*around, key, link, group=4242, extra_groups=[]) == (0, [])
+    status, lines = check(*around, key, link, extra_groups=[4243])
+    assert status == 2 and "others may read it (mode 0440): chmod 600" in lines[0]
 
 
 @pytest.mark.parametrize("key", CASES)

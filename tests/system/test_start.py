@@ -19,7 +19,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_a_clean_stop_leaves_nothing_behind(start, netns, tmp_path):
     node = start("--interfaces", "e0").ready()
     assert xdp_of(netns)
-    assert sorted(os.listdir(tmp_path)) == ["dpdk", "n1.sock", "n1.xdp"]
+    assert sorted(os.listdir(tmp_path)) == ["dpdk", "n1.connections", "n1.sock", "n1.xdp"]
     assert node.stop() == 0
     assert xdp_of(netns) is None
     assert os.listdir(tmp_path) == []
@@ -196,6 +196,14 @@ def test_threads_run_where_they_were_told(start):
         assert cpus_of(node.process.pid, "slipringd")[0] == str(control)
         assert node.get("/workers")[0]["cpus"] == str(worker)
         assert node.stop() == 0
+
+
+@pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="needs two CPUs")
+def test_floating_threads_keep_the_inherited_cpus(start):
+    cpu = str(max(os.sched_getaffinity(0)))
+    node = start("--interfaces", "e0", wrap=("taskset", "-c", cpu)).ready()
+    assert set(cpus_of(node.process.pid, "")) == {cpu}
+    assert node.get("/workers")[0]["cpus"] == cpu
 
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="needs two CPUs")

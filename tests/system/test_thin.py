@@ -7,6 +7,8 @@ import time
 
 import pytest
 
+from rack import need_root
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 DAEMON = os.path.join(ROOT, "build/release/slipringd")
 PREFIX = f"thin{os.getpid()}"
@@ -19,6 +21,7 @@ def sh(command):
 @pytest.fixture
 def node():
     """A daemon in a namespace of its own, joined to a client namespace by a veth pair."""
+    need_root()
     srv, cli = PREFIX + "-srv", PREFIX + "-cli"
     daemon = None
     try:

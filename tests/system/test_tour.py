@@ -13,7 +13,7 @@ import uuid
 
 import pytest
 
-from rack import ROOT
+from rack import ROOT, need_root
 
 TOUR = os.path.join(ROOT, "doc/TOUR.md")
 LONGEST = 90  # seconds for one command
@@ -82,16 +82,22 @@ class Shell:
         self.process.wait(20)
 
 
+def wipe():
+    subprocess.run([os.path.join(ROOT, "scripts/lab"), "down", "--wipe"], capture_output=True)
+
+
 @pytest.fixture
 def shell():
+    need_root()
     if any(n.startswith("slipring-") for n in (os.listdir("/run/netns") if os.path.isdir("/run/netns") else [])):
         pytest.skip("the default lab is in use")
+    wipe()  # the tour shows a first start; after an earlier one, status reports the keys lost since
     shell = Shell()
     try:
         yield shell
     finally:
         shell.end()
-        subprocess.run([os.path.join(ROOT, "scripts/lab"), "down", "--wipe"], capture_output=True)
+        wipe()
 
 
 def test_the_tour_holds(shell):

@@ -82,9 +82,27 @@ def test_keys_of_all_nodes_are_cached(lab):
     assert not reader.notices(), "nothing has happened, and yet the client was told to forget"
 
 
-def test_all_is_forgotten_when_a_node_dies(lab):
+def test_a_flush_is_not_echoed_between_nodes_with_tracking_clients(lab):
+    readers = [Client(lab, "n1"), Client(lab, "n2")]
+    for reader in readers:
+        assert reader.ask("CLIENT", "TRACKING", "ON") == "OK"
+        wait_for("some keys cannot be cached", lambda: read_all(reader))
+    assert Client(lab, "n3").ask("FLUSHALL") == "OK"
+    for reader in readers:
+        wait_for("the reader did not hear of the flush", lambda: None in reader.notices())
+        wait_for("the invalidations do not end", lambda: read_all(reader))
+
+
+def test_all_keys_are_named_when_a_node_dies(lab):
     reader = Client(lab, "n1")
     assert reader.ask("CLIENT", "TRACKING", "ON") == "OK"
     wait_for("some keys cannot be cached", lambda: read_all(reader))
+    broadcast = Client(lab, "n1")
+    assert broadcast.ask("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "other") == "OK"
     lab("kill", "n3", "-9")
-    wait_for("the reader still trusts a dead node's keys", lambda: None in reader.notices(), 20)
+    named = set()
+    wait_for("the reader still trusts its keys", lambda: named.update(reader.notices()) or named >= set(KEYS), 20)
+    assert None not in named
+    with pytest.raises(ConnectionResetError):
+        broadcast.file.read(1)
+    assert lab.counters("n1")["tracking_closed"] == 1

@@ -1,9 +1,10 @@
 /*
  * loopback_cluster.h - what the nodes of loopback_node share: the burst's memory, and
- *   between nodes a link, over which lib/forward asks for other nodes' keys.
+ *   between nodes a link, over which their logic (node/logic.h) asks for other nodes' keys.
  *
- * Purpose: a cluster's data path without gossip, NIC or core: tables and states are given by
- *   commands (loopback_node.c). The link loses nothing but what goes to a node that
+ * Purpose: a cluster's data path without gossip or NIC: tables and states are given by
+ *   commands (loopback_node.c). The linker puts the link in the place of cluster_post() and
+ *   cluster_step() (scripts/client.mk). It loses nothing but what goes to a node that
  *   is not there: it falls silent, as far as the sender knows.
  * Threads: one. Memory: static, and messages by malloc.
  */
@@ -11,11 +12,13 @@
 #define TESTS_LOOPBACK_CLUSTER_H
 
 #include "base/check.h"
-#include "forward/forward.h"
+#include "node/host.h"
+#include "node/logic.h"
 #include "proto/resp/script_cache.h"
-#include "proto/native/topology.h"
 #include "proto/relay.h"
-#include "serve/serve.h"
+#include "seal/seal.h"
+#include "sock/sock.h"
+#include "store/reclaim.h"
 #include "tests/tools/loopback_shim.h"
 
 enum {
@@ -36,8 +39,8 @@ struct late {
 
 struct worker {
 	struct node *node;
-	int fd;
-	uint16_t port;
+	struct sock *sock;
+	struct blocks blocks;
 	struct serve *serve;
 	struct counters counters;
 	struct mail *mails[MAIL_MAX];
@@ -54,16 +57,17 @@ struct node {
 	bool running, paused, cut;
 	uint64_t slow_ns;
 	uint16_t first_port;
+	struct sock_listeners listeners;
+	struct sock_group *group;
 	struct store *store;
 	struct script_cache scripts;
 	struct relays *relays;
 	struct worker workers[WORKER_MAX];
 	uint32_t worker_count;
 	/* of a cluster */
-	struct forward forward;
-	struct serve_ring rings[2]; /* the one in force and the next one */
-	uint32_t turn;
-	const struct serve_ring *_Atomic published;
+	struct cluster cluster; /* never stepped: commands set its members and its topology */
+	struct node_logic logic;
+	struct counters core_counters;
 	struct mail *core_mails[MAIL_MAX];
 	uint32_t core_count;
 };
@@ -79,11 +83,13 @@ struct message {
 struct cluster_of_nodes {
 	struct node *nodes;
 	uint32_t node_count;
+	uint8_t replication; /* of the topologies to come; 0 stands for 1 */
 	uint64_t epoch;
 	struct message *first, **last;
-	void *scratch;
+	struct cluster_actions actions;
 	/* one burst at a time */
 	struct burst burst;
+	struct turn turns[BURST_MAX];
 	struct now now;
 	struct pkt spare_pkts[SPARES], rx_pkts[BURST_MAX];
 	uint8_t spare_bytes[SPARES][PACKET_SIZE], rx_bytes[BURST_MAX][PACKET_SIZE];
@@ -109,23 +115,57 @@ mail_worker(struct worker *to, struct mail *mail)
 	to->mails[(to->mail_first + to->mail_count++) % MAIL_MAX] = mail;
 }
 
-static inline enum forward_result
-link_post(struct node *node, const struct forward_post *post)
+enum cluster_post __wrap_cluster_post(struct cluster *cluster, struct now now, uint64_t id, struct view head,
+    struct view body, uint64_t tag);
+void __wrap_cluster_step(struct cluster *cluster, struct now now, const struct cluster_event *event,
+    struct cluster_actions *actions);
+void __wrap_store_fence(struct store *store, const struct slot_set *slots);
+
+/* Unlike the daemon, a node keeps the items of slots that leave it: tests count there what each node has executed. */
+void
+__wrap_store_fence(struct store *store, const struct slot_set *slots)
 {
-	struct node *to = node_of_id(post->member);
+	(void)store, (void)slots;
+}
+
+enum cluster_post
+__wrap_cluster_post(struct cluster *cluster, struct now now, uint64_t id, struct view head, struct view body,
+    uint64_t tag)
+{
+	struct node *to = node_of_id(id);
 	struct message *message;
 
+	(void)now, (void)tag;
 	if (to->state == RING_DEAD || to->state == RING_LEFT)
-		return FORWARD_UNREACHABLE;
-	message = malloc(sizeof *message + post->head.len + post->body.len);
+		return CLUSTER_POST_UNREACHABLE;
+	message = malloc(sizeof *message + head.len + body.len);
 	CHECK(message);
-	*message = (struct message){ .to = to->number - 1, .from = node->id, .len = post->head.len + post->body.len };
-	memcpy(message->bytes, post->head.data, post->head.len);
-	if (post->body.len)
-		memcpy(message->bytes + post->head.len, post->body.data, post->body.len);
+	*message = (struct message){ .to = to->number - 1, .from = cluster->self->id, .len = head.len + body.len };
+	memcpy(message->bytes, head.data, head.len);
+	if (body.len)
+		memcpy(message->bytes + head.len, body.data, body.len);
 	*all.last = message;
 	all.last = &message->next;
-	return FORWARD_SENT;
+	return CLUSTER_POST_OK;
+}
+
+/* The data of every event is the action that comes out (cluster_says). */
+void
+__wrap_cluster_step(struct cluster *cluster, struct now now, const struct cluster_event *event,
+    struct cluster_actions *actions)
+{
+	(void)cluster, (void)now;
+	actions->count = 1;
+	memcpy(actions->list, event->data, event->len);
+}
+
+static inline void
+cluster_says(struct node *node, struct cluster_action action)
+{
+	const struct cluster_event event = { .kind = CLUSTER_PACKET, .data = (uint8_t *)&action, .len = sizeof action };
+
+	node_logic_begin(&node->logic, all.now);
+	node_logic_event(&node->logic, &event);
 }
 
 /* Messages that wait for a paused node stay; those to one that is not there are gone. */
@@ -146,7 +186,8 @@ link_deliver(void)
 			continue;
 		}
 		if (to->running)
-			forward_message(&to->forward, all.now, message->from, view_of(message->bytes, message->len));
+			cluster_says(to, (struct cluster_action){ .kind = CLUSTER_MESSAGE, .id = message->from,
+			    .message = view_of(message->bytes, message->len) });
 		some = true;
 		free(message);
 	}
@@ -155,74 +196,78 @@ link_deliver(void)
 	return some;
 }
 
-/* One round of a node's core: its mail, its deadlines, and what comes out. */
+/* One round of a node's core. Whether there was anything to do. */
 static inline bool
 core_run(struct node *node)
 {
 	bool some = node->core_count > 0;
-	struct forward_post post;
-	struct mail *mail;
+	struct node_action action;
 
-	for (uint32_t i = 0; i < node->core_count; i++)
-		forward_take(&node->forward, all.now, node->core_mails[i]);
-	node->core_count = 0;
-	forward_tick(&node->forward, all.now);
-	while (forward_post(&node->forward, all.now, &post)) {
-		forward_posted(&node->forward, all.now, link_post(node, &post));
-		some = true;
+	node_logic_begin(&node->logic, all.now);
+	while (node_logic_next(&node->logic, &action)) {
+		for (uint32_t i = 0; action.kind == NODE_SEND_MAIL && i < action.count; i++)
+			mail_worker(&node->workers[action.to], action.mails[i]);
+		if (action.kind != NODE_READ_MAIL)
+			continue;
+		for (uint32_t i = 0; i < node->core_count; i++)
+			node_logic_take(&node->logic, all.now, node->core_mails[i]);
+		node->core_count = 0;
 	}
-	while ((mail = forward_mail(&node->forward)) != NULL) {
-		CHECK(mail->to < node->worker_count);
-		mail_worker(&node->workers[mail->to], mail);
-		some = true;
-	}
-	return some;
+	return some || node->logic.busy;
 }
 
-/* The answer of TOPOLOGY: where the sockets are. */
-static inline uint32_t
-topology_bytes(const struct ring_topology *ring, uint8_t *bytes)
+/* Starts the core of a node that has its store. */
+static inline void
+core_start(struct node *node)
 {
-	const struct topology header = { .epoch = (uint32_t)ring->epoch, .rule = TOPOLOGY_RENDEZVOUS, .slot_count = SLOT_COUNT,
-		.node_count = ring->count, .replication = ring->replication };
-	struct writer out = writer_of(bytes, TOPOLOGY_SIZE_MAX);
+	const struct node_logic_config logic = { .cluster = &node->cluster, .actions = &all.actions,
+		.store = node->store, .relays = node->relays, .counters = &node->core_counters };
+	struct cluster_config config;
 
-	topology_compose(&out, &header);
-	for (uint16_t index = 0; index < all.node_count; index++) {
-		const struct ring_member *member = &ring->members[ring_find_index(ring, index)];
-		const struct node *node = node_of_id(member->id);
-		struct topology_node entry = { .index = index, .first_port = node->first_port,
-			.worker_count = (uint8_t)node->worker_count, .state = member->state, .weight = member->weight,
-			.id = member->id };
+	cluster_config_default(&config);
+	snprintf(config.id, sizeof config.id, "n%u", node->number);
+	seal_random(&config.boot, sizeof config.boot);
+	config.workers = (uint8_t)node->worker_count;
+	config.address.port = node->first_port;
+	config.members_max = NODES_MAX;
+	config.link_bytes = 1 << 20;
+	config.insecure = true;
+	CHECK(cluster_init(&node->cluster, &config, all.now, node->number) && node_logic_init(&node->logic, &logic));
+}
 
-		endpoint_map_ipv4(entry.ip, "\x7f\0\0\1");
-		topology_member_compose(&out, &entry);
-	}
-	CHECK(!out.failed);
-	return (uint32_t)(out.at - bytes);
+/* Makes another node, or the node itself, a member whose sockets are known. */
+static inline void
+member_introduce(struct cluster *cluster, const struct node *node)
+{
+	struct peer_record record = { .state = PEER_ALIVE, .workers = (uint8_t)node->worker_count,
+		.api.port = node->first_port };
+	struct member *member = members_find(&cluster->members, node->id);
+
+	record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "n%u", node->number);
+	endpoint_map_ipv4(record.api.ip, "\x7f\0\0\1");
+	if (member)
+		member->record = record;
+	else
+		CHECK(members_add(&cluster->members, &record, all.now.mono_ns));
 }
 
 /* The node goes by the states of now from here on. */
 static inline void
 node_publish(struct node *node, uint64_t epoch)
 {
-	struct serve_ring *ring = &node->rings[++node->turn % 2];
+	struct ring_topology *topology = &node->cluster.authority.committed.ring;
 
-	memset(ring, 0, sizeof *ring);
-	ring->snapshot.topology.replication = 1;
-	ring->snapshot.topology.epoch = epoch;
+	*topology = (struct ring_topology){ .replication = all.replication ? all.replication : 1, .epoch = epoch };
 	for (uint32_t i = 0; i < all.node_count; i++) {
 		struct ring_member member = { .id = all.nodes[i].id, .index = (uint16_t)i, .weight = RING_WEIGHT_DEFAULT,
 			.state = all.nodes[i].state };
 
-		CHECK(ring_topology_add(&ring->snapshot.topology, &member));
+		CHECK(ring_topology_add(topology, &member));
+		member_introduce(&node->cluster, &all.nodes[i]);
 	}
-	ring_build(&ring->snapshot.topology, all.scratch, &ring->snapshot.table);
-	serve_ring_own(ring, node->id);
-	ring->epoch = (uint32_t)epoch;
-	ring->topology_len = topology_bytes(&ring->snapshot.topology, ring->topology);
-	atomic_store(&node->published, ring);
-	forward_ring(&node->forward, all.now, &ring->snapshot);
+	cluster_says(node, (struct cluster_action){ .kind = CLUSTER_TOPOLOGY });
+	reclaim_quiescent();
+	core_run(node);
 }
 
 /* The others learn that a node died, or is another life. */
@@ -231,7 +276,8 @@ node_gone(const struct node *gone)
 {
 	for (uint32_t i = 0; i < all.node_count; i++)
 		if (&all.nodes[i] != gone && all.nodes[i].running)
-			forward_gone(&all.nodes[i].forward, all.now, gone->id);
+			cluster_says(&all.nodes[i],
+			    (struct cluster_action){ .kind = CLUSTER_NEWS, .news = CLUSTER_RESTARTED, .id = gone->id });
 }
 
 #endif

@@ -1,8 +1,8 @@
 /*
  * loopback_node.c - nodes on loopback sockets, for tests of the client side.
  *
- * Purpose: the real lib/serve, lib/store and forwarding, on model leaves, without DPDK, root
- *   or a lab; every worker is a socket and takes its turn in one thread. A shim
+ * Purpose: the real lib/sock, lib/serve, lib/store and lib/node, on model leaves, without DPDK,
+ *   root or a lab; every worker takes its turn in one thread. A shim
  *   between socket and serve loses, doubles and reorders datagrams both ways.
  * Usage: loopback_node [--port N] [--workers N] [--memory-mb N] [--key-file FILE]
  *   [--loss PERCENT] [--duplicate PERCENT] [--reorder PERCENT] [--seed N] [--nodes N]
@@ -16,9 +16,9 @@
  *	slow I MS            it reads each datagram so much later; 0: at once
  *	kill I, start I      it is gone, with its memory; and another boot of it is there
  *	state I STATE        of the topology to come: 1 alive, 3 dead, ... (enum ring_state)
+ *	replication N        of the topology to come; no copies are kept, so level `all` is refused
  *	topology EPOCH [I]   a topology of the states as they are, for all nodes or one
  */
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
@@ -27,7 +27,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -36,7 +35,7 @@
 #include "store/reclaim.h"
 #include "tests/support/serving.h"
 #include "tests/tools/loopback_cluster.h"
-#include "tests/tools/loopback_stream.h"
+#include "tests/tools/loopback_sockets.h"
 
 struct settings {
 	uint32_t nodes, workers, memory_mb, port, memcached, resp, host;
@@ -75,6 +74,7 @@ pass_in(struct worker *worker, const uint8_t *bytes, uint16_t len, const struct 
 	struct burst *burst = &all.burst;
 	struct pkt *pkt = &all.rx_pkts[all.received];
 
+	(void)worker;
 	if (all.received == BURST_MAX || burst->datagram_count == BURST_MAX)
 		return;
 	*pkt = (struct pkt){ .data = all.rx_bytes[all.received++], .room = PACKET_SIZE,
@@ -83,22 +83,17 @@ pass_in(struct worker *worker, const uint8_t *bytes, uint16_t len, const struct 
 	burst->datagrams[burst->datagram_count++] = (struct datagram){ .pkt = pkt,
 		.payload = pkt->data + PKT_UDP_PAYLOAD_OFFSET, .payload_len = len, .service = SERVICE_NATIVE,
 		.peer = *peer };
-	burst->datagrams[burst->datagram_count - 1].peer.local_port = worker->port;
 }
 
 static void
 pass_out(struct worker *worker, const uint8_t *bytes, uint16_t len, const struct endpoint *peer)
 {
-	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(peer->port) };
-	struct node *node = worker->node;
+	uint8_t packet[PACKET_SIZE];
+	struct reply reply = { .pkt = &(struct pkt){ .data = packet }, .payload_len = len, .peer = peer };
 
-	memcpy(&to.sin_addr, peer->ip + 12, 4);
-	/* A reply goes out by the port its request came to, whichever worker made it. */
-	for (uint32_t i = 0; i < node->worker_count; i++)
-		if (node->workers[i].port == peer->local_port)
-			worker = &node->workers[i];
-	if (!node->cut)
-		(void)sendto(worker->fd, bytes, len, MSG_DONTWAIT, (struct sockaddr *)&to, sizeof to);
+	memcpy(packet + PKT_UDP_PAYLOAD_OFFSET, bytes, len);
+	if (!worker->node->cut)
+		sock_reply(worker->sock, &reply, 1);
 }
 
 static void
@@ -111,10 +106,7 @@ receive_mail(struct worker *worker)
 
 		worker->mail_first = (worker->mail_first + 1) % MAIL_MAX;
 		worker->mail_count--;
-		if (mail->done)
-			serve_home(worker->serve, burst, mail);
-		else
-			serve_accept(mail, spares_take(&burst->spares), &burst->datagrams[burst->datagram_count++]);
+		CHECK(host_accept(worker->serve, burst, &worker->counters, mail));
 	}
 }
 
@@ -173,28 +165,19 @@ receive_late(struct worker *worker)
 static void
 receive_datagrams(struct worker *worker)
 {
-	struct sockaddr_in from;
-	uint8_t bytes[PACKET_SIZE];
-	bool some = false;
+	struct burst *burst = &all.burst;
+	struct datagram datagrams[BURST_MAX];
+	uint32_t room = (BURST_MAX - burst->datagram_count) / 2; /* the shim may double each */
+	uint32_t count = sock_datagrams(worker->sock, &burst->spares, datagrams, 0, room);
 
-	while (has_room()) {
-		socklen_t from_len = sizeof from;
-		ssize_t len = recvfrom(worker->fd, bytes, sizeof bytes, MSG_DONTWAIT, (struct sockaddr *)&from, &from_len);
-		struct endpoint peer = { .port = ntohs(from.sin_port) };
-
-		if (len < 0)
-			break;
-		some = true;
-		endpoint_map_ipv4(peer.ip, &from.sin_addr);
-		if (len > UDP_PAYLOAD_MAX || worker->node->cut)
-			continue;
+	for (const struct datagram *d = datagrams; d < datagrams + count && !worker->node->cut; d++) {
 		if (worker->node->slow_ns > 0)
-			take_late(worker, bytes, (uint16_t)len, &peer);
+			take_late(worker, d->payload, d->payload_len, &d->peer);
 		else
-			shim_take(worker, &worker->in, pass_in, bytes, (uint16_t)len, &peer);
+			shim_take(worker, &worker->in, pass_in, d->payload, d->payload_len, &d->peer);
 	}
 	receive_late(worker);
-	if (!some)
+	if (count == 0)
 		shim_release(worker, &worker->in, pass_in, true);
 }
 
@@ -209,15 +192,18 @@ run_worker(struct worker *worker)
 	for (uint32_t i = 0; i < SPARES; i++)
 		all.spare_pkts[i] = (struct pkt){ .data = all.spare_bytes[i], .room = PACKET_SIZE };
 	receive_mail(worker);
+	sock_poll(worker->sock, burst->now.mono_ns);
 	receive_datagrams(worker);
-	streams_before(worker, burst);
+	sockets_resume(worker, burst);
+	burst->turn_count = sock_turns(worker->sock, burst->now.mono_ns, all.turns, BURST_MAX);
 	serve_parse(worker->serve, burst);
 	serve_run(worker->serve, burst);
 	serve_compose(worker->serve, burst);
 	for (uint32_t i = 0; i < burst->reply_count; i++)
 		shim_take(worker, &worker->out, pass_out, burst->replies[i].pkt->data + PKT_UDP_PAYLOAD_OFFSET,
 		    burst->replies[i].payload_len, burst->replies[i].peer);
-	streams_after(worker, burst);
+	sock_apply(worker->sock, all.turns, burst->turn_count);
+	sockets_resume(worker, burst);
 	if (burst->datagram_count == 0)
 		shim_release(worker, &worker->out, pass_out, true);
 	send_mail(worker->node);
@@ -229,7 +215,7 @@ run_worker(struct worker *worker)
 static bool
 run_all(void)
 {
-	bool some = streams_accept(now_read().mono_ns);
+	bool some = false;
 
 	for (uint32_t n = 0; n < all.node_count; n++) {
 		struct node *node = &all.nodes[n];
@@ -237,7 +223,7 @@ run_all(void)
 		for (uint32_t i = 0; i < node->worker_count && node->running && !node->paused; i++) {
 			run_worker(&node->workers[i]);
 			some |= all.burst.datagram_count > 0 || node->workers[i].mail_count > 0 || all.burst.reply_count > 0 ||
-			    all.burst.turn_count > 0 || streams_restless(&node->workers[i]) ||
+			    all.burst.turn_count > 0 || sock_deadline(node->workers[i].sock) == 0 ||
 			    serve_waits(node->workers[i].serve);
 		}
 		if (all.node_count > 1 && node->running && !node->paused)
@@ -246,47 +232,32 @@ run_all(void)
 	return (all.first && link_deliver()) || some;
 }
 
-static int
-bind_port(uint16_t port)
-{
-	struct sockaddr_in address = { .sin_family = AF_INET, .sin_port = htons(port),
-		.sin_addr.s_addr = htonl((INADDR_LOOPBACK & ~0xffu) | settings.host) };
-	int size = 4 << 20, fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-	(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
-	if (fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0)
-		return fd;
-	if (fd >= 0)
-		close(fd);
-	return -1;
-}
-
 static bool
-bind_from(struct node *node, uint16_t first)
+bind_from(struct node *node, uint16_t first, struct error *error)
 {
 	node->first_port = first;
-	for (uint32_t i = 0; i < settings.workers; i++) {
-		node->workers[i].port = (uint16_t)(first + i);
-		node->workers[i].fd = bind_port((uint16_t)(first + i));
-		if (node->workers[i].fd >= 0)
-			continue;
-		while (i-- > 0)
-			close(node->workers[i].fd);
+	node->listeners.count = 0;
+	for (uint32_t i = 0; i < settings.workers; i++)
+		sockets_add(node, (struct sock_listener){ .setting = "--port", .kind = SOCK_KIND_UDP,
+		    .service = SERVICE_NATIVE, .worker = (uint8_t)i, .port = (uint16_t)(first + i) }, settings.host);
+	sockets_add_tcp(node, "--memcached", SERVICE_MEMCACHED_STREAM, settings.memcached);
+	sockets_add_tcp(node, "--resp", SERVICE_RESP, settings.resp);
+	if (sock_listeners_open(&node->listeners, error) != STATUS_OK)
 		return false;
-	}
-	return true;
+	node->group = sock_group_create(&node->listeners, settings.workers, UINT32_MAX, error);
+	return node->group != NULL;
 }
 
 static bool
-bind_all(struct node *node, uint16_t port)
+bind_all(struct node *node, uint16_t port, struct error *error)
 {
 	uint16_t guess;
 
 	if (port != 0)
-		return bind_from(node, port);
+		return bind_from(node, port, error);
 	for (int tries = 0; tries < 100; tries++) {
 		seal_random(&guess, sizeof guess);
-		if (bind_from(node, (uint16_t)(20000 + guess % 12000)))
+		if (bind_from(node, (uint16_t)(20000 + guess % 12000), error))
 			return true;
 	}
 	return false;
@@ -314,7 +285,7 @@ start_worker(struct worker *worker, struct serve_config *config, uint32_t number
 	worker->mail_count = worker->late_count = 0;
 	config->worker = number;
 	config->counters = &worker->counters;
-	if (!stream_worker_start(worker))
+	if (!sockets_start(worker, number, error))
 		return NULL;
 	return serve_create(config, error);
 }
@@ -328,7 +299,7 @@ start_node(struct node *node, struct error *error)
 		.version = SLIPRING_VERSION, .process_id = (uint64_t)getpid(), .connections_max = CONNECTIONS_MAX,
 		.protocols = { [SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol,
 			[SERVICE_RESP] = &resp_stream_protocol },
-		.ring = all.node_count > 1 ? &node->published : NULL, .scripts = &node->scripts, .commit_delay = serving_commit_delay() };
+		.scripts = &node->scripts, .commit_delay = serving_commit_delay() };
 
 	snprintf(config.memcached_password, sizeof config.memcached_password, "%s", settings.memcached_password);
 	script_cache_clear(&node->scripts);
@@ -338,6 +309,10 @@ start_node(struct node *node, struct error *error)
 	node->store = config.store = start_store(node->number - 1, error);
 	if (!node->store)
 		return false;
+	if (all.node_count > 1) {
+		core_start(node);
+		node_logic_connect(&node->logic, 0, &config); /* without replicas it is the same for all workers */
+	}
 	memcpy(config.shared_key, settings.key, sizeof config.shared_key);
 	seal_random(config.cookie_secret, sizeof config.cookie_secret);
 	while (config.boot == 0 || config.boot == NATIVE_BOOT_NOBODY)
@@ -353,8 +328,6 @@ start_node(struct node *node, struct error *error)
 	node->running = true;
 	node->paused = node->cut = false;
 	node->core_count = 0;
-	if (all.node_count > 1)
-		CHECK(forward_init(&node->forward, &(struct forward_config){ .self = node->id, .worker_count = settings.workers }));
 	return true;
 }
 
@@ -362,14 +335,17 @@ static void
 stop_node(struct node *node)
 {
 	for (uint32_t i = 0; i < settings.workers; i++) {
-		close(node->workers[i].fd);
 		serve_destroy(node->workers[i].serve);
-		stream_worker_stop(&node->workers[i]);
+		sockets_stop(&node->workers[i]);
 		free(node->workers[i].late);
 		node->workers[i].late = NULL;
 	}
-	if (all.node_count > 1)
-		forward_deinit(&node->forward);
+	if (all.node_count > 1) {
+		node_logic_deinit(&node->logic);
+		cluster_deinit(&node->cluster);
+	}
+	sock_group_destroy(node->group);
+	sock_listeners_close(&node->listeners);
 	store_destroy(node->store);
 	relays_destroy(node->relays);
 	node->running = false;
@@ -380,7 +356,7 @@ start_again(struct node *node)
 {
 	struct error error = { .text = "" };
 
-	CHECK(!node->running && bind_from(node, node->first_port));
+	CHECK(!node->running && bind_from(node, node->first_port, &error));
 	CHECK(start_node(node, &error));
 	node_publish(node, all.epoch);
 }
@@ -418,7 +394,9 @@ obey(const char *line)
 	}
 	CHECK(number >= 1 && number <= all.node_count);
 	node = &all.nodes[number - 1];
-	if (strcmp(word, "pause") == 0 || strcmp(word, "wake") == 0) {
+	if (strcmp(word, "replication") == 0) {
+		all.replication = (uint8_t)number;
+	} else if (strcmp(word, "pause") == 0 || strcmp(word, "wake") == 0) {
 		node->paused = word[0] == 'p';
 	} else if (strcmp(word, "cut") == 0 || strcmp(word, "mend") == 0) {
 		node->cut = word[0] == 'c';
@@ -463,7 +441,7 @@ take_commands(void)
 static void
 loop(void)
 {
-	static struct pollfd fds[NODES_MAX * WORKER_MAX * (1 + CONNECTIONS_MAX) + 1 + 2 * NODES_MAX];
+	static struct pollfd fds[NODES_MAX * WORKER_MAX + 1];
 	bool commanded = all.node_count > 1;
 
 	while (!stopping) {
@@ -474,10 +452,9 @@ loop(void)
 			continue;
 		for (uint32_t i = 0; i < all.node_count; i++)
 			for (uint32_t w = 0; w < settings.workers && all.nodes[i].running && !all.nodes[i].paused; w++)
-				fds[n++] = (struct pollfd){ all.nodes[i].workers[w].fd, POLLIN, 0 };
+				fds[n++] = (struct pollfd){ sock_fd(all.nodes[i].workers[w].sock), POLLIN, 0 };
 		if (commanded)
 			fds[n++] = (struct pollfd){ STDIN_FILENO, POLLIN, 0 };
-		n += streams_poll(fds + n);
 		poll(fds, n, 1);
 	}
 }
@@ -519,13 +496,13 @@ parse_arguments(int argc, char **argv)
 		case 'k': read_key(optarg); break;
 		case 'n': settings.nodes = (uint32_t)atoi(optarg); break;
 		case 'P': settings.memcached_password = optarg; break;
-		case 'o': stream_portion = (uint32_t)atoi(optarg); break;
+		case 'o': portion_max = (uint32_t)atoi(optarg); break;
 		case 'M': settings.memcached = (uint32_t)atoi(optarg); break;
 		case 'R': settings.resp = (uint32_t)atoi(optarg); break;
 		default: exit(2);
 		}
 	}
-	stream_prng.state = settings.seed;
+	portion_prng.state = settings.seed;
 	CHECK(settings.workers >= 1 && settings.workers <= WORKER_MAX);
 	CHECK(settings.nodes >= 1 && settings.nodes <= NODES_MAX);
 }
@@ -534,15 +511,17 @@ parse_arguments(int argc, char **argv)
 static void
 prepare(void)
 {
-	all.nodes = calloc(settings.nodes, sizeof *all.nodes);
+	all.nodes = aligned_alloc(_Alignof(struct node), settings.nodes * sizeof *all.nodes);
 	all.node_count = settings.nodes;
 	all.last = &all.first;
-	all.scratch = aligned_alloc(64, (ring_scratch_size() + 63) / 64 * 64);
+	all.now = now_read();
+	all.burst.turns = all.turns;
 	all.burst.requests = calloc(BURST_REQUESTS_MAX, sizeof *all.burst.requests);
 	all.burst.responses = calloc(BURST_REQUESTS_MAX, sizeof *all.burst.responses);
 	all.burst.replies = calloc(BURST_MAX + SPARE_MAX, sizeof *all.burst.replies);
 	all.burst.spares = (struct spares){ all.spare_pkts, SPARES, 0 };
-	CHECK(all.nodes && all.scratch && all.burst.requests && all.burst.responses && all.burst.replies);
+	CHECK(all.nodes && all.burst.requests && all.burst.responses && all.burst.replies);
+	memset(all.nodes, 0, settings.nodes * sizeof *all.nodes);
 }
 
 static bool
@@ -557,14 +536,7 @@ start_all(struct error *error)
 		node->number = i + 1;
 		node->state = RING_ALIVE;
 		node->worker_count = settings.workers;
-		if (!bind_all(node, i == 0 ? (uint16_t)settings.port : 0)) {
-			snprintf(error->text, sizeof error->text, "no %u free UDP ports from %u", settings.workers, settings.port);
-			return false;
-		}
-		if (!start_node(node, error))
-			return false;
-		if (!stream_listen(node, SERVICE_MEMCACHED_STREAM, settings.memcached, error) ||
-		    !stream_listen(node, SERVICE_RESP, settings.resp, error))
+		if (!bind_all(node, i == 0 ? (uint16_t)settings.port : 0, error) || !start_node(node, error))
 			return false;
 	}
 	if (all.node_count > 1)
@@ -582,7 +554,6 @@ free_all(void)
 	free(all.burst.requests);
 	free(all.burst.responses);
 	free(all.burst.replies);
-	free(all.scratch);
 	free(all.nodes);
 }
 

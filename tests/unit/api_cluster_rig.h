@@ -37,6 +37,7 @@ fill_members(void)
 	struct cluster_view *cluster = &fixed_view.cluster;
 
 	fixed_view.phase = CORE_MEMBER;
+	fixed_view.readiness.readiness = READINESS_READY;
 	fixed_view.mono_ns = 10 * NS_PER_SEC;
 	*cluster = (struct cluster_view){ .epoch = 7, .changes = 21, .heartbeat_ns = 50 * NS_PER_MS, .phi_threshold = 8,
 		.ring_size = 256, .replication_factor = 2, .count = MEMBERS };

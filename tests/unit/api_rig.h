@@ -42,7 +42,8 @@
 /* --- the node --------------------------------------------------------------------- */
 
 static struct node_config fixed = {
-	.io = { .worker_count = 2, .worker_cpus = { 3, 4 }, .interfaces = { "e0", "e0" } },
+	.io = { .worker_count = 2, .worker_cpus = { 3, 4 }, .interfaces = { "e0", "e0" },
+		.profile.driver = "net_af_xdp" },
 	.ipv4 = { 10, 9, 0, 1 }, .mac = { 2, 0, 0, 0, 9, 1 }, .memcached_port = 11211,
 	.serve = { .native_port = 7411 },
 };

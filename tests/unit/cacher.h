@@ -16,6 +16,7 @@ enum mode { MODE_PLAIN, MODE_OPTIN, MODE_BCAST, MODE_COUNT };
 struct cacher {
 	struct rig_stream *stream;
 	enum mode mode;
+	uint32_t worker;
 	char values[KEYS][24];   /* "": not cached; "_": there is no such key */
 	struct {
 		uint8_t count;       /* values in its reply; 0: it is of no interest */
@@ -23,6 +24,30 @@ struct cacher {
 	} asked[ASKED];
 	uint32_t first, last;    /* commands that are not answered yet */
 };
+
+/* Polls the workers of the current node until they have no invalidations left to send. */
+static inline void
+finish_tracking(void)
+{
+	bool behind = true;
+
+	for (uint32_t round = 0; behind; round++) {
+		assert_true(round < 100000);
+		behind = false;
+		for (uint32_t i = 0; i < rig.worker_count; i++)
+			behind |= rig_poll(i) || rig.workers[i]->s.serve->tracks.behind;
+	}
+}
+
+static inline uint32_t
+count_in(const char *text, const char *part)
+{
+	uint32_t count = 0;
+
+	for (size_t len = strlen(part); *text; text++)
+		count += *text == *part && strncmp(text, part, len) == 0;
+	return count;
+}
 
 static inline const char *
 hello_of(enum mode mode)
@@ -69,9 +94,10 @@ take_notice(struct cacher *c, const char **at)
 		*at += 3;
 		return;
 	}
-	assert_int_equal(number_at(at), 1);
-	take_value(at, key);
-	c->values[key[1] - '0'][0] = 0;
+	for (uint32_t count = number_at(at); count > 0; count--) {
+		take_value(at, key);
+		c->values[key[1] - '0'][0] = 0;
+	}
 }
 
 static inline void
@@ -90,17 +116,34 @@ take_reply(struct cacher *c, const char **at)
 	}
 }
 
+/* The node may reset the connection of a BCAST client, which then starts again with an empty cache. */
+static inline void
+reconnect(struct cacher *c)
+{
+	struct rig_stream *stream = c->stream;
+
+	assert_int_equal(c->mode, MODE_BCAST);
+	*c = (struct cacher){ .mode = c->mode, .worker = c->worker, .last = 1,
+		.stream = rig_connect(c->worker, (uint32_t)(stream - rig_streams)) };
+	stream->service = SERVICE_RESP;
+	rig_write(stream, hello_of(c->mode));
+}
+
 static inline void
 take_all(struct cacher *c)
 {
 	const char *text = rig_read(c->stream);
 
 	while (*text) {
-		if (*text == '>')
+		if (*text == '%') /* the reply to HELLO ends with an empty list of modules */
+			text = strstr(text, "*0\r\n") + 4;
+		else if (*text == '>')
 			take_notice(c, &text);
 		else
 			take_reply(c, &text);
 	}
+	if (!c->stream->open)
+		reconnect(c);
 }
 
 /* Writes a command, and remembers of which keys its reply tells. */
@@ -140,7 +183,7 @@ step(struct cacher *c, struct prng *prng)
 	uint32_t key = prng_below(prng, KEYS);
 	char text[64];
 
-	if (c->last - c->first > ASKED / 2)
+	if (!c->stream->open || c->last - c->first > ASKED / 2)
 		return;
 	if (prng_below(prng, 3) > 0) {
 		if (c->mode == MODE_OPTIN)
@@ -175,8 +218,10 @@ check_caches(struct cacher *cachers, struct rig_stream *judge, void (*pass)(uint
 	for (uint32_t i = 0; i < 40; i++)
 		pass(80);
 	for (uint32_t i = 0; i < CLIENTS; i++) {
+		bool reset = !cachers[i].stream->open;
+
 		take_all(&cachers[i]);
-		assert_int_equal(cachers[i].first, cachers[i].last);
+		assert_int_equal(cachers[i].first + reset, cachers[i].last);
 	}
 	for (uint32_t key = 0; key < KEYS; key++) {
 		const char *reply;

@@ -75,7 +75,7 @@ fleet_publish(unsigned node, uint64_t epoch, uint32_t count, const uint8_t *stat
 
 	memset(ring, 0, sizeof *ring);
 	ring->snapshot.topology.replication = 1;
-	ring->snapshot.topology.epoch = epoch;
+	ring->snapshot.topology.epoch = ring->snapshot.leaders_epoch = epoch;
 	for (uint32_t i = 0; i < count; i++) {
 		struct ring_member member = { .id = fleet.ids[i], .index = (uint16_t)i, .weight = RING_WEIGHT_DEFAULT,
 			.state = states ? states[i] : RING_ALIVE };
@@ -297,7 +297,7 @@ fleet_key_of(unsigned node, uint32_t number)
 static inline struct native_result
 fleet_do(unsigned node, struct request request)
 {
-	struct native_result result;
+	struct native_result result = { 0 };
 
 	rig_node = node;
 	rig_clear();

@@ -123,8 +123,10 @@ rig_start(uint32_t worker_count, void (*configure)(struct serve_config *))
 static inline void
 rig_needs_no_delay(void)
 {
-	if (serving_commit_delay() > 0)
+	if (serving_commit_delay() > 0) {
+		print_message("counts rounds, which late commits change\n");
 		skip();
+	}
 }
 
 static inline void

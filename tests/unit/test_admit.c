@@ -385,6 +385,7 @@ static void
 memcached_is_for_listed_sources(void **state)
 {
 	static const char get[] = "\0\1\0\0\0\1\0\0get a\r\n";
+	static const uint8_t binary_noop[8 + 24] = { 0, 1, 0, 0, 0, 1, 0, 0, 0x80, 0x0a };
 
 	(void)state;
 	rig_send(0, SERVICE_MEMCACHED, get, sizeof get - 1);
@@ -401,6 +402,14 @@ memcached_is_for_listed_sources(void **state)
 	rig_settle();
 	assert_int_equal(rig.reply_count, 1);
 	assert_int_equal(rig_drops(DROP_MEMCACHED_HEADER), 1);
+	rig_send(0, SERVICE_MEMCACHED, binary_noop, sizeof binary_noop);
+	rig_settle();
+	assert_int_equal(rig.reply_count, 2);
+	rig.peer.ip[12] = 11;
+	rig_send(0, SERVICE_MEMCACHED, binary_noop, sizeof binary_noop);
+	rig_settle();
+	assert_int_equal(rig.reply_count, 2);
+	assert_int_equal(rig_drops(DROP_MEMCACHED_SOURCE), 2);
 }
 
 /* Good frames with some bytes changed, or cut short. */

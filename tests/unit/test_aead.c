@@ -69,8 +69,10 @@ published_vectors_hold(void **state)
 	_Alignas(GCM_SCHEDULE_ALIGN) uint8_t schedule[GCM_SCHEDULE_LEN];
 
 	(void)state;
-	if (!gcm_ready())
+	if (!gcm_ready()) {
+		print_message("needs a processor with AES-GCM\n");
 		skip();
+	}
 	for (size_t i = 0; i < sizeof vectors / sizeof vectors[0]; i++) {
 		uint8_t key[GCM_KEY_LEN], nonce[GCM_NONCE_LEN], with[32], text[64], data[64], sealed[64], tag[16], right[16];
 		size_t ad_len = from_hex(with, vectors[i].ad), len = from_hex(text, vectors[i].plain);

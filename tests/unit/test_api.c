@@ -300,8 +300,11 @@ a_shared_key_is_64_hex_digits_that_nobody_else_reads(void **state)
 	for (int i = 0; i < KEYFILE_KEY_LEN; i++)
 		assert_int_equal(key[i], i);
 	assert_int_equal(read_key(good, 0400, key, &error), STATUS_OK);
-	assert_int_equal(read_key(good, 0640, key, &error), STATUS_INVALID);
-	assert_non_null(strstr(error.text, "others may read it (mode 0640): chmod 600"));
+	assert_int_equal(read_key(good, 0440, key, &error), STATUS_OK);
+	assert_int_equal(read_key(good, 0660, key, &error), STATUS_INVALID);
+	assert_non_null(strstr(error.text, "its group may write it (mode 0660): chmod 600"));
+	assert_int_equal(read_key(good, 0604, key, &error), STATUS_INVALID);
+	assert_non_null(strstr(error.text, "others may read it (mode 0604): chmod 600"));
 	snprintf(text, sizeof text, "%.63s", good);
 	assert_int_equal(read_key(text, 0600, key, &error), STATUS_INVALID);
 	assert_non_null(strstr(error.text, "must hold 64 hex digits"));

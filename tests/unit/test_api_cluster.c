@@ -20,11 +20,39 @@ the_status_is_what_people_expect(void **state)
 	assert_int_equal(json_object_del(body, "copies"), 0); /* below */
 	expect_json(body,
 	    "{\"node_id\": \"n1\", \"node_count\": 4, \"dead_nodes\": [\"n4\"], \"ring_size\": 256, \"epoch\": 7,"
-	    " \"replication_factor\": 2, \"read_repair_enabled\": false, \"peers\": ["
+	    " \"replication_factor\": 2, \"read_repair_enabled\": false, \"warnings\": [], \"peers\": ["
 	    "{\"node_id\": \"n2\", \"api_addr\": \"10.9.0.2:7411\", \"phi\": 0.25, \"status\": \"Alive\", \"incarnation\": 2},"
 	    "{\"node_id\": \"n3\", \"api_addr\": \"10.9.0.3:7411\", \"phi\": 9.5, \"status\": \"Suspected\", \"incarnation\": 3},"
 	    "{\"node_id\": \"n4\", \"api_addr\": \"10.9.0.4:7411\", \"phi\": 300.0, \"status\": \"Dead\", \"incarnation\": 4},"
 	    "{\"node_id\": \"n5\", \"api_addr\": \"10.9.0.5:7411\", \"phi\": 0.0, \"status\": \"Joining\", \"incarnation\": 5}]}");
+}
+
+/* n1 and n2 are up and own about as many slots. */
+static void
+expect_warning(uint32_t n1_mib, uint32_t n2_mib, const char *beginning)
+{
+	json_t *body, *warnings;
+
+	fixed_view.cluster.members[0].memory_mib = n1_mib;
+	fixed_view.cluster.members[1].memory_mib = n2_mib;
+	fixed_view.cluster.members[3].memory_mib = fixed_view.cluster.members[4].memory_mib = 4096; /* dead, joining */
+	body = get("/cluster/status", "/cluster/status");
+	warnings = json_object_get(body, "warnings");
+	assert_int_equal(json_array_size(warnings), beginning != NULL);
+	if (beginning)
+		assert_memory_equal(json_string_value(json_array_get(warnings, 0)), beginning, strlen(beginning));
+	json_decref(body);
+	fill_members();
+}
+
+static void
+a_node_with_less_memory_gets_a_warning(void **state)
+{
+	(void)state;
+	expect_warning(64, 256, "n1 has less memory than n2 (64 MiB for ");
+	expect_warning(256, 64, "n2 has less memory than n1 (64 MiB for ");
+	expect_warning(250, 256, NULL);
+	expect_warning(256, 0, NULL); /* an older release */
 }
 
 /* n2 is 3 writes behind, n3 gets its copies again. */
@@ -70,7 +98,8 @@ copies_are_told_as_they_stand(void **state)
 	assert_non_null(strstr(json_string_value(json_object_get(copies, "advice")), "n4 is dead"));
 	json_object_del(copies, "advice");
 	expect_json(copies, "{\"state\": \"kept\", \"slots_short\": 100, \"slots_moving\": 7, \"slots_emptied\": 2, \"paused\": false, \"lease_held\": true, \"leases_expired\": 1,"
-	    " \"slots_led\": 5020, \"slots_taking_over\": 20, \"writes_short\": 12, \"takeovers\": 4, \"replicas\": ["
+	    " \"slots_led\": 5020, \"slots_taking_over\": 20, \"writes_short\": 12, \"takeovers\": 4,"
+	    " \"table_changing\": false, \"replicas\": ["
 	    "{\"node_id\": \"n2\", \"slots_in_sync\": 300, \"slots_missing\": 0, \"lag_records\": 3, \"lag_ms\": 7, \"filling\": null,"
 	    " \"filled\": {\"slots\": 300, \"bytes\": 5000000, \"duration_ms\": 2000}},"
 	    "{\"node_id\": \"n3\", \"slots_in_sync\": 5, \"slots_missing\": 100, \"lag_records\": 0, \"lag_ms\": 0,"
@@ -133,8 +162,32 @@ members_are_told_with_their_addresses(void **state)
 	json_incref(json_array_get(members, 0));
 	expect_json(json_array_get(members, 0), "{\"node_id\": \"n1\", \"status\": \"Alive\", \"phi\": 0.0, \"incarnation\": 1,"
 	    " \"address\": \"10.9.0.1:7946\", \"api_addr\": \"10.9.0.1:7411\", \"self\": true, \"weight\": 64, \"rack\": 0,"
-	    " \"boot\": \"000000000000b007\"}");
+	    " \"boot\": \"000000000000b007\", \"resp_addr\": null}");
 	json_decref(body);
+}
+
+static void
+members_have_their_own_resp_address(void **state)
+{
+	static const char *const hosts[] = { "", "cache2.example", "fd00::3" };
+	static const char *const wanted[] = { "10.9.0.1:6379", "cache2.example:6380", "[fd00::3]:6381" };
+	json_t *body;
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++) {
+		struct peer_clients *clients = &fixed_view.cluster.members[i].clients;
+
+		*clients = (struct peer_clients){ .known = true, .resp_port = (uint16_t)(6379 + i) };
+		snprintf(clients->host, sizeof clients->host, "%s", hosts[i]);
+	}
+	body = get("/cluster/members", "/cluster/members");
+	for (size_t i = 0; i < 3; i++) {
+		json_t *member = json_array_get(json_object_get(body, "members"), i);
+
+		assert_string_equal(json_string_value(json_object_get(member, "resp_addr")), wanted[i]);
+	}
+	json_decref(body);
+	fill_members();
 }
 
 static void
@@ -396,6 +449,12 @@ a_node_is_ready_only_as_a_member_with_a_table(void **state)
 	fixed_placed = false;
 	expect_ready(503, "warming");
 	fixed_placed = true;
+	fixed_view.readiness.readiness = READINESS_JOINING; /* the table names its former process */
+	expect_ready(503, "joining");
+	fixed_view.readiness = (struct readiness_report){ READINESS_RESYNCING, .places = 9, .lacking = 4,
+		.bytes = 2500000 };
+	expect_ready(503, "resyncing: 4 of 9 slots are not in sync yet, 2.5 MB received");
+	fixed_view.readiness.readiness = READINESS_READY;
 }
 
 static void
@@ -445,6 +504,7 @@ join_takes_the_address_of_a_node(void **state)
 	static const char *const bad[] = { "", "n2", "n2:7946", "10.9.0", "10.9.0.2:", "10.9.0.2:0", "10.9.0.2:65536",
 		"10.9.0.2:7946x", "10.9.0.2:-1", "10.9.0.256:1", "0.0.0.0:7946", "224.0.0.1:7946", "255.255.255.255:1", "fe80::1",
 		"[fe80::1]:7946", "n2@10.9.0.2:7946", " 10.9.0.2:1", "10.9.0.2 ", "\\u0001",
+		"[fd00::2]:7946", /* this node has a network card */
 		"1111111111111111111111111111111111111111111111111111111111111111:1" };
 	struct peer_address wanted = address_of(2, 7000);
 	char body[128];
@@ -743,6 +803,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_status_is_what_people_expect),
+		cmocka_unit_test(a_node_with_less_memory_gets_a_warning),
 		cmocka_unit_test(copies_are_told_as_they_stand),
 		cmocka_unit_test(owners_are_told_with_what_they_have),
 		cmocka_unit_test(members_are_told_with_their_addresses),
@@ -758,6 +819,7 @@ main(void)
 		cmocka_unit_test(the_metrics_that_the_manual_names_are_there),
 		cmocka_unit_test(a_node_is_ready_only_as_a_member_with_a_table),
 		cmocka_unit_test(without_a_table_nobody_owns_anything),
+		cmocka_unit_test(members_have_their_own_resp_address),
 		cmocka_unit_test(join_takes_the_address_of_a_node),
 		cmocka_unit_test(probe_takes_a_member),
 		cmocka_unit_test(a_node_that_has_not_joined_says_so_of_keys),

@@ -11,6 +11,7 @@ enum { SHARDS = 2, POSITIONS = 400, PART = 50 };
 static char held[MEMBERS][SHARDS][POSITIONS][16];
 static int failing[MEMBERS]; /* status of its answers; OK: it works */
 static int calls[MEMBERS];
+static uint32_t epochs[MEMBERS]; /* of its answers; 0: not known */
 
 static int
 member_of(uint64_t target)
@@ -34,7 +35,7 @@ list(struct cache_op *op, char (*keys)[16])
 
 		if (len == 0 || len < op->key.len || memcmp(keys[position], op->key.data, op->key.len) != 0)
 			continue;
-		writer_u8(&writer, (uint8_t)len);
+		writer_le16(&writer, (uint16_t)len);
 		writer_bytes(&writer, keys[position], len);
 		op->items++;
 	}
@@ -71,6 +72,7 @@ execute(struct cache_op *op)
 	if (op->status != OP_STATUS_OK)
 		return;
 	op->shards = SHARDS;
+	op->epoch = epochs[member];
 	if (op->op == OP_KEYS)
 		list(op, held[member][op->slot % SHARDS]);
 	else if (op->op == OP_FLUSH)
@@ -198,6 +200,46 @@ a_busy_node_only_makes_pages_short(void **state)
 	listed = list_all("", 100);
 	assert_int_equal(listed.keys, before.keys);
 	assert_true(listed.pages > before.pages && !listed.absent[2]);
+}
+
+/* The next page of one key. `cursor` is empty at first. */
+static json_t *
+next_page(char cursor[64])
+{
+	char url[128];
+	json_t *body;
+
+	snprintf(url, sizeof url, "/v1/cache/keys?limit=1%s%s", *cursor ? "&cursor=" : "", cursor);
+	body = get(url, "/v1/cache/keys");
+	snprintf(cursor, 64, "%s", json_string_value(json_object_get(body, "cursor")));
+	return body;
+}
+
+static void
+a_listing_starts_again_when_leaders_have_changed(void **state)
+{
+	char cursor[64] = "";
+	json_t *pages[4];
+
+	(void)state;
+	pages[0] = next_page(cursor);
+	fixed_ring.topology.epoch++;
+	pages[1] = next_page(cursor);
+	fixed_ring.leaders_epoch = ++fixed_ring.topology.epoch;
+	pages[2] = next_page(cursor);
+	for (int i = 0; i < MEMBERS; i++)
+		epochs[i] = (uint32_t)fixed_ring.leaders_epoch - 1;
+	pages[3] = next_page(cursor);
+	memset(epochs, 0, sizeof epochs);
+	fixed_ring.topology.epoch -= 2;
+	fixed_ring.leaders_epoch = 0;
+	assert_false(json_equal(json_object_get(pages[0], "keys"), json_object_get(pages[1], "keys")));
+	assert_true(json_equal(json_object_get(pages[0], "keys"), json_object_get(pages[2], "keys")));
+	assert_int_equal(json_array_size(json_object_get(pages[3], "keys")), 0); /* from a member with an old table */
+	for (int i = 0; i < 4; i++) {
+		assert_int_equal(json_is_true(json_object_get(pages[i], "restarted")), i == 2);
+		json_decref(pages[i]);
+	}
 }
 
 static void
@@ -388,6 +430,7 @@ main(void)
 		cmocka_unit_test_setup(pages_have_every_key_once_and_name_who_is_absent, fill_nodes),
 		cmocka_unit_test_setup(a_node_that_does_not_answer_is_named_and_the_rest_is_told, fill_nodes),
 		cmocka_unit_test_setup(a_busy_node_only_makes_pages_short, fill_nodes),
+		cmocka_unit_test_setup(a_listing_starts_again_when_leaders_have_changed, fill_nodes),
 		cmocka_unit_test_setup(cursors_and_limits_that_nobody_gave_are_refused, fill_nodes),
 		cmocka_unit_test_setup(clear_is_of_every_node_or_says_whose_not, fill_nodes),
 		cmocka_unit_test_setup(evict_takes_so_many_of_each_node_and_expire_what_is_due, fill_nodes),

@@ -179,6 +179,33 @@ without_an_iommu_both_name_the_driver_that_the_kernel_has(void **state)
 }
 
 static void
+cards_without_working_legacy_interrupts_do_not_get_uio_pci_generic(void **state)
+{
+	static const struct { unsigned vendor, device, pin; bool suits; const char *driver; } cards[] = {
+		{ 0x8086, 0x1572, 1, false, "i40e" },    /* X710 */
+		{ 0x8086, 0x37d2, 1, false, "i40e" },    /* X722 */
+		{ 0x8086, 0x1563, 1, false, "ixgbe" },   /* X550 */
+		{ 0x8086, 0x10fb, 1, true, "ixgbe" },    /* 82599 */
+		{ 0x8086, 0x154c, 0, false, "iavf" },    /* a virtual function of an X710 */
+		{ 0x14e4, 0x16dc, 0, false, "bnxt_en" }, /* a virtual function with the driver of the next card */
+		{ 0x14e4, 0x16d7, 1, true, "bnxt_en" },
+	};
+	char id[16];
+
+	(void)state;
+	for (unsigned i = 0; i < sizeof cards / sizeof *cards; i++) {
+		snprintf(id, sizeof id, "0000:%02u:00.0", i + 1);
+		make_card(id, cards[i].vendor, cards[i].device, cards[i].driver, -1);
+		run("{ head -c 61 /dev/zero; printf '\\%u\\0\\0'; } >%s/sys/bus/pci/devices/%s/config", cards[i].pin,
+		    root, id);
+		make_modules("uio_pci_generic igb_uio");
+		assert_string_equal(planned_driver(id), cards[i].suits ? "uio_pci_generic" : "igb_uio");
+		make_modules("uio_pci_generic");
+		expect(id, cards[i].suits ? "needs it bound to uio_pci_generic" : "apt-get install dpdk-kmods-dkms");
+	}
+}
+
+static void
 a_card_under_uio_is_used_if_its_driver_can(void **state)
 {
 	enum binding_way way;
@@ -242,6 +269,7 @@ main(void)
 		TEST(a_connectx_card_stays_with_its_own_driver),
 		TEST(others_go_to_vfio_where_there_is_an_iommu),
 		TEST(without_an_iommu_both_name_the_driver_that_the_kernel_has),
+		TEST(cards_without_working_legacy_interrupts_do_not_get_uio_pci_generic),
 		TEST(a_card_under_uio_is_used_if_its_driver_can),
 		TEST(virtio_of_before_1_0_is_known_by_its_capabilities),
 		TEST(a_card_that_no_driver_knows_stays_with_the_kernel),

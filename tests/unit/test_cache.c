@@ -7,6 +7,7 @@
 
 #include "tests/unit/forward_rig.h"
 #include "app/slipringd/api/cache.h"
+#include "serve/upload.h"
 
 enum { WORKERS = 2, MAILS = 1024, TICK_MS = 10, HOUR_MS = 3600 * 1000 };
 
@@ -334,6 +335,48 @@ values_of_any_length_come_back_from_any_node(void **state)
 	free(value);
 }
 
+/*
+ * Stores a short value at node 0, which forgets the first `losses` uploads, as a new leader does. Begin, the chunks and
+ * commit take one delivery each, and an upload is forgotten after `steps` of them.
+ */
+static int
+upload_with_losses(const char *key, struct view value, unsigned steps, unsigned losses)
+{
+	struct cache_op op = set(key, value.data, value.len);
+	struct task task;
+
+	submit(&task, &op, 1);
+	for (unsigned loss = 0; loss < losses; loss++) {
+		for (unsigned i = 0; i < steps; i++)
+			assert_true(deliver());
+		fleet_wait(2 * UPLOAD_IDLE_NS);
+		for (uint32_t w = 0; w < WORKERS; w++)
+			rig_poll(w);
+		assert_true(deliver());
+	}
+	finish(&task);
+	return op.status;
+}
+
+static void
+a_forgotten_upload_starts_again(void **state)
+{
+	static uint8_t bytes[5002];
+	const char *key = fleet_key_of(0, 0);
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof bytes; i++)
+		bytes[i] = (uint8_t)(i * 2654435761u >> 13);
+	for (unsigned steps = 1; steps <= 2; steps++) { /* a chunk or the commit finds the upload gone */
+		const struct view value = view_of(bytes + steps, 5000), other = view_of(bytes, 5000);
+
+		assert_int_equal(upload_with_losses(key, value, steps, CACHE_RESTARTS), OP_STATUS_OK);
+		value_is(key, value.data, value.len);
+		assert_int_equal(upload_with_losses(key, other, steps, CACHE_RESTARTS + 1), OP_STATUS_STALE_EPOCH);
+		value_is(key, value.data, value.len);
+	}
+}
+
 /* The cache asks node 0. */
 static void
 a_node_tells_what_it_has_itself(void **state)
@@ -632,6 +675,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(values_of_any_length_come_back_from_any_node),
+		TEST(a_forgotten_upload_starts_again),
 		TEST(a_node_tells_what_it_has_itself),
 		TEST(conditions_hold_for_short_and_long_values),
 		TEST(who_asks_a_silent_node_makes_nobody_else_wait),

@@ -197,7 +197,7 @@ bad_input_is_refused_with_a_reason(void **state)
 		{ "slipring get k --port 70000", "not a whole number from 1 to 65535" },
 		{ "slipring get k --key-file missing", "missing: No such file" },
 		{ "echo 12 >key; slipring get k --key-file key", "not 64 hexadecimal digits" },
-		{ "unset SLIPRING_HOST; slipring get k", "scripts/lab exec slipring get" },
+		{ "unset SLIPRING_HOST; slipring get k --port 1", "scripts/lab exec slipring get" },
 		{ "slipring bench --quick --duration 2s", "exclude each other" },
 		{ "slipring bench --pcap /nonexistent/x", "No such file" },
 		{ "slipring bench --pcap x --value-size 2000", "does not fit a frame" },
@@ -266,7 +266,7 @@ help_explains_every_command(void **state)
 	assert_int_equal(shell("slipring --version"), 0);
 	assert_string_equal(output, "slipring " SLIPRING_VERSION "\n");
 	assert_int_equal(shell("slipring --help"), 0);
-	assert_non_null(strstr(output, "default $SLIPRING_HOST; n1 inside the lab")); /* and nowhere else */
+	assert_non_null(strstr(output, "default $SLIPRING_HOST, 127.0.0.1, or n1 in the lab"));
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
 		char listed[32];
 

@@ -345,6 +345,44 @@ a_dead_owner_is_named(void **state)
 	assert_int_equal(set_once(f, key), SLIPRING_OK);
 }
 
+/* The first send may wait at a stalled node, which executes it when it leads the slot. */
+static void
+a_refusal_after_a_send_to_another_node_is_an_unknown_outcome(void **state)
+{
+	struct fixture *f = *state;
+	uint32_t number = 0;
+	const char *key = key_of(f, 1, &number);
+
+	loopback_order(&f->nodes, "replication 2");
+	loopback_order(&f->nodes, "topology 2");
+	assert_int_equal(slipring_levels(f->cache, SLIPRING_LEVEL_DEFAULT, SLIPRING_LEVEL_ALL), SLIPRING_OK);
+	assert_int_equal(set_once(f, key), SLIPRING_NOT_ALL_IN_SYNC);
+	loopback_order(&f->nodes, "cut 2");
+	assert_int_equal(slipring_set(f->cache, key, strlen(key), "v", 1, 0, 0, NULL), SLIPRING_OUTCOME_UNKNOWN);
+	assert_int_equal(set_once(f, key), SLIPRING_NOT_ALL_IN_SYNC); /* this one takes the detour at once */
+}
+
+/* The first send may have been executed under the former table, by a leader that could not commit it. */
+static void
+a_refusal_after_a_send_under_another_epoch_is_an_unknown_outcome(void **state)
+{
+	struct fixture *f = *state;
+	uint32_t number = 0;
+	const char *key = key_of(f, 1, &number);
+
+	assert_int_equal(set_once(f, key), SLIPRING_OK);
+	loopback_order(&f->nodes, "replication 2");
+	loopback_order(&f->nodes, "topology 2");
+	for (uint32_t i = 1; i <= NODES; i++) { /* no answer comes before the write is sent again */
+		char order[32];
+
+		snprintf(order, sizeof order, "slow %u 300", i);
+		loopback_order(&f->nodes, order);
+	}
+	assert_int_equal(slipring_levels(f->cache, SLIPRING_LEVEL_DEFAULT, SLIPRING_LEVEL_ALL), SLIPRING_OK);
+	assert_int_equal(slipring_set(f->cache, key, strlen(key), "v", 1, 0, 0, NULL), SLIPRING_OUTCOME_UNKNOWN);
+}
+
 /* Increments of a few keys; each execution shows in the number of the node that ran it. */
 enum { COUNTED_KEYS = 12 };
 
@@ -798,6 +836,8 @@ main(void)
 		CLUSTER(a_cluster_that_counts_anew_is_followed, setup_hasty),
 		CLUSTER(an_owner_that_is_cut_off_is_reached_by_way_of_another, setup),
 		CLUSTER(a_dead_owner_is_named, setup_hasty),
+		CLUSTER(a_refusal_after_a_send_to_another_node_is_an_unknown_outcome, setup),
+		CLUSTER(a_refusal_after_a_send_under_another_epoch_is_an_unknown_outcome, setup_hasty),
 		CLUSTER(any_of_the_hosts_given_will_do, setup),
 		CLUSTER(a_multi_get_asks_all_owners_at_once, setup),
 		CLUSTER(large_values_go_to_their_owner_and_start_again_when_it_changes, setup),

@@ -62,7 +62,7 @@ compose_topology(struct child *child)
 		const uint8_t address[] = { 127, 1, (uint8_t)(i >> 8), (uint8_t)i };
 
 		endpoint_map_ipv4(node.ip, address);
-		topology_member_compose(&out, &node);
+		topology_member_compose(&out, &header, &node);
 	}
 	CHECK(!out.failed);
 	child->topology_len = (uint32_t)(out.at - child->topology);

@@ -367,10 +367,12 @@ a_cluster_that_cannot_be_is_refused_with_what_to_change(void **state)
 	expect_rule(CLUSTER "  seed_nodes: ['n2@', b]\n", "f:6:15: cluster.seed_nodes: 'n2@' is not a node such as");
 	expect_rule(CLUSTER "  seed_nodes: ['n2:99999']\n", "f:6:15: cluster.seed_nodes: port 99999 is not 1..65535");
 	expect_rule(CLUSTER "  seed_nodes: ['-x@n2']\n", "f:6:15: cluster.seed_nodes: '-x' has a character");
-	expect_rule(CLUSTER "  seed_nodes: ['[::1]:7946']\n", "f:6:15: cluster.seed_nodes: '[::1]:7946' is not a node such as");
-	expect_rule(CLUSTER "  gossip_addr: n1.example:7946\n",
-	    "f:6:16: cluster.gossip_addr: 'n1.example:7946' is not an IPv4 address and port");
-	expect_rule(CLUSTER "  api_addr: 0.0.0.0:7411\n", "f:6:13: cluster.api_addr: '0.0.0.0:7411' is not an IPv4 address");
+	expect_rule(CLUSTER "  seed_nodes: ['[::1]:7946']\n", "f:6:15: cluster.seed_nodes: ::1 is an IPv6 address");
+	expect_rule(CLUSTER "  gossip_addr: 'fd00::1'\n", "f:6:16: cluster.gossip_addr: fd00::1 is an IPv6 address");
+	expect_rule(CLUSTER "  gossip_addr: 10.9.0:7946\n",
+	    "f:6:16: cluster.gossip_addr: '10.9.0:7946' is not the name or address of one machine");
+	expect_rule(CLUSTER "  client_host: cache1:6379\n", "f:6:16: cluster.client_host: 'cache1:6379' has a port");
+	expect_rule(CLUSTER "  api_addr: 0.0.0.0:7411\n", "f:6:13: cluster.api_addr: '0.0.0.0:7411' is not the");
 	expect_rule(CLUSTER "  port: 7411\n", "f:6:9: cluster.port: 7411 is one of the native ports");
 	expect_rule(CLUSTER "  port: 7000\necho: { port: 7000 }\n", "f:6:9: cluster.port: 7000 is echo.port too");
 	expect_rule(GOOD "gateway: 10.8.0.1\n", "f:3:10: gateway: 10.8.0.1 is outside ipv4's network");
@@ -448,6 +450,8 @@ rules_between_keys_name_the_line_to_change(void **state)
 	expect_rule(GOOD "echo:\n  port: 7411\n", "f:4:9: echo.port: 7411 is one of the native ports");
 	expect_rule(GOOD "echo:\n  port: 11211\nmemcached: { udp: on, allow: 10.0.0.0/8 }\n",
 	    "f:4:9: echo.port: 11211 is memcached.port too");
+	expect_rule(GOOD "resp:\n  cluster_port: 11211\n",
+	    "f:4:17: resp.cluster_port: 11211 is memcached.port too; one TCP port speaks one protocol");
 	expect_rule(GOOD "resp:\n  port: 11211\n", "f:4:9: resp.port: 11211 is memcached.port too; one TCP port speaks one protocol");
 	expect_rule(GOOD "memcached:\n  udp: true\n", "f:4:8: memcached.udp: memcached.allow is empty");
 	expect_rule(GOOD "native:\n  test_networks: [10.0.0.0/8, 8.8.8.0/24]\n",
@@ -481,6 +485,64 @@ load(const char *const *arguments, const char *const *environment)
 }
 
 #define ARGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+
+#define BARE "--config", "/dev/null"
+
+static void
+a_node_without_a_card_has_defaults_of_its_own(void **state)
+{
+	(void)state;
+	load(ARGS(BARE), NULL);
+	assert_no_problem();
+	assert_false(config_has_card(&config));
+	assert_true(config_is_loopback(&config) && config.sockets_bind.count == 2 && config.float_lcores);
+	assert_int_equal(config.resp_cluster, RESP_OFF);
+	assert_int_equal(config.huge_pages, HUGE_PAGES_NO);
+	load(ARGS(BARE, "--join", "localhost", "--worker-cpus", "0"), NULL);
+	assert_no_problem();
+	assert_true(config.generates_key && !config.float_lcores);
+	assert_int_equal(config.resp_cluster, RESP_FORWARD);
+	load(ARGS(BARE, "--join", "10.9.0.2", "--bind", "10.9.0.1", "--sockets.insecure"), NULL);
+	assert_problem(0, "--cluster.enabled: cluster.enabled: cluster.key_file is empty");
+	load(ARGS(BARE, "--ipv4", "10.9.0.1/24", "--interfaces", "e0"), NULL);
+	assert_true(config_has_card(&config) && config.sockets_bind.count == 0 && !config.float_lcores);
+	assert_int_equal(config.resp_cluster, RESP_FORWARD);
+}
+
+static void
+bad_socket_settings_are_refused(void **state)
+{
+	(void)state;
+	load(ARGS(BARE, "--bind", "localhost:6379"), NULL);
+	assert_problem(0, "--sockets.bind: sockets.bind: 'localhost:6379' is not an address");
+	load(ARGS(BARE, "--bind", "127.0.0.1,0.0.0.0", "--sockets.insecure"), NULL);
+	assert_problem(0, "--sockets.bind: sockets.bind: 127.0.0.1 and 0.0.0.0 overlap");
+	load(ARGS(BARE, "--bind", "::", "--resp.password-file", "p", "--no-resp.enabled"), NULL);
+	assert_problem(0, "--sockets.bind: sockets.bind: other machines can reach this address");
+	load(ARGS(BARE, "--resp.socket", "s", "--memcached.socket", "s"), NULL);
+	assert_problem(0, "--resp.socket: resp.socket: this is memcached.socket too");
+	load(ARGS(BARE, "--resp.port", "65535", "--port-offset", "1"), NULL);
+	assert_problem(0, "port_offset: resp.port would be 65536");
+}
+
+static void
+port_offset_shifts_every_port_but_those_of_seeds(void **state)
+{
+	(void)state;
+	load(ARGS(BARE, "--port-offset=2", "--workers=3", "--join=localhost,127.0.0.1:8000", "--resp.port=7000",
+	    "--control.listen=127.0.0.1:7480", "--control.tokens-file=t"), NULL);
+	assert_no_problem();
+	assert_string_equal(config.node_id, "n3");
+	assert_int_equal(config.resp_port, 7002);
+	assert_int_equal(config.resp_cluster_port, 8002);
+	assert_int_equal(config.memcached_port, 11213);
+	assert_int_equal(config.native_port, 7417);
+	assert_int_equal(config.cluster_port, 7948);
+	assert_int_equal(config.echo_port, 0);
+	assert_string_equal(config.control_listen, "127.0.0.1:7482");
+	assert_string_equal(config.cluster_seed_nodes.values[0], "localhost:7946");
+	assert_string_equal(config.cluster_seed_nodes.values[1], "127.0.0.1:8000");
+}
 
 static void
 join_adds_a_seed_and_wants_a_cluster(void **state)
@@ -792,6 +854,9 @@ main(void)
 		cmocka_unit_test(all_mistakes_of_a_file_are_told_at_once),
 		cmocka_unit_test(a_refused_value_leaves_the_field_alone),
 		cmocka_unit_test(a_cluster_that_cannot_be_is_refused_with_what_to_change),
+		cmocka_unit_test(a_node_without_a_card_has_defaults_of_its_own),
+		cmocka_unit_test(bad_socket_settings_are_refused),
+		cmocka_unit_test(port_offset_shifts_every_port_but_those_of_seeds),
 		cmocka_unit_test(join_adds_a_seed_and_wants_a_cluster),
 		cmocka_unit_test(addresses_that_a_node_cannot_have_are_refused),
 		cmocka_unit_test(rules_between_keys_name_the_line_to_change),

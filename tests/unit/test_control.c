@@ -236,8 +236,9 @@ a_bad_tokens_file_names_its_line(void **state)
 			fail_msg("%s: %s", bad[i].text, error.text);
 		assert_null(strstr(error.text, "12345678")); /* no secret in a message */
 	}
-	assert_int_equal(load_tokens("a read 12345678\n", 0640, &error), STATUS_INVALID);
-	assert_non_null(strstr(error.text, "others may read it (mode 0640): chmod 600"));
+	assert_int_equal(load_tokens("a read 12345678\n", 0640, &error), STATUS_OK);
+	assert_int_equal(load_tokens("a read 12345678\n", 0644, &error), STATUS_INVALID);
+	assert_non_null(strstr(error.text, "others may read it (mode 0644): chmod 600"));
 }
 
 /* A token was cut at its first '#', and its beginning let anybody in. */
@@ -543,6 +544,7 @@ the_caches_statuses_have_their_http_statuses(void **state)
 		{ OP_STATUS_STALE_EPOCH, 503, "stale_epoch", NULL }, { OP_STATUS_OWNER_DEAD, 503, "owner_dead", NULL },
 		{ OP_STATUS_NO_QUORUM, 503, "no_quorum", NULL }, { OP_STATUS_NOT_ALL_IN_SYNC, 503, "not_all_in_sync", NULL },
 		{ OP_STATUS_OWNER_TIMEOUT, 504, "owner_timeout", NULL }, { CACHE_TIMEOUT, 504, "timeout", NULL },
+		{ OP_STATUS_OUTCOME_UNKNOWN, 504, "owner_timeout", NULL },
 		{ OP_STATUS_WRONG_SLOT, 500, "unexpected", NULL } };
 	static const char *const methods[] = { "GET", "PUT", "DELETE" };
 
@@ -553,6 +555,8 @@ the_caches_statuses_have_their_http_statuses(void **state)
 				continue;
 			cache_answer = (struct cache_op){ .status = known[i].status };
 			expect_tcp(methods[m], "/v1/cache/k", BEARER("boss-token"), known[i].http, known[i].code);
+			if (known[i].status == OP_STATUS_OWNER_TIMEOUT || known[i].status == CACHE_TIMEOUT)
+				assert_int_equal(strstr(body_of_answer(), "a write may") != NULL, m > 0);
 		}
 	cache_full = true;
 	expect_tcp("GET", "/v1/cache/k", BEARER("boss-token"), 503, "busy");

@@ -20,6 +20,7 @@ static struct copies copies;
 static struct store *store;
 static struct now now;
 static uint64_t epoch;
+static struct slot_set emptied; /* declared empty before the next table */
 
 static int
 start(void **state)
@@ -64,7 +65,9 @@ table_after(uint32_t missed, uint64_t lacking, bool vacant)
 			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking)
 				marks.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &marks);
-	copies_ring(&copies, now, &(struct copies_table){ .ring = ring, .named = true, .follows = missed == 0, .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS });
+	copies_ring(&copies, now, &(struct copies_table){ .ring = ring, .named = true, .follows = missed == 0,
+	    .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied });
+	memset(&emptied, 0, sizeof emptied);
 	copies_settled(&copies);
 }
 
@@ -208,7 +211,8 @@ nothing_is_told_of_a_slot_before_it_has_been_emptied(void **state)
 	(void)state;
 	table(SELF, false);
 	jobs(COPYING_CLEAR, 0, NULL);
-	table(0, false); /* it had not everything, so this table declares the slots empty */
+	memset(&emptied, 0xff, sizeof emptied);
+	table(0, false);
 	change = change_at(SELF);
 	change.kind = CHANGE_DELETE;
 	assert_int_equal(jobs(COPYING_AGAIN, COPYING_CLEAR, &clear), 0);
@@ -283,6 +287,92 @@ a_leader_that_loses_slots_says_which_ones_it_was_flushing(void **state)
 	assert_int_equal(slots, slot_set_count(&own));
 }
 
+/* Each new leader sends the key again, and loses the slot before it has finished. */
+static void
+interrupted_takeovers_leave_each_key_in_doubt_once(void **state)
+{
+	struct change change;
+	uint32_t bytes = 0;
+
+	(void)state;
+	table(0, true);
+	change = change_at(LEADER);
+	for (uint64_t round = 1; round <= 20; round++) {
+		uint64_t leader = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 0)].id;
+
+		if (leader == LEADER) {
+			tell(leader, (struct copy_record){ .kind = COPY_CHANGES, .run = round, .message = 1, .upto = round },
+			    &change);
+			assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 1);
+			jobs(COPYING_APPLY, 0, NULL);
+		}
+		table(leader == LEADER ? LEADER : 0, false);
+	}
+	for (const struct copies_batch *batch = copies.orphans.first; batch; batch = batch->next)
+		bytes += batch->len;
+	assert_int_equal(bytes, change_len(&change));
+}
+
+/* The leader sends a flush or a deadline of all slots. Returns the slots that workers are to apply it to. */
+static struct slot_set
+receive_flush(enum change_kind kind, uint64_t number)
+{
+	struct copy_record record = { .kind = COPY_CHANGES, .run = 5, .message = number, .upto = number };
+	struct slot_set slots = { { 0 } };
+	struct change change = { .kind = (uint8_t)kind, .key = view_of(&slots, sizeof slots), .version = 9 };
+	struct mail *apply = NULL;
+
+	memset(&slots, 0xff, sizeof slots);
+	tell(LEADER, record, &change);
+	jobs(0, COPYING_APPLY, &apply);
+	CHECK(apply);
+	memcpy(&slots, apply->copying->changes.data + CHANGE_HEADER_LEN, sizeof slots);
+	apply->done = true;
+	copies_take(&copies, apply);
+	jobs(0, 0, NULL);
+	return slots;
+}
+
+static void
+a_flush_applies_only_to_slots_that_its_sender_still_leads(void **state)
+{
+	struct slot_set slots;
+
+	(void)state;
+	take_over(0, true);
+	slots = receive_flush(CHANGE_FLUSH_SLOTS, 1);
+	assert_memory_equal(&slots, &copies_peer_of(&copies, LEADER)->led, sizeof slots);
+}
+
+/* The leader is silent, but still a member. Other replicas may lack what it sent last. */
+static void
+a_new_leader_repeats_an_uncommitted_flush_and_deadline(void **state)
+{
+	struct mail *again = NULL;
+	struct change change;
+	uint32_t kinds = 0;
+
+	(void)state;
+	take_over(0, true);
+	receive_flush(CHANGE_FLUSH_SLOTS, 1);
+	receive_flush(CHANGE_FLUSH_LATER, 2);
+	table(LEADER, false);
+	jobs(0, 0, NULL);
+	for (uint64_t id = LEADER + 1; id <= NODES; id++) /* they are ready, and this node still waits for them */
+		tell(id, (struct copy_record){ .kind = COPY_CHANGES, .run = 1, .flags = COPY_READY }, NULL);
+	jobs(0, 0, NULL);
+	table(LEADER, false);
+	for (uint64_t id = LEADER + 1; id <= NODES; id++)
+		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, NULL);
+	jobs(0, COPYING_AGAIN, &again);
+	assert_non_null(again);
+	CHECK(again);
+	for (struct reader in = reader_of(again->copying->changes.data, again->copying->changes.len);
+	    change_next(&in, &change);)
+		kinds |= 1u << change.kind;
+	assert_int_equal(kinds, 1u << CHANGE_FLUSH_SLOTS | 1u << CHANGE_FLUSH_LATER);
+}
+
 /* Messages go out, and all nodes but one, which is gone, have applied the changes. */
 static void
 deliver(uint64_t gone)
@@ -324,7 +414,7 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 		deliver(LEADER);
 	}
 	assert_int_equal(copies_claims(&copies, &claim, 1), 1);
-	assert_true(claim.id == LEADER && !claim.filled);
+	assert_true(claim.id == LEADER && claim.kind == COPIES_CLAIM_SILENT && claim.epoch == epoch);
 	table(LEADER, false);
 	deliver(LEADER);
 	assert_int_equal(copies.commit[0], 1);
@@ -584,6 +674,198 @@ a_new_leader_sends_its_tail_as_one_group(void **state)
 	shard_commit(shard, shard_written(shard));
 }
 
+/* The kind of the claim that this node makes about itself; 0 if there is none. */
+static uint8_t
+own_claim(void)
+{
+	struct copies_claim claim;
+
+	return copies_claims(&copies, &claim, 1) == 1 && claim.id == SELF && claim.epoch == epoch ? claim.kind : 0;
+}
+
+/* The other nodes report no uncommitted keys, and old leases expire. */
+static void
+let_takeover_end(void)
+{
+	jobs(0, 0, NULL);
+	for (uint64_t id = 2; id <= NODES; id++)
+		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, NULL);
+	now.mono_ns += NS_PER_SEC / 4;
+	jobs(0, 0, NULL);
+}
+
+/* A table in which one member alone is in sync wherever it is an owner. The others there may be eligible. */
+static void
+table_with_one(uint64_t id, bool eligible)
+{
+	static struct ring_marks marks;
+	struct ring_snapshot *ring = &rings[copies.ring == &rings[0]];
+
+	*ring = all;
+	ring->topology.epoch = ++epoch;
+	ring_marks_fill(&marks, 3);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		for (unsigned n = 0; n < 3; n++)
+			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == id) {
+				marks.synced[slot] = (uint8_t)(1u << n);
+				marks.eligible[slot] = eligible ? 7 & ~marks.synced[slot] : 0;
+			}
+	ring_lead(&ring->table, &marks);
+	copies_ring(&copies, now, &(struct copies_table){ .ring = ring, .named = true, .follows = true,
+	    .lease_wait_ns = 160 * NS_PER_MS });
+	copies_settled(&copies);
+}
+
+static void
+a_node_in_sync_without_the_data_does_not_lead(void **state)
+{
+	(void)state;
+	take_over(0, true);
+	table(SELF, false);
+	table(0, false); /* without a resync in between */
+	assert_int_equal(own_claim(), COPIES_CLAIM_NO_DATA);
+	assert_in_range(copies.counters.slots_without_data, SLOT_COUNT * 7 / 10, SLOT_COUNT * 8 / 10);
+	let_takeover_end();
+	assert_false(slot_set_any(&copies.own) || slot_set_any(&copies.synced) || copies_is_ready(&copies));
+	table(SELF, false);
+	assert_int_equal(own_claim(), 0);
+}
+
+static void
+the_only_listed_node_starts_empty_and_counts_that(void **state)
+{
+	(void)state;
+	table(SELF, false);
+	table_with_one(SELF, false);
+	assert_true(own_claim() == 0 && copies.counters.slots_without_data > 0);
+	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 2); /* its slots, and those of which it is no owner */
+	let_takeover_end();
+	assert_int_equal(slot_set_count(&copies.own), copies.counters.slots_without_data);
+}
+
+/* The cluster may decide two tables while a worker stalls. What the node had before them must not come back. */
+static void
+a_skipped_table_that_emptied_slots_is_obeyed(void **state)
+{
+	uint16_t slot;
+
+	(void)state;
+	take_over(0, true);
+	slot = change_at(SELF).slot;
+	slot_set_add(&emptied, slot);
+	table_after(1, 0, false);
+	assert_true(slot_set_has(&copies.vacated, slot) && slot_set_count(&copies.vacated) == 1);
+	assert_int_equal(own_claim(), 0);
+}
+
+static void
+an_eligible_replica_keeps_its_items_and_can_lead(void **state)
+{
+	struct mail *clear = NULL;
+	uint16_t slot;
+
+	(void)state;
+	take_over(0, true);
+	slot = change_at(LEADER).slot;
+	table_with_one(LEADER, true);
+	jobs(0, 0, NULL);
+	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
+	jobs(0, COPYING_CLEAR, &clear);
+	CHECK(clear);
+	assert_false(slot_set_any(clear->copying->slots));
+	clear->copying->cursor = COPYING_END;
+	clear->done = true;
+	copies_take(&copies, clear);
+	table_with_one(SELF, false);
+	let_takeover_end();
+	assert_true(slot_set_has(&copies.own, slot) && copies.counters.slots_without_data == 0);
+}
+
+static void
+stage_write(struct view key)
+{
+	struct shard *shard = store_shard(store, 0);
+
+	shard_stage(shard, true);
+	assert_true(shard_again(shard, &now, key, store_digest(store, key)));
+	shard_tell(shard);
+}
+
+static void
+a_write_in_a_frozen_slot_waits_for_the_next_table(void **state)
+{
+	struct change change;
+
+	(void)state;
+	take_over(0, true);
+	change = change_at(SELF);
+	stage_write(change.key);
+	table_with_one(SELF, true);
+	assert_false(slot_set_has(&copies.own, change.slot)); /* so the first write is not acknowledged */
+	jobs(0, 0, NULL);
+	assert_true(copies.commit[0] == 1 && own_claim() == 0);
+	shard_commit(store_shard(store, 0), 1);
+	let_takeover_end();
+	assert_true(slot_set_has(&copies.own, change.slot));
+	assert_non_null(copies.orphans.first); /* its key is remembered until an eligible replica returns */
+	stage_write(change.key);
+	jobs(0, 0, NULL);
+	assert_true(copies.commit[0] == 1 && own_claim() == COPIES_CLAIM_UNFREEZE);
+	table_with_one(SELF, false);
+	jobs(0, 0, NULL);
+	assert_true(copies.commit[0] == 2 && own_claim() == 0 && slot_set_has(&copies.own, change.slot));
+	shard_commit(store_shard(store, 0), 2);
+}
+
+static void
+a_long_group_is_not_cut_between_outcome_and_item(void **state)
+{
+	struct shard *shard = store_shard(store, 0);
+	struct change change;
+	struct item *item;
+
+	(void)state;
+	take_over(0, true);
+	deliver(0);
+	change = change_at(SELF);
+	assert_int_equal(shard_take(shard, &now, change.key, VALUE_LEN_MAX, &item), STORE_OK);
+	assert_int_equal(shard_publish(shard, &now, item, store_digest(store, change.key)), STORE_OK);
+	shard_stage(shard, true);
+	shard_group(shard, true);
+	stage_write(change.key);
+	assert_true(shard_tell_outcome(shard, change.slot, &(struct outcome){ .client = 1, .kind = OUTCOME_DONE }));
+	assert_true(shard_again(shard, &now, change.key, store_digest(store, change.key)));
+	shard_tell(shard);
+	for (uint16_t i = 0; i < copies.peer_count; i++)
+		copies.peers[i].out[0].group_bytes = COPIES_GROUP_BYTES;
+	assert_true(copies_post(&copies, now, &(struct copies_post){ 0 }));
+	assert_true(copies.posting.numbered && copies.posting.next == 2 && !copies.posting.more);
+	shard_commit(shard, 3);
+}
+
+static void
+a_busy_replica_is_silent_only_after_a_longer_time(void **state)
+{
+	struct copies_claim claims[NODES];
+
+	(void)state;
+	take_over(0, true);
+	stage_write(change_at(SELF).key);
+	copies.counters.runs = 0;
+	for (uint32_t ms = 10; ms <= COPIES_BUSY_FACTOR * 1000; ms += 10) {
+		assert_int_equal(copies_claims(&copies, claims, NODES), 0);
+		assert_true(ms > 1000 || copies.counters.runs == 0); /* nothing is sent twice */
+		for (struct copies_post post; copies_post(&copies, now, &post);)
+			copies_posted(&copies, now, true);
+		now.mono_ns += 10 * NS_PER_MS;
+		for (uint16_t i = 0; i < copies.peer_count; i++)
+			copies.peers[i].bulk_ns = now.mono_ns;
+		copies_tick(&copies, now);
+	}
+	assert_true(copies_claims(&copies, claims, NODES) > 0 && claims[0].kind == COPIES_CLAIM_SILENT);
+	shard_commit(store_shard(store, 0), 1);
+}
+
 int
 main(void)
 {
@@ -593,10 +875,20 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_node_that_stops_is_not_filled, start, stop),
 		cmocka_unit_test_setup_teardown(nothing_is_told_of_a_slot_before_it_has_been_emptied, start, stop),
 		cmocka_unit_test_setup_teardown(a_leader_that_loses_slots_says_which_ones_it_was_flushing, start, stop),
+		cmocka_unit_test_setup_teardown(interrupted_takeovers_leave_each_key_in_doubt_once, start, stop),
+		cmocka_unit_test_setup_teardown(a_flush_applies_only_to_slots_that_its_sender_still_leads, start, stop),
+		cmocka_unit_test_setup_teardown(a_new_leader_repeats_an_uncommitted_flush_and_deadline, start, stop),
 		cmocka_unit_test_setup_teardown(who_was_away_for_a_moment_keeps_what_it_has_and_says_what_is_not_certain, start, stop),
 		cmocka_unit_test_setup_teardown(a_leader_reads_out_what_an_owner_missed_and_what_that_one_names, start, stop),
 		cmocka_unit_test_setup_teardown(a_comparison_that_was_lost_accuses_nobody, start, stop),
 		cmocka_unit_test_setup_teardown(writes_do_not_wait_for_a_node_that_was_filled_and_is_gone, start, stop),
+		cmocka_unit_test_setup_teardown(a_node_in_sync_without_the_data_does_not_lead, start, stop),
+		cmocka_unit_test_setup_teardown(the_only_listed_node_starts_empty_and_counts_that, start, stop),
+		cmocka_unit_test_setup_teardown(a_skipped_table_that_emptied_slots_is_obeyed, start, stop),
+		cmocka_unit_test_setup_teardown(an_eligible_replica_keeps_its_items_and_can_lead, start, stop),
+		cmocka_unit_test_setup_teardown(a_write_in_a_frozen_slot_waits_for_the_next_table, start, stop),
+		cmocka_unit_test_setup_teardown(a_busy_replica_is_silent_only_after_a_longer_time, start, stop),
+		cmocka_unit_test_setup_teardown(a_long_group_is_not_cut_between_outcome_and_item, start, stop),
 		cmocka_unit_test_setup_teardown(half_a_group_is_never_applied, start, stop),
 		cmocka_unit_test_setup_teardown(a_fill_counts_under_the_next_table_but_not_after_a_missed_one, start, stop),
 		cmocka_unit_test_setup_teardown(a_run_that_repeats_changes_does_not_take_a_replica_back, start, stop),

@@ -55,10 +55,10 @@ a_table_says_who_lacks_what(void **state)
 
 	(void)state;
 	fill_ring(3);
-	copies_census(&ring, &census);
+	copies_census(&ring, NULL, &census);
 	assert_true(census.scant == 0 && census.vacant == 0);
 	lost = unmark(2);
-	copies_census(&ring, &census);
+	copies_census(&ring, NULL, &census);
 	assert_int_equal(census.scant, lost);
 	assert_int_equal(census.missing[ring_find_id(&ring.topology, 2)], lost);
 	for (uint32_t i = 0; i < NODES; i++)
@@ -67,10 +67,10 @@ a_table_says_who_lacks_what(void **state)
 	unmark(1);
 	unmark(3);
 	unmark(4);
-	copies_census(&ring, &census);
+	copies_census(&ring, NULL, &census);
 	assert_true(census.scant == SLOT_COUNT && census.vacant == SLOT_COUNT);
 	ring.table.copied = false;
-	copies_census(&ring, &census);
+	copies_census(&ring, NULL, &census);
 	assert_true(census.scant == 0 && census.vacant == 0);
 }
 
@@ -269,6 +269,8 @@ who_has_one_copy_only_is_told_what_would_help(void **state)
 	cluster.members[1].able = cluster.copied = true;
 	expect_advice(0, COPIED_KEPT, false, NULL);
 	expect_advice(7, COPIED_KEPT, false, "7 slots have fewer than 2 copies yet");
+	cluster.members[2].state = PEER_SUSPECTED;
+	expect_advice(7, COPIED_KEPT, false, "n3 does not answer");
 	cluster.members[2].state = PEER_DEAD;
 	expect_advice(7, COPIED_KEPT, false, "n3 is dead");
 	cluster.members[1].state = PEER_DEAD;

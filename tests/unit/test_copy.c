@@ -126,6 +126,41 @@ without_a_lease_nothing_is_told_of_any_key(void **state)
 }
 
 static void
+a_leader_without_a_lease_does_not_blame_overload(void **state)
+{
+	struct rig_stream *s = rig_connect(0, 0);
+
+	(void)state;
+	s->service = SERVICE_RESP;
+	atomic_store(&lease_ns, rig.now.mono_ns);
+	rig_write(s, "GET k\r\n");
+	poll_all(3);
+	pass_time(EXIT_WAIT_MS);
+	poll_all(3);
+	assert_string_equal(rig_read(s), "-CLUSTERDOWN this node cannot reach a majority of its cluster\r\n");
+}
+
+static void
+keys_are_not_counted_during_a_takeover(void **state)
+{
+	struct rig_stream *s = rig_connect(0, 0);
+	const char *key = rig_key_of(0, 0);
+
+	(void)state;
+	s->service = SERVICE_RESP;
+	serve_of(0)->config.resp_redirect = true; /* the table names no members */
+	set_all(&key, 1);
+	publish(EPOCH + 1, true, slot_of_key(view_text(key)));
+	rings[turn % 2].unfinished = true;
+	rig_write(s, "DBSIZE\r\n");
+	poll_all(20);
+	assert_string_equal(rig_read(s), "");
+	publish(EPOCH + 1, true, SLOT_COUNT);
+	poll_all(20);
+	assert_string_equal(rig_read(s), ":1\r\n");
+}
+
+static void
 a_lease_that_ends_while_a_value_is_read_does_not_count(void **state)
 {
 	const char *key = rig_key_of(0, 0);
@@ -532,6 +567,35 @@ all_items_of_some_slots_are_read_out_in_parts(void **state)
 	store_destroy(replica);
 }
 
+/* Every owner reports the same key and outcome, and reports them once more for each takeover that was interrupted. */
+static void
+a_takeover_stages_each_name_once(void **state)
+{
+	static uint8_t bytes[65536];
+	struct writer out = writer_of(bytes, sizeof bytes);
+	const struct change key = change_of(CHANGE_DELETE, rig_key_of(0, 0), "");
+	const struct outcome outcome = { .client = 5, .sequence = 7, .kind = OUTCOME_DONE };
+
+	(void)state;
+	for (uint32_t i = 0; i < 20; i++) {
+		change_outcome_compose(&out, key.slot, &outcome);
+		change_compose(&out, &key);
+	}
+	for (uint64_t epoch = EPOCH + 1; epoch <= EPOCH + 2; epoch++) {
+		uint64_t before = shard_written(serve_of(0)->shard);
+
+		publish(epoch, true, key.slot);
+		for (uint32_t owner = 0; owner < 3; owner++) {
+			struct copying job = { .kind = COPYING_AGAIN, .epoch = epoch,
+				.changes = view_of(bytes, (uint32_t)(out.at - bytes)) };
+
+			do_job(0, &job);
+			assert_true(job.cursor == COPYING_END);
+			assert_int_equal(job.written, before + 2);
+		}
+	}
+}
+
 static void
 keys_are_staged_again_as_far_as_there_is_room(void **state)
 {
@@ -582,7 +646,7 @@ slots_are_cleared_with_their_fences(void **state)
 {
 	const char *gone = rig_key_of(0, 0), *kept = rig_key_of(0, 1);
 	struct slot_set slots = { 0 };
-	struct copying job = { .kind = COPYING_CLEAR, .slots = &slots };
+	struct copying job = { .kind = COPYING_CLEAR, .slots = &slots, .epoch = EPOCH };
 	struct store_copy copy = { .key = view_text(gone), .digest = store_digest(rig.store, view_text(gone)), .slot = slot_of_key(view_text(gone)),
 		.version = 3 };
 
@@ -667,6 +731,41 @@ an_evicted_key_comes_back_unless_it_was_written_since(void **state)
 	settle();
 }
 
+/* Worker 1 applies a resync that worker 0 reads out. Returns whether it then reports a key that it lacks. */
+static bool
+missing_key_differs_after_resync(void)
+{
+	static uint8_t bytes[CHANGE_LEN_MAX];
+	static const struct slot_set none;
+	struct copying read = { .kind = COPYING_READ, .slots = &none, .out = bytes, .out_size = sizeof bytes,
+		.out_want = sizeof bytes };
+	struct change digest = change_of(CHANGE_COMPARE, rig_key_of(1, 0), "");
+	struct writer out = writer_of(bytes, sizeof bytes);
+	struct copying apply = { .kind = COPYING_APPLY };
+
+	while (read.cursor != COPYING_END) {
+		do_job(0, &read);
+		apply.changes = view_of(bytes, read.out_len);
+		do_job(1, &apply);
+	}
+	change_compose(&out, &digest);
+	apply.changes = view_of(bytes, (uint32_t)(out.at - bytes));
+	do_job(1, &apply);
+	return apply.keys > 0;
+}
+
+static void
+keys_that_the_source_of_a_resync_had_evicted_are_no_differences(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+
+	(void)state;
+	set_all(&key, 1);
+	assert_true(missing_key_differs_after_resync());
+	assert_int_equal(shard_evict(serve_of(0)->shard, &rig.now, 1), 1);
+	assert_false(missing_key_differs_after_resync());
+}
+
 #define copy_test(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -678,6 +777,8 @@ main(void)
 		copy_test(staging_follows_the_table),
 		copy_test(too_many_staged_writes_are_busy_removals_too),
 		copy_test(without_a_lease_nothing_is_told_of_any_key),
+		copy_test(a_leader_without_a_lease_does_not_blame_overload),
+		copy_test(keys_are_not_counted_during_a_takeover),
 		copy_test(a_lease_that_ends_while_a_value_is_read_does_not_count),
 		copy_test(answers_in_a_slot_that_went_away_end_at_once),
 		copy_test(who_has_missed_a_table_believes_no_commit),
@@ -691,9 +792,11 @@ main(void)
 		copy_test(a_local_question_sees_copies_without_a_lease),
 		copy_test(a_leaders_changes_are_applied_by_the_workers_whose_slots_they_are_in),
 		copy_test(all_items_of_some_slots_are_read_out_in_parts),
+		copy_test(a_takeover_stages_each_name_once),
 		copy_test(keys_are_staged_again_as_far_as_there_is_room),
 		copy_test(keys_that_were_missed_are_read_out_by_name),
 		copy_test(an_evicted_key_comes_back_unless_it_was_written_since),
+		copy_test(keys_that_the_source_of_a_resync_had_evicted_are_no_differences),
 		copy_test(slots_are_cleared_with_their_fences),
 	};
 

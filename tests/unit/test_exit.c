@@ -2,6 +2,8 @@
 #define RIG_STAGED_MAX 4096
 #include "tests/unit/stream_rig.h"
 
+#include "serve/room.h"
+
 enum { DELAY = 8, NEVER = EXIT_DELAY_MAX - 1 };
 
 static void
@@ -157,6 +159,37 @@ a_frame_for_two_workers_is_answered_by_both_when_each_has_committed(void **state
 	stop();
 }
 
+/* BUSY would say that the increment was not executed. */
+static void
+a_repeated_write_is_replayed_while_no_more_can_be_staged(void **state)
+{
+	struct request incr = rig_request(OP_INCR, "n");
+	uint64_t sequence;
+
+	(void)state;
+	start(1, silent);
+	incr.flags = REQUEST_CREATE;
+	sequence = rig_send_one(0, incr);
+	rig_poll(0);
+	pass_time(EXIT_WAIT_MS);
+	rig_poll(0);
+	assert_int_equal(status_of(sequence, 0), OP_STATUS_OWNER_TIMEOUT);
+	rig_clear();
+	while (shard_remove_absent(serve_of(0)->shard, view_text("other"), 1))
+		;
+	assert_false(shard_can_write(serve_of(0)->shard));
+	rig.header.sequence = sequence;
+	rig_send_one(0, incr);
+	poll_all(3);
+	pass_time(ROOM_WAIT_MAX_MS);
+	poll_all(20);
+	assert_int_equal(rig.reply_count, 0);
+	rig_settle();
+	assert_int_equal(status_of(sequence, 0), OP_STATUS_OK);
+	assert_int_equal(rig_counter(COUNTER_ONCE_REPLAYED), 1);
+	stop();
+}
+
 /* The client is told that it may have happened. It did: the write stays staged, and a repetition gets its result. */
 static void
 an_answer_that_waits_too_long_says_so(void **state)
@@ -300,6 +333,7 @@ main(void)
 		cmocka_unit_test(reads_of_committed_keys_do_not_wait),
 		cmocka_unit_test(a_frame_for_two_workers_is_answered_by_both_when_each_has_committed),
 		cmocka_unit_test(an_answer_that_waits_too_long_says_so),
+		cmocka_unit_test(a_repeated_write_is_replayed_while_no_more_can_be_staged),
 		cmocka_unit_test(without_memory_to_wait_in_a_write_is_answered_at_once),
 		cmocka_unit_test(a_connection_waits_and_goes_on),
 		cmocka_unit_test(connections_that_end_while_their_answers_wait_leave_nothing),

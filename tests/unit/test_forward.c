@@ -688,6 +688,8 @@ commands_around_a_flush_keep_their_order(void **state)
 	}
 }
 
+static bool local_flush_fails; /* as if node 0 could not commit its own part of a flush */
+
 /* A mail of the control plane at a worker of node 0. */
 static struct mail *
 mail_local(uint64_t target, struct request request, uint32_t worker)
@@ -698,7 +700,7 @@ mail_local(uint64_t target, struct request request, uint32_t worker)
 
 	rig_node = 0;
 	mail = (struct mail){ .ops = UINT64_MAX, .service = SERVICE_NATIVE, .home = MAIL_HOME_LOCAL, .proven = true,
-		.target = target, .reply = reply, .reply_size = sizeof reply };
+		.target = target, .reply = reply, .reply_size = sizeof reply, .flush_failed = local_flush_fails };
 	native_header_compose(&(struct native_header){ .version = NATIVE_VERSION, .op_count = 1, .client = 77, .sequence = 5 },
 	    writer_take(&out, NATIVE_HEADER_LEN));
 	native_request_compose(&out, &request);
@@ -762,6 +764,9 @@ a_flush_that_a_member_refuses_is_partial(void **state)
 {
 	(void)state;
 	assert_status(fleet_do(0, rig_request(OP_FLUSH, "")), OP_STATUS_OK);
+	local_flush_fails = true;
+	assert_status(local_result(mail_local(0, rig_request(OP_FLUSH, ""), 0)), OP_STATUS_PARTIAL);
+	local_flush_fails = false;
 	fleet.unwilling[1] = true;
 	assert_status(fleet_do(0, rig_request(OP_FLUSH, "")), OP_STATUS_PARTIAL);
 	assert_string_equal(fleet_say(0, "flush_all\r\n"), "SERVER_ERROR partial: some nodes did not take part\r\n");

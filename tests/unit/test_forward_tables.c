@@ -3,7 +3,9 @@
  */
 #include "tests/unit/forward_rig.h"
 
+#include "proto/level.h"
 #include "proto/peer/batch.h"
+#include "serve/ask.h"
 
 static const uint8_t without_n2[3] = { RING_ALIVE, RING_LEFT, RING_ALIVE };
 
@@ -241,6 +243,48 @@ a_numbered_write_is_asked_of_the_next_leader(void **state)
 	}
 }
 
+/* The former leader may have executed the write, so the next one cannot say that nothing was executed. */
+static void
+a_repeated_write_that_lacks_replicas_may_have_happened(void **state)
+{
+	struct request set = rig_set(fleet_key_of(1, 0), "x");
+	struct native_result result;
+
+	(void)state;
+	set.flags |= level_flags(LEVEL_ALL);
+	fleet.deaf[1] = true;
+	rig_node = 0;
+	rig_clear();
+	rig_frame();
+	rig_add(set);
+	rig_send_frame(0);
+	fleet_settle();
+	for (unsigned i = 0; i < 3; i++) {
+		fleet_publish(i, 2, 3, without_n2);
+		fleet.rings[i][fleet.turns[i] % 2].snapshot.exact = true;
+		fleet.rings[i][fleet.turns[i] % 2].snapshot.topology.replication = 2;
+	}
+	forward_gone(&fleet.forwards[0], rig.now, fleet.ids[1]);
+	fleet_settle();
+	assert_true(rig_result(rig.header.sequence, 0, &result));
+	assert_status(result, OP_STATUS_OWNER_TIMEOUT);
+	rig_next_frame();
+	assert_status(fleet_do(0, set), OP_STATUS_NOT_ALL_IN_SYNC);
+}
+
+/* The same for the requests of a connection, of which only the first was repeated. */
+static void
+a_repeated_command_that_lacks_replicas_may_have_happened(void **state)
+{
+	static const struct ask ask = { .unsure = 1 };
+	struct response responses[] = { { .status = OP_STATUS_NO_QUORUM }, { .status = OP_STATUS_NO_QUORUM } };
+
+	(void)state;
+	ask_doubt(&ask, responses);
+	assert_int_equal(responses[0].status, OP_STATUS_OWNER_TIMEOUT);
+	assert_int_equal(responses[1].status, OP_STATUS_NO_QUORUM);
+}
+
 /* The first answer is lost after the write was executed. The read before the write cannot be repeated. */
 static void
 a_memcached_datagram_is_asked_for_again_and_counts_once(void **state)
@@ -424,6 +468,8 @@ main(void)
 		FLEET_TEST(tables_that_never_agree_end_as_stale_epoch),
 		FLEET_TEST(a_dead_leader_is_waited_for_until_another_would_have_taken_over),
 		FLEET_TEST(a_numbered_write_is_asked_of_the_next_leader),
+		FLEET_TEST(a_repeated_write_that_lacks_replicas_may_have_happened),
+		FLEET_TEST(a_repeated_command_that_lacks_replicas_may_have_happened),
 		FLEET_TEST(newer_meta_flags_of_a_datagram_reach_the_owner),
 		FLEET_TEST(a_memcached_datagram_is_asked_for_again_and_counts_once),
 		FLEET_TEST(what_was_forwarded_more_than_once_is_not_run),

@@ -149,6 +149,51 @@ frames_that_the_driver_cannot_hand_over_are_its_workers(void **state)
 	}
 }
 
+/* Two queues of one PCI card, which drops frames in every step. The kernel counts nothing for such a card. */
+static uint32_t
+card_steps(int n, uint64_t first_receives, uint64_t second_receives)
+{
+	uint32_t stalled = 0;
+
+	now[0].arrived = now[1].arrived = now[1].interface = 0;
+	now[1].shares_port = true;
+	for (int i = 0; i < n; i++) {
+		now[0].missed += HEARING_FRAMES;
+		now[0].heard += first_receives;
+		now[1].heard += second_receives;
+		stalled = hearing_step(&hearing, now);
+	}
+	return stalled;
+}
+
+static void
+an_idle_worker_is_not_blamed_for_the_drops_of_its_card(void **state)
+{
+	(void)state;
+	assert_int_equal(card_steps(10, 0, 1000), 0);
+	assert_int_equal(card_steps(10, 1000, 0), 0);
+}
+
+static void
+a_card_that_drops_everything_stalls_all_its_workers(void **state)
+{
+	(void)state;
+	assert_int_equal(card_steps(1, 1, 1), 0);
+	assert_int_equal(card_steps(HEARING_STEPS, 0, 0), 3);
+	assert_int_equal(card_steps(1, 0, 1), 0);
+}
+
+static void
+a_worker_without_buffers_stalls_alone(void **state)
+{
+	(void)state;
+	now[1].out_of_buffers = true;
+	assert_int_equal(card_steps(10, 1000, 1), 0);
+	assert_int_equal(card_steps(HEARING_STEPS, 1000, 0), 2);
+	now[1].out_of_buffers = false;
+	assert_int_equal(card_steps(1, 1000, 0), 0);
+}
+
 int
 main(void)
 {
@@ -163,6 +208,9 @@ main(void)
 		cmocka_unit_test_setup(who_shares_an_interface_is_judged_with_the_others, start),
 		cmocka_unit_test_setup(an_interface_that_gives_none_of_its_workers_anything_is_deaf, start),
 		cmocka_unit_test_setup(frames_that_the_driver_cannot_hand_over_are_its_workers, start),
+		cmocka_unit_test_setup(an_idle_worker_is_not_blamed_for_the_drops_of_its_card, start),
+		cmocka_unit_test_setup(a_card_that_drops_everything_stalls_all_its_workers, start),
+		cmocka_unit_test_setup(a_worker_without_buffers_stalls_alone, start),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,8 +5,10 @@
 
 #include <cmocka.h>
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/time.h>
 
 #include "base/prng.h"
 #include "store/keymap.h"
@@ -194,6 +196,56 @@ a_keymap_does_what_a_plain_array_does(void **state)
 	keymap_destroy(map);
 }
 
+enum { SHARED_DIGEST = 0x12345678, OWNER_STEPS = 4000 };
+
+static struct keymap *raced;
+static struct thing rival;
+static volatile sig_atomic_t owner_steps;
+
+/* The owner adds and removes a key in turn. It takes the first word of the bucket each time. */
+static void
+step_owner(int number)
+{
+	static uint32_t position;
+
+	(void)number;
+	if (owner_steps % 2 == 1)
+		keymap_remove(raced, position, SHARED_DIGEST);
+	else if (!keymap_put(raced, SHARED_DIGEST, (struct item *)&rival, &position))
+		abort();
+	owner_steps++;
+}
+
+/* The owner runs in a timer's signal handler, so it gets between any two of the reader's loads even on one CPU. */
+static void
+a_key_is_found_while_another_with_its_tag_is_removed(void **state)
+{
+	static struct thing stable;
+	const struct itimerval often = { { 0, 50 }, { 0, 50 } }, never = { 0 };
+	const uint64_t digest = SHARED_DIGEST, *wanted = &digest;
+	struct item *item = make(&stable, 1), *found;
+	uint32_t position, misses = 0;
+
+	(void)state;
+	raced = new_map(100);
+	make(&rival, 2);
+	step_owner(0);
+	assert_true(keymap_put(raced, digest, item, &position));
+	assert_int_equal(sigaction(SIGALRM, &(struct sigaction){ .sa_handler = step_owner }, NULL), 0);
+	assert_int_equal(setitimer(ITIMER_REAL, &often, NULL), 0);
+	for (uint32_t i = 0; owner_steps < OWNER_STEPS && i < 100000000; i++) {
+		keymap_guess(raced, &wanted, 1, &found);
+		if (found && found != item)
+			found = keymap_find(raced, digest, item_key(item), &position);
+		misses += found != item;
+	}
+	setitimer(ITIMER_REAL, &never, NULL);
+	signal(SIGALRM, SIG_IGN);
+	keymap_destroy(raced);
+	assert_true(owner_steps > 100);
+	assert_int_equal(misses, 0);
+}
+
 int
 main(void)
 {
@@ -203,6 +255,7 @@ main(void)
 		cmocka_unit_test(a_full_table_takes_no_more_until_something_goes),
 		cmocka_unit_test(nothing_keeps_a_place_and_is_not_found),
 		cmocka_unit_test(a_keymap_does_what_a_plain_array_does),
+		cmocka_unit_test(a_key_is_found_while_another_with_its_tag_is_removed),
 	};
 
 	return cmocka_run_group_tests_name("keymap", tests, NULL, NULL);

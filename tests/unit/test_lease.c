@@ -107,7 +107,8 @@ whoever_is_dead_is_known_to_have_no_lease(void **state)
 static void
 report(int leader, int replica, uint8_t claim)
 {
-	struct cluster_report said = { nodes[replica].self->id, nodes[replica].config.boot, claim };
+	struct cluster_report said = { nodes[replica].self->id, nodes[replica].config.boot, claim,
+		cluster_topology(&nodes[leader])->epoch, NULL };
 
 	cluster_report(&nodes[leader], (struct now){ .mono_ns = now_ns }, &said, 1);
 	assert_true(cluster_deadline(&nodes[leader]) <= now_ns);
@@ -131,6 +132,64 @@ leaders_decide_when_a_replica_is_in_sync(void **state)
 	report(1, 0, CLUSTER_SILENT);
 	pass(20);
 	assert_in_range(in_sync(0), 2 * SLOT_COUNT + 1000, 3 * SLOT_COUNT - 1000);
+}
+
+/* Replication may still work under the former table, in which this node led other slots. */
+static void
+a_claim_counts_only_for_its_epoch_and_its_slots(void **state)
+{
+	static struct slot_set slots;
+	struct cluster_report claim = { nodes[2].self->id, nodes[2].config.boot, CLUSTER_FILLED,
+		cluster_topology(&nodes[0])->epoch, &slots };
+
+	(void)state;
+	deaf[2] = true;
+	pass(300);
+	deaf[2] = false;
+	pass(1000);
+	memset(&slots, 0xff, sizeof slots);
+	cluster_report(&nodes[0], (struct now){ .mono_ns = now_ns }, &claim, 1);
+	pass(700);
+	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
+	claim.epoch = cluster_topology(&nodes[0])->epoch;
+	memset(&slots, 0, sizeof slots / 2);
+	cluster_report(&nodes[0], (struct now){ .mono_ns = now_ns }, &claim, 1);
+	pass(700);
+	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
+	memset(&slots, 0xff, sizeof slots);
+	cluster_report(&nodes[0], (struct now){ .mono_ns = now_ns }, &claim, 1);
+	pass(700);
+	assert_true(in_sync(0) > 2 * SLOT_COUNT);
+}
+
+static void
+a_node_without_data_is_removed_also_among_older_releases(void **state)
+{
+	(void)state;
+	for (int older = 0; older < 2; older++) {
+		uint16_t self = ring_find_id(cluster_topology(&nodes[1]), nodes[1].self->id);
+
+		if (older)
+			members_find(&nodes[1].members, nodes[2].self->id)->record.abilities &= ~PEER_KNOWS_ELIGIBLE;
+		report(1, 1, CLUSTER_NO_DATA);
+		assert_int_equal(claims_find(&nodes[1].authority.config.sync->claims, self, self),
+		    older ? CLAIM_SILENT : CLAIM_NO_DATA);
+		pass(20);
+		assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
+		assert_int_equal(nodes[0].counters.malformed + nodes[2].counters.malformed, 0);
+	}
+}
+
+static void
+slots_that_were_declared_empty_are_reported_once(void **state)
+{
+	static struct slot_set slots;
+
+	(void)state;
+	cluster_take_emptied(&nodes[0], &slots); /* the first table of a cluster declares all of them empty */
+	assert_int_equal(slot_set_count(&slots), SLOT_COUNT);
+	cluster_take_emptied(&nodes[0], &slots);
+	assert_false(slot_set_any(&slots));
 }
 
 static void
@@ -197,7 +256,8 @@ who_can_keep_copies_is_asked_for(void **state)
 	(void)state;
 	member->record.abilities = 0;
 	pass(400);
-	assert_int_equal(member->record.abilities, PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | PEER_KEEPS_BESIDE);
+	assert_int_equal(member->record.abilities, PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | PEER_KEEPS_BESIDE |
+	    PEER_KNOWS_ELIGIBLE | PEER_KNOWS_RUNS);
 	assert_int_equal(in_sync(0), 3 * SLOT_COUNT);
 }
 
@@ -218,6 +278,11 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_dead_node_is_out_of_sync_after_a_fifth_of_a_second, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(whoever_is_dead_is_known_to_have_no_lease, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(leaders_decide_when_a_replica_is_in_sync, setup_three, teardown),
+		cmocka_unit_test_setup_teardown(a_claim_counts_only_for_its_epoch_and_its_slots, setup_three, teardown),
+		cmocka_unit_test_setup_teardown(a_node_without_data_is_removed_also_among_older_releases, setup_three,
+		    teardown),
+		cmocka_unit_test_setup_teardown(slots_that_were_declared_empty_are_reported_once, setup_three,
+		    teardown),
 		cmocka_unit_test_setup_teardown(a_node_that_stops_hands_over_at_once, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(another_life_gets_no_lease_before_the_table_names_it, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(whoever_voted_for_a_newer_table_grants_nothing, setup_three, teardown),

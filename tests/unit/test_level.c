@@ -4,6 +4,7 @@
 
 #include "base/change_kind.h"
 #include "proto/replica.h"
+#include "serve/body.h"
 #include "tests/support/numbered_ring.h"
 
 enum { WORKERS = 2, NODES = 3, SELF = 1, OTHER = 2, ALL_OWNERS = 7, TWO_OWNERS = 3, LEADER_ONLY = 1 };
@@ -13,6 +14,7 @@ static const struct serve_ring *_Atomic published;
 static _Atomic uint64_t commits[WORKERS], lease_ns, committed[WORKER_MAX];
 static struct replica_reads readable = { .committed = committed };
 static uint64_t epoch;
+static uint8_t eligible; /* of each slot in the tables that publish() makes, by rank */
 
 static void
 configure(struct serve_config *config)
@@ -35,6 +37,7 @@ publish(uint8_t replication, uint8_t synced, enum level write)
 	numbered_ring(&ring->snapshot, epoch, NODES, replication);
 	ring->snapshot.table.copied = synced != 0;
 	memset(ring->snapshot.table.synced, synced, sizeof ring->snapshot.table.synced);
+	memset(ring->snapshot.table.eligible, eligible, sizeof ring->snapshot.table.eligible);
 	ring->epoch = (uint32_t)epoch;
 	for (int i = 0; i < NODES; i++)
 		snprintf(ring->names[i], sizeof ring->names[i], "n%d", i + 1);
@@ -48,7 +51,7 @@ start(void **state)
 {
 	(void)state;
 	atomic_store(&published, NULL);
-	epoch = 0;
+	epoch = eligible = 0;
 	memset(&readable.last, 0, sizeof readable.last);
 	memset(&readable.ready, 0xff, sizeof readable.ready);
 	for (uint32_t w = 0; w < WORKERS; w++)
@@ -471,6 +474,36 @@ another_level_holds_in_the_same_epoch(void **state)
 	assert_true(!lenient.strict && slot_set_count(&lenient.scant) == 0);
 }
 
+/* A node that has just started has never seen a majority in sync. The eligible replicas show that there was one. */
+static void
+a_frozen_slot_wants_a_majority_from_the_first_table_on(void **state)
+{
+	(void)state;
+	eligible = ALL_OWNERS & ~LEADER_ONLY;
+	publish(3, LEADER_ONLY, LEVEL_DEFAULT);
+	assert_int_equal(run(0, rig_set(key_of(SELF, 0, 0), "v"), NULL), OP_STATUS_NO_QUORUM);
+}
+
+/* Removing the old value would be a write, which costs the slot its eligible replicas. */
+static void
+a_value_without_memory_writes_nothing_in_a_frozen_slot(void **state)
+{
+	static struct stream_body body = { .status = OP_STATUS_OUT_OF_MEMORY };
+	struct serve *serve = rig.workers[0]->s.serve;
+	struct request request;
+	struct response response;
+
+	(void)state;
+	eligible = ALL_OWNERS & ~LEADER_ONLY;
+	publish(3, LEADER_ONLY, LEVEL_QUORUM);
+	settle();
+	request = rig_set(key_of(SELF, 0, 0), "v");
+	body_claim(serve, &rig.now, &body, &request, &response);
+	settle();
+	assert_int_equal(store_told(rig.store, 0), 0);
+	assert_int_equal(response.status, OP_STATUS_NO_QUORUM);
+}
+
 #define level_test(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -489,6 +522,8 @@ main(void)
 		level_test(a_read_without_a_level_has_that_of_the_configuration),
 		cmocka_unit_test(levels_have_names_and_synonyms),
 		level_test(another_level_holds_in_the_same_epoch),
+		level_test(a_frozen_slot_wants_a_majority_from_the_first_table_on),
+		level_test(a_value_without_memory_writes_nothing_in_a_frozen_slot),
 		level_test(only_what_reads_or_writes_a_key_has_a_level),
 	};
 

@@ -530,6 +530,23 @@ whatever_happens_messages_arrive_at_most_once_or_are_told(void **state)
 	}
 }
 
+static void
+both_ends_notice_a_backlog_that_moves(void **state)
+{
+	uint64_t before_ns = rig_now(&rig).mono_ns;
+
+	(void)state;
+	assert_int_equal(post(0, 1, 100), CLUSTER_POST_OK);
+	run(20 * NS_PER_MS);
+	assert_true(cluster_bulk_ns(&rig.nodes[0], rig_id(1)) <= before_ns);
+	assert_true(cluster_bulk_ns(&rig.nodes[1], rig_id(0)) <= before_ns);
+	assert_int_equal(post(0, 1, 1 << 20), CLUSTER_POST_OK);
+	run(NS_PER_SEC);
+	assert_all_arrived();
+	assert_in_range(cluster_bulk_ns(&rig.nodes[0], rig_id(1)), before_ns + 1, before_ns + NS_PER_SEC / 2);
+	assert_in_range(cluster_bulk_ns(&rig.nodes[1], rig_id(0)), before_ns + 1, before_ns + NS_PER_SEC / 2);
+}
+
 int
 main(void)
 {
@@ -539,6 +556,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(an_answer_carries_the_acknowledgement, setup, teardown),
 		cmocka_unit_test_setup_teardown(messages_of_every_length_arrive_whole, setup, teardown),
 		cmocka_unit_test_setup_teardown(data_is_of_its_own_class_and_has_no_priority, setup, teardown),
+		cmocka_unit_test_setup_teardown(both_ends_notice_a_backlog_that_moves, setup, teardown),
 		cmocka_unit_test_setup_teardown(loss_is_made_good, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_doubled_packet_is_taken_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(overtaking_is_no_loss_of_messages, setup, teardown),

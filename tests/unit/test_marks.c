@@ -46,6 +46,29 @@ the_first_owner_in_sync_leads(void **state)
 }
 
 static void
+eligible_replicas_keep_their_bits_when_the_leader_moves(void **state)
+{
+	(void)state;
+	marks.synced[5] = 4;
+	marks.eligible[5] = 1;
+	ring_lead(&table, &marks);
+	assert_true(ring_owner(&table, 5, 1) == 0 && table.eligible[5] == 2);
+	assert_true(ring_is_frozen(&table, 5) && !ring_is_frozen(&table, 6));
+}
+
+/* Nodes of older releases must accept such tables during an upgrade. */
+static void
+the_digest_without_eligible_replicas_is_that_of_older_releases(void **state)
+{
+	(void)state;
+	ring_marks_fill(&marks, 3);
+	marks.synced[7] = 2;
+	assert_int_equal(ring_marks_digest(&marks), 0xbdbaa02a570c8cabull);
+	marks.eligible[7] = 1;
+	assert_int_not_equal(ring_marks_digest(&marks), 0xbdbaa02a570c8cabull);
+}
+
+static void
 a_keeper_has_the_last_place(void **state)
 {
 	(void)state;
@@ -97,6 +120,12 @@ marks_must_fit_their_topology(void **state)
 	assert_true(ring_marks_full(&marks, 2) && ring_marks_check(&marks, ring));
 	marks.synced[77] = 4; /* of a third owner */
 	assert_false(ring_marks_full(&marks, 2) || ring_marks_check(&marks, ring));
+	marks.synced[77] = 1;
+	for (uint8_t eligible = 1; eligible < 8; eligible++) { /* an owner, and not the only one that may lead */
+		marks.eligible[77] = eligible;
+		assert_int_equal(ring_marks_check(&marks, ring), eligible == 2);
+	}
+	marks.eligible[77] = 0;
 	marks.synced[77] = 3;
 	marks.keeper[77] = 3;
 	assert_false(ring_marks_full(&marks, 2) || ring_marks_check(&marks, ring));
@@ -130,6 +159,8 @@ what_is_sent_is_read(void **state)
 	for (uint32_t owner_count = 1; owner_count <= RING_OWNERS_MAX; owner_count++) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 			marks.synced[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
+			if (slot / PEER_MARKS_SLOTS % 2)
+				marks.eligible[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
 			marks.keeper[slot] = slot / PEER_MARKS_SLOTS % 3 ? 0 : (uint16_t)prng_below(&prng, RING_MEMBERS_MAX + 1);
 		}
 		memset(&other, 0xff, sizeof other);
@@ -168,6 +199,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(the_first_owner_in_sync_leads, setup),
 		cmocka_unit_test_setup(a_keeper_has_the_last_place, setup),
+		cmocka_unit_test_setup(eligible_replicas_keep_their_bits_when_the_leader_moves, setup),
+		cmocka_unit_test_setup(the_digest_without_eligible_replicas_is_that_of_older_releases, setup),
 		cmocka_unit_test_setup(digests_tell_marks_apart, setup),
 		cmocka_unit_test_setup(marks_must_fit_their_topology, setup),
 		cmocka_unit_test_setup(what_is_sent_is_read, setup),

@@ -512,6 +512,28 @@ a_reply_without_room_becomes_an_error_line_and_the_next_command_is_answered(void
 }
 
 static void
+a_binary_reply_without_room_becomes_an_error_for_its_packet(void **state)
+{
+	/* GET of the key "a" with opaque 1, and NOOP with opaque 2. */
+	static const uint8_t packets[25 + 24] = {
+		0x80, 0x00, [3] = 1, [11] = 1, [15] = 1, [24] = 'a', 0x80, 0x0a, [25 + 15] = 2,
+	};
+	static const uint8_t value[5000];
+	const uint8_t *error = (const uint8_t *)rig.text, *next = error + 24 + strlen("Out of memory");
+
+	(void)state;
+	assert_true(parse_bytes(packets, sizeof packets));
+	rig.responses[0].value = view_of(value, sizeof value);
+	compose(2);
+	assert_int_equal(load_be16(error), 0x8100);
+	assert_int_equal(load_be16(error + 6), 0x82);
+	assert_int_equal(load_be32(error + 12), 1);
+	assert_int_equal(load_be16(next), 0x810a);
+	assert_int_equal(load_be32(next + 12), 2);
+	assert_int_equal(rig.text_len, next + 24 - error);
+}
+
+static void
 a_failed_key_ends_its_get(void **state)
 {
 	(void)state;
@@ -631,6 +653,7 @@ main(void)
 		cmocka_unit_test(what_passes_the_limit_of_operations_is_named),
 		cmocka_unit_test(a_value_of_1_mib_is_754_datagrams),
 		cmocka_unit_test(a_reply_without_room_becomes_an_error_line_and_the_next_command_is_answered),
+		cmocka_unit_test(a_binary_reply_without_room_becomes_an_error_for_its_packet),
 		cmocka_unit_test(a_failed_key_ends_its_get),
 		cmocka_unit_test(a_travelling_reply_keeps_the_order_of_its_commands),
 		cmocka_unit_test(a_travelling_reply_too_long_for_its_slot_fails_that_command_only),

@@ -110,10 +110,29 @@ readers_see_whole_entries_in_order_or_none(void **state)
 	free(news);
 }
 
+static void
+entries_of_a_group_become_readable_together(void **state)
+{
+	static struct news news;
+	struct news_entry entry;
+	uint64_t at = 0;
+
+	(void)state;
+	news_group(&news, true);
+	news_put(&news, 1, 0, view_text("a"));
+	news_put(&news, 2, 0, view_text("b"));
+	assert_int_equal(news_next(&news, &at, &entry), NEWS_NONE);
+	news_group(&news, false);
+	news_put(&news, 3, 0, view_text("c"));
+	for (uint64_t about = 1; about <= 3; about++)
+		assert_true(news_next(&news, &at, &entry) == NEWS_ENTRY && entry.about == about);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(entries_of_a_group_become_readable_together),
 		cmocka_unit_test(entries_come_as_they_were_written),
 		cmocka_unit_test(who_is_a_ring_behind_is_told_so_once),
 		cmocka_unit_test(readers_see_whole_entries_in_order_or_none),

@@ -110,6 +110,37 @@ records_of_earlier_versions_say_less(void **state)
 	assert_int_equal(record.workers, 1);
 }
 
+static void
+client_ports_and_host_follow_the_abilities(void **state)
+{
+	static const uint8_t tail[] = { 0, PEER_RESP_REDIRECTS, 0xeb, 0x18, 0xd3, 0x1c, 2, 'c', '2' };
+	struct peer_record record = record_of("n2"), read;
+	uint32_t old_len = peer_record_len(&record);
+	uint8_t bytes[300];
+	struct writer out = writer_of(bytes, sizeof bytes);
+	struct reader in = reader_of(bytes, sizeof bytes);
+
+	(void)state;
+	record.clients = (struct peer_clients){ true, true, 6379, 7379, "c2" };
+	peer_record_compose(&out, &record);
+	assert_int_equal(out.at - bytes, old_len + sizeof tail);
+	assert_int_equal(peer_record_len(&record), old_len + sizeof tail);
+	assert_memory_equal(bytes + old_len, tail, sizeof tail);
+	assert_true(peer_record_parse(&in, &read));
+	assert_memory_equal(&read.clients, &record.clients, sizeof read.clients);
+
+	bytes[old_len + sizeof tail - 1] = '\n';
+	in = reader_of(bytes, sizeof bytes);
+	assert_false(peer_record_parse(&in, &read));
+	store_le16(bytes, (uint16_t)(old_len - 2 + sizeof tail - 1)); /* ends within the host */
+	in = reader_of(bytes, sizeof bytes);
+	assert_false(peer_record_parse(&in, &read));
+	store_le16(bytes, (uint16_t)(old_len - 2 + 1)); /* as an older release passes it on */
+	in = reader_of(bytes, sizeof bytes);
+	assert_true(peer_record_parse(&in, &read));
+	assert_true(!read.clients.known && read.clients.resp_port == 0 && !*read.clients.host);
+}
+
 /* Without copies all bytes are those that older nodes know. */
 static void
 what_copies_need_is_added_behind(void **state)
@@ -197,6 +228,7 @@ main(void)
 		cmocka_unit_test(a_packet_is_read_back),
 		cmocka_unit_test(longer_headers_and_records_of_a_later_version_are_read),
 		cmocka_unit_test(records_of_earlier_versions_say_less),
+		cmocka_unit_test(client_ports_and_host_follow_the_abilities),
 		cmocka_unit_test(what_copies_need_is_added_behind),
 		cmocka_unit_test(nonsense_is_refused),
 		cmocka_unit_test(what_does_not_fit_leaves_no_half),

@@ -99,7 +99,8 @@ cards_and_sockets_that_are_not_there_are_refused(void **state)
 
 	(void)state;
 	expect_refusal("net_af_packet", NULL, "no interface is given");
-	expect_refusal("net_af_packet", "lo", "interface lo is the loopback and no network card");
+	expect_refusal("net_af_packet", "lo",
+	    geteuid() == 0 ? "interface lo is the loopback and no network card" : "needs rights this process lacks");
 	expect_refusal("pci", "ffff:ff:1f.7", "there is no network card ffff:ff:1f.7");
 	expect_refusal("pci", "../../../etc", "there is no network card");
 	expect_refusal("net_virtio_user", "/nonexistent/s", "no vhost-user socket /nonexistent/s: start the switch first");

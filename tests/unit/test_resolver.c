@@ -16,11 +16,15 @@
 #include "app/slipringd/core/resolver.h"
 
 static _Atomic uint32_t absent_bits, last_byte, lookups, hanging;
+static _Atomic uint32_t steps, looked_at[7]; /* steps in which somebody was absent; their number at the first lookups */
 static _Atomic uint32_t told[3]; /* last byte of the address told of each name, plus one */
 
 static bool
-lookup(const char *host, struct peer_address *address)
+lookup(const char *host, enum resolver_family family, struct peer_address *address)
 {
+	assert_int_equal(family, RESOLVER_IPV6_FIRST);
+	if (lookups < 7)
+		looked_at[lookups] = steps;
 	lookups++;
 	while (hanging)
 		usleep(1000);
@@ -33,8 +37,11 @@ lookup(const char *host, struct peer_address *address)
 static uint32_t
 absent(void *context)
 {
+	uint32_t bits = absent_bits;
+
 	assert_ptr_equal(context, &told);
-	return absent_bits;
+	steps += bits != 0;
+	return bits;
 }
 
 static void
@@ -50,7 +57,7 @@ start(const char *first, const char *second, const char *third)
 {
 	const char *hosts[] = { first, second, third };
 	struct resolver_config config = { .count = 3, .step_ms = 2, .lookup = lookup, .absent = absent, .tell = tell,
-		.context = &told };
+		.context = &told, .family = RESOLVER_IPV6_FIRST };
 	struct resolver *resolver;
 	struct error error;
 
@@ -60,7 +67,7 @@ start(const char *first, const char *second, const char *third)
 		told[i] = 0;
 	}
 	last_byte = 1;
-	absent_bits = lookups = 0;
+	absent_bits = lookups = steps = 0;
 	assert_int_equal(resolver_start(&config, &resolver, &error), STATUS_OK);
 	return resolver;
 }
@@ -114,6 +121,20 @@ who_is_absent_is_looked_up_and_a_new_address_told(void **state)
 }
 
 static void
+retries_of_a_name_back_off(void **state)
+{
+	struct resolver *resolver = start("nowhere", "", "");
+
+	(void)state;
+	absent_bits = 1;
+	assert_true(comes_true(&lookups, 7));
+	resolver_stop(resolver);
+	assert_int_equal(looked_at[0], 1); /* the first step in which it is wanted */
+	for (uint32_t i = 1; i < 7; i++)
+		assert_int_equal(looked_at[i] - looked_at[i - 1], i < 5 ? 1u << i : RESOLVER_STEPS_MAX);
+}
+
+static void
 a_lookup_that_hangs_holds_nobody_up(void **state)
 {
 	struct resolver *resolver = start("a", "b", "c");
@@ -141,6 +162,7 @@ main(void)
 		cmocka_unit_test(addresses_need_no_resolver),
 		cmocka_unit_test(a_seed_that_lives_is_left_alone),
 		cmocka_unit_test(who_is_absent_is_looked_up_and_a_new_address_told),
+		cmocka_unit_test(retries_of_a_name_back_off),
 		cmocka_unit_test(a_lookup_that_hangs_holds_nobody_up),
 	};
 

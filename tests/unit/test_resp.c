@@ -312,13 +312,13 @@ answer_second(const char *sent, enum op_status status, uint32_t passes, uint32_t
 		reply.count = pass.count;
 		for (uint32_t i = 0; i < pass.count; i++)
 			node->responses[i] = (struct response){ .status = i == 1 && n == failing ? (uint8_t)status : OP_STATUS_NOT_FOUND };
-		assert_true(resp_stream_protocol.compose(&reply));
+		conn->closed |= !resp_stream_protocol.compose(&reply);
 		n++;
 	}
 	return resp_conn_take(node, conn, len);
 }
 
-/* An error among the values of MGET would be taken for one of them. */
+/* An error among the values of MGET would be taken for one of them, and nil for a miss. */
 static void
 test_mget_fails_as_a_whole_or_not(void **state)
 {
@@ -336,9 +336,10 @@ test_mget_fails_as_a_whole_or_not(void **state)
 	for (uint32_t failing = 0; failing < 2; failing++) {
 		reply = answer_second(sent, OP_STATUS_OWNER_TIMEOUT, 2, failing, &len);
 		if (failing == 0)
-			assert_string_equal((char *)reply, "-ERR the key's owner did not answer in time; a write may have happened\r\n");
+			assert_string_equal((char *)reply, "-ERR the key's owner did not answer in time\r\n");
 		else
-			assert_int_equal(len, strlen("*100\r\n") + 100 * strlen("$-1\r\n"));
+			assert_int_equal(len, strlen("*100\r\n") + FRAME_OPS_MAX * strlen("$-1\r\n"));
+		assert_int_equal(node->conns[0].closed, failing > 0);
 		free(reply);
 		resp_conn_reset(node, &node->conns[0]);
 	}
@@ -381,9 +382,9 @@ test_connections_are_apart(void **state)
 
 static struct ring_snapshot ring;
 static const struct stream_node ring_nodes[3] = {
-	{ "n1", { [10] = 0xff, 0xff, 10, 0, 0, 1 }, 6379 },
-	{ "n2", { [10] = 0xff, 0xff, 10, 0, 0, 2 }, 6380 },
-	{ "n3", { 0xfd, [15] = 3 }, 6379 },
+	{ "n1", NULL, { [10] = 0xff, 0xff, 10, 0, 0, 1 }, 6379, 0 },
+	{ "n2", NULL, { [10] = 0xff, 0xff, 10, 0, 0, 2 }, 6380, 0 },
+	{ "n3", NULL, { 0xfd, [15] = 3 }, 6379, 0 },
 };
 
 /* Three members with one owner a slot; this node is the first. */
@@ -435,7 +436,7 @@ test_another_nodes_keys_are_moved(void **state)
 	key_of(1, second);
 	key_of(2, third);
 	snprintf(sent, sizeof sent, "SET %s 1\r\nGET %s\r\nGET %s\r\nMGET %s %s\r\n", own, second, third, second, own);
-	snprintf(expected, sizeof expected, "+OK\r\n-MOVED %u 10.0.0.2:6380\r\n-MOVED %u fd00:0:0:0:0:0:0:3:6379\r\n"
+	snprintf(expected, sizeof expected, "+OK\r\n-MOVED %u 10.0.0.2:6380\r\n-MOVED %u fd00::3:6379\r\n"
 	    "-MOVED %u 10.0.0.2:6380\r\n", slot_of_key(view_text(second)), slot_of_key(view_text(third)),
 	    slot_of_key(view_text(second)));
 	expect(sent, expected);

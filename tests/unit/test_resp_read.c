@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "base/prng.h"
 #include "proto/resp/resp.h"
 
 static void
@@ -84,8 +85,55 @@ test_glob_gives_up_for_good(void **state)
 	pattern[0] = '*';
 	assert_false(resp_glob(view_of(pattern, sizeof pattern), view_of(text, sizeof text), false, &effort));
 	assert_true(effort.too_much);
-	assert_in_range(effort.steps, 32 * sizeof text, 64 * sizeof text);
+	assert_in_range(effort.steps, 4 * sizeof text, 9 * sizeof text);
 	assert_false(resp_glob(view_text("*"), view_text("a"), false, &effort));
+}
+
+/* Backtracking takes 33 steps for each byte of this name. */
+static void
+test_glob_of_a_short_pattern_takes_linear_time(void **state)
+{
+	static uint8_t text[1 << 20];
+	struct view pattern = view_text("*aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab");
+	struct resp_effort effort = { 0 };
+
+	(void)state;
+	memset(text, 'a', sizeof text);
+	assert_false(resp_glob(pattern, view_of(text, sizeof text), false, &effort));
+	text[sizeof text - 1] = 'b';
+	assert_true(resp_glob(pattern, view_of(text, sizeof text), false, &effort));
+	assert_in_range(effort.steps, 1, sizeof text / 10);
+}
+
+static struct view
+random_text(struct prng *prng, uint8_t *room, uint32_t len, const char *alphabet)
+{
+	for (uint32_t i = 0; i < len; i++)
+		room[i] = (uint8_t)alphabet[prng_next(prng) % strlen(alphabet)];
+	return view_of(room, len);
+}
+
+static void
+test_glob_matches_the_same_with_an_automaton(void **state)
+{
+	static struct resp_effort backtracking, compiled;
+	uint8_t pattern_room[8], text_room[5];
+	struct prng prng = { 1 };
+
+	(void)state;
+	for (uint32_t i = 0; i < 2000; i++) {
+		struct view pattern = random_text(&prng, pattern_room, 1 + i % 7, "aAb***??[]-^\\");
+
+		compiled = (struct resp_effort){ .steps = 1 << 20 };
+		for (uint32_t k = 0; k < 50; k++) {
+			struct view text = random_text(&prng, text_room, (k + 1) % 6, "aabB-]^\\");
+
+			backtracking.steps = 0;
+			assert_int_equal(resp_glob(pattern, text, i % 2, &compiled),
+			    resp_glob(pattern, text, i % 2, &backtracking));
+		}
+		assert_true(compiled.automaton.pattern.data && !backtracking.compile_tried);
+	}
 }
 
 int
@@ -96,6 +144,8 @@ main(void)
 		cmocka_unit_test(test_lengths),
 		cmocka_unit_test(test_glob_of_many_stars),
 		cmocka_unit_test(test_glob_gives_up_for_good),
+		cmocka_unit_test(test_glob_of_a_short_pattern_takes_linear_time),
+		cmocka_unit_test(test_glob_matches_the_same_with_an_automaton),
 	};
 
 	return cmocka_run_group_tests_name("resp_read", tests, NULL, NULL);

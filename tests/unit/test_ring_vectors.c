@@ -29,6 +29,7 @@ read_topology(const json_t *vector)
 
 	memset(&snapshot.topology, 0, sizeof snapshot.topology);
 	snapshot.topology.replication = (uint8_t)json_integer_value(json_object_get(vector, "replication"));
+	snapshot.topology.stage = ring_stage_of((uint8_t)json_integer_value(json_object_get(vector, "version")));
 	for (size_t i = 0; i < json_array_size(members); i++) {
 		const json_t *from = json_array_get(members, i);
 		struct ring_member member = { .id = hex(json_array_get(from, 0)), .index = (uint16_t)number(from, 1),

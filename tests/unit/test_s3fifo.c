@@ -156,6 +156,31 @@ the_ghost_is_as_long_as_its_window_in_bytes(void **state)
 	ghost_deinit(&ghost);
 }
 
+/* Keys that were loaded together stand in one run, of which every 128th was evicted. */
+static void
+a_long_run_of_hot_items_survives(void **state)
+{
+	enum { HOT = 3000, COLD = 20000 };
+	struct store *store = new_store(one_shard);
+	struct now now = at_ms(0);
+	char key[16];
+
+	(void)state;
+	for (uint32_t i = 0; i < HOT + COLD; i++) {
+		snprintf(key, sizeof key, "%u", i);
+		assert_int_equal(set(store, now, key, view_text("v"), 0), STORE_OK);
+		for (uint32_t reads = 0; i < HOT && reads < 2; reads++)
+			item_read(get(store, now, key));
+		reclaim_quiescent();
+	}
+	assert_true(store_evictions(store, 0) > HOT);
+	for (uint32_t i = 0; i < HOT; i++) {
+		snprintf(key, sizeof key, "%u", i);
+		assert_non_null(get(store, now, key));
+	}
+	store_destroy(store);
+}
+
 int
 main(void)
 {
@@ -163,6 +188,7 @@ main(void)
 		cmocka_unit_test(one_hit_wonders_leave_first_and_return_to_main),
 		cmocka_unit_test(a_removed_items_entry_is_skipped),
 		cmocka_unit_test(the_ghost_is_as_long_as_its_window_in_bytes),
+		cmocka_unit_test(a_long_run_of_hot_items_survives),
 		cmocka_unit_test(on_a_zipf_trace_it_misses_like_the_reference),
 		cmocka_unit_test(on_a_trace_with_scans_it_misses_like_the_reference),
 	};

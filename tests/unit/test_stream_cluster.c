@@ -250,7 +250,9 @@ what_is_not_answered_says_why(void **state)
 	fleet.deaf[1] = false;
 	/* The link is full for as long as there is patience. */
 	fleet.full = true;
-	talk(s, keyed("set %s 4\n", 1), "busy\n");
+	talk(s, keyed("set %s 4\n", 1), "");
+	fleet_wait(FORWARD_PATIENCE_NS);
+	assert_string_equal(rig_read(s), "busy\n");
 	fleet.full = false;
 	talk(s, keyed("get %s\n", 1), "=1\n");
 }
@@ -383,6 +385,7 @@ an_error_line_before_a_get_over_two_passes_silences_nothing(void **state)
 }
 
 #define TIMED_OUT "-ERR the key's owner did not answer in time; a write may have happened\r\n"
+#define READ_TIMED_OUT "-ERR the key's owner did not answer in time\r\n"
 #define OWNER_DEAD "-CLUSTERDOWN the node that owns the key is dead; nothing was executed\r\n"
 
 /* nil means that a key has changed and nothing was executed; a client that tries again then writes twice. */
@@ -401,7 +404,7 @@ an_exec_whose_guards_nobody_answered_is_not_nil(void **state)
 		talk(s, "EXEC\r\nPING\r\n", "");
 		fleet_wait(FORWARD_PATIENCE_NS);
 		rig_node = 0;
-		assert_string_equal(rig_read(s), TIMED_OUT "+PONG\r\n");
+		assert_string_equal(rig_read(s), other == 1 ? TIMED_OUT "+PONG\r\n" : READ_TIMED_OUT "+PONG\r\n");
 		fleet.deaf[1] = false;
 		rig_write(s, keyed("WATCH %s\r\nMULTI\r\n", 1));
 		talk(s, keyed("SET %s 3\r\n", other), "+OK\r\n+OK\r\n+QUEUED\r\n");
@@ -513,30 +516,6 @@ who_can_get_every_key_is_told_of_every_key(void **state)
 	talk(s, "FLUSHALL\r\nRANDOMKEY\r\nDBSIZE\r\n", "+OK\r\n$-1\r\n:0\r\n");
 }
 
-/* The ring moves on under a scan; whatever stays where it is is told. */
-static void
-a_scan_goes_on_where_it_was_when_members_come_and_go(void **state)
-{
-	static const uint8_t without_first[3] = { RING_LEFT, RING_ALIVE, RING_ALIVE }, without_last[3] = { RING_ALIVE, RING_ALIVE, RING_LEFT };
-	struct rig_stream *s = fill_all();
-	uint32_t told[3] = { 0 };
-	uint64_t cursor = 0;
-
-	(void)state;
-	while (told[1] < KEYS_A_NODE / 2)
-		cursor = scan_step(s, cursor, told);
-	fleet_publish(0, 2, 3, without_first);
-	cursor = scan_step(s, cursor, told);
-	fleet_publish(0, 3, 3, NULL);
-	do
-		cursor = scan_step(s, cursor, told);
-	while (cursor != 0 && told[2] == 0);
-	assert_int_equal(told[0], KEYS_A_NODE);
-	assert_true(told[1] >= KEYS_A_NODE);
-	fleet_publish(0, 4, 3, without_last); /* where the cursor is there is nobody any more, and nobody behind */
-	assert_int_equal(scan_step(s, cursor, told), 0);
-}
-
 static void
 keys_of_an_absent_node_are_not_left_out_in_silence(void **state)
 {
@@ -642,7 +621,6 @@ main(void)
 		TEST(an_exec_whose_guards_nobody_answered_is_not_nil),
 		TEST(an_exec_with_commands_without_keys_holds_on_any_node),
 		TEST(who_can_get_every_key_is_told_of_every_key),
-		TEST(a_scan_goes_on_where_it_was_when_members_come_and_go),
 		TEST(keys_of_an_absent_node_are_not_left_out_in_silence),
 		TEST(a_connection_that_ends_while_nodes_are_asked_leaves_nothing),
 		TEST(messages_that_are_lost_are_told_or_asked_again),

@@ -36,6 +36,22 @@ core_phase(const struct core *core)
 	return CORE_MEMBER;
 }
 
+static int timer_runs;
+static const char *second_port_failure;
+
+void
+io_run_timers(void)
+{
+	timer_runs++;
+}
+
+const char *
+node_port_failure(const struct node *node, uint32_t worker)
+{
+	(void)node;
+	return worker == 1 ? second_port_failure : NULL;
+}
+
 static void
 reload(void *context)
 {
@@ -74,11 +90,25 @@ the_watchdog_is_fed_while_signals_come(void **state)
 	assert_true(steps > 0 && reloads > 1); /* how many of both a busy machine decides */
 }
 
+static void
+a_failed_card_makes_the_node_unhealthy_and_ends_it(void **state)
+{
+	struct supervision supervision = { .condition = &condition, .reload = reload };
+
+	(void)state;
+	timer_runs = 0;
+	second_port_failure = "the card needs a reset";
+	assert_int_equal(supervise_run(&supervision), SUPERVISE_CARD_FAILED);
+	assert_int_equal(condition.deaf, 2);
+	assert_int_equal(timer_runs, 1);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_watchdog_is_fed_while_signals_come),
+		cmocka_unit_test(a_failed_card_makes_the_node_unhealthy_and_ends_it),
 	};
 
 	return cmocka_run_group_tests_name("supervise", tests, NULL, NULL);

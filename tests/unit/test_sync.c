@@ -39,7 +39,8 @@ begin(uint16_t nodes, uint8_t replication)
 	assert_non_null(sync_);
 	for (uint16_t i = 0; i < nodes; i++) {
 		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64, .replication = replication,
-			.abilities = PEER_KEEPS_COPIES | PEER_KEEPS_BESIDE, .address = { .port = (uint16_t)(i + 1) }, .rack = i / 2u };
+			.abilities = PEER_KEEPS_COPIES | PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE,
+			.address = { .port = (uint16_t)(i + 1) }, .rack = i / 2u };
 
 		record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "n%d", i + 1);
 		members_add(&members, &record, 0)->heard_ns = now_ns;
@@ -63,6 +64,7 @@ next(void)
 		return false;
 	if (wanted->copied)
 		assert_true(ring_marks_check(wanted->marks, &wanted->ring));
+	authority.slots_restored += sync_restored(&authority.committed, wanted);
 	authority_table_copy(&authority.committed, wanted);
 	sync_begin(&authority);
 	return true;
@@ -601,6 +603,222 @@ claims_replace_each_other(void **state)
 	assert_int_equal(claims_find(&claims, 13, 5), CLAIM_FILLED);
 }
 
+/* --- eligible replicas: these tests follow one slot whose three owners are not the proposer -------------------- */
+
+enum { A = 1, B = 2, C = 4 }; /* its owners, as bits */
+
+static uint16_t watched, owner[3];
+
+static void
+watch_slot(void)
+{
+	sync_owners(&authority);
+	for (watched = 0; ring_owns(&sync_->before, watched, 0); watched++)
+		;
+	for (unsigned n = 0; n < 3; n++)
+		owner[n] = sync_->before.owners[n][watched];
+}
+
+/* One owner makes the same claim about some owners. */
+static void
+claim_about(unsigned claimant, unsigned owners, enum claim claim)
+{
+	uint16_t list[3];
+	uint32_t listed = 0;
+
+	for (uint16_t position = 0; position < count; position++)
+		for (unsigned n = 0; n < 3; n++)
+			if (owners >> n & 1 && owner[n] == position)
+				list[listed++] = claim_of(position, claim);
+	claims_set(&sync_->claims, owner[__builtin_ctz(claimant)], list, listed);
+}
+
+static void
+set_owners(unsigned owners, uint8_t state)
+{
+	for (unsigned n = 0; n < 3; n++)
+		if (owners >> n & 1)
+			state_set(owner[n], state);
+	pass(150);
+}
+
+static void
+restart_owner(unsigned which)
+{
+	member_of(owner[__builtin_ctz(which)])->record.boot++;
+}
+
+#define assert_next(in_sync, eligible_ones) do { \
+	assert_true(next()); \
+	assert_int_equal(authority.committed.marks->synced[watched], in_sync); \
+	assert_int_equal(authority.committed.marks->eligible[watched], eligible_ones); \
+} while (0)
+
+/* B and C stall together, and come back. */
+static void
+freeze_slot(void)
+{
+	watch_slot();
+	set_owners(B | C, PEER_SUSPECTED);
+	assert_next(A, B | C);
+	set_owners(B | C, PEER_ALIVE);
+}
+
+static void
+a_leader_that_reaches_neither_replica_is_removed_itself(void **state)
+{
+	(void)state;
+	watch_slot();
+	claim_about(A, B | C, CLAIM_SILENT);
+	assert_next(B | C, 0);
+	claim_about(B, A, CLAIM_FILLED);
+	assert_next(A | B | C, 0);
+	claim_about(A, B, CLAIM_SILENT); /* one link after the other */
+	assert_next(A | C, 0);
+	claim_about(A, B | C, CLAIM_SILENT);
+	assert_next(C, A);
+}
+
+/* Both may have died. The leader would then have the only copy. */
+static void
+a_leader_stays_if_the_proposer_misses_its_replicas_too(void **state)
+{
+	(void)state;
+	watch_slot();
+	pass(300);
+	member_of(owner[1])->heard_ns = member_of(owner[2])->heard_ns = now_ns - 250 * NS_PER_MS;
+	claim_about(A, B | C, CLAIM_SILENT);
+	assert_next(A, B | C);
+}
+
+static void
+an_eligible_replica_replaces_a_leader_that_restarts(void **state)
+{
+	(void)state;
+	watch_slot();
+	set_owners(B | C, PEER_SUSPECTED);
+	assert_next(A, B | C);
+	restart_owner(A);
+	assert_next(B | C, 0); /* though they are still silent */
+	assert_true(vacant() == 0 && authority.slots_restored > 0);
+}
+
+static void
+an_eligible_replica_and_a_silent_leader_change_places(void **state)
+{
+	(void)state;
+	watch_slot();
+	set_owners(B | C, PEER_SUSPECTED);
+	assert_next(A, B | C);
+	set_owners(C, PEER_ALIVE);
+	set_owners(A, PEER_SUSPECTED);
+	assert_next(A, B | C);
+	set_owners(A, PEER_DEAD);
+	assert_next(C, A | B);
+}
+
+static void
+a_replica_that_missed_writes_or_restarted_is_not_eligible(void **state)
+{
+	(void)state;
+	watch_slot();
+	set_owners(B, PEER_SUSPECTED);
+	assert_next(A | C, 0);
+	set_owners(C, PEER_SUSPECTED);
+	assert_next(A, C);
+	set_owners(C, PEER_ALIVE);
+	restart_owner(C);
+	assert_next(A, 0);
+}
+
+static void
+an_eligible_replica_returns_unless_another_one_was_resynchronized(void **state)
+{
+	(void)state;
+	freeze_slot();
+	claim_about(A, B, CLAIM_FILLED);
+	assert_next(A | B, B);
+	claim_about(A, B, CLAIM_FILLED);
+	assert_next(A | B, 0);
+	claim_about(A, B, CLAIM_SILENT);
+	assert_next(A, B);
+	claim_about(A, B | C, CLAIM_FILLED);
+	assert_next(A | C, 0);
+}
+
+/* It may lack unacknowledged writes that clients have read at the leader. */
+static void
+a_returning_replica_leads_only_when_the_leader_is_done(void **state)
+{
+	(void)state;
+	watch_slot();
+	set_owners(A | C, PEER_SUSPECTED);
+	assert_next(B, A | C);
+	set_owners(A, PEER_ALIVE);
+	claim_about(B, A, CLAIM_FILLED);
+	assert_next(A | B, A);
+	sync_owners(&authority);
+	assert_int_equal(sync_leader(&sync_->before, watched), owner[1]);
+	set_owners(B, PEER_SUSPECTED);
+	assert_next(B, A);
+	set_owners(B, PEER_ALIVE);
+	claim_about(B, A, CLAIM_FILLED);
+	assert_next(A | B, A);
+	claim_about(B, A, CLAIM_FILLED);
+	assert_next(A | B, 0);
+}
+
+static void
+a_waiting_write_ends_eligibility(void **state)
+{
+	(void)state;
+	freeze_slot();
+	claim_about(A, A, CLAIM_UNFREEZE);
+	assert_next(A, 0);
+	restart_owner(A);
+	assert_next(0, 0);
+}
+
+static void
+a_node_without_data_is_never_eligible(void **state)
+{
+	(void)state;
+	freeze_slot();
+	claim_about(B, B, CLAIM_NO_DATA);
+	assert_next(A, C);
+	claim_about(A, A, CLAIM_NO_DATA);
+	assert_next(C, 0);
+}
+
+/* Older releases cannot read a table with eligible replicas, and the node may come back with one of them. */
+static void
+a_node_that_stops_is_not_eligible(void **state)
+{
+	(void)state;
+	watch_slot();
+	set_owners(C, PEER_SUSPECTED);
+	assert_next(A | B, 0);
+	claim_about(B, B, CLAIM_SILENT);
+	assert_next(A, 0);
+}
+
+static void
+older_releases_and_two_copies_get_no_eligible_replicas(void **state)
+{
+	(void)state;
+	watch_slot();
+	member_of(0)->record.abilities = PEER_KEEPS_COPIES | PEER_KEEPS_BESIDE;
+	set_owners(B | C, PEER_SUSPECTED);
+	assert_next(A, 0);
+	teardown(NULL);
+	setup_synced(5, 2);
+	watch_slot();
+	set_owners(B, PEER_SUSPECTED);
+	assert_next(A, 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
 int
 main(void)
 {
@@ -621,6 +839,17 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_node_that_keeps_no_copies_has_no_slots, setup, teardown),
 		cmocka_unit_test_setup_teardown(seven_vote_and_stay_while_they_live, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_table_with_more_voters_is_not_taken, setup, teardown),
+		TEST(a_leader_that_reaches_neither_replica_is_removed_itself),
+		TEST(a_leader_stays_if_the_proposer_misses_its_replicas_too),
+		TEST(an_eligible_replica_replaces_a_leader_that_restarts),
+		TEST(an_eligible_replica_and_a_silent_leader_change_places),
+		TEST(a_replica_that_missed_writes_or_restarted_is_not_eligible),
+		TEST(an_eligible_replica_returns_unless_another_one_was_resynchronized),
+		TEST(a_returning_replica_leads_only_when_the_leader_is_done),
+		TEST(a_waiting_write_ends_eligibility),
+		TEST(a_node_without_data_is_never_eligible),
+		TEST(a_node_that_stops_is_not_eligible),
+		TEST(older_releases_and_two_copies_get_no_eligible_replicas),
 		cmocka_unit_test(claims_replace_each_other),
 	};
 

@@ -365,11 +365,11 @@ every_address_is_counted_apart(void **state)
 
 		endpoint_map_ipv4(ip, (uint8_t[4]){ 10, 1, (uint8_t)(which >> 8), (uint8_t)which });
 		if (prng_below(&prng, 8) < 5 && all < config.connections_max) {
-			assert_int_equal(tcp_sources_take(rig, ip), had[which] < MAX);
+			assert_int_equal(tcp_sources_take(&rig->sources, ip), had[which] < MAX);
 			all += had[which] < MAX;
 			had[which] += had[which] < MAX;
 		} else if (had[which] > 0) {
-			tcp_sources_give(rig, ip);
+			tcp_sources_give(&rig->sources, ip);
 			had[which]--;
 			all--;
 		}

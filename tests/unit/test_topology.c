@@ -118,7 +118,7 @@ composed_members(uint8_t *bytes, size_t size)
 			.first_port = 7411, .worker_count = 2, .state = (uint8_t)(TOPOLOGY_NODE_ALIVE + i),
 			.weight = (uint16_t)(64 + i), .rack = 0x1000000u + i, .id = 0x1122334455667788ull + i };
 
-		topology_member_compose(&out, &node);
+		topology_member_compose(&out, &topology, &node);
 	}
 	assert_false(out.failed);
 	return view_of(bytes, (uint32_t)(out.at - bytes));
@@ -211,6 +211,28 @@ members_with_longer_entries_are_read(void **state)
 	assert_int_equal(node.weight, 65);
 }
 
+/* Version 1 keeps the entries that earlier releases send. */
+static void
+the_table_version_is_in_longer_entries(void **state)
+{
+	const struct topology_node node = { .first_port = 7411, .worker_count = 1, .state = TOPOLOGY_NODE_ALIVE,
+		.weight = 64, .id = 1 };
+
+	(void)state;
+	for (uint8_t version = 1; version <= 3; version++) {
+		struct topology read, topology = { .epoch = 9, .rule = TOPOLOGY_RENDEZVOUS, .slot_count = SLOT_COUNT,
+			.node_count = 1, .replication = 2, .table_version = version };
+		uint8_t bytes[TOPOLOGY_HEADER_LEN + TOPOLOGY_VERSIONED_LEN];
+		struct writer out = writer_of(bytes, sizeof bytes);
+
+		topology_compose(&out, &topology);
+		topology_member_compose(&out, &topology, &node);
+		assert_true(topology_parse(view_of(bytes, (uint32_t)(out.at - bytes)), &read));
+		assert_int_equal(read.node_len, version == 1 ? 40 : 44);
+		assert_int_equal(read.table_version, version == 1 ? 0 : version);
+	}
+}
+
 /* It owns its slots all the same, so that everybody has one table. */
 static void
 a_member_may_be_nobody_knows_where(void **state)
@@ -238,6 +260,7 @@ main(void)
 		cmocka_unit_test(a_member_of_rule_1_has_no_weight),
 		cmocka_unit_test(members_that_make_no_sense_are_refused),
 		cmocka_unit_test(members_with_longer_entries_are_read),
+		cmocka_unit_test(the_table_version_is_in_longer_entries),
 		cmocka_unit_test(a_member_may_be_nobody_knows_where),
 	};
 

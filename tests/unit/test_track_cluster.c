@@ -107,23 +107,34 @@ another_node_tells_when_its_key_changes(void **state)
 	}
 }
 
-static void
-a_node_that_cannot_be_heard_may_have_changed_everything(void **state)
+/* A client that has cached a key of node 1. */
+static struct rig_stream *
+connect_and_cache(uint32_t k, const char *hello, char key[64])
 {
-	struct rig_stream *a = connect_resp(0, 0, "HELLO 3\r\nCLIENT TRACKING ON\r\n");
+	struct rig_stream *s = connect_resp(0, k, hello);
+
+	snprintf(key, 64, "%s", fleet_key_of(1, 0));
+	rig_write(s, "GET ");
+	rig_write(s, key);
+	rig_write(s, "\r\n");
+	settle_in();
+	rig_read(s);
+	talk(s, "_\r\n", "GET %s\r\n", key);
+	return s;
+}
+
+static void
+keys_are_named_when_a_node_cannot_be_heard(void **state)
+{
 	char key[64];
+	struct rig_stream *a = connect_and_cache(0, hello_of(MODE_PLAIN), key);
+	struct rig_stream *all = connect_resp(1, 1, hello_of(MODE_BCAST));
 
 	(void)state;
-	snprintf(key, sizeof key, "%s", fleet_key_of(1, 0));
-	rig_write(a, "GET ");
-	rig_write(a, key);
-	rig_write(a, "\r\n");
-	settle_in();
-	rig_read(a);
-	talk(a, "_\r\n", "GET %s\r\n", key);
 	fleet.dead[1] = true;
 	settle_in();
-	assert_string_equal(rig_read(a), FORGET_ALL);
+	assert_string_equal(rig_read(a), notice_of(key));
+	assert_false(all->open);
 	fleet.dead[1] = false;
 	settle_in();
 	assert_string_equal(rig_read(a), "");
@@ -131,16 +142,69 @@ a_node_that_cannot_be_heard_may_have_changed_everything(void **state)
 }
 
 static void
-a_new_table_may_have_changed_everything(void **state)
+publish(uint64_t epoch, unsigned members)
 {
-	struct rig_stream *a = connect_resp(0, 0, "HELLO 3\r\nCLIENT TRACKING ON\r\n");
+	for (unsigned node = 0; node < 3; node++)
+		fleet_publish(node, epoch, members, NULL);
+	settle_in();
+}
+
+static void
+keys_are_named_when_slots_may_have_had_other_leaders(void **state)
+{
+	char key[64];
+	struct rig_stream *a = connect_and_cache(0, hello_of(MODE_PLAIN), key);
+	struct rig_stream *all = connect_resp(1, 1, hello_of(MODE_BCAST));
 
 	(void)state;
-	for (unsigned node = 0; node < 3; node++)
-		fleet_publish(node, 2, 3, NULL);
-	fleet_settle();
-	fleet_settle();
-	assert_string_equal(rig_read(a), FORGET_ALL);
+	publish(2, 3);
+	assert_string_equal(rig_read(a), "");
+	assert_true(all->open);
+	publish(4, 3);
+	assert_string_equal(rig_read(a), notice_of(key));
+	assert_false(all->open);
+	talk(a, "_\r\n", "GET %s\r\n", key);
+	publish(5, 2);
+	assert_string_equal(rig_read(a), notice_of(key));
+}
+
+/* Each node reports its own flush. A client that ignores the null invalidation must still learn of later writes. */
+static void
+a_flush_closes_nobody_and_forgets_no_key(void **state)
+{
+	char key[64];
+	struct rig_stream *a = connect_and_cache(0, hello_of(MODE_PLAIN), key);
+	struct rig_stream *all = connect_resp(1, 1, hello_of(MODE_BCAST)), *b = connect_resp(1, 2, "");
+
+	(void)state;
+	talk(b, "+OK\r\n", "FLUSHALL\r\n", "");
+	settle_in();
+	assert_in_range(count_in(rig_read(a), FORGET_ALL), 1, 5);
+	assert_true(all->open);
+	assert_in_range(count_in(rig_read(all), FORGET_ALL), 1, 5);
+	talk(b, "+OK\r\n", "SET %s 1\r\n", key);
+	settle_in();
+	assert_string_equal(rig_read(a), notice_of(key));
+}
+
+/* The leader's report of the change arrives before its answer to the write. */
+static void
+the_reply_to_a_forwarded_write_comes_before_its_invalidation(void **state)
+{
+	char key[64], both[256];
+	struct rig_stream *a = connect_and_cache(0, hello_of(MODE_PLAIN), key);
+
+	(void)state;
+	rig_write(a, "SET ");
+	rig_write(a, key);
+	rig_write(a, " 1\r\n");
+	rig_poll(0);
+	news_put(rig.config.relays->told, RELAY_NODES, RELAY_UNKNOWN, view_text(key));
+	for (uint32_t i = 0; i < 3; i++)
+		rig_poll(0);
+	settle_in();
+	snprintf(both, sizeof both, "+OK\r\n%s", notice_of(key));
+	assert_string_equal(rig_read(a), both);
 }
 
 /* Messages overtake each other. In the second half, nodes are often not heard, and clients forget more than they cache. */
@@ -155,8 +219,10 @@ what_clients_cache_is_what_there_is(void **state)
 
 	(void)state;
 	print_message("SLIPRING_SEED=%llu\n", (unsigned long long)prng.state);
-	for (uint32_t i = 0; i < CLIENTS; i++)
-		cachers[i] = (struct cacher){ .mode = i % MODE_COUNT, .stream = connect_resp(prng_below(&prng, 2), i, hello_of(i % MODE_COUNT)) };
+	for (uint32_t i = 0; i < CLIENTS; i++) {
+		cachers[i] = (struct cacher){ .mode = i % MODE_COUNT, .worker = prng_below(&prng, 2) };
+		cachers[i].stream = connect_resp(cachers[i].worker, i, hello_of(i % MODE_COUNT));
+	}
 	for (uint32_t i = 1; i <= 2000; i++) {
 		struct cacher *c = &cachers[prng_below(&prng, CLIENTS)];
 
@@ -180,8 +246,11 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(another_node_tells_when_its_key_changes, start, stop),
-		cmocka_unit_test_setup_teardown(a_node_that_cannot_be_heard_may_have_changed_everything, start, stop),
-		cmocka_unit_test_setup_teardown(a_new_table_may_have_changed_everything, start, stop),
+		cmocka_unit_test_setup_teardown(keys_are_named_when_a_node_cannot_be_heard, start, stop),
+		cmocka_unit_test_setup_teardown(keys_are_named_when_slots_may_have_had_other_leaders, start, stop),
+		cmocka_unit_test_setup_teardown(a_flush_closes_nobody_and_forgets_no_key, start, stop),
+		cmocka_unit_test_setup_teardown(the_reply_to_a_forwarded_write_comes_before_its_invalidation, start,
+		    stop),
 		cmocka_unit_test_setup_teardown(what_clients_cache_is_what_there_is, start, stop),
 	};
 

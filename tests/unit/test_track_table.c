@@ -67,8 +67,9 @@ a_full_table_tells_what_it_gives_up(void **state)
 			there[key] = false;
 			continue;
 		}
-		if (track_table_put(&table, digest_of(key), key_of(key, text), key, 1, &entry)) {
-			assert_true(there[entry.connection] && entry.len == key_of(entry.connection, text).len);
+		while (track_table_put(&table, digest_of(key), key_of(key, text), key, 1, &entry)) {
+			assert_true(there[entry.connection]);
+			assert_true(view_equal(track_table_name(&table, &entry), key_of(entry.connection, text)));
 			there[entry.connection] = false;
 			count--;
 		}
@@ -80,12 +81,36 @@ a_full_table_tells_what_it_gives_up(void **state)
 	track_table_deinit(&table);
 }
 
+/* The ring buffer of long names is full long before the table is. */
+static void
+long_keys_are_evicted_in_order_with_their_whole_names(void **state)
+{
+	enum { LEN = 8191, FIT = TRACK_NAMES_SIZE / 8200, KEYS = 3 * FIT };
+	static char text[LEN + 1], expected[LEN + 1];
+	struct track_table table;
+	struct track_entry entry;
+	uint32_t evicted = 0;
+
+	(void)state;
+	assert_true(track_table_init(&table));
+	for (uint32_t key = 0; key < KEYS; key++) {
+		snprintf(text, sizeof text, "%0*u", LEN, key);
+		while (track_table_put(&table, digest_of(key), view_of(text, LEN), key, 1, &entry)) {
+			snprintf(expected, sizeof expected, "%0*u", LEN, evicted++);
+			assert_true(view_equal(track_table_name(&table, &entry), view_of(expected, LEN)));
+		}
+	}
+	assert_int_equal(evicted, KEYS - FIT);
+	track_table_deinit(&table);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(all_clients_of_a_key_are_found_once),
 		cmocka_unit_test(a_full_table_tells_what_it_gives_up),
+		cmocka_unit_test(long_keys_are_evicted_in_order_with_their_whole_names),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

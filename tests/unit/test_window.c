@@ -102,6 +102,19 @@ a_loss_that_was_none_is_undone_and_teaches_patience(void **state)
 }
 
 static void
+a_stall_does_not_slow_the_link_down_afterwards(void **state)
+{
+	(void)state;
+	window_init(&window);
+	window_measured(&window, NS_PER_MS);
+	for (int i = 0; i < 8; i++)
+		window_measured(&window, 10 * NS_PER_SEC);
+	assert_true(window.interval_ns * WINDOW_FIRST <= WINDOW_RTO_MAX_NS);
+	window_measured(&window, NS_PER_MS);
+	assert_true(window.interval_ns * WINDOW_FIRST <= 2 * NS_PER_MS);
+}
+
+static void
 segments_are_paced_over_the_round_trip(void **state)
 {
 	(void)state;
@@ -213,6 +226,7 @@ main(void)
 		cmocka_unit_test(timeouts_double_up_to_a_bound),
 		cmocka_unit_test(the_window_doubles_then_grows_by_one_and_is_halved_once_a_round),
 		cmocka_unit_test(a_loss_that_was_none_is_undone_and_teaches_patience),
+		cmocka_unit_test(a_stall_does_not_slow_the_link_down_afterwards),
 		cmocka_unit_test(segments_are_paced_over_the_round_trip),
 		cmocka_unit_test(a_header_is_read_as_it_was_written),
 		cmocka_unit_test(a_header_that_makes_no_sense_is_refused),

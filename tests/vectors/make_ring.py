@@ -61,20 +61,28 @@ def at_random(count):
             for i in range(draw.randint(1, 12))], draw.randint(1, 5)
 
 
-def vector(name, members, replication):
+def vector(name, members, replication, version=1):
     members = sorted(members, key=lambda m: m.id)
-    table = ring.build(members, replication)
+    table = ring.build(members, replication, version)
     slots, firsts = [0] * len(members), [0] * len(members)
     for slot in range(ring.SLOT_COUNT):
         for n, position in enumerate(table.owners(slot)):
             slots[position] += 1
             firsts[position] += n == 0
-    return {"name": name, "replication": replication,
+    return {"name": name, "replication": replication, **({"version": version} if version > 1 else {}),
             "members": [[f"{m.id:016x}", m.index, m.weight, m.rack, m.state] for m in members],
-            "topology_digest": f"{ring.topology_digest(members, replication):016x}",
+            "topology_digest": f"{ring.topology_digest(members, replication, version):016x}",
             "capacities": table.capacities, "slots": slots, "firsts": firsts,
             "owners": {str(slot): table.owners(slot) for slot in SHOWN},
             "table_digest": f"{table.digest():016x}"}
+
+
+def with_runs():
+    names = ("as many members as owners", "five members", "six members, one owner", "seven members, five owners",
+             "weights", "weights to the limits", "racks of one, two and four", "two racks, three owners", "all states",
+             "nobody owns")
+    cases = [case for case in by_hand() if case[0] in names] + [("16 members", named(16), 3)]
+    return [(f"{name}, version 2", members, replication, 2) for name, members, replication in cases]
 
 
 def everything():
@@ -82,7 +90,7 @@ def everything():
         "about": "Vectors of doc/RING.md. members: id (hex), index, weight, rack, state; owners are positions in members.",
         "member_ids": {text: f"{ring.member_id(text):016x}" for text in TEXTS},
         "slots": {key: ring.slot_of_key(key) for key in KEYS},
-        "tables": [vector(*case) for case in list(by_hand()) + list(at_random(40))],
+        "tables": [vector(*case) for case in list(by_hand()) + list(at_random(40)) + with_runs()],
     }
 
 

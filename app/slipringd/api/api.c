@@ -260,19 +260,33 @@ tell_owners(struct api *api, const struct http_request *request, struct http_rep
 
 /* False: refused. The cache would say "busy", which is no help to who looks for the reason. */
 static bool
-is_joined(struct api *api, struct http_reply *reply)
+is_serving(struct api *api, struct http_reply *reply)
 {
+	const char *cause;
+
 	api_view_take_lately(api->view);
-	if (!api->view->core || api->view->placed || api->view->now.phase != CORE_JOINING)
-		return true;
-	http_refuse(reply, REFUSAL_NO_TOPOLOGY, "this node has not joined its cluster yet; see /readyz");
-	return false;
+	if (api_cluster_refusal(api->view))
+		api_view_take(api->view); /* the cause may be gone by now */
+	cause = api_cluster_refusal(api->view);
+	if (cause)
+		http_refuse(reply, REFUSAL_NO_TOPOLOGY, cause);
+	return !cause;
+}
+
+/* A read with ?local asks what this very node holds, and so needs no other node. */
+static bool
+may_read(struct api *api, const struct http_request *request, struct http_reply *reply)
+{
+	bool local = false;
+
+	api_view_take_lately(api->view);
+	return (api->view->placed && http_query_flag(request, "local", &local) && local) || is_serving(api, reply);
 }
 
 static void
 get_cache(void *context, const struct http_request *request, struct http_reply *reply)
 {
-	if (!is_joined(context, reply))
+	if (!may_read(context, request, reply))
 		return;
 	tell_owners(context, request, reply);
 	api_cache_get(((struct api *)context)->cache, ((struct api *)context)->view, request, reply);
@@ -281,7 +295,7 @@ get_cache(void *context, const struct http_request *request, struct http_reply *
 static void
 put_cache(void *context, const struct http_request *request, struct http_reply *reply)
 {
-	if (!is_joined(context, reply))
+	if (!is_serving(context, reply))
 		return;
 	tell_owners(context, request, reply);
 	api_cache_put(((struct api *)context)->cache, ((struct api *)context)->view, request, reply);
@@ -290,7 +304,7 @@ put_cache(void *context, const struct http_request *request, struct http_reply *
 static void
 delete_cache(void *context, const struct http_request *request, struct http_reply *reply)
 {
-	if (!is_joined(context, reply))
+	if (!is_serving(context, reply))
 		return;
 	tell_owners(context, request, reply);
 	api_cache_delete(((struct api *)context)->cache, ((struct api *)context)->view, request, reply);
@@ -301,13 +315,14 @@ get_keys(void *context, const struct http_request *request, struct http_reply *r
 {
 	struct api *api = context;
 
-	api_keys_list(api->view, api->cache, request, reply);
+	if (is_serving(api, reply))
+		api_keys_list(api->view, api->cache, request, reply);
 }
 
 static void
 post_batch(void *context, const struct http_request *request, struct http_reply *reply)
 {
-	if (is_joined(context, reply))
+	if (request->route == ROUTE_BATCH_GET ? may_read(context, request, reply) : is_serving(context, reply))
 		api_cache_batch(((struct api *)context)->cache, ((struct api *)context)->view, request, reply);
 }
 
@@ -316,7 +331,8 @@ post_sweep(void *context, const struct http_request *request, struct http_reply 
 {
 	struct api *api = context;
 
-	api_sweep(api->view, api->cache, request, reply);
+	if (is_serving(api, reply))
+		api_sweep(api->view, api->cache, request, reply);
 }
 
 static void

@@ -11,6 +11,7 @@
 #include "proto/native/rule.h"
 #include "ring/slot.h"
 #include "seal/seal.h"
+#include "slipringd/api/cache_ask.h"
 
 enum {
 	STEP_MS = 100,  /* between looks at the clock while answers are awaited */
@@ -55,12 +56,20 @@ _Static_assert(LOCAL_MAILS >= CACHE_JOBS_MAX + CACHE_WINDOW, "a job gets a windo
 
 /* --- what an operation asks next --------------------------------------------------------- */
 
+/* Whether it travels as an ask (cache_ask.h), with its whole value, and not in native frames. */
+static bool
+needs_ask(const struct cache_op *op)
+{
+	return op->op == OP_KEYS || op->key.len > KEY_LEN_MAX;
+}
+
 static bool
 is_upload(const struct cache_op *op)
 {
 	const struct request request = { .op = OP_SET, .key = op->key, .value = op->value, .flags = op->flags };
 
-	return op->op == OP_SET && NATIVE_HEADER_LEN + native_request_size(&request) > UDP_PAYLOAD_MAX;
+	return op->op == OP_SET && !needs_ask(op) &&
+	    NATIVE_HEADER_LEN + native_request_size(&request) > UDP_PAYLOAD_MAX;
 }
 
 static uint32_t
@@ -138,6 +147,8 @@ end(struct cache_job *job, struct cache_op *op)
 {
 	if (op->status != OP_STATUS_OK)
 		drop_value(job, op);
+	if (op->status == OP_STATUS_UPLOAD_UNKNOWN) /* the caller knows no uploads: the key's leader changed */
+		op->status = OP_STATUS_STALE_EPOCH;
 	op->way.step = STEP_OVER;
 	job->left--;
 }
@@ -237,9 +248,10 @@ next_step(struct cache_job *job, struct cache_op *op)
 	bool good = op->status == OP_STATUS_OK, upload = is_upload(op);
 
 	op->way.asked = false;
-	if (op->op == OP_GET && op->status == OP_STATUS_CHANGED && op->way.tries < CACHE_RESTARTS) {
+	if (op->status == (upload ? OP_STATUS_UPLOAD_UNKNOWN : OP_STATUS_CHANGED) && op->way.tries < CACHE_RESTARTS) {
 		drop_value(job, op);
 		op->status = OP_STATUS_OK;
+		op->way.at = 0;
 		op->way.tries++;
 		op->way.step = STEP_FIRST;
 	} else if (op->way.step == STEP_FIRST && good && (upload || op->op == OP_GET)) {
@@ -268,15 +280,23 @@ compose(struct cache *cache, const struct request *request, struct mail *mail)
 }
 
 static void
-depart(struct cache *cache, struct cache_job *job, struct cache_op *op, uint64_t now_ns)
+depart(struct cache *cache, struct cache_job *job, struct cache_op *op, const struct now *now)
 {
 	const struct request request = next_request(op);
 	struct mail *mail = local_take(cache->local);
 
-	compose(cache, &request, mail);
 	mail->target = op->target;
 	mail->local = op->here;
-	cache->flights[local_index(cache->local, mail)] = (struct flight){ op, job, request.offset, request.length, now_ns };
+	if (!needs_ask(op)) {
+		compose(cache, &request, mail);
+	} else if (!cache_ask_compose(mail, &request, now)) {
+		local_give(cache->local, mail);
+		op->status = OP_STATUS_OUT_OF_MEMORY;
+		end(job, op);
+		return;
+	}
+	cache->flights[local_index(cache->local, mail)] =
+	    (struct flight){ op, job, request.offset, request.length, now->mono_ns };
 	cache->out++;
 	job->out++;
 	op->way.out++;
@@ -288,7 +308,7 @@ depart(struct cache *cache, struct cache_job *job, struct cache_op *op, uint64_t
 
 /* The one result of the one frame that came home in the mail. */
 static bool
-read_reply(const struct mail *mail, struct native_result *result)
+read_reply(const struct mail *mail, struct native_result *result, uint32_t *epoch)
 {
 	struct reader all = reader_of(mail->reply, mail->reply_len);
 	uint32_t len = reader_le16(&all);
@@ -298,6 +318,7 @@ read_reply(const struct mail *mail, struct native_result *result)
 
 	if (all.failed || !native_header_parse(frame, &header) || header.op_count != 1)
 		return false;
+	*epoch = header.epoch;
 	in = reader_of(frame.data + NATIVE_HEADER_LEN, frame.len - NATIVE_HEADER_LEN);
 	return native_result_parse(&in, result);
 }
@@ -318,15 +339,24 @@ arrive(struct cache *cache, struct mail *mail)
 	struct cache_job *job = flight->job;
 	struct cache_op *op = flight->op;
 	struct native_result result = { .status = OP_STATUS_BUSY }; /* the worker had no packet left */
+	struct now now;
 
+	if (mail->ask) {
+		io_now(&now);
+		result = cache_ask_result(mail, &now);
+	}
 	cache->out--;
 	if (op) {
-		CHECK(mail->reply_len == 0 || read_reply(mail, &result));
+		CHECK(mail->ask || mail->reply_len == 0 || read_reply(mail, &result, &op->epoch));
+		if (mail->ask && op->op == OP_KEYS)
+			op->epoch = (uint32_t)result.version;
 		take(flight, &result);
 		land(flight);
 		if (op->way.out == 0 && !wants_more(op))
 			next_step(job, op);
 	}
+	if (mail->ask)
+		cache_ask_release(mail);
 	local_give(cache->local, mail);
 }
 
@@ -357,11 +387,17 @@ give_up(struct cache *cache, struct cache_job *job, struct cache_op *op)
 	end(job, op);
 }
 
+static uint64_t
+timeout_ns(const struct cache_op *op)
+{
+	return (op->op == OP_FLUSH && op->target == 0 ? CACHE_FLUSH_MS : CACHE_PATIENCE_MS) * NS_PER_MS;
+}
+
 static void
 give_up_silent(struct cache *cache, uint64_t now_ns)
 {
 	for (uint32_t i = 0; i < LOCAL_MAILS && cache->out > 0; i++)
-		if (cache->flights[i].op && now_ns - cache->flights[i].sent_ns >= CACHE_PATIENCE_MS * NS_PER_MS)
+		if (cache->flights[i].op && now_ns - cache->flights[i].sent_ns >= timeout_ns(cache->flights[i].op))
 			give_up(cache, cache->flights[i].job, cache->flights[i].op);
 }
 
@@ -373,7 +409,7 @@ begin(struct cache_job *job, struct cache_op *op)
 	op->way.step = STEP_FIRST;
 	if (!op_has_key(op->op))
 		return true;
-	if (op->key.len == 0 || op->key.len > KEY_LEN_MAX)
+	if (op->key.len == 0 || op->key.len > (op->long_key ? RESP_KEY_LEN_MAX : KEY_LEN_MAX))
 		op->status = OP_STATUS_BAD_KEY;
 	else if (op->value.len > VALUE_LEN_MAX)
 		op->status = OP_STATUS_TOO_LARGE;
@@ -405,18 +441,18 @@ may_send(const struct cache *cache, const struct cache_job *job)
 
 /* Sends what may be sent; after the job's time nothing more. */
 static void
-go_on(struct cache *cache, struct cache_job *job, uint64_t now_ns)
+go_on(struct cache *cache, struct cache_job *job, const struct now *now)
 {
 	for (uint32_t i = 0; i < job->count; i++) {
 		struct cache_op *op = &job->ops[i];
 
 		while (wants_more(op) && !follows_another(job, i)) {
-			if (now_ns >= job->until_ns)
+			if (now->mono_ns >= job->until_ns)
 				give_up(cache, job, op);
 			else if (!may_send(cache, job))
 				return;
 			else if (op->way.step != STEP_NEW || begin(job, op))
-				depart(cache, job, op, now_ns);
+				depart(cache, job, op, now);
 		}
 	}
 }
@@ -474,7 +510,7 @@ serve(void *argument)
 		stop = take_submitted(cache, now.mono_ns);
 		give_up_silent(cache, now.mono_ns);
 		for (struct cache_job **job = &cache->jobs; *job;) {
-			go_on(cache, *job, now.mono_ns);
+			go_on(cache, *job, &now);
 			if ((*job)->left == 0)
 				finish(cache, job);
 			else

@@ -3,12 +3,14 @@
  *
  * Purpose: gets, stores, deletes and flushes for HTTP, values up to VALUE_LEN_MAX. The
  *   thread of this module asks the owner of each key by slots (local.h), one frame each;
- *   large values go in many: ranges of one version down, an upload up.
+ *   large values go in many: ranges of one version down, an upload up. A transfer starts again, at most
+ *   CACHE_RESTARTS times, if the value changes during a read or the key's leader changes during an upload.
  * How: all jobs are under way at once, and so are the operations of each, up to CACHE_WINDOW frames:
  *   an owner that is silent costs only those who ask for its keys, and these its silence once and not once a key. Writes
  *   of one key are done in the job's order.
  *   Mail is not lost, so nothing is repeated; what came home unexecuted, for want of a packet to answer in, is BUSY.
  * Deadlines: without an answer for CACHE_PATIENCE_MS an operation ends as CACHE_TIMEOUT, its outcome unknown when it writes;
+ *   a flush of the whole cluster has CACHE_FLUSH_MS, as it waits out a change of leaders;
  *   its slots are taken back whenever they come home. After CACHE_JOB_MS a job asks nothing more, and what it has not asked
  *   ends so, too. (Another node that is silent is found out before that: OWNER_TIMEOUT, forward/forward.h.)
  * Threads: cache_start and cache_stop on the main thread; cache_submit on any. `done` is called on the module's thread.
@@ -24,6 +26,8 @@
 
 enum { CACHE_WINDOW = 64, CACHE_PATIENCE_MS = 1000, CACHE_JOBS_MAX = 64, CACHE_JOB_MS = 5000, CACHE_RESTARTS = 3,
 	CACHE_JOB_BYTES = 2 << 20, CACHE_MISSING_SIZE = 128 };
+
+enum { CACHE_FLUSH_MS = 4000 };
 
 /* Beside enum op_status. */
 enum { CACHE_TIMEOUT = 256 };
@@ -41,11 +45,13 @@ struct cache_op {
 	uint64_t ttl_ms;       /* SET: 0 never; afterwards, of GET and META, what is left, UINT64_MAX never */
 	uint32_t client_flags; /* SET; afterwards the item's */
 	bool here;             /* GET, META: what this very node holds, whoever leads the key's slot */
+	bool long_key;         /* the key may have up to RESP_KEY_LEN_MAX bytes */
 	/* afterwards */
 	int status;            /* enum op_status, or CACHE_TIMEOUT */
 	char missing[CACHE_MISSING_SIZE]; /* replicas that are not in sync, if the operation was refused for that */
-	uint8_t *data;         /* GET: the value, KEYS: as native_keys_next() reads them; never NULL with status OK */
+	uint8_t *data;         /* GET: the value, KEYS: a page as of REQUEST_WIDE; never NULL with status OK */
 	uint32_t total_len;    /* GET, META, KEYS: bytes */
+	uint32_t epoch;        /* low bits of the epoch of the node that has answered; 0: not known */
 	uint32_t items, shards; /* KEYS, EVICT, EXPIRE: keys told or items gone; shards of that node */
 	/* the module's: how far it is */
 	struct {

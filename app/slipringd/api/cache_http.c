@@ -27,8 +27,7 @@ struct errand {
 	json_t *body;   /* batch: keys and values point into it */
 	struct cache_op *ops;
 	struct api_replicas *replicas;    /* by operation */
-	uint8_t (*keys)[KEY_LEN_MAX + 1]; /* by operation; one byte more, so that too long shows */
-	uint8_t *values;                  /* decoded from base64 */
+	uint8_t *values;                  /* decoded from base64; or the path's key */
 };
 
 static void
@@ -41,7 +40,6 @@ free_errand(struct errand *errand)
 	json_decref(errand->body);
 	free(errand->replicas);
 	free(errand->ops);
-	free(errand->keys);
 	free(errand->values);
 	free(errand->refused);
 	free(errand);
@@ -58,11 +56,10 @@ make_errand(const struct http_request *request, struct http_reply *reply, uint32
 	errand->reply = reply;
 	errand->ops = calloc(count, sizeof *errand->ops);
 	errand->replicas = calloc(count, sizeof *errand->replicas);
-	errand->keys = calloc(count, sizeof *errand->keys);
 	errand->refused = calloc(count, sizeof *errand->refused);
 	errand->values = malloc(value_bytes + 1);
 	errand->job.ops = errand->ops;
-	if (errand->ops && errand->replicas && errand->keys && errand->refused && errand->values)
+	if (errand->ops && errand->replicas && errand->refused && errand->values)
 		return errand;
 	free_errand(errand);
 	return NULL;
@@ -73,6 +70,8 @@ make_errand(const struct http_request *request, struct http_reply *reply, uint32
 const char *
 api_status_name(int status)
 {
+	if (status == OP_STATUS_OUTCOME_UNKNOWN) /* HTTP has one code for a write that may have happened */
+		status = OP_STATUS_OWNER_TIMEOUT;
 	return status == CACHE_TIMEOUT ? "timeout" : op_status_name((enum op_status)status);
 }
 
@@ -89,11 +88,20 @@ api_refuse_status(struct http_reply *reply, int status)
 	http_refuse(reply, refusal_find(api_status_name(status)), status_text(status));
 }
 
+static const char *
+read_status_text(int status)
+{
+	return status == CACHE_TIMEOUT ? "the worker did not answer in time" :
+	    op_status_text_of_read((enum op_status)status);
+}
+
 /* Why an operation failed. If replicas are missing, it names them. */
 static void
 explain(const struct cache_op *op, char text[EXPLANATION_SIZE])
 {
-	snprintf(text, EXPLANATION_SIZE, "%s%s%s", status_text(op->status), op->missing[0] ? ". Missing: " : "", op->missing);
+	const char *why = op_is_read(op->op) ? read_status_text(op->status) : status_text(op->status);
+
+	snprintf(text, EXPLANATION_SIZE, "%s%s%s", why, op->missing[0] ? ". Missing: " : "", op->missing);
 }
 
 static void
@@ -187,21 +195,36 @@ read_local(const struct http_request *request, struct http_reply *reply, bool *h
 	return false;
 }
 
+/* ?long_keys=true: keys may be as long as those of Redis clients, although other protocols cannot name them. */
+static bool
+read_long_keys(const struct http_request *request, struct http_reply *reply, bool *long_keys)
+{
+	*long_keys = false;
+	if (http_query_flag(request, "long_keys", long_keys))
+		return true;
+	http_refuse(reply, REFUSAL_BAD_REQUEST, "long_keys must be true or false");
+	return false;
+}
+
 /* An errand of one operation on the path's key; NULL and the reply filled when there is none. */
 static struct errand *
 errand_of_key(const struct http_request *request, struct http_reply *reply, enum op op)
 {
 	struct errand *errand;
+	uint32_t len_max;
 	uint16_t level;
+	bool long_key;
 
-	if (!read_consistency(request, reply, &level))
+	if (!read_consistency(request, reply, &level) || !read_long_keys(request, reply, &long_key))
 		return NULL;
-	errand = make_errand(request, reply, 1, 0);
+	len_max = long_key ? RESP_KEY_LEN_MAX : KEY_LEN_MAX;
+	errand = make_errand(request, reply, 1, len_max);
 	if (!errand)
 		return out_of_memory(reply);
 	errand->ops[0].op = op;
 	errand->ops[0].flags = level;
-	if (api_path_key(request, reply, errand->keys[0], &errand->ops[0].key))
+	errand->ops[0].long_key = long_key;
+	if (api_path_key(request, reply, errand->values, len_max, &errand->ops[0].key))
 		return errand;
 	free_errand(errand);
 	return NULL;
@@ -396,10 +419,14 @@ read_bytes(const json_t *text, const json_t *encoding, uint8_t *room, struct vie
 static bool
 read_integer(const json_t *value, uint64_t max, uint64_t *number)
 {
+	double real = json_number_value(value); /* 7.0 is 7; every max is below 2^53 */
+
 	if (!value || json_is_null(value))
 		return true;
-	*number = (uint64_t)json_integer_value(value);
-	return json_is_integer(value) && json_integer_value(value) >= 0 && *number <= max;
+	if (!json_is_number(value) || real < 0 || real > (double)max)
+		return false;
+	*number = (uint64_t)real;
+	return (double)*number >= real;
 }
 
 static bool
@@ -475,10 +502,12 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 	json_t *body, *items;
 	uint32_t ops = 0;
 	size_t count;
-	bool here = false;
+	bool here = false, long_keys;
 	uint16_t level;
 
 	if (!read_consistency(request, reply, &level) || (request->route == ROUTE_BATCH_GET && !read_local(request, reply, &here)))
+		return;
+	if (!read_long_keys(request, reply, &long_keys))
 		return;
 	body = json_loadb(request->body, request->body_len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
 	items = json_object_get(body, "items");
@@ -501,6 +530,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 		errand->refused[i] = !read_item(errand, json_array_get(items, i), &errand->ops[ops], &room);
 		errand->ops[ops].op = op_of(request->route);
 		errand->ops[ops].here = here;
+		errand->ops[ops].long_key = long_keys;
 		errand->ops[ops].flags = level;
 		if (errand->refused[i])
 			errand->ops[ops] = (struct cache_op){ 0 };

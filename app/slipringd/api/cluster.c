@@ -6,6 +6,7 @@
 #include "ring/slot.h"
 #include "slipringd/api/copies.h"
 #include "slipringd/api/json.h"
+#include "slipringd/api/warnings.h"
 
 /* It has no lease and hears half of the members at most, so it refuses every key. A lease that is only late makes no node unready. */
 static bool
@@ -47,6 +48,20 @@ api_cluster_unready(const struct api_view *view)
 	default:
 		return "refused: another process has its node id, or the cluster is full";
 	}
+}
+
+const char *
+api_cluster_refusal(const struct api_view *view)
+{
+	if (!view->core)
+		return NULL;
+	if (view->now.phase == CORE_LEFT)
+		return "this node has left its cluster; ask another node";
+	if (!view->placed && view->now.phase == CORE_JOINING)
+		return "this node has not joined its cluster yet; see /readyz";
+	if (view->placed && is_cut_off(view))
+		return "this node cannot reach a majority of its cluster; see /cluster/status, or ask another node";
+	return NULL;
 }
 
 static const char *
@@ -105,22 +120,41 @@ api_cluster_status(struct api_view *view)
 		if (member->state == PEER_DEAD)
 			json_array_append_new(dead, json_string(member->id));
 	}
-	return json_pack("{s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:o}", "node_id", view->config->config->node_id, "node_count",
+	return json_pack("{s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:o, s:o}",
+	    "node_id", view->config->config->node_id, "node_count",
 	    count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
 	    view->config->config->cluster_read_repair_enabled, "copies",
-	    api_copies_status(view));
+	    api_copies_status(view), "warnings", api_warnings(view));
 }
 
 /* --- members and heartbeat ------------------------------------------------------------- */
 
+/* Null if the member does not serve RESP, or is of an older release and does not say where. */
+static json_t *
+resp_addr_json(const struct cluster_member_view *member)
+{
+	const struct peer_clients *clients = &member->clients;
+	struct peer_address address = member->api;
+
+	if (clients->resp_port == 0)
+		return json_null();
+	if (*clients->host)
+		return json_sprintf(strchr(clients->host, ':') ? "[%s]:%u" : "%s:%u", clients->host,
+		    clients->resp_port);
+	address.port = clients->resp_port;
+	return api_address_json(&address);
+}
+
 static json_t *
 member_object(const struct cluster_member_view *member)
 {
-	return with_witness(json_pack("{s:s, s:s, s:f, s:I, s:o, s:o, s:b, s:i, s:I, s:o}", "node_id", member->id, "status",
+	return with_witness(json_pack("{s:s, s:s, s:f, s:I, s:o, s:o, s:b, s:i, s:I, s:o, s:o}",
+	    "node_id", member->id, "status",
 	    member_state_name(member->state), "phi", member->phi, "incarnation", (json_int_t)member->incarnation, "address",
 	    api_address_json(&member->address), "api_addr", api_addr_json(member), "self", member->self, "weight",
-	    (int)member->weight, "rack", (json_int_t)member->rack, "boot", api_hex_json(member->boot)), member);
+	    (int)member->weight, "rack", (json_int_t)member->rack, "boot", api_hex_json(member->boot),
+	    "resp_addr", resp_addr_json(member)), member);
 }
 
 json_t *
@@ -258,7 +292,7 @@ places_list(const struct api_view *view)
 	if (!view->placed)
 		return list;
 	ring_shares(&view->snapshot.table, slots, firsts);
-	copies_census(&view->snapshot, &census);
+	copies_census(&view->snapshot, NULL, &census);
 	for (uint16_t i = 0; i < view->snapshot.topology.count; i++) /* an only copy has everything */
 		json_array_append_new(list, place_object(view, i, slots[i], firsts[i], view->snapshot.table.copied ? census.synced[i] : firsts[i]));
 	return list;
@@ -302,10 +336,11 @@ api_cluster_ring(struct api_view *view, const struct http_request *request, stru
 		return;
 	}
 	api_view_take(view);
-	reply->json = json_pack("{s:s, s:I, s:o, s:o, s:i, s:i, s:i, s:i, s:o, s:o, s:b, s:o}", "node_id",
+	reply->json = json_pack("{s:s, s:I, s:o, s:o, s:i, s:i, s:i, s:i, s:i, s:o, s:o, s:b, s:o}", "node_id",
 	    view->config->config->node_id, "epoch", (json_int_t)ring->topology.epoch, "digest",
 	    api_hex_json(ring->topology.digest), "table_digest",
-	    api_hex_json(view->placed ? ring_table_digest(&ring->table) : 0), "replication_factor",
+	    api_hex_json(view->placed ? ring_table_digest(&ring->table) : 0),
+	    "table_version", (int)ring_version(&ring->topology), "replication_factor",
 	    (int)ring->topology.replication, "owners", view->placed ? (int)ring->table.owner_count : 0, "slot_count",
 	    (int)SLOT_COUNT, "ring_size", (int)(view->placed ? ring_size(&ring->topology) : 0), "members",
 	    places_list(view), "slots", whole ? slots_list(view) : json_null(), "copied", view->placed && ring->table.copied, "in_sync",
@@ -349,7 +384,7 @@ api_cluster_owners(struct api_view *view, const struct http_request *request, st
 	uint8_t room[KEY_LEN_MAX + 1];
 	struct view key;
 
-	if (!api_path_key(request, reply, room, &key))
+	if (!api_path_key(request, reply, room, KEY_LEN_MAX, &key))
 		return;
 	api_view_take_lately(view);
 	if (view->placed)

@@ -21,5 +21,7 @@ void api_cluster_command(struct api_view *view, const struct http_request *reque
 
 /* Why the node should not be sent traffic; NULL: it may. */
 const char *api_cluster_unready(const struct api_view *view);
+/* Why this node refuses requests for keys, or NULL if it serves them. */
+const char *api_cluster_refusal(const struct api_view *view);
 
 #endif

@@ -5,8 +5,7 @@
 #include "slipringd/log.h"
 #include "slipringd/core/peer_text.h"
 
-enum { ACCEPTED = 202, PEER_PORT = 7946,
-	MULTICAST = 224 /* first byte of addresses that are of no one host, and beyond */ };
+enum { ACCEPTED = 202, PEER_PORT = 7946 };
 
 /* --- what each command wants ----------------------------------------------------------- */
 
@@ -25,18 +24,23 @@ read_member(const struct http_request *request, struct http_reply *reply, const 
 }
 
 static bool
-read_join(const struct http_request *request, struct http_reply *reply, struct core_command *command)
+read_join(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
+    struct core_command *command)
 {
+	const struct core_config *core = &node_config(view->config->node)->core;
 	json_t *body;
 	const char *text = read_member(request, reply, "address", &body);
-	struct why why = { "address must be that of one node" };
-	bool good = text && peer_text_address(text, PEER_PORT, &command->address, &why) &&
-	    command->address.ip[12] != 0 && command->address.ip[12] < MULTICAST;
+	const char *problem = NULL;
+	struct why why;
 
-	if (text && !good)
-		http_refuse(reply, REFUSAL_BAD_ADDRESS, why.text);
+	if (text && !peer_text_address(text, PEER_PORT, &command->address, &why))
+		problem = why.text;
+	else if (text)
+		problem = resolver_conflict(core->family, &core->cluster.address, &command->address);
+	if (problem)
+		http_refuse(reply, REFUSAL_BAD_ADDRESS, problem);
 	json_decref(body);
-	return good;
+	return text && !problem;
 }
 
 static bool
@@ -89,7 +93,7 @@ read_command(const struct api_view *view, const struct http_request *request, st
 	switch (request->route) {
 	case ROUTE_CLUSTER_JOIN:
 		command->kind = CLUSTER_JOIN;
-		return may_join(view, reply) && read_join(request, reply, command);
+		return may_join(view, reply) && read_join(view, request, reply, command);
 	case ROUTE_CLUSTER_PROBE:
 		command->kind = CLUSTER_PROBE;
 		return read_probe(view, request, reply, command);

@@ -74,15 +74,18 @@ api_copies_status(const struct api_view *view)
 	const struct cluster_view *cluster = &view->now.cluster;
 	const struct copies_view *copies = &view->now.copies;
 	char advice[COPIED_TEXT_SIZE];
-	json_t *replicas = json_array();
+	json_t *replicas = json_array(), *status;
 
 	copied_advice(cluster, &view->now.census, advice);
 	for (uint16_t i = 0; i < copies->count; i++)
 		json_array_append_new(replicas, replica_object(view, &copies->replicas[i]));
-	return json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:o}", "state", copied_name(copied_of(cluster)), "advice",
+	status = json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:o}",
+	    "state", copied_name(copied_of(cluster)), "advice",
 	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.scant, "slots_moving",
 	    (json_int_t)view->now.census.moving, "slots_emptied", (json_int_t)cluster->slots_emptied, "paused", copies->paused, "lease_held", api_copies_is_leased(view), "leases_expired",
 	    (json_int_t)cluster->leases_expired, "slots_led", (json_int_t)copies->own + copies->pending, "slots_taking_over",
 	    (json_int_t)copies->pending, "writes_short", (json_int_t)copies->counters.scant_writes, "takeovers",
 	    (json_int_t)copies->counters.takeovers, "replicas", replicas);
+	json_object_set_new(status, "table_changing", json_boolean(cluster->changes_version));
+	return status;
 }

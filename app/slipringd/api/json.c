@@ -1,5 +1,6 @@
 #include "slipringd/api/json.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -67,13 +68,15 @@ api_parse_number(const char *text, uint64_t max, uint64_t *number)
 }
 
 bool
-api_path_key(const struct http_request *request, struct http_reply *reply, uint8_t room[KEY_LEN_MAX + 1],
+api_path_key(const struct http_request *request, struct http_reply *reply, uint8_t *room, uint32_t len_max,
     struct view *key)
 {
-	size_t len = percent_decode(request->tail, strlen(request->tail), false, room, KEY_LEN_MAX + 1);
+	size_t len = percent_decode(request->tail, strlen(request->tail), false, room, len_max + 1);
+	char text[64];
 
-	if (len == PERCENT_BAD || len > KEY_LEN_MAX) {
-		http_refuse(reply, REFUSAL_BAD_KEY, "the key must be 1..250 bytes, percent-encoded");
+	if (len == PERCENT_BAD || len > len_max) {
+		snprintf(text, sizeof text, "the key must be 1..%u bytes, percent-encoded", len_max);
+		http_refuse(reply, REFUSAL_BAD_KEY, text);
 		return false;
 	}
 	*key = view_of(room, (uint32_t)len);

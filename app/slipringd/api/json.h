@@ -20,8 +20,8 @@ json_t *api_durations_json(const struct durations *durations);
 /* Digits only, up to max. */
 bool api_parse_number(const char *text, uint64_t max, uint64_t *number);
 
-/* The key in a request's path, 1..KEY_LEN_MAX bytes into room for one more; false: refused with bad_key. */
-bool api_path_key(const struct http_request *request, struct http_reply *reply, uint8_t room[KEY_LEN_MAX + 1],
+/* The key in a request's path, 1..len_max bytes into room for one more; false: refused with bad_key. */
+bool api_path_key(const struct http_request *request, struct http_reply *reply, uint8_t *room, uint32_t len_max,
     struct view *key);
 
 #endif

@@ -6,14 +6,14 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "proto/native/native.h"
+#include "ring/leaders.h"
 #include "ring/slot.h"
 #include "slipringd/api/cache_http.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/parts.h"
 #include "slipringd/clock.h"
 
-enum { PLACE_LEN = 28, CURSOR_LEN = PLACE_LEN + 4 };
+enum { PLACE_LEN = 36, CURSOR_LEN = PLACE_LEN + 4 };
 
 /* Where a page begins. */
 struct place {
@@ -30,6 +30,9 @@ struct listing {
 	struct http_reply *reply;
 	char prefix[KEY_LEN_MAX + 1];
 	uint64_t limit, epoch;
+	uint64_t leaders_epoch; /* as in struct ring_snapshot */
+	uint32_t cursor_epoch;  /* low bits of the epoch of the page before */
+	bool clustered, restarted;
 	struct api_part *parts;
 	uint32_t part_count, at; /* at: the part asked now */
 	uint64_t until_ms;
@@ -50,8 +53,8 @@ seal_of(const char *place, const char *prefix)
 static void
 cursor_print(const struct listing *listing, char text[CURSOR_LEN + 1])
 {
-	snprintf(text, CURSOR_LEN + 1, "%016" PRIx64 "%04x%08x", listing->place.member, listing->place.shard,
-	    listing->place.position);
+	snprintf(text, CURSOR_LEN + 1, "%016" PRIx64 "%04x%08x%08x", listing->place.member, listing->place.shard,
+	    listing->place.position, (uint32_t)listing->epoch);
 	snprintf(text + PLACE_LEN, 5, "%04x", seal_of(text, listing->prefix));
 }
 
@@ -61,7 +64,8 @@ cursor_parse(struct listing *listing, const char *text)
 	unsigned shard, position, seal;
 
 	if (strlen(text) != CURSOR_LEN || text[strspn(text, "0123456789abcdef")] ||
-	    sscanf(text, "%16" SCNx64 "%4x%8x%4x", &listing->place.member, &shard, &position, &seal) != 4)
+	    sscanf(text, "%16" SCNx64 "%4x%8x%8x%4x", &listing->place.member, &shard, &position,
+	    &listing->cursor_epoch, &seal) != 5)
 		return false;
 	listing->place.shard = (uint16_t)shard;
 	listing->place.position = position;
@@ -88,9 +92,9 @@ finish(struct listing *listing)
 	char cursor[CURSOR_LEN + 1];
 
 	cursor_print(listing, cursor);
-	listing->reply->json = json_pack("{s:O, s:o, s:O, s:I}", "keys", listing->keys, "cursor",
+	listing->reply->json = json_pack("{s:O, s:o, s:O, s:I, s:b}", "keys", listing->keys, "cursor",
 	    listing->at < listing->part_count ? json_string(cursor) : json_null(), "absent", listing->absent, "epoch",
-	    (json_int_t)listing->epoch);
+	    (json_int_t)listing->epoch, "restarted", listing->restarted);
 	free_listing(listing);
 	http_ready(request);
 }
@@ -113,11 +117,13 @@ static void
 take_keys(struct listing *listing)
 {
 	struct reader in = reader_of(listing->op.data, listing->op.total_len);
-	struct view key;
 
-	while (native_keys_next(&in, &key)) {
+	while (reader_left(&in) > 0) {
+		struct view key = reader_view(&in, reader_le16(&in));
 		json_t *object;
 
+		if (in.failed)
+			break;
 		if (listing->first_owners[slot_of_key(key)] != listing->parts[listing->at].position)
 			continue;
 		object = json_object();
@@ -170,15 +176,24 @@ refuse_cursor(struct listing *listing)
 	http_ready(request);
 }
 
+/* Whether the member has answered by a table whose leaders may differ from ours. */
+static bool
+is_of_other_leaders(const struct listing *listing)
+{
+	return listing->clustered && listing->op.status == OP_STATUS_OK && listing->op.epoch != 0 &&
+	    (uint32_t)(listing->epoch - listing->op.epoch) > listing->epoch - listing->leaders_epoch;
+}
+
 static void
 called(struct cache_job *job)
 {
 	struct listing *listing = (struct listing *)job;
 
-	switch (listing->op.status) {
+	switch (is_of_other_leaders(listing) ? OP_STATUS_STALE_EPOCH : listing->op.status) {
 	case OP_STATUS_OK:
 		go_on(listing);
 		break;
+	case OP_STATUS_STALE_EPOCH:
 	case OP_STATUS_BUSY: /* the page ends here; the next one tries again */
 		finish(listing);
 		return;
@@ -243,7 +258,13 @@ fill(struct listing *listing, const struct api_view *view)
 	}
 	if (!read_request(listing))
 		return false;
-	listing->parts = api_parts_take(view, &listing->part_count);
+	listing->clustered = view->core != NULL;
+	listing->leaders_epoch = view->snapshot.leaders_epoch;
+	listing->restarted = http_has_query(listing->request, "cursor") &&
+	    !ring_leaders_held_since(&view->snapshot, listing->cursor_epoch, UINT32_MAX);
+	if (listing->restarted)
+		listing->place = (struct place){ 0 };
+	listing->parts = api_parts_take(view, API_PARTS_LEADERS, &listing->part_count);
 	listing->keys = json_array();
 	listing->absent = json_array();
 	listing->until_ms = clock_ms() + API_KEYS_MS;

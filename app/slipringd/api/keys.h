@@ -4,6 +4,7 @@
  * How: member by member in the order of their ids, shard by shard, position by position
  *   (native operation keys). The cursor says where the next page begins. A key is told by
  *   the node that owns it first; what other nodes still hold of earlier tables is left out.
+ *   The cursor also has the epoch. If a slot has changed its leader since, the listing starts again (proto/walk.h).
  * Threads: api_keys_list on the HTTP thread; the rest on the cache's.
  * Bounds: API_KEYS_MAX keys and API_KEYS_MS a page, so a page may be short, or even empty, and
  *   have a cursor all the same.

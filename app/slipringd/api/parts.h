@@ -1,7 +1,7 @@
 /*
  * parts.h - the members that a job of the whole cluster is for; private to the control plane.
  *
- * Purpose: those that own slots by the table in force, copied, so that a job goes on when the
+ * Purpose: those that lead or hold slots by the current table, copied, so that a job goes on when the
  *   table changes. A node by itself is the only one, and is asked without naming it.
  * Threads: api_parts_take on the HTTP thread; what it gives belongs to one request.
  */
@@ -18,7 +18,12 @@ struct api_part {
 	char name[PEER_ID_MAX + 1];
 };
 
+enum api_parts_of {
+	API_PARTS_LEADERS,
+	API_PARTS_HOLDERS, /* the leaders, and all other owners that are not dead */
+};
+
 /* By ascending id; to be freed. NULL: no memory. */
-struct api_part *api_parts_take(const struct api_view *view, uint32_t *count);
+struct api_part *api_parts_take(const struct api_view *view, enum api_parts_of which, uint32_t *count);
 
 #endif

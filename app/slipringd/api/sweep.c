@@ -32,6 +32,8 @@ struct sweep {
 	enum op op;
 	uint64_t count;       /* EVICT: items of each node */
 	uint64_t until_ms;
+	bool by_leaders;      /* FLUSH with replicas */
+	uint32_t epoch;       /* low bits, of the table that `parts` are from */
 	struct api_part *parts;
 	struct progress *progress; /* by part */
 	uint32_t part_count, from; /* from: where the next round begins to look */
@@ -160,6 +162,8 @@ static void
 take(const struct sweep *sweep, struct progress *progress, const struct cache_op *op)
 {
 	progress->status = op->status;
+	if (sweep->by_leaders && op->status == OP_STATUS_OK && op->epoch != sweep->epoch)
+		progress->status = OP_STATUS_STALE_EPOCH; /* it may have led other slots than we think */
 	if (op->status == OP_STATUS_BUSY && ++progress->busy < PASSES_BUSY)
 		return;
 	if (op->status != OP_STATUS_OK || op->op == OP_FLUSH)
@@ -212,6 +216,26 @@ rounded(struct cache_job *job)
 		finish(sweep);
 }
 
+/* The control core's flush waits out a change of leaders. If it fails, each leader is asked, to name the absent. */
+static void
+flushed_by_core(struct cache_job *job)
+{
+	struct sweep *sweep = (struct sweep *)job;
+
+	for (uint32_t i = 0; sweep->ops[0].status == OP_STATUS_OK && i < sweep->part_count; i++)
+		sweep->progress[i] = (struct progress){ .status = OP_STATUS_OK, .through = true };
+	if (!start_round(sweep))
+		finish(sweep);
+}
+
+static bool
+flush_by_core(struct sweep *sweep)
+{
+	sweep->ops[0] = (struct cache_op){ .op = OP_FLUSH };
+	sweep->job = (struct cache_job){ .ops = sweep->ops, .count = 1, .done = flushed_by_core };
+	return cache_submit(sweep->cache, &sweep->job);
+}
+
 /* --- the request ----------------------------------------------------------------------- */
 
 static enum op
@@ -244,7 +268,10 @@ fill(struct sweep *sweep, const struct api_view *view)
 	}
 	if (!read_count(sweep))
 		return false;
-	sweep->parts = api_parts_take(view, &sweep->part_count);
+	sweep->by_leaders = sweep->op == OP_FLUSH && view->snapshot.table.copied;
+	sweep->epoch = (uint32_t)view->snapshot.topology.epoch;
+	sweep->parts = api_parts_take(view, sweep->by_leaders ? API_PARTS_LEADERS : API_PARTS_HOLDERS,
+	    &sweep->part_count);
 	sweep->progress = calloc(sweep->part_count + 1u, sizeof *sweep->progress);
 	if (!sweep->parts || !sweep->progress) {
 		http_refuse(sweep->reply, REFUSAL_OUT_OF_MEMORY, "no memory for the request");
@@ -276,7 +303,7 @@ api_sweep(struct api_view *view, struct cache *cache, const struct http_request 
 		return;
 	}
 	http_later(request);
-	if (start_round(sweep))
+	if (sweep->by_leaders ? flush_by_core(sweep) : start_round(sweep))
 		return;
 	if (sweep->job.count == 0) { /* there is nobody to ask */
 		finish(sweep);

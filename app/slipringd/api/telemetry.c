@@ -49,7 +49,7 @@ tell_members(void *context, struct telemetry *answer)
 {
 	struct api_view *view = ((struct api_telemetry *)context)->view;
 	struct telemetry *members;
-	char text[API_ADDRESS_SIZE];
+	char text[PEER_TEXT_SIZE];
 
 	api_view_take(view);
 	telemetry_number(answer, "epoch", view->now.cluster.epoch);
@@ -63,7 +63,7 @@ tell_members(void *context, struct telemetry *answer)
 		snprintf(text, sizeof text, "%.6g", member->phi);
 		telemetry_text(one, "phi", text);
 		telemetry_number(one, "incarnation", member->incarnation);
-		api_address_print(&member->api, text);
+		peer_text_print(&member->api, text);
 		telemetry_text(one, "api_addr", text);
 		telemetry_close(one);
 	}

@@ -1,6 +1,5 @@
 #include "slipringd/api/view.h"
 
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,9 +26,10 @@ fill_alone(struct api_view *view)
 	cluster->ring_size = weight;
 	cluster->replication_factor = 1;
 	snprintf(self->id, sizeof self->id, "%s", view->config->config->node_id);
-	endpoint_map_ipv4(self->api.ip, node->ipv4);
+	memcpy(self->api.ip, node->address, sizeof self->api.ip);
 	self->api.port = node->serve.native_port;
 	self->address = self->api;
+	self->clients.resp_port = node->serve.resp_port;
 	self->state = PEER_ALIVE;
 	self->weight = weight;
 	self->self = true;
@@ -146,23 +146,12 @@ api_view_owners(const struct api_view *view, uint16_t slot, char text[API_OWNERS
 
 /* --- as text --------------------------------------------------------------------------- */
 
-void
-api_address_print(const struct peer_address *address, char text[API_ADDRESS_SIZE])
-{
-	static const uint8_t mapped[12] = { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
-	bool ipv4 = memcmp(address->ip, mapped, sizeof mapped) == 0;
-	char ip[INET6_ADDRSTRLEN] = "?";
-
-	inet_ntop(ipv4 ? AF_INET : AF_INET6, address->ip + (ipv4 ? 12 : 0), ip, sizeof ip);
-	snprintf(text, API_ADDRESS_SIZE, ipv4 ? "%s:%u" : "[%s]:%u", ip, address->port);
-}
-
 json_t *
 api_address_json(const struct peer_address *address)
 {
-	char text[API_ADDRESS_SIZE];
+	char text[PEER_TEXT_SIZE];
 
-	api_address_print(address, text);
+	peer_text_print(address, text);
 	return json_string(text);
 }
 

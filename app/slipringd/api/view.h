@@ -3,7 +3,7 @@
  *
  * Purpose: one picture for every route, in a cluster and out of it: a node by itself is a
  *   cluster of one, at epoch 0, that owns every slot.
- * Threads: the HTTP thread. Memory: one allocation, about 330 KiB.
+ * Threads: the HTTP thread. Memory: one allocation, about 470 KiB.
  */
 #ifndef SLIPRINGD_API_VIEW_H
 #define SLIPRINGD_API_VIEW_H
@@ -12,6 +12,7 @@
 
 #include "slipringd/api/api.h"
 #include "slipringd/core/core.h"
+#include "slipringd/core/peer_text.h"
 
 struct api_view {
 	const struct api_config *config;
@@ -23,7 +24,7 @@ struct api_view {
 	uint16_t members[RING_MEMBERS_MAX]; /* position in the topology -> in now.cluster.members; RING_NOBODY: forgotten */
 };
 
-enum { API_ADDRESS_SIZE = 64, API_OWNERS_SIZE = RING_OWNERS_MAX * (PEER_ID_MAX + 3) };
+enum { API_OWNERS_SIZE = RING_OWNERS_MAX * (PEER_ID_MAX + 3) };
 
 struct api_view *api_view_create(const struct api_config *config);
 void api_view_take(struct api_view *view);
@@ -41,7 +42,6 @@ void api_view_name(const struct api_view *view, uint16_t position, char name[PEE
 void api_view_owners(const struct api_view *view, uint16_t slot, char text[API_OWNERS_SIZE]);
 
 /* "10.9.0.1:7411", "[fe80::1]:7411" */
-void api_address_print(const struct peer_address *address, char text[API_ADDRESS_SIZE]);
 json_t *api_address_json(const struct peer_address *address);
 /* 64 bits that are no number to count with, as 16 hexadecimal digits. */
 json_t *api_hex_json(uint64_t number);

@@ -10,12 +10,16 @@
 
 #include "slipringd/clock.h"
 #include "slipringd/clock_file.h"
+#include "slipringd/config/compose_addresses.h"
 #include "slipringd/config/compose_cluster.h"
+#include "slipringd/config/compose_sockets.h"
+#include "slipringd/config/limits.h"
 #include "slipringd/log.h"
 #include "machine/cpus.h"
 #include "slipringd/memory.h"
 #include "slipringd/preflight.h"
 #include "slipringd/config/secrets.h"
+#include "slipringd/sockets.h"
 
 static bool
 is_allowed(const cpu_set_t *allowed, uint32_t cpu)
@@ -117,13 +121,22 @@ whole_seconds(uint64_t ns)
 }
 
 static void
-fill_tcp(const struct config *config, struct tcp_config *tcp)
+listen_on_card(const struct config *config, struct tcp_config *tcp)
 {
-	tcp_defaults(tcp);
 	if (config->memcached_tcp)
 		listen_on(tcp, config->memcached_port, SERVICE_MEMCACHED_STREAM);
 	if (config->resp_enabled)
 		listen_on(tcp, config->resp_port, SERVICE_RESP);
+	if (compose_resp_cluster_port(config) != 0)
+		listen_on(tcp, compose_resp_cluster_port(config), SERVICE_RESP);
+}
+
+static void
+fill_tcp(const struct config *config, struct tcp_config *tcp)
+{
+	tcp_defaults(tcp);
+	if (config_has_card(config))
+		listen_on_card(config, tcp);
 	tcp->zero_window_s = whole_seconds(config->tcp_zero_window);
 	tcp->partial_s = whole_seconds(config->tcp_partial);
 	tcp->connections_max = config->tcp_connections;
@@ -157,7 +170,8 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_database = config->resp_database;
 	node->serve.resp_redirect = config->resp_cluster == RESP_REDIRECT;
-	node->serve.connections_max = config->tcp_connections;
+	node->serve.resp_standalone = config->resp_cluster == RESP_OFF;
+	node->serve.resp_cluster_port = compose_resp_cluster_port(config);
 	node->serve.read_repair = config->cluster_read_repair_enabled;
 	node->serve.read_level = (uint8_t)compose_read_level(config);
 	node->serve.resp_port = config->resp_enabled ? (uint16_t)config->resp_port : 0;
@@ -165,6 +179,10 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.process_id = (uint64_t)getpid();
 	node->echo_port = (uint16_t)config->echo_port;
 	fill_tcp(config, &node->tcp);
+	compose_sockets(config, &node->sockets);
+	node->serve.sockets_forward = config_has_card(config);
+	/* Each transport has its own connections. */
+	node->serve.connections_max = config->tcp_connections * (node->tcp.listen_count && node->sockets.count ? 2 : 1);
 	node->serve.test_network_count = fill_prefixes(&config->native_test_networks, node->serve.test_networks);
 	if (node->serve.test_network_count)
 		log_warn("native.test_networks is set: whoever can forge an address there can have answers sent to it");
@@ -183,6 +201,10 @@ fill_address(const struct config *config, struct node_config *node)
 
 	memcpy(node->ipv4, config->ipv4.address, 4);
 	node->ipv4_len = config->ipv4.len;
+	if (config_has_card(config))
+		endpoint_map_ipv4(node->address, node->ipv4);
+	else if (sock_ip_parse(config->sockets_bind.values[0], node->address) && sock_ip_is_wildcard(node->address))
+		sock_ip_to_loopback(node->address);
 	node->has_mac = memcmp(config->mac, none, 6) != 0;
 	memcpy(node->mac, config->mac, 6);
 	node->vlan = (uint16_t)config->vlan;
@@ -241,6 +263,7 @@ enum status
 compose_node(const struct config *config, const struct io_profile *profile, struct node_config *node,
     struct error *error)
 {
+	const struct cgroup_limits limits = cgroup_limits_read("");
 	struct problems problems = { 0 };
 
 	memset(node, 0, sizeof *node);
@@ -249,6 +272,8 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	node->idle_polls = config->idle_polls;
 	node->idle_sleep_ms = (uint32_t)(config->idle_sleep / NS_PER_MS);
 	node->serve.version = SLIPRING_VERSION;
+	snprintf(node->connection_file, sizeof node->connection_file, "%.80s/%s.connections", config->run_dir,
+	    config->node_id);
 	fill_telemetry(config, &node->io);
 	fill_store(config, &node->store);
 	fill_services(config, node);
@@ -264,11 +289,13 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	if (compose_io(config, profile, &node->io, error) != STATUS_OK)
 		return error->status;
 	node->core.on_worker = core_on_worker(config, &node->io);
+	node->transparent_huge = limits_huge_pages(&limits, config);
+	limits_warn(&limits, config, &problems);
 	memory_turn_take();
 	node->io.no_huge = memory_decide(config, (uint64_t)node->io.memory_mb << 20, io_huge_free_bytes(), 0, &problems);
 	if (preflight_verdict(&problems, error) != STATUS_OK)
 		return error->status;
-	if (config->huge_pages == HUGE_PAGES_NO || !node->io.no_huge)
+	if (!node->io.no_huge || (config->huge_pages == HUGE_PAGES_NO && config_has_card(config)))
 		log_info("%s huge pages: %u MiB for packets and tables", node->io.no_huge ? "no" : "using", node->io.memory_mb);
 	return STATUS_OK;
 }
@@ -276,11 +303,14 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 void
 compose_look(const struct config *config, const struct io_profile *profile, pid_t self, struct problems *problems)
 {
+	const struct cgroup_limits limits = cgroup_limits_read("");
 	struct memory_held held = memory_held_by(self);
+	static struct sock_listeners sockets;
 	static struct core_config core;
 	static struct io_config io;
 	struct error error;
 
+	limits_warn(&limits, config, problems);
 	memset(&io, 0, sizeof io);
 	if (compose_io(config, profile, &io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
@@ -288,10 +318,14 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	    problems);
 	if (io_check_pages(&io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
+	compose_sockets(config, &sockets);
+	if (!self && sockets_try(&sockets, &error) != STATUS_OK)
+		problems_add(problems, false, "%s", error.text);
 	if (!config->cluster_enabled)
 		return;
 	memset(&core, 0, sizeof core);
-	if (compose_seeds(config, &core, problems, &error) != STATUS_OK)
+	if (compose_addresses(config, &core, problems, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
-	preflight_look_at_folder("state_dir", config->state_dir, problems);
+	if (!config->state_dir_is_users) /* that one is created with its parents */
+		preflight_look_at_folder("state_dir", config->state_dir, problems);
 }

@@ -1,78 +1,13 @@
 #include "slipringd/config/compose_cluster.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <arpa/inet.h>
 
-#include "base/endpoint.h"
-#include "slipringd/log.h"
-#include "slipringd/core/peer_text.h"
-#include "slipringd/core/resolver.h"
+#include "slipringd/config/compose_addresses.h"
 #include "slipringd/config/secrets.h"
-
-/* One name is one seed: its first IPv4 address. The core's resolver goes on asking for one that has none. */
-static void
-resolve(const struct peer_text *peer, struct peer_address *address, struct problems *problems)
-{
-	static const char format[] = "cluster.seed_nodes: %s has no address now (%s); it is asked for again every %d s, and counts as "
-	    "a founder meanwhile";
-	int failed = resolver_ask(peer->host, address);
-	const char *why = failed == EAI_SYSTEM ? strerror(errno) : gai_strerror(failed);
-
-	address->port = peer->port;
-	if (!failed)
-		return;
-	resolver_nowhere(peer->host, address);
-	if (problems)
-		problems_add(problems, true, format, peer->host, why, RESOLVER_STEP_MS / 1000);
-	else
-		log_warn(format, peer->host, why, RESOLVER_STEP_MS / 1000);
-}
-
-static bool
-is_name(const char *host)
-{
-	struct in_addr ip;
-
-	return inet_pton(AF_INET, host, &ip) != 1;
-}
-
-enum status
-compose_seeds(const struct config *config, struct core_config *core, struct problems *problems, struct error *error)
-{
-	struct cluster_config *cluster = &core->cluster;
-
-	for (uint32_t i = 0; i < config->cluster_seed_nodes.count; i++) {
-		struct peer_text peer;
-		struct why why;
-
-		if (!peer_text_parse(config->cluster_seed_nodes.values[i], (uint16_t)config->cluster_port, &peer, &why))
-			return error_set(error, STATUS_INVALID, "cluster.seed_nodes: %s", why.text);
-		memcpy(core->seed_ids[i], peer.id, sizeof peer.id);
-		if (is_name(peer.host))
-			snprintf(core->seed_hosts[i], sizeof core->seed_hosts[i], "%s", peer.host);
-		resolve(&peer, &cluster->seeds[cluster->seed_count++], problems);
-	}
-	return STATUS_OK;
-}
-
-_Static_assert((int)VALUE_LIST_MAX <= (int)CLUSTER_SEEDS_MAX, "every seed of the configuration fits");
-
-static enum status
-compose_told(const char *key, const char *text, const uint8_t ipv4[4], uint16_t port, struct peer_address *address,
-    struct error *error)
-{
-	struct why why;
-
-	endpoint_map_ipv4(address->ip, ipv4);
-	address->port = port;
-	if (*text && !peer_text_address(text, port, address, &why))
-		return error_set(error, STATUS_INVALID, "%s: %s", key, why.text);
-	return STATUS_OK;
-}
 
 enum status
 compose_floor(const struct config *config, struct core_config *core, struct error *error)
@@ -113,7 +48,9 @@ compose_figures(const struct config *config, struct cluster_config *cluster)
 	cluster->workers = (uint8_t)config->workers;
 	cluster->replication = (uint8_t)config->cluster_replication_factor;
 	cluster->witness = config->cluster_witness;
+	cluster->memory_mib = config->cluster_witness ? 0 : (uint32_t)(config->memory >> 20);
 	cluster->copies = true; /* with one owner a slot while slots move */
+	cluster->runs = config->cluster_table_version == 1 ? CLUSTER_RUNS_DECLINED : CLUSTER_RUNS_WANTED;
 	cluster->lease_ns = config->cluster_lease_time;
 	cluster->phi_threshold = config->cluster_phi_threshold;
 	cluster->dead_node_removal_enabled = config->cluster_dead_node_removal_enabled;
@@ -132,11 +69,7 @@ compose_cluster(const struct config *config, struct core_config *core, struct er
 	compose_net(config, &core->net);
 	core->port = (uint16_t)config->cluster_port;
 	core->write_level = (enum level)config->cluster_write_consistency;
-	if (compose_told("cluster.gossip_addr", config->cluster_gossip_addr, config->ipv4.address,
-	    (uint16_t)config->cluster_port, &cluster->address, error) != STATUS_OK ||
-	    compose_told("cluster.api_addr", config->cluster_api_addr, config->ipv4.address,
-	    (uint16_t)config->native_port, &cluster->api, error) != STATUS_OK ||
-	    compose_seeds(config, core, NULL, error) != STATUS_OK)
+	if (compose_addresses(config, core, NULL, error) != STATUS_OK)
 		return error->status;
 	if (cluster->witness) /* no client is to come here */
 		memset(&cluster->api, 0, sizeof cluster->api);

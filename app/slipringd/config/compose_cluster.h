@@ -12,9 +12,6 @@
 
 /* cluster.enabled is on. Errors name the key to change. */
 enum status compose_cluster(const struct config *config, struct core_config *core, struct error *error) MUST_USE;
-/* The seeds alone. Names without an address are warned of: in `problems`, or in the log when that is NULL. */
-enum status compose_seeds(const struct config *config, struct core_config *core, struct problems *problems, struct error *error)
-	MUST_USE;
 /* Makes the directory for the epoch. */
 enum status compose_floor(const struct config *config, struct core_config *core, struct error *error) MUST_USE;
 

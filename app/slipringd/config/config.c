@@ -4,6 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "slipringd/config/defaults.h"
+#include "slipringd/config/limits.h"
+
 /* Variables with our prefix that are no keys: of the CLI, the lab (LAB, LAB_...) and this file. */
 static const char *const other_variables[] = { "CONFIG", "PROFILES", "HOST", "PORT", "KEY_FILE", "LAB", "BUILD", NULL };
 
@@ -102,6 +105,7 @@ static const struct {
 	const char *name;
 	enum config_key key;
 } short_flags[] = {
+	{ "bind", CONFIG_sockets_bind },
 	{ "join", CONFIG_cluster_seed_nodes },
 	{ "advertise-addr", CONFIG_cluster_gossip_addr },
 	{ "gossip-interval", CONFIG_cluster_gossip_interval },
@@ -271,7 +275,8 @@ config_load(struct config *config, int argc, char *const *argv, char *const *env
     enum config_action *action, struct problems *problems)
 {
 	uint64_t ram_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-	struct schema schema = config_schema(ram_bytes);
+	const struct cgroup_limits limits = cgroup_limits_read("");
+	struct schema schema = config_schema(limits_ram_bytes(&limits, ram_bytes));
 	const char *variable = find_variable(environment, "SLIPRING_CONFIG");
 
 	memset(config, 0, sizeof *config);
@@ -288,5 +293,9 @@ config_load(struct config *config, int argc, char *const *argv, char *const *env
 		schema_read_file(&schema, config->file, config, config->origins, problems);
 	read_environment(&schema, config, environment, problems);
 	read_flags(&schema, config, argc, argv, true, action, problems);
+	if (!problems->errors)
+		config_derive(config, problems);
+	limits_fit(&limits, config, problems);
+	schema.ram_bytes = ram_bytes; /* limits_fit has checked the budget against the cgroup */
 	config_verify(&schema, config, problems);
 }

@@ -41,7 +41,7 @@ enum config_key {
 enum config_log_format { LOG_FORMAT_TEXT = 0, LOG_FORMAT_JSON };
 enum config_idle { IDLE_BUSY = 0, IDLE_ADAPTIVE };
 enum config_core { CORE_AUTO = 0, CORE_THREAD, CORE_WORKER };
-enum config_resp_cluster { RESP_FORWARD = 0, RESP_REDIRECT };
+enum config_resp_cluster { RESP_FORWARD = 0, RESP_REDIRECT, RESP_OFF };
 enum config_huge_pages { HUGE_PAGES_AUTO = 0, HUGE_PAGES_YES, HUGE_PAGES_NO };
 
 struct config {
@@ -50,6 +50,10 @@ struct config {
 #undef KEY
 	struct origin origins[CONFIG_KEY_COUNT];
 	char file[VALUE_TEXT_SIZE]; /* the YAML file read, or "" */
+	/* Defaults that config_derive() has chosen. */
+	bool binds_by_default; /* to loopback; a machine without IPv6 does without ::1 */
+	bool run_dir_is_users, state_dir_is_users; /* machine/user_dirs.h */
+	bool generates_key;    /* cluster.key_file is created if it is missing */
 };
 
 enum config_action {
@@ -75,6 +79,11 @@ struct schema config_schema(uint64_t ram_bytes);
 #define CONFIG_FILE_DEFAULT "/etc/slipring/slipring.yaml"
 void config_load(struct config *config, int argc, char *const *argv, char *const *environment,
     enum config_action *action, struct problems *problems);
+
+/* Whether the node takes a network card. A witness has none. */
+bool config_has_card(const struct config *config);
+/* Whether no address of sockets.bind can be reached from other machines. */
+bool config_is_loopback(const struct config *config);
 
 /* Rules between keys; called by config_load. The port counts, sockets and lists fit together. */
 void config_verify(const struct schema *schema, struct config *config, struct problems *problems);

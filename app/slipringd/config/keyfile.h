@@ -1,7 +1,7 @@
 /*
  * keyfile.h - reads a key that both sides share.
  *
- * Purpose: 64 hex digits in a file that only its owner may read; white space
+ * Purpose: 64 hex digits in a secret file (control/secret_file.h); white space
  *   around them is skipped. A key that others can read is no secret, and refused.
  * Threads: main thread at start. Memory: the caller's.
  */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "slipringd/config/config.h"
+#include "slipringd/config/defaults.h"
 
 /* Group of a path ("native" of "native.port"), "" at the top. */
 static void
@@ -30,7 +31,12 @@ config_print(const struct config *config, FILE *out)
 		config_place(config, &schema, i, place, sizeof place);
 		snprintf(line, sizeof line, "%s%s: %s", *group ? "  " : "", *group ? path + strlen(group) + 1 : path,
 		    value);
-		fprintf(out, "%-40s # %s\n", line, place);
+		if (i == CONFIG_port_offset && config->port_offset != 0) /* the output can be read again */
+			fprintf(out, "# %-38s # %s; the ports below include it\n", line, place);
+		else if (i == CONFIG_profile && !config_has_card(config) && !config->cluster_witness)
+			fprintf(out, "# %-38s # %s; setting it asks for a card\n", line, place);
+		else
+			fprintf(out, "%-40s # %s\n", line, place);
 	}
 }
 
@@ -63,8 +69,9 @@ config_print_help(FILE *out)
 	char flag[2 * SCHEMA_PATH_SIZE], allowed[160];
 
 	fprintf(out,
-	    "slipringd - in-memory cache that answers from its own network card\n\n"
+	    "slipringd - in-memory cache that answers from its own network card, or on the kernel's sockets\n\n"
 	    "usage: slipringd [--config FILE] [--KEY VALUE]...\n\n"
+	    "Without settings it serves Redis, memcached and native clients on loopback, and needs no root.\n\n"
 	    "  -c, --config FILE   YAML file (else $SLIPRING_CONFIG, else %s if it exists)\n"
 	    "  --check-config      read everything, key and password files too, tell what is wrong, exit 0 or 2\n"
 	    "  --check-machine     the same, and everything that a start would check on this machine; changes nothing, exit 0, 2 or 3\n"
@@ -75,7 +82,8 @@ config_print_help(FILE *out)
 	    "(SLIPRING_NATIVE__PORT); a flag wins over the environment, that over the file.\n"
 	    "Flags of true or false need no value; --no-KEY is false; --no-huge is --huge-pages no.\n"
 	    "--join NODE is --cluster.enabled --cluster.seed-nodes NODE, and may be given again;\n"
-	    "--advertise-addr is --cluster.gossip-addr, --gossip-interval is --cluster.gossip-interval.\n\n",
+	    "--advertise-addr is --cluster.gossip-addr, --gossip-interval is --cluster.gossip-interval,\n"
+	    "--bind is --sockets.bind.\n\n",
 	    CONFIG_FILE_DEFAULT);
 	for (uint32_t i = 0; i < schema.count; i++) {
 		const struct key *key = &schema.keys[i];
@@ -130,8 +138,8 @@ config_print_manual(FILE *out)
 
 	fprintf(out,
 	    "slipring.yaml(5)\n\n# NAME\n\nslipring.yaml - configuration of slipringd\n\n# DESCRIPTION\n\n"
-	    "*slipringd*(8) reads one YAML file. Every key may be left out, but _ipv4_ and, for most\n"
-	    "profiles, _interfaces_. Unknown keys, keys given twice and values out of range are refused\n"
+	    "*slipringd*(8) reads one YAML file. Every key may be left out; a node with a card needs _ipv4_\n"
+	    "and _interfaces_. Unknown keys, keys given twice and values out of range are refused\n"
 	    "with their line. Keys with a dot are written as groups:\n\n"
 	    "```\nnative:\n  port: 7411\n```\n\n"
 	    "Environment variables override the file, and flags override both. In the environment and in\n"

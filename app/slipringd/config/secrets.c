@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "control/secret_file.h"
 #include "slipringd/api/api.h"
@@ -131,7 +132,7 @@ secrets_check(const struct config *config, struct problems *problems)
 	tell(problems, secrets_resp(config, &serve, &error), &error);
 	tell(problems, secrets_memcached(config, &serve, &error), &error);
 	explicit_bzero(&serve, sizeof serve);
-	if (config->cluster_enabled)
+	if (config->cluster_enabled && !(config->generates_key && access(config->cluster_key_file, F_OK) != 0))
 		check_cluster(config, problems);
 	check_control(config, problems);
 }

@@ -9,6 +9,7 @@
 #include "net/net.h"
 #include "slipringd/core/peer_text.h"
 #include "serve/admit.h"
+#include "sock/listeners.h"
 
 struct verify {
 	const struct schema *schema;
@@ -79,6 +80,9 @@ verify_ports(const struct verify *verify)
 		complain(verify, CONFIG_echo_port, "%u is memcached.port too", config->echo_port);
 	if (config->memcached_tcp && config->resp_enabled && config->resp_port == config->memcached_port)
 		complain(verify, CONFIG_resp_port, "%u is memcached.port too; one TCP port speaks one protocol", config->resp_port);
+	if (config->memcached_tcp && config->resp_enabled && config->resp_cluster_port == config->memcached_port)
+		complain(verify, CONFIG_resp_cluster_port, "%u is memcached.port too; one TCP port speaks one protocol",
+		    config->resp_cluster_port);
 }
 
 static void
@@ -137,7 +141,7 @@ verify_access(const struct verify *verify)
 {
 	const struct config *config = verify->config;
 
-	if (!config->ipv4.len)
+	if (!config->ipv4.len && config_has_card(config))
 		complain(verify, CONFIG_ipv4, "not given; the node needs an address to answer on: "
 		    "ipv4: 10.9.0.1/24 in the configuration, or --ipv4 10.9.0.1/24");
 	if (config->memcached_udp && !config->memcached_allow.count)
@@ -146,6 +150,57 @@ verify_access(const struct verify *verify)
 	if (config->native_require_auth && !*config->native_shared_key_file)
 		complain(verify, CONFIG_native_require_auth, "native.shared_key_file is empty, so nobody could "
 		    "authenticate; make a key: head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n'");
+}
+
+/* A wildcard has every address of its family, and the kernel lets no port be bound twice. */
+static bool
+overlaps(const uint8_t a[16], const uint8_t b[16])
+{
+	return endpoint_is_mapped(a) == endpoint_is_mapped(b) &&
+	    (memcmp(a, b, 16) == 0 || sock_ip_is_wildcard(a) || sock_ip_is_wildcard(b));
+}
+
+static bool
+verify_bind(const struct verify *verify)
+{
+	const struct texts *texts = &verify->config->sockets_bind;
+	uint8_t ips[VALUE_LIST_MAX][16];
+
+	if (texts->count > SOCK_BIND_MAX)
+		complain(verify, CONFIG_sockets_bind, "%u addresses are more than %d", texts->count, SOCK_BIND_MAX);
+	for (uint32_t i = 0; i < texts->count; i++) {
+		if (!sock_ip_parse(texts->values[i], ips[i])) {
+			complain(verify, CONFIG_sockets_bind, "'%s' is not an address such as 127.0.0.1, ::1 or "
+			    "0.0.0.0; names and ports do not belong here", texts->values[i]);
+			return false;
+		}
+		for (uint32_t j = 0; j < i; j++)
+			if (overlaps(ips[i], ips[j]))
+				complain(verify, CONFIG_sockets_bind, "%s and %s overlap; give one of them",
+				    texts->values[j], texts->values[i]);
+	}
+	return true;
+}
+
+static void
+verify_sockets(const struct verify *verify)
+{
+	const struct config *c = verify->config;
+	bool guarded = (c->resp_enabled && *c->resp_password_file) ||
+	    (c->memcached_tcp && *c->memcached_password_file) || c->native_require_auth || c->memcached_udp;
+
+	if (!verify_bind(verify) || c->cluster_witness)
+		return;
+	if (!config_is_loopback(c) && !guarded && !c->sockets_insecure)
+		complain(verify, CONFIG_sockets_bind, "other machines can reach this address, and no protocol has a "
+		    "password; set resp.password_file, or sockets.insecure: true on a network that you trust");
+	if (*c->resp_socket && !c->resp_enabled)
+		complain(verify, CONFIG_resp_socket, "resp.enabled is false, so nobody would be answered");
+	if (*c->resp_socket && strcmp(c->resp_socket, c->memcached_socket) == 0)
+		complain(verify, CONFIG_resp_socket, "this is memcached.socket too; one socket speaks one protocol");
+	if (c->ipv6.count > 0 && !config_has_card(c))
+		complain(verify, CONFIG_ipv6, "these are addresses of a network card, and interfaces is empty; "
+		    "addresses of the kernel belong in sockets.bind");
 }
 
 /* Whoever can reach the control plane can change the node: no way in without a token, none in clear text. */
@@ -244,13 +299,26 @@ verify_ipv6(const struct verify *verify)
 }
 
 static void
+verify_family(const struct verify *verify, enum config_key key, const char *host)
+{
+	if (verify->config->ipv4.len != 0 && strchr(host, ':'))
+		complain(verify, key, "%s is an IPv6 address, but a node that is configured with ipv4 reaches other "
+		    "nodes only over IPv4", host);
+}
+
+static void
 verify_told(const struct verify *verify, enum config_key key, const char *text)
 {
-	struct peer_address address;
+	struct peer_text peer;
 	struct why why;
 
-	if (*text && !peer_text_address(text, 1, &address, &why))
+	if (!*text)
+		return;
+	if (key == CONFIG_cluster_client_host ? !peer_text_bare_host(text, peer.host, &why) :
+	    !peer_text_host(text, 1, &peer, &why))
 		complain(verify, key, "%s", why.text);
+	else if (key == CONFIG_cluster_gossip_addr)
+		verify_family(verify, key, peer.host);
 }
 
 static void
@@ -263,6 +331,8 @@ verify_seeds(const struct verify *verify)
 	for (uint32_t i = 0; i < config->cluster_seed_nodes.count; i++)
 		if (!peer_text_parse(config->cluster_seed_nodes.values[i], (uint16_t)config->cluster_port, &peer, &why))
 			complain(verify, CONFIG_cluster_seed_nodes, "%s", why.text);
+		else
+			verify_family(verify, CONFIG_cluster_seed_nodes, peer.host);
 }
 
 static void
@@ -301,18 +371,16 @@ verify_cluster(const struct verify *verify)
 		complain(verify, CONFIG_cluster_previous_key_file, "cluster.key_file is empty; the present key comes first");
 	verify_told(verify, CONFIG_cluster_gossip_addr, config->cluster_gossip_addr);
 	verify_told(verify, CONFIG_cluster_api_addr, config->cluster_api_addr);
+	verify_told(verify, CONFIG_cluster_client_host, config->cluster_client_host);
 	verify_seeds(verify);
 	verify_cluster_port(verify);
 }
 
 /* It needs no card, but it cannot found a cluster. */
 static void
-verify_witness(const struct verify *verify, struct config *config)
+verify_witness(const struct verify *verify)
 {
-	if (!config->cluster_witness)
-		return;
-	config->cluster_enabled = true;
-	if (config->cluster_seed_nodes.count == 0)
+	if (verify->config->cluster_witness && verify->config->cluster_seed_nodes.count == 0)
 		complain(verify, CONFIG_cluster_witness, "cluster.seed_nodes is empty; a witness joins nodes that own keys, so list some of them");
 }
 
@@ -339,9 +407,10 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_socket(&verify, config);
 	if (problems->errors)
 		return; /* values that were refused hold defaults: rules about them would mislead */
-	verify_witness(&verify, config);
+	verify_witness(&verify);
 	verify_interfaces(&verify);
 	verify_access(&verify);
+	verify_sockets(&verify);
 	verify_test_networks(&verify);
 	verify_control(&verify);
 	verify_cpus(&verify);

@@ -84,12 +84,12 @@ advise_waiting(const struct cluster_view *cluster, char text[COPIED_TEXT_SIZE])
 	return unable || owners < enough;
 }
 
-/* Whose slots have not been given to others yet; NULL: nobody is dead. */
+/* Returns a member in this state that is not a witness, or NULL. */
 static const struct cluster_member_view *
-find_dead(const struct cluster_view *cluster)
+find_node(const struct cluster_view *cluster, uint8_t state)
 {
 	for (uint16_t i = 0; i < cluster->count; i++)
-		if (cluster->members[i].state == PEER_DEAD && !cluster->members[i].witness)
+		if (cluster->members[i].state == state && !cluster->members[i].witness)
 			return &cluster->members[i];
 	return NULL;
 }
@@ -97,7 +97,8 @@ find_dead(const struct cluster_view *cluster)
 static bool
 advise_kept(const struct cluster_view *cluster, const struct copies_census *census, char text[COPIED_TEXT_SIZE])
 {
-	const struct cluster_member_view *dead = find_dead(cluster);
+	const struct cluster_member_view *dead = find_node(cluster, PEER_DEAD);
+	const struct cluster_member_view *suspected = find_node(cluster, PEER_SUSPECTED);
 	unsigned wanted = cluster->replication_factor;
 	uint32_t owners;
 
@@ -108,6 +109,9 @@ advise_kept(const struct cluster_view *cluster, const struct copies_census *cens
 	else if (dead)
 		snprintf(text, COPIED_TEXT_SIZE, "%u slots have fewer than %u copies, as %s is dead. They are filled again when it comes back, or on other "
 		    "nodes after cluster.dead_delay", census->scant, wanted, dead->id);
+	else if (suspected)
+		snprintf(text, COPIED_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
+		    census->scant, wanted, suspected->id);
 	else
 		snprintf(text, COPIED_TEXT_SIZE, "%u slots have fewer than %u copies yet, and are being filled", census->scant, wanted);
 	return owners < wanted;
@@ -134,4 +138,15 @@ copied_advice(const struct cluster_view *cluster, const struct copies_census *ce
 	if (copied_of(cluster) == COPIED_WAITING)
 		return advise_waiting(cluster, text);
 	return copied_of(cluster) == COPIED_KEPT && (census->scant > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
+}
+
+bool
+copied_unready(const struct readiness_report *report, char text[COPIED_TEXT_SIZE])
+{
+	if (report->readiness == READINESS_JOINING)
+		snprintf(text, COPIED_TEXT_SIZE, "joining: the cluster has not admitted this process yet");
+	else if (report->readiness == READINESS_RESYNCING)
+		snprintf(text, COPIED_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received",
+		    report->lacking, report->places, (double)report->bytes / 1e6);
+	return report->readiness != READINESS_READY;
 }

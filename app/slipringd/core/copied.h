@@ -10,6 +10,7 @@
 
 #include "cluster/cluster.h"
 #include "copies/census.h"
+#include "copies/readiness.h"
 
 enum copied {
 	COPIED_NONE = 0, /* none are wanted */
@@ -27,5 +28,8 @@ const char *copied_name(enum copied copied); /* "none", "kept", "waiting" */
  * do something.
  */
 bool copied_advice(const struct cluster_view *cluster, const struct copies_census *census, char text[COPIED_TEXT_SIZE]);
+
+/* Whether a node has not been in sync since it started. If so, `text` is the reason for /readyz. */
+bool copied_unready(const struct readiness_report *report, char text[COPIED_TEXT_SIZE]);
 
 #endif

@@ -105,6 +105,31 @@ tell_emptied(struct core *core, const struct cluster_view *cluster)
 }
 
 static void
+log_restored(struct core *core)
+{
+	uint64_t count = core->cluster.authority.slots_restored - core->copying_told.restored;
+
+	if (count == 0)
+		return;
+	core->copying_told.restored += count;
+	log_warn("copies: %llu slots lost their last in-sync node. Eligible replicas lead them now, and have every "
+	    "acknowledged write", (unsigned long long)count);
+}
+
+static void
+log_without_data(struct core *core, const struct copies_view *copies)
+{
+	uint64_t count = copies->counters.slots_without_data - core->copying_told.without_data;
+
+	if (count == 0)
+		return;
+	core->copying_told.without_data += count;
+	log_error("copies: the cluster lists this node as in sync in %llu slots whose data it does not have. It leaves "
+	    "them to the other in-sync nodes and asks for a resync; a slot without another one starts empty. Upgrade "
+	    "nodes of older releases; if there are none, please report this", (unsigned long long)count);
+}
+
+static void
 tell_differences(struct core *core, const struct copies_view *copies)
 {
 	uint64_t count = copies->counters.differences - core->copying_told.differences;
@@ -147,7 +172,7 @@ core_copying_silent(const struct core *core, uint64_t id)
 	static struct log_limit limit = LOG_LIMIT(5000);
 
 	log_limited(&limit, LOG_LEVEL_WARN, "copies: %s confirms no writes for %.1f s: this node asks the cluster to go on without its copies", name_of(core, id),
-	    (double)core->copies.config.silent_ns / NS_PER_SEC);
+	    (double)core->logic.copies.config.silent_ns / NS_PER_SEC);
 }
 
 static void
@@ -183,7 +208,7 @@ name_missing(const struct serve_ring *ring, char *text, size_t size)
 static void
 tell_refused(struct core *core)
 {
-	const struct serve_ring *ring = atomic_load_explicit(core->published, memory_order_relaxed);
+	const struct serve_ring *ring = node_logic_table(&core->logic);
 	char missing[256];
 
 	if (!ring || ring->strict == core->copying_told.strict)
@@ -199,6 +224,14 @@ tell_refused(struct core *core)
 	    ring->snapshot.topology.replication, missing);
 }
 
+static void
+log_readiness(struct core *core, const struct readiness_report *report)
+{
+	if (report->readiness == READINESS_READY && core->copying_told.readiness == READINESS_RESYNCING)
+		log_info("copies: this node is in sync, and now passes /readyz");
+	core->copying_told.readiness = report->readiness;
+}
+
 void
 core_copying_tell(struct core *core)
 {
@@ -207,20 +240,29 @@ core_copying_tell(struct core *core)
 	tell_state(core, &view->cluster);
 	tell_moves(core);
 	tell_emptied(core, &view->cluster);
+	log_restored(core);
+	log_without_data(core, &view->copies);
 	tell_differences(core, &view->copies);
 	tell_filled(core, &view->copies);
 	tell_leases(core, &view->cluster);
 	tell_refused(core);
+	log_readiness(core, &view->readiness);
 }
 
 void
-core_copying_view(const struct core *core, struct core_view *view)
+core_copying_view(struct core *core, struct core_view *view)
 {
-	const struct serve_ring *ring = atomic_load_explicit(core->published, memory_order_relaxed);
+	const struct serve_ring *ring = node_logic_table(&core->logic);
+	const struct node_survey *survey = node_logic_survey(&core->logic);
+	const struct copies_counters *counters = &core->logic.copies.counters;
 
-	copies_view(&core->copies, core->now, &view->copies);
-	if (!ring || view->census_epoch == ring->snapshot.topology.epoch)
-		return;
-	copies_census(&ring->snapshot, &view->census);
-	view->census_epoch = ring->snapshot.topology.epoch;
+	copies_view(&core->logic.copies, core->now, &view->copies);
+	if (ring)
+		copies_view_drop_absent(&view->copies, &ring->snapshot.topology, &survey->presence);
+	view->census = survey->census;
+	view->census_epoch = survey->epoch;
+	view->readiness = (struct readiness_report){ .readiness = survey->readiness,
+		.first_start = core->cluster.config.epoch_floor == 0, .places = survey->stake.places,
+		.lacking = survey->stake.lacking, .pages = counters->resync_pages_in,
+		.bytes = counters->resync_bytes_in };
 }

@@ -13,68 +13,115 @@
 
 enum {
 	SLEEP_MAX_US = 100 * 1000, /* the view is refreshed as often */
-	RING_WAIT_US = 1000,       /* workers end their rounds without telling */
+	MAIL_BURSTS = 4,           /* of NODE_MAILS_BURST mails, in one round */
 	MAILS_SIZE = 4 * WORKER_MAX * MAILS_MAX, /* every worker's mails, and as many of the core's own */
 };
 
 /* --- the loop ------------------------------------------------------------------------------ */
 
-static ON_CORE bool
-commands(struct core *core)
+static ON_CORE void
+read_commands(struct core *core)
 {
 	struct core_command command;
-	bool any = false;
 
 	while (core_view_command(core, &command)) {
+		const struct cluster_event event = { .kind = command.kind, .from = command.address, .id = command.id };
+
 		if (command.order != CORE_STEP)
-			core->copies.paused = command.order == CORE_PAUSE;
-		else if (command.kind == CLUSTER_LEAVE && core_halt_is_alone(core))
-			core->over = true;
-		else
-			core_step(core, &(struct cluster_event){ .kind = command.kind, .from = command.address, .id = command.id });
-		core->view_dirty = any = true;
+			core->logic.copies.paused = command.order == CORE_PAUSE;
+		else if (node_logic_event(&core->logic, &event))
+			core_outcome(core);
+		core->view_dirty = true;
 	}
-	return any;
+	core_settings_take(core);
 }
 
-/* The cluster's time starts with its first step: what is sent before there is a link would be lost, and answers missed. */
-static ON_CORE bool
-may_step(struct core *core)
+static ON_CORE void
+read_mail(struct core *core)
 {
-	core->begun = core->begun || atomic_load_explicit(core->config.link, memory_order_relaxed) % 2 == 0;
-	return core->begun && !core->over;
+	void *mails[NODE_MAILS_BURST];
+	uint32_t n = NODE_MAILS_BURST;
+
+	for (int burst = 0; burst < MAIL_BURSTS && n == NODE_MAILS_BURST; burst++) {
+		n = mailbox_receive(core->mailbox, mails, NODE_MAILS_BURST);
+		for (uint32_t i = 0; i < n; i++)
+			node_logic_take(&core->logic, core->now, mails[i]);
+	}
 }
 
-static ON_CORE bool
-due(struct core *core)
+/* Mailboxes have room for every mail there is. */
+static ON_CORE void
+send_mail(struct core *core, const struct node_action *action)
 {
-	if (!may_step(core) || core->now.mono_ns < cluster_deadline(&core->cluster))
-		return false;
-	core_step(core, &(struct cluster_event){ .kind = CLUSTER_TICK });
-	return true;
+	struct mailbox *mailbox = core->mailboxes[action->to];
+
+	CHECK(mailbox_send_many(mailbox, (void *const *)action->mails, action->count) == action->count);
+}
+
+static ON_CORE void
+announce(struct core *core, const struct node_action *action)
+{
+	for (uint32_t wake = action->wake; wake != 0; wake &= wake - 1)
+		mailbox_kick(core->mailboxes[__builtin_ctz(wake)]);
+	core->view_dirty |= action->new_table;
+	if (action->new_epoch)
+		core_view_epoch(core);
+}
+
+static ON_CORE void
+carry_out(struct core *core, const struct node_action *action)
+{
+	switch (action->kind) {
+	case NODE_NOTHING:
+		break;
+	case NODE_READ_PACKETS:
+		core->logic.busy |= core_receive(core);
+		break;
+	case NODE_READ_COMMANDS:
+		read_commands(core);
+		break;
+	case NODE_READ_MAIL:
+		read_mail(core);
+		break;
+	case NODE_STEPPED:
+		core_outcome(core);
+		break;
+	case NODE_SEND_MAIL:
+		send_mail(core, action);
+		break;
+	case NODE_RUN_MAIL:
+		core->host.run(core->host.context, core->now, action->mails, action->count);
+		break;
+	case NODE_SILENT:
+		core_copying_silent(core, action->member);
+		break;
+	case NODE_FLUSH_PACKETS:
+		core_net_tick(core);
+		core_net_lives(core);
+		peer_io_flush(core->io);
+		break;
+	case NODE_PUBLISHED:
+		announce(core, action);
+		break;
+	}
 }
 
 static ON_CORE bool
 round_of(struct core *core)
 {
 	uint64_t start = io_cycles();
+	struct node_action action;
 	bool busy;
 
 	io_now(&core->now);
 	counter_add(core->counters, COUNTER_CORE_ROUNDS, 1);
-	busy = core_receive(core);
-	busy |= commands(core);
-	core_settings_take(core);
-	calls_receive(core->calls, core->now);
-	busy |= calls_send(core->calls, core->now, &core->cluster);
-	busy |= core_copying_round(core);
-	busy |= core_watching_round(core);
-	busy |= due(core);
-	core_net_tick(core);
-	core_net_lives(core);
-	peer_io_flush(core->io);
-	busy |= core_ring_tick(core);
+	if (!core->logic.linked)
+		core->logic.linked = atomic_load_explicit(core->config.link, memory_order_relaxed) % 2 == 0;
+	node_logic_begin(&core->logic, core->now);
+	while (node_logic_next(&core->logic, &action))
+		carry_out(core, &action);
 	core_view_tick(core);
+	busy = core->logic.busy;
 	if (busy) {
 		uint64_t cycles = io_cycles() - start;
 
@@ -84,29 +131,18 @@ round_of(struct core *core)
 	return busy;
 }
 
-static uint64_t
-earlier(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 /* Until the next deadline; 0: it has passed. */
 static ON_CORE uint32_t
 wait_of(struct core *core)
 {
-	uint64_t deadline = earlier(neighbour_deadline(&core->neighbours), calls_deadline(core->calls));
-	uint32_t max_us = core_ring_waits(core) ? RING_WAIT_US : SLEEP_MAX_US;
-	uint64_t wait_us;
+	uint64_t deadline = node_logic_deadline(&core->logic, core->now), wait_us;
 
-	deadline = earlier(deadline, copies_deadline(&core->copies, core->now));
-	deadline = earlier(deadline, watch_deadline(&core->watch, core->now));
-	if (may_step(core))
-		deadline = earlier(deadline, cluster_deadline(&core->cluster));
+	deadline = now_earlier(deadline, neighbour_deadline(&core->neighbours));
 	io_now(&core->now);
 	if (deadline <= core->now.mono_ns)
 		return 0;
 	wait_us = (deadline - core->now.mono_ns + NS_PER_US - 1) / NS_PER_US;
-	return wait_us < max_us ? (uint32_t)wait_us : max_us;
+	return wait_us < SLEEP_MAX_US ? (uint32_t)wait_us : SLEEP_MAX_US;
 }
 
 static void *
@@ -138,13 +174,16 @@ uint32_t
 core_wait_us(void *context)
 {
 	struct core *core = context;
+	const struct forward *forward = &core->logic.forward;
 	uint32_t wait_us;
 
 	role_core_begin();
 	if (atomic_load_explicit(&core->stop, memory_order_relaxed))
 		return SLEEP_MAX_US;
 	wait_us = wait_of(core); /* it reads the clock */
-	return calls_poll(core->calls, core->now) ? 0 : wait_us;
+	if (halt_poll(&core->halt_poll, core->now.mono_ns, forward->counters.asked, forward->first_job != NULL))
+		return 0;
+	return wait_us;
 }
 
 void
@@ -153,7 +192,7 @@ core_take(void *context, struct now now, struct mail *mail)
 	struct core *core = context;
 
 	role_core_begin();
-	calls_take(core->calls, now, mail);
+	node_logic_take(&core->logic, now, mail);
 }
 
 /* --- start and stop ------------------------------------------------------------------------ */
@@ -162,6 +201,10 @@ static bool
 init(struct core *core, struct error *error)
 {
 	struct cluster_config *config = &core->config.cluster;
+	const struct node_logic_config logic = { .cluster = &core->cluster, .actions = &core->actions,
+		.store = core->config.store, .relays = core->config.relays, .counters = core->counters,
+		.write_level = core->config.write_level,
+		.cards_know_items = core->config.cards_know_items, .hosted = core->config.on_worker };
 
 	if (floor_read(core->config.floor_file, &core->floor, error) != STATUS_OK ||
 	    floor_write(core->config.floor_file, core->floor, error) != STATUS_OK)
@@ -174,37 +217,23 @@ init(struct core *core, struct error *error)
 		return false;
 	mailbox_attach(core->mailbox, peer_io_bell(core->io));
 	error_set(error, STATUS_NO_MEMORY, "no memory for %u members", config->members_max);
-	if (!core_ring_init(core))
-		goto no_ring;
 	if (!cluster_init(&core->cluster, config, core->now, seal_number()))
 		goto no_cluster;
-	if (!core_copying_init(core))
-		goto no_copies;
-	if (!core_watching_init(core))
-		goto no_calls;
-	core->calls = calls_create(core->cluster.self->id, config->boot, config->workers, core->mailbox, error);
-	if (!core->calls)
-		goto no_calls;
-	calls_connect_copies(core->calls, &core->copies);
+	if (!node_logic_init(&core->logic, &logic))
+		goto no_logic;
 	neighbour_init(&core->neighbours, &core->config.net);
 	core_view_init(core);
 	return true;
 
-no_calls:
-	watch_deinit(&core->watch);
-	copies_deinit(&core->copies);
-no_copies:
+no_logic:
 	cluster_deinit(&core->cluster);
 no_cluster:
-	core_ring_deinit(core);
-no_ring:
 	mailbox_destroy(core->mailbox);
 	return false;
 }
 
 struct core *
-core_create(const struct core_config *config, struct peer_io *io, const struct serve_ring *_Atomic *published,
-    struct counters *counters, struct error *error)
+core_create(const struct core_config *config, struct peer_io *io, struct counters *counters, struct error *error)
 {
 	struct core *core = aligned_alloc(_Alignof(struct core), sizeof *core); /* keys want more than calloc gives */
 
@@ -215,7 +244,6 @@ core_create(const struct core_config *config, struct peer_io *io, const struct s
 	memset(core, 0, sizeof *core);
 	core->config = *config;
 	core->io = io;
-	core->published = published;
 	core->counters = counters;
 	if (init(core, error))
 		return core;
@@ -232,10 +260,10 @@ absent_seeds(void *context)
 static void
 seed_moved(void *context, uint32_t i, const struct resolver_name *name)
 {
-	const uint8_t *ip = name->address.ip + 12; /* mapped */
+	struct core *core = context;
 
-	log_info("cluster: seed %s is at %u.%u.%u.%u now", name->host, ip[0], ip[1], ip[2], ip[3]);
-	core_command(context, &(struct core_command){ .kind = CLUSTER_SEED, .address = name->address, .id = i });
+	seeds_log_moved(&core->config, name);
+	core_command(core, &(struct core_command){ .kind = CLUSTER_SEED, .address = name->address, .id = i });
 }
 
 enum status
@@ -262,14 +290,13 @@ core_mailbox(struct core *core)
 void
 core_connect(struct core *core, struct mailbox *const mailboxes[MAIL_HOMES])
 {
-	calls_connect(core->calls, mailboxes);
 	memcpy(core->mailboxes, mailboxes, sizeof core->mailboxes);
 }
 
 void
-core_connect_host(struct core *core, const struct calls_host *host)
+core_connect_host(struct core *core, const struct core_host *host)
 {
-	calls_connect_host(core->calls, host);
+	core->host = *host;
 }
 
 void
@@ -293,32 +320,17 @@ core_destroy(struct core *core)
 		return;
 	core_settings_deinit(core);
 	core_view_deinit(core);
-	core_ring_deinit(core);
-	calls_destroy(core->calls);
-	watch_deinit(&core->watch);
-	copies_deinit(&core->copies);
+	node_logic_deinit(&core->logic);
 	cluster_deinit(&core->cluster);
 	mailbox_destroy(core->mailbox);
 	explicit_bzero(&core->config, sizeof core->config);
 	free(core);
 }
 
-const _Atomic uint64_t *
-core_commit(const struct core *core, uint32_t worker)
+void
+core_connect_worker(const struct core *core, uint32_t worker, struct serve_config *config)
 {
-	return core->config.cluster.copies ? &core->copies.commit[worker] : NULL;
-}
-
-const struct replica_reads *
-core_replica(const struct core *core)
-{
-	return core->config.cluster.copies ? &core->copies.readable : NULL;
-}
-
-const _Atomic uint64_t *
-core_lease_ns(const struct core *core)
-{
-	return core->config.cluster.copies ? &core->lease_ns : NULL;
+	node_logic_connect(&core->logic, worker, config);
 }
 
 enum core_phase

@@ -1,17 +1,15 @@
 /*
  * core.h - the control core: who speaks to the other nodes.
  *
- * Purpose: runs lib/cluster on the packets that workers mail to it and on time, sends what
- *   comes out through worker 0, and publishes each topology to the workers (serve_ring).
+ * Purpose: runs a node's logic (node/logic.h) on the packets that workers mail to it and on time, and sends what
+ *   comes out through worker 0.
  * Threads: created and destroyed on the main thread; the core has a thread of its own, or worker 0
  *   runs its rounds where both would share a CPU: "the core's thread" is the one that does. The
  *   functions that look in are for any thread: they copy under a mutex that the core only
  *   tries to take, so that it waits for nobody.
- * Memory: all taken at creation, CORE_RINGS tables for workers of 320 KiB among it; but for what Redis clients are told of a
- *   table, up to 3 MB for each (proto/resp/ring_text.h).
- * Invariants: 1. only the core's thread touches the cluster, the neighbours and the calls.
- *   2. a table that workers may see is written again only after a grace period. 3. an epoch is on
- *   disk before a packet of the step that raised the floor leaves.
+ * Memory: all taken at creation, but for what node/logic.h names.
+ * Invariants: 1. only the core's thread touches the cluster, the logic and the neighbours.
+ *   2. an epoch is on disk before a packet of the step that raised the floor leaves.
  * Bounds: CORE_EVENTS events are kept; CORE_COMMANDS commands wait.
  */
 #ifndef SLIPRINGD_CORE_CORE_H
@@ -19,6 +17,7 @@
 
 #include "cluster/cluster.h"
 #include "copies/census.h"
+#include "copies/readiness.h"
 #include "copies/view.h"
 
 enum { CORE_EVENTS = 1024, CORE_COMMANDS = 16 };
@@ -35,6 +34,7 @@ struct core_view {
 	uint64_t mono_ns; /* when it was taken */
 	uint64_t census_epoch; /* 0: workers have no table yet */
 	struct copies_census census;
+	struct readiness_report readiness;
 	struct copies_view copies; /* of the slots that this node leads */
 };
 
@@ -59,7 +59,8 @@ struct core_command {
 };
 
 void core_view(struct core *core, struct core_view *view);
-/* False: no topology yet. */
+void core_readiness(struct core *core, struct readiness_report *report);
+/* Its in-sync sets leave out the owners whose process has ended. False: no topology yet. */
 bool core_ring(struct core *core, struct ring_snapshot *snapshot);
 /* Events after *sequence (0: the oldest kept), at most n; *sequence moves on to the last one told. */
 uint32_t core_events(struct core *core, uint64_t *sequence, struct core_event *events, uint32_t n);

@@ -53,8 +53,8 @@ core_net_send(struct core *core, const struct cluster_action *action)
 {
 	struct peer_frame *frame;
 
-	if (!is_ipv4(action->to.ip))
-		return; /* a seed whose name has no address yet */
+	if (core->config.on_sockets ? resolver_is_nowhere(&action->to) : !is_ipv4(action->to.ip))
+		return; /* a seed whose name has no address yet, or that a card cannot reach */
 	frame = peer_io_take(core->io, action->priority ? PEER_CLASS_CONTROL : PEER_CLASS_DATA);
 	if (!frame) {
 		counter_add(core->counters, COUNTER_CLUSTER_UNSENT, 1);
@@ -65,8 +65,12 @@ core_net_send(struct core *core, const struct cluster_action *action)
 	memcpy(frame->peer.ip, action->to.ip, 16);
 	frame->peer.port = action->to.port;
 	frame->peer.local_port = core->config.port;
+	frame->peer.socket = core->config.on_sockets ? ENDPOINT_ANY_SOCKET : ENDPOINT_CARD;
 	memcpy(frame->bytes, action->packet, action->len);
-	transmit(core, frame);
+	if (core->config.on_sockets)
+		peer_io_send(core->io, frame);
+	else
+		transmit(core, frame);
 }
 
 void

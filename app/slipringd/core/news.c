@@ -14,14 +14,6 @@ state_name(uint8_t state)
 }
 
 void
-news_address(const struct peer_address *address, char text[NEWS_ADDRESS_SIZE])
-{
-	const uint8_t *ip = address->ip + 12; /* mapped */
-
-	snprintf(text, NEWS_ADDRESS_SIZE, "%u.%u.%u.%u:%u", ip[0], ip[1], ip[2], ip[3], address->port);
-}
-
-void
 news_fill(struct core_event *event, const struct cluster *cluster, const struct cluster_action *action)
 {
 	const struct member *member = members_find(&cluster->members, action->id);
@@ -55,9 +47,9 @@ news_tell(const struct cluster_config *config, const struct core_event *e)
 {
 	static struct log_limit duplicates = LOG_LIMIT(10000);
 	bool own = strcmp(e->id, config->id) == 0;
-	char address[NEWS_ADDRESS_SIZE];
+	char address[PEER_TEXT_SIZE];
 
-	news_address(&e->address, address);
+	peer_text_print(&e->address, address);
 	switch (e->news) {
 	case CLUSTER_STATE:
 		tell_state(e);
@@ -89,6 +81,19 @@ news_tell(const struct cluster_config *config, const struct core_event *e)
 	}
 }
 
+void
+news_check_address(const struct core_config *config, const struct core_event *e)
+{
+	bool arrived = (e->news == CLUSTER_STATE && e->state_before == 0) || e->news == CLUSTER_RESTARTED;
+	const char *conflict = resolver_conflict(config->family, &config->cluster.address, &e->address);
+	char address[PEER_TEXT_SIZE];
+
+	if (!arrived || e->state >= PEER_DEAD || !conflict)
+		return;
+	peer_text_print(&e->address, address);
+	log_error("cluster: %s is at %s, but %s", e->id, address, conflict);
+}
+
 /* --- while it joins ---------------------------------------------------------------------------- */
 
 static bool
@@ -107,14 +112,14 @@ static void
 silent_text(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], char *text, size_t size)
 {
 	const struct cluster_config *config = &cluster->config;
-	char address[NEWS_ADDRESS_SIZE];
+	char address[PEER_TEXT_SIZE];
 	size_t at = 0;
 
 	text[0] = '\0';
 	for (uint8_t i = 0; i < config->seed_count && at < size; i++) {
 		if (is_heard(cluster, &config->seeds[i]))
 			continue;
-		news_address(&config->seeds[i], address);
+		peer_text_print(&config->seeds[i], address);
 		at += (size_t)snprintf(text + at, size - at, "%s%s%s", at ? ", " : "", resolver_is_nowhere(&config->seeds[i]) ? hosts[i] : address,
 		    resolver_is_nowhere(&config->seeds[i]) ? " (no address)" : "");
 	}
@@ -136,16 +141,19 @@ news_tell_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES
 	log_warn("cluster %s: not let in yet; of %u seeds %s did not answer (their address, cluster.name, the key?); a new cluster needs "
 	    "%u of %u founders, which are the seeds and this node", config->name, config->seed_count, *silent ? silent : "none",
 	    founders / 2u + 1u, founders);
+	if (*silent && sock_ip_is_loopback(config->address.ip))
+		log_warn("cluster %s: a node that was started without cluster settings does not listen for others; "
+		    "start the first node with --join localhost too", config->name);
 }
 
 /* --- packets that cannot be read ----------------------------------------------------------------- */
 
 /* One address is told every 30 s, and another one after a second: noise from one place must not hide a node that wants in. */
 static bool
-is_due(uint64_t now_ns, const uint8_t ip[4])
+is_due(uint64_t now_ns, const uint8_t ip[16])
 {
 	static uint64_t told_ns;
-	static uint8_t told[4];
+	static uint8_t told[16];
 	uint64_t wait_ns = (memcmp(told, ip, sizeof told) == 0 ? 30 : 1) * NS_PER_SEC;
 
 	if (told_ns && now_ns - told_ns < wait_ns)
@@ -158,7 +166,7 @@ is_due(uint64_t now_ns, const uint8_t ip[4])
 void
 news_tell_unreadable(const struct cluster_config *config, enum envelope_verdict verdict, const struct peer_address *from, uint64_t now_ns)
 {
-	char address[NEWS_ADDRESS_SIZE];
+	char address[PEER_TEXT_SIZE];
 	const char *why = NULL;
 
 	if (verdict == ENVELOPE_KEY_UNKNOWN)
@@ -168,8 +176,8 @@ news_tell_unreadable(const struct cluster_config *config, enum envelope_verdict 
 		why = "do not open with this node's key: compare cluster.key_file and cluster.name of both";
 	else if (verdict == ENVELOPE_CLEAR)
 		why = "are clear text where this node has a key, or the other way round: compare cluster.key_file and cluster.insecure of both";
-	if (!why || !is_due(now_ns, from->ip + 12))
+	if (!why || !is_due(now_ns, from->ip))
 		return;
-	news_address(from, address);
+	peer_text_print(from, address);
 	log_warn("cluster %s: packets from %s %s", config->name, address, why);
 }

@@ -8,18 +8,15 @@
 #define SLIPRINGD_CORE_NEWS_H
 
 #include "slipringd/core/core.h"
-#include "slipringd/core/resolver.h"
-
-enum { NEWS_ADDRESS_SIZE = 24 };
-
-/* "10.9.0.3:7946" */
-void news_address(const struct peer_address *address, char text[NEWS_ADDRESS_SIZE]);
+#include "slipringd/core/node.h"
 
 /* Takes from an action CLUSTER_NEWS what an event says. */
 void news_fill(struct core_event *event, const struct cluster *cluster, const struct cluster_action *action);
 
 /* One line in the log. `config` is this node's. */
 void news_tell(const struct cluster_config *config, const struct core_event *event);
+/* Logs an error if the event introduces a member that cannot exchange packets with this node. */
+void news_check_address(const struct core_config *config, const struct core_event *event);
 
 /* Somebody who wants in and cannot sees nothing of it, and his operator looks at the nodes that are well. So they say why they do not listen. */
 void news_tell_unreadable(const struct cluster_config *config, enum envelope_verdict verdict, const struct peer_address *from, uint64_t now_ns);

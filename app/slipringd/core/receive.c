@@ -12,15 +12,15 @@ packet_in(struct core *core, struct peer_frame *frame)
 	struct cluster_event event = { .kind = CLUSTER_PACKET, .data = frame->bytes, .len = frame->len };
 	struct now now = core->now;
 
-	if (core->over)
-		return;
 	memcpy(event.from.ip, frame->peer.ip, sizeof event.from.ip);
 	event.from.port = frame->peer.port;
-	cluster_step(&core->cluster, now, &event, &core->actions);
-	if (core->actions.genuine)
-		core_net_release(core, neighbour_confirm(&core->neighbours, now.mono_ns, frame->peer.ip + MAPPED, frame->peer.mac));
-	else
+	if (!node_logic_event(&core->logic, &event))
+		return;
+	if (!core->actions.genuine)
 		news_tell_unreadable(&core->config.cluster, core->actions.verdict, &event.from, now.mono_ns);
+	else if (!core->config.on_sockets)
+		core_net_release(core,
+		    neighbour_confirm(&core->neighbours, now.mono_ns, frame->peer.ip + MAPPED, frame->peer.mac));
 	core_outcome(core);
 }
 

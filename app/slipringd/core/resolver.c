@@ -10,9 +10,16 @@
 #include "base/endpoint.h"
 #include "base/now.h"
 #include "ring/table.h"
+#include "sock/address.h"
+
+/* Steps between two lookups of a name, and how many of them have passed. */
+struct backoff {
+	uint32_t steps, waited;
+};
 
 struct resolver {
 	struct resolver_config config; /* names' addresses: the thread's */
+	struct backoff backoffs[RESOLVER_NAMES_MAX]; /* the thread's */
 	pthread_t thread;
 	pthread_mutex_t mutex;
 	pthread_cond_t changed;
@@ -20,24 +27,62 @@ struct resolver {
 	bool stop, ended, orphan; /* orphan: whoever stopped it did not wait, and its thread frees it */
 };
 
-int
-resolver_ask(const char *host, struct peer_address *address)
+static int
+ask_family(const char *host, int family, struct peer_address *address)
 {
-	const struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_DGRAM };
+	const struct addrinfo hints = { .ai_family = family, .ai_socktype = SOCK_DGRAM };
 	struct addrinfo *found = NULL;
 	int failed = getaddrinfo(host, NULL, &hints, &found);
+	union sock_address first;
 
 	if (failed)
 		return failed;
-	endpoint_map_ipv4(address->ip, &((const struct sockaddr_in *)(const void *)found->ai_addr)->sin_addr);
+	memcpy(&first, found->ai_addr, family == AF_INET ? sizeof first.v4 : sizeof first.v6);
+	sock_address_read(&first, address->ip);
 	freeaddrinfo(found);
 	return 0;
 }
 
-bool
-resolver_lookup(const char *host, struct peer_address *address)
+int
+resolver_ask(const char *host, enum resolver_family family, struct peer_address *address)
 {
-	return resolver_ask(host, address) == 0;
+	bool ipv6 = family == RESOLVER_IPV6_FIRST || family == RESOLVER_IPV6_ONLY;
+	int failed;
+
+	if (sock_ip_parse(host, address->ip))
+		return 0;
+	failed = ask_family(host, ipv6 ? AF_INET6 : AF_INET, address);
+	if (!failed || family == RESOLVER_IPV4_ONLY || family == RESOLVER_IPV6_ONLY)
+		return failed;
+	return ask_family(host, ipv6 ? AF_INET : AF_INET6, address);
+}
+
+bool
+resolver_lookup(const char *host, enum resolver_family family, struct peer_address *address)
+{
+	return resolver_ask(host, family, address) == 0;
+}
+
+const char *
+resolver_strerror(int failed)
+{
+	return failed == EAI_SYSTEM ? strerror(errno) : gai_strerror(failed);
+}
+
+const char *
+resolver_conflict(enum resolver_family family, const struct peer_address *own, const struct peer_address *other)
+{
+	if (resolver_is_nowhere(other))
+		return NULL;
+	if (family == RESOLVER_IPV4_ONLY && !endpoint_is_mapped(other->ip))
+		return "this node reaches other nodes only over IPv4, as it has a network card or no IPv6 address in "
+		    "sockets.bind; give all nodes an IPv4 cluster.gossip_addr";
+	if (family == RESOLVER_IPV6_ONLY && endpoint_is_mapped(other->ip))
+		return "this node reaches other nodes only over IPv6; add an IPv4 address to sockets.bind";
+	if (sock_ip_is_loopback(own->ip) && !sock_ip_is_loopback(other->ip))
+		return "this node advertises a loopback address, which other machines cannot reach; set sockets.bind "
+		    "or cluster.gossip_addr to an address that they can";
+	return NULL;
 }
 
 static const uint8_t nowhere[8] = { 1 };
@@ -94,19 +139,33 @@ absent(struct resolver *r)
 	return bits;
 }
 
-static void
+/* Returns whether the name has another address. */
+static bool
 look_up(struct resolver *r, uint32_t i)
 {
 	struct resolver_name *name = &r->config.names[i];
 	struct peer_address address = name->address;
 
-	if (!*name->host || !r->config.lookup(name->host, &address) || peer_address_equal(&address, &name->address))
-		return;
+	if (!r->config.lookup(name->host, r->config.family, &address) || peer_address_equal(&address, &name->address))
+		return false;
 	name->address = address;
 	pthread_mutex_lock(&r->mutex);
 	if (!r->stop)
 		r->config.tell(r->config.context, i, name);
 	pthread_mutex_unlock(&r->mutex);
+	return true;
+}
+
+/* Looks a name up in steps 1, 3, 7, 15 and so on, for as long as it is wanted and nothing changes. */
+static void
+step_name(struct resolver *r, uint32_t i, bool wanted)
+{
+	struct backoff *backoff = &r->backoffs[i];
+
+	if (wanted && ++backoff->waited < backoff->steps)
+		return;
+	backoff->waited = 0;
+	backoff->steps = !wanted || look_up(r, i) ? 1 : resolver_back_off(backoff->steps);
 }
 
 static void
@@ -126,8 +185,7 @@ run(void *argument)
 	pthread_setname_np(pthread_self(), "resolver");
 	while (sleep_step(r))
 		for (uint32_t i = 0, bits = absent(r); i < r->config.count; i++)
-			if (bits >> i & 1)
-				look_up(r, i);
+			step_name(r, i, (bits >> i & 1) && *r->config.names[i].host);
 	pthread_mutex_lock(&r->mutex);
 	r->ended = true;
 	pthread_cond_broadcast(&r->changed);
@@ -156,6 +214,8 @@ create(const struct resolver_config *config)
 	if (!r)
 		return NULL;
 	r->config = *config;
+	for (uint32_t i = 0; i < config->count; i++)
+		r->backoffs[i].steps = 1;
 	pthread_mutex_init(&r->mutex, NULL);
 	pthread_condattr_init(&attributes);
 	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);

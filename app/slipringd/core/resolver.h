@@ -13,7 +13,27 @@
 #include "base/status.h"
 #include "slipringd/core/peer_text.h"
 
-enum { RESOLVER_NAMES_MAX = VALUE_LIST_MAX, RESOLVER_STEP_MS = 5000, RESOLVER_STOP_MS = 1000 };
+enum {
+	RESOLVER_NAMES_MAX = VALUE_LIST_MAX,
+	RESOLVER_STEP_MS = 100,  /* before the first retry of a name; the wait then doubles */
+	RESOLVER_STEPS_MAX = 20, /* the longest wait, in steps */
+	RESOLVER_STOP_MS = 1000,
+};
+
+/* The wait that follows one of `steps`. */
+static inline uint32_t
+resolver_back_off(uint32_t steps)
+{
+	return steps < RESOLVER_STEPS_MAX / 2 ? 2 * steps : RESOLVER_STEPS_MAX;
+}
+
+/* Which address of a name is used. */
+enum resolver_family {
+	RESOLVER_IPV4_ONLY,  /* a node with a network card, or one that listens only on IPv4 addresses */
+	RESOLVER_IPV6_ONLY,
+	RESOLVER_IPV4_FIRST, /* IPv6 only if the name has no IPv4 address */
+	RESOLVER_IPV6_FIRST,
+};
 
 struct resolver_name {
 	char host[VALUE_ITEM_SIZE]; /* "": the seed was given by address, and stays */
@@ -24,9 +44,10 @@ struct resolver_config {
 	struct resolver_name names[RESOLVER_NAMES_MAX];
 	uint32_t count;
 	uint32_t step_ms;
+	enum resolver_family family;
 	/* Fills in ip, keeps the port; false: no answer. */
-	bool (*lookup)(const char *host, struct peer_address *address);
-	/* Bit i: nobody is at the address of name i. */
+	bool (*lookup)(const char *host, enum resolver_family family, struct peer_address *address);
+	/* Bit i: name i is to be looked up again. */
 	uint32_t (*absent)(void *context);
 	/* Name i has another address. */
 	void (*tell)(void *context, uint32_t i, const struct resolver_name *name);
@@ -39,9 +60,15 @@ struct resolver;
 enum status resolver_start(const struct resolver_config *config, struct resolver **resolver, struct error *error) MUST_USE;
 void resolver_stop(struct resolver *resolver); /* NULL is nothing */
 
-/* The first IPv4 address of a host, by the system's resolver; 0, or what gai_strerror(3) explains. */
-int resolver_ask(const char *host, struct peer_address *address);
-bool resolver_lookup(const char *host, struct peer_address *address);
+/* Sets address->ip to a host's first address, by the system's resolver. Returns 0 or an error of getaddrinfo(3). */
+int resolver_ask(const char *host, enum resolver_family family, struct peer_address *address);
+bool resolver_lookup(const char *host, enum resolver_family family, struct peer_address *address);
+/* Explains a failure of resolver_ask(). Call it at once: it may read errno. */
+const char *resolver_strerror(int failed);
+
+/* Why a node at `own` cannot be in a cluster with one at `other`, and how to fix that; NULL: it can. */
+const char *resolver_conflict(enum resolver_family family, const struct peer_address *own,
+    const struct peer_address *other);
 
 /*
  * Where a host is whose name has no address yet: an address of its own in 100::/64, from where nothing ever answers (RFC 6666). It is the

@@ -36,8 +36,8 @@ core_settings_take(struct core *core)
 	next = atomic_exchange(&core->settings, NULL);
 	if (next->key_count > 0)
 		envelope_rekey(&core->cluster.envelope, next->keys, next->key_count);
-	core->ring_dirty |= core->config.write_level != next->write_level;
-	core->config.write_level = next->write_level;
+	node_logic_set_write_level(&core->logic, next->write_level);
+	core->cluster.config.memory_mib = next->memory_mib;
 	settings_free(next);
 }
 

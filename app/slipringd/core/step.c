@@ -1,4 +1,4 @@
-/* One event into the cluster, and what the core does with each action that comes out. */
+/* What the daemon does after a step of the cluster: it stores the epoch floor, sends packets and logs news. */
 #include "slipringd/core/floor.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
@@ -28,30 +28,9 @@ core_outcome(struct core *core)
 	for (uint32_t i = 0; i < core->actions.count; i++) {
 		const struct cluster_action *action = &core->actions.list[i];
 
-		switch (action->kind) {
-		case CLUSTER_SEND:
+		if (action->kind == CLUSTER_SEND)
 			core_net_send(core, action);
-			break;
-		case CLUSTER_NEWS:
+		else if (action->kind == CLUSTER_NEWS)
 			core_view_news(core, action);
-			core->ring_dirty = true;
-			core->over |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_LEFT;
-			break;
-		case CLUSTER_TOPOLOGY:
-			core->ring_dirty = true;
-			break;
-		case CLUSTER_MESSAGE:
-		case CLUSTER_LOST:
-			break;
-		}
-		if (!core_watching_action(core, action) && !core_copying_action(core, action))
-			calls_action(core->calls, core->now, action);
 	}
-}
-
-void
-core_step(struct core *core, const struct cluster_event *event)
-{
-	cluster_step(&core->cluster, core->now, event, &core->actions);
-	core_outcome(core);
 }

@@ -43,11 +43,11 @@ tell_misnamed(struct core *core, const struct core_event *e)
 
 	for (uint8_t i = 0; i < config->seed_count; i++) {
 		const char *expected = core->config.seed_ids[i];
-		char address[NEWS_ADDRESS_SIZE];
+		char address[PEER_TEXT_SIZE];
 
 		if (!expected[0] || strcmp(expected, e->id) == 0 || !peer_address_equal(&config->seeds[i], &e->address))
 			continue;
-		news_address(&e->address, address);
+		peer_text_print(&e->address, address);
 		counter_add(core->counters, COUNTER_CLUSTER_SEEDS_MISNAMED, 1);
 		log_warn("cluster: the node at %s is %s, and cluster.seed_nodes calls it %s", address, e->id, expected);
 	}
@@ -73,6 +73,7 @@ core_view_news(struct core *core, const struct cluster_action *action)
 
 	news_fill(event, &core->cluster, action);
 	news_tell(&core->config.cluster, event);
+	news_check_address(&core->config, event);
 	if ((event->news == CLUSTER_STATE && event->state_before == 0) || event->news == CLUSTER_RESTARTED)
 		tell_misnamed(core, event);
 }
@@ -105,7 +106,7 @@ core_view_epoch(struct core *core)
 {
 	news_tell(&core->config.cluster, event_add(core));
 	tell_replication(core);
-	tell_owners(&atomic_load_explicit(core->published, memory_order_relaxed)->snapshot);
+	tell_owners(&node_logic_table(&core->logic)->snapshot);
 }
 
 /* --- showing --------------------------------------------------------------------------------- */
@@ -117,7 +118,7 @@ phase_of(const struct core *core)
 
 	if (c->refused)
 		return CORE_REFUSED;
-	if (c->left || core->over)
+	if (c->left || core->logic.over)
 		return CORE_LEFT;
 	if (c->standing == PEER_LEAVING || c->standing == PEER_LEFT)
 		return c->leave_at_ns ? CORE_LEAVING : CORE_DRAINING;
@@ -129,8 +130,8 @@ static void
 counters_copy(struct core *core)
 {
 	const struct cluster_counters *c = &core->cluster.counters;
-	const struct copies_counters *copies = &core->copies.counters;
-	const struct { enum counter counter; uint64_t value; } figures[] = {
+	const struct copies_counters *copies = &core->logic.copies.counters;
+	const struct counter_value figures[] = {
 		{ COUNTER_CLUSTER_PACKETS_IN, c->packets_in }, { COUNTER_CLUSTER_PACKETS_OUT, c->packets_out },
 		{ COUNTER_CLUSTER_BYTES_IN, c->bytes_in }, { COUNTER_CLUSTER_BYTES_OUT, c->bytes_out },
 		{ COUNTER_CLUSTER_BAD_ENVELOPE, c->refused[ENVELOPE_MALFORMED] },
@@ -146,6 +147,8 @@ counters_copy(struct core *core)
 		{ COUNTER_CLUSTER_DUPLICATES, c->duplicates }, { COUNTER_CLUSTER_FULL, c->full },
 		{ COUNTER_CLUSTER_CHANGES, c->changes }, { COUNTER_CLUSTER_LEASES_EXPIRED, core->cluster.lease.expired },
 		{ COUNTER_CLUSTER_SLOTS_EMPTIED, core->cluster.authority.slots_emptied },
+		{ COUNTER_CLUSTER_SLOTS_RESTORED, core->cluster.authority.slots_restored },
+		{ COUNTER_COPIES_SLOTS_WITHOUT_DATA, copies->slots_without_data },
 		{ COUNTER_COPIES_SCANT_WRITES, copies->scant_writes }, { COUNTER_COPIES_MESSAGES_IN, copies->changes_in },
 		{ COUNTER_COPIES_MESSAGES_OUT, copies->changes_out }, { COUNTER_COPIES_BYTES_IN, copies->bytes_in },
 		{ COUNTER_COPIES_BYTES_OUT, copies->bytes_out }, { COUNTER_COPIES_REPEATED, copies->runs },
@@ -154,11 +157,12 @@ counters_copy(struct core *core)
 		{ COUNTER_COPIES_FILLED, copies->filled }, { COUNTER_COPIES_FILLS_BROKEN, copies->fills_broken },
 		{ COUNTER_COPIES_FILLED_MISSED, copies->fills_little }, { COUNTER_COPIES_COMPARED, copies->compared },
 		{ COUNTER_COPIES_DIFFERENCES, copies->differences },
+		{ COUNTER_COPIES_HOT_REPORTED, copies->hot_reported },
+		{ COUNTER_COPIES_HOT_RESENT, copies->hot_resent },
 	};
 
-	for (size_t i = 0; i < sizeof figures / sizeof figures[0]; i++)
-		__atomic_store_n(&core->counters->values[figures[i].counter], figures[i].value, __ATOMIC_RELAXED);
-	calls_count(core->calls, core->counters);
+	counters_set(core->counters, figures, sizeof figures / sizeof figures[0]);
+	core_forwarding_count(core);
 }
 
 /* Under the mutex. */
@@ -172,7 +176,8 @@ show(struct core *core)
 	window->view.phase = phase_of(core);
 	window->view.mono_ns = core->now.mono_ns;
 	core_copying_view(core, &window->view);
-	window->ring = atomic_load_explicit(core->published, memory_order_relaxed);
+	window->ring = core->logic.pinned = node_logic_table(&core->logic);
+	window->presence = core->logic.survey.presence;
 	for (uint32_t i = 0; i < core->news_count; i++) {
 		struct core_event *event = &window->events[window->sequence++ % CORE_EVENTS];
 
@@ -189,7 +194,7 @@ core_view_tick(struct core *core)
 		return;
 	counters_copy(core);
 	atomic_store_explicit(&core->phase, phase_of(core), memory_order_relaxed);
-	atomic_store_explicit(&core->keeps, cluster_keeps(&core->cluster), memory_order_relaxed);
+	atomic_fetch_add_explicit(&core->ticks, 1, memory_order_relaxed);
 	atomic_store_explicit(&core->absent, core->resolver ? seeds_absent(&core->cluster) : 0, memory_order_relaxed);
 	if (phase_of(core) == CORE_JOINING)
 		news_tell_joining(&core->cluster, core->config.seed_hosts, &core->told_ns);
@@ -200,6 +205,7 @@ core_view_tick(struct core *core)
 	show(core);
 	pthread_mutex_unlock(&core->window.mutex);
 	core_copying_tell(core);
+	core_forwarding_log(core);
 	core->view_dirty = false;
 	core->view_ns = core->now.mono_ns + VIEW_NS;
 }
@@ -219,7 +225,16 @@ core_view(struct core *core, struct core_view *view)
 	view->mono_ns = shown->mono_ns;
 	view->census_epoch = shown->census_epoch;
 	view->census = shown->census;
+	view->readiness = shown->readiness;
 	memcpy(&view->copies, &shown->copies, offsetof(struct copies_view, replicas) + shown->copies.count * sizeof shown->copies.replicas[0]);
+	pthread_mutex_unlock(&core->window.mutex);
+}
+
+void
+core_readiness(struct core *core, struct readiness_report *report)
+{
+	pthread_mutex_lock(&core->window.mutex);
+	*report = core->window.view.readiness;
 	pthread_mutex_unlock(&core->window.mutex);
 }
 
@@ -227,12 +242,16 @@ bool
 core_ring(struct core *core, struct ring_snapshot *snapshot)
 {
 	const struct serve_ring *ring;
+	struct ring_presence presence;
 
 	pthread_mutex_lock(&core->window.mutex);
 	ring = core->window.ring;
 	if (ring)
 		*snapshot = ring->snapshot;
+	presence = core->window.presence;
 	pthread_mutex_unlock(&core->window.mutex);
+	if (ring)
+		copies_drop_absent(&snapshot->table, &presence);
 	return ring != NULL;
 }
 

@@ -45,7 +45,7 @@ function* ofThisNode({ name, unready, copies }) {
   if (copies.state === "kept" && copies.slots_led > 0 && !copies.lease_held)
     yield bad(`${name} cannot answer for its keys`, "Too few nodes confirm its lease. They are down, or this node is cut off from them.");
   if (unready.length) {
-    const planned = unready.every((reason) => /^(draining|leaving)/.test(reason));
+    const planned = unready.every((reason) => /^(draining|leaving|resyncing)/.test(reason));
     yield (planned ? warn : bad)(`${name} is not ready`, unready.map(sentence).join(" "));
   }
 }

@@ -1,22 +1,26 @@
 /*
- * socket.h - packets of the cluster over a UDP socket of the kernel.
+ * socket.h - a witness' packets, one at a time, through lib/sock.
  *
- * Threads: the witness'. Memory: the caller's.
+ * Threads: the main thread. Memory: the caller's, and buffers until the process ends.
  */
 #ifndef SLIPRINGD_WITNESS_SOCKET_H
 #define SLIPRINGD_WITNESS_SOCKET_H
 
-#include "base/limits.h"
-#include "base/status.h"
 #include "cluster/cluster.h"
+#include "slipringd/config/config.h"
+#include "sock/udp.h"
 
-/* A socket that never blocks; -1 with *error when this machine does not have the address, or the port is taken. */
-int witness_open(const uint8_t ipv4[4], uint16_t port, struct error *error);
+struct witness_socket {
+	struct counters counters;
+	struct sock_listeners listeners; /* cluster.port on each address */
+	struct sock_udp *udp;
+	uint8_t received[PKT_UDP_PAYLOAD_OFFSET + UDP_PAYLOAD_MAX];
+};
 
-/* Sends the packet of an action CLUSTER_SEND. What cannot be sent now is lost, as on a network. */
-void witness_send(int fd, const struct cluster_action *action);
-
-/* The next packet, into a buffer of UDP_PAYLOAD_MAX bytes; false: none waits. */
-bool witness_receive(int fd, uint8_t *bytes, size_t *len, struct peer_address *from);
+enum status witness_open(struct witness_socket *s, const struct config *config, struct error *error) MUST_USE;
+/* A packet that cannot be sent is logged and lost. */
+void witness_send(struct witness_socket *s, const struct cluster_action *action);
+/* Reads from listener `index`. The event's bytes are valid until the next call. False: no packet is waiting. */
+bool witness_receive(struct witness_socket *s, uint32_t index, struct cluster_event *event);
 
 #endif

@@ -20,6 +20,7 @@
 #include "slipringd/core/seeds.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
+#include "slipringd/user_files.h"
 #include "slipringd/witness/socket.h"
 
 enum {
@@ -37,7 +38,8 @@ struct witness {
 	struct now now;
 	struct resolver *resolver; /* NULL: no seed was given by name */
 	struct reload *reload;
-	int packets, signals;      /* descriptors */
+	struct witness_socket packets;
+	int signals;               /* a descriptor */
 	int moved[2];              /* a pipe from the resolver's thread: struct moved */
 	uint64_t floor;            /* on disk */
 	uint64_t joining_ns;       /* of news_tell_joining() */
@@ -58,7 +60,7 @@ clock_read(struct witness *w)
 {
 	struct timespec t;
 
-	clock_gettime(CLOCK_MONOTONIC, &t);
+	clock_gettime(CLOCK_BOOTTIME, &t); /* as io_now(): a suspend counts */
 	w->now.mono_ns = (uint64_t)t.tv_sec * NS_PER_SEC + (uint64_t)t.tv_nsec;
 	clock_gettime(CLOCK_REALTIME, &t);
 	w->now.wall_ms = (uint64_t)t.tv_sec * MS_PER_SEC + (uint64_t)t.tv_nsec / NS_PER_MS;
@@ -104,6 +106,7 @@ take_news(struct witness *w, const struct cluster_action *action)
 
 	news_fill(&event, &w->cluster, action);
 	news_tell(&w->config.cluster, &event);
+	news_check_address(&w->config, &event);
 	w->refused |= action->news == CLUSTER_REFUSED;
 	w->over |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_LEFT;
 }
@@ -126,7 +129,7 @@ step(struct witness *w, const struct cluster_event *event)
 		const struct cluster_action *action = &w->actions.list[i];
 
 		if (action->kind == CLUSTER_SEND)
-			witness_send(w->packets, action);
+			witness_send(&w->packets, action);
 		else if (action->kind == CLUSTER_NEWS)
 			take_news(w, action);
 		else if (action->kind == CLUSTER_TOPOLOGY)
@@ -137,12 +140,11 @@ step(struct witness *w, const struct cluster_event *event)
 /* --- what comes in ------------------------------------------------------------------------------ */
 
 static void
-read_packets(struct witness *w)
+read_packets(struct witness *w, uint32_t listener)
 {
-	static uint8_t bytes[UDP_PAYLOAD_MAX] __attribute__((aligned(8)));
-	struct cluster_event event = { .kind = CLUSTER_PACKET, .data = bytes };
+	struct cluster_event event;
 
-	for (int i = 0; i < BURST && !w->over && witness_receive(w->packets, bytes, &event.len, &event.from); i++) {
+	for (int i = 0; i < BURST && !w->over && witness_receive(&w->packets, listener, &event); i++) {
 		clock_read(w);
 		step(w, &event);
 		if (!w->actions.genuine)
@@ -229,18 +231,22 @@ wait_ms(const struct witness *w)
 static void
 loop(struct witness *w)
 {
-	struct pollfd waits[] = { { .fd = w->packets, .events = POLLIN }, { .fd = w->signals, .events = POLLIN }, { .fd = w->moved[0], .events = POLLIN } };
+	struct pollfd waits[2 + SOCK_BIND_MAX] = { { w->signals, POLLIN, 0 }, { w->moved[0], POLLIN, 0 } };
+	const struct sock_listeners *listeners = &w->packets.listeners;
 
+	for (uint32_t i = 0; i < listeners->count; i++)
+		waits[2 + i] = (struct pollfd){ listeners->list[i].fd, POLLIN, 0 };
 	while (!w->over) {
 		clock_read(w);
-		if (poll(waits, sizeof waits / sizeof waits[0], wait_ms(w)) < 0 && errno != EINTR)
+		if (poll(waits, 2 + listeners->count, wait_ms(w)) < 0 && errno != EINTR)
 			break;
 		clock_read(w);
+		for (uint32_t i = 0; i < listeners->count; i++)
+			if (waits[2 + i].revents)
+				read_packets(w, i);
 		if (waits[0].revents)
-			read_packets(w);
-		if (waits[1].revents)
 			read_signal(w);
-		if (waits[2].revents)
+		if (waits[1].revents)
 			read_moved(w);
 		clock_read(w);
 		if (!w->over && w->now.mono_ns >= cluster_deadline(&w->cluster))
@@ -263,10 +269,8 @@ tell_moved(void *context, uint32_t i, const struct resolver_name *name)
 {
 	const struct witness *w = context;
 	const struct moved moved = { i, name->address };
-	char address[NEWS_ADDRESS_SIZE];
 
-	news_address(&name->address, address);
-	log_info("cluster: seed %s is at %s now", name->host, address);
+	seeds_log_moved(&w->config, name);
 	if (write(w->moved[1], &moved, sizeof moved) != sizeof moved)
 		log_warn("cluster: the new address of %s was not taken: %s", name->host, strerror(errno));
 }
@@ -309,13 +313,13 @@ start(struct witness *w, const struct config *config, struct error *error)
 	if (!seal_start())
 		return error_set(error, STATUS_UNAVAILABLE, "libsodium does not start");
 	aead_start();
-	if (compose_cluster(config, &w->config, error) != STATUS_OK || compose_floor(config, &w->config, error) != STATUS_OK)
+	if (user_files_prepare(config, error) != STATUS_OK || compose_cluster(config, &w->config, error) != STATUS_OK ||
+	    compose_floor(config, &w->config, error) != STATUS_OK)
 		return error->status;
 	w->signals = open_signals();
 	if (w->signals < 0 || pipe2(w->moved, O_CLOEXEC) != 0)
 		return error_set(error, STATUS_UNAVAILABLE, "no descriptors: %s", strerror(errno));
-	w->packets = witness_open(config->ipv4.address, w->config.port, error);
-	if (w->packets < 0 || start_cluster(w, error) != STATUS_OK)
+	if (witness_open(&w->packets, config, error) != STATUS_OK || start_cluster(w, error) != STATUS_OK)
 		return error->status;
 	return seeds_watch(&w->config, &seeds, &w->resolver, error);
 }
@@ -324,7 +328,7 @@ enum status
 witness_run(const struct config *config, struct reload *reload, bool *refused, struct error *error)
 {
 	static struct witness w; /* too large for a stack */
-	char address[NEWS_ADDRESS_SIZE];
+	char address[PEER_TEXT_SIZE];
 
 	log_info("slipringd %s starting as a witness%s%s", SLIPRING_VERSION, *config->file ? ", configuration " : "", config->file);
 	if (start(&w, config, error) != STATUS_OK)
@@ -333,7 +337,7 @@ witness_run(const struct config *config, struct reload *reload, bool *refused, s
 	w.reload->rekey = take_keys;
 	w.reload->context = &w;
 	reload_init(w.reload, config, NULL, NULL);
-	news_address(&w.config.cluster.address, address);
+	peer_text_print(&w.config.cluster.address, address);
 	log_info("ready: witness of cluster %s, at %s", w.config.cluster.name, address);
 	notify_send("READY=1\nSTATUS=joining cluster %s", w.config.cluster.name);
 	loop(&w);

@@ -22,30 +22,45 @@ is_deaf(struct hearing_ear *ear, uint64_t heard, uint64_t offered)
 	return ear->silent == HEARING_STEPS && offered - ear->offered >= HEARING_FRAMES;
 }
 
-/* An interface that tells nothing is judged again from its next reading on. */
+/* A count of 0 means that there is no reading. The comparison then begins again with the next one. */
 static bool
-is_interface_deaf(struct hearing_ear *ear, uint64_t heard, uint64_t arrived)
+has_stalled(struct hearing_ear *ear, uint64_t heard, uint64_t offered)
 {
-	if (arrived)
-		return is_deaf(ear, heard, arrived);
+	if (offered)
+		return is_deaf(ear, heard, offered);
 	ear->known = false;
 	return false;
+}
+
+static uint32_t
+port_of(const struct hearing_figures *figures, uint32_t worker)
+{
+	return figures[worker].shares_port ? figures[worker].interface : worker;
 }
 
 uint32_t
 hearing_step(struct hearing *hearing, const struct hearing_figures *figures)
 {
-	uint64_t heard[WORKER_MAX] = { 0 };
-	uint32_t deaf = 0, deaf_interfaces = 0;
+	uint64_t port_frames[WORKER_MAX] = { 0 }, interface_frames[WORKER_MAX] = { 0 };
+	bool port_stalled[WORKER_MAX] = { 0 }, interface_stalled[WORKER_MAX] = { 0 };
+	uint32_t stalled = 0;
 
 	for (uint32_t i = 0; i < hearing->worker_count; i++) {
-		deaf |= (uint32_t)is_deaf(&hearing->workers[i], figures[i].heard, figures[i].missed) << i;
-		heard[figures[i].interface] += figures[i].heard;
+		port_frames[port_of(figures, i)] += figures[i].heard;
+		interface_frames[figures[i].interface] += figures[i].heard;
 	}
-	for (uint32_t i = 0; i < hearing->worker_count; i++)
-		if (figures[i].interface == i)
-			deaf_interfaces |= (uint32_t)is_interface_deaf(&hearing->interfaces[i], heard[i], figures[i].arrived) << i;
-	for (uint32_t i = 0; i < hearing->worker_count; i++)
-		deaf |= (deaf_interfaces >> figures[i].interface & 1) << i;
-	return deaf;
+	/* The first worker of a group comes before the others, so their verdict is ready. */
+	for (uint32_t i = 0; i < hearing->worker_count; i++) {
+		const struct hearing_figures *own = &figures[i];
+		uint32_t port = port_of(figures, i);
+		uint64_t missed = own->out_of_buffers ? figures[port].missed : 0;
+		bool starved = has_stalled(&hearing->workers[i], own->heard, missed);
+
+		if (port == i)
+			port_stalled[i] = is_deaf(&hearing->ports[i], port_frames[i], own->missed);
+		if (own->interface == i)
+			interface_stalled[i] = has_stalled(&hearing->interfaces[i], interface_frames[i], own->arrived);
+		stalled |= (uint32_t)(starved || port_stalled[port] || interface_stalled[own->interface]) << i;
+	}
+	return stalled;
 }

@@ -3,11 +3,14 @@
  *
  * Purpose: a port can be deaf though its worker polls: no buffers offered to the kernel, a program
  *   detached from the interface, a queue that nobody reads. Such a node is no use to anybody, and looks well.
- * How: each step compares what was received with what was offered: by each worker, with the frames that its driver could
- *   not hand over; by all workers of an interface together, with all that the kernel saw come in there, for it is the card that
- *   chooses between them, and a worker may well have nothing to hear.
- *   Who received nothing for HEARING_STEPS steps, in which at least HEARING_FRAMES came, is deaf;
- *   one frame received ends that. A port to which nothing comes is not deaf but idle, and a network that is cut is not our ears.
+ * How: each step compares the frames received with the frames offered, in three ways.
+ *   1. All workers of a DPDK port together, with the frames that its driver dropped. A PCI card counts those only for
+ *      all queues together.
+ *   2. A worker that has run out of packet buffers, with the same count: its queue is one that drops frames.
+ *   3. All workers of an interface together, with the frames that the kernel saw arrive there.
+ *   Workers are compared in groups because the card chooses between them, and may send nothing to one of them.
+ *   A group has stalled if it received nothing for HEARING_STEPS steps in which at least HEARING_FRAMES were offered.
+ *   One received frame ends that. A port to which nothing is sent is idle, and so is one whose network is cut.
  * Threads: one thread steps it. Memory: fixed.
  */
 #ifndef SLIPRINGD_WORKER_HEARING_H
@@ -23,9 +26,11 @@ enum { HEARING_STEPS = 2, HEARING_FRAMES = 8 };
 /* Of one worker, since it started. */
 struct hearing_figures {
 	uint64_t heard;     /* frames that it received; read after the others */
-	uint64_t missed;    /* frames that its driver could not hand over */
+	uint64_t missed;    /* frames that its port's driver dropped; read only from the port's first worker */
 	uint64_t arrived;   /* frames that came to its interface, as the kernel counts them; 0: it does not tell */
 	uint32_t interface; /* the first worker on it */
+	bool shares_port;   /* it serves a further queue of that worker's port */
+	bool out_of_buffers;
 };
 
 struct hearing_ear {
@@ -35,7 +40,8 @@ struct hearing_ear {
 };
 
 struct hearing {
-	struct hearing_ear workers[WORKER_MAX], interfaces[WORKER_MAX]; /* the latter by their first worker */
+	struct hearing_ear workers[WORKER_MAX];
+	struct hearing_ear ports[WORKER_MAX], interfaces[WORKER_MAX]; /* indexed by their first worker */
 	uint32_t worker_count;
 };
 

@@ -6,77 +6,49 @@
 #include <sys/prctl.h>
 
 #include "base/check.h"
-#include "net/frag.h"
-#include "serve/copy.h"
 #include "serve/timing.h"
 #include "slipringd/worker/stray.h"
+#include "slipringd/worker/transport.h"
 #include "store/reclaim.h"
 
 enum {
 	MAILBOX_SIZE = 2 * WORKER_MAX * MAILS_MAX, /* a ring holds one less than its size */
-	MAILS_A_ROUND = BURST_MAX / 2, /* a round: the wire gets at least half of it */
 	TICK_STEPS_BUSY = 4,
 	TICK_STEPS_IDLE = 64,
 	ROUNDS_AFTER_SLEEP = 64,
 	WATCHING_SLEEP_US = 1000, /* clients are told so late that another worker has changed what they have cached */
-	GUEST_ROUNDS = 4, /* a busy worker's, to one of its guest's */
 };
 
 #define CLOSE_NS NS_PER_MS /* work that comes so soon after other work follows it closely */
 
 _Static_assert((MAILBOX_SIZE & (MAILBOX_SIZE - 1)) == 0, "ring sizes are powers of two");
 
-/* No packet left to answer in: it stays unexecuted; the client will ask again. */
-static void
-give_up(struct worker *w, struct mail *mail)
-{
-	counters_bump(&w->counters->drops[DROP_NO_SPARE], 1);
-	mail->done = true;
-}
-
 static ON_WORKER void
-accept(struct worker *w, struct mail *mail)
+take_mail(struct worker *w, struct mail *mail)
 {
-	struct burst *b = &w->burst;
-	struct pkt *spare;
-
-	if (mail->done) {
-		w->strays_out -= mail->service == SERVICE_FRAME;
-		serve_home(w->serve, b, mail);
-		return;
-	}
-	if (mail->service == SERVICE_FRAME) {
+	if (mail->service == SERVICE_FRAME && !mail->done) {
 		stray_accept(w, mail);
 		return;
 	}
-	if (mail->service == SERVICE_COPY) {
-		serve_copy(w->serve, &b->now, mail);
+	w->strays_out -= mail->service == SERVICE_FRAME;
+	if (!host_accept(w->serve, &w->burst, w->counters, mail))
 		CHECK(mailbox_send(w->mailboxes[mail->home], mail));
-		return;
-	}
-	spare = spares_take(&b->spares);
-	if (spare) {
-		serve_accept(mail, spare, &b->datagrams[b->datagram_count++]);
-		return;
-	}
-	give_up(w, mail);
-	CHECK(mailbox_send(w->mailboxes[mail->home], mail));
 }
 
 /* Mails from other workers become datagrams; our own, come home, are freed. */
 static ON_WORKER uint32_t
 mailbox_drain(struct worker *w)
 {
-	void *mails[MAILS_A_ROUND];
-	uint32_t n = mailbox_receive(w->mailbox, mails, MAILS_A_ROUND);
+	void *mails[HOST_MAILS_MAX];
+	uint32_t n = mailbox_receive(w->mailbox, mails, HOST_MAILS_MAX);
 
 	for (uint32_t i = 0; i < n; i++)
-		accept(w, mails[i]);
+		take_mail(w, mails[i]);
 	return n;
 }
 
 static void
-mailbox_post(struct worker *w, bool forwarded)
+mailbox_post(struct worker *w)
 {
 	struct outbox *outbox = &w->burst.outbox;
 
@@ -84,8 +56,6 @@ mailbox_post(struct worker *w, bool forwarded)
 		struct mail *mail = outbox->mails[i].mail;
 		uint8_t to = outbox->mails[i].to;
 
-		if (!forwarded && mail->forwarded && !mail->waited)
-			continue;
 		if (to == MAIL_CORE && w->guest.take)
 			w->guest.take(w->guest.context, w->burst.now, mail);
 		else
@@ -103,55 +73,6 @@ wake_core(struct worker *w)
 		return;
 	w->written = written;
 	mailbox_kick(w->mailboxes[MAIL_HOME_CORE]);
-}
-
-/* A frame's last bytes, which stand in an item; what is not to be sent has no use for them. */
-static ON_WORKER void
-append(struct worker *w, struct pkt *pkt, const struct pkt_tail *tail)
-{
-	if (pkt->disposition == PKT_SEND)
-		port_append(w->port, pkt, tail);
-	else
-		outq_unpin(tail->pins);
-}
-
-static ON_WORKER void
-append_tails(struct worker *w, const struct reply *replies, uint32_t count)
-{
-	for (uint32_t i = 0; i < count; i++) {
-		const struct reply *reply = &replies[i];
-		struct pkt *pkt = reply->pkt;
-		struct pkt_tail tail;
-
-		if (__builtin_expect(reply->tail_len == 0, 1))
-			continue;
-		/* Before net_output the payload stands where all do; it moves `data` of what it sends. */
-		tail = pkt_tail_at(pkt->disposition == PKT_SEND ? pkt->data + pkt->len :
-		    pkt->data + PKT_UDP_PAYLOAD_OFFSET + reply->payload_len - reply->tail_len);
-		append(w, pkt, &tail);
-	}
-}
-
-/* What no reply was written into has served its purpose. */
-static void
-settle(struct pkt *pkts, uint32_t n)
-{
-	for (uint32_t i = 0; i < n; i++)
-		if (pkts[i].disposition == PKT_PENDING)
-			pkts[i].disposition = PKT_DONE;
-}
-
-static ON_WORKER void
-transmit(struct worker *w, uint32_t frames)
-{
-	struct spares *spares = &w->burst.spares;
-
-	settle(w->pkts, frames);
-	settle(spares->pkts, spares->used);
-	port_tx(w->port, w->pkts, frames, w->counters);
-	if (spares->used)
-		port_tx(w->port, spares->pkts, spares->used, w->counters);
-	port_refill(w->port, spares);
 }
 
 /* Frames of the control core take fresh packets before any reply does. */
@@ -178,61 +99,6 @@ peers_in(struct worker *w)
 		n = peer_io_in(w->peer_io, w->config.serve.worker, w->burst.datagrams, w->burst.datagram_count, w->counters);
 	if (n)
 		counter_add(w->counters, COUNTER_PEER_FRAMES_IN, n);
-	return n;
-}
-
-/* The node stops. */
-static ON_WORKER void
-close_connections(struct worker *w, enum tcp_stopping how)
-{
-	uint32_t left = tcp_stop(w->tcp, w->burst.now.mono_ns, how);
-
-	atomic_store_explicit(&w->closed, (uint64_t)how << 32 | left, memory_order_relaxed);
-}
-
-/* Connections that have something for the application: their turns join the burst. */
-static ON_WORKER uint32_t
-streams_in(struct worker *w)
-{
-	struct burst *b = &w->burst;
-	uint64_t now_ns = b->now.mono_ns;
-	uint32_t closing;
-
-	if (!w->tcp)
-		return 0;
-	stray_mark(w);
-	tcp_input(w->tcp, now_ns, w->net.segments, w->net.segment_count);
-	if (w->net.error_count)
-		tcp_errors_input(&w->net, w->tcp, now_ns);
-	stray_post(w);
-	tcp_timers(w->tcp, now_ns);
-	for (uint32_t i = 0; i < b->resumed_count; i++)
-		tcp_resume(w->tcp, b->resumed[i]);
-	b->resumed_count = 0;
-	closing = atomic_load_explicit(&w->closing, memory_order_relaxed);
-	if (__builtin_expect(closing != TCP_SERVING, 0))
-		close_connections(w, (enum tcp_stopping)closing);
-	b->turns = w->turns;
-	b->turn_count = tcp_turns(w->tcp, now_ns, w->turns, WORKER_TURNS_MAX);
-	return b->turn_count;
-}
-
-/* What the application made of its turns, and all that connections have to send. */
-static ON_WORKER uint32_t
-streams_out(struct worker *w)
-{
-	struct burst *b = &w->burst;
-	uint64_t now_ns = b->now.mono_ns;
-	uint32_t n;
-
-	if (!w->tcp)
-		return 0;
-	tcp_apply(w->tcp, now_ns, w->turns, b->turn_count);
-	n = tcp_output(w->tcp, now_ns, &b->spares, w->tcp_frames, WORKER_TCP_FRAMES_MAX);
-	tcp_frames_output(&w->net, w->tcp_frames, n);
-	for (uint32_t i = 0; i < n; i++)
-		if (w->tcp_frames[i].tail.len)
-			append(w, w->tcp_frames[i].pkt, &w->tcp_frames[i].tail);
 	return n;
 }
 
@@ -272,11 +138,9 @@ worker_poll(struct worker *w)
 	b->datagram_count = w->stray_count = 0;
 	peers = peers_out(w);
 	mails = mailbox_drain(w);
-	frames = w->stray_count;
-	frames += port_rx(w->port, w->pkts + frames, BURST_MAX - b->datagram_count - frames, w->counters);
-	b->datagram_count += net_input(&w->net, b->now.mono_ns, w->pkts, frames, b->datagrams + b->datagram_count);
+	frames = transport_receive(w);
 	heard = peers_in(w);
-	streams = streams_in(w);
+	streams = transport_turns(w);
 	serve_parse(w->serve, b);
 	serve_run(w->serve, b);
 	note_ran(w);
@@ -284,12 +148,8 @@ worker_poll(struct worker *w)
 	b->reply_count += net_echo(b->datagrams, b->datagram_count, b->replies + b->reply_count);
 	if (peers)
 		b->reply_count += peer_io_replies(&w->peer_out, b->replies + b->reply_count);
-	net_timers(&w->net, b->now.mono_ns, &b->spares);
-	net_output(&w->net, b->replies, b->reply_count);
-	append_tails(w, b->replies, b->reply_count);
-	streams += streams_out(w);
-	transmit(w, frames);
-	mailbox_post(w, true);
+	streams += transport_send(w);
+	mailbox_post(w);
 	wake_core(w);
 	note_answered(w);
 	w->unfinished = serve_tick(w->serve, &b->now, frames ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
@@ -325,32 +185,16 @@ worker_run(void *worker, struct now now, struct mail *const *mails, uint32_t n)
 
 	role_worker_begin(); /* the guest's round is on this lcore */
 	b->now = now;
-	b->datagram_count = b->turn_count = 0;
-	for (uint32_t i = 0; i < n; i++) {
-		bool copy = mails[i]->service == SERVICE_COPY;
-		struct pkt *spare = mails[i]->done || copy ? NULL : spares_take(&b->spares);
-
-		if (copy)
-			serve_copy(w->serve, &now, mails[i]);
-		else if (mails[i]->done)
-			serve_home(w->serve, b, mails[i]);
-		else if (spare)
-			serve_accept(mails[i], spare, &b->datagrams[b->datagram_count++]);
-		else
-			give_up(w, mails[i]);
-	}
-	serve_parse(w->serve, b);
-	serve_run(w->serve, b);
+	host_run(w->serve, b, w->counters, mails, n);
 	note_ran(w);
 	serve_compose(w->serve, b);
-	mailbox_post(w, false); /* the guest has the others in its hands */
 	if (b->reply_count > 0) {
-		net_output(&w->net, b->replies, b->reply_count);
-		transmit(w, 0);
+		transport_send_replies(w);
 		expect_more(w);
 	} else {
 		take_back(&b->spares, used);
 	}
+	mailbox_post(w);
 	note_answered(w);
 }
 
@@ -393,7 +237,7 @@ stay_awake(struct worker *w)
 static ON_WORKER uint32_t
 sleep_us(const struct worker *w)
 {
-	uint64_t deadline = w->tcp ? tcp_deadline(w->tcp) : UINT64_MAX, now = w->burst.now.mono_ns;
+	uint64_t deadline = transport_deadline(w), now = w->burst.now.mono_ns;
 	uint64_t left = deadline <= now ? 0 : (deadline - now + NS_PER_US - 1) / NS_PER_US;
 	uint64_t most = w->config.idle_sleep_ms * 1000ull;
 
@@ -426,23 +270,15 @@ idle(struct worker *w)
 	}
 	counter_add(w->counters, COUNTER_SLEEPS, 1);
 	reclaim_offline(); /* else grace periods wait for the sleeper */
-	io_wait_us(w->port, w->mailbox, guest_us < wait_us ? guest_us : wait_us);
+	transport_wait(w, guest_us < wait_us ? guest_us : wait_us);
 	reclaim_online();
 	soon_idle(w);
 }
 
-/*
- * The guest has its round after one of the worker's that found nothing, after the first that did, and then after every few: so
- * one request does not wait, and many share the guest's packets. Measured in the lab with 128 forwarded GETs at once
- * (bench/bench_forward.c): 0.72 of the direct ones a second, 0.60 with a guest's round to each of the worker's.
- */
 static ON_WORKER bool
 guest_round(struct worker *w, enum round round)
 {
-	if (!w->guest.round || (round != ROUND_EMPTY && ++w->guest_waits < GUEST_ROUNDS))
-		return false;
-	w->guest_waits = round == ROUND_EMPTY ? GUEST_ROUNDS : 0;
-	return w->guest.round(w->guest.context);
+	return w->guest.round && host_core_is_due(&w->host, round == ROUND_EMPTY) && w->guest.round(w->guest.context);
 }
 
 int
@@ -469,7 +305,7 @@ worker_main(void *argument)
 		if (!guest_round(w, round) && round == ROUND_EMPTY)
 			idle(w);
 	}
-	port_release(w->port, &w->burst.spares);
+	transport_release(w);
 	reclaim_unregister();
 	return 0;
 }
@@ -493,20 +329,6 @@ give_burst(struct burst *b)
 	free(b->spares.pkts);
 }
 
-static ON_MAIN enum status
-create_tcp(struct worker *w, struct error *error)
-{
-	struct now now;
-	uint64_t seed;
-
-	if (w->config.tcp.listen_count == 0)
-		return STATUS_OK;
-	io_now(&now);
-	memcpy(&seed, w->config.tcp.secret, sizeof seed);
-	w->tcp = tcp_create(&w->config.tcp, w->counters, now.mono_ns, seed + w->config.serve.worker, error);
-	return w->tcp ? STATUS_OK : error->status;
-}
-
 struct worker *
 worker_create(const struct worker_config *config, struct port *port, struct counters *counters,
     struct error *error)
@@ -521,12 +343,10 @@ worker_create(const struct worker_config *config, struct port *port, struct coun
 	w->config = *config;
 	w->port = port;
 	w->counters = counters;
-	w->frags = w->config.net.frags = frags_create(config->fragment_secret);
-	net_init(&w->net, &w->config.net, counters);
 	snprintf(name, sizeof name, "mailbox%u", config->serve.worker);
 	w->mailbox = mailbox_create(name, MAILBOX_SIZE, error);
 	w->serve = w->mailbox ? serve_create(&config->serve, error) : NULL;
-	if (w->frags && w->serve && create_tcp(w, error) == STATUS_OK && take_burst(&w->burst))
+	if (w->serve && take_burst(&w->burst) && transport_create(w, error) == STATUS_OK)
 		return w;
 	worker_destroy(w);
 	return NULL;
@@ -564,11 +384,9 @@ worker_destroy(struct worker *w)
 	give_burst(&w->burst);
 	if (w->serve)
 		serve_destroy(w->serve);
-	if (w->tcp)
-		tcp_destroy(w->tcp);
+	transport_destroy(w);
 	if (w->mailbox)
 		mailbox_destroy(w->mailbox);
-	frags_destroy(w->frags);
 	free(w);
 }
 
@@ -585,7 +403,7 @@ worker_close(struct worker *w, enum tcp_stopping how, uint32_t *left)
 	uint64_t closed = atomic_load_explicit(&w->closed, memory_order_relaxed);
 
 	*left = 0;
-	if (!w->tcp)
+	if (!w->tcp && !w->sock)
 		return true;
 	atomic_store_explicit(&w->closing, how, memory_order_relaxed);
 	mailbox_kick(w->mailbox); /* it may sleep, and is to look again */

@@ -1,5 +1,5 @@
 /*
- * worker.h - one worker lcore: its port, its mailbox, its poll loop.
+ * worker.h - one worker lcore: its transports (transport.h), its mailbox, its poll loop.
  *
  * Threads: worker_create, worker_destroy on the main thread; worker_main on
  *   the worker's lcore; worker_stop from any thread; counters are read by any.
@@ -17,8 +17,9 @@
 #include "io/io.h"
 #include "net/net.h"
 #include "net/tcp_frame.h"
-#include "serve/serve.h"
+#include "node/host.h"
 #include "slipringd/core/peer_io.h"
+#include "sock/sock.h"
 
 /* Who has no CPU of its own has its rounds between the worker's, one to each that is idle, or to a few: the control core (slipringd/core/node.h). */
 struct worker_guest {
@@ -28,11 +29,7 @@ struct worker_guest {
 	void *context;
 };
 
-/*
- * For the guest, in its round: at most BURST_MAX mails. Those of other nodes (`forwarded`) are run, those with jobs for copies (SERVICE_COPY) are
- * done; they are done when it returns, and stay in the guest's hands; those that bring this worker other nodes' answers are the worker's, who sends them at
- * once. worker: the struct worker whose guest it is; on its lcore.
- */
+/* For the guest, in its round: runs its mails at once (node/host.h). worker: the struct worker; on its lcore. */
 void worker_run(void *worker, struct now now, struct mail *const *mails, uint32_t n);
 
 enum {
@@ -52,28 +49,33 @@ struct worker_config {
 	struct net_config net;  /* but frags, which the worker creates */
 	uint8_t fragment_secret[16];
 	struct serve_config serve; /* names the worker: serve.worker of serve.worker_count */
-	struct tcp_config tcp;     /* listen_count 0: no TCP */
+	struct tcp_config tcp;     /* listen_count 0: no TCP on the card. The limits also hold for sockets */
+	struct sock_group *sockets; /* NULL: the node has none */
 };
 
 struct worker {
 	/* set once */
 	struct worker_config config;
-	struct port *port;
+	struct port *port;       /* NULL: there is no card */
 	struct mailbox *mailbox;
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of every worker, this one's too; the process's own (local.h); the core's */
 	struct peer_io *peer_io; /* NULL: a single node */
 	struct frags *frags;
 	struct worker_guest guest;
 	struct serve *serve;
-	struct tcp *tcp;         /* NULL: none is served */
+	struct tcp *tcp;         /* NULL: the card serves none */
+	struct sock *sock;       /* NULL: there are no sockets */
+	uint8_t *packets;        /* the spares' memory when there is no card */
 	/* owner lcore */
 	uint32_t idle_rounds;
 	uint64_t busy_ns;            /* when there was work last */
-	uint32_t guest_waits;        /* rounds since its last one */
+	struct host host;
 	bool after_peers;            /* there were frames from or to other nodes since the last empty round */
 	bool unfinished;             /* the store has background work to do at once */
 	struct net net;
 	struct pkt pkts[BURST_MAX];
+	uint32_t frame_count;        /* of pkts in this round */
+	uint32_t socket_turns;       /* the first turns of the round are those of sockets */
 	uint32_t stray_count;        /* of pkts, from the first on: frames that other workers handed over */
 	uint8_t stray_hops[BURST_MAX];
 	uint64_t written;            /* number of the last write that the core was woken for */
@@ -83,6 +85,9 @@ struct worker {
 	struct turn turns[WORKER_TURNS_MAX];
 	struct tcp_frame tcp_frames[WORKER_TCP_FRAMES_MAX];
 	struct counters *counters;
+	uint64_t socket_poll_ns;     /* beside a card: when the sockets are polled next */
+	struct blocks blocks;        /* of sockets, unless they share TCP-lite's */
+	uint64_t blocks_reported;
 	/* written by the main thread */
 	atomic_bool stop;
 	_Atomic uint32_t closing;    /* enum tcp_stopping: what becomes of its connections */
@@ -90,7 +95,7 @@ struct worker {
 	_Atomic uint64_t closed;     /* what `closing` was when it last looked << 32 | connections left then */
 };
 
-/* counters: of all workers, indexed; the worker writes its own. */
+/* port: NULL without a card. counters: the worker's own. */
 struct worker *worker_create(const struct worker_config *config, struct port *port,
     struct counters *counters, struct error *error) MUST_USE ON_MAIN;
 /* Tells a worker where to mail; before worker_main starts on any. */

@@ -1,5 +1,5 @@
 /*
- * binary.h - memcached's binary protocol over a connection (internal to the protocol).
+ * binary.h - memcached's binary protocol over a connection or in a datagram (internal to the protocol).
  *
  * Purpose: packets of a fixed header, extras, key and value become requests, and responses become packets. What a
  *   reply repeats of its request travels in the request: the opcode in `verb`, the opaque field in `length`. So a
@@ -12,8 +12,10 @@
 #ifndef PROTO_MEMCACHED_BINARY_H
 #define PROTO_MEMCACHED_BINARY_H
 
+#include "base/bytes.h"
 #include "proto/memcached/memcached.h"
 #include "proto/memcached/session.h"
+#include "proto/memcached/stream.h"
 
 enum {
 	BINARY_HEADER_LEN = 24,
@@ -46,5 +48,21 @@ uint8_t memcached_binary_loud(uint8_t opcode, bool *quiet);
 
 void memcached_binary_parse(struct stream_pass *pass);
 bool memcached_binary_compose(struct stream_reply *reply);
+
+/* Parses the packets behind a datagram's frame header, and sets the frame's count and verdict. False: there is none. */
+bool memcached_binary_parse_datagram(struct view payload, const struct now *now, struct frame *frame,
+    struct request *requests);
+/* Writes the reply to one request, or nothing if the request is quiet. */
+void memcached_binary_put_response(struct memcached_stream *out, const struct request *request,
+    const struct response *response);
+/* Writes an error as the reply to the request packet that starts at `packet`. */
+void memcached_binary_put_error(struct memcached_stream *out, const uint8_t *packet, enum binary_reply reply);
+
+/* Length of the packet with this header, including the header. */
+static inline uint64_t
+memcached_binary_packet_len(const uint8_t *header)
+{
+	return BINARY_HEADER_LEN + (uint64_t)load_be32(header + 8);
+}
 
 #endif

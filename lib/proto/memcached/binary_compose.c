@@ -60,6 +60,8 @@ reply_of(uint8_t opcode, enum op_status status)
 	case OP_STATUS_TOO_LARGE: return extends ? BINARY_NOT_STORED : BINARY_TOO_LARGE;
 	case OP_STATUS_OUT_OF_MEMORY: return BINARY_NO_MEMORY;
 	case OP_STATUS_BUSY:
+	case OP_STATUS_HAS_LEFT:
+	case OP_STATUS_NO_MAJORITY:
 	case OP_STATUS_NOT_JOINED: return BINARY_BUSY;
 	default: return BINARY_TEMPORARY;
 	}
@@ -133,8 +135,15 @@ put_stats(struct memcached_stream *out, const struct request *request, const str
 	put_reply(out, request, BINARY_EMPTY, 0);
 }
 
-static void
-put_response(struct memcached_stream *out, const struct request *request, const struct response *response)
+void
+memcached_binary_put_error(struct memcached_stream *out, const uint8_t *packet, enum binary_reply reply)
+{
+	put_reply(out, &(struct request){ .verb = packet[1], .length = load_be32(packet + 12) }, reply, 0);
+}
+
+void
+memcached_binary_put_response(struct memcached_stream *out, const struct request *request,
+    const struct response *response)
 {
 	bool quiet;
 	uint8_t opcode = memcached_binary_loud(request->verb, &quiet);
@@ -172,6 +181,6 @@ memcached_binary_compose(struct stream_reply *reply)
 	struct memcached_stream out = memcached_stream_of_outq(reply->blocks, reply->out, gather);
 
 	for (uint32_t i = 0; i < reply->count; i++)
-		put_response(&out, &reply->requests[i], &reply->responses[i]);
+		memcached_binary_put_response(&out, &reply->requests[i], &reply->responses[i]);
 	return memcached_stream_flush(&out);
 }

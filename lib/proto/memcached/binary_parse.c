@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "proto/memcached/binary.h"
+#include "proto/memcached/parser.h"
 #include "proto/stream_facts.h"
 
 struct header {
@@ -435,4 +436,39 @@ memcached_binary_parse(struct stream_pass *pass)
 		pass->more = true;
 	pass->count = p.count;
 	pass->consumed = p.at;
+}
+
+static bool
+has_whole_packet(struct view payload, uint32_t at)
+{
+	return payload.len - at >= BINARY_HEADER_LEN && payload.data[at] == MEMCACHED_BINARY_MAGIC &&
+	    memcached_binary_packet_len(payload.data + at) <= payload.len - at;
+}
+
+/* The parser sees one whole packet at a time, so it never waits for input and needs no state between datagrams. */
+bool
+memcached_binary_parse_datagram(struct view payload, const struct now *now, struct frame *frame,
+    struct request *requests)
+{
+	struct memcached_session session = { .language = LANGUAGE_BINARY };
+	struct stream_pass pass = { .now = now, .requests = requests };
+	struct parser p = { .pass = &pass, .session = &session, .at = MEMCACHED_UDP_HEADER_LEN };
+
+	while (has_whole_packet(payload, p.at)) {
+		uint32_t start = p.at;
+		bool goes_on;
+
+		if (p.count == FRAME_OPS_MAX) {
+			frame->verdict = MEMCACHED_CUT;
+			break;
+		}
+		p.input = view_of(payload.data, p.at + (uint32_t)memcached_binary_packet_len(payload.data + p.at));
+		goes_on = take_packet(&p);
+		requests[p.count - 1].text_at = start; /* the composer may need the packet's header for an error */
+		if (!goes_on)
+			break;
+		p.at = p.input.len;
+	}
+	frame->count = (uint16_t)p.count;
+	return p.count > 0;
 }

@@ -4,6 +4,7 @@
  * commands behind it keep their place.
  */
 #include "base/check.h"
+#include "proto/memcached/binary.h"
 #include "proto/memcached/composer.h"
 #include "proto/memcached/session.h"
 
@@ -20,15 +21,23 @@ put_line(struct memcached_composer *c, enum memcached_line line)
 	memcached_stream_put(&c->stream, memcached_text_fixed(line));
 }
 
+static bool
+is_read(const struct request *request)
+{
+	if (request->op == OP_ANSWERED)
+		return request->options & REQUEST_WAS_READ;
+	return op_is_read(request->op) || request->op == OP_KEYS;
+}
+
 /* A status that memcached has no word for; of a cluster's, a sentence. */
 static void
-put_server_error(struct memcached_composer *c, enum op_status status)
+put_server_error(struct memcached_composer *c, enum op_status status, bool read)
 {
 	memcached_stream_text(&c->stream, "SERVER_ERROR ");
 	memcached_stream_text(&c->stream, op_status_name(status));
 	if (status >= OP_STATUS_OWNER_DEAD) {
 		memcached_stream_text(&c->stream, ": ");
-		memcached_stream_text(&c->stream, op_status_text(status));
+		memcached_stream_text(&c->stream, read ? op_status_text_of_read(status) : op_status_text(status));
 	}
 	memcached_composer_crlf(c);
 }
@@ -59,7 +68,7 @@ memcached_composer_status(struct memcached_composer *c, const struct request *re
 	if (line)
 		put_line(c, line);
 	else
-		put_server_error(c, status);
+		put_server_error(c, status, status == OP_STATUS_OWNER_TIMEOUT && is_read(request));
 }
 
 /* One key of a get. False: the command has failed and its error line is written. */
@@ -96,7 +105,7 @@ put_stats(struct memcached_composer *c, const struct response *response)
 	struct view text = response->value;
 
 	if (response->status != OP_STATUS_OK) {
-		put_server_error(c, response->status);
+		put_server_error(c, response->status, true);
 		return;
 	}
 	while (text.len > 0) {
@@ -132,7 +141,9 @@ put_response(struct memcached_composer *c, const struct request *request, const 
 {
 	uint8_t verb = request->verb & VERB_MASK, status = response->status;
 
-	if (verb == VERB_META_GET)
+	if (c->binary)
+		memcached_binary_put_response(&c->stream, request, response);
+	else if (verb == VERB_META_GET)
 		memcached_composer_meta_get(c, request, response);
 	else if (verb == VERB_META_SET || verb == VERB_META_DELETE)
 		memcached_composer_meta_status(c, request, response);
@@ -175,13 +186,30 @@ is_cut(const struct memcached_composer *c, uint32_t i)
 	return c->session && i == c->count && (verb == VERB_GET || verb == VERB_GETS) && !(last->verb & VERB_END);
 }
 
-/* Takes back what did not fit; the error line goes there, or the reply ends. */
+/* Says that request i has hit a limit: its reply does not fit, or (i == count) the datagram has too many requests. */
 static void
-put_no_room(struct memcached_composer *c, const struct memcached_stream_mark *mark, enum memcached_line line)
+put_limit_error(struct memcached_composer *c, uint32_t i)
+{
+	bool too_many = i == c->count;
+	const uint8_t *packet;
+
+	if (!c->binary) {
+		put_line(c, too_many ? LINE_TOO_MANY : LINE_NO_ROOM);
+		return;
+	}
+	packet = c->text.data + c->requests[i - too_many].text_at;
+	if (too_many)
+		packet += memcached_binary_packet_len(packet);
+	memcached_binary_put_error(&c->stream, packet, too_many ? BINARY_TOO_MANY : BINARY_NO_MEMORY);
+}
+
+/* Takes back what did not fit; the error of request i goes there, or the reply ends. */
+static void
+put_no_room(struct memcached_composer *c, const struct memcached_stream_mark *mark, uint32_t i)
 {
 	memcached_stream_rewind(&c->stream, mark);
 	c->stream.reserve = false;
-	put_line(c, line);
+	put_limit_error(c, i);
 	c->stream.reserve = true;
 	c->state = REPLY_COMMAND_FAILED;
 	if (c->stream.full) {
@@ -202,7 +230,7 @@ compose_command(struct memcached_composer *c, uint32_t i, uint32_t stop)
 		if (c->stream.full && c->session)
 			return c->count; /* no half of a reply: the connection ends */
 		if (c->stream.full)
-			put_no_room(c, &mark, LINE_NO_ROOM);
+			put_no_room(c, &mark, i);
 		i++;
 	} while (i < stop && goes_on(c, i));
 	if (c->state == REPLY_COMMAND_FAILED && !goes_on(c, i) && !is_cut(c, i))
@@ -220,9 +248,9 @@ compose_commands(struct memcached_composer *c, uint32_t first, uint32_t stop)
 	if (stop < c->count || !c->frame || c->frame->verdict != MEMCACHED_CUT || c->state == REPLY_FULL)
 		return;
 	mark = memcached_stream_mark(&c->stream);
-	put_line(c, LINE_TOO_MANY);
+	put_limit_error(c, c->count);
 	if (c->stream.full)
-		put_no_room(c, &mark, LINE_TOO_MANY);
+		put_no_room(c, &mark, c->count);
 }
 
 static void
@@ -248,7 +276,7 @@ memcached_compose(const struct frame *frame, const struct request *requests,
 	struct memcached_composer c = {
 		.frame = frame, .text = view_of(frame->datagram->payload, frame->datagram->payload_len),
 		.requests = requests, .responses = responses, .count = frame->count, .now = now,
-		.state = mail ? mail->reply_state : REPLY_WHOLE,
+		.state = mail ? mail->reply_state : REPLY_WHOLE, .binary = memcached_is_binary(frame->datagram),
 	};
 	uint8_t before = c.state;
 

@@ -22,6 +22,7 @@ struct memcached_composer {
 	const struct now *now;
 	struct memcached_stream stream;
 	uint8_t state;
+	bool binary;                 /* a datagram of the binary protocol */
 };
 
 /* The line for a status, or LINE_NONE when memcached has none. */

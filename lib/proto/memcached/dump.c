@@ -19,28 +19,17 @@ memcached_dump_begin(struct memcached_parser *p, const struct memcached_tokens *
 		memcached_parser_line(p, LINE_BAD_CLASS, false);
 	} else {
 		p->session->step = STEP_DUMP;
-		p->session->dump = (struct memcached_dump){ 0 };
+		p->session->dump = (struct walk){ 0 };
 	}
 }
 
-/* Behind the last member nothing is asked, and the composer ends the dump. */
 void
 memcached_dump_ask(struct memcached_parser *p)
 {
-	const struct ring_snapshot *ring = p->facts ? p->facts->ring : NULL;
-	struct memcached_dump *dump = &p->session->dump;
-	uint16_t position = ring ? stream_member_from(p->facts, dump->member) : dump->member == 0 ? 0 : RING_NOBODY;
-	struct request *request = memcached_parser_add(p, position == RING_NOBODY ? OP_NONE : OP_KEYS, VERB_DUMP);
+	struct request *request = memcached_parser_add(p, OP_KEYS, VERB_DUMP);
 
-	if (position == RING_NOBODY)
-		return;
-	if (ring && ring->topology.members[position].index != dump->member)
-		*dump = (struct memcached_dump){ .member = ring->topology.members[position].index };
-	if (ring && position != p->facts->self)
-		request->delta = ring->topology.members[position].id;
+	walk_ask(&p->session->dump, p->facts, WALK_CLUSTER, request);
 	request->options = REQUEST_WIDE | REQUEST_DETAILS;
-	request->slot = dump->shard;
-	request->handle = dump->position;
 	request->length = UINT32_MAX;
 }
 
@@ -76,7 +65,7 @@ put_item(struct memcached_composer *c, struct view key, const uint8_t details[KE
 }
 
 static void
-put_page(struct memcached_composer *c, const struct response *response, struct memcached_dump *dump)
+put_page(struct memcached_composer *c, const struct response *response)
 {
 	struct reader in = reader_of(response->value.data, response->value.len);
 
@@ -87,9 +76,6 @@ put_page(struct memcached_composer *c, const struct response *response, struct m
 		if (details && key.len <= KEY_LEN_MAX) /* longer keys are for Redis clients only */
 			put_item(c, key, details);
 	}
-	dump->position = (uint32_t)response->number;
-	if (dump->position == 0 && ++dump->shard >= response->client_flags)
-		*dump = (struct memcached_dump){ .member = (uint16_t)(dump->member + 1) };
 }
 
 /* A dump without some node's keys ends with an error instead of END. A node of an earlier release tells no details. */
@@ -100,14 +86,18 @@ memcached_dump_compose(struct stream_reply *reply)
 	const struct response *response = reply->responses;
 	uint8_t gather[MEMCACHED_STREAM_GATHER];
 	struct memcached_composer c = { .session = session, .now = reply->now, .stream = memcached_stream_of_outq(reply->blocks, reply->out, gather) };
+	enum walk_step step = walk_judge(&session->dump, reply->facts, reply->now, response);
 
-	if (reply->requests->op == OP_NONE) {
-		memcached_stream_text(&c.stream, "END\r\n");
-		session->step = STEP_COMMAND;
-	} else if (response->status == OP_STATUS_OK && response->offset == KEYS_DETAILS_LEN) {
-		put_page(&c, response, &session->dump);
-	} else if (response->status != OP_STATUS_BUSY) {
-		memcached_composer_status(&c, reply->requests, response->status == OP_STATUS_OK ? OP_STATUS_PARTIAL : response->status, LINE_NONE);
+	if (step == WALK_PAGE && response->offset == KEYS_DETAILS_LEN) {
+		put_page(&c, response);
+		if (!walk_advance(&session->dump, reply->facts, WALK_CLUSTER, response)) {
+			memcached_stream_text(&c.stream, "END\r\n");
+			session->step = STEP_COMMAND;
+		}
+	} else if (step != WALK_AGAIN && step != WALK_RESTARTED) {
+		enum op_status status = step == WALK_FAILED ? response->status : OP_STATUS_PARTIAL;
+
+		memcached_composer_status(&c, reply->requests, status, LINE_NONE);
 		session->step = STEP_COMMAND;
 	}
 	return memcached_stream_flush(&c.stream);

@@ -1,5 +1,5 @@
 /*
- * memcached.h - memcached's text and meta commands over UDP.
+ * memcached.h - memcached's text, meta and binary commands over UDP.
  *
  * Purpose: the 8-byte UDP frame header, the command grammar, and the replies
  *   in memcached 1.6.18's wording; several commands a datagram are answered as
@@ -26,7 +26,7 @@ enum {
 	MEMCACHED_BINARY_MAGIC = 0x80, /* protocol_binary.h: the first byte of a request */
 };
 
-/* A packet of the binary protocol, whose value could be taken for lines: it is dropped (DROP_MEMCACHED_BINARY). */
+/* As in memcached, the first byte behind the frame header decides the protocol of the whole datagram. */
 static inline bool
 memcached_is_binary(const struct datagram *datagram)
 {
@@ -42,6 +42,9 @@ memcached_is_binary(const struct datagram *datagram)
  * A silent command that executes nothing (a bad one with noreply) leaves no request.
  * A command that is answered ERROR or CLIENT_ERROR here is the last one: behind a line that was not understood, a
  * value may stand that reads like a command.
+ *
+ * In the binary protocol each packet is one request. False (DROP_MEMCACHED_BINARY) if the first packet is incomplete;
+ * an incomplete packet behind it is ignored. An error that would close a connection ends the datagram.
  *
  * With datagram->mail set, all requests are returned all the same; those
  * before mail->first_op are not to be executed again.

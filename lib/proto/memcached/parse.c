@@ -1,5 +1,6 @@
 #include "base/bytes.h"
 #include "base/check.h"
+#include "proto/memcached/binary.h"
 #include "proto/memcached/memcached.h"
 #include "proto/memcached/parser.h"
 #include "proto/memcached/session.h"
@@ -549,6 +550,8 @@ memcached_parse(struct datagram *datagram, const struct now *now,
 	frame->datagram = datagram;
 	frame->request_id = load_be16(p.payload.data);
 	frame->verdict = 0;
+	if (memcached_is_binary(datagram))
+		return memcached_binary_parse_datagram(p.payload, now, frame, requests);
 	if (!memcached_text_line(p.payload, p.at, &line, &next))
 		return false;
 	while (!p.stop && !p.full && memcached_text_line(p.payload, p.at, &line, &next)) {

@@ -12,6 +12,7 @@
 
 #include "proto/memcached/text.h"
 #include "proto/stream.h"
+#include "proto/walk.h"
 
 enum {
 	/* memcached 1.6.18: without a line end in the first 2 KiB it is a get, or the connection is closed. */
@@ -54,7 +55,7 @@ struct memcached_session {
 	uint32_t owed_opaque;   /* binary, and its opcode stands in get_verb */
 	union {
 		uint64_t get_expiry_ms;
-		struct memcached_dump { uint32_t position; uint16_t member, shard; } dump; /* STEP_DUMP: the next page; member: its index in the ring */
+		struct walk dump; /* STEP_DUMP: the next page */
 	};
 	struct memcached_held *held;
 };

@@ -184,14 +184,3 @@ native_result_parse(struct reader *in, struct native_result *result)
 		in->failed = true;
 	return !in->failed;
 }
-
-bool
-native_keys_next(struct reader *in, struct view *key)
-{
-	if (in->failed || reader_left(in) == 0)
-		return false;
-	*key = reader_view(in, reader_u8(in));
-	if (key->len == 0 || key->len > KEY_LEN_MAX)
-		in->failed = true;
-	return !in->failed;
-}

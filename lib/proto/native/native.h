@@ -224,7 +224,4 @@ struct native_result {
 struct reader;
 bool native_result_parse(struct reader *in, struct native_result *result);
 
-/* The next key of KEYS' value; false at the end or when malformed (in->failed). */
-bool native_keys_next(struct reader *in, struct view *key);
-
 #endif

@@ -1,5 +1,13 @@
 #include "proto/native/topology.h"
 
+static uint16_t
+entry_len(const struct topology *topology)
+{
+	if (topology->rule != TOPOLOGY_RENDEZVOUS)
+		return TOPOLOGY_NODE_LEN;
+	return topology->table_version > 1 ? TOPOLOGY_VERSIONED_LEN : TOPOLOGY_MEMBER_LEN;
+}
+
 void
 topology_compose(struct writer *out, const struct topology *topology)
 {
@@ -7,7 +15,7 @@ topology_compose(struct writer *out, const struct topology *topology)
 	writer_le16(out, topology->rule);
 	writer_le16(out, topology->node_count);
 	writer_le16(out, topology->slot_count);
-	writer_le16(out, topology->rule == TOPOLOGY_RENDEZVOUS ? TOPOLOGY_MEMBER_LEN : TOPOLOGY_NODE_LEN);
+	writer_le16(out, entry_len(topology));
 	writer_u8(out, topology->replication);
 	writer_u8(out, 0);
 	writer_le16(out, 0);
@@ -25,13 +33,15 @@ topology_node_compose(struct writer *out, const struct topology_node *node)
 }
 
 void
-topology_member_compose(struct writer *out, const struct topology_node *node)
+topology_member_compose(struct writer *out, const struct topology *topology, const struct topology_node *node)
 {
 	topology_node_compose(out, node);
 	writer_le64(out, node->id);
 	writer_le32(out, node->rack);
 	writer_le16(out, node->weight);
 	writer_le16(out, 0);
+	if (topology->table_version > 1)
+		writer_le32(out, topology->table_version);
 }
 
 static bool
@@ -93,8 +103,11 @@ topology_parse(struct view value, struct topology *topology)
 	if (in.failed || reserved != 0 || !header_makes_sense(topology))
 		return false;
 	topology->entries = in.at;
-	return reader_left(&in) == (size_t)topology->node_count * topology->node_len &&
-	    nodes_make_sense(topology);
+	if (reader_left(&in) != (size_t)topology->node_count * topology->node_len)
+		return false;
+	topology->table_version = topology->rule == TOPOLOGY_RENDEZVOUS &&
+	    topology->node_len >= TOPOLOGY_VERSIONED_LEN ? topology->entries[TOPOLOGY_MEMBER_LEN] : 0;
+	return nodes_make_sense(topology);
 }
 
 void

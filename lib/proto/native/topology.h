@@ -8,7 +8,11 @@
  *    0 ip[16]  16 u16 index  18 u16 first_port  20 u8 worker_count  21 u8 state  22 u16 reserved 0
  *  and, with rule 2,
  *    24 u64 id  32 u32 rack  36 u16 weight  38 u16 reserved 0
- *  A later server may send longer entries: what is behind byte 24, or 40, is skipped.
+ *  and, unless the table is of version 1,
+ *    40 u8 table version, the same in all entries  41 three bytes that are ignored
+ *  A later server may send longer entries: what is behind the known fields is skipped.
+ *  The table version is no new rule, because earlier clients would then send everything to one node. This way they
+ *  compute version 1, still know all nodes, and their requests are forwarded.
  *  rule 1: every slot belongs to the only node; node_len 24, replication 0.
  *  rule 2: owners by the table that doc/RING.md computes from id, rack, weight, state
  *  and replication; node_len 40. The fields are those of struct ring_member.
@@ -32,8 +36,9 @@ enum {
 	TOPOLOGY_HEADER_LEN = 16,
 	TOPOLOGY_NODE_LEN = 24,
 	TOPOLOGY_MEMBER_LEN = 40, /* of rule 2 */
+	TOPOLOGY_VERSIONED_LEN = 44, /* of rule 2 with a table version */
 	TOPOLOGY_NODES_MAX = 1024, /* versions have 10 bits for the node index */
-	TOPOLOGY_SIZE_MAX = TOPOLOGY_HEADER_LEN + TOPOLOGY_NODES_MAX * TOPOLOGY_MEMBER_LEN,
+	TOPOLOGY_SIZE_MAX = TOPOLOGY_HEADER_LEN + TOPOLOGY_NODES_MAX * TOPOLOGY_VERSIONED_LEN,
 	TOPOLOGY_REPLICATION_MAX = 5,
 };
 
@@ -67,6 +72,7 @@ struct topology {
 	uint32_t epoch;
 	uint16_t rule, slot_count, node_count;
 	uint8_t replication;     /* rule 2: 1..TOPOLOGY_REPLICATION_MAX; else 0 */
+	uint8_t table_version;   /* rule 2: of doc/RING.md; 0 means 1 */
 	uint16_t node_len;       /* set by parse */
 	const uint8_t *entries;  /* set by parse; dies with the value parsed */
 };
@@ -74,7 +80,8 @@ struct topology {
 /* Writes the header (of rule, figures and epoch), to be followed by node_count nodes, by ascending index. */
 void topology_compose(struct writer *out, const struct topology *topology);
 void topology_node_compose(struct writer *out, const struct topology_node *node);   /* rule 1 */
-void topology_member_compose(struct writer *out, const struct topology_node *node); /* rule 2 */
+/* Rule 2. */
+void topology_member_compose(struct writer *out, const struct topology *topology, const struct topology_node *node);
 
 /* False: lengths, counts, reserved fields or the order of nodes are wrong. */
 bool topology_parse(struct view value, struct topology *topology);

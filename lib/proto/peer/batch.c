@@ -8,6 +8,9 @@ enum {
 	    REQUEST_KEEP_WIDTH | REQUEST_NO_BUMP | REQUEST_STATE,
 };
 
+/* Byte 6 of a response. */
+enum { HAS_ITEM = 1, SHARES_VALUE = 2 };
+
 void
 batch_head_compose(struct writer *out, uint32_t records, struct now now)
 {
@@ -96,6 +99,18 @@ batch_response_compose(struct writer *out, uint32_t index, const struct response
 	store_le32(at + 40, response->client_flags);
 	store_le32(at + 44, response->value.len);
 	writer_bytes(out, response->value.data, response->value.len);
+}
+
+void
+batch_shared_compose(struct writer *out, uint32_t index, const struct response *response, struct now now)
+{
+	struct response bare = *response;
+	uint8_t *at = out->at;
+
+	bare.value = view_of(NULL, 0);
+	batch_response_compose(out, index, &bare, now);
+	if (!out->failed)
+		at[6] |= SHARES_VALUE;
 }
 
 bool
@@ -195,9 +210,11 @@ batch_response_next(struct batch_reader *batch, uint32_t *index, struct response
 	if (!at)
 		return false;
 	*index = at[4];
-	*response = (struct response){ .status = at[5], .has_item = at[6] != 0, .state = at[7], .version = load_le64(at + 8),
+	if (!(at[6] & SHARES_VALUE))
+		batch->value = view_of(at + BATCH_RESPONSE_LEN, load_le32(at + 44));
+	*response = (struct response){ .status = at[5], .has_item = at[6] & HAS_ITEM, .state = at[7],
+		.version = load_le64(at + 8), .value = batch->value,
 		.expiry_ms = moved(batch, load_le64(at + 16)), .number = load_le64(at + 24), .offset = load_le32(at + 32),
-		.total_len = load_le32(at + 36), .client_flags = load_le32(at + 40),
-		.value = view_of(at + BATCH_RESPONSE_LEN, load_le32(at + 44)) };
+		.total_len = load_le32(at + 36), .client_flags = load_le32(at + 40) };
 	return true;
 }

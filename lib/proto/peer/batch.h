@@ -16,6 +16,8 @@
  *    0 u32 length of the record, these 48 bytes included
  *    4 u8 index  5 u8 status  6 u8 has_item  7 u8 state  8 u64 version  16 u64 expiry  24 u64 number
  *   32 u32 offset  36 u32 total length  40 u32 client flags  44 u32 value length  48 value
+ *   With bit 1 of byte 6, the response has the value of the one before it, and none of its own. Only an asker that
+ *   sets CALL_PACED gets such responses.
  * Time: points in time are dates by the sender's wall clock; readers move them by the difference of both clocks, so
  *   that what is left of a lifetime stays what it was. Clocks no further apart than a way takes on a busy machine agree:
  *   then a time is what the client said, to the millisecond (PEXPIREAT, PEXPIRETIME).
@@ -63,11 +65,14 @@ void batch_request_compose(struct writer *out, uint32_t index, const struct requ
 /* The number of a write; nothing if it has none. */
 void batch_number_compose(struct writer *out, uint32_t index, const struct request *request);
 void batch_response_compose(struct writer *out, uint32_t index, const struct response *response, struct now now);
+/* A response whose value is that of the response before it. */
+void batch_shared_compose(struct writer *out, uint32_t index, const struct response *response, struct now now);
 
 struct batch_reader {
 	struct reader in;
 	uint32_t left;  /* records */
 	int64_t ahead;  /* our wall_ms less the sender's date, ms */
+	struct view value; /* of the last response */
 };
 
 /* False: of another version, or no batch. */

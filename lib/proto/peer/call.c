@@ -11,6 +11,8 @@ makes_sense(const struct call_record *record)
 		return false;
 	if (record->kind == CALL_BATCH)
 		return record->hops >= 1 && record->stale == 0 && record->body.len >= 1;
+	if (record->kind == CALL_HELD)
+		return record->body.len == CALL_HELD_LEN;
 	if (record->kind == CALL_ASK)
 		return record->hops >= 1 && record->stale == 0 && record->body.len >= 1 && record->body.len <= CALL_FRAME_MAX;
 	return record->status == OP_STATUS_OK || record->body.len == 0;
@@ -38,7 +40,7 @@ call_record_next(struct reader *in, struct call_record *record)
 			in->failed = true;
 			return false;
 		}
-		if (bytes.data[4] != CALL_VERSION || bytes.data[5] < CALL_ASK || bytes.data[5] > CALL_BATCH_ANSWER)
+		if (bytes.data[4] != CALL_VERSION || bytes.data[5] < CALL_ASK || bytes.data[5] > CALL_WORKING)
 			continue;
 		read_record(bytes, record);
 		in->failed = !makes_sense(record);

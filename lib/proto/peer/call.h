@@ -15,6 +15,9 @@
  *   40 call: the request frame. Answer: response frames, each behind its length in two bytes.
  *   Kinds: 1 call, 2 answer; 3 and 4 are the same about requests of connections, and hold batches (proto/peer/batch.h)
  *   of requests and of responses.
+ *   Kinds 5 and 6 are flow control (forward/flow.h), only for a batch with CALL_PACED. 5: the owner holds the responses
+ *   of `ops`; the body is a u32, the bytes of their values. 6, without a body: the owner is to send the next message.
+ *   Kind 7, without a body and with all bits of `ops` set: the owner is still working on the batch.
  *   An answer may hold some of a call's operations; the others come in another one. One whose
  *   status is not OK has no frames: nothing of `ops` was run. When it is OK, what has no result was run, and the result is lost.
  * Versions: a record of another version or kind is skipped by its length.
@@ -33,13 +36,20 @@ enum {
 	CALL_VERSION = 1,
 	CALL_RECORD_LEN = 40,
 	CALL_FRAME_MAX = MAIL_PAYLOAD_MAX,
+	CALL_HELD_LEN = 4,
 	CALL_HOPS_MAX = 1, /* a node that was asked never asks on */
 };
 
-enum call_kind { CALL_ASK = 1, CALL_ANSWER = 2, CALL_BATCH = 3, CALL_BATCH_ANSWER = 4 };
+enum call_kind {
+	CALL_ASK = 1, CALL_ANSWER = 2, CALL_BATCH = 3, CALL_BATCH_ANSWER = 4, CALL_HELD = 5, CALL_PULL = 6,
+	CALL_WORKING = 7,
+};
 
 enum call_flag {
 	CALL_INNER = 1, /* ask: for a memcached client: inner flags, and answers with the time left */
+	CALL_PACED = 2, /* batch: the asker pulls large values, and reads responses that share a value (batch.h) */
+	CALL_EAGER = 4, /* paced batch: the first message needs no pull */
+	CALL_KEEP = 8,  /* pull: send nothing yet, but keep the responses */
 };
 
 struct call_record {

@@ -10,7 +10,7 @@ makes_sense(const struct change *change, uint32_t key_len, uint32_t left)
 		return false;
 	if (change->kind == CHANGE_FLUSH)
 		return left == 0;
-	if (change->kind == CHANGE_FLUSH_SLOTS)
+	if (change_names_slots(change->kind))
 		return key_len == sizeof(struct slot_set) && left == key_len;
 	if (change->kind == CHANGE_OUTCOME)
 		return key_len == CHANGE_OUTCOME_KEY && left == key_len;
@@ -32,11 +32,12 @@ change_next(struct reader *in, struct change *change)
 		}
 		if (at[4] == CHANGE_CAS)
 			cas = load_le64(at + 8);
-		if (at[4] < CHANGE_SET || at[4] > CHANGE_COMPARE)
+		if (at[4] < CHANGE_SET || (at[4] > CHANGE_COMPARE && at[4] != CHANGE_FLUSH_LATER))
 			continue;
 		key_len = load_le16(at + 28);
 		*change = (struct change){ .kind = at[4], .state = at[5], .slot = load_le16(at + 6), .version = load_le64(at + 8),
-			.expiry_ms = load_le64(at + 16), .client_flags = load_le32(at + 24), .cas = cas };
+			.expiry_ms = load_le64(at + 16), .client_flags = load_le32(at + 24), .cas = cas,
+			.heat = at[30] };
 		in->failed = !makes_sense(change, key_len, left);
 		if (in->failed)
 			return false;
@@ -69,7 +70,7 @@ change_compose(struct writer *out, const struct change *change)
 	store_le64(at + 16, change->expiry_ms);
 	store_le32(at + 24, change->client_flags);
 	store_le16(at + 28, (uint16_t)change->key.len);
-	store_le16(at + 30, 0);
+	store_le16(at + 30, change->heat);
 	if (change->key.len > 0)
 		memcpy(at + CHANGE_HEADER_LEN, change->key.data, change->key.len);
 	if (change->value.len > 0)

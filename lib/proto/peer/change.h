@@ -8,12 +8,14 @@
  *    4 u8 kind   5 u8 state of the item (enum item_state)   6 u16 slot
  *    8 u64 version   FLUSH: versions below it are gone, in all slots that the sender leads; FLUSH_SLOTS: in the slots whose bits, 2048 bytes, stand for a key
  *   16 u64 expiry    in milliseconds of the sender's clock, which the message around it tells; 0: never
- *   24 u32 client flags   28 u16 key length   30 u16 0
+ *   24 u32 client flags   28 u16 key length   30 u8 heat of the item (store/heat.h), 0 if unknown   31 u8 0
  *   32 key, then the value
  *   OUTCOME: version, expiry (as it is) and state are version, number and status of the result, client flags enum outcome_kind; 24 bytes stand for a key: u64
  *   client, u64 sequence, u64 floor.
+ *   FLUSH_LATER: slots as for FLUSH_SLOTS; expiry is their deadline. The record with the highest version counts.
  *   COMPARE: version is a digest of value and flags, and expiry the item's version; without an item 0, and versions below expiry are flushed there. Whoever
  *     applies it sets state to 1 if it has something else.
+ *   FLUSH_SLOTS of no slots ends a resync: state is CHANGE_SOURCE_EVICTED if the sender may lack keys that others have.
  * Versions: a reader skips a kind that it does not know, by the record's length.
  * Threads: any. Memory: borrowed; views die with the bytes. Pure.
  * Invariants: readers never touch a byte outside the message, and what they accept fits an item.
@@ -27,6 +29,7 @@
 #include "base/outcome.h"
 
 enum { CHANGE_HEADER_LEN = 32, CHANGE_OUTCOME_KEY = 24, CHANGE_OUTCOME_LEN = CHANGE_HEADER_LEN + CHANGE_OUTCOME_KEY, CHANGE_LEN_MAX = 2 * CHANGE_HEADER_LEN + RESP_KEY_LEN_MAX + VALUE_LEN_MAX };
+enum { CHANGE_SOURCE_EVICTED = 1 };
 
 struct change {
 	struct view key, value;
@@ -36,12 +39,13 @@ struct change {
 	uint16_t slot;
 	uint8_t kind;  /* enum change_kind */
 	uint8_t state; /* enum item_state */
+	uint8_t heat;  /* SET: item_heat() */
 };
 
 static inline bool
 change_is_flush(const struct change *change)
 {
-	return change->kind == CHANGE_FLUSH || change->kind == CHANGE_FLUSH_SLOTS;
+	return change->kind == CHANGE_FLUSH || change_names_slots(change->kind);
 }
 
 /* Bytes of its record. */
@@ -66,5 +70,25 @@ change_mark(const struct change *change)
 /* An outcome as a record, and back. */
 void change_outcome_compose(struct writer *out, uint16_t slot, const struct outcome *outcome);
 struct outcome change_outcome(const struct change *change);
+
+enum { CHANGE_OUTCOME_NAME_WORDS = 3 };
+
+/*
+ * What tells records in doubt apart: the key; of an outcome its client, its number and whether it is doubted, which are
+ * put into `words`. `doubted`: it is, whatever the record says.
+ */
+static inline struct view
+change_name(const struct change *change, bool doubted, uint64_t words[CHANGE_OUTCOME_NAME_WORDS])
+{
+	struct outcome outcome;
+
+	if (change->kind != CHANGE_OUTCOME)
+		return change->key;
+	outcome = change_outcome(change);
+	words[0] = outcome.client;
+	words[1] = outcome.sequence;
+	words[2] = (uint64_t)(outcome.kind == OUTCOME_DOUBT) << 1 | doubted;
+	return view_of((const uint8_t *)words, CHANGE_OUTCOME_NAME_WORDS * sizeof *words);
+}
 
 #endif

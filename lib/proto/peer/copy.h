@@ -46,6 +46,10 @@ enum copy_kind {
 	 */
 	COPY_WANT = 25,
 	COPY_FOUND = 26,
+	/* An owner to another: keys that its clients read (hot_key.h). run numbers the report. */
+	COPY_HOT = 27,
+	COPY_HOT_ACK = 28,     /* and back: report `run` has arrived, so the next one may follow */
+	COPY_HOT_MISSING = 29, /* a replica to its leader: reported keys that it lacks (hot_key.h) */
 	COPY_KIND_END
 };
 

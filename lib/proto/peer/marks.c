@@ -1,18 +1,36 @@
 #include "proto/peer/marks.h"
 
-enum { SYNCED_BITS = RING_OWNERS_MAX, WITH_KEEPERS = 16 };
+#include "proto/peer/peer.h"
+
+enum {
+	SYNCED_BITS = RING_OWNERS_MAX,
+	WITH_KEEPERS = 16,
+	WITH_ELIGIBLE = 2 * SYNCED_BITS,
+	WITH_BOTH = WITH_KEEPERS + SYNCED_BITS,
+};
 
 _Static_assert(SYNCED_BITS + 11 == WITH_KEEPERS && RING_MEMBERS_MAX < 1 << 11, "marks and a keeper fit 16 bits");
+_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + PEER_MARKS_LEN_MAX <= PEER_PAYLOAD_MAX, "a range fits a packet");
 
 uint8_t
 peer_marks_bits(const struct ring_marks *marks, uint8_t range, uint16_t owner_count)
 {
-	const uint16_t *keeper = marks->keeper + range * PEER_MARKS_SLOTS;
+	uint32_t first = range * (uint32_t)PEER_MARKS_SLOTS, keepers = 0, eligible = 0;
 
-	for (uint32_t i = 0; i < PEER_MARKS_SLOTS; i++)
-		if (keeper[i])
-			return WITH_KEEPERS;
-	return (uint8_t)owner_count;
+	for (uint32_t slot = first; slot < first + PEER_MARKS_SLOTS; slot++) {
+		keepers |= marks->keeper[slot];
+		eligible |= marks->eligible[slot];
+	}
+	if (eligible)
+		return keepers ? WITH_BOTH : WITH_ELIGIBLE;
+	return keepers ? WITH_KEEPERS : (uint8_t)owner_count;
+}
+
+/* The eligible replicas are the highest bits of a slot. In the other formats they lie beyond it. */
+static unsigned
+eligible_shift(uint8_t bits)
+{
+	return bits == WITH_ELIGIBLE ? SYNCED_BITS : WITH_KEEPERS;
 }
 
 void
@@ -30,9 +48,9 @@ peer_marks_compose(struct writer *out, const struct peer_marks *part, const stru
 	writer_u8(out, part->bits);
 	writer_le16(out, 0);
 	for (uint32_t slot = first; slot < first + PEER_MARKS_SLOTS; slot++) {
-		uint32_t word = marks->synced[slot];
+		uint32_t word = marks->synced[slot] | (uint32_t)marks->eligible[slot] << eligible_shift(part->bits);
 
-		if (part->bits == WITH_KEEPERS)
+		if (part->bits >= WITH_KEEPERS)
 			word |= (uint32_t)marks->keeper[slot] << SYNCED_BITS;
 		held |= word << bits;
 		for (bits += part->bits; bits >= 8; bits -= 8, held >>= 8)
@@ -51,7 +69,8 @@ peer_marks_parse(struct view body, struct peer_marks *part)
 	part->bits = reader_u8(&in);
 	reader_take(&in, 2);
 	if (in.failed || part->epoch == 0 || part->range >= PEER_MARKS_RANGES || part->bits == 0 ||
-	    (part->bits > SYNCED_BITS && part->bits != WITH_KEEPERS))
+	    (part->bits > SYNCED_BITS && part->bits != WITH_KEEPERS && part->bits != WITH_ELIGIBLE &&
+	    part->bits != WITH_BOTH))
 		return false;
 	part->slots = reader_view(&in, peer_marks_len(part->bits) - PEER_MARKS_HEAD_LEN);
 	return !in.failed;
@@ -61,6 +80,7 @@ void
 peer_marks_read(const struct peer_marks *part, struct ring_marks *marks)
 {
 	const uint32_t first = part->range * (uint32_t)PEER_MARKS_SLOTS, mask = (1u << part->bits) - 1;
+	const unsigned shift = eligible_shift(part->bits);
 	struct reader in = reader_of(part->slots.data, part->slots.len);
 	uint32_t held = 0, bits = 0;
 
@@ -68,7 +88,8 @@ peer_marks_read(const struct peer_marks *part, struct ring_marks *marks)
 		for (; bits < part->bits; bits += 8)
 			held |= (uint32_t)reader_u8(&in) << bits;
 		marks->synced[slot] = (uint8_t)(held & mask & ((1u << SYNCED_BITS) - 1));
-		marks->keeper[slot] = (uint16_t)((held & mask) >> SYNCED_BITS);
+		marks->keeper[slot] = (uint16_t)((held & mask & ((1u << shift) - 1)) >> SYNCED_BITS);
+		marks->eligible[slot] = (uint8_t)((held & mask) >> shift);
 		held >>= part->bits;
 		bits -= part->bits;
 	}

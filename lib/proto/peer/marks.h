@@ -5,6 +5,7 @@
  * Format, little-endian: section PEER_MARKS with
  *    0 u64 epoch   8 u64 digest of the table   16 u8 range (slots from range * 512 on)   17 u8 bits a slot   18 u16 0
  *   20 the slots: `bits` bits each, lowest first. With 16 bits: 5 of marks, then 11 for the keeper.
+ *   In a range with eligible replicas, 5 bits for these follow: a slot has 10 bits, or 21 with the keeper.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: readers never touch a byte outside the section.
  */
@@ -18,7 +19,7 @@ enum {
 	PEER_MARKS_SLOTS = 512,
 	PEER_MARKS_RANGES = SLOT_COUNT / PEER_MARKS_SLOTS,
 	PEER_MARKS_HEAD_LEN = 20,
-	PEER_MARKS_LEN_MAX = PEER_MARKS_HEAD_LEN + 2 * PEER_MARKS_SLOTS,
+	PEER_MARKS_LEN_MAX = PEER_MARKS_HEAD_LEN + PEER_MARKS_SLOTS / 8 * 21,
 };
 
 #define PEER_MARKS_ALL UINT32_MAX /* a bit for each range */

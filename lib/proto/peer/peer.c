@@ -107,6 +107,50 @@ address_compose(struct writer *out, const struct peer_address *address)
 	writer_le16(out, address->port);
 }
 
+bool
+peer_host_is_valid(struct view host)
+{
+	for (uint32_t i = 0; i < host.len; i++) {
+		uint8_t c = host.data[i];
+		bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+
+		if (!letter && (c < '0' || c > '9') && c != '.' && c != '-' && c != '_' && c != ':')
+			return false;
+	}
+	return host.len <= PEER_HOST_MAX;
+}
+
+/* Records of older releases end before this part. */
+static bool
+clients_parse(struct reader *in, struct peer_clients *clients)
+{
+	struct view host;
+
+	*clients = (struct peer_clients){ .known = reader_left(in) >= PEER_CLIENTS_LEN_MIN };
+	if (!clients->known)
+		return true;
+	clients->resp_redirects = reader_u8(in) & PEER_RESP_REDIRECTS;
+	clients->resp_port = reader_le16(in);
+	clients->resp_cluster_port = reader_le16(in);
+	host = reader_view(in, reader_u8(in));
+	if (in->failed || !peer_host_is_valid(host))
+		return false;
+	memcpy(clients->host, host.data, host.len);
+	return true;
+}
+
+static void
+clients_compose(struct writer *out, const struct peer_clients *clients)
+{
+	size_t host_len = strlen(clients->host);
+
+	writer_u8(out, clients->resp_redirects ? PEER_RESP_REDIRECTS : 0);
+	writer_le16(out, clients->resp_port);
+	writer_le16(out, clients->resp_cluster_port);
+	writer_u8(out, (uint8_t)host_len);
+	writer_bytes(out, clients->host, host_len);
+}
+
 /* The bytes of one record, without its length; id_len stands before the id. */
 static bool
 record_body(struct reader *in, struct peer_record *record)
@@ -132,7 +176,7 @@ record_body(struct reader *in, struct peer_record *record)
 	record->workers = reader_left(in) ? reader_u8(in) : 1; /* older nodes do not tell */
 	record->replication = reader_left(in) ? reader_u8(in) : 0;
 	record->abilities = reader_left(in) ? reader_u8(in) : 0;
-	if (record->workers == 0)
+	if (record->workers == 0 || !clients_parse(in, &record->clients))
 		return false;
 	return memchr(record->id, 0, id.len) == NULL;
 }
@@ -169,8 +213,10 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 	writer_bytes(out, record->id, record->id_len);
 	writer_u8(out, record->workers);
 	writer_u8(out, record->replication);
-	if (record->abilities)
+	if (record->abilities || record->clients.known)
 		writer_u8(out, record->abilities);
+	if (record->clients.known)
+		clients_compose(out, &record->clients);
 }
 
 bool
@@ -201,6 +247,7 @@ peer_heartbeat_parse(struct view body, struct peer_heartbeat *heartbeat)
 
 	heartbeat->sequence = reader_le64(&in);
 	heartbeat->interval_us = reader_le32(&in);
+	heartbeat->memory_mib = reader_left(&in) >= 4 ? reader_le32(&in) : 0;
 	return !in.failed;
 }
 
@@ -209,11 +256,13 @@ peer_heartbeat_compose(struct writer *out, const struct peer_heartbeat *heartbea
 {
 	uint8_t *section;
 
-	if (!fits(out, PEER_SECTION_LEN + 12))
+	if (!fits(out, PEER_SECTION_LEN + (heartbeat->memory_mib ? 16 : 12)))
 		return;
 	section = peer_section_begin(out, PEER_HEARTBEAT, 0);
 	writer_le64(out, heartbeat->sequence);
 	writer_le32(out, heartbeat->interval_us);
+	if (heartbeat->memory_mib)
+		writer_le32(out, heartbeat->memory_mib);
 	peer_section_end(out, section);
 }
 
@@ -324,6 +373,8 @@ peer_part_parse(struct view body, struct peer_part *part, struct reader *voters)
 	part->here = reader_le16(voters);
 	part->replication = reader_u8(voters);
 	part->copies = reader_u8(voters);
+	part->stage = reader_left(voters) > (size_t)part->here * PEER_VOTER_LEN ?
+	    voters->at[(size_t)part->here * PEER_VOTER_LEN] : 0;
 	return !voters->failed && part->epoch > 0 && part->here > 0 && part->first + part->here <= part->count &&
 	    reader_left(voters) >= (size_t)part->here * PEER_VOTER_LEN;
 }
@@ -338,6 +389,13 @@ peer_part_compose(struct writer *out, const struct peer_part *part)
 	writer_le16(out, part->here);
 	writer_u8(out, part->replication);
 	writer_u8(out, part->copies);
+}
+
+void
+peer_part_end(struct writer *out, const struct peer_part *part)
+{
+	if (part->stage)
+		writer_u8(out, part->stage);
 }
 
 bool

@@ -14,7 +14,7 @@
  * Threads: any. Memory: borrowed; views die with the packet.
  * Invariants: 1. readers never touch a byte outside the view. 2. what a reader accepts has
  *   states, counts and lengths within the bounds below.
- * Bounds: PEER_PAYLOAD_MAX bytes a packet, PEER_ID_MAX bytes of node id.
+ * Bounds: PEER_PAYLOAD_MAX bytes a packet, PEER_ID_MAX bytes of node id, PEER_HOST_MAX of host name.
  */
 #ifndef PROTO_PEER_PEER_H
 #define PROTO_PEER_PEER_H
@@ -30,6 +30,8 @@ enum {
 	PEER_HEADER_LEN = 48,
 	PEER_SECTION_LEN = 4,
 	PEER_ID_MAX = 63,
+	PEER_HOST_MAX = 127,
+	PEER_CLIENTS_LEN_MIN = 6, /* struct peer_clients without a host */
 	PEER_INCARNATION_MAX = 1 << 30, /* one a refutation: more is nonsense, and would wrap */
 	PEER_ENVELOPE_MAX = 40, /* what the envelope adds (link/envelope.h) */
 	PEER_PAYLOAD_MAX = UDP_PAYLOAD_MAX - PEER_ENVELOPE_MAX,
@@ -64,7 +66,7 @@ enum peer_section_type {
 	PEER_CONFLICT = 11,  /* struct peer_conflict: another process tried to use your node id */
 	PEER_BALLOT = 12,    /* struct peer_ballot */
 	PEER_TABLE_WANT = 13,/* u64 epoch, u64 digest */
-	PEER_TABLE_PART = 14,/* struct peer_part, then voters */
+	PEER_TABLE_PART = 14,/* struct peer_part, then voters, then u8 stage unless that is 0 */
 	PEER_LINK = 15,      /* messages of one node to another (proto/peer/link.h); alone in a packet of the class for data */
 	PEER_MARKS = 16,     /* owners in sync of some slots (proto/peer/marks.h) */
 	PEER_LEASE = 17,     /* struct peer_lease: a leader asks a voter; without a reply wanted, the voter grants */
@@ -82,6 +84,10 @@ enum peer_ability {
 	PEER_WITNESS = 2, /* it votes, and never owns slots: it is Leaving as long as it lives, so that older releases give it none */
 	PEER_TELLS_OUTCOMES = 4, /* as a leader it tells what became of numbered writes, and the last 16 bits of its boot are the boot id that clients know */
 	PEER_KEEPS_BESIDE = 8, /* it knows tables in which a former owner has a place beside a slot's owners (ring/marks.h) */
+	PEER_KNOWS_ELIGIBLE = 16, /* it knows tables with eligible replicas, and the claims that came with them */
+	PEER_KNOWS_RUNS = 32, /* it knows version 2 of the table, and the stages that lead there (ring/table.h) */
+	PEER_DECLINES_RUNS = 64, /* it is configured to keep the cluster at version 1 */
+	PEER_HAS_CLUSTER_PORT = 128, /* it serves RESP on resp.cluster_port too */
 };
 
 /* What a table says of copies, in each part. */
@@ -109,6 +115,20 @@ struct peer_section {
 	struct view body;
 };
 
+enum peer_clients_flag { PEER_RESP_REDIRECTS = 1 };
+
+/*
+ * How Redis clients reach a member. It is constant for one boot of the member.
+ * On the wire: 0 u8 flags  1 u16 resp_port  3 u16 resp_cluster_port  5 u8 host_len  6 host[host_len].
+ */
+struct peer_clients {
+	bool known;                 /* false: the member, or a node that passed its record on, is of an older release */
+	bool resp_redirects;        /* resp_port answers MOVED, and resp_cluster_port forwards; false: the reverse */
+	uint16_t resp_port;         /* 0: it does not serve RESP */
+	uint16_t resp_cluster_port; /* 0: it has none */
+	char host[PEER_HOST_MAX + 1]; /* a name or an address; "": clients use the address of `api` */
+};
+
 /* What is told of a member. */
 struct peer_record {
 	uint64_t boot;        /* nonce of its life */
@@ -121,9 +141,10 @@ struct peer_record {
 	uint8_t state;        /* enum peer_state */
 	uint8_t workers;      /* 1..; its native ports are api.port .. api.port + workers - 1; behind the id on the wire */
 	uint8_t replication;  /* owners a slot that it is configured with; behind `workers`; 0: it did not say */
-	uint8_t abilities;    /* enum peer_ability; behind `replication`, and only when there are any */
+	uint8_t abilities;    /* enum peer_ability; behind `replication`, if there are any or `clients` follows */
 	uint8_t id_len;       /* 1..PEER_ID_MAX */
 	char id[PEER_ID_MAX + 1];
+	struct peer_clients clients; /* follows `abilities` on the wire, if it is known */
 };
 
 struct peer_digest {
@@ -135,6 +156,7 @@ struct peer_digest {
 struct peer_heartbeat {
 	uint64_t sequence; /* from 1, per receiver */
 	uint32_t interval_us;
+	uint32_t memory_mib; /* the sender's `memory`; 0: not sent, as by witnesses and older releases */
 };
 
 struct peer_probe {
@@ -176,6 +198,7 @@ struct peer_part {
 	uint16_t count, first, here; /* members of the table; position of the first one here; how many here */
 	uint8_t replication;
 	uint8_t copies; /* enum peer_copies */
+	uint8_t stage;  /* of the topology; behind the voters on the wire */
 };
 
 struct peer_voter {
@@ -221,13 +244,22 @@ void peer_conflict_compose(struct writer *out, enum peer_section_type type, cons
 void peer_ballot_compose(struct writer *out, const struct peer_ballot *ballot);
 void peer_part_compose(struct writer *out, const struct peer_part *part);
 void peer_voter_compose(struct writer *out, const struct peer_voter *voter);
+/* Writes what follows the voters of a part. */
+void peer_part_end(struct writer *out, const struct peer_part *part);
 void peer_lease_compose(struct writer *out, const struct peer_lease *lease, uint8_t flags);
+
+/* Whether a text has only the characters of host names and IP addresses. Others could break a reply that quotes it. */
+bool peer_host_is_valid(struct view host);
 
 /* Bytes that a record takes. */
 static inline uint32_t
 peer_record_len(const struct peer_record *record)
 {
-	return PEER_RECORD_LEN_MIN - 1u + record->id_len + (record->abilities != 0);
+	uint32_t len = PEER_RECORD_LEN_MIN - 1u + record->id_len;
+
+	if (record->clients.known)
+		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host);
+	return len + (record->abilities != 0);
 }
 
 static inline bool

@@ -7,7 +7,7 @@ watch_parse(struct view message, struct watch_record *record)
 
 	if (message.len < WATCH_HEAD_LEN || at[4] != WATCH_VERSION || at[5] != WATCH_KIND || load_le32(at) != message.len)
 		return false;
-	*record = (struct watch_record){ .what = at[6], .run = load_le64(at + 8),
+	*record = (struct watch_record){ .what = at[6], .flushed = at[7] & 1, .run = load_le64(at + 8),
 		.names = view_of(at + WATCH_HEAD_LEN, message.len - WATCH_HEAD_LEN) };
 	return true;
 }
@@ -20,5 +20,6 @@ watch_compose(const struct watch_record *record, uint8_t out[WATCH_HEAD_LEN])
 	out[4] = WATCH_VERSION;
 	out[5] = WATCH_KIND;
 	out[6] = record->what;
+	out[7] = record->flushed;
 	store_le64(out + 8, record->run);
 }

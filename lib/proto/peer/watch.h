@@ -2,7 +2,8 @@
  * watch.h - what nodes tell each other about keys that clients cache (forward/watch.h).
  *
  * Format, little-endian; a message is one record:
- *    0 u32 length, this head of 40 bytes included  4 u8 version (1)  5 u8 kind (8)  6 u8 what  7 u8 0
+ *    0 u32 length, this head of 40 bytes included  4 u8 version (1)  5 u8 kind (8)  6 u8 what
+ *    7 u8 flags   CHANGED: bit 0, each empty name below stands for a flush. Older releases send 0 and ignore it
  *    8 u64 run    BEGUN, CHANGED: a new number whenever something may have been missed
  *   16 24 bytes 0
  *   40 CHANGED: names, each behind its length in two bytes; an empty one: all keys
@@ -26,6 +27,7 @@ enum watch_what {
 
 struct watch_record {
 	uint8_t what; /* enum watch_what */
+	bool flushed;
 	uint64_t run;
 	struct view names;
 };

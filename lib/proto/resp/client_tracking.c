@@ -207,6 +207,15 @@ tracking_of(struct resp_compose *c)
 	return tracking && (tracking->mode & TRACKING_ON) ? tracking : NULL;
 }
 
+static bool
+is_run_by_exec(const struct resp_compose *c, const struct resp_run *run)
+{
+	const struct resp_memory *memory = c->state->memory;
+
+	return (run->requests->text_at & RESP_IN_TEXT) && memory && memory->queue_at > 0;
+}
+
+/* Inside a transaction it applies to the rest of that transaction, and not to the command after EXEC. */
 void
 resp_compose_client_caching(struct resp_compose *c, const struct resp_run *run)
 {
@@ -223,8 +232,11 @@ resp_compose_client_caching(struct resp_compose *c, const struct resp_run *run)
 		code = tracking->mode & TRACKING_OPTOUT ? RESP_REPLY_OK : RESP_REPLY_CACHING_NO;
 	else
 		code = RESP_REPLY_SYNTAX;
-	if (code == RESP_REPLY_OK)
+	if (code == RESP_REPLY_OK) {
 		tracking->mode = (uint16_t)((tracking->mode & ~TRACKING_SPENT) | TRACKING_CACHING);
+		if (is_run_by_exec(c, run))
+			tracking->mode |= TRACKING_SPENT;
+	}
 	resp_reply(c, code);
 }
 
@@ -281,10 +293,7 @@ resp_compose_client_trackinginfo(struct resp_compose *c, const struct resp_run *
 static void
 spend_caching(struct resp_compose *c, const struct resp_run *run, struct tracking *tracking)
 {
-	const struct resp_memory *memory = c->state->memory;
-	bool executed = (run->requests->text_at & RESP_IN_TEXT) && memory && memory->queue_at > 0;
-
-	if (!(tracking->mode & TRACKING_CACHING) || executed)
+	if (!(tracking->mode & TRACKING_CACHING) || is_run_by_exec(c, run))
 		return;
 	if (tracking->mode & TRACKING_SPENT)
 		tracking->mode &= (uint16_t)~(TRACKING_CACHING | TRACKING_SPENT);
@@ -399,6 +408,19 @@ resp_compose_unsubscribe(struct resp_compose *c, const struct resp_run *run)
 
 /* --- notices -------------------------------------------------------------------------- */
 
+static void
+put_keys(struct resp_out *out, const struct stream_notice *notice)
+{
+	uint32_t count = 0;
+	struct view key;
+
+	for (uint32_t at = 0; stream_notice_next_key(notice, &at, &key);)
+		count++;
+	resp_array(out, count);
+	for (uint32_t at = 0; stream_notice_next_key(notice, &at, &key);)
+		resp_bulk(out, key);
+}
+
 bool
 resp_notify(const struct stream_state *stream_state, const struct stream_notice *notice, struct blocks *blocks, struct outq *queue)
 {
@@ -408,6 +430,8 @@ resp_notify(const struct stream_state *stream_state, const struct stream_notice 
 
 	if (!resp3 && (notice->kind == NOTICE_BROKEN || !notice->redirected || !(state->shown & RESP_SHOWN_LISTENS)))
 		return true;
+	if (notice->kind == NOTICE_LOST)
+		return false;
 	resp_out_begin(&out, blocks, queue);
 	if (notice->kind == NOTICE_BROKEN) {
 		put_push(&out, resp3, 2, "tracking-redir-broken");
@@ -416,12 +440,10 @@ resp_notify(const struct stream_state *stream_state, const struct stream_notice 
 		put_push(&out, resp3, resp3 ? 2 : 3, resp3 ? "invalidate" : "message");
 		if (!resp3)
 			resp_bulk_text(&out, CHANNEL);
-		if (notice->kind == NOTICE_KEY) {
-			resp_array(&out, 1);
-			resp_bulk(&out, notice->key);
-		} else {
+		if (notice->kind == NOTICE_FLUSH)
 			resp_text(&out, resp3 ? "_\r\n" : "$-1\r\n");
-		}
+		else
+			put_keys(&out, notice);
 	}
 	resp_flush(&out);
 	return !out.failed;
@@ -432,5 +454,8 @@ resp_is_between(const struct stream_state *stream_state)
 {
 	const struct resp_memory *memory = ((const struct resp_state *)stream_state->bytes)->memory;
 
-	return !memory || (!memory->unfinished && memory->owed == 0);
+	if (!memory)
+		return true;
+	/* RENAME writes in several passes, and only the last one composes a reply. */
+	return !memory->unfinished && memory->owed == 0 && (memory->going != RESP_RENAME || memory->finished);
 }

@@ -1,15 +1,18 @@
-/* cluster.c - CLUSTER and its kin: the ring's partitions are Redis Cluster's slots. */
+/*
+ * cluster.c - CLUSTER and its kin: the ring's partitions are Redis Cluster's slots.
+ *
+ * A Redis node is either a master or a replica, and clients keep one role for each address and port. Here a node leads
+ * some slots and is a replica of others. So the slot map names it by one port as a leader, and by another as a replica
+ * (struct stream_node). With one port for both, redis-py takes most nodes for replicas and leaves them out of a SCAN.
+ */
 #include <stdio.h>
 
 #include "proto/resp/resp.h"
 #include "proto/resp/ring_text.h"
 #include "ring/slot.h"
 
-enum { ID_SIZE = 2 * RESP_SHA1_LEN + 1 };
-
-/* Cluster ids are 40 hexadecimal digits: the SHA-1 of the node id. */
-static void
-id_of(const char *name, char id[ID_SIZE])
+void
+resp_id_of(const char *name, char id[RESP_ID_SIZE])
 {
 	uint8_t digest[RESP_SHA1_LEN];
 
@@ -18,15 +21,68 @@ id_of(const char *name, char id[ID_SIZE])
 		snprintf(id + 2 * i, 3, "%02x", digest[i]);
 }
 
+/* The longest run of two or more zero groups, or the first of several, is written as "::" (RFC 5952 4.2). */
+static void
+print_ipv6(const uint8_t ip[16], char host[RESP_HOST_SIZE])
+{
+	size_t gap = 8, gap_len = 1, len = 0;
+
+	for (size_t i = 0, run = 0; i < 8; i++) {
+		run = ip[2 * i] == 0 && ip[2 * i + 1] == 0 ? run + 1 : 0;
+		if (run > gap_len) {
+			gap = i + 1 - run;
+			gap_len = run;
+		}
+	}
+	for (size_t i = 0; i < 8; i++) {
+		if (i == gap)
+			len += (size_t)snprintf(host + len, RESP_HOST_SIZE - len, "::");
+		else if (i < gap || i >= gap + gap_len)
+			len += (size_t)snprintf(host + len, RESP_HOST_SIZE - len, "%s%x",
+			    i == 0 || i == gap + gap_len ? "" : ":", (unsigned)(ip[2 * i] << 8 | ip[2 * i + 1]));
+	}
+}
+
 void
 resp_host(const uint8_t ip[16], char host[RESP_HOST_SIZE])
 {
 	if (endpoint_is_mapped(ip))
 		snprintf(host, RESP_HOST_SIZE, "%u.%u.%u.%u", ip[12], ip[13], ip[14], ip[15]);
 	else
-		snprintf(host, RESP_HOST_SIZE, "%x:%x:%x:%x:%x:%x:%x:%x", ip[0] << 8 | ip[1], ip[2] << 8 | ip[3],
-		    ip[4] << 8 | ip[5], ip[6] << 8 | ip[7], ip[8] << 8 | ip[9], ip[10] << 8 | ip[11], ip[12] << 8 | ip[13],
-		    ip[14] << 8 | ip[15]);
+		print_ipv6(ip, host);
+}
+
+const char *
+resp_endpoint(const struct stream_node *node, char buffer[RESP_HOST_SIZE])
+{
+	if (node->host)
+		return node->host;
+	resp_host(node->ip, buffer);
+	return buffer;
+}
+
+/*
+ * The member's host name, or NULL. A name stands beside the address, as in a Redis with cluster-announce-hostname and
+ * cluster-preferred-endpoint-type hostname. A host that is an address replaces it, like cluster-announce-ip.
+ */
+static const char *
+hostname_of(const struct stream_node *node)
+{
+	if (!node->host)
+		return NULL;
+	for (const char *at = node->host; *at; at++)
+		if ((*at < '0' || *at > '9') && *at != '.')
+			return strchr(node->host, ':') ? NULL : node->host;
+	return NULL;
+}
+
+static const char *
+ip_of(const struct stream_node *node, char buffer[RESP_HOST_SIZE])
+{
+	if (!hostname_of(node))
+		return resp_endpoint(node, buffer);
+	resp_host(node->ip, buffer);
+	return buffer;
 }
 
 /* The first of a slot's owners that is not dead, by position; RING_NOBODY: there is none. */
@@ -43,23 +99,38 @@ owner_of(const struct ring_snapshot *ring, uint16_t slot)
 }
 
 const struct stream_node *
-resp_elsewhere(const struct stream_facts *facts, uint16_t slot)
+resp_elsewhere(const struct stream_facts *facts, uint16_t slot, bool replica_answers)
 {
-	const struct stream_node *node;
 	uint16_t owner;
 
-	if (!facts->ring || (facts->self != RING_NOBODY && ring_owns(&facts->ring->table, slot, facts->self)))
+	if (!facts->ring || facts->condition == NODE_NO_MAJORITY)
+		return NULL;
+	if (replica_answers && facts->self != RING_NOBODY && ring_owns(&facts->ring->table, slot, facts->self))
 		return NULL;
 	owner = owner_of(facts->ring, slot);
-	if (owner == RING_NOBODY)
+	if (owner == RING_NOBODY || owner == facts->self)
 		return NULL;
-	node = &facts->nodes[owner];
-	return node->port != 0 ? node : NULL;
+	return facts->nodes[owner].port != 0 ? &facts->nodes[owner] : NULL;
+}
+
+bool
+resp_is_cluster(const struct stream_facts *facts)
+{
+	return !facts->standalone && (facts->ring || facts->redirect || facts->condition != NODE_SERVING);
+}
+
+bool
+resp_refuse_without_cluster(struct resp_parse *p)
+{
+	if (!p->pass->facts->standalone || strcmp(p->command->group, "cluster") != 0)
+		return false;
+	resp_refuse(p, RESP_REPLY_NO_CLUSTER);
+	return true;
 }
 
 /* --- the node, or all of them ------------------------------------------------------- */
 
-/* What clients see of the ring: members by position; a single node is a ring of its own. */
+/* What clients see of the ring: members by position; a node without a table is a ring of its own. */
 static uint32_t
 member_count(const struct stream_facts *facts)
 {
@@ -73,7 +144,7 @@ member(const struct stream_facts *facts, uint32_t position)
 
 	if (facts->ring)
 		return facts->nodes[position];
-	memcpy(node.ip, facts->ip, sizeof node.ip);
+	memcpy(node.ip, facts->client ? facts->client->ip : facts->ip, sizeof node.ip);
 	return node;
 }
 
@@ -89,10 +160,21 @@ is_self(const struct stream_facts *facts, uint32_t position)
 	return !facts->ring || facts->self == position;
 }
 
+/* A node that takes no part in its cluster names no owners, so that clients ask another node for the map. */
 static uint16_t
 owner(const struct stream_facts *facts, uint16_t slot)
 {
+	if (facts->condition != NODE_SERVING)
+		return RING_NOBODY;
 	return facts->ring ? owner_of(facts->ring, slot) : 0;
+}
+
+static unsigned long long
+epoch_of(const struct stream_facts *facts)
+{
+	if (facts->ring)
+		return facts->ring->topology.epoch;
+	return facts->condition == NODE_SERVING ? 1 : 0;
 }
 
 /* Whether clients can be led to a member. */
@@ -104,11 +186,40 @@ is_shown(const struct stream_facts *facts, uint32_t position)
 
 /* --- ranges of slots ---------------------------------------------------------------- */
 
-enum { NODE_TEXT_SIZE = 160, NO_RANGE = UINT16_MAX };
+enum { NODE_TEXT_SIZE = 144, NO_RANGE = UINT16_MAX };
+enum role { ROLE_MASTER, ROLE_REPLICA, ROLE_COUNT };
+
+/* The replicas that clients may read a slot from: positions in ascending order. Unused entries are 0. */
+struct replicas {
+	uint16_t count;
+	uint16_t at[RING_OWNERS_MAX];
+};
+
+static struct replicas
+replicas_of(const struct stream_facts *facts, uint16_t slot, uint16_t leader)
+{
+	struct replicas replicas = { 0 };
+
+	if (!facts->ring || !facts->ring->table.copied || leader == RING_NOBODY)
+		return replicas;
+	for (unsigned n = 0; n < RING_OWNERS_MAX; n++) {
+		uint16_t position = ring_owner(&facts->ring->table, slot, n), i;
+
+		if (position == RING_NOBODY || position == leader || !(facts->ring->table.synced[slot] >> n & 1))
+			continue;
+		if (facts->nodes[position].replica_port == 0 || state_of(facts, position) == RING_DEAD ||
+		    state_of(facts, position) == RING_LEFT)
+			continue;
+		for (i = replicas.count++; i > 0 && replicas.at[i - 1] > position; i--)
+			replicas.at[i] = replicas.at[i - 1];
+		replicas.at[i] = position;
+	}
+	return replicas;
+}
 
 /*
- * Ranges of slots with one owner, in a block, as there may be one for each slot; and how a node stands in CLUSTER SLOTS, so
- * that its id is computed once.
+ * Ranges of slots with the same leader, in a block, as there may be one for each slot. It also keeps each node's id and
+ * its entries in CLUSTER SLOTS, so that they are composed once.
  */
 struct ranges {
 	uint32_t count;
@@ -116,20 +227,26 @@ struct ranges {
 	uint16_t next[SLOT_COUNT];           /* of the same owner; NO_RANGE: that was its last */
 	uint16_t first_of[RING_MEMBERS_MAX]; /* by position */
 	uint16_t count_of[RING_MEMBERS_MAX];
-	uint16_t node_len[RING_MEMBERS_MAX]; /* 0: not composed yet */
-	char nodes[RING_MEMBERS_MAX][NODE_TEXT_SIZE];
+	uint16_t node_len[RING_MEMBERS_MAX][ROLE_COUNT]; /* 0: not composed yet */
+	char nodes[RING_MEMBERS_MAX][ROLE_COUNT][NODE_TEXT_SIZE];
+	char ids[RING_MEMBERS_MAX][RESP_ID_SIZE];
 };
 
+/* by_replicas: the slots of a range also have the same replicas. */
 static void
-find_ranges(const struct stream_facts *facts, struct ranges *ranges)
+find_ranges(const struct stream_facts *facts, bool by_replicas, struct ranges *ranges)
 {
 	uint32_t members = member_count(facts);
+	struct replicas replicas = { 0 }, before = { 0 };
 
 	ranges->count = 0;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++, before = replicas) {
 		uint16_t position = owner(facts, (uint16_t)slot);
 
-		if (ranges->count == 0 || ranges->owner[ranges->count - 1] != position) {
+		if (by_replicas)
+			replicas = replicas_of(facts, (uint16_t)slot, position);
+		if (ranges->count == 0 || ranges->owner[ranges->count - 1] != position ||
+		    memcmp(&replicas, &before, sizeof replicas) != 0) {
 			ranges->first[ranges->count] = (uint16_t)slot;
 			ranges->owner[ranges->count++] = position;
 		}
@@ -137,7 +254,8 @@ find_ranges(const struct stream_facts *facts, struct ranges *ranges)
 	}
 	for (uint32_t i = 0; i < members; i++) {
 		ranges->first_of[i] = NO_RANGE;
-		ranges->count_of[i] = ranges->node_len[i] = 0;
+		ranges->count_of[i] = ranges->node_len[i][ROLE_MASTER] = ranges->node_len[i][ROLE_REPLICA] = 0;
+		resp_id_of(member(facts, i).name, ranges->ids[i]);
 	}
 	for (uint32_t i = ranges->count; i-- > 0;) {
 		uint16_t position = ranges->owner[i];
@@ -152,12 +270,12 @@ find_ranges(const struct stream_facts *facts, struct ranges *ranges)
 
 /* NULL: there is no memory, and that is the reply. */
 static struct ranges *
-take_ranges(struct resp_compose *c)
+take_ranges(struct resp_compose *c, bool by_replicas)
 {
 	struct ranges *ranges = blocks_take(c->reply->blocks, sizeof *ranges);
 
 	if (ranges)
-		find_ranges(c->reply->facts, ranges);
+		find_ranges(c->reply->facts, by_replicas, ranges);
 	else
 		resp_reply(c, RESP_REPLY_NO_BLOCK);
 	return ranges;
@@ -176,7 +294,7 @@ put_ready(struct resp_compose *c, enum ring_text_part part)
 	struct ring_text *text = c->reply->facts->ring_text;
 	struct view bytes;
 
-	if (!text)
+	if (!text || c->reply->facts->condition != NODE_SERVING)
 		return false;
 	bytes = text->parts[part + c->resp3];
 	if (text->copied || !resp_refer(&c->out, bytes, &text->pins))
@@ -186,21 +304,49 @@ put_ready(struct resp_compose *c, enum ring_text_part part)
 
 /* --- the commands ------------------------------------------------------------------- */
 
+/* A member's `host` is not part of the cached text: with room for it, struct ranges would need a larger block. */
 static void
-put_node_of_slots(struct resp_compose *c, struct ranges *ranges, uint32_t position)
+put_node_of_slots(struct resp_compose *c, struct ranges *ranges, uint32_t position, enum role role)
 {
-	char *text = ranges->nodes[position];
+	struct stream_node node = member(c->reply->facts, position);
+	char *text = ranges->nodes[position][role];
+	uint16_t *len = &ranges->node_len[position][role];
 
-	if (ranges->node_len[position] == 0) {
-		struct stream_node node = member(c->reply->facts, position);
-		char host[RESP_HOST_SIZE], id[ID_SIZE];
+	if (*len == 0) {
+		uint16_t port = role == ROLE_MASTER ? node.port : node.replica_port;
+		bool named = hostname_of(&node) != NULL;
+		char ip[RESP_HOST_SIZE], id[RESP_ID_SIZE];
+		size_t at = 0;
 
-		resp_host(node.ip, host);
-		id_of(node.name, id);
-		ranges->node_len[position] = (uint16_t)snprintf(text, NODE_TEXT_SIZE, "*4\r\n$%zu\r\n%s\r\n:%u\r\n$40\r\n%s\r\n%s0\r\n",
-		    strlen(host), host, node.port, id, c->resp3 ? "%" : "*");
+		resp_host(node.ip, ip);
+		memcpy(id, ranges->ids[position], sizeof id);
+		if (!node.host)
+			at = (size_t)snprintf(text, NODE_TEXT_SIZE, "*4\r\n$%zu\r\n%s\r\n", strlen(ip), ip);
+		at += (size_t)snprintf(text + at, NODE_TEXT_SIZE - at, ":%u\r\n$40\r\n%s\r\n%c%d\r\n", port, id,
+		    c->resp3 ? '%' : '*', c->resp3 ? named : 2 * named);
+		if (named)
+			at += (size_t)snprintf(text + at, NODE_TEXT_SIZE - at, "$2\r\nip\r\n$%zu\r\n%s\r\n",
+			    strlen(ip), ip);
+		*len = (uint16_t)at;
 	}
-	resp_put(&c->out, text, ranges->node_len[position]);
+	if (node.host) {
+		resp_array(&c->out, 4);
+		resp_bulk_text(&c->out, node.host);
+	}
+	resp_put(&c->out, text, *len);
+}
+
+static void
+put_range(struct resp_compose *c, struct ranges *ranges, uint32_t index)
+{
+	struct replicas replicas = replicas_of(c->reply->facts, ranges->first[index], ranges->owner[index]);
+
+	resp_array(&c->out, 3u + replicas.count);
+	resp_integer(&c->out, ranges->first[index]);
+	resp_integer(&c->out, ranges->last[index]);
+	put_node_of_slots(c, ranges, ranges->owner[index], ROLE_MASTER);
+	for (uint32_t i = 0; i < replicas.count; i++)
+		put_node_of_slots(c, ranges, replicas.at[i], ROLE_REPLICA);
 }
 
 void
@@ -211,31 +357,78 @@ resp_compose_cluster_slots(struct resp_compose *c, const struct resp_run *run)
 	uint32_t shown = 0;
 
 	(void)run;
-	if (put_ready(c, RING_TEXT_SLOTS) || !(ranges = take_ranges(c)))
+	if (put_ready(c, RING_TEXT_SLOTS) || !(ranges = take_ranges(c, true)))
 		return;
 	for (uint32_t i = 0; i < member_count(facts); i++)
 		shown += is_shown(facts, i) ? ranges->count_of[i] : 0;
 	resp_array(&c->out, shown);
-	for (uint32_t i = 0; i < ranges->count; i++) {
-		if (ranges->owner[i] == RING_NOBODY || !is_shown(facts, ranges->owner[i]))
-			continue;
-		resp_array(&c->out, 3);
-		resp_integer(&c->out, ranges->first[i]);
-		resp_integer(&c->out, ranges->last[i]);
-		put_node_of_slots(c, ranges, ranges->owner[i]);
-	}
+	for (uint32_t i = 0; i < ranges->count; i++)
+		if (ranges->owner[i] != RING_NOBODY && is_shown(facts, ranges->owner[i]))
+			put_range(c, ranges, i);
 	give_ranges(c, ranges);
 }
 
 static void
-put_shard(struct resp_compose *c, const struct ranges *ranges, uint32_t position)
+put_node_of_shard(struct resp_compose *c, const struct ranges *ranges, uint32_t position, enum role role)
 {
 	const struct stream_facts *facts = c->reply->facts;
 	struct stream_node node = member(facts, position);
-	char host[RESP_HOST_SIZE], id[ID_SIZE];
+	const char *hostname = hostname_of(&node);
+	char buffer[RESP_HOST_SIZE];
 
-	resp_host(node.ip, host);
-	id_of(node.name, id);
+	resp_map(c, hostname ? 8 : 7);
+	resp_bulk_text(&c->out, "id");
+	resp_bulk_text(&c->out, ranges->ids[position]);
+	resp_bulk_text(&c->out, "port");
+	resp_integer(&c->out, role == ROLE_MASTER ? node.port : node.replica_port);
+	resp_bulk_text(&c->out, "ip");
+	resp_bulk_text(&c->out, ip_of(&node, buffer));
+	resp_bulk_text(&c->out, "endpoint");
+	resp_bulk_text(&c->out, resp_endpoint(&node, buffer));
+	if (hostname) {
+		resp_bulk_text(&c->out, "hostname");
+		resp_bulk_text(&c->out, hostname);
+	}
+	resp_bulk_text(&c->out, "role");
+	resp_bulk_text(&c->out, role == ROLE_MASTER ? "master" : "replica");
+	resp_bulk_text(&c->out, "replication-offset");
+	resp_integer(&c->out, 0);
+	resp_bulk_text(&c->out, "health");
+	resp_bulk_text(&c->out, state_of(facts, position) == RING_DEAD ? "failed" : "online");
+}
+
+/* Without a limit, the reply would grow with the square of the number of nodes. */
+enum { SHARD_REPLICAS_MAX = 15 };
+
+/* Finds the nodes that are replicas of any of a leader's slots, and returns their number. */
+static uint32_t
+find_shard_replicas(const struct stream_facts *facts, const struct ranges *ranges, uint16_t leader,
+    uint16_t found[SHARD_REPLICAS_MAX])
+{
+	bool seen[RING_MEMBERS_MAX] = { false };
+	uint32_t count = 0;
+
+	for (uint32_t i = ranges->first_of[leader]; i != NO_RANGE; i = ranges->next[i]) {
+		for (uint16_t slot = ranges->first[i]; slot <= ranges->last[i] && count < SHARD_REPLICAS_MAX; slot++) {
+			struct replicas replicas = replicas_of(facts, slot, leader);
+
+			for (uint32_t k = 0; k < replicas.count && count < SHARD_REPLICAS_MAX; k++) {
+				if (!seen[replicas.at[k]])
+					found[count++] = replicas.at[k];
+				seen[replicas.at[k]] = true;
+			}
+		}
+	}
+	return count;
+}
+
+/* A shard has all slots of one leader, whatever their replicas: clients index shards by their masters. */
+static void
+put_shard(struct resp_compose *c, const struct ranges *ranges, uint32_t position)
+{
+	uint16_t replicas[SHARD_REPLICAS_MAX];
+	uint32_t replica_count = find_shard_replicas(c->reply->facts, ranges, (uint16_t)position, replicas);
+
 	resp_map(c, 2);
 	resp_bulk_text(&c->out, "slots");
 	resp_array(&c->out, 2 * ranges->count_of[position]);
@@ -244,22 +437,10 @@ put_shard(struct resp_compose *c, const struct ranges *ranges, uint32_t position
 		resp_integer(&c->out, ranges->last[i]);
 	}
 	resp_bulk_text(&c->out, "nodes");
-	resp_array(&c->out, 1);
-	resp_map(c, 7);
-	resp_bulk_text(&c->out, "id");
-	resp_bulk_text(&c->out, id);
-	resp_bulk_text(&c->out, "port");
-	resp_integer(&c->out, node.port);
-	resp_bulk_text(&c->out, "ip");
-	resp_bulk_text(&c->out, host);
-	resp_bulk_text(&c->out, "endpoint");
-	resp_bulk_text(&c->out, host);
-	resp_bulk_text(&c->out, "role");
-	resp_bulk_text(&c->out, "master");
-	resp_bulk_text(&c->out, "replication-offset");
-	resp_integer(&c->out, 0);
-	resp_bulk_text(&c->out, "health");
-	resp_bulk_text(&c->out, state_of(facts, position) == RING_DEAD ? "failed" : "online");
+	resp_array(&c->out, 1 + replica_count);
+	put_node_of_shard(c, ranges, position, ROLE_MASTER);
+	for (uint32_t i = 0; i < replica_count; i++)
+		put_node_of_shard(c, ranges, replicas[i], ROLE_REPLICA);
 }
 
 void
@@ -270,7 +451,11 @@ resp_compose_cluster_shards(struct resp_compose *c, const struct resp_run *run)
 	uint32_t count = 0;
 
 	(void)run;
-	if (put_ready(c, RING_TEXT_SHARDS) || !(ranges = take_ranges(c)))
+	if (facts->condition != NODE_SERVING) {
+		resp_array(&c->out, 0);
+		return;
+	}
+	if (put_ready(c, RING_TEXT_SHARDS) || !(ranges = take_ranges(c, false)))
 		return;
 	for (uint32_t i = 0; i < member_count(facts); i++)
 		count += is_shown(facts, i);
@@ -287,14 +472,13 @@ put_node_line(struct resp_out *out, const struct stream_facts *facts, const stru
 {
 	struct stream_node node = member(facts, position);
 	uint8_t state = state_of(facts, position);
-	char host[RESP_HOST_SIZE], id[ID_SIZE];
+	const char *id = ranges->ids[position], *hostname = hostname_of(&node);
+	char buffer[RESP_HOST_SIZE];
 
-	resp_host(node.ip, host);
-	id_of(node.name, id);
-	resp_format(out, "%s %s:%u@%u %smaster%s - 0 0 %llu %s", id, host, node.port, node.port + 10000u,
+	resp_format(out, "%s %s:%u@%u%s%s %smaster%s - 0 0 %llu %s", id, ip_of(&node, buffer), node.port,
+	    node.port + 10000u, hostname ? "," : "", hostname ? hostname : "",
 	    is_self(facts, position) ? "myself," : "", state == RING_DEAD ? ",fail" : state == RING_SUSPECTED ? ",fail?" : "",
-	    (unsigned long long)(facts->ring ? facts->ring->topology.epoch : 1),
-	    state == RING_DEAD ? "disconnected" : "connected");
+	    epoch_of(facts), state == RING_DEAD ? "disconnected" : "connected");
 	for (uint32_t i = ranges->first_of[position]; i != NO_RANGE; i = ranges->next[i])
 		resp_format(out, ranges->first[i] == ranges->last[i] ? " %u" : " %u-%u", ranges->first[i], ranges->last[i]);
 	resp_text(out, "\n");
@@ -309,7 +493,7 @@ resp_compose_cluster_nodes(struct resp_compose *c, const struct resp_run *run)
 	struct resp_out text;
 
 	(void)run;
-	if (put_ready(c, RING_TEXT_NODES) || !(ranges = take_ranges(c)))
+	if (put_ready(c, RING_TEXT_NODES) || !(ranges = take_ranges(c, false)))
 		return;
 	resp_out_begin(&text, c->reply->blocks, &queue);
 	for (uint32_t i = 0; i < member_count(facts); i++)
@@ -324,12 +508,11 @@ resp_compose_cluster_info(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct stream_facts *facts = c->reply->facts;
 	uint32_t assigned = 0, served = 0, suspected = 0, dead = 0, size = 0;
-	uint64_t epoch = facts->ring ? facts->ring->topology.epoch : 1;
 	struct outq queue = { 0 };
 	struct resp_out text;
 
 	(void)run;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; facts->condition == NODE_SERVING && slot < SLOT_COUNT; slot++) {
 		assigned += facts->ring ? ring_owner(&facts->ring->table, (uint16_t)slot, 0) != RING_NOBODY : 1;
 		served += owner(facts, (uint16_t)slot) != RING_NOBODY;
 	}
@@ -340,21 +523,21 @@ resp_compose_cluster_info(struct resp_compose *c, const struct resp_run *run)
 	}
 	resp_out_begin(&text, c->reply->blocks, &queue);
 	resp_format(&text, "cluster_enabled:%d\r\ncluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n",
-	    facts->ring != NULL, served == SLOT_COUNT ? "ok" : "fail", assigned, served);
+	    resp_is_cluster(facts), served == SLOT_COUNT ? "ok" : "fail", assigned, served);
 	resp_format(&text, "cluster_slots_pfail:0\r\ncluster_slots_fail:%u\r\ncluster_nodes_suspected:%u\r\n"
-	    "cluster_nodes_dead:%u\r\n", SLOT_COUNT - served, suspected, dead);
+	    "cluster_nodes_dead:%u\r\n", assigned - served, suspected, dead);
 	resp_format(&text, "cluster_known_nodes:%u\r\ncluster_size:%u\r\ncluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\n",
-	    member_count(facts), size, (unsigned long long)epoch, (unsigned long long)epoch);
+	    member_count(facts), size, epoch_of(facts), epoch_of(facts));
 	resp_verbatim(c, &text);
 }
 
 void
 resp_compose_cluster_myid(struct resp_compose *c, const struct resp_run *run)
 {
-	char id[ID_SIZE];
+	char id[RESP_ID_SIZE];
 
 	(void)run;
-	id_of(c->reply->facts->node_name, id);
+	resp_id_of(c->reply->facts->node_name, id);
 	resp_bulk_text(&c->out, id);
 }
 
@@ -367,15 +550,17 @@ resp_compose_cluster_keyslot(struct resp_compose *c, const struct resp_run *run)
 	resp_integer(&c->out, slot_of_key(args.at[2]));
 }
 
-/* Owners of a slot are equals: none is another's replica. */
+/* This answers in the format of CLUSTER NODES, where a node has one role. There, every node is a master. */
 void
 resp_parse_cluster_replicas(struct resp_parse *p)
 {
 	const struct stream_facts *facts = p->pass->facts;
-	char id[ID_SIZE];
+	char id[RESP_ID_SIZE];
 
+	if (resp_refuse_without_cluster(p))
+		return;
 	for (uint32_t i = 0; i < member_count(facts); i++) {
-		id_of(member(facts, i).name, id);
+		resp_id_of(member(facts, i).name, id);
 		if (is_shown(facts, i) && view_equal(p->args.at[2], view_text(id))) {
 			resp_refuse(p, RESP_REPLY_EMPTY);
 			return;

@@ -113,18 +113,24 @@ bool
 resp_compose_pass(struct stream_reply *reply)
 {
 	struct resp_compose c;
-	uint32_t i = 0;
+	uint32_t i;
 
 	c.reply = reply;
 	c.state = resp_state(reply->state);
 	c.resp3 = c.state->shown & RESP_SHOWN_3;
 	resp_out_begin(&c.out, reply->blocks, reply->out);
+	i = reply->first = c.state->composed;
 	while (i < reply->count) {
 		struct resp_run run = run_from(reply, i);
 
+		if (__builtin_expect(resp_work_factors[run.requests->verb] != 0, 0) && !resp_work_admits(&c, &run))
+			break;
+		c.run = &run;
 		compose_run(&c, &run);
 		i += run.count;
 	}
+	reply->unfinished = reply->count - i;
+	c.state->composed = reply->unfinished ? (uint8_t)i : 0;
 	c.state->shown &= (uint8_t)~RESP_SHOWN_VOID;
 	resp_flush(&c.out);
 	return !c.out.failed;

@@ -7,7 +7,8 @@
 void
 resp_parse_local(struct resp_parse *p)
 {
-	resp_refuse(p, RESP_REPLY_COMPOSED);
+	if (!resp_refuse_without_cluster(p))
+		resp_refuse(p, RESP_REPLY_COMPOSED);
 }
 
 /* ... that tells of what the parser has done so far: it may not be ahead. */
@@ -79,6 +80,8 @@ resp_parse_select(struct resp_parse *p)
 void
 resp_parse_asking(struct resp_parse *p)
 {
+	if (resp_refuse_without_cluster(p))
+		return;
 	p->state->mode |= RESP_MODE_ASKING;
 	resp_refuse(p, RESP_REPLY_OK);
 	/* It is for the command behind it. */
@@ -88,6 +91,8 @@ resp_parse_asking(struct resp_parse *p)
 void
 resp_parse_readonly(struct resp_parse *p)
 {
+	if (resp_refuse_without_cluster(p))
+		return;
 	p->state->mode |= RESP_MODE_READONLY;
 	resp_refuse(p, RESP_REPLY_OK);
 }
@@ -95,6 +100,8 @@ resp_parse_readonly(struct resp_parse *p)
 void
 resp_parse_readwrite(struct resp_parse *p)
 {
+	if (resp_refuse_without_cluster(p))
+		return;
 	p->state->mode &= (uint8_t)~RESP_MODE_READONLY;
 	resp_refuse(p, RESP_REPLY_OK);
 }
@@ -263,7 +270,7 @@ resp_compose_hello(struct resp_compose *c, const struct resp_run *run)
 	resp_bulk_text(&c->out, "id");
 	resp_integer(&c->out, (int64_t)facts->client->id);
 	resp_bulk_text(&c->out, "mode");
-	resp_bulk_text(&c->out, facts->ring ? "cluster" : "standalone");
+	resp_bulk_text(&c->out, resp_is_cluster(facts) ? "cluster" : "standalone");
 	resp_bulk_text(&c->out, "role");
 	resp_bulk_text(&c->out, "master");
 	resp_bulk_text(&c->out, "modules");
@@ -391,6 +398,8 @@ kill_filter(const struct resp_parse *p, uint32_t at, struct kill *kill)
 		kill->own = (uint64_t)id == p->pass->facts->client->id;
 		return RESP_REPLY_COMPOSED;
 	}
+	if (resp_is(name, "maxage"))
+		return RESP_REPLY_KILL_OTHER;
 	if (resp_is(name, "type"))
 		return resp_is_client_type(value) ? RESP_REPLY_COMPOSED : RESP_REPLY_BAD_CLIENT_TYPE;
 	if (resp_is(name, "skipme") && (resp_is(value, "yes") || resp_is(value, "no"))) {

@@ -7,7 +7,10 @@
  * A step reads one byte of a pattern. Patterns that people write take a few for each byte of text. A long one on a long name could take
  * 10^11, and the worker would answer nobody meanwhile.
  */
-enum { STEPS_FREE = 4 << 20, STEPS_A_BYTE = 32 };
+enum { STEPS_FREE = 2 << 20, STEPS_A_BYTE = 4 };
+
+/* After this many steps the pattern is compiled to an automaton, which takes 256 steps for each of its bytes. */
+enum { COMPILE_AFTER_STEPS = 32 << 10, COMPILE_LEN_MAX = 2048, AUTOMATON_ELEMENTS_MAX = 127 };
 
 /* One step of a set [...] of a pattern; *at stands on the '[' and then on its last byte. */
 static bool
@@ -72,6 +75,54 @@ spend(struct resp_effort *effort, uint32_t steps)
 }
 
 /*
+ * The shift-and algorithm of Baeza-Yates and Gonnet. An element is anything in a pattern that matches one byte. Bit i
+ * of the state says that the first i elements have matched. A star lets the bit before it stay set.
+ */
+static bool
+compile(struct view pattern, bool ignore_case, struct resp_automaton *automaton)
+{
+	__uint128_t bit = 1;
+
+	for (uint32_t p = 0, elements = 0, at; p < pattern.len; p = at + 1) {
+		at = p;
+		if (pattern.data[p] == '*') {
+			automaton->stars |= bit;
+			continue;
+		}
+		if (++elements > AUTOMATON_ELEMENTS_MAX)
+			return false;
+		bit <<= 1;
+		for (int c = 0; c <= UINT8_MAX; c++) {
+			at = p;
+			automaton->matching[c] |= glob_one(pattern, &at, c, ignore_case) ? bit : 0;
+		}
+	}
+	automaton->accepting = bit;
+	automaton->pattern = pattern;
+	return true;
+}
+
+static bool
+run_automaton(const struct resp_automaton *automaton, struct view text)
+{
+	__uint128_t state = 1, stars = automaton->stars;
+
+	for (uint32_t t = 0; t < text.len && state != 0; t++)
+		state = (state << 1 & automaton->matching[text.data[t]]) | (state & stars);
+	return (state & automaton->accepting) != 0;
+}
+
+/* Compiles at most one pattern for each effort. */
+static bool
+try_compile(struct view pattern, bool ignore_case, struct resp_effort *effort)
+{
+	if (effort->steps < COMPILE_AFTER_STEPS || effort->compile_tried)
+		return false;
+	effort->compile_tried = true;
+	return pattern.len <= COMPILE_LEN_MAX && compile(pattern, ignore_case, &effort->automaton);
+}
+
+/*
  * Without recursion: of several stars only the last one may have to take more, as what matched before it would
  * match then, too. Steps are the product of the lengths at worst.
  */
@@ -83,9 +134,13 @@ resp_glob(struct view pattern, struct view text, bool ignore_case, struct resp_e
 	if (effort->too_much)
 		return false;
 	effort->bytes += text.len;
+	if (pattern.len > 0 && effort->automaton.pattern.data == pattern.data)
+		return run_automaton(&effort->automaton, text);
 	while (t < text.len || (p < pattern.len && pattern.data[p] == '*')) {
 		uint32_t from = p, at = p;
 
+		if (try_compile(pattern, ignore_case, effort))
+			return run_automaton(&effort->automaton, text);
 		if (p < pattern.len && pattern.data[p] == '*') {
 			star = p++;
 			star_text = t;

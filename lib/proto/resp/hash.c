@@ -249,9 +249,10 @@ resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 	}
 	resp_array(&c->out, 2);
 	resp_bulk_text(&c->out, "0");
-	resp_array(&c->out, 2 * count);
-	while (next_match(&hash, &scan, &writing, &name, &value)) {
+	resp_array(&c->out, scan.no_values ? count : 2 * count);
+	for (; count > 0 && next_match(&hash, &scan, &writing, &name, &value); count--) {
 		resp_bulk(&c->out, name);
-		put_value(c, run, value);
+		if (!scan.no_values)
+			put_value(c, run, value);
 	}
 }

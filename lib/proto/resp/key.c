@@ -245,14 +245,20 @@ prefix_of(struct view pattern)
 	return view_of(pattern.data, len);
 }
 
-/* A page of keys of a shard of this node, from where the walk is; the composer moves on. */
+/* Clients that can get every key here see all keys. Those that are sent to each key's leader ask each node. */
+static enum walk_scope
+scope_of(const struct stream_facts *facts)
+{
+	return facts->redirect ? WALK_NODE : WALK_CLUSTER;
+}
+
+/* Asks for the walk's next page; the composer moves on. */
 static struct request *
-ask_page(struct resp_parse *p, uint32_t slot, uint32_t options, uint32_t length)
+ask_page(struct resp_parse *p, enum walk_scope scope, uint32_t options, uint32_t length)
 {
 	struct request *request = resp_request(p, OP_KEYS);
 
-	request->slot = (uint16_t)slot;
-	request->handle = p->state->memory->cursor;
+	walk_ask(&p->state->memory->walk, p->pass->facts, scope, request);
 	request->options = REQUEST_WIDE | options;
 	request->length = length;
 	p->state->memory->next++;
@@ -260,113 +266,82 @@ ask_page(struct resp_parse *p, uint32_t slot, uint32_t options, uint32_t length)
 	return request;
 }
 
-/* Who can get every key here is told of every key. Clients that are sent to each key's owner ask each node for its own. */
-static bool
-covers_cluster(const struct stream_facts *facts)
-{
-	return facts->ring && !facts->redirect;
-}
-
-/*
- * A page of the shard where the walk is, whichever member's. When that member is gone it goes on at the next one; behind the last
- * nothing is asked, and the composer finds an empty page.
- */
 static struct request *
 ask_there(struct resp_parse *p, uint32_t options, uint32_t length)
 {
-	const struct stream_facts *facts = p->pass->facts;
-	struct resp_memory *memory = p->state->memory;
-	struct request *request;
-	uint16_t position;
-
-	if (!covers_cluster(facts))
-		return ask_page(p, memory->shard, options, length);
-	position = stream_member_from(facts, memory->member);
-	if (position != RING_NOBODY && facts->ring->topology.members[position].index != memory->member) {
-		memory->member = facts->ring->topology.members[position].index;
-		memory->shard = 0;
-		memory->cursor = 0;
-	}
-	request = ask_page(p, memory->shard, options, length);
-	if (position == RING_NOBODY)
-		request->op = OP_NONE;
-	else if (position != facts->self)
-		request->delta = facts->ring->topology.members[position].id;
-	return request;
+	return ask_page(p, scope_of(p->pass->facts), options, length);
 }
 
-/* The shard has been gone through: on to the next one, or the next member. False: that was the last. */
+/* False: that was the last page. */
 static bool
 move_on(struct resp_compose *c, const struct response *response)
 {
-	struct resp_memory *memory = c->state->memory;
-
-	memory->cursor = 0;
-	if (++memory->shard < response->client_flags)
-		return true;
-	memory->shard = 0;
-	memory->member++;
-	return covers_cluster(c->reply->facts) && stream_member_from(c->reply->facts, memory->member) != RING_NOBODY;
+	return walk_advance(&c->state->memory->walk, c->reply->facts, scope_of(c->reply->facts), response);
 }
 
-/*
- * A cursor is a position in a shard of a member; 0 is the first one's beginning, and the end. It has 46 bits: some clients take it for a
- * double.
- */
-enum { CURSOR_SHARD_SHIFT = 32, CURSOR_MEMBER_SHIFT = 36 };
-_Static_assert(WORKER_MAX <= 1 << (CURSOR_MEMBER_SHIFT - CURSOR_SHARD_SHIFT), "a shard has so many bits");
-
-static uint64_t
-cursor_of(const struct resp_memory *memory)
-{
-	return (uint64_t)memory->member << CURSOR_MEMBER_SHIFT | (uint64_t)memory->shard << CURSOR_SHARD_SHIFT | memory->cursor;
-}
-
-static void
-go_to(struct resp_memory *memory, uint64_t cursor)
-{
-	memory->cursor = (uint32_t)cursor;
-	memory->shard = (uint32_t)(cursor >> CURSOR_SHARD_SHIFT) % WORKER_MAX;
-	memory->member = (uint32_t)(cursor >> CURSOR_MEMBER_SHIFT);
-}
-
-/* An answer without the keys of a node that is absent would be taken for the whole. False: it is no failure. */
 static bool
-walk_failed(struct resp_compose *c, const struct response *response)
+is_unanswered(const struct response *response)
+{
+	return response->status == OP_STATUS_OWNER_DEAD || response->status == OP_STATUS_OWNER_TIMEOUT;
+}
+
+/* An answer without the keys of an absent node would be taken for the whole, so the error names that node. */
+static void
+reply_walk_error(struct resp_compose *c, const struct response *response)
 {
 	const struct stream_facts *facts = c->reply->facts;
-	uint16_t position = covers_cluster(facts) ? stream_member_from(facts, c->state->memory->member) : RING_NOBODY;
-	bool dead = response->status == OP_STATUS_OWNER_DEAD;
+	uint16_t position = RING_NOBODY;
 
-	if (position == RING_NOBODY || (!dead && response->status != OP_STATUS_OWNER_TIMEOUT))
-		return resp_failed(c, response);
-	resp_format(&c->out, dead ? "-CLUSTERDOWN %s is dead; its keys would be missing\r\n" :
-	    "-TRYAGAIN %s did not answer in time; its keys would be missing\r\n", facts->nodes[position].name);
-	return true;
+	if (facts->ring && scope_of(facts) == WALK_CLUSTER && is_unanswered(response))
+		position = ring_find_index(&facts->ring->topology, c->state->memory->walk.member);
+	if (position == RING_NOBODY) {
+		if (!resp_failed(c, response))
+			resp_reply(c, RESP_REPLY_FAILED);
+	} else if (response->status == OP_STATUS_OWNER_DEAD) {
+		resp_format(&c->out, "-CLUSTERDOWN %s is dead; its keys would be missing\r\n",
+		    facts->nodes[position].name);
+	} else {
+		resp_format(&c->out, "-TRYAGAIN %s did not answer in time; its keys would be missing\r\n",
+		    facts->nodes[position].name);
+	}
 }
 
-/* How the composer of a walk takes its next step from a page. */
-enum page { PAGE_TAKEN, PAGE_AGAIN, PAGE_FAILED };
+static enum walk_step
+judge_page(struct resp_compose *c, const struct response *response)
+{
+	return walk_judge(&c->state->memory->walk, c->reply->facts, c->reply->now, response);
+}
 
-static enum page
-take_page(struct resp_compose *c, const struct response *response, const struct view *pattern)
+/* Whether the response is a page. If not, the command asks again, starts again, or has been answered by an error. */
+static bool
+accept_page(struct resp_compose *c, enum walk_step step, const struct response *response)
+{
+	struct resp_memory *memory = c->state->memory;
+
+	if (step == WALK_PAGE || step == WALK_AGAIN)
+		return step == WALK_PAGE;
+	outq_clear(c->reply->blocks, &memory->gathered);
+	memory->gathered_count = memory->sum = 0;
+	memory->phase = memory->ends = 0;
+	memory->finished = step != WALK_RESTARTED;
+	if (step == WALK_TIMEOUT)
+		resp_reply(c, RESP_REPLY_WALK_TIMEOUT);
+	else if (step == WALK_FAILED)
+		reply_walk_error(c, response);
+	return false;
+}
+
+/* Gathers the keys of a page that match. False: there is no page, as with accept_page(). */
+static bool
+take_page(struct resp_compose *c, enum walk_step step, const struct response *response, const struct view *pattern)
 {
 	struct resp_memory *memory = c->state->memory;
 	struct reader in = reader_of(response->value.data, response->value.len);
 	struct resp_effort effort = { 0 };
 	struct resp_out out;
 
-	if (response->status == OP_STATUS_BUSY)
-		return PAGE_AGAIN;
-	if (response->status == OP_STATUS_BAD_RANGE) {
-		memory->cursor = 0; /* a cursor that is none: nothing is there */
-		return PAGE_TAKEN;
-	}
-	if (walk_failed(c, response)) {
-		outq_clear(c->reply->blocks, &memory->gathered);
-		memory->finished = true;
-		return PAGE_FAILED;
-	}
+	if (!accept_page(c, step, response))
+		return false;
 	resp_out_begin(&out, c->reply->blocks, &memory->gathered);
 	while (reader_left(&in) > 0) {
 		struct view key = reader_view(&in, reader_le16(&in));
@@ -381,10 +356,9 @@ take_page(struct resp_compose *c, const struct response *response, const struct 
 		outq_clear(c->reply->blocks, &memory->gathered);
 		resp_reply(c, out.failed ? RESP_REPLY_TOO_MANY_KEYS : RESP_REPLY_PATTERN_TOO_SLOW);
 		memory->finished = true;
-		return PAGE_FAILED;
+		return false;
 	}
-	memory->cursor = response->number;
-	return PAGE_TAKEN;
+	return true;
 }
 
 /* What was gathered, as an array. */
@@ -416,15 +390,11 @@ resp_compose_dbsize(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
 
-	if (run->responses->status == OP_STATUS_BUSY)
-		return;
-	memory->finished = true;
-	if (walk_failed(c, run->responses))
+	if (!accept_page(c, judge_page(c, run->responses), run->responses))
 		return;
 	memory->sum += run->responses->total_len;
-	if (move_on(c, run->responses))
-		memory->finished = false;
-	else
+	memory->finished = !move_on(c, run->responses);
+	if (memory->finished)
 		resp_integer(&c->out, (int64_t)memory->sum);
 }
 
@@ -443,7 +413,7 @@ resp_compose_keys(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 
 	resp_args_of(c, run, &args);
-	if (take_page(c, run->responses, &args.at[1]) == PAGE_TAKEN && c->state->memory->cursor == 0 && !move_on(c, run->responses))
+	if (take_page(c, judge_page(c, run->responses), run->responses, &args.at[1]) && !move_on(c, run->responses))
 		put_gathered(c);
 }
 
@@ -489,6 +459,9 @@ resp_scan_options(const struct resp_args *args, uint32_t at, struct resp_scan *s
 		} else if (more && at == 1 && resp_is(args->at[i], "type")) {
 			scan->only = resp_is(args->at[i + 1], "string") ? REQUEST_STRINGS : resp_is(args->at[i + 1], "hash") ? REQUEST_HASHES : 0;
 			scan->nothing = scan->only == 0;
+		} else if (at == 2 && resp_is(args->at[i], "novalues")) {
+			scan->no_values = true;
+			i--; /* it has no argument */
 		} else {
 			return RESP_REPLY_SYNTAX;
 		}
@@ -514,10 +487,11 @@ resp_parse_scan(struct resp_parse *p)
 	if (!resp_goes_on(p)) {
 		if (!resp_go_on(p))
 			return;
-		go_to(p->state->memory, scan.cursor);
-		p->state->memory->sum = p->pass->now->mono_ns;
+		p->state->memory->walk = walk_of_cursor(scan.cursor);
 		return;
 	}
+	if (memory->sum == 0) /* the first page, or the first one after a restart */
+		memory->sum = p->pass->now->mono_ns;
 	left = (uint64_t)scan.count - (memory->gathered_count < (uint64_t)scan.count ? memory->gathered_count : 0);
 	ask_there(p, scan.only, left < UINT32_MAX ? (uint32_t)left : UINT32_MAX)->key =
 	    scan.has_pattern ? prefix_of(scan.pattern) : view_of(NULL, 0);
@@ -540,18 +514,27 @@ resp_compose_scan(struct resp_compose *c, const struct resp_run *run)
 	struct resp_memory *memory = c->state->memory;
 	struct resp_args args;
 	struct resp_scan scan;
+	enum walk_step step = judge_page(c, run->responses);
+	const struct view *pattern;
 	char text[24];
 	bool more;
 
 	resp_args_of(c, run, &args);
 	resp_scan_options(&args, 1, &scan);
-	if (take_page(c, run->responses, scan.nothing ? &(struct view){ NULL, 0 } : scan.has_pattern ? &scan.pattern : NULL) !=
-	    PAGE_TAKEN)
+	pattern = scan.nothing ? &(struct view){ NULL, 0 } : scan.has_pattern ? &scan.pattern : NULL;
+	/* Starting again at this node would not find keys that have gone to a node which the client is done with. */
+	if (step == WALK_RESTARTED && scan.cursor != 0 && scope_of(c->reply->facts) == WALK_NODE) {
+		outq_clear(c->reply->blocks, &memory->gathered);
+		resp_reply(c, RESP_REPLY_CURSOR_OUTDATED);
+		memory->finished = true;
 		return;
-	more = !scan.nothing && (memory->cursor != 0 || move_on(c, run->responses));
+	}
+	if (!take_page(c, step, run->responses, pattern))
+		return;
+	more = !scan.nothing && move_on(c, run->responses);
 	if (more && scan_goes_on(c, &scan))
 		return;
-	snprintf(text, sizeof text, "%llu", (unsigned long long)(more ? cursor_of(memory) : 0));
+	snprintf(text, sizeof text, "%llu", (unsigned long long)(more ? walk_cursor(&memory->walk) : 0));
 	resp_array(&c->out, 2);
 	resp_bulk_text(&c->out, text);
 	put_gathered(c);
@@ -593,12 +576,13 @@ choose_shard(struct resp_compose *c, const struct response *response)
 {
 	struct resp_memory *memory = c->state->memory;
 	uint32_t keys = response->status == OP_STATUS_OK ? response->total_len : 0;
+	enum walk_step step = judge_page(c, response);
 
-	if (response->status == OP_STATUS_BUSY)
+	if (!(step == WALK_FAILED && is_unanswered(response)) && !accept_page(c, step, response))
 		return;
 	memory->sum += keys;
 	if (keys > 0 && prng_first(c->reply->now->mono_ns ^ memory->sum) % memory->sum < keys)
-		memory->chosen = cursor_of(memory);
+		memory->chosen = memory->walk;
 	if (move_on(c, response))
 		return;
 	if (memory->sum == 0) {
@@ -608,7 +592,7 @@ choose_shard(struct resp_compose *c, const struct response *response)
 	}
 	memory->phase = ANYWHERE;
 	memory->sum = prng_first(c->reply->now->mono_ns);
-	go_to(memory, memory->chosen);
+	memory->walk = memory->chosen;
 }
 
 void
@@ -620,8 +604,12 @@ resp_compose_randomkey(struct resp_compose *c, const struct resp_run *run)
 		choose_shard(c, run->responses);
 		return;
 	}
-	if (take_page(c, run->responses, NULL) != PAGE_TAKEN)
+	if (!take_page(c, judge_page(c, run->responses), run->responses, NULL))
 		return;
+	if (run->responses->number != 0)
+		move_on(c, run->responses);
+	else
+		memory->walk.position = 0; /* once more from the start of this shard */
 	if (memory->gathered_count == 1) {
 		resp_flush(&c->out);
 		if (c->out.muted)
@@ -629,7 +617,7 @@ resp_compose_randomkey(struct resp_compose *c, const struct resp_run *run)
 		else
 			outq_splice(c->reply->out, &memory->gathered);
 		memory->finished = true;
-	} else if (memory->cursor == 0 && ++memory->ends == 2) {
+	} else if (run->responses->number == 0 && ++memory->ends == 2) {
 		resp_null(c);
 		memory->finished = true;
 	}
@@ -644,6 +632,8 @@ resp_parse_cluster_slot_keys(struct resp_parse *p)
 	struct resp_memory *memory = p->state->memory;
 	int64_t slot, most = INT64_MAX;
 
+	if (resp_refuse_without_cluster(p))
+		return;
 	if (!resp_number(p->args.at[2], &slot)) {
 		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
 	} else if (slot < 0 || slot >= SLOT_COUNT) {
@@ -659,11 +649,11 @@ resp_parse_cluster_slot_keys(struct resp_parse *p)
 	} else if (resp_is_over(p)) {
 		return;
 	} else if (memory->phase == TALLIES) {
-		ask_page(p, (uint32_t)slot, REQUEST_IN_SLOT | REQUEST_TALLY, 1);
+		ask_page(p, WALK_NODE, REQUEST_IN_SLOT | REQUEST_TALLY, 1)->slot = (uint16_t)slot;
 	} else {
 		uint64_t left = (memory->sum < (uint64_t)most ? memory->sum : (uint64_t)most) - memory->gathered_count;
 
-		ask_page(p, (uint32_t)slot, REQUEST_IN_SLOT, (uint32_t)left);
+		ask_page(p, WALK_NODE, REQUEST_IN_SLOT, (uint32_t)left)->slot = (uint16_t)slot;
 	}
 }
 
@@ -673,15 +663,13 @@ take_slot_count(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
 
-	if (run->responses->status == OP_STATUS_BUSY)
+	if (!accept_page(c, judge_page(c, run->responses), run->responses))
 		return;
 	memory->phase = ANYWHERE;
 	memory->sum = run->responses->total_len;
-	if (resp_failed(c, run->responses))
-		memory->finished = true;
-	else if (run->command->verb != RESP_CLUSTER_COUNTKEYSINSLOT && memory->sum > 0)
+	if (run->command->verb != RESP_CLUSTER_COUNTKEYSINSLOT && memory->sum > 0)
 		return;
-	else if (run->command->verb == RESP_CLUSTER_COUNTKEYSINSLOT)
+	if (run->command->verb == RESP_CLUSTER_COUNTKEYSINSLOT)
 		resp_integer(&c->out, (int64_t)memory->sum);
 	else
 		resp_array(&c->out, 0);
@@ -693,7 +681,8 @@ resp_compose_cluster_slot_keys(struct resp_compose *c, const struct resp_run *ru
 {
 	if (c->state->memory->phase == TALLIES)
 		take_slot_count(c, run);
-	else if (take_page(c, run->responses, NULL) == PAGE_TAKEN &&
-	    (c->state->memory->cursor == 0 || run->requests->length == run->responses->total_len))
+	else if (take_page(c, judge_page(c, run->responses), run->responses, NULL) &&
+	    (run->responses->number == 0 || run->requests->length == run->responses->total_len ||
+	    !move_on(c, run->responses)))
 		put_gathered(c);
 }

@@ -5,7 +5,8 @@
  * and each pass takes as many of its items (a key, or a key and its value) as are whole, at most FRAME_OPS_MAX; they are
  * parts of one command to its composer. Rejected: gathering it in several blocks first, as Redis would, for nothing is gained:
  * such a command is not atomic anyway. And MGET: values that were told could not be taken back when a later key turns out to be bad.
- * A bad key or a value too large ends it: what stood before has been done.
+ * A bad key ends it: what stood before has been done. An MSET with a value that is too large comes here, too, however
+ * short it is otherwise. It deletes all keys that it has not stored yet, so none keeps its old value (oversized.c).
  */
 #include "proto/resp/resp.h"
 
@@ -17,13 +18,18 @@ step_of(const struct resp_memory *memory)
 }
 
 bool
-resp_long_begin(struct resp_parse *p)
+resp_long_begin(struct resp_parse *p, const struct resp_hole *hole)
 {
+	bool oversized = hole->error == RESP_REPLY_TOO_LARGE;
 	const struct resp_args *args = &p->args;
 	struct resp_memory *memory;
 
+	if (hole->error != RESP_REPLY_TOO_LONG && !oversized)
+		return false;
 	if (args->held == 0 || (p->state->mode & RESP_MODE_MULTI) || resp_objection(p) != RESP_REPLY_COMPOSED ||
 	    p->command->parse != resp_parse_each || p->command->verb == RESP_MGET || (args->count - 1) % (uint32_t)p->command->step != 0)
+		return false;
+	if (oversized && (p->command->verb != RESP_MSET || hole->arg % 2 != 0))
 		return false;
 	if (p->pass->count > 0) { /* what stands before it has a pass of its own */
 		p->retry = true;
@@ -36,7 +42,8 @@ resp_long_begin(struct resp_parse *p)
 	memory->long_left = memory->total = (args->count - 1) / (uint32_t)p->command->step;
 	memory->done = 0;
 	memory->sum = 0;
-	memory->failed = false;
+	memory->long_deletes = oversized;
+	memory->tally = (struct resp_tally){ .error = oversized ? RESP_REPLY_TOO_LARGE : RESP_REPLY_COMPOSED };
 	p->pass->consumed += (uint32_t)(args->at[0].data + args->at[0].len + 2 - args->text.data);
 	return true;
 }
@@ -62,20 +69,37 @@ read_item(struct view bytes, uint32_t step, struct resp_args *args, struct resp_
 	return RESP_WHOLE;
 }
 
-/* An item cannot be taken; the pass has no others. What is left of the command is skipped. */
+static void
+ask_item(struct resp_parse *p, struct view value)
+{
+	struct resp_memory *memory = p->state->memory;
+
+	resp_each_request(p, p->args.at[0], memory->long_deletes ? view_of(NULL, 0) : value, RESP_PART);
+	if (memory->long_deletes)
+		p->pass->requests[p->pass->count - 1].op = OP_DELETE;
+	memory->long_left--;
+}
+
+/* An item cannot be taken; the pass has no others. After a bad key, what is left of the command is skipped. */
 static void
 refuse_item(struct resp_parse *p, const struct resp_hole *hole)
 {
 	struct resp_memory *memory = p->state->memory;
-	uint32_t step = step_of(memory);
 
 	if (hole->error == RESP_REPLY_TOO_LARGE)
 		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
-	if (!memory->failed) /* which has been told */
-		resp_refuse(p, hole->error);
+	if (memory->tally.error == RESP_REPLY_COMPOSED)
+		memory->tally.error = hole->error;
 	p->pass->consumed += hole->consumed;
 	p->state->skip_bytes = hole->skip_bytes;
-	p->state->skip_args = memory->long_left * step - (hole->arg + 1);
+	if (hole->arg == 1) {
+		memory->long_deletes = true;
+		ask_item(p, view_of(NULL, 0));
+		return;
+	}
+	resp_request(p, OP_NONE)->initial = RESP_PART; /* the last part, with which the error is composed */
+	memory->total = memory->done + 1;
+	p->state->skip_args = memory->long_left * step_of(memory) - 1;
 	memory->long_left = 0;
 }
 
@@ -108,9 +132,8 @@ resp_long_parse(struct resp_parse *p)
 			refuse_item(p, &hole);
 			break;
 		}
-		resp_each_request(p, p->args.at[0], step == 2 ? p->args.at[1] : view_of(NULL, 0), RESP_PART);
+		ask_item(p, step == 2 ? p->args.at[1] : view_of(NULL, 0));
 		pass->consumed += len;
-		memory->long_left--;
 	}
 	pass->settle = pass->count > 0;
 	pass->more = pass->settle && pass->wanted == 0 && pass->consumed < pass->input.len;

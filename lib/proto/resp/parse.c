@@ -120,6 +120,7 @@ release(struct stream_state *stream_state, struct blocks *blocks)
 		outq_clear(blocks, &state->memory->gathered);
 		resp_piece_give(&state->memory->words, blocks);
 		resp_piece_give(&state->memory->made, blocks);
+		resp_piece_give(&state->memory->replaced, blocks);
 		blocks_give(blocks, state->memory, sizeof *state->memory);
 	}
 	memset(stream_state, 0, sizeof *stream_state);
@@ -222,9 +223,11 @@ resp_go_on(struct resp_parse *p)
 	memory->going = p->command->verb;
 	memory->phase = memory->ends = 0;
 	memory->failed = memory->finished = false;
+	memory->tally = (struct resp_tally){ 0 };
 	memory->next = memory->next_at = memory->total = memory->done = 0;
 	memory->sum = memory->cursor = memory->gathered_count = 0;
-	memory->member = memory->shard = 0;
+	memory->shard = 0;
+	memory->walk = (struct walk){ 0 };
 	memory->whole = (struct resp_mark){ p->args.count, p->replayed ? p->args.text.len : memory->text.len };
 	p->stop = true;
 	p->stay = p->replayed; /* from the input: it is behind us */
@@ -298,6 +301,31 @@ queue_command(struct resp_parse *p)
 	resp_refuse(p, code);
 }
 
+static bool
+spans_slots(const struct resp_parse *p)
+{
+	const struct resp_command *command = p->command;
+	uint32_t first = (uint32_t)command->first, step = (uint32_t)command->step;
+	uint32_t last = command->last < 0 ? p->args.held : (uint32_t)command->last;
+
+	for (uint32_t i = first + step; step > 0 && i <= last && i < p->args.held; i += step)
+		if (slot_of_key(p->args.at[i]) != slot_of_key(p->args.at[first]))
+			return true;
+	return false;
+}
+
+/*
+ * A client whose slot map lacks a leader would miss that node's keys in a SCAN. So on resp.cluster_port a replica
+ * answers MOVED, as in Redis Cluster, and the client corrects its map. A transaction that was queued is still executed,
+ * and so is a command with keys of several slots, which has no single leader.
+ */
+static bool
+replica_answers(const struct resp_parse *p)
+{
+	return !p->pass->facts->replicas_redirect || p->replayed || spans_slots(p) ||
+	    ((p->state->mode & RESP_MODE_READONLY) && (p->command->flags & RESP_FLAG_READ));
+}
+
 /* Its first key is another node's, and clients are to go there. */
 static bool
 is_elsewhere(const struct resp_parse *p)
@@ -311,7 +339,8 @@ is_elsewhere(const struct resp_parse *p)
 		return false;
 	if ((command->flags & RESP_FLAG_NUMKEYS) && p->args.held > 3 && resp_number(p->args.at[2], &keys) && keys > 0)
 		first = 3;
-	return first > 0 && first < p->args.held && resp_elsewhere(facts, slot_of_key(p->args.at[first]));
+	return first > 0 && first < p->args.held &&
+	    resp_elsewhere(facts, slot_of_key(p->args.at[first]), replica_answers(p));
 }
 
 /* Over RESP2, what a subscribed connection receives could not be told from replies. */
@@ -387,6 +416,8 @@ run_command(struct resp_parse *p)
 
 		p->command->parse(p);
 		set_level(p, first);
+		if (__builtin_expect(resp_work_factors[p->command->verb] != 0, 0))
+			p->pass->settle = true;
 		if (asking && !p->retry)
 			p->state->mode &= (uint8_t)~RESP_MODE_ASKING;
 	}
@@ -530,26 +561,26 @@ resp_stop_broken(struct resp_parse *p, const struct resp_hole *hole)
 static void
 stop_refused(struct resp_parse *p, const struct resp_hole *hole)
 {
-	p->command = NULL;
+	p->state->skip_bytes = hole->skip_bytes;
+	p->state->skip_args = hole->skip_args;
+	p->pass->consumed = p->at + hole->consumed;
 	if (p->state->mode & RESP_MODE_MULTI)
 		p->state->mode |= RESP_MODE_ABORTED;
 	if (hole->error == RESP_REPLY_TOO_LARGE)
 		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
+	if (hole->error == RESP_REPLY_TOO_LARGE && !p->command && resp_oversized_begin(p, hole))
+		return;
+	p->command = NULL;
 	resp_refuse(p, hole->error);
-	p->state->skip_bytes = hole->skip_bytes;
-	p->state->skip_args = hole->skip_args;
-	p->pass->consumed = p->at + hole->consumed;
 }
 
-/* What stands behind a value that came as a body. */
-static void
-parse_behind_body(struct resp_parse *p)
+/* The options behind a value that is not in the input. False: they are not whole yet, or the command is refused. */
+static bool
+parse_options_behind(struct resp_parse *p, struct resp_set_options *options)
 {
 	struct stream_pass *pass = p->pass;
 	struct resp_args *args = &p->args;
-	struct resp_set_options options = { 0 };
 	struct resp_hole hole = { 0 };
-	struct request *request;
 	uint32_t at = 2;
 
 	args->text = pass->input;
@@ -558,43 +589,59 @@ parse_behind_body(struct resp_parse *p)
 	args->is_inline = args->quoted = false;
 	pass->wanted = 2;
 	if (pass->input.len < pass->wanted)
-		return;
+		return false;
 	p->command = resp_command(p->state->body_verb);
 	p->text_at = 0;
 	for (uint32_t i = 0; i < args->count; i++) {
 		enum resp_found found = resp_read_bulk(pass->input, &at, i, true, args, &hole);
 
-		if (found == RESP_CUT) {
+		if (found == RESP_CUT)
 			pass->wanted = hole.wanted;
-			return;
-		}
-		if (found == RESP_REFUSED) {
+		else if (found == RESP_REFUSED)
 			stop_refused(p, &hole);
-			return;
-		}
-		if (found != RESP_WHOLE) {
+		else if (found != RESP_WHOLE)
 			resp_stop_broken(p, &hole);
-			return;
-		}
+		if (found != RESP_WHOLE)
+			return false;
 	}
 	pass->wanted = 0;
 	pass->consumed = at;
 	if (args->count > args->held) {
 		resp_refuse(p, RESP_REPLY_SYNTAX);
-		return;
+		return false;
 	}
-	if (args->count > 0 && !resp_set_options(p, args->at, args->held, false, &options))
+	return args->count == 0 || resp_set_options(p, args->at, args->held, false, options);
+}
+
+static void
+parse_behind_body(struct resp_parse *p)
+{
+	struct stream_pass *pass = p->pass;
+	struct resp_set_options options = { 0 };
+	struct request *request;
+
+	if (!parse_options_behind(p, &options))
 		return;
 	request = resp_request(p, OP_SET);
 	*request = pass->body_request;
 	request->text_at = 0;
 	request->value = pass->body_value;
-	if (args->count > 0)
+	if (p->args.count > 0)
 		resp_set_request(request, p->command->verb, &options);
 	if (options.equal.data && pass->body_value.data)
 		resp_set_if_equal(p, options.equal);
 	else if (options.equal.data) /* there was no room for the value; what the key has now must stay */
 		*request = (struct request){ .op = OP_NONE, .verb = request->verb, .local = RESP_REPLY_NO_MEMORY };
+}
+
+static void
+parse_behind_oversized(struct resp_parse *p)
+{
+	struct resp_set_options options = { 0 };
+
+	if (parse_options_behind(p, &options))
+		resp_oversized_end(p, &options);
+	p->state->memory->oversized = p->pass->count == 0;
 }
 
 /* Room for an inline command that is quoted: one a pass, as composers read its words, too. */
@@ -648,8 +695,9 @@ parse_one(struct resp_parse *p)
 		pass->consumed = p->at + p->args.text.len;
 		return true;
 	case RESP_REFUSED:
-		if (hole.error == RESP_REPLY_TOO_LONG && resp_long_begin(p))
+		if (resp_long_begin(p, &hole))
 			return !p->retry;
+		p->command = NULL;
 		stop_refused(p, &hole);
 		return true;
 	case RESP_CUT:
@@ -668,15 +716,14 @@ parse_input(struct resp_parse *p)
 	struct stream_pass *pass = p->pass;
 
 	for (;;) {
-		if (p->state->memory && p->state->memory->long_left > 0) {
-			resp_long_parse(p);
-			if (pass->count > 0 || p->state->memory->long_left > 0 || pass->close)
-				break;
-		}
 		if (p->state->skip_bytes > 0 || p->state->skip_args > 0) {
 			/* Who waits for others keeps a copy of the pass: what was skipped is not to be in the next one's. */
 			if (skip(p))
 				pass->more = pass->consumed < pass->input.len;
+			break;
+		}
+		if (p->state->memory && p->state->memory->long_left > 0) {
+			resp_long_parse(p);
 			break;
 		}
 		if (pass->consumed == pass->input.len)
@@ -711,9 +758,12 @@ open_connection(struct resp_state *state, const struct stream_facts *facts)
 static void
 parse(struct stream_pass *pass)
 {
-	struct resp_parse p = { .pass = pass, .state = resp_state(pass->state) };
-	struct resp_memory *memory = p.state->memory;
+	struct resp_memory *memory = resp_state(pass->state)->memory;
+	struct resp_parse p;
 
+	memset(&p, 0, offsetof(struct resp_parse, args.at)); /* that array is a kilobyte, and args.held bounds it */
+	p.pass = pass;
+	p.state = resp_state(pass->state);
 	pass->count = pass->consumed = pass->wanted = 0;
 	pass->close = pass->more = pass->settle = pass->body = false;
 	if (!p.state->opened)
@@ -726,16 +776,19 @@ parse(struct stream_pass *pass)
 	}
 	if (memory && (memory->text.bytes || memory->spent.bytes) && !resp_text_left(memory))
 		forget_text(memory, pass->blocks);
-	if (!pass->body_done) {
+	if (pass->body_done) {
+		parse_behind_body(&p);
+	} else if (memory && memory->oversized && p.state->skip_bytes == 0) {
+		parse_behind_oversized(&p);
+	} else {
 		parse_input(&p);
 		return;
 	}
-	parse_behind_body(&p);
 	/* Commands behind the value are the next pass's: when nothing more comes from the peer, they are still to be answered. */
 	pass->more = pass->consumed > 0 && pass->consumed < pass->input.len && !pass->close;
 }
 
 const struct stream_protocol resp_stream_protocol = {
 	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = release, .notify = resp_notify,
-	.is_between = resp_is_between, .describe = resp_describe,
+	.is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined,
 };

@@ -249,6 +249,28 @@ resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, bool known, struct r
 	return RESP_WHOLE;
 }
 
+/*
+ * Holds the leading arguments that are complete and have 1 to 99 bytes, and returns the position behind them. Most
+ * commands have no others, and these cannot exceed any of the limits that resp_read_bulk() checks.
+ */
+static inline uint32_t
+hold_short_bulks(struct view bytes, uint32_t at, struct resp_args *args)
+{
+	uint32_t held = 0, count = args->count <= RESP_ARGS_HELD ? args->count : 0;
+
+	for (; held < count; held++) {
+		int64_t len;
+		uint32_t left = bytes.len - at, taken = read_short_length(bytes.data + at, left, &len);
+
+		if (taken == 0 || bytes.data[at] != '$' || left < taken + (uint32_t)len + 2)
+			break;
+		args->at[held] = view_of(bytes.data + at + taken, (uint32_t)len);
+		at += taken + (uint32_t)len + 2;
+	}
+	args->held = held;
+	return at;
+}
+
 enum resp_found
 resp_read(struct view bytes, bool known, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole)
 {
@@ -283,7 +305,8 @@ resp_read_on(struct view bytes, bool known, struct resp_piece *words, struct res
 		return RESP_BROKEN;
 	}
 	args->count = count > 0 ? (uint32_t)count : 0;
-	for (uint32_t i = 0; i < args->count; i++) {
+	at = hold_short_bulks(bytes, at, args);
+	for (uint32_t i = args->held; i < args->count; i++) {
 		uint32_t begin;
 
 		if (i == RESP_ARGS_HELD && mark->arg > i) {

@@ -1,46 +1,121 @@
 /*
  * rename.c - RENAME, by which Spring gives a session a new id when its user logs in.
  *
- * The two keys may be on different nodes. So it takes three passes: the item is read, stored under the new name, and deleted if it is still the same. If it
- * is not, all begins again. Others may find both keys meanwhile, but never none. Where one worker has both, the last two steps are one, behind a guard.
+ * Where one worker has both keys, the source is read, and then stored and deleted in one step behind a guard.
+ * Otherwise each step is a pass of its own:
+ *   1. Read both keys.
+ *   2. Claim the source item. If another RENAME has claimed it, wait until the item is gone or has changed.
+ *   3. Store the value at the destination, if that is still as it was read.
+ *   4. Delete the source, if it is still as it was read. If it has changed, read it again and go on with step 3.
+ * Other clients may find both keys meanwhile, but never none, and a crash between two steps loses no value.
+ * The deletion decides: of several clients that rename one key, only one deletes it. A RENAME that fails after step 3
+ * puts back what the destination had. If somebody has written the destination since, that write may build on the value
+ * stored there. It stays, and the reply is "partly executed".
+ * The claim only keeps losers away from the destination; the versions keep the replies true. So a claim is neither
+ * replicated nor released: it ends with its item, a waiter ignores it after CLAIM_WAIT_NS, and owners of earlier
+ * releases take it for a plain guard.
+ * Rejected: deleting first. The value would be lost if the node ended between the two steps. A loser would also be
+ * answered before the destination is stored, and its next write to that key would be overwritten.
+ * A read tells the replicas nothing. So if it finds no item, a guard confirms that, which removes their copies too.
  */
 #include "proto/resp/resp.h"
 
-enum { READING, STORING, DELETING };
-enum { TRIES_MAX = 8 };
+enum { READING, CLAIMING, STORING, DELETING, CONFIRMING_MISS, UNDOING };
+enum { TRIES_MAX = 8, GUARDED_REQUESTS = 3 };
+/* A destination that keeps changing is overwritten unconditionally after this many tries. */
+enum { CONDITIONAL_TRIES_MAX = 4 };
+/* A waiter asks for the claim again in each pass, until one of these limits is reached. */
+enum { CLAIM_POLLS_MAX = 50000 };
+#define CLAIM_WAIT_NS (250 * NS_PER_MS)
 
-/* What was read: `made` has this, and then the value. */
+/*
+ * What was read: `made` (the source) and `replaced` (the destination) have this, and then the value. Version 0: there
+ * was no item. `replaced` is empty if the destination's former item is not known.
+ */
 struct found {
 	uint64_t version, expiry_ms;
 	uint32_t client_flags;
 };
 
-static void
-ask_delete(struct resp_parse *p, const struct found *found)
+static const struct found *
+found_in(const struct resp_piece *piece)
 {
-	struct request *request = resp_key_request(p, OP_DELETE, p->args.at[1]);
-
-	request->flags = REQUEST_CAS;
-	request->version = found->version;
+	return (const void *)piece->bytes;
 }
 
 static void
-ask_store(struct resp_parse *p, const struct found *found, uint32_t len)
+require_version(struct request *request, uint64_t version)
 {
-	bool together = resp_same_place(p, p->args.at[1], p->args.at[2]);
-	struct request *request;
+	request->flags = REQUEST_CAS;
+	request->version = version;
+}
 
-	if (together) {
-		request = resp_key_request(p, OP_GUARD, p->args.at[1]);
-		request->version = found->version;
-		request->length = 2;
-	}
-	request = resp_key_request(p, OP_SET, p->args.at[2]);
-	request->value = view_of(found + 1, len - (uint32_t)sizeof *found);
+static void
+ask_delete(struct resp_parse *p, struct view key, uint64_t version)
+{
+	require_version(resp_key_request(p, OP_DELETE, key), version);
+}
+
+static struct request *
+ask_set(struct resp_parse *p, const struct resp_piece *piece)
+{
+	const struct found *found = found_in(piece);
+	struct request *request = resp_key_request(p, OP_SET, p->args.at[2]);
+
+	request->value = view_of(found + 1, piece->len - (uint32_t)sizeof *found);
 	request->client_flags = found->client_flags;
 	request->expiry_ms = found->expiry_ms;
-	if (together)
-		ask_delete(p, found);
+	return request;
+}
+
+static void
+ask_read(struct resp_parse *p, const struct resp_memory *memory)
+{
+	resp_key_request(p, OP_GET, p->args.at[1])->flags = REQUEST_NO_BUMP;
+	if (memory->rename.stored_version == 0 && !resp_same_place(p, p->args.at[1], p->args.at[2]))
+		resp_key_request(p, OP_GET, p->args.at[2])->flags = REQUEST_NO_BUMP;
+}
+
+static void
+ask_claim(struct resp_parse *p, const struct resp_piece *made)
+{
+	struct request *guard = resp_key_request(p, OP_GUARD, p->args.at[1]);
+
+	guard->flags = REQUEST_ADD;
+	guard->version = found_in(made)->version;
+}
+
+static void
+ask_store(struct resp_parse *p, const struct resp_memory *memory)
+{
+	struct request *request = ask_set(p, &memory->made);
+
+	if (memory->rename.stored_version != 0)
+		require_version(request, memory->rename.stored_version);
+	else if (memory->replaced.len > 0 && found_in(&memory->replaced)->version != 0)
+		require_version(request, found_in(&memory->replaced)->version);
+	else if (memory->replaced.len > 0)
+		request->flags = REQUEST_ADD;
+}
+
+static void
+ask_guarded_move(struct resp_parse *p, const struct resp_piece *made)
+{
+	struct request *guard = resp_key_request(p, OP_GUARD, p->args.at[1]);
+
+	guard->version = found_in(made)->version;
+	guard->length = GUARDED_REQUESTS - 1;
+	ask_set(p, made);
+	ask_delete(p, p->args.at[1], guard->version);
+}
+
+static void
+ask_undo(struct resp_parse *p, const struct resp_memory *memory)
+{
+	if (found_in(&memory->replaced)->version == 0)
+		ask_delete(p, p->args.at[2], memory->rename.stored_version);
+	else
+		require_version(ask_set(p, &memory->replaced), memory->rename.stored_version);
 }
 
 void
@@ -51,71 +126,204 @@ resp_parse_rename(struct resp_parse *p)
 	if (!resp_goes_on(p)) {
 		if (resp_has_bad_key(p))
 			resp_refuse(p, RESP_REPLY_BAD_KEY);
-		else
-			resp_go_on(p);
+		else if (resp_go_on(p))
+			p->state->memory->rename = (struct resp_rename){ 0 };
 		return;
 	}
 	if (resp_is_over(p))
 		return;
 	p->stop = true;
 	if (memory->phase == READING)
-		resp_key_request(p, OP_GET, p->args.at[1]);
+		ask_read(p, memory);
+	else if (memory->phase == CONFIRMING_MISS)
+		resp_key_request(p, OP_GUARD, p->args.at[1]);
+	else if (memory->phase == CLAIMING)
+		ask_claim(p, &memory->made);
+	else if (memory->phase == STORING && resp_same_place(p, p->args.at[1], p->args.at[2]))
+		ask_guarded_move(p, &memory->made);
 	else if (memory->phase == STORING)
-		ask_store(p, (const void *)memory->made.bytes, memory->made.len);
+		ask_store(p, memory);
+	else if (memory->phase == DELETING)
+		ask_delete(p, p->args.at[1], found_in(&memory->made)->version);
 	else
-		ask_delete(p, (const void *)memory->made.bytes);
+		ask_undo(p, memory);
 }
 
-/* These return the reply, or COMPOSED when another pass follows. */
-static enum resp_reply_code
-keep_found(struct resp_compose *c, const struct resp_run *run)
+/* False: no block; the piece is empty then. */
+static bool
+keep_item(struct resp_compose *c, struct resp_piece *piece, const struct response *response)
 {
-	const struct response *response = run->responses;
+	struct found found = { 0 };
+	struct view value = { 0 };
+
+	if (response->status == OP_STATUS_OK) {
+		found = (struct found){ response->version, response->expiry_ms, response->client_flags };
+		value = response->value;
+	}
+	piece->len = 0;
+	return resp_piece_reserve(piece, c->reply->blocks, sizeof found + value.len) &&
+	    resp_piece_add(piece, c->reply->blocks, &found, sizeof found) &&
+	    resp_piece_add(piece, c->reply->blocks, value.data, value.len);
+}
+
+static void
+end_rename(struct resp_compose *c)
+{
+	resp_piece_give(&c->state->memory->made, c->reply->blocks);
+	resp_piece_give(&c->state->memory->replaced, c->reply->blocks);
+	c->state->memory->finished = true;
+}
+
+static void
+end_with_reply(struct resp_compose *c, enum resp_reply_code code)
+{
+	resp_reply(c, code);
+	end_rename(c);
+}
+
+/* The new key stays, or may stay. */
+static void
+end_partly(struct resp_compose *c, enum resp_reply_code code, uint32_t in_doubt)
+{
+	resp_reply_tally(c, &(struct resp_tally){ .changed = 1, .in_doubt = in_doubt, .error = (uint8_t)code });
+	end_rename(c);
+}
+
+/* The old key was certainly not deleted by this command. */
+static void
+fail_rename(struct resp_compose *c, enum resp_reply_code code)
+{
+	struct resp_memory *memory = c->state->memory;
+
+	if (memory->rename.stored_version == 0) {
+		end_with_reply(c, code);
+	} else if (memory->replaced.len == 0) {
+		end_partly(c, code, 0);
+	} else {
+		memory->refused = (uint8_t)(code == RESP_REPLY_OWNER_TIMEOUT ? RESP_REPLY_READ_TIMEOUT : code);
+		memory->phase = UNDOING;
+	}
+}
+
+static void
+read_again(struct resp_compose *c)
+{
+	c->state->memory->phase = READING;
+	if (++c->state->memory->ends == TRIES_MAX)
+		fail_rename(c, RESP_REPLY_KEEPS_CHANGING);
+}
+
+static void
+on_destination_read(struct resp_compose *c, const struct response *response)
+{
+	struct resp_memory *memory = c->state->memory;
+	enum resp_reply_code error = resp_error_of(response->status);
+
+	memory->phase = CLAIMING;
+	memory->replaced.len = 0;
+	if (error != RESP_REPLY_COUNT)
+		fail_rename(c, error);
+	else if (memory->ends < CONDITIONAL_TRIES_MAX && !keep_item(c, &memory->replaced, response))
+		fail_rename(c, RESP_REPLY_NO_BLOCK);
+}
+
+static void
+on_read(struct resp_compose *c, const struct resp_run *run)
+{
 	struct resp_memory *memory = c->state->memory;
 	struct resp_args args;
-	struct found found;
 
-	if (response->status != OP_STATUS_OK)
-		return RESP_REPLY_NO_SUCH_KEY;
 	resp_args_of(c, run, &args);
-	if (view_equal(args.at[1], args.at[2]))
-		return RESP_REPLY_OK;
-	found = (struct found){ response->version, response->expiry_ms, response->client_flags };
-	memory->phase = STORING;
-	memory->made.len = 0;
-	return resp_piece_add(&memory->made, c->reply->blocks, &found, sizeof found) &&
-	    resp_piece_add(&memory->made, c->reply->blocks, response->value.data, response->value.len) ? RESP_REPLY_COMPOSED : RESP_REPLY_NO_BLOCK;
+	if (run->responses->status != OP_STATUS_OK)
+		memory->phase = CONFIRMING_MISS;
+	else if (view_equal(args.at[1], args.at[2]))
+		end_with_reply(c, RESP_REPLY_OK);
+	else if (!keep_item(c, &memory->made, run->responses))
+		fail_rename(c, RESP_REPLY_NO_BLOCK);
+	else if (run->count > 1)
+		on_destination_read(c, &run->responses[1]);
+	else
+		memory->phase = STORING;
 }
 
-static enum resp_reply_code
-take_step(struct resp_compose *c, const struct resp_run *run)
+static bool
+waits_for_claim(struct resp_rename *rename, uint64_t now_ns)
+{
+	if (rename->polls++ == 0)
+		rename->wait_until_ns = now_ns + CLAIM_WAIT_NS;
+	return now_ns < rename->wait_until_ns && rename->polls < CLAIM_POLLS_MAX;
+}
+
+static void
+on_claimed(struct resp_compose *c, uint8_t status)
 {
 	struct resp_memory *memory = c->state->memory;
-	uint8_t status = run->responses->status;
+	uint64_t version = found_in(&memory->made)->version;
+	bool held_by_other = status == OP_STATUS_NOT_STORED && version != memory->rename.claimed_version;
 
-	for (uint32_t i = 0; i < run->count; i++)
-		if (resp_error_of(run->responses[i].status) != RESP_REPLY_COUNT)
-			return resp_error_of(run->responses[i].status);
-	if (memory->phase == READING)
-		return keep_found(c, run);
-	if (status == OP_STATUS_CHANGED || status == OP_STATUS_EXISTS) {
-		memory->phase = READING;
-		return ++memory->ends < TRIES_MAX ? RESP_REPLY_COMPOSED : RESP_REPLY_KEEPS_CHANGING;
+	if (status == OP_STATUS_CHANGED) {
+		read_again(c);
+	} else if (!held_by_other || !waits_for_claim(&memory->rename, c->reply->now->mono_ns)) {
+		memory->rename.claimed_version = version;
+		memory->phase = STORING;
 	}
-	if (memory->phase == DELETING || run->count > 1)
-		return RESP_REPLY_OK;
-	memory->phase = DELETING;
-	return RESP_REPLY_COMPOSED;
+}
+
+static void
+on_stored(struct resp_compose *c, const struct response *response)
+{
+	struct resp_memory *memory = c->state->memory;
+
+	if (response->status == OP_STATUS_OK) {
+		memory->rename.stored_version = response->version;
+		memory->phase = DELETING;
+	} else if (memory->rename.stored_version == 0) {
+		read_again(c);
+	} else { /* both keys were written since an earlier try stored the value, and both writes must stay */
+		end_partly(c, RESP_REPLY_KEEPS_CHANGING, 0);
+	}
+}
+
+static void
+on_guarded(struct resp_compose *c, const struct resp_run *run)
+{
+	if (run->responses->status == OP_STATUS_CHANGED)
+		read_again(c);
+	else if (resp_any_failed(c, run))
+		end_rename(c);
+	else
+		end_with_reply(c, RESP_REPLY_OK);
 }
 
 void
 resp_compose_rename(struct resp_compose *c, const struct resp_run *run)
 {
-	enum resp_reply_code code = take_step(c, run);
+	uint8_t status = run->responses->status;
+	enum resp_reply_code error = resp_error_of(status);
+	const struct resp_memory *memory = c->state->memory;
 
-	if (code == RESP_REPLY_COMPOSED)
-		return;
-	resp_reply(c, code);
-	resp_piece_give(&c->state->memory->made, c->reply->blocks);
-	c->state->memory->finished = true;
+	if (run->count == GUARDED_REQUESTS)
+		on_guarded(c, run);
+	else if (memory->phase == UNDOING && status == OP_STATUS_OK)
+		end_with_reply(c, memory->refused);
+	else if (memory->phase == UNDOING)
+		end_partly(c, memory->refused, 0);
+	else if (memory->phase == DELETING && error == RESP_REPLY_OWNER_TIMEOUT)
+		end_partly(c, error, 1);
+	else if (memory->phase == STORING && error == RESP_REPLY_OWNER_TIMEOUT)
+		end_with_reply(c, error);
+	else if (error != RESP_REPLY_COUNT)
+		fail_rename(c, error);
+	else if (memory->phase == READING)
+		on_read(c, run);
+	else if (memory->phase == CLAIMING)
+		on_claimed(c, status);
+	else if (memory->phase == STORING)
+		on_stored(c, run->responses);
+	else if (status == OP_STATUS_CHANGED || status == OP_STATUS_EXISTS)
+		read_again(c);
+	else if (memory->phase == DELETING && status == OP_STATUS_OK)
+		end_with_reply(c, RESP_REPLY_OK);
+	else
+		fail_rename(c, RESP_REPLY_NO_SUCH_KEY);
 }

@@ -230,15 +230,14 @@ moved(struct resp_compose *c, const struct resp_args *args, const struct resp_co
 	const struct stream_facts *facts = c->reply->facts;
 	uint32_t first = command->flags & RESP_FLAG_NUMKEYS ? 3 : (uint32_t)command->first;
 	uint16_t slot = first < args->held ? slot_of_key(args->at[first]) : 0;
-	const struct stream_node *node = resp_elsewhere(facts, slot);
+	const struct stream_node *node = resp_elsewhere(facts, slot, false);
 	char host[RESP_HOST_SIZE];
 
 	if (!node) {
 		resp_reply(c, RESP_REPLY_STALE); /* the ring has moved between parsing and now */
 		return;
 	}
-	resp_host(node->ip, host);
-	resp_format(&c->out, "-MOVED %u %s:%u\r\n", slot, host, node->port);
+	resp_format(&c->out, "-MOVED %u %s:%u\r\n", slot, resp_endpoint(node, host), node->port);
 }
 
 /* Replies that name what was sent. */
@@ -299,9 +298,17 @@ static const char *const texts[RESP_REPLY_COUNT] = {
 #undef RESP_REPLY
 };
 
+const char *
+resp_reply_text(enum resp_reply_code code)
+{
+	return texts[code];
+}
+
 void
 resp_reply(struct resp_compose *c, enum resp_reply_code code)
 {
+	if (code == RESP_REPLY_OWNER_TIMEOUT && !resp_may_write(c->run))
+		code = RESP_REPLY_READ_TIMEOUT;
 	if (code == RESP_REPLY_NULL_BULK) {
 		resp_null(c);
 	} else if (code == RESP_REPLY_NULL_ARRAY) {
@@ -317,6 +324,10 @@ resp_compose_reply(struct resp_compose *c, const struct resp_run *run)
 {
 	enum resp_reply_code code = run->requests->local;
 
+	/* An oversized SET has tried to delete the old value. */
+	if (code == RESP_REPLY_TOO_LARGE && run->requests->key.len > 0 &&
+	    resp_error_of(run->responses->status) != RESP_REPLY_COUNT)
+		code = RESP_REPLY_TOO_LARGE_KEPT;
 	if (texts[code][0] == '%' && code != RESP_REPLY_NULL_BULK && code != RESP_REPLY_NULL_ARRAY)
 		named(c, run, code);
 	else
@@ -347,6 +358,10 @@ resp_error_of(uint8_t status)
 		return RESP_REPLY_BUSY;
 	case OP_STATUS_NOT_JOINED:
 		return RESP_REPLY_NOT_JOINED;
+	case OP_STATUS_HAS_LEFT:
+		return RESP_REPLY_HAS_LEFT;
+	case OP_STATUS_NO_MAJORITY:
+		return RESP_REPLY_NO_MAJORITY;
 	case OP_STATUS_OWNER_DEAD:
 		return RESP_REPLY_OWNER_DEAD;
 	case OP_STATUS_OWNER_TIMEOUT:

@@ -24,9 +24,10 @@
 #include "proto/hash.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
+#include "proto/walk.h"
 
 /* What HELLO and INFO say: some clients ask for no more than this version knows. */
-#define RESP_REDIS_VERSION "7.2.4"
+#define RESP_REDIS_VERSION "7.4.0" /* redis-py caches only with this version or a later one */
 
 enum {
 	RESP_ARGS_HELD = 65, /* a name, and a key for each request of a pass */
@@ -113,6 +114,7 @@ struct resp_state {
 	uint8_t mode;               /* enum resp_mode */
 	uint8_t shown;              /* enum resp_shown */
 	bool opened;
+	uint8_t composed;           /* requests of an unfinished pass whose replies are composed */
 	uint16_t written;           /* with copies: a slot of the last write, and 1; 0: there was none */
 };
 _Static_assert(sizeof(struct resp_state) <= STREAM_STATE_SIZE, "stream.h gives so much");
@@ -129,6 +131,21 @@ struct resp_piece {
 	uint32_t size, len;
 };
 
+/* What the requests of a command with several keys have come to so far (tally.c). */
+struct resp_tally {
+	uint32_t changed;  /* keys */
+	uint32_t in_doubt; /* keys whose writes may have happened */
+	uint8_t error;     /* enum resp_reply_code of the first failure; 0: none */
+};
+
+/* The state of a RENAME whose keys are on different workers (rename.c). */
+struct resp_rename {
+	uint64_t claimed_version; /* of the source item that it has claimed, or 0 */
+	uint64_t stored_version;  /* of the item that it has stored at the destination, or 0 */
+	uint64_t wait_until_ns;   /* when it stops waiting for the claim of another RENAME */
+	uint32_t polls;           /* times that it has found such a claim */
+};
+
 struct resp_memory {
 	/* text, and where parsing is in it */
 	struct resp_piece text;
@@ -140,7 +157,8 @@ struct resp_memory {
 	uint8_t phase;                /* how far it is, where that is more than a number */
 	uint8_t script;               /* ... and the number of its script */
 	bool failed;                  /* composer: a guard failed */
-	uint8_t refused;              /* composer: failed, of EXEC: what it is answered; enum resp_reply_code */
+	uint8_t refused;              /* composer: failed, or a RENAME is undone: the reply; enum resp_reply_code */
+	struct resp_tally tally;      /* composer */
 	bool finished;                /* composer: there is nothing more to be asked */
 	bool unfinished;              /* composer: a part of a reply was composed, and the rest is still to come */
 	uint8_t ends;                 /* composer: times that a walk came to its end */
@@ -150,8 +168,9 @@ struct resp_memory {
 	uint32_t owed;                /* composer: elements of EXEC's reply that are still to come */
 	uint64_t sum;
 	uint64_t cursor;
-	uint32_t member, shard;       /* where a walk through all keys is; member: its index in the ring */
-	uint64_t chosen;              /* RANDOMKEY: such a place, as in a cursor */
+	uint32_t shard;               /* CLIENT LIST: the worker that is asked */
+	struct walk walk;             /* where a walk through all keys is */
+	struct walk chosen;           /* RANDOMKEY: the shard to take a key from */
 	uint64_t gathered_count;
 	struct outq gathered;         /* elements of a reply whose number is not known yet */
 	/* a transaction: commands, each whole within one piece. EXEC makes the pieces the text, one after another. */
@@ -163,10 +182,14 @@ struct resp_memory {
 	/* a command that is taken as it comes (long.c): items still to come */
 	uint32_t long_left;
 	uint8_t long_verb;
+	bool long_deletes; /* MSET had a value that is too large: the remaining keys are deleted instead */
+	bool oversized;    /* a SET's value is too large, its key is in `made`, and its options are still to come */
 	/* words of an inline command that was quoted */
 	struct resp_piece words;
 	/* a value that no argument has as it is: fields of a hash, what RENAME has read. Its command ends the pass, and its composer gives it back */
 	struct resp_piece made;
+	struct resp_piece replaced; /* what RENAME has overwritten */
+	struct resp_rename rename;
 	/* CLIENT SETNAME, SETINFO */
 	char name[RESP_NAME_MAX + 1], lib_name[RESP_NAME_MAX + 1], lib_version[RESP_NAME_MAX + 1];
 };
@@ -231,10 +254,19 @@ bool resp_number(struct view text, int64_t *number);
 /* Whether an argument is this word (lower case), in any case. */
 bool resp_is(struct view arg, const char *word);
 
+/* A pattern in a form that matches in one step for each byte of a name (glob.c). */
+struct resp_automaton {
+	struct view pattern; /* data NULL: none was compiled */
+	__uint128_t stars, accepting;
+	__uint128_t matching[UINT8_MAX + 1]; /* by byte: the elements that match it */
+};
+
 /* What matching has cost in one go of a command; begins as zeros. */
 struct resp_effort {
 	uint64_t steps, bytes;
 	bool too_much; /* nothing matches any more, and the command is to reply RESP_REPLY_PATTERN_TOO_SLOW */
+	bool compile_tried;
+	struct resp_automaton automaton;
 };
 
 /* Redis' stringmatchlen: * ? [set] and backslash. */
@@ -311,8 +343,10 @@ void resp_went_on(struct resp_parse *p);
 bool resp_same_place(const struct resp_parse *p, struct view a, struct view b);
 /* Why the command at hand is not even queued, or COMPOSED; finds it by its name. */
 enum resp_reply_code resp_objection(struct resp_parse *p);
+/* The command at hand has a value that is too large. False: just refuse it. */
+bool resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole);
 /* The command at hand is too long to be whole. False: refuse it; true: its items are parsed next, or (retry) in the next pass. */
-bool resp_long_begin(struct resp_parse *p);
+bool resp_long_begin(struct resp_parse *p, const struct resp_hole *hole);
 /* Items of it, as many as have room and are whole. */
 void resp_long_parse(struct resp_parse *p);
 /* The protocol is broken: the connection ends with the hole's error. */
@@ -340,6 +374,8 @@ struct resp_set_options {
 };
 bool resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, bool getex,
     struct resp_set_options *options);
+/* The options behind a value that is too large have been read. */
+void resp_oversized_end(struct resp_parse *p, const struct resp_set_options *options);
 /* Makes the SET of a verb; options are SET's. */
 void resp_set_request(struct request *request, enum resp_verb verb, const struct resp_set_options *options);
 
@@ -356,6 +392,7 @@ struct resp_scan {
 	struct view pattern;
 	uint32_t only;             /* enum request_option, for TYPE */
 	bool has_pattern, nothing; /* nothing: a type that no key has */
+	bool no_values;            /* HSCAN returns only the names of fields */
 };
 enum resp_reply_code resp_scan_options(const struct resp_args *args, uint32_t at, struct resp_scan *scan);
 
@@ -375,6 +412,7 @@ struct resp_out {
 struct resp_compose {
 	struct stream_reply *reply;
 	struct resp_state *state;
+	const struct resp_run *run; /* that is being composed */
 	bool resp3;
 	struct resp_out out;
 };
@@ -425,6 +463,25 @@ resp_is_hash(const struct response *response)
 bool resp_string_failed(struct resp_compose *c, const struct response *response);
 /* The error that a status is; RESP_REPLY_COUNT: it is none. */
 enum resp_reply_code resp_error_of(uint8_t status);
+/* By verb. Not 0 for commands whose replies can take much more work than their requests; such a pass must settle. */
+extern const uint8_t resp_work_factors[UINT8_MAX + 1];
+/* Charges the run of such a command to the reply. False: the run must wait for a later round. */
+bool resp_work_admits(struct resp_compose *c, const struct resp_run *run);
+/* See stream_protocol. */
+bool resp_is_joined(const struct request *request);
+/* The line of a reply that is the same every time, without its line end. */
+const char *resp_reply_text(enum resp_reply_code code);
+/* Whether a timeout of this run leaves a write in doubt. */
+bool resp_may_write(const struct resp_run *run);
+/* As resp_failed, for a command with several keys. The error of a command in parts is composed with its last part. */
+bool resp_any_failed(struct resp_compose *c, const struct resp_run *run);
+/* The error of a command that has failed, with what it has changed. */
+void resp_reply_tally(struct resp_compose *c, const struct resp_tally *tally);
+/*
+ * The reply to a command whose guards are this run: `changed` if one of them has found another value, or else the
+ * error of one that nobody answered. RESP_REPLY_COUNT: all guards hold.
+ */
+enum resp_reply_code resp_guards_refusal(const struct resp_run *run, enum resp_reply_code changed);
 /* The composer of the protocol. */
 bool resp_compose_pass(struct stream_reply *reply);
 /* A run is about to be composed: notes which of its keys the client may cache. */
@@ -443,9 +500,19 @@ void resp_args_of(struct resp_compose *c, const struct resp_run *run, struct res
 /* The host text of an address, without a port. */
 enum { RESP_HOST_SIZE = 48 };
 void resp_host(const uint8_t ip[16], char host[RESP_HOST_SIZE]);
+/* The name or address at which clients are to connect to a member. The result may point into `buffer`. */
+const char *resp_endpoint(const struct stream_node *node, char buffer[RESP_HOST_SIZE]);
 
-/* Where the owner of a slot is reached; NULL: nobody else's, or not known. */
-const struct stream_node *resp_elsewhere(const struct stream_facts *facts, uint16_t slot);
+/* The 40 hexadecimal digits by which Redis clients know a node or a process: the SHA-1 of its name. */
+enum { RESP_ID_SIZE = 2 * RESP_SHA1_LEN + 1 };
+void resp_id_of(const char *name, char id[RESP_ID_SIZE]);
+
+/* Whether INFO, HELLO and CONFIG GET describe a cluster. */
+bool resp_is_cluster(const struct stream_facts *facts);
+/* With resp.cluster off, refuses a command of the group "cluster". True: it was refused. */
+bool resp_refuse_without_cluster(struct resp_parse *p);
+/* The node that MOVED names for a slot. NULL: this node answers, or does not know a better one. */
+const struct stream_node *resp_elsewhere(const struct stream_facts *facts, uint16_t slot, bool replica_answers);
 
 /* --- scripts ------------------------------------------------------------------------ */
 

@@ -5,7 +5,7 @@
 #include "proto/resp/resp.h"
 
 /* Room for the longest answer while it is composed; its pages go back afterwards. */
-enum { COMPOSING_BYTES = 8 << 20 };
+enum { COMPOSING_BYTES = 16 << 20 };
 
 static void (*const composers[])(struct resp_compose *c, const struct resp_run *run) = {
 	[RING_TEXT_SLOTS / 2] = resp_compose_cluster_slots,

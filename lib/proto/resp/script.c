@@ -197,7 +197,7 @@ ask_all_apart(struct resp_parse *p, uint32_t keys, bool ours, const struct view 
 		ask_guards(p, keys, ours, argv, RESP_PART);
 		p->stop = true;
 	} else if (memory->failed) {
-		resp_refuse(p, RESP_REPLY_ZERO);
+		resp_refuse(p, memory->refused);
 		resp_went_on(p);
 	} else {
 		ask_sets(p, keys, argv, expiry_ms, RESP_PART);
@@ -480,6 +480,7 @@ resp_compose_eval(struct resp_compose *c, const struct resp_run *run)
 		done += response[i].status == OP_STATUS_OK;
 	if (run->part && c->state->memory->going != RESP_NONE) {
 		c->state->memory->failed = done != run->count;
+		c->state->memory->refused = (uint8_t)resp_guards_refusal(run, RESP_REPLY_ZERO);
 		return;
 	}
 	if (script->action == RESP_SCRIPT_ENTRY) {
@@ -495,9 +496,8 @@ resp_compose_eval(struct resp_compose *c, const struct resp_run *run)
 		resp_compose_number(c, run);
 		return;
 	}
-	for (uint32_t i = 0; i < run->count; i++)
-		if (resp_failed(c, &response[i]))
-			return;
+	if (resp_any_failed(c, run))
+		return;
 	switch (script->action) {
 	case RESP_SCRIPT_DELETE_TELL:
 		resp_integer(&c->out, response->status == OP_STATUS_NOT_FOUND ? -1 : (int64_t)done);

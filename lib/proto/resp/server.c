@@ -53,16 +53,29 @@ uptime_s(const struct info *info)
 	return info->now->wall_ms > start ? (info->now->wall_ms - start) / MS_PER_SEC : 0;
 }
 
+/* Clients notice a restart by this line. Like Redis' it has 40 hexadecimal digits. */
+static void
+line_run_id(struct info *info)
+{
+	const struct stream_facts *facts = info->facts;
+	char process[128], id[RESP_ID_SIZE];
+
+	snprintf(process, sizeof process, "%u %llu %llu %s", facts->boot, (unsigned long long)facts->start_wall_ms,
+	    (unsigned long long)facts->process_id, facts->node_name);
+	resp_id_of(process, id);
+	line_text(info, "run_id", id);
+}
+
 static void
 server(struct info *info)
 {
 	line_text(info, "redis_version", RESP_REDIS_VERSION);
 	line_text(info, "slipring_version", info->facts->version);
-	line_text(info, "redis_mode", info->facts->ring ? "cluster" : "standalone");
+	line_text(info, "redis_mode", resp_is_cluster(info->facts) ? "cluster" : "standalone");
 	line_text(info, "os", "Linux");
 	line(info, "arch_bits", 64);
 	line(info, "process_id", info->facts->process_id);
-	line_text(info, "run_id", info->facts->node_name);
+	line_run_id(info);
 	line(info, "tcp_port", info->facts->resp_port);
 	line(info, "server_time_usec", now_date_of(info->now, info->now->wall_ms) * 1000);
 	line(info, "uptime_in_seconds", uptime_s(info));
@@ -156,7 +169,7 @@ stats(struct info *info)
 	line(info, "latest_fork_usec", 0);
 }
 
-/* To clients every node is a master without replicas: owners of a slot are equals. */
+/* Every node leads some slots, so it is a master. Replicas belong to slots, and CLUSTER SLOTS lists them. */
 static void
 replication(struct info *info)
 {
@@ -182,14 +195,18 @@ command_stats(struct info *info)
 static void
 cluster(struct info *info)
 {
-	line(info, "cluster_enabled", info->facts->ring != NULL);
+	line(info, "cluster_enabled", resp_is_cluster(info->facts));
 }
 
+/* Tools add these numbers up over all nodes, so replicas' copies are left out. */
 static void
 keyspace(struct info *info)
 {
-	if (info->facts->store.items > 0)
-		resp_format(&info->out, "db%u:keys=%llu,expires=0,avg_ttl=0\r\n", info->facts->database, (unsigned long long)info->facts->store.items);
+	const struct stream_facts *facts = info->facts;
+
+	if (facts->led_keys > 0)
+		resp_format(&info->out, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", facts->database,
+		    (unsigned long long)facts->led_keys, (unsigned long long)facts->led_keys_expiring);
 }
 
 static const struct {
@@ -215,6 +232,13 @@ is_wanted(uint32_t section, const struct resp_args *args)
 			return true;
 	}
 	return false;
+}
+
+void
+resp_parse_info(struct resp_parse *p)
+{
+	resp_parse_alone(p);
+	p->pass->requests[p->pass->count - 1].options = REQUEST_TALLY; /* see stream_wants_key_count() */
 }
 
 void
@@ -252,7 +276,7 @@ static uint64_t maxmemory(const struct stream_facts *facts) { return facts->memo
 static uint64_t maxclients(const struct stream_facts *facts) { return facts->connections_max; }
 static uint64_t databases(const struct stream_facts *facts) { return facts->database + 1ull; }
 static uint64_t port(const struct stream_facts *facts) { return facts->resp_port; }
-static const char *cluster_enabled(const struct stream_facts *facts) { return facts->ring ? "yes" : "no"; }
+static const char *cluster_enabled(const struct stream_facts *facts) { return resp_is_cluster(facts) ? "yes" : "no"; }
 
 /* What clients and tools ask for, by name; nothing that has no counterpart here. */
 static const struct setting settings[] = {

@@ -493,30 +493,12 @@ resp_parse_each(struct resp_parse *p)
 	}
 }
 
-/* The first failure of a run is the whole command's; said once. */
-static bool
-any_failed(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_memory *memory = c->state->memory;
-
-	if (run->part && memory->failed)
-		return true;
-	for (uint32_t i = 0; i < run->count; i++) {
-		if (!resp_failed(c, &run->responses[i]))
-			continue;
-		if (run->part)
-			memory->failed = true;
-		return true;
-	}
-	return false;
-}
-
 void
 resp_compose_sum(struct resp_compose *c, const struct resp_run *run)
 {
 	uint64_t sum = 0;
 
-	if (any_failed(c, run))
+	if (resp_any_failed(c, run))
 		return;
 	for (uint32_t i = 0; i < run->count; i++)
 		sum += run->responses[i].status == OP_STATUS_OK;
@@ -526,13 +508,37 @@ resp_compose_sum(struct resp_compose *c, const struct resp_run *run)
 		resp_integer(&c->out, (int64_t)sum);
 }
 
-/* A client takes any element for a value: what failed is an error in place of them all, or none, once some have been told. */
+/*
+ * A client takes any element for a value or a miss, so a failure replaces the whole reply. If earlier parts have been
+ * sent already, closing the connection is the only way left to report it.
+ */
+static bool
+mget_failed(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_memory *memory = c->state->memory;
+
+	if (run->part && memory->failed)
+		return true;
+	for (uint32_t i = 0; i < run->count; i++) {
+		enum resp_reply_code code = resp_error_of(run->responses[i].status);
+
+		if (code == RESP_REPLY_COUNT)
+			continue;
+		if (run->first)
+			resp_reply(c, code);
+		else
+			c->out.failed |= !c->out.muted;
+		if (run->part)
+			memory->failed = true;
+		return true;
+	}
+	return false;
+}
+
 void
 resp_compose_mget(struct resp_compose *c, const struct resp_run *run)
 {
-	if (run->part && c->state->memory->failed)
-		return;
-	if (run->first && any_failed(c, run))
+	if (mget_failed(c, run))
 		return;
 	if (run->first)
 		resp_array(&c->out, run->part ? c->state->memory->total : run->count);
@@ -547,7 +553,7 @@ resp_compose_mget(struct resp_compose *c, const struct resp_run *run)
 void
 resp_compose_mset(struct resp_compose *c, const struct resp_run *run)
 {
-	if (!any_failed(c, run) && run->last)
+	if (!resp_any_failed(c, run) && run->last)
 		resp_simple(&c->out, "OK");
 }
 
@@ -601,7 +607,7 @@ resp_parse_msetnx(struct resp_parse *p)
 			memory->phase = SETS_THEN;
 			p->stop = true;
 		} else if (memory->failed) {
-			resp_refuse(p, RESP_REPLY_ZERO);
+			resp_refuse(p, memory->refused);
 			resp_went_on(p);
 		} else {
 			ask_pairs(p, OP_SET, RESP_PART);
@@ -626,12 +632,13 @@ resp_parse_msetnx(struct resp_parse *p)
 void
 resp_compose_msetnx(struct resp_compose *c, const struct resp_run *run)
 {
-	bool failed = false;
+	struct resp_memory *memory = c->state->memory;
+	enum resp_reply_code refused = resp_guards_refusal(run, RESP_REPLY_ZERO);
 
-	for (uint32_t i = 0; i < run->count; i++)
-		failed |= run->responses[i].status != OP_STATUS_OK;
-	if (run->part && c->state->memory->going == RESP_MSETNX)
-		c->state->memory->failed = failed;
-	else if (!any_failed(c, run))
-		resp_integer(&c->out, !failed);
+	if (run->part && memory->going == RESP_MSETNX) {
+		memory->failed = refused != RESP_REPLY_COUNT;
+		memory->refused = (uint8_t)refused;
+	} else if (!resp_any_failed(c, run)) {
+		resp_integer(&c->out, refused == RESP_REPLY_COUNT);
+	}
 }

@@ -256,31 +256,13 @@ resp_parse_exec(struct resp_parse *p)
 	run_queue(p, guards);
 }
 
-/*
- * What EXEC is answered instead of being run: nil says that a key has changed, and so that nothing was executed. A guard that
- * nobody answered says neither. RESP_REPLY_COUNT: all guards hold.
- */
-static enum resp_reply_code
-refusal_of(const struct resp_run *run)
-{
-	enum resp_reply_code refused = RESP_REPLY_COUNT;
-
-	for (uint32_t i = 0; i < run->count; i++) {
-		uint8_t status = run->responses[i].status;
-
-		if (status == OP_STATUS_CHANGED)
-			return RESP_REPLY_NULL_ARRAY;
-		if (status != OP_STATUS_OK && refused == RESP_REPLY_COUNT)
-			refused = resp_error_of(status);
-	}
-	return refused;
-}
-
+/* Nil says that a key has changed, and so that nothing was executed. */
 void
 resp_compose_exec(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
-	enum resp_reply_code refused = run->requests->key.len > 0 ? refusal_of(run) : RESP_REPLY_COUNT;
+	enum resp_reply_code refused =
+	    run->requests->key.len > 0 ? resp_guards_refusal(run, RESP_REPLY_NULL_ARRAY) : RESP_REPLY_COUNT;
 
 	if (run->part) {
 		memory->failed = refused != RESP_REPLY_COUNT;

@@ -5,7 +5,7 @@ without asking. No dependencies; a table of 5 nodes takes about 0.3 s, so keep i
 long as the topology's epoch stays.
 
     members = [Member(member_id("n1")), Member(member_id("n2")), Member(member_id("n3"))]
-    table = build(members, replication=2)
+    table = build(members, replication=2, version=2)  # table_version of GET /cluster/ring
     first, second = (members[p] for p in table.owners(slot_of_key(b"greeting")))
 """
 from dataclasses import dataclass
@@ -19,7 +19,10 @@ WEIGHT_DEFAULT = 64
 ALIVE, SUSPECTED, DEAD, JOINING, LEAVING, LEFT = range(1, 7)
 
 _MASK32, _MASK64 = (1 << 32) - 1, (1 << 64) - 1
-_CAPACITY = Fraction(102, 100)
+_CAPACITY = {1: Fraction(102, 100), 2: Fraction(1)}
+_RUN_SLOTS = 18
+_STAGE_LAST = 12
+_BALANCE_PASSES = 8
 
 
 # --- slots -----------------------------------------------------------------------
@@ -107,17 +110,19 @@ def _digest_add(digest, word):
     return _mix((digest ^ word) + 0x9e3779b97f4a7c15 & _MASK64)
 
 
-def topology_digest(members, replication):
-    """64 bits over replication and members, as ring_topology_digest() in C."""
+def topology_digest(members, replication, version=1):
+    """64 bits over replication, members and version, as ring_topology_digest() in C."""
     digest = _digest_add(replication, len(members))
     for member in sorted(members, key=lambda m: m.id):
         digest = _digest_add(digest, member.id)
         digest = _digest_add(digest, member.rack << 32 | member.index << 16 | member.weight)
         digest = _digest_add(digest, member.state)
-    return digest
+    return digest if version == 1 else _digest_add(digest, _STAGE_LAST)
 
 
-def _check(members, replication):
+def _check(members, replication, version):
+    if version not in _CAPACITY:
+        raise ValueError(f"table version {version} is not 1 or 2")
     if not 1 <= replication <= REPLICATION_MAX:
         raise ValueError(f"replication {replication} is not 1 to {REPLICATION_MAX}")
     if len(members) > MEMBERS_MAX:
@@ -173,8 +178,9 @@ def _cost(draw, inverse):
 class _Shares:
     """Who competes, for how much: section 3 of doc/RING.md."""
 
-    def __init__(self, members, replication):
+    def __init__(self, members, replication, version):
         self.members = members
+        self.margin = _CAPACITY[version]
         self.owning = [p for p, m in enumerate(members) if m.owns]
         self.rack = {p: ("rack", members[p].rack) if members[p].rack else ("alone", p) for p in self.owning}
         self.rack_weight = {}
@@ -217,7 +223,7 @@ class _Shares:
         return weight * self.level
 
     def capacity(self, position, divisor=1):
-        return min(SLOT_COUNT, ceil(_CAPACITY * SLOT_COUNT * self.share(position) / divisor))
+        return min(SLOT_COUNT, ceil(self.margin * SLOT_COUNT * self.share(position) / divisor))
 
 
 # --- the table -------------------------------------------------------------------
@@ -225,8 +231,9 @@ class _Shares:
 class _Builder:
     """One slot after the other: section 4 of doc/RING.md."""
 
-    def __init__(self, members, replication):
-        self.shares = shares = _Shares(members, replication)
+    def __init__(self, members, replication, version):
+        self.runs = version == 2
+        self.shares = shares = _Shares(members, replication, version)
         self.rack = shares.rack
         self.racks = list(shares.rack_weight)
         self.left = {p: shares.capacity(p) for p in shares.owning}
@@ -271,7 +278,7 @@ class _Builder:
 
     def owners(self, slot):
         remaining, chosen = SLOT_COUNT - slot, []
-        ranking = self.ranking(slot)
+        ranking = self.ranking(slot // _RUN_SLOTS if self.runs else slot)
         forced = self.forced(remaining)
         while len(chosen) < self.shares.owner_count:
             chosen.append(next(p for p in ranking if p not in chosen
@@ -279,7 +286,7 @@ class _Builder:
                                and self.allowed(self.rack[p], chosen, remaining)))
         chosen.sort(key=ranking.index)
         first = next((p for p in chosen if self.first_left[p]), None)
-        if first is not None:
+        if first is not None and not self.runs:
             chosen.remove(first)
             chosen.insert(0, first)
             self.first_left[first] -= 1
@@ -289,10 +296,36 @@ class _Builder:
         return chosen
 
 
-def build(members, replication):
-    """The table of a topology: owners of 16384 slots, as positions in the members sorted by id."""
+def _balance(rows: list[list[int]], shares: _Shares) -> None:
+    """Evens out the first owners of version 2: section 5 of doc/RING.md."""
+    excess = {p: -shares.capacity(p, shares.owner_count) for p in shares.owning}
+    for row in rows:
+        excess[row[0]] += 1
+    for _ in range(_BALANCE_PASSES):
+        starts = [slot for slot in range(SLOT_COUNT) if slot % _RUN_SLOTS == 0 or rows[slot] != rows[slot - 1]]
+        changed = False
+        for start, end in zip(starts, starts[1:] + [SLOT_COUNT]):
+            first, least = rows[start][0], min(rows[start], key=excess.__getitem__)
+            if excess[first] - excess[least] > end - start:
+                excess[first] -= end - start
+                excess[least] += end - start
+                rank = rows[start].index(least)
+                for row in rows[start:end]:
+                    row[0], row[rank] = least, first
+                changed = True
+        if not changed:
+            return
+
+
+def build(members, replication, version=1):
+    """The table of a topology: owners of 16384 slots, as positions in the members sorted by id.
+
+    `version` is the cluster's table_version, which GET /cluster/ring and TOPOLOGY report."""
     members = sorted(members, key=lambda m: m.id)
-    _check(members, replication)
-    builder = _Builder(members, replication)
+    _check(members, replication, version)
+    builder = _Builder(members, replication, version)
     capacities = [builder.left.get(p, 0) for p in range(len(members))]
-    return Table(members, [builder.owners(slot) for slot in range(SLOT_COUNT)], capacities)
+    rows = [builder.owners(slot) for slot in range(SLOT_COUNT)]
+    if builder.runs and builder.shares.owner_count > 1:
+        _balance(rows, builder.shares)
+    return Table(members, rows, capacities)

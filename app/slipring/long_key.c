@@ -1,0 +1,121 @@
+/*
+ * Export and import of keys that are too long for the native protocol. Only Redis clients store such keys. They go
+ * through the node's control plane, one request at a time, and the control plane is opened for the first of them.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "control.h"
+#include "transfer.h"
+
+enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 64, HEADER_SIZE = 48 };
+
+/* The control plane must be that of the node which gets the other keys, so its address is not guessed. */
+static int
+open_control(struct cli *cli)
+{
+	const char *where = getenv("SLIPRING_CONTROL");
+	char socket[256];
+
+	if (!cli->control_at && cli->host_implied && where && where[0])
+		cli->control_at = where;
+	if (!cli->control_at && !control_find_socket(cli, socket, sizeof socket) &&
+	    (strchr(cli->host, ',') || cli->options.port != SLIPRING_PORT))
+		return cli_fail(cli, EXIT_USAGE, "its address does not follow from a port or a list of hosts");
+	return control_open(cli);
+}
+
+/* From here until finish_request(), complaints are kept instead of printed. */
+static int
+begin_request(struct cli *cli, const struct record *record, char path[PATH_SIZE])
+{
+	slipring_flush(cli->cache); /* operations in flight would time out while we wait */
+	if (!cli->complaint)
+		cli->complaint = cli_alloc(cli, sizeof *cli->complaint);
+	cli->complaint->hold = true;
+	if (!control_key_path(path, PATH_SIZE, record->key, record->key_len, "long_keys"))
+		return cli_fail(cli, EXIT_USAGE, "the key is too long");
+	return cli->control ? EXIT_OK : open_control(cli);
+}
+
+/* What an answer of the control plane means. `negative` is the error code that is no failure, and gives EXIT_NO. */
+static int
+judge_answer(struct cli *cli, const struct control_answer *answer, const char *negative, int timeout_exit)
+{
+	const char *code = json_string_value(json_object_get(answer->json, "code"));
+	const char *error = json_string_value(json_object_get(answer->json, "error"));
+
+	if (answer->status == 200)
+		return EXIT_OK;
+	if (!code || !error)
+		return cli_fail(cli, EXIT_REFUSED, "it answers HTTP %ld", answer->status);
+	if (strcmp(code, negative) == 0)
+		return EXIT_NO;
+	if (strcmp(code, "bad_key") == 0)
+		return cli_fail(cli, EXIT_REFUSED, "the node's release cannot do that; upgrade it");
+	return cli_fail(cli, strstr(code, "timeout") ? timeout_exit : EXIT_REFUSED, "%s", error);
+}
+
+static int
+finish_request(struct cli *cli, const struct record *record, int code, char why[EXPLAIN_SIZE])
+{
+	cli->complaint->hold = false;
+	if (code != EXIT_OK && code != EXIT_NO)
+		snprintf(why, EXPLAIN_SIZE, "a key of %zu bytes needs the control plane (--control SOCKET|URL): %.500s",
+		    record->key_len, cli->complaint->text);
+	return code;
+}
+
+static int
+take_item(struct cli *cli, const json_t *item, struct record *record)
+{
+	const json_t *ttl = json_object_get(item, "ttl_ms");
+
+	free(record->value);
+	record->value = malloc(json_string_length(json_object_get(item, "value")) + 1);
+	if (!record->value)
+		return cli_fail(cli, EXIT_REFUSED, "out of memory");
+	if (!control_item_value(item, record->value, &record->value_len))
+		return cli_fail(cli, EXIT_REFUSED, "the answer is no item");
+	record->flags = (uint32_t)json_integer_value(json_object_get(item, "flags"));
+	record_set_ttl(record, json_is_integer(ttl) ? (uint64_t)json_integer_value(ttl) : SLIPRING_TTL_NEVER);
+	return EXIT_OK;
+}
+
+int
+long_key_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE])
+{
+	struct control_answer answer = { 0 };
+	char path[PATH_SIZE];
+	int code = begin_request(cli, record, path);
+
+	if (code == EXIT_OK)
+		code = control_send(cli, &(struct control_request){ .method = "GET", .path = path }, &answer);
+	if (code == EXIT_OK)
+		code = judge_answer(cli, &answer, "not_found", EXIT_UNREACHABLE);
+	if (code == EXIT_OK)
+		code = take_item(cli, answer.json, record);
+	control_free(&answer);
+	return finish_request(cli, record, code, why);
+}
+
+int
+long_key_set(struct cli *cli, const struct record *record, char why[EXPLAIN_SIZE])
+{
+	char path[PATH_SIZE], ttl[HEADER_SIZE], flags[HEADER_SIZE];
+	const char *headers[] = {
+		"Content-Type: application/octet-stream", ttl, flags, cli->add ? "If-None-Match: *" : NULL, NULL,
+	};
+	const struct control_request request = { "PUT", path, headers, record->value, record->value_len };
+	struct control_answer answer = { 0 };
+	int code = begin_request(cli, record, path);
+
+	snprintf(ttl, sizeof ttl, "Slipring-TTL-Ms: %llu", (unsigned long long)record->ttl_ms);
+	snprintf(flags, sizeof flags, "Slipring-Flags: %u", record->flags);
+	if (code == EXIT_OK)
+		code = control_send(cli, &request, &answer);
+	if (code == EXIT_OK)
+		code = judge_answer(cli, &answer, "not_stored", EXIT_UNKNOWN);
+	control_free(&answer);
+	return finish_request(cli, record, code, why);
+}

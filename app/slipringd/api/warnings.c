@@ -1,0 +1,64 @@
+#include "slipringd/api/warnings.h"
+
+/* Equal nodes differ a little: in their shares of the slots, and in `memory` if it is a percentage of the machine's. */
+#define MEMORY_TOLERANCE 0.9
+
+/* The memory in MiB of a member that owns slots and is up; 0 for any other, and if it is not known. */
+static uint32_t
+memory_mib_at(const struct api_view *view, const uint32_t *slots, uint16_t position)
+{
+	const struct cluster_member_view *member = api_view_member(view, position);
+
+	return member && member->state == PEER_ALIVE && slots[position] > 0 ? member->memory_mib : 0;
+}
+
+/*
+ * The peer with the most memory per slot, among those that have clearly more than this member both in total and per
+ * slot; RING_NOBODY if there is none. The total matters because a node that is joining has only a few slots yet.
+ */
+static uint16_t
+find_larger_peer(const struct api_view *view, const uint32_t *slots, uint16_t position)
+{
+	double own_mib = memory_mib_at(view, slots, position), most_per_slot;
+	uint16_t found = RING_NOBODY;
+
+	if (own_mib == 0)
+		return RING_NOBODY;
+	most_per_slot = own_mib / slots[position] / MEMORY_TOLERANCE;
+	for (uint16_t i = 0; i < view->snapshot.topology.count; i++) {
+		double mib = memory_mib_at(view, slots, i);
+
+		if (mib * MEMORY_TOLERANCE > own_mib && mib / slots[i] > most_per_slot) {
+			most_per_slot = mib / slots[i];
+			found = i;
+		}
+	}
+	return found;
+}
+
+json_t *
+api_warnings(const struct api_view *view)
+{
+	json_t *warnings = json_array();
+	uint32_t slots[RING_MEMBERS_MAX], owners = 0;
+
+	if (!view->placed)
+		return warnings;
+	ring_shares(&view->snapshot.table, slots, NULL);
+	for (uint16_t i = 0; i < view->snapshot.topology.count; i++)
+		owners += slots[i] > 0;
+	for (uint16_t i = 0; i < view->snapshot.topology.count; i++) {
+		uint16_t larger = find_larger_peer(view, slots, i);
+		const struct cluster_member_view *member = api_view_member(view, i), *peer;
+		bool weight_helps = owners > view->snapshot.table.owner_count;
+
+		if (larger == RING_NOBODY)
+			continue;
+		peer = api_view_member(view, larger);
+		json_array_append_new(warnings, json_sprintf("%s has less memory than %s (%u MiB for %u slots, against "
+		    "%u MiB for %u), so it evicts keys earlier. Raise its memory setting%s.", member->id, peer->id,
+		    member->memory_mib, slots[i], peer->memory_mib, slots[larger],
+		    weight_helps ? ", or lower its cluster.virtual_nodes" : ""));
+	}
+	return warnings;
+}

@@ -1,0 +1,20 @@
+/*
+ * warnings.h - settings of a cluster that work, but probably not as intended: `warnings` in GET /cluster/status.
+ *
+ * Purpose: finds nodes with less memory than their peers. Slots are shared out by weight and not by memory, so such a
+ *   node evicts keys while the others still have room.
+ * Threads: the control plane's, after api_view_take(). Memory: the caller owns the result.
+ * Bounds: a node learns the memory of others from their heartbeats. It says nothing about nodes of older releases, nor
+ *   about those that it does not watch in a cluster of more than 17.
+ */
+#ifndef SLIPRINGD_API_WARNINGS_H
+#define SLIPRINGD_API_WARNINGS_H
+
+#include <jansson.h>
+
+#include "slipringd/api/view.h"
+
+/* An array of sentences, each with what to do. */
+json_t *api_warnings(const struct api_view *view);
+
+#endif

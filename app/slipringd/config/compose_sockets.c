@@ -1,0 +1,124 @@
+#include "slipringd/config/compose_sockets.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/pkt.h"
+
+/* The default yields to memcached.port, so that every older configuration stays valid. */
+uint16_t
+compose_resp_cluster_port(const struct config *config)
+{
+	uint32_t port = config->resp_cluster_port ? config->resp_cluster_port : config->resp_port + 1;
+
+	if (!config->cluster_enabled || !config->resp_enabled || config->resp_cluster == RESP_OFF)
+		return 0;
+	if (port == config->resp_port || port > UINT16_MAX || (config->memcached_tcp && port == config->memcached_port))
+		return 0;
+	return (uint16_t)port;
+}
+
+struct offer {
+	const char *setting;
+	enum sock_kind kind;
+	enum service service;
+	uint32_t port; /* 0: it is off */
+	bool guarded;  /* by a password, a key or a list of sources */
+	uint32_t worker;
+};
+
+static struct sock_listener *
+append(struct sock_listeners *listeners, const struct offer *offer, const uint8_t ip[16])
+{
+	struct sock_listener *listener = &listeners->list[listeners->count++];
+
+	CHECK(listeners->count <= SOCK_LISTENERS_MAX);
+	*listener = (struct sock_listener){ .setting = offer->setting, .kind = (uint8_t)offer->kind,
+		.service = (uint8_t)offer->service, .worker = (uint8_t)offer->worker, .port = (uint16_t)offer->port,
+		.fd = -1 };
+	memcpy(listener->ip, ip, sizeof listener->ip);
+	return listener;
+}
+
+static void
+add_port(const struct config *config, struct sock_listeners *listeners, struct offer offer)
+{
+	for (uint32_t i = 0; offer.port != 0 && i < config->sockets_bind.count; i++) {
+		bool everywhere = offer.guarded || config->sockets_insecure, implied = config->binds_by_default;
+		uint8_t ip[16];
+
+		if (!sock_ip_parse(config->sockets_bind.values[i], ip))
+			continue; /* verified before */
+		if (!everywhere && sock_ip_is_wildcard(ip)) {
+			sock_ip_to_loopback(ip);
+			implied = true; /* :: can be bound even where IPv6 is disabled and ::1 is missing */
+		}
+		if (everywhere || sock_ip_is_loopback(ip))
+			append(listeners, &offer, ip)->optional = implied && !endpoint_is_mapped(ip);
+	}
+}
+
+static void
+add_path(struct sock_listeners *listeners, const char *path, struct offer offer)
+{
+	uint8_t ip[16];
+
+	if (*path && sock_ip_parse("127.0.0.1", ip))
+		snprintf(append(listeners, &offer, ip)->path, SOCK_PATH_SIZE, "%.*s", SOCK_PATH_SIZE - 1, path);
+}
+
+/* With a card, other nodes and clients that know clusters come through the card. */
+static void
+add_client_ports(const struct config *config, struct sock_listeners *listeners)
+{
+	bool resp_guarded = *config->resp_password_file;
+
+	add_port(config, listeners, (struct offer){ "resp.port", SOCK_KIND_TCP, SERVICE_RESP,
+	    config->resp_enabled ? config->resp_port : 0, resp_guarded, 0 });
+	add_port(config, listeners, (struct offer){ "resp.cluster_port", SOCK_KIND_TCP, SERVICE_RESP,
+	    config_has_card(config) ? 0 : compose_resp_cluster_port(config), resp_guarded, 0 });
+	add_port(config, listeners, (struct offer){ "memcached.port", SOCK_KIND_TCP, SERVICE_MEMCACHED_STREAM,
+	    config->memcached_tcp ? config->memcached_port : 0, *config->memcached_password_file, 0 });
+	add_port(config, listeners, (struct offer){ "memcached.port", SOCK_KIND_UDP, SERVICE_MEMCACHED,
+	    config->memcached_udp ? config->memcached_port : 0, true, 0 });
+	for (uint32_t i = 0; i < config->workers; i++)
+		add_port(config, listeners, (struct offer){ "native.port", SOCK_KIND_UDP, SERVICE_NATIVE,
+		    config->native_port + i, config->native_require_auth, i });
+	add_port(config, listeners,
+	    (struct offer){ "echo.port", SOCK_KIND_UDP, SERVICE_ECHO, config->echo_port, true, 0 });
+	add_path(listeners, config->resp_socket, (struct offer){ "resp.socket", SOCK_KIND_UNIX, SERVICE_RESP,
+	    config->resp_port, true, 0 });
+	add_path(listeners, config->memcached_socket, (struct offer){ "memcached.socket", SOCK_KIND_UNIX,
+	    SERVICE_MEMCACHED_STREAM, config->memcached_port, true, 0 });
+}
+
+void
+compose_sockets(const struct config *config, struct sock_listeners *listeners)
+{
+	memset(listeners, 0, sizeof *listeners);
+	if (!config->cluster_witness)
+		add_client_ports(config, listeners);
+	if (config->cluster_enabled && !config_has_card(config))
+		add_port(config, listeners,
+		    (struct offer){ "cluster.port", SOCK_KIND_UDP, SERVICE_PEER, config->cluster_port, true, 0 });
+}
+
+void
+compose_sockets_warn(const struct config *config, struct problems *problems)
+{
+	const struct {
+		const char *protocol, *setting;
+		bool unguarded;
+	} protocols[] = {
+		{ "Redis", "resp.password_file", config->resp_enabled && !*config->resp_password_file },
+		{ "memcached", "memcached.password_file", config->memcached_tcp && !*config->memcached_password_file },
+		{ "native", "native.require_auth", !config->native_require_auth },
+	};
+
+	if (config->sockets_insecure || config_is_loopback(config))
+		return;
+	for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++)
+		if (protocols[i].unguarded)
+			problems_add(problems, true, "sockets.bind: %s clients are served on loopback at most, as "
+			    "%s is not set", protocols[i].protocol, protocols[i].setting);
+}

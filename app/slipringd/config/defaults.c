@@ -1,0 +1,173 @@
+#include "slipringd/config/defaults.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "machine/user_dirs.h"
+#include "slipringd/core/peer_text.h"
+#include "sock/address.h"
+
+enum {
+	SOCKET_IDLE_POLLS = 16,        /* each is a system call, and the CPU is shared with the clients */
+	CLUSTER_PORT_DISTANCE = 1000,  /* resp.port + 1 belongs to the next node of the machine */
+};
+
+static bool
+is_default(const struct config *config, enum config_key key)
+{
+	return config->origins[key].source == SOURCE_DEFAULT;
+}
+
+bool
+config_has_card(const struct config *config)
+{
+	return !config->cluster_witness &&
+	    (config->interfaces.count > 0 || config->ipv4.len > 0 || !is_default(config, CONFIG_profile));
+}
+
+bool
+config_is_loopback(const struct config *config)
+{
+	uint8_t ip[16];
+
+	for (uint32_t i = 0; i < config->sockets_bind.count; i++)
+		if (!sock_ip_parse(config->sockets_bind.values[i], ip) || !sock_ip_is_loopback(ip))
+			return false;
+	return true;
+}
+
+/* --- port_offset ------------------------------------------------------------------------------- */
+
+static uint32_t
+shifted(const char *key, uint32_t port, uint32_t offset, struct problems *problems)
+{
+	if (port != 0 && port + offset > UINT16_MAX)
+		problems_add(problems, false, "port_offset: %s would be %u, and there are no ports past 65535", key,
+		    port + offset);
+	return port != 0 ? port + offset : 0;
+}
+
+static void
+shift_control_listen(struct config *config, struct problems *problems)
+{
+	char *colon = strrchr(config->control_listen, ':'), *end = NULL;
+	unsigned long port = colon ? strtoul(colon + 1, &end, 10) : 0;
+
+	if (port == 0 || port > UINT16_MAX || *end != '\0')
+		return; /* it is empty, or config_verify() refuses it */
+	sprintf(colon + 1, "%u", shifted("control.listen", (uint32_t)port, config->port_offset, problems));
+}
+
+/* A seed without a port is a node without an offset. */
+static void
+pin_seed_ports(struct config *config, struct problems *problems)
+{
+	for (uint32_t i = 0; i < config->cluster_seed_nodes.count; i++) {
+		char *seed = config->cluster_seed_nodes.values[i];
+		char pinned[sizeof(struct peer_text) + 16];
+		struct peer_text peer;
+		struct why why;
+
+		if (!peer_text_parse(seed, 0, &peer, &why) || peer.port != 0)
+			continue;
+		snprintf(pinned, sizeof pinned, strchr(peer.host, ':') ? "%s%s[%s]:%hu" : "%s%s%s:%hu", peer.id,
+		    *peer.id ? "@" : "", peer.host, (uint16_t)config->cluster_port);
+		if (strlen(pinned) < VALUE_ITEM_SIZE)
+			memcpy(seed, pinned, strlen(pinned) + 1);
+		else
+			problems_add(problems, false, "cluster.seed_nodes: with port_offset a seed needs room for its "
+			    "port, and %s has more than %d characters", pinned, VALUE_ITEM_SIZE - 1);
+	}
+}
+
+static void
+shift_ports(struct config *config, struct problems *problems)
+{
+	uint32_t offset = config->port_offset;
+
+	if (offset == 0)
+		return;
+	if (is_default(config, CONFIG_node_id))
+		snprintf(config->node_id, sizeof config->node_id, "n%u", offset + 1);
+	pin_seed_ports(config, problems);
+	config->native_port = shifted("native.port", config->native_port, offset * config->workers, problems);
+	config->memcached_port = shifted("memcached.port", config->memcached_port, offset, problems);
+	config->resp_port = shifted("resp.port", config->resp_port, offset, problems);
+	config->resp_cluster_port = shifted("resp.cluster_port", config->resp_cluster_port, offset, problems);
+	config->echo_port = shifted("echo.port", config->echo_port, offset, problems);
+	config->cluster_port = shifted("cluster.port", config->cluster_port, offset, problems);
+	shift_control_listen(config, problems);
+}
+
+/* --- a node without a card --------------------------------------------------------------------- */
+
+/* The system's directories are used by root, and where a service manager or an image has prepared them. */
+static void
+derive_directories(struct config *config)
+{
+	char path[USER_DIR_SIZE];
+
+	if (geteuid() == 0)
+		return;
+	if (is_default(config, CONFIG_run_dir) && access(config->run_dir, W_OK) != 0) {
+		user_run_dir(config->run_dir);
+		config->run_dir_is_users = true;
+	}
+	if (is_default(config, CONFIG_state_dir) && access(config->state_dir, W_OK) != 0 && user_state_dir(path)) {
+		memcpy(config->state_dir, path, sizeof path);
+		config->state_dir_is_users = true;
+	}
+}
+
+static void
+derive_cluster(struct config *config)
+{
+	if (config->resp_cluster_port == 0)
+		config->resp_cluster_port = config->resp_port + CLUSTER_PORT_DISTANCE <= UINT16_MAX ?
+		    config->resp_port + CLUSTER_PORT_DISTANCE : config->resp_port - CLUSTER_PORT_DISTANCE;
+	if (!*config->cluster_key_file && !config->cluster_insecure && config_is_loopback(config)) {
+		snprintf(config->cluster_key_file, sizeof config->cluster_key_file, "%.80s/cluster.key",
+		    config->state_dir);
+		config->generates_key = true;
+	}
+}
+
+static void
+derive_for_sockets(struct config *config)
+{
+	if (config->sockets_bind.count == 0) {
+		config->sockets_bind = (struct texts){ 2, { "127.0.0.1", "::1" } };
+		config->binds_by_default = true;
+	}
+	if (is_default(config, CONFIG_float_lcores))
+		config->float_lcores = config->worker_cpus.count == 0 && config->control_cpu == NUMBER_AUTO;
+	if (is_default(config, CONFIG_huge_pages))
+		config->huge_pages = HUGE_PAGES_NO;
+	if (is_default(config, CONFIG_idle_polls))
+		config->idle_polls = SOCKET_IDLE_POLLS;
+	if (is_default(config, CONFIG_resp_cluster) && !config->cluster_enabled)
+		config->resp_cluster = RESP_OFF;
+	if (is_default(config, CONFIG_tcp_stop_timeout) && !config->cluster_enabled)
+		config->tcp_stop_timeout = 0; /* its clients have no other node to move to */
+	derive_directories(config);
+	if (config->cluster_enabled)
+		derive_cluster(config);
+}
+
+void
+config_derive(struct config *config, struct problems *problems)
+{
+	config->cluster_enabled |= config->cluster_witness;
+	shift_ports(config, problems);
+	if (config->cluster_witness && config->ipv4.len > 0) {
+		uint8_t ip[16];
+
+		/* Such a witness listens on this address, and keeps the system's directories. */
+		endpoint_map_ipv4(ip, config->ipv4.address);
+		sock_ip_print(ip, 0, config->sockets_bind.values[0]);
+		config->sockets_bind.count = 1;
+	} else if (!config_has_card(config)) {
+		derive_for_sockets(config);
+	}
+}

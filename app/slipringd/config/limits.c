@@ -1,0 +1,150 @@
+#include "slipringd/config/limits.h"
+
+/* What the process takes beside `memory`, in MiB. `bench/run footprint` measures it. */
+enum {
+	IDLE_MIB = 24,         /* an idle node */
+	IDLE_CLUSTER_MIB = 8,  /* more for an idle node of a cluster */
+	CARD_MIB = 24,         /* packet buffers of each worker with a card */
+	LOAD_MIB = 16,         /* more for each worker under load */
+	LOAD_CLUSTER_MIB = 32, /* more for each worker of a cluster under load */
+	SLACK_PART = 8,        /* divisor of `memory`: freed pages that are not yet given back */
+	TCP_MIB = 16,          /* the least that the default of tcp.memory is lowered to */
+	HUGE_HEAP_MIB = 384,   /* a worker's sparse tables on huge pages */
+	HUGE_ITEMS_MIB = 128,  /* with a smaller budget, partly used huge pages are too large a share of it */
+};
+
+static uint64_t
+mib(uint64_t bytes)
+{
+	return bytes >> 20;
+}
+
+static uint64_t
+clamp(uint64_t value, uint64_t least, uint64_t most)
+{
+	return value < least ? least : value > most ? most : value;
+}
+
+static uint64_t
+idle_mib(const struct config *config)
+{
+	return IDLE_MIB + (config->cluster_enabled ? IDLE_CLUSTER_MIB : 0);
+}
+
+/* What a loaded node takes whatever its budget. */
+static uint64_t
+fixed_mib(const struct config *config)
+{
+	uint64_t worker_mib = LOAD_MIB + TCP_MIB;
+
+	if (config->cluster_enabled)
+		worker_mib += LOAD_CLUSTER_MIB;
+	if (config_has_card(config))
+		worker_mib += CARD_MIB;
+	return idle_mib(config) + config->workers * worker_mib;
+}
+
+/* What a loaded node takes beside its budget. */
+static uint64_t
+loaded_mib(const struct config *config)
+{
+	return fixed_mib(config) + mib(config->memory) / SLACK_PART;
+}
+
+/* What the limit leaves when `used_mib` are taken. */
+static uint64_t
+spare_mib(const struct cgroup_limits *limits, uint64_t used_mib)
+{
+	return mib(limits->memory_bytes) > used_mib ? mib(limits->memory_bytes) - used_mib : 0;
+}
+
+uint64_t
+limits_ram_bytes(const struct cgroup_limits *limits, uint64_t machine_bytes)
+{
+	return limits->memory_bytes && limits->memory_bytes < machine_bytes ? limits->memory_bytes : machine_bytes;
+}
+
+/* The largest budget that leaves room for load, or the smallest that is allowed. */
+static uint64_t
+fitting_bytes(const struct cgroup_limits *limits, const struct config *config)
+{
+	const struct key *key = &config_schema(0).keys[CONFIG_memory];
+	uint64_t budget_mib = spare_mib(limits, fixed_mib(config)) * SLACK_PART / (SLACK_PART + 1);
+
+	return clamp(budget_mib << 20, key->min, key->max);
+}
+
+static void
+lower_defaults(const struct cgroup_limits *limits, struct config *config)
+{
+	if (config->origins[CONFIG_memory].source == SOURCE_DEFAULT)
+		config->memory = clamp(fitting_bytes(limits, config), 0, config->memory);
+	if (config->origins[CONFIG_tcp_memory].source == SOURCE_DEFAULT) {
+		uint64_t extra_mib = spare_mib(limits, mib(config->memory) + loaded_mib(config)) / config->workers;
+		uint64_t bytes = (TCP_MIB + extra_mib) << 20;
+
+		if (bytes < config->tcp_memory && bytes >= config->tcp_out_of_order)
+			config->tcp_memory = bytes;
+	}
+}
+
+/* Names the key, the limit and the remedies. */
+static void
+report_memory(const struct cgroup_limits *limits, const struct config *config, bool warning, struct problems *problems)
+{
+	const struct schema schema = config_schema(0);
+	unsigned long long fitting_mib = mib(fitting_bytes(limits, config));
+	unsigned long long budget_mib = mib(config->memory), rest_mib = loaded_mib(config);
+	char place[PLACE_SIZE] = "", other[48] = "";
+
+	if (config->origins[CONFIG_memory].source != SOURCE_DEFAULT)
+		config_place(config, &schema, CONFIG_memory, place, sizeof place);
+	if (fitting_mib + fitting_mib / SLACK_PART + fixed_mib(config) <= mib(limits->memory_bytes))
+		snprintf(other, sizeof other, ", or set memory to %lluM", fitting_mib);
+	problems_add(problems, warning, "%s%smemory: %lluM %s the limit of %lluM that the container or cgroup sets, "
+	    "because the rest of the process takes about %lluM under load; raise the limit to %lluM%s",
+	    place, *place ? ": " : "", budget_mib, warning ? "may not fit into" : "does not fit into",
+	    (unsigned long long)mib(limits->memory_bytes), rest_mib, budget_mib + rest_mib, other);
+}
+
+void
+limits_fit(const struct cgroup_limits *limits, struct config *config, struct problems *problems)
+{
+	if (!limits->memory_bytes || config->cluster_witness)
+		return;
+	lower_defaults(limits, config);
+	if (mib(config->memory) + idle_mib(config) > mib(limits->memory_bytes))
+		report_memory(limits, config, false, problems);
+}
+
+void
+limits_warn(const struct cgroup_limits *limits, const struct config *config, struct problems *problems)
+{
+	double cpus = (double)limits->cpu_millis / 1000;
+
+	if (limits->memory_bytes && mib(config->memory) + loaded_mib(config) > mib(limits->memory_bytes))
+		report_memory(limits, config, true, problems);
+	if (limits->cpu_millis && config->cluster_enabled)
+		problems_add(problems, true, "the container or cgroup has a CPU quota of %g: when it is used up, the "
+		    "kernel may stop the node for as long as a lease, and its peers then take over its keys; remove "
+		    "the CPU limit, and reserve CPUs with a request or a cpuset instead", cpus);
+	else if (limits->cpu_millis && cpus < config->workers)
+		problems_add(problems, true, "workers: %u, but the container or cgroup has a CPU quota of %g, so the "
+		    "kernel will stall requests under load; raise the CPU limit to %u%s", config->workers, cpus,
+		    config->workers, cpus >= 1 ? ", or use fewer workers" : "");
+}
+
+/*
+ * A socket node under a limit has no huge pages at all: khugepaged fills the holes that evicted items leave in them,
+ * and the budget does not count those.
+ */
+enum arena_huge
+limits_huge_pages(const struct cgroup_limits *limits, const struct config *config)
+{
+	if (!config_has_card(config))
+		return !limits->memory_bytes && mib(config->memory) >= HUGE_ITEMS_MIB ? ARENA_HUGE_ITEMS :
+		    ARENA_HUGE_NOTHING;
+	if (limits->memory_bytes && spare_mib(limits, mib(config->memory)) < (uint64_t)config->workers * HUGE_HEAP_MIB)
+		return ARENA_HUGE_NOTHING;
+	return ARENA_HUGE_ALL;
+}

@@ -1,0 +1,28 @@
+/*
+ * limits.h - fits a node into the memory and CPU limits of its control group.
+ *
+ * Purpose: the kernel kills a process that exceeds its memory limit, and stops one that has used up its CPU quota until
+ *   the next period, usually 100 ms. Both happen under load, long after the start. So defaults shrink to fit the limit,
+ *   a budget that cannot fit is refused, and the remaining risks get a warning.
+ * Threads: any. Memory: the caller's. The limits are an argument; nothing is read here.
+ */
+#ifndef SLIPRINGD_CONFIG_LIMITS_H
+#define SLIPRINGD_CONFIG_LIMITS_H
+
+#include "machine/cgroup.h"
+#include "slipringd/config/config.h"
+#include "store/arena.h"
+
+/* The memory that percentages refer to: the machine's RAM or the limit, whichever is lower. */
+uint64_t limits_ram_bytes(const struct cgroup_limits *limits, uint64_t machine_bytes);
+
+/* Lowers `memory` and `tcp.memory` if they were not given. Adds an error if a full cache cannot fit. */
+void limits_fit(const struct cgroup_limits *limits, struct config *config, struct problems *problems);
+
+/* Adds warnings about a memory limit that load may exceed and about a CPU quota. */
+void limits_warn(const struct cgroup_limits *limits, const struct config *config, struct problems *problems);
+
+/* Chooses what the node puts on transparent huge pages, which are faster but take more memory. */
+enum arena_huge limits_huge_pages(const struct cgroup_limits *limits, const struct config *config);
+
+#endif

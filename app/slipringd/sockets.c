@@ -1,0 +1,96 @@
+#include "slipringd/sockets.h"
+
+#include <stdio.h>
+#include <sys/resource.h>
+
+#include "slipringd/log.h"
+#include "slipringd/usocket.h"
+
+enum {
+	/* Descriptors that clients may not take: the control plane's, DPDK's, and those of state files. */
+	RESERVED = 160,
+	RESERVED_A_WORKER = 16,
+	FEW = 10000, /* Redis' default of maxclients */
+};
+
+/* Raises the limit of open files as far as the process may, and returns how many are left for connections. */
+static uint32_t
+descriptors_for_clients(uint32_t reserved)
+{
+	struct rlimit limit = { 0 };
+
+	getrlimit(RLIMIT_NOFILE, &limit);
+	if (setrlimit(RLIMIT_NOFILE, &(struct rlimit){ limit.rlim_max, limit.rlim_max }) == 0)
+		limit.rlim_cur = limit.rlim_max;
+	if (limit.rlim_cur > INT32_MAX)
+		return INT32_MAX;
+	return (uint32_t)(limit.rlim_cur > 2ull * reserved ? limit.rlim_cur - reserved : limit.rlim_cur / 2);
+}
+
+static enum status
+bind_all(struct sock_listeners *listeners, struct error *error)
+{
+	for (uint32_t i = 0; i < listeners->count; i++)
+		if (listeners->list[i].kind == SOCK_KIND_UNIX &&
+		    usocket_clear(listeners->list[i].path, error) != STATUS_OK)
+			return error->status;
+	return sock_listeners_open(listeners, error);
+}
+
+struct sock_group *
+sockets_open(struct sock_listeners *listeners, uint32_t workers, struct error *error)
+{
+	uint32_t descriptors = descriptors_for_clients(RESERVED + RESERVED_A_WORKER * workers + listeners->count);
+	struct sock_group *group;
+
+	if (descriptors < FEW)
+		log_warn("the limit of open files leaves room for only %u connections; raise it with `ulimit -Hn` or "
+		    "LimitNOFILE=", descriptors);
+	if (bind_all(listeners, error) != STATUS_OK)
+		return NULL;
+	group = sock_group_create(listeners, workers, descriptors, error);
+	if (!group)
+		sock_listeners_close(listeners);
+	return group;
+}
+
+void
+sockets_close(struct sock_listeners *listeners, struct sock_group *group)
+{
+	if (!group)
+		return;
+	sock_group_destroy(group);
+	sock_listeners_close(listeners);
+}
+
+/* The list is ordered by setting. The native ports of other workers follow from the first one. */
+void
+sockets_log(const struct sock_listeners *listeners)
+{
+	char places[SOCK_BIND_MAX * 2 * (SOCK_ADDRESS_TEXT_SIZE + 8)];
+	int len = 0;
+
+	for (uint32_t i = 0; i < listeners->count; i++) {
+		const struct sock_listener *listener = &listeners->list[i];
+		char address[SOCK_ADDRESS_TEXT_SIZE];
+
+		sock_ip_print(listener->ip, listener->port, address);
+		if (listener->worker == 0)
+			len += snprintf(places + len, sizeof places - (size_t)len, "%s%s%s", len ? ", " : "",
+			    listener->kind == SOCK_KIND_UNIX ? listener->path : address,
+			    listener->kind == SOCK_KIND_UDP ? " (UDP)" : "");
+		if (i + 1 == listeners->count || strcmp(listener[1].setting, listener->setting) != 0) {
+			log_info("%s: listening on %s", listener->setting, places);
+			len = 0;
+		}
+	}
+}
+
+enum status
+sockets_try(struct sock_listeners *listeners, struct error *error)
+{
+	if (bind_all(listeners, error) != STATUS_OK)
+		return error->status;
+	sock_listeners_close(listeners);
+	return STATUS_OK;
+}

@@ -1,0 +1,79 @@
+/*
+ * Frozen slots: slots with an eligible replica (ring/marks.h). That replica gets no writes and may lead later, so the
+ * leader must not acknowledge any.
+ *
+ * - Writes of the default level are refused there anyway (serve/level.h).
+ * - Writes that were uncommitted when the slot froze cannot be taken back. The leader takes the slot over from itself,
+ *   which ends their wait without an acknowledgement. A repetition is answered OUTCOME_UNKNOWN (serve/owner.c).
+ * - The owners may differ in the keys of these writes. All of them keep the keys among the orphans while the slot is
+ *   frozen. When an eligible replica returns, the leader takes the slot over again and replicates these keys.
+ *   The replica needs no other items, and may lead only after that.
+ * - Any other write, one of level `one` or a flush, stays uncommitted while the leader asks for a table without
+ *   eligible replicas.
+ */
+#include "copies/state.h"
+
+#include <string.h>
+
+#include "proto/level.h"
+#include "store/item.h"
+
+bool
+copies_must_retake(const struct copies *copies, uint16_t slot)
+{
+	const struct ring_table *table = &copies->ring->table;
+
+	return ring_is_frozen(table, slot) || (slot_set_has(&copies->frozen, slot) && table->synced[slot] > 1);
+}
+
+bool
+copies_keeps_in_doubt(const struct copies *copies, const struct change *change)
+{
+	if (!copies->any_frozen || MUTATED(&copies->config, FROZEN_TAIL_FORGOTTEN))
+		return false;
+	return change_is_flush(change) ? slot_set_any(&copies->eligible) : slot_set_has(&copies->frozen, change->slot);
+}
+
+bool
+copies_is_refusal_for(const struct copies_peer *peer, const struct store_change *change)
+{
+	return change->kind == CHANGE_OUTCOME && peer->fill >= COPIES_FILL_READING &&
+	    slot_set_has(&peer->eligible, change->slot) && level_has_refused(change->outcome->status);
+}
+
+/* Whether an eligible replica would miss something that a client is told has happened. */
+static bool
+needs_unfreeze(const struct copies *copies, const struct store_change *change)
+{
+	struct slot_set flushed, led;
+
+	if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE)
+		return slot_set_has(&copies->frozen, change->slot) && slot_set_has(&copies->own, change->slot);
+	if (!change_names_slots(change->kind))
+		return false;
+	memcpy(&flushed, item_key(change->item).data, sizeof flushed);
+	led = copies->own;
+	slot_set_add_all(&led, &copies->pending);
+	slot_set_keep_all(&flushed, &led);
+	slot_set_keep_all(&flushed, &copies->frozen);
+	return slot_set_any(&flushed);
+}
+
+uint64_t
+copies_frozen_limit(struct copies *copies, uint32_t worker, uint64_t upto)
+{
+	uint64_t number = copies->commit[worker] + 1, group = number;
+
+	for (; number <= upto && !MUTATED(&copies->config, FROZEN_SLOTS_WRITTEN); number++) {
+		struct store_change change;
+
+		store_change(copies->config.store, worker, number, &change);
+		group = change.joined ? group : number;
+		if (!needs_unfreeze(copies, &change))
+			continue;
+		copies->reports_due |= !copies->unfreezes;
+		copies->unfreezes = true;
+		return group - 1;
+	}
+	return upto;
+}

@@ -1,0 +1,488 @@
+/* Reports of hot keys between owners, and the repair of those that an owner lacks (hot.h). */
+#include "copies/state.h"
+
+#include <string.h>
+
+#include "proto/peer/hot_key.h"
+
+enum { LIST_SIZE = HOT_LIST_LEN + HOT_KEY_LEN_MAX };
+
+_Static_assert((int)HOT_KEY_LEN_MAX <= HOT_LIST_LEN, "every key fits a message");
+_Static_assert((int)HOT_LIST_LEN <= COPIES_NAMES_LEN, "a message's keys fit a read buffer");
+_Static_assert(HOT_LIST_LEN + LIST_SIZE <= HOT_QUEUE_SIZE, "a list fits behind one waiting message");
+
+#define RETRY_NS NS_PER_MS
+
+static uint64_t
+later(uint64_t a_ns, uint64_t b_ns)
+{
+	return a_ns > b_ns ? a_ns : b_ns;
+}
+
+static uint64_t
+transfer_ns(uint64_t bytes)
+{
+	return bytes * NS_PER_SEC / HOT_BYTES_PER_SEC;
+}
+
+/* --- queues ----------------------------------------------------------------------------------- */
+
+/* The key is dropped if there is no room. */
+static void
+queue_add(struct copies *copies, struct hot_queue *queue, const struct hot_key *hot)
+{
+	uint64_t queues_max = copies->blocks.region_size / HOT_QUEUES_PART / HOT_QUEUE_SIZE;
+	struct writer out;
+
+	if (!queue->bytes && copies->hot.queue_count < queues_max) {
+		queue->bytes = blocks_take(&copies->blocks, HOT_QUEUE_SIZE);
+		copies->hot.queue_count += queue->bytes != NULL;
+	}
+	if (!queue->bytes || hot_key_len(hot) > HOT_QUEUE_SIZE - queue->len)
+		return;
+	out = writer_of(queue->bytes + queue->len, HOT_QUEUE_SIZE - queue->len);
+	hot_key_compose(&out, hot);
+	queue->len += hot_key_len(hot);
+}
+
+/* Removes the first `len` bytes. */
+static void
+queue_drop(struct copies *copies, struct hot_queue *queue, uint32_t len)
+{
+	CHECK(len <= queue->len);
+	if (len == 0)
+		return;
+	queue->len -= len;
+	memmove(queue->bytes, queue->bytes + len, queue->len);
+	if (queue->len > 0)
+		return;
+	blocks_give(&copies->blocks, queue->bytes, HOT_QUEUE_SIZE);
+	copies->hot.queue_count--;
+	*queue = (struct hot_queue){ 0 };
+}
+
+static void
+queue_clear(struct copies *copies, struct hot_queue *queue)
+{
+	queue_drop(copies, queue, queue->len);
+}
+
+static void
+queue_expire(struct copies *copies, struct now now, struct hot_queue *queue)
+{
+	if (queue->len > 0 && queue->since_ns == 0)
+		queue->since_ns = now.mono_ns;
+	if (now.mono_ns >= queue->since_ns + HOT_BACKLOG_NS)
+		queue_clear(copies, queue);
+}
+
+/* Copies the first entries, up to HOT_LIST_LEN bytes, from a queue that is not empty. Adds their number to *count. */
+static struct view
+queue_peek(const struct hot_queue *queue, uint8_t *to, uint64_t *count)
+{
+	struct reader in = reader_of(queue->bytes, queue->len);
+	struct hot_key hot;
+	uint32_t len = 0;
+
+	while (hot_key_next(&in, &hot) && len + hot_key_len(&hot) <= HOT_LIST_LEN) {
+		len += hot_key_len(&hot);
+		if (count)
+			++*count;
+	}
+	memcpy(to, queue->bytes, len);
+	return view_of(to, len);
+}
+
+/* --- reporting -------------------------------------------------------------------------------- */
+
+void
+copies_hot_ring(struct copies *copies)
+{
+	for (uint32_t w = 0; w < copies->config.worker_count; w++)
+		copies->hot.workers[w].all_due = true;
+}
+
+/* Whether a list of this worker would only add to what peers have not taken yet. Its keys wait in the shard then. */
+static bool
+is_backlogged(const struct copies *copies, uint32_t worker)
+{
+	for (uint16_t i = 0; i < copies->peer_count; i++) {
+		const struct hot_peer *peer = &copies->peers[i].hot;
+
+		if (!peer->unresponsive && peer->reports.len > HOT_LIST_LEN)
+			return true;
+		if (peer->requested[worker].len > HOT_LIST_LEN)
+			return true;
+	}
+	return false;
+}
+
+static bool
+is_worker_busy(const struct copies *copies, struct now now, const struct hot_worker *worker)
+{
+	return worker->busy || worker->all_due || worker->all || now.mono_ns < copies->hot.busy_until_ns;
+}
+
+/* False: there is no memory or no mail for the job. */
+static bool
+start_list(struct copies *copies, struct now now, uint32_t index)
+{
+	struct hot_worker *worker = &copies->hot.workers[index];
+	uint8_t *out = blocks_take(&copies->blocks, LIST_SIZE);
+	struct copies_mail *mail = out ? copies_mail_take(copies, COPYING_HOT_LIST) : NULL;
+
+	if (!mail) {
+		if (out)
+			blocks_give(&copies->blocks, out, LIST_SIZE);
+		return false;
+	}
+	if (worker->all_due) {
+		worker->all_due = false;
+		worker->all = true;
+		worker->cursor = 0;
+		worker->sweep_ns = 0;
+	}
+	if (worker->cursor > 0 || now.mono_ns >= worker->sweep_ns)
+		mail->copying.steps = HOT_SWEEP_STEPS;
+	if (worker->cursor == 0 && mail->copying.steps > 0)
+		worker->sweep_ns = now.mono_ns + HOT_IDLE_NS;
+	mail->copying.cursor = worker->cursor;
+	mail->copying.all = worker->all;
+	mail->copying.out = out;
+	mail->copying.out_size = LIST_SIZE;
+	mail->copying.out_want = HOT_LIST_LEN;
+	copies_mail_to(copies, mail, index);
+	return true;
+}
+
+/* One worker lists at a time, so that the queues of reports cannot overflow. */
+static void
+list_next(struct copies *copies, struct now now)
+{
+	struct hot_node *hot = &copies->hot;
+
+	for (uint32_t n = 1; n <= copies->config.worker_count && !hot->listing; n++) {
+		uint32_t index = (hot->turn + n) % copies->config.worker_count;
+		struct hot_worker *worker = &hot->workers[index];
+		uint64_t evictions;
+
+		if (now.mono_ns < worker->check_ns)
+			continue;
+		worker->check_ns = now.mono_ns + HOT_BUSY_NS;
+		evictions = store_evictions(copies->config.store, index);
+		worker->busy |= evictions != worker->evictions;
+		if (!is_worker_busy(copies, now, worker) && now.mono_ns < worker->listed_ns + HOT_IDLE_NS)
+			continue;
+		if (is_backlogged(copies, index) || !start_list(copies, now, index))
+			continue;
+		worker->listed_ns = now.mono_ns;
+		worker->evictions = evictions;
+		hot->turn = (uint8_t)index;
+		hot->listing = true;
+	}
+}
+
+void
+copies_hot_listed(struct copies *copies, struct copies_mail *mail)
+{
+	const struct copying *job = &mail->copying;
+	const struct ring_table *table = &copies->ring->table;
+	struct hot_worker *worker = &copies->hot.workers[mail->mail.to];
+	struct reader in = reader_of(job->out, job->out_len);
+	struct hot_key hot;
+
+	while (copies->copied && hot_key_next(&in, &hot))
+		for (unsigned n = 0; n < ring_places(table, hot.slot); n++) {
+			struct copies_peer *peer = copies_peer_at(copies, ring_owner(table, hot.slot, n));
+
+			/* An unresponsive peer, such as an earlier release, gets one message per timeout. */
+			if (peer && (!peer->hot.unresponsive || peer->hot.reports.len < HOT_LIST_LEN))
+				queue_add(copies, &peer->hot.reports, &hot);
+		}
+	worker->busy = job->keys > 0;
+	worker->all &= job->cursor != COPYING_END;
+	worker->cursor = job->cursor == COPYING_END ? 0 : (uint32_t)job->cursor;
+	copies->hot.listing = false;
+	blocks_give(&copies->blocks, job->out, LIST_SIZE);
+	copies_mail_give(copies, mail);
+}
+
+/* --- receiving reports ------------------------------------------------------------------------ */
+
+/* Takes a HOT_MARK job with room for `len` bytes of keys; NULL: there is no memory or no mail for it. */
+static struct copies_mail *
+take_mark_job(struct copies *copies, uint32_t len)
+{
+	uint8_t *bytes = copies->hot.mark_count < HOT_MARKS_MAX ? blocks_take(&copies->blocks, len) : NULL;
+	struct copies_mail *mail = bytes ? copies_mail_take(copies, COPYING_HOT_MARK) : NULL;
+
+	if (!mail) {
+		if (bytes)
+			blocks_give(&copies->blocks, bytes, len);
+		return NULL;
+	}
+	copies->hot.mark_count++;
+	mail->copying.changes = view_of(bytes, len);
+	mail->copying.out = bytes;
+	mail->copying.out_size = len;
+	return mail;
+}
+
+/* Gives each worker its part of a report. */
+static void
+take_report(struct copies *copies, struct view report)
+{
+	uint32_t worker_count = copies->config.worker_count, lens[WORKER_MAX] = { 0 };
+	struct writer outs[WORKER_MAX];
+	struct reader in = reader_of(report.data, report.len);
+	struct hot_key hot;
+
+	CHECK(worker_count > 0);
+	while (hot_key_next(&in, &hot))
+		lens[slot_worker(hot.slot, worker_count)] += hot_key_len(&hot);
+	copies->counters.malformed += in.failed;
+	for (uint32_t w = 0; w < worker_count; w++) {
+		struct copies_mail *mail = lens[w] > 0 ? take_mark_job(copies, lens[w]) : NULL;
+
+		if (!mail) {
+			lens[w] = 0;
+			continue;
+		}
+		outs[w] = writer_of(mail->copying.out, lens[w]);
+		copies_mail_to(copies, mail, w); /* it leaves with the next copies_mail() */
+	}
+	for (in = reader_of(report.data, report.len); hot_key_next(&in, &hot);)
+		if (lens[slot_worker(hot.slot, worker_count)] > 0)
+			hot_key_compose(&outs[slot_worker(hot.slot, worker_count)], &hot);
+}
+
+void
+copies_hot_marked(struct copies *copies, struct copies_mail *mail)
+{
+	struct reader in = reader_of(mail->copying.out, mail->copying.out_len);
+	struct hot_key hot;
+
+	while (copies->copied && hot_key_next(&in, &hot)) {
+		struct copies_peer *leader = copies_peer_at(copies, copies_leader(copies, hot.slot));
+
+		/* In other slots this node is not in sync, and the resync brings the key. */
+		if (slot_set_has(&copies->own, hot.slot) || slot_set_has(&copies->pending, hot.slot))
+			queue_add(copies, &copies->hot.lacking, &hot);
+		else if (leader && slot_set_has(&copies->whole, hot.slot))
+			queue_add(copies, &leader->hot.missing, &hot);
+	}
+	copies->hot.mark_count--;
+	blocks_give(&copies->blocks, mail->copying.out, mail->copying.out_size);
+	copies_mail_give(copies, mail);
+}
+
+/* --- keys that a replica lacks ---------------------------------------------------------------- */
+
+static void
+take_request(struct copies *copies, struct copies_peer *peer, struct view request)
+{
+	struct reader in = reader_of(request.data, request.len);
+	struct hot_key hot;
+
+	while (hot_key_next(&in, &hot)) {
+		uint32_t worker = slot_worker(hot.slot, copies->config.worker_count);
+
+		if (slot_set_has(&peer->wanted, hot.slot))
+			queue_add(copies, &peer->hot.requested[worker], &hot);
+	}
+	copies->counters.malformed += in.failed;
+}
+
+/* Has a worker read out requested items. They take half of the stream's window at most, or one item. */
+static bool
+start_resend(struct copies *copies, struct copies_peer *peer, uint32_t worker)
+{
+	struct copies_stream *stream = &peer->out[worker];
+	struct copies_mail *mail = stream->pages_out == 0 ? copies_read_take(copies, COPYING_HOT_READ) : NULL;
+	uint32_t half_window = pace_window(&stream->pace) / 2;
+
+	if (!mail)
+		return false;
+	mail->slots = peer->wanted;
+	mail->stream = stream;
+	mail->asker = peer->id;
+	mail->copying.changes = queue_peek(&peer->hot.requested[worker], mail->copying.out + LINK_MESSAGE_MAX, NULL);
+	mail->copying.out_want = half_window < COPIES_READ_LEN ? half_window : COPIES_READ_LEN;
+	stream->read = mail;
+	stream->read_done = false;
+	copies_mail_to(copies, mail, worker);
+	return true;
+}
+
+void
+copies_hot_read(struct copies *copies, struct copies_mail *mail)
+{
+	struct copies_peer *peer = mail->stream ? copies_peer_of(copies, mail->asker) : NULL;
+	uint32_t used = mail->copying.changes.len;
+
+	if (!peer) {
+		copies_read_end(copies, mail);
+		return;
+	}
+	if (mail->copying.cursor < used)
+		used = (uint32_t)mail->copying.cursor;
+	queue_drop(copies, &peer->hot.requested[mail->mail.to], used);
+	peer->hot.resent_len += mail->copying.out_len;
+	mail->stream->read_done = true;
+}
+
+static void
+resend_next(struct copies *copies, struct now now, struct copies_peer *peer)
+{
+	struct hot_peer *hot = &peer->hot;
+	bool may_resend = copies_is_ready(copies) && peer->synced && peer->fill == COPIES_FILL_NONE;
+
+	if (hot->resent_len > 0)
+		hot->resend_ns = later(hot->resend_ns, now.mono_ns) + transfer_ns(hot->resent_len);
+	hot->resent_len = 0;
+	for (uint32_t n = 1, last = hot->turn; n <= copies->config.worker_count; n++) {
+		uint32_t worker = (last + n) % copies->config.worker_count;
+
+		if (hot->requested[worker].len == 0)
+			continue;
+		copies->hot.busy_until_ns = now.mono_ns + HOT_BACKLOG_NS;
+		if (peer->out[worker].read)
+			continue; /* a job may be using the head of the queue */
+		queue_expire(copies, now, &hot->requested[worker]);
+		if (may_resend && hot->requested[worker].len > 0 && now.mono_ns >= hot->resend_ns &&
+		    start_resend(copies, peer, worker)) {
+			hot->turn = (uint8_t)worker;
+			hot->resend_ns = now.mono_ns + RETRY_NS;
+		}
+	}
+}
+
+/* --- keys that this leader lacks -------------------------------------------------------------- */
+
+static void
+fetch_next(struct copies *copies, struct now now)
+{
+	struct hot_node *node = &copies->hot;
+	struct reader in;
+	struct hot_key hot;
+	uint64_t bytes = 0;
+	uint32_t used = 0;
+
+	queue_expire(copies, now, &node->lacking);
+	if (node->lacking.len == 0 || now.mono_ns < node->fetch_ns || !copies_is_ready(copies))
+		return;
+	in = reader_of(node->lacking.bytes, node->lacking.len);
+	while (bytes < COPIES_READ_LEN && hot_key_next(&in, &hot)) {
+		if (slot_set_has(&copies->own, hot.slot) && !copies_want_hot(copies, now, hot.key))
+			break;
+		used += hot_key_len(&hot);
+		bytes += CHANGE_HEADER_LEN + hot.key.len + hot.value_len;
+	}
+	queue_drop(copies, &node->lacking, used);
+	node->fetch_ns = now.mono_ns + transfer_ns(bytes);
+}
+
+/* --- messages and time ------------------------------------------------------------------------ */
+
+void
+copies_hot_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+{
+	if (!copies->copied || !copies->named)
+		return;
+	if (record->body.len > HOT_QUEUE_SIZE) {
+		copies->counters.malformed++;
+	} else if (record->kind == COPY_HOT) {
+		take_report(copies, record->body);
+		peer->hot.ack_due = record->run;
+	} else if (record->kind == COPY_HOT_MISSING) {
+		take_request(copies, peer, record->body);
+	} else if (record->run == peer->hot.report) {
+		peer->hot.timeout_ns = 0;
+		peer->hot.unresponsive = false;
+	}
+}
+
+bool
+copies_hot_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+{
+	struct hot_peer *hot = &peer->hot;
+	struct copy_record record = { .epoch = copies->epoch };
+	uint8_t *body = copies->scratch + COPY_HEAD_LEN;
+
+	if (hot->missing.len > 0) {
+		record.kind = COPY_HOT_MISSING;
+		record.body = queue_peek(&hot->missing, body, NULL);
+		queue_drop(copies, &hot->missing, record.body.len);
+	} else if (hot->ack_due != 0) {
+		record.kind = COPY_HOT_ACK;
+		record.run = hot->ack_due;
+		hot->ack_due = 0;
+	} else if (hot->reports.len > 0 && hot->timeout_ns == 0) {
+		record.kind = COPY_HOT;
+		record.run = ++hot->report;
+		record.body = queue_peek(&hot->reports, body, &copies->counters.hot_reported);
+		queue_drop(copies, &hot->reports, record.body.len);
+		hot->timeout_ns = now.mono_ns + HOT_ACK_TIMEOUT_NS;
+	} else {
+		return false;
+	}
+	copies_hand_out(copies, peer, &record, post);
+	return true;
+}
+
+void
+copies_hot_tick(struct copies *copies, struct now now)
+{
+	if (!copies->named)
+		return;
+	for (uint16_t i = 0; i < copies->peer_count; i++) {
+		struct copies_peer *peer = &copies->peers[i];
+
+		if (peer->hot.timeout_ns != 0 && now.mono_ns >= peer->hot.timeout_ns) {
+			peer->hot.timeout_ns = 0;
+			peer->hot.unresponsive = true;
+		}
+		if (copies->hot.queue_count > 0)
+			resend_next(copies, now, peer);
+	}
+	fetch_next(copies, now);
+	/* A takeover comes first. */
+	if (copies_is_ready(copies))
+		list_next(copies, now);
+}
+
+uint64_t
+copies_hot_deadline(const struct copies *copies, struct now now, uint64_t deadline)
+{
+	const struct hot_node *node = &copies->hot;
+	uint64_t next = node->lacking.len > 0 ? node->fetch_ns : UINT64_MAX;
+
+	if (!copies->named)
+		return deadline;
+	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+		const struct hot_worker *worker = &node->workers[w];
+		uint64_t due_ns = is_worker_busy(copies, now, worker) ? 0 : worker->listed_ns + HOT_IDLE_NS;
+
+		if (!node->listing)
+			next = now_earlier(next, later(due_ns, worker->check_ns));
+		for (uint16_t i = 0; node->queue_count > 0 && i < copies->peer_count; i++) {
+			const struct hot_peer *peer = &copies->peers[i].hot;
+
+			if (peer->requested[w].len > 0)
+				next = now_earlier(next, peer->resend_ns);
+			if (peer->reports.len > 0)
+				next = now_earlier(next, peer->timeout_ns);
+		}
+	}
+	return now_earlier(deadline, next > now.mono_ns ? next : now.mono_ns + RETRY_NS);
+}
+
+void
+copies_hot_forget(struct copies *copies, struct copies_peer *peer)
+{
+	queue_clear(copies, &peer->hot.reports);
+	queue_clear(copies, &peer->hot.missing);
+	for (uint32_t w = 0; w < WORKER_MAX; w++)
+		queue_clear(copies, &peer->hot.requested[w]);
+	peer->hot = (struct hot_peer){ 0 };
+}

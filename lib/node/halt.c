@@ -1,0 +1,76 @@
+/*
+ * A node is about to stop. Other nodes take over the lead of its slots, or get the slots, before its process ends.
+ * departure.h decides how long to wait; this file supplies the facts and carries the decision out.
+ */
+#include "node/state.h"
+
+static ON_CORE enum node_halt
+begin_halt(struct node_logic *logic, struct node_action *action)
+{
+	const struct cluster *cluster = logic->config.cluster;
+	const struct copies *copies = &logic->copies;
+
+	departure_begin(&logic->departure, &cluster->config, logic->now.mono_ns);
+	if (copies->ring && copies->copied && copies->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE)
+		return HALT_RESYNCS;
+	if (node_logic_is_alone(logic))
+		return HALT_ALONE;
+	if (node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_DRAIN }))
+		action->kind = NODE_STEPPED;
+	return HALT_DRAINS;
+}
+
+static ON_CORE enum departure_phase
+step_departure(struct node_logic *logic, bool drains)
+{
+	struct departure_facts facts = { .pages = logic->copies.counters.resync_pages_out };
+	enum departure_phase phase;
+
+	facts.stake = node_logic_survey(logic)->stake;
+	/* While a node is in an in-sync set, a later table may keep it as the only member. So it must not end yet. */
+	facts.released = !tables_wait(logic) && (drains ? cluster_is_free(logic->config.cluster) :
+	    facts.stake.held == 0 && copies_is_idle(&logic->copies));
+	phase = departure_step(&logic->departure, &facts, logic->now.mono_ns);
+	if (phase == DEPARTURE_RESYNC)
+		logic->copies.paused = false; /* a paused resync would never deliver the keys */
+	return phase;
+}
+
+static ON_CORE enum node_halt
+continue_drain(struct node_logic *logic)
+{
+	enum departure_phase phase = step_departure(logic, true);
+
+	return phase == DEPARTURE_DONE ? HALT_DRAINED : phase == DEPARTURE_EXPIRED ? HALT_DRAIN_EXPIRED : HALT_DRAINS;
+}
+
+static ON_CORE enum node_halt
+continue_handover(struct node_logic *logic)
+{
+	static const enum node_halt halts[] = {
+		[DEPARTURE_RESYNC] = HALT_RESYNCS, [DEPARTURE_HANDOVER] = HALT_UNDER_WAY,
+		[DEPARTURE_DONE] = HALT_DONE, [DEPARTURE_EXPIRED] = HALT_EXPIRED,
+	};
+	enum departure_phase phase = step_departure(logic, false);
+	bool withdraws = phase != DEPARTURE_RESYNC;
+
+	logic->copies.reports_due |= logic->copies.halts != withdraws;
+	logic->copies.halts = withdraws;
+	return halts[phase];
+}
+
+void
+halt_step(struct node_logic *logic, struct node_action *action)
+{
+	uint8_t halt = atomic_load_explicit(&logic->halt, memory_order_relaxed);
+
+	if (halt == HALT_NONE || halt >= HALT_DONE)
+		return;
+	if (halt == HALT_WANTED)
+		halt = begin_halt(logic, action);
+	if (halt == HALT_DRAINS)
+		halt = continue_drain(logic);
+	else if (halt != HALT_ALONE)
+		halt = continue_handover(logic);
+	atomic_store(&logic->halt, halt);
+}

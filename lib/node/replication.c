@@ -1,0 +1,96 @@
+/* Replication (copies/copies.h) in the core's round: messages and time go in; messages, mails and claims come out. */
+#include "node/state.h"
+
+bool
+replication_on_action(struct node_logic *logic, const struct cluster_action *action)
+{
+	if (action->kind == CLUSTER_MESSAGE && copy_is_message(action->message)) {
+		copies_message(&logic->copies, logic->now, action->id, action->boot, action->message);
+		return true;
+	}
+	if (action->kind == CLUSTER_LOST)
+		copies_lost(&logic->copies, logic->now, action->tag);
+	else if (action->kind == CLUSTER_NEWS && action->news == CLUSTER_RESTARTED)
+		copies_gone(&logic->copies, logic->now, action->id);
+	return false;
+}
+
+_Static_assert((int)COPIES_CLAIM_FILLED == CLUSTER_FILLED && (int)COPIES_CLAIM_SILENT == CLUSTER_SILENT &&
+    (int)COPIES_CLAIM_NO_DATA == CLUSTER_NO_DATA && (int)COPIES_CLAIM_UNFREEZE == CLUSTER_UNFREEZE,
+    "lib/copies and lib/cluster number claims alike");
+
+/* Reports the state of this leader's replicas, again in each epoch, and that the node is about to stop. */
+static ON_CORE void
+report(struct node_logic *logic, struct node_action *action)
+{
+	struct cluster *cluster = logic->config.cluster;
+	struct copies_claim claims[COPIES_CLAIMS_MAX];
+	struct cluster_report reports[COPIES_CLAIMS_MAX + 1];
+	uint32_t count;
+
+	if (!logic->copies.reports_due && logic->reported_epoch == logic->copies.epoch)
+		return;
+	count = copies_claims(&logic->copies, claims, COPIES_CLAIMS_MAX);
+	for (uint32_t i = 0; i < count; i++) {
+		reports[i] = (struct cluster_report){ .id = claims[i].id, .boot = claims[i].boot,
+			.claim = claims[i].kind, .epoch = claims[i].epoch, .slots = claims[i].slots };
+		if (claims[i].kind == COPIES_CLAIM_SILENT)
+			*action = (struct node_action){ .kind = NODE_SILENT, .member = claims[i].id };
+	}
+	if (logic->copies.halts && atomic_load_explicit(&logic->halt, memory_order_relaxed) != HALT_DONE)
+		reports[count++] = (struct cluster_report){ .id = cluster->self->id, .claim = CLUSTER_SILENT,
+			.epoch = cluster_topology(cluster)->epoch };
+	cluster_report(cluster, logic->now, reports, count);
+	logic->copies.reports_due = false;
+	logic->reported_epoch = logic->copies.epoch;
+}
+
+/* A new leader need not wait for a former leader whose lease is known to have expired. */
+static ON_CORE void
+note_expired_leases(struct node_logic *logic)
+{
+	uint16_t at = 0;
+	uint64_t id;
+
+	while ((id = copies_awaited(&logic->copies, &at)) != 0)
+		if (cluster_is_quiet(logic->config.cluster, logic->now, id))
+			copies_quiet(&logic->copies, id);
+}
+
+/* A replica whose link is busy is not silent. */
+static ON_CORE void
+note_busy_links(struct node_logic *logic)
+{
+	for (uint16_t i = 0; i < logic->copies.peer_count; i++) {
+		struct copies_peer *peer = &logic->copies.peers[i];
+
+		if (peer->id != 0 && (peer->synced || peer->lacks))
+			peer->bulk_ns = cluster_bulk_ns(logic->config.cluster, peer->id);
+	}
+}
+
+void
+replication_step(struct node_logic *logic, struct node_action *action)
+{
+	struct copies *copies = &logic->copies;
+	struct copies_post post;
+	struct mail *mail;
+
+	if (!copies->ring)
+		return;
+	note_expired_leases(logic);
+	note_busy_links(logic);
+	copies_tick(copies, logic->now);
+	while (copies_post(copies, logic->now, &post)) {
+		enum cluster_post posted =
+		    cluster_post(logic->config.cluster, logic->now, post.member, post.head, post.body, post.tag);
+
+		copies_posted(copies, logic->now, posted == CLUSTER_POST_OK);
+		logic->busy = true;
+	}
+	while ((mail = copies_mail(copies)) != NULL) {
+		outgoing_add(logic, mail);
+		logic->busy = true;
+	}
+	report(logic, action);
+}

@@ -1,0 +1,110 @@
+/*
+ * The steps of the control core's round. Packets come first and the number of mails is bounded, so that a flood of
+ * operations delays no heartbeat. Everything that the steps have posted leaves with one step of the cluster.
+ */
+#include "node/state.h"
+
+/* Workers end their rounds without notice, so the core looks this often while a table waits for them. */
+#define TABLE_POLL_NS NS_PER_MS
+
+enum step {
+	STEP_PACKETS,
+	STEP_COMMANDS,
+	STEP_MAIL,
+	STEP_FORWARD_TICK,
+	STEP_FORWARD,
+	STEP_FORWARD_MAIL,
+	STEP_HALT,
+	STEP_REPLICATE,
+	STEP_REPLICATE_MAIL,
+	STEP_CLUSTER,
+	STEP_FLUSH,
+	STEP_PUBLISH,
+	STEP_END,
+};
+
+void
+node_logic_begin(struct node_logic *logic, struct now now)
+{
+	logic->now = now;
+	logic->step = STEP_PACKETS;
+	logic->busy = false;
+}
+
+/* The cluster's time starts with its first step. Packets sent before the network is up would be lost. */
+static bool
+may_tick(const struct node_logic *logic)
+{
+	return logic->linked && !logic->over;
+}
+
+static ON_CORE void
+tick_cluster(struct node_logic *logic, struct node_action *action)
+{
+	if (!may_tick(logic) || logic->now.mono_ns < cluster_deadline(logic->config.cluster))
+		return;
+	node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_TICK });
+	action->kind = NODE_STEPPED;
+}
+
+bool
+node_logic_next(struct node_logic *logic, struct node_action *action)
+{
+	bool again = false;
+
+	*action = (struct node_action){ .kind = NODE_NOTHING };
+	switch ((enum step)logic->step) {
+	case STEP_PACKETS:
+		action->kind = NODE_READ_PACKETS;
+		break;
+	case STEP_COMMANDS:
+		action->kind = NODE_READ_COMMANDS;
+		break;
+	case STEP_MAIL:
+		action->kind = NODE_READ_MAIL;
+		break;
+	case STEP_FORWARD_TICK:
+		forwarding_tick(logic);
+		break;
+	case STEP_FORWARD:
+		again = forwarding_send(logic, action);
+		break;
+	case STEP_FORWARD_MAIL:
+	case STEP_REPLICATE_MAIL:
+		again = outgoing_next(logic, action);
+		break;
+	case STEP_HALT:
+		halt_step(logic, action);
+		break;
+	case STEP_REPLICATE:
+		replication_step(logic, action);
+		tracking_step(logic);
+		break;
+	case STEP_CLUSTER:
+		tick_cluster(logic, action);
+		break;
+	case STEP_FLUSH:
+		action->kind = NODE_FLUSH_PACKETS;
+		break;
+	case STEP_PUBLISH:
+		publish_step(logic, action);
+		break;
+	case STEP_END:
+		return false;
+	}
+	logic->step += !again;
+	return true;
+}
+
+uint64_t
+node_logic_deadline(const struct node_logic *logic, struct now now)
+{
+	uint64_t deadline = now_earlier(forward_deadline(&logic->forward), copies_deadline(&logic->copies, now));
+
+	deadline = now_earlier(deadline, watch_deadline(&logic->watch, now));
+	if (tables_wait(logic))
+		deadline = now_earlier(deadline, now.mono_ns + TABLE_POLL_NS);
+	if (may_tick(logic))
+		deadline = now_earlier(deadline, cluster_deadline(logic->config.cluster));
+	return deadline;
+}

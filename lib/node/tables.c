@@ -1,0 +1,215 @@
+/* The table that workers read: it is built from the cluster's topology, and reused after a grace period. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mutation.h"
+#include "node/state.h"
+#include "ring/leaders.h"
+#include "ring/tenure.h"
+#include "store/reclaim.h"
+
+bool
+tables_init(struct node_logic *logic)
+{
+	bool good = true;
+
+	logic->scratch = aligned_alloc(64, (ring_scratch_size() + 63) / 64 * 64);
+	for (uint32_t i = 0; i < NODE_TABLES; i++) {
+		logic->tables[i].ring = calloc(1, sizeof *logic->tables[i].ring);
+		good &= logic->tables[i].ring != NULL;
+	}
+	return good && logic->scratch;
+}
+
+void
+tables_deinit(struct node_logic *logic)
+{
+	atomic_store(&logic->published.table, NULL);
+	logic->current = NULL;
+	for (uint32_t i = 0; i < NODE_TABLES; i++) {
+		free(logic->tables[i].ring);
+		logic->tables[i].ring = NULL;
+	}
+	texts_sweep(logic);
+	free(logic->scratch);
+	logic->scratch = NULL;
+}
+
+/* A table that nobody reads, or NULL. */
+static struct node_table *
+find_free(struct node_logic *logic)
+{
+	uint64_t completed = reclaim_completed();
+
+	for (struct node_table *table = logic->tables; table < logic->tables + NODE_TABLES; table++) {
+		if (table == logic->current || table->ring == logic->pinned)
+			continue;
+		if (!table->used || completed > table->stamp)
+			return table;
+	}
+	return NULL;
+}
+
+/* No worker is in a round any more that began under a table before the current one. */
+static bool
+is_settled(const struct node_logic *logic)
+{
+	uint64_t completed = reclaim_completed();
+
+	for (const struct node_table *table = logic->tables; table < logic->tables + NODE_TABLES; table++)
+		if (table != logic->current && table->used && completed <= table->stamp)
+			return false;
+	return true;
+}
+
+static bool
+is_same_topology(const struct serve_ring *ring, const struct ring_topology *topology)
+{
+	return ring && ring->snapshot.topology.epoch == topology->epoch &&
+	    ring->snapshot.topology.digest == topology->digest;
+}
+
+static void
+ring_make(struct node_logic *logic, const struct serve_ring *before, struct serve_ring *ring)
+{
+	const struct cluster *cluster = logic->config.cluster;
+	const struct ring_topology *topology = cluster_topology(cluster);
+
+	if (is_same_topology(before, topology)) {
+		memcpy(&ring->snapshot, &before->snapshot, sizeof ring->snapshot);
+	} else {
+		ring->snapshot.topology = *topology;
+		cluster_boots(cluster, &ring->snapshot);
+		ring_build(topology, logic->scratch, &ring->snapshot.table);
+		if (cluster_marks(cluster))
+			ring_lead(&ring->snapshot.table, cluster_marks(cluster));
+	}
+	ring->epoch = (uint32_t)topology->epoch;
+	serve_ring_own(ring, cluster->self->id);
+	topology_describe(logic, ring);
+}
+
+/* A member may come back with other ports or another name before any epoch says so. */
+static bool
+is_same(const struct serve_ring *a, const struct serve_ring *b)
+{
+	return a && a->epoch == b->epoch && a->snapshot.exact == b->snapshot.exact &&
+	    a->topology_len == b->topology_len && a->write_level == b->write_level && topology_has_same_nodes(a, b) &&
+	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0;
+}
+
+/* Whether this node has missed no epoch since the table `before`. */
+static bool
+follows(const struct node_logic *logic, const struct serve_ring *before)
+{
+	return before && cluster_follows(logic->config.cluster, before->snapshot.topology.epoch);
+}
+
+/* In an epoch that this node has missed, a slot may have gone to another leader and come back. */
+static uint64_t
+find_leaders_epoch(const struct node_logic *logic, const struct serve_ring *before, const struct ring_snapshot *ring)
+{
+	bool same = follows(logic, before) && ring_leaders_equal(&before->snapshot, ring);
+
+	return same ? before->snapshot.leaders_epoch : ring->topology.epoch;
+}
+
+/*
+ * Without replicas, the items of slots that go or come are dropped: a slot may come back with keys that were
+ * overwritten elsewhere meanwhile. No worker writes in slots that come, as all have seen that these were foreign.
+ * When replication ends, this applies to slots that come before their resync has finished, because the source has died.
+ * `whole` are the slots of which this node had all items under the former table.
+ */
+static ON_CORE void
+fence(struct node_logic *logic, const struct serve_ring *before, const struct serve_ring *ring,
+    const struct slot_set *whole)
+{
+	struct slot_set broken = ring->own;
+
+	if (ring->snapshot.table.copied)
+		return; /* lib/copies knows what this node has */
+	if (!before || !before->snapshot.table.copied)
+		ring_tenure(before ? &before->snapshot : NULL, &ring->snapshot, follows(logic, before),
+		    logic->config.cluster->self->id, &broken);
+	else if (MUTATED(&logic->config.cluster->config, UNSYNCED_SLOT_KEPT))
+		return;
+	else
+		slot_set_remove_all(&broken, whole);
+	store_fence(logic->config.store, &broken);
+	counter_add(logic->config.counters, COUNTER_CLUSTER_SLOTS_FENCED, slot_set_count(&broken));
+}
+
+static ON_CORE void
+begin_epoch(struct node_logic *logic, const struct serve_ring *before, const struct serve_ring *ring,
+    const uint16_t *boots)
+{
+	const struct cluster *cluster = logic->config.cluster;
+	struct copies_table table = { .ring = &ring->snapshot, .boots = boots, .named = cluster_is_named(cluster),
+		.follows = follows(logic, before), .lease_wait_ns = cluster_lease_wait_ns(cluster) };
+	struct shard_stats stats;
+
+	store_stats(logic->config.store, &stats);
+	table.vacant = stats.items == 0;
+	cluster_take_emptied(logic->config.cluster, &table.emptied);
+	copies_ring(&logic->copies, logic->now, &table);
+}
+
+/* Which slots workers execute. */
+static ON_CORE void
+own(struct node_logic *logic, const struct serve_ring *before, struct serve_ring *ring, bool moved)
+{
+	uint16_t boots[RING_MEMBERS_MAX];
+
+	ring->snapshot.exact = cluster_outcomes(logic->config.cluster, boots);
+	if (moved)
+		begin_epoch(logic, before, ring, boots);
+	else
+		copies_ring_moved(&logic->copies, &ring->snapshot);
+	logic->own_published = logic->copies.own_changes;
+	/* Until here, `own` has the slots that the table gives to this node, or to a former process of it. */
+	ring->unfinished = memcmp(&ring->own, &logic->copies.own, sizeof ring->own) != 0;
+	ring->own = logic->copies.own;
+	ring->lineage = logic->copies.lineage;
+	serve_ring_level(before, ring, logic->config.write_level);
+}
+
+bool
+tables_wait(const struct node_logic *logic)
+{
+	return logic->table_dirty && cluster_topology(logic->config.cluster)->epoch != 0;
+}
+
+struct node_table *
+tables_prepare(struct node_logic *logic)
+{
+	const struct serve_ring *before = node_logic_table(logic);
+	bool moved = !is_same_topology(before, cluster_topology(logic->config.cluster));
+	struct node_table *table;
+	struct slot_set whole;
+
+	texts_sweep(logic);
+	if (before && is_settled(logic))
+		copies_settled(&logic->copies);
+	logic->table_dirty |= before && logic->own_published != logic->copies.own_changes;
+	logic->table_dirty |= logic->clients_learned != logic->config.cluster->clients_learned;
+	if (!tables_wait(logic))
+		return NULL;
+	table = find_free(logic);
+	if (!table || (moved && !is_settled(logic)))
+		return NULL; /* readers still hold them; the next round asks again */
+	logic->table_dirty = false;
+	logic->clients_learned = logic->config.cluster->clients_learned;
+	ring_make(logic, before, table->ring);
+	if (moved)
+		table->ring->snapshot.leaders_epoch = find_leaders_epoch(logic, before, &table->ring->snapshot);
+	whole = logic->copies.whole;
+	own(logic, before, table->ring, moved);
+	if (is_same(before, table->ring)) {
+		copies_ring_moved(&logic->copies, &before->snapshot);
+		return NULL;
+	}
+	texts_give(logic, before, table->ring);
+	if (moved)
+		fence(logic, before, table->ring, &whole);
+	return table;
+}

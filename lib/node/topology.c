@@ -1,0 +1,140 @@
+/* How clients reach the members of a table: the answer to TOPOLOGY, and names and addresses for Redis clients. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "node/state.h"
+
+_Static_assert((int)STREAM_HOST_SIZE == PEER_HOST_MAX + 1, "a table has room for every member's host name");
+
+/* Clients get the topology's state of a member, corrected by what membership has learnt since. */
+static uint8_t
+state_now(const struct ring_member *member, const struct member *known)
+{
+	if (known && member_is_witness(known))
+		return TOPOLOGY_NODE_JOINING; /* clients have nothing to ask it, now or later */
+	if (!known || !ring_state_owns(member->state))
+		return member->state;
+	switch (known->record.state) {
+	case PEER_SUSPECTED:
+		return TOPOLOGY_NODE_SUSPECTED;
+	case PEER_DEAD:
+	case PEER_LEFT:
+		return TOPOLOGY_NODE_DEAD;
+	default:
+		return member->state;
+	}
+}
+
+/* Ports that make no sense would make clients refuse the whole answer. */
+static bool
+is_reachable(const struct peer_record *record)
+{
+	return record->api.port != 0 && record->workers <= WORKER_MAX && record->api.port <= 65536 - record->workers;
+}
+
+static void
+member_compose(const struct cluster *cluster, struct writer *out, const struct topology *header,
+    const struct ring_member *member)
+{
+	const struct member *known = members_find(&cluster->members, member->id);
+	/* A member whose address is unknown gets this node's own, which forwards. */
+	struct topology_node node = { .index = member->index, .first_port = cluster->config.api.port,
+		.worker_count = cluster->config.workers, .state = state_now(member, known), .weight = member->weight,
+		.rack = member->rack, .id = member->id };
+
+	if (known && is_reachable(&known->record)) {
+		memcpy(node.ip, known->record.api.ip, sizeof node.ip);
+		node.first_port = known->record.api.port;
+		node.worker_count = known->record.workers;
+	}
+	topology_member_compose(out, header, &node);
+}
+
+static uint32_t
+topology_bytes(const struct cluster *cluster, const struct ring_topology *topology, uint8_t bytes[TOPOLOGY_SIZE_MAX])
+{
+	struct topology header = { .epoch = (uint32_t)topology->epoch, .rule = TOPOLOGY_RENDEZVOUS,
+		.slot_count = SLOT_COUNT, .node_count = topology->count, .replication = topology->replication,
+		.table_version = ring_version(topology) };
+	struct writer out = writer_of(bytes, TOPOLOGY_SIZE_MAX);
+	uint16_t by_index[RING_MEMBERS_MAX];
+
+	memset(by_index, 0xff, sizeof by_index);
+	for (uint16_t i = 0; i < topology->count; i++)
+		by_index[topology->members[i].index] = i;
+	topology_compose(&out, &header);
+	for (uint32_t index = 0; index < RING_MEMBERS_MAX; index++)
+		if (by_index[index] != RING_NOBODY)
+			member_compose(cluster, &out, &header, &topology->members[by_index[index]]);
+	CHECK(!out.failed);
+	return (uint32_t)(out.at - bytes);
+}
+
+/*
+ * As a leader, a member is named by the port that redirects, where it lists only its own keys. As a replica it is named
+ * by the port that forwards, where it lists all keys: a client that asks a replica for its master's keys misses none.
+ * A member with only one port is not named as a replica.
+ */
+static void
+name_ports(const struct peer_clients *clients, bool has_cluster_port, struct stream_node *node)
+{
+	node->port = clients->resp_port;
+	if (clients->resp_cluster_port == 0 || !has_cluster_port)
+		return;
+	node->port = clients->resp_redirects ? clients->resp_port : clients->resp_cluster_port;
+	node->replica_port = clients->resp_redirects ? clients->resp_cluster_port : clients->resp_port;
+}
+
+/* A member of an older release announces no ports; it is assumed to have this node's. */
+static void
+name_node(const struct node_logic *logic, struct serve_ring *ring, uint16_t position)
+{
+	uint64_t id = ring->snapshot.topology.members[position].id;
+	const struct member *known = members_find(&logic->config.cluster->members, id);
+	struct stream_node *node = &ring->nodes[position];
+	const struct peer_clients *clients;
+
+	*node = (struct stream_node){ .name = ring->names[position] };
+	if (!known) {
+		snprintf(ring->names[position], sizeof ring->names[position], "%016llx", (unsigned long long)id);
+		return;
+	}
+	snprintf(ring->names[position], sizeof ring->names[position], "%s", known->record.id);
+	memcpy(node->ip, known->record.api.ip, sizeof node->ip);
+	if (member_is_witness(known))
+		return;
+	clients = &known->record.clients;
+	if (*clients->host)
+		node->host = memcpy(ring->hosts[position], clients->host, sizeof ring->hosts[position]);
+	name_ports(clients->known ? clients : &logic->config.cluster->config.clients,
+	    known->record.abilities & PEER_HAS_CLUSTER_PORT, node);
+}
+
+static bool
+is_same_node(const struct stream_node *a, const struct stream_node *b)
+{
+	return a->port == b->port && a->replica_port == b->replica_port && memcmp(a->ip, b->ip, sizeof a->ip) == 0 &&
+	    strcmp(a->name, b->name) == 0 && strcmp(a->host ? a->host : "", b->host ? b->host : "") == 0;
+}
+
+bool
+topology_has_same_nodes(const struct serve_ring *a, const struct serve_ring *b)
+{
+	if (a->snapshot.topology.count != b->snapshot.topology.count)
+		return false;
+	for (uint32_t i = 0; i < b->snapshot.topology.count; i++)
+		if (!is_same_node(&a->nodes[i], &b->nodes[i]))
+			return false;
+	return true;
+}
+
+void
+topology_describe(const struct node_logic *logic, struct serve_ring *ring)
+{
+	const struct ring_topology *topology = &ring->snapshot.topology;
+
+	ring->topology_len = topology_bytes(logic->config.cluster, topology, ring->topology);
+	for (uint16_t i = 0; i < topology->count; i++)
+		name_node(logic, ring, i);
+}

@@ -1,0 +1,36 @@
+/*
+ * hot_key.h - bytes of a list of keys that clients read, as the owners of a slot exchange it (copies/hot.h).
+ *
+ * Format, little-endian, one entry after the other:
+ *    0 u16 slot   2 u16 key length   4 u24 value length   7 u8 heat (store/heat.h)   8 key
+ * Threads: any. Memory: borrowed; views die with the bytes. Pure.
+ * Invariants: readers never touch a byte outside the list, and what they accept fits an item.
+ */
+#ifndef PROTO_PEER_HOT_KEY_H
+#define PROTO_PEER_HOT_KEY_H
+
+#include "base/bytes.h"
+#include "base/limits.h"
+
+enum { HOT_KEY_HEADER_LEN = 8, HOT_KEY_LEN_MAX = HOT_KEY_HEADER_LEN + RESP_KEY_LEN_MAX };
+
+struct hot_key {
+	struct view key;
+	uint32_t value_len;
+	uint16_t slot;
+	uint8_t heat;
+};
+
+/* Bytes of its entry. */
+static inline uint32_t
+hot_key_len(const struct hot_key *hot)
+{
+	return HOT_KEY_HEADER_LEN + hot->key.len;
+}
+
+/* The next entry; false at the end, and when the rest is malformed (in->failed). */
+bool hot_key_next(struct reader *in, struct hot_key *hot);
+/* Appends an entry; without room for it nothing is written, and out->failed is set. The key may overlap the output. */
+void hot_key_compose(struct writer *out, const struct hot_key *hot);
+
+#endif

@@ -1,0 +1,132 @@
+#include "proto/walk.h"
+
+#include "ring/leaders.h"
+
+enum {
+	SHARD_SHIFT = WALK_POSITION_BITS,
+	MEMBER_SHIFT = SHARD_SHIFT + WALK_SHARD_BITS,
+	EPOCH_SHIFT = MEMBER_SHIFT + WALK_MEMBER_BITS,
+	POSITION_MASK = (1 << WALK_POSITION_BITS) - 1,
+	SHARD_MASK = (1 << WALK_SHARD_BITS) - 1,
+	MEMBER_MASK = (1 << WALK_MEMBER_BITS) - 1,
+	EPOCH_MASK = (1 << WALK_EPOCH_BITS) - 1,
+};
+
+_Static_assert(WORKER_MAX <= SHARD_MASK + 1 && RING_MEMBERS_MAX <= MEMBER_MASK + 1, "a cursor can name every shard");
+_Static_assert(EPOCH_SHIFT + WALK_EPOCH_BITS <= 53, "a double holds a cursor exactly");
+
+struct walk
+walk_of_cursor(uint64_t cursor)
+{
+	return (struct walk){ .position = cursor & POSITION_MASK, .shard = cursor >> SHARD_SHIFT & SHARD_MASK,
+		.member = cursor >> MEMBER_SHIFT & MEMBER_MASK, .epoch = cursor >> EPOCH_SHIFT & EPOCH_MASK,
+		.started = cursor != 0 };
+}
+
+uint64_t
+walk_cursor(const struct walk *walk)
+{
+	return (uint64_t)walk->epoch << EPOCH_SHIFT | (uint64_t)walk->member << MEMBER_SHIFT |
+	    (uint64_t)walk->shard << SHARD_SHIFT | walk->position;
+}
+
+static const struct ring_snapshot *
+ring_of(const struct stream_facts *facts)
+{
+	return facts ? facts->ring : NULL;
+}
+
+/* Moves to the first leader from a node index on. False: there is none. */
+static bool
+go_to_leader(struct walk *walk, const struct ring_snapshot *ring, uint32_t index)
+{
+	uint16_t position = ring_leader_from(ring, index);
+
+	if (position != RING_NOBODY)
+		walk->member = ring->topology.members[position].index & MEMBER_MASK;
+	return position != RING_NOBODY;
+}
+
+void
+walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_scope scope, struct request *request)
+{
+	const struct ring_snapshot *ring = ring_of(facts);
+	uint16_t position;
+
+	request->slot = walk->shard;
+	request->handle = walk->position;
+	if (!ring)
+		return;
+	if (!walk->started) {
+		walk->started = true;
+		walk->epoch = ring->topology.epoch & EPOCH_MASK;
+		if (scope == WALK_CLUSTER)
+			go_to_leader(walk, ring, 0);
+	}
+	position = scope == WALK_CLUSTER ? ring_find_index(&ring->topology, walk->member) : facts->self;
+	walk->lost = !ring_leaders_held_since(ring, walk->epoch, EPOCH_MASK) ||
+	    (scope == WALK_CLUSTER && position == RING_NOBODY);
+	if (walk->lost)
+		request->op = OP_NONE;
+	else if (position != facts->self)
+		request->delta = ring->topology.members[position].id;
+}
+
+/* Whether the node has answered by a table with other leaders. Earlier releases do not send their epoch. */
+static bool
+is_of_other_leaders(const struct ring_snapshot *ring, const struct response *page)
+{
+	return ring && page->version != 0 && !ring_leaders_held_since(ring, page->version, UINT64_MAX);
+}
+
+static enum walk_step
+wait_or_time_out(struct walk *walk, const struct now *now, enum walk_step step)
+{
+	uint8_t now_s = (uint8_t)(now->mono_ns / NS_PER_SEC);
+
+	if (!walk->waiting)
+		walk->waiting_since_s = now_s;
+	walk->waiting = true;
+	return (uint8_t)(now_s - walk->waiting_since_s) > WALK_TIMEOUT_S ? WALK_TIMEOUT : step;
+}
+
+enum walk_step
+walk_judge(struct walk *walk, const struct stream_facts *facts, const struct now *now,
+    const struct response *response)
+{
+	const struct ring_snapshot *ring = ring_of(facts);
+	uint8_t status = response->status;
+
+	/* This comes first: a leader that has failed does not matter once others lead its slots. */
+	if (ring && walk->started && (walk->lost || !ring_leaders_held_since(ring, walk->epoch, EPOCH_MASK))) {
+		*walk = (struct walk){ .waiting = walk->waiting, .waiting_since_s = walk->waiting_since_s };
+		return wait_or_time_out(walk, now, WALK_RESTARTED);
+	}
+	if (status == OP_STATUS_BUSY || status == OP_STATUS_STALE_EPOCH)
+		return wait_or_time_out(walk, now, WALK_AGAIN);
+	if (status != OP_STATUS_OK && status != OP_STATUS_BAD_RANGE) /* a made-up position is an empty last page */
+		return WALK_FAILED;
+	if (is_of_other_leaders(ring, response))
+		return wait_or_time_out(walk, now, WALK_AGAIN);
+	walk->waiting = false;
+	if (ring)
+		walk->epoch = ring->topology.epoch & EPOCH_MASK;
+	return WALK_PAGE;
+}
+
+bool
+walk_advance(struct walk *walk, const struct stream_facts *facts, enum walk_scope scope,
+    const struct response *response)
+{
+	const struct ring_snapshot *ring = ring_of(facts);
+
+	walk->position = response->number & POSITION_MASK;
+	if (walk->position != 0)
+		return true;
+	if (walk->shard + 1u < response->client_flags && walk->shard < SHARD_MASK) {
+		walk->shard++;
+		return true;
+	}
+	walk->shard = 0;
+	return ring && scope == WALK_CLUSTER && go_to_leader(walk, ring, walk->member + 1u);
+}

@@ -1,0 +1,63 @@
+/*
+ * walk.h - a walk through all keys, for SCAN, KEYS, DBSIZE, RANDOMKEY and memcached's metadump.
+ *
+ * Purpose: says which page of which shard to ask for next, and whether the answer counts.
+ * How: a walk visits the leaders in the order of their node indexes, and each leader's shards position by position.
+ *   A leader lists only the slots that it leads, and an item keeps its position while its node leads the slot. So a
+ *   walk sees every key that exists throughout, provided that no slot changes its leader. If one does, its keys may
+ *   now be behind the walk, and the walk starts again.
+ *   Rejected: a walk in slot order, which would survive such changes. A shard has no index by slot.
+ * Threads: the worker's lcore. Memory: the caller's. Pure.
+ * Invariants: 1. A page counts only if the walk's epoch and the page's epoch both have the current leaders.
+ *   2. A walk that is all zero has not started.
+ * Bounds: a walk that gets no page for WALK_TIMEOUT_S seconds, or up to one more, fails.
+ */
+#ifndef PROTO_WALK_H
+#define PROTO_WALK_H
+
+#include "base/now.h"
+#include "proto/request.h"
+#include "proto/stream_facts.h"
+
+/* The four fields of a cursor have 53 bits together, because some clients keep it in a double. */
+enum { WALK_POSITION_BITS = 28, WALK_SHARD_BITS = 4, WALK_MEMBER_BITS = 10, WALK_EPOCH_BITS = 11 };
+enum { WALK_TIMEOUT_S = 3 };
+
+/* Bit fields, because a memcached session has eight bytes for it. */
+struct walk {
+	uint32_t position : WALK_POSITION_BITS;
+	uint32_t shard : WALK_SHARD_BITS;
+	uint32_t member : WALK_MEMBER_BITS; /* node index */
+	uint32_t epoch : WALK_EPOCH_BITS;   /* low bits of the epoch of the last page */
+	uint32_t started : 1;
+	uint32_t lost : 1;                  /* the table has no such member, so nobody was asked */
+	uint32_t waiting : 1;               /* the last answer was no page */
+	uint32_t waiting_since_s : 8;       /* low bits of the monotonic clock */
+};
+
+enum walk_scope { WALK_NODE, WALK_CLUSTER };
+
+enum walk_step {
+	WALK_PAGE,      /* use the page, and call walk_advance() */
+	WALK_AGAIN,     /* ask again */
+	WALK_RESTARTED, /* leaders have changed, and the walk is back at its start */
+	WALK_FAILED,    /* the response's status says why */
+	WALK_TIMEOUT,
+};
+
+/* Cursor 0 is the start. Any other number is accepted, too. */
+struct walk walk_of_cursor(uint64_t cursor);
+uint64_t walk_cursor(const struct walk *walk);
+
+/* Makes `request`, an OP_KEYS, ask for the next page. `facts` may be NULL for a single node, here and below. */
+void walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_scope scope, struct request *request);
+
+/* Judges the response to that request. */
+enum walk_step walk_judge(struct walk *walk, const struct stream_facts *facts, const struct now *now,
+    const struct response *response);
+
+/* Moves behind a page; a response without a page ends the member. False: that was the last page. */
+bool walk_advance(struct walk *walk, const struct stream_facts *facts, enum walk_scope scope,
+    const struct response *response);
+
+#endif

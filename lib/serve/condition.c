@@ -1,0 +1,65 @@
+#include "serve/condition.h"
+
+#include "serve/route.h"
+
+enum op_status
+condition_refusal(const struct serve *serve)
+{
+	switch (serve_condition(serve)) {
+	case NODE_NOT_JOINED:
+		return OP_STATUS_NOT_JOINED;
+	case NODE_LEFT:
+		return OP_STATUS_HAS_LEFT;
+	case NODE_NO_MAJORITY:
+		return serve->ring->copied ? OP_STATUS_NO_MAJORITY : OP_STATUS_OK;
+	case NODE_SERVING:
+		break;
+	}
+	return OP_STATUS_OK;
+}
+
+static bool
+needs_cluster(enum op op)
+{
+	return op_has_key(op) || op_is_write(op) || op == OP_FLUSH || op == OP_KEYS;
+}
+
+void
+condition_refuse(const struct serve *serve, struct request *requests, struct response *responses, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		if (!needs_cluster(requests[i].op))
+			continue;
+		requests[i].op = OP_ANSWERED;
+		respond(&responses[i], serve->refusal);
+	}
+}
+
+/* A leader's lease ends before the failure detector says that the majority is gone. */
+static bool
+is_lease_expired(const struct serve *serve)
+{
+	return serve->copied && serve->now.mono_ns >= serve->exit->lease_ns;
+}
+
+void
+condition_explain(const struct serve *serve, const struct request *requests, struct response *responses,
+    uint32_t count)
+{
+	if (__builtin_expect(serve->refusal == OP_STATUS_OK && !is_lease_expired(serve), 1))
+		return;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct request *request = &requests[i];
+		uint8_t *status = &responses[i].status;
+		bool reads = op_is_read(request->op) || request->op == OP_KEYS;
+		bool refused = *status == OP_STATUS_BUSY || *status == OP_STATUS_OWNER_DEAD ||
+		    *status == OP_STATUS_STALE_EPOCH || (reads && *status == OP_STATUS_OWNER_TIMEOUT);
+
+		if (!refused || !needs_cluster(request->op))
+			continue;
+		if (serve->refusal != OP_STATUS_OK)
+			*status = serve->refusal;
+		else if (*status == OP_STATUS_BUSY && op_is_read(request->op) && route_is_ours(serve, request->slot))
+			*status = OP_STATUS_NO_MAJORITY;
+	}
+}

@@ -1,0 +1,66 @@
+#include "serve/hot_keys.h"
+
+#include "base/check.h"
+#include "proto/peer/hot_key.h"
+#include "serve/state.h"
+#include "store/heat.h"
+
+enum {
+	SPARED_STEPS = 1024,
+	/*
+	 * An item that expires sooner is not fetched by those who lack it. Copies expire a little later than the
+	 * original, so a leader could otherwise get a key back that has just expired there.
+	 */
+	FETCH_LEFT_MS = 5000,
+};
+
+static void
+list_item(struct copying *job, struct writer *out, const struct now *now, const struct item *item, bool hot)
+{
+	bool lasts = item_expiry_ms(item) == 0 || item_expiry_ms(item) > now->wall_ms + FETCH_LEFT_MS;
+
+	hot_key_compose(out, &(struct hot_key){ .key = item_key(item), .slot = slot_of_key(item_key(item)),
+	    .value_len = item->value_len, .heat = item_heat(item) | (hot && lasts ? HEAT_HOT : 0) });
+	job->out_len = job->out_size - (uint32_t)writer_left(out);
+}
+
+void
+hot_keys_list(struct serve *serve, const struct now *now, struct copying *job)
+{
+	struct writer out = writer_of(job->out, job->out_size);
+	uint32_t position = (uint32_t)job->cursor, steps = SPARED_STEPS;
+	const struct item *item;
+
+	CHECK(job->out_size >= job->out_want + HOT_KEY_LEN_MAX);
+	job->out_len = 0;
+	while (job->out_len < job->out_want && (item = shard_next_spared(serve->shard, now, &steps)))
+		if (item_take_unreported(item))
+			list_item(job, &out, now, item, true);
+	job->keys = SPARED_STEPS - steps;
+	steps = job->steps;
+	while (job->out_len < job->out_want && (item = shard_walk(serve->shard, now, &position, &steps))) {
+		uint8_t heat = item_heat(item);
+
+		if (heat_is_popular(heat) && (item_take_unreported(item) || (job->all && heat_is_hot(heat))))
+			list_item(job, &out, now, item, heat_is_hot(heat));
+	}
+	position = shard_walk_from(serve->shard, position);
+	job->cursor = position < shard_positions(serve->shard) ? position : COPYING_END;
+}
+
+void
+hot_keys_mark(struct serve *serve, const struct now *now, struct copying *job)
+{
+	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct writer out = writer_of(job->out, job->out_size);
+	struct hot_key hot;
+
+	while (hot_key_next(&in, &hot)) {
+		uint64_t digest = store_digest(serve->config.store, hot.key);
+
+		if (!shard_raise_heat(serve->shard, now, hot.key, digest, hot.heat) && (hot.heat & HEAT_HOT) &&
+		    slot_of_key(hot.key) == hot.slot)
+			hot_key_compose(&out, &hot);
+	}
+	job->out_len = job->out_size - (uint32_t)writer_left(&out);
+}

@@ -1,0 +1,196 @@
+/*
+ * Receives a connection's bytes, and keeps those that the application has not read.
+ *
+ * Many clients write a whole pipeline before they read a reply. When such a client's replies are backlogged, nothing
+ * more is executed, but its requests are still received: otherwise both sides would wait for ever. They go into
+ * conn->early, which later reads empty before they ask the kernel.
+ */
+#include "sock/state.h"
+
+#include <errno.h>
+
+#include "base/relief.h"
+
+static uint32_t
+least(uint32_t a, uint32_t b)
+{
+	return a < b ? a : b;
+}
+
+static bool
+kernel_has_more(const struct sock_conn *conn)
+{
+	return !conn->eof && (conn->readable || conn->hung_up);
+}
+
+bool
+sock_has_more(const struct sock_conn *conn)
+{
+	return conn->early.len > 0 || kernel_has_more(conn);
+}
+
+bool
+sock_takes_input(const struct sock *sock, const struct sock_conn *conn)
+{
+	if (conn->state != SOCK_OPEN)
+		return true;
+	if (sock_must_wait(conn))
+		return conn->early.len < sock->limits.input_max ||
+		    (conn->backlogged && relief_allows_input(sock->blocks, conn->early.held));
+	/* An application that asked for another turn first works on what it has. */
+	return conn->forced ? conn->input.len < sock->limits.input_max / 2 : conn->input.len < BLOCK_MAX;
+}
+
+/* Returns 0 if there is nothing now, at the end of the input, and if the connection has failed. */
+static uint32_t
+read_kernel(struct sock *sock, struct sock_conn *conn, uint8_t *to, uint32_t max)
+{
+	ssize_t len;
+
+	if (!kernel_has_more(conn))
+		return 0;
+	len = recv(conn->fd, to, max, MSG_DONTWAIT);
+	conn->readable = len == (ssize_t)max;
+	if (len > 0) {
+		conn->idle_s = 0;
+		counter_add(sock->counters, COUNTER_SOCKET_READS, 1);
+		counter_add(sock->counters, COUNTER_RX_BYTES, (uint64_t)len);
+		return (uint32_t)len;
+	}
+	if (len < 0 && (errno == EAGAIN || errno == EINTR))
+		return 0;
+	if (len < 0)
+		sock_fail(sock, conn, errno);
+	conn->eof = conn->fresh = true;
+	return 0;
+}
+
+static uint32_t
+read_next(struct sock *sock, struct sock_conn *conn, uint8_t *to, uint32_t max)
+{
+	uint32_t len = least(conn->early.len, max);
+
+	if (len > 0) {
+		outq_read(&conn->early, 0, to, len);
+		outq_drop(sock->blocks, &conn->early, len);
+	} else {
+		len = read_kernel(sock, conn, to, max);
+	}
+	conn->fresh |= len > 0;
+	return len;
+}
+
+/* Puts the unread input into the connection's buffer, with room for `more` bytes behind it. False: no memory. */
+static bool
+reserve(struct sock *sock, struct sock_conn *conn, uint32_t more)
+{
+	uint32_t need = conn->input.len + more;
+	uint8_t *buffer = conn->buffer;
+
+	if (buffer && (uint32_t)(conn->input.data - buffer) + need <= conn->buffer_size)
+		return true;
+	if (!buffer || need > conn->buffer_size)
+		buffer = blocks_take(sock->blocks, need);
+	if (!buffer) {
+		sock_end(sock, conn, TCP_NO_MEMORY);
+		return false;
+	}
+	memmove(buffer, conn->input.data, conn->input.len);
+	if (buffer != conn->buffer) {
+		if (conn->buffer)
+			blocks_give(sock->blocks, conn->buffer, conn->buffer_size);
+		conn->buffer = buffer;
+		conn->buffer_size = blocks_rounded(need);
+	}
+	conn->input.data = buffer;
+	return true;
+}
+
+/* The part of the scratch for bytes that are copied elsewhere at once. */
+static uint8_t *
+staging(const struct sock *sock)
+{
+	return sock->scratch + (size_t)BURST_MAX * SOCK_READ_MAX;
+}
+
+static void
+receive_for_turn(struct sock *sock, struct sock_conn *conn)
+{
+	uint32_t len;
+
+	if (sock_is_filling(conn)) {
+		conn->filled += read_next(sock, conn, conn->room + conn->filled, conn->room_len - conn->filled);
+		if (conn->state != SOCK_OPEN || sock_is_filling(conn))
+			return;
+	}
+	if (!conn->buffer) {
+		uint8_t *to = sock->scratch + sock->scratch_used;
+
+		conn->input = view_of(to, read_next(sock, conn, to, SOCK_READ_MAX));
+		return;
+	}
+	len = read_next(sock, conn, staging(sock), least(SOCK_READ_MAX, BLOCK_MAX - conn->input.len));
+	if (len == 0 || !reserve(sock, conn, len))
+		return;
+	memcpy(conn->buffer + (conn->input.data - conn->buffer) + conn->input.len, staging(sock), len);
+	conn->input.len += len;
+}
+
+void
+sock_receive(struct sock *sock, struct sock_conn *conn)
+{
+	uint32_t len;
+
+	if (!sock_has_more(conn) || !sock_takes_input(sock, conn))
+		return;
+	if (conn->state == SOCK_OPEN && !sock_must_wait(conn)) {
+		receive_for_turn(sock, conn);
+		return;
+	}
+	len = read_kernel(sock, conn, staging(sock), SOCK_READ_MAX);
+	if (conn->state == SOCK_SHUT && conn->eof)
+		sock_end(sock, conn, TCP_CLOSED);
+	else if (conn->state != SOCK_OPEN)
+		counter_add(sock->counters, COUNTER_TCP_DISCARDED, len);
+	else if (!outq_put(sock->blocks, &conn->early, staging(sock), len))
+		sock_end(sock, conn, TCP_NO_MEMORY);
+}
+
+void
+sock_keep_input(struct sock *sock, struct sock_conn *conn)
+{
+	if (conn->input.len > 0) {
+		reserve(sock, conn, 0);
+		return;
+	}
+	if (conn->buffer)
+		blocks_give(sock->blocks, conn->buffer, conn->buffer_size);
+	conn->buffer = NULL;
+	conn->input = view_of(NULL, 0);
+}
+
+static void
+drop_input(struct sock_conn *conn, uint32_t len)
+{
+	if (len > 0)
+		conn->input = view_of(conn->input.data + len, conn->input.len - len);
+}
+
+void
+sock_consume(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
+{
+	drop_input(conn, turn->consumed);
+	conn->wanted = least(turn->wanted, BLOCK_MAX);
+	if (turn->room) {
+		conn->room = turn->room;
+		conn->room_len = turn->room_len;
+		conn->filled = least(conn->input.len, conn->room_len);
+		if (conn->filled > 0)
+			memcpy(conn->room, conn->input.data, conn->filled);
+		drop_input(conn, conn->filled);
+		conn->fresh |= !sock_is_filling(conn);
+	} else if (!sock_is_filling(conn)) {
+		conn->room = NULL;
+	}
+	sock_keep_input(sock, conn);
+}

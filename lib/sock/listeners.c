@@ -1,0 +1,145 @@
+#include "sock/listeners.h"
+
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+enum {
+	BACKLOG = 65535,          /* the kernel lowers it to net.core.somaxconn */
+	UDP_BUFFER_BYTES = 4 << 20, /* and this to net.core.rmem_max and wmem_max */
+	UNIX_UMASK = 0117,        /* the owner and the group may connect */
+};
+
+static void
+set_option(int fd, int level, int name, int value)
+{
+	(void)setsockopt(fd, level, name, &value, sizeof value);
+}
+
+static void
+set_udp_options(const struct sock_listener *listener)
+{
+	set_option(listener->fd, SOL_SOCKET, SO_RCVBUF, UDP_BUFFER_BYTES);
+	set_option(listener->fd, SOL_SOCKET, SO_SNDBUF, UDP_BUFFER_BYTES);
+	set_option(listener->fd, SOL_SOCKET, SO_RXQ_OVFL, 1);
+	if (!sock_ip_is_wildcard(listener->ip))
+		return;
+	/* Clients connect their sockets, so a reply must come from the address that was asked. */
+	if (endpoint_is_mapped(listener->ip))
+		set_option(listener->fd, IPPROTO_IP, IP_PKTINFO, 1);
+	else
+		set_option(listener->fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1);
+}
+
+/* These return false with errno set. */
+static bool
+bind_ip(struct sock_listener *listener)
+{
+	bool udp = listener->kind == SOCK_KIND_UDP;
+	int type = (udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC;
+	union sock_address address;
+	socklen_t len = sock_address_make(listener->ip, listener->port, &address);
+
+	listener->fd = socket(address.any.sa_family, type, 0);
+	if (listener->fd < 0)
+		return false;
+	if (address.any.sa_family == AF_INET6)
+		set_option(listener->fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
+	if (udp) {
+		set_udp_options(listener);
+	} else {
+		set_option(listener->fd, SOL_SOCKET, SO_REUSEADDR, 1);
+		set_option(listener->fd, IPPROTO_TCP, TCP_NODELAY, 1); /* connections inherit it */
+	}
+	return bind(listener->fd, &address.any, len) == 0 && (udp || listen(listener->fd, BACKLOG) == 0);
+}
+
+static bool
+bind_path(struct sock_listener *listener)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	mode_t mask;
+	bool bound;
+
+	_Static_assert(sizeof address.sun_path == sizeof listener->path, "every path fits");
+	memcpy(address.sun_path, listener->path, sizeof address.sun_path);
+	listener->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (listener->fd < 0)
+		return false;
+	mask = umask(UNIX_UMASK);
+	bound = bind(listener->fd, (const struct sockaddr *)&address, sizeof address) == 0;
+	umask(mask);
+	return bound && listen(listener->fd, BACKLOG) == 0;
+}
+
+static bool
+is_missing_address(int failure)
+{
+	return failure == EADDRNOTAVAIL || failure == EAFNOSUPPORT;
+}
+
+static enum status
+explain(const struct sock_listener *listener, int failure, struct error *error)
+{
+	const char *protocol = listener->kind == SOCK_KIND_UDP ? "UDP" : "TCP";
+	char address[SOCK_ADDRESS_TEXT_SIZE];
+
+	if (listener->kind == SOCK_KIND_UNIX)
+		return error_set(error, STATUS_UNAVAILABLE, "%s: cannot listen on %s: %s", listener->setting,
+		    listener->path, strerror(failure));
+	sock_ip_print(listener->ip, is_missing_address(failure) ? 0 : listener->port, address);
+	if (is_missing_address(failure))
+		return error_set(error, STATUS_UNAVAILABLE, "this machine does not have %s; `ip addr` lists the "
+		    "addresses that can be bound", address);
+	if (failure == EADDRINUSE)
+		return error_set(error, STATUS_UNAVAILABLE, "%s: another program listens on %s %s. Stop it, change "
+		    "%s, or shift all ports with --port-offset", listener->setting, protocol, address,
+		    listener->setting);
+	return error_set(error, STATUS_UNAVAILABLE, "%s: cannot listen on %s %s: %s%s", listener->setting, protocol,
+	    address, strerror(failure), failure == EACCES ? "; ports below 1024 need CAP_NET_BIND_SERVICE" : "");
+}
+
+enum status
+sock_listeners_open(struct sock_listeners *listeners, struct error *error)
+{
+	uint32_t wanted = listeners->count;
+
+	listeners->count = 0;
+	for (uint32_t i = 0; i < wanted; i++) {
+		struct sock_listener listener = listeners->list[i];
+		int failure;
+
+		if (listener.kind == SOCK_KIND_UNIX ? bind_path(&listener) : bind_ip(&listener)) {
+			listeners->list[listeners->count++] = listener;
+			continue;
+		}
+		failure = errno;
+		if (listener.fd >= 0)
+			close(listener.fd);
+		if (listener.optional && is_missing_address(failure))
+			continue;
+		sock_listeners_close(listeners);
+		return explain(&listener, failure, error);
+	}
+	return STATUS_OK;
+}
+
+void
+sock_listener_close(struct sock_listener *listener)
+{
+	if (listener->fd < 0)
+		return;
+	if (listener->kind == SOCK_KIND_UNIX)
+		unlink(listener->path);
+	close(listener->fd);
+	listener->fd = -1;
+}
+
+void
+sock_listeners_close(struct sock_listeners *listeners)
+{
+	for (uint32_t i = 0; i < listeners->count; i++)
+		sock_listener_close(&listeners->list[i]);
+}

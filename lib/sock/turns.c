@@ -1,0 +1,142 @@
+/* Gives ready connections their turns, and carries out what the application asks for in them. */
+#include "sock/state.h"
+
+#include <netinet/tcp.h>
+
+#include "base/check.h"
+
+/* A client with Nagle's algorithm sends the rest of a request only when its beginning has been acknowledged. */
+static void
+acknowledge_now(const struct sock_conn *conn)
+{
+	(void)setsockopt(conn->fd, IPPROTO_TCP, TCP_QUICKACK, &(int){ 1 }, sizeof(int));
+}
+
+static void
+fill_turn(struct sock *sock, struct sock_conn *conn, struct turn *turn)
+{
+	*turn = (struct turn){
+		.id = { sock->first_index + sock_index(sock, conn), conn->generation },
+		.service = conn->service,
+		.opened = !conn->opened,
+		.finished = sock_is_finished(sock, conn),
+		.closed = conn->state == SOCK_GONE,
+		.reason = conn->reason,
+		.input = conn->input,
+		.filled = conn->room ? conn->filled : 0,
+		.out = &conn->out,
+		.blocks = sock->blocks,
+		.peer = conn->peer,
+		.local_ip = conn->local_ip,
+		.opened_ns = conn->opened ? 0 : conn->opened_ns,
+	};
+	conn->opened = true;
+	conn->fresh = conn->forced = false;
+	if (!conn->buffer)
+		sock->scratch_used += conn->input.len;
+}
+
+/* Reads a listed connection. True: it has a turn now. */
+static bool
+prepare(struct sock *sock, struct sock_conn *conn)
+{
+	if (conn->state != SOCK_GONE)
+		sock_receive(sock, conn);
+	if (conn->state == SOCK_GONE)
+		return !conn->listed; /* one that has only now ended is in the list again */
+	if (sock_is_due(sock, conn))
+		return true;
+	sock_keep_input(sock, conn);
+	if (conn->partial && !conn->readable)
+		acknowledge_now(conn);
+	sock_settle(sock, conn);
+	return false;
+}
+
+uint32_t
+sock_turns(struct sock *sock, uint64_t now_ns, struct turn *turns, uint32_t max)
+{
+	uint32_t count = 0;
+
+	sock_now(sock, now_ns);
+	sock_timers(sock);
+	sock_relieve(sock);
+	sock->scratch_used = 0;
+	/* The bound ends the round even if a client without turns sends faster than it is read. */
+	for (uint32_t visits = 0; visits < SOCK_EVENTS_MAX && count < max && sock->ready_first != 0; visits++) {
+		struct sock_conn *conn = sock_list_take(sock);
+
+		if (prepare(sock, conn))
+			fill_turn(sock, conn, &turns[count++]);
+	}
+	return count;
+}
+
+/* Restarts the timeout of an incomplete request whenever the one before it has been completed. */
+static void
+note_partial(struct sock *sock, struct sock_conn *conn, bool progress)
+{
+	bool partial = (conn->buffer || conn->room || conn->wanted > 0) && !sock_must_wait(conn);
+
+	if (!partial || !conn->partial || progress)
+		conn->partial_s = 0;
+	if (conn->out.len == 0 && (progress || !conn->partial))
+		conn->holding_ms = sock->now_ms;
+	conn->partial = partial;
+}
+
+static void
+apply_turn(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
+{
+	bool progress = turn->consumed > 0 || (conn->room && !sock_is_filling(conn));
+	bool silent = conn->out.len == 0;
+
+	CHECK(turn->consumed <= turn->input.len);
+	if (!(conn->watched & EPOLLOUT) && !conn->partial)
+		conn->holding_ms = sock->now_ms;
+	if (turn->abort) {
+		sock_end(sock, conn, TCP_ABORTED);
+	} else if (turn->close) {
+		conn->state = SOCK_CLOSING;
+		conn->paused = false;
+		sock_clear_input(sock, conn);
+	} else {
+		conn->paused = turn->pause;
+		conn->forced |= turn->again;
+		sock_consume(sock, conn, turn);
+	}
+	if (conn->state != SOCK_GONE)
+		sock_send(sock, conn);
+	if (conn->state == SOCK_OPEN)
+		note_partial(sock, conn, progress);
+	/* No reply carries the acknowledgement: the request is incomplete, or wants no reply. */
+	if (silent && conn->state == SOCK_OPEN && !conn->paused && !conn->forced && !conn->readable)
+		acknowledge_now(conn);
+	sock_settle(sock, conn);
+}
+
+void
+sock_apply(struct sock *sock, const struct turn *turns, uint32_t count)
+{
+	for (const struct turn *turn = turns; turn < turns + count; turn++) {
+		struct sock_conn *conn = &sock->conns[turn->id.index - sock->first_index];
+
+		if (turn->closed)
+			sock_conn_give(sock, conn);
+		else
+			apply_turn(sock, conn, turn);
+	}
+}
+
+void
+sock_resume(struct sock *sock, struct connection id)
+{
+	uint32_t index = id.index - sock->first_index; /* a connection of the card wraps to a large number */
+	struct sock_conn *conn = index < sock->conn_end ? &sock->conns[index] : NULL;
+
+	if (!conn || conn->generation != id.generation || conn->state != SOCK_OPEN)
+		return;
+	conn->paused = false;
+	conn->forced = true;
+	sock_list(sock, conn);
+}

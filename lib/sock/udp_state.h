@@ -1,0 +1,50 @@
+/*
+ * udp_state.h - the buffers of udp_receive.c and udp_send.c.
+ */
+#ifndef SOCK_UDP_STATE_H
+#define SOCK_UDP_STATE_H
+
+#include <sys/uio.h>
+
+#include "sock/udp.h"
+
+enum { UDP_SEND_MAX = 64 }; /* datagrams of one sendmmsg() */
+
+/* Room for a local address, the count of overflows and a segment size. */
+struct udp_control {
+	_Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(struct in6_pktinfo)) + 2 * CMSG_SPACE(sizeof(int))];
+};
+
+/* The arguments of recvmmsg() and sendmmsg(). */
+struct udp_batch {
+	struct mmsghdr messages[UDP_SEND_MAX];
+	union sock_address addresses[UDP_SEND_MAX];
+	struct udp_control controls[UDP_SEND_MAX];
+	struct iovec parts[2 * UDP_SEND_MAX]; /* a reply may have a tail */
+};
+
+_Static_assert((int)BURST_MAX <= (int)UDP_SEND_MAX, "a batch holds a received burst");
+
+/* Messages from a socket with UDP_GRO. Each holds datagrams of one length, of which the last may be shorter. */
+struct udp_gro {
+	struct udp_batch batch;
+	uint32_t index;           /* of the socket that they came from */
+	uint32_t count, next;     /* messages; the first one that has not been handed out completely */
+	uint32_t offset;          /* bytes of that message that have been */
+	uint32_t segment_len;     /* of its datagrams */
+	struct datagram datagram; /* their sender and service */
+	uint8_t bytes[BURST_MAX][UINT16_MAX]; /* the pages come with their first use */
+};
+
+struct sock_udp {
+	struct sock_listeners *listeners;
+	struct counters *counters;
+	int failure;
+	bool no_gso; /* the kernel or a route has refused segmentation offload */
+	uint32_t overflows[SOCK_LISTENERS_MAX]; /* the kernel's count for each socket, as last seen */
+	struct udp_gro *gro; /* NULL: no socket has UDP_GRO */
+	struct udp_batch batch;
+	uint8_t large[BURST_MAX][DATAGRAM_LEN_MAX]; /* memcached's requests may be longer than a packet */
+};
+
+#endif

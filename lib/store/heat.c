@@ -1,0 +1,68 @@
+#include "store/heat.h"
+
+#include "store/staged.h"
+
+_Static_assert((int)HEAT_COUNT == ITEM_FREQ_MASK && (int)HEAT_MAIN == S3FIFO_MARK_MAIN &&
+    (int)HEAT_HOT_COUNT == S3FIFO_PROMOTE_FREQ, "heat is made of eviction's own bits");
+
+bool
+item_take_unreported(const struct item *item)
+{
+	uint8_t *freq = (uint8_t *)(uintptr_t)&item->freq;
+
+	if (!(__atomic_load_n(freq, __ATOMIC_RELAXED) & ITEM_UNREPORTED))
+		return false;
+	__atomic_fetch_and(freq, (uint8_t)~ITEM_UNREPORTED, __ATOMIC_RELAXED);
+	return true;
+}
+
+const struct item *
+shard_next_spared(struct shard *shard, const struct now *now, uint32_t *steps)
+{
+	while (shard->staged && *steps > 0) {
+		uint32_t position = taken_next(&shard->spared, shard->spared_position);
+		const struct item *item;
+
+		if (position == shard->entries)
+			position = taken_next(&shard->spared, 0);
+		if (position == shard->entries)
+			break;
+		--*steps;
+		taken_remove(&shard->spared, position);
+		shard->spared_position = position;
+		/* The position may belong to another key by now. */
+		item = taken_has(&shard->taken, position) ? staged_at(shard, position) : NULL;
+		if (item && (item_heat(item) & HEAT_MAIN) && !shard_gone(shard, item, now->wall_ms))
+			return item;
+	}
+	return NULL;
+}
+
+/* The item's entry in the small queue becomes stale. False: the queues have too many stale entries already. */
+static bool
+move_to_main(struct shard *shard, struct item *item, uint32_t position)
+{
+	if (s3fifo_sweep_due(&shard->queue))
+		return false;
+	s3fifo_remove(&shard->queue, item_queue(item), item_bytes(item));
+	item_set_queue(item, s3fifo_insert_main(&shard->queue, position, item_bytes(item)));
+	return true;
+}
+
+bool
+shard_raise_heat(struct shard *shard, const struct now *now, struct view key, uint64_t digest, uint8_t heat)
+{
+	uint32_t position;
+	struct item *item = staged_find(shard, digest, key, &position);
+	/* At least one more pass through the main queue, so that the next report arrives in time. */
+	uint8_t count = heat & HEAT_COUNT ? heat & HEAT_COUNT : 1, freq;
+
+	if (!item || shard_gone(shard, item, now->wall_ms))
+		return false;
+	if (!(item_heat(item) & HEAT_MAIN) && (heat & HEAT_MAIN) && !move_to_main(shard, item, position))
+		count = S3FIFO_FREQ_MAX; /* eviction will move it */
+	freq = __atomic_load_n(&item->freq, __ATOMIC_RELAXED);
+	if ((freq & ITEM_FREQ_MASK) < count)
+		__atomic_store_n(&item->freq, (uint8_t)((freq & ~ITEM_FREQ_MASK) | count), __ATOMIC_RELAXED);
+	return true;
+}

@@ -1,0 +1,57 @@
+/*
+ * heat.h - an item's standing with eviction, in a form that other owners of its slot can use.
+ *
+ * Purpose: a read raises an item's counter only on the node that answers it. The other owners would evict the item as
+ *   unused, so nodes exchange its *heat*: the S3-FIFO counter and the queue that holds it (copies/hot.h).
+ * How: a read sets ITEM_UNREPORTED, in the store that raises the counter. Reporting clears the bit, and heat that
+ *   comes from another node never sets it. So reports do not echo, and a key that nobody reads cools everywhere.
+ * Threads: item_heat() on any thread that may look at the item; the rest on the shard's owner.
+ * Memory: one bit per table position, in shards that can stage writes.
+ */
+#ifndef STORE_HEAT_H
+#define STORE_HEAT_H
+
+#include "store/store.h"
+
+/* The values are part of the protocol between nodes. */
+enum heat {
+	HEAT_COUNT = 0x03, /* mask of the S3-FIFO counter */
+	HEAT_HOT = 0x40,   /* in reports: an owner that lacks the key should fetch it */
+	HEAT_MAIN = 0x80,  /* the item is in the main queue */
+};
+
+enum { HEAT_HOT_COUNT = 2 }; /* the count from which an item is hot */
+
+static inline uint8_t
+item_heat(const struct item *item)
+{
+	return (__atomic_load_n(&item->freq, __ATOMIC_RELAXED) & HEAT_COUNT) | (item_queue(item) & HEAT_MAIN);
+}
+
+static inline bool
+heat_is_hot(uint8_t heat)
+{
+	return (heat & HEAT_COUNT) >= HEAT_HOT_COUNT;
+}
+
+/* Whether an item is in the main queue, or will be moved there when its turn comes. */
+static inline bool
+heat_is_popular(uint8_t heat)
+{
+	return (heat & HEAT_MAIN) || heat_is_hot(heat);
+}
+
+/* Whether the item was read here since the last call for it. */
+bool item_take_unreported(const struct item *item) ON_WORKER;
+
+/*
+ * The next live item that was hot and unreported when eviction passed it. Other owners are about to evict such an item,
+ * or have just done so. Each position costs one of *steps. NULL: there is none, or the steps are used up.
+ */
+const struct item *shard_next_spared(struct shard *shard, const struct now *now, uint32_t *steps) ON_WORKER;
+
+/* Raises a key's heat to what another owner reports. It does not count as a read. False: the key is missing. */
+bool shard_raise_heat(struct shard *shard, const struct now *now, struct view key, uint64_t digest,
+    uint8_t heat) ON_WORKER;
+
+#endif

@@ -1,0 +1,37 @@
+/*
+ * ledger.h - the writes of keys that have one writer each, and which of their values may still be read.
+ *
+ * Purpose: writes are numbered in the order in which they are sent, and a value begins with its number. An acknowledged
+ *   write replaces all earlier ones of its key, except those with an unknown outcome: these may still be under way.
+ * Threads: none. Memory: the caller's.
+ */
+#ifndef TESTS_SIM_LEDGER_H
+#define TESTS_SIM_LEDGER_H
+
+#include "tests/sim/client.h"
+
+enum { LEDGER_KEYS = 192, LEDGER_WRITES_MAX = 1 << 16, LEDGER_VALUE_MIN = 12, LEDGER_NAME_SIZE = 16 };
+
+struct ledger {
+	struct ledger_write {
+		uint16_t key;
+		uint8_t fate; /* enum fate */
+		uint32_t len; /* of its value; 0: it has none */
+	} writes[LEDGER_WRITES_MAX];
+	uint32_t count;                 /* the last number */
+	uint32_t newest[LEDGER_KEYS];   /* the last acknowledged write that replaced or removed the key's value */
+};
+
+const char *ledger_name(uint16_t key, char name[LEDGER_NAME_SIZE]);
+/* Returns the number of a write that is being sent. `len` is 0, or at least LEDGER_VALUE_MIN. */
+uint32_t ledger_write(struct ledger *ledger, uint16_t key, uint32_t len);
+void ledger_value(const struct ledger *ledger, uint32_t number, uint8_t *value);
+/* The write's fate is known. `replaces`: no earlier value of the key may be read from now on. */
+void ledger_settle(struct ledger *ledger, uint32_t number, enum fate fate, bool replaces);
+
+/* The number of the write that gave the key exactly this value; 0: there is none. */
+uint32_t ledger_find(const struct ledger *ledger, uint16_t key, struct view value);
+/* Whether a write's value may be read by somebody who asked when `newest` was the key's newest acknowledged write. */
+bool ledger_allows(const struct ledger *ledger, uint32_t number, uint32_t newest);
+
+#endif

@@ -1,0 +1,69 @@
+/*
+ * process.h - a simulated slipringd: workers, the daemon's own logic (node/logic.h), and which thread runs when.
+ *
+ * Purpose: carries out the logic's actions on the simulated network and mailboxes, as app/slipringd/core does on real
+ *   ones. The core is a thread, or worker 0 hosts it. The seed decides which thread makes the next step, so rounds
+ *   overlap as they do on several CPUs. A thread sleeps when it has nothing to do, and only what wakes it in the daemon
+ *   wakes it here.
+ * Not simulated: two threads inside one step (`make race` has these), the log, and the disk.
+ * Threads: none. Memory: from process_start() to process_stop().
+ */
+#ifndef TESTS_SIM_PROCESS_H
+#define TESTS_SIM_PROCESS_H
+
+#include "node/host.h"
+#include "tests/sim/sim.h"
+#include "tests/sim/workers.h"
+
+enum { PROCESS_COMMANDS_MAX = 16 };
+
+/* A stall up to this length makes no answer late. */
+#define PAUSE_SHORT_NS (20 * NS_PER_MS)
+
+struct process;
+
+struct process_config {
+	uint32_t worker_count;
+	bool hosted;          /* worker 0 runs the core */
+	bool connections;     /* clients connect, and may cache keys */
+	uint64_t shard_bytes; /* for the items of each worker; 0: more than a run writes */
+	struct prng *prng;    /* decides on the order of threads */
+	/* As in struct workers; the context is the struct sim. */
+	void (*on_reply)(void *context, uint32_t node, const struct reply *reply);
+	void (*on_home)(void *context, uint32_t node, struct mail *mail);
+	/* Workers have got another table or lease. */
+	void (*on_published)(struct process *process, const struct node_action *action);
+	/* The items of these slots are about to be dropped. */
+	void (*on_fence)(struct process *process, const struct slot_set *slots);
+};
+
+struct process {
+	struct node_logic logic;
+	struct process_config config;
+	struct sim *sim;
+	uint16_t node;
+	struct workers workers;
+	struct counters counters;
+	struct thread core;        /* unless it is hosted */
+	struct host host;
+	bool core_in_round;
+	uint64_t core_due_ns;      /* by the node's clock */
+	struct cluster_event commands[PROCESS_COMMANDS_MAX];
+	uint32_t command_count;
+	uint64_t pause_ns;         /* the caller's: now and then a worker sleeps for up to this long, whatever comes */
+	uint64_t stood_ns;         /* end of the last stall or pause that was longer than PAUSE_SHORT_NS */
+};
+
+void process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config);
+void process_stop(struct process *process);
+
+/* Lets all threads run until none has anything to do now. The event is a command for the core, or CLUSTER_TICK. */
+void process_run(struct process *process, const struct cluster_event *event);
+/* When it must run again, by the node's clock. */
+uint64_t process_deadline(struct process *process);
+
+/* The workers are threads 0 to worker_count - 1. The core is the next one, unless it is hosted. */
+uint32_t process_thread_count(const struct process *process);
+struct thread *process_thread(struct process *process, uint32_t index);
+
+#endif

@@ -1,0 +1,226 @@
+/*
+ * The cluster's promise, with whole nodes and three copies of each key. Threads stall and links are cut, in any
+ * number. Nodes are killed or stopped, but only one until all copies are complete again. Then no slot may be declared
+ * empty, and no acknowledged write may be lost.
+ */
+#include <stdio.h>
+
+#include "tests/sim/equal.h"
+#include "tests/sim/history.h"
+#include "tests/sim/process.h"
+#include "tests/sim/stack.h"
+#include "tests/sim/stalls.h"
+
+enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000 };
+
+#define STEP_NS (20 * NS_PER_MS)
+
+struct faults {
+	uint64_t stall_gap_ns;            /* mean times between faults of a kind; 0: there are none */
+	uint64_t cut_gap_ns, restart_gap_ns;
+	uint64_t cut_until_ns[NODES_MAX]; /* by node: its links work again then */
+	uint16_t victim;                  /* the node that is being restarted; SIM_NOBODY: none is */
+	uint64_t end_ns, start_ns;        /* its process ends then at the latest; the next one starts then */
+};
+
+/* All nodes run, and all know a table in which these processes have all their copies. */
+static bool
+is_complete(const struct sim *sim)
+{
+	const struct serve_ring *newest = stack_ring(sim);
+
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		const struct process *process = stack_process(sim, i);
+		const struct serve_ring *ring = process ? node_logic_table(&process->logic) : NULL;
+
+		if (!ring || ring->epoch != newest->epoch || !process->logic.copies.named)
+			return false;
+	}
+	return newest->copied && equal_missing(&newest->snapshot.table) == 0;
+}
+
+static void
+await_complete(struct sim *sim)
+{
+	for (uint32_t ms = 0; !is_complete(sim) && !sim->failure[0]; ms += 50) {
+		if (ms >= COMPLETE_MS_MAX)
+			sim_fail(sim, "copies are not complete after %u ms without faults", ms);
+		sim_run(sim, sim->now_ns + 50 * NS_PER_MS);
+	}
+}
+
+static bool
+is_due(struct sim *sim, uint64_t gap_ns)
+{
+	return gap_ns > 0 && prng_below(&sim->prng, gap_ns) < STEP_NS;
+}
+
+static void
+narrate(const struct sim *sim, uint16_t node, const char *what)
+{
+	if (sim->verbose)
+		printf("%10.3f n%u %s\n", (double)sim->now_ns / 1e9, node + 1u, what);
+}
+
+/* --- links ------------------------------------------------------------------------------------------------- */
+
+/* `others`: a bit for each node. `ways`: bit 0 is what the node sends, and bit 1 what it receives. */
+static void
+set_links(struct sim *sim, uint16_t node, uint64_t others, uint64_t ways)
+{
+	for (uint16_t other = 0; other < sim->node_count; other++) {
+		bool is_cut = other != node && (others >> other & 1);
+
+		sim_pair(sim, node, other)->cut = is_cut && (ways & 1);
+		sim_pair(sim, other, node)->cut = is_cut && (ways & 2);
+		sim_disturb(sim, other);
+	}
+}
+
+static void
+change_links(struct sim *sim, struct faults *faults)
+{
+	uint16_t node = (uint16_t)prng_below(&sim->prng, sim->node_count);
+
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		if (faults->cut_until_ns[i] == 0 || sim->now_ns < faults->cut_until_ns[i])
+			continue;
+		narrate(sim, i, "has its links again");
+		faults->cut_until_ns[i] = 0;
+		set_links(sim, i, 0, 0);
+	}
+	if (!is_due(sim, faults->cut_gap_ns))
+		return;
+	narrate(sim, node, "loses links");
+	faults->cut_until_ns[node] = sim->now_ns + prng_below(&sim->prng, 2 * NS_PER_SEC);
+	set_links(sim, node, prng_next(&sim->prng), prng_below(&sim->prng, 2) ? 3 : 1 + prng_below(&sim->prng, 2));
+}
+
+/* --- restarts ---------------------------------------------------------------------------------------------- */
+
+/* By SIGKILL or by SIGTERM. */
+static void
+begin_restart(struct sim *sim, struct faults *faults)
+{
+	faults->victim = (uint16_t)prng_below(&sim->prng, sim->node_count);
+	faults->end_ns = sim->now_ns;
+	if (prng_below(&sim->prng, 3) > 0)
+		return;
+	narrate(sim, faults->victim, "is asked to stop");
+	faults->end_ns += sim->nodes[faults->victim].config.leave_ns;
+	atomic_store(&stack_process(sim, faults->victim)->logic.halt, HALT_WANTED);
+}
+
+/*
+ * Whether a write of level `one` or a flush has left keys on this node alone, or is about to. The promise does not
+ * cover its end then. Only the clients of stack_open_clients() send such requests.
+ */
+static bool
+has_only_copy(const struct sim *sim, uint16_t node)
+{
+	const struct serve_ring *ring = stack_ring(sim);
+	const struct ring_table *table = &ring->snapshot.table;
+
+	if (!stack_clients(sim))
+		return false;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (table->synced[slot] == 1 && !ring_is_frozen(table, (uint16_t)slot) &&
+		    sim_find(sim, ring->snapshot.topology.members[table->owners[0][slot]].id) == node)
+			return true;
+	return stack_process(sim, node)->logic.copies.unfreezes;
+}
+
+static void
+change_processes(struct sim *sim, struct faults *faults)
+{
+	const struct process *process;
+
+	if (faults->victim == SIM_NOBODY && is_due(sim, faults->restart_gap_ns))
+		begin_restart(sim, faults);
+	if (faults->victim == SIM_NOBODY)
+		return;
+	process = stack_process(sim, faults->victim);
+	if (faults->end_ns != 0 && (sim->now_ns >= faults->end_ns || atomic_load(&process->logic.halt) >= HALT_DONE)) {
+		if (has_only_copy(sim, faults->victim))
+			return;
+		narrate(sim, faults->victim, "ends");
+		sim_crash(sim, faults->victim);
+		faults->end_ns = 0;
+		faults->start_ns = sim->now_ns + prng_below(&sim->prng, NS_PER_SEC);
+	} else if (!process && sim->now_ns >= faults->start_ns) {
+		narrate(sim, faults->victim, "starts");
+		sim_start(sim, faults->victim);
+	} else if (faults->end_ns == 0 && is_complete(sim)) {
+		faults->victim = SIM_NOBODY;
+	}
+}
+
+/* --- a run ------------------------------------------------------------------------------------------------- */
+
+static void
+check_no_slot_emptied(struct sim *sim)
+{
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		if (sim->nodes[i].up && sim->nodes[i].cluster.authority.slots_emptied > 0)
+			sim_fail(sim, "n%u counts %u slots as emptied, though only one node was restarted", i + 1u,
+			    (unsigned)sim->nodes[i].cluster.authority.slots_emptied);
+}
+
+static void
+run_faults(struct sim *sim)
+{
+	struct faults faults = { .victim = SIM_NOBODY, .stall_gap_ns = stalls_draw_gap(sim) };
+	uint64_t end_ns = sim->now_ns + 2 * NS_PER_SEC + prng_below(&sim->prng, 3 * NS_PER_SEC);
+
+	faults.cut_gap_ns = prng_below(&sim->prng, 2) ? NS_PER_SEC : 0;
+	faults.restart_gap_ns = prng_below(&sim->prng, 3) ? 3 * NS_PER_SEC / 2 : 0;
+	sim->network.loss = prng_below(&sim->prng, 4) ? 0 : prng_unit(&sim->prng) * 0.05;
+	while (sim->now_ns < end_ns && !sim->failure[0]) {
+		stalls_run(sim, sim->now_ns + STEP_NS, faults.stall_gap_ns);
+		change_links(sim, &faults);
+		change_processes(sim, &faults);
+		check_no_slot_emptied(sim);
+	}
+	sim->network.loss = 0;
+	faults.restart_gap_ns = 0;
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		set_links(sim, i, 0, 0);
+	stalls_end(sim);
+	while (faults.victim != SIM_NOBODY && (faults.end_ns != 0 || !sim->nodes[faults.victim].up) &&
+	    !sim->failure[0]) {
+		sim_run(sim, sim->now_ns + STEP_NS);
+		change_processes(sim, &faults);
+	}
+}
+
+bool
+promise_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	struct cluster_config config;
+
+	swarm_config(&config);
+	config.mutation = mutation;
+	config.copies = true;
+	config.replication = 3;
+	config.link_bytes = 8 << 20;
+	config.dead_delay_ns = 10 * NS_PER_SEC; /* no node is away for that long */
+	sim->verbose = verbose;
+	sim_open(sim, seed, (uint16_t)(3 + prng_first(seed) % (NODES_MAX - 2)), &config);
+	if (seed % 2)
+		stack_open_load(sim);
+	else if (seed % 8 == 0)
+		stack_open_clients(sim);
+	else
+		stack_open(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	stack_hold(sim);
+	run_faults(sim);
+	stack_quiet(sim);
+	await_complete(sim);
+	check_no_slot_emptied(sim);
+	if (!sim->failure[0])
+		stack_verify(sim);
+	return !sim->failure[0];
+}

@@ -1,0 +1,175 @@
+/*
+ * A cluster moves to version 2 of the table and back, with stores and clients. The seed draws the number of nodes and
+ * copies, the racks, the faults during each move, and whether the way back is planned or forced by an earlier release.
+ * No acknowledged write may be lost. Without faults, no slot may ever have fewer complete copies than before.
+ */
+#include "tests/sim/sim.h"
+#include "tests/sim/stack.h"
+#include "tests/sim/stalls.h"
+
+#define STEP_NS (20 * NS_PER_MS)
+#define LIMIT_NS (90 * NS_PER_SEC)
+
+enum fault { NO_FAULT, STALLS, CRASH };
+
+/* These runs have six nodes and no faults. Their seeds are even, because stack.c lets workers pause in odd ones. */
+static bool
+is_calm(uint64_t seed)
+{
+	return seed % 4 == 2;
+}
+
+static const struct authority_table *
+table_of(const struct sim *sim, uint16_t node)
+{
+	return &sim->nodes[node].cluster.authority.committed;
+}
+
+/* Whether all nodes have one table, in which no slot waits for its data. */
+static bool
+is_complete(struct sim *sim)
+{
+	const struct authority_table *table = table_of(sim, 0);
+
+	if (checker_disagreement(sim))
+		return false;
+	if (table->ring.replication == 1)
+		return !table->copied;
+	return table->copied && ring_marks_full(table->marks, ring_owner_count(&table->ring));
+}
+
+static void
+await_complete(struct sim *sim)
+{
+	uint64_t end_ns = sim->now_ns + LIMIT_NS;
+
+	do
+		sim_run(sim, sim->now_ns + STEP_NS);
+	while (!sim->failure[0] && sim->now_ns < end_ns && !is_complete(sim));
+	if (sim->now_ns >= end_ns)
+		sim_fail(sim, "the copies do not become complete");
+}
+
+/* Restarts the last node with another attitude. With one copy of each key, it gives its keys away first. */
+static void
+restart_last(struct sim *sim, enum cluster_runs runs)
+{
+	const uint16_t last = (uint16_t)(sim->node_count - 1);
+
+	if (!table_of(sim, 0)->copied) {
+		sim_command(sim, last, CLUSTER_DRAIN);
+		sim_run(sim, sim->now_ns + NS_PER_SEC);
+		await_complete(sim);
+	}
+	if (sim->failure[0])
+		return;
+	sim_crash(sim, last);
+	sim->nodes[last].config.runs = (uint8_t)runs;
+	sim_start(sim, last);
+}
+
+/* Checks a table after a step. The restarted node is in sync by then, so a keeper makes up for each new owner. */
+static void
+check_copies(struct sim *sim, const struct authority_table *table)
+{
+	int wanted = ring_owner_count(&table->ring);
+
+	if (wanted == RING_OWNERS_MAX)
+		wanted--; /* there is no place for a keeper */
+	for (uint32_t slot = 0; table->copied && slot < SLOT_COUNT; slot++)
+		if (__builtin_popcount(table->marks->synced[slot]) < wanted) {
+			sim_fail(sim, "at stage %u, slot %u has fewer than %d copies", table->ring.stage, slot, wanted);
+			return;
+		}
+}
+
+static bool
+has_arrived(struct sim *sim, uint8_t goal)
+{
+	return table_of(sim, 0)->ring.stage == goal && is_complete(sim);
+}
+
+/* Runs until the cluster has moved to the stage `goal`. */
+static void
+follow_move(struct sim *sim, uint8_t goal, enum fault fault, bool keeps_copies)
+{
+	const uint8_t start = table_of(sim, 0)->ring.stage;
+	uint64_t end_ns = sim->now_ns + LIMIT_NS, fault_ns = 0, stall_gap_ns = 0;
+
+	while (!sim->failure[0] && sim->now_ns < end_ns && (fault != NO_FAULT || !has_arrived(sim, goal))) {
+		const struct authority_table *table = table_of(sim, 0);
+
+		if (table->ring.stage != start && fault_ns == 0) {
+			fault_ns = sim->now_ns + prng_below(&sim->prng, 4 * NS_PER_SEC);
+			stall_gap_ns = fault == STALLS ? stalls_draw_gap(sim) : 0;
+		}
+		if (table->ring.stage != start && keeps_copies)
+			check_copies(sim, table);
+		if (fault_ns != 0 && sim->now_ns >= fault_ns && fault != NO_FAULT) {
+			if (fault == CRASH) {
+				sim_crash(sim, 1);
+				sim_run(sim, sim->now_ns + prng_below(&sim->prng, NS_PER_SEC));
+				sim_start(sim, 1);
+			}
+			stalls_end(sim);
+			stall_gap_ns = 0;
+			fault = NO_FAULT;
+		}
+		stalls_run(sim, sim->now_ns + STEP_NS, stall_gap_ns);
+	}
+	if (sim->now_ns >= end_ns)
+		sim_fail(sim, "the move ends at stage %u, not %u", table_of(sim, 0)->ring.stage, goal);
+}
+
+static void
+move_by_restart(struct sim *sim, enum cluster_runs runs)
+{
+	const bool forced = runs == CLUSTER_RUNS_UNKNOWN; /* in one step, and while a copy is missing */
+	enum fault fault = (enum fault)prng_below(&sim->prng, table_of(sim, 0)->copied && !forced ? 3 : 2);
+
+	if (is_calm(sim->seed))
+		fault = NO_FAULT;
+	restart_last(sim, runs);
+	follow_move(sim, runs == CLUSTER_RUNS_WANTED ? RING_STAGE_LAST : 0, fault, is_calm(sim->seed) && !forced);
+}
+
+bool
+versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	static const uint8_t factors[] = { 3, 1, 3, 2, 1, 5, 3 };
+	struct prng prng = { seed };
+	struct cluster_config config;
+	uint32_t racks = (uint32_t)prng_below(&prng, 4);
+
+	swarm_config(&config);
+	config.mutation = mutation;
+	config.copies = true;
+	config.replication = factors[seed % sizeof factors];
+	config.link_bytes = 4 << 20;
+	config.dead_delay_ns = 10 * NS_PER_SEC;
+	sim->verbose = verbose;
+	sim_open(sim, seed, is_calm(seed) ? 6 : (uint16_t)(3 + prng_below(&prng, 5)), &config);
+	if (seed % 3 == 0)
+		stack_open_clients(sim);
+	else
+		stack_open(sim);
+	sim->nodes[sim->node_count - 1].config.runs = CLUSTER_RUNS_UNKNOWN;
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		sim->nodes[i].config.rack = racks ? 1 + i % racks : 0;
+		sim_start(sim, i);
+	}
+	await_complete(sim);
+	stack_hold(sim);
+	sim_run(sim, sim->now_ns + NS_PER_SEC);
+	if (table_of(sim, 0)->ring.stage != 0)
+		sim_fail(sim, "the table has left version 1, although a member cannot read any other");
+	move_by_restart(sim, CLUSTER_RUNS_WANTED);
+	move_by_restart(sim, prng_below(&prng, 2) ? CLUSTER_RUNS_DECLINED : CLUSTER_RUNS_UNKNOWN);
+	stack_quiet(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		if (sim->nodes[i].up && sim->nodes[i].cluster.authority.slots_emptied > 0)
+			sim_fail(sim, "n%u counts slots as emptied", i + 1u);
+	if (!sim->failure[0])
+		stack_verify(sim);
+	return !sim->failure[0];
+}

@@ -1,0 +1,46 @@
+"""A card fails under a running node. The daemon is linked with failing_card.c, which raises a driver's events."""
+import os
+import socket
+
+import pytest
+
+import nodes
+from nodes import netns, start, xdp_of  # noqa: F401 (fixtures)
+from rack import wait_for
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+
+
+@pytest.fixture
+def fault(tmp_path, monkeypatch):
+    monkeypatch.setattr(nodes, "DAEMON", os.path.join(nodes.BUILD, "tests/system/failing_card"))
+    return tmp_path / "fault"
+
+
+@pytest.mark.parametrize("event, reason", [
+    ("reset", "the card needs a reset"),
+    ("bad-descriptor", "the card needs a reset after a bad descriptor"),
+    ("removed", "the card was removed"),
+    ("not-recovered", "the driver could not recover the card from an error"),
+])
+def test_a_node_with_a_dead_card_ends_to_be_restarted(start, netns, fault, tmp_path, event, reason):  # noqa: F811
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(tmp_path / "notify"))
+        manager.settimeout(5)
+        node = start("--interfaces", "e0", CARD_FAULT=str(fault), NOTIFY_SOCKET=str(tmp_path / "notify")).ready()
+        assert node.get("/healthz")["status"] == "ok"
+        fault.write_text(event)
+        log = node.process.communicate(timeout=10)[1]
+        assert node.process.returncode == 5, log
+        assert f" ERROR n1 interface e0: {reason};" in log
+        assert f"STATUS=interface e0: {reason}" in (manager.recv(1000).decode() for _ in range(10))
+    assert xdp_of(netns) is None
+
+
+def test_a_node_is_unready_while_the_driver_recovers_its_card(start, fault):  # noqa: F811
+    node = start("--interfaces", "e0", CARD_FAULT=str(fault)).ready()
+    fault.write_text("recovering")
+    wait_for(lambda: node.get("/readyz")["reasons"] == ["interface e0: link down"], 5, "an unready node")
+    fault.write_text("recovered")
+    wait_for(lambda: node.get("/readyz")["status"] == "ready", 5, "a ready node")
+    assert node.stop() == 0

@@ -1,0 +1,57 @@
+"""The daemon under cgroup limits. It sees a made-up tree in a mount namespace of its own; no real cgroup is changed."""
+import os
+import re
+import subprocess
+
+import pytest
+
+from nodes import DAEMON
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a mount namespace")
+
+
+@pytest.fixture
+def limited(tmp_path):
+    """limited(memory_mib, cpu_max) returns the words that run a command under these limits."""
+    def make(memory_mib, cpu_max="max 100000"):
+        (tmp_path / "tree/node").mkdir(parents=True, exist_ok=True)
+        (tmp_path / "tree/memory.max").write_text(f"{memory_mib << 20}\n")
+        (tmp_path / "tree/node/cpu.max").write_text(cpu_max + "\n")
+        (tmp_path / "cgroup").write_text("0::/node\n")
+        (tmp_path / "mountinfo").write_text(f"29 23 0:26 / {tmp_path}/tree rw - cgroup2 cgroup2 rw\n")
+        script = 'for f in cgroup mountinfo; do mount --bind "$0/$f" /proc/$$/$f || exit; done; exec "$@"'
+        return "unshare", "--mount", "sh", "-c", script, str(tmp_path)
+    return make
+
+
+def print_config(wrap, *arguments):
+    return subprocess.run([*wrap, DAEMON, "--print-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0", *arguments],
+                          env={"PATH": os.environ["PATH"]}, text=True, capture_output=True, timeout=20)
+
+
+def test_the_budget_follows_the_limit(limited):
+    assert re.search(r"^memory: 512M", print_config(limited(1025), "--memory", "50%").stdout, re.M)
+    assert re.search(r"^memory: 106M", print_config(limited(200)).stdout, re.M)
+    refused = print_config(limited(200), "--memory", "1G")
+    assert refused.returncode == 2 and "--memory: memory: 1024M does not fit into the limit of 200M" in refused.stderr
+
+
+def test_a_start_warns_of_tight_limits(limited, start):
+    said = start("--interfaces", "e0", wrap=limited(64, "50000 100000")).ready().said
+    assert re.search(r"WARN .*memory: 16M may not fit into the limit of 64M", said), said
+    assert re.search(r"WARN .*CPU quota of 0.5.*raise the CPU limit to 1$", said, re.M), said
+
+
+def advised_huge_mib(node):
+    """The size of the mappings that are marked for transparent huge pages."""
+    with open(f"/proc/{node.process.pid}/smaps") as file:
+        mappings = re.findall(r"^Size: +(\d+) kB\n.*?^VmFlags:(.*?)$", file.read(), re.M | re.S)
+    return sum(int(size) for size, flags in mappings if "hg" in flags.split()) >> 10
+
+
+@pytest.mark.skipif(not os.path.exists("/sys/kernel/mm/transparent_hugepage"), reason="needs transparent huge pages")
+def test_a_node_with_a_card_uses_transparent_huge_pages_if_the_limit_has_room(limited, start):
+    node = start("--interfaces", "e0", wrap=limited(4096)).ready()
+    assert advised_huge_mib(node) >= 64  # tcp.memory alone
+    assert node.stop() == 0
+    assert advised_huge_mib(start("--interfaces", "e0", wrap=limited(200)).ready()) == 0

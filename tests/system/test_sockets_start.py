@@ -1,0 +1,119 @@
+"""How a node without a card starts: as any user, without settings, and on which addresses."""
+import contextlib
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+
+import redis
+
+from nodes import BUILD, ROOT
+from rack import need_root
+
+# It is run in a network namespace of its own, so the default ports are free and no other machine is reached.
+SETUP = """set -e
+ip link set lo up
+ip address add 192.0.2.1/32 dev lo
+ip address add 2001:db8::1/128 dev lo nodad
+{}exec "$@"
+"""
+WAIT = "for _ in $(seq 600); do grep -qs ' ready: \\| ERROR ' log && break; sleep 0.05; done; "
+
+
+@contextlib.contextmanager
+def home():
+    """A directory of an ordinary user, with copies of the programs: the checkout may be closed to that user."""
+    path = tempfile.mkdtemp(prefix="slipring-")
+    try:
+        os.mkdir(f"{path}/bin")
+        for program in (f"{BUILD}/slipringd", f"{BUILD}/slipring", f"{ROOT}/scripts/local-nodes"):
+            shutil.copy(program, f"{path}/bin")
+        shutil.chown(path, "nobody")
+        yield path
+    finally:
+        shutil.rmtree(path)
+
+
+def as_user(script, setup=""):
+    """What a shell script of the user nobody prints. All its processes end with it."""
+    need_root("a network namespace and another user")
+    with home() as path:
+        done = subprocess.run(
+            ["unshare", "--net", "--pid", "--fork", "--mount-proc", "--kill-child", "sh", "-c", SETUP.format(setup),
+             "setup", "setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", "--pdeathsig=KILL",
+             "bash", "-c", script],
+            cwd=path, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120,
+            env={"PATH": f"{path}/bin:{os.environ['PATH']}", "HOME": path, "XDG_RUNTIME_DIR": path,
+                 "SLIPRING_CONFIG": "/dev/null", "SLIPRING_BUILD": f"{path}/bin"})
+        return done.stdout.replace(path, "HOME")
+
+
+def test_an_ordinary_user_starts_a_node_without_settings():
+    said = as_user("slipringd 2>log & " + WAIT + """
+        redis-cli set greeting hello; redis-cli -h ::1 get greeting; slipring get greeting; echo
+        redis-cli cluster slots; redis-cli -h 192.0.2.1 ping; slipring sockets; slipring doctor; cat log""")
+    assert said.startswith("OK\nhello\nhello\nERR This instance has cluster support disabled\n"), said
+    assert "192.0.2.1:6379: Connection refused" in said and "HOME/slipring/n1.sock" in said
+    assert re.search(r"^ok +configuration: node n1, which runs, on the kernel's sockets", said, re.M), said
+    assert " WARN " not in said and " ERROR " not in said
+
+
+def test_make_run_and_make_cluster_without_root():
+    said = as_user("""local-nodes up; redis-cli ping; local-nodes up 3 3; redis-cli -p 6381 set a b; redis-cli get a
+        ls .local/state/slipring; local-nodes down; redis-cli ping""")
+    assert re.search(r"started 1 node.*resp: 127.0.0.1:6379.*PONG.*started 3 node.*OK\nb\ncluster.key.*"
+                     r"stopped 3 node.*Connection refused", said, re.S), said
+
+
+def test_make_cluster_replaces_the_rest_of_a_cluster_and_fits_the_copies_to_the_nodes():
+    said = as_user("""local-nodes up 2 3; first=$(cat build/local/n1.pid); kill -9 $first
+        while kill -0 $first 2>/dev/null; do sleep 0.05; done; local-nodes up; redis-cli -p 6380 ping""")
+    assert re.search(r"keep 1 of.*started 2 node.*stopped 1 node.*started 1 node.*Connection refused", said, re.S), said
+
+
+def test_a_wildcard_of_ipv6_does_not_need_its_loopback_address():
+    said = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
+                   "2>log & " + WAIT + "cat log", setup="ip address del ::1/128 dev lo\n")
+    assert "memcached.port: listening on 127.0.0.1:11211\n" in said and " ready: " in said, said
+
+
+def test_another_address_needs_a_password_or_an_explicit_setting():
+    said = as_user("slipringd --bind 0.0.0.0; echo status $?")
+    assert "set resp.password_file, or sockets.insecure: true" in said and "status 2" in said
+
+
+def test_only_protocols_with_a_password_leave_loopback():
+    said = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
+                   "2>log & " + WAIT + "slipring sockets; redis-cli -h 192.0.2.1 get a; cat log")
+    listed = set(re.findall(r"^(?:tcp|udp) +(\S+)", said, re.M))
+    assert listed == {"0.0.0.0:6379", "[::]:6379", "127.0.0.1:11211", "[::1]:11211", "127.0.0.1:7411", "[::1]:7411"}
+    assert "NOAUTH" in said and "memcached clients are served on loopback at most" in said
+
+
+def test_a_wildcard_answers_from_the_address_that_was_asked():
+    """The client's socket is connected and has another source, so it takes no reply from a wrong address."""
+    said = as_user("slipringd --bind 0.0.0.0,:: --sockets.insecure --workers 2 --resp.cluster redirect 2>log & " +
+                   WAIT + """
+        for i in 1 2 3 4; do slipring -H 127.0.0.9 set k$i v$i; slipring -H 2001:db8::1 get k$i; done; echo
+        redis-cli -h 192.0.2.1 cluster nodes""")
+    assert said.replace("\n", "").startswith("v1v2v3v4") and " 192.0.2.1:6379@" in said, said
+
+
+def test_a_card_and_sockets_at_once(fresh, tmp_path):
+    """Local clients of a node with a card get every key, although the card's clients are redirected."""
+    path = str(tmp_path / "resp")
+    lab = fresh(nodes=2, cluster=True, workers=2, settings={"resp.cluster": "redirect", "sockets.bind": "[127.0.0.1]"})
+    lab("kill", "n1")
+    lab("start", "n1", "--set", f"resp.socket={path}", "--wait")
+    values = {b"key%d" % i: os.urandom(3000 * i) for i in range(40)}
+    client = redis.Redis(unix_socket_path=path)
+    for key, value in values.items():
+        client.set(key, value)
+    assert {key: lab.client("n2").get(key) for key in values} == values
+    assert {key: client.get(key) for key in values} == values
+    for i in range(8):
+        assert lab("in", "n1", "redis-cli", "set", f"local{i}", "x").stdout == "OK\n"
+        assert lab("in", "n1", f"{BUILD}/slipring", "-H", "127.0.0.1", "get", f"local{i}").stdout.strip() == "x"
+    asked = [lab.exec("redis-cli", "-h", "n1", "get", f"local{i}").stdout for i in range(8)]
+    assert any(answer.startswith("MOVED") for answer in asked) and "x\n" in asked

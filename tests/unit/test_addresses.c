@@ -1,0 +1,223 @@
+/* Unit tests of lib/cluster: members' host names and client ports, and members and seeds whose addresses change. */
+#include "tests/unit/gossip_rig.h"
+
+#include "seal/seal.h"
+
+enum { SPARE = FEW }; /* the place, and so the address, that no node has at first */
+
+/* Starts a process of node `who` at the address of `place`. */
+static void
+start_at(int place, int who, uint64_t boot, const char *host)
+{
+	struct cluster_config config = common;
+
+	snprintf(config.id, sizeof config.id, "n%d", who + 1);
+	config.boot = boot;
+	config.address.port = (uint16_t)(place + 1);
+	config.clients = (struct peer_clients){ .known = host != NULL, .resp_port = host ? (uint16_t)(6379 + who) : 0 };
+	snprintf(config.clients.host, sizeof config.clients.host, "%s", host ? host : "");
+	for (int i = 0; i < FEW; i++)
+		config.seeds[config.seed_count++].port = (uint16_t)(i + 1);
+	if (nodes[place].self)
+		cluster_deinit(&nodes[place]);
+	assert_true(cluster_init(&nodes[place], &config, (struct now){ .mono_ns = now_ns }, boot));
+}
+
+static int
+setup_unfounded(void **state)
+{
+	static const char *const hosts[FEW] = { "cache1", "cache2", "cache3" };
+
+	(void)state;
+	cluster_config_default(&common);
+	common.members_max = 8;
+	common.key_count = 1;
+	common.copies = true;
+	count = SPARE + 1;
+	now_ns = NS_PER_SEC;
+	memset(deaf, 0, sizeof deaf);
+	for (int i = 0; i < FEW; i++)
+		start_at(i, i, 100u + (uint32_t)i, hosts[i]);
+	return 0;
+}
+
+static int
+setup_named(void **state)
+{
+	setup_unfounded(state);
+	pass(3000);
+	return 0;
+}
+
+static int
+teardown_named(void **state)
+{
+	(void)state;
+	for (int i = 0; i < count; i++)
+		if (nodes[i].self)
+			cluster_deinit(&nodes[i]);
+	return 0;
+}
+
+static struct peer_record *
+record_at(int observer, const char *id)
+{
+	struct member *member = members_find(&nodes[observer].members, ring_member_id(id, strlen(id)));
+
+	assert_non_null(member);
+	return &member->record;
+}
+
+/* n2 passes a record on to n1 as an older release does. */
+static void
+pass_on_shortened(struct peer_record record)
+{
+	const struct peer_header header = { .sender = nodes[1].self->id, .to_boot = nodes[0].config.boot,
+		.incarnation = nodes[1].self->record.incarnation, .state = PEER_ALIVE };
+	uint8_t packet[UDP_PAYLOAD_MAX], *section;
+	struct writer out = writer_of(packet + ENVELOPE_HEADER_LEN, PEER_PAYLOAD_MAX);
+	struct cluster_event event = { .kind = CLUSTER_PACKET, .from = { .port = 2 }, .data = packet };
+
+	record.clients.known = false;
+	peer_header_compose(&out, &header);
+	section = peer_section_begin(&out, PEER_RECORDS, 0);
+	peer_record_compose(&out, &record);
+	peer_section_end(&out, section);
+	event.len = envelope_seal(&nodes[1].envelope, packet, (size_t)(out.at - packet) - ENVELOPE_HEADER_LEN,
+	    ENVELOPE_CONTROL);
+	cluster_step(&nodes[0], (struct now){ .mono_ns = now_ns }, &event, &actions);
+}
+
+static void
+a_record_without_host_and_ports_does_not_erase_them(void **state)
+{
+	struct peer_record record = *record_at(0, "n3");
+
+	(void)state;
+	record.state = PEER_SUSPECTED;
+	pass_on_shortened(record);
+	assert_int_equal(record_at(0, "n3")->state, PEER_SUSPECTED);
+	assert_string_equal(record_at(0, "n3")->clients.host, "cache3");
+	assert_int_equal(record_at(0, "n3")->clients.resp_port, 6381);
+}
+
+static void
+a_member_is_asked_for_what_an_older_release_dropped(void **state)
+{
+	uint64_t learned = nodes[0].clients_learned;
+
+	(void)state;
+	pass(3000); /* nobody passes its record on any more */
+	record_at(0, "n3")->clients = (struct peer_clients){ .known = false };
+	pass(500);
+	assert_string_equal(record_at(0, "n3")->clients.host, "cache3");
+	assert_int_equal(nodes[0].clients_learned, learned + 1);
+}
+
+static void
+a_member_that_is_rolled_back_loses_its_host_and_ports(void **state)
+{
+	(void)state;
+	start_at(2, 2, 200, NULL);
+	pass(2000);
+	assert_int_equal(record_at(0, "n3")->boot, 200);
+	assert_false(record_at(0, "n3")->clients.known);
+}
+
+static void
+a_node_that_restarts_at_once_at_another_address_is_let_in(void **state)
+{
+	(void)state;
+	cluster_deinit(&nodes[2]);
+	start_at(SPARE, 2, 200, "cache3");
+	for (int ms = 0; ms < 2000; ms++) {
+		pass(1);
+		assert_false(nodes[SPARE].refused);
+	}
+	for (int i = 0; i < 2; i++) {
+		assert_int_equal(record_at(i, "n3")->address.port, SPARE + 1);
+		assert_int_equal(record_at(i, "n3")->state, PEER_ALIVE);
+		assert_int_equal(nodes[i].counters.duplicates, 0);
+	}
+}
+
+static void
+a_second_process_with_the_same_id_and_name_is_refused(void **state)
+{
+	(void)state;
+	start_at(SPARE, 2, 200, "cache3");
+	nodes[SPARE].config.seed_count = 2; /* n3 itself would refuse it at once */
+	pass(300);
+	assert_true(nodes[SPARE].refused);
+	assert_int_equal(record_at(0, "n3")->boot, 102);
+}
+
+static void
+move_seed(int node, int seed, uint16_t port)
+{
+	struct cluster_event event = { .kind = CLUSTER_SEED, .id = (uint64_t)seed, .from = { .port = port } };
+
+	cluster_step(&nodes[node], (struct now){ .mono_ns = now_ns }, &event, &actions);
+	deliver(node, &actions);
+}
+
+/* Each node has a wrong address for another seed, so each proposes for a list of its own. */
+static void
+founders_agree_when_their_seeds_resolve_late(void **state)
+{
+	(void)state;
+	for (int i = 0; i < FEW; i++)
+		move_seed(i, (i + 1) % FEW, (uint16_t)(100 * (i + 1)));
+	pass(5000);
+	for (int i = 0; i < FEW; i++) {
+		assert_int_equal(cluster_topology(&nodes[i])->epoch, 0);
+		assert_true(nodes[i].authority.promised.round > 0);
+	}
+	for (int i = 0; i < FEW; i++)
+		move_seed(i, (i + 1) % FEW, (uint16_t)((i + 1) % FEW + 1));
+	pass(5000);
+	for (int i = 0; i < FEW; i++) {
+		assert_int_equal(cluster_topology(&nodes[i])->count, FEW);
+		assert_int_equal(cluster_topology(&nodes[i])->digest, cluster_topology(&nodes[0])->digest);
+	}
+}
+
+static void
+a_node_founds_a_cluster_when_its_only_seed_resolves_to_itself(void **state)
+{
+	struct cluster_config config = nodes[0].config;
+
+	(void)state;
+	config.seed_count = 1;
+	config.seeds[0].port = 100;
+	count = 1;
+	for (int i = 0; i < FEW; i++)
+		cluster_deinit(&nodes[i]);
+	assert_true(cluster_init(&nodes[0], &config, (struct now){ .mono_ns = now_ns }, 1));
+	pass(3000);
+	assert_int_equal(cluster_topology(&nodes[0])->epoch, 0);
+	move_seed(0, 0, config.address.port);
+	pass(3000);
+	assert_int_equal(cluster_topology(&nodes[0])->count, 1);
+}
+
+#define TEST(name, setup) cmocka_unit_test_setup_teardown(name, setup, teardown_named)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_record_without_host_and_ports_does_not_erase_them, setup_named),
+		TEST(a_member_is_asked_for_what_an_older_release_dropped, setup_named),
+		TEST(a_member_that_is_rolled_back_loses_its_host_and_ports, setup_named),
+		TEST(a_node_that_restarts_at_once_at_another_address_is_let_in, setup_named),
+		TEST(a_second_process_with_the_same_id_and_name_is_refused, setup_named),
+		TEST(founders_agree_when_their_seeds_resolve_late, setup_unfounded),
+		TEST(a_node_founds_a_cluster_when_its_only_seed_resolves_to_itself, setup_unfounded),
+	};
+
+	if (!seal_start())
+		return 1;
+	aead_start();
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

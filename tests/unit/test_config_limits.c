@@ -1,0 +1,129 @@
+/* Unit tests of fitting a configuration into the limits of a cgroup. */
+#include "app/slipringd/config/limits.h"
+#include "tests/unit/config_rig.h"
+
+#define MIB (1ull << 20)
+#define CARD "ipv4: 10.9.0.1/24\ninterfaces: [e0]\n"
+#define CLUSTER "cluster:\n  enabled: true\n"
+
+static struct cgroup_limits limits;
+
+/* Does what a start does with the limits. */
+static void
+fit(const char *yaml, uint64_t limit_mib, uint64_t cpu_millis)
+{
+	limits = (struct cgroup_limits){ limit_mib * MIB, cpu_millis };
+	read_text(yaml);
+	assert_int_equal(problems.count, 0);
+	limits_fit(&limits, &config, &problems);
+	if (!problems.errors)
+		limits_warn(&limits, &config, &problems);
+}
+
+static void
+percentages_refer_to_the_lower_of_limit_and_ram(void **state)
+{
+	(void)state;
+	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ 0, 0 }, 8 * GIB), 8 * GIB);
+	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ GIB, 0 }, 8 * GIB), GIB);
+	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ 9 * GIB, 0 }, 8 * GIB), 8 * GIB);
+}
+
+static void
+defaults_shrink_to_fit_and_given_values_stay(void **state)
+{
+	static const struct {
+		const char *yaml;
+		uint64_t limit_mib, memory_mib, tcp_mib;
+	} cases[] = {
+		{ "", 0, 256, 64 }, { "", 1024, 256, 64 }, { "", 352, 256, 24 }, { "", 128, 64, 16 },
+		{ "workers: 2\n", 128, 35, 16 }, { CLUSTER, 128, 28, 17 }, { CARD, 128, 42, 17 },
+		{ "memory: 32M\ntcp:\n  memory: 8M\n", 128, 32, 8 }, { "tcp:\n  out_of_order: 32M\n", 128, 64, 64 },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		fit(cases[i].yaml, cases[i].limit_mib, 0);
+		assert_int_equal(problems.count, 0);
+		assert_int_equal(config.memory, cases[i].memory_mib * MIB);
+		assert_int_equal(config.tcp_memory, cases[i].tcp_mib * MIB);
+	}
+}
+
+static void
+a_budget_that_cannot_fit_is_refused(void **state)
+{
+	(void)state;
+	fit("memory: 256M\n", 256, 0);
+	assert_int_equal(problems.errors, 1);
+	assert_problem(0, "f:1:9: memory: 256M does not fit into the limit of 256M that the container or cgroup sets, "
+	    "because the rest of the process takes about 88M under load; raise the limit to 344M, "
+	    "or set memory to 177M");
+	fit("", 32, 0);
+	assert_int_equal(problems.errors, 1);
+	assert_problem(0, "memory: 16M does not fit into the limit of 32M");
+	assert_null(strstr(problems.list[0].text, "or set memory"));
+	fit("cluster:\n  witness: true\n", 32, 0);
+	assert_int_equal(problems.errors, 0);
+}
+
+static void
+a_tight_limit_gets_a_warning(void **state)
+{
+	(void)state;
+	fit("memory: 64M\n" CLUSTER, 128, 0);
+	assert_int_equal(problems.errors, 0);
+	assert_problem(0, "f:1:9: memory: 64M may not fit into the limit of 128M");
+	fit("memory: 64M\n" CLUSTER, 168, 0);
+	assert_int_equal(problems.count, 0);
+}
+
+static void
+a_cpu_quota_gets_a_warning_where_it_stalls_the_node(void **state)
+{
+	(void)state;
+	fit("workers: 2\n", 0, 2000);
+	assert_int_equal(problems.count, 0);
+	fit("workers: 2\n", 0, 1500);
+	assert_int_equal(problems.errors, 0);
+	assert_problem(0, "workers: 2, but the container or cgroup has a CPU quota of 1.5");
+	fit(CLUSTER, 0, 4000);
+	assert_int_equal(problems.errors, 0);
+	assert_problem(0, "the container or cgroup has a CPU quota of 4");
+	assert_non_null(strstr(problems.list[0].text, "remove the CPU limit"));
+}
+
+static void
+huge_pages_are_used_where_there_is_room(void **state)
+{
+	static const struct {
+		const char *yaml;
+		uint64_t limit_mib;
+		enum arena_huge huge;
+	} cases[] = {
+		{ "memory: 64M\n", 0, ARENA_HUGE_NOTHING }, { "", 0, ARENA_HUGE_ITEMS },
+		{ "", 4096, ARENA_HUGE_NOTHING },
+		{ CARD, 0, ARENA_HUGE_ALL }, { CARD, 4096, ARENA_HUGE_ALL }, { CARD, 512, ARENA_HUGE_NOTHING },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		fit(cases[i].yaml, cases[i].limit_mib, 0);
+		assert_int_equal(limits_huge_pages(&limits, &config), cases[i].huge);
+	}
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(percentages_refer_to_the_lower_of_limit_and_ram),
+		cmocka_unit_test(defaults_shrink_to_fit_and_given_values_stay),
+		cmocka_unit_test(a_budget_that_cannot_fit_is_refused),
+		cmocka_unit_test(a_tight_limit_gets_a_warning),
+		cmocka_unit_test(a_cpu_quota_gets_a_warning_where_it_stalls_the_node),
+		cmocka_unit_test(huge_pages_are_used_where_there_is_room),
+	};
+
+	return cmocka_run_group_tests_name("config: limits of a cgroup", tests, NULL, NULL);
+}
