@@ -1,0 +1,103 @@
+"""Injects random faults that overlap, but stay within what the cluster promises to survive.
+
+Each kind of fault has its own thread and its own random generator, so a seed always draws the same sequence of each
+kind. How the sequences interleave depends on the machine.
+
+Two rules keep a copy of every acknowledged write alive:
+
+1. A node is ended only when the node that was restarted before it is in sync again. Every acknowledged write is on at
+   least two nodes, so one of them keeps it. A rolling restart trusts /readyz for this, as an orchestrator does.
+2. The network is healed within half of cluster.dead_delay (10 s), so a node that is only cut off is never given up.
+"""
+import random
+import signal
+import threading
+import time
+from collections import Counter
+
+from testbed import Testbed
+
+LONG_OUTAGE_S = 13  # longer than cluster.dead_delay, so the node's slots move
+
+
+class Nemesis:
+    def __init__(self, bed: Testbed, stop: threading.Event, counts: Counter[str]) -> None:
+        self.bed, self.stop, self.counts = bed, stop, counts
+
+    def start(self, seed: str, kinds: list[str]) -> list[threading.Thread]:
+        """The threads end after `stop` is set, with all nodes running and the network healed."""
+        lanes = {"stalls": [self.single_stalls, self.stall_chains], "network": [self.network_faults],
+                 "restarts": [self.restarts]}
+        return [self.bed.start_thread(lane, random.Random(f"{seed} {lane.__name__}"))
+                for kind in kinds for lane in lanes[kind]]
+
+    def single_stalls(self, dice: random.Random) -> None:
+        while not self.stop.wait(dice.expovariate(1 / 0.5)):
+            self.counts["stalls"] += 1
+            self.bed.stall(dice.choice(self.bed.nodes), 10 ** dice.uniform(-3, 0))
+
+    def stall_chains(self, dice: random.Random) -> None:
+        """Stalls nodes while the cluster reacts to the stall before, for about as long as it takes to suspect them."""
+        while not self.stop.wait(dice.uniform(1, 5)):
+            threads = []
+            for node in dice.sample(self.bed.nodes, dice.randint(2, 3)):
+                seconds = dice.uniform(0.1, dice.choice((0.25, 0.8)))
+                self.counts["stalls"] += 1
+                threads.append(self.bed.start_thread(self.bed.stall, node, seconds))
+                time.sleep(seconds * dice.choice((1, dice.random())))
+            for thread in threads:
+                thread.join()
+
+    def network_faults(self, dice: random.Random) -> None:
+        while not self.stop.wait(dice.uniform(2, 7)):
+            for _ in range(dice.randint(1, 2)):
+                self.impair(dice)
+                self.stop.wait(dice.uniform(0.1, 2))
+            self.bed.command("heal")
+            self.bed.note("heal")
+
+    def impair(self, dice: random.Random) -> None:
+        a, b, c, *rest = dice.sample(self.bed.nodes, len(self.bed.nodes))
+        name, *command = dice.choice((
+            ("one-way cuts", "cut", a, b),
+            ("one-way cuts", "cut", a, ",".join([b, c, *rest])),
+            ("cut links", "partition", a, b),
+            ("cut links", "partition", a, f"{b},{c}"),
+            ("partitions", "partition", a, ",".join([b, c, *rest])),
+            ("partitions", "partition", f"{a},{b}", ",".join([c, *rest])),
+            ("lossy links", "loss", a, f"{dice.choice((1, 5, 20))}%"),
+        ))
+        self.counts[name] += 1
+        self.bed.command(*command)
+        self.bed.note(" ".join(command))
+
+    def restarts(self, dice: random.Random) -> None:
+        while not self.stop.wait(dice.uniform(1, 6)):
+            nodes, choice = dice.sample(self.bed.nodes, len(self.bed.nodes)), dice.random()
+            outage_s = dice.choices((0, dice.uniform(0, 3), LONG_OUTAGE_S), (5, 4, 1))[0]
+            if choice < 0.2:
+                self.rolling_restart(nodes)
+                continue
+            self.counts["kills" if choice < 0.75 else "graceful restarts"] += 1
+            epoch = self.restart(nodes[0], signal.SIGKILL if choice < 0.75 else signal.SIGTERM, outage_s)
+            self.bed.wait_until(lambda: self.bed.why_not_in_sync(nodes[0], epoch + 1))
+            self.bed.note(f"{nodes[0]} is in sync")
+
+    def rolling_restart(self, nodes: list[str]) -> None:
+        self.counts["rolling restarts"] += 1
+        self.bed.note("rolling restart")
+        for node in nodes:
+            epoch = self.restart(node, signal.SIGTERM, 0)
+            self.bed.wait_until(lambda: self.bed.why_not_ready(node))
+            self.bed.note(f"{node} is ready")
+            if self.stop.is_set():
+                break
+        self.bed.wait_until(lambda: self.bed.why_not_in_sync(node, epoch + 1))
+
+    def restart(self, node: str, number: signal.Signals, outage_s: float) -> int:
+        """Returns the highest epoch that was known before the new process started."""
+        self.bed.end(node, number)
+        self.stop.wait(outage_s)
+        epoch = self.bed.highest_epoch()
+        self.bed.start(node)
+        return epoch

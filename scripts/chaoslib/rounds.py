@@ -1,0 +1,195 @@
+"""A run is a series of rounds. Each starts with an empty cache, runs clients under faults, heals, and checks.
+
+Three kinds of rounds follow each other: a cache with room, a full one, and one that is flushed again and again. If no
+node has counted an eviction, no key may vanish. In a full cache old values still must not return, no more keys may
+vanish than were evicted, and most hot keys must stay. A flush deletes the keys of all loads, so it runs alone.
+"""
+import random
+import signal
+import threading
+from collections import Counter
+from dataclasses import dataclass
+
+from check_replicas import why_copies_differ
+from client import Client
+from history import READS, Kind, Op, Outcome, Violation, by_key
+from nemesis import Nemesis
+from proto_cluster import why_listings_differ
+from proto_resp import Resp
+from proto_tracking import Tracking
+from testbed import Failed, Testbed
+from workloads import LOADS, Cold, Filler, Flushed, Load
+
+ROOMY = tuple(load for load in LOADS if not load.needs_full_cache)
+Loads = tuple[type[Load], ...]
+# The loads of each round, and its share of the time.
+CYCLE: tuple[tuple[Loads, float], ...] = ((ROOMY, 0.4), (LOADS, 0.4), ((Flushed,), 0.2))
+CYCLE_S = 50
+ANSWERED_PER_S_MIN = 50  # a small fraction of what the clients attempt
+EVICTIONS = ("evictions", "evictions_table_full", "refused_memory", "refused_retired")
+EMPTIED = "cluster_slots_emptied"
+MUST_STAY_ZERO = (EMPTIED, "copies_differences", "copies_slots_without_data")
+
+
+@dataclass
+class Plan:
+    seed: int
+    seconds: float
+    faults: list[str]
+    sabotage: str | None
+    allow_undo: bool
+
+
+def count_evictions(counted: Counter[str]) -> int:
+    """A write that is refused for lack of memory removes the old value, so it counts too."""
+    return sum(counted[name] for name in EVICTIONS)
+
+
+class Run:
+    def __init__(self, bed: Testbed, plan: Plan) -> None:
+        self.bed, self.plan = bed, plan
+        self.loads: list[Load] = []  # of the current round
+        self.faults: Counter[str] = Counter()
+        self.answered: Counter[str] = Counter()  # during faults, by protocol and by load
+        self.evicting_rounds = 0
+
+    def run(self) -> None:
+        """Raises Failed after a violation."""
+        self.bed.up()
+        self.bed.enter_client_namespace()
+        self.bed.wait_until(self.bed.why_not_whole)
+        cycles = max(1, round(self.plan.seconds / CYCLE_S))
+        answered = sum(self.run_round(number, cycles * len(CYCLE), loads, self.plan.seconds / cycles * share)
+                       for number, (loads, share) in enumerate(CYCLE * cycles, 1))
+        idle = [name for name, successes in self.answered.items() if not successes]
+        if idle or answered < ANSWERED_PER_S_MIN * self.plan.seconds:
+            raise self.bed.fail(Violation(f"too few operations succeeded to prove anything: {dict(self.answered)}"))
+        count = cycles * sum(Flushed not in loads for loads, _ in CYCLE)
+        if not 0 < self.evicting_rounds < count:
+            raise self.bed.fail(Violation(f"{self.evicting_rounds} of {count} rounds evicted; a run needs both kinds"))
+
+    def run_round(self, number: int, count: int, loads: Loads, seconds: float) -> int:
+        """Returns the number of operations that succeeded during the faults."""
+        bed, seed = self.bed, f"{self.plan.seed} {number}"
+        bed.note(f"round {number}")
+        self.clear()
+        before = bed.totals()
+        self.loads = [load(number, len(bed.nodes)) for load in loads]
+        for load in self.loads:
+            Client(bed, load, (load.plain,), seed).insist(load.prepare(random.Random(seed)))
+        clients = [Client(bed, load, protocols, f"{seed} {load.name} {index}")
+                   for load in self.loads for index, protocols in enumerate(load.clients)]
+        self.disturb(clients, seed, seconds)
+        bed.wait_until(bed.why_not_whole)
+        bed.note("all nodes are in sync")
+        if self.plan.sabotage:
+            self.sabotage(seed)
+        final = [read for load in self.loads for read in self.read_all(load, seed)]
+        bed.note("all keys were read")
+        if not count_evictions(bed.totals() - before):
+            # A difference that goes away was a resync in progress, or it is counted in copies_differences.
+            bed.wait_until(lambda: why_copies_differ(bed, self.loads[0].keys))
+        if Flushed in loads:  # in other rounds keys expire or are evicted while they are counted
+            bed.wait_until(lambda: why_listings_differ(bed))
+        counted = bed.totals() - before
+        evictions = count_evictions(counted)
+        # A flush ends the eligibility of replicas, so a restart may then empty slots (doc/CLUSTER.md).
+        self.check(counted, evictions, Flushed in loads and counted[EMPTIED] > 0)
+        self.check_caches(clients, final, evictions > 0)
+        self.evicting_rounds += evictions > 0
+        for client in clients:
+            client.disconnect()
+            self.answered.update({**{p.name: 0 for p in client.protocols if not p.needs_calm}, **client.answered})
+            self.answered[f"load {client.load.name}"] += client.answered.total()
+        answered = sum(client.answered.total() for client in clients)
+        self.report(f"round {number} of {count}", answered, counted)
+        return answered
+
+    def clear(self) -> None:
+        def why_not_empty() -> str | None:
+            stats = [self.bed.ask(node, "/stats") for node in self.bed.nodes]
+            if all(node and node["store"]["items"] == 0 for node in stats):
+                return None
+            self.bed.ask(self.bed.nodes[0], "/v1/cache/clear", post={}, timeout=10)
+            return "the cache is not empty after a flush"
+        self.bed.wait_until(why_not_empty)
+
+    def disturb(self, clients: list[Client], seed: str, seconds: float) -> None:
+        self.bed.note("faults begin")
+        stop = threading.Event()
+        threads = [self.bed.start_thread(client.run, stop) for client in clients]
+        threads += Nemesis(self.bed, stop, self.faults).start(seed, self.plan.faults)
+        self.bed.failed.wait(seconds)
+        stop.set()
+        for thread in threads:
+            thread.join()
+        self.bed.note("faults have ended")
+        if self.bed.failed.is_set():
+            raise Failed
+
+    def sabotage(self, seed: str) -> None:
+        """Does what a faulty cluster would do, without a trace in the history."""
+        if self.plan.sabotage == "crash":
+            self.bed.current[self.bed.nodes[0]].send(signal.SIGKILL)
+            return
+        writes = [[op for op in ops if op.may_have_stored() and op.outcome is Outcome.DONE]
+                  for ops in by_key(self.loads[0].history).values()]
+        if self.plan.sabotage == "lose":
+            ops = [Op(Kind.DELETE, stored[0].key) for stored in writes[:20]]
+        else:
+            ops = [Op(Kind.SET, old.key, old.size, serial=old.serial) for old, *newer in writes if newer]
+        Client(self.bed, Cold(0, 0), (Resp,), seed).insist(ops)
+
+    def read_all(self, load: Load, seed: str) -> list[Op]:
+        known = len(load.history)
+        Client(self.bed, load, (load.plain,), seed).insist(load.final_reads())
+        return [op for op in load.history[known:] if op.outcome is Outcome.DONE]
+
+    def check(self, counted: Counter[str], evictions: int, emptied: bool) -> None:
+        violations = [Violation(f"{name} rose by {counted[name]}") for name in MUST_STAY_ZERO
+                      if counted[name] and not (emptied and name == EMPTIED)]
+        for load in self.loads:
+            # An eligible replica has all acknowledged writes, but perhaps no others.
+            if counted["cluster_slots_restored"] or self.plan.allow_undo:
+                load.forget_reads_in_doubt()
+            violations += load.check(evicting=evictions > 0 or emptied)
+            violations += load.check_evictions()
+        if evictions:
+            # Each key that is missing without a reason in its history needs an eviction of its own.
+            vanished = sum(1 for load in self.loads for _ in load.check(evicting=False))
+            if vanished > evictions:
+                violations.append(Violation(f"{vanished} keys vanished, but only {evictions} evictions were counted"))
+        for violation in violations:
+            self.bed.fail(violation)
+        if self.bed.failed.is_set():
+            raise Failed
+
+    def check_caches(self, clients: list[Client], final: list[Op], evicting: bool) -> None:
+        """Writes have ended, so each entry in a tracking client's cache must be current or get invalidated."""
+        current = {read.key: read.result for read in final}
+
+        def why_stale(cache: Tracking) -> str | None:
+            try:
+                cache.take_invalidations()
+            except OSError:  # a client forgets its cache with its connection
+                return None
+            for key, read in cache.cached.items():
+                if current[key] != read.result and not (evicting and current[key] is None):
+                    return f"no invalidation came for a value that has changed: {read}"
+            return None
+
+        for cache in (client.connection for client in clients if isinstance(client.connection, Tracking)):
+            self.bed.wait_until(lambda: why_stale(cache))
+
+    def report(self, title: str, answered: int, counted: Counter[str]) -> None:
+        ops = [op for load in self.loads for op in load.history]
+        refused = sum(op.outcome is Outcome.REFUSED for op in ops)
+        unknown = sum(op.outcome not in (Outcome.DONE, Outcome.REFUSED) and op.kind not in READS for op in ops)
+        hot = "".join(f", {load.hot_keys_lost()} of {load.key_count} hot keys lost"
+                      for load in self.loads if isinstance(load, Filler))
+        restored = ", eligible replicas took over" if counted["cluster_slots_restored"] else ""
+        flushes = [op.outcome is Outcome.DONE for op in ops if op.kind is Kind.FLUSH]
+        flushed = f", {sum(flushes)} of {len(flushes)} flushes acknowledged" if flushes else ""
+        print(f"  ok    {title}: {answered} operations succeeded, {refused} refused, {unknown} writes in doubt, "
+              f"{counted['copies_takeovers']} takeovers, {count_evictions(counted)} evictions{hot}{flushed}{restored}",
+              flush=True)

@@ -1,0 +1,325 @@
+"""What clients send. To add a load, subclass Load and list it in LOADS."""
+import abc
+import random
+from collections.abc import Iterable, Iterator
+
+from check_counter import check_counter
+from check_register import check_register
+from check_rename import check_rename
+from connection import Connection
+from history import STORES, VALUE_MAX, Kind, Op, Violation, by_key, without_reads_in_doubt
+from proto_cluster import NodeScan, Routing
+from proto_compound import Fields, FieldScan, Flushing, MultiKey, Racing, Scan
+from proto_http import Http
+from proto_memcached import Binary, Text
+from proto_native import Frames, Library
+from proto_resp import Resp
+from proto_tracking import Tracking
+from testbed import COPIES, MEMORY
+
+Protocols = tuple[type[Connection], ...]
+STREAMS: Protocols = (Resp, Text, Binary)
+ANY_SIZE: Protocols = (*STREAMS, Library, Http)
+ALL: Protocols = (*ANY_SIZE, Frames)
+MIX = {Kind.GET: 50, Kind.SET: 25, Kind.ADD: 5, Kind.REPLACE: 6, Kind.DELETE: 3, Kind.EXPIRE_NOW: 2, Kind.TOUCH: 6}
+
+
+class Load(abc.ABC):
+    """A set of keys and the clients that use them, for one round."""
+
+    clients: tuple[Protocols, ...]  # for each client, the protocols that it chooses from
+    key_count: int
+    pause_s = 0.05  # the mean time between two batches of a client
+    ordered = False  # there is one client, and its operations must take effect in the order of its pipelines
+    needs_full_cache = False
+    read_kind = Kind.GET
+    plain: type[Connection] = Resp  # prepares the keys, and reads them after the faults
+
+    def __init__(self, round_number: int, node_count: int) -> None:
+        self.name, self.node_count = type(self).__name__.lower(), node_count
+        self.prefix = f"{round_number}:{self.name}:".encode()
+        self.keys = [self.prefix + b"%d" % i for i in range(self.key_count)]
+        self.history: list[Op] = []
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        """Returns the writes that are made before the faults begin."""
+        return []
+
+    @abc.abstractmethod
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        """Returns a client's next batch. Operations that its protocol lacks are dropped."""
+
+    def final_reads(self) -> list[Op]:
+        """Returns the reads that are made after the faults."""
+        return [Op(self.read_kind, key) for key in by_key(self.history)]
+
+    def histories(self) -> Iterable[list[Op]]:
+        """Returns for each key the operations that concern it."""
+        return by_key(self.history).values()
+
+    def forget_reads_in_doubt(self) -> None:
+        self.history = list(dict.fromkeys(op for ops in self.histories() for op in without_reads_in_doubt(ops)))
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        return filter(None, (check_register(ops, evicting) for ops in self.histories()))
+
+    def check_evictions(self) -> Iterator[Violation]:
+        """Reports keys that eviction should have spared."""
+        return iter(())
+
+    def mix(self, dice: random.Random, weights: dict[Kind, int], count: int, sizes: tuple[int, ...]) -> list[Op]:
+        return [Op(kind, dice.choice(self.keys), dice.choice(sizes) if kind in STORES else 0)
+                for kind in dice.choices(list(weights), list(weights.values()), k=count)]
+
+
+class Cold(Load):
+    """Many keys that are rarely written. They show a lost slot, make a resync take time, and are evicted first."""
+
+    clients = (STREAMS,)
+    key_count = 3000
+    pause_s = 0.1
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, dice.choice((50, 500, 4000))) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(dice, {Kind.GET: 80, Kind.REPLACE: 8, Kind.TOUCH: 10, Kind.EXPIRE_NOW: 2}, 60, (50, 500))
+
+
+class Filler(Load):
+    """Fills the cache and keeps it evicting. Each batch also reads the hot keys, which eviction has to spare."""
+
+    clients = (STREAMS,)
+    key_count = 100
+    pause_s = 0.1
+    needs_full_cache = True
+    SIZE = 16000
+    HOT_KEYS_LOST_MAX = 0.5
+
+    def __init__(self, round_number: int, node_count: int) -> None:
+        super().__init__(round_number, node_count)
+        self.written: list[bytes] = []
+        self.touches: list[Op] = []
+
+    def write_new_key(self, size: int) -> Op:
+        self.written.append(self.prefix + b"new%d" % len(self.written))
+        return Op(Kind.SET, self.written[-1], size)
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        """The hot keys are the oldest, so a node that does not know that they are read evicts them first."""
+        ops = [Op(Kind.SET, key, 100) for key in self.keys]
+        for _ in range(MEMORY * self.node_count // COPIES // self.SIZE // 100):
+            ops += [Op(Kind.GET, key) for key in self.keys] + [self.write_new_key(self.SIZE) for _ in range(100)]
+        return ops
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        """Also touches old keys. If the leader had evicted one, no replica may bring it back later."""
+        missed = [op.key for op in self.touches if op.hit is False]
+        touches = [Op(Kind.TOUCH, dice.choice(self.written)) for _ in range(6)]
+        self.touches += touches
+        reads = [Op(Kind.GET, key) for key in self.keys + dice.sample(missed, min(30, len(missed)))]
+        return reads + touches + [self.write_new_key(dice.choice((2000, self.SIZE))) for _ in range(12)]
+
+    def hot_keys_lost(self) -> int:
+        last_reads = {op.key: op.hit for op in self.history if op.hit is not None}
+        return sum(not last_reads.get(key) for key in self.keys)
+
+    def check_evictions(self) -> Iterator[Violation]:
+        if self.hot_keys_lost() > self.HOT_KEYS_LOST_MAX * self.key_count:
+            yield Violation(f"{self.hot_keys_lost()} of {self.key_count} keys vanished that were read all the time")
+
+
+class Shared(Load):
+    """Clients of all protocols race for a few keys."""
+
+    clients = (*((protocol,) for protocol in ALL), (Routing,))
+    key_count = 40
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(dice, MIX, dice.choice((1, 1, 4, 16)), (0, 100, 1200))
+
+
+class Pipelines(Load):
+    """Deep pipelines, in which a key occurs many times."""
+
+    clients = (STREAMS,)
+    key_count = 60
+    pause_s = 0.3
+    ordered = True
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(dice, MIX, dice.choice((30, 200, 600)), (0, 100, 1000))
+
+
+class Large(Load):
+    """Values of up to 1 MiB. A new TTL copies the value, so a pipeline of them needs much memory at once."""
+
+    clients = (ANY_SIZE, STREAMS)
+    key_count = 6
+    pause_s = 0.6
+    SIZES = (1500, 70_000, 300_000, 300_000, VALUE_MAX)
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, dice.choice(self.SIZES)) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        if dice.random() < 0.2:
+            return [Op(Kind.TOUCH, key) for key in self.keys]
+        return self.mix(dice, {Kind.GET: 5, Kind.SET: 4, Kind.REPLACE: 1}, dice.randint(1, 3), self.SIZES)
+
+
+class Expiring(Load):
+    """Values that expire during the round, unless they get a new TTL."""
+
+    clients = (ALL,)
+    key_count = 300
+    pause_s = 0.1
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        ops = self.mix(dice, {Kind.GET: 12, Kind.SET: 3, Kind.ADD: 1, Kind.TOUCH: 1}, 12, (100,))
+        for op in ops:
+            op.ttl_s = dice.choice((0, 1, 2)) if op.kind in STORES else 0
+        return ops
+
+
+class Counters(Load):
+    """Shared counters, which show an increment that was lost or executed twice."""
+
+    clients: tuple[Protocols, ...] = (ALL, ALL, ALL, (Routing,))
+    key_count = 8
+    read_kind = Kind.COUNT
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.RESET, key) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(dice, {Kind.INCR: 3, Kind.COUNT: 1}, dice.choice((1, 4, 20)), ())
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        return filter(None, (check_counter(ops, evicting) for ops in by_key(self.history).values()))
+
+
+class Tracked(Load):
+    """One client writes, and three others cache what they read."""
+
+    clients = (ALL, (Tracking,), (Tracking,), (Tracking,))
+    key_count = 100
+    pause_s = 0.1
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, 100) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(dice, {Kind.GET: 1} if protocol is Tracking else {Kind.SET: 9, Kind.DELETE: 1}, 8, (100,))
+
+
+class LargeHash(Load):
+    """Pipelines on the fields of a hash of 300 kB. Each write copies and replicates the whole hash."""
+
+    clients = ((Fields,), (Fields,), (FieldScan,))
+    key_count = 100
+    pause_s = 1
+    plain = Fields
+    SIZE = 3000
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, self.SIZE) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(dice, {Kind.GET: 10, Kind.SET: 9, Kind.DELETE: 1}, dice.choice((1, 20, 60)), (self.SIZE,))
+
+
+class HashCounters(Counters):
+    """Counters in one hash."""
+
+    clients = ((Fields,),) * 2
+    key_count = 100
+    pause_s = 0.3
+    plain = Fields
+
+
+class ManyKeys(Load):
+    """MGET and MSET over several leaders, with replies of megabytes. A failure must not look like a miss."""
+
+    clients = ((MultiKey,),) * 2
+    key_count = 100
+    pause_s = 1
+    SIZES = (100, 100, 100, 70_000)
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, dice.choice(self.SIZES)) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        writes = [Op(Kind.SET, key, dice.choice(self.SIZES)) for key in dice.sample(self.keys, dice.choice((2, 20)))]
+        return writes + [Op(Kind.GET, key) for key in dice.sample(self.keys, dice.choice((5, self.key_count)))]
+
+
+class Listed(Load):
+    """Keys that exist all the time, so every SCAN that ends has to return them."""
+
+    clients = ((Scan,), (NodeScan,))
+    key_count = 100
+    pause_s = 1
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, 10) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        return [Op(Kind.GET, key) for key in self.keys]
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        for ops in by_key(self.history).values():
+            misses = [op for op in ops if op.hit is False]
+            if misses and not evicting:
+                yield Violation("a listing left out a key that existed all the time", misses[:1])
+
+
+class Renames(Load):
+    """Races for a new key each: up to three RENAMEs, and perhaps a SET of the old or the new name."""
+
+    clients = ((Racing,),)
+    key_count = 0
+    pause_s = 0.1
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        key = self.prefix + b"%d" % len(self.history)
+        # The hash tag puts the first name into the key's slot, where RENAME is atomic.
+        names = dice.sample([b"{%s}" % key, *(b"%s>%d" % (key, i) for i in range(3))], dice.randint(1, 3))
+        racers = [Op(Kind.RENAME, key, target=dice.choice(names)) for _ in range(dice.randint(1, 3))]
+        if dice.random() < 0.5:
+            racers.append(Op(Kind.SET, key, 100, target=dice.choice((b"", names[0]))))
+        return [Op(Kind.SET, key, dice.choice((100, 5000))), *dice.sample(racers, len(racers))]
+
+    def final_reads(self) -> list[Op]:
+        names = dict.fromkeys((op.key, op.target) for op in sorted(self.history, key=lambda op: op.target != b""))
+        return [Op(Kind.GET, key, target=target) for key, target in names]
+
+    def forget_reads_in_doubt(self) -> None:
+        """Nothing is read before the cluster has recovered."""
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        return filter(None, (check_rename(ops, evicting) for ops in self.histories()))
+
+
+class Flushed(Load):
+    """One client sends FLUSHALL about once a second, while the others write keys and look for older values."""
+
+    clients = ((Flushing,), ALL, STREAMS, (Routing,))
+    key_count = 400
+
+    def prepare(self, dice: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, 100) for key in self.keys]
+
+    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+        if protocol is Flushing:
+            return [Op(Kind.FLUSH, self.prefix)] if dice.random() < self.pause_s else []
+        return self.mix(dice, {Kind.GET: 14, Kind.SET: 4, Kind.ADD: 1, Kind.TOUCH: 1}, 30, (100,))
+
+    def histories(self) -> Iterable[list[Op]]:
+        flushes = [op for op in self.history if op.kind is Kind.FLUSH]
+        return [ops + flushes for key, ops in by_key(self.history).items() if key != self.prefix]
+
+
+# Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
+LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Pipelines, Large, Expiring, Counters, Tracked, LargeHash,
+                                 HashCounters, ManyKeys, Listed, Renames)

@@ -1,0 +1,193 @@
+"""The checkers of scripts/chaos reject bad histories, and accept every history of a correct cache."""
+import math
+import os
+import random
+import sys
+
+import pytest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../scripts/chaoslib"))
+from check_counter import check_counter  # noqa: E402
+from check_register import check_register  # noqa: E402
+from check_rename import check_rename  # noqa: E402
+from history import (REMOVALS, STORES, VALUE_MAX, BadReply, Kind, Op, Outcome, compose_value, parse_value,  # noqa: E402
+                     without_reads_in_doubt)
+
+
+def history(text):
+    """Operations follow each other, 1 s apart. `set 1` stores value 1, `get 1` returns it, `incr 3` returns 3.
+
+    `hit` and `miss` are replies, `?` an unknown outcome, `refused` a refusal, `ttl` a TTL of 1 s, `later` a pause of a
+    minute, and `&` overlaps the operation before. `>a` is the new name of a RENAME, or the name that is used instead
+    of the key.
+    """
+    ops, now = [], 0
+    for name, *words in map(str.split, text.split(",")):
+        now += 60 if "later" in words else 0 if "&" in words else 1
+        op = Op(Kind[name.upper()], b"k", ttl_s=int("ttl" in words), start=now, end=now + 0.5, outcome=Outcome.DONE)
+        op.target = next((word.encode() for word in words if word.startswith(">")), b"")
+        op.hit = True if "hit" in words else False if "miss" in words else None
+        if words and words[0].isdigit() and op.kind in STORES:
+            op.serial = int(words[0])
+        elif words and words[0].isdigit():
+            op.result, op.hit = int(words[0]), True
+        if "?" in words:
+            op.outcome, op.end = Outcome.UNKNOWN, math.inf
+        if "refused" in words:
+            op.outcome = Outcome.REFUSED
+        ops.append(op)
+    return ops
+
+
+@pytest.mark.parametrize("evicting", (False, True))
+@pytest.mark.parametrize("text, complaint", [
+    ("set 1, set 2, get 1", "overwritten"),
+    ("set 1, set 2, get 2, get miss, get 1", "overwritten"),
+    ("set 1, set 2 ?, get 2, get 1", "overwritten"),
+    ("set 1, set 2 &, get 1, get 2", "overwritten"),
+    ("set 1, delete hit, get 1", "returned after"),
+    ("set 1, flush, get 1", "returned after"),
+    ("set 1, flush, touch hit", "existed after"),
+    ("set 1, replace 2 miss, get 1", "returned after"),
+    ("set 1, expire_now miss, get 1", "returned after"),
+    ("set 1, touch miss, get 1", "returned after"),
+    ("set 1, delete hit, touch hit", "existed after"),
+    ("add 1 hit", "existed after"),
+    ("set 1 refused, get 1", "refused"),
+    ("set 1, add 2 hit, get 2", "refused"),
+    ("get 1, set 1", "not yet written"),
+    ("set 1 ttl, get 1 later", "outlived"),
+])
+def test_a_wrong_value_is_found_with_and_without_eviction(text, complaint, evicting):
+    assert complaint in check_register(history(text), evicting).text
+
+
+@pytest.mark.parametrize("text", [
+    "set 1, get miss",
+    "set 1, get miss, get 1",
+    "set 1, add 2 miss",
+    "set 1, delete miss",
+    "set 1 ?, get 1, get miss",
+    "set 1, delete hit, set 2, get miss",
+    "set 1, delete refused, get miss",
+    "set 1, flush refused, get miss",
+    "flush, set 1, get miss",
+    "set 1 ttl, set 2, get miss",
+])
+def test_a_missing_key_is_a_loss_unless_the_cache_evicts(text):
+    assert check_register(history(text), evicting=False)
+    assert not check_register(history(text), evicting=True)
+
+
+@pytest.mark.parametrize("text, complaint", [
+    ("incr 1, incr 3", "above"),
+    ("incr 1, incr refused, count 2", "above"),
+    ("incr 1, incr 2, count 1", "below"),
+    ("incr ?, count 1, count 0", "went back"),
+    ("incr 1, incr 1 &", "same number"),
+    ("incr 1, count miss", "vanished"),
+])
+def test_a_wrong_count_is_found(text, complaint):
+    assert complaint in check_counter(history(text), evicting=False).text
+    assert bool(check_counter(history(text), evicting=True)) == (complaint == "above")
+
+
+@pytest.mark.parametrize("text, complaint, even_if_evicting", [
+    ("set 1, rename >a hit, rename >b hit &, get miss, get 1 >a, get 1 >b", "more RENAMEs", True),
+    ("set 1, rename >a hit, get 1, get 1 >a", "still exists", True),
+    ("set 1, rename >a hit, rename >b miss &, get miss, get 1 >a, get 1 >b", "failed RENAME", True),
+    ("set 1, rename >a refused, get 1, get 1 >a", "failed RENAME", True),
+    ("set 1, rename >a miss, get 1, get miss >a", "did not find", False),
+    ("set 1, rename >a hit, rename >a miss &, get miss, get miss >a", "new key is missing", False),
+    ("set 1, rename >a ?, get miss, get miss >a", "was lost", False),
+    ("set 1, rename >a hit, set 2 &, get miss, get 1 >a", "was lost", False),
+    ("set 1, rename >a hit, rename >b miss &, set 2 >b &, get miss, get 1 >a, get miss >b", "was lost", False),
+])
+def test_a_wrong_rename_is_found(text, complaint, even_if_evicting):
+    assert complaint in check_rename(history(text), evicting=False).text
+    assert bool(check_rename(history(text), evicting=True)) == even_if_evicting
+
+
+@pytest.mark.parametrize("text", [
+    "set 1, rename >a hit, rename >b miss &, get miss, get 1 >a, get miss >b",
+    "set 1, rename >a ?, rename >b miss &, get miss, get 1 >a, get miss >b",
+    "set 1, rename >a ?, get 1, get 1 >a",
+    "set 1 ?, rename >a miss, get 1, get miss >a",
+    "set 1, rename >a hit, set 2 &, get 2, get 1 >a",
+    "set 1, rename >a hit, set 2 &, get miss, get 2 >a",
+    "set 1, rename >a hit, rename >b hit &, set 2 &, get miss, get 1 >a, get 2 >b",
+    "set 1, rename >a hit, set 2 >a &, get miss, get 1 >a",
+    "set 1, rename >a hit, set 2 >a &, get miss, get 2 >a",
+])
+def test_a_correct_rename_raises_no_alarm(text):
+    assert not check_rename(history(text), evicting=False)
+
+
+@pytest.mark.parametrize("check, text, allowed", [
+    (check_register, "set 1, set 2 ?, get 2, get 1", True),
+    (check_register, "set 1, delete ?, get miss, get 1", True),
+    (check_counter, "incr ?, count 1, count 0", True),
+    (check_register, "set 1, set 2, set 3 ?, get 1, get 2", False),
+    (check_register, "set 1, set 2 ?, get miss", False),
+    (check_counter, "incr 1, incr ?, count 0", False),
+])
+def test_an_eligible_replica_may_undo_only_unacknowledged_writes(check, text, allowed):
+    assert check(history(text), False)
+    assert (not check(without_reads_in_doubt(history(text)), False)) == allowed
+
+
+def test_a_damaged_value_is_found():
+    value = compose_value(b"k", 7, VALUE_MAX)
+    assert len(value) == VALUE_MAX and parse_value(b"k", value) == 7
+    mixed = value[:5000] + compose_value(b"k", 8, VALUE_MAX)[5000:]
+    for damaged in (b"", value[:-1], value + b"x", mixed, compose_value(b"j", 7, 100)):
+        with pytest.raises(BadReply):
+            parse_value(b"k", damaged)
+
+
+def run_correctly(seed, kinds, apply):
+    """Returns a history of overlapping operations, each of which `apply` executes at a moment of its interval."""
+    dice, ops = random.Random(seed), []
+    for now in range(60):
+        op = Op(dice.choice(kinds), b"k", start=now - dice.expovariate(0.5), end=now + dice.expovariate(0.5))
+        fate = dice.choices(("done", "refused", "request lost", "reply lost"), (20, 1, 1, 1))[0]
+        if fate in ("done", "reply lost"):
+            apply(op, dice)
+        if fate != "done":
+            op.hit, op.result = None, None
+            op.outcome, op.end = (Outcome.REFUSED, op.end) if fate == "refused" else (Outcome.UNKNOWN, math.inf)
+        ops.append(op)
+    return ops
+
+
+@pytest.mark.parametrize("evicting", (False, True))
+def test_a_correct_register_raises_no_alarm(evicting):
+    def apply(op, dice):
+        nonlocal stored
+        if stored and (evicting or stored.ttl_s) and dice.random() < 0.2:
+            stored = None
+        if op.kind in STORES:
+            op.ttl_s = dice.choice((0, 0, 100))
+            op.complete_store(op.kind is Kind.SET or bool(stored) == (op.kind is Kind.REPLACE))
+            stored = op if op.may_have_stored() else stored
+        elif op.kind is Kind.GET:
+            op.complete_value(stored and stored.value())
+        else:
+            op.complete(bool(stored))
+            stored = None if op.kind in REMOVALS else stored
+
+    for seed in range(200):
+        stored = None
+        ops = run_correctly(seed, [*sorted(STORES | REMOVALS, key=str), Kind.TOUCH] + [Kind.GET] * 5, apply)
+        assert not check_register(ops, evicting), seed
+
+
+def test_a_correct_counter_raises_no_alarm():
+    def apply(op, _):
+        nonlocal count
+        count += op.kind is Kind.INCR
+        op.complete_value(b"%d" % count)
+
+    for seed in range(100):
+        count = 0
+        assert not check_counter(run_correctly(seed, [Kind.INCR, Kind.COUNT], apply), evicting=False), seed
