@@ -1,0 +1,18 @@
+# The container image, the Compose file and the Helm chart of scripts/container (doc/CONTAINERS.md).
+
+IMAGE ?= slipring
+ENGINE ?= $(firstword $(foreach engine,docker podman buildah,$(if $(shell command -v $(engine)),$(engine))))
+# Podman and Buildah write OCI images by default, and that format has no health check.
+IMAGE_FORMAT = $(if $(filter docker,$(notdir $(ENGINE))),,--format docker)
+
+image: ## the container image, by docker, podman or buildah (ENGINE); BASE=a Debian 12 image, IMAGE=its name
+	$(if $(ENGINE),,$(error make image needs docker, podman or buildah, and none of them is installed))
+	$(ENGINE) build $(IMAGE_FORMAT) -f scripts/container/Dockerfile -t $(IMAGE):$(VERSION) -t $(IMAGE):latest \
+	  $(if $(BASE),--build-arg BASE=$(BASE)) $(IMAGE_FLAGS) .
+
+containers: ## build the image, run Compose file and chart from it, validate both; result kept (root)
+	@scripts/deps containers
+	@scripts/keep containers - scripts/container/check $(PROGRAMS_FROM)
+
+containers-slice: all
+	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/container/test_files.py

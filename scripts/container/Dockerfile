@@ -1,0 +1,49 @@
+# The image of a node (doc/CONTAINERS.md). `make image` builds it; the context is the top of the checkout.
+
+# Any Debian 12 image.
+ARG BASE=debian:bookworm-slim
+
+FROM ${BASE} AS build
+WORKDIR /src
+COPY scripts/deps scripts/deps
+RUN scripts/deps build
+COPY Makefile ./
+COPY scripts/*.mk scripts/embed-page scripts/pmds scripts/train scripts/
+COPY lib lib
+COPY bench bench
+COPY tests/support tests/support
+COPY app app
+# An image moves between machines, so the default needs no AVX2.
+ARG MARCH=x86-64-v2
+RUN make all MARCH=${MARCH} && strip --strip-debug build/release/slipringd build/release/slipring
+
+# `--build-context programs=FOLDER` replaces this stage with programs that are already built.
+FROM scratch AS programs
+COPY --from=build /src/build/release/slipringd /src/build/release/slipring /
+COPY --from=build /usr/share/doc/libdpdk-dev/copyright /copyright.dpdk
+
+FROM ${BASE}
+RUN apt-get update \
+ && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+      curl ibverbs-providers libatomic1 libbpf1 libbsd0 libipsec-mb1 libjansson4 libjemalloc2 libmicrohttpd12 \
+      libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 \
+ && rm -rf /var/lib/apt/lists/* \
+ && groupadd --gid 10001 slipring \
+ && useradd --uid 10001 --gid slipring --no-log-init --home-dir /var/lib/slipring --shell /usr/sbin/nologin slipring \
+ && install -d -o slipring -g slipring /run/slipring /var/lib/slipring /etc/slipring/secrets
+COPY LICENSE /usr/local/share/doc/slipring/
+COPY drivers-config /usr/local/share/slipring/drivers-config
+COPY scripts/container/slipring-entrypoint scripts/container/slipring-health /usr/local/bin/
+COPY --from=programs /copyright.dpdk /usr/local/share/doc/slipring/
+COPY --from=programs /slipringd /usr/local/sbin/
+COPY --from=programs /slipring /usr/local/bin/
+# This fails the build if a library is missing.
+RUN slipringd --version && slipring --version
+
+# Kubernetes accepts only a numeric user as proof that it is not root.
+USER 10001:10001
+ENV SLIPRING_RUN_DIR=/run/slipring SLIPRING_STATE_DIR=/var/lib/slipring
+# Redis, Redis for cluster clients, memcached, HTTP, the native protocol, and traffic between nodes.
+EXPOSE 6379 7379 11211 7480 7411/udp 7946/udp
+HEALTHCHECK --interval=5s --timeout=5s --start-period=1m CMD ["slipring-health", "readyz"]
+ENTRYPOINT ["slipring-entrypoint"]

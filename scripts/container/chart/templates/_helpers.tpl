@@ -1,0 +1,115 @@
+{{/* A seed is NAME-0.NAME-nodes and may have 63 characters, so a longer name than 27 is shortened. */}}
+{{- define "slipring.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-slipring" .Release.Name) (contains "slipring" .Release.Name) -}}
+{{- if gt (len $name) 27 -}}
+{{- $name = printf "%s-%s" (trunc 20 $name | trimSuffix "-") (sha256sum $name | trunc 6) -}}
+{{- end -}}
+{{- $name | replace "." "-" -}}
+{{- end -}}
+
+{{- define "slipring.selector" -}}
+app.kubernetes.io/name: slipring
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "slipring.labels" -}}
+{{ include "slipring.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end -}}
+
+{{- define "slipring.secret" -}}
+{{ .Values.auth.existingSecret | default (include "slipring.name" .) }}
+{{- end -}}
+
+{{/* Rules between values, which values.schema.json cannot explain. */}}
+{{- define "slipring.validate" -}}
+{{- $replicas := int .Values.replicas -}}
+{{- $copies := int .Values.replicationFactor -}}
+{{- if and (gt $copies 1) (lt $replicas (max 3 $copies)) -}}
+{{- fail (printf "replicationFactor %d needs at least %d replicas" $copies (max 3 $copies)) -}}
+{{- end -}}
+{{- if and .Values.auth.password .Values.auth.existingSecret -}}
+{{- fail "auth.password has no effect with auth.existingSecret: set only one of them" -}}
+{{- end -}}
+{{- if and .Values.http.enabled (not .Values.http.tlsSecret) (not .Values.http.insecure) -}}
+{{- fail "http.enabled needs http.tlsSecret, or http.insecure=true to send tokens in clear text" -}}
+{{- end -}}
+{{- with .Values.sriov -}}
+{{- if and .enabled (not (and .network .resource)) -}}
+{{- fail "sriov.enabled needs sriov.network and sriov.resource" -}}
+{{- end -}}
+{{- if and .enabled (lt (len .addresses) $replicas) -}}
+{{- fail (printf "sriov.addresses needs an address for each of the %d replicas" $replicas) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The settings that follow from the values. The first three pods are the seeds, so scaling restarts no pod. */}}
+{{- define "slipring.derivedConfig" -}}
+{{- $name := include "slipring.name" . -}}
+workers: {{ .Values.workers }}
+memory: {{ .Values.memory | quote }}
+cluster:
+  enabled: true
+  name: {{ $name }}
+  key_file: /etc/slipring/secrets/cluster.key
+  replication_factor: {{ .Values.replicationFactor }}
+  seed_nodes:
+  {{- range $i := until (int (min 3 .Values.replicas)) }}
+  {{- if $.Values.sriov.enabled }}
+    - {{ index $.Values.sriov.addresses $i | splitList "/" | first }}
+  {{- else }}
+    - {{ $name }}-{{ $i }}.{{ $name }}-nodes
+  {{- end }}
+  {{- end }}
+{{- if .Values.auth.enabled }}
+resp: {password_file: /etc/slipring/secrets/redis-password}
+memcached: {password_file: /etc/slipring/secrets/memcached-password}
+native: {shared_key_file: /etc/slipring/secrets/native.key, require_auth: true}
+{{- else }}
+sockets: {insecure: true}
+{{- end }}
+{{- if .Values.http.enabled }}
+{{- $service := printf "%s.%s" $name .Release.Namespace }}
+control:
+  tokens_file: /etc/slipring/secrets/tokens
+  host_names: {{ concat (list $name $service (printf "%s.svc" $service)) .Values.http.hostNames | toJson }}
+  {{- if .Values.http.tlsSecret }}
+  tls_cert: /etc/slipring/tls/tls.crt
+  tls_key: /etc/slipring/tls/tls.key
+  {{- else }}
+  insecure: true
+  {{- end }}
+{{- end }}
+{{- if .Values.sriov.enabled }}
+profile: {{ .Values.sriov.profile }}
+huge_pages: "yes"
+{{- end }}
+{{- end -}}
+
+{{- define "slipring.config" -}}
+{{- include "slipring.validate" . -}}
+{{ mergeOverwrite (include "slipring.derivedConfig" . | fromYaml) .Values.config | toYaml }}
+{{- end -}}
+
+{{/* The TCP ports of clients, by name. */}}
+{{- define "slipring.ports" -}}
+redis: {{ dig "resp" "port" 6379 .Values.config }}
+memcached: {{ dig "memcached" "port" 11211 .Values.config }}
+{{- if .Values.http.enabled }}
+http: 7480
+{{- end }}
+{{- end -}}
+
+{{/* A worker that polls a card needs a whole CPU, which only a pod whose requests equal its limits gets. */}}
+{{- define "slipring.resources" -}}
+{{- if .Values.sriov.enabled -}}
+{{- $memory := required "sriov.enabled needs resources.limits.memory" (dig "limits" "memory" "" .Values.resources) -}}
+{{- $all := dict "cpu" (add1 .Values.workers) "memory" $memory "hugepages-2Mi" .Values.sriov.hugePages -}}
+{{- $_ := set $all .Values.sriov.resource 1 -}}
+{{ dict "requests" $all "limits" $all | toYaml }}
+{{- else -}}
+{{ toYaml .Values.resources }}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,63 @@
+# doc/CONTAINERS.md explains the chart.
+
+# Build the image with `make image IMAGE=...` and push it to a registry that the cluster can reach.
+image:
+  repository: slipring
+  tag: ""  # empty: the chart's appVersion
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+replicas: 3
+# Copies of each key. More than one needs at least three replicas.
+replicationFactor: 3
+workers: 1
+# Memory for items on each node. Buffers come on top: doc/OPERATIONS.md, "Workers and memory", has the limit to set.
+memory: 256M
+
+# Set no CPU limit. A quota pauses a process for up to 100 ms, which is as long as a node's lease.
+resources:
+  requests: {cpu: 500m, memory: 512Mi}
+  limits: {memory: 512Mi}
+
+# Further settings, as in slipring.yaml(5). They win over those that the chart derives.
+config: {}
+
+auth:
+  # With false, anybody who can reach a pod may read and write its keys.
+  enabled: true
+  # The password of Redis clients and of the memcached user "slipring". Empty: generated once.
+  password: ""
+  # A Secret to use instead of the chart's. It needs the key cluster.key; with auth.enabled also redis-password,
+  # memcached-password (USER:PASSWORD) and native.key; with http.enabled also tokens. Tools that only render the chart
+  # need this, because they would generate new secrets each time.
+  existingSecret: ""
+
+# The HTTP interface with metrics and the live page. It needs either tlsSecret or insecure.
+http:
+  enabled: false
+  tlsSecret: ""  # a Secret of type kubernetes.io/tls
+  insecure: false  # send tokens in clear text
+  hostNames: []  # names by which clients call it, besides the Service's
+
+# The volume holds a node's election state, not its keys.
+persistence:
+  size: 1Gi
+  storageClass: ""  # empty: the cluster's default
+
+# With one copy of each key, a stopping node needs this time to send its keys to the others.
+terminationGracePeriodSeconds: 120
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}  # empty: prefer a different machine for each pod
+
+# Kernel bypass on a virtual function from the SR-IOV device plugin, attached by Multus. The pods then run as root.
+sriov:
+  enabled: false
+  network: ""  # a NetworkAttachmentDefinition
+  resource: ""  # the device plugin's resource, such as intel.com/sriov_vfio
+  profile: iavf  # a file of drivers-config
+  # The address of each pod on that network with its prefix length, such as 10.56.0.1/24, in the pods' order.
+  addresses: []
+  hugePages: 1Gi  # of 2 MiB pages; enough for `memory` and the packet buffers
+  capabilities: [IPC_LOCK]  # mlx5 also needs NET_RAW

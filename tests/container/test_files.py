@@ -1,0 +1,113 @@
+"""The files of scripts/container agree with the daemon and pass their validators. No image or network is needed."""
+import os
+import re
+import subprocess
+
+import pytest
+import yaml
+
+from validators import CHART, FILES, ROOT, SRIOV, VARIANTS, compose_services, helm, pod_environment, pod_spec, render
+
+DAEMON = ROOT / os.environ.get("SLIPRING_BUILD", "build/release") / "slipringd"
+
+
+@pytest.fixture
+def settings_of(tmp_path):
+    """Runs a container's command with a slipringd that prints its settings instead of starting."""
+    (tmp_path / "slipringd").write_text(f'#!/bin/sh\nexec "{DAEMON}" --print-config "$@"\n')
+    (tmp_path / "slipringd").chmod(0o755)
+    (tmp_path / "empty.yaml").write_text("log_level: info\n")  # instead of this machine's /etc/slipring/slipring.yaml
+    image = {"PATH": f"{tmp_path}:{FILES}:/usr/bin:/bin", "SLIPRING_RUN_DIR": "/run/slipring",
+             "SLIPRING_STATE_DIR": str(tmp_path), "SLIPRING_CONFIG": str(tmp_path / "empty.yaml")}
+
+    def run(*command, **environment):
+        done = subprocess.run(command, env={**image, **environment}, text=True, capture_output=True, timeout=60)
+        assert done.returncode == 0 and "is no key" not in done.stderr, done.stderr
+        return yaml.load(done.stdout, yaml.BaseLoader)
+
+    return run
+
+
+def test_the_entry_point_generates_a_password_once(settings_of, tmp_path):
+    settings, file = settings_of("slipring-entrypoint"), tmp_path / "password"
+    assert settings["sockets"]["bind"] == ["0.0.0.0"] and settings["sockets"]["insecure"] == "false"
+    assert settings["resp"]["password_file"] == str(file) and file.stat().st_mode & 0o777 == 0o600
+    password = file.read_text()
+    settings_of("slipring-entrypoint", "slipringd")
+    assert re.fullmatch("[0-9a-f]{32}", password) and file.read_text() == password
+
+
+def test_the_entry_point_takes_a_password_from_the_environment(settings_of, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("run")
+    settings = settings_of("slipring-entrypoint", SLIPRING_PASSWORD="a $b", SLIPRING_RUN_DIR=str(folder))
+    assert settings["resp"]["password_file"] == f"{folder}/password" and (folder / "password").read_text() == "a $b\n"
+
+
+@pytest.mark.parametrize("given, bind, password_file", [
+    ("sockets: {insecure: true}", ["0.0.0.0"], ""),
+    ("resp: {password_file: /mine}", ["0.0.0.0"], "/mine"),
+    ("sockets: {bind: [127.0.0.1]}", ["127.0.0.1"], ""),
+    ("interfaces: [eth1]\nipv4: 192.0.2.1/24", [], "")])
+def test_the_entry_point_keeps_what_a_file_sets(settings_of, tmp_path, given, bind, password_file):
+    (tmp_path / "given.yaml").write_text(given + "\ntcp: {stop_timeout: 20s}\n")
+    settings = settings_of("slipring-entrypoint", "--config", tmp_path / "given.yaml")
+    assert (settings["sockets"]["bind"], settings["resp"]["password_file"]) == (bind, password_file)
+    assert settings["tcp"]["stop_timeout"] == "20s" and not (tmp_path / "password").exists()
+
+
+def test_compose_publishes_the_ports_that_its_nodes_listen_on(settings_of):
+    services = yaml.safe_load((FILES / "compose.yaml").read_text())["services"]
+    for i in range(1, 6):
+        service = services[f"n{i}"]
+        environment = {name: re.sub(r"\$\{\w+-(.*)\}", r"\1", value) for name, value in service["environment"].items()}
+        settings = settings_of("slipring-entrypoint", **environment)
+        assert settings["node_id"] == settings["cluster"]["gossip_addr"] == service["hostname"] == f"n{i}"
+        http, resp = settings["control"]["listen"].split(":")[1], settings["resp"]
+        assert service["ports"] == [f"{settings['cluster']['client_host']}:{pair}" for pair in (
+            f"808{i}:{http}", f"908{i}:{http}", f"{resp['port']}:{resp['port']}",
+            f"{resp['cluster_port']}:{resp['cluster_port']}", f"1121{i}:{settings['memcached']['port']}")]
+
+
+def test_compose_accepts_the_file_from_the_top_of_the_checkout():
+    services = compose_services()
+    assert sorted(services) == ["n1", "n2", "n3", "n4", "n5", "setup"]
+    build = services["setup"]["build"]
+    assert build["context"] == str(ROOT) and (ROOT / build["dockerfile"]).is_file()
+    assert {port["host_ip"] for service in services.values() for port in service.get("ports", ())} == {"127.0.0.1"}
+
+
+@pytest.mark.parametrize("engine", ("docker", "podman", "buildah"))
+def test_make_image_builds_the_image_that_the_chart_names(engine):
+    environment = {"PATH": os.environ["PATH"]}
+    command = subprocess.run(["make", "-n", "image", f"ENGINE={engine}"], cwd=ROOT, env=environment, text=True,
+                             capture_output=True, check=True).stdout
+    name = yaml.safe_load((CHART / "values.yaml").read_text())["image"]["repository"]
+    version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
+    assert command.startswith(f"{engine} build ") and f"-t {name}:{version} " in command
+    assert ("--format docker" in command) == (engine != "docker")
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, settings_of, tmp_path):
+    helm("lint", "--strict", CHART, values=VARIANTS[variant])
+    objects = render(VARIANTS[variant], release="a-release-whose-name-is-as-long-as-helm-allows-it-now")
+    (tmp_path / "chart.yaml").write_text(objects["ConfigMap"]["data"]["slipring.yaml"])
+    name = objects["StatefulSet"]["metadata"]["name"] + "-2"
+    environment = {**pod_environment(objects, name, "192.0.2.7", "1"), "SLIPRING_CONFIG": str(tmp_path / "chart.yaml"),
+                   "PCIDEVICE_EXAMPLE_ORG_SRIOV_VFIO": "0000:03:02.1"}
+    settings = settings_of(*pod_spec(objects)["containers"][0]["command"], **environment)
+    assert settings["node_id"] == name and settings["sockets"]["bind"] == ["192.0.2.7", "127.0.0.1"]
+    if variant == "sriov":
+        assert (settings["ipv4"], settings["interfaces"]) == ("10.56.0.3/24", ["0000:03:02.1"])
+        assert settings["cluster"]["seed_nodes"] == ["10.56.0.1", "10.56.0.2", "10.56.0.3"]
+
+
+@pytest.mark.parametrize("values, message", [
+    ({"replicas": 2, "replicationFactor": 2}, "needs at least 3 replicas"),
+    ({"http": {"enabled": True}}, "http.enabled needs http.tlsSecret"),
+    ({"auth": {"password": "a", "existingSecret": "b"}}, "set only one"),
+    ({**SRIOV, "replicas": 4}, "an address for each of the 4 replicas"),
+    ({"replicaCount": 5}, "replicaCount")])
+def test_the_chart_explains_wrong_values(values, message):
+    done = helm("template", CHART, values=values, check=False)
+    assert done.returncode == 1 and message in done.stderr

@@ -1,0 +1,69 @@
+"""Compose and Helm, and what they make of the files in scripts/container."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+import pytest
+import yaml
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FILES = ROOT / "scripts/container"
+CHART = FILES / "chart"
+SRIOV = {"sriov": {"enabled": True, "network": "fast", "resource": "example.org/sriov_vfio",
+                   "addresses": ["10.56.0.1/24", "10.56.0.2/24", "10.56.0.3/24"]}}
+VARIANTS = {
+    "default": {},
+    "open": {"auth": {"enabled": False}, "http": {"enabled": True, "insecure": True}},
+    "tls": {"auth": {"existingSecret": "mine"}, "http": {"enabled": True, "tlsSecret": "certificate"}},
+    "single": {"replicas": 1, "replicationFactor": 1, "config": {"resp": {"port": 6000}}},
+    "sriov": SRIOV,
+}
+
+
+def find(name):
+    path = shutil.which(name, path=f"{ROOT}/build/container/tools/bin:{os.environ['PATH']}")
+    return path or pytest.skip(f"{name} is not installed: scripts/deps containers")
+
+
+def tool(name, *arguments, kubeconfig=os.devnull, stdin=None, check=True):
+    """Runs a tool without the user's configuration, so that it knows no cluster or engine but the test's."""
+    with tempfile.TemporaryDirectory() as home:
+        environment = {"PATH": os.environ["PATH"], "HOME": home, "KUBECONFIG": str(kubeconfig),
+                       "DOCKER_HOST": f"unix://{home}/none"}
+        done = subprocess.run([find(name), *map(str, arguments)], cwd=ROOT, env=environment, input=stdin or "",
+                              text=True, capture_output=True, timeout=120)
+    assert done.returncode == 0 or not check, done.stdout + done.stderr
+    return done
+
+
+def compose_services():
+    """The services as Compose finds them from the top of the checkout."""
+    if tool("docker-compose", "version", "--short").stdout.startswith("1."):
+        pytest.skip("docker-compose 1 is too old: scripts/deps containers")
+    done = tool("docker-compose", "config", "--format", "json")
+    assert not done.stderr
+    return json.loads(done.stdout)["services"]
+
+
+def helm(*arguments, values, **how):
+    return tool("helm", *arguments, "--values", "-", stdin=json.dumps(values), **how)
+
+
+def render(values, release="cache"):
+    """The chart's objects by kind. Of the two Services this has the headless one."""
+    objects = yaml.safe_load_all(helm("template", release, CHART, values=values).stdout)
+    return {it["kind"]: it for it in objects if it and (it["kind"] != "Service" or "clusterIP" in it["spec"])}
+
+
+def pod_spec(objects):
+    return objects["StatefulSet"]["spec"]["template"]["spec"]
+
+
+def pod_environment(objects, name, address, revision):
+    """The container's variables, with the fields that the kubelet fills in."""
+    fields = {"metadata.name": name, "status.podIP": address, "metadata.labels['controller-revision-hash']": revision}
+    return {it["name"]: it["value"] if "value" in it else fields[it["valueFrom"]["fieldRef"]["fieldPath"]]
+            for it in pod_spec(objects)["containers"][0]["env"]}
