@@ -4,6 +4,8 @@
  * How: one thread and epoll. Connections are shared out among the servers. Each asks for a key or sets it, and goes on when it has the answer. With --wait a SET
  *   is followed by WAIT 1 in the same segment, and is over when both are answered: that is how Redis says that a replica has the write. With --rate
  *   requests begin at fixed intervals instead, at whichever connection is free.
+ * With --pipeline N a connection sends N requests of one kind in one segment, and waits for all their replies.
+ * With --memcached the clients speak memcached's text protocol. With --pid the CPU time of that process is reported.
  * All keys are stored first, unless --loaded says that they are there. Values that come back are compared.
  * One line of JSON on stdout.
  */
@@ -19,8 +21,8 @@ enum {
 	PORT = 6379, SERVERS_MAX = 16, CONNECTIONS_MAX = 20000, EVENTS = 64,
 	VALUE_LEN = 64,
 	REQUEST_SIZE = 256, REPLY_SIZE = 512,
+	PIPELINE_MAX = 16,
 	FILL_BATCH = 64,
-	OK_LEN = 5, /* "+OK\r\n" */
 };
 
 #define WARM_NS (200 * NS_PER_MS)
@@ -29,16 +31,26 @@ enum {
 struct connection {
 	int fd;
 	enum op op;
-	uint32_t key;
+	uint32_t keys[PIPELINE_MAX];
+	uint32_t replies; /* that have arrived */
 	uint64_t sent_ns;
 	uint32_t missing; /* replies until the request is over */
 	uint32_t len;     /* bytes in reply */
-	char reply[REPLY_SIZE];
+	char reply[REPLY_SIZE]; /* the beginning of an incomplete one */
+};
+
+/* A request whose key and value are filled in. With snprintf() the client would be slower than the servers. */
+struct template {
+	char text[REQUEST_SIZE];
+	uint32_t len, key_at, value_at; /* value_at 0: it has no value */
 };
 
 struct bench {
-	uint32_t count, keys, reads;
-	bool loaded, waits;
+	uint32_t count, keys, reads, pipeline;
+	bool loaded, waits, memcached;
+	uint16_t port;
+	pid_t pid;
+	struct template get, set;
 	double seconds, rate;
 	const char *servers[SERVERS_MAX];
 	uint32_t server_count;
@@ -53,100 +65,142 @@ struct bench {
 
 /* --- requests --------------------------------------------------------------------------------------- */
 
-static uint32_t
-compose(const struct bench *b, enum op op, uint32_t index, char *out)
+/* `between` is NULL for a request without a value. */
+static struct template
+make_template(const char *before, const char *between, const char *after)
 {
-	uint8_t key[WORKLOAD_KEY_LEN], value[VALUE_LEN];
-	int len;
+	struct template t = { .key_at = (uint32_t)strlen(before) };
 
-	workload_key(key, index);
-	if (op == OP_GET)
-		return (uint32_t)snprintf(out, REQUEST_SIZE, "*2\r\n$3\r\nGET\r\n$%d\r\n%.*s\r\n", WORKLOAD_KEY_LEN, WORKLOAD_KEY_LEN, (const char *)key);
-	workload_value(value, sizeof value, index);
-	len = snprintf(out, REQUEST_SIZE, "*3\r\n$3\r\nSET\r\n$%d\r\n%.*s\r\n$%d\r\n", WORKLOAD_KEY_LEN, WORKLOAD_KEY_LEN, (const char *)key, VALUE_LEN);
-	memcpy(out + len, value, VALUE_LEN);
-	len += VALUE_LEN;
-	len += snprintf(out + len, (size_t)(REQUEST_SIZE - len), "\r\n%s", b->waits ? "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n1000\r\n" : "");
-	return (uint32_t)len;
+	t.value_at = between ? t.key_at + WORKLOAD_KEY_LEN + (uint32_t)strlen(between) : 0;
+	t.len = (uint32_t)snprintf(t.text, sizeof t.text, "%s%*s%s%*s%s", before, WORKLOAD_KEY_LEN, "",
+	    between ? between : "", between ? VALUE_LEN : 0, "", after);
+	return t;
+}
+
+static void
+make_templates(struct bench *b, bool waits)
+{
+	_Static_assert(WORKLOAD_KEY_LEN == 16 && VALUE_LEN == 64, "the requests state these lengths");
+	if (b->memcached) {
+		b->get = make_template("get ", NULL, "\r\n");
+		b->set = make_template("set ", " 0 0 64\r\n", "\r\n");
+		return;
+	}
+	b->get = make_template("*2\r\n$3\r\nGET\r\n$16\r\n", NULL, "\r\n");
+	b->set = make_template("*3\r\n$3\r\nSET\r\n$16\r\n", "\r\n$64\r\n",
+	    waits ? "\r\n*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n1000\r\n" : "\r\n");
+}
+
+static uint32_t
+compose(const struct template *t, uint32_t index, uint8_t *out)
+{
+	memcpy(out, t->text, t->len);
+	workload_key(out + t->key_at, index);
+	if (t->value_at != 0)
+		workload_value(out + t->value_at, VALUE_LEN, index);
+	return t->len;
 }
 
 static void
 ask(struct bench *b, struct connection *c, uint64_t now_ns)
 {
-	char request[REQUEST_SIZE];
-	uint32_t len;
+	uint8_t requests[PIPELINE_MAX * REQUEST_SIZE];
+	uint32_t len = 0;
 
 	c->op = prng_below(&b->prng, 100) < b->reads ? OP_GET : OP_SET;
-	c->key = (uint32_t)prng_below(&b->prng, b->keys);
-	c->missing = c->op == OP_SET && b->waits ? 2 : 1;
-	c->len = 0;
+	c->missing = b->pipeline * (c->op == OP_SET && b->waits ? 2 : 1);
+	c->len = c->replies = 0;
 	c->sent_ns = now_ns;
-	len = compose(b, c->op, c->key, request);
-	if (write(c->fd, request, len) != (ssize_t)len)
-		node_fail("write", strerror(errno));
+	for (uint32_t i = 0; i < b->pipeline; i++) {
+		c->keys[i] = (uint32_t)prng_below(&b->prng, b->keys);
+		len += compose(c->op == OP_GET ? &b->get : &b->set, c->keys[i], requests + len);
+	}
+	if (send(c->fd, requests, len, 0) != (ssize_t)len)
+		node_fail("send", strerror(errno));
 }
 
 /* --- replies ---------------------------------------------------------------------------------------- */
 
-/* Bytes of the reply that stands first; 0: it is not whole. */
-static uint32_t
-reply_len(const struct connection *c)
+static bool
+is_value(const char *line, uint32_t line_len, const char *ending, uint32_t key)
 {
-	const char *end = memmem(c->reply, c->len, "\r\n", 2);
-	uint32_t line;
-	long bytes;
+	size_t len = strlen(ending);
+
+	return line_len >= len && memcmp(line + line_len - len, ending, len) == 0 &&
+	    workload_value_is((const uint8_t *)line + line_len, VALUE_LEN, key);
+}
+
+/* These two judge the reply that begins with a whole line, and return its length, or 0 if it is incomplete. */
+static uint32_t
+judge_resp(struct bench *b, const struct connection *c, const char *reply, uint32_t line, uint32_t len)
+{
+	uint32_t whole = line;
+
+	if (reply[0] == '-') {
+		b->refused++;
+	} else if (reply[0] == ':') {
+		b->unconfirmed += reply[1] == '0';
+	} else if (c->op == OP_SET || reply[0] != '$') {
+		b->wrong += c->op == OP_GET || reply[0] != '+';
+	} else if (reply[1] == '-') {
+		b->missed++;
+	} else {
+		whole += (uint32_t)atoi(reply + 1) + 2;
+		if (len < whole)
+			return 0;
+		b->wrong += !is_value(reply, line, "$64\r\n", c->keys[c->replies]);
+	}
+	return whole;
+}
+
+static uint32_t
+judge_memcached(struct bench *b, const struct connection *c, const char *reply, uint32_t line, uint32_t len)
+{
+	uint32_t whole = line;
+
+	if (c->op == OP_SET) {
+		b->refused += strncmp(reply, "STORED\r\n", line) != 0;
+	} else if (reply[0] != 'V') {
+		*(strncmp(reply, "END\r\n", line) == 0 ? &b->missed : &b->refused) += 1;
+	} else {
+		whole += VALUE_LEN + sizeof "\r\nEND\r\n" - 1;
+		if (len < whole)
+			return 0;
+		b->wrong += !is_value(reply, line, " 0 64\r\n", c->keys[c->replies]);
+	}
+	return whole;
+}
+
+static uint32_t
+judge_reply(struct bench *b, const struct connection *c, const char *reply, uint32_t len)
+{
+	const char *end = memchr(reply, '\n', len);
 
 	if (!end)
 		return 0;
-	line = (uint32_t)(end - c->reply) + 2;
-	if (c->reply[0] != '$')
-		return line;
-	bytes = strtol(c->reply + 1, NULL, 10);
-	if (bytes < 0)
-		return line;
-	return c->len >= line + (uint32_t)bytes + 2 ? line + (uint32_t)bytes + 2 : 0;
-}
-
-static void
-judge_value(struct bench *b, const struct connection *c)
-{
-	uint8_t value[VALUE_LEN];
-	const char *at = memmem(c->reply, c->len, "\r\n", 2);
-
-	workload_value(value, sizeof value, c->key);
-	if (strncmp(c->reply, "$-1", 3) == 0)
-		b->missed++;
-	else if (strncmp(c->reply, "$64\r\n", 5) != 0 || memcmp(at + 2, value, VALUE_LEN) != 0)
-		b->wrong++;
-}
-
-static void
-judge_reply(struct bench *b, const struct connection *c)
-{
-	if (c->reply[0] == '-')
-		b->refused++;
-	else if (c->reply[0] == ':')
-		b->unconfirmed += c->reply[1] == '0';
-	else if (c->op == OP_GET)
-		judge_value(b, c);
+	return (b->memcached ? judge_memcached : judge_resp)(b, c, reply, (uint32_t)(end - reply) + 1, len);
 }
 
 /* Takes what has come. True: the request is over. */
 static bool
 take(struct bench *b, struct connection *c)
 {
-	ssize_t got = read(c->fd, c->reply + c->len, REPLY_SIZE - c->len);
-	uint32_t len;
+	char input[PIPELINE_MAX * REPLY_SIZE];
+	ssize_t got = recv(c->fd, input + c->len, sizeof input - c->len, 0);
+	uint32_t at = 0, end, len;
 
 	if (got <= 0)
 		node_fail("a server", got ? strerror(errno) : "ended a connection");
-	c->len += (uint32_t)got;
-	while (c->missing > 0 && (len = reply_len(c)) > 0) {
-		judge_reply(b, c);
-		memmove(c->reply, c->reply + len, c->len - len);
-		c->len -= len;
+	memcpy(input, c->reply, c->len);
+	end = c->len + (uint32_t)got;
+	for (; c->missing > 0 && (len = judge_reply(b, c, input + at, end - at)) > 0; at += len) {
+		c->replies++;
 		c->missing--;
 	}
+	c->len = end - at;
+	if (c->len > REPLY_SIZE)
+		node_fail("a server", "sent a reply that is too long");
+	memcpy(c->reply, input + at, c->len);
 	return c->missing == 0;
 }
 
@@ -156,7 +210,7 @@ static void
 note(struct bench *b, const struct connection *c, uint64_t now_ns)
 {
 	histogram_record(c->op == OP_GET ? &b->gets : &b->sets, now_ns - c->sent_ns);
-	b->answered++;
+	b->answered += b->pipeline;
 }
 
 /* Requests that are due, at connections that are free. */
@@ -212,9 +266,9 @@ forget(struct bench *b)
 /* --- start and end ---------------------------------------------------------------------------------- */
 
 static int
-connect_to(const char *server)
+connect_to(const char *server, uint16_t port)
 {
-	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(PORT) };
+	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(port) };
 	int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
 
 	if (inet_pton(AF_INET, server, &to.sin_addr) != 1)
@@ -237,7 +291,7 @@ open_connections(struct bench *b)
 	for (uint32_t i = 0; i < b->count; i++) {
 		struct epoll_event event = { .events = EPOLLIN, .data.u32 = i };
 
-		b->connections[i].fd = connect_to(b->servers[i % b->server_count]);
+		b->connections[i].fd = connect_to(b->servers[i % b->server_count], b->port);
 		CHECK(epoll_ctl(b->epoll, EPOLL_CTL_ADD, b->connections[i].fd, &event) == 0);
 	}
 }
@@ -246,20 +300,21 @@ open_connections(struct bench *b)
 static void
 fill(struct bench *b)
 {
-	static char out[FILL_BATCH * REQUEST_SIZE], in[FILL_BATCH * OK_LEN];
-	int fd = connect_to(b->servers[0]);
-	bool waits = b->waits;
+	static uint8_t out[FILL_BATCH * REQUEST_SIZE], in[FILL_BATCH * REPLY_SIZE];
+	const char *stored = b->memcached ? "STORED\r\n" : "+OK\r\n";
+	int fd = connect_to(b->servers[0], b->port);
 
-	b->waits = false;
+	make_templates(b, false);
 	for (uint32_t first = 0; first < b->keys; first += FILL_BATCH) {
 		uint32_t count = b->keys - first < FILL_BATCH ? b->keys - first : FILL_BATCH, len = 0;
+		size_t in_len = count * strlen(stored);
 
 		for (uint32_t i = 0; i < count; i++)
-			len += compose(b, OP_SET, first + i, out + len);
-		if (write(fd, out, len) != (ssize_t)len || recv(fd, in, (size_t)count * OK_LEN, MSG_WAITALL) != (ssize_t)count * OK_LEN || in[0] != '+')
+			len += compose(&b->set, first + i, out + len);
+		if (write(fd, out, len) != (ssize_t)len || recv(fd, in, in_len, MSG_WAITALL) != (ssize_t)in_len ||
+		    memcmp(in, stored, strlen(stored)) != 0)
 			node_fail(b->servers[0], "a key was not stored");
 	}
-	b->waits = waits;
 	close(fd);
 }
 
@@ -280,7 +335,8 @@ static void
 parse_options(struct bench *b, int argc, char **argv)
 {
 	static const struct option longs[] = { { "connections", 1, 0, 'c' }, { "reads", 1, 0, 'r' }, { "keys", 1, 0, 'k' }, { "seconds", 1, 0, 't' },
-		{ "rate", 1, 0, 'a' }, { "wait", 0, 0, 'w' }, { "loaded", 0, 0, 'l' }, { 0 } };
+		{ "rate", 1, 0, 'a' }, { "wait", 0, 0, 'w' }, { "loaded", 0, 0, 'l' }, { "pipeline", 1, 0, 'P' },
+		{ "memcached", 0, 0, 'm' }, { "port", 1, 0, 'p' }, { "pid", 1, 0, 'i' }, { 0 } };
 	bool wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -292,13 +348,19 @@ parse_options(struct bench *b, int argc, char **argv)
 		case 'a': b->rate = atof(optarg); break;
 		case 'w': b->waits = true; break;
 		case 'l': b->loaded = true; break;
+		case 'P': b->pipeline = (uint32_t)atoi(optarg); break;
+		case 'm': b->memcached = true; break;
+		case 'p': b->port = (uint16_t)atoi(optarg); break;
+		case 'i': b->pid = atoi(optarg); break;
 		default: wrong = true; break;
 		}
 	}
 	for (; optind < argc && b->server_count < SERVERS_MAX; optind++)
 		b->servers[b->server_count++] = argv[optind];
+	wrong |= b->pipeline == 0 || b->pipeline > PIPELINE_MAX || (b->memcached && b->waits);
 	if (wrong || b->server_count == 0 || b->count == 0 || b->count > CONNECTIONS_MAX || b->reads > 100 || b->keys == 0 || b->seconds <= 0) {
-		fputs("usage: bench_clients [--connections N] [--reads PERCENT] [--keys N] [--seconds S] [--rate N] [--wait] [--loaded] IP...\n", stderr);
+		fputs("usage: bench_clients [--connections N] [--reads PERCENT] [--keys N] [--seconds S] [--rate N]\n"
+		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded] IP...\n", stderr);
 		exit(2);
 	}
 }
@@ -311,26 +373,46 @@ print_times(const char *name, const struct histogram *times)
 	printf("}");
 }
 
+/* Of all threads of a process, in the kernel too. Process 0 is this one. */
+static uint64_t
+cpu_ns(pid_t pid)
+{
+	struct timespec time;
+	clockid_t clock;
+
+	if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &time) != 0)
+		node_fail("--pid", "there is no such process");
+	return (uint64_t)time.tv_sec * NS_PER_SEC + (uint64_t)time.tv_nsec;
+}
+
 int
 main(int argc, char **argv)
 {
-	static struct bench bench = { .count = 1, .reads = 50, .keys = 100000, .seconds = 1 };
+	static struct bench bench = { .count = 1, .reads = 50, .keys = 100000, .seconds = 1, .pipeline = 1,
+		.port = PORT };
 	struct bench *b = &bench;
-	uint64_t begun_ns;
+	uint64_t begun_ns, client_ns, server_ns;
 
 	b->prng.state = node_now_ns();
 	parse_options(b, argc, argv);
 	if (!b->loaded)
 		fill(b);
+	make_templates(b, b->waits);
 	open_connections(b);
 	begin(b);
 	loop(b, node_now_ns() + WARM_NS);
 	forget(b);
 	begun_ns = node_now_ns();
+	client_ns = cpu_ns(0);
+	server_ns = cpu_ns(b->pid);
 	loop(b, begun_ns + (uint64_t)(b->seconds * 1e9));
+	server_ns = cpu_ns(b->pid) - server_ns;
+	client_ns = cpu_ns(0) - client_ns;
 	printf("{\"bench\":\"clients\",\"connections\":%u,\"reads\":%u,\"answered\":%lu,\"ops_per_s\":%.0f,\"wrong\":%lu,\"missed\":%lu,\"refused\":%lu,"
 	    "\"unconfirmed\":%lu", b->count, b->reads, b->answered, (double)b->answered * 1e9 / (double)(node_now_ns() - begun_ns), b->wrong, b->missed,
 	    b->refused, b->unconfirmed);
+	if (b->pid != 0)
+		printf(",\"server_cpu_ns\":%lu,\"client_cpu_ns\":%lu", server_ns, client_ns);
 	print_times("get", &b->gets);
 	print_times("set", &b->sets);
 	printf("}\n");

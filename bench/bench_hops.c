@@ -17,10 +17,12 @@
 #include "bench/workload.h"
 #include "forward/forward.h"
 #include "io/io.h"
+#include "node/host.h"
 #include "proto/native/native.h"
 #include "ring/slot.h"
 #include "seal/seal.h"
 #include "serve/serve.h"
+#include "store/arena.h"
 #include "store/reclaim.h"
 #include "tests/support/link_rig.h"
 
@@ -87,18 +89,24 @@ begin(struct side *side)
 }
 
 static void
-serve_all(struct side *side)
+answer(struct side *side)
 {
 	struct outbox *outbox = &side->burst.outbox;
 
-	serve_parse(side->serve, &side->burst);
-	serve_run(side->serve, &side->burst);
 	serve_compose(side->serve, &side->burst);
 	for (uint32_t i = 0; i < outbox->count; i++)
 		if (bench.hosted && outbox->mails[i].to == MAIL_CORE)
 			forward_take(&side->forward, bench.now, outbox->mails[i].mail);
 		else
 			CHECK(mailbox_send(outbox->mails[i].to == MAIL_CORE ? side->core : side->worker, outbox->mails[i].mail));
+}
+
+static void
+serve_all(struct side *side)
+{
+	serve_parse(side->serve, &side->burst);
+	serve_run(side->serve, &side->burst);
+	answer(side);
 	reclaim_quiescent();
 }
 
@@ -110,14 +118,8 @@ worker_mail(struct side *side)
 
 	for (uint32_t n; (n = mailbox_receive(side->worker, mails, MAILS)) > 0;) {
 		begin(side);
-		for (uint32_t i = 0; i < n; i++) {
-			struct mail *mail = mails[i];
-
-			if (mail->done)
-				serve_home(side->serve, &side->burst, mail);
-			else
-				serve_accept(mail, spares_take(&side->burst.spares), &side->burst.datagrams[side->burst.datagram_count++]);
-		}
+		for (uint32_t i = 0; i < n; i++)
+			CHECK(host_accept(side->serve, &side->burst, &side->counters, mails[i]));
 		serve_all(side);
 	}
 }
@@ -149,24 +151,6 @@ core_mail(struct side *side)
 			forward_take(&side->forward, bench.now, mails[i]);
 }
 
-/* As slipringd's worker_run: the core is the worker's guest. */
-static void
-worker_run(struct side *side, struct mail *const *mails, uint32_t n)
-{
-	begin(side);
-	for (uint32_t i = 0; i < n; i++)
-		if (mails[i]->done)
-			serve_home(side->serve, &side->burst, mails[i]);
-		else
-			serve_accept(mails[i], spares_take(&side->burst.spares), &side->burst.datagrams[side->burst.datagram_count++]);
-	serve_parse(side->serve, &side->burst);
-	serve_run(side->serve, &side->burst);
-	serve_compose(side->serve, &side->burst);
-	for (uint32_t i = 0; i < n; i++)
-		if (mails[i]->forwarded)
-			forward_take(&side->forward, bench.now, mails[i]);
-}
-
 static void
 core_mail_out(struct side *side)
 {
@@ -182,8 +166,11 @@ core_mail_out(struct side *side)
 			mails[n++] = mail;
 	if (n > 0)
 		CHECK(mailbox_send_many(side->worker, mails, n) == n);
-	if (hosted_n > 0)
-		worker_run(side, hosted, hosted_n);
+	if (hosted_n == 0)
+		return;
+	begin(side);
+	host_run(side->serve, &side->burst, &side->counters, hosted, hosted_n);
+	answer(side);
 }
 
 static void
@@ -482,6 +469,7 @@ main(int argc, char **argv)
 		else
 			return 2;
 	}
+	arena_use_huge_pages(ARENA_HUGE_ALL);
 	if (rte_eal_init(8, eal) < 0)
 		fail("EAL did not start");
 	CHECK(seal_start()); /* before any key is made: it finds out what the processor can */

@@ -1,7 +1,7 @@
 /*
  * From a new topology to its table, and how even and how stable the tables are.
  *
- *   bench_ring [REPEATS]   prints a JSON object a line (of the kinds "build" and "join")
+ *   bench_ring [REPEATS [TABLE_VERSION]]   prints a JSON object a line (of the kinds "build" and "join")
  *
  * build: milliseconds of this thread's CPU time for ring_build(), for cluster sizes and
  *   replication factors, members equal, of four weights, and in ten racks.
@@ -32,11 +32,14 @@ milliseconds(void)
 	return (double)time.tv_sec * 1e3 + (double)time.tv_nsec * 1e-6;
 }
 
+static uint8_t version; /* of the table that is being measured */
+
 static void
 make_topology(struct ring_topology *topology, enum kind kind, uint16_t count, uint8_t replication, int cluster)
 {
 	memset(topology, 0, sizeof *topology);
 	topology->replication = replication;
+	topology->stage = ring_stage_of(version);
 	for (uint16_t i = 0; i < count; i++) {
 		char name[32];
 		int len = snprintf(name, sizeof name, "c%d-n%u", cluster, i + 1);
@@ -126,6 +129,7 @@ main(int argc, char **argv)
 	void *scratch = aligned_alloc(64, (ring_scratch_size() + 63) / 64 * 64);
 
 	CHECK(scratch && repeats > 0 && repeats <= REPEATS_MAX);
+	version = argc > 2 ? (uint8_t)atoi(argv[2]) : 1;
 	for (enum kind kind = EQUAL; kind < KINDS; kind++)
 		for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++)
 			measure_build(scratch, kind, sizes[i], 3, repeats);

@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/prng.h"
+#include "store/arena.h"
 #include "store/reclaim.h"
 #include "store/store.h"
 
@@ -230,6 +231,7 @@ start_eal(uint32_t keys)
 		"--no-telemetry", "--no-shconf", "--log-level", "lib.eal:4", "--iova-mode=va" };
 
 	snprintf(megabytes, sizeof megabytes, "%u", 64 + keys / 4096);
+	arena_use_huge_pages(ARENA_HUGE_ALL);
 	CHECK(rte_eal_init(sizeof arguments / sizeof arguments[0], arguments) >= 0);
 }
 

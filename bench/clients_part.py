@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from beside import in_turn
+from cpu_guard import undisturbed
 from harness import ROOT, end, median, program, run_json, start, table, wait_for
 from replication_part import await_copies
 
@@ -36,7 +37,9 @@ Judge = Callable[..., None]
 class Servers:
     """Where clients connect to, and the processes whose CPU time they cost."""
 
-    def __init__(self, lab: rack.Lab, addresses: list[str], pids: list[int], options: tuple[str, ...] = ()) -> None:
+    def __init__(self, name: str, lab: rack.Lab, addresses: list[str], pids: list[int],
+                 options: tuple[str, ...] = ()) -> None:
+        self.name = name
         self.lab, self.addresses, self.pids, self.options, self.loaded = lab, addresses, pids, options, False
 
     def command(self, *options: Any) -> list[Any]:
@@ -46,6 +49,10 @@ class Servers:
         return float(sum(rack.cpu_seconds(pid) for pid in self.pids))
 
     def measure(self, seconds: float, reads: int, count: int) -> dict[str, Any]:
+        """Servers and clients outnumber the CPUs, so they share all of them. Fails if anything else used one."""
+        return undisturbed(self.name, self.pids, os.sched_getaffinity(0), lambda: self.run(seconds, reads, count))
+
+    def run(self, seconds: float, reads: int, count: int) -> dict[str, Any]:
         before = self.cpu_s()
         command = self.command("--seconds", seconds, "--reads", reads, "--connections", count, *(["--loaded"] if self.loaded else []))
         run, = run_json(command, env=self.lab.env)
@@ -62,7 +69,8 @@ def slipring(copies: int, **settings: str) -> Iterator[Servers]:
     settings = {**SETTINGS, **{f"cluster.{key}": value for key, value in settings.items()}}
     with cluster.cluster("clients", nodes=NODES, settings=settings, arguments=("--rf", copies)) as lab:
         await_copies(lab)
-        yield Servers(lab, [lab.address(node) for node in lab.nodes()], [lab.pid(node) for node in lab.nodes()])
+        nodes = lab.nodes()
+        yield Servers("slipring", lab, [lab.address(node) for node in nodes], [lab.pid(node) for node in nodes])
 
 
 def redis_start(lab: rack.Lab, node: str, *options: str) -> tuple[subprocess.Popen[str], int]:
@@ -98,7 +106,7 @@ def redis(_: int) -> Iterator[Servers]:
         processes.append(replica)
         state = ("redis-cli", "-h", lab.address("n1"), "info", "replication")
         wait_for(lambda: "state=online" in lab.exec(*state, check=False).stdout, 20, "the replica")
-        yield Servers(lab, [lab.address("n1")], [first_pid, replica_pid], ("--wait",))
+        yield Servers("redis-server", lab, [lab.address("n1")], [first_pid, replica_pid], ("--wait",))
     finally:
         for process in processes:
             end(process)
@@ -118,7 +126,7 @@ def loads(args: Namespace) -> list[dict[str, Any]]:
         for name in in_turn(list(SERVERS), turn):
             make, copies = SERVERS[name]
             with make(copies) as servers:
-                servers.measure(0.5, 50, 10)  # stores the keys, and warms up
+                servers.run(0.5, 50, 10)  # stores the keys, and warms up
                 runs += [{"server": name, "turn": turn, **servers.measure(args.seconds, reads, count)}
                          for reads in MIXES for count in COUNTS]
     return runs
@@ -147,7 +155,7 @@ def levels(args: Namespace) -> list[dict[str, Any]]:
     for turn in range(min(args.repeat, TURNS)):
         for level in in_turn(list(LEVELS), turn):
             with slipring(NODES, read_consistency=level, write_consistency=level) as servers:
-                servers.measure(0.5, 50, 10)
+                servers.run(0.5, 50, 10)
                 runs.append({"level": level, "turn": turn, **servers.measure(2 * args.seconds, 50, 10)})
     return runs
 

@@ -227,4 +227,5 @@ def main() -> None:
     parts[part](host, pid, *more)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -9,7 +9,6 @@ from typing import Any
 
 from harness import BUILD, ROOT, end, program, read, run_json, start, table
 from places import Lab
-from tcp_part import server_pid
 
 CLIENT = ["/usr/bin/python3", "-B", f"{ROOT}/bench/growth_client.py"]
 SETTINGS = ("idle=adaptive", "idle_polls=100", "memory=512M", "items_max=1200000", "expected_item_size=64")
@@ -24,7 +23,7 @@ def in_lab() -> list[dict[str, Any]]:
         control = f"/run/slipring-lab/{lab.environment['SLIPRING_LAB']}/n1.sock"
         lab.environment.update(PYTHONPATH=f"{ROOT}/lib/client/python", SLIPRING_LIBRARY=f"{BUILD}/libslipring.so.0")
         for part, *more in (["keys"], ["python"], ["walks", control]):
-            runs += lab.client(*CLIENT, part, "10.19.0.1", server_pid(lab, "slipringd", "n1"), *more, limit=LIMIT)
+            runs += lab.client(*CLIENT, part, "10.19.0.1", lab.pids["slipring"], *more, limit=LIMIT)
     return runs
 
 

@@ -196,6 +196,7 @@ node_read_ring(struct node_client *node, struct node_ring *ring)
 		node_fail("topology", "not that of a small cluster");
 	memset(ring, 0, sizeof *ring);
 	ring->topology.replication = topology.replication;
+	ring->topology.stage = ring_stage_of(topology.table_version);
 	for (uint32_t i = 0; i < topology.node_count; i++) {
 		struct topology_node of;
 		struct ring_member member;

@@ -4,7 +4,8 @@ import re
 import subprocess
 import time
 
-from harness import BUILD, ROOT, BenchError, end, program, read, run_json, start, take_huge_pages, wait_for
+from cpu_guard import stopped, undisturbed
+from harness import BUILD, ROOT, BenchError, end, output, program, read, run_json, start, take_huge_pages, wait_for
 
 SERVER_CPU, CLIENT_CPU = 0, 1
 HUGE_PAGES = 160  # a server of KEYS keys takes 60, the generator 30; asked for anew at each start
@@ -41,6 +42,10 @@ class Vhost:
             return run_json(self.generator(*options))[0]
 
         return with_tries(once)
+
+    def measure(self, node, *options):
+        """Like generate(), but fails if the process `node` did not have its CPU to itself."""
+        return undisturbed("slipring", [node.pid], {SERVER_CPU}, lambda: self.generate(*options))
 
     def await_socket(self):
         wait_for(lambda: os.path.exists(self.socket), 10, "the vhost socket")
@@ -107,7 +112,8 @@ def slipring_loads(vhost, loads, stores, args):
     process, results = start_slipring(vhost), {}
     try:
         for name, options in loads.items():
-            results[name] = vhost.generate(*options, "--seconds", args.seconds, *(["--loaded"] if stores in results else []))
+            loaded = ["--loaded"] if stores in results else []
+            results[name] = vhost.measure(process, *options, "--seconds", args.seconds, *loaded)
     finally:
         end(process)
     return results
@@ -119,6 +125,7 @@ class Lab:
     def __init__(self, *settings, empty=1):
         self.settings, self.empty = LAB_SETTINGS + settings, range(2, 2 + empty)
         self.environment = dict(os.environ, SLIPRING_LAB="slbench", SLIPRING_LAB_SUBNET="10.19", SLIPRING_BUILD=BUILD)
+        self.pids, self.peers = {}, []  # the pid of each server by name; the processes that serve() started
 
     def call(self, *command, check=True):
         done = subprocess.run([f"{ROOT}/scripts/lab", *map(str, command)], text=True, capture_output=True,
@@ -133,18 +140,33 @@ class Lab:
         for i in self.empty:
             self.call("in", f"n{i}", "ip", "addr", "add", f"10.19.0.{i}/24", "dev", "e0")
         self.call("start", "n1", *[w for s in self.settings for w in ("--set", s)])
+        self.pids["slipring"] = self.pid_of("slipringd", "n1")
         return self
 
     def __exit__(self, *_):
+        for process in self.peers:
+            end(process)
         self.call("down", "--wipe", check=False)
 
     def client(self, *command, limit=120):
         return run_json([f"{ROOT}/scripts/lab", "exec", "taskset", "-c", CLIENT_CPU, *command], limit=limit,
                         env=self.environment)
 
-    def serve(self, log, *command, node="n2"):
-        return start([f"{ROOT}/scripts/lab", "in", node, "taskset", "-c", SERVER_CPU, *command], log,
-                     env=self.environment)
+    def pid_of(self, name, node):
+        pids = output("ip", "netns", "pids", f"{self.environment['SLIPRING_LAB']}-{node}").split()
+        return next((int(pid) for pid in pids if read(f"/proc/{pid}/comm").strip() == name), None)
+
+    def serve(self, name, *options, port, node="n2"):
+        """Starts Redis or memcached on the servers' CPU, and waits until it listens on the TCP port."""
+        command = [f"{ROOT}/scripts/lab", "in", node, "taskset", "-c", SERVER_CPU, name, *options]
+        self.peers.append(start(command, "/dev/null", env=self.environment))
+        wait_for(lambda: self.call("in", node, "ss", "-Hltn", f"sport = :{port}"), 15, f"{name} on port {port}")
+        self.pids[name] = self.pid_of(name, node)
+
+    def measure(self, server, run):
+        """Calls `run` while the other servers are stopped. Fails if anything but `server` used the servers' CPU."""
+        with stopped([pid for name, pid in self.pids.items() if name != server]):
+            return undisturbed(server, [self.pids[server]], {SERVER_CPU}, run)
 
     def generate(self, *options, server="10.19.0.1"):
         return run_json([f"{ROOT}/scripts/lab", "in", "n2", program("bench/bench_generator"), "--lcores",

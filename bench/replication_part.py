@@ -9,8 +9,8 @@ from argparse import Namespace
 from collections.abc import Callable
 from typing import Any
 
-from beside import in_turn
-from harness import ROOT, median, program, run_json, table
+from beside import builds, in_turn
+from harness import BUILD, ROOT, median, program, run_json, table
 from writers import Writers
 
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
@@ -81,9 +81,9 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
             "gap_at_return_ms": writers.longest()[0]}
 
 
-def kills(count: int) -> list[dict[str, Any]]:
+def kills(count: int, build: str = BUILD) -> list[dict[str, Any]]:
     victims = [f"n{i + 1}" for i in range(NODES) if f"n{i + 1}" not in ASKED]
-    with cluster.cluster("copies", nodes=NODES, settings=SETTINGS, arguments=("--rf", COPIES)) as lab:
+    with cluster.cluster("copies", nodes=NODES, settings=SETTINGS, arguments=("--rf", COPIES), build=build) as lab:
         await_copies(lab)
         writers = Writers(lab, ASKED)
         try:
@@ -107,6 +107,23 @@ def show_kills(runs: list[dict[str, Any]], judge: Judge) -> None:
     gaps = [run["gap_ms"] for run in runs]
     judge("ms without acknowledged writes after a kill, longest", max(gaps), GAP_MAX_MS)
     judge("ms without acknowledged writes after a kill, median", median(gaps), GAP_MEDIAN_MS, aim=GAP_AIM_MS)
+
+
+def compare_kills(args: Namespace, judge: Judge) -> dict[str, Any]:
+    """Failover with this build and with that of `--beside`. The builds take turns, each time with a new cluster."""
+    folders = dict(zip(("this build", args.beside), builds(args)))
+    runs: dict[str, list[dict[str, Any]]] = {name: [] for name in folders}
+    turns = min(args.repeat, args.kills)
+    for turn in range(turns):
+        for name in in_turn(list(folders), turn):
+            runs[name] += kills(len(range(turn, args.kills, turns)), folders[name])
+    for name, same in runs.items():
+        print(f"  {name}:")
+        show_kills(same, judge)
+    ours, theirs = (median([run["gap_ms"] for run in same]) for same in runs.values())
+    judge(f"median pause in writes with this build, relative to {args.beside}", ours / theirs, NOISE)
+    return {"settings": SETTINGS, "kills": runs["this build"],
+            "beside": {"build": args.beside, "kills": runs[args.beside], "ratio": ours / theirs}}
 
 
 # --- what copies cost -------------------------------------------------------------
@@ -152,6 +169,8 @@ def show_costs(runs: list[dict[str, Any]], judge: Judge) -> dict[str, float]:
 
 
 def part_replication(args: Namespace, judge: Judge) -> dict[str, Any]:
+    if args.beside:
+        return compare_kills(args, judge)
     dead = kills(args.kills)
     show_kills(dead, judge)
     spent = costs(args)

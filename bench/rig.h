@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "bench/workload.h"
 #include "serve/serve.h"
+#include "store/arena.h"
 #include "store/reclaim.h"
 
 enum {
@@ -88,6 +89,7 @@ rig_start_eal(const char *name, bool huge)
 	char *plain[] = { program, "-l0", "--no-pci", "--no-telemetry", "--no-huge", "--no-shconf", "-m768", "--log-level=error" };
 
 	snprintf(program, sizeof program, "%s", name);
+	arena_use_huge_pages(ARENA_HUGE_ALL);
 	if ((huge ? rte_eal_init(7, on_huge) : rte_eal_init(8, plain)) < 0)
 		rig_fail("EAL does not start (with --huge: are there free huge pages?)");
 }

@@ -10,15 +10,16 @@ import signal
 import tempfile
 import time
 from argparse import Namespace
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
 from functools import partial
 from subprocess import DEVNULL, Popen
 from typing import Any, NamedTuple
 
 from beside import builds, compare, in_turn
+from cpu_guard import undisturbed
 from harness import BenchError, end, json_of, start, take_huge_pages
-from places import CLIENT_CPU, GENERATOR_PAGES, Vhost, start_slipring, with_tries
+from places import GENERATOR_PAGES, SERVER_CPU, Vhost, start_slipring, with_tries
 
 SLICE_S = 0.02
 DRAIN_S = 0.002  # a node answers what is in flight before it is stopped: else the pause would count as busy cycles
@@ -45,17 +46,6 @@ def resume(process: Popen[str]) -> None:
         os.killpg(process.pid, signal.SIGCONT)
 
 
-@contextmanager
-def off_the_servers_cpu() -> Iterator[None]:
-    """We wake a hundred times a second, which a node would count as its own cycles."""
-    cpus = os.sched_getaffinity(0)
-    os.sched_setaffinity(0, {CLIENT_CPU})
-    try:
-        yield
-    finally:
-        os.sched_setaffinity(0, cpus)
-
-
 def one_load(nodes: Sequence[Node], options: Options) -> list[Figures]:
     """What each node's generator says in the end. The nodes are stopped before and after."""
     take_huge_pages(GENERATOR_PAGES * len(nodes))
@@ -65,15 +55,14 @@ def one_load(nodes: Sequence[Node], options: Options) -> list[Figures]:
             generators.append(start(node.vhost.generator(*options), limit=120, stdin=DEVNULL))
             stack.callback(end, generators[-1])
             pause(generators[-1])
-        with off_the_servers_cpu():
-            while any(generator.poll() is None for generator in generators):
-                for node, generator in zip(nodes, generators):
-                    resume(node.process)
-                    resume(generator)
-                    time.sleep(SLICE_S)
-                    pause(generator)
-                    time.sleep(DRAIN_S)
-                    pause(node.process)
+        while any(generator.poll() is None for generator in generators):
+            for node, generator in zip(nodes, generators):
+                resume(node.process)
+                resume(generator)
+                time.sleep(SLICE_S)
+                pause(generator)
+                time.sleep(DRAIN_S)
+                pause(node.process)
         figures = [json_of(generator)[0] for generator in generators]
     return figures
 
@@ -87,8 +76,10 @@ def one_turn(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options],
             stack.callback(end, started[-1].process)
             vhost.generate(*loads[stores], "--warm", 0, "--seconds", 0.01)
             pause(started[-1].process)
-        runs = {load: with_tries(partial(one_load, started, [*options, "--loaded", "--seconds", seconds * len(nodes)]))
-                for load, options in loads.items()}
+        pids, runs = [node.process.pid for node in started], {}
+        for load, options in loads.items():
+            run = partial(one_load, started, [*options, "--loaded", "--seconds", seconds * len(nodes)])
+            runs[load] = undisturbed("slipring", pids, {SERVER_CPU}, partial(with_tries, run))
     return {name: {load: runs[load][i] for load in loads} for i, name in enumerate(nodes)}
 
 

@@ -4,9 +4,8 @@ import json
 import os
 import subprocess
 import tempfile
-import time
 
-from harness import ROOT, end, median, program, read, redis_figures, run_json, table, take_huge_pages, wait_for
+from harness import ROOT, BenchError, median, program, read, redis_figures, run_json, table, take_huge_pages
 from places import CLIENT_CPU, HUGE_PAGES, KEYS, SERVER_CPU, Lab, Vhost, slipring_loads
 from slices import compare_nodes
 
@@ -18,6 +17,7 @@ STAGES = {
     "GET, RESP, 50000 connections": ["--connections", "50000"],
 }
 NODE, REDIS, FOREIGN = "10.19.0.1", "10.19.0.2", "10.19.0.3"
+BENCHMARK_KEYS, BENCHMARK_VALUE = 100000, 64  # of redis-benchmark
 
 
 def stages(args):
@@ -38,19 +38,24 @@ def benchmark(lab, host, pipeline, requests):
     """One run of redis-benchmark: requests a second, p50 and p99 in ms."""
     return redis_figures(subprocess.run([
         f"{ROOT}/scripts/lab", "exec", "taskset", "-c", str(CLIENT_CPU), "redis-benchmark", "-h", host, "-t", "get",
-        "-n", str(requests), "-c", "50", "-P", str(pipeline), "-d", "64", "-r", "100000", "--csv"],
+        "-n", str(requests), "-c", "50", "-P", str(pipeline), "-r", str(BENCHMARK_KEYS), "--csv"],
         env=lab.environment, text=True, capture_output=True, check=True, timeout=120).stdout)
+
+
+def store_benchmark_keys(lab, host):
+    """redis-benchmark's GET test stores nothing, so without these keys every GET would be a miss."""
+    commands = "".join(f"SET key:{i:012} {'v' * BENCHMARK_VALUE}\r\n" for i in range(BENCHMARK_KEYS))
+    done = subprocess.run([f"{ROOT}/scripts/lab", "exec", "redis-cli", "-h", host, "--pipe"], input=commands,
+                          env=lab.environment, text=True, capture_output=True, timeout=120)
+    stored = lab.call("exec", "redis-cli", "-h", host, "dbsize").strip()
+    if stored != str(BENCHMARK_KEYS):
+        raise BenchError(f"{host} stored {stored} of {BENCHMARK_KEYS} keys: {(done.stderr or done.stdout)[-300:]}")
 
 
 def node_seconds(socket, cycles_hz):
     """Seconds that the node's worker was busy with work, by its own cycles."""
     stats = subprocess.run(["curl", "-s", "--unix-socket", socket, "http://n1/stats"], text=True, capture_output=True, check=True)
     return json.loads(stats.stdout)["counters"]["busy_cycles"] / cycles_hz
-
-
-def server_pid(lab, name, node="n2"):
-    pids = subprocess.run(["ip", "netns", "pids", f"{lab.environment['SLIPRING_LAB']}-{node}"], text=True, capture_output=True).stdout
-    return next((pid for pid in pids.split() if read(f"/proc/{pid}/comm").strip() == name), None)
 
 
 def process_seconds(pid):
@@ -60,22 +65,26 @@ def process_seconds(pid):
 
 def beside_redis(args, cycles_hz):
     runs = []
-    with Lab() as lab:
-        redis = lab.serve("/dev/null", "redis-server", "--bind", REDIS, "--protected-mode", "no", "--save", "", "--appendonly", "no",
-                          "--daemonize", "no")
-        wait_for(lambda: server_pid(lab, "redis-server"), 5, "redis-server")
-        time.sleep(0.3)
-        pid = server_pid(lab, "redis-server")
+
+    def server_seconds(server):
         socket = f"/run/slipring-lab/{lab.environment['SLIPRING_LAB']}/n1.sock"
+        return node_seconds(socket, cycles_hz) if server == "slipring" else process_seconds(lab.pids[server])
+
+    def ask(server, host, pipeline, requests):
+        before = server_seconds(server)
+        run = benchmark(lab, host, pipeline, requests)
+        return {"server_us_per_request": (server_seconds(server) - before) / requests * 1e6, **run}
+
+    with Lab() as lab:
+        lab.serve("redis-server", "--bind", REDIS, "--protected-mode", "no", "--save", "", "--appendonly", "no",
+                  port=PORTS["redis-server"])
+        for host in (NODE, REDIS):
+            store_benchmark_keys(lab, host)
         for _ in range(min(args.repeat, 3)):
             for pipeline, requests in ((1, 100000), (16, 500000)):
-                for name, host in (("slipring", NODE), ("redis 7.0", REDIS)):
-                    before = node_seconds(socket, cycles_hz) if host == NODE else process_seconds(pid)
-                    run = benchmark(lab, host, pipeline, requests)
-                    after = node_seconds(socket, cycles_hz) if host == NODE else process_seconds(pid)
-                    runs.append({"server": name, "pipeline": pipeline, "requests": requests,
-                                 "server_us_per_request": (after - before) / requests * 1e6, **run})
-        end(redis)
+                for name, server, host in (("slipring", "slipring", NODE), ("redis 7.0", "redis-server", REDIS)):
+                    run = lab.measure(server, lambda: ask(server, host, pipeline, requests))
+                    runs.append({"server": name, "pipeline": pipeline, "requests": requests, **run})
     rows = [["redis-benchmark GET, 50 connections, over veth", "requests/s", "p50 ms", "p99 ms", "server's CPU us a request"]]
     for pipeline in (1, 16):
         for name in ("slipring", "redis 7.0"):
@@ -123,6 +132,7 @@ SERVERS = {
     "redis-server": ("--bind", FOREIGN, "--protected-mode", "no", "--save", "", "--appendonly", "no"),
     "memcached": ("-l", FOREIGN, "-t", "1", "-m", "512", "-u", "root", "-c", "20000"),
 }
+PORTS = {"redis-server": 6379, "memcached": 11211}
 
 
 def one_client(args, cycles_hz):
@@ -130,7 +140,8 @@ def one_client(args, cycles_hz):
     kernel's TCP. Their CPU is their process's; what the kernel does for them in interrupts is not in it."""
     runs = []
 
-    def ask(server, pid, *options):
+    def ask(server, *options):
+        pid = lab.pids[server]
         before = process_seconds(pid)
         run = lab.generate("--mode", "tcp", "--connections", 64, "--keys", 100000, *options,
                            *([] if server == "slipring" else ["--foreign"]), server=NODE if server == "slipring" else FOREIGN)
@@ -138,19 +149,15 @@ def one_client(args, cycles_hz):
         return {"server_name": server, "server_us_per_op": cpu * 1e6, **run}
 
     with Lab("memory=512M", f"items_max={int(KEYS * 1.2)}", "expected_item_size=80", empty=2) as lab:
-        servers = {name: lab.serve("/dev/null", name, *options, node="n3") for name, options in SERVERS.items()}
-        for name in servers:
-            wait_for(lambda name=name: server_pid(lab, name, "n3"), 5, name)
-        pids = {"slipring": server_pid(lab, "slipringd", "n1"), **{name: server_pid(lab, name, "n3") for name in servers}}
-        time.sleep(0.3)
+        for name, options in SERVERS.items():
+            lab.serve(name, *options, port=PORTS[name], node="n3")
         for server, protocol in (("slipring", "resp"), ("redis-server", "resp"), ("memcached", "memcached")):
-            ask(server, pids[server], "--protocol", protocol, "--seconds", 0.1)
+            ask(server, "--protocol", protocol, "--seconds", 0.1)  # stores the keys
         for _ in range(min(args.repeat, 3)):
             for load, options in LOADS.items():
+                options = ["--seconds", args.seconds, "--warm", 0, "--loaded", *options]
                 for server in ("slipring", "memcached" if "memcached" in load else "redis-server"):
-                    runs.append({"load": load, **ask(server, pids[server], "--seconds", args.seconds, "--warm", 0, "--loaded", *options)})
-        for process in servers.values():
-            end(process)
+                    runs.append({"load": load, **lab.measure(server, lambda: ask(server, *options))})
     rows = [["one client over veth, 64 connections", "operations/s", "p50 us", "p99 us", "server's CPU us each", "sent again", "wrong"]]
     for load, server in dict.fromkeys((r["load"], r["server_name"]) for r in runs):
         same = [r for r in runs if (r["load"], r["server_name"]) == (load, server)]
