@@ -88,8 +88,13 @@ groups:
           summary: "Each key has one copy, although more are wanted."
           runbook: "RUNBOOK.md, row SlipringCopiesWaiting"
 
+      # increase() misses what a node counts before its first scrape, as after a restart of the whole cluster.
       - alert: SlipringKeysLost
-        expr: max by (job, cluster) (increase(slipring_cluster_slots_emptied_total[15m])) > 0
+        expr: >-
+          max by (job, cluster) (
+            increase(slipring_cluster_slots_emptied_total[15m]) > 0
+            or (slipring_cluster_slots_emptied_total > 0 and time() - process_start_time_seconds < 900)
+          )
         labels: {severity: critical}
         annotations:
           summary: "All nodes that had some keys died or restarted. These keys are gone."

@@ -86,11 +86,19 @@ Wrong keys, values and times are refused before anything is sent.
 	Lists what listens on the node's NIC. The node takes frames from the NIC past
 	the kernel, so *ss*(8) cannot know.
 
-*status*
+*status* [*--wait*]
 	Tells of the cluster as the node sees it: how many nodes there are, the epoch, and
 	each peer's status and phi. Where copies of keys are wanted: whether they are kept and
 	complete, and if not, what would help; how far the replicas of the node's slots are
-	behind, or filled.
+	behind, or filled. It warns of a node that has over 10 % less _memory_ than a peer,
+	both in total and for each slot that it owns.
+
+	With *-w*, *--wait* it first waits until the next node can be restarted: this node is
+	ready, every key has as many copies as _cluster.replication_factor_ says, no slots are
+	moving, no node is joining or suspected, and no dead node owns slots. The node need not
+	be running yet. A terminal shows on standard error what the command is waiting for.
+	*--timeout* then limits the whole wait, up to 7d; the default is 10m. When the time is
+	over, the reason is printed and the exit status is 1, or 3 if the node does not answer.
 
 *members*
 	Lists all nodes with the addresses of gossip and of the native protocol.
@@ -114,12 +122,14 @@ Wrong keys, values and times are refused before anything is sent.
 
 *keys* [_PREFIX_]
 	Lists the cluster's keys, one a line, in no order. A key that is there all the time
-	is told at least once; one that comes or goes meanwhile may be told or not. Nodes
+	is told at least once; one that comes or goes meanwhile may be told or not. If
+	slots change their leader, the listing starts again and keys repeat. Leaders
 	that do not answer are named on standard error, and the exit status is then 1.
 
 *join* _HOST_[*:*_PORT_]
 	Has the node ask another one to take it into its cluster. Nodes with seeds do so
-	by themselves. The port is that of gossip, 7946 by default.
+	by themselves. The port is that of gossip, 7946 by default. An IPv6 address
+	before a port is in brackets.
 
 *drain*
 	Has the node give its keys away and stay a member that owns nothing.
@@ -188,8 +198,9 @@ with *-*.
 *-H*, *--host* _HOST_[*:*_PORT_]
 	Name, IPv4 or IPv6 address of the node; an IPv6 address before a port is in
 	brackets, as in [fd09::1]:7411. A name with addresses of both families is taken
-	by IPv4. Default: *$SLIPRING_HOST*, else *n1* when
-	that name resolves, as it does inside the lab.
+	by IPv4. Default: *$SLIPRING_HOST*, else 127.0.0.1 when a node listens there, else *n1* when
+	that name resolves, as it does inside the lab. A node of this machine that listens on the kernel's
+	sockets can also be named by its node id, and is the last default if it is the only one.
 	*top*, *stats*, *ping*, *workers* and *sockets* ask the control plane (below) where *--control* or
 	*$SLIPRING_CONTROL* names one, or where no node is named and a control socket is on this
 	machine: its kernel has no way to the address of its own node.
@@ -304,16 +315,29 @@ A URL says which it is, as for a node with _control.insecure_.
 One JSON object a line:
 
 ```
-{"key":"greeting","value":"hello","flags":7,"ttl_ms":60000}
+{"key":"greeting","value":"hello","flags":7,"ttl_ms":60000,"expires_at_ms":1798000060000}
 {"key_base64":"AP8=","value_base64":"/w=="}
 ```
 
 A key or a value that is no UTF-8 stands in _key_base64_ or _value_base64_ (RFC
-4648, with padding). _flags_ is 0 when left out; without _ttl_ms_ the item never
-expires. Any other name is refused. A line has at most 8 MiB; blank lines are
+4648, with padding). _flags_ is 0 when left out. Numbers are whole, and may be
+written as 7.0. Any other name is refused. A line has at most 8 MiB; blank lines are
 skipped. Files are read however they were saved: in UTF-8 with or without a byte-order
 mark or in UTF-16, with any line ends. For a CSV or a JSON array *import* names the
 command that converts it.
+
+_ttl_ms_ is the time that was left at the export. _expires_at_ms_ is the date of the
+expiry, in milliseconds since 1970 by the clock of the machine that ran *export*. An
+imported item ends at the earlier of the two, and with neither it never expires.
+*import* skips and counts lines whose date has passed. To store those, too, remove
+the dates: *jq -c 'del(.expires_at_ms)'*. That is also needed for the *import* of a
+release that does not know the date. Files of such releases have _ttl_ms_ only, which
+counts from the import.
+
+Redis clients can store keys of up to 8192 bytes. Keys over 250 bytes do not fit the
+native protocol, so both commands send them through the node's control plane, one at
+a time. It is found as for *keys*, and *--control*, *--token-file*, *--ca* and *--cert*
+apply. If it cannot be reached, the command fails at that line.
 
 *export* reads keys, one a line (hexadecimal digits with *--hex*), and prints their
 lines in the same order, each with the TTL that was left. Value and TTL are of one
@@ -329,7 +353,7 @@ the lowest line that is not stored: all before it are, some behind it may be, an
 *--from* that line goes on. A store may be repeated, so this is also right after
 exit status 5. Ctrl-C ends in the same way, with status 130. On a terminal a bar on
 standard error shows how far it is. With *--json* the outcome is an object with
-_stored_, _skipped_ and _seconds_, after a failure also _line_, _error_ and _exit_.
+_stored_, _skipped_, _expired_ and _seconds_, after a failure also _line_, _error_ and _exit_.
 
 # REHEARSALS
 
@@ -391,7 +415,7 @@ fits, with the reason.
 
 *slipring nic use* _DEV_ shows what that profile needs and what the values are now, and
 the lines for _slipring.yaml_. With *--yes* it makes the changes: the card goes to vfio-pci
-(without an IOMMU to uio_pci_generic or igb_uio), or an interface that stays with the kernel
+(without an IOMMU to uio_pci_generic if it has working legacy interrupts, else to igb_uio), or an interface that stays with the kernel
 gets as many queues as there will be workers, an MTU of 1500, no merging of frames, no IPv6
 of the kernel's own, and is brought up. Missing huge pages are set aside. When a step fails, those
 before it are undone. _DEV_ is an interface or an address on the bus.
@@ -416,6 +440,7 @@ All cards of one IOMMU group change their driver together; the plan names them.
 
 *-m*, *--memory* _SIZE_
 	The node's *memory*, as 512M or 4G, by which huge pages are counted. Default 256M.
+	The count assumes the default *items_max* and *expected_item_size*; *slipring doctor* gives it for others.
 
 *-T*, *--take-nic*
 	Takes a device that this machine needs. What uses it is cut off.
@@ -535,7 +560,7 @@ _failures_ all that had no good answer.
 
 *1*
 	Not found, not stored, or the version differs. *mget*: at least one key was
-	not found.
+	not found. *status --wait*: the time was over first.
 
 	Of *doctor*: there are problems. Of *rehearse*: in some runs keys were lost, or the
 	cluster did not recover by itself.
@@ -590,6 +615,7 @@ slipring set --cas "$version" page - < page.html
 slipring -H n1 export keys | slipring -H n2 import -
 slipring top --once --json | jq .hit_ratio
 slipring status -H n1
+systemctl restart slipring && slipring status --wait --timeout 1h
 slipring keys --hex user: | slipring export --hex - > users.jsonl
 slipring -H cache1 -k token -A ca.pem events --follow --json
 slipring -H cache1 -A ca.pem -E me.pem -Y me.key drain

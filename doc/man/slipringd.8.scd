@@ -14,7 +14,10 @@ slipringd - in-memory cache that answers from its own network card
 
 # DESCRIPTION
 
-slipringd takes a network interface and answers cache requests from it with its own network
+Without settings, slipringd serves Redis, memcached and native clients on loopback through the
+kernel's sockets, and needs no root.
+
+With _interfaces_ and _ipv4_ it takes a network interface and answers cache requests from it with its own network
 stack. Workers, each with one queue of the interface, one shard of the store and usually one CPU,
 poll for frames; an idle worker sleeps.
 
@@ -51,6 +54,14 @@ default route on is refused, because taking it would cut the machine off (see *t
 	Set a key of *slipring.yaml*(5); dots for groups, lists by comma: *--native.port 7500*,
 	*--worker-cpus 1,2*. Keys of true or false need no value, and *--no-KEY* is false.
 
+*--bind* _ADDRESS_[,_ADDRESS_]...
+	The same as *--sockets.bind*: addresses on which the node listens through the kernel. Beyond
+	loopback a protocol needs a password, or *--sockets.insecure*.
+
+*--port-offset* _N_
+	Add _N_ to every port, for several nodes on one machine:
+	*slipringd --join localhost* and *slipringd --join localhost --port-offset 1*.
+
 *--no-huge*
 	The same as *--huge-pages no*.
 
@@ -61,7 +72,7 @@ default route on is refused, because taking it would cut the machine off (see *t
 *--witness*
 	Vote in a cluster and hold no keys: see *WITNESS*. The same as *--cluster.witness*.
 
-*--advertise-addr* _ADDRESS:PORT_, *--gossip-interval* _TIME_
+*--advertise-addr* _HOST_[*:*_PORT_], *--gossip-interval* _TIME_
 	The same as *--cluster.gossip-addr* and *--cluster.gossip-interval*.
 
 *-h*, *--help*
@@ -75,8 +86,8 @@ default route on is refused, because taking it would cut the machine off (see *t
 Two nodes alone keep one copy of each key: if one died, the other could not know whether it is the
 one that was cut off. With a witness as the third voter they keep two copies, and either of them may
 die. A witness is small. It takes no network card, no huge pages and no CPU of its own, but one
-address that the machine has (_ipv4_), and UDP port _cluster.port_ of the kernel. It must run on a
-third machine, or it dies together with a node. Beside _ipv4_ and _node_id_ it is told the same of
+address that the machine has (_sockets.bind_ or _ipv4_), and UDP port _cluster.port_ of the kernel. It must run on a
+third machine, or it dies together with a node. Beside its address and _node_id_ it is told the same of
 the cluster as the nodes: name, key, _seed_nodes_, _gossip_interval_, _lease_time_, _dead_delay_.
 
 SIGTERM stops it, and the cluster waits for its return as long as it takes: meanwhile the nodes go
@@ -86,7 +97,8 @@ listens to this signal. SIGHUP has it read its keys again, as a node. It has no 
 # SIGNALS
 
 SIGTERM, SIGINT
-	Stop: a node of a cluster hands its keys over to others, which takes some seconds at most. Then
+	Stop: a node of a cluster hands its keys over to others. That takes some seconds, or as long
+	as other nodes are still getting keys that would otherwise have too few copies. Then
 	it refuses new TCP connections, and serves those that are open until their clients end them or
 	_tcp.stop_timeout_ is over. The rest get their last answers and end. The interface is given
 	back, and the process ends with 0. With a second signal, a second or more later, it does not
@@ -118,6 +130,10 @@ SIGHUP
 *4*
 	The cluster does not let this node in: another process lives under its _node_id_, or there is no room.
 
+*5*
+	A card needs a reset, was removed, or could not be recovered by its driver. The log names it.
+	The service manager restarts the node, which sets the card up again.
+
 *130*
 	A third signal forced the end. The XDP program may still be attached; the next start removes it.
 
@@ -134,7 +150,7 @@ GET /healthz
 
 GET /readyz
 	200 while the node may be sent traffic, else 503: a worker, a link that is down, or the
-	cluster that it is not in yet, or leaves.
+	cluster that it is not in yet, or leaves. After a start it is 503 until the node is in sync.
 
 GET /metrics
 	Everything that is counted, for Prometheus.
@@ -171,7 +187,8 @@ _control.tokens_file_, which has 64 lines at most; see *slipring.yaml*(5).
 
 *NOTIFY_SOCKET*
 	Set by *systemd*(1). The node tells when it is ready and when it stops, and feeds the
-	watchdog only while every worker polls.
+	watchdog only while every worker polls. In a cluster it reports its start as complete when it
+	is in sync, or has made no progress for 30 seconds (5 if it is new and finds no cluster).
 
 # FILES
 
@@ -179,8 +196,9 @@ _/etc/slipring/slipring.yaml_
 	The configuration.
 
 _/run/slipring/_
-	Control socket, and notes of the XDP programs attached and of what was turned off on
-	interfaces (_run_dir_).
+	Control socket, the addresses of open TCP connections, and notes of the XDP programs
+	attached and of what was turned off on interfaces (_run_dir_). A start after a crash
+	needs these files.
 
 _/var/lib/slipring/_
 	A cluster node's highest epoch, and how far the clock of its versions has come (_state_dir_).
