@@ -7,7 +7,7 @@
 #include "rehearse_state.h"
 
 #define WORK_NS (5 * NS_PER_MS)
-#define SILENT_NS (250 * NS_PER_MS) /* lib/copies: a replica that does not acknowledge for so long is reported */
+#define SILENT_NS (250 * NS_PER_MS) /* lib/replication: a replica that does not acknowledge for so long is reported */
 #define TOLD_NS (50 * NS_PER_MS)    /* --verbose: a gap that is longer by so much than any before is told */
 
 /* --- a node's own view ------------------------------------------------------------------------ */
@@ -210,7 +210,7 @@ is_ready(const struct rehearse_copies *copies, uint16_t node)
 	return true;
 }
 
-/* Bytes to send. Who was away for a moment gets only what was written meanwhile (lib/copies/missed.c). */
+/* Bytes to send. Who was away for a moment gets only what was written meanwhile (lib/replication/missed.c). */
 static double
 bytes_missing(const struct rehearse_copies *copies, uint16_t other, uint32_t slots)
 {

@@ -3,14 +3,14 @@
  *
  * Purpose: `systemctl restart slipring` returns when the node is in sync again, so restarting one node after the other
  *   loses no keys. While a resync makes progress, the manager's start timeout is extended. A node that makes no
- *   progress (copies/readiness.h) is reported as started anyway: it may be waiting for nodes that the operator will
+ *   progress (replication/readiness.h) is reported as started anyway: it may be waiting for nodes that the operator will
  *   start only afterwards.
  * Threads: main thread. Memory: the caller's.
  */
 #ifndef SLIPRINGD_STARTUP_H
 #define SLIPRINGD_STARTUP_H
 
-#include "copies/readiness.h"
+#include "replication/readiness.h"
 
 struct startup {
 	char serving[96]; /* the status text of a node that is ready */

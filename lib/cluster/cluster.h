@@ -78,7 +78,7 @@ struct cluster_config {
 	uint64_t tombstone_ns;     /* Dead and Left are remembered so long, and while they own slots */
 	uint64_t settle_ns, found_delay_ns; /* authority.h */
 	uint64_t leave_ns;         /* a leaving node waits so long for an epoch without it */
-	bool copies;               /* this node can keep copies (lib/copies); tables have them only when all owners can */
+	bool copies;               /* this node can keep copies (lib/replication); tables have them only when all owners can */
 	bool witness;              /* this node votes and grants leases, and never owns slots; wants `copies`, too */
 	uint8_t runs;              /* enum cluster_runs; without `copies` a node knows only version 1 */
 	uint32_t memory_mib;       /* of the cache, for others to compare; 0: none. May change between two steps */

@@ -4,7 +4,7 @@
  * Purpose: a stop must not take away keys that a resync is still delivering, and yet stopping a whole cluster, where
  *   nobody is left to take over, must end.
  * How: normally a node hands over at once: it asks to be removed from the in-sync sets (or, with one copy of each key,
- *   to be drained) and ends when that has happened. While the cluster cannot spare it (copies/stake.h: `exposed`), it
+ *   to be drained) and ends when that has happened. While the cluster cannot spare it (replication/stake.h: `exposed`), it
  *   first stays an ordinary member, so that the resync can finish.
  *
  *       RESYNC <--> HANDOVER --> DONE
@@ -20,7 +20,7 @@
 #define NODE_DEPARTURE_H
 
 #include "cluster/cluster.h"
-#include "copies/stake.h"
+#include "replication/stake.h"
 
 enum departure_phase {
 	DEPARTURE_HANDOVER = 0, /* it waits for a table that does without it */

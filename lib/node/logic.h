@@ -1,7 +1,7 @@
 /*
  * logic.h - a node's logic above the libraries: the round of the control core.
  *
- * Purpose: joins membership (lib/cluster), replication (lib/copies), forwarding and client tracking (lib/forward), and
+ * Purpose: joins membership (lib/cluster), replication (lib/replication), forwarding and client tracking (lib/forward), and
  *   publishes what workers need of them: the table, the commit points and the lease. The daemon, the simulator and the
  *   loopback node all run this code. They differ only in how they carry out its actions.
  * How: packets, commands and mails are events that go in. A round is a sequence of steps (round.c), and each step
@@ -28,7 +28,7 @@
 #include <stdatomic.h>
 
 #include "cluster/cluster.h"
-#include "copies/copies.h"
+#include "replication/replication.h"
 #include "forward/forward.h"
 #include "forward/watch.h"
 #include "node/departure.h"

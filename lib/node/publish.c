@@ -34,7 +34,7 @@ publish_table(struct node_logic *logic, struct node_action *action)
 	action->new_epoch = !former || former->ring->snapshot.topology.epoch != snapshot->topology.epoch;
 }
 
-/* lib/copies gets each table in the step that publishes it, so its commit points never belong to a newer one. */
+/* lib/replication gets each table in the step that publishes it, so its commit points never belong to a newer one. */
 static ON_CORE void
 publish_commits(struct node_logic *logic, struct node_action *action)
 {

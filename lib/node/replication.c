@@ -1,4 +1,4 @@
-/* Replication (copies/copies.h) in the core's round: messages and time go in; messages, mails and claims come out. */
+/* Replication (replication/replication.h) in the core's round: messages and time go in; messages, mails and claims come out. */
 #include "node/state.h"
 
 bool
@@ -17,7 +17,7 @@ replication_on_action(struct node_logic *logic, const struct cluster_action *act
 
 _Static_assert((int)COPIES_CLAIM_FILLED == CLUSTER_FILLED && (int)COPIES_CLAIM_SILENT == CLUSTER_SILENT &&
     (int)COPIES_CLAIM_NO_DATA == CLUSTER_NO_DATA && (int)COPIES_CLAIM_UNFREEZE == CLUSTER_UNFREEZE,
-    "lib/copies and lib/cluster number claims alike");
+    "lib/replication and lib/cluster number claims alike");
 
 /* Reports the state of this leader's replicas, again in each epoch, and that the node is about to stop. */
 static ON_CORE void

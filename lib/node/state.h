@@ -5,7 +5,7 @@
  *   round  host                           the steps in their order; how worker 0 hosts them
  *   halt  departure                       handing over before the process ends; how long to wait for it
  *   logic                                 setup, and events
- *   forwarding  replication  tracking     the steps that drive lib/forward and lib/copies
+ *   forwarding  replication  tracking     the steps that drive lib/forward and lib/replication
  *   publish                               table, commit points and lease go to the workers
  *   tables                                builds tables, and reuses them after a grace period
  *   survey                                complete copies and readiness, counting only running processes

@@ -10,8 +10,8 @@
 #define NODE_SURVEY_H
 
 #include "cluster/cluster.h"
-#include "copies/census.h"
-#include "copies/readiness.h"
+#include "replication/census.h"
+#include "replication/readiness.h"
 
 struct node_survey {
 	uint64_t epoch, digest; /* of the topology that was surveyed; 0: none yet */

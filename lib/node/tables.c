@@ -127,7 +127,7 @@ fence(struct node_logic *logic, const struct serve_ring *before, const struct se
 	struct slot_set broken = ring->own;
 
 	if (ring->snapshot.table.copied)
-		return; /* lib/copies knows what this node has */
+		return; /* lib/replication knows what this node has */
 	if (!before || !before->snapshot.table.copied)
 		ring_tenure(before ? &before->snapshot : NULL, &ring->snapshot, follows(logic, before),
 		    logic->config.cluster->self->id, &broken);

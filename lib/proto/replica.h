@@ -10,7 +10,7 @@
  * Threads: the control core writes, workers read.
  * Order: a worker reads the item first and asks then. The core notes a change before it mails it, so whoever sees the item finds the note, too.
  * Tables: a worker that is slow may ask when another table is in force already. Its answer does not leave then (serve/exit.h).
- * Memory: the owner's (copies/copies.h).
+ * Memory: the owner's (replication/replication.h).
  */
 #ifndef PROTO_REPLICA_H
 #define PROTO_REPLICA_H

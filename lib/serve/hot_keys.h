@@ -1,5 +1,5 @@
 /*
- * hot_keys.h - a worker's part in exchanging hot keys with other owners (copies/hot.h).
+ * hot_keys.h - a worker's part in exchanging hot keys with other owners (replication/hot.h).
  *
  * Purpose: the jobs HOT_LIST and HOT_MARK of proto/copying.h.
  * Threads: the worker's lcore, between its bursts. Memory: the core's, and the shard's.

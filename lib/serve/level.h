@@ -27,7 +27,7 @@
 bool level_refuses(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
     struct response *response) ON_WORKER;
 
-/* Whether a slot has an eligible replica, so that no write may be acknowledged in it (copies/eligible.c). */
+/* Whether a slot has an eligible replica, so that no write may be acknowledged in it (replication/eligible.c). */
 static inline bool
 level_is_frozen(const struct serve *serve, uint16_t slot)
 {

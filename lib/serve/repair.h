@@ -1,7 +1,7 @@
 /*
  * repair.h - reads of keys that this node leads and may have evicted: its replicas may still have them.
  *
- * Purpose: with `cluster.read_repair_enabled` a read that finds nothing is not answered before the replicas have been asked (copies/repair.c), and
+ * Purpose: with `cluster.read_repair_enabled` a read that finds nothing is not answered before the replicas have been asked (replication/repair.c), and
  *   what they have is stored here again. A node that has evicted nothing asks nobody.
  * How: the worker looks before the burst is run. A client's frame or pass goes to the control core like one for another node, if it only reads: a write in it
  *   might have made the key. The core gives it back to a worker, as it does with other nodes' requests. There a frame with such reads is not run but

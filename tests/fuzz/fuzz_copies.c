@@ -1,12 +1,12 @@
 /*
- * Fuzzes what nodes say to each other about copies (lib/copies): messages of any content come to a node that leads some slots, follows in others and
+ * Fuzzes what nodes say to each other about copies (lib/replication): messages of any content come to a node that leads some slots, follows in others and
  * is filled in the rest, while tables change, time passes and workers do their jobs. Each input byte chooses what happens next.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "copies/copies.h"
+#include "replication/replication.h"
 #include "store/store.h"
 #include "tests/support/numbered_ring.h"
 

@@ -706,7 +706,7 @@ checker_quiet(struct sim *sim, uint64_t ns)
 		/* Heartbeats to all; comparing, absent seeds and dead members on top. */
 		double allowed = seconds * (20.0 * (sim->node_count - 1) * 1.2 + 25);
 
-		if (cluster_marks(cluster)) /* items are compared (lib/copies/compare.c) */
+		if (cluster_marks(cluster)) /* items are compared (lib/replication/compare.c) */
 			allowed += seconds * 24 * (sim->node_count - 1);
 		if (cluster_marks(cluster)) /* questions for leases, and answers */
 			allowed += seconds * 2 * (double)NS_PER_SEC * 4 / (double)cluster->config.lease_ns * (sim->node_count - 1) * 1.2;

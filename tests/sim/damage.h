@@ -1,7 +1,7 @@
 /*
  * damage.h - replicas whose items are not what their leaders have, as after a fault that nobody thought of.
  *
- * Purpose: nodes compare their items all the time (lib/copies/compare.c). In all other runs they must never find anything.
+ * Purpose: nodes compare their items all the time (lib/replication/compare.c). In all other runs they must never find anything.
  * Threads: none. Memory: none.
  */
 #ifndef TESTS_SIM_DAMAGE_H

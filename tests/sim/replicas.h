@@ -1,9 +1,9 @@
 /*
- * replicas.h - a model of what lib/copies does, so that epochs can be judged by what becomes of data.
+ * replicas.h - a model of what lib/replication does, so that epochs can be judged by what becomes of data.
  *
  * Purpose: the simulator runs cores of a cluster with marks and leases, and each node here does what a slot's leader or replica would do: it writes
  *   when all replicas that must have the write are within reach, fills owners, takes over after older leases, and reports to its core. Messages between
- *   replicas take no time and are either there or not, so this is no test of lib/copies: it shows whether the epochs are right.
+ *   replicas take no time and are either there or not, so this is no test of lib/replication: it shows whether the epochs are right.
  * Checked: who answers has everything that was ever acknowledged; no two nodes answer for a slot at the same time; who is in sync by a new table was in sync by the
  *   one before, or was reported as filled; nobody who lives loses the last data of a slot.
  * How: data of a slot are a number that grows with each write. Some slots stand for all.

@@ -1,4 +1,4 @@
-/* Names of keys that absent owners miss: lib/copies/backlog. */
+/* Names of keys that absent owners miss: lib/replication/backlog. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "copies/backlog.h"
+#include "replication/backlog.h"
 #include "ring/slot.h"
 
 enum { SIZE = 1 << 12, KEYS = 300, ROUNDS = 20000 };

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "copies/state.h"
+#include "replication/state.h"
 #include "store/shard.h"
 #include "store/store.h"
 #include "tests/support/numbered_ring.h"

@@ -3,9 +3,9 @@
 #include "tests/unit/stream_rig.h"
 
 #include "app/slipringd/core/copied.h"
-#include "copies/census.h"
-#include "copies/state.h"
-#include "copies/view.h"
+#include "replication/census.h"
+#include "replication/state.h"
+#include "replication/view.h"
 #include "tests/support/numbered_ring.h"
 
 enum { WORKERS = 2, NODES = 4, SELF = 1 };

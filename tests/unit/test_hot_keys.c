@@ -1,5 +1,5 @@
 /*
- * Hot keys on replicas (copies/hot.h): three nodes with real stores, workers' jobs and replication, in simulated time.
+ * Hot keys on replicas (replication/hot.h): three nodes with real stores, workers' jobs and replication, in simulated time.
  * The tests play the clients, the link and the epochs.
  */
 #include <setjmp.h>
@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "copies/copies.h"
+#include "replication/replication.h"
 #include "proto/peer/hot_key.h"
 #include "store/heat.h"
 #include "store/reclaim.h"

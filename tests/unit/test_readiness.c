@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "copies/census.h"
-#include "copies/readiness.h"
+#include "replication/census.h"
+#include "replication/readiness.h"
 #include "node/departure.h"
 #include "tests/support/numbered_ring.h"
 

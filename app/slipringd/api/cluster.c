@@ -1,7 +1,7 @@
 #include "slipringd/api/cluster.h"
 
 #include "base/now.h"
-#include "copies/census.h"
+#include "replication/census.h"
 #include "link/envelope.h"
 #include "ring/slot.h"
 #include "slipringd/api/copies.h"

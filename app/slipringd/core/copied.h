@@ -9,8 +9,8 @@
 #define SLIPRINGD_CORE_COPIED_H
 
 #include "cluster/cluster.h"
-#include "copies/census.h"
-#include "copies/readiness.h"
+#include "replication/census.h"
+#include "replication/readiness.h"
 
 enum copied {
 	COPIED_NONE = 0, /* none are wanted */

@@ -16,9 +16,9 @@
 #define SLIPRINGD_CORE_CORE_H
 
 #include "cluster/cluster.h"
-#include "copies/census.h"
-#include "copies/readiness.h"
-#include "copies/view.h"
+#include "replication/census.h"
+#include "replication/readiness.h"
+#include "replication/view.h"
 
 enum { CORE_EVENTS = 1024, CORE_COMMANDS = 16 };
 

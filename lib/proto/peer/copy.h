@@ -1,5 +1,5 @@
 /*
- * copy.h - bytes between a slot's leader and its replicas (lib/copies).
+ * copy.h - bytes between a slot's leader and its replicas (lib/replication).
  *
  * Format, little-endian: records one behind the other in a message of the link, framed as those of call.h are, so that a node that does
  *   not know them skips them by their length:

@@ -1,5 +1,5 @@
 /*
- * hot_key.h - bytes of a list of keys that clients read, as the owners of a slot exchange it (copies/hot.h).
+ * hot_key.h - bytes of a list of keys that clients read, as the owners of a slot exchange it (replication/hot.h).
  *
  * Format, little-endian, one entry after the other:
  *    0 u16 slot   2 u16 key length   4 u24 value length   7 u8 heat (store/heat.h)   8 key

@@ -1,5 +1,5 @@
 /*
- * copies.h - several nodes hold a slot's items, and one of them leads: the control core's half.
+ * replication.h - several nodes hold a slot's items, and one of them leads: the control core's half.
  *
  * Purpose: the first owner of a slot that is in sync is its leader. It executes all requests, and each write is committed (read by others,
  *   answered) only when every owner in sync has it. So when the leader dies, any of the others can go on. An epoch names the owners in sync, and
@@ -39,9 +39,9 @@
 #include "base/mail.h"
 #include "base/now.h"
 #include "base/pkt.h"
-#include "copies/backlog.h"
-#include "copies/hot.h"
-#include "copies/pace.h"
+#include "replication/backlog.h"
+#include "replication/hot.h"
+#include "replication/pace.h"
 #include "proto/copying.h"
 #include "proto/peer/change.h"
 #include "proto/peer/copy.h"
@@ -448,7 +448,7 @@ struct copies_claim {
 	uint64_t id, boot;            /* of the replica; boot is 0 in a claim about this node itself */
 	uint8_t kind;                 /* enum copies_claim_kind */
 	uint64_t epoch;               /* the claim holds under this table only */
-	const struct slot_set *slots; /* FILLED: the resynchronized slots. Valid until the next call into lib/copies */
+	const struct slot_set *slots; /* FILLED: the resynchronized slots. Valid until the next call into lib/replication */
 };
 
 /* Lists this node's claims about its replicas and about itself. Returns their number, at most `max`. */

@@ -1,4 +1,4 @@
-#include "copies/readiness.h"
+#include "replication/readiness.h"
 
 enum readiness
 readiness_next(enum readiness before, const struct copies_stake *stake)

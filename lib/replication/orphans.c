@@ -3,7 +3,7 @@
  * it, its records join the list. So the list would grow with every epoch. Reading it would take ever longer, until the
  * core's rounds miss their leases and cause the next epoch by themselves.
  */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
  *   An item that a full node has given up is no difference.
  *   Rejected: digests of whole slots. Nodes evict different items, and a slot that is written all the time is never the same on both sides.
  */
-#include "copies/state.h"
+#include "replication/state.h"
 
 enum { COMPARE_LEN = 32 << 10 }; /* of digests, at once */
 #define COMPARE_NS NS_PER_SEC

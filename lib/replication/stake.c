@@ -1,4 +1,4 @@
-#include "copies/stake.h"
+#include "replication/stake.h"
 
 #include <string.h>
 

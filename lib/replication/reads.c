@@ -1,5 +1,5 @@
 /* As a replica: what workers may answer for reads of level one (proto/replica.h). */
-#include "copies/state.h"
+#include "replication/state.h"
 
 static uint32_t
 stream_of(const struct copies *copies, const struct copies_peer *peer, uint32_t stream)

@@ -5,7 +5,7 @@
  * completes or undoes transactions at the replicas, and this leader may die as well.
  * A message ends between groups. A group that is too long for one goes on in the next (COPY_MORE), and the replica waits for that.
  */
-#include "copies/state.h"
+#include "replication/state.h"
 
 bool
 copies_is_joined(const struct copies *copies, uint32_t worker, uint64_t number, const struct store_change *change)

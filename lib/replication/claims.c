@@ -1,5 +1,5 @@
 /* What this node reports to the cluster about its replicas and about itself (cluster/claims.h). */
-#include "copies/state.h"
+#include "replication/state.h"
 
 struct claim_list {
 	struct copies_claim *claims;

@@ -1,5 +1,5 @@
 /* Reports of hot keys between owners, and the repair of those that an owner lacks (hot.h). */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

@@ -11,7 +11,7 @@
  * - Any other write, one of level `one` or a flush, stays uncommitted while the leader asks for a table without
  *   eligible replicas.
  */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

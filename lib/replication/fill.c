@@ -1,5 +1,5 @@
 /* Owners that are not in sync: the leader fills them, and they remove first what they have. */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
  * sync again. The present state of all these keys makes it complete.
  *   Both must mean the same absence, or the slot may have been declared empty in between: the epoch in which the owner was last in sync tells.
  */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "copies/census.h"
+#include "replication/census.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* As a replica: changes of leaders, in their order. */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
-#include "copies/view.h"
+#include "replication/view.h"
 
 #include <string.h>
 
-#include "copies/census.h"
-#include "copies/state.h"
+#include "replication/census.h"
+#include "replication/state.h"
 
 /* --- writes with too few copies ------------------------------------------------------------------ */
 

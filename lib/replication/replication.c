@@ -1,10 +1,10 @@
-#include "copies/copies.h"
+#include "replication/replication.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/seen.h"
-#include "copies/state.h"
+#include "replication/state.h"
 
 /* --- life ------------------------------------------------------------------------------------ */
 

@@ -10,7 +10,7 @@
 #ifndef COPIES_VIEW_H
 #define COPIES_VIEW_H
 
-#include "copies/copies.h"
+#include "replication/replication.h"
 #include "ring/presence.h"
 
 /* An owner of slots that this node leads. */

@@ -1,5 +1,5 @@
 /* A slot has another leader: owners tell it of which keys they are unsure, and it makes all owners equal before it executes anything. */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
  * that was deleted. If the key is written meanwhile, what comes is left out (shard_repair).
  * Bounds: COPIES_WANTS_MAX keys at a time, WANT_PATIENCE_NS for each.
  */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

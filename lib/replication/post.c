@@ -1,5 +1,5 @@
 /* What is to be told to other nodes, one message after the other. */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #define BUSY_NS (5 * NS_PER_MS)
 #define UNSURE_AGAIN_NS (50 * NS_PER_MS)

@@ -12,7 +12,7 @@
 #define COPIES_READINESS_H
 
 #include "base/now.h"
-#include "copies/stake.h"
+#include "replication/stake.h"
 
 enum readiness {
 	READINESS_JOINING = 0, /* no table gives this process slots yet */

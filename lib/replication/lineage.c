@@ -1,5 +1,5 @@
 /* Whose writes this node remembers (ring/lineage.h). */
-#include "copies/state.h"
+#include "replication/state.h"
 
 /*
  * The place of a boot; when there is none left, that of the boot with the fewest slots, which is forgotten.

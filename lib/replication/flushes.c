@@ -2,7 +2,7 @@
  * Flushes that this node is unsure of, as it tells them to leaders. Each leader that hears of a flush flushes once more, so their number would grow with each table.
  * But in a slot only the last flush counts, and most flushes take all slots of a leader: so few versions are left when each slot has one.
  */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include <string.h>
 

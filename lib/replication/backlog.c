@@ -1,4 +1,4 @@
-#include "copies/backlog.h"
+#include "replication/backlog.h"
 
 #include <stdlib.h>
 #include <string.h>

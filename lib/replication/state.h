@@ -1,7 +1,7 @@
 /*
- * state.h - what the files of lib/copies share; nobody else includes this.
+ * state.h - what the files of lib/replication share; nobody else includes this.
  *
- * Parts: copies.c (tables, time, life), send.c (changes to replicas, commits), receive.c (changes of leaders), takeover.c (a new leader and what
+ * Parts: replication.c (tables, time, life), send.c (changes to replicas, commits), receive.c (changes of leaders), takeover.c (a new leader and what
  *   owners are unsure of), flushes.c (flushes among that), groups.c (changes that belong together), reads.c (what replicas may answer), fill.c (owners that are not in sync), missed.c and backlog.c (those
  *   that were away for a moment), compare.c (whether owners have the same), repair.c (keys that the leader has
  *   evicted), hot.c (keys that clients read), lineage.c (whose writes this node
@@ -15,7 +15,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
-#include "copies/copies.h"
+#include "replication/replication.h"
 
 #define COPIES_TAG (1ull << 63)
 /* A stream's cursor while it fills: with this bit, a position in the backlog. */
@@ -46,7 +46,7 @@ copies_list_take(struct copies_list *list)
 	return batch;
 }
 
-/* copies.c */
+/* replication.c */
 
 /* The peer at a position of the ring, which is not our own; NULL: no slot is shared with it. */
 struct copies_peer *copies_peer_at(const struct copies *copies, uint16_t position);

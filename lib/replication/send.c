@@ -1,5 +1,5 @@
 /* As a leader: changes to replicas, and what is committed. */
-#include "copies/state.h"
+#include "replication/state.h"
 
 #include "store/heat.h"
 
