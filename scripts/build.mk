@@ -71,7 +71,8 @@ CFLAGS_lib_seal = $(if $(LTO),-fno-lto)
 
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
 # in every release build, so that the tests meet the same.
-FORTIFIED := lib/machine lib/control app/slipring app/slipringd $(addprefix app/slipringd/,api config witness)
+FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,machine rehearse) \
+  app/slipringd $(addprefix app/slipringd/,api config witness)
 ifeq ($(FLAVOUR)$(findstring _FORTIFY_SOURCE,$(EXTRA_CFLAGS)),release)
 $(call obj,$(wildcard $(FORTIFIED:%=%/*.c))): CFLAGS += -D_FORTIFY_SOURCE=2
 endif
@@ -88,6 +89,8 @@ CFLAGS_tests_differential = -I.
 CFLAGS_tests_fuzz = -Wno-missing-prototypes -I. -Iapp
 CFLAGS_bench = $(DPDK_CFLAGS) -I.
 CFLAGS_bench_generator = $(DPDK_CFLAGS) -I.
+CFLAGS_app_slipring_machine = -Iapp
+CFLAGS_app_slipring_rehearse = -Iapp
 CFLAGS_app_slipringd = $(DPDK_CFLAGS) -Iapp
 $(foreach f,api config core witness worker,$(eval CFLAGS_app_slipringd_$(f) = $$(CFLAGS_app_slipringd)))
 
@@ -131,7 +134,7 @@ $(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSET
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(filter %.a,$^) $(LIBCORE) -lcmocka -lyaml $(CONTROL_LIBS) $(CORE_LIBS)
 
 # What the command line's doctor says of made-up machines.
-$(BUILD)/tests/unit/test_doctor: $(call obj,$(patsubst %,app/slipring/doctor_%.c,checks memory cpu card facts))
+$(BUILD)/tests/unit/test_doctor: $(call obj,$(patsubst %,app/slipring/machine/doctor_%.c,checks memory cpu card facts))
 
 # Programs that a test beside them compares with the real thing.
 $(DIFFERENTIAL): $(BUILD)/tests/differential/%: $(BUILD)/obj/tests/differential/%.o $(LIBCORE) $(LIBMODEL)
@@ -194,7 +197,7 @@ $(FAILING_CARD): $(BUILD)/obj/tests/system/failing_card.o $(BUILD)/gen/page_file
 	$(Q)$(CC) $(LDFLAGS) $(FAILING_CARD_WRAPS:%=-Wl,--wrap=rte_eth_%) -o $@ $(filter-out %.a,$^) $(DAEMON_LIBS)
 
 # The core is for rehearsals, which simulate a cluster.
-$(BUILD)/slipring: $(call obj,$(wildcard app/slipring/*.c)) $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
+$(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -ljansson $(CORE_LIBS)

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "slipring/doctor.h"
+#include "slipring/machine/doctor.h"
 
 enum { MIB = 1 << 20 };
 

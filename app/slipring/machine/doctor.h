@@ -9,7 +9,7 @@
 #define SLIPRING_DOCTOR_H
 
 #include "base/limits.h"
-#include "cli.h"
+#include "slipring/cli.h"
 #include "machine/activity.h"
 #include "machine/cpus.h"
 #include "machine/device.h"

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "control.h"
+#include "slipring/control.h"
 #include "doctor.h"
 
 enum { ARGUMENTS_MAX = 32, ARGUMENT_SIZE = 1088, ANSWER_SIZE = 16384 };

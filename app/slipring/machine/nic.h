@@ -6,7 +6,7 @@
 #ifndef SLIPRING_NIC_H
 #define SLIPRING_NIC_H
 
-#include "cli.h"
+#include "slipring/cli.h"
 #include "machine/device.h"
 #include "machine/plan.h"
 

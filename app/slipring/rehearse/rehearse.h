@@ -13,7 +13,7 @@
 #ifndef SLIPRING_REHEARSE_H
 #define SLIPRING_REHEARSE_H
 
-#include "cli.h"
+#include "slipring/cli.h"
 #include "sim/sim.h"
 
 enum { REHEARSE_NODES_MAX = 32, REHEARSE_SLOTS = 64 };

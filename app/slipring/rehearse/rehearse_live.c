@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "control.h"
+#include "slipring/control.h"
 #include "rehearse.h"
 
 enum { SAMPLE_MS = 1000 };      /* between two looks at counters */

@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "clock.h"
+#include "slipring/clock.h"
 #include "rehearse.h"
 
 enum { AT_ONCE_MAX = 64, PROGRESS_MS = 200 };
