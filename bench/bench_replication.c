@@ -1,5 +1,5 @@
 /*
- * bench_copies - what a SET and a GET cost all nodes of a cluster together, where several of them keep each key.
+ * bench_replication - what a SET and a GET cost all nodes of a cluster together, where several of them keep each key.
  *
  * How: one thread with a kernel UDP socket, which sleeps while it waits, speaks the native protocol to one node, with a closed window of
  *   single-operation frames. All keys are led by this node, so nobody forwards anything: what the others do is to keep copies. SETs and GETs and the
@@ -186,7 +186,7 @@ parse_options(struct bench *b, int argc, char **argv)
 	for (; optind < argc; optind++)
 		add_node(b, argv[optind]);
 	if (wrong || b->node_count == 0 || b->seconds <= 0 || b->turns == 0 || b->turns > TURNS_MAX) {
-		fputs("usage: bench_copies [--seconds S] [--turns N] [--op get|set] [--window 1|16|128] IP,PID...\nThe first node is asked; these are all nodes of its cluster.\n", stderr);
+		fputs("usage: bench_replication [--seconds S] [--turns N] [--op get|set] [--window 1|16|128] IP,PID...\nThe first node is asked; these are all nodes of its cluster.\n", stderr);
 		exit(2);
 	}
 }

@@ -137,7 +137,7 @@ def costs(args: Namespace) -> list[dict[str, Any]]:
                 await_copies(lab, copies != "1")
                 nodes = [f"{lab.address(node)},{lab.pid(node)}" for node in lab.nodes()]
                 runs += [{"copies": int(copies), "turn": turn, **run} for run in run_json(
-                    [os.path.join(ROOT, "scripts/lab"), "exec", program("bench/bench_copies"), "--seconds", args.seconds / 4, *nodes],
+                    [os.path.join(ROOT, "scripts/lab"), "exec", program("bench/bench_replication"), "--seconds", args.seconds / 4, *nodes],
                     env=lab.env)]
     return runs
 

@@ -8,7 +8,7 @@ import tempfile
 import time
 
 from kit import Drill, drill  # first: it finds the others
-from copies import COPIES, Clients, together
+from replication import COPIES, Clients, together
 import native
 from wall import Wall
 

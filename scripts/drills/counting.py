@@ -6,7 +6,7 @@ import subprocess
 import time
 
 from kit import ROOT, Drill, drill
-from copies import ASKED, COPIES, together
+from replication import ASKED, COPIES, together
 
 LIBRARY = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD") or "build/release", "libslipring.so.0")
 PROGRAM = os.path.join(os.path.dirname(os.path.realpath(__file__)), "count_clients.py")

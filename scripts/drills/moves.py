@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 
 from kit import Drill, drill
-from copies import ASKED, Clients, compare
+from replication import ASKED, Clients, compare
 from flood import Flood
 
 SOON = 60          # seconds until keys have moved

@@ -4,7 +4,7 @@ import time
 
 from kit import Drill, drill  # first: it finds the others
 import loads
-from copies import COPIES, Clients, together
+from replication import COPIES, Clients, together
 
 LEASE = "cluster.lease_time"  # the lab sets it, and releases without copies do not know it
 BEFORE = os.environ.get("SLIPRING_BEFORE", "")
