@@ -22,11 +22,11 @@ enum {
 	VALUE_LEN = 64,
 	REQUEST_SIZE = 256, REPLY_SIZE = 512,
 	PIPELINE_MAX = 16,
-	FILL_BATCH = 64,
+	STORE_BATCH = 64,
 };
 
 #define WARM_NS (200 * NS_PER_MS)
-#define PATIENCE_NS (5 * NS_PER_SEC) /* for a first answer, on a machine that is very busy */
+#define FIRST_REPLY_TIMEOUT_NS (5 * NS_PER_SEC) /* for a first answer, on a machine that is very busy */
 
 struct connection {
 	int fd;
@@ -92,7 +92,7 @@ make_templates(struct bench *b, bool waits)
 }
 
 static uint32_t
-compose(const struct template *t, uint32_t index, uint8_t *out)
+compose_request(const struct template *t, uint32_t index, uint8_t *out)
 {
 	memcpy(out, t->text, t->len);
 	workload_key(out + t->key_at, index);
@@ -102,7 +102,7 @@ compose(const struct template *t, uint32_t index, uint8_t *out)
 }
 
 static void
-ask(struct bench *b, struct connection *c, uint64_t now_ns)
+send_requests(struct bench *b, struct connection *c, uint64_t now_ns)
 {
 	uint8_t requests[PIPELINE_MAX * REQUEST_SIZE];
 	uint32_t len = 0;
@@ -113,7 +113,7 @@ ask(struct bench *b, struct connection *c, uint64_t now_ns)
 	c->sent_ns = now_ns;
 	for (uint32_t i = 0; i < b->pipeline; i++) {
 		c->keys[i] = (uint32_t)prng_below(&b->prng, b->keys);
-		len += compose(c->op == OP_GET ? &b->get : &b->set, c->keys[i], requests + len);
+		len += compose_request(c->op == OP_GET ? &b->get : &b->set, c->keys[i], requests + len);
 	}
 	if (send(c->fd, requests, len, 0) != (ssize_t)len)
 		node_fail("send", strerror(errno));
@@ -132,7 +132,7 @@ is_value(const char *line, uint32_t line_len, const char *ending, uint32_t key)
 
 /* These two judge the reply that begins with a whole line, and return its length, or 0 if it is incomplete. */
 static uint32_t
-judge_resp(struct bench *b, const struct connection *c, const char *reply, uint32_t line, uint32_t len)
+check_resp_reply(struct bench *b, const struct connection *c, const char *reply, uint32_t line, uint32_t len)
 {
 	uint32_t whole = line;
 
@@ -154,7 +154,7 @@ judge_resp(struct bench *b, const struct connection *c, const char *reply, uint3
 }
 
 static uint32_t
-judge_memcached(struct bench *b, const struct connection *c, const char *reply, uint32_t line, uint32_t len)
+check_memcached_reply(struct bench *b, const struct connection *c, const char *reply, uint32_t line, uint32_t len)
 {
 	uint32_t whole = line;
 
@@ -172,18 +172,18 @@ judge_memcached(struct bench *b, const struct connection *c, const char *reply, 
 }
 
 static uint32_t
-judge_reply(struct bench *b, const struct connection *c, const char *reply, uint32_t len)
+check_reply(struct bench *b, const struct connection *c, const char *reply, uint32_t len)
 {
 	const char *end = memchr(reply, '\n', len);
 
 	if (!end)
 		return 0;
-	return (b->memcached ? judge_memcached : judge_resp)(b, c, reply, (uint32_t)(end - reply) + 1, len);
+	return (b->memcached ? check_memcached_reply : check_resp_reply)(b, c, reply, (uint32_t)(end - reply) + 1, len);
 }
 
 /* Takes what has come. True: the request is over. */
 static bool
-take(struct bench *b, struct connection *c)
+receive_replies(struct bench *b, struct connection *c)
 {
 	char input[PIPELINE_MAX * REPLY_SIZE];
 	ssize_t got = recv(c->fd, input + c->len, sizeof input - c->len, 0);
@@ -193,7 +193,7 @@ take(struct bench *b, struct connection *c)
 		node_fail("a server", got ? strerror(errno) : "ended a connection");
 	memcpy(input, c->reply, c->len);
 	end = c->len + (uint32_t)got;
-	for (; c->missing > 0 && (len = judge_reply(b, c, input + at, end - at)) > 0; at += len) {
+	for (; c->missing > 0 && (len = check_reply(b, c, input + at, end - at)) > 0; at += len) {
 		c->replies++;
 		c->missing--;
 	}
@@ -207,7 +207,7 @@ take(struct bench *b, struct connection *c)
 /* --- the loop --------------------------------------------------------------------------------------- */
 
 static void
-note(struct bench *b, const struct connection *c, uint64_t now_ns)
+record_latency(struct bench *b, const struct connection *c, uint64_t now_ns)
 {
 	histogram_record(c->op == OP_GET ? &b->gets : &b->sets, now_ns - c->sent_ns);
 	b->answered += b->pipeline;
@@ -215,10 +215,10 @@ note(struct bench *b, const struct connection *c, uint64_t now_ns)
 
 /* Requests that are due, at connections that are free. */
 static void
-ask_due(struct bench *b, uint64_t now_ns)
+send_due_requests(struct bench *b, uint64_t now_ns)
 {
 	for (; b->idle_count > 0 && now_ns >= b->due_ns; b->due_ns += (uint64_t)(1e9 / b->rate))
-		ask(b, &b->connections[b->idle[--b->idle_count]], now_ns);
+		send_requests(b, &b->connections[b->idle[--b->idle_count]], now_ns);
 }
 
 static int
@@ -230,33 +230,33 @@ wait_ms(const struct bench *b, uint64_t now_ns)
 }
 
 static void
-loop(struct bench *b, uint64_t end_ns)
+run_event_loop(struct bench *b, uint64_t end_ns)
 {
 	struct epoll_event events[EVENTS];
 	uint64_t now_ns = node_now_ns();
 
-	while (now_ns < end_ns + (b->answered ? 0 : PATIENCE_NS)) {
+	while (now_ns < end_ns + (b->answered ? 0 : FIRST_REPLY_TIMEOUT_NS)) {
 		int n = epoll_wait(b->epoll, events, EVENTS, wait_ms(b, now_ns));
 
 		now_ns = node_now_ns();
 		for (int i = 0; i < n; i++) {
 			struct connection *c = &b->connections[events[i].data.u32];
 
-			if (!take(b, c))
+			if (!receive_replies(b, c))
 				continue;
-			note(b, c, now_ns);
+			record_latency(b, c, now_ns);
 			if (b->rate > 0)
 				b->idle[b->idle_count++] = events[i].data.u32;
 			else
-				ask(b, c, now_ns);
+				send_requests(b, c, now_ns);
 		}
 		if (b->rate > 0)
-			ask_due(b, now_ns);
+			send_due_requests(b, now_ns);
 	}
 }
 
 static void
-forget(struct bench *b)
+reset_results(struct bench *b)
 {
 	histogram_init(&b->gets);
 	histogram_init(&b->sets);
@@ -298,19 +298,19 @@ open_connections(struct bench *b)
 
 /* Over a connection of its own, many in flight. */
 static void
-fill(struct bench *b)
+store_keys(struct bench *b)
 {
-	static uint8_t out[FILL_BATCH * REQUEST_SIZE], in[FILL_BATCH * REPLY_SIZE];
+	static uint8_t out[STORE_BATCH * REQUEST_SIZE], in[STORE_BATCH * REPLY_SIZE];
 	const char *stored = b->memcached ? "STORED\r\n" : "+OK\r\n";
 	int fd = connect_to(b->servers[0], b->port);
 
 	make_templates(b, false);
-	for (uint32_t first = 0; first < b->keys; first += FILL_BATCH) {
-		uint32_t count = b->keys - first < FILL_BATCH ? b->keys - first : FILL_BATCH, len = 0;
+	for (uint32_t first = 0; first < b->keys; first += STORE_BATCH) {
+		uint32_t count = b->keys - first < STORE_BATCH ? b->keys - first : STORE_BATCH, len = 0;
 		size_t in_len = count * strlen(stored);
 
 		for (uint32_t i = 0; i < count; i++)
-			len += compose(&b->set, first + i, out + len);
+			len += compose_request(&b->set, first + i, out + len);
 		if (write(fd, out, len) != (ssize_t)len || recv(fd, in, in_len, MSG_WAITALL) != (ssize_t)in_len ||
 		    memcmp(in, stored, strlen(stored)) != 0)
 			node_fail(b->servers[0], "a key was not stored");
@@ -319,7 +319,7 @@ fill(struct bench *b)
 }
 
 static void
-begin(struct bench *b)
+start_requests(struct bench *b)
 {
 	uint64_t now_ns = node_now_ns();
 
@@ -328,7 +328,7 @@ begin(struct bench *b)
 		if (b->rate > 0)
 			b->idle[b->idle_count++] = i;
 		else
-			ask(b, &b->connections[i], now_ns);
+			send_requests(b, &b->connections[i], now_ns);
 }
 
 static void
@@ -396,16 +396,16 @@ main(int argc, char **argv)
 	b->prng.state = node_now_ns();
 	parse_options(b, argc, argv);
 	if (!b->loaded)
-		fill(b);
+		store_keys(b);
 	make_templates(b, b->waits);
 	open_connections(b);
-	begin(b);
-	loop(b, node_now_ns() + WARM_NS);
-	forget(b);
+	start_requests(b);
+	run_event_loop(b, node_now_ns() + WARM_NS);
+	reset_results(b);
 	begun_ns = node_now_ns();
 	client_ns = cpu_ns(0);
 	server_ns = cpu_ns(b->pid);
-	loop(b, begun_ns + (uint64_t)(b->seconds * 1e9));
+	run_event_loop(b, begun_ns + (uint64_t)(b->seconds * 1e9));
 	server_ns = cpu_ns(b->pid) - server_ns;
 	client_ns = cpu_ns(0) - client_ns;
 	printf("{\"bench\":\"clients\",\"connections\":%u,\"reads\":%u,\"answered\":%lu,\"ops_per_s\":%.0f,\"wrong\":%lu,\"missed\":%lu,\"refused\":%lu,"
