@@ -23,7 +23,7 @@ enum figure { WORKERS, CORE, FIGURES };
 static const char *const figure_names[FIGURES] = { "busy_cycles", "core_busy_cycles" };
 
 /* Sums over all nodes. */
-struct spent {
+struct usage {
 	double cycles, cpu_ns, at_ns;
 };
 
@@ -38,7 +38,7 @@ struct bench {
 	double seconds;
 	const char *op; /* only this one */
 	uint32_t window; /* only this one; 0: all */
-	struct spent idle; /* of a nanosecond */
+	struct usage idle; /* of a nanosecond */
 	struct node_client nodes[NODES_MAX]; /* the first one is asked */
 	long pids[NODES_MAX];
 	uint32_t keys[KEYS];
@@ -46,67 +46,67 @@ struct bench {
 	struct prng prng;
 };
 
-static struct spent
-read_spent(struct bench *b)
+static struct usage
+read_usage(struct bench *b)
 {
-	struct spent sum = { .at_ns = (double)node_now_ns() };
+	struct usage sum = { .at_ns = (double)node_now_ns() };
 
 	for (uint32_t i = 0; i < b->node_count; i++) {
 		uint64_t figures[FIGURES];
-		struct schedstat had;
+		struct schedstat times;
 
 		node_figures(&b->nodes[i], figure_names, FIGURES, figures);
-		if (!schedstat_read(&had, b->pids[i], ""))
+		if (!schedstat_read(&times, b->pids[i], ""))
 			node_fail("threads of a node", "the kernel tells nothing of them");
 		sum.cycles += (double)(figures[WORKERS] + figures[CORE]);
-		sum.cpu_ns += (double)had.run_ns;
+		sum.cpu_ns += (double)times.run_ns;
 	}
 	return sum;
 }
 
 /* What was spent since then. */
-static struct spent
-spent_since(struct bench *b, const struct spent *before)
+static struct usage
+usage_since(struct bench *b, const struct usage *before)
 {
-	struct spent now = read_spent(b);
+	struct usage now = read_usage(b);
 
-	return (struct spent){ now.cycles - before->cycles, now.cpu_ns - before->cpu_ns, now.at_ns - before->at_ns };
+	return (struct usage){ now.cycles - before->cycles, now.cpu_ns - before->cpu_ns, now.at_ns - before->at_ns };
 }
 
 static void
-rest(struct bench *b)
+measure_idle(struct bench *b)
 {
-	struct spent before = read_spent(b), spent;
+	struct usage before = read_usage(b), usage;
 
 	usleep((useconds_t)(b->seconds * 1e6));
-	spent = spent_since(b, &before);
-	b->idle = (struct spent){ spent.cycles / spent.at_ns, spent.cpu_ns / spent.at_ns, 1 };
+	usage = usage_since(b, &before);
+	b->idle = (struct usage){ usage.cycles / usage.at_ns, usage.cpu_ns / usage.at_ns, 1 };
 }
 
 static void
-turn(struct bench *b, struct outcome *outcome)
+measure_turn(struct bench *b, struct outcome *outcome)
 {
 	uint64_t answered = outcome->load.answered;
-	struct spent before = read_spent(b), spent;
+	struct usage before = read_usage(b), usage;
 
 	node_run(&b->nodes[0], &outcome->load, b->seconds);
-	spent = spent_since(b, &before);
+	usage = usage_since(b, &before);
 	answered = outcome->load.answered - answered;
 	if (answered == 0)
 		node_fail(op_name(outcome->load.op), "none was answered");
-	outcome->cycles[outcome->turns] = (spent.cycles - b->idle.cycles * spent.at_ns) / (double)answered;
-	outcome->cpu_ns[outcome->turns++] = (spent.cpu_ns - b->idle.cpu_ns * spent.at_ns) / (double)answered;
+	outcome->cycles[outcome->turns] = (usage.cycles - b->idle.cycles * usage.at_ns) / (double)answered;
+	outcome->cpu_ns[outcome->turns++] = (usage.cpu_ns - b->idle.cpu_ns * usage.at_ns) / (double)answered;
 }
 
 static bool
-is_wanted(const struct bench *b, const struct outcome *outcome)
+is_selected(const struct bench *b, const struct outcome *outcome)
 {
 	return (!b->op || strcmp(b->op, op_name(outcome->load.op)) == 0) && (b->window == 0 || b->window == outcome->load.window);
 }
 
 /* Nothing was measured yet. */
 static void
-begin(struct bench *b)
+reset_outcomes(struct bench *b)
 {
 	memset(b->outcomes, 0, sizeof b->outcomes);
 	for (uint32_t w = 0; w < WINDOWS; w++)
@@ -119,7 +119,7 @@ begin(struct bench *b)
 }
 
 static void
-prepare(struct bench *b)
+store_keys(struct bench *b)
 {
 	static struct node_ring ring;
 
@@ -199,19 +199,19 @@ main(int argc, char **argv)
 
 	b->prng.state = node_now_ns();
 	parse_options(b, argc, argv);
-	prepare(b);
+	store_keys(b);
 	for (uint32_t t = 0; t <= b->turns; t++) {
 		if (t <= 1) /* the first one warms up */
-			begin(b);
-		rest(b);
+			reset_outcomes(b);
+		measure_idle(b);
 		for (uint32_t w = 0; w < WINDOWS; w++)
 			for (int o = 0; o < OPS; o++)
-				if (is_wanted(b, &b->outcomes[w][o]))
-					turn(b, &b->outcomes[w][o]);
+				if (is_selected(b, &b->outcomes[w][o]))
+					measure_turn(b, &b->outcomes[w][o]);
 	}
 	for (uint32_t w = 0; w < WINDOWS; w++)
 		for (int o = 0; o < OPS; o++)
-			if (is_wanted(b, &b->outcomes[w][o]))
+			if (is_selected(b, &b->outcomes[w][o]))
 				print_report(&b->outcomes[w][o]);
 	return 0;
 }
