@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/sim/scene_copies.h"
+#include "tests/sim/scene_replication.h"
 
 static uint64_t lease_ns; /* of the next cluster; 0: the default */
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/sim/scene_copies.h"
+#include "tests/sim/scene_replication.h"
 
 enum { WITNESS = 2, NODES = 3, OUTAGE_MS = 300, LINK_OUTAGE_MS = 800 };
 

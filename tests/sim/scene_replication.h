@@ -1,11 +1,11 @@
 /*
- * scene_copies.h - a scene (scene.h) in which slots have copies: waiting until all have them, and for how long nothing was written.
+ * scene_replication.h - a scene (scene.h) in which slots have copies: waiting until all have them, and for how long nothing was written.
  *
  * Purpose: what drills with copies have in common.
  * Threads: none. Memory: scene.h's.
  */
-#ifndef TESTS_SIM_SCENE_COPIES_H
-#define TESTS_SIM_SCENE_COPIES_H
+#ifndef TESTS_SIM_SCENE_REPLICATION_H
+#define TESTS_SIM_SCENE_REPLICATION_H
 
 #include <inttypes.h>
 

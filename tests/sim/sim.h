@@ -99,7 +99,7 @@ bool in_sync_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 bool drills_witness_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 /* drill.c: single faults with a known outcome; the first failure's text. */
 bool drills_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
-/* drill_copies.c: the same with copies. */
+/* drill_replication.c: the same with copies. */
 bool drills_copies_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 
 #endif
