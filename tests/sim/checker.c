@@ -672,7 +672,7 @@ checker_disagreement(struct sim *sim)
 	}
 	if (first && settings_disagreement(sim, cluster_topology(first)))
 		return settings_disagreement(sim, cluster_topology(first));
-	return sim->replicas ? replicas_lack(sim) : NULL;
+	return sim->replicas ? replicas_incomplete_reason(sim) : NULL;
 }
 
 uint64_t

@@ -9,7 +9,7 @@ static uint64_t lease_ns; /* of the next cluster; 0: the default */
 
 /* Nodes that are down, and keep copies. */
 static void
-open_copies(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replication)
+open_replicated(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replication)
 {
 	struct cluster_config config;
 
@@ -25,9 +25,9 @@ open_copies(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replicatio
 
 /* All of them run, and all slots have all copies. */
 static void
-start_copies(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replication)
+start_replicated(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replication)
 {
-	open_copies(seed, mutation, nodes, replication);
+	open_replicated(seed, mutation, nodes, replication);
 	for (uint16_t i = 0; i < nodes; i++)
 		sim_start(&sim, i);
 	agree(5000, "after the start");
@@ -48,7 +48,7 @@ epoch_at(uint16_t node)
 static void
 drill_death(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	for (uint16_t victim = 0; victim < 5 && !sim.failure[0]; victim++) {
 		uint16_t witness = (uint16_t)((victim + 1) % 5);
 		uint64_t epoch = epoch_at(witness), outage;
@@ -72,7 +72,7 @@ drill_death(uint64_t seed, uint32_t mutation)
 static void
 drill_two_deaths(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 6, 3);
+	start_replicated(seed, mutation, 6, 3);
 	for (int k = 0; k < 8 && !sim.failure[0]; k++) {
 		uint16_t first = (uint16_t)prng_below(&sim.prng, 6), second = (uint16_t)((first + 1 + prng_below(&sim.prng, 5)) % 6);
 
@@ -93,7 +93,7 @@ drill_two_deaths(uint64_t seed, uint32_t mutation)
 static void
 drill_quick_restarts(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 4, 2);
+	start_replicated(seed, mutation, 4, 2);
 	for (int k = 0; k < 12 && !sim.failure[0]; k++) {
 		crash(1);
 		run_ms(prng_below(&sim.prng, 60));
@@ -107,16 +107,16 @@ drill_quick_restarts(uint64_t seed, uint32_t mutation)
 
 /* It is filled, its leaders say so, and it dies before the next epoch: they wait for it until that one comes. */
 static void
-drill_filled_and_dead(uint64_t seed, uint32_t mutation)
+drill_death_after_resync(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	for (int k = 0; k < 8 && !sim.failure[0]; k++) {
 		uint64_t outage;
 
 		crash(3);
 		run_ms(1000);
 		restart(3);
-		for (int ms = 0; ms < 5000 && !replicas_is_filled(&sim, 3); ms++)
+		for (int ms = 0; ms < 5000 && !replicas_is_resynced(&sim, 3); ms++)
 			run_ms(1);
 		crash(3);
 		outage = outage_ms(2500);
@@ -131,7 +131,7 @@ drill_filled_and_dead(uint64_t seed, uint32_t mutation)
 static void
 drill_single_links(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	for (int k = 0; k < 4 && !sim.failure[0]; k++) {
 		uint64_t outage;
 
@@ -156,7 +156,7 @@ drill_single_links(uint64_t seed, uint32_t mutation)
 static void
 drill_leaving(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 2);
+	start_replicated(seed, mutation, 5, 2);
 	for (uint16_t node = 0; node < 3 && !sim.failure[0]; node++) {
 		crash(4); /* its copies are missing when the other one leaves */
 		run_ms(50);
@@ -178,7 +178,7 @@ drill_leaving(uint64_t seed, uint32_t mutation)
 static void
 drill_glitch(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 2);
+	start_replicated(seed, mutation, 5, 2);
 	for (uint16_t k = 0; k < 5 && !sim.failure[0]; k++) {
 		cut_from_all(k, true);
 		cut_from_all((uint16_t)((k + 1) % 5), true);
@@ -195,7 +195,7 @@ drill_glitch(uint64_t seed, uint32_t mutation)
 static void
 drill_growth(uint64_t seed, uint32_t mutation)
 {
-	open_copies(seed, mutation, 10, 2);
+	open_replicated(seed, mutation, 10, 2);
 	for (uint16_t i = 0; i < 4; i++)
 		sim_start(&sim, i);
 	agree(5000, "after the start");
@@ -219,7 +219,7 @@ drill_growth(uint64_t seed, uint32_t mutation)
 static void
 drill_factor(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	for (uint8_t round = 0; round < 2 && !sim.failure[0]; round++) {
 		for (uint16_t i = 0; i < 5 && !sim.failure[0]; i++) {
 			crash(i);
@@ -240,7 +240,7 @@ drill_factor(uint64_t seed, uint32_t mutation)
 static void
 drill_power(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	for (int k = 0; k < 3 && !sim.failure[0]; k++) {
 		for (uint16_t i = 0; i < 5; i++)
 			crash(i);
@@ -265,7 +265,7 @@ static void
 drill_old_leader(uint64_t seed, uint32_t mutation)
 {
 	lease_ns = 400 * NS_PER_MS;
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	lease_ns = 0;
 	for (uint16_t node = 0; node < 5 && !sim.failure[0]; node++) {
 		for (uint16_t i = 0; i < 5; i++)
@@ -288,7 +288,7 @@ drill_old_leader(uint64_t seed, uint32_t mutation)
 static void
 drill_flapping(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	for (int k = 0; k < 12 && !sim.failure[0]; k++) {
 		sim_pause(&sim, 2);
 		run_ms(235);
@@ -296,15 +296,15 @@ drill_flapping(uint64_t seed, uint32_t mutation)
 		run_ms(200);
 		agree(8000, "after a node stood still");
 	}
-	if (replicas_unmarked(&sim, 2) > 6)
-		sim_fail(&sim, "n3 stood still 12 times for a moment, and lost its marks %u times", replicas_unmarked(&sim, 2));
+	if (replicas_in_sync_removals(&sim, 2) > 6)
+		sim_fail(&sim, "n3 stood still 12 times for a moment, and lost its marks %u times", replicas_in_sync_removals(&sim, 2));
 }
 
 /* What voters granted reaches a leader long after it was cut off. It can say nothing any more, so it learns of no newer table. */
 static void
 drill_late_grants(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 5, 3);
+	start_replicated(seed, mutation, 5, 3);
 	for (uint16_t node = 0; node < 5 && !sim.failure[0]; node++) {
 		for (uint16_t i = 0; i < 5; i++)
 			sim_pair(&sim, i, node)->clogged_ns = sim.now_ns + 800 * NS_PER_MS;
@@ -321,7 +321,7 @@ drill_late_grants(uint64_t seed, uint32_t mutation)
 static void
 drill_three(uint64_t seed, uint32_t mutation)
 {
-	start_copies(seed, mutation, 3, 3);
+	start_replicated(seed, mutation, 3, 3);
 	crash(2);
 	run_ms(8000);
 	if (!sim.failure[0] && (!cluster_marks(&sim.nodes[0].cluster) || replicas_waiting_ns(&sim) > 100 * NS_PER_MS))
@@ -339,7 +339,7 @@ drill_three(uint64_t seed, uint32_t mutation)
 static void
 drill_outdated(uint64_t seed, uint32_t mutation)
 {
-	open_copies(seed, mutation, 3, 3);
+	open_replicated(seed, mutation, 3, 3);
 	for (uint16_t i = 0; i < 3; i++) {
 		sim.nodes[i].config.dead_delay_ns = NS_PER_SEC;
 		sim_start(&sim, i);
@@ -362,7 +362,7 @@ drill_outdated(uint64_t seed, uint32_t mutation)
 static void
 drill_upgrade(uint64_t seed, uint32_t mutation)
 {
-	open_copies(seed, mutation, 4, 3);
+	open_replicated(seed, mutation, 4, 3);
 	for (uint16_t i = 0; i < 4; i++) {
 		sim.nodes[i].config.copies = false;
 		sim_start(&sim, i);
@@ -384,9 +384,9 @@ drill_upgrade(uint64_t seed, uint32_t mutation)
 }
 
 bool
-drills_copies_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
+drills_replication_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
-	static void (*const drills[])(uint64_t, uint32_t) = { drill_death, drill_two_deaths, drill_quick_restarts, drill_filled_and_dead,
+	static void (*const drills[])(uint64_t, uint32_t) = { drill_death, drill_two_deaths, drill_quick_restarts, drill_death_after_resync,
 		drill_single_links, drill_leaving, drill_glitch, drill_growth, drill_factor, drill_power, drill_old_leader, drill_flapping, drill_late_grants,
 		drill_three, drill_outdated, drill_upgrade };
 

@@ -27,7 +27,7 @@ is_emptied(const uint64_t before[RING_OWNERS_MAX], const uint64_t now[RING_OWNER
 }
 
 uint32_t
-emptied_note(struct emptied *emptied, const struct authority_table *decided, const struct ring_table *table)
+emptied_update(struct emptied *emptied, const struct authority_table *decided, const struct ring_table *table)
 {
 	/* A node without copies that missed an epoch in between has dropped what it had. */
 	bool kept = table->copied || emptied->copied;

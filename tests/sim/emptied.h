@@ -23,7 +23,7 @@ struct emptied {
  * Call it when a node publishes a new table. Returns the number of slots in which histories must begin again: those
  * that were emptied, and those that eligible replicas took over, where unacknowledged writes may have been undone.
  */
-uint32_t emptied_note(struct emptied *emptied, const struct authority_table *decided, const struct ring_table *table);
+uint32_t emptied_update(struct emptied *emptied, const struct authority_table *decided, const struct ring_table *table);
 /* From now on whatever is lost is a fault, also where slots have one owner. */
 void emptied_hold(struct emptied *emptied);
 

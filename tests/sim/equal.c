@@ -31,7 +31,7 @@ equal_missing(const struct ring_table *table)
 }
 
 void
-equal_note(struct sim *sim, uint16_t node, struct workers *workers, bool versions)
+equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versions)
 {
 	struct now now = sim_now(sim, node);
 

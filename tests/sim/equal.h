@@ -16,7 +16,7 @@
 uint32_t equal_missing(const struct ring_table *table);
 
 /* What a node has; then says in sim_fail() which slot differs from what other owners have. */
-void equal_note(struct sim *sim, uint16_t node, struct workers *workers, bool versions);
+void equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versions);
 void equal_check(struct sim *sim, const struct ring_snapshot *ring);
 
 #endif

@@ -233,21 +233,21 @@ look(struct sim *sim, const struct history *history)
 	char key[16];
 
 	snprintf(key, sizeof key, "race-%u", history->number);
-	for (uint32_t i = 0; i < LOOKERS; i++) {
-		struct looker *looker = &rivals->lookers[i];
+	for (uint32_t i = 0; i < OBSERVERS; i++) {
+		struct observer *observer = &rivals->observers[i];
 		struct request request = { .op = OP_GET, .flags = level_flags(LEVEL_ONE), .key = view_text(key) };
 		struct call *call = NULL;
 
-		if (looker->busy)
+		if (observer->busy)
 			continue;
-		*looker = (struct looker){ .node = (uint16_t)prng_below(&rivals->looks, sim->node_count), .number = history->number };
-		if (stack_ready(sim, looker->node))
-			call = calls_send(stack_calls(sim, looker->node), sim_now(sim, looker->node), &request, 0, prng_next(&rivals->looks));
+		*observer = (struct observer){ .node = (uint16_t)prng_below(&rivals->looks, sim->node_count), .number = history->number };
+		if (stack_ready(sim, observer->node))
+			call = calls_send(stack_calls(sim, observer->node), sim_now(sim, observer->node), &request, 0, prng_next(&rivals->looks));
 		if (!call)
 			continue;
-		call->asker = looker;
-		looker->busy = true;
-		sim_command(sim, looker->node, CLUSTER_TICK);
+		call->asker = observer;
+		observer->busy = true;
+		sim_command(sim, observer->node, CLUSTER_TICK);
 	}
 }
 
@@ -323,12 +323,12 @@ number_of(struct view text)
 }
 
 static void
-judge_look(struct sim *sim, struct looker *looker, const struct native_result *result)
+check_observed_read(struct sim *sim, struct observer *observer, const struct native_result *result)
 {
 	char key[16];
 
-	looker->busy = false;
-	snprintf(key, sizeof key, "race-%u", looker->number);
+	observer->busy = false;
+	snprintf(key, sizeof key, "race-%u", observer->number);
 	if (result->status != OP_STATUS_OK)
 		return;
 	stack_rivals(sim)->looked++;
@@ -336,7 +336,7 @@ judge_look(struct sim *sim, struct looker *looker, const struct native_result *r
 		return;
 	if (sim->verbose)
 		stack_print_key(sim, key);
-	sim_fail(sim, "n%u told version %" PRIx64 " of %s, which was not committed", looker->node + 1u, result->version, key);
+	sim_fail(sim, "n%u told version %" PRIx64 " of %s, which was not committed", observer->node + 1u, result->version, key);
 }
 
 void
@@ -345,8 +345,8 @@ rivals_answer(struct sim *sim, void *asker, const struct native_result *result)
 	struct rivals *rivals = stack_rivals(sim);
 	struct rival *rival = asker;
 
-	if ((struct looker *)asker >= rivals->lookers && (struct looker *)asker < rivals->lookers + LOOKERS) {
-		judge_look(sim, asker, result);
+	if ((struct observer *)asker >= rivals->observers && (struct observer *)asker < rivals->observers + OBSERVERS) {
+		check_observed_read(sim, asker, result);
 		return;
 	}
 	switch ((enum op_status)result->status) {
@@ -487,8 +487,8 @@ rivals_node_ends(struct sim *sim, uint16_t node)
 {
 	struct rivals *rivals = stack_rivals(sim);
 
-	for (uint32_t i = 0; i < LOOKERS; i++)
-		rivals->lookers[i].busy &= rivals->lookers[i].node != node;
+	for (uint32_t i = 0; i < OBSERVERS; i++)
+		rivals->observers[i].busy &= rivals->observers[i].node != node;
 	for (uint32_t i = 0; i < RIVALS; i++) {
 		struct rival *rival = &rivals->at[i];
 

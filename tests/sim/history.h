@@ -17,7 +17,7 @@
 #include "tests/sim/client.h"
 #include "tests/sim/linear.h"
 
-enum { RIVALS = 6, LOOKERS = 8, HISTORIES = 2, RIVAL_INPUT_MAX = 512, GUARDED_GROUPS = 3 };
+enum { RIVALS = 6, OBSERVERS = 8, HISTORIES = 2, RIVAL_INPUT_MAX = 512, GUARDED_GROUPS = 3 };
 
 /* What became of one key. */
 struct history {
@@ -47,7 +47,7 @@ struct rival {
 };
 
 /* Somebody who reads the same keys at level one, from any node. What it is told must be committed. */
-struct looker {
+struct observer {
 	bool busy;
 	uint16_t node;
 	uint32_t number; /* of the key */
@@ -62,7 +62,7 @@ struct guarded {
 struct rivals {
 	struct prng prng, looks;
 	struct rival at[RIVALS];
-	struct looker lookers[LOOKERS];
+	struct observer observers[OBSERVERS];
 	struct history histories[HISTORIES];
 	uint32_t key_count;
 	uint64_t moment; /* counts calls and answers */

@@ -186,7 +186,7 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 		uint64_t seed = first + round;
 
 		if (!drills_run(seed, mutation, failure, sizeof failure) ||
-		    (round < 2 && !(drills_copies_run(seed, mutation, failure, sizeof failure) && drills_witness_run(seed, mutation, failure, sizeof failure))) ||
+		    (round < 2 && !(drills_replication_run(seed, mutation, failure, sizeof failure) && drills_witness_run(seed, mutation, failure, sizeof failure))) ||
 		    !in_sync_run(seed, mutation, failure, sizeof failure))
 			return drill_shows(seed, failure);
 		for (uint64_t k = 0; k < STALLS_TRIES; k++)
@@ -311,7 +311,7 @@ main(int argc, char **argv)
 		return scenarios_run(seed, argc <= 3 || strcmp(argv[3], "long") != 0) > 0;
 	if (strcmp(mode, "drills") == 0)
 		return run_drills("drills", drills_run, seed, rounds, mutation) ||
-		    run_drills("drills with copies", drills_copies_run, seed, rounds, mutation) ||
+		    run_drills("drills with copies", drills_replication_run, seed, rounds, mutation) ||
 		    run_drills("drills with a witness", drills_witness_run, seed, rounds, mutation);
 	if (strcmp(mode, "counts") == 0)
 		return run_counts(seed, verbose ? 1 : count, mutation, verbose);
@@ -320,7 +320,7 @@ main(int argc, char **argv)
 	if (strcmp(mode, "in-sync") == 0)
 		return run_drills("scenarios for the in-sync set", in_sync_run, seed, rounds, mutation);
 	if (strcmp(mode, "copies-drills") == 0)
-		return run_drills("drills with copies", drills_copies_run, seed, rounds, mutation);
+		return run_drills("drills with copies", drills_replication_run, seed, rounds, mutation);
 	if (strcmp(mode, "witness-drills") == 0)
 		return run_drills("drills with a witness", drills_witness_run, seed, rounds, mutation);
 	if (strcmp(mode, "mutants") == 0)

@@ -244,8 +244,8 @@ hold(struct process *process, struct thread *thread, uint64_t now_ns, uint64_t n
 {
 	if (thread->stalled_until_ns < now_ns + ns)
 		thread->stalled_until_ns = now_ns + ns;
-	if (ns > PAUSE_SHORT_NS && process->stood_ns < now_ns + ns)
-		process->stood_ns = now_ns + ns;
+	if (ns > PAUSE_SHORT_NS && process->long_stall_end_ns < now_ns + ns)
+		process->long_stall_end_ns = now_ns + ns;
 }
 
 /* Packets for other nodes leave through worker 0. */

@@ -51,7 +51,7 @@ struct process {
 	struct cluster_event commands[PROCESS_COMMANDS_MAX];
 	uint32_t command_count;
 	uint64_t pause_ns;         /* the caller's: now and then a worker sleeps for up to this long, whatever comes */
-	uint64_t stood_ns;         /* end of the last stall or pause that was longer than PAUSE_SHORT_NS */
+	uint64_t long_stall_end_ns;         /* end of the last stall or pause that was longer than PAUSE_SHORT_NS */
 };
 
 void process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config);

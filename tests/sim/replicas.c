@@ -435,13 +435,13 @@ replicas_waiting_ns(const struct sim *sim)
 }
 
 uint32_t
-replicas_unmarked(const struct sim *sim, uint16_t node)
+replicas_in_sync_removals(const struct sim *sim, uint16_t node)
 {
 	return sim->replicas->holders[node].unmarked;
 }
 
 bool
-replicas_is_filled(const struct sim *sim, uint16_t node)
+replicas_is_resynced(const struct sim *sim, uint16_t node)
 {
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (sim->nodes[i].up && sim->replicas->holders[i].filled[node])
@@ -546,7 +546,7 @@ replicas_run(struct sim *sim, uint16_t node)
 }
 
 const char *
-replicas_lack(const struct sim *sim)
+replicas_incomplete_reason(const struct sim *sim)
 {
 	static char text[120];
 

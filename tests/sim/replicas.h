@@ -28,13 +28,13 @@ void replicas_run(struct sim *sim, uint16_t node);
 /* For so long no write was acknowledged in some slot. */
 uint64_t replicas_waiting_ns(const struct sim *sim);
 /* How often a node's present life lost marks, and so had to be filled again. */
-uint32_t replicas_unmarked(const struct sim *sim, uint16_t node);
+uint32_t replicas_in_sync_removals(const struct sim *sim, uint16_t node);
 /* Whether a leader has reported a node as filled in the epoch in force. */
-bool replicas_is_filled(const struct sim *sim, uint16_t node);
+bool replicas_is_resynced(const struct sim *sim, uint16_t node);
 /* How often a slot lost its data. */
 uint32_t replicas_losses(const struct sim *sim);
 
 /* Why not all data have all their copies yet; NULL: they have. */
-const char *replicas_lack(const struct sim *sim);
+const char *replicas_incomplete_reason(const struct sim *sim);
 
 #endif

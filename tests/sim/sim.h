@@ -100,6 +100,6 @@ bool drills_witness_run(uint64_t seed, uint32_t mutation, char *failure, size_t 
 /* drill.c: single faults with a known outcome; the first failure's text. */
 bool drills_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 /* drill_replication.c: the same with copies. */
-bool drills_copies_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
+bool drills_replication_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 
 #endif

@@ -404,7 +404,7 @@ published(struct process *process, const struct node_action *action)
 	if (action->new_epoch) {
 		const struct authority_table *decided = &sim->nodes[process->node].cluster.authority.committed;
 		bool solid = sim->nodes[process->node].config.copies &&
-		    emptied_note(&sim->stack->emptied, decided, &ring->snapshot.table) == 0 && ring->copied;
+		    emptied_update(&sim->stack->emptied, decided, &ring->snapshot.table) == 0 && ring->copied;
 
 		if (sim->stack->clients && !solid)
 			judge_view(sim->stack->clients, process->node, &ring->snapshot);
@@ -451,7 +451,7 @@ run_node(struct sim *sim, uint16_t node, const struct cluster_event *event)
 bool
 stack_stood(const struct sim *sim, uint16_t node, uint64_t ago_ns)
 {
-	return sim->stack->nodes[node]->process.stood_ns + ago_ns + NS_PER_SEC > now_of(sim, node).mono_ns;
+	return sim->stack->nodes[node]->process.long_stall_end_ns + ago_ns + NS_PER_SEC > now_of(sim, node).mono_ns;
 }
 
 void
@@ -753,7 +753,7 @@ copies_verify(struct sim *sim)
 		return; /* owners evict different keys; load_verify() compares what they have */
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (sim->stack->nodes[i])
-			equal_note(sim, i, &sim->stack->nodes[i]->process.workers,
+			equal_record(sim, i, &sim->stack->nodes[i]->process.workers,
 			    !sim->stack->clients || !sim->stack->clients->flushes);
 	equal_check(sim, &ring->snapshot);
 }
