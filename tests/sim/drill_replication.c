@@ -30,7 +30,7 @@ start_replicated(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t repli
 	open_replicated(seed, mutation, nodes, replication);
 	for (uint16_t i = 0; i < nodes; i++)
 		sim_start(&sim, i);
-	agree(5000, "after the start");
+	await_agreement(5000, "after the start");
 	run_ms(200 + 2 * lease_ns / NS_PER_MS); /* and answers */
 	if (replicas_waiting_ns(&sim) > 50 * NS_PER_MS)
 		sim_fail(&sim, "some slot is not served though all nodes are up");
@@ -62,7 +62,7 @@ drill_death(uint64_t seed, uint32_t mutation)
 		if (outage > 300)
 			sim_fail(&sim, "no write for %" PRIu64 " ms after n%u died", outage, victim + 1u);
 		restart(victim);
-		agree(8000, "after a death");
+		await_agreement(8000, "after a death");
 	}
 	if (replicas_losses(&sim) > 0)
 		sim_fail(&sim, "slots lost their data, though one node after the other died");
@@ -83,7 +83,7 @@ drill_two_deaths(uint64_t seed, uint32_t mutation)
 		restart(first);
 		run_ms(prng_below(&sim.prng, 300));
 		restart(second);
-		agree(8000, "after two deaths");
+		await_agreement(8000, "after two deaths");
 	}
 	if (replicas_losses(&sim) > 0)
 		sim_fail(&sim, "slots lost their data, though a third owner lived");
@@ -100,7 +100,7 @@ drill_quick_restarts(uint64_t seed, uint32_t mutation)
 		restart(1);
 		run_ms(prng_below(&sim.prng, 700));
 	}
-	agree(8000, "after quick restarts");
+	await_agreement(8000, "after quick restarts");
 	if (replicas_losses(&sim) > 0)
 		sim_fail(&sim, "slots lost their data, though only n2 restarted");
 }
@@ -123,7 +123,7 @@ drill_death_after_resync(uint64_t seed, uint32_t mutation)
 		if (outage > 1200)
 			sim_fail(&sim, "no write for %" PRIu64 " ms after a node died that was just filled", outage);
 		restart(3);
-		agree(8000, "after a node died that was just filled");
+		await_agreement(8000, "after a node died that was just filled");
 	}
 }
 
@@ -146,7 +146,7 @@ drill_single_links(uint64_t seed, uint32_t mutation)
 		if (replicas_waiting_ns(&sim) > 100 * NS_PER_MS)
 			sim_fail(&sim, "some slot is not written any more while a single link is cut");
 		cut_both(0, 1, false);
-		agree(8000, "after a single link was cut");
+		await_agreement(8000, "after a single link was cut");
 	}
 }
 
@@ -165,7 +165,7 @@ drill_leaving(uint64_t seed, uint32_t mutation)
 		sim_command(&sim, node, CLUSTER_LEAVE);
 		for (int ms = 0; ms < 6000 && !sim.failure[0] && !sim.nodes[node].cluster.left; ms += 100)
 			run_ms(100);
-		agree(8000, "after somebody left");
+		await_agreement(8000, "after somebody left");
 		if (node < 2 && replicas_losses(&sim) > 0)
 			sim_fail(&sim, "n%u left, and with it data that nobody else has", node + 1u);
 	}
@@ -185,7 +185,7 @@ drill_glitch(uint64_t seed, uint32_t mutation)
 		run_ms(300 + prng_below(&sim.prng, 700));
 		cut_from_all(k, false);
 		cut_from_all((uint16_t)((k + 1) % 5), false);
-		agree(10000, "after two nodes were cut off");
+		await_agreement(10000, "after two nodes were cut off");
 	}
 	if (replicas_losses(&sim) > 0)
 		sim_fail(&sim, "slots lost their data, though nobody died");
@@ -198,7 +198,7 @@ drill_growth(uint64_t seed, uint32_t mutation)
 	open_replicated(seed, mutation, 10, 2);
 	for (uint16_t i = 0; i < 4; i++)
 		sim_start(&sim, i);
-	agree(5000, "after the start");
+	await_agreement(5000, "after the start");
 	run_ms(500);
 	for (uint16_t i = 4; i < 10 && !sim.failure[0]; i++) {
 		uint16_t other = (uint16_t)prng_below(&sim.prng, i);
@@ -209,7 +209,7 @@ drill_growth(uint64_t seed, uint32_t mutation)
 		restart(other);
 		run_ms(prng_below(&sim.prng, 200));
 		restart(i);
-		agree(12000, "after somebody came");
+		await_agreement(12000, "after somebody came");
 	}
 	if (replicas_losses(&sim) > 0)
 		sim_fail(&sim, "slots lost their data when nodes came");
@@ -226,7 +226,7 @@ drill_factor(uint64_t seed, uint32_t mutation)
 			sim.nodes[i].config.replication = round == 0 ? 1 : 2;
 			run_ms(20);
 			restart(i);
-			agree(10000, "after a restart with another replication factor");
+			await_agreement(10000, "after a restart with another replication factor");
 			if (round == 0 && i < 3 && replicas_losses(&sim) > 0)
 				sim_fail(&sim, "slots lost their data on the way to one copy");
 		}
@@ -248,7 +248,7 @@ drill_power(uint64_t seed, uint32_t mutation)
 			run_ms(prng_below(&sim.prng, 100));
 			restart(i);
 		}
-		agree(4000, "after a power cut");
+		await_agreement(4000, "after a power cut");
 		run_ms(400);
 		if (replicas_waiting_ns(&sim) > 50 * NS_PER_MS)
 			sim_fail(&sim, "some slot is not served after a power cut");
@@ -276,11 +276,11 @@ drill_old_leader(uint64_t seed, uint32_t mutation)
 		cut_from_all(node, false);
 		for (uint16_t i = 0; i < 5; i++)
 			sim_rate(&sim, i, 1000);
-		agree(10000, "after a leader was cut off");
+		await_agreement(10000, "after a leader was cut off");
 		sim_pause(&sim, node);
 		run_ms(50 + prng_below(&sim.prng, 400));
 		sim_resume(&sim, node);
-		agree(10000, "after a leader was stopped");
+		await_agreement(10000, "after a leader was stopped");
 	}
 }
 
@@ -294,7 +294,7 @@ drill_flapping(uint64_t seed, uint32_t mutation)
 		run_ms(235);
 		sim_resume(&sim, 2);
 		run_ms(200);
-		agree(8000, "after a node stood still");
+		await_agreement(8000, "after a node stood still");
 	}
 	if (replicas_in_sync_removals(&sim, 2) > 6)
 		sim_fail(&sim, "n3 stood still 12 times for a moment, and lost its marks %u times", replicas_in_sync_removals(&sim, 2));
@@ -313,7 +313,7 @@ drill_late_grants(uint64_t seed, uint32_t mutation)
 			sim_pair(&sim, node, i)->cut = i != node;
 		run_ms(1000);
 		cut_from_all(node, false);
-		agree(10000, "after grants came late");
+		await_agreement(10000, "after grants came late");
 	}
 }
 
@@ -327,7 +327,7 @@ drill_three(uint64_t seed, uint32_t mutation)
 	if (!sim.failure[0] && (!cluster_marks(&sim.nodes[0].cluster) || replicas_waiting_ns(&sim) > 100 * NS_PER_MS))
 		sim_fail(&sim, "one of three died for good, and the others keep no copies, or do not answer");
 	restart(2);
-	agree(8000, "after the third node came back");
+	await_agreement(8000, "after the third node came back");
 	if (replicas_losses(&sim) > 0)
 		sim_fail(&sim, "slots lost their data though two of three nodes lived");
 }
@@ -344,7 +344,7 @@ drill_outdated(uint64_t seed, uint32_t mutation)
 		sim.nodes[i].config.dead_delay_ns = NS_PER_SEC;
 		sim_start(&sim, i);
 	}
-	agree(5000, "after the start");
+	await_agreement(5000, "after the start");
 	run_ms(300);
 	cut_from_all(1, true); /* A and C go on without B */
 	run_ms(1000);
@@ -355,7 +355,7 @@ drill_outdated(uint64_t seed, uint32_t mutation)
 	restart(2);
 	run_ms(9000);
 	cut_from_all(0, false);
-	agree(10000, "after an outdated table was taken up again");
+	await_agreement(10000, "after an outdated table was taken up again");
 }
 
 /* Nodes of a release without copies are replaced one after the other. Only then there are copies, and nothing is lost by that. */
@@ -367,7 +367,7 @@ drill_upgrade(uint64_t seed, uint32_t mutation)
 		sim.nodes[i].config.copies = false;
 		sim_start(&sim, i);
 	}
-	agree(5000, "after the start");
+	await_agreement(5000, "after the start");
 	for (uint16_t i = 0; i < 4 && !sim.failure[0]; i++) {
 		if (cluster_marks(&sim.nodes[(i + 1) % 4].cluster))
 			sim_fail(&sim, "there are copies, and n%u cannot keep any", i + 1u);
@@ -375,10 +375,10 @@ drill_upgrade(uint64_t seed, uint32_t mutation)
 		sim.nodes[i].config.copies = true;
 		run_ms(50);
 		restart(i);
-		agree(8000, "during an upgrade");
+		await_agreement(8000, "during an upgrade");
 	}
 	run_ms(2000);
-	agree(8000, "after an upgrade");
+	await_agreement(8000, "after an upgrade");
 	if (!sim.failure[0] && !cluster_marks(&sim.nodes[0].cluster))
 		sim_fail(&sim, "all nodes can keep copies, and there are none");
 }

@@ -21,7 +21,7 @@ start_pair(uint64_t seed, uint32_t mutation)
 	replicas_open(&sim);
 	for (uint32_t i = 0; i < NODES; i++)
 		sim_start(&sim, i);
-	agree(5000, "after the start");
+	await_agreement(5000, "after the start");
 	run_ms(200);
 	if (!sim.failure[0] && !cluster_marks(&sim.nodes[0].cluster))
 		sim_fail(&sim, "two nodes and a witness keep no copies");
@@ -53,7 +53,7 @@ drill_owners(uint64_t seed, uint32_t mutation)
 		expect_writes(OUTAGE_MS, "after one of two owners died");
 		run_ms(k < 2 ? 6000 : prng_below(&sim.prng, 800));
 		restart(k % 2);
-		agree(8000, "after one of two owners came back");
+		await_agreement(8000, "after one of two owners came back");
 	}
 	expect_no_loss();
 }
@@ -68,12 +68,12 @@ drill_links(uint64_t seed, uint32_t mutation)
 		expect_writes(LINK_OUTAGE_MS, "after a link was cut");
 		run_ms(2000);
 		cut_both(k, (uint16_t)((k + 1) % NODES), false);
-		agree(8000, "after a link was cut");
+		await_agreement(8000, "after a link was cut");
 		cut_from_all(k, true);
 		expect_writes(LINK_OUTAGE_MS, "after a node was cut off");
 		run_ms(4000);
 		cut_from_all(k, false);
-		agree(10000, "after a node was cut off");
+		await_agreement(10000, "after a node was cut off");
 	}
 	expect_no_loss();
 }
@@ -92,11 +92,11 @@ drill_witness(uint64_t seed, uint32_t mutation)
 	if (!sim.failure[0] && !cluster_marks(&sim.nodes[0].cluster))
 		sim_fail(&sim, "copies ended as the witness was away for a while");
 	restart(WITNESS);
-	agree(8000, "after the witness came back");
+	await_agreement(8000, "after the witness came back");
 	crash(0);
 	expect_writes(OUTAGE_MS, "after an owner died whose witness had been away");
 	restart(0);
-	agree(8000, "in the end");
+	await_agreement(8000, "in the end");
 	expect_no_loss();
 }
 
@@ -110,11 +110,11 @@ drill_power_cut(uint64_t seed, uint32_t mutation)
 	restart(WITNESS);
 	run_ms(prng_below(&sim.prng, 500));
 	restart(1);
-	agree(12000, "after a power cut that one owner did not survive");
+	await_agreement(12000, "after a power cut that one owner did not survive");
 	if (!sim.failure[0] && !ring_is_owner(cluster_topology(&sim.nodes[1].cluster), sim_id(&sim, 1)))
 		sim_fail(&sim, "nobody owns slots after a power cut");
 	restart(0);
-	agree(10000, "after the other owner came back, too");
+	await_agreement(10000, "after the other owner came back, too");
 	run_ms(400);
 	if (!sim.failure[0] && (!cluster_marks(&sim.nodes[0].cluster) || replicas_waiting_ns(&sim) > 50 * NS_PER_MS))
 		sim_fail(&sim, "two nodes and a witness keep no copies after a power cut, or do not answer");

@@ -13,7 +13,7 @@
 #include "tests/sim/scene.h"
 
 static inline void
-agree(uint64_t limit_ms, const char *when)
+await_agreement(uint64_t limit_ms, const char *when)
 {
 	if (checker_agreement_ms(&sim, limit_ms) >= limit_ms)
 		sim_fail(&sim, "no agreement %s: %s", when, checker_disagreement(&sim));
