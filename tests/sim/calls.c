@@ -10,7 +10,7 @@
 /* --- there ---------------------------------------------------------------------------------------- */
 
 static void
-compose(struct call *call, const struct request *request)
+compose_frame(struct call *call, const struct request *request)
 {
 	struct writer out = writer_of(call->mail.payload, sizeof call->mail.payload);
 
@@ -58,18 +58,18 @@ calls_send(struct calls *calls, struct now now, struct request *request, uint64_
 	mail_reset(&call->mail);
 	call->header = (struct native_header){ .version = NATIVE_VERSION, .op_count = 1, .window = 1000, .client = client,
 		.sequence = calls->sequence };
-	call->wired = drawn % 2;
+	call->over_udp = drawn % 2;
 	/* Few clients do not know whom to ask. */
 	call->worker = (uint8_t)((drawn % 8 == 1 ? drawn >> 32 : request->slot) % calls->workers->count);
-	compose(call, request);
-	if (call->wired && !send_frame(calls, call))
+	compose_frame(call, request);
+	if (call->over_udp && !send_frame(calls, call))
 		return NULL;
-	if (!call->wired)
+	if (!call->over_udp)
 		send_mail(calls, call, request->slot);
 	calls->sequence++;
 	call->begun_ns = now.mono_ns;
 	call->asker = NULL;
-	call->unsure = false;
+	call->in_doubt = false;
 	call->out = true;
 	return call;
 }
@@ -117,14 +117,14 @@ static struct call *
 find_call(struct calls *calls, uint64_t sequence)
 {
 	for (uint32_t i = 0; i < CALLS_MAX; i++)
-		if (calls->at[i].out && calls->at[i].wired && calls->at[i].header.sequence == sequence)
+		if (calls->at[i].out && calls->at[i].over_udp && calls->at[i].header.sequence == sequence)
 			return &calls->at[i];
 	return NULL;
 }
 
 /* Some answers get lost. The client asks again, perhaps another worker; a write is not executed again, but answered as before. */
 static bool
-is_lost(struct calls *calls, struct call *call)
+drop_answer_and_retry(struct calls *calls, struct call *call)
 {
 	if (!call->asker || prng_below(calls->workers->prng, 8))
 		return false;
@@ -161,11 +161,11 @@ calls_reply(struct calls *calls, const struct reply *reply)
 	} else if (!parse_result(frame, &result)) {
 		sim_fail(calls->sim, "sequence %" PRIu64 " was answered by other than one result", header.sequence);
 	}
-	if (is_lost(calls, call)) {
-		call->unsure |= !is_refusal(result.status);
+	if (drop_answer_and_retry(calls, call)) {
+		call->in_doubt |= !is_refusal(result.status);
 		return;
 	}
-	if (call->unsure && is_refusal(result.status)) /* as libslipring does (lane_receive.c) */
+	if (call->in_doubt && is_refusal(result.status)) /* as libslipring does (lane_receive.c) */
 		result.status = OP_STATUS_OUTCOME_UNKNOWN;
 	end_call(calls, call, &result);
 }

@@ -17,8 +17,8 @@ enum { CALLS_MAX = 64, NATIVE_PORT = 7411 };
 
 struct call {
 	struct mail mail;       /* of the process; its payload is the frame in either case */
-	bool out, wired;        /* wired: over UDP */
-	bool unsure;            /* an answer was lost, by which it may have been executed */
+	bool out, over_udp;        /* wired: over UDP */
+	bool in_doubt;            /* an answer was lost, by which it may have been executed */
 	uint8_t worker;         /* wired: whose port was asked */
 	uint64_t begun_ns;      /* by the node's clock */
 	struct native_header header;
