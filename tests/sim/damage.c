@@ -12,7 +12,7 @@ is_replica(const struct copies *copies, uint16_t slot)
 }
 
 static void
-put(struct workers *workers, struct now now, struct view key, const char *value, uint64_t version)
+put_item(struct workers *workers, struct now now, struct view key, const char *value, uint64_t version)
 {
 	struct store_copy copy = { .key = key, .value = view_of((const uint8_t *)value, (uint32_t)strlen(value)), .slot = slot_of_key(key), .version = version,
 		.digest = store_digest(workers->store, key) };
@@ -39,7 +39,7 @@ damage_shard(const struct copies *copies, struct workers *workers, uint32_t work
 		key = view_of(bytes, item->key_len);
 		memcpy(bytes, item_key(item).data, key.len);
 		if (done++ % 2)
-			put(workers, now, key, "damaged", item->version);
+			put_item(workers, now, key, "damaged", item->version);
 		else
 			shard_apply_delete(shard, key, store_digest(workers->store, key), 0);
 	}
@@ -60,7 +60,7 @@ damage_replica(const struct copies *copies, struct workers *workers, struct now 
 
 		if (!is_replica(copies, slot_of_key(key)))
 			continue;
-		put(workers, now, key, "back again", 1);
+		put_item(workers, now, key, "back again", 1);
 		done++;
 	}
 	return done;

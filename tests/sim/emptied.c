@@ -36,13 +36,13 @@ emptied_update(struct emptied *emptied, const struct authority_table *decided, c
 	if (decided->ring.epoch <= emptied->epoch)
 		return 0;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint64_t lives[RING_OWNERS_MAX];
+		uint64_t instances[RING_OWNERS_MAX];
 		bool had, had_eligible, replaced, restored;
 
 		for (unsigned n = 0; n < RING_OWNERS_MAX; n++)
-			lives[n] = process_of(decided, table, slot, n, ring_has_all(table, slot, n));
-		replaced = is_emptied(emptied->lives[slot], lives, &had) || !kept;
-		restored = replaced && !is_emptied(emptied->eligible[slot], lives, &had_eligible);
+			instances[n] = process_of(decided, table, slot, n, ring_has_all(table, slot, n));
+		replaced = is_emptied(emptied->instances[slot], instances, &had) || !kept;
+		restored = replaced && !is_emptied(emptied->eligible[slot], instances, &had_eligible);
 		if (replaced && had && !restored && !emptied->held)
 			slot_set_add(&emptied->slots, (uint16_t)slot);
 		count += restored || (replaced && !emptied->held);
@@ -50,7 +50,7 @@ emptied_update(struct emptied *emptied, const struct authority_table *decided, c
 			/* A returning replica may still lack unacknowledged writes, like an eligible one. */
 			bool returning = table->copied && (table->returning[slot] >> n & 1);
 
-			emptied->lives[slot][n] = returning ? 0 : lives[n];
+			emptied->instances[slot][n] = returning ? 0 : instances[n];
 			emptied->eligible[slot][n] =
 			    process_of(decided, table, slot, n, returning || ring_is_eligible(table, slot, n));
 		}

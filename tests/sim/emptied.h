@@ -13,7 +13,7 @@
 struct emptied {
 	struct slot_set slots;
 	uint64_t epoch;                              /* of the newest table */
-	uint64_t lives[SLOT_COUNT][RING_OWNERS_MAX]; /* who had everything of each slot by it */
+	uint64_t instances[SLOT_COUNT][RING_OWNERS_MAX]; /* who had everything of each slot by it */
 	uint64_t eligible[SLOT_COUNT][RING_OWNERS_MAX]; /* its eligible replicas */
 	bool copied;                                 /* it has copies */
 	bool held;                                   /* no slot may be emptied any more */

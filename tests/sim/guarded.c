@@ -76,7 +76,7 @@ read_watched(struct rival *rival)
 }
 
 static void
-note(struct sim *sim, struct rival *rival, uint32_t key, const char *answer)
+count_outcome(struct sim *sim, struct rival *rival, uint32_t key, const char *answer)
 {
 	struct guarded *guarded = &stack_rivals(sim)->guarded[group_of(sim, rival)];
 	enum fate fate = answer[0] != '-' ? DONE : judge_fate(view_text(answer));
@@ -103,8 +103,8 @@ read_exec(struct sim *sim, struct rival *rival)
 	}
 	if (whole && old[0] == '$' && (value ? strtoull(line_at(rival, EXEC_LINE + 2), NULL, 10) : 0) != rival->read)
 		sim_fail(sim, "%" PRIu64 " was read and not changed, and SET with GET says: %s", rival->read, (const char *)rival->in);
-	note(sim, rival, WATCHED, whole ? old : exec);
-	note(sim, rival, COUNTED, whole ? count : exec);
+	count_outcome(sim, rival, WATCHED, whole ? old : exec);
+	count_outcome(sim, rival, COUNTED, whole ? count : exec);
 }
 
 void

@@ -5,39 +5,39 @@
 
 #include "base/check.h"
 
-enum { STATES_MAX = 1 << 16, PLACES = 2 * STATES_MAX };
+enum { STATES_MAX = 1 << 16, BUCKETS = 2 * STATES_MAX };
 
 struct state {
 	uint64_t done; /* bit i: operation i has taken effect */
 	uint64_t value;
-	uint32_t place; /* in the table below */
+	uint32_t bucket; /* in the table below */
 };
 
 /* States that were reached, in this order; and where to find each by its hash: its number + 1. */
 static struct state states[STATES_MAX];
 static uint32_t state_count;
-static uint32_t places[PLACES];
+static uint32_t buckets[BUCKETS];
 
 /* False: there is no room for another state. */
 static bool
-reach(uint64_t done, uint64_t value)
+add_state(uint64_t done, uint64_t value)
 {
 	uint64_t hash = (done ^ value * 0x9e3779b97f4a7c15ull) * 0xbf58476d1ce4e5b9ull;
-	uint32_t place = (uint32_t)(hash >> 32) % PLACES;
+	uint32_t bucket = (uint32_t)(hash >> 32) % BUCKETS;
 
-	for (; places[place]; place = (place + 1) % PLACES)
-		if (states[places[place] - 1].done == done && states[places[place] - 1].value == value)
+	for (; buckets[bucket]; bucket = (bucket + 1) % BUCKETS)
+		if (states[buckets[bucket] - 1].done == done && states[buckets[bucket] - 1].value == value)
 			return true;
 	if (state_count == STATES_MAX)
 		return false;
-	states[state_count++] = (struct state){ done, value, place };
-	places[place] = state_count;
+	states[state_count++] = (struct state){ done, value, bucket };
+	buckets[bucket] = state_count;
 	return true;
 }
 
 /* What an operation makes of a value, and what it answers. */
 static uint64_t
-apply(const struct linear_op *op, uint64_t *value)
+apply_op(const struct linear_op *op, uint64_t *value)
 {
 	uint64_t before = *value;
 
@@ -78,9 +78,9 @@ first_answer(const struct linear_op *ops, uint32_t count, uint64_t done)
 }
 
 static enum linear_verdict
-search(const struct linear_op *ops, uint32_t count)
+search_order(const struct linear_op *ops, uint32_t count)
 {
-	reach(0, 0);
+	add_state(0, 0);
 	for (uint32_t at = 0; at < state_count; at++) {
 		const struct state state = states[at];
 		uint64_t before = first_answer(ops, count, state.done);
@@ -92,10 +92,10 @@ search(const struct linear_op *ops, uint32_t count)
 
 			if (state.done >> i & 1 || ops[i].called > before || (ops[i].kind == LINEAR_READ && ops[i].answered == LINEAR_PENDING))
 				continue;
-			result = apply(&ops[i], &value);
+			result = apply_op(&ops[i], &value);
 			if (ops[i].answered != LINEAR_PENDING && result != ops[i].result)
 				continue;
-			if (!reach(state.done | 1ull << i, value))
+			if (!add_state(state.done | 1ull << i, value))
 				return LINEAR_UNDECIDED;
 		}
 	}
@@ -108,9 +108,9 @@ linear_check(const struct linear_op *ops, uint32_t count)
 	enum linear_verdict verdict;
 
 	CHECK(count <= LINEAR_OPS_MAX);
-	verdict = search(ops, count);
+	verdict = search_order(ops, count);
 	for (uint32_t i = 0; i < state_count; i++)
-		places[states[i].place] = 0;
+		buckets[states[i].bucket] = 0;
 	state_count = 0;
 	return verdict;
 }

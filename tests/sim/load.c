@@ -215,7 +215,7 @@ load_act(struct load *load)
 /* --- answers ----------------------------------------------------------------------------------------------- */
 
 static bool
-begins(struct view text, const char *with)
+starts_with(struct view text, const char *with)
 {
 	return text.len >= strlen(with) && memcmp(text.data, with, strlen(with)) == 0;
 }
@@ -258,7 +258,7 @@ parse_memcached(struct view in, struct view *value)
 	uint32_t len = line_len(in), end;
 	const char *space = len > 0 ? memrchr(in.data, ' ', len) : NULL;
 
-	if (!space || !begins(in, "VALUE "))
+	if (!space || !starts_with(in, "VALUE "))
 		return len;
 	*value = view_of(in.data + len, (uint32_t)strtoul(space, NULL, 10));
 	len += value->len + 2;
@@ -267,7 +267,7 @@ parse_memcached(struct view in, struct view *value)
 }
 
 static void
-judge_value_of(struct load *load, const char *who, uint16_t key, uint32_t number, uint32_t newest)
+check_value(struct load *load, const char *who, uint16_t key, uint32_t number, uint32_t newest)
 {
 	if (!ledger_allows(&load->ledger, number, newest))
 		sim_fail(load->sim, "%s has the value of write %u (fate %u) under key load-%u, though write %u was "
@@ -275,7 +275,7 @@ judge_value_of(struct load *load, const char *who, uint16_t key, uint32_t number
 }
 
 static void
-judge_read(struct load *load, struct loader *loader, const struct load_command *command, struct view value)
+check_read(struct load *load, struct loader *loader, const struct load_command *command, struct view value)
 {
 	uint32_t number = value.data ? ledger_find(&load->ledger, command->key, value) : 0;
 
@@ -283,17 +283,17 @@ judge_read(struct load *load, struct loader *loader, const struct load_command *
 	if (!value.data)
 		return;
 	load->hits++;
-	judge_value_of(load, "a reply", command->key, number,
+	check_value(load, "a reply", command->key, number,
 	    loader->tracks ? command->number : load->ledger.newest[command->key]);
 }
 
 static void
-judge_write_answer(struct load *load, const struct load_command *command, struct view text)
+check_write_answer(struct load *load, const struct load_command *command, struct view text)
 {
-	bool found = begins(text, "+OK") || begins(text, ":1") || begins(text, "STORED") || begins(text, "DELETED") ||
-	    begins(text, "TOUCHED");
-	bool missed = begins(text, "$-1") || begins(text, ":0") || begins(text, "NOT_STORED") ||
-	    begins(text, "NOT_FOUND");
+	bool found = starts_with(text, "+OK") || starts_with(text, ":1") || starts_with(text, "STORED") || starts_with(text, "DELETED") ||
+	    starts_with(text, "TOUCHED");
+	bool missed = starts_with(text, "$-1") || starts_with(text, ":0") || starts_with(text, "NOT_STORED") ||
+	    starts_with(text, "NOT_FOUND");
 	enum fate fate = judge_fate(text);
 
 	if (found || missed) {
@@ -302,7 +302,7 @@ judge_write_answer(struct load *load, const struct load_command *command, struct
 		load->acknowledged++;
 	} else if (fate != SENT) {
 		ledger_settle(&load->ledger, command->number, fate, false);
-	} else if (begins(text, "-OOM") || begins(text, "SERVER_ERROR out of memory")) {
+	} else if (starts_with(text, "-OOM") || starts_with(text, "SERVER_ERROR out of memory")) {
 		ledger_settle(&load->ledger, command->number, REFUSED, false);
 	} else {
 		sim_fail(load->sim, "a write to load-%u was answered by %.*s", command->key, (int)line_len(text),
@@ -312,7 +312,7 @@ judge_write_answer(struct load *load, const struct load_command *command, struct
 
 /* A push must name its keys, because this load never flushes. */
 static void
-invalidate(struct load *load, struct loader *loader, struct view push)
+handle_invalidation(struct load *load, struct loader *loader, struct view push)
 {
 	const uint8_t *end = push.data + push.len, *name = memmem(push.data, push.len, "load-", 5);
 
@@ -325,7 +325,7 @@ invalidate(struct load *load, struct loader *loader, struct view push)
 }
 
 static void
-judge_text(struct load *load, struct loader *loader, struct view text, struct view value)
+check_answer(struct load *load, struct loader *loader, struct view text, struct view value)
 {
 	const struct load_command *command = &loader->commands[loader->first];
 
@@ -334,8 +334,8 @@ judge_text(struct load *load, struct loader *loader, struct view text, struct vi
 		    (double)load->sim->now_ns / 1e9, loader->socket.node + 1u, loader - load->at, command->kind,
 		    command->key, command->number, (int)line_len(text) - 2, text.data,
 		    value.len < 10 ? (int)value.len : 10, value.len ? value.data : text.data);
-	if (begins(text, ">")) {
-		invalidate(load, loader, text);
+	if (starts_with(text, ">")) {
+		handle_invalidation(load, loader, text);
 		return;
 	}
 	if (loader->count == 0) {
@@ -343,17 +343,17 @@ judge_text(struct load *load, struct loader *loader, struct view text, struct vi
 		return;
 	}
 	if (command->kind == LOAD_GET)
-		judge_read(load, loader, command, value);
+		check_read(load, loader, command, value);
 	else if (command->kind != LOAD_HELLO)
-		judge_write_answer(load, command, text);
-	else if (begins(text, "-"))
+		check_write_answer(load, command, text);
+	else if (starts_with(text, "-"))
 		sim_fail(load->sim, "a client cannot track: %.*s", (int)line_len(text), text.data);
 	loader->first = (loader->first + 1) % DEPTH_MAX;
 	loader->count--;
 }
 
 static void
-judge_input(struct load *load, struct loader *loader)
+check_input(struct load *load, struct loader *loader)
 {
 	uint32_t at = 0;
 
@@ -363,7 +363,7 @@ judge_input(struct load *load, struct loader *loader)
 		text.len = (loader->resp ? parse_resp : parse_memcached)(text, &value);
 		if (text.len == 0)
 			break;
-		judge_text(load, loader, text, value);
+		check_answer(load, loader, text, value);
 		at += text.len;
 	}
 	loader->in_len -= at;
@@ -372,7 +372,7 @@ judge_input(struct load *load, struct loader *loader)
 
 /* Unanswered writes may have happened, and a client without a connection drops its cache. */
 static void
-disconnect(struct load *load, struct loader *loader)
+disconnect_loader(struct load *load, struct loader *loader)
 {
 	for (; loader->count > 0; loader->count--, loader->first = (loader->first + 1) % DEPTH_MAX)
 		if (loader->commands[loader->first].kind > LOAD_GET)
@@ -393,7 +393,7 @@ load_read(struct load *load, uint16_t node)
 		pipe = stack_pipe(load->sim, &loader->socket);
 		if (loader->bcast && (!pipe || pipe->aborted)) { /* the node could not name the keys that changed */
 			load->resets++;
-			disconnect(load, loader);
+			disconnect_loader(load, loader);
 			continue;
 		}
 		if (!pipe || pipe->aborted || pipe->closing) {
@@ -403,7 +403,7 @@ load_read(struct load *load, uint16_t node)
 		while (pipe->out.len > 0 && (part = pipe_read(stack_pipes(load->sim, &loader->socket), pipe,
 		    loader->in + loader->in_len, BUFFER_SIZE - loader->in_len)) > 0) {
 			loader->in_len += part;
-			judge_input(load, loader);
+			check_input(load, loader);
 		}
 		send_more(load, loader);
 	}
@@ -414,7 +414,7 @@ load_node_ends(struct load *load, uint16_t node)
 {
 	for (struct loader *loader = load->at; loader < load->at + LOADERS; loader++)
 		if (loader->open && loader->socket.node == node)
-			disconnect(load, loader);
+			disconnect_loader(load, loader);
 }
 
 /* --- in the end -------------------------------------------------------------------------------------------- */
@@ -437,13 +437,13 @@ verify_key(struct load *load, uint16_t key)
 
 	for (uint32_t i = WRITERS; i < LOADERS; i++)
 		if (load->at[i].cached[key] != 0)
-			judge_value_of(load, "a tracking client", key, load->at[i].cached[key], newest);
+			check_value(load, "a tracking client", key, load->at[i].cached[key], newest);
 	for (uint16_t node = 0; node < load->sim->node_count; node++) {
 		const struct item *item = stack_copy(load->sim, node, ledger_name(key, name));
 
 		snprintf(who, sizeof who, "n%u", node + 1u);
 		if (item)
-			judge_value_of(load, who, key, ledger_find(&load->ledger, key, item_value(item)), newest);
+			check_value(load, who, key, ledger_find(&load->ledger, key, item_value(item)), newest);
 	}
 }
 
