@@ -25,7 +25,7 @@ rivals_open(struct sim *sim, struct rivals *rivals)
 	static const uint8_t services[] = { SERVICE_NATIVE, SERVICE_RESP, SERVICE_MEMCACHED_STREAM };
 
 	rivals->prng.state = sim->seed ^ 0x41a1;
-	rivals->looks.state = sim->seed ^ 0x100c;
+	rivals->observer_prng.state = sim->seed ^ 0x100c;
 	for (uint32_t i = 0; i < RIVALS; i++)
 		rivals->at[i].service = services[i % 3];
 }
@@ -190,7 +190,7 @@ ask_text(struct sim *sim, struct rival *rival, const struct linear_op *op, const
 }
 
 static void
-ask(struct sim *sim, struct rival *rival, struct history *history)
+start_operation(struct sim *sim, struct rival *rival, struct history *history)
 {
 	struct rivals *rivals = stack_rivals(sim);
 	struct linear_op *op = &history->ops[history->count];
@@ -227,7 +227,7 @@ choose_node(struct sim *sim, struct rival *rival)
 
 /* All who have their answers read once more. */
 static void
-look(struct sim *sim, const struct history *history)
+run_observers(struct sim *sim, const struct history *history)
 {
 	struct rivals *rivals = stack_rivals(sim);
 	char key[16];
@@ -240,9 +240,9 @@ look(struct sim *sim, const struct history *history)
 
 		if (observer->busy)
 			continue;
-		*observer = (struct observer){ .node = (uint16_t)prng_below(&rivals->looks, sim->node_count), .number = history->number };
+		*observer = (struct observer){ .node = (uint16_t)prng_below(&rivals->observer_prng, sim->node_count), .number = history->number };
 		if (stack_ready(sim, observer->node))
-			call = calls_send(stack_calls(sim, observer->node), sim_now(sim, observer->node), &request, 0, prng_next(&rivals->looks));
+			call = calls_send(stack_calls(sim, observer->node), sim_now(sim, observer->node), &request, 0, prng_next(&rivals->observer_prng));
 		if (!call)
 			continue;
 		call->asker = observer;
@@ -268,13 +268,13 @@ rivals_act(struct sim *sim)
 			continue;
 		choose_node(sim, rival);
 		if (stack_ready(sim, rival->node))
-			ask(sim, rival, history);
+			start_operation(sim, rival, history);
 	}
 	for (uint16_t i = 0; i < RIVALS && !sim->failure[0]; i++)
 		if (rivals->at[i].busy && stack_ready(sim, rivals->at[i].node))
 			sim_command(sim, rivals->at[i].node, CLUSTER_TICK);
 	if (history->number && !sim->failure[0])
-		look(sim, history);
+		run_observers(sim, history);
 }
 
 /* --- answers ------------------------------------------------------------------------------------------------ */
@@ -331,7 +331,7 @@ check_observed_read(struct sim *sim, struct observer *observer, const struct nat
 	snprintf(key, sizeof key, "race-%u", observer->number);
 	if (result->status != OP_STATUS_OK)
 		return;
-	stack_rivals(sim)->looked++;
+	stack_rivals(sim)->observed++;
 	if (stack_is_everywhere(sim, view_text(key), result->version))
 		return;
 	if (sim->verbose)
@@ -520,5 +520,5 @@ rivals_close(struct sim *sim)
 	}
 	if (sim->verbose)
 		printf("%" PRIu64 " histories with %" PRIu64 " operations judged, %" PRIu64 " undecided; %" PRIu64 " values read at level one\n", rivals->judged,
-		    rivals->operations, rivals->undecided, rivals->looked);
+		    rivals->operations, rivals->undecided, rivals->observed);
 }

@@ -60,14 +60,14 @@ struct guarded {
 };
 
 struct rivals {
-	struct prng prng, looks;
+	struct prng prng, observer_prng;
 	struct rival at[RIVALS];
 	struct observer observers[OBSERVERS];
 	struct history histories[HISTORIES];
 	uint32_t key_count;
 	uint64_t moment; /* counts calls and answers */
 	uint64_t value;  /* last one that was written */
-	uint64_t judged, operations, undecided, looked;
+	uint64_t judged, operations, undecided, observed;
 	/* Instead of all that, they increment one number (rivals_count). */
 	bool counts, transactions; /* transactions: by nothing else */
 	uint64_t counted, unknown; /* increments that were acknowledged; that may have happened */
