@@ -315,7 +315,7 @@ three_stalls(void)
 }
 
 static bool
-play(void (*scenario)(void), uint64_t seed, uint32_t mutation)
+run_scenario(void (*scenario)(void), uint64_t seed, uint32_t mutation)
 {
 	struct cluster_config config;
 
@@ -368,7 +368,7 @@ in_sync_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 	for (size_t i = 0; i < sizeof all / sizeof all[0] && good; i++) {
 		if (only && strcmp(only, all[i].name) != 0)
 			continue;
-		good = play(all[i].run, seed, mutation);
+		good = run_scenario(all[i].run, seed, mutation);
 		snprintf(failure, size, "%s: %s", all[i].name, sim.failure);
 		sim_close(&sim);
 	}

@@ -185,7 +185,7 @@ filled_under_load(void)
 
 /* For nearly as long as a lease lasts, a node hears nobody, and all hear it. */
 static void
-deafen(uint16_t node)
+cut_inbound_briefly(uint16_t node)
 {
 	for (uint32_t from = 0; from < NODES; from++)
 		if (from != node)
@@ -206,7 +206,7 @@ late_news(void)
 		run_ms(700);
 		restart(3);
 		for (uint32_t i = 0; i < 24 && !sim.failure[0]; i++)
-			deafen((uint16_t)(i % 3));
+			cut_inbound_briefly((uint16_t)(i % 3));
 	}
 }
 
@@ -219,7 +219,7 @@ late_leaver(void)
 
 		sim_command(&sim, leaver, CLUSTER_DRAIN);
 		for (uint32_t i = 0; i < 12 && !sim.failure[0]; i++)
-			deafen(leaver);
+			cut_inbound_briefly(leaver);
 		run_ms(1000);
 		crash(leaver);
 		restart(leaver);
@@ -388,7 +388,7 @@ flushed_before(void)
 
 /* Whether a node leads slots, and no copy is missing. */
 static bool
-is_filled(uint16_t node)
+is_resynced(uint16_t node)
 {
 	const struct ring_snapshot *ring = &stack_ring(&sim)->snapshot;
 	uint16_t position = ring_find_id(&ring->topology, sim_id(&sim, node));
@@ -403,7 +403,7 @@ is_filled(uint16_t node)
 static void
 flooded(void)
 {
-	enum { CABLE_BYTES_PER_S = 12000000, PATIENCE_MS = 20000 }; /* 100 Mbit/s */
+	enum { CABLE_BYTES_PER_S = 12000000, TIMEOUT_MS = 20000 }; /* 100 Mbit/s */
 	static struct heavy_flood flood;
 	uint64_t ms = 0;
 
@@ -417,9 +417,9 @@ flooded(void)
 	heavy_flood_open(&sim, &flood, 2 * sim.network.bytes_per_s);
 	heavy_flood_run(&sim, &flood, 1000);
 	restart(3);
-	for (; ms < PATIENCE_MS && !is_filled(3); ms += 100)
+	for (; ms < TIMEOUT_MS && !is_resynced(3); ms += 100)
 		heavy_flood_run(&sim, &flood, 100);
-	if (ms == PATIENCE_MS)
+	if (ms == TIMEOUT_MS)
 		sim_fail(&sim, "n4 is not filled after %" PRIu64 " ms", ms);
 	heavy_flood_close(&sim, &flood);
 	if (getenv("SCENARIO"))
@@ -451,7 +451,7 @@ is_counting(const struct scenario *scenario)
 }
 
 static bool
-play(const struct scenario *scenario, uint64_t seed, uint32_t mutation, bool verbose)
+run_scenario(const struct scenario *scenario, uint64_t seed, uint32_t mutation, bool verbose)
 {
 	const bool counts = is_counting(scenario);
 	struct cluster_config config;
@@ -499,7 +499,7 @@ mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 	for (size_t i = 0; i < sizeof all / sizeof all[0] && good; i++) {
 		if (only && strcmp(only, all[i].name) != 0)
 			continue;
-		good = play(&all[i], seed, mutation, false);
+		good = run_scenario(&all[i], seed, mutation, false);
 		snprintf(failure, size, "%s: %s", all[i].name, sim.failure);
 		sim_close(&sim);
 	}
@@ -511,7 +511,7 @@ counts_run(uint64_t seed, uint32_t mutation, bool verbose, char *failure, size_t
 {
 	static const struct scenario all[] = { { "counted twice", counted_twice, false }, { "executed twice", executed_twice, false } };
 	const struct scenario *one = &all[seed % 64 == 63]; /* transactions take ten times as long */
-	bool good = play(one, seed, mutation, verbose);
+	bool good = run_scenario(one, seed, mutation, verbose);
 
 	snprintf(failure, size, "%s: %s", one->name, sim.failure);
 	sim_close(&sim);
