@@ -132,7 +132,7 @@ read_commands(struct process *process)
 }
 
 static void
-carry_out(struct process *process, const struct node_action *action, struct now now)
+execute_action(struct process *process, const struct node_action *action, struct now now)
 {
 	struct workers *workers = &process->workers;
 
@@ -186,7 +186,7 @@ step_core(struct process *process, const struct thread *thread, struct now now)
 	struct node_action action;
 
 	if (node_logic_next(logic, &action)) {
-		carry_out(process, &action, now);
+		execute_action(process, &action, now);
 		if (action.new_table || atomic_load(&logic->published.lease_ns) != lease_ns)
 			process->config.on_published(process, &action);
 		return;
@@ -240,7 +240,7 @@ ready_ns(struct process *process, uint32_t index)
 }
 
 static void
-hold(struct process *process, struct thread *thread, uint64_t now_ns, uint64_t ns)
+suspend_thread(struct process *process, struct thread *thread, uint64_t now_ns, uint64_t ns)
 {
 	if (thread->stalled_until_ns < now_ns + ns)
 		thread->stalled_until_ns = now_ns + ns;
@@ -261,7 +261,7 @@ hold_packets(struct process *process, uint64_t until_ns)
 }
 
 static void
-stall(struct process *process, uint32_t index, uint64_t now_ns)
+begin_stall(struct process *process, uint32_t index, uint64_t now_ns)
 {
 	struct thread *thread = process_thread(process, index);
 	struct sim *sim = process->sim;
@@ -275,7 +275,7 @@ stall(struct process *process, uint32_t index, uint64_t now_ns)
 		    thread->stall_process ? ", and all others do" : "");
 	for (uint32_t i = 0; i < process_thread_count(process); i++)
 		if (i == index || thread->stall_process)
-			hold(process, process_thread(process, i), now_ns, thread->stall_ns);
+			suspend_thread(process, process_thread(process, i), now_ns, thread->stall_ns);
 	if (index == 0 && !process->config.hosted && !thread->stall_process)
 		hold_packets(process, end_ns);
 	if (node->disturbed_ns < end_ns)
@@ -292,7 +292,7 @@ draw_pause(struct process *process, uint32_t index, uint64_t now_ns)
 
 	if (drawn >= 16)
 		return;
-	hold(process, process_thread(process, index), now_ns, prng_below(process->config.prng, longest_ns));
+	suspend_thread(process, process_thread(process, index), now_ns, prng_below(process->config.prng, longest_ns));
 	process->workers.grace.seen[index] = 0;
 }
 
@@ -318,7 +318,7 @@ step_thread(struct process *process, uint32_t index, struct now node_now)
 	bool is_worker = index < process->workers.count;
 
 	if (thread->stall_ns > 0 && thread->stall_steps-- == 0) {
-		stall(process, index, node_now.mono_ns);
+		begin_stall(process, index, node_now.mono_ns);
 		return false;
 	}
 	if (!is_in_round(process, index))

@@ -146,7 +146,7 @@ send_burst(struct workers *workers, uint32_t worker)
 }
 
 static void
-parse(struct workers *workers, struct worker_model *w)
+parse_burst(struct workers *workers, struct worker_model *w)
 {
 	struct burst *burst = &w->s.burst;
 	uint32_t mails;
@@ -161,7 +161,7 @@ parse(struct workers *workers, struct worker_model *w)
 }
 
 static void
-answer(struct workers *workers, uint32_t worker)
+answer_burst(struct workers *workers, uint32_t worker)
 {
 	struct worker_model *w = workers->at[worker];
 	struct burst *burst = &w->s.burst;
@@ -190,7 +190,7 @@ workers_step(struct workers *workers, uint32_t worker, struct now now)
 		serving_begin(&w->s, now, SPARES);
 		break;
 	case WORKER_PARSE:
-		parse(workers, w);
+		parse_burst(workers, w);
 		break;
 	case WORKER_RUN:
 		serve_run(w->s.serve, &w->s.burst);
@@ -199,7 +199,7 @@ workers_step(struct workers *workers, uint32_t worker, struct now now)
 		w->s.burst.ran_ns = now.mono_ns;
 		break;
 	case WORKER_ANSWER:
-		answer(workers, worker);
+		answer_burst(workers, worker);
 		w->step = WORKER_BEGIN;
 		return true;
 	}
