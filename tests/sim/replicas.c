@@ -16,7 +16,7 @@ enum { SLOTS = 24, NODES_MAX = 32, SLOT_STEP = SLOT_COUNT / SLOTS };
 struct held {
 	uint64_t number;    /* last write that it has: epoch in which the slot began empty << 32, and writes since */
 	uint64_t committed; /* leader: last one that all replicas have */
-	bool whole;         /* it has everything, as far as it knows */
+	bool complete;         /* it has everything, as far as it knows */
 	bool own;           /* it leads the slot, and answers */
 	bool led;           /* it leads it by the table in force */
 	uint64_t ready_ns;  /* no older lease is left then */
@@ -25,19 +25,19 @@ struct held {
 
 struct holder {
 	uint64_t boot, epoch, worked_ns;
-	uint32_t unmarked;             /* how often this life lost marks */
+	uint32_t in_sync_removals;             /* how often this life lost marks */
 	struct held slots[SLOTS];
 	/* about others, in this epoch */
 	uint64_t missed_ns[NODES_MAX]; /* it does not have what it must have since then; 0: it has */
-	uint64_t fill_ns[NODES_MAX];   /* it will be filled then */
+	uint64_t resync_ns[NODES_MAX];   /* it will be filled then */
 	uint8_t claims[NODES_MAX];     /* enum cluster_claim */
-	bool filled[NODES_MAX];        /* it was reported as filled */
+	bool resynced[NODES_MAX];        /* it was reported as filled */
 	bool unfreezes;                /* it has a write of level `one` for a frozen slot */
-	bool lacks[NODES_MAX];         /* it is an owner of slots that this node leads, and not in sync */
+	bool needs_resync[NODES_MAX];         /* it is an owner of slots that this node leads, and not in sync */
 };
 
 /* A leader reported a replica as filled. */
-struct said { uint64_t epoch, boot; uint16_t leader, replica; };
+struct resync { uint64_t epoch, boot; uint16_t leader, replica; };
 
 struct replicas {
 	struct holder holders[NODES_MAX];
@@ -45,8 +45,8 @@ struct replicas {
 	uint64_t acknowledged_ns[SLOTS]; /* when that was */
 	uint64_t emptied[SLOTS];      /* epoch in which the slot lost its data last */
 	uint32_t losses;              /* how often a slot did, after its first table */
-	struct said *said;
-	size_t said_count, said_size;
+	struct resync *resync;
+	size_t resync_count, resync_size;
 	struct ring_table table;
 	void *scratch;
 	struct prng prng;
@@ -69,7 +69,7 @@ replicas_close(struct sim *sim)
 {
 	if (!sim->replicas)
 		return;
-	free(sim->replicas->said);
+	free(sim->replicas->resync);
 	free(sim->replicas->scratch);
 	free(sim->replicas);
 	sim->replicas = NULL;
@@ -113,7 +113,7 @@ rank_of(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, uin
 
 /* Position of a life in a table; RING_NOBODY: it is not there. */
 static uint16_t
-life_in(const struct sim_epoch *table, uint64_t id, uint64_t boot)
+instance_position(const struct sim_epoch *table, uint64_t id, uint64_t boot)
 {
 	uint16_t position = ring_find_id(table->ring, id);
 
@@ -142,17 +142,17 @@ was_reported(const struct sim *sim, const struct sim_epoch *table, uint16_t slot
 	const struct replicas *r = sim->replicas;
 	uint16_t leader = sim_find(sim, table->ring->members[table->table->owners[0][slot]].id), replica = sim_find(sim, id);
 
-	for (size_t i = r->said_count; i-- > 0;)
-		if (r->said[i].epoch == table->epoch && r->said[i].leader == leader && r->said[i].replica == replica && r->said[i].boot == boot)
+	for (size_t i = r->resync_count; i-- > 0;)
+		if (r->resync[i].epoch == table->epoch && r->resync[i].leader == leader && r->resync[i].replica == replica && r->resync[i].boot == boot)
 			return true;
 	return false;
 }
 
 /* Who is in sync by the new table must have the data: by the one before, or by its leader's word. */
 static void
-mark_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, unsigned rank)
+check_in_sync_owner(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, unsigned rank)
 {
-	uint16_t position = entry->table->owners[rank][slot], former = base ? life_in(base, entry->ring->members[position].id, entry->boots[position]) : RING_NOBODY;
+	uint16_t position = entry->table->owners[rank][slot], former = base ? instance_position(base, entry->ring->members[position].id, entry->boots[position]) : RING_NOBODY;
 	uint64_t id = entry->ring->members[position].id;
 
 	if (former != RING_NOBODY && (had_data(base, slot, former) || base->table->synced[slot] == 0 ||
@@ -163,14 +163,14 @@ mark_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoc
 
 /* Nobody who lives loses the last data of a slot, unless it has left, or was among those who were `gone` when the table was drawn up. */
 static void
-loss_check(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, uint64_t gone)
+check_data_loss(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, uint64_t gone)
 {
 	for (unsigned rank = 0; rank < ring_places(base->table, slot); rank++) {
 		uint16_t node = node_at(sim, base, slot, rank), position = base->table->owners[rank][slot];
 
 		if (node == SIM_NOBODY || !has_data(base, slot, rank) || sim->nodes[node].leaving || gone >> node & 1)
 			continue;
-		if (life_in(entry, base->ring->members[position].id, base->boots[position]) == RING_NOBODY)
+		if (instance_position(entry, base->ring->members[position].id, base->boots[position]) == RING_NOBODY)
 			continue; /* a restart that this node does not know of itself yet */
 		sim_fail(sim, "epoch %" PRIu64 " gives up slot %u, though n%u has its data", entry->epoch, slot, node + 1u);
 	}
@@ -184,7 +184,7 @@ has_survivor(const struct sim *sim, const struct sim_epoch *entry, const struct 
 		uint16_t position = base->table->owners[rank][slot], node = node_at(sim, base, slot, rank);
 
 		if (ring_is_synced(base->table, slot, rank) && node != SIM_NOBODY && !(gone >> node & 1) && !sim->nodes[node].leaving &&
-		    life_in(entry, base->ring->members[position].id, base->boots[position]) != RING_NOBODY)
+		    instance_position(entry, base->ring->members[position].id, base->boots[position]) != RING_NOBODY)
 			return true;
 	}
 	return false;
@@ -214,9 +214,9 @@ replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_
 		if (table->copied || (follows && base->table->copied && has_survivor(sim, entry, base, slot, gone)))
 			for (unsigned rank = 0; rank < ring_places(entry->table, slot); rank++)
 				if (has_data(entry, slot, rank))
-					mark_check(sim, entry, base, slot, rank);
+					check_in_sync_owner(sim, entry, base, slot, rank);
 		if (follows && base->table->copied && entry->table->synced[slot] == 0)
-			loss_check(sim, entry, base, slot, gone);
+			check_data_loss(sim, entry, base, slot, gone);
 	}
 	for (unsigned i = 0; i < SLOTS; i++)
 		if (!table->copied || entry->table->synced[slot_at(i)] == 0)
@@ -240,9 +240,9 @@ slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const
 	bool synced = rank < RING_OWNERS_MAX && ring_is_synced(table->table, slot_at(i), rank);
 	bool counted = rank < RING_OWNERS_MAX && has_data(table, slot_at(i), rank);
 
-	if (counted && !held->whole)
+	if (counted && !held->complete)
 		*held = (struct held){ .number = r->emptied[i] << 32 };
-	held->whole = counted;
+	held->complete = counted;
 	held->own = synced && rank == 0 && held->own && follows;
 	if (!held->led || !follows) {
 		held->ready_ns = sim_now(sim, node).mono_ns + cluster_lease_wait_ns(&sim->nodes[node].cluster);
@@ -254,20 +254,20 @@ slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const
 
 /* Who is an owner of slots that this node leads, and not in sync. */
 static void
-lacks_note(struct sim *sim, uint16_t node, const struct sim_epoch *table)
+find_owners_to_resync(struct sim *sim, uint16_t node, const struct sim_epoch *table)
 {
 	struct holder *holder = &sim->replicas->holders[node];
-	uint16_t self = life_in(table, sim_id(sim, node), holder->boot);
-	bool lacks[RING_MEMBERS_MAX] = { false };
+	uint16_t self = instance_position(table, sim_id(sim, node), holder->boot);
+	bool needs_resync[RING_MEMBERS_MAX] = { false };
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned rank = 1; rank < ring_places(table->table, slot); rank++)
 			if (table->table->owners[0][slot] == self && table->table->synced[slot] & 1 &&
 			    (!ring_is_synced(table->table, slot, rank) || table->table->returning[slot] >> rank & 1))
-				lacks[table->table->owners[rank][slot]] = true;
-	memset(holder->lacks, 0, sizeof holder->lacks);
+				needs_resync[table->table->owners[rank][slot]] = true;
+	memset(holder->needs_resync, 0, sizeof holder->needs_resync);
 	for (uint16_t i = 0; i < table->ring->count; i++)
-		holder->lacks[sim_find(sim, table->ring->members[i].id)] = lacks[i];
+		holder->needs_resync[sim_find(sim, table->ring->members[i].id)] = needs_resync[i];
 }
 
 void
@@ -284,18 +284,18 @@ replicas_adopt(struct sim *sim, uint16_t node)
 	before = holder->epoch != 0 && cluster_follows(cluster, holder->epoch) ? epoch_of(sim, holder->epoch) : NULL;
 	holder->epoch = table->epoch;
 	memset(holder->missed_ns, 0, sizeof holder->missed_ns);
-	memset(holder->fill_ns, 0, sizeof holder->fill_ns);
+	memset(holder->resync_ns, 0, sizeof holder->resync_ns);
 	memset(holder->claims, 0, sizeof holder->claims);
-	memset(holder->filled, 0, sizeof holder->filled);
+	memset(holder->resynced, 0, sizeof holder->resynced);
 	holder->unfreezes = false;
-	lacks_note(sim, node, table);
+	find_owners_to_resync(sim, node, table);
 	for (unsigned i = 0; i < SLOTS; i++) {
-		bool was_whole = holder->slots[i].whole;
+		bool was_complete = holder->slots[i].complete;
 
 		slot_adopt(sim, node, before, table, i);
-		lost |= was_whole && !holder->slots[i].whole;
+		lost |= was_complete && !holder->slots[i].complete;
 	}
-	holder->unmarked += lost;
+	holder->in_sync_removals += lost;
 }
 
 /* Whether a message gets there and back, and is understood there. */
@@ -312,7 +312,7 @@ reaches(const struct sim *sim, uint16_t a, uint16_t b)
 
 /* Notes whether a replica has what it must have. */
 static bool
-replica_note(struct sim *sim, uint16_t leader, uint16_t replica, bool has)
+track_replica(struct sim *sim, uint16_t leader, uint16_t replica, bool has)
 {
 	struct holder *holder = &sim->replicas->holders[leader];
 
@@ -325,7 +325,7 @@ replica_note(struct sim *sim, uint16_t leader, uint16_t replica, bool has)
 
 /* Sends what the leader has to all who must have it. True: all of them do. */
 static bool
-spread(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
+replicate_slot(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
 	bool all = true;
@@ -335,13 +335,13 @@ spread(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i
 		uint16_t owner = sim_find(sim, table->ring->members[table->table->owners[rank][slot_at(i)]].id);
 
 		if (!ring_is_synced(table->table, slot_at(i), rank) &&
-		    (!r->holders[node].filled[owner] || ring_is_eligible(table->table, slot_at(i), rank)))
+		    (!r->holders[node].resynced[owner] || ring_is_eligible(table->table, slot_at(i), rank)))
 			continue;
 		if (replica == SIM_NOBODY) { /* the life that the table means is over */
-			all = replica_note(sim, node, owner, false);
+			all = track_replica(sim, node, owner, false);
 			continue;
 		}
-		if (replica_note(sim, node, replica, reaches(sim, node, replica)))
+		if (track_replica(sim, node, replica, reaches(sim, node, replica)))
 			r->holders[replica].slots[i].number = r->holders[node].slots[i].number;
 		else
 			all = false;
@@ -364,12 +364,12 @@ take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 
 		if (!ring_is_synced(table->table, slot_at(i), rank))
 			continue;
-		if (replica == SIM_NOBODY || !replica_note(sim, node, replica, reaches(sim, node, replica)))
+		if (replica == SIM_NOBODY || !track_replica(sim, node, replica, reaches(sim, node, replica)))
 			all = false;
 		else if (r->holders[replica].slots[i].number > held->number)
 			held->number = r->holders[replica].slots[i].number;
 	}
-	if (all && spread(sim, table, node, i)) {
+	if (all && replicate_slot(sim, table, node, i)) {
 		held->committed = held->number;
 		held->own = true;
 	}
@@ -377,7 +377,7 @@ take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 
 /* Nobody else may answer for the slot now, and what it answers is what was acknowledged last. */
 static void
-answer_check(struct sim *sim, uint16_t node, unsigned i)
+check_read_safety(struct sim *sim, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
 	const struct held *held = &r->holders[node].slots[i];
@@ -398,14 +398,14 @@ slot_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 	struct held *held = &r->holders[node].slots[i];
 	bool leased = sim_now(sim, node).mono_ns < cluster_lease_ns(&sim->nodes[node].cluster);
 
-	if (!held->whole || node_at(sim, table, slot_at(i), 0) != node)
+	if (!held->complete || node_at(sim, table, slot_at(i), 0) != node)
 		return;
 	if (!held->own) {
 		take_over(sim, table, node, i);
 		return;
 	}
 	if (leased)
-		answer_check(sim, node, i);
+		check_read_safety(sim, node, i);
 	/* Writes are refused here, but in every fourth run they have level `one`. */
 	if (ring_is_frozen(table->table, slot_at(i))) {
 		r->holders[node].unfreezes |= sim->seed % 4 == 0;
@@ -413,7 +413,7 @@ slot_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 		return;
 	}
 	held->number++;
-	if (!spread(sim, table, node, i))
+	if (!replicate_slot(sim, table, node, i))
 		return;
 	held->committed = held->number;
 	if (!leased)
@@ -437,14 +437,14 @@ replicas_waiting_ns(const struct sim *sim)
 uint32_t
 replicas_in_sync_removals(const struct sim *sim, uint16_t node)
 {
-	return sim->replicas->holders[node].unmarked;
+	return sim->replicas->holders[node].in_sync_removals;
 }
 
 bool
 replicas_is_resynced(const struct sim *sim, uint16_t node)
 {
 	for (uint16_t i = 0; i < sim->node_count; i++)
-		if (sim->nodes[i].up && sim->replicas->holders[i].filled[node])
+		if (sim->nodes[i].up && sim->replicas->holders[i].resynced[node])
 			return true;
 	return false;
 }
@@ -469,25 +469,25 @@ is_ready(const struct sim *sim, const struct sim_epoch *table, uint16_t node)
 }
 
 static void
-fill(struct sim *sim, const struct sim_epoch *table, uint16_t node, uint16_t other)
+finish_resync(struct sim *sim, const struct sim_epoch *table, uint16_t node, uint16_t other)
 {
 	struct replicas *r = sim->replicas;
-	struct said said = { table->epoch, sim->nodes[other].config.boot, node, other };
+	struct resync resync = { table->epoch, sim->nodes[other].config.boot, node, other };
 
 	for (unsigned i = 0; i < SLOTS; i++)
 		if (r->holders[node].slots[i].own && rank_of(sim, table, slot_at(i), other) < RING_OWNERS_MAX &&
 		    !ring_is_eligible(table->table, slot_at(i), rank_of(sim, table, slot_at(i), other))) {
 			r->holders[other].slots[i].number = r->holders[node].slots[i].number;
-			r->holders[other].slots[i].whole = true;
+			r->holders[other].slots[i].complete = true;
 		}
-	r->holders[node].filled[other] = true;
+	r->holders[node].resynced[other] = true;
 	r->holders[node].claims[other] = CLUSTER_FILLED;
-	if (r->said_count == r->said_size) {
-		r->said_size = r->said_size ? 2 * r->said_size : 64;
-		r->said = realloc(r->said, r->said_size * sizeof *r->said);
-		CHECK(r->said);
+	if (r->resync_count == r->resync_size) {
+		r->resync_size = r->resync_size ? 2 * r->resync_size : 64;
+		r->resync = realloc(r->resync, r->resync_size * sizeof *r->resync);
+		CHECK(r->resync);
 	}
-	r->said[r->said_count++] = said;
+	r->resync[r->resync_count++] = resync;
 }
 
 static bool
@@ -499,18 +499,18 @@ peer_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, uint16_
 
 	if (holder->missed_ns[other] && sim->now_ns > holder->missed_ns[other] + SILENT_NS)
 		holder->claims[other] = CLUSTER_SILENT;
-	else if (holder->claims[other] || !holder->lacks[other] || !reaches(sim, node, other) || !is_ready(sim, table, node) ||
-	    life_in(table, sim_id(sim, other), sim->nodes[other].config.boot) == RING_NOBODY)
-		holder->fill_ns[other] = 0;
-	else if (holder->fill_ns[other] == 0)
-		holder->fill_ns[other] = sim->now_ns + prng_below(&r->prng, prng_below(&r->prng, 2) ? NS_PER_SEC : 50 * NS_PER_MS);
-	else if (sim->now_ns >= holder->fill_ns[other])
-		fill(sim, table, node, other);
+	else if (holder->claims[other] || !holder->needs_resync[other] || !reaches(sim, node, other) || !is_ready(sim, table, node) ||
+	    instance_position(table, sim_id(sim, other), sim->nodes[other].config.boot) == RING_NOBODY)
+		holder->resync_ns[other] = 0;
+	else if (holder->resync_ns[other] == 0)
+		holder->resync_ns[other] = sim->now_ns + prng_below(&r->prng, prng_below(&r->prng, 2) ? NS_PER_SEC : 50 * NS_PER_MS);
+	else if (sim->now_ns >= holder->resync_ns[other])
+		finish_resync(sim, table, node, other);
 	return holder->claims[other] != before;
 }
 
 static void
-report(struct sim *sim, uint16_t node)
+report_claims(struct sim *sim, uint16_t node)
 {
 	const struct holder *holder = &sim->replicas->holders[node];
 	struct cluster_report reports[NODES_MAX];
@@ -542,7 +542,7 @@ replicas_run(struct sim *sim, uint16_t node)
 	for (uint16_t other = 0; other < sim->node_count; other++)
 		changed |= other != node && peer_work(sim, table, node, other);
 	if (changed || holder->unfreezes)
-		report(sim, node);
+		report_claims(sim, node);
 }
 
 const char *
@@ -557,10 +557,10 @@ replicas_incomplete_reason(const struct sim *sim)
 		if (!sim->nodes[node].up || sim->nodes[node].cluster.left || !table || !table->table->copied)
 			continue;
 		snprintf(text, sizeof text, "n%u is not named by the table in force", node + 1u);
-		if (!sim->nodes[node].leaving && life_in(table, sim_id(sim, node), holder->boot) == RING_NOBODY)
+		if (!sim->nodes[node].leaving && instance_position(table, sim_id(sim, node), holder->boot) == RING_NOBODY)
 			return text;
 		snprintf(text, sizeof text, "n%u has no lease", node + 1u);
-		if (!sim->nodes[node].config.witness && life_in(table, sim_id(sim, node), holder->boot) != RING_NOBODY &&
+		if (!sim->nodes[node].config.witness && instance_position(table, sim_id(sim, node), holder->boot) != RING_NOBODY &&
 		    sim_now(sim, node).mono_ns >= cluster_lease_ns(&sim->nodes[node].cluster))
 			return text;
 		for (unsigned i = 0; i < SLOTS; i++)
