@@ -13,7 +13,7 @@ enum { SLOTS = 24, NODES_MAX = 32, SLOT_STEP = SLOT_COUNT / SLOTS };
 #define SILENT_NS (250 * NS_PER_MS)
 
 /* A slot's data at a node. */
-struct held {
+struct slot_state {
 	uint64_t number;    /* last write that it has: epoch in which the slot began empty << 32, and writes since */
 	uint64_t committed; /* leader: last one that all replicas have */
 	bool complete;         /* it has everything, as far as it knows */
@@ -23,10 +23,10 @@ struct held {
 	uint16_t former;    /* who led it before; SIM_NOBODY: not known */
 };
 
-struct holder {
+struct node_state {
 	uint64_t boot, epoch, worked_ns;
 	uint32_t in_sync_removals;             /* how often this life lost marks */
-	struct held slots[SLOTS];
+	struct slot_state slots[SLOTS];
 	/* about others, in this epoch */
 	uint64_t missed_ns[NODES_MAX]; /* it does not have what it must have since then; 0: it has */
 	uint64_t resync_ns[NODES_MAX];   /* it will be filled then */
@@ -40,12 +40,12 @@ struct holder {
 struct resync { uint64_t epoch, boot; uint16_t leader, replica; };
 
 struct replicas {
-	struct holder holders[NODES_MAX];
+	struct node_state holders[NODES_MAX];
 	uint64_t acknowledged[SLOTS]; /* last write that a client was told of */
 	uint64_t acknowledged_ns[SLOTS]; /* when that was */
 	uint64_t emptied[SLOTS];      /* epoch in which the slot lost its data last */
 	uint32_t losses;              /* how often a slot did, after its first table */
-	struct resync *resync;
+	struct resync *resyncs;
 	size_t resync_count, resync_size;
 	struct ring_table table;
 	void *scratch;
@@ -69,7 +69,7 @@ replicas_close(struct sim *sim)
 {
 	if (!sim->replicas)
 		return;
-	free(sim->replicas->resync);
+	free(sim->replicas->resyncs);
 	free(sim->replicas->scratch);
 	free(sim->replicas);
 	sim->replicas = NULL;
@@ -143,7 +143,7 @@ was_reported(const struct sim *sim, const struct sim_epoch *table, uint16_t slot
 	uint16_t leader = sim_find(sim, table->ring->members[table->table->owners[0][slot]].id), replica = sim_find(sim, id);
 
 	for (size_t i = r->resync_count; i-- > 0;)
-		if (r->resync[i].epoch == table->epoch && r->resync[i].leader == leader && r->resync[i].replica == replica && r->resync[i].boot == boot)
+		if (r->resyncs[i].epoch == table->epoch && r->resyncs[i].leader == leader && r->resyncs[i].replica == replica && r->resyncs[i].boot == boot)
 			return true;
 	return false;
 }
@@ -234,14 +234,14 @@ static void
 slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const struct sim_epoch *table, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	struct held *held = &r->holders[node].slots[i];
+	struct slot_state *held = &r->holders[node].slots[i];
 	unsigned rank = rank_of(sim, table, slot_at(i), node);
 	bool follows = before != NULL;
 	bool synced = rank < RING_OWNERS_MAX && ring_is_synced(table->table, slot_at(i), rank);
 	bool counted = rank < RING_OWNERS_MAX && has_data(table, slot_at(i), rank);
 
 	if (counted && !held->complete)
-		*held = (struct held){ .number = r->emptied[i] << 32 };
+		*held = (struct slot_state){ .number = r->emptied[i] << 32 };
 	held->complete = counted;
 	held->own = synced && rank == 0 && held->own && follows;
 	if (!held->led || !follows) {
@@ -256,7 +256,7 @@ slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const
 static void
 find_owners_to_resync(struct sim *sim, uint16_t node, const struct sim_epoch *table)
 {
-	struct holder *holder = &sim->replicas->holders[node];
+	struct node_state *holder = &sim->replicas->holders[node];
 	uint16_t self = instance_position(table, sim_id(sim, node), holder->boot);
 	bool needs_resync[RING_MEMBERS_MAX] = { false };
 
@@ -273,14 +273,14 @@ find_owners_to_resync(struct sim *sim, uint16_t node, const struct sim_epoch *ta
 void
 replicas_adopt(struct sim *sim, uint16_t node)
 {
-	struct holder *holder = &sim->replicas->holders[node];
+	struct node_state *holder = &sim->replicas->holders[node];
 	const struct cluster *cluster = &sim->nodes[node].cluster;
 	const struct sim_epoch *table = epoch_of(sim, cluster_topology(cluster)->epoch);
 	const struct sim_epoch *before;
 	bool lost = false;
 
 	if (holder->boot != sim->nodes[node].config.boot)
-		*holder = (struct holder){ .boot = sim->nodes[node].config.boot };
+		*holder = (struct node_state){ .boot = sim->nodes[node].config.boot };
 	before = holder->epoch != 0 && cluster_follows(cluster, holder->epoch) ? epoch_of(sim, holder->epoch) : NULL;
 	holder->epoch = table->epoch;
 	memset(holder->missed_ns, 0, sizeof holder->missed_ns);
@@ -314,7 +314,7 @@ reaches(const struct sim *sim, uint16_t a, uint16_t b)
 static bool
 track_replica(struct sim *sim, uint16_t leader, uint16_t replica, bool has)
 {
-	struct holder *holder = &sim->replicas->holders[leader];
+	struct node_state *holder = &sim->replicas->holders[leader];
 
 	if (has)
 		holder->missed_ns[replica] = 0;
@@ -354,7 +354,7 @@ static void
 take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	struct held *held = &r->holders[node].slots[i];
+	struct slot_state *held = &r->holders[node].slots[i];
 	struct now now = sim_now(sim, node);
 	bool all = now.mono_ns >= held->ready_ns ||
 	    (held->former != SIM_NOBODY && cluster_is_quiet(&sim->nodes[node].cluster, now, sim_id(sim, held->former)));
@@ -380,7 +380,7 @@ static void
 check_read_safety(struct sim *sim, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	const struct held *held = &r->holders[node].slots[i];
+	const struct slot_state *held = &r->holders[node].slots[i];
 
 	if (held->committed < r->acknowledged[i])
 		sim_fail(sim, "n%u answers for slot %u with write %" PRIx64 ", and %" PRIx64 " was acknowledged", node + 1u, slot_at(i), held->committed,
@@ -395,7 +395,7 @@ static void
 slot_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	struct held *held = &r->holders[node].slots[i];
+	struct slot_state *held = &r->holders[node].slots[i];
 	bool leased = sim_now(sim, node).mono_ns < cluster_lease_ns(&sim->nodes[node].cluster);
 
 	if (!held->complete || node_at(sim, table, slot_at(i), 0) != node)
@@ -484,17 +484,17 @@ finish_resync(struct sim *sim, const struct sim_epoch *table, uint16_t node, uin
 	r->holders[node].claims[other] = CLUSTER_FILLED;
 	if (r->resync_count == r->resync_size) {
 		r->resync_size = r->resync_size ? 2 * r->resync_size : 64;
-		r->resync = realloc(r->resync, r->resync_size * sizeof *r->resync);
-		CHECK(r->resync);
+		r->resyncs = realloc(r->resyncs, r->resync_size * sizeof *r->resyncs);
+		CHECK(r->resyncs);
 	}
-	r->resync[r->resync_count++] = resync;
+	r->resyncs[r->resync_count++] = resync;
 }
 
 static bool
 peer_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, uint16_t other)
 {
 	struct replicas *r = sim->replicas;
-	struct holder *holder = &r->holders[node];
+	struct node_state *holder = &r->holders[node];
 	uint8_t before = holder->claims[other];
 
 	if (holder->missed_ns[other] && sim->now_ns > holder->missed_ns[other] + SILENT_NS)
@@ -512,7 +512,7 @@ peer_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, uint16_
 static void
 report_claims(struct sim *sim, uint16_t node)
 {
-	const struct holder *holder = &sim->replicas->holders[node];
+	const struct node_state *holder = &sim->replicas->holders[node];
 	struct cluster_report reports[NODES_MAX];
 	uint32_t count = 0;
 
@@ -529,7 +529,7 @@ report_claims(struct sim *sim, uint16_t node)
 void
 replicas_run(struct sim *sim, uint16_t node)
 {
-	struct holder *holder = &sim->replicas->holders[node];
+	struct node_state *holder = &sim->replicas->holders[node];
 	const struct sim_epoch *table = epoch_of(sim, holder->epoch);
 	bool changed = false;
 
@@ -551,7 +551,7 @@ replicas_incomplete_reason(const struct sim *sim)
 	static char text[120];
 
 	for (uint16_t node = 0; node < sim->node_count; node++) {
-		const struct holder *holder = &sim->replicas->holders[node];
+		const struct node_state *holder = &sim->replicas->holders[node];
 		const struct sim_epoch *table = epoch_of(sim, holder->epoch);
 
 		if (!sim->nodes[node].up || sim->nodes[node].cluster.left || !table || !table->table->copied)
