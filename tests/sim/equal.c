@@ -11,7 +11,7 @@ enum { NODES = 64 };
 static uint64_t sums[NODES][SLOT_COUNT];
 
 static uint64_t
-digest(const struct item *item, bool versions)
+hash_item(const struct item *item, bool versions)
 {
 	uint64_t hash = (versions ? item->version : 1) ^ (uint64_t)item->client_flags << 32;
 
@@ -45,7 +45,7 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 			const struct item *item = shard_walk(shard, &now, &position, &steps);
 
 			if (item && item_expiry_ms(item) == 0)
-				sums[node][slot_of_key(item_key(item))] += digest(item, versions);
+				sums[node][slot_of_key(item_key(item))] += hash_item(item, versions);
 		}
 	}
 }
