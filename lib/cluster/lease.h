@@ -51,7 +51,7 @@ void lease_tick(struct cluster *c);
 uint64_t lease_deadline(const struct cluster *c);
 /* PEER_LEASE: a question, or a grant. */
 void lease_section(struct arrival *arrival, const struct peer_section *section);
-/* lease_quiet.c: members that this voter says are quiet, as bits by position; and what another voter says. */
+/* lease_expiry.c: members that this voter says are quiet, as bits by position; and what another voter says. */
 struct view lease_quiet(struct cluster *c);
 void lease_note_quiet(struct cluster *c, uint32_t voter, struct view bits);
 /* PEER_CLAIMS */

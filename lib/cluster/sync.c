@@ -1,4 +1,4 @@
-/* Memory, and what has changed. sync_draw.c draws up the next table. */
+/* Memory, and what has changed. sync_build.c draws up the next table. */
 #include "cluster/sync.h"
 
 #include <stdlib.h>
