@@ -76,7 +76,7 @@ round_elsewhere(const struct authority *authority, const struct members *members
 	    proposer->record.state < PEER_SUSPECTED;
 }
 
-/* Whether sync_draw() completes what is proposed. */
+/* Whether sync_build_table() completes what is proposed. */
 static bool
 is_drawn(const struct authority *authority)
 {
@@ -150,5 +150,5 @@ authority_due(struct authority *authority, const struct members *members, uint64
 	}
 	if (!is_our_turn(authority, members, now_ns, is_urgent(authority, now_ns)))
 		return false;
-	return !is_drawn(authority) || sync_draw(authority, members, proposal);
+	return !is_drawn(authority) || sync_build_table(authority, members, proposal);
 }

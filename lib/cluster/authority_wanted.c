@@ -196,6 +196,6 @@ authority_wanted(const struct authority *authority, const struct members *member
 		wanted->ring.stage = authority_stage_wanted(authority, members, &wanted->ring, changed);
 	changed |= wanted->ring.stage != authority->committed.ring.stage;
 	if (authority->config.sync)
-		changed = sync_look(authority, members, now_ns, wanted, changed);
+		changed = sync_needs_table(authority, members, now_ns, wanted, changed);
 	return changed && owning > 0;
 }

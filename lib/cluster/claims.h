@@ -21,7 +21,7 @@ enum { CLAIMS_MAX = 4096, CLAIMS_OF_ONE_MAX = 600 };
 
 enum claim {
 	CLAIM_NONE = 0,
-	CLAIM_FILLED = 1,    /* the replica has everything of the slots that this leader leads */
+	CLAIM_RESYNCED = 1,    /* the replica has everything of the slots that this leader leads */
 	CLAIM_SILENT = 2,    /* it does not acknowledge; of the leader itself: it leads nothing any more */
 	CLAIM_WITHDRAWN = 3, /* the same, and it was said to be filled before. The leader waits for it until the epoch ends, so another one must come */
 	/* A node can make these two claims about itself only. They are bits, and combine with CLAIM_SILENT. */

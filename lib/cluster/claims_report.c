@@ -31,7 +31,7 @@ is_in_scope(const struct cluster *c, uint16_t self, uint16_t position, const str
 		return true;
 	if (report->epoch != c->authority.committed.ring.epoch)
 		return false;
-	return report->claim != CLUSTER_FILLED || !report->slots || covers_resync(c, self, position, report->slots);
+	return report->claim != CLUSTER_RESYNCED || !report->slots || covers_resync(c, self, position, report->slots);
 }
 
 static uint8_t
@@ -56,10 +56,10 @@ claim_about_self(const struct cluster *c, uint8_t claim)
 static uint8_t
 claim_about_replica(struct sync *sync, uint16_t position, uint8_t claim)
 {
-	if (claim != CLUSTER_FILLED)
+	if (claim != CLUSTER_RESYNCED)
 		return sync_has(sync->filled, position) ? CLAIM_WITHDRAWN : CLAIM_SILENT;
 	sync->filled[position / 64] |= 1ull << position % 64;
-	return CLAIM_FILLED;
+	return CLAIM_RESYNCED;
 }
 
 void

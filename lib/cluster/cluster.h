@@ -287,11 +287,11 @@ uint64_t cluster_lease_wait_ns(const struct cluster *cluster);
  * True: no lease is left that this member got under older tables, so that a new leader need not wait for it any longer. Known soon after a new table, and only of
  * members that have been silent for longer than a lease lasts. False may become true with any step.
  */
-bool cluster_is_quiet(const struct cluster *cluster, struct now now, uint64_t id);
+bool cluster_lease_has_expired(const struct cluster *cluster, struct now now, uint64_t id);
 
 /* What a leader says about a replica of its slots, so that the next epoch names it in sync, or no longer. */
 enum cluster_claim {
-	CLUSTER_FILLED = 1, /* it holds everything of the slots that this node leads */
+	CLUSTER_RESYNCED = 1, /* it holds everything of the slots that this node leads */
 	CLUSTER_SILENT = 2, /* it does not acknowledge. Of the node itself: it is about to stop and leads nothing any more */
 	CLUSTER_NO_DATA = 4,  /* about the node itself: the table counts on it for slots whose data it does not have */
 	CLUSTER_UNFREEZE = 8, /* about the node itself: a write waits in a frozen slot that it leads (ring/marks.h) */
@@ -301,12 +301,12 @@ struct cluster_report {
 	uint64_t id, boot;            /* the boot id is ignored in a claim about this node itself */
 	uint8_t claim;                /* enum cluster_claim */
 	uint64_t epoch;               /* of the table under which the claim was made */
-	const struct slot_set *slots; /* CLUSTER_FILLED: the resynchronized slots; NULL: all that this node leads */
+	const struct slot_set *slots; /* CLUSTER_RESYNCED: the resynchronized slots; NULL: all that this node leads */
 };
 
 /*
  * Replaces this node's claims. Not during a step. The caller may still work under an older table than the cluster
- * does. So a claim is dropped if it names another epoch than the current one, or if it is CLUSTER_FILLED and leaves
+ * does. So a claim is dropped if it names another epoch than the current one, or if it is CLUSTER_RESYNCED and leaves
  * out a slot that the replica needs from this node.
  */
 void cluster_report(struct cluster *cluster, struct now now, const struct cluster_report *reports, uint32_t count);
@@ -328,7 +328,7 @@ enum cluster_post {
  * of member `id` that is known now. Its packets leave with the next steps, and so cluster_deadline() is now:
  * post all there is, then step. It is handed over there at most once, in no promised order. `tag` comes back in
  * CLUSTER_LOST, exactly once, when it is known that it will not be acknowledged: the member died, left, restarted
- * or forgot, or LINK_PATIENCE_NS passed. Nothing comes back of one that arrived, or after CLUSTER_LEFT.
+ * or forgot, or LINK_GIVE_UP_NS passed. Nothing comes back of one that arrived, or after CLUSTER_LEFT.
  * Not during a step.
  */
 enum cluster_post cluster_post(struct cluster *cluster, struct now now, uint64_t id, struct view head, struct view body,

@@ -157,7 +157,7 @@ lease_tick(struct cluster *c)
 
 		if (i == self && may_grant(c)) {
 			c->lease.granted_ns[voter_rank(table, i)] = c->now_ns;
-			lease_note_quiet(c, voter_rank(table, i), lease_quiet(c));
+			lease_note_expired(c, voter_rank(table, i), lease_expired_members(c));
 		} else if (voter && voter->record.boot == table->boots[i]) {
 			ask_voter(c, self, voter);
 		}
@@ -196,7 +196,7 @@ grant(struct arrival *arrival, struct peer_lease lease)
 	if (!may_grant(c))
 		return;
 	arrival->member->granted_ns = c->now_ns;
-	lease.quiet = lease_quiet(c);
+	lease.quiet = lease_expired_members(c);
 	peer_lease_compose(&arrival->answer.out, &lease, 0);
 }
 
@@ -224,7 +224,7 @@ lease_section(struct arrival *arrival, const struct peer_section *section)
 			*granted_ns = c->now_ns;
 		if (lease.stamp > *granted_ns)
 			*granted_ns = lease.stamp;
-		lease_note_quiet(c, voter_rank(table, position), lease.quiet);
+		lease_note_expired(c, voter_rank(table, position), lease.quiet);
 		count_grants(c);
 	}
 }
@@ -234,7 +234,7 @@ is_claim_valid(uint16_t claim, uint16_t sender)
 {
 	unsigned kind = claim & 15;
 
-	return kind != CLAIM_NONE && (kind <= CLAIM_WITHDRAWN || (claim >> 4 == sender && !(kind & CLAIM_FILLED)));
+	return kind != CLAIM_NONE && (kind <= CLAIM_WITHDRAWN || (claim >> 4 == sender && !(kind & CLAIM_RESYNCED)));
 }
 
 void

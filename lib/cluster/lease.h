@@ -9,7 +9,7 @@
  *   while clocks run up to 20 % too fast or too slow: 1 / 0.8 * 1.2 = 1.5.
  * A lease goes on when another table comes: whoever takes slots away waits for it in any case.
  * Who died has asked for no lease since. So for a while after a new table, voters say with their grants to whom they have granted none for long. When a majority says so of a member, the
- * leases that it had are over, and a new leader need not wait for it (cluster_is_quiet).
+ * leases that it had are over, and a new leader need not wait for it (cluster_lease_has_expired).
  * Claims ride on the same packets, since voters are those who may propose the next table (claims.h).
  * Threads: none. Memory: by value.
  * Invariants: 1. a grant counts only from the life of a voter that the table names. Another life may have forgotten how it voted.
@@ -52,8 +52,8 @@ uint64_t lease_deadline(const struct cluster *c);
 /* PEER_LEASE: a question, or a grant. */
 void lease_section(struct arrival *arrival, const struct peer_section *section);
 /* lease_expiry.c: members that this voter says are quiet, as bits by position; and what another voter says. */
-struct view lease_quiet(struct cluster *c);
-void lease_note_quiet(struct cluster *c, uint32_t voter, struct view bits);
+struct view lease_expired_members(struct cluster *c);
+void lease_note_expired(struct cluster *c, uint32_t voter, struct view bits);
 /* PEER_CLAIMS */
 void lease_claims(struct arrival *arrival, struct view body);
 

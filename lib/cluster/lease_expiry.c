@@ -4,7 +4,7 @@
 
 /* Members that this voter granted nothing for longer than a lease lasts. Nobody asks long after a new table. */
 struct view
-lease_quiet(struct cluster *c)
+lease_expired_members(struct cluster *c)
 {
 	const struct ring_topology *ring = cluster_topology(c);
 	uint8_t *bits = c->lease.said;
@@ -25,7 +25,7 @@ lease_quiet(struct cluster *c)
 }
 
 void
-lease_note_quiet(struct cluster *c, uint32_t voter, struct view bits)
+lease_note_expired(struct cluster *c, uint32_t voter, struct view bits)
 {
 	for (uint32_t i = 0; i < bits.len * 8 && i < RING_MEMBERS_MAX; i++)
 		if (bits.data[i / 8] >> i % 8 & 1)
@@ -33,7 +33,7 @@ lease_note_quiet(struct cluster *c, uint32_t voter, struct view bits)
 }
 
 bool
-cluster_is_quiet(const struct cluster *c, struct now now, uint64_t id)
+cluster_lease_has_expired(const struct cluster *c, struct now now, uint64_t id)
 {
 	const struct authority_table *table = &c->authority.committed;
 	uint16_t position = table->copied ? ring_find_id(&table->ring, id) : RING_NOBODY;

@@ -182,18 +182,18 @@ asks_for_removal(const struct sync *sync, uint16_t position)
 	return claims_find(&sync->claims, position, position) & ~CLAIM_UNFREEZE;
 }
 
-static enum sync_worth
+static enum sync_status
 worth_of(const struct authority *authority, const struct member *member, uint16_t position, uint64_t now_ns)
 {
 	const struct sync *sync = authority->config.sync;
 
 	if (asks_for_removal(sync, position))
-		return SYNC_WORTH_LITTLE;
+		return SYNC_ABSENT;
 	if (!member || member->record.state < PEER_SUSPECTED || is_excused(member, now_ns))
-		return SYNC_WORTH_ALL;
+		return SYNC_PRESENT;
 	if (authority_is_lost(authority, member, now_ns))
-		return SYNC_WORTH_NOTHING;
-	return is_silent(authority, member, now_ns) ? SYNC_WORTH_LITTLE : SYNC_WORTH_ALL;
+		return SYNC_GONE;
+	return is_silent(authority, member, now_ns) ? SYNC_ABSENT : SYNC_PRESENT;
 }
 
 /* Requests wait for the next table: this member has marks that it is to lose. */
@@ -203,7 +203,7 @@ is_waited_for(const struct authority *authority, uint16_t position)
 	struct sync *sync = authority->config.sync;
 
 	sync_owners(authority);
-	return sync_has(sync->worth[position] == SYNC_WORTH_NOTHING ? sync->marked : sync->spare, position);
+	return sync_has(sync->worth[position] == SYNC_GONE ? sync->marked : sync->spare, position);
 }
 
 /* Judges a member of the table in force. */
@@ -215,13 +215,13 @@ member_judge(const struct authority *authority, const struct members *members, u
 	const struct member *member = members_find(members, table->ring.members[position].id);
 	struct sync *sync = authority->config.sync;
 	uint16_t next = ring_find_id(&wanted->ring, table->ring.members[position].id);
-	uint8_t worth = MUTATED(&authority->config, MARKS_OUTLIVE_RESTARTS) ? SYNC_WORTH_ALL : SYNC_WORTH_NOTHING;
+	uint8_t worth = MUTATED(&authority->config, MARKS_OUTLIVE_RESTARTS) ? SYNC_PRESENT : SYNC_GONE;
 
 	if (next != RING_NOBODY && wanted->boots[next] == table->boots[position] && wanted->ring.members[next].state != RING_LEFT &&
 	    (!member || member->record.boot == table->boots[position]))
 		worth = (uint8_t)worth_of(authority, member, position, now_ns);
 	sync->worth[position] = worth;
-	if (worth == SYNC_WORTH_LITTLE && member && member->record.state == PEER_SUSPECTED &&
+	if (worth == SYNC_ABSENT && member && member->record.state == PEER_SUSPECTED &&
 	    !asks_for_removal(sync, position))
 		sync->suspect[position / 64] |= 1ull << position % 64;
 	if (!member || is_silent(authority, member, now_ns))
@@ -229,7 +229,7 @@ member_judge(const struct authority *authority, const struct members *members, u
 	sync->dead_voters += member && member->record.state == PEER_DEAD && authority_votes(table, position);
 	if (!ring_state_owns(table->ring.members[position].state) || !member)
 		return;
-	if (worth == SYNC_WORTH_ALL)
+	if (worth == SYNC_PRESENT)
 		sync->unclear |= member->record.state < PEER_SUSPECTED && is_silent(authority, member, now_ns);
 	else
 		sync->urgent |= is_waited_for(authority, position);
@@ -243,7 +243,7 @@ all_have_seen(const struct authority *authority)
 	const struct sync *sync = authority->config.sync;
 
 	for (uint16_t i = 0; i < table->ring.count; i++)
-		if (ring_state_owns(table->ring.members[i].state) && sync->worth[i] == SYNC_WORTH_ALL && !sync_has(sync->seen, i))
+		if (ring_state_owns(table->ring.members[i].state) && sync->worth[i] == SYNC_PRESENT && !sync_has(sync->seen, i))
 			return false;
 	return true;
 }
@@ -261,7 +261,7 @@ static bool
 is_silence_claimed(const struct claims *claims)
 {
 	for (uint32_t i = 0; i < claims->count; i++)
-		if ((claims->list[i] & 15) != CLAIM_FILLED)
+		if ((claims->list[i] & 15) != CLAIM_RESYNCED)
 			return true;
 	return false;
 }
@@ -307,12 +307,12 @@ is_calm(const struct authority *authority)
 {
 	const struct sync *sync = authority->config.sync;
 
-	return sync->claims.count == 0 && !sync->vacant && !memchr(sync->worth, SYNC_WORTH_LITTLE, authority->committed.ring.count) &&
-	    !memchr(sync->worth, SYNC_WORTH_NOTHING, authority->committed.ring.count);
+	return sync->claims.count == 0 && !sync->vacant && !memchr(sync->worth, SYNC_ABSENT, authority->committed.ring.count) &&
+	    !memchr(sync->worth, SYNC_GONE, authority->committed.ring.count);
 }
 
 bool
-sync_look(const struct authority *authority, const struct members *members, uint64_t now_ns, struct authority_table *wanted, bool changed)
+sync_needs_table(const struct authority *authority, const struct members *members, uint64_t now_ns, struct authority_table *wanted, bool changed)
 {
 	struct sync *sync = authority->config.sync;
 

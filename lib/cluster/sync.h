@@ -11,7 +11,7 @@
  *   a slot's owners, although the proposer hears them, is removed in their place.
  * Why 4 takes two tables: an owner may have old data of the slot and miss an epoch. If a single table said "empty, and you are in sync",
  *   this owner would read the next one as if it had been in sync all the time, and bring its old data back.
- * How: sync_look() is cheap and runs all the time. Only when something has changed, and it is this node's turn to propose, sync_draw() computes owners of
+ * How: sync_needs_table() is cheap and runs all the time. Only when something has changed, and it is this node's turn to propose, sync_build_table() computes owners of
  *   all slots, which takes some milliseconds.
  * Moves: with one owner a slot there are copies only while slots go from one living node to another.
  * Early removal: who is Suspected and silent to the proposer itself loses its marks at once. That is safe, since it is filled again when it comes back. So
@@ -33,10 +33,10 @@ enum {
 };
 
 /* What the marks of a member are worth in the next table. */
-enum sync_worth {
-	SYNC_WORTH_ALL = 0,
-	SYNC_WORTH_LITTLE, /* it is silent: others do better, if there are any */
-	SYNC_WORTH_NOTHING /* its data are gone, or it is */
+enum sync_status {
+	SYNC_PRESENT = 0,
+	SYNC_ABSENT, /* it is silent: others do better, if there are any */
+	SYNC_GONE /* its data are gone, or it is */
 };
 
 struct sync {
@@ -50,7 +50,7 @@ struct sync {
 	uint8_t returning[SLOT_COUNT];     /* bit n: it is in sync there, but must not lead yet */
 	uint16_t was[RING_MEMBERS_MAX];    /* position in the table in force, by position in the next one */
 	uint16_t will_be[RING_MEMBERS_MAX];/* and the other way round */
-	uint8_t worth[RING_MEMBERS_MAX];   /* enum sync_worth, by position in force */
+	uint8_t worth[RING_MEMBERS_MAX];   /* enum sync_status, by position in force */
 	struct claims claims;
 	uint64_t filled[RING_MEMBERS_MAX / 64]; /* this node said in this epoch that they are filled */
 	uint64_t seen[RING_MEMBERS_MAX / 64];   /* these lives have this table in force */
@@ -61,7 +61,7 @@ struct sync {
 	bool urgent;                       /* requests wait for the next table */
 	bool unclear;                      /* somebody is silent, and not known to be dead */
 	bool forced;                       /* another epoch is needed though it may say the same */
-	bool moves;                        /* there are no copies, and slots may go to others: sync_draw() sees to it that their data go first */
+	bool moves;                        /* there are no copies, and slots may go to others: sync_build_table() sees to it that their data go first */
 	bool beside;                       /* a keeper has a place beside the owners that are drawn up */
 	bool lists_eligible;               /* the table that is drawn up may have eligible replicas */
 	uint64_t key, drawn_key;           /* of all that the next table depends on; when it was last drawn up and nothing was new */
@@ -92,7 +92,7 @@ void sync_destroy(struct sync *sync);
  * Looks whether members, claims or votes call for another table. `changed`: the members in *wanted are not those in force.
  * Says in wanted->copied whether there are to be copies.
  */
-bool sync_look(const struct authority *authority, const struct members *members, uint64_t now_ns, struct authority_table *wanted,
+bool sync_needs_table(const struct authority *authority, const struct members *members, uint64_t now_ns, struct authority_table *wanted,
     bool changed);
 
 /* Whether an entry of a table is a witness. One that membership has forgotten is what it was. */
@@ -102,13 +102,13 @@ bool sync_is_witness(const struct authority *authority, const struct members *me
 bool sync_all_can(const struct members *members, const struct ring_topology *ring, uint8_t ability);
 
 /* sync_slot.c: sets sync->left, sync->reserve and sync->returning for one slot. */
-void sync_slot_judge(const struct authority *authority, uint16_t slot);
+void sync_slot_decide(const struct authority *authority, uint16_t slot);
 
 /* Fills sync->before with owners by the table in force, and who of them is in sync. */
 void sync_owners(const struct authority *authority);
 
 /* Completes *wanted, whose members are known, and sets its digest. False: it says what the table in force says. */
-bool sync_draw(const struct authority *authority, const struct members *members, struct authority_table *wanted);
+bool sync_build_table(const struct authority *authority, const struct members *members, struct authority_table *wanted);
 
 /* Nobody is in sync any more by this table: a newer one may have been in force that nobody remembers. */
 void sync_forget(struct authority_table *table);

@@ -267,7 +267,7 @@ is_in_force(const struct authority *authority, struct authority_table *table)
 }
 
 bool
-sync_draw(const struct authority *authority, const struct members *members, struct authority_table *wanted)
+sync_build_table(const struct authority *authority, const struct members *members, struct authority_table *wanted)
 {
 	struct sync *sync = authority->config.sync;
 	uint16_t missed = RING_NOBODY;
@@ -275,7 +275,7 @@ sync_draw(const struct authority *authority, const struct members *members, stru
 	sync_owners(authority);
 	positions_map(authority, wanted);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		sync_slot_judge(authority, slot);
+		sync_slot_decide(authority, slot);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
 	sync->beside = sync->after.owner_count < RING_OWNERS_MAX &&
 	    sync_all_can(members, &wanted->ring, PEER_KEEPS_BESIDE);

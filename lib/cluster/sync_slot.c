@@ -36,11 +36,11 @@ sort_owners(const struct sync *sync, uint16_t slot)
 		} else {
 			enum claim claim = claims_find(&sync->claims, leader, owner);
 
-			sets.filled |= claim == CLAIM_FILLED ? bit : 0;
+			sets.filled |= claim == CLAIM_RESYNCED ? bit : 0;
 			sets.silent |= claim >= CLAIM_SILENT ? bit : 0;
 		}
-		sets.gone |= sync->worth[owner] == SYNC_WORTH_NOTHING ? bit : 0;
-		sets.absent |= sync->worth[owner] == SYNC_WORTH_LITTLE ? bit : 0;
+		sets.gone |= sync->worth[owner] == SYNC_GONE ? bit : 0;
+		sets.absent |= sync->worth[owner] == SYNC_ABSENT ? bit : 0;
 		sets.suspect |= sync_has(sync->suspect, owner) ? bit : 0;
 		sets.unheard |= sync_has(sync->unheard, owner) ? bit : 0;
 		sets.no_data |= own_claim & CLAIM_NO_DATA ? bit : 0;
@@ -84,7 +84,7 @@ choose_in_sync(const struct authority *authority, const struct owner_sets *sets,
 }
 
 void
-sync_slot_judge(const struct authority *authority, uint16_t slot)
+sync_slot_decide(const struct authority *authority, uint16_t slot)
 {
 	struct sync *sync = authority->config.sync;
 	const struct ring_table *before = &sync->before;

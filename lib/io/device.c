@@ -139,7 +139,7 @@ stay_awake(const struct io_config *config, uint32_t worker, char *arguments, siz
 	size_t at = strlen(arguments);
 
 	if (off && (off[13] == ',' || !off[13]) && strcmp(config->profile.driver, "net_af_xdp") == 0 && !strstr(arguments, "force_copy=1") &&
-	    netdev_is_card(config->interfaces[worker]))
+	    netdev_is_nic(config->interfaces[worker]))
 		snprintf(arguments + at, size - at, ",busy_budget=%u", BUDGET); /* the last one counts */
 }
 

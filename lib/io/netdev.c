@@ -81,7 +81,7 @@ join(const struct netdev *netdev, unsigned short what, const uint8_t *mac)
 }
 
 bool
-netdev_hear(const struct netdev *netdev, const uint8_t mac[6])
+netdev_receive_all(const struct netdev *netdev, const uint8_t mac[6])
 {
 	bool all = join(netdev, PACKET_MR_PROMISC, NULL);
 
@@ -98,7 +98,7 @@ netdev_is_running(const struct netdev *netdev)
 }
 
 bool
-netdev_is_card(const char *name)
+netdev_is_nic(const char *name)
 {
 	struct ethtool_drvinfo info = { .cmd = ETHTOOL_GDRVINFO };
 	struct ifreq request = { .ifr_data = (void *)&info };

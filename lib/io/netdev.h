@@ -33,7 +33,7 @@ void netdev_open(struct netdev *netdev, unsigned index, bool returns);
 void netdev_close(struct netdev *netdev);
 
 /* All frames, and those for `mac` also where the card cannot be promiscuous. False: refused. */
-bool netdev_hear(const struct netdev *netdev, const uint8_t mac[6]);
+bool netdev_receive_all(const struct netdev *netdev, const uint8_t mac[6]);
 
 /* Whether there is a carrier; drivers of software devices always say so. */
 bool netdev_is_running(const struct netdev *netdev);
@@ -42,6 +42,6 @@ bool netdev_is_running(const struct netdev *netdev);
  * Whether there is a card behind the interface, as opposed to a veth, bridge or tap. The kernel's driver may then read
  * and write AF_XDP's packet buffers by DMA ("zero copy").
  */
-bool netdev_is_card(const char *name);
+bool netdev_is_nic(const char *name);
 
 #endif

@@ -32,7 +32,7 @@ pool_layout(const struct io_config *config, uint32_t worker)
 {
 	if (strcmp(config->profile.driver, "pci") == 0)
 		return POOL_USUAL;
-	return strcmp(config->profile.driver, "net_af_xdp") == 0 && netdev_is_card(config->interfaces[worker]) ? POOL_PAGED : POOL_DENSE;
+	return strcmp(config->profile.driver, "net_af_xdp") == 0 && netdev_is_nic(config->interfaces[worker]) ? POOL_PAGED : POOL_DENSE;
 }
 
 uint32_t

@@ -104,7 +104,7 @@ hear(struct port *port, const struct io_config *config)
 	if (rte_is_zero_ether_addr(&mac))
 		mac = port->own;
 	if (!card && port->netdev.socket >= 0) {
-		hears = netdev_hear(&port->netdev, mac.addr_bytes);
+		hears = netdev_receive_all(&port->netdev, mac.addr_bytes);
 	} else {
 		hears = rte_eth_promiscuous_enable(port->id) == 0;
 		rte_eth_allmulticast_enable(port->id);

@@ -9,7 +9,7 @@
  * Generations: when the sender gives up, it starts a new generation of segment numbers. A receiver that gave up refuses the
  *   rest of the generation (LINK_REFUSED). So no message is delivered twice, and nobody waits for one that was given up.
  * Giving up: the sender gives a peer's messages up when the peer is dead or has left, was restarted, refuses the
- *   generation, or has not acknowledged a segment for LINK_PATIENCE_NS. Such a message was delivered once or never.
+ *   generation, or has not acknowledged a segment for LINK_GIVE_UP_NS. Such a message was delivered once or never.
  * Lost packets: a segment counts as lost when three that were sent later are acknowledged, or when 9/8 of a round trip
  *   have passed since a later one was (RFC 9002 6.1, after RFC 6675 and RFC 8985). Where packets overtake each other, both
  *   limits grow. If no acknowledgement comes at all, a timeout sends one segment again (window.h).
@@ -37,7 +37,7 @@
 
 /* It takes a second until a dead node is called Dead, a process may be stopped for a second, and several timeouts
  * (WINDOW_RTO_MAX_NS) must fit. */
-#define LINK_PATIENCE_NS (2 * NS_PER_SEC)
+#define LINK_GIVE_UP_NS (2 * NS_PER_SEC)
 /* An acknowledgement waits so long for a packet that goes to the peer anyway. Usually an answer is one. */
 #define LINK_ACK_DELAY_NS (1 * NS_PER_MS)
 /* A segment that found no buffer is tried again so much later. */
@@ -97,7 +97,7 @@ struct link_peer {
 	uint64_t order, order_acknowledged; /* the last transmission, and the last one that is known to have arrived */
 	uint64_t timer_ns;   /* timeout; 0: nothing is in flight */
 	uint64_t loss_ns;    /* the next segment counts as lost then; 0: none */
-	uint64_t patience_ns;/* LINK_PATIENCE_NS does not begin before this */
+	uint64_t patience_ns;/* LINK_GIVE_UP_NS does not begin before this */
 	uint64_t pace_ns;    /* pacing sends nothing until then; 0: it does not wait */
 	struct window window;
 	struct link_list queue; /* not sent yet */

@@ -315,7 +315,7 @@ link_segment_in(struct link *link, struct link_peer *peer, const struct link_hea
 	peer->stamp_in = header->stamp;
 	peer->arrived_ns = link->now_ns;
 	if (!peer->closed && peer->expiry_ns == 0 && (peer->held_in > 0 || peer->buffer != LINK_NONE))
-		peer->expiry_ns = link->now_ns + 2 * LINK_PATIENCE_NS;
+		peer->expiry_ns = link->now_ns + 2 * LINK_GIVE_UP_NS;
 	if (peer->closed)
 		peer->ack_now = true;
 	else
@@ -330,7 +330,7 @@ link_receive_timers(struct link *link, struct link_peer *peer)
 		peer->ack_now = true;
 	}
 	if (peer->expiry_ns && link->now_ns >= peer->expiry_ns) {
-		peer->expiry_ns = peer->held_in > 0 || peer->buffer != LINK_NONE ? peer->arrived_ns + 2 * LINK_PATIENCE_NS : 0;
+		peer->expiry_ns = peer->held_in > 0 || peer->buffer != LINK_NONE ? peer->arrived_ns + 2 * LINK_GIVE_UP_NS : 0;
 		if (peer->expiry_ns && link->now_ns >= peer->expiry_ns)
 			link_close(link, peer); /* it has given up long ago */
 	}

@@ -276,7 +276,7 @@ timed_out(struct link *link, struct link_peer *peer)
 	uint64_t since = oldest->first_ns > peer->patience_ns ? oldest->first_ns : peer->patience_ns;
 
 	link->counters.timeouts++;
-	if (link->now_ns >= since + LINK_PATIENCE_NS) {
+	if (link->now_ns >= since + LINK_GIVE_UP_NS) {
 		link_reset(link, peer);
 		return;
 	}

@@ -189,7 +189,7 @@ read_steal(const char *root, const cpu_set_t *watched, struct activity *activity
 /* --- all together ---------------------------------------------------------------------- */
 
 void
-activity_look(const char *root, const cpu_set_t *watched, struct activity *activity)
+activity_sample(const char *root, const cpu_set_t *watched, struct activity *activity)
 {
 	char path[PATH_SIZE], uptime[64];
 	struct dirent *entry;

@@ -2,7 +2,7 @@
  * activity.h - what runs on some CPUs beside the threads that are meant to: other threads, interrupts, the host.
  *
  * Purpose: two looks, some 100 ms apart, show what takes time there now.
- * Threads: any. Memory: activity_look allocates, activity_free frees.
+ * Threads: any. Memory: activity_sample allocates, activity_free frees.
  */
 #ifndef MACHINE_ACTIVITY_H
 #define MACHINE_ACTIVITY_H
@@ -44,7 +44,7 @@ struct activity {
  * Threads that ran last on one of `watched`, and interrupts that may fire there and did. `root` goes before /proc:
  * "" or a tree that looks like it. Without memory the lists are shorter.
  */
-void activity_look(const char *root, const cpu_set_t *watched, struct activity *activity);
+void activity_sample(const char *root, const cpu_set_t *watched, struct activity *activity);
 /* Turns `now` into what happened since `before`: threads that were there both times and ran, the busiest first. */
 void activity_since(const char *root, struct activity *now, const struct activity *before);
 void activity_free(struct activity *activity);

@@ -77,7 +77,7 @@ check_handed_over(const char *root, const struct device *device, struct error *e
 		return device->iommu_group >= 0 && strcmp(device->driver, "vfio-pci") == 0 ? check_group(root, device, error) : STATUS_OK;
 	if (handover_choose(root, device, &handover, error) != STATUS_OK)
 		return error->status;
-	if (device_is_given_away(device))
+	if (device_is_bound_for_dpdk(device))
 		return error_set(error, STATUS_UNAVAILABLE, "card %s is bound to %s, with which %s does not work; it needs %s: "
 		    "slipring nic use %s --yes", device->id, device->driver, device->pmd ? device->pmd->name : "its driver", handover.driver,
 		    device->id);

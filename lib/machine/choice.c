@@ -52,7 +52,7 @@ choose_for_card(struct device *device)
 		choose(device, "af_xdp", "DPDK has no driver for the card, so frames come through the kernel");
 	else if (!*driver)
 		choose(device, "", "DPDK has no driver for the card");
-	else if (device_is_given_away(device))
+	else if (device_is_bound_for_dpdk(device))
 		choose(device, profile, "%s, ready for DPDK: bound to %s", driver, device->driver);
 	else if (device->pmd && device->pmd->keeps_kernel)
 		choose(device, profile, "%s, unused; the kernel's driver stays", driver);

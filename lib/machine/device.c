@@ -201,7 +201,7 @@ is_driven(const char *root, const struct device *device)
 {
 	char card[PATH_MAX], child[32], driver[32];
 
-	if (!*device->driver || device_is_given_away(device) || !bind_folder(root, device->id, card, sizeof card))
+	if (!*device->driver || device_is_bound_for_dpdk(device) || !bind_folder(root, device->id, card, sizeof card))
 		return false;
 	first_name(card, "virtio", child, sizeof child);
 	sysfs_link(driver, sizeof driver, "%s/%s/driver", card, child);
@@ -329,7 +329,7 @@ device_needs_text(const struct device *device, char *text, size_t size)
 }
 
 bool
-device_is_given_away(const struct device *device)
+device_is_bound_for_dpdk(const struct device *device)
 {
 	static const char *const drivers[] = { "vfio-pci", "uio_pci_generic", "igb_uio", "uio_hv_generic" };
 

@@ -57,6 +57,6 @@ bool device_is_needed(const struct device *device);
 /* "address 10.0.0.2, default route, ssh": why, in words; "" when it does not. */
 void device_needs_text(const struct device *device, char *text, size_t size);
 /* Whether it is bound to a driver that hands cards to programs: vfio-pci, uio_pci_generic, igb_uio, uio_hv_generic. */
-bool device_is_given_away(const struct device *device);
+bool device_is_bound_for_dpdk(const struct device *device);
 
 #endif

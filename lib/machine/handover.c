@@ -68,7 +68,7 @@ handover_fits(const struct device *device)
 {
 	if (device->bus == DEVICE_VMBUS)
 		return strcmp(device->driver, "uio_hv_generic") == 0;
-	return device_is_given_away(device) && works_with(device->pmd, device->driver);
+	return device_is_bound_for_dpdk(device) && works_with(device->pmd, device->driver);
 }
 
 /* Without an IOMMU vfio needs a mode that Debian's kernels lack. */

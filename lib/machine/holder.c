@@ -118,7 +118,7 @@ holder_find(const char *root, const struct device *device, struct holder *holder
 		holder->pid = who_has_locked(device->link.name);
 	if (!holder->pid && *device->id)
 		holder->pid = who_has_locked(device->id);
-	if (!holder->pid && device_is_given_away(device)) {
+	if (!holder->pid && device_is_bound_for_dpdk(device)) {
 		file_of(root, device, file, sizeof file);
 		holder->pid = *file ? who_has_open(root, file) : 0;
 	}

@@ -168,7 +168,7 @@ link_list(struct link **links, size_t *count)
 		struct ifinfomsg facts;
 	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK, .nlmsg_flags = NLM_F_DUMP }, { 0 } };
 	struct listing listing = { 0 };
-	int failed = netlink_ask(&request.header, take_link, &listing);
+	int failed = netlink_request(&request.header, take_link, &listing);
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
 	if (!failed && (listing.no_memory || fd < 0))
@@ -194,7 +194,7 @@ link_read(const char *name, struct link *link)
 		struct nlmsghdr header;
 		struct ifinfomsg facts;
 	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK }, { .ifi_index = (int)if_nametoindex(name) } };
-	int failed = request.facts.ifi_index ? netlink_ask(&request.header, take_facts, link) : errno;
+	int failed = request.facts.ifi_index ? netlink_request(&request.header, take_facts, link) : errno;
 	int fd = failed ? -1 : socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)
@@ -222,7 +222,7 @@ change(const char *name, unsigned flags, unsigned changed, unsigned short type, 
 		return errno;
 	if (type)
 		netlink_put(&request.header, type, data, len);
-	return netlink_ask(&request.header, NULL, NULL);
+	return netlink_request(&request.header, NULL, NULL);
 }
 
 int

@@ -98,7 +98,7 @@ note_default_routes(struct devices *devices)
 			.nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_DUMP },
 			.route = { .rtm_family = i ? AF_INET6 : AF_INET } };
 
-		netlink_ask(&request.header, take_default, devices);
+		netlink_request(&request.header, take_default, devices);
 	}
 }
 
@@ -130,7 +130,7 @@ note_way_to(const char *address, struct devices *devices, void (*note)(struct de
 	if (inet_pton(request.route.rtm_family, address, bytes) != 1)
 		return;
 	netlink_put(&request.header, RTA_DST, bytes, request.route.rtm_dst_len / 8);
-	netlink_ask(&request.header, take_way, &way);
+	netlink_request(&request.header, take_way, &way);
 }
 
 /* --- who is logged in, and what is mounted -------------------------------------------- */

@@ -45,7 +45,7 @@ read_some(int fd, bool dump, netlink_each *each, void *context, int *failed)
 }
 
 int
-netlink_ask(struct nlmsghdr *message, netlink_each *each, void *context)
+netlink_request(struct nlmsghdr *message, netlink_each *each, void *context)
 {
 	const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
 	const struct timeval patience = { .tv_sec = 10 };

@@ -17,6 +17,6 @@ void netlink_put(struct nlmsghdr *message, unsigned short type, const void *data
  * Sends a question (flags NLM_F_DUMP for a list) or an order (NLM_F_ACK) and calls `each`, if there is one, for
  * every message of the answer. Returns 0 or the errno that the kernel answered with.
  */
-int netlink_ask(struct nlmsghdr *message, netlink_each *each, void *context);
+int netlink_request(struct nlmsghdr *message, netlink_each *each, void *context);
 
 #endif

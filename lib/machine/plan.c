@@ -16,7 +16,7 @@ struct maker {
 	const char *root;
 	const struct devices *devices;
 	const struct device *device;
-	const struct plan_wish *wish;
+	const struct plan_options *wish;
 	struct plan *plan;
 	struct error *error;
 };
@@ -247,7 +247,7 @@ add_pages(struct maker *m)
 }
 
 enum status
-plan_make(const char *root, const struct devices *devices, const struct device *device, const struct plan_wish *wish,
+plan_make(const char *root, const struct devices *devices, const struct device *device, const struct plan_options *wish,
     struct plan *plan, struct error *error)
 {
 	struct maker m = { root, devices, device, wish, plan, error };

@@ -29,7 +29,7 @@ struct plan {
 	uint32_t count;
 };
 
-struct plan_wish {
+struct plan_options {
 	const char *profile;   /* NULL: the one that fits */
 	uint32_t workers;      /* 0: as many as the CPUs and the device allow */
 	uint64_t memory;       /* bytes for items, for the count of huge pages */
@@ -38,7 +38,7 @@ struct plan_wish {
 
 /* Nothing is changed. Errors say what stands in the way, and the way out. */
 enum status plan_make(const char *root, const struct devices *devices, const struct device *device,
-    const struct plan_wish *wish, struct plan *plan, struct error *error) MUST_USE;
+    const struct plan_options *wish, struct plan *plan, struct error *error) MUST_USE;
 
 /* --- plan_known.c ------------------------------------------------------------------------ */
 

@@ -96,7 +96,7 @@ is_of_other_card(const struct plan *plan, const struct setting *setting)
 enum status
 plan_renew(const char *root, const struct devices *devices, const struct device *device, struct plan *plan, struct error *error)
 {
-	const struct plan_wish wish = { plan->profile, plan->workers, 0, plan->take_nic };
+	const struct plan_options wish = { plan->profile, plan->workers, 0, plan->take_nic };
 	struct plan old = *plan, fresh;
 
 	if (plan_make(root, devices, device, &wish, &fresh, error) != STATUS_OK)

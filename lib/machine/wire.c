@@ -53,7 +53,7 @@ read_statistics(int index, struct wire *wire)
 		struct ifinfomsg facts;
 	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK }, { .ifi_index = index } };
 
-	(void)netlink_ask(&request.header, take_statistics, wire);
+	(void)netlink_request(&request.header, take_statistics, wire);
 }
 
 /* --- the driver's ------------------------------------------------------------------------ */

@@ -15,7 +15,7 @@ replication_on_action(struct node_logic *logic, const struct cluster_action *act
 	return false;
 }
 
-_Static_assert((int)COPIES_CLAIM_FILLED == CLUSTER_FILLED && (int)COPIES_CLAIM_SILENT == CLUSTER_SILENT &&
+_Static_assert((int)COPIES_CLAIM_FILLED == CLUSTER_RESYNCED && (int)COPIES_CLAIM_SILENT == CLUSTER_SILENT &&
     (int)COPIES_CLAIM_NO_DATA == CLUSTER_NO_DATA && (int)COPIES_CLAIM_UNFREEZE == CLUSTER_UNFREEZE,
     "lib/replication and lib/cluster number claims alike");
 
@@ -53,7 +53,7 @@ note_expired_leases(struct node_logic *logic)
 	uint64_t id;
 
 	while ((id = copies_awaited(&logic->copies, &at)) != 0)
-		if (cluster_is_quiet(logic->config.cluster, logic->now, id))
+		if (cluster_lease_has_expired(logic->config.cluster, logic->now, id))
 			copies_quiet(&logic->copies, id);
 }
 

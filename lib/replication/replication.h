@@ -399,7 +399,7 @@ void copies_settled(struct copies *copies);
 
 /*
  * Former leaders that this node waits for, one after the other: member ids, 0 at the end. `at` begins with 0. When one has no lease of an older table any more
- * (cluster_is_quiet), copies_quiet() says so. Otherwise it is waited for until lease_wait_ns is over.
+ * (cluster_lease_has_expired), copies_quiet() says so. Otherwise it is waited for until lease_wait_ns is over.
  */
 uint64_t copies_awaited(const struct copies *copies, uint16_t *at);
 void copies_quiet(struct copies *copies, uint64_t member);

@@ -281,7 +281,7 @@ static void
 false_claim(void)
 {
 	struct cluster_report claim = { .id = sim_id(&sim, 2), .boot = sim.nodes[2].config.boot,
-		.claim = CLUSTER_FILLED };
+		.claim = CLUSTER_RESYNCED };
 
 	stack_expect_damage(&sim);
 	cut_both(0, 2, true); /* so n1 removes n3 from its slots, and cannot resynchronize it */

@@ -357,7 +357,7 @@ take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 	struct slot_state *held = &r->holders[node].slots[i];
 	struct now now = sim_now(sim, node);
 	bool all = now.mono_ns >= held->ready_ns ||
-	    (held->former != SIM_NOBODY && cluster_is_quiet(&sim->nodes[node].cluster, now, sim_id(sim, held->former)));
+	    (held->former != SIM_NOBODY && cluster_lease_has_expired(&sim->nodes[node].cluster, now, sim_id(sim, held->former)));
 
 	for (unsigned rank = 1; rank < ring_places(table->table, slot_at(i)); rank++) {
 		uint16_t replica = node_at(sim, table, slot_at(i), rank);
@@ -481,7 +481,7 @@ finish_resync(struct sim *sim, const struct sim_epoch *table, uint16_t node, uin
 			r->holders[other].slots[i].complete = true;
 		}
 	r->holders[node].resynced[other] = true;
-	r->holders[node].claims[other] = CLUSTER_FILLED;
+	r->holders[node].claims[other] = CLUSTER_RESYNCED;
 	if (r->resync_count == r->resync_size) {
 		r->resync_size = r->resync_size ? 2 * r->resync_size : 64;
 		r->resyncs = realloc(r->resyncs, r->resync_size * sizeof *r->resyncs);

@@ -134,7 +134,7 @@ static const char *
 planned_driver(const char *id)
 {
 	static char driver[SETTING_VALUE_SIZE];
-	const struct plan_wish wish = { .profile = "pci", .memory = 1 << 20 };
+	const struct plan_options wish = { .profile = "pci", .memory = 1 << 20 };
 	struct devices devices;
 	struct plan plan;
 

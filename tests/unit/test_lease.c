@@ -94,11 +94,11 @@ whoever_is_dead_is_known_to_have_no_lease(void **state)
 	(void)state;
 	pass(500);
 	deaf[2] = true;
-	for (; ms < 1000 && !cluster_is_quiet(&nodes[0], now, nodes[2].self->id); ms++) {
+	for (; ms < 1000 && !cluster_lease_has_expired(&nodes[0], now, nodes[2].self->id); ms++) {
 		pass(1);
 		now.mono_ns = now_ns;
-		assert_false(cluster_is_quiet(&nodes[0], now, nodes[1].self->id));
-		assert_true(!has_lease(2) || !cluster_is_quiet(&nodes[0], now, nodes[2].self->id));
+		assert_false(cluster_lease_has_expired(&nodes[0], now, nodes[1].self->id));
+		assert_true(!has_lease(2) || !cluster_lease_has_expired(&nodes[0], now, nodes[2].self->id));
 	}
 	assert_in_range(ms, 160, 290);
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
@@ -123,10 +123,10 @@ leaders_decide_when_a_replica_is_in_sync(void **state)
 	deaf[2] = false;
 	pass(1000);
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
-	report(0, 2, CLUSTER_FILLED);
+	report(0, 2, CLUSTER_RESYNCED);
 	pass(700);
 	assert_in_range(in_sync(0), 2 * SLOT_COUNT + 1000, 3 * SLOT_COUNT - 1000); /* in its own slots */
-	report(1, 2, CLUSTER_FILLED);
+	report(1, 2, CLUSTER_RESYNCED);
 	pass(700);
 	assert_int_equal(in_sync(0), 3 * SLOT_COUNT);
 	report(1, 0, CLUSTER_SILENT);
@@ -139,7 +139,7 @@ static void
 a_claim_counts_only_for_its_epoch_and_its_slots(void **state)
 {
 	static struct slot_set slots;
-	struct cluster_report claim = { nodes[2].self->id, nodes[2].config.boot, CLUSTER_FILLED,
+	struct cluster_report claim = { nodes[2].self->id, nodes[2].config.boot, CLUSTER_RESYNCED,
 		cluster_topology(&nodes[0])->epoch, &slots };
 
 	(void)state;

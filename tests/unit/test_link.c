@@ -358,7 +358,7 @@ patience_ends_where_gossip_passes_and_data_does_not(void **state)
 	rig.loss = 1;
 	for (int i = 0; i < 300; i++) /* more than a step can tell */
 		assert_int_equal(post(0, 1, 1200), CLUSTER_POST_OK);
-	run(LINK_PATIENCE_NS - 50 * NS_PER_MS);
+	run(LINK_GIVE_UP_NS - 50 * NS_PER_MS);
 	assert_int_equal(lost_count, 0);
 	run(700 * NS_PER_MS);
 	assert_int_equal(lost_count, 300);

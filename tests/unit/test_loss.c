@@ -118,7 +118,7 @@ a_planned_move_loses_nothing(void **state)
 			for (int i = 0; i < 2; i++)
 				if (i != leader)
 					filled[reports++] = (struct cluster_report){ nodes[i].self->id,
-						nodes[i].config.boot, CLUSTER_FILLED,
+						nodes[i].config.boot, CLUSTER_RESYNCED,
 						cluster_topology(&nodes[leader])->epoch, NULL };
 			cluster_report(&nodes[leader], (struct now){ .mono_ns = now_ns }, filled, reports);
 		}

@@ -60,7 +60,7 @@ next(void)
 	if (!authority_wanted(&authority, &members, now_ns, wanted))
 		return false;
 	wanted->ring.epoch = authority.committed.ring.epoch + 1;
-	if (!sync_draw(&authority, &members, wanted))
+	if (!sync_build_table(&authority, &members, wanted))
 		return false;
 	if (wanted->copied)
 		assert_true(ring_marks_check(wanted->marks, &wanted->ring));
@@ -159,7 +159,7 @@ whoever_is_silent_loses_its_marks_and_gets_them_back_by_its_leaders_word(void **
 	pass(10);
 	assert_false(next());
 	for (uint16_t leader = 0; leader < count; leader++) {
-		const uint16_t claim = claim_of(2, CLAIM_FILLED);
+		const uint16_t claim = claim_of(2, CLAIM_RESYNCED);
 
 		if (leader != 2)
 			assert_true(claims_set(&sync_->claims, leader, &claim, 1));
@@ -245,7 +245,7 @@ a_suspicion_alone_takes_marks_once_in_five_seconds(void **state)
 	member_of(2)->unmarked_ns = now_ns;
 	state_set(2, PEER_ALIVE);
 	for (uint16_t leader = 0; leader < count; leader++) {
-		const uint16_t claim = claim_of(2, CLAIM_FILLED);
+		const uint16_t claim = claim_of(2, CLAIM_RESYNCED);
 
 		if (leader != 2)
 			claims_set(&sync_->claims, leader, &claim, 1);
@@ -348,7 +348,7 @@ fill_all(void)
 
 		for (uint16_t i = 0; i < count; i++)
 			if (i != leader)
-				claims[said++] = claim_of(i, CLAIM_FILLED);
+				claims[said++] = claim_of(i, CLAIM_RESYNCED);
 		claims_set(&sync_->claims, leader, claims, said);
 	}
 }
@@ -574,33 +574,33 @@ static void
 claims_replace_each_other(void **state)
 {
 	static struct claims claims;
-	const uint16_t first[] = { claim_of(1, CLAIM_FILLED), claim_of(7, CLAIM_SILENT) }, second[] = { claim_of(7, CLAIM_FILLED) };
+	const uint16_t first[] = { claim_of(1, CLAIM_RESYNCED), claim_of(7, CLAIM_SILENT) }, second[] = { claim_of(7, CLAIM_RESYNCED) };
 	const uint32_t *list;
 
 	(void)state;
 	claims.count = 0;
 	assert_true(claims_set(&claims, 5, first, 2) && claims_set(&claims, 3, second, 1) && claims_set(&claims, 9, second, 1));
 	assert_false(claims_set(&claims, 5, first, 2));
-	assert_int_equal(claims_find(&claims, 5, 1), CLAIM_FILLED);
+	assert_int_equal(claims_find(&claims, 5, 1), CLAIM_RESYNCED);
 	assert_int_equal(claims_find(&claims, 5, 7), CLAIM_SILENT);
 	assert_int_equal(claims_find(&claims, 5, 2), CLAIM_NONE);
 	assert_true(claims_set(&claims, 5, second, 1));
 	assert_int_equal(claims_find(&claims, 5, 1), CLAIM_NONE);
-	assert_int_equal(claims_find(&claims, 5, 7), CLAIM_FILLED);
-	assert_int_equal(claims_find(&claims, 3, 7), CLAIM_FILLED);
+	assert_int_equal(claims_find(&claims, 5, 7), CLAIM_RESYNCED);
+	assert_int_equal(claims_find(&claims, 3, 7), CLAIM_RESYNCED);
 	assert_int_equal(claims_of(&claims, 9, &list), 1);
 	assert_int_equal(claims.count, 3);
 	for (uint16_t leader = 10; leader < 30; leader++) { /* what finds no room is left out */
 		uint16_t many[CLAIMS_OF_ONE_MAX];
 
 		for (uint32_t i = 0; i < CLAIMS_OF_ONE_MAX; i++)
-			many[i] = claim_of((uint16_t)i, CLAIM_FILLED);
+			many[i] = claim_of((uint16_t)i, CLAIM_RESYNCED);
 		claims_set(&claims, leader, many, CLAIMS_OF_ONE_MAX);
 	}
 	assert_int_equal(claims.count, CLAIMS_MAX);
 	assert_true(claims_set(&claims, 12, NULL, 0));
 	assert_int_equal(claims.count, CLAIMS_MAX - CLAIMS_OF_ONE_MAX);
-	assert_int_equal(claims_find(&claims, 13, 5), CLAIM_FILLED);
+	assert_int_equal(claims_find(&claims, 13, 5), CLAIM_RESYNCED);
 }
 
 /* --- eligible replicas: these tests follow one slot whose three owners are not the proposer -------------------- */
@@ -671,7 +671,7 @@ a_leader_that_reaches_neither_replica_is_removed_itself(void **state)
 	watch_slot();
 	claim_about(A, B | C, CLAIM_SILENT);
 	assert_next(B | C, 0);
-	claim_about(B, A, CLAIM_FILLED);
+	claim_about(B, A, CLAIM_RESYNCED);
 	assert_next(A | B | C, 0);
 	claim_about(A, B, CLAIM_SILENT); /* one link after the other */
 	assert_next(A | C, 0);
@@ -736,13 +736,13 @@ an_eligible_replica_returns_unless_another_one_was_resynchronized(void **state)
 {
 	(void)state;
 	freeze_slot();
-	claim_about(A, B, CLAIM_FILLED);
+	claim_about(A, B, CLAIM_RESYNCED);
 	assert_next(A | B, B);
-	claim_about(A, B, CLAIM_FILLED);
+	claim_about(A, B, CLAIM_RESYNCED);
 	assert_next(A | B, 0);
 	claim_about(A, B, CLAIM_SILENT);
 	assert_next(A, B);
-	claim_about(A, B | C, CLAIM_FILLED);
+	claim_about(A, B | C, CLAIM_RESYNCED);
 	assert_next(A | C, 0);
 }
 
@@ -755,16 +755,16 @@ a_returning_replica_leads_only_when_the_leader_is_done(void **state)
 	set_owners(A | C, PEER_SUSPECTED);
 	assert_next(B, A | C);
 	set_owners(A, PEER_ALIVE);
-	claim_about(B, A, CLAIM_FILLED);
+	claim_about(B, A, CLAIM_RESYNCED);
 	assert_next(A | B, A);
 	sync_owners(&authority);
 	assert_int_equal(sync_leader(&sync_->before, watched), owner[1]);
 	set_owners(B, PEER_SUSPECTED);
 	assert_next(B, A);
 	set_owners(B, PEER_ALIVE);
-	claim_about(B, A, CLAIM_FILLED);
+	claim_about(B, A, CLAIM_RESYNCED);
 	assert_next(A | B, A);
-	claim_about(B, A, CLAIM_FILLED);
+	claim_about(B, A, CLAIM_RESYNCED);
 	assert_next(A | B, 0);
 }
 

@@ -211,7 +211,7 @@ facts_read(const char *root, struct facts *facts)
 	read_cards(root, facts);
 	read_irqbalance(root, facts);
 	facts->container = exists(root, "/.dockerenv") || exists(root, "/run/.containerenv") || exists(root, "/run/systemd/container");
-	activity_look(root, &facts->watched, &facts->activity);
+	activity_sample(root, &facts->watched, &facts->activity);
 }
 
 void
@@ -219,7 +219,7 @@ facts_read_again(const char *root, struct facts *facts)
 {
 	struct activity before = facts->activity;
 
-	activity_look(root, &facts->watched, &facts->activity);
+	activity_sample(root, &facts->watched, &facts->activity);
 	activity_since(root, &facts->activity, &before);
 	activity_free(&before);
 	drop_own_threads(&facts->activity);

@@ -78,8 +78,8 @@ count_plan(const struct plan *plan, const struct error *error, void *count)
 static int
 make_plan(const struct cli *cli, const struct devices *devices, const struct device *device, struct plan *plan)
 {
-	const struct plan_wish wish = { cli->profile, cli->workers, cli->memory ? cli->memory : MEMORY, cli->take_nic };
-	struct plan_wish again = wish;
+	const struct plan_options wish = { cli->profile, cli->workers, cli->memory ? cli->memory : MEMORY, cli->take_nic };
+	struct plan_options again = wish;
 	struct error error;
 	struct plan old;
 	bool known = plan_of(nic_root(), device, &old);
@@ -321,7 +321,7 @@ apply_plan(const struct applying *applying, struct plan *plan, bool *changed, st
 		warn(text);
 	}
 	plan->take_nic = plan->take_nic || applying->cli->take_nic;
-	if (!device_is_given_away(device) && plan_renew(nic_root(), applying->devices, device, plan, error) != STATUS_OK)
+	if (!device_is_bound_for_dpdk(device) && plan_renew(nic_root(), applying->devices, device, plan, error) != STATUS_OK)
 		return error->status;
 	*changed = has_changes(plan);
 	if (*changed && check_free(device, error) != STATUS_OK)

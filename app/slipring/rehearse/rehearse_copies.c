@@ -107,7 +107,7 @@ spread(struct rehearse_copies *copies, uint16_t node, unsigned i)
 	for (unsigned rank = 1; rank < plan->places[i]; rank++) {
 		uint16_t owner = plan->owners[i][rank];
 
-		if (!(plan->synced[i] >> rank & 1) && holder->claims[owner] != CLUSTER_FILLED)
+		if (!(plan->synced[i] >> rank & 1) && holder->claims[owner] != CLUSTER_RESYNCED)
 			continue;
 		if (note_missed(copies, node, owner, rehearse_owner_at(copies, plan, i, rank) == owner && reaches(copies, node, owner)))
 			copies->holders[owner].slots[i].number = holder->slots[i].number;
@@ -124,7 +124,7 @@ is_free(const struct rehearse_copies *copies, uint16_t node, const struct held *
 	struct now now = sim_now(copies->sim, node);
 
 	return now.mono_ns >= held->ready_ns || (held->former != SIM_NOBODY && (reaches(copies, node, held->former) ||
-	    cluster_is_quiet(&copies->sim->nodes[node].cluster, now, sim_id(copies->sim, held->former))));
+	    cluster_lease_has_expired(&copies->sim->nodes[node].cluster, now, sim_id(copies->sim, held->former))));
 }
 
 /* A new leader. All owners get what any of them has. */
@@ -266,7 +266,7 @@ fill_end(struct rehearse_copies *copies, uint16_t node, uint16_t other)
 				copies->holders[other].slots[i].whole = true;
 			}
 	holder->fills[other].runs = false;
-	holder->claims[other] = CLUSTER_FILLED;
+	holder->claims[other] = CLUSTER_RESYNCED;
 }
 
 /* What a leader does about one other node; true: it has something new to report. */
