@@ -26,7 +26,7 @@ rank_of(const struct authority *authority, const struct members *members)
 }
 
 static bool
-founder(const struct authority *authority, const struct member *member)
+is_founder(const struct authority *authority, const struct member *member)
 {
 	for (uint8_t i = 0; i < authority->config.founder_count; i++)
 		if (peer_address_equal(&authority->config.founders[i], &member->record.address))
@@ -50,7 +50,7 @@ authority_sees_majority(const struct authority *authority, const struct members 
 		uint8_t state = member->record.state;
 		bool here = state == PEER_ALIVE || state == PEER_LEAVING;
 
-		founders += founding && here && founder(authority, member);
+		founders += founding && here && is_founder(authority, member);
 		seen += here;
 		known += state >= PEER_ALIVE && state <= PEER_DEAD &&
 		    (state != PEER_DEAD || ring_is_owner(&authority->committed.ring, member->id));
@@ -68,7 +68,7 @@ authority_sees_majority(const struct authority *authority, const struct members 
  * again may reach nobody but us.
  */
 static bool
-round_elsewhere(const struct authority *authority, const struct members *members, uint64_t now_ns)
+other_round_is_running(const struct authority *authority, const struct members *members, uint64_t now_ns)
 {
 	const struct member *proposer = members_find(members, authority->promised.proposer);
 
@@ -78,7 +78,7 @@ round_elsewhere(const struct authority *authority, const struct members *members
 
 /* Whether sync_build_table() completes what is proposed. */
 static bool
-is_drawn(const struct authority *authority)
+needs_sync_build(const struct authority *authority)
 {
 	return authority->proposal.copied || authority->committed.copied || (authority->config.sync && authority->config.sync->moves);
 }
@@ -92,7 +92,7 @@ digest_wanted(struct authority *authority)
 {
 	struct authority_table *proposal = &authority->proposal;
 
-	if (is_drawn(authority)) {
+	if (needs_sync_build(authority)) {
 		proposal->digest = 0;
 		return authority->config.sync->key;
 	}
@@ -122,7 +122,7 @@ is_our_turn(const struct authority *authority, const struct members *members, ui
 
 	if (now_ns < authority->changed_ns + settle_ns && now_ns < authority->differs_ns + 4 * settle_ns)
 		return false;
-	if (authority_is_early(authority, members, now_ns) || round_elsewhere(authority, members, now_ns))
+	if (authority_is_early(authority, members, now_ns) || other_round_is_running(authority, members, now_ns))
 		return false;
 	rank = rank_of(authority, members);
 	return rank >= 0 && now_ns >= authority->retry_ns && authority->alone_ns < now_ns && /* a majority is in view */
@@ -150,5 +150,5 @@ authority_due(struct authority *authority, const struct members *members, uint64
 	}
 	if (!is_our_turn(authority, members, now_ns, is_urgent(authority, now_ns)))
 		return false;
-	return !is_drawn(authority) || sync_build_table(authority, members, proposal);
+	return !needs_sync_build(authority) || sync_build_table(authority, members, proposal);
 }

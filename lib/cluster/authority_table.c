@@ -67,7 +67,7 @@ authority_find(const struct authority *authority, uint64_t epoch, uint64_t diges
 /* --- a table on its way here -------------------------------------------------------------- */
 
 static bool
-is_whole(const struct authority *authority)
+is_fully_received(const struct authority *authority)
 {
 	const struct authority_table *coming = &authority->coming;
 
@@ -81,14 +81,14 @@ authority_content(const struct authority *authority, uint64_t epoch, uint64_t di
 	const struct authority_table *coming = &authority->coming;
 	bool committed;
 
-	if (coming->ring.epoch == epoch && coming->digest == digest && is_whole(authority))
+	if (coming->ring.epoch == epoch && coming->digest == digest && is_fully_received(authority))
 		return coming;
 	return authority_find(authority, epoch, digest, &committed);
 }
 
 /* Parts of an older table than ours are of no use. */
 static bool
-is_past(const struct authority *authority, uint64_t epoch)
+is_older_epoch(const struct authority *authority, uint64_t epoch)
 {
 	return epoch <= authority->committed.ring.epoch && !MUTATED(&authority->config, EPOCH_GOES_BACK) &&
 	    epoch != authority->committed.ring.epoch;
@@ -96,21 +96,21 @@ is_past(const struct authority *authority, uint64_t epoch)
 
 /* With copies a table takes many packets. A proposal that crosses one that is decided must not push it out. */
 static bool
-is_in_the_way(const struct authority *authority, bool committed)
+would_displace_committed(const struct authority *authority, bool committed)
 {
-	return authority->config.sync && authority->coming_decided && !committed && !is_whole(authority) &&
+	return authority->config.sync && authority->coming_decided && !committed && !is_fully_received(authority) &&
 	    authority->coming.ring.epoch > authority->committed.ring.epoch && authority->now_ns < authority->coming_ns + AUTHORITY_ASK_NS;
 }
 
 /* Makes room for another table, unless parts of this very one are here. False: there is none now. */
 static bool
-coming_begin(struct authority *authority, uint64_t epoch, uint64_t digest, bool committed)
+begin_receiving(struct authority *authority, uint64_t epoch, uint64_t digest, bool committed)
 {
 	struct authority_table *coming = &authority->coming;
 
 	if (coming->ring.epoch == epoch && coming->digest == digest)
 		return true;
-	if (is_in_the_way(authority, committed))
+	if (would_displace_committed(authority, committed))
 		return false;
 	authority->coming_decided = committed;
 	authority->coming_ns = authority->now_ns;
@@ -125,7 +125,7 @@ coming_begin(struct authority *authority, uint64_t epoch, uint64_t digest, bool 
 
 /* Marks fit their owners, and leases count on few voters (lease.h). */
 static bool
-are_copies_sound(const struct authority_table *table)
+is_replication_valid(const struct authority_table *table)
 {
 	uint32_t voters = 0;
 
@@ -136,16 +136,16 @@ are_copies_sound(const struct authority_table *table)
 
 /* All parts are here: whether they are what their digest says. */
 static bool
-coming_check(struct authority *authority)
+verify_received(struct authority *authority)
 {
 	struct authority_table *coming = &authority->coming;
 	uint64_t digest = coming->digest;
 
-	if (!is_whole(authority))
+	if (!is_fully_received(authority))
 		return false;
 	authority_table_seal(coming);
 	if (coming->digest == digest && ring_topology_check(&coming->ring) == RING_OK &&
-	    (!coming->copied || are_copies_sound(coming)))
+	    (!coming->copied || is_replication_valid(coming)))
 		return true;
 	authority->here_count = 0;
 	coming->ring.epoch = 0;
@@ -158,10 +158,10 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 	struct authority_table *coming = &authority->coming;
 	struct peer_voter voter;
 
-	if (part->count > RING_MEMBERS_MAX || is_past(authority, part->epoch) || part->copies > PEER_COPIES_MARKED ||
+	if (part->count > RING_MEMBERS_MAX || is_older_epoch(authority, part->epoch) || part->copies > PEER_COPIES_MARKED ||
 	    (part->copies && !authority->config.sync) || (part->stage && !authority->config.knows_runs))
 		return false;
-	if (!coming_begin(authority, part->epoch, part->digest, committed))
+	if (!begin_receiving(authority, part->epoch, part->digest, committed))
 		return false;
 	if (coming->ring.count != part->count) {
 		memset(authority->here, 0, sizeof authority->here);
@@ -186,19 +186,19 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 		ring_marks_fill(coming->marks, ring_owner_count(&coming->ring));
 		authority->marks_here = PEER_MARKS_ALL;
 	}
-	return coming_check(authority);
+	return verify_received(authority);
 }
 
 bool
 authority_take_marks(struct authority *authority, const struct peer_marks *part, bool committed)
 {
-	if (is_past(authority, part->epoch) || !authority->config.sync)
+	if (is_older_epoch(authority, part->epoch) || !authority->config.sync)
 		return false;
-	if (!coming_begin(authority, part->epoch, part->digest, committed))
+	if (!begin_receiving(authority, part->epoch, part->digest, committed))
 		return false;
 	if (authority->marks_here >> part->range & 1)
 		return false;
 	peer_marks_read(part, authority->coming.marks);
 	authority->marks_here |= 1u << part->range;
-	return coming_check(authority);
+	return verify_received(authority);
 }

@@ -24,7 +24,7 @@ authority_majority(const struct authority *authority)
 
 /* Remembers what it voted, as far as we know: in the same life, and not Dead for long. */
 static bool
-unbroken(const struct authority *authority, const struct members *members, uint16_t position, uint64_t now_ns)
+remembers_votes(const struct authority *authority, const struct members *members, uint16_t position, uint64_t now_ns)
 {
 	const struct authority_table *table = &authority->committed;
 	const struct member *member = members_find(members, table->ring.members[position].id);
@@ -43,7 +43,7 @@ authority_recovers(const struct authority *authority, const struct members *memb
 		return true;
 	for (uint16_t i = 0; i < table->ring.count; i++) {
 		count += authority_votes(table, i);
-		left += authority_votes(table, i) && unbroken(authority, members, i, authority->now_ns);
+		left += authority_votes(table, i) && remembers_votes(authority, members, i, authority->now_ns);
 	}
 	return left < count / 2 + 1;
 }

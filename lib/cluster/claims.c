@@ -4,7 +4,7 @@
 
 /* Place of the first entry that is not below `key`. */
 static uint32_t
-place_of(const struct claims *claims, uint32_t key)
+lower_bound(const struct claims *claims, uint32_t key)
 {
 	uint32_t low = 0, high = claims->count;
 
@@ -22,7 +22,7 @@ place_of(const struct claims *claims, uint32_t key)
 uint32_t
 claims_of(const struct claims *claims, uint16_t leader, const uint32_t **first)
 {
-	uint32_t from = place_of(claims, (uint32_t)leader << 16), to = place_of(claims, (leader + 1u) << 16);
+	uint32_t from = lower_bound(claims, (uint32_t)leader << 16), to = lower_bound(claims, (leader + 1u) << 16);
 
 	*first = claims->list + from;
 	return to - from;
@@ -61,6 +61,6 @@ claims_find(const struct claims *claims, uint16_t leader, uint16_t replica)
 
 	if (claims->count == 0)
 		return CLAIM_NONE;
-	place = place_of(claims, key);
+	place = lower_bound(claims, key);
 	return place < claims->count && claims->list[place] >> 4 == key >> 4 ? (enum claim)(claims->list[place] & 15) : CLAIM_NONE;
 }

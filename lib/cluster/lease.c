@@ -78,7 +78,7 @@ lease_deadline(const struct cluster *c)
 
 /* It ended before the next one was granted. */
 static void
-note_end(struct cluster *c)
+count_expiry(struct cluster *c)
 {
 	if (c->lease.over || c->lease.until_ns == 0 || c->now_ns < c->lease.until_ns)
 		return;
@@ -101,7 +101,7 @@ count_grants(struct cluster *c)
 		if (as_late >= needed && c->lease.granted_ns[i] > agreed_ns)
 			agreed_ns = c->lease.granted_ns[i];
 	}
-	note_end(c);
+	count_expiry(c);
 	if (agreed_ns && agreed_ns + c->config.lease_ns > c->lease.until_ns) {
 		c->lease.until_ns = agreed_ns + c->config.lease_ns;
 		c->lease.over = c->lease.over && c->now_ns >= c->lease.until_ns;
@@ -126,7 +126,7 @@ write_claims(const struct cluster *c, uint16_t self, struct writer *out)
 }
 
 static void
-ask_voter(struct cluster *c, uint16_t self, struct member *voter)
+request_lease(struct cluster *c, uint16_t self, struct member *voter)
 {
 	const struct peer_lease lease = { .stamp = c->now_ns, .lease_us = (uint32_t)(c->config.lease_ns / NS_PER_US) };
 	struct draft draft;
@@ -159,7 +159,7 @@ lease_tick(struct cluster *c)
 			c->lease.granted_ns[voter_rank(table, i)] = c->now_ns;
 			lease_note_expired(c, voter_rank(table, i), lease_expired_members(c));
 		} else if (voter && voter->record.boot == table->boots[i]) {
-			ask_voter(c, self, voter);
+			request_lease(c, self, voter);
 		}
 	}
 	count_grants(c);
@@ -189,7 +189,7 @@ note_seen(struct cluster *c, uint16_t position)
 }
 
 static void
-grant(struct arrival *arrival, struct peer_lease lease)
+grant_lease(struct arrival *arrival, struct peer_lease lease)
 {
 	struct cluster *c = arrival->c;
 
@@ -216,7 +216,7 @@ lease_section(struct arrival *arrival, const struct peer_section *section)
 		return; /* one of us does not know the newest table yet, or is configured otherwise */
 	if (section->flags & PEER_REPLY_WANTED) {
 		note_seen(c, position);
-		grant(arrival, lease);
+		grant_lease(arrival, lease);
 	} else if (authority_votes(table, position) && lease.stamp <= c->now_ns) {
 		uint64_t *granted_ns = &c->lease.granted_ns[voter_rank(table, position)];
 

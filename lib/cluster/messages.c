@@ -34,7 +34,7 @@ cluster_bulk_ns(const struct cluster *c, uint64_t id)
 
 /* Copies what the link wants done into the actions of this step. */
 static void
-link_acted(struct cluster *c)
+copy_link_actions(struct cluster *c)
 {
 	for (uint32_t i = 0; i < c->link.step.action_count; i++) {
 		const struct link_action *done = &c->link.step.actions[i];
@@ -64,7 +64,7 @@ messages_receive(struct cluster *c, const struct member *sender, struct view sec
 {
 	c->link.step.actions_max = CLUSTER_ACTIONS_MAX - c->actions->count;
 	link_receive(&c->link, peer_of(c, sender), section);
-	link_acted(c);
+	copy_link_actions(c);
 }
 
 /* Some member changed: tells the link which of its peers are gone and which cannot be reached. */
@@ -101,5 +101,5 @@ messages_send(struct cluster *c)
 	header_fill(&step->header, c, 0);
 	link_send(&c->link);
 	c->actions->packet_count = CLUSTER_PACKETS_MAX - step->packets_left;
-	link_acted(c);
+	copy_link_actions(c);
 }
