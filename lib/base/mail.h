@@ -76,7 +76,7 @@ enum mail_budget {
 
 struct answers; /* proto/answers.h */
 struct ask;     /* proto/ask.h */
-struct copying; /* proto/copying.h */
+struct copying; /* proto/repl_job.h */
 
 struct mail {
 	/* what it is: set by its home before it leaves */

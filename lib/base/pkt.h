@@ -63,7 +63,7 @@ enum service { SERVICE_NONE = 0, SERVICE_NATIVE, SERVICE_MEMCACHED, SERVICE_ECHO
 	SERVICE_MEMCACHED_STREAM, SERVICE_RESP, /* over TCP */
 	SERVICE_FRAME, /* a whole frame: a TCP segment on its way to the worker of its connection */
 	SERVICE_ASK, /* no bytes: requests of another worker or node, as they are (proto/ask.h) */
-	SERVICE_COPY /* no request: a job of the control core (proto/copying.h) */ };
+	SERVICE_COPY /* no request: a job of the control core (proto/repl_job.h) */ };
 
 /* Such a service answers another node's answers too, so one datagram with a forged source would go to and fro. */
 static inline bool

@@ -41,7 +41,7 @@
 
 #include "base/prng.h"
 #include "cluster/member.h"
-#include "proto/peer/marks.h"
+#include "proto/peer/in_sync.h"
 #include "proto/peer/peer.h"
 #include "ring/table.h"
 

@@ -32,7 +32,7 @@
 #include "link/envelope.h"
 #include "link/link.h"
 #include "proto/peer/peer.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "ring/presence.h"
 #include "ring/table.h"
 
@@ -246,7 +246,7 @@ void cluster_step(struct cluster *cluster, struct now now, const struct cluster_
     struct cluster_actions *actions);
 
 /*
- * Which owners are in sync, by the table in force (ring/marks.h); NULL: this table has no copies. Lives until the next step.
+ * Which owners are in sync, by the table in force (ring/in_sync.h); NULL: this table has no copies. Lives until the next step.
  */
 const struct ring_marks *cluster_marks(const struct cluster *cluster);
 
@@ -294,7 +294,7 @@ enum cluster_claim {
 	CLUSTER_RESYNCED = 1, /* it holds everything of the slots that this node leads */
 	CLUSTER_SILENT = 2, /* it does not acknowledge. Of the node itself: it is about to stop and leads nothing any more */
 	CLUSTER_NO_DATA = 4,  /* about the node itself: the table counts on it for slots whose data it does not have */
-	CLUSTER_UNFREEZE = 8, /* about the node itself: a write waits in a frozen slot that it leads (ring/marks.h) */
+	CLUSTER_UNFREEZE = 8, /* about the node itself: a write waits in a frozen slot that it leads (ring/in_sync.h) */
 };
 
 struct cluster_report {

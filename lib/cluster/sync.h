@@ -1,12 +1,12 @@
 /*
  * sync.h - who is in sync in the next epoch, and who votes on the one after.
  *
- * Purpose: with copies, a table says of each slot which owners have everything that was acknowledged there (ring/marks.h). This part draws
+ * Purpose: with copies, a table says of each slot which owners have everything that was acknowledged there (ring/in_sync.h). This part draws
  *   up these marks for the next table, from those in force, from what is known of members, and from what leaders say of their replicas.
  * Rules: 1. a mark is kept only by the life of a member that had it. 2. a new mark needs the word of the slot's leader that the owner has been filled.
  *   3. silence takes a mark away, but never the last one of a slot. 4. when all who were in sync are gone for good, nobody is: the slot's data are
  *   lost. All owners that know this table then begin with an empty slot, by the next one.
- *   5. replicas that leave an in-sync set of less than a majority become eligible (ring/marks.h). They return on the
+ *   5. replicas that leave an in-sync set of less than a majority become eligible (ring/in_sync.h). They return on the
  *   leader's word, and replace the set when its members are dead or gone. 6. a leader that cannot reach a majority of
  *   a slot's owners, although the proposer hears them, is removed in their place.
  * Why 4 takes two tables: an owner may have old data of the slot and miss an epoch. If a single table said "empty, and you are in sync",
@@ -24,7 +24,7 @@
 
 #include "cluster/authority.h"
 #include "cluster/claims.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "ring/slot.h"
 
 enum {

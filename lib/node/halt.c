@@ -8,7 +8,7 @@ static ON_CORE enum node_halt
 begin_halt(struct node_logic *logic, struct node_action *action)
 {
 	const struct cluster *cluster = logic->config.cluster;
-	const struct copies *copies = &logic->copies;
+	const struct replication *copies = &logic->copies;
 
 	departure_begin(&logic->departure, &cluster->config, logic->now.mono_ns);
 	if (copies->ring && copies->copied && copies->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE)

@@ -72,7 +72,7 @@ note_busy_links(struct node_logic *logic)
 void
 replication_step(struct node_logic *logic, struct node_action *action)
 {
-	struct copies *copies = &logic->copies;
+	struct replication *copies = &logic->copies;
 	struct copies_post post;
 	struct mail *mail;
 

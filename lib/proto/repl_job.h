@@ -1,5 +1,5 @@
 /*
- * copying.h - what the control core has a worker do, so that several nodes hold a slot's items.
+ * repl_job.h - what the control core has a worker do, so that several nodes hold a slot's items.
  *
  * Purpose: only a shard's owner may touch it, so the core mails a job to the worker (SERVICE_COPY, mail.copying). The worker does it at
  *   once, outside of its burst, and sends the mail home.

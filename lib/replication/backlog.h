@@ -1,7 +1,7 @@
 /*
  * backlog.h - names of keys that were written while an owner of their slots was away.
  *
- * Purpose: whoever comes back soon gets the present state of these keys, and not all that there is (missed.c).
+ * Purpose: whoever comes back soon gets the present state of these keys, and not all that there is (partial_resync.c).
  * How: a ring of bytes: u16 length, u16 slot, and the key, by four bytes. Positions count bytes since the start, so a reader knows whether what it is looking
  *   for is still there. A key that was noted a moment ago is not noted again: its state is looked up when it is needed.
  * Threads: the control core's. Memory: one region, whose pages come with their first use. Pure.

@@ -8,7 +8,7 @@
 #ifndef COPIES_CENSUS_H
 #define COPIES_CENSUS_H
 
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "ring/presence.h"
 
 /* What a table with copies says; zero of one without. */

@@ -8,7 +8,7 @@ struct claim_list {
 
 /* `peer` is NULL for a claim about this node. */
 static void
-add_claim(const struct copies *copies, struct claim_list *list, const struct copies_peer *peer, uint8_t kind)
+add_claim(const struct replication *copies, struct claim_list *list, const struct copies_peer *peer, uint8_t kind)
 {
 	if (list->count == list->max)
 		return;
@@ -18,7 +18,7 @@ add_claim(const struct copies *copies, struct claim_list *list, const struct cop
 }
 
 static bool
-has_silent_replica(const struct copies *copies)
+has_silent_replica(const struct replication *copies)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++)
 		if (copies->peers[i].id != 0 && copies->peers[i].silent)
@@ -31,7 +31,7 @@ has_silent_replica(const struct copies *copies)
  * out of sync already, but they show the proposer that the fault is more likely the leader's.
  */
 static bool
-is_reported_silent(const struct copies *copies, const struct copies_peer *peer)
+is_reported_silent(const struct replication *copies, const struct copies_peer *peer)
 {
 	if (peer->silent)
 		return true;
@@ -39,7 +39,7 @@ is_reported_silent(const struct copies *copies, const struct copies_peer *peer)
 }
 
 uint32_t
-copies_claims(const struct copies *copies, struct copies_claim *claims, uint32_t max)
+copies_claims(const struct replication *copies, struct copies_claim *claims, uint32_t max)
 {
 	struct claim_list list = { .claims = claims, .max = max };
 

@@ -15,7 +15,7 @@ enum { COMPARE_LEN = 32 << 10 }; /* of digests, at once */
 
 /* Has a worker say what its next items come to, or those that the replica has named (`held`). False: there is no room for it now. */
 static bool
-read_ours(struct copies *copies, struct copies_peer *peer, struct copies_batch *held)
+read_ours(struct replication *copies, struct copies_peer *peer, struct copies_batch *held)
 {
 	struct copies_compare *compare = &peer->compare;
 	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % copies->config.worker_count;
@@ -43,7 +43,7 @@ read_ours(struct copies *copies, struct copies_peer *peer, struct copies_batch *
 }
 
 static void
-ours_read(struct copies *copies, struct copies_mail *mail)
+ours_read(struct replication *copies, struct copies_mail *mail)
 {
 	if (mail->batch)
 		mail->batch->out--;
@@ -60,7 +60,7 @@ ours_read(struct copies *copies, struct copies_mail *mail)
 
 /* Has a worker name its next items in slots that the peer leads. False: there is no room for it now. */
 static bool
-read_theirs(struct copies *copies, struct copies_peer *peer)
+read_theirs(struct replication *copies, struct copies_peer *peer)
 {
 	struct copies_compare *compare = &peer->compare;
 	struct copies_mail *mail = compare->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
@@ -79,7 +79,7 @@ read_theirs(struct copies *copies, struct copies_peer *peer)
 }
 
 static void
-theirs_read(struct copies *copies, struct copies_mail *mail)
+theirs_read(struct replication *copies, struct copies_mail *mail)
 {
 	struct copies_compare *compare = mail->compare;
 
@@ -98,7 +98,7 @@ theirs_read(struct copies *copies, struct copies_mail *mail)
 }
 
 void
-copies_compare_read(struct copies *copies, struct copies_mail *mail)
+copies_compare_read(struct replication *copies, struct copies_mail *mail)
 {
 	if (mail->compare || (!mail->stream && !mail->batch))
 		theirs_read(copies, mail);
@@ -120,7 +120,7 @@ compose_differing(const struct copies_batch *batch, struct writer *out)
 }
 
 void
-copies_compare_applied(struct copies *copies, struct copies_peer *peer, struct copies_batch *batch)
+copies_compare_applied(struct replication *copies, struct copies_peer *peer, struct copies_batch *batch)
 {
 	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
 	struct copy_record record = { .kind = COPY_DIFFERS };
@@ -136,7 +136,7 @@ copies_compare_applied(struct copies *copies, struct copies_peer *peer, struct c
 
 /* How many keys a replica names, all of them in slots that are executed here; 0: some are not. */
 static uint32_t
-count_own(const struct copies *copies, struct view body)
+count_own(const struct replication *copies, struct view body)
 {
 	struct reader in = reader_of(body.data, body.len);
 	struct change change;
@@ -149,7 +149,7 @@ count_own(const struct copies *copies, struct view body)
 }
 
 void
-copies_compare_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+copies_compare_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
 {
 	struct copies_compare *compare = &peer->compare;
 	uint32_t count = copies_is_ready(copies) && peer->synced ? count_own(copies, record->body) : 0;
@@ -167,7 +167,7 @@ copies_compare_came(struct copies *copies, struct copies_peer *peer, const struc
 }
 
 bool
-copies_compare_post(struct copies *copies, struct copies_peer *peer, struct copies_post *post)
+copies_compare_post(struct replication *copies, struct copies_peer *peer, struct copies_post *post)
 {
 	const struct copies_compare *compare = &peer->compare;
 	struct copy_record record = { .kind = compare->differs ? COPY_DIFFERS : COPY_HELD, .epoch = copies->epoch };
@@ -183,7 +183,7 @@ copies_compare_post(struct copies *copies, struct copies_peer *peer, struct copi
 }
 
 void
-copies_compare_posted(struct copies *copies, struct copies_peer *peer, enum copy_kind kind)
+copies_compare_posted(struct replication *copies, struct copies_peer *peer, enum copy_kind kind)
 {
 	struct copies_compare *compare = &peer->compare;
 
@@ -201,13 +201,13 @@ copies_compare_posted(struct copies *copies, struct copies_peer *peer, enum copy
 
 /* As its leader, as its replica, or neither. */
 static bool
-has_work(const struct copies *copies, const struct copies_peer *peer)
+has_work(const struct replication *copies, const struct copies_peer *peer)
 {
 	return peer->id != 0 && (peer->synced || peer->leads) && peer->fill == COPIES_FILL_NONE && !copies->any_pending;
 }
 
 void
-copies_compare_tick(struct copies *copies, struct now now, struct copies_peer *peer)
+copies_compare_tick(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	struct copies_compare *compare = &peer->compare;
 
@@ -228,7 +228,7 @@ copies_compare_tick(struct copies *copies, struct now now, struct copies_peer *p
 }
 
 uint64_t
-copies_compare_deadline(const struct copies *copies)
+copies_compare_deadline(const struct replication *copies)
 {
 	uint64_t deadline = UINT64_MAX;
 
@@ -245,7 +245,7 @@ copies_compare_deadline(const struct copies *copies)
 }
 
 void
-copies_compare_forget(struct copies *copies, struct copies_peer *peer)
+copies_compare_forget(struct replication *copies, struct copies_peer *peer)
 {
 	struct copies_compare *compare = &peer->compare;
 

@@ -1,5 +1,5 @@
 /*
- * Frozen slots: slots with an eligible replica (ring/marks.h). That replica gets no writes and may lead later, so the
+ * Frozen slots: slots with an eligible replica (ring/in_sync.h). That replica gets no writes and may lead later, so the
  * leader must not acknowledge any.
  *
  * - Writes of the default level are refused there anyway (serve/level.h).
@@ -19,7 +19,7 @@
 #include "store/item.h"
 
 bool
-copies_must_retake(const struct copies *copies, uint16_t slot)
+copies_must_retake(const struct replication *copies, uint16_t slot)
 {
 	const struct ring_table *table = &copies->ring->table;
 
@@ -27,7 +27,7 @@ copies_must_retake(const struct copies *copies, uint16_t slot)
 }
 
 bool
-copies_keeps_in_doubt(const struct copies *copies, const struct change *change)
+copies_keeps_in_doubt(const struct replication *copies, const struct change *change)
 {
 	if (!copies->any_frozen || MUTATED(&copies->config, FROZEN_TAIL_FORGOTTEN))
 		return false;
@@ -43,7 +43,7 @@ copies_is_refusal_for(const struct copies_peer *peer, const struct store_change 
 
 /* Whether an eligible replica would miss something that a client is told has happened. */
 static bool
-needs_unfreeze(const struct copies *copies, const struct store_change *change)
+needs_unfreeze(const struct replication *copies, const struct store_change *change)
 {
 	struct slot_set flushed, led;
 
@@ -60,7 +60,7 @@ needs_unfreeze(const struct copies *copies, const struct store_change *change)
 }
 
 uint64_t
-copies_frozen_limit(struct copies *copies, uint32_t worker, uint64_t upto)
+copies_frozen_limit(struct replication *copies, uint32_t worker, uint64_t upto)
 {
 	uint64_t number = copies->commit[worker] + 1, group = number;
 

@@ -17,7 +17,7 @@ copies_flush_restrict(const struct change *change, const struct slot_set *led)
 }
 
 bool
-copies_flush_is_orphan(const struct copies *copies, const struct change *change, uint16_t from)
+copies_flush_is_orphan(const struct replication *copies, const struct change *change, uint16_t from)
 {
 	struct slot_set slots;
 
@@ -48,7 +48,7 @@ take(uint64_t *below, const void *named, uint64_t version)
 
 /* Below which version each slot was flushed, by what this node is unsure of. False: none was. `below` is all zero between messages. */
 static bool
-find(const struct copies *copies)
+find(const struct replication *copies)
 {
 	bool any = false;
 
@@ -67,7 +67,7 @@ find(const struct copies *copies)
 
 /* One record names all slots whose deadline may be uncommitted. As with keys, the new leader's state counts. */
 static void
-compose_deadlines(const struct copies *copies, struct writer *out)
+compose_deadlines(const struct replication *copies, struct writer *out)
 {
 	struct slot_set all = { { 0 } }, some;
 	struct change record = { .kind = CHANGE_FLUSH_LATER, .key = view_of((const uint8_t *)&all, sizeof all) };
@@ -89,7 +89,7 @@ compose_deadlines(const struct copies *copies, struct writer *out)
 }
 
 void
-copies_flushes_compose(const struct copies *copies, struct writer *out)
+copies_flushes_compose(const struct replication *copies, struct writer *out)
 {
 	compose_deadlines(copies, out);
 	if (!find(copies))

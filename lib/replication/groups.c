@@ -8,7 +8,7 @@
 #include "replication/state.h"
 
 bool
-copies_is_joined(const struct copies *copies, uint32_t worker, uint64_t number, const struct store_change *change)
+copies_is_joined(const struct replication *copies, uint32_t worker, uint64_t number, const struct store_change *change)
 {
 	if (MUTATED(&copies->config, GROUPS_CUT))
 		return false;
@@ -17,7 +17,7 @@ copies_is_joined(const struct copies *copies, uint32_t worker, uint64_t number, 
 
 /* Workers tell their writes at the end of a round, when all frames are whole. A tail may take several rounds. */
 uint64_t
-copies_sendable(const struct copies *copies, uint32_t worker)
+copies_sendable(const struct replication *copies, uint32_t worker)
 {
 	const struct copies_tail *tail = &copies->tail;
 	uint64_t told = store_told(copies->config.store, worker);
@@ -26,7 +26,7 @@ copies_sendable(const struct copies *copies, uint32_t worker)
 }
 
 static uint32_t
-workers_staging(const struct copies *copies)
+workers_staging(const struct replication *copies)
 {
 	uint32_t workers = 0;
 
@@ -36,7 +36,7 @@ workers_staging(const struct copies *copies)
 }
 
 void
-copies_tail_begin(struct copies *copies)
+copies_tail_begin(struct replication *copies)
 {
 	struct copies_tail *tail = &copies->tail;
 
@@ -47,7 +47,7 @@ copies_tail_begin(struct copies *copies)
 }
 
 void
-copies_tail_staged(struct copies *copies, uint32_t worker, uint64_t written, bool stuck)
+copies_tail_staged(struct replication *copies, uint32_t worker, uint64_t written, bool stuck)
 {
 	struct copies_tail *tail = &copies->tail;
 
@@ -59,7 +59,7 @@ copies_tail_staged(struct copies *copies, uint32_t worker, uint64_t written, boo
 }
 
 struct copies_batch *
-copies_group_end(const struct copies *copies, struct copies_batch *first)
+copies_group_end(const struct replication *copies, struct copies_batch *first)
 {
 	uint32_t mails = copies->mails.out;
 

@@ -29,7 +29,7 @@ transfer_ns(uint64_t bytes)
 
 /* The key is dropped if there is no room. */
 static void
-queue_add(struct copies *copies, struct hot_queue *queue, const struct hot_key *hot)
+queue_add(struct replication *copies, struct hot_queue *queue, const struct hot_key *hot)
 {
 	uint64_t queues_max = copies->blocks.region_size / HOT_QUEUES_PART / HOT_QUEUE_SIZE;
 	struct writer out;
@@ -47,7 +47,7 @@ queue_add(struct copies *copies, struct hot_queue *queue, const struct hot_key *
 
 /* Removes the first `len` bytes. */
 static void
-queue_drop(struct copies *copies, struct hot_queue *queue, uint32_t len)
+queue_drop(struct replication *copies, struct hot_queue *queue, uint32_t len)
 {
 	CHECK(len <= queue->len);
 	if (len == 0)
@@ -62,13 +62,13 @@ queue_drop(struct copies *copies, struct hot_queue *queue, uint32_t len)
 }
 
 static void
-queue_clear(struct copies *copies, struct hot_queue *queue)
+queue_clear(struct replication *copies, struct hot_queue *queue)
 {
 	queue_drop(copies, queue, queue->len);
 }
 
 static void
-queue_expire(struct copies *copies, struct now now, struct hot_queue *queue)
+queue_expire(struct replication *copies, struct now now, struct hot_queue *queue)
 {
 	if (queue->len > 0 && queue->since_ns == 0)
 		queue->since_ns = now.mono_ns;
@@ -96,7 +96,7 @@ queue_peek(const struct hot_queue *queue, uint8_t *to, uint64_t *count)
 /* --- reporting -------------------------------------------------------------------------------- */
 
 void
-copies_hot_ring(struct copies *copies)
+copies_hot_ring(struct replication *copies)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++)
 		copies->hot.workers[w].all_due = true;
@@ -104,7 +104,7 @@ copies_hot_ring(struct copies *copies)
 
 /* Whether a list of this worker would only add to what peers have not taken yet. Its keys wait in the shard then. */
 static bool
-is_backlogged(const struct copies *copies, uint32_t worker)
+is_backlogged(const struct replication *copies, uint32_t worker)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
 		const struct hot_peer *peer = &copies->peers[i].hot;
@@ -118,14 +118,14 @@ is_backlogged(const struct copies *copies, uint32_t worker)
 }
 
 static bool
-is_worker_busy(const struct copies *copies, struct now now, const struct hot_worker *worker)
+is_worker_busy(const struct replication *copies, struct now now, const struct hot_worker *worker)
 {
 	return worker->busy || worker->all_due || worker->all || now.mono_ns < copies->hot.busy_until_ns;
 }
 
 /* False: there is no memory or no mail for the job. */
 static bool
-start_list(struct copies *copies, struct now now, uint32_t index)
+start_list(struct replication *copies, struct now now, uint32_t index)
 {
 	struct hot_worker *worker = &copies->hot.workers[index];
 	uint8_t *out = blocks_take(&copies->blocks, LIST_SIZE);
@@ -157,7 +157,7 @@ start_list(struct copies *copies, struct now now, uint32_t index)
 
 /* One worker lists at a time, so that the queues of reports cannot overflow. */
 static void
-list_next(struct copies *copies, struct now now)
+list_next(struct replication *copies, struct now now)
 {
 	struct hot_node *hot = &copies->hot;
 
@@ -183,7 +183,7 @@ list_next(struct copies *copies, struct now now)
 }
 
 void
-copies_hot_listed(struct copies *copies, struct copies_mail *mail)
+copies_hot_listed(struct replication *copies, struct copies_mail *mail)
 {
 	const struct copying *job = &mail->copying;
 	const struct ring_table *table = &copies->ring->table;
@@ -211,7 +211,7 @@ copies_hot_listed(struct copies *copies, struct copies_mail *mail)
 
 /* Takes a HOT_MARK job with room for `len` bytes of keys; NULL: there is no memory or no mail for it. */
 static struct copies_mail *
-take_mark_job(struct copies *copies, uint32_t len)
+take_mark_job(struct replication *copies, uint32_t len)
 {
 	uint8_t *bytes = copies->hot.mark_count < HOT_MARKS_MAX ? blocks_take(&copies->blocks, len) : NULL;
 	struct copies_mail *mail = bytes ? copies_mail_take(copies, COPYING_HOT_MARK) : NULL;
@@ -230,7 +230,7 @@ take_mark_job(struct copies *copies, uint32_t len)
 
 /* Gives each worker its part of a report. */
 static void
-take_report(struct copies *copies, struct view report)
+take_report(struct replication *copies, struct view report)
 {
 	uint32_t worker_count = copies->config.worker_count, lens[WORKER_MAX] = { 0 };
 	struct writer outs[WORKER_MAX];
@@ -257,7 +257,7 @@ take_report(struct copies *copies, struct view report)
 }
 
 void
-copies_hot_marked(struct copies *copies, struct copies_mail *mail)
+copies_hot_marked(struct replication *copies, struct copies_mail *mail)
 {
 	struct reader in = reader_of(mail->copying.out, mail->copying.out_len);
 	struct hot_key hot;
@@ -279,7 +279,7 @@ copies_hot_marked(struct copies *copies, struct copies_mail *mail)
 /* --- keys that a replica lacks ---------------------------------------------------------------- */
 
 static void
-take_request(struct copies *copies, struct copies_peer *peer, struct view request)
+take_request(struct replication *copies, struct copies_peer *peer, struct view request)
 {
 	struct reader in = reader_of(request.data, request.len);
 	struct hot_key hot;
@@ -295,7 +295,7 @@ take_request(struct copies *copies, struct copies_peer *peer, struct view reques
 
 /* Has a worker read out requested items. They take half of the stream's window at most, or one item. */
 static bool
-start_resend(struct copies *copies, struct copies_peer *peer, uint32_t worker)
+start_resend(struct replication *copies, struct copies_peer *peer, uint32_t worker)
 {
 	struct copies_stream *stream = &peer->out[worker];
 	struct copies_mail *mail = stream->pages_out == 0 ? copies_read_take(copies, COPYING_HOT_READ) : NULL;
@@ -315,7 +315,7 @@ start_resend(struct copies *copies, struct copies_peer *peer, uint32_t worker)
 }
 
 void
-copies_hot_read(struct copies *copies, struct copies_mail *mail)
+copies_hot_read(struct replication *copies, struct copies_mail *mail)
 {
 	struct copies_peer *peer = mail->stream ? copies_peer_of(copies, mail->asker) : NULL;
 	uint32_t used = mail->copying.changes.len;
@@ -332,7 +332,7 @@ copies_hot_read(struct copies *copies, struct copies_mail *mail)
 }
 
 static void
-resend_next(struct copies *copies, struct now now, struct copies_peer *peer)
+resend_next(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	struct hot_peer *hot = &peer->hot;
 	bool may_resend = copies_is_ready(copies) && peer->synced && peer->fill == COPIES_FILL_NONE;
@@ -360,7 +360,7 @@ resend_next(struct copies *copies, struct now now, struct copies_peer *peer)
 /* --- keys that this leader lacks -------------------------------------------------------------- */
 
 static void
-fetch_next(struct copies *copies, struct now now)
+fetch_next(struct replication *copies, struct now now)
 {
 	struct hot_node *node = &copies->hot;
 	struct reader in;
@@ -385,7 +385,7 @@ fetch_next(struct copies *copies, struct now now)
 /* --- messages and time ------------------------------------------------------------------------ */
 
 void
-copies_hot_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+copies_hot_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
 {
 	if (!copies->copied || !copies->named)
 		return;
@@ -403,7 +403,7 @@ copies_hot_came(struct copies *copies, struct copies_peer *peer, const struct co
 }
 
 bool
-copies_hot_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+copies_hot_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
 {
 	struct hot_peer *hot = &peer->hot;
 	struct copy_record record = { .epoch = copies->epoch };
@@ -431,7 +431,7 @@ copies_hot_post(struct copies *copies, struct now now, struct copies_peer *peer,
 }
 
 void
-copies_hot_tick(struct copies *copies, struct now now)
+copies_hot_tick(struct replication *copies, struct now now)
 {
 	if (!copies->named)
 		return;
@@ -452,7 +452,7 @@ copies_hot_tick(struct copies *copies, struct now now)
 }
 
 uint64_t
-copies_hot_deadline(const struct copies *copies, struct now now, uint64_t deadline)
+copies_hot_deadline(const struct replication *copies, struct now now, uint64_t deadline)
 {
 	const struct hot_node *node = &copies->hot;
 	uint64_t next = node->lacking.len > 0 ? node->fetch_ns : UINT64_MAX;
@@ -478,7 +478,7 @@ copies_hot_deadline(const struct copies *copies, struct now now, uint64_t deadli
 }
 
 void
-copies_hot_forget(struct copies *copies, struct copies_peer *peer)
+copies_hot_forget(struct replication *copies, struct copies_peer *peer)
 {
 	queue_clear(copies, &peer->hot.reports);
 	queue_clear(copies, &peer->hot.missing);

@@ -26,7 +26,7 @@ place_of(struct lineage *lineage, uint16_t boot)
 
 /* Of some slots, those that members lead now, or by the former table. */
 static void
-add_leaders(struct copies *copies, const struct slot_set *slots, const uint16_t *boots, bool before)
+add_leaders(struct replication *copies, const struct slot_set *slots, const uint16_t *boots, bool before)
 {
 	struct slot_set *places[RING_MEMBERS_MAX] = { NULL };
 
@@ -45,7 +45,7 @@ add_leaders(struct copies *copies, const struct slot_set *slots, const uint16_t 
 
 /* This node knows what was written in slots of which it has everything: it was told, or filled by somebody who was. */
 void
-copies_lineage(struct copies *copies, const uint16_t *boots)
+copies_lineage(struct replication *copies, const uint16_t *boots)
 {
 	const struct slot_set none = { { 0 } }, *known = copies->copied && copies->named ? &copies->whole : &none;
 

@@ -15,7 +15,7 @@ enum { PAUSE_NAMES = 2048 };
 
 /* Removes the records whose names are in the list already. Flushes stay. */
 static void
-drop_duplicates(struct copies *copies, struct copies_batch *batch)
+drop_duplicates(struct replication *copies, struct copies_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	const uint8_t *from = batch->bytes;
@@ -38,7 +38,7 @@ drop_duplicates(struct copies *copies, struct copies_batch *batch)
 }
 
 void
-copies_orphans_compact(struct copies *copies)
+copies_orphans_compact(struct replication *copies)
 {
 	struct copies_list all = copies->orphans;
 	struct copies_batch *batch;
@@ -55,7 +55,7 @@ copies_orphans_compact(struct copies *copies)
 }
 
 uint64_t
-copies_orphans_pause_ns(const struct copies *copies)
+copies_orphans_pause_ns(const struct replication *copies)
 {
 	const struct seen *seen = copies->orphans_seen;
 

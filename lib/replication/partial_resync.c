@@ -11,7 +11,7 @@
 /* --- whose absence is noted ---------------------------------------------------------------------- */
 
 static void
-add_absence(struct copies *copies, struct copies_absence *away)
+add_absence(struct replication *copies, struct copies_absence *away)
 {
 	if (!slot_set_any(&away->slots))
 		return;
@@ -26,7 +26,7 @@ add_absence(struct copies *copies, struct copies_absence *away)
 
 /* In which slots keys are noted. */
 static void
-judge(struct copies *copies)
+judge(struct replication *copies)
 {
 	memset(&copies->noted, 0, sizeof copies->noted);
 	copies->notes = false;
@@ -38,7 +38,7 @@ judge(struct copies *copies)
 }
 
 void
-copies_missed_forget(struct copies *copies, const struct slot_set *slots)
+copies_missed_forget(struct replication *copies, const struct slot_set *slots)
 {
 	slot_set_remove_all(&copies->away.slots, slots);
 	for (uint16_t i = 0; i < copies->peer_count; i++)
@@ -49,7 +49,7 @@ copies_missed_forget(struct copies *copies, const struct slot_set *slots)
 /* --- which keys ---------------------------------------------------------------------------------- */
 
 void
-copies_missed_note(struct copies *copies, const struct change *change)
+copies_missed_note(struct replication *copies, const struct change *change)
 {
 	struct slot_set flushed;
 
@@ -68,7 +68,7 @@ copies_missed_note(struct copies *copies, const struct change *change)
 }
 
 void
-copies_missed_written(struct copies *copies, uint32_t worker, uint64_t upto)
+copies_missed_written(struct replication *copies, uint32_t worker, uint64_t upto)
 {
 	for (uint64_t number = copies->noted_upto[worker] + 1; copies->notes && number <= upto; number++) {
 		struct store_change told;
@@ -81,7 +81,7 @@ copies_missed_written(struct copies *copies, uint32_t worker, uint64_t upto)
 }
 
 static void
-note_list(struct copies *copies, const struct copies_list *list)
+note_list(struct replication *copies, const struct copies_list *list)
 {
 	for (const struct copies_batch *batch = list->first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
@@ -94,7 +94,7 @@ note_list(struct copies *copies, const struct copies_list *list)
 
 /* What was not committed when the former table ended: an owner that is away now may have missed it, or be the only one that has it. */
 static void
-note_unsure(struct copies *copies)
+note_unsure(struct replication *copies)
 {
 	note_list(copies, &copies->orphans);
 	for (uint16_t i = 0; i < copies->peer_count; i++)
@@ -108,7 +108,7 @@ note_unsure(struct copies *copies)
 
 /* Who is in sync where by the table in force. */
 static void
-note_synced(struct copies *copies)
+note_synced(struct replication *copies)
 {
 	const struct ring_table *table = &copies->ring->table;
 	uint16_t self = ring_find_id(&copies->ring->topology, copies->config.self);
@@ -132,7 +132,7 @@ note_synced(struct copies *copies)
 
 /* `known`: slots of which this node can tell what was written since. Returns whether somebody has gone. */
 static bool
-absence_judge(struct copies *copies, struct copies_absence *away, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
+absence_judge(struct replication *copies, struct copies_absence *away, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
 {
 	struct slot_set lost = *had;
 
@@ -147,7 +147,7 @@ absence_judge(struct copies *copies, struct copies_absence *away, const struct s
 }
 
 void
-copies_missed_ring(struct copies *copies, uint64_t former, bool follows)
+copies_missed_ring(struct replication *copies, uint64_t former, bool follows)
 {
 	struct slot_set had = copies->synced, known = copies->held;
 	bool gone;
@@ -178,13 +178,13 @@ copies_missed_ring(struct copies *copies, uint64_t former, bool follows)
 /* --- the owner that was away ------------------------------------------------------------------------- */
 
 static bool
-can_make_good(const struct copies *copies, const struct copies_absence *away, const struct slot_set *slots)
+can_make_good(const struct replication *copies, const struct copies_absence *away, const struct slot_set *slots)
 {
 	return away->from >= copies->backlog.first && slot_set_covers(&away->slots, slots);
 }
 
 bool
-copies_missed_tell(const struct copies *copies, const struct slot_set *slots, struct writer *out)
+copies_missed_tell(const struct replication *copies, const struct slot_set *slots, struct writer *out)
 {
 	uint64_t position = copies->away.from;
 	struct change name = { .kind = CHANGE_DELETE };
@@ -198,7 +198,7 @@ copies_missed_tell(const struct copies *copies, const struct slot_set *slots, st
 }
 
 bool
-copies_missed_keeps(const struct copies *copies, const struct slot_set *slots, uint64_t epoch)
+copies_missed_keeps(const struct replication *copies, const struct slot_set *slots, uint64_t epoch)
 {
 	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
 
@@ -208,13 +208,13 @@ copies_missed_keeps(const struct copies *copies, const struct slot_set *slots, u
 /* --- its leader ---------------------------------------------------------------------------------------- */
 
 bool
-copies_missed_is_little(const struct copies *copies, const struct copies_peer *peer)
+copies_missed_is_little(const struct replication *copies, const struct copies_peer *peer)
 {
 	return can_make_good(copies, &peer->away, &peer->missing);
 }
 
 bool
-copies_missed_told(struct copies *copies, struct copies_peer *peer, struct view names)
+copies_missed_told(struct replication *copies, struct copies_peer *peer, struct view names)
 {
 	struct reader in = reader_of(names.data, names.len);
 	struct change name;
@@ -229,7 +229,7 @@ copies_missed_told(struct copies *copies, struct copies_peer *peer, struct view 
 }
 
 bool
-copies_missed_read(struct copies *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct copying *job)
+copies_missed_read(struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct copying *job)
 {
 	struct writer out = writer_of(room, COPIES_NAMES_LEN);
 	uint64_t position = cursor & ~COPIES_NAMED;

@@ -6,7 +6,7 @@
 #define ASK_AGAIN_NS (100 * NS_PER_MS)
 
 void
-copies_hand_out(struct copies *copies, struct copies_peer *peer, const struct copy_record *record, struct copies_post *post)
+copies_hand_out(struct replication *copies, struct copies_peer *peer, const struct copy_record *record, struct copies_post *post)
 {
 	copies->posting = (struct copies_posting){ .peer = peer, .kind = record->kind };
 	copy_record_compose(record, copies->scratch);
@@ -15,7 +15,7 @@ copies_hand_out(struct copies *copies, struct copies_peer *peer, const struct co
 
 /* All acknowledgements for a peer in one message. */
 static bool
-post_acks(struct copies *copies, struct copies_peer *peer, struct copies_post *post)
+post_acks(struct replication *copies, struct copies_peer *peer, struct copies_post *post)
 {
 	uint8_t *at = copies->scratch;
 
@@ -34,7 +34,7 @@ post_acks(struct copies *copies, struct copies_peer *peer, struct copies_post *p
 }
 
 static bool
-post_to(struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post)
+post_to(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post)
 {
 	if (now.mono_ns < peer->busy_ns)
 		return false;
@@ -50,7 +50,7 @@ post_to(struct copies *copies, struct now now, struct copies_peer *peer, uint32_
 }
 
 bool
-copies_post(struct copies *copies, struct now now, struct copies_post *post)
+copies_post(struct replication *copies, struct now now, struct copies_post *post)
 {
 	uint32_t workers = copies->config.worker_count, all = copies->peer_count * workers;
 
@@ -69,7 +69,7 @@ copies_post(struct copies *copies, struct now now, struct copies_post *post)
 }
 
 void
-copies_posted(struct copies *copies, struct now now, bool taken)
+copies_posted(struct replication *copies, struct now now, bool taken)
 {
 	const struct copies_posting *posting = &copies->posting;
 	struct copies_peer *peer = posting->peer;
@@ -119,7 +119,7 @@ copies_posted(struct copies *copies, struct now now, bool taken)
 }
 
 void
-copies_lost(struct copies *copies, struct now now, uint64_t tag)
+copies_lost(struct replication *copies, struct now now, uint64_t tag)
 {
 	uint32_t peer = (uint32_t)(tag >> 40 & 0xffff), worker = (uint32_t)(tag >> 32 & 0xff);
 

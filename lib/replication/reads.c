@@ -2,19 +2,19 @@
 #include "replication/state.h"
 
 static uint32_t
-stream_of(const struct copies *copies, const struct copies_peer *peer, uint32_t stream)
+stream_of(const struct replication *copies, const struct copies_peer *peer, uint32_t stream)
 {
 	return (uint32_t)(peer - copies->peers) * WORKER_MAX + stream;
 }
 
 uint64_t
-copies_reads_mark(const struct copies *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto)
+copies_reads_mark(const struct replication *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto)
 {
 	return replica_mark(stream_of(copies, peer, stream), upto);
 }
 
 void
-copies_reads_committed(struct copies *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto)
+copies_reads_committed(struct replication *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto)
 {
 	_Atomic uint64_t *committed = &copies->readable.committed[stream_of(copies, peer, stream)];
 
@@ -25,7 +25,7 @@ copies_reads_committed(struct copies *copies, const struct copies_peer *peer, ui
 }
 
 void
-copies_reads_forget(struct copies *copies, const struct copies_peer *peer)
+copies_reads_forget(struct replication *copies, const struct copies_peer *peer)
 {
 	for (uint32_t s = 0; s < WORKER_MAX; s++)
 		atomic_store_explicit(&copies->readable.committed[stream_of(copies, peer, s)], 0, memory_order_release);
@@ -36,7 +36,7 @@ copies_reads_forget(struct copies *copies, const struct copies_peer *peer)
  * equal before it is ready.
  */
 void
-copies_reads_ring(struct copies *copies)
+copies_reads_ring(struct replication *copies)
 {
 	struct replica_reads *reads = &copies->readable;
 
@@ -49,7 +49,7 @@ copies_reads_ring(struct copies *copies)
 }
 
 void
-copies_reads_judge(struct copies *copies)
+copies_reads_judge(struct replication *copies)
 {
 	struct slot_set ready;
 

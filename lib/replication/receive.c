@@ -6,7 +6,7 @@
 /* --- batches ---------------------------------------------------------------------------------- */
 
 struct copies_batch *
-copies_batch_take(struct copies *copies, const struct copy_record *record)
+copies_batch_take(struct replication *copies, const struct copy_record *record)
 {
 	uint32_t size = (uint32_t)sizeof(struct copies_batch) + record->body.len;
 	struct copies_batch *batch = size <= BLOCK_MAX ? blocks_take(&copies->blocks, size) : NULL;
@@ -23,7 +23,7 @@ copies_batch_take(struct copies *copies, const struct copy_record *record)
 }
 
 void
-copies_batch_give(struct copies *copies, struct copies_batch *batch)
+copies_batch_give(struct replication *copies, struct copies_batch *batch)
 {
 	CHECK(batch->out == 0);
 	if (batch->flushed)
@@ -33,7 +33,7 @@ copies_batch_give(struct copies *copies, struct copies_batch *batch)
 
 /* Slots that a peer leads, for a flush of it. Without a peer: those that this node takes over, whose leader may not have told everybody of it. */
 static bool
-note_flushed(struct copies *copies, const struct copies_peer *peer, struct copies_batch *batch)
+note_flushed(struct replication *copies, const struct copies_peer *peer, struct copies_batch *batch)
 {
 	if (batch->flushed)
 		return true;
@@ -45,7 +45,7 @@ note_flushed(struct copies *copies, const struct copies_peer *peer, struct copie
 }
 
 bool
-copies_divide(struct copies *copies, const struct copies_peer *peer, struct copies_batch *batch)
+copies_divide(struct replication *copies, const struct copies_peer *peer, struct copies_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
@@ -72,7 +72,7 @@ copies_divide(struct copies *copies, const struct copies_peer *peer, struct copi
 /* --- to workers ------------------------------------------------------------------------------- */
 
 bool
-copies_batch_start(struct copies *copies, struct copies_batch *batch, enum copying_kind kind)
+copies_batch_start(struct replication *copies, struct copies_batch *batch, enum copying_kind kind)
 {
 	while (batch->workers != 0) {
 		struct copies_mail *mail = copies_mail_take(copies, kind);
@@ -92,7 +92,7 @@ copies_batch_start(struct copies *copies, struct copies_batch *batch, enum copyi
 
 /* The first batches of a line that have been applied are acknowledged. Until they are committed, this node is unsure of them. */
 static void
-settle_line(struct copies *copies, struct copies_peer *peer, uint32_t stream)
+settle_line(struct replication *copies, struct copies_peer *peer, uint32_t stream)
 {
 	struct copies_inflow *inflow = &peer->in[stream];
 
@@ -109,7 +109,7 @@ settle_line(struct copies *copies, struct copies_peer *peer, uint32_t stream)
 }
 
 static void
-go_on(struct copies *copies, struct copies_peer *peer, uint32_t stream)
+go_on(struct replication *copies, struct copies_peer *peer, uint32_t stream)
 {
 	struct copies_inflow *inflow = &peer->in[stream];
 	struct copies_batch *batch = inflow->line.first, *last;
@@ -124,7 +124,7 @@ go_on(struct copies *copies, struct copies_peer *peer, uint32_t stream)
 }
 
 void
-copies_inflow_go_on(struct copies *copies, struct copies_peer *peer)
+copies_inflow_go_on(struct replication *copies, struct copies_peer *peer)
 {
 	for (uint32_t s = 0; s < WORKER_MAX; s++)
 		if (peer->in[s].line.first)
@@ -132,7 +132,7 @@ copies_inflow_go_on(struct copies *copies, struct copies_peer *peer)
 }
 
 void
-copies_applied(struct copies *copies, struct copies_mail *mail)
+copies_applied(struct replication *copies, struct copies_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
 	mail->batch->differ += mail->copying.keys;
@@ -143,7 +143,7 @@ copies_applied(struct copies *copies, struct copies_mail *mail)
 /* --- messages --------------------------------------------------------------------------------- */
 
 static void
-forget_early(struct copies *copies, struct copies_inflow *inflow)
+forget_early(struct replication *copies, struct copies_inflow *inflow)
 {
 	while (inflow->early) {
 		struct copies_batch *next = inflow->early->next;
@@ -156,7 +156,7 @@ forget_early(struct copies *copies, struct copies_inflow *inflow)
 
 /* What some workers were told of may have been applied: that is what this node is unsure of now. */
 void
-copies_inflow_reset(struct copies *copies, struct copies_inflow *inflow, bool all)
+copies_inflow_reset(struct replication *copies, struct copies_inflow *inflow, bool all)
 {
 	struct copies_batch *batch;
 
@@ -178,7 +178,7 @@ copies_inflow_reset(struct copies *copies, struct copies_inflow *inflow, bool al
 
 /* Changes that are committed are with all owners. */
 static void
-forget_committed(struct copies *copies, struct copies_inflow *inflow, uint64_t committed)
+forget_committed(struct replication *copies, struct copies_inflow *inflow, uint64_t committed)
 {
 	if (MUTATED(&copies->config, UNSURE_FORGOTTEN))
 		committed = UINT64_MAX;
@@ -188,7 +188,7 @@ forget_committed(struct copies *copies, struct copies_inflow *inflow, uint64_t c
 
 /* Keeps a message that came before others, in the order of numbers. */
 static void
-put_early(struct copies *copies, struct copies_inflow *inflow, struct copies_batch *batch)
+put_early(struct replication *copies, struct copies_inflow *inflow, struct copies_batch *batch)
 {
 	struct copies_batch **at = &inflow->early;
 
@@ -204,7 +204,7 @@ put_early(struct copies *copies, struct copies_inflow *inflow, struct copies_bat
 }
 
 static bool
-take_next(struct copies *copies, struct copies_peer *peer, struct copies_inflow *inflow, struct copies_batch *batch)
+take_next(struct replication *copies, struct copies_peer *peer, struct copies_inflow *inflow, struct copies_batch *batch)
 {
 	/*
 	 * A new run repeats changes. If its leader died halfway, keys would be older here than the outcomes say that this node remembers. So workers get an empty
@@ -232,7 +232,7 @@ take_next(struct copies *copies, struct copies_peer *peer, struct copies_inflow 
 }
 
 static void
-take_message(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+take_message(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
 {
 	struct copies_inflow *inflow = &peer->in[record->stream];
 	struct copies_batch *batch;
@@ -262,13 +262,13 @@ take_message(struct copies *copies, struct copies_peer *peer, const struct copy_
 
 /* A replica may follow its leader only when both know the same table, and this life stands there. */
 static bool
-may_follow(const struct copies *copies, const struct copy_record *record)
+may_follow(const struct replication *copies, const struct copy_record *record)
 {
 	return copies->copied && copies->named && (record->epoch == copies->epoch || MUTATED(&copies->config, OLD_LEADER_FOLLOWED));
 }
 
 void
-copies_changes_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+copies_changes_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
 {
 	struct copies_inflow *inflow = &peer->in[record->stream];
 

@@ -15,7 +15,7 @@
 
 /* A copy of one change; NULL: no memory. */
 static struct copies_batch *
-batch_of(struct copies *copies, const struct change *change)
+batch_of(struct replication *copies, const struct change *change)
 {
 	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
 
@@ -24,7 +24,7 @@ batch_of(struct copies *copies, const struct change *change)
 }
 
 static bool
-add_want(struct copies *copies, struct now now, struct view key, uint64_t tag, bool background)
+add_want(struct replication *copies, struct now now, struct view key, uint64_t tag, bool background)
 {
 	uint16_t slot = slot_of_key(key);
 	struct copies_want *want = copies->wants;
@@ -48,20 +48,20 @@ add_want(struct copies *copies, struct now now, struct view key, uint64_t tag, b
 }
 
 bool
-copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag)
+copies_want(struct replication *copies, struct now now, struct view key, uint64_t tag)
 {
 	return add_want(copies, now, key, tag, false);
 }
 
 bool
-copies_want_hot(struct copies *copies, struct now now, struct view key)
+copies_want_hot(struct replication *copies, struct now now, struct view key)
 {
 	/* Half of the entries stay free for reads that clients wait for. */
 	return copies->want_count < COPIES_WANTS_MAX / 2 && add_want(copies, now, key, 0, true);
 }
 
 static void
-free_want(struct copies *copies, struct copies_want *want)
+free_want(struct replication *copies, struct copies_want *want)
 {
 	copies_batch_give(copies, want->name);
 	want->name = NULL;
@@ -71,7 +71,7 @@ free_want(struct copies *copies, struct copies_want *want)
 
 /* The first one behind `want`; NULL: there is none. */
 static struct copies_want *
-next_want(struct copies *copies, struct copies_want *want)
+next_want(struct replication *copies, struct copies_want *want)
 {
 	want = want ? want + 1 : copies->wants;
 	while (copies->want_count > 0 && want < copies->wants + COPIES_WANTS_MAX && want->state == COPIES_WANT_FREE)
@@ -80,7 +80,7 @@ next_want(struct copies *copies, struct copies_want *want)
 }
 
 bool
-copies_had(struct copies *copies, uint64_t *tag)
+copies_had(struct replication *copies, uint64_t *tag)
 {
 	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
 		if (want->state == COPIES_WANT_DONE && !want->background) {
@@ -93,7 +93,7 @@ copies_had(struct copies *copies, uint64_t *tag)
 
 /* The replica whose turn it is; NULL: all have been asked. */
 static struct copies_peer *
-next_replica(const struct copies *copies, struct copies_want *want)
+next_replica(const struct replication *copies, struct copies_want *want)
 {
 	const struct ring_table *table = &copies->ring->table;
 
@@ -107,7 +107,7 @@ next_replica(const struct copies *copies, struct copies_want *want)
 }
 
 static bool
-is_due(struct copies *copies, struct copies_want *want, const struct copies_peer *peer)
+is_due(struct replication *copies, struct copies_want *want, const struct copies_peer *peer)
 {
 	return want->state == COPIES_WANT_DUE && next_replica(copies, want) == peer &&
 	    peer->out[slot_worker(want->slot, copies->config.worker_count)].safe >= want->after;
@@ -115,7 +115,7 @@ is_due(struct copies *copies, struct copies_want *want, const struct copies_peer
 
 /* Names all keys that a peer is to be asked for now, as far as there is room. Each belongs to this question then. */
 static void
-compose_question(struct copies *copies, const struct copies_peer *peer, struct writer *out)
+compose_question(struct replication *copies, const struct copies_peer *peer, struct writer *out)
 {
 	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;) {
 		if (!is_due(copies, want, peer) || want->name->len > writer_left(out))
@@ -126,7 +126,7 @@ compose_question(struct copies *copies, const struct copies_peer *peer, struct w
 }
 
 void
-copies_repair_tick(struct copies *copies, struct now now)
+copies_repair_tick(struct replication *copies, struct now now)
 {
 	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;) {
 		if (want->state == COPIES_WANT_ASKED && now.mono_ns >= want->asked_ns + WANT_AGAIN_NS)
@@ -140,7 +140,7 @@ copies_repair_tick(struct copies *copies, struct now now)
 }
 
 static struct copies_want *
-asked_for(struct copies *copies, uint64_t question, const struct change *change)
+asked_for(struct replication *copies, uint64_t question, const struct change *change)
 {
 	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
 		if (want->state == COPIES_WANT_ASKED && want->question == question && want->slot == change->slot &&
@@ -151,7 +151,7 @@ asked_for(struct copies *copies, uint64_t question, const struct change *change)
 
 /* A worker stores what a replica has. False: there is no memory for it. */
 static bool
-store(struct copies *copies, struct copies_want *want, const struct change *change, uint64_t wall_ms)
+store(struct replication *copies, struct copies_want *want, const struct change *change, uint64_t wall_ms)
 {
 	struct copies_batch *found = batch_of(copies, change);
 	struct copies_mail *mail = found ? copies_mail_take(copies, COPYING_REPAIR) : NULL;
@@ -173,7 +173,7 @@ store(struct copies *copies, struct copies_want *want, const struct change *chan
 }
 
 static void
-take_found(struct copies *copies, const struct copy_record *record)
+take_found(struct replication *copies, const struct copy_record *record)
 {
 	struct reader in = reader_of(record->body.data, record->body.len);
 	struct change change;
@@ -191,7 +191,7 @@ take_found(struct copies *copies, const struct copy_record *record)
 }
 
 void
-copies_repaired(struct copies *copies, struct copies_mail *mail)
+copies_repaired(struct replication *copies, struct copies_mail *mail)
 {
 	mail->want->state = COPIES_WANT_DONE;
 	copies_mail_give(copies, mail);
@@ -201,7 +201,7 @@ copies_repaired(struct copies *copies, struct copies_mail *mail)
 
 /* Which workers have keys that are named. */
 static uint32_t
-workers_of(const struct copies *copies, struct view names)
+workers_of(const struct replication *copies, struct view names)
 {
 	struct reader in = reader_of(names.data, names.len);
 	struct change name;
@@ -215,7 +215,7 @@ workers_of(const struct copies *copies, struct view names)
 
 /* Has workers look what there is of some keys. */
 static void
-take_question(struct copies *copies, const struct copies_peer *peer, const struct copy_record *record)
+take_question(struct replication *copies, const struct copies_peer *peer, const struct copy_record *record)
 {
 	uint32_t workers = record->body.len <= COPIES_NAMES_LEN ? workers_of(copies, record->body) : 0;
 
@@ -234,7 +234,7 @@ take_question(struct copies *copies, const struct copies_peer *peer, const struc
 }
 
 void
-copies_want_read(struct copies *copies, struct copies_mail *mail)
+copies_want_read(struct replication *copies, struct copies_mail *mail)
 {
 	struct copies_peer *peer = copies_peer_of(copies, mail->asker);
 
@@ -245,7 +245,7 @@ copies_want_read(struct copies *copies, struct copies_mail *mail)
 }
 
 void
-copies_repair_forget(struct copies *copies, struct copies_peer *peer)
+copies_repair_forget(struct replication *copies, struct copies_peer *peer)
 {
 	while (peer->found.first)
 		copies_read_end(copies, (struct copies_mail *)mail_line_take(&peer->found));
@@ -254,7 +254,7 @@ copies_repair_forget(struct copies *copies, struct copies_peer *peer)
 /* --- messages --------------------------------------------------------------------------------------- */
 
 void
-copies_repair_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+copies_repair_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
 {
 	if (record->kind == COPY_WANT)
 		take_question(copies, peer, record);
@@ -263,7 +263,7 @@ copies_repair_came(struct copies *copies, struct copies_peer *peer, const struct
 }
 
 bool
-copies_repair_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+copies_repair_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
 {
 	const struct copies_mail *found = (const struct copies_mail *)peer->found.first;
 	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, COPIES_NAMES_LEN);
@@ -284,7 +284,7 @@ copies_repair_post(struct copies *copies, struct now now, struct copies_peer *pe
 }
 
 void
-copies_repair_posted(struct copies *copies, struct now now, struct copies_peer *peer)
+copies_repair_posted(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	if (copies->posting.kind == COPY_FOUND) {
 		copies_read_end(copies, (struct copies_mail *)mail_line_take(&peer->found));

@@ -9,7 +9,7 @@
 /* --- life ------------------------------------------------------------------------------------ */
 
 bool
-copies_init(struct copies *copies, const struct copies_config *config)
+copies_init(struct replication *copies, const struct copies_config *config)
 {
 	*copies = (struct copies){ .config = *config };
 	memset(&copies->blank, 0xff, sizeof copies->blank);
@@ -31,7 +31,7 @@ copies_init(struct copies *copies, const struct copies_config *config)
 }
 
 void
-copies_deinit(struct copies *copies)
+copies_deinit(struct replication *copies)
 {
 	mail_pool_deinit(&copies->mails);
 	if (copies->blocks.region)
@@ -49,7 +49,7 @@ copies_deinit(struct copies *copies)
 /* --- mails ------------------------------------------------------------------------------------ */
 
 struct copies_mail *
-copies_mail_take(struct copies *copies, enum copying_kind kind)
+copies_mail_take(struct replication *copies, enum copying_kind kind)
 {
 	struct copies_mail *mail = (struct copies_mail *)mail_pool_take(&copies->mails);
 
@@ -67,7 +67,7 @@ copies_mail_take(struct copies *copies, enum copying_kind kind)
 }
 
 void
-copies_mail_to(struct copies *copies, struct copies_mail *mail, uint32_t worker)
+copies_mail_to(struct replication *copies, struct copies_mail *mail, uint32_t worker)
 {
 	mail->mail.to = (uint8_t)worker;
 	mail->mail.done = false;
@@ -75,19 +75,19 @@ copies_mail_to(struct copies *copies, struct copies_mail *mail, uint32_t worker)
 }
 
 void
-copies_mail_give(struct copies *copies, struct copies_mail *mail)
+copies_mail_give(struct replication *copies, struct copies_mail *mail)
 {
 	mail_pool_give(&copies->mails, &mail->mail);
 }
 
 struct mail *
-copies_mail(struct copies *copies)
+copies_mail(struct replication *copies)
 {
 	return mail_line_take(&copies->line);
 }
 
 void
-copies_take(struct copies *copies, struct mail *mail)
+copies_take(struct replication *copies, struct mail *mail)
 {
 	struct copies_mail *job = (struct copies_mail *)mail;
 
@@ -128,7 +128,7 @@ copies_take(struct copies *copies, struct mail *mail)
 /* --- peers ------------------------------------------------------------------------------------ */
 
 struct copies_peer *
-copies_peer_at(const struct copies *copies, uint16_t position)
+copies_peer_at(const struct replication *copies, uint16_t position)
 {
 	uint16_t at = position < RING_MEMBERS_MAX ? copies->by_position[position] : 0;
 
@@ -136,13 +136,13 @@ copies_peer_at(const struct copies *copies, uint16_t position)
 }
 
 struct copies_peer *
-copies_peer_of(const struct copies *copies, uint64_t id)
+copies_peer_of(const struct replication *copies, uint64_t id)
 {
 	return copies->ring ? copies_peer_at(copies, ring_find_id(&copies->ring->topology, id)) : NULL;
 }
 
 uint16_t
-copies_before(const struct copies *copies, uint16_t slot)
+copies_before(const struct replication *copies, uint16_t slot)
 {
 	uint16_t before = copies->before[slot];
 
@@ -151,7 +151,7 @@ copies_before(const struct copies *copies, uint16_t slot)
 
 /* Another life of the same node, or another node: nothing that was under way counts. */
 static void
-peer_reset(struct copies *copies, struct copies_peer *peer)
+peer_reset(struct replication *copies, struct copies_peer *peer)
 {
 	for (uint32_t s = 0; s < WORKER_MAX; s++) {
 		copies_inflow_reset(copies, &peer->in[s], true);
@@ -177,7 +177,7 @@ peer_reset(struct copies *copies, struct copies_peer *peer)
 
 /* The peer of this id, or a free one. */
 static struct copies_peer *
-peer_make(struct copies *copies, uint64_t id)
+peer_make(struct replication *copies, uint64_t id)
 {
 	struct copies_peer *unused = NULL;
 
@@ -196,7 +196,7 @@ peer_make(struct copies *copies, uint64_t id)
 
 /* Peers of the former table that share no slot with us any more. */
 static void
-peers_sweep(struct copies *copies)
+peers_sweep(struct replication *copies)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
 		struct copies_peer *peer = &copies->peers[i];
@@ -210,7 +210,7 @@ peers_sweep(struct copies *copies)
 
 /* Who shares a slot with us, and has a place for what is between us. */
 static void
-peers_map(struct copies *copies, uint16_t self)
+peers_map(struct replication *copies, uint16_t self)
 {
 	const struct ring_snapshot *ring = copies->ring;
 	bool near[RING_MEMBERS_MAX] = { false };
@@ -253,7 +253,7 @@ rank_of(const struct ring_table *table, uint16_t slot, uint16_t self)
 
 /* Whether the leader of a slot is the one it was. */
 static bool
-is_leader_same(const struct copies *copies, uint16_t slot)
+is_leader_same(const struct replication *copies, uint16_t slot)
 {
 	uint16_t leader = copies_leader(copies, slot);
 
@@ -265,7 +265,7 @@ is_leader_same(const struct copies *copies, uint16_t slot)
  * right only if the slot begins empty. Otherwise another node must lead, unless no other one is listed.
  */
 static void
-data_judge(struct copies *copies, uint16_t slot, unsigned rank, bool counted)
+data_judge(struct replication *copies, uint16_t slot, unsigned rank, bool counted)
 {
 	const struct ring_table *table = &copies->ring->table;
 	bool was_counted = slot_set_has(&copies->synced, slot) || slot_set_has(&copies->eligible, slot);
@@ -295,7 +295,7 @@ data_judge(struct copies *copies, uint16_t slot, unsigned rank, bool counted)
 
 /* What this node may execute, and what it has, of one slot. `had`: it executed the slot under the former table, and nobody else did since. */
 static void
-slot_judge(struct copies *copies, uint16_t slot, uint16_t self, bool had)
+slot_judge(struct replication *copies, uint16_t slot, uint16_t self, bool had)
 {
 	const struct ring_table *table = &copies->ring->table;
 	unsigned rank = self == RING_NOBODY ? RING_OWNERS_MAX : rank_of(table, slot, self);
@@ -318,7 +318,7 @@ slot_judge(struct copies *copies, uint16_t slot, uint16_t self, bool had)
 
 /* A table without copies. An only copy is whole, as far as there is any, and slots that come begin empty. */
 static void
-single_copy_judge(struct copies *copies)
+single_copy_judge(struct replication *copies)
 {
 	copies->whole = copies->own;
 	memset(&copies->blank, 0xff, sizeof copies->blank);
@@ -328,7 +328,7 @@ single_copy_judge(struct copies *copies)
 }
 
 static void
-slots_judge(struct copies *copies, uint16_t self, bool follows)
+slots_judge(struct replication *copies, uint16_t self, bool follows)
 {
 	const struct slot_set own = copies->own;
 
@@ -353,7 +353,7 @@ slots_judge(struct copies *copies, uint16_t self, bool follows)
 
 /* Which peers get changes of our slots, and which are to be filled. */
 static void
-replicas_judge(struct copies *copies, uint16_t self)
+replicas_judge(struct replication *copies, uint16_t self)
 {
 	const struct ring_table *table = &copies->ring->table;
 
@@ -393,7 +393,7 @@ replicas_judge(struct copies *copies, uint16_t self)
 
 /* What was between us under the former table. */
 static void
-peers_begin(struct copies *copies, struct now now, bool follows)
+peers_begin(struct replication *copies, struct now now, bool follows)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++)
 		copies->half |= copies->peers[i].id != 0 && copies->peers[i].half;
@@ -425,7 +425,7 @@ peers_begin(struct copies *copies, struct now now, bool follows)
 
 /* Who leads now, for the next table. */
 static void
-leaders_note(struct copies *copies)
+leaders_note(struct replication *copies)
 {
 	const struct ring_snapshot *ring = copies->ring;
 
@@ -437,7 +437,7 @@ leaders_note(struct copies *copies)
 }
 
 void
-copies_ring(struct copies *copies, struct now now, const struct copies_table *table)
+copies_ring(struct replication *copies, struct now now, const struct copies_table *table)
 {
 	const struct ring_snapshot *ring = table->ring;
 	uint16_t self = ring_find_id(&ring->topology, copies->config.self);
@@ -480,14 +480,14 @@ copies_ring(struct copies *copies, struct now now, const struct copies_table *ta
 }
 
 void
-copies_ring_moved(struct copies *copies, const struct ring_snapshot *ring)
+copies_ring_moved(struct replication *copies, const struct ring_snapshot *ring)
 {
 	CHECK(copies->ring && ring->topology.epoch == copies->epoch);
 	copies->ring = ring;
 }
 
 void
-copies_settled(struct copies *copies)
+copies_settled(struct replication *copies)
 {
 	if (copies->settled)
 		return;
@@ -497,7 +497,7 @@ copies_settled(struct copies *copies)
 }
 
 bool
-copies_is_drained(const struct copies *copies)
+copies_is_drained(const struct replication *copies)
 {
 	if (!copies->settled)
 		return false;
@@ -510,7 +510,7 @@ copies_is_drained(const struct copies *copies)
 /* --- messages --------------------------------------------------------------------------------- */
 
 static void
-record_came(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
+record_came(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
 {
 	if (record->kind == COPY_CHANGES) {
 		copies_changes_came(copies, peer, record);
@@ -551,7 +551,7 @@ record_came(struct copies *copies, struct now now, struct copies_peer *peer, con
 
 /* A peer restarted: it has nothing. */
 static void
-peer_renew(struct copies *copies, struct now now, struct copies_peer *peer)
+peer_renew(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	peer_reset(copies, peer);
 	for (uint32_t w = 0; w < copies->config.worker_count; w++)
@@ -559,7 +559,7 @@ peer_renew(struct copies *copies, struct now now, struct copies_peer *peer)
 }
 
 void
-copies_message(struct copies *copies, struct now now, uint64_t from, uint64_t boot, struct view message)
+copies_message(struct replication *copies, struct now now, uint64_t from, uint64_t boot, struct view message)
 {
 	struct copies_peer *peer = copies_peer_of(copies, from);
 	struct reader in = reader_of(message.data, message.len);
@@ -578,7 +578,7 @@ copies_message(struct copies *copies, struct now now, uint64_t from, uint64_t bo
 }
 
 void
-copies_gone(struct copies *copies, struct now now, uint64_t member)
+copies_gone(struct replication *copies, struct now now, uint64_t member)
 {
 	struct copies_peer *peer = copies_peer_of(copies, member);
 
@@ -597,7 +597,7 @@ copies_gone(struct copies *copies, struct now now, uint64_t member)
  * other one is being filled, or as much time has passed again as the first one took.
  */
 static void
-fills_judge(struct copies *copies, struct now now)
+fills_judge(struct replication *copies, struct now now)
 {
 	bool any = false, more = false;
 
@@ -618,7 +618,7 @@ fills_judge(struct copies *copies, struct now now)
 }
 
 void
-copies_tick(struct copies *copies, struct now now)
+copies_tick(struct replication *copies, struct now now)
 {
 	if (!copies->ring)
 		return;
@@ -644,7 +644,7 @@ copies_tick(struct copies *copies, struct now now)
 
 /* Something is under way that time alone may end. */
 static bool
-is_busy(const struct copies *copies)
+is_busy(const struct replication *copies)
 {
 	if (!copies->settled || copies->any_pending || copies->want_count > 0 || copies->orphans.first || !copies->cleared || copies->clears_due)
 		return true;
@@ -662,7 +662,7 @@ is_busy(const struct copies *copies)
 
 /* Whether an owner is not in sync: it may be away for days, so it is not asked all the time. */
 static bool
-is_incomplete(const struct copies *copies)
+is_incomplete(const struct replication *copies)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++)
 		if (copies->peers[i].id != 0 && copies->peers[i].lacks)
@@ -671,7 +671,7 @@ is_incomplete(const struct copies *copies)
 }
 
 uint64_t
-copies_deadline(const struct copies *copies, struct now now)
+copies_deadline(const struct replication *copies, struct now now)
 {
 	if (!copies->copied)
 		return UINT64_MAX;
@@ -686,13 +686,13 @@ copies_deadline(const struct copies *copies, struct now now)
 }
 
 bool
-copies_is_idle(const struct copies *copies)
+copies_is_idle(const struct replication *copies)
 {
 	return copies->settled && !copies->any_pending && !slot_set_any(&copies->own) && !copies_is_awaited(copies);
 }
 
 void
-copies_check(const struct copies *copies)
+copies_check(const struct replication *copies)
 {
 	for (uint32_t i = 0; i < SLOT_COUNT / 64; i++)
 		CHECK((copies->own.bits[i] & copies->pending.bits[i]) == 0);

@@ -13,8 +13,8 @@
  *   then, and not before the old leader has stopped for certain: it said so, or its lease is over.
  *   Rejected: to send whole logs around. A key's present state says the same, and nothing has to be undone.
  * Groups (groups.c): a replica applies the writes of a transaction together or not at all. So it does with what a new leader stages once more.
- * An owner that is not in sync (fill.c): removes what it has of the slot, and gets all items from the leader, in the stream with the live changes. Then
- *   the leader reports it, and the next epoch names it. If it was away for a moment, it keeps what it has, and gets what was written meanwhile (missed.c).
+ * An owner that is not in sync (resync.c): removes what it has of the slot, and gets all items from the leader, in the stream with the live changes. Then
+ *   the leader reports it, and the next epoch names it. If it was away for a moment, it keeps what it has, and gets what was written meanwhile (partial_resync.c).
  * Frozen slots (eligible.c): while a slot has an eligible replica, no write is acknowledged in it.
  * Claims (claims.c): what this node reports to the cluster about its replicas and about itself.
  * What comes in and goes out: tables, messages of other nodes, mails that workers have done, and time come in. Messages to post, mails for workers,
@@ -42,13 +42,13 @@
 #include "replication/backlog.h"
 #include "replication/hot.h"
 #include "replication/pace.h"
-#include "proto/copying.h"
+#include "proto/repl_job.h"
 #include "proto/peer/change.h"
-#include "proto/peer/copy.h"
+#include "proto/peer/repl_record.h"
 #include "proto/peer/link.h"
 #include "proto/replica.h"
 #include "ring/lineage.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "store/store.h"
 
 enum {
@@ -297,7 +297,7 @@ struct copies_counters {
 	uint64_t scant_writes; /* committed when fewer nodes than wanted had them */
 };
 
-struct copies {
+struct replication {
 	struct copies_config config;
 	const struct ring_snapshot *ring;
 	uint64_t epoch;
@@ -364,7 +364,7 @@ struct copies {
 	uint32_t want_count;
 	uint64_t question;          /* the last one */
 	struct hot_node hot;
-	/* absences (missed.c) */
+	/* absences (partial_resync.c) */
 	struct backlog backlog;
 	struct slot_set synced;     /* this node is in sync by the table in force, and has everything */
 	struct copies_absence away; /* its own */
@@ -387,54 +387,54 @@ struct copies {
 };
 
 /* False: no memory. */
-bool copies_init(struct copies *copies, const struct copies_config *config);
-void copies_deinit(struct copies *copies);
+bool copies_init(struct replication *copies, const struct copies_config *config);
+void copies_deinit(struct replication *copies);
 
 /* Another table is in force. Afterwards copies->own says which slots workers execute under it; publish both together. */
-void copies_ring(struct copies *copies, struct now now, const struct copies_table *table);
+void copies_ring(struct replication *copies, struct now now, const struct copies_table *table);
 /* The table in force stands elsewhere now. */
-void copies_ring_moved(struct copies *copies, const struct ring_snapshot *ring);
+void copies_ring_moved(struct replication *copies, const struct ring_snapshot *ring);
 /* No worker is in a round any more that began under an older table. Once for each table. */
-void copies_settled(struct copies *copies);
+void copies_settled(struct replication *copies);
 
 /*
  * Former leaders that this node waits for, one after the other: member ids, 0 at the end. `at` begins with 0. When one has no lease of an older table any more
  * (cluster_lease_has_expired), copies_quiet() says so. Otherwise it is waited for until lease_wait_ns is over.
  */
-uint64_t copies_awaited(const struct copies *copies, uint16_t *at);
-void copies_quiet(struct copies *copies, uint64_t member);
+uint64_t copies_awaited(const struct replication *copies, uint16_t *at);
+void copies_quiet(struct replication *copies, uint64_t member);
 
-/* A message of a life of a member, made of the records of proto/peer/copy.h. */
-void copies_message(struct copies *copies, struct now now, uint64_t from, uint64_t boot, struct view message);
+/* A message of a life of a member, made of the records of proto/peer/repl_record.h. */
+void copies_message(struct replication *copies, struct now now, uint64_t from, uint64_t boot, struct view message);
 /* The message of this tag will not arrive, or did not need to. Tags of others are passed over. */
-void copies_lost(struct copies *copies, struct now now, uint64_t tag);
+void copies_lost(struct replication *copies, struct now now, uint64_t tag);
 /* A member restarted: it has nothing. */
-void copies_gone(struct copies *copies, struct now now, uint64_t member);
+void copies_gone(struct replication *copies, struct now now, uint64_t member);
 /* A worker has done a job (SERVICE_COPY). */
-void copies_take(struct copies *copies, struct mail *mail);
+void copies_take(struct replication *copies, struct mail *mail);
 
 /*
  * Asks replicas for a key that this node leads and may have evicted. False: nobody can be asked. Otherwise copies_had() says so when they were, and a worker has
  * stored what there was. At most a tenth of a second.
  */
-bool copies_want(struct copies *copies, struct now now, struct view key, uint64_t tag);
-bool copies_had(struct copies *copies, uint64_t *tag);
+bool copies_want(struct replication *copies, struct now now, struct view key, uint64_t tag);
+bool copies_had(struct replication *copies, uint64_t *tag);
 
 /* The next message to be posted; its views live until copies_posted(). False: none. */
 struct copies_post {
 	uint64_t member, tag;
 	struct view head, body;
 };
-bool copies_post(struct copies *copies, struct now now, struct copies_post *post);
+bool copies_post(struct replication *copies, struct now now, struct copies_post *post);
 /* Whether the link took it. */
-void copies_posted(struct copies *copies, struct now now, bool taken);
+void copies_posted(struct replication *copies, struct now now, bool taken);
 /* The next mail, for worker mail->to. NULL: none. */
-struct mail *copies_mail(struct copies *copies);
+struct mail *copies_mail(struct replication *copies);
 
 /* What time brings, and what workers have written meanwhile. */
-void copies_tick(struct copies *copies, struct now now);
+void copies_tick(struct replication *copies, struct now now);
 /* When to call it: mono_ns, UINT64_MAX never. */
-uint64_t copies_deadline(const struct copies *copies, struct now now);
+uint64_t copies_deadline(const struct replication *copies, struct now now);
 
 /* The values are those of enum cluster_claim, which explains them. */
 enum copies_claim_kind {
@@ -452,11 +452,11 @@ struct copies_claim {
 };
 
 /* Lists this node's claims about its replicas and about itself. Returns their number, at most `max`. */
-uint32_t copies_claims(const struct copies *copies, struct copies_claim *claims, uint32_t max);
+uint32_t copies_claims(const struct replication *copies, struct copies_claim *claims, uint32_t max);
 
 /* Whether this node leads nothing, and nobody waits for what it knows. */
-bool copies_is_idle(const struct copies *copies);
+bool copies_is_idle(const struct replication *copies);
 
-void copies_check(const struct copies *copies);
+void copies_check(const struct replication *copies);
 
 #endif

@@ -22,7 +22,7 @@ copies_fill_begin(struct copies_peer *peer, bool follows)
 }
 
 void
-copies_fill_break(struct copies *copies, struct now now, struct copies_peer *peer)
+copies_fill_break(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	slot_set_remove_all(&peer->wanted, &peer->filling);
 	peer->broken_run = copies->run;
@@ -37,7 +37,7 @@ copies_fill_break(struct copies *copies, struct now now, struct copies_peer *pee
 }
 
 static int
-buffer_take(struct copies *copies)
+buffer_take(struct replication *copies)
 {
 	for (int i = 0; i < COPIES_READS_MAX; i++)
 		if (!(copies->reads >> i & 1)) {
@@ -48,7 +48,7 @@ buffer_take(struct copies *copies)
 }
 
 struct copies_mail *
-copies_read_take(struct copies *copies, enum copying_kind kind)
+copies_read_take(struct replication *copies, enum copying_kind kind)
 {
 	int buffer = buffer_take(copies);
 	struct copies_mail *mail = buffer < 0 ? NULL : copies_mail_take(copies, kind);
@@ -65,14 +65,14 @@ copies_read_take(struct copies *copies, enum copying_kind kind)
 }
 
 void
-copies_read_end(struct copies *copies, struct copies_mail *mail)
+copies_read_end(struct replication *copies, struct copies_mail *mail)
 {
 	copies->reads &= ~(1u << mail->buffer);
 	copies_mail_give(copies, mail);
 }
 
 void
-copies_read_give(struct copies *copies, struct copies_stream *stream)
+copies_read_give(struct replication *copies, struct copies_stream *stream)
 {
 	if (!stream->read)
 		return;
@@ -85,7 +85,7 @@ copies_read_give(struct copies *copies, struct copies_stream *stream)
 }
 
 void
-copies_read_out(struct copies *copies, struct copies_mail *mail)
+copies_read_out(struct replication *copies, struct copies_mail *mail)
 {
 	if (!mail->stream) {
 		copies_read_end(copies, mail);
@@ -97,7 +97,7 @@ copies_read_out(struct copies *copies, struct copies_mail *mail)
 
 /* Has a worker read out the next part of its shard. False: what the peer missed is not known any more. */
 static bool
-read_start(struct copies *copies, struct copies_peer *peer, uint32_t worker)
+read_start(struct replication *copies, struct copies_peer *peer, uint32_t worker)
 {
 	struct copies_stream *stream = &peer->out[worker];
 	struct copies_mail *mail;
@@ -128,7 +128,7 @@ read_start(struct copies *copies, struct copies_peer *peer, uint32_t worker)
 }
 
 static void
-read_on(struct copies *copies, struct now now, struct copies_peer *peer)
+read_on(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	bool all = true;
 
@@ -148,7 +148,7 @@ read_on(struct copies *copies, struct now now, struct copies_peer *peer)
 }
 
 void
-copies_fill_tick(struct copies *copies, struct now now, struct copies_peer *peer)
+copies_fill_tick(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	if (!peer->lacks || !copies_is_ready(copies))
 		return;
@@ -181,7 +181,7 @@ note_filled(struct copies_peer *peer, struct now now)
 }
 
 void
-copies_fill_answered(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
+copies_fill_answered(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
 {
 	if (record->run != peer->fill_run)
 		return;
@@ -211,7 +211,7 @@ copies_fill_answered(struct copies *copies, struct now now, struct copies_peer *
 
 /* Our slots that a peer leads and is to fill. */
 static void
-note_missing(const struct copies *copies, const struct copies_peer *peer, struct slot_set *slots)
+note_missing(const struct replication *copies, const struct copies_peer *peer, struct slot_set *slots)
 {
 	const struct ring_table *table = &copies->ring->table;
 	uint16_t leader = ring_find_id(&copies->ring->topology, peer->id), self = ring_find_id(&copies->ring->topology, copies->config.self);
@@ -226,7 +226,7 @@ note_missing(const struct copies *copies, const struct copies_peer *peer, struct
 
 /* Has all workers remove items. False: not yet, there is no memory or no mail for it. */
 static bool
-clear(struct copies *copies, const struct copies_clearing *wanted)
+clear(struct replication *copies, const struct copies_clearing *wanted)
 {
 	struct copies_clearing *clearing;
 
@@ -251,7 +251,7 @@ clear(struct copies *copies, const struct copies_clearing *wanted)
 
 /* Late changes of a fill that broke would bring back items that have been deleted meanwhile. */
 static void
-void_old_runs(struct copies *copies, struct copies_peer *peer, uint64_t upto)
+void_old_runs(struct replication *copies, struct copies_peer *peer, uint64_t upto)
 {
 	peer->void_run = upto;
 	for (uint32_t s = 0; s < WORKER_MAX; s++)
@@ -260,7 +260,7 @@ void_old_runs(struct copies *copies, struct copies_peer *peer, uint64_t upto)
 }
 
 void
-copies_clear_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record)
+copies_clear_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
 {
 	struct copies_clearing wanted = { .leader = peer->id, .run = record->run };
 
@@ -294,7 +294,7 @@ copies_clear_came(struct copies *copies, struct copies_peer *peer, const struct 
 
 /* What this table declares empty, and what is not ours any more. */
 void
-copies_clear_start(struct copies *copies)
+copies_clear_start(struct replication *copies)
 {
 	if (!copies->clears_due || !copies_is_drained(copies))
 		return;
@@ -304,7 +304,7 @@ copies_clear_start(struct copies *copies)
 }
 
 static void
-note_cleared(struct copies *copies, const struct copies_clearing *clearing)
+note_cleared(struct replication *copies, const struct copies_clearing *clearing)
 {
 	struct copies_peer *peer = clearing->leader ? copies_peer_of(copies, clearing->leader) : NULL;
 
@@ -324,7 +324,7 @@ note_cleared(struct copies *copies, const struct copies_clearing *clearing)
 }
 
 void
-copies_cleared(struct copies *copies, struct copies_mail *mail)
+copies_cleared(struct replication *copies, struct copies_mail *mail)
 {
 	struct copies_clearing *clearing = mail->clearing;
 
@@ -343,7 +343,7 @@ copies_cleared(struct copies *copies, struct copies_mail *mail)
 
 /* What this node has is kept; its leader must hear of what it is unsure. False: that has become too much, and the leader will ask for all to be removed. */
 static bool
-tell_unsure(struct copies *copies, struct copies_peer *peer, struct copy_record *record)
+tell_unsure(struct replication *copies, struct copies_peer *peer, struct copy_record *record)
 {
 	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
 	struct slot_set slots;
@@ -360,7 +360,7 @@ tell_unsure(struct copies *copies, struct copies_peer *peer, struct copy_record 
 }
 
 bool
-copies_fill_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+copies_fill_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
 {
 	struct copy_record record = { .epoch = copies->epoch };
 

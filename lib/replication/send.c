@@ -14,7 +14,7 @@ sent_at(struct copies_stream *stream, uint64_t message)
 }
 
 void
-copies_stream_restart(struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker)
+copies_stream_restart(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker)
 {
 	struct copies_stream *stream = &peer->out[worker];
 
@@ -61,7 +61,7 @@ note_safe(struct copies_stream *stream)
 }
 
 void
-copies_arrived(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
+copies_arrived(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
 {
 	struct copies_stream *stream = &peer->out[record->stream];
 
@@ -101,14 +101,14 @@ copies_arrived(struct copies *copies, struct now now, struct copies_peer *peer, 
 
 /* Whether the peer must have a change before it is committed. */
 static bool
-must_have(const struct copies *copies, const struct copies_peer *peer)
+must_have(const struct replication *copies, const struct copies_peer *peer)
 {
 	return peer->id != 0 && !MUTATED(&copies->config, COMMIT_ALONE) &&
 	    (peer->synced || (peer->fill >= COPIES_FILL_READING && !MUTATED(&copies->config, FILLED_BEHIND)));
 }
 
 void
-copies_commit(struct copies *copies)
+copies_commit(struct replication *copies)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		uint64_t upto = store_told(copies->config.store, w), commit = copies->commit[w];
@@ -185,7 +185,7 @@ compose_told(const struct store_change *told, struct writer *out)
  * belongs to the last one in the message.
  */
 static uint64_t
-compose_changes(const struct copies *copies, const struct copies_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
+compose_changes(const struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
 {
 	const struct copies_stream *stream = &peer->out[worker];
 	uint32_t len = pace_window(&stream->pace) / 2 < COPIES_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : COPIES_MESSAGE_LEN;
@@ -219,7 +219,7 @@ compose_changes(const struct copies *copies, const struct copies_peer *peer, uin
 
 /* Where the stream must stop for now: a part of the shard that was read out stands between the changes before and after it. */
 static uint64_t
-limit_of(const struct copies *copies, const struct copies_stream *stream, uint32_t worker)
+limit_of(const struct replication *copies, const struct copies_stream *stream, uint32_t worker)
 {
 	uint64_t told = copies_sendable(copies, worker);
 
@@ -234,7 +234,7 @@ is_open(const struct copies_peer *peer, const struct copies_stream *stream)
 }
 
 bool
-copies_stream_due(const struct copies *copies, const struct copies_peer *peer, uint32_t worker)
+copies_stream_due(const struct replication *copies, const struct copies_peer *peer, uint32_t worker)
 {
 	const struct copies_stream *stream = &peer->out[worker];
 
@@ -247,7 +247,7 @@ copies_stream_due(const struct copies *copies, const struct copies_peer *peer, u
  * the former one here. A worker commits a moment after it was told to.
  */
 static uint64_t
-published(const struct copies *copies, uint32_t worker)
+published(const struct replication *copies, uint32_t worker)
 {
 	uint64_t committed = store_committed(copies->config.store, worker);
 
@@ -255,7 +255,7 @@ published(const struct copies *copies, uint32_t worker)
 }
 
 static bool
-news_due(const struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker)
+news_due(const struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker)
 {
 	struct copies_stream *stream = &peer->out[worker];
 	bool ready = copies_is_ready(copies);
@@ -266,7 +266,7 @@ news_due(const struct copies *copies, struct now now, struct copies_peer *peer, 
 }
 
 static void
-hand_out(struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct view body, struct copies_post *post)
+hand_out(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct view body, struct copies_post *post)
 {
 	const struct copies_stream *stream = &peer->out[worker];
 	struct copies_posting *posting = &copies->posting;
@@ -303,7 +303,7 @@ is_page_next(const struct copies_stream *stream)
 }
 
 bool
-copies_changes_post(struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post)
+copies_changes_post(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post)
 {
 	struct copies_stream *stream = &peer->out[worker];
 	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
@@ -346,7 +346,7 @@ copies_stream_waits(struct copies_stream *stream, struct now now)
 }
 
 void
-copies_changes_posted(struct copies *copies, struct now now)
+copies_changes_posted(struct replication *copies, struct now now)
 {
 	const struct copies_posting *posting = &copies->posting;
 	struct copies_peer *peer = posting->peer;
@@ -391,14 +391,14 @@ copies_changes_posted(struct copies *copies, struct now now)
  * writes would wait for it as long as it is away.
  */
 static bool
-is_stuck(const struct copies *copies, const struct copies_peer *peer, uint32_t worker)
+is_stuck(const struct replication *copies, const struct copies_peer *peer, uint32_t worker)
 {
 	return !peer->synced && peer->out[worker].waits && !is_out(&peer->out[worker]) && copies_stream_due(copies, peer, worker);
 }
 
 /* The link loses nothing without saying so. Only a replica does, so there is no hurry to repeat what may just be long: once before it counts as silent is enough. */
 static uint64_t
-patience_ns(const struct copies *copies, const struct copies_stream *stream)
+patience_ns(const struct replication *copies, const struct copies_stream *stream)
 {
 	uint64_t way_ns = stream->behind ? 0 : (uint64_t)stream->bytes_out * PACE_BYTE_NS;
 
@@ -416,7 +416,7 @@ wait_start_ns(const struct copies_peer *peer, uint64_t since_ns, uint64_t limit_
 }
 
 static bool
-is_silent(const struct copies *copies, struct now now, const struct copies_peer *peer,
+is_silent(const struct replication *copies, struct now now, const struct copies_peer *peer,
     const struct copies_stream *stream)
 {
 	uint64_t silent_ns = copies->config.silent_ns;
@@ -426,7 +426,7 @@ is_silent(const struct copies *copies, struct now now, const struct copies_peer 
 
 /* To send again what is still queued would only lengthen the queue. A replica that is behind has dropped it. */
 static bool
-is_retry_due(const struct copies *copies, struct now now, const struct copies_peer *peer,
+is_retry_due(const struct replication *copies, struct now now, const struct copies_peer *peer,
     const struct copies_stream *stream)
 {
 	uint64_t limit_ns = stream->behind ? 0 : copies->config.silent_ns;
@@ -435,7 +435,7 @@ is_retry_due(const struct copies *copies, struct now now, const struct copies_pe
 }
 
 void
-copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *peer)
+copies_streams_tick(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		struct copies_stream *stream = &peer->out[w];

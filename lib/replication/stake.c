@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 
 /* The owners of one slot, as seen from one of them. */
 struct slot_owners {

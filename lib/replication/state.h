@@ -2,7 +2,7 @@
  * state.h - what the files of lib/replication share; nobody else includes this.
  *
  * Parts: replication.c (tables, time, life), send.c (changes to replicas, commits), receive.c (changes of leaders), takeover.c (a new leader and what
- *   owners are unsure of), flushes.c (flushes among that), groups.c (changes that belong together), reads.c (what replicas may answer), fill.c (owners that are not in sync), missed.c and backlog.c (those
+ *   owners are unsure of), flushes.c (flushes among that), groups.c (changes that belong together), reads.c (what replicas may answer), fill.c (owners that are not in sync), partial_resync.c and backlog.c (those
  *   that were away for a moment), compare.c (whether owners have the same), repair.c (keys that the leader has
  *   evicted), hot.c (keys that clients read), lineage.c (whose writes this node
  *   remembers), post.c (one message after the other), view.c and census.c (what people see).
@@ -49,95 +49,95 @@ copies_list_take(struct copies_list *list)
 /* replication.c */
 
 /* The peer at a position of the ring, which is not our own; NULL: no slot is shared with it. */
-struct copies_peer *copies_peer_at(const struct copies *copies, uint16_t position);
-struct copies_peer *copies_peer_of(const struct copies *copies, uint64_t id);
+struct copies_peer *copies_peer_at(const struct replication *copies, uint16_t position);
+struct copies_peer *copies_peer_of(const struct replication *copies, uint64_t id);
 /* Position of the node that leads a slot; RING_NOBODY: nobody does. */
 static inline uint16_t
-copies_leader(const struct copies *copies, uint16_t slot)
+copies_leader(const struct replication *copies, uint16_t slot)
 {
 	const struct ring_table *table = &copies->ring->table;
 
 	return table->synced[slot] & 1 ? ring_owner(table, slot, 0) : RING_NOBODY;
 }
 /* Who led it by the former table, as a position in this one; RING_NOBODY: nobody, or a member that is gone. */
-uint16_t copies_before(const struct copies *copies, uint16_t slot);
+uint16_t copies_before(const struct replication *copies, uint16_t slot);
 /* A mail for a worker's job; NULL: all are out. It is sent by copies_mail_to(). */
-struct copies_mail *copies_mail_take(struct copies *copies, enum copying_kind kind);
-void copies_mail_to(struct copies *copies, struct copies_mail *mail, uint32_t worker);
-void copies_mail_give(struct copies *copies, struct copies_mail *mail);
+struct copies_mail *copies_mail_take(struct replication *copies, enum copying_kind kind);
+void copies_mail_to(struct replication *copies, struct copies_mail *mail, uint32_t worker);
+void copies_mail_give(struct replication *copies, struct copies_mail *mail);
 /* Whether workers have nothing staged any more in slots that went to others. */
-bool copies_is_drained(const struct copies *copies);
+bool copies_is_drained(const struct replication *copies);
 
 /* post.c */
 
 /* A message of one record, whose head stands in `scratch` until copies_posted(). Its body may stand behind that. */
-void copies_hand_out(struct copies *copies, struct copies_peer *peer, const struct copy_record *record, struct copies_post *post);
+void copies_hand_out(struct replication *copies, struct copies_peer *peer, const struct copy_record *record, struct copies_post *post);
 
 /* send.c */
 
 /* Messages of the stream begin anew, behind what has arrived. */
-void copies_stream_restart(struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker);
-void copies_arrived(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
+void copies_stream_restart(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker);
+void copies_arrived(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
 /* Says in `commit` what all who must have it have. */
-void copies_commit(struct copies *copies);
+void copies_commit(struct replication *copies);
 /* The next message with changes, or with news of commits. False: nothing is to be told. */
-bool copies_changes_post(struct copies *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post);
-void copies_changes_posted(struct copies *copies, struct now now);
+bool copies_changes_post(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post);
+void copies_changes_posted(struct replication *copies, struct now now);
 /* A message waits for an acknowledgement, or the link does not take it. */
 void copies_stream_waits(struct copies_stream *stream, struct now now);
-void copies_streams_tick(struct copies *copies, struct now now, struct copies_peer *peer);
+void copies_streams_tick(struct replication *copies, struct now now, struct copies_peer *peer);
 /* Whether there is something that copies_changes_post would tell now. */
-bool copies_stream_due(const struct copies *copies, const struct copies_peer *peer, uint32_t worker);
+bool copies_stream_due(const struct replication *copies, const struct copies_peer *peer, uint32_t worker);
 
 /* groups.c */
 
 /* Whether a replica may not have the change before this one without this one. */
-bool copies_is_joined(const struct copies *copies, uint32_t worker, uint64_t number, const struct store_change *change);
+bool copies_is_joined(const struct replication *copies, uint32_t worker, uint64_t number, const struct store_change *change);
 /* The last change of a worker that may be sent: it ends a group. */
-uint64_t copies_sendable(const struct copies *copies, uint32_t worker);
+uint64_t copies_sendable(const struct replication *copies, uint32_t worker);
 /* Workers are about to stage the keys of copies->again. */
-void copies_tail_begin(struct copies *copies);
+void copies_tail_begin(struct replication *copies);
 /* One of these jobs is back. stuck: it cannot go on before something is committed. */
-void copies_tail_staged(struct copies *copies, uint32_t worker, uint64_t written, bool stuck);
+void copies_tail_staged(struct replication *copies, uint32_t worker, uint64_t written, bool stuck);
 /* Replica: the last batch of the group that begins with this one. NULL: it is not here yet, or there are not mails enough for all of it. */
-struct copies_batch *copies_group_end(const struct copies *copies, struct copies_batch *first);
+struct copies_batch *copies_group_end(const struct replication *copies, struct copies_batch *first);
 
 /* receive.c */
 
-void copies_changes_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
-void copies_applied(struct copies *copies, struct copies_mail *mail);
+void copies_changes_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
+void copies_applied(struct replication *copies, struct copies_mail *mail);
 /* Jobs that waited for mails. */
-void copies_inflow_go_on(struct copies *copies, struct copies_peer *peer);
+void copies_inflow_go_on(struct replication *copies, struct copies_peer *peer);
 /* A block for a batch with this body; NULL: no room. */
-struct copies_batch *copies_batch_take(struct copies *copies, const struct copy_record *record);
-void copies_batch_give(struct copies *copies, struct copies_batch *batch);
+struct copies_batch *copies_batch_take(struct replication *copies, const struct copy_record *record);
+void copies_batch_give(struct replication *copies, struct copies_batch *batch);
 /* The leader's life is over, or another table is in force: what is not applied is given back. `all`: also what was applied is nobody's any more. */
-void copies_inflow_reset(struct copies *copies, struct copies_inflow *inflow, bool all);
+void copies_inflow_reset(struct replication *copies, struct copies_inflow *inflow, bool all);
 
 /* Which workers have something to do with a batch. False: it makes no sense, or there is no memory. */
-bool copies_divide(struct copies *copies, const struct copies_peer *peer, struct copies_batch *batch);
+bool copies_divide(struct replication *copies, const struct copies_peer *peer, struct copies_batch *batch);
 /* Tells these workers, as far as there are mails. False: some are not told yet. */
-bool copies_batch_start(struct copies *copies, struct copies_batch *batch, enum copying_kind kind);
+bool copies_batch_start(struct replication *copies, struct copies_batch *batch, enum copying_kind kind);
 
 /* reads.c */
 
 /* Of changes up to a number, in the stream of a leader's worker. */
-uint64_t copies_reads_mark(const struct copies *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto);
+uint64_t copies_reads_mark(const struct replication *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto);
 /* The leader says how much of a stream is committed. */
-void copies_reads_committed(struct copies *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto);
+void copies_reads_committed(struct replication *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto);
 /* The leader counts anew. */
-void copies_reads_forget(struct copies *copies, const struct copies_peer *peer);
+void copies_reads_forget(struct replication *copies, const struct copies_peer *peer);
 /* Another table, before workers see it: nothing is answered until leaders are ready. The former leaders are still known. */
-void copies_reads_ring(struct copies *copies);
+void copies_reads_ring(struct replication *copies);
 /* Says which slots may be read here, if that has changed. */
-void copies_reads_judge(struct copies *copies);
+void copies_reads_judge(struct replication *copies);
 
 /* orphans.c */
 
 /* Removes duplicates from `orphans`. Once in an epoch, before any leader gets a report of them. */
-void copies_orphans_compact(struct copies *copies);
+void copies_orphans_compact(struct replication *copies);
 /* The time to let pass before a report is composed again, because that reads the whole list. 0 for a short list. */
-uint64_t copies_orphans_pause_ns(const struct copies *copies);
+uint64_t copies_orphans_pause_ns(const struct replication *copies);
 
 /* takeover.c */
 
@@ -145,37 +145,37 @@ uint64_t copies_orphans_pause_ns(const struct copies *copies);
  * Another table: who must say what before this node executes requests in pending slots. quiet_ns: all leases of older tables are over then. unfinished: there
  * were pending slots before. follows: the leaders of the former table are the last ones.
  */
-void copies_takeover_begin(struct copies *copies, uint64_t quiet_ns, bool unfinished, bool follows);
+void copies_takeover_begin(struct replication *copies, uint64_t quiet_ns, bool unfinished, bool follows);
 /* Own writes in slots that went to other leaders become unsure keys. */
-void copies_takeover_settled(struct copies *copies);
-void copies_unsure_came(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
-void copies_takeover_tick(struct copies *copies, struct now now);
-void copies_staged_again(struct copies *copies, struct copies_mail *mail);
-bool copies_unsure_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
+void copies_takeover_settled(struct replication *copies);
+void copies_unsure_came(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
+void copies_takeover_tick(struct replication *copies, struct now now);
+void copies_staged_again(struct replication *copies, struct copies_mail *mail);
+bool copies_unsure_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
 /* Whether a leader is not ready yet, and needs to hear what this node is unsure of. */
-bool copies_is_awaited(const struct copies *copies);
+bool copies_is_awaited(const struct replication *copies);
 /* Some leader is ready: forgets keys that nobody is unsure of any more. */
-void copies_orphans_sweep(struct copies *copies);
+void copies_orphans_sweep(struct replication *copies);
 /*
  * Another leader has told something and did not end its takeover. So nobody knows whether keys here are as these changes left them, and outcomes that
  * came with them may be wrong.
  */
 void copies_doubt(struct copies_list *list);
 /* Keys to be staged once more. False: no memory. */
-bool copies_again(struct copies *copies, const struct copy_record *record);
+bool copies_again(struct replication *copies, const struct copy_record *record);
 /* Moves changes to the orphans whose slots have another leader than the one that sent them; `from` leads at a position. */
-void copies_orphans_add(struct copies *copies, struct copies_list *list, uint16_t from);
+void copies_orphans_add(struct replication *copies, struct copies_list *list, uint16_t from);
 
 /* eligible.c */
 
 /* Whether a leader that keeps a slot must take it over again. copies->frozen is still that of the former table. */
-bool copies_must_retake(const struct copies *copies, uint16_t slot);
+bool copies_must_retake(const struct replication *copies, uint16_t slot);
 /* Whether an uncommitted change must be remembered until its slot is no longer frozen. */
-bool copies_keeps_in_doubt(const struct copies *copies, const struct change *change);
+bool copies_keeps_in_doubt(const struct replication *copies, const struct change *change);
 /* Whether a change records a refused write that a returning eligible replica must not execute later. */
 bool copies_is_refusal_for(const struct copies_peer *peer, const struct store_change *change);
 /* Returns the last write of a worker, at most `upto`, that may be committed. Asks to unfreeze slots if one waits. */
-uint64_t copies_frozen_limit(struct copies *copies, uint32_t worker, uint64_t upto);
+uint64_t copies_frozen_limit(struct replication *copies, uint32_t worker, uint64_t upto);
 
 /* flushes.c */
 
@@ -185,114 +185,114 @@ uint64_t copies_frozen_limit(struct copies *copies, uint32_t worker, uint64_t up
  */
 void copies_flush_restrict(const struct change *change, const struct slot_set *led);
 /* Whether a flush or a deadline is for a slot that the node at position `from` does not lead. */
-bool copies_flush_is_orphan(const struct copies *copies, const struct change *change, uint16_t from);
+bool copies_flush_is_orphan(const struct replication *copies, const struct change *change, uint16_t from);
 /* All flushes among the orphans; `out` is an empty message, which has room for 500 of them. */
-void copies_flushes_compose(const struct copies *copies, struct writer *out);
+void copies_flushes_compose(const struct replication *copies, struct writer *out);
 
-/* fill.c */
+/* resync.c */
 
 /* Leader: which owners are to be filled, by the table in force. */
 void copies_fill_begin(struct copies_peer *peer, bool follows);
-void copies_fill_tick(struct copies *copies, struct now now, struct copies_peer *peer);
-void copies_fill_break(struct copies *copies, struct now now, struct copies_peer *peer);
-void copies_fill_answered(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
-void copies_read_out(struct copies *copies, struct copies_mail *mail);
+void copies_fill_tick(struct replication *copies, struct now now, struct copies_peer *peer);
+void copies_fill_break(struct replication *copies, struct now now, struct copies_peer *peer);
+void copies_fill_answered(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
+void copies_read_out(struct replication *copies, struct copies_mail *mail);
 /* A buffer for something that a worker reads out; NULL: all are in use. */
-struct copies_mail *copies_read_take(struct copies *copies, enum copying_kind kind);
-void copies_read_end(struct copies *copies, struct copies_mail *mail);
+struct copies_mail *copies_read_take(struct replication *copies, enum copying_kind kind);
+void copies_read_end(struct replication *copies, struct copies_mail *mail);
 /* The part that was read out for a stream is not needed any more. */
-void copies_read_give(struct copies *copies, struct copies_stream *stream);
+void copies_read_give(struct replication *copies, struct copies_stream *stream);
 /* Owner: a leader is about to fill us. */
-void copies_clear_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
-void copies_clear_start(struct copies *copies);
-void copies_cleared(struct copies *copies, struct copies_mail *mail);
+void copies_clear_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
+void copies_clear_start(struct replication *copies);
+void copies_cleared(struct replication *copies, struct copies_mail *mail);
 /* Whether this leader executes requests in all its slots. */
 static inline bool
-copies_is_ready(const struct copies *copies)
+copies_is_ready(const struct replication *copies)
 {
 	return copies->settled && !copies->any_pending;
 }
 
-/* missed.c */
+/* partial_resync.c */
 
 /* Another table: who is away now. `former` is the epoch of the table before. follows: nothing was decided between the two that this node does not know. */
-void copies_missed_ring(struct copies *copies, uint64_t former, bool follows);
+void copies_missed_ring(struct replication *copies, uint64_t former, bool follows);
 /* A change that this node has made or was told. Costs little while nobody is away (copies->notes). */
-void copies_missed_note(struct copies *copies, const struct change *change);
+void copies_missed_note(struct replication *copies, const struct change *change);
 /* A worker's writes up to this one, before they are committed. */
-void copies_missed_written(struct copies *copies, uint32_t worker, uint64_t upto);
+void copies_missed_written(struct replication *copies, uint32_t worker, uint64_t upto);
 /* Nothing that anybody has in these slots can be completed. */
-void copies_missed_forget(struct copies *copies, const struct slot_set *slots);
+void copies_missed_forget(struct replication *copies, const struct slot_set *slots);
 /* Owner: whether it has what it needs to get only what it missed of these slots since an epoch, and can say of what it is unsure in one message. */
-bool copies_missed_keeps(const struct copies *copies, const struct slot_set *slots, uint64_t epoch);
+bool copies_missed_keeps(const struct replication *copies, const struct slot_set *slots, uint64_t epoch);
 /* Writes the names of keys of which it is unsure. False: there are too many by now. */
-bool copies_missed_tell(const struct copies *copies, const struct slot_set *slots, struct writer *out);
+bool copies_missed_tell(const struct replication *copies, const struct slot_set *slots, struct writer *out);
 /* Leader: whether it knows all that a peer missed. */
-bool copies_missed_is_little(const struct copies *copies, const struct copies_peer *peer);
+bool copies_missed_is_little(const struct replication *copies, const struct copies_peer *peer);
 /* The peer says of what it is unsure. False: the leader does not know any more what it missed. */
-bool copies_missed_told(struct copies *copies, struct copies_peer *peer, struct view names);
+bool copies_missed_told(struct replication *copies, struct copies_peer *peer, struct view names);
 /* The next names for a worker, in COPIES_NAMES_LEN bytes of room. False: they are not there any more. */
-bool copies_missed_read(struct copies *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct copying *job);
+bool copies_missed_read(struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct copying *job);
 
 /* compare.c */
 
-void copies_compare_tick(struct copies *copies, struct now now, struct copies_peer *peer);
-uint64_t copies_compare_deadline(const struct copies *copies);
+void copies_compare_tick(struct replication *copies, struct now now, struct copies_peer *peer);
+uint64_t copies_compare_deadline(const struct replication *copies);
 /* A worker has read out what is to be compared. */
-void copies_compare_read(struct copies *copies, struct copies_mail *mail);
+void copies_compare_read(struct replication *copies, struct copies_mail *mail);
 /* Replica: a batch that compares has been applied. */
-void copies_compare_applied(struct copies *copies, struct copies_peer *peer, struct copies_batch *batch);
+void copies_compare_applied(struct replication *copies, struct copies_peer *peer, struct copies_batch *batch);
 /* HELD and DIFFERS. */
-void copies_compare_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
-bool copies_compare_post(struct copies *copies, struct copies_peer *peer, struct copies_post *post);
-void copies_compare_posted(struct copies *copies, struct copies_peer *peer, enum copy_kind kind);
+void copies_compare_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
+bool copies_compare_post(struct replication *copies, struct copies_peer *peer, struct copies_post *post);
+void copies_compare_posted(struct replication *copies, struct copies_peer *peer, enum copy_kind kind);
 /* Another life of the peer. */
-void copies_compare_forget(struct copies *copies, struct copies_peer *peer);
+void copies_compare_forget(struct replication *copies, struct copies_peer *peer);
 
 /* repair.c */
 
-void copies_repair_tick(struct copies *copies, struct now now);
+void copies_repair_tick(struct replication *copies, struct now now);
 /* WANT and FOUND. */
-void copies_repair_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
-bool copies_repair_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
-void copies_repair_posted(struct copies *copies, struct now now, struct copies_peer *peer);
+void copies_repair_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
+bool copies_repair_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
+void copies_repair_posted(struct replication *copies, struct now now, struct copies_peer *peer);
 /* Like copies_want(), but nobody waits for the result. False: ask again later. */
-bool copies_want_hot(struct copies *copies, struct now now, struct view key);
+bool copies_want_hot(struct replication *copies, struct now now, struct view key);
 /* A worker has stored what was found; it has looked what there is of a key that a leader wants. */
-void copies_repaired(struct copies *copies, struct copies_mail *mail);
-void copies_want_read(struct copies *copies, struct copies_mail *mail);
+void copies_repaired(struct replication *copies, struct copies_mail *mail);
+void copies_want_read(struct replication *copies, struct copies_mail *mail);
 /* Another life of the peer. */
-void copies_repair_forget(struct copies *copies, struct copies_peer *peer);
+void copies_repair_forget(struct replication *copies, struct copies_peer *peer);
 
 /* hot.c */
 
 /* Another table: every hot key is reported once more. */
-void copies_hot_ring(struct copies *copies);
-void copies_hot_tick(struct copies *copies, struct now now);
+void copies_hot_ring(struct replication *copies);
+void copies_hot_tick(struct replication *copies, struct now now);
 /* The earlier of `deadline` and the time at which copies_hot_tick() has work. */
-uint64_t copies_hot_deadline(const struct copies *copies, struct now now, uint64_t deadline);
+uint64_t copies_hot_deadline(const struct replication *copies, struct now now, uint64_t deadline);
 /* HOT, HOT_ACK and HOT_MISSING. A message that the link refuses is dropped. */
-void copies_hot_came(struct copies *copies, struct copies_peer *peer, const struct copy_record *record);
-bool copies_hot_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
+void copies_hot_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
+bool copies_hot_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
 /* A worker has done HOT_LIST, HOT_MARK or HOT_READ. */
-void copies_hot_listed(struct copies *copies, struct copies_mail *mail);
-void copies_hot_marked(struct copies *copies, struct copies_mail *mail);
-void copies_hot_read(struct copies *copies, struct copies_mail *mail);
+void copies_hot_listed(struct replication *copies, struct copies_mail *mail);
+void copies_hot_marked(struct replication *copies, struct copies_mail *mail);
+void copies_hot_read(struct replication *copies, struct copies_mail *mail);
 /* The peer has restarted or shares no slot with this node any more. */
-void copies_hot_forget(struct copies *copies, struct copies_peer *peer);
+void copies_hot_forget(struct replication *copies, struct copies_peer *peer);
 
 /* lineage.c */
 
 /* Another table: whose writes this node remembers. */
-void copies_lineage(struct copies *copies, const uint16_t *boots);
+void copies_lineage(struct replication *copies, const uint16_t *boots);
 
 /* view.c */
 
 /* Another table: which slots have too few copies. */
-void copies_scant_note(struct copies *copies);
+void copies_scant_note(struct replication *copies);
 /* Writes of a worker behind `commit` and up to `upto` are about to be committed: counts those with too few copies. */
-void copies_scant_count(struct copies *copies, uint32_t worker, uint64_t commit, uint64_t upto);
+void copies_scant_count(struct replication *copies, uint32_t worker, uint64_t commit, uint64_t upto);
 
-bool copies_fill_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
+bool copies_fill_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
 
 #endif

@@ -9,7 +9,7 @@ enum { LOST_BLOCK_LEN = 64 << 10 };
 
 /* Whether another node than `from` leads a slot of the batch, or a slot is frozen. */
 static bool
-is_orphan(const struct copies *copies, const struct copies_batch *batch, uint16_t from)
+is_orphan(const struct replication *copies, const struct copies_batch *batch, uint16_t from)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
@@ -23,7 +23,7 @@ is_orphan(const struct copies *copies, const struct copies_batch *batch, uint16_
 }
 
 void
-copies_orphans_add(struct copies *copies, struct copies_list *list, uint16_t from)
+copies_orphans_add(struct replication *copies, struct copies_list *list, uint16_t from)
 {
 	struct copies_list all = *list;
 	struct copies_batch *batch;
@@ -42,7 +42,7 @@ copies_doubt(struct copies_list *list)
 
 /* Whether its slot's leader has made all owners equal, or it is no affair of ours any more. */
 static bool
-is_known(const struct copies *copies, const struct change *change)
+is_known(const struct replication *copies, const struct change *change)
 {
 	uint16_t leader = copies_leader(copies, change->slot);
 	const struct copies_peer *peer = leader == RING_NOBODY ? NULL : copies_peer_at(copies, leader);
@@ -57,7 +57,7 @@ is_known(const struct copies *copies, const struct change *change)
 }
 
 static bool
-is_settled(const struct copies *copies, const struct copies_batch *batch)
+is_settled(const struct replication *copies, const struct copies_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
@@ -69,7 +69,7 @@ is_settled(const struct copies *copies, const struct copies_batch *batch)
 }
 
 bool
-copies_is_awaited(const struct copies *copies)
+copies_is_awaited(const struct replication *copies)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++)
 		if (copies->peers[i].id != 0 && copies->peers[i].leads && !copies->peers[i].ready)
@@ -78,7 +78,7 @@ copies_is_awaited(const struct copies *copies)
 }
 
 void
-copies_orphans_sweep(struct copies *copies)
+copies_orphans_sweep(struct replication *copies)
 {
 	struct copies_list all = copies->orphans;
 	struct copies_batch *batch;
@@ -99,7 +99,7 @@ copies_orphans_sweep(struct copies *copies)
 
 /* Whether a write that is not committed is another leader's affair now. A flush is every leader's: here its items are hidden already. */
 static bool
-is_lost(const struct copies *copies, const struct store_change *told)
+is_lost(const struct replication *copies, const struct store_change *told)
 {
 	if (change_names_slots(told->kind))
 		return true;
@@ -132,7 +132,7 @@ compose_lost(const struct store_change *told, struct writer *out)
 
 /* A worker's writes that are not committed, in slots that this node does not lead any more. Returns the first number that found no room. */
 static uint64_t
-note_lost(struct copies *copies, uint32_t worker, uint64_t number, uint64_t upto)
+note_lost(struct replication *copies, uint32_t worker, uint64_t number, uint64_t upto)
 {
 	struct copy_record record = { .kind = COPY_UNSURE, .body = { .data = copies->scratch } };
 	struct writer out = writer_of(copies->scratch, LOST_BLOCK_LEN);
@@ -153,7 +153,7 @@ note_lost(struct copies *copies, uint32_t worker, uint64_t number, uint64_t upto
 }
 
 void
-copies_takeover_settled(struct copies *copies)
+copies_takeover_settled(struct replication *copies)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		uint64_t told = store_told(copies->config.store, w);
@@ -168,7 +168,7 @@ copies_takeover_settled(struct copies *copies)
 /* --- telling leaders ---------------------------------------------------------------------------- */
 
 static bool
-is_in_sync(const struct copies *copies, uint16_t frozen_slot)
+is_in_sync(const struct replication *copies, uint16_t frozen_slot)
 {
 	return slot_set_has(&copies->frozen, frozen_slot) && !slot_set_has(&copies->eligible, frozen_slot);
 }
@@ -177,7 +177,7 @@ is_in_sync(const struct copies *copies, uint16_t frozen_slot)
  * Keys of slots that a position leads, behind the first *skip of them, and all flushes. Returns whether these are the last ones; *skip then counts them, too.
  */
 static bool
-compose_unsure(const struct copies *copies, uint16_t leader, uint32_t *skip, struct writer *out)
+compose_unsure(const struct replication *copies, uint16_t leader, uint32_t *skip, struct writer *out)
 {
 	bool own = leader != RING_NOBODY && copies->ring->topology.members[leader].id == copies->config.self;
 	uint32_t seen = 0;
@@ -210,7 +210,7 @@ compose_unsure(const struct copies *copies, uint16_t leader, uint32_t *skip, str
 }
 
 bool
-copies_unsure_post(struct copies *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+copies_unsure_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
 {
 	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
 	struct copy_record record = { .kind = COPY_UNSURE, .epoch = copies->epoch, .message = peer->part };
@@ -232,7 +232,7 @@ copies_unsure_post(struct copies *copies, struct now now, struct copies_peer *pe
 /* --- taking over -------------------------------------------------------------------------------- */
 
 static void
-give_again(struct copies *copies)
+give_again(struct replication *copies)
 {
 	struct copies_list all = copies->again;
 	struct copies_batch *batch;
@@ -249,7 +249,7 @@ give_again(struct copies *copies)
 
 /* Who has to say something before this node may execute a slot. */
 static void
-expect_owners(struct copies *copies, uint16_t slot, uint64_t quiet_ns, bool follows)
+expect_owners(struct replication *copies, uint16_t slot, uint64_t quiet_ns, bool follows)
 {
 	uint16_t before = copies_before(copies, slot);
 	struct copies_peer *former = before == RING_NOBODY ? NULL : copies_peer_at(copies, before);
@@ -269,7 +269,7 @@ expect_owners(struct copies *copies, uint16_t slot, uint64_t quiet_ns, bool foll
 }
 
 void
-copies_takeover_begin(struct copies *copies, uint64_t quiet_ns, bool unfinished, bool follows)
+copies_takeover_begin(struct replication *copies, uint64_t quiet_ns, bool unfinished, bool follows)
 {
 	give_again(copies);
 	copies->tail.open = 0;
@@ -287,7 +287,7 @@ copies_takeover_begin(struct copies *copies, uint64_t quiet_ns, bool unfinished,
 }
 
 bool
-copies_again(struct copies *copies, const struct copy_record *record)
+copies_again(struct replication *copies, const struct copy_record *record)
 {
 	struct copies_batch *batch;
 
@@ -307,7 +307,7 @@ copies_again(struct copies *copies, const struct copy_record *record)
 }
 
 void
-copies_unsure_came(struct copies *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
+copies_unsure_came(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
 {
 	uint64_t quiet_ns = now.mono_ns + record->committed * 5 / 4 * NS_PER_MS;
 
@@ -327,7 +327,7 @@ copies_unsure_came(struct copies *copies, struct now now, struct copies_peer *pe
 }
 
 void
-copies_staged_again(struct copies *copies, struct copies_mail *mail)
+copies_staged_again(struct replication *copies, struct copies_mail *mail)
 {
 	uint32_t worker = mail->mail.to;
 
@@ -352,7 +352,7 @@ has_said_all(const struct copies_peer *peer)
 }
 
 uint64_t
-copies_awaited(const struct copies *copies, uint16_t *at)
+copies_awaited(const struct replication *copies, uint16_t *at)
 {
 	while (copies->any_pending && *at < copies->peer_count) {
 		const struct copies_peer *peer = &copies->peers[(*at)++];
@@ -364,7 +364,7 @@ copies_awaited(const struct copies *copies, uint16_t *at)
 }
 
 void
-copies_quiet(struct copies *copies, uint64_t member)
+copies_quiet(struct replication *copies, uint64_t member)
 {
 	struct copies_peer *peer = copies_peer_of(copies, member);
 
@@ -374,7 +374,7 @@ copies_quiet(struct copies *copies, uint64_t member)
 
 /* All owners in sync have told what they are unsure of, this node among them. */
 static bool
-has_heard_all(const struct copies *copies)
+has_heard_all(const struct replication *copies)
 {
 	for (uint16_t i = 0; i < copies->peer_count && !MUTATED(&copies->config, UNSURE_NOT_ASKED); i++)
 		if (copies->peers[i].id != 0 && copies->peers[i].expected && !has_said_all(&copies->peers[i]))
@@ -384,7 +384,7 @@ has_heard_all(const struct copies *copies)
 
 /* No former leader answers any more. */
 static bool
-is_quiet(const struct copies *copies, struct now now)
+is_quiet(const struct replication *copies, struct now now)
 {
 	bool left = true;
 
@@ -400,7 +400,7 @@ is_quiet(const struct copies *copies, struct now now)
 }
 
 static bool
-is_equal(const struct copies *copies)
+is_equal(const struct replication *copies)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++)
 		if (copies->commit[w] < copies->needed[w])
@@ -409,7 +409,7 @@ is_equal(const struct copies *copies)
 }
 
 static void
-finish(struct copies *copies)
+finish(struct replication *copies)
 {
 	slot_set_add_all(&copies->own, &copies->pending);
 	memset(&copies->pending, 0, sizeof copies->pending);
@@ -420,7 +420,7 @@ finish(struct copies *copies)
 
 /* This node tells itself what it is unsure of, as it tells other leaders. */
 static void
-report(struct copies *copies)
+report(struct replication *copies)
 {
 	uint16_t self = ring_find_id(&copies->ring->topology, copies->config.self);
 	struct copy_record record = { .kind = COPY_UNSURE, .body = { .data = copies->scratch } };
@@ -441,7 +441,7 @@ report(struct copies *copies)
 }
 
 static void
-go_on_again(struct copies *copies)
+go_on_again(struct replication *copies)
 {
 	struct copies_list all = copies->again;
 	struct copies_batch *batch;
@@ -458,7 +458,7 @@ go_on_again(struct copies *copies)
 
 /* Such a takeover would replicate the absence of keys. The node waits for a table that names another leader. */
 static bool
-leads_without_data(const struct copies *copies)
+leads_without_data(const struct replication *copies)
 {
 	struct slot_set slots;
 
@@ -470,7 +470,7 @@ leads_without_data(const struct copies *copies)
 }
 
 void
-copies_takeover_tick(struct copies *copies, struct now now)
+copies_takeover_tick(struct replication *copies, struct now now)
 {
 	if (!copies->settled)
 		return;

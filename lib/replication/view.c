@@ -8,7 +8,7 @@
 /* --- writes with too few copies ------------------------------------------------------------------ */
 
 void
-copies_scant_note(struct copies *copies)
+copies_scant_note(struct replication *copies)
 {
 	memset(&copies->scant, 0, sizeof copies->scant);
 	for (uint16_t slot = 0; copies->copied && slot < SLOT_COUNT; slot++)
@@ -18,7 +18,7 @@ copies_scant_note(struct copies *copies)
 }
 
 void
-copies_scant_count(struct copies *copies, uint32_t worker, uint64_t commit, uint64_t upto)
+copies_scant_count(struct replication *copies, uint32_t worker, uint64_t commit, uint64_t upto)
 {
 	for (uint64_t number = commit + 1; number <= upto; number++) {
 		struct store_change change;
@@ -32,7 +32,7 @@ copies_scant_count(struct copies *copies, uint32_t worker, uint64_t commit, uint
 /* --- replicas ------------------------------------------------------------------------------------ */
 
 static void
-show_lag(const struct copies *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
+show_lag(const struct replication *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		const struct copies_stream *stream = &peer->out[w];
@@ -47,7 +47,7 @@ show_lag(const struct copies *copies, struct now now, const struct copies_peer *
 
 /* How much of our shards is there, in thousandths. */
 static uint32_t
-progress_of(const struct copies *copies, const struct copies_peer *peer)
+progress_of(const struct replication *copies, const struct copies_peer *peer)
 {
 	uint32_t workers = copies->config.worker_count;
 	uint64_t sum = 0;
@@ -69,7 +69,7 @@ progress_of(const struct copies *copies, const struct copies_peer *peer)
 }
 
 static void
-show_fill(const struct copies *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
+show_fill(const struct replication *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
 {
 	uint64_t so_far_ns = now.mono_ns - peer->filled.begun_ns;
 
@@ -84,7 +84,7 @@ show_fill(const struct copies *copies, struct now now, const struct copies_peer 
 }
 
 static void
-show_replica(const struct copies *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
+show_replica(const struct replication *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
 {
 	struct slot_set synced = peer->wanted;
 
@@ -96,7 +96,7 @@ show_replica(const struct copies *copies, struct now now, const struct copies_pe
 }
 
 void
-copies_view(const struct copies *copies, struct now now, struct copies_view *view)
+copies_view(const struct replication *copies, struct now now, struct copies_view *view)
 {
 	view->paused = copies->paused;
 	view->own = slot_set_count(&copies->own);

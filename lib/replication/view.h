@@ -33,7 +33,7 @@ struct copies_view {
 	struct copies_replica replicas[RING_MEMBERS_MAX];
 };
 
-void copies_view(const struct copies *copies, struct now now, struct copies_view *view);
+void copies_view(const struct replication *copies, struct now now, struct copies_view *view);
 /* Shows all slots of a replica as missing if its process has ended. `presence` belongs to `topology`. */
 void copies_view_drop_absent(struct copies_view *view, const struct ring_topology *topology,
     const struct ring_presence *presence);

@@ -1,4 +1,4 @@
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * marks.h - which owners of a slot are in sync: they hold everything that was ever acknowledged there.
+ * in_sync.h - which owners of a slot are in sync: they hold everything that was ever acknowledged there.
  *
  * Purpose: with copies, a slot's leader is its first owner that is in sync. An epoch names the owners in sync, and only the next
  *   epoch can change that.

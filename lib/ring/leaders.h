@@ -2,7 +2,7 @@
  * leaders.h - the members that lead slots, and since which epoch they have led the same ones.
  *
  * Purpose: a command on all keys asks each leader for its slots. A member that leads nothing is not asked, so it may
- *   be down. A member that is leaving is asked as long as it leads a slot (marks.h, keepers).
+ *   be down. A member that is leaving is asked as long as it leads a slot (in_sync.h, keepers).
  *   Answers from different epochs cover every slot only if no slot has changed its leader in between.
  * Threads: any. Memory: the caller's. Pure.
  * Bounds: all functions but ring_leaders_held_since() read the first owner of every slot.

@@ -69,12 +69,12 @@ struct ring_table {
 	uint64_t digest;       /* of the topology it was built from */
 	uint16_t owner_count;  /* owners of every slot: min(replication, owning members). See ring_places() */
 	uint16_t member_count; /* of the topology */
-	bool copied;           /* several owners hold a slot's items, and the first of those in sync leads (ring/marks.h); false: the first owner has them alone */
+	bool copied;           /* several owners hold a slot's items, and the first of those in sync leads (ring/in_sync.h); false: the first owner has them alone */
 	uint8_t pad[3];        /* 0 */
 	/* Positions in members, a row a rank: first owners fill 32 KiB, which a worker's cache can keep. */
 	uint16_t owners[RING_OWNERS_MAX][SLOT_COUNT];
 	uint8_t synced[SLOT_COUNT]; /* copied: bit n, owner n holds everything that was acknowledged */
-	uint8_t eligible[SLOT_COUNT]; /* copied: bit n, owner n is an eligible replica (ring/marks.h) */
+	uint8_t eligible[SLOT_COUNT]; /* copied: bit n, owner n is an eligible replica (ring/in_sync.h) */
 	uint8_t returning[SLOT_COUNT]; /* copied: bit n, owner n is in sync again, and must not lead yet */
 };
 
@@ -164,7 +164,7 @@ ring_owner(const struct ring_table *table, uint16_t slot, unsigned n)
 	return table->owners[n][slot];
 }
 
-/* Owners that a slot has. With copies a former owner may have a place behind the others, until these are in sync (ring/marks.h). */
+/* Owners that a slot has. With copies a former owner may have a place behind the others, until these are in sync (ring/in_sync.h). */
 static inline unsigned
 ring_places(const struct ring_table *table, uint32_t slot)
 {

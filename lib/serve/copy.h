@@ -1,5 +1,5 @@
 /*
- * copy.h - what a worker does for the control core, so that several nodes hold a slot's items (proto/copying.h).
+ * copy.h - what a worker does for the control core, so that several nodes hold a slot's items (proto/repl_job.h).
  *
  * Purpose: a mail of SERVICE_COPY is no request. The worker has it done here as soon as it comes, and sends it home.
  * How: a job first takes notice of the table in force, so that a mail which is home says that its worker knows this table.
@@ -9,7 +9,7 @@
 #ifndef SERVE_COPY_H
 #define SERVE_COPY_H
 
-#include "proto/copying.h"
+#include "proto/repl_job.h"
 #include "serve/serve.h"
 
 #ifdef MUTATIONS

@@ -1,14 +1,14 @@
 /*
  * hot_keys.h - a worker's part in exchanging hot keys with other owners (replication/hot.h).
  *
- * Purpose: the jobs HOT_LIST and HOT_MARK of proto/copying.h.
+ * Purpose: the jobs HOT_LIST and HOT_MARK of proto/repl_job.h.
  * Threads: the worker's lcore, between its bursts. Memory: the core's, and the shard's.
  * Bounds: a list has about `out_want` bytes; `out_size` leaves room for one more entry.
  */
 #ifndef SERVE_HOT_KEYS_H
 #define SERVE_HOT_KEYS_H
 
-#include "proto/copying.h"
+#include "proto/repl_job.h"
 #include "serve/serve.h"
 
 void hot_keys_list(struct serve *serve, const struct now *now, struct copying *job) ON_WORKER;

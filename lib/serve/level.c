@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/replica.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 
 /* --- refusals ------------------------------------------------------------------------------------ */
 

@@ -17,7 +17,7 @@
 #ifndef SERVE_LEVEL_H
 #define SERVE_LEVEL_H
 
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "serve/state.h"
 
 /*

@@ -14,7 +14,7 @@ enum { NODES = 4, WORKERS = 2, SELF = 1 };
 
 static struct ring_snapshot all, rings[2]; /* owners, once; tables with marks */
 static struct ring_marks marks;
-static struct copies copies;
+static struct replication copies;
 static struct store *store;
 static uint64_t now_ns;
 static uint32_t turn;

@@ -6,7 +6,7 @@
 enum { EXTRA = 40 };
 
 static bool
-is_replica(const struct copies *copies, uint16_t slot)
+is_replica(const struct replication *copies, uint16_t slot)
 {
 	return slot_set_has(&copies->synced, slot) && !slot_set_has(&copies->own, slot) && !slot_set_has(&copies->pending, slot);
 }
@@ -23,7 +23,7 @@ put_item(struct workers *workers, struct now now, struct view key, const char *v
 
 /* A shard's items, every other one of which is removed or changed. */
 static uint32_t
-damage_shard(const struct copies *copies, struct workers *workers, uint32_t worker, struct now now)
+damage_shard(const struct replication *copies, struct workers *workers, uint32_t worker, struct now now)
 {
 	struct shard *shard = store_shard(workers->store, worker);
 	uint32_t position = 0, done = 0;
@@ -47,7 +47,7 @@ damage_shard(const struct copies *copies, struct workers *workers, uint32_t work
 }
 
 uint32_t
-damage_replica(const struct copies *copies, struct workers *workers, struct now now)
+damage_replica(const struct replication *copies, struct workers *workers, struct now now)
 {
 	uint32_t done = 0;
 
@@ -67,7 +67,7 @@ damage_replica(const struct copies *copies, struct workers *workers, struct now 
 }
 
 bool
-damage_leader(const struct copies *copies, struct workers *workers, struct now now, uint16_t slot)
+damage_leader(const struct replication *copies, struct workers *workers, struct now now, uint16_t slot)
 {
 	if (!copies->copied || !slot_set_has(&copies->own, slot))
 		return false;

@@ -10,9 +10,9 @@
 #include "tests/sim/workers.h"
 
 /* In slots that other nodes lead: of three keys one is gone, one has another value, and one is there that nobody has written. Returns how many. */
-uint32_t damage_replica(const struct copies *copies, struct workers *workers, struct now now);
+uint32_t damage_replica(const struct replication *copies, struct workers *workers, struct now now);
 
 /* If a node leads a slot with copies, it evicts all that it has. */
-bool damage_leader(const struct copies *copies, struct workers *workers, struct now now, uint16_t slot);
+bool damage_leader(const struct replication *copies, struct workers *workers, struct now now, uint16_t slot);
 
 #endif

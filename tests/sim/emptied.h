@@ -7,7 +7,7 @@
 #define TESTS_SIM_EMPTIED_H
 
 #include "cluster/authority.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "ring/slot.h"
 
 struct emptied {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "ring/slot.h"
 
 enum { NODES = 64 };

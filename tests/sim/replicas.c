@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 
 enum { SLOTS = 24, NODES_MAX = 32, SLOT_STEP = SLOT_COUNT / SLOTS };
 #define WORK_NS (5 * NS_PER_MS)

@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #include "cluster/cluster.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 
 enum { FEW = 3, MANY = 17 /* all of which watch each other */ };
 

@@ -7,7 +7,7 @@
 #include "api_cluster_rig.h"
 #include "app/slipringd/api/events.h"
 #include "proto/level.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 
 /* --- looking ----------------------------------------------------------------------------- */
 

@@ -16,7 +16,7 @@
 enum { NODES = 4, SELF = 1, LEADER = 2 };
 
 static struct ring_snapshot all, rings[2]; /* owners; tables with marks, by turns */
-static struct copies copies;
+static struct replication copies;
 static struct store *store;
 static struct now now;
 static uint64_t epoch;

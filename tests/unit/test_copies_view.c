@@ -11,7 +11,7 @@
 enum { WORKERS = 2, NODES = 4, SELF = 1 };
 
 static struct ring_snapshot ring;
-static struct copies copies;
+static struct replication copies;
 static struct serve_ring served;
 static const struct serve_ring *_Atomic published;
 static _Atomic uint64_t commits[WORKERS], lease_ns;

@@ -19,7 +19,7 @@
 enum { NODES = 3, WORKERS_MAX = 3, MEMORY = 12 << 20, ROUND_MS = 2, NOBODY = -1 };
 
 struct node {
-	struct copies copies;
+	struct replication copies;
 	struct counters counters[WORKERS_MAX];
 	struct store *store; /* NULL: the node is down */
 	struct serve *serves[WORKERS_MAX];
@@ -158,7 +158,7 @@ next_epoch(int absent)
 				marks.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &marks);
 	for (int index = 0; index < NODES; index++) {
-		struct copies *copies = &nodes[index].copies;
+		struct replication *copies = &nodes[index].copies;
 
 		if (!nodes[index].store)
 			continue;

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "proto/peer/marks.h"
+#include "proto/peer/in_sync.h"
 
 static struct ring_table table;
 static struct ring_marks marks, other;

@@ -210,7 +210,7 @@ is_ready(const struct rehearse_copies *copies, uint16_t node)
 	return true;
 }
 
-/* Bytes to send. Who was away for a moment gets only what was written meanwhile (lib/replication/missed.c). */
+/* Bytes to send. Who was away for a moment gets only what was written meanwhile (lib/replication/partial_resync.c). */
 static double
 bytes_missing(const struct rehearse_copies *copies, uint16_t other, uint32_t slots)
 {

@@ -22,7 +22,7 @@ struct plan {
 	uint16_t owners[SLOTS][RING_OWNERS_MAX]; /* the leader first */
 	uint8_t places[SLOTS];            /* owners of a slot; with a former one that keeps it until the others are filled, one more (ring_places) */
 	uint8_t synced[SLOTS];            /* bit n: owner n */
-	uint8_t eligible[SLOTS];          /* bit n: owner n is an eligible replica (ring/marks.h) */
+	uint8_t eligible[SLOTS];          /* bit n: owner n is an eligible replica (ring/in_sync.h) */
 	uint64_t boots[NODES];            /* the life that the table means; 0: none */
 	uint32_t owned[NODES];            /* slots, of all */
 	uint32_t lacking[NODES][NODES];   /* slots that one node leads, and in which another one is an owner and not in sync */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/now.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 #include "slipringd/core/copied.h"
 
 bool

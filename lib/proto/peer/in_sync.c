@@ -1,4 +1,4 @@
-#include "proto/peer/marks.h"
+#include "proto/peer/in_sync.h"
 
 #include "proto/peer/peer.h"
 

@@ -1,5 +1,5 @@
 /*
- * marks.h - bytes of the owners in sync (ring/marks.h), as a table of the cluster carries them.
+ * in_sync.h - bytes of the owners in sync (ring/in_sync.h), as a table of the cluster carries them.
  *
  * Purpose: all slots together do not fit a packet, so they come in ranges of 512 slots, several in a packet.
  * Format, little-endian: section PEER_MARKS with
@@ -13,7 +13,7 @@
 #define PROTO_PEER_MARKS_H
 
 #include "base/bytes.h"
-#include "ring/marks.h"
+#include "ring/in_sync.h"
 
 enum {
 	PEER_MARKS_SLOTS = 512,

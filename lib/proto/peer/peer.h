@@ -68,7 +68,7 @@ enum peer_section_type {
 	PEER_TABLE_WANT = 13,/* u64 epoch, u64 digest */
 	PEER_TABLE_PART = 14,/* struct peer_part, then voters, then u8 stage unless that is 0 */
 	PEER_LINK = 15,      /* messages of one node to another (proto/peer/link.h); alone in a packet of the class for data */
-	PEER_MARKS = 16,     /* owners in sync of some slots (proto/peer/marks.h) */
+	PEER_MARKS = 16,     /* owners in sync of some slots (proto/peer/in_sync.h) */
 	PEER_LEASE = 17,     /* struct peer_lease: a leader asks a voter; without a reply wanted, the voter grants */
 	PEER_CLAIMS = 18,    /* u16 each: what the sender says of its replicas (cluster/claims.h) */
 };
@@ -83,7 +83,7 @@ enum peer_ability {
 	PEER_KEEPS_COPIES = 1,
 	PEER_WITNESS = 2, /* it votes, and never owns slots: it is Leaving as long as it lives, so that older releases give it none */
 	PEER_TELLS_OUTCOMES = 4, /* as a leader it tells what became of numbered writes, and the last 16 bits of its boot are the boot id that clients know */
-	PEER_KEEPS_BESIDE = 8, /* it knows tables in which a former owner has a place beside a slot's owners (ring/marks.h) */
+	PEER_KEEPS_BESIDE = 8, /* it knows tables in which a former owner has a place beside a slot's owners (ring/in_sync.h) */
 	PEER_KNOWS_ELIGIBLE = 16, /* it knows tables with eligible replicas, and the claims that came with them */
 	PEER_KNOWS_RUNS = 32, /* it knows version 2 of the table, and the stages that lead there (ring/table.h) */
 	PEER_DECLINES_RUNS = 64, /* it is configured to keep the cluster at version 1 */

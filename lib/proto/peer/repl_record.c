@@ -1,4 +1,4 @@
-#include "proto/peer/copy.h"
+#include "proto/peer/repl_record.h"
 
 bool
 copy_is_message(struct view message)
