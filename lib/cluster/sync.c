@@ -92,7 +92,7 @@ sync_all_can(const struct members *members, const struct ring_topology *ring, ui
 
 /* Who has marks, and whose marks others can do without. */
 static void
-marked_note(struct sync *sync)
+note_in_sync_members(struct sync *sync)
 {
 	const struct ring_table *before = &sync->before;
 
@@ -125,7 +125,7 @@ sync_owners(const struct authority *authority)
 	else
 		memset(sync->before.synced, sync->before.owner_count > 0, sizeof sync->before.synced);
 	sync->before_digest = table->digest;
-	marked_note(sync);
+	note_in_sync_members(sync);
 }
 
 /* --- what has changed ------------------------------------------------------------------------- */
@@ -144,7 +144,7 @@ sync_is_witness(const struct authority *authority, const struct members *members
 
 /* Copies are kept when most want them, there are nodes enough, and all of these can. Of two nodes and a witness any two can decide. */
 static bool
-wants_copies(const struct authority *authority, const struct members *members, const struct ring_topology *ring)
+wants_replication(const struct authority *authority, const struct members *members, const struct ring_topology *ring)
 {
 	uint32_t owners = 0;
 	bool witness = false;
@@ -183,7 +183,7 @@ asks_for_removal(const struct sync *sync, uint16_t position)
 }
 
 static enum sync_status
-worth_of(const struct authority *authority, const struct member *member, uint16_t position, uint64_t now_ns)
+status_of(const struct authority *authority, const struct member *member, uint16_t position, uint64_t now_ns)
 {
 	const struct sync *sync = authority->config.sync;
 
@@ -198,7 +198,7 @@ worth_of(const struct authority *authority, const struct member *member, uint16_
 
 /* Requests wait for the next table: this member has marks that it is to lose. */
 static bool
-is_waited_for(const struct authority *authority, uint16_t position)
+blocks_requests(const struct authority *authority, uint16_t position)
 {
 	struct sync *sync = authority->config.sync;
 
@@ -208,7 +208,7 @@ is_waited_for(const struct authority *authority, uint16_t position)
 
 /* Judges a member of the table in force. */
 static void
-member_judge(const struct authority *authority, const struct members *members, uint64_t now_ns, const struct authority_table *wanted,
+assess_member(const struct authority *authority, const struct members *members, uint64_t now_ns, const struct authority_table *wanted,
     uint16_t position)
 {
 	const struct authority_table *table = &authority->committed;
@@ -219,7 +219,7 @@ member_judge(const struct authority *authority, const struct members *members, u
 
 	if (next != RING_NOBODY && wanted->boots[next] == table->boots[position] && wanted->ring.members[next].state != RING_LEFT &&
 	    (!member || member->record.boot == table->boots[position]))
-		worth = (uint8_t)worth_of(authority, member, position, now_ns);
+		worth = (uint8_t)status_of(authority, member, position, now_ns);
 	sync->worth[position] = worth;
 	if (worth == SYNC_ABSENT && member && member->record.state == PEER_SUSPECTED &&
 	    !asks_for_removal(sync, position))
@@ -232,7 +232,7 @@ member_judge(const struct authority *authority, const struct members *members, u
 	if (worth == SYNC_PRESENT)
 		sync->unclear |= member->record.state < PEER_SUSPECTED && is_silent(authority, member, now_ns);
 	else
-		sync->urgent |= is_waited_for(authority, position);
+		sync->urgent |= blocks_requests(authority, position);
 }
 
 /* All who are here know the table that declares slots empty: the next one may name them. */
@@ -274,7 +274,7 @@ is_stuck(const struct authority *authority, uint64_t now_ns)
 }
 
 static uint64_t
-mixed(uint64_t key, uint64_t word)
+mix_hash(uint64_t key, uint64_t word)
 {
 	key = (key ^ word) * 0xbf58476d1ce4e5b9ull;
 	return key ^ key >> 32;
@@ -282,28 +282,28 @@ mixed(uint64_t key, uint64_t word)
 
 /* Of all that the next table depends on. */
 static uint64_t
-key_of(const struct authority *authority, const struct authority_table *wanted)
+hash_inputs(const struct authority *authority, const struct authority_table *wanted)
 {
 	const struct authority_table *table = &authority->committed;
 	const struct sync *sync = authority->config.sync;
-	uint64_t key = mixed(table->digest, ring_topology_digest(&wanted->ring)) ^ (uint64_t)(2 * sync->forced + wanted->copied);
+	uint64_t key = mix_hash(table->digest, ring_topology_digest(&wanted->ring)) ^ (uint64_t)(2 * sync->forced + wanted->copied);
 
-	key = mixed(key, sync->dead_voters);
+	key = mix_hash(key, sync->dead_voters);
 
 	for (uint16_t i = 0; i < wanted->ring.count; i++)
-		key = mixed(key, wanted->boots[i]);
+		key = mix_hash(key, wanted->boots[i]);
 	for (uint16_t i = 0; i < table->ring.count; i++)
-		key = mixed(key, 2u * sync->worth[i] + sync_has(sync->suspect, i));
+		key = mix_hash(key, 2u * sync->worth[i] + sync_has(sync->suspect, i));
 	for (uint32_t i = 0; i < sync->claims.count; i++)
-		key = mixed(key, sync->claims.list[i]);
+		key = mix_hash(key, sync->claims.list[i]);
 	for (uint32_t i = 0; sync->vacant && i < RING_MEMBERS_MAX / 64; i++)
-		key = mixed(key, sync->seen[i]);
+		key = mix_hash(key, sync->seen[i]);
 	return key ? key : 1;
 }
 
 /* Nothing has happened that could change a table with copies. */
 static bool
-is_calm(const struct authority *authority)
+nothing_changed(const struct authority *authority)
 {
 	const struct sync *sync = authority->config.sync;
 
@@ -316,7 +316,7 @@ sync_needs_table(const struct authority *authority, const struct members *member
 {
 	struct sync *sync = authority->config.sync;
 
-	wanted->copied = wants_copies(authority, members, &wanted->ring);
+	wanted->copied = wants_replication(authority, members, &wanted->ring);
 	sync->urgent = sync->unclear = sync->forced = false;
 	sync->dead_voters = 0;
 	memset(sync->unheard, 0, sizeof sync->unheard);
@@ -325,12 +325,12 @@ sync_needs_table(const struct authority *authority, const struct members *member
 	if (!wanted->copied && !authority->committed.copied && !sync->moves)
 		return changed;
 	for (uint16_t i = 0; i < authority->committed.ring.count; i++)
-		member_judge(authority, members, now_ns, wanted, i);
+		assess_member(authority, members, now_ns, wanted, i);
 	sync->urgent |= is_silence_claimed(&sync->claims) || (sync->vacant && all_have_seen(authority));
 	sync->forced = is_stuck(authority, now_ns) || (is_withdrawn(&sync->claims) && !MUTATED(&authority->config, WITHDRAWN_IGNORED));
-	if (!changed && !sync->forced && wanted->copied == authority->committed.copied && is_calm(authority))
+	if (!changed && !sync->forced && wanted->copied == authority->committed.copied && nothing_changed(authority))
 		return false;
-	sync->key = key_of(authority, wanted);
+	sync->key = hash_inputs(authority, wanted);
 	sync->urgent &= !sync->moves;
 	return sync->key != sync->drawn_key;
 }

@@ -57,7 +57,7 @@ eligible_of(const struct sync *sync, uint16_t slot, unsigned synced, unsigned re
  * owners.
  */
 static uint16_t
-former_of(const struct sync *sync, uint16_t slot, bool beside)
+best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
 {
 	uint16_t former = RING_NOBODY;
 
@@ -74,7 +74,7 @@ former_of(const struct sync *sync, uint16_t slot, bool beside)
 
 /* Marks a slot's owners by the next table. As long as one of them lacks data, a former owner keeps them, too. */
 static void
-slot_mark(const struct authority *authority, uint16_t slot, struct authority_table *wanted)
+set_in_sync_set(const struct authority *authority, uint16_t slot, struct authority_table *wanted)
 {
 	struct ring_marks *marks = wanted->marks;
 	const struct sync *sync = authority->config.sync;
@@ -86,7 +86,7 @@ slot_mark(const struct authority *authority, uint16_t slot, struct authority_tab
 	if (MUTATED(&authority->config, OWNERS_IN_SYNC))
 		synced = all;
 	if (synced != all && (sync->beside || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
-		keeper = former_of(sync, slot, true);
+		keeper = best_data_holder(sync, slot, true);
 	if (keeper != RING_NOBODY)
 		synced |= 1u << (sync->beside ? count : count - 1);
 	marks->synced[slot] = (uint8_t)synced;
@@ -111,7 +111,7 @@ static bool
 first_owners_suffice(const struct sync *sync, uint16_t *missed)
 {
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint16_t former = sync->left[slot] ? former_of(sync, (uint16_t)slot, false) : RING_NOBODY;
+		uint16_t former = sync->left[slot] ? best_data_holder(sync, (uint16_t)slot, false) : RING_NOBODY;
 
 		if (former != RING_NOBODY && !first_owner_leads(sync, slot)) {
 			*missed = former;
@@ -126,7 +126,7 @@ first_owners_suffice(const struct sync *sync, uint16_t *missed)
  * know no keepers beside a single owner: with them, two owners a slot remain until they are upgraded, and somebody who leaves stays if he is one of two.
  */
 static void
-copies_go_on(struct sync *sync, struct authority_table *wanted, uint16_t missed)
+keep_replicating(struct sync *sync, struct authority_table *wanted, uint16_t missed)
 {
 	wanted->copied = true;
 	if (sync->beside)
@@ -152,7 +152,7 @@ stays_voter(const struct authority *authority, const struct members *members, co
 
 /* Voters in the rack of a member; a member without a rack is one of its own. */
 static uint32_t
-neighbours(const struct authority_table *table, uint16_t position)
+voters_in_rack(const struct authority_table *table, uint16_t position)
 {
 	uint32_t rack = table->ring.members[position].rack, count = 0;
 
@@ -174,7 +174,7 @@ next_voter(const struct members *members, const struct authority_table *table)
 
 		if (table->ring.members[i].state != RING_ALIVE || sync_has(table->voters, i))
 			continue;
-		cost = neighbours(table, i) + (member && member->record.state == PEER_ALIVE ? 0 : RING_MEMBERS_MAX);
+		cost = voters_in_rack(table, i) + (member && member->record.state == PEER_ALIVE ? 0 : RING_MEMBERS_MAX);
 		if (cost < best_cost) {
 			best = i;
 			best_cost = cost;
@@ -253,7 +253,7 @@ voters_choose(const struct authority *authority, const struct members *members, 
 
 /* Whether a table says what the one in force says, whatever its number. */
 static bool
-is_in_force(const struct authority *authority, struct authority_table *table)
+equals_current(const struct authority *authority, struct authority_table *table)
 {
 	uint64_t epoch = table->ring.epoch;
 	bool same;
@@ -283,13 +283,13 @@ sync_build_table(const struct authority *authority, const struct members *member
 	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL) &&
 	    sync_all_can(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
 	if (!wanted->copied && (!sync->moves || sync->beside) && !first_owners_suffice(sync, &missed) && !MUTATED(&authority->config, COPIES_END_EARLY))
-		copies_go_on(sync, wanted, missed);
+		keep_replicating(sync, wanted, missed);
 	if (wanted->copied) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-			slot_mark(authority, slot, wanted);
+			set_in_sync_set(authority, slot, wanted);
 		voters_choose(authority, members, wanted);
 	}
-	if (!is_in_force(authority, wanted) || sync->forced)
+	if (!equals_current(authority, wanted) || sync->forced)
 		return true;
 	sync->drawn_key = sync->key;
 	return false;
