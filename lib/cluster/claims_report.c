@@ -57,8 +57,8 @@ static uint8_t
 claim_about_replica(struct sync *sync, uint16_t position, uint8_t claim)
 {
 	if (claim != CLUSTER_RESYNCED)
-		return sync_has(sync->filled, position) ? CLAIM_WITHDRAWN : CLAIM_SILENT;
-	sync->filled[position / 64] |= 1ull << position % 64;
+		return sync_has(sync->resynced, position) ? CLAIM_WITHDRAWN : CLAIM_SILENT;
+	sync->resynced[position / 64] |= 1ull << position % 64;
 	return CLAIM_RESYNCED;
 }
 

@@ -41,8 +41,8 @@ sync_begin(struct authority *authority)
 
 	if (!MUTATED(&authority->config, CLAIMS_OUTLIVE_EPOCHS))
 		sync->claims.count = 0;
-	sync->key = sync->drawn_key = 0;
-	memset(sync->filled, 0, sizeof sync->filled);
+	sync->key = sync->unchanged_key = 0;
+	memset(sync->resynced, 0, sizeof sync->resynced);
 	memset(sync->seen, 0, sizeof sync->seen);
 	sync->vacant = table->copied && memchr(table->marks->synced, 0, sizeof table->marks->synced) != NULL;
 	for (uint32_t slot = 0; sync->vacant && slot < SLOT_COUNT; slot++)
@@ -96,17 +96,17 @@ note_in_sync_members(struct sync *sync)
 {
 	const struct ring_table *before = &sync->before;
 
-	memset(sync->marked, 0, sizeof sync->marked);
-	memset(sync->spare, 0, sizeof sync->spare);
+	memset(sync->in_sync, 0, sizeof sync->in_sync);
+	memset(sync->replaceable, 0, sizeof sync->replaceable);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(before, slot); n++) {
 			uint16_t owner = before->owners[n][slot];
 
 			if (!ring_is_synced(before, slot, n))
 				continue;
-			sync->marked[owner / 64] |= 1ull << owner % 64;
+			sync->in_sync[owner / 64] |= 1ull << owner % 64;
 			if (before->synced[slot] & (before->synced[slot] - 1) || ring_is_frozen(before, slot))
-				sync->spare[owner / 64] |= 1ull << owner % 64;
+				sync->replaceable[owner / 64] |= 1ull << owner % 64;
 		}
 }
 
@@ -203,7 +203,7 @@ blocks_requests(const struct authority *authority, uint16_t position)
 	struct sync *sync = authority->config.sync;
 
 	sync_owners(authority);
-	return sync_has(sync->worth[position] == SYNC_GONE ? sync->marked : sync->spare, position);
+	return sync_has(sync->status[position] == SYNC_GONE ? sync->in_sync : sync->replaceable, position);
 }
 
 /* Judges a member of the table in force. */
@@ -215,13 +215,13 @@ assess_member(const struct authority *authority, const struct members *members, 
 	const struct member *member = members_find(members, table->ring.members[position].id);
 	struct sync *sync = authority->config.sync;
 	uint16_t next = ring_find_id(&wanted->ring, table->ring.members[position].id);
-	uint8_t worth = MUTATED(&authority->config, MARKS_OUTLIVE_RESTARTS) ? SYNC_PRESENT : SYNC_GONE;
+	uint8_t status = MUTATED(&authority->config, MARKS_OUTLIVE_RESTARTS) ? SYNC_PRESENT : SYNC_GONE;
 
 	if (next != RING_NOBODY && wanted->boots[next] == table->boots[position] && wanted->ring.members[next].state != RING_LEFT &&
 	    (!member || member->record.boot == table->boots[position]))
-		worth = (uint8_t)status_of(authority, member, position, now_ns);
-	sync->worth[position] = worth;
-	if (worth == SYNC_ABSENT && member && member->record.state == PEER_SUSPECTED &&
+		status = (uint8_t)status_of(authority, member, position, now_ns);
+	sync->status[position] = status;
+	if (status == SYNC_ABSENT && member && member->record.state == PEER_SUSPECTED &&
 	    !asks_for_removal(sync, position))
 		sync->suspect[position / 64] |= 1ull << position % 64;
 	if (!member || is_silent(authority, member, now_ns))
@@ -229,7 +229,7 @@ assess_member(const struct authority *authority, const struct members *members, 
 	sync->dead_voters += member && member->record.state == PEER_DEAD && authority_votes(table, position);
 	if (!ring_state_owns(table->ring.members[position].state) || !member)
 		return;
-	if (worth == SYNC_PRESENT)
+	if (status == SYNC_PRESENT)
 		sync->unclear |= member->record.state < PEER_SUSPECTED && is_silent(authority, member, now_ns);
 	else
 		sync->urgent |= blocks_requests(authority, position);
@@ -243,7 +243,7 @@ all_have_seen(const struct authority *authority)
 	const struct sync *sync = authority->config.sync;
 
 	for (uint16_t i = 0; i < table->ring.count; i++)
-		if (ring_state_owns(table->ring.members[i].state) && sync->worth[i] == SYNC_PRESENT && !sync_has(sync->seen, i))
+		if (ring_state_owns(table->ring.members[i].state) && sync->status[i] == SYNC_PRESENT && !sync_has(sync->seen, i))
 			return false;
 	return true;
 }
@@ -293,7 +293,7 @@ hash_inputs(const struct authority *authority, const struct authority_table *wan
 	for (uint16_t i = 0; i < wanted->ring.count; i++)
 		key = mix_hash(key, wanted->boots[i]);
 	for (uint16_t i = 0; i < table->ring.count; i++)
-		key = mix_hash(key, 2u * sync->worth[i] + sync_has(sync->suspect, i));
+		key = mix_hash(key, 2u * sync->status[i] + sync_has(sync->suspect, i));
 	for (uint32_t i = 0; i < sync->claims.count; i++)
 		key = mix_hash(key, sync->claims.list[i]);
 	for (uint32_t i = 0; sync->vacant && i < RING_MEMBERS_MAX / 64; i++)
@@ -307,8 +307,8 @@ nothing_changed(const struct authority *authority)
 {
 	const struct sync *sync = authority->config.sync;
 
-	return sync->claims.count == 0 && !sync->vacant && !memchr(sync->worth, SYNC_ABSENT, authority->committed.ring.count) &&
-	    !memchr(sync->worth, SYNC_GONE, authority->committed.ring.count);
+	return sync->claims.count == 0 && !sync->vacant && !memchr(sync->status, SYNC_ABSENT, authority->committed.ring.count) &&
+	    !memchr(sync->status, SYNC_GONE, authority->committed.ring.count);
 }
 
 bool
@@ -332,5 +332,5 @@ sync_needs_table(const struct authority *authority, const struct members *member
 		return false;
 	sync->key = hash_inputs(authority, wanted);
 	sync->urgent &= !sync->moves;
-	return sync->key != sync->drawn_key;
+	return sync->key != sync->unchanged_key;
 }

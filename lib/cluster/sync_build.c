@@ -66,7 +66,7 @@ best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
 
 		if (!(sync->left[slot] >> n & 1) || sync->will_be[owner] == RING_NOBODY || (beside && ring_owns(&sync->after, slot, sync->will_be[owner])))
 			continue;
-		if (former == RING_NOBODY || sync->worth[owner] < sync->worth[former])
+		if (former == RING_NOBODY || sync->status[owner] < sync->status[former])
 			former = owner;
 	}
 	return former == RING_NOBODY ? RING_NOBODY : sync->will_be[former];
@@ -291,7 +291,7 @@ sync_build_table(const struct authority *authority, const struct members *member
 	}
 	if (!equals_current(authority, wanted) || sync->forced)
 		return true;
-	sync->drawn_key = sync->key;
+	sync->unchanged_key = sync->key;
 	return false;
 }
 

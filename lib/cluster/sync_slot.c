@@ -5,7 +5,7 @@
 /* Sets of a slot's owners. Bit n is owner n of sync->before. */
 struct owner_sets {
 	uint8_t leader;
-	uint8_t filled;  /* the leader reports them as filled; in an empty slot, they know the current table */
+	uint8_t resynced;  /* the leader reports them as filled; in an empty slot, they know the current table */
 	uint8_t silent;  /* the leader reports that it cannot reach them */
 	uint8_t gone;    /* restarted, left, or dead for long */
 	uint8_t absent;  /* suspected and not heard, or asking to be removed */
@@ -32,15 +32,15 @@ sort_owners(const struct sync *sync, uint16_t slot)
 			sets.leader = bit;
 			sets.unfreeze = own_claim & CLAIM_UNFREEZE;
 		} else if (leader == RING_NOBODY) {
-			sets.filled |= sync_has(sync->seen, owner) ? bit : 0;
+			sets.resynced |= sync_has(sync->seen, owner) ? bit : 0;
 		} else {
 			enum claim claim = claims_find(&sync->claims, leader, owner);
 
-			sets.filled |= claim == CLAIM_RESYNCED ? bit : 0;
+			sets.resynced |= claim == CLAIM_RESYNCED ? bit : 0;
 			sets.silent |= claim >= CLAIM_SILENT ? bit : 0;
 		}
-		sets.gone |= sync->worth[owner] == SYNC_GONE ? bit : 0;
-		sets.absent |= sync->worth[owner] == SYNC_ABSENT ? bit : 0;
+		sets.gone |= sync->status[owner] == SYNC_GONE ? bit : 0;
+		sets.absent |= sync->status[owner] == SYNC_ABSENT ? bit : 0;
 		sets.suspect |= sync_has(sync->suspect, owner) ? bit : 0;
 		sets.unheard |= sync_has(sync->unheard, owner) ? bit : 0;
 		sets.no_data |= own_claim & CLAIM_NO_DATA ? bit : 0;
@@ -89,18 +89,18 @@ sync_slot_decide(const struct authority *authority, uint16_t slot)
 	struct sync *sync = authority->config.sync;
 	const struct ring_table *before = &sync->before;
 	const struct owner_sets sets = sort_owners(sync, slot);
-	uint8_t eligible = before->eligible[slot] & ~(sets.gone | sets.no_data), filled = sets.filled;
+	uint8_t eligible = before->eligible[slot] & ~(sets.gone | sets.no_data), resynced = sets.resynced;
 	uint8_t complete, returning, next;
 
 	/*
 	 * An eligible replica may differ from the leader in unacknowledged writes. Only nodes that were in sync when
 	 * the slot froze know these keys. So it never shares the slot with a node that was resynchronized since.
 	 */
-	if (eligible && (filled & ~(before->eligible[slot] | before->synced[slot] | sets.gone | sets.absent)))
+	if (eligible && (resynced & ~(before->eligible[slot] | before->synced[slot] | sets.gone | sets.absent)))
 		eligible = 0;
-	filled &= eligible ? eligible : ~before->eligible[slot];
-	complete = (before->synced[slot] | filled) & ~sets.gone;
-	returning = (filled & eligible) | (before->returning[slot] & ~sets.filled);
+	resynced &= eligible ? eligible : ~before->eligible[slot];
+	complete = (before->synced[slot] | resynced) & ~sets.gone;
+	returning = (resynced & eligible) | (before->returning[slot] & ~sets.resynced);
 	if (MUTATED(&authority->config, RETURNS_AS_LEADER))
 		returning = 0;
 	next = choose_in_sync(authority, &sets, complete, eligible);
