@@ -45,8 +45,8 @@ struct sync {
 	uint64_t before_digest;            /* of the table in force that `before` was made of; 0: none */
 	uint64_t in_sync[RING_MEMBERS_MAX / 64]; /* who is in sync in some slot, by position in force */
 	uint64_t replaceable[RING_MEMBERS_MAX / 64];  /* who is so in a slot that has others in sync or eligible, too */
-	uint8_t left[SLOT_COUNT];          /* bit n: owner n of `before` is in sync in the next table, if it has a place there */
-	uint8_t reserve[SLOT_COUNT];       /* bit n: it is not, but has every acknowledged write and may be eligible */
+	uint8_t next_in_sync[SLOT_COUNT];          /* bit n: owner n of `before` is in sync in the next table, if it has a place there */
+	uint8_t next_eligible[SLOT_COUNT];       /* bit n: it is not, but has every acknowledged write and may be eligible */
 	uint8_t returning[SLOT_COUNT];     /* bit n: it is in sync there, but must not lead yet */
 	uint16_t was[RING_MEMBERS_MAX];    /* position in the table in force, by position in the next one */
 	uint16_t will_be[RING_MEMBERS_MAX];/* and the other way round */
@@ -62,7 +62,7 @@ struct sync {
 	bool unclear;                      /* somebody is silent, and not known to be dead */
 	bool forced;                       /* another epoch is needed though it may say the same */
 	bool moves;                        /* there are no copies, and slots may go to others: sync_build_table() sees to it that their data go first */
-	bool beside;                       /* a keeper has a place beside the owners that are drawn up */
+	bool has_keeper_place;                       /* a keeper has a place beside the owners that are drawn up */
 	bool lists_eligible;               /* the table that is drawn up may have eligible replicas */
 	uint64_t key, unchanged_key;           /* of all that the next table depends on; when it was last drawn up and nothing was new */
 	uint32_t dead_voters;              /* others are to vote in their place */

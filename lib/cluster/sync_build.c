@@ -43,7 +43,7 @@ static uint8_t
 eligible_of(const struct sync *sync, uint16_t slot, unsigned synced, unsigned replication)
 {
 	unsigned returning = next_bits(sync, slot, sync->returning[slot]) & synced;
-	unsigned eligible = next_bits(sync, slot, sync->reserve[slot]) & ~synced;
+	unsigned eligible = next_bits(sync, slot, sync->next_eligible[slot]) & ~synced;
 
 	if (!sync->lists_eligible || synced == 0)
 		return 0;
@@ -64,7 +64,7 @@ best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
 	for (unsigned n = 0; n < ring_places(&sync->before, slot); n++) {
 		uint16_t owner = sync->before.owners[n][slot];
 
-		if (!(sync->left[slot] >> n & 1) || sync->will_be[owner] == RING_NOBODY || (beside && ring_owns(&sync->after, slot, sync->will_be[owner])))
+		if (!(sync->next_in_sync[slot] >> n & 1) || sync->will_be[owner] == RING_NOBODY || (beside && ring_owns(&sync->after, slot, sync->will_be[owner])))
 			continue;
 		if (former == RING_NOBODY || sync->status[owner] < sync->status[former])
 			former = owner;
@@ -81,14 +81,14 @@ set_in_sync_set(const struct authority *authority, uint16_t slot, struct authori
 	const struct ring_table *after = &sync->after;
 	const unsigned count = after->owner_count, all = (1u << count) - 1;
 	uint16_t keeper = RING_NOBODY;
-	unsigned synced = next_bits(sync, slot, sync->left[slot]);
+	unsigned synced = next_bits(sync, slot, sync->next_in_sync[slot]);
 
 	if (MUTATED(&authority->config, OWNERS_IN_SYNC))
 		synced = all;
-	if (synced != all && (sync->beside || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
+	if (synced != all && (sync->has_keeper_place || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
 		keeper = best_data_holder(sync, slot, true);
 	if (keeper != RING_NOBODY)
-		synced |= 1u << (sync->beside ? count : count - 1);
+		synced |= 1u << (sync->has_keeper_place ? count : count - 1);
 	marks->synced[slot] = (uint8_t)synced;
 	marks->eligible[slot] = eligible_of(sync, slot, synced, wanted->ring.replication);
 	marks->keeper[slot] = keeper == RING_NOBODY ? 0 : (uint16_t)(keeper + 1);
@@ -100,7 +100,7 @@ first_owner_leads(const struct sync *sync, uint32_t slot)
 {
 	unsigned leader = ring_leader_bit(&sync->before, slot);
 
-	return (sync->left[slot] & leader) && sync->before.owners[__builtin_ctz(leader)][slot] == sync->was[sync->after.owners[0][slot]];
+	return (sync->next_in_sync[slot] & leader) && sync->before.owners[__builtin_ctz(leader)][slot] == sync->was[sync->after.owners[0][slot]];
 }
 
 /*
@@ -111,7 +111,7 @@ static bool
 first_owners_suffice(const struct sync *sync, uint16_t *missed)
 {
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint16_t former = sync->left[slot] ? best_data_holder(sync, (uint16_t)slot, false) : RING_NOBODY;
+		uint16_t former = sync->next_in_sync[slot] ? best_data_holder(sync, (uint16_t)slot, false) : RING_NOBODY;
 
 		if (former != RING_NOBODY && !first_owner_leads(sync, slot)) {
 			*missed = former;
@@ -129,7 +129,7 @@ static void
 keep_replicating(struct sync *sync, struct authority_table *wanted, uint16_t missed)
 {
 	wanted->copied = true;
-	if (sync->beside)
+	if (sync->has_keeper_place)
 		return;
 	if (wanted->ring.replication < 2)
 		wanted->ring.replication = 2;
@@ -277,12 +277,12 @@ sync_build_table(const struct authority *authority, const struct members *member
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		sync_slot_decide(authority, slot);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
-	sync->beside = sync->after.owner_count < RING_OWNERS_MAX &&
+	sync->has_keeper_place = sync->after.owner_count < RING_OWNERS_MAX &&
 	    sync_all_can(members, &wanted->ring, PEER_KEEPS_BESIDE);
 	/* With two copies, writes go on with one of them by default. Freezing slots would only delay that. */
 	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL) &&
 	    sync_all_can(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
-	if (!wanted->copied && (!sync->moves || sync->beside) && !first_owners_suffice(sync, &missed) && !MUTATED(&authority->config, COPIES_END_EARLY))
+	if (!wanted->copied && (!sync->moves || sync->has_keeper_place) && !first_owners_suffice(sync, &missed) && !MUTATED(&authority->config, COPIES_END_EARLY))
 		keep_replicating(sync, wanted, missed);
 	if (wanted->copied) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)

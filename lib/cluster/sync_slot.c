@@ -109,9 +109,9 @@ sync_slot_decide(const struct authority *authority, uint16_t slot)
 		next = choose_in_sync(authority, &sets, complete & ~returning, 0);
 	if (MUTATED(&authority->config, VACANT_AT_ONCE) && next == 0)
 		next = (uint8_t)((1u << before->owner_count) - 1);
-	sync->left[slot] = next;
+	sync->next_in_sync[slot] = next;
 	sync->returning[slot] = next & returning;
-	sync->reserve[slot] = (complete | eligible) & ~(next | sets.no_data | sets.leaving);
+	sync->next_eligible[slot] = (complete | eligible) & ~(next | sets.no_data | sets.leaving);
 	if (sets.unfreeze && next == before->synced[slot])
-		sync->reserve[slot] = 0;
+		sync->next_eligible[slot] = 0;
 }
