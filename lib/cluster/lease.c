@@ -183,7 +183,7 @@ note_seen(struct cluster *c, uint16_t position)
 {
 	struct sync *sync = c->authority.config.sync;
 
-	if (sync->vacant && !(sync->seen[position / 64] >> position % 64 & 1))
+	if (sync->has_empty_slots && !(sync->seen[position / 64] >> position % 64 & 1))
 		authority_hurry(&c->authority, c->now_ns);
 	sync->seen[position / 64] |= 1ull << position % 64;
 }

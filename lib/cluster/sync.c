@@ -44,8 +44,8 @@ sync_begin(struct authority *authority)
 	sync->key = sync->unchanged_key = 0;
 	memset(sync->resynced, 0, sizeof sync->resynced);
 	memset(sync->seen, 0, sizeof sync->seen);
-	sync->vacant = table->copied && memchr(table->marks->synced, 0, sizeof table->marks->synced) != NULL;
-	for (uint32_t slot = 0; sync->vacant && slot < SLOT_COUNT; slot++)
+	sync->has_empty_slots = table->copied && memchr(table->marks->synced, 0, sizeof table->marks->synced) != NULL;
+	for (uint32_t slot = 0; sync->has_empty_slots && slot < SLOT_COUNT; slot++)
 		if (table->marks->synced[slot] == 0)
 			slot_set_add(&sync->emptied, slot);
 }
@@ -296,7 +296,7 @@ hash_inputs(const struct authority *authority, const struct authority_table *wan
 		key = mix_hash(key, 2u * sync->status[i] + sync_has(sync->suspect, i));
 	for (uint32_t i = 0; i < sync->claims.count; i++)
 		key = mix_hash(key, sync->claims.list[i]);
-	for (uint32_t i = 0; sync->vacant && i < RING_MEMBERS_MAX / 64; i++)
+	for (uint32_t i = 0; sync->has_empty_slots && i < RING_MEMBERS_MAX / 64; i++)
 		key = mix_hash(key, sync->seen[i]);
 	return key ? key : 1;
 }
@@ -307,7 +307,7 @@ nothing_changed(const struct authority *authority)
 {
 	const struct sync *sync = authority->config.sync;
 
-	return sync->claims.count == 0 && !sync->vacant && !memchr(sync->status, SYNC_ABSENT, authority->committed.ring.count) &&
+	return sync->claims.count == 0 && !sync->has_empty_slots && !memchr(sync->status, SYNC_ABSENT, authority->committed.ring.count) &&
 	    !memchr(sync->status, SYNC_GONE, authority->committed.ring.count);
 }
 
@@ -326,7 +326,7 @@ sync_needs_table(const struct authority *authority, const struct members *member
 		return changed;
 	for (uint16_t i = 0; i < authority->committed.ring.count; i++)
 		assess_member(authority, members, now_ns, wanted, i);
-	sync->urgent |= is_silence_claimed(&sync->claims) || (sync->vacant && all_have_seen(authority));
+	sync->urgent |= is_silence_claimed(&sync->claims) || (sync->has_empty_slots && all_have_seen(authority));
 	sync->forced = is_stuck(authority, now_ns) || (is_withdrawn(&sync->claims) && !MUTATED(&authority->config, WITHDRAWN_IGNORED));
 	if (!changed && !sync->forced && wanted->copied == authority->committed.copied && nothing_changed(authority))
 		return false;

@@ -57,7 +57,7 @@ struct sync {
 	uint64_t unheard[RING_MEMBERS_MAX / 64]; /* members from which this node has had no packet lately */
 	uint64_t suspect[RING_MEMBERS_MAX / 64]; /* silent members that are not Dead, nor ask to be removed */
 	struct slot_set emptied;           /* declared empty since the last cluster_take_emptied() */
-	bool vacant;                       /* the table in force has slots of which nobody is in sync */
+	bool has_empty_slots;                       /* the table in force has slots of which nobody is in sync */
 	bool urgent;                       /* requests wait for the next table */
 	bool unclear;                      /* somebody is silent, and not known to be dead */
 	bool forced;                       /* another epoch is needed though it may say the same */
