@@ -62,8 +62,8 @@ lease_begin(struct cluster *c)
 
 	memset(lease->granted_ns, 0, sizeof lease->granted_ns);
 	memset(lease->quiet, 0, sizeof lease->quiet);
-	memset(lease->said, 0, sizeof lease->said);
-	lease->said_ns = 0;
+	memset(lease->reported, 0, sizeof lease->reported);
+	lease->reported_ns = 0;
 	lease->next_ns = lease->begun_ns = c->now_ns;
 	if (voters != lease->voters_digest)
 		lease->voters_ns = c->now_ns;

@@ -7,13 +7,13 @@ struct view
 lease_expired_members(struct cluster *c)
 {
 	const struct ring_topology *ring = cluster_topology(c);
-	uint8_t *bits = c->lease.said;
+	uint8_t *bits = c->lease.reported;
 
 	if (c->now_ns > c->lease.begun_ns + NS_PER_SEC)
 		return view_of(NULL, 0);
-	if (c->now_ns < c->lease.said_ns + 5 * NS_PER_MS) /* in a large cluster many ask */
+	if (c->now_ns < c->lease.reported_ns + 5 * NS_PER_MS) /* in a large cluster many ask */
 		return view_of(bits, (ring->count + 7u) / 8);
-	c->lease.said_ns = c->now_ns;
+	c->lease.reported_ns = c->now_ns;
 	for (uint16_t i = 0; i < ring->count; i++) {
 		const struct member *member = members_find(&c->members, ring->members[i].id);
 
