@@ -15,7 +15,7 @@ from typing import Any
 from beside import in_turn
 from cpu_guard import undisturbed
 from harness import ROOT, end, median, program, run_json, start, table, wait_for
-from replication_part import await_copies
+from replication_part import await_replication
 
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import cluster  # noqa: E402
@@ -27,9 +27,9 @@ COUNTS = (1, 10, 100, 1000)  # clients, each with one request in flight
 MIXES = (95, 50)             # of 100 requests so many read
 TURNS = 3
 LEVELS = ("one", "quorum", "all")
-AWAY = [int(seconds) for seconds in os.environ.get("BENCH_AWAY_SECONDS", "1 10 60").split()]
+OUTAGES_S = [int(seconds) for seconds in os.environ.get("BENCH_AWAY_SECONDS", "1 10 60").split()]
 RATE = 2000                  # requests a second meanwhile, half of them writes
-AWAY_PATIENCE = 60
+RESYNC_TIMEOUT_S = 60
 
 Judge = Callable[..., None]
 
@@ -68,7 +68,7 @@ class Servers:
 def slipring(copies: int, **settings: str) -> Iterator[Servers]:
     settings = {**SETTINGS, **{f"cluster.{key}": value for key, value in settings.items()}}
     with cluster.cluster("clients", nodes=NODES, settings=settings, arguments=("--rf", copies)) as lab:
-        await_copies(lab)
+        await_replication(lab)
         nodes = lab.nodes()
         yield Servers("slipring", lab, [lab.address(node) for node in nodes], [lab.pid(node) for node in nodes])
 
@@ -81,12 +81,12 @@ def redis_start(lab: rack.Lab, node: str, *options: str) -> tuple[subprocess.Pop
 
     def pid() -> int | None:
         pids = subprocess.run(["ip", "netns", "pids", f"{lab.name}-{node}"], text=True, capture_output=True).stdout.split()
-        return next((int(each) for each in pids if rack_comm(each) == "redis-server"), None)
+        return next((int(each) for each in pids if process_name(each) == "redis-server"), None)
     wait_for(pid, 10, "redis-server")
     return process, pid() or 0
 
 
-def rack_comm(pid: str) -> str:
+def process_name(pid: str) -> str:
     with contextlib.suppress(OSError), open(f"/proc/{pid}/comm") as f:
         return f.read().strip()
     return ""
@@ -171,12 +171,12 @@ def show_levels(runs: list[dict[str, Any]]) -> None:
 
 # --- a node that was away -----------------------------------------------------------
 
-def is_whole(lab: cluster.Cluster) -> bool:
+def is_fully_replicated(lab: cluster.Cluster) -> bool:
     copies = lab.status("n1")["copies"]
     return bool(copies["state"] == "kept" and copies["slots_short"] == copies["slots_moving"] == 0)
 
 
-def returns() -> list[dict[str, Any]]:
+def measure_resyncs() -> list[dict[str, Any]]:
     """A node is stopped for a while, as clients of the others go on. How long does it lack something after that?"""
     runs: list[dict[str, Any]] = []
     with slipring(NODES) as servers:
@@ -185,21 +185,21 @@ def returns() -> list[dict[str, Any]]:
         servers.addresses = servers.addresses[:-1]
         clients = start(servers.command("--connections", 20, "--rate", RATE, "--seconds", 600), "/dev/null", env=lab.env)
         time.sleep(2)
-        for seconds in AWAY:
+        for seconds in OUTAGES_S:
             os.kill(pid, signal.SIGSTOP)
             time.sleep(seconds)
             missed = lab.status("n1")["copies"]["slots_short"]
             os.kill(pid, signal.SIGCONT)
             begun = time.monotonic()
-            rack.wait_for(lambda: is_whole(lab), AWAY_PATIENCE, "a node that has all its copies again")
+            rack.wait_for(lambda: is_fully_replicated(lab), RESYNC_TIMEOUT_S, "a node that has all its copies again")
             runs.append({"away_s": seconds, "slots_missed": missed, "in_sync_ms": (time.monotonic() - begun) * 1000})
-            rack.wait_for(lab.settled, AWAY_PATIENCE, "one cluster")
+            rack.wait_for(lab.settled, RESYNC_TIMEOUT_S, "one cluster")
             time.sleep(6)  # a node that falls silent again at once keeps its marks for five seconds
         end(clients)
     return runs
 
 
-def show_returns(runs: list[dict[str, Any]]) -> None:
+def show_resyncs(runs: list[dict[str, Any]]) -> None:
     table([[f"a node was away, {RATE} requests a second, half of them writes", "slots that it missed", "in sync again after, ms"]] +
           [[f"{run['away_s']} s", str(run["slots_missed"]), f"{run['in_sync_ms']:.0f}"] for run in runs])
 
@@ -213,6 +213,6 @@ def part_clients(args: Namespace, judge: Judge) -> dict[str, Any]:
         judge(f"operations a second of 100 clients, {reads} % reads, of Redis' with as many copies", rates[0] / rates[1], 1, at_least=True)
     by_level = levels(args)
     show_levels(by_level)
-    away = returns()
-    show_returns(away)
+    away = measure_resyncs()
+    show_resyncs(away)
     return {"settings": SETTINGS, "runs": runs, "levels": by_level, "away": away}

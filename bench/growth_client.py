@@ -16,8 +16,8 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 FACTORS = (1, 10, 100)
-KEYS_A_COMMAND, PIPELINE, STORED, LEFT = 100, 1000, 5000, 1000  # the usual sizes; LEFT: keys in a cache that was once larger
-PATIENCE = 30  # seconds without a byte: the node stands still
+KEYS_PER_COMMAND, PIPELINE, STORED, LEFT = 100, 1000, 5000, 1000  # the usual sizes; LEFT: keys in a cache that was once larger
+TIMEOUT_S = 30  # seconds without a byte: the node stands still
 
 
 def key(number: int) -> bytes:
@@ -26,7 +26,7 @@ def key(number: int) -> bytes:
 
 class Connection:
     def __init__(self, host: str, port: int = 6379) -> None:
-        self.socket = socket.create_connection((host, port), timeout=PATIENCE)
+        self.socket = socket.create_connection((host, port), timeout=TIMEOUT_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = self.socket.makefile("rb", 1 << 20)
 
@@ -113,10 +113,10 @@ def write_first(host: str, count: int) -> None:
     data, sent = memoryview(b"".join(command(b"GET", key(i % STORED)) for i in range(count))), 0
     connection.socket.setblocking(False)
     while sent < len(data):
-        if not select.select([], [connection.socket], [], PATIENCE)[1]:
-            raise RuntimeError(f"the node took {sent} of {len(data)} bytes, and no more for {PATIENCE} s")
+        if not select.select([], [connection.socket], [], TIMEOUT_S)[1]:
+            raise RuntimeError(f"the node took {sent} of {len(data)} bytes, and no more for {TIMEOUT_S} s")
         sent += connection.socket.send(data[sent:sent + (1 << 20)])
-    connection.socket.settimeout(PATIENCE)
+    connection.socket.settimeout(TIMEOUT_S)
     for _ in range(count):
         connection.reply()
     connection.socket.close()
@@ -137,15 +137,15 @@ def memcached_get(host: str, keys: list[bytes]) -> None:
 
 def many_keys(host: str, pid: str) -> None:
     connection = Connection(host)
-    store(connection, KEYS_A_COMMAND * FACTORS[-1])
+    store(connection, KEYS_PER_COMMAND * FACTORS[-1])
     for factor in FACTORS:
-        keys = [key(i) for i in range(KEYS_A_COMMAND * factor)]
+        keys = [key(i) for i in range(KEYS_PER_COMMAND * factor)]
         measure("MGET", len(keys), pid, lambda: connection.ask(b"MGET", *keys), 5)
         measure("memcached get", len(keys), pid, lambda: memcached_get(host, keys), 5)
     for factor in FACTORS:
         measure("pipeline, written before it is read", PIPELINE * factor, pid, lambda: write_first(host, PIPELINE * factor), 3)
     for factor in FACTORS:
-        keys = [key(i) for i in range(KEYS_A_COMMAND * factor)]
+        keys = [key(i) for i in range(KEYS_PER_COMMAND * factor)]
         measure("DEL", len(keys), pid, lambda: connection.ask(b"DEL", *keys))
         store(connection, len(keys))
 
@@ -154,7 +154,7 @@ def python_mget(host: str, pid: str) -> None:
     import slipring
     with slipring.Cache(host) as cache:
         for factor in FACTORS:
-            keys = [key(i).decode() for i in range(KEYS_A_COMMAND * factor)]
+            keys = [key(i).decode() for i in range(KEYS_PER_COMMAND * factor)]
             measure("Python's mget", len(keys), pid, lambda: cache.mget(keys), 5)
 
 
@@ -177,18 +177,18 @@ def flush(connection: Connection, before: int) -> None:
     """Until nine tenths of the memory that items took are free again; the rest is the allocator's."""
     full = used_memory(connection)
     connection.ask(b"FLUSHALL")
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT_S
     while (used := used_memory(connection)) - before > (full - before) / 10 + (1 << 20):
         if time.monotonic() > end:
-            raise RuntimeError(f"{used} bytes are used {PATIENCE} s after the flush of {full}, and {before} were at first")
+            raise RuntimeError(f"{used} bytes are used {TIMEOUT_S} s after the flush of {full}, and {before} were at first")
         time.sleep(0.005)
 
 
 def expire(control: str) -> None:
-    said = subprocess.run(["curl", "-s", "-m", str(PATIENCE), "-X", "POST", "--unix-socket", control, "http://n1/v1/cache/expire"],
+    body = subprocess.run(["curl", "-s", "-m", str(TIMEOUT_S), "-X", "POST", "--unix-socket", control, "http://n1/v1/cache/expire"],
                           text=True, capture_output=True, check=False).stdout
-    if '"items"' not in said:
-        raise RuntimeError(said or "no answer")
+    if '"items"' not in body:
+        raise RuntimeError(body or "no answer")
 
 
 def walks(host: str, pid: str, control: str) -> None:

@@ -32,24 +32,24 @@ def in_lab(lab: cluster.Cluster, *command: Any) -> subprocess.Popen[str]:
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
-def answer(process: subprocess.Popen[str]) -> str:
-    said, _ = process.communicate(timeout=300)
-    assert process.returncode == 0, said[-2000:]
-    return said
+def output_of(process: subprocess.Popen[str]) -> str:
+    output, _ = process.communicate(timeout=300)
+    assert process.returncode == 0, output[-2000:]
+    return output
 
 
 def benchmark(lab: cluster.Cluster, node: str, *options: Any) -> subprocess.Popen[str]:
     return in_lab(lab, "redis-benchmark", "-h", lab.address(node), "-r", KEYS, "-q", *options)
 
 
-def filled(lab: cluster.Cluster) -> tuple[float, float]:
+def resync_totals(lab: cluster.Cluster) -> tuple[float, float]:
     """MB that others have sent to n4, and how long it took until it had all of them, as the logs tell."""
     logs = [read(f"/run/slipring-lab/{lab.name}/{node}.log") for node in lab.nodes()]
-    fills = [found for log in logs for found in re.findall(r"n4 has the keys .*: ([\d.]+) MB in ([\d.]+) s", log)]
-    return sum(float(megabytes) for megabytes, _ in fills), max(float(seconds) for _, seconds in fills)
+    resyncs = [found for log in logs for found in re.findall(r"n4 has the keys .*: ([\d.]+) MB in ([\d.]+) s", log)]
+    return sum(float(megabytes) for megabytes, _ in resyncs), max(float(seconds) for _, seconds in resyncs)
 
 
-def together(lab: cluster.Cluster) -> None:
+def await_rebalance(lab: cluster.Cluster) -> None:
     def whole() -> bool:
         copies = [lab.status(node)["copies"] for node in lab.nodes()]
         return lab.settled() and all(of["slots_short"] == of["slots_moving"] == 0 for of in copies)
@@ -63,18 +63,18 @@ def p99(latencies: list[float]) -> float:
 def join(copies: int) -> dict[str, float]:
     """A node joins a cluster that holds data, while a client reads."""
     with cluster.cluster("moves", nodes=NODES, settings=SETTINGS, arguments=("--rf", copies)) as lab:
-        together(lab)
-        answer(benchmark(lab, "n1", "-t", "set", "-n", 2 * KEYS, "-d", VALUE, "-P", 16))
+        await_rebalance(lab)
+        output_of(benchmark(lab, "n1", "-t", "set", "-n", 2 * KEYS, "-d", VALUE, "-P", 16))
         reader = in_lab(lab, *CLIENT, lab.address("n1"), KEYS, 12 + KEYS // 80000)
         time.sleep(3)
         lab("add", "n4")
-        together(lab)
+        await_rebalance(lab)
         time.sleep(0.5)  # for the logs
-        megabytes, took = filled(lab)
+        megabytes, took = resync_totals(lab)
         events = lab.events("n1", (time.time() - 60) * 1000)
         joined = next(event["time_ms"] / 1000 for event in events if event.get("node_id") == "n4")
         whole = max(event["time_ms"] / 1000 for event in events if event["event"] == "epoch")
-        reads = json.loads(answer(reader))
+        reads = json.loads(output_of(reader))
     return {"copies": copies, "mb": megabytes, "fill_s": took, "whole_s": whole - joined,
             "p99_before_us": p99([us for when, us in reads if when < joined]),
             "p99_during_us": p99([us for when, us in reads if joined <= when <= whole])}
@@ -84,20 +84,20 @@ def upgrade(lab: cluster.Cluster, node: str) -> dict[str, Any]:
     """A node is stopped and started again while redis-benchmark uses it, and again while it uses another one."""
     other = next(name for name in lab.nodes() if name != node)
     begin = time.time()
-    clients = [benchmark(lab, asked, "-t", "set", "-n", 30000, "-c", 20) for asked in (node, other)]
+    clients = [benchmark(lab, target, "-t", "set", "-n", 30000, "-c", 20) for target in (node, other)]
     time.sleep(0.5)
     lab("kill", node)
-    said = [client.communicate(timeout=120)[0] for client in clients]
+    output = [client.communicate(timeout=120)[0] for client in clients]
     lab("start", node)
-    together(lab)
-    errors = [line for client, text in zip(clients, said) for line in text.splitlines()
+    await_rebalance(lab)
+    errors = [line for client, text in zip(clients, output) for line in text.splitlines()
               if client.returncode or "rror" in line or "closed" in line]
     return {"node": node, "errors": errors, "took_s": time.time() - begin}
 
 
 def upgrades(count: int) -> list[dict[str, Any]]:
     with cluster.cluster("upgrades", nodes=NODES, arguments=("--rf", NODES)) as lab:
-        together(lab)
+        await_rebalance(lab)
         return [upgrade(lab, f"n{i % NODES + 1}") for i in range(count)]
 
 
@@ -114,6 +114,6 @@ def part_moves(args: Namespace, judge: Judge) -> dict[str, Any]:
         rows.append([f"{copies} cop{'ies' if copies > 1 else 'y'} of each key",
                      *(f"{median([column(run) for run in runs]):.1f}" for column in columns.values())])
     table(rows)
-    renewed = upgrades(UPGRADES)
-    judge(f"errors of redis-benchmark in {UPGRADES} upgrades of a node", sum(len(run["errors"]) for run in renewed), 0)
-    return {"joins": joins, "upgrades": renewed}
+    restarts = upgrades(UPGRADES)
+    judge(f"errors of redis-benchmark in {UPGRADES} upgrades of a node", sum(len(run["errors"]) for run in restarts), 0)
+    return {"joins": joins, "upgrades": restarts}

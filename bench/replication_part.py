@@ -17,11 +17,11 @@ sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import cluster  # noqa: E402
 import rack  # noqa: E402
 
-NODES, ASKED = 5, ("n1", "n2")  # clients know only these, which live on
+NODES, ENTRY_NODES = 5, ("n1", "n2")  # clients know only these, which live on
 COPIES = 3
 SETTINGS = {"cluster.lease_time": "100ms"}  # as it is by default; the lab's own is longer
 GAP_MAX_MS, GAP_MEDIAN_MS, GAP_AIM_MS = 1500, 800, 250
-PATIENCE = 5.0       # seconds for writes to go on
+FAILOVER_TIMEOUT_S = 5.0       # seconds for writes to go on
 COST_MAX = 4         # of a SET with three copies, of one with one, in batches
 NOISE = 1.1
 
@@ -37,15 +37,15 @@ def leaders(lab: cluster.Cluster) -> list[list[str]]:
     return [[names[position] for position in owners] for owners in zip(*ring["slots"])]
 
 
-def await_copies(lab: cluster.Cluster, kept: bool = True) -> None:
+def await_replication(lab: cluster.Cluster, replicated: bool = True) -> None:
     """Until every slot has all its copies."""
-    def whole() -> bool:
+    def is_replicated() -> bool:
         copies = [lab.status(node)["copies"] for node in lab.nodes()]
-        return lab.settled() and all(of["state"] == ("kept" if kept else "none") and of["slots_short"] == 0 for of in copies)
-    rack.wait_for(whole, 60, "copies of all slots")
+        return lab.settled() and all(of["state"] == ("kept" if replicated else "none") and of["slots_short"] == 0 for of in copies)
+    rack.wait_for(is_replicated, 60, "copies of all slots")
 
 
-def first(events: list[dict[str, Any]], at_ms: float, **wanted: Any) -> float | None:
+def ms_until_event(events: list[dict[str, Any]], at_ms: float, **wanted: Any) -> float | None:
     """Milliseconds from then until the first event like this."""
     return next((event["time_ms"] - at_ms for event in events
                  if event["time_ms"] >= at_ms and all(event[key] == value for key, value in wanted.items())), None)
@@ -55,37 +55,37 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
     """One node killed and started again. Keys that it led go to each of the others, as these were next in line."""
     while True:
         owners = leaders(lab)
-        heirs = {after[1]: slot for slot, after in enumerate(owners) if after[0] == victim}
-        writers.turn_to({slot: heir for heir, slot in heirs.items()})
+        successors = {after[1]: slot for slot, after in enumerate(owners) if after[0] == victim}
+        writers.set_slots({slot: successor for successor, slot in successors.items()})
         time.sleep(0.5)
         if leaders(lab) == owners:
             break
-        await_copies(lab)  # somebody was suspected
+        await_replication(lab)  # somebody was suspected
     pid = lab.pid(victim)  # it takes a while
     writers.begin()
     at_ms = time.time() * 1000
     os.kill(pid, signal.SIGKILL)
-    rack.wait_for(writers.all_went_on, PATIENCE, f"writes to keys of {victim}")
+    rack.wait_for(writers.all_resumed, FAILOVER_TIMEOUT_S, f"writes to keys of {victim}")
     time.sleep(0.5)
-    gap, asked, heir = writers.longest()
-    told = {node: lab.events(node, at_ms) for node in lab.nodes()}
-    suspected = [first(events, at_ms, event="state", node_id=victim, status="Suspected") for events in told.values()]
+    gap, entry_node, successor = writers.longest()
+    events_of = {node: lab.events(node, at_ms) for node in lab.nodes()}
+    suspected = [ms_until_event(events, at_ms, event="state", node_id=victim, status="Suspected") for events in events_of.values()]
     refused = dict(writers.refused)
     writers.begin()
     lab("start", victim)
-    await_copies(lab)
-    return {"node": victim, "gap_ms": gap, "asked": asked, "new_leader": heir, "refused": refused,
+    await_replication(lab)
+    return {"node": victim, "gap_ms": gap, "asked": entry_node, "new_leader": successor, "refused": refused,
             "suspected_ms": min((ms for ms in suspected if ms is not None), default=None),
-            "epoch_ms": first(told[heir], at_ms, event="epoch"),
-            "epochs": sum(event["event"] == "epoch" and event["time_ms"] < at_ms + gap for event in told[heir]),
+            "epoch_ms": ms_until_event(events_of[successor], at_ms, event="epoch"),
+            "epochs": sum(event["event"] == "epoch" and event["time_ms"] < at_ms + gap for event in events_of[successor]),
             "gap_at_return_ms": writers.longest()[0]}
 
 
 def kills(count: int, build: str = BUILD) -> list[dict[str, Any]]:
-    victims = [f"n{i + 1}" for i in range(NODES) if f"n{i + 1}" not in ASKED]
+    victims = [f"n{i + 1}" for i in range(NODES) if f"n{i + 1}" not in ENTRY_NODES]
     with cluster.cluster("copies", nodes=NODES, settings=SETTINGS, arguments=("--rf", COPIES), build=build) as lab:
-        await_copies(lab)
-        writers = Writers(lab, ASKED)
+        await_replication(lab)
+        writers = Writers(lab, ENTRY_NODES)
         try:
             return [kill(lab, writers, victims[i % len(victims)]) for i in range(count)]
         finally:
@@ -134,7 +134,7 @@ def costs(args: Namespace) -> list[dict[str, Any]]:
     for turn in range(args.repeat):
         for copies in in_turn(("1", "2", "3"), turn):
             with cluster.cluster("cost", nodes=3, settings=SETTINGS, arguments=("--rf", copies)) as lab:
-                await_copies(lab, copies != "1")
+                await_replication(lab, copies != "1")
                 nodes = [f"{lab.address(node)},{lab.pid(node)}" for node in lab.nodes()]
                 runs += [{"copies": int(copies), "turn": turn, **run} for run in run_json(
                     [os.path.join(ROOT, "scripts/lab"), "exec", program("bench/bench_replication"), "--seconds", args.seconds / 4, *nodes],

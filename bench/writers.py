@@ -17,8 +17,8 @@ sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import native  # noqa: E402
 import rack  # noqa: E402
 
-EVERY = 0.01   # seconds between two writes of a key through one node
-GIVEN_UP = 2.0  # seconds: an answer that did not come by then is lost
+INTERVAL_S = 0.01   # seconds between two writes of a key through one node
+TIMEOUT_S = 2.0  # seconds: an answer that did not come by then is lost
 
 
 def key_of(slot: int) -> bytes:
@@ -26,7 +26,7 @@ def key_of(slot: int) -> bytes:
     return next(key for i in range(1 << 20) if binascii.crc_hqx(key := b"gap:%d" % i, 0) % 16384 == slot)
 
 
-class Asker:
+class Writer:
     """One client of one node. It says nothing twice: another write is on its way soon."""
 
     def __init__(self, lab: rack.Lab, node: str) -> None:
@@ -36,7 +36,7 @@ class Asker:
         self.waiting: dict[int, tuple[int, float]] = {}  # sequence: slot, when it was sent
 
     def send(self, slot: int, key: bytes, now: float) -> None:
-        while self.waiting and now - next(iter(self.waiting.values()))[1] > GIVEN_UP:
+        while self.waiting and now - next(iter(self.waiting.values()))[1] > TIMEOUT_S:
             del self.waiting[next(iter(self.waiting))]
         sequence = self.client.sequence
         floor = next(iter(self.waiting), sequence)
@@ -61,7 +61,7 @@ class Writers(threading.Thread):
 
     def __init__(self, lab: rack.Lab, nodes: Iterable[str]) -> None:
         super().__init__(daemon=True)
-        self.askers = [Asker(lab, node) for node in nodes]
+        self.writers = [Writer(lab, node) for node in nodes]
         self.lock, self.ending = threading.Lock(), threading.Event()
         self.keys: list[tuple[int, bytes]] = []  # slot, key
         self.names: dict[int, str] = {}
@@ -71,7 +71,7 @@ class Writers(threading.Thread):
         self.gaps: dict[tuple[str, int], float] = {}  # the longest time between two
         self.start()
 
-    def turn_to(self, slots: dict[int, str]) -> None:
+    def set_slots(self, slots: dict[int, str]) -> None:
         """From now on keys in these slots are written; the names are told with the longest gap."""
         keys = [(slot, key_of(slot)) for slot in slots]
         with self.lock:
@@ -81,15 +81,15 @@ class Writers(threading.Thread):
         """Forgets all gaps: the next ones begin now."""
         with self.lock:
             self.since = time.monotonic()
-            self.last = {(asker.node, slot): self.since for asker in self.askers for slot in self.names}
+            self.last = {(writer.node, slot): self.since for writer in self.writers for slot in self.names}
             self.gaps = dict.fromkeys(self.last, 0.0)
             self.refused.clear()
 
-    def all_went_on(self) -> bool:
+    def all_resumed(self) -> bool:
         """Whether each key was acknowledged lately, through every node."""
         now = time.monotonic()
         with self.lock:
-            return now - self.since > 0.1 and all(now - last < 5 * EVERY for last in self.last.values())
+            return now - self.since > 0.1 and all(now - last < 5 * INTERVAL_S for last in self.last.values())
 
     def longest(self) -> tuple[float, str, str]:
         """Milliseconds, the node asked, and the name of the slot."""
@@ -102,7 +102,7 @@ class Writers(threading.Thread):
         self.join(5)
 
     def run(self) -> None:
-        poll, by_fd = select.poll(), {asker.client.sock.fileno(): asker for asker in self.askers}
+        poll, by_fd = select.poll(), {writer.client.sock.fileno(): writer for writer in self.writers}
         for fd in by_fd:
             poll.register(fd, select.POLLIN)
         due, turn = time.monotonic(), 0
@@ -112,14 +112,14 @@ class Writers(threading.Thread):
                 with self.lock:
                     keys = self.keys
                 if keys:
-                    for asker in self.askers:
-                        asker.send(*keys[turn % len(keys)], now)
-                due, turn = max(due + EVERY / max(1, len(keys)), now - EVERY), turn + 1
+                    for writer in self.writers:
+                        writer.send(*keys[turn % len(keys)], now)
+                due, turn = max(due + INTERVAL_S / max(1, len(keys)), now - INTERVAL_S), turn + 1
             for fd, _ in poll.poll(max(0.0, due - time.monotonic()) * 1000):
-                self.take(by_fd[fd])
+                self.handle_reply(by_fd[fd])
 
-    def take(self, asker: Asker) -> None:
-        answered = asker.receive()
+    def handle_reply(self, writer: Writer) -> None:
+        answered = writer.receive()
         now = time.monotonic()
         if not answered:
             return
@@ -127,6 +127,6 @@ class Writers(threading.Thread):
         with self.lock:
             if status != native.OK:
                 self.refused[status] += 1
-            elif (of := (asker.node, slot)) in self.last:
+            elif (of := (writer.node, slot)) in self.last:
                 self.gaps[of] = max(self.gaps[of], now - self.last[of])
                 self.last[of] = now

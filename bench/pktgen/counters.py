@@ -40,18 +40,18 @@ def counters(where: str, token_file: str = "", ca_file: str = "") -> dict[str, i
     if token_file:
         with open(token_file, encoding="utf-8") as file:
             headers["Authorization"] = f"Bearer {file.read().strip()}"
-    way = connection(where, ca_file)
+    client = connection(where, ca_file)
     try:
-        way.request("GET", "/stats", headers=headers)
-        answer = way.getresponse()
-        said = answer.read()
+        client.request("GET", "/stats", headers=headers)
+        answer = client.getresponse()
+        body = answer.read()
     except (OSError, http.client.HTTPException) as error:
         raise OSError(f"{where}: the node's control plane does not answer: {error!r}") from None
     finally:
-        way.close()
+        client.close()
     if answer.status != 200:
-        raise OSError(f"{where}: status {answer.status} {answer.reason}: {said.decode(errors='replace').strip()[:200]}")
-    found = json.loads(said)["counters"]
+        raise OSError(f"{where}: status {answer.status} {answer.reason}: {body.decode(errors='replace').strip()[:200]}")
+    found = json.loads(body)["counters"]
     return {name: int(found[counter]) for name, counter in WANTED.items()}
 
 

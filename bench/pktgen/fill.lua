@@ -2,7 +2,7 @@
 local folder, frames = os.getenv("BENCH_FOLDER"), tonumber(os.getenv("BENCH_FRAMES"))
 local PORT, RATE, TRIES = "0", "1", 5
 
-dofile(folder .. "/results.lua")(function(tell)
+dofile(folder .. "/results.lua")(function(report)
   pktgen.set(PORT, "rate", RATE)
   pktgen.set(PORT, "count", frames)
   for _ = 1, TRIES do
@@ -14,7 +14,7 @@ dofile(folder .. "/results.lua")(function(tell)
       stats = pktgen.portStats(PORT, "port")[0]
       if stats.ipackets >= frames then break end
     end
-    tell("fill", { sent = stats.opackets, received = stats.ipackets })
+    report("fill", { sent = stats.opackets, received = stats.ipackets })
     if stats.ipackets >= frames then break end
   end
 end)

@@ -56,16 +56,16 @@ def read_results(path: str) -> list[dict[str, Any]]:
 
 def drain(process: "subprocess.Popen[bytes]", screen: int, until: float) -> bytes:
     """Pktgen draws on a terminal, and stands still when nobody reads it. Returns the end of what it drew."""
-    said = b""
+    output = b""
     while time.monotonic() < until:
         if select.select([screen], [], [], 0.2)[0]:
             try:
-                said = (said + os.read(screen, 65536))[-20000:]
+                output = (output + os.read(screen, 65536))[-20000:]
             except OSError:  # its end is closed
                 break
         elif process.poll() is not None:
             break
-    return said
+    return output
 
 
 def run_script(generator: Generator, script: str, pcap: str, limit: float) -> list[dict[str, Any]]:
@@ -81,7 +81,7 @@ def run_script(generator: Generator, script: str, pcap: str, limit: float) -> li
     harness.running.append(process)  # ended at our exit at the latest
     os.close(terminal)
     try:
-        said = drain(process, screen, time.monotonic() + limit)
+        output = drain(process, screen, time.monotonic() + limit)
     finally:
         harness.end(process)
         os.close(screen)
@@ -89,5 +89,5 @@ def run_script(generator: Generator, script: str, pcap: str, limit: float) -> li
     errors = [result["text"] for result in results if result["kind"] == "error"]
     if errors or not results:
         raise harness.BenchError(f"Pktgen, {script}: " + (errors[0].replace("_", " ") if errors else
-                                 f"ended with status {process.returncode} and no result:\n" + said.decode(errors="replace")[-1500:]))
+                                 f"ended with status {process.returncode} and no result:\n" + output.decode(errors="replace")[-1500:]))
     return results

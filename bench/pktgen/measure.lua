@@ -5,17 +5,17 @@ local trial = dofile(folder .. "/trial.lua")
 local throughput = dofile(folder .. "/throughput.lua")
 local latency = dofile(folder .. "/latency.lua")
 
-dofile(folder .. "/results.lua")(function(tell)
+dofile(folder .. "/results.lua")(function(report)
   local best = throughput(function(rate)
     local result = trial(rate, seconds)
-    tell("trial", result)
+    report("trial", result)
     return result
   end, tonumber(os.getenv("BENCH_RESOLUTION")), tonumber(os.getenv("BENCH_TOLERATED")))
   if not best then return end
-  tell("throughput", best)
+  report("throughput", best)
   for _, share in ipairs({ 10, 50, 90 }) do
     local result = latency(trial, best.reached * share / 100, seconds, os.getenv("BENCH_RESULTS") .. "." .. share)
     result.share = share
-    tell("latency", result)
+    report("latency", result)
   end
 end)

@@ -1,15 +1,15 @@
 -- Writes results where `run` reads them: one line of NAME=VALUE words each. Ends Pktgen afterwards, whatever happened.
 return function(work)
   local file = io.open(os.getenv("BENCH_RESULTS"), "w")
-  local function tell(kind, values)
+  local function report(kind, values)
     file:write("kind=", kind)
     for name, value in pairs(values) do file:write(" ", name, "=", tostring(value)) end
     file:write("\n")
     file:flush()
   end
   pktgen.screen("off")
-  local fine, why = pcall(work, tell)
-  if not fine then tell("error", { text = tostring(why):gsub("%s+", "_") }) end
+  local fine, why = pcall(work, report)
+  if not fine then report("error", { text = tostring(why):gsub("%s+", "_") }) end
   file:close()
   pktgen.quit()
 end

@@ -6,7 +6,7 @@ from testbed import COPIES, Testbed
 BATCH = 250  # keys in one request
 
 
-def why_copies_differ(bed: Testbed, keys: list[bytes]) -> str | None:
+def why_replicas_differ(bed: Testbed, keys: list[bytes]) -> str | None:
     """In a cache that has evicted nothing, each key has all its copies with the same version, or none."""
     versions: dict[str, dict[str, str]] = defaultdict(dict)
     for node in bed.nodes:

@@ -15,7 +15,7 @@ SWITCH_CHANCE = 0.03  # of choosing another node and protocol after a batch
 
 class Client:
     def __init__(self, bed: Testbed, load: Load, protocols: Protocols, seed: str) -> None:
-        self.bed, self.load, self.protocols, self.dice = bed, load, protocols, random.Random(seed)
+        self.bed, self.load, self.protocols, self.rng = bed, load, protocols, random.Random(seed)
         self.connection: Connection | None = None
         self.node = ""
         self.last_end = 0.0
@@ -24,20 +24,20 @@ class Client:
     def run(self, stop: threading.Event) -> None:
         """Leaves the last connection open, for the check of what a tracking client has cached."""
         self.bed.enter_client_namespace()
-        while not stop.wait(self.dice.expovariate(1 / self.load.pause_s)):
-            if self.dice.random() < SWITCH_CHANCE and not isinstance(self.connection, Tracking):
+        while not stop.wait(self.rng.expovariate(1 / self.load.pause_s)):
+            if self.rng.random() < SWITCH_CHANCE and not isinstance(self.connection, Tracking):
                 self.disconnect()
             if connection := self.connect():
-                ops = [op for op in self.load.draw(self.dice, type(connection)) if op.kind in connection.kinds]
+                ops = [op for op in self.load.draw(self.rng, type(connection)) if op.kind in connection.kinds]
                 if isinstance(connection, Tracking):  # a second read would replace a stale entry
                     ops = [op for op in ops if op.key not in connection.cached] or ops[:1]
                 self.execute(ops[:connection.depth_max])
 
     def connect(self) -> Connection | None:
         if not self.connection:
-            self.node = self.dice.choice(self.bed.nodes)
+            self.node = self.rng.choice(self.bed.nodes)
             try:
-                self.connection = self.dice.choice(self.protocols)(self.bed, self.node)
+                self.connection = self.rng.choice(self.protocols)(self.bed, self.node)
             except OSError:
                 return None
         return self.connection
@@ -74,7 +74,7 @@ class Client:
             if op.outcome is Outcome.DONE:
                 self.last_end = op.end = max(op.end, op.start)
 
-    def insist(self, ops: list[Op]) -> None:
+    def execute_with_retries(self, ops: list[Op]) -> None:
         """Repeats each operation until it has succeeded. For times without faults."""
         def attempt() -> str | None:
             if self.connect():

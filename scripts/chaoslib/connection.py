@@ -22,7 +22,7 @@ class Connection(abc.ABC):
     name: str
     kinds = frozenset(Kind) - {Kind.FLUSH, Kind.RENAME}  # the operations that the protocol has
     depth_max = 1 << 30  # operations in one call of execute()
-    needs_calm = False  # it succeeds only while all nodes are well, which may never be the case during the faults
+    needs_healthy_cluster = False  # it succeeds only while all nodes are well, which may never be the case during the faults
 
     @abc.abstractmethod
     def __init__(self, bed: Testbed, node: str) -> None:

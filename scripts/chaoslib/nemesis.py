@@ -31,50 +31,50 @@ class Nemesis:
         return [self.bed.start_thread(lane, random.Random(f"{seed} {lane.__name__}"))
                 for kind in kinds for lane in lanes[kind]]
 
-    def single_stalls(self, dice: random.Random) -> None:
-        while not self.stop.wait(dice.expovariate(1 / 0.5)):
+    def single_stalls(self, rng: random.Random) -> None:
+        while not self.stop.wait(rng.expovariate(1 / 0.5)):
             self.counts["stalls"] += 1
-            self.bed.stall(dice.choice(self.bed.nodes), 10 ** dice.uniform(-3, 0))
+            self.bed.stall(rng.choice(self.bed.nodes), 10 ** rng.uniform(-3, 0))
 
-    def stall_chains(self, dice: random.Random) -> None:
+    def stall_chains(self, rng: random.Random) -> None:
         """Stalls nodes while the cluster reacts to the stall before, for about as long as it takes to suspect them."""
-        while not self.stop.wait(dice.uniform(1, 5)):
+        while not self.stop.wait(rng.uniform(1, 5)):
             threads = []
-            for node in dice.sample(self.bed.nodes, dice.randint(2, 3)):
-                seconds = dice.uniform(0.1, dice.choice((0.25, 0.8)))
+            for node in rng.sample(self.bed.nodes, rng.randint(2, 3)):
+                seconds = rng.uniform(0.1, rng.choice((0.25, 0.8)))
                 self.counts["stalls"] += 1
                 threads.append(self.bed.start_thread(self.bed.stall, node, seconds))
-                time.sleep(seconds * dice.choice((1, dice.random())))
+                time.sleep(seconds * rng.choice((1, rng.random())))
             for thread in threads:
                 thread.join()
 
-    def network_faults(self, dice: random.Random) -> None:
-        while not self.stop.wait(dice.uniform(2, 7)):
-            for _ in range(dice.randint(1, 2)):
-                self.impair(dice)
-                self.stop.wait(dice.uniform(0.1, 2))
+    def network_faults(self, rng: random.Random) -> None:
+        while not self.stop.wait(rng.uniform(2, 7)):
+            for _ in range(rng.randint(1, 2)):
+                self.impair(rng)
+                self.stop.wait(rng.uniform(0.1, 2))
             self.bed.command("heal")
             self.bed.note("heal")
 
-    def impair(self, dice: random.Random) -> None:
-        a, b, c, *rest = dice.sample(self.bed.nodes, len(self.bed.nodes))
-        name, *command = dice.choice((
+    def impair(self, rng: random.Random) -> None:
+        a, b, c, *rest = rng.sample(self.bed.nodes, len(self.bed.nodes))
+        name, *command = rng.choice((
             ("one-way cuts", "cut", a, b),
             ("one-way cuts", "cut", a, ",".join([b, c, *rest])),
             ("cut links", "partition", a, b),
             ("cut links", "partition", a, f"{b},{c}"),
             ("partitions", "partition", a, ",".join([b, c, *rest])),
             ("partitions", "partition", f"{a},{b}", ",".join([c, *rest])),
-            ("lossy links", "loss", a, f"{dice.choice((1, 5, 20))}%"),
+            ("lossy links", "loss", a, f"{rng.choice((1, 5, 20))}%"),
         ))
         self.counts[name] += 1
         self.bed.command(*command)
         self.bed.note(" ".join(command))
 
-    def restarts(self, dice: random.Random) -> None:
-        while not self.stop.wait(dice.uniform(1, 6)):
-            nodes, choice = dice.sample(self.bed.nodes, len(self.bed.nodes)), dice.random()
-            outage_s = dice.choices((0, dice.uniform(0, 3), LONG_OUTAGE_S), (5, 4, 1))[0]
+    def restarts(self, rng: random.Random) -> None:
+        while not self.stop.wait(rng.uniform(1, 6)):
+            nodes, choice = rng.sample(self.bed.nodes, len(self.bed.nodes)), rng.random()
+            outage_s = rng.choices((0, rng.uniform(0, 3), LONG_OUTAGE_S), (5, 4, 1))[0]
             if choice < 0.2:
                 self.rolling_restart(nodes)
                 continue

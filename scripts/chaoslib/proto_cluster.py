@@ -112,7 +112,7 @@ class NodeScan(Routing):
 
     name = "resp-cluster-scan"
     kinds = frozenset({Kind.GET})
-    needs_calm = True
+    needs_healthy_cluster = True
 
     def list_by_node(self, pattern: bytes) -> dict[str, set[bytes]]:
         epochs, listings = {self.master(self.seed).epoch()}, {}

@@ -89,7 +89,7 @@ class Scan(Resp):
 class Flushing(Resp):
     name = "resp-flush"
     kinds = frozenset({Kind.FLUSH})
-    needs_calm = True
+    needs_healthy_cluster = True
 
     def compose(self, op: Op) -> bytes:
         return encode(b"FLUSHALL")

@@ -10,7 +10,7 @@ import threading
 from collections import Counter
 from dataclasses import dataclass
 
-from check_replicas import why_copies_differ
+from check_replicas import why_replicas_differ
 from client import Client
 from history import READS, Kind, Op, Outcome, Violation, by_key
 from nemesis import Nemesis
@@ -57,7 +57,7 @@ class Run:
         """Raises Failed after a violation."""
         self.bed.up()
         self.bed.enter_client_namespace()
-        self.bed.wait_until(self.bed.why_not_whole)
+        self.bed.wait_until(self.bed.why_not_all_in_sync)
         cycles = max(1, round(self.plan.seconds / CYCLE_S))
         answered = sum(self.run_round(number, cycles * len(CYCLE), loads, self.plan.seconds / cycles * share)
                        for number, (loads, share) in enumerate(CYCLE * cycles, 1))
@@ -76,11 +76,11 @@ class Run:
         before = bed.totals()
         self.loads = [load(number, len(bed.nodes)) for load in loads]
         for load in self.loads:
-            Client(bed, load, (load.plain,), seed).insist(load.prepare(random.Random(seed)))
+            Client(bed, load, (load.plain,), seed).execute_with_retries(load.prepare(random.Random(seed)))
         clients = [Client(bed, load, protocols, f"{seed} {load.name} {index}")
                    for load in self.loads for index, protocols in enumerate(load.clients)]
         self.disturb(clients, seed, seconds)
-        bed.wait_until(bed.why_not_whole)
+        bed.wait_until(bed.why_not_all_in_sync)
         bed.note("all nodes are in sync")
         if self.plan.sabotage:
             self.sabotage(seed)
@@ -88,7 +88,7 @@ class Run:
         bed.note("all keys were read")
         if not count_evictions(bed.totals() - before):
             # A difference that goes away was a resync in progress, or it is counted in copies_differences.
-            bed.wait_until(lambda: why_copies_differ(bed, self.loads[0].keys))
+            bed.wait_until(lambda: why_replicas_differ(bed, self.loads[0].keys))
         if Flushed in loads:  # in other rounds keys expire or are evicted while they are counted
             bed.wait_until(lambda: why_listings_differ(bed))
         counted = bed.totals() - before
@@ -99,7 +99,7 @@ class Run:
         self.evicting_rounds += evictions > 0
         for client in clients:
             client.disconnect()
-            self.answered.update({**{p.name: 0 for p in client.protocols if not p.needs_calm}, **client.answered})
+            self.answered.update({**{p.name: 0 for p in client.protocols if not p.needs_healthy_cluster}, **client.answered})
             self.answered[f"load {client.load.name}"] += client.answered.total()
         answered = sum(client.answered.total() for client in clients)
         self.report(f"round {number} of {count}", answered, counted)
@@ -138,11 +138,11 @@ class Run:
             ops = [Op(Kind.DELETE, stored[0].key) for stored in writes[:20]]
         else:
             ops = [Op(Kind.SET, old.key, old.size, serial=old.serial) for old, *newer in writes if newer]
-        Client(self.bed, Cold(0, 0), (Resp,), seed).insist(ops)
+        Client(self.bed, Cold(0, 0), (Resp,), seed).execute_with_retries(ops)
 
     def read_all(self, load: Load, seed: str) -> list[Op]:
         known = len(load.history)
-        Client(self.bed, load, (load.plain,), seed).insist(load.final_reads())
+        Client(self.bed, load, (load.plain,), seed).execute_with_retries(load.final_reads())
         return [op for op in load.history[known:] if op.outcome is Outcome.DONE]
 
     def check(self, counted: Counter[str], evictions: int, emptied: bool) -> None:

@@ -42,9 +42,9 @@ class Shape:
     @staticmethod
     def draw(seed: int) -> "Shape":
         """Four consecutive seeds cover all combinations of workers and control core, and three all transports."""
-        dice = random.Random(seed)
+        rng = random.Random(seed)
         workers, core = ((1, "worker"), (2, "thread"), (1, "thread"), (2, "worker"))[seed % 4]
-        return Shape(dice.choice((3, 4, 5)), workers, core, dice.random() < 0.3, TRANSPORTS[seed % 3])
+        return Shape(rng.choice((3, 4, 5)), workers, core, rng.random() < 0.3, TRANSPORTS[seed % 3])
 
     def socket_nodes(self) -> list[str]:
         """In a mixed cluster every second node uses kernel sockets."""
@@ -249,6 +249,6 @@ class Testbed:
         statuses = [self.ask(node, "/cluster/status", timeout=0.3) for node in self.nodes]
         return max((int(status["epoch"]) for status in statuses if status), default=0)
 
-    def why_not_whole(self) -> str | None:
+    def why_not_all_in_sync(self) -> str | None:
         epoch = self.highest_epoch()
         return next(filter(None, (self.why_not_in_sync(node, epoch) for node in self.nodes)), None)

@@ -41,12 +41,12 @@ class Load(abc.ABC):
         self.keys = [self.prefix + b"%d" % i for i in range(self.key_count)]
         self.history: list[Op] = []
 
-    def prepare(self, dice: random.Random) -> list[Op]:
+    def prepare(self, rng: random.Random) -> list[Op]:
         """Returns the writes that are made before the faults begin."""
         return []
 
     @abc.abstractmethod
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         """Returns a client's next batch. Operations that its protocol lacks are dropped."""
 
     def final_reads(self) -> list[Op]:
@@ -67,9 +67,9 @@ class Load(abc.ABC):
         """Reports keys that eviction should have spared."""
         return iter(())
 
-    def mix(self, dice: random.Random, weights: dict[Kind, int], count: int, sizes: tuple[int, ...]) -> list[Op]:
-        return [Op(kind, dice.choice(self.keys), dice.choice(sizes) if kind in STORES else 0)
-                for kind in dice.choices(list(weights), list(weights.values()), k=count)]
+    def mix(self, rng: random.Random, weights: dict[Kind, int], count: int, sizes: tuple[int, ...]) -> list[Op]:
+        return [Op(kind, rng.choice(self.keys), rng.choice(sizes) if kind in STORES else 0)
+                for kind in rng.choices(list(weights), list(weights.values()), k=count)]
 
 
 class Cold(Load):
@@ -79,11 +79,11 @@ class Cold(Load):
     key_count = 3000
     pause_s = 0.1
 
-    def prepare(self, dice: random.Random) -> list[Op]:
-        return [Op(Kind.SET, key, dice.choice((50, 500, 4000))) for key in self.keys]
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, rng.choice((50, 500, 4000))) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        return self.mix(dice, {Kind.GET: 80, Kind.REPLACE: 8, Kind.TOUCH: 10, Kind.EXPIRE_NOW: 2}, 60, (50, 500))
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {Kind.GET: 80, Kind.REPLACE: 8, Kind.TOUCH: 10, Kind.EXPIRE_NOW: 2}, 60, (50, 500))
 
 
 class Filler(Load):
@@ -105,20 +105,20 @@ class Filler(Load):
         self.written.append(self.prefix + b"new%d" % len(self.written))
         return Op(Kind.SET, self.written[-1], size)
 
-    def prepare(self, dice: random.Random) -> list[Op]:
+    def prepare(self, rng: random.Random) -> list[Op]:
         """The hot keys are the oldest, so a node that does not know that they are read evicts them first."""
         ops = [Op(Kind.SET, key, 100) for key in self.keys]
         for _ in range(MEMORY * self.node_count // COPIES // self.SIZE // 100):
             ops += [Op(Kind.GET, key) for key in self.keys] + [self.write_new_key(self.SIZE) for _ in range(100)]
         return ops
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         """Also touches old keys. If the leader had evicted one, no replica may bring it back later."""
         missed = [op.key for op in self.touches if op.hit is False]
-        touches = [Op(Kind.TOUCH, dice.choice(self.written)) for _ in range(6)]
+        touches = [Op(Kind.TOUCH, rng.choice(self.written)) for _ in range(6)]
         self.touches += touches
-        reads = [Op(Kind.GET, key) for key in self.keys + dice.sample(missed, min(30, len(missed)))]
-        return reads + touches + [self.write_new_key(dice.choice((2000, self.SIZE))) for _ in range(12)]
+        reads = [Op(Kind.GET, key) for key in self.keys + rng.sample(missed, min(30, len(missed)))]
+        return reads + touches + [self.write_new_key(rng.choice((2000, self.SIZE))) for _ in range(12)]
 
     def hot_keys_lost(self) -> int:
         last_reads = {op.key: op.hit for op in self.history if op.hit is not None}
@@ -135,8 +135,8 @@ class Shared(Load):
     clients = (*((protocol,) for protocol in ALL), (Routing,))
     key_count = 40
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        return self.mix(dice, MIX, dice.choice((1, 1, 4, 16)), (0, 100, 1200))
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, MIX, rng.choice((1, 1, 4, 16)), (0, 100, 1200))
 
 
 class Pipelines(Load):
@@ -147,8 +147,8 @@ class Pipelines(Load):
     pause_s = 0.3
     ordered = True
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        return self.mix(dice, MIX, dice.choice((30, 200, 600)), (0, 100, 1000))
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, MIX, rng.choice((30, 200, 600)), (0, 100, 1000))
 
 
 class Large(Load):
@@ -159,13 +159,13 @@ class Large(Load):
     pause_s = 0.6
     SIZES = (1500, 70_000, 300_000, 300_000, VALUE_MAX)
 
-    def prepare(self, dice: random.Random) -> list[Op]:
-        return [Op(Kind.SET, key, dice.choice(self.SIZES)) for key in self.keys]
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, rng.choice(self.SIZES)) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        if dice.random() < 0.2:
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        if rng.random() < 0.2:
             return [Op(Kind.TOUCH, key) for key in self.keys]
-        return self.mix(dice, {Kind.GET: 5, Kind.SET: 4, Kind.REPLACE: 1}, dice.randint(1, 3), self.SIZES)
+        return self.mix(rng, {Kind.GET: 5, Kind.SET: 4, Kind.REPLACE: 1}, rng.randint(1, 3), self.SIZES)
 
 
 class Expiring(Load):
@@ -175,10 +175,10 @@ class Expiring(Load):
     key_count = 300
     pause_s = 0.1
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        ops = self.mix(dice, {Kind.GET: 12, Kind.SET: 3, Kind.ADD: 1, Kind.TOUCH: 1}, 12, (100,))
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        ops = self.mix(rng, {Kind.GET: 12, Kind.SET: 3, Kind.ADD: 1, Kind.TOUCH: 1}, 12, (100,))
         for op in ops:
-            op.ttl_s = dice.choice((0, 1, 2)) if op.kind in STORES else 0
+            op.ttl_s = rng.choice((0, 1, 2)) if op.kind in STORES else 0
         return ops
 
 
@@ -189,11 +189,11 @@ class Counters(Load):
     key_count = 8
     read_kind = Kind.COUNT
 
-    def prepare(self, dice: random.Random) -> list[Op]:
+    def prepare(self, rng: random.Random) -> list[Op]:
         return [Op(Kind.RESET, key) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        return self.mix(dice, {Kind.INCR: 3, Kind.COUNT: 1}, dice.choice((1, 4, 20)), ())
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {Kind.INCR: 3, Kind.COUNT: 1}, rng.choice((1, 4, 20)), ())
 
     def check(self, evicting: bool) -> Iterator[Violation]:
         return filter(None, (check_counter(ops, evicting) for ops in by_key(self.history).values()))
@@ -206,11 +206,11 @@ class Tracked(Load):
     key_count = 100
     pause_s = 0.1
 
-    def prepare(self, dice: random.Random) -> list[Op]:
+    def prepare(self, rng: random.Random) -> list[Op]:
         return [Op(Kind.SET, key, 100) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        return self.mix(dice, {Kind.GET: 1} if protocol is Tracking else {Kind.SET: 9, Kind.DELETE: 1}, 8, (100,))
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {Kind.GET: 1} if protocol is Tracking else {Kind.SET: 9, Kind.DELETE: 1}, 8, (100,))
 
 
 class LargeHash(Load):
@@ -222,11 +222,11 @@ class LargeHash(Load):
     plain = Fields
     SIZE = 3000
 
-    def prepare(self, dice: random.Random) -> list[Op]:
+    def prepare(self, rng: random.Random) -> list[Op]:
         return [Op(Kind.SET, key, self.SIZE) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        return self.mix(dice, {Kind.GET: 10, Kind.SET: 9, Kind.DELETE: 1}, dice.choice((1, 20, 60)), (self.SIZE,))
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {Kind.GET: 10, Kind.SET: 9, Kind.DELETE: 1}, rng.choice((1, 20, 60)), (self.SIZE,))
 
 
 class HashCounters(Counters):
@@ -246,12 +246,12 @@ class ManyKeys(Load):
     pause_s = 1
     SIZES = (100, 100, 100, 70_000)
 
-    def prepare(self, dice: random.Random) -> list[Op]:
-        return [Op(Kind.SET, key, dice.choice(self.SIZES)) for key in self.keys]
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, rng.choice(self.SIZES)) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
-        writes = [Op(Kind.SET, key, dice.choice(self.SIZES)) for key in dice.sample(self.keys, dice.choice((2, 20)))]
-        return writes + [Op(Kind.GET, key) for key in dice.sample(self.keys, dice.choice((5, self.key_count)))]
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        writes = [Op(Kind.SET, key, rng.choice(self.SIZES)) for key in rng.sample(self.keys, rng.choice((2, 20)))]
+        return writes + [Op(Kind.GET, key) for key in rng.sample(self.keys, rng.choice((5, self.key_count)))]
 
 
 class Listed(Load):
@@ -261,10 +261,10 @@ class Listed(Load):
     key_count = 100
     pause_s = 1
 
-    def prepare(self, dice: random.Random) -> list[Op]:
+    def prepare(self, rng: random.Random) -> list[Op]:
         return [Op(Kind.SET, key, 10) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         return [Op(Kind.GET, key) for key in self.keys]
 
     def check(self, evicting: bool) -> Iterator[Violation]:
@@ -281,14 +281,14 @@ class Renames(Load):
     key_count = 0
     pause_s = 0.1
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         key = self.prefix + b"%d" % len(self.history)
         # The hash tag puts the first name into the key's slot, where RENAME is atomic.
-        names = dice.sample([b"{%s}" % key, *(b"%s>%d" % (key, i) for i in range(3))], dice.randint(1, 3))
-        racers = [Op(Kind.RENAME, key, target=dice.choice(names)) for _ in range(dice.randint(1, 3))]
-        if dice.random() < 0.5:
-            racers.append(Op(Kind.SET, key, 100, target=dice.choice((b"", names[0]))))
-        return [Op(Kind.SET, key, dice.choice((100, 5000))), *dice.sample(racers, len(racers))]
+        names = rng.sample([b"{%s}" % key, *(b"%s>%d" % (key, i) for i in range(3))], rng.randint(1, 3))
+        racers = [Op(Kind.RENAME, key, target=rng.choice(names)) for _ in range(rng.randint(1, 3))]
+        if rng.random() < 0.5:
+            racers.append(Op(Kind.SET, key, 100, target=rng.choice((b"", names[0]))))
+        return [Op(Kind.SET, key, rng.choice((100, 5000))), *rng.sample(racers, len(racers))]
 
     def final_reads(self) -> list[Op]:
         names = dict.fromkeys((op.key, op.target) for op in sorted(self.history, key=lambda op: op.target != b""))
@@ -307,13 +307,13 @@ class Flushed(Load):
     clients = ((Flushing,), ALL, STREAMS, (Routing,))
     key_count = 400
 
-    def prepare(self, dice: random.Random) -> list[Op]:
+    def prepare(self, rng: random.Random) -> list[Op]:
         return [Op(Kind.SET, key, 100) for key in self.keys]
 
-    def draw(self, dice: random.Random, protocol: type[Connection]) -> list[Op]:
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         if protocol is Flushing:
-            return [Op(Kind.FLUSH, self.prefix)] if dice.random() < self.pause_s else []
-        return self.mix(dice, {Kind.GET: 14, Kind.SET: 4, Kind.ADD: 1, Kind.TOUCH: 1}, 30, (100,))
+            return [Op(Kind.FLUSH, self.prefix)] if rng.random() < self.pause_s else []
+        return self.mix(rng, {Kind.GET: 14, Kind.SET: 4, Kind.ADD: 1, Kind.TOUCH: 1}, 30, (100,))
 
     def histories(self) -> Iterable[list[Op]]:
         flushes = [op for op in self.history if op.kind is Kind.FLUSH]

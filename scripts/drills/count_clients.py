@@ -107,19 +107,19 @@ def main() -> None:
         counter.start()
     for counter in counters:
         counter.join()
-    told: dict[str, dict[str, int]] = {}
+    totals: dict[str, dict[str, int]] = {}
     for counter in counters:
         for key in counter.keys:
-            sums = told.setdefault(key, {"counted": 0, "unknown": 0})
+            sums = totals.setdefault(key, {"counted": 0, "unknown": 0})
             sums["counted"] += counter.counted[key]
             sums["unknown"] += counter.unknown[key]
-    for key, sums in told.items():
+    for key, sums in totals.items():
         sums["now"] = int(first.get(key) or 0)
     problems: dict[str, int] = defaultdict(int)
     for counter in counters:
         for problem, count in counter.problems.items():
             problems[problem] += count
-    print(json.dumps({"numbers": told, "problems": problems}))
+    print(json.dumps({"numbers": totals, "problems": problems}))
 
 
 if __name__ == "__main__":

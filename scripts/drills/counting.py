@@ -6,7 +6,7 @@ import subprocess
 import time
 
 from kit import ROOT, Drill, drill
-from replication import ASKED, COPIES, together
+from replication import ENTRY_NODES, COPIES, await_replication
 
 LIBRARY = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD") or "build/release", "libslipring.so.0")
 PROGRAM = os.path.join(os.path.dirname(os.path.realpath(__file__)), "count_clients.py")
@@ -22,7 +22,7 @@ def lacking() -> str:
 def count(d: Drill, seconds: float) -> subprocess.Popen[str]:
     clients = subprocess.Popen(
         ["ip", "netns", "exec", f"{d.lab.name}-client", "env", f"PYTHONPATH={ROOT}/lib/client/python", "PYTHONDONTWRITEBYTECODE=1",
-         f"SLIPRING_LIBRARY={LIBRARY}", "/usr/bin/python3", PROGRAM, str(seconds), *(d.lab.address(node) for node in ASKED)],
+         f"SLIPRING_LIBRARY={LIBRARY}", "/usr/bin/python3", PROGRAM, str(seconds), *(d.lab.address(node) for node in ENTRY_NODES)],
         stdout=subprocess.PIPE, text=True)
     assert clients.stdout and clients.stdout.readline() == "ready\n"
     return clients
@@ -30,31 +30,31 @@ def count(d: Drill, seconds: float) -> subprocess.Popen[str]:
 
 def judge(d: Drill, clients: subprocess.Popen[str]) -> None:
     """Each number is at least what was acknowledged, and at most that and what may have happened."""
-    told = json.loads(clients.communicate(timeout=90)[0])
-    numbers = told["numbers"]
+    report = json.loads(clients.communicate(timeout=90)[0])
+    numbers = report["numbers"]
     wrong = {key: n for key, n in numbers.items() if not n["counted"] <= n["now"] <= n["counted"] + n["unknown"]}
     counted, unknown = (sum(n[what] for n in numbers.values()) for what in ("counted", "unknown"))
     d.check(f"{counted} increments were counted once, {unknown} may have happened", not wrong and counted > 0, wrong or "")
-    if told["problems"]:
-        d.tell("errors", told["problems"])
+    if report["problems"]:
+        d.tell("errors", report["problems"])
 
 
 @drill("copies-count", "redis-py, pymemcache and libslipring increment numbers while leaders are killed", 45, copies=COPIES, lacks=lacking)
 def count_through_kills(d: Drill) -> None:
-    together(d)
+    await_replication(d)
     clients = count(d, 20)
     for node in ("n4", "n5"):
         time.sleep(2)
         os.kill(d.lab.pid(node), signal.SIGKILL)
         time.sleep(2)
         d.lab("start", node)
-        together(d)
+        await_replication(d)
     judge(d, clients)
 
 
 @drill("copies-count-loss", "the same while three of ten packets between nodes are lost", 90, copies=COPIES, lacks=lacking)
 def count_through_loss(d: Drill) -> None:
-    together(d)
+    await_replication(d)
     for node in d.nodes:
         d.lab("loss", node, "16.3%")  # out of one port and into another: 30 % in all
     clients = count(d, 25)
@@ -64,4 +64,4 @@ def count_through_loss(d: Drill) -> None:
     d.lab("heal")
     judge(d, clients)
     d.lab("start", "n4")
-    together(d)
+    await_replication(d)

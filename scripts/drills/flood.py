@@ -14,11 +14,11 @@ from rack import Lab
 CONNECTIONS = 16
 KEYS = 128        # of each connection
 VALUE_LEN = 4000
-WAITING = 64      # a connection with so many writes unanswered skips its turn
-PATIENCE = 30     # seconds for the last answers
+IN_FLIGHT_MAX = 64      # a connection with so many writes unanswered skips its turn
+TIMEOUT_S = 30     # seconds for the last answers
 
 
-class Line:
+class Stream:
     """One connection and its keys."""
 
     def __init__(self, connection: socket.socket, keys: list[bytes]) -> None:
@@ -37,28 +37,28 @@ class Flood(threading.Thread):
         self.may_be: dict[bytes, set[bytes | None]] = {}
         self.wrong: Exception | None = None
         keys = (key for key in (b"flood:%d" % i for i in itertools.count()) if binascii.crc_hqx(key, 0) % 16384 in slots)
-        self.lines: list[Line] = []
+        self.streams: list[Stream] = []
         for i in range(CONNECTIONS):
             connection = lab.socket(kind=socket.SOCK_STREAM)
             connection.settimeout(loads.TCP_TIMEOUT)
             connection.connect((lab.address(nodes[i % len(nodes)]), loads.RedisLoad.port))
             connection.setblocking(False)
-            self.lines.append(Line(connection, list(itertools.islice(keys, KEYS))))
+            self.streams.append(Stream(connection, list(itertools.islice(keys, KEYS))))
 
     def offer(self, number: int) -> None:
-        line = self.lines[number % CONNECTIONS]
-        if len(line.waiting) < WAITING:
-            key, value = next(line.keys), (b"%d" % number).ljust(VALUE_LEN)
-            line.waiting.append((key, value))
-            line.unsent += b"*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n" % (len(key), key, len(value), value)
+        stream = self.streams[number % CONNECTIONS]
+        if len(stream.waiting) < IN_FLIGHT_MAX:
+            key, value = next(stream.keys), (b"%d" % number).ljust(VALUE_LEN)
+            stream.waiting.append((key, value))
+            stream.unsent += b"*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n" % (len(key), key, len(value), value)
 
-    def read(self, line: Line) -> None:
-        got = line.connection.recv(65536)
+    def read(self, stream: Stream) -> None:
+        got = stream.connection.recv(65536)
         if not got:
             raise ConnectionError("a node has hung up")
-        *answers, line.unread = (line.unread + got).split(b"\r\n")
+        *answers, stream.unread = (stream.unread + got).split(b"\r\n")
         for answer in answers:
-            key, value = line.waiting.popleft()
+            key, value = stream.waiting.popleft()
             if answer == b"+OK":
                 self.may_be[key] = {value}
                 self.acknowledged += len(value)
@@ -67,10 +67,10 @@ class Flood(threading.Thread):
                 self.refused += 1
 
     def exchange(self) -> None:
-        by_socket = {line.connection: line for line in self.lines}
-        readable, writable, _ = select.select(by_socket, [line.connection for line in self.lines if line.unsent], [], 0.005)
-        for line in map(by_socket.__getitem__, writable):
-            del line.unsent[:line.connection.send(line.unsent)]
+        by_socket = {stream.connection: stream for stream in self.streams}
+        readable, writable, _ = select.select(by_socket, [stream.connection for stream in self.streams if stream.unsent], [], 0.005)
+        for stream in map(by_socket.__getitem__, writable):
+            del stream.unsent[:stream.connection.send(stream.unsent)]
         for connection in readable:
             self.read(by_socket[connection])
 
@@ -82,10 +82,10 @@ class Flood(threading.Thread):
                     self.offer(offered)
                     offered += 1
                 self.exchange()
-            until = time.monotonic() + PATIENCE
-            while any(line.waiting for line in self.lines):
+            until = time.monotonic() + TIMEOUT_S
+            while any(stream.waiting for stream in self.streams):
                 if time.monotonic() > until:
-                    raise TimeoutError(f"answers are missing after {PATIENCE} s")
+                    raise TimeoutError(f"answers are missing after {TIMEOUT_S} s")
                 self.exchange()
         except OSError as problem:  # told by the main thread
             self.wrong = problem
@@ -93,5 +93,5 @@ class Flood(threading.Thread):
     def end(self) -> None:
         self.ending.set()
         self.join()
-        for line in self.lines:
-            line.connection.close()
+        for stream in self.streams:
+            stream.connection.close()

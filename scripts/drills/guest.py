@@ -218,7 +218,7 @@ class Guest:
 
     def __init__(self, machine: Machine, script: str, seconds: int = 180) -> None:
         self.netns = f"guest{os.getpid()}n{next(self.numbers)}"
-        self.said, self.more = "", threading.Condition()
+        self.console, self.more = "", threading.Condition()
         vmlinuz = glob.glob(f"{kernel(machine.kernel)}/**/vmlinuz*", recursive=True)[0]
         self.initrd = initramfs(machine, script, f"{WORK}/{self.netns}")
         command = ["ip", "netns", "exec", self.netns, "timeout", "-k", "2", str(seconds), "qemu-system-x86_64",
@@ -256,7 +256,7 @@ class Guest:
         assert self.process.stdout
         while data := os.read(self.process.stdout.fileno(), 4096):
             with self.more:
-                self.said += data.decode(errors="replace")
+                self.console += data.decode(errors="replace")
                 self.more.notify_all()
         self.process.wait()
         with self.more:
@@ -265,8 +265,8 @@ class Guest:
     def wait(self, pattern: str, seconds: float) -> re.Match[str]:
         """The first match in what the guest said so far or says within that time."""
         with self.more:
-            ended = self.more.wait_for(lambda: re.search(pattern, self.said) or self.process.returncode is not None, seconds)
-            match = re.search(pattern, self.said)
+            ended = self.more.wait_for(lambda: re.search(pattern, self.console) or self.process.returncode is not None, seconds)
+            match = re.search(pattern, self.console)
             if not match:
                 raise AssertionError(f"the guest {'ended' if ended else 'took too long'} before it said '{pattern}'")
             return match
@@ -283,7 +283,7 @@ class Guest:
 
     def output(self) -> str:
         """What the script said; all of the console if it did not begin."""
-        return self.said.replace("\r", "").split("guest: runs\n", 1)[-1]
+        return self.console.replace("\r", "").split("guest: runs\n", 1)[-1]
 
     def clean(self) -> None:
         run("ip", "netns", "del", self.netns)

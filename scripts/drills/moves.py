@@ -5,36 +5,36 @@ import time
 from collections.abc import Callable
 
 from kit import Drill, drill
-from replication import ASKED, Clients, compare
+from replication import ENTRY_NODES, Clients, compare
 from flood import Flood
 
-SOON = 60          # seconds until keys have moved
-CABLE = 5_000_000  # bytes a second of a slow one
+TIMEOUT_S = 60          # seconds until keys have moved
+SLOW_LINK_RATE = 5_000_000  # bytes a second of a slow one
 
 
-def moved(d: Drill, nodes: list[str]) -> bool:
+def await_rebalance(d: Drill, nodes: list[str]) -> bool:
     """Just these nodes own slots, and have all that they own."""
-    def over() -> bool:
+    def is_balanced() -> bool:
         found = [d.lab.status(node)["copies"] for node in nodes]
         return d.lab.settled(nodes, alive=nodes) and all(copies["slots_short"] == copies["slots_moving"] == 0 for copies in found)
-    return bool(d.within(f"{len(nodes)} nodes own all slots, and have their keys", d.until(over, SOON), SOON))
+    return bool(d.within(f"{len(nodes)} nodes own all slots, and have their keys", d.until(is_balanced, TIMEOUT_S), TIMEOUT_S))
 
 
 def leave(d: Drill, node: str) -> None:
     """A node gives its keys away, says goodbye, and ends. (By SIGTERM alone it would be expected back: it restarts.)"""
     d.lab.post(node, "/cluster/leave")
-    took = d.until(lambda: d.lab.states("n1").get(node) == "Left", SOON)
-    d.within(f"{node} left", took, SOON)
+    took = d.until(lambda: d.lab.states("n1").get(node) == "Left", TIMEOUT_S)
+    d.within(f"{node} left", took, TIMEOUT_S)
     d.lab("kill", node)
 
 
 def join(d: Drill) -> None:
     """A sixth node comes, and goes for good."""
     d.lab("add", "n6")
-    if moved(d, d.nodes + ["n6"]):
+    if await_rebalance(d, d.nodes + ["n6"]):
         time.sleep(1)
     leave(d, "n6")
-    moved(d, d.nodes)
+    await_rebalance(d, d.nodes)
 
 
 def is_drained(d: Drill, node: str) -> bool:
@@ -44,24 +44,24 @@ def is_drained(d: Drill, node: str) -> bool:
 def drain(d: Drill) -> None:
     """A node is drained, and takes keys again."""
     d.lab.post("n4", "/cluster/drain")
-    took = d.until(lambda: is_drained(d, "n4"), SOON)
-    d.within("drained: it owns nothing any more, and others have its keys", took, SOON)
+    took = d.until(lambda: is_drained(d, "n4"), TIMEOUT_S)
+    d.within("drained: it owns nothing any more, and others have its keys", took, TIMEOUT_S)
     d.lab.post("n4", "/cluster/undrain")
-    moved(d, d.nodes)
+    await_rebalance(d, d.nodes)
 
 
 def replace(d: Drill) -> None:
     """A new node comes while the one that it replaces goes; that one comes back in the end."""
     d.lab("add", "n6", "--no-wait")
     leave(d, "n5")
-    moved(d, ["n1", "n2", "n3", "n4", "n6"])
+    await_rebalance(d, ["n1", "n2", "n3", "n4", "n6"])
     d.lab("start", "n5")
     leave(d, "n6")
-    moved(d, d.nodes)
+    await_rebalance(d, d.nodes)
 
 
-def is_moving(d: Drill) -> None:
-    d.within("slots are on their way", d.until(lambda: d.lab.status("n1")["copies"]["slots_moving"] > 0, SOON), SOON)
+def await_moving(d: Drill) -> None:
+    d.within("slots are on their way", d.until(lambda: d.lab.status("n1")["copies"]["slots_moving"] > 0, TIMEOUT_S), TIMEOUT_S)
 
 
 def overlap(d: Drill) -> None:
@@ -69,23 +69,23 @@ def overlap(d: Drill) -> None:
     d.lab.post("n1", "/cluster/pause")
     d.lab("add", "n6", "--no-wait")
     d.lab.post("n4", "/cluster/drain")
-    is_moving(d)
+    await_moving(d)
     d.lab("kill", "n5", "-9")
     d.lab.post("n1", "/cluster/resume")
     time.sleep(2)
     d.lab("start", "n5")
     d.lab.post("n4", "/cluster/undrain")
-    moved(d, d.nodes + ["n6"])
+    await_rebalance(d, d.nodes + ["n6"])
 
     d.lab.post("n1", "/cluster/pause")
     d.lab.post("n6", "/cluster/drain")
-    is_moving(d)
+    await_moving(d)
     d.lab("partition", "n3", "n1,n2,n4,n5,n6")
     d.lab.post("n1", "/cluster/resume")
     time.sleep(2)
     d.lab("heal")
     leave(d, "n6")
-    moved(d, d.nodes)
+    await_rebalance(d, d.nodes)
 
     for copies in (4, 3):  # the third of five nodes makes the majority
         for node in ("n3", "n4", "n5"):
@@ -95,7 +95,7 @@ def overlap(d: Drill) -> None:
                 d.lab("partition", "n3", "n4")
                 time.sleep(2)
                 d.lab("heal")
-            moved(d, d.nodes)
+            await_rebalance(d, d.nodes)
         d.check(f"the replication factor is {copies}", d.lab.status("n1")["replication_factor"] == copies)
 
 
@@ -105,23 +105,23 @@ def owned_by(d: Drill, node: str) -> set[int]:
     return {slot for owners in ring["slots"] for slot, owner in enumerate(owners) if owner == position}
 
 
-def carried(d: Drill, node: str) -> int:
+def link_bytes(d: Drill, node: str) -> int:
     """Bytes that have gone through the slow cable to a node."""
-    told = subprocess.check_output(["tc", "-n", f"{d.lab.name}-sw", "-s", "-j", "qdisc", "show", "dev", f"p{node[1:]}"])
-    return int(json.loads(told)[0]["bytes"])
+    output = subprocess.check_output(["tc", "-n", f"{d.lab.name}-sw", "-s", "-j", "qdisc", "show", "dev", f"p{node[1:]}"])
+    return int(json.loads(output)[0]["bytes"])
 
 
-def fill_in_flood(d: Drill, writer: Flood) -> None:
+def resync_under_load(d: Drill, writer: Flood) -> None:
     time.sleep(2)
     before, begin = writer.acknowledged, time.monotonic()
     time.sleep(2)
-    times = (writer.acknowledged - before) / (time.monotonic() - begin) / CABLE
+    times = (writer.acknowledged - before) / (time.monotonic() - begin) / SLOW_LINK_RATE
     d.check("clients write twice what the cable to n5 carries, all in slots that it is to get", times >= 2, f"{times:.2f} times")
-    before, through, begin = writer.acknowledged, carried(d, "n5"), time.monotonic()
+    before, through, begin = writer.acknowledged, link_bytes(d, "n5"), time.monotonic()
     d.lab.post("n5", "/cluster/undrain")
-    moved(d, d.nodes)
+    await_rebalance(d, d.nodes)
     seconds = time.monotonic() - begin
-    used = (carried(d, "n5") - through) / seconds / CABLE
+    used = (link_bytes(d, "n5") - through) / seconds / SLOW_LINK_RATE
     d.check("the cable was busy meanwhile", used >= 0.5, f"{used:.0%} of its rate")
     written = (writer.acknowledged - before) / seconds
     d.check("writes went on", written > 0, f"{written / 1e6:.1f} MB/s acknowledged, {writer.refused} writes refused")
@@ -131,18 +131,18 @@ def flood(d: Drill) -> None:
     """A node gets its slots back over a slow cable. Clients want to write twice as much to these slots as it carries, to the end."""
     slots = owned_by(d, "n5")
     d.lab.post("n5", "/cluster/drain")
-    d.within("n5 is drained", d.until(lambda: is_drained(d, "n5"), SOON), SOON)
-    d.lab("rate", "n5", CABLE * 8 / 1e6)
-    writer = Flood(d.lab, ASKED, slots, 2.2 * CABLE)
+    d.within("n5 is drained", d.until(lambda: is_drained(d, "n5"), TIMEOUT_S), TIMEOUT_S)
+    d.lab("rate", "n5", SLOW_LINK_RATE * 8 / 1e6)
+    writer = Flood(d.lab, ENTRY_NODES, slots, 2.2 * SLOW_LINK_RATE)
     writer.start()
     try:
-        fill_in_flood(d, writer)
+        resync_under_load(d, writer)
         d.check("n5 owns the slots that were written", slots <= owned_by(d, "n5"))
     finally:
         d.lab("heal")
         writer.end()
     d.check("every write was answered", writer.wrong is None, writer.wrong or "")
-    moved(d, d.nodes)
+    await_rebalance(d, d.nodes)
     compare(d, d.lab.status("n1")["replication_factor"], writer.may_be)
 
 
@@ -152,7 +152,7 @@ def register(name: str, what: str, function: Callable[[Drill], None], kinds: tup
         suffix = "-single" if copies == 1 else ""
 
         def run(d: Drill, copies: int = copies) -> None:
-            moved(d, d.nodes)
+            await_rebalance(d, d.nodes)
             clients = Clients(d, copies=copies)
             try:
                 function(d)

@@ -10,24 +10,24 @@ from functools import partial
 from kit import Drill, drill
 import loads
 
-ASKED = ("n1", "n2")  # clients are connected to these
+ENTRY_NODES = ("n1", "n2")  # clients are connected to these
 KINDS = (loads.NativeLoad, loads.RedisLoad, loads.MemcachedLoad)
 COPIES = 3
 BATCH = 200  # keys in a request
 
 
-def together(d: Drill, bound: float = 60) -> bool:
+def await_replication(d: Drill, bound: float = 60) -> bool:
     """All slots have all their copies again."""
-    def whole() -> bool:
-        told = [d.lab.status(node)["copies"] for node in d.nodes]
-        return d.lab.settled() and all(copies["slots_short"] == copies["slots_moving"] == 0 for copies in told)
-    return bool(d.within("every slot has all its copies", d.until(whole, bound), bound))
+    def is_replicated() -> bool:
+        statuses = [d.lab.status(node)["copies"] for node in d.nodes]
+        return d.lab.settled() and all(copies["slots_short"] == copies["slots_moving"] == 0 for copies in statuses)
+    return bool(d.within("every slot has all its copies", d.until(is_replicated, bound), bound))
 
 
 class Clients:
     """Writers and readers over three protocols, who accept no loss (`kept`), or none from keep() on."""
 
-    def __init__(self, d: Drill, nodes: Sequence[str] = ASKED, kept: bool = True, copies: int = COPIES) -> None:
+    def __init__(self, d: Drill, nodes: Sequence[str] = ENTRY_NODES, kept: bool = True, copies: int = COPIES) -> None:
         self.d, self.copies, self.ending, seed = d, copies, threading.Event(), int.from_bytes(os.urandom(3), "little")
         d.tell("seed", seed)
         self.evicted = self.evictions()
@@ -54,10 +54,10 @@ class Clients:
         self.ending.set()
         for client, old, new in zip(self.all, before, after):
             client.join(30)
-            who = f"{type(client).__name__[:-4]} at {client.node}"
-            self.d.check(f"{who}: nothing was answered wrongly in {new} operations, and it went on to the end",
+            client_name = f"{type(client).__name__[:-4]} at {client.node}"
+            self.d.check(f"{client_name}: nothing was answered wrongly in {new} operations, and it went on to the end",
                          client.wrong is None and new > old, client.wrong or f"{client.unknown} outcomes unknown, {client.refused} refused")
-        together(self.d)
+        await_replication(self.d)
         evicted = self.evictions() - self.evicted
         if evicted > 0:
             self.d.tell("memory was full, which may explain missing keys; items evicted", evicted)
@@ -86,11 +86,11 @@ def compare(d: Drill, copies: int, may_be: dict[bytes, set[bytes | None]]) -> No
     d.check("no key is missing that has a value", not gone, gone[:5] or "")
 
 
-def copied(name: str, what: str, seconds: float) -> Callable[[Callable[[Drill], None]], Callable[[Drill], None]]:
+def replication_drill(name: str, what: str, seconds: float) -> Callable[[Callable[[Drill], None]], Callable[[Drill], None]]:
     """A drill with clients around it."""
     def register(function: Callable[[Drill], None]) -> Callable[[Drill], None]:
         def run(d: Drill) -> None:
-            together(d)
+            await_replication(d)
             clients = Clients(d)
             try:
                 function(d)
@@ -101,45 +101,45 @@ def copied(name: str, what: str, seconds: float) -> Callable[[Callable[[Drill], 
     return register
 
 
-@copied("copies-kill", "kill -9 of a node that leads slots, and its return", 30)
+@replication_drill("copies-kill", "kill -9 of a node that leads slots, and its return", 30)
 def kill_leader(d: Drill) -> None:
     os.kill(d.lab.pid("n4"), signal.SIGKILL)
     time.sleep(4)
     d.lab("start", "n4")
-    together(d)
+    await_replication(d)
 
 
-@copied("copies-two", "kill -9 of two nodes, the second as soon as the first is replaced", 40)
+@replication_drill("copies-two", "kill -9 of two nodes, the second as soon as the first is replaced", 40)
 def kill_two(d: Drill) -> None:
     for node in ("n3", "n5"):
         os.kill(d.lab.pid(node), signal.SIGKILL)
         time.sleep(3)
         d.lab("start", node)
-        together(d)
+        await_replication(d)
 
 
-@copied("copies-partition", "three nodes and two cut apart for 5 s", 40)
+@replication_drill("copies-partition", "three nodes and two cut apart for 5 s", 40)
 def partition(d: Drill) -> None:
     d.lab("partition", "n1,n2,n3", "n4,n5")
     time.sleep(5)
     d.lab("heal")
-    together(d)
+    await_replication(d)
 
 
-@copied("copies-mute", "nothing of what a node says reaches anybody, but it hears all", 40)
+@replication_drill("copies-mute", "nothing of what a node says reaches anybody, but it hears all", 40)
 def mute(d: Drill) -> None:
     d.lab("cut", "n4", ",".join(d.others("n4")))
     time.sleep(5)
     d.lab("heal")
-    together(d)
+    await_replication(d)
 
 
-@copied("copies-link", "the link between two nodes is cut", 40)
+@replication_drill("copies-link", "the link between two nodes is cut", 40)
 def link(d: Drill) -> None:
     d.lab("partition", "n3", "n4")
     time.sleep(5)
     d.lab("heal")
-    together(d)
+    await_replication(d)
 
 
 def stop(d: Drill, seconds: float) -> None:
@@ -147,30 +147,30 @@ def stop(d: Drill, seconds: float) -> None:
     os.kill(pid, signal.SIGSTOP)
     time.sleep(seconds)
     os.kill(pid, signal.SIGCONT)
-    together(d)
+    await_replication(d)
 
 
 for duration in (0.5, 2, 10, 60):
-    copied(f"copies-stop-{duration:g}", f"SIGSTOP of a node for {duration:g} s", duration + 25)(partial(stop, seconds=duration))
+    replication_drill(f"copies-stop-{duration:g}", f"SIGSTOP of a node for {duration:g} s", duration + 25)(partial(stop, seconds=duration))
 
 
-@copied("copies-rolling", "every node but those that clients use is stopped and started in turn", 60)
+@replication_drill("copies-rolling", "every node but those that clients use is stopped and started in turn", 60)
 def rolling(d: Drill) -> None:
-    for node in d.others(*ASKED):
+    for node in d.others(*ENTRY_NODES):
         d.lab("kill", node)
         d.lab("start", node)
-        together(d)
+        await_replication(d)
 
 
 @drill("copies-witness", "kill -9 of either of two nodes that have a witness, and its return", 50, copies=2, nodes=2, witness=True)
-def kill_beside_witness(d: Drill) -> None:
-    together(d)
-    for asked, victim in (d.nodes, reversed(d.nodes)):
-        clients = Clients(d, [asked], copies=2)
+def kill_with_witness(d: Drill) -> None:
+    await_replication(d)
+    for entry_node, victim in (d.nodes, reversed(d.nodes)):
+        clients = Clients(d, [entry_node], copies=2)
         try:
             os.kill(d.lab.pid(victim), signal.SIGKILL)
             time.sleep(5)  # its slots would have moved by now
             d.lab("start", victim)
-            together(d)
+            await_replication(d)
         finally:
             clients.end()

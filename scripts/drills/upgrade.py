@@ -4,7 +4,7 @@ import time
 
 from kit import Drill, drill  # first: it finds the others
 import loads
-from replication import COPIES, Clients, together
+from replication import COPIES, Clients, await_replication
 
 LEASE = "cluster.lease_time"  # the lab sets it, and releases without copies do not know it
 BEFORE = os.environ.get("SLIPRING_BEFORE", "")
@@ -24,7 +24,7 @@ def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
         d.lab("kill", node)
         d.lab("start", node, *settings)
         d.settles(f"{node} is back", 30)
-    together(d)
+    await_replication(d)
     time.sleep(loads.TCP_TIMEOUT)  # for so long a client waits for the answers of a node that has stopped
     clients.keep()
 
