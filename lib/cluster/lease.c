@@ -61,7 +61,7 @@ lease_begin(struct cluster *c)
 	uint64_t voters = voters_digest(&c->authority.committed);
 
 	memset(lease->granted_ns, 0, sizeof lease->granted_ns);
-	memset(lease->quiet, 0, sizeof lease->quiet);
+	memset(lease->expired_by, 0, sizeof lease->expired_by);
 	memset(lease->reported, 0, sizeof lease->reported);
 	lease->reported_ns = 0;
 	lease->next_ns = lease->begun_ns = c->now_ns;

@@ -30,7 +30,7 @@ struct lease {
 	uint64_t next_ns;                     /* voters are asked then */
 	uint64_t begun_ns;                    /* the table in force came then */
 	uint64_t voters_digest, voters_ns;    /* lives of all voters, and since when they are the same */
-	uint8_t quiet[RING_MEMBERS_MAX];      /* by position in force: bit n, voter n says that it is quiet */
+	uint8_t expired_by[RING_MEMBERS_MAX];      /* by position in force: bit n, voter n says that it is quiet */
 	uint8_t reported[RING_MEMBERS_MAX / 8];   /* what this voter says: a bit for each position */
 	uint64_t reported_ns;                     /* and since when it says so */
 	uint64_t expired;                     /* how often it ended while this node needed it */

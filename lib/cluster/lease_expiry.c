@@ -29,7 +29,7 @@ lease_note_expired(struct cluster *c, uint32_t voter, struct view bits)
 {
 	for (uint32_t i = 0; i < bits.len * 8 && i < RING_MEMBERS_MAX; i++)
 		if (bits.data[i / 8] >> i % 8 & 1)
-			c->lease.quiet[i] |= (uint8_t)(1u << voter);
+			c->lease.expired_by[i] |= (uint8_t)(1u << voter);
 }
 
 bool
@@ -39,5 +39,5 @@ cluster_lease_has_expired(const struct cluster *c, struct now now, uint64_t id)
 	uint16_t position = table->copied ? ring_find_id(&table->ring, id) : RING_NOBODY;
 
 	return position != RING_NOBODY && now.mono_ns >= c->lease.voters_ns + cluster_lease_wait_ns(c) &&
-	    (uint32_t)__builtin_popcount(c->lease.quiet[position]) >= authority_majority(&c->authority);
+	    (uint32_t)__builtin_popcount(c->lease.expired_by[position]) >= authority_majority(&c->authority);
 }
