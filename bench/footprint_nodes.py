@@ -71,7 +71,7 @@ class Node:
         with open(f"/proc/{self.process.pid}/status") as file:
             return int(re.findall(rf"^{field}:\s+(\d+) kB", file.read(), re.M)[0]) * 1024 / 1e6
 
-    def wait_for_copies(self) -> None:
+    def wait_for_replication(self) -> None:
         self.wait_for(lambda: "each key is on 3 nodes" in self.logged(), 0.05)
 
 

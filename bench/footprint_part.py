@@ -41,7 +41,7 @@ def measure(count: int, workers: int, args: Namespace) -> dict[str, Any]:
         for node in nodes:
             node.start_ms()
             if count > 1:
-                node.wait_for_copies()
+                node.wait_for_replication()
         time.sleep(IDLE_S * args.seconds)
         run["idle_mb"] = max(node.megabytes() for node in nodes)
         fill(nodes, args.seconds)

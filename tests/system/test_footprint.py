@@ -16,7 +16,7 @@ def test_an_idle_node_is_resident_with_at_most_40_mb(count):
         for node in nodes:
             node.start_ms()
             if count > 1:
-                node.wait_for_copies()
+                node.wait_for_replication()
         assert max(node.megabytes() for node in nodes) <= 40
 
 
