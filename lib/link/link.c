@@ -326,7 +326,7 @@ link_pause(struct link *link)
 	for (uint32_t i = 0; i < link->attached_count; i++) {
 		struct link_peer *peer = &link->peers[link->attached[i]];
 
-		peer->patience_ns = peer->bulk_ns = link->now_ns;
+		peer->resumed_ns = peer->bulk_ns = link->now_ns;
 		if (peer->expiry_ns)
 			peer->arrived_ns = link->now_ns;
 	}

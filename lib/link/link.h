@@ -97,7 +97,7 @@ struct link_peer {
 	uint64_t order, order_acknowledged; /* the last transmission, and the last one that is known to have arrived */
 	uint64_t timer_ns;   /* timeout; 0: nothing is in flight */
 	uint64_t loss_ns;    /* the next segment counts as lost then; 0: none */
-	uint64_t patience_ns;/* LINK_GIVE_UP_NS does not begin before this */
+	uint64_t resumed_ns;/* LINK_GIVE_UP_NS does not begin before this */
 	uint64_t pace_ns;    /* pacing sends nothing until then; 0: it does not wait */
 	struct window window;
 	struct link_list queue; /* not sent yet */

@@ -273,7 +273,7 @@ static void
 timed_out(struct link *link, struct link_peer *peer)
 {
 	struct link_segment *oldest = segment_out(link, peer, peer->oldest);
-	uint64_t since = oldest->first_ns > peer->patience_ns ? oldest->first_ns : peer->patience_ns;
+	uint64_t since = oldest->first_ns > peer->resumed_ns ? oldest->first_ns : peer->resumed_ns;
 
 	link->counters.timeouts++;
 	if (link->now_ns >= since + LINK_GIVE_UP_NS) {
