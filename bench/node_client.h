@@ -26,7 +26,7 @@
 #include "ring/slot.h"
 #include "ring/table.h"
 
-enum { NODE_VALUE_LEN = 64, NODE_WINDOW_MAX = 256, NODE_BATCH = 32, NODE_PLACES = 4096 };
+enum { NODE_VALUE_LEN = 64, NODE_WINDOW_MAX = 256, NODE_BATCH = 32, NODE_SEQUENCE_MAP = 4096 };
 
 #define NODE_LOSS_NS (200 * NS_PER_MS)
 
@@ -40,7 +40,7 @@ struct node_client {
 		uint32_t key;
 		bool waiting;
 	} flights[NODE_WINDOW_MAX];
-	uint8_t places[NODE_PLACES]; /* by sequence: its flight */
+	uint8_t flight_of_sequence[NODE_SEQUENCE_MAP]; /* by sequence: its flight */
 };
 
 /* What is asked, and what came of it. */
@@ -231,7 +231,7 @@ node_pick_keys(const struct node_ring *ring, const struct node_client *owner, ui
 /* ---- the closed window ---- */
 
 static inline void
-node_add(struct node_client *node, const struct node_load *load, struct node_batch *batch, uint32_t n, uint8_t place)
+node_queue_request(struct node_client *node, const struct node_load *load, struct node_batch *batch, uint32_t n, uint8_t flight_index)
 {
 	uint32_t index = load->keys[prng_below(load->prng, load->key_count)];
 	uint8_t key[WORKLOAD_KEY_LEN], value[NODE_VALUE_LEN];
@@ -243,8 +243,8 @@ node_add(struct node_client *node, const struct node_load *load, struct node_bat
 		workload_value(value, sizeof value, index);
 		request.value = view_of(value, sizeof value);
 	}
-	node->flights[place] = (struct node_flight){ .sequence = node->sequence, .sent_ns = node_now_ns(), .key = index, .waiting = true };
-	node->places[node->sequence % NODE_PLACES] = place;
+	node->flights[flight_index] = (struct node_flight){ .sequence = node->sequence, .sent_ns = node_now_ns(), .key = index, .waiting = true };
+	node->flight_of_sequence[node->sequence % NODE_SEQUENCE_MAP] = flight_index;
 	batch->vectors[n] = (struct iovec){ batch->bytes[n], node_compose(node, &request, batch->bytes[n]) };
 	batch->messages[n].msg_hdr = (struct msghdr){ .msg_iov = &batch->vectors[n], .msg_iovlen = 1 };
 	node->sequence++;
@@ -262,14 +262,14 @@ node_send_more(struct node_client *node, struct node_load *load, struct node_bat
 		if (flight->waiting && now - flight->sent_ns < NODE_LOSS_NS)
 			continue;
 		load->lost += flight->waiting;
-		node_add(node, load, batch, n++, (uint8_t)i);
+		node_queue_request(node, load, batch, n++, (uint8_t)i);
 	}
 	if (n > 0 && sendmmsg(node->fd, batch->messages, n, 0) < 0 && errno != EAGAIN)
 		node_fail("send", strerror(errno));
 }
 
 static inline void
-node_take(struct node_client *node, struct node_load *load, struct view payload)
+node_handle_reply(struct node_client *node, struct node_load *load, struct view payload)
 {
 	struct native_header header;
 	struct native_result result;
@@ -278,7 +278,7 @@ node_take(struct node_client *node, struct node_load *load, struct view payload)
 
 	if (!native_header_parse(payload, &header) || header.error)
 		return;
-	flight = &node->flights[node->places[header.sequence % NODE_PLACES]];
+	flight = &node->flights[node->flight_of_sequence[header.sequence % NODE_SEQUENCE_MAP]];
 	in = reader_of(payload.data + NATIVE_HEADER_LEN, payload.len - NATIVE_HEADER_LEN);
 	if (!flight->waiting || flight->sequence != header.sequence || !native_result_parse(&in, &result))
 		return;
@@ -306,7 +306,7 @@ node_receive(struct node_client *node, struct node_load *load, struct node_batch
 	}
 	n = recvmmsg(node->fd, batch->messages, NODE_BATCH, node->sleeps ? MSG_WAITFORONE : MSG_DONTWAIT, NULL);
 	for (int i = 0; i < n; i++)
-		node_take(node, load, view_of(batch->bytes[i], batch->messages[i].msg_len));
+		node_handle_reply(node, load, view_of(batch->bytes[i], batch->messages[i].msg_len));
 }
 
 /* Keeps load->window frames in flight for so long, and adds to what load says of answers. What still comes afterwards is nobody's. */
