@@ -62,7 +62,7 @@ resolve(struct lookup *lookup, int flags)
 }
 
 static void
-let_go(struct lookup *lookup)
+release_lookup(struct lookup *lookup)
 {
 	pthread_mutex_lock(&lookup->lock);
 	bool last = --lookup->holders == 0;
@@ -74,7 +74,7 @@ let_go(struct lookup *lookup)
 }
 
 static void *
-ask(void *context)
+lookup_thread(void *context)
 {
 	struct lookup *lookup = context;
 
@@ -82,7 +82,7 @@ ask(void *context)
 	pthread_mutex_lock(&lookup->lock);
 	lookup->done = true;
 	pthread_mutex_unlock(&lookup->lock);
-	let_go(lookup);
+	release_lookup(lookup);
 	return NULL;
 }
 
@@ -96,7 +96,7 @@ start_thread(struct lookup *lookup)
 
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(&thread, NULL, ask, lookup);
+	error = pthread_create(&thread, NULL, lookup_thread, lookup);
 	if (error == 0)
 		pthread_detach(thread);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
@@ -157,6 +157,6 @@ lookup_finish(struct lookup *lookup, struct node_address *address, char why[HOST
 	snprintf(why, HOST_SIZE, "%s", lookup->done ? lookup->why : "no name server has answered yet");
 	*address = lookup->address;
 	pthread_mutex_unlock(&lookup->lock);
-	let_go(lookup);
+	release_lookup(lookup);
 	return why[0] ? why : NULL;
 }

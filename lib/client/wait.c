@@ -89,7 +89,7 @@ spin_on(struct slipring *handle, uint32_t n, uint64_t until_ns)
  * but knows time by the kernel's tick only.
  */
 static bool
-coarse(const struct slipring *handle, uint32_t n, uint64_t now_ns, uint64_t until_ns)
+can_block_in_recv(const struct slipring *handle, uint32_t n, uint64_t now_ns, uint64_t until_ns)
 {
 	return n == 1 && until_ns - now_ns >= RECEIVE_TIMEOUT_US * NS_PER_US &&
 	    handle->options.try_timeout_us >= RECEIVE_TIMEOUT_US && handle->options.hedge_percent == 0;
@@ -123,7 +123,7 @@ wait_for_answers(struct slipring *handle, uint64_t timer_ns, uint64_t until_ns)
 		return;
 	if (end_ns <= now_ns || handle->options.spin)
 		spin_on(handle, n, end_ns);
-	else if (coarse(handle, n, now_ns, until_ns))
+	else if (can_block_in_recv(handle, n, now_ns, until_ns))
 		receive(handle, handle->polled[0], true);
 	else
 		sleep_on(handle, n, end_ns - now_ns);
