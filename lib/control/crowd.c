@@ -15,7 +15,7 @@ enum { SILENT_MS_MIN = 100 };
 static_assert((int)HTTP_UNIX_MAX <= (int)HTTP_TCP_PER_ADDRESS_MAX, "up to the least limit there is nothing to look at");
 
 static bool
-is_of(const struct http_connection *one, const struct http_connection *other)
+is_open_on_same_listener(const struct http_connection *one, const struct http_connection *other)
 {
 	return one->used && !one->ended && one->tcp == other->tcp;
 }
@@ -29,7 +29,7 @@ count_like(const struct http *http, const struct http_connection *ours, bool add
 	for (int i = 0; i < HTTP_CONNECTIONS_MAX; i++) {
 		const struct http_connection *one = &http->connections[i];
 
-		count += is_of(one, ours) && (!busy || one->busy) &&
+		count += is_open_on_same_listener(one, ours) && (!busy || one->busy) &&
 		    (!address || memcmp(one->address, ours->address, sizeof one->address) == 0);
 	}
 	return count;

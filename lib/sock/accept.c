@@ -13,7 +13,7 @@ enum {
 #define ACCEPT_RETRY_NS (100 * NS_PER_MS)
 
 static void
-refuse(struct sock *sock, int fd, enum drop why)
+refuse_connection(struct sock *sock, int fd, enum drop why)
 {
 	counters_bump(&sock->counters->drops[why], 1);
 	sock_close_with_reset(fd);
@@ -51,7 +51,7 @@ sock_watch_listeners(struct sock *sock, uint32_t events)
 
 /* The connection is already counted in this worker's load. */
 static void
-adopt(struct sock *sock, const struct sock_handover *handover)
+adopt_connection(struct sock *sock, const struct sock_handover *handover)
 {
 	bool allowed = tcp_sources_take(&sock->sources, handover->peer.ip);
 	struct sock_conn *conn = allowed ? sock_conn_take(sock) : NULL;
@@ -60,7 +60,7 @@ adopt(struct sock *sock, const struct sock_handover *handover)
 		if (allowed)
 			tcp_sources_give(&sock->sources, handover->peer.ip);
 		atomic_fetch_sub_explicit(&sock->group->load[sock->worker], 1, memory_order_relaxed);
-		refuse(sock, handover->fd, allowed ? DROP_TCP_CONNECTIONS : DROP_TCP_SOURCE_LIMIT);
+		refuse_connection(sock, handover->fd, allowed ? DROP_TCP_CONNECTIONS : DROP_TCP_SOURCE_LIMIT);
 		return;
 	}
 	/* The first turn comes at once, so that CLIENT LIST shows the connection. Its first request may be there. */
@@ -83,11 +83,11 @@ sock_take_handovers(struct sock *sock)
 
 	/* A pipe takes each small write whole, so only whole records come out. */
 	for (ssize_t i = 0; i < len / (ssize_t)sizeof *handovers; i++)
-		adopt(sock, &handovers[i]);
+		adopt_connection(sock, &handovers[i]);
 }
 
 static void
-assign(struct sock *sock, const struct sock_handover *handover)
+assign_to_worker(struct sock *sock, const struct sock_handover *handover)
 {
 	struct sock_group *group = sock->group;
 	uint32_t worker = 0, lowest = UINT32_MAX, total = 0;
@@ -102,21 +102,21 @@ assign(struct sock *sock, const struct sock_handover *handover)
 		}
 	}
 	if (total >= group->descriptors) {
-		refuse(sock, handover->fd, DROP_TCP_CONNECTIONS);
+		refuse_connection(sock, handover->fd, DROP_TCP_CONNECTIONS);
 		return;
 	}
 	atomic_fetch_add_explicit(&group->load[worker], 1, memory_order_relaxed);
 	if (worker == sock->worker) {
-		adopt(sock, handover);
+		adopt_connection(sock, handover);
 	} else if (write(group->pipes[worker][1], handover, sizeof *handover) < 0) { /* that worker is stalled */
 		atomic_fetch_sub_explicit(&group->load[worker], 1, memory_order_relaxed);
 		atomic_fetch_add_explicit(&group->load[sock->worker], 1, memory_order_relaxed);
-		adopt(sock, handover);
+		adopt_connection(sock, handover);
 	}
 }
 
 static void
-describe(const struct sock_listener *listener, const union sock_address *from, struct sock_handover *handover)
+read_addresses(const struct sock_listener *listener, const union sock_address *from, struct sock_handover *handover)
 {
 	union sock_address local = { 0 };
 	socklen_t len = sizeof local;
@@ -147,7 +147,7 @@ sock_accept(struct sock *sock, const struct sock_listener *listener)
 			}
 			return;
 		}
-		describe(listener, &from, &handover);
-		assign(sock, &handover);
+		read_addresses(listener, &from, &handover);
+		assign_to_worker(sock, &handover);
 	}
 }

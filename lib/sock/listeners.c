@@ -81,7 +81,7 @@ is_missing_address(int failure)
 }
 
 static enum status
-explain(const struct sock_listener *listener, int failure, struct error *error)
+explain_bind_failure(const struct sock_listener *listener, int failure, struct error *error)
 {
 	const char *protocol = listener->kind == SOCK_KIND_UDP ? "UDP" : "TCP";
 	char address[SOCK_ADDRESS_TEXT_SIZE];
@@ -121,7 +121,7 @@ sock_listeners_open(struct sock_listeners *listeners, struct error *error)
 		if (listener.optional && is_missing_address(failure))
 			continue;
 		sock_listeners_close(listeners);
-		return explain(&listener, failure, error);
+		return explain_bind_failure(&listener, failure, error);
 	}
 	return STATUS_OK;
 }

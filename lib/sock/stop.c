@@ -22,7 +22,7 @@ close_listeners(struct sock *sock)
 
 /* Whether the peer may still lack its last answer. */
 static bool
-is_left(const struct sock_conn *conn)
+is_unfinished(const struct sock_conn *conn)
 {
 	int unacknowledged = 0;
 
@@ -45,7 +45,7 @@ sock_stop(struct sock *sock, uint64_t now_ns, enum tcp_stopping how)
 	for (uint32_t i = 0; i < sock->conn_end; i++) {
 		struct sock_conn *conn = &sock->conns[i];
 
-		if (!is_left(conn))
+		if (!is_unfinished(conn))
 			continue;
 		sock->stop_left++;
 		if (how == TCP_RESETTING) {

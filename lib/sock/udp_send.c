@@ -55,7 +55,7 @@ tail_of(const struct reply *reply)
 }
 
 static bool
-is_same_way(const struct endpoint *a, const struct endpoint *b)
+is_same_destination(const struct endpoint *a, const struct endpoint *b)
 {
 	return a == b || (a->port == b->port && a->socket == b->socket && a->local == b->local &&
 	    memcmp(a->ip, b->ip, sizeof a->ip) == 0);
@@ -69,7 +69,7 @@ segment_count(const struct sock_udp *udp, const struct reply *replies, uint32_t 
 
 	while (!udp->no_gso && n < count && (n + 1) * size <= GSO_BYTES_MAX && replies[n - 1].payload_len == size &&
 	    replies[n].payload_len <= size && replies[n].payload_len > 0 &&
-	    is_same_way(replies[n].peer, replies[0].peer))
+	    is_same_destination(replies[n].peer, replies[0].peer))
 		n++;
 	return n;
 }

@@ -14,7 +14,7 @@ enum {
 
 /* Whether the peer may still want something: it has not acknowledged our FIN, and so perhaps not the last answer. */
 static bool
-is_left(const struct tcp_conn *conn)
+is_unfinished(const struct tcp_conn *conn)
 {
 	return conn->state != TCP_FREE && conn->state != TCP_GONE && conn->state != TCP_FIN_WAIT_2;
 }
@@ -47,7 +47,7 @@ tcp_stop(struct tcp *tcp, uint64_t now_ns, enum tcp_stopping how)
 	for (uint32_t i = 0; i < tcp->conn_next; i++) {
 		struct tcp_conn *conn = &tcp->conns[i];
 
-		if (!is_left(conn))
+		if (!is_unfinished(conn))
 			continue;
 		tcp->stop_left++;
 		if (how == TCP_RESETTING && tcp->loose_count < LOOSE_SPARE)
