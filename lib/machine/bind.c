@@ -10,7 +10,7 @@
 #include "machine/program.h"
 #include "machine/sysfs.h"
 
-enum { PATIENCE_MS = 5000, LOOK_MS = 10 };
+enum { TIMEOUT_MS = 5000, POLL_MS = 10 };
 
 /* "pci" or "vmbus", NULL: no such card. */
 static const char *
@@ -49,10 +49,10 @@ bind_driver(const char *root, const char *id, char *driver, size_t size)
 static bool
 wait_for_driver(const char *root, const char *id, const char *wanted)
 {
-	const struct timespec pause = { .tv_nsec = LOOK_MS * 1000000 };
+	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000 };
 	char driver[64];
 
-	for (int waited = 0; waited < PATIENCE_MS; waited += LOOK_MS) {
+	for (int waited = 0; waited < TIMEOUT_MS; waited += POLL_MS) {
 		bind_driver(root, id, driver, sizeof driver);
 		if (strcmp(driver, wanted) == 0)
 			return true;

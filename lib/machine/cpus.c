@@ -46,7 +46,7 @@ read_parameter(const char *root, const char *name, cpu_set_t *cpus)
 
 /* CPUs that no slice of systemd may use (AllowedCPUs=); a node there has a slice of its own. */
 static void
-add_fenced(const char *root, const cpu_set_t *online, cpu_set_t *isolated)
+add_systemd_isolated(const char *root, const cpu_set_t *online, cpu_set_t *isolated)
 {
 	static const char *const slices[] = { "init.scope", "system.slice", "user.slice" };
 	cpu_set_t used, one;
@@ -139,7 +139,7 @@ cpus_read(const char *root, struct cpus *cpus)
 	find_line(root, "/proc/self/status", "Cpus_allowed_list:\t", text, sizeof text);
 	cpulist_parse(text, &cpus->allowed);
 	read_list(&cpus->isolated, root, "/sys/devices/system/cpu/isolated");
-	add_fenced(root, &cpus->online, &cpus->isolated);
+	add_systemd_isolated(root, &cpus->online, &cpus->isolated);
 	read_list(&cpus->tickless, root, "/sys/devices/system/cpu/nohz_full");
 	read_parameter(root, "rcu_nocbs=", &cpus->quiet);
 	read_nodes(root, cpus);

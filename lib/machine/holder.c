@@ -57,7 +57,7 @@ has_open(const char *root, const char *pid, const char *file)
 }
 
 static pid_t
-who_has_open(const char *root, const char *file)
+find_pid_with_file(const char *root, const char *file)
 {
 	char path[PATH_MAX];
 	struct dirent *entry;
@@ -75,7 +75,7 @@ who_has_open(const char *root, const char *file)
 
 /* Asked of /proc and not of the socket: a busy node does not answer, and its queue of questions is short. */
 static pid_t
-who_has_locked(const char *name)
+find_pid_with_lock(const char *name)
 {
 	char wanted[128], socket[64] = "", line[256];
 	unsigned long inode;
@@ -92,7 +92,7 @@ who_has_locked(const char *name)
 		fclose(file);
 	if (!*socket)
 		return 0;
-	pid_t pid = who_has_open("", socket);
+	pid_t pid = find_pid_with_file("", socket);
 	return pid ? pid : -1;
 }
 
@@ -115,12 +115,12 @@ holder_find(const char *root, const struct device *device, struct holder *holder
 
 	memset(holder, 0, sizeof *holder);
 	if (*device->link.name)
-		holder->pid = who_has_locked(device->link.name);
+		holder->pid = find_pid_with_lock(device->link.name);
 	if (!holder->pid && *device->id)
-		holder->pid = who_has_locked(device->id);
+		holder->pid = find_pid_with_lock(device->id);
 	if (!holder->pid && device_is_bound_for_dpdk(device)) {
 		file_of(root, device, file, sizeof file);
-		holder->pid = *file ? who_has_open(root, file) : 0;
+		holder->pid = *file ? find_pid_with_file(root, file) : 0;
 	}
 	if (holder->pid <= 0)
 		return;

@@ -76,7 +76,7 @@ read_attribute(struct link *link, const struct rtattr *a)
 }
 
 static void
-take_facts(const struct nlmsghdr *message, void *context)
+parse_link(const struct nlmsghdr *message, void *context)
 {
 	const struct ifinfomsg *facts = NLMSG_DATA(message);
 	struct link *link = context;
@@ -91,7 +91,7 @@ take_facts(const struct nlmsghdr *message, void *context)
 }
 
 static void
-take_link(const struct nlmsghdr *message, void *context)
+append_link(const struct nlmsghdr *message, void *context)
 {
 	struct listing *listing = context;
 
@@ -108,7 +108,7 @@ take_link(const struct nlmsghdr *message, void *context)
 		listing->links = links;
 		listing->size = size;
 	}
-	take_facts(message, &listing->links[listing->count++]);
+	parse_link(message, &listing->links[listing->count++]);
 }
 
 /* SIOCETHTOOL; 0 or errno. */
@@ -168,7 +168,7 @@ link_list(struct link **links, size_t *count)
 		struct ifinfomsg facts;
 	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK, .nlmsg_flags = NLM_F_DUMP }, { 0 } };
 	struct listing listing = { 0 };
-	int failed = netlink_request(&request.header, take_link, &listing);
+	int failed = netlink_request(&request.header, append_link, &listing);
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
 	if (!failed && (listing.no_memory || fd < 0))
@@ -194,7 +194,7 @@ link_read(const char *name, struct link *link)
 		struct nlmsghdr header;
 		struct ifinfomsg facts;
 	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK }, { .ifi_index = (int)if_nametoindex(name) } };
-	int failed = request.facts.ifi_index ? netlink_request(&request.header, take_facts, link) : errno;
+	int failed = request.facts.ifi_index ? netlink_request(&request.header, parse_link, link) : errno;
 	int fd = failed ? -1 : socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
 	if (fd < 0)

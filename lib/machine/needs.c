@@ -56,7 +56,7 @@ struct route_request {
 
 /* Calls `note` for each interface that the route goes by: it may have several. */
 static void
-each_way(const struct nlmsghdr *message, void (*note)(struct device *device), const struct devices *devices)
+each_route_device(const struct nlmsghdr *message, void (*note)(struct device *device), const struct devices *devices)
 {
 	const struct rtmsg *route = NLMSG_DATA(message);
 	int len = (int)RTM_PAYLOAD(message), index;
@@ -81,13 +81,13 @@ static void note_ssh(struct device *device) { device->needs.ssh = true; }
 static void note_storage(struct device *device) { device->needs.storage = true; }
 
 static void
-take_default(const struct nlmsghdr *message, void *context)
+on_default_route(const struct nlmsghdr *message, void *context)
 {
 	const struct rtmsg *route = NLMSG_DATA(message);
 
 	if (message->nlmsg_type == RTM_NEWROUTE && route->rtm_dst_len == 0 && route->rtm_type == RTN_UNICAST &&
 	    !(route->rtm_flags & RTM_F_CLONED))
-		each_way(message, note_default, context);
+		each_route_device(message, note_default, context);
 }
 
 static void
@@ -98,7 +98,7 @@ note_default_routes(struct devices *devices)
 			.nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_DUMP },
 			.route = { .rtm_family = i ? AF_INET6 : AF_INET } };
 
-		netlink_request(&request.header, take_default, devices);
+		netlink_request(&request.header, on_default_route, devices);
 	}
 }
 
@@ -108,17 +108,17 @@ struct way {
 };
 
 static void
-take_way(const struct nlmsghdr *message, void *context)
+on_route(const struct nlmsghdr *message, void *context)
 {
 	const struct way *way = context;
 
 	if (message->nlmsg_type == RTM_NEWROUTE)
-		each_way(message, way->note, way->devices);
+		each_route_device(message, way->note, way->devices);
 }
 
 /* Marks the interface by which the machine reaches an address; a text that is none marks nothing. */
 static void
-note_way_to(const char *address, struct devices *devices, void (*note)(struct device *device))
+note_route_to(const char *address, struct devices *devices, void (*note)(struct device *device))
 {
 	struct route_request request = { .header = { .nlmsg_len = NLMSG_LENGTH(sizeof request.route),
 		.nlmsg_type = RTM_GETROUTE } };
@@ -130,7 +130,7 @@ note_way_to(const char *address, struct devices *devices, void (*note)(struct de
 	if (inet_pton(request.route.rtm_family, address, bytes) != 1)
 		return;
 	netlink_put(&request.header, RTA_DST, bytes, request.route.rtm_dst_len / 8);
-	netlink_request(&request.header, take_way, &way);
+	netlink_request(&request.header, on_route, &way);
 }
 
 /* --- who is logged in, and what is mounted -------------------------------------------- */
@@ -178,7 +178,7 @@ note_login(const char *root, struct devices *devices)
 		connection[strcspn(connection, " ")] = '\0';
 		if (!*connection)
 			continue;
-		note_way_to(connection, devices, note_ssh);
+		note_route_to(connection, devices, note_ssh);
 		return;
 	}
 }
@@ -199,7 +199,7 @@ note_mounts(const char *root, struct devices *devices)
 			continue;
 		address += strlen(",addr=");
 		address[strcspn(address, ", \n")] = '\0';
-		note_way_to(address, devices, note_storage);
+		note_route_to(address, devices, note_storage);
 	}
 	free(line);
 	if (file)
@@ -216,7 +216,7 @@ note_iscsi(const char *root, struct devices *devices)
 	DIR *folder = opendir(path);
 	while (folder && (entry = readdir(folder))) {
 		sysfs_text(address, sizeof address, "%s/%s/persistent_address", path, entry->d_name);
-		note_way_to(address, devices, note_storage);
+		note_route_to(address, devices, note_storage);
 	}
 	if (folder)
 		closedir(folder);

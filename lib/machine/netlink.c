@@ -48,12 +48,12 @@ int
 netlink_request(struct nlmsghdr *message, netlink_each *each, void *context)
 {
 	const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
-	const struct timeval patience = { .tv_sec = 10 };
+	const struct timeval timeout = { .tv_sec = 10 };
 	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE), failed = 0;
 
 	if (fd < 0)
 		return errno;
-	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
 	message->nlmsg_flags |= NLM_F_REQUEST;
 	if (sendto(fd, message, message->nlmsg_len, 0, (const struct sockaddr *)&kernel, sizeof kernel) < 0)
 		failed = errno;

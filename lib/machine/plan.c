@@ -16,7 +16,7 @@ struct maker {
 	const char *root;
 	const struct devices *devices;
 	const struct device *device;
-	const struct plan_options *wish;
+	const struct plan_options *options;
 	struct plan *plan;
 	struct error *error;
 };
@@ -52,7 +52,7 @@ check_needs(const struct maker *m, const struct device *device)
 {
 	char needs[160];
 
-	if (!device_is_needed(device) || m->wish->take_nic)
+	if (!device_is_needed(device) || m->options->take_nic)
 		return STATUS_OK;
 	device_needs_text(device, needs, sizeof needs);
 	return error_set(m->error, STATUS_UNAVAILABLE, "%s is used by this machine (%s), and taking it would cut that off. Choose "
@@ -61,7 +61,7 @@ check_needs(const struct maker *m, const struct device *device)
 }
 
 static bool
-is_kernels(const char *profile)
+is_kernel_profile(const char *profile)
 {
 	return strcmp(profile, "af_xdp") == 0 || strcmp(profile, "af_packet") == 0;
 }
@@ -74,11 +74,11 @@ check_profile(const struct maker *m, const char *profile)
 	const char *own = device->bus == DEVICE_VMBUS ? "netvsc" : device->pmd ? profile_of_pmd(device->pmd->name) : "";
 	bool can_kernel = *device->link.name != '\0', can_pci = *own != '\0';
 
-	if (is_kernels(profile) && can_kernel)
+	if (is_kernel_profile(profile) && can_kernel)
 		return STATUS_OK;
 	if (can_pci && (strcmp(profile, own) == 0 || (strcmp(profile, "pci") == 0 && device->bus == DEVICE_PCI)))
 		return STATUS_OK;
-	if (is_kernels(profile))
+	if (is_kernel_profile(profile))
 		return error_set(m->error, STATUS_INVALID, "profile %s needs an interface of the kernel, and %s has none here%s%s",
 		    profile, device_name(device), *device->driver ? ": it is bound to " : "", device->driver);
 	return error_set(m->error, STATUS_INVALID, "profile %s does not fit %s, which can have: %s%s%s", profile,
@@ -89,7 +89,7 @@ check_profile(const struct maker *m, const char *profile)
 
 /* A member of the card's IOMMU group that is no network device. */
 static enum status
-check_stranger(const struct maker *m, const char *id)
+check_non_nic_member(const struct maker *m, const char *id)
 {
 	char path[PATH_MAX], driver[64];
 
@@ -128,7 +128,7 @@ add_group(struct maker *m, const char *driver)
 
 		if (entry->d_name[0] == '.' || strcmp(entry->d_name, m->device->id) == 0)
 			continue;
-		status = member ? check_needs(m, member) : check_stranger(m, entry->d_name);
+		status = member ? check_needs(m, member) : check_non_nic_member(m, entry->d_name);
 		if (status == STATUS_OK && member && *member->driver)
 			add(m, SETTING_DRIVER, member->id, driver);
 	}
@@ -145,7 +145,7 @@ check_functions(const struct maker *m)
 
 	bind_folder(m->root, m->device->id, path, sizeof path);
 	long count = sysfs_number(0, "%s/sriov_numvfs", path);
-	if (count == 0 || m->wish->take_nic)
+	if (count == 0 || m->options->take_nic)
 		return STATUS_OK;
 	return error_set(m->error, STATUS_UNAVAILABLE, "%s has %ld virtual functions (SR-IOV), which others may use and which would go "
 	    "away: take one of them instead, or say --take-nic", device_name(m->device), count);
@@ -183,7 +183,7 @@ plan_interface(struct maker *m)
 		add_number(m, SETTING_QUEUES, m->plan->workers);
 	if (link->mtu > MTU)
 		add_number(m, SETTING_MTU, MTU);
-	if (is_kernels(m->plan->profile)) {
+	if (is_kernel_profile(m->plan->profile)) {
 		add(m, SETTING_GRO, "-", "off");
 		add(m, SETTING_LRO, "-", "off");
 	}
@@ -235,7 +235,7 @@ static void
 add_pages(struct maker *m)
 {
 	const struct place place = { m->root, "", m->plan->node };
-	uint64_t bytes = bytes_needed(m->plan->workers, m->wish->memory), page_bytes;
+	uint64_t bytes = bytes_needed(m->plan->workers, m->options->memory), page_bytes;
 	uint64_t have = setting_free_pages(&place, &page_bytes), need = page_bytes ? (bytes + page_bytes - 1) / page_bytes : 0;
 	struct setting *setting = &m->plan->settings[m->plan->count];
 
@@ -247,11 +247,11 @@ add_pages(struct maker *m)
 }
 
 enum status
-plan_make(const char *root, const struct devices *devices, const struct device *device, const struct plan_options *wish,
+plan_make(const char *root, const struct devices *devices, const struct device *device, const struct plan_options *options,
     struct plan *plan, struct error *error)
 {
-	struct maker m = { root, devices, device, wish, plan, error };
-	const char *profile = wish->profile ? wish->profile : device->profile;
+	struct maker m = { root, devices, device, options, plan, error };
+	const char *profile = options->profile ? options->profile : device->profile;
 	const uint8_t *mac = device->link.mac;
 	struct cpus cpus;
 
@@ -267,10 +267,10 @@ plan_make(const char *root, const struct devices *devices, const struct device *
 	snprintf(plan->profile, sizeof plan->profile, "%s", profile);
 	if (device->link.index)
 		snprintf(plan->mac, sizeof plan->mac, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
-	plan->take_nic = wish->take_nic && device_is_needed(device);
+	plan->take_nic = options->take_nic && device_is_needed(device);
 	plan->node = cpus.node_count > 1 ? device->numa_node : -1;
-	plan->workers = wish->workers ? wish->workers : default_workers(&m, &cpus);
-	bool stays = is_kernels(profile) || (device->pmd && device->pmd->keeps_kernel);
+	plan->workers = options->workers ? options->workers : default_workers(&m, &cpus);
+	bool stays = is_kernel_profile(profile) || (device->pmd && device->pmd->keeps_kernel);
 	if ((stays ? plan_interface(&m) : plan_card(&m)) != STATUS_OK)
 		return error->status;
 	add_pages(&m);

@@ -38,7 +38,7 @@ struct plan_options {
 
 /* Nothing is changed. Errors say what stands in the way, and the way out. */
 enum status plan_make(const char *root, const struct devices *devices, const struct device *device,
-    const struct plan_options *wish, struct plan *plan, struct error *error) MUST_USE;
+    const struct plan_options *options, struct plan *plan, struct error *error) MUST_USE;
 
 /* --- plan_known.c ------------------------------------------------------------------------ */
 

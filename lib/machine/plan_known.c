@@ -88,7 +88,7 @@ plan_continue(struct plan *plan, const struct plan *old)
 }
 
 static bool
-is_of_other_card(const struct plan *plan, const struct setting *setting)
+is_for_other_nic(const struct plan *plan, const struct setting *setting)
 {
 	return setting->kind == SETTING_DRIVER && strcmp(setting->target, plan->id) != 0;
 }
@@ -96,17 +96,17 @@ is_of_other_card(const struct plan *plan, const struct setting *setting)
 enum status
 plan_renew(const char *root, const struct devices *devices, const struct device *device, struct plan *plan, struct error *error)
 {
-	const struct plan_options wish = { plan->profile, plan->workers, 0, plan->take_nic };
+	const struct plan_options options = { plan->profile, plan->workers, 0, plan->take_nic };
 	struct plan old = *plan, fresh;
 
-	if (plan_make(root, devices, device, &wish, &fresh, error) != STATUS_OK)
+	if (plan_make(root, devices, device, &options, &fresh, error) != STATUS_OK)
 		return error->status;
 	plan->count = 0;
 	snprintf(plan->id, sizeof plan->id, "%s", device->id);
 	for (uint32_t i = 0; i < old.count; i++) {
 		struct setting *setting = &plan->settings[plan->count];
 
-		if (is_of_other_card(&old, &old.settings[i]))
+		if (is_for_other_nic(&old, &old.settings[i]))
 			continue;
 		*setting = old.settings[i];
 		if (setting->kind == SETTING_DRIVER)
@@ -114,7 +114,7 @@ plan_renew(const char *root, const struct devices *devices, const struct device 
 		plan->count++;
 	}
 	for (uint32_t i = 0; i < fresh.count && plan->count < PLAN_SETTINGS_MAX; i++)
-		if (is_of_other_card(&fresh, &fresh.settings[i])) {
+		if (is_for_other_nic(&fresh, &fresh.settings[i])) {
 			const struct setting *before = same_setting(&old, &fresh.settings[i]);
 
 			plan->settings[plan->count++] = before ? *before : fresh.settings[i];

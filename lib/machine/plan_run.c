@@ -10,7 +10,7 @@
 #include "machine/program.h"
 #include "machine/sysfs.h"
 
-enum { PATIENCE_MS = 10000, LOOK_MS = 50 };
+enum { TIMEOUT_MS = 10000, POLL_MS = 50 };
 
 static struct place
 place_of(const char *root, const struct plan *plan)
@@ -19,7 +19,7 @@ place_of(const char *root, const struct plan *plan)
 }
 
 static bool
-is_of_interface(enum setting_kind kind)
+is_interface_setting(enum setting_kind kind)
 {
 	return kind < SETTING_NOIOMMU;
 }
@@ -104,7 +104,7 @@ plan_changes(const char *root, const struct plan *plan, uint32_t index)
 
 	if (setting->kind == SETTING_PAGES)
 		return !has_pages(root, setting);
-	if (strcmp(setting->wanted, "-") == 0 || (is_of_interface(setting->kind) && !*plan->interface))
+	if (strcmp(setting->wanted, "-") == 0 || (is_interface_setting(setting->kind) && !*plan->interface))
 		return false;
 	plan_now(root, plan, index, now);
 	return strcmp(now, setting->wanted) != 0;
@@ -127,9 +127,9 @@ plan_command(const char *root, const struct plan *plan, uint32_t index, char *te
 static void
 wait_for_interface(const char *root, struct plan *plan)
 {
-	const struct timespec pause = { .tv_nsec = LOOK_MS * 1000000 };
+	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000 };
 
-	for (int waited = 0; waited < PATIENCE_MS && !device_interface(root, plan->id, plan->interface); waited += LOOK_MS)
+	for (int waited = 0; waited < TIMEOUT_MS && !device_interface(root, plan->id, plan->interface); waited += POLL_MS)
 		nanosleep(&pause, NULL);
 	if (!*root && program_run("udevadm", "settle", "--timeout=10", NULL) == 0)
 		device_interface(root, plan->id, plan->interface);

@@ -130,7 +130,7 @@ set_word(char *value, const char *word)
 }
 
 static bool
-read_of_machine(const struct place *place, enum setting_kind kind, const char *target, char *value)
+read_machine_setting(const struct place *place, enum setting_kind kind, const char *target, char *value)
 {
 	char path[PATH_MAX];
 
@@ -156,7 +156,7 @@ setting_read(const struct place *place, enum setting_kind kind, const char *targ
 	bool on;
 
 	if (kind >= SETTING_NOIOMMU)
-		return read_of_machine(place, kind, target, value);
+		return read_machine_setting(place, kind, target, value);
 	if (!*place->interface || !find_link(place->interface, &link))
 		return false;
 	switch (kind) {
@@ -182,7 +182,7 @@ setting_read(const struct place *place, enum setting_kind kind, const char *targ
 /* --- writing --------------------------------------------------------------------------- */
 
 static int
-write_of_link(const struct place *place, enum setting_kind kind, const char *value)
+write_link_setting(const struct place *place, enum setting_kind kind, const char *value)
 {
 	bool on = strcmp(value, "on") == 0;
 
@@ -207,7 +207,7 @@ write_pages(const struct place *place, const char *value, struct error *error)
 	int failed = sysfs_write(value, "%s", path);
 	if (failed)
 		return error_set(error, STATUS_IO, "%s: %s", path, strerror(failed));
-	read_of_machine(place, SETTING_PAGES, "", got);
+	read_machine_setting(place, SETTING_PAGES, "", got);
 	if (strtoul(got, NULL, 10) < strtoul(value, NULL, 10))
 		return error_set(error, STATUS_NO_MEMORY, "only %s of %s huge pages could be had, as memory is full or in pieces; "
 		    "more are free soon after the machine has started", got, value);
@@ -245,7 +245,7 @@ setting_write(const struct place *place, enum setting_kind kind, const char *tar
 	if (kind == SETTING_DRIVER)
 		return bind_to(place->root, target, strcmp(value, "none") == 0 ? "" : value,
 		    strncmp(value, "vfio", 4) == 0 || strncmp(value, "uio", 3) == 0, error);
-	int failed = *place->interface ? write_of_link(place, kind, value) : ENODEV;
+	int failed = *place->interface ? write_link_setting(place, kind, value) : ENODEV;
 	if (!failed)
 		return STATUS_OK;
 	setting_command(place, kind, target, value, command, sizeof command);

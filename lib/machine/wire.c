@@ -27,7 +27,7 @@ add_loss(struct wire *wire, const char *name, uint64_t count)
 /* --- the kernel's counters ------------------------------------------------------------ */
 
 static void
-take_statistics(const struct nlmsghdr *message, void *context)
+parse_statistics(const struct nlmsghdr *message, void *context)
 {
 	struct rtnl_link_stats64 statistics = { 0 };
 	struct wire *wire = context;
@@ -53,7 +53,7 @@ read_statistics(int index, struct wire *wire)
 		struct ifinfomsg facts;
 	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK }, { .ifi_index = index } };
 
-	(void)netlink_request(&request.header, take_statistics, wire);
+	(void)netlink_request(&request.header, parse_statistics, wire);
 }
 
 /* --- the driver's ------------------------------------------------------------------------ */
@@ -68,7 +68,7 @@ ethtool(int fd, const char *name, void *order)
 }
 
 static bool
-sounds_like_loss(const char *name)
+is_loss_counter(const char *name)
 {
 	static const char *const words[] = { "drop", "miss", "discard", "no_buf", "out_of_buffer", "no_dma", "crc_err", "alloc_fail",
 		"alloc_err", "overrun" };
@@ -97,7 +97,7 @@ read_counters(int fd, const char *name, struct wire *wire)
 			char one[ETH_GSTRING_LEN + 1] = "";
 
 			memcpy(one, names->data + (size_t)i * ETH_GSTRING_LEN, ETH_GSTRING_LEN);
-			if (numbers->data[i] && sounds_like_loss(one))
+			if (numbers->data[i] && is_loss_counter(one))
 				add_loss(wire, one, numbers->data[i]);
 		}
 	}
