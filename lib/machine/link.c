@@ -208,7 +208,7 @@ link_read(const char *name, struct link *link)
 
 /* `type`: of an attribute with `len` bytes of data; 0: none. */
 static int
-change(const char *name, unsigned flags, unsigned changed, unsigned short type, const void *data, unsigned short len)
+change_link(const char *name, unsigned flags, unsigned changed, unsigned short type, const void *data, unsigned short len)
 {
 	struct {
 		struct nlmsghdr header;
@@ -228,13 +228,13 @@ change(const char *name, unsigned flags, unsigned changed, unsigned short type, 
 int
 link_set_up(const char *name, bool up)
 {
-	return change(name, up ? IFF_UP : 0, IFF_UP, 0, NULL, 0);
+	return change_link(name, up ? IFF_UP : 0, IFF_UP, 0, NULL, 0);
 }
 
 int
 link_set_mtu(const char *name, uint32_t mtu)
 {
-	return change(name, 0, 0, IFLA_MTU, &mtu, sizeof mtu);
+	return change_link(name, 0, 0, IFLA_MTU, &mtu, sizeof mtu);
 }
 
 int
@@ -245,7 +245,7 @@ link_detach_xdp(const char *name)
 		int descriptor;
 	} none = { { RTA_LENGTH(sizeof none.descriptor), IFLA_XDP_FD }, -1 };
 
-	return change(name, 0, 0, NLA_F_NESTED | IFLA_XDP, &none, sizeof none);
+	return change_link(name, 0, 0, NLA_F_NESTED | IFLA_XDP, &none, sizeof none);
 }
 
 /* One order to ethtool with a socket of its own. */
