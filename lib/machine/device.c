@@ -17,7 +17,7 @@ static const char vmbus_network[] = "{f8615163-df3e-46c5-913f-f2d2f965ed0e}";
 
 /* Another entry, NULL without memory. */
 static struct device *
-add(struct devices *devices)
+append_device(struct devices *devices)
 {
 	struct device *list = realloc(devices->list, (devices->count + 1) * sizeof *list);
 
@@ -103,7 +103,7 @@ read_card(const char *card, const char *id, enum device_bus bus, struct devices 
 
 	if (!is_network(card, bus))
 		return true;
-	if (!(device = add(devices)))
+	if (!(device = append_device(devices)))
 		return false;
 	device->bus = bus;
 	snprintf(device->id, sizeof device->id, "%.*s", (int)sizeof device->id - 1, id);
@@ -183,7 +183,7 @@ add_link(struct devices *devices, const struct link *link)
 	if (!card || card->link.index) { /* a card may have several ports, and so interfaces */
 		struct device copy = card ? *card : (struct device){ .numa_node = -1, .iommu_group = -1 };
 
-		if (!(device = add(devices)))
+		if (!(device = append_device(devices)))
 			return false;
 		*device = copy;
 		if (!card)
