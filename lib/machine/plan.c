@@ -23,7 +23,7 @@ struct maker {
 
 /* Adds a setting with its value now; `wanted` NULL: kept for the way back only. Settings that cannot be read are not there. */
 static void
-add(struct maker *m, enum setting_kind kind, const char *target, const char *wanted)
+add_setting(struct maker *m, enum setting_kind kind, const char *target, const char *wanted)
 {
 	const struct place place = { m->root, m->device->link.name, m->plan->node };
 	struct setting *setting = &m->plan->settings[m->plan->count];
@@ -42,7 +42,7 @@ add_number(struct maker *m, enum setting_kind kind, uint32_t number)
 	char value[SETTING_VALUE_SIZE];
 
 	snprintf(value, sizeof value, "%u", number);
-	add(m, kind, "-", value);
+	add_setting(m, kind, "-", value);
 }
 
 /* --- what stands in the way ----------------------------------------------------------------- */
@@ -130,7 +130,7 @@ add_group(struct maker *m, const char *driver)
 			continue;
 		status = member ? check_needs(m, member) : check_non_nic_member(m, entry->d_name);
 		if (status == STATUS_OK && member && *member->driver)
-			add(m, SETTING_DRIVER, member->id, driver);
+			add_setting(m, SETTING_DRIVER, member->id, driver);
 	}
 	if (folder)
 		closedir(folder);
@@ -159,12 +159,12 @@ plan_card(struct maker *m)
 	if ((!handover_fits(m->device) && handover_choose(m->root, m->device, &handover, m->error) != STATUS_OK) ||
 	    check_functions(m) != STATUS_OK)
 		return m->error->status;
-	add(m, SETTING_QUEUES, "-", NULL);
-	add(m, SETTING_MTU, "-", NULL);
-	add(m, SETTING_UP, "-", "down");
+	add_setting(m, SETTING_QUEUES, "-", NULL);
+	add_setting(m, SETTING_MTU, "-", NULL);
+	add_setting(m, SETTING_UP, "-", "down");
 	if (handover.unsafe)
-		add(m, SETTING_NOIOMMU, "-", "Y");
-	add(m, SETTING_DRIVER, m->device->id, handover.driver);
+		add_setting(m, SETTING_NOIOMMU, "-", "Y");
+	add_setting(m, SETTING_DRIVER, m->device->id, handover.driver);
 	return strcmp(handover.driver, "vfio-pci") == 0 ? add_group(m, handover.driver) : STATUS_OK;
 }
 
@@ -184,14 +184,14 @@ plan_interface(struct maker *m)
 	if (link->mtu > MTU)
 		add_number(m, SETTING_MTU, MTU);
 	if (is_kernel_profile(m->plan->profile)) {
-		add(m, SETTING_GRO, "-", "off");
-		add(m, SETTING_LRO, "-", "off");
+		add_setting(m, SETTING_GRO, "-", "off");
+		add_setting(m, SETTING_LRO, "-", "off");
 	}
 	if (xdp)
-		add(m, SETTING_VLAN, "-", "off");
+		add_setting(m, SETTING_VLAN, "-", "off");
 	if (!device_is_needed(m->device))
-		add(m, SETTING_IPV6, "-", "off");
-	add(m, SETTING_UP, "-", "up");
+		add_setting(m, SETTING_IPV6, "-", "off");
+	add_setting(m, SETTING_UP, "-", "up");
 	return STATUS_OK;
 }
 
