@@ -137,7 +137,7 @@ wait_for_interface(const char *root, struct plan *plan)
 
 /* Gives the setting a value; the interface comes and goes with the card's driver. */
 static enum status
-put(const char *root, struct plan *plan, uint32_t index, const char *value, struct error *error)
+apply_setting(const char *root, struct plan *plan, uint32_t index, const char *value, struct error *error)
 {
 	const struct setting *setting = &plan->settings[index];
 	const struct place place = place_of(root, plan);
@@ -166,7 +166,7 @@ roll_back(const char *root, struct plan *plan, char (*before)[SETTING_VALUE_SIZE
 	while (index-- > 0) {
 		struct setting *setting = &plan->settings[index];
 		enum status status = !*before[index] ? STATUS_OK : setting->kind == SETTING_PAGES ? take_pages(&place, setting, &error) :
-		    put(root, plan, index, before[index], &error);
+		    apply_setting(root, plan, index, before[index], &error);
 
 		if (status != STATUS_OK && !setting_is_optional(setting->kind))
 			warn(error.text);
@@ -190,7 +190,7 @@ plan_run(const char *root, struct plan *plan, plan_warn *warn, struct error *err
 				before[i][0] = '\0';
 			continue;
 		}
-		status = setting->kind == SETTING_PAGES ? add_pages(&place, setting, error) : put(root, plan, i, setting->wanted, error);
+		status = setting->kind == SETTING_PAGES ? add_pages(&place, setting, error) : apply_setting(root, plan, i, setting->wanted, error);
 		if (status == STATUS_OK)
 			continue;
 		if (setting_is_optional(setting->kind)) {
@@ -231,7 +231,7 @@ undo_one(const char *root, struct plan *plan, uint32_t index, struct error *erro
 		return take_pages(&place, setting, error);
 	if (setting->kind == SETTING_NOIOMMU)
 		plan_each(root, find_need, &need);
-	return need.found ? STATUS_OK : put(root, plan, index, setting->former, error);
+	return need.found ? STATUS_OK : apply_setting(root, plan, index, setting->former, error);
 }
 
 enum status
