@@ -141,7 +141,7 @@ cpus_read(const char *root, struct cpus *cpus)
 	read_list(&cpus->isolated, root, "/sys/devices/system/cpu/isolated");
 	add_systemd_isolated(root, &cpus->online, &cpus->isolated);
 	read_list(&cpus->tickless, root, "/sys/devices/system/cpu/nohz_full");
-	read_parameter(root, "rcu_nocbs=", &cpus->quiet);
+	read_parameter(root, "rcu_nocbs=", &cpus->rcu_offloaded);
 	read_nodes(root, cpus);
 	for (int cpu = 0; cpu < CPU_SETSIZE; cpu++)
 		if (CPU_ISSET(cpu, &cpus->online))

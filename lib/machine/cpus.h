@@ -32,7 +32,7 @@ struct cpus {
 	cpu_set_t allowed;   /* to this process */
 	cpu_set_t isolated;  /* isolcpus=, or no slice of systemd may use them */
 	cpu_set_t tickless;  /* nohz_full= */
-	cpu_set_t quiet;     /* rcu_nocbs= */
+	cpu_set_t rcu_offloaded; /* rcu_nocbs= */
 	int node_count;
 	char turbo_switch[64]; /* file below /sys that turned turbo off; "" it is on, or there is none */
 	bool virtual_machine, intel;

@@ -250,7 +250,7 @@ link_detach_xdp(const char *name)
 
 /* One order to ethtool with a socket of its own. */
 static int
-order(const char *name, void *what)
+run_ethtool(const char *name, void *what)
 {
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
@@ -265,7 +265,7 @@ int
 link_set_queues(const char *name, uint32_t queues)
 {
 	struct ethtool_channels channels = { .cmd = ETHTOOL_GCHANNELS };
-	int failed = order(name, &channels);
+	int failed = run_ethtool(name, &channels);
 
 	if (failed)
 		return failed;
@@ -274,7 +274,7 @@ link_set_queues(const char *name, uint32_t queues)
 		channels.combined_count = queues;
 	else
 		channels.rx_count = channels.tx_count = queues;
-	return order(name, &channels);
+	return run_ethtool(name, &channels);
 }
 
 static uint32_t
@@ -287,7 +287,7 @@ int
 link_get_offload(const char *name, enum link_offload offload, bool *on)
 {
 	struct ethtool_value value = { .cmd = offload == LINK_GRO ? ETHTOOL_GGRO : ETHTOOL_GFLAGS };
-	int failed = order(name, &value);
+	int failed = run_ethtool(name, &value);
 
 	*on = offload == LINK_GRO ? value.data != 0 : (value.data & flag_of(offload)) != 0;
 	return failed;
@@ -297,7 +297,7 @@ int
 link_set_offload(const char *name, enum link_offload offload, bool on)
 {
 	struct ethtool_value value = { .cmd = offload == LINK_GRO ? ETHTOOL_GGRO : ETHTOOL_GFLAGS };
-	int failed = order(name, &value);
+	int failed = run_ethtool(name, &value);
 
 	if (failed)
 		return failed;
@@ -306,5 +306,5 @@ link_set_offload(const char *name, enum link_offload offload, bool on)
 		value.data = on;
 	else
 		value.data = on ? value.data | flag_of(offload) : value.data & ~flag_of(offload);
-	return order(name, &value);
+	return run_ethtool(name, &value);
 }

@@ -71,7 +71,7 @@ check_isolation(const struct facts *facts, struct finding *finding)
 	bool isolated = cpulist_common(&facts->watched, &cpus->isolated) == count;
 	bool tickless = cpulist_common(&facts->watched, &cpus->tickless) == count;
 
-	if (isolated && tickless && cpulist_common(&facts->watched, &cpus->quiet) == count) {
+	if (isolated && tickless && cpulist_common(&facts->watched, &cpus->rcu_offloaded) == count) {
 		finding_add(finding->text, "the workers' CPUs are theirs alone");
 		return VERDICT_GOOD;
 	}
