@@ -76,7 +76,7 @@ enum mail_budget {
 
 struct answers; /* proto/answers.h */
 struct ask;     /* proto/ask.h */
-struct copying; /* proto/repl_job.h */
+struct repl_job; /* proto/repl_job.h */
 
 struct mail {
 	/* what it is: set by its home before it leaves */
@@ -85,7 +85,7 @@ struct mail {
 	uint64_t flush_epoch; /* with copies, a flush counts only if all nodes carry it out under the same table: who sends it says which one it was; 0: it has none */
 	uint64_t cookie;     /* native frames for other nodes: what the answers will carry */
 	struct ask *ask;     /* SERVICE_ASK: the requests that `ops` names */
-	struct copying *copying; /* SERVICE_COPY */
+	struct repl_job *job; /* SERVICE_COPY */
 	struct endpoint peer;
 	uint16_t payload_len;
 	uint8_t service;     /* enum service */

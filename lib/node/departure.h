@@ -40,7 +40,7 @@ struct departure {
 };
 
 struct departure_facts {
-	struct copies_stake stake;
+	struct stake stake;
 	uint64_t pages; /* resync pages that other nodes have acknowledged to this one */
 	bool released;  /* it leads nothing, is in no in-sync set, and nobody waits for what it knows */
 };

@@ -8,7 +8,7 @@ static ON_CORE enum node_halt
 begin_halt(struct node_logic *logic, struct node_action *action)
 {
 	const struct cluster *cluster = logic->config.cluster;
-	const struct replication *copies = &logic->copies;
+	const struct replication *copies = &logic->replication;
 
 	departure_begin(&logic->departure, &cluster->config, logic->now.mono_ns);
 	if (copies->ring && copies->copied && copies->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE)
@@ -23,16 +23,16 @@ begin_halt(struct node_logic *logic, struct node_action *action)
 static ON_CORE enum departure_phase
 step_departure(struct node_logic *logic, bool drains)
 {
-	struct departure_facts facts = { .pages = logic->copies.counters.resync_pages_out };
+	struct departure_facts facts = { .pages = logic->replication.counters.resync_pages_out };
 	enum departure_phase phase;
 
 	facts.stake = node_logic_survey(logic)->stake;
 	/* While a node is in an in-sync set, a later table may keep it as the only member. So it must not end yet. */
 	facts.released = !tables_wait(logic) && (drains ? cluster_is_free(logic->config.cluster) :
-	    facts.stake.held == 0 && copies_is_idle(&logic->copies));
+	    facts.stake.held == 0 && copies_is_idle(&logic->replication));
 	phase = departure_step(&logic->departure, &facts, logic->now.mono_ns);
 	if (phase == DEPARTURE_RESYNC)
-		logic->copies.paused = false; /* a paused resync would never deliver the keys */
+		logic->replication.paused = false; /* a paused resync would never deliver the keys */
 	return phase;
 }
 
@@ -54,8 +54,8 @@ continue_handover(struct node_logic *logic)
 	enum departure_phase phase = step_departure(logic, false);
 	bool withdraws = phase != DEPARTURE_RESYNC;
 
-	logic->copies.reports_due |= logic->copies.halts != withdraws;
-	logic->copies.halts = withdraws;
+	logic->replication.reports_due |= logic->replication.halts != withdraws;
+	logic->replication.halts = withdraws;
 	return halts[phase];
 }
 

@@ -22,12 +22,12 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 	memset(logic, 0, sizeof *logic);
 	logic->config = *config;
 	atomic_init(&logic->published.condition, NODE_NOT_JOINED);
-	if (!tables_init(logic) || !copies_init(&logic->copies, &copies))
+	if (!tables_init(logic) || !copies_init(&logic->replication, &copies))
 		goto no_copies;
 	if (watch_init(&logic->watch, self, own->boot, config->relays) && forward_init(&logic->forward, &forward))
 		return true;
 	watch_deinit(&logic->watch);
-	copies_deinit(&logic->copies);
+	copies_deinit(&logic->replication);
 no_copies:
 	tables_deinit(logic);
 	return false;
@@ -38,7 +38,7 @@ node_logic_deinit(struct node_logic *logic)
 {
 	forward_deinit(&logic->forward);
 	watch_deinit(&logic->watch);
-	copies_deinit(&logic->copies);
+	copies_deinit(&logic->replication);
 	tables_deinit(logic);
 }
 
@@ -51,7 +51,7 @@ node_logic_connect(const struct node_logic *logic, uint32_t worker, struct serve
 	config->condition = &logic->published.condition;
 	config->commit = copies ? &logic->published.commit[worker] : NULL;
 	config->lease_ns = copies ? &logic->published.lease_ns : NULL;
-	config->replica = copies ? &logic->copies.readable : NULL;
+	config->replica = copies ? &logic->replication.readable : NULL;
 }
 
 bool
@@ -99,7 +99,7 @@ void
 node_logic_take(struct node_logic *logic, struct now now, struct mail *mail)
 {
 	if (mail->service == SERVICE_COPY)
-		copies_take(&logic->copies, mail);
+		copies_take(&logic->replication, mail);
 	else
 		forward_take(&logic->forward, now, mail);
 }

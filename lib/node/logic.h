@@ -134,7 +134,7 @@ struct node_logic {
 	struct node_table *current;      /* NULL: none was published yet */
 	struct ring_text *texts[NODE_TEXTS];
 	void *scratch;                   /* for ring_build() */
-	uint64_t own_published;          /* copies.own_changes in the current table */
+	uint64_t own_published;          /* replication.own_changes in the current table */
 	uint64_t clients_learned;        /* the cluster's count when the table was last built */
 	bool table_dirty;                /* something has happened that may change the table */
 };

@@ -38,16 +38,16 @@ publish_table(struct node_logic *logic, struct node_action *action)
 static ON_CORE void
 publish_commits(struct node_logic *logic, struct node_action *action)
 {
-	action->wake = logic->copies.wake;
-	logic->copies.wake = 0;
+	action->wake = logic->replication.wake;
+	logic->replication.wake = 0;
 	for (uint32_t left = action->wake; left != 0; left &= left - 1) {
 		uint32_t worker = (uint32_t)__builtin_ctz(left);
 		_Atomic uint64_t *commit = &logic->published.commit[worker];
 		uint64_t before = atomic_load_explicit(commit, memory_order_relaxed);
 
-		atomic_store_explicit(commit, logic->copies.commit[worker], memory_order_release);
-		if (store_last_flush(logic->copies.config.store, worker) > before) /* all workers wait for a flush */
-			action->wake = (1u << logic->copies.config.worker_count) - 1;
+		atomic_store_explicit(commit, logic->replication.commit[worker], memory_order_release);
+		if (store_last_flush(logic->replication.config.store, worker) > before) /* all workers wait for a flush */
+			action->wake = (1u << logic->replication.config.worker_count) - 1;
 	}
 }
 

@@ -5,13 +5,13 @@ bool
 replication_on_action(struct node_logic *logic, const struct cluster_action *action)
 {
 	if (action->kind == CLUSTER_MESSAGE && copy_is_message(action->message)) {
-		copies_message(&logic->copies, logic->now, action->id, action->boot, action->message);
+		copies_message(&logic->replication, logic->now, action->id, action->boot, action->message);
 		return true;
 	}
 	if (action->kind == CLUSTER_LOST)
-		copies_lost(&logic->copies, logic->now, action->tag);
+		copies_lost(&logic->replication, logic->now, action->tag);
 	else if (action->kind == CLUSTER_NEWS && action->news == CLUSTER_RESTARTED)
-		copies_gone(&logic->copies, logic->now, action->id);
+		copies_gone(&logic->replication, logic->now, action->id);
 	return false;
 }
 
@@ -28,21 +28,21 @@ report(struct node_logic *logic, struct node_action *action)
 	struct cluster_report reports[COPIES_CLAIMS_MAX + 1];
 	uint32_t count;
 
-	if (!logic->copies.reports_due && logic->reported_epoch == logic->copies.epoch)
+	if (!logic->replication.reports_due && logic->reported_epoch == logic->replication.epoch)
 		return;
-	count = copies_claims(&logic->copies, claims, COPIES_CLAIMS_MAX);
+	count = copies_claims(&logic->replication, claims, COPIES_CLAIMS_MAX);
 	for (uint32_t i = 0; i < count; i++) {
 		reports[i] = (struct cluster_report){ .id = claims[i].id, .boot = claims[i].boot,
 			.claim = claims[i].kind, .epoch = claims[i].epoch, .slots = claims[i].slots };
 		if (claims[i].kind == COPIES_CLAIM_SILENT)
 			*action = (struct node_action){ .kind = NODE_SILENT, .member = claims[i].id };
 	}
-	if (logic->copies.halts && atomic_load_explicit(&logic->halt, memory_order_relaxed) != HALT_DONE)
+	if (logic->replication.halts && atomic_load_explicit(&logic->halt, memory_order_relaxed) != HALT_DONE)
 		reports[count++] = (struct cluster_report){ .id = cluster->self->id, .claim = CLUSTER_SILENT,
 			.epoch = cluster_topology(cluster)->epoch };
 	cluster_report(cluster, logic->now, reports, count);
-	logic->copies.reports_due = false;
-	logic->reported_epoch = logic->copies.epoch;
+	logic->replication.reports_due = false;
+	logic->reported_epoch = logic->replication.epoch;
 }
 
 /* A new leader need not wait for a former leader whose lease is known to have expired. */
@@ -52,17 +52,17 @@ note_expired_leases(struct node_logic *logic)
 	uint16_t at = 0;
 	uint64_t id;
 
-	while ((id = copies_awaited(&logic->copies, &at)) != 0)
+	while ((id = copies_awaited(&logic->replication, &at)) != 0)
 		if (cluster_lease_has_expired(logic->config.cluster, logic->now, id))
-			copies_quiet(&logic->copies, id);
+			copies_quiet(&logic->replication, id);
 }
 
 /* A replica whose link is busy is not silent. */
 static ON_CORE void
 note_busy_links(struct node_logic *logic)
 {
-	for (uint16_t i = 0; i < logic->copies.peer_count; i++) {
-		struct copies_peer *peer = &logic->copies.peers[i];
+	for (uint16_t i = 0; i < logic->replication.peer_count; i++) {
+		struct copies_peer *peer = &logic->replication.peers[i];
 
 		if (peer->id != 0 && (peer->synced || peer->lacks))
 			peer->bulk_ns = cluster_bulk_ns(logic->config.cluster, peer->id);
@@ -72,7 +72,7 @@ note_busy_links(struct node_logic *logic)
 void
 replication_step(struct node_logic *logic, struct node_action *action)
 {
-	struct replication *copies = &logic->copies;
+	struct replication *copies = &logic->replication;
 	struct copies_post post;
 	struct mail *mail;
 

@@ -16,8 +16,8 @@
 struct node_survey {
 	uint64_t epoch, digest; /* of the topology that was surveyed; 0: none yet */
 	struct ring_presence presence;
-	struct copies_census census;
-	struct copies_stake stake;
+	struct census census;
+	struct stake stake;
 	enum readiness readiness;
 };
 

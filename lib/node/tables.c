@@ -151,7 +151,7 @@ begin_epoch(struct node_logic *logic, const struct serve_ring *before, const str
 	store_stats(logic->config.store, &stats);
 	table.vacant = stats.items == 0;
 	cluster_take_emptied(logic->config.cluster, &table.emptied);
-	copies_ring(&logic->copies, logic->now, &table);
+	copies_ring(&logic->replication, logic->now, &table);
 }
 
 /* Which slots workers execute. */
@@ -164,12 +164,12 @@ own(struct node_logic *logic, const struct serve_ring *before, struct serve_ring
 	if (moved)
 		begin_epoch(logic, before, ring, boots);
 	else
-		copies_ring_moved(&logic->copies, &ring->snapshot);
-	logic->own_published = logic->copies.own_changes;
+		copies_ring_moved(&logic->replication, &ring->snapshot);
+	logic->own_published = logic->replication.own_changes;
 	/* Until here, `own` has the slots that the table gives to this node, or to a former process of it. */
-	ring->unfinished = memcmp(&ring->own, &logic->copies.own, sizeof ring->own) != 0;
-	ring->own = logic->copies.own;
-	ring->lineage = logic->copies.lineage;
+	ring->unfinished = memcmp(&ring->own, &logic->replication.own, sizeof ring->own) != 0;
+	ring->own = logic->replication.own;
+	ring->lineage = logic->replication.lineage;
 	serve_ring_level(before, ring, logic->config.write_level);
 }
 
@@ -189,8 +189,8 @@ tables_prepare(struct node_logic *logic)
 
 	texts_sweep(logic);
 	if (before && is_settled(logic))
-		copies_settled(&logic->copies);
-	logic->table_dirty |= before && logic->own_published != logic->copies.own_changes;
+		copies_settled(&logic->replication);
+	logic->table_dirty |= before && logic->own_published != logic->replication.own_changes;
 	logic->table_dirty |= logic->clients_learned != logic->config.cluster->clients_learned;
 	if (!tables_wait(logic))
 		return NULL;
@@ -202,10 +202,10 @@ tables_prepare(struct node_logic *logic)
 	ring_make(logic, before, table->ring);
 	if (moved)
 		table->ring->snapshot.leaders_epoch = find_leaders_epoch(logic, before, &table->ring->snapshot);
-	whole = logic->copies.whole;
+	whole = logic->replication.whole;
 	own(logic, before, table->ring, moved);
 	if (is_same(before, table->ring)) {
-		copies_ring_moved(&logic->copies, &before->snapshot);
+		copies_ring_moved(&logic->replication, &before->snapshot);
 		return NULL;
 	}
 	texts_give(logic, before, table->ring);

@@ -39,7 +39,7 @@ enum copying_kind {
 /* READ: behind the items come outcomes, from here on. */
 #define COPYING_OUTCOMES (1ull << 62)
 
-struct copying {
+struct repl_job {
 	uint8_t kind;                 /* enum copying_kind */
 	uint64_t epoch;               /* AGAIN: it counts only while this table is in force. A newer one may have declared the slots empty */
 	struct view changes;          /* APPLY, AGAIN; NAMED: only the keys count, and the version is the cursor that leads to each */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 void
-copies_census(const struct ring_snapshot *ring, const struct ring_presence *presence, struct copies_census *census)
+copies_census(const struct ring_snapshot *ring, const struct ring_presence *presence, struct census *census)
 {
 	const struct ring_table *table = &ring->table;
 

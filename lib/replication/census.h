@@ -12,7 +12,7 @@
 #include "ring/presence.h"
 
 /* What a table with copies says; zero of one without. */
-struct copies_census {
+struct census {
 	uint32_t scant;    /* slots with fewer owners in sync than the topology wants */
 	uint32_t moving;   /* slots that a former owner keeps until the new ones have everything */
 	uint32_t vacant;   /* slots of which nobody is in sync: their data are lost, and they will begin empty */
@@ -28,7 +28,7 @@ copies_is_scant(const struct ring_snapshot *ring, uint16_t slot)
 
 /* `presence` is NULL for a table that copies_drop_absent() has corrected already. */
 void copies_census(const struct ring_snapshot *ring, const struct ring_presence *presence,
-    struct copies_census *census);
+    struct census *census);
 
 /* Takes the owners whose process has ended out of the in-sync sets. Only for a copy of a table that is to be shown. */
 void copies_drop_absent(struct ring_table *table, const struct ring_presence *presence);

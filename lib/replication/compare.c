@@ -20,7 +20,7 @@ read_ours(struct replication *copies, struct copies_peer *peer, struct copies_ba
 	struct copies_compare *compare = &peer->compare;
 	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % copies->config.worker_count;
 	struct copies_stream *stream = &peer->out[worker];
-	struct copies_mail *mail = stream->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
+	struct repl_mail *mail = stream->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
 
 	if (!mail)
 		return false;
@@ -43,7 +43,7 @@ read_ours(struct replication *copies, struct copies_peer *peer, struct copies_ba
 }
 
 static void
-ours_read(struct replication *copies, struct copies_mail *mail)
+ours_read(struct replication *copies, struct repl_mail *mail)
 {
 	if (mail->batch)
 		mail->batch->out--;
@@ -63,7 +63,7 @@ static bool
 read_theirs(struct replication *copies, struct copies_peer *peer)
 {
 	struct copies_compare *compare = &peer->compare;
-	struct copies_mail *mail = compare->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
+	struct repl_mail *mail = compare->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
 
 	if (!mail)
 		return false;
@@ -79,7 +79,7 @@ read_theirs(struct replication *copies, struct copies_peer *peer)
 }
 
 static void
-theirs_read(struct replication *copies, struct copies_mail *mail)
+theirs_read(struct replication *copies, struct repl_mail *mail)
 {
 	struct copies_compare *compare = mail->compare;
 
@@ -98,7 +98,7 @@ theirs_read(struct replication *copies, struct copies_mail *mail)
 }
 
 void
-copies_compare_read(struct replication *copies, struct copies_mail *mail)
+copies_compare_read(struct replication *copies, struct repl_mail *mail)
 {
 	if (mail->compare || (!mail->stream && !mail->batch))
 		theirs_read(copies, mail);

@@ -129,7 +129,7 @@ start_list(struct replication *copies, struct now now, uint32_t index)
 {
 	struct hot_worker *worker = &copies->hot.workers[index];
 	uint8_t *out = blocks_take(&copies->blocks, LIST_SIZE);
-	struct copies_mail *mail = out ? copies_mail_take(copies, COPYING_HOT_LIST) : NULL;
+	struct repl_mail *mail = out ? copies_mail_take(copies, COPYING_HOT_LIST) : NULL;
 
 	if (!mail) {
 		if (out)
@@ -183,9 +183,9 @@ list_next(struct replication *copies, struct now now)
 }
 
 void
-copies_hot_listed(struct replication *copies, struct copies_mail *mail)
+copies_hot_listed(struct replication *copies, struct repl_mail *mail)
 {
-	const struct copying *job = &mail->copying;
+	const struct repl_job *job = &mail->copying;
 	const struct ring_table *table = &copies->ring->table;
 	struct hot_worker *worker = &copies->hot.workers[mail->mail.to];
 	struct reader in = reader_of(job->out, job->out_len);
@@ -210,11 +210,11 @@ copies_hot_listed(struct replication *copies, struct copies_mail *mail)
 /* --- receiving reports ------------------------------------------------------------------------ */
 
 /* Takes a HOT_MARK job with room for `len` bytes of keys; NULL: there is no memory or no mail for it. */
-static struct copies_mail *
+static struct repl_mail *
 take_mark_job(struct replication *copies, uint32_t len)
 {
 	uint8_t *bytes = copies->hot.mark_count < HOT_MARKS_MAX ? blocks_take(&copies->blocks, len) : NULL;
-	struct copies_mail *mail = bytes ? copies_mail_take(copies, COPYING_HOT_MARK) : NULL;
+	struct repl_mail *mail = bytes ? copies_mail_take(copies, COPYING_HOT_MARK) : NULL;
 
 	if (!mail) {
 		if (bytes)
@@ -242,7 +242,7 @@ take_report(struct replication *copies, struct view report)
 		lens[slot_worker(hot.slot, worker_count)] += hot_key_len(&hot);
 	copies->counters.malformed += in.failed;
 	for (uint32_t w = 0; w < worker_count; w++) {
-		struct copies_mail *mail = lens[w] > 0 ? take_mark_job(copies, lens[w]) : NULL;
+		struct repl_mail *mail = lens[w] > 0 ? take_mark_job(copies, lens[w]) : NULL;
 
 		if (!mail) {
 			lens[w] = 0;
@@ -257,7 +257,7 @@ take_report(struct replication *copies, struct view report)
 }
 
 void
-copies_hot_marked(struct replication *copies, struct copies_mail *mail)
+copies_hot_marked(struct replication *copies, struct repl_mail *mail)
 {
 	struct reader in = reader_of(mail->copying.out, mail->copying.out_len);
 	struct hot_key hot;
@@ -298,7 +298,7 @@ static bool
 start_resend(struct replication *copies, struct copies_peer *peer, uint32_t worker)
 {
 	struct copies_stream *stream = &peer->out[worker];
-	struct copies_mail *mail = stream->pages_out == 0 ? copies_read_take(copies, COPYING_HOT_READ) : NULL;
+	struct repl_mail *mail = stream->pages_out == 0 ? copies_read_take(copies, COPYING_HOT_READ) : NULL;
 	uint32_t half_window = pace_window(&stream->pace) / 2;
 
 	if (!mail)
@@ -315,7 +315,7 @@ start_resend(struct replication *copies, struct copies_peer *peer, uint32_t work
 }
 
 void
-copies_hot_read(struct replication *copies, struct copies_mail *mail)
+copies_hot_read(struct replication *copies, struct repl_mail *mail)
 {
 	struct copies_peer *peer = mail->stream ? copies_peer_of(copies, mail->asker) : NULL;
 	uint32_t used = mail->copying.changes.len;

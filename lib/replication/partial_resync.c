@@ -229,7 +229,7 @@ copies_missed_told(struct replication *copies, struct copies_peer *peer, struct 
 }
 
 bool
-copies_missed_read(struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct copying *job)
+copies_missed_read(struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct repl_job *job)
 {
 	struct writer out = writer_of(room, COPIES_NAMES_LEN);
 	uint64_t position = cursor & ~COPIES_NAMED;

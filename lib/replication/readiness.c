@@ -1,7 +1,7 @@
 #include "replication/readiness.h"
 
 enum readiness
-readiness_next(enum readiness before, const struct copies_stake *stake)
+readiness_next(enum readiness before, const struct stake *stake)
 {
 	if (before == READINESS_READY)
 		return READINESS_READY;

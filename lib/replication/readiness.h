@@ -20,7 +20,7 @@ enum readiness {
 	READINESS_READY,
 };
 
-enum readiness readiness_next(enum readiness before, const struct copies_stake *stake);
+enum readiness readiness_next(enum readiness before, const struct stake *stake);
 
 /*
  * A service manager waits for readiness too, but not for ever: the first node of a cluster cannot become ready before
@@ -32,7 +32,7 @@ enum readiness readiness_next(enum readiness before, const struct copies_stake *
 struct readiness_report {
 	enum readiness readiness;
 	bool first_start;         /* this node has never been in a cluster */
-	uint32_t places, lacking; /* as in struct copies_stake */
+	uint32_t places, lacking; /* as in struct stake */
 	uint64_t pages, bytes;    /* received by resyncs since the process started */
 };
 

@@ -75,7 +75,7 @@ bool
 copies_batch_start(struct replication *copies, struct copies_batch *batch, enum copying_kind kind)
 {
 	while (batch->workers != 0) {
-		struct copies_mail *mail = copies_mail_take(copies, kind);
+		struct repl_mail *mail = copies_mail_take(copies, kind);
 
 		if (!mail)
 			return false;
@@ -132,7 +132,7 @@ copies_inflow_go_on(struct replication *copies, struct copies_peer *peer)
 }
 
 void
-copies_applied(struct replication *copies, struct copies_mail *mail)
+copies_applied(struct replication *copies, struct repl_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
 	mail->batch->differ += mail->copying.keys;

@@ -27,7 +27,7 @@ static bool
 add_want(struct replication *copies, struct now now, struct view key, uint64_t tag, bool background)
 {
 	uint16_t slot = slot_of_key(key);
-	struct copies_want *want = copies->wants;
+	struct repl_repair *want = copies->wants;
 
 	if (!copies->copied || !copies_is_ready(copies) || !slot_set_has(&copies->own, slot) || copies->want_count == COPIES_WANTS_MAX)
 		return false;
@@ -61,7 +61,7 @@ copies_want_hot(struct replication *copies, struct now now, struct view key)
 }
 
 static void
-free_want(struct replication *copies, struct copies_want *want)
+free_want(struct replication *copies, struct repl_repair *want)
 {
 	copies_batch_give(copies, want->name);
 	want->name = NULL;
@@ -70,8 +70,8 @@ free_want(struct replication *copies, struct copies_want *want)
 }
 
 /* The first one behind `want`; NULL: there is none. */
-static struct copies_want *
-next_want(struct replication *copies, struct copies_want *want)
+static struct repl_repair *
+next_want(struct replication *copies, struct repl_repair *want)
 {
 	want = want ? want + 1 : copies->wants;
 	while (copies->want_count > 0 && want < copies->wants + COPIES_WANTS_MAX && want->state == COPIES_WANT_FREE)
@@ -82,7 +82,7 @@ next_want(struct replication *copies, struct copies_want *want)
 bool
 copies_had(struct replication *copies, uint64_t *tag)
 {
-	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
+	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
 		if (want->state == COPIES_WANT_DONE && !want->background) {
 			*tag = want->tag;
 			free_want(copies, want);
@@ -93,7 +93,7 @@ copies_had(struct replication *copies, uint64_t *tag)
 
 /* The replica whose turn it is; NULL: all have been asked. */
 static struct copies_peer *
-next_replica(const struct replication *copies, struct copies_want *want)
+next_replica(const struct replication *copies, struct repl_repair *want)
 {
 	const struct ring_table *table = &copies->ring->table;
 
@@ -107,7 +107,7 @@ next_replica(const struct replication *copies, struct copies_want *want)
 }
 
 static bool
-is_due(struct replication *copies, struct copies_want *want, const struct copies_peer *peer)
+is_due(struct replication *copies, struct repl_repair *want, const struct copies_peer *peer)
 {
 	return want->state == COPIES_WANT_DUE && next_replica(copies, want) == peer &&
 	    peer->out[slot_worker(want->slot, copies->config.worker_count)].safe >= want->after;
@@ -117,7 +117,7 @@ is_due(struct replication *copies, struct copies_want *want, const struct copies
 static void
 compose_question(struct replication *copies, const struct copies_peer *peer, struct writer *out)
 {
-	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;) {
+	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;) {
 		if (!is_due(copies, want, peer) || want->name->len > writer_left(out))
 			continue;
 		writer_bytes(out, want->name->bytes, want->name->len);
@@ -128,7 +128,7 @@ compose_question(struct replication *copies, const struct copies_peer *peer, str
 void
 copies_repair_tick(struct replication *copies, struct now now)
 {
-	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;) {
+	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;) {
 		if (want->state == COPIES_WANT_ASKED && now.mono_ns >= want->asked_ns + WANT_AGAIN_NS)
 			want->state = COPIES_WANT_DUE;
 		if ((want->state == COPIES_WANT_DUE || want->state == COPIES_WANT_ASKED) &&
@@ -139,10 +139,10 @@ copies_repair_tick(struct replication *copies, struct now now)
 	}
 }
 
-static struct copies_want *
+static struct repl_repair *
 asked_for(struct replication *copies, uint64_t question, const struct change *change)
 {
-	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
+	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
 		if (want->state == COPIES_WANT_ASKED && want->question == question && want->slot == change->slot &&
 		    view_equal(change->key, view_of(want->name->bytes + CHANGE_HEADER_LEN, want->name->len - CHANGE_HEADER_LEN)))
 			return want;
@@ -151,10 +151,10 @@ asked_for(struct replication *copies, uint64_t question, const struct change *ch
 
 /* A worker stores what a replica has. False: there is no memory for it. */
 static bool
-store(struct replication *copies, struct copies_want *want, const struct change *change, uint64_t wall_ms)
+store(struct replication *copies, struct repl_repair *want, const struct change *change, uint64_t wall_ms)
 {
 	struct copies_batch *found = batch_of(copies, change);
-	struct copies_mail *mail = found ? copies_mail_take(copies, COPYING_REPAIR) : NULL;
+	struct repl_mail *mail = found ? copies_mail_take(copies, COPYING_REPAIR) : NULL;
 
 	if (!mail) {
 		if (found)
@@ -179,7 +179,7 @@ take_found(struct replication *copies, const struct copy_record *record)
 	struct change change;
 
 	while (change_next(&in, &change)) {
-		struct copies_want *want = asked_for(copies, record->run, &change);
+		struct repl_repair *want = asked_for(copies, record->run, &change);
 
 		if (want && change.kind != CHANGE_SET) {
 			want->rank++;
@@ -191,7 +191,7 @@ take_found(struct replication *copies, const struct copy_record *record)
 }
 
 void
-copies_repaired(struct replication *copies, struct copies_mail *mail)
+copies_repaired(struct replication *copies, struct repl_mail *mail)
 {
 	mail->want->state = COPIES_WANT_DONE;
 	copies_mail_give(copies, mail);
@@ -220,7 +220,7 @@ take_question(struct replication *copies, const struct copies_peer *peer, const 
 	uint32_t workers = record->body.len <= COPIES_NAMES_LEN ? workers_of(copies, record->body) : 0;
 
 	for (; workers != 0; workers &= workers - 1) {
-		struct copies_mail *mail = copies_read_take(copies, COPYING_NAMED);
+		struct repl_mail *mail = copies_read_take(copies, COPYING_NAMED);
 
 		if (!mail)
 			return; /* it will ask again */
@@ -234,7 +234,7 @@ take_question(struct replication *copies, const struct copies_peer *peer, const 
 }
 
 void
-copies_want_read(struct replication *copies, struct copies_mail *mail)
+copies_want_read(struct replication *copies, struct repl_mail *mail)
 {
 	struct copies_peer *peer = copies_peer_of(copies, mail->asker);
 
@@ -248,7 +248,7 @@ void
 copies_repair_forget(struct replication *copies, struct copies_peer *peer)
 {
 	while (peer->found.first)
-		copies_read_end(copies, (struct copies_mail *)mail_line_take(&peer->found));
+		copies_read_end(copies, (struct repl_mail *)mail_line_take(&peer->found));
 }
 
 /* --- messages --------------------------------------------------------------------------------------- */
@@ -265,7 +265,7 @@ copies_repair_came(struct replication *copies, struct copies_peer *peer, const s
 bool
 copies_repair_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
 {
-	const struct copies_mail *found = (const struct copies_mail *)peer->found.first;
+	const struct repl_mail *found = (const struct repl_mail *)peer->found.first;
 	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, COPIES_NAMES_LEN);
 	struct copy_record record = { .kind = found ? COPY_FOUND : COPY_WANT, .epoch = copies->epoch, .wall_ms = now.wall_ms };
 
@@ -287,10 +287,10 @@ void
 copies_repair_posted(struct replication *copies, struct now now, struct copies_peer *peer)
 {
 	if (copies->posting.kind == COPY_FOUND) {
-		copies_read_end(copies, (struct copies_mail *)mail_line_take(&peer->found));
+		copies_read_end(copies, (struct repl_mail *)mail_line_take(&peer->found));
 		return;
 	}
-	for (struct copies_want *want = NULL; (want = next_want(copies, want)) != NULL;)
+	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
 		if (want->state == COPIES_WANT_DUE && want->question == copies->question) {
 			want->state = COPIES_WANT_ASKED;
 			want->asked_ns = now.mono_ns;

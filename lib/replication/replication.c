@@ -23,7 +23,7 @@ copies_init(struct replication *copies, const struct copies_config *config)
 	copies->orphans_seen = calloc(1, sizeof *copies->orphans_seen);
 	if (copies->orphans_seen && blocks_init(&copies->blocks, config->memory ? config->memory : COPIES_BLOCKS) &&
 	    backlog_init(&copies->backlog, config->backlog ? config->backlog : COPIES_BACKLOG) &&
-	    mail_pool_init(&copies->mails, MAIL_HOME_CORE, COPIES_MAILS_MAX, sizeof(struct copies_mail), 1) &&
+	    mail_pool_init(&copies->mails, MAIL_HOME_CORE, COPIES_MAILS_MAX, sizeof(struct repl_mail), 1) &&
 	    copies->peers && copies->by_position && copies->readable.committed && copies->read_buffers && copies->scratch && copies->below)
 		return true;
 	copies_deinit(copies);
@@ -48,14 +48,14 @@ copies_deinit(struct replication *copies)
 
 /* --- mails ------------------------------------------------------------------------------------ */
 
-struct copies_mail *
+struct repl_mail *
 copies_mail_take(struct replication *copies, enum copying_kind kind)
 {
-	struct copies_mail *mail = (struct copies_mail *)mail_pool_take(&copies->mails);
+	struct repl_mail *mail = (struct repl_mail *)mail_pool_take(&copies->mails);
 
 	if (!mail)
 		return NULL;
-	mail->copying = (struct copying){ .kind = (uint8_t)kind, .epoch = copies->epoch };
+	mail->copying = (struct repl_job){ .kind = (uint8_t)kind, .epoch = copies->epoch };
 	mail->mail.copying = &mail->copying;
 	mail->mail.service = SERVICE_COPY;
 	mail->batch = NULL;
@@ -67,7 +67,7 @@ copies_mail_take(struct replication *copies, enum copying_kind kind)
 }
 
 void
-copies_mail_to(struct replication *copies, struct copies_mail *mail, uint32_t worker)
+copies_mail_to(struct replication *copies, struct repl_mail *mail, uint32_t worker)
 {
 	mail->mail.to = (uint8_t)worker;
 	mail->mail.done = false;
@@ -75,7 +75,7 @@ copies_mail_to(struct replication *copies, struct copies_mail *mail, uint32_t wo
 }
 
 void
-copies_mail_give(struct replication *copies, struct copies_mail *mail)
+copies_mail_give(struct replication *copies, struct repl_mail *mail)
 {
 	mail_pool_give(&copies->mails, &mail->mail);
 }
@@ -89,7 +89,7 @@ copies_mail(struct replication *copies)
 void
 copies_take(struct replication *copies, struct mail *mail)
 {
-	struct copies_mail *job = (struct copies_mail *)mail;
+	struct repl_mail *job = (struct repl_mail *)mail;
 
 	CHECK(mail->done && mail->service == SERVICE_COPY);
 	switch ((enum copying_kind)job->copying.kind) {
@@ -167,7 +167,7 @@ peer_reset(struct replication *copies, struct copies_peer *peer)
 	peer->half = false;
 	peer->boot = peer->busy_ns = 0;
 	peer->fill = COPIES_FILL_NONE;
-	peer->filled = peer->filled_last = (struct copies_filled){ 0 };
+	peer->filled = peer->filled_last = (struct resync_summary){ 0 };
 	peer->silent = peer->ready = peer->ready_told = peer->little = peer->keeps = false;
 	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
 	memset(&peer->away.slots, 0, sizeof peer->away.slots);

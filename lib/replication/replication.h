@@ -100,7 +100,7 @@ struct copies_stream {
 	uint32_t pages_out;       /* parts that are not acknowledged */
 	uint32_t live_bytes;      /* so much of the changes that wait goes before the next part */
 	uint32_t positions;       /* where it ends; 0: not known yet */
-	struct copies_mail *read; /* a part of the shard: being read, or to be sent */
+	struct repl_mail *read; /* a part of the shard: being read, or to be sent */
 	bool read_done;           /* ... to be sent */
 };
 
@@ -138,7 +138,7 @@ struct copies_inflow {
 enum copies_fill { COPIES_FILL_NONE = 0, COPIES_FILL_CLEARING, COPIES_FILL_READING, COPIES_FILL_ENDING, COPIES_FILLED };
 
 /* What went into a fill. */
-struct copies_filled {
+struct resync_summary {
 	uint32_t number; /* of the peer's fills that went to their end; 0: none did */
 	uint32_t slots;
 	uint64_t bytes, begun_ns, took_ns;
@@ -153,7 +153,7 @@ struct copies_compare {
 	uint32_t held_left;        /* bit w: worker w has not read out its part of them */
 	uint32_t worker;           /* as the replica: worker that reads, and where it goes on */
 	uint64_t cursor;
-	struct copies_mail *read;  /* ... keys that are to be named */
+	struct repl_mail *read;  /* ... keys that are to be named */
 	bool read_done;
 	struct copies_batch *differs; /* ... keys that are to be sent again; NULL: none are */
 };
@@ -161,7 +161,7 @@ struct copies_compare {
 /* A key that this node may have evicted (repair.c). */
 enum copies_want_state { COPIES_WANT_FREE = 0, COPIES_WANT_DUE, COPIES_WANT_ASKED, COPIES_WANT_STORING, COPIES_WANT_DONE };
 
-struct copies_want {
+struct repl_repair {
 	uint8_t state;              /* enum copies_want_state */
 	uint8_t rank;               /* of the replica that is asked, among the slot's owners */
 	bool background;            /* no caller waits for it (copies_want_hot) */
@@ -198,7 +198,7 @@ struct copies_peer {
 	bool keeps;               /* what we have is kept while it fills us */
 	uint64_t fill_run, fill_ns; /* next try */
 	uint64_t broken_run;      /* what is on its way in runs up to this one may be of a fill that broke */
-	struct copies_filled filled, filled_last; /* so far; of the last one that went to its end */
+	struct resync_summary filled, filled_last; /* so far; of the last one that went to its end */
 	uint64_t names_end;
 	struct slot_set synced_slots, was_synced; /* by the table in force; by the former one */
 	struct copies_absence away;
@@ -237,15 +237,15 @@ struct copies_clearing {
 	bool keep;           /* items stay */
 };
 
-struct copies_mail {
+struct repl_mail {
 	struct mail mail; /* first: a mail that comes home is one of these */
-	struct copying copying;
+	struct repl_job job;
 	struct copies_batch *batch; /* APPLY, AGAIN */
 	uint64_t cursor;            /* AGAIN: where the job stood when it was sent */
 	struct copies_clearing *clearing; /* CLEAR */
 	struct copies_stream *stream; /* READ and the like; NULL: it has no use for it any more */
 	struct copies_compare *compare; /* COMPARE as a replica; NULL: it has no use for it any more */
-	struct copies_want *want;   /* REPAIR */
+	struct repl_repair *want;   /* REPAIR */
 	uint64_t asker;             /* NAMED for a leader that may have evicted the key: its id; 0: the mail has a stream */
 	uint64_t question;          /* ... and its question */
 	struct slot_set slots;      /* READ */
@@ -360,7 +360,7 @@ struct replication {
 		uint32_t acks;            /* APPLIED: bit s, of stream s */
 		bool last;                /* UNSURE */
 	} posting;
-	struct copies_want wants[COPIES_WANTS_MAX];
+	struct repl_repair wants[COPIES_WANTS_MAX];
 	uint32_t want_count;
 	uint64_t question;          /* the last one */
 	struct hot_node hot;

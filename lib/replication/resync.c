@@ -47,11 +47,11 @@ buffer_take(struct replication *copies)
 	return -1;
 }
 
-struct copies_mail *
+struct repl_mail *
 copies_read_take(struct replication *copies, enum copying_kind kind)
 {
 	int buffer = buffer_take(copies);
-	struct copies_mail *mail = buffer < 0 ? NULL : copies_mail_take(copies, kind);
+	struct repl_mail *mail = buffer < 0 ? NULL : copies_mail_take(copies, kind);
 
 	if (!mail) {
 		copies->reads &= buffer < 0 ? UINT32_MAX : ~(1u << buffer);
@@ -65,7 +65,7 @@ copies_read_take(struct replication *copies, enum copying_kind kind)
 }
 
 void
-copies_read_end(struct replication *copies, struct copies_mail *mail)
+copies_read_end(struct replication *copies, struct repl_mail *mail)
 {
 	copies->reads &= ~(1u << mail->buffer);
 	copies_mail_give(copies, mail);
@@ -85,7 +85,7 @@ copies_read_give(struct replication *copies, struct copies_stream *stream)
 }
 
 void
-copies_read_out(struct replication *copies, struct copies_mail *mail)
+copies_read_out(struct replication *copies, struct repl_mail *mail)
 {
 	if (!mail->stream) {
 		copies_read_end(copies, mail);
@@ -100,7 +100,7 @@ static bool
 read_start(struct replication *copies, struct copies_peer *peer, uint32_t worker)
 {
 	struct copies_stream *stream = &peer->out[worker];
-	struct copies_mail *mail;
+	struct repl_mail *mail;
 
 	if (copies->paused || stream->read || stream->cursor == COPYING_END || stream->pages_out >= COPIES_WINDOW / 4)
 		return true;
@@ -159,7 +159,7 @@ copies_fill_tick(struct replication *copies, struct now now, struct copies_peer 
 		peer->unreachable = false;
 		peer->fill_run = ++copies->run;
 		peer->fill_ns = 0;
-		peer->filled = (struct copies_filled){ .begun_ns = now.mono_ns };
+		peer->filled = (struct resync_summary){ .begun_ns = now.mono_ns };
 		copies->counters.fills++;
 	} else if (peer->fill == COPIES_FILL_READING) {
 		read_on(copies, now, peer);
@@ -238,7 +238,7 @@ clear(struct replication *copies, const struct copies_clearing *wanted)
 	*clearing = *wanted;
 	clearing->epoch = copies->epoch;
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-		struct copies_mail *mail = copies_mail_take(copies, wanted->keep ? COPYING_FORGET : COPYING_CLEAR);
+		struct repl_mail *mail = copies_mail_take(copies, wanted->keep ? COPYING_FORGET : COPYING_CLEAR);
 
 		CHECK(mail);
 		mail->clearing = clearing;
@@ -324,7 +324,7 @@ note_cleared(struct replication *copies, const struct copies_clearing *clearing)
 }
 
 void
-copies_cleared(struct replication *copies, struct copies_mail *mail)
+copies_cleared(struct replication *copies, struct repl_mail *mail)
 {
 	struct copies_clearing *clearing = mail->clearing;
 

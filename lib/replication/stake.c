@@ -35,7 +35,7 @@ classify_owners(const struct ring_table *table, const struct ring_presence *pres
 
 void
 copies_stake(const struct ring_snapshot *ring, const struct ring_presence *presence, uint64_t id,
-    struct copies_stake *stake)
+    struct stake *stake)
 {
 	const struct ring_table *table = &ring->table;
 	uint16_t self = ring_find_id(&ring->topology, id);

@@ -14,7 +14,7 @@
 #include "ring/presence.h"
 
 /* All counts are slots, and zero for a table without replication. */
-struct copies_stake {
+struct stake {
 	bool named;         /* the table names this very process */
 	bool owner;         /* and gives it slots */
 	uint32_t places;    /* it is an owner or a keeper */
@@ -26,6 +26,6 @@ struct copies_stake {
 };
 
 void copies_stake(const struct ring_snapshot *ring, const struct ring_presence *presence, uint64_t id,
-    struct copies_stake *stake);
+    struct stake *stake);
 
 #endif

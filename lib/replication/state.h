@@ -62,9 +62,9 @@ copies_leader(const struct replication *copies, uint16_t slot)
 /* Who led it by the former table, as a position in this one; RING_NOBODY: nobody, or a member that is gone. */
 uint16_t copies_before(const struct replication *copies, uint16_t slot);
 /* A mail for a worker's job; NULL: all are out. It is sent by copies_mail_to(). */
-struct copies_mail *copies_mail_take(struct replication *copies, enum copying_kind kind);
-void copies_mail_to(struct replication *copies, struct copies_mail *mail, uint32_t worker);
-void copies_mail_give(struct replication *copies, struct copies_mail *mail);
+struct repl_mail *copies_mail_take(struct replication *copies, enum copying_kind kind);
+void copies_mail_to(struct replication *copies, struct repl_mail *mail, uint32_t worker);
+void copies_mail_give(struct replication *copies, struct repl_mail *mail);
 /* Whether workers have nothing staged any more in slots that went to others. */
 bool copies_is_drained(const struct replication *copies);
 
@@ -105,7 +105,7 @@ struct copies_batch *copies_group_end(const struct replication *copies, struct c
 /* receive.c */
 
 void copies_changes_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
-void copies_applied(struct replication *copies, struct copies_mail *mail);
+void copies_applied(struct replication *copies, struct repl_mail *mail);
 /* Jobs that waited for mails. */
 void copies_inflow_go_on(struct replication *copies, struct copies_peer *peer);
 /* A block for a batch with this body; NULL: no room. */
@@ -150,7 +150,7 @@ void copies_takeover_begin(struct replication *copies, uint64_t quiet_ns, bool u
 void copies_takeover_settled(struct replication *copies);
 void copies_unsure_came(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
 void copies_takeover_tick(struct replication *copies, struct now now);
-void copies_staged_again(struct replication *copies, struct copies_mail *mail);
+void copies_staged_again(struct replication *copies, struct repl_mail *mail);
 bool copies_unsure_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
 /* Whether a leader is not ready yet, and needs to hear what this node is unsure of. */
 bool copies_is_awaited(const struct replication *copies);
@@ -196,16 +196,16 @@ void copies_fill_begin(struct copies_peer *peer, bool follows);
 void copies_fill_tick(struct replication *copies, struct now now, struct copies_peer *peer);
 void copies_fill_break(struct replication *copies, struct now now, struct copies_peer *peer);
 void copies_fill_answered(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record);
-void copies_read_out(struct replication *copies, struct copies_mail *mail);
+void copies_read_out(struct replication *copies, struct repl_mail *mail);
 /* A buffer for something that a worker reads out; NULL: all are in use. */
-struct copies_mail *copies_read_take(struct replication *copies, enum copying_kind kind);
-void copies_read_end(struct replication *copies, struct copies_mail *mail);
+struct repl_mail *copies_read_take(struct replication *copies, enum copying_kind kind);
+void copies_read_end(struct replication *copies, struct repl_mail *mail);
 /* The part that was read out for a stream is not needed any more. */
 void copies_read_give(struct replication *copies, struct copies_stream *stream);
 /* Owner: a leader is about to fill us. */
 void copies_clear_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
 void copies_clear_start(struct replication *copies);
-void copies_cleared(struct replication *copies, struct copies_mail *mail);
+void copies_cleared(struct replication *copies, struct repl_mail *mail);
 /* Whether this leader executes requests in all its slots. */
 static inline bool
 copies_is_ready(const struct replication *copies)
@@ -232,14 +232,14 @@ bool copies_missed_is_little(const struct replication *copies, const struct copi
 /* The peer says of what it is unsure. False: the leader does not know any more what it missed. */
 bool copies_missed_told(struct replication *copies, struct copies_peer *peer, struct view names);
 /* The next names for a worker, in COPIES_NAMES_LEN bytes of room. False: they are not there any more. */
-bool copies_missed_read(struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct copying *job);
+bool copies_missed_read(struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct repl_job *job);
 
 /* compare.c */
 
 void copies_compare_tick(struct replication *copies, struct now now, struct copies_peer *peer);
 uint64_t copies_compare_deadline(const struct replication *copies);
 /* A worker has read out what is to be compared. */
-void copies_compare_read(struct replication *copies, struct copies_mail *mail);
+void copies_compare_read(struct replication *copies, struct repl_mail *mail);
 /* Replica: a batch that compares has been applied. */
 void copies_compare_applied(struct replication *copies, struct copies_peer *peer, struct copies_batch *batch);
 /* HELD and DIFFERS. */
@@ -259,8 +259,8 @@ void copies_repair_posted(struct replication *copies, struct now now, struct cop
 /* Like copies_want(), but nobody waits for the result. False: ask again later. */
 bool copies_want_hot(struct replication *copies, struct now now, struct view key);
 /* A worker has stored what was found; it has looked what there is of a key that a leader wants. */
-void copies_repaired(struct replication *copies, struct copies_mail *mail);
-void copies_want_read(struct replication *copies, struct copies_mail *mail);
+void copies_repaired(struct replication *copies, struct repl_mail *mail);
+void copies_want_read(struct replication *copies, struct repl_mail *mail);
 /* Another life of the peer. */
 void copies_repair_forget(struct replication *copies, struct copies_peer *peer);
 
@@ -275,9 +275,9 @@ uint64_t copies_hot_deadline(const struct replication *copies, struct now now, u
 void copies_hot_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record);
 bool copies_hot_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post);
 /* A worker has done HOT_LIST, HOT_MARK or HOT_READ. */
-void copies_hot_listed(struct replication *copies, struct copies_mail *mail);
-void copies_hot_marked(struct replication *copies, struct copies_mail *mail);
-void copies_hot_read(struct replication *copies, struct copies_mail *mail);
+void copies_hot_listed(struct replication *copies, struct repl_mail *mail);
+void copies_hot_marked(struct replication *copies, struct repl_mail *mail);
+void copies_hot_read(struct replication *copies, struct repl_mail *mail);
 /* The peer has restarted or shares no slot with this node any more. */
 void copies_hot_forget(struct replication *copies, struct copies_peer *peer);
 

@@ -327,7 +327,7 @@ copies_unsure_came(struct replication *copies, struct now now, struct copies_pee
 }
 
 void
-copies_staged_again(struct replication *copies, struct copies_mail *mail)
+copies_staged_again(struct replication *copies, struct repl_mail *mail)
 {
 	uint32_t worker = mail->mail.to;
 

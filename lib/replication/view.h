@@ -22,7 +22,7 @@ struct copies_replica {
 	bool filling;             /* it gets the missing slots now; if not, it is not ready for them or cannot be reached */
 	uint32_t permille;        /* of the fill that is under way */
 	uint64_t left_ns;         /* until it is through; UINT64_MAX: not known yet */
-	struct copies_filled last; /* the last fill that went to its end */
+	struct resync_summary last; /* the last fill that went to its end */
 };
 
 struct copies_view {

@@ -66,7 +66,7 @@ is_lasting(const struct now *now, const struct item *item)
  * worker of the leader tells of that, a moment before or later.
  */
 static ON_WORKER void
-compare(struct serve *serve, const struct now *now, struct copying *job, const struct change *change)
+compare(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
 {
 	const struct item *item = find(serve, now, change->key);
 	bool same;
@@ -84,7 +84,7 @@ compare(struct serve *serve, const struct now *now, struct copying *job, const s
 }
 
 static ON_WORKER void
-compose_digest(struct copying *job, struct writer *out, uint16_t slot, struct view key, const struct item *item, uint64_t hidden)
+compose_digest(struct repl_job *job, struct writer *out, uint16_t slot, struct view key, const struct item *item, uint64_t hidden)
 {
 	change_compose(out, &(struct change){ .kind = CHANGE_COMPARE, .slot = slot, .key = key, .version = item ? digest_of(item) : 0,
 	    .expiry_ms = item ? item->version : hidden });
@@ -92,7 +92,7 @@ compose_digest(struct copying *job, struct writer *out, uint16_t slot, struct vi
 }
 
 static ON_WORKER void
-digest_named(struct serve *serve, const struct now *now, struct copying *job, struct writer *out)
+digest_named(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct change name;
@@ -110,7 +110,7 @@ digest_named(struct serve *serve, const struct now *now, struct copying *job, st
 }
 
 static ON_WORKER void
-digest_next(struct serve *serve, const struct now *now, struct copying *job, struct writer *out)
+digest_next(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
 	uint32_t position = (uint32_t)job->cursor, steps = COMPARE_STEPS, bytes = 0;
 	const struct item *item;
@@ -128,7 +128,7 @@ digest_next(struct serve *serve, const struct now *now, struct copying *job, str
 }
 
 static ON_WORKER void
-digest(struct serve *serve, const struct now *now, struct copying *job)
+digest(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct writer out = writer_of(job->out, job->out_size);
 
@@ -144,13 +144,13 @@ digest(struct serve *serve, const struct now *now, struct copying *job)
 
 /* An expiry by this node's clock. */
 static uint64_t
-moved_expiry(const struct now *now, const struct copying *job, const struct change *change)
+moved_expiry(const struct now *now, const struct repl_job *job, const struct change *change)
 {
 	return expiry_moved(change->expiry_ms, (int64_t)(now->wall_ms - job->leader_ms));
 }
 
 static ON_WORKER void
-flush(struct serve *serve, const struct copying *job, const struct change *change)
+flush(struct serve *serve, const struct repl_job *job, const struct change *change)
 {
 	struct slot_set slots;
 
@@ -166,7 +166,7 @@ flush(struct serve *serve, const struct copying *job, const struct change *chang
 }
 
 static ON_WORKER void
-apply_deadline(struct serve *serve, const struct now *now, const struct copying *job, const struct change *change)
+apply_deadline(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
 {
 	struct deadline deadline = { .due_ms = moved_expiry(now, job, change), .version = change->version };
 
@@ -175,7 +175,7 @@ apply_deadline(struct serve *serve, const struct now *now, const struct copying 
 }
 
 static struct store_copy
-copy_of(const struct serve *serve, const struct now *now, const struct copying *job, const struct change *change)
+copy_of(const struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
 {
 	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version, .slot = change->slot,
 		.client_flags = change->client_flags, .state = change->state, .digest = store_digest(serve->config.store, change->key),
@@ -183,7 +183,7 @@ copy_of(const struct serve *serve, const struct now *now, const struct copying *
 }
 
 static ON_WORKER void
-apply(struct serve *serve, const struct now *now, struct copying *job, const struct change *change)
+apply(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
 {
 	struct store_copy copy;
 
@@ -229,7 +229,7 @@ keep_old(struct serve *serve, const struct now *now, const struct outcome *outco
 }
 
 static ON_WORKER void
-apply_all(struct serve *serve, const struct now *now, struct copying *job)
+apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct outcome outcome = { 0 };
@@ -268,7 +268,7 @@ tell_fence(const struct serve *serve, struct writer *out)
 
 /* The delayed flushes of this worker's slots among those that are resynced. False: no room. */
 static ON_WORKER bool
-compose_deadlines(const struct serve *serve, const struct copying *job, struct writer *out)
+compose_deadlines(const struct serve *serve, const struct repl_job *job, struct writer *out)
 {
 	struct slot_set slots = { { 0 } };
 	struct deadline deadline;
@@ -290,7 +290,7 @@ compose_deadlines(const struct serve *serve, const struct copying *job, struct w
 
 /* Behind the items: what this worker remembers of writes in the slots. */
 static ON_WORKER void
-read_outcomes(const struct serve *serve, struct copying *job, struct writer *out)
+read_outcomes(const struct serve *serve, struct repl_job *job, struct writer *out)
 {
 	uint32_t at = (uint32_t)(job->cursor - COPYING_OUTCOMES);
 	uint32_t end = at + OUTCOME_STEPS < ONCE_RESULTS ? at + OUTCOME_STEPS : ONCE_RESULTS;
@@ -308,7 +308,7 @@ read_outcomes(const struct serve *serve, struct copying *job, struct writer *out
 }
 
 static ON_WORKER void
-read_items(struct serve *serve, const struct now *now, struct copying *job, struct writer *out)
+read_items(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
 	uint32_t position = (uint32_t)job->cursor, steps = COPY_STEPS;
 	const struct item *item;
@@ -330,7 +330,7 @@ read_items(struct serve *serve, const struct now *now, struct copying *job, stru
 }
 
 static ON_WORKER void
-read_out(struct serve *serve, const struct now *now, struct copying *job)
+read_out(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct writer out = writer_of(job->out, job->out_size);
 
@@ -348,7 +348,7 @@ read_out(struct serve *serve, const struct now *now, struct copying *job)
 /* --- NAMED ------------------------------------------------------------------------------------- */
 
 static ON_WORKER void
-read_named(struct serve *serve, const struct now *now, struct copying *job)
+read_named(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct writer out = writer_of(job->out, job->out_size);
@@ -375,7 +375,7 @@ read_named(struct serve *serve, const struct now *now, struct copying *job)
 /* --- HOT_READ --------------------------------------------------------------------------------- */
 
 static ON_WORKER void
-read_hot_items(struct serve *serve, const struct now *now, struct copying *job)
+read_hot_items(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct writer out = writer_of(job->out, job->out_size);
@@ -402,7 +402,7 @@ read_hot_items(struct serve *serve, const struct now *now, struct copying *job)
 
 /* A flush that some owners may have missed, as far as the slots are ours now. */
 static ON_WORKER bool
-flush_again(struct serve *serve, const struct copying *job, const struct change *change)
+flush_again(struct serve *serve, const struct repl_job *job, const struct change *change)
 {
 	struct slot_set slots, some;
 
@@ -440,7 +440,7 @@ outcome_again(struct serve *serve, const struct now *now, const struct change *c
  * slot that is being taken over, so each of its names is staged only once. False: no room.
  */
 static ON_WORKER bool
-name_again(struct serve *serve, const struct now *now, const struct copying *job, const struct change *change)
+name_again(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
 {
 	bool once = serve->ring && !slot_set_has(&serve->ring->own, change->slot), done;
 	uint64_t name[CHANGE_OUTCOME_NAME_WORDS];
@@ -456,7 +456,7 @@ name_again(struct serve *serve, const struct now *now, const struct copying *job
 }
 
 static ON_WORKER void
-write_again(struct serve *serve, const struct now *now, struct copying *job)
+write_again(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data + job->cursor, job->changes.len - (uint32_t)job->cursor);
 	uint64_t cursor = job->cursor;
@@ -485,7 +485,7 @@ write_again(struct serve *serve, const struct now *now, struct copying *job)
 /* --- REPAIR ------------------------------------------------------------------------------------ */
 
 static ON_WORKER void
-repair(struct serve *serve, const struct now *now, const struct copying *job)
+repair(struct serve *serve, const struct now *now, const struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct change change;
@@ -501,7 +501,7 @@ repair(struct serve *serve, const struct now *now, const struct copying *job)
 /* --- CLEAR, FORGET ------------------------------------------------------------------------------------ */
 
 static ON_WORKER void
-clear(struct serve *serve, struct copying *job)
+clear(struct serve *serve, struct repl_job *job)
 {
 	uint32_t position = (uint32_t)job->cursor, steps = COPY_STEPS;
 
@@ -526,7 +526,7 @@ clear(struct serve *serve, struct copying *job)
 void
 serve_copy(struct serve *serve, const struct now *now, struct mail *mail)
 {
-	struct copying *job = mail->copying;
+	struct repl_job *job = mail->copying;
 
 	if (serve->config.ring)
 		serve_see_table(serve, now);

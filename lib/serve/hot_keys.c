@@ -15,7 +15,7 @@ enum {
 };
 
 static void
-list_item(struct copying *job, struct writer *out, const struct now *now, const struct item *item, bool hot)
+list_item(struct repl_job *job, struct writer *out, const struct now *now, const struct item *item, bool hot)
 {
 	bool lasts = item_expiry_ms(item) == 0 || item_expiry_ms(item) > now->wall_ms + FETCH_LEFT_MS;
 
@@ -25,7 +25,7 @@ list_item(struct copying *job, struct writer *out, const struct now *now, const 
 }
 
 void
-hot_keys_list(struct serve *serve, const struct now *now, struct copying *job)
+hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct writer out = writer_of(job->out, job->out_size);
 	uint32_t position = (uint32_t)job->cursor, steps = SPARED_STEPS;
@@ -49,7 +49,7 @@ hot_keys_list(struct serve *serve, const struct now *now, struct copying *job)
 }
 
 void
-hot_keys_mark(struct serve *serve, const struct now *now, struct copying *job)
+hot_keys_mark(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct writer out = writer_of(job->out, job->out_size);

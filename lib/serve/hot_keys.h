@@ -11,8 +11,8 @@
 #include "proto/repl_job.h"
 #include "serve/serve.h"
 
-void hot_keys_list(struct serve *serve, const struct now *now, struct copying *job) ON_WORKER;
+void hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job) ON_WORKER;
 /* `out` may be the memory of `changes`. */
-void hot_keys_mark(struct serve *serve, const struct now *now, struct copying *job) ON_WORKER;
+void hot_keys_mark(struct serve *serve, const struct now *now, struct repl_job *job) ON_WORKER;
 
 #endif

@@ -96,7 +96,7 @@ round_of(struct mail *mail)
 }
 
 static void
-do_job(struct copying *job)
+do_job(struct repl_job *job)
 {
 	static struct mail mail;
 
@@ -133,7 +133,7 @@ static void
 use_hot_keys(uint8_t *bytes, uint32_t len)
 {
 	static uint8_t items[CHANGE_LEN_MAX];
-	struct copying job = { .kind = COPYING_HOT_READ, .changes = view_of(bytes, len), .slots = &every, .out = items,
+	struct repl_job job = { .kind = COPYING_HOT_READ, .changes = view_of(bytes, len), .slots = &every, .out = items,
 		.out_size = sizeof items, .out_want = INPUT_MAX };
 	struct mail mail = { .copying = &job };
 
@@ -141,7 +141,7 @@ use_hot_keys(uint8_t *bytes, uint32_t len)
 	serve_copy(serving.serve, &now, &mail);
 	CHECK(job.cursor <= len);
 	compose_again(view_of(items, job.out_len));
-	job = (struct copying){ .kind = COPYING_HOT_MARK, .changes = view_of(bytes, len), .out = bytes,
+	job = (struct repl_job){ .kind = COPYING_HOT_MARK, .changes = view_of(bytes, len), .out = bytes,
 		.out_size = len };
 	serve_copy(serving.serve, &now, &mail);
 	CHECK(job.out_len <= len);
@@ -153,7 +153,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static uint8_t bytes[INPUT_MAX];
-	struct copying job = { .slots = &every, .leader_ms = now.wall_ms };
+	struct repl_job job = { .slots = &every, .leader_ms = now.wall_ms };
 	struct shard_stats stats;
 
 	if (!store) {
@@ -172,7 +172,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		use_hot_keys(bytes, job.changes.len);
 	else
 		do_job(&job);
-	job = (struct copying){ .kind = COPYING_CLEAR, .slots = &every, .epoch = 1 };
+	job = (struct repl_job){ .kind = COPYING_CLEAR, .slots = &every, .epoch = 1 };
 	do_job(&job);
 	for (uint32_t i = 0; i < 4; i++)
 		round_of(NULL);

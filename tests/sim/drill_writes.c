@@ -152,7 +152,7 @@ writes_to_evicted_keys(uint64_t seed, uint32_t mutation)
 	other = non_owner_of("{k}");
 	process = stack_process(&sim, leader);
 	expect(other, SERVICE_RESP, "MSET {k}1 1 {k}2 1 {k}3 1 {k}4 1 {k}5 1\r\n", "+OK\r\n");
-	CHECK(damage_leader(&process->logic.copies, &process->workers, sim_now(&sim, leader),
+	CHECK(damage_leader(&process->logic.replication, &process->workers, sim_now(&sim, leader),
 	    slot_of_key(view_text("{k}"))));
 	expect(other, SERVICE_RESP, "SET {k}1 2 XX\r\nEXPIRE {k}2 0\r\nPERSIST {k}3\r\n",
 	    "$-1\r\n:0\r\n:0\r\n");
@@ -183,7 +183,7 @@ write_at_a_replica_that_is_not_heard(uint64_t seed, uint32_t mutation)
 	cut(other, next, true);
 	for (uint32_t ms = 0; ms < 2 * FAILOVER_MS && !sim.failure[0]; ms++) {
 		const struct item *ours = stack_copy(&sim, next, "k"), *theirs = stack_copy(&sim, other, "k");
-		bool answers = slot_set_has(&stack_process(&sim, next)->logic.copies.own, slot_of_key(view_text("k")));
+		bool answers = slot_set_has(&stack_process(&sim, next)->logic.replication.own, slot_of_key(view_text("k")));
 
 		if (answers && ours && theirs && ours->version != theirs->version)
 			sim_fail(&sim, "n%u has taken a slot over, though n%u has another value there", next + 1u,

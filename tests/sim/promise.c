@@ -33,7 +33,7 @@ is_complete(const struct sim *sim)
 		const struct process *process = stack_process(sim, i);
 		const struct serve_ring *ring = process ? node_logic_table(&process->logic) : NULL;
 
-		if (!ring || ring->epoch != newest->epoch || !process->logic.copies.named)
+		if (!ring || ring->epoch != newest->epoch || !process->logic.replication.named)
 			return false;
 	}
 	return newest->copied && equal_missing(&newest->snapshot.table) == 0;
@@ -127,7 +127,7 @@ has_only_copy(const struct sim *sim, uint16_t node)
 		if (table->synced[slot] == 1 && !ring_is_frozen(table, (uint16_t)slot) &&
 		    sim_find(sim, ring->snapshot.topology.members[table->owners[0][slot]].id) == node)
 			return true;
-	return stack_process(sim, node)->logic.copies.unfreezes;
+	return stack_process(sim, node)->logic.replication.unfreezes;
 }
 
 static void

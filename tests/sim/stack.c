@@ -438,11 +438,11 @@ run_node(struct sim *sim, uint16_t node, const struct cluster_event *event)
 	}
 	if (sim->stack->load)
 		load_read(sim->stack->load, node);
-	differences = n->process.logic.copies.counters.differences;
+	differences = n->process.logic.replication.counters.differences;
 	if (differences > 0 && !n->damaged)
 		sim_fail(sim, "n%u found %" PRIu64 " keys of which a replica has something else", node + 1u,
 		    differences);
-	if (n->process.logic.copies.counters.slots_without_data > 0 && !n->damaged)
+	if (n->process.logic.replication.counters.slots_without_data > 0 && !n->damaged)
 		sim_fail(sim, "n%u is in sync in slots whose data it does not have", node + 1u);
 	if (sim->steps % 64 == 0)
 		forward_check(&n->process.logic.forward);
@@ -561,7 +561,7 @@ stack_copy(const struct sim *sim, uint16_t node, const char *key)
 {
 	const struct stack_node *n = sim->stack->nodes[node];
 
-	return n && slot_set_has(&n->process.logic.copies.synced, slot_of_key(view_text(key))) ?
+	return n && slot_set_has(&n->process.logic.replication.synced, slot_of_key(view_text(key))) ?
 	    item_at(sim, node, view_text(key)) : NULL;
 }
 
@@ -599,7 +599,7 @@ stack_print_key(struct sim *sim, const char *name)
 			continue;
 		printf("%10.3f n%u: %s slot %u epoch %u%s%s, owners", (double)sim->now_ns / 1e9, i + 1u, name, slot, ring->epoch,
 		    slot_set_has(&ring->own, slot) ? " own" : "",
-		    slot_set_has(&n->process.logic.copies.whole, slot) ? " whole" : "");
+		    slot_set_has(&n->process.logic.replication.whole, slot) ? " whole" : "");
 		for (unsigned k = 0; k < ring_places(&ring->snapshot.table, slot); k++)
 			printf(" n%u%s", sim_find(sim, ring->snapshot.topology.members[ring_owner(&ring->snapshot.table, slot, k)].id) + 1u,
 			    ring_is_synced(&ring->snapshot.table, slot, k) ? "*" : "");
@@ -769,7 +769,7 @@ evictions_check(struct sim *sim, uint32_t number)
 		struct stack_node *n = sim->stack->nodes[i];
 
 		if (!ready(sim, i) ||
-		    !damage_leader(&n->process.logic.copies, &n->process.workers, now_of(sim, i), slot))
+		    !damage_leader(&n->process.logic.replication, &n->process.workers, now_of(sim, i), slot))
 			continue;
 		for (uint16_t reader = 0; reader < sim->node_count && !sim->failure[0]; reader++)
 			read_check(sim, reader, number);
@@ -790,7 +790,7 @@ stack_damage(struct sim *sim, uint16_t node)
 	struct stack_node *n = sim->stack->nodes[node];
 
 	stack_expect_damage(sim);
-	return damage_replica(&n->process.logic.copies, &n->process.workers, sim_now(sim, node));
+	return damage_replica(&n->process.logic.replication, &n->process.workers, sim_now(sim, node));
 }
 
 void

@@ -164,7 +164,7 @@ pass_time(uint32_t ms)
 /* --- jobs of the core --- */
 
 static inline void
-do_job(uint32_t worker, struct copying *job)
+do_job(uint32_t worker, struct repl_job *job)
 {
 	static struct mail mail;
 	struct serving *s = &rig.workers[worker]->s;

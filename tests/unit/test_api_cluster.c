@@ -76,7 +76,7 @@ fill_copies(void)
 	copies->count = 2;
 	copies->replicas[0] = (struct copies_replica){ .id = ring_member_id("n2", 2), .synced = 300, .lag = 3, .lag_ns = 7 * NS_PER_MS,
 		.left_ns = UINT64_MAX };
-	copies->replicas[0].last = (struct copies_filled){ .number = 1, .slots = 300, .bytes = 5000000, .took_ns = 2 * NS_PER_SEC };
+	copies->replicas[0].last = (struct resync_summary){ .number = 1, .slots = 300, .bytes = 5000000, .took_ns = 2 * NS_PER_SEC };
 	copies->replicas[1] = (struct copies_replica){ .id = ring_member_id("n3", 2), .synced = 5, .missing = 100, .filling = true, .permille = 250,
 		.left_ns = 1500 * NS_PER_MS };
 }

@@ -50,7 +50,7 @@ unmark(uint64_t id)
 static void
 a_table_says_who_lacks_what(void **state)
 {
-	struct copies_census census;
+	struct census census;
 	uint32_t lost, synced = 0;
 
 	(void)state;
@@ -229,7 +229,7 @@ static struct cluster_view cluster;
 static void
 expect_advice(uint32_t scant, enum copied copied, bool urgent, const char *words)
 {
-	struct copies_census census = { .scant = scant };
+	struct census census = { .scant = scant };
 	char text[COPIED_TEXT_SIZE];
 
 	assert_int_equal(copied_of(&cluster), copied);

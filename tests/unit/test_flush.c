@@ -188,7 +188,7 @@ receive(enum copying_kind job_kind, enum change_kind kind, const char *key, uint
 	change_compose(&out, &(struct change){ .kind = (uint8_t)kind, .key = view_of(&slots, sizeof slots),
 	    .version = version, .expiry_ms = delay_ms ? leader_ms + delay_ms : 0 });
 	for (uint32_t w = 0; w < WORKERS; w++)
-		do_job(w, &(struct copying){ .kind = (uint8_t)job_kind, .changes = view_of(bytes, sizeof bytes),
+		do_job(w, &(struct repl_job){ .kind = (uint8_t)job_kind, .changes = view_of(bytes, sizeof bytes),
 		    .leader_ms = leader_ms, .slots = &slots, .epoch = rings[turn % 2].snapshot.topology.epoch });
 }
 
@@ -382,7 +382,7 @@ resynced_deadline(const char *key)
 {
 	static uint8_t out[CHANGE_LEN_MAX];
 	struct slot_set slots = slot_of(key);
-	struct copying job = { .kind = COPYING_READ, .slots = &slots, .out = out, .out_size = sizeof out,
+	struct repl_job job = { .kind = COPYING_READ, .slots = &slots, .out = out, .out_size = sizeof out,
 		.out_want = sizeof out };
 	struct change change;
 	uint64_t due_ms = 0;
@@ -425,7 +425,7 @@ a_replica_forgets_its_deadline_before_a_resync(void **state)
 
 	(void)state;
 	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
-	do_job(OWNER, &(struct copying){ .kind = COPYING_CLEAR, .slots = &slots, .epoch = EPOCH + 1 });
+	do_job(OWNER, &(struct repl_job){ .kind = COPYING_CLEAR, .slots = &slots, .epoch = EPOCH + 1 });
 	take_over();
 	key = stored_key();
 	pass_time(DELAY_MS);

@@ -79,7 +79,7 @@ depart_for(uint32_t seconds, bool progress)
 static void
 only_running_processes_count_as_copies(void **state)
 {
-	struct copies_census census;
+	struct census census;
 
 	(void)state;
 	for (enum presence value = PRESENCE_RUNNING; value <= PRESENCE_GONE; value++) {

@@ -286,7 +286,7 @@ static json_t *
 places_list(const struct api_view *view)
 {
 	uint32_t slots[RING_MEMBERS_MAX], firsts[RING_MEMBERS_MAX];
-	struct copies_census census;
+	struct census census;
 	json_t *list = json_array();
 
 	if (!view->placed)

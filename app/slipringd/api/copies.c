@@ -49,7 +49,7 @@ fill_json(const struct copies_replica *replica)
 }
 
 static json_t *
-filled_json(const struct copies_filled *last)
+filled_json(const struct resync_summary *last)
 {
 	if (last->number == 0)
 		return json_null();

@@ -95,7 +95,7 @@ find_node(const struct cluster_view *cluster, uint8_t state)
 }
 
 static bool
-advise_kept(const struct cluster_view *cluster, const struct copies_census *census, char text[COPIED_TEXT_SIZE])
+advise_kept(const struct cluster_view *cluster, const struct census *census, char text[COPIED_TEXT_SIZE])
 {
 	const struct cluster_member_view *dead = find_node(cluster, PEER_DEAD);
 	const struct cluster_member_view *suspected = find_node(cluster, PEER_SUSPECTED);
@@ -132,7 +132,7 @@ advise_witness(const struct cluster_view *cluster, char text[COPIED_TEXT_SIZE])
 }
 
 bool
-copied_advice(const struct cluster_view *cluster, const struct copies_census *census, char text[COPIED_TEXT_SIZE])
+copied_advice(const struct cluster_view *cluster, const struct census *census, char text[COPIED_TEXT_SIZE])
 {
 	text[0] = '\0';
 	if (copied_of(cluster) == COPIED_WAITING)

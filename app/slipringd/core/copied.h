@@ -27,7 +27,7 @@ const char *copied_name(enum copied copied); /* "none", "kept", "waiting" */
  * A sentence that says what is missing, and what to do. Empty when every key has its copies, or none are wanted. Returns whether somebody has to
  * do something.
  */
-bool copied_advice(const struct cluster_view *cluster, const struct copies_census *census, char text[COPIED_TEXT_SIZE]);
+bool copied_advice(const struct cluster_view *cluster, const struct census *census, char text[COPIED_TEXT_SIZE]);
 
 /* Whether a node has not been in sync since it started. If so, `text` is the reason for /readyz. */
 bool copied_unready(const struct readiness_report *report, char text[COPIED_TEXT_SIZE]);

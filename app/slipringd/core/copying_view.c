@@ -21,7 +21,7 @@ may_tell(struct core_copying_told *told, uint64_t now_ns)
 
 /* What the log is to know of. */
 static enum core_copying_news
-news_of(const struct cluster_view *cluster, const struct copies_census *census)
+news_of(const struct cluster_view *cluster, const struct census *census)
 {
 	switch (copied_of(cluster)) {
 	case COPIED_WAITING:
@@ -34,7 +34,7 @@ news_of(const struct cluster_view *cluster, const struct copies_census *census)
 }
 
 static void
-tell(enum core_copying_news before, enum core_copying_news news, const struct cluster_view *cluster, const struct copies_census *census)
+tell(enum core_copying_news before, enum core_copying_news news, const struct cluster_view *cluster, const struct census *census)
 {
 	char advice[COPIED_TEXT_SIZE];
 	bool urgent = copied_advice(cluster, census, advice);
@@ -62,7 +62,7 @@ static void
 tell_state(struct core *core, const struct cluster_view *cluster)
 {
 	struct core_copying_told *told = &core->copying_told;
-	const struct copies_census *census = &core->window.view.census;
+	const struct census *census = &core->window.view.census;
 	enum core_copying_news news = news_of(cluster, census);
 	uint64_t now_ns = core->now.mono_ns;
 
@@ -172,7 +172,7 @@ core_copying_silent(const struct core *core, uint64_t id)
 	static struct log_limit limit = LOG_LIMIT(5000);
 
 	log_limited(&limit, LOG_LEVEL_WARN, "copies: %s confirms no writes for %.1f s: this node asks the cluster to go on without its copies", name_of(core, id),
-	    (double)core->logic.copies.config.silent_ns / NS_PER_SEC);
+	    (double)core->logic.replication.config.silent_ns / NS_PER_SEC);
 }
 
 static void
@@ -254,9 +254,9 @@ core_copying_view(struct core *core, struct core_view *view)
 {
 	const struct serve_ring *ring = node_logic_table(&core->logic);
 	const struct node_survey *survey = node_logic_survey(&core->logic);
-	const struct copies_counters *counters = &core->logic.copies.counters;
+	const struct copies_counters *counters = &core->logic.replication.counters;
 
-	copies_view(&core->logic.copies, core->now, &view->copies);
+	copies_view(&core->logic.replication, core->now, &view->copies);
 	if (ring)
 		copies_view_drop_absent(&view->copies, &ring->snapshot.topology, &survey->presence);
 	view->census = survey->census;

@@ -28,7 +28,7 @@ read_commands(struct core *core)
 		const struct cluster_event event = { .kind = command.kind, .from = command.address, .id = command.id };
 
 		if (command.order != CORE_STEP)
-			core->logic.copies.paused = command.order == CORE_PAUSE;
+			core->logic.replication.paused = command.order == CORE_PAUSE;
 		else if (node_logic_event(&core->logic, &event))
 			core_outcome(core);
 		core->view_dirty = true;

@@ -33,7 +33,7 @@ struct core_view {
 	enum core_phase phase;
 	uint64_t mono_ns; /* when it was taken */
 	uint64_t census_epoch; /* 0: workers have no table yet */
-	struct copies_census census;
+	struct census census;
 	struct readiness_report readiness;
 	struct copies_view copies; /* of the slots that this node leads */
 };

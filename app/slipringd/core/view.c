@@ -130,7 +130,7 @@ static void
 counters_copy(struct core *core)
 {
 	const struct cluster_counters *c = &core->cluster.counters;
-	const struct copies_counters *copies = &core->logic.copies.counters;
+	const struct copies_counters *copies = &core->logic.replication.counters;
 	const struct counter_value figures[] = {
 		{ COUNTER_CLUSTER_PACKETS_IN, c->packets_in }, { COUNTER_CLUSTER_PACKETS_OUT, c->packets_out },
 		{ COUNTER_CLUSTER_BYTES_IN, c->bytes_in }, { COUNTER_CLUSTER_BYTES_OUT, c->bytes_out },
