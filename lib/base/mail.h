@@ -135,7 +135,7 @@ mail_reset(struct mail *mail)
 	mail->next_free = NULL;
 	mail->ops = mail->asks = mail->ran = mail->stale = mail->missed = mail->target = mail->flush_epoch = 0;
 	mail->ask = NULL;
-	mail->copying = NULL;
+	mail->job = NULL;
 	mail->answers = NULL;
 	mail->lent = NULL;
 	mail->room_since_ns = mail->stamp = 0;

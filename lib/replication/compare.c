@@ -26,10 +26,10 @@ read_ours(struct replication *copies, struct copies_peer *peer, struct copies_ba
 		return false;
 	mail->slots = peer->wanted;
 	mail->stream = stream;
-	mail->copying.cursor = stream->compared;
-	mail->copying.out_want = COMPARE_LEN;
+	mail->job.cursor = stream->compared;
+	mail->job.out_want = COMPARE_LEN;
 	if (held) {
-		mail->copying.changes = view_of(held->bytes, held->len);
+		mail->job.changes = view_of(held->bytes, held->len);
 		mail->batch = held;
 		held->out++;
 		compare->held_left &= compare->held_left - 1;
@@ -48,7 +48,7 @@ ours_read(struct replication *copies, struct repl_mail *mail)
 	if (mail->batch)
 		mail->batch->out--;
 	else if (mail->stream)
-		mail->stream->compared = mail->copying.cursor == COPYING_END ? 0 : mail->copying.cursor;
+		mail->stream->compared = mail->job.cursor == COPYING_END ? 0 : mail->job.cursor;
 	mail->batch = NULL;
 	if (mail->stream)
 		mail->stream->read_done = true;
@@ -70,8 +70,8 @@ read_theirs(struct replication *copies, struct copies_peer *peer)
 	mail->slots = peer->led;
 	slot_set_keep_all(&mail->slots, &copies->synced);
 	mail->compare = compare;
-	mail->copying.cursor = compare->cursor;
-	mail->copying.out_want = COMPARE_LEN;
+	mail->job.cursor = compare->cursor;
+	mail->job.out_want = COMPARE_LEN;
 	compare->read = mail;
 	compare->read_done = false;
 	copies_mail_to(copies, mail, compare->worker);
@@ -87,10 +87,10 @@ theirs_read(struct replication *copies, struct repl_mail *mail)
 		copies_read_end(copies, mail);
 		return;
 	}
-	if (mail->copying.cursor == COPYING_END)
+	if (mail->job.cursor == COPYING_END)
 		compare->worker = (compare->worker + 1) % copies->config.worker_count;
-	compare->cursor = mail->copying.cursor == COPYING_END ? 0 : mail->copying.cursor;
-	compare->read_done = mail->copying.out_len > 0;
+	compare->cursor = mail->job.cursor == COPYING_END ? 0 : mail->job.cursor;
+	compare->read_done = mail->job.out_len > 0;
 	if (compare->read_done)
 		return;
 	compare->read = NULL;
@@ -175,7 +175,7 @@ copies_compare_post(struct replication *copies, struct copies_peer *peer, struct
 	if (compare->differs)
 		record.body = view_of(compare->differs->bytes, compare->differs->len);
 	else if (compare->read && compare->read_done)
-		record.body = view_of(compare->read->copying.out, compare->read->copying.out_len);
+		record.body = view_of(compare->read->job.out, compare->read->job.out_len);
 	else
 		return false;
 	copies_hand_out(copies, peer, &record, post);

@@ -143,14 +143,14 @@ start_list(struct replication *copies, struct now now, uint32_t index)
 		worker->sweep_ns = 0;
 	}
 	if (worker->cursor > 0 || now.mono_ns >= worker->sweep_ns)
-		mail->copying.steps = HOT_SWEEP_STEPS;
-	if (worker->cursor == 0 && mail->copying.steps > 0)
+		mail->job.steps = HOT_SWEEP_STEPS;
+	if (worker->cursor == 0 && mail->job.steps > 0)
 		worker->sweep_ns = now.mono_ns + HOT_IDLE_NS;
-	mail->copying.cursor = worker->cursor;
-	mail->copying.all = worker->all;
-	mail->copying.out = out;
-	mail->copying.out_size = LIST_SIZE;
-	mail->copying.out_want = HOT_LIST_LEN;
+	mail->job.cursor = worker->cursor;
+	mail->job.all = worker->all;
+	mail->job.out = out;
+	mail->job.out_size = LIST_SIZE;
+	mail->job.out_want = HOT_LIST_LEN;
 	copies_mail_to(copies, mail, index);
 	return true;
 }
@@ -185,7 +185,7 @@ list_next(struct replication *copies, struct now now)
 void
 copies_hot_listed(struct replication *copies, struct repl_mail *mail)
 {
-	const struct repl_job *job = &mail->copying;
+	const struct repl_job *job = &mail->job;
 	const struct ring_table *table = &copies->ring->table;
 	struct hot_worker *worker = &copies->hot.workers[mail->mail.to];
 	struct reader in = reader_of(job->out, job->out_len);
@@ -222,9 +222,9 @@ take_mark_job(struct replication *copies, uint32_t len)
 		return NULL;
 	}
 	copies->hot.mark_count++;
-	mail->copying.changes = view_of(bytes, len);
-	mail->copying.out = bytes;
-	mail->copying.out_size = len;
+	mail->job.changes = view_of(bytes, len);
+	mail->job.out = bytes;
+	mail->job.out_size = len;
 	return mail;
 }
 
@@ -248,7 +248,7 @@ take_report(struct replication *copies, struct view report)
 			lens[w] = 0;
 			continue;
 		}
-		outs[w] = writer_of(mail->copying.out, lens[w]);
+		outs[w] = writer_of(mail->job.out, lens[w]);
 		copies_mail_to(copies, mail, w); /* it leaves with the next copies_mail() */
 	}
 	for (in = reader_of(report.data, report.len); hot_key_next(&in, &hot);)
@@ -259,7 +259,7 @@ take_report(struct replication *copies, struct view report)
 void
 copies_hot_marked(struct replication *copies, struct repl_mail *mail)
 {
-	struct reader in = reader_of(mail->copying.out, mail->copying.out_len);
+	struct reader in = reader_of(mail->job.out, mail->job.out_len);
 	struct hot_key hot;
 
 	while (copies->copied && hot_key_next(&in, &hot)) {
@@ -272,7 +272,7 @@ copies_hot_marked(struct replication *copies, struct repl_mail *mail)
 			queue_add(copies, &leader->hot.missing, &hot);
 	}
 	copies->hot.mark_count--;
-	blocks_give(&copies->blocks, mail->copying.out, mail->copying.out_size);
+	blocks_give(&copies->blocks, mail->job.out, mail->job.out_size);
 	copies_mail_give(copies, mail);
 }
 
@@ -306,8 +306,8 @@ start_resend(struct replication *copies, struct copies_peer *peer, uint32_t work
 	mail->slots = peer->wanted;
 	mail->stream = stream;
 	mail->asker = peer->id;
-	mail->copying.changes = queue_peek(&peer->hot.requested[worker], mail->copying.out + LINK_MESSAGE_MAX, NULL);
-	mail->copying.out_want = half_window < COPIES_READ_LEN ? half_window : COPIES_READ_LEN;
+	mail->job.changes = queue_peek(&peer->hot.requested[worker], mail->job.out + LINK_MESSAGE_MAX, NULL);
+	mail->job.out_want = half_window < COPIES_READ_LEN ? half_window : COPIES_READ_LEN;
 	stream->read = mail;
 	stream->read_done = false;
 	copies_mail_to(copies, mail, worker);
@@ -318,16 +318,16 @@ void
 copies_hot_read(struct replication *copies, struct repl_mail *mail)
 {
 	struct copies_peer *peer = mail->stream ? copies_peer_of(copies, mail->asker) : NULL;
-	uint32_t used = mail->copying.changes.len;
+	uint32_t used = mail->job.changes.len;
 
 	if (!peer) {
 		copies_read_end(copies, mail);
 		return;
 	}
-	if (mail->copying.cursor < used)
-		used = (uint32_t)mail->copying.cursor;
+	if (mail->job.cursor < used)
+		used = (uint32_t)mail->job.cursor;
 	queue_drop(copies, &peer->hot.requested[mail->mail.to], used);
-	peer->hot.resent_len += mail->copying.out_len;
+	peer->hot.resent_len += mail->job.out_len;
 	mail->stream->read_done = true;
 }
 

@@ -80,9 +80,9 @@ copies_batch_start(struct replication *copies, struct copies_batch *batch, enum 
 		if (!mail)
 			return false;
 		mail->batch = batch;
-		mail->copying.changes = view_of(batch->bytes, batch->len);
-		mail->copying.leader_ms = batch->leader_ms;
-		mail->copying.slots = batch->flushed;
+		mail->job.changes = view_of(batch->bytes, batch->len);
+		mail->job.leader_ms = batch->leader_ms;
+		mail->job.slots = batch->flushed;
 		batch->out++;
 		copies_mail_to(copies, mail, (uint32_t)__builtin_ctz(batch->workers));
 		batch->workers &= batch->workers - 1;
@@ -135,7 +135,7 @@ void
 copies_applied(struct replication *copies, struct repl_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
-	mail->batch->differ += mail->copying.keys;
+	mail->batch->differ += mail->job.keys;
 	mail->batch->out--; /* the next tick looks at the line that it stands in */
 	copies_mail_give(copies, mail);
 }

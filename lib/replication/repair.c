@@ -165,9 +165,9 @@ store(struct replication *copies, struct repl_repair *want, const struct change 
 	want->name = found;
 	want->state = COPIES_WANT_STORING;
 	mail->want = want;
-	mail->copying.changes = view_of(found->bytes, found->len);
-	mail->copying.leader_ms = wall_ms;
-	mail->copying.written = want->after;
+	mail->job.changes = view_of(found->bytes, found->len);
+	mail->job.leader_ms = wall_ms;
+	mail->job.written = want->after;
 	copies_mail_to(copies, mail, slot_worker(want->slot, copies->config.worker_count));
 	return true;
 }
@@ -224,9 +224,9 @@ take_question(struct replication *copies, const struct copies_peer *peer, const 
 
 		if (!mail)
 			return; /* it will ask again */
-		memcpy(mail->copying.out + LINK_MESSAGE_MAX, record->body.data, record->body.len);
-		mail->copying.changes = view_of(mail->copying.out + LINK_MESSAGE_MAX, record->body.len);
-		mail->copying.out_want = UINT32_MAX;
+		memcpy(mail->job.out + LINK_MESSAGE_MAX, record->body.data, record->body.len);
+		mail->job.changes = view_of(mail->job.out + LINK_MESSAGE_MAX, record->body.len);
+		mail->job.out_want = UINT32_MAX;
 		mail->asker = peer->id;
 		mail->question = record->run;
 		copies_mail_to(copies, mail, (uint32_t)__builtin_ctz(workers));
@@ -271,7 +271,7 @@ copies_repair_post(struct replication *copies, struct now now, struct copies_pee
 
 	if (found) {
 		record.run = found->question;
-		record.body = view_of(found->copying.out, found->copying.out_len);
+		record.body = view_of(found->job.out, found->job.out_len);
 	} else {
 		record.run = ++copies->question;
 		compose_question(copies, peer, &out);

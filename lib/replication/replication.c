@@ -55,8 +55,8 @@ copies_mail_take(struct replication *copies, enum copying_kind kind)
 
 	if (!mail)
 		return NULL;
-	mail->copying = (struct repl_job){ .kind = (uint8_t)kind, .epoch = copies->epoch };
-	mail->mail.copying = &mail->copying;
+	mail->job = (struct repl_job){ .kind = (uint8_t)kind, .epoch = copies->epoch };
+	mail->mail.job = &mail->job;
 	mail->mail.service = SERVICE_COPY;
 	mail->batch = NULL;
 	mail->clearing = NULL;
@@ -92,7 +92,7 @@ copies_take(struct replication *copies, struct mail *mail)
 	struct repl_mail *job = (struct repl_mail *)mail;
 
 	CHECK(mail->done && mail->service == SERVICE_COPY);
-	switch ((enum copying_kind)job->copying.kind) {
+	switch ((enum copying_kind)job->job.kind) {
 	case COPYING_APPLY:
 		copies_applied(copies, job);
 		break;

@@ -58,9 +58,9 @@ copies_read_take(struct replication *copies, enum copying_kind kind)
 		return NULL;
 	}
 	mail->buffer = (uint8_t)buffer;
-	mail->copying.slots = &mail->slots;
-	mail->copying.out = copies->read_buffers + (size_t)buffer * (LINK_MESSAGE_MAX + COPIES_NAMES_LEN);
-	mail->copying.out_size = LINK_MESSAGE_MAX - COPY_HEAD_LEN;
+	mail->job.slots = &mail->slots;
+	mail->job.out = copies->read_buffers + (size_t)buffer * (LINK_MESSAGE_MAX + COPIES_NAMES_LEN);
+	mail->job.out_size = LINK_MESSAGE_MAX - COPY_HEAD_LEN;
 	return mail;
 }
 
@@ -92,7 +92,7 @@ copies_read_out(struct replication *copies, struct repl_mail *mail)
 		return;
 	}
 	mail->stream->read_done = true;
-	mail->stream->positions = mail->copying.positions;
+	mail->stream->positions = mail->job.positions;
 }
 
 /* Has a worker read out the next part of its shard. False: what the peer missed is not known any more. */
@@ -111,13 +111,13 @@ read_start(struct replication *copies, struct copies_peer *peer, uint32_t worker
 	if (slot_set_any(&peer->eligible)) {
 		mail->outcome_slots = peer->filling;
 		slot_set_add_all(&mail->outcome_slots, &peer->eligible);
-		mail->copying.outcome_slots = &mail->outcome_slots;
+		mail->job.outcome_slots = &mail->outcome_slots;
 	}
 	mail->stream = stream;
-	mail->copying.cursor = stream->cursor;
-	mail->copying.out_want = pace_window(&stream->pace) / 2 < COPIES_READ_LEN ? pace_window(&stream->pace) / 2 : COPIES_READ_LEN;
+	mail->job.cursor = stream->cursor;
+	mail->job.out_want = pace_window(&stream->pace) / 2 < COPIES_READ_LEN ? pace_window(&stream->pace) / 2 : COPIES_READ_LEN;
 	if (stream->cursor & COPIES_NAMED && stream->cursor < COPYING_OUTCOMES &&
-	    !copies_missed_read(copies, peer, worker, stream->cursor, mail->copying.out + LINK_MESSAGE_MAX, &mail->copying)) {
+	    !copies_missed_read(copies, peer, worker, stream->cursor, mail->job.out + LINK_MESSAGE_MAX, &mail->job)) {
 		copies_read_end(copies, mail);
 		return false;
 	}
@@ -242,7 +242,7 @@ clear(struct replication *copies, const struct copies_clearing *wanted)
 
 		CHECK(mail);
 		mail->clearing = clearing;
-		mail->copying.slots = &clearing->slots;
+		mail->job.slots = &clearing->slots;
 		clearing->out++;
 		copies_mail_to(copies, mail, w);
 	}
@@ -328,7 +328,7 @@ copies_cleared(struct replication *copies, struct repl_mail *mail)
 {
 	struct copies_clearing *clearing = mail->clearing;
 
-	if (mail->copying.cursor != COPYING_END) { /* the worker ends the job when it sees another table */
+	if (mail->job.cursor != COPYING_END) { /* the worker ends the job when it sees another table */
 		copies_mail_to(copies, mail, mail->mail.to);
 		return;
 	}

@@ -223,7 +223,7 @@ limit_of(const struct replication *copies, const struct copies_stream *stream, u
 {
 	uint64_t told = copies_sendable(copies, worker);
 
-	return stream->read && stream->read->copying.written < told ? stream->read->copying.written : told;
+	return stream->read && stream->read->job.written < told ? stream->read->job.written : told;
 }
 
 static bool
@@ -239,7 +239,7 @@ copies_stream_due(const struct replication *copies, const struct copies_peer *pe
 	const struct copies_stream *stream = &peer->out[worker];
 
 	return is_open(peer, stream) && (stream->next <= limit_of(copies, stream, worker) ||
-	    (stream->read && copies_sendable(copies, worker) >= stream->read->copying.written));
+	    (stream->read && copies_sendable(copies, worker) >= stream->read->job.written));
 }
 
 /*
@@ -289,7 +289,7 @@ hand_out(struct replication *copies, struct now now, struct copies_peer *peer, u
 static bool
 is_resync_page(const struct copies_stream *stream)
 {
-	return stream->read->copying.kind == COPYING_READ || stream->read->copying.kind == COPYING_NAMED;
+	return stream->read->job.kind == COPYING_READ || stream->read->job.kind == COPYING_NAMED;
 }
 
 /*
@@ -321,12 +321,12 @@ copies_changes_post(struct replication *copies, struct now now, struct copies_pe
 			return true;
 		}
 		stream->next = next; /* nothing of it concerns this peer */
-		if (stream->read && next > stream->read->copying.written && !is_resync_page(stream) &&
-		    stream->read->copying.out_len == 0) {
+		if (stream->read && next > stream->read->job.written && !is_resync_page(stream) &&
+		    stream->read->job.out_len == 0) {
 			copies_read_give(copies, stream);
-		} else if (stream->read && (next > stream->read->copying.written || is_page_next(stream))) {
+		} else if (stream->read && (next > stream->read->job.written || is_page_next(stream))) {
 			posting->numbered = posting->page = true;
-			hand_out(copies, now, peer, worker, view_of(stream->read->copying.out, stream->read->copying.out_len), post);
+			hand_out(copies, now, peer, worker, view_of(stream->read->job.out, stream->read->job.out_len), post);
 			return true;
 		}
 		note_safe(stream);
@@ -363,14 +363,14 @@ copies_changes_posted(struct replication *copies, struct now now)
 	}
 	copies_stream_waits(stream, now);
 	stream->next = posting->next;
-	if (posting->page && stream->read->copying.kind == COPYING_COMPARE) {
-		copies->counters.compared += stream->read->copying.keys;
-	} else if (posting->page && stream->read->copying.kind == COPYING_HOT_READ) {
-		copies->counters.hot_resent += stream->read->copying.keys;
+	if (posting->page && stream->read->job.kind == COPYING_COMPARE) {
+		copies->counters.compared += stream->read->job.keys;
+	} else if (posting->page && stream->read->job.kind == COPYING_HOT_READ) {
+		copies->counters.hot_resent += stream->read->job.keys;
 	} else if (posting->page) {
 		peer->filled.bytes += posting->bytes;
-		stream->cursor = stream->read->copying.cursor;
-		stream->read_upto = stream->read->copying.written;
+		stream->cursor = stream->read->job.cursor;
+		stream->read_upto = stream->read->job.written;
 		stream->live_bytes = posting->bytes;
 	} else {
 		stream->live_bytes -= posting->bytes < stream->live_bytes ? posting->bytes : stream->live_bytes;

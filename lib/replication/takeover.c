@@ -331,16 +331,16 @@ copies_staged_again(struct replication *copies, struct repl_mail *mail)
 {
 	uint32_t worker = mail->mail.to;
 
-	if (mail->copying.cursor == COPYING_END)
+	if (mail->job.cursor == COPYING_END)
 		mail->batch->staging &= ~(1u << worker);
-	copies_tail_staged(copies, worker, mail->copying.written, mail->copying.cursor == mail->cursor);
-	if (mail->copying.cursor != COPYING_END) {
-		mail->cursor = mail->copying.cursor;
+	copies_tail_staged(copies, worker, mail->job.written, mail->job.cursor == mail->cursor);
+	if (mail->job.cursor != COPYING_END) {
+		mail->cursor = mail->job.cursor;
 		copies_mail_to(copies, mail, worker);
 		return;
 	}
-	if (mail->copying.written > copies->needed[worker])
-		copies->needed[worker] = mail->copying.written;
+	if (mail->job.written > copies->needed[worker])
+		copies->needed[worker] = mail->job.written;
 	mail->batch->out--;
 	copies_mail_give(copies, mail);
 }

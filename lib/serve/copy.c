@@ -526,7 +526,7 @@ clear(struct serve *serve, struct repl_job *job)
 void
 serve_copy(struct serve *serve, const struct now *now, struct mail *mail)
 {
-	struct repl_job *job = mail->copying;
+	struct repl_job *job = mail->job;
 
 	if (serve->config.ring)
 		serve_see_table(serve, now);

@@ -105,7 +105,7 @@ do_job(struct repl_job *job)
 		mail_reset(&mail);
 		mail.service = SERVICE_COPY;
 		mail.home = MAIL_HOME_CORE;
-		mail.copying = job;
+		mail.job = job;
 		round_of(&mail);
 	}
 }
@@ -135,7 +135,7 @@ use_hot_keys(uint8_t *bytes, uint32_t len)
 	static uint8_t items[CHANGE_LEN_MAX];
 	struct repl_job job = { .kind = COPYING_HOT_READ, .changes = view_of(bytes, len), .slots = &every, .out = items,
 		.out_size = sizeof items, .out_want = INPUT_MAX };
-	struct mail mail = { .copying = &job };
+	struct mail mail = { .job = &job };
 
 	store_hot_keys(job.changes);
 	serve_copy(serving.serve, &now, &mail);

@@ -61,9 +61,9 @@ outcome(void)
 	for (uint32_t i = 0; i < 64 && copies_post(&copies, now(), &post); i++)
 		copies_posted(&copies, now(), i % 8 != 7);
 	while ((mail = copies_mail(&copies)) != NULL) {
-		mail->copying->cursor = COPYING_END;
-		mail->copying->out_len = mail->copying->kind == COPYING_HOT_MARK ? mail->copying->changes.len : 0;
-		mail->copying->keys = 1;
+		mail->job->cursor = COPYING_END;
+		mail->job->out_len = mail->job->kind == COPYING_HOT_MARK ? mail->job->changes.len : 0;
+		mail->job->keys = 1;
 		mail->done = true;
 		copies_take(&copies, mail);
 	}

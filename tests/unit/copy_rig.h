@@ -172,7 +172,7 @@ do_job(uint32_t worker, struct repl_job *job)
 	mail_reset(&mail);
 	mail.service = SERVICE_COPY;
 	mail.home = MAIL_HOME_CORE;
-	mail.copying = job;
+	mail.job = job;
 	serving_begin(s, rig.now, RIG_SPARES);
 	assert_true(serving_mail(s, &mail));
 	assert_true(mail.done);

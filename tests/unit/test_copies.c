@@ -86,12 +86,12 @@ jobs(enum copying_kind kind, enum copying_kind but, struct mail **kept)
 
 	copies_tick(&copies, now);
 	while ((mail = copies_mail(&copies)) != NULL) {
-		count += mail->copying->kind == kind && (kind != COPYING_APPLY || mail->copying->changes.len > 0);
-		if (kept && mail->copying->kind == but) {
+		count += mail->job->kind == kind && (kind != COPYING_APPLY || mail->job->changes.len > 0);
+		if (kept && mail->job->kind == but) {
 			*kept = mail;
 			continue;
 		}
-		mail->copying->cursor = COPYING_END;
+		mail->job->cursor = COPYING_END;
 		mail->done = true;
 		copies_take(&copies, mail);
 	}
@@ -220,7 +220,7 @@ nothing_is_told_of_a_slot_before_it_has_been_emptied(void **state)
 	for (uint64_t id = 2; id <= NODES; id++)
 		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, id == LEADER ? &change : NULL);
 	assert_int_equal(jobs(COPYING_AGAIN, COPYING_CLEAR, &clear), 0);
-	clear->copying->cursor = COPYING_END;
+	clear->job->cursor = COPYING_END;
 	clear->done = true;
 	copies_take(&copies, clear);
 	assert_int_equal(jobs(COPYING_AGAIN, 0, NULL), 1);
@@ -326,7 +326,7 @@ receive_flush(enum change_kind kind, uint64_t number)
 	tell(LEADER, record, &change);
 	jobs(0, COPYING_APPLY, &apply);
 	CHECK(apply);
-	memcpy(&slots, apply->copying->changes.data + CHANGE_HEADER_LEN, sizeof slots);
+	memcpy(&slots, apply->job->changes.data + CHANGE_HEADER_LEN, sizeof slots);
 	apply->done = true;
 	copies_take(&copies, apply);
 	jobs(0, 0, NULL);
@@ -367,7 +367,7 @@ a_new_leader_repeats_an_uncommitted_flush_and_deadline(void **state)
 	jobs(0, COPYING_AGAIN, &again);
 	assert_non_null(again);
 	CHECK(again);
-	for (struct reader in = reader_of(again->copying->changes.data, again->copying->changes.len);
+	for (struct reader in = reader_of(again->job->changes.data, again->job->changes.len);
 	    change_next(&in, &change);)
 		kinds |= 1u << change.kind;
 	assert_int_equal(kinds, 1u << CHANGE_FLUSH_SLOTS | 1u << CHANGE_FLUSH_LATER);
@@ -532,10 +532,10 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 	tell(LEADER, (struct copy_record){ .kind = COPY_CLEARED, .run = peer->fill_run, .flags = COPY_KEEP }, &change);
 	jobs(0, COPYING_NAMED, &read);
 	CHECK(read);
-	in = reader_of(read->copying->changes.data, read->copying->changes.len);
+	in = reader_of(read->job->changes.data, read->job->changes.len);
 	assert_true(change_next(&in, &named) && view_equal(named.key, change.key));
 	assert_false(change_next(&in, &named));
-	read->copying->out_len = 0;
+	read->job->out_len = 0;
 	read->done = true;
 	copies_take(&copies, read);
 }
@@ -553,10 +553,10 @@ a_comparison_that_was_lost_accuses_nobody(void **state)
 	deliver(0);
 	now.mono_ns += 2 * NS_PER_SEC;
 	jobs(0, COPYING_COMPARE, &read);
-	CHECK(read && read->copying->out);
-	out = writer_of(read->copying->out, read->copying->out_size);
+	CHECK(read && read->job->out);
+	out = writer_of(read->job->out, read->job->out_size);
 	change_compose(&out, &(struct change){ .kind = CHANGE_COMPARE, .key = view_text("key"), .version = 1 });
-	read->copying->out_len = read->copying->out_size - (uint32_t)writer_left(&out);
+	read->job->out_len = read->job->out_size - (uint32_t)writer_left(&out);
 	read->done = true;
 	copies_take(&copies, read);
 	for (struct copies_post post; copies_post(&copies, now, &post);) {
@@ -665,8 +665,8 @@ a_new_leader_sends_its_tail_as_one_group(void **state)
 		shard_tell(shard);
 		assert_int_equal(changes_sent(replica, &messages), 0);
 	}
-	again->copying->cursor = COPYING_END;
-	again->copying->written = shard_written(shard);
+	again->job->cursor = COPYING_END;
+	again->job->written = shard_written(shard);
 	again->done = true;
 	copies_take(&copies, again);
 	assert_int_equal(changes_sent(replica, &messages), 40 * (CHANGE_HEADER_LEN + sizeof key));
@@ -772,8 +772,8 @@ an_eligible_replica_keeps_its_items_and_can_lead(void **state)
 	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
 	jobs(0, COPYING_CLEAR, &clear);
 	CHECK(clear);
-	assert_false(slot_set_any(clear->copying->slots));
-	clear->copying->cursor = COPYING_END;
+	assert_false(slot_set_any(clear->job->slots));
+	clear->job->cursor = COPYING_END;
 	clear->done = true;
 	copies_take(&copies, clear);
 	table_with_one(SELF, false);
