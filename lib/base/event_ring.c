@@ -1,4 +1,4 @@
-#include "base/news.h"
+#include "base/event_ring.h"
 
 #include "base/check.h"
 

@@ -10,8 +10,8 @@
  * Memory: a mebibyte, of which pages come with their first use.
  * Bounds: NEWS_WORDS: at a million changes a second, of keys of 24 bytes, 20 ms. An idle worker sleeps for 10 ms at most.
  */
-#ifndef BASE_NEWS_H
-#define BASE_NEWS_H
+#ifndef BASE_EVENT_RING_H
+#define BASE_EVENT_RING_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /*
  * What the core publishes to the workers: the table, the commit points and the lease, in this order.
  *
- * A worker loads them in the opposite order (serve/exit.c). So when it sees a commit point or a lease, it also sees
+ * A worker loads them in the opposite order (serve/commit_wait.c). So when it sees a commit point or a lease, it also sees
  * the table under which that was reached, or a newer one. Otherwise:
  *   - It would acknowledge a write in a slot that another node leads by now. The commit point passes such writes,
  *     though no replica has them.

@@ -8,7 +8,7 @@
  *   requests are meant. Who runs one writes responses[i], and pins the item its value stands in or copies it into the
  *   mail's reply. The home worker lets go of the mail as soon as it is home, of all else when it has composed the replies.
  *   For another node's requests the control core has asks of its own (forward/forward.h), which its workers run likewise.
- *   Answers that wait for a commit are kept in an ask as well, though nobody is asked (serve/exit.h).
+ *   Answers that wait for a commit are kept in an ask as well, though nobody is asked (serve/commit_wait.h).
  * Threads: requests are written before the mails are sent and read-only until all are home; responses[i] belongs to who has the
  *   mail that names i. The mailboxes' release/acquire hands them over.
  * Memory: a block of the home's, and another one with the pass's bytes.
@@ -32,7 +32,7 @@ struct ask {
 	struct blocks *blocks;     /* where its memory is from */
 	uint64_t copied;           /* responses whose values have blocks of their own; equal ones may share a block */
 	uint64_t answered;         /* requests whose response is there */
-	uint64_t ops;              /* asked for now; they are answered when all mails are home. In exit.h: run here, and not committed yet */
+	uint64_t ops;              /* asked for now; they are answered when all mails are home. In commit_wait.h: run here, and not committed yet */
 	uint32_t count;            /* requests of the pass */
 	uint32_t out;              /* mails not home yet */
 	uint32_t size, bytes_len;  /* of the blocks */

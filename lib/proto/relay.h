@@ -5,14 +5,14 @@
  *   - A client may have another connection told about its keys (CLIENT TRACKING, REDIRECT), and that one may be another worker's.
  *   - A client may cache a key that another node leads (forward/watch.h).
  * How: every worker says which connections it has; a client's id tells its worker and its index there (proto/stream_facts.h). What is to be told goes into
- *   the sender's news (base/news.h), which all other workers read, and the control core. `about` is the client's id, or RELAY_NODES; `by` the kind of the notice.
+ *   the sender's news (base/event_ring.h), which all other workers read, and the control core. `about` is the client's id, or RELAY_NODES; `by` the kind of the notice.
  * Threads: each worker writes its own part, and the core the last one; all read. Memory: taken by relays_create.
  */
 #ifndef PROTO_RELAY_H
 #define PROTO_RELAY_H
 
 #include "base/limits.h"
-#include "base/news.h"
+#include "base/event_ring.h"
 #include "base/roles.h"
 #include "ring/table.h"
 

@@ -18,7 +18,7 @@
  *   HOT_MARK  raises the heat of the keys listed in `changes`. Hot keys that are missing here are listed in `out`.
  *   HOT_READ  writes the items of the keys listed in `changes` as changes. `cursor` returns the list's bytes used.
  *   Before any job the worker takes notice of the table in force. So when a mail is home that was sent after a table was published, its worker runs
- *   nothing under older ones any more, and has ended the wait of all answers in slots that this table takes from the node (serve/exit.h).
+ *   nothing under older ones any more, and has ended the wait of all answers in slots that this table takes from the node (serve/commit_wait.h).
  * Threads: the core until the mail is sent, and again when it is home; the worker in between.
  * Memory: the core's.
  * Bounds: READ, NAMED, COMPARE, AGAIN and CLEAR do a part at a time. They are sent again with the cursor that came back until it is COPYING_END. AGAIN may come back

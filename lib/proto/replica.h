@@ -9,7 +9,7 @@
  *   Rejected: to compare the item's version with the last committed one. Items that come by a refill, or that a new leader sends once more, have old versions.
  * Threads: the control core writes, workers read.
  * Order: a worker reads the item first and asks then. The core notes a change before it mails it, so whoever sees the item finds the note, too.
- * Tables: a worker that is slow may ask when another table is in force already. Its answer does not leave then (serve/exit.h).
+ * Tables: a worker that is slow may ask when another table is in force already. Its answer does not leave then (serve/commit_wait.h).
  * Memory: the owner's (replication/replication.h).
  */
 #ifndef PROTO_REPLICA_H

@@ -199,7 +199,7 @@ struct frame {
 	bool proven;          /* the source owns its address: replies may be larger than the request */
 	bool authenticated;   /* native: carries a tag */
 	bool travels;         /* memcached: goes on at worker `travel_to` from request `travel_from` */
-	bool uncommitted;     /* it wrote to this worker's shard, or read what is staged there (serve/exit.h) */
+	bool uncommitted;     /* it wrote to this worker's shard, or read what is staged there (serve/commit_wait.h) */
 	uint8_t travel_to;
 	uint16_t travel_from;
 	uint64_t stamp;       /* of a request that is timed (serve/timing.h); 0: none is */

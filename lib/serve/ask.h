@@ -23,7 +23,7 @@ struct asks {
 	uint32_t near;    /* mails at workers of this node */
 };
 
-/* Where answers wait for commits (exit.h), so many mails at most are at workers of this node: a silent replica leaves the rest to other nodes' keys. */
+/* Where answers wait for commits (commit_wait.h), so many mails at most are at workers of this node: a silent replica leaves the rest to other nodes' keys. */
 enum { ASKS_NEAR_MAX = MAILS_MAX / 4 };
 /* A pass waits for its answers again so often: each time for as long as forwarding has patience, so for three seconds in all. */
 enum { ASK_REPEATS_MAX = 3 };
@@ -55,7 +55,7 @@ void ask_return_loan(struct ask *ask);
 /* Lets go of all that it has: blocks, pins, what the core has lent. */
 void ask_release(struct serve *serve, struct ask *ask) ON_WORKER;
 
-/* Answers that wait (exit.h). */
+/* Answers that wait (commit_wait.h). */
 
 /* Copies requests with the bytes that they refer to, `input`. NULL: no block. The caller says who waits: id and service. */
 struct ask *ask_take(struct blocks *blocks, struct view input, const struct request *requests, uint32_t count);

@@ -1,4 +1,4 @@
-#include "serve/exit.h"
+#include "serve/commit_wait.h"
 
 #include <stdlib.h>
 

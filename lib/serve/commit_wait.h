@@ -1,5 +1,5 @@
 /*
- * exit.h - the one place where answers leave a worker, and where they wait until the writes behind them are committed.
+ * commit_wait.h - the one place where answers leave a worker, and where they wait until the writes behind them are committed.
  *
  * Purpose: with replicas a write may be answered only when all of them have it (store.h, "Staging"). A worker writes only its
  *   own shard. So nothing that a frame is answered leaves this worker before its shard has committed what the frame wrote
@@ -25,8 +25,8 @@
  * Bounds: after EXIT_WAIT_MS, or at once when there is no memory to wait in, a write is answered OWNER_TIMEOUT, as it may
  *   still be committed, and a read BUSY.
  */
-#ifndef SERVE_EXIT_H
-#define SERVE_EXIT_H
+#ifndef SERVE_COMMIT_WAIT_H
+#define SERVE_COMMIT_WAIT_H
 
 #include "base/blocks.h"
 #include "serve/serve.h"

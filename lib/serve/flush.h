@@ -2,7 +2,7 @@
  * flush.h - FLUSH: everything that this node executes requests for is gone.
  *
  * Purpose: without copies the whole store is flushed by one word (store_flush), which is no write. With copies only the slots that this node leads
- *   are, and that is a write: replicas do the same, and the answer waits for them (exit.h).
+ *   are, and that is a write: replicas do the same, and the answer waits for them (commit_wait.h).
  *   So does every answer that may have seen the flush.
  *   A delayed flush is two writes: its deadline (store/deadline.h), and later the flush itself.
  * Threads: the worker's lcore; any worker flushes for all of them.

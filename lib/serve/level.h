@@ -5,7 +5,7 @@
  *   Writes: the leader refuses a write if fewer of the slot's owners are in sync, by the table in force, than the request's level wants. Nothing is executed
  *     then. The response names the owners that are missing. A request without a level has that of the node's configuration.
  *   Reads of level one: a replica in sync answers from what it has, if that is committed (proto/replica.h). What it does not find, or does not know to be
- *     committed, it asks the leader for, as every node does with another node's keys. The answer needs a lease like all others (exit.h), so a
+ *     committed, it asks the leader for, as every node does with another node's keys. The answer needs a lease like all others (commit_wait.h), so a
  *     node that was cut off does not tell old values for ever.
  *   Reads of level all: the leader reads, and then sends the replicas what it has of the key once more. The answer waits until all of them have that. A replica
  *     that knows a newer table does not follow this leader any more, so nobody has to trust a clock. The same repairs a replica that has lost the key.

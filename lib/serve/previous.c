@@ -1,4 +1,4 @@
-#include "serve/olds.h"
+#include "serve/previous.h"
 
 #include <string.h>
 

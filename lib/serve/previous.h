@@ -1,5 +1,5 @@
 /*
- * olds.h - values that were there before a write, for writes that are answered with them.
+ * previous.h - values that were there before a write, for writes that are answered with them.
  *
  * Purpose: SET with GET, GETSET and GETDEL tell the old value. When such an answer is lost, the write is asked for again (number.h), and by then the value is gone. The
  *   outcome of the write (once.h) has no room for it.
@@ -9,8 +9,8 @@
  * Threads: the owner's lcore. Memory: in struct serve; pages come with their first use.
  * Bounds: values up to OLD_LEN_MAX bytes, and the last OLDS of them, or less: a number has one place, and the newest takes it. What is not here is answered OUTCOME_UNKNOWN.
  */
-#ifndef SERVE_OLDS_H
-#define SERVE_OLDS_H
+#ifndef SERVE_PREVIOUS_H
+#define SERVE_PREVIOUS_H
 
 #include <stdint.h>
 

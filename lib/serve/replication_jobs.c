@@ -1,4 +1,4 @@
-#include "serve/copy.h"
+#include "serve/replication_jobs.h"
 
 #include <string.h>
 

@@ -118,7 +118,7 @@ struct serve_config {
 	bool read_repair;                             /* a leader asks its replicas for keys that it may have evicted (repair.h) */
 	uint8_t read_level;                           /* enum level of reads that name none; LEVEL_DEFAULT is quorum */
 	const _Atomic uint64_t *lease_ns;             /* until then (mono_ns) what was read may be answered, in a table with copies; NULL: always */
-	uint32_t commit_delay;                        /* for tests: writes are committed so many rounds later (exit.h); 0: at once. The store can stage */
+	uint32_t commit_delay;                        /* for tests: writes are committed so many rounds later (commit_wait.h); 0: at once. The store can stage */
 };
 
 struct serve *serve_create(const struct serve_config *config, struct error *error) MUST_USE ON_MAIN;
@@ -189,7 +189,7 @@ struct mail *serve_mail(struct serve *serve, const struct datagram *datagram) ON
 void serve_set_read_level(struct serve *serve, enum level level);
 /* Number of the last write that replicas are to have; 0 without copies. */
 uint64_t serve_written(const struct serve *serve) ON_WORKER;
-/* Whether writes or answers wait to be committed (exit.h), or for their turn (budget.h). */
+/* Whether writes or answers wait to be committed (commit_wait.h), or for their turn (budget.h). */
 bool serve_waits(const struct serve *serve) ON_WORKER;
 /* Whether clients may have to be told what other workers change (track.h): the worker should not sleep for long. */
 bool serve_is_watching(const struct serve *serve) ON_WORKER;

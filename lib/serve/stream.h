@@ -59,7 +59,7 @@ void streams_parse(struct serve *serve, struct burst *burst) ON_WORKER;
 void stream_compose(struct serve *serve, struct burst *burst, struct frame *frame) ON_WORKER;
 
 /*
- * The connection waits with the responses of a pass that was run (exit.h), and composes its reply when it is resumed. Returns
+ * The connection waits with the responses of a pass that was run (commit_wait.h), and composes its reply when it is resumed. Returns
  * the ask that it waits for; NULL: there is no block for that.
  */
 struct ask *stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame) ON_WORKER;

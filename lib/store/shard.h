@@ -11,7 +11,7 @@
 #ifndef STORE_SHARD_H
 #define STORE_SHARD_H
 
-#include "base/news.h"
+#include "base/event_ring.h"
 #include "base/version.h"
 #include "store/arena.h"
 #include "store/chain.h"

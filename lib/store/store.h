@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "base/limits.h"
-#include "base/news.h"
+#include "base/event_ring.h"
 #include "base/now.h"
 #include "base/outcome.h"
 #include "base/roles.h"

@@ -14,7 +14,7 @@
 #include "proto/peer/change.h"
 #include "proto/peer/hot_key.h"
 #include "ring/slot.h"
-#include "serve/exit.h"
+#include "serve/commit_wait.h"
 #include "store/reclaim.h"
 #include "tests/support/serving.h"
 

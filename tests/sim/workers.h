@@ -71,7 +71,7 @@ struct workers {
 void workers_start(struct workers *workers, struct serve_config *config);
 void workers_stop(struct workers *workers);
 
-/* Commits what is staged (serve/exit.h), so that all that was executed can be read. */
+/* Commits what is staged (serve/commit_wait.h), so that all that was executed can be read. */
 void workers_commit(struct workers *workers);
 
 /* To a worker, to the control core, or home to the process. */

@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/mail.h"
 #include "node/host.h"
-#include "serve/copy.h"
+#include "serve/replication_jobs.h"
 #include "serve/serve.h"
 
 enum { SERVING_SPARES = 128, SERVING_ROOM = 2048 };
@@ -30,7 +30,7 @@ struct serving {
 	struct pkt spare_pkts[SERVING_SPARES];
 };
 
-/* So many rounds pass before a write is committed and may be answered (serve/exit.h). 0: it is committed at once. */
+/* So many rounds pass before a write is committed and may be answered (serve/commit_wait.h). 0: it is committed at once. */
 static inline uint32_t
 serving_commit_delay(void)
 {

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "base/news.h"
+#include "base/event_ring.h"
 
 static void
 entries_come_as_they_were_written(void **state)

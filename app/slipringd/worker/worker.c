@@ -104,7 +104,7 @@ peers_in(struct worker *w)
 
 enum round { ROUND_EMPTY, ROUND_OF_PEERS /* nothing but frames from and to other nodes */, ROUND_BUSY };
 
-/* Values were read before now; that matters only where other nodes may lead the same slots later (serve/exit.h). */
+/* Values were read before now; that matters only where other nodes may lead the same slots later (serve/commit_wait.h). */
 static ON_WORKER void
 note_ran(struct worker *w)
 {
