@@ -507,7 +507,7 @@ authority_part(struct authority *authority, const struct members *members, uint6
 }
 
 void
-authority_marks(struct authority *authority, const struct members *members, uint64_t now_ns, const struct peer_marks *part,
+authority_marks(struct authority *authority, const struct members *members, uint64_t now_ns, const struct peer_in_sync *part,
     bool committed, struct authority_out *out)
 {
 	authority->now_ns = now_ns;

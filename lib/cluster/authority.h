@@ -80,7 +80,7 @@ struct authority_table {
 	uint64_t digest;                  /* of epoch, ring and boots; with copies, of all */
 	bool copied;                      /* several owners hold a slot's items; the rest is for this case */
 	uint64_t voters[RING_MEMBERS_MAX / 64]; /* who of those Alive votes, by position */
-	struct ring_marks *marks;         /* room of its own; NULL: this node keeps no copies */
+	struct ring_in_sync *marks;         /* room of its own; NULL: this node keeps no copies */
 };
 
 struct authority_ballot {
@@ -175,7 +175,7 @@ void authority_part(struct authority *authority, const struct members *members, 
     const struct peer_part *part, struct reader *voters, bool committed, struct authority_out *out);
 
 /* The same, of what a table says of owners in sync. */
-void authority_marks(struct authority *authority, const struct members *members, uint64_t now_ns, const struct peer_marks *part,
+void authority_marks(struct authority *authority, const struct members *members, uint64_t now_ns, const struct peer_in_sync *part,
     bool committed, struct authority_out *out);
 
 /* Something has happened that requests wait for: ticks at once. */

@@ -64,7 +64,7 @@ is_step_complete(const struct authority *authority, const struct members *member
 		if (member->watched && member->epoch != table->ring.epoch && ring_is_owner(&table->ring, member->id))
 			return false;
 	}
-	return !table->copied || ring_marks_full(table->marks, ring_owner_count(&table->ring));
+	return !table->copied || ring_in_sync_is_full(table->marks, ring_owner_count(&table->ring));
 }
 
 /* Returns the next stage towards `goal` whose table differs. */

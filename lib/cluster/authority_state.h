@@ -28,7 +28,7 @@ const struct authority_table *authority_content(const struct authority *authorit
 
 /* Takes in a part of a table on its way here. Returns whether authority->coming is whole, and what its digest says. */
 bool authority_take_part(struct authority *authority, const struct peer_part *part, struct reader *voters, bool committed);
-bool authority_take_marks(struct authority *authority, const struct peer_marks *part, bool committed);
+bool authority_take_marks(struct authority *authority, const struct peer_in_sync *part, bool committed);
 
 /* --- authority_voters.c */
 

@@ -19,7 +19,7 @@ authority_table_seal(struct authority_table *table)
 		digest ^= digest >> 31;
 	}
 	if (table->copied) { /* without copies it is the digest that nodes of older releases know */
-		digest ^= ring_marks_digest(table->marks);
+		digest ^= ring_in_sync_digest(table->marks);
 		for (unsigned i = 0; i < RING_MEMBERS_MAX / 64; i++) {
 			digest = (digest ^ table->voters[i]) * 0xbf58476d1ce4e5b9ull;
 			digest ^= digest >> 31;
@@ -72,7 +72,7 @@ is_fully_received(const struct authority *authority)
 	const struct authority_table *coming = &authority->coming;
 
 	return coming->ring.count > 0 && authority->here_count == coming->ring.count &&
-	    (!coming->copied || authority->marks_here == PEER_MARKS_ALL);
+	    (!coming->copied || authority->marks_here == PEER_IN_SYNC_ALL);
 }
 
 const struct authority_table *
@@ -131,7 +131,7 @@ is_replication_valid(const struct authority_table *table)
 
 	for (uint16_t i = 0; i < table->ring.count; i++)
 		voters += authority_votes(table, i);
-	return voters <= SYNC_VOTERS_MAX && ring_marks_check(table->marks, &table->ring);
+	return voters <= SYNC_VOTERS_MAX && ring_in_sync_check(table->marks, &table->ring);
 }
 
 /* All parts are here: whether they are what their digest says. */
@@ -183,14 +183,14 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 		authority->here_count++;
 	}
 	if (part->copies == PEER_COPIES_FULL && authority->here_count == coming->ring.count) {
-		ring_marks_fill(coming->marks, ring_owner_count(&coming->ring));
-		authority->marks_here = PEER_MARKS_ALL;
+		ring_in_sync_set_all(coming->marks, ring_owner_count(&coming->ring));
+		authority->marks_here = PEER_IN_SYNC_ALL;
 	}
 	return verify_received(authority);
 }
 
 bool
-authority_take_marks(struct authority *authority, const struct peer_marks *part, bool committed)
+authority_take_marks(struct authority *authority, const struct peer_in_sync *part, bool committed)
 {
 	if (is_older_epoch(authority, part->epoch) || !authority->config.sync)
 		return false;
@@ -198,7 +198,7 @@ authority_take_marks(struct authority *authority, const struct peer_marks *part,
 		return false;
 	if (authority->marks_here >> part->range & 1)
 		return false;
-	peer_marks_read(part, authority->coming.marks);
+	peer_in_sync_read(part, authority->coming.marks);
 	authority->marks_here |= 1u << part->range;
 	return verify_received(authority);
 }

@@ -197,7 +197,7 @@ copies_of(const struct authority_table *table)
 {
 	if (!table->copied)
 		return PEER_COPIES_NONE;
-	return ring_marks_full(table->marks, ring_owner_count(&table->ring)) ? PEER_COPIES_FULL : PEER_COPIES_MARKED;
+	return ring_in_sync_is_full(table->marks, ring_owner_count(&table->ring)) ? PEER_COPIES_FULL : PEER_COPIES_MARKED;
 }
 
 static void
@@ -233,21 +233,21 @@ marks_send(struct arrival *arrival, const struct authority_table *table, bool co
 {
 	uint16_t owner_count = ring_owner_count(&table->ring);
 
-	for (uint8_t range = 0; range < PEER_MARKS_RANGES;) {
+	for (uint8_t range = 0; range < PEER_IN_SYNC_RANGES;) {
 		struct draft draft;
 
 		draft_open(&draft, arrival->c, &arrival->from, arrival->boot, NULL);
 		if (!draft.packet)
 			return;
-		for (; range < PEER_MARKS_RANGES; range++) {
-			struct peer_marks part = { .epoch = table->ring.epoch, .digest = table->digest, .range = range,
-				.bits = peer_marks_bits(table->marks, range, owner_count) };
+		for (; range < PEER_IN_SYNC_RANGES; range++) {
+			struct peer_in_sync part = { .epoch = table->ring.epoch, .digest = table->digest, .range = range,
+				.bits = peer_in_sync_bits(table->marks, range, owner_count) };
 			uint8_t *section;
 
-			if (writer_left(&draft.out) < PEER_SECTION_LEN + peer_marks_len(part.bits))
+			if (writer_left(&draft.out) < PEER_SECTION_LEN + peer_in_sync_len(part.bits))
 				break;
-			section = peer_section_begin(&draft.out, PEER_MARKS, committed ? PEER_COMMITTED : 0);
-			peer_marks_compose(&draft.out, &part, table->marks);
+			section = peer_section_begin(&draft.out, PEER_IN_SYNC, committed ? PEER_COMMITTED : 0);
+			peer_in_sync_compose(&draft.out, &part, table->marks);
 			peer_section_end(&draft.out, section);
 		}
 		draft_send(&draft);
@@ -324,14 +324,14 @@ authority_section(struct arrival *arrival, const struct peer_section *section)
 	struct authority_out out = { .count = 0 };
 	struct peer_ballot ballot;
 	struct peer_part part;
-	struct peer_marks marks;
+	struct peer_in_sync marks;
 	struct reader voters;
 
 	if (section->type == PEER_BALLOT && peer_ballot_parse(section->body, &ballot))
 		authority_ballot(&c->authority, &c->members, c->now_ns, arrival->member->id, arrival->boot, &ballot, &out);
 	else if (section->type == PEER_TABLE_PART && peer_part_parse(section->body, &part, &voters))
 		authority_part(&c->authority, &c->members, c->now_ns, &part, &voters, section->flags & PEER_COMMITTED, &out);
-	else if (section->type == PEER_MARKS && peer_marks_parse(section->body, &marks))
+	else if (section->type == PEER_IN_SYNC && peer_in_sync_parse(section->body, &marks))
 		authority_marks(&c->authority, &c->members, c->now_ns, &marks, section->flags & PEER_COMMITTED, &out);
 	else
 		c->counters.malformed++;
@@ -379,7 +379,7 @@ section_known(struct arrival *arrival, const struct peer_section *section)
 		break;
 	case PEER_BALLOT:
 	case PEER_TABLE_PART:
-	case PEER_MARKS:
+	case PEER_IN_SYNC:
 		authority_section(arrival, section);
 		break;
 	case PEER_TABLE_WANT:

@@ -248,7 +248,7 @@ void cluster_step(struct cluster *cluster, struct now now, const struct cluster_
 /*
  * Which owners are in sync, by the table in force (ring/in_sync.h); NULL: this table has no copies. Lives until the next step.
  */
-const struct ring_marks *cluster_marks(const struct cluster *cluster);
+const struct ring_in_sync *cluster_marks(const struct cluster *cluster);
 
 /* Whether this node has data of slots that it does not own any more, and that their owners do not have yet. */
 bool cluster_keeps(const struct cluster *cluster);

@@ -263,7 +263,7 @@ lease_claims(struct arrival *arrival, struct view body)
 
 /* --- for the caller ------------------------------------------------------------------------------- */
 
-const struct ring_marks *
+const struct ring_in_sync *
 cluster_marks(const struct cluster *c)
 {
 	return c->authority.committed.copied ? c->authority.committed.marks : NULL;

@@ -121,7 +121,7 @@ sync_owners(const struct authority *authority)
 		return;
 	ring_build(&table->ring, sync->scratch, &sync->before);
 	if (table->copied)
-		ring_mark(&sync->before, table->marks);
+		ring_apply_in_sync(&sync->before, table->marks);
 	else
 		memset(sync->before.synced, sync->before.owner_count > 0, sizeof sync->before.synced);
 	sync->before_digest = table->digest;

@@ -40,7 +40,7 @@ enum sync_status {
 };
 
 struct sync {
-	struct ring_marks marks[4];        /* of the authority's tables */
+	struct ring_in_sync marks[4];        /* of the authority's tables */
 	struct ring_table before, after;   /* owners by the table in force, and by the one that is drawn up */
 	uint64_t before_digest;            /* of the table in force that `before` was made of; 0: none */
 	uint64_t in_sync[RING_MEMBERS_MAX / 64]; /* who is in sync in some slot, by position in force */
@@ -75,7 +75,7 @@ sync_has(const uint64_t *bits, uint16_t i)
 	return bits[i / 64] >> i % 64 & 1;
 }
 
-/* Position of a slot's leader in a table whose owners are at their ranks (ring_mark), or RING_NOBODY. */
+/* Position of a slot's leader in a table whose owners are at their ranks (ring_apply_in_sync), or RING_NOBODY. */
 static inline uint16_t
 sync_leader(const struct ring_table *table, uint32_t slot)
 {

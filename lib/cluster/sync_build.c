@@ -76,7 +76,7 @@ best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
 static void
 set_in_sync_set(const struct authority *authority, uint16_t slot, struct authority_table *wanted)
 {
-	struct ring_marks *marks = wanted->marks;
+	struct ring_in_sync *marks = wanted->marks;
 	const struct sync *sync = authority->config.sync;
 	const struct ring_table *after = &sync->after;
 	const unsigned count = after->owner_count, all = (1u << count) - 1;

@@ -32,9 +32,9 @@ ask_replicas(struct node_logic *logic)
 	uint64_t tag;
 
 	for (; forward_want(&logic->forward, logic->now, &wanted); logic->busy = true)
-		if (!copies_want(&logic->replication, logic->now, wanted.key, wanted.tag))
+		if (!replication_repair_key(&logic->replication, logic->now, wanted.key, wanted.tag))
 			forward_had(&logic->forward, wanted.tag);
-	for (; copies_had(&logic->replication, &tag); logic->busy = true)
+	for (; replication_next_repaired(&logic->replication, &tag); logic->busy = true)
 		forward_had(&logic->forward, tag);
 }
 

@@ -29,7 +29,7 @@ step_departure(struct node_logic *logic, bool drains)
 	facts.stake = node_logic_survey(logic)->stake;
 	/* While a node is in an in-sync set, a later table may keep it as the only member. So it must not end yet. */
 	facts.released = !tables_wait(logic) && (drains ? cluster_is_free(logic->config.cluster) :
-	    facts.stake.held == 0 && copies_is_idle(&logic->replication));
+	    facts.stake.held == 0 && replication_is_idle(&logic->replication));
 	phase = departure_step(&logic->departure, &facts, logic->now.mono_ns);
 	if (phase == DEPARTURE_RESYNC)
 		logic->replication.paused = false; /* a paused resync would never deliver the keys */

@@ -13,7 +13,7 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 {
 	const struct cluster_config *own = &config->cluster->config;
 	uint64_t self = config->cluster->self->id;
-	const struct copies_config copies = { .self = self, .worker_count = own->workers, .peers_max = own->members_max,
+	const struct replication_config copies = { .self = self, .worker_count = own->workers, .peers_max = own->members_max,
 		.store = config->store, .silent_ns = SILENT_HEARTBEATS * own->heartbeat_ns,
 		.memory = config->changes_bytes, .backlog = config->backlog_bytes, .mutation = own->mutation };
 	const struct forward_config forward = { .self = self, .boot = own->boot, .worker_count = own->workers,
@@ -22,12 +22,12 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 	memset(logic, 0, sizeof *logic);
 	logic->config = *config;
 	atomic_init(&logic->published.condition, NODE_NOT_JOINED);
-	if (!tables_init(logic) || !copies_init(&logic->replication, &copies))
+	if (!tables_init(logic) || !replication_init(&logic->replication, &copies))
 		goto no_copies;
 	if (watch_init(&logic->watch, self, own->boot, config->relays) && forward_init(&logic->forward, &forward))
 		return true;
 	watch_deinit(&logic->watch);
-	copies_deinit(&logic->replication);
+	replication_deinit(&logic->replication);
 no_copies:
 	tables_deinit(logic);
 	return false;
@@ -38,7 +38,7 @@ node_logic_deinit(struct node_logic *logic)
 {
 	forward_deinit(&logic->forward);
 	watch_deinit(&logic->watch);
-	copies_deinit(&logic->replication);
+	replication_deinit(&logic->replication);
 	tables_deinit(logic);
 }
 
@@ -99,7 +99,7 @@ void
 node_logic_take(struct node_logic *logic, struct now now, struct mail *mail)
 {
 	if (mail->service == SERVICE_COPY)
-		copies_take(&logic->replication, mail);
+		replication_on_mail(&logic->replication, mail);
 	else
 		forward_take(&logic->forward, now, mail);
 }

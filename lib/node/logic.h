@@ -50,8 +50,8 @@ struct node_logic_config {
 	enum level write_level;          /* of writes that name none; LEVEL_DEFAULT: by the replication factor */
 	bool cards_know_items;           /* cards read large values themselves (store_config.share) */
 	bool hosted;                     /* worker 0 runs the rounds, so its mails need no mailbox */
-	uint64_t changes_bytes;          /* copies_config.memory */
-	uint32_t backlog_bytes;          /* copies_config.backlog */
+	uint64_t changes_bytes;          /* replication_config.memory */
+	uint32_t backlog_bytes;          /* replication_config.backlog */
 };
 
 enum node_action_kind {

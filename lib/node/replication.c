@@ -4,19 +4,19 @@
 bool
 replication_on_action(struct node_logic *logic, const struct cluster_action *action)
 {
-	if (action->kind == CLUSTER_MESSAGE && copy_is_message(action->message)) {
-		copies_message(&logic->replication, logic->now, action->id, action->boot, action->message);
+	if (action->kind == CLUSTER_MESSAGE && repl_is_message(action->message)) {
+		replication_on_message(&logic->replication, logic->now, action->id, action->boot, action->message);
 		return true;
 	}
 	if (action->kind == CLUSTER_LOST)
-		copies_lost(&logic->replication, logic->now, action->tag);
+		replication_on_lost(&logic->replication, logic->now, action->tag);
 	else if (action->kind == CLUSTER_NEWS && action->news == CLUSTER_RESTARTED)
-		copies_gone(&logic->replication, logic->now, action->id);
+		replication_on_restart(&logic->replication, logic->now, action->id);
 	return false;
 }
 
-_Static_assert((int)COPIES_CLAIM_FILLED == CLUSTER_RESYNCED && (int)COPIES_CLAIM_SILENT == CLUSTER_SILENT &&
-    (int)COPIES_CLAIM_NO_DATA == CLUSTER_NO_DATA && (int)COPIES_CLAIM_UNFREEZE == CLUSTER_UNFREEZE,
+_Static_assert((int)REPL_CLAIM_RESYNCED == CLUSTER_RESYNCED && (int)REPL_CLAIM_SILENT == CLUSTER_SILENT &&
+    (int)REPL_CLAIM_NO_DATA == CLUSTER_NO_DATA && (int)REPL_CLAIM_UNFREEZE == CLUSTER_UNFREEZE,
     "lib/replication and lib/cluster number claims alike");
 
 /* Reports the state of this leader's replicas, again in each epoch, and that the node is about to stop. */
@@ -24,17 +24,17 @@ static ON_CORE void
 report(struct node_logic *logic, struct node_action *action)
 {
 	struct cluster *cluster = logic->config.cluster;
-	struct copies_claim claims[COPIES_CLAIMS_MAX];
-	struct cluster_report reports[COPIES_CLAIMS_MAX + 1];
+	struct replication_claim claims[REPL_CLAIMS_MAX];
+	struct cluster_report reports[REPL_CLAIMS_MAX + 1];
 	uint32_t count;
 
 	if (!logic->replication.reports_due && logic->reported_epoch == logic->replication.epoch)
 		return;
-	count = copies_claims(&logic->replication, claims, COPIES_CLAIMS_MAX);
+	count = replication_claims(&logic->replication, claims, REPL_CLAIMS_MAX);
 	for (uint32_t i = 0; i < count; i++) {
 		reports[i] = (struct cluster_report){ .id = claims[i].id, .boot = claims[i].boot,
 			.claim = claims[i].kind, .epoch = claims[i].epoch, .slots = claims[i].slots };
-		if (claims[i].kind == COPIES_CLAIM_SILENT)
+		if (claims[i].kind == REPL_CLAIM_SILENT)
 			*action = (struct node_action){ .kind = NODE_SILENT, .member = claims[i].id };
 	}
 	if (logic->replication.halts && atomic_load_explicit(&logic->halt, memory_order_relaxed) != HALT_DONE)
@@ -52,9 +52,9 @@ note_expired_leases(struct node_logic *logic)
 	uint16_t at = 0;
 	uint64_t id;
 
-	while ((id = copies_awaited(&logic->replication, &at)) != 0)
+	while ((id = replication_next_former_leader(&logic->replication, &at)) != 0)
 		if (cluster_lease_has_expired(logic->config.cluster, logic->now, id))
-			copies_quiet(&logic->replication, id);
+			replication_on_lease_expired(&logic->replication, id);
 }
 
 /* A replica whose link is busy is not silent. */
@@ -62,7 +62,7 @@ static ON_CORE void
 note_busy_links(struct node_logic *logic)
 {
 	for (uint16_t i = 0; i < logic->replication.peer_count; i++) {
-		struct copies_peer *peer = &logic->replication.peers[i];
+		struct repl_peer *peer = &logic->replication.peers[i];
 
 		if (peer->id != 0 && (peer->synced || peer->lacks))
 			peer->bulk_ns = cluster_bulk_ns(logic->config.cluster, peer->id);
@@ -73,22 +73,22 @@ void
 replication_step(struct node_logic *logic, struct node_action *action)
 {
 	struct replication *copies = &logic->replication;
-	struct copies_post post;
+	struct replication_post post;
 	struct mail *mail;
 
 	if (!copies->ring)
 		return;
 	note_expired_leases(logic);
 	note_busy_links(logic);
-	copies_tick(copies, logic->now);
-	while (copies_post(copies, logic->now, &post)) {
+	replication_tick(copies, logic->now);
+	while (replication_post(copies, logic->now, &post)) {
 		enum cluster_post posted =
 		    cluster_post(logic->config.cluster, logic->now, post.member, post.head, post.body, post.tag);
 
-		copies_posted(copies, logic->now, posted == CLUSTER_POST_OK);
+		replication_posted(copies, logic->now, posted == CLUSTER_POST_OK);
 		logic->busy = true;
 	}
-	while ((mail = copies_mail(copies)) != NULL) {
+	while ((mail = replication_next_mail(copies)) != NULL) {
 		outgoing_add(logic, mail);
 		logic->busy = true;
 	}

@@ -14,7 +14,7 @@ survey_update(struct node_survey *survey, const struct cluster *cluster, const s
 	survey->epoch = ring->topology.epoch;
 	survey->digest = ring->topology.digest;
 	survey->presence = presence;
-	copies_census(ring, &presence, &survey->census);
-	copies_stake(ring, &presence, cluster->self->id, &survey->stake);
+	census_take(ring, &presence, &survey->census);
+	stake_compute(ring, &presence, cluster->self->id, &survey->stake);
 	survey->readiness = readiness_next(survey->readiness, &survey->stake);
 }

@@ -144,14 +144,14 @@ begin_epoch(struct node_logic *logic, const struct serve_ring *before, const str
     const uint16_t *boots)
 {
 	const struct cluster *cluster = logic->config.cluster;
-	struct copies_table table = { .ring = &ring->snapshot, .boots = boots, .named = cluster_is_named(cluster),
+	struct replication_table table = { .ring = &ring->snapshot, .boots = boots, .named = cluster_is_named(cluster),
 		.follows = follows(logic, before), .lease_wait_ns = cluster_lease_wait_ns(cluster) };
 	struct shard_stats stats;
 
 	store_stats(logic->config.store, &stats);
 	table.vacant = stats.items == 0;
 	cluster_take_emptied(logic->config.cluster, &table.emptied);
-	copies_ring(&logic->replication, logic->now, &table);
+	replication_on_table(&logic->replication, logic->now, &table);
 }
 
 /* Which slots workers execute. */
@@ -164,7 +164,7 @@ own(struct node_logic *logic, const struct serve_ring *before, struct serve_ring
 	if (moved)
 		begin_epoch(logic, before, ring, boots);
 	else
-		copies_ring_moved(&logic->replication, &ring->snapshot);
+		replication_on_table_moved(&logic->replication, &ring->snapshot);
 	logic->own_published = logic->replication.own_changes;
 	/* Until here, `own` has the slots that the table gives to this node, or to a former process of it. */
 	ring->unfinished = memcmp(&ring->own, &logic->replication.own, sizeof ring->own) != 0;
@@ -189,7 +189,7 @@ tables_prepare(struct node_logic *logic)
 
 	texts_sweep(logic);
 	if (before && is_settled(logic))
-		copies_settled(&logic->replication);
+		replication_on_settled(&logic->replication);
 	logic->table_dirty |= before && logic->own_published != logic->replication.own_changes;
 	logic->table_dirty |= logic->clients_learned != logic->config.cluster->clients_learned;
 	if (!tables_wait(logic))
@@ -205,7 +205,7 @@ tables_prepare(struct node_logic *logic)
 	whole = logic->replication.whole;
 	own(logic, before, table->ring, moved);
 	if (is_same(before, table->ring)) {
-		copies_ring_moved(&logic->replication, &before->snapshot);
+		replication_on_table_moved(&logic->replication, &before->snapshot);
 		return NULL;
 	}
 	texts_give(logic, before, table->ring);

@@ -21,26 +21,26 @@
  *   nothing under older ones any more, and has ended the wait of all answers in slots that this table takes from the node (serve/commit_wait.h).
  * Threads: the core until the mail is sent, and again when it is home; the worker in between.
  * Memory: the core's.
- * Bounds: READ, NAMED, COMPARE, AGAIN and CLEAR do a part at a time. They are sent again with the cursor that came back until it is COPYING_END. AGAIN may come back
+ * Bounds: READ, NAMED, COMPARE, AGAIN and CLEAR do a part at a time. They are sent again with the cursor that came back until it is REPL_JOB_END. AGAIN may come back
  *   as it was: then too many writes are staged, and it goes on after the next commit.
  */
-#ifndef PROTO_COPYING_H
-#define PROTO_COPYING_H
+#ifndef PROTO_REPL_JOB_H
+#define PROTO_REPL_JOB_H
 
 #include "base/view.h"
 #include "ring/slot.h"
 
-enum copying_kind {
-	COPYING_APPLY = 1, COPYING_READ, COPYING_AGAIN, COPYING_CLEAR, COPYING_NAMED, COPYING_FORGET, COPYING_COMPARE,
-	COPYING_REPAIR, COPYING_HOT_LIST, COPYING_HOT_MARK, COPYING_HOT_READ,
+enum repl_job_kind {
+	REPL_JOB_APPLY = 1, REPL_JOB_READ, REPL_JOB_RESTAGE, REPL_JOB_CLEAR, REPL_JOB_READ_KEYS, REPL_JOB_FORGET, REPL_JOB_COMPARE,
+	REPL_JOB_REPAIR, REPL_JOB_HOT_LIST, REPL_JOB_HOT_MARK, REPL_JOB_HOT_READ,
 };
 
-#define COPYING_END UINT64_MAX
+#define REPL_JOB_END UINT64_MAX
 /* READ: behind the items come outcomes, from here on. */
-#define COPYING_OUTCOMES (1ull << 62)
+#define REPL_JOB_OUTCOMES (1ull << 62)
 
 struct repl_job {
-	uint8_t kind;                 /* enum copying_kind */
+	uint8_t kind;                 /* enum repl_job_kind */
 	uint64_t epoch;               /* AGAIN: it counts only while this table is in force. A newer one may have declared the slots empty */
 	struct view changes;          /* APPLY, AGAIN; NAMED: only the keys count, and the version is the cursor that leads to each */
 	uint64_t leader_ms;           /* APPLY: the leader's wall_ms when it sent them; expiries are moved by the difference */

@@ -30,7 +30,7 @@ struct replica_reads {
 };
 
 static inline uint64_t
-replica_mark(uint32_t stream, uint64_t number)
+replica_position(uint32_t stream, uint64_t number)
 {
 	return (uint64_t)stream << REPLICA_NUMBER_BITS | (number & ((1ull << REPLICA_NUMBER_BITS) - 1));
 }
@@ -50,7 +50,7 @@ replica_note(struct replica_reads *reads, uint16_t slot, uint64_t mark)
 
 /* A worker, after it has read an item of the slot: whether this value is committed. */
 static inline bool
-replica_may_tell(const struct replica_reads *reads, uint16_t slot)
+replica_may_read(const struct replica_reads *reads, uint16_t slot)
 {
 	uint64_t last = atomic_load_explicit(&reads->last[slot], memory_order_acquire);
 	uint64_t committed = atomic_load_explicit(&reads->committed[last >> REPLICA_NUMBER_BITS], memory_order_acquire);

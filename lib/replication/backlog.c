@@ -95,7 +95,7 @@ backlog_add(struct backlog *backlog, uint16_t slot, struct view key)
 }
 
 uint64_t
-backlog_mark(struct backlog *backlog)
+backlog_checkpoint(struct backlog *backlog)
 {
 	backlog->fresh = backlog->end;
 	return backlog->end;

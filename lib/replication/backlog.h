@@ -8,8 +8,8 @@
  * Invariants: first <= end, and everything between them can be read.
  * Bounds: the region. The oldest keys make room for new ones.
  */
-#ifndef COPIES_BACKLOG_H
-#define COPIES_BACKLOG_H
+#ifndef REPLICATION_BACKLOG_H
+#define REPLICATION_BACKLOG_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -32,7 +32,7 @@ void backlog_deinit(struct backlog *backlog);
 
 void backlog_add(struct backlog *backlog, uint16_t slot, struct view key);
 /* From now on all keys are noted, also those that were before: somebody begins to read here. Returns the position. */
-uint64_t backlog_mark(struct backlog *backlog);
+uint64_t backlog_checkpoint(struct backlog *backlog);
 /* The key at or behind *position, which moves on. False: there is none before `end`. The key lives until the next backlog_add(). */
 bool backlog_next(const struct backlog *backlog, uint64_t *position, uint64_t end, uint16_t *slot, struct view *key);
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 void
-copies_census(const struct ring_snapshot *ring, const struct ring_presence *presence, struct census *census)
+census_take(const struct ring_snapshot *ring, const struct ring_presence *presence, struct census *census)
 {
 	const struct ring_table *table = &ring->table;
 
@@ -20,7 +20,7 @@ copies_census(const struct ring_snapshot *ring, const struct ring_presence *pres
 }
 
 void
-copies_drop_absent(struct ring_table *table, const struct ring_presence *presence)
+census_drop_absent(struct ring_table *table, const struct ring_presence *presence)
 {
 	for (uint16_t slot = 0; table->copied && slot < SLOT_COUNT; slot++)
 		table->synced[slot] = presence_synced(presence, table, slot);

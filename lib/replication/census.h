@@ -5,8 +5,8 @@
  * Threads: any, on a snapshot of its own. Memory: the caller's. Pure.
  * Bounds: all slots once.
  */
-#ifndef COPIES_CENSUS_H
-#define COPIES_CENSUS_H
+#ifndef REPLICATION_CENSUS_H
+#define REPLICATION_CENSUS_H
 
 #include "ring/in_sync.h"
 #include "ring/presence.h"
@@ -21,16 +21,16 @@ struct census {
 };
 
 static inline bool
-copies_is_scant(const struct ring_snapshot *ring, uint16_t slot)
+census_is_under_replicated(const struct ring_snapshot *ring, uint16_t slot)
 {
 	return __builtin_popcount(ring->table.synced[slot]) < ring->topology.replication;
 }
 
-/* `presence` is NULL for a table that copies_drop_absent() has corrected already. */
-void copies_census(const struct ring_snapshot *ring, const struct ring_presence *presence,
+/* `presence` is NULL for a table that census_drop_absent() has corrected already. */
+void census_take(const struct ring_snapshot *ring, const struct ring_presence *presence,
     struct census *census);
 
 /* Takes the owners whose process has ended out of the in-sync sets. Only for a copy of a table that is to be shown. */
-void copies_drop_absent(struct ring_table *table, const struct ring_presence *presence);
+void census_drop_absent(struct ring_table *table, const struct ring_presence *presence);
 
 #endif

@@ -2,19 +2,19 @@
 #include "replication/state.h"
 
 struct claim_list {
-	struct copies_claim *claims;
+	struct replication_claim *claims;
 	uint32_t count, max;
 };
 
 /* `peer` is NULL for a claim about this node. */
 static void
-add_claim(const struct replication *copies, struct claim_list *list, const struct copies_peer *peer, uint8_t kind)
+add_claim(const struct replication *copies, struct claim_list *list, const struct repl_peer *peer, uint8_t kind)
 {
 	if (list->count == list->max)
 		return;
-	list->claims[list->count++] = (struct copies_claim){ .id = peer ? peer->id : copies->config.self,
+	list->claims[list->count++] = (struct replication_claim){ .id = peer ? peer->id : copies->config.self,
 		.boot = peer ? peer->boot : 0, .kind = kind, .epoch = copies->epoch,
-		.slots = peer && kind == COPIES_CLAIM_FILLED ? &peer->filling : NULL };
+		.slots = peer && kind == REPL_CLAIM_RESYNCED ? &peer->filling : NULL };
 }
 
 static bool
@@ -31,31 +31,31 @@ has_silent_replica(const struct replication *copies)
  * out of sync already, but they show the proposer that the fault is more likely the leader's.
  */
 static bool
-is_reported_silent(const struct replication *copies, const struct copies_peer *peer)
+is_reported_silent(const struct replication *copies, const struct repl_peer *peer)
 {
 	if (peer->silent)
 		return true;
-	return peer->fill == COPIES_FILL_CLEARING && peer->unreachable && !peer->synced && has_silent_replica(copies);
+	return peer->fill == RESYNC_CLEARING && peer->unreachable && !peer->synced && has_silent_replica(copies);
 }
 
 uint32_t
-copies_claims(const struct replication *copies, struct copies_claim *claims, uint32_t max)
+replication_claims(const struct replication *copies, struct replication_claim *claims, uint32_t max)
 {
 	struct claim_list list = { .claims = claims, .max = max };
 
 	if (copies->any_no_data)
-		add_claim(copies, &list, NULL, COPIES_CLAIM_NO_DATA);
+		add_claim(copies, &list, NULL, REPL_CLAIM_NO_DATA);
 	if (copies->unfreezes)
-		add_claim(copies, &list, NULL, COPIES_CLAIM_UNFREEZE);
+		add_claim(copies, &list, NULL, REPL_CLAIM_UNFREEZE);
 	for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++) {
-		const struct copies_peer *peer = &copies->peers[i];
+		const struct repl_peer *peer = &copies->peers[i];
 
 		if (peer->id == 0 || peer->boot == 0)
 			continue;
 		if (is_reported_silent(copies, peer))
-			add_claim(copies, &list, peer, COPIES_CLAIM_SILENT);
+			add_claim(copies, &list, peer, REPL_CLAIM_SILENT);
 		else if (peer->fill == COPIES_FILLED && copies->fills_told)
-			add_claim(copies, &list, peer, COPIES_CLAIM_FILLED);
+			add_claim(copies, &list, peer, REPL_CLAIM_RESYNCED);
 	}
 	return list.count;
 }

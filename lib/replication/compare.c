@@ -15,12 +15,12 @@ enum { COMPARE_LEN = 32 << 10 }; /* of digests, at once */
 
 /* Has a worker say what its next items come to, or those that the replica has named (`held`). False: there is no room for it now. */
 static bool
-read_ours(struct replication *copies, struct copies_peer *peer, struct copies_batch *held)
+read_ours(struct replication *copies, struct repl_peer *peer, struct repl_batch *held)
 {
-	struct copies_compare *compare = &peer->compare;
+	struct repl_compare *compare = &peer->compare;
 	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % copies->config.worker_count;
-	struct copies_stream *stream = &peer->out[worker];
-	struct repl_mail *mail = stream->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
+	struct repl_stream *stream = &peer->out[worker];
+	struct repl_mail *mail = stream->read ? NULL : repl_read_take(copies, REPL_JOB_COMPARE);
 
 	if (!mail)
 		return false;
@@ -38,7 +38,7 @@ read_ours(struct replication *copies, struct copies_peer *peer, struct copies_ba
 	}
 	stream->read = mail;
 	stream->read_done = false;
-	copies_mail_to(copies, mail, worker);
+	repl_mail_send(copies, mail, worker);
 	return true;
 }
 
@@ -48,22 +48,22 @@ ours_read(struct replication *copies, struct repl_mail *mail)
 	if (mail->batch)
 		mail->batch->out--;
 	else if (mail->stream)
-		mail->stream->compared = mail->job.cursor == COPYING_END ? 0 : mail->job.cursor;
+		mail->stream->compared = mail->job.cursor == REPL_JOB_END ? 0 : mail->job.cursor;
 	mail->batch = NULL;
 	if (mail->stream)
 		mail->stream->read_done = true;
 	else
-		copies_read_end(copies, mail);
+		repl_read_give(copies, mail);
 }
 
 /* --- the replica ----------------------------------------------------------------------------------- */
 
 /* Has a worker name its next items in slots that the peer leads. False: there is no room for it now. */
 static bool
-read_theirs(struct replication *copies, struct copies_peer *peer)
+read_theirs(struct replication *copies, struct repl_peer *peer)
 {
-	struct copies_compare *compare = &peer->compare;
-	struct repl_mail *mail = compare->read ? NULL : copies_read_take(copies, COPYING_COMPARE);
+	struct repl_compare *compare = &peer->compare;
+	struct repl_mail *mail = compare->read ? NULL : repl_read_take(copies, REPL_JOB_COMPARE);
 
 	if (!mail)
 		return false;
@@ -74,31 +74,31 @@ read_theirs(struct replication *copies, struct copies_peer *peer)
 	mail->job.out_want = COMPARE_LEN;
 	compare->read = mail;
 	compare->read_done = false;
-	copies_mail_to(copies, mail, compare->worker);
+	repl_mail_send(copies, mail, compare->worker);
 	return true;
 }
 
 static void
 theirs_read(struct replication *copies, struct repl_mail *mail)
 {
-	struct copies_compare *compare = mail->compare;
+	struct repl_compare *compare = mail->compare;
 
 	if (!compare) {
-		copies_read_end(copies, mail);
+		repl_read_give(copies, mail);
 		return;
 	}
-	if (mail->job.cursor == COPYING_END)
+	if (mail->job.cursor == REPL_JOB_END)
 		compare->worker = (compare->worker + 1) % copies->config.worker_count;
-	compare->cursor = mail->job.cursor == COPYING_END ? 0 : mail->job.cursor;
+	compare->cursor = mail->job.cursor == REPL_JOB_END ? 0 : mail->job.cursor;
 	compare->read_done = mail->job.out_len > 0;
 	if (compare->read_done)
 		return;
 	compare->read = NULL;
-	copies_read_end(copies, mail);
+	repl_read_give(copies, mail);
 }
 
 void
-copies_compare_read(struct replication *copies, struct repl_mail *mail)
+compare_on_read(struct replication *copies, struct repl_mail *mail)
 {
 	if (mail->compare || (!mail->stream && !mail->batch))
 		theirs_read(copies, mail);
@@ -108,7 +108,7 @@ copies_compare_read(struct replication *copies, struct repl_mail *mail)
 
 /* Keys that differ, as they are told to the leader. */
 static bool
-compose_differing(const struct copies_batch *batch, struct writer *out)
+compose_differing(const struct repl_batch *batch, struct writer *out)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
@@ -120,16 +120,16 @@ compose_differing(const struct copies_batch *batch, struct writer *out)
 }
 
 void
-copies_compare_applied(struct replication *copies, struct copies_peer *peer, struct copies_batch *batch)
+compare_on_applied(struct replication *copies, struct repl_peer *peer, struct repl_batch *batch)
 {
 	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
-	struct copy_record record = { .kind = COPY_DIFFERS };
+	struct repl_record record = { .kind = REPL_DIFFERS };
 
 	if (batch->differ > 0 && !peer->compare.differs && compose_differing(batch, &out)) {
 		record.body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch));
-		peer->compare.differs = copies_batch_take(copies, &record);
+		peer->compare.differs = repl_batch_take(copies, &record);
 	}
-	copies_batch_give(copies, batch);
+	repl_batch_give(copies, batch);
 }
 
 /* --- messages ---------------------------------------------------------------------------------------- */
@@ -149,28 +149,28 @@ count_own(const struct replication *copies, struct view body)
 }
 
 void
-copies_compare_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
+compare_on_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
 {
-	struct copies_compare *compare = &peer->compare;
-	uint32_t count = copies_is_ready(copies) && peer->synced ? count_own(copies, record->body) : 0;
+	struct repl_compare *compare = &peer->compare;
+	uint32_t count = repl_is_ready(copies) && peer->synced ? count_own(copies, record->body) : 0;
 
 	if (count == 0)
 		return;
-	if (record->kind == COPY_DIFFERS) {
+	if (record->kind == REPL_DIFFERS) {
 		copies->counters.differences += count;
-		copies_again(copies, record);
+		takeover_queue_restage(copies, record);
 	} else if (!compare->held) {
-		compare->held = copies_batch_take(copies, record);
+		compare->held = repl_batch_take(copies, record);
 		compare->held_left = compare->held ? (1u << copies->config.worker_count) - 1 : 0;
 		compare->held_ns = 0;
 	}
 }
 
 bool
-copies_compare_post(struct replication *copies, struct copies_peer *peer, struct copies_post *post)
+compare_post(struct replication *copies, struct repl_peer *peer, struct replication_post *post)
 {
-	const struct copies_compare *compare = &peer->compare;
-	struct copy_record record = { .kind = compare->differs ? COPY_DIFFERS : COPY_HELD, .epoch = copies->epoch };
+	const struct repl_compare *compare = &peer->compare;
+	struct repl_record record = { .kind = compare->differs ? REPL_DIFFERS : REPL_HELD, .epoch = copies->epoch };
 
 	if (compare->differs)
 		record.body = view_of(compare->differs->bytes, compare->differs->len);
@@ -178,20 +178,20 @@ copies_compare_post(struct replication *copies, struct copies_peer *peer, struct
 		record.body = view_of(compare->read->job.out, compare->read->job.out_len);
 	else
 		return false;
-	copies_hand_out(copies, peer, &record, post);
+	post_record(copies, peer, &record, post);
 	return true;
 }
 
 void
-copies_compare_posted(struct replication *copies, struct copies_peer *peer, enum copy_kind kind)
+compare_on_posted(struct replication *copies, struct repl_peer *peer, enum repl_kind kind)
 {
-	struct copies_compare *compare = &peer->compare;
+	struct repl_compare *compare = &peer->compare;
 
-	if (kind == COPY_DIFFERS) {
-		copies_batch_give(copies, compare->differs);
+	if (kind == REPL_DIFFERS) {
+		repl_batch_give(copies, compare->differs);
 		compare->differs = NULL;
 	} else {
-		copies_read_end(copies, compare->read);
+		repl_read_give(copies, compare->read);
 		compare->read = NULL;
 		compare->read_done = false;
 	}
@@ -201,18 +201,18 @@ copies_compare_posted(struct replication *copies, struct copies_peer *peer, enum
 
 /* As its leader, as its replica, or neither. */
 static bool
-has_work(const struct replication *copies, const struct copies_peer *peer)
+has_work(const struct replication *copies, const struct repl_peer *peer)
 {
-	return peer->id != 0 && (peer->synced || peer->leads) && peer->fill == COPIES_FILL_NONE && !copies->any_pending;
+	return peer->id != 0 && (peer->synced || peer->leads) && peer->fill == RESYNC_NONE && !copies->any_pending;
 }
 
 void
-copies_compare_tick(struct replication *copies, struct now now, struct copies_peer *peer)
+compare_tick(struct replication *copies, struct now now, struct repl_peer *peer)
 {
-	struct copies_compare *compare = &peer->compare;
+	struct repl_compare *compare = &peer->compare;
 
 	if (compare->held && compare->held_left == 0 && compare->held->out == 0) {
-		copies_batch_give(copies, compare->held);
+		repl_batch_give(copies, compare->held);
 		compare->held = NULL;
 	}
 	if (!has_work(copies, peer))
@@ -222,18 +222,18 @@ copies_compare_tick(struct replication *copies, struct now now, struct copies_pe
 		compare->held_ns = now.mono_ns + SOON_NS;
 	}
 	if (now.mono_ns >= compare->ours_ns)
-		compare->ours_ns = now.mono_ns + (!peer->synced || !copies_is_ready(copies) || read_ours(copies, peer, NULL) ? COMPARE_NS : SOON_NS);
+		compare->ours_ns = now.mono_ns + (!peer->synced || !repl_is_ready(copies) || read_ours(copies, peer, NULL) ? COMPARE_NS : SOON_NS);
 	if (now.mono_ns >= compare->theirs_ns)
 		compare->theirs_ns = now.mono_ns + (!peer->leads || !peer->ready || read_theirs(copies, peer) ? COMPARE_NS : SOON_NS);
 }
 
 uint64_t
-copies_compare_deadline(const struct replication *copies)
+compare_deadline(const struct replication *copies)
 {
 	uint64_t deadline = UINT64_MAX;
 
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		const struct copies_compare *compare = &copies->peers[i].compare;
+		const struct repl_compare *compare = &copies->peers[i].compare;
 		uint64_t next = compare->ours_ns < compare->theirs_ns ? compare->ours_ns : compare->theirs_ns;
 
 		if (compare->held_left != 0 && compare->held_ns < next)
@@ -245,16 +245,16 @@ copies_compare_deadline(const struct replication *copies)
 }
 
 void
-copies_compare_forget(struct replication *copies, struct copies_peer *peer)
+compare_forget(struct replication *copies, struct repl_peer *peer)
 {
-	struct copies_compare *compare = &peer->compare;
+	struct repl_compare *compare = &peer->compare;
 
 	if (compare->read && compare->read_done)
-		copies_read_end(copies, compare->read);
+		repl_read_give(copies, compare->read);
 	else if (compare->read)
 		compare->read->compare = NULL; /* it ends when the worker is through */
 	if (compare->differs)
-		copies_batch_give(copies, compare->differs);
+		repl_batch_give(copies, compare->differs);
 	compare->read = NULL;
 	compare->differs = NULL;
 	compare->read_done = false;

@@ -19,7 +19,7 @@
 #include "store/item.h"
 
 bool
-copies_must_retake(const struct replication *copies, uint16_t slot)
+eligible_must_retake(const struct replication *copies, uint16_t slot)
 {
 	const struct ring_table *table = &copies->ring->table;
 
@@ -27,7 +27,7 @@ copies_must_retake(const struct replication *copies, uint16_t slot)
 }
 
 bool
-copies_keeps_in_doubt(const struct replication *copies, const struct change *change)
+eligible_keeps_in_doubt(const struct replication *copies, const struct change *change)
 {
 	if (!copies->any_frozen || MUTATED(&copies->config, FROZEN_TAIL_FORGOTTEN))
 		return false;
@@ -35,9 +35,9 @@ copies_keeps_in_doubt(const struct replication *copies, const struct change *cha
 }
 
 bool
-copies_is_refusal_for(const struct copies_peer *peer, const struct store_change *change)
+eligible_is_refusal_for(const struct repl_peer *peer, const struct store_change *change)
 {
-	return change->kind == CHANGE_OUTCOME && peer->fill >= COPIES_FILL_READING &&
+	return change->kind == CHANGE_OUTCOME && peer->fill >= RESYNC_READING &&
 	    slot_set_has(&peer->eligible, change->slot) && level_has_refused(change->outcome->status);
 }
 
@@ -60,7 +60,7 @@ needs_unfreeze(const struct replication *copies, const struct store_change *chan
 }
 
 uint64_t
-copies_frozen_limit(struct replication *copies, uint32_t worker, uint64_t upto)
+eligible_commit_limit(struct replication *copies, uint32_t worker, uint64_t upto)
 {
 	uint64_t number = copies->commit[worker] + 1, group = number;
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 void
-copies_flush_restrict(const struct change *change, const struct slot_set *led)
+flushes_restrict(const struct change *change, const struct slot_set *led)
 {
 	struct slot_set slots;
 
@@ -17,7 +17,7 @@ copies_flush_restrict(const struct change *change, const struct slot_set *led)
 }
 
 bool
-copies_flush_is_orphan(const struct replication *copies, const struct change *change, uint16_t from)
+flushes_is_orphan(const struct replication *copies, const struct change *change, uint16_t from)
 {
 	struct slot_set slots;
 
@@ -25,7 +25,7 @@ copies_flush_is_orphan(const struct replication *copies, const struct change *ch
 		return false;
 	memcpy(&slots, change->key.data, sizeof slots);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_set_has(&slots, (uint16_t)slot) && copies_leader(copies, (uint16_t)slot) != from)
+		if (slot_set_has(&slots, (uint16_t)slot) && repl_leader(copies, (uint16_t)slot) != from)
 			return true;
 	return false;
 }
@@ -52,7 +52,7 @@ find(const struct replication *copies)
 {
 	bool any = false;
 
-	for (const struct copies_batch *batch = copies->orphans.first; batch; batch = batch->next) {
+	for (const struct repl_batch *batch = copies->orphans.first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
@@ -72,7 +72,7 @@ compose_deadlines(const struct replication *copies, struct writer *out)
 	struct slot_set all = { { 0 } }, some;
 	struct change record = { .kind = CHANGE_FLUSH_LATER, .key = view_of((const uint8_t *)&all, sizeof all) };
 
-	for (const struct copies_batch *batch = copies->orphans.first; batch; batch = batch->next) {
+	for (const struct repl_batch *batch = copies->orphans.first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
@@ -89,7 +89,7 @@ compose_deadlines(const struct replication *copies, struct writer *out)
 }
 
 void
-copies_flushes_compose(const struct replication *copies, struct writer *out)
+flushes_compose(const struct replication *copies, struct writer *out)
 {
 	compose_deadlines(copies, out);
 	if (!find(copies))

@@ -3,12 +3,12 @@
  *
  * There are two kinds of groups. One is what a frame wrote in a slot (shard_group). The other is the tail: the keys that a new leader stages once more. It
  * completes or undoes transactions at the replicas, and this leader may die as well.
- * A message ends between groups. A group that is too long for one goes on in the next (COPY_MORE), and the replica waits for that.
+ * A message ends between groups. A group that is too long for one goes on in the next (REPL_MORE), and the replica waits for that.
  */
 #include "replication/state.h"
 
 bool
-copies_is_joined(const struct replication *copies, uint32_t worker, uint64_t number, const struct store_change *change)
+groups_is_joined(const struct replication *copies, uint32_t worker, uint64_t number, const struct store_change *change)
 {
 	if (MUTATED(&copies->config, GROUPS_CUT))
 		return false;
@@ -17,9 +17,9 @@ copies_is_joined(const struct replication *copies, uint32_t worker, uint64_t num
 
 /* Workers tell their writes at the end of a round, when all frames are whole. A tail may take several rounds. */
 uint64_t
-copies_sendable(const struct replication *copies, uint32_t worker)
+groups_last_sendable(const struct replication *copies, uint32_t worker)
 {
-	const struct copies_tail *tail = &copies->tail;
+	const struct repl_tail *tail = &copies->tail;
 	uint64_t told = store_told(copies->config.store, worker);
 
 	return (tail->open >> worker & 1) || told < tail->upto[worker] ? tail->from[worker] : told;
@@ -30,15 +30,15 @@ workers_staging(const struct replication *copies)
 {
 	uint32_t workers = 0;
 
-	for (const struct copies_batch *batch = copies->again.first; batch; batch = batch->next)
+	for (const struct repl_batch *batch = copies->again.first; batch; batch = batch->next)
 		workers |= batch->staging;
 	return workers;
 }
 
 void
-copies_tail_begin(struct replication *copies)
+groups_tail_begin(struct replication *copies)
 {
-	struct copies_tail *tail = &copies->tail;
+	struct repl_tail *tail = &copies->tail;
 
 	tail->begun = true;
 	tail->open = workers_staging(copies);
@@ -47,9 +47,9 @@ copies_tail_begin(struct replication *copies)
 }
 
 void
-copies_tail_staged(struct replication *copies, uint32_t worker, uint64_t written, bool stuck)
+groups_tail_staged(struct replication *copies, uint32_t worker, uint64_t written, bool stuck)
 {
-	struct copies_tail *tail = &copies->tail;
+	struct repl_tail *tail = &copies->tail;
 
 	if (!(tail->open >> worker & 1))
 		return;
@@ -58,12 +58,12 @@ copies_tail_staged(struct replication *copies, uint32_t worker, uint64_t written
 		tail->open &= ~(1u << worker);
 }
 
-struct copies_batch *
-copies_group_end(const struct replication *copies, struct copies_batch *first)
+struct repl_batch *
+groups_last_batch(const struct replication *copies, struct repl_batch *first)
 {
 	uint32_t mails = copies->mails.out;
 
-	for (struct copies_batch *batch = first; batch; batch = batch->next) {
+	for (struct repl_batch *batch = first; batch; batch = batch->next) {
 		mails += (uint32_t)__builtin_popcount(batch->workers);
 		if (!batch->more)
 			return mails <= copies->mails.count ? batch : NULL;

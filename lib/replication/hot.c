@@ -8,7 +8,7 @@
 enum { LIST_SIZE = HOT_LIST_LEN + HOT_KEY_LEN_MAX };
 
 _Static_assert((int)HOT_KEY_LEN_MAX <= HOT_LIST_LEN, "every key fits a message");
-_Static_assert((int)HOT_LIST_LEN <= COPIES_NAMES_LEN, "a message's keys fit a read buffer");
+_Static_assert((int)HOT_LIST_LEN <= REPL_NAMES_LEN, "a message's keys fit a read buffer");
 _Static_assert(HOT_LIST_LEN + LIST_SIZE <= HOT_QUEUE_SIZE, "a list fits behind one waiting message");
 
 #define RETRY_NS NS_PER_MS
@@ -96,7 +96,7 @@ queue_peek(const struct hot_queue *queue, uint8_t *to, uint64_t *count)
 /* --- reporting -------------------------------------------------------------------------------- */
 
 void
-copies_hot_ring(struct replication *copies)
+hot_on_table(struct replication *copies)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++)
 		copies->hot.workers[w].all_due = true;
@@ -129,7 +129,7 @@ start_list(struct replication *copies, struct now now, uint32_t index)
 {
 	struct hot_worker *worker = &copies->hot.workers[index];
 	uint8_t *out = blocks_take(&copies->blocks, LIST_SIZE);
-	struct repl_mail *mail = out ? copies_mail_take(copies, COPYING_HOT_LIST) : NULL;
+	struct repl_mail *mail = out ? repl_mail_take(copies, REPL_JOB_HOT_LIST) : NULL;
 
 	if (!mail) {
 		if (out)
@@ -151,7 +151,7 @@ start_list(struct replication *copies, struct now now, uint32_t index)
 	mail->job.out = out;
 	mail->job.out_size = LIST_SIZE;
 	mail->job.out_want = HOT_LIST_LEN;
-	copies_mail_to(copies, mail, index);
+	repl_mail_send(copies, mail, index);
 	return true;
 }
 
@@ -183,7 +183,7 @@ list_next(struct replication *copies, struct now now)
 }
 
 void
-copies_hot_listed(struct replication *copies, struct repl_mail *mail)
+hot_on_listed(struct replication *copies, struct repl_mail *mail)
 {
 	const struct repl_job *job = &mail->job;
 	const struct ring_table *table = &copies->ring->table;
@@ -193,18 +193,18 @@ copies_hot_listed(struct replication *copies, struct repl_mail *mail)
 
 	while (copies->copied && hot_key_next(&in, &hot))
 		for (unsigned n = 0; n < ring_places(table, hot.slot); n++) {
-			struct copies_peer *peer = copies_peer_at(copies, ring_owner(table, hot.slot, n));
+			struct repl_peer *peer = repl_peer_at(copies, ring_owner(table, hot.slot, n));
 
 			/* An unresponsive peer, such as an earlier release, gets one message per timeout. */
 			if (peer && (!peer->hot.unresponsive || peer->hot.reports.len < HOT_LIST_LEN))
 				queue_add(copies, &peer->hot.reports, &hot);
 		}
 	worker->busy = job->keys > 0;
-	worker->all &= job->cursor != COPYING_END;
-	worker->cursor = job->cursor == COPYING_END ? 0 : (uint32_t)job->cursor;
+	worker->all &= job->cursor != REPL_JOB_END;
+	worker->cursor = job->cursor == REPL_JOB_END ? 0 : (uint32_t)job->cursor;
 	copies->hot.listing = false;
 	blocks_give(&copies->blocks, job->out, LIST_SIZE);
-	copies_mail_give(copies, mail);
+	repl_mail_give(copies, mail);
 }
 
 /* --- receiving reports ------------------------------------------------------------------------ */
@@ -214,7 +214,7 @@ static struct repl_mail *
 take_mark_job(struct replication *copies, uint32_t len)
 {
 	uint8_t *bytes = copies->hot.mark_count < HOT_MARKS_MAX ? blocks_take(&copies->blocks, len) : NULL;
-	struct repl_mail *mail = bytes ? copies_mail_take(copies, COPYING_HOT_MARK) : NULL;
+	struct repl_mail *mail = bytes ? repl_mail_take(copies, REPL_JOB_HOT_MARK) : NULL;
 
 	if (!mail) {
 		if (bytes)
@@ -249,7 +249,7 @@ take_report(struct replication *copies, struct view report)
 			continue;
 		}
 		outs[w] = writer_of(mail->job.out, lens[w]);
-		copies_mail_to(copies, mail, w); /* it leaves with the next copies_mail() */
+		repl_mail_send(copies, mail, w); /* it leaves with the next replication_next_mail() */
 	}
 	for (in = reader_of(report.data, report.len); hot_key_next(&in, &hot);)
 		if (lens[slot_worker(hot.slot, worker_count)] > 0)
@@ -257,13 +257,13 @@ take_report(struct replication *copies, struct view report)
 }
 
 void
-copies_hot_marked(struct replication *copies, struct repl_mail *mail)
+hot_on_marked(struct replication *copies, struct repl_mail *mail)
 {
 	struct reader in = reader_of(mail->job.out, mail->job.out_len);
 	struct hot_key hot;
 
 	while (copies->copied && hot_key_next(&in, &hot)) {
-		struct copies_peer *leader = copies_peer_at(copies, copies_leader(copies, hot.slot));
+		struct repl_peer *leader = repl_peer_at(copies, repl_leader(copies, hot.slot));
 
 		/* In other slots this node is not in sync, and the resync brings the key. */
 		if (slot_set_has(&copies->own, hot.slot) || slot_set_has(&copies->pending, hot.slot))
@@ -273,13 +273,13 @@ copies_hot_marked(struct replication *copies, struct repl_mail *mail)
 	}
 	copies->hot.mark_count--;
 	blocks_give(&copies->blocks, mail->job.out, mail->job.out_size);
-	copies_mail_give(copies, mail);
+	repl_mail_give(copies, mail);
 }
 
 /* --- keys that a replica lacks ---------------------------------------------------------------- */
 
 static void
-take_request(struct replication *copies, struct copies_peer *peer, struct view request)
+take_request(struct replication *copies, struct repl_peer *peer, struct view request)
 {
 	struct reader in = reader_of(request.data, request.len);
 	struct hot_key hot;
@@ -295,10 +295,10 @@ take_request(struct replication *copies, struct copies_peer *peer, struct view r
 
 /* Has a worker read out requested items. They take half of the stream's window at most, or one item. */
 static bool
-start_resend(struct replication *copies, struct copies_peer *peer, uint32_t worker)
+start_resend(struct replication *copies, struct repl_peer *peer, uint32_t worker)
 {
-	struct copies_stream *stream = &peer->out[worker];
-	struct repl_mail *mail = stream->pages_out == 0 ? copies_read_take(copies, COPYING_HOT_READ) : NULL;
+	struct repl_stream *stream = &peer->out[worker];
+	struct repl_mail *mail = stream->pages_out == 0 ? repl_read_take(copies, REPL_JOB_HOT_READ) : NULL;
 	uint32_t half_window = pace_window(&stream->pace) / 2;
 
 	if (!mail)
@@ -307,21 +307,21 @@ start_resend(struct replication *copies, struct copies_peer *peer, uint32_t work
 	mail->stream = stream;
 	mail->asker = peer->id;
 	mail->job.changes = queue_peek(&peer->hot.requested[worker], mail->job.out + LINK_MESSAGE_MAX, NULL);
-	mail->job.out_want = half_window < COPIES_READ_LEN ? half_window : COPIES_READ_LEN;
+	mail->job.out_want = half_window < REPL_READ_LEN ? half_window : REPL_READ_LEN;
 	stream->read = mail;
 	stream->read_done = false;
-	copies_mail_to(copies, mail, worker);
+	repl_mail_send(copies, mail, worker);
 	return true;
 }
 
 void
-copies_hot_read(struct replication *copies, struct repl_mail *mail)
+hot_on_read(struct replication *copies, struct repl_mail *mail)
 {
-	struct copies_peer *peer = mail->stream ? copies_peer_of(copies, mail->asker) : NULL;
+	struct repl_peer *peer = mail->stream ? repl_peer_of(copies, mail->asker) : NULL;
 	uint32_t used = mail->job.changes.len;
 
 	if (!peer) {
-		copies_read_end(copies, mail);
+		repl_read_give(copies, mail);
 		return;
 	}
 	if (mail->job.cursor < used)
@@ -332,10 +332,10 @@ copies_hot_read(struct replication *copies, struct repl_mail *mail)
 }
 
 static void
-resend_next(struct replication *copies, struct now now, struct copies_peer *peer)
+resend_next(struct replication *copies, struct now now, struct repl_peer *peer)
 {
 	struct hot_peer *hot = &peer->hot;
-	bool may_resend = copies_is_ready(copies) && peer->synced && peer->fill == COPIES_FILL_NONE;
+	bool may_resend = repl_is_ready(copies) && peer->synced && peer->fill == RESYNC_NONE;
 
 	if (hot->resent_len > 0)
 		hot->resend_ns = later(hot->resend_ns, now.mono_ns) + transfer_ns(hot->resent_len);
@@ -369,11 +369,11 @@ fetch_next(struct replication *copies, struct now now)
 	uint32_t used = 0;
 
 	queue_expire(copies, now, &node->lacking);
-	if (node->lacking.len == 0 || now.mono_ns < node->fetch_ns || !copies_is_ready(copies))
+	if (node->lacking.len == 0 || now.mono_ns < node->fetch_ns || !repl_is_ready(copies))
 		return;
 	in = reader_of(node->lacking.bytes, node->lacking.len);
-	while (bytes < COPIES_READ_LEN && hot_key_next(&in, &hot)) {
-		if (slot_set_has(&copies->own, hot.slot) && !copies_want_hot(copies, now, hot.key))
+	while (bytes < REPL_READ_LEN && hot_key_next(&in, &hot)) {
+		if (slot_set_has(&copies->own, hot.slot) && !repair_hot_key(copies, now, hot.key))
 			break;
 		used += hot_key_len(&hot);
 		bytes += CHANGE_HEADER_LEN + hot.key.len + hot.value_len;
@@ -385,16 +385,16 @@ fetch_next(struct replication *copies, struct now now)
 /* --- messages and time ------------------------------------------------------------------------ */
 
 void
-copies_hot_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
+hot_on_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
 {
 	if (!copies->copied || !copies->named)
 		return;
 	if (record->body.len > HOT_QUEUE_SIZE) {
 		copies->counters.malformed++;
-	} else if (record->kind == COPY_HOT) {
+	} else if (record->kind == REPL_HOT) {
 		take_report(copies, record->body);
 		peer->hot.ack_due = record->run;
-	} else if (record->kind == COPY_HOT_MISSING) {
+	} else if (record->kind == REPL_HOT_MISSING) {
 		take_request(copies, peer, record->body);
 	} else if (record->run == peer->hot.report) {
 		peer->hot.timeout_ns = 0;
@@ -403,22 +403,22 @@ copies_hot_came(struct replication *copies, struct copies_peer *peer, const stru
 }
 
 bool
-copies_hot_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+hot_post(struct replication *copies, struct now now, struct repl_peer *peer, struct replication_post *post)
 {
 	struct hot_peer *hot = &peer->hot;
-	struct copy_record record = { .epoch = copies->epoch };
-	uint8_t *body = copies->scratch + COPY_HEAD_LEN;
+	struct repl_record record = { .epoch = copies->epoch };
+	uint8_t *body = copies->scratch + REPL_HEAD_LEN;
 
 	if (hot->missing.len > 0) {
-		record.kind = COPY_HOT_MISSING;
+		record.kind = REPL_HOT_MISSING;
 		record.body = queue_peek(&hot->missing, body, NULL);
 		queue_drop(copies, &hot->missing, record.body.len);
 	} else if (hot->ack_due != 0) {
-		record.kind = COPY_HOT_ACK;
+		record.kind = REPL_HOT_ACK;
 		record.run = hot->ack_due;
 		hot->ack_due = 0;
 	} else if (hot->reports.len > 0 && hot->timeout_ns == 0) {
-		record.kind = COPY_HOT;
+		record.kind = REPL_HOT;
 		record.run = ++hot->report;
 		record.body = queue_peek(&hot->reports, body, &copies->counters.hot_reported);
 		queue_drop(copies, &hot->reports, record.body.len);
@@ -426,17 +426,17 @@ copies_hot_post(struct replication *copies, struct now now, struct copies_peer *
 	} else {
 		return false;
 	}
-	copies_hand_out(copies, peer, &record, post);
+	post_record(copies, peer, &record, post);
 	return true;
 }
 
 void
-copies_hot_tick(struct replication *copies, struct now now)
+hot_tick(struct replication *copies, struct now now)
 {
 	if (!copies->named)
 		return;
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		struct copies_peer *peer = &copies->peers[i];
+		struct repl_peer *peer = &copies->peers[i];
 
 		if (peer->hot.timeout_ns != 0 && now.mono_ns >= peer->hot.timeout_ns) {
 			peer->hot.timeout_ns = 0;
@@ -447,12 +447,12 @@ copies_hot_tick(struct replication *copies, struct now now)
 	}
 	fetch_next(copies, now);
 	/* A takeover comes first. */
-	if (copies_is_ready(copies))
+	if (repl_is_ready(copies))
 		list_next(copies, now);
 }
 
 uint64_t
-copies_hot_deadline(const struct replication *copies, struct now now, uint64_t deadline)
+hot_deadline(const struct replication *copies, struct now now, uint64_t deadline)
 {
 	const struct hot_node *node = &copies->hot;
 	uint64_t next = node->lacking.len > 0 ? node->fetch_ns : UINT64_MAX;
@@ -478,7 +478,7 @@ copies_hot_deadline(const struct replication *copies, struct now now, uint64_t d
 }
 
 void
-copies_hot_forget(struct replication *copies, struct copies_peer *peer)
+hot_forget(struct replication *copies, struct repl_peer *peer)
 {
 	queue_clear(copies, &peer->hot.reports);
 	queue_clear(copies, &peer->hot.missing);

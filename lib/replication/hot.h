@@ -16,8 +16,8 @@
  * Bounds: a worker lists HOT_LIST_LEN bytes every HOT_BUSY_NS at most. One report per peer is unacknowledged, so a slow
  *   link slows the reports down. Items are resent at HOT_BYTES_PER_SEC per peer, and fetched at that rate in all.
  */
-#ifndef COPIES_HOT_H
-#define COPIES_HOT_H
+#ifndef REPLICATION_HOT_H
+#define REPLICATION_HOT_H
 
 #include <stdbool.h>
 #include <stdint.h>

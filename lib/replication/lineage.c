@@ -33,7 +33,7 @@ add_leaders(struct replication *copies, const struct slot_set *slots, const uint
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		for (uint64_t left = slots->bits[word]; left != 0; left &= left - 1) {
 			uint16_t slot = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(left));
-			uint16_t leader = before ? copies->before[slot] : copies_leader(copies, slot);
+			uint16_t leader = before ? copies->before[slot] : repl_leader(copies, slot);
 
 			if (leader == RING_NOBODY || boots[leader] == 0)
 				continue;
@@ -45,7 +45,7 @@ add_leaders(struct replication *copies, const struct slot_set *slots, const uint
 
 /* This node knows what was written in slots of which it has everything: it was told, or filled by somebody who was. */
 void
-copies_lineage(struct replication *copies, const uint16_t *boots)
+lineage_on_table(struct replication *copies, const uint16_t *boots)
 {
 	const struct slot_set none = { { 0 } }, *known = copies->copied && copies->named ? &copies->whole : &none;
 

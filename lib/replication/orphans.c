@@ -15,7 +15,7 @@ enum { PAUSE_NAMES = 2048 };
 
 /* Removes the records whose names are in the list already. Flushes stay. */
 static void
-drop_duplicates(struct replication *copies, struct copies_batch *batch)
+drop_duplicates(struct replication *copies, struct repl_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	const uint8_t *from = batch->bytes;
@@ -38,24 +38,24 @@ drop_duplicates(struct replication *copies, struct copies_batch *batch)
 }
 
 void
-copies_orphans_compact(struct replication *copies)
+orphans_compact(struct replication *copies)
 {
-	struct copies_list all = copies->orphans;
-	struct copies_batch *batch;
+	struct repl_list all = copies->orphans;
+	struct repl_batch *batch;
 
-	copies->orphans = (struct copies_list){ NULL, NULL };
-	while ((batch = copies_list_take(&all)) != NULL) {
+	copies->orphans = (struct repl_list){ NULL, NULL };
+	while ((batch = repl_list_take(&all)) != NULL) {
 		if (batch->out == 0) /* else a worker is reading it */
 			drop_duplicates(copies, batch);
 		if (batch->out == 0 && batch->len == 0)
-			copies_batch_give(copies, batch);
+			repl_batch_give(copies, batch);
 		else
-			copies_list_add(&copies->orphans, batch);
+			repl_list_add(&copies->orphans, batch);
 	}
 }
 
 uint64_t
-copies_orphans_pause_ns(const struct replication *copies)
+orphans_pause_ns(const struct replication *copies)
 {
 	const struct seen *seen = copies->orphans_seen;
 

@@ -8,8 +8,8 @@
  * Threads: none. Memory: the caller's; all zero at first. Pure.
  * Bounds: PACE_WINDOW_MIN to PACE_WINDOW_MAX bytes.
  */
-#ifndef COPIES_PACE_H
-#define COPIES_PACE_H
+#ifndef REPLICATION_PACE_H
+#define REPLICATION_PACE_H
 
 #include <stdint.h>
 
@@ -33,7 +33,7 @@ pace_window(const struct pace *pace)
 
 /* A message of `bytes` was acknowledged after so long. bytes_out were on their way with it when it left. */
 static inline void
-pace_answered(struct pace *pace, uint32_t bytes, uint32_t bytes_out, uint64_t took_ns)
+pace_on_ack(struct pace *pace, uint32_t bytes, uint32_t bytes_out, uint64_t took_ns)
 {
 	uint32_t step = bytes / 2, room = PACE_WINDOW_MAX - pace_window(pace);
 
@@ -47,7 +47,7 @@ pace_answered(struct pace *pace, uint32_t bytes, uint32_t bytes_out, uint64_t to
 
 /* No answer came, and messages are sent again. The first ones may still be on their way. */
 static inline void
-pace_timed_out(struct pace *pace)
+pace_on_timeout(struct pace *pace)
 {
 	pace->grown /= 2;
 }

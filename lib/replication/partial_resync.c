@@ -11,7 +11,7 @@
 /* --- whose absence is noted ---------------------------------------------------------------------- */
 
 static void
-add_absence(struct replication *copies, struct copies_absence *away)
+add_absence(struct replication *copies, struct repl_absence *away)
 {
 	if (!slot_set_any(&away->slots))
 		return;
@@ -38,7 +38,7 @@ judge(struct replication *copies)
 }
 
 void
-copies_missed_forget(struct replication *copies, const struct slot_set *slots)
+partial_forget(struct replication *copies, const struct slot_set *slots)
 {
 	slot_set_remove_all(&copies->away.slots, slots);
 	for (uint16_t i = 0; i < copies->peer_count; i++)
@@ -49,7 +49,7 @@ copies_missed_forget(struct replication *copies, const struct slot_set *slots)
 /* --- which keys ---------------------------------------------------------------------------------- */
 
 void
-copies_missed_note(struct replication *copies, const struct change *change)
+partial_record_change(struct replication *copies, const struct change *change)
 {
 	struct slot_set flushed;
 
@@ -57,7 +57,7 @@ copies_missed_note(struct replication *copies, const struct change *change)
 		memset(&flushed, 0xff, sizeof flushed);
 		if (change_names_slots(change->kind))
 			memcpy(&flushed, change->key.data, sizeof flushed);
-		copies_missed_forget(copies, &flushed);
+		partial_forget(copies, &flushed);
 		return;
 	}
 	if ((change->kind != CHANGE_SET && change->kind != CHANGE_DELETE) || !slot_set_has(&copies->noted, change->slot))
@@ -68,27 +68,27 @@ copies_missed_note(struct replication *copies, const struct change *change)
 }
 
 void
-copies_missed_written(struct replication *copies, uint32_t worker, uint64_t upto)
+partial_record_writes(struct replication *copies, uint32_t worker, uint64_t upto)
 {
 	for (uint64_t number = copies->noted_upto[worker] + 1; copies->notes && number <= upto; number++) {
 		struct store_change told;
 
 		store_change(copies->config.store, worker, number, &told);
 		if (told.kind != CHANGE_NOTHING && told.item)
-			copies_missed_note(copies, &(struct change){ .kind = told.kind, .slot = told.slot, .key = item_key(told.item) });
+			partial_record_change(copies, &(struct change){ .kind = told.kind, .slot = told.slot, .key = item_key(told.item) });
 	}
 	copies->noted_upto[worker] = upto;
 }
 
 static void
-note_list(struct replication *copies, const struct copies_list *list)
+note_list(struct replication *copies, const struct repl_list *list)
 {
-	for (const struct copies_batch *batch = list->first; batch; batch = batch->next) {
+	for (const struct repl_batch *batch = list->first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
 		while (copies->notes && change_next(&in, &change))
-			copies_missed_note(copies, &change);
+			partial_record_change(copies, &change);
 	}
 }
 
@@ -121,7 +121,7 @@ note_synced(struct replication *copies)
 	for (uint16_t slot = 0; copies->copied && copies->named && slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(table, slot); n++) {
 			uint16_t owner = ring_owner(table, slot, n);
-			struct copies_peer *peer = owner == self || !ring_is_synced(table, slot, n) ? NULL : copies_peer_at(copies, owner);
+			struct repl_peer *peer = owner == self || !ring_is_synced(table, slot, n) ? NULL : repl_peer_at(copies, owner);
 
 			if (peer)
 				slot_set_add(&peer->synced_slots, slot);
@@ -132,7 +132,7 @@ note_synced(struct replication *copies)
 
 /* `known`: slots of which this node can tell what was written since. Returns whether somebody has gone. */
 static bool
-absence_judge(struct replication *copies, struct copies_absence *away, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
+absence_judge(struct replication *copies, struct repl_absence *away, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
 {
 	struct slot_set lost = *had;
 
@@ -142,12 +142,12 @@ absence_judge(struct replication *copies, struct copies_absence *away, const str
 	slot_set_keep_all(&away->slots, known);
 	if (!slot_set_any(&lost))
 		return false;
-	*away = (struct copies_absence){ .slots = lost, .epoch = epoch, .from = backlog_mark(&copies->backlog) };
+	*away = (struct repl_absence){ .slots = lost, .epoch = epoch, .from = backlog_checkpoint(&copies->backlog) };
 	return true;
 }
 
 void
-copies_missed_ring(struct replication *copies, uint64_t former, bool follows)
+partial_on_table(struct replication *copies, uint64_t former, bool follows)
 {
 	struct slot_set had = copies->synced, known = copies->held;
 	bool gone;
@@ -155,7 +155,7 @@ copies_missed_ring(struct replication *copies, uint64_t former, bool follows)
 	note_synced(copies);
 	if (!copies->copied) { /* each slot has one owner: nobody waits for what is written */
 		memset(&known, 0xff, sizeof known);
-		copies_missed_forget(copies, &known);
+		partial_forget(copies, &known);
 		return;
 	}
 	slot_set_remove_all(&known, &copies->dropped);
@@ -166,7 +166,7 @@ copies_missed_ring(struct replication *copies, uint64_t former, bool follows)
 	if (!follows)
 		memset(&known, 0, sizeof known);
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		struct copies_peer *peer = &copies->peers[i];
+		struct repl_peer *peer = &copies->peers[i];
 
 		gone |= absence_judge(copies, &peer->away, &peer->was_synced, &peer->synced_slots, &known, former);
 	}
@@ -178,13 +178,13 @@ copies_missed_ring(struct replication *copies, uint64_t former, bool follows)
 /* --- the owner that was away ------------------------------------------------------------------------- */
 
 static bool
-can_make_good(const struct replication *copies, const struct copies_absence *away, const struct slot_set *slots)
+can_make_good(const struct replication *copies, const struct repl_absence *away, const struct slot_set *slots)
 {
 	return away->from >= copies->backlog.first && slot_set_covers(&away->slots, slots);
 }
 
 bool
-copies_missed_tell(const struct replication *copies, const struct slot_set *slots, struct writer *out)
+partial_compose_in_doubt(const struct replication *copies, const struct slot_set *slots, struct writer *out)
 {
 	uint64_t position = copies->away.from;
 	struct change name = { .kind = CHANGE_DELETE };
@@ -198,23 +198,23 @@ copies_missed_tell(const struct replication *copies, const struct slot_set *slot
 }
 
 bool
-copies_missed_keeps(const struct replication *copies, const struct slot_set *slots, uint64_t epoch)
+partial_can_keep(const struct replication *copies, const struct slot_set *slots, uint64_t epoch)
 {
-	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
+	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 
-	return copies->away.epoch == epoch && copies_missed_tell(copies, slots, &out);
+	return copies->away.epoch == epoch && partial_compose_in_doubt(copies, slots, &out);
 }
 
 /* --- its leader ---------------------------------------------------------------------------------------- */
 
 bool
-copies_missed_is_little(const struct replication *copies, const struct copies_peer *peer)
+partial_is_possible(const struct replication *copies, const struct repl_peer *peer)
 {
 	return can_make_good(copies, &peer->away, &peer->missing);
 }
 
 bool
-copies_missed_told(struct replication *copies, struct copies_peer *peer, struct view names)
+partial_on_in_doubt(struct replication *copies, struct repl_peer *peer, struct view names)
 {
 	struct reader in = reader_of(names.data, names.len);
 	struct change name;
@@ -229,27 +229,27 @@ copies_missed_told(struct replication *copies, struct copies_peer *peer, struct 
 }
 
 bool
-copies_missed_read(struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct repl_job *job)
+partial_read_keys(struct replication *copies, const struct repl_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct repl_job *job)
 {
-	struct writer out = writer_of(room, COPIES_NAMES_LEN);
-	uint64_t position = cursor & ~COPIES_NAMED;
+	struct writer out = writer_of(room, REPL_NAMES_LEN);
+	uint64_t position = cursor & ~REPL_CURSOR_BACKLOG;
 	struct change name = { .kind = CHANGE_DELETE };
 
 	if (position < copies->backlog.first)
 		return false;
-	name.version = position | COPIES_NAMED;
-	for (uint32_t steps = COPIES_NAMES_STEPS; steps > 0 && backlog_next(&copies->backlog, &position, peer->names_end, &name.slot, &name.key); steps--) {
+	name.version = position | REPL_CURSOR_BACKLOG;
+	for (uint32_t steps = REPL_NAMES_STEPS; steps > 0 && backlog_next(&copies->backlog, &position, peer->names_end, &name.slot, &name.key); steps--) {
 		if (slot_set_has(&peer->filling, name.slot) && slot_worker(name.slot, copies->config.worker_count) == worker) {
 			if (change_len(&name) > writer_left(&out)) {
-				position = name.version & ~COPIES_NAMED;
+				position = name.version & ~REPL_CURSOR_BACKLOG;
 				break;
 			}
 			change_compose(&out, &name);
 		}
-		name.version = position | COPIES_NAMED;
+		name.version = position | REPL_CURSOR_BACKLOG;
 	}
-	job->kind = COPYING_NAMED;
+	job->kind = REPL_JOB_READ_KEYS;
 	job->changes = view_of(room, (uint32_t)(out.at - room));
-	job->cursor = position < peer->names_end ? position | COPIES_NAMED : COPYING_OUTCOMES;
+	job->cursor = position < peer->names_end ? position | REPL_CURSOR_BACKLOG : REPL_JOB_OUTCOMES;
 	return true;
 }

@@ -6,35 +6,35 @@
 #define ASK_AGAIN_NS (100 * NS_PER_MS)
 
 void
-copies_hand_out(struct replication *copies, struct copies_peer *peer, const struct copy_record *record, struct copies_post *post)
+post_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record, struct replication_post *post)
 {
-	copies->posting = (struct copies_posting){ .peer = peer, .kind = record->kind };
-	copy_record_compose(record, copies->scratch);
-	*post = (struct copies_post){ .member = peer->id, .head = view_of(copies->scratch, COPY_HEAD_LEN), .body = record->body };
+	copies->posting = (struct repl_posting){ .peer = peer, .kind = record->kind };
+	repl_record_compose(record, copies->scratch);
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(copies->scratch, REPL_HEAD_LEN), .body = record->body };
 }
 
 /* All acknowledgements for a peer in one message. */
 static bool
-post_acks(struct replication *copies, struct copies_peer *peer, struct copies_post *post)
+post_acks(struct replication *copies, struct repl_peer *peer, struct replication_post *post)
 {
 	uint8_t *at = copies->scratch;
 
 	if (peer->owes == 0)
 		return false;
-	copies->posting = (struct copies_posting){ .peer = peer, .kind = COPY_APPLIED, .acks = peer->owes };
-	for (uint32_t left = peer->owes; left != 0; left &= left - 1, at += COPY_HEAD_LEN) {
+	copies->posting = (struct repl_posting){ .peer = peer, .kind = REPL_APPLIED, .acks = peer->owes };
+	for (uint32_t left = peer->owes; left != 0; left &= left - 1, at += REPL_HEAD_LEN) {
 		uint32_t stream = (uint32_t)__builtin_ctz(left);
-		const struct copies_inflow *inflow = &peer->in[stream];
+		const struct repl_inflow *inflow = &peer->in[stream];
 
-		copy_record_compose(&(struct copy_record){ .kind = COPY_APPLIED, .stream = (uint8_t)stream, .flags = inflow->behind ? COPY_BEHIND : 0,
+		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream, .flags = inflow->behind ? REPL_BEHIND : 0,
 			.epoch = copies->epoch, .run = inflow->run, .message = inflow->applied, .upto = inflow->next - 1 }, at);
 	}
-	*post = (struct copies_post){ .member = peer->id, .head = view_of(copies->scratch, (uint32_t)(at - copies->scratch)) };
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(copies->scratch, (uint32_t)(at - copies->scratch)) };
 	return true;
 }
 
 static bool
-post_to(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post)
+post_to(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
 {
 	if (now.mono_ns < peer->busy_ns)
 		return false;
@@ -43,20 +43,20 @@ post_to(struct replication *copies, struct now now, struct copies_peer *peer, ui
 		return true;
 	if (!copies->copied || !copies->named)
 		return false;
-	return (worker == 0 && (copies_fill_post(copies, now, peer, post) || copies_unsure_post(copies, now, peer, post) || copies_repair_post(copies, now, peer, post) ||
-	    copies_compare_post(copies, peer, post))) ||
-	    copies_changes_post(copies, now, peer, worker, post) ||
-	    (worker == 0 && copies_hot_post(copies, now, peer, post));
+	return (worker == 0 && (resync_post(copies, now, peer, post) || takeover_post_report(copies, now, peer, post) || repair_post(copies, now, peer, post) ||
+	    compare_post(copies, peer, post))) ||
+	    send_post_changes(copies, now, peer, worker, post) ||
+	    (worker == 0 && hot_post(copies, now, peer, post));
 }
 
 bool
-copies_post(struct replication *copies, struct now now, struct copies_post *post)
+replication_post(struct replication *copies, struct now now, struct replication_post *post)
 {
 	uint32_t workers = copies->config.worker_count, all = copies->peer_count * workers;
 
 	copies->posting.peer = NULL;
 	for (uint32_t n = 0; n < all; n++, copies->turn++) {
-		struct copies_peer *peer;
+		struct repl_peer *peer;
 
 		copies->turn = copies->turn < all ? copies->turn : 0;
 		peer = &copies->peers[copies->turn / workers];
@@ -64,53 +64,53 @@ copies_post(struct replication *copies, struct now now, struct copies_post *post
 			return true;
 	}
 	copies->posting.peer = NULL;
-	copies_commit(copies);
+	send_advance_commit(copies);
 	return false;
 }
 
 void
-copies_posted(struct replication *copies, struct now now, bool taken)
+replication_posted(struct replication *copies, struct now now, bool taken)
 {
-	const struct copies_posting *posting = &copies->posting;
-	struct copies_peer *peer = posting->peer;
+	const struct repl_posting *posting = &copies->posting;
+	struct repl_peer *peer = posting->peer;
 
 	CHECK(peer);
 	if (!taken) {
 		peer->busy_ns = now.mono_ns + BUSY_NS;
-		if (posting->kind == COPY_UNSURE)
-			peer->unsure_ns = now.mono_ns + copies_orphans_pause_ns(copies);
+		if (posting->kind == REPL_IN_DOUBT)
+			peer->unsure_ns = now.mono_ns + orphans_pause_ns(copies);
 		if (posting->numbered)
-			copies_stream_waits(&peer->out[posting->stream], now);
+			send_start_timeout(&peer->out[posting->stream], now);
 		return;
 	}
-	switch ((enum copy_kind)posting->kind) {
-	case COPY_CHANGES:
-		copies_changes_posted(copies, now);
+	switch ((enum repl_kind)posting->kind) {
+	case REPL_CHANGES:
+		send_on_posted(copies, now);
 		break;
-	case COPY_APPLIED:
+	case REPL_APPLIED:
 		peer->owes &= ~posting->acks;
 		break;
-	case COPY_UNSURE:
+	case REPL_IN_DOUBT:
 		peer->part = posting->last ? 0 : peer->part + 1;
 		peer->skip = posting->last ? 0 : posting->keys;
-		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + copies_orphans_pause_ns(copies) : 0;
+		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + orphans_pause_ns(copies) : 0;
 		break;
-	case COPY_HELD:
-	case COPY_DIFFERS:
-		copies_compare_posted(copies, peer, (enum copy_kind)posting->kind);
+	case REPL_HELD:
+	case REPL_DIFFERS:
+		compare_on_posted(copies, peer, (enum repl_kind)posting->kind);
 		break;
-	case COPY_WANT:
-	case COPY_FOUND:
-		copies_repair_posted(copies, now, peer);
+	case REPL_WANT:
+	case REPL_FOUND:
+		repair_on_posted(copies, now, peer);
 		break;
-	case COPY_HOT:
-	case COPY_HOT_ACK:
-	case COPY_HOT_MISSING:
+	case REPL_HOT:
+	case REPL_HOT_ACK:
+	case REPL_HOT_MISSING:
 		break;
-	case COPY_CLEARED:
+	case REPL_CLEARED:
 		peer->clear_run = 0;
 		break;
-	case COPY_WHOLE_HEARD:
+	case REPL_COMPLETE_ACK:
 		peer->whole_run = 0;
 		break;
 	default:
@@ -119,12 +119,12 @@ copies_posted(struct replication *copies, struct now now, bool taken)
 }
 
 void
-copies_lost(struct replication *copies, struct now now, uint64_t tag)
+replication_on_lost(struct replication *copies, struct now now, uint64_t tag)
 {
 	uint32_t peer = (uint32_t)(tag >> 40 & 0xffff), worker = (uint32_t)(tag >> 32 & 0xff);
 
-	if (!(tag & COPIES_TAG) || peer >= copies->peer_count || worker >= copies->config.worker_count)
+	if (!(tag & REPL_TAG) || peer >= copies->peer_count || worker >= copies->config.worker_count)
 		return;
 	if ((uint32_t)copies->peers[peer].out[worker].run == (uint32_t)tag)
-		copies_stream_restart(copies, now, &copies->peers[peer], worker);
+		send_restart_stream(copies, now, &copies->peers[peer], worker);
 }

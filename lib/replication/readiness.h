@@ -8,8 +8,8 @@
  *   for dead_delay do not count, because no resync can deliver them.
  * Threads: one caller at a time. Memory: the caller's. Pure.
  */
-#ifndef COPIES_READINESS_H
-#define COPIES_READINESS_H
+#ifndef REPLICATION_READINESS_H
+#define REPLICATION_READINESS_H
 
 #include "base/now.h"
 #include "replication/stake.h"

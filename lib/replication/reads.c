@@ -2,19 +2,19 @@
 #include "replication/state.h"
 
 static uint32_t
-stream_of(const struct replication *copies, const struct copies_peer *peer, uint32_t stream)
+stream_of(const struct replication *copies, const struct repl_peer *peer, uint32_t stream)
 {
 	return (uint32_t)(peer - copies->peers) * WORKER_MAX + stream;
 }
 
 uint64_t
-copies_reads_mark(const struct replication *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto)
+reads_position(const struct replication *copies, const struct repl_peer *peer, uint32_t stream, uint64_t upto)
 {
-	return replica_mark(stream_of(copies, peer, stream), upto);
+	return replica_position(stream_of(copies, peer, stream), upto);
 }
 
 void
-copies_reads_committed(struct replication *copies, const struct copies_peer *peer, uint32_t stream, uint64_t upto)
+reads_on_commit(struct replication *copies, const struct repl_peer *peer, uint32_t stream, uint64_t upto)
 {
 	_Atomic uint64_t *committed = &copies->readable.committed[stream_of(copies, peer, stream)];
 
@@ -25,7 +25,7 @@ copies_reads_committed(struct replication *copies, const struct copies_peer *pee
 }
 
 void
-copies_reads_forget(struct replication *copies, const struct copies_peer *peer)
+reads_forget(struct replication *copies, const struct repl_peer *peer)
 {
 	for (uint32_t s = 0; s < WORKER_MAX; s++)
 		atomic_store_explicit(&copies->readable.committed[stream_of(copies, peer, s)], 0, memory_order_release);
@@ -36,20 +36,20 @@ copies_reads_forget(struct replication *copies, const struct copies_peer *peer)
  * equal before it is ready.
  */
 void
-copies_reads_ring(struct replication *copies)
+reads_on_table(struct replication *copies)
 {
 	struct replica_reads *reads = &copies->readable;
 
 	for (uint32_t i = 0; i < SLOT_COUNT / 64; i++)
 		atomic_store_explicit(&reads->ready[i], 0, memory_order_release);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (copies_before(copies, (uint16_t)slot) != copies_leader(copies, (uint16_t)slot))
+		if (repl_former_leader(copies, (uint16_t)slot) != repl_leader(copies, (uint16_t)slot))
 			atomic_store_explicit(&reads->last[slot], 0, memory_order_release);
 	copies->readable_due = true;
 }
 
 void
-copies_reads_judge(struct replication *copies)
+reads_update_ready(struct replication *copies)
 {
 	struct slot_set ready;
 

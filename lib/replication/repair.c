@@ -2,7 +2,7 @@
  * A leader asks its replicas for keys that it may have evicted, and stores what they have.
  *   It asks one replica after the other, and only when this one has applied all that the leader had written before: an older value must not come back, nor a key
  * that was deleted. If the key is written meanwhile, what comes is left out (shard_repair).
- * Bounds: COPIES_WANTS_MAX keys at a time, WANT_PATIENCE_NS for each.
+ * Bounds: REPL_REPAIRS_MAX keys at a time, WANT_PATIENCE_NS for each.
  */
 #include "replication/state.h"
 
@@ -14,13 +14,13 @@
 /* --- the leader ----------------------------------------------------------------------------------- */
 
 /* A copy of one change; NULL: no memory. */
-static struct copies_batch *
+static struct repl_batch *
 batch_of(struct replication *copies, const struct change *change)
 {
 	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
 
 	change_compose(&out, change);
-	return copies_batch_take(copies, &(struct copy_record){ .body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch)) });
+	return repl_batch_take(copies, &(struct repl_record){ .body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch)) });
 }
 
 static bool
@@ -29,14 +29,14 @@ add_want(struct replication *copies, struct now now, struct view key, uint64_t t
 	uint16_t slot = slot_of_key(key);
 	struct repl_repair *want = copies->wants;
 
-	if (!copies->copied || !copies_is_ready(copies) || !slot_set_has(&copies->own, slot) || copies->want_count == COPIES_WANTS_MAX)
+	if (!copies->copied || !repl_is_ready(copies) || !slot_set_has(&copies->own, slot) || copies->want_count == REPL_REPAIRS_MAX)
 		return false;
-	while (want->state != COPIES_WANT_FREE)
+	while (want->state != REPAIR_FREE)
 		want++;
 	want->name = batch_of(copies, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
 	if (!want->name)
 		return false;
-	want->state = COPIES_WANT_DUE;
+	want->state = REPAIR_DUE;
 	want->slot = slot;
 	want->rank = 1;
 	want->tag = tag;
@@ -48,24 +48,24 @@ add_want(struct replication *copies, struct now now, struct view key, uint64_t t
 }
 
 bool
-copies_want(struct replication *copies, struct now now, struct view key, uint64_t tag)
+replication_repair_key(struct replication *copies, struct now now, struct view key, uint64_t tag)
 {
 	return add_want(copies, now, key, tag, false);
 }
 
 bool
-copies_want_hot(struct replication *copies, struct now now, struct view key)
+repair_hot_key(struct replication *copies, struct now now, struct view key)
 {
 	/* Half of the entries stay free for reads that clients wait for. */
-	return copies->want_count < COPIES_WANTS_MAX / 2 && add_want(copies, now, key, 0, true);
+	return copies->want_count < REPL_REPAIRS_MAX / 2 && add_want(copies, now, key, 0, true);
 }
 
 static void
 free_want(struct replication *copies, struct repl_repair *want)
 {
-	copies_batch_give(copies, want->name);
+	repl_batch_give(copies, want->name);
 	want->name = NULL;
-	want->state = COPIES_WANT_FREE;
+	want->state = REPAIR_FREE;
 	copies->want_count--;
 }
 
@@ -74,16 +74,16 @@ static struct repl_repair *
 next_want(struct replication *copies, struct repl_repair *want)
 {
 	want = want ? want + 1 : copies->wants;
-	while (copies->want_count > 0 && want < copies->wants + COPIES_WANTS_MAX && want->state == COPIES_WANT_FREE)
+	while (copies->want_count > 0 && want < copies->wants + REPL_REPAIRS_MAX && want->state == REPAIR_FREE)
 		want++;
-	return copies->want_count > 0 && want < copies->wants + COPIES_WANTS_MAX ? want : NULL;
+	return copies->want_count > 0 && want < copies->wants + REPL_REPAIRS_MAX ? want : NULL;
 }
 
 bool
-copies_had(struct replication *copies, uint64_t *tag)
+replication_next_repaired(struct replication *copies, uint64_t *tag)
 {
 	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
-		if (want->state == COPIES_WANT_DONE && !want->background) {
+		if (want->state == REPAIR_DONE && !want->background) {
 			*tag = want->tag;
 			free_want(copies, want);
 			return true;
@@ -92,13 +92,13 @@ copies_had(struct replication *copies, uint64_t *tag)
 }
 
 /* The replica whose turn it is; NULL: all have been asked. */
-static struct copies_peer *
+static struct repl_peer *
 next_replica(const struct replication *copies, struct repl_repair *want)
 {
 	const struct ring_table *table = &copies->ring->table;
 
 	for (; want->rank < ring_places(table, want->slot); want->rank++) {
-		struct copies_peer *peer = copies_peer_at(copies, ring_owner(table, want->slot, want->rank));
+		struct repl_peer *peer = repl_peer_at(copies, ring_owner(table, want->slot, want->rank));
 
 		if (peer && !peer->silent && ring_is_synced(table, want->slot, want->rank))
 			return peer;
@@ -107,15 +107,15 @@ next_replica(const struct replication *copies, struct repl_repair *want)
 }
 
 static bool
-is_due(struct replication *copies, struct repl_repair *want, const struct copies_peer *peer)
+is_due(struct replication *copies, struct repl_repair *want, const struct repl_peer *peer)
 {
-	return want->state == COPIES_WANT_DUE && next_replica(copies, want) == peer &&
+	return want->state == REPAIR_DUE && next_replica(copies, want) == peer &&
 	    peer->out[slot_worker(want->slot, copies->config.worker_count)].safe >= want->after;
 }
 
 /* Names all keys that a peer is to be asked for now, as far as there is room. Each belongs to this question then. */
 static void
-compose_question(struct replication *copies, const struct copies_peer *peer, struct writer *out)
+compose_question(struct replication *copies, const struct repl_peer *peer, struct writer *out)
 {
 	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;) {
 		if (!is_due(copies, want, peer) || want->name->len > writer_left(out))
@@ -126,15 +126,15 @@ compose_question(struct replication *copies, const struct copies_peer *peer, str
 }
 
 void
-copies_repair_tick(struct replication *copies, struct now now)
+repair_tick(struct replication *copies, struct now now)
 {
 	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;) {
-		if (want->state == COPIES_WANT_ASKED && now.mono_ns >= want->asked_ns + WANT_AGAIN_NS)
-			want->state = COPIES_WANT_DUE;
-		if ((want->state == COPIES_WANT_DUE || want->state == COPIES_WANT_ASKED) &&
+		if (want->state == REPAIR_ASKED && now.mono_ns >= want->asked_ns + WANT_AGAIN_NS)
+			want->state = REPAIR_DUE;
+		if ((want->state == REPAIR_DUE || want->state == REPAIR_ASKED) &&
 		    (now.mono_ns >= want->deadline_ns || !slot_set_has(&copies->own, want->slot) || !next_replica(copies, want)))
-			want->state = COPIES_WANT_DONE;
-		if (want->state == COPIES_WANT_DONE && want->background)
+			want->state = REPAIR_DONE;
+		if (want->state == REPAIR_DONE && want->background)
 			free_want(copies, want);
 	}
 }
@@ -143,7 +143,7 @@ static struct repl_repair *
 asked_for(struct replication *copies, uint64_t question, const struct change *change)
 {
 	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
-		if (want->state == COPIES_WANT_ASKED && want->question == question && want->slot == change->slot &&
+		if (want->state == REPAIR_ASKED && want->question == question && want->slot == change->slot &&
 		    view_equal(change->key, view_of(want->name->bytes + CHANGE_HEADER_LEN, want->name->len - CHANGE_HEADER_LEN)))
 			return want;
 	return NULL;
@@ -153,27 +153,27 @@ asked_for(struct replication *copies, uint64_t question, const struct change *ch
 static bool
 store(struct replication *copies, struct repl_repair *want, const struct change *change, uint64_t wall_ms)
 {
-	struct copies_batch *found = batch_of(copies, change);
-	struct repl_mail *mail = found ? copies_mail_take(copies, COPYING_REPAIR) : NULL;
+	struct repl_batch *found = batch_of(copies, change);
+	struct repl_mail *mail = found ? repl_mail_take(copies, REPL_JOB_REPAIR) : NULL;
 
 	if (!mail) {
 		if (found)
-			copies_batch_give(copies, found);
+			repl_batch_give(copies, found);
 		return false;
 	}
-	copies_batch_give(copies, want->name);
+	repl_batch_give(copies, want->name);
 	want->name = found;
-	want->state = COPIES_WANT_STORING;
+	want->state = REPAIR_STORING;
 	mail->want = want;
 	mail->job.changes = view_of(found->bytes, found->len);
 	mail->job.leader_ms = wall_ms;
 	mail->job.written = want->after;
-	copies_mail_to(copies, mail, slot_worker(want->slot, copies->config.worker_count));
+	repl_mail_send(copies, mail, slot_worker(want->slot, copies->config.worker_count));
 	return true;
 }
 
 static void
-take_found(struct replication *copies, const struct copy_record *record)
+take_found(struct replication *copies, const struct repl_record *record)
 {
 	struct reader in = reader_of(record->body.data, record->body.len);
 	struct change change;
@@ -183,18 +183,18 @@ take_found(struct replication *copies, const struct copy_record *record)
 
 		if (want && change.kind != CHANGE_SET) {
 			want->rank++;
-			want->state = COPIES_WANT_DUE;
+			want->state = REPAIR_DUE;
 		} else if (want && !store(copies, want, &change, record->wall_ms)) {
-			want->state = COPIES_WANT_DONE;
+			want->state = REPAIR_DONE;
 		}
 	}
 }
 
 void
-copies_repaired(struct replication *copies, struct repl_mail *mail)
+repair_on_stored(struct replication *copies, struct repl_mail *mail)
 {
-	mail->want->state = COPIES_WANT_DONE;
-	copies_mail_give(copies, mail);
+	mail->want->state = REPAIR_DONE;
+	repl_mail_give(copies, mail);
 }
 
 /* --- the replica ----------------------------------------------------------------------------------- */
@@ -215,12 +215,12 @@ workers_of(const struct replication *copies, struct view names)
 
 /* Has workers look what there is of some keys. */
 static void
-take_question(struct replication *copies, const struct copies_peer *peer, const struct copy_record *record)
+take_question(struct replication *copies, const struct repl_peer *peer, const struct repl_record *record)
 {
-	uint32_t workers = record->body.len <= COPIES_NAMES_LEN ? workers_of(copies, record->body) : 0;
+	uint32_t workers = record->body.len <= REPL_NAMES_LEN ? workers_of(copies, record->body) : 0;
 
 	for (; workers != 0; workers &= workers - 1) {
-		struct repl_mail *mail = copies_read_take(copies, COPYING_NAMED);
+		struct repl_mail *mail = repl_read_take(copies, REPL_JOB_READ_KEYS);
 
 		if (!mail)
 			return; /* it will ask again */
@@ -229,45 +229,45 @@ take_question(struct replication *copies, const struct copies_peer *peer, const 
 		mail->job.out_want = UINT32_MAX;
 		mail->asker = peer->id;
 		mail->question = record->run;
-		copies_mail_to(copies, mail, (uint32_t)__builtin_ctz(workers));
+		repl_mail_send(copies, mail, (uint32_t)__builtin_ctz(workers));
 	}
 }
 
 void
-copies_want_read(struct replication *copies, struct repl_mail *mail)
+repair_on_read(struct replication *copies, struct repl_mail *mail)
 {
-	struct copies_peer *peer = copies_peer_of(copies, mail->asker);
+	struct repl_peer *peer = repl_peer_of(copies, mail->asker);
 
 	if (peer)
 		mail_line_add(&peer->found, &mail->mail);
 	else
-		copies_read_end(copies, mail);
+		repl_read_give(copies, mail);
 }
 
 void
-copies_repair_forget(struct replication *copies, struct copies_peer *peer)
+repair_forget(struct replication *copies, struct repl_peer *peer)
 {
 	while (peer->found.first)
-		copies_read_end(copies, (struct repl_mail *)mail_line_take(&peer->found));
+		repl_read_give(copies, (struct repl_mail *)mail_line_take(&peer->found));
 }
 
 /* --- messages --------------------------------------------------------------------------------------- */
 
 void
-copies_repair_came(struct replication *copies, struct copies_peer *peer, const struct copy_record *record)
+repair_on_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
 {
-	if (record->kind == COPY_WANT)
+	if (record->kind == REPL_WANT)
 		take_question(copies, peer, record);
 	else
 		take_found(copies, record);
 }
 
 bool
-copies_repair_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+repair_post(struct replication *copies, struct now now, struct repl_peer *peer, struct replication_post *post)
 {
 	const struct repl_mail *found = (const struct repl_mail *)peer->found.first;
-	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, COPIES_NAMES_LEN);
-	struct copy_record record = { .kind = found ? COPY_FOUND : COPY_WANT, .epoch = copies->epoch, .wall_ms = now.wall_ms };
+	struct writer out = writer_of(copies->scratch + REPL_HEAD_LEN, REPL_NAMES_LEN);
+	struct repl_record record = { .kind = found ? REPL_FOUND : REPL_WANT, .epoch = copies->epoch, .wall_ms = now.wall_ms };
 
 	if (found) {
 		record.run = found->question;
@@ -275,24 +275,24 @@ copies_repair_post(struct replication *copies, struct now now, struct copies_pee
 	} else {
 		record.run = ++copies->question;
 		compose_question(copies, peer, &out);
-		record.body = view_of(copies->scratch + COPY_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - COPY_HEAD_LEN);
+		record.body = view_of(copies->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - REPL_HEAD_LEN);
 		if (record.body.len == 0)
 			return false;
 	}
-	copies_hand_out(copies, peer, &record, post);
+	post_record(copies, peer, &record, post);
 	return true;
 }
 
 void
-copies_repair_posted(struct replication *copies, struct now now, struct copies_peer *peer)
+repair_on_posted(struct replication *copies, struct now now, struct repl_peer *peer)
 {
-	if (copies->posting.kind == COPY_FOUND) {
-		copies_read_end(copies, (struct repl_mail *)mail_line_take(&peer->found));
+	if (copies->posting.kind == REPL_FOUND) {
+		repl_read_give(copies, (struct repl_mail *)mail_line_take(&peer->found));
 		return;
 	}
 	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
-		if (want->state == COPIES_WANT_DUE && want->question == copies->question) {
-			want->state = COPIES_WANT_ASKED;
+		if (want->state == REPAIR_DUE && want->question == copies->question) {
+			want->state = REPAIR_ASKED;
 			want->asked_ns = now.mono_ns;
 		}
 }

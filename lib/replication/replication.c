@@ -9,7 +9,7 @@
 /* --- life ------------------------------------------------------------------------------------ */
 
 bool
-copies_init(struct replication *copies, const struct copies_config *config)
+replication_init(struct replication *copies, const struct replication_config *config)
 {
 	*copies = (struct copies){ .config = *config };
 	memset(&copies->blank, 0xff, sizeof copies->blank);
@@ -17,21 +17,21 @@ copies_init(struct replication *copies, const struct copies_config *config)
 	copies->peers = calloc(config->peers_max, sizeof *copies->peers);
 	copies->by_position = calloc(RING_MEMBERS_MAX, sizeof *copies->by_position);
 	copies->readable.committed = calloc((size_t)config->peers_max * WORKER_MAX, sizeof *copies->readable.committed);
-	copies->read_buffers = calloc(COPIES_READS_MAX, LINK_MESSAGE_MAX + COPIES_NAMES_LEN);
+	copies->read_buffers = calloc(REPL_READS_MAX, LINK_MESSAGE_MAX + REPL_NAMES_LEN);
 	copies->scratch = calloc(1, LINK_MESSAGE_MAX);
 	copies->below = calloc(SLOT_COUNT, sizeof *copies->below);
 	copies->orphans_seen = calloc(1, sizeof *copies->orphans_seen);
-	if (copies->orphans_seen && blocks_init(&copies->blocks, config->memory ? config->memory : COPIES_BLOCKS) &&
-	    backlog_init(&copies->backlog, config->backlog ? config->backlog : COPIES_BACKLOG) &&
-	    mail_pool_init(&copies->mails, MAIL_HOME_CORE, COPIES_MAILS_MAX, sizeof(struct repl_mail), 1) &&
+	if (copies->orphans_seen && blocks_init(&copies->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
+	    backlog_init(&copies->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
+	    mail_pool_init(&copies->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) &&
 	    copies->peers && copies->by_position && copies->readable.committed && copies->read_buffers && copies->scratch && copies->below)
 		return true;
-	copies_deinit(copies);
+	replication_deinit(copies);
 	return false;
 }
 
 void
-copies_deinit(struct replication *copies)
+replication_deinit(struct replication *copies)
 {
 	mail_pool_deinit(&copies->mails);
 	if (copies->blocks.region)
@@ -49,7 +49,7 @@ copies_deinit(struct replication *copies)
 /* --- mails ------------------------------------------------------------------------------------ */
 
 struct repl_mail *
-copies_mail_take(struct replication *copies, enum copying_kind kind)
+repl_mail_take(struct replication *copies, enum repl_job_kind kind)
 {
 	struct repl_mail *mail = (struct repl_mail *)mail_pool_take(&copies->mails);
 
@@ -67,7 +67,7 @@ copies_mail_take(struct replication *copies, enum copying_kind kind)
 }
 
 void
-copies_mail_to(struct replication *copies, struct repl_mail *mail, uint32_t worker)
+repl_mail_send(struct replication *copies, struct repl_mail *mail, uint32_t worker)
 {
 	mail->mail.to = (uint8_t)worker;
 	mail->mail.done = false;
@@ -75,74 +75,74 @@ copies_mail_to(struct replication *copies, struct repl_mail *mail, uint32_t work
 }
 
 void
-copies_mail_give(struct replication *copies, struct repl_mail *mail)
+repl_mail_give(struct replication *copies, struct repl_mail *mail)
 {
 	mail_pool_give(&copies->mails, &mail->mail);
 }
 
 struct mail *
-copies_mail(struct replication *copies)
+replication_next_mail(struct replication *copies)
 {
 	return mail_line_take(&copies->line);
 }
 
 void
-copies_take(struct replication *copies, struct mail *mail)
+replication_on_mail(struct replication *copies, struct mail *mail)
 {
 	struct repl_mail *job = (struct repl_mail *)mail;
 
 	CHECK(mail->done && mail->service == SERVICE_COPY);
-	switch ((enum copying_kind)job->job.kind) {
-	case COPYING_APPLY:
-		copies_applied(copies, job);
+	switch ((enum repl_job_kind)job->job.kind) {
+	case REPL_JOB_APPLY:
+		receive_on_applied(copies, job);
 		break;
-	case COPYING_READ:
-	case COPYING_NAMED:
-		(job->asker ? copies_want_read : copies_read_out)(copies, job);
+	case REPL_JOB_READ:
+	case REPL_JOB_READ_KEYS:
+		(job->asker ? repair_on_read : resync_on_page_read)(copies, job);
 		break;
-	case COPYING_AGAIN:
-		copies_staged_again(copies, job);
+	case REPL_JOB_RESTAGE:
+		takeover_on_restaged(copies, job);
 		break;
-	case COPYING_CLEAR:
-	case COPYING_FORGET:
-		copies_cleared(copies, job);
+	case REPL_JOB_CLEAR:
+	case REPL_JOB_FORGET:
+		resync_on_cleared(copies, job);
 		break;
-	case COPYING_COMPARE:
-		copies_compare_read(copies, job);
+	case REPL_JOB_COMPARE:
+		compare_on_read(copies, job);
 		break;
-	case COPYING_REPAIR:
-		copies_repaired(copies, job);
+	case REPL_JOB_REPAIR:
+		repair_on_stored(copies, job);
 		break;
-	case COPYING_HOT_LIST:
-		copies_hot_listed(copies, job);
+	case REPL_JOB_HOT_LIST:
+		hot_on_listed(copies, job);
 		break;
-	case COPYING_HOT_MARK:
-		copies_hot_marked(copies, job);
+	case REPL_JOB_HOT_MARK:
+		hot_on_marked(copies, job);
 		break;
-	case COPYING_HOT_READ:
-		copies_hot_read(copies, job);
+	case REPL_JOB_HOT_READ:
+		hot_on_read(copies, job);
 		break;
 	}
 }
 
 /* --- peers ------------------------------------------------------------------------------------ */
 
-struct copies_peer *
-copies_peer_at(const struct replication *copies, uint16_t position)
+struct repl_peer *
+repl_peer_at(const struct replication *copies, uint16_t position)
 {
 	uint16_t at = position < RING_MEMBERS_MAX ? copies->by_position[position] : 0;
 
 	return at ? &copies->peers[at - 1] : NULL;
 }
 
-struct copies_peer *
-copies_peer_of(const struct replication *copies, uint64_t id)
+struct repl_peer *
+repl_peer_of(const struct replication *copies, uint64_t id)
 {
-	return copies->ring ? copies_peer_at(copies, ring_find_id(&copies->ring->topology, id)) : NULL;
+	return copies->ring ? repl_peer_at(copies, ring_find_id(&copies->ring->topology, id)) : NULL;
 }
 
 uint16_t
-copies_before(const struct replication *copies, uint16_t slot)
+repl_former_leader(const struct replication *copies, uint16_t slot)
 {
 	uint16_t before = copies->before[slot];
 
@@ -151,22 +151,22 @@ copies_before(const struct replication *copies, uint16_t slot)
 
 /* Another life of the same node, or another node: nothing that was under way counts. */
 static void
-peer_reset(struct replication *copies, struct copies_peer *peer)
+peer_reset(struct replication *copies, struct repl_peer *peer)
 {
 	for (uint32_t s = 0; s < WORKER_MAX; s++) {
-		copies_inflow_reset(copies, &peer->in[s], true);
-		copies_read_give(copies, &peer->out[s]);
+		receive_reset(copies, &peer->in[s], true);
+		repl_stream_drop_read(copies, &peer->out[s]);
 		memset(&peer->out[s], 0, sizeof peer->out[s]);
 		peer->in[s].run = peer->in[s].applied = peer->in[s].reached = 0;
 	}
-	copies_reads_forget(copies, peer);
-	copies_compare_forget(copies, peer);
-	copies_repair_forget(copies, peer);
-	copies_hot_forget(copies, peer);
+	reads_forget(copies, peer);
+	compare_forget(copies, peer);
+	repair_forget(copies, peer);
+	hot_forget(copies, peer);
 	copies->half |= peer->half;
 	peer->half = false;
 	peer->boot = peer->busy_ns = 0;
-	peer->fill = COPIES_FILL_NONE;
+	peer->fill = RESYNC_NONE;
 	peer->filled = peer->filled_last = (struct resync_summary){ 0 };
 	peer->silent = peer->ready = peer->ready_told = peer->little = peer->keeps = false;
 	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
@@ -176,10 +176,10 @@ peer_reset(struct replication *copies, struct copies_peer *peer)
 }
 
 /* The peer of this id, or a free one. */
-static struct copies_peer *
+static struct repl_peer *
 peer_make(struct replication *copies, uint64_t id)
 {
-	struct copies_peer *unused = NULL;
+	struct repl_peer *unused = NULL;
 
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
 		if (copies->peers[i].id == id)
@@ -199,9 +199,9 @@ static void
 peers_sweep(struct replication *copies)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		struct copies_peer *peer = &copies->peers[i];
+		struct repl_peer *peer = &copies->peers[i];
 
-		if (peer->id == 0 || copies_peer_of(copies, peer->id) == peer)
+		if (peer->id == 0 || repl_peer_of(copies, peer->id) == peer)
 			continue;
 		peer_reset(copies, peer);
 		peer->id = 0;
@@ -222,7 +222,7 @@ peers_map(struct replication *copies, uint16_t self)
 		for (unsigned n = 0; ring_owns(&ring->table, slot, self) && n < ring_places(&ring->table, slot); n++)
 			near[ring_owner(&ring->table, slot, n)] = true;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) { /* whoever led a slot before has something to tell its new leader */
-		uint16_t leader = copies_leader(copies, slot), before = copies_before(copies, slot);
+		uint16_t leader = repl_leader(copies, slot), before = repl_former_leader(copies, slot);
 
 		if (leader == RING_NOBODY || before == RING_NOBODY)
 			continue;
@@ -232,7 +232,7 @@ peers_map(struct replication *copies, uint16_t self)
 	if (self != RING_NOBODY)
 		near[self] = false;
 	for (uint16_t i = 0; i < ring->topology.count; i++) {
-		struct copies_peer *peer = near[i] ? peer_make(copies, ring->topology.members[i].id) : NULL;
+		struct repl_peer *peer = near[i] ? peer_make(copies, ring->topology.members[i].id) : NULL;
 
 		if (peer)
 			copies->by_position[i] = (uint16_t)(peer - copies->peers + 1);
@@ -255,9 +255,9 @@ rank_of(const struct ring_table *table, uint16_t slot, uint16_t self)
 static bool
 is_leader_same(const struct replication *copies, uint16_t slot)
 {
-	uint16_t leader = copies_leader(copies, slot);
+	uint16_t leader = repl_leader(copies, slot);
 
-	return leader != RING_NOBODY && copies_before(copies, slot) == leader;
+	return leader != RING_NOBODY && repl_former_leader(copies, slot) == leader;
 }
 
 /*
@@ -301,7 +301,7 @@ slot_judge(struct replication *copies, uint16_t slot, uint16_t self, bool had)
 	unsigned rank = self == RING_NOBODY ? RING_OWNERS_MAX : rank_of(table, slot, self);
 	bool synced = rank < RING_OWNERS_MAX && copies->named && ring_is_synced(table, slot, rank);
 	bool eligible = rank < RING_OWNERS_MAX && copies->named && ring_is_eligible(table, slot, rank);
-	bool leads = synced && rank == 0, retakes = leads && had && copies_must_retake(copies, slot);
+	bool leads = synced && rank == 0, retakes = leads && had && eligible_must_retake(copies, slot);
 
 	if (leads)
 		slot_set_add(had && !retakes ? &copies->own : &copies->pending, slot);
@@ -358,7 +358,7 @@ replicas_judge(struct replication *copies, uint16_t self)
 	const struct ring_table *table = &copies->ring->table;
 
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		struct copies_peer *peer = &copies->peers[i];
+		struct repl_peer *peer = &copies->peers[i];
 
 		peer->synced = peer->leads = peer->lacks = false;
 		memset(&peer->led, 0, sizeof peer->led);
@@ -367,16 +367,16 @@ replicas_judge(struct replication *copies, uint16_t self)
 		memset(&peer->eligible, 0, sizeof peer->eligible);
 	}
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		struct copies_peer *leader = copies_leader(copies, slot) == RING_NOBODY ? NULL : copies_peer_at(copies, copies_leader(copies, slot));
+		struct repl_peer *leader = repl_leader(copies, slot) == RING_NOBODY ? NULL : repl_peer_at(copies, repl_leader(copies, slot));
 
 		if (leader)
 			slot_set_add(&leader->led, slot);
-		if (leader && (slot_set_has(&copies->whole, slot) || slot_set_has(&copies->vacated, slot) || copies_before(copies, slot) == self))
+		if (leader && (slot_set_has(&copies->whole, slot) || slot_set_has(&copies->vacated, slot) || repl_former_leader(copies, slot) == self))
 			leader->leads = true;
 		if (!slot_set_has(&copies->own, slot) && !slot_set_has(&copies->pending, slot))
 			continue;
 		for (unsigned n = 1; n < ring_places(table, slot); n++) {
-			struct copies_peer *peer = copies_peer_at(copies, ring_owner(table, slot, n));
+			struct repl_peer *peer = repl_peer_at(copies, ring_owner(table, slot, n));
 
 			if (!peer)
 				continue;
@@ -398,23 +398,23 @@ peers_begin(struct replication *copies, struct now now, bool follows)
 	for (uint16_t i = 0; i < copies->peer_count; i++)
 		copies->half |= copies->peers[i].id != 0 && copies->peers[i].half;
 	if (copies->half)
-		copies_doubt(&copies->orphans);
+		takeover_doubt_outcomes(&copies->orphans);
 	copies->half = false;
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		struct copies_peer *peer = &copies->peers[i];
+		struct repl_peer *peer = &copies->peers[i];
 
 		if (peer->id == 0)
 			continue;
 		for (uint32_t s = 0; s < WORKER_MAX; s++) {
-			copies_inflow_reset(copies, &peer->in[s], false);
+			receive_reset(copies, &peer->in[s], false);
 			if (peer->half)
-				copies_doubt(&peer->in[s].unsure);
-			copies_orphans_add(copies, &peer->in[s].unsure, ring_find_id(&copies->ring->topology, peer->id));
+				takeover_doubt_outcomes(&peer->in[s].unsure);
+			takeover_add_orphans(copies, &peer->in[s].unsure, ring_find_id(&copies->ring->topology, peer->id));
 		}
-		copies_compare_forget(copies, peer);
-		copies_fill_begin(peer, follows);
+		compare_forget(copies, peer);
+		resync_on_table(peer, follows);
 		for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-			copies_stream_restart(copies, now, peer, w);
+			send_restart_stream(copies, now, peer, w);
 			peer->out[w].waits = peer->out[w].behind = false;
 		}
 		peer->expected = peer->former = peer->quiet = peer->ready = peer->half = peer->ready_told = peer->silent = false;
@@ -430,14 +430,14 @@ leaders_note(struct replication *copies)
 	const struct ring_snapshot *ring = copies->ring;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		copies->before[slot] = copies->copied ? copies_leader(copies, slot) : ring_executor(&ring->table, slot);
+		copies->before[slot] = copies->copied ? repl_leader(copies, slot) : ring_executor(&ring->table, slot);
 	for (uint16_t i = 0; i < ring->topology.count; i++)
 		copies->before_ids[i] = ring->topology.members[i].id;
 	copies->before_count = ring->topology.count;
 }
 
 void
-copies_ring(struct replication *copies, struct now now, const struct copies_table *table)
+replication_on_table(struct replication *copies, struct now now, const struct replication_table *table)
 {
 	const struct ring_snapshot *ring = table->ring;
 	uint16_t self = ring_find_id(&ring->topology, copies->config.self);
@@ -461,17 +461,17 @@ copies_ring(struct replication *copies, struct now now, const struct copies_tabl
 		/* Of what is declared empty, an empty store has everything. */
 		memset(table->vacant ? &copies->whole : &copies->held, 0xff, sizeof copies->whole);
 	slots_judge(copies, self, table->follows);
-	copies_reads_ring(copies);
+	reads_on_table(copies);
 	peers_sweep(copies);
 	replicas_judge(copies, self);
-	copies_scant_note(copies);
+	view_note_under_replicated(copies);
 	peers_begin(copies, now, table->follows);
-	copies_missed_ring(copies, former, table->follows);
+	partial_on_table(copies, former, table->follows);
 	copies->cleared = !slot_set_any(&copies->vacated);
 	copies->clears_due = copies->copied;
-	copies_takeover_begin(copies, now.mono_ns + table->lease_wait_ns, unfinished, table->follows && !first);
-	copies_hot_ring(copies);
-	copies_lineage(copies, table->boots);
+	takeover_begin(copies, now.mono_ns + table->lease_wait_ns, unfinished, table->follows && !first);
+	hot_on_table(copies);
+	lineage_on_table(copies, table->boots);
 	leaders_note(copies);
 	copies->reports_due = true;
 	copies->fills_told = false;
@@ -480,24 +480,24 @@ copies_ring(struct replication *copies, struct now now, const struct copies_tabl
 }
 
 void
-copies_ring_moved(struct replication *copies, const struct ring_snapshot *ring)
+replication_on_table_moved(struct replication *copies, const struct ring_snapshot *ring)
 {
 	CHECK(copies->ring && ring->topology.epoch == copies->epoch);
 	copies->ring = ring;
 }
 
 void
-copies_settled(struct replication *copies)
+replication_on_settled(struct replication *copies)
 {
 	if (copies->settled)
 		return;
 	copies->settled = true;
 	if (copies->copied)
-		copies_takeover_settled(copies);
+		takeover_on_settled(copies);
 }
 
 bool
-copies_is_drained(const struct replication *copies)
+repl_is_drained(const struct replication *copies)
 {
 	if (!copies->settled)
 		return false;
@@ -510,60 +510,60 @@ copies_is_drained(const struct replication *copies)
 /* --- messages --------------------------------------------------------------------------------- */
 
 static void
-record_came(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
+record_came(struct replication *copies, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
-	if (record->kind == COPY_CHANGES) {
-		copies_changes_came(copies, peer, record);
+	if (record->kind == REPL_CHANGES) {
+		receive_on_changes(copies, peer, record);
 		return;
 	}
-	if (record->kind == COPY_APPLIED) { /* its run says what it is about */
-		copies_arrived(copies, now, peer, record);
+	if (record->kind == REPL_APPLIED) { /* its run says what it is about */
+		send_on_ack(copies, now, peer, record);
 		return;
 	}
-	if (record->kind == COPY_HOT || record->kind == COPY_HOT_ACK || record->kind == COPY_HOT_MISSING) {
-		copies_hot_came(copies, peer, record); /* advice that holds in any epoch */
+	if (record->kind == REPL_HOT || record->kind == REPL_HOT_ACK || record->kind == REPL_HOT_MISSING) {
+		hot_on_record(copies, peer, record); /* advice that holds in any epoch */
 		return;
 	}
 	if (record->epoch != copies->epoch || !copies->copied || !copies->named) {
 		copies->counters.dropped++;
 		return; /* it is said again in the epoch that both of us know */
 	}
-	switch ((enum copy_kind)record->kind) {
-	case COPY_UNSURE:
-		copies_unsure_came(copies, now, peer, record);
+	switch ((enum repl_kind)record->kind) {
+	case REPL_IN_DOUBT:
+		takeover_on_report(copies, now, peer, record);
 		break;
-	case COPY_CLEAR:
-	case COPY_WHOLE:
-		copies_clear_came(copies, peer, record);
+	case REPL_CLEAR:
+	case REPL_COMPLETE:
+		resync_on_request(copies, peer, record);
 		break;
-	case COPY_HELD:
-	case COPY_DIFFERS:
-		copies_compare_came(copies, peer, record);
+	case REPL_HELD:
+	case REPL_DIFFERS:
+		compare_on_record(copies, peer, record);
 		break;
-	case COPY_WANT:
-	case COPY_FOUND:
-		copies_repair_came(copies, peer, record);
+	case REPL_WANT:
+	case REPL_FOUND:
+		repair_on_record(copies, peer, record);
 		break;
 	default:
-		copies_fill_answered(copies, now, peer, record);
+		resync_on_answer(copies, now, peer, record);
 	}
 }
 
 /* A peer restarted: it has nothing. */
 static void
-peer_renew(struct replication *copies, struct now now, struct copies_peer *peer)
+peer_renew(struct replication *copies, struct now now, struct repl_peer *peer)
 {
 	peer_reset(copies, peer);
 	for (uint32_t w = 0; w < copies->config.worker_count; w++)
-		copies_stream_restart(copies, now, peer, w);
+		send_restart_stream(copies, now, peer, w);
 }
 
 void
-copies_message(struct replication *copies, struct now now, uint64_t from, uint64_t boot, struct view message)
+replication_on_message(struct replication *copies, struct now now, uint64_t from, uint64_t boot, struct view message)
 {
-	struct copies_peer *peer = copies_peer_of(copies, from);
+	struct repl_peer *peer = repl_peer_of(copies, from);
 	struct reader in = reader_of(message.data, message.len);
-	struct copy_record record;
+	struct repl_record record;
 
 	if (!peer) {
 		copies->counters.dropped++;
@@ -572,15 +572,15 @@ copies_message(struct replication *copies, struct now now, uint64_t from, uint64
 	if (peer->boot != 0 && peer->boot != boot)
 		peer_renew(copies, now, peer);
 	peer->boot = boot;
-	while (copy_record_next(&in, &record))
+	while (repl_record_next(&in, &record))
 		record_came(copies, now, peer, &record);
 	copies->counters.malformed += in.failed;
 }
 
 void
-copies_gone(struct replication *copies, struct now now, uint64_t member)
+replication_on_restart(struct replication *copies, struct now now, uint64_t member)
 {
-	struct copies_peer *peer = copies_peer_of(copies, member);
+	struct repl_peer *peer = repl_peer_of(copies, member);
 
 	if (peer)
 		peer_renew(copies, now, peer);
@@ -602,13 +602,13 @@ fills_judge(struct replication *copies, struct now now)
 	bool any = false, more = false;
 
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		const struct copies_peer *peer = &copies->peers[i];
+		const struct repl_peer *peer = &copies->peers[i];
 
 		any |= peer->id != 0 && peer->fill == COPIES_FILLED;
-		more |= peer->id != 0 && (peer->fill == COPIES_FILL_READING || peer->fill == COPIES_FILL_ENDING ||
-		    (peer->fill == COPIES_FILL_CLEARING && now.mono_ns < copies->fills_ns + CLEAR_PATIENCE_NS));
+		more |= peer->id != 0 && (peer->fill == RESYNC_READING || peer->fill == RESYNC_ENDING ||
+		    (peer->fill == RESYNC_CLEARING && now.mono_ns < copies->fills_ns + CLEAR_PATIENCE_NS));
 	}
-	if (!any || copies->fills_told || !copies_is_ready(copies))
+	if (!any || copies->fills_told || !repl_is_ready(copies))
 		return;
 	if (copies->filled_ns == 0)
 		copies->filled_ns = now.mono_ns;
@@ -618,28 +618,28 @@ fills_judge(struct replication *copies, struct now now)
 }
 
 void
-copies_tick(struct replication *copies, struct now now)
+replication_tick(struct replication *copies, struct now now)
 {
 	if (!copies->ring)
 		return;
 	if (copies->copied) {
-		copies_takeover_tick(copies, now);
+		takeover_tick(copies, now);
 		for (uint16_t i = 0; i < copies->peer_count; i++) {
-			struct copies_peer *peer = &copies->peers[i];
+			struct repl_peer *peer = &copies->peers[i];
 
 			if (peer->id == 0)
 				continue;
-			copies_streams_tick(copies, now, peer);
-			copies_fill_tick(copies, now, peer);
-			copies_inflow_go_on(copies, peer);
-			copies_compare_tick(copies, now, peer);
+			send_tick(copies, now, peer);
+			resync_tick(copies, now, peer);
+			receive_resume(copies, peer);
+			compare_tick(copies, now, peer);
 		}
-		copies_hot_tick(copies, now);
-		copies_repair_tick(copies, now);
+		hot_tick(copies, now);
+		repair_tick(copies, now);
 		fills_judge(copies, now);
-		copies_reads_judge(copies);
+		reads_update_ready(copies);
 	}
-	copies_commit(copies);
+	send_advance_commit(copies);
 }
 
 /* Something is under way that time alone may end. */
@@ -649,9 +649,9 @@ is_busy(const struct replication *copies)
 	if (!copies->settled || copies->any_pending || copies->want_count > 0 || copies->orphans.first || !copies->cleared || copies->clears_due)
 		return true;
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		const struct copies_peer *peer = &copies->peers[i];
+		const struct repl_peer *peer = &copies->peers[i];
 
-		if (peer->id != 0 && (peer->fill == COPIES_FILL_READING || peer->busy_ns))
+		if (peer->id != 0 && (peer->fill == RESYNC_READING || peer->busy_ns))
 			return true;
 		for (uint32_t w = 0; peer->id != 0 && w < copies->config.worker_count; w++)
 			if (peer->out[w].message != peer->out[w].arrived || peer->out[w].told_commit < copies->commit[w])
@@ -671,28 +671,28 @@ is_incomplete(const struct replication *copies)
 }
 
 uint64_t
-copies_deadline(const struct replication *copies, struct now now)
+replication_deadline(const struct replication *copies, struct now now)
 {
 	if (!copies->copied)
 		return UINT64_MAX;
 	for (uint32_t w = 0; w < copies->config.worker_count; w++)
 		for (uint16_t i = 0; i < copies->peer_count; i++)
-			if (copies->peers[i].id != 0 && copies->peers[i].busy_ns <= now.mono_ns && copies_stream_due(copies, &copies->peers[i], w))
+			if (copies->peers[i].id != 0 && copies->peers[i].busy_ns <= now.mono_ns && send_is_due(copies, &copies->peers[i], w))
 				return now.mono_ns;
 	if (is_busy(copies))
 		return now.mono_ns + TICK_NS;
-	return copies_hot_deadline(copies, now,
-	    is_incomplete(copies) ? now.mono_ns + FILL_TICK_NS : copies_compare_deadline(copies));
+	return hot_deadline(copies, now,
+	    is_incomplete(copies) ? now.mono_ns + FILL_TICK_NS : compare_deadline(copies));
 }
 
 bool
-copies_is_idle(const struct replication *copies)
+replication_is_idle(const struct replication *copies)
 {
-	return copies->settled && !copies->any_pending && !slot_set_any(&copies->own) && !copies_is_awaited(copies);
+	return copies->settled && !copies->any_pending && !slot_set_any(&copies->own) && !takeover_is_report_awaited(copies);
 }
 
 void
-copies_check(const struct replication *copies)
+replication_check(const struct replication *copies)
 {
 	for (uint32_t i = 0; i < SLOT_COUNT / 64; i++)
 		CHECK((copies->own.bits[i] & copies->pending.bits[i]) == 0);

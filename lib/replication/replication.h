@@ -24,14 +24,14 @@
  * Hot keys (hot.h): owners report to each other what their clients read, so that all of them keep those keys.
  * Reads (reads.c): workers may answer as a replica what is known to be committed.
  * Threads: none of its own; the control core's. Workers read `readable`, and the caller publishes `commit` to them.
- * Memory: copies_init() takes it all. Pure.
+ * Memory: replication_init() takes it all. Pure.
  * Invariants: 1. a change is committed only when all owners in sync have it, and all that were reported as filled in this epoch. 2. `own` and `pending`
  *   have no slot in common, and this node leads both. 3. a replica applies messages of one run in their order, and never goes back to an earlier state.
- * Bounds: COPIES_BACKLOG bytes of names of keys that absent owners miss; who misses more gets everything. COPIES_WINDOW messages are on their way in a stream, and as many bytes as pace.h allows. COPIES_BLOCKS bytes of received changes are kept: what
+ * Bounds: REPL_BACKLOG_BYTES bytes of names of keys that absent owners miss; who misses more gets everything. REPL_WINDOW messages are on their way in a stream, and as many bytes as pace.h allows. REPL_RECEIVE_BYTES bytes of received changes are kept: what
  *   finds no room is sent again. So a slow replica slows writes down, and memory stays as it is.
  */
-#ifndef COPIES_COPIES_H
-#define COPIES_COPIES_H
+#ifndef REPLICATION_REPLICATION_H
+#define REPLICATION_REPLICATION_H
 
 #include <stdatomic.h>
 
@@ -52,31 +52,31 @@
 #include "store/store.h"
 
 enum {
-	COPIES_WINDOW = 64,              /* messages of a stream that are not acknowledged */
-	COPIES_MESSAGE_LEN = 128 << 10,  /* of several changes; one alone may be longer */
-	COPIES_GROUP_BYTES = 8 << 20,    /* a replica holds so much back until a group is whole; a longer one is applied in parts */
-	COPIES_EARLY_MAX = 64,           /* messages of a stream that overtook others */
-	COPIES_MAILS_MAX = 512,
-	COPIES_BLOCKS = 64 << 20,
-	COPIES_READS_MAX = 4,            /* parts of shards that are read out at the same time */
-	COPIES_READ_LEN = 64 << 10,
-	COPIES_NAMES_LEN = 16 << 10,     /* names of keys that are read out at once */
-	COPIES_NAMES_STEPS = 4096,       /* names that are looked at for it */
-	COPIES_BACKLOG = 32 << 20,       /* names of keys that absent owners miss */
-	COPIES_PARTS_MAX = 64,           /* messages of a report of unsure keys */
-	COPIES_CLAIMS_MAX = 512,
-	COPIES_BUSY_FACTOR = 4,          /* a replica whose link is busy is silent after this many times silent_ns */
-	COPIES_WANTS_MAX = 64,           /* keys that replicas are asked for at the same time */
+	REPL_WINDOW = 64,              /* messages of a stream that are not acknowledged */
+	REPL_MESSAGE_LEN = 128 << 10,  /* of several changes; one alone may be longer */
+	REPL_GROUP_BYTES = 8 << 20,    /* a replica holds so much back until a group is whole; a longer one is applied in parts */
+	REPL_EARLY_MAX = 64,           /* messages of a stream that overtook others */
+	REPL_MAILS_MAX = 512,
+	REPL_RECEIVE_BYTES = 64 << 20,
+	REPL_READS_MAX = 4,            /* parts of shards that are read out at the same time */
+	REPL_READ_LEN = 64 << 10,
+	REPL_NAMES_LEN = 16 << 10,     /* names of keys that are read out at once */
+	REPL_NAMES_STEPS = 4096,       /* names that are looked at for it */
+	REPL_BACKLOG_BYTES = 32 << 20,       /* names of keys that absent owners miss */
+	REPL_PARTS_MAX = 64,           /* messages of a report of unsure keys */
+	REPL_CLAIMS_MAX = 512,
+	REPL_BUSY_FACTOR = 4,          /* a replica whose link is busy is silent after this many times silent_ns */
+	REPL_REPAIRS_MAX = 64,           /* keys that replicas are asked for at the same time */
 };
 
 /* Without an acknowledgement a stream is sent again after so long, then after twice as long, and so on. */
-#define COPIES_RETRY_NS (20 * NS_PER_MS)
-#define COPIES_RETRY_MAX_NS (320 * NS_PER_MS)
+#define REPL_RETRY_NS (20 * NS_PER_MS)
+#define REPL_RETRY_MAX_NS (320 * NS_PER_MS)
 /* A replica that knows of no commit for so long is told. */
-#define COPIES_TELL_NS (20 * NS_PER_MS)
+#define REPL_COMMIT_NOTICE_NS (20 * NS_PER_MS)
 
 /* Changes of one of our workers, on their way to a replica. */
-struct copies_stream {
+struct repl_stream {
 	uint64_t run;             /* messages are numbered anew in each run; 0: there was none */
 	uint64_t next;            /* number of the first change that was not looked at */
 	uint64_t message, arrived; /* last message sent, and the last one that arrived with all before it */
@@ -92,7 +92,7 @@ struct copies_stream {
 	uint32_t bytes_out;
 	uint32_t group_bytes;        /* sent of a group that goes on in the next message; 0: none does */
 	struct pace pace;
-	struct copies_sent { uint64_t upto, cursor, at_ns; uint32_t bytes, bytes_out; bool more, page; } sent[COPIES_WINDOW]; /* by message */
+	struct repl_sent { uint64_t upto, cursor, at_ns; uint32_t bytes, bytes_out; bool more, page; } sent[REPL_WINDOW]; /* by message */
 	/* filling */
 	uint64_t compared;        /* where comparing goes on */
 	uint64_t cursor, safe_cursor; /* where reading goes on; where it goes on after a new run */
@@ -105,15 +105,15 @@ struct copies_stream {
 };
 
 /* A message with changes, here. */
-struct copies_batch {
-	struct copies_batch *next;
+struct repl_batch {
+	struct repl_batch *next;
 	uint64_t message, upto, leader_ms;
 	uint64_t mark;        /* of its changes, in struct replica_reads; 0: it is no leader's stream */
 	uint32_t workers;     /* bit w: worker w has something to apply, and was not told yet */
 	uint32_t out;         /* workers that are at it */
 	uint32_t staging;     /* keys that are staged once more: bit w, worker w is not through with them */
-	bool more, page;      /* COPY_MORE, COPY_PAGE */
-	bool doubt;           /* copies_doubt() */
+	bool more, page;      /* REPL_MORE, REPL_PAGE */
+	bool doubt;           /* takeover_doubt_outcomes() */
 	bool compares;        /* it changes nothing: a leader's items are compared with ours */
 	uint32_t differ;      /* keys of which we have something else */
 	uint32_t len, size;   /* of bytes; of the block */
@@ -121,21 +121,21 @@ struct copies_batch {
 	uint8_t bytes[];
 };
 
-struct copies_list { struct copies_batch *first, *last; };
+struct repl_list { struct repl_batch *first, *last; };
 
 /* Changes of a leader's worker, as they come here. */
-struct copies_inflow {
+struct repl_inflow {
 	uint64_t run, next;       /* next: number of the message that is applied next */
 	uint64_t applied;         /* messages up to this one have been applied */
 	uint64_t reached;         /* workers got the changes up to this one, in whatever run */
-	struct copies_list line;  /* in order: with workers, or waiting for mails */
-	struct copies_batch *early; /* overtook others; by number */
+	struct repl_list line;  /* in order: with workers, or waiting for mails */
+	struct repl_batch *early; /* overtook others; by number */
 	uint32_t early_count;
-	struct copies_list unsure; /* applied, and not known to be committed */
+	struct repl_list unsure; /* applied, and not known to be committed */
 	bool behind;              /* the next acknowledgement says that we are */
 };
 
-enum copies_fill { COPIES_FILL_NONE = 0, COPIES_FILL_CLEARING, COPIES_FILL_READING, COPIES_FILL_ENDING, COPIES_FILLED };
+enum resync_state { RESYNC_NONE = 0, RESYNC_CLEARING, RESYNC_READING, RESYNC_ENDING, COPIES_FILLED };
 
 /* What went into a fill. */
 struct resync_summary {
@@ -146,39 +146,39 @@ struct resync_summary {
 };
 
 /* Comparing what a leader and a replica have (compare.c). */
-struct copies_compare {
+struct repl_compare {
 	uint64_t held_ns, ours_ns, theirs_ns; /* when keys that were named are read out; the next ones of ours; when keys are named to the leader */
 	uint32_t turn;             /* as the leader: worker that reads next */
-	struct copies_batch *held; /* as the leader: keys that the replica has; NULL: none are named */
+	struct repl_batch *held; /* as the leader: keys that the replica has; NULL: none are named */
 	uint32_t held_left;        /* bit w: worker w has not read out its part of them */
 	uint32_t worker;           /* as the replica: worker that reads, and where it goes on */
 	uint64_t cursor;
 	struct repl_mail *read;  /* ... keys that are to be named */
 	bool read_done;
-	struct copies_batch *differs; /* ... keys that are to be sent again; NULL: none are */
+	struct repl_batch *differs; /* ... keys that are to be sent again; NULL: none are */
 };
 
 /* A key that this node may have evicted (repair.c). */
-enum copies_want_state { COPIES_WANT_FREE = 0, COPIES_WANT_DUE, COPIES_WANT_ASKED, COPIES_WANT_STORING, COPIES_WANT_DONE };
+enum repair_state { REPAIR_FREE = 0, REPAIR_DUE, REPAIR_ASKED, REPAIR_STORING, REPAIR_DONE };
 
 struct repl_repair {
-	uint8_t state;              /* enum copies_want_state */
+	uint8_t state;              /* enum repair_state */
 	uint8_t rank;               /* of the replica that is asked, among the slot's owners */
-	bool background;            /* no caller waits for it (copies_want_hot) */
+	bool background;            /* no caller waits for it (repair_hot_key) */
 	uint16_t slot;
 	uint64_t tag, question;     /* the caller's; which question has it */
 	uint64_t after;             /* this node's last write when it was asked for */
 	uint64_t asked_ns, deadline_ns;
-	struct copies_batch *name;  /* the key; then what was found */
+	struct repl_batch *name;  /* the key; then what was found */
 };
 
 /* Slots that an owner had when an epoch ended, and where the names of keys begin that were written since. */
-struct copies_absence {
+struct repl_absence {
 	struct slot_set slots;
 	uint64_t epoch, from;
 };
 
-struct copies_peer {
+struct repl_peer {
 	uint64_t id, boot;        /* id 0: free; boot 0: not known yet */
 	uint64_t busy_ns;         /* the link takes nothing for it until then */
 	uint64_t bulk_ns;         /* set by the caller: when the link last made progress with queued data of it */
@@ -191,7 +191,7 @@ struct copies_peer {
 	struct slot_set missing;  /* our slots in which it is an owner, and neither in sync nor eligible */
 	struct slot_set eligible; /* our slots in which it is eligible: it needs no items of these */
 	struct slot_set filling;  /* those that are being filled */
-	uint8_t fill;             /* enum copies_fill */
+	uint8_t fill;             /* enum resync_state */
 	bool silent;
 	bool unreachable;         /* it has not answered the request that begins its resync */
 	bool little;              /* the fill brings only what it missed, of which names_end is the end */
@@ -201,7 +201,7 @@ struct copies_peer {
 	struct resync_summary filled, filled_last; /* so far; of the last one that went to its end */
 	uint64_t names_end;
 	struct slot_set synced_slots, was_synced; /* by the table in force; by the former one */
-	struct copies_absence away;
+	struct repl_absence away;
 	/* takeover: of our slots */
 	bool expected;            /* it is in sync in pending slots, so it must tell what it is unsure of */
 	bool former;              /* it led some of them before */
@@ -220,15 +220,15 @@ struct copies_peer {
 	uint64_t clear_run, whole_run; /* to be answered; 0: nothing is */
 	uint64_t void_run;        /* changes of runs up to this one may be of a fill that broke, and come too late */
 	uint32_t owes;            /* bit s: stream s is to be acknowledged */
-	struct copies_compare compare;
+	struct repl_compare compare;
 	struct hot_peer hot;
 	struct mail_line found;   /* items that it has asked for */
-	struct copies_stream out[WORKER_MAX];
-	struct copies_inflow in[WORKER_MAX];
+	struct repl_stream out[WORKER_MAX];
+	struct repl_inflow in[WORKER_MAX];
 };
 
 /* Slots that are emptied here. */
-struct copies_clearing {
+struct repl_clearing {
 	struct slot_set slots;
 	uint32_t out;        /* workers that are at it */
 	uint64_t leader, run; /* who is told; 0: an epoch has declared them empty, or they are not ours any more */
@@ -240,11 +240,11 @@ struct copies_clearing {
 struct repl_mail {
 	struct mail mail; /* first: a mail that comes home is one of these */
 	struct repl_job job;
-	struct copies_batch *batch; /* APPLY, AGAIN */
+	struct repl_batch *batch; /* APPLY, AGAIN */
 	uint64_t cursor;            /* AGAIN: where the job stood when it was sent */
-	struct copies_clearing *clearing; /* CLEAR */
-	struct copies_stream *stream; /* READ and the like; NULL: it has no use for it any more */
-	struct copies_compare *compare; /* COMPARE as a replica; NULL: it has no use for it any more */
+	struct repl_clearing *clearing; /* CLEAR */
+	struct repl_stream *stream; /* READ and the like; NULL: it has no use for it any more */
+	struct repl_compare *compare; /* COMPARE as a replica; NULL: it has no use for it any more */
 	struct repl_repair *want;   /* REPAIR */
 	uint64_t asker;             /* NAMED for a leader that may have evicted the key: its id; 0: the mail has a stream */
 	uint64_t question;          /* ... and its question */
@@ -254,25 +254,25 @@ struct repl_mail {
 };
 
 /* What a new leader's workers stage once more: one group each (groups.c). */
-struct copies_tail {
+struct repl_tail {
 	uint64_t from[WORKER_MAX], upto[WORKER_MAX]; /* the writes behind `from` */
 	uint32_t open;                               /* bit w: worker w is still at it */
 	bool begun;                                  /* under this table */
 };
 
-struct copies_config {
+struct replication_config {
 	uint64_t self; /* member id */
 	uint32_t worker_count;
 	uint16_t peers_max;
 	const struct store *store;
 	uint64_t silent_ns; /* a replica that acknowledges nothing for so long is reported */
-	uint64_t memory;    /* for received changes; 0: COPIES_BLOCKS */
-	uint32_t backlog;   /* for names of keys; 0: COPIES_BACKLOG */
+	uint64_t memory;    /* for received changes; 0: REPL_RECEIVE_BYTES */
+	uint32_t backlog;   /* for names of keys; 0: REPL_BACKLOG_BYTES */
 	uint32_t mutation;
 };
 
 /* The table in force, and what else decides on what this node may do with it. */
-struct copies_table {
+struct replication_table {
 	const struct ring_snapshot *ring; /* lives until the next one */
 	bool named;             /* it names this very life of the node */
 	bool follows;           /* nothing was decided between the former table and this one that this node does not know */
@@ -282,7 +282,7 @@ struct copies_table {
 	struct slot_set emptied; /* declared empty since the former table, by this one or by tables that were skipped */
 };
 
-struct copies_counters {
+struct replication_counters {
 	uint64_t changes_out, changes_in, bytes_out, bytes_in;
 	uint64_t runs;      /* streams begun anew */
 	uint64_t dropped;   /* messages without room, or of another epoch */
@@ -298,7 +298,7 @@ struct copies_counters {
 };
 
 struct replication {
-	struct copies_config config;
+	struct replication_config config;
 	const struct ring_snapshot *ring;
 	uint64_t epoch;
 	bool copied, named;
@@ -332,42 +332,42 @@ struct replication {
 	_Atomic uint64_t commit[WORKER_MAX]; /* workers may commit up to this write */
 	uint64_t lost_upto[WORKER_MAX];      /* writes up to this one may be in slots that went to others */
 	uint64_t needed[WORKER_MAX];         /* takeover: committed up to here, all owners are equal */
-	struct copies_tail tail;
+	struct repl_tail tail;
 	uint64_t run;             /* the last one that was begun */
-	struct copies_peer *peers;
+	struct repl_peer *peers;
 	uint16_t *by_position;    /* of the ring's members: peer + 1 */
 	struct replica_reads readable; /* for workers */
 	bool readable_due;          /* it is to be said anew which slots may be read here */
 	struct blocks blocks;
-	struct copies_list orphans; /* changes whose leader is another one now: their keys are unsure until that one is ready */
-	struct seen *orphans_seen;  /* scratch of copies_orphans_compact() */
-	struct copies_list again;   /* keys that this node stages once more */
+	struct repl_list orphans; /* changes whose leader is another one now: their keys are unsure until that one is ready */
+	struct seen *orphans_seen;  /* scratch of orphans_compact() */
+	struct repl_list again;   /* keys that this node stages once more */
 	struct mail_pool mails;
 	struct mail_line line;    /* to be sent */
 	uint8_t *read_buffers;
 	uint8_t *scratch;         /* a message */
 	uint64_t *below;          /* scratch, by slot */
 	/* the message last handed out */
-	struct copies_posting {
-		struct copies_peer *peer; /* NULL: none */
-		uint8_t kind;             /* enum copy_kind */
+	struct repl_posting {
+		struct repl_peer *peer; /* NULL: none */
+		uint8_t kind;             /* enum repl_kind */
 		uint8_t stream;
 		bool numbered, page;      /* CHANGES: it has some; they are a part of the shard */
-		bool more;                /* CHANGES: COPY_MORE */
+		bool more;                /* CHANGES: REPL_MORE */
 		uint64_t next;            /* CHANGES: the stream goes on there */
 		uint64_t committed;       /* CHANGES: the replica is told that so many are */
 		uint32_t bytes, keys;
 		uint32_t acks;            /* APPLIED: bit s, of stream s */
 		bool last;                /* UNSURE */
 	} posting;
-	struct repl_repair wants[COPIES_WANTS_MAX];
+	struct repl_repair wants[REPL_REPAIRS_MAX];
 	uint32_t want_count;
 	uint64_t question;          /* the last one */
 	struct hot_node hot;
 	/* absences (partial_resync.c) */
 	struct backlog backlog;
 	struct slot_set synced;     /* this node is in sync by the table in force, and has everything */
-	struct copies_absence away; /* its own */
+	struct repl_absence away; /* its own */
 	struct slot_set noted;      /* keys of these slots are noted */
 	uint64_t noted_from;        /* somebody misses keys from here on */
 	uint64_t noted_upto[WORKER_MAX]; /* own writes up to this one have been looked at */
@@ -383,80 +383,80 @@ struct replication {
 	bool any_pending, any_scant; /* slots of these sets */
 	bool any_frozen, any_no_data;
 	bool unfreezes;           /* a write waits for a table without eligible replicas */
-	struct copies_counters counters;
+	struct replication_counters counters;
 };
 
 /* False: no memory. */
-bool copies_init(struct replication *copies, const struct copies_config *config);
-void copies_deinit(struct replication *copies);
+bool replication_init(struct replication *copies, const struct replication_config *config);
+void replication_deinit(struct replication *copies);
 
 /* Another table is in force. Afterwards copies->own says which slots workers execute under it; publish both together. */
-void copies_ring(struct replication *copies, struct now now, const struct copies_table *table);
+void replication_on_table(struct replication *copies, struct now now, const struct replication_table *table);
 /* The table in force stands elsewhere now. */
-void copies_ring_moved(struct replication *copies, const struct ring_snapshot *ring);
+void replication_on_table_moved(struct replication *copies, const struct ring_snapshot *ring);
 /* No worker is in a round any more that began under an older table. Once for each table. */
-void copies_settled(struct replication *copies);
+void replication_on_settled(struct replication *copies);
 
 /*
  * Former leaders that this node waits for, one after the other: member ids, 0 at the end. `at` begins with 0. When one has no lease of an older table any more
- * (cluster_lease_has_expired), copies_quiet() says so. Otherwise it is waited for until lease_wait_ns is over.
+ * (cluster_lease_has_expired), replication_on_lease_expired() says so. Otherwise it is waited for until lease_wait_ns is over.
  */
-uint64_t copies_awaited(const struct replication *copies, uint16_t *at);
-void copies_quiet(struct replication *copies, uint64_t member);
+uint64_t replication_next_former_leader(const struct replication *copies, uint16_t *at);
+void replication_on_lease_expired(struct replication *copies, uint64_t member);
 
 /* A message of a life of a member, made of the records of proto/peer/repl_record.h. */
-void copies_message(struct replication *copies, struct now now, uint64_t from, uint64_t boot, struct view message);
+void replication_on_message(struct replication *copies, struct now now, uint64_t from, uint64_t boot, struct view message);
 /* The message of this tag will not arrive, or did not need to. Tags of others are passed over. */
-void copies_lost(struct replication *copies, struct now now, uint64_t tag);
+void replication_on_lost(struct replication *copies, struct now now, uint64_t tag);
 /* A member restarted: it has nothing. */
-void copies_gone(struct replication *copies, struct now now, uint64_t member);
+void replication_on_restart(struct replication *copies, struct now now, uint64_t member);
 /* A worker has done a job (SERVICE_COPY). */
-void copies_take(struct replication *copies, struct mail *mail);
+void replication_on_mail(struct replication *copies, struct mail *mail);
 
 /*
- * Asks replicas for a key that this node leads and may have evicted. False: nobody can be asked. Otherwise copies_had() says so when they were, and a worker has
+ * Asks replicas for a key that this node leads and may have evicted. False: nobody can be asked. Otherwise replication_next_repaired() says so when they were, and a worker has
  * stored what there was. At most a tenth of a second.
  */
-bool copies_want(struct replication *copies, struct now now, struct view key, uint64_t tag);
-bool copies_had(struct replication *copies, uint64_t *tag);
+bool replication_repair_key(struct replication *copies, struct now now, struct view key, uint64_t tag);
+bool replication_next_repaired(struct replication *copies, uint64_t *tag);
 
-/* The next message to be posted; its views live until copies_posted(). False: none. */
-struct copies_post {
+/* The next message to be posted; its views live until replication_posted(). False: none. */
+struct replication_post {
 	uint64_t member, tag;
 	struct view head, body;
 };
-bool copies_post(struct replication *copies, struct now now, struct copies_post *post);
+bool replication_post(struct replication *copies, struct now now, struct replication_post *post);
 /* Whether the link took it. */
-void copies_posted(struct replication *copies, struct now now, bool taken);
+void replication_posted(struct replication *copies, struct now now, bool taken);
 /* The next mail, for worker mail->to. NULL: none. */
-struct mail *copies_mail(struct replication *copies);
+struct mail *replication_next_mail(struct replication *copies);
 
 /* What time brings, and what workers have written meanwhile. */
-void copies_tick(struct replication *copies, struct now now);
+void replication_tick(struct replication *copies, struct now now);
 /* When to call it: mono_ns, UINT64_MAX never. */
-uint64_t copies_deadline(const struct replication *copies, struct now now);
+uint64_t replication_deadline(const struct replication *copies, struct now now);
 
 /* The values are those of enum cluster_claim, which explains them. */
-enum copies_claim_kind {
-	COPIES_CLAIM_FILLED = 1,
-	COPIES_CLAIM_SILENT = 2,
-	COPIES_CLAIM_NO_DATA = 4,
-	COPIES_CLAIM_UNFREEZE = 8,
+enum replication_claim_kind {
+	REPL_CLAIM_RESYNCED = 1,
+	REPL_CLAIM_SILENT = 2,
+	REPL_CLAIM_NO_DATA = 4,
+	REPL_CLAIM_UNFREEZE = 8,
 };
 
-struct copies_claim {
+struct replication_claim {
 	uint64_t id, boot;            /* of the replica; boot is 0 in a claim about this node itself */
-	uint8_t kind;                 /* enum copies_claim_kind */
+	uint8_t kind;                 /* enum replication_claim_kind */
 	uint64_t epoch;               /* the claim holds under this table only */
 	const struct slot_set *slots; /* FILLED: the resynchronized slots. Valid until the next call into lib/replication */
 };
 
 /* Lists this node's claims about its replicas and about itself. Returns their number, at most `max`. */
-uint32_t copies_claims(const struct replication *copies, struct copies_claim *claims, uint32_t max);
+uint32_t replication_claims(const struct replication *copies, struct replication_claim *claims, uint32_t max);
 
 /* Whether this node leads nothing, and nobody waits for what it knows. */
-bool copies_is_idle(const struct replication *copies);
+bool replication_is_idle(const struct replication *copies);
 
-void copies_check(const struct replication *copies);
+void replication_check(const struct replication *copies);
 
 #endif

@@ -7,16 +7,16 @@
 
 /* --- streams ---------------------------------------------------------------------------------- */
 
-static struct copies_sent *
-sent_at(struct copies_stream *stream, uint64_t message)
+static struct repl_sent *
+sent_at(struct repl_stream *stream, uint64_t message)
 {
-	return &stream->sent[message % COPIES_WINDOW];
+	return &stream->sent[message % REPL_WINDOW];
 }
 
 void
-copies_stream_restart(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker)
+send_restart_stream(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker)
 {
-	struct copies_stream *stream = &peer->out[worker];
+	struct repl_stream *stream = &peer->out[worker];
 
 	/* What is committed is with everybody who must have it, and may be gone from the shard's ring. */
 	if (stream->safe < copies->commit[worker])
@@ -26,18 +26,18 @@ copies_stream_restart(struct replication *copies, struct now now, struct copies_
 	stream->message = stream->arrived = stream->received = stream->bytes_out = stream->group_bytes = stream->pages_out = 0;
 	stream->cursor = stream->safe_cursor;
 	stream->moved_ns = now.mono_ns;
-	copies_read_give(copies, stream);
+	repl_stream_drop_read(copies, stream);
 	copies->counters.runs++;
 }
 
 /* A message was acknowledged: the next one is not given up much sooner than this one took. */
 static void
-note_answered(struct copies_stream *stream, struct now now, const struct copies_sent *sent)
+note_answered(struct repl_stream *stream, struct now now, const struct repl_sent *sent)
 {
 	uint64_t took_ns = now.mono_ns - sent->at_ns;
 
-	pace_answered(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
-	stream->retry_ns = 2 * took_ns < COPIES_RETRY_NS ? COPIES_RETRY_NS : 2 * took_ns < COPIES_RETRY_MAX_NS ? 2 * took_ns : COPIES_RETRY_MAX_NS;
+	pace_on_ack(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
+	stream->retry_ns = 2 * took_ns < REPL_RETRY_NS ? REPL_RETRY_NS : 2 * took_ns < REPL_RETRY_MAX_NS ? 2 * took_ns : REPL_RETRY_MAX_NS;
 	stream->bytes_out -= sent->bytes;
 	stream->pages_out -= sent->page;
 	stream->safe = sent->more ? stream->safe : sent->upto; /* half a group is not committed */
@@ -45,14 +45,14 @@ note_answered(struct copies_stream *stream, struct now now, const struct copies_
 }
 
 static bool
-is_out(const struct copies_stream *stream)
+is_out(const struct repl_stream *stream)
 {
 	return stream->message != stream->arrived;
 }
 
 /* Nothing is on its way: all that was looked at is there. */
 static void
-note_safe(struct copies_stream *stream)
+note_safe(struct repl_stream *stream)
 {
 	if (is_out(stream) || stream->next == 0 || stream->group_bytes > 0)
 		return;
@@ -61,13 +61,13 @@ note_safe(struct copies_stream *stream)
 }
 
 void
-copies_arrived(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
+send_on_ack(struct replication *copies, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
-	struct copies_stream *stream = &peer->out[record->stream];
+	struct repl_stream *stream = &peer->out[record->stream];
 
 	if (record->run != stream->run || record->message > stream->message)
 		return;
-	if (record->flags & COPY_BEHIND) {
+	if (record->flags & REPL_BEHIND) {
 		if (!stream->behind) { /* it will in a moment; if not, it is asked less and less often */
 			stream->moved_ns = now.mono_ns;
 			stream->retry_ns = BEHIND_RETRY_NS;
@@ -82,9 +82,9 @@ copies_arrived(struct replication *copies, struct now now, struct copies_peer *p
 	if (record->message <= stream->arrived)
 		return;
 	for (uint64_t m = stream->arrived + 1; m <= record->message; m++) {
-		const struct copies_sent *sent = sent_at(stream, m);
+		const struct repl_sent *sent = sent_at(stream, m);
 
-		copies->counters.resync_pages_out += sent->page && peer->fill == COPIES_FILL_READING;
+		copies->counters.resync_pages_out += sent->page && peer->fill == RESYNC_READING;
 		note_answered(stream, now, sent);
 	}
 	stream->arrived = record->message;
@@ -96,35 +96,35 @@ copies_arrived(struct replication *copies, struct now now, struct copies_peer *p
 		copies->reports_due = true;
 	}
 	note_safe(stream);
-	copies_commit(copies);
+	send_advance_commit(copies);
 }
 
 /* Whether the peer must have a change before it is committed. */
 static bool
-must_have(const struct replication *copies, const struct copies_peer *peer)
+must_have(const struct replication *copies, const struct repl_peer *peer)
 {
 	return peer->id != 0 && !MUTATED(&copies->config, COMMIT_ALONE) &&
-	    (peer->synced || (peer->fill >= COPIES_FILL_READING && !MUTATED(&copies->config, FILLED_BEHIND)));
+	    (peer->synced || (peer->fill >= RESYNC_READING && !MUTATED(&copies->config, FILLED_BEHIND)));
 }
 
 void
-copies_commit(struct replication *copies)
+send_advance_commit(struct replication *copies)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		uint64_t upto = store_told(copies->config.store, w), commit = copies->commit[w];
 
-		copies_missed_written(copies, w, upto);
+		partial_record_writes(copies, w, upto);
 		if (copies->copied && !copies->settled && !MUTATED(&copies->config, COMMIT_UNSETTLED))
 			continue; /* workers may still write in slots that went to others */
 		for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++)
 			if (must_have(copies, &copies->peers[i]) && copies->peers[i].out[w].safe < upto)
 				upto = copies->peers[i].out[w].safe;
 		if (copies->any_frozen)
-			upto = copies_frozen_limit(copies, w, upto);
+			upto = eligible_commit_limit(copies, w, upto);
 		if (upto <= commit)
 			continue;
 		if (copies->any_scant)
-			copies_scant_count(copies, w, commit, upto);
+			view_count_under_replicated(copies, w, commit, upto);
 		atomic_store_explicit(&copies->commit[w], upto, memory_order_release);
 		copies->wake |= 1u << w;
 	}
@@ -133,9 +133,9 @@ copies_commit(struct replication *copies)
 /* --- messages --------------------------------------------------------------------------------- */
 
 static bool
-concerns(const struct copies_peer *peer, const struct store_change *change)
+concerns(const struct repl_peer *peer, const struct store_change *change)
 {
-	if (peer->lacks && copies_is_refusal_for(peer, change))
+	if (peer->lacks && eligible_is_refusal_for(peer, change))
 		return true;
 	return change_names_slots(change->kind) ||
 	    (change->kind != CHANGE_NOTHING && slot_set_has(&peer->wanted, change->slot));
@@ -185,10 +185,10 @@ compose_told(const struct store_change *told, struct writer *out)
  * belongs to the last one in the message.
  */
 static uint64_t
-compose_changes(const struct replication *copies, const struct copies_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
+compose_changes(const struct replication *copies, const struct repl_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
 {
-	const struct copies_stream *stream = &peer->out[worker];
-	uint32_t len = pace_window(&stream->pace) / 2 < COPIES_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : COPIES_MESSAGE_LEN;
+	const struct repl_stream *stream = &peer->out[worker];
+	uint32_t len = pace_window(&stream->pace) / 2 < REPL_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : REPL_MESSAGE_LEN;
 	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : len); /* the end of a long group has a message of its own */
 	uint64_t number = stream->next, whole = 0; /* the number behind the last change with a key, if there is one */
 	uint8_t *whole_at = NULL;
@@ -200,9 +200,9 @@ compose_changes(const struct replication *copies, const struct copies_peer *peer
 		store_change(copies->config.store, worker, number, &told);
 		if (!concerns(peer, &told))
 			continue;
-		joined = copies_is_joined(copies, worker, number, &told);
+		joined = groups_is_joined(copies, worker, number, &told);
 		if ((out->at > enough && !joined) || !compose_told(&told, out)) {
-			*more = joined && (stream->group_bytes < COPIES_GROUP_BYTES || whole == 0);
+			*more = joined && (stream->group_bytes < REPL_GROUP_BYTES || whole == 0);
 			if (!joined || *more)
 				break;
 			/* A long group is cut here. Outcomes of merged writes (staged.h) must stay with their item. */
@@ -219,27 +219,27 @@ compose_changes(const struct replication *copies, const struct copies_peer *peer
 
 /* Where the stream must stop for now: a part of the shard that was read out stands between the changes before and after it. */
 static uint64_t
-limit_of(const struct replication *copies, const struct copies_stream *stream, uint32_t worker)
+limit_of(const struct replication *copies, const struct repl_stream *stream, uint32_t worker)
 {
-	uint64_t told = copies_sendable(copies, worker);
+	uint64_t told = groups_last_sendable(copies, worker);
 
 	return stream->read && stream->read->job.written < told ? stream->read->job.written : told;
 }
 
 static bool
-is_open(const struct copies_peer *peer, const struct copies_stream *stream)
+is_open(const struct repl_peer *peer, const struct repl_stream *stream)
 {
-	return (peer->synced || peer->fill >= COPIES_FILL_READING) && stream->message - stream->arrived < COPIES_WINDOW &&
+	return (peer->synced || peer->fill >= RESYNC_READING) && stream->message - stream->arrived < REPL_WINDOW &&
 	    (stream->bytes_out < pace_window(&stream->pace) || stream->group_bytes > 0) && (!stream->read || stream->read_done);
 }
 
 bool
-copies_stream_due(const struct replication *copies, const struct copies_peer *peer, uint32_t worker)
+send_is_due(const struct replication *copies, const struct repl_peer *peer, uint32_t worker)
 {
-	const struct copies_stream *stream = &peer->out[worker];
+	const struct repl_stream *stream = &peer->out[worker];
 
 	return is_open(peer, stream) && (stream->next <= limit_of(copies, stream, worker) ||
-	    (stream->read && copies_sendable(copies, worker) >= stream->read->job.written));
+	    (stream->read && groups_last_sendable(copies, worker) >= stream->read->job.written));
 }
 
 /*
@@ -255,10 +255,10 @@ published(const struct replication *copies, uint32_t worker)
 }
 
 static bool
-news_due(const struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker)
+news_due(const struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker)
 {
-	struct copies_stream *stream = &peer->out[worker];
-	bool ready = copies_is_ready(copies);
+	struct repl_stream *stream = &peer->out[worker];
+	bool ready = repl_is_ready(copies);
 
 	if (worker == 0 && ready && !peer->ready_told && (peer->synced || peer->part_count > 0))
 		return true;
@@ -266,30 +266,30 @@ news_due(const struct replication *copies, struct now now, struct copies_peer *p
 }
 
 static void
-hand_out(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct view body, struct copies_post *post)
+hand_out(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker, struct view body, struct replication_post *post)
 {
-	const struct copies_stream *stream = &peer->out[worker];
-	struct copies_posting *posting = &copies->posting;
-	uint8_t flags = (uint8_t)((copies_is_ready(copies) ? COPY_READY : 0) | (posting->more ? COPY_MORE : 0) | (posting->page ? COPY_PAGE : 0));
-	struct copy_record record = { .kind = COPY_CHANGES, .stream = (uint8_t)worker, .flags = flags, .epoch = copies->epoch,
+	const struct repl_stream *stream = &peer->out[worker];
+	struct repl_posting *posting = &copies->posting;
+	uint8_t flags = (uint8_t)((repl_is_ready(copies) ? REPL_READY : 0) | (posting->more ? REPL_MORE : 0) | (posting->page ? REPL_PAGE : 0));
+	struct repl_record record = { .kind = REPL_CHANGES, .stream = (uint8_t)worker, .flags = flags, .epoch = copies->epoch,
 		.run = stream->run, .message = posting->numbered ? stream->message + 1 : 0, .upto = posting->next - 1,
 		.committed = published(copies, worker), .wall_ms = now.wall_ms, .body = body };
 
-	copy_record_compose(&record, copies->scratch);
+	repl_record_compose(&record, copies->scratch);
 	posting->peer = peer;
-	posting->kind = COPY_CHANGES;
+	posting->kind = REPL_CHANGES;
 	posting->stream = (uint8_t)worker;
 	posting->bytes = body.len;
 	posting->committed = record.committed;
-	*post = (struct copies_post){ .member = peer->id, .head = view_of(copies->scratch, COPY_HEAD_LEN), .body = body,
-		.tag = posting->numbered ? COPIES_TAG | (uint64_t)(peer - copies->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(copies->scratch, REPL_HEAD_LEN), .body = body,
+		.tag = posting->numbered ? REPL_TAG | (uint64_t)(peer - copies->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
 }
 
 /* Whether what was read out for the stream belongs to a resync, and not to comparing or to hot keys. */
 static bool
-is_resync_page(const struct copies_stream *stream)
+is_resync_page(const struct repl_stream *stream)
 {
-	return stream->read->job.kind == COPYING_READ || stream->read->job.kind == COPYING_NAMED;
+	return stream->read->job.kind == REPL_JOB_READ || stream->read->job.kind == REPL_JOB_READ_KEYS;
 }
 
 /*
@@ -297,33 +297,33 @@ is_resync_page(const struct copies_stream *stream)
  * parts and changes take turns, and a fill has half of the stream however much is written.
  */
 static bool
-is_page_next(const struct copies_stream *stream)
+is_page_next(const struct repl_stream *stream)
 {
 	return stream->read && is_resync_page(stream) && stream->live_bytes == 0 && stream->group_bytes == 0;
 }
 
 bool
-copies_changes_post(struct replication *copies, struct now now, struct copies_peer *peer, uint32_t worker, struct copies_post *post)
+send_post_changes(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
 {
-	struct copies_stream *stream = &peer->out[worker];
-	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
-	struct copies_posting *posting = &copies->posting;
+	struct repl_stream *stream = &peer->out[worker];
+	struct writer out = writer_of(copies->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
+	struct repl_posting *posting = &copies->posting;
 
-	*posting = (struct copies_posting){ .next = stream->next };
-	if (copies_stream_due(copies, peer, worker)) {
+	*posting = (struct repl_posting){ .next = stream->next };
+	if (send_is_due(copies, peer, worker)) {
 		uint64_t next = is_page_next(stream) ? stream->next : compose_changes(copies, peer, worker, limit_of(copies, stream, worker), &out, &posting->more);
-		uint32_t len = (uint32_t)(out.at - copies->scratch) - COPY_HEAD_LEN;
+		uint32_t len = (uint32_t)(out.at - copies->scratch) - REPL_HEAD_LEN;
 
 		posting->next = next;
 		if (len > 0) {
 			posting->numbered = true;
-			hand_out(copies, now, peer, worker, view_of(copies->scratch + COPY_HEAD_LEN, len), post);
+			hand_out(copies, now, peer, worker, view_of(copies->scratch + REPL_HEAD_LEN, len), post);
 			return true;
 		}
 		stream->next = next; /* nothing of it concerns this peer */
 		if (stream->read && next > stream->read->job.written && !is_resync_page(stream) &&
 		    stream->read->job.out_len == 0) {
-			copies_read_give(copies, stream);
+			repl_stream_drop_read(copies, stream);
 		} else if (stream->read && (next > stream->read->job.written || is_page_next(stream))) {
 			posting->numbered = posting->page = true;
 			hand_out(copies, now, peer, worker, view_of(stream->read->job.out, stream->read->job.out_len), post);
@@ -338,7 +338,7 @@ copies_changes_post(struct replication *copies, struct now now, struct copies_pe
 }
 
 void
-copies_stream_waits(struct copies_stream *stream, struct now now)
+send_start_timeout(struct repl_stream *stream, struct now now)
 {
 	if (!stream->waits)
 		stream->heard_ns = now.mono_ns;
@@ -346,26 +346,26 @@ copies_stream_waits(struct copies_stream *stream, struct now now)
 }
 
 void
-copies_changes_posted(struct replication *copies, struct now now)
+send_on_posted(struct replication *copies, struct now now)
 {
-	const struct copies_posting *posting = &copies->posting;
-	struct copies_peer *peer = posting->peer;
-	struct copies_stream *stream = &peer->out[posting->stream];
+	const struct repl_posting *posting = &copies->posting;
+	struct repl_peer *peer = posting->peer;
+	struct repl_stream *stream = &peer->out[posting->stream];
 
 	stream->told_commit = posting->committed;
-	stream->tell_ns = now.mono_ns + COPIES_TELL_NS;
-	peer->ready_told |= copies_is_ready(copies);
+	stream->tell_ns = now.mono_ns + REPL_COMMIT_NOTICE_NS;
+	peer->ready_told |= repl_is_ready(copies);
 	if (!posting->numbered)
 		return;
 	if (!is_out(stream)) {
 		stream->moved_ns = now.mono_ns;
-		stream->retry_ns = stream->behind || stream->retry_ns > COPIES_RETRY_NS ? stream->retry_ns : COPIES_RETRY_NS;
+		stream->retry_ns = stream->behind || stream->retry_ns > REPL_RETRY_NS ? stream->retry_ns : REPL_RETRY_NS;
 	}
-	copies_stream_waits(stream, now);
+	send_start_timeout(stream, now);
 	stream->next = posting->next;
-	if (posting->page && stream->read->job.kind == COPYING_COMPARE) {
+	if (posting->page && stream->read->job.kind == REPL_JOB_COMPARE) {
 		copies->counters.compared += stream->read->job.keys;
-	} else if (posting->page && stream->read->job.kind == COPYING_HOT_READ) {
+	} else if (posting->page && stream->read->job.kind == REPL_JOB_HOT_READ) {
 		copies->counters.hot_resent += stream->read->job.keys;
 	} else if (posting->page) {
 		peer->filled.bytes += posting->bytes;
@@ -376,8 +376,8 @@ copies_changes_posted(struct replication *copies, struct now now)
 		stream->live_bytes -= posting->bytes < stream->live_bytes ? posting->bytes : stream->live_bytes;
 	}
 	if (posting->page)
-		copies_read_give(copies, stream);
-	*sent_at(stream, ++stream->message) = (struct copies_sent){ .upto = stream->next - 1, .cursor = stream->cursor, .at_ns = now.mono_ns,
+		repl_stream_drop_read(copies, stream);
+	*sent_at(stream, ++stream->message) = (struct repl_sent){ .upto = stream->next - 1, .cursor = stream->cursor, .at_ns = now.mono_ns,
 		.bytes = posting->bytes, .bytes_out = stream->bytes_out + posting->bytes, .more = posting->more, .page = posting->page };
 	stream->pages_out += posting->page;
 	stream->group_bytes = posting->more ? stream->group_bytes + posting->bytes : 0;
@@ -391,14 +391,14 @@ copies_changes_posted(struct replication *copies, struct now now)
  * writes would wait for it as long as it is away.
  */
 static bool
-is_stuck(const struct replication *copies, const struct copies_peer *peer, uint32_t worker)
+is_stuck(const struct replication *copies, const struct repl_peer *peer, uint32_t worker)
 {
-	return !peer->synced && peer->out[worker].waits && !is_out(&peer->out[worker]) && copies_stream_due(copies, peer, worker);
+	return !peer->synced && peer->out[worker].waits && !is_out(&peer->out[worker]) && send_is_due(copies, peer, worker);
 }
 
 /* The link loses nothing without saying so. Only a replica does, so there is no hurry to repeat what may just be long: once before it counts as silent is enough. */
 static uint64_t
-patience_ns(const struct replication *copies, const struct copies_stream *stream)
+patience_ns(const struct replication *copies, const struct repl_stream *stream)
 {
 	uint64_t way_ns = stream->behind ? 0 : (uint64_t)stream->bytes_out * PACE_BYTE_NS;
 
@@ -410,24 +410,24 @@ patience_ns(const struct replication *copies, const struct copies_stream *stream
  * with such data does not count as waiting, up to `limit_ns` of it. Returns the adjusted start of the wait.
  */
 static uint64_t
-wait_start_ns(const struct copies_peer *peer, uint64_t since_ns, uint64_t limit_ns)
+wait_start_ns(const struct repl_peer *peer, uint64_t since_ns, uint64_t limit_ns)
 {
 	return peer->bulk_ns > since_ns ? now_earlier(peer->bulk_ns, since_ns + limit_ns) : since_ns;
 }
 
 static bool
-is_silent(const struct replication *copies, struct now now, const struct copies_peer *peer,
-    const struct copies_stream *stream)
+is_silent(const struct replication *copies, struct now now, const struct repl_peer *peer,
+    const struct repl_stream *stream)
 {
 	uint64_t silent_ns = copies->config.silent_ns;
 
-	return now.mono_ns >= wait_start_ns(peer, stream->heard_ns, (COPIES_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
+	return now.mono_ns >= wait_start_ns(peer, stream->heard_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
 }
 
 /* To send again what is still queued would only lengthen the queue. A replica that is behind has dropped it. */
 static bool
-is_retry_due(const struct replication *copies, struct now now, const struct copies_peer *peer,
-    const struct copies_stream *stream)
+is_retry_due(const struct replication *copies, struct now now, const struct repl_peer *peer,
+    const struct repl_stream *stream)
 {
 	uint64_t limit_ns = stream->behind ? 0 : copies->config.silent_ns;
 
@@ -435,10 +435,10 @@ is_retry_due(const struct replication *copies, struct now now, const struct copi
 }
 
 void
-copies_streams_tick(struct replication *copies, struct now now, struct copies_peer *peer)
+send_tick(struct replication *copies, struct now now, struct repl_peer *peer)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-		struct copies_stream *stream = &peer->out[w];
+		struct repl_stream *stream = &peer->out[w];
 
 		if (!is_out(stream) && !stream->read && stream->next > store_told(copies->config.store, w))
 			stream->waits = false; /* what was on its way is not repeated: it was only to be compared */
@@ -446,7 +446,7 @@ copies_streams_tick(struct replication *copies, struct now now, struct copies_pe
 			continue;
 		if (is_silent(copies, now, peer, stream) && !peer->silent && must_have(copies, peer)) {
 			if (!peer->synced && peer->fill != COPIES_FILLED) {
-				copies_fill_break(copies, now, peer);
+				resync_abort(copies, now, peer);
 				return;
 			}
 			peer->silent = true;
@@ -454,8 +454,8 @@ copies_streams_tick(struct replication *copies, struct now now, struct copies_pe
 		}
 		if (!is_out(stream) || !is_retry_due(copies, now, peer, stream))
 			continue;
-		stream->retry_ns = 2 * stream->retry_ns < COPIES_RETRY_MAX_NS ? 2 * stream->retry_ns : COPIES_RETRY_MAX_NS;
-		pace_timed_out(&stream->pace);
-		copies_stream_restart(copies, now, peer, w);
+		stream->retry_ns = 2 * stream->retry_ns < REPL_RETRY_MAX_NS ? 2 * stream->retry_ns : REPL_RETRY_MAX_NS;
+		pace_on_timeout(&stream->pace);
+		send_restart_stream(copies, now, peer, w);
 	}
 }

@@ -34,7 +34,7 @@ classify_owners(const struct ring_table *table, const struct ring_presence *pres
 }
 
 void
-copies_stake(const struct ring_snapshot *ring, const struct ring_presence *presence, uint64_t id,
+stake_compute(const struct ring_snapshot *ring, const struct ring_presence *presence, uint64_t id,
     struct stake *stake)
 {
 	const struct ring_table *table = &ring->table;

@@ -8,8 +8,8 @@
  * Threads: any. Memory: the caller's. Pure.
  * Bounds: visits every slot once.
  */
-#ifndef COPIES_STAKE_H
-#define COPIES_STAKE_H
+#ifndef REPLICATION_STAKE_H
+#define REPLICATION_STAKE_H
 
 #include "ring/presence.h"
 
@@ -25,7 +25,7 @@ struct stake {
 	uint32_t exposed;   /* there is a receiver, and the other holders are no majority of the replication factor */
 };
 
-void copies_stake(const struct ring_snapshot *ring, const struct ring_presence *presence, uint64_t id,
+void stake_compute(const struct ring_snapshot *ring, const struct ring_presence *presence, uint64_t id,
     struct stake *stake);
 
 #endif

@@ -9,34 +9,34 @@ enum { LOST_BLOCK_LEN = 64 << 10 };
 
 /* Whether another node than `from` leads a slot of the batch, or a slot is frozen. */
 static bool
-is_orphan(const struct replication *copies, const struct copies_batch *batch, uint16_t from)
+is_orphan(const struct replication *copies, const struct repl_batch *batch, uint16_t from)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
 
 	while (change_next(&in, &change))
-		if (from == RING_NOBODY || (change_is_flush(&change) ? copies_flush_is_orphan(copies, &change, from) :
-		    copies_leader(copies, change.slot) != from) ||
-		    copies_keeps_in_doubt(copies, &change))
+		if (from == RING_NOBODY || (change_is_flush(&change) ? flushes_is_orphan(copies, &change, from) :
+		    repl_leader(copies, change.slot) != from) ||
+		    eligible_keeps_in_doubt(copies, &change))
 			return true;
 	return false;
 }
 
 void
-copies_orphans_add(struct replication *copies, struct copies_list *list, uint16_t from)
+takeover_add_orphans(struct replication *copies, struct repl_list *list, uint16_t from)
 {
-	struct copies_list all = *list;
-	struct copies_batch *batch;
+	struct repl_list all = *list;
+	struct repl_batch *batch;
 
-	*list = (struct copies_list){ NULL, NULL };
-	while ((batch = copies_list_take(&all)) != NULL)
-		copies_list_add(is_orphan(copies, batch, from) ? &copies->orphans : list, batch);
+	*list = (struct repl_list){ NULL, NULL };
+	while ((batch = repl_list_take(&all)) != NULL)
+		repl_list_add(is_orphan(copies, batch, from) ? &copies->orphans : list, batch);
 }
 
 void
-copies_doubt(struct copies_list *list)
+takeover_doubt_outcomes(struct repl_list *list)
 {
-	for (struct copies_batch *batch = list->first; batch; batch = batch->next)
+	for (struct repl_batch *batch = list->first; batch; batch = batch->next)
 		batch->doubt = true;
 }
 
@@ -44,10 +44,10 @@ copies_doubt(struct copies_list *list)
 static bool
 is_known(const struct replication *copies, const struct change *change)
 {
-	uint16_t leader = copies_leader(copies, change->slot);
-	const struct copies_peer *peer = leader == RING_NOBODY ? NULL : copies_peer_at(copies, leader);
+	uint16_t leader = repl_leader(copies, change->slot);
+	const struct repl_peer *peer = leader == RING_NOBODY ? NULL : repl_peer_at(copies, leader);
 
-	if (copies_keeps_in_doubt(copies, change))
+	if (eligible_keeps_in_doubt(copies, change))
 		return false;
 	if (change_is_flush(change))
 		return copies->reported && !copies->any_pending;
@@ -57,7 +57,7 @@ is_known(const struct replication *copies, const struct change *change)
 }
 
 static bool
-is_settled(const struct replication *copies, const struct copies_batch *batch)
+is_settled(const struct replication *copies, const struct repl_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
@@ -69,7 +69,7 @@ is_settled(const struct replication *copies, const struct copies_batch *batch)
 }
 
 bool
-copies_is_awaited(const struct replication *copies)
+takeover_is_report_awaited(const struct replication *copies)
 {
 	for (uint16_t i = 0; i < copies->peer_count; i++)
 		if (copies->peers[i].id != 0 && copies->peers[i].leads && !copies->peers[i].ready)
@@ -78,20 +78,20 @@ copies_is_awaited(const struct replication *copies)
 }
 
 void
-copies_orphans_sweep(struct replication *copies)
+takeover_sweep_orphans(struct replication *copies)
 {
-	struct copies_list all = copies->orphans;
-	struct copies_batch *batch;
+	struct repl_list all = copies->orphans;
+	struct repl_batch *batch;
 
 	/* Leaders that are not ready count what was told them by its place: nothing may leave meanwhile. */
-	if (!copies->orphans.first || !copies->reported || copies_is_awaited(copies))
+	if (!copies->orphans.first || !copies->reported || takeover_is_report_awaited(copies))
 		return;
-	copies->orphans = (struct copies_list){ NULL, NULL };
-	while ((batch = copies_list_take(&all)) != NULL) {
+	copies->orphans = (struct repl_list){ NULL, NULL };
+	while ((batch = repl_list_take(&all)) != NULL) {
 		if (is_settled(copies, batch))
-			copies_batch_give(copies, batch);
+			repl_batch_give(copies, batch);
 		else
-			copies_list_add(&copies->orphans, batch);
+			repl_list_add(&copies->orphans, batch);
 	}
 }
 
@@ -134,9 +134,9 @@ compose_lost(const struct store_change *told, struct writer *out)
 static uint64_t
 note_lost(struct replication *copies, uint32_t worker, uint64_t number, uint64_t upto)
 {
-	struct copy_record record = { .kind = COPY_UNSURE, .body = { .data = copies->scratch } };
+	struct repl_record record = { .kind = REPL_IN_DOUBT, .body = { .data = copies->scratch } };
 	struct writer out = writer_of(copies->scratch, LOST_BLOCK_LEN);
-	struct copies_batch *batch;
+	struct repl_batch *batch;
 
 	for (; number <= upto; number++) {
 		struct store_change told;
@@ -146,14 +146,14 @@ note_lost(struct replication *copies, uint32_t worker, uint64_t number, uint64_t
 			break;
 	}
 	record.body.len = (uint32_t)(out.at - copies->scratch);
-	batch = record.body.len > 0 ? copies_batch_take(copies, &record) : NULL;
+	batch = record.body.len > 0 ? repl_batch_take(copies, &record) : NULL;
 	if (batch)
-		copies_list_add(&copies->orphans, batch);
+		repl_list_add(&copies->orphans, batch);
 	return number;
 }
 
 void
-copies_takeover_settled(struct replication *copies)
+takeover_on_settled(struct replication *copies)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
 		uint64_t told = store_told(copies->config.store, w);
@@ -162,7 +162,7 @@ copies_takeover_settled(struct replication *copies)
 		for (uint64_t number = copies->commit[w] + 1; number <= told;)
 			number = note_lost(copies, w, number, told);
 	}
-	copies_orphans_compact(copies);
+	orphans_compact(copies);
 }
 
 /* --- telling leaders ---------------------------------------------------------------------------- */
@@ -182,15 +182,15 @@ compose_unsure(const struct replication *copies, uint16_t leader, uint32_t *skip
 	bool own = leader != RING_NOBODY && copies->ring->topology.members[leader].id == copies->config.self;
 	uint32_t seen = 0;
 
-	copies_flushes_compose(copies, out);
-	for (const struct copies_batch *batch = copies->orphans.first; batch; batch = batch->next) {
+	flushes_compose(copies, out);
+	for (const struct repl_batch *batch = copies->orphans.first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
 		while (change_next(&in, &change)) {
 			struct change key = { .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key };
 
-			if (change_is_flush(&change) || copies_leader(copies, change.slot) != leader)
+			if (change_is_flush(&change) || repl_leader(copies, change.slot) != leader)
 				continue;
 			if (ring_is_frozen(&copies->ring->table, change.slot) && !is_in_sync(copies, change.slot))
 				continue; /* the leader does not wait for this node, and may write nothing later */
@@ -210,10 +210,10 @@ compose_unsure(const struct replication *copies, uint16_t leader, uint32_t *skip
 }
 
 bool
-copies_unsure_post(struct replication *copies, struct now now, struct copies_peer *peer, struct copies_post *post)
+takeover_post_report(struct replication *copies, struct now now, struct repl_peer *peer, struct replication_post *post)
 {
-	struct writer out = writer_of(copies->scratch + COPY_HEAD_LEN, LINK_MESSAGE_MAX - COPY_HEAD_LEN);
-	struct copy_record record = { .kind = COPY_UNSURE, .epoch = copies->epoch, .message = peer->part };
+	struct writer out = writer_of(copies->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
+	struct repl_record record = { .kind = REPL_IN_DOUBT, .epoch = copies->epoch, .message = peer->part };
 	uint32_t keys = peer->skip;
 	bool last;
 
@@ -222,8 +222,8 @@ copies_unsure_post(struct replication *copies, struct now now, struct copies_pee
 	last = compose_unsure(copies, ring_find_id(&copies->ring->topology, peer->id), &keys, &out);
 	record.upto = last ? peer->part + 1 : 0;
 	record.committed = copies->heir_quiet_ns > now.mono_ns ? (copies->heir_quiet_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
-	record.body = view_of(copies->scratch + COPY_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - COPY_HEAD_LEN);
-	copies_hand_out(copies, peer, &record, post);
+	record.body = view_of(copies->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - REPL_HEAD_LEN);
+	post_record(copies, peer, &record, post);
 	copies->posting.last = last;
 	copies->posting.keys = keys;
 	return true;
@@ -234,16 +234,16 @@ copies_unsure_post(struct replication *copies, struct now now, struct copies_pee
 static void
 give_again(struct replication *copies)
 {
-	struct copies_list all = copies->again;
-	struct copies_batch *batch;
+	struct repl_list all = copies->again;
+	struct repl_batch *batch;
 
-	copies->again = (struct copies_list){ NULL, NULL };
-	while ((batch = copies_list_take(&all)) != NULL) {
+	copies->again = (struct repl_list){ NULL, NULL };
+	while ((batch = repl_list_take(&all)) != NULL) {
 		batch->workers = batch->staging = 0;
 		if (batch->out > 0)
-			copies_list_add(&copies->again, batch);
+			repl_list_add(&copies->again, batch);
 		else
-			copies_batch_give(copies, batch);
+			repl_batch_give(copies, batch);
 	}
 }
 
@@ -251,11 +251,11 @@ give_again(struct replication *copies)
 static void
 expect_owners(struct replication *copies, uint16_t slot, uint64_t quiet_ns, bool follows)
 {
-	uint16_t before = copies_before(copies, slot);
-	struct copies_peer *former = before == RING_NOBODY ? NULL : copies_peer_at(copies, before);
+	uint16_t before = repl_former_leader(copies, slot);
+	struct repl_peer *former = before == RING_NOBODY ? NULL : repl_peer_at(copies, before);
 
 	for (unsigned n = 1; n < ring_places(&copies->ring->table, slot); n++) {
-		struct copies_peer *peer = copies_peer_at(copies, ring_owner(&copies->ring->table, slot, n));
+		struct repl_peer *peer = repl_peer_at(copies, ring_owner(&copies->ring->table, slot, n));
 
 		if (peer && ring_is_synced(&copies->ring->table, slot, n))
 			peer->expected = true;
@@ -269,7 +269,7 @@ expect_owners(struct replication *copies, uint16_t slot, uint64_t quiet_ns, bool
 }
 
 void
-copies_takeover_begin(struct replication *copies, uint64_t quiet_ns, bool unfinished, bool follows)
+takeover_begin(struct replication *copies, uint64_t quiet_ns, bool unfinished, bool follows)
 {
 	give_again(copies);
 	copies->tail.open = 0;
@@ -287,37 +287,37 @@ copies_takeover_begin(struct replication *copies, uint64_t quiet_ns, bool unfini
 }
 
 bool
-copies_again(struct replication *copies, const struct copy_record *record)
+takeover_queue_restage(struct replication *copies, const struct repl_record *record)
 {
-	struct copies_batch *batch;
+	struct repl_batch *batch;
 
 	if (record->body.len == 0 || MUTATED(&copies->config, UNSURE_LEFT))
 		return true;
-	batch = copies_batch_take(copies, record);
+	batch = repl_batch_take(copies, record);
 	if (!batch)
 		return false;
-	if (!copies_divide(copies, NULL, batch)) {
-		copies_batch_give(copies, batch);
+	if (!receive_assign_workers(copies, NULL, batch)) {
+		repl_batch_give(copies, batch);
 		return true;
 	}
 	batch->staging = batch->workers;
-	copies_list_add(&copies->again, batch);
+	repl_list_add(&copies->again, batch);
 	copies->counters.unsure++;
 	return true;
 }
 
 void
-copies_unsure_came(struct replication *copies, struct now now, struct copies_peer *peer, const struct copy_record *record)
+takeover_on_report(struct replication *copies, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
 	uint64_t quiet_ns = now.mono_ns + record->committed * 5 / 4 * NS_PER_MS;
 
-	if (record->message >= COPIES_PARTS_MAX || record->upto > COPIES_PARTS_MAX)
+	if (record->message >= REPL_PARTS_MAX || record->upto > REPL_PARTS_MAX)
 		return;
 	if (peer->parts >> record->message & 1) {
 		peer->ready_told = false; /* it asks again, as it did not hear that we are ready */
 		return;
 	}
-	if (!copies_again(copies, record))
+	if (!takeover_queue_restage(copies, record))
 		return;
 	peer->parts |= 1ull << record->message;
 	if (record->upto > 0)
@@ -327,35 +327,35 @@ copies_unsure_came(struct replication *copies, struct now now, struct copies_pee
 }
 
 void
-copies_staged_again(struct replication *copies, struct repl_mail *mail)
+takeover_on_restaged(struct replication *copies, struct repl_mail *mail)
 {
 	uint32_t worker = mail->mail.to;
 
-	if (mail->job.cursor == COPYING_END)
+	if (mail->job.cursor == REPL_JOB_END)
 		mail->batch->staging &= ~(1u << worker);
-	copies_tail_staged(copies, worker, mail->job.written, mail->job.cursor == mail->cursor);
-	if (mail->job.cursor != COPYING_END) {
+	groups_tail_staged(copies, worker, mail->job.written, mail->job.cursor == mail->cursor);
+	if (mail->job.cursor != REPL_JOB_END) {
 		mail->cursor = mail->job.cursor;
-		copies_mail_to(copies, mail, worker);
+		repl_mail_send(copies, mail, worker);
 		return;
 	}
 	if (mail->job.written > copies->needed[worker])
 		copies->needed[worker] = mail->job.written;
 	mail->batch->out--;
-	copies_mail_give(copies, mail);
+	repl_mail_give(copies, mail);
 }
 
 static bool
-has_said_all(const struct copies_peer *peer)
+has_said_all(const struct repl_peer *peer)
 {
 	return peer->part_count > 0 && peer->parts == UINT64_MAX >> (64 - peer->part_count);
 }
 
 uint64_t
-copies_awaited(const struct replication *copies, uint16_t *at)
+replication_next_former_leader(const struct replication *copies, uint16_t *at)
 {
 	while (copies->any_pending && *at < copies->peer_count) {
-		const struct copies_peer *peer = &copies->peers[(*at)++];
+		const struct repl_peer *peer = &copies->peers[(*at)++];
 
 		if (peer->id != 0 && peer->former && !peer->quiet && !has_said_all(peer))
 			return peer->id;
@@ -364,9 +364,9 @@ copies_awaited(const struct replication *copies, uint16_t *at)
 }
 
 void
-copies_quiet(struct replication *copies, uint64_t member)
+replication_on_lease_expired(struct replication *copies, uint64_t member)
 {
-	struct copies_peer *peer = copies_peer_of(copies, member);
+	struct repl_peer *peer = repl_peer_of(copies, member);
 
 	if (peer)
 		peer->quiet = true;
@@ -389,7 +389,7 @@ is_quiet(const struct replication *copies, struct now now)
 	bool left = true;
 
 	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		const struct copies_peer *peer = &copies->peers[i];
+		const struct repl_peer *peer = &copies->peers[i];
 
 		if (peer->id != 0 && !has_said_all(peer))
 			left &= !peer->former || peer->quiet;
@@ -423,7 +423,7 @@ static void
 report(struct replication *copies)
 {
 	uint16_t self = ring_find_id(&copies->ring->topology, copies->config.self);
-	struct copy_record record = { .kind = COPY_UNSURE, .body = { .data = copies->scratch } };
+	struct repl_record record = { .kind = REPL_IN_DOUBT, .body = { .data = copies->scratch } };
 	uint32_t skip = 0;
 	bool last = self == RING_NOBODY || !copies->orphans.first;
 
@@ -433,7 +433,7 @@ report(struct replication *copies)
 
 		last = compose_unsure(copies, self, &skip, &out);
 		record.body.len = (uint32_t)(out.at - copies->scratch);
-		if (!copies_again(copies, &record)) {
+		if (!takeover_queue_restage(copies, &record)) {
 			copies->reported = false; /* once more, when there is memory */
 			return;
 		}
@@ -443,16 +443,16 @@ report(struct replication *copies)
 static void
 go_on_again(struct replication *copies)
 {
-	struct copies_list all = copies->again;
-	struct copies_batch *batch;
+	struct repl_list all = copies->again;
+	struct repl_batch *batch;
 
-	copies->again = (struct copies_list){ NULL, NULL };
-	while ((batch = copies_list_take(&all)) != NULL) {
-		copies_batch_start(copies, batch, COPYING_AGAIN);
+	copies->again = (struct repl_list){ NULL, NULL };
+	while ((batch = repl_list_take(&all)) != NULL) {
+		receive_start_batch(copies, batch, REPL_JOB_RESTAGE);
 		if (batch->workers == 0 && batch->out == 0)
-			copies_batch_give(copies, batch);
+			repl_batch_give(copies, batch);
 		else
-			copies_list_add(&copies->again, batch);
+			repl_list_add(&copies->again, batch);
 	}
 }
 
@@ -470,19 +470,19 @@ leads_without_data(const struct replication *copies)
 }
 
 void
-copies_takeover_tick(struct replication *copies, struct now now)
+takeover_tick(struct replication *copies, struct now now)
 {
 	if (!copies->settled)
 		return;
-	copies_clear_start(copies);
-	if (!copies->reported && copies->cleared && copies_is_drained(copies))
+	resync_start_clearing(copies);
+	if (!copies->reported && copies->cleared && repl_is_drained(copies))
 		report(copies);
 	if (copies->any_pending && !copies->tail.begun && has_heard_all(copies) && !leads_without_data(copies))
-		copies_tail_begin(copies);
+		groups_tail_begin(copies);
 	/* Not before slots are cleared, or what this table declares empty would go to the replicas. */
 	if (copies->cleared && (copies->tail.begun || !copies->any_pending))
 		go_on_again(copies);
 	if (copies->tail.begun && copies->any_pending && is_quiet(copies, now) && is_equal(copies))
 		finish(copies);
-	copies_orphans_sweep(copies);
+	takeover_sweep_orphans(copies);
 }

@@ -8,17 +8,17 @@
 /* --- writes with too few copies ------------------------------------------------------------------ */
 
 void
-copies_scant_note(struct replication *copies)
+view_note_under_replicated(struct replication *copies)
 {
 	memset(&copies->scant, 0, sizeof copies->scant);
 	for (uint16_t slot = 0; copies->copied && slot < SLOT_COUNT; slot++)
-		if (copies_is_scant(copies->ring, slot))
+		if (census_is_under_replicated(copies->ring, slot))
 			slot_set_add(&copies->scant, slot);
 	copies->any_scant = slot_set_any(&copies->scant);
 }
 
 void
-copies_scant_count(struct replication *copies, uint32_t worker, uint64_t commit, uint64_t upto)
+view_count_under_replicated(struct replication *copies, uint32_t worker, uint64_t commit, uint64_t upto)
 {
 	for (uint64_t number = commit + 1; number <= upto; number++) {
 		struct store_change change;
@@ -32,10 +32,10 @@ copies_scant_count(struct replication *copies, uint32_t worker, uint64_t commit,
 /* --- replicas ------------------------------------------------------------------------------------ */
 
 static void
-show_lag(const struct replication *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
+show_lag(const struct replication *copies, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
 	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-		const struct copies_stream *stream = &peer->out[w];
+		const struct repl_stream *stream = &peer->out[w];
 		uint64_t told = store_told(copies->config.store, w), quiet_ns = now.mono_ns - stream->heard_ns;
 
 		if (told > stream->safe && told > copies->commit[w])
@@ -47,21 +47,21 @@ show_lag(const struct replication *copies, struct now now, const struct copies_p
 
 /* How much of our shards is there, in thousandths. */
 static uint32_t
-progress_of(const struct replication *copies, const struct copies_peer *peer)
+progress_of(const struct replication *copies, const struct repl_peer *peer)
 {
 	uint32_t workers = copies->config.worker_count;
 	uint64_t sum = 0;
 
 	CHECK(workers > 0);
-	if (peer->fill != COPIES_FILL_READING)
-		return peer->fill > COPIES_FILL_READING ? 1000 : 0;
+	if (peer->fill != RESYNC_READING)
+		return peer->fill > RESYNC_READING ? 1000 : 0;
 	for (uint32_t w = 0; w < workers; w++) {
-		const struct copies_stream *stream = &peer->out[w];
+		const struct repl_stream *stream = &peer->out[w];
 
-		if (stream->safe_cursor >= COPYING_OUTCOMES)
+		if (stream->safe_cursor >= REPL_JOB_OUTCOMES)
 			sum += 1000;
-		else if (stream->safe_cursor & COPIES_NAMED)
-			sum += ((stream->safe_cursor & ~COPIES_NAMED) - peer->away.from) * 1000 / (peer->names_end - peer->away.from + 1);
+		else if (stream->safe_cursor & REPL_CURSOR_BACKLOG)
+			sum += ((stream->safe_cursor & ~REPL_CURSOR_BACKLOG) - peer->away.from) * 1000 / (peer->names_end - peer->away.from + 1);
 		else if (stream->positions > 0)
 			sum += stream->safe_cursor * 1000 / stream->positions;
 	}
@@ -69,12 +69,12 @@ progress_of(const struct replication *copies, const struct copies_peer *peer)
 }
 
 static void
-show_fill(const struct replication *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
+show_fill(const struct replication *copies, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
 	uint64_t so_far_ns = now.mono_ns - peer->filled.begun_ns;
 
 	out->last = peer->filled_last;
-	out->filling = out->missing > 0 && peer->fill >= COPIES_FILL_READING;
+	out->filling = out->missing > 0 && peer->fill >= RESYNC_READING;
 	out->left_ns = UINT64_MAX;
 	if (!out->filling)
 		return;
@@ -84,19 +84,19 @@ show_fill(const struct replication *copies, struct now now, const struct copies_
 }
 
 static void
-show_replica(const struct replication *copies, struct now now, const struct copies_peer *peer, struct copies_replica *out)
+show_replica(const struct replication *copies, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
 	struct slot_set synced = peer->wanted;
 
 	slot_set_remove_all(&synced, &peer->missing);
-	*out = (struct copies_replica){ .id = peer->id, .synced = slot_set_count(&synced), .missing = slot_set_count(&peer->missing) };
+	*out = (struct replication_replica){ .id = peer->id, .synced = slot_set_count(&synced), .missing = slot_set_count(&peer->missing) };
 	out->missing += slot_set_count(&peer->eligible);
 	show_lag(copies, now, peer, out);
 	show_fill(copies, now, peer, out);
 }
 
 void
-copies_view(const struct replication *copies, struct now now, struct copies_view *view)
+replication_view(const struct replication *copies, struct now now, struct replication_view *view)
 {
 	view->paused = copies->paused;
 	view->own = slot_set_count(&copies->own);
@@ -104,8 +104,8 @@ copies_view(const struct replication *copies, struct now now, struct copies_view
 	view->counters = copies->counters;
 	view->count = 0;
 	for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++) {
-		const struct copies_peer *peer = &copies->peers[i];
-		struct copies_replica *out = &view->replicas[view->count];
+		const struct repl_peer *peer = &copies->peers[i];
+		struct replication_replica *out = &view->replicas[view->count];
 
 		if (peer->id == 0)
 			continue;
@@ -115,11 +115,11 @@ copies_view(const struct replication *copies, struct now now, struct copies_view
 }
 
 void
-copies_view_drop_absent(struct copies_view *view, const struct ring_topology *topology,
+replication_view_drop_absent(struct replication_view *view, const struct ring_topology *topology,
     const struct ring_presence *presence)
 {
 	for (uint16_t i = 0; i < view->count; i++) {
-		struct copies_replica *replica = &view->replicas[i];
+		struct replication_replica *replica = &view->replicas[i];
 		uint16_t position = ring_find_id(topology, replica->id);
 
 		if (position == RING_NOBODY || presence_has_keys(presence, position))

@@ -5,16 +5,16 @@
  *   committed although fewer nodes than wanted have them.
  * Threads: the control core's.
  * Memory: the caller's. Pure.
- * Bounds: a replica for each member at most. copies_view() looks at all slots of each of them: call it some times a second.
+ * Bounds: a replica for each member at most. replication_view() looks at all slots of each of them: call it some times a second.
  */
-#ifndef COPIES_VIEW_H
-#define COPIES_VIEW_H
+#ifndef REPLICATION_VIEW_H
+#define REPLICATION_VIEW_H
 
 #include "replication/replication.h"
 #include "ring/presence.h"
 
 /* An owner of slots that this node leads. */
-struct copies_replica {
+struct replication_replica {
 	uint64_t id;
 	uint32_t synced, missing; /* slots that it has; slots that it is still to get */
 	uint64_t lag;             /* writes that it has not acknowledged */
@@ -25,17 +25,17 @@ struct copies_replica {
 	struct resync_summary last; /* the last fill that went to its end */
 };
 
-struct copies_view {
+struct replication_view {
 	bool paused;              /* nobody is filled by this node for now */
 	uint32_t own, pending;    /* slots that this node executes; slots that it leads and does not execute yet */
-	struct copies_counters counters;
+	struct replication_counters counters;
 	uint16_t count;
-	struct copies_replica replicas[RING_MEMBERS_MAX];
+	struct replication_replica replicas[RING_MEMBERS_MAX];
 };
 
-void copies_view(const struct replication *copies, struct now now, struct copies_view *view);
+void replication_view(const struct replication *copies, struct now now, struct replication_view *view);
 /* Shows all slots of a replica as missing if its process has ended. `presence` belongs to `topology`. */
-void copies_view_drop_absent(struct copies_view *view, const struct ring_topology *topology,
+void replication_view_drop_absent(struct replication_view *view, const struct ring_topology *topology,
     const struct ring_presence *presence);
 
 #endif

@@ -26,7 +26,7 @@ put_first(struct ring_table *table, uint32_t slot, unsigned n)
 }
 
 void
-ring_mark(struct ring_table *table, const struct ring_marks *marks)
+ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *marks)
 {
 	const unsigned count = table->owner_count;
 
@@ -42,9 +42,9 @@ ring_mark(struct ring_table *table, const struct ring_marks *marks)
 }
 
 void
-ring_lead(struct ring_table *table, const struct ring_marks *marks)
+ring_lead(struct ring_table *table, const struct ring_in_sync *marks)
 {
-	ring_mark(table, marks);
+	ring_apply_in_sync(table, marks);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		if (ring_leader_bit(table, slot) > 1)
 			put_first(table, slot, (unsigned)__builtin_ctz(ring_leader_bit(table, slot)));
@@ -61,7 +61,7 @@ ring_owner_count(const struct ring_topology *topology)
 }
 
 void
-ring_marks_fill(struct ring_marks *marks, uint16_t owner_count)
+ring_in_sync_set_all(struct ring_in_sync *marks, uint16_t owner_count)
 {
 	memset(marks->synced, (1 << owner_count) - 1, sizeof marks->synced);
 	memset(marks->keeper, 0, sizeof marks->keeper);
@@ -69,7 +69,7 @@ ring_marks_fill(struct ring_marks *marks, uint16_t owner_count)
 }
 
 bool
-ring_marks_full(const struct ring_marks *marks, uint16_t owner_count)
+ring_in_sync_is_full(const struct ring_in_sync *marks, uint16_t owner_count)
 {
 	const uint8_t all = (uint8_t)((1 << owner_count) - 1);
 	uint32_t differ = 0;
@@ -80,7 +80,7 @@ ring_marks_full(const struct ring_marks *marks, uint16_t owner_count)
 }
 
 bool
-ring_marks_check(const struct ring_marks *marks, const struct ring_topology *topology)
+ring_in_sync_check(const struct ring_in_sync *marks, const struct ring_topology *topology)
 {
 	uint16_t owner_count = ring_owner_count(topology), room = owner_count > 0 && owner_count < RING_OWNERS_MAX, keeper = 0;
 	uint32_t beyond = 0;
@@ -95,7 +95,7 @@ ring_marks_check(const struct ring_marks *marks, const struct ring_topology *top
 }
 
 bool
-ring_is_keeper(const struct ring_marks *marks, uint16_t position)
+ring_is_keeper(const struct ring_in_sync *marks, uint16_t position)
 {
 	uint32_t found = 0;
 
@@ -121,7 +121,7 @@ digest_bytes(const void *data, size_t len)
 }
 
 uint64_t
-ring_marks_digest(const struct ring_marks *marks)
+ring_in_sync_digest(const struct ring_in_sync *marks)
 {
 	uint64_t digest = score_mix(digest_bytes(marks->keeper, sizeof marks->keeper));
 	uint8_t eligible = 0;

@@ -45,7 +45,7 @@ hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 			list_item(job, &out, now, item, heat_is_hot(heat));
 	}
 	position = shard_walk_from(serve->shard, position);
-	job->cursor = position < shard_positions(serve->shard) ? position : COPYING_END;
+	job->cursor = position < shard_positions(serve->shard) ? position : REPL_JOB_END;
 }
 
 void

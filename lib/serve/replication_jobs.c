@@ -79,7 +79,7 @@ compare(struct serve *serve, const struct now *now, struct repl_job *job, const 
 		same = digest_of(item) == change->version;
 	if (same)
 		return;
-	change_mark(change);
+	change_set_differs(change);
 	job->keys++;
 }
 
@@ -124,7 +124,7 @@ digest_next(struct serve *serve, const struct now *now, struct repl_job *job, st
 		bytes += item->value_len;
 	}
 	position = shard_walk_from(serve->shard, position);
-	job->cursor = position < shard_positions(serve->shard) ? position : COPYING_END;
+	job->cursor = position < shard_positions(serve->shard) ? position : REPL_JOB_END;
 }
 
 static ON_WORKER void
@@ -240,7 +240,7 @@ apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 		outcome = change.kind == CHANGE_OUTCOME ? change_outcome(&change) : (struct outcome){ 0 };
 		apply(serve, now, job, &change);
 	}
-	job->cursor = COPYING_END;
+	job->cursor = REPL_JOB_END;
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
@@ -292,7 +292,7 @@ compose_deadlines(const struct serve *serve, const struct repl_job *job, struct 
 static ON_WORKER void
 read_outcomes(const struct serve *serve, struct repl_job *job, struct writer *out)
 {
-	uint32_t at = (uint32_t)(job->cursor - COPYING_OUTCOMES);
+	uint32_t at = (uint32_t)(job->cursor - REPL_JOB_OUTCOMES);
 	uint32_t end = at + OUTCOME_STEPS < ONCE_RESULTS ? at + OUTCOME_STEPS : ONCE_RESULTS;
 	struct outcome outcome;
 	uint16_t slot;
@@ -302,9 +302,9 @@ read_outcomes(const struct serve *serve, struct repl_job *job, struct writer *ou
 		if (slot_set_has(job->slots, slot) || level_has_refused(outcome.status))
 			change_outcome_compose(out, slot, &outcome);
 	if (at == ONCE_RESULTS && tell_fence(serve, out) && compose_deadlines(serve, job, out))
-		job->cursor = COPYING_END;
+		job->cursor = REPL_JOB_END;
 	else
-		job->cursor = COPYING_OUTCOMES + at;
+		job->cursor = REPL_JOB_OUTCOMES + at;
 }
 
 static ON_WORKER void
@@ -326,7 +326,7 @@ read_items(struct serve *serve, const struct now *now, struct repl_job *job, str
 		change_compose(out, &change);
 	}
 	position = shard_walk_from(serve->shard, position);
-	job->cursor = position < shard_positions(serve->shard) ? position : COPYING_OUTCOMES;
+	job->cursor = position < shard_positions(serve->shard) ? position : REPL_JOB_OUTCOMES;
 }
 
 static ON_WORKER void
@@ -336,11 +336,11 @@ read_out(struct serve *serve, const struct now *now, struct repl_job *job)
 
 	CHECK(job->out_size >= CHANGE_LEN_MAX);
 	job->positions = shard_positions(serve->shard);
-	if (job->cursor < COPYING_OUTCOMES)
+	if (job->cursor < REPL_JOB_OUTCOMES)
 		read_items(serve, now, job, &out);
-	if (job->cursor >= COPYING_OUTCOMES && MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES))
-		job->cursor = COPYING_END;
-	else if (job->cursor >= COPYING_OUTCOMES)
+	if (job->cursor >= REPL_JOB_OUTCOMES && MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES))
+		job->cursor = REPL_JOB_END;
+	else if (job->cursor >= REPL_JOB_OUTCOMES)
 		read_outcomes(serve, job, &out);
 	job->out_len = job->out_size - writer_left(&out);
 }
@@ -463,7 +463,7 @@ write_again(struct serve *serve, const struct now *now, struct repl_job *job)
 	struct change change;
 
 	if (serve->ring && serve->ring->snapshot.topology.epoch != job->epoch) {
-		job->cursor = COPYING_END;
+		job->cursor = REPL_JOB_END;
 		return;
 	}
 	for (uint32_t steps = COPY_STEPS; change_next(&in, &change); steps--) {
@@ -479,7 +479,7 @@ write_again(struct serve *serve, const struct now *now, struct repl_job *job)
 			break; /* too many writes wait for a commit */
 		cursor = (uint64_t)(in.at - job->changes.data);
 	}
-	job->cursor = cursor < job->changes.len && !in.failed ? cursor : COPYING_END;
+	job->cursor = cursor < job->changes.len && !in.failed ? cursor : REPL_JOB_END;
 }
 
 /* --- REPAIR ------------------------------------------------------------------------------------ */
@@ -508,14 +508,14 @@ clear(struct serve *serve, struct repl_job *job)
 	/* Under a newer table these slots may have new items. The old ones are then fenced, or cleared by a new job. */
 	if (serve->ring && serve->ring->snapshot.topology.epoch > job->epoch &&
 	    !MUTATED(&serve->config, CLEAR_GOES_ON)) {
-		job->cursor = COPYING_END;
+		job->cursor = REPL_JOB_END;
 		return;
 	}
 	shard_clear(serve->shard, job->slots, &position, &steps);
 	job->cursor = position;
 	if (position < shard_positions(serve->shard))
 		return;
-	job->cursor = COPYING_END;
+	job->cursor = REPL_JOB_END;
 	once_clear(serve->once, job->slots);
 	deadline_clear(serve->config.store, serve->config.worker, job->slots);
 	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
@@ -530,40 +530,40 @@ serve_copy(struct serve *serve, const struct now *now, struct mail *mail)
 
 	if (serve->config.ring)
 		serve_see_table(serve, now);
-	switch ((enum copying_kind)job->kind) {
-	case COPYING_APPLY:
+	switch ((enum repl_job_kind)job->kind) {
+	case REPL_JOB_APPLY:
 		apply_all(serve, now, job);
 		break;
-	case COPYING_READ:
+	case REPL_JOB_READ:
 		read_out(serve, now, job);
 		break;
-	case COPYING_AGAIN:
+	case REPL_JOB_RESTAGE:
 		write_again(serve, now, job);
 		break;
-	case COPYING_CLEAR:
+	case REPL_JOB_CLEAR:
 		clear(serve, job);
 		break;
-	case COPYING_NAMED:
+	case REPL_JOB_READ_KEYS:
 		read_named(serve, now, job);
 		break;
-	case COPYING_COMPARE:
+	case REPL_JOB_COMPARE:
 		digest(serve, now, job);
 		break;
-	case COPYING_REPAIR:
+	case REPL_JOB_REPAIR:
 		repair(serve, now, job);
 		break;
-	case COPYING_HOT_LIST:
+	case REPL_JOB_HOT_LIST:
 		hot_keys_list(serve, now, job);
 		break;
-	case COPYING_HOT_MARK:
+	case REPL_JOB_HOT_MARK:
 		hot_keys_mark(serve, now, job);
 		break;
-	case COPYING_HOT_READ:
+	case REPL_JOB_HOT_READ:
 		read_hot_items(serve, now, job);
 		break;
-	case COPYING_FORGET:
+	case REPL_JOB_FORGET:
 		once_clear(serve->once, job->slots);
-		job->cursor = COPYING_END;
+		job->cursor = REPL_JOB_END;
 		break;
 	}
 	job->written = shard_written(serve->shard);

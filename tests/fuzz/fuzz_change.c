@@ -100,7 +100,7 @@ do_job(struct repl_job *job)
 {
 	static struct mail mail;
 
-	for (uint32_t rounds = 0; job->cursor != COPYING_END; rounds++) {
+	for (uint32_t rounds = 0; job->cursor != REPL_JOB_END; rounds++) {
 		CHECK(rounds < 10000);
 		mail_reset(&mail);
 		mail.service = SERVICE_COPY;
@@ -133,7 +133,7 @@ static void
 use_hot_keys(uint8_t *bytes, uint32_t len)
 {
 	static uint8_t items[CHANGE_LEN_MAX];
-	struct repl_job job = { .kind = COPYING_HOT_READ, .changes = view_of(bytes, len), .slots = &every, .out = items,
+	struct repl_job job = { .kind = REPL_JOB_HOT_READ, .changes = view_of(bytes, len), .slots = &every, .out = items,
 		.out_size = sizeof items, .out_want = INPUT_MAX };
 	struct mail mail = { .job = &job };
 
@@ -141,7 +141,7 @@ use_hot_keys(uint8_t *bytes, uint32_t len)
 	serve_copy(serving.serve, &now, &mail);
 	CHECK(job.cursor <= len);
 	compose_again(view_of(items, job.out_len));
-	job = (struct repl_job){ .kind = COPYING_HOT_MARK, .changes = view_of(bytes, len), .out = bytes,
+	job = (struct repl_job){ .kind = REPL_JOB_HOT_MARK, .changes = view_of(bytes, len), .out = bytes,
 		.out_size = len };
 	serve_copy(serving.serve, &now, &mail);
 	CHECK(job.out_len <= len);
@@ -166,13 +166,13 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (data[0] & 1)
 		mend_slots(bytes, (uint32_t)size - 1);
 	job.changes = view_of(bytes, (uint32_t)size - 1);
-	job.kind = data[0] & 2 ? COPYING_AGAIN : COPYING_APPLY;
+	job.kind = data[0] & 2 ? REPL_JOB_RESTAGE : REPL_JOB_APPLY;
 	compose_again(job.changes);
 	if (data[0] & 4)
 		use_hot_keys(bytes, job.changes.len);
 	else
 		do_job(&job);
-	job = (struct repl_job){ .kind = COPYING_CLEAR, .slots = &every, .epoch = 1 };
+	job = (struct repl_job){ .kind = REPL_JOB_CLEAR, .slots = &every, .epoch = 1 };
 	do_job(&job);
 	for (uint32_t i = 0; i < 4; i++)
 		round_of(NULL);

@@ -13,7 +13,7 @@
 enum { NODES = 4, WORKERS = 2, SELF = 1 };
 
 static struct ring_snapshot all, rings[2]; /* owners, once; tables with marks */
-static struct ring_marks marks;
+static struct ring_in_sync marks;
 static struct replication copies;
 static struct store *store;
 static uint64_t now_ns;
@@ -34,17 +34,17 @@ table(uint8_t choice)
 
 	*ring = all;
 	ring->topology.epoch = turn;
-	ring_marks_fill(&marks, ring->table.owner_count);
+	ring_in_sync_set_all(&marks, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring->table.owner_count; n++)
 			if ((choice >> ring_owner(&ring->table, (uint16_t)slot, n) & 1) && (marks.synced[slot] & ~(1u << n)))
 				marks.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &marks);
-	copies_ring(&copies, now(), &(struct copies_table){ .ring = ring, .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32,
+	replication_on_table(&copies, now(), &(struct replication_table){ .ring = ring, .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32,
 	    .vacant = !begun, .lease_wait_ns = 160 * NS_PER_MS });
 	begun = true;
 	if (choice & 64)
-		copies_settled(&copies);
+		replication_on_settled(&copies);
 }
 
 /*
@@ -54,34 +54,34 @@ table(uint8_t choice)
 static void
 outcome(void)
 {
-	struct copies_post post;
+	struct replication_post post;
 	struct mail *mail;
 
-	copies_tick(&copies, now());
-	for (uint32_t i = 0; i < 64 && copies_post(&copies, now(), &post); i++)
-		copies_posted(&copies, now(), i % 8 != 7);
-	while ((mail = copies_mail(&copies)) != NULL) {
-		mail->job->cursor = COPYING_END;
-		mail->job->out_len = mail->job->kind == COPYING_HOT_MARK ? mail->job->changes.len : 0;
+	replication_tick(&copies, now());
+	for (uint32_t i = 0; i < 64 && replication_post(&copies, now(), &post); i++)
+		replication_posted(&copies, now(), i % 8 != 7);
+	while ((mail = replication_next_mail(&copies)) != NULL) {
+		mail->job->cursor = REPL_JOB_END;
+		mail->job->out_len = mail->job->kind == REPL_JOB_HOT_MARK ? mail->job->changes.len : 0;
 		mail->job->keys = 1;
 		mail->done = true;
-		copies_take(&copies, mail);
+		replication_on_mail(&copies, mail);
 	}
-	copies_check(&copies);
+	replication_check(&copies);
 }
 
 /* A record whose numbers are small, so that they fit what is under way; the body is the input's. */
 static void
 message(const uint8_t *at, uint32_t len)
 {
-	static uint8_t bytes[COPY_HEAD_LEN + 4096];
-	struct copy_record record = { .kind = (uint8_t)(COPY_CHANGES + at[1] % (COPY_KIND_END - COPY_CHANGES)), .stream = at[1] >> 4, .flags = at[2] % 4,
+	static uint8_t bytes[REPL_HEAD_LEN + 4096];
+	struct repl_record record = { .kind = (uint8_t)(REPL_CHANGES + at[1] % (REPL_KIND_END - REPL_CHANGES)), .stream = at[1] >> 4, .flags = at[2] % 4,
 		.epoch = copies.epoch - (at[2] >> 2 & 1), .run = copies.run + at[3] % 8 - 3, .message = at[4] % 16, .upto = at[4] >> 4, .committed = at[5],
 		.wall_ms = now().wall_ms, .body = { .data = at + 6, .len = len } };
 
-	memcpy(bytes + COPY_HEAD_LEN, at + 6, len);
-	copy_record_compose(&record, bytes);
-	copies_message(&copies, now(), 2 + at[0] % (NODES - 1), 1 + (at[0] >> 7), view_of(bytes, COPY_HEAD_LEN + len));
+	memcpy(bytes + REPL_HEAD_LEN, at + 6, len);
+	repl_record_compose(&record, bytes);
+	replication_on_message(&copies, now(), 2 + at[0] % (NODES - 1), 1 + (at[0] >> 7), view_of(bytes, REPL_HEAD_LEN + len));
 }
 
 static void
@@ -98,7 +98,7 @@ begin_once(void)
 static void
 begin(void)
 {
-	struct copies_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES, .silent_ns = 500 * NS_PER_MS,
+	struct replication_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES, .silent_ns = 500 * NS_PER_MS,
 		.memory = 4 << 20, .backlog = 1 << 15 };
 
 	if (!store)
@@ -107,7 +107,7 @@ begin(void)
 	now_ns = NS_PER_SEC;
 	turn = 0;
 	begun = false;
-	CHECK(copies_init(&copies, &config));
+	CHECK(replication_init(&copies, &config));
 	table(64);
 }
 
@@ -129,7 +129,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			at += 2;
 			break;
 		case 2:
-			copies_gone(&copies, now(), 2 + data[at + 1] % (NODES - 1));
+			replication_on_restart(&copies, now(), 2 + data[at + 1] % (NODES - 1));
 			at += 2;
 			break;
 		default:
@@ -138,6 +138,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		}
 		outcome();
 	}
-	copies_deinit(&copies);
+	replication_deinit(&copies);
 	return 0;
 }

@@ -259,7 +259,7 @@ epoch_note(struct sim *sim, const struct authority_table *table)
 
 /* In how many slots so many owners are in sync. */
 static const char *
-marks_text(const struct ring_marks *marks)
+marks_text(const struct ring_in_sync *marks)
 {
 	static char text[100];
 	uint32_t count[RING_OWNERS_MAX + 1] = { 0 }, keepers = 0, frozen = 0;

@@ -710,7 +710,7 @@ static bool
 owners_here(const struct sim *sim, uint16_t node)
 {
 	const struct ring_topology *ring = cluster_topology(&sim->nodes[node].cluster);
-	const struct ring_marks *marks = cluster_marks(&sim->nodes[node].cluster);
+	const struct ring_in_sync *marks = cluster_marks(&sim->nodes[node].cluster);
 
 	for (uint16_t i = 0; i < ring->count; i++)
 		if ((ring_state_owns(ring->members[i].state) || (marks && ring_is_keeper(marks, i))) && !ready(sim, sim_find(sim, ring->members[i].id)))

@@ -35,7 +35,7 @@ is_complete(struct sim *sim)
 		return false;
 	if (table->ring.replication == 1)
 		return !table->copied;
-	return table->copied && ring_marks_full(table->marks, ring_owner_count(&table->ring));
+	return table->copied && ring_in_sync_is_full(table->marks, ring_owner_count(&table->ring));
 }
 
 static void

@@ -102,7 +102,7 @@ has_lease(int node)
 static inline uint32_t
 in_sync(int node)
 {
-	const struct ring_marks *marks = cluster_marks(&nodes[node]);
+	const struct ring_in_sync *marks = cluster_marks(&nodes[node]);
 	uint32_t sum = 0;
 
 	for (uint32_t slot = 0; marks && slot < SLOT_COUNT; slot++)

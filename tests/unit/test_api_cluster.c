@@ -59,7 +59,7 @@ a_node_with_less_memory_gets_a_warning(void **state)
 static void
 fill_copies(void)
 {
-	struct copies_view *copies = &fixed_view.copies;
+	struct replication_view *copies = &fixed_view.copies;
 
 	for (int i = 0; i < MEMBERS; i++)
 		fixed_view.cluster.members[i].able = true;
@@ -74,10 +74,10 @@ fill_copies(void)
 	copies->counters.scant_writes = 12;
 	copies->counters.takeovers = 4;
 	copies->count = 2;
-	copies->replicas[0] = (struct copies_replica){ .id = ring_member_id("n2", 2), .synced = 300, .lag = 3, .lag_ns = 7 * NS_PER_MS,
+	copies->replicas[0] = (struct replication_replica){ .id = ring_member_id("n2", 2), .synced = 300, .lag = 3, .lag_ns = 7 * NS_PER_MS,
 		.left_ns = UINT64_MAX };
 	copies->replicas[0].last = (struct resync_summary){ .number = 1, .slots = 300, .bytes = 5000000, .took_ns = 2 * NS_PER_SEC };
-	copies->replicas[1] = (struct copies_replica){ .id = ring_member_id("n3", 2), .synced = 5, .missing = 100, .filling = true, .permille = 250,
+	copies->replicas[1] = (struct replication_replica){ .id = ring_member_id("n3", 2), .synced = 5, .missing = 100, .filling = true, .permille = 250,
 		.left_ns = 1500 * NS_PER_MS };
 }
 
@@ -117,7 +117,7 @@ copies_are_told_as_they_stand(void **state)
 static void
 owners_are_told_with_what_they_have(void **state)
 {
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 	json_t *body, *owners, *member;
 	json_int_t synced = 0;
 	size_t i;
@@ -130,9 +130,9 @@ owners_are_told_with_what_they_have(void **state)
 	assert_false(json_is_true(json_object_get(json_array_get(owners, 1), "in_sync")));
 	json_decref(body);
 	memset(marks.synced, 1, sizeof marks.synced);
-	ring_mark(&fixed_ring.table, &marks);
+	ring_apply_in_sync(&fixed_ring.table, &marks);
 	marks.synced[slot_of_key(view_text("k"))] = 3;
-	ring_mark(&fixed_ring.table, &marks);
+	ring_apply_in_sync(&fixed_ring.table, &marks);
 	usleep(150000); /* the view of a tenth of a second ago is out of date */
 	body = get("/v1/owners/k", "/v1/owners/{key}");
 	owners = json_object_get(body, "owners");

@@ -53,7 +53,7 @@ whoever_reads_from_a_mark_finds_every_key_that_was_written_since(void **state)
 
 	(void)state;
 	assert_true(backlog_init(&backlog, SIZE));
-	mark = backlog_mark(&backlog);
+	mark = backlog_checkpoint(&backlog);
 	for (uint32_t i = 0; i < ROUNDS; i++) {
 		uint32_t number = (uint32_t)prng_below(&prng, KEYS);
 
@@ -70,7 +70,7 @@ whoever_reads_from_a_mark_finds_every_key_that_was_written_since(void **state)
 		} else {
 			lost++;
 		}
-		mark = backlog_mark(&backlog);
+		mark = backlog_checkpoint(&backlog);
 		memset(written, 0, sizeof written);
 	}
 	assert_true(kept > 100 && lost > 0);
@@ -90,7 +90,7 @@ a_key_that_is_written_all_the_time_takes_one_place(void **state)
 		backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
 	read_all(&backlog, 0, named);
 	assert_int_equal(named[7], 1);
-	mark = backlog_mark(&backlog); /* whoever begins here has not heard of it */
+	mark = backlog_checkpoint(&backlog); /* whoever begins here has not heard of it */
 	backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
 	read_all(&backlog, mark, named);
 	assert_int_equal(named[7], 1);

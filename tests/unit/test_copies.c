@@ -25,7 +25,7 @@ static struct slot_set emptied; /* declared empty before the next table */
 static int
 start(void **state)
 {
-	struct copies_config config = { .self = SELF, .worker_count = 1, .peers_max = NODES, .silent_ns = NS_PER_SEC, .memory = 4 << 20 };
+	struct replication_config config = { .self = SELF, .worker_count = 1, .peers_max = NODES, .silent_ns = NS_PER_SEC, .memory = 4 << 20 };
 	struct error error;
 
 	(void)state;
@@ -36,7 +36,7 @@ start(void **state)
 	numbered_ring(&all, 0, NODES, 3);
 	now = (struct now){ .mono_ns = NS_PER_SEC, .wall_ms = 1700000000000 };
 	epoch = 0;
-	assert_true(copies_init(&copies, &config));
+	assert_true(replication_init(&copies, &config));
 	return 0;
 }
 
@@ -44,7 +44,7 @@ static int
 stop(void **state)
 {
 	(void)state;
-	copies_deinit(&copies);
+	replication_deinit(&copies);
 	store_destroy(store);
 	return 0;
 }
@@ -53,22 +53,22 @@ stop(void **state)
 static void
 table_after(uint32_t missed, uint64_t lacking, bool vacant)
 {
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 	struct ring_snapshot *ring = &rings[copies.ring == &rings[0]];
 
 	epoch += missed + 1;
 	*ring = all;
 	ring->topology.epoch = epoch;
-	ring_marks_fill(&marks, ring->table.owner_count);
+	ring_in_sync_set_all(&marks, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring->table.owner_count; n++)
 			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking)
 				marks.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &marks);
-	copies_ring(&copies, now, &(struct copies_table){ .ring = ring, .named = true, .follows = missed == 0,
+	replication_on_table(&copies, now, &(struct replication_table){ .ring = ring, .named = true, .follows = missed == 0,
 	    .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied });
 	memset(&emptied, 0, sizeof emptied);
-	copies_settled(&copies);
+	replication_on_settled(&copies);
 }
 
 static void
@@ -79,37 +79,37 @@ table(uint64_t lacking, bool vacant)
 
 /* Jobs of a kind that workers get now. All are done at once, but for those of `but`, which are kept. */
 static uint32_t
-jobs(enum copying_kind kind, enum copying_kind but, struct mail **kept)
+jobs(enum repl_job_kind kind, enum repl_job_kind but, struct mail **kept)
 {
 	struct mail *mail;
 	uint32_t count = 0;
 
-	copies_tick(&copies, now);
-	while ((mail = copies_mail(&copies)) != NULL) {
-		count += mail->job->kind == kind && (kind != COPYING_APPLY || mail->job->changes.len > 0);
+	replication_tick(&copies, now);
+	while ((mail = replication_next_mail(&copies)) != NULL) {
+		count += mail->job->kind == kind && (kind != REPL_JOB_APPLY || mail->job->changes.len > 0);
 		if (kept && mail->job->kind == but) {
 			*kept = mail;
 			continue;
 		}
-		mail->job->cursor = COPYING_END;
+		mail->job->cursor = REPL_JOB_END;
 		mail->done = true;
-		copies_take(&copies, mail);
+		replication_on_mail(&copies, mail);
 	}
 	return count;
 }
 
 static void
-tell(uint64_t from, struct copy_record record, const struct change *change)
+tell(uint64_t from, struct repl_record record, const struct change *change)
 {
-	static uint8_t bytes[COPY_HEAD_LEN + 4096];
-	struct writer out = writer_of(bytes + COPY_HEAD_LEN, sizeof bytes - COPY_HEAD_LEN);
+	static uint8_t bytes[REPL_HEAD_LEN + 4096];
+	struct writer out = writer_of(bytes + REPL_HEAD_LEN, sizeof bytes - REPL_HEAD_LEN);
 
 	if (change)
 		change_compose(&out, change);
 	record.epoch = epoch;
-	record.body = view_of(bytes + COPY_HEAD_LEN, (uint32_t)(out.at - bytes) - COPY_HEAD_LEN);
-	copy_record_compose(&record, bytes);
-	copies_message(&copies, now, from, 1, view_of(bytes, COPY_HEAD_LEN + record.body.len));
+	record.body = view_of(bytes + REPL_HEAD_LEN, (uint32_t)(out.at - bytes) - REPL_HEAD_LEN);
+	repl_record_compose(&record, bytes);
+	replication_on_message(&copies, now, from, 1, view_of(bytes, REPL_HEAD_LEN + record.body.len));
 }
 
 /* A key of a slot that a node leads and this one has, too. */
@@ -135,32 +135,32 @@ change_at(uint64_t leader)
 static void
 workers_are_told_what_is_committed(void **state)
 {
-	struct copy_record news = { .kind = COPY_CHANGES, .run = 5, .flags = COPY_READY }, message = news;
+	struct repl_record news = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = news;
 	struct change change;
 
 	(void)state;
 	table(0, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(LEADER);
-	assert_false(replica_may_tell(&copies.readable, change.slot));
+	assert_false(replica_may_read(&copies.readable, change.slot));
 	tell(LEADER, news, NULL);
-	jobs(COPYING_CLEAR, 0, NULL);
-	assert_true(replica_may_tell(&copies.readable, change.slot));
+	jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_true(replica_may_read(&copies.readable, change.slot));
 	message.message = message.upto = 1;
 	tell(LEADER, message, &change);
-	assert_false(replica_may_tell(&copies.readable, change.slot)); /* before a worker applies it */
-	jobs(COPYING_APPLY, 0, NULL);
-	assert_false(replica_may_tell(&copies.readable, change.slot));
+	assert_false(replica_may_read(&copies.readable, change.slot)); /* before a worker applies it */
+	jobs(REPL_JOB_APPLY, 0, NULL);
+	assert_false(replica_may_read(&copies.readable, change.slot));
 	table(0, true); /* the leader goes on, and so does its write */
 	tell(LEADER, news, NULL);
-	jobs(COPYING_CLEAR, 0, NULL);
-	assert_false(replica_may_tell(&copies.readable, change.slot));
+	jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_false(replica_may_read(&copies.readable, change.slot));
 	news.committed = 1;
 	tell(LEADER, news, NULL);
-	assert_true(replica_may_tell(&copies.readable, change.slot));
+	assert_true(replica_may_read(&copies.readable, change.slot));
 	table(LEADER, true); /* another one leads the slot now, and is not ready yet */
-	jobs(COPYING_CLEAR, 0, NULL);
-	assert_false(replica_may_tell(&copies.readable, change.slot));
+	jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_false(replica_may_read(&copies.readable, change.slot));
 }
 
 static void
@@ -170,21 +170,21 @@ late_changes_of_a_fill_that_broke_are_not_applied(void **state)
 
 	(void)state;
 	table(SELF, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(LEADER);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CHANGES, .run = 5, .message = 1, .upto = 1 }, &change);
-	assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 1);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 9, .upto = 7 }, NULL);
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL); /* late as well */
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 0);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CHANGES, .run = 5, .message = 2, .upto = 2 }, &change);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CHANGES, .run = 7, .message = 1, .upto = 2 }, &change);
-	assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 0);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CHANGES, .run = 10, .message = 1, .upto = 2 }, &change);
-	assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 1);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 1, .upto = 1 }, &change);
+	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 1);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 9, .upto = 7 }, NULL);
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL); /* late as well */
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 0);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 2, .upto = 2 }, &change);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 7, .message = 1, .upto = 2 }, &change);
+	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 0);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 10, .message = 1, .upto = 2 }, &change);
+	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 1);
 }
 
 /* It would be in sync again for a moment, and then writes would wait for it. */
@@ -193,13 +193,13 @@ a_node_that_stops_is_not_filled(void **state)
 {
 	(void)state;
 	table(SELF, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	copies.halts = true;
-	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 0);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 0);
 	copies.halts = false;
-	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
 }
 
 static void
@@ -210,35 +210,35 @@ nothing_is_told_of_a_slot_before_it_has_been_emptied(void **state)
 
 	(void)state;
 	table(SELF, false);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	memset(&emptied, 0xff, sizeof emptied);
 	table(0, false);
 	change = change_at(SELF);
 	change.kind = CHANGE_DELETE;
-	assert_int_equal(jobs(COPYING_AGAIN, COPYING_CLEAR, &clear), 0);
+	assert_int_equal(jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
 	assert_non_null(clear);
 	for (uint64_t id = 2; id <= NODES; id++)
-		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, id == LEADER ? &change : NULL);
-	assert_int_equal(jobs(COPYING_AGAIN, COPYING_CLEAR, &clear), 0);
-	clear->job->cursor = COPYING_END;
+		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == LEADER ? &change : NULL);
+	assert_int_equal(jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
+	clear->job->cursor = REPL_JOB_END;
 	clear->done = true;
-	copies_take(&copies, clear);
-	assert_int_equal(jobs(COPYING_AGAIN, 0, NULL), 1);
+	replication_on_mail(&copies, clear);
+	assert_int_equal(jobs(REPL_JOB_RESTAGE, 0, NULL), 1);
 }
 
 /* Flushes in what a leader is told, and how many slots they name. */
 static uint32_t
 flushes_told(uint32_t *slots)
 {
-	struct copies_post post;
+	struct replication_post post;
 	uint32_t count = 0;
 
 	*slots = 0;
-	for (uint32_t i = 0; i < 64 && copies_post(&copies, now, &post); i++) {
+	for (uint32_t i = 0; i < 64 && replication_post(&copies, now, &post); i++) {
 		struct reader in = reader_of(post.head.data, post.head.len), body = reader_of(post.body.data, post.body.len);
 		struct change change;
 
-		if (in.at[5] == COPY_UNSURE && post.member == LEADER)
+		if (in.at[5] == REPL_IN_DOUBT && post.member == LEADER)
 			while (change_next(&body, &change)) {
 				struct slot_set named;
 
@@ -247,7 +247,7 @@ flushes_told(uint32_t *slots)
 				*slots = slot_set_count(&named);
 				count++;
 			}
-		copies_posted(&copies, now, true);
+		replication_posted(&copies, now, true);
 	}
 	return count;
 }
@@ -257,11 +257,11 @@ static void
 take_over(uint64_t lacking, bool vacant)
 {
 	table(lacking, vacant);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	for (uint64_t id = 2; id <= NODES; id++)
-		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, NULL);
+		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
 	now.mono_ns += NS_PER_SEC / 4;
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(slot_set_any(&copies.own));
 }
 
@@ -280,9 +280,9 @@ a_leader_that_loses_slots_says_which_ones_it_was_flushing(void **state)
 	assert_true(store_flush_slots(store, 0, &own, 0));
 	shard_tell(store_shard(store, 0));
 	table(SELF, false);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	shard_commit(store_shard(store, 0), store_told(store, 0)); /* workers end the wait of what went to others */
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(flushes_told(&slots) >= 1);
 	assert_int_equal(slots, slot_set_count(&own));
 }
@@ -301,14 +301,14 @@ interrupted_takeovers_leave_each_key_in_doubt_once(void **state)
 		uint64_t leader = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 0)].id;
 
 		if (leader == LEADER) {
-			tell(leader, (struct copy_record){ .kind = COPY_CHANGES, .run = round, .message = 1, .upto = round },
+			tell(leader, (struct repl_record){ .kind = REPL_CHANGES, .run = round, .message = 1, .upto = round },
 			    &change);
-			assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 1);
-			jobs(COPYING_APPLY, 0, NULL);
+			assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 1);
+			jobs(REPL_JOB_APPLY, 0, NULL);
 		}
 		table(leader == LEADER ? LEADER : 0, false);
 	}
-	for (const struct copies_batch *batch = copies.orphans.first; batch; batch = batch->next)
+	for (const struct repl_batch *batch = copies.orphans.first; batch; batch = batch->next)
 		bytes += batch->len;
 	assert_int_equal(bytes, change_len(&change));
 }
@@ -317,18 +317,18 @@ interrupted_takeovers_leave_each_key_in_doubt_once(void **state)
 static struct slot_set
 receive_flush(enum change_kind kind, uint64_t number)
 {
-	struct copy_record record = { .kind = COPY_CHANGES, .run = 5, .message = number, .upto = number };
+	struct repl_record record = { .kind = REPL_CHANGES, .run = 5, .message = number, .upto = number };
 	struct slot_set slots = { { 0 } };
 	struct change change = { .kind = (uint8_t)kind, .key = view_of(&slots, sizeof slots), .version = 9 };
 	struct mail *apply = NULL;
 
 	memset(&slots, 0xff, sizeof slots);
 	tell(LEADER, record, &change);
-	jobs(0, COPYING_APPLY, &apply);
+	jobs(0, REPL_JOB_APPLY, &apply);
 	CHECK(apply);
 	memcpy(&slots, apply->job->changes.data + CHANGE_HEADER_LEN, sizeof slots);
 	apply->done = true;
-	copies_take(&copies, apply);
+	replication_on_mail(&copies, apply);
 	jobs(0, 0, NULL);
 	return slots;
 }
@@ -341,7 +341,7 @@ a_flush_applies_only_to_slots_that_its_sender_still_leads(void **state)
 	(void)state;
 	take_over(0, true);
 	slots = receive_flush(CHANGE_FLUSH_SLOTS, 1);
-	assert_memory_equal(&slots, &copies_peer_of(&copies, LEADER)->led, sizeof slots);
+	assert_memory_equal(&slots, &repl_peer_of(&copies, LEADER)->led, sizeof slots);
 }
 
 /* The leader is silent, but still a member. Other replicas may lack what it sent last. */
@@ -359,12 +359,12 @@ a_new_leader_repeats_an_uncommitted_flush_and_deadline(void **state)
 	table(LEADER, false);
 	jobs(0, 0, NULL);
 	for (uint64_t id = LEADER + 1; id <= NODES; id++) /* they are ready, and this node still waits for them */
-		tell(id, (struct copy_record){ .kind = COPY_CHANGES, .run = 1, .flags = COPY_READY }, NULL);
+		tell(id, (struct repl_record){ .kind = REPL_CHANGES, .run = 1, .flags = REPL_READY }, NULL);
 	jobs(0, 0, NULL);
 	table(LEADER, false);
 	for (uint64_t id = LEADER + 1; id <= NODES; id++)
-		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, NULL);
-	jobs(0, COPYING_AGAIN, &again);
+		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
+	jobs(0, REPL_JOB_RESTAGE, &again);
 	assert_non_null(again);
 	CHECK(again);
 	for (struct reader in = reader_of(again->job->changes.data, again->job->changes.len);
@@ -377,25 +377,25 @@ a_new_leader_repeats_an_uncommitted_flush_and_deadline(void **state)
 static void
 deliver(uint64_t gone)
 {
-	struct copies_post post;
+	struct replication_post post;
 
-	for (uint32_t i = 0; i < 64 && copies_post(&copies, now, &post); i++) {
+	for (uint32_t i = 0; i < 64 && replication_post(&copies, now, &post); i++) {
 		const uint8_t *head = post.head.data;
-		struct copy_record record = { .kind = COPY_APPLIED, .stream = head[6], .run = load_le64(head + 16), .message = load_le64(head + 24) };
-		bool changes = head[5] == COPY_CHANGES;
+		struct repl_record record = { .kind = REPL_APPLIED, .stream = head[6], .run = load_le64(head + 16), .message = load_le64(head + 24) };
+		bool changes = head[5] == REPL_CHANGES;
 
-		copies_posted(&copies, now, post.member != gone);
+		replication_posted(&copies, now, post.member != gone);
 		if (changes && post.member != gone && record.message > 0)
 			tell(post.member, record, NULL);
 	}
-	copies_tick(&copies, now);
+	replication_tick(&copies, now);
 }
 
 static void
 writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 {
-	struct copies_claim claim;
-	struct copies_peer *peer;
+	struct replication_claim claim;
+	struct repl_peer *peer;
 
 	(void)state;
 	take_over(LEADER, true);
@@ -413,8 +413,8 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 		now.mono_ns += 5 * NS_PER_MS;
 		deliver(LEADER);
 	}
-	assert_int_equal(copies_claims(&copies, &claim, 1), 1);
-	assert_true(claim.id == LEADER && claim.kind == COPIES_CLAIM_SILENT && claim.epoch == epoch);
+	assert_int_equal(replication_claims(&copies, &claim, 1), 1);
+	assert_true(claim.id == LEADER && claim.kind == REPL_CLAIM_SILENT && claim.epoch == epoch);
 	table(LEADER, false);
 	deliver(LEADER);
 	assert_int_equal(copies.commit[0], 1);
@@ -425,36 +425,36 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 static void
 a_fill_counts_under_the_next_table_but_not_after_a_missed_one(void **state)
 {
-	struct copies_peer *peer;
+	struct repl_peer *peer;
 
 	(void)state;
 	take_over(LEADER, true);
-	peer = copies_peer_of(&copies, LEADER);
+	peer = repl_peer_of(&copies, LEADER);
 	peer->boot = 1;
 	peer->fill = COPIES_FILLED;
 	peer->filling = peer->missing;
 	table(LEADER, false);
 	assert_int_equal(peer->fill, COPIES_FILLED);
 	table_after(1, LEADER, false);
-	assert_int_equal(peer->fill, COPIES_FILL_NONE);
+	assert_int_equal(peer->fill, RESYNC_NONE);
 }
 
 /* The next message of a kind; its body is copied. */
-static struct copy_record
+static struct repl_record
 posted(uint8_t kind, uint8_t body[4096])
 {
-	struct copy_record record = { 0 };
-	struct copies_post post;
+	struct repl_record record = { 0 };
+	struct replication_post post;
 
-	for (uint32_t i = 0; i < 64 && record.kind != kind && copies_post(&copies, now, &post); i++) {
+	for (uint32_t i = 0; i < 64 && record.kind != kind && replication_post(&copies, now, &post); i++) {
 		struct reader in = reader_of(post.head.data, post.head.len);
 
-		store_le32((uint8_t *)(uintptr_t)post.head.data, COPY_HEAD_LEN);
-		assert_true(copy_record_next(&in, &record) && post.body.len <= 4096);
+		store_le32((uint8_t *)(uintptr_t)post.head.data, REPL_HEAD_LEN);
+		assert_true(repl_record_next(&in, &record) && post.body.len <= 4096);
 		if (post.body.len > 0)
 			memcpy(body, post.body.data, post.body.len);
 		record.body = view_of(body, post.body.len);
-		copies_posted(&copies, now, true);
+		replication_posted(&copies, now, true);
 	}
 	assert_int_equal(record.kind, kind);
 	return record;
@@ -463,48 +463,48 @@ posted(uint8_t kind, uint8_t body[4096])
 static void
 who_was_away_for_a_moment_keeps_what_it_has_and_says_what_is_not_certain(void **state)
 {
-	struct copy_record news = { .kind = COPY_CHANGES, .run = 5, .flags = COPY_READY }, message = news, answer;
-	struct copy_record clear = { .kind = COPY_CLEAR, .run = 9, .flags = COPY_KEEP };
+	struct repl_record news = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = news, answer;
+	struct repl_record clear = { .kind = REPL_CLEAR, .run = 9, .flags = REPL_KEEP };
 	struct change change, named;
 	uint8_t body[4096];
 	struct reader in;
 
 	(void)state;
 	table(0, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(LEADER);
 	tell(LEADER, news, NULL);
 	message.message = message.upto = 1;
 	tell(LEADER, message, &change); /* not committed when the table ends */
-	jobs(COPYING_APPLY, 0, NULL);
+	jobs(REPL_JOB_APPLY, 0, NULL);
 	clear.message = epoch;
 	table(SELF, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	tell(LEADER, clear, NULL);
-	assert_int_equal(jobs(COPYING_FORGET, 0, NULL), 1);
-	answer = posted(COPY_CLEARED, body);
-	assert_int_equal(answer.flags, COPY_KEEP);
+	assert_int_equal(jobs(REPL_JOB_FORGET, 0, NULL), 1);
+	answer = posted(REPL_CLEARED, body);
+	assert_int_equal(answer.flags, REPL_KEEP);
 	in = reader_of(answer.body.data, answer.body.len);
 	assert_true(change_next(&in, &named) && view_equal(named.key, change.key) && named.slot == change.slot);
 	assert_false(change_next(&in, &named));
 	clear.run++;
 	clear.message--; /* another absence: what was there may have been declared gone since */
 	tell(LEADER, clear, NULL);
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1);
-	assert_int_equal(posted(COPY_CLEARED, body).flags, 0);
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	assert_int_equal(posted(REPL_CLEARED, body).flags, 0);
 	clear.run++;
 	clear.message++;
 	tell(LEADER, clear, NULL);
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 1); /* there is nothing any more that could be kept */
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1); /* there is nothing any more that could be kept */
 }
 
 static void
 a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 {
 	struct mail *read = NULL;
-	struct copy_record clear;
+	struct repl_record clear;
 	struct change change, named;
-	struct copies_peer *peer;
+	struct repl_peer *peer;
 	uint8_t body[4096];
 	struct reader in;
 
@@ -512,13 +512,13 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 	take_over(0, true);
 	clear.epoch = epoch;
 	table(LEADER, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	take_over(LEADER, true);
 	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
 	now.mono_ns += NS_PER_SEC;
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(peer->lacks && peer->little);
-	assert_int_equal(posted(COPY_CLEAR, body).message, clear.epoch);
+	assert_int_equal(posted(REPL_CLEAR, body).message, clear.epoch);
 	change = change_at(SELF);
 	while (!slot_set_has(&peer->missing, change.slot)) { /* of those that this node leads, the peer has some */
 		static char key[16];
@@ -529,15 +529,15 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 		change.slot = slot_of_key(change.key);
 	}
 	change.kind = CHANGE_DELETE;
-	tell(LEADER, (struct copy_record){ .kind = COPY_CLEARED, .run = peer->fill_run, .flags = COPY_KEEP }, &change);
-	jobs(0, COPYING_NAMED, &read);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEARED, .run = peer->fill_run, .flags = REPL_KEEP }, &change);
+	jobs(0, REPL_JOB_READ_KEYS, &read);
 	CHECK(read);
 	in = reader_of(read->job->changes.data, read->job->changes.len);
 	assert_true(change_next(&in, &named) && view_equal(named.key, change.key));
 	assert_false(change_next(&in, &named));
 	read->job->out_len = 0;
 	read->done = true;
-	copies_take(&copies, read);
+	replication_on_mail(&copies, read);
 }
 
 /* What is only compared is not sent again. So nobody waits for it: the next write, much later, does not find a silent replica. */
@@ -545,34 +545,34 @@ static void
 a_comparison_that_was_lost_accuses_nobody(void **state)
 {
 	struct mail *read = NULL;
-	struct copies_claim claim;
+	struct replication_claim claim;
 	struct writer out;
 
 	(void)state;
 	take_over(0, true);
 	deliver(0);
 	now.mono_ns += 2 * NS_PER_SEC;
-	jobs(0, COPYING_COMPARE, &read);
+	jobs(0, REPL_JOB_COMPARE, &read);
 	CHECK(read && read->job->out);
 	out = writer_of(read->job->out, read->job->out_size);
 	change_compose(&out, &(struct change){ .kind = CHANGE_COMPARE, .key = view_text("key"), .version = 1 });
 	read->job->out_len = read->job->out_size - (uint32_t)writer_left(&out);
 	read->done = true;
-	copies_take(&copies, read);
-	for (struct copies_post post; copies_post(&copies, now, &post);) {
-		copies_posted(&copies, now, true);
-		copies_lost(&copies, now, post.tag);
+	replication_on_mail(&copies, read);
+	for (struct replication_post post; replication_post(&copies, now, &post);) {
+		replication_posted(&copies, now, true);
+		replication_on_lost(&copies, now, post.tag);
 	}
 	now.mono_ns += 10 * NS_PER_SEC;
 	jobs(0, 0, NULL);
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &copies.own, 0));
 	shard_tell(store_shard(store, 0));
-	for (struct copies_post post; copies_post(&copies, now, &post);)
-		copies_posted(&copies, now, true);
+	for (struct replication_post post; replication_post(&copies, now, &post);)
+		replication_posted(&copies, now, true);
 	now.mono_ns += NS_PER_MS;
 	jobs(0, 0, NULL);
-	assert_int_equal(copies_claims(&copies, &claim, 1), 0);
+	assert_int_equal(replication_claims(&copies, &claim, 1), 0);
 	shard_commit(store_shard(store, 0), 1);
 }
 
@@ -582,27 +582,27 @@ applied(uint64_t run, uint64_t message, uint64_t upto, uint8_t flags)
 {
 	const struct change change = change_at(LEADER);
 
-	tell(LEADER, (struct copy_record){ .kind = COPY_CHANGES, .run = run, .message = message, .upto = upto, .flags = flags }, &change);
-	return jobs(COPYING_APPLY, 0, NULL);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = run, .message = message, .upto = upto, .flags = flags }, &change);
+	return jobs(REPL_JOB_APPLY, 0, NULL);
 }
 
 static void
 half_a_group_is_never_applied(void **state)
 {
-	struct copy_record answer;
+	struct repl_record answer;
 	uint8_t body[4096];
 
 	(void)state;
 	table(0, true);
-	jobs(COPYING_CLEAR, 0, NULL);
-	assert_int_equal(applied(5, 1, 1, COPY_MORE), 0);
-	answer = posted(COPY_APPLIED, body);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_int_equal(applied(5, 1, 1, REPL_MORE), 0);
+	answer = posted(REPL_APPLIED, body);
 	assert_true(answer.message == 0 && answer.upto == 1);
 	assert_int_equal(applied(5, 3, 3, 0), 0);
-	assert_int_equal(applied(5, 2, 2, COPY_MORE), 3);
-	assert_int_equal(applied(5, 4, 4, COPY_MORE), 0);
+	assert_int_equal(applied(5, 2, 2, REPL_MORE), 3);
+	assert_int_equal(applied(5, 4, 4, REPL_MORE), 0);
 	table(LEADER, true);
-	assert_int_equal(jobs(COPYING_APPLY, 0, NULL), 0);
+	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 0);
 }
 
 static void
@@ -612,14 +612,14 @@ a_run_that_repeats_changes_does_not_take_a_replica_back(void **state)
 
 	(void)state;
 	table(0, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_int_equal(applied(5, 1, 10, 0) + applied(5, 2, 20, 0), 2);
 	assert_int_equal(applied(6, 1, 15, 0), 0);
-	assert_int_equal(copies_peer_of(&copies, LEADER)->in[0].applied, 0); /* not before workers are through with the first run */
+	assert_int_equal(repl_peer_of(&copies, LEADER)->in[0].applied, 0); /* not before workers are through with the first run */
 	jobs(0, 0, NULL);
-	assert_int_equal(posted(COPY_APPLIED, body).message, 1);
+	assert_int_equal(posted(REPL_APPLIED, body).message, 1);
 	assert_int_equal(applied(6, 2, 25, 0), 1);
-	copies_gone(&copies, now, LEADER); /* its next life counts from 1 */
+	replication_on_restart(&copies, now, LEADER); /* its next life counts from 1 */
 	assert_int_equal(applied(1, 1, 1, 0), 1);
 }
 
@@ -629,8 +629,8 @@ changes_sent(uint64_t to, uint32_t *messages)
 {
 	uint32_t bytes = 0;
 
-	for (struct copies_post post; copies_post(&copies, now, &post); copies_posted(&copies, now, true))
-		if (post.member == to && post.head.data[5] == COPY_CHANGES && post.body.len > 0) {
+	for (struct replication_post post; replication_post(&copies, now, &post); replication_posted(&copies, now, true))
+		if (post.member == to && post.head.data[5] == REPL_CHANGES && post.body.len > 0) {
 			bytes += post.body.len;
 			++*messages;
 		}
@@ -649,14 +649,14 @@ a_new_leader_sends_its_tail_as_one_group(void **state)
 
 	(void)state;
 	table(0, true);
-	jobs(COPYING_CLEAR, 0, NULL);
+	jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(SELF);
 	replica = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 1)].id;
 	for (uint64_t id = 2; id <= NODES; id++) {
-		assert_int_equal(jobs(COPYING_AGAIN, 0, NULL), 0); /* not before all have spoken */
-		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, id == 2 ? &change : NULL);
+		assert_int_equal(jobs(REPL_JOB_RESTAGE, 0, NULL), 0); /* not before all have spoken */
+		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == 2 ? &change : NULL);
 	}
-	jobs(0, COPYING_AGAIN, &again);
+	jobs(0, REPL_JOB_RESTAGE, &again);
 	CHECK(again);
 	shard_stage(shard, true);
 	snprintf(key, sizeof key, "{%s}", (const char *)change.key.data);
@@ -665,10 +665,10 @@ a_new_leader_sends_its_tail_as_one_group(void **state)
 		shard_tell(shard);
 		assert_int_equal(changes_sent(replica, &messages), 0);
 	}
-	again->job->cursor = COPYING_END;
+	again->job->cursor = REPL_JOB_END;
 	again->job->written = shard_written(shard);
 	again->done = true;
-	copies_take(&copies, again);
+	replication_on_mail(&copies, again);
 	assert_int_equal(changes_sent(replica, &messages), 40 * (CHANGE_HEADER_LEN + sizeof key));
 	assert_int_equal(messages, 1);
 	shard_commit(shard, shard_written(shard));
@@ -678,9 +678,9 @@ a_new_leader_sends_its_tail_as_one_group(void **state)
 static uint8_t
 own_claim(void)
 {
-	struct copies_claim claim;
+	struct replication_claim claim;
 
-	return copies_claims(&copies, &claim, 1) == 1 && claim.id == SELF && claim.epoch == epoch ? claim.kind : 0;
+	return replication_claims(&copies, &claim, 1) == 1 && claim.id == SELF && claim.epoch == epoch ? claim.kind : 0;
 }
 
 /* The other nodes report no uncommitted keys, and old leases expire. */
@@ -689,7 +689,7 @@ let_takeover_end(void)
 {
 	jobs(0, 0, NULL);
 	for (uint64_t id = 2; id <= NODES; id++)
-		tell(id, (struct copy_record){ .kind = COPY_UNSURE, .upto = 1 }, NULL);
+		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
 	now.mono_ns += NS_PER_SEC / 4;
 	jobs(0, 0, NULL);
 }
@@ -698,12 +698,12 @@ let_takeover_end(void)
 static void
 table_with_one(uint64_t id, bool eligible)
 {
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 	struct ring_snapshot *ring = &rings[copies.ring == &rings[0]];
 
 	*ring = all;
 	ring->topology.epoch = ++epoch;
-	ring_marks_fill(&marks, 3);
+	ring_in_sync_set_all(&marks, 3);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < 3; n++)
 			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == id) {
@@ -711,9 +711,9 @@ table_with_one(uint64_t id, bool eligible)
 				marks.eligible[slot] = eligible ? 7 & ~marks.synced[slot] : 0;
 			}
 	ring_lead(&ring->table, &marks);
-	copies_ring(&copies, now, &(struct copies_table){ .ring = ring, .named = true, .follows = true,
+	replication_on_table(&copies, now, &(struct replication_table){ .ring = ring, .named = true, .follows = true,
 	    .lease_wait_ns = 160 * NS_PER_MS });
-	copies_settled(&copies);
+	replication_on_settled(&copies);
 }
 
 static void
@@ -723,10 +723,10 @@ a_node_in_sync_without_the_data_does_not_lead(void **state)
 	take_over(0, true);
 	table(SELF, false);
 	table(0, false); /* without a resync in between */
-	assert_int_equal(own_claim(), COPIES_CLAIM_NO_DATA);
+	assert_int_equal(own_claim(), REPL_CLAIM_NO_DATA);
 	assert_in_range(copies.counters.slots_without_data, SLOT_COUNT * 7 / 10, SLOT_COUNT * 8 / 10);
 	let_takeover_end();
-	assert_false(slot_set_any(&copies.own) || slot_set_any(&copies.synced) || copies_is_ready(&copies));
+	assert_false(slot_set_any(&copies.own) || slot_set_any(&copies.synced) || repl_is_ready(&copies));
 	table(SELF, false);
 	assert_int_equal(own_claim(), 0);
 }
@@ -738,7 +738,7 @@ the_only_listed_node_starts_empty_and_counts_that(void **state)
 	table(SELF, false);
 	table_with_one(SELF, false);
 	assert_true(own_claim() == 0 && copies.counters.slots_without_data > 0);
-	assert_int_equal(jobs(COPYING_CLEAR, 0, NULL), 2); /* its slots, and those of which it is no owner */
+	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 2); /* its slots, and those of which it is no owner */
 	let_takeover_end();
 	assert_int_equal(slot_set_count(&copies.own), copies.counters.slots_without_data);
 }
@@ -769,13 +769,13 @@ an_eligible_replica_keeps_its_items_and_can_lead(void **state)
 	slot = change_at(LEADER).slot;
 	table_with_one(LEADER, true);
 	jobs(0, 0, NULL);
-	tell(LEADER, (struct copy_record){ .kind = COPY_CLEAR, .run = 4 }, NULL);
-	jobs(0, COPYING_CLEAR, &clear);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	jobs(0, REPL_JOB_CLEAR, &clear);
 	CHECK(clear);
 	assert_false(slot_set_any(clear->job->slots));
-	clear->job->cursor = COPYING_END;
+	clear->job->cursor = REPL_JOB_END;
 	clear->done = true;
-	copies_take(&copies, clear);
+	replication_on_mail(&copies, clear);
 	table_with_one(SELF, false);
 	let_takeover_end();
 	assert_true(slot_set_has(&copies.own, slot) && copies.counters.slots_without_data == 0);
@@ -810,7 +810,7 @@ a_write_in_a_frozen_slot_waits_for_the_next_table(void **state)
 	assert_non_null(copies.orphans.first); /* its key is remembered until an eligible replica returns */
 	stage_write(change.key);
 	jobs(0, 0, NULL);
-	assert_true(copies.commit[0] == 1 && own_claim() == COPIES_CLAIM_UNFREEZE);
+	assert_true(copies.commit[0] == 1 && own_claim() == REPL_CLAIM_UNFREEZE);
 	table_with_one(SELF, false);
 	jobs(0, 0, NULL);
 	assert_true(copies.commit[0] == 2 && own_claim() == 0 && slot_set_has(&copies.own, change.slot));
@@ -837,8 +837,8 @@ a_long_group_is_not_cut_between_outcome_and_item(void **state)
 	assert_true(shard_again(shard, &now, change.key, store_digest(store, change.key)));
 	shard_tell(shard);
 	for (uint16_t i = 0; i < copies.peer_count; i++)
-		copies.peers[i].out[0].group_bytes = COPIES_GROUP_BYTES;
-	assert_true(copies_post(&copies, now, &(struct copies_post){ 0 }));
+		copies.peers[i].out[0].group_bytes = REPL_GROUP_BYTES;
+	assert_true(replication_post(&copies, now, &(struct replication_post){ 0 }));
 	assert_true(copies.posting.numbered && copies.posting.next == 2 && !copies.posting.more);
 	shard_commit(shard, 3);
 }
@@ -846,23 +846,23 @@ a_long_group_is_not_cut_between_outcome_and_item(void **state)
 static void
 a_busy_replica_is_silent_only_after_a_longer_time(void **state)
 {
-	struct copies_claim claims[NODES];
+	struct replication_claim claims[NODES];
 
 	(void)state;
 	take_over(0, true);
 	stage_write(change_at(SELF).key);
 	copies.counters.runs = 0;
-	for (uint32_t ms = 10; ms <= COPIES_BUSY_FACTOR * 1000; ms += 10) {
-		assert_int_equal(copies_claims(&copies, claims, NODES), 0);
+	for (uint32_t ms = 10; ms <= REPL_BUSY_FACTOR * 1000; ms += 10) {
+		assert_int_equal(replication_claims(&copies, claims, NODES), 0);
 		assert_true(ms > 1000 || copies.counters.runs == 0); /* nothing is sent twice */
-		for (struct copies_post post; copies_post(&copies, now, &post);)
-			copies_posted(&copies, now, true);
+		for (struct replication_post post; replication_post(&copies, now, &post);)
+			replication_posted(&copies, now, true);
 		now.mono_ns += 10 * NS_PER_MS;
 		for (uint16_t i = 0; i < copies.peer_count; i++)
 			copies.peers[i].bulk_ns = now.mono_ns;
-		copies_tick(&copies, now);
+		replication_tick(&copies, now);
 	}
-	assert_true(copies_claims(&copies, claims, NODES) > 0 && claims[0].kind == COPIES_CLAIM_SILENT);
+	assert_true(replication_claims(&copies, claims, NODES) > 0 && claims[0].kind == REPL_CLAIM_SILENT);
 	shard_commit(store_shard(store, 0), 1);
 }
 

@@ -20,10 +20,10 @@ static _Atomic uint64_t commits[WORKERS], lease_ns;
 static void
 fill_ring(uint8_t replication)
 {
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 
 	numbered_ring(&ring, 5, NODES, replication);
-	ring_marks_fill(&marks, ring.table.owner_count);
+	ring_in_sync_set_all(&marks, ring.table.owner_count);
 	ring_lead(&ring.table, &marks);
 }
 
@@ -32,7 +32,7 @@ static uint32_t
 unmark(uint64_t id)
 {
 	uint16_t position = ring_find_id(&ring.topology, id);
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 	uint32_t count = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
@@ -55,10 +55,10 @@ a_table_says_who_lacks_what(void **state)
 
 	(void)state;
 	fill_ring(3);
-	copies_census(&ring, NULL, &census);
+	census_take(&ring, NULL, &census);
 	assert_true(census.scant == 0 && census.vacant == 0);
 	lost = unmark(2);
-	copies_census(&ring, NULL, &census);
+	census_take(&ring, NULL, &census);
 	assert_int_equal(census.scant, lost);
 	assert_int_equal(census.missing[ring_find_id(&ring.topology, 2)], lost);
 	for (uint32_t i = 0; i < NODES; i++)
@@ -67,10 +67,10 @@ a_table_says_who_lacks_what(void **state)
 	unmark(1);
 	unmark(3);
 	unmark(4);
-	copies_census(&ring, NULL, &census);
+	census_take(&ring, NULL, &census);
 	assert_true(census.scant == SLOT_COUNT && census.vacant == SLOT_COUNT);
 	ring.table.copied = false;
-	copies_census(&ring, NULL, &census);
+	census_take(&ring, NULL, &census);
 	assert_true(census.scant == 0 && census.vacant == 0);
 }
 
@@ -89,7 +89,7 @@ configure(struct serve_config *config)
 static int
 start(void **state)
 {
-	struct copies_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES, .silent_ns = NS_PER_SEC };
+	struct replication_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES, .silent_ns = NS_PER_SEC };
 
 	(void)state;
 	rig_streams_start_with(WORKERS, configure);
@@ -99,7 +99,7 @@ start(void **state)
 	memset(&served.own, 0xff, sizeof served.own);
 	atomic_store(&published, &served);
 	config.store = rig.store;
-	assert_true(copies_init(&copies, &config));
+	assert_true(replication_init(&copies, &config));
 	return 0;
 }
 
@@ -112,7 +112,7 @@ stop(void **state)
 			atomic_store(&commits[w], store_told(rig.store, w));
 			rig_poll(w);
 		}
-	copies_deinit(&copies);
+	replication_deinit(&copies);
 	rig_streams_stop();
 	return 0;
 }
@@ -120,7 +120,7 @@ stop(void **state)
 static void
 lead(void)
 {
-	copies_ring(&copies, rig.now, &(struct copies_table){ .ring = &ring, .named = true, .follows = true, .vacant = true });
+	replication_on_table(&copies, rig.now, &(struct replication_table){ .ring = &ring, .named = true, .follows = true, .vacant = true });
 }
 
 /* Writes keys of worker 0, of slots that this node leads, until it has told `count` of them. */
@@ -140,8 +140,8 @@ write_keys(uint32_t count)
 	}
 }
 
-static const struct copies_replica *
-replica_of(const struct copies_view *view, uint64_t id)
+static const struct replication_replica *
+replica_of(const struct replication_view *view, uint64_t id)
 {
 	for (uint16_t i = 0; i < view->count; i++)
 		if (view->replicas[i].id == id)
@@ -161,29 +161,29 @@ writes_with_too_few_copies_are_counted(void **state)
 	ring.topology.replication = 4; /* one more than there are */
 	lead();
 	assert_true(copies.any_scant);
-	copies_scant_count(&copies, 0, 0, 3);
+	view_count_under_replicated(&copies, 0, 0, 3);
 	assert_int_equal(copies.counters.scant_writes, 3);
-	copies_scant_count(&copies, 0, 3, 5);
+	view_count_under_replicated(&copies, 0, 3, 5);
 	assert_int_equal(copies.counters.scant_writes, 5);
 }
 
 static void
 a_leader_shows_how_its_replicas_keep_up(void **state)
 {
-	static struct copies_view view;
-	struct copies_peer *peer;
+	static struct replication_view view;
+	struct repl_peer *peer;
 	uint32_t synced = 0;
 
 	(void)state;
 	fill_ring(3);
 	lead();
 	write_keys(5);
-	peer = copies_peer_of(&copies, 3);
+	peer = repl_peer_of(&copies, 3);
 	peer->out[0].safe = 2;
 	peer->out[0].waits = true;
 	peer->out[0].heard_ns = rig.now.mono_ns;
 	rig.now.mono_ns += 40 * NS_PER_MS;
-	copies_view(&copies, rig.now, &view);
+	replication_view(&copies, rig.now, &view);
 	assert_int_equal(view.count, NODES - 1);
 	assert_int_equal(replica_of(&view, 3)->lag, 3);
 	assert_true(replica_of(&view, 3)->lag_ns == 40 * NS_PER_MS);
@@ -192,33 +192,33 @@ a_leader_shows_how_its_replicas_keep_up(void **state)
 		synced += view.replicas[i].synced;
 	assert_int_equal(synced, 2 * (view.own + view.pending));
 	copies.commit[0] = 5; /* whatever streams say: all who must have them have them */
-	copies_view(&copies, rig.now, &view);
+	replication_view(&copies, rig.now, &view);
 	assert_int_equal(replica_of(&view, 3)->lag, 0);
 }
 
 static void
 a_fill_shows_how_far_it_is(void **state)
 {
-	static struct copies_view view;
-	const struct copies_replica *replica = view.replicas;
-	struct copies_peer *peer;
+	static struct replication_view view;
+	const struct replication_replica *replica = view.replicas;
+	struct repl_peer *peer;
 
 	(void)state;
 	fill_ring(3);
 	unmark(2);
 	lead();
-	peer = copies_peer_of(&copies, 2);
-	copies_view(&copies, rig.now, &view);
+	peer = repl_peer_of(&copies, 2);
+	replication_view(&copies, rig.now, &view);
 	replica = replica_of(&view, 2);
 	assert_true(replica->missing > 0 && replica->synced == 0 && !replica->filling && replica->left_ns == UINT64_MAX);
-	peer->fill = COPIES_FILL_READING;
+	peer->fill = RESYNC_READING;
 	peer->filled.begun_ns = rig.now.mono_ns;
 	for (uint32_t w = 0; w < WORKERS; w++)
 		peer->out[w].positions = 1000;
-	peer->out[0].safe_cursor = COPYING_END;
+	peer->out[0].safe_cursor = REPL_JOB_END;
 	peer->out[1].safe_cursor = 500;
 	rig.now.mono_ns += 3 * NS_PER_SEC;
-	copies_view(&copies, rig.now, &view);
+	replication_view(&copies, rig.now, &view);
 	assert_true(replica->filling && replica->permille == 750 && replica->left_ns == NS_PER_SEC);
 }
 

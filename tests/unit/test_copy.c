@@ -474,7 +474,7 @@ a_leaders_changes_are_applied_by_the_workers_whose_slots_they_are_in(void **stat
 	const char *keys[] = { rig_key_of(0, 0), rig_key_of(0, 1), rig_key_of(1, 0), rig_key_of(0, 2) };
 	struct change change = change_of(CHANGE_SET, keys[0], "one");
 	struct slot_set flushed = { 0 };
-	struct repl_job job = { .kind = COPYING_APPLY, .leader_ms = rig.now.wall_ms - 1000, .slots = &flushed };
+	struct repl_job job = { .kind = REPL_JOB_APPLY, .leader_ms = rig.now.wall_ms - 1000, .slots = &flushed };
 
 	(void)state;
 	change.expiry_ms = rig.now.wall_ms;
@@ -490,7 +490,7 @@ a_leaders_changes_are_applied_by_the_workers_whose_slots_they_are_in(void **stat
 	change_compose(&out, &change);
 	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
 	do_job(0, &job);
-	assert_true(job.cursor == COPYING_END);
+	assert_true(job.cursor == REPL_JOB_END);
 	assert_true(held(keys[0]) && view_equal(item_value(held(keys[0])), view_text("one")));
 	assert_int_equal(item_expiry_ms(held(keys[0])), rig.now.wall_ms + 1000); /* the leader's clock is a second behind */
 	assert_true(!held(keys[1]) && !held(keys[2]) && !held(keys[3]));
@@ -511,10 +511,10 @@ static uint32_t
 copy_out(uint32_t worker, const struct slot_set *slots, struct store *replica, uint32_t out_want)
 {
 	static uint8_t out[CHANGE_LEN_MAX + 5000];
-	struct repl_job job = { .kind = COPYING_READ, .slots = slots, .out = out, .out_size = sizeof out, .out_want = out_want };
+	struct repl_job job = { .kind = REPL_JOB_READ, .slots = slots, .out = out, .out_size = sizeof out, .out_want = out_want };
 	uint32_t parts = 0;
 
-	while (job.cursor != COPYING_END) {
+	while (job.cursor != REPL_JOB_END) {
 		struct reader in;
 		struct change change;
 
@@ -586,11 +586,11 @@ a_takeover_stages_each_name_once(void **state)
 
 		publish(epoch, true, key.slot);
 		for (uint32_t owner = 0; owner < 3; owner++) {
-			struct repl_job job = { .kind = COPYING_AGAIN, .epoch = epoch,
+			struct repl_job job = { .kind = REPL_JOB_RESTAGE, .epoch = epoch,
 				.changes = view_of(bytes, (uint32_t)(out.at - bytes)) };
 
 			do_job(0, &job);
-			assert_true(job.cursor == COPYING_END);
+			assert_true(job.cursor == REPL_JOB_END);
 			assert_int_equal(job.written, before + 2);
 		}
 	}
@@ -601,7 +601,7 @@ keys_are_staged_again_as_far_as_there_is_room(void **state)
 {
 	static uint8_t bytes[65536];
 	struct writer out = writer_of(bytes, sizeof bytes);
-	struct repl_job job = { .kind = COPYING_AGAIN, .epoch = EPOCH - 1 };
+	struct repl_job job = { .kind = REPL_JOB_RESTAGE, .epoch = EPOCH - 1 };
 	struct store_change told;
 	const char *there = rig_key_of(0, 0), *other = rig_key_of(1, 0), *missing = rig_key_of(0, 1);
 	struct change change = change_of(CHANGE_DELETE, there, "");
@@ -619,7 +619,7 @@ keys_are_staged_again_as_far_as_there_is_room(void **state)
 	}
 	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
 	do_job(0, &job); /* of a table that is not in force any more: nothing is staged */
-	assert_true(job.cursor == COPYING_END);
+	assert_true(job.cursor == REPL_JOB_END);
 	assert_int_equal(job.written, first - 1);
 	job.cursor = 0;
 	job.epoch = EPOCH;
@@ -637,7 +637,7 @@ keys_are_staged_again_as_far_as_there_is_room(void **state)
 	commit_told();
 	poll_all(1);
 	do_job(0, &job);
-	assert_true(job.cursor == COPYING_END);
+	assert_true(job.cursor == REPL_JOB_END);
 	assert_int_equal(job.written, first + RIG_STAGED_MAX);
 }
 
@@ -646,7 +646,7 @@ slots_are_cleared_with_their_fences(void **state)
 {
 	const char *gone = rig_key_of(0, 0), *kept = rig_key_of(0, 1);
 	struct slot_set slots = { 0 };
-	struct repl_job job = { .kind = COPYING_CLEAR, .slots = &slots, .epoch = EPOCH };
+	struct repl_job job = { .kind = REPL_JOB_CLEAR, .slots = &slots, .epoch = EPOCH };
 	struct store_copy copy = { .key = view_text(gone), .digest = store_digest(rig.store, view_text(gone)), .slot = slot_of_key(view_text(gone)),
 		.version = 3 };
 
@@ -654,7 +654,7 @@ slots_are_cleared_with_their_fences(void **state)
 	set_all((const char *[]){ gone, kept }, 2);
 	slot_set_add(&slots, copy.slot);
 	store_fence(rig.store, &slots);
-	for (uint32_t jobs = 0; job.cursor != COPYING_END; jobs++) {
+	for (uint32_t jobs = 0; job.cursor != REPL_JOB_END; jobs++) {
 		assert_true(jobs < 100);
 		do_job(0, &job);
 	}
@@ -669,7 +669,7 @@ keys_that_were_missed_are_read_out_by_name(void **state)
 	static uint8_t names[4096], out[CHANGE_LEN_MAX];
 	struct writer writer = writer_of(names, sizeof names);
 	const char *there = rig_key_of(0, 0), *missing = rig_key_of(0, 1), *last = rig_key_of(0, 2);
-	struct repl_job job = { .kind = COPYING_NAMED, .cursor = 99, .out = out, .out_size = sizeof out, .out_want = 64 };
+	struct repl_job job = { .kind = REPL_JOB_READ_KEYS, .cursor = 99, .out = out, .out_size = sizeof out, .out_want = 64 };
 	struct change change;
 	struct reader in;
 
@@ -700,7 +700,7 @@ repair(const char *key, uint64_t written)
 	static uint8_t bytes[256];
 	struct writer out = writer_of(bytes, sizeof bytes);
 	struct change change = change_of(CHANGE_SET, key, "old");
-	struct repl_job job = { .kind = COPYING_REPAIR, .written = written };
+	struct repl_job job = { .kind = REPL_JOB_REPAIR, .written = written };
 
 	change_compose(&out, &change);
 	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
@@ -737,13 +737,13 @@ missing_key_differs_after_resync(void)
 {
 	static uint8_t bytes[CHANGE_LEN_MAX];
 	static const struct slot_set none;
-	struct repl_job read = { .kind = COPYING_READ, .slots = &none, .out = bytes, .out_size = sizeof bytes,
+	struct repl_job read = { .kind = REPL_JOB_READ, .slots = &none, .out = bytes, .out_size = sizeof bytes,
 		.out_want = sizeof bytes };
 	struct change digest = change_of(CHANGE_COMPARE, rig_key_of(1, 0), "");
 	struct writer out = writer_of(bytes, sizeof bytes);
-	struct repl_job apply = { .kind = COPYING_APPLY };
+	struct repl_job apply = { .kind = REPL_JOB_APPLY };
 
-	while (read.cursor != COPYING_END) {
+	while (read.cursor != REPL_JOB_END) {
 		do_job(0, &read);
 		apply.changes = view_of(bytes, read.out_len);
 		do_job(1, &apply);

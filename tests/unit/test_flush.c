@@ -178,7 +178,7 @@ slot_of(const char *key)
 
 /* All workers get one record for the slot of a key, from a leader whose clock is an hour behind. */
 static void
-receive(enum copying_kind job_kind, enum change_kind kind, const char *key, uint64_t version, uint64_t delay_ms)
+receive(enum repl_job_kind job_kind, enum change_kind kind, const char *key, uint64_t version, uint64_t delay_ms)
 {
 	struct slot_set slots = slot_of(key);
 	uint64_t leader_ms = rig.now.wall_ms - 3600 * MS_PER_SEC;
@@ -268,7 +268,7 @@ a_new_leader_keeps_the_deadline(void **state)
 
 	(void)state;
 	set_all(&other, 1);
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
 	take_over();
 	pass_time(DELAY_MS - 1);
 	assert_int_equal(get(key), OP_STATUS_OK);
@@ -288,7 +288,7 @@ a_new_leader_flushes_an_overdue_slot_as_of_its_deadline(void **state)
 
 	(void)state;
 	snprintf(later, sizeof later, "{%s}later", key);
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
 	pass_time(DELAY_MS);
 	poll_all(1);
 	copy.key = view_text(later);
@@ -310,13 +310,13 @@ a_replica_orders_deadlines_and_flushes_by_version(void **state)
 	struct deadline found;
 
 	(void)state;
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version + 2, DELAY_MS);
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version + 1, 1);
-	receive(COPYING_APPLY, CHANGE_FLUSH_SLOTS, key, version, 0);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version + 2, DELAY_MS);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version + 1, 1);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_SLOTS, key, version, 0);
 	assert_true(deadline_next(rig.store, &slots, &found));
 	assert_int_equal(found.due_ms, rig.now.wall_ms + DELAY_MS);
-	receive(COPYING_APPLY, CHANGE_FLUSH_SLOTS, key, version + 4, 0);
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version + 3, DELAY_MS);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_SLOTS, key, version + 4, 0);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version + 3, DELAY_MS);
 	slots = slot_of(key);
 	assert_false(deadline_next(rig.store, &slots, &found));
 }
@@ -346,9 +346,9 @@ a_slot_that_its_former_leader_has_flushed_is_not_flushed_again(void **state)
 	(void)state;
 	rig_send_one(0, flush_after(DELAY_MS));
 	settle();
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS - 100);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS - 100);
 	pass_time(DELAY_MS - 100);
-	receive(COPYING_APPLY, CHANGE_FLUSH_SLOTS, key, version + 1, 0);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_SLOTS, key, version + 1, 0);
 	take_over();
 	key = stored_key();
 	pass_time(100);
@@ -367,8 +367,8 @@ a_new_leader_replicates_its_own_deadline_or_that_it_has_none(void **state)
 	for (uint64_t delay_ms = 0; delay_ms <= DELAY_MS; delay_ms += DELAY_MS) {
 		version += 1 << 20;
 		if (delay_ms != 0)
-			receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version - 1, delay_ms);
-		receive(COPYING_AGAIN, CHANGE_FLUSH_LATER, key, version, 0);
+			receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version - 1, delay_ms);
+		receive(REPL_JOB_RESTAGE, CHANGE_FLUSH_LATER, key, version, 0);
 		poll_all(1);
 		store_change(rig.store, 0, store_told(rig.store, 0), &change);
 		assert_true(change.kind == CHANGE_FLUSH_LATER && change.version > version);
@@ -382,12 +382,12 @@ resynced_deadline(const char *key)
 {
 	static uint8_t out[CHANGE_LEN_MAX];
 	struct slot_set slots = slot_of(key);
-	struct repl_job job = { .kind = COPYING_READ, .slots = &slots, .out = out, .out_size = sizeof out,
+	struct repl_job job = { .kind = REPL_JOB_READ, .slots = &slots, .out = out, .out_size = sizeof out,
 		.out_want = sizeof out };
 	struct change change;
 	uint64_t due_ms = 0;
 
-	while (job.cursor != COPYING_END) {
+	while (job.cursor != REPL_JOB_END) {
 		do_job(OWNER, &job);
 		for (struct reader in = reader_of(out, job.out_len); change_next(&in, &change);)
 			if (change.kind == CHANGE_FLUSH_LATER && memcmp(change.key.data, &slots, sizeof slots) == 0)
@@ -424,8 +424,8 @@ a_replica_forgets_its_deadline_before_a_resync(void **state)
 	struct slot_set slots = slot_of(key);
 
 	(void)state;
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
-	do_job(OWNER, &(struct repl_job){ .kind = COPYING_CLEAR, .slots = &slots, .epoch = EPOCH + 1 });
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
+	do_job(OWNER, &(struct repl_job){ .kind = REPL_JOB_CLEAR, .slots = &slots, .epoch = EPOCH + 1 });
 	take_over();
 	key = stored_key();
 	pass_time(DELAY_MS);
@@ -439,7 +439,7 @@ the_only_owner_keeps_the_deadline_of_a_slot_that_has_moved_to_it(void **state)
 	const char *key = replicated_key(&version);
 
 	(void)state;
-	receive(COPYING_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
+	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
 	publish(EPOCH + 2, false, SLOT_COUNT);
 	assert_int_equal(get(key), OP_STATUS_OK);
 	pass_time(DELAY_MS);

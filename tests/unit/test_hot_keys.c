@@ -67,7 +67,7 @@ start_node(int index, uint64_t memory_bytes)
 		assert_non_null(node->serves[w]);
 		shard_stage(store_shard(node->store, w), true);
 	}
-	assert_true(copies_init(&node->copies, &(struct copies_config){ .self = (uint64_t)index + 1, .peers_max = NODES,
+	assert_true(replication_init(&node->copies, &(struct replication_config){ .self = (uint64_t)index + 1, .peers_max = NODES,
 	    .worker_count = node->worker_count, .store = node->store, .silent_ns = NS_PER_SEC, .memory = 16 << 20,
 	    .backlog = 1 << 16 }));
 }
@@ -80,7 +80,7 @@ stop_node(int index)
 	if (!node->store)
 		return;
 	assert_int_equal(node->copies.counters.malformed + node->copies.counters.differences, 0);
-	copies_deinit(&node->copies);
+	replication_deinit(&node->copies);
 	for (uint32_t w = 0; w < node->worker_count; w++)
 		serve_destroy(node->serves[w]);
 	store_destroy(node->store);
@@ -88,20 +88,20 @@ stop_node(int index)
 }
 
 static void
-deliver(int from, const struct copies_post *post)
+deliver(int from, const struct replication_post *post)
 {
 	static uint8_t bytes[LINK_MESSAGE_MAX];
 	struct node *to = &nodes[post->member - 1];
 	uint8_t kind = post->head.data[5];
-	bool about_hot_keys = kind == COPY_HOT || kind == COPY_HOT_ACK || kind == COPY_HOT_MISSING;
+	bool about_hot_keys = kind == REPL_HOT || kind == REPL_HOT_ACK || kind == REPL_HOT_MISSING;
 
-	to->report_bytes += kind == COPY_HOT ? post->body.len : 0;
+	to->report_bytes += kind == REPL_HOT ? post->body.len : 0;
 	if (!to->store || (about_hot_keys && (to->earlier_release || nodes[from].earlier_release)))
 		return;
 	memcpy(bytes, post->head.data, post->head.len);
 	if (post->body.len > 0)
 		memcpy(bytes + post->head.len, post->body.data, post->body.len);
-	copies_message(&to->copies, now, (uint64_t)from + 1, nodes[from].boot,
+	replication_on_message(&to->copies, now, (uint64_t)from + 1, nodes[from].boot,
 	    view_of(bytes, post->head.len + post->body.len));
 }
 
@@ -109,7 +109,7 @@ static void
 run_node(int index)
 {
 	struct node *node = &nodes[index];
-	struct copies_post post;
+	struct replication_post post;
 	struct mail *mail;
 
 	for (uint32_t w = 0; w < node->worker_count; w++) {
@@ -120,12 +120,12 @@ run_node(int index)
 		reclaim_quiescent();
 		shard_tick(shard, &now, 256);
 	}
-	copies_tick(&node->copies, now);
-	for (; copies_post(&node->copies, now, &post); copies_posted(&node->copies, now, true))
+	replication_tick(&node->copies, now);
+	for (; replication_post(&node->copies, now, &post); replication_posted(&node->copies, now, true))
 		deliver(index, &post);
-	for (uint32_t jobs = 0; jobs < COPIES_MAILS_MAX && (mail = copies_mail(&node->copies)) != NULL; jobs++) {
+	for (uint32_t jobs = 0; jobs < REPL_MAILS_MAX && (mail = replication_next_mail(&node->copies)) != NULL; jobs++) {
 		serve_copy(node->serves[mail->to], &now, mail);
-		copies_take(&node->copies, mail);
+		replication_on_mail(&node->copies, mail);
 	}
 }
 
@@ -145,13 +145,13 @@ run_ms(uint32_t ms)
 static void
 next_epoch(int absent)
 {
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 	uint64_t epoch = ring ? ring->topology.epoch + 1 : 1;
 
 	ring = &rings[epoch % 2];
 	*ring = owners;
 	ring->topology.epoch = epoch;
-	ring_marks_fill(&marks, ring->table.owner_count);
+	ring_in_sync_set_all(&marks, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < NODES; n++)
 			if (ring_owner(&ring->table, (uint16_t)slot, n) == absent)
@@ -162,9 +162,9 @@ next_epoch(int absent)
 
 		if (!nodes[index].store)
 			continue;
-		copies_ring(copies, now, &(struct copies_table){ .ring = ring, .named = true, .vacant = epoch == 1,
+		replication_on_table(copies, now, &(struct replication_table){ .ring = ring, .named = true, .vacant = epoch == 1,
 		    .follows = copies->ring != NULL, .lease_wait_ns = 10 * NS_PER_MS });
-		copies_settled(copies);
+		replication_on_settled(copies);
 	}
 	run_ms(30);
 	for (int index = 0; index < NODES; index++)
@@ -314,11 +314,11 @@ assert_hot_keys_everywhere(void)
 static bool
 is_resynchronized(int absent)
 {
-	struct copies_claim claim;
+	struct replication_claim claim;
 
 	for (int index = 0; index < NODES; index++)
 		if (index != absent &&
-		    (copies_claims(&nodes[index].copies, &claim, 1) == 0 || claim.kind != COPIES_CLAIM_FILLED))
+		    (replication_claims(&nodes[index].copies, &claim, 1) == 0 || claim.kind != REPL_CLAIM_RESYNCED))
 			return false;
 	return true;
 }
@@ -334,7 +334,7 @@ restart(int absent, uint64_t memory_bytes)
 	start_node(absent, memory_bytes);
 	for (int index = 0; index < NODES; index++)
 		if (index != absent)
-			copies_gone(&nodes[index].copies, now, (uint64_t)absent + 1);
+			replication_on_restart(&nodes[index].copies, now, (uint64_t)absent + 1);
 	next_epoch(absent);
 	for (uint32_t turns = 0; !is_resynchronized(absent); turns++) {
 		assert_true(turns < 1000);

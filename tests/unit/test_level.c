@@ -281,7 +281,7 @@ apply(const char *key, const char *value, uint64_t number)
 	struct store_copy copy = { .key = view_text(key), .value = view_text(value), .slot = slot_of_key(view_text(key)), .version = 10 + number };
 
 	copy.digest = store_digest(rig.store, copy.key);
-	replica_note(&readable, copy.slot, replica_mark(0, number));
+	replica_note(&readable, copy.slot, replica_position(0, number));
 	assert_true(shard_apply(rig.workers[slot_worker(copy.slot, WORKERS)]->s.serve->shard, &rig.now, &copy));
 }
 

@@ -11,7 +11,7 @@
 #include "proto/peer/in_sync.h"
 
 static struct ring_table table;
-static struct ring_marks marks, other;
+static struct ring_in_sync marks, other;
 
 static int
 setup(void **state)
@@ -61,11 +61,11 @@ static void
 the_digest_without_eligible_replicas_is_that_of_older_releases(void **state)
 {
 	(void)state;
-	ring_marks_fill(&marks, 3);
+	ring_in_sync_set_all(&marks, 3);
 	marks.synced[7] = 2;
-	assert_int_equal(ring_marks_digest(&marks), 0xbdbaa02a570c8cabull);
+	assert_int_equal(ring_in_sync_digest(&marks), 0xbdbaa02a570c8cabull);
 	marks.eligible[7] = 1;
-	assert_int_not_equal(ring_marks_digest(&marks), 0xbdbaa02a570c8cabull);
+	assert_int_not_equal(ring_in_sync_digest(&marks), 0xbdbaa02a570c8cabull);
 }
 
 static void
@@ -83,23 +83,23 @@ a_keeper_has_the_last_place(void **state)
 static void
 digests_tell_marks_apart(void **state)
 {
-	uint64_t digest = ring_marks_digest(&marks);
+	uint64_t digest = ring_in_sync_digest(&marks);
 
 	(void)state;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot += 1001) {
 		marks.synced[slot] ^= 2;
-		assert_int_not_equal(ring_marks_digest(&marks), digest);
+		assert_int_not_equal(ring_in_sync_digest(&marks), digest);
 		marks.synced[slot] ^= 2;
 		marks.keeper[slot] = 3;
-		assert_int_not_equal(ring_marks_digest(&marks), digest);
+		assert_int_not_equal(ring_in_sync_digest(&marks), digest);
 		marks.keeper[slot] = 0;
 	}
 	/* The same marks in other slots are others. */
 	marks.synced[1] = 1;
-	digest = ring_marks_digest(&marks);
+	digest = ring_in_sync_digest(&marks);
 	marks.synced[1] = 0;
 	marks.synced[9] = 1;
-	assert_int_not_equal(ring_marks_digest(&marks), digest);
+	assert_int_not_equal(ring_in_sync_digest(&marks), digest);
 }
 
 static void
@@ -116,19 +116,19 @@ marks_must_fit_their_topology(void **state)
 		assert_true(ring_topology_add(ring, &member));
 	}
 	assert_int_equal(ring_owner_count(ring), 2);
-	ring_marks_fill(&marks, 2);
-	assert_true(ring_marks_full(&marks, 2) && ring_marks_check(&marks, ring));
+	ring_in_sync_set_all(&marks, 2);
+	assert_true(ring_in_sync_is_full(&marks, 2) && ring_in_sync_check(&marks, ring));
 	marks.synced[77] = 4; /* of a third owner */
-	assert_false(ring_marks_full(&marks, 2) || ring_marks_check(&marks, ring));
+	assert_false(ring_in_sync_is_full(&marks, 2) || ring_in_sync_check(&marks, ring));
 	marks.synced[77] = 1;
 	for (uint8_t eligible = 1; eligible < 8; eligible++) { /* an owner, and not the only one that may lead */
 		marks.eligible[77] = eligible;
-		assert_int_equal(ring_marks_check(&marks, ring), eligible == 2);
+		assert_int_equal(ring_in_sync_check(&marks, ring), eligible == 2);
 	}
 	marks.eligible[77] = 0;
 	marks.synced[77] = 3;
 	marks.keeper[77] = 3;
-	assert_false(ring_marks_full(&marks, 2) || ring_marks_check(&marks, ring));
+	assert_false(ring_in_sync_is_full(&marks, 2) || ring_in_sync_check(&marks, ring));
 	free(ring);
 }
 
@@ -136,18 +136,18 @@ marks_must_fit_their_topology(void **state)
 static void
 carry(uint8_t range, uint16_t owner_count)
 {
-	uint8_t bytes[PEER_MARKS_LEN_MAX];
+	uint8_t bytes[PEER_IN_SYNC_LEN_MAX];
 	struct writer out = writer_of(bytes, sizeof bytes);
-	struct peer_marks part = { .epoch = 9, .digest = 10, .range = range, .bits = peer_marks_bits(&marks, range, owner_count) }, read = { 0 };
+	struct peer_in_sync part = { .epoch = 9, .digest = 10, .range = range, .bits = peer_in_sync_bits(&marks, range, owner_count) }, read = { 0 };
 
-	peer_marks_compose(&out, &part, &marks);
+	peer_in_sync_compose(&out, &part, &marks);
 	assert_false(out.failed);
-	assert_int_equal(out.at - bytes, peer_marks_len(part.bits));
+	assert_int_equal(out.at - bytes, peer_in_sync_len(part.bits));
 	for (size_t cut = 0; cut < (size_t)(out.at - bytes); cut += 7)
-		assert_false(peer_marks_parse(view_of(bytes, (uint32_t)cut), &read));
-	assert_true(peer_marks_parse(view_of(bytes, (uint32_t)(out.at - bytes)), &read));
+		assert_false(peer_in_sync_parse(view_of(bytes, (uint32_t)cut), &read));
+	assert_true(peer_in_sync_parse(view_of(bytes, (uint32_t)(out.at - bytes)), &read));
 	assert_true(read.epoch == 9 && read.digest == 10 && read.range == range && read.bits == part.bits);
-	peer_marks_read(&read, &other);
+	peer_in_sync_read(&read, &other);
 }
 
 static void
@@ -159,12 +159,12 @@ what_is_sent_is_read(void **state)
 	for (uint32_t owner_count = 1; owner_count <= RING_OWNERS_MAX; owner_count++) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 			marks.synced[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
-			if (slot / PEER_MARKS_SLOTS % 2)
+			if (slot / PEER_IN_SYNC_SLOTS % 2)
 				marks.eligible[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
-			marks.keeper[slot] = slot / PEER_MARKS_SLOTS % 3 ? 0 : (uint16_t)prng_below(&prng, RING_MEMBERS_MAX + 1);
+			marks.keeper[slot] = slot / PEER_IN_SYNC_SLOTS % 3 ? 0 : (uint16_t)prng_below(&prng, RING_MEMBERS_MAX + 1);
 		}
 		memset(&other, 0xff, sizeof other);
-		for (uint32_t range = 0; range < PEER_MARKS_RANGES; range++)
+		for (uint32_t range = 0; range < PEER_IN_SYNC_RANGES; range++)
 			carry((uint8_t)range, (uint16_t)owner_count);
 		assert_memory_equal(&other, &marks, sizeof marks);
 	}
@@ -173,23 +173,23 @@ what_is_sent_is_read(void **state)
 static void
 nonsense_is_refused(void **state)
 {
-	uint8_t bytes[PEER_MARKS_LEN_MAX];
+	uint8_t bytes[PEER_IN_SYNC_LEN_MAX];
 	struct writer out = writer_of(bytes, sizeof bytes);
-	struct peer_marks part = { .epoch = 1, .digest = 2, .range = 3, .bits = 3 }, read;
-	static const struct { size_t at; uint8_t value; } wrong[] = { { 0, 0 }, { 16, PEER_MARKS_RANGES }, { 17, 0 }, { 17, 6 }, { 17, 15 }, { 17, 16 } };
+	struct peer_in_sync part = { .epoch = 1, .digest = 2, .range = 3, .bits = 3 }, read;
+	static const struct { size_t at; uint8_t value; } wrong[] = { { 0, 0 }, { 16, PEER_IN_SYNC_RANGES }, { 17, 0 }, { 17, 6 }, { 17, 15 }, { 17, 16 } };
 
 	(void)state;
-	peer_marks_compose(&out, &part, &marks);
+	peer_in_sync_compose(&out, &part, &marks);
 	for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
 		uint8_t kept = bytes[wrong[i].at];
 
 		bytes[wrong[i].at] = wrong[i].value;
-		assert_false(peer_marks_parse(view_of(bytes, (uint32_t)(out.at - bytes)), &read));
+		assert_false(peer_in_sync_parse(view_of(bytes, (uint32_t)(out.at - bytes)), &read));
 		bytes[wrong[i].at] = kept;
 	}
-	assert_true(peer_marks_parse(view_of(bytes, (uint32_t)(out.at - bytes)), &read));
+	assert_true(peer_in_sync_parse(view_of(bytes, (uint32_t)(out.at - bytes)), &read));
 	out = writer_of(bytes, 30);
-	peer_marks_compose(&out, &part, &marks);
+	peer_in_sync_compose(&out, &part, &marks);
 	assert_true(out.failed && out.at == bytes);
 }
 

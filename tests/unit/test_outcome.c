@@ -12,7 +12,7 @@ static void
 apply(const char *key, const char *value, const struct outcome *outcome)
 {
 	struct writer out = writer_of(bytes, sizeof bytes);
-	struct repl_job job = { .kind = COPYING_APPLY, .leader_ms = rig.now.wall_ms };
+	struct repl_job job = { .kind = REPL_JOB_APPLY, .leader_ms = rig.now.wall_ms };
 	struct change change = change_of(CHANGE_SET, key, value);
 
 	change_outcome_compose(&out, change.slot, outcome);
@@ -117,7 +117,7 @@ static struct outcome
 asked(const char *key, uint64_t sequence, uint8_t kind)
 {
 	struct writer out = writer_of(bytes, sizeof bytes);
-	struct repl_job job = { .kind = COPYING_AGAIN, .epoch = EPOCH };
+	struct repl_job job = { .kind = REPL_JOB_RESTAGE, .epoch = EPOCH };
 	struct outcome outcome = { .client = CLIENT, .sequence = sequence, .kind = kind };
 	struct store_change told;
 
@@ -154,7 +154,7 @@ an_owner_that_is_filled_gets_the_outcomes_too(void **state)
 	static uint8_t out[CHANGE_LEN_MAX];
 	const char *key = rig_key_of(0, 0);
 	struct slot_set slots = { 0 };
-	struct repl_job job = { .kind = COPYING_READ, .slots = &slots, .out = out, .out_size = sizeof out, .out_want = 100 };
+	struct repl_job job = { .kind = REPL_JOB_READ, .slots = &slots, .out = out, .out_size = sizeof out, .out_want = 100 };
 	uint32_t found = 0, parts = 0;
 
 	(void)state;
@@ -162,7 +162,7 @@ an_owner_that_is_filled_gets_the_outcomes_too(void **state)
 		again(key, CLIENT, sequence, 0);
 	again(rig_key_of(0, 1), CLIENT, 9, 0);
 	slot_set_add(&slots, slot_of_key(view_text(key)));
-	while (job.cursor != COPYING_END) {
+	while (job.cursor != REPL_JOB_END) {
 		struct reader in;
 		struct change change;
 
@@ -176,8 +176,8 @@ an_owner_that_is_filled_gets_the_outcomes_too(void **state)
 			}
 	}
 	assert_int_equal(found, MANY);
-	job = (struct repl_job){ .kind = COPYING_CLEAR, .slots = &slots };
-	while (job.cursor != COPYING_END)
+	job = (struct repl_job){ .kind = REPL_JOB_CLEAR, .slots = &slots };
+	while (job.cursor != REPL_JOB_END)
 		do_job(0, &job);
 	assert_int_equal(again(key, CLIENT, 10, 0).number, 1); /* cleared: it runs again */
 }

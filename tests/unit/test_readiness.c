@@ -23,12 +23,12 @@ static uint64_t now_ns;
 static int
 setup(void **state)
 {
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 	struct cluster_config config;
 
 	(void)state;
 	numbered_ring(&ring, 5, 3, 3);
-	ring_marks_fill(&marks, 3);
+	ring_in_sync_set_all(&marks, 3);
 	ring_lead(&ring.table, &marks);
 	memset(&presence, 0, sizeof presence);
 	memset(&facts, 0, sizeof facts);
@@ -59,7 +59,7 @@ set_synced(uint64_t id, bool synced)
 static enum readiness
 readiness_after(enum readiness before)
 {
-	copies_stake(&ring, &presence, SELF, &facts.stake);
+	stake_compute(&ring, &presence, SELF, &facts.stake);
 	return readiness_next(before, &facts.stake);
 }
 
@@ -67,7 +67,7 @@ readiness_after(enum readiness before)
 static enum departure_phase
 depart_for(uint32_t seconds, bool progress)
 {
-	copies_stake(&ring, &presence, SELF, &facts.stake);
+	stake_compute(&ring, &presence, SELF, &facts.stake);
 	for (uint32_t ms = 0; ms < seconds * MS_PER_SEC; ms += STEP_MS) {
 		now_ns += STEP_MS * NS_PER_MS;
 		facts.pages += progress;
@@ -86,7 +86,7 @@ only_running_processes_count_as_copies(void **state)
 		uint32_t missing = value <= PRESENCE_SUSPECTED ? 0 : SLOT_COUNT;
 
 		set_presence(THIRD, value);
-		copies_census(&ring, &presence, &census);
+		census_take(&ring, &presence, &census);
 		assert_int_equal(census.scant, missing);
 		assert_int_equal(census.missing[ring_find_id(&ring.topology, THIRD)], missing);
 		assert_int_equal(census.synced[ring_find_id(&ring.topology, SELF)], SLOT_COUNT);

@@ -6,7 +6,7 @@
 
 static struct members members;
 static struct authority authority;
-static struct ring_marks marks;
+static struct ring_in_sync marks;
 static struct ring_topology *const ring = &authority.committed.ring;
 
 /* A cluster of members that all know version 2, are up and in sync, and have the current table. */
@@ -20,7 +20,7 @@ begin(uint16_t count, uint8_t replication, uint8_t stage)
 	ring->stage = stage;
 	authority.committed.copied = true;
 	authority.committed.marks = &marks;
-	ring_marks_fill(&marks, ring_owner_count(ring));
+	ring_in_sync_set_all(&marks, ring_owner_count(ring));
 	for (uint16_t i = 0; i < count; i++) {
 		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64,
 			.abilities = PEER_KEEPS_COPIES | PEER_KNOWS_RUNS };

@@ -63,7 +63,7 @@ next(void)
 	if (!sync_build_table(&authority, &members, wanted))
 		return false;
 	if (wanted->copied)
-		assert_true(ring_marks_check(wanted->marks, &wanted->ring));
+		assert_true(ring_in_sync_check(wanted->marks, &wanted->ring));
 	authority.slots_restored += sync_restored(&authority.committed, wanted);
 	authority_table_copy(&authority.committed, wanted);
 	sync_begin(&authority);
@@ -80,7 +80,7 @@ setup_synced(uint16_t nodes, uint8_t replication)
 	for (uint16_t i = 0; i < nodes; i++)
 		sync_->seen[0] |= 1ull << i;
 	assert_true(next());
-	assert_true(ring_marks_full(authority.committed.marks, replication));
+	assert_true(ring_in_sync_is_full(authority.committed.marks, replication));
 	assert_false(next());
 	return 0;
 }
@@ -129,7 +129,7 @@ marked(uint16_t position)
 	uint32_t slots = 0;
 
 	ring_build(&authority.committed.ring, sync_->scratch, &table);
-	ring_mark(&table, authority.committed.marks);
+	ring_apply_in_sync(&table, authority.committed.marks);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(&table, slot); n++)
 			slots += table.owners[n][slot] == position && ring_is_synced(&table, slot, n);
@@ -165,7 +165,7 @@ whoever_is_silent_loses_its_marks_and_gets_them_back_by_its_leaders_word(void **
 			assert_true(claims_set(&sync_->claims, leader, &claim, 1));
 	}
 	assert_true(next());
-	assert_true(ring_marks_full(authority.committed.marks, 3));
+	assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 }
 
 static void
@@ -286,7 +286,7 @@ fewer_than(int synced)
 static uint32_t
 kept(int *fewest)
 {
-	const struct ring_marks *marks = authority.committed.marks;
+	const struct ring_in_sync *marks = authority.committed.marks;
 	uint32_t keepers = 0;
 
 	*fewest = RING_OWNERS_MAX;
@@ -385,7 +385,7 @@ no_copy_is_given_up_before_another_one_is_complete(void **state)
 	assert_false(next());
 	fill_all();
 	assert_true(next());
-	assert_true(ring_marks_full(authority.committed.marks, 3));
+	assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 	state_set(1, PEER_LEAVING);
 	assert_true(next());
 	assert_true(ring_is_keeper(authority.committed.marks, 1));
@@ -393,7 +393,7 @@ no_copy_is_given_up_before_another_one_is_complete(void **state)
 	fill_all();
 	assert_true(next());
 	assert_false(ring_is_keeper(authority.committed.marks, 1));
-	assert_true(ring_marks_full(authority.committed.marks, 3));
+	assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 }
 
 /* A table with one owner a slot is in force. */
@@ -549,7 +549,7 @@ is_taken(const struct authority_table *table)
 	}
 	authority_part(&other, &members, now_ns, &part, &in, true, &said);
 	taken = said.committed;
-	assert_true(!taken || ring_marks_full(other.committed.marks, table->ring.replication));
+	assert_true(!taken || ring_in_sync_is_full(other.committed.marks, table->ring.replication));
 	sync_destroy(config.sync);
 	return taken;
 }
@@ -557,7 +557,7 @@ is_taken(const struct authority_table *table)
 static void
 a_table_with_more_voters_is_not_taken(void **state)
 {
-	static struct ring_marks marks;
+	static struct ring_in_sync marks;
 	struct authority_table table = { .marks = &marks };
 
 	(void)state;

@@ -292,7 +292,7 @@ places_list(const struct api_view *view)
 	if (!view->placed)
 		return list;
 	ring_shares(&view->snapshot.table, slots, firsts);
-	copies_census(&view->snapshot, NULL, &census);
+	census_take(&view->snapshot, NULL, &census);
 	for (uint16_t i = 0; i < view->snapshot.topology.count; i++) /* an only copy has everything */
 		json_array_append_new(list, place_object(view, i, slots[i], firsts[i], view->snapshot.table.copied ? census.synced[i] : firsts[i]));
 	return list;

@@ -40,7 +40,7 @@ api_copies_leads(const struct api_view *view, uint16_t slot, unsigned n)
 /* --- status ------------------------------------------------------------------------------ */
 
 static json_t *
-fill_json(const struct copies_replica *replica)
+fill_json(const struct replication_replica *replica)
 {
 	if (!replica->filling)
 		return json_null();
@@ -58,7 +58,7 @@ filled_json(const struct resync_summary *last)
 }
 
 static json_t *
-replica_object(const struct api_view *view, const struct copies_replica *replica)
+replica_object(const struct api_view *view, const struct replication_replica *replica)
 {
 	char name[PEER_ID_MAX + 1];
 
@@ -72,7 +72,7 @@ json_t *
 api_copies_status(const struct api_view *view)
 {
 	const struct cluster_view *cluster = &view->now.cluster;
-	const struct copies_view *copies = &view->now.copies;
+	const struct replication_view *copies = &view->now.copies;
 	char advice[COPIED_TEXT_SIZE];
 	json_t *replicas = json_array(), *status;
 

@@ -284,7 +284,7 @@ put_counters_of_cluster(struct metrics *m, const struct cluster_counters *counte
 #define PUT_REPLICAS(m, view, name, put, value, help) \
 	exposition_family(&(m)->e, name, "gauge", help); \
 	for (uint16_t i = 0; i < (view)->now.copies.count; i++) { \
-		const struct copies_replica *replica = &(view)->now.copies.replicas[i]; \
+		const struct replication_replica *replica = &(view)->now.copies.replicas[i]; \
 		char peer[PEER_ID_MAX + 1]; \
 \
 		api_copies_name(view, replica->id, peer); \

@@ -117,7 +117,7 @@ log_restored(struct core *core)
 }
 
 static void
-log_without_data(struct core *core, const struct copies_view *copies)
+log_without_data(struct core *core, const struct replication_view *copies)
 {
 	uint64_t count = copies->counters.slots_without_data - core->copying_told.without_data;
 
@@ -130,7 +130,7 @@ log_without_data(struct core *core, const struct copies_view *copies)
 }
 
 static void
-tell_differences(struct core *core, const struct copies_view *copies)
+tell_differences(struct core *core, const struct replication_view *copies)
 {
 	uint64_t count = copies->counters.differences - core->copying_told.differences;
 
@@ -151,12 +151,12 @@ name_of(const struct core *core, uint64_t id)
 
 /* This node has filled another one. */
 static void
-tell_filled(struct core *core, const struct copies_view *copies)
+tell_filled(struct core *core, const struct replication_view *copies)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
 	for (uint16_t i = 0; core->copying_told.filled != copies->counters.filled && i < copies->count; i++) {
-		const struct copies_replica *replica = &copies->replicas[i];
+		const struct replication_replica *replica = &copies->replicas[i];
 
 		if (replica->last.number > 0 && replica->last.begun_ns + replica->last.took_ns > core->copying_told.filled_ns)
 			log_limited(&limit, LOG_LEVEL_INFO, "copies: %s has %s of %u slots from this node: %.1f MB in %.2f s", name_of(core, replica->id),
@@ -254,11 +254,11 @@ core_copying_view(struct core *core, struct core_view *view)
 {
 	const struct serve_ring *ring = node_logic_table(&core->logic);
 	const struct node_survey *survey = node_logic_survey(&core->logic);
-	const struct copies_counters *counters = &core->logic.replication.counters;
+	const struct replication_counters *counters = &core->logic.replication.counters;
 
-	copies_view(&core->logic.replication, core->now, &view->copies);
+	replication_view(&core->logic.replication, core->now, &view->copies);
 	if (ring)
-		copies_view_drop_absent(&view->copies, &ring->snapshot.topology, &survey->presence);
+		replication_view_drop_absent(&view->copies, &ring->snapshot.topology, &survey->presence);
 	view->census = survey->census;
 	view->census_epoch = survey->epoch;
 	view->readiness = (struct readiness_report){ .readiness = survey->readiness,

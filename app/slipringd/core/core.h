@@ -35,7 +35,7 @@ struct core_view {
 	uint64_t census_epoch; /* 0: workers have no table yet */
 	struct census census;
 	struct readiness_report readiness;
-	struct copies_view copies; /* of the slots that this node leads */
+	struct replication_view copies; /* of the slots that this node leads */
 };
 
 /* Something that happened in the cluster, as this node saw it. */

@@ -130,7 +130,7 @@ static void
 counters_copy(struct core *core)
 {
 	const struct cluster_counters *c = &core->cluster.counters;
-	const struct copies_counters *copies = &core->logic.replication.counters;
+	const struct replication_counters *copies = &core->logic.replication.counters;
 	const struct counter_value figures[] = {
 		{ COUNTER_CLUSTER_PACKETS_IN, c->packets_in }, { COUNTER_CLUSTER_PACKETS_OUT, c->packets_out },
 		{ COUNTER_CLUSTER_BYTES_IN, c->bytes_in }, { COUNTER_CLUSTER_BYTES_OUT, c->bytes_out },
@@ -226,7 +226,7 @@ core_view(struct core *core, struct core_view *view)
 	view->census_epoch = shown->census_epoch;
 	view->census = shown->census;
 	view->readiness = shown->readiness;
-	memcpy(&view->copies, &shown->copies, offsetof(struct copies_view, replicas) + shown->copies.count * sizeof shown->copies.replicas[0]);
+	memcpy(&view->copies, &shown->copies, offsetof(struct replication_view, replicas) + shown->copies.count * sizeof shown->copies.replicas[0]);
 	pthread_mutex_unlock(&core->window.mutex);
 }
 
@@ -251,7 +251,7 @@ core_ring(struct core *core, struct ring_snapshot *snapshot)
 	presence = core->window.presence;
 	pthread_mutex_unlock(&core->window.mutex);
 	if (ring)
-		copies_drop_absent(&snapshot->table, &presence);
+		census_drop_absent(&snapshot->table, &presence);
 	return ring != NULL;
 }
 

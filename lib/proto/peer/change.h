@@ -62,7 +62,7 @@ void change_compose(struct writer *out, const struct change *change);
 
 /* The mark of a COMPARE that came to a difference, in the record itself. */
 static inline void
-change_mark(const struct change *change)
+change_set_differs(const struct change *change)
 {
 	((uint8_t *)(uintptr_t)change->key.data)[5 - CHANGE_HEADER_LEN] = 1;
 }

@@ -10,14 +10,14 @@ enum {
 };
 
 _Static_assert(SYNCED_BITS + 11 == WITH_KEEPERS && RING_MEMBERS_MAX < 1 << 11, "marks and a keeper fit 16 bits");
-_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + PEER_MARKS_LEN_MAX <= PEER_PAYLOAD_MAX, "a range fits a packet");
+_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + PEER_IN_SYNC_LEN_MAX <= PEER_PAYLOAD_MAX, "a range fits a packet");
 
 uint8_t
-peer_marks_bits(const struct ring_marks *marks, uint8_t range, uint16_t owner_count)
+peer_in_sync_bits(const struct ring_in_sync *marks, uint8_t range, uint16_t owner_count)
 {
-	uint32_t first = range * (uint32_t)PEER_MARKS_SLOTS, keepers = 0, eligible = 0;
+	uint32_t first = range * (uint32_t)PEER_IN_SYNC_SLOTS, keepers = 0, eligible = 0;
 
-	for (uint32_t slot = first; slot < first + PEER_MARKS_SLOTS; slot++) {
+	for (uint32_t slot = first; slot < first + PEER_IN_SYNC_SLOTS; slot++) {
 		keepers |= marks->keeper[slot];
 		eligible |= marks->eligible[slot];
 	}
@@ -34,11 +34,11 @@ eligible_shift(uint8_t bits)
 }
 
 void
-peer_marks_compose(struct writer *out, const struct peer_marks *part, const struct ring_marks *marks)
+peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const struct ring_in_sync *marks)
 {
-	uint32_t first = part->range * (uint32_t)PEER_MARKS_SLOTS, held = 0, bits = 0;
+	uint32_t first = part->range * (uint32_t)PEER_IN_SYNC_SLOTS, held = 0, bits = 0;
 
-	if (writer_left(out) < peer_marks_len(part->bits)) {
+	if (writer_left(out) < peer_in_sync_len(part->bits)) {
 		out->failed = true;
 		return;
 	}
@@ -47,7 +47,7 @@ peer_marks_compose(struct writer *out, const struct peer_marks *part, const stru
 	writer_u8(out, part->range);
 	writer_u8(out, part->bits);
 	writer_le16(out, 0);
-	for (uint32_t slot = first; slot < first + PEER_MARKS_SLOTS; slot++) {
+	for (uint32_t slot = first; slot < first + PEER_IN_SYNC_SLOTS; slot++) {
 		uint32_t word = marks->synced[slot] | (uint32_t)marks->eligible[slot] << eligible_shift(part->bits);
 
 		if (part->bits >= WITH_KEEPERS)
@@ -59,7 +59,7 @@ peer_marks_compose(struct writer *out, const struct peer_marks *part, const stru
 }
 
 bool
-peer_marks_parse(struct view body, struct peer_marks *part)
+peer_in_sync_parse(struct view body, struct peer_in_sync *part)
 {
 	struct reader in = reader_of(body.data, body.len);
 
@@ -68,23 +68,23 @@ peer_marks_parse(struct view body, struct peer_marks *part)
 	part->range = reader_u8(&in);
 	part->bits = reader_u8(&in);
 	reader_take(&in, 2);
-	if (in.failed || part->epoch == 0 || part->range >= PEER_MARKS_RANGES || part->bits == 0 ||
+	if (in.failed || part->epoch == 0 || part->range >= PEER_IN_SYNC_RANGES || part->bits == 0 ||
 	    (part->bits > SYNCED_BITS && part->bits != WITH_KEEPERS && part->bits != WITH_ELIGIBLE &&
 	    part->bits != WITH_BOTH))
 		return false;
-	part->slots = reader_view(&in, peer_marks_len(part->bits) - PEER_MARKS_HEAD_LEN);
+	part->slots = reader_view(&in, peer_in_sync_len(part->bits) - PEER_IN_SYNC_HEAD_LEN);
 	return !in.failed;
 }
 
 void
-peer_marks_read(const struct peer_marks *part, struct ring_marks *marks)
+peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *marks)
 {
-	const uint32_t first = part->range * (uint32_t)PEER_MARKS_SLOTS, mask = (1u << part->bits) - 1;
+	const uint32_t first = part->range * (uint32_t)PEER_IN_SYNC_SLOTS, mask = (1u << part->bits) - 1;
 	const unsigned shift = eligible_shift(part->bits);
 	struct reader in = reader_of(part->slots.data, part->slots.len);
 	uint32_t held = 0, bits = 0;
 
-	for (uint32_t slot = first; slot < first + PEER_MARKS_SLOTS; slot++) {
+	for (uint32_t slot = first; slot < first + PEER_IN_SYNC_SLOTS; slot++) {
 		for (; bits < part->bits; bits += 8)
 			held |= (uint32_t)reader_u8(&in) << bits;
 		marks->synced[slot] = (uint8_t)(held & mask & ((1u << SYNCED_BITS) - 1));

@@ -2,46 +2,46 @@
  * in_sync.h - bytes of the owners in sync (ring/in_sync.h), as a table of the cluster carries them.
  *
  * Purpose: all slots together do not fit a packet, so they come in ranges of 512 slots, several in a packet.
- * Format, little-endian: section PEER_MARKS with
+ * Format, little-endian: section PEER_IN_SYNC with
  *    0 u64 epoch   8 u64 digest of the table   16 u8 range (slots from range * 512 on)   17 u8 bits a slot   18 u16 0
  *   20 the slots: `bits` bits each, lowest first. With 16 bits: 5 of marks, then 11 for the keeper.
  *   In a range with eligible replicas, 5 bits for these follow: a slot has 10 bits, or 21 with the keeper.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: readers never touch a byte outside the section.
  */
-#ifndef PROTO_PEER_MARKS_H
-#define PROTO_PEER_MARKS_H
+#ifndef PROTO_PEER_IN_SYNC_H
+#define PROTO_PEER_IN_SYNC_H
 
 #include "base/bytes.h"
 #include "ring/in_sync.h"
 
 enum {
-	PEER_MARKS_SLOTS = 512,
-	PEER_MARKS_RANGES = SLOT_COUNT / PEER_MARKS_SLOTS,
-	PEER_MARKS_HEAD_LEN = 20,
-	PEER_MARKS_LEN_MAX = PEER_MARKS_HEAD_LEN + PEER_MARKS_SLOTS / 8 * 21,
+	PEER_IN_SYNC_SLOTS = 512,
+	PEER_IN_SYNC_RANGES = SLOT_COUNT / PEER_IN_SYNC_SLOTS,
+	PEER_IN_SYNC_HEAD_LEN = 20,
+	PEER_IN_SYNC_LEN_MAX = PEER_IN_SYNC_HEAD_LEN + PEER_IN_SYNC_SLOTS / 8 * 21,
 };
 
-#define PEER_MARKS_ALL UINT32_MAX /* a bit for each range */
+#define PEER_IN_SYNC_ALL UINT32_MAX /* a bit for each range */
 
-struct peer_marks {
+struct peer_in_sync {
 	uint64_t epoch, digest;
 	uint8_t range, bits;
 	struct view slots;
 };
 
 /* Bits that each slot of a range needs, and bytes that the range then takes as a section's body. */
-uint8_t peer_marks_bits(const struct ring_marks *marks, uint8_t range, uint16_t owner_count);
+uint8_t peer_in_sync_bits(const struct ring_in_sync *marks, uint8_t range, uint16_t owner_count);
 static inline uint32_t
-peer_marks_len(uint8_t bits)
+peer_in_sync_len(uint8_t bits)
 {
-	return PEER_MARKS_HEAD_LEN + PEER_MARKS_SLOTS / 8u * bits;
+	return PEER_IN_SYNC_HEAD_LEN + PEER_IN_SYNC_SLOTS / 8u * bits;
 }
 
 /* Writes a section's body; part->slots is not looked at. */
-void peer_marks_compose(struct writer *out, const struct peer_marks *part, const struct ring_marks *marks);
-bool peer_marks_parse(struct view body, struct peer_marks *part);
+void peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const struct ring_in_sync *marks);
+bool peer_in_sync_parse(struct view body, struct peer_in_sync *part);
 /* Takes over what a part says. */
-void peer_marks_read(const struct peer_marks *part, struct ring_marks *marks);
+void peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *marks);
 
 #endif

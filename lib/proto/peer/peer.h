@@ -68,7 +68,7 @@ enum peer_section_type {
 	PEER_TABLE_WANT = 13,/* u64 epoch, u64 digest */
 	PEER_TABLE_PART = 14,/* struct peer_part, then voters, then u8 stage unless that is 0 */
 	PEER_LINK = 15,      /* messages of one node to another (proto/peer/link.h); alone in a packet of the class for data */
-	PEER_MARKS = 16,     /* owners in sync of some slots (proto/peer/in_sync.h) */
+	PEER_IN_SYNC = 16,     /* owners in sync of some slots (proto/peer/in_sync.h) */
 	PEER_LEASE = 17,     /* struct peer_lease: a leader asks a voter; without a reply wanted, the voter grants */
 	PEER_CLAIMS = 18,    /* u16 each: what the sender says of its replicas (cluster/claims.h) */
 };
@@ -94,7 +94,7 @@ enum peer_ability {
 enum peer_copies {
 	PEER_COPIES_NONE = 0,
 	PEER_COPIES_FULL = 1,   /* all owners are in sync */
-	PEER_COPIES_MARKED = 2, /* sections PEER_MARKS say who is */
+	PEER_COPIES_MARKED = 2, /* sections PEER_IN_SYNC say who is */
 };
 
 enum peer_refusal { PEER_REFUSED_DUPLICATE = 1, PEER_REFUSED_FULL = 2 };

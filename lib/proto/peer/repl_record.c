@@ -1,27 +1,27 @@
 #include "proto/peer/repl_record.h"
 
 bool
-copy_is_message(struct view message)
+repl_is_message(struct view message)
 {
-	return message.len >= COPY_HEAD_LEN && message.data[5] >= COPY_CHANGES;
+	return message.len >= REPL_HEAD_LEN && message.data[5] >= REPL_CHANGES;
 }
 
 bool
-copy_record_next(struct reader *in, struct copy_record *record)
+repl_record_next(struct reader *in, struct repl_record *record)
 {
 	while (!in->failed && reader_left(in) > 0) {
-		uint32_t len = reader_left(in) >= COPY_HEAD_LEN ? load_le32(in->at) : 0;
-		const uint8_t *at = len >= COPY_HEAD_LEN ? reader_take(in, len) : NULL;
+		uint32_t len = reader_left(in) >= REPL_HEAD_LEN ? load_le32(in->at) : 0;
+		const uint8_t *at = len >= REPL_HEAD_LEN ? reader_take(in, len) : NULL;
 
 		if (!at) {
 			in->failed = true;
 			return false;
 		}
-		if (at[4] != COPY_VERSION || at[5] < COPY_CHANGES || at[5] >= COPY_KIND_END)
+		if (at[4] != REPL_VERSION || at[5] < REPL_CHANGES || at[5] >= REPL_KIND_END)
 			continue;
-		*record = (struct copy_record){ .kind = at[5], .stream = at[6], .flags = at[7], .epoch = load_le64(at + 8),
+		*record = (struct repl_record){ .kind = at[5], .stream = at[6], .flags = at[7], .epoch = load_le64(at + 8),
 			.run = load_le64(at + 16), .message = load_le64(at + 24), .upto = load_le64(at + 32), .committed = load_le64(at + 40),
-			.wall_ms = load_le64(at + 48), .body = view_of(at + COPY_HEAD_LEN, len - COPY_HEAD_LEN) };
+			.wall_ms = load_le64(at + 48), .body = view_of(at + REPL_HEAD_LEN, len - REPL_HEAD_LEN) };
 		in->failed = record->stream >= WORKER_MAX;
 		return !in->failed;
 	}
@@ -29,10 +29,10 @@ copy_record_next(struct reader *in, struct copy_record *record)
 }
 
 void
-copy_record_compose(const struct copy_record *record, uint8_t out[COPY_HEAD_LEN])
+repl_record_compose(const struct repl_record *record, uint8_t out[REPL_HEAD_LEN])
 {
-	store_le32(out, COPY_HEAD_LEN + record->body.len);
-	out[4] = COPY_VERSION;
+	store_le32(out, REPL_HEAD_LEN + record->body.len);
+	out[4] = REPL_VERSION;
 	out[5] = record->kind;
 	out[6] = record->stream;
 	out[7] = record->flags;
