@@ -118,7 +118,7 @@ struct node_logic {
 	bool busy;                       /* the round has found work, so the next one should follow at once */
 	bool over;                       /* the node has left or was refused, and the cluster is not stepped any more */
 	struct forward forward;
-	struct replication copies;
+	struct replication replication;
 	struct watch watch;
 	struct node_survey survey;       /* as of the last node_logic_survey() */
 	struct departure departure;      /* once the node is asked to stop */
