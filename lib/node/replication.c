@@ -72,23 +72,23 @@ note_busy_links(struct node_logic *logic)
 void
 replication_step(struct node_logic *logic, struct node_action *action)
 {
-	struct replication *copies = &logic->replication;
+	struct replication *repl = &logic->replication;
 	struct replication_post post;
 	struct mail *mail;
 
-	if (!copies->ring)
+	if (!repl->ring)
 		return;
 	note_expired_leases(logic);
 	note_busy_links(logic);
-	replication_tick(copies, logic->now);
-	while (replication_post(copies, logic->now, &post)) {
+	replication_tick(repl, logic->now);
+	while (replication_post(repl, logic->now, &post)) {
 		enum cluster_post posted =
 		    cluster_post(logic->config.cluster, logic->now, post.member, post.head, post.body, post.tag);
 
-		replication_posted(copies, logic->now, posted == CLUSTER_POST_OK);
+		replication_posted(repl, logic->now, posted == CLUSTER_POST_OK);
 		logic->busy = true;
 	}
-	while ((mail = replication_next_mail(copies)) != NULL) {
+	while ((mail = replication_next_mail(repl)) != NULL) {
 		outgoing_add(logic, mail);
 		logic->busy = true;
 	}

@@ -8,20 +8,20 @@ struct claim_list {
 
 /* `peer` is NULL for a claim about this node. */
 static void
-add_claim(const struct replication *copies, struct claim_list *list, const struct repl_peer *peer, uint8_t kind)
+add_claim(const struct replication *repl, struct claim_list *list, const struct repl_peer *peer, uint8_t kind)
 {
 	if (list->count == list->max)
 		return;
-	list->claims[list->count++] = (struct replication_claim){ .id = peer ? peer->id : copies->config.self,
-		.boot = peer ? peer->boot : 0, .kind = kind, .epoch = copies->epoch,
+	list->claims[list->count++] = (struct replication_claim){ .id = peer ? peer->id : repl->config.self,
+		.boot = peer ? peer->boot : 0, .kind = kind, .epoch = repl->epoch,
 		.slots = peer && kind == REPL_CLAIM_RESYNCED ? &peer->filling : NULL };
 }
 
 static bool
-has_silent_replica(const struct replication *copies)
+has_silent_replica(const struct replication *repl)
 {
-	for (uint16_t i = 0; i < copies->peer_count; i++)
-		if (copies->peers[i].id != 0 && copies->peers[i].silent)
+	for (uint16_t i = 0; i < repl->peer_count; i++)
+		if (repl->peers[i].id != 0 && repl->peers[i].silent)
 			return true;
 	return false;
 }
@@ -31,31 +31,31 @@ has_silent_replica(const struct replication *copies)
  * out of sync already, but they show the proposer that the fault is more likely the leader's.
  */
 static bool
-is_reported_silent(const struct replication *copies, const struct repl_peer *peer)
+is_reported_silent(const struct replication *repl, const struct repl_peer *peer)
 {
 	if (peer->silent)
 		return true;
-	return peer->fill == RESYNC_CLEARING && peer->unreachable && !peer->synced && has_silent_replica(copies);
+	return peer->fill == RESYNC_CLEARING && peer->unreachable && !peer->synced && has_silent_replica(repl);
 }
 
 uint32_t
-replication_claims(const struct replication *copies, struct replication_claim *claims, uint32_t max)
+replication_claims(const struct replication *repl, struct replication_claim *claims, uint32_t max)
 {
 	struct claim_list list = { .claims = claims, .max = max };
 
-	if (copies->any_no_data)
-		add_claim(copies, &list, NULL, REPL_CLAIM_NO_DATA);
-	if (copies->unfreezes)
-		add_claim(copies, &list, NULL, REPL_CLAIM_UNFREEZE);
-	for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++) {
-		const struct repl_peer *peer = &copies->peers[i];
+	if (repl->any_no_data)
+		add_claim(repl, &list, NULL, REPL_CLAIM_NO_DATA);
+	if (repl->unfreezes)
+		add_claim(repl, &list, NULL, REPL_CLAIM_UNFREEZE);
+	for (uint16_t i = 0; repl->copied && i < repl->peer_count; i++) {
+		const struct repl_peer *peer = &repl->peers[i];
 
 		if (peer->id == 0 || peer->boot == 0)
 			continue;
-		if (is_reported_silent(copies, peer))
-			add_claim(copies, &list, peer, REPL_CLAIM_SILENT);
-		else if (peer->fill == COPIES_FILLED && copies->fills_told)
-			add_claim(copies, &list, peer, REPL_CLAIM_RESYNCED);
+		if (is_reported_silent(repl, peer))
+			add_claim(repl, &list, peer, REPL_CLAIM_SILENT);
+		else if (peer->fill == RESYNC_DONE && repl->fills_told)
+			add_claim(repl, &list, peer, REPL_CLAIM_RESYNCED);
 	}
 	return list.count;
 }

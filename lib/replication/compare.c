@@ -15,12 +15,12 @@ enum { COMPARE_LEN = 32 << 10 }; /* of digests, at once */
 
 /* Has a worker say what its next items come to, or those that the replica has named (`held`). False: there is no room for it now. */
 static bool
-read_ours(struct replication *copies, struct repl_peer *peer, struct repl_batch *held)
+read_ours(struct replication *repl, struct repl_peer *peer, struct repl_batch *held)
 {
 	struct repl_compare *compare = &peer->compare;
-	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % copies->config.worker_count;
+	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % repl->config.worker_count;
 	struct repl_stream *stream = &peer->out[worker];
-	struct repl_mail *mail = stream->read ? NULL : repl_read_take(copies, REPL_JOB_COMPARE);
+	struct repl_mail *mail = stream->read ? NULL : repl_read_take(repl, REPL_JOB_COMPARE);
 
 	if (!mail)
 		return false;
@@ -38,12 +38,12 @@ read_ours(struct replication *copies, struct repl_peer *peer, struct repl_batch 
 	}
 	stream->read = mail;
 	stream->read_done = false;
-	repl_mail_send(copies, mail, worker);
+	repl_mail_send(repl, mail, worker);
 	return true;
 }
 
 static void
-ours_read(struct replication *copies, struct repl_mail *mail)
+ours_read(struct replication *repl, struct repl_mail *mail)
 {
 	if (mail->batch)
 		mail->batch->out--;
@@ -53,57 +53,57 @@ ours_read(struct replication *copies, struct repl_mail *mail)
 	if (mail->stream)
 		mail->stream->read_done = true;
 	else
-		repl_read_give(copies, mail);
+		repl_read_give(repl, mail);
 }
 
 /* --- the replica ----------------------------------------------------------------------------------- */
 
 /* Has a worker name its next items in slots that the peer leads. False: there is no room for it now. */
 static bool
-read_theirs(struct replication *copies, struct repl_peer *peer)
+read_theirs(struct replication *repl, struct repl_peer *peer)
 {
 	struct repl_compare *compare = &peer->compare;
-	struct repl_mail *mail = compare->read ? NULL : repl_read_take(copies, REPL_JOB_COMPARE);
+	struct repl_mail *mail = compare->read ? NULL : repl_read_take(repl, REPL_JOB_COMPARE);
 
 	if (!mail)
 		return false;
 	mail->slots = peer->led;
-	slot_set_keep_all(&mail->slots, &copies->synced);
+	slot_set_keep_all(&mail->slots, &repl->synced);
 	mail->compare = compare;
 	mail->job.cursor = compare->cursor;
 	mail->job.out_want = COMPARE_LEN;
 	compare->read = mail;
 	compare->read_done = false;
-	repl_mail_send(copies, mail, compare->worker);
+	repl_mail_send(repl, mail, compare->worker);
 	return true;
 }
 
 static void
-theirs_read(struct replication *copies, struct repl_mail *mail)
+theirs_read(struct replication *repl, struct repl_mail *mail)
 {
 	struct repl_compare *compare = mail->compare;
 
 	if (!compare) {
-		repl_read_give(copies, mail);
+		repl_read_give(repl, mail);
 		return;
 	}
 	if (mail->job.cursor == REPL_JOB_END)
-		compare->worker = (compare->worker + 1) % copies->config.worker_count;
+		compare->worker = (compare->worker + 1) % repl->config.worker_count;
 	compare->cursor = mail->job.cursor == REPL_JOB_END ? 0 : mail->job.cursor;
 	compare->read_done = mail->job.out_len > 0;
 	if (compare->read_done)
 		return;
 	compare->read = NULL;
-	repl_read_give(copies, mail);
+	repl_read_give(repl, mail);
 }
 
 void
-compare_on_read(struct replication *copies, struct repl_mail *mail)
+compare_on_read(struct replication *repl, struct repl_mail *mail)
 {
 	if (mail->compare || (!mail->stream && !mail->batch))
-		theirs_read(copies, mail);
+		theirs_read(repl, mail);
 	else
-		ours_read(copies, mail);
+		ours_read(repl, mail);
 }
 
 /* Keys that differ, as they are told to the leader. */
@@ -120,57 +120,57 @@ compose_differing(const struct repl_batch *batch, struct writer *out)
 }
 
 void
-compare_on_applied(struct replication *copies, struct repl_peer *peer, struct repl_batch *batch)
+compare_on_applied(struct replication *repl, struct repl_peer *peer, struct repl_batch *batch)
 {
-	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
+	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
 	struct repl_record record = { .kind = REPL_DIFFERS };
 
 	if (batch->differ > 0 && !peer->compare.differs && compose_differing(batch, &out)) {
-		record.body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch));
-		peer->compare.differs = repl_batch_take(copies, &record);
+		record.body = view_of(repl->scratch, (uint32_t)(out.at - repl->scratch));
+		peer->compare.differs = repl_batch_take(repl, &record);
 	}
-	repl_batch_give(copies, batch);
+	repl_batch_give(repl, batch);
 }
 
 /* --- messages ---------------------------------------------------------------------------------------- */
 
 /* How many keys a replica names, all of them in slots that are executed here; 0: some are not. */
 static uint32_t
-count_own(const struct replication *copies, struct view body)
+count_own(const struct replication *repl, struct view body)
 {
 	struct reader in = reader_of(body.data, body.len);
 	struct change change;
 	uint32_t count = 0;
 
 	for (; change_next(&in, &change); count++)
-		if (!slot_set_has(&copies->own, change.slot))
+		if (!slot_set_has(&repl->own, change.slot))
 			return 0;
 	return count;
 }
 
 void
-compare_on_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
+compare_on_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_compare *compare = &peer->compare;
-	uint32_t count = repl_is_ready(copies) && peer->synced ? count_own(copies, record->body) : 0;
+	uint32_t count = repl_is_ready(repl) && peer->synced ? count_own(repl, record->body) : 0;
 
 	if (count == 0)
 		return;
 	if (record->kind == REPL_DIFFERS) {
-		copies->counters.differences += count;
-		takeover_queue_restage(copies, record);
+		repl->counters.differences += count;
+		takeover_queue_restage(repl, record);
 	} else if (!compare->held) {
-		compare->held = repl_batch_take(copies, record);
-		compare->held_left = compare->held ? (1u << copies->config.worker_count) - 1 : 0;
+		compare->held = repl_batch_take(repl, record);
+		compare->held_left = compare->held ? (1u << repl->config.worker_count) - 1 : 0;
 		compare->held_ns = 0;
 	}
 }
 
 bool
-compare_post(struct replication *copies, struct repl_peer *peer, struct replication_post *post)
+compare_post(struct replication *repl, struct repl_peer *peer, struct replication_post *post)
 {
 	const struct repl_compare *compare = &peer->compare;
-	struct repl_record record = { .kind = compare->differs ? REPL_DIFFERS : REPL_HELD, .epoch = copies->epoch };
+	struct repl_record record = { .kind = compare->differs ? REPL_DIFFERS : REPL_HELD, .epoch = repl->epoch };
 
 	if (compare->differs)
 		record.body = view_of(compare->differs->bytes, compare->differs->len);
@@ -178,20 +178,20 @@ compare_post(struct replication *copies, struct repl_peer *peer, struct replicat
 		record.body = view_of(compare->read->job.out, compare->read->job.out_len);
 	else
 		return false;
-	post_record(copies, peer, &record, post);
+	post_record(repl, peer, &record, post);
 	return true;
 }
 
 void
-compare_on_posted(struct replication *copies, struct repl_peer *peer, enum repl_kind kind)
+compare_on_posted(struct replication *repl, struct repl_peer *peer, enum repl_kind kind)
 {
 	struct repl_compare *compare = &peer->compare;
 
 	if (kind == REPL_DIFFERS) {
-		repl_batch_give(copies, compare->differs);
+		repl_batch_give(repl, compare->differs);
 		compare->differs = NULL;
 	} else {
-		repl_read_give(copies, compare->read);
+		repl_read_give(repl, compare->read);
 		compare->read = NULL;
 		compare->read_done = false;
 	}
@@ -201,60 +201,60 @@ compare_on_posted(struct replication *copies, struct repl_peer *peer, enum repl_
 
 /* As its leader, as its replica, or neither. */
 static bool
-has_work(const struct replication *copies, const struct repl_peer *peer)
+has_work(const struct replication *repl, const struct repl_peer *peer)
 {
-	return peer->id != 0 && (peer->synced || peer->leads) && peer->fill == RESYNC_NONE && !copies->any_pending;
+	return peer->id != 0 && (peer->synced || peer->leads) && peer->fill == RESYNC_NONE && !repl->any_pending;
 }
 
 void
-compare_tick(struct replication *copies, struct now now, struct repl_peer *peer)
+compare_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	struct repl_compare *compare = &peer->compare;
 
 	if (compare->held && compare->held_left == 0 && compare->held->out == 0) {
-		repl_batch_give(copies, compare->held);
+		repl_batch_give(repl, compare->held);
 		compare->held = NULL;
 	}
-	if (!has_work(copies, peer))
+	if (!has_work(repl, peer))
 		return;
 	if (compare->held_left != 0 && now.mono_ns >= compare->held_ns) {
-		read_ours(copies, peer, compare->held);
+		read_ours(repl, peer, compare->held);
 		compare->held_ns = now.mono_ns + SOON_NS;
 	}
 	if (now.mono_ns >= compare->ours_ns)
-		compare->ours_ns = now.mono_ns + (!peer->synced || !repl_is_ready(copies) || read_ours(copies, peer, NULL) ? COMPARE_NS : SOON_NS);
+		compare->ours_ns = now.mono_ns + (!peer->synced || !repl_is_ready(repl) || read_ours(repl, peer, NULL) ? COMPARE_NS : SOON_NS);
 	if (now.mono_ns >= compare->theirs_ns)
-		compare->theirs_ns = now.mono_ns + (!peer->leads || !peer->ready || read_theirs(copies, peer) ? COMPARE_NS : SOON_NS);
+		compare->theirs_ns = now.mono_ns + (!peer->leads || !peer->ready || read_theirs(repl, peer) ? COMPARE_NS : SOON_NS);
 }
 
 uint64_t
-compare_deadline(const struct replication *copies)
+compare_deadline(const struct replication *repl)
 {
 	uint64_t deadline = UINT64_MAX;
 
-	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		const struct repl_compare *compare = &copies->peers[i].compare;
+	for (uint16_t i = 0; i < repl->peer_count; i++) {
+		const struct repl_compare *compare = &repl->peers[i].compare;
 		uint64_t next = compare->ours_ns < compare->theirs_ns ? compare->ours_ns : compare->theirs_ns;
 
 		if (compare->held_left != 0 && compare->held_ns < next)
 			next = compare->held_ns;
-		if (has_work(copies, &copies->peers[i]) && next < deadline)
+		if (has_work(repl, &repl->peers[i]) && next < deadline)
 			deadline = next;
 	}
 	return deadline;
 }
 
 void
-compare_forget(struct replication *copies, struct repl_peer *peer)
+compare_forget(struct replication *repl, struct repl_peer *peer)
 {
 	struct repl_compare *compare = &peer->compare;
 
 	if (compare->read && compare->read_done)
-		repl_read_give(copies, compare->read);
+		repl_read_give(repl, compare->read);
 	else if (compare->read)
 		compare->read->compare = NULL; /* it ends when the worker is through */
 	if (compare->differs)
-		repl_batch_give(copies, compare->differs);
+		repl_batch_give(repl, compare->differs);
 	compare->read = NULL;
 	compare->differs = NULL;
 	compare->read_done = false;

@@ -19,19 +19,19 @@
 #include "store/item.h"
 
 bool
-eligible_must_retake(const struct replication *copies, uint16_t slot)
+eligible_must_retake(const struct replication *repl, uint16_t slot)
 {
-	const struct ring_table *table = &copies->ring->table;
+	const struct ring_table *table = &repl->ring->table;
 
-	return ring_is_frozen(table, slot) || (slot_set_has(&copies->frozen, slot) && table->synced[slot] > 1);
+	return ring_is_frozen(table, slot) || (slot_set_has(&repl->frozen, slot) && table->synced[slot] > 1);
 }
 
 bool
-eligible_keeps_in_doubt(const struct replication *copies, const struct change *change)
+eligible_keeps_in_doubt(const struct replication *repl, const struct change *change)
 {
-	if (!copies->any_frozen || MUTATED(&copies->config, FROZEN_TAIL_FORGOTTEN))
+	if (!repl->any_frozen || MUTATED(&repl->config, FROZEN_TAIL_FORGOTTEN))
 		return false;
-	return change_is_flush(change) ? slot_set_any(&copies->eligible) : slot_set_has(&copies->frozen, change->slot);
+	return change_is_flush(change) ? slot_set_any(&repl->eligible) : slot_set_has(&repl->frozen, change->slot);
 }
 
 bool
@@ -43,36 +43,36 @@ eligible_is_refusal_for(const struct repl_peer *peer, const struct store_change 
 
 /* Whether an eligible replica would miss something that a client is told has happened. */
 static bool
-needs_unfreeze(const struct replication *copies, const struct store_change *change)
+needs_unfreeze(const struct replication *repl, const struct store_change *change)
 {
 	struct slot_set flushed, led;
 
 	if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE)
-		return slot_set_has(&copies->frozen, change->slot) && slot_set_has(&copies->own, change->slot);
+		return slot_set_has(&repl->frozen, change->slot) && slot_set_has(&repl->own, change->slot);
 	if (!change_names_slots(change->kind))
 		return false;
 	memcpy(&flushed, item_key(change->item).data, sizeof flushed);
-	led = copies->own;
-	slot_set_add_all(&led, &copies->pending);
+	led = repl->own;
+	slot_set_add_all(&led, &repl->pending);
 	slot_set_keep_all(&flushed, &led);
-	slot_set_keep_all(&flushed, &copies->frozen);
+	slot_set_keep_all(&flushed, &repl->frozen);
 	return slot_set_any(&flushed);
 }
 
 uint64_t
-eligible_commit_limit(struct replication *copies, uint32_t worker, uint64_t upto)
+eligible_commit_limit(struct replication *repl, uint32_t worker, uint64_t upto)
 {
-	uint64_t number = copies->commit[worker] + 1, group = number;
+	uint64_t number = repl->commit[worker] + 1, group = number;
 
-	for (; number <= upto && !MUTATED(&copies->config, FROZEN_SLOTS_WRITTEN); number++) {
+	for (; number <= upto && !MUTATED(&repl->config, FROZEN_SLOTS_WRITTEN); number++) {
 		struct store_change change;
 
-		store_change(copies->config.store, worker, number, &change);
+		store_change(repl->config.store, worker, number, &change);
 		group = change.joined ? group : number;
-		if (!needs_unfreeze(copies, &change))
+		if (!needs_unfreeze(repl, &change))
 			continue;
-		copies->reports_due |= !copies->unfreezes;
-		copies->unfreezes = true;
+		repl->reports_due |= !repl->unfreezes;
+		repl->unfreezes = true;
 		return group - 1;
 	}
 	return upto;

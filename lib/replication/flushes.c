@@ -17,15 +17,15 @@ flushes_restrict(const struct change *change, const struct slot_set *led)
 }
 
 bool
-flushes_is_orphan(const struct replication *copies, const struct change *change, uint16_t from)
+flushes_is_orphan(const struct replication *repl, const struct change *change, uint16_t from)
 {
 	struct slot_set slots;
 
-	if (!change_names_slots(change->kind) || MUTATED(&copies->config, FLUSH_LEFT_UNEQUAL))
+	if (!change_names_slots(change->kind) || MUTATED(&repl->config, FLUSH_LEFT_UNEQUAL))
 		return false;
 	memcpy(&slots, change->key.data, sizeof slots);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_set_has(&slots, (uint16_t)slot) && repl_leader(copies, (uint16_t)slot) != from)
+		if (slot_set_has(&slots, (uint16_t)slot) && repl_leader(repl, (uint16_t)slot) != from)
 			return true;
 	return false;
 }
@@ -48,17 +48,17 @@ take(uint64_t *below, const void *named, uint64_t version)
 
 /* Below which version each slot was flushed, by what this node is unsure of. False: none was. `below` is all zero between messages. */
 static bool
-find(const struct replication *copies)
+find(const struct replication *repl)
 {
 	bool any = false;
 
-	for (const struct repl_batch *batch = copies->orphans.first; batch; batch = batch->next) {
+	for (const struct repl_batch *batch = repl->orphans.first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
 		while (change_next(&in, &change))
 			if (change_is_flush(&change) && change.kind != CHANGE_FLUSH_LATER) {
-				take(copies->below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
+				take(repl->below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
 				any = true;
 			}
 	}
@@ -67,12 +67,12 @@ find(const struct replication *copies)
 
 /* One record names all slots whose deadline may be uncommitted. As with keys, the new leader's state counts. */
 static void
-compose_deadlines(const struct replication *copies, struct writer *out)
+compose_deadlines(const struct replication *repl, struct writer *out)
 {
 	struct slot_set all = { { 0 } }, some;
 	struct change record = { .kind = CHANGE_FLUSH_LATER, .key = view_of((const uint8_t *)&all, sizeof all) };
 
-	for (const struct repl_batch *batch = copies->orphans.first; batch; batch = batch->next) {
+	for (const struct repl_batch *batch = repl->orphans.first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
@@ -89,13 +89,13 @@ compose_deadlines(const struct replication *copies, struct writer *out)
 }
 
 void
-flushes_compose(const struct replication *copies, struct writer *out)
+flushes_compose(const struct replication *repl, struct writer *out)
 {
-	compose_deadlines(copies, out);
-	if (!find(copies))
+	compose_deadlines(repl, out);
+	if (!find(repl))
 		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = copies->below[slot] };
+		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = repl->below[slot] };
 		struct slot_set slots;
 
 		if (flush.version == 0)
@@ -103,9 +103,9 @@ flushes_compose(const struct replication *copies, struct writer *out)
 		memset(&slots, 0, sizeof slots);
 		flush.key = view_of((const uint8_t *)&slots, sizeof slots);
 		for (uint32_t other = slot; other < SLOT_COUNT; other++)
-			if (copies->below[other] == flush.version) {
+			if (repl->below[other] == flush.version) {
 				slot_set_add(&slots, (uint16_t)other);
-				copies->below[other] = 0;
+				repl->below[other] = 0;
 			}
 		change_compose(out, &flush);
 	}

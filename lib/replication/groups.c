@@ -8,65 +8,65 @@
 #include "replication/state.h"
 
 bool
-groups_is_joined(const struct replication *copies, uint32_t worker, uint64_t number, const struct store_change *change)
+groups_is_joined(const struct replication *repl, uint32_t worker, uint64_t number, const struct store_change *change)
 {
-	if (MUTATED(&copies->config, GROUPS_CUT))
+	if (MUTATED(&repl->config, GROUPS_CUT))
 		return false;
-	return change->joined || (number > copies->tail.from[worker] + 1 && number <= copies->tail.upto[worker]);
+	return change->joined || (number > repl->tail.from[worker] + 1 && number <= repl->tail.upto[worker]);
 }
 
 /* Workers tell their writes at the end of a round, when all frames are whole. A tail may take several rounds. */
 uint64_t
-groups_last_sendable(const struct replication *copies, uint32_t worker)
+groups_last_sendable(const struct replication *repl, uint32_t worker)
 {
-	const struct repl_tail *tail = &copies->tail;
-	uint64_t told = store_told(copies->config.store, worker);
+	const struct repl_tail *tail = &repl->tail;
+	uint64_t told = store_told(repl->config.store, worker);
 
 	return (tail->open >> worker & 1) || told < tail->upto[worker] ? tail->from[worker] : told;
 }
 
 static uint32_t
-workers_staging(const struct replication *copies)
+workers_staging(const struct replication *repl)
 {
 	uint32_t workers = 0;
 
-	for (const struct repl_batch *batch = copies->again.first; batch; batch = batch->next)
+	for (const struct repl_batch *batch = repl->again.first; batch; batch = batch->next)
 		workers |= batch->staging;
 	return workers;
 }
 
 void
-groups_tail_begin(struct replication *copies)
+groups_tail_begin(struct replication *repl)
 {
-	struct repl_tail *tail = &copies->tail;
+	struct repl_tail *tail = &repl->tail;
 
 	tail->begun = true;
-	tail->open = workers_staging(copies);
-	for (uint32_t w = 0; w < copies->config.worker_count; w++)
-		tail->from[w] = tail->upto[w] = store_told(copies->config.store, w);
+	tail->open = workers_staging(repl);
+	for (uint32_t w = 0; w < repl->config.worker_count; w++)
+		tail->from[w] = tail->upto[w] = store_told(repl->config.store, w);
 }
 
 void
-groups_tail_staged(struct replication *copies, uint32_t worker, uint64_t written, bool stuck)
+groups_tail_staged(struct replication *repl, uint32_t worker, uint64_t written, bool stuck)
 {
-	struct repl_tail *tail = &copies->tail;
+	struct repl_tail *tail = &repl->tail;
 
 	if (!(tail->open >> worker & 1))
 		return;
 	tail->upto[worker] = written;
-	if (stuck || !(workers_staging(copies) >> worker & 1))
+	if (stuck || !(workers_staging(repl) >> worker & 1))
 		tail->open &= ~(1u << worker);
 }
 
 struct repl_batch *
-groups_last_batch(const struct replication *copies, struct repl_batch *first)
+groups_last_batch(const struct replication *repl, struct repl_batch *first)
 {
-	uint32_t mails = copies->mails.out;
+	uint32_t mails = repl->mails.out;
 
 	for (struct repl_batch *batch = first; batch; batch = batch->next) {
 		mails += (uint32_t)__builtin_popcount(batch->workers);
 		if (!batch->more)
-			return mails <= copies->mails.count ? batch : NULL;
+			return mails <= repl->mails.count ? batch : NULL;
 	}
 	return NULL;
 }

@@ -29,14 +29,14 @@ transfer_ns(uint64_t bytes)
 
 /* The key is dropped if there is no room. */
 static void
-queue_add(struct replication *copies, struct hot_queue *queue, const struct hot_key *hot)
+queue_add(struct replication *repl, struct hot_queue *queue, const struct hot_key *hot)
 {
-	uint64_t queues_max = copies->blocks.region_size / HOT_QUEUES_PART / HOT_QUEUE_SIZE;
+	uint64_t queues_max = repl->blocks.region_size / HOT_QUEUES_PART / HOT_QUEUE_SIZE;
 	struct writer out;
 
-	if (!queue->bytes && copies->hot.queue_count < queues_max) {
-		queue->bytes = blocks_take(&copies->blocks, HOT_QUEUE_SIZE);
-		copies->hot.queue_count += queue->bytes != NULL;
+	if (!queue->bytes && repl->hot.queue_count < queues_max) {
+		queue->bytes = blocks_take(&repl->blocks, HOT_QUEUE_SIZE);
+		repl->hot.queue_count += queue->bytes != NULL;
 	}
 	if (!queue->bytes || hot_key_len(hot) > HOT_QUEUE_SIZE - queue->len)
 		return;
@@ -47,7 +47,7 @@ queue_add(struct replication *copies, struct hot_queue *queue, const struct hot_
 
 /* Removes the first `len` bytes. */
 static void
-queue_drop(struct replication *copies, struct hot_queue *queue, uint32_t len)
+queue_drop(struct replication *repl, struct hot_queue *queue, uint32_t len)
 {
 	CHECK(len <= queue->len);
 	if (len == 0)
@@ -56,24 +56,24 @@ queue_drop(struct replication *copies, struct hot_queue *queue, uint32_t len)
 	memmove(queue->bytes, queue->bytes + len, queue->len);
 	if (queue->len > 0)
 		return;
-	blocks_give(&copies->blocks, queue->bytes, HOT_QUEUE_SIZE);
-	copies->hot.queue_count--;
+	blocks_give(&repl->blocks, queue->bytes, HOT_QUEUE_SIZE);
+	repl->hot.queue_count--;
 	*queue = (struct hot_queue){ 0 };
 }
 
 static void
-queue_clear(struct replication *copies, struct hot_queue *queue)
+queue_clear(struct replication *repl, struct hot_queue *queue)
 {
-	queue_drop(copies, queue, queue->len);
+	queue_drop(repl, queue, queue->len);
 }
 
 static void
-queue_expire(struct replication *copies, struct now now, struct hot_queue *queue)
+queue_expire(struct replication *repl, struct now now, struct hot_queue *queue)
 {
 	if (queue->len > 0 && queue->since_ns == 0)
 		queue->since_ns = now.mono_ns;
 	if (now.mono_ns >= queue->since_ns + HOT_BACKLOG_NS)
-		queue_clear(copies, queue);
+		queue_clear(repl, queue);
 }
 
 /* Copies the first entries, up to HOT_LIST_LEN bytes, from a queue that is not empty. Adds their number to *count. */
@@ -96,18 +96,18 @@ queue_peek(const struct hot_queue *queue, uint8_t *to, uint64_t *count)
 /* --- reporting -------------------------------------------------------------------------------- */
 
 void
-hot_on_table(struct replication *copies)
+hot_on_table(struct replication *repl)
 {
-	for (uint32_t w = 0; w < copies->config.worker_count; w++)
-		copies->hot.workers[w].all_due = true;
+	for (uint32_t w = 0; w < repl->config.worker_count; w++)
+		repl->hot.workers[w].all_due = true;
 }
 
 /* Whether a list of this worker would only add to what peers have not taken yet. Its keys wait in the shard then. */
 static bool
-is_backlogged(const struct replication *copies, uint32_t worker)
+is_backlogged(const struct replication *repl, uint32_t worker)
 {
-	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		const struct hot_peer *peer = &copies->peers[i].hot;
+	for (uint16_t i = 0; i < repl->peer_count; i++) {
+		const struct hot_peer *peer = &repl->peers[i].hot;
 
 		if (!peer->unresponsive && peer->reports.len > HOT_LIST_LEN)
 			return true;
@@ -118,22 +118,22 @@ is_backlogged(const struct replication *copies, uint32_t worker)
 }
 
 static bool
-is_worker_busy(const struct replication *copies, struct now now, const struct hot_worker *worker)
+is_worker_busy(const struct replication *repl, struct now now, const struct hot_worker *worker)
 {
-	return worker->busy || worker->all_due || worker->all || now.mono_ns < copies->hot.busy_until_ns;
+	return worker->busy || worker->all_due || worker->all || now.mono_ns < repl->hot.busy_until_ns;
 }
 
 /* False: there is no memory or no mail for the job. */
 static bool
-start_list(struct replication *copies, struct now now, uint32_t index)
+start_list(struct replication *repl, struct now now, uint32_t index)
 {
-	struct hot_worker *worker = &copies->hot.workers[index];
-	uint8_t *out = blocks_take(&copies->blocks, LIST_SIZE);
-	struct repl_mail *mail = out ? repl_mail_take(copies, REPL_JOB_HOT_LIST) : NULL;
+	struct hot_worker *worker = &repl->hot.workers[index];
+	uint8_t *out = blocks_take(&repl->blocks, LIST_SIZE);
+	struct repl_mail *mail = out ? repl_mail_take(repl, REPL_JOB_HOT_LIST) : NULL;
 
 	if (!mail) {
 		if (out)
-			blocks_give(&copies->blocks, out, LIST_SIZE);
+			blocks_give(&repl->blocks, out, LIST_SIZE);
 		return false;
 	}
 	if (worker->all_due) {
@@ -151,29 +151,29 @@ start_list(struct replication *copies, struct now now, uint32_t index)
 	mail->job.out = out;
 	mail->job.out_size = LIST_SIZE;
 	mail->job.out_want = HOT_LIST_LEN;
-	repl_mail_send(copies, mail, index);
+	repl_mail_send(repl, mail, index);
 	return true;
 }
 
 /* One worker lists at a time, so that the queues of reports cannot overflow. */
 static void
-list_next(struct replication *copies, struct now now)
+list_next(struct replication *repl, struct now now)
 {
-	struct hot_node *hot = &copies->hot;
+	struct hot_node *hot = &repl->hot;
 
-	for (uint32_t n = 1; n <= copies->config.worker_count && !hot->listing; n++) {
-		uint32_t index = (hot->turn + n) % copies->config.worker_count;
+	for (uint32_t n = 1; n <= repl->config.worker_count && !hot->listing; n++) {
+		uint32_t index = (hot->turn + n) % repl->config.worker_count;
 		struct hot_worker *worker = &hot->workers[index];
 		uint64_t evictions;
 
 		if (now.mono_ns < worker->check_ns)
 			continue;
 		worker->check_ns = now.mono_ns + HOT_BUSY_NS;
-		evictions = store_evictions(copies->config.store, index);
+		evictions = store_evictions(repl->config.store, index);
 		worker->busy |= evictions != worker->evictions;
-		if (!is_worker_busy(copies, now, worker) && now.mono_ns < worker->listed_ns + HOT_IDLE_NS)
+		if (!is_worker_busy(repl, now, worker) && now.mono_ns < worker->listed_ns + HOT_IDLE_NS)
 			continue;
-		if (is_backlogged(copies, index) || !start_list(copies, now, index))
+		if (is_backlogged(repl, index) || !start_list(repl, now, index))
 			continue;
 		worker->listed_ns = now.mono_ns;
 		worker->evictions = evictions;
@@ -183,45 +183,45 @@ list_next(struct replication *copies, struct now now)
 }
 
 void
-hot_on_listed(struct replication *copies, struct repl_mail *mail)
+hot_on_listed(struct replication *repl, struct repl_mail *mail)
 {
 	const struct repl_job *job = &mail->job;
-	const struct ring_table *table = &copies->ring->table;
-	struct hot_worker *worker = &copies->hot.workers[mail->mail.to];
+	const struct ring_table *table = &repl->ring->table;
+	struct hot_worker *worker = &repl->hot.workers[mail->mail.to];
 	struct reader in = reader_of(job->out, job->out_len);
 	struct hot_key hot;
 
-	while (copies->copied && hot_key_next(&in, &hot))
+	while (repl->copied && hot_key_next(&in, &hot))
 		for (unsigned n = 0; n < ring_places(table, hot.slot); n++) {
-			struct repl_peer *peer = repl_peer_at(copies, ring_owner(table, hot.slot, n));
+			struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, hot.slot, n));
 
 			/* An unresponsive peer, such as an earlier release, gets one message per timeout. */
 			if (peer && (!peer->hot.unresponsive || peer->hot.reports.len < HOT_LIST_LEN))
-				queue_add(copies, &peer->hot.reports, &hot);
+				queue_add(repl, &peer->hot.reports, &hot);
 		}
 	worker->busy = job->keys > 0;
 	worker->all &= job->cursor != REPL_JOB_END;
 	worker->cursor = job->cursor == REPL_JOB_END ? 0 : (uint32_t)job->cursor;
-	copies->hot.listing = false;
-	blocks_give(&copies->blocks, job->out, LIST_SIZE);
-	repl_mail_give(copies, mail);
+	repl->hot.listing = false;
+	blocks_give(&repl->blocks, job->out, LIST_SIZE);
+	repl_mail_give(repl, mail);
 }
 
 /* --- receiving reports ------------------------------------------------------------------------ */
 
 /* Takes a HOT_MARK job with room for `len` bytes of keys; NULL: there is no memory or no mail for it. */
 static struct repl_mail *
-take_mark_job(struct replication *copies, uint32_t len)
+take_mark_job(struct replication *repl, uint32_t len)
 {
-	uint8_t *bytes = copies->hot.mark_count < HOT_MARKS_MAX ? blocks_take(&copies->blocks, len) : NULL;
-	struct repl_mail *mail = bytes ? repl_mail_take(copies, REPL_JOB_HOT_MARK) : NULL;
+	uint8_t *bytes = repl->hot.mark_count < HOT_MARKS_MAX ? blocks_take(&repl->blocks, len) : NULL;
+	struct repl_mail *mail = bytes ? repl_mail_take(repl, REPL_JOB_HOT_MARK) : NULL;
 
 	if (!mail) {
 		if (bytes)
-			blocks_give(&copies->blocks, bytes, len);
+			blocks_give(&repl->blocks, bytes, len);
 		return NULL;
 	}
-	copies->hot.mark_count++;
+	repl->hot.mark_count++;
 	mail->job.changes = view_of(bytes, len);
 	mail->job.out = bytes;
 	mail->job.out_size = len;
@@ -230,9 +230,9 @@ take_mark_job(struct replication *copies, uint32_t len)
 
 /* Gives each worker its part of a report. */
 static void
-take_report(struct replication *copies, struct view report)
+take_report(struct replication *repl, struct view report)
 {
-	uint32_t worker_count = copies->config.worker_count, lens[WORKER_MAX] = { 0 };
+	uint32_t worker_count = repl->config.worker_count, lens[WORKER_MAX] = { 0 };
 	struct writer outs[WORKER_MAX];
 	struct reader in = reader_of(report.data, report.len);
 	struct hot_key hot;
@@ -240,16 +240,16 @@ take_report(struct replication *copies, struct view report)
 	CHECK(worker_count > 0);
 	while (hot_key_next(&in, &hot))
 		lens[slot_worker(hot.slot, worker_count)] += hot_key_len(&hot);
-	copies->counters.malformed += in.failed;
+	repl->counters.malformed += in.failed;
 	for (uint32_t w = 0; w < worker_count; w++) {
-		struct repl_mail *mail = lens[w] > 0 ? take_mark_job(copies, lens[w]) : NULL;
+		struct repl_mail *mail = lens[w] > 0 ? take_mark_job(repl, lens[w]) : NULL;
 
 		if (!mail) {
 			lens[w] = 0;
 			continue;
 		}
 		outs[w] = writer_of(mail->job.out, lens[w]);
-		repl_mail_send(copies, mail, w); /* it leaves with the next replication_next_mail() */
+		repl_mail_send(repl, mail, w); /* it leaves with the next replication_next_mail() */
 	}
 	for (in = reader_of(report.data, report.len); hot_key_next(&in, &hot);)
 		if (lens[slot_worker(hot.slot, worker_count)] > 0)
@@ -257,48 +257,48 @@ take_report(struct replication *copies, struct view report)
 }
 
 void
-hot_on_marked(struct replication *copies, struct repl_mail *mail)
+hot_on_marked(struct replication *repl, struct repl_mail *mail)
 {
 	struct reader in = reader_of(mail->job.out, mail->job.out_len);
 	struct hot_key hot;
 
-	while (copies->copied && hot_key_next(&in, &hot)) {
-		struct repl_peer *leader = repl_peer_at(copies, repl_leader(copies, hot.slot));
+	while (repl->copied && hot_key_next(&in, &hot)) {
+		struct repl_peer *leader = repl_peer_at(repl, repl_leader(repl, hot.slot));
 
 		/* In other slots this node is not in sync, and the resync brings the key. */
-		if (slot_set_has(&copies->own, hot.slot) || slot_set_has(&copies->pending, hot.slot))
-			queue_add(copies, &copies->hot.lacking, &hot);
-		else if (leader && slot_set_has(&copies->whole, hot.slot))
-			queue_add(copies, &leader->hot.missing, &hot);
+		if (slot_set_has(&repl->own, hot.slot) || slot_set_has(&repl->pending, hot.slot))
+			queue_add(repl, &repl->hot.lacking, &hot);
+		else if (leader && slot_set_has(&repl->whole, hot.slot))
+			queue_add(repl, &leader->hot.missing, &hot);
 	}
-	copies->hot.mark_count--;
-	blocks_give(&copies->blocks, mail->job.out, mail->job.out_size);
-	repl_mail_give(copies, mail);
+	repl->hot.mark_count--;
+	blocks_give(&repl->blocks, mail->job.out, mail->job.out_size);
+	repl_mail_give(repl, mail);
 }
 
 /* --- keys that a replica lacks ---------------------------------------------------------------- */
 
 static void
-take_request(struct replication *copies, struct repl_peer *peer, struct view request)
+take_request(struct replication *repl, struct repl_peer *peer, struct view request)
 {
 	struct reader in = reader_of(request.data, request.len);
 	struct hot_key hot;
 
 	while (hot_key_next(&in, &hot)) {
-		uint32_t worker = slot_worker(hot.slot, copies->config.worker_count);
+		uint32_t worker = slot_worker(hot.slot, repl->config.worker_count);
 
 		if (slot_set_has(&peer->wanted, hot.slot))
-			queue_add(copies, &peer->hot.requested[worker], &hot);
+			queue_add(repl, &peer->hot.requested[worker], &hot);
 	}
-	copies->counters.malformed += in.failed;
+	repl->counters.malformed += in.failed;
 }
 
 /* Has a worker read out requested items. They take half of the stream's window at most, or one item. */
 static bool
-start_resend(struct replication *copies, struct repl_peer *peer, uint32_t worker)
+start_resend(struct replication *repl, struct repl_peer *peer, uint32_t worker)
 {
 	struct repl_stream *stream = &peer->out[worker];
-	struct repl_mail *mail = stream->pages_out == 0 ? repl_read_take(copies, REPL_JOB_HOT_READ) : NULL;
+	struct repl_mail *mail = stream->pages_out == 0 ? repl_read_take(repl, REPL_JOB_HOT_READ) : NULL;
 	uint32_t half_window = pace_window(&stream->pace) / 2;
 
 	if (!mail)
@@ -310,47 +310,47 @@ start_resend(struct replication *copies, struct repl_peer *peer, uint32_t worker
 	mail->job.out_want = half_window < REPL_READ_LEN ? half_window : REPL_READ_LEN;
 	stream->read = mail;
 	stream->read_done = false;
-	repl_mail_send(copies, mail, worker);
+	repl_mail_send(repl, mail, worker);
 	return true;
 }
 
 void
-hot_on_read(struct replication *copies, struct repl_mail *mail)
+hot_on_read(struct replication *repl, struct repl_mail *mail)
 {
-	struct repl_peer *peer = mail->stream ? repl_peer_of(copies, mail->asker) : NULL;
+	struct repl_peer *peer = mail->stream ? repl_peer_of(repl, mail->asker) : NULL;
 	uint32_t used = mail->job.changes.len;
 
 	if (!peer) {
-		repl_read_give(copies, mail);
+		repl_read_give(repl, mail);
 		return;
 	}
 	if (mail->job.cursor < used)
 		used = (uint32_t)mail->job.cursor;
-	queue_drop(copies, &peer->hot.requested[mail->mail.to], used);
+	queue_drop(repl, &peer->hot.requested[mail->mail.to], used);
 	peer->hot.resent_len += mail->job.out_len;
 	mail->stream->read_done = true;
 }
 
 static void
-resend_next(struct replication *copies, struct now now, struct repl_peer *peer)
+resend_next(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	struct hot_peer *hot = &peer->hot;
-	bool may_resend = repl_is_ready(copies) && peer->synced && peer->fill == RESYNC_NONE;
+	bool may_resend = repl_is_ready(repl) && peer->synced && peer->fill == RESYNC_NONE;
 
 	if (hot->resent_len > 0)
 		hot->resend_ns = later(hot->resend_ns, now.mono_ns) + transfer_ns(hot->resent_len);
 	hot->resent_len = 0;
-	for (uint32_t n = 1, last = hot->turn; n <= copies->config.worker_count; n++) {
-		uint32_t worker = (last + n) % copies->config.worker_count;
+	for (uint32_t n = 1, last = hot->turn; n <= repl->config.worker_count; n++) {
+		uint32_t worker = (last + n) % repl->config.worker_count;
 
 		if (hot->requested[worker].len == 0)
 			continue;
-		copies->hot.busy_until_ns = now.mono_ns + HOT_BACKLOG_NS;
+		repl->hot.busy_until_ns = now.mono_ns + HOT_BACKLOG_NS;
 		if (peer->out[worker].read)
 			continue; /* a job may be using the head of the queue */
-		queue_expire(copies, now, &hot->requested[worker]);
+		queue_expire(repl, now, &hot->requested[worker]);
 		if (may_resend && hot->requested[worker].len > 0 && now.mono_ns >= hot->resend_ns &&
-		    start_resend(copies, peer, worker)) {
+		    start_resend(repl, peer, worker)) {
 			hot->turn = (uint8_t)worker;
 			hot->resend_ns = now.mono_ns + RETRY_NS;
 		}
@@ -360,42 +360,42 @@ resend_next(struct replication *copies, struct now now, struct repl_peer *peer)
 /* --- keys that this leader lacks -------------------------------------------------------------- */
 
 static void
-fetch_next(struct replication *copies, struct now now)
+fetch_next(struct replication *repl, struct now now)
 {
-	struct hot_node *node = &copies->hot;
+	struct hot_node *node = &repl->hot;
 	struct reader in;
 	struct hot_key hot;
 	uint64_t bytes = 0;
 	uint32_t used = 0;
 
-	queue_expire(copies, now, &node->lacking);
-	if (node->lacking.len == 0 || now.mono_ns < node->fetch_ns || !repl_is_ready(copies))
+	queue_expire(repl, now, &node->lacking);
+	if (node->lacking.len == 0 || now.mono_ns < node->fetch_ns || !repl_is_ready(repl))
 		return;
 	in = reader_of(node->lacking.bytes, node->lacking.len);
 	while (bytes < REPL_READ_LEN && hot_key_next(&in, &hot)) {
-		if (slot_set_has(&copies->own, hot.slot) && !repair_hot_key(copies, now, hot.key))
+		if (slot_set_has(&repl->own, hot.slot) && !repair_hot_key(repl, now, hot.key))
 			break;
 		used += hot_key_len(&hot);
 		bytes += CHANGE_HEADER_LEN + hot.key.len + hot.value_len;
 	}
-	queue_drop(copies, &node->lacking, used);
+	queue_drop(repl, &node->lacking, used);
 	node->fetch_ns = now.mono_ns + transfer_ns(bytes);
 }
 
 /* --- messages and time ------------------------------------------------------------------------ */
 
 void
-hot_on_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
+hot_on_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
-	if (!copies->copied || !copies->named)
+	if (!repl->copied || !repl->named)
 		return;
 	if (record->body.len > HOT_QUEUE_SIZE) {
-		copies->counters.malformed++;
+		repl->counters.malformed++;
 	} else if (record->kind == REPL_HOT) {
-		take_report(copies, record->body);
+		take_report(repl, record->body);
 		peer->hot.ack_due = record->run;
 	} else if (record->kind == REPL_HOT_MISSING) {
-		take_request(copies, peer, record->body);
+		take_request(repl, peer, record->body);
 	} else if (record->run == peer->hot.report) {
 		peer->hot.timeout_ns = 0;
 		peer->hot.unresponsive = false;
@@ -403,16 +403,16 @@ hot_on_record(struct replication *copies, struct repl_peer *peer, const struct r
 }
 
 bool
-hot_post(struct replication *copies, struct now now, struct repl_peer *peer, struct replication_post *post)
+hot_post(struct replication *repl, struct now now, struct repl_peer *peer, struct replication_post *post)
 {
 	struct hot_peer *hot = &peer->hot;
-	struct repl_record record = { .epoch = copies->epoch };
-	uint8_t *body = copies->scratch + REPL_HEAD_LEN;
+	struct repl_record record = { .epoch = repl->epoch };
+	uint8_t *body = repl->scratch + REPL_HEAD_LEN;
 
 	if (hot->missing.len > 0) {
 		record.kind = REPL_HOT_MISSING;
 		record.body = queue_peek(&hot->missing, body, NULL);
-		queue_drop(copies, &hot->missing, record.body.len);
+		queue_drop(repl, &hot->missing, record.body.len);
 	} else if (hot->ack_due != 0) {
 		record.kind = REPL_HOT_ACK;
 		record.run = hot->ack_due;
@@ -420,53 +420,53 @@ hot_post(struct replication *copies, struct now now, struct repl_peer *peer, str
 	} else if (hot->reports.len > 0 && hot->timeout_ns == 0) {
 		record.kind = REPL_HOT;
 		record.run = ++hot->report;
-		record.body = queue_peek(&hot->reports, body, &copies->counters.hot_reported);
-		queue_drop(copies, &hot->reports, record.body.len);
+		record.body = queue_peek(&hot->reports, body, &repl->counters.hot_reported);
+		queue_drop(repl, &hot->reports, record.body.len);
 		hot->timeout_ns = now.mono_ns + HOT_ACK_TIMEOUT_NS;
 	} else {
 		return false;
 	}
-	post_record(copies, peer, &record, post);
+	post_record(repl, peer, &record, post);
 	return true;
 }
 
 void
-hot_tick(struct replication *copies, struct now now)
+hot_tick(struct replication *repl, struct now now)
 {
-	if (!copies->named)
+	if (!repl->named)
 		return;
-	for (uint16_t i = 0; i < copies->peer_count; i++) {
-		struct repl_peer *peer = &copies->peers[i];
+	for (uint16_t i = 0; i < repl->peer_count; i++) {
+		struct repl_peer *peer = &repl->peers[i];
 
 		if (peer->hot.timeout_ns != 0 && now.mono_ns >= peer->hot.timeout_ns) {
 			peer->hot.timeout_ns = 0;
 			peer->hot.unresponsive = true;
 		}
-		if (copies->hot.queue_count > 0)
-			resend_next(copies, now, peer);
+		if (repl->hot.queue_count > 0)
+			resend_next(repl, now, peer);
 	}
-	fetch_next(copies, now);
+	fetch_next(repl, now);
 	/* A takeover comes first. */
-	if (repl_is_ready(copies))
-		list_next(copies, now);
+	if (repl_is_ready(repl))
+		list_next(repl, now);
 }
 
 uint64_t
-hot_deadline(const struct replication *copies, struct now now, uint64_t deadline)
+hot_deadline(const struct replication *repl, struct now now, uint64_t deadline)
 {
-	const struct hot_node *node = &copies->hot;
+	const struct hot_node *node = &repl->hot;
 	uint64_t next = node->lacking.len > 0 ? node->fetch_ns : UINT64_MAX;
 
-	if (!copies->named)
+	if (!repl->named)
 		return deadline;
-	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct hot_worker *worker = &node->workers[w];
-		uint64_t due_ns = is_worker_busy(copies, now, worker) ? 0 : worker->listed_ns + HOT_IDLE_NS;
+		uint64_t due_ns = is_worker_busy(repl, now, worker) ? 0 : worker->listed_ns + HOT_IDLE_NS;
 
 		if (!node->listing)
 			next = now_earlier(next, later(due_ns, worker->check_ns));
-		for (uint16_t i = 0; node->queue_count > 0 && i < copies->peer_count; i++) {
-			const struct hot_peer *peer = &copies->peers[i].hot;
+		for (uint16_t i = 0; node->queue_count > 0 && i < repl->peer_count; i++) {
+			const struct hot_peer *peer = &repl->peers[i].hot;
 
 			if (peer->requested[w].len > 0)
 				next = now_earlier(next, peer->resend_ns);
@@ -478,11 +478,11 @@ hot_deadline(const struct replication *copies, struct now now, uint64_t deadline
 }
 
 void
-hot_forget(struct replication *copies, struct repl_peer *peer)
+hot_forget(struct replication *repl, struct repl_peer *peer)
 {
-	queue_clear(copies, &peer->hot.reports);
-	queue_clear(copies, &peer->hot.missing);
+	queue_clear(repl, &peer->hot.reports);
+	queue_clear(repl, &peer->hot.missing);
 	for (uint32_t w = 0; w < WORKER_MAX; w++)
-		queue_clear(copies, &peer->hot.requested[w]);
+		queue_clear(repl, &peer->hot.requested[w]);
 	peer->hot = (struct hot_peer){ 0 };
 }

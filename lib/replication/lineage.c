@@ -26,34 +26,34 @@ place_of(struct lineage *lineage, uint16_t boot)
 
 /* Of some slots, those that members lead now, or by the former table. */
 static void
-add_leaders(struct replication *copies, const struct slot_set *slots, const uint16_t *boots, bool before)
+add_leaders(struct replication *repl, const struct slot_set *slots, const uint16_t *boots, bool before)
 {
 	struct slot_set *places[RING_MEMBERS_MAX] = { NULL };
 
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		for (uint64_t left = slots->bits[word]; left != 0; left &= left - 1) {
 			uint16_t slot = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(left));
-			uint16_t leader = before ? copies->before[slot] : repl_leader(copies, slot);
+			uint16_t leader = before ? repl->before[slot] : repl_leader(repl, slot);
 
 			if (leader == RING_NOBODY || boots[leader] == 0)
 				continue;
 			if (!places[leader])
-				places[leader] = place_of(&copies->lineage, boots[leader]);
+				places[leader] = place_of(&repl->lineage, boots[leader]);
 			slot_set_add(places[leader], slot);
 		}
 }
 
 /* This node knows what was written in slots of which it has everything: it was told, or filled by somebody who was. */
 void
-lineage_on_table(struct replication *copies, const uint16_t *boots)
+lineage_on_table(struct replication *repl, const uint16_t *boots)
 {
-	const struct slot_set none = { { 0 } }, *known = copies->copied && copies->named ? &copies->whole : &none;
+	const struct slot_set none = { { 0 } }, *known = repl->copied && repl->named ? &repl->whole : &none;
 
 	for (uint32_t i = 0; i < LINEAGE_MAX; i++)
-		slot_set_keep_all(&copies->lineage.slots[i], known);
-	if (copies->before_count > 0)
-		add_leaders(copies, known, copies->before_boots, true);
+		slot_set_keep_all(&repl->lineage.slots[i], known);
+	if (repl->before_count > 0)
+		add_leaders(repl, known, repl->before_boots, true);
 	for (uint32_t i = 0; i < RING_MEMBERS_MAX; i++)
-		copies->before_boots[i] = boots && i < copies->ring->topology.count ? boots[i] : 0;
-	add_leaders(copies, known, copies->before_boots, false);
+		repl->before_boots[i] = boots && i < repl->ring->topology.count ? boots[i] : 0;
+	add_leaders(repl, known, repl->before_boots, false);
 }

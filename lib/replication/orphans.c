@@ -15,7 +15,7 @@ enum { PAUSE_NAMES = 2048 };
 
 /* Removes the records whose names are in the list already. Flushes stay. */
 static void
-drop_duplicates(struct replication *copies, struct repl_batch *batch)
+drop_duplicates(struct replication *repl, struct repl_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	const uint8_t *from = batch->bytes;
@@ -25,11 +25,11 @@ drop_duplicates(struct replication *copies, struct repl_batch *batch)
 	for (; change_next(&in, &change); from = in.at) {
 		if (!change_is_flush(&change)) {
 			uint64_t name[CHANGE_OUTCOME_NAME_WORDS];
-			uint64_t digest = store_digest(copies->config.store, change_name(&change, batch->doubt, name));
+			uint64_t digest = store_digest(repl->config.store, change_name(&change, batch->doubt, name));
 
-			if (seen_has(copies->orphans_seen, copies->epoch, digest))
+			if (seen_has(repl->orphans_seen, repl->epoch, digest))
 				continue;
-			seen_add(copies->orphans_seen, copies->epoch, digest);
+			seen_add(repl->orphans_seen, repl->epoch, digest);
 		}
 		memmove(batch->bytes + len, from, (size_t)(in.at - from));
 		len += (uint32_t)(in.at - from);
@@ -38,26 +38,26 @@ drop_duplicates(struct replication *copies, struct repl_batch *batch)
 }
 
 void
-orphans_compact(struct replication *copies)
+orphans_compact(struct replication *repl)
 {
-	struct repl_list all = copies->orphans;
+	struct repl_list all = repl->orphans;
 	struct repl_batch *batch;
 
-	copies->orphans = (struct repl_list){ NULL, NULL };
+	repl->orphans = (struct repl_list){ NULL, NULL };
 	while ((batch = repl_list_take(&all)) != NULL) {
 		if (batch->out == 0) /* else a worker is reading it */
-			drop_duplicates(copies, batch);
+			drop_duplicates(repl, batch);
 		if (batch->out == 0 && batch->len == 0)
-			repl_batch_give(copies, batch);
+			repl_batch_give(repl, batch);
 		else
-			repl_list_add(&copies->orphans, batch);
+			repl_list_add(&repl->orphans, batch);
 	}
 }
 
 uint64_t
-orphans_pause_ns(const struct replication *copies)
+orphans_pause_ns(const struct replication *repl)
 {
-	const struct seen *seen = copies->orphans_seen;
+	const struct seen *seen = repl->orphans_seen;
 
-	return seen->epoch == copies->epoch ? seen->count / PAUSE_NAMES * PAUSE_NS : 0;
+	return seen->epoch == repl->epoch ? seen->count / PAUSE_NAMES * PAUSE_NS : 0;
 }

@@ -6,86 +6,86 @@
 #define ASK_AGAIN_NS (100 * NS_PER_MS)
 
 void
-post_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record, struct replication_post *post)
+post_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record, struct replication_post *post)
 {
-	copies->posting = (struct repl_posting){ .peer = peer, .kind = record->kind };
-	repl_record_compose(record, copies->scratch);
-	*post = (struct replication_post){ .member = peer->id, .head = view_of(copies->scratch, REPL_HEAD_LEN), .body = record->body };
+	repl->posting = (struct repl_posting){ .peer = peer, .kind = record->kind };
+	repl_record_compose(record, repl->scratch);
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN), .body = record->body };
 }
 
 /* All acknowledgements for a peer in one message. */
 static bool
-post_acks(struct replication *copies, struct repl_peer *peer, struct replication_post *post)
+post_acks(struct replication *repl, struct repl_peer *peer, struct replication_post *post)
 {
-	uint8_t *at = copies->scratch;
+	uint8_t *at = repl->scratch;
 
 	if (peer->owes == 0)
 		return false;
-	copies->posting = (struct repl_posting){ .peer = peer, .kind = REPL_APPLIED, .acks = peer->owes };
+	repl->posting = (struct repl_posting){ .peer = peer, .kind = REPL_APPLIED, .acks = peer->owes };
 	for (uint32_t left = peer->owes; left != 0; left &= left - 1, at += REPL_HEAD_LEN) {
 		uint32_t stream = (uint32_t)__builtin_ctz(left);
 		const struct repl_inflow *inflow = &peer->in[stream];
 
 		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream, .flags = inflow->behind ? REPL_BEHIND : 0,
-			.epoch = copies->epoch, .run = inflow->run, .message = inflow->applied, .upto = inflow->next - 1 }, at);
+			.epoch = repl->epoch, .run = inflow->run, .message = inflow->applied, .upto = inflow->next - 1 }, at);
 	}
-	*post = (struct replication_post){ .member = peer->id, .head = view_of(copies->scratch, (uint32_t)(at - copies->scratch)) };
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, (uint32_t)(at - repl->scratch)) };
 	return true;
 }
 
 static bool
-post_to(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
+post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
 {
 	if (now.mono_ns < peer->busy_ns)
 		return false;
 	peer->busy_ns = 0;
-	if (post_acks(copies, peer, post))
+	if (post_acks(repl, peer, post))
 		return true;
-	if (!copies->copied || !copies->named)
+	if (!repl->copied || !repl->named)
 		return false;
-	return (worker == 0 && (resync_post(copies, now, peer, post) || takeover_post_report(copies, now, peer, post) || repair_post(copies, now, peer, post) ||
-	    compare_post(copies, peer, post))) ||
-	    send_post_changes(copies, now, peer, worker, post) ||
-	    (worker == 0 && hot_post(copies, now, peer, post));
+	return (worker == 0 && (resync_post(repl, now, peer, post) || takeover_post_report(repl, now, peer, post) || repair_post(repl, now, peer, post) ||
+	    compare_post(repl, peer, post))) ||
+	    send_post_changes(repl, now, peer, worker, post) ||
+	    (worker == 0 && hot_post(repl, now, peer, post));
 }
 
 bool
-replication_post(struct replication *copies, struct now now, struct replication_post *post)
+replication_post(struct replication *repl, struct now now, struct replication_post *post)
 {
-	uint32_t workers = copies->config.worker_count, all = copies->peer_count * workers;
+	uint32_t workers = repl->config.worker_count, all = repl->peer_count * workers;
 
-	copies->posting.peer = NULL;
-	for (uint32_t n = 0; n < all; n++, copies->turn++) {
+	repl->posting.peer = NULL;
+	for (uint32_t n = 0; n < all; n++, repl->turn++) {
 		struct repl_peer *peer;
 
-		copies->turn = copies->turn < all ? copies->turn : 0;
-		peer = &copies->peers[copies->turn / workers];
-		if (peer->id != 0 && post_to(copies, now, peer, copies->turn % workers, post))
+		repl->turn = repl->turn < all ? repl->turn : 0;
+		peer = &repl->peers[repl->turn / workers];
+		if (peer->id != 0 && post_to(repl, now, peer, repl->turn % workers, post))
 			return true;
 	}
-	copies->posting.peer = NULL;
-	send_advance_commit(copies);
+	repl->posting.peer = NULL;
+	send_advance_commit(repl);
 	return false;
 }
 
 void
-replication_posted(struct replication *copies, struct now now, bool taken)
+replication_posted(struct replication *repl, struct now now, bool taken)
 {
-	const struct repl_posting *posting = &copies->posting;
+	const struct repl_posting *posting = &repl->posting;
 	struct repl_peer *peer = posting->peer;
 
 	CHECK(peer);
 	if (!taken) {
 		peer->busy_ns = now.mono_ns + BUSY_NS;
 		if (posting->kind == REPL_IN_DOUBT)
-			peer->unsure_ns = now.mono_ns + orphans_pause_ns(copies);
+			peer->unsure_ns = now.mono_ns + orphans_pause_ns(repl);
 		if (posting->numbered)
 			send_start_timeout(&peer->out[posting->stream], now);
 		return;
 	}
 	switch ((enum repl_kind)posting->kind) {
 	case REPL_CHANGES:
-		send_on_posted(copies, now);
+		send_on_posted(repl, now);
 		break;
 	case REPL_APPLIED:
 		peer->owes &= ~posting->acks;
@@ -93,15 +93,15 @@ replication_posted(struct replication *copies, struct now now, bool taken)
 	case REPL_IN_DOUBT:
 		peer->part = posting->last ? 0 : peer->part + 1;
 		peer->skip = posting->last ? 0 : posting->keys;
-		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + orphans_pause_ns(copies) : 0;
+		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + orphans_pause_ns(repl) : 0;
 		break;
 	case REPL_HELD:
 	case REPL_DIFFERS:
-		compare_on_posted(copies, peer, (enum repl_kind)posting->kind);
+		compare_on_posted(repl, peer, (enum repl_kind)posting->kind);
 		break;
 	case REPL_WANT:
 	case REPL_FOUND:
-		repair_on_posted(copies, now, peer);
+		repair_on_posted(repl, now, peer);
 		break;
 	case REPL_HOT:
 	case REPL_HOT_ACK:
@@ -119,12 +119,12 @@ replication_posted(struct replication *copies, struct now now, bool taken)
 }
 
 void
-replication_on_lost(struct replication *copies, struct now now, uint64_t tag)
+replication_on_lost(struct replication *repl, struct now now, uint64_t tag)
 {
 	uint32_t peer = (uint32_t)(tag >> 40 & 0xffff), worker = (uint32_t)(tag >> 32 & 0xff);
 
-	if (!(tag & REPL_TAG) || peer >= copies->peer_count || worker >= copies->config.worker_count)
+	if (!(tag & REPL_TAG) || peer >= repl->peer_count || worker >= repl->config.worker_count)
 		return;
-	if ((uint32_t)copies->peers[peer].out[worker].run == (uint32_t)tag)
-		send_restart_stream(copies, now, &copies->peers[peer], worker);
+	if ((uint32_t)repl->peers[peer].out[worker].run == (uint32_t)tag)
+		send_restart_stream(repl, now, &repl->peers[peer], worker);
 }

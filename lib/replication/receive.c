@@ -6,13 +6,13 @@
 /* --- batches ---------------------------------------------------------------------------------- */
 
 struct repl_batch *
-repl_batch_take(struct replication *copies, const struct repl_record *record)
+repl_batch_take(struct replication *repl, const struct repl_record *record)
 {
 	uint32_t size = (uint32_t)sizeof(struct repl_batch) + record->body.len;
-	struct repl_batch *batch = size <= BLOCK_MAX ? blocks_take(&copies->blocks, size) : NULL;
+	struct repl_batch *batch = size <= BLOCK_MAX ? blocks_take(&repl->blocks, size) : NULL;
 
 	if (!batch) {
-		copies->counters.dropped++;
+		repl->counters.dropped++;
 		return NULL;
 	}
 	*batch = (struct repl_batch){ .message = record->message, .upto = record->upto, .leader_ms = record->wall_ms,
@@ -23,29 +23,29 @@ repl_batch_take(struct replication *copies, const struct repl_record *record)
 }
 
 void
-repl_batch_give(struct replication *copies, struct repl_batch *batch)
+repl_batch_give(struct replication *repl, struct repl_batch *batch)
 {
 	CHECK(batch->out == 0);
 	if (batch->flushed)
-		blocks_give(&copies->blocks, batch->flushed, sizeof *batch->flushed);
-	blocks_give(&copies->blocks, batch, batch->size);
+		blocks_give(&repl->blocks, batch->flushed, sizeof *batch->flushed);
+	blocks_give(&repl->blocks, batch, batch->size);
 }
 
 /* Slots that a peer leads, for a flush of it. Without a peer: those that this node takes over, whose leader may not have told everybody of it. */
 static bool
-note_flushed(struct replication *copies, const struct repl_peer *peer, struct repl_batch *batch)
+note_flushed(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
 {
 	if (batch->flushed)
 		return true;
-	batch->flushed = blocks_take(&copies->blocks, sizeof *batch->flushed);
+	batch->flushed = blocks_take(&repl->blocks, sizeof *batch->flushed);
 	if (!batch->flushed)
 		return false;
-	*batch->flushed = peer ? peer->led : copies->pending;
+	*batch->flushed = peer ? peer->led : repl->pending;
 	return true;
 }
 
 bool
-receive_assign_workers(struct replication *copies, const struct repl_peer *peer, struct repl_batch *batch)
+receive_assign_workers(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
@@ -53,29 +53,29 @@ receive_assign_workers(struct replication *copies, const struct repl_peer *peer,
 	while (change_next(&in, &change)) {
 		if (peer && change_names_slots(change.kind))
 			flushes_restrict(&change, &peer->led);
-		if (copies->notes)
-			partial_record_change(copies, &change);
+		if (repl->notes)
+			partial_record_change(repl, &change);
 		batch->compares |= change.kind == CHANGE_COMPARE; /* a message of these has no others */
 		if (!change_is_flush(&change) && !batch->compares && batch->mark != 0)
-			replica_note(&copies->readable, change.slot, batch->mark);
+			replica_note(&repl->readable, change.slot, batch->mark);
 		if (!change_is_flush(&change))
-			batch->workers |= 1u << slot_worker(change.slot, copies->config.worker_count);
-		else if ((peer && change_names_slots(change.kind)) || note_flushed(copies, peer, batch))
-			batch->workers = (1u << copies->config.worker_count) - 1;
+			batch->workers |= 1u << slot_worker(change.slot, repl->config.worker_count);
+		else if ((peer && change_names_slots(change.kind)) || note_flushed(repl, peer, batch))
+			batch->workers = (1u << repl->config.worker_count) - 1;
 		else
 			return false;
 	}
-	copies->counters.malformed += in.failed;
+	repl->counters.malformed += in.failed;
 	return !in.failed;
 }
 
 /* --- to workers ------------------------------------------------------------------------------- */
 
 bool
-receive_start_batch(struct replication *copies, struct repl_batch *batch, enum repl_job_kind kind)
+receive_start_batch(struct replication *repl, struct repl_batch *batch, enum repl_job_kind kind)
 {
 	while (batch->workers != 0) {
-		struct repl_mail *mail = repl_mail_take(copies, kind);
+		struct repl_mail *mail = repl_mail_take(repl, kind);
 
 		if (!mail)
 			return false;
@@ -84,7 +84,7 @@ receive_start_batch(struct replication *copies, struct repl_batch *batch, enum r
 		mail->job.leader_ms = batch->leader_ms;
 		mail->job.slots = batch->flushed;
 		batch->out++;
-		repl_mail_send(copies, mail, (uint32_t)__builtin_ctz(batch->workers));
+		repl_mail_send(repl, mail, (uint32_t)__builtin_ctz(batch->workers));
 		batch->workers &= batch->workers - 1;
 	}
 	return true;
@@ -92,7 +92,7 @@ receive_start_batch(struct replication *copies, struct repl_batch *batch, enum r
 
 /* The first batches of a line that have been applied are acknowledged. Until they are committed, this node is unsure of them. */
 static void
-settle_line(struct replication *copies, struct repl_peer *peer, uint32_t stream)
+settle_line(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 {
 	struct repl_inflow *inflow = &peer->in[stream];
 
@@ -102,53 +102,53 @@ settle_line(struct replication *copies, struct repl_peer *peer, uint32_t stream)
 		inflow->applied = batch->message;
 		peer->owes |= 1u << stream;
 		if (batch->compares)
-			compare_on_applied(copies, peer, batch);
+			compare_on_applied(repl, peer, batch);
 		else
 			repl_list_add(&inflow->unsure, batch);
 	}
 }
 
 static void
-go_on(struct replication *copies, struct repl_peer *peer, uint32_t stream)
+go_on(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 {
 	struct repl_inflow *inflow = &peer->in[stream];
 	struct repl_batch *batch = inflow->line.first, *last;
 
-	while ((last = groups_last_batch(copies, batch)) != NULL) {
+	while ((last = groups_last_batch(repl, batch)) != NULL) {
 		for (; batch != last->next; batch = batch->next)
-			CHECK(receive_start_batch(copies, batch, REPL_JOB_APPLY));
+			CHECK(receive_start_batch(repl, batch, REPL_JOB_APPLY));
 		if (last->upto > inflow->reached)
 			inflow->reached = last->upto;
 	}
-	settle_line(copies, peer, stream);
+	settle_line(repl, peer, stream);
 }
 
 void
-receive_resume(struct replication *copies, struct repl_peer *peer)
+receive_resume(struct replication *repl, struct repl_peer *peer)
 {
 	for (uint32_t s = 0; s < WORKER_MAX; s++)
 		if (peer->in[s].line.first)
-			go_on(copies, peer, s);
+			go_on(repl, peer, s);
 }
 
 void
-receive_on_applied(struct replication *copies, struct repl_mail *mail)
+receive_on_applied(struct replication *repl, struct repl_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
 	mail->batch->differ += mail->job.keys;
 	mail->batch->out--; /* the next tick looks at the line that it stands in */
-	repl_mail_give(copies, mail);
+	repl_mail_give(repl, mail);
 }
 
 /* --- messages --------------------------------------------------------------------------------- */
 
 static void
-forget_early(struct replication *copies, struct repl_inflow *inflow)
+forget_early(struct replication *repl, struct repl_inflow *inflow)
 {
 	while (inflow->early) {
 		struct repl_batch *next = inflow->early->next;
 
-		repl_batch_give(copies, inflow->early);
+		repl_batch_give(repl, inflow->early);
 		inflow->early = next;
 	}
 	inflow->early_count = 0;
@@ -156,21 +156,21 @@ forget_early(struct replication *copies, struct repl_inflow *inflow)
 
 /* What some workers were told of may have been applied: that is what this node is unsure of now. */
 void
-receive_reset(struct replication *copies, struct repl_inflow *inflow, bool all)
+receive_reset(struct replication *repl, struct repl_inflow *inflow, bool all)
 {
 	struct repl_batch *batch;
 
-	forget_early(copies, inflow);
+	forget_early(repl, inflow);
 	while ((batch = repl_list_take(&inflow->line)) != NULL) {
 		if (batch->out == 0 && (batch->workers != 0 || batch->compares)) {
-			repl_batch_give(copies, batch);
+			repl_batch_give(repl, batch);
 			continue;
 		}
 		batch->workers = 0;
 		repl_list_add(&inflow->unsure, batch);
 	}
 	if (all)
-		takeover_add_orphans(copies, &inflow->unsure, RING_NOBODY);
+		takeover_add_orphans(repl, &inflow->unsure, RING_NOBODY);
 	inflow->next = 1;
 	inflow->run = all ? 0 : inflow->run;
 	inflow->behind = false;
@@ -178,24 +178,24 @@ receive_reset(struct replication *copies, struct repl_inflow *inflow, bool all)
 
 /* Changes that are committed are with all owners. */
 static void
-forget_committed(struct replication *copies, struct repl_inflow *inflow, uint64_t committed)
+forget_committed(struct replication *repl, struct repl_inflow *inflow, uint64_t committed)
 {
-	if (MUTATED(&copies->config, UNSURE_FORGOTTEN))
+	if (MUTATED(&repl->config, UNSURE_FORGOTTEN))
 		committed = UINT64_MAX;
 	while (inflow->unsure.first && inflow->unsure.first->upto <= committed && inflow->unsure.first->out == 0)
-		repl_batch_give(copies, repl_list_take(&inflow->unsure));
+		repl_batch_give(repl, repl_list_take(&inflow->unsure));
 }
 
 /* Keeps a message that came before others, in the order of numbers. */
 static void
-put_early(struct replication *copies, struct repl_inflow *inflow, struct repl_batch *batch)
+put_early(struct replication *repl, struct repl_inflow *inflow, struct repl_batch *batch)
 {
 	struct repl_batch **at = &inflow->early;
 
 	while (*at && (*at)->message < batch->message)
 		at = &(*at)->next;
 	if ((*at && (*at)->message == batch->message) || inflow->early_count == REPL_EARLY_MAX) {
-		repl_batch_give(copies, batch);
+		repl_batch_give(repl, batch);
 		return;
 	}
 	batch->next = *at;
@@ -204,35 +204,35 @@ put_early(struct replication *copies, struct repl_inflow *inflow, struct repl_ba
 }
 
 static bool
-take_next(struct replication *copies, struct repl_peer *peer, struct repl_inflow *inflow, struct repl_batch *batch)
+take_next(struct replication *repl, struct repl_peer *peer, struct repl_inflow *inflow, struct repl_batch *batch)
 {
 	/*
 	 * A new run repeats changes. If its leader died halfway, keys would be older here than the outcomes say that this node remembers. So workers get an empty
 	 * job instead: when that is back, they have applied what they got before.
 	 */
-	if (batch->upto < inflow->reached && !batch->page && !MUTATED(&copies->config, STEPS_BACK)) {
+	if (batch->upto < inflow->reached && !batch->page && !MUTATED(&repl->config, STEPS_BACK)) {
 		batch->len = 0;
-		batch->workers = (1u << copies->config.worker_count) - 1;
+		batch->workers = (1u << repl->config.worker_count) - 1;
 	}
 	if (batch->page && peer->resyncs_us) {
-		copies->counters.resync_pages_in++;
-		copies->counters.resync_bytes_in += batch->len;
+		repl->counters.resync_pages_in++;
+		repl->counters.resync_bytes_in += batch->len;
 	}
 	peer->owes |= (uint32_t)batch->more << (inflow - peer->in); /* the leader hears that its group is arriving */
-	batch->mark = reads_position(copies, peer, (uint32_t)(inflow - peer->in), batch->upto);
-	if (!receive_assign_workers(copies, peer, batch)) {
-		repl_batch_give(copies, batch);
+	batch->mark = reads_position(repl, peer, (uint32_t)(inflow - peer->in), batch->upto);
+	if (!receive_assign_workers(repl, peer, batch)) {
+		repl_batch_give(repl, batch);
 		return false;
 	}
 	inflow->next = batch->message + 1;
 	repl_list_add(&inflow->line, batch);
-	copies->counters.changes_in++;
-	copies->counters.bytes_in += batch->len;
+	repl->counters.changes_in++;
+	repl->counters.bytes_in += batch->len;
 	return true;
 }
 
 static void
-take_message(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
+take_message(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_inflow *inflow = &peer->in[record->stream];
 	struct repl_batch *batch;
@@ -241,40 +241,40 @@ take_message(struct replication *copies, struct repl_peer *peer, const struct re
 		peer->owes |= 1u << record->stream;
 		return;
 	}
-	batch = repl_batch_take(copies, record);
+	batch = repl_batch_take(repl, record);
 	if (!batch)
 		return;
-	if (record->message > inflow->next && !MUTATED(&copies->config, CHANGES_OVERTAKE)) {
-		put_early(copies, inflow, batch);
+	if (record->message > inflow->next && !MUTATED(&repl->config, CHANGES_OVERTAKE)) {
+		put_early(repl, inflow, batch);
 		return;
 	}
-	if (!take_next(copies, peer, inflow, batch))
+	if (!take_next(repl, peer, inflow, batch))
 		return;
 	while (inflow->early && inflow->early->message == inflow->next) {
 		batch = inflow->early;
 		inflow->early = batch->next;
 		inflow->early_count--;
-		if (!take_next(copies, peer, inflow, batch))
+		if (!take_next(repl, peer, inflow, batch))
 			break;
 	}
-	go_on(copies, peer, record->stream);
+	go_on(repl, peer, record->stream);
 }
 
 /* A replica may follow its leader only when both know the same table, and this life stands there. */
 static bool
-may_follow(const struct replication *copies, const struct repl_record *record)
+may_follow(const struct replication *repl, const struct repl_record *record)
 {
-	return copies->copied && copies->named && (record->epoch == copies->epoch || MUTATED(&copies->config, OLD_LEADER_FOLLOWED));
+	return repl->copied && repl->named && (record->epoch == repl->epoch || MUTATED(&repl->config, OLD_LEADER_FOLLOWED));
 }
 
 void
-receive_on_changes(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
+receive_on_changes(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_inflow *inflow = &peer->in[record->stream];
 
-	if (!may_follow(copies, record)) {
-		copies->counters.dropped++;
-		if (record->message == 0 || record->epoch <= copies->epoch)
+	if (!may_follow(repl, record)) {
+		repl->counters.dropped++;
+		if (record->message == 0 || record->epoch <= repl->epoch)
 			return; /* it will hear of the newer table, and begin anew; or this one means a former life of ours */
 		inflow->run = record->run;
 		inflow->behind = true;
@@ -285,17 +285,17 @@ receive_on_changes(struct replication *copies, struct repl_peer *peer, const str
 		return;
 	peer->half |= record->message > 0 && !(record->flags & REPL_READY) && !peer->ready;
 	if ((record->flags & REPL_READY) && !peer->ready) {
-		peer->ready = copies->readable_due = true;
+		peer->ready = repl->readable_due = true;
 		peer->half = false;
-		takeover_sweep_orphans(copies);
+		takeover_sweep_orphans(repl);
 	}
 	if (record->message > 0 && (record->run > inflow->run || inflow->behind)) {
-		receive_reset(copies, inflow, false);
+		receive_reset(repl, inflow, false);
 		inflow->run = record->run;
 		inflow->applied = 0;
 	}
-	forget_committed(copies, inflow, record->committed);
-	reads_on_commit(copies, peer, record->stream, record->committed);
+	forget_committed(repl, inflow, record->committed);
+	reads_on_commit(repl, peer, record->stream, record->committed);
 	if (record->message > 0)
-		take_message(copies, peer, record);
+		take_message(repl, peer, record);
 }

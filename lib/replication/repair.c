@@ -15,25 +15,25 @@
 
 /* A copy of one change; NULL: no memory. */
 static struct repl_batch *
-batch_of(struct replication *copies, const struct change *change)
+batch_of(struct replication *repl, const struct change *change)
 {
-	struct writer out = writer_of(copies->scratch, LINK_MESSAGE_MAX);
+	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
 
 	change_compose(&out, change);
-	return repl_batch_take(copies, &(struct repl_record){ .body = view_of(copies->scratch, (uint32_t)(out.at - copies->scratch)) });
+	return repl_batch_take(repl, &(struct repl_record){ .body = view_of(repl->scratch, (uint32_t)(out.at - repl->scratch)) });
 }
 
 static bool
-add_want(struct replication *copies, struct now now, struct view key, uint64_t tag, bool background)
+add_want(struct replication *repl, struct now now, struct view key, uint64_t tag, bool background)
 {
 	uint16_t slot = slot_of_key(key);
-	struct repl_repair *want = copies->wants;
+	struct repl_repair *want = repl->wants;
 
-	if (!copies->copied || !repl_is_ready(copies) || !slot_set_has(&copies->own, slot) || copies->want_count == REPL_REPAIRS_MAX)
+	if (!repl->copied || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) || repl->want_count == REPL_REPAIRS_MAX)
 		return false;
 	while (want->state != REPAIR_FREE)
 		want++;
-	want->name = batch_of(copies, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
+	want->name = batch_of(repl, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
 	if (!want->name)
 		return false;
 	want->state = REPAIR_DUE;
@@ -41,51 +41,51 @@ add_want(struct replication *copies, struct now now, struct view key, uint64_t t
 	want->rank = 1;
 	want->tag = tag;
 	want->background = background;
-	want->after = store_told(copies->config.store, slot_worker(slot, copies->config.worker_count));
+	want->after = store_told(repl->config.store, slot_worker(slot, repl->config.worker_count));
 	want->deadline_ns = now.mono_ns + WANT_PATIENCE_NS;
-	copies->want_count++;
+	repl->want_count++;
 	return true;
 }
 
 bool
-replication_repair_key(struct replication *copies, struct now now, struct view key, uint64_t tag)
+replication_repair_key(struct replication *repl, struct now now, struct view key, uint64_t tag)
 {
-	return add_want(copies, now, key, tag, false);
+	return add_want(repl, now, key, tag, false);
 }
 
 bool
-repair_hot_key(struct replication *copies, struct now now, struct view key)
+repair_hot_key(struct replication *repl, struct now now, struct view key)
 {
 	/* Half of the entries stay free for reads that clients wait for. */
-	return copies->want_count < REPL_REPAIRS_MAX / 2 && add_want(copies, now, key, 0, true);
+	return repl->want_count < REPL_REPAIRS_MAX / 2 && add_want(repl, now, key, 0, true);
 }
 
 static void
-free_want(struct replication *copies, struct repl_repair *want)
+free_want(struct replication *repl, struct repl_repair *want)
 {
-	repl_batch_give(copies, want->name);
+	repl_batch_give(repl, want->name);
 	want->name = NULL;
 	want->state = REPAIR_FREE;
-	copies->want_count--;
+	repl->want_count--;
 }
 
 /* The first one behind `want`; NULL: there is none. */
 static struct repl_repair *
-next_want(struct replication *copies, struct repl_repair *want)
+next_want(struct replication *repl, struct repl_repair *want)
 {
-	want = want ? want + 1 : copies->wants;
-	while (copies->want_count > 0 && want < copies->wants + REPL_REPAIRS_MAX && want->state == REPAIR_FREE)
+	want = want ? want + 1 : repl->wants;
+	while (repl->want_count > 0 && want < repl->wants + REPL_REPAIRS_MAX && want->state == REPAIR_FREE)
 		want++;
-	return copies->want_count > 0 && want < copies->wants + REPL_REPAIRS_MAX ? want : NULL;
+	return repl->want_count > 0 && want < repl->wants + REPL_REPAIRS_MAX ? want : NULL;
 }
 
 bool
-replication_next_repaired(struct replication *copies, uint64_t *tag)
+replication_next_repaired(struct replication *repl, uint64_t *tag)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
+	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;)
 		if (want->state == REPAIR_DONE && !want->background) {
 			*tag = want->tag;
-			free_want(copies, want);
+			free_want(repl, want);
 			return true;
 		}
 	return false;
@@ -93,12 +93,12 @@ replication_next_repaired(struct replication *copies, uint64_t *tag)
 
 /* The replica whose turn it is; NULL: all have been asked. */
 static struct repl_peer *
-next_replica(const struct replication *copies, struct repl_repair *want)
+next_replica(const struct replication *repl, struct repl_repair *want)
 {
-	const struct ring_table *table = &copies->ring->table;
+	const struct ring_table *table = &repl->ring->table;
 
 	for (; want->rank < ring_places(table, want->slot); want->rank++) {
-		struct repl_peer *peer = repl_peer_at(copies, ring_owner(table, want->slot, want->rank));
+		struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, want->slot, want->rank));
 
 		if (peer && !peer->silent && ring_is_synced(table, want->slot, want->rank))
 			return peer;
@@ -107,42 +107,42 @@ next_replica(const struct replication *copies, struct repl_repair *want)
 }
 
 static bool
-is_due(struct replication *copies, struct repl_repair *want, const struct repl_peer *peer)
+is_due(struct replication *repl, struct repl_repair *want, const struct repl_peer *peer)
 {
-	return want->state == REPAIR_DUE && next_replica(copies, want) == peer &&
-	    peer->out[slot_worker(want->slot, copies->config.worker_count)].safe >= want->after;
+	return want->state == REPAIR_DUE && next_replica(repl, want) == peer &&
+	    peer->out[slot_worker(want->slot, repl->config.worker_count)].safe >= want->after;
 }
 
 /* Names all keys that a peer is to be asked for now, as far as there is room. Each belongs to this question then. */
 static void
-compose_question(struct replication *copies, const struct repl_peer *peer, struct writer *out)
+compose_question(struct replication *repl, const struct repl_peer *peer, struct writer *out)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;) {
-		if (!is_due(copies, want, peer) || want->name->len > writer_left(out))
+	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;) {
+		if (!is_due(repl, want, peer) || want->name->len > writer_left(out))
 			continue;
 		writer_bytes(out, want->name->bytes, want->name->len);
-		want->question = copies->question;
+		want->question = repl->question;
 	}
 }
 
 void
-repair_tick(struct replication *copies, struct now now)
+repair_tick(struct replication *repl, struct now now)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;) {
+	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;) {
 		if (want->state == REPAIR_ASKED && now.mono_ns >= want->asked_ns + WANT_AGAIN_NS)
 			want->state = REPAIR_DUE;
 		if ((want->state == REPAIR_DUE || want->state == REPAIR_ASKED) &&
-		    (now.mono_ns >= want->deadline_ns || !slot_set_has(&copies->own, want->slot) || !next_replica(copies, want)))
+		    (now.mono_ns >= want->deadline_ns || !slot_set_has(&repl->own, want->slot) || !next_replica(repl, want)))
 			want->state = REPAIR_DONE;
 		if (want->state == REPAIR_DONE && want->background)
-			free_want(copies, want);
+			free_want(repl, want);
 	}
 }
 
 static struct repl_repair *
-asked_for(struct replication *copies, uint64_t question, const struct change *change)
+asked_for(struct replication *repl, uint64_t question, const struct change *change)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
+	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;)
 		if (want->state == REPAIR_ASKED && want->question == question && want->slot == change->slot &&
 		    view_equal(change->key, view_of(want->name->bytes + CHANGE_HEADER_LEN, want->name->len - CHANGE_HEADER_LEN)))
 			return want;
@@ -151,76 +151,76 @@ asked_for(struct replication *copies, uint64_t question, const struct change *ch
 
 /* A worker stores what a replica has. False: there is no memory for it. */
 static bool
-store(struct replication *copies, struct repl_repair *want, const struct change *change, uint64_t wall_ms)
+store(struct replication *repl, struct repl_repair *want, const struct change *change, uint64_t wall_ms)
 {
-	struct repl_batch *found = batch_of(copies, change);
-	struct repl_mail *mail = found ? repl_mail_take(copies, REPL_JOB_REPAIR) : NULL;
+	struct repl_batch *found = batch_of(repl, change);
+	struct repl_mail *mail = found ? repl_mail_take(repl, REPL_JOB_REPAIR) : NULL;
 
 	if (!mail) {
 		if (found)
-			repl_batch_give(copies, found);
+			repl_batch_give(repl, found);
 		return false;
 	}
-	repl_batch_give(copies, want->name);
+	repl_batch_give(repl, want->name);
 	want->name = found;
 	want->state = REPAIR_STORING;
 	mail->want = want;
 	mail->job.changes = view_of(found->bytes, found->len);
 	mail->job.leader_ms = wall_ms;
 	mail->job.written = want->after;
-	repl_mail_send(copies, mail, slot_worker(want->slot, copies->config.worker_count));
+	repl_mail_send(repl, mail, slot_worker(want->slot, repl->config.worker_count));
 	return true;
 }
 
 static void
-take_found(struct replication *copies, const struct repl_record *record)
+take_found(struct replication *repl, const struct repl_record *record)
 {
 	struct reader in = reader_of(record->body.data, record->body.len);
 	struct change change;
 
 	while (change_next(&in, &change)) {
-		struct repl_repair *want = asked_for(copies, record->run, &change);
+		struct repl_repair *want = asked_for(repl, record->run, &change);
 
 		if (want && change.kind != CHANGE_SET) {
 			want->rank++;
 			want->state = REPAIR_DUE;
-		} else if (want && !store(copies, want, &change, record->wall_ms)) {
+		} else if (want && !store(repl, want, &change, record->wall_ms)) {
 			want->state = REPAIR_DONE;
 		}
 	}
 }
 
 void
-repair_on_stored(struct replication *copies, struct repl_mail *mail)
+repair_on_stored(struct replication *repl, struct repl_mail *mail)
 {
 	mail->want->state = REPAIR_DONE;
-	repl_mail_give(copies, mail);
+	repl_mail_give(repl, mail);
 }
 
 /* --- the replica ----------------------------------------------------------------------------------- */
 
 /* Which workers have keys that are named. */
 static uint32_t
-workers_of(const struct replication *copies, struct view names)
+workers_of(const struct replication *repl, struct view names)
 {
 	struct reader in = reader_of(names.data, names.len);
 	struct change name;
 	uint32_t workers = 0;
 
 	while (change_next(&in, &name))
-		if (slot_set_has(&copies->synced, name.slot))
-			workers |= 1u << slot_worker(name.slot, copies->config.worker_count);
+		if (slot_set_has(&repl->synced, name.slot))
+			workers |= 1u << slot_worker(name.slot, repl->config.worker_count);
 	return workers;
 }
 
 /* Has workers look what there is of some keys. */
 static void
-take_question(struct replication *copies, const struct repl_peer *peer, const struct repl_record *record)
+take_question(struct replication *repl, const struct repl_peer *peer, const struct repl_record *record)
 {
-	uint32_t workers = record->body.len <= REPL_NAMES_LEN ? workers_of(copies, record->body) : 0;
+	uint32_t workers = record->body.len <= REPL_NAMES_LEN ? workers_of(repl, record->body) : 0;
 
 	for (; workers != 0; workers &= workers - 1) {
-		struct repl_mail *mail = repl_read_take(copies, REPL_JOB_READ_KEYS);
+		struct repl_mail *mail = repl_read_take(repl, REPL_JOB_READ_KEYS);
 
 		if (!mail)
 			return; /* it will ask again */
@@ -229,69 +229,69 @@ take_question(struct replication *copies, const struct repl_peer *peer, const st
 		mail->job.out_want = UINT32_MAX;
 		mail->asker = peer->id;
 		mail->question = record->run;
-		repl_mail_send(copies, mail, (uint32_t)__builtin_ctz(workers));
+		repl_mail_send(repl, mail, (uint32_t)__builtin_ctz(workers));
 	}
 }
 
 void
-repair_on_read(struct replication *copies, struct repl_mail *mail)
+repair_on_read(struct replication *repl, struct repl_mail *mail)
 {
-	struct repl_peer *peer = repl_peer_of(copies, mail->asker);
+	struct repl_peer *peer = repl_peer_of(repl, mail->asker);
 
 	if (peer)
 		mail_line_add(&peer->found, &mail->mail);
 	else
-		repl_read_give(copies, mail);
+		repl_read_give(repl, mail);
 }
 
 void
-repair_forget(struct replication *copies, struct repl_peer *peer)
+repair_forget(struct replication *repl, struct repl_peer *peer)
 {
 	while (peer->found.first)
-		repl_read_give(copies, (struct repl_mail *)mail_line_take(&peer->found));
+		repl_read_give(repl, (struct repl_mail *)mail_line_take(&peer->found));
 }
 
 /* --- messages --------------------------------------------------------------------------------------- */
 
 void
-repair_on_record(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
+repair_on_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
 	if (record->kind == REPL_WANT)
-		take_question(copies, peer, record);
+		take_question(repl, peer, record);
 	else
-		take_found(copies, record);
+		take_found(repl, record);
 }
 
 bool
-repair_post(struct replication *copies, struct now now, struct repl_peer *peer, struct replication_post *post)
+repair_post(struct replication *repl, struct now now, struct repl_peer *peer, struct replication_post *post)
 {
 	const struct repl_mail *found = (const struct repl_mail *)peer->found.first;
-	struct writer out = writer_of(copies->scratch + REPL_HEAD_LEN, REPL_NAMES_LEN);
-	struct repl_record record = { .kind = found ? REPL_FOUND : REPL_WANT, .epoch = copies->epoch, .wall_ms = now.wall_ms };
+	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, REPL_NAMES_LEN);
+	struct repl_record record = { .kind = found ? REPL_FOUND : REPL_WANT, .epoch = repl->epoch, .wall_ms = now.wall_ms };
 
 	if (found) {
 		record.run = found->question;
 		record.body = view_of(found->job.out, found->job.out_len);
 	} else {
-		record.run = ++copies->question;
-		compose_question(copies, peer, &out);
-		record.body = view_of(copies->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - REPL_HEAD_LEN);
+		record.run = ++repl->question;
+		compose_question(repl, peer, &out);
+		record.body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
 		if (record.body.len == 0)
 			return false;
 	}
-	post_record(copies, peer, &record, post);
+	post_record(repl, peer, &record, post);
 	return true;
 }
 
 void
-repair_on_posted(struct replication *copies, struct now now, struct repl_peer *peer)
+repair_on_posted(struct replication *repl, struct now now, struct repl_peer *peer)
 {
-	if (copies->posting.kind == REPL_FOUND) {
-		repl_read_give(copies, (struct repl_mail *)mail_line_take(&peer->found));
+	if (repl->posting.kind == REPL_FOUND) {
+		repl_read_give(repl, (struct repl_mail *)mail_line_take(&peer->found));
 		return;
 	}
-	for (struct repl_repair *want = NULL; (want = next_want(copies, want)) != NULL;)
-		if (want->state == REPAIR_DUE && want->question == copies->question) {
+	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;)
+		if (want->state == REPAIR_DUE && want->question == repl->question) {
 			want->state = REPAIR_ASKED;
 			want->asked_ns = now.mono_ns;
 		}

@@ -135,7 +135,7 @@ struct repl_inflow {
 	bool behind;              /* the next acknowledgement says that we are */
 };
 
-enum resync_state { RESYNC_NONE = 0, RESYNC_CLEARING, RESYNC_READING, RESYNC_ENDING, COPIES_FILLED };
+enum resync_state { RESYNC_NONE = 0, RESYNC_CLEARING, RESYNC_READING, RESYNC_ENDING, RESYNC_DONE };
 
 /* What went into a fill. */
 struct resync_summary {
@@ -387,54 +387,54 @@ struct replication {
 };
 
 /* False: no memory. */
-bool replication_init(struct replication *copies, const struct replication_config *config);
-void replication_deinit(struct replication *copies);
+bool replication_init(struct replication *repl, const struct replication_config *config);
+void replication_deinit(struct replication *repl);
 
 /* Another table is in force. Afterwards copies->own says which slots workers execute under it; publish both together. */
-void replication_on_table(struct replication *copies, struct now now, const struct replication_table *table);
+void replication_on_table(struct replication *repl, struct now now, const struct replication_table *table);
 /* The table in force stands elsewhere now. */
-void replication_on_table_moved(struct replication *copies, const struct ring_snapshot *ring);
+void replication_on_table_moved(struct replication *repl, const struct ring_snapshot *ring);
 /* No worker is in a round any more that began under an older table. Once for each table. */
-void replication_on_settled(struct replication *copies);
+void replication_on_settled(struct replication *repl);
 
 /*
  * Former leaders that this node waits for, one after the other: member ids, 0 at the end. `at` begins with 0. When one has no lease of an older table any more
  * (cluster_lease_has_expired), replication_on_lease_expired() says so. Otherwise it is waited for until lease_wait_ns is over.
  */
-uint64_t replication_next_former_leader(const struct replication *copies, uint16_t *at);
-void replication_on_lease_expired(struct replication *copies, uint64_t member);
+uint64_t replication_next_former_leader(const struct replication *repl, uint16_t *at);
+void replication_on_lease_expired(struct replication *repl, uint64_t member);
 
 /* A message of a life of a member, made of the records of proto/peer/repl_record.h. */
-void replication_on_message(struct replication *copies, struct now now, uint64_t from, uint64_t boot, struct view message);
+void replication_on_message(struct replication *repl, struct now now, uint64_t from, uint64_t boot, struct view message);
 /* The message of this tag will not arrive, or did not need to. Tags of others are passed over. */
-void replication_on_lost(struct replication *copies, struct now now, uint64_t tag);
+void replication_on_lost(struct replication *repl, struct now now, uint64_t tag);
 /* A member restarted: it has nothing. */
-void replication_on_restart(struct replication *copies, struct now now, uint64_t member);
+void replication_on_restart(struct replication *repl, struct now now, uint64_t member);
 /* A worker has done a job (SERVICE_COPY). */
-void replication_on_mail(struct replication *copies, struct mail *mail);
+void replication_on_mail(struct replication *repl, struct mail *mail);
 
 /*
  * Asks replicas for a key that this node leads and may have evicted. False: nobody can be asked. Otherwise replication_next_repaired() says so when they were, and a worker has
  * stored what there was. At most a tenth of a second.
  */
-bool replication_repair_key(struct replication *copies, struct now now, struct view key, uint64_t tag);
-bool replication_next_repaired(struct replication *copies, uint64_t *tag);
+bool replication_repair_key(struct replication *repl, struct now now, struct view key, uint64_t tag);
+bool replication_next_repaired(struct replication *repl, uint64_t *tag);
 
 /* The next message to be posted; its views live until replication_posted(). False: none. */
 struct replication_post {
 	uint64_t member, tag;
 	struct view head, body;
 };
-bool replication_post(struct replication *copies, struct now now, struct replication_post *post);
+bool replication_post(struct replication *repl, struct now now, struct replication_post *post);
 /* Whether the link took it. */
-void replication_posted(struct replication *copies, struct now now, bool taken);
+void replication_posted(struct replication *repl, struct now now, bool taken);
 /* The next mail, for worker mail->to. NULL: none. */
-struct mail *replication_next_mail(struct replication *copies);
+struct mail *replication_next_mail(struct replication *repl);
 
 /* What time brings, and what workers have written meanwhile. */
-void replication_tick(struct replication *copies, struct now now);
+void replication_tick(struct replication *repl, struct now now);
 /* When to call it: mono_ns, UINT64_MAX never. */
-uint64_t replication_deadline(const struct replication *copies, struct now now);
+uint64_t replication_deadline(const struct replication *repl, struct now now);
 
 /* The values are those of enum cluster_claim, which explains them. */
 enum replication_claim_kind {
@@ -452,11 +452,11 @@ struct replication_claim {
 };
 
 /* Lists this node's claims about its replicas and about itself. Returns their number, at most `max`. */
-uint32_t replication_claims(const struct replication *copies, struct replication_claim *claims, uint32_t max);
+uint32_t replication_claims(const struct replication *repl, struct replication_claim *claims, uint32_t max);
 
 /* Whether this node leads nothing, and nobody waits for what it knows. */
-bool replication_is_idle(const struct replication *copies);
+bool replication_is_idle(const struct replication *repl);
 
-void replication_check(const struct replication *copies);
+void replication_check(const struct replication *repl);
 
 #endif

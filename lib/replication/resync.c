@@ -22,62 +22,62 @@ resync_on_table(struct repl_peer *peer, bool follows)
 }
 
 void
-resync_abort(struct replication *copies, struct now now, struct repl_peer *peer)
+resync_abort(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	slot_set_remove_all(&peer->wanted, &peer->filling);
-	peer->broken_run = copies->run;
-	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+	peer->broken_run = repl->run;
+	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		pace_on_timeout(&peer->out[w].pace);
-		send_restart_stream(copies, now, peer, w);
+		send_restart_stream(repl, now, peer, w);
 		peer->out[w].waits = false;
 	}
 	peer->fill = RESYNC_NONE;
 	peer->fill_ns = now.mono_ns + BROKEN_NS;
-	copies->counters.fills_broken++;
+	repl->counters.fills_broken++;
 }
 
 static int
-buffer_take(struct replication *copies)
+buffer_take(struct replication *repl)
 {
 	for (int i = 0; i < REPL_READS_MAX; i++)
-		if (!(copies->reads >> i & 1)) {
-			copies->reads |= 1u << i;
+		if (!(repl->reads >> i & 1)) {
+			repl->reads |= 1u << i;
 			return i;
 		}
 	return -1;
 }
 
 struct repl_mail *
-repl_read_take(struct replication *copies, enum repl_job_kind kind)
+repl_read_take(struct replication *repl, enum repl_job_kind kind)
 {
-	int buffer = buffer_take(copies);
-	struct repl_mail *mail = buffer < 0 ? NULL : repl_mail_take(copies, kind);
+	int buffer = buffer_take(repl);
+	struct repl_mail *mail = buffer < 0 ? NULL : repl_mail_take(repl, kind);
 
 	if (!mail) {
-		copies->reads &= buffer < 0 ? UINT32_MAX : ~(1u << buffer);
+		repl->reads &= buffer < 0 ? UINT32_MAX : ~(1u << buffer);
 		return NULL;
 	}
 	mail->buffer = (uint8_t)buffer;
 	mail->job.slots = &mail->slots;
-	mail->job.out = copies->read_buffers + (size_t)buffer * (LINK_MESSAGE_MAX + REPL_NAMES_LEN);
+	mail->job.out = repl->read_buffers + (size_t)buffer * (LINK_MESSAGE_MAX + REPL_NAMES_LEN);
 	mail->job.out_size = LINK_MESSAGE_MAX - REPL_HEAD_LEN;
 	return mail;
 }
 
 void
-repl_read_give(struct replication *copies, struct repl_mail *mail)
+repl_read_give(struct replication *repl, struct repl_mail *mail)
 {
-	copies->reads &= ~(1u << mail->buffer);
-	repl_mail_give(copies, mail);
+	repl->reads &= ~(1u << mail->buffer);
+	repl_mail_give(repl, mail);
 }
 
 void
-repl_stream_drop_read(struct replication *copies, struct repl_stream *stream)
+repl_stream_drop_read(struct replication *repl, struct repl_stream *stream)
 {
 	if (!stream->read)
 		return;
 	if (stream->read_done)
-		repl_read_give(copies, stream->read);
+		repl_read_give(repl, stream->read);
 	else
 		stream->read->stream = NULL; /* it ends when the worker is through */
 	stream->read = NULL;
@@ -85,10 +85,10 @@ repl_stream_drop_read(struct replication *copies, struct repl_stream *stream)
 }
 
 void
-resync_on_page_read(struct replication *copies, struct repl_mail *mail)
+resync_on_page_read(struct replication *repl, struct repl_mail *mail)
 {
 	if (!mail->stream) {
-		repl_read_give(copies, mail);
+		repl_read_give(repl, mail);
 		return;
 	}
 	mail->stream->read_done = true;
@@ -97,14 +97,14 @@ resync_on_page_read(struct replication *copies, struct repl_mail *mail)
 
 /* Has a worker read out the next part of its shard. False: what the peer missed is not known any more. */
 static bool
-read_start(struct replication *copies, struct repl_peer *peer, uint32_t worker)
+read_start(struct replication *repl, struct repl_peer *peer, uint32_t worker)
 {
 	struct repl_stream *stream = &peer->out[worker];
 	struct repl_mail *mail;
 
-	if (copies->paused || stream->read || stream->cursor == REPL_JOB_END || stream->pages_out >= REPL_WINDOW / 4)
+	if (repl->paused || stream->read || stream->cursor == REPL_JOB_END || stream->pages_out >= REPL_WINDOW / 4)
 		return true;
-	mail = repl_read_take(copies, REPL_JOB_READ);
+	mail = repl_read_take(repl, REPL_JOB_READ);
 	if (!mail)
 		return true;
 	mail->slots = peer->filling;
@@ -117,26 +117,26 @@ read_start(struct replication *copies, struct repl_peer *peer, uint32_t worker)
 	mail->job.cursor = stream->cursor;
 	mail->job.out_want = pace_window(&stream->pace) / 2 < REPL_READ_LEN ? pace_window(&stream->pace) / 2 : REPL_READ_LEN;
 	if (stream->cursor & REPL_CURSOR_BACKLOG && stream->cursor < REPL_JOB_OUTCOMES &&
-	    !partial_read_keys(copies, peer, worker, stream->cursor, mail->job.out + LINK_MESSAGE_MAX, &mail->job)) {
-		repl_read_give(copies, mail);
+	    !partial_read_keys(repl, peer, worker, stream->cursor, mail->job.out + LINK_MESSAGE_MAX, &mail->job)) {
+		repl_read_give(repl, mail);
 		return false;
 	}
 	stream->read = mail;
 	stream->read_done = false;
-	repl_mail_send(copies, mail, worker);
+	repl_mail_send(repl, mail, worker);
 	return true;
 }
 
 static void
-read_on(struct replication *copies, struct now now, struct repl_peer *peer)
+read_on(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	bool all = true;
 
-	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
 
-		if (!read_start(copies, peer, w)) {
-			resync_abort(copies, now, peer);
+		if (!read_start(repl, peer, w)) {
+			resync_abort(repl, now, peer);
 			return;
 		}
 		all &= !stream->read && stream->safe_cursor == REPL_JOB_END && stream->safe >= stream->read_upto;
@@ -148,23 +148,23 @@ read_on(struct replication *copies, struct now now, struct repl_peer *peer)
 }
 
 void
-resync_tick(struct replication *copies, struct now now, struct repl_peer *peer)
+resync_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 {
-	if (!peer->lacks || !repl_is_ready(copies))
+	if (!peer->lacks || !repl_is_ready(repl))
 		return;
 	if (peer->fill == RESYNC_NONE && now.mono_ns >= peer->fill_ns) {
 		peer->fill = RESYNC_CLEARING;
 		peer->filling = peer->missing;
-		peer->little = partial_is_possible(copies, peer);
+		peer->little = partial_is_possible(repl, peer);
 		peer->unreachable = false;
-		peer->fill_run = ++copies->run;
+		peer->fill_run = ++repl->run;
 		peer->fill_ns = 0;
 		peer->filled = (struct resync_summary){ .begun_ns = now.mono_ns };
-		copies->counters.fills++;
+		repl->counters.fills++;
 	} else if (peer->fill == RESYNC_READING) {
-		read_on(copies, now, peer);
+		read_on(repl, now, peer);
 	} else if (peer->fill == RESYNC_CLEARING) {
-		peer->unreachable = now.mono_ns >= peer->filled.begun_ns + copies->config.silent_ns / 2;
+		peer->unreachable = now.mono_ns >= peer->filled.begun_ns + repl->config.silent_ns / 2;
 	}
 }
 
@@ -181,29 +181,29 @@ note_filled(struct repl_peer *peer, struct now now)
 }
 
 void
-resync_on_answer(struct replication *copies, struct now now, struct repl_peer *peer, const struct repl_record *record)
+resync_on_answer(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
 	if (record->run != peer->fill_run)
 		return;
 	if (record->kind == REPL_CLEARED && peer->fill == RESYNC_CLEARING) {
 		peer->little = record->flags & REPL_KEEP;
-		if (peer->little && !partial_on_in_doubt(copies, peer, record->body)) {
-			resync_abort(copies, now, peer);
+		if (peer->little && !partial_on_in_doubt(repl, peer, record->body)) {
+			resync_abort(repl, now, peer);
 			return;
 		}
 		peer->fill = RESYNC_READING;
-		if (!MUTATED(&copies->config, FILL_WITHOUT_LIVE))
+		if (!MUTATED(&repl->config, FILL_WITHOUT_LIVE))
 			slot_set_add_all(&peer->wanted, &peer->filling);
-		for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+		for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 			peer->out[w].safe_cursor = peer->little ? peer->away.from | REPL_CURSOR_BACKLOG : 0;
-			send_restart_stream(copies, now, peer, w);
+			send_restart_stream(repl, now, peer, w);
 		}
 	} else if (record->kind == REPL_COMPLETE_ACK && peer->fill == RESYNC_ENDING) {
-		peer->fill = COPIES_FILLED;
+		peer->fill = RESYNC_DONE;
 		note_filled(peer, now);
-		copies->reports_due = true;
-		copies->counters.filled++;
-		copies->counters.fills_little += peer->little;
+		repl->reports_due = true;
+		repl->counters.filled++;
+		repl->counters.fills_little += peer->little;
 	}
 }
 
@@ -211,14 +211,14 @@ resync_on_answer(struct replication *copies, struct now now, struct repl_peer *p
 
 /* Our slots that a peer leads and is to fill. */
 static void
-note_missing(const struct replication *copies, const struct repl_peer *peer, struct slot_set *slots)
+note_missing(const struct replication *repl, const struct repl_peer *peer, struct slot_set *slots)
 {
-	const struct ring_table *table = &copies->ring->table;
-	uint16_t leader = ring_find_id(&copies->ring->topology, peer->id), self = ring_find_id(&copies->ring->topology, copies->config.self);
+	const struct ring_table *table = &repl->ring->table;
+	uint16_t leader = ring_find_id(&repl->ring->topology, peer->id), self = ring_find_id(&repl->ring->topology, repl->config.self);
 
 	memset(slots, 0, sizeof *slots);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned n = 1; repl_leader(copies, slot) == leader && n < ring_places(table, slot); n++)
+		for (unsigned n = 1; repl_leader(repl, slot) == leader && n < ring_places(table, slot); n++)
 			if (ring_owner(table, slot, n) == self && !ring_is_synced(table, slot, n) &&
 			    !ring_is_eligible(table, slot, n))
 				slot_set_add(slots, slot);
@@ -226,45 +226,45 @@ note_missing(const struct replication *copies, const struct repl_peer *peer, str
 
 /* Has all workers remove items. False: not yet, there is no memory or no mail for it. */
 static bool
-clear(struct replication *copies, const struct repl_clearing *wanted)
+clear(struct replication *repl, const struct repl_clearing *wanted)
 {
 	struct repl_clearing *clearing;
 
-	if (copies->mails.count - copies->mails.out < copies->config.worker_count)
+	if (repl->mails.count - repl->mails.out < repl->config.worker_count)
 		return false;
-	clearing = blocks_take(&copies->blocks, sizeof *clearing);
+	clearing = blocks_take(&repl->blocks, sizeof *clearing);
 	if (!clearing)
 		return false;
 	*clearing = *wanted;
-	clearing->epoch = copies->epoch;
-	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-		struct repl_mail *mail = repl_mail_take(copies, wanted->keep ? REPL_JOB_FORGET : REPL_JOB_CLEAR);
+	clearing->epoch = repl->epoch;
+	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
+		struct repl_mail *mail = repl_mail_take(repl, wanted->keep ? REPL_JOB_FORGET : REPL_JOB_CLEAR);
 
 		CHECK(mail);
 		mail->clearing = clearing;
 		mail->job.slots = &clearing->slots;
 		clearing->out++;
-		repl_mail_send(copies, mail, w);
+		repl_mail_send(repl, mail, w);
 	}
 	return true;
 }
 
 /* Late changes of a fill that broke would bring back items that have been deleted meanwhile. */
 static void
-void_old_runs(struct replication *copies, struct repl_peer *peer, uint64_t upto)
+void_old_runs(struct replication *repl, struct repl_peer *peer, uint64_t upto)
 {
 	peer->void_run = upto;
 	for (uint32_t s = 0; s < WORKER_MAX; s++)
 		if (peer->in[s].run <= upto)
-			receive_reset(copies, &peer->in[s], false);
+			receive_reset(repl, &peer->in[s], false);
 }
 
 void
-resync_on_request(struct replication *copies, struct repl_peer *peer, const struct repl_record *record)
+resync_on_request(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_clearing wanted = { .leader = peer->id, .run = record->run };
 
-	if (!repl_is_drained(copies) || copies->halts)
+	if (!repl_is_drained(repl) || repl->halts)
 		return; /* it will ask again */
 	if (record->run < peer->clearing)
 		return; /* of an earlier fill: it would remove what this one has brought */
@@ -272,102 +272,102 @@ resync_on_request(struct replication *copies, struct repl_peer *peer, const stru
 	if (record->kind == REPL_COMPLETE) {
 		if (peer->cleared != record->run)
 			return;
-		note_missing(copies, peer, &wanted.slots);
-		slot_set_add_all(&copies->whole, &wanted.slots);
+		note_missing(repl, peer, &wanted.slots);
+		slot_set_add_all(&repl->whole, &wanted.slots);
 		peer->whole_run = record->run;
-	} else if (peer->cleared == record->run || MUTATED(&copies->config, FILL_WITHOUT_CLEAR)) {
+	} else if (peer->cleared == record->run || MUTATED(&repl->config, FILL_WITHOUT_CLEAR)) {
 		peer->cleared = record->run;
 		peer->clear_run = record->run;
 	} else if (peer->clearing != record->run) {
-		void_old_runs(copies, peer, record->upto);
-		note_missing(copies, peer, &wanted.slots);
-		wanted.keep = (record->flags & REPL_KEEP) && partial_can_keep(copies, &wanted.slots, record->message);
-		if (!clear(copies, &wanted))
+		void_old_runs(repl, peer, record->upto);
+		note_missing(repl, peer, &wanted.slots);
+		wanted.keep = (record->flags & REPL_KEEP) && partial_can_keep(repl, &wanted.slots, record->message);
+		if (!clear(repl, &wanted))
 			return;
 		if (!wanted.keep)
-			partial_forget(copies, &wanted.slots);
+			partial_forget(repl, &wanted.slots);
 		peer->keeps = wanted.keep;
 		peer->clearing = record->run;
-		slot_set_remove_all(&copies->whole, &wanted.slots);
+		slot_set_remove_all(&repl->whole, &wanted.slots);
 	}
 }
 
 /* What this table declares empty, and what is not ours any more. */
 void
-resync_start_clearing(struct replication *copies)
+resync_start_clearing(struct replication *repl)
 {
-	if (!copies->clears_due || !repl_is_drained(copies))
+	if (!repl->clears_due || !repl_is_drained(repl))
 		return;
-	if (!copies->cleared && !clear(copies, &(struct repl_clearing){ .slots = copies->vacated, .vacate = true }))
+	if (!repl->cleared && !clear(repl, &(struct repl_clearing){ .slots = repl->vacated, .vacate = true }))
 		return;
-	copies->clears_due = slot_set_any(&copies->dropped) && !clear(copies, &(struct repl_clearing){ .slots = copies->dropped });
+	repl->clears_due = slot_set_any(&repl->dropped) && !clear(repl, &(struct repl_clearing){ .slots = repl->dropped });
 }
 
 static void
-note_cleared(struct replication *copies, const struct repl_clearing *clearing)
+note_cleared(struct replication *repl, const struct repl_clearing *clearing)
 {
-	struct repl_peer *peer = clearing->leader ? repl_peer_of(copies, clearing->leader) : NULL;
+	struct repl_peer *peer = clearing->leader ? repl_peer_of(repl, clearing->leader) : NULL;
 
-	if (clearing->epoch != copies->epoch)
+	if (clearing->epoch != repl->epoch)
 		return; /* another table may say something else */
 	if (clearing->vacate) {
-		slot_set_add_all(&copies->whole, &clearing->slots);
-		slot_set_add_all(&copies->synced, &clearing->slots);
-		slot_set_remove_all(&copies->synced, &copies->eligible);
-		copies->readable_due = true;
-		copies->cleared = true;
+		slot_set_add_all(&repl->whole, &clearing->slots);
+		slot_set_add_all(&repl->synced, &clearing->slots);
+		slot_set_remove_all(&repl->synced, &repl->eligible);
+		repl->readable_due = true;
+		repl->cleared = true;
 	} else if (!clearing->leader) {
-		slot_set_remove_all(&copies->held, &clearing->slots);
+		slot_set_remove_all(&repl->held, &clearing->slots);
 	} else if (peer && peer->clearing == clearing->run) {
 		peer->cleared = peer->clear_run = clearing->run;
 	}
 }
 
 void
-resync_on_cleared(struct replication *copies, struct repl_mail *mail)
+resync_on_cleared(struct replication *repl, struct repl_mail *mail)
 {
 	struct repl_clearing *clearing = mail->clearing;
 
 	if (mail->job.cursor != REPL_JOB_END) { /* the worker ends the job when it sees another table */
-		repl_mail_send(copies, mail, mail->mail.to);
+		repl_mail_send(repl, mail, mail->mail.to);
 		return;
 	}
-	repl_mail_give(copies, mail);
+	repl_mail_give(repl, mail);
 	if (--clearing->out > 0)
 		return;
-	note_cleared(copies, clearing);
-	blocks_give(&copies->blocks, clearing, sizeof *clearing);
+	note_cleared(repl, clearing);
+	blocks_give(&repl->blocks, clearing, sizeof *clearing);
 }
 
 /* --- messages ----------------------------------------------------------------------------------- */
 
 /* What this node has is kept; its leader must hear of what it is unsure. False: that has become too much, and the leader will ask for all to be removed. */
 static bool
-tell_unsure(struct replication *copies, struct repl_peer *peer, struct repl_record *record)
+tell_unsure(struct replication *repl, struct repl_peer *peer, struct repl_record *record)
 {
-	struct writer out = writer_of(copies->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
+	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 	struct slot_set slots;
 
-	note_missing(copies, peer, &slots);
-	if (!partial_compose_in_doubt(copies, &slots, &out)) {
-		partial_forget(copies, &slots);
+	note_missing(repl, peer, &slots);
+	if (!partial_compose_in_doubt(repl, &slots, &out)) {
+		partial_forget(repl, &slots);
 		peer->clearing = peer->cleared = peer->clear_run = 0;
 		return false;
 	}
 	record->flags = REPL_KEEP;
-	record->body = view_of(copies->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - copies->scratch) - REPL_HEAD_LEN);
+	record->body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
 	return true;
 }
 
 bool
-resync_post(struct replication *copies, struct now now, struct repl_peer *peer, struct replication_post *post)
+resync_post(struct replication *repl, struct now now, struct repl_peer *peer, struct replication_post *post)
 {
-	struct repl_record record = { .epoch = copies->epoch };
+	struct repl_record record = { .epoch = repl->epoch };
 
 	if (peer->clear_run || peer->whole_run) {
 		record.kind = peer->clear_run ? REPL_CLEARED : REPL_COMPLETE_ACK;
 		record.run = peer->clear_run ? peer->clear_run : peer->whole_run;
-		if (peer->clear_run && peer->keeps && !tell_unsure(copies, peer, &record))
+		if (peer->clear_run && peer->keeps && !tell_unsure(repl, peer, &record))
 			return false;
 	} else if ((peer->fill == RESYNC_CLEARING || peer->fill == RESYNC_ENDING) && now.mono_ns >= peer->fill_ns) {
 		record.kind = peer->fill == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
@@ -378,6 +378,6 @@ resync_post(struct replication *copies, struct now now, struct repl_peer *peer, 
 	} else {
 		return false;
 	}
-	post_record(copies, peer, &record, post);
+	post_record(repl, peer, &record, post);
 	return true;
 }

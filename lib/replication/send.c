@@ -14,20 +14,20 @@ sent_at(struct repl_stream *stream, uint64_t message)
 }
 
 void
-send_restart_stream(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker)
+send_restart_stream(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker)
 {
 	struct repl_stream *stream = &peer->out[worker];
 
 	/* What is committed is with everybody who must have it, and may be gone from the shard's ring. */
-	if (stream->safe < copies->commit[worker])
-		stream->safe = copies->commit[worker];
-	stream->run = ++copies->run;
+	if (stream->safe < repl->commit[worker])
+		stream->safe = repl->commit[worker];
+	stream->run = ++repl->run;
 	stream->next = stream->safe + 1;
 	stream->message = stream->arrived = stream->received = stream->bytes_out = stream->group_bytes = stream->pages_out = 0;
 	stream->cursor = stream->safe_cursor;
 	stream->moved_ns = now.mono_ns;
-	repl_stream_drop_read(copies, stream);
-	copies->counters.runs++;
+	repl_stream_drop_read(repl, stream);
+	repl->counters.runs++;
 }
 
 /* A message was acknowledged: the next one is not given up much sooner than this one took. */
@@ -61,7 +61,7 @@ note_safe(struct repl_stream *stream)
 }
 
 void
-send_on_ack(struct replication *copies, struct now now, struct repl_peer *peer, const struct repl_record *record)
+send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_stream *stream = &peer->out[record->stream];
 
@@ -84,7 +84,7 @@ send_on_ack(struct replication *copies, struct now now, struct repl_peer *peer, 
 	for (uint64_t m = stream->arrived + 1; m <= record->message; m++) {
 		const struct repl_sent *sent = sent_at(stream, m);
 
-		copies->counters.resync_pages_out += sent->page && peer->fill == RESYNC_READING;
+		repl->counters.resync_pages_out += sent->page && peer->fill == RESYNC_READING;
 		note_answered(stream, now, sent);
 	}
 	stream->arrived = record->message;
@@ -93,40 +93,40 @@ send_on_ack(struct replication *copies, struct now now, struct repl_peer *peer, 
 	stream->waits = is_out(stream);
 	if (peer->silent) {
 		peer->silent = false;
-		copies->reports_due = true;
+		repl->reports_due = true;
 	}
 	note_safe(stream);
-	send_advance_commit(copies);
+	send_advance_commit(repl);
 }
 
 /* Whether the peer must have a change before it is committed. */
 static bool
-must_have(const struct replication *copies, const struct repl_peer *peer)
+must_have(const struct replication *repl, const struct repl_peer *peer)
 {
-	return peer->id != 0 && !MUTATED(&copies->config, COMMIT_ALONE) &&
-	    (peer->synced || (peer->fill >= RESYNC_READING && !MUTATED(&copies->config, FILLED_BEHIND)));
+	return peer->id != 0 && !MUTATED(&repl->config, COMMIT_ALONE) &&
+	    (peer->synced || (peer->fill >= RESYNC_READING && !MUTATED(&repl->config, FILLED_BEHIND)));
 }
 
 void
-send_advance_commit(struct replication *copies)
+send_advance_commit(struct replication *repl)
 {
-	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
-		uint64_t upto = store_told(copies->config.store, w), commit = copies->commit[w];
+	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
+		uint64_t upto = store_told(repl->config.store, w), commit = repl->commit[w];
 
-		partial_record_writes(copies, w, upto);
-		if (copies->copied && !copies->settled && !MUTATED(&copies->config, COMMIT_UNSETTLED))
+		partial_record_writes(repl, w, upto);
+		if (repl->copied && !repl->settled && !MUTATED(&repl->config, COMMIT_UNSETTLED))
 			continue; /* workers may still write in slots that went to others */
-		for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++)
-			if (must_have(copies, &copies->peers[i]) && copies->peers[i].out[w].safe < upto)
-				upto = copies->peers[i].out[w].safe;
-		if (copies->any_frozen)
-			upto = eligible_commit_limit(copies, w, upto);
+		for (uint16_t i = 0; repl->copied && i < repl->peer_count; i++)
+			if (must_have(repl, &repl->peers[i]) && repl->peers[i].out[w].safe < upto)
+				upto = repl->peers[i].out[w].safe;
+		if (repl->any_frozen)
+			upto = eligible_commit_limit(repl, w, upto);
 		if (upto <= commit)
 			continue;
-		if (copies->any_scant)
-			view_count_under_replicated(copies, w, commit, upto);
-		atomic_store_explicit(&copies->commit[w], upto, memory_order_release);
-		copies->wake |= 1u << w;
+		if (repl->any_scant)
+			view_count_under_replicated(repl, w, commit, upto);
+		atomic_store_explicit(&repl->commit[w], upto, memory_order_release);
+		repl->wake |= 1u << w;
 	}
 }
 
@@ -185,7 +185,7 @@ compose_told(const struct store_change *told, struct writer *out)
  * belongs to the last one in the message.
  */
 static uint64_t
-compose_changes(const struct replication *copies, const struct repl_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
+compose_changes(const struct replication *repl, const struct repl_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
 {
 	const struct repl_stream *stream = &peer->out[worker];
 	uint32_t len = pace_window(&stream->pace) / 2 < REPL_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : REPL_MESSAGE_LEN;
@@ -197,10 +197,10 @@ compose_changes(const struct replication *copies, const struct repl_peer *peer, 
 		struct store_change told;
 		bool joined;
 
-		store_change(copies->config.store, worker, number, &told);
+		store_change(repl->config.store, worker, number, &told);
 		if (!concerns(peer, &told))
 			continue;
-		joined = groups_is_joined(copies, worker, number, &told);
+		joined = groups_is_joined(repl, worker, number, &told);
 		if ((out->at > enough && !joined) || !compose_told(&told, out)) {
 			*more = joined && (stream->group_bytes < REPL_GROUP_BYTES || whole == 0);
 			if (!joined || *more)
@@ -219,9 +219,9 @@ compose_changes(const struct replication *copies, const struct repl_peer *peer, 
 
 /* Where the stream must stop for now: a part of the shard that was read out stands between the changes before and after it. */
 static uint64_t
-limit_of(const struct replication *copies, const struct repl_stream *stream, uint32_t worker)
+limit_of(const struct replication *repl, const struct repl_stream *stream, uint32_t worker)
 {
-	uint64_t told = groups_last_sendable(copies, worker);
+	uint64_t told = groups_last_sendable(repl, worker);
 
 	return stream->read && stream->read->job.written < told ? stream->read->job.written : told;
 }
@@ -234,12 +234,12 @@ is_open(const struct repl_peer *peer, const struct repl_stream *stream)
 }
 
 bool
-send_is_due(const struct replication *copies, const struct repl_peer *peer, uint32_t worker)
+send_is_due(const struct replication *repl, const struct repl_peer *peer, uint32_t worker)
 {
 	const struct repl_stream *stream = &peer->out[worker];
 
-	return is_open(peer, stream) && (stream->next <= limit_of(copies, stream, worker) ||
-	    (stream->read && groups_last_sendable(copies, worker) >= stream->read->job.written));
+	return is_open(peer, stream) && (stream->next <= limit_of(repl, stream, worker) ||
+	    (stream->read && groups_last_sendable(repl, worker) >= stream->read->job.written));
 }
 
 /*
@@ -247,42 +247,42 @@ send_is_due(const struct replication *copies, const struct repl_peer *peer, uint
  * the former one here. A worker commits a moment after it was told to.
  */
 static uint64_t
-published(const struct replication *copies, uint32_t worker)
+published(const struct replication *repl, uint32_t worker)
 {
-	uint64_t committed = store_committed(copies->config.store, worker);
+	uint64_t committed = store_committed(repl->config.store, worker);
 
-	return committed < copies->commit[worker] ? committed : copies->commit[worker];
+	return committed < repl->commit[worker] ? committed : repl->commit[worker];
 }
 
 static bool
-news_due(const struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker)
+news_due(const struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker)
 {
 	struct repl_stream *stream = &peer->out[worker];
-	bool ready = repl_is_ready(copies);
+	bool ready = repl_is_ready(repl);
 
 	if (worker == 0 && ready && !peer->ready_told && (peer->synced || peer->part_count > 0))
 		return true;
-	return peer->synced && stream->told_commit < published(copies, worker) && now.mono_ns >= stream->tell_ns && !is_out(stream);
+	return peer->synced && stream->told_commit < published(repl, worker) && now.mono_ns >= stream->tell_ns && !is_out(stream);
 }
 
 static void
-hand_out(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker, struct view body, struct replication_post *post)
+hand_out(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct view body, struct replication_post *post)
 {
 	const struct repl_stream *stream = &peer->out[worker];
-	struct repl_posting *posting = &copies->posting;
-	uint8_t flags = (uint8_t)((repl_is_ready(copies) ? REPL_READY : 0) | (posting->more ? REPL_MORE : 0) | (posting->page ? REPL_PAGE : 0));
-	struct repl_record record = { .kind = REPL_CHANGES, .stream = (uint8_t)worker, .flags = flags, .epoch = copies->epoch,
+	struct repl_posting *posting = &repl->posting;
+	uint8_t flags = (uint8_t)((repl_is_ready(repl) ? REPL_READY : 0) | (posting->more ? REPL_MORE : 0) | (posting->page ? REPL_PAGE : 0));
+	struct repl_record record = { .kind = REPL_CHANGES, .stream = (uint8_t)worker, .flags = flags, .epoch = repl->epoch,
 		.run = stream->run, .message = posting->numbered ? stream->message + 1 : 0, .upto = posting->next - 1,
-		.committed = published(copies, worker), .wall_ms = now.wall_ms, .body = body };
+		.committed = published(repl, worker), .wall_ms = now.wall_ms, .body = body };
 
-	repl_record_compose(&record, copies->scratch);
+	repl_record_compose(&record, repl->scratch);
 	posting->peer = peer;
 	posting->kind = REPL_CHANGES;
 	posting->stream = (uint8_t)worker;
 	posting->bytes = body.len;
 	posting->committed = record.committed;
-	*post = (struct replication_post){ .member = peer->id, .head = view_of(copies->scratch, REPL_HEAD_LEN), .body = body,
-		.tag = posting->numbered ? REPL_TAG | (uint64_t)(peer - copies->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN), .body = body,
+		.tag = posting->numbered ? REPL_TAG | (uint64_t)(peer - repl->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
 }
 
 /* Whether what was read out for the stream belongs to a resync, and not to comparing or to hot keys. */
@@ -303,37 +303,37 @@ is_page_next(const struct repl_stream *stream)
 }
 
 bool
-send_post_changes(struct replication *copies, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
+send_post_changes(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
 {
 	struct repl_stream *stream = &peer->out[worker];
-	struct writer out = writer_of(copies->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
-	struct repl_posting *posting = &copies->posting;
+	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
+	struct repl_posting *posting = &repl->posting;
 
 	*posting = (struct repl_posting){ .next = stream->next };
-	if (send_is_due(copies, peer, worker)) {
-		uint64_t next = is_page_next(stream) ? stream->next : compose_changes(copies, peer, worker, limit_of(copies, stream, worker), &out, &posting->more);
-		uint32_t len = (uint32_t)(out.at - copies->scratch) - REPL_HEAD_LEN;
+	if (send_is_due(repl, peer, worker)) {
+		uint64_t next = is_page_next(stream) ? stream->next : compose_changes(repl, peer, worker, limit_of(repl, stream, worker), &out, &posting->more);
+		uint32_t len = (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN;
 
 		posting->next = next;
 		if (len > 0) {
 			posting->numbered = true;
-			hand_out(copies, now, peer, worker, view_of(copies->scratch + REPL_HEAD_LEN, len), post);
+			hand_out(repl, now, peer, worker, view_of(repl->scratch + REPL_HEAD_LEN, len), post);
 			return true;
 		}
 		stream->next = next; /* nothing of it concerns this peer */
 		if (stream->read && next > stream->read->job.written && !is_resync_page(stream) &&
 		    stream->read->job.out_len == 0) {
-			repl_stream_drop_read(copies, stream);
+			repl_stream_drop_read(repl, stream);
 		} else if (stream->read && (next > stream->read->job.written || is_page_next(stream))) {
 			posting->numbered = posting->page = true;
-			hand_out(copies, now, peer, worker, view_of(stream->read->job.out, stream->read->job.out_len), post);
+			hand_out(repl, now, peer, worker, view_of(stream->read->job.out, stream->read->job.out_len), post);
 			return true;
 		}
 		note_safe(stream);
 	}
-	if (!news_due(copies, now, peer, worker))
+	if (!news_due(repl, now, peer, worker))
 		return false;
-	hand_out(copies, now, peer, worker, view_of(NULL, 0), post);
+	hand_out(repl, now, peer, worker, view_of(NULL, 0), post);
 	return true;
 }
 
@@ -346,15 +346,15 @@ send_start_timeout(struct repl_stream *stream, struct now now)
 }
 
 void
-send_on_posted(struct replication *copies, struct now now)
+send_on_posted(struct replication *repl, struct now now)
 {
-	const struct repl_posting *posting = &copies->posting;
+	const struct repl_posting *posting = &repl->posting;
 	struct repl_peer *peer = posting->peer;
 	struct repl_stream *stream = &peer->out[posting->stream];
 
 	stream->told_commit = posting->committed;
 	stream->tell_ns = now.mono_ns + REPL_COMMIT_NOTICE_NS;
-	peer->ready_told |= repl_is_ready(copies);
+	peer->ready_told |= repl_is_ready(repl);
 	if (!posting->numbered)
 		return;
 	if (!is_out(stream)) {
@@ -364,9 +364,9 @@ send_on_posted(struct replication *copies, struct now now)
 	send_start_timeout(stream, now);
 	stream->next = posting->next;
 	if (posting->page && stream->read->job.kind == REPL_JOB_COMPARE) {
-		copies->counters.compared += stream->read->job.keys;
+		repl->counters.compared += stream->read->job.keys;
 	} else if (posting->page && stream->read->job.kind == REPL_JOB_HOT_READ) {
-		copies->counters.hot_resent += stream->read->job.keys;
+		repl->counters.hot_resent += stream->read->job.keys;
 	} else if (posting->page) {
 		peer->filled.bytes += posting->bytes;
 		stream->cursor = stream->read->job.cursor;
@@ -376,14 +376,14 @@ send_on_posted(struct replication *copies, struct now now)
 		stream->live_bytes -= posting->bytes < stream->live_bytes ? posting->bytes : stream->live_bytes;
 	}
 	if (posting->page)
-		repl_stream_drop_read(copies, stream);
+		repl_stream_drop_read(repl, stream);
 	*sent_at(stream, ++stream->message) = (struct repl_sent){ .upto = stream->next - 1, .cursor = stream->cursor, .at_ns = now.mono_ns,
 		.bytes = posting->bytes, .bytes_out = stream->bytes_out + posting->bytes, .more = posting->more, .page = posting->page };
 	stream->pages_out += posting->page;
 	stream->group_bytes = posting->more ? stream->group_bytes + posting->bytes : 0;
 	stream->bytes_out += posting->bytes;
-	copies->counters.bytes_out += posting->bytes;
-	copies->counters.changes_out++;
+	repl->counters.bytes_out += posting->bytes;
+	repl->counters.changes_out++;
 }
 
 /*
@@ -391,18 +391,18 @@ send_on_posted(struct replication *copies, struct now now)
  * writes would wait for it as long as it is away.
  */
 static bool
-is_stuck(const struct replication *copies, const struct repl_peer *peer, uint32_t worker)
+is_stuck(const struct replication *repl, const struct repl_peer *peer, uint32_t worker)
 {
-	return !peer->synced && peer->out[worker].waits && !is_out(&peer->out[worker]) && send_is_due(copies, peer, worker);
+	return !peer->synced && peer->out[worker].waits && !is_out(&peer->out[worker]) && send_is_due(repl, peer, worker);
 }
 
 /* The link loses nothing without saying so. Only a replica does, so there is no hurry to repeat what may just be long: once before it counts as silent is enough. */
 static uint64_t
-patience_ns(const struct replication *copies, const struct repl_stream *stream)
+patience_ns(const struct replication *repl, const struct repl_stream *stream)
 {
 	uint64_t way_ns = stream->behind ? 0 : (uint64_t)stream->bytes_out * PACE_BYTE_NS;
 
-	return stream->retry_ns + (way_ns < copies->config.silent_ns / 2 ? way_ns : copies->config.silent_ns / 2);
+	return stream->retry_ns + (way_ns < repl->config.silent_ns / 2 ? way_ns : repl->config.silent_ns / 2);
 }
 
 /*
@@ -416,46 +416,46 @@ wait_start_ns(const struct repl_peer *peer, uint64_t since_ns, uint64_t limit_ns
 }
 
 static bool
-is_silent(const struct replication *copies, struct now now, const struct repl_peer *peer,
+is_silent(const struct replication *repl, struct now now, const struct repl_peer *peer,
     const struct repl_stream *stream)
 {
-	uint64_t silent_ns = copies->config.silent_ns;
+	uint64_t silent_ns = repl->config.silent_ns;
 
 	return now.mono_ns >= wait_start_ns(peer, stream->heard_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
 }
 
 /* To send again what is still queued would only lengthen the queue. A replica that is behind has dropped it. */
 static bool
-is_retry_due(const struct replication *copies, struct now now, const struct repl_peer *peer,
+is_retry_due(const struct replication *repl, struct now now, const struct repl_peer *peer,
     const struct repl_stream *stream)
 {
-	uint64_t limit_ns = stream->behind ? 0 : copies->config.silent_ns;
+	uint64_t limit_ns = stream->behind ? 0 : repl->config.silent_ns;
 
-	return now.mono_ns >= wait_start_ns(peer, stream->moved_ns, limit_ns) + patience_ns(copies, stream);
+	return now.mono_ns >= wait_start_ns(peer, stream->moved_ns, limit_ns) + patience_ns(repl, stream);
 }
 
 void
-send_tick(struct replication *copies, struct now now, struct repl_peer *peer)
+send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 {
-	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		struct repl_stream *stream = &peer->out[w];
 
-		if (!is_out(stream) && !stream->read && stream->next > store_told(copies->config.store, w))
+		if (!is_out(stream) && !stream->read && stream->next > store_told(repl->config.store, w))
 			stream->waits = false; /* what was on its way is not repeated: it was only to be compared */
-		if (!is_out(stream) && !is_stuck(copies, peer, w))
+		if (!is_out(stream) && !is_stuck(repl, peer, w))
 			continue;
-		if (is_silent(copies, now, peer, stream) && !peer->silent && must_have(copies, peer)) {
-			if (!peer->synced && peer->fill != COPIES_FILLED) {
-				resync_abort(copies, now, peer);
+		if (is_silent(repl, now, peer, stream) && !peer->silent && must_have(repl, peer)) {
+			if (!peer->synced && peer->fill != RESYNC_DONE) {
+				resync_abort(repl, now, peer);
 				return;
 			}
 			peer->silent = true;
-			copies->reports_due = true;
+			repl->reports_due = true;
 		}
-		if (!is_out(stream) || !is_retry_due(copies, now, peer, stream))
+		if (!is_out(stream) || !is_retry_due(repl, now, peer, stream))
 			continue;
 		stream->retry_ns = 2 * stream->retry_ns < REPL_RETRY_MAX_NS ? 2 * stream->retry_ns : REPL_RETRY_MAX_NS;
 		pace_on_timeout(&stream->pace);
-		send_restart_stream(copies, now, peer, w);
+		send_restart_stream(repl, now, peer, w);
 	}
 }

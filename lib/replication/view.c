@@ -8,38 +8,38 @@
 /* --- writes with too few copies ------------------------------------------------------------------ */
 
 void
-view_note_under_replicated(struct replication *copies)
+view_note_under_replicated(struct replication *repl)
 {
-	memset(&copies->scant, 0, sizeof copies->scant);
-	for (uint16_t slot = 0; copies->copied && slot < SLOT_COUNT; slot++)
-		if (census_is_under_replicated(copies->ring, slot))
-			slot_set_add(&copies->scant, slot);
-	copies->any_scant = slot_set_any(&copies->scant);
+	memset(&repl->scant, 0, sizeof repl->scant);
+	for (uint16_t slot = 0; repl->copied && slot < SLOT_COUNT; slot++)
+		if (census_is_under_replicated(repl->ring, slot))
+			slot_set_add(&repl->scant, slot);
+	repl->any_scant = slot_set_any(&repl->scant);
 }
 
 void
-view_count_under_replicated(struct replication *copies, uint32_t worker, uint64_t commit, uint64_t upto)
+view_count_under_replicated(struct replication *repl, uint32_t worker, uint64_t commit, uint64_t upto)
 {
 	for (uint64_t number = commit + 1; number <= upto; number++) {
 		struct store_change change;
 
-		store_change(copies->config.store, worker, number, &change);
-		copies->counters.scant_writes += (change.kind == CHANGE_SET || change.kind == CHANGE_DELETE) &&
-		    slot_set_has(&copies->scant, change.slot);
+		store_change(repl->config.store, worker, number, &change);
+		repl->counters.scant_writes += (change.kind == CHANGE_SET || change.kind == CHANGE_DELETE) &&
+		    slot_set_has(&repl->scant, change.slot);
 	}
 }
 
 /* --- replicas ------------------------------------------------------------------------------------ */
 
 static void
-show_lag(const struct replication *copies, struct now now, const struct repl_peer *peer, struct replication_replica *out)
+show_lag(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
-	for (uint32_t w = 0; w < copies->config.worker_count; w++) {
+	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
-		uint64_t told = store_told(copies->config.store, w), quiet_ns = now.mono_ns - stream->heard_ns;
+		uint64_t told = store_told(repl->config.store, w), quiet_ns = now.mono_ns - stream->heard_ns;
 
-		if (told > stream->safe && told > copies->commit[w])
-			out->lag += told - (stream->safe > copies->commit[w] ? stream->safe : copies->commit[w]);
+		if (told > stream->safe && told > repl->commit[w])
+			out->lag += told - (stream->safe > repl->commit[w] ? stream->safe : repl->commit[w]);
 		if (stream->waits && now.mono_ns > stream->heard_ns && quiet_ns > out->lag_ns)
 			out->lag_ns = quiet_ns;
 	}
@@ -47,9 +47,9 @@ show_lag(const struct replication *copies, struct now now, const struct repl_pee
 
 /* How much of our shards is there, in thousandths. */
 static uint32_t
-progress_of(const struct replication *copies, const struct repl_peer *peer)
+progress_of(const struct replication *repl, const struct repl_peer *peer)
 {
-	uint32_t workers = copies->config.worker_count;
+	uint32_t workers = repl->config.worker_count;
 	uint64_t sum = 0;
 
 	CHECK(workers > 0);
@@ -69,7 +69,7 @@ progress_of(const struct replication *copies, const struct repl_peer *peer)
 }
 
 static void
-show_fill(const struct replication *copies, struct now now, const struct repl_peer *peer, struct replication_replica *out)
+show_fill(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
 	uint64_t so_far_ns = now.mono_ns - peer->filled.begun_ns;
 
@@ -78,38 +78,38 @@ show_fill(const struct replication *copies, struct now now, const struct repl_pe
 	out->left_ns = UINT64_MAX;
 	if (!out->filling)
 		return;
-	out->permille = progress_of(copies, peer);
+	out->permille = progress_of(repl, peer);
 	if (out->permille > 0)
 		out->left_ns = so_far_ns / out->permille * (1000 - out->permille);
 }
 
 static void
-show_replica(const struct replication *copies, struct now now, const struct repl_peer *peer, struct replication_replica *out)
+show_replica(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
 	struct slot_set synced = peer->wanted;
 
 	slot_set_remove_all(&synced, &peer->missing);
 	*out = (struct replication_replica){ .id = peer->id, .synced = slot_set_count(&synced), .missing = slot_set_count(&peer->missing) };
 	out->missing += slot_set_count(&peer->eligible);
-	show_lag(copies, now, peer, out);
-	show_fill(copies, now, peer, out);
+	show_lag(repl, now, peer, out);
+	show_fill(repl, now, peer, out);
 }
 
 void
-replication_view(const struct replication *copies, struct now now, struct replication_view *view)
+replication_view(const struct replication *repl, struct now now, struct replication_view *view)
 {
-	view->paused = copies->paused;
-	view->own = slot_set_count(&copies->own);
-	view->pending = slot_set_count(&copies->pending);
-	view->counters = copies->counters;
+	view->paused = repl->paused;
+	view->own = slot_set_count(&repl->own);
+	view->pending = slot_set_count(&repl->pending);
+	view->counters = repl->counters;
 	view->count = 0;
-	for (uint16_t i = 0; copies->copied && i < copies->peer_count; i++) {
-		const struct repl_peer *peer = &copies->peers[i];
+	for (uint16_t i = 0; repl->copied && i < repl->peer_count; i++) {
+		const struct repl_peer *peer = &repl->peers[i];
 		struct replication_replica *out = &view->replicas[view->count];
 
 		if (peer->id == 0)
 			continue;
-		show_replica(copies, now, peer, out);
+		show_replica(repl, now, peer, out);
 		view->count += out->synced + out->missing > 0;
 	}
 }

@@ -33,7 +33,7 @@ struct replication_view {
 	struct replication_replica replicas[RING_MEMBERS_MAX];
 };
 
-void replication_view(const struct replication *copies, struct now now, struct replication_view *view);
+void replication_view(const struct replication *repl, struct now now, struct replication_view *view);
 /* Shows all slots of a replica as missing if its process has ended. `presence` belongs to `topology`. */
 void replication_view_drop_absent(struct replication_view *view, const struct ring_topology *topology,
     const struct ring_presence *presence);
