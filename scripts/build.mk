@@ -23,8 +23,8 @@ LIBCONTROL := $(BUILD)/libcontrol.a
 SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print keys config defaults limits verify \
   print profile) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
-PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise farewell reload config/secrets check_nic clock_file interface_lock memory rights segments \
-  xdp_note config/keyfile config/compose_sockets core/resolver core/copied worker/hearing worker/local
+PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
+  xdp_note config/keyfile config/compose_sockets core/resolver core/replication_status worker/receive_health worker/local
 LIBSETTINGS := $(BUILD)/libsettings.a
 LIBPLAIN := $(BUILD)/libplain.a
 $(LIBSETTINGS): $(call obj,$(SETTINGS:%=app/slipringd/%.c) lib/control/listen.c lib/sock/address.c \

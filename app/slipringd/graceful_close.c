@@ -1,4 +1,4 @@
-#include "slipringd/farewell.h"
+#include "slipringd/graceful_close.h"
 
 #include <time.h>
 
@@ -112,7 +112,7 @@ farewell_to_clients(const struct farewell_clients *clients)
 
 	farewell_begin(&farewell, clock_ms(), clients->patience_ms);
 	for (;;) {
-		bool known = look(clients, farewell.how, &left);
+		bool known = look(clients, graceful_close.how, &left);
 		uint64_t now_ms = clock_ms();
 
 		if (known && left > 0)

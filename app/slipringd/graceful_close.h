@@ -1,5 +1,5 @@
 /*
- * farewell.h - a node that was asked to stop still has TCP clients.
+ * graceful_close.h - a node that was asked to stop still has TCP clients.
  *
  * Purpose: decides how long they are served, and when their connections are ended.
  *   1. Until no connection is left, or `patience` is over, the node serves them as before. New connections are refused, so that these clients go to another node.
@@ -10,8 +10,8 @@
  * Rejected: to end idle connections at once. The next request may be on its way already, and would be lost.
  * Threads: the main thread. farewell_begin and farewell_step are pure.
  */
-#ifndef SLIPRINGD_FAREWELL_H
-#define SLIPRINGD_FAREWELL_H
+#ifndef SLIPRINGD_GRACEFUL_CLOSE_H
+#define SLIPRINGD_GRACEFUL_CLOSE_H
 
 #include <stdatomic.h>
 

@@ -11,7 +11,7 @@
 #include "slipringd/clock_file.h"
 #include "slipringd/config/compose.h"
 #include "slipringd/config/config.h"
-#include "slipringd/farewell.h"
+#include "slipringd/graceful_close.h"
 #include "slipringd/foreign_log.h"
 #include "slipringd/log.h"
 #include "slipringd/memory.h"

@@ -75,7 +75,7 @@ struct core *node_core(const struct node *node);
 const struct counters *node_core_counters(const struct node *node);
 /*
  * Before node_stop, in this order; each is bounded, and shorter when `hurry` becomes true. node_hand_over: a node of a cluster has others answer for its keys. Then
- * it goes on serving its clients (farewell.h). node_leave: it says goodbye to the cluster.
+ * it goes on serving its clients (graceful_close.h). node_leave: it says goodbye to the cluster.
  */
 void node_hand_over(struct node *node, const atomic_bool *hurry) ON_MAIN;
 void node_leave(struct node *node, const atomic_bool *hurry) ON_MAIN;

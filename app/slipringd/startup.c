@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "slipringd/core/copied.h"
+#include "slipringd/core/replication_status.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
 

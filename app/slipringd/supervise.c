@@ -10,7 +10,7 @@
 
 #include "busy.h"
 #include "clock.h"
-#include "slipringd/worker/hearing.h"
+#include "slipringd/worker/receive_health.h"
 #include "log.h"
 #include "nic.h"
 #include "notify.h"

@@ -2,7 +2,7 @@
 #define RIG_STAGED_MAX 256
 #include "tests/unit/stream_rig.h"
 
-#include "app/slipringd/core/copied.h"
+#include "app/slipringd/core/replication_status.h"
 #include "replication/census.h"
 #include "replication/state.h"
 #include "replication/view.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "app/slipringd/farewell.h"
+#include "app/slipringd/graceful_close.h"
 
 /* --- workers ------------------------------------------------------------------------------ */
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "app/slipringd/worker/hearing.h"
+#include "app/slipringd/worker/receive_health.h"
 
 static struct hearing hearing;
 static struct hearing_figures now[2];

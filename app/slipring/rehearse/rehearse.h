@@ -4,7 +4,7 @@
  * Purpose: asks the control plane what the cluster is like (rehearse_live.c), builds one of simulated nodes (lib/sim) that own the same slots, and carries
  *   out the operation there many times, each time with a second failure at another moment (rehearse_run.c, rehearse_many.c).
  * What is real: the code by which nodes agree (lib/cluster) on members, epochs, owners in sync and leases, with the live cluster's settings.
- * What is modelled (rehearse_copies.c): items are sizes. Filling a node takes as long as its bytes do at an assumed or measured rate, and messages between leaders
+ * What is modelled (rehearse_model.c): items are sizes. Filling a node takes as long as its bytes do at an assumed or measured rate, and messages between leaders
  *   and replicas take no time.
  * Threads: one, and a process for each run. Memory: static or allocated once; processes end.
  * Invariants: the facts and the seed decide what happens in a run, to the bit.
@@ -63,7 +63,7 @@ struct rehearse_facts {
 /* Asks the control plane, or reads the file that --cluster names; writes that file when it is not there. EXIT_OK, or what to exit with after complaining. */
 int rehearse_look(struct cli *cli, struct rehearse_facts *facts);
 
-/* --- rehearse_copies.c: what becomes of data; attached to a simulated cluster before its nodes start. */
+/* --- rehearse_model.c: what becomes of data; attached to a simulated cluster before its nodes start. */
 
 struct rehearse_copies;
 extern const struct sim_watch rehearse_watch;

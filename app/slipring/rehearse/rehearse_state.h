@@ -1,7 +1,7 @@
 /*
  * rehearse_state.h - what the parts of the model of copies share.
  *
- * Purpose: rehearse_plan.c keeps the tables that were in force, and finds out which slots lost their data; rehearse_copies.c does what leaders and
+ * Purpose: rehearse_plan.c keeps the tables that were in force, and finds out which slots lost their data; rehearse_model.c does what leaders and
  *   replicas do; rehearse_view.c tells what has come of it. Nobody else includes this.
  * How: in each of some slots the data are a number that grows with each write. Whoever has the highest one has everything.
  * Threads: none. Memory: rehearse_copies_open(), until the simulation is closed.
@@ -79,7 +79,7 @@ uint16_t rehearse_owner_at(const struct rehearse_copies *copies, const struct pl
 /* Slots in which a node is an owner and not in sync. */
 uint32_t rehearse_slots_missing(const struct plan *plan, uint16_t node);
 
-/* --- rehearse_copies.c */
+/* --- rehearse_model.c */
 
 /* Bytes a second from a leader to a replica: each node's link is shared by all that it fills, and by all that fill it. */
 double rehearse_rate(const struct rehearse_copies *copies, uint16_t leader, uint16_t replica);

@@ -10,7 +10,7 @@
 #include "slipringd/api/process.h"
 #include "slipringd/busy.h"
 #include "slipringd/clock.h"
-#include "slipringd/core/copied.h"
+#include "slipringd/core/replication_status.h"
 #include "slipringd/facts.h"
 
 static uint32_t

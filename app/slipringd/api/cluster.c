@@ -4,7 +4,7 @@
 #include "replication/census.h"
 #include "link/envelope.h"
 #include "ring/slot.h"
-#include "slipringd/api/copies.h"
+#include "slipringd/api/replication.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/warnings.h"
 

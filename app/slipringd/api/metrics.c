@@ -7,9 +7,9 @@
 #include "control/exposition.h"
 #include "proto/operation.h"
 #include "slipringd/api/body.h"
-#include "slipringd/api/copies.h"
+#include "slipringd/api/replication.h"
 #include "slipringd/api/process.h"
-#include "slipringd/core/copied.h"
+#include "slipringd/core/replication_status.h"
 
 enum { NAME_SIZE = 80, LABEL_SIZE = 16 };
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "ring/slot.h"
-#include "slipringd/api/copies.h"
+#include "slipringd/api/replication.h"
 
 struct api_replicas
 api_replicas_of(const struct api_view *view, struct view key)

@@ -1,4 +1,4 @@
-#include "slipringd/api/copies.h"
+#include "slipringd/api/replication.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,7 +6,7 @@
 
 #include "base/now.h"
 #include "ring/in_sync.h"
-#include "slipringd/core/copied.h"
+#include "slipringd/core/replication_status.h"
 
 bool
 api_copies_is_leased(const struct api_view *view)

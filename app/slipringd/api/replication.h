@@ -3,8 +3,8 @@
  *
  * Threads: the HTTP thread. Memory: bodies are the caller's; the view has been taken.
  */
-#ifndef SLIPRINGD_API_COPIES_H
-#define SLIPRINGD_API_COPIES_H
+#ifndef SLIPRINGD_API_REPLICATION_H
+#define SLIPRINGD_API_REPLICATION_H
 
 #include "slipringd/api/view.h"
 

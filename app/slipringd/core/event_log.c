@@ -1,4 +1,4 @@
-#include "slipringd/core/news.h"
+#include "slipringd/core/event_log.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,8 +4,8 @@
  * Purpose: nodes and witnesses write the same lines.
  * Threads: the one that steps the cluster. Memory: the caller's.
  */
-#ifndef SLIPRINGD_CORE_NEWS_H
-#define SLIPRINGD_CORE_NEWS_H
+#ifndef SLIPRINGD_CORE_EVENT_LOG_H
+#define SLIPRINGD_CORE_EVENT_LOG_H
 
 #include "slipringd/core/core.h"
 #include "slipringd/core/node.h"

@@ -1,7 +1,7 @@
 /* Packets of other nodes: those of the cluster itself first, then data. */
 #include <string.h>
 
-#include "slipringd/core/news.h"
+#include "slipringd/core/event_log.h"
 #include "slipringd/core/state.h"
 
 enum { CONTROL_BURSTS = 8, DATA_BURSTS = 4 };

@@ -1,4 +1,4 @@
-#include "slipringd/core/copied.h"
+#include "slipringd/core/replication_status.h"
 
 #include <stdio.h>
 

@@ -1,12 +1,12 @@
 /*
- * copied.h - whether the cluster keeps copies, and what would help if it does not.
+ * replication_status.h - whether the cluster keeps copies, and what would help if it does not.
  *
  * Purpose: one answer for the log, `slipring status` and metrics. Copies need a replication factor of 2, three nodes that own keys, or two and a witness, and
  *   that all of these nodes can keep copies. If one of that is missing, each key has a single copy, and nobody would notice before a node dies.
  * Threads: any. Memory: the caller's.
  */
-#ifndef SLIPRINGD_CORE_COPIED_H
-#define SLIPRINGD_CORE_COPIED_H
+#ifndef SLIPRINGD_CORE_REPLICATION_STATUS_H
+#define SLIPRINGD_CORE_REPLICATION_STATUS_H
 
 #include "cluster/cluster.h"
 #include "replication/census.h"

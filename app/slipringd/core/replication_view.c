@@ -1,7 +1,7 @@
 /* What becomes of copies, for the log and for other threads. */
 #include <stdio.h>
 
-#include "slipringd/core/copied.h"
+#include "slipringd/core/replication_status.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
 

@@ -3,7 +3,7 @@
  *
  * Parts: the logic is in lib/node. These files carry out its actions: core.c (thread and loop), receive.c (packets
  *   in), step.c (after a step of the cluster), net.c (packets out, neighbours), view.c (what other threads see),
- *   copying_view.c and forwarding_view.c (log lines and counters), floor.c (the epoch on disk), halt.c (waiting
+ *   replication_view.c and forwarding_view.c (log lines and counters), floor.c (the epoch on disk), halt.c (waiting
  *   before the node stops), settings.c (what changes without a restart).
  * Threads: the core's own, but for what view.c guards with `mutex` and the atomics.
  */
@@ -37,7 +37,7 @@ struct core_window {
 	_Atomic uint32_t waiting; /* commands: looked at without the mutex */
 };
 
-/* What the log was told of copies (copying_view.c). */
+/* What the log was told of copies (replication_view.c). */
 enum core_copying_news { CORE_COPIES_OFF = 0, CORE_COPIES_WAIT, CORE_COPIES_SCANT, CORE_COPIES_FULL };
 struct core_copying_told {
 	enum core_copying_news news;
@@ -112,7 +112,7 @@ void core_net_lives(struct core *core) ON_CORE;
 void core_settings_take(struct core *core) ON_CORE;
 void core_settings_deinit(struct core *core);
 
-/* copying_view.c */
+/* replication_view.c */
 void core_copying_view(struct core *core, struct core_view *view) ON_CORE;
 /* This leader reports a replica that acknowledges nothing. */
 void core_copying_silent(const struct core *core, uint64_t id) ON_CORE;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "slipringd/core/news.h"
+#include "slipringd/core/event_log.h"
 #include "slipringd/core/seeds.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "slipringd/config/compose_sockets.h"
-#include "slipringd/core/news.h"
+#include "slipringd/core/event_log.h"
 #include "slipringd/core/resolver.h"
 #include "slipringd/log.h"
 

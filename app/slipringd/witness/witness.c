@@ -16,7 +16,7 @@
 #include "seal/seal.h"
 #include "slipringd/config/compose_cluster.h"
 #include "slipringd/core/floor.h"
-#include "slipringd/core/news.h"
+#include "slipringd/core/event_log.h"
 #include "slipringd/core/seeds.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"

@@ -1,4 +1,4 @@
-#include "slipringd/worker/hearing.h"
+#include "slipringd/worker/receive_health.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /*
- * hearing.h - does what reaches a worker's port reach the worker?
+ * receive_health.h - does what reaches a worker's port reach the worker?
  *
  * Purpose: a port can be deaf though its worker polls: no buffers offered to the kernel, a program
  *   detached from the interface, a queue that nobody reads. Such a node is no use to anybody, and looks well.
@@ -13,8 +13,8 @@
  *   One received frame ends that. A port to which nothing is sent is idle, and so is one whose network is cut.
  * Threads: one thread steps it. Memory: fixed.
  */
-#ifndef SLIPRINGD_WORKER_HEARING_H
-#define SLIPRINGD_WORKER_HEARING_H
+#ifndef SLIPRINGD_WORKER_RECEIVE_HEALTH_H
+#define SLIPRINGD_WORKER_RECEIVE_HEALTH_H
 
 #include <stdbool.h>
 #include <stdint.h>
