@@ -13,7 +13,7 @@ enum {
 };
 
 void
-farewell_begin(struct farewell *farewell, uint64_t now_ms, uint64_t patience_ms)
+graceful_close_begin(struct farewell *farewell, uint64_t now_ms, uint64_t patience_ms)
 {
 	*farewell = (struct farewell){ .how = TCP_REFUSING, .until_ms = now_ms + patience_ms };
 }
@@ -26,21 +26,21 @@ go_on(struct farewell *farewell, enum tcp_stopping how, uint64_t until_ms)
 }
 
 bool
-farewell_step(struct farewell *farewell, uint64_t now_ms, uint32_t left, bool hurry)
+graceful_close_step(struct farewell *farewell, uint64_t now_ms, uint32_t left, bool hurry)
 {
 	if (left == 0 && farewell->how != TCP_RESETTING)
 		return false;
 	if (hurry && !farewell->hurried && farewell->how != TCP_RESETTING)
-		go_on(farewell, TCP_ENDING, now_ms + FAREWELL_HURRY_MS);
+		go_on(farewell, TCP_ENDING, now_ms + GRACEFUL_CLOSE_HURRY_MS);
 	farewell->hurried |= hurry;
 	if (now_ms < farewell->until_ms)
 		return true;
 	if (farewell->how == TCP_RESETTING)
 		return false;
 	if (farewell->how == TCP_REFUSING)
-		go_on(farewell, TCP_ENDING, now_ms + FAREWELL_END_MS);
+		go_on(farewell, TCP_ENDING, now_ms + GRACEFUL_CLOSE_END_MS);
 	else
-		go_on(farewell, TCP_RESETTING, now_ms + FAREWELL_RESET_MS);
+		go_on(farewell, TCP_RESETTING, now_ms + GRACEFUL_CLOSE_RESET_MS);
 	return true;
 }
 
@@ -92,7 +92,7 @@ tell(struct telling *telling, const struct farewell *farewell, uint64_t now_ms, 
 
 /* Whether all workers have looked at their connections since they were told what to do. One that has stalled is waited for until the time is over. */
 static ON_MAIN bool
-look(const struct farewell_clients *clients, enum tcp_stopping how, uint32_t *left)
+look(const struct graceful_close_config *clients, enum tcp_stopping how, uint32_t *left)
 {
 	bool all = node_close(clients->node, how, left);
 
@@ -103,21 +103,21 @@ look(const struct farewell_clients *clients, enum tcp_stopping how, uint32_t *le
 }
 
 void
-farewell_to_clients(const struct farewell_clients *clients)
+graceful_close_run(const struct graceful_close_config *clients)
 {
 	const struct timespec step = { 0, STEP_MS * 1000 * 1000 };
 	struct telling telling = { .how = TCP_SERVING };
 	struct farewell farewell;
 	uint32_t left;
 
-	farewell_begin(&farewell, clock_ms(), clients->patience_ms);
+	graceful_close_begin(&farewell, clock_ms(), clients->patience_ms);
 	for (;;) {
 		bool known = look(clients, graceful_close.how, &left);
 		uint64_t now_ms = clock_ms();
 
 		if (known && left > 0)
 			tell(&telling, &farewell, now_ms, left);
-		if (!farewell_step(&farewell, now_ms, left, atomic_load(clients->hurry)))
+		if (!graceful_close_step(&farewell, now_ms, left, atomic_load(clients->hurry)))
 			break;
 		if (now_ms >= telling.step_ms) {
 			tell_manager(&farewell, now_ms, left);

@@ -3,12 +3,12 @@
  *
  * Purpose: decides how long they are served, and when their connections are ended.
  *   1. Until no connection is left, or `patience` is over, the node serves them as before. New connections are refused, so that these clients go to another node.
- *   2. Then each connection gets the answers that it waits for, and a FIN. Clients have FAREWELL_END_MS to take them.
+ *   2. Then each connection gets the answers that it waits for, and a FIN. Clients have GRACEFUL_CLOSE_END_MS to take them.
  *   3. A client that has not is reset: so it knows at least that something is missing.
  * Why wait at all: many clients end by themselves soon, as scripts, benchmarks and pools that renew their connections do. The others see a FIN between two requests, and
  *   most pools open a new connection then.
  * Rejected: to end idle connections at once. The next request may be on its way already, and would be lost.
- * Threads: the main thread. farewell_begin and farewell_step are pure.
+ * Threads: the main thread. graceful_close_begin and graceful_close_step are pure.
  */
 #ifndef SLIPRINGD_GRACEFUL_CLOSE_H
 #define SLIPRINGD_GRACEFUL_CLOSE_H
@@ -19,10 +19,10 @@
 #include "slipringd/node.h"
 
 enum {
-	FAREWELL_END_MS = 5000,   /* a large answer on a slow link */
-	FAREWELL_HURRY_MS = 1000, /* the same when somebody is impatient */
+	GRACEFUL_CLOSE_END_MS = 5000,   /* a large answer on a slow link */
+	GRACEFUL_CLOSE_HURRY_MS = 1000, /* the same when somebody is impatient */
 	/* A client that lacks something of what was sent answers the reset by a challenge (RFC 5961), and only believes the reset that answers that. */
-	FAREWELL_RESET_MS = 300,
+	GRACEFUL_CLOSE_RESET_MS = 300,
 };
 
 struct farewell {
@@ -31,11 +31,11 @@ struct farewell {
 	bool hurried;
 };
 
-void farewell_begin(struct farewell *farewell, uint64_t now_ms, uint64_t patience_ms);
+void graceful_close_begin(struct farewell *farewell, uint64_t now_ms, uint64_t patience_ms);
 /* left: connections of all workers, which know of `how`. False: it is over. */
-bool farewell_step(struct farewell *farewell, uint64_t now_ms, uint32_t left, bool hurry);
+bool graceful_close_step(struct farewell *farewell, uint64_t now_ms, uint32_t left, bool hurry);
 
-struct farewell_clients {
+struct graceful_close_config {
 	struct node *node;
 	struct condition *condition;
 	const atomic_bool *hurry;
@@ -45,6 +45,6 @@ struct farewell_clients {
 };
 
 /* Returns when the clients of the node are gone. */
-void farewell_to_clients(const struct farewell_clients *clients) ON_MAIN;
+void graceful_close_run(const struct graceful_close_config *clients) ON_MAIN;
 
 #endif

@@ -76,7 +76,7 @@ start(struct daemon *d, struct error *error)
 	    compose_node(&d->config, &d->profile, &d->node_config, error) != STATUS_OK)
 		return error->status;
 	d->node = node_start(&d->node_config, error);
-	memory_turn_give();
+	memory_start_unlock();
 	if (!d->node)
 		return error->status;
 	preflight_remember(&d->preflight, &d->config);
@@ -206,7 +206,7 @@ part(struct daemon *d)
 
 	reload_config(&d->reload, &now);
 	node_hand_over(d->node, hurry);
-	farewell_to_clients(&(struct farewell_clients){ .node = d->node, .condition = &d->condition, .hurry = hurry,
+	graceful_close_run(&(struct graceful_close_config){ .node = d->node, .condition = &d->condition, .hurry = hurry,
 	    .patience_ms = now.tcp_stop_timeout / NS_PER_MS, .step = step, .context = d });
 	node_leave(d->node, hurry);
 }

@@ -54,7 +54,7 @@ enum { TURN_WAIT_MS = 10000 };
 static int turn = -1;
 
 void
-memory_turn_take(void)
+memory_start_lock(void)
 {
 	const struct timespec pause = { 0, 1000000 };
 
@@ -64,7 +64,7 @@ memory_turn_take(void)
 }
 
 void
-memory_turn_give(void)
+memory_start_unlock(void)
 {
 	if (turn >= 0)
 		close(turn);

@@ -21,8 +21,8 @@ struct memory_held memory_held_by(pid_t process);
  * tables. So one starts at a time, from its decision until it has its pages: the file that sets their number is the lock. A start
  * that takes longer than 10 s holds up nobody.
  */
-void memory_turn_take(void);
-void memory_turn_give(void);
+void memory_start_lock(void);
+void memory_start_unlock(void);
 
 /*
  * Decides for a need of `bytes` beside the cache's `memory`, by what is free; returns whether the node does without huge pages.

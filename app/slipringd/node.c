@@ -419,7 +419,7 @@ node_port_info(const struct node *node, uint32_t worker, struct port_info *info)
 void
 node_note_usage(struct node *node)
 {
-	usage_note(&node->usage, node->store);
+	usage_update(&node->usage, node->store);
 }
 
 struct store *

@@ -17,11 +17,11 @@ startup_begin(struct startup *startup, const char *address, uint32_t workers, ui
 void
 startup_step(struct startup *startup, const struct readiness_report *report, uint64_t now_ns)
 {
-	char reason[COPIED_TEXT_SIZE];
+	char reason[ADVICE_TEXT_SIZE];
 
 	if (startup->ready)
 		return;
-	startup->ready = !copied_unready(report, reason);
+	startup->ready = !replication_status_unready(report, reason);
 	if (startup->ready) {
 		notify_send("%sSTATUS=%s", startup->notified ? "" : "READY=1\n", startup->serving);
 	} else if (startup->notified) {

@@ -68,12 +68,12 @@ arm_press(const sigset_t *set)
 	pthread_sigmask(SIG_UNBLOCK, set, NULL);
 }
 
-static struct hearing_figures
+static struct receive_counts
 listen_to(const struct node *node, uint32_t worker)
 {
 	const struct io_config *io = &node_config(node)->io;
 	bool kernels = strcmp(io->profile.driver, "net_af_xdp") == 0 || strcmp(io->profile.driver, "net_af_packet") == 0;
-	struct hearing_figures figures = { 0 };
+	struct receive_counts figures = { 0 };
 	struct port_info info;
 
 	if (!io_has_card(io))
@@ -110,11 +110,11 @@ static uint32_t
 find_deaf(struct hearing *hearing, const struct node *node)
 {
 	static struct log_limit limit = LOG_LIMIT(10000);
-	struct hearing_figures figures[WORKER_MAX];
+	struct receive_counts figures[WORKER_MAX];
 
 	for (uint32_t i = 0; i < hearing->worker_count; i++)
 		figures[i] = listen_to(node, i);
-	uint32_t deaf = hearing_step(hearing, figures);
+	uint32_t deaf = receive_health_step(hearing, figures);
 	if (deaf) {
 		const struct io_config *io = &node_config(node)->io;
 		bool xdp = strcmp(io->profile.driver, "net_af_xdp") == 0;
@@ -234,7 +234,7 @@ supervise_run(const struct supervision *supervision)
 	stop_signals(&set);
 	sigaddset(&set, SIGHUP);
 	watchdog_init(&watchdog, node_config(node)->io.worker_count);
-	hearing_init(&hearing, node_config(node)->io.worker_count);
+	receive_health_init(&hearing, node_config(node)->io.worker_count);
 	busy_init(&busy, node_config(node)->io.worker_count, io_cycles());
 	node_note_usage(node);
 	do {

@@ -30,7 +30,7 @@ microseconds(struct timeval time)
 }
 
 void
-usage_note(struct stream_usage *usage, struct store *store)
+usage_update(struct stream_usage *usage, struct store *store)
 {
 	struct shard_stats stats;
 	struct rusage used;

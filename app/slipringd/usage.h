@@ -9,6 +9,6 @@
 #include "proto/stream_facts.h"
 #include "store/store.h"
 
-void usage_note(struct stream_usage *usage, struct store *store);
+void usage_update(struct stream_usage *usage, struct store *store);
 
 #endif

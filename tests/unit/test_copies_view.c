@@ -230,10 +230,10 @@ static void
 expect_advice(uint32_t scant, enum copied copied, bool urgent, const char *words)
 {
 	struct census census = { .scant = scant };
-	char text[COPIED_TEXT_SIZE];
+	char text[ADVICE_TEXT_SIZE];
 
-	assert_int_equal(copied_of(&cluster), copied);
-	assert_int_equal(copied_advice(&cluster, &census, text), urgent);
+	assert_int_equal(replication_status_of(&cluster), copied);
+	assert_int_equal(replication_status_advice(&cluster, &census, text), urgent);
 	if (words ? !strstr(text, words) : text[0] != '\0')
 		fail_msg("\"%s\" lacks \"%s\"", text, words ? words : "");
 }
@@ -247,34 +247,34 @@ who_has_one_copy_only_is_told_what_would_help(void **state)
 		cluster.members[i] = (struct cluster_member_view){ .state = PEER_ALIVE, .able = true };
 		snprintf(cluster.members[i].id, sizeof cluster.members[i].id, "n%d", i + 1);
 	}
-	expect_advice(0, COPIED_NONE, false, NULL);
+	expect_advice(0, REPLICATION_STATUS_NONE, false, NULL);
 	cluster.replication_factor = 2;
-	expect_advice(0, COPIED_WAITING, true, "copies need 3 nodes that own keys, and there are 2. Add a node, or a witness");
+	expect_advice(0, REPLICATION_STATUS_WAITING, true, "copies need 3 nodes that own keys, and there are 2. Add a node, or a witness");
 	cluster.count = 1;
-	expect_advice(0, COPIED_WAITING, true, "there is 1. Add nodes: two, or one and a witness");
+	expect_advice(0, REPLICATION_STATUS_WAITING, true, "there is 1. Add nodes: two, or one and a witness");
 	cluster.members[1].witness = true;
 	cluster.count = 2;
-	expect_advice(0, COPIED_WAITING, true, "there is 1. Add a node: with the witness, two are enough");
+	expect_advice(0, REPLICATION_STATUS_WAITING, true, "there is 1. Add a node: with the witness, two are enough");
 	cluster.count = 3;
-	expect_advice(0, COPIED_WAITING, false, "the next epoch, which is due");
+	expect_advice(0, REPLICATION_STATUS_WAITING, false, "the next epoch, which is due");
 	cluster.copied = true;
-	expect_advice(0, COPIED_KEPT, false, NULL);
+	expect_advice(0, REPLICATION_STATUS_KEPT, false, NULL);
 	cluster.members[1].state = PEER_DEAD;
-	expect_advice(0, COPIED_KEPT, true, "the witness n2 is dead");
+	expect_advice(0, REPLICATION_STATUS_KEPT, true, "the witness n2 is dead");
 	cluster.members[1] = (struct cluster_member_view){ .id = "n2", .state = PEER_ALIVE, .able = true };
 	cluster.copied = false;
 	cluster.count = 3;
 	cluster.members[1].able = false;
-	expect_advice(0, COPIED_WAITING, true, "n2 keeps no copies");
+	expect_advice(0, REPLICATION_STATUS_WAITING, true, "n2 keeps no copies");
 	cluster.members[1].able = cluster.copied = true;
-	expect_advice(0, COPIED_KEPT, false, NULL);
-	expect_advice(7, COPIED_KEPT, false, "7 slots have fewer than 2 copies yet");
+	expect_advice(0, REPLICATION_STATUS_KEPT, false, NULL);
+	expect_advice(7, REPLICATION_STATUS_KEPT, false, "7 slots have fewer than 2 copies yet");
 	cluster.members[2].state = PEER_SUSPECTED;
-	expect_advice(7, COPIED_KEPT, false, "n3 does not answer");
+	expect_advice(7, REPLICATION_STATUS_KEPT, false, "n3 does not answer");
 	cluster.members[2].state = PEER_DEAD;
-	expect_advice(7, COPIED_KEPT, false, "n3 is dead");
+	expect_advice(7, REPLICATION_STATUS_KEPT, false, "n3 is dead");
 	cluster.members[1].state = PEER_DEAD;
-	expect_advice(7, COPIED_KEPT, true, "only 1 of the nodes that own keys is up");
+	expect_advice(7, REPLICATION_STATUS_KEPT, true, "only 1 of the nodes that own keys is up");
 }
 
 int

@@ -55,17 +55,17 @@ clients_are_served_until_the_time_is_over(void **state)
 	struct farewell f;
 
 	(void)state;
-	farewell_begin(&f, 1000, 10000);
-	assert_true(farewell_step(&f, 1000, 3, false));
-	assert_true(farewell_step(&f, 10999, 3, false));
+	graceful_close_begin(&f, 1000, 10000);
+	assert_true(graceful_close_step(&f, 1000, 3, false));
+	assert_true(graceful_close_step(&f, 10999, 3, false));
 	assert_int_equal(f.how, TCP_REFUSING);
-	assert_true(farewell_step(&f, 11000, 3, false));
+	assert_true(graceful_close_step(&f, 11000, 3, false));
 	assert_int_equal(f.how, TCP_ENDING);
-	assert_true(farewell_step(&f, 11000 + FAREWELL_END_MS - 1, 2, false));
+	assert_true(graceful_close_step(&f, 11000 + GRACEFUL_CLOSE_END_MS - 1, 2, false));
 	assert_int_equal(f.how, TCP_ENDING);
-	assert_true(farewell_step(&f, 11000 + FAREWELL_END_MS, 1, false));
+	assert_true(graceful_close_step(&f, 11000 + GRACEFUL_CLOSE_END_MS, 1, false));
 	assert_int_equal(f.how, TCP_RESETTING);
-	assert_false(farewell_step(&f, 11000 + FAREWELL_END_MS + FAREWELL_RESET_MS, 1, false));
+	assert_false(graceful_close_step(&f, 11000 + GRACEFUL_CLOSE_END_MS + GRACEFUL_CLOSE_RESET_MS, 1, false));
 }
 
 static void
@@ -74,11 +74,11 @@ without_connections_it_is_over_at_once(void **state)
 	struct farewell f;
 
 	(void)state;
-	farewell_begin(&f, 1000, 10000);
-	assert_false(farewell_step(&f, 1000, 0, false));
-	farewell_begin(&f, 1000, 10000);
-	assert_true(farewell_step(&f, 1000, 1, false));
-	assert_false(farewell_step(&f, 1200, 0, false));
+	graceful_close_begin(&f, 1000, 10000);
+	assert_false(graceful_close_step(&f, 1000, 0, false));
+	graceful_close_begin(&f, 1000, 10000);
+	assert_true(graceful_close_step(&f, 1000, 1, false));
+	assert_false(graceful_close_step(&f, 1200, 0, false));
 }
 
 static void
@@ -87,8 +87,8 @@ no_patience_means_the_last_answers_and_no_more(void **state)
 	struct farewell f;
 
 	(void)state;
-	farewell_begin(&f, 1000, 0);
-	assert_true(farewell_step(&f, 1000, 1, false));
+	graceful_close_begin(&f, 1000, 0);
+	assert_true(graceful_close_step(&f, 1000, 1, false));
 	assert_int_equal(f.how, TCP_ENDING);
 }
 
@@ -99,18 +99,18 @@ a_second_signal_shortens_it(void **state)
 	struct farewell f;
 
 	(void)state;
-	farewell_begin(&f, 1000, 10000);
-	assert_true(farewell_step(&f, 2000, 1, true));
+	graceful_close_begin(&f, 1000, 10000);
+	assert_true(graceful_close_step(&f, 2000, 1, true));
 	assert_int_equal(f.how, TCP_ENDING);
-	assert_true(farewell_step(&f, 2000 + FAREWELL_HURRY_MS - 1, 1, true));
+	assert_true(graceful_close_step(&f, 2000 + GRACEFUL_CLOSE_HURRY_MS - 1, 1, true));
 	assert_int_equal(f.how, TCP_ENDING);
-	assert_true(farewell_step(&f, 2000 + FAREWELL_HURRY_MS, 1, true));
+	assert_true(graceful_close_step(&f, 2000 + GRACEFUL_CLOSE_HURRY_MS, 1, true));
 	assert_int_equal(f.how, TCP_RESETTING);
 
-	farewell_begin(&f, 1000, 0);
-	assert_true(farewell_step(&f, 1000, 1, false));
-	assert_true(farewell_step(&f, 1100, 1, true));
-	assert_true(farewell_step(&f, 1100 + FAREWELL_HURRY_MS, 1, true));
+	graceful_close_begin(&f, 1000, 0);
+	assert_true(graceful_close_step(&f, 1000, 1, false));
+	assert_true(graceful_close_step(&f, 1100, 1, true));
+	assert_true(graceful_close_step(&f, 1100 + GRACEFUL_CLOSE_HURRY_MS, 1, true));
 	assert_int_equal(f.how, TCP_RESETTING);
 }
 
@@ -122,7 +122,7 @@ part(uint64_t patience_ms)
 	static struct condition condition;
 	static atomic_bool hurry;
 
-	farewell_to_clients(&(struct farewell_clients){ .condition = &condition, .hurry = &hurry, .patience_ms = patience_ms, .step = step });
+	graceful_close_run(&(struct graceful_close_config){ .condition = &condition, .hurry = &hurry, .patience_ms = patience_ms, .step = step });
 	assert_int_equal(atomic_load(&condition.connections), 0);
 }
 

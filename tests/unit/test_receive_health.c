@@ -11,16 +11,16 @@
 #include "app/slipringd/worker/receive_health.h"
 
 static struct hearing hearing;
-static struct hearing_figures now[2];
+static struct receive_counts now[2];
 
 static int
 start(void **state)
 {
 	(void)state;
-	hearing_init(&hearing, 2);
-	now[0] = (struct hearing_figures){ .heard = 100, .arrived = 120, .interface = 0 };
-	now[1] = (struct hearing_figures){ .heard = 7, .arrived = 7, .interface = 1 };
-	assert_int_equal(hearing_step(&hearing, now), 0);
+	receive_health_init(&hearing, 2);
+	now[0] = (struct receive_counts){ .heard = 100, .arrived = 120, .interface = 0 };
+	now[1] = (struct receive_counts){ .heard = 7, .arrived = 7, .interface = 1 };
+	assert_int_equal(receive_health_step(&hearing, now), 0);
 	return 0;
 }
 
@@ -34,7 +34,7 @@ steps(int n, uint64_t heard, uint64_t offered)
 		now[0].arrived += offered;
 		now[1].arrived += offered;
 		now[1].heard += heard;
-		deaf = hearing_step(&hearing, now);
+		deaf = receive_health_step(&hearing, now);
 	}
 	return deaf;
 }
@@ -75,9 +75,9 @@ some_loss_is_not_deafness(void **state)
 		now[0].heard++;
 		assert_int_equal(steps(1, 1, 1000), 0);
 	}
-	now[0].arrived += HEARING_FRAMES - 1;
+	now[0].arrived += RECEIVE_STALL_FRAMES - 1;
 	assert_int_equal(steps(10, 0, 0), 0);
-	assert_int_equal(steps(HEARING_FRAMES, 1, 1), 1);
+	assert_int_equal(steps(RECEIVE_STALL_FRAMES, 1, 1), 1);
 }
 
 /* A dozen pings before the start, and a quiet link since: the node was called deaf and its watchdog starved. */
@@ -85,11 +85,11 @@ static void
 frames_from_before_the_start_are_not_missed(void **state)
 {
 	(void)state;
-	hearing_init(&hearing, 2);
-	now[0] = (struct hearing_figures){ .arrived = 12, .missed = 20, .interface = 0 };
-	now[1] = (struct hearing_figures){ .arrived = 500, .interface = 1 };
+	receive_health_init(&hearing, 2);
+	now[0] = (struct receive_counts){ .arrived = 12, .missed = 20, .interface = 0 };
+	now[1] = (struct receive_counts){ .arrived = 500, .interface = 1 };
 	assert_int_equal(steps(10, 0, 0), 0);
-	assert_int_equal(steps(1, 1, HEARING_FRAMES), 1);
+	assert_int_equal(steps(1, 1, RECEIVE_STALL_FRAMES), 1);
 }
 
 /* 0: the kernel did not tell, or the interface was away; what it tells next is no news of frames. */
@@ -103,7 +103,7 @@ a_reading_that_failed_is_none(void **state)
 	assert_int_equal(steps(1, 0, 0), 0);
 	now[0].arrived = arrived;
 	assert_int_equal(steps(10, 0, 0), 0);
-	assert_int_equal(steps(1, 1, HEARING_FRAMES), 1);
+	assert_int_equal(steps(1, 1, RECEIVE_STALL_FRAMES), 1);
 }
 
 /* An interface's figures begin again at 0 when it is made anew. */
@@ -112,7 +112,7 @@ figures_that_fall_begin_again(void **state)
 {
 	(void)state;
 	now[0].arrived = 3;
-	assert_int_equal(hearing_step(&hearing, now), 0);
+	assert_int_equal(receive_health_step(&hearing, now), 0);
 	assert_int_equal(steps(1, 1, 50), 0);
 	assert_int_equal(steps(1, 1, 50), 1);
 }
@@ -143,9 +143,9 @@ frames_that_the_driver_cannot_hand_over_are_its_workers(void **state)
 {
 	(void)state;
 	now[1].interface = 0;
-	for (int i = 0; i < HEARING_STEPS; i++) {
-		now[0].missed += HEARING_FRAMES;
-		assert_int_equal(steps(1, 5, 5), i == HEARING_STEPS - 1);
+	for (int i = 0; i < RECEIVE_STALL_STEPS; i++) {
+		now[0].missed += RECEIVE_STALL_FRAMES;
+		assert_int_equal(steps(1, 5, 5), i == RECEIVE_STALL_STEPS - 1);
 	}
 }
 
@@ -158,10 +158,10 @@ card_steps(int n, uint64_t first_receives, uint64_t second_receives)
 	now[0].arrived = now[1].arrived = now[1].interface = 0;
 	now[1].shares_port = true;
 	for (int i = 0; i < n; i++) {
-		now[0].missed += HEARING_FRAMES;
+		now[0].missed += RECEIVE_STALL_FRAMES;
 		now[0].heard += first_receives;
 		now[1].heard += second_receives;
-		stalled = hearing_step(&hearing, now);
+		stalled = receive_health_step(&hearing, now);
 	}
 	return stalled;
 }
@@ -179,7 +179,7 @@ a_card_that_drops_everything_stalls_all_its_workers(void **state)
 {
 	(void)state;
 	assert_int_equal(card_steps(1, 1, 1), 0);
-	assert_int_equal(card_steps(HEARING_STEPS, 0, 0), 3);
+	assert_int_equal(card_steps(RECEIVE_STALL_STEPS, 0, 0), 3);
 	assert_int_equal(card_steps(1, 0, 1), 0);
 }
 
@@ -189,7 +189,7 @@ a_worker_without_buffers_stalls_alone(void **state)
 	(void)state;
 	now[1].out_of_buffers = true;
 	assert_int_equal(card_steps(10, 1000, 1), 0);
-	assert_int_equal(card_steps(HEARING_STEPS, 1000, 0), 2);
+	assert_int_equal(card_steps(RECEIVE_STALL_STEPS, 1000, 0), 2);
 	now[1].out_of_buffers = false;
 	assert_int_equal(card_steps(1, 1000, 0), 0);
 }

@@ -254,7 +254,7 @@ tell_owners(struct api *api, const struct http_request *request, struct http_rep
 	http_reply_header(reply, "Slipring-Owners", "%s", owners);
 	http_reply_header(reply, "Slipring-Epoch", "%llu", (unsigned long long)api->view->snapshot.topology.epoch);
 	replicas = api_replicas_of(api->view, view_of(key, (uint32_t)len));
-	api_replicas_tell(reply, &replicas);
+	api_replicas_add_headers(reply, &replicas);
 	api_replicas_free(&replicas);
 }
 

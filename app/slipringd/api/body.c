@@ -59,12 +59,12 @@ api_body_ready(struct api_view *view, bool *ready)
 	const struct api_config *config = view->config;
 	uint32_t stalled = api_stalled(config), deaf = api_deaf(config);
 	json_t *reasons = json_array();
-	char resyncing[COPIED_TEXT_SIZE];
+	char resyncing[ADVICE_TEXT_SIZE];
 	const char *unready;
 
 	api_view_take(view);
 	unready = api_cluster_unready(view);
-	if (!unready && view->core && copied_unready(&view->now.readiness, resyncing))
+	if (!unready && view->core && replication_status_unready(&view->now.readiness, resyncing))
 		unready = resyncing;
 	if (unready)
 		json_array_append_new(reasons, json_string(unready));

@@ -283,7 +283,7 @@ got(struct cache_job *job)
 		reply->json = json_object();
 		api_set_bytes(reply->json, "key", "key_encoding", op->key);
 		set_item(reply->json, op);
-		api_replicas_set(reply->json, &errand->replicas[0]);
+		api_replicas_add_json(reply->json, &errand->replicas[0]);
 	} else {
 		tell_item(reply, op);
 		reply->type = "application/octet-stream";
@@ -328,7 +328,7 @@ put(struct cache_job *job)
 	if (op->status == OP_STATUS_OK) {
 		http_reply_header(errand->reply, "ETag", "\"%" PRIu64 "\"", op->version);
 		errand->reply->json = json_pack("{s:o}", "version", version_json(op->version));
-		api_replicas_set(errand->reply->json, &errand->replicas[0]);
+		api_replicas_add_json(errand->reply->json, &errand->replicas[0]);
 	} else {
 		refuse_op(errand->reply, op);
 	}
@@ -376,7 +376,7 @@ deleted(struct cache_job *job)
 
 	if (errand->ops[0].status == OP_STATUS_OK) {
 		errand->reply->json = json_pack("{s:b}", "deleted", 1);
-		api_replicas_set(errand->reply->json, &errand->replicas[0]);
+		api_replicas_add_json(errand->reply->json, &errand->replicas[0]);
 	} else {
 		refuse_op(errand->reply, &errand->ops[0]);
 	}
@@ -457,7 +457,7 @@ item_json(enum route_id route, const struct cache_op *op, const struct api_repli
 
 	api_set_bytes(object, "key", "key_encoding", op->key);
 	json_object_set_new(object, "status", json_string(api_status_name(op->status)));
-	api_replicas_set(object, replicas);
+	api_replicas_add_json(object, replicas);
 	explain(op, text);
 	if (op->status != OP_STATUS_OK)
 		json_object_set_new(object, "error", json_string(text));

@@ -14,7 +14,7 @@ is_cut_off(const struct api_view *view)
 {
 	uint32_t heard = 0, silent = 0;
 
-	if (!view->now.cluster.copied || api_copies_is_leased(view))
+	if (!view->now.cluster.copied || api_replication_has_lease(view))
 		return false;
 	for (uint16_t position = 0; position < view->snapshot.topology.count; position++) {
 		const struct cluster_member_view *member = api_view_member(view, position);
@@ -125,7 +125,7 @@ api_cluster_status(struct api_view *view)
 	    count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
 	    view->config->config->cluster_read_repair_enabled, "copies",
-	    api_copies_status(view), "warnings", api_warnings(view));
+	    api_replication_status(view), "warnings", api_warnings(view));
 }
 
 /* --- members and heartbeat ------------------------------------------------------------- */
@@ -359,7 +359,7 @@ owner_object(const struct api_view *view, uint16_t slot, unsigned n)
 	api_view_name(view, position, name);
 	return json_pack("{s:s, s:o, s:s, s:b, s:b}", "node_id", name, "api_addr", member ? api_address_json(&member->api) : json_null(),
 	    "status", member ? member_state_name(member->state) : ring_state_name(view->snapshot.topology.members[position].state),
-	    "leader", api_copies_leads(view, slot, n), "in_sync", api_copies_has(view, slot, n));
+	    "leader", api_replication_is_leader(view, slot, n), "in_sync", api_replication_is_in_sync(view, slot, n));
 }
 
 static void

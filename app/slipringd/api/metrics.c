@@ -287,7 +287,7 @@ put_counters_of_cluster(struct metrics *m, const struct cluster_counters *counte
 		const struct replication_replica *replica = &(view)->now.copies.replicas[i]; \
 		char peer[PEER_ID_MAX + 1]; \
 \
-		api_copies_name(view, replica->id, peer); \
+		api_replication_node_name(view, replica->id, peer); \
 		put(&(m)->e, value, (const char *const []){ "peer", peer, NULL }); \
 	}
 
@@ -312,15 +312,15 @@ put_copies(struct metrics *m, const struct api_view *view)
 
 	exposition_family(&m->e, "slipring_copies_state", "gauge",
 	    "1 for what is true of copies of keys, 0 for the others: none are wanted, they are kept, or they are wanted and waiting (slipring status says for what)");
-	for (int state = COPIED_NONE; state <= COPIED_WAITING; state++)
-		exposition_integer(&m->e, copied_of(cluster) == (enum copied)state,
-		    (const char *const []){ "state", copied_name((enum copied)state), NULL });
+	for (int state = REPLICATION_STATUS_NONE; state <= REPLICATION_STATUS_WAITING; state++)
+		exposition_integer(&m->e, replication_status_of(cluster) == (enum copied)state,
+		    (const char *const []){ "state", replication_status_name((enum copied)state), NULL });
 	put_gauge(m, "slipring_copies_short_slots", view->now.census.scant,
 	    "Hash slots of the cluster with fewer complete copies than cluster.replication_factor says");
 	put_gauge(m, "slipring_copies_led_slots", view->now.copies.own, "Hash slots for whose keys this node answers");
 	put_gauge(m, "slipring_copies_takeover_slots", view->now.copies.pending,
 	    "Hash slots that this node leads since a moment ago and does not answer for yet");
-	put_gauge(m, "slipring_copies_lease_held", api_copies_is_leased(view),
+	put_gauge(m, "slipring_copies_lease_held", api_replication_has_lease(view),
 	    "1 while this node may answer for the keys that it leads, otherwise 0; without copies no lease is needed, and it is 0");
 	put_replicas(m, view);
 }

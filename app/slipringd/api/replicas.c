@@ -15,7 +15,7 @@ api_replicas_of(const struct api_view *view, struct view key)
 	char name[PEER_ID_MAX + 1];
 
 	for (unsigned n = 0; view->placed && n < ring_places(table, slot); n++) {
-		if (api_copies_has(view, slot, n)) {
+		if (api_replication_is_in_sync(view, slot, n)) {
 			replicas.effective++;
 		} else if (table->copied) {
 			api_view_name(view, ring_owner(table, slot, n), name);
@@ -35,7 +35,7 @@ api_replicas_free(struct api_replicas *replicas)
 }
 
 void
-api_replicas_tell(struct http_reply *reply, const struct api_replicas *replicas)
+api_replicas_add_headers(struct http_reply *reply, const struct api_replicas *replicas)
 {
 	char names[API_OWNERS_SIZE] = "";
 	size_t len = 0;
@@ -49,7 +49,7 @@ api_replicas_tell(struct http_reply *reply, const struct api_replicas *replicas)
 }
 
 void
-api_replicas_set(json_t *object, const struct api_replicas *replicas)
+api_replicas_add_json(json_t *object, const struct api_replicas *replicas)
 {
 	json_object_set_new(object, "effective_replicas", json_integer(replicas->effective));
 	json_object_set(object, "dead_peers", replicas->missing);

@@ -20,8 +20,8 @@ struct api_replicas api_replicas_of(const struct api_view *view, struct view key
 void api_replicas_free(struct api_replicas *replicas);
 
 /* As headers, for answers whose body is a value. */
-void api_replicas_tell(struct http_reply *reply, const struct api_replicas *replicas);
+void api_replicas_add_headers(struct http_reply *reply, const struct api_replicas *replicas);
 /* As members of a JSON object. */
-void api_replicas_set(json_t *object, const struct api_replicas *replicas);
+void api_replicas_add_json(json_t *object, const struct api_replicas *replicas);
 
 #endif

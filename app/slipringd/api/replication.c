@@ -9,13 +9,13 @@
 #include "slipringd/core/replication_status.h"
 
 bool
-api_copies_is_leased(const struct api_view *view)
+api_replication_has_lease(const struct api_view *view)
 {
 	return view->now.cluster.copied && view->now.mono_ns < view->now.cluster.lease_ns;
 }
 
 void
-api_copies_name(const struct api_view *view, uint64_t id, char name[PEER_ID_MAX + 1])
+api_replication_node_name(const struct api_view *view, uint64_t id, char name[PEER_ID_MAX + 1])
 {
 	uint16_t position = ring_find_id(&view->snapshot.topology, id);
 
@@ -26,15 +26,15 @@ api_copies_name(const struct api_view *view, uint64_t id, char name[PEER_ID_MAX 
 }
 
 bool
-api_copies_has(const struct api_view *view, uint16_t slot, unsigned n)
+api_replication_is_in_sync(const struct api_view *view, uint16_t slot, unsigned n)
 {
 	return ring_has_all(&view->snapshot.table, slot, n);
 }
 
 bool
-api_copies_leads(const struct api_view *view, uint16_t slot, unsigned n)
+api_replication_is_leader(const struct api_view *view, uint16_t slot, unsigned n)
 {
-	return n == 0 && api_copies_has(view, slot, n);
+	return n == 0 && api_replication_is_in_sync(view, slot, n);
 }
 
 /* --- status ------------------------------------------------------------------------------ */
@@ -62,27 +62,27 @@ replica_object(const struct api_view *view, const struct replication_replica *re
 {
 	char name[PEER_ID_MAX + 1];
 
-	api_copies_name(view, replica->id, name);
+	api_replication_node_name(view, replica->id, name);
 	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "node_id", name, "slots_in_sync", (json_int_t)replica->synced, "slots_missing",
 	    (json_int_t)replica->missing, "lag_records", (json_int_t)replica->lag, "lag_ms", (json_int_t)(replica->lag_ns / NS_PER_MS),
 	    "filling", fill_json(replica), "filled", filled_json(&replica->last));
 }
 
 json_t *
-api_copies_status(const struct api_view *view)
+api_replication_status(const struct api_view *view)
 {
 	const struct cluster_view *cluster = &view->now.cluster;
 	const struct replication_view *copies = &view->now.copies;
-	char advice[COPIED_TEXT_SIZE];
+	char advice[ADVICE_TEXT_SIZE];
 	json_t *replicas = json_array(), *status;
 
-	copied_advice(cluster, &view->now.census, advice);
+	replication_status_advice(cluster, &view->now.census, advice);
 	for (uint16_t i = 0; i < copies->count; i++)
 		json_array_append_new(replicas, replica_object(view, &copies->replicas[i]));
 	status = json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:o}",
-	    "state", copied_name(copied_of(cluster)), "advice",
+	    "state", replication_status_name(replication_status_of(cluster)), "advice",
 	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.scant, "slots_moving",
-	    (json_int_t)view->now.census.moving, "slots_emptied", (json_int_t)cluster->slots_emptied, "paused", copies->paused, "lease_held", api_copies_is_leased(view), "leases_expired",
+	    (json_int_t)view->now.census.moving, "slots_emptied", (json_int_t)cluster->slots_emptied, "paused", copies->paused, "lease_held", api_replication_has_lease(view), "leases_expired",
 	    (json_int_t)cluster->leases_expired, "slots_led", (json_int_t)copies->own + copies->pending, "slots_taking_over",
 	    (json_int_t)copies->pending, "writes_short", (json_int_t)copies->counters.scant_writes, "takeovers",
 	    (json_int_t)copies->counters.takeovers, "replicas", replicas);

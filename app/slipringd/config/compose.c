@@ -291,7 +291,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	node->core.on_worker = core_on_worker(config, &node->io);
 	node->transparent_huge = limits_huge_pages(&limits, config);
 	limits_warn(&limits, config, &problems);
-	memory_turn_take();
+	memory_start_lock();
 	node->io.no_huge = memory_decide(config, (uint64_t)node->io.memory_mb << 20, io_huge_free_bytes(), 0, &problems);
 	if (preflight_verdict(&problems, error) != STATUS_OK)
 		return error->status;

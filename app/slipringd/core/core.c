@@ -30,7 +30,7 @@ read_commands(struct core *core)
 		if (command.order != CORE_STEP)
 			core->logic.replication.paused = command.order == CORE_PAUSE;
 		else if (node_logic_event(&core->logic, &event))
-			core_outcome(core);
+			core_apply_actions(core);
 		core->view_dirty = true;
 	}
 	core_settings_take(core);
@@ -84,7 +84,7 @@ carry_out(struct core *core, const struct node_action *action)
 		read_mail(core);
 		break;
 	case NODE_STEPPED:
-		core_outcome(core);
+		core_apply_actions(core);
 		break;
 	case NODE_SEND_MAIL:
 		send_mail(core, action);
@@ -93,11 +93,11 @@ carry_out(struct core *core, const struct node_action *action)
 		core->host.run(core->host.context, core->now, action->mails, action->count);
 		break;
 	case NODE_SILENT:
-		core_copying_silent(core, action->member);
+		core_replication_log_silent(core, action->member);
 		break;
 	case NODE_FLUSH_PACKETS:
 		core_net_tick(core);
-		core_net_lives(core);
+		core_net_publish_boots(core);
 		peer_io_flush(core->io);
 		break;
 	case NODE_PUBLISHED:

@@ -14,7 +14,7 @@ state_name(uint8_t state)
 }
 
 void
-news_fill(struct core_event *event, const struct cluster *cluster, const struct cluster_action *action)
+event_log_convert(struct core_event *event, const struct cluster *cluster, const struct cluster_action *action)
 {
 	const struct member *member = members_find(&cluster->members, action->id);
 
@@ -43,7 +43,7 @@ tell_state(const struct core_event *e)
 }
 
 void
-news_tell(const struct cluster_config *config, const struct core_event *e)
+event_log_write(const struct cluster_config *config, const struct core_event *e)
 {
 	static struct log_limit duplicates = LOG_LIMIT(10000);
 	bool own = strcmp(e->id, config->id) == 0;
@@ -82,7 +82,7 @@ news_tell(const struct cluster_config *config, const struct core_event *e)
 }
 
 void
-news_check_address(const struct core_config *config, const struct core_event *e)
+event_log_check_address(const struct core_config *config, const struct core_event *e)
 {
 	bool arrived = (e->news == CLUSTER_STATE && e->state_before == 0) || e->news == CLUSTER_RESTARTED;
 	const char *conflict = resolver_conflict(config->family, &config->cluster.address, &e->address);
@@ -126,7 +126,7 @@ silent_text(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][
 }
 
 void
-news_tell_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], uint64_t *due_ns)
+event_log_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], uint64_t *due_ns)
 {
 	const struct cluster_config *config = &cluster->config;
 	uint8_t founders = cluster->authority.config.founder_count;
@@ -164,7 +164,7 @@ is_due(uint64_t now_ns, const uint8_t ip[16])
 }
 
 void
-news_tell_unreadable(const struct cluster_config *config, enum envelope_verdict verdict, const struct peer_address *from, uint64_t now_ns)
+event_log_unreadable(const struct cluster_config *config, enum envelope_verdict verdict, const struct peer_address *from, uint64_t now_ns)
 {
 	char address[PEER_TEXT_SIZE];
 	const char *why = NULL;

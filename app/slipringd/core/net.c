@@ -114,7 +114,7 @@ core_net_tick(struct core *core)
 }
 
 void
-core_net_lives(struct core *core)
+core_net_publish_boots(struct core *core)
 {
 	const struct members *members = &core->cluster.members;
 	uint64_t boots[CLUSTER_MEMBERS_MAX];

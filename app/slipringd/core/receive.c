@@ -17,11 +17,11 @@ packet_in(struct core *core, struct peer_frame *frame)
 	if (!node_logic_event(&core->logic, &event))
 		return;
 	if (!core->actions.genuine)
-		news_tell_unreadable(&core->config.cluster, core->actions.verdict, &event.from, now.mono_ns);
+		event_log_unreadable(&core->config.cluster, core->actions.verdict, &event.from, now.mono_ns);
 	else if (!core->config.on_sockets)
 		core_net_release(core,
 		    neighbour_confirm(&core->neighbours, now.mono_ns, frame->peer.ip + MAPPED, frame->peer.mac));
-	core_outcome(core);
+	core_apply_actions(core);
 }
 
 static ON_CORE uint32_t

@@ -5,19 +5,19 @@
 #include "cluster/sync.h"
 
 enum copied
-copied_of(const struct cluster_view *cluster)
+replication_status_of(const struct cluster_view *cluster)
 {
 	if (cluster->replication_factor < 2)
-		return COPIED_NONE; /* while slots move there are some */
-	return cluster->copied ? COPIED_KEPT : COPIED_WAITING;
+		return REPLICATION_STATUS_NONE; /* while slots move there are some */
+	return cluster->copied ? REPLICATION_STATUS_KEPT : REPLICATION_STATUS_WAITING;
 }
 
 const char *
-copied_name(enum copied copied)
+replication_status_name(enum copied copied)
 {
 	static const char *const names[] = { "none", "kept", "waiting" };
 
-	return copied <= COPIED_WAITING ? names[copied] : "unknown";
+	return copied <= REPLICATION_STATUS_WAITING ? names[copied] : "unknown";
 }
 
 /* Whether it owns slots, or soon does again. */
@@ -58,29 +58,29 @@ find_witness(const struct cluster_view *cluster, uint8_t state)
 
 /* What a cluster of one or two nodes lacks. */
 static void
-advise_growth(const struct cluster_view *cluster, uint32_t owners, char text[COPIED_TEXT_SIZE])
+advise_growth(const struct cluster_view *cluster, uint32_t owners, char text[ADVICE_TEXT_SIZE])
 {
-	int used = snprintf(text, COPIED_TEXT_SIZE, "each key has one copy, although replication_factor is %u: copies need %d nodes that own keys, and there %s "
+	int used = snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: copies need %d nodes that own keys, and there %s "
 	    "%u. ", cluster->replication_factor, SYNC_OWNERS_MIN, owners == 1 ? "is" : "are", owners);
 
-	snprintf(text + used, COPIED_TEXT_SIZE - (size_t)used, "%s", find_witness(cluster, PEER_ALIVE) ? "Add a node: with the witness, two are enough" :
+	snprintf(text + used, ADVICE_TEXT_SIZE - (size_t)used, "%s", find_witness(cluster, PEER_ALIVE) ? "Add a node: with the witness, two are enough" :
 	    owners == 1 ? "Add nodes: two, or one and a witness (slipringd --witness)" : "Add a node, or a witness (slipringd --witness)");
 }
 
 static bool
-advise_waiting(const struct cluster_view *cluster, char text[COPIED_TEXT_SIZE])
+advise_waiting(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 {
 	uint32_t owners, enough = find_witness(cluster, PEER_ALIVE) ? SYNC_OWNERS_MIN - 1 : SYNC_OWNERS_MIN;
 	const struct cluster_member_view *unable = find_unable(cluster, &owners);
 	unsigned wanted = cluster->replication_factor;
 
 	if (unable)
-		snprintf(text, COPIED_TEXT_SIZE, "each key has one copy, although replication_factor is %u: %s keeps no copies. Upgrade it if its release is "
+		snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: %s keeps no copies. Upgrade it if its release is "
 		    "older than this node's, and set cluster.replication_factor to %u there", wanted, unable->id, wanted);
 	else if (owners < enough)
 		advise_growth(cluster, owners, text);
 	else
-		snprintf(text, COPIED_TEXT_SIZE, "each key has one copy until the next epoch, which is due");
+		snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy until the next epoch, which is due");
 	return unable || owners < enough;
 }
 
@@ -95,7 +95,7 @@ find_node(const struct cluster_view *cluster, uint8_t state)
 }
 
 static bool
-advise_kept(const struct cluster_view *cluster, const struct census *census, char text[COPIED_TEXT_SIZE])
+advise_kept(const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE])
 {
 	const struct cluster_member_view *dead = find_node(cluster, PEER_DEAD);
 	const struct cluster_member_view *suspected = find_node(cluster, PEER_SUSPECTED);
@@ -104,22 +104,22 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 
 	find_unable(cluster, &owners);
 	if (owners < wanted)
-		snprintf(text, COPIED_TEXT_SIZE, "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, or add nodes",
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, or add nodes",
 		    census->scant, wanted, owners, owners == 1 ? "is" : "are");
 	else if (dead)
-		snprintf(text, COPIED_TEXT_SIZE, "%u slots have fewer than %u copies, as %s is dead. They are filled again when it comes back, or on other "
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, as %s is dead. They are filled again when it comes back, or on other "
 		    "nodes after cluster.dead_delay", census->scant, wanted, dead->id);
 	else if (suspected)
-		snprintf(text, COPIED_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
 		    census->scant, wanted, suspected->id);
 	else
-		snprintf(text, COPIED_TEXT_SIZE, "%u slots have fewer than %u copies yet, and are being filled", census->scant, wanted);
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies yet, and are being filled", census->scant, wanted);
 	return owners < wanted;
 }
 
 /* Two nodes whose witness is dead: each needs the other one. */
 static bool
-advise_witness(const struct cluster_view *cluster, char text[COPIED_TEXT_SIZE])
+advise_witness(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 {
 	const struct cluster_member_view *witness = find_witness(cluster, PEER_DEAD);
 	uint32_t owners;
@@ -127,26 +127,26 @@ advise_witness(const struct cluster_view *cluster, char text[COPIED_TEXT_SIZE])
 	find_unable(cluster, &owners);
 	if (!witness || owners >= SYNC_OWNERS_MIN || find_witness(cluster, PEER_ALIVE))
 		return false;
-	snprintf(text, COPIED_TEXT_SIZE, "the witness %s is dead. If a node dies before it is back, the cluster answers nothing. Start it again", witness->id);
+	snprintf(text, ADVICE_TEXT_SIZE, "the witness %s is dead. If a node dies before it is back, the cluster answers nothing. Start it again", witness->id);
 	return true;
 }
 
 bool
-copied_advice(const struct cluster_view *cluster, const struct census *census, char text[COPIED_TEXT_SIZE])
+replication_status_advice(const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE])
 {
 	text[0] = '\0';
-	if (copied_of(cluster) == COPIED_WAITING)
+	if (replication_status_of(cluster) == REPLICATION_STATUS_WAITING)
 		return advise_waiting(cluster, text);
-	return copied_of(cluster) == COPIED_KEPT && (census->scant > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
+	return replication_status_of(cluster) == REPLICATION_STATUS_KEPT && (census->scant > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
 }
 
 bool
-copied_unready(const struct readiness_report *report, char text[COPIED_TEXT_SIZE])
+replication_status_unready(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE])
 {
 	if (report->readiness == READINESS_JOINING)
-		snprintf(text, COPIED_TEXT_SIZE, "joining: the cluster has not admitted this process yet");
+		snprintf(text, ADVICE_TEXT_SIZE, "joining: the cluster has not admitted this process yet");
 	else if (report->readiness == READINESS_RESYNCING)
-		snprintf(text, COPIED_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received",
+		snprintf(text, ADVICE_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received",
 		    report->lacking, report->places, (double)report->bytes / 1e6);
 	return report->readiness != READINESS_READY;
 }

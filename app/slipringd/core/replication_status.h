@@ -13,23 +13,23 @@
 #include "replication/readiness.h"
 
 enum copied {
-	COPIED_NONE = 0, /* none are wanted */
-	COPIED_KEPT,     /* by the table in force */
-	COPIED_WAITING,  /* they are wanted, and there are none */
+	REPLICATION_STATUS_NONE = 0, /* none are wanted */
+	REPLICATION_STATUS_KEPT,     /* by the table in force */
+	REPLICATION_STATUS_WAITING,  /* they are wanted, and there are none */
 };
 
-enum { COPIED_TEXT_SIZE = 384 };
+enum { ADVICE_TEXT_SIZE = 384 };
 
-enum copied copied_of(const struct cluster_view *cluster);
-const char *copied_name(enum copied copied); /* "none", "kept", "waiting" */
+enum copied replication_status_of(const struct cluster_view *cluster);
+const char *replication_status_name(enum copied copied); /* "none", "kept", "waiting" */
 
 /*
  * A sentence that says what is missing, and what to do. Empty when every key has its copies, or none are wanted. Returns whether somebody has to
  * do something.
  */
-bool copied_advice(const struct cluster_view *cluster, const struct census *census, char text[COPIED_TEXT_SIZE]);
+bool replication_status_advice(const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE]);
 
 /* Whether a node has not been in sync since it started. If so, `text` is the reason for /readyz. */
-bool copied_unready(const struct readiness_report *report, char text[COPIED_TEXT_SIZE]);
+bool replication_status_unready(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE]);
 
 #endif

@@ -11,7 +11,7 @@
 
 /* Whether a line about the cluster's copies may be written now. */
 static bool
-may_tell(struct core_copying_told *told, uint64_t now_ns)
+may_tell(struct core_replication_logged *told, uint64_t now_ns)
 {
 	if (told->due_ns > now_ns + AHEAD_NS)
 		return false;
@@ -20,37 +20,37 @@ may_tell(struct core_copying_told *told, uint64_t now_ns)
 }
 
 /* What the log is to know of. */
-static enum core_copying_news
+static enum core_replication_state
 news_of(const struct cluster_view *cluster, const struct census *census)
 {
-	switch (copied_of(cluster)) {
-	case COPIED_WAITING:
-		return CORE_COPIES_WAIT;
-	case COPIED_KEPT:
-		return census->scant > 0 ? CORE_COPIES_SCANT : CORE_COPIES_FULL;
+	switch (replication_status_of(cluster)) {
+	case REPLICATION_STATUS_WAITING:
+		return CORE_REPLICATION_WAITING;
+	case REPLICATION_STATUS_KEPT:
+		return census->scant > 0 ? CORE_REPLICATION_DEGRADED : CORE_REPLICATION_COMPLETE;
 	default:
-		return CORE_COPIES_OFF;
+		return CORE_REPLICATION_OFF;
 	}
 }
 
 static void
-tell(enum core_copying_news before, enum core_copying_news news, const struct cluster_view *cluster, const struct census *census)
+tell(enum core_replication_state before, enum core_replication_state news, const struct cluster_view *cluster, const struct census *census)
 {
-	char advice[COPIED_TEXT_SIZE];
-	bool urgent = copied_advice(cluster, census, advice);
+	char advice[ADVICE_TEXT_SIZE];
+	bool urgent = replication_status_advice(cluster, census, advice);
 
 	switch (news) {
-	case CORE_COPIES_OFF:
+	case CORE_REPLICATION_OFF:
 		log_info("copies: none are kept from now on, as replication_factor is 1");
 		break;
-	case CORE_COPIES_WAIT:
+	case CORE_REPLICATION_WAITING:
 		log_warn("copies: %s", advice);
 		break;
-	case CORE_COPIES_FULL:
+	case CORE_REPLICATION_COMPLETE:
 		log_info("copies: complete, each key is on %u nodes", cluster->replication_factor);
 		break;
-	case CORE_COPIES_SCANT:
-		if (before < CORE_COPIES_SCANT)
+	case CORE_REPLICATION_DEGRADED:
+		if (before < CORE_REPLICATION_DEGRADED)
 			log_info("copies: the cluster keeps %u of each key. %s", cluster->replication_factor, advice);
 		else
 			log_write(urgent ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "copies: %s", advice);
@@ -61,9 +61,9 @@ tell(enum core_copying_news before, enum core_copying_news news, const struct cl
 static void
 tell_state(struct core *core, const struct cluster_view *cluster)
 {
-	struct core_copying_told *told = &core->copying_told;
+	struct core_replication_logged *told = &core->replication_logged;
 	const struct census *census = &core->window.view.census;
-	enum core_copying_news news = news_of(cluster, census);
+	enum core_replication_state news = news_of(cluster, census);
 	uint64_t now_ns = core->now.mono_ns;
 
 	if (core->window.view.census_epoch != cluster->epoch)
@@ -72,7 +72,7 @@ tell_state(struct core *core, const struct cluster_view *cluster)
 		told->since_ns = now_ns;
 		return;
 	}
-	if ((news == CORE_COPIES_WAIT && now_ns < told->since_ns + PATIENCE_NS) || !may_tell(told, now_ns))
+	if ((news == CORE_REPLICATION_WAITING && now_ns < told->since_ns + PATIENCE_NS) || !may_tell(told, now_ns))
 		return;
 	tell(told->news, news, cluster, census);
 	told->news = news;
@@ -84,9 +84,9 @@ tell_moves(struct core *core)
 {
 	uint32_t moving = core->window.view.census.moving;
 
-	if ((moving > 0) == core->copying_told.moving)
+	if ((moving > 0) == core->replication_logged.moving)
 		return;
-	core->copying_told.moving = moving > 0;
+	core->replication_logged.moving = moving > 0;
 	if (moving > 0)
 		log_info("cluster: %u slots go to other nodes. Their former owners keep them until the new ones have all keys", moving);
 	else
@@ -96,22 +96,22 @@ tell_moves(struct core *core)
 static void
 tell_emptied(struct core *core, const struct cluster_view *cluster)
 {
-	uint64_t emptied = cluster->slots_emptied - core->copying_told.emptied;
+	uint64_t emptied = cluster->slots_emptied - core->replication_logged.emptied;
 
 	if (emptied == 0)
 		return;
-	core->copying_told.emptied = cluster->slots_emptied;
+	core->replication_logged.emptied = cluster->slots_emptied;
 	log_warn("copies: %llu slots are empty now: all nodes that had their keys have died or restarted", (unsigned long long)emptied);
 }
 
 static void
 log_restored(struct core *core)
 {
-	uint64_t count = core->cluster.authority.slots_restored - core->copying_told.restored;
+	uint64_t count = core->cluster.authority.slots_restored - core->replication_logged.restored;
 
 	if (count == 0)
 		return;
-	core->copying_told.restored += count;
+	core->replication_logged.restored += count;
 	log_warn("copies: %llu slots lost their last in-sync node. Eligible replicas lead them now, and have every "
 	    "acknowledged write", (unsigned long long)count);
 }
@@ -119,11 +119,11 @@ log_restored(struct core *core)
 static void
 log_without_data(struct core *core, const struct replication_view *copies)
 {
-	uint64_t count = copies->counters.slots_without_data - core->copying_told.without_data;
+	uint64_t count = copies->counters.slots_without_data - core->replication_logged.without_data;
 
 	if (count == 0)
 		return;
-	core->copying_told.without_data += count;
+	core->replication_logged.without_data += count;
 	log_error("copies: the cluster lists this node as in sync in %llu slots whose data it does not have. It leaves "
 	    "them to the other in-sync nodes and asks for a resync; a slot without another one starts empty. Upgrade "
 	    "nodes of older releases; if there are none, please report this", (unsigned long long)count);
@@ -132,11 +132,11 @@ log_without_data(struct core *core, const struct replication_view *copies)
 static void
 tell_differences(struct core *core, const struct replication_view *copies)
 {
-	uint64_t count = copies->counters.differences - core->copying_told.differences;
+	uint64_t count = copies->counters.differences - core->replication_logged.differences;
 
 	if (count == 0)
 		return;
-	core->copying_told.differences = copies->counters.differences;
+	core->replication_logged.differences = copies->counters.differences;
 	log_warn("copies: replicas had something else than this node under %llu keys, which were sent again. This should not happen: please report it",
 	    (unsigned long long)count);
 }
@@ -155,19 +155,19 @@ tell_filled(struct core *core, const struct replication_view *copies)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
-	for (uint16_t i = 0; core->copying_told.filled != copies->counters.filled && i < copies->count; i++) {
+	for (uint16_t i = 0; core->replication_logged.filled != copies->counters.filled && i < copies->count; i++) {
 		const struct replication_replica *replica = &copies->replicas[i];
 
-		if (replica->last.number > 0 && replica->last.begun_ns + replica->last.took_ns > core->copying_told.filled_ns)
+		if (replica->last.number > 0 && replica->last.begun_ns + replica->last.took_ns > core->replication_logged.filled_ns)
 			log_limited(&limit, LOG_LEVEL_INFO, "copies: %s has %s of %u slots from this node: %.1f MB in %.2f s", name_of(core, replica->id),
 			    replica->last.little ? "what it missed" : "the keys", replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
 	}
-	core->copying_told.filled = copies->counters.filled;
-	core->copying_told.filled_ns = core->now.mono_ns;
+	core->replication_logged.filled = copies->counters.filled;
+	core->replication_logged.filled_ns = core->now.mono_ns;
 }
 
 void
-core_copying_silent(const struct core *core, uint64_t id)
+core_replication_log_silent(const struct core *core, uint64_t id)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
@@ -180,9 +180,9 @@ tell_leases(struct core *core, const struct cluster_view *cluster)
 {
 	static struct log_limit limit = LOG_LIMIT(30000);
 
-	if (cluster->leases_expired == core->copying_told.leases)
+	if (cluster->leases_expired == core->replication_logged.leases)
 		return;
-	core->copying_told.leases = cluster->leases_expired;
+	core->replication_logged.leases = cluster->leases_expired;
 	log_limited(&limit, LOG_LEVEL_WARN, "copies: the lease of this node ended, as too few nodes answered in time: until they do, it answers nothing for "
 	    "the keys that it leads");
 }
@@ -211,9 +211,9 @@ tell_refused(struct core *core)
 	const struct serve_ring *ring = node_logic_table(&core->logic);
 	char missing[256];
 
-	if (!ring || ring->strict == core->copying_told.strict)
+	if (!ring || ring->strict == core->replication_logged.strict)
 		return;
-	core->copying_told.strict = ring->strict;
+	core->replication_logged.strict = ring->strict;
 	if (!ring->strict) {
 		log_info("copies: no writes are refused any more for want of replicas");
 		return;
@@ -227,13 +227,13 @@ tell_refused(struct core *core)
 static void
 log_readiness(struct core *core, const struct readiness_report *report)
 {
-	if (report->readiness == READINESS_READY && core->copying_told.readiness == READINESS_RESYNCING)
+	if (report->readiness == READINESS_READY && core->replication_logged.readiness == READINESS_RESYNCING)
 		log_info("copies: this node is in sync, and now passes /readyz");
-	core->copying_told.readiness = report->readiness;
+	core->replication_logged.readiness = report->readiness;
 }
 
 void
-core_copying_tell(struct core *core)
+core_replication_log(struct core *core)
 {
 	const struct core_view *view = &core->window.view;
 
@@ -250,7 +250,7 @@ core_copying_tell(struct core *core)
 }
 
 void
-core_copying_view(struct core *core, struct core_view *view)
+core_replication_view(struct core *core, struct core_view *view)
 {
 	const struct serve_ring *ring = node_logic_table(&core->logic);
 	const struct node_survey *survey = node_logic_survey(&core->logic);

@@ -20,7 +20,7 @@
 #include "slipringd/core/node.h"
 
 enum {
-	CORE_NEWS_MAX = 256, /* events that wait for the mutex */
+	CORE_PENDING_EVENTS_MAX = 256, /* events that wait for the mutex */
 	CORE_BURST = 32,
 };
 
@@ -38,9 +38,9 @@ struct core_window {
 };
 
 /* What the log was told of copies (replication_view.c). */
-enum core_copying_news { CORE_COPIES_OFF = 0, CORE_COPIES_WAIT, CORE_COPIES_SCANT, CORE_COPIES_FULL };
-struct core_copying_told {
-	enum core_copying_news news;
+enum core_replication_state { CORE_REPLICATION_OFF = 0, CORE_REPLICATION_WAITING, CORE_REPLICATION_DEGRADED, CORE_REPLICATION_COMPLETE };
+struct core_replication_logged {
+	enum core_replication_state news;
 	uint64_t since_ns; /* it was so until then */
 	uint64_t due_ns;   /* lines so far are paid for until then */
 	uint64_t emptied, differences, leases, filled, filled_ns;
@@ -76,8 +76,8 @@ struct core {
 	uint64_t told_ns;      /* joining: when the log is told so; 0: not yet set */
 	uint64_t floor;        /* on disk */
 	uint64_t partial_logged, partial_log_ns; /* partial flushes that the log has; when it may get the next line */
-	struct core_copying_told copying_told;
-	struct core_event news[CORE_NEWS_MAX];
+	struct core_replication_logged replication_logged;
+	struct core_event news[CORE_PENDING_EVENTS_MAX];
 	struct core_window window;
 	/* shared */
 	_Atomic uint32_t phase; /* enum core_phase */
@@ -93,7 +93,7 @@ struct core {
 bool core_receive(struct core *core) ON_CORE;
 
 /* step.c: carries out what a step of the cluster has left in core->actions. */
-void core_outcome(struct core *core) ON_CORE;
+void core_apply_actions(struct core *core) ON_CORE;
 
 /* net.c */
 enum { MAPPED = 12 }; /* an IPv4 address starts there in 16 bytes */
@@ -105,7 +105,7 @@ void core_net_arp(struct core *core, const struct peer_frame *frame) ON_CORE;
 void core_net_release(struct core *core, struct peer_frame *frame) ON_CORE;
 void core_net_tick(struct core *core) ON_CORE;
 /* Tells the workers whose packets are known. */
-void core_net_lives(struct core *core) ON_CORE;
+void core_net_publish_boots(struct core *core) ON_CORE;
 
 /* settings.c */
 /* Takes new settings, if there are any. */
@@ -113,11 +113,11 @@ void core_settings_take(struct core *core) ON_CORE;
 void core_settings_deinit(struct core *core);
 
 /* replication_view.c */
-void core_copying_view(struct core *core, struct core_view *view) ON_CORE;
+void core_replication_view(struct core *core, struct core_view *view) ON_CORE;
 /* This leader reports a replica that acknowledges nothing. */
-void core_copying_silent(const struct core *core, uint64_t id) ON_CORE;
+void core_replication_log_silent(const struct core *core, uint64_t id) ON_CORE;
 /* Writes to the log what has changed since the last time. */
-void core_copying_tell(struct core *core) ON_CORE;
+void core_replication_log(struct core *core) ON_CORE;
 
 /* forwarding_view.c */
 void core_forwarding_log(struct core *core) ON_CORE;
@@ -127,7 +127,7 @@ void core_forwarding_count(struct core *core);
 void core_view_init(struct core *core);
 void core_view_deinit(struct core *core);
 /* Takes in something to be told: an event, and a log line. */
-void core_view_news(struct core *core, const struct cluster_action *action) ON_CORE;
+void core_view_add_event(struct core *core, const struct cluster_action *action) ON_CORE;
 void core_view_epoch(struct core *core) ON_CORE;
 /* Shows other threads how things are, when it is time or something happened; never waits. */
 void core_view_tick(struct core *core) ON_CORE;

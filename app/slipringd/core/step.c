@@ -22,7 +22,7 @@ floor_keep(struct core *core)
 }
 
 void
-core_outcome(struct core *core)
+core_apply_actions(struct core *core)
 {
 	floor_keep(core);
 	for (uint32_t i = 0; i < core->actions.count; i++) {
@@ -31,6 +31,6 @@ core_outcome(struct core *core)
 		if (action->kind == CLUSTER_SEND)
 			core_net_send(core, action);
 		else if (action->kind == CLUSTER_NEWS)
-			core_view_news(core, action);
+			core_view_add_event(core, action);
 	}
 }

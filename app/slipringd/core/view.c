@@ -57,7 +57,7 @@ tell_misnamed(struct core *core, const struct core_event *e)
 static struct core_event *
 event_add(struct core *core)
 {
-	struct core_event *event = &core->news[core->news_count < CORE_NEWS_MAX ? core->news_count++ : CORE_NEWS_MAX - 1];
+	struct core_event *event = &core->news[core->news_count < CORE_PENDING_EVENTS_MAX ? core->news_count++ : CORE_PENDING_EVENTS_MAX - 1];
 
 	memset(event, 0, sizeof *event);
 	event->wall_ms = now_date_of(&core->now, core->now.wall_ms);
@@ -67,13 +67,13 @@ event_add(struct core *core)
 }
 
 void
-core_view_news(struct core *core, const struct cluster_action *action)
+core_view_add_event(struct core *core, const struct cluster_action *action)
 {
 	struct core_event *event = event_add(core);
 
-	news_fill(event, &core->cluster, action);
-	news_tell(&core->config.cluster, event);
-	news_check_address(&core->config, event);
+	event_log_convert(event, &core->cluster, action);
+	event_log_write(&core->config.cluster, event);
+	event_log_check_address(&core->config, event);
 	if ((event->news == CLUSTER_STATE && event->state_before == 0) || event->news == CLUSTER_RESTARTED)
 		tell_misnamed(core, event);
 }
@@ -104,7 +104,7 @@ tell_replication(struct core *core)
 void
 core_view_epoch(struct core *core)
 {
-	news_tell(&core->config.cluster, event_add(core));
+	event_log_write(&core->config.cluster, event_add(core));
 	tell_replication(core);
 	tell_owners(&node_logic_table(&core->logic)->snapshot);
 }
@@ -175,7 +175,7 @@ show(struct core *core)
 	window->view.counters = core->cluster.counters;
 	window->view.phase = phase_of(core);
 	window->view.mono_ns = core->now.mono_ns;
-	core_copying_view(core, &window->view);
+	core_replication_view(core, &window->view);
 	window->ring = core->logic.pinned = node_logic_table(&core->logic);
 	window->presence = core->logic.survey.presence;
 	for (uint32_t i = 0; i < core->news_count; i++) {
@@ -197,14 +197,14 @@ core_view_tick(struct core *core)
 	atomic_fetch_add_explicit(&core->ticks, 1, memory_order_relaxed);
 	atomic_store_explicit(&core->absent, core->resolver ? seeds_absent(&core->cluster) : 0, memory_order_relaxed);
 	if (phase_of(core) == CORE_JOINING)
-		news_tell_joining(&core->cluster, core->config.seed_hosts, &core->told_ns);
+		event_log_joining(&core->cluster, core->config.seed_hosts, &core->told_ns);
 	if (pthread_mutex_trylock(&core->window.mutex) != 0) {
 		core->view_dirty = true;
 		return; /* somebody is copying: the next round */
 	}
 	show(core);
 	pthread_mutex_unlock(&core->window.mutex);
-	core_copying_tell(core);
+	core_replication_log(core);
 	core_forwarding_log(core);
 	core->view_dirty = false;
 	core->view_ns = core->now.mono_ns + VIEW_NS;

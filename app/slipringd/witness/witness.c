@@ -42,7 +42,7 @@ struct witness {
 	int signals;               /* a descriptor */
 	int moved[2];              /* a pipe from the resolver's thread: struct moved */
 	uint64_t floor;            /* on disk */
-	uint64_t joining_ns;       /* of news_tell_joining() */
+	uint64_t joining_ns;       /* of event_log_joining() */
 	uint64_t alive_ns;         /* the service manager was told last */
 	enum vote vote;
 	bool leaving, over, refused;
@@ -104,9 +104,9 @@ take_news(struct witness *w, const struct cluster_action *action)
 {
 	struct core_event event = { .epoch = cluster_topology(&w->cluster)->epoch };
 
-	news_fill(&event, &w->cluster, action);
-	news_tell(&w->config.cluster, &event);
-	news_check_address(&w->config, &event);
+	event_log_convert(&event, &w->cluster, action);
+	event_log_write(&w->config.cluster, &event);
+	event_log_check_address(&w->config, &event);
 	w->refused |= action->news == CLUSTER_REFUSED;
 	w->over |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_LEFT;
 }
@@ -116,7 +116,7 @@ take_topology(struct witness *w)
 {
 	const struct core_event event = { .epoch = cluster_topology(&w->cluster)->epoch };
 
-	news_tell(&w->config.cluster, &event);
+	event_log_write(&w->config.cluster, &event);
 	tell_vote(w);
 }
 
@@ -148,7 +148,7 @@ read_packets(struct witness *w, uint32_t listener)
 		clock_read(w);
 		step(w, &event);
 		if (!w->actions.genuine)
-			news_tell_unreadable(&w->config.cluster, w->actions.verdict, &event.from, w->now.mono_ns);
+			event_log_unreadable(&w->config.cluster, w->actions.verdict, &event.from, w->now.mono_ns);
 	}
 }
 
@@ -213,7 +213,7 @@ show_life(struct witness *w)
 	notify_send("WATCHDOG=1");
 	atomic_store_explicit(&w->absent, w->resolver ? seeds_absent(&w->cluster) : 0, memory_order_relaxed);
 	if (w->cluster.standing == PEER_JOINING)
-		news_tell_joining(&w->cluster, w->config.seed_hosts, &w->joining_ns);
+		event_log_joining(&w->cluster, w->config.seed_hosts, &w->joining_ns);
 }
 
 /* In whole milliseconds, rounded up: a step before its time does nothing. */

@@ -5,7 +5,7 @@
 #include "base/check.h"
 
 void
-hearing_init(struct hearing *hearing, uint32_t worker_count)
+receive_health_init(struct hearing *hearing, uint32_t worker_count)
 {
 	CHECK(worker_count <= WORKER_MAX);
 	memset(hearing, 0, sizeof *hearing);
@@ -13,18 +13,18 @@ hearing_init(struct hearing *hearing, uint32_t worker_count)
 }
 
 static bool
-is_deaf(struct hearing_ear *ear, uint64_t heard, uint64_t offered)
+is_deaf(struct receive_monitor *ear, uint64_t heard, uint64_t offered)
 {
 	if (!ear->known || heard != ear->heard || offered < ear->offered)
-		*ear = (struct hearing_ear){ heard, offered, 0, true };
-	else if (ear->silent < HEARING_STEPS)
+		*ear = (struct receive_monitor){ heard, offered, 0, true };
+	else if (ear->silent < RECEIVE_STALL_STEPS)
 		ear->silent++;
-	return ear->silent == HEARING_STEPS && offered - ear->offered >= HEARING_FRAMES;
+	return ear->silent == RECEIVE_STALL_STEPS && offered - ear->offered >= RECEIVE_STALL_FRAMES;
 }
 
 /* A count of 0 means that there is no reading. The comparison then begins again with the next one. */
 static bool
-has_stalled(struct hearing_ear *ear, uint64_t heard, uint64_t offered)
+has_stalled(struct receive_monitor *ear, uint64_t heard, uint64_t offered)
 {
 	if (offered)
 		return is_deaf(ear, heard, offered);
@@ -33,13 +33,13 @@ has_stalled(struct hearing_ear *ear, uint64_t heard, uint64_t offered)
 }
 
 static uint32_t
-port_of(const struct hearing_figures *figures, uint32_t worker)
+port_of(const struct receive_counts *figures, uint32_t worker)
 {
 	return figures[worker].shares_port ? figures[worker].interface : worker;
 }
 
 uint32_t
-hearing_step(struct hearing *hearing, const struct hearing_figures *figures)
+receive_health_step(struct hearing *hearing, const struct receive_counts *figures)
 {
 	uint64_t port_frames[WORKER_MAX] = { 0 }, interface_frames[WORKER_MAX] = { 0 };
 	bool port_stalled[WORKER_MAX] = { 0 }, interface_stalled[WORKER_MAX] = { 0 };
@@ -51,7 +51,7 @@ hearing_step(struct hearing *hearing, const struct hearing_figures *figures)
 	}
 	/* The first worker of a group comes before the others, so their verdict is ready. */
 	for (uint32_t i = 0; i < hearing->worker_count; i++) {
-		const struct hearing_figures *own = &figures[i];
+		const struct receive_counts *own = &figures[i];
 		uint32_t port = port_of(figures, i);
 		uint64_t missed = own->out_of_buffers ? figures[port].missed : 0;
 		bool starved = has_stalled(&hearing->workers[i], own->heard, missed);

@@ -9,7 +9,7 @@
  *   2. A worker that has run out of packet buffers, with the same count: its queue is one that drops frames.
  *   3. All workers of an interface together, with the frames that the kernel saw arrive there.
  *   Workers are compared in groups because the card chooses between them, and may send nothing to one of them.
- *   A group has stalled if it received nothing for HEARING_STEPS steps in which at least HEARING_FRAMES were offered.
+ *   A group has stalled if it received nothing for RECEIVE_STALL_STEPS steps in which at least RECEIVE_STALL_FRAMES were offered.
  *   One received frame ends that. A port to which nothing is sent is idle, and so is one whose network is cut.
  * Threads: one thread steps it. Memory: fixed.
  */
@@ -21,10 +21,10 @@
 
 #include "base/limits.h"
 
-enum { HEARING_STEPS = 2, HEARING_FRAMES = 8 };
+enum { RECEIVE_STALL_STEPS = 2, RECEIVE_STALL_FRAMES = 8 };
 
 /* Of one worker, since it started. */
-struct hearing_figures {
+struct receive_counts {
 	uint64_t heard;     /* frames that it received; read after the others */
 	uint64_t missed;    /* frames that its port's driver dropped; read only from the port's first worker */
 	uint64_t arrived;   /* frames that came to its interface, as the kernel counts them; 0: it does not tell */
@@ -33,21 +33,21 @@ struct hearing_figures {
 	bool out_of_buffers;
 };
 
-struct hearing_ear {
+struct receive_monitor {
 	uint64_t heard, offered; /* when it last heard something */
 	uint32_t silent;         /* steps since */
 	bool known;              /* there was a first reading: what came before it is not missed */
 };
 
 struct hearing {
-	struct hearing_ear workers[WORKER_MAX];
-	struct hearing_ear ports[WORKER_MAX], interfaces[WORKER_MAX]; /* indexed by their first worker */
+	struct receive_monitor workers[WORKER_MAX];
+	struct receive_monitor ports[WORKER_MAX], interfaces[WORKER_MAX]; /* indexed by their first worker */
 	uint32_t worker_count;
 };
 
-void hearing_init(struct hearing *hearing, uint32_t worker_count);
+void receive_health_init(struct hearing *hearing, uint32_t worker_count);
 
 /* Bit i of the result: worker i is deaf. */
-uint32_t hearing_step(struct hearing *hearing, const struct hearing_figures *figures);
+uint32_t receive_health_step(struct hearing *hearing, const struct receive_counts *figures);
 
 #endif
