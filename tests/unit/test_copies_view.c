@@ -227,7 +227,7 @@ a_fill_shows_how_far_it_is(void **state)
 static struct cluster_view cluster;
 
 static void
-expect_advice(uint32_t scant, enum copied copied, bool urgent, const char *words)
+expect_advice(uint32_t scant, enum replication_status status, bool urgent, const char *words)
 {
 	struct census census = { .scant = scant };
 	char text[ADVICE_TEXT_SIZE];

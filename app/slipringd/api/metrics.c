@@ -313,8 +313,8 @@ put_copies(struct metrics *m, const struct api_view *view)
 	exposition_family(&m->e, "slipring_copies_state", "gauge",
 	    "1 for what is true of copies of keys, 0 for the others: none are wanted, they are kept, or they are wanted and waiting (slipring status says for what)");
 	for (int state = REPLICATION_STATUS_NONE; state <= REPLICATION_STATUS_WAITING; state++)
-		exposition_integer(&m->e, replication_status_of(cluster) == (enum copied)state,
-		    (const char *const []){ "state", replication_status_name((enum copied)state), NULL });
+		exposition_integer(&m->e, replication_status_of(cluster) == (enum replication_status)state,
+		    (const char *const []){ "state", replication_status_name((enum replication_status)state), NULL });
 	put_gauge(m, "slipring_copies_short_slots", view->now.census.scant,
 	    "Hash slots of the cluster with fewer complete copies than cluster.replication_factor says");
 	put_gauge(m, "slipring_copies_led_slots", view->now.copies.own, "Hash slots for whose keys this node answers");

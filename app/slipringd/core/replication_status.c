@@ -4,7 +4,7 @@
 
 #include "cluster/sync.h"
 
-enum copied
+enum replication_status
 replication_status_of(const struct cluster_view *cluster)
 {
 	if (cluster->replication_factor < 2)
@@ -13,11 +13,11 @@ replication_status_of(const struct cluster_view *cluster)
 }
 
 const char *
-replication_status_name(enum copied copied)
+replication_status_name(enum replication_status status)
 {
 	static const char *const names[] = { "none", "kept", "waiting" };
 
-	return copied <= REPLICATION_STATUS_WAITING ? names[copied] : "unknown";
+	return status <= REPLICATION_STATUS_WAITING ? names[status] : "unknown";
 }
 
 /* Whether it owns slots, or soon does again. */

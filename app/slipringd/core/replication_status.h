@@ -12,7 +12,7 @@
 #include "replication/census.h"
 #include "replication/readiness.h"
 
-enum copied {
+enum replication_status {
 	REPLICATION_STATUS_NONE = 0, /* none are wanted */
 	REPLICATION_STATUS_KEPT,     /* by the table in force */
 	REPLICATION_STATUS_WAITING,  /* they are wanted, and there are none */
@@ -20,8 +20,8 @@ enum copied {
 
 enum { ADVICE_TEXT_SIZE = 384 };
 
-enum copied replication_status_of(const struct cluster_view *cluster);
-const char *replication_status_name(enum copied copied); /* "none", "kept", "waiting" */
+enum replication_status replication_status_of(const struct cluster_view *cluster);
+const char *replication_status_name(enum replication_status status); /* "none", "kept", "waiting" */
 
 /*
  * A sentence that says what is missing, and what to do. Empty when every key has its copies, or none are wanted. Returns whether somebody has to
