@@ -119,9 +119,9 @@ core_net_publish_boots(struct core *core)
 	const struct members *members = &core->cluster.members;
 	uint64_t boots[CLUSTER_MEMBERS_MAX];
 
-	if (core->lives_digest == members->digest)
+	if (core->boots_digest == members->digest)
 		return;
-	core->lives_digest = members->digest;
+	core->boots_digest = members->digest;
 	for (uint16_t i = 0; i < members->count; i++)
 		boots[i] = members_at(members, i)->record.boot;
 	peer_io_lives(core->io, boots, members->count);

@@ -67,13 +67,13 @@ struct core {
 	struct halt_poll halt_poll;
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of the workers */
 	struct resolver *resolver;  /* main's; NULL: no seed was given by name */
-	uint32_t news_count;
+	uint32_t pending_event_count;
 	bool started;          /* set once */
 	bool view_dirty;
-	bool replication_told; /* that the table has another replication factor than this node's configuration */
-	uint64_t lives_digest; /* of the members whose lives the workers know */
+	bool factor_mismatch_logged; /* that the table has another replication factor than this node's configuration */
+	uint64_t boots_digest; /* of the members whose lives the workers know */
 	uint64_t view_ns;      /* next refresh */
-	uint64_t told_ns;      /* joining: when the log is told so; 0: not yet set */
+	uint64_t joining_log_ns;      /* joining: when the log is told so; 0: not yet set */
 	uint64_t floor;        /* on disk */
 	uint64_t partial_logged, partial_log_ns; /* partial flushes that the log has; when it may get the next line */
 	struct core_replication_logged replication_logged;

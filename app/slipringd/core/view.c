@@ -57,7 +57,7 @@ tell_misnamed(struct core *core, const struct core_event *e)
 static struct core_event *
 event_add(struct core *core)
 {
-	struct core_event *event = &core->news[core->news_count < CORE_PENDING_EVENTS_MAX ? core->news_count++ : CORE_PENDING_EVENTS_MAX - 1];
+	struct core_event *event = &core->news[core->pending_event_count < CORE_PENDING_EVENTS_MAX ? core->pending_event_count++ : CORE_PENDING_EVENTS_MAX - 1];
 
 	memset(event, 0, sizeof *event);
 	event->wall_ms = now_date_of(&core->now, core->now.wall_ms);
@@ -95,10 +95,10 @@ tell_replication(struct core *core)
 {
 	uint8_t here = core->config.cluster.replication, table = cluster_topology(&core->cluster)->replication;
 
-	if (here != table && !core->replication_told)
+	if (here != table && !core->factor_mismatch_logged)
 		log_warn("cluster: replication_factor is %u in this node's configuration and %u in the table, which follows what most "
 		    "nodes have", here, table);
-	core->replication_told = here != table;
+	core->factor_mismatch_logged = here != table;
 }
 
 void
@@ -178,13 +178,13 @@ show(struct core *core)
 	core_replication_view(core, &window->view);
 	window->ring = core->logic.pinned = node_logic_table(&core->logic);
 	window->presence = core->logic.survey.presence;
-	for (uint32_t i = 0; i < core->news_count; i++) {
+	for (uint32_t i = 0; i < core->pending_event_count; i++) {
 		struct core_event *event = &window->events[window->sequence++ % CORE_EVENTS];
 
 		*event = core->news[i];
 		event->sequence = window->sequence;
 	}
-	core->news_count = 0;
+	core->pending_event_count = 0;
 }
 
 void
@@ -197,7 +197,7 @@ core_view_tick(struct core *core)
 	atomic_fetch_add_explicit(&core->ticks, 1, memory_order_relaxed);
 	atomic_store_explicit(&core->absent, core->resolver ? seeds_absent(&core->cluster) : 0, memory_order_relaxed);
 	if (phase_of(core) == CORE_JOINING)
-		event_log_joining(&core->cluster, core->config.seed_hosts, &core->told_ns);
+		event_log_joining(&core->cluster, core->config.seed_hosts, &core->joining_log_ns);
 	if (pthread_mutex_trylock(&core->window.mutex) != 0) {
 		core->view_dirty = true;
 		return; /* somebody is copying: the next round */
