@@ -40,7 +40,7 @@ struct core_window {
 /* What the log was told of copies (replication_view.c). */
 enum core_replication_state { CORE_REPLICATION_OFF = 0, CORE_REPLICATION_WAITING, CORE_REPLICATION_DEGRADED, CORE_REPLICATION_COMPLETE };
 struct core_replication_logged {
-	enum core_replication_state news;
+	enum core_replication_state state;
 	uint64_t since_ns; /* it was so until then */
 	uint64_t due_ns;   /* lines so far are paid for until then */
 	uint64_t emptied, differences, leases, filled, filled_ns;
@@ -77,7 +77,7 @@ struct core {
 	uint64_t floor;        /* on disk */
 	uint64_t partial_logged, partial_log_ns; /* partial flushes that the log has; when it may get the next line */
 	struct core_replication_logged replication_logged;
-	struct core_event news[CORE_PENDING_EVENTS_MAX];
+	struct core_event pending_events[CORE_PENDING_EVENTS_MAX];
 	struct core_window window;
 	/* shared */
 	_Atomic uint32_t phase; /* enum core_phase */

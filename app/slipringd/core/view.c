@@ -57,7 +57,7 @@ tell_misnamed(struct core *core, const struct core_event *e)
 static struct core_event *
 event_add(struct core *core)
 {
-	struct core_event *event = &core->news[core->pending_event_count < CORE_PENDING_EVENTS_MAX ? core->pending_event_count++ : CORE_PENDING_EVENTS_MAX - 1];
+	struct core_event *event = &core->pending_events[core->pending_event_count < CORE_PENDING_EVENTS_MAX ? core->pending_event_count++ : CORE_PENDING_EVENTS_MAX - 1];
 
 	memset(event, 0, sizeof *event);
 	event->wall_ms = now_date_of(&core->now, core->now.wall_ms);
@@ -181,7 +181,7 @@ show(struct core *core)
 	for (uint32_t i = 0; i < core->pending_event_count; i++) {
 		struct core_event *event = &window->events[window->sequence++ % CORE_EVENTS];
 
-		*event = core->news[i];
+		*event = core->pending_events[i];
 		event->sequence = window->sequence;
 	}
 	core->pending_event_count = 0;
