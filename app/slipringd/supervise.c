@@ -85,7 +85,7 @@ listen_to(const struct node *node, uint32_t worker)
 	figures.shares_port = info.queue > 0;
 	figures.out_of_buffers = info.buffers_free < REFILL_BUFFERS;
 	figures.arrived = kernels ? nic_received(io->interfaces[worker]) : 0;
-	figures.heard = counter_read(node_counters(node, worker), COUNTER_RX_FRAMES);
+	figures.received = counter_read(node_counters(node, worker), COUNTER_RX_FRAMES);
 	return figures;
 }
 
@@ -107,14 +107,14 @@ find_stalled(struct watchdog *watchdog, const struct node *node)
 }
 
 static uint32_t
-find_deaf(struct hearing *hearing, const struct node *node)
+find_deaf(struct receive_health *receive_health, const struct node *node)
 {
 	static struct log_limit limit = LOG_LIMIT(10000);
 	struct receive_counts figures[WORKER_MAX];
 
-	for (uint32_t i = 0; i < hearing->worker_count; i++)
+	for (uint32_t i = 0; i < receive_health->worker_count; i++)
 		figures[i] = listen_to(node, i);
-	uint32_t deaf = receive_health_step(hearing, figures);
+	uint32_t deaf = receive_health_step(receive_health, figures);
 	if (deaf) {
 		const struct io_config *io = &node_config(node)->io;
 		bool xdp = strcmp(io->profile.driver, "net_af_xdp") == 0;
@@ -199,9 +199,9 @@ find_failed_card(const struct supervision *supervision)
 }
 
 static void
-watch(struct watchdog *watchdog, struct hearing *hearing, const struct supervision *supervision)
+watch(struct watchdog *watchdog, struct receive_health *receive_health, const struct supervision *supervision)
 {
-	uint32_t stalled = find_stalled(watchdog, supervision->node), deaf = find_deaf(hearing, supervision->node);
+	uint32_t stalled = find_stalled(watchdog, supervision->node), deaf = find_deaf(receive_health, supervision->node);
 
 	atomic_store_explicit(&supervision->condition->stalled, stalled, memory_order_relaxed);
 	atomic_store_explicit(&supervision->condition->deaf, deaf, memory_order_relaxed);
@@ -224,7 +224,7 @@ supervise_run(const struct supervision *supervision)
 {
 	struct node *node = supervision->node;
 	struct watchdog watchdog;
-	struct hearing hearing;
+	struct receive_health receive_health;
 	struct busy busy;
 	uint64_t step_ms = clock_ms() + WATCHDOG_STEP_MS; /* when the next one is due, however many signals come */
 	uint32_t duplicates = 0, unlinked = 0;
@@ -234,7 +234,7 @@ supervise_run(const struct supervision *supervision)
 	stop_signals(&set);
 	sigaddset(&set, SIGHUP);
 	watchdog_init(&watchdog, node_config(node)->io.worker_count);
-	receive_health_init(&hearing, node_config(node)->io.worker_count);
+	receive_health_init(&receive_health, node_config(node)->io.worker_count);
 	busy_init(&busy, node_config(node)->io.worker_count, io_cycles());
 	node_note_usage(node);
 	do {
@@ -249,7 +249,7 @@ supervise_run(const struct supervision *supervision)
 		if (node_config(node)->transparent_huge == ARENA_HUGE_NOTHING) /* memory is scarce: trim more often */
 			store_trim(node_store(node));
 		if (clock_ms() >= step_ms) {
-			watch(&watchdog, &hearing, supervision);
+			watch(&watchdog, &receive_health, supervision);
 			find_busy(&busy, node, supervision->condition);
 			tell_duplicates(node, &duplicates);
 			store_trim(node_store(node));

@@ -10,31 +10,31 @@
 
 #include "app/slipringd/worker/receive_health.h"
 
-static struct hearing hearing;
+static struct receive_health receive_health;
 static struct receive_counts now[2];
 
 static int
 start(void **state)
 {
 	(void)state;
-	receive_health_init(&hearing, 2);
-	now[0] = (struct receive_counts){ .heard = 100, .arrived = 120, .interface = 0 };
-	now[1] = (struct receive_counts){ .heard = 7, .arrived = 7, .interface = 1 };
-	assert_int_equal(receive_health_step(&hearing, now), 0);
+	receive_health_init(&receive_health, 2);
+	now[0] = (struct receive_counts){ .received = 100, .arrived = 120, .interface = 0 };
+	now[1] = (struct receive_counts){ .received = 7, .arrived = 7, .interface = 1 };
+	assert_int_equal(receive_health_step(&receive_health, now), 0);
 	return 0;
 }
 
 /* Steps in which so many frames come to the ports of both. */
 static uint32_t
-steps(int n, uint64_t heard, uint64_t offered)
+steps(int n, uint64_t received, uint64_t offered)
 {
 	uint32_t deaf = 0;
 
 	for (int i = 0; i < n; i++) {
 		now[0].arrived += offered;
 		now[1].arrived += offered;
-		now[1].heard += heard;
-		deaf = receive_health_step(&hearing, now);
+		now[1].received += received;
+		deaf = receive_health_step(&receive_health, now);
 	}
 	return deaf;
 }
@@ -53,7 +53,7 @@ one_frame_ends_it(void **state)
 {
 	(void)state;
 	assert_int_equal(steps(5, 1, 100), 1);
-	now[0].heard++;
+	now[0].received++;
 	assert_int_equal(steps(1, 1, 100), 0);
 	assert_int_equal(steps(1, 1, 100), 0);
 	assert_int_equal(steps(1, 1, 100), 1);
@@ -72,7 +72,7 @@ some_loss_is_not_deafness(void **state)
 {
 	(void)state;
 	for (int i = 0; i < 50; i++) {
-		now[0].heard++;
+		now[0].received++;
 		assert_int_equal(steps(1, 1, 1000), 0);
 	}
 	now[0].arrived += RECEIVE_STALL_FRAMES - 1;
@@ -85,7 +85,7 @@ static void
 frames_from_before_the_start_are_not_missed(void **state)
 {
 	(void)state;
-	receive_health_init(&hearing, 2);
+	receive_health_init(&receive_health, 2);
 	now[0] = (struct receive_counts){ .arrived = 12, .missed = 20, .interface = 0 };
 	now[1] = (struct receive_counts){ .arrived = 500, .interface = 1 };
 	assert_int_equal(steps(10, 0, 0), 0);
@@ -112,7 +112,7 @@ figures_that_fall_begin_again(void **state)
 {
 	(void)state;
 	now[0].arrived = 3;
-	assert_int_equal(receive_health_step(&hearing, now), 0);
+	assert_int_equal(receive_health_step(&receive_health, now), 0);
 	assert_int_equal(steps(1, 1, 50), 0);
 	assert_int_equal(steps(1, 1, 50), 1);
 }
@@ -134,7 +134,7 @@ an_interface_that_gives_none_of_its_workers_anything_is_deaf(void **state)
 	now[1].interface = 0;
 	assert_int_equal(steps(1, 5, 5), 0);
 	assert_int_equal(steps(2, 0, 5), 3);
-	now[0].heard++;
+	now[0].received++;
 	assert_int_equal(steps(1, 0, 5), 0);
 }
 
@@ -159,9 +159,9 @@ card_steps(int n, uint64_t first_receives, uint64_t second_receives)
 	now[1].shares_port = true;
 	for (int i = 0; i < n; i++) {
 		now[0].missed += RECEIVE_STALL_FRAMES;
-		now[0].heard += first_receives;
-		now[1].heard += second_receives;
-		stalled = receive_health_step(&hearing, now);
+		now[0].received += first_receives;
+		now[1].received += second_receives;
+		stalled = receive_health_step(&receive_health, now);
 	}
 	return stalled;
 }

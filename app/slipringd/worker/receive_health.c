@@ -5,18 +5,18 @@
 #include "base/check.h"
 
 void
-receive_health_init(struct hearing *hearing, uint32_t worker_count)
+receive_health_init(struct receive_health *receive_health, uint32_t worker_count)
 {
 	CHECK(worker_count <= WORKER_MAX);
-	memset(hearing, 0, sizeof *hearing);
-	hearing->worker_count = worker_count;
+	memset(receive_health, 0, sizeof *receive_health);
+	receive_health->worker_count = worker_count;
 }
 
 static bool
-is_deaf(struct receive_monitor *ear, uint64_t heard, uint64_t offered)
+is_deaf(struct receive_monitor *ear, uint64_t received, uint64_t offered)
 {
-	if (!ear->known || heard != ear->heard || offered < ear->offered)
-		*ear = (struct receive_monitor){ heard, offered, 0, true };
+	if (!ear->known || received != ear->received || offered < ear->offered)
+		*ear = (struct receive_monitor){ received, offered, 0, true };
 	else if (ear->silent < RECEIVE_STALL_STEPS)
 		ear->silent++;
 	return ear->silent == RECEIVE_STALL_STEPS && offered - ear->offered >= RECEIVE_STALL_FRAMES;
@@ -24,10 +24,10 @@ is_deaf(struct receive_monitor *ear, uint64_t heard, uint64_t offered)
 
 /* A count of 0 means that there is no reading. The comparison then begins again with the next one. */
 static bool
-has_stalled(struct receive_monitor *ear, uint64_t heard, uint64_t offered)
+has_stalled(struct receive_monitor *ear, uint64_t received, uint64_t offered)
 {
 	if (offered)
-		return is_deaf(ear, heard, offered);
+		return is_deaf(ear, received, offered);
 	ear->known = false;
 	return false;
 }
@@ -39,27 +39,27 @@ port_of(const struct receive_counts *figures, uint32_t worker)
 }
 
 uint32_t
-receive_health_step(struct hearing *hearing, const struct receive_counts *figures)
+receive_health_step(struct receive_health *receive_health, const struct receive_counts *figures)
 {
 	uint64_t port_frames[WORKER_MAX] = { 0 }, interface_frames[WORKER_MAX] = { 0 };
 	bool port_stalled[WORKER_MAX] = { 0 }, interface_stalled[WORKER_MAX] = { 0 };
 	uint32_t stalled = 0;
 
-	for (uint32_t i = 0; i < hearing->worker_count; i++) {
-		port_frames[port_of(figures, i)] += figures[i].heard;
-		interface_frames[figures[i].interface] += figures[i].heard;
+	for (uint32_t i = 0; i < receive_health->worker_count; i++) {
+		port_frames[port_of(figures, i)] += figures[i].received;
+		interface_frames[figures[i].interface] += figures[i].received;
 	}
 	/* The first worker of a group comes before the others, so their verdict is ready. */
-	for (uint32_t i = 0; i < hearing->worker_count; i++) {
+	for (uint32_t i = 0; i < receive_health->worker_count; i++) {
 		const struct receive_counts *own = &figures[i];
 		uint32_t port = port_of(figures, i);
 		uint64_t missed = own->out_of_buffers ? figures[port].missed : 0;
-		bool starved = has_stalled(&hearing->workers[i], own->heard, missed);
+		bool starved = has_stalled(&receive_health->workers[i], own->received, missed);
 
 		if (port == i)
-			port_stalled[i] = is_deaf(&hearing->ports[i], port_frames[i], own->missed);
+			port_stalled[i] = is_deaf(&receive_health->ports[i], port_frames[i], own->missed);
 		if (own->interface == i)
-			interface_stalled[i] = has_stalled(&hearing->interfaces[i], interface_frames[i], own->arrived);
+			interface_stalled[i] = has_stalled(&receive_health->interfaces[i], interface_frames[i], own->arrived);
 		stalled |= (uint32_t)(starved || port_stalled[port] || interface_stalled[own->interface]) << i;
 	}
 	return stalled;

@@ -25,7 +25,7 @@ enum { RECEIVE_STALL_STEPS = 2, RECEIVE_STALL_FRAMES = 8 };
 
 /* Of one worker, since it started. */
 struct receive_counts {
-	uint64_t heard;     /* frames that it received; read after the others */
+	uint64_t received;     /* frames that it received; read after the others */
 	uint64_t missed;    /* frames that its port's driver dropped; read only from the port's first worker */
 	uint64_t arrived;   /* frames that came to its interface, as the kernel counts them; 0: it does not tell */
 	uint32_t interface; /* the first worker on it */
@@ -34,20 +34,20 @@ struct receive_counts {
 };
 
 struct receive_monitor {
-	uint64_t heard, offered; /* when it last heard something */
+	uint64_t received, offered; /* when it last heard something */
 	uint32_t silent;         /* steps since */
 	bool known;              /* there was a first reading: what came before it is not missed */
 };
 
-struct hearing {
+struct receive_health {
 	struct receive_monitor workers[WORKER_MAX];
 	struct receive_monitor ports[WORKER_MAX], interfaces[WORKER_MAX]; /* indexed by their first worker */
 	uint32_t worker_count;
 };
 
-void receive_health_init(struct hearing *hearing, uint32_t worker_count);
+void receive_health_init(struct receive_health *receive_health, uint32_t worker_count);
 
 /* Bit i of the result: worker i is deaf. */
-uint32_t receive_health_step(struct hearing *hearing, const struct receive_counts *figures);
+uint32_t receive_health_step(struct receive_health *receive_health, const struct receive_counts *figures);
 
 #endif
