@@ -5,11 +5,11 @@
 #include "base/check.h"
 
 void
-receive_health_init(struct receive_health *receive_health, uint32_t worker_count)
+receive_health_init(struct receive_health *health, uint32_t worker_count)
 {
 	CHECK(worker_count <= WORKER_MAX);
-	memset(receive_health, 0, sizeof *receive_health);
-	receive_health->worker_count = worker_count;
+	memset(health, 0, sizeof *health);
+	health->worker_count = worker_count;
 }
 
 static bool
@@ -39,27 +39,27 @@ port_of(const struct receive_counts *figures, uint32_t worker)
 }
 
 uint32_t
-receive_health_step(struct receive_health *receive_health, const struct receive_counts *figures)
+receive_health_step(struct receive_health *health, const struct receive_counts *figures)
 {
 	uint64_t port_frames[WORKER_MAX] = { 0 }, interface_frames[WORKER_MAX] = { 0 };
 	bool port_stalled[WORKER_MAX] = { 0 }, interface_stalled[WORKER_MAX] = { 0 };
 	uint32_t stalled = 0;
 
-	for (uint32_t i = 0; i < receive_health->worker_count; i++) {
+	for (uint32_t i = 0; i < health->worker_count; i++) {
 		port_frames[port_of(figures, i)] += figures[i].received;
 		interface_frames[figures[i].interface] += figures[i].received;
 	}
 	/* The first worker of a group comes before the others, so their verdict is ready. */
-	for (uint32_t i = 0; i < receive_health->worker_count; i++) {
+	for (uint32_t i = 0; i < health->worker_count; i++) {
 		const struct receive_counts *own = &figures[i];
 		uint32_t port = port_of(figures, i);
 		uint64_t missed = own->out_of_buffers ? figures[port].missed : 0;
-		bool starved = has_stalled(&receive_health->workers[i], own->received, missed);
+		bool starved = has_stalled(&health->workers[i], own->received, missed);
 
 		if (port == i)
-			port_stalled[i] = is_deaf(&receive_health->ports[i], port_frames[i], own->missed);
+			port_stalled[i] = is_deaf(&health->ports[i], port_frames[i], own->missed);
 		if (own->interface == i)
-			interface_stalled[i] = has_stalled(&receive_health->interfaces[i], interface_frames[i], own->arrived);
+			interface_stalled[i] = has_stalled(&health->interfaces[i], interface_frames[i], own->arrived);
 		stalled |= (uint32_t)(starved || port_stalled[port] || interface_stalled[own->interface]) << i;
 	}
 	return stalled;

@@ -45,9 +45,9 @@ struct receive_health {
 	uint32_t worker_count;
 };
 
-void receive_health_init(struct receive_health *receive_health, uint32_t worker_count);
+void receive_health_init(struct receive_health *health, uint32_t worker_count);
 
 /* Bit i of the result: worker i is deaf. */
-uint32_t receive_health_step(struct receive_health *receive_health, const struct receive_counts *figures);
+uint32_t receive_health_step(struct receive_health *health, const struct receive_counts *figures);
 
 #endif
