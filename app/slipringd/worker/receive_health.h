@@ -35,7 +35,7 @@ struct receive_counts {
 
 struct receive_monitor {
 	uint64_t received, offered; /* when it last heard something */
-	uint32_t silent;         /* steps since */
+	uint32_t idle_steps;         /* steps since */
 	bool known;              /* there was a first reading: what came before it is not missed */
 };
 
@@ -48,6 +48,6 @@ struct receive_health {
 void receive_health_init(struct receive_health *health, uint32_t worker_count);
 
 /* Bit i of the result: worker i is deaf. */
-uint32_t receive_health_step(struct receive_health *health, const struct receive_counts *figures);
+uint32_t receive_health_step(struct receive_health *health, const struct receive_counts *counts);
 
 #endif
