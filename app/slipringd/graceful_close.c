@@ -9,7 +9,7 @@
 enum {
 	STEP_MS = 5,
 	COUNT_MS = 2000, /* between two lines about how many are left */
-	REST_S = 30,     /* what comes afterwards takes no longer: last answers, goodbye to the cluster, ports */
+	REMAINING_STOP_S = 30,     /* what comes afterwards takes no longer: last answers, goodbye to the cluster, ports */
 };
 
 void
@@ -19,7 +19,7 @@ graceful_close_begin(struct farewell *farewell, uint64_t now_ms, uint64_t patien
 }
 
 static void
-go_on(struct farewell *farewell, enum tcp_stopping how, uint64_t until_ms)
+enter_stage(struct farewell *farewell, enum tcp_stopping how, uint64_t until_ms)
 {
 	farewell->how = how;
 	farewell->until_ms = until_ms;
@@ -31,28 +31,28 @@ graceful_close_step(struct farewell *farewell, uint64_t now_ms, uint32_t left, b
 	if (left == 0 && farewell->how != TCP_RESETTING)
 		return false;
 	if (hurry && !farewell->hurried && farewell->how != TCP_RESETTING)
-		go_on(farewell, TCP_ENDING, now_ms + GRACEFUL_CLOSE_HURRY_MS);
+		enter_stage(farewell, TCP_ENDING, now_ms + GRACEFUL_CLOSE_HURRY_MS);
 	farewell->hurried |= hurry;
 	if (now_ms < farewell->until_ms)
 		return true;
 	if (farewell->how == TCP_RESETTING)
 		return false;
 	if (farewell->how == TCP_REFUSING)
-		go_on(farewell, TCP_ENDING, now_ms + GRACEFUL_CLOSE_END_MS);
+		enter_stage(farewell, TCP_ENDING, now_ms + GRACEFUL_CLOSE_END_MS);
 	else
-		go_on(farewell, TCP_RESETTING, now_ms + GRACEFUL_CLOSE_RESET_MS);
+		enter_stage(farewell, TCP_RESETTING, now_ms + GRACEFUL_CLOSE_RESET_MS);
 	return true;
 }
 
 /* --- telling ------------------------------------------------------------------------------- */
 
-struct telling {
+struct progress {
 	enum tcp_stopping how;      /* what the log was told last */
 	uint64_t step_ms, count_ms; /* when the service manager, and the log, hear of it again */
 };
 
 static void
-tell_change(const struct farewell *farewell, uint64_t now_ms, uint32_t left)
+log_stage(const struct farewell *farewell, uint64_t now_ms, uint32_t left)
 {
 	const char *s = left == 1 ? "" : "s";
 
@@ -67,24 +67,24 @@ tell_change(const struct farewell *farewell, uint64_t now_ms, uint32_t left)
 
 /* The service manager shows how many are left, and waits for as long as this goes on, whatever its own limit is (sd_notify(3)). */
 static void
-tell_manager(const struct farewell *farewell, uint64_t now_ms, uint32_t left)
+notify_manager(const struct farewell *farewell, uint64_t now_ms, uint32_t left)
 {
-	uint64_t rest_s = REST_S + (farewell->until_ms > now_ms ? (farewell->until_ms - now_ms) / MS_PER_SEC : 0);
+	uint64_t rest_s = REMAINING_STOP_S + (farewell->until_ms > now_ms ? (farewell->until_ms - now_ms) / MS_PER_SEC : 0);
 
 	notify_send("EXTEND_TIMEOUT_USEC=%llu\nSTATUS=stopping, %u TCP connection%s left", (unsigned long long)rest_s * 1000000, left,
 	    left == 1 ? "" : "s");
 }
 
 static void
-tell(struct telling *telling, const struct farewell *farewell, uint64_t now_ms, uint32_t left)
+log_progress(struct progress *progress, const struct farewell *farewell, uint64_t now_ms, uint32_t left)
 {
-	if (farewell->how != telling->how) {
-		tell_change(farewell, now_ms, left);
-		telling->how = farewell->how;
-		telling->count_ms = now_ms + COUNT_MS;
-	} else if (now_ms >= telling->count_ms) {
+	if (farewell->how != progress->how) {
+		log_stage(farewell, now_ms, left);
+		progress->how = farewell->how;
+		progress->count_ms = now_ms + COUNT_MS;
+	} else if (now_ms >= progress->count_ms) {
 		log_info("stopping: %u TCP connection%s left", left, left == 1 ? "" : "s");
-		telling->count_ms = now_ms + COUNT_MS;
+		progress->count_ms = now_ms + COUNT_MS;
 	}
 }
 
@@ -92,40 +92,40 @@ tell(struct telling *telling, const struct farewell *farewell, uint64_t now_ms, 
 
 /* Whether all workers have looked at their connections since they were told what to do. One that has stalled is waited for until the time is over. */
 static ON_MAIN bool
-look(const struct graceful_close_config *clients, enum tcp_stopping how, uint32_t *left)
+poll_workers(const struct graceful_close_config *config, enum tcp_stopping how, uint32_t *left)
 {
-	bool all = node_close(clients->node, how, left);
+	bool all = node_close(config->node, how, left);
 
-	atomic_store_explicit(&clients->condition->connections, *left, memory_order_relaxed);
+	atomic_store_explicit(&config->condition->connections, *left, memory_order_relaxed);
 	if (!all && *left == 0)
 		*left = 1;
 	return all;
 }
 
 void
-graceful_close_run(const struct graceful_close_config *clients)
+graceful_close_run(const struct graceful_close_config *config)
 {
 	const struct timespec step = { 0, STEP_MS * 1000 * 1000 };
-	struct telling telling = { .how = TCP_SERVING };
+	struct progress progress = { .how = TCP_SERVING };
 	struct farewell farewell;
 	uint32_t left;
 
-	graceful_close_begin(&farewell, clock_ms(), clients->patience_ms);
+	graceful_close_begin(&farewell, clock_ms(), config->patience_ms);
 	for (;;) {
-		bool known = look(clients, graceful_close.how, &left);
+		bool known = poll_workers(config, graceful_close.how, &left);
 		uint64_t now_ms = clock_ms();
 
 		if (known && left > 0)
-			tell(&telling, &farewell, now_ms, left);
-		if (!graceful_close_step(&farewell, now_ms, left, atomic_load(clients->hurry)))
+			log_progress(&progress, &farewell, now_ms, left);
+		if (!graceful_close_step(&farewell, now_ms, left, atomic_load(config->hurry)))
 			break;
-		if (now_ms >= telling.step_ms) {
-			tell_manager(&farewell, now_ms, left);
-			clients->step(clients->context);
-			telling.step_ms = now_ms + MS_PER_SEC;
+		if (now_ms >= progress.step_ms) {
+			notify_manager(&farewell, now_ms, left);
+			config->step(config->context);
+			progress.step_ms = now_ms + MS_PER_SEC;
 		}
 		nanosleep(&step, NULL);
 	}
-	if (telling.how != TCP_SERVING)
+	if (progress.how != TCP_SERVING)
 		log_info("stopping: %s", left == 0 ? "all TCP connections have ended" : "a worker has stalled, and its clients hear nothing");
 }
