@@ -112,7 +112,7 @@ graceful_close_run(const struct graceful_close_config *config)
 
 	graceful_close_begin(&farewell, clock_ms(), config->patience_ms);
 	for (;;) {
-		bool known = poll_workers(config, graceful_close.how, &left);
+		bool known = poll_workers(config, state.how, &left);
 		uint64_t now_ms = clock_ms();
 
 		if (known && left > 0)

@@ -45,6 +45,6 @@ struct graceful_close_config {
 };
 
 /* Returns when the clients of the node are gone. */
-void graceful_close_run(const struct graceful_close_config *clients) ON_MAIN;
+void graceful_close_run(const struct graceful_close_config *config) ON_MAIN;
 
 #endif
