@@ -56,7 +56,7 @@ static struct resolver *
 start(const char *first, const char *second, const char *third)
 {
 	const char *hosts[] = { first, second, third };
-	struct resolver_config config = { .count = 3, .step_ms = 2, .lookup = lookup, .absent = absent, .tell = tell,
+	struct resolver_config config = { .count = 3, .step_ms = 2, .lookup = lookup, .absent = absent, .on_moved = tell,
 		.context = &told, .family = RESOLVER_IPV6_FIRST };
 	struct resolver *resolver;
 	struct error error;

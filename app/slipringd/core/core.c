@@ -269,7 +269,7 @@ seed_moved(void *context, uint32_t i, const struct resolver_name *name)
 enum status
 core_start(struct core *core, struct error *error)
 {
-	struct resolver_config seeds = { .absent = absent_seeds, .tell = seed_moved, .context = core };
+	struct resolver_config seeds = { .absent = absent_seeds, .on_moved = seed_moved, .context = core };
 	int failed;
 
 	if (seeds_watch(&core->config, &seeds, &core->resolver, error) != STATUS_OK)

@@ -151,7 +151,7 @@ look_up(struct resolver *r, uint32_t i)
 	name->address = address;
 	pthread_mutex_lock(&r->mutex);
 	if (!r->stop)
-		r->config.tell(r->config.context, i, name);
+		r->config.on_moved(r->config.context, i, name);
 	pthread_mutex_unlock(&r->mutex);
 	return true;
 }

@@ -50,7 +50,7 @@ struct resolver_config {
 	/* Bit i: name i is to be looked up again. */
 	uint32_t (*absent)(void *context);
 	/* Name i has another address. */
-	void (*tell)(void *context, uint32_t i, const struct resolver_name *name);
+	void (*on_moved)(void *context, uint32_t i, const struct resolver_name *name);
 	void *context;
 };
 

@@ -308,7 +308,7 @@ open_signals(void)
 static ON_MAIN enum status
 start(struct witness *w, const struct config *config, struct error *error)
 {
-	struct resolver_config seeds = { .absent = absent, .tell = tell_moved, .context = w };
+	struct resolver_config seeds = { .absent = absent, .on_moved = tell_moved, .context = w };
 
 	if (!seal_start())
 		return error_set(error, STATUS_UNAVAILABLE, "libsodium does not start");
