@@ -5,23 +5,23 @@
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
 
-#define PATIENCE_NS (10 * NS_PER_SEC) /* what is missing for a shorter time, as when nodes start, is no news */
-#define TELL_NS (15 * NS_PER_SEC)     /* a line about the cluster's copies in so long; */
-#define AHEAD_NS (3 * TELL_NS)        /* but some may come at once */
+#define WAITING_GRACE_NS (10 * NS_PER_SEC) /* what is missing for a shorter time, as when nodes start, is no news */
+#define LOG_INTERVAL_NS (15 * NS_PER_SEC)     /* a line about the cluster's copies in so long; */
+#define LOG_BURST_NS (3 * LOG_INTERVAL_NS)        /* but some may come at once */
 
 /* Whether a line about the cluster's copies may be written now. */
 static bool
-may_tell(struct core_replication_logged *told, uint64_t now_ns)
+take_log_token(struct core_replication_logged *logged, uint64_t now_ns)
 {
-	if (told->due_ns > now_ns + AHEAD_NS)
+	if (logged->due_ns > now_ns + LOG_BURST_NS)
 		return false;
-	told->due_ns = (told->due_ns > now_ns ? told->due_ns : now_ns) + TELL_NS;
+	logged->due_ns = (logged->due_ns > now_ns ? logged->due_ns : now_ns) + LOG_INTERVAL_NS;
 	return true;
 }
 
 /* What the log is to know of. */
 static enum core_replication_state
-news_of(const struct cluster_view *cluster, const struct census *census)
+state_of(const struct cluster_view *cluster, const struct census *census)
 {
 	switch (replication_status_of(cluster)) {
 	case REPLICATION_STATUS_WAITING:
@@ -34,12 +34,12 @@ news_of(const struct cluster_view *cluster, const struct census *census)
 }
 
 static void
-tell(enum core_replication_state before, enum core_replication_state news, const struct cluster_view *cluster, const struct census *census)
+log_transition(enum core_replication_state before, enum core_replication_state state, const struct cluster_view *cluster, const struct census *census)
 {
 	char advice[ADVICE_TEXT_SIZE];
 	bool urgent = replication_status_advice(cluster, census, advice);
 
-	switch (news) {
+	switch (state) {
 	case CORE_REPLICATION_OFF:
 		log_info("copies: none are kept from now on, as replication_factor is 1");
 		break;
@@ -59,28 +59,28 @@ tell(enum core_replication_state before, enum core_replication_state news, const
 
 /* The table says the same on every node, and so does each log. */
 static void
-tell_state(struct core *core, const struct cluster_view *cluster)
+log_state(struct core *core, const struct cluster_view *cluster)
 {
-	struct core_replication_logged *told = &core->replication_logged;
+	struct core_replication_logged *logged = &core->replication_logged;
 	const struct census *census = &core->window.view.census;
-	enum core_replication_state news = news_of(cluster, census);
+	enum core_replication_state state = state_of(cluster, census);
 	uint64_t now_ns = core->now.mono_ns;
 
 	if (core->window.view.census_epoch != cluster->epoch)
 		return; /* workers do not know this table yet */
-	if (cluster->epoch == 0 || news == told->news) {
-		told->since_ns = now_ns;
+	if (cluster->epoch == 0 || state == logged->state) {
+		logged->since_ns = now_ns;
 		return;
 	}
-	if ((news == CORE_REPLICATION_WAITING && now_ns < told->since_ns + PATIENCE_NS) || !may_tell(told, now_ns))
+	if ((state == CORE_REPLICATION_WAITING && now_ns < logged->since_ns + WAITING_GRACE_NS) || !take_log_token(logged, now_ns))
 		return;
-	tell(told->news, news, cluster, census);
-	told->news = news;
+	log_transition(logged->state, state, cluster, census);
+	logged->state = state;
 }
 
 /* Owners change, and the new ones are filled first. */
 static void
-tell_moves(struct core *core)
+log_moves(struct core *core)
 {
 	uint32_t moving = core->window.view.census.moving;
 
@@ -94,7 +94,7 @@ tell_moves(struct core *core)
 }
 
 static void
-tell_emptied(struct core *core, const struct cluster_view *cluster)
+log_emptied(struct core *core, const struct cluster_view *cluster)
 {
 	uint64_t emptied = cluster->slots_emptied - core->replication_logged.emptied;
 
@@ -130,7 +130,7 @@ log_without_data(struct core *core, const struct replication_view *copies)
 }
 
 static void
-tell_differences(struct core *core, const struct replication_view *copies)
+log_differences(struct core *core, const struct replication_view *copies)
 {
 	uint64_t count = copies->counters.differences - core->replication_logged.differences;
 
@@ -151,7 +151,7 @@ name_of(const struct core *core, uint64_t id)
 
 /* This node has filled another one. */
 static void
-tell_filled(struct core *core, const struct replication_view *copies)
+log_resyncs(struct core *core, const struct replication_view *copies)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
@@ -176,7 +176,7 @@ core_replication_log_silent(const struct core *core, uint64_t id)
 }
 
 static void
-tell_leases(struct core *core, const struct cluster_view *cluster)
+log_expired_lease(struct core *core, const struct cluster_view *cluster)
 {
 	static struct log_limit limit = LOG_LIMIT(30000);
 
@@ -206,7 +206,7 @@ name_missing(const struct serve_ring *ring, char *text, size_t size)
 
 /* Writes are refused since this table, or no more. */
 static void
-tell_refused(struct core *core)
+log_refused_writes(struct core *core)
 {
 	const struct serve_ring *ring = node_logic_table(&core->logic);
 	char missing[256];
@@ -237,15 +237,15 @@ core_replication_log(struct core *core)
 {
 	const struct core_view *view = &core->window.view;
 
-	tell_state(core, &view->cluster);
-	tell_moves(core);
-	tell_emptied(core, &view->cluster);
+	log_state(core, &view->cluster);
+	log_moves(core);
+	log_emptied(core, &view->cluster);
 	log_restored(core);
 	log_without_data(core, &view->copies);
-	tell_differences(core, &view->copies);
-	tell_filled(core, &view->copies);
-	tell_leases(core, &view->cluster);
-	tell_refused(core);
+	log_differences(core, &view->copies);
+	log_resyncs(core, &view->copies);
+	log_expired_lease(core, &view->cluster);
+	log_refused_writes(core);
 	log_readiness(core, &view->readiness);
 }
 
