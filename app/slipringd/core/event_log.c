@@ -5,7 +5,7 @@
 
 #include "slipringd/log.h"
 
-#define JOINING_TOLD_NS (5 * NS_PER_SEC)
+#define JOINING_LOG_NS (5 * NS_PER_SEC)
 
 static const char *
 state_name(uint8_t state)
@@ -30,15 +30,15 @@ event_log_convert(struct core_event *event, const struct cluster *cluster, const
 }
 
 static void
-tell_state(const struct core_event *e)
+log_member_state(const struct core_event *e)
 {
 	enum log_level level = e->state == PEER_SUSPECTED || e->state == PEER_DEAD ? LOG_LEVEL_WARN : LOG_LEVEL_INFO;
-	const char *who = e->witness ? "witness " : "";
+	const char *role = e->witness ? "witness " : "";
 
 	if (e->state_before == 0)
-		log_write(level, "cluster: %s%s is known, %s", who, e->id, state_name(e->state));
+		log_write(level, "cluster: %s%s is known, %s", role, e->id, state_name(e->state));
 	else
-		log_write(level, "cluster: %s%s is %s (was %s, incarnation %u)", who, e->id, state_name(e->state),
+		log_write(level, "cluster: %s%s is %s (was %s, incarnation %u)", role, e->id, state_name(e->state),
 		    state_name(e->state_before), e->incarnation);
 }
 
@@ -52,7 +52,7 @@ event_log_write(const struct cluster_config *config, const struct core_event *e)
 	peer_text_print(&e->address, address);
 	switch (e->news) {
 	case CLUSTER_STATE:
-		tell_state(e);
+		log_member_state(e);
 		break;
 	case CLUSTER_RESTARTED:
 		log_info("cluster: %s has restarted", e->id);
@@ -133,10 +133,10 @@ event_log_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES
 	char silent[256];
 
 	if (*due_ns == 0)
-		*due_ns = cluster->now_ns + JOINING_TOLD_NS;
+		*due_ns = cluster->now_ns + JOINING_LOG_NS;
 	if (cluster->now_ns < *due_ns)
 		return;
-	*due_ns = cluster->now_ns + 2 * JOINING_TOLD_NS;
+	*due_ns = cluster->now_ns + 2 * JOINING_LOG_NS;
 	silent_text(cluster, hosts, silent, sizeof silent);
 	log_warn("cluster %s: not let in yet; of %u seeds %s did not answer (their address, cluster.name, the key?); a new cluster needs "
 	    "%u of %u founders, which are the seeds and this node", config->name, config->seed_count, *silent ? silent : "none",
@@ -152,14 +152,14 @@ event_log_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES
 static bool
 is_due(uint64_t now_ns, const uint8_t ip[16])
 {
-	static uint64_t told_ns;
-	static uint8_t told[16];
-	uint64_t wait_ns = (memcmp(told, ip, sizeof told) == 0 ? 30 : 1) * NS_PER_SEC;
+	static uint64_t logged_ns;
+	static uint8_t logged_ip[16];
+	uint64_t wait_ns = (memcmp(logged_ip, ip, sizeof logged_ip) == 0 ? 30 : 1) * NS_PER_SEC;
 
-	if (told_ns && now_ns - told_ns < wait_ns)
+	if (logged_ns && now_ns - logged_ns < wait_ns)
 		return false;
-	told_ns = now_ns;
-	memcpy(told, ip, sizeof told);
+	logged_ns = now_ns;
+	memcpy(logged_ip, ip, sizeof logged_ip);
 	return true;
 }
 
