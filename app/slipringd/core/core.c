@@ -59,7 +59,7 @@ send_mail(struct core *core, const struct node_action *action)
 }
 
 static ON_CORE void
-announce(struct core *core, const struct node_action *action)
+on_published(struct core *core, const struct node_action *action)
 {
 	for (uint32_t wake = action->wake; wake != 0; wake &= wake - 1)
 		mailbox_kick(core->mailboxes[__builtin_ctz(wake)]);
@@ -69,7 +69,7 @@ announce(struct core *core, const struct node_action *action)
 }
 
 static ON_CORE void
-carry_out(struct core *core, const struct node_action *action)
+execute_action(struct core *core, const struct node_action *action)
 {
 	switch (action->kind) {
 	case NODE_NOTHING:
@@ -101,13 +101,13 @@ carry_out(struct core *core, const struct node_action *action)
 		peer_io_flush(core->io);
 		break;
 	case NODE_PUBLISHED:
-		announce(core, action);
+		on_published(core, action);
 		break;
 	}
 }
 
 static ON_CORE bool
-round_of(struct core *core)
+run_round(struct core *core)
 {
 	uint64_t start = io_cycles();
 	struct node_action action;
@@ -119,7 +119,7 @@ round_of(struct core *core)
 		core->logic.linked = atomic_load_explicit(core->config.link, memory_order_relaxed) % 2 == 0;
 	node_logic_begin(&core->logic, core->now);
 	while (node_logic_next(&core->logic, &action))
-		carry_out(core, &action);
+		execute_action(core, &action);
 	core_view_tick(core);
 	busy = core->logic.busy;
 	if (busy) {
@@ -133,7 +133,7 @@ round_of(struct core *core)
 
 /* Until the next deadline; 0: it has passed. */
 static ON_CORE uint32_t
-wait_of(struct core *core)
+time_to_deadline_us(struct core *core)
 {
 	uint64_t deadline = node_logic_deadline(&core->logic, core->now), wait_us;
 
@@ -153,7 +153,7 @@ core_main(void *argument)
 	role_core_begin();
 	pthread_setname_np(pthread_self(), "core");
 	while (!atomic_load_explicit(&core->stop, memory_order_relaxed)) {
-		uint32_t wait_us = round_of(core) ? 0 : wait_of(core);
+		uint32_t wait_us = run_round(core) ? 0 : time_to_deadline_us(core);
 
 		if (wait_us > 0)
 			io_wait_us(NULL, peer_io_bell(core->io), wait_us);
@@ -167,7 +167,7 @@ core_round(void *context)
 	struct core *core = context;
 
 	role_core_begin(); /* no other thread has it */
-	return !atomic_load_explicit(&core->stop, memory_order_relaxed) && round_of(core);
+	return !atomic_load_explicit(&core->stop, memory_order_relaxed) && run_round(core);
 }
 
 uint32_t
@@ -180,7 +180,7 @@ core_wait_us(void *context)
 	role_core_begin();
 	if (atomic_load_explicit(&core->stop, memory_order_relaxed))
 		return SLEEP_MAX_US;
-	wait_us = wait_of(core); /* it reads the clock */
+	wait_us = time_to_deadline_us(core); /* it reads the clock */
 	if (halt_poll(&core->halt_poll, core->now.mono_ns, forward->counters.asked, forward->first_job != NULL))
 		return 0;
 	return wait_us;
@@ -198,7 +198,7 @@ core_take(void *context, struct now now, struct mail *mail)
 /* --- start and stop ------------------------------------------------------------------------ */
 
 static bool
-init(struct core *core, struct error *error)
+init_core(struct core *core, struct error *error)
 {
 	struct cluster_config *config = &core->config.cluster;
 	const struct node_logic_config logic = { .cluster = &core->cluster, .actions = &core->actions,
@@ -245,7 +245,7 @@ core_create(const struct core_config *config, struct peer_io *io, struct counter
 	core->config = *config;
 	core->io = io;
 	core->counters = counters;
-	if (init(core, error))
+	if (init_core(core, error))
 		return core;
 	free(core);
 	return NULL;
