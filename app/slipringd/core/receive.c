@@ -7,7 +7,7 @@
 enum { CONTROL_BURSTS = 8, DATA_BURSTS = 4 };
 
 static ON_CORE void
-packet_in(struct core *core, struct peer_frame *frame)
+handle_packet(struct core *core, struct peer_frame *frame)
 {
 	struct cluster_event event = { .kind = CLUSTER_PACKET, .data = frame->bytes, .len = frame->len };
 	struct now now = core->now;
@@ -25,7 +25,7 @@ packet_in(struct core *core, struct peer_frame *frame)
 }
 
 static ON_CORE uint32_t
-burst_in(struct core *core, enum peer_class class)
+receive_burst(struct core *core, enum peer_class class)
 {
 	struct peer_frame *frames[CORE_BURST];
 	uint32_t n = peer_io_receive(core->io, class, frames, CORE_BURST);
@@ -34,7 +34,7 @@ burst_in(struct core *core, enum peer_class class)
 		if (frames[i]->kind == PEER_KIND_ARP)
 			core_net_arp(core, frames[i]);
 		else
-			packet_in(core, frames[i]);
+			handle_packet(core, frames[i]);
 	if (n)
 		peer_io_give(core->io, frames, n);
 	return n;
@@ -42,12 +42,12 @@ burst_in(struct core *core, enum peer_class class)
 
 /* For time's sake even they come in portions. */
 static ON_CORE uint32_t
-control_in(struct core *core)
+receive_control(struct core *core)
 {
 	uint32_t n = 0, got = CORE_BURST;
 
 	for (int i = 0; i < CONTROL_BURSTS && got == CORE_BURST; i++)
-		n += got = burst_in(core, PEER_CLASS_CONTROL);
+		n += got = receive_burst(core, PEER_CLASS_CONTROL);
 	return n;
 }
 
@@ -58,8 +58,8 @@ core_receive(struct core *core)
 	uint32_t n = 0, got = CORE_BURST;
 
 	for (int i = 0; i < DATA_BURSTS && got == CORE_BURST; i++) {
-		n += control_in(core);
-		n += got = burst_in(core, PEER_CLASS_DATA);
+		n += receive_control(core);
+		n += got = receive_burst(core, PEER_CLASS_DATA);
 	}
 	return n > 0;
 }
