@@ -5,7 +5,7 @@
 
 /* Before the step's packets leave: they may carry a vote for this epoch. */
 static void
-floor_keep(struct core *core)
+persist_floor(struct core *core)
 {
 	static struct log_limit limit = LOG_LIMIT(10000);
 	uint64_t floor = cluster_epoch_floor(&core->cluster);
@@ -24,7 +24,7 @@ floor_keep(struct core *core)
 void
 core_apply_actions(struct core *core)
 {
-	floor_keep(core);
+	persist_floor(core);
 	for (uint32_t i = 0; i < core->actions.count; i++) {
 		const struct cluster_action *action = &core->actions.list[i];
 
