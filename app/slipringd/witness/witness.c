@@ -46,7 +46,7 @@ struct witness {
 	uint64_t alive_ns;         /* the service manager was told last */
 	enum vote vote;
 	bool leaving, over, refused;
-	_Atomic uint32_t absent;   /* bit i: no live member is at seed i's address */
+	_Atomic uint32_t absent_seeds;   /* bit i: no live member is at seed i's address */
 };
 
 /* A seed's name has another address. */
@@ -70,7 +70,7 @@ clock_read(struct witness *w)
 
 /* Before the step's packets leave: they may carry a vote for this epoch. */
 static void
-keep_floor(struct witness *w)
+persist_floor(struct witness *w)
 {
 	static struct log_limit limit = LOG_LIMIT(10000);
 	uint64_t floor = cluster_epoch_floor(&w->cluster);
@@ -84,7 +84,7 @@ keep_floor(struct witness *w)
 }
 
 static void
-tell_vote(struct witness *w)
+log_vote(struct witness *w)
 {
 	enum vote vote = cluster_votes(&w->cluster) ? VOTE_GIVEN : VOTE_NONE;
 	unsigned long long epoch = cluster_topology(&w->cluster)->epoch;
@@ -100,7 +100,7 @@ tell_vote(struct witness *w)
 }
 
 static void
-take_news(struct witness *w, const struct cluster_action *action)
+on_cluster_event(struct witness *w, const struct cluster_action *action)
 {
 	struct core_event event = { .epoch = cluster_topology(&w->cluster)->epoch };
 
@@ -112,28 +112,28 @@ take_news(struct witness *w, const struct cluster_action *action)
 }
 
 static void
-take_topology(struct witness *w)
+on_topology(struct witness *w)
 {
 	const struct core_event event = { .epoch = cluster_topology(&w->cluster)->epoch };
 
 	event_log_write(&w->config.cluster, &event);
-	tell_vote(w);
+	log_vote(w);
 }
 
 static void
-step(struct witness *w, const struct cluster_event *event)
+step_cluster(struct witness *w, const struct cluster_event *event)
 {
 	cluster_step(&w->cluster, w->now, event, &w->actions);
-	keep_floor(w);
+	persist_floor(w);
 	for (uint32_t i = 0; i < w->actions.count; i++) {
 		const struct cluster_action *action = &w->actions.list[i];
 
 		if (action->kind == CLUSTER_SEND)
 			witness_send(&w->packets, action);
 		else if (action->kind == CLUSTER_NEWS)
-			take_news(w, action);
+			on_cluster_event(w, action);
 		else if (action->kind == CLUSTER_TOPOLOGY)
-			take_topology(w);
+			on_topology(w);
 	}
 }
 
@@ -146,7 +146,7 @@ read_packets(struct witness *w, uint32_t listener)
 
 	for (int i = 0; i < BURST && !w->over && witness_receive(&w->packets, listener, &event); i++) {
 		clock_read(w);
-		step(w, &event);
+		step_cluster(w, &event);
 		if (!w->actions.genuine)
 			event_log_unreadable(&w->config.cluster, w->actions.verdict, &event.from, w->now.mono_ns);
 	}
@@ -158,12 +158,12 @@ read_moved(struct witness *w)
 	struct moved moved;
 
 	if (read(w->moved[0], &moved, sizeof moved) == sizeof moved)
-		step(w, &(struct cluster_event){ .kind = CLUSTER_SEED, .id = moved.seed, .from = moved.address });
+		step_cluster(w, &(struct cluster_event){ .kind = CLUSTER_SEED, .id = moved.seed, .from = moved.address });
 }
 
 /* In the middle of reload_run(). */
 static void
-take_keys(void *context, const struct core_settings *settings)
+on_new_keys(void *context, const struct core_settings *settings)
 {
 	struct witness *w = context;
 
@@ -194,7 +194,7 @@ read_signal(struct witness *w)
 	} else if (signal.ssi_signo == SIGUSR1 && !w->leaving) {
 		log_info("leaving cluster %s for good", w->config.cluster.name);
 		w->leaving = true;
-		step(w, &(struct cluster_event){ .kind = CLUSTER_LEAVE });
+		step_cluster(w, &(struct cluster_event){ .kind = CLUSTER_LEAVE });
 	} else if (signal.ssi_signo != SIGUSR1) {
 		log_info("stopping: %s", strsignal((int)signal.ssi_signo));
 		w->over = true;
@@ -205,13 +205,13 @@ read_signal(struct witness *w)
 
 /* Every second: what others want to know of this process. */
 static void
-show_life(struct witness *w)
+report_liveness(struct witness *w)
 {
 	if (w->now.mono_ns < w->alive_ns + NS_PER_SEC)
 		return;
 	w->alive_ns = w->now.mono_ns;
 	notify_send("WATCHDOG=1");
-	atomic_store_explicit(&w->absent, w->resolver ? seeds_absent(&w->cluster) : 0, memory_order_relaxed);
+	atomic_store_explicit(&w->absent_seeds, w->resolver ? seeds_absent(&w->cluster) : 0, memory_order_relaxed);
 	if (w->cluster.standing == PEER_JOINING)
 		event_log_joining(&w->cluster, w->config.seed_hosts, &w->joining_ns);
 }
@@ -229,7 +229,7 @@ wait_ms(const struct witness *w)
 }
 
 static void
-loop(struct witness *w)
+run_loop(struct witness *w)
 {
 	struct pollfd waits[2 + SOCK_BIND_MAX] = { { w->signals, POLLIN, 0 }, { w->moved[0], POLLIN, 0 } };
 	const struct sock_listeners *listeners = &w->packets.listeners;
@@ -250,22 +250,22 @@ loop(struct witness *w)
 			read_moved(w);
 		clock_read(w);
 		if (!w->over && w->now.mono_ns >= cluster_deadline(&w->cluster))
-			step(w, &(struct cluster_event){ .kind = CLUSTER_TICK });
-		show_life(w);
+			step_cluster(w, &(struct cluster_event){ .kind = CLUSTER_TICK });
+		report_liveness(w);
 	}
 }
 
 /* --- start and stop ------------------------------------------------------------------------------ */
 
 static uint32_t
-absent(void *context)
+absent_seeds(void *context)
 {
-	return atomic_load_explicit(&((struct witness *)context)->absent, memory_order_relaxed);
+	return atomic_load_explicit(&((struct witness *)context)->absent_seeds, memory_order_relaxed);
 }
 
 /* On the resolver's thread. A pipe takes so few bytes whole. */
 static void
-tell_moved(void *context, uint32_t i, const struct resolver_name *name)
+on_seed_moved(void *context, uint32_t i, const struct resolver_name *name)
 {
 	const struct witness *w = context;
 	const struct moved moved = { i, name->address };
@@ -306,9 +306,9 @@ open_signals(void)
 }
 
 static ON_MAIN enum status
-start(struct witness *w, const struct config *config, struct error *error)
+start_witness(struct witness *w, const struct config *config, struct error *error)
 {
-	struct resolver_config seeds = { .absent = absent, .on_moved = tell_moved, .context = w };
+	struct resolver_config seeds = { .absent_seeds = absent_seeds, .on_moved = on_seed_moved, .context = w };
 
 	if (!seal_start())
 		return error_set(error, STATUS_UNAVAILABLE, "libsodium does not start");
@@ -331,16 +331,16 @@ witness_run(const struct config *config, struct reload *reload, bool *refused, s
 	char address[PEER_TEXT_SIZE];
 
 	log_info("slipringd %s starting as a witness%s%s", SLIPRING_VERSION, *config->file ? ", configuration " : "", config->file);
-	if (start(&w, config, error) != STATUS_OK)
+	if (start_witness(&w, config, error) != STATUS_OK)
 		return error->status; /* the process ends, and with it whatever was taken */
 	w.reload = reload;
-	w.reload->rekey = take_keys;
+	w.reload->rekey = on_new_keys;
 	w.reload->context = &w;
 	reload_init(w.reload, config, NULL, NULL);
 	peer_text_print(&w.config.cluster.address, address);
 	log_info("ready: witness of cluster %s, at %s", w.config.cluster.name, address);
 	notify_send("READY=1\nSTATUS=joining cluster %s", w.config.cluster.name);
-	loop(&w);
+	run_loop(&w);
 	notify_send("STOPPING=1");
 	if (w.leaving)
 		log_info("cluster %s: %s", w.config.cluster.name, w.cluster.left ? "left" : "gone without goodbye");
