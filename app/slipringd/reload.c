@@ -31,7 +31,7 @@ reload_config(struct reload *reload, struct config *config)
 /* --- steps that may fail ------------------------------------------------------------------- */
 
 static bool
-fail(struct problems *problems, const struct error *error)
+add_error(struct problems *problems, const struct error *error)
 {
 	problems_add(problems, false, "%s", error->text);
 	return false;
@@ -39,7 +39,7 @@ fail(struct problems *problems, const struct error *error)
 
 /* What the node will have: what is in force, but for settings that it can take. */
 static bool
-merge(const struct reload *reload, const struct config *read, struct config *next, struct config_changes *changes, struct problems *problems)
+merge_live_settings(const struct reload *reload, const struct config *read, struct config *next, struct config_changes *changes, struct problems *problems)
 {
 	const struct schema schema = config_schema((uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE));
 
@@ -73,7 +73,7 @@ read_secrets(const struct reload *reload, const struct config *next, struct core
 	/* The last step that may fail, and it changes nothing then. */
 	if (status == STATUS_OK)
 		status = api_reload(next, reload->security, &error);
-	return status == STATUS_OK || fail(problems, &error);
+	return status == STATUS_OK || add_error(problems, &error);
 }
 
 /* --- steps that may not -------------------------------------------------------------------- */
@@ -93,7 +93,7 @@ apply_to_node(const struct reload *reload, struct config *next, struct core_sett
 }
 
 static void
-apply(struct reload *reload, struct config *next, struct core_settings *core, struct config_changes *changes)
+apply_settings(struct reload *reload, struct config *next, struct core_settings *core, struct config_changes *changes)
 {
 	if (next->log_level != reload->config.log_level)
 		log_level_set((enum log_level)next->log_level);
@@ -107,7 +107,7 @@ apply(struct reload *reload, struct config *next, struct core_settings *core, st
 /* --- all of it ----------------------------------------------------------------------------- */
 
 static void
-tell(const struct reload *reload, bool good, const struct config_changes *changes, const struct problems *problems)
+log_result(const struct reload *reload, bool good, const struct config_changes *changes, const struct problems *problems)
 {
 	const char *file = *reload->config.file ? reload->config.file : "no file";
 	char text[LIST_SIZE];
@@ -126,7 +126,7 @@ tell(const struct reload *reload, bool good, const struct config_changes *change
 }
 
 static bool
-run(struct reload *reload, struct config_changes *changes, struct problems *problems)
+read_and_apply(struct reload *reload, struct config_changes *changes, struct problems *problems)
 {
 	struct config *read = calloc(2, sizeof *read), *next = read + 1;
 	struct core_settings core = { .key_count = 0 };
@@ -135,12 +135,12 @@ run(struct reload *reload, struct config_changes *changes, struct problems *prob
 
 	if (read) {
 		config_load(read, reload->argc, reload->argv, environ, &action, problems);
-		good = problems->errors == 0 && merge(reload, read, next, changes, problems) && read_secrets(reload, next, &core, problems);
+		good = problems->errors == 0 && merge_live_settings(reload, read, next, changes, problems) && read_secrets(reload, next, &core, problems);
 	} else {
 		problems_add(problems, false, "no memory to read the configuration again");
 	}
 	if (good)
-		apply(reload, next, &core, changes);
+		apply_settings(reload, next, &core, changes);
 	explicit_bzero(&core, sizeof core);
 	free(read);
 	return good;
@@ -154,8 +154,8 @@ reload_run(struct reload *reload, struct config_changes *changes, struct problem
 	*problems = (struct problems){ .count = 0 };
 	*changes = (struct config_changes){ .live.count = 0 };
 	pthread_mutex_lock(&reload->mutex);
-	good = run(reload, changes, problems);
-	tell(reload, good, changes, problems);
+	good = read_and_apply(reload, changes, problems);
+	log_result(reload, good, changes, problems);
 	pthread_mutex_unlock(&reload->mutex);
 	return good;
 }
