@@ -20,7 +20,7 @@ keys_array(const struct config_list *list)
 
 /* All mistakes in one text: whoever mends one wants to know of the others. */
 static void
-refuse(const struct problems *problems, struct http_reply *reply)
+refuse_bad_config(const struct problems *problems, struct http_reply *reply)
 {
 	char text[TEXT_SIZE];
 	size_t at = 0;
@@ -47,6 +47,6 @@ api_reload_post(const struct api_config *config, const struct http_request *requ
 	if (config->reload->run(config->reload->context, &changes, problems))
 		reply->json = json_pack("{s:o, s:o}", "changed", keys_array(&changes.live), "restart", keys_array(&changes.restart));
 	else
-		refuse(problems, reply);
+		refuse_bad_config(problems, reply);
 	free(problems);
 }
