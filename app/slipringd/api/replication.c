@@ -40,7 +40,7 @@ api_replication_is_leader(const struct api_view *view, uint16_t slot, unsigned n
 /* --- status ------------------------------------------------------------------------------ */
 
 static json_t *
-fill_json(const struct replication_replica *replica)
+resync_json(const struct replication_replica *replica)
 {
 	if (!replica->filling)
 		return json_null();
@@ -49,7 +49,7 @@ fill_json(const struct replication_replica *replica)
 }
 
 static json_t *
-filled_json(const struct resync_summary *last)
+last_resync_json(const struct resync_summary *last)
 {
 	if (last->number == 0)
 		return json_null();
@@ -65,7 +65,7 @@ replica_object(const struct api_view *view, const struct replication_replica *re
 	api_replication_node_name(view, replica->id, name);
 	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "node_id", name, "slots_in_sync", (json_int_t)replica->synced, "slots_missing",
 	    (json_int_t)replica->missing, "lag_records", (json_int_t)replica->lag, "lag_ms", (json_int_t)(replica->lag_ns / NS_PER_MS),
-	    "filling", fill_json(replica), "filled", filled_json(&replica->last));
+	    "filling", resync_json(replica), "filled", last_resync_json(&replica->last));
 }
 
 json_t *
