@@ -49,31 +49,31 @@ memory_held_by(pid_t process)
 }
 
 /* A start has taken its pages long before. */
-enum { TURN_WAIT_MS = 10000 };
+enum { START_LOCK_WAIT_MS = 10000 };
 
-static int turn = -1;
+static int start_lock_fd = -1;
 
 void
 memory_start_lock(void)
 {
 	const struct timespec pause = { 0, 1000000 };
 
-	turn = open("/proc/sys/vm/nr_hugepages", O_RDONLY | O_CLOEXEC);
-	for (uint32_t ms = 0; turn >= 0 && ms < TURN_WAIT_MS && flock(turn, LOCK_EX | LOCK_NB) != 0; ms++)
+	start_lock_fd = open("/proc/sys/vm/nr_hugepages", O_RDONLY | O_CLOEXEC);
+	for (uint32_t ms = 0; start_lock_fd >= 0 && ms < START_LOCK_WAIT_MS && flock(start_lock_fd, LOCK_EX | LOCK_NB) != 0; ms++)
 		nanosleep(&pause, NULL);
 }
 
 void
 memory_start_unlock(void)
 {
-	if (turn >= 0)
-		close(turn);
-	turn = -1;
+	if (start_lock_fd >= 0)
+		close(start_lock_fd);
+	start_lock_fd = -1;
 }
 
 /* Too few huge pages: an error that says what to run, or doing without. */
 static void
-tell_shortage(const struct config *config, const struct memory *memory, uint64_t bytes, uint64_t huge_free_bytes,
+report_shortage(const struct config *config, const struct memory *memory, uint64_t bytes, uint64_t huge_free_bytes,
     struct problems *problems)
 {
 	unsigned long long needed = (bytes + memory->page_bytes - 1) / memory->page_bytes;
@@ -99,7 +99,7 @@ memory_decide(const struct config *config, uint64_t bytes, uint64_t huge_free_by
 
 	read_memory(&memory);
 	if (config->huge_pages != HUGE_PAGES_NO && no_huge)
-		tell_shortage(config, &memory, bytes, huge_free_bytes, problems);
+		report_shortage(config, &memory, bytes, huge_free_bytes, problems);
 	/* Not refused: what others hold now they may give back before the cache is full. */
 	if (memory.available && needed > memory.available + small_free_bytes)
 		problems_add(problems, true, "memory: the node may grow to %llu MiB, and %llu MiB are available now; once they are used "
