@@ -28,7 +28,7 @@ effective_capabilities(void)
 }
 
 static void
-need(struct missing *missing, unsigned capability, const char *name)
+require_capability(struct missing *missing, unsigned capability, const char *name)
 {
 	size_t len = strlen(missing->names);
 
@@ -38,12 +38,12 @@ need(struct missing *missing, unsigned capability, const char *name)
 
 /* AF_XDP's packet memory is locked, and what vfio shows to a card. */
 static void
-need_locked(struct missing *missing, const struct io_profile *profile)
+require_locked_memory(struct missing *missing, const struct io_profile *profile)
 {
 	struct rlimit limit;
 
 	if (getrlimit(RLIMIT_MEMLOCK, &limit) != 0 || limit.rlim_cur < (uint64_t)profile->mbufs * 4096)
-		need(missing, CAP_IPC_LOCK, "cap_ipc_lock");
+		require_capability(missing, CAP_IPC_LOCK, "cap_ipc_lock");
 }
 
 /*
@@ -57,12 +57,12 @@ rights_check(const struct io_profile *profile, struct error *error)
 	char program[PATH_MAX];
 
 	if (xdp || strcmp(profile->driver, "net_af_packet") == 0) {
-		need(&missing, CAP_NET_RAW, "cap_net_raw");
-		need(&missing, CAP_NET_ADMIN, "cap_net_admin");
+		require_capability(&missing, CAP_NET_RAW, "cap_net_raw");
+		require_capability(&missing, CAP_NET_ADMIN, "cap_net_admin");
 	}
 	if (xdp) {
-		need(&missing, CAP_SYS_ADMIN, "cap_sys_admin");
-		need_locked(&missing, profile);
+		require_capability(&missing, CAP_SYS_ADMIN, "cap_sys_admin");
+		require_locked_memory(&missing, profile);
 	}
 	if (!*missing.names)
 		return STATUS_OK;
@@ -80,13 +80,13 @@ rights_check_card(const struct io_profile *profile, const char *card, enum bindi
 	struct missing missing = { .have = effective_capabilities() };
 
 	if (way == BINDING_VERBS)
-		need(&missing, CAP_NET_RAW, "cap_net_raw");
+		require_capability(&missing, CAP_NET_RAW, "cap_net_raw");
 	if (way == BINDING_PHYSICAL || way == BINDING_PORTS)
-		need(&missing, CAP_SYS_ADMIN, "cap_sys_admin");
+		require_capability(&missing, CAP_SYS_ADMIN, "cap_sys_admin");
 	if (way == BINDING_PORTS)
-		need(&missing, CAP_SYS_RAWIO, "cap_sys_rawio");
+		require_capability(&missing, CAP_SYS_RAWIO, "cap_sys_rawio");
 	if (way == BINDING_VFIO || way == BINDING_VERBS)
-		need_locked(&missing, profile);
+		require_locked_memory(&missing, profile);
 	if (!*missing.names)
 		return STATUS_OK;
 	return error_set(error, STATUS_UNAVAILABLE, "card %s needs rights this process lacks (%s): run it as root; under systemd "
