@@ -9,7 +9,7 @@
 #include "machine/merging.h"
 
 static void
-names_of(uint32_t which, char *text, size_t size)
+format_features(uint32_t which, char *text, size_t size)
 {
 	size_t at = 0;
 
@@ -20,7 +20,7 @@ names_of(uint32_t which, char *text, size_t size)
 }
 
 static uint32_t
-of_names(const char *text)
+parse_features(const char *text)
 {
 	uint32_t which = 0;
 
@@ -35,7 +35,7 @@ of_names(const char *text)
 }
 
 static uint32_t
-entry_of(struct segments *segments, const char *interface)
+find_or_add_entry(struct segments *segments, const char *interface)
 {
 	uint32_t i = 0;
 
@@ -57,10 +57,10 @@ segments_init(struct segments *segments, const struct config *config)
 	snprintf(segments->note, sizeof segments->note, "%s/%s.segments", config->run_dir, config->node_id);
 	FILE *file = fopen(segments->note, "r");
 	while (file && fgets(line, sizeof line, file)) {
-		uint32_t i = sscanf(line, "%63s", name) == 1 ? entry_of(segments, name) : WORKER_MAX;
+		uint32_t i = sscanf(line, "%63s", name) == 1 ? find_or_add_entry(segments, name) : WORKER_MAX;
 
 		if (i < WORKER_MAX)
-			segments->list[i].were_on = of_names(line + strlen(name));
+			segments->list[i].were_on = parse_features(line + strlen(name));
 	}
 	if (file)
 		fclose(file);
@@ -73,7 +73,7 @@ write_note(const struct segments *segments)
 	char names[128];
 
 	for (uint32_t i = 0; file && i < segments->count; i++) {
-		names_of(segments->list[i].were_on, names, sizeof names);
+		format_features(segments->list[i].were_on, names, sizeof names);
 		fprintf(file, "%s %s\n", segments->list[i].interface, names);
 	}
 	return file && fclose(file) == 0;
@@ -82,7 +82,7 @@ write_note(const struct segments *segments)
 void
 segments_split(struct segments *segments, const char *interface)
 {
-	uint32_t on, i = entry_of(segments, interface);
+	uint32_t on, i = find_or_add_entry(segments, interface);
 	char names[128];
 
 	if (i == WORKER_MAX || merging_read(interface, &on) != 0 || !on)
@@ -91,7 +91,7 @@ segments_split(struct segments *segments, const char *interface)
 	if (!write_note(segments))
 		log_warn("%s: %s; after a crash %s would stay as the node needs it", segments->note, strerror(errno), interface);
 	int failed = merging_set(interface, on, false);
-	names_of(on, names, sizeof names);
+	format_features(on, names, sizeof names);
 	if (failed)
 		log_warn("interface %s: cannot turn off %s (%s), so large values may not arrive: ethtool -K %s gro off lro off",
 		    interface, names, strerror(failed), interface);
@@ -110,7 +110,7 @@ segments_restore(struct segments *segments)
 		uint32_t were_on = segments->list[segments->count - 1].were_on;
 		int failed = merging_set(interface, were_on, true);
 
-		names_of(were_on, names, sizeof names);
+		format_features(were_on, names, sizeof names);
 		if (failed && failed != ENODEV)
 			log_warn("interface %s: cannot turn on %s again: %s", interface, names, strerror(failed));
 	}
