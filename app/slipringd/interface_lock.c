@@ -11,7 +11,7 @@
 #include "machine/holder.h"
 #include "usocket.h"
 
-enum { QUESTIONS_MAX = 64 };
+enum { LISTEN_BACKLOG = 64 };
 
 /* Both sides of a vhost-user socket name the same path; a kernel interface is one whatever drives it. */
 static socklen_t
@@ -43,7 +43,7 @@ interface_lock(const struct io_profile *profile, const char *interface, struct e
 	socklen_t len = lock_address(profile, interface, &address);
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-	if (fd >= 0 && bind(fd, (struct sockaddr *)&address, len) == 0 && listen(fd, QUESTIONS_MAX) == 0)
+	if (fd >= 0 && bind(fd, (struct sockaddr *)&address, len) == 0 && listen(fd, LISTEN_BACKLOG) == 0)
 		return fd;
 	int why = errno;
 	if (fd >= 0)
@@ -58,6 +58,6 @@ interface_lock(const struct io_profile *profile, const char *interface, struct e
 void
 interface_lock_answer(int fd)
 {
-	for (int asked; (asked = accept4(fd, NULL, NULL, SOCK_CLOEXEC)) >= 0;)
-		close(asked);
+	for (int client; (client = accept4(fd, NULL, NULL, SOCK_CLOEXEC)) >= 0;)
+		close(client);
 }
