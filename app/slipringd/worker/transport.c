@@ -14,7 +14,7 @@ enum { PACKET_SIZE = 2048 }; /* of a spare packet without a card; as much as an 
 
 /* A frame's last bytes, which stand in an item; what is not to be sent has no use for them. */
 static ON_WORKER void
-append(struct worker *w, struct pkt *pkt, const struct pkt_tail *tail)
+append_tail(struct worker *w, struct pkt *pkt, const struct pkt_tail *tail)
 {
 	if (pkt->disposition == PKT_SEND)
 		port_append(w->port, pkt, tail);
@@ -36,13 +36,13 @@ card_replies(struct worker *w, const struct reply *replies, uint32_t count)
 		/* Before net_output the payload stands where all do; it moves `data` of what it sends. */
 		tail = pkt_tail_at(pkt->disposition == PKT_SEND ? pkt->data + pkt->len :
 		    pkt->data + PKT_UDP_PAYLOAD_OFFSET + reply->payload_len - reply->tail_len);
-		append(w, pkt, &tail);
+		append_tail(w, pkt, &tail);
 	}
 }
 
 /* Packets into which no reply was written are freed. */
 static void
-settle(struct pkt *pkts, uint32_t n)
+free_unanswered(struct pkt *pkts, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
 		if (pkts[i].disposition == PKT_PENDING)
@@ -54,8 +54,8 @@ card_transmit(struct worker *w, uint32_t frames)
 {
 	struct spares *spares = &w->burst.spares;
 
-	settle(w->pkts, frames);
-	settle(spares->pkts, spares->used);
+	free_unanswered(w->pkts, frames);
+	free_unanswered(spares->pkts, spares->used);
 	port_tx(w->port, w->pkts, frames, w->counters);
 	if (spares->used)
 		port_tx(w->port, spares->pkts, spares->used, w->counters);
@@ -88,7 +88,7 @@ card_segments_out(struct worker *w)
 	tcp_frames_output(&w->net, w->tcp_frames, n);
 	for (uint32_t i = 0; i < n; i++)
 		if (w->tcp_frames[i].tail.len)
-			append(w, w->tcp_frames[i].pkt, &w->tcp_frames[i].tail);
+			append_tail(w, w->tcp_frames[i].pkt, &w->tcp_frames[i].tail);
 	return n;
 }
 
