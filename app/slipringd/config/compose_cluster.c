@@ -38,7 +38,7 @@ compose_net(const struct config *config, struct neighbour_config *net)
 }
 
 static void
-compose_figures(const struct config *config, struct cluster_config *cluster)
+compose_settings(const struct config *config, struct cluster_config *cluster)
 {
 	cluster_config_default(cluster);
 	cluster_config_interval(cluster, config->cluster_gossip_interval);
@@ -65,7 +65,7 @@ compose_cluster(const struct config *config, struct core_config *core, struct er
 	struct cluster_config *cluster = &core->cluster;
 
 	memset(core, 0, sizeof *core);
-	compose_figures(config, cluster);
+	compose_settings(config, cluster);
 	compose_net(config, &core->net);
 	core->port = (uint16_t)config->cluster_port;
 	core->write_level = (enum level)config->cluster_write_consistency;
