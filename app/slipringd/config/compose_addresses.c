@@ -27,7 +27,7 @@ struct composer {
 };
 
 static void
-warn_of(const struct composer *c, const char *text)
+report_warning(const struct composer *c, const char *text)
 {
 	if (c->problems)
 		problems_add(c->problems, true, "%s", text);
@@ -115,7 +115,7 @@ enum answer { ANSWER_GOOD, ANSWER_NONE, ANSWER_OUTDATED };
 enum { PROBLEM_SIZE = 320 };
 
 static enum answer
-ask_own(const struct composer *c, const char *key, const char *host, struct peer_address *address,
+lookup_own_name(const struct composer *c, const char *key, const char *host, struct peer_address *address,
     char problem[PROBLEM_SIZE])
 {
 	int failed = resolver_ask(host, c->core->family, address);
@@ -139,12 +139,12 @@ static enum status
 resolve_own(const struct composer *c, const char *key, const char *host, struct peer_address *address)
 {
 	char problem[PROBLEM_SIZE];
-	enum answer answer = ask_own(c, key, host, address, problem);
+	enum answer answer = lookup_own_name(c, key, host, address, problem);
 
 	if (answer == ANSWER_GOOD)
 		return STATUS_OK;
 	if (c->problems) {
-		warn_of(c, problem);
+		report_warning(c, problem);
 		if (answer == ANSWER_NONE)
 			resolver_nowhere(host, address);
 		return STATUS_OK;
@@ -153,7 +153,7 @@ resolve_own(const struct composer *c, const char *key, const char *host, struct 
 	for (uint32_t steps = 1; answer != ANSWER_GOOD && clock_ms() < c->deadline_ms;) {
 		if (!sleep_ms(steps * RESOLVER_STEP_MS))
 			return error_set(c->error, STATUS_UNAVAILABLE, "stopped while waiting for the name %s", host);
-		answer = ask_own(c, key, host, address, problem);
+		answer = lookup_own_name(c, key, host, address, problem);
 		steps = resolver_back_off(steps);
 	}
 	if (answer == ANSWER_NONE)
@@ -357,7 +357,7 @@ resolve_seed(const struct composer *c, const char *host, struct peer_address *ad
 	snprintf(text, sizeof text, "cluster.seed_nodes: %.63s has no address now (%s%.60s); it is asked for again, "
 	    "and counts as a founder meanwhile", host, only_family(c), resolver_strerror(failed));
 	resolver_nowhere(host, address);
-	warn_of(c, text);
+	report_warning(c, text);
 }
 
 static enum status
