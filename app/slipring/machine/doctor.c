@@ -47,7 +47,7 @@ print_finding(const char *name, const char *device, enum verdict verdict, const 
 		*at = *at == '_' ? ' ' : *at;
 	printf("%-8s %s: %s%s\n", verdicts[verdict].shown, title, verdict == VERDICT_UNKNOWN ? "root would see " : "", finding->text);
 	print_commands("now:", finding->now);
-	print_commands("for good:", finding->lasting);
+	print_commands("for good:", finding->permanent);
 }
 
 static void
@@ -80,7 +80,7 @@ static void
 add_finding(json_t *array, const char *name, const char *device, enum verdict verdict, const struct finding *finding)
 {
 	json_t *object = json_pack("{s:s, s:s, s:s, s:o, s:o}", "check", name, "result", verdicts[verdict].name, "text", finding->text,
-	    "now", lines_array(finding->now), "for_good", lines_array(finding->lasting));
+	    "now", lines_array(finding->now), "for_good", lines_array(finding->permanent));
 
 	if (device)
 		json_object_set_new(object, "device", json_string(device));

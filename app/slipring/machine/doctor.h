@@ -37,7 +37,7 @@ struct doctor_worker {
 
 struct doctor_node {
 	bool assumed;           /* there is no configuration: what a node of default settings would take */
-	char mistake[400];      /* why the configuration gives no node; "" it does */
+	char config_error[400];      /* why the configuration gives no node; "" it does */
 	char id[64], file[256], driver[32], control_socket[128];
 	bool floats, busy, huge_pages;
 	uint64_t dpdk_bytes;    /* packets and tables, in huge pages if it can be */
@@ -107,7 +107,7 @@ enum { FINDING_SIZE = 8192 };
 struct finding {
 	char text[FINDING_SIZE];    /* what was found, for a person */
 	char now[FINDING_SIZE];     /* commands, a line each, that mend it until the machine restarts */
-	char lasting[FINDING_SIZE]; /* and for good */
+	char permanent[FINDING_SIZE]; /* and for good */
 };
 
 /* Adds to one of a finding's texts; what does not fit is cut. */

@@ -30,7 +30,7 @@ check_link(const struct facts *facts, const struct doctor_card *card, struct fin
 	if (!link->up) {
 		finding_add(finding->text, "is switched off");
 		finding_add(finding->now, "ip link set dev %s up\n", link->name);
-		finding_add(finding->lasting, "printf 'auto %s\\niface %s inet manual\\n    up ip link set dev %s up\\n' >/etc/network/interfaces.d/%s\n",
+		finding_add(finding->permanent, "printf 'auto %s\\niface %s inet manual\\n    up ip link set dev %s up\\n' >/etc/network/interfaces.d/%s\n",
 		    link->name, link->name, link->name, link->name);
 		return VERDICT_PROBLEM;
 	}
@@ -128,7 +128,7 @@ add_cure(const struct doctor_card *card, const struct remedy *remedy, struct fin
 
 	if (remedy->command == longer_ring && card && card->wire.ring < card->wire.ring_max) {
 		finding_add(finding->now, "ethtool -G %s rx %u\n", name, card->wire.ring_max);
-		finding_add(finding->lasting, "mkdir -p /etc/systemd/system/slipring.service.d\n"
+		finding_add(finding->permanent, "mkdir -p /etc/systemd/system/slipring.service.d\n"
 		    "printf '[Service]\\nExecStartPre=-+/usr/sbin/ethtool -G %s rx %u\\n' >/etc/systemd/system/slipring.service.d/ring-%s.conf\n"
 		    "systemctl daemon-reload\n", name, card->wire.ring_max, name);
 	} else if (remedy->command && remedy->command != longer_ring) {

@@ -54,7 +54,7 @@ finding_add(char text[FINDING_SIZE], const char *format, ...)
 void
 finding_add_boot(struct finding *finding, const char *name, const char *parameters)
 {
-	finding_add(finding->lasting, "echo 'GRUB_CMDLINE_LINUX=\"$GRUB_CMDLINE_LINUX %s\"' >/etc/default/grub.d/slipring-%s.cfg\n"
+	finding_add(finding->permanent, "echo 'GRUB_CMDLINE_LINUX=\"$GRUB_CMDLINE_LINUX %s\"' >/etc/default/grub.d/slipring-%s.cfg\n"
 	    "update-grub # holds from the machine's next start on\n", parameters, name);
 }
 
@@ -74,16 +74,16 @@ finding_add_cpus(struct finding *finding, const struct facts *facts, const cpu_s
 
 	if (CPU_EQUAL(cpus, &facts->cpus.online)) {
 		finding_add(finding->now, "echo %s | tee %s[0-9]*/%s\n", value, folder, file);
-		finding_add(finding->lasting, "echo 'w %s[0-9]*/%s - - - - %s' >/etc/tmpfiles.d/slipring-%s.conf\n", folder, file,
+		finding_add(finding->permanent, "echo 'w %s[0-9]*/%s - - - - %s' >/etc/tmpfiles.d/slipring-%s.conf\n", folder, file,
 		    value, name);
 		return;
 	}
 	finding_add(finding->now, "for cpu in");
 	add_numbers(finding->now, cpus);
 	finding_add(finding->now, "; do echo %s | tee %s$cpu/%s; done\n", value, folder, file);
-	finding_add(finding->lasting, "printf 'w %s%%s/%s - - - - %s\\n'", folder, file, value);
-	add_numbers(finding->lasting, cpus);
-	finding_add(finding->lasting, " >/etc/tmpfiles.d/slipring-%s.conf\n", name);
+	finding_add(finding->permanent, "printf 'w %s%%s/%s - - - - %s\\n'", folder, file, value);
+	add_numbers(finding->permanent, cpus);
+	finding_add(finding->permanent, " >/etc/tmpfiles.d/slipring-%s.conf\n", name);
 }
 
 /* A value that goes over several lines would leave its rest behind, which --check-config then refuses. */
@@ -92,7 +92,7 @@ finding_add_key(struct finding *finding, const struct facts *facts, const char *
 {
 	const char *file = facts->node.file[0] ? facts->node.file : "/etc/slipring/slipring.yaml";
 
-	finding_add(finding->lasting, "sed -i '/^%s:/d; $a %s: %s' %s\nslipringd --check-config --config %s && systemctl restart slipring\n",
+	finding_add(finding->permanent, "sed -i '/^%s:/d; $a %s: %s' %s\nslipringd --check-config --config %s && systemctl restart slipring\n",
 	    key, key, value, file, file);
 }
 

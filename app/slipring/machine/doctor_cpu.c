@@ -99,7 +99,7 @@ add_thread(const struct activity_thread *thread, const char *others, struct find
 	else if (!thread->kernel)
 		finding_add(finding->now, "taskset -a -c -p %s %d\n", others, thread->process);
 	if (thread->unit[0])
-		finding_add(finding->lasting, "systemctl set-property %s AllowedCPUs=%s\n", thread->unit, others);
+		finding_add(finding->permanent, "systemctl set-property %s AllowedCPUs=%s\n", thread->unit, others);
 }
 
 enum verdict
@@ -178,7 +178,7 @@ check_irqbalance(const struct facts *facts, struct finding *finding)
 	}
 	cpulist_print(&facts->watched, list, sizeof list);
 	finding_add(finding->text, "it runs, and may move interrupts to the workers' CPUs");
-	finding_add(finding->lasting, "echo IRQBALANCE_BANNED_CPULIST=%s >>/etc/default/irqbalance && systemctl restart irqbalance\n", list);
+	finding_add(finding->permanent, "echo IRQBALANCE_BANNED_CPULIST=%s >>/etc/default/irqbalance && systemctl restart irqbalance\n", list);
 	return VERDICT_PROBLEM;
 }
 
@@ -237,7 +237,7 @@ check_turbo(const struct facts *facts, struct finding *finding)
 		return VERDICT_NONE;
 	finding_add(finding->text, "off: no CPU goes above its nominal clock");
 	finding_add(finding->now, "echo %d >%s\n", on, file);
-	finding_add(finding->lasting, "echo 'w %s - - - - %d' >/etc/tmpfiles.d/slipring-turbo.conf\n", file, on);
+	finding_add(finding->permanent, "echo 'w %s - - - - %d' >/etc/tmpfiles.d/slipring-turbo.conf\n", file, on);
 	return VERDICT_HINT;
 }
 

@@ -10,8 +10,8 @@ check_configuration(const struct facts *facts, struct finding *finding)
 {
 	const struct doctor_node *node = &facts->node;
 
-	if (node->mistake[0]) {
-		finding_add(finding->text, "%s; what follows is for a node of default settings", node->mistake);
+	if (node->config_error[0]) {
+		finding_add(finding->text, "%s; what follows is for a node of default settings", node->config_error);
 		finding_add(finding->now, "slipringd --check-config%s%s\n", node->file[0] ? " --config " : "", node->file);
 		return VERDICT_PROBLEM;
 	}
@@ -46,7 +46,7 @@ static void
 add_total(struct finding *finding, uint64_t total)
 {
 	finding_add(finding->now, "sysctl -w vm.nr_hugepages=%llu\n", (unsigned long long)total);
-	finding_add(finding->lasting, "echo vm.nr_hugepages=%llu >/etc/sysctl.d/80-slipring.conf\n", (unsigned long long)total);
+	finding_add(finding->permanent, "echo vm.nr_hugepages=%llu >/etc/sysctl.d/80-slipring.conf\n", (unsigned long long)total);
 }
 
 static enum verdict
@@ -130,7 +130,7 @@ check_huge_spread(const struct facts *facts, struct finding *finding)
 		    i, (unsigned long long)pool->nodes[i].free, (unsigned long long)wanted);
 		finding_add(finding->now, "echo %llu >/sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages\n",
 		    total, i, kb);
-		finding_add(finding->lasting, "echo 'w /sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages - - - - "
+		finding_add(finding->permanent, "echo 'w /sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages - - - - "
 		    "%llu' >/etc/tmpfiles.d/slipring-node%d.conf\n", i, kb, total, i);
 	}
 	if (verdict == VERDICT_GOOD)

@@ -88,14 +88,14 @@ fill_environment(char **variables, size_t size)
 
 /* Runs slipringd; true when it exits with 0. */
 static bool
-run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *complaint, size_t complaint_size)
+run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *errors_text, size_t complaint_size)
 {
 	posix_spawn_file_actions_t actions;
 	int out[2], errors[2], status = -1, failed;
 	char path[600], *variables[1024];
 	pid_t child;
 
-	answer[0] = complaint[0] = '\0';
+	answer[0] = errors_text[0] = '\0';
 	find_daemon(path, sizeof path);
 	fill_environment(variables, sizeof variables / sizeof *variables);
 	if (pipe2(out, O_CLOEXEC) != 0)
@@ -113,9 +113,9 @@ run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *complain
 	close(out[1]);
 	close(errors[1]);
 	read_all(out[0], answer, ANSWER_SIZE); /* each is shorter than a pipe holds, so the order does not matter */
-	read_all(errors[0], complaint, complaint_size);
+	read_all(errors[0], errors_text, complaint_size);
 	if (failed) {
-		snprintf(complaint, complaint_size, "cannot run %s (%s)", path, strerror(failed));
+		snprintf(errors_text, complaint_size, "cannot run %s (%s)", path, strerror(failed));
 		return false;
 	}
 	waitpid(child, &status, 0);
@@ -150,18 +150,18 @@ take_plan(const json_t *plan, struct doctor_node *node)
 
 /* False: the node would not start so, and *mistake says why. */
 static bool
-read_plan(struct arguments *arguments, struct doctor_node *node, char *mistake, size_t size)
+read_plan(struct arguments *arguments, struct doctor_node *node, char *config_error, size_t size)
 {
 	static const char prefix[] = "slipringd: ";
-	char answer[ANSWER_SIZE], complaint[2048] = "";
-	bool good = run_daemon(arguments, answer, complaint, sizeof complaint);
-	const char *text = complaint + (strncmp(complaint, prefix, sizeof prefix - 1) == 0 ? sizeof prefix - 1 : 0);
+	char answer[ANSWER_SIZE], errors_text[2048] = "";
+	bool good = run_daemon(arguments, answer, errors_text, sizeof errors_text);
+	const char *text = errors_text + (strncmp(errors_text, prefix, sizeof prefix - 1) == 0 ? sizeof prefix - 1 : 0);
 	json_t *plan = good ? json_loads(answer, 0, NULL) : NULL;
 
 	if (plan)
 		take_plan(plan, node);
 	else
-		snprintf(mistake, size, "%.*s", text[0] ? (int)strcspn(text, "\n") : 64, text[0] ? text : "slipringd gives no plan");
+		snprintf(config_error, size, "%.*s", text[0] ? (int)strcspn(text, "\n") : 64, text[0] ? text : "slipringd gives no plan");
 	json_decref(plan);
 	return plan != NULL;
 }
@@ -285,15 +285,15 @@ static void
 assume_node(struct doctor_node *node)
 {
 	struct arguments arguments = { 0 };
-	char mistake[sizeof node->mistake];
+	char config_error[sizeof node->config_error];
 
 	add_argument(&arguments, "slipringd");
 	add_argument(&arguments, "--print-plan");
 	add_argument(&arguments, "--config=/dev/null");
 	add_argument(&arguments, "--ipv4=192.0.2.1/24");
 	node->assumed = true;
-	if (!read_plan(&arguments, node, mistake, sizeof mistake) && !node->mistake[0]) /* such as: there is no slipringd */
-		memcpy(node->mistake, mistake, sizeof mistake);
+	if (!read_plan(&arguments, node, config_error, sizeof config_error) && !node->config_error[0]) /* such as: there is no slipringd */
+		memcpy(node->config_error, config_error, sizeof config_error);
 }
 
 static bool
@@ -331,7 +331,7 @@ node_read(struct cli *cli, struct doctor_node *node)
 		assume_node(node);
 		return EXIT_OK;
 	}
-	if (!read_plan(arguments, node, node->mistake, sizeof node->mistake))
+	if (!read_plan(arguments, node, node->config_error, sizeof node->config_error))
 		assume_node(node);
 	else if (!node->running)
 		find_process(node); /* --config named the file of a node that runs */
