@@ -11,7 +11,7 @@
 bool
 replication_init(struct replication *repl, const struct replication_config *config)
 {
-	*repl = (struct repl){ .config = *config };
+	*repl = (struct replication){ .config = *config };
 	memset(&repl->blank, 0xff, sizeof repl->blank);
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX && config->peers_max > 0);
 	repl->peers = calloc(config->peers_max, sizeof *repl->peers);

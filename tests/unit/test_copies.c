@@ -402,7 +402,7 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
 	assert_true(peer->lacks && !peer->synced);
 	peer->boot = 1;
-	peer->fill = COPIES_FILLED;
+	peer->fill = RESYNC_DONE;
 	peer->filling = peer->missing;
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &copies.own, 0));
@@ -431,10 +431,10 @@ a_fill_counts_under_the_next_table_but_not_after_a_missed_one(void **state)
 	take_over(LEADER, true);
 	peer = repl_peer_of(&copies, LEADER);
 	peer->boot = 1;
-	peer->fill = COPIES_FILLED;
+	peer->fill = RESYNC_DONE;
 	peer->filling = peer->missing;
 	table(LEADER, false);
-	assert_int_equal(peer->fill, COPIES_FILLED);
+	assert_int_equal(peer->fill, RESYNC_DONE);
 	table_after(1, LEADER, false);
 	assert_int_equal(peer->fill, RESYNC_NONE);
 }
