@@ -5,7 +5,7 @@
 
 #include "doctor.h"
 
-enum { LOOK_US = 300000 }; /* long enough for the ticks of /proc/stat, and short for who waits */
+enum { SAMPLE_US = 300000 }; /* long enough for the ticks of /proc/stat, and short for who waits */
 
 static const struct {
 	const char *name, *shown;
@@ -98,7 +98,7 @@ print_json(const struct report *report, const struct facts *facts)
 /* --- the command ---------------------------------------------------------------------------- */
 
 static void
-tell(struct report *report, const char *name, const char *device, enum verdict verdict)
+report_finding(struct report *report, const char *name, const char *device, enum verdict verdict)
 {
 	report->counts[verdict]++;
 	if (verdict == VERDICT_NONE)
@@ -115,11 +115,11 @@ run_checks(const struct facts *facts, struct report *report)
 	for (const struct check *check = doctor_checks; check->name; check++) {
 		if (check->machine) {
 			report->finding = (struct finding){ .text = "" };
-			tell(report, check->name, NULL, check->machine(facts, &report->finding));
+			report_finding(report, check->name, NULL, check->machine(facts, &report->finding));
 		}
 		for (uint32_t i = 0; check->card && i < facts->card_count; i++) {
 			report->finding = (struct finding){ .text = "" };
-			tell(report, check->name, facts->cards[i].name, check->card(facts, &facts->cards[i], &report->finding));
+			report_finding(report, check->name, facts->cards[i].name, check->card(facts, &facts->cards[i], &report->finding));
 		}
 	}
 }
@@ -140,7 +140,7 @@ command_doctor(struct cli *cli, int argc, char **argv)
 	report->checks = json_array();
 	node_read_losses(cli, &facts->node);
 	facts_read(root, facts);
-	usleep(LOOK_US);
+	usleep(SAMPLE_US);
 	facts_read_again(root, facts);
 	node_read_losses(cli, &facts->node);
 	run_checks(facts, report);
