@@ -403,7 +403,7 @@ a_configuration_needs_an_interface(void **state)
 	assert_int_equal(look(check_configuration), VERDICT_PROBLEM);
 	snprintf(facts.node.workers[0].interface, sizeof facts.node.workers[0].interface, "0000:03:00.0");
 	assert_int_equal(look(check_configuration), VERDICT_GOOD);
-	snprintf(facts.node.mistake, sizeof facts.node.mistake, "workerz is no key");
+	snprintf(facts.node.config_error, sizeof facts.node.config_error, "workerz is no key");
 	assert_int_equal(look(check_configuration), VERDICT_PROBLEM);
 	SAYS(text, "workerz is no key");
 }
