@@ -5,8 +5,8 @@
 #include "doctor.h"
 
 enum {
-	FEW = 10,      /* frames that nobody misses: switches send some that no machine wants (LLDP, spanning tree) */
-	SHARE = 10000, /* one lost frame in so many is not worth a word once it is over */
+	HARMLESS_FRAMES = 10,      /* frames that nobody misses: switches send some that no machine wants (LLDP, spanning tree) */
+	HARMLESS_RATIO = 10000, /* one lost frame in so many is not worth a word once it is over */
 };
 
 /* --- the link -------------------------------------------------------------------------------- */
@@ -105,11 +105,11 @@ struct remedy {
 
 /* Returns how bad it is: more now, or much before. */
 static enum verdict
-weigh(const struct doctor_losses *losses, const struct doctor_loss *loss)
+rate_loss(const struct doctor_losses *losses, const struct doctor_loss *loss)
 {
-	if (loss->lately >= FEW)
+	if (loss->lately >= HARMLESS_FRAMES)
 		return VERDICT_PROBLEM;
-	return loss->count >= FEW && loss->count > losses->received / SHARE ? VERDICT_HINT : VERDICT_GOOD;
+	return loss->count >= HARMLESS_FRAMES && loss->count > losses->received / HARMLESS_RATIO ? VERDICT_HINT : VERDICT_GOOD;
 }
 
 static const struct remedy *
@@ -122,7 +122,7 @@ find_remedy(const struct remedy *remedies, const char *name)
 }
 
 static void
-add_cure(const struct doctor_card *card, const struct remedy *remedy, struct finding *finding)
+add_remedy(const struct doctor_card *card, const struct remedy *remedy, struct finding *finding)
 {
 	const char *name = card ? card->device.link.name : "";
 
@@ -146,7 +146,7 @@ check_losses(const struct doctor_card *card, const struct doctor_losses *losses,
 	for (uint32_t i = 0; i < losses->count; i++) {
 		const struct doctor_loss *loss = &losses->list[i];
 		const struct remedy *remedy = find_remedy(remedies, loss->name);
-		enum verdict verdict = weigh(losses, loss);
+		enum verdict verdict = rate_loss(losses, loss);
 
 		if (!remedy || verdict == VERDICT_GOOD)
 			continue;
@@ -155,7 +155,7 @@ check_losses(const struct doctor_card *card, const struct doctor_losses *losses,
 			finding_add(finding->text, " (%llu just now)", (unsigned long long)loss->lately);
 		if (remedy != last) {
 			finding_add(finding->text, ": %s", remedy->meaning);
-			add_cure(card, remedy, finding);
+			add_remedy(card, remedy, finding);
 		}
 		last = remedy;
 		worst = verdict > worst ? verdict : worst;
