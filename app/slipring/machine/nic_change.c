@@ -11,7 +11,7 @@
 enum { MEMORY = 256 << 20 }; /* slipring.yaml's default */
 
 static void
-warn(const char *text)
+print_warning(const char *text)
 {
 	fprintf(stderr, "slipring: %s\n", text);
 }
@@ -112,7 +112,7 @@ has_changes(const struct plan *plan)
 
 /* The file goes first: if we are killed halfway, `slipring nic release` still knows the way back. */
 static int
-carry_out(const struct cli *cli, const struct device *device, struct plan *plan)
+execute_plan(const struct cli *cli, const struct device *device, struct plan *plan)
 {
 	struct plan old;
 	bool known = plan_of(nic_root(), device, &old);
@@ -122,9 +122,9 @@ carry_out(const struct cli *cli, const struct device *device, struct plan *plan)
 
 	if (lock < 0 || plan_save(nic_root(), plan, &error) != STATUS_OK)
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
-	if (plan_run(nic_root(), plan, warn, &error) != STATUS_OK) {
+	if (plan_run(nic_root(), plan, print_warning, &error) != STATUS_OK) {
 		if ((known ? plan_save(nic_root(), &old, &later) : plan_remove(nic_root(), plan, &later)) != STATUS_OK)
-			warn(later.text);
+			print_warning(later.text);
 		close(lock);
 		return cli_fail(cli, EXIT_REFUSED, "%s. Everything is as it was before", error.text);
 	}
@@ -181,12 +181,12 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		object = nic_plan_json(cli, plan, device);
 	else
 		print_use(cli, plan, device, changes, boot);
-	if (cli->yes && (code = carry_out(cli, device, plan)) != EXIT_OK) {
+	if (cli->yes && (code = execute_plan(cli, device, plan)) != EXIT_OK) {
 		json_decref(object);
 		return code;
 	}
 	if (cli->yes && boot && program_run("systemctl", "enable", unit, NULL) != 0)
-		warn("systemctl enable slipring-nic failed: run it, or `slipring nic apply` after each start of the machine");
+		print_warning("systemctl enable slipring-nic failed: run it, or `slipring nic apply` after each start of the machine");
 	if (cli->json) {
 		json_object_set_new(object, "done", json_boolean(cli->yes));
 		return json_print(object);
@@ -203,7 +203,7 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 /* --- release ----------------------------------------------------------------------------------- */
 
 static int
-undo(const struct cli *cli, struct plan *plan)
+undo_plan(const struct cli *cli, struct plan *plan)
 {
 	struct error error;
 	int left = 0;
@@ -247,7 +247,7 @@ compare_gone(const struct plan *plan, const struct error *error, void *context)
 
 /* Only what is the machine's own is undone. */
 static int
-forget(const struct cli *cli, struct plan *plan)
+forget_missing_device(const struct cli *cli, struct plan *plan)
 {
 	uint32_t count = 0;
 
@@ -255,7 +255,7 @@ forget(const struct cli *cli, struct plan *plan)
 		if (plan->settings[i].kind == SETTING_PAGES || plan->settings[i].kind == SETTING_NOIOMMU)
 			plan->settings[count++] = plan->settings[i];
 	plan->count = count;
-	if (!may_change(cli) || undo(cli, plan) != EXIT_OK)
+	if (!may_change(cli) || undo_plan(cli, plan) != EXIT_OK)
 		return EXIT_REFUSED;
 	if (cli->json)
 		return json_print(json_pack("{s:s, s:b}", "device", *plan->name ? plan->name : plan->id, "released", 1));
@@ -273,7 +273,7 @@ nic_release(struct cli *cli, const struct devices *devices, const char *name)
 
 	plan_each(nic_root(), compare_gone, &gone);
 	if (gone.found)
-		return forget(cli, plan);
+		return forget_missing_device(cli, plan);
 	const struct device *device = nic_find(cli, devices, name);
 	if (!device)
 		return EXIT_USAGE;
@@ -287,7 +287,7 @@ nic_release(struct cli *cli, const struct devices *devices, const char *name)
 	if (check_free(device, &error) != STATUS_OK)
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
 	snprintf(plan->interface, sizeof plan->interface, "%s", device->link.name);
-	if ((code = undo(cli, plan)) != EXIT_OK)
+	if ((code = undo_plan(cli, plan)) != EXIT_OK)
 		return code;
 	if (cli->json)
 		return json_print(json_pack("{s:s, s:b}", "device", *plan->interface ? plan->interface : plan->id, "released", 1));
@@ -318,7 +318,7 @@ apply_plan(const struct applying *applying, struct plan *plan, bool *changed, st
 	if (strcmp(plan->id, device->id) != 0) {
 		snprintf(text, sizeof text, "%s is at %s now, and was at %s: change `interfaces` in slipring.yaml", device_name(device),
 		    device->id, plan->id);
-		warn(text);
+		print_warning(text);
 	}
 	plan->take_nic = plan->take_nic || applying->cli->take_nic;
 	if (!device_is_bound_for_dpdk(device) && plan_renew(nic_root(), applying->devices, device, plan, error) != STATUS_OK)
@@ -326,12 +326,12 @@ apply_plan(const struct applying *applying, struct plan *plan, bool *changed, st
 	*changed = has_changes(plan);
 	if (*changed && check_free(device, error) != STATUS_OK)
 		return error->status;
-	if (*changed && plan_run(nic_root(), plan, warn, error) != STATUS_OK)
+	if (*changed && plan_run(nic_root(), plan, print_warning, error) != STATUS_OK)
 		return error->status;
 	if (*device->link.name)
 		snprintf(plan->name, sizeof plan->name, "%s", device->link.name);
 	if (strcmp(plan->id, old.id) != 0 && plan_remove(nic_root(), &old, &ignored) != STATUS_OK)
-		warn(ignored.text);
+		print_warning(ignored.text);
 	return plan_save(nic_root(), plan, error);
 }
 
@@ -356,7 +356,7 @@ apply_one(const struct plan *kept, const struct error *unread, void *context)
 	else if (good)
 		printf("%s: %s for profile %s\n", *plan.name ? plan.name : plan.id, changed ? "set up" : "was ready", plan.profile);
 	else
-		warn(error.text);
+		print_warning(error.text);
 }
 
 int
