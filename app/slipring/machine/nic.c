@@ -17,7 +17,7 @@ nic_root(void)
 
 /* Letters to change, add or take away to make one word of the other (Levenshtein). */
 static size_t
-distance(const char *a, const char *b)
+edit_distance(const char *a, const char *b)
 {
 	enum { LONGEST = 40 };
 	size_t row[LONGEST + 1], len = strnlen(b, LONGEST);
@@ -67,8 +67,8 @@ nic_find(const struct cli *cli, const struct devices *devices, const char *name)
 		const char *names[] = { devices->list[i].link.name, devices->list[i].id };
 
 		for (int j = 0; j < 2; j++)
-			if (*names[j] && distance(name, names[j]) < least) {
-				least = distance(name, names[j]);
+			if (*names[j] && edit_distance(name, names[j]) < least) {
+				least = edit_distance(name, names[j]);
 				likely = names[j];
 			}
 	}
@@ -186,7 +186,7 @@ nic_list(const struct cli *cli, const struct devices *devices)
 /* --- the command ------------------------------------------------------------------------------- */
 
 static int
-too_many(const struct cli *cli, const struct devices *devices, const char *action, const char *first, const char *second)
+fail_too_many_devices(const struct cli *cli, const struct devices *devices, const char *action, const char *first, const char *second)
 {
 	const struct device *device = device_find(devices, first);
 
@@ -210,7 +210,7 @@ run_action(struct cli *cli, const struct devices *devices, int argc, char **argv
 	if (argc == 1)
 		return cli_fail(cli, EXIT_USAGE, "nic %s: which device? `slipring nic` lists them", argv[0]);
 	if (argc > 2)
-		return too_many(cli, devices, argv[0], argv[1], argv[2]);
+		return fail_too_many_devices(cli, devices, argv[0], argv[1], argv[2]);
 	return use ? nic_use(cli, devices, argv[1]) : nic_release(cli, devices, argv[1]);
 }
 
