@@ -43,31 +43,31 @@ fail_unknown(struct cli *cli, const struct rehearse_facts *facts, const char *id
 }
 
 static int
-find_node(struct cli *cli, struct rehearse_facts *facts, const char *id, struct rehearse_order *order)
+find_node(struct cli *cli, struct rehearse_facts *facts, const char *id, struct rehearse_operation *operation)
 {
-	bool joins = order->kind == REHEARSE_JOIN;
+	bool joins = operation->kind == REHEARSE_JOIN;
 	uint16_t i = 0;
 
 	while (i < facts->node_count && strcmp(facts->nodes[i].id, id) != 0)
 		i++;
 	if (i == facts->node_count)
-		return joins ? add_node(cli, facts, id, &order->node) : fail_unknown(cli, facts, id);
-	order->node = i;
+		return joins ? add_node(cli, facts, id, &operation->node) : fail_unknown(cli, facts, id);
+	operation->node = i;
 	if (joins != (facts->nodes[i].state == REHEARSE_DEAD))
 		return cli_fail(cli, EXIT_USAGE, joins ? "%s is a member already" : "%s is dead already", id);
-	if (order->kind == REHEARSE_DRAIN && (facts->nodes[i].witness || facts->nodes[i].state == REHEARSE_DRAINED))
+	if (operation->kind == REHEARSE_DRAIN && (facts->nodes[i].witness || facts->nodes[i].state == REHEARSE_DRAINED))
 		return cli_fail(cli, EXIT_USAGE, "%s owns no slots that it could give away", id);
 	return EXIT_OK;
 }
 
 static int
-order_parse(struct cli *cli, int argc, char **argv, struct rehearse_order *order)
+parse_operation(struct cli *cli, int argc, char **argv, struct rehearse_operation *operation)
 {
 	int kind = 0;
 
 	while (kind < KIND_COUNT && strcmp(kinds[kind], argv[0]) != 0)
 		kind++;
-	*order = (struct rehearse_order){ (enum rehearse_kind)kind, SIM_NOBODY };
+	*operation = (struct rehearse_operation){ (enum rehearse_kind)kind, SIM_NOBODY };
 	if (kind == KIND_COUNT)
 		return cli_fail(cli, EXIT_USAGE, "%s: no operation; there are drain NODE, kill NODE, join NODE and upgrade", argv[0]);
 	if ((argc == 1) != (kind == REHEARSE_UPGRADE))
@@ -79,34 +79,34 @@ order_parse(struct cli *cli, int argc, char **argv, struct rehearse_order *order
 
 /* Ready to be copied for each run; EXIT_OK, or what to exit with after complaining. */
 static int
-prepare(struct cli *cli, const struct rehearse_facts *facts)
+prepare_cluster(struct cli *cli, const struct rehearse_facts *facts)
 {
-	const char *lack;
+	const char *pending;
 
 	if (!seal_start())
 		return cli_fail(cli, EXIT_REFUSED, "libsodium cannot be used");
-	lack = rehearse_prepare(facts);
-	return lack ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not come to rest like the live one: %s", lack) : EXIT_OK;
+	pending = rehearse_prepare(facts);
+	return pending ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not come to rest like the live one: %s", pending) : EXIT_OK;
 }
 
 static int
-play_one(const struct rehearse_facts *facts, const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns)
+play_one(const struct rehearse_facts *facts, const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns)
 {
 	struct rehearse_outcome outcome;
 
-	rehearse_play(order, seed, usual_ns, true, &outcome);
+	rehearse_play(operation, seed, baseline_ns, true, &outcome);
 	rehearse_print_one(facts, &outcome);
 	return rehearse_is_bad(&outcome) ? EXIT_NO : EXIT_OK;
 }
 
 static int
-play_many(struct cli *cli, const struct rehearse_facts *facts, const struct rehearse_order *order, const struct rehearse_outcome *usual)
+play_many(struct cli *cli, const struct rehearse_facts *facts, const struct rehearse_operation *operation, const struct rehearse_outcome *baseline)
 {
 	struct rehearse_outcome *outcomes = cli_alloc(cli, cli->seeds * sizeof *outcomes);
-	struct rehearsal rehearsal = { .facts = facts, .order = order, .name = kinds[order->kind], .saved = cli->saved, .usual = usual, .outcomes = outcomes };
-	bool bad = rehearse_is_bad(usual);
+	struct rehearsal rehearsal = { .facts = facts, .operation = operation, .name = kinds[operation->kind], .saved = cli->saved, .baseline = baseline, .outcomes = outcomes };
+	bool bad = rehearse_is_bad(baseline);
 
-	rehearsal.count = rehearse_many(order, cli->seed, cli->seeds, usual->took_ns, outcomes);
+	rehearsal.count = rehearse_many(operation, cli->seed, cli->seeds, baseline->took_ns, outcomes);
 	if (rehearsal.count == 0)
 		return interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "no process can be started for a run");
 	for (uint32_t i = 0; i < rehearsal.count; i++)
@@ -122,27 +122,27 @@ int
 command_rehearse(struct cli *cli, int argc, char **argv)
 {
 	struct rehearse_facts *facts = cli_alloc(cli, sizeof *facts);
-	struct rehearse_outcome usual;
-	struct rehearse_order order;
-	int code = order_parse(cli, argc, argv, &order);
+	struct rehearse_outcome baseline;
+	struct rehearse_operation operation;
+	int code = parse_operation(cli, argc, argv, &operation);
 
 	if (code == EXIT_OK && cli->seed == 0 && !cli->verbose)
 		code = cli_fail(cli, EXIT_USAGE, "--seed 0 is the run without a second failure, which is always played; --verbose tells its steps");
 	if (code == EXIT_OK)
-		code = rehearse_look(cli, facts);
+		code = rehearse_read_facts(cli, facts);
 	if (code == EXIT_OK && argc > 1)
-		code = find_node(cli, facts, argv[1], &order);
+		code = find_node(cli, facts, argv[1], &operation);
 	if (code == EXIT_OK)
-		code = prepare(cli, facts);
+		code = prepare_cluster(cli, facts);
 	if (code != EXIT_OK)
 		return code;
 	interrupt_catch();
-	if (rehearse_many(&order, 0, 1, 0, &usual) == 0)
+	if (rehearse_many(&operation, 0, 1, 0, &baseline) == 0)
 		code = interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "no process can be started for a run");
 	else if (cli->verbose)
-		code = play_one(facts, &order, cli->seed, cli->seed ? usual.took_ns : 0);
+		code = play_one(facts, &operation, cli->seed, cli->seed ? baseline.took_ns : 0);
 	else
-		code = play_many(cli, facts, &order, &usual);
+		code = play_many(cli, facts, &operation, &baseline);
 	rehearse_close();
 	return code;
 }

@@ -51,9 +51,9 @@ struct rehearse_facts {
 	double phi_threshold;
 	double slot_bytes, slot_items;     /* of one slot */
 	double writes;                     /* a second, in the whole cluster */
-	double fill_rate;                  /* bytes a second to a node that is filled, from all others together */
-	bool fill_measured;
-	bool restless;                     /* tables or leases changed by themselves while the cluster was looked at */
+	double resync_rate;                  /* bytes a second to a node that is filled, from all others together */
+	bool resync_measured;
+	bool unstable;                     /* tables or leases changed by themselves while the cluster was looked at */
 	uint16_t owners[REHEARSE_SLOTS][RING_OWNERS_MAX]; /* positions in nodes, the leader first; SIM_NOBODY */
 	bool owners_known;
 };
@@ -61,46 +61,46 @@ struct rehearse_facts {
 /* --- rehearse_live.c */
 
 /* Asks the control plane, or reads the file that --cluster names; writes that file when it is not there. EXIT_OK, or what to exit with after complaining. */
-int rehearse_look(struct cli *cli, struct rehearse_facts *facts);
+int rehearse_read_facts(struct cli *cli, struct rehearse_facts *facts);
 
 /* --- rehearse_model.c: what becomes of data; attached to a simulated cluster before its nodes start. */
 
-struct rehearse_copies;
+struct rehearse_model;
 extern const struct sim_watch rehearse_watch;
 
-struct rehearse_copies *rehearse_copies_open(struct sim *sim, const struct rehearse_facts *facts);
+struct rehearse_model *rehearse_model_open(struct sim *sim, const struct rehearse_facts *facts);
 /* Gaps, losses and time count from now on. */
-void rehearse_copies_begin(struct rehearse_copies *copies);
-uint64_t rehearse_copies_ns(const struct rehearse_copies *copies);
+void rehearse_model_begin(struct rehearse_model *model);
+uint64_t rehearse_model_ns(const struct rehearse_model *model);
 /* With --verbose: a line of what happens, behind the time. */
-void rehearse_copies_tell(const struct rehearse_copies *copies, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void rehearse_model_trace(const struct rehearse_model *model, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* The longest time since then in which some slot was not written. */
-uint64_t rehearse_copies_gap_ns(const struct rehearse_copies *copies);
+uint64_t rehearse_model_gap_ns(const struct rehearse_model *model);
 /* How many of REHEARSE_SLOTS have lost what was acknowledged. */
-uint32_t rehearse_copies_lost(const struct rehearse_copies *copies);
+uint32_t rehearse_model_lost(const struct rehearse_model *model);
 /* Nobody else comes back: what only dead nodes had is lost. */
-void rehearse_copies_end(struct rehearse_copies *copies);
+void rehearse_model_end(struct rehearse_model *model);
 /* The node gives the slots that it leads to others, as it does when its process is told to stop. */
-void rehearse_copies_halt(struct rehearse_copies *copies, uint16_t node);
+void rehearse_model_halt(struct rehearse_model *model, uint16_t node);
 /* Whether it leads none any more, and others answer for all slots. */
-bool rehearse_copies_is_idle(const struct rehearse_copies *copies, uint16_t node);
+bool rehearse_model_is_idle(const struct rehearse_model *model, uint16_t node);
 /* Slots, of all, that a node owns by the newest table. */
-uint32_t rehearse_copies_owned(const struct rehearse_copies *copies, uint16_t node);
+uint32_t rehearse_model_owned(const struct rehearse_model *model, uint16_t node);
 /* NULL: every owner that is up has everything, and all slots are written. Else what is missing, for people. */
-const char *rehearse_copies_lack(struct rehearse_copies *copies);
+const char *rehearse_model_pending(struct rehearse_model *model);
 /* Whether somebody who has been dead for less than delay_ns still owns slots. */
-bool rehearse_copies_waits(const struct rehearse_copies *copies, uint64_t delay_ns);
+bool rehearse_model_awaits_removal(const struct rehearse_model *model, uint64_t delay_ns);
 /* How many of REHEARSE_SLOTS have other owners, or another leader, than the live cluster. */
-uint32_t rehearse_copies_differ(const struct rehearse_copies *copies);
+uint32_t rehearse_model_differ(const struct rehearse_model *model);
 /* While nodes are filled and nothing else happens, time can be left out: moves the fills on and returns by how much, `most` at most. */
-uint64_t rehearse_copies_skip(struct rehearse_copies *copies, uint64_t most);
+uint64_t rehearse_model_skip(struct rehearse_model *model, uint64_t most);
 
 /* --- rehearse_run.c: one run */
 
 enum rehearse_kind { REHEARSE_DRAIN, REHEARSE_KILL, REHEARSE_JOIN, REHEARSE_UPGRADE };
 enum rehearse_fault { FAULT_NONE, FAULT_DEATH, FAULT_LINK, FAULT_LOSS, FAULT_COUNT };
 
-struct rehearse_order {
+struct rehearse_operation {
 	enum rehearse_kind kind;
 	uint16_t node; /* SIM_NOBODY: all */
 };
@@ -111,33 +111,33 @@ struct rehearse_outcome {
 	uint64_t fault_ns;      /* when the second failure came, from the order on */
 	uint16_t fault_a, fault_b; /* whom it touched */
 	uint8_t fault;          /* enum rehearse_fault */
-	bool keeps;             /* a dead node keeps its slots, so keys have a copy less until it is back */
+	bool dead_keeps_slots;             /* a dead node keeps its slots, so keys have a copy less until it is back */
 	bool ended;             /* else it was given up after took_ns */
 	bool broken;            /* the simulated nodes contradicted themselves */
 	uint32_t lost;          /* of REHEARSE_SLOTS */
-	char lack[80];          /* what was still missing when it was given up */
+	char pending[80];          /* what was still missing when it was given up */
 };
 
 /* A simulated cluster like the live one, at rest. Returns why it did not come to rest, or NULL. */
 const char *rehearse_prepare(const struct rehearse_facts *given);
 uint32_t rehearse_differs(void);
 void rehearse_close(void);
-/* Plays the order in the prepared cluster, which is used up by that. usual_ns: how long it takes without a second failure; 0: this run is to tell. */
-void rehearse_play(const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns, bool verbose, struct rehearse_outcome *outcome);
+/* Plays the order in the prepared cluster, which is used up by that. baseline_ns: how long it takes without a second failure; 0: this run is to tell. */
+void rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose, struct rehearse_outcome *outcome);
 
 /* --- rehearse_many.c */
 
 /* Plays count seeds from `first` on; returns how many outcomes there are, fewer after Ctrl-C. In the order of their seeds. */
-uint32_t rehearse_many(const struct rehearse_order *order, uint64_t first, uint32_t count, uint64_t usual_ns, struct rehearse_outcome *outcomes);
+uint32_t rehearse_many(const struct rehearse_operation *operation, uint64_t first, uint32_t count, uint64_t baseline_ns, struct rehearse_outcome *outcomes);
 
 /* --- rehearse_print.c */
 
 struct rehearsal {
 	const struct rehearse_facts *facts;
-	const struct rehearse_order *order;
+	const struct rehearse_operation *operation;
 	const char *name;                      /* of the operation */
 	const char *saved;                     /* file with the facts, or NULL */
-	const struct rehearse_outcome *usual;  /* without a second failure */
+	const struct rehearse_outcome *baseline;  /* without a second failure */
 	const struct rehearse_outcome *outcomes;
 	uint32_t count;
 };

@@ -12,7 +12,7 @@ enum { SAMPLE_MS = 1000 };      /* between two looks at counters */
 enum { SAVED_MAX = 8 << 20 };   /* bytes of a file */
 #define LINK_RATE 125e6         /* 1 Gbit/s: assumed of a node's link where no fill has been measured */
 #define DEAD_DELAY_MAX_NS (20 * NS_PER_SEC) /* nothing happens while it lasts, and simulating that takes long */
-#define FILL_BYTES_MIN 1e6      /* less says nothing of a rate */
+#define RESYNC_BYTES_MIN 1e6      /* less says nothing of a rate */
 
 static double
 number_of(const json_t *object, const char *name)
@@ -212,12 +212,12 @@ writes_of(const json_t *stats)
 static void
 read_sizes(const json_t *live, struct rehearse_facts *facts)
 {
-	const json_t *ring = json_object_get(live, "ring"), *own, *store = json_object_get(json_object_get(live, "stats"), "store");
+	const json_t *ring = json_object_get(live, "ring"), *serving, *store = json_object_get(json_object_get(live, "stats"), "store");
 	double slots, firsts, seconds = SAMPLE_MS / 1000.0, writes;
 
-	own = find_named(json_object_get(ring, "members"), facts->asked);
-	slots = number_of(own, facts->copied ? "slots" : "first_slots");
-	firsts = number_of(own, "first_slots");
+	serving = find_named(json_object_get(ring, "members"), facts->asked);
+	slots = number_of(serving, facts->copied ? "slots" : "first_slots");
+	firsts = number_of(serving, "first_slots");
 	writes = writes_of(json_object_get(live, "stats_later")) - writes_of(json_object_get(live, "stats"));
 	if (slots > 0) {
 		facts->slot_bytes = rounded(number_of(store, "item_bytes") / slots);
@@ -229,26 +229,26 @@ read_sizes(const json_t *live, struct rehearse_facts *facts)
 
 /* The slowest of the last fills by the node that was asked. All other leaders fill the same replica meanwhile, each a part. */
 static void
-read_fill_rate(const json_t *live, struct rehearse_facts *facts)
+read_resync_rate(const json_t *live, struct rehearse_facts *facts)
 {
 	json_t *replica;
 	size_t i;
 
-	facts->fill_rate = LINK_RATE;
+	facts->resync_rate = LINK_RATE;
 	json_array_foreach(json_object_get(json_object_get(json_object_get(live, "status"), "copies"), "replicas"), i, replica) {
 		const json_t *filled = json_object_get(replica, "filled");
 		double ms = number_of(filled, "duration_ms"), rate = ms > 0 ? rounded(number_of(filled, "bytes") / ms * 1000 * (facts->node_count - 1)) : 0;
 
-		if (rate > 0 && number_of(filled, "bytes") >= FILL_BYTES_MIN && (!facts->fill_measured || rate < facts->fill_rate)) {
-			facts->fill_rate = rate;
-			facts->fill_measured = true;
+		if (rate > 0 && number_of(filled, "bytes") >= RESYNC_BYTES_MIN && (!facts->resync_measured || rate < facts->resync_rate)) {
+			facts->resync_rate = rate;
+			facts->resync_measured = true;
 		}
 	}
 }
 
 /* Whether leases ended too early, or the table changed, while we looked. */
 static bool
-is_restless(const json_t *live)
+is_unstable(const json_t *live)
 {
 	const json_t *before = json_object_get(live, "status"), *after = json_object_get(live, "status_later");
 
@@ -306,13 +306,13 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 	facts->runs = number_of(ring, "table_version") >= 2;
 	read_owners(live, facts, numbers);
 	read_sizes(live, facts);
-	read_fill_rate(live, facts);
-	facts->restless = is_restless(live);
+	read_resync_rate(live, facts);
+	facts->unstable = is_unstable(live);
 	return EXIT_OK;
 }
 
 int
-rehearse_look(struct cli *cli, struct rehearse_facts *facts)
+rehearse_read_facts(struct cli *cli, struct rehearse_facts *facts)
 {
 	json_t *live = NULL;
 	int code = live_get(cli, &live);

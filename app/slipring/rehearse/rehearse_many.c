@@ -21,24 +21,24 @@ struct runs {
 };
 
 static void
-play_apart(const struct runs *runs, const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns)
+play_in_child(const struct runs *runs, const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns)
 {
 	struct rehearse_outcome outcome;
 
 	signal(SIGINT, SIG_IGN); /* a terminal sends it to all; the first process ends the others */
-	rehearse_play(order, seed, usual_ns, false, &outcome);
+	rehearse_play(operation, seed, baseline_ns, false, &outcome);
 	_exit(write(runs->ends[1], &outcome, sizeof outcome) != sizeof outcome);
 }
 
 static bool
-run_begin(struct runs *runs, const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns)
+run_begin(struct runs *runs, const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns)
 {
 	pid_t process;
 
 	fflush(stdout);
 	process = fork();
 	if (process == 0)
-		play_apart(runs, order, seed, usual_ns);
+		play_in_child(runs, operation, seed, baseline_ns);
 	if (process < 0)
 		return false;
 	runs->list[runs->count].process = process;
@@ -79,14 +79,14 @@ runs_stop(struct runs *runs)
 
 /* On a terminal, several times a second. */
 static void
-tell_progress(uint32_t done, uint32_t count)
+show_progress(uint32_t done, uint32_t count)
 {
-	static uint64_t told_ns;
+	static uint64_t shown_ns;
 	uint64_t now_ns = clock_ns();
 
-	if (count < 2 || !isatty(STDERR_FILENO) || (done < count && now_ns < told_ns + PROGRESS_MS * NS_PER_MS))
+	if (count < 2 || !isatty(STDERR_FILENO) || (done < count && now_ns < shown_ns + PROGRESS_MS * NS_PER_MS))
 		return;
-	told_ns = now_ns;
+	shown_ns = now_ns;
 	if (done < count)
 		fprintf(stderr, "\r%u of %u runs ", done, count);
 	else
@@ -102,7 +102,7 @@ by_seed(const void *a, const void *b)
 }
 
 uint32_t
-rehearse_many(const struct rehearse_order *order, uint64_t first, uint32_t count, uint64_t usual_ns, struct rehearse_outcome *outcomes)
+rehearse_many(const struct rehearse_operation *operation, uint64_t first, uint32_t count, uint64_t baseline_ns, struct rehearse_outcome *outcomes)
 {
 	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
 	struct runs runs = { .max = cpus < 1 ? 1 : cpus > AT_ONCE_MAX ? AT_ONCE_MAX : (uint32_t)cpus };
@@ -111,15 +111,15 @@ rehearse_many(const struct rehearse_order *order, uint64_t first, uint32_t count
 	if (pipe(runs.ends) != 0)
 		return 0;
 	while (done < count && !interrupted()) {
-		if (begun < count && runs.count < runs.max && run_begin(&runs, order, first + begun, usual_ns))
+		if (begun < count && runs.count < runs.max && run_begin(&runs, operation, first + begun, baseline_ns))
 			begun++;
 		else if (runs.count == 0)
 			break; /* no process can be started */
 		else
 			done += run_end(&runs, &outcomes[done]);
-		tell_progress(done, count);
+		show_progress(done, count);
 	}
-	tell_progress(count, count);
+	show_progress(count, count);
 	runs_stop(&runs);
 	qsort(outcomes, done, sizeof *outcomes, by_seed);
 	return done;

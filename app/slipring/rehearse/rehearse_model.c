@@ -8,109 +8,109 @@
 
 #define WORK_NS (5 * NS_PER_MS)
 #define SILENT_NS (250 * NS_PER_MS) /* lib/replication: a replica that does not acknowledge for so long is reported */
-#define TOLD_NS (50 * NS_PER_MS)    /* --verbose: a gap that is longer by so much than any before is told */
+#define TRACE_GAP_NS (50 * NS_PER_MS)    /* --verbose: a gap that is longer by so much than any before is told */
 
 /* --- a node's own view ------------------------------------------------------------------------ */
 
 static bool
-is_marked(const struct rehearse_copies *copies, const struct plan *plan, unsigned i, uint16_t node, unsigned *rank)
+is_in_sync(const struct rehearse_model *model, const struct plan *plan, unsigned i, uint16_t node, unsigned *rank)
 {
 	for (*rank = 0; *rank < plan->places[i]; ++*rank)
-		if (rehearse_owner_at(copies, plan, i, *rank) == node)
+		if (rehearse_owner_at(model, plan, i, *rank) == node)
 			return plan->synced[i] >> *rank & 1;
 	return false;
 }
 
 static void
-slot_adopt(struct rehearse_copies *copies, uint16_t node, const struct plan *before, unsigned i)
+slot_adopt(struct rehearse_model *model, uint16_t node, const struct plan *before, unsigned i)
 {
-	struct holder *holder = &copies->holders[node];
-	struct held *held = &holder->slots[i];
-	const struct cluster *cluster = &copies->sim->nodes[node].cluster;
+	struct node_state *node_state = &model->node_states[node];
+	struct slot_state *slot_state = &node_state->slots[i];
+	const struct cluster *cluster = &model->sim->nodes[node].cluster;
 	unsigned rank;
-	bool marked = is_marked(copies, holder->plan, i, node, &rank);
-	bool eligible = rank < holder->plan->places[i] && holder->plan->eligible[i] >> rank & 1;
+	bool in_sync = is_in_sync(model, node_state->plan, i, node, &rank);
+	bool eligible = rank < node_state->plan->places[i] && node_state->plan->eligible[i] >> rank & 1;
 
-	if (marked && !held->whole)
-		*held = (struct held){ .number = copies->emptied[i] << 32 };
-	held->kept = !marked && rank < holder->plan->places[i] && before && (held->whole || held->kept);
-	held->whole = marked || (eligible && held->whole);
-	held->own = marked && rank == 0 && held->own && before;
-	if (!held->led || !before) {
-		held->ready_ns = sim_now(copies->sim, node).mono_ns + cluster_lease_wait_ns(cluster);
-		held->former = before && before->copied && before->synced[i] ? before->owners[i][0] : SIM_NOBODY;
+	if (in_sync && !slot_state->complete)
+		*slot_state = (struct slot_state){ .number = model->emptied[i] << 32 };
+	slot_state->resumable = !in_sync && rank < node_state->plan->places[i] && before && (slot_state->complete || slot_state->resumable);
+	slot_state->complete = in_sync || (eligible && slot_state->complete);
+	slot_state->serving = in_sync && rank == 0 && slot_state->serving && before;
+	if (!slot_state->leads || !before) {
+		slot_state->ready_ns = sim_now(model->sim, node).mono_ns + cluster_lease_wait_ns(cluster);
+		slot_state->former = before && before->copied && before->synced[i] ? before->owners[i][0] : SIM_NOBODY;
 	}
-	held->led = marked && rank == 0;
+	slot_state->leads = in_sync && rank == 0;
 }
 
 /* A node has another table in force. */
 static void
-adopt(struct rehearse_copies *copies, uint16_t node)
+adopt_topology(struct rehearse_model *model, uint16_t node)
 {
-	struct holder *holder = &copies->holders[node];
-	const struct sim_node *n = &copies->sim->nodes[node];
-	const struct plan *before = holder->plan;
+	struct node_state *node_state = &model->node_states[node];
+	const struct sim_node *n = &model->sim->nodes[node];
+	const struct plan *before = node_state->plan;
 	bool lost = false;
 
-	if (holder->boot != n->config.boot) {
-		*holder = (struct holder){ .boot = n->config.boot };
+	if (node_state->boot != n->config.boot) {
+		*node_state = (struct node_state){ .boot = n->config.boot };
 		before = NULL;
 	}
 	if (before && !cluster_follows(&n->cluster, before->epoch))
 		before = NULL;
-	holder->plan = rehearse_plan_of(copies, &n->cluster);
-	memset(holder->missed_ns, 0, sizeof holder->missed_ns);
-	memset(holder->claims, 0, sizeof holder->claims);
-	holder->unfreezes = false;
+	node_state->plan = rehearse_plan_of(model, &n->cluster);
+	memset(node_state->missed_ns, 0, sizeof node_state->missed_ns);
+	memset(node_state->claims, 0, sizeof node_state->claims);
+	node_state->unfreezes = false;
 	for (unsigned i = 0; i < SLOTS; i++) {
-		bool was_whole = holder->slots[i].whole;
+		bool was_complete = node_state->slots[i].complete;
 
-		slot_adopt(copies, node, before, i);
-		lost |= was_whole && !holder->slots[i].whole;
+		slot_adopt(model, node, before, i);
+		lost |= was_complete && !node_state->slots[i].complete;
 	}
 	if (lost)
-		holder->away_ns = copies->sim->now_ns;
+		node_state->away_ns = model->sim->now_ns;
 }
 
 /* --- writing ------------------------------------------------------------------------------- */
 
 /* Whether a message gets there and back, and is understood there. */
 static bool
-reaches(const struct rehearse_copies *copies, uint16_t a, uint16_t b)
+reaches(const struct rehearse_model *model, uint16_t a, uint16_t b)
 {
-	const struct sim_node *to = &copies->sim->nodes[b];
+	const struct sim_node *to = &model->sim->nodes[b];
 
-	return to->up && !to->cluster.left && !sim_pair(copies->sim, a, b)->cut && !sim_pair(copies->sim, b, a)->cut &&
-	    copies->holders[b].boot == to->config.boot && copies->holders[b].plan == copies->holders[a].plan;
+	return to->up && !to->cluster.left && !sim_pair(model->sim, a, b)->set_link_cut && !sim_pair(model->sim, b, a)->set_link_cut &&
+	    model->node_states[b].boot == to->config.boot && model->node_states[b].plan == model->node_states[a].plan;
 }
 
 static bool
-note_missed(struct rehearse_copies *copies, uint16_t leader, uint16_t replica, bool has)
+note_missed(struct rehearse_model *model, uint16_t leader, uint16_t replica, bool has)
 {
-	uint64_t *missed_ns = &copies->holders[leader].missed_ns[replica];
+	uint64_t *missed_ns = &model->node_states[leader].missed_ns[replica];
 
 	if (has)
 		*missed_ns = 0;
 	else if (*missed_ns == 0)
-		*missed_ns = copies->sim->now_ns;
+		*missed_ns = model->sim->now_ns;
 	return has;
 }
 
 /* Sends what the leader has to all who must have it. True: all of them do. */
 static bool
-spread(struct rehearse_copies *copies, uint16_t node, unsigned i)
+replicate_write(struct rehearse_model *model, uint16_t node, unsigned i)
 {
-	const struct holder *holder = &copies->holders[node];
-	const struct plan *plan = holder->plan;
+	const struct node_state *node_state = &model->node_states[node];
+	const struct plan *plan = node_state->plan;
 	bool all = true;
 
 	for (unsigned rank = 1; rank < plan->places[i]; rank++) {
 		uint16_t owner = plan->owners[i][rank];
 
-		if (!(plan->synced[i] >> rank & 1) && holder->claims[owner] != CLUSTER_RESYNCED)
+		if (!(plan->synced[i] >> rank & 1) && node_state->claims[owner] != CLUSTER_RESYNCED)
 			continue;
-		if (note_missed(copies, node, owner, rehearse_owner_at(copies, plan, i, rank) == owner && reaches(copies, node, owner)))
-			copies->holders[owner].slots[i].number = holder->slots[i].number;
+		if (note_missed(model, node, owner, rehearse_owner_at(model, plan, i, rank) == owner && reaches(model, node, owner)))
+			model->node_states[owner].slots[i].number = node_state->slots[i].number;
 		else
 			all = false;
 	}
@@ -119,198 +119,198 @@ spread(struct rehearse_copies *copies, uint16_t node, unsigned i)
 
 /* Nobody else answers for a slot any more: the former leader says so itself, has had no lease for long, or would have lost it by now. */
 static bool
-is_free(const struct rehearse_copies *copies, uint16_t node, const struct held *held)
+old_leader_has_stopped(const struct rehearse_model *model, uint16_t node, const struct slot_state *slot_state)
 {
-	struct now now = sim_now(copies->sim, node);
+	struct now now = sim_now(model->sim, node);
 
-	return now.mono_ns >= held->ready_ns || (held->former != SIM_NOBODY && (reaches(copies, node, held->former) ||
-	    cluster_lease_has_expired(&copies->sim->nodes[node].cluster, now, sim_id(copies->sim, held->former))));
+	return now.mono_ns >= slot_state->ready_ns || (slot_state->former != SIM_NOBODY && (reaches(model, node, slot_state->former) ||
+	    cluster_lease_has_expired(&model->sim->nodes[node].cluster, now, sim_id(model->sim, slot_state->former))));
 }
 
 /* A new leader. All owners get what any of them has. */
 static void
-take_over(struct rehearse_copies *copies, uint16_t node, unsigned i)
+take_over(struct rehearse_model *model, uint16_t node, unsigned i)
 {
-	const struct plan *plan = copies->holders[node].plan;
-	struct held *held = &copies->holders[node].slots[i];
-	bool all = is_free(copies, node, held);
+	const struct plan *plan = model->node_states[node].plan;
+	struct slot_state *slot_state = &model->node_states[node].slots[i];
+	bool all = old_leader_has_stopped(model, node, slot_state);
 
 	for (unsigned rank = 1; rank < plan->places[i]; rank++) {
 		uint16_t owner = plan->owners[i][rank];
 
 		if (!(plan->synced[i] >> rank & 1))
 			continue;
-		if (!note_missed(copies, node, owner, rehearse_owner_at(copies, plan, i, rank) == owner && reaches(copies, node, owner)))
+		if (!note_missed(model, node, owner, rehearse_owner_at(model, plan, i, rank) == owner && reaches(model, node, owner)))
 			all = false;
-		else if (copies->holders[owner].slots[i].number > held->number)
-			held->number = copies->holders[owner].slots[i].number;
+		else if (model->node_states[owner].slots[i].number > slot_state->number)
+			slot_state->number = model->node_states[owner].slots[i].number;
 	}
-	if (!all || !spread(copies, node, i))
+	if (!all || !replicate_write(model, node, i))
 		return;
-	held->committed = held->number;
-	held->own = true;
-	copies->lost[i] |= copies->counts && held->number < copies->acknowledged[i];
+	slot_state->committed = slot_state->number;
+	slot_state->serving = true;
+	model->lost[i] |= model->measuring && slot_state->number < model->acknowledged[i];
 }
 
 static void
-acknowledge(struct rehearse_copies *copies, unsigned i, uint64_t number)
+acknowledge(struct rehearse_model *model, unsigned i, uint64_t number)
 {
-	uint64_t gap_ns = copies->sim->now_ns - copies->written_ns[i];
+	uint64_t gap_ns = model->sim->now_ns - model->written_ns[i];
 
-	if (copies->counts && gap_ns > copies->gap_ns) {
-		if (gap_ns > copies->gap_ns + TOLD_NS)
-			rehearse_copies_tell(copies, "slot %u is written again, after %.2f s", rehearse_slot(i), (double)gap_ns / 1e9);
-		copies->gap_ns = gap_ns;
+	if (model->measuring && gap_ns > model->gap_ns) {
+		if (gap_ns > model->gap_ns + TRACE_GAP_NS)
+			rehearse_model_trace(model, "slot %u is written again, after %.2f s", rehearse_slot(i), (double)gap_ns / 1e9);
+		model->gap_ns = gap_ns;
 	}
-	copies->written_ns[i] = copies->sim->now_ns;
-	if (number > copies->acknowledged[i])
-		copies->acknowledged[i] = number;
+	model->written_ns[i] = model->sim->now_ns;
+	if (number > model->acknowledged[i])
+		model->acknowledged[i] = number;
 }
 
 static void
-slot_work(struct rehearse_copies *copies, uint16_t node, unsigned i)
+slot_work(struct rehearse_model *model, uint16_t node, unsigned i)
 {
-	const struct plan *plan = copies->holders[node].plan;
-	struct held *held = &copies->holders[node].slots[i];
+	const struct plan *plan = model->node_states[node].plan;
+	struct slot_state *slot_state = &model->node_states[node].slots[i];
 
-	if (!held->whole || rehearse_owner_at(copies, plan, i, 0) != node)
+	if (!slot_state->complete || rehearse_owner_at(model, plan, i, 0) != node)
 		return;
 	if (!plan->copied) { /* the only copy: nobody else is asked */
-		held->committed = ++held->number;
-		acknowledge(copies, i, held->committed);
+		slot_state->committed = ++slot_state->number;
+		acknowledge(model, i, slot_state->committed);
 		return;
 	}
-	if (!held->own) {
-		take_over(copies, node, i);
+	if (!slot_state->serving) {
+		take_over(model, node, i);
 		return;
 	}
 	if (plan->eligible[i]) { /* the model's writes have level `one`, so the leader asks to unfreeze the slot */
-		copies->holders[node].unfreezes = true;
+		model->node_states[node].unfreezes = true;
 		return;
 	}
-	held->number++;
-	if (!spread(copies, node, i))
+	slot_state->number++;
+	if (!replicate_write(model, node, i))
 		return;
-	held->committed = held->number;
-	if (sim_now(copies->sim, node).mono_ns < cluster_lease_ns(&copies->sim->nodes[node].cluster))
-		acknowledge(copies, i, held->committed);
+	slot_state->committed = slot_state->number;
+	if (sim_now(model->sim, node).mono_ns < cluster_lease_ns(&model->sim->nodes[node].cluster))
+		acknowledge(model, i, slot_state->committed);
 }
 
 /* --- filling, and reports ---------------------------------------------------------------------- */
 
 /* Whether this node answers for all slots that it leads. */
 static bool
-is_ready(const struct rehearse_copies *copies, uint16_t node)
+is_ready(const struct rehearse_model *model, uint16_t node)
 {
-	const struct held *slots = copies->holders[node].slots;
+	const struct slot_state *slots = model->node_states[node].slots;
 
 	for (unsigned i = 0; i < SLOTS; i++)
-		if (slots[i].led && !slots[i].own)
+		if (slots[i].leads && !slots[i].serving)
 			return false;
 	return true;
 }
 
 /* Bytes to send. Who was away for a moment gets only what was written meanwhile (lib/replication/partial_resync.c). */
 static double
-bytes_missing(const struct rehearse_copies *copies, uint16_t other, uint32_t slots)
+bytes_missing(const struct rehearse_model *model, uint16_t other, uint32_t slots)
 {
-	const struct rehearse_facts *facts = copies->facts;
-	const struct holder *holder = &copies->holders[other];
+	const struct rehearse_facts *facts = model->facts;
+	const struct node_state *node_state = &model->node_states[other];
 	double all = slots * facts->slot_bytes, written;
 	double item = facts->slot_items > 0 ? facts->slot_bytes / facts->slot_items : 0;
 
 	for (unsigned i = 0; i < SLOTS; i++)
-		for (unsigned rank = 0; rank < holder->plan->places[i]; rank++)
-			if (holder->plan->owners[i][rank] == other && !holder->slots[i].whole && !holder->slots[i].kept)
+		for (unsigned rank = 0; rank < node_state->plan->places[i]; rank++)
+			if (node_state->plan->owners[i][rank] == other && !node_state->slots[i].complete && !node_state->slots[i].resumable)
 				return all;
-	written = facts->writes * slots / SLOT_COUNT * (double)(copies->sim->now_ns - holder->away_ns) / (double)NS_PER_SEC * item;
+	written = facts->writes * slots / SLOT_COUNT * (double)(model->sim->now_ns - node_state->away_ns) / (double)NS_PER_SEC * item;
 	return written < all ? written : all;
 }
 
 double
-rehearse_rate(const struct rehearse_copies *copies, uint16_t leader, uint16_t replica)
+rehearse_rate(const struct rehearse_model *model, uint16_t leader, uint16_t replica)
 {
 	uint32_t sent = 0, received = 0;
 
-	for (uint16_t i = 0; i < copies->sim->node_count; i++) {
-		sent += copies->holders[leader].fills[i].runs;
-		received += copies->sim->nodes[i].up && copies->holders[i].fills[replica].runs;
+	for (uint16_t i = 0; i < model->sim->node_count; i++) {
+		sent += model->node_states[leader].resyncs[i].runs;
+		received += model->sim->nodes[i].up && model->node_states[i].resyncs[replica].runs;
 	}
-	return copies->facts->fill_rate / (sent > received ? sent : received ? received : 1);
+	return model->facts->resync_rate / (sent > received ? sent : received ? received : 1);
 }
 
 static void
-fill_begin(struct rehearse_copies *copies, uint16_t node, uint16_t other)
+resync_begin(struct rehearse_model *model, uint16_t node, uint16_t other)
 {
-	struct fill *fill = &copies->holders[node].fills[other];
-	uint32_t slots = copies->holders[node].plan->lacking[node][other];
-	uint64_t boot = copies->sim->nodes[other].config.boot;
+	struct resync *resync = &model->node_states[node].resyncs[other];
+	uint32_t slots = model->node_states[node].plan->lacking[node][other];
+	uint64_t boot = model->sim->nodes[other].config.boot;
 
 	/* The same life, and no other slots: what is there already counts. */
-	if (!fill->begun || fill->boot != boot || slots > fill->slots)
-		fill->left = bytes_missing(copies, other, slots);
-	fill->boot = boot;
-	fill->slots = slots;
-	fill->begun = fill->runs = true;
+	if (!resync->begun || resync->boot != boot || slots > resync->slots)
+		resync->left = bytes_missing(model, other, slots);
+	resync->boot = boot;
+	resync->slots = slots;
+	resync->begun = resync->runs = true;
 }
 
 static void
-fill_end(struct rehearse_copies *copies, uint16_t node, uint16_t other)
+resync_end(struct rehearse_model *model, uint16_t node, uint16_t other)
 {
-	struct holder *holder = &copies->holders[node];
+	struct node_state *node_state = &model->node_states[node];
 
 	for (unsigned i = 0; i < SLOTS; i++)
-		for (unsigned rank = 1; holder->slots[i].own && rank < holder->plan->places[i]; rank++)
-			if (rehearse_owner_at(copies, holder->plan, i, rank) == other) {
-				copies->holders[other].slots[i].number = holder->slots[i].number;
-				copies->holders[other].slots[i].whole = true;
+		for (unsigned rank = 1; node_state->slots[i].serving && rank < node_state->plan->places[i]; rank++)
+			if (rehearse_owner_at(model, node_state->plan, i, rank) == other) {
+				model->node_states[other].slots[i].number = node_state->slots[i].number;
+				model->node_states[other].slots[i].complete = true;
 			}
-	holder->fills[other].runs = false;
-	holder->claims[other] = CLUSTER_RESYNCED;
+	node_state->resyncs[other].runs = false;
+	node_state->claims[other] = CLUSTER_RESYNCED;
 }
 
 /* What a leader does about one other node; true: it has something new to report. */
 static bool
-peer_work(struct rehearse_copies *copies, uint16_t node, uint16_t other, uint64_t passed_ns)
+peer_work(struct rehearse_model *model, uint16_t node, uint16_t other, uint64_t passed_ns)
 {
-	struct holder *holder = &copies->holders[node];
-	struct fill *fill = &holder->fills[other];
-	uint8_t before = holder->claims[other];
+	struct node_state *node_state = &model->node_states[node];
+	struct resync *resync = &node_state->resyncs[other];
+	uint8_t before = node_state->claims[other];
 
-	if (holder->missed_ns[other] && copies->sim->now_ns > holder->missed_ns[other] + SILENT_NS) {
-		holder->claims[other] = CLUSTER_SILENT;
-	} else if (holder->claims[other]) {
-		fill->runs = false;
-	} else if (!holder->plan->lacking[node][other] || !reaches(copies, node, other) ||
-	    holder->plan->boots[other] != copies->sim->nodes[other].config.boot) {
-		*fill = (struct fill){ 0 };
-	} else if (is_ready(copies, node)) {
-		if (!fill->runs)
-			fill_begin(copies, node, other);
+	if (node_state->missed_ns[other] && model->sim->now_ns > node_state->missed_ns[other] + SILENT_NS) {
+		node_state->claims[other] = CLUSTER_SILENT;
+	} else if (node_state->claims[other]) {
+		resync->runs = false;
+	} else if (!node_state->plan->lacking[node][other] || !reaches(model, node, other) ||
+	    node_state->plan->boots[other] != model->sim->nodes[other].config.boot) {
+		*resync = (struct resync){ 0 };
+	} else if (is_ready(model, node)) {
+		if (!resync->runs)
+			resync_begin(model, node, other);
 		else
-			fill->left -= rehearse_rate(copies, node, other) * (double)passed_ns / 1e9;
-		if (fill->left <= 0)
-			fill_end(copies, node, other);
+			resync->left -= rehearse_rate(model, node, other) * (double)passed_ns / 1e9;
+		if (resync->left <= 0)
+			resync_end(model, node, other);
 	}
-	return holder->claims[other] != before;
+	return node_state->claims[other] != before;
 }
 
 void
-rehearse_report(struct rehearse_copies *copies, uint16_t node)
+rehearse_report(struct rehearse_model *model, uint16_t node)
 {
-	const struct holder *holder = &copies->holders[node];
-	struct sim *sim = copies->sim;
+	const struct node_state *node_state = &model->node_states[node];
+	struct sim *sim = model->sim;
 	struct cluster_report reports[NODES + 1];
 	uint64_t epoch = cluster_topology(&sim->nodes[node].cluster)->epoch; /* the model adopts tables at once */
 	uint32_t count = 0;
 
 	for (uint16_t i = 0; i < sim->node_count; i++)
-		if (i != node && holder->claims[i])
+		if (i != node && node_state->claims[i])
 			reports[count++] = (struct cluster_report){ sim_id(sim, i), sim->nodes[i].config.boot,
-				holder->claims[i], epoch, NULL };
-	if (holder->halts)
+				node_state->claims[i], epoch, NULL };
+	if (node_state->halts)
 		reports[count++] = (struct cluster_report){ sim_id(sim, node), 0, CLUSTER_SILENT, epoch, NULL };
-	if (holder->unfreezes)
+	if (node_state->unfreezes)
 		reports[count++] = (struct cluster_report){ sim_id(sim, node), 0, CLUSTER_UNFREEZE, epoch, NULL };
 	cluster_report(&sim->nodes[node].cluster, sim_now(sim, node), reports, count);
 }
@@ -319,72 +319,72 @@ rehearse_report(struct rehearse_copies *copies, uint16_t node)
 
 /* Of what nodes think of a member, what is new. */
 static void
-tell_news(struct rehearse_copies *copies, uint16_t node, const struct cluster_action *action)
+trace_member_state(struct rehearse_model *model, uint16_t node, const struct cluster_action *action)
 {
-	uint16_t about = sim_find(copies->sim, action->id);
+	uint16_t about = sim_find(model->sim, action->id);
 
-	if (action->news != CLUSTER_STATE || about == SIM_NOBODY || copies->told[about] == action->state)
+	if (action->news != CLUSTER_STATE || about == SIM_NOBODY || model->traced_states[about] == action->state)
 		return;
-	copies->told[about] = action->state;
-	rehearse_copies_tell(copies, "%s is %s, says %s", copies->facts->nodes[about].id, member_state_name(action->state), copies->facts->nodes[node].id);
+	model->traced_states[about] = action->state;
+	rehearse_model_trace(model, "%s is %s, says %s", model->facts->nodes[about].id, member_state_name(action->state), model->facts->nodes[node].id);
 }
 
 static void
 on_action(struct sim *sim, uint16_t node, const struct cluster_action *action)
 {
 	if (action->kind == CLUSTER_TOPOLOGY)
-		adopt(sim->watcher, node);
+		adopt_topology(sim->watcher, node);
 	else if (action->kind == CLUSTER_NEWS)
-		tell_news(sim->watcher, node, action);
+		trace_member_state(sim->watcher, node, action);
 }
 
 static void
 on_step(struct sim *sim, uint16_t node)
 {
-	struct rehearse_copies *copies = sim->watcher;
-	struct holder *holder = &copies->holders[node];
-	uint64_t passed_ns = sim->now_ns - holder->worked_ns;
-	bool changed = holder->reported != holder->plan;
+	struct rehearse_model *model = sim->watcher;
+	struct node_state *node_state = &model->node_states[node];
+	uint64_t passed_ns = sim->now_ns - node_state->worked_ns;
+	bool changed = node_state->reported != node_state->plan;
 
-	if (passed_ns < WORK_NS || !holder->plan || holder->boot != sim->nodes[node].config.boot || sim->nodes[node].cluster.left)
+	if (passed_ns < WORK_NS || !node_state->plan || node_state->boot != sim->nodes[node].config.boot || sim->nodes[node].cluster.left)
 		return;
-	holder->worked_ns = sim->now_ns;
+	node_state->worked_ns = sim->now_ns;
 	for (unsigned i = 0; i < SLOTS; i++)
-		slot_work(copies, node, i);
-	for (uint16_t other = 0; holder->plan->copied && other < sim->node_count; other++)
-		changed |= other != node && peer_work(copies, node, other, passed_ns);
-	if ((changed || holder->unfreezes) && holder->plan->copied)
-		rehearse_report(copies, node);
-	holder->reported = holder->plan;
+		slot_work(model, node, i);
+	for (uint16_t other = 0; node_state->plan->copied && other < sim->node_count; other++)
+		changed |= other != node && peer_work(model, node, other, passed_ns);
+	if ((changed || node_state->unfreezes) && node_state->plan->copied)
+		rehearse_report(model, node);
+	node_state->reported = node_state->plan;
 }
 
 static void
 on_close(struct sim *sim)
 {
-	struct rehearse_copies *copies = sim->watcher;
+	struct rehearse_model *model = sim->watcher;
 
-	while (copies->plans) {
-		struct plan *older = copies->plans->older;
+	while (model->plans) {
+		struct plan *older = model->plans->older;
 
-		free(copies->plans);
-		copies->plans = older;
+		free(model->plans);
+		model->plans = older;
 	}
-	free(copies->scratch);
-	free(copies);
+	free(model->scratch);
+	free(model);
 }
 
 const struct sim_watch rehearse_watch = { .acted = on_action, .stepped = on_step, .closing = on_close };
 
-struct rehearse_copies *
-rehearse_copies_open(struct sim *sim, const struct rehearse_facts *facts)
+struct rehearse_model *
+rehearse_model_open(struct sim *sim, const struct rehearse_facts *facts)
 {
-	struct rehearse_copies *copies = calloc(1, sizeof *copies);
+	struct rehearse_model *model = calloc(1, sizeof *model);
 
-	CHECK(copies);
-	copies->sim = sim;
-	copies->facts = facts;
-	copies->scratch = aligned_alloc(64, (ring_scratch_size() + 63) / 64 * 64);
-	CHECK(copies->scratch);
-	sim->watcher = copies;
-	return copies;
+	CHECK(model);
+	model->sim = sim;
+	model->facts = facts;
+	model->scratch = aligned_alloc(64, (ring_scratch_size() + 63) / 64 * 64);
+	CHECK(model->scratch);
+	sim->watcher = model;
+	return model;
 }

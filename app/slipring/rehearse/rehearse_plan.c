@@ -9,18 +9,18 @@
 
 /* Without copies only the first owner counts. */
 static unsigned
-places_of(const struct rehearse_copies *copies, const struct plan *plan, uint32_t slot)
+places_of(const struct rehearse_model *model, const struct plan *plan, uint32_t slot)
 {
-	return plan->copied ? ring_places(&copies->table, slot) : plan->owner_count;
+	return plan->copied ? ring_places(&model->table, slot) : plan->owner_count;
 }
 
 static void
-count_slots(const struct rehearse_copies *copies, struct plan *plan, const uint16_t nodes[RING_MEMBERS_MAX])
+count_slots(const struct rehearse_model *model, struct plan *plan, const uint16_t nodes[RING_MEMBERS_MAX])
 {
-	const struct ring_table *table = &copies->table;
+	const struct ring_table *table = &model->table;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned rank = 0; rank < places_of(copies, plan, slot); rank++) {
+		for (unsigned rank = 0; rank < places_of(model, plan, slot); rank++) {
 			uint16_t owner = table->owners[rank][slot], leader = table->owners[0][slot];
 
 			if (owner == RING_NOBODY)
@@ -31,12 +31,12 @@ count_slots(const struct rehearse_copies *copies, struct plan *plan, const uint1
 }
 
 static void
-copy_slots(const struct rehearse_copies *copies, struct plan *plan, const uint16_t nodes[RING_MEMBERS_MAX])
+copy_slots(const struct rehearse_model *model, struct plan *plan, const uint16_t nodes[RING_MEMBERS_MAX])
 {
-	const struct ring_table *table = &copies->table;
+	const struct ring_table *table = &model->table;
 
 	for (unsigned i = 0; i < SLOTS; i++) {
-		plan->places[i] = (uint8_t)places_of(copies, plan, rehearse_slot(i));
+		plan->places[i] = (uint8_t)places_of(model, plan, rehearse_slot(i));
 		plan->synced[i] = plan->copied ? table->synced[rehearse_slot(i)] : plan->owner_count > 0;
 		plan->eligible[i] = table->eligible[rehearse_slot(i)];
 		for (unsigned rank = 0; rank < plan->places[i]; rank++) {
@@ -76,77 +76,77 @@ has_data(const struct plan *plan, const struct plan *former, unsigned i)
 }
 
 static void
-note_losses(struct rehearse_copies *copies, const struct plan *plan, const struct plan *former)
+note_losses(struct rehearse_model *model, const struct plan *plan, const struct plan *former)
 {
-	uint32_t before = rehearse_copies_lost(copies);
+	uint32_t before = rehearse_model_lost(model);
 
 	for (unsigned i = 0; i < SLOTS; i++)
-		if (copies->emptied[i] < plan->epoch && (!former || !has_data(plan, former, i))) {
-			copies->lost[i] |= copies->counts && former && former->synced[i];
-			copies->emptied[i] = plan->epoch;
-			copies->acknowledged[i] = 0;
+		if (model->emptied[i] < plan->epoch && (!former || !has_data(plan, former, i))) {
+			model->lost[i] |= model->measuring && former && former->synced[i];
+			model->emptied[i] = plan->epoch;
+			model->acknowledged[i] = 0;
 		}
-	if (rehearse_copies_lost(copies) > before)
-		rehearse_copies_tell(copies, "KEYS ARE LOST: nobody who had them is left, in %.0f %% of the slots", 100.0 * rehearse_copies_lost(copies) / SLOTS);
+	if (rehearse_model_lost(model) > before)
+		rehearse_model_trace(model, "KEYS ARE LOST: nobody who had them is left, in %.0f %% of the slots", 100.0 * rehearse_model_lost(model) / SLOTS);
 }
 
 /* Who is not in sync, by a table that nobody had before. */
 static void
-tell_plan(const struct rehearse_copies *copies, const struct plan *plan)
+trace_plan(const struct rehearse_model *model, const struct plan *plan)
 {
 	char text[400] = "";
 	size_t used = 0;
 
-	for (uint16_t node = 0; node < copies->facts->node_count && used < sizeof text; node++) {
+	for (uint16_t node = 0; node < model->facts->node_count && used < sizeof text; node++) {
 		uint32_t missing = rehearse_slots_missing(plan, node);
 
 		if (missing > 0)
-			used += (size_t)snprintf(text + used, sizeof text - used, "%s %s in %u", used ? "," : "", copies->facts->nodes[node].id, missing);
+			used += (size_t)snprintf(text + used, sizeof text - used, "%s %s in %u", used ? "," : "", model->facts->nodes[node].id, missing);
 	}
-	rehearse_copies_tell(copies, "epoch %" PRIu64 ": %s%s%s", plan->epoch, used ? "not in sync are" : plan->copied ? "all owners are in sync" :
+	rehearse_model_trace(model, "epoch %" PRIu64 ": %s%s%s", plan->epoch, used ? "not in sync are" : plan->copied ? "all owners are in sync" :
 	    "each slot has one owner", text, used ? " slots" : "");
 }
 
 const struct plan *
-rehearse_plan_of(struct rehearse_copies *copies, const struct cluster *cluster)
+rehearse_plan_of(struct rehearse_model *model, const struct cluster *cluster)
 {
 	const struct authority_table *table = &cluster->authority.committed;
 	uint16_t nodes[RING_MEMBERS_MAX] = { 0 };
 	struct plan *plan;
 
-	for (plan = copies->plans; plan; plan = plan->older)
+	for (plan = model->plans; plan; plan = plan->older)
 		if (plan->epoch == table->ring.epoch && plan->digest == table->digest)
 			return plan;
 	plan = calloc(1, sizeof *plan);
 	CHECK(plan);
-	ring_build(&table->ring, copies->scratch, &copies->table);
+	ring_build(&table->ring, model->scratch, &model->table);
 	if (table->copied)
-		ring_lead(&copies->table, table->marks);
+		ring_lead(&model->table, table->marks);
 	plan->epoch = table->ring.epoch;
 	plan->digest = table->digest;
 	plan->copied = table->copied;
-	plan->owner_count = table->copied ? copies->table.owner_count : copies->table.owner_count > 0;
+	plan->owner_count = table->copied ? model->table.owner_count : model->table.owner_count > 0;
 	for (uint16_t i = 0; i < table->ring.count; i++) {
-		nodes[i] = sim_find(copies->sim, table->ring.members[i].id);
+		nodes[i] = sim_find(model->sim, table->ring.members[i].id);
 		plan->boots[nodes[i]] = table->boots[i];
 	}
-	count_slots(copies, plan, nodes);
-	copy_slots(copies, plan, nodes);
-	plan->older = copies->plans;
-	copies->plans = plan;
-	if (!copies->newest || copies->newest->epoch < plan->epoch) {
-		note_losses(copies, plan, copies->newest);
-		copies->newest = plan;
-		tell_plan(copies, plan);
+	count_slots(model, plan, nodes);
+	copy_slots(model, plan, nodes);
+	plan->older = model->plans;
+	model->plans = plan;
+	if (!model->newest || model->newest->epoch < plan->epoch) {
+		note_losses(model, plan, model->newest);
+		model->newest = plan;
+		trace_plan(model, plan);
 	}
 	return plan;
 }
 
 uint16_t
-rehearse_owner_at(const struct rehearse_copies *copies, const struct plan *plan, unsigned i, unsigned rank)
+rehearse_owner_at(const struct rehearse_model *model, const struct plan *plan, unsigned i, unsigned rank)
 {
 	uint16_t node = rank < plan->places[i] ? plan->owners[i][rank] : SIM_NOBODY;
-	const struct sim_node *n = node == SIM_NOBODY ? NULL : &copies->sim->nodes[node];
+	const struct sim_node *n = node == SIM_NOBODY ? NULL : &model->sim->nodes[node];
 
 	return n && n->up && n->config.boot == plan->boots[node] ? node : SIM_NOBODY;
 }

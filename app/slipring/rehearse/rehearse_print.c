@@ -101,7 +101,7 @@ static void
 print_basis(const struct rehearsal *rehearsal)
 {
 	const struct rehearse_facts *facts = rehearsal->facts;
-	uint16_t node = rehearsal->order->node;
+	uint16_t node = rehearsal->operation->node;
 	uint32_t differ = rehearse_differs();
 
 	printf("%s%s%s, in simulated clusters like the live one at epoch %" PRIu64 ":\n", rehearsal->name, node == SIM_NOBODY ? "" : " ",
@@ -113,12 +113,12 @@ print_basis(const struct rehearsal *rehearsal)
 	printf("  measured   %.0f keys with %.0f MB in the whole cluster, and %.0f writes a second, if all nodes are like %s\n", facts->slot_items * SLOT_COUNT,
 	    facts->slot_bytes * SLOT_COUNT / 1e6, facts->writes, facts->asked);
 	if (facts->copied)
-		printf("  %s   a node is filled at %.3g MB a second%s\n", facts->fill_measured ? "measured" : "assumed ",
-		    facts->fill_rate / 1e6, facts->fill_measured ? "" : " (links of 1 Gbit/s; nothing was filled lately)");
-	printf("  assumed    packets take 0.1 to 0.5 ms%s\n", rehearsal->order->kind == REHEARSE_UPGRADE ? "; a node that was stopped is up again after 5 s" : "");
+		printf("  %s   a node is filled at %.3g MB a second%s\n", facts->resync_measured ? "measured" : "assumed ",
+		    facts->resync_rate / 1e6, facts->resync_measured ? "" : " (links of 1 Gbit/s; nothing was filled lately)");
+	printf("  assumed    packets take 0.1 to 0.5 ms%s\n", rehearsal->operation->kind == REHEARSE_UPGRADE ? "; a node that was stopped is up again after 5 s" : "");
 	if (facts->left_out_ns > 0)
 		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its slots for so much longer\n", seconds(facts->left_out_ns));
-	if (facts->restless)
+	if (facts->unstable)
 		printf("The live cluster is not at rest: its table or its leases changed within a second. Nodes short of CPU, or a bad network, make everything below\n"
 		    "take longer than this rehearsal can tell.\n");
 	if (!facts->copied)
@@ -138,16 +138,16 @@ print_row(const char *name, const struct summary *summary)
 
 /* Of the run without a second failure. */
 static struct summary
-summary_of(const struct rehearse_outcome *usual)
+summary_of(const struct rehearse_outcome *baseline)
 {
-	return (struct summary){ 1, usual->lost > 0, !usual->ended && !usual->broken, usual->broken, usual->ended, usual->took_ns, usual->took_ns, usual->gap_ns,
-		usual->gap_ns };
+	return (struct summary){ 1, baseline->lost > 0, !baseline->ended && !baseline->broken, baseline->broken, baseline->ended, baseline->took_ns, baseline->took_ns, baseline->gap_ns,
+		baseline->gap_ns };
 }
 
 static void
 print_table(const struct rehearsal *rehearsal)
 {
-	struct summary summary = summary_of(rehearsal->usual);
+	struct summary summary = summary_of(rehearsal->baseline);
 
 	printf("\n%-22s %6s %19s %21s %10s %9s\n%-22s %6s %9s %9s %11s %9s %10s %9s\n", "", "", "takes, seconds", "no writes, seconds", "runs that", "runs with",
 	    "SECOND FAILURE", "RUNS", "MEDIAN", "WORST", "MEDIAN", "WORST", "LOST KEYS", "NO END");
@@ -160,7 +160,7 @@ print_table(const struct rehearsal *rehearsal)
 	summary = summarize(rehearsal, FAULT_COUNT);
 	print_row("all with a failure", &summary);
 	printf("\n\"No writes\" is the longest time in which some slot could not be written.\n");
-	if (rehearsal->usual->keeps && !rehearsal->usual->lost)
+	if (rehearsal->baseline->dead_keeps_slots && !rehearsal->baseline->lost)
 		printf("Too few nodes are left for others to get the slots of a dead one: keys have a copy less until it is back.\n");
 	if (summary.broken > 0)
 		printf("In %u runs the simulated nodes contradicted themselves. This should not happen: please report it.\n", summary.broken);
@@ -189,7 +189,7 @@ rehearse_print_one(const struct rehearse_facts *facts, const struct rehearse_out
 	print_fault(facts, outcome);
 	printf(outcome->ended ? "; all is well again after %.1f s" : "; given up after %.1f s", seconds(outcome->took_ns));
 	if (!outcome->ended)
-		printf(": %s", outcome->lack);
+		printf(": %s", outcome->pending);
 	printf("; some slot could not be written for %.2f s; ", seconds(outcome->gap_ns));
 	if (outcome->lost > 0)
 		printf("%.0f %% of the slots lost their keys\n", 100.0 * outcome->lost / REHEARSE_SLOTS);
@@ -201,7 +201,7 @@ void
 rehearse_print(const struct rehearsal *rehearsal)
 {
 	const struct rehearse_outcome *worst = worst_of(rehearsal);
-	uint16_t node = rehearsal->order->node;
+	uint16_t node = rehearsal->operation->node;
 
 	print_basis(rehearsal);
 	print_table(rehearsal);
@@ -226,7 +226,7 @@ json_t *
 rehearse_json(const struct rehearsal *rehearsal)
 {
 	const struct rehearse_facts *facts = rehearsal->facts;
-	struct summary summary = summary_of(rehearsal->usual);
+	struct summary summary = summary_of(rehearsal->baseline);
 	json_t *list = json_array();
 
 	json_array_append_new(list, summary_json("none", &summary));
@@ -236,8 +236,8 @@ rehearse_json(const struct rehearsal *rehearsal)
 			json_array_append_new(list, summary_json(fault == FAULT_COUNT ? "any" : faults[fault], &summary));
 	}
 	return json_pack("{s:s, s:s?, s:I, s:o, s:I, s:b, s:{s:I, s:b, s:f, s:f, s:f, s:b, s:b, s:I}}", "operation", rehearsal->name, "node_id",
-	    rehearsal->order->node == SIM_NOBODY ? NULL : facts->nodes[rehearsal->order->node].id, "epoch", (json_int_t)facts->epoch, "results", list,
-	    "worst_seed", (json_int_t)worst_of(rehearsal)->seed, "dead_keep_slots", rehearsal->usual->keeps, "based_on", "nodes", (json_int_t)facts->node_count, "copied", facts->copied,
-	    "slot_bytes", facts->slot_bytes, "writes_per_second", facts->writes, "fill_bytes_per_second", facts->fill_rate, "fill_measured",
-	    facts->fill_measured, "at_rest", !facts->restless, "slots_that_differ", (json_int_t)rehearse_differs());
+	    rehearsal->operation->node == SIM_NOBODY ? NULL : facts->nodes[rehearsal->operation->node].id, "epoch", (json_int_t)facts->epoch, "results", list,
+	    "worst_seed", (json_int_t)worst_of(rehearsal)->seed, "dead_keep_slots", rehearsal->baseline->dead_keeps_slots, "based_on", "nodes", (json_int_t)facts->node_count, "copied", facts->copied,
+	    "slot_bytes", facts->slot_bytes, "writes_per_second", facts->writes, "fill_bytes_per_second", facts->resync_rate, "fill_measured",
+	    facts->resync_measured, "at_rest", !facts->unstable, "slots_that_differ", (json_int_t)rehearse_differs());
 }

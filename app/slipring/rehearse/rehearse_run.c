@@ -15,17 +15,17 @@ struct fault {
 };
 
 struct run {
-	const struct rehearse_order *order;
+	const struct rehearse_operation *operation;
 	struct rehearse_outcome *outcome;
 	struct fault fault;
 	struct prng prng;
-	uint64_t patience_until_ns; /* of the simulation */
+	uint64_t deadline_ns; /* of the simulation */
 	uint16_t busy;              /* the node that is being restarted, or that the order is about */
 	bool last;                  /* nothing more is to be done: the second failure must come now, if it has not yet */
 };
 
 static struct sim sim;
-static struct rehearse_copies *copies;
+static struct rehearse_model *model;
 static const struct rehearse_facts *facts;
 
 /* A failure shows within this time. */
@@ -44,7 +44,7 @@ removal_ns(void)
 
 /* A cluster that has not recovered by then does not. */
 static uint64_t
-patience_ns(void)
+recovery_timeout_ns(void)
 {
 	return 30 * NS_PER_SEC + 100 * facts->gossip_ns + 2 * facts->dead_delay_ns;
 }
@@ -61,7 +61,7 @@ compose_config(struct cluster_config *config)
 	snprintf(config->name, sizeof config->name, "rehearsal");
 	config->link_bytes = 1 << 20;
 	config->replication = facts->replication;
-	config->copies = true;
+	config->model = true;
 	config->runs = facts->runs ? CLUSTER_RUNS_WANTED : CLUSTER_RUNS_DECLINED;
 	config->lease_ns = facts->lease_ns;
 	config->phi_threshold = facts->phi_threshold;
@@ -79,7 +79,7 @@ compose_node(uint16_t node)
 	config->weight = facts->nodes[node].weight;
 	config->rack = facts->nodes[node].rack;
 	config->witness = facts->nodes[node].witness;
-	config->copies |= config->witness;
+	config->model |= config->witness;
 	config->seed_count = 0;
 	for (uint16_t i = 0; i < facts->node_count && config->seed_count < 5; i++)
 		if (facts->nodes[i].state != REHEARSE_ABSENT)
@@ -88,46 +88,46 @@ compose_node(uint16_t node)
 
 /* Until nothing is missing; else why. */
 static const char *
-rest(void)
+run_until_stable(void)
 {
-	const char *lack = "";
+	const char *pending = "";
 
-	for (uint64_t end_ns = sim.now_ns + patience_ns(); lack && sim.now_ns < end_ns && !sim.failure[0];) {
+	for (uint64_t end_ns = sim.now_ns + recovery_timeout_ns(); pending && sim.now_ns < end_ns && !sim.failure[0];) {
 		sim_run(&sim, sim.now_ns + 50 * NS_PER_MS);
-		rehearse_copies_skip(copies, UINT64_MAX);
-		lack = rehearse_copies_lack(copies);
+		rehearse_model_skip(model, UINT64_MAX);
+		pending = rehearse_model_pending(model);
 	}
-	return sim.failure[0] ? sim.failure : lack;
+	return sim.failure[0] ? sim.failure : pending;
 }
 
 const char *
 rehearse_prepare(const struct rehearse_facts *given)
 {
 	struct cluster_config config;
-	const char *lack;
+	const char *pending;
 
 	facts = given;
 	compose_config(&config);
 	sim_create(&sim, 1, facts->node_count, &config, &rehearse_watch);
-	copies = rehearse_copies_open(&sim, facts);
+	model = rehearse_model_open(&sim, facts);
 	for (uint16_t node = 0; node < facts->node_count; node++)
 		compose_node(node);
 	for (uint16_t node = 0; node < facts->node_count; node++)
 		if (facts->nodes[node].state != REHEARSE_ABSENT)
 			sim_start(&sim, node);
-	lack = rest();
-	for (uint16_t node = 0; node < facts->node_count && !lack; node++)
+	pending = run_until_stable();
+	for (uint16_t node = 0; node < facts->node_count && !pending; node++)
 		if (facts->nodes[node].state == REHEARSE_DRAINED && !facts->nodes[node].witness) {
 			sim_command(&sim, node, CLUSTER_DRAIN);
-			lack = rest();
+			pending = run_until_stable();
 		}
-	return lack;
+	return pending;
 }
 
 uint32_t
 rehearse_differs(void)
 {
-	return rehearse_copies_differ(copies);
+	return rehearse_model_differ(model);
 }
 
 void
@@ -138,7 +138,7 @@ rehearse_close(void)
 
 /* Who is dead in the live cluster dies now, and who is being filled there begins to be filled. */
 static void
-make_ill(void)
+reproduce_failures(void)
 {
 	for (uint16_t node = 0; node < facts->node_count; node++)
 		if (facts->nodes[node].state == REHEARSE_DEAD || facts->nodes[node].state == REHEARSE_BEHIND)
@@ -165,9 +165,9 @@ draw_node(struct run *run, uint16_t other)
 }
 
 static void
-cut(uint16_t a, uint16_t b, bool is_cut)
+set_link_cut(uint16_t a, uint16_t b, bool is_cut)
 {
-	sim_pair(&sim, a, b)->cut = sim_pair(&sim, b, a)->cut = is_cut;
+	sim_pair(&sim, a, b)->set_link_cut = sim_pair(&sim, b, a)->set_link_cut = is_cut;
 }
 
 static void
@@ -176,7 +176,7 @@ fault_begin(struct run *run)
 	struct fault *fault = &run->fault;
 	uint64_t lasts_ns = NS_PER_SEC + prng_below(&run->prng, 9 * NS_PER_SEC);
 
-	fault->end_ns = rehearse_copies_ns(copies) + lasts_ns;
+	fault->end_ns = rehearse_model_ns(model) + lasts_ns;
 	fault->a = draw_node(run, SIM_NOBODY);
 	fault->b = fault->kind == FAULT_LINK ? draw_node(run, fault->a) : SIM_NOBODY;
 	if (fault->kind == FAULT_LINK && fault->b == SIM_NOBODY && run->busy != SIM_NOBODY && sim.nodes[run->busy].up)
@@ -185,20 +185,20 @@ fault_begin(struct run *run)
 		fault->kind = FAULT_LOSS; /* too few are left for anything else */
 	if (fault->kind == FAULT_LOSS) {
 		sim.network.loss = 0.05 + 0.25 * prng_unit(&run->prng);
-		rehearse_copies_tell(copies, "SECOND FAILURE: %.0f %% of all packets are lost for %.1f s", 100 * sim.network.loss, (double)lasts_ns / 1e9);
+		rehearse_model_trace(model, "SECOND FAILURE: %.0f %% of all packets are lost for %.1f s", 100 * sim.network.loss, (double)lasts_ns / 1e9);
 	} else if (fault->kind == FAULT_LINK) {
-		cut(fault->a, fault->b, true);
-		rehearse_copies_tell(copies, "SECOND FAILURE: the link between %s and %s is cut for %.1f s", facts->nodes[fault->a].id, facts->nodes[fault->b].id,
+		set_link_cut(fault->a, fault->b, true);
+		rehearse_model_trace(model, "SECOND FAILURE: the link between %s and %s is cut for %.1f s", facts->nodes[fault->a].id, facts->nodes[fault->b].id,
 		    (double)lasts_ns / 1e9);
 	} else {
 		sim_crash(&sim, fault->a);
-		rehearse_copies_tell(copies, "SECOND FAILURE: %s dies", facts->nodes[fault->a].id);
+		rehearse_model_trace(model, "SECOND FAILURE: %s dies", facts->nodes[fault->a].id);
 	}
 	run->outcome->fault = fault->kind;
-	run->outcome->fault_ns = rehearse_copies_ns(copies);
+	run->outcome->fault_ns = rehearse_model_ns(model);
 	run->outcome->fault_a = fault->a;
 	run->outcome->fault_b = fault->b;
-	run->patience_until_ns += fault->kind == FAULT_DEATH ? facts->dead_delay_ns : lasts_ns;
+	run->deadline_ns += fault->kind == FAULT_DEATH ? facts->dead_delay_ns : lasts_ns;
 }
 
 static void
@@ -208,10 +208,10 @@ fault_end(struct run *run)
 
 	if (fault->kind == FAULT_LOSS) {
 		sim.network.loss = 0;
-		rehearse_copies_tell(copies, "no packets are lost any more");
+		rehearse_model_trace(model, "no packets are lost any more");
 	} else if (fault->kind == FAULT_LINK) {
-		cut(fault->a, fault->b, false);
-		rehearse_copies_tell(copies, "the link is mended");
+		set_link_cut(fault->a, fault->b, false);
+		rehearse_model_trace(model, "the link is mended");
 	}
 	fault->kind = FAULT_NONE;
 }
@@ -219,9 +219,9 @@ fault_end(struct run *run)
 /* --- time passes --------------------------------------------------------------------------------- */
 
 static bool
-has_patience(const struct run *run)
+has_time_left(const struct run *run)
 {
-	return sim.now_ns < run->patience_until_ns && !sim.failure[0];
+	return sim.now_ns < run->deadline_ns && !sim.failure[0];
 }
 
 /* A moment, in which the second failure may begin or end. Fills are shortened while nothing else happens. */
@@ -229,7 +229,7 @@ static void
 advance(struct run *run)
 {
 	struct fault *fault = &run->fault;
-	uint64_t now_ns = rehearse_copies_ns(copies), next_ns = fault->kind == FAULT_NONE ? UINT64_MAX : fault->end_ns ? fault->end_ns : fault->at_ns;
+	uint64_t now_ns = rehearse_model_ns(model), next_ns = fault->kind == FAULT_NONE ? UINT64_MAX : fault->end_ns ? fault->end_ns : fault->at_ns;
 
 	if (now_ns >= next_ns) {
 		if (fault->end_ns)
@@ -238,15 +238,15 @@ advance(struct run *run)
 			fault_begin(run);
 		return;
 	}
-	if ((!fault->end_ns || fault->kind == FAULT_NONE || fault->kind == FAULT_DEATH) && !rehearse_copies_waits(copies, removal_ns()))
-		next_ns -= rehearse_copies_skip(copies, next_ns - now_ns);
+	if ((!fault->end_ns || fault->kind == FAULT_NONE || fault->kind == FAULT_DEATH) && !rehearse_model_awaits_removal(model, removal_ns()))
+		next_ns -= rehearse_model_skip(model, next_ns - now_ns);
 	sim_run(&sim, sim.now_ns + (next_ns - now_ns < STEP_NS ? next_ns - now_ns : STEP_NS));
 }
 
 static void
-pass(struct run *run, uint64_t ns)
+run_for(struct run *run, uint64_t ns)
 {
-	for (uint64_t end_ns = rehearse_copies_ns(copies) + ns; rehearse_copies_ns(copies) < end_ns && has_patience(run);)
+	for (uint64_t end_ns = rehearse_model_ns(model) + ns; rehearse_model_ns(model) < end_ns && has_time_left(run);)
 		advance(run);
 }
 
@@ -258,24 +258,24 @@ is_over(const struct run *run)
 
 	if (fault->kind == FAULT_NONE || !fault->end_ns)
 		return fault->kind == FAULT_NONE || !run->last;
-	return rehearse_copies_ns(copies) >= run->outcome->fault_ns + notice_ns();
+	return rehearse_model_ns(model) >= run->outcome->fault_ns + notice_ns();
 }
 
 /* Until all that are up have all they should. False: they do not get there. */
 static bool
 settle(struct run *run)
 {
-	uint64_t whole_ns = 0;
+	uint64_t settled_ns = 0;
 
-	while (has_patience(run)) {
-		const char *lack = rehearse_copies_lack(copies);
+	while (has_time_left(run)) {
+		const char *pending = rehearse_model_pending(model);
 
-		if (lack)
-			whole_ns = 0;
-		else if (whole_ns == 0)
-			whole_ns = rehearse_copies_ns(copies);
-		if (whole_ns && !rehearse_copies_waits(copies, removal_ns()) && is_over(run)) {
-			run->outcome->took_ns = whole_ns;
+		if (pending)
+			settled_ns = 0;
+		else if (settled_ns == 0)
+			settled_ns = rehearse_model_ns(model);
+		if (settled_ns && !rehearse_model_awaits_removal(model, removal_ns()) && is_over(run)) {
+			run->outcome->took_ns = settled_ns;
 			return true;
 		}
 		advance(run);
@@ -290,20 +290,20 @@ static void
 stop_node(struct run *run, uint16_t node)
 {
 	const struct cluster *cluster = &sim.nodes[node].cluster;
-	uint64_t bound_ns = cluster->config.leave_ns + NS_PER_SEC, end_ns = rehearse_copies_ns(copies) + bound_ns;
+	uint64_t bound_ns = cluster->config.leave_ns + NS_PER_SEC, end_ns = rehearse_model_ns(model) + bound_ns;
 	bool copied = cluster_marks(cluster) != NULL && cluster_topology(cluster)->replication > 1; /* with one copy there are marks only while slots move */
 
-	rehearse_copies_tell(copies, "%s is told to stop", facts->nodes[node].id);
+	rehearse_model_trace(model, "%s is told to stop", facts->nodes[node].id);
 	if (facts->nodes[node].witness)
 		return; /* it has nothing to give away */
 	if (copied)
-		rehearse_copies_halt(copies, node);
+		rehearse_model_halt(model, node);
 	else
 		sim_command(&sim, node, CLUSTER_LEAVE);
-	while (rehearse_copies_ns(copies) < end_ns && has_patience(run) && !(copied ? rehearse_copies_is_idle(copies, node) : cluster->left)) {
+	while (rehearse_model_ns(model) < end_ns && has_time_left(run) && !(copied ? rehearse_model_is_idle(model, node) : cluster->left)) {
 		advance(run);
 		if (cluster_keeps(cluster)) /* others are being filled with what only this node has */
-			end_ns = rehearse_copies_ns(copies) + bound_ns;
+			end_ns = rehearse_model_ns(model) + bound_ns;
 	}
 }
 
@@ -314,8 +314,8 @@ restart(struct run *run, uint16_t node)
 	if (sim.nodes[node].up) {
 		stop_node(run, node);
 		sim_crash(&sim, node);
-		rehearse_copies_tell(copies, "%s is down, and started again after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
-		pass(run, RESTART_NS);
+		rehearse_model_trace(model, "%s is down, and started again after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
+		run_for(run, RESTART_NS);
 	}
 	sim_start(&sim, node);
 	return settle(run);
@@ -339,7 +339,7 @@ upgrade(struct run *run)
 		uint16_t node = nodes[i];
 
 		run->last = i + 1 == sim.node_count;
-		run->patience_until_ns = sim.now_ns + RESTART_NS + patience_ns();
+		run->deadline_ns = sim.now_ns + RESTART_NS + recovery_timeout_ns();
 		if (facts->nodes[node].state != REHEARSE_DEAD && !restart(run, node))
 			return false;
 	}
@@ -347,11 +347,11 @@ upgrade(struct run *run)
 }
 
 static bool
-carry_out(struct run *run)
+execute_operation(struct run *run)
 {
-	uint16_t node = run->order->node;
+	uint16_t node = run->operation->node;
 
-	switch (run->order->kind) {
+	switch (run->operation->kind) {
 	case REHEARSE_DRAIN: sim_command(&sim, node, CLUSTER_DRAIN); break;
 	case REHEARSE_KILL: sim_crash(&sim, node); break;
 	case REHEARSE_JOIN: sim_start(&sim, node); break;
@@ -362,40 +362,40 @@ carry_out(struct run *run)
 
 /* All that is random in a run follows from its seed. */
 static void
-draw(struct run *run, uint64_t seed, uint64_t usual_ns)
+seed_run(struct run *run, uint64_t seed, uint64_t baseline_ns)
 {
 	run->prng.state = prng_first(seed);
 	sim.prng.state = prng_next(&run->prng);
 	for (uint16_t node = 0; node < sim.node_count; node++)
 		if (sim.nodes[node].up)
 			sim.nodes[node].cluster.prng.state = prng_next(&run->prng);
-	run->fault.kind = usual_ns ? (enum rehearse_fault)(FAULT_DEATH + prng_below(&run->prng, FAULT_COUNT - FAULT_DEATH)) : FAULT_NONE;
-	run->fault.at_ns = usual_ns ? prng_below(&run->prng, usual_ns) : 0;
+	run->fault.kind = baseline_ns ? (enum rehearse_fault)(FAULT_DEATH + prng_below(&run->prng, FAULT_COUNT - FAULT_DEATH)) : FAULT_NONE;
+	run->fault.at_ns = baseline_ns ? prng_below(&run->prng, baseline_ns) : 0;
 	sim_run(&sim, sim.now_ns + prng_below(&run->prng, NS_PER_SEC));
 }
 
 void
-rehearse_play(const struct rehearse_order *order, uint64_t seed, uint64_t usual_ns, bool verbose, struct rehearse_outcome *outcome)
+rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose, struct rehearse_outcome *outcome)
 {
-	struct run run = { .order = order, .outcome = outcome, .busy = order->node, .last = true };
+	struct run run = { .operation = operation, .outcome = outcome, .busy = operation->node, .last = true };
 
 	*outcome = (struct rehearse_outcome){ .seed = seed, .fault_a = SIM_NOBODY, .fault_b = SIM_NOBODY };
-	make_ill();
-	draw(&run, seed, usual_ns);
-	rehearse_copies_begin(copies);
+	reproduce_failures();
+	seed_run(&run, seed, baseline_ns);
+	rehearse_model_begin(model);
 	sim.verbose = verbose;
-	run.patience_until_ns = sim.now_ns + patience_ns();
-	outcome->ended = carry_out(&run);
-	rehearse_copies_end(copies);
-	outcome->gap_ns = rehearse_copies_gap_ns(copies);
-	outcome->lost = rehearse_copies_lost(copies);
+	run.deadline_ns = sim.now_ns + recovery_timeout_ns();
+	outcome->ended = execute_operation(&run);
+	rehearse_model_end(model);
+	outcome->gap_ns = rehearse_model_gap_ns(model);
+	outcome->lost = rehearse_model_lost(model);
 	outcome->broken = sim.failure[0] != '\0';
-	outcome->keeps = rehearse_copies_waits(copies, UINT64_MAX / 2);
+	outcome->dead_keeps_slots = rehearse_model_awaits_removal(model, UINT64_MAX / 2);
 	if (!outcome->ended) {
-		const char *lack = outcome->broken ? sim.failure : rehearse_copies_lack(copies);
+		const char *pending = outcome->broken ? sim.failure : rehearse_model_pending(model);
 
-		outcome->took_ns = rehearse_copies_ns(copies);
-		snprintf(outcome->lack, sizeof outcome->lack, "%.79s", lack ? lack : "a dead node still owns slots");
+		outcome->took_ns = rehearse_model_ns(model);
+		snprintf(outcome->pending, sizeof outcome->pending, "%.79s", pending ? pending : "a dead node still owns slots");
 	}
 	sim.verbose = false;
 }

@@ -4,7 +4,7 @@
  * Purpose: rehearse_plan.c keeps the tables that were in force, and finds out which slots lost their data; rehearse_model.c does what leaders and
  *   replicas do; rehearse_view.c tells what has come of it. Nobody else includes this.
  * How: in each of some slots the data are a number that grows with each write. Whoever has the highest one has everything.
- * Threads: none. Memory: rehearse_copies_open(), until the simulation is closed.
+ * Threads: none. Memory: rehearse_model_open(), until the simulation is closed.
  */
 #ifndef SLIPRING_REHEARSE_STATE_H
 #define SLIPRING_REHEARSE_STATE_H
@@ -29,43 +29,43 @@ struct plan {
 };
 
 /* A slot at a node. */
-struct held {
+struct slot_state {
 	uint64_t number, committed;
-	bool whole, own, led; /* it has everything; it leads the slot, and answers; it is to lead it by the table in force */
-	bool kept;            /* it had everything when it lost its mark, and has missed little since */
+	bool complete, serving, leads; /* it has everything; it leads the slot, and answers; it is to lead it by the table in force */
+	bool resumable;            /* it had everything when it lost its mark, and has missed little since */
 	uint64_t ready_ns;    /* no older lease is left then */
 	uint16_t former;      /* who led it before; SIM_NOBODY: not known */
 };
 
 /* What a leader still has to send. */
-struct fill {
+struct resync {
 	uint64_t boot;     /* of the replica */
 	uint32_t slots;
 	double left;       /* bytes */
 	bool begun, runs;
 };
 
-struct holder {
+struct node_state {
 	uint64_t boot, worked_ns, away_ns; /* away_ns: it lost marks then */
 	const struct plan *plan, *reported;
 	bool halts;
 	bool unfreezes;              /* a write waits in a frozen slot */
-	struct held slots[SLOTS];
+	struct slot_state slots[SLOTS];
 	/* about others, in this epoch */
 	uint64_t missed_ns[NODES];
 	uint8_t claims[NODES];
-	struct fill fills[NODES];
+	struct resync resyncs[NODES];
 };
 
-struct rehearse_copies {
+struct rehearse_model {
 	struct sim *sim;
 	const struct rehearse_facts *facts;
 	struct plan *plans, *newest;
-	struct holder holders[NODES];
+	struct node_state node_states[NODES];
 	uint64_t acknowledged[SLOTS], written_ns[SLOTS], emptied[SLOTS];
-	bool lost[SLOTS], counts;
+	bool lost[SLOTS], measuring;
 	uint64_t gap_ns, begun_ns, skipped_ns;
-	uint8_t told[NODES]; /* --verbose: state of each member */
+	uint8_t traced_states[NODES]; /* --verbose: state of each member */
 	struct ring_table table;
 	void *scratch;
 };
@@ -73,17 +73,17 @@ struct rehearse_copies {
 /* --- rehearse_plan.c */
 
 /* What a node has in force. Whoever comes first to a table makes the plan of it. */
-const struct plan *rehearse_plan_of(struct rehearse_copies *copies, const struct cluster *cluster);
+const struct plan *rehearse_plan_of(struct rehearse_model *model, const struct cluster *cluster);
 /* The owner at a rank, when the table means its present life; else SIM_NOBODY. */
-uint16_t rehearse_owner_at(const struct rehearse_copies *copies, const struct plan *plan, unsigned i, unsigned rank);
+uint16_t rehearse_owner_at(const struct rehearse_model *model, const struct plan *plan, unsigned i, unsigned rank);
 /* Slots in which a node is an owner and not in sync. */
 uint32_t rehearse_slots_missing(const struct plan *plan, uint16_t node);
 
 /* --- rehearse_model.c */
 
 /* Bytes a second from a leader to a replica: each node's link is shared by all that it fills, and by all that fill it. */
-double rehearse_rate(const struct rehearse_copies *copies, uint16_t leader, uint16_t replica);
+double rehearse_rate(const struct rehearse_model *model, uint16_t leader, uint16_t replica);
 /* Tells the cluster what a leader says of its replicas. */
-void rehearse_report(struct rehearse_copies *copies, uint16_t node);
+void rehearse_report(struct rehearse_model *model, uint16_t node);
 
 #endif
