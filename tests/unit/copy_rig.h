@@ -72,7 +72,7 @@ poll_all(uint32_t rounds)
 
 /* All replicas have what was told to them. */
 static inline void
-commit_told(void)
+commit_staged(void)
 {
 	for (uint32_t w = 0; w < WORKERS; w++)
 		atomic_store(&commits[w], store_told(rig.store, w));
@@ -100,7 +100,7 @@ settle(void)
 {
 	for (uint32_t i = 0; i < 20; i++) {
 		poll_all(1);
-		commit_told();
+		commit_staged();
 		answer_core();
 	}
 }

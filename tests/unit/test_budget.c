@@ -97,7 +97,7 @@ a_pipeline_stages_one_slice_until_that_is_committed(void **state)
 		assert_int_equal(written() - before, PER_SLICE);
 		rig_write(light, "SET {a}small x\r\n");
 		poll_all(1);
-		commit_told();
+		commit_staged();
 		poll_all(2);
 		assert_string_equal(rig_read(light), "+OK\r\n");
 		commit_until_idle();
@@ -124,7 +124,7 @@ many_clients_share_the_bound_and_take_turns(void **state)
 	poll_all(50);
 	assert_int_equal(written() - before, PER_SLICE);
 	for (uint32_t i = 0; i < CLIENTS + 1; i++) {
-		commit_told();
+		commit_staged();
 		poll_all(5);
 	}
 	for (uint32_t i = 1; i < CLIENTS; i++)

@@ -25,7 +25,7 @@ an_answer_leaves_when_the_core_has_committed_its_write(void **state)
 	poll_all(1);
 	assert_int_equal(status_of(theirs), OP_STATUS_NOT_FOUND);
 	assert_false(serve_tick(serve_of(0), &rig.now, 0)); /* the worker may sleep: the core wakes it */
-	commit_told();
+	commit_staged();
 	poll_all(1);
 	assert_int_equal(status_of(set), OP_STATUS_OK);
 	assert_int_equal(run(1, rig_request(OP_GET, key)).value.len, 3);
@@ -43,7 +43,7 @@ a_delete_of_a_missing_key_is_a_write_too(void **state)
 	assert_int_equal(status_of(sequence), NO_ANSWER);
 	store_change(rig.store, 0, 1, &change);
 	assert_true(change.kind == CHANGE_DELETE && item_has_key(change.item, view_text(key)));
-	commit_told();
+	commit_staged();
 	poll_all(1);
 	assert_int_equal(status_of(sequence), OP_STATUS_NOT_FOUND);
 }
@@ -201,7 +201,7 @@ answers_in_a_slot_that_went_away_end_at_once(void **state)
 	assert_int_equal(status_of(set), OP_STATUS_OWNER_TIMEOUT);
 	assert_int_equal(status_of(get), OP_STATUS_BUSY);
 	assert_int_equal(status_of(other), NO_ANSWER);
-	commit_told();
+	commit_staged();
 	poll_all(1);
 	assert_int_equal(status_of(other), OP_STATUS_OK);
 }
@@ -215,7 +215,7 @@ who_has_missed_a_table_believes_no_commit(void **state)
 	(void)state;
 	poll_all(2);
 	publish(EPOCH + 2, true, SLOT_COUNT);
-	commit_told();
+	commit_staged();
 	poll_all(1);
 	assert_int_equal(status_of(set), OP_STATUS_OWNER_TIMEOUT);
 }
@@ -287,7 +287,7 @@ a_flush_of_a_connection_waits_for_the_replicas(void **state)
 	assert_int_equal(store_told(rig.store, 0), told + 1);
 	store_change(rig.store, 0, told + 1, &change);
 	assert_int_equal(change.kind, CHANGE_FLUSH_SLOTS);
-	commit_told();
+	commit_staged();
 	poll_all(3);
 	assert_string_equal(rig_read(s), "ok\n");
 	assert_int_equal(run(0, rig_request(OP_GET, key)).status, OP_STATUS_NOT_FOUND);
@@ -315,7 +315,7 @@ a_flush_counts_only_if_all_have_flushed_under_one_table(void **state)
 	poll_all(1);
 	answer_core();
 	poll_all(2);
-	commit_told();
+	commit_staged();
 	poll_all(2);
 	assert_string_equal(rig_read(s), "partial\n");
 }
@@ -634,7 +634,7 @@ keys_are_staged_again_as_far_as_there_is_room(void **state)
 	assert_true(told.kind == CHANGE_SET && item_has_key(told.item, view_text(there)));
 	store_change(rig.store, 0, first + 1, &told);
 	assert_int_equal(told.kind, CHANGE_DELETE);
-	commit_told();
+	commit_staged();
 	poll_all(1);
 	do_job(0, &job);
 	assert_true(job.cursor == REPL_JOB_END);

@@ -21,7 +21,7 @@ owner(void)
 static void
 commit_all(void)
 {
-	commit_told();
+	commit_staged();
 	poll_all(1);
 }
 

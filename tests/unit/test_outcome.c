@@ -299,7 +299,7 @@ ask_group(struct request *requests, uint32_t count, uint64_t sequence, struct re
 	worker->inbox[worker->inbox_count++] = &mail;
 	for (uint32_t i = 0; i < 5 && rig.core_count == 0; i++) {
 		poll_all(1);
-		commit_told();
+		commit_staged();
 	}
 	assert_int_equal(rig.core_count, 1);
 	rig.core_count = 0;
