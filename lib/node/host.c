@@ -1,6 +1,6 @@
 #include "node/host.h"
 
-#include "serve/replication_jobs.h"
+#include "serve/repl_job.h"
 
 bool
 host_accept(struct serve *serve, struct burst *burst, struct counters *counters, struct mail *mail)

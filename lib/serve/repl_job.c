@@ -1,4 +1,4 @@
-#include "serve/replication_jobs.h"
+#include "serve/repl_job.h"
 
 #include <string.h>
 

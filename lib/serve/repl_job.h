@@ -6,8 +6,8 @@
  * Threads: the worker's lcore, between its bursts. Memory: the core's, and the shard's.
  * Bounds: COPY_STEPS items a job, but for APPLY, which a message of the link limits.
  */
-#ifndef SERVE_REPLICATION_JOBS_H
-#define SERVE_REPLICATION_JOBS_H
+#ifndef SERVE_REPL_JOB_H
+#define SERVE_REPL_JOB_H
 
 #include "proto/repl_job.h"
 #include "serve/serve.h"

@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/mail.h"
 #include "node/host.h"
-#include "serve/replication_jobs.h"
+#include "serve/repl_job.h"
 #include "serve/serve.h"
 
 enum { SERVING_SPARES = 128, SERVING_ROOM = 2048 };
