@@ -21,7 +21,7 @@ static int count;
 static struct cluster nodes[MANY];
 static struct cluster_actions actions;
 static uint64_t now_ns;
-static bool deaf[MANY];
+static bool isolated[MANY];
 static struct cluster_config common; /* of all nodes */
 static int witness; /* the node that is one, from 1; 0: none */
 
@@ -41,7 +41,7 @@ deliver(int from, const struct cluster_actions *sent)
 			struct cluster_event event = { .kind = CLUSTER_PACKET, .from = { .port = (uint16_t)(from + 1) },
 				.data = packet, .len = action->len };
 
-			if (to < 0 || to >= count || deaf[to] || deaf[from] || !nodes[to].self)
+			if (to < 0 || to >= count || isolated[to] || isolated[from] || !nodes[to].self)
 				continue;
 			memcpy(packet, copy->packets[(size_t)(action->packet - actions.packets[0]) / UDP_PAYLOAD_MAX], action->len);
 			cluster_step(&nodes[to], (struct now){ .mono_ns = now_ns }, &event, &actions);
@@ -73,7 +73,7 @@ pass(uint64_t ms)
 	for (uint64_t i = 0; i < ms; i++) {
 		now_ns += NS_PER_MS;
 		for (int node = 0; node < count; node++)
-			if (nodes[node].self && !deaf[node] && now_ns >= cluster_deadline(&nodes[node])) {
+			if (nodes[node].self && !isolated[node] && now_ns >= cluster_deadline(&nodes[node])) {
 				cluster_step(&nodes[node], (struct now){ .mono_ns = now_ns }, &tick, &actions);
 				deliver(node, &actions);
 				cluster_check(&nodes[node]);
@@ -114,7 +114,7 @@ static inline void
 begin(void)
 {
 	now_ns = NS_PER_SEC;
-	memset(deaf, 0, sizeof deaf);
+	memset(isolated, 0, sizeof isolated);
 	for (int i = 0; i < count; i++)
 		start(i, 100u + (uint32_t)i);
 	pass(3000);

@@ -35,7 +35,7 @@ setup_unfounded(void **state)
 	common.copies = true;
 	count = SPARE + 1;
 	now_ns = NS_PER_SEC;
-	memset(deaf, 0, sizeof deaf);
+	memset(isolated, 0, sizeof isolated);
 	for (int i = 0; i < FEW; i++)
 		start_at(i, i, 100u + (uint32_t)i, hosts[i]);
 	return 0;

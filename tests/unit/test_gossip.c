@@ -50,7 +50,7 @@ a_silent_node_is_suspected_then_dead_then_without_slots_and_comes_back(void **st
 	uint64_t epoch = cluster_topology(&nodes[0])->epoch;
 
 	(void)state;
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(300);
 	assert_int_equal(state_of(0, 2), PEER_SUSPECTED);
 	assert_int_equal(cluster_topology(&nodes[0])->epoch, epoch); /* Suspected keeps its traffic */
@@ -59,7 +59,7 @@ a_silent_node_is_suspected_then_dead_then_without_slots_and_comes_back(void **st
 	assert_int_equal(state_of(1, 2), PEER_DEAD);
 	pass(3000);
 	assert_int_equal(cluster_topology(&nodes[0])->epoch, epoch + 1);
-	deaf[2] = false;
+	isolated[2] = false;
 	pass(4000);
 	for (int i = 0; i < count; i++) {
 		assert_int_equal(state_of(i, 2), PEER_ALIVE);
@@ -190,7 +190,7 @@ the_sender_makes_no_room_for_those_it_tells_of(void **state)
 	uint8_t *section;
 
 	(void)state;
-	deaf[1] = true;
+	isolated[1] = true;
 	pass(1000);
 	assert_int_equal(state_of(0, 1), PEER_DEAD);
 	out = tell_begin();
@@ -249,7 +249,7 @@ a_dead_node_that_owns_slots_makes_no_room(void **state)
 	uint8_t *section;
 
 	(void)state;
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(1000);
 	assert_int_equal(state_of(0, 2), PEER_DEAD);
 	out = tell_begin();
@@ -274,7 +274,7 @@ a_dead_node_is_not_forgotten_before_its_slots_have_moved(void **state)
 	common.dead_delay_ns = 3 * NS_PER_SEC;
 	common.tombstone_ns = NS_PER_SEC;
 	begin();
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(3000);
 	assert_true(owns(0, 2));
 	assert_int_equal(state_of(0, 2), PEER_DEAD);
@@ -292,7 +292,7 @@ who_restarts_is_told_of_the_dead_that_own_slots_however_long_ago_they_died(void 
 	common.dead_node_removal_enabled = false;
 	common.tombstone_ns = NS_PER_SEC;
 	begin();
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(5000);
 	assert_true(owns(0, 2));
 	cluster_deinit(&nodes[1]);
@@ -359,13 +359,13 @@ static void
 nodes_that_die_one_after_the_other_lose_their_slots(void **state)
 {
 	(void)state;
-	deaf[3] = true;
+	isolated[3] = true;
 	pass(6000);
 	assert_int_equal(owners(0), 3);
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(6000);
 	assert_int_equal(owners(0), 2);
-	deaf[1] = true;
+	isolated[1] = true;
 	pass(6000);
 	assert_int_equal(owners(0), 2); /* one of two may be the one that is cut off */
 }
@@ -379,11 +379,11 @@ heartbeats_are_heard_after_a_long_time_apart(void **state)
 	(void)state;
 	nodes[0].config.tombstone_ns = nodes[1].config.tombstone_ns = 5 * NS_PER_SEC;
 	pass(10000);
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(20000);
 	assert_null(members_find(&nodes[0].members, n3));
 	assert_non_null(members_find(&nodes[2].members, n1));
-	deaf[2] = false;
+	isolated[2] = false;
 	pass(6000);
 	heard = members_find(&nodes[2].members, n1)->sequence_in;
 	pass(1000);
@@ -435,7 +435,7 @@ probes_of_many_silent_members_leave_room_for_other_packets(void **state)
 {
 	(void)state;
 	assert_int_equal(nodes[0].members.count, MANY);
-	memset(deaf + 1, true, MANY - 1);
+	memset(isolated + 1, true, MANY - 1);
 	now_ns += 2 * NS_PER_SEC;
 	pass(1000);
 	assert_int_equal(nodes[0].counters.suspicions, MANY - 1);

@@ -50,13 +50,13 @@ leases_last_while_a_majority_is_there(void **state)
 		for (int i = 0; i < count; i++)
 			assert_true(has_lease(i) && cluster_is_named(&nodes[i]));
 	}
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(500);
 	assert_true(has_lease(0) && has_lease(1));
-	deaf[1] = true;
+	isolated[1] = true;
 	pass(100);
 	assert_false(has_lease(0));
-	deaf[1] = deaf[2] = false;
+	isolated[1] = isolated[2] = false;
 	pass(200);
 	assert_true(has_lease(0) && has_lease(1) && has_lease(2));
 }
@@ -70,7 +70,7 @@ a_dead_node_is_out_of_sync_after_a_fifth_of_a_second(void **state)
 
 	(void)state;
 	for (int phase = 0; phase < 10; phase++) {
-		deaf[2] = true;
+		isolated[2] = true;
 		for (ms = 0; ms < 1000 && (in_sync(0) != 2 * SLOT_COUNT || in_sync(1) != 2 * SLOT_COUNT); ms++)
 			pass(1);
 		assert_in_range(ms, 130, 250);
@@ -93,7 +93,7 @@ whoever_is_dead_is_known_to_have_no_lease(void **state)
 
 	(void)state;
 	pass(500);
-	deaf[2] = true;
+	isolated[2] = true;
 	for (; ms < 1000 && !cluster_lease_has_expired(&nodes[0], now, nodes[2].self->id); ms++) {
 		pass(1);
 		now.mono_ns = now_ns;
@@ -118,9 +118,9 @@ static void
 leaders_decide_when_a_replica_is_in_sync(void **state)
 {
 	(void)state;
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(300);
-	deaf[2] = false;
+	isolated[2] = false;
 	pass(1000);
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
 	report(0, 2, CLUSTER_RESYNCED);
@@ -143,9 +143,9 @@ a_claim_counts_only_for_its_epoch_and_its_slots(void **state)
 		cluster_topology(&nodes[0])->epoch, &slots };
 
 	(void)state;
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(300);
-	deaf[2] = false;
+	isolated[2] = false;
 	pass(1000);
 	memset(&slots, 0xff, sizeof slots);
 	cluster_report(&nodes[0], (struct now){ .mono_ns = now_ns }, &claim, 1);

@@ -94,7 +94,7 @@ with_one_copy_a_death_loses_its_slots(void **state)
 	(void)state;
 	found(1);
 	slots = slots_of(2);
-	deaf[2] = true;
+	isolated[2] = true;
 	pass(4000);
 	assert_int_equal(slots_of(2), 0);
 	assert_int_equal(nodes[0].authority.slots_emptied, slots);
@@ -151,7 +151,7 @@ presence_follows_the_process_that_a_table_names(void **state)
 	found(3);
 	ring.topology = *cluster_topology(&nodes[0]);
 	cluster_boots(&nodes[0], &ring);
-	deaf[2] = true;
+	isolated[2] = true;
 	for (int ms = 0; ms < 3000; ms += 10) {
 		assert_true(presence_of_third(&ring) >= last);
 		last = presence_of_third(&ring);
@@ -160,7 +160,7 @@ presence_follows_the_process_that_a_table_names(void **state)
 	}
 	assert_int_equal(seen,
 	    1 << PRESENCE_RUNNING | 1 << PRESENCE_SUSPECTED | 1 << PRESENCE_DEAD | 1 << PRESENCE_GONE);
-	deaf[2] = false;
+	isolated[2] = false;
 	restart(2);
 	pass(1500);
 	assert_true(cluster_is_named(&nodes[2]));

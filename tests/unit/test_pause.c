@@ -13,7 +13,7 @@ stop_all(uint64_t ms)
 static void
 kill_third(void)
 {
-	deaf[2] = true;
+	isolated[2] = true;
 	for (int ms = 0; ms < 5000 && (state_of(0, 2) != PEER_DEAD || state_of(1, 2) != PEER_DEAD); ms++)
 		pass(1);
 	assert_int_equal(state_of(0, 2), PEER_DEAD);
@@ -74,12 +74,12 @@ a_stop_is_not_silence_of_the_others(void **state)
 	const struct member *second = members_find(&nodes[0].members, nodes[1].self->id);
 
 	(void)state;
-	deaf[1] = true;
+	isolated[1] = true;
 	stop_all(60000);
 	pass(1);
 	assert_true(now_ns - second->heard_ns > 60 * NS_PER_SEC);
 	assert_true(now_ns - member_silent_since_ns(second) <= 2 * common.heartbeat_ns);
-	deaf[1] = false;
+	isolated[1] = false;
 	pass(100);
 	assert_int_equal(member_silent_since_ns(second), second->heard_ns);
 }

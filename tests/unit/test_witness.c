@@ -70,7 +70,7 @@ either_node_goes_on_without_the_other(void **state)
 	for (int dead = 0; dead < 2; dead++) {
 		int ms = 0;
 
-		deaf[dead] = true;
+		isolated[dead] = true;
 		for (; ms < 1000 && in_sync(1 - dead) != SLOT_COUNT; ms++)
 			pass(1);
 		assert_in_range(ms, 130, 250);
@@ -88,7 +88,7 @@ static void
 nothing_stops_without_the_witness(void **state)
 {
 	(void)state;
-	deaf[2] = true;
+	isolated[2] = true;
 	for (int ms = 0; ms < 5000; ms++) {
 		pass(1);
 		assert_true(has_lease(0) && has_lease(1));
@@ -96,11 +96,11 @@ nothing_stops_without_the_witness(void **state)
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
 	cluster_deinit(&nodes[2]); /* another life of it votes as soon as the others have said so */
 	start(2, 999);
-	deaf[2] = false;
+	isolated[2] = false;
 	pass(3000);
 	assert_int_equal(nodes[0].authority.committed.boots[position_of(2)], 999);
 	assert_true(cluster_is_named(&nodes[2]));
-	deaf[0] = true;
+	isolated[0] = true;
 	pass(500);
 	assert_true(has_lease(1));
 }
@@ -129,10 +129,10 @@ it_votes_where_that_helps(void **state)
 	(void)state;
 	begin_with(3, true);
 	assert_int_equal(voters_of(0), 7);
-	deaf[1] = true; /* now it does */
+	isolated[1] = true; /* now it does */
 	pass(1500);
 	assert_int_equal(voters_of(0), 1 | 4 | 8);
-	deaf[0] = true;
+	isolated[0] = true;
 	pass(1500);
 	assert_true(has_lease(2));
 	teardown(NULL);
