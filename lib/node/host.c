@@ -12,7 +12,7 @@ host_accept(struct serve *serve, struct burst *burst, struct counters *counters,
 		return true;
 	}
 	if (mail->service == SERVICE_COPY) {
-		serve_copy(serve, &burst->now, mail);
+		serve_repl_job(serve, &burst->now, mail);
 		return false;
 	}
 	spare = spares_take(&burst->spares);

@@ -248,7 +248,7 @@ has_waited_too_long(const struct budget *budget, const struct now *now)
 
 	if (since_ns < budget->staged_ns)
 		since_ns = budget->staged_ns;
-	return now->mono_ns >= since_ns + EXIT_WAIT_MS * NS_PER_MS;
+	return now->mono_ns >= since_ns + COMMIT_WAIT_MS * NS_PER_MS;
 }
 
 /* Other nodes wait for some of the queued mails, and their deadlines are not to pass (forward/working.c). */

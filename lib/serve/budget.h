@@ -19,7 +19,7 @@
  *   command, or a pass of a transaction, is never divided. Neither is a batch from a node of an earlier release.
  * Rejected: measuring time. Pure code has no clock, and a write cannot be interrupted once it has begun.
  * Threads: the worker's lcore. Memory: none of its own; the queues link mails and asks.
- * Bounds: a slice has at least one command or transaction, whatever that costs. Writes that have waited EXIT_WAIT_MS
+ * Bounds: a slice has at least one command or transaction, whatever that costs. Writes that have waited COMMIT_WAIT_MS
  *   while nothing of the earlier slices was committed are refused.
  */
 #ifndef SERVE_BUDGET_H

@@ -18,19 +18,19 @@ struct kept {
 	struct kept *next;
 	struct ask *ask;          /* its requests and responses */
 	uint64_t number;          /* the shard's write that must be committed */
-	uint64_t flush;           /* the node's flush that must be committed (struct exit_flushes); 0: none */
+	uint64_t flush;           /* the node's flush that must be committed (struct flush_commits); 0: none */
 	uint64_t until_ns;
 	struct frame frame;       /* of a connection: `turn` is not NULL, and the ask is all there is */
 	struct datagram datagram; /* with the frame's mail, if it came in one */
 };
 
 struct exit *
-exit_create(uint32_t commit_delay)
+commit_wait_create(uint32_t commit_delay)
 {
 	struct exit *exit = calloc(1, sizeof *exit);
 
-	CHECK(commit_delay < EXIT_DELAY_MAX);
-	if (exit && blocks_init(&exit->blocks, EXIT_BYTES)) {
+	CHECK(commit_delay < COMMIT_DELAY_MAX);
+	if (exit && blocks_init(&exit->blocks, COMMIT_WAIT_BYTES)) {
 		exit->delay = commit_delay;
 		exit->lease_ns = UINT64_MAX;
 		return exit;
@@ -50,7 +50,7 @@ release(struct serve *serve, struct kept *kept)
 }
 
 static struct kept *
-queue_take(struct exit_queue *queue)
+queue_take(struct waiter_queue *queue)
 {
 	struct kept *kept = queue->first;
 
@@ -61,7 +61,7 @@ queue_take(struct exit_queue *queue)
 }
 
 static void
-queue_add(struct exit_queue *queue, struct kept *kept)
+queue_add(struct waiter_queue *queue, struct kept *kept)
 {
 	kept->next = NULL;
 	if (queue->last)
@@ -85,9 +85,9 @@ free_composed(struct serve *serve)
 }
 
 void
-exit_destroy(struct serve *serve)
+commit_wait_destroy(struct serve *serve)
 {
-	struct exit *exit = serve->exit ? serve->exit : serve->exit_later;
+	struct exit *exit = serve->exit ? serve->exit : serve->commit_wait_spare;
 
 	if (!exit)
 		return;
@@ -110,7 +110,7 @@ epoch_of(const struct serve_ring *ring)
 }
 
 void
-exit_switch(struct serve *serve, const struct now *now)
+commit_wait_switch(struct serve *serve, const struct now *now)
 {
 	serve->copied = !serve->copied;
 	if (!serve->copied) { /* this node alone has what it stores: no one is to be waited for */
@@ -124,8 +124,8 @@ exit_switch(struct serve *serve, const struct now *now)
 	}
 	store_flush_by_slots(serve->config.store, now);
 	if (!serve->exit) {
-		serve->exit = serve->exit_later;
-		serve->exit_later = NULL;
+		serve->exit = serve->commit_wait_spare;
+		serve->commit_wait_spare = NULL;
 		serve->exit->epoch = epoch_of(serve->ring);
 	}
 	shard_stage(serve->shard, true);
@@ -161,7 +161,7 @@ note_lost(struct serve *serve, const struct serve_ring *ring, bool missed)
 }
 
 bool
-exit_doubts(const struct serve *serve, uint16_t slot, uint64_t stamp)
+commit_wait_is_in_doubt(const struct serve *serve, uint16_t slot, uint64_t stamp)
 {
 	return stamp <= serve->exit->lost[slot];
 }
@@ -185,7 +185,7 @@ static ON_WORKER void
 follow(struct serve *serve, const struct serve_ring *ring)
 {
 	struct exit *exit = serve->exit;
-	struct exit_queue all = exit->waiting;
+	struct waiter_queue all = exit->waiting;
 	bool missed = epoch_of(ring) != exit->epoch + 1;
 
 	if (epoch_of(ring) == exit->epoch)
@@ -193,7 +193,7 @@ follow(struct serve *serve, const struct serve_ring *ring)
 	exit->epoch = epoch_of(ring);
 	if (!ring || !ring->snapshot.exact)
 		note_lost(serve, ring, missed);
-	exit->waiting = (struct exit_queue){ NULL, NULL };
+	exit->waiting = (struct waiter_queue){ NULL, NULL };
 	while (all.first) {
 		struct kept *kept = queue_take(&all);
 		bool lost = missed || has_lost(kept, ring);
@@ -215,7 +215,7 @@ is_flushing(const struct exit *exit)
 static void
 follow_flushes(struct serve *serve)
 {
-	struct exit_flushes *flushes = &serve->exit->flushes;
+	struct flush_commits *flushes = &serve->exit->flushes;
 	const struct store *store = serve->config.store;
 	const _Atomic uint64_t *commits = serve->config.commit - serve->config.worker;
 
@@ -289,7 +289,7 @@ keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 		return false;
 	*kept = (struct kept){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(exit) ? exit->flushes.staged : 0,
-		.until_ns = burst->now.mono_ns + EXIT_WAIT_MS * NS_PER_MS };
+		.until_ns = burst->now.mono_ns + COMMIT_WAIT_MS * NS_PER_MS };
 	kept->ask = frame->turn ? stream_keep(serve, burst, frame) : keep_datagram(serve, burst, frame, &kept->datagram);
 	if (!kept->ask) {
 		blocks_give(&exit->blocks, kept, sizeof *kept);
@@ -376,7 +376,7 @@ join(struct burst *burst, struct kept *kept)
 
 /* The first frame of a queue leaves. False: there is no room for it in this burst. */
 static ON_WORKER bool
-leave(struct serve *serve, struct burst *burst, struct exit_queue *queue)
+leave(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
 {
 	struct exit *exit = serve->exit;
 	struct kept *kept = queue->first;
@@ -403,7 +403,7 @@ let_go(struct serve *serve, struct burst *burst)
 
 	exit->more = true;
 	for (uint32_t n = 0; n < BURST_MAX; n++) {
-		struct exit_queue *queue = exit->ended.first ? &exit->ended : &exit->waiting;
+		struct waiter_queue *queue = exit->ended.first ? &exit->ended : &exit->waiting;
 		struct kept *kept = queue->first;
 		bool late = queue == &exit->waiting && kept && (kept->number > committed ||
 		    kept->flush > exit->flushes.committed || burst->ran_ns >= exit->lease_ns);
@@ -457,7 +457,7 @@ retire(struct serve *serve)
 
 	if (serve->copied || exit->delay > 0 || exit->waiting.first || exit->ended.first || exit->composed)
 		return;
-	serve->exit_later = exit;
+	serve->commit_wait_spare = exit;
 	serve->exit = NULL;
 }
 
@@ -483,7 +483,7 @@ exit_copied(struct serve *serve, struct burst *burst)
 }
 
 void
-exit_burst(struct serve *serve, struct burst *burst)
+commit_wait_burst(struct serve *serve, struct burst *burst)
 {
 	free_composed(serve);
 	if (serve->config.commit) {
@@ -497,7 +497,7 @@ exit_burst(struct serve *serve, struct burst *burst)
 }
 
 bool
-exit_is_due(const struct serve *serve)
+commit_wait_is_due(const struct serve *serve)
 {
 	const struct exit *exit = serve->exit;
 

@@ -129,7 +129,7 @@ static ON_WORKER void
 replay_old(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	const struct item *item = response->has_item ? shard_find(serve->shard, now, request->key, request->digest) : NULL;
-	const struct old *old = olds_find(&serve->olds, request->client, request->sequence, response->version);
+	const struct old *old = previous_find(&serve->olds, request->client, request->sequence, response->version);
 	uint8_t status = response->status;
 
 	if (!response->has_item)
@@ -273,7 +273,7 @@ execute_once(struct serve *serve, const struct now *now, const struct frame *fra
 		result.number = request->length;
 	once_tell(serve->once, request->client, request->sequence, &result);
 	if (frame->service != SERVICE_NATIVE && (request->options & REQUEST_OLD) && response->has_item)
-		olds_keep(&serve->olds, request->client, request->sequence, response->version, response->value);
+		previous_put(&serve->olds, request->client, request->sequence, response->version, response->value);
 	if (__builtin_expect(serve->copied, 0))
 		tell_owners(serve, request, &result, written);
 }
@@ -290,7 +290,7 @@ give_item(struct serve *serve, const struct request *request)
 static ON_WORKER bool
 is_in_doubt(const struct serve *serve, uint16_t slot, const struct once_result *result)
 {
-	return exit_doubts(serve, slot, once_replayed(serve->once)) ||
+	return commit_wait_is_in_doubt(serve, slot, once_replayed(serve->once)) ||
 	    (level_is_frozen(serve, slot) && !level_has_refused(result->status));
 }
 

@@ -12,11 +12,11 @@ place_of(uint64_t client, uint64_t sequence)
 }
 
 void
-olds_keep(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value)
+previous_put(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value)
 {
 	struct old *old = &olds->at[place_of(client, sequence)];
 
-	if (value.len > OLD_LEN_MAX)
+	if (value.len > PREVIOUS_LEN_MAX)
 		return;
 	old->client = client;
 	old->sequence = sequence;
@@ -27,7 +27,7 @@ olds_keep(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t versio
 }
 
 const struct old *
-olds_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version)
+previous_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version)
 {
 	const struct old *old = &olds->at[place_of(client, sequence)];
 

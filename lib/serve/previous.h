@@ -7,7 +7,7 @@
  *   old item had, and by that a replica knows what to keep. So nothing more travels between nodes.
  * Rejected: old values within outcomes. Each would travel twice, and be kept in three nodes whatever its length is.
  * Threads: the owner's lcore. Memory: in struct serve; pages come with their first use.
- * Bounds: values up to OLD_LEN_MAX bytes, and the last OLDS of them, or less: a number has one place, and the newest takes it. What is not here is answered OUTCOME_UNKNOWN.
+ * Bounds: values up to PREVIOUS_LEN_MAX bytes, and the last OLDS of them, or less: a number has one place, and the newest takes it. What is not here is answered OUTCOME_UNKNOWN.
  */
 #ifndef SERVE_PREVIOUS_H
 #define SERVE_PREVIOUS_H
@@ -22,20 +22,20 @@ enum {
 #else
 	OLDS = 2048, /* 2 MiB */
 #endif
-	OLD_LEN_MAX = 996,
+	PREVIOUS_LEN_MAX = 996,
 };
 
 struct old {
 	uint64_t client, sequence; /* of the write */
 	uint64_t version;          /* of the item that had the value; 0: the place is free */
 	uint32_t len;
-	uint8_t bytes[OLD_LEN_MAX];
+	uint8_t bytes[PREVIOUS_LEN_MAX];
 };
 
 struct olds { struct old at[OLDS]; };
 
-void olds_keep(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
-/* Lives until the next olds_keep(). NULL: it is not known. */
-const struct old *olds_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version);
+void previous_put(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
+/* Lives until the next previous_put(). NULL: it is not known. */
+const struct old *previous_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version);
 
 #endif

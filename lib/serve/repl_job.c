@@ -224,7 +224,7 @@ keep_old(struct serve *serve, const struct now *now, const struct outcome *outco
 		return;
 	item = find(serve, now, change->key);
 	if (item && item->version == outcome->version)
-		olds_keep(&serve->olds, outcome->client, outcome->sequence, outcome->version,
+		previous_put(&serve->olds, outcome->client, outcome->sequence, outcome->version,
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
 }
 
@@ -310,7 +310,7 @@ read_outcomes(const struct serve *serve, struct repl_job *job, struct writer *ou
 static ON_WORKER void
 read_items(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
-	uint32_t position = (uint32_t)job->cursor, steps = COPY_STEPS;
+	uint32_t position = (uint32_t)job->cursor, steps = REPL_JOB_STEPS;
 	const struct item *item;
 
 	while (job->out_size - writer_left(out) < job->out_want && (item = shard_walk(serve->shard, now, &position, &steps))) {
@@ -466,7 +466,7 @@ write_again(struct serve *serve, const struct now *now, struct repl_job *job)
 		job->cursor = REPL_JOB_END;
 		return;
 	}
-	for (uint32_t steps = COPY_STEPS; change_next(&in, &change); steps--) {
+	for (uint32_t steps = REPL_JOB_STEPS; change_next(&in, &change); steps--) {
 		bool done = true;
 
 		if (steps == 0)
@@ -503,7 +503,7 @@ repair(struct serve *serve, const struct now *now, const struct repl_job *job)
 static ON_WORKER void
 clear(struct serve *serve, struct repl_job *job)
 {
-	uint32_t position = (uint32_t)job->cursor, steps = COPY_STEPS;
+	uint32_t position = (uint32_t)job->cursor, steps = REPL_JOB_STEPS;
 
 	/* Under a newer table these slots may have new items. The old ones are then fenced, or cleared by a new job. */
 	if (serve->ring && serve->ring->snapshot.topology.epoch > job->epoch &&
@@ -524,7 +524,7 @@ clear(struct serve *serve, struct repl_job *job)
 }
 
 void
-serve_copy(struct serve *serve, const struct now *now, struct mail *mail)
+serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 {
 	struct repl_job *job = mail->job;
 

@@ -60,8 +60,8 @@ serve_create(const struct serve_config *config, struct error *error)
 		goto no_facts;
 	if (!track_init(&serve->tracks, config))
 		goto no_exit;
-	if ((config->commit_delay > 0 && !(serve->exit = exit_create(config->commit_delay))) ||
-	    (config->commit && !(serve->exit_later = exit_create(0))))
+	if ((config->commit_delay > 0 && !(serve->exit = commit_wait_create(config->commit_delay))) ||
+	    (config->commit && !(serve->commit_wait_spare = commit_wait_create(0))))
 		goto no_exit;
 	serve->config = *config;
 	serve->epoch = config->epoch;
@@ -94,7 +94,7 @@ void
 serve_destroy(struct serve *serve)
 {
 	role_worker_begin(); /* the worker has stopped: main is the owner now */
-	exit_destroy(serve);
+	commit_wait_destroy(serve);
 	budget_deinit(serve);
 	streams_deinit(serve);
 	track_deinit(&serve->tracks);
@@ -159,5 +159,5 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 	uploads_tick(&serve->uploads, now);
 	if (shard_tick(serve->shard, now, steps) || (serve->budget.active && budget_is_due(serve)))
 		return true;
-	return exit_is_due(serve) || serve->tracks.told || serve->tracks.behind;
+	return commit_wait_is_due(serve) || serve->tracks.told || serve->tracks.behind;
 }

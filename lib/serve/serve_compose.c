@@ -160,7 +160,7 @@ void
 serve_compose(struct serve *serve, struct burst *burst)
 {
 	if (__builtin_expect(serve->exit != NULL, 0))
-		exit_burst(serve, burst);
+		commit_wait_burst(serve, burst);
 	for (uint32_t i = 0; i < burst->frame_count; i++) {
 		struct frame *frame = &burst->frames[i];
 		struct mail *mail = frame->datagram->mail;

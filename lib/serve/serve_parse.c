@@ -156,7 +156,7 @@ serve_see_table(struct serve *serve, const struct now *now)
 	serve->now = *now;
 	serve->repairs = repair_is_due(serve);
 	if (serve->config.commit && serve->copied != (serve->ring && serve->ring->copied))
-		exit_switch(serve, now);
+		commit_wait_switch(serve, now);
 }
 
 /* Over RESP, and is to be told of changes: clients of this worker, of others, or of other nodes. */

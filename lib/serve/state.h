@@ -51,7 +51,7 @@ struct serve {
 	struct numbers numbers;
 	struct timing timing;
 	struct exit *exit;             /* NULL: answers do not wait */
-	struct exit *exit_later;       /* ... under this table: it is here until there are copies */
+	struct exit *commit_wait_spare;       /* ... under this table: it is here until there are copies */
 	bool caches;                   /* some connection has to do with clients that cache (track.h) */
 	bool copied;                   /* other nodes hold copies of what this one stores, by the table in this burst */
 	const struct serve_ring *ring; /* in this burst; NULL: single node, or no topology yet */

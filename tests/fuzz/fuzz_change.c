@@ -138,12 +138,12 @@ use_hot_keys(uint8_t *bytes, uint32_t len)
 	struct mail mail = { .job = &job };
 
 	store_hot_keys(job.changes);
-	serve_copy(serving.serve, &now, &mail);
+	serve_repl_job(serving.serve, &now, &mail);
 	CHECK(job.cursor <= len);
 	compose_again(view_of(items, job.out_len));
 	job = (struct repl_job){ .kind = REPL_JOB_HOT_MARK, .changes = view_of(bytes, len), .out = bytes,
 		.out_size = len };
-	serve_copy(serving.serve, &now, &mail);
+	serve_repl_job(serving.serve, &now, &mail);
 	CHECK(job.out_len <= len);
 }
 

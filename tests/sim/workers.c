@@ -175,7 +175,7 @@ answer_burst(struct workers *workers, uint32_t worker)
 	w->written = serve_written(w->s.serve);
 	w->unfinished = serve_tick(w->s.serve, &burst->now, w->busy ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
 	w->unfinished |= w->own_mails > 0;
-	w->woken |= exit_is_due(w->s.serve) && !w->s.serve->asks.foreign.first;
+	w->woken |= commit_wait_is_due(w->s.serve) && !w->s.serve->asks.foreign.first;
 	grace_quiescent(&workers->grace, worker);
 }
 

@@ -4,7 +4,7 @@
 
 #include "serve/room.h"
 
-enum { DELAY = 8, NEVER = EXIT_DELAY_MAX - 1 };
+enum { DELAY = 8, NEVER = COMMIT_DELAY_MAX - 1 };
 
 static void
 delayed(struct serve_config *config)
@@ -171,7 +171,7 @@ a_repeated_write_is_replayed_while_no_more_can_be_staged(void **state)
 	incr.flags = REQUEST_CREATE;
 	sequence = rig_send_one(0, incr);
 	rig_poll(0);
-	pass_time(EXIT_WAIT_MS);
+	pass_time(COMMIT_WAIT_MS);
 	rig_poll(0);
 	assert_int_equal(status_of(sequence, 0), OP_STATUS_OWNER_TIMEOUT);
 	rig_clear();
@@ -201,7 +201,7 @@ an_answer_that_waits_too_long_says_so(void **state)
 	set = rig_send_one(0, rig_set("key", "v"));
 	get = rig_send_one(0, rig_request(OP_GET, "key"));
 	rig_poll(0);
-	pass_time(EXIT_WAIT_MS - 1);
+	pass_time(COMMIT_WAIT_MS - 1);
 	rig_poll(0);
 	assert_int_equal(rig.reply_count, 0);
 	pass_time(1);
@@ -245,7 +245,7 @@ without_memory_to_wait_in_a_write_is_answered_at_once(void **state)
 	start(1, silent);
 	blocks = &serve_of(0)->exit->blocks;
 	count = use_up(blocks, pieces, 4096);
-	assert_int_equal(count, EXIT_BYTES / BLOCK_MAX);
+	assert_int_equal(count, COMMIT_WAIT_BYTES / BLOCK_MAX);
 	set = rig_send_one(0, rig_set("key", "v"));
 	get = rig_send_one(0, rig_request(OP_GET, "other"));
 	rig_poll(0);

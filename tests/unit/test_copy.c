@@ -120,7 +120,7 @@ without_a_lease_nothing_is_told_of_any_key(void **state)
 	pass_time(1);
 	late = rig_send_one(0, rig_request(OP_GET, key));
 	rig_poll(0);
-	pass_time(EXIT_WAIT_MS);
+	pass_time(COMMIT_WAIT_MS);
 	rig_poll(0);
 	assert_int_equal(status_of(late), OP_STATUS_BUSY);
 }
@@ -135,7 +135,7 @@ a_leader_without_a_lease_does_not_blame_overload(void **state)
 	atomic_store(&lease_ns, rig.now.mono_ns);
 	rig_write(s, "GET k\r\n");
 	poll_all(3);
-	pass_time(EXIT_WAIT_MS);
+	pass_time(COMMIT_WAIT_MS);
 	poll_all(3);
 	assert_string_equal(rig_read(s), "-CLUSTERDOWN this node cannot reach a majority of its cluster\r\n");
 }
@@ -295,7 +295,7 @@ a_flush_of_a_connection_waits_for_the_replicas(void **state)
 	poll_all(2);
 	answer_core();
 	poll_all(2);
-	pass_time(EXIT_WAIT_MS);
+	pass_time(COMMIT_WAIT_MS);
 	poll_all(3);
 	assert_string_equal(rig_read(s), "owner_timeout\n");
 }

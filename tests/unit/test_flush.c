@@ -155,7 +155,7 @@ a_native_flush_waits_for_the_replicas_of_the_node_that_was_asked(void **state)
 	settle();
 	rig_send_one(0, flush_after(DELAY_MS));
 	poll_all(3);
-	pass_time(EXIT_WAIT_MS);
+	pass_time(COMMIT_WAIT_MS);
 	poll_all(1);
 	assert_true(rig.core_count == 1 && rig.core_mail[0]->flush_failed);
 	settle();

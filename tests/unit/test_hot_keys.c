@@ -124,7 +124,7 @@ run_node(int index)
 	for (; replication_post(&node->copies, now, &post); replication_posted(&node->copies, now, true))
 		deliver(index, &post);
 	for (uint32_t jobs = 0; jobs < REPL_MAILS_MAX && (mail = replication_next_mail(&node->copies)) != NULL; jobs++) {
-		serve_copy(node->serves[mail->to], &now, mail);
+		serve_repl_job(node->serves[mail->to], &now, mail);
 		replication_on_mail(&node->copies, mail);
 	}
 }

@@ -512,7 +512,7 @@ a_write_that_is_asked_for_again_tells_the_same_old_value(void **state)
 static void
 a_new_leader_knows_the_old_value_of_a_write(void **state)
 {
-	static char long_value[OLD_LEN_MAX + 2];
+	static char long_value[PREVIOUS_LEN_MAX + 2];
 	const char *key = rig_key_of(0, 0);
 	struct outcome outcome = { .client = CLIENT, .sequence = 9, .version = 5, .status = OP_STATUS_OK, .kind = OUTCOME_DONE };
 	struct request request = set_of(key, "new");
@@ -526,7 +526,7 @@ a_new_leader_knows_the_old_value_of_a_write(void **state)
 	outcome.sequence = 10;
 	apply(key, "new", &outcome);
 	check_old(key, "new", 10, "old");
-	memset(long_value, 'x', OLD_LEN_MAX + 1);
+	memset(long_value, 'x', PREVIOUS_LEN_MAX + 1);
 	assert_int_equal(run(0, rig_set(key, long_value)).status, OP_STATUS_OK);
 	outcome.version = run(0, (struct request){ .op = OP_META, .key = view_text(key), .slot = slot_of_key(view_text(key)) }).version;
 	outcome.sequence = 11;
