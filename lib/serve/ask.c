@@ -73,7 +73,7 @@ mail_plan(struct serve *serve, struct burst *burst, struct ask *ask, const struc
 {
 	uint32_t slots = (uint32_t)__builtin_popcount(plan->workers) + (plan->core != 0);
 
-	if (serve->exit && plan->workers != 0 && serve->asks.near >= ASKS_NEAR_MAX)
+	if (serve->commit_wait && plan->workers != 0 && serve->asks.near >= ASKS_NEAR_MAX)
 		return false;
 	if (MAILS_MAX - serve->mails.out < slots || (plan->core != 0 && serve->mails.out >= MAIL_FOREIGN_MAX))
 		return false;

@@ -8,7 +8,7 @@
 static bool
 is_committed(const struct serve *serve)
 {
-	return !serve->exit || store_committed(serve->config.store, serve->config.worker) >= serve->budget.staged_upto;
+	return !serve->commit_wait || store_committed(serve->config.store, serve->config.worker) >= serve->budget.staged_upto;
 }
 
 static bool

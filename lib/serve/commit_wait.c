@@ -24,10 +24,10 @@ struct kept {
 	struct datagram datagram; /* with the frame's mail, if it came in one */
 };
 
-struct exit *
+struct commit_wait *
 commit_wait_create(uint32_t commit_delay)
 {
-	struct exit *exit = calloc(1, sizeof *exit);
+	struct commit_wait *exit = calloc(1, sizeof *exit);
 
 	CHECK(commit_delay < COMMIT_DELAY_MAX);
 	if (exit && blocks_init(&exit->blocks, COMMIT_WAIT_BYTES)) {
@@ -46,7 +46,7 @@ release(struct serve *serve, struct kept *kept)
 		kept->ask->ready = true; /* it goes with its connection */
 	else
 		ask_release(serve, kept->ask);
-	blocks_give(&serve->exit->blocks, kept, sizeof *kept);
+	blocks_give(&serve->commit_wait->blocks, kept, sizeof *kept);
 }
 
 static struct kept *
@@ -74,7 +74,7 @@ queue_add(struct waiter_queue *queue, struct kept *kept)
 static ON_WORKER void
 free_composed(struct serve *serve)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 
 	while (exit->composed) {
 		struct kept *kept = exit->composed;
@@ -87,11 +87,11 @@ free_composed(struct serve *serve)
 void
 commit_wait_destroy(struct serve *serve)
 {
-	struct exit *exit = serve->exit ? serve->exit : serve->commit_wait_spare;
+	struct commit_wait *exit = serve->commit_wait ? serve->commit_wait : serve->commit_wait_spare;
 
 	if (!exit)
 		return;
-	serve->exit = exit;
+	serve->commit_wait = exit;
 	free_composed(serve);
 	while (exit->waiting.first)
 		release(serve, queue_take(&exit->waiting));
@@ -123,10 +123,10 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 		return;
 	}
 	store_flush_by_slots(serve->config.store, now);
-	if (!serve->exit) {
-		serve->exit = serve->commit_wait_spare;
+	if (!serve->commit_wait) {
+		serve->commit_wait = serve->commit_wait_spare;
 		serve->commit_wait_spare = NULL;
-		serve->exit->epoch = epoch_of(serve->ring);
+		serve->commit_wait->epoch = epoch_of(serve->ring);
 	}
 	shard_stage(serve->shard, true);
 }
@@ -157,13 +157,13 @@ note_lost(struct serve *serve, const struct serve_ring *ring, bool missed)
 
 	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
 		if (missed || !slot_set_has(&ring->own, (uint16_t)slot))
-			serve->exit->lost[slot] = stamp;
+			serve->commit_wait->lost[slot] = stamp;
 }
 
 bool
 commit_wait_is_in_doubt(const struct serve *serve, uint16_t slot, uint64_t stamp)
 {
-	return stamp <= serve->exit->lost[slot];
+	return stamp <= serve->commit_wait->lost[slot];
 }
 
 /* Nobody knows what became of a frame's writes. True: others are asked for them, and the frame is gone. */
@@ -173,7 +173,7 @@ give_up(struct serve *serve, struct kept *kept)
 	ask_time_out(kept->ask);
 	if (!kept->frame.turn || !ask_repeat(serve, kept->ask))
 		return false;
-	blocks_give(&serve->exit->blocks, kept, sizeof *kept);
+	blocks_give(&serve->commit_wait->blocks, kept, sizeof *kept);
 	return true;
 }
 
@@ -184,7 +184,7 @@ give_up(struct serve *serve, struct kept *kept)
 static ON_WORKER void
 follow(struct serve *serve, const struct serve_ring *ring)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 	struct waiter_queue all = exit->waiting;
 	bool missed = epoch_of(ring) != exit->epoch + 1;
 
@@ -206,7 +206,7 @@ follow(struct serve *serve, const struct serve_ring *ring)
 /* --- flushes ---------------------------------------------------------------------------------- */
 
 static bool
-is_flushing(const struct exit *exit)
+is_flushing(const struct commit_wait *exit)
 {
 	return exit->flushes.committed != exit->flushes.staged;
 }
@@ -215,13 +215,13 @@ is_flushing(const struct exit *exit)
 static void
 follow_flushes(struct serve *serve)
 {
-	struct flush_commits *flushes = &serve->exit->flushes;
+	struct flush_commits *flushes = &serve->commit_wait->flushes;
 	const struct store *store = serve->config.store;
 	const _Atomic uint64_t *commits = serve->config.commit - serve->config.worker;
 
 	if (!MUTATED(&serve->config, FLUSH_READ_UNCOMMITTED))
 		flushes->staged = store_flushes_staged(store);
-	while (__builtin_expect(is_flushing(serve->exit), 0)) {
+	while (__builtin_expect(is_flushing(serve->commit_wait), 0)) {
 		if (flushes->awaited == flushes->committed) {
 			flushes->awaited = flushes->staged;
 			for (uint32_t w = 0; w < serve->config.worker_count; w++)
@@ -263,7 +263,7 @@ static ON_WORKER struct ask *
 keep_datagram(struct serve *serve, struct burst *burst, const struct frame *frame, struct datagram *kept)
 {
 	struct mail *mail = frame->datagram->mail;
-	struct ask *ask = ask_take(&serve->exit->blocks, view_of(frame->datagram->payload, frame->datagram->payload_len),
+	struct ask *ask = ask_take(&serve->commit_wait->blocks, view_of(frame->datagram->payload, frame->datagram->payload_len),
 	    burst->requests + frame->first, frame->count);
 
 	if (!ask)
@@ -282,7 +282,7 @@ keep_datagram(struct serve *serve, struct burst *burst, const struct frame *fram
 static ON_WORKER bool
 keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 	struct kept *kept = blocks_take(&exit->blocks, sizeof *kept);
 
 	if (!kept)
@@ -378,7 +378,7 @@ join(struct burst *burst, struct kept *kept)
 static ON_WORKER bool
 leave(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 	struct kept *kept = queue->first;
 
 	CHECK(kept);
@@ -398,7 +398,7 @@ leave(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
 static ON_WORKER void
 let_go(struct serve *serve, struct burst *burst)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 	uint64_t committed = shard_committed(serve), now_ns = burst->now.mono_ns;
 
 	exit->more = true;
@@ -430,7 +430,7 @@ let_go(struct serve *serve, struct burst *burst)
 static ON_WORKER void
 commit_late(struct serve *serve)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 	uint64_t *written = &exit->written[exit->round++ % exit->delay];
 
 	shard_commit(serve->shard, *written);
@@ -446,25 +446,25 @@ commit(struct serve *serve)
 
 	shard_tell(serve->shard);
 	shard_commit(serve->shard, upto < written ? upto : written);
-	serve->exit->lease_ns = config->lease_ns ? atomic_load_explicit(config->lease_ns, memory_order_acquire) : UINT64_MAX;
+	serve->commit_wait->lease_ns = config->lease_ns ? atomic_load_explicit(config->lease_ns, memory_order_acquire) : UINT64_MAX;
 }
 
 /* All that waited has left, and there are no copies any more. */
 static void
 retire(struct serve *serve)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 
 	if (serve->copied || exit->delay > 0 || exit->waiting.first || exit->ended.first || exit->composed)
 		return;
 	serve->commit_wait_spare = exit;
-	serve->exit = NULL;
+	serve->commit_wait = NULL;
 }
 
 static ON_WORKER void
 exit_copied(struct serve *serve, struct burst *burst)
 {
-	struct exit *exit = serve->exit;
+	struct commit_wait *exit = serve->commit_wait;
 	const struct serve_ring *newest;
 	bool leased;
 
@@ -499,7 +499,7 @@ commit_wait_burst(struct serve *serve, struct burst *burst)
 bool
 commit_wait_is_due(const struct serve *serve)
 {
-	const struct exit *exit = serve->exit;
+	const struct commit_wait *exit = serve->commit_wait;
 
 	return exit && (exit->delay > 0 ? serve_waits(serve) : exit->more || !serve->copied || serve->asks.foreign.first);
 }

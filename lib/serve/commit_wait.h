@@ -51,7 +51,7 @@ struct flush_commits {
 	uint64_t upto[WORKER_MAX];
 };
 
-struct exit {
+struct commit_wait {
 	struct blocks blocks;
 	struct waiter_queue {
 		struct kept *first, *last; /* oldest first */
@@ -68,7 +68,7 @@ struct exit {
 };
 
 /* NULL: no memory. */
-struct exit *commit_wait_create(uint32_t commit_delay);
+struct commit_wait *commit_wait_create(uint32_t commit_delay);
 /* The worker has stopped: nobody gets what still waits. */
 void commit_wait_destroy(struct serve *serve) ON_WORKER;
 

@@ -39,7 +39,7 @@ condition_refuse(const struct serve *serve, struct request *requests, struct res
 static bool
 is_lease_expired(const struct serve *serve)
 {
-	return serve->copied && serve->now.mono_ns >= serve->exit->lease_ns;
+	return serve->copied && serve->now.mono_ns >= serve->commit_wait->lease_ns;
 }
 
 void

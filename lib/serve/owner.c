@@ -111,7 +111,7 @@ execute(struct serve *serve, const struct now *now, const struct frame *frame,
 		begin(serve, now, frame, request, response);
 	else if (op_is_upload(request->op))
 		go_on(serve, now, frame, request, response);
-	else if (__builtin_expect(serve->exit != NULL, 0))
+	else if (__builtin_expect(serve->commit_wait != NULL, 0))
 		execute_staged(serve, now, request, response);
 	else
 		write_execute(serve, now, request, response);
@@ -129,7 +129,7 @@ static ON_WORKER void
 replay_old(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	const struct item *item = response->has_item ? shard_find(serve->shard, now, request->key, request->digest) : NULL;
-	const struct old *old = previous_find(&serve->olds, request->client, request->sequence, response->version);
+	const struct previous_value *old = previous_find(&serve->previous, request->client, request->sequence, response->version);
 	uint8_t status = response->status;
 
 	if (!response->has_item)
@@ -273,7 +273,7 @@ execute_once(struct serve *serve, const struct now *now, const struct frame *fra
 		result.number = request->length;
 	once_tell(serve->once, request->client, request->sequence, &result);
 	if (frame->service != SERVICE_NATIVE && (request->options & REQUEST_OLD) && response->has_item)
-		previous_put(&serve->olds, request->client, request->sequence, response->version, response->value);
+		previous_put(&serve->previous, request->client, request->sequence, response->version, response->value);
 	if (__builtin_expect(serve->copied, 0))
 		tell_owners(serve, request, &result, written);
 }
@@ -306,7 +306,7 @@ owner_execute(struct serve *serve, const struct now *now, const struct frame *fr
 		verdict = once_ask(serve->once, now, request->client, request->sequence, request->floor, &result);
 	switch (verdict) {
 	case ONCE_RUN:
-		if (__builtin_expect(serve->exit != NULL, 0) && !shard_can_write(serve->shard)) {
+		if (__builtin_expect(serve->commit_wait != NULL, 0) && !shard_can_write(serve->shard)) {
 			respond(response, OP_STATUS_BUSY); /* too many writes wait for a commit */
 			break;
 		}
@@ -316,7 +316,7 @@ owner_execute(struct serve *serve, const struct now *now, const struct frame *fr
 			execute_once(serve, now, frame, request, response);
 		return;
 	case ONCE_REPLAY:
-		if (__builtin_expect(serve->exit != NULL, 0) && is_in_doubt(serve, request->slot, &result))
+		if (__builtin_expect(serve->commit_wait != NULL, 0) && is_in_doubt(serve, request->slot, &result))
 			answer_unknown(serve, response);
 		else
 			replay(serve, now, frame, request, &result, response);

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-_Static_assert(sizeof(struct old) == 1024, "the header's figures");
+_Static_assert(sizeof(struct previous_value) == 1024, "the header's figures");
 
 /* A client's numbers follow one another, and so do their places. */
 static uint32_t
@@ -12,9 +12,9 @@ place_of(uint64_t client, uint64_t sequence)
 }
 
 void
-previous_put(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value)
+previous_put(struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value)
 {
-	struct old *old = &olds->at[place_of(client, sequence)];
+	struct previous_value *old = &olds->at[place_of(client, sequence)];
 
 	if (value.len > PREVIOUS_LEN_MAX)
 		return;
@@ -26,10 +26,10 @@ previous_put(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t ver
 		memcpy(old->bytes, value.data, value.len);
 }
 
-const struct old *
-previous_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version)
+const struct previous_value *
+previous_find(const struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version)
 {
-	const struct old *old = &olds->at[place_of(client, sequence)];
+	const struct previous_value *old = &olds->at[place_of(client, sequence)];
 
 	return version != 0 && old->version == version && old->client == client && old->sequence == sequence ? old : NULL;
 }

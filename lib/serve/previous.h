@@ -25,17 +25,17 @@ enum {
 	PREVIOUS_LEN_MAX = 996,
 };
 
-struct old {
+struct previous_value {
 	uint64_t client, sequence; /* of the write */
 	uint64_t version;          /* of the item that had the value; 0: the place is free */
 	uint32_t len;
 	uint8_t bytes[PREVIOUS_LEN_MAX];
 };
 
-struct olds { struct old at[OLDS]; };
+struct previous_cache { struct previous_value at[OLDS]; };
 
-void previous_put(struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
+void previous_put(struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
 /* Lives until the next previous_put(). NULL: it is not known. */
-const struct old *previous_find(const struct olds *olds, uint64_t client, uint64_t sequence, uint64_t version);
+const struct previous_value *previous_find(const struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version);
 
 #endif

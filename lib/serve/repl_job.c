@@ -224,7 +224,7 @@ keep_old(struct serve *serve, const struct now *now, const struct outcome *outco
 		return;
 	item = find(serve, now, change->key);
 	if (item && item->version == outcome->version)
-		previous_put(&serve->olds, outcome->client, outcome->sequence, outcome->version,
+		previous_put(&serve->previous, outcome->client, outcome->sequence, outcome->version,
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
 }
 

@@ -35,7 +35,7 @@ bytes_for(struct serve *serve, const struct now *now, struct request *request)
 {
 	uint64_t size = item_size(request->key.len, request->value.len);
 	/* A write that makes no item may still have to stage the removal of its key (write_replicate_miss). */
-	uint64_t removal = serve->exit ? item_size(request->key.len, 0) : 0;
+	uint64_t removal = serve->commit_wait ? item_size(request->key.len, 0) : 0;
 
 	if (!op_has_key(request->op) || !op_is_write(request->op) || !is_here(serve, request))
 		return 0;

@@ -60,13 +60,13 @@ serve_create(const struct serve_config *config, struct error *error)
 		goto no_facts;
 	if (!track_init(&serve->tracks, config))
 		goto no_exit;
-	if ((config->commit_delay > 0 && !(serve->exit = commit_wait_create(config->commit_delay))) ||
+	if ((config->commit_delay > 0 && !(serve->commit_wait = commit_wait_create(config->commit_delay))) ||
 	    (config->commit && !(serve->commit_wait_spare = commit_wait_create(0))))
 		goto no_exit;
 	serve->config = *config;
 	serve->epoch = config->epoch;
 	serve->shard = store_shard(config->store, config->worker);
-	if (serve->exit)
+	if (serve->commit_wait)
 		stage(serve);
 	seal_tag_key(&serve->tag_key, config->shared_key);
 	admit_init(&serve->admit, config->cookie_secret, config->boot);
@@ -143,7 +143,7 @@ serve_waits(const struct serve *serve)
 {
 	if (serve->budget.writes.first || serve->budget.replies.first)
 		return true;
-	return serve->exit && (serve->exit->waiting.first || serve->exit->ended.first ||
+	return serve->commit_wait && (serve->commit_wait->waiting.first || serve->commit_wait->ended.first ||
 	    shard_written(serve->shard) > store_committed(serve->config.store, serve->config.worker));
 }
 

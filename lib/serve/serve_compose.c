@@ -159,7 +159,7 @@ send_answered(struct serve *serve, struct burst *burst, struct mail *mail)
 void
 serve_compose(struct serve *serve, struct burst *burst)
 {
-	if (__builtin_expect(serve->exit != NULL, 0))
+	if (__builtin_expect(serve->commit_wait != NULL, 0))
 		commit_wait_burst(serve, burst);
 	for (uint32_t i = 0; i < burst->frame_count; i++) {
 		struct frame *frame = &burst->frames[i];

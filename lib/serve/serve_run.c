@@ -133,7 +133,7 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 static inline bool
 is_staged(const struct run *run, const struct request *request)
 {
-	return __builtin_expect(run->serve->exit != NULL, 0) && serve_owner(run->serve, request->slot) == run->serve->config.worker &&
+	return __builtin_expect(run->serve->commit_wait != NULL, 0) && serve_owner(run->serve, request->slot) == run->serve->config.worker &&
 	    shard_is_staged(run->serve->shard, request->digest);
 }
 
@@ -506,7 +506,7 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 	struct batch batch;
 
 	run->written = 0;
-	run->careful = run->serve->config.notes_reads | (__builtin_expect(run->serve->exit != NULL, 0) && serve_waits(run->serve));
+	run->careful = run->serve->config.notes_reads | (__builtin_expect(run->serve->commit_wait != NULL, 0) && serve_waits(run->serve));
 	look_up(run, requests, n, &batch);
 	for (uint32_t i = 0; i < n; i++) {
 		uint32_t place = first + i;

@@ -50,8 +50,8 @@ struct serve {
 	struct budget budget;
 	struct numbers numbers;
 	struct timing timing;
-	struct exit *exit;             /* NULL: answers do not wait */
-	struct exit *commit_wait_spare;       /* ... under this table: it is here until there are copies */
+	struct commit_wait *commit_wait;             /* NULL: answers do not wait */
+	struct commit_wait *commit_wait_spare;       /* ... under this table: it is here until there are copies */
 	bool caches;                   /* some connection has to do with clients that cache (track.h) */
 	bool copied;                   /* other nodes hold copies of what this one stores, by the table in this burst */
 	const struct serve_ring *ring; /* in this burst; NULL: single node, or no topology yet */
@@ -66,7 +66,7 @@ struct serve {
 	uint32_t list_left;    /* positions of the shard that KEYS and the like may still look at in this burst */
 	struct tracks tracks;          /* large: what every burst looks at stands before it */
 	uint8_t scratch[SCRATCH_SIZE];
-	struct olds olds;
+	struct previous_cache previous;
 	struct seen restaged; /* keys and outcomes that the current takeover has staged again */
 	uint32_t hash_places[HASH_PLACES_MAX]; /* of one write to a hash; pages come with their first use */
 };

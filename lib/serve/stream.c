@@ -193,7 +193,7 @@ take_pass(struct visit *v)
 	pass.close = pass.more = pass.settle = pass.body = false;
 	v->protocol->parse(&pass);
 	CHECK(pass.consumed <= input.len && pass.count <= FRAME_OPS_MAX);
-	pass.settle |= v->serve->exit != NULL; /* its answers may have to wait */
+	pass.settle |= v->serve->commit_wait != NULL; /* its answers may have to wait */
 	turn->consumed += pass.consumed;
 	turn->wanted = pass.wanted;
 	if (body && pass.consumed + pass.count > 0)

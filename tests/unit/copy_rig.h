@@ -114,7 +114,7 @@ stop(void **state)
 		rig_streams[k].dead |= rig_streams[k].open;
 	settle();
 	for (uint32_t w = 0; w < WORKERS; w++) {
-		struct exit *exit = serve_of(w)->exit ? serve_of(w)->exit : serve_of(w)->commit_wait_spare;
+		struct commit_wait *exit = serve_of(w)->commit_wait ? serve_of(w)->commit_wait : serve_of(w)->commit_wait_spare;
 
 		blocks_check(&exit->blocks);
 		assert_int_equal(exit->blocks.used, 0);

@@ -154,7 +154,7 @@ rig_streams_after(uint32_t worker)
 			}
 	burst->turn_count = 0;
 	return burst->resumed_count > 0 || (serve->asks.local.first && serve->mails.out + RIG_WORKERS < MAILS_MAX &&
-	    !(serve->exit && serve->asks.near >= ASKS_NEAR_MAX));
+	    !(serve->commit_wait && serve->asks.near >= ASKS_NEAR_MAX));
 }
 
 /* `configure` calls rig_stream_config(). */

@@ -41,8 +41,8 @@ stop(void)
 	rig_settle();
 	for (uint32_t i = 0; i < rig.worker_count; i++) {
 		rig_poll(i); /* the last answers' memory is free in the round after theirs */
-		blocks_check(&serve_of(i)->exit->blocks);
-		assert_int_equal(serve_of(i)->exit->blocks.used, 0);
+		blocks_check(&serve_of(i)->commit_wait->blocks);
+		assert_int_equal(serve_of(i)->commit_wait->blocks.used, 0);
 		assert_int_equal(serve_of(i)->mails.out, 0);
 	}
 	rig_streams_stop();
@@ -243,7 +243,7 @@ without_memory_to_wait_in_a_write_is_answered_at_once(void **state)
 
 	(void)state;
 	start(1, silent);
-	blocks = &serve_of(0)->exit->blocks;
+	blocks = &serve_of(0)->commit_wait->blocks;
 	count = use_up(blocks, pieces, 4096);
 	assert_int_equal(count, COMMIT_WAIT_BYTES / BLOCK_MAX);
 	set = rig_send_one(0, rig_set("key", "v"));

@@ -65,7 +65,7 @@ staging_follows_the_table(void **state)
 	poll_all(1);
 	assert_int_equal(status_of(sequence), OP_STATUS_OK);
 	assert_int_equal(shard_written(serve_of(0)->shard), 1);
-	assert_null(serve_of(0)->exit);
+	assert_null(serve_of(0)->commit_wait);
 	store_change(rig.store, 0, 1, &change); /* the core may come to it late */
 	assert_int_equal(change.kind, CHANGE_NOTHING);
 	publish(EPOCH + 2, true, SLOT_COUNT);
