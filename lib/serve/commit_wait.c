@@ -14,8 +14,8 @@ shard_committed(const struct serve *serve)
 }
 
 /* A frame whose answers wait. */
-struct kept {
-	struct kept *next;
+struct waiter {
+	struct waiter *next;
 	struct ask *ask;          /* its requests and responses */
 	uint64_t number;          /* the shard's write that must be committed */
 	uint64_t flush;           /* the node's flush that must be committed (struct flush_commits); 0: none */
@@ -40,7 +40,7 @@ commit_wait_create(uint32_t commit_delay)
 }
 
 static ON_WORKER void
-release(struct serve *serve, struct kept *kept)
+release(struct serve *serve, struct waiter *kept)
 {
 	if (kept->frame.turn && !kept->ask->abandoned)
 		kept->ask->ready = true; /* it goes with its connection */
@@ -49,10 +49,10 @@ release(struct serve *serve, struct kept *kept)
 	blocks_give(&serve->commit_wait->blocks, kept, sizeof *kept);
 }
 
-static struct kept *
+static struct waiter *
 queue_take(struct waiter_queue *queue)
 {
-	struct kept *kept = queue->first;
+	struct waiter *kept = queue->first;
 
 	queue->first = kept->next;
 	if (!queue->first)
@@ -61,7 +61,7 @@ queue_take(struct waiter_queue *queue)
 }
 
 static void
-queue_add(struct waiter_queue *queue, struct kept *kept)
+queue_add(struct waiter_queue *queue, struct waiter *kept)
 {
 	kept->next = NULL;
 	if (queue->last)
@@ -77,7 +77,7 @@ free_composed(struct serve *serve)
 	struct commit_wait *exit = serve->commit_wait;
 
 	while (exit->composed) {
-		struct kept *kept = exit->composed;
+		struct waiter *kept = exit->composed;
 
 		exit->composed = kept->next;
 		release(serve, kept);
@@ -133,7 +133,7 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 
 /* Whether a frame has to do with a slot that is not this node's by a table. */
 static bool
-has_lost(const struct kept *kept, const struct serve_ring *ring)
+has_lost(const struct waiter *kept, const struct serve_ring *ring)
 {
 	for (uint64_t left = kept->ask->ops; left != 0; left &= left - 1) {
 		const struct request *request = &kept->ask->requests[__builtin_ctzll(left)];
@@ -168,7 +168,7 @@ commit_wait_is_in_doubt(const struct serve *serve, uint16_t slot, uint64_t stamp
 
 /* Nobody knows what became of a frame's writes. True: others are asked for them, and the frame is gone. */
 static ON_WORKER bool
-give_up(struct serve *serve, struct kept *kept)
+give_up(struct serve *serve, struct waiter *kept)
 {
 	ask_time_out(kept->ask);
 	if (!kept->frame.turn || !ask_repeat(serve, kept->ask))
@@ -195,7 +195,7 @@ follow(struct serve *serve, const struct serve_ring *ring)
 		note_lost(serve, ring, missed);
 	exit->waiting = (struct waiter_queue){ NULL, NULL };
 	while (all.first) {
-		struct kept *kept = queue_take(&all);
+		struct waiter *kept = queue_take(&all);
 		bool lost = missed || has_lost(kept, ring);
 
 		if (!lost || !give_up(serve, kept))
@@ -283,11 +283,11 @@ static ON_WORKER bool
 keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 {
 	struct commit_wait *exit = serve->commit_wait;
-	struct kept *kept = blocks_take(&exit->blocks, sizeof *kept);
+	struct waiter *kept = blocks_take(&exit->blocks, sizeof *kept);
 
 	if (!kept)
 		return false;
-	*kept = (struct kept){ .number = shard_written(serve->shard), .frame = *frame,
+	*kept = (struct waiter){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(exit) ? exit->flushes.staged : 0,
 		.until_ns = burst->now.mono_ns + COMMIT_WAIT_MS * NS_PER_MS };
 	kept->ask = frame->turn ? stream_keep(serve, burst, frame) : keep_datagram(serve, burst, frame, &kept->datagram);
@@ -351,7 +351,7 @@ take_out(struct serve *serve, struct burst *burst, bool committed, bool leased)
 
 /* The frame joins the burst behind those that were run in it. False: there is no room, or no packet to answer in. */
 static bool
-join(struct burst *burst, struct kept *kept)
+join(struct burst *burst, struct waiter *kept)
 {
 	struct ask *ask = kept->ask;
 	struct frame *frame = &burst->frames[burst->frame_count];
@@ -379,7 +379,7 @@ static ON_WORKER bool
 leave(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
 {
 	struct commit_wait *exit = serve->commit_wait;
-	struct kept *kept = queue->first;
+	struct waiter *kept = queue->first;
 
 	CHECK(kept);
 	if (!(kept->frame.turn ? burst->resumed_count < BURST_MAX : join(burst, kept)))
@@ -404,7 +404,7 @@ let_go(struct serve *serve, struct burst *burst)
 	exit->more = true;
 	for (uint32_t n = 0; n < BURST_MAX; n++) {
 		struct waiter_queue *queue = exit->ended.first ? &exit->ended : &exit->waiting;
-		struct kept *kept = queue->first;
+		struct waiter *kept = queue->first;
 		bool late = queue == &exit->waiting && kept && (kept->number > committed ||
 		    kept->flush > exit->flushes.committed || burst->ran_ns >= exit->lease_ns);
 

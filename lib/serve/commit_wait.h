@@ -41,7 +41,7 @@ enum {
 	COMMIT_DELAY_MAX = 64,
 };
 
-struct kept;
+struct waiter;
 
 /* Follows the commits of flushes in all shards. Flushes are counted as by store_flushes_staged(). */
 struct flush_commits {
@@ -54,9 +54,9 @@ struct flush_commits {
 struct commit_wait {
 	struct blocks blocks;
 	struct waiter_queue {
-		struct kept *first, *last; /* oldest first */
+		struct waiter *first, *last; /* oldest first */
 	} waiting, ended;          /* ended: they have their last answers, and leave as soon as there is room */
-	struct kept *composed;     /* frames of this burst: their memory is free when it has ended */
+	struct waiter *composed;     /* frames of this burst: their memory is free when it has ended */
 	uint64_t epoch;            /* of the table by which waiting frames were looked at last */
 	uint64_t lost[SLOT_COUNT]; /* once_stamp() when a slot was last another node's */
 	uint64_t lease_ns;         /* what the core said in this burst; UINT64_MAX: there is no need for a lease */

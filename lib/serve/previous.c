@@ -8,7 +8,7 @@ _Static_assert(sizeof(struct previous_value) == 1024, "the header's figures");
 static uint32_t
 place_of(uint64_t client, uint64_t sequence)
 {
-	return (uint32_t)(((client * 0x9e3779b97f4a7c15ull >> 32) + sequence) % OLDS);
+	return (uint32_t)(((client * 0x9e3779b97f4a7c15ull >> 32) + sequence) % PREVIOUS_COUNT);
 }
 
 void

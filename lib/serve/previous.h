@@ -7,7 +7,7 @@
  *   old item had, and by that a replica knows what to keep. So nothing more travels between nodes.
  * Rejected: old values within outcomes. Each would travel twice, and be kept in three nodes whatever its length is.
  * Threads: the owner's lcore. Memory: in struct serve; pages come with their first use.
- * Bounds: values up to PREVIOUS_LEN_MAX bytes, and the last OLDS of them, or less: a number has one place, and the newest takes it. What is not here is answered OUTCOME_UNKNOWN.
+ * Bounds: values up to PREVIOUS_LEN_MAX bytes, and the last PREVIOUS_COUNT of them, or less: a number has one place, and the newest takes it. What is not here is answered OUTCOME_UNKNOWN.
  */
 #ifndef SERVE_PREVIOUS_H
 #define SERVE_PREVIOUS_H
@@ -18,9 +18,9 @@
 
 enum {
 #ifdef MUTATIONS
-	OLDS = 64, /* simulated nodes start by the million */
+	PREVIOUS_COUNT = 64, /* simulated nodes start by the million */
 #else
-	OLDS = 2048, /* 2 MiB */
+	PREVIOUS_COUNT = 2048, /* 2 MiB */
 #endif
 	PREVIOUS_LEN_MAX = 996,
 };
@@ -32,7 +32,7 @@ struct previous_value {
 	uint8_t bytes[PREVIOUS_LEN_MAX];
 };
 
-struct previous_cache { struct previous_value at[OLDS]; };
+struct previous_cache { struct previous_value at[PREVIOUS_COUNT]; };
 
 void previous_put(struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
 /* Lives until the next previous_put(). NULL: it is not known. */
