@@ -6,30 +6,30 @@ _Static_assert(sizeof(struct previous_value) == 1024, "the header's figures");
 
 /* A client's numbers follow one another, and so do their places. */
 static uint32_t
-place_of(uint64_t client, uint64_t sequence)
+index_of(uint64_t client, uint64_t sequence)
 {
 	return (uint32_t)(((client * 0x9e3779b97f4a7c15ull >> 32) + sequence) % PREVIOUS_COUNT);
 }
 
 void
-previous_put(struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value)
+previous_put(struct previous_cache *cache, uint64_t client, uint64_t sequence, uint64_t version, struct view value)
 {
-	struct previous_value *old = &olds->at[place_of(client, sequence)];
+	struct previous_value *entry = &cache->at[index_of(client, sequence)];
 
 	if (value.len > PREVIOUS_LEN_MAX)
 		return;
-	old->client = client;
-	old->sequence = sequence;
-	old->version = version;
-	old->len = value.len;
+	entry->client = client;
+	entry->sequence = sequence;
+	entry->version = version;
+	entry->len = value.len;
 	if (value.len > 0)
-		memcpy(old->bytes, value.data, value.len);
+		memcpy(entry->bytes, value.data, value.len);
 }
 
 const struct previous_value *
-previous_find(const struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version)
+previous_find(const struct previous_cache *cache, uint64_t client, uint64_t sequence, uint64_t version)
 {
-	const struct previous_value *old = &olds->at[place_of(client, sequence)];
+	const struct previous_value *entry = &cache->at[index_of(client, sequence)];
 
-	return version != 0 && old->version == version && old->client == client && old->sequence == sequence ? old : NULL;
+	return version != 0 && entry->version == version && entry->client == client && entry->sequence == sequence ? entry : NULL;
 }

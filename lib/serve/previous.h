@@ -34,8 +34,8 @@ struct previous_value {
 
 struct previous_cache { struct previous_value at[PREVIOUS_COUNT]; };
 
-void previous_put(struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
+void previous_put(struct previous_cache *cache, uint64_t client, uint64_t sequence, uint64_t version, struct view value);
 /* Lives until the next previous_put(). NULL: it is not known. */
-const struct previous_value *previous_find(const struct previous_cache *olds, uint64_t client, uint64_t sequence, uint64_t version);
+const struct previous_value *previous_find(const struct previous_cache *cache, uint64_t client, uint64_t sequence, uint64_t version);
 
 #endif
