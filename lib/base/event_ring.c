@@ -13,19 +13,19 @@ words_of(uint32_t len)
 
 /* Release, so that whoever reads the word also sees that `begun` was raised before. */
 static void
-store_word(struct news *news, uint64_t at, uint64_t word)
+store_word(struct event_ring *news, uint64_t at, uint64_t word)
 {
 	__atomic_store_n(&news->words[at % NEWS_WORDS], word, __ATOMIC_RELEASE);
 }
 
 static uint64_t
-load_word(const struct news *news, uint64_t at)
+load_word(const struct event_ring *news, uint64_t at)
 {
 	return __atomic_load_n(&news->words[at % NEWS_WORDS], __ATOMIC_ACQUIRE);
 }
 
 void
-news_put(struct news *news, uint64_t about, uint64_t by, struct view name)
+news_put(struct event_ring *news, uint64_t about, uint64_t by, struct view name)
 {
 	uint64_t at = __atomic_load_n(&news->begun, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
 
@@ -46,7 +46,7 @@ news_put(struct news *news, uint64_t about, uint64_t by, struct view name)
 }
 
 void
-news_group(struct news *news, bool begin)
+news_group(struct event_ring *news, bool begin)
 {
 	if (news->grouped)
 		__atomic_store_n(&news->head, __atomic_load_n(&news->begun, __ATOMIC_RELAXED), __ATOMIC_RELEASE);
@@ -55,20 +55,20 @@ news_group(struct news *news, bool begin)
 
 /* Whether the writer has come round to this place, after words from there on were read. */
 static bool
-is_lost(const struct news *news, uint64_t at)
+is_lost(const struct event_ring *news, uint64_t at)
 {
 	return __atomic_load_n(&news->begun, __ATOMIC_RELAXED) - at > NEWS_WORDS;
 }
 
 static enum news_found
-lose(const struct news *news, uint64_t *at)
+lose(const struct event_ring *news, uint64_t *at)
 {
 	*at = news_end(news);
 	return NEWS_LOST;
 }
 
 enum news_found
-news_next(const struct news *news, uint64_t *at, struct news_entry *entry)
+news_next(const struct event_ring *news, uint64_t *at, struct news_entry *entry)
 {
 	uint64_t from = *at, len;
 

@@ -21,7 +21,7 @@
 
 enum { NEWS_WORDS = 1 << 17 };
 
-struct news {
+struct event_ring {
 	uint64_t begun, head; /* atomic: words ever; as far as they may be written over, and as far as they can be read */
 	bool grouped;         /* the writer's: `head` stays where it is until the group ends */
 	uint64_t words[NEWS_WORDS];
@@ -40,18 +40,18 @@ news_name(const struct news_entry *entry)
 }
 
 /* The writer. A name has at most RESP_KEY_LEN_MAX bytes. */
-void news_put(struct news *news, uint64_t about, uint64_t by, struct view name);
+void news_put(struct event_ring *news, uint64_t about, uint64_t by, struct view name);
 /* The writer. Ends the open group, if any, and may begin another. A group's entries become readable together. */
-void news_group(struct news *news, bool begin);
+void news_group(struct event_ring *news, bool begin);
 
 enum news_found { NEWS_NONE, NEWS_ENTRY, NEWS_LOST };
 
 /* The next entry from *at on, which moves behind it. NEWS_LOST: entries were written over before they were read. */
-enum news_found news_next(const struct news *news, uint64_t *at, struct news_entry *entry);
+enum news_found news_next(const struct event_ring *news, uint64_t *at, struct news_entry *entry);
 
 /* Where entries begin that are not written yet. What was visible before they are written is visible to who reads them. */
 static inline uint64_t
-news_end(const struct news *news)
+news_end(const struct event_ring *news)
 {
 	return __atomic_load_n(&news->head, __ATOMIC_ACQUIRE);
 }

@@ -91,7 +91,7 @@ begin(struct watch *watch)
 	if (relays->abroad != 0)
 		return;
 	for (uint32_t i = 0; i < relays->worker_count; i++)
-		watch->at[i] = news_end(relays->news[i]);
+		watch->at[i] = news_end(relays->events[i]);
 	__atomic_store_n(&relays->abroad, ++watch->numbers, __ATOMIC_RELEASE);
 }
 
@@ -130,7 +130,7 @@ gather(struct watch *watch)
 		enum news_found found;
 		uint64_t at = watch->at[i];
 
-		while ((found = news_next(relays->news[i], &at, &entry)) != NEWS_NONE) {
+		while ((found = news_next(relays->events[i], &at, &entry)) != NEWS_NONE) {
 			struct view name = found == NEWS_LOST ? view_of("", 0) : news_name(&entry);
 
 			if ((found == NEWS_LOST || entry.about == RELAY_NODES) && !add_name(watch, name))

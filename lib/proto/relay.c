@@ -14,8 +14,8 @@ relays_create(uint32_t worker_count, uint32_t connections_max)
 	for (uint32_t i = 0; i < worker_count; i++) {
 		relays->ids[i] = calloc(connections_max + 1, sizeof(uint64_t));
 		relays->receivers[i] = calloc(connections_max + 1, sizeof(uint64_t));
-		relays->news[i] = calloc(1, sizeof(struct news));
-		if (!relays->told || !relays->ids[i] || !relays->receivers[i] || !relays->news[i]) {
+		relays->events[i] = calloc(1, sizeof(struct event_ring));
+		if (!relays->told || !relays->ids[i] || !relays->receivers[i] || !relays->events[i]) {
 			relays_destroy(relays);
 			return NULL;
 		}
@@ -29,7 +29,7 @@ relays_destroy(struct relays *relays)
 	for (uint32_t i = 0; relays && i < relays->worker_count; i++) {
 		free(relays->ids[i]);
 		free(relays->receivers[i]);
-		free(relays->news[i]);
+		free(relays->events[i]);
 	}
 	if (relays)
 		free(relays->told);

@@ -25,7 +25,7 @@ struct relays {
 	uint32_t worker_count;
 	uint64_t *ids[WORKER_MAX];     /* atomic, by index of connection; 0: none is open there */
 	uint64_t *receivers[WORKER_MAX]; /* atomic, likewise: the id, once another worker has sent it a notice */
-	struct news *news[WORKER_MAX];
+	struct event_ring *events[WORKER_MAX];
 	uint32_t tracking[WORKER_MAX]; /* atomic: connections whose clients cache */
 	uint64_t ready[WORKER_MAX];    /* atomic: the last value of `abroad` under which the worker misses no change */
 	uint32_t foreign;              /* atomic: clients read keys of other nodes that they would cache */
@@ -35,7 +35,7 @@ struct relays {
 	uint64_t lost_changes;         /* grows when a node has left it, so that changes may have been missed */
 	uint32_t heard_count;
 	uint64_t heard[RING_MEMBERS_MAX]; /* ids of nodes that tell this one which keys change */
-	struct news *told;             /* these keys; an empty name: all */
+	struct event_ring *told;             /* these keys; an empty name: all */
 };
 
 /* For so many connections of each worker. NULL: no memory. */

@@ -59,7 +59,7 @@ static void
 report_to_nodes(struct serve *serve, struct view key, enum relay_cause cause)
 {
 	if (serve->tracks.abroad != 0)
-		news_put(serve->tracks.relays->news[serve->config.worker], RELAY_NODES, cause, key);
+		news_put(serve->tracks.relays->events[serve->config.worker], RELAY_NODES, cause, key);
 }
 
 /* For an entry that was taken out of the table although its key is not known to have changed. */
@@ -256,7 +256,7 @@ read_news(struct serve *serve)
 	bool lost = false;
 
 	for (uint32_t i = 0; i < serve->config.worker_count; i++) {
-		const struct news *news = store_news(serve->config.store, i);
+		const struct event_ring *news = store_news(serve->config.store, i);
 		enum news_found found = NEWS_NONE;
 
 		while (left > 0 && (found = news_next(news, &tracks->at[i], &entry)) != NEWS_NONE) {

@@ -67,7 +67,7 @@ struct tracks {
 	struct tracker *by_key, *by_prefix; /* lists of those that track */
 	struct tracker *told, *last_told;
 	uint32_t count, waiting, lives;
-	bool watching;                 /* this worker reads the news */
+	bool watching;                 /* this worker reads the events */
 	bool settled;                  /* ... and every other one knows it */
 	bool leased, behind;
 	uint64_t stamp;                /* the grace period after which they do */
@@ -107,7 +107,7 @@ track_is_called(const struct tracks *tracks)
 	return tracks->relays && __atomic_load_n(&tracks->relays->abroad, __ATOMIC_ACQUIRE) != tracks->abroad;
 }
 
-/* Once a burst, before its turns: reads the news; connections that are to be told something join burst->resumed. */
+/* Once a burst, before its turns: reads the events; connections that are to be told something join burst->resumed. */
 void track_round(struct serve *serve, struct burst *burst) ON_WORKER;
 /* Delivers notices at the beginning of a connection's turn. False: nothing more may happen in this turn. */
 bool track_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;

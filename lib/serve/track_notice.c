@@ -166,7 +166,7 @@ track_notice_send(struct serve *serve, struct tracker *tracker, struct stream_no
 		uint64_t *receivers = tracks->relays->receivers[stream_client_worker(facts, to)];
 
 		__atomic_store_n(&receivers[stream_client_index(facts, to)], to, __ATOMIC_RELAXED);
-		news_put(tracks->relays->news[serve->config.worker], to, notice.kind, notice.key);
+		news_put(tracks->relays->events[serve->config.worker], to, notice.kind, notice.key);
 	}
 }
 
@@ -206,7 +206,7 @@ track_notice_receive(struct serve *serve)
 		enum news_found found = NEWS_NONE;
 
 		for (uint32_t left = TRACK_NEWS_MAX; i != serve->config.worker && left > 0; left--) {
-			found = news_next(tracks->relays->news[i], &tracks->relayed[i], &entry);
+			found = news_next(tracks->relays->events[i], &tracks->relayed[i], &entry);
 			if (found == NEWS_NONE)
 				break;
 			if (found == NEWS_ENTRY)

@@ -93,8 +93,8 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 			return error->status;
 		shard->map_bytes += staged_bytes(shard->staged) + taken_bytes(&shard->spared);
 	}
-	shard->news = calloc(1, sizeof *shard->news);
-	if (!shard->news)
+	shard->events = calloc(1, sizeof *shard->events);
+	if (!shard->events)
 		return error_set(error, STATUS_NO_MEMORY, "store: no memory to tell which keys change");
 	count_tables(shard);
 	shard->map = keymap_create(buckets, config->secret, error);
@@ -114,7 +114,7 @@ shard_deinit(struct shard *shard)
 	if (shard->map)
 		keymap_destroy(shard->map);
 	staged_destroy(shard->staged);
-	free(shard->news);
+	free(shard->events);
 	slots_deinit(&shard->slots);
 	taken_deinit(&shard->spared);
 	taken_deinit(&shard->shown);
@@ -351,14 +351,14 @@ void
 shard_write_news(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
 {
 	if (!shard_hides(shard, item, figure_read(&shard->floor)))
-		news_put(shard->news, digest, author, item_key(item));
+		news_put(shard->events, digest, author, item_key(item));
 }
 
 void
 shard_set_author(struct shard *shard, uint64_t author)
 {
 	shard->author = author;
-	news_group(shard->news, author != 0);
+	news_group(shard->events, author != 0);
 }
 
 void

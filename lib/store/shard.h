@@ -58,11 +58,11 @@ struct shard {
 	uint32_t items_limit;       /* below what they have room for */
 	uint64_t budget_max;        /* this shard's part of the memory for which the tables were made */
 	uint64_t floor; /* atomic: versions below were flushed */
-	uint32_t watched; /* atomic: how many workers read `news`; 0: nothing is written there. On the cache line that every write reads */
+	uint32_t watched; /* atomic: how many workers read `events`; 0: nothing is written there. On the cache line that every write reads */
 	bool extra_all;   /* as in store_config */
 	uint64_t map_bytes;
 	struct staged *staged; /* memory for staged writes, or NULL (staged.h) */
-	struct news *news; /* keys that have changed */
+	struct event_ring *events; /* keys that have changed */
 
 	/* owner */
 	struct version_clock clock __attribute__((aligned(64)));

@@ -77,10 +77,10 @@ store_watch(struct store *store, bool on)
 		__atomic_fetch_add(&store->shards[i].watched, on ? 1 : UINT32_MAX, __ATOMIC_RELAXED);
 }
 
-const struct news *
+const struct event_ring *
 store_news(const struct store *store, uint32_t shard)
 {
-	return store->shards[shard].news;
+	return store->shards[shard].events;
 }
 
 uint64_t

@@ -203,21 +203,21 @@ void store_change(const struct store *store, uint32_t shard, uint64_t number, st
 
 /*
  * Changes, for workers whose clients cache values (serve/track.h).
- *   - Each key that readers find changed is an entry of its shard's news: stored, removed, expired, evicted, or told by another node. `about` is the
+ *   - Each key that readers find changed is an entry of its shard's event ring: stored, removed, expired, evicted, or told by another node. `about` is the
  *     key's digest, `by` the author. It is written when readers see the change, so who reads the entry and then the key has the new value, or a newer one.
  *   - Flushes and fences name no keys. They change store_flush_stamp() or store_move_stamp(), unless they
  *     only concern slots of which this node is a replica.
  *   - The entries of one author's frame, and those of one commit, become readable together.
  * Owners that are at work when store_watch(true) is called may not know of it until a grace period is over (reclaim.h).
  */
-/* Any thread. One worker more, or one less, that reads the news. While there is none, nothing is written there. */
+/* Any thread. One worker more, or one less, that reads the events. While there is none, nothing is written there. */
 void store_watch(struct store *store, bool on);
 /* Any thread. */
-const struct news *store_news(const struct store *store, uint32_t shard);
+const struct event_ring *store_news(const struct store *store, uint32_t shard);
 /* Any thread. These numbers change when a flush, or store_fence(), hides items that this node leads. */
 uint64_t store_flush_stamp(const struct store *store, const struct now *now);
 uint64_t store_move_stamp(const struct store *store);
-/* Any thread. Whether somebody reads a shard's news. */
+/* Any thread. Whether somebody reads a shard's event ring. */
 bool shard_is_watched(const struct shard *shard);
 /* Owner. Who asks for the writes that follow; 0: nobody in particular. */
 void shard_set_author(struct shard *shard, uint64_t author);

@@ -15,7 +15,7 @@ static void
 entries_come_as_they_were_written(void **state)
 {
 	static const uint32_t lens[] = { 0, 1, 7, 8, 9, 250, RESP_KEY_LEN_MAX };
-	struct news *news = calloc(1, sizeof *news);
+	struct event_ring *news = calloc(1, sizeof *news);
 	struct news_entry entry;
 	char name[RESP_KEY_LEN_MAX];
 	uint64_t at = 0;
@@ -37,7 +37,7 @@ entries_come_as_they_were_written(void **state)
 static void
 who_is_a_ring_behind_is_told_so_once(void **state)
 {
-	struct news *news = calloc(1, sizeof *news);
+	struct event_ring *news = calloc(1, sizeof *news);
 	struct news_entry entry;
 	uint64_t at = 0;
 
@@ -67,7 +67,7 @@ make_name(uint64_t number, char name[64])
 static void *
 read_all(void *argument)
 {
-	const struct news *news = argument;
+	const struct event_ring *news = argument;
 	uint64_t at = 0, last = 0;
 	struct news_entry entry;
 	char name[64];
@@ -87,7 +87,7 @@ read_all(void *argument)
 static void
 readers_see_whole_entries_in_order_or_none(void **state)
 {
-	struct news *news = calloc(1, sizeof *news);
+	struct event_ring *news = calloc(1, sizeof *news);
 	uint64_t number = 0;
 	pthread_t readers[2];
 	char name[64];
@@ -113,7 +113,7 @@ readers_see_whole_entries_in_order_or_none(void **state)
 static void
 entries_of_a_group_become_readable_together(void **state)
 {
-	static struct news news;
+	static struct event_ring news;
 	struct news_entry entry;
 	uint64_t at = 0;
 
