@@ -15,17 +15,17 @@ words_of(uint32_t len)
 static void
 store_word(struct event_ring *news, uint64_t at, uint64_t word)
 {
-	__atomic_store_n(&news->words[at % NEWS_WORDS], word, __ATOMIC_RELEASE);
+	__atomic_store_n(&news->words[at % EVENT_RING_WORDS], word, __ATOMIC_RELEASE);
 }
 
 static uint64_t
 load_word(const struct event_ring *news, uint64_t at)
 {
-	return __atomic_load_n(&news->words[at % NEWS_WORDS], __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&news->words[at % EVENT_RING_WORDS], __ATOMIC_ACQUIRE);
 }
 
 void
-news_put(struct event_ring *news, uint64_t about, uint64_t by, struct view name)
+event_ring_put(struct event_ring *news, uint64_t about, uint64_t by, struct view name)
 {
 	uint64_t at = __atomic_load_n(&news->begun, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
 
@@ -46,7 +46,7 @@ news_put(struct event_ring *news, uint64_t about, uint64_t by, struct view name)
 }
 
 void
-news_group(struct event_ring *news, bool begin)
+event_ring_group(struct event_ring *news, bool begin)
 {
 	if (news->grouped)
 		__atomic_store_n(&news->head, __atomic_load_n(&news->begun, __ATOMIC_RELAXED), __ATOMIC_RELEASE);
@@ -57,23 +57,23 @@ news_group(struct event_ring *news, bool begin)
 static bool
 is_lost(const struct event_ring *news, uint64_t at)
 {
-	return __atomic_load_n(&news->begun, __ATOMIC_RELAXED) - at > NEWS_WORDS;
+	return __atomic_load_n(&news->begun, __ATOMIC_RELAXED) - at > EVENT_RING_WORDS;
 }
 
-static enum news_found
+static enum event_found
 lose(const struct event_ring *news, uint64_t *at)
 {
-	*at = news_end(news);
-	return NEWS_LOST;
+	*at = event_ring_end(news);
+	return EVENT_LOST;
 }
 
-enum news_found
-news_next(const struct event_ring *news, uint64_t *at, struct news_entry *entry)
+enum event_found
+event_ring_next(const struct event_ring *news, uint64_t *at, struct event_entry *entry)
 {
 	uint64_t from = *at, len;
 
-	if (news_end(news) == from)
-		return NEWS_NONE;
+	if (event_ring_end(news) == from)
+		return EVENT_NONE;
 	entry->about = load_word(news, from);
 	entry->by = load_word(news, from + 1);
 	len = load_word(news, from + 2);
@@ -86,5 +86,5 @@ news_next(const struct event_ring *news, uint64_t *at, struct news_entry *entry)
 	if (is_lost(news, from))
 		return lose(news, at);
 	*at = from + HEAD_WORDS + words_of(entry->len);
-	return NEWS_ENTRY;
+	return EVENT_ENTRY;
 }

@@ -76,7 +76,7 @@ take_names(struct watch *watch, const struct watch_record *record)
 		struct view name = reader_view(&in, reader_le16(&in));
 
 		if (!in.failed && name.len <= RESP_KEY_LEN_MAX)
-			news_put(watch->relays->told, RELAY_NODES, record->flushed ? RELAY_FLUSH : RELAY_UNKNOWN, name);
+			event_ring_put(watch->relays->told, RELAY_NODES, record->flushed ? RELAY_FLUSH : RELAY_UNKNOWN, name);
 	}
 }
 
@@ -91,7 +91,7 @@ begin(struct watch *watch)
 	if (relays->abroad != 0)
 		return;
 	for (uint32_t i = 0; i < relays->worker_count; i++)
-		watch->at[i] = news_end(relays->events[i]);
+		watch->at[i] = event_ring_end(relays->events[i]);
 	__atomic_store_n(&relays->abroad, ++watch->numbers, __ATOMIC_RELEASE);
 }
 
@@ -122,20 +122,20 @@ static void
 gather(struct watch *watch)
 {
 	struct relays *relays = watch->relays;
-	struct news_entry entry;
+	struct event_entry entry;
 
 	watch->names_len = 0;
 	watch->unknown_changes = false;
 	for (uint32_t i = 0; i < relays->worker_count; i++) {
-		enum news_found found;
+		enum event_found found;
 		uint64_t at = watch->at[i];
 
-		while ((found = news_next(relays->events[i], &at, &entry)) != NEWS_NONE) {
-			struct view name = found == NEWS_LOST ? view_of("", 0) : news_name(&entry);
+		while ((found = event_ring_next(relays->events[i], &at, &entry)) != EVENT_NONE) {
+			struct view name = found == EVENT_LOST ? view_of("", 0) : event_name(&entry);
 
-			if ((found == NEWS_LOST || entry.about == RELAY_NODES) && !add_name(watch, name))
+			if ((found == EVENT_LOST || entry.about == RELAY_NODES) && !add_name(watch, name))
 				return;
-			watch->unknown_changes |= found == NEWS_LOST ||
+			watch->unknown_changes |= found == EVENT_LOST ||
 			    (entry.about == RELAY_NODES && name.len == 0 && entry.by != RELAY_FLUSH);
 			watch->at[i] = at;
 		}

@@ -59,7 +59,7 @@ static void
 report_to_nodes(struct serve *serve, struct view key, enum relay_cause cause)
 {
 	if (serve->tracks.abroad != 0)
-		news_put(serve->tracks.relays->events[serve->config.worker], RELAY_NODES, cause, key);
+		event_ring_put(serve->tracks.relays->events[serve->config.worker], RELAY_NODES, cause, key);
 }
 
 /* For an entry that was taken out of the table although its key is not known to have changed. */
@@ -201,10 +201,10 @@ add_to_batch(struct serve *serve, struct view key, uint64_t author)
 }
 
 static ON_WORKER void
-key_has_changed(struct serve *serve, const struct news_entry *news)
+key_has_changed(struct serve *serve, const struct event_entry *news)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct view key = news_name(news);
+	struct view key = event_name(news);
 	struct track_entry entry;
 
 	tracks->recent[news->about % TRACK_RECENT] = tracks->round;
@@ -226,18 +226,18 @@ static ON_WORKER struct unnamed
 read_reports(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct news_entry entry;
-	enum news_found found;
+	struct event_entry entry;
+	enum event_found found;
 	uint64_t lost = __atomic_load_n(&tracks->relays->lost_changes, __ATOMIC_ACQUIRE);
 	struct unnamed unnamed = { .unknown = lost != tracks->lost_changes };
 
 	tracks->lost_changes = lost;
-	while ((found = news_next(tracks->relays->told, &tracks->told_at, &entry)) != NEWS_NONE) {
-		if (found == NEWS_ENTRY && entry.len > 0) {
+	while ((found = event_ring_next(tracks->relays->told, &tracks->told_at, &entry)) != EVENT_NONE) {
+		if (found == EVENT_ENTRY && entry.len > 0) {
 			entry.by = 0;
-			entry.about = store_digest(serve->config.store, news_name(&entry));
+			entry.about = store_digest(serve->config.store, event_name(&entry));
 			key_has_changed(serve, &entry);
-		} else if (found == NEWS_ENTRY && entry.by == RELAY_FLUSH) {
+		} else if (found == EVENT_ENTRY && entry.by == RELAY_FLUSH) {
 			unnamed.flush = true;
 		} else {
 			unnamed.unknown = true;
@@ -248,24 +248,24 @@ read_reports(struct serve *serve)
 
 /* False: news were lost. */
 static ON_WORKER bool
-read_news(struct serve *serve)
+read_events(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct news_entry entry;
-	uint32_t left = TRACK_NEWS_MAX;
+	struct event_entry entry;
+	uint32_t left = TRACK_EVENTS_MAX;
 	bool lost = false;
 
 	for (uint32_t i = 0; i < serve->config.worker_count; i++) {
-		const struct event_ring *news = store_news(serve->config.store, i);
-		enum news_found found = NEWS_NONE;
+		const struct event_ring *news = store_events(serve->config.store, i);
+		enum event_found found = EVENT_NONE;
 
-		while (left > 0 && (found = news_next(news, &tracks->at[i], &entry)) != NEWS_NONE) {
+		while (left > 0 && (found = event_ring_next(news, &tracks->at[i], &entry)) != EVENT_NONE) {
 			left--;
-			if (found == NEWS_ENTRY)
+			if (found == EVENT_ENTRY)
 				key_has_changed(serve, &entry);
-			lost |= found == NEWS_LOST;
+			lost |= found == EVENT_LOST;
 		}
-		tracks->behind |= found != NEWS_NONE || left == 0;
+		tracks->behind |= found != EVENT_NONE || left == 0;
 	}
 	return !lost;
 }
@@ -309,7 +309,7 @@ watch(struct serve *serve, const struct now *now, bool on)
 	tracks->watching = on;
 	store_watch(serve->config.store, on);
 	for (uint32_t i = 0; i < serve->config.worker_count; i++)
-		tracks->at[i] = news_end(store_news(serve->config.store, i));
+		tracks->at[i] = event_ring_end(store_events(serve->config.store, i));
 	tracks->flush_stamp = store_flush_stamp(serve->config.store, now);
 	tracks->move_stamp = store_move_stamp(serve->config.store);
 	tracks->sweep_left = 0;
@@ -318,7 +318,7 @@ watch(struct serve *serve, const struct now *now, bool on)
 	tracks->epoch = epoch_now(serve);
 	tracks->leased = has_lease(serve, now);
 	tracks->lost_changes = __atomic_load_n(&tracks->relays->lost_changes, __ATOMIC_ACQUIRE);
-	tracks->told_at = news_end(tracks->relays->told);
+	tracks->told_at = event_ring_end(tracks->relays->told);
 	tracks->settled = serve->config.worker_count == 1;
 	tracks->stamp = reclaim_stamp();
 }
@@ -352,7 +352,7 @@ read_own_changes(struct serve *serve, const struct now *now)
 	tracks->move_stamp = move_stamp;
 	tracks->leased = leased;
 	unnamed.unknown |= have_leaders_changed(serve);
-	unnamed.unknown |= !read_news(serve);
+	unnamed.unknown |= !read_events(serve);
 	return unnamed;
 }
 

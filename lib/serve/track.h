@@ -4,7 +4,7 @@
  * Purpose: a client that has read a key over RESP may keep the value, and is told when it is not to be used any more (CLIENT TRACKING, doc/COMPATIBILITY.md).
  *   Whatever a client keeps is as new as what it was told last.
  * How, once a round, before anything is read for clients:
- *   1. The worker reads which keys have changed in any shard (store_news). Their clients are told, and the keys forgotten.
+ *   1. The worker reads which keys have changed in any shard (store_events). Their clients are told, and the keys forgotten.
  *   2. Then requests are run. What they read is remembered when the reply is composed. A change after that is in the next round's news.
  *   A reply that has waited for others (proto/ask.h) may be older than what was told meanwhile. `recent` says whether its keys may have
  *   changed since. If so, the client is told again, behind the reply.
@@ -21,7 +21,7 @@
  * Nobody waits: writers write news without looking at readers, and notices wait beside a connection's output until it has a turn.
  * Threads: the worker's lcore. Memory: taken at creation, touched when clients track; notices stand in the connections' blocks.
  * Invariants: 1. between reading a value and remembering it, no news are read. 2. a tracker in no list has no life.
- * Bounds: track_table.h and track_notice.h; TRACK_NEWS_MAX changes, TRACK_SWEEP_MAX swept keys and TRACK_WAKES
+ * Bounds: track_table.h and track_notice.h; TRACK_EVENTS_MAX changes, TRACK_SWEEP_MAX swept keys and TRACK_WAKES
  *   connections a round. Each change costs a comparison for each prefix of each BCAST client. While no client of the
  *   node tracks, a write costs a branch.
  */
@@ -35,7 +35,7 @@
 #include "serve/track_table.h"
 
 enum {
-	TRACK_NEWS_MAX = 1024,
+	TRACK_EVENTS_MAX = 1024,
 	TRACK_WAKES = BURST_MAX / 2,
 	TRACK_SWEEP_MAX = 256,
 	TRACK_BATCH_SIZE = 32 << 10,

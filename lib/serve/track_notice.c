@@ -166,12 +166,12 @@ track_notice_send(struct serve *serve, struct tracker *tracker, struct stream_no
 		uint64_t *receivers = tracks->relays->receivers[stream_client_worker(facts, to)];
 
 		__atomic_store_n(&receivers[stream_client_index(facts, to)], to, __ATOMIC_RELAXED);
-		news_put(tracks->relays->events[serve->config.worker], to, notice.kind, notice.key);
+		event_ring_put(tracks->relays->events[serve->config.worker], to, notice.kind, notice.key);
 	}
 }
 
 static void
-receive_notice(struct serve *serve, const struct news_entry *entry)
+receive_notice(struct serve *serve, const struct event_entry *entry)
 {
 	const struct stream_facts *facts = &serve->facts.facts;
 	uint64_t to = entry->about;
@@ -180,7 +180,7 @@ receive_notice(struct serve *serve, const struct news_entry *entry)
 	    !stream_client_lives(facts, to))
 		return;
 	enqueue(serve, &serve->tracks.trackers[stream_client_index(facts, to)],
-	    &(struct stream_notice){ .kind = entry->by, .redirected = true, .key = news_name(entry) });
+	    &(struct stream_notice){ .kind = entry->by, .redirected = true, .key = event_name(entry) });
 }
 
 /* Notices were overwritten before this worker read them. They can only have been for connections in `receivers`. */
@@ -200,20 +200,20 @@ void
 track_notice_receive(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct news_entry entry;
+	struct event_entry entry;
 
 	for (uint32_t i = 0; i < serve->config.worker_count; i++) {
-		enum news_found found = NEWS_NONE;
+		enum event_found found = EVENT_NONE;
 
-		for (uint32_t left = TRACK_NEWS_MAX; i != serve->config.worker && left > 0; left--) {
-			found = news_next(tracks->relays->events[i], &tracks->relayed[i], &entry);
-			if (found == NEWS_NONE)
+		for (uint32_t left = TRACK_EVENTS_MAX; i != serve->config.worker && left > 0; left--) {
+			found = event_ring_next(tracks->relays->events[i], &tracks->relayed[i], &entry);
+			if (found == EVENT_NONE)
 				break;
-			if (found == NEWS_ENTRY)
+			if (found == EVENT_ENTRY)
 				receive_notice(serve, &entry);
 			else
 				close_receivers(serve);
 		}
-		tracks->behind |= found != NEWS_NONE;
+		tracks->behind |= found != EVENT_NONE;
 	}
 }

@@ -348,17 +348,17 @@ shard_is_watched(const struct shard *shard)
 }
 
 void
-shard_write_news(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
+shard_write_event(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
 {
 	if (!shard_hides(shard, item, figure_read(&shard->floor)))
-		news_put(shard->events, digest, author, item_key(item));
+		event_ring_put(shard->events, digest, author, item_key(item));
 }
 
 void
 shard_set_author(struct shard *shard, uint64_t author)
 {
 	shard->author = author;
-	news_group(shard->events, author != 0);
+	event_ring_group(shard->events, author != 0);
 }
 
 void

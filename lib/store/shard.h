@@ -121,7 +121,7 @@ uint64_t shard_flushed_below(const struct shard *shard, uint64_t wall_ms);
 void shard_see_flush(struct shard *shard, const struct now *now);
 
 /* The entry, unless the item was flushed or fenced: then readers saw nothing before. */
-void shard_write_news(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author) __attribute__((cold));
+void shard_write_event(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author) __attribute__((cold));
 
 /*
  * Readers see another item under this key than before, or none. While nobody wants to know that costs a branch, on a cache line that is read for
@@ -131,7 +131,7 @@ static inline void
 shard_tell_change(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
 {
 	if (__builtin_expect(__atomic_load_n(&shard->watched, __ATOMIC_RELAXED) != 0, 0))
-		shard_write_news(shard, digest, item, author);
+		shard_write_event(shard, digest, item, author);
 }
 
 /* Takes the item that the owner sees at a position out of the table and retires it. */

@@ -318,7 +318,7 @@ shard_commit(struct shard *shard, uint64_t number)
 	CHECK(number <= staged->put);
 	watched = shard_is_watched(shard);
 	if (watched)
-		news_group(shard->events, true);
+		event_ring_group(shard->events, true);
 	while (staged->gone < number) {
 		const struct staged_write *write = write_at(staged, staged->gone + 1);
 
@@ -333,7 +333,7 @@ shard_commit(struct shard *shard, uint64_t number)
 		staged->gone++;
 	}
 	if (watched)
-		news_group(shard->events, false);
+		event_ring_group(shard->events, false);
 	__atomic_store_n(&staged->committed, number, __ATOMIC_RELEASE);
 	shard->cache_flushed = false; /* old items are on their way back to the arena */
 }

@@ -78,7 +78,7 @@ store_watch(struct store *store, bool on)
 }
 
 const struct event_ring *
-store_news(const struct store *store, uint32_t shard)
+store_events(const struct store *store, uint32_t shard)
 {
 	return store->shards[shard].events;
 }

@@ -213,7 +213,7 @@ void store_change(const struct store *store, uint32_t shard, uint64_t number, st
 /* Any thread. One worker more, or one less, that reads the events. While there is none, nothing is written there. */
 void store_watch(struct store *store, bool on);
 /* Any thread. */
-const struct event_ring *store_news(const struct store *store, uint32_t shard);
+const struct event_ring *store_events(const struct store *store, uint32_t shard);
 /* Any thread. These numbers change when a flush, or store_fence(), hides items that this node leads. */
 uint64_t store_flush_stamp(const struct store *store, const struct now *now);
 uint64_t store_move_stamp(const struct store *store);

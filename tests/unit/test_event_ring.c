@@ -16,20 +16,20 @@ entries_come_as_they_were_written(void **state)
 {
 	static const uint32_t lens[] = { 0, 1, 7, 8, 9, 250, RESP_KEY_LEN_MAX };
 	struct event_ring *news = calloc(1, sizeof *news);
-	struct news_entry entry;
+	struct event_entry entry;
 	char name[RESP_KEY_LEN_MAX];
 	uint64_t at = 0;
 
 	(void)state;
 	memset(name, 'n', sizeof name);
-	assert_int_equal(news_next(news, &at, &entry), NEWS_NONE);
+	assert_int_equal(event_ring_next(news, &at, &entry), EVENT_NONE);
 	for (uint32_t round = 0; round < 1000; round++) {
 		uint32_t len = lens[round % (sizeof lens / sizeof *lens)];
 
-		news_put(news, round, ~round, view_of(name, len));
-		assert_int_equal(news_next(news, &at, &entry), NEWS_ENTRY);
-		assert_true(entry.about == round && entry.by == ~round && view_equal(news_name(&entry), view_of(name, len)));
-		assert_int_equal(news_next(news, &at, &entry), NEWS_NONE);
+		event_ring_put(news, round, ~round, view_of(name, len));
+		assert_int_equal(event_ring_next(news, &at, &entry), EVENT_ENTRY);
+		assert_true(entry.about == round && entry.by == ~round && view_equal(event_name(&entry), view_of(name, len)));
+		assert_int_equal(event_ring_next(news, &at, &entry), EVENT_NONE);
 	}
 	free(news);
 }
@@ -38,16 +38,16 @@ static void
 who_is_a_ring_behind_is_told_so_once(void **state)
 {
 	struct event_ring *news = calloc(1, sizeof *news);
-	struct news_entry entry;
+	struct event_entry entry;
 	uint64_t at = 0;
 
 	(void)state;
-	for (uint32_t i = 0; i <= NEWS_WORDS / 4; i++)
-		news_put(news, i, 0, view_text("12345678"));
-	assert_int_equal(news_next(news, &at, &entry), NEWS_LOST);
-	assert_int_equal(news_next(news, &at, &entry), NEWS_NONE);
-	news_put(news, 7, 0, view_text("x"));
-	assert_int_equal(news_next(news, &at, &entry), NEWS_ENTRY);
+	for (uint32_t i = 0; i <= EVENT_RING_WORDS / 4; i++)
+		event_ring_put(news, i, 0, view_text("12345678"));
+	assert_int_equal(event_ring_next(news, &at, &entry), EVENT_LOST);
+	assert_int_equal(event_ring_next(news, &at, &entry), EVENT_NONE);
+	event_ring_put(news, 7, 0, view_text("x"));
+	assert_int_equal(event_ring_next(news, &at, &entry), EVENT_ENTRY);
 	assert_int_equal(entry.about, 7);
 	free(news);
 }
@@ -69,15 +69,15 @@ read_all(void *argument)
 {
 	const struct event_ring *news = argument;
 	uint64_t at = 0, last = 0;
-	struct news_entry entry;
+	struct event_entry entry;
 	char name[64];
 
 	while (last < ENTRIES) {
-		enum news_found found = news_next(news, &at, &entry);
+		enum event_found found = event_ring_next(news, &at, &entry);
 
-		if (found != NEWS_ENTRY)
+		if (found != EVENT_ENTRY)
 			continue;
-		if (entry.about <= last || !view_equal(news_name(&entry), view_of(name, make_name(entry.about, name))))
+		if (entry.about <= last || !view_equal(event_name(&entry), view_of(name, make_name(entry.about, name))))
 			return NULL;
 		last = entry.about;
 	}
@@ -97,11 +97,11 @@ readers_see_whole_entries_in_order_or_none(void **state)
 	for (uint32_t i = 0; i < 2; i++)
 		assert_int_equal(pthread_create(&readers[i], NULL, read_all, news), 0);
 	while (number++ < ENTRIES)
-		news_put(news, number, 0, view_of(name, make_name(number, name)));
+		event_ring_put(news, number, 0, view_of(name, make_name(number, name)));
 	for (uint32_t i = 0; i < 2; i++) {
 		/* A reader that has missed the last ones waits for others. */
 		while (pthread_tryjoin_np(readers[i], &done) != 0) {
-			news_put(news, number, 0, view_of(name, make_name(number, name)));
+			event_ring_put(news, number, 0, view_of(name, make_name(number, name)));
 			number++;
 			usleep(100);
 		}
@@ -114,18 +114,18 @@ static void
 entries_of_a_group_become_readable_together(void **state)
 {
 	static struct event_ring news;
-	struct news_entry entry;
+	struct event_entry entry;
 	uint64_t at = 0;
 
 	(void)state;
-	news_group(&news, true);
-	news_put(&news, 1, 0, view_text("a"));
-	news_put(&news, 2, 0, view_text("b"));
-	assert_int_equal(news_next(&news, &at, &entry), NEWS_NONE);
-	news_group(&news, false);
-	news_put(&news, 3, 0, view_text("c"));
+	event_ring_group(&news, true);
+	event_ring_put(&news, 1, 0, view_text("a"));
+	event_ring_put(&news, 2, 0, view_text("b"));
+	assert_int_equal(event_ring_next(&news, &at, &entry), EVENT_NONE);
+	event_ring_group(&news, false);
+	event_ring_put(&news, 3, 0, view_text("c"));
 	for (uint64_t about = 1; about <= 3; about++)
-		assert_true(news_next(&news, &at, &entry) == NEWS_ENTRY && entry.about == about);
+		assert_true(event_ring_next(&news, &at, &entry) == EVENT_ENTRY && entry.about == about);
 }
 
 int

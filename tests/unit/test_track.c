@@ -256,7 +256,7 @@ after_lost_changes_keys_are_named_and_bcast_clients_are_closed(void **state)
 	snprintf(text, sizeof text, "MGET k %0200u\r\n", 7);
 	rig_talk(a, text, "*2\r\n_\r\n_\r\n");
 	rig.workers[0]->stuck = true;
-	change_keys(b, 2 * NEWS_WORDS * 8);
+	change_keys(b, 2 * EVENT_RING_WORDS * 8);
 	rig.workers[0]->stuck = false;
 	finish_tracking();
 	got = rig_read(a);
@@ -286,7 +286,7 @@ lost_redirected_notices_close_only_their_receiver(void **state)
 	finish_tracking();
 	expect(s, "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n*2\r\n$4\r\n{a}1\r\n$4\r\n{a}2\r\n");
 	rig.workers[0]->stuck = true;
-	change_keys(b, 2 * NEWS_WORDS * 8);
+	change_keys(b, 2 * EVENT_RING_WORDS * 8);
 	rig.workers[0]->stuck = false;
 	finish_tracking();
 	assert_true(!s->open && other->open && a->open);
