@@ -13,78 +13,78 @@ words_of(uint32_t len)
 
 /* Release, so that whoever reads the word also sees that `begun` was raised before. */
 static void
-store_word(struct event_ring *news, uint64_t at, uint64_t word)
+store_word(struct event_ring *ring, uint64_t at, uint64_t word)
 {
-	__atomic_store_n(&news->words[at % EVENT_RING_WORDS], word, __ATOMIC_RELEASE);
+	__atomic_store_n(&ring->words[at % EVENT_RING_WORDS], word, __ATOMIC_RELEASE);
 }
 
 static uint64_t
-load_word(const struct event_ring *news, uint64_t at)
+load_word(const struct event_ring *ring, uint64_t at)
 {
-	return __atomic_load_n(&news->words[at % EVENT_RING_WORDS], __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&ring->words[at % EVENT_RING_WORDS], __ATOMIC_ACQUIRE);
 }
 
 void
-event_ring_put(struct event_ring *news, uint64_t about, uint64_t by, struct view name)
+event_ring_put(struct event_ring *ring, uint64_t about, uint64_t by, struct view name)
 {
-	uint64_t at = __atomic_load_n(&news->begun, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
+	uint64_t at = __atomic_load_n(&ring->begun, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
 
 	CHECK(name.len <= RESP_KEY_LEN_MAX);
-	__atomic_store_n(&news->begun, end, __ATOMIC_RELAXED);
-	store_word(news, at++, about);
-	store_word(news, at++, by);
-	store_word(news, at++, name.len);
+	__atomic_store_n(&ring->begun, end, __ATOMIC_RELAXED);
+	store_word(ring, at++, about);
+	store_word(ring, at++, by);
+	store_word(ring, at++, name.len);
 	for (uint32_t done = 0; done < name.len; done += 8) {
 		uint32_t left = name.len - done;
 		uint64_t word = 0;
 
 		memcpy(&word, name.data + done, left < 8 ? left : 8);
-		store_word(news, at++, word);
+		store_word(ring, at++, word);
 	}
-	if (!news->grouped)
-		__atomic_store_n(&news->head, end, __ATOMIC_RELEASE);
+	if (!ring->grouped)
+		__atomic_store_n(&ring->head, end, __ATOMIC_RELEASE);
 }
 
 void
-event_ring_group(struct event_ring *news, bool begin)
+event_ring_group(struct event_ring *ring, bool begin)
 {
-	if (news->grouped)
-		__atomic_store_n(&news->head, __atomic_load_n(&news->begun, __ATOMIC_RELAXED), __ATOMIC_RELEASE);
-	news->grouped = begin;
+	if (ring->grouped)
+		__atomic_store_n(&ring->head, __atomic_load_n(&ring->begun, __ATOMIC_RELAXED), __ATOMIC_RELEASE);
+	ring->grouped = begin;
 }
 
 /* Whether the writer has come round to this place, after words from there on were read. */
 static bool
-is_lost(const struct event_ring *news, uint64_t at)
+is_overwritten(const struct event_ring *ring, uint64_t at)
 {
-	return __atomic_load_n(&news->begun, __ATOMIC_RELAXED) - at > EVENT_RING_WORDS;
+	return __atomic_load_n(&ring->begun, __ATOMIC_RELAXED) - at > EVENT_RING_WORDS;
 }
 
 static enum event_found
-lose(const struct event_ring *news, uint64_t *at)
+skip_lost(const struct event_ring *ring, uint64_t *at)
 {
-	*at = event_ring_end(news);
+	*at = event_ring_end(ring);
 	return EVENT_LOST;
 }
 
 enum event_found
-event_ring_next(const struct event_ring *news, uint64_t *at, struct event_entry *entry)
+event_ring_next(const struct event_ring *ring, uint64_t *at, struct event_entry *entry)
 {
 	uint64_t from = *at, len;
 
-	if (event_ring_end(news) == from)
+	if (event_ring_end(ring) == from)
 		return EVENT_NONE;
-	entry->about = load_word(news, from);
-	entry->by = load_word(news, from + 1);
-	len = load_word(news, from + 2);
-	if (is_lost(news, from))
-		return lose(news, at);
+	entry->about = load_word(ring, from);
+	entry->by = load_word(ring, from + 1);
+	len = load_word(ring, from + 2);
+	if (is_overwritten(ring, from))
+		return skip_lost(ring, at);
 	CHECK(len <= RESP_KEY_LEN_MAX);
 	entry->len = (uint32_t)len;
 	for (uint32_t i = 0; i < words_of(entry->len); i++)
-		entry->words[i] = load_word(news, from + HEAD_WORDS + i);
-	if (is_lost(news, from))
-		return lose(news, at);
+		entry->words[i] = load_word(ring, from + HEAD_WORDS + i);
+	if (is_overwritten(ring, from))
+		return skip_lost(ring, at);
 	*at = from + HEAD_WORDS + words_of(entry->len);
 	return EVENT_ENTRY;
 }

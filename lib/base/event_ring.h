@@ -40,20 +40,20 @@ event_name(const struct event_entry *entry)
 }
 
 /* The writer. A name has at most RESP_KEY_LEN_MAX bytes. */
-void event_ring_put(struct event_ring *news, uint64_t about, uint64_t by, struct view name);
+void event_ring_put(struct event_ring *ring, uint64_t about, uint64_t by, struct view name);
 /* The writer. Ends the open group, if any, and may begin another. A group's entries become readable together. */
-void event_ring_group(struct event_ring *news, bool begin);
+void event_ring_group(struct event_ring *ring, bool begin);
 
 enum event_found { EVENT_NONE, EVENT_ENTRY, EVENT_LOST };
 
 /* The next entry from *at on, which moves behind it. EVENT_LOST: entries were written over before they were read. */
-enum event_found event_ring_next(const struct event_ring *news, uint64_t *at, struct event_entry *entry);
+enum event_found event_ring_next(const struct event_ring *ring, uint64_t *at, struct event_entry *entry);
 
 /* Where entries begin that are not written yet. What was visible before they are written is visible to who reads them. */
 static inline uint64_t
-event_ring_end(const struct event_ring *news)
+event_ring_end(const struct event_ring *ring)
 {
-	return __atomic_load_n(&news->head, __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&ring->head, __ATOMIC_ACQUIRE);
 }
 
 #endif
