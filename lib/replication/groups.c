@@ -20,7 +20,7 @@ uint64_t
 groups_last_sendable(const struct replication *repl, uint32_t worker)
 {
 	const struct repl_tail *tail = &repl->tail;
-	uint64_t told = store_told(repl->config.store, worker);
+	uint64_t told = store_submitted(repl->config.store, worker);
 
 	return (tail->open >> worker & 1) || told < tail->upto[worker] ? tail->from[worker] : told;
 }
@@ -43,7 +43,7 @@ groups_tail_begin(struct replication *repl)
 	tail->begun = true;
 	tail->open = workers_staging(repl);
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
-		tail->from[w] = tail->upto[w] = store_told(repl->config.store, w);
+		tail->from[w] = tail->upto[w] = store_submitted(repl->config.store, w);
 }
 
 void

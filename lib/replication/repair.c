@@ -41,7 +41,7 @@ add_want(struct replication *repl, struct now now, struct view key, uint64_t tag
 	want->rank = 1;
 	want->tag = tag;
 	want->background = background;
-	want->after = store_told(repl->config.store, slot_worker(slot, repl->config.worker_count));
+	want->after = store_submitted(repl->config.store, slot_worker(slot, repl->config.worker_count));
 	want->deadline_ns = now.mono_ns + WANT_PATIENCE_NS;
 	repl->want_count++;
 	return true;

@@ -111,7 +111,7 @@ void
 send_advance_commit(struct replication *repl)
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
-		uint64_t upto = store_told(repl->config.store, w), commit = repl->commit[w];
+		uint64_t upto = store_submitted(repl->config.store, w), commit = repl->commit[w];
 
 		partial_record_writes(repl, w, upto);
 		if (repl->copied && !repl->settled && !MUTATED(&repl->config, COMMIT_UNSETTLED))
@@ -440,7 +440,7 @@ send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		struct repl_stream *stream = &peer->out[w];
 
-		if (!is_out(stream) && !stream->read && stream->next > store_told(repl->config.store, w))
+		if (!is_out(stream) && !stream->read && stream->next > store_submitted(repl->config.store, w))
 			stream->waits = false; /* what was on its way is not repeated: it was only to be compared */
 		if (!is_out(stream) && !is_stuck(repl, peer, w))
 			continue;

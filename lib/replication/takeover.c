@@ -156,7 +156,7 @@ void
 takeover_on_settled(struct replication *repl)
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
-		uint64_t told = store_told(repl->config.store, w);
+		uint64_t told = store_submitted(repl->config.store, w);
 
 		repl->lost_upto[w] = told;
 		for (uint64_t number = repl->commit[w] + 1; number <= told;)

@@ -36,7 +36,7 @@ show_lag(const struct replication *repl, struct now now, const struct repl_peer 
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
-		uint64_t told = store_told(repl->config.store, w), quiet_ns = now.mono_ns - stream->heard_ns;
+		uint64_t told = store_submitted(repl->config.store, w), quiet_ns = now.mono_ns - stream->heard_ns;
 
 		if (told > stream->safe && told > repl->commit[w])
 			out->lag += told - (stream->safe > repl->commit[w] ? stream->safe : repl->commit[w]);

@@ -117,7 +117,7 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 		static const struct slot_set none;
 
 		store_flush_as_whole(serve->config.store, now, serve->ring ? &serve->ring->own : &none);
-		shard_tell(serve->shard);
+		shard_submit(serve->shard);
 		shard_commit(serve->shard, shard_written(serve->shard));
 		shard_stage(serve->shard, false);
 		return;
@@ -444,7 +444,7 @@ commit(struct serve *serve)
 	const struct serve_config *config = &serve->config;
 	uint64_t upto = atomic_load_explicit(config->commit, memory_order_acquire), written = shard_written(serve->shard);
 
-	shard_tell(serve->shard);
+	shard_submit(serve->shard);
 	shard_commit(serve->shard, upto < written ? upto : written);
 	serve->commit_wait->lease_ns = config->lease_ns ? atomic_load_explicit(config->lease_ns, memory_order_acquire) : UINT64_MAX;
 }

@@ -130,7 +130,7 @@ level_read_all(struct serve *serve, const struct now *now, const struct request 
 		return false;
 	}
 	*item = shard_find(serve->shard, now, request->key, request->digest);
-	if (shard_again(serve->shard, now, request->key, request->digest))
+	if (shard_restage(serve->shard, now, request->key, request->digest))
 		return true;
 	respond(response, OP_STATUS_BUSY);
 	return false;

@@ -255,7 +255,7 @@ tell_owners(struct serve *serve, const struct request *request, const struct onc
 	if (shard_written(serve->shard) != written)
 		shard_outcome(serve->shard, &outcome);
 	else
-		CHECK(shard_tell_outcome(serve->shard, request->slot, &outcome)); /* there was room for a write */
+		CHECK(shard_stage_outcome(serve->shard, request->slot, &outcome)); /* there was room for a write */
 }
 
 static ON_WORKER void

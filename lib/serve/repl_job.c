@@ -432,7 +432,7 @@ outcome_again(struct serve *serve, const struct now *now, const struct change *c
 		known.status = OP_STATUS_OUTCOME_UNKNOWN;
 		once_learn(serve->once, now, change->slot, &known);
 	}
-	return shard_tell_outcome(serve->shard, change->slot, &known);
+	return shard_stage_outcome(serve->shard, change->slot, &known);
 }
 
 /*
@@ -449,7 +449,7 @@ name_again(struct serve *serve, const struct now *now, const struct repl_job *jo
 	if (once && seen_has(&serve->restaged, job->epoch, digest))
 		return true;
 	done = change->kind == CHANGE_OUTCOME ? outcome_again(serve, now, change) :
-	    shard_again(serve->shard, now, change->key, digest);
+	    shard_restage(serve->shard, now, change->key, digest);
 	if (done && once)
 		seen_add(&serve->restaged, job->epoch, digest);
 	return done;

@@ -186,7 +186,7 @@ serve_compose(struct serve *serve, struct burst *burst)
 	}
 	/* A connection's flush may have been staged just now. The core must see it before this round counts as over. */
 	if (__builtin_expect(serve->copied, 0))
-		shard_tell(serve->shard);
+		shard_submit(serve->shard);
 	for (uint32_t i = 0; i < burst->answered_count; i++)
 		send_answered(serve, burst, burst->answered[i]);
 	burst->answered_count = 0;

@@ -230,7 +230,7 @@ shard_room(const struct shard *shard)
 
 	if (shard->retired.chain.count + FRAME_OPS_MAX > shard->retired.limit ||
 	    shard->items + shard->retired.chain.count + FRAME_OPS_MAX > shard->retired.capacity ||
-	    (shard->staging && staged_is_short(shard)))
+	    (shard->staging && staged_is_nearly_full(shard)))
 		return 0;
 	return limit > used ? limit - used : 0;
 }
@@ -646,7 +646,7 @@ shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, uint64
 		return;
 	count_out(shard, position, item);
 	keymap_remove(shard->map, position, digest);
-	shard_tell_change(shard, digest, item, 0);
+	shard_report_change(shard, digest, item, 0);
 	retire_put(&shard->retired, item);
 }
 

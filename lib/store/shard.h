@@ -128,7 +128,7 @@ void shard_write_event(struct shard *shard, uint64_t digest, const struct item *
  * every write anyway. author: who asked for it (shard_set_author); 0: nobody, as with an eviction.
  */
 static inline void
-shard_tell_change(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
+shard_report_change(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
 {
 	if (__builtin_expect(__atomic_load_n(&shard->watched, __ATOMIC_RELAXED) != 0, 0))
 		shard_write_event(shard, digest, item, author);

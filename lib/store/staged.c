@@ -105,7 +105,7 @@ staged_has(const struct staged *staged, uint32_t position)
 }
 
 struct item *
-staged_look(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position)
+staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position)
 {
 	const struct staged_write *write = newest_of_key(shard->staging, digest, key);
 
@@ -151,7 +151,7 @@ has_room(const struct shard *shard, uint64_t more)
 }
 
 bool
-staged_is_short(const struct shard *shard)
+staged_is_nearly_full(const struct shard *shard)
 {
 	uint64_t spare = shard->staging->limit / 4;
 
@@ -226,7 +226,7 @@ staged_take_back(struct shard *shard, uint32_t position, struct item *item, uint
 		return;
 	}
 	keymap_remove(shard->map, position, digest);
-	shard_tell_change(shard, digest, item, 0);
+	shard_report_change(shard, digest, item, 0);
 	retire_put(&shard->retired, item);
 }
 
@@ -268,7 +268,7 @@ staged_forget(struct shard *shard, uint64_t digest, struct view key)
 	keymap_remove(shard->map, position, digest);
 	if (shown == &keymap_nothing)
 		return true;
-	shard_tell_change(shard, digest, shown, 0);
+	shard_report_change(shard, digest, shown, 0);
 	if (shown != last)
 		retire_put(&shard->retired, shown);
 	return true;
@@ -326,7 +326,7 @@ shard_commit(struct shard *shard, uint64_t number)
 			shard->superseded_bytes -= item_bytes(write->item);
 		if (!write->ended) {
 			publish(shard, write);
-			shard_tell_change(shard, write->digest, write->item, write->author);
+			shard_report_change(shard, write->digest, write->item, write->author);
 		} else if (write->drops) {
 			retire_put(&shard->retired, write->item);
 		}
@@ -399,7 +399,7 @@ shard_now(const struct shard *shard, const struct now *now, struct view key, uin
 }
 
 bool
-shard_again(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
+shard_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
 {
 	uint32_t position;
 	struct item *item;
@@ -447,7 +447,7 @@ shard_outcome(struct shard *shard, const struct outcome *outcome)
 }
 
 bool
-shard_tell_outcome(struct shard *shard, uint16_t slot, const struct outcome *outcome)
+shard_stage_outcome(struct shard *shard, uint16_t slot, const struct outcome *outcome)
 {
 	if (!shard->staging)
 		return true;
@@ -461,24 +461,24 @@ shard_tell_outcome(struct shard *shard, uint16_t slot, const struct outcome *out
 /* --- the control core ----------------------------------------------------------------------------- */
 
 void
-shard_tell(struct shard *shard)
+shard_submit(struct shard *shard)
 {
 	if (shard->staging)
 		__atomic_store_n(&shard->staging->told, shard->staging->put, __ATOMIC_RELEASE);
 }
 
 uint64_t
-staged_told(const struct staged *staged)
+staged_submitted(const struct staged *staged)
 {
 	return __atomic_load_n(&staged->told, __ATOMIC_ACQUIRE);
 }
 
 void
-staged_tell(const struct staged *staged, uint64_t number, struct store_change *change)
+staged_read_change(const struct staged *staged, uint64_t number, struct store_change *change)
 {
 	const struct staged_write *write = write_at(staged, number);
 
-	CHECK(number <= staged_told(staged));
+	CHECK(number <= staged_submitted(staged));
 	*change = (struct store_change){ .kind = CHANGE_NOTHING };
 	if (number <= __atomic_load_n(&staged->committed, __ATOMIC_ACQUIRE))
 		return;

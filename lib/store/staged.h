@@ -9,7 +9,7 @@
  *   the old item's memory wait. So a commit swaps a pointer and cannot fail: a key that is not in the table yet gets its
  *   position when it is staged, with `keymap_nothing` there, which has no key that a reader could ask for.
  *   Rejected: the newest item in the table with a link to the committed one. Every GET would have to follow it.
- * What the control core reads: `item`, `version`, `slot`, `kind` and the outcome of each write, as far as shard_tell() went (store.h, struct store_change).
+ * What the control core reads: `item`, `version`, `slot`, `kind` and the outcome of each write, as far as shard_submit() went (store.h, struct store_change).
  *   They do not change after that. Eviction and expiry of a staged item set other fields.
  * Several versions of one key: if a frame rewrites a large item in consecutive writes, only the last version stays
  *   staged. Other superseded versions wait for their commit, and no item is evicted to make room for them.
@@ -73,7 +73,7 @@ uint64_t staged_bytes(const struct staged *staged);
 /* Whether a write of the key at this position is staged. */
 bool staged_has(const struct staged *staged, uint32_t position);
 /* So few more writes can be staged that new ones should wait. */
-bool staged_is_short(const struct shard *shard);
+bool staged_is_nearly_full(const struct shard *shard);
 /* Stages the removal of a key that the owner sees. There is room. */
 void staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest);
 /*
@@ -91,11 +91,11 @@ bool staged_flush(struct shard *shard, enum change_kind kind, const struct slot_
     uint64_t due_ms);
 
 /* The core. */
-uint64_t staged_told(const struct staged *staged);
-void staged_tell(const struct staged *staged, uint64_t number, struct store_change *change);
+uint64_t staged_submitted(const struct staged *staged);
+void staged_read_change(const struct staged *staged, uint64_t number, struct store_change *change);
 
 /* What the functions below do while writes are staged. */
-struct item *staged_look(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position);
+struct item *staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position);
 struct item *staged_newest(const struct staged *staged, uint32_t position, struct item *item);
 bool staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint32_t *position) MUST_USE;
 bool staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, uint8_t keeps) MUST_USE;
@@ -110,7 +110,7 @@ static inline struct item *
 staged_find(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position)
 {
 	return __builtin_expect(!shard->staging, 1) ? keymap_find(shard->map, digest, key, position) :
-	    staged_look(shard, digest, key, position);
+	    staged_lookup(shard, digest, key, position);
 }
 
 static inline struct item *
@@ -132,7 +132,7 @@ staged_put(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 		return staged_add(shard, item, digest, keeps, position);
 	if (!keymap_put(shard->map, digest, item, position))
 		return false;
-	shard_tell_change(shard, digest, item, shard->author);
+	shard_report_change(shard, digest, item, shard->author);
 	return true;
 }
 
@@ -143,7 +143,7 @@ staged_replace(struct shard *shard, uint32_t position, struct item *old, struct 
 	if (__builtin_expect(shard->staging != NULL, 0))
 		return staged_change(shard, position, item, digest, keeps);
 	keymap_replace(shard->map, position, digest, item);
-	shard_tell_change(shard, digest, item, shard->author);
+	shard_report_change(shard, digest, item, shard->author);
 	retire_put(&shard->retired, old);
 	return true;
 }
@@ -157,7 +157,7 @@ staged_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_
 		return;
 	}
 	keymap_remove(shard->map, position, digest);
-	shard_tell_change(shard, digest, item, by_author ? shard->author : 0);
+	shard_report_change(shard, digest, item, by_author ? shard->author : 0);
 	retire_put(&shard->retired, item);
 }
 

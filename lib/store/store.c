@@ -111,17 +111,17 @@ store_evictions(const struct store *store, uint32_t shard)
 }
 
 uint64_t
-store_told(const struct store *store, uint32_t shard)
+store_submitted(const struct store *store, uint32_t shard)
 {
 	const struct staged *staged = store->shards[shard].staged;
 
-	return staged ? staged_told(staged) : 0;
+	return staged ? staged_submitted(staged) : 0;
 }
 
 void
 store_change(const struct store *store, uint32_t shard, uint64_t number, struct store_change *change)
 {
-	staged_tell(store->shards[shard].staged, number, change);
+	staged_read_change(store->shards[shard].staged, number, change);
 }
 
 uint64_t

@@ -158,7 +158,7 @@ bool shard_remove_absent(struct shard *shard, struct view key, uint64_t digest) 
  * Owner. Writes what a key has now once more, or that it is missing, so that all replicas come to have the same. Nothing
  * changes here. False: there is no room. While staging is off, nothing happens.
  */
-bool shard_again(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
+bool shard_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
 /* Versions below this are flushed in a slot. Any thread. */
 uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint16_t slot);
 /* Any thread. How many items a shard has evicted. */
@@ -190,13 +190,13 @@ struct store_change {
 /* Owner, right after a write: what became of it, if its client has numbered it. */
 void shard_outcome(struct shard *shard, const struct outcome *outcome) ON_WORKER;
 /* Owner. Tells replicas an outcome by itself, which is a write as any. False: there is no room. While staging is off, nothing happens. */
-bool shard_tell_outcome(struct shard *shard, uint16_t slot, const struct outcome *outcome) MUST_USE ON_WORKER;
+bool shard_stage_outcome(struct shard *shard, uint16_t slot, const struct outcome *outcome) MUST_USE ON_WORKER;
 /* Owner, once a round: writes so far may be looked at by the core. */
-void shard_tell(struct shard *shard) ON_WORKER;
+void shard_submit(struct shard *shard) ON_WORKER;
 /* The core. Number of the last write that it may look at. */
-uint64_t store_told(const struct store *store, uint32_t shard);
+uint64_t store_submitted(const struct store *store, uint32_t shard);
 /*
- * The core. A write that was told: number <= store_told(). NOTHING: it is committed already, though the core has not said so. The worker does that under a
+ * The core. A write that was told: number <= store_submitted(). NOTHING: it is committed already, though the core has not said so. The worker does that under a
  * table without copies, when nobody is to be told.
  */
 void store_change(const struct store *store, uint32_t shard, uint64_t number, struct store_change *change);

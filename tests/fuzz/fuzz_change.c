@@ -90,7 +90,7 @@ round_of(struct mail *mail)
 	if (mail)
 		CHECK(serving_mail(&serving, mail) && mail->done);
 	serving_run(&serving);
-	commit = store_told(store, 0);
+	commit = store_submitted(store, 0);
 	serve_tick(serving.serve, &now, 1000);
 	reclaim_quiescent();
 }

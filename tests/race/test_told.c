@@ -63,7 +63,7 @@ write_one(struct shard *shard, const struct now *now, struct prng *prng)
 			shard_remove_absent(shard, key, digest);
 		break;
 	case 1:
-		CHECK(shard_again(shard, now, key, digest) || !item);
+		CHECK(shard_restage(shard, now, key, digest) || !item);
 		break;
 	case 2: /* another node leads now: what is staged here stays readable all the same */
 		shard_apply(shard, now, &copy);
@@ -90,12 +90,12 @@ own(void *argument)
 			write_one(shard, &now, &prng);
 		if (step % 16 != 0 && shard_can_write(shard))
 			continue;
-		shard_tell(shard);
+		shard_submit(shard);
 		shard_commit(shard, atomic_load_explicit(&commit, memory_order_acquire));
 		shard_tick(shard, &now, 32);
 		reclaim_quiescent();
 	}
-	shard_tell(shard);
+	shard_submit(shard);
 	while (store_committed(store, 0) < shard_written(shard))
 		shard_commit(shard, atomic_load_explicit(&commit, memory_order_acquire));
 	atomic_store(&stop, true);
@@ -130,7 +130,7 @@ the_core_reads_writes_that_are_not_committed(void **state)
 	assert_non_null(store);
 	assert_int_equal(pthread_create(&owner, NULL, own, NULL), 0);
 	while (!atomic_load(&stop)) {
-		uint64_t told = store_told(store, 0), upto = told > LAG_MAX && told < WRITES ? told - prng_below(&prng, LAG_MAX) : told;
+		uint64_t told = store_submitted(store, 0), upto = told > LAG_MAX && told < WRITES ? told - prng_below(&prng, LAG_MAX) : told;
 
 		for (uint64_t number = atomic_load(&commit) + 1; number <= told; number++) {
 			struct store_change change;

@@ -75,7 +75,7 @@ static inline void
 commit_staged(void)
 {
 	for (uint32_t w = 0; w < WORKERS; w++)
-		atomic_store(&commits[w], store_told(rig.store, w));
+		atomic_store(&commits[w], store_submitted(rig.store, w));
 }
 
 /* Mails of the core's half of a flush come home. */

@@ -278,10 +278,10 @@ a_leader_that_loses_slots_says_which_ones_it_was_flushing(void **state)
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &own, 0));
 	assert_true(store_flush_slots(store, 0, &own, 0));
-	shard_tell(store_shard(store, 0));
+	shard_submit(store_shard(store, 0));
 	table(SELF, false);
 	jobs(REPL_JOB_CLEAR, 0, NULL);
-	shard_commit(store_shard(store, 0), store_told(store, 0)); /* workers end the wait of what went to others */
+	shard_commit(store_shard(store, 0), store_submitted(store, 0)); /* workers end the wait of what went to others */
 	jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(flushes_told(&slots) >= 1);
 	assert_int_equal(slots, slot_set_count(&own));
@@ -406,7 +406,7 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 	peer->filling = peer->missing;
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &copies.own, 0));
-	shard_tell(store_shard(store, 0));
+	shard_submit(store_shard(store, 0));
 	deliver(LEADER);
 	assert_int_equal(copies.commit[0], 0); /* it counts, as the next table may name it */
 	for (uint32_t i = 0; i < 300; i++) {
@@ -567,7 +567,7 @@ a_comparison_that_was_lost_accuses_nobody(void **state)
 	jobs(0, 0, NULL);
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &copies.own, 0));
-	shard_tell(store_shard(store, 0));
+	shard_submit(store_shard(store, 0));
 	for (struct replication_post post; replication_post(&copies, now, &post);)
 		replication_posted(&copies, now, true);
 	now.mono_ns += NS_PER_MS;
@@ -661,8 +661,8 @@ a_new_leader_sends_its_tail_as_one_group(void **state)
 	shard_stage(shard, true);
 	snprintf(key, sizeof key, "{%s}", (const char *)change.key.data);
 	for (uint32_t round = 0; round < 40; round++) {
-		assert_true(shard_again(shard, &now, view_of(key, sizeof key), 1));
-		shard_tell(shard);
+		assert_true(shard_restage(shard, &now, view_of(key, sizeof key), 1));
+		shard_submit(shard);
 		assert_int_equal(changes_sent(replica, &messages), 0);
 	}
 	again->job->cursor = REPL_JOB_END;
@@ -787,8 +787,8 @@ stage_write(struct view key)
 	struct shard *shard = store_shard(store, 0);
 
 	shard_stage(shard, true);
-	assert_true(shard_again(shard, &now, key, store_digest(store, key)));
-	shard_tell(shard);
+	assert_true(shard_restage(shard, &now, key, store_digest(store, key)));
+	shard_submit(shard);
 }
 
 static void
@@ -833,9 +833,9 @@ a_long_group_is_not_cut_between_outcome_and_item(void **state)
 	shard_stage(shard, true);
 	shard_group(shard, true);
 	stage_write(change.key);
-	assert_true(shard_tell_outcome(shard, change.slot, &(struct outcome){ .client = 1, .kind = OUTCOME_DONE }));
-	assert_true(shard_again(shard, &now, change.key, store_digest(store, change.key)));
-	shard_tell(shard);
+	assert_true(shard_stage_outcome(shard, change.slot, &(struct outcome){ .client = 1, .kind = OUTCOME_DONE }));
+	assert_true(shard_restage(shard, &now, change.key, store_digest(store, change.key)));
+	shard_submit(shard);
 	for (uint16_t i = 0; i < copies.peer_count; i++)
 		copies.peers[i].out[0].group_bytes = REPL_GROUP_BYTES;
 	assert_true(replication_post(&copies, now, &(struct replication_post){ 0 }));

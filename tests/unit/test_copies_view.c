@@ -109,7 +109,7 @@ stop(void **state)
 	(void)state;
 	for (uint32_t i = 0; i < 20; i++)
 		for (uint32_t w = 0; w < WORKERS; w++) {
-			atomic_store(&commits[w], store_told(rig.store, w));
+			atomic_store(&commits[w], store_submitted(rig.store, w));
 			rig_poll(w);
 		}
 	replication_deinit(&copies);
@@ -127,7 +127,7 @@ lead(void)
 static void
 write_keys(uint32_t count)
 {
-	for (uint32_t i = 0; store_told(rig.store, 0) < count; i++) {
+	for (uint32_t i = 0; store_submitted(rig.store, 0) < count; i++) {
 		const char *key = rig_key_of(0, i);
 
 		if (ring_owner(&ring.table, slot_of_key(view_text(key)), 0) != ring_find_id(&ring.topology, SELF))

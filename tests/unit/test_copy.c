@@ -18,7 +18,7 @@ an_answer_leaves_when_the_core_has_committed_its_write(void **state)
 	set = rig_send_one(0, rig_set(key, "new"));
 	poll_all(10);
 	assert_int_equal(status_of(set), NO_ANSWER);
-	assert_int_equal(store_told(rig.store, 0), 1);
+	assert_int_equal(store_submitted(rig.store, 0), 1);
 	store_change(rig.store, 0, 1, &change);
 	assert_true(change.kind == CHANGE_SET && item_has_key(change.item, view_text(key)));
 	theirs = rig_send_one(1, rig_request(OP_GET, key));
@@ -72,7 +72,7 @@ staging_follows_the_table(void **state)
 	sequence = rig_send_one(0, rig_set(key, "staged again"));
 	poll_all(3);
 	assert_int_equal(status_of(sequence), NO_ANSWER);
-	assert_int_equal(store_told(rig.store, 0), 2);
+	assert_int_equal(store_submitted(rig.store, 0), 2);
 }
 
 static void
@@ -278,13 +278,13 @@ a_flush_of_a_connection_waits_for_the_replicas(void **state)
 
 	(void)state;
 	set_all(&key, 1);
-	told = store_told(rig.store, 0);
+	told = store_submitted(rig.store, 0);
 	rig_write(s, "flush\n");
 	poll_all(2);
 	answer_core();
 	poll_all(3);
 	assert_string_equal(rig_read(s), "");
-	assert_int_equal(store_told(rig.store, 0), told + 1);
+	assert_int_equal(store_submitted(rig.store, 0), told + 1);
 	store_change(rig.store, 0, told + 1, &change);
 	assert_int_equal(change.kind, CHANGE_FLUSH_SLOTS);
 	commit_staged();
@@ -340,11 +340,11 @@ a_flush_for_later_takes_led_slots_when_it_is_due(void **state)
 	poll_all(2);
 	answer_core();
 	poll_all(2);
-	told = store_told(rig.store, 0) + store_told(rig.store, 1);
+	told = store_submitted(rig.store, 0) + store_submitted(rig.store, 1);
 	assert_int_equal(run(0, rig_request(OP_GET, mine)).status, OP_STATUS_OK);
 	pass_time(600);
 	poll_all(2);
-	assert_int_equal(store_told(rig.store, 0) + store_told(rig.store, 1), told + 1); /* by one of the workers */
+	assert_int_equal(store_submitted(rig.store, 0) + store_submitted(rig.store, 1), told + 1); /* by one of the workers */
 	assert_int_equal(run(0, rig_request(OP_GET, mine)).status, OP_STATUS_NOT_FOUND);
 	assert_non_null(shard_find(serve_of(1)->shard, &rig.now, copy.key, copy.digest));
 }

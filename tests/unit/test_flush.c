@@ -47,7 +47,7 @@ send_text(uint32_t worker, uint8_t service, const char *text)
 static void
 commit_worker(uint32_t worker)
 {
-	atomic_store(&commits[worker], store_told(rig.store, worker));
+	atomic_store(&commits[worker], store_submitted(rig.store, worker));
 	poll_all(6);
 }
 
@@ -110,7 +110,7 @@ later_flushes_do_not_delay_an_answer(void **state)
 	(void)state;
 	rig_send_one(0, flush_after(0));
 	poll_all(1);
-	first = store_told(rig.store, 0);
+	first = store_submitted(rig.store, 0);
 	read = rig_send_one(OWNER, rig_request(OP_GET, key));
 	poll_all(1);
 	rig_send_one(0, flush_after(0));
@@ -370,7 +370,7 @@ a_new_leader_replicates_its_own_deadline_or_that_it_has_none(void **state)
 			receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version - 1, delay_ms);
 		receive(REPL_JOB_RESTAGE, CHANGE_FLUSH_LATER, key, version, 0);
 		poll_all(1);
-		store_change(rig.store, 0, store_told(rig.store, 0), &change);
+		store_change(rig.store, 0, store_submitted(rig.store, 0), &change);
 		assert_true(change.kind == CHANGE_FLUSH_LATER && change.version > version);
 		assert_int_equal(item_expiry_ms(change.item), delay_ms ? rig.now.wall_ms + delay_ms : 0);
 	}

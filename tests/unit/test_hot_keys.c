@@ -116,7 +116,7 @@ run_node(int index)
 		struct shard *shard = store_shard(node->store, w);
 
 		shard_commit(shard, node->copies.commit[w]);
-		shard_tell(shard);
+		shard_submit(shard);
 		reclaim_quiescent();
 		shard_tick(shard, &now, 256);
 	}

@@ -69,7 +69,7 @@ settle(void)
 	for (uint32_t i = 0; i < 20; i++) {
 		for (uint32_t w = 0; w < WORKERS; w++) {
 			rig_poll(w);
-			atomic_store(&commits[w], store_told(rig.store, w));
+			atomic_store(&commits[w], store_submitted(rig.store, w));
 		}
 		for (; rig.core_count > 0; rig.core_count--) {
 			struct mail *mail = rig.core_mail[rig.core_count - 1];
@@ -385,7 +385,7 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 	key = key_of(SELF, 1, 0);
 	missing = key_of(SELF, 1, 1);
 	assert_int_equal(run(0, rig_set(key, "value"), NULL), OP_STATUS_OK);
-	told = store_told(rig.store, 1);
+	told = store_submitted(rig.store, 1);
 	get = rig_send_one(0, at_level(LEVEL_ALL, rig_request(OP_GET, key)));
 	for (uint32_t i = 0; i < 6; i++)
 		rig_poll(i % WORKERS);
@@ -394,7 +394,7 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 	assert_true(change.kind == CHANGE_SET && item_has_key(change.item, view_text(key)));
 	none = rig_send_one(1, at_level(LEVEL_ALL, rig_request(OP_GET, missing)));
 	rig_poll(1);
-	assert_int_equal(store_told(rig.store, 1), told + 2);
+	assert_int_equal(store_submitted(rig.store, 1), told + 2);
 	assert_int_equal(result_of(none, NULL), NO_ANSWER);
 	settle();
 	assert_int_equal(result_of(get, text), OP_STATUS_OK);
@@ -425,10 +425,10 @@ a_read_without_a_level_has_that_of_the_configuration(void **state)
 	assert_string_equal(text, "copy");
 	assert_int_equal(run(0, at_level(LEVEL_QUORUM, rig_request(OP_GET, theirs)), NULL), NO_ANSWER); /* the leader is asked */
 	rig.workers[0]->s.serve->config.read_level = LEVEL_ALL;
-	told = store_told(rig.store, 0);
+	told = store_submitted(rig.store, 0);
 	assert_int_equal(run(0, rig_request(OP_GET, mine), text), OP_STATUS_OK);
 	assert_string_equal(text, "own");
-	assert_int_equal(store_told(rig.store, 0), told + 1);
+	assert_int_equal(store_submitted(rig.store, 0), told + 1);
 }
 
 /* --- words ------------------------------------------------------------------------------------------- */
@@ -500,7 +500,7 @@ a_value_without_memory_writes_nothing_in_a_frozen_slot(void **state)
 	request = rig_set(key_of(SELF, 0, 0), "v");
 	body_claim(serve, &rig.now, &body, &request, &response);
 	settle();
-	assert_int_equal(store_told(rig.store, 0), 0);
+	assert_int_equal(store_submitted(rig.store, 0), 0);
 	assert_int_equal(response.status, OP_STATUS_NO_QUORUM);
 }
 

@@ -52,7 +52,7 @@ is_replicated(uint64_t written)
 {
 	struct store_change change;
 
-	shard_tell(owner()->shard);
+	shard_submit(owner()->shard);
 	while (written < shard_written(owner()->shard)) {
 		store_change(rig.store, owner()->config.worker, ++written, &change);
 		if ((change.kind == CHANGE_SET || change.kind == CHANGE_DELETE) &&

@@ -47,7 +47,7 @@ a_write_travels_with_its_outcome(void **state)
 
 	(void)state;
 	poll_all(1);
-	store_change(rig.store, 0, store_told(rig.store, 0), &told);
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
 	assert_int_equal(told.kind, CHANGE_SET);
 	assert_non_null(told.outcome);
 	assert_int_equal(told.outcome->client, rig.header.client);
@@ -70,7 +70,7 @@ what_was_refused_is_told_as_well(void **state)
 	add.flags |= REQUEST_ADD;
 	rig_send_one(0, add);
 	poll_all(1);
-	store_change(rig.store, 0, store_told(rig.store, 0), &told);
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
 	assert_int_equal(told.kind, CHANGE_OUTCOME);
 	assert_int_equal(told.outcome->status, OP_STATUS_NOT_STORED);
 }
@@ -125,7 +125,7 @@ asked(const char *key, uint64_t sequence, uint8_t kind)
 	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
 	do_job(0, &job);
 	poll_all(1);
-	store_change(rig.store, 0, store_told(rig.store, 0), &told);
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
 	assert_int_equal(told.kind, CHANGE_OUTCOME);
 	outcome = *told.outcome;
 	settle();
@@ -366,7 +366,7 @@ a_guard_that_has_refused_refuses_again(void **state)
 	(void)state;
 	ask_group(requests, 2, 10, responses);
 	assert_int_equal(responses[1].status, OP_STATUS_CHANGED);
-	store_change(rig.store, 0, store_told(rig.store, 0), &told);
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
 	assert_int_equal(told.kind, CHANGE_NOTHING); /* committed */
 	assert_int_equal(run(0, rig_set(key, "free")).status, OP_STATUS_OK);
 	ask_group(requests, 2, 10, responses);

@@ -65,8 +65,8 @@ nothing_is_staged_or_numbered_while_staging_is_off(void **state)
 	shard_stage(shard, false);
 	assert_int_equal(set(store, now, "k", view_text("one"), 0), STORE_OK);
 	assert_true(shard_remove_absent(shard, view_text("l"), store_digest(store, view_text("l"))));
-	shard_tell(shard);
-	assert_int_equal(store_told(store, 0), 0);
+	shard_submit(shard);
+	assert_int_equal(store_submitted(store, 0), 0);
 	assert_true(holds(get(store, now, "k"), "one"));
 	assert_int_equal(shard_written(shard), 0);
 	shard_stage(shard, true);
@@ -165,7 +165,7 @@ there_is_no_room_for_writes_while_too_many_are_staged(void **state)
 	assert_false(shard_can_write(shard));
 	assert_int_equal(set(store, now, "more", view_text("value"), 0), STORE_NO_MEMORY);
 	assert_false(shard_remove_absent(shard, view_text("more"), store_digest(store, view_text("more"))));
-	assert_false(shard_again(shard, &now, view_text("k1"), store_digest(store, view_text("k1"))));
+	assert_false(shard_restage(shard, &now, view_text("k1"), store_digest(store, view_text("k1"))));
 	assert_int_equal(shard_written(shard), STAGED_MAX);
 	shard_commit(shard, 1);
 	assert_true(shard_can_write(shard));
@@ -214,8 +214,8 @@ change_of(struct store *store, uint64_t number)
 {
 	struct store_change change;
 
-	shard_tell(store_shard(store, 0));
-	assert_int_equal(store_told(store, 0), shard_written(store_shard(store, 0)));
+	shard_submit(store_shard(store, 0));
+	assert_int_equal(store_submitted(store, 0), shard_written(store_shard(store, 0)));
 	store_change(store, 0, number, &change);
 	return change;
 }
@@ -231,7 +231,7 @@ the_core_is_told_of_each_write(void **state)
 
 	(void)state;
 	assert_int_equal(set(store, now, "k", view_text("one"), 0), STORE_OK);
-	assert_int_equal(store_told(store, 0), 0); /* the round is not over */
+	assert_int_equal(store_submitted(store, 0), 0); /* the round is not over */
 	change = change_of(store, 1);
 	version = change.version;
 	assert_true(change.kind == CHANGE_SET && holds(change.item, "one") && change.item->version == version);
@@ -247,8 +247,8 @@ the_core_is_told_of_each_write(void **state)
 	assert_null(get(store, now, "k"));
 	assert_int_equal(set(store, now, "k", view_text("two"), 0), STORE_OK);
 	shard_commit(shard, 4);
-	assert_true(shard_again(shard, &now, view_text("k"), digest));
-	assert_true(shard_again(shard, &now, view_text("other"), store_digest(store, view_text("other"))));
+	assert_true(shard_restage(shard, &now, view_text("k"), digest));
+	assert_true(shard_restage(shard, &now, view_text("other"), store_digest(store, view_text("other"))));
 	change = change_of(store, 5);
 	assert_true(change.kind == CHANGE_SET && holds(change.item, "two"));
 	assert_int_equal(shard_evict(shard, &now, SHARD_EVICT_MAX), 0);
@@ -560,7 +560,7 @@ write_again(struct world *world, uint32_t key)
 {
 	struct item *item = look(world, key);
 
-	if (shard_again(world->shard, &world->now, view_text(name_of(key)), digest_of(world, key)))
+	if (shard_restage(world->shard, &world->now, view_text(name_of(key)), digest_of(world, key)))
 		note_write(world, key, item ? world->own[key] : (struct value){ 0 });
 }
 
@@ -609,7 +609,7 @@ commit(struct world *world, uint64_t number)
 {
 	uint32_t done = (uint32_t)(number - world->committed);
 
-	shard_tell(world->shard);
+	shard_submit(world->shard);
 	for (uint32_t i = 0; i < done; i++)
 		check_change(world, world->committed + 1 + i, &world->pending[i]);
 	shard_commit(world->shard, number);
