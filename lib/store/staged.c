@@ -127,7 +127,7 @@ staged_newest(const struct staged *staged, uint32_t position, struct item *item)
 
 /* The caller has seen to it that there is room, and fills in the rest. */
 static void
-push(struct staged *staged, struct staged_write write)
+append_write(struct staged *staged, struct staged_write write)
 {
 	uint64_t *by_key = key_head(staged, write.digest), *by_position = position_head(staged, write.position);
 
@@ -176,7 +176,7 @@ staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 static bool
 can_merge(const struct staged *staged, const struct staged_write *write)
 {
-	return write == write_at(staged, staged->put) && staged->put > staged->group_from && staged->put > staged->told;
+	return write == write_at(staged, staged->put) && staged->put > staged->group_from && staged->put > staged->submitted;
 }
 
 /*
@@ -185,7 +185,7 @@ can_merge(const struct staged *staged, const struct staged_write *write)
  * commit. Returns the `keeps` of the new write.
  */
 static uint8_t __attribute__((noinline))
-supersede(struct shard *shard, uint32_t position, uint8_t keeps)
+supersede_write(struct shard *shard, uint32_t position, uint8_t keeps)
 {
 	struct staged_write *write = newest_at(shard->staging, position);
 
@@ -210,8 +210,8 @@ staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_
 	if (!has_room(shard, 1))
 		return false;
 	if (__builtin_expect(item->value_len >= STAGED_LARGE_LEN, 0))
-		keeps = supersede(shard, position, keeps);
-	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
+		keeps = supersede_write(shard, position, keeps);
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
 	    .author = shard->author, .kind = CHANGE_SET, .keeps = keeps, .stores = true });
 	return true;
 }
@@ -239,7 +239,7 @@ last_version(const struct shard *shard)
 void
 staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
 {
-	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = last_version(shard), .position = position,
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = last_version(shard), .position = position,
 	    .author = shard->author, .kind = CHANGE_DELETE, .removes = true });
 }
 
@@ -287,7 +287,7 @@ merge_state(struct item *item, const struct item *old, uint8_t keeps)
 
 /* Makes a write visible to all readers. */
 static void
-publish(struct shard *shard, const struct staged_write *write)
+publish_write(struct shard *shard, const struct staged_write *write)
 {
 	if (write->stores) {
 		struct item *old = keymap_at(shard->map, write->position);
@@ -325,7 +325,7 @@ shard_commit(struct shard *shard, uint64_t number)
 		if (__builtin_expect(write->superseded, 0))
 			shard->superseded_bytes -= item_bytes(write->item);
 		if (!write->ended) {
-			publish(shard, write);
+			publish_write(shard, write);
 			shard_report_change(shard, write->digest, write->item, write->author);
 		} else if (write->drops) {
 			retire_put(&shard->retired, write->item);
@@ -384,7 +384,7 @@ shard_remove_absent(struct shard *shard, struct view key, uint64_t digest)
 	if (!item)
 		return false;
 	item->version = last_version(shard);
-	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .kind = CHANGE_DELETE,
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .kind = CHANGE_DELETE,
 	    .drops = true, .ended = true });
 	return true;
 }
@@ -411,7 +411,7 @@ shard_restage(struct shard *shard, const struct now *now, struct view key, uint6
 	item = staged_find(shard, digest, key, &position);
 	if (!item || shard_gone(shard, item, now->wall_ms))
 		return shard_remove_absent(shard, key, digest);
-	push(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
 	    .kind = CHANGE_SET });
 	return true;
 }
@@ -426,7 +426,7 @@ staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *
 		return false;
 	item->version = version;
 	item_set_expiry_ms(item, due_ms);
-	push(shard->staging, (struct staged_write){ .item = item, .version = version, .kind = (uint8_t)kind,
+	append_write(shard->staging, (struct staged_write){ .item = item, .version = version, .kind = (uint8_t)kind,
 	    .drops = true, .ended = true });
 	if (slot_set_any(slots)) {
 		__atomic_store_n(&shard->staging->last_flush, shard->staging->put, __ATOMIC_RELEASE);
@@ -453,7 +453,7 @@ shard_stage_outcome(struct shard *shard, uint16_t slot, const struct outcome *ou
 		return true;
 	if (!shard_can_write(shard))
 		return false;
-	push(shard->staging, (struct staged_write){ .slot = slot, .kind = CHANGE_OUTCOME, .ended = true });
+	append_write(shard->staging, (struct staged_write){ .slot = slot, .kind = CHANGE_OUTCOME, .ended = true });
 	shard_outcome(shard, outcome);
 	return true;
 }
@@ -464,13 +464,13 @@ void
 shard_submit(struct shard *shard)
 {
 	if (shard->staging)
-		__atomic_store_n(&shard->staging->told, shard->staging->put, __ATOMIC_RELEASE);
+		__atomic_store_n(&shard->staging->submitted, shard->staging->put, __ATOMIC_RELEASE);
 }
 
 uint64_t
 staged_submitted(const struct staged *staged)
 {
-	return __atomic_load_n(&staged->told, __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&staged->submitted, __ATOMIC_ACQUIRE);
 }
 
 void

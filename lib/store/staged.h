@@ -59,7 +59,7 @@ struct staged {
 	uint64_t group_from;            /* writes behind this one may be a group; UINT64_MAX: none may */
 	/* what others read has a cache line of its own */
 	uint64_t committed;             /* atomic: `gone`, for others */
-	uint64_t told;                  /* atomic: the core may look at the writes up to this one */
+	uint64_t submitted;                  /* atomic: the core may look at the writes up to this one */
 	uint64_t last_flush;            /* atomic: store_last_flush() */
 };
 
