@@ -94,7 +94,7 @@ forward_ask_parse(struct forward *forward, const struct forward_job *job)
 }
 
 void
-forward_ask_tell(struct forward_job *job, uint64_t ops, enum op_status status)
+forward_ask_set_status(struct forward_job *job, uint64_t ops, enum op_status status)
 {
 	job->told |= ops;
 	for (; ops != 0; ops &= ops - 1)
@@ -237,7 +237,7 @@ drop_values(struct forward *forward, struct forward_job *job)
 {
 	for (uint64_t left = job->mail->ops; left != 0; left &= left - 1)
 		if (job->ask->responses[__builtin_ctzll(left)].value.len > 0)
-			forward_unheard(job, left & -left, OP_STATUS_BUSY);
+			forward_results_lost(job, left & -left, OP_STATUS_BUSY);
 	give_pieces(forward, job->pieces);
 }
 

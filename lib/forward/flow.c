@@ -90,7 +90,7 @@ extend_jobs_behind(struct forward *forward, struct now now, const struct forward
 }
 
 void
-forward_flow_heard(struct forward *forward, struct now now, struct forward_call *call)
+forward_flow_on_results(struct forward *forward, struct now now, struct forward_call *call)
 {
 	if (!call->job->ask)
 		return;
@@ -110,7 +110,7 @@ forward_flow_held(struct forward *forward, struct now now, uint64_t from, const 
 		return;
 	}
 	forward_flow_leave(forward, call);
-	forward_flow_heard(forward, now, call);
+	forward_flow_on_results(forward, now, call);
 	hold_call(forward, call, forward->flow.pulling, load_le32(record->body.data));
 }
 

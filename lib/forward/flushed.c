@@ -55,7 +55,7 @@ forward_ask_all(struct forward *forward, struct forward_job *job, uint64_t ops)
 	const struct ring_topology *topology = &forward->ring->topology;
 	bool leads[RING_MEMBERS_MAX], copied = forward->ring->table.copied;
 
-	forward_tell(job, ops, OP_STATUS_OK);
+	forward_set_status(job, ops, OP_STATUS_OK);
 	if (job->flush_epoch == 0) /* the first of several */
 		job->flush_epoch = topology->epoch;
 	job->flush_round = may_repeat(job) ? ops : 0;

@@ -19,14 +19,14 @@ forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to)
 /* --- jobs --------------------------------------------------------------------------------- */
 
 void
-forward_tell(struct forward_job *job, uint64_t ops, enum op_status status)
+forward_set_status(struct forward_job *job, uint64_t ops, enum op_status status)
 {
 	if (job->inner) {
-		forward_memcached_tell(job, ops, status);
+		forward_memcached_set_status(job, ops, status);
 		return;
 	}
 	if (job->ask) {
-		forward_ask_tell(job, ops, status);
+		forward_ask_set_status(job, ops, status);
 		return;
 	}
 	job->told |= ops;
@@ -39,12 +39,12 @@ void
 forward_fail(struct forward_job *job, uint64_t ops, enum op_status status)
 {
 	if (ops & job->doubtful) { /* this time nobody has executed it */
-		forward_tell(job, ops & job->doubtful, OP_STATUS_OWNER_TIMEOUT);
+		forward_set_status(job, ops & job->doubtful, OP_STATUS_OWNER_TIMEOUT);
 		ops &= ~job->doubtful;
 	}
 	job->flush_failed |= (ops & job->flushes) != 0;
-	forward_tell(job, ops & job->flushes, OP_STATUS_PARTIAL);
-	forward_tell(job, ops & ~job->flushes, status);
+	forward_set_status(job, ops & job->flushes, OP_STATUS_PARTIAL);
+	forward_set_status(job, ops & ~job->flushes, status);
 }
 
 /* The same of a call's; a range that fails is a matter of its round. */
@@ -60,7 +60,7 @@ forward_call_fail(struct forward *forward, const struct forward_call *call, uint
 }
 
 void
-forward_unheard(struct forward_job *job, uint64_t ops, enum op_status status)
+forward_results_lost(struct forward_job *job, uint64_t ops, enum op_status status)
 {
 	forward_fail(job, ops & job->reads, status);
 	forward_fail(job, ops & ~job->reads, OP_STATUS_OWNER_TIMEOUT);
@@ -346,7 +346,7 @@ refuse_slot(struct forward *forward, struct mail *mail)
 
 	if (mail->service == SERVICE_MEMCACHED)
 		forward_memcached_open(&job);
-	forward_tell(&job, mail->ops, OP_STATUS_BUSY);
+	forward_set_status(&job, mail->ops, OP_STATUS_BUSY);
 	go_home(forward, &job);
 }
 
@@ -468,7 +468,7 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 		return;
 	}
 	if ((ops & call->job->doubtful) && !call->pull && forward_has_level_refusal(now, call->job, record->body)) {
-		forward_unheard(call->job, ops, OP_STATUS_BUSY); /* frames are passed on whole or not at all */
+		forward_results_lost(call->job, ops, OP_STATUS_BUSY); /* frames are passed on whole or not at all */
 		return;
 	}
 	if (ops != 0)
@@ -476,7 +476,7 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 	if (call->pull)
 		forward_call_fail(forward, call, ops, OP_STATUS_BUSY);
 	else
-		forward_unheard(call->job, ops, OP_STATUS_BUSY);
+		forward_results_lost(call->job, ops, OP_STATUS_BUSY);
 }
 
 void
@@ -500,7 +500,7 @@ forward_answer(struct forward *forward, struct now now, uint64_t from, const str
 	stale = record->status == OP_STATUS_STALE_EPOCH ? ops : forward_ops_of(call, record->stale) & ops;
 	forward_flow_leave(forward, call);
 	if (ops & ~stale & ~job->flushes) /* the others may be asked again and again, until the deadline */
-		forward_flow_heard(forward, now, call);
+		forward_flow_on_results(forward, now, call);
 	forward->counters.answered += (uint64_t)__builtin_popcountll(ops & ~stale);
 	if ((ops & job->flushes) && !call->pull) { /* a flush has calls of its own */
 		forward_flush_answer(forward, now, call, ops, record);
@@ -605,7 +605,7 @@ forward_message(struct forward *forward, struct now now, uint64_t from, struct v
 		else if (record.kind == CALL_PULL)
 			forward_held_pull(forward, now, from, &record);
 		else if (record.kind == CALL_WORKING)
-			forward_working_heard(forward, now, from, record.call);
+			forward_working_on_report(forward, now, from, record.call);
 		else
 			forward_answer(forward, now, from, &record);
 	}

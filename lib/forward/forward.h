@@ -261,9 +261,9 @@ struct forward_wanted {
 	struct view key;
 	uint64_t tag;
 };
-bool forward_want(struct forward *forward, struct now now, struct forward_wanted *wanted);
+bool forward_repair_next(struct forward *forward, struct now now, struct forward_wanted *wanted);
 /* They were, whatever came of it. Once for each key. */
-void forward_had(struct forward *forward, uint64_t tag);
+void forward_repair_done(struct forward *forward, uint64_t tag);
 
 /* The next message to be posted; its views live until forward_posted(). False: none. */
 struct forward_post {

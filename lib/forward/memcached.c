@@ -84,7 +84,7 @@ forward_memcached_open(struct forward_job *job)
 }
 
 void
-forward_memcached_tell(struct forward_job *job, uint64_t ops, enum op_status status)
+forward_memcached_set_status(struct forward_job *job, uint64_t ops, enum op_status status)
 {
 	job->answers->ops |= ops;
 	for (; ops != 0; ops &= ops - 1)
@@ -95,7 +95,7 @@ forward_memcached_tell(struct forward_job *job, uint64_t ops, enum op_status sta
 void
 forward_memcached_cut(struct forward_job *job)
 {
-	forward_memcached_tell(job, job->partial, OP_STATUS_OWNER_TIMEOUT);
+	forward_memcached_set_status(job, job->partial, OP_STATUS_OWNER_TIMEOUT);
 	forward_fail(job, job->later, OP_STATUS_BUSY);
 	job->partial = job->later = 0;
 }
@@ -139,11 +139,11 @@ make_room(struct forward *forward, struct forward_job *job, uint32_t op, uint32_
 	uint8_t *room;
 
 	if (len > FORWARD_LOAN_SIZE - sizeof *job->answers - job->bytes_used) {
-		forward_unheard(job, 1ull << op, OP_STATUS_OUT_OF_MEMORY);
+		forward_results_lost(job, 1ull << op, OP_STATUS_OUT_OF_MEMORY);
 		return NULL;
 	}
 	if (len > job->bytes_size - job->bytes_used && (job->mail->lent || !borrow(forward, job))) {
-		forward_unheard(job, 1ull << op, OP_STATUS_BUSY);
+		forward_results_lost(job, 1ull << op, OP_STATUS_BUSY);
 		return NULL;
 	}
 	room = (uint8_t *)(job->answers + 1) + job->bytes_used;
@@ -426,7 +426,7 @@ forward_memcached_start(struct forward *forward, struct now now, struct forward_
 	forward_note_kinds(forward, job, count);
 	forward->counters.asked += (uint64_t)__builtin_popcountll(job->mail->ops);
 	if (!forward->ring) {
-		forward_memcached_tell(job, job->mail->ops, OP_STATUS_BUSY);
+		forward_memcached_set_status(job, job->mail->ops, OP_STATUS_BUSY);
 		return;
 	}
 	/* Native frames lack parts of the binary protocol, such as an increment under a CAS value. */
@@ -494,7 +494,7 @@ end_pulls(struct forward *forward, struct now now, struct forward_job *job)
 			job->partial &= ~bit;
 	} else if (job->pull_status == OP_STATUS_BUSY ? ++job->pull_shift > FORWARD_SHIFT_MAX : ++job->tries > FORWARD_TRIES) {
 		job->partial &= ~bit;
-		forward_unheard(job, bit, job->pull_status == OP_STATUS_CHANGED ? OP_STATUS_BUSY : job->pull_status);
+		forward_results_lost(job, bit, job->pull_status == OP_STATUS_CHANGED ? OP_STATUS_BUSY : job->pull_status);
 	} else if (job->pull_status != OP_STATUS_BUSY) {
 		job->partial &= ~bit;
 		job->answers->ops &= ~bit;

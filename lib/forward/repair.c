@@ -22,7 +22,7 @@ find(const struct forward *forward, uint32_t count, uint32_t index)
 }
 
 bool
-forward_want(struct forward *forward, struct now now, struct forward_wanted *wanted)
+forward_repair_next(struct forward *forward, struct now now, struct forward_wanted *wanted)
 {
 	struct mail *mail = forward->missing.first;
 	struct forward_frame *frame = (struct forward_frame *)mail;
@@ -46,7 +46,7 @@ forward_want(struct forward *forward, struct now now, struct forward_wanted *wan
 }
 
 void
-forward_had(struct forward *forward, uint64_t tag)
+forward_repair_done(struct forward *forward, uint64_t tag)
 {
 	struct forward_frame *frame = (struct forward_frame *)(uintptr_t)tag;
 	struct mail *mail = &frame->mail;

@@ -40,7 +40,7 @@ void forward_finish_if_done(struct forward *forward, struct now now, struct forw
 /* Operations of a job that are answered by a status of this node. */
 void forward_fail(struct forward_job *job, uint64_t ops, enum op_status status);
 /* Operations that were run and whose results are lost: of what only reads `status` says why; of all else, OWNER_TIMEOUT that it may have happened. */
-void forward_unheard(struct forward_job *job, uint64_t ops, enum op_status status);
+void forward_results_lost(struct forward_job *job, uint64_t ops, enum op_status status);
 /* A call to be posted, appended to the queue; when there is none left, BUSY. */
 struct forward_call *forward_call_add(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Calls to the owners of the operations named, requests [0, count) being in forward->requests. */
@@ -49,7 +49,7 @@ void forward_note_kinds(struct forward *forward, struct forward_job *job, uint32
 /* Calls to one member, in the job's protocol. */
 void forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Sets the status of operations, whatever it was before. */
-void forward_tell(struct forward_job *job, uint64_t ops, enum op_status status);
+void forward_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
 /* Bits of a record as operations of the call. */
 uint64_t forward_ops_of(const struct forward_call *call, uint64_t bits);
 /* From now on for another FORWARD_PATIENCE_NS. */
@@ -83,7 +83,7 @@ uint32_t forward_memcached_parse(struct forward *forward, struct now now, const 
 /* A place for the answers of a mail, in the mail. */
 void forward_memcached_open(struct forward_job *job);
 void forward_memcached_start(struct forward *forward, struct now now, struct forward_job *job);
-void forward_memcached_tell(struct forward_job *job, uint64_t ops, enum op_status status);
+void forward_memcached_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
 /* Calls for operations of one owner: as many as there are frames. */
 void forward_memcached_ask(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Appends a queued call's record to a message, in native words; false: no room. */
@@ -116,7 +116,7 @@ bool forward_ask_init(struct forward *forward);
 void forward_ask_deinit(struct forward *forward);
 /* The mail's requests into forward->requests; returns how many. */
 uint32_t forward_ask_parse(struct forward *forward, const struct forward_job *job);
-void forward_ask_tell(struct forward_job *job, uint64_t ops, enum op_status status);
+void forward_ask_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
 /* A call for requests of one owner; what does not fit its message comes later. */
 void forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* A call's record, in forward->batch: of a connection's requests, or of a memcached frame's. */
@@ -143,7 +143,7 @@ void forward_take_back(struct forward *forward);
 /* Owner: tells the askers of batches that wait for their turns at a worker. */
 void forward_working_report(struct forward *forward, struct now now);
 /* Asker: the deadline of the call's job starts again. */
-void forward_working_heard(struct forward *forward, struct now now, uint64_t from, uint64_t id);
+void forward_working_on_report(struct forward *forward, struct now now, uint64_t from, uint64_t id);
 
 /* held.c */
 
@@ -170,7 +170,7 @@ void forward_flow_request(struct forward *forward, struct forward_call *call, ui
 /* Whether the call waits for its turn, and so does not fail at its job's deadline. */
 bool forward_flow_outlives_deadline(const struct forward_call *call);
 /* Results of the call have arrived: restarts deadlines. */
-void forward_flow_heard(struct forward *forward, struct now now, struct forward_call *call);
+void forward_flow_on_results(struct forward *forward, struct now now, struct forward_call *call);
 /* A CALL_HELD has arrived. */
 void forward_flow_held(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
 /* Takes the call out of its window and out of the held calls. */

@@ -9,7 +9,7 @@
 #define REPORT_NS (FORWARD_PATIENCE_NS / 8)
 
 void
-forward_working_heard(struct forward *forward, struct now now, uint64_t from, uint64_t id)
+forward_working_on_report(struct forward *forward, struct now now, uint64_t from, uint64_t id)
 {
 	struct forward_call *call = forward_call_find(forward, id);
 
@@ -30,7 +30,7 @@ forward_working_report(struct forward *forward, struct now now)
 		if (!atomic_exchange_explicit(&frame->mail.progressed, false, memory_order_relaxed))
 			continue;
 		if (frame->member == forward->config.self)
-			forward_working_heard(forward, now, frame->member, frame->call);
+			forward_working_on_report(forward, now, frame->member, frame->call);
 		else
 			forward_notify(forward, (struct forward_notice){ .member = frame->member, .call = frame->call,
 			    .ops = UINT64_MAX, .kind = CALL_WORKING });

@@ -31,11 +31,11 @@ ask_replicas(struct node_logic *logic)
 	struct forward_wanted wanted;
 	uint64_t tag;
 
-	for (; forward_want(&logic->forward, logic->now, &wanted); logic->busy = true)
+	for (; forward_repair_next(&logic->forward, logic->now, &wanted); logic->busy = true)
 		if (!replication_repair_key(&logic->replication, logic->now, wanted.key, wanted.tag))
-			forward_had(&logic->forward, wanted.tag);
+			forward_repair_done(&logic->forward, wanted.tag);
 	for (; replication_next_repaired(&logic->replication, &tag); logic->busy = true)
-		forward_had(&logic->forward, tag);
+		forward_repair_done(&logic->forward, tag);
 }
 
 void
