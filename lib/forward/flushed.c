@@ -82,7 +82,7 @@ is_round_over(const struct forward *forward, const struct forward_job *job)
 
 /* Gives the job another timeout, unless that would end after FORWARD_FLUSH_NS. */
 static void
-extend(struct forward *forward, struct now now, struct forward_job *job)
+extend_flush(struct forward *forward, struct now now, struct forward_job *job)
 {
 	if (now.mono_ns + FORWARD_PATIENCE_NS <= job->start_ns + FORWARD_FLUSH_NS)
 		forward_extend(forward, now, job);
@@ -105,7 +105,7 @@ forward_flush_next(struct forward *forward, struct now now, struct forward_job *
 	uint64_t ops = job->flush_round;
 
 	if (is_round_over(forward, job)) {
-		extend(forward, now, job);
+		extend_flush(forward, now, job);
 		job->mail->flush_failed = !job->ask && !job->inner;
 		job->flush_epoch = 0;
 		forward_ask_all(forward, job, ops);
@@ -118,7 +118,7 @@ forward_flush_next(struct forward *forward, struct now now, struct forward_job *
 	}
 	if (job->flush_outdated || forward->taking_over) {
 		if (!job->flush_outdated)
-			extend(forward, now, job);
+			extend_flush(forward, now, job);
 		forward_wait(forward, now, job, NO_MEMBER, ops, OP_STATUS_BUSY);
 	} else if (must_flush_here_again(forward, job)) {
 		job->mail->flush_failed = false;
@@ -237,7 +237,7 @@ forward_flush_answer(struct forward *forward, struct now now, const struct forwa
 	} else if (epoch > job->flush_epoch) {
 		job->flush_outdated = true;
 	} else {
-		extend(forward, now, job);
+		extend_flush(forward, now, job);
 		forward_wait(forward, now, job, call->member, failed, OP_STATUS_BUSY);
 	}
 }

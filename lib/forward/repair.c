@@ -13,7 +13,7 @@ forward_repair_hold(struct forward *forward, struct mail *mail)
 }
 
 static const struct request *
-find(const struct forward *forward, uint32_t count, uint32_t index)
+find_request(const struct forward *forward, uint32_t count, uint32_t index)
 {
 	for (uint32_t i = 0; i < count; i++)
 		if (forward->requests[i].index == index)
@@ -39,7 +39,7 @@ forward_repair_next(struct forward *forward, struct now now, struct forward_want
 	if (mail->ask)
 		request = &mail->ask->requests[index];
 	else
-		request = forward_parse(forward, now, mail, &count) ? find(forward, count, index) : NULL;
+		request = forward_parse(forward, now, mail, &count) ? find_request(forward, count, index) : NULL;
 	CHECK(request);
 	*wanted = (struct forward_wanted){ .key = request->key, .tag = (uint64_t)(uintptr_t)frame };
 	return true;
