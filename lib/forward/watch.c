@@ -48,7 +48,7 @@ publish_heard(struct watch *watch, bool lost)
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < watch->peer_count; i++)
-		if (watch->peers[i].heard)
+		if (watch->peers[i].remote_run)
 			__atomic_store_n(&relays->heard[count++], watch->peers[i].id, __ATOMIC_RELAXED);
 	__atomic_store_n(&relays->heard_count, count, __ATOMIC_RELAXED);
 	if (lost)
@@ -59,11 +59,11 @@ publish_heard(struct watch *watch, bool lost)
 static void
 hear(struct watch *watch, struct watch_peer *peer, uint64_t run)
 {
-	bool lost = peer->heard != 0;
+	bool lost = peer->remote_run != 0;
 
-	if (peer->heard == run)
+	if (peer->remote_run == run)
 		return;
-	peer->heard = run;
+	peer->remote_run = run;
 	publish_heard(watch, lost);
 }
 
@@ -76,7 +76,7 @@ take_names(struct watch *watch, const struct watch_record *record)
 		struct view name = reader_view(&in, reader_le16(&in));
 
 		if (!in.failed && name.len <= RESP_KEY_LEN_MAX)
-			event_ring_put(watch->relays->told, RELAY_NODES, record->flushed ? RELAY_FLUSH : RELAY_UNKNOWN, name);
+			event_ring_put(watch->relays->remote_events, RELAY_NODES, record->flushed ? RELAY_FLUSH : RELAY_UNKNOWN, name);
 	}
 }
 
@@ -277,7 +277,7 @@ watch_post(struct watch *watch, struct watch_post *post)
 		return false;
 	peer = &watch->peers[watch->next];
 	record.what = (uint8_t)__builtin_ctz(peer->owed);
-	record.run = record.what == WATCH_WANTED ? peer->heard : peer->run;
+	record.run = record.what == WATCH_WANTED ? peer->remote_run : peer->run;
 	if (record.what == WATCH_CHANGED) {
 		record.names = view_of(watch->names, watch->names_len);
 		record.flushed = !watch->unknown_changes;

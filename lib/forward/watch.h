@@ -35,7 +35,7 @@ struct watch_peer {
 	uint64_t until_ns; /* it wants to be, until then; 0: it does not */
 	uint64_t run;      /* 0: not begun */
 	/* it tells us */
-	uint64_t heard;    /* its run; 0: it does not */
+	uint64_t remote_run;    /* its run; 0: it does not */
 	uint64_t ask_ns;   /* when it is asked again */
 	uint8_t owed;      /* messages to it: bit 1 << enum watch_what */
 };

@@ -10,12 +10,12 @@ relays_create(uint32_t worker_count, uint32_t connections_max)
 	if (!relays)
 		return NULL;
 	relays->worker_count = worker_count;
-	relays->told = calloc(1, sizeof *relays->told);
+	relays->remote_events = calloc(1, sizeof *relays->remote_events);
 	for (uint32_t i = 0; i < worker_count; i++) {
 		relays->ids[i] = calloc(connections_max + 1, sizeof(uint64_t));
 		relays->receivers[i] = calloc(connections_max + 1, sizeof(uint64_t));
 		relays->events[i] = calloc(1, sizeof(struct event_ring));
-		if (!relays->told || !relays->ids[i] || !relays->receivers[i] || !relays->events[i]) {
+		if (!relays->remote_events || !relays->ids[i] || !relays->receivers[i] || !relays->events[i]) {
 			relays_destroy(relays);
 			return NULL;
 		}
@@ -32,6 +32,6 @@ relays_destroy(struct relays *relays)
 		free(relays->events[i]);
 	}
 	if (relays)
-		free(relays->told);
+		free(relays->remote_events);
 	free(relays);
 }

@@ -35,7 +35,7 @@ struct relays {
 	uint64_t lost_changes;         /* grows when a node has left it, so that changes may have been missed */
 	uint32_t heard_count;
 	uint64_t heard[RING_MEMBERS_MAX]; /* ids of nodes that tell this one which keys change */
-	struct event_ring *told;             /* these keys; an empty name: all */
+	struct event_ring *remote_events;             /* these keys; an empty name: all */
 };
 
 /* For so many connections of each worker. NULL: no memory. */

@@ -159,5 +159,5 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 	uploads_tick(&serve->uploads, now);
 	if (shard_tick(serve->shard, now, steps) || (serve->budget.active && budget_is_due(serve)))
 		return true;
-	return commit_wait_is_due(serve) || serve->tracks.told || serve->tracks.behind;
+	return commit_wait_is_due(serve) || serve->tracks.first_scheduled || serve->tracks.behind;
 }

@@ -139,7 +139,7 @@ parse(struct serve *serve, struct burst *burst, struct frame *frame)
 	if (datagram->service == SERVICE_ASK) {
 		frame->boot = 0;
 		ask_parse(burst, frame);
-		if (__builtin_expect(serve->tracks.abroad != 0, 0) && datagram->mail->home == MAIL_HOME_CORE)
+		if (__builtin_expect(serve->tracks.remote_watch != 0, 0) && datagram->mail->home == MAIL_HOME_CORE)
 			track_foreign(serve, burst->requests + frame->first, frame->count);
 		return true;
 	}

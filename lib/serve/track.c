@@ -58,7 +58,7 @@ invalidate_key(struct serve *serve, struct tracker *tracker, struct view key)
 static void
 report_to_nodes(struct serve *serve, struct view key, enum relay_cause cause)
 {
-	if (serve->tracks.abroad != 0)
+	if (serve->tracks.remote_watch != 0)
 		event_ring_put(serve->tracks.relays->events[serve->config.worker], RELAY_NODES, cause, key);
 }
 
@@ -232,7 +232,7 @@ read_reports(struct serve *serve)
 	struct unnamed unnamed = { .unknown = lost != tracks->lost_changes };
 
 	tracks->lost_changes = lost;
-	while ((found = event_ring_next(tracks->relays->told, &tracks->told_at, &entry)) != EVENT_NONE) {
+	while ((found = event_ring_next(tracks->relays->remote_events, &tracks->remote_at, &entry)) != EVENT_NONE) {
 		if (found == EVENT_ENTRY && entry.len > 0) {
 			entry.by = 0;
 			entry.about = store_digest(serve->config.store, event_name(&entry));
@@ -318,7 +318,7 @@ watch(struct serve *serve, const struct now *now, bool on)
 	tracks->epoch = epoch_now(serve);
 	tracks->leased = has_lease(serve, now);
 	tracks->lost_changes = __atomic_load_n(&tracks->relays->lost_changes, __ATOMIC_ACQUIRE);
-	tracks->told_at = event_ring_end(tracks->relays->told);
+	tracks->remote_at = event_ring_end(tracks->relays->remote_events);
 	tracks->settled = serve->config.worker_count == 1;
 	tracks->stamp = reclaim_stamp();
 }
@@ -438,7 +438,7 @@ track_round(struct serve *serve, struct burst *burst)
 	}
 	track_notice_receive(serve);
 	track_notice_wake(serve, burst);
-	serve->caches = tracks->count + tracks->waiting + tracks->watching > 0 || tracks->behind || tracks->told;
+	serve->caches = tracks->count + tracks->waiting + tracks->watching > 0 || tracks->behind || tracks->first_scheduled;
 }
 
 bool

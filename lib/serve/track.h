@@ -50,11 +50,11 @@ struct stream;
 struct tracker {
 	struct tracking tracking;      /* first; the protocol writes it */
 	struct tracker *next, **at;    /* in its list; at NULL: it is in none */
-	struct tracker *next_told;
+	struct tracker *next_scheduled;
 	struct outq pending;           /* notices that it has not been sent */
 	struct outq deferred;          /* ... and that wait for the reply to its own write */
 	uint32_t life;                 /* of what it has cached since (track_table.h) */
-	bool told;                     /* it is in the line of those that are to have a turn */
+	bool scheduled;                     /* it is in the line of those that are to have a turn */
 	bool lost;                     /* a notice could not be queued, so the connection is reset */
 	bool paused;                   /* its next command waits until `settled` */
 };
@@ -65,7 +65,7 @@ struct tracks {
 	struct relays *relays;
 	/* owner lcore */
 	struct tracker *by_key, *by_prefix; /* lists of those that track */
-	struct tracker *told, *last_told;
+	struct tracker *first_scheduled, *last_scheduled;
 	uint32_t count, waiting, lives;
 	bool watching;                 /* this worker reads the events */
 	bool settled;                  /* ... and every other one knows it */
@@ -78,7 +78,7 @@ struct tracks {
 	uint64_t at[WORKER_MAX], relayed[WORKER_MAX]; /* places in news */
 	/* other nodes */
 	uint64_t abroad;               /* as relays->abroad; 0: they read nothing that is to be remembered */
-	uint64_t told_at;              /* place in relays->told */
+	uint64_t remote_at;              /* place in relays->remote_events */
 	uint64_t heard_changes, lost_changes;
 	uint64_t heard_round;          /* since when `heard` is as it is */
 	uint32_t abroad_life, heard_count;

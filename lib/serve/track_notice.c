@@ -33,15 +33,15 @@ end_change(struct tracks *tracks, const struct tracker *tracker)
 void
 track_notice_schedule(struct tracks *tracks, struct tracker *tracker)
 {
-	if (tracker->told)
+	if (tracker->scheduled)
 		return;
-	tracker->told = true;
-	tracker->next_told = NULL;
-	if (tracks->told)
-		tracks->last_told->next_told = tracker;
+	tracker->scheduled = true;
+	tracker->next_scheduled = NULL;
+	if (tracks->first_scheduled)
+		tracks->last_scheduled->next_scheduled = tracker;
 	else
-		tracks->told = tracker;
-	tracks->last_told = tracker;
+		tracks->first_scheduled = tracker;
+	tracks->last_scheduled = tracker;
 }
 
 void
@@ -49,15 +49,15 @@ track_notice_wake(struct serve *serve, struct burst *burst)
 {
 	struct tracks *tracks = &serve->tracks;
 
-	for (uint32_t i = 0; i < TRACK_WAKES && tracks->told && burst->resumed_count < BURST_MAX; i++) {
-		struct tracker *tracker = tracks->told;
+	for (uint32_t i = 0; i < TRACK_WAKES && tracks->first_scheduled && burst->resumed_count < BURST_MAX; i++) {
+		struct tracker *tracker = tracks->first_scheduled;
 		uint32_t index = track_index(tracks, tracker);
 
-		tracks->told = tracker->next_told;
+		tracks->first_scheduled = tracker->next_scheduled;
 		if (is_waiting(tracker) || tracker->paused)
 			burst->resumed[burst->resumed_count++] =
 			    (struct connection){ index, serve->streams.table[index].generation };
-		tracker->told = tracker->paused = false;
+		tracker->scheduled = tracker->paused = false;
 	}
 }
 

@@ -199,7 +199,7 @@ the_reply_to_a_forwarded_write_comes_before_its_invalidation(void **state)
 	rig_write(a, key);
 	rig_write(a, " 1\r\n");
 	rig_poll(0);
-	event_ring_put(rig.config.relays->told, RELAY_NODES, RELAY_UNKNOWN, view_text(key));
+	event_ring_put(rig.config.relays->remote_events, RELAY_NODES, RELAY_UNKNOWN, view_text(key));
 	for (uint32_t i = 0; i < 3; i++)
 		rig_poll(0);
 	settle_in();
