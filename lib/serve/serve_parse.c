@@ -163,7 +163,7 @@ serve_see_table(struct serve *serve, const struct now *now)
 static inline bool
 somebody_caches(const struct serve *serve)
 {
-	return serve->caches || shard_is_watched(serve->shard) || (serve->config.ring && track_is_called(&serve->tracks));
+	return serve->caches || shard_is_watched(serve->shard) || (serve->config.ring && track_remote_watch_changed(&serve->tracks));
 }
 
 static ON_WORKER void

@@ -102,7 +102,7 @@ void track_deinit(struct tracks *tracks);
 
 /* Whether other nodes begin or end to want to know what changes here. */
 static inline bool
-track_is_called(const struct tracks *tracks)
+track_remote_watch_changed(const struct tracks *tracks)
 {
 	return tracks->relays && __atomic_load_n(&tracks->relays->abroad, __ATOMIC_ACQUIRE) != tracks->abroad;
 }
