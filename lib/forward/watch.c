@@ -33,7 +33,7 @@ peer_of(struct watch *watch, uint64_t id)
 }
 
 static void
-add(uint64_t *number)
+increment(uint64_t *number)
 {
 	__atomic_fetch_add(number, 1, __ATOMIC_RELEASE);
 }
@@ -52,12 +52,12 @@ publish_heard(struct watch *watch, bool lost)
 			__atomic_store_n(&relays->heard[count++], watch->peers[i].id, __ATOMIC_RELAXED);
 	__atomic_store_n(&relays->heard_count, count, __ATOMIC_RELAXED);
 	if (lost)
-		add(&relays->lost_changes);
-	add(&relays->heard_changes);
+		increment(&relays->lost_changes);
+	increment(&relays->heard_changes);
 }
 
 static void
-hear(struct watch *watch, struct watch_peer *peer, uint64_t run)
+set_remote_run(struct watch *watch, struct watch_peer *peer, uint64_t run)
 {
 	bool lost = peer->remote_run != 0;
 
@@ -68,7 +68,7 @@ hear(struct watch *watch, struct watch_peer *peer, uint64_t run)
 }
 
 static void
-take_names(struct watch *watch, const struct watch_record *record)
+receive_names(struct watch *watch, const struct watch_record *record)
 {
 	struct reader in = reader_of(record->names.data, record->names.len);
 
@@ -84,7 +84,7 @@ take_names(struct watch *watch, const struct watch_record *record)
 
 /* Workers begin to remember what other nodes read. */
 static void
-begin(struct watch *watch)
+begin_remote_watch(struct watch *watch)
 {
 	struct relays *relays = watch->relays;
 
@@ -119,7 +119,7 @@ add_name(struct watch *watch, struct view name)
 
 /* What workers have noticed since the last round, as far as there is room. */
 static void
-gather(struct watch *watch)
+gather_names(struct watch *watch)
 {
 	struct relays *relays = watch->relays;
 	struct event_entry entry;
@@ -176,14 +176,14 @@ watch_message(struct watch *watch, struct now now, uint64_t from, const struct w
 	if (!peer)
 		return;
 	if (record->what == WATCH_CHANGED) {
-		take_names(watch, record);
+		receive_names(watch, record);
 	} else if (record->what == WATCH_BEGUN) {
-		hear(watch, peer, record->run);
+		set_remote_run(watch, peer, record->run);
 	} else if (record->what == WATCH_WANTED) {
 		peer->until_ns = now.mono_ns + WATCH_LAPSE_NS;
 		if (peer->run != 0 && peer->run != record->run) /* it has not heard that */
 			peer->owed |= 1 << WATCH_BEGUN;
-		begin(watch);
+		begin_remote_watch(watch);
 	}
 }
 
@@ -195,10 +195,10 @@ tag_of(const struct watch_peer *peer, enum watch_what what)
 
 /* What a message would have said is not known there. */
 static void
-fail(struct watch *watch, struct watch_peer *peer, enum watch_what what)
+on_message_lost(struct watch *watch, struct watch_peer *peer, enum watch_what what)
 {
 	if (what == WATCH_WANTED)
-		hear(watch, peer, 0);
+		set_remote_run(watch, peer, 0);
 	else
 		peer->run = 0;
 }
@@ -209,7 +209,7 @@ watch_lost(struct watch *watch, uint64_t tag)
 	for (uint32_t i = 0; i < watch->peer_count; i++)
 		for (uint32_t what = WATCH_WANTED; what <= WATCH_CHANGED; what++)
 			if (tag == tag_of(&watch->peers[i], what))
-				fail(watch, &watch->peers[i], what);
+				on_message_lost(watch, &watch->peers[i], what);
 }
 
 /* --- rounds ------------------------------------------------------------------------------ */
@@ -226,7 +226,7 @@ is_wanted(const struct relays *relays)
 }
 
 static void
-look_at_peer(struct watch *watch, struct now now, struct watch_peer *peer, bool wanted, bool ready)
+step_peer(struct watch *watch, struct now now, struct watch_peer *peer, bool wanted, bool ready)
 {
 	if (peer->until_ns <= now.mono_ns)
 		peer->until_ns = peer->run = 0;
@@ -237,7 +237,7 @@ look_at_peer(struct watch *watch, struct now now, struct watch_peer *peer, bool 
 		peer->owed |= 1 << WATCH_BEGUN;
 	}
 	if (!wanted) {
-		hear(watch, peer, 0);
+		set_remote_run(watch, peer, 0);
 	} else if (peer->ask_ns <= now.mono_ns) {
 		peer->ask_ns = now.mono_ns + WATCH_PERIOD_NS;
 		peer->owed |= 1 << WATCH_WANTED;
@@ -254,11 +254,11 @@ watch_tick(struct watch *watch, struct now now)
 		return;
 	watch->next = watch->names_len = 0;
 	if (relays->abroad != 0)
-		gather(watch);
+		gather_names(watch);
 	wanted = is_wanted(relays);
 	ready = is_ready(relays);
 	for (uint32_t i = 0; i < watch->peer_count; i++) {
-		look_at_peer(watch, now, &watch->peers[i], wanted, ready);
+		step_peer(watch, now, &watch->peers[i], wanted, ready);
 		watched |= watch->peers[i].until_ns != 0;
 	}
 	if (relays->abroad != 0 && !watched)
@@ -296,7 +296,7 @@ watch_posted(struct watch *watch, bool taken)
 
 	peer->owed &= (uint8_t)(peer->owed - 1);
 	if (!taken)
-		fail(watch, peer, what);
+		on_message_lost(watch, peer, what);
 }
 
 uint64_t
