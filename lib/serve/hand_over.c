@@ -18,7 +18,7 @@ struct parcel {
 
 /* Answers a request that nobody executes. To another node only one thing is said about a slot that is not ours: that its table and ours differ. */
 static void
-refuse(const struct parcel *parcel, struct request *request, enum op_status status)
+refuse_request(const struct parcel *parcel, struct request *request, enum op_status status)
 {
 	struct mail *mail = parcel->frame->datagram->mail;
 
@@ -36,11 +36,11 @@ refuse(const struct parcel *parcel, struct request *request, enum op_status stat
 }
 
 static void
-refuse_away(const struct parcel *parcel, enum op_status status)
+refuse_remote(const struct parcel *parcel, enum op_status status)
 {
 	for (uint32_t i = 0; i < parcel->frame->count; i++)
 		if (parcel->away >> parcel->requests[i].index & 1)
-			refuse(parcel, &parcel->requests[i], status);
+			refuse_request(parcel, &parcel->requests[i], status);
 }
 
 /* A mail for the core, unless too many wait already. */
@@ -77,7 +77,7 @@ send_native(const struct parcel *parcel)
 	} else {
 		mail = take_mail(parcel->serve, frame->datagram);
 		if (!mail) {
-			refuse_away(parcel, OP_STATUS_BUSY);
+			refuse_remote(parcel, OP_STATUS_BUSY);
 			return;
 		}
 		mail->ops = parcel->away;
@@ -111,7 +111,7 @@ send_memcached(const struct parcel *parcel)
 	if (!datagram->mail)
 		datagram->mail = take_mail(parcel->serve, datagram);
 	if (!datagram->mail) {
-		refuse_away(parcel, OP_STATUS_BUSY);
+		refuse_remote(parcel, OP_STATUS_BUSY);
 		return;
 	}
 	datagram->mail->ops = parcel->away;
@@ -166,7 +166,7 @@ look_for_misses(const struct serve *serve, const struct frame *frame, struct req
 
 /* Takes out of a frame what is not run here, from its first such request on. `missing`: bit i of request i, which replicas may have. */
 static ON_WORKER void __attribute__((noinline))
-take_out(struct parcel *parcel, enum route_asker asker, uint32_t first, uint64_t missing)
+split_frame(struct parcel *parcel, enum route_asker asker, uint32_t first, uint64_t missing)
 {
 	for (uint32_t i = first; i < parcel->frame->count; i++) {
 		struct request *request = &parcel->requests[i];
@@ -175,7 +175,7 @@ take_out(struct parcel *parcel, enum route_asker asker, uint32_t first, uint64_t
 		if (route.to == ROUTE_ANY && !(missing >> i & 1))
 			continue;
 		if (route.to == ROUTE_NOBODY) {
-			refuse(parcel, request, route.status);
+			refuse_request(parcel, request, route.status);
 			continue;
 		}
 		parcel->away |= 1ull << request->index;
@@ -215,7 +215,7 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 		while (i < frame->count && !(missing >> i & 1) && route_node(serve, asker, &requests[i]).to == ROUTE_ANY)
 			i++;
 		if (i < frame->count)
-			take_out(&(struct parcel){ .serve = serve, .burst = burst, .frame = frame, .requests = requests }, asker, i, missing);
+			split_frame(&(struct parcel){ .serve = serve, .burst = burst, .frame = frame, .requests = requests }, asker, i, missing);
 	}
 }
 
