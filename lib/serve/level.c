@@ -31,7 +31,7 @@ name_missing(struct serve *serve, uint16_t slot)
 }
 
 static void
-refuse(struct serve *serve, uint16_t slot, enum level level, struct response *response)
+refuse_for_level(struct serve *serve, uint16_t slot, enum level level, struct response *response)
 {
 	respond(response, level == LEVEL_ALL ? OP_STATUS_NOT_ALL_IN_SYNC : OP_STATUS_NO_QUORUM);
 	response->value = name_missing(serve, slot);
@@ -40,13 +40,13 @@ refuse(struct serve *serve, uint16_t slot, enum level level, struct response *re
 
 /* Only what stores something for good. A guard must not fail for this: its writes say why. */
 static bool
-is_judged(const struct request *request)
+needs_level_check(const struct request *request)
 {
 	return request->op != OP_GUARD && request->op != OP_UPLOAD_CHUNK && request->op != OP_UPLOAD_ABORT;
 }
 
 static ON_WORKER void
-give_back(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request)
+release_value(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request)
 {
 	struct upload *upload = request->op == OP_UPLOAD_COMMIT ? upload_find(&serve->uploads, now, frame->client, request->handle) : NULL;
 
@@ -64,7 +64,7 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 	enum level level = request_level(request);
 	bool scant;
 
-	if (!ring || !is_judged(request))
+	if (!ring || !needs_level_check(request))
 		return false;
 	if (level == LEVEL_DEFAULT)
 		scant = slot_set_has(&ring->scant, request->slot);
@@ -72,8 +72,8 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 		scant = level_synced(ring, request->slot) < level_wants(level, ring->snapshot.topology.replication);
 	if (!scant)
 		return false;
-	give_back(serve, now, frame, request);
-	refuse(serve, request->slot, level == LEVEL_DEFAULT ? (enum level)ring->write_level : level, response);
+	release_value(serve, now, frame, request);
+	refuse_for_level(serve, request->slot, level == LEVEL_DEFAULT ? (enum level)ring->write_level : level, response);
 	return true;
 }
 
@@ -126,7 +126,7 @@ level_read_all(struct serve *serve, const struct now *now, const struct request 
 	const struct serve_ring *ring = serve->ring;
 
 	if (ring && level_synced(ring, request->slot) < level_wants(LEVEL_QUORUM, ring->snapshot.topology.replication)) {
-		refuse(serve, request->slot, LEVEL_ALL, response);
+		refuse_for_level(serve, request->slot, LEVEL_ALL, response);
 		return false;
 	}
 	*item = shard_find(serve->shard, now, request->key, request->digest);
