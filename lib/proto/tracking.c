@@ -15,7 +15,7 @@ tracking_next_prefix(const struct tracking *tracking, uint32_t *at, struct view 
 }
 
 static int
-compare(struct view a, struct view b)
+compare_prefixes(struct view a, struct view b)
 {
 	uint32_t len = a.len < b.len ? a.len : b.len;
 	int order = len > 0 ? memcmp(a.data, b.data, len) : 0;
@@ -30,7 +30,7 @@ find_place(const struct tracking *tracking, struct view prefix, uint32_t *place)
 	struct view other;
 
 	for (uint32_t at = *place = 0; tracking_next_prefix(tracking, &at, &other); *place = at) {
-		int order = compare(other, prefix);
+		int order = compare_prefixes(other, prefix);
 
 		if (order >= 0)
 			return order == 0;

@@ -6,7 +6,7 @@ _Static_assert((int)OP_NUMBERS == (int)COUNTERS_OPERATIONS, "struct counters has
 
 /* Returns which of `count` requests is timed, and draws how many pass before the next one. */
 static uint32_t
-draw(struct timing *timing, uint64_t now_ns, uint32_t count)
+draw_sample(struct timing *timing, uint64_t now_ns, uint32_t count)
 {
 	uint64_t gap;
 
@@ -33,13 +33,13 @@ stamp_of(uint64_t now_ns, const struct request *requests, uint32_t index)
 uint64_t
 timing_stamp_pass(struct timing *timing, uint64_t now_ns, const struct request *requests, uint32_t count)
 {
-	return stamp_of(now_ns, requests, draw(timing, now_ns, count));
+	return stamp_of(now_ns, requests, draw_sample(timing, now_ns, count));
 }
 
 void
 timing_stamp_burst(struct timing *timing, struct burst *burst)
 {
-	uint32_t place = draw(timing, burst->now.mono_ns, burst->request_count);
+	uint32_t place = draw_sample(timing, burst->now.mono_ns, burst->request_count);
 	struct frame *frame = burst->frames;
 
 	while (place >= frame->first + frame->count)

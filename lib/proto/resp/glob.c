@@ -67,7 +67,7 @@ glob_one(struct view pattern, uint32_t *at, int c, bool ignore_case)
 
 /* False: that was too much. */
 static bool
-spend(struct resp_effort *effort, uint32_t steps)
+spend_steps(struct resp_effort *effort, uint32_t steps)
 {
 	effort->steps += steps;
 	effort->too_much |= effort->steps > STEPS_FREE + effort->bytes * STEPS_A_BYTE;
@@ -79,7 +79,7 @@ spend(struct resp_effort *effort, uint32_t steps)
  * of the state says that the first i elements have matched. A star lets the bit before it stay set.
  */
 static bool
-compile(struct view pattern, bool ignore_case, struct resp_automaton *automaton)
+compile_pattern(struct view pattern, bool ignore_case, struct resp_automaton *automaton)
 {
 	__uint128_t bit = 1;
 
@@ -119,7 +119,7 @@ try_compile(struct view pattern, bool ignore_case, struct resp_effort *effort)
 	if (effort->steps < COMPILE_AFTER_STEPS || effort->compile_tried)
 		return false;
 	effort->compile_tried = true;
-	return pattern.len <= COMPILE_LEN_MAX && compile(pattern, ignore_case, &effort->automaton);
+	return pattern.len <= COMPILE_LEN_MAX && compile_pattern(pattern, ignore_case, &effort->automaton);
 }
 
 /*
@@ -151,10 +151,10 @@ resp_glob(struct view pattern, struct view text, bool ignore_case, struct resp_e
 			p = star + 1;
 			t = ++star_text;
 		} else {
-			spend(effort, at + 1 - from);
+			spend_steps(effort, at + 1 - from);
 			return false;
 		}
-		if (!spend(effort, at + 1 - from))
+		if (!spend_steps(effort, at + 1 - from))
 			return false;
 	}
 	return p == pattern.len;
