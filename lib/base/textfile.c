@@ -109,7 +109,7 @@ put_bytes(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
 }
 
 static char *
-put(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
+put_decoded(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
 {
 	return file->code == TEXTFILE_BYTES ? put_bytes(file, bytes, len, to) : put_utf16(file, bytes, len, to);
 }
@@ -118,7 +118,7 @@ put(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
 
 /* From the first bytes; *mark: how many of them are no text. Unknown: more are needed. */
 static enum textfile_code
-recognize(const struct textfile *file, bool last, uint32_t *mark)
+detect_encoding(const struct textfile *file, bool last, uint32_t *mark)
 {
 	static const uint8_t utf8[3] = { 0xef, 0xbb, 0xbf };
 	const uint8_t *b = file->held;
@@ -151,16 +151,16 @@ textfile_decode(struct textfile *file, const void *bytes, size_t len, bool last,
 
 		if (from < end)
 			file->held[file->held_len++] = *from++;
-		file->code = recognize(file, last && from == end, &mark);
+		file->code = detect_encoding(file, last && from == end, &mark);
 		if (file->code == TEXTFILE_UNKNOWN)
 			continue;
 		count = file->held_len;
 		memcpy(first, file->held, sizeof first);
 		file->held_len = 0;
-		at = put(file, first + mark, count - mark, at);
+		at = put_decoded(file, first + mark, count - mark, at);
 	}
 	if (from < end)
-		at = put(file, from, (size_t)(end - from), at);
+		at = put_decoded(file, from, (size_t)(end - from), at);
 	if (last && (file->held_len > 0 || file->high))
 		at = put_broken(file, at);
 	return (size_t)((last ? put_held_cr(file, at) : at) - to);
