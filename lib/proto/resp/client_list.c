@@ -91,7 +91,7 @@ resp_compose_client_info(struct resp_compose *c, const struct resp_run *run)
 /* --- all of them -------------------------------------------------------------------- */
 
 static enum resp_reply_code
-filter_objection(const struct resp_args *args)
+check_filter(const struct resp_args *args)
 {
 	int64_t id;
 
@@ -110,7 +110,7 @@ filter_objection(const struct resp_args *args)
 void
 resp_parse_client_list(struct resp_parse *p)
 {
-	enum resp_reply_code code = filter_objection(&p->args);
+	enum resp_reply_code code = check_filter(&p->args);
 	const struct resp_memory *memory = p->state->memory;
 	struct request *request;
 

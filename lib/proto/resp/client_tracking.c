@@ -61,7 +61,7 @@ read_option(const struct resp_compose *c, struct resp_walk *walk, struct view na
 
 /* Why a client may not ask for this, while it tracks as it does. */
 static enum resp_reply_code
-mode_objection(const struct tracking *tracking, const struct options *options)
+check_mode(const struct tracking *tracking, const struct options *options)
 {
 	uint16_t now = tracking->mode, next = options->mode;
 
@@ -136,7 +136,7 @@ add_prefixes(struct resp_compose *c, struct tracking *tracking, const struct opt
 static void
 switch_on(struct resp_compose *c, struct tracking *tracking, const struct options *options)
 {
-	enum resp_reply_code code = mode_objection(tracking, options);
+	enum resp_reply_code code = check_mode(tracking, options);
 
 	if (code != RESP_REPLY_COMPOSED) {
 		resp_reply(c, code);
