@@ -297,7 +297,7 @@ put_ready(struct resp_compose *c, enum ring_text_part part)
 	if (!text || c->reply->facts->condition != NODE_SERVING)
 		return false;
 	bytes = text->parts[part + c->resp3];
-	if (text->copied || !resp_refer(&c->out, bytes, &text->pins))
+	if (text->must_copy || !resp_refer(&c->out, bytes, &text->pins))
 		resp_put(&c->out, bytes.data, bytes.len);
 	return true;
 }

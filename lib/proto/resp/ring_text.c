@@ -40,7 +40,7 @@ compose_part(struct ring_text *text, const struct stream_facts *facts, struct bl
 }
 
 struct ring_text *
-ring_text_create(const struct stream_facts *facts, bool copied)
+ring_text_create(const struct stream_facts *facts, bool must_copy)
 {
 	struct ring_text *text = calloc(1, sizeof *text);
 	struct blocks blocks;
@@ -50,7 +50,7 @@ ring_text_create(const struct stream_facts *facts, bool copied)
 		free(text);
 		return NULL;
 	}
-	text->copied = copied;
+	text->must_copy = must_copy;
 	while (part < RING_TEXT_PARTS && compose_part(text, facts, &blocks, part, &len))
 		part++;
 	blocks_deinit(&blocks);

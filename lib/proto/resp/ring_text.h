@@ -23,13 +23,13 @@ enum ring_text_part {
 
 struct ring_text {
 	uint16_t pins;
-	bool copied;     /* it may not be referred to: a card would read it, and does not know this memory */
+	bool must_copy;     /* it may not be referred to: a card would read it, and does not know this memory */
 	struct view parts[RING_TEXT_PARTS];
 	uint8_t *bytes;
 };
 
 /* Of facts' ring, its nodes and this node's place there. NULL: no memory; the answers are then composed for each client. */
-struct ring_text *ring_text_create(const struct stream_facts *facts, bool copied);
+struct ring_text *ring_text_create(const struct stream_facts *facts, bool must_copy);
 void ring_text_destroy(struct ring_text *text);
 
 #endif
