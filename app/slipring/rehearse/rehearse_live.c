@@ -212,12 +212,12 @@ writes_of(const json_t *stats)
 static void
 read_sizes(const json_t *live, struct rehearse_facts *facts)
 {
-	const json_t *ring = json_object_get(live, "ring"), *serving, *store = json_object_get(json_object_get(live, "stats"), "store");
+	const json_t *ring = json_object_get(live, "ring"), *own, *store = json_object_get(json_object_get(live, "stats"), "store");
 	double slots, firsts, seconds = SAMPLE_MS / 1000.0, writes;
 
-	serving = find_named(json_object_get(ring, "members"), facts->asked);
-	slots = number_of(serving, facts->copied ? "slots" : "first_slots");
-	firsts = number_of(serving, "first_slots");
+	own = find_named(json_object_get(ring, "members"), facts->asked);
+	slots = number_of(own, facts->copied ? "slots" : "first_slots");
+	firsts = number_of(own, "first_slots");
 	writes = writes_of(json_object_get(live, "stats_later")) - writes_of(json_object_get(live, "stats"));
 	if (slots > 0) {
 		facts->slot_bytes = rounded(number_of(store, "item_bytes") / slots);
