@@ -229,14 +229,14 @@ workers_far_from_their_card_and_pages_are_found(void **state)
 		snprintf(facts.node.workers[i].interface, sizeof facts.node.workers[i].interface, "eth1");
 	assert_int_equal(look(check_distance), VERDICT_PROBLEM);
 	SAYS(text, "worker 0 runs on CPU 2 of NUMA node 0, and its card eth1 is on node 1");
-	SAYS(lasting, "sed -i '/^worker_cpus:/d; $a worker_cpus: [4, 5]' /etc/slipring/slipring.yaml\n");
+	SAYS(permanent, "sed -i '/^worker_cpus:/d; $a worker_cpus: [4, 5]' /etc/slipring/slipring.yaml\n");
 	assert_int_equal(look(check_cores), VERDICT_PROBLEM);
 	SAYS(text, "share one physical core");
 	assert_int_equal(look(check_huge_spread), VERDICT_GOOD);
 	facts.cards[0].device.numa_node = 0; /* where no pages are */
 	assert_int_equal(look(check_huge_spread), VERDICT_PROBLEM);
 	SAYS(now, "echo 40 >/sys/devices/system/node/node0/hugepages/hugepages-2048kB/nr_hugepages\n");
-	SAYS(lasting, "/etc/tmpfiles.d/slipring-node0.conf");
+	SAYS(permanent, "/etc/tmpfiles.d/slipring-node0.conf");
 }
 
 static void
@@ -246,10 +246,10 @@ large_tables_are_better_off_in_pages_of_1_gib(void **state)
 	read_machine(put_server, 1, 4, 0);
 	facts.node.dpdk_bytes = 5000ull * MIB;
 	assert_int_equal(look(check_huge_size), VERDICT_HINT);
-	SAYS(lasting, "default_hugepagesz=1G hugepagesz=1G hugepages=10");
+	SAYS(permanent, "default_hugepagesz=1G hugepagesz=1G hugepages=10");
 	assert_int_equal(look(check_huge_pages), VERDICT_PROBLEM);
 	SAYS(now, "sysctl -w vm.nr_hugepages=2500\n");
-	SAYS(lasting, "echo vm.nr_hugepages=2500 >/etc/sysctl.d/80-slipring.conf\n");
+	SAYS(permanent, "echo vm.nr_hugepages=2500 >/etc/sysctl.d/80-slipring.conf\n");
 }
 
 static void
@@ -264,7 +264,7 @@ a_virtual_machine_lacks_pages_and_time(void **state)
 	assert_int_equal(look(check_steal), VERDICT_PROBLEM);
 	SAYS(text, "the host kept 33.3 %");
 	assert_int_equal(look(check_isolation), VERDICT_HINT);
-	SAYS(lasting, "isolcpus=managed_irq,domain,1 nohz_full=1 rcu_nocbs=1");
+	SAYS(permanent, "isolcpus=managed_irq,domain,1 nohz_full=1 rcu_nocbs=1");
 	assert_int_equal(look(check_governor), VERDICT_NONE); /* the host's */
 	assert_int_equal(look(check_sleep), VERDICT_NONE);
 	facts.node.floats = true;
@@ -292,7 +292,7 @@ a_laptop_saves_energy(void **state)
 	read_machine(put_laptop, 1, 1, 0);
 	assert_int_equal(look(check_governor), VERDICT_PROBLEM);
 	SAYS(now, "for cpu in 1; do echo performance | tee /sys/devices/system/cpu/cpu$cpu/cpufreq/scaling_governor; done\n");
-	SAYS(lasting, "printf 'w /sys/devices/system/cpu/cpu%s/cpufreq/scaling_governor - - - - performance\\n' 1 >/etc/tmpfiles.d/");
+	SAYS(permanent, "printf 'w /sys/devices/system/cpu/cpu%s/cpufreq/scaling_governor - - - - performance\\n' 1 >/etc/tmpfiles.d/");
 	assert_int_equal(look(check_energy), VERDICT_PROBLEM);
 	assert_int_equal(look(check_turbo), VERDICT_HINT);
 	SAYS(now, "echo 0 >/sys/devices/system/cpu/intel_pstate/no_turbo\n");
@@ -421,13 +421,13 @@ the_iommu_matters_to_cards_that_are_given_away(void **state)
 	facts.iommu = true;
 	snprintf(card.iommu_domain, sizeof card.iommu_domain, "DMA-FQ");
 	assert_int_equal(look_at(check_iommu, &card), VERDICT_HINT);
-	SAYS(lasting, "iommu=pt");
+	SAYS(permanent, "iommu=pt");
 	snprintf(facts.node.driver, sizeof facts.node.driver, "pci");
 	assert_int_equal(look_at(check_iommu, &card), VERDICT_GOOD);
 	facts.iommu = false;
 	facts.cpus.intel = true;
 	assert_int_equal(look_at(check_iommu, &card), VERDICT_PROBLEM);
-	SAYS(lasting, "intel_iommu=on iommu=pt");
+	SAYS(permanent, "intel_iommu=on iommu=pt");
 	SAYS(now, "slipring nic use 0000:03:00.0 --yes\n");
 	snprintf(card.device.driver, sizeof card.device.driver, "uio_pci_generic");
 	assert_int_equal(look_at(check_iommu, &card), VERDICT_HINT);
