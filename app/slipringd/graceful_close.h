@@ -25,21 +25,21 @@ enum {
 	GRACEFUL_CLOSE_RESET_MS = 300,
 };
 
-struct farewell {
+struct graceful_close {
 	enum tcp_stopping how; /* what workers are to do now */
 	uint64_t until_ms;
 	bool hurried;
 };
 
-void graceful_close_begin(struct farewell *farewell, uint64_t now_ms, uint64_t patience_ms);
+void graceful_close_begin(struct graceful_close *graceful_close, uint64_t now_ms, uint64_t timeout_ms);
 /* left: connections of all workers, which know of `how`. False: it is over. */
-bool graceful_close_step(struct farewell *farewell, uint64_t now_ms, uint32_t left, bool hurry);
+bool graceful_close_step(struct graceful_close *graceful_close, uint64_t now_ms, uint32_t left, bool hurry);
 
 struct graceful_close_config {
 	struct node *node;
 	struct condition *condition;
 	const atomic_bool *hurry;
-	uint64_t patience_ms;
+	uint64_t timeout_ms;
 	void (*step)(void *context); /* called once a second */
 	void *context;
 };

@@ -207,7 +207,7 @@ part(struct daemon *d)
 	reload_config(&d->reload, &now);
 	node_hand_over(d->node, hurry);
 	graceful_close_run(&(struct graceful_close_config){ .node = d->node, .condition = &d->condition, .hurry = hurry,
-	    .patience_ms = now.tcp_stop_timeout / NS_PER_MS, .step = step, .context = d });
+	    .timeout_ms = now.tcp_stop_timeout / NS_PER_MS, .step = step, .context = d });
 	node_leave(d->node, hurry);
 }
 

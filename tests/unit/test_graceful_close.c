@@ -52,7 +52,7 @@ start(void **state)
 static void
 clients_are_served_until_the_time_is_over(void **state)
 {
-	struct farewell f;
+	struct graceful_close f;
 
 	(void)state;
 	graceful_close_begin(&f, 1000, 10000);
@@ -71,7 +71,7 @@ clients_are_served_until_the_time_is_over(void **state)
 static void
 without_connections_it_is_over_at_once(void **state)
 {
-	struct farewell f;
+	struct graceful_close f;
 
 	(void)state;
 	graceful_close_begin(&f, 1000, 10000);
@@ -84,7 +84,7 @@ without_connections_it_is_over_at_once(void **state)
 static void
 no_patience_means_the_last_answers_and_no_more(void **state)
 {
-	struct farewell f;
+	struct graceful_close f;
 
 	(void)state;
 	graceful_close_begin(&f, 1000, 0);
@@ -96,7 +96,7 @@ no_patience_means_the_last_answers_and_no_more(void **state)
 static void
 a_second_signal_shortens_it(void **state)
 {
-	struct farewell f;
+	struct graceful_close f;
 
 	(void)state;
 	graceful_close_begin(&f, 1000, 10000);
@@ -117,12 +117,12 @@ a_second_signal_shortens_it(void **state)
 /* --- what workers are asked ---------------------------------------------------------------- */
 
 static void
-part(uint64_t patience_ms)
+part(uint64_t timeout_ms)
 {
 	static struct condition condition;
 	static atomic_bool hurry;
 
-	graceful_close_run(&(struct graceful_close_config){ .condition = &condition, .hurry = &hurry, .patience_ms = patience_ms, .step = step });
+	graceful_close_run(&(struct graceful_close_config){ .condition = &condition, .hurry = &hurry, .timeout_ms = timeout_ms, .step = step });
 	assert_int_equal(atomic_load(&condition.connections), 0);
 }
 
