@@ -13,34 +13,34 @@ enum {
 };
 
 void
-graceful_close_begin(struct graceful_close *graceful_close, uint64_t now_ms, uint64_t timeout_ms)
+graceful_close_begin(struct graceful_close *state, uint64_t now_ms, uint64_t timeout_ms)
 {
-	*graceful_close = (struct graceful_close){ .how = TCP_REFUSING, .until_ms = now_ms + timeout_ms };
+	*state = (struct graceful_close){ .how = TCP_REFUSING, .until_ms = now_ms + timeout_ms };
 }
 
 static void
-enter_stage(struct graceful_close *graceful_close, enum tcp_stopping how, uint64_t until_ms)
+enter_stage(struct graceful_close *state, enum tcp_stopping how, uint64_t until_ms)
 {
-	graceful_close->how = how;
-	graceful_close->until_ms = until_ms;
+	state->how = how;
+	state->until_ms = until_ms;
 }
 
 bool
-graceful_close_step(struct graceful_close *graceful_close, uint64_t now_ms, uint32_t left, bool hurry)
+graceful_close_step(struct graceful_close *state, uint64_t now_ms, uint32_t left, bool hurry)
 {
-	if (left == 0 && graceful_close->how != TCP_RESETTING)
+	if (left == 0 && state->how != TCP_RESETTING)
 		return false;
-	if (hurry && !graceful_close->hurried && graceful_close->how != TCP_RESETTING)
-		enter_stage(graceful_close, TCP_ENDING, now_ms + GRACEFUL_CLOSE_HURRY_MS);
-	graceful_close->hurried |= hurry;
-	if (now_ms < graceful_close->until_ms)
+	if (hurry && !state->hurried && state->how != TCP_RESETTING)
+		enter_stage(state, TCP_ENDING, now_ms + GRACEFUL_CLOSE_HURRY_MS);
+	state->hurried |= hurry;
+	if (now_ms < state->until_ms)
 		return true;
-	if (graceful_close->how == TCP_RESETTING)
+	if (state->how == TCP_RESETTING)
 		return false;
-	if (graceful_close->how == TCP_REFUSING)
-		enter_stage(graceful_close, TCP_ENDING, now_ms + GRACEFUL_CLOSE_END_MS);
+	if (state->how == TCP_REFUSING)
+		enter_stage(state, TCP_ENDING, now_ms + GRACEFUL_CLOSE_END_MS);
 	else
-		enter_stage(graceful_close, TCP_RESETTING, now_ms + GRACEFUL_CLOSE_RESET_MS);
+		enter_stage(state, TCP_RESETTING, now_ms + GRACEFUL_CLOSE_RESET_MS);
 	return true;
 }
 
@@ -52,14 +52,14 @@ struct progress {
 };
 
 static void
-log_stage(const struct graceful_close *graceful_close, uint64_t now_ms, uint32_t left)
+log_stage(const struct graceful_close *state, uint64_t now_ms, uint32_t left)
 {
 	const char *s = left == 1 ? "" : "s";
 
-	if (graceful_close->how == TCP_REFUSING)
+	if (state->how == TCP_REFUSING)
 		log_info("stopping: %u TCP connection%s still open, served until the client ends it, for %.1f s at most", left, s,
-		    (double)(graceful_close->until_ms - now_ms) / MS_PER_SEC);
-	else if (graceful_close->how == TCP_ENDING)
+		    (double)(state->until_ms - now_ms) / MS_PER_SEC);
+	else if (state->how == TCP_ENDING)
 		log_info("stopping: closing %u TCP connection%s after the last answer", left, s);
 	else
 		log_warn("stopping: resetting %u TCP connection%s whose client did not take its answers in time", left, s);
@@ -67,20 +67,20 @@ log_stage(const struct graceful_close *graceful_close, uint64_t now_ms, uint32_t
 
 /* The service manager shows how many are left, and waits for as long as this goes on, whatever its own limit is (sd_notify(3)). */
 static void
-notify_manager(const struct graceful_close *graceful_close, uint64_t now_ms, uint32_t left)
+notify_manager(const struct graceful_close *state, uint64_t now_ms, uint32_t left)
 {
-	uint64_t rest_s = REMAINING_STOP_S + (graceful_close->until_ms > now_ms ? (graceful_close->until_ms - now_ms) / MS_PER_SEC : 0);
+	uint64_t rest_s = REMAINING_STOP_S + (state->until_ms > now_ms ? (state->until_ms - now_ms) / MS_PER_SEC : 0);
 
 	notify_send("EXTEND_TIMEOUT_USEC=%llu\nSTATUS=stopping, %u TCP connection%s left", (unsigned long long)rest_s * 1000000, left,
 	    left == 1 ? "" : "s");
 }
 
 static void
-log_progress(struct progress *progress, const struct graceful_close *graceful_close, uint64_t now_ms, uint32_t left)
+log_progress(struct progress *progress, const struct graceful_close *state, uint64_t now_ms, uint32_t left)
 {
-	if (graceful_close->how != progress->how) {
-		log_stage(graceful_close, now_ms, left);
-		progress->how = graceful_close->how;
+	if (state->how != progress->how) {
+		log_stage(state, now_ms, left);
+		progress->how = state->how;
 		progress->count_ms = now_ms + COUNT_MS;
 	} else if (now_ms >= progress->count_ms) {
 		log_info("stopping: %u TCP connection%s left", left, left == 1 ? "" : "s");
@@ -107,20 +107,20 @@ graceful_close_run(const struct graceful_close_config *config)
 {
 	const struct timespec step = { 0, STEP_MS * 1000 * 1000 };
 	struct progress progress = { .how = TCP_SERVING };
-	struct graceful_close graceful_close;
+	struct graceful_close state;
 	uint32_t left;
 
-	graceful_close_begin(&graceful_close, clock_ms(), config->timeout_ms);
+	graceful_close_begin(&state, clock_ms(), config->timeout_ms);
 	for (;;) {
 		bool known = poll_workers(config, state.how, &left);
 		uint64_t now_ms = clock_ms();
 
 		if (known && left > 0)
-			log_progress(&progress, &graceful_close, now_ms, left);
-		if (!graceful_close_step(&graceful_close, now_ms, left, atomic_load(config->hurry)))
+			log_progress(&progress, &state, now_ms, left);
+		if (!graceful_close_step(&state, now_ms, left, atomic_load(config->hurry)))
 			break;
 		if (now_ms >= progress.step_ms) {
-			notify_manager(&graceful_close, now_ms, left);
+			notify_manager(&state, now_ms, left);
 			config->step(config->context);
 			progress.step_ms = now_ms + MS_PER_SEC;
 		}

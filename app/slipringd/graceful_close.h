@@ -31,9 +31,9 @@ struct graceful_close {
 	bool hurried;
 };
 
-void graceful_close_begin(struct graceful_close *graceful_close, uint64_t now_ms, uint64_t timeout_ms);
+void graceful_close_begin(struct graceful_close *state, uint64_t now_ms, uint64_t timeout_ms);
 /* left: connections of all workers, which know of `how`. False: it is over. */
-bool graceful_close_step(struct graceful_close *graceful_close, uint64_t now_ms, uint32_t left, bool hurry);
+bool graceful_close_step(struct graceful_close *state, uint64_t now_ms, uint32_t left, bool hurry);
 
 struct graceful_close_config {
 	struct node *node;
