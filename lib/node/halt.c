@@ -11,7 +11,7 @@ begin_halt(struct node_logic *logic, struct node_action *action)
 	const struct replication *repl = &logic->replication;
 
 	departure_begin(&logic->departure, &cluster->config, logic->now.mono_ns);
-	if (repl->ring && repl->copied && repl->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE)
+	if (repl->ring && repl->replicated && repl->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE)
 		return HALT_RESYNCS;
 	if (node_logic_is_alone(logic))
 		return HALT_ALONE;

@@ -202,7 +202,7 @@ tables_prepare(struct node_logic *logic)
 	ring_make(logic, before, table->ring);
 	if (moved)
 		table->ring->snapshot.leaders_epoch = find_leaders_epoch(logic, before, &table->ring->snapshot);
-	whole = logic->replication.whole;
+	whole = logic->replication.complete;
 	own(logic, before, table->ring, moved);
 	if (is_same(before, table->ring)) {
 		replication_on_table_moved(&logic->replication, &before->snapshot);

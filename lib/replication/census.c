@@ -11,7 +11,7 @@ census_take(const struct ring_snapshot *ring, const struct ring_presence *presen
 	for (uint16_t slot = 0; table->copied && slot < SLOT_COUNT; slot++) {
 		uint8_t synced = presence ? presence_synced(presence, table, slot) : table->synced[slot];
 
-		census->scant += __builtin_popcount(synced) < ring->topology.replication;
+		census->under_replicated += __builtin_popcount(synced) < ring->topology.replication;
 		census->moving += ring_places(table, slot) > table->owner_count;
 		census->vacant += table->synced[slot] == 0;
 		for (unsigned n = 0; n < ring_places(table, slot); n++)

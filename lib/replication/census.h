@@ -13,7 +13,7 @@
 
 /* What a table with copies says; zero of one without. */
 struct census {
-	uint32_t scant;    /* slots with fewer owners in sync than the topology wants */
+	uint32_t under_replicated;    /* slots with fewer owners in sync than the topology wants */
 	uint32_t moving;   /* slots that a former owner keeps until the new ones have everything */
 	uint32_t vacant;   /* slots of which nobody is in sync: their data are lost, and they will begin empty */
 	uint16_t synced[RING_MEMBERS_MAX]; /* by position: slots that a member has */

@@ -47,7 +47,7 @@ replication_claims(const struct replication *repl, struct replication_claim *cla
 		add_claim(repl, &list, NULL, REPL_CLAIM_NO_DATA);
 	if (repl->unfreezes)
 		add_claim(repl, &list, NULL, REPL_CLAIM_UNFREEZE);
-	for (uint16_t i = 0; repl->copied && i < repl->peer_count; i++) {
+	for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
 
 		if (peer->id == 0 || peer->boot == 0)

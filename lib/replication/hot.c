@@ -191,7 +191,7 @@ hot_on_listed(struct replication *repl, struct repl_mail *mail)
 	struct reader in = reader_of(job->out, job->out_len);
 	struct hot_key hot;
 
-	while (repl->copied && hot_key_next(&in, &hot))
+	while (repl->replicated && hot_key_next(&in, &hot))
 		for (unsigned n = 0; n < ring_places(table, hot.slot); n++) {
 			struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, hot.slot, n));
 
@@ -262,7 +262,7 @@ hot_on_marked(struct replication *repl, struct repl_mail *mail)
 	struct reader in = reader_of(mail->job.out, mail->job.out_len);
 	struct hot_key hot;
 
-	while (repl->copied && hot_key_next(&in, &hot)) {
+	while (repl->replicated && hot_key_next(&in, &hot)) {
 		struct repl_peer *leader = repl_peer_at(repl, repl_leader(repl, hot.slot));
 
 		/* In other slots this node is not in sync, and the resync brings the key. */
@@ -387,7 +387,7 @@ fetch_next(struct replication *repl, struct now now)
 void
 hot_on_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
-	if (!repl->copied || !repl->named)
+	if (!repl->replicated || !repl->named)
 		return;
 	if (record->body.len > HOT_QUEUE_SIZE) {
 		repl->counters.malformed++;

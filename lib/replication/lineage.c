@@ -47,7 +47,7 @@ add_leaders(struct replication *repl, const struct slot_set *slots, const uint16
 void
 lineage_on_table(struct replication *repl, const uint16_t *boots)
 {
-	const struct slot_set none = { { 0 } }, *known = repl->copied && repl->named ? &repl->whole : &none;
+	const struct slot_set none = { { 0 } }, *known = repl->replicated && repl->named ? &repl->whole : &none;
 
 	for (uint32_t i = 0; i < LINEAGE_MAX; i++)
 		slot_set_keep_all(&repl->lineage.slots[i], known);

@@ -118,7 +118,7 @@ note_synced(struct replication *repl)
 		repl->peers[i].was_synced = repl->peers[i].synced_slots;
 		memset(&repl->peers[i].synced_slots, 0, sizeof repl->peers[i].synced_slots);
 	}
-	for (uint16_t slot = 0; repl->copied && repl->named && slot < SLOT_COUNT; slot++)
+	for (uint16_t slot = 0; repl->replicated && repl->named && slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(table, slot); n++) {
 			uint16_t owner = ring_owner(table, slot, n);
 			struct repl_peer *peer = owner == self || !ring_is_synced(table, slot, n) ? NULL : repl_peer_at(repl, owner);
@@ -153,7 +153,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	bool gone;
 
 	note_synced(repl);
-	if (!repl->copied) { /* each slot has one owner: nobody waits for what is written */
+	if (!repl->replicated) { /* each slot has one owner: nobody waits for what is written */
 		memset(&known, 0xff, sizeof known);
 		partial_forget(repl, &known);
 		return;

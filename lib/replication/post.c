@@ -41,7 +41,7 @@ post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32
 	peer->busy_ns = 0;
 	if (post_acks(repl, peer, post))
 		return true;
-	if (!repl->copied || !repl->named)
+	if (!repl->replicated || !repl->named)
 		return false;
 	return (worker == 0 && (resync_post(repl, now, peer, post) || takeover_post_report(repl, now, peer, post) || repair_post(repl, now, peer, post) ||
 	    compare_post(repl, peer, post))) ||

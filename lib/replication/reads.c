@@ -57,7 +57,7 @@ reads_update_ready(struct replication *repl)
 		return;
 	repl->readable_due = false;
 	ready = (struct slot_set){ { 0 } };
-	for (uint16_t i = 0; repl->copied && repl->named && i < repl->peer_count; i++)
+	for (uint16_t i = 0; repl->replicated && repl->named && i < repl->peer_count; i++)
 		if (repl->peers[i].id != 0 && repl->peers[i].ready)
 			slot_set_add_all(&ready, &repl->peers[i].led);
 	slot_set_keep_all(&ready, &repl->whole);

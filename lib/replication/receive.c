@@ -264,7 +264,7 @@ take_message(struct replication *repl, struct repl_peer *peer, const struct repl
 static bool
 may_follow(const struct replication *repl, const struct repl_record *record)
 {
-	return repl->copied && repl->named && (record->epoch == repl->epoch || MUTATED(&repl->config, OLD_LEADER_FOLLOWED));
+	return repl->replicated && repl->named && (record->epoch == repl->epoch || MUTATED(&repl->config, OLD_LEADER_FOLLOWED));
 }
 
 void

@@ -29,7 +29,7 @@ add_want(struct replication *repl, struct now now, struct view key, uint64_t tag
 	uint16_t slot = slot_of_key(key);
 	struct repl_repair *want = repl->wants;
 
-	if (!repl->copied || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) || repl->want_count == REPL_REPAIRS_MAX)
+	if (!repl->replicated || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) || repl->want_count == REPL_REPAIRS_MAX)
 		return false;
 	while (want->state != REPAIR_FREE)
 		want++;

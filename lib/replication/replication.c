@@ -216,7 +216,7 @@ peers_map(struct replication *repl, uint16_t self)
 	bool near[RING_MEMBERS_MAX] = { false };
 
 	memset(repl->by_position, 0, RING_MEMBERS_MAX * sizeof *repl->by_position);
-	if (!repl->copied)
+	if (!repl->replicated)
 		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; ring_owns(&ring->table, slot, self) && n < ring_places(&ring->table, slot); n++)
@@ -338,12 +338,12 @@ slots_judge(struct replication *repl, uint16_t self, bool follows)
 	memset(&repl->dropped, 0, sizeof repl->dropped);
 	memset(&repl->retaken, 0, sizeof repl->retaken);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		if (repl->copied)
+		if (repl->replicated)
 			slot_judge(repl, slot, self, follows && slot_set_has(&own, slot));
 		else if (self != RING_NOBODY && ring_executor(&repl->ring->table, slot) == self)
 			slot_set_add(&repl->own, slot);
 	}
-	if (!repl->copied)
+	if (!repl->replicated)
 		single_copy_judge(repl);
 	repl->any_frozen = slot_set_any(&repl->frozen);
 	repl->any_no_data = slot_set_any(&repl->no_data);
@@ -430,7 +430,7 @@ leaders_note(struct replication *repl)
 	const struct ring_snapshot *ring = repl->ring;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		repl->before[slot] = repl->copied ? repl_leader(repl, slot) : ring_executor(&ring->table, slot);
+		repl->before[slot] = repl->replicated ? repl_leader(repl, slot) : ring_executor(&ring->table, slot);
 	for (uint16_t i = 0; i < ring->topology.count; i++)
 		repl->before_ids[i] = ring->topology.members[i].id;
 	repl->before_count = ring->topology.count;
@@ -448,7 +448,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 		memset(repl->before, 0xff, sizeof repl->before);
 	repl->ring = ring;
 	repl->epoch = ring->topology.epoch;
-	repl->copied = ring->table.copied;
+	repl->replicated = ring->table.copied;
 	repl->named = table->named;
 	repl->settled = repl->reported = repl->unfreezes = false;
 	for (uint16_t i = 0; i < repl->before_count; i++)
@@ -468,7 +468,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	peers_begin(repl, now, table->follows);
 	partial_on_table(repl, former, table->follows);
 	repl->cleared = !slot_set_any(&repl->vacated);
-	repl->clears_due = repl->copied;
+	repl->clears_due = repl->replicated;
 	takeover_begin(repl, now.mono_ns + table->lease_wait_ns, unfinished, table->follows && !first);
 	hot_on_table(repl);
 	lineage_on_table(repl, table->boots);
@@ -492,7 +492,7 @@ replication_on_settled(struct replication *repl)
 	if (repl->settled)
 		return;
 	repl->settled = true;
-	if (repl->copied)
+	if (repl->replicated)
 		takeover_on_settled(repl);
 }
 
@@ -524,7 +524,7 @@ record_came(struct replication *repl, struct now now, struct repl_peer *peer, co
 		hot_on_record(repl, peer, record); /* advice that holds in any epoch */
 		return;
 	}
-	if (record->epoch != repl->epoch || !repl->copied || !repl->named) {
+	if (record->epoch != repl->epoch || !repl->replicated || !repl->named) {
 		repl->counters.dropped++;
 		return; /* it is said again in the epoch that both of us know */
 	}
@@ -622,7 +622,7 @@ replication_tick(struct replication *repl, struct now now)
 {
 	if (!repl->ring)
 		return;
-	if (repl->copied) {
+	if (repl->replicated) {
 		takeover_tick(repl, now);
 		for (uint16_t i = 0; i < repl->peer_count; i++) {
 			struct repl_peer *peer = &repl->peers[i];
@@ -673,7 +673,7 @@ is_incomplete(const struct replication *repl)
 uint64_t
 replication_deadline(const struct replication *repl, struct now now)
 {
-	if (!repl->copied)
+	if (!repl->replicated)
 		return UINT64_MAX;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		for (uint16_t i = 0; i < repl->peer_count; i++)
@@ -698,7 +698,7 @@ replication_check(const struct replication *repl)
 		CHECK((repl->own.bits[i] & repl->pending.bits[i]) == 0);
 	CHECK(repl->any_pending == slot_set_any(&repl->pending));
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
-		for (uint16_t i = 0; repl->copied && repl->settled && i < repl->peer_count; i++)
+		for (uint16_t i = 0; repl->replicated && repl->settled && i < repl->peer_count; i++)
 			if (repl->peers[i].id != 0 && repl->peers[i].synced)
 				CHECK(repl->peers[i].out[w].safe >= repl->commit[w] || repl->peers[i].out[w].run == 0);
 }

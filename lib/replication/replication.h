@@ -286,8 +286,8 @@ struct replication_counters {
 	uint64_t changes_out, changes_in, bytes_out, bytes_in;
 	uint64_t runs;      /* streams begun anew */
 	uint64_t dropped;   /* messages without room, or of another epoch */
-	uint64_t takeovers, unsure; /* keys that new leaders have staged again */
-	uint64_t fills, filled, fills_broken, malformed;
+	uint64_t takeovers, restaged; /* keys that new leaders have staged again */
+	uint64_t fills, resyncs_done, fills_broken, malformed;
 	uint64_t compared, differences; /* keys of replicas */
 	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
 	uint64_t fills_little; /* of those filled: only what they had missed */
@@ -301,7 +301,7 @@ struct replication {
 	struct replication_config config;
 	const struct ring_snapshot *ring;
 	uint64_t epoch;
-	bool copied, named;
+	bool replicated, named;
 	bool halts;               /* this node is about to stop, and must not be filled: writes would wait for it. Set by whoever runs this */
 	bool paused;              /* owners that are not in sync get no items for now. Set by whoever runs this */
 	bool settled;             /* no worker is in a round that began under an older table */

@@ -175,7 +175,7 @@ note_filled(struct repl_peer *peer, struct now now)
 
 	peer->filled_last = peer->filled;
 	peer->filled_last.number = number;
-	peer->filled_last.little = peer->little;
+	peer->filled_last.partial = peer->little;
 	peer->filled_last.took_ns = now.mono_ns - peer->filled.begun_ns;
 	peer->filled_last.slots = slot_set_count(&peer->filling);
 }
@@ -202,7 +202,7 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 		peer->fill = RESYNC_DONE;
 		note_filled(peer, now);
 		repl->reports_due = true;
-		repl->counters.filled++;
+		repl->counters.resyncs_done++;
 		repl->counters.fills_little += peer->little;
 	}
 }

@@ -114,9 +114,9 @@ send_advance_commit(struct replication *repl)
 		uint64_t upto = store_submitted(repl->config.store, w), commit = repl->commit[w];
 
 		partial_record_writes(repl, w, upto);
-		if (repl->copied && !repl->settled && !MUTATED(&repl->config, COMMIT_UNSETTLED))
+		if (repl->replicated && !repl->settled && !MUTATED(&repl->config, COMMIT_UNSETTLED))
 			continue; /* workers may still write in slots that went to others */
-		for (uint16_t i = 0; repl->copied && i < repl->peer_count; i++)
+		for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++)
 			if (must_have(repl, &repl->peers[i]) && repl->peers[i].out[w].safe < upto)
 				upto = repl->peers[i].out[w].safe;
 		if (repl->any_frozen)

@@ -281,7 +281,7 @@ takeover_begin(struct replication *repl, uint64_t quiet_ns, bool unfinished, boo
 	repl->heir_quiet_ns = follows || repl->before_count == 0 ? repl->old_quiet_ns : quiet_ns;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		repl->needed[w] = 0;
-	for (uint16_t slot = 0; repl->copied && slot < SLOT_COUNT; slot++)
+	for (uint16_t slot = 0; repl->replicated && slot < SLOT_COUNT; slot++)
 		if (slot_set_has(&repl->pending, slot))
 			expect_owners(repl, slot, quiet_ns, follows);
 }
@@ -302,7 +302,7 @@ takeover_queue_restage(struct replication *repl, const struct repl_record *recor
 	}
 	batch->staging = batch->workers;
 	repl_list_add(&repl->again, batch);
-	repl->counters.unsure++;
+	repl->counters.restaged++;
 	return true;
 }
 

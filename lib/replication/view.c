@@ -11,7 +11,7 @@ void
 view_note_under_replicated(struct replication *repl)
 {
 	memset(&repl->scant, 0, sizeof repl->scant);
-	for (uint16_t slot = 0; repl->copied && slot < SLOT_COUNT; slot++)
+	for (uint16_t slot = 0; repl->replicated && slot < SLOT_COUNT; slot++)
 		if (census_is_under_replicated(repl->ring, slot))
 			slot_set_add(&repl->scant, slot);
 	repl->any_scant = slot_set_any(&repl->scant);
@@ -74,9 +74,9 @@ show_fill(const struct replication *repl, struct now now, const struct repl_peer
 	uint64_t so_far_ns = now.mono_ns - peer->filled.begun_ns;
 
 	out->last = peer->filled_last;
-	out->filling = out->missing > 0 && peer->fill >= RESYNC_READING;
+	out->resyncing = out->missing > 0 && peer->fill >= RESYNC_READING;
 	out->left_ns = UINT64_MAX;
-	if (!out->filling)
+	if (!out->resyncing)
 		return;
 	out->permille = progress_of(repl, peer);
 	if (out->permille > 0)
@@ -103,7 +103,7 @@ replication_view(const struct replication *repl, struct now now, struct replicat
 	view->pending = slot_set_count(&repl->pending);
 	view->counters = repl->counters;
 	view->count = 0;
-	for (uint16_t i = 0; repl->copied && i < repl->peer_count; i++) {
+	for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
 		struct replication_replica *out = &view->replicas[view->count];
 
@@ -126,6 +126,6 @@ replication_view_drop_absent(struct replication_view *view, const struct ring_to
 			continue;
 		replica->missing += replica->synced;
 		replica->synced = replica->permille = 0;
-		replica->filling = false;
+		replica->resyncing = false;
 	}
 }

@@ -19,7 +19,7 @@ struct replication_replica {
 	uint32_t synced, missing; /* slots that it has; slots that it is still to get */
 	uint64_t lag;             /* writes that it has not acknowledged */
 	uint64_t lag_ns;          /* so long it has acknowledged nothing, although something waits; 0: nothing does */
-	bool filling;             /* it gets the missing slots now; if not, it is not ready for them or cannot be reached */
+	bool resyncing;             /* it gets the missing slots now; if not, it is not ready for them or cannot be reached */
 	uint32_t permille;        /* of the fill that is under way */
 	uint64_t left_ns;         /* until it is through; UINT64_MAX: not known yet */
 	struct resync_summary last; /* the last fill that went to its end */

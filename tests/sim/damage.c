@@ -69,7 +69,7 @@ damage_replica(const struct replication *copies, struct workers *workers, struct
 bool
 damage_leader(const struct replication *copies, struct workers *workers, struct now now, uint16_t slot)
 {
-	if (!copies->copied || !slot_set_has(&copies->own, slot))
+	if (!copies->replicated || !slot_set_has(&copies->own, slot))
 		return false;
 	for (uint32_t w = 0; w < workers->count; w++)
 		while (shard_evict(store_shard(workers->store, w), &now, SHARD_EVICT_MAX) > 0)

@@ -56,10 +56,10 @@ a_table_says_who_lacks_what(void **state)
 	(void)state;
 	fill_ring(3);
 	census_take(&ring, NULL, &census);
-	assert_true(census.scant == 0 && census.vacant == 0);
+	assert_true(census.under_replicated == 0 && census.vacant == 0);
 	lost = unmark(2);
 	census_take(&ring, NULL, &census);
-	assert_int_equal(census.scant, lost);
+	assert_int_equal(census.under_replicated, lost);
 	assert_int_equal(census.missing[ring_find_id(&ring.topology, 2)], lost);
 	for (uint32_t i = 0; i < NODES; i++)
 		synced += census.synced[i];
@@ -68,10 +68,10 @@ a_table_says_who_lacks_what(void **state)
 	unmark(3);
 	unmark(4);
 	census_take(&ring, NULL, &census);
-	assert_true(census.scant == SLOT_COUNT && census.vacant == SLOT_COUNT);
+	assert_true(census.under_replicated == SLOT_COUNT && census.vacant == SLOT_COUNT);
 	ring.table.copied = false;
 	census_take(&ring, NULL, &census);
-	assert_true(census.scant == 0 && census.vacant == 0);
+	assert_true(census.under_replicated == 0 && census.vacant == 0);
 }
 
 /* --- a leader ------------------------------------------------------------------------------------- */
@@ -210,7 +210,7 @@ a_fill_shows_how_far_it_is(void **state)
 	peer = repl_peer_of(&copies, 2);
 	replication_view(&copies, rig.now, &view);
 	replica = replica_of(&view, 2);
-	assert_true(replica->missing > 0 && replica->synced == 0 && !replica->filling && replica->left_ns == UINT64_MAX);
+	assert_true(replica->missing > 0 && replica->synced == 0 && !replica->resyncing && replica->left_ns == UINT64_MAX);
 	peer->fill = RESYNC_READING;
 	peer->filled.begun_ns = rig.now.mono_ns;
 	for (uint32_t w = 0; w < WORKERS; w++)
@@ -219,7 +219,7 @@ a_fill_shows_how_far_it_is(void **state)
 	peer->out[1].safe_cursor = 500;
 	rig.now.mono_ns += 3 * NS_PER_SEC;
 	replication_view(&copies, rig.now, &view);
-	assert_true(replica->filling && replica->permille == 750 && replica->left_ns == NS_PER_SEC);
+	assert_true(replica->resyncing && replica->permille == 750 && replica->left_ns == NS_PER_SEC);
 }
 
 /* --- what would help ------------------------------------------------------------------------------- */

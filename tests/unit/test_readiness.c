@@ -87,7 +87,7 @@ only_running_processes_count_as_copies(void **state)
 
 		set_presence(THIRD, value);
 		census_take(&ring, &presence, &census);
-		assert_int_equal(census.scant, missing);
+		assert_int_equal(census.under_replicated, missing);
 		assert_int_equal(census.missing[ring_find_id(&ring.topology, THIRD)], missing);
 		assert_int_equal(census.synced[ring_find_id(&ring.topology, SELF)], SLOT_COUNT);
 	}

@@ -315,7 +315,7 @@ put_copies(struct metrics *m, const struct api_view *view)
 	for (int state = REPLICATION_STATUS_NONE; state <= REPLICATION_STATUS_WAITING; state++)
 		exposition_integer(&m->e, replication_status_of(cluster) == (enum replication_status)state,
 		    (const char *const []){ "state", replication_status_name((enum replication_status)state), NULL });
-	put_gauge(m, "slipring_copies_short_slots", view->now.census.scant,
+	put_gauge(m, "slipring_copies_short_slots", view->now.census.under_replicated,
 	    "Hash slots of the cluster with fewer complete copies than cluster.replication_factor says");
 	put_gauge(m, "slipring_copies_led_slots", view->now.copies.own, "Hash slots for whose keys this node answers");
 	put_gauge(m, "slipring_copies_takeover_slots", view->now.copies.pending,

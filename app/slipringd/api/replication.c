@@ -42,7 +42,7 @@ api_replication_is_leader(const struct api_view *view, uint16_t slot, unsigned n
 static json_t *
 resync_json(const struct replication_replica *replica)
 {
-	if (!replica->filling)
+	if (!replica->resyncing)
 		return json_null();
 	return json_pack("{s:f, s:o}", "progress", (double)replica->permille / 1000, "remaining_ms",
 	    replica->left_ns == UINT64_MAX ? json_null() : json_integer((json_int_t)(replica->left_ns / NS_PER_MS)));
@@ -81,7 +81,7 @@ api_replication_status(const struct api_view *view)
 		json_array_append_new(replicas, replica_object(view, &copies->replicas[i]));
 	status = json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:o}",
 	    "state", replication_status_name(replication_status_of(cluster)), "advice",
-	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.scant, "slots_moving",
+	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.under_replicated, "slots_moving",
 	    (json_int_t)view->now.census.moving, "slots_emptied", (json_int_t)cluster->slots_emptied, "paused", copies->paused, "lease_held", api_replication_has_lease(view), "leases_expired",
 	    (json_int_t)cluster->leases_expired, "slots_led", (json_int_t)copies->own + copies->pending, "slots_taking_over",
 	    (json_int_t)copies->pending, "writes_short", (json_int_t)copies->counters.scant_writes, "takeovers",

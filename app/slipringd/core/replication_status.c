@@ -105,15 +105,15 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 	find_unable(cluster, &owners);
 	if (owners < wanted)
 		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, or add nodes",
-		    census->scant, wanted, owners, owners == 1 ? "is" : "are");
+		    census->under_replicated, wanted, owners, owners == 1 ? "is" : "are");
 	else if (dead)
 		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, as %s is dead. They are filled again when it comes back, or on other "
-		    "nodes after cluster.dead_delay", census->scant, wanted, dead->id);
+		    "nodes after cluster.dead_delay", census->under_replicated, wanted, dead->id);
 	else if (suspected)
 		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
-		    census->scant, wanted, suspected->id);
+		    census->under_replicated, wanted, suspected->id);
 	else
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies yet, and are being filled", census->scant, wanted);
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies yet, and are being filled", census->under_replicated, wanted);
 	return owners < wanted;
 }
 
@@ -137,7 +137,7 @@ replication_status_advice(const struct cluster_view *cluster, const struct censu
 	text[0] = '\0';
 	if (replication_status_of(cluster) == REPLICATION_STATUS_WAITING)
 		return advise_waiting(cluster, text);
-	return replication_status_of(cluster) == REPLICATION_STATUS_KEPT && (census->scant > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
+	return replication_status_of(cluster) == REPLICATION_STATUS_KEPT && (census->under_replicated > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
 }
 
 bool

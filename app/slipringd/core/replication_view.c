@@ -27,7 +27,7 @@ state_of(const struct cluster_view *cluster, const struct census *census)
 	case REPLICATION_STATUS_WAITING:
 		return CORE_REPLICATION_WAITING;
 	case REPLICATION_STATUS_KEPT:
-		return census->scant > 0 ? CORE_REPLICATION_DEGRADED : CORE_REPLICATION_COMPLETE;
+		return census->under_replicated > 0 ? CORE_REPLICATION_DEGRADED : CORE_REPLICATION_COMPLETE;
 	default:
 		return CORE_REPLICATION_OFF;
 	}
@@ -155,14 +155,14 @@ log_resyncs(struct core *core, const struct replication_view *copies)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
-	for (uint16_t i = 0; core->replication_logged.filled != copies->counters.filled && i < copies->count; i++) {
+	for (uint16_t i = 0; core->replication_logged.filled != copies->counters.resyncs_done && i < copies->count; i++) {
 		const struct replication_replica *replica = &copies->replicas[i];
 
 		if (replica->last.number > 0 && replica->last.begun_ns + replica->last.took_ns > core->replication_logged.filled_ns)
 			log_limited(&limit, LOG_LEVEL_INFO, "copies: %s has %s of %u slots from this node: %.1f MB in %.2f s", name_of(core, replica->id),
-			    replica->last.little ? "what it missed" : "the keys", replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
+			    replica->last.partial ? "what it missed" : "the keys", replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
 	}
-	core->replication_logged.filled = copies->counters.filled;
+	core->replication_logged.filled = copies->counters.resyncs_done;
 	core->replication_logged.filled_ns = core->now.mono_ns;
 }
 
