@@ -599,7 +599,7 @@ stack_print_key(struct sim *sim, const char *name)
 			continue;
 		printf("%10.3f n%u: %s slot %u epoch %u%s%s, owners", (double)sim->now_ns / 1e9, i + 1u, name, slot, ring->epoch,
 		    slot_set_has(&ring->own, slot) ? " own" : "",
-		    slot_set_has(&n->process.logic.replication.whole, slot) ? " whole" : "");
+		    slot_set_has(&n->process.logic.replication.complete, slot) ? " whole" : "");
 		for (unsigned k = 0; k < ring_places(&ring->snapshot.table, slot); k++)
 			printf(" n%u%s", sim_find(sim, ring->snapshot.topology.members[ring_owner(&ring->snapshot.table, slot, k)].id) + 1u,
 			    ring_is_synced(&ring->snapshot.table, slot, k) ? "*" : "");
