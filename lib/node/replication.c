@@ -64,7 +64,7 @@ note_busy_links(struct node_logic *logic)
 	for (uint16_t i = 0; i < logic->replication.peer_count; i++) {
 		struct repl_peer *peer = &logic->replication.peers[i];
 
-		if (peer->id != 0 && (peer->synced || peer->lacks))
+		if (peer->id != 0 && (peer->synced || peer->needs_resync))
 			peer->bulk_ns = cluster_bulk_ns(logic->config.cluster, peer->id);
 	}
 }

@@ -14,7 +14,7 @@ add_claim(const struct replication *repl, struct claim_list *list, const struct 
 		return;
 	list->claims[list->count++] = (struct replication_claim){ .id = peer ? peer->id : repl->config.self,
 		.boot = peer ? peer->boot : 0, .kind = kind, .epoch = repl->epoch,
-		.slots = peer && kind == REPL_CLAIM_RESYNCED ? &peer->filling : NULL };
+		.slots = peer && kind == REPL_CLAIM_RESYNCED ? &peer->resync_slots : NULL };
 }
 
 static bool
@@ -35,7 +35,7 @@ is_reported_silent(const struct replication *repl, const struct repl_peer *peer)
 {
 	if (peer->silent)
 		return true;
-	return peer->fill == RESYNC_CLEARING && peer->unreachable && !peer->synced && has_silent_replica(repl);
+	return peer->resync == RESYNC_CLEARING && peer->unreachable && !peer->synced && has_silent_replica(repl);
 }
 
 uint32_t
@@ -54,7 +54,7 @@ replication_claims(const struct replication *repl, struct replication_claim *cla
 			continue;
 		if (is_reported_silent(repl, peer))
 			add_claim(repl, &list, peer, REPL_CLAIM_SILENT);
-		else if (peer->fill == RESYNC_DONE && repl->fills_told)
+		else if (peer->resync == RESYNC_DONE && repl->resyncs_claimed)
 			add_claim(repl, &list, peer, REPL_CLAIM_RESYNCED);
 	}
 	return list.count;

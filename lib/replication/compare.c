@@ -203,7 +203,7 @@ compare_on_posted(struct replication *repl, struct repl_peer *peer, enum repl_ki
 static bool
 has_work(const struct replication *repl, const struct repl_peer *peer)
 {
-	return peer->id != 0 && (peer->synced || peer->leads) && peer->fill == RESYNC_NONE && !repl->any_pending;
+	return peer->id != 0 && (peer->synced || peer->leads) && peer->resync == RESYNC_NONE && !repl->any_pending;
 }
 
 void

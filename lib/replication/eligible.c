@@ -37,7 +37,7 @@ eligible_keeps_in_doubt(const struct replication *repl, const struct change *cha
 bool
 eligible_is_refusal_for(const struct repl_peer *peer, const struct store_change *change)
 {
-	return change->kind == CHANGE_OUTCOME && peer->fill >= RESYNC_READING &&
+	return change->kind == CHANGE_OUTCOME && peer->resync >= RESYNC_READING &&
 	    slot_set_has(&peer->eligible, change->slot) && level_has_refused(change->outcome->status);
 }
 

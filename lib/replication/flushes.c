@@ -58,7 +58,7 @@ find(const struct replication *repl)
 
 		while (change_next(&in, &change))
 			if (change_is_flush(&change) && change.kind != CHANGE_FLUSH_LATER) {
-				take(repl->below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
+				take(repl->flushed_below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
 				any = true;
 			}
 	}
@@ -95,7 +95,7 @@ flushes_compose(const struct replication *repl, struct writer *out)
 	if (!find(repl))
 		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = repl->below[slot] };
+		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = repl->flushed_below[slot] };
 		struct slot_set slots;
 
 		if (flush.version == 0)
@@ -103,9 +103,9 @@ flushes_compose(const struct replication *repl, struct writer *out)
 		memset(&slots, 0, sizeof slots);
 		flush.key = view_of((const uint8_t *)&slots, sizeof slots);
 		for (uint32_t other = slot; other < SLOT_COUNT; other++)
-			if (repl->below[other] == flush.version) {
+			if (repl->flushed_below[other] == flush.version) {
 				slot_set_add(&slots, (uint16_t)other);
-				repl->below[other] = 0;
+				repl->flushed_below[other] = 0;
 			}
 		change_compose(out, &flush);
 	}

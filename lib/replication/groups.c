@@ -30,7 +30,7 @@ workers_staging(const struct replication *repl)
 {
 	uint32_t workers = 0;
 
-	for (const struct repl_batch *batch = repl->again.first; batch; batch = batch->next)
+	for (const struct repl_batch *batch = repl->restage.first; batch; batch = batch->next)
 		workers |= batch->staging;
 	return workers;
 }

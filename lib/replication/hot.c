@@ -268,7 +268,7 @@ hot_on_marked(struct replication *repl, struct repl_mail *mail)
 		/* In other slots this node is not in sync, and the resync brings the key. */
 		if (slot_set_has(&repl->own, hot.slot) || slot_set_has(&repl->pending, hot.slot))
 			queue_add(repl, &repl->hot.lacking, &hot);
-		else if (leader && slot_set_has(&repl->whole, hot.slot))
+		else if (leader && slot_set_has(&repl->complete, hot.slot))
 			queue_add(repl, &leader->hot.missing, &hot);
 	}
 	repl->hot.mark_count--;
@@ -335,7 +335,7 @@ static void
 resend_next(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	struct hot_peer *hot = &peer->hot;
-	bool may_resend = repl_is_ready(repl) && peer->synced && peer->fill == RESYNC_NONE;
+	bool may_resend = repl_is_ready(repl) && peer->synced && peer->resync == RESYNC_NONE;
 
 	if (hot->resent_len > 0)
 		hot->resend_ns = later(hot->resend_ns, now.mono_ns) + transfer_ns(hot->resent_len);

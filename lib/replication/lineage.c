@@ -33,7 +33,7 @@ add_leaders(struct replication *repl, const struct slot_set *slots, const uint16
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		for (uint64_t left = slots->bits[word]; left != 0; left &= left - 1) {
 			uint16_t slot = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(left));
-			uint16_t leader = before ? repl->before[slot] : repl_leader(repl, slot);
+			uint16_t leader = before ? repl->former_leaders[slot] : repl_leader(repl, slot);
 
 			if (leader == RING_NOBODY || boots[leader] == 0)
 				continue;
@@ -47,13 +47,13 @@ add_leaders(struct replication *repl, const struct slot_set *slots, const uint16
 void
 lineage_on_table(struct replication *repl, const uint16_t *boots)
 {
-	const struct slot_set none = { { 0 } }, *known = repl->replicated && repl->named ? &repl->whole : &none;
+	const struct slot_set none = { { 0 } }, *known = repl->replicated && repl->named ? &repl->complete : &none;
 
 	for (uint32_t i = 0; i < LINEAGE_MAX; i++)
 		slot_set_keep_all(&repl->lineage.slots[i], known);
-	if (repl->before_count > 0)
-		add_leaders(repl, known, repl->before_boots, true);
+	if (repl->former_count > 0)
+		add_leaders(repl, known, repl->former_boots, true);
 	for (uint32_t i = 0; i < RING_MEMBERS_MAX; i++)
-		repl->before_boots[i] = boots && i < repl->ring->topology.count ? boots[i] : 0;
-	add_leaders(repl, known, repl->before_boots, false);
+		repl->former_boots[i] = boots && i < repl->ring->topology.count ? boots[i] : 0;
+	add_leaders(repl, known, repl->former_boots, false);
 }

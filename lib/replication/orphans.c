@@ -25,7 +25,7 @@ drop_duplicates(struct replication *repl, struct repl_batch *batch)
 	for (; change_next(&in, &change); from = in.at) {
 		if (!change_is_flush(&change)) {
 			uint64_t name[CHANGE_OUTCOME_NAME_WORDS];
-			uint64_t digest = store_digest(repl->config.store, change_name(&change, batch->doubt, name));
+			uint64_t digest = store_digest(repl->config.store, change_name(&change, batch->doubted, name));
 
 			if (seen_has(repl->orphans_seen, repl->epoch, digest))
 				continue;

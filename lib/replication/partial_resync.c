@@ -19,30 +19,30 @@ add_absence(struct replication *repl, struct repl_absence *away)
 		memset(&away->slots, 0, sizeof away->slots);
 		return;
 	}
-	slot_set_add_all(&repl->noted, &away->slots);
-	repl->noted_from = away->from < repl->noted_from ? away->from : repl->noted_from;
-	repl->notes = true;
+	slot_set_add_all(&repl->recorded, &away->slots);
+	repl->recorded_from = away->from < repl->recorded_from ? away->from : repl->recorded_from;
+	repl->recording = true;
 }
 
 /* In which slots keys are noted. */
 static void
 judge(struct replication *repl)
 {
-	memset(&repl->noted, 0, sizeof repl->noted);
-	repl->notes = false;
-	repl->noted_from = UINT64_MAX;
-	add_absence(repl, &repl->away);
+	memset(&repl->recorded, 0, sizeof repl->recorded);
+	repl->recording = false;
+	repl->recorded_from = UINT64_MAX;
+	add_absence(repl, &repl->absence);
 	for (uint16_t i = 0; i < repl->peer_count; i++)
 		if (repl->peers[i].id != 0)
-			add_absence(repl, &repl->peers[i].away);
+			add_absence(repl, &repl->peers[i].absence);
 }
 
 void
 partial_forget(struct replication *repl, const struct slot_set *slots)
 {
-	slot_set_remove_all(&repl->away.slots, slots);
+	slot_set_remove_all(&repl->absence.slots, slots);
 	for (uint16_t i = 0; i < repl->peer_count; i++)
-		slot_set_remove_all(&repl->peers[i].away.slots, slots);
+		slot_set_remove_all(&repl->peers[i].absence.slots, slots);
 	judge(repl);
 }
 
@@ -60,24 +60,24 @@ partial_record_change(struct replication *repl, const struct change *change)
 		partial_forget(repl, &flushed);
 		return;
 	}
-	if ((change->kind != CHANGE_SET && change->kind != CHANGE_DELETE) || !slot_set_has(&repl->noted, change->slot))
+	if ((change->kind != CHANGE_SET && change->kind != CHANGE_DELETE) || !slot_set_has(&repl->recorded, change->slot))
 		return;
 	backlog_add(&repl->backlog, change->slot, change->key);
-	if (repl->backlog.first > repl->noted_from)
+	if (repl->backlog.first > repl->recorded_from)
 		judge(repl);
 }
 
 void
 partial_record_writes(struct replication *repl, uint32_t worker, uint64_t upto)
 {
-	for (uint64_t number = repl->noted_upto[worker] + 1; repl->notes && number <= upto; number++) {
+	for (uint64_t number = repl->recorded_upto[worker] + 1; repl->recording && number <= upto; number++) {
 		struct store_change told;
 
 		store_change(repl->config.store, worker, number, &told);
 		if (told.kind != CHANGE_NOTHING && told.item)
 			partial_record_change(repl, &(struct change){ .kind = told.kind, .slot = told.slot, .key = item_key(told.item) });
 	}
-	repl->noted_upto[worker] = upto;
+	repl->recorded_upto[worker] = upto;
 }
 
 static void
@@ -87,7 +87,7 @@ note_list(struct replication *repl, const struct repl_list *list)
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
-		while (repl->notes && change_next(&in, &change))
+		while (repl->recording && change_next(&in, &change))
 			partial_record_change(repl, &change);
 	}
 }
@@ -99,9 +99,9 @@ note_unsure(struct replication *repl)
 	note_list(repl, &repl->orphans);
 	for (uint16_t i = 0; i < repl->peer_count; i++)
 		for (uint32_t s = 0; s < WORKER_MAX; s++)
-			note_list(repl, &repl->peers[i].in[s].unsure);
+			note_list(repl, &repl->peers[i].in[s].in_doubt);
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
-		repl->noted_upto[w] = repl->commit[w];
+		repl->recorded_upto[w] = repl->commit[w];
 }
 
 /* --- tables ---------------------------------------------------------------------------------------- */
@@ -125,7 +125,7 @@ note_synced(struct replication *repl)
 
 			if (peer)
 				slot_set_add(&peer->synced_slots, slot);
-			else if (owner == self && ring_is_synced(table, slot, n) && slot_set_has(&repl->whole, slot) && !slot_set_has(&repl->vacated, slot))
+			else if (owner == self && ring_is_synced(table, slot, n) && slot_set_has(&repl->complete, slot) && !slot_set_has(&repl->vacated, slot))
 				slot_set_add(&repl->synced, slot);
 		}
 }
@@ -160,7 +160,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	}
 	slot_set_remove_all(&known, &repl->dropped);
 	slot_set_remove_all(&known, &repl->vacated);
-	gone = absence_judge(repl, &repl->away, &had, &repl->synced, &known, former);
+	gone = absence_judge(repl, &repl->absence, &had, &repl->synced, &known, former);
 	known = repl->synced;
 	slot_set_keep_all(&known, &had);
 	if (!follows)
@@ -168,7 +168,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		struct repl_peer *peer = &repl->peers[i];
 
-		gone |= absence_judge(repl, &peer->away, &peer->was_synced, &peer->synced_slots, &known, former);
+		gone |= absence_judge(repl, &peer->absence, &peer->was_synced, &peer->synced_slots, &known, former);
 	}
 	judge(repl);
 	if (gone && !MUTATED(&repl->config, BACKLOG_WITHOUT_TAIL))
@@ -186,10 +186,10 @@ can_make_good(const struct replication *repl, const struct repl_absence *away, c
 bool
 partial_compose_in_doubt(const struct replication *repl, const struct slot_set *slots, struct writer *out)
 {
-	uint64_t position = repl->away.from;
+	uint64_t position = repl->absence.from;
 	struct change name = { .kind = CHANGE_DELETE };
 
-	if (!can_make_good(repl, &repl->away, slots))
+	if (!can_make_good(repl, &repl->absence, slots))
 		return false;
 	while (!out->failed && backlog_next(&repl->backlog, &position, repl->backlog.end, &name.slot, &name.key))
 		if (slot_set_has(slots, name.slot) && !MUTATED(&repl->config, BACKLOG_WITHOUT_OWN))
@@ -202,7 +202,7 @@ partial_can_keep(const struct replication *repl, const struct slot_set *slots, u
 {
 	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 
-	return repl->away.epoch == epoch && partial_compose_in_doubt(repl, slots, &out);
+	return repl->absence.epoch == epoch && partial_compose_in_doubt(repl, slots, &out);
 }
 
 /* --- its leader ---------------------------------------------------------------------------------------- */
@@ -210,7 +210,7 @@ partial_can_keep(const struct replication *repl, const struct slot_set *slots, u
 bool
 partial_is_possible(const struct replication *repl, const struct repl_peer *peer)
 {
-	return can_make_good(repl, &peer->away, &peer->missing);
+	return can_make_good(repl, &peer->absence, &peer->missing);
 }
 
 bool
@@ -220,12 +220,12 @@ partial_on_in_doubt(struct replication *repl, struct repl_peer *peer, struct vie
 	struct change name;
 
 	while (change_next(&in, &name))
-		if (name.kind == CHANGE_DELETE && slot_set_has(&peer->filling, name.slot))
+		if (name.kind == CHANGE_DELETE && slot_set_has(&peer->resync_slots, name.slot))
 			backlog_add(&repl->backlog, name.slot, name.key);
-	peer->names_end = repl->backlog.end;
+	peer->backlog_end = repl->backlog.end;
 	repl->counters.malformed += in.failed;
 	judge(repl);
-	return !in.failed && can_make_good(repl, &peer->away, &peer->filling);
+	return !in.failed && can_make_good(repl, &peer->absence, &peer->resync_slots);
 }
 
 bool
@@ -238,8 +238,8 @@ partial_read_keys(struct replication *repl, const struct repl_peer *peer, uint32
 	if (position < repl->backlog.first)
 		return false;
 	name.version = position | REPL_CURSOR_BACKLOG;
-	for (uint32_t steps = REPL_NAMES_STEPS; steps > 0 && backlog_next(&repl->backlog, &position, peer->names_end, &name.slot, &name.key); steps--) {
-		if (slot_set_has(&peer->filling, name.slot) && slot_worker(name.slot, repl->config.worker_count) == worker) {
+	for (uint32_t steps = REPL_NAMES_STEPS; steps > 0 && backlog_next(&repl->backlog, &position, peer->backlog_end, &name.slot, &name.key); steps--) {
+		if (slot_set_has(&peer->resync_slots, name.slot) && slot_worker(name.slot, repl->config.worker_count) == worker) {
 			if (change_len(&name) > writer_left(&out)) {
 				position = name.version & ~REPL_CURSOR_BACKLOG;
 				break;
@@ -250,6 +250,6 @@ partial_read_keys(struct replication *repl, const struct repl_peer *peer, uint32
 	}
 	job->kind = REPL_JOB_READ_KEYS;
 	job->changes = view_of(room, (uint32_t)(out.at - room));
-	job->cursor = position < peer->names_end ? position | REPL_CURSOR_BACKLOG : REPL_JOB_OUTCOMES;
+	job->cursor = position < peer->backlog_end ? position | REPL_CURSOR_BACKLOG : REPL_JOB_OUTCOMES;
 	return true;
 }

@@ -19,10 +19,10 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 {
 	uint8_t *at = repl->scratch;
 
-	if (peer->owes == 0)
+	if (peer->acks_due == 0)
 		return false;
-	repl->posting = (struct repl_posting){ .peer = peer, .kind = REPL_APPLIED, .acks = peer->owes };
-	for (uint32_t left = peer->owes; left != 0; left &= left - 1, at += REPL_HEAD_LEN) {
+	repl->posting = (struct repl_posting){ .peer = peer, .kind = REPL_APPLIED, .acks = peer->acks_due };
+	for (uint32_t left = peer->acks_due; left != 0; left &= left - 1, at += REPL_HEAD_LEN) {
 		uint32_t stream = (uint32_t)__builtin_ctz(left);
 		const struct repl_inflow *inflow = &peer->in[stream];
 
@@ -78,7 +78,7 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	if (!taken) {
 		peer->busy_ns = now.mono_ns + BUSY_NS;
 		if (posting->kind == REPL_IN_DOUBT)
-			peer->unsure_ns = now.mono_ns + orphans_pause_ns(repl);
+			peer->report_ns = now.mono_ns + orphans_pause_ns(repl);
 		if (posting->numbered)
 			send_start_timeout(&peer->out[posting->stream], now);
 		return;
@@ -88,12 +88,12 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 		send_on_posted(repl, now);
 		break;
 	case REPL_APPLIED:
-		peer->owes &= ~posting->acks;
+		peer->acks_due &= ~posting->acks;
 		break;
 	case REPL_IN_DOUBT:
 		peer->part = posting->last ? 0 : peer->part + 1;
 		peer->skip = posting->last ? 0 : posting->keys;
-		peer->unsure_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + orphans_pause_ns(repl) : 0;
+		peer->report_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + orphans_pause_ns(repl) : 0;
 		break;
 	case REPL_HELD:
 	case REPL_DIFFERS:
@@ -111,10 +111,10 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 		peer->clear_run = 0;
 		break;
 	case REPL_COMPLETE_ACK:
-		peer->whole_run = 0;
+		peer->complete_run = 0;
 		break;
 	default:
-		peer->fill_ns = now.mono_ns + ASK_AGAIN_NS;
+		peer->resync_due_ns = now.mono_ns + ASK_AGAIN_NS;
 	}
 }
 

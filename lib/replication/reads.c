@@ -60,7 +60,7 @@ reads_update_ready(struct replication *repl)
 	for (uint16_t i = 0; repl->replicated && repl->named && i < repl->peer_count; i++)
 		if (repl->peers[i].id != 0 && repl->peers[i].ready)
 			slot_set_add_all(&ready, &repl->peers[i].led);
-	slot_set_keep_all(&ready, &repl->whole);
+	slot_set_keep_all(&ready, &repl->complete);
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		atomic_store_explicit(&repl->readable.ready[word], ready.bits[word], memory_order_release);
 }

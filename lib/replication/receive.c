@@ -53,11 +53,11 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 	while (change_next(&in, &change)) {
 		if (peer && change_names_slots(change.kind))
 			flushes_restrict(&change, &peer->led);
-		if (repl->notes)
+		if (repl->recording)
 			partial_record_change(repl, &change);
 		batch->compares |= change.kind == CHANGE_COMPARE; /* a message of these has no others */
-		if (!change_is_flush(&change) && !batch->compares && batch->mark != 0)
-			replica_note(&repl->readable, change.slot, batch->mark);
+		if (!change_is_flush(&change) && !batch->compares && batch->position != 0)
+			replica_note(&repl->readable, change.slot, batch->position);
 		if (!change_is_flush(&change))
 			batch->workers |= 1u << slot_worker(change.slot, repl->config.worker_count);
 		else if ((peer && change_names_slots(change.kind)) || note_flushed(repl, peer, batch))
@@ -100,11 +100,11 @@ settle_line(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 		struct repl_batch *batch = repl_list_take(&inflow->line);
 
 		inflow->applied = batch->message;
-		peer->owes |= 1u << stream;
+		peer->acks_due |= 1u << stream;
 		if (batch->compares)
 			compare_on_applied(repl, peer, batch);
 		else
-			repl_list_add(&inflow->unsure, batch);
+			repl_list_add(&inflow->in_doubt, batch);
 	}
 }
 
@@ -167,10 +167,10 @@ receive_reset(struct replication *repl, struct repl_inflow *inflow, bool all)
 			continue;
 		}
 		batch->workers = 0;
-		repl_list_add(&inflow->unsure, batch);
+		repl_list_add(&inflow->in_doubt, batch);
 	}
 	if (all)
-		takeover_add_orphans(repl, &inflow->unsure, RING_NOBODY);
+		takeover_add_orphans(repl, &inflow->in_doubt, RING_NOBODY);
 	inflow->next = 1;
 	inflow->run = all ? 0 : inflow->run;
 	inflow->behind = false;
@@ -182,8 +182,8 @@ forget_committed(struct replication *repl, struct repl_inflow *inflow, uint64_t 
 {
 	if (MUTATED(&repl->config, UNSURE_FORGOTTEN))
 		committed = UINT64_MAX;
-	while (inflow->unsure.first && inflow->unsure.first->upto <= committed && inflow->unsure.first->out == 0)
-		repl_batch_give(repl, repl_list_take(&inflow->unsure));
+	while (inflow->in_doubt.first && inflow->in_doubt.first->upto <= committed && inflow->in_doubt.first->out == 0)
+		repl_batch_give(repl, repl_list_take(&inflow->in_doubt));
 }
 
 /* Keeps a message that came before others, in the order of numbers. */
@@ -218,8 +218,8 @@ take_next(struct replication *repl, struct repl_peer *peer, struct repl_inflow *
 		repl->counters.resync_pages_in++;
 		repl->counters.resync_bytes_in += batch->len;
 	}
-	peer->owes |= (uint32_t)batch->more << (inflow - peer->in); /* the leader hears that its group is arriving */
-	batch->mark = reads_position(repl, peer, (uint32_t)(inflow - peer->in), batch->upto);
+	peer->acks_due |= (uint32_t)batch->more << (inflow - peer->in); /* the leader hears that its group is arriving */
+	batch->position = reads_position(repl, peer, (uint32_t)(inflow - peer->in), batch->upto);
 	if (!receive_assign_workers(repl, peer, batch)) {
 		repl_batch_give(repl, batch);
 		return false;
@@ -238,7 +238,7 @@ take_message(struct replication *repl, struct repl_peer *peer, const struct repl
 	struct repl_batch *batch;
 
 	if (record->message < inflow->next) { /* its acknowledgement was lost */
-		peer->owes |= 1u << record->stream;
+		peer->acks_due |= 1u << record->stream;
 		return;
 	}
 	batch = repl_batch_take(repl, record);
@@ -278,15 +278,15 @@ receive_on_changes(struct replication *repl, struct repl_peer *peer, const struc
 			return; /* it will hear of the newer table, and begin anew; or this one means a former life of ours */
 		inflow->run = record->run;
 		inflow->behind = true;
-		peer->owes |= 1u << record->stream;
+		peer->acks_due |= 1u << record->stream;
 		return;
 	}
 	if (record->run < inflow->run || record->run <= peer->void_run)
 		return;
-	peer->half |= record->message > 0 && !(record->flags & REPL_READY) && !peer->ready;
+	peer->sent_before_ready |= record->message > 0 && !(record->flags & REPL_READY) && !peer->ready;
 	if ((record->flags & REPL_READY) && !peer->ready) {
 		peer->ready = repl->readable_due = true;
-		peer->half = false;
+		peer->sent_before_ready = false;
 		takeover_sweep_orphans(repl);
 	}
 	if (record->message > 0 && (record->run > inflow->run || inflow->behind)) {

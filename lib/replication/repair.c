@@ -27,9 +27,9 @@ static bool
 add_want(struct replication *repl, struct now now, struct view key, uint64_t tag, bool background)
 {
 	uint16_t slot = slot_of_key(key);
-	struct repl_repair *want = repl->wants;
+	struct repl_repair *want = repl->repairs;
 
-	if (!repl->replicated || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) || repl->want_count == REPL_REPAIRS_MAX)
+	if (!repl->replicated || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) || repl->repair_count == REPL_REPAIRS_MAX)
 		return false;
 	while (want->state != REPAIR_FREE)
 		want++;
@@ -43,7 +43,7 @@ add_want(struct replication *repl, struct now now, struct view key, uint64_t tag
 	want->background = background;
 	want->after = store_submitted(repl->config.store, slot_worker(slot, repl->config.worker_count));
 	want->deadline_ns = now.mono_ns + WANT_PATIENCE_NS;
-	repl->want_count++;
+	repl->repair_count++;
 	return true;
 }
 
@@ -57,7 +57,7 @@ bool
 repair_hot_key(struct replication *repl, struct now now, struct view key)
 {
 	/* Half of the entries stay free for reads that clients wait for. */
-	return repl->want_count < REPL_REPAIRS_MAX / 2 && add_want(repl, now, key, 0, true);
+	return repl->repair_count < REPL_REPAIRS_MAX / 2 && add_want(repl, now, key, 0, true);
 }
 
 static void
@@ -66,17 +66,17 @@ free_want(struct replication *repl, struct repl_repair *want)
 	repl_batch_give(repl, want->name);
 	want->name = NULL;
 	want->state = REPAIR_FREE;
-	repl->want_count--;
+	repl->repair_count--;
 }
 
 /* The first one behind `want`; NULL: there is none. */
 static struct repl_repair *
 next_want(struct replication *repl, struct repl_repair *want)
 {
-	want = want ? want + 1 : repl->wants;
-	while (repl->want_count > 0 && want < repl->wants + REPL_REPAIRS_MAX && want->state == REPAIR_FREE)
+	want = want ? want + 1 : repl->repairs;
+	while (repl->repair_count > 0 && want < repl->repairs + REPL_REPAIRS_MAX && want->state == REPAIR_FREE)
 		want++;
-	return repl->want_count > 0 && want < repl->wants + REPL_REPAIRS_MAX ? want : NULL;
+	return repl->repair_count > 0 && want < repl->repairs + REPL_REPAIRS_MAX ? want : NULL;
 }
 
 bool
@@ -164,7 +164,7 @@ store(struct replication *repl, struct repl_repair *want, const struct change *c
 	repl_batch_give(repl, want->name);
 	want->name = found;
 	want->state = REPAIR_STORING;
-	mail->want = want;
+	mail->repair = want;
 	mail->job.changes = view_of(found->bytes, found->len);
 	mail->job.leader_ms = wall_ms;
 	mail->job.written = want->after;
@@ -193,7 +193,7 @@ take_found(struct replication *repl, const struct repl_record *record)
 void
 repair_on_stored(struct replication *repl, struct repl_mail *mail)
 {
-	mail->want->state = REPAIR_DONE;
+	mail->repair->state = REPAIR_DONE;
 	repl_mail_give(repl, mail);
 }
 

@@ -19,12 +19,12 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	repl->readable.committed = calloc((size_t)config->peers_max * WORKER_MAX, sizeof *repl->readable.committed);
 	repl->read_buffers = calloc(REPL_READS_MAX, LINK_MESSAGE_MAX + REPL_NAMES_LEN);
 	repl->scratch = calloc(1, LINK_MESSAGE_MAX);
-	repl->below = calloc(SLOT_COUNT, sizeof *repl->below);
+	repl->flushed_below = calloc(SLOT_COUNT, sizeof *repl->flushed_below);
 	repl->orphans_seen = calloc(1, sizeof *repl->orphans_seen);
 	if (repl->orphans_seen && blocks_init(&repl->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
 	    backlog_init(&repl->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
 	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) &&
-	    repl->peers && repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch && repl->below)
+	    repl->peers && repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch && repl->flushed_below)
 		return true;
 	replication_deinit(repl);
 	return false;
@@ -42,7 +42,7 @@ replication_deinit(struct replication *repl)
 	free(repl->by_position);
 	free(repl->read_buffers);
 	free(repl->scratch);
-	free(repl->below);
+	free(repl->flushed_below);
 	free(repl->orphans_seen);
 }
 
@@ -144,9 +144,9 @@ repl_peer_of(const struct replication *repl, uint64_t id)
 uint16_t
 repl_former_leader(const struct replication *repl, uint16_t slot)
 {
-	uint16_t before = repl->before[slot];
+	uint16_t before = repl->former_leaders[slot];
 
-	return before == RING_NOBODY ? RING_NOBODY : repl->before_now[before];
+	return before == RING_NOBODY ? RING_NOBODY : repl->former_positions[before];
 }
 
 /* Another life of the same node, or another node: nothing that was under way counts. */
@@ -163,16 +163,16 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	compare_forget(repl, peer);
 	repair_forget(repl, peer);
 	hot_forget(repl, peer);
-	repl->half |= peer->half;
-	peer->half = false;
+	repl->sent_before_ready |= peer->sent_before_ready;
+	peer->sent_before_ready = false;
 	peer->boot = peer->busy_ns = 0;
-	peer->fill = RESYNC_NONE;
-	peer->filled = peer->filled_last = (struct resync_summary){ 0 };
-	peer->silent = peer->ready = peer->ready_told = peer->little = peer->keeps = false;
+	peer->resync = RESYNC_NONE;
+	peer->summary = peer->last_summary = (struct resync_summary){ 0 };
+	peer->silent = peer->ready = peer->ready_sent = peer->partial = peer->keeps_items = false;
 	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
-	memset(&peer->away.slots, 0, sizeof peer->away.slots);
-	peer->clearing = peer->cleared = peer->clear_run = peer->whole_run = peer->void_run = 0;
-	peer->owes = 0;
+	memset(&peer->absence.slots, 0, sizeof peer->absence.slots);
+	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;
+	peer->acks_due = 0;
 }
 
 /* The peer of this id, or a free one. */
@@ -274,10 +274,10 @@ data_judge(struct replication *repl, uint16_t slot, unsigned rank, bool counted)
 	if (!counted) {
 		/* A resync that has ended stays valid under the same leader, which keeps sending its writes. */
 		if (was_counted || rank == RING_OWNERS_MAX || !is_leader_same(repl, slot))
-			slot_set_remove(&repl->whole, slot);
+			slot_set_remove(&repl->complete, slot);
 		slot_set_put(&repl->blank, slot, table->synced[slot] == 0);
 	}
-	if (!counted || slot_set_has(&repl->whole, slot)) {
+	if (!counted || slot_set_has(&repl->complete, slot)) {
 		slot_set_remove(&repl->no_data, slot);
 		return;
 	}
@@ -320,7 +320,7 @@ slot_judge(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 static void
 single_copy_judge(struct replication *repl)
 {
-	repl->whole = repl->own;
+	repl->complete = repl->own;
 	memset(&repl->blank, 0xff, sizeof repl->blank);
 	memset(&repl->no_data, 0, sizeof repl->no_data);
 	memset(&repl->eligible, 0, sizeof repl->eligible);
@@ -360,7 +360,7 @@ replicas_judge(struct replication *repl, uint16_t self)
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		struct repl_peer *peer = &repl->peers[i];
 
-		peer->synced = peer->leads = peer->lacks = false;
+		peer->synced = peer->leads = peer->needs_resync = false;
 		memset(&peer->led, 0, sizeof peer->led);
 		memset(&peer->wanted, 0, sizeof peer->wanted);
 		memset(&peer->missing, 0, sizeof peer->missing);
@@ -371,7 +371,7 @@ replicas_judge(struct replication *repl, uint16_t self)
 
 		if (leader)
 			slot_set_add(&leader->led, slot);
-		if (leader && (slot_set_has(&repl->whole, slot) || slot_set_has(&repl->vacated, slot) || repl_former_leader(repl, slot) == self))
+		if (leader && (slot_set_has(&repl->complete, slot) || slot_set_has(&repl->vacated, slot) || repl_former_leader(repl, slot) == self))
 			leader->leads = true;
 		if (!slot_set_has(&repl->own, slot) && !slot_set_has(&repl->pending, slot))
 			continue;
@@ -382,7 +382,7 @@ replicas_judge(struct replication *repl, uint16_t self)
 				continue;
 			peer->synced |= ring_is_synced(table, slot, n);
 			/* A returning replica needs no items, but its resync ends in the claim that lets it lead. */
-			peer->lacks |= !ring_is_synced(table, slot, n) || (table->returning[slot] >> n & 1);
+			peer->needs_resync |= !ring_is_synced(table, slot, n) || (table->returning[slot] >> n & 1);
 			if (ring_is_eligible(table, slot, n))
 				slot_set_add(&peer->eligible, slot);
 			else
@@ -396,10 +396,10 @@ static void
 peers_begin(struct replication *repl, struct now now, bool follows)
 {
 	for (uint16_t i = 0; i < repl->peer_count; i++)
-		repl->half |= repl->peers[i].id != 0 && repl->peers[i].half;
-	if (repl->half)
+		repl->sent_before_ready |= repl->peers[i].id != 0 && repl->peers[i].sent_before_ready;
+	if (repl->sent_before_ready)
 		takeover_doubt_outcomes(&repl->orphans);
-	repl->half = false;
+	repl->sent_before_ready = false;
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		struct repl_peer *peer = &repl->peers[i];
 
@@ -407,19 +407,19 @@ peers_begin(struct replication *repl, struct now now, bool follows)
 			continue;
 		for (uint32_t s = 0; s < WORKER_MAX; s++) {
 			receive_reset(repl, &peer->in[s], false);
-			if (peer->half)
-				takeover_doubt_outcomes(&peer->in[s].unsure);
-			takeover_add_orphans(repl, &peer->in[s].unsure, ring_find_id(&repl->ring->topology, peer->id));
+			if (peer->sent_before_ready)
+				takeover_doubt_outcomes(&peer->in[s].in_doubt);
+			takeover_add_orphans(repl, &peer->in[s].in_doubt, ring_find_id(&repl->ring->topology, peer->id));
 		}
 		compare_forget(repl, peer);
 		resync_on_table(peer, follows);
 		for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 			send_restart_stream(repl, now, peer, w);
-			peer->out[w].waits = peer->out[w].behind = false;
+			peer->out[w].waiting = peer->out[w].behind = false;
 		}
-		peer->expected = peer->former = peer->quiet = peer->ready = peer->half = peer->ready_told = peer->silent = false;
-		peer->parts = peer->unsure_ns = peer->clear_run = peer->whole_run = 0;
-		peer->part_count = peer->part = peer->skip = peer->owes = 0;
+		peer->report_expected = peer->was_leader = peer->lease_expired = peer->ready = peer->sent_before_ready = peer->ready_sent = peer->silent = false;
+		peer->parts = peer->report_ns = peer->clear_run = peer->complete_run = 0;
+		peer->part_count = peer->part = peer->skip = peer->acks_due = 0;
 	}
 }
 
@@ -430,10 +430,10 @@ leaders_note(struct replication *repl)
 	const struct ring_snapshot *ring = repl->ring;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		repl->before[slot] = repl->replicated ? repl_leader(repl, slot) : ring_executor(&ring->table, slot);
+		repl->former_leaders[slot] = repl->replicated ? repl_leader(repl, slot) : ring_executor(&ring->table, slot);
 	for (uint16_t i = 0; i < ring->topology.count; i++)
-		repl->before_ids[i] = ring->topology.members[i].id;
-	repl->before_count = ring->topology.count;
+		repl->former_ids[i] = ring->topology.members[i].id;
+	repl->former_count = ring->topology.count;
 }
 
 void
@@ -445,21 +445,21 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	uint64_t former = repl->epoch;
 
 	if (first)
-		memset(repl->before, 0xff, sizeof repl->before);
+		memset(repl->former_leaders, 0xff, sizeof repl->former_leaders);
 	repl->ring = ring;
 	repl->epoch = ring->topology.epoch;
 	repl->replicated = ring->table.copied;
 	repl->named = table->named;
 	repl->settled = repl->reported = repl->unfreezes = false;
-	for (uint16_t i = 0; i < repl->before_count; i++)
-		repl->before_now[i] = ring_find_id(&ring->topology, repl->before_ids[i]);
+	for (uint16_t i = 0; i < repl->former_count; i++)
+		repl->former_positions[i] = ring_find_id(&ring->topology, repl->former_ids[i]);
 	peers_map(repl, self);
 	if (!MUTATED(&repl->config, STALE_CLAIMS))
-		slot_set_remove_all(&repl->whole, &table->emptied);
+		slot_set_remove_all(&repl->complete, &table->emptied);
 	slot_set_add_all(&repl->blank, &table->emptied);
 	if (first)
 		/* Of what is declared empty, an empty store has everything. */
-		memset(table->vacant ? &repl->whole : &repl->held, 0xff, sizeof repl->whole);
+		memset(table->vacant ? &repl->complete : &repl->held, 0xff, sizeof repl->complete);
 	slots_judge(repl, self, table->follows);
 	reads_on_table(repl);
 	peers_sweep(repl);
@@ -474,9 +474,9 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	lineage_on_table(repl, table->boots);
 	leaders_note(repl);
 	repl->reports_due = true;
-	repl->fills_told = false;
-	repl->filled_ns = 0;
-	repl->fills_ns = now.mono_ns;
+	repl->resyncs_claimed = false;
+	repl->first_resync_done_ns = 0;
+	repl->resyncs_begun_ns = now.mono_ns;
 }
 
 void
@@ -604,17 +604,17 @@ fills_judge(struct replication *repl, struct now now)
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
 
-		any |= peer->id != 0 && peer->fill == RESYNC_DONE;
-		more |= peer->id != 0 && (peer->fill == RESYNC_READING || peer->fill == RESYNC_ENDING ||
-		    (peer->fill == RESYNC_CLEARING && now.mono_ns < repl->fills_ns + CLEAR_PATIENCE_NS));
+		any |= peer->id != 0 && peer->resync == RESYNC_DONE;
+		more |= peer->id != 0 && (peer->resync == RESYNC_READING || peer->resync == RESYNC_ENDING ||
+		    (peer->resync == RESYNC_CLEARING && now.mono_ns < repl->resyncs_begun_ns + CLEAR_PATIENCE_NS));
 	}
-	if (!any || repl->fills_told || !repl_is_ready(repl))
+	if (!any || repl->resyncs_claimed || !repl_is_ready(repl))
 		return;
-	if (repl->filled_ns == 0)
-		repl->filled_ns = now.mono_ns;
-	if (more && now.mono_ns < 2 * repl->filled_ns - repl->fills_ns)
+	if (repl->first_resync_done_ns == 0)
+		repl->first_resync_done_ns = now.mono_ns;
+	if (more && now.mono_ns < 2 * repl->first_resync_done_ns - repl->resyncs_begun_ns)
 		return;
-	repl->fills_told = repl->reports_due = true;
+	repl->resyncs_claimed = repl->reports_due = true;
 }
 
 void
@@ -646,15 +646,15 @@ replication_tick(struct replication *repl, struct now now)
 static bool
 is_busy(const struct replication *repl)
 {
-	if (!repl->settled || repl->any_pending || repl->want_count > 0 || repl->orphans.first || !repl->cleared || repl->clears_due)
+	if (!repl->settled || repl->any_pending || repl->repair_count > 0 || repl->orphans.first || !repl->cleared || repl->clears_due)
 		return true;
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
 
-		if (peer->id != 0 && (peer->fill == RESYNC_READING || peer->busy_ns))
+		if (peer->id != 0 && (peer->resync == RESYNC_READING || peer->busy_ns))
 			return true;
 		for (uint32_t w = 0; peer->id != 0 && w < repl->config.worker_count; w++)
-			if (peer->out[w].message != peer->out[w].arrived || peer->out[w].told_commit < repl->commit[w])
+			if (peer->out[w].message != peer->out[w].acked || peer->out[w].commit_sent < repl->commit[w])
 				return true;
 	}
 	return false;
@@ -665,7 +665,7 @@ static bool
 is_incomplete(const struct replication *repl)
 {
 	for (uint16_t i = 0; i < repl->peer_count; i++)
-		if (repl->peers[i].id != 0 && repl->peers[i].lacks)
+		if (repl->peers[i].id != 0 && repl->peers[i].needs_resync)
 			return true;
 	return false;
 }

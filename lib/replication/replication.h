@@ -79,16 +79,16 @@ enum {
 struct repl_stream {
 	uint64_t run;             /* messages are numbered anew in each run; 0: there was none */
 	uint64_t next;            /* number of the first change that was not looked at */
-	uint64_t message, arrived; /* last message sent, and the last one that arrived with all before it */
+	uint64_t message, acked; /* last message sent, and the last one that arrived with all before it */
 	uint64_t received;        /* the last one that the replica has, applied or not */
 	uint64_t safe;            /* changes up to this one are there, as far as they concern the replica */
-	uint64_t told_commit;     /* the replica knows that changes up to this one are committed */
-	uint64_t moved_ns;        /* last acknowledgement, or when the oldest message that waits for one was sent last */
-	uint64_t heard_ns;        /* the same, but when it was sent first */
-	bool waits;               /* it still waits, in whatever run */
+	uint64_t commit_sent;     /* the replica knows that changes up to this one are committed */
+	uint64_t retry_since_ns;        /* last acknowledgement, or when the oldest message that waits for one was sent last */
+	uint64_t waiting_since_ns;        /* the same, but when it was sent first */
+	bool waiting;               /* it still waits, in whatever run */
 	uint64_t retry_ns;        /* patience now */
 	bool behind;              /* the replica said that it does not know the table yet */
-	uint64_t tell_ns;         /* the replica is told of commits then */
+	uint64_t notice_ns;         /* the replica is told of commits then */
 	uint32_t bytes_out;
 	uint32_t group_bytes;        /* sent of a group that goes on in the next message; 0: none does */
 	struct pace pace;
@@ -108,12 +108,12 @@ struct repl_stream {
 struct repl_batch {
 	struct repl_batch *next;
 	uint64_t message, upto, leader_ms;
-	uint64_t mark;        /* of its changes, in struct replica_reads; 0: it is no leader's stream */
+	uint64_t position;        /* of its changes, in struct replica_reads; 0: it is no leader's stream */
 	uint32_t workers;     /* bit w: worker w has something to apply, and was not told yet */
 	uint32_t out;         /* workers that are at it */
 	uint32_t staging;     /* keys that are staged once more: bit w, worker w is not through with them */
 	bool more, page;      /* REPL_MORE, REPL_PAGE */
-	bool doubt;           /* takeover_doubt_outcomes() */
+	bool doubted;           /* takeover_doubt_outcomes() */
 	bool compares;        /* it changes nothing: a leader's items are compared with ours */
 	uint32_t differ;      /* keys of which we have something else */
 	uint32_t len, size;   /* of bytes; of the block */
@@ -131,7 +131,7 @@ struct repl_inflow {
 	struct repl_list line;  /* in order: with workers, or waiting for mails */
 	struct repl_batch *early; /* overtook others; by number */
 	uint32_t early_count;
-	struct repl_list unsure; /* applied, and not known to be committed */
+	struct repl_list in_doubt; /* applied, and not known to be committed */
 	bool behind;              /* the next acknowledgement says that we are */
 };
 
@@ -142,7 +142,7 @@ struct resync_summary {
 	uint32_t number; /* of the peer's fills that went to their end; 0: none did */
 	uint32_t slots;
 	uint64_t bytes, begun_ns, took_ns;
-	bool little;     /* only what it had missed */
+	bool partial;     /* only what it had missed */
 };
 
 /* Comparing what a leader and a replica have (compare.c). */
@@ -184,42 +184,42 @@ struct repl_peer {
 	uint64_t bulk_ns;         /* set by the caller: when the link last made progress with queued data of it */
 	bool synced;              /* it is in sync in some of our slots */
 	bool leads;               /* we are in sync in some of its slots */
-	bool lacks;               /* it is not in sync in some of ours */
+	bool needs_resync;               /* it is not in sync in some of ours */
 	struct slot_set led;      /* it leads these slots */
 	struct slot_set wanted;   /* changes in these slots go there */
 	/* filling it */
 	struct slot_set missing;  /* our slots in which it is an owner, and neither in sync nor eligible */
 	struct slot_set eligible; /* our slots in which it is eligible: it needs no items of these */
-	struct slot_set filling;  /* those that are being filled */
-	uint8_t fill;             /* enum resync_state */
+	struct slot_set resync_slots;  /* those that are being filled */
+	uint8_t resync;             /* enum resync_state */
 	bool silent;
 	bool unreachable;         /* it has not answered the request that begins its resync */
-	bool little;              /* the fill brings only what it missed, of which names_end is the end */
-	bool keeps;               /* what we have is kept while it fills us */
-	uint64_t fill_run, fill_ns; /* next try */
-	uint64_t broken_run;      /* what is on its way in runs up to this one may be of a fill that broke */
-	struct resync_summary filled, filled_last; /* so far; of the last one that went to its end */
-	uint64_t names_end;
+	bool partial;              /* the fill brings only what it missed, of which backlog_end is the end */
+	bool keeps_items;               /* what we have is kept while it fills us */
+	uint64_t resync_run, resync_due_ns; /* next try */
+	uint64_t aborted_run;      /* what is on its way in runs up to this one may be of a fill that broke */
+	struct resync_summary summary, last_summary; /* so far; of the last one that went to its end */
+	uint64_t backlog_end;
 	struct slot_set synced_slots, was_synced; /* by the table in force; by the former one */
-	struct repl_absence away;
+	struct repl_absence absence;
 	/* takeover: of our slots */
-	bool expected;            /* it is in sync in pending slots, so it must tell what it is unsure of */
-	bool former;              /* it led some of them before */
-	bool quiet;               /* and has no lease of that time any more */
+	bool report_expected;            /* it is in sync in pending slots, so it must tell what it is unsure of */
+	bool was_leader;              /* it led some of them before */
+	bool lease_expired;               /* and has no lease of that time any more */
 	uint64_t parts;           /* bit i: part i of what it is unsure of has come in this epoch */
 	uint32_t part_count;      /* 0: not known yet */
-	bool ready_told;          /* it knows that this node executes requests in all its slots */
+	bool ready_sent;          /* it knows that this node executes requests in all its slots */
 	/* takeover: of its slots */
 	bool ready;               /* it executes requests in all its slots */
-	bool half;                /* it does not, and has told changes already */
+	bool sent_before_ready;                /* it does not, and has told changes already */
 	uint32_t part, skip;      /* next part to be sent, and how many keys were in those before */
-	uint64_t unsure_ns;       /* it is told again then what we are unsure of */
+	uint64_t report_ns;       /* it is told again then what we are unsure of */
 	/* being filled by it */
 	uint64_t clearing, cleared; /* fills for which our slots are being emptied, and have been */
 	bool resyncs_us;          /* it has begun a resync of this node, and not ended it */
-	uint64_t clear_run, whole_run; /* to be answered; 0: nothing is */
+	uint64_t clear_run, complete_run; /* to be answered; 0: nothing is */
 	uint64_t void_run;        /* changes of runs up to this one may be of a fill that broke, and come too late */
-	uint32_t owes;            /* bit s: stream s is to be acknowledged */
+	uint32_t acks_due;            /* bit s: stream s is to be acknowledged */
 	struct repl_compare compare;
 	struct hot_peer hot;
 	struct mail_line found;   /* items that it has asked for */
@@ -245,7 +245,7 @@ struct repl_mail {
 	struct repl_clearing *clearing; /* CLEAR */
 	struct repl_stream *stream; /* READ and the like; NULL: it has no use for it any more */
 	struct repl_compare *compare; /* COMPARE as a replica; NULL: it has no use for it any more */
-	struct repl_repair *want;   /* REPAIR */
+	struct repl_repair *repair;   /* REPAIR */
 	uint64_t asker;             /* NAMED for a leader that may have evicted the key: its id; 0: the mail has a stream */
 	uint64_t question;          /* ... and its question */
 	struct slot_set slots;      /* READ */
@@ -310,7 +310,7 @@ struct replication {
 	bool reported;            /* what this node was unsure of as a leader is known, so it can be told */
 	struct slot_set own;      /* executed here */
 	struct slot_set pending;  /* led here, and not executed yet */
-	struct slot_set whole;    /* this node has everything of them */
+	struct slot_set complete;    /* this node has everything of them */
 	struct slot_set vacated;  /* declared empty: to be cleared */
 	struct slot_set blank;    /* known to begin empty, so this node may be in sync there without a resync */
 	struct slot_set no_data;  /* the table counts on this node for them, and it does not have their data */
@@ -319,16 +319,16 @@ struct replication {
 	struct slot_set retaken;  /* led here before as well, and pending again because they are or were frozen */
 	struct slot_set held;     /* there may be items of them here */
 	struct slot_set dropped;  /* held, and not ours any more: to be cleared as well */
-	struct slot_set scant;    /* fewer owners are in sync than the topology wants */
-	uint16_t before[SLOT_COUNT];      /* leaders of the former table, as positions in: */
-	uint64_t before_ids[RING_MEMBERS_MAX];
-	uint16_t before_boots[RING_MEMBERS_MAX]; /* their boot ids */
+	struct slot_set under_replicated;    /* fewer owners are in sync than the topology wants */
+	uint16_t former_leaders[SLOT_COUNT];      /* leaders of the former table, as positions in: */
+	uint64_t former_ids[RING_MEMBERS_MAX];
+	uint16_t former_boots[RING_MEMBERS_MAX]; /* their boot ids */
 	struct lineage lineage;   /* whose writes this node remembers */
-	uint16_t before_now[RING_MEMBERS_MAX]; /* where these stand in the table in force */
+	uint16_t former_positions[RING_MEMBERS_MAX]; /* where these stand in the table in force */
 	uint64_t own_changes;     /* counts changes of `own` */
-	uint64_t quiet_ns;        /* no lease of former leaders is left then, whatever they say */
-	uint64_t old_quiet_ns;    /* the same for leaders of tables before the former one */
-	uint64_t heir_quiet_ns;   /* the same for leaders before this node: who leads these slots now may know nothing of them */
+	uint64_t leases_end_ns;        /* no lease of former leaders is left then, whatever they say */
+	uint64_t old_leases_end_ns;    /* the same for leaders of tables before the former one */
+	uint64_t inherited_leases_end_ns;   /* the same for leaders before this node: who leads these slots now may know nothing of them */
 	_Atomic uint64_t commit[WORKER_MAX]; /* workers may commit up to this write */
 	uint64_t lost_upto[WORKER_MAX];      /* writes up to this one may be in slots that went to others */
 	uint64_t needed[WORKER_MAX];         /* takeover: committed up to here, all owners are equal */
@@ -341,12 +341,12 @@ struct replication {
 	struct blocks blocks;
 	struct repl_list orphans; /* changes whose leader is another one now: their keys are unsure until that one is ready */
 	struct seen *orphans_seen;  /* scratch of orphans_compact() */
-	struct repl_list again;   /* keys that this node stages once more */
+	struct repl_list restage;   /* keys that this node stages once more */
 	struct mail_pool mails;
 	struct mail_line line;    /* to be sent */
 	uint8_t *read_buffers;
 	uint8_t *scratch;         /* a message */
-	uint64_t *below;          /* scratch, by slot */
+	uint64_t *flushed_below;          /* scratch, by slot */
 	/* the message last handed out */
 	struct repl_posting {
 		struct repl_peer *peer; /* NULL: none */
@@ -360,27 +360,27 @@ struct replication {
 		uint32_t acks;            /* APPLIED: bit s, of stream s */
 		bool last;                /* UNSURE */
 	} posting;
-	struct repl_repair wants[REPL_REPAIRS_MAX];
-	uint32_t want_count;
+	struct repl_repair repairs[REPL_REPAIRS_MAX];
+	uint32_t repair_count;
 	uint64_t question;          /* the last one */
 	struct hot_node hot;
 	/* absences (partial_resync.c) */
 	struct backlog backlog;
 	struct slot_set synced;     /* this node is in sync by the table in force, and has everything */
-	struct repl_absence away; /* its own */
-	struct slot_set noted;      /* keys of these slots are noted */
-	uint64_t noted_from;        /* somebody misses keys from here on */
-	uint64_t noted_upto[WORKER_MAX]; /* own writes up to this one have been looked at */
-	bool notes;                 /* there are slots in `noted` */
-	uint64_t fills_ns, filled_ns; /* the first fill of this table began, the first one ended */
+	struct repl_absence absence; /* its own */
+	struct slot_set recorded;      /* keys of these slots are noted */
+	uint64_t recorded_from;        /* somebody misses keys from here on */
+	uint64_t recorded_upto[WORKER_MAX]; /* own writes up to this one have been looked at */
+	bool recording;                 /* there are slots in `noted` */
+	uint64_t resyncs_begun_ns, first_resync_done_ns; /* the first fill of this table began, the first one ended */
 	uint32_t wake;            /* bit w: worker w may commit more */
 	uint32_t reads;           /* bit i: buffer i is in use */
 	uint32_t turn;            /* peer and stream that are looked at next */
 	uint16_t peer_count;      /* peers from this one on were never used */
-	uint16_t before_count;
-	bool half;                /* a leader that is gone had told changes, and did not execute yet */
-	bool reports_due, fills_told;
-	bool any_pending, any_scant; /* slots of these sets */
+	uint16_t former_count;
+	bool sent_before_ready;                /* a leader that is gone had told changes, and did not execute yet */
+	bool reports_due, resyncs_claimed;
+	bool any_pending, any_under_replicated; /* slots of these sets */
 	bool any_frozen, any_no_data;
 	bool unfreezes;           /* a write waits for a table without eligible replicas */
 	struct replication_counters counters;

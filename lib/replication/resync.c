@@ -11,28 +11,28 @@ void
 resync_on_table(struct repl_peer *peer, bool follows)
 {
 	/* A table that this node has missed may have taken slots from the owner, which has then removed what it had got. */
-	if (follows && peer->fill >= RESYNC_READING && !peer->silent && peer->lacks && slot_set_covers(&peer->filling, &peer->missing)) {
+	if (follows && peer->resync >= RESYNC_READING && !peer->silent && peer->needs_resync && slot_set_covers(&peer->resync_slots, &peer->missing)) {
 		/* The same leader, and no other slots: what is there already counts. */
 		slot_set_add_all(&peer->wanted, &peer->missing);
-		peer->filling = peer->missing;
+		peer->resync_slots = peer->missing;
 		return;
 	}
-	peer->fill = RESYNC_NONE;
-	peer->fill_ns = 0;
+	peer->resync = RESYNC_NONE;
+	peer->resync_due_ns = 0;
 }
 
 void
 resync_abort(struct replication *repl, struct now now, struct repl_peer *peer)
 {
-	slot_set_remove_all(&peer->wanted, &peer->filling);
-	peer->broken_run = repl->run;
+	slot_set_remove_all(&peer->wanted, &peer->resync_slots);
+	peer->aborted_run = repl->run;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		pace_on_timeout(&peer->out[w].pace);
 		send_restart_stream(repl, now, peer, w);
-		peer->out[w].waits = false;
+		peer->out[w].waiting = false;
 	}
-	peer->fill = RESYNC_NONE;
-	peer->fill_ns = now.mono_ns + BROKEN_NS;
+	peer->resync = RESYNC_NONE;
+	peer->resync_due_ns = now.mono_ns + BROKEN_NS;
 	repl->counters.fills_broken++;
 }
 
@@ -107,9 +107,9 @@ read_start(struct replication *repl, struct repl_peer *peer, uint32_t worker)
 	mail = repl_read_take(repl, REPL_JOB_READ);
 	if (!mail)
 		return true;
-	mail->slots = peer->filling;
+	mail->slots = peer->resync_slots;
 	if (slot_set_any(&peer->eligible)) {
-		mail->outcome_slots = peer->filling;
+		mail->outcome_slots = peer->resync_slots;
 		slot_set_add_all(&mail->outcome_slots, &peer->eligible);
 		mail->job.outcome_slots = &mail->outcome_slots;
 	}
@@ -143,67 +143,67 @@ read_on(struct replication *repl, struct now now, struct repl_peer *peer)
 	}
 	if (!all)
 		return;
-	peer->fill = RESYNC_ENDING;
-	peer->fill_ns = 0;
+	peer->resync = RESYNC_ENDING;
+	peer->resync_due_ns = 0;
 }
 
 void
 resync_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 {
-	if (!peer->lacks || !repl_is_ready(repl))
+	if (!peer->needs_resync || !repl_is_ready(repl))
 		return;
-	if (peer->fill == RESYNC_NONE && now.mono_ns >= peer->fill_ns) {
-		peer->fill = RESYNC_CLEARING;
-		peer->filling = peer->missing;
-		peer->little = partial_is_possible(repl, peer);
+	if (peer->resync == RESYNC_NONE && now.mono_ns >= peer->resync_due_ns) {
+		peer->resync = RESYNC_CLEARING;
+		peer->resync_slots = peer->missing;
+		peer->partial = partial_is_possible(repl, peer);
 		peer->unreachable = false;
-		peer->fill_run = ++repl->run;
-		peer->fill_ns = 0;
-		peer->filled = (struct resync_summary){ .begun_ns = now.mono_ns };
+		peer->resync_run = ++repl->run;
+		peer->resync_due_ns = 0;
+		peer->summary = (struct resync_summary){ .begun_ns = now.mono_ns };
 		repl->counters.fills++;
-	} else if (peer->fill == RESYNC_READING) {
+	} else if (peer->resync == RESYNC_READING) {
 		read_on(repl, now, peer);
-	} else if (peer->fill == RESYNC_CLEARING) {
-		peer->unreachable = now.mono_ns >= peer->filled.begun_ns + repl->config.silent_ns / 2;
+	} else if (peer->resync == RESYNC_CLEARING) {
+		peer->unreachable = now.mono_ns >= peer->summary.begun_ns + repl->config.silent_ns / 2;
 	}
 }
 
 static void
 note_filled(struct repl_peer *peer, struct now now)
 {
-	uint32_t number = peer->filled_last.number + 1;
+	uint32_t number = peer->last_summary.number + 1;
 
-	peer->filled_last = peer->filled;
-	peer->filled_last.number = number;
-	peer->filled_last.partial = peer->little;
-	peer->filled_last.took_ns = now.mono_ns - peer->filled.begun_ns;
-	peer->filled_last.slots = slot_set_count(&peer->filling);
+	peer->last_summary = peer->summary;
+	peer->last_summary.number = number;
+	peer->last_summary.partial = peer->partial;
+	peer->last_summary.took_ns = now.mono_ns - peer->summary.begun_ns;
+	peer->last_summary.slots = slot_set_count(&peer->resync_slots);
 }
 
 void
 resync_on_answer(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
-	if (record->run != peer->fill_run)
+	if (record->run != peer->resync_run)
 		return;
-	if (record->kind == REPL_CLEARED && peer->fill == RESYNC_CLEARING) {
-		peer->little = record->flags & REPL_KEEP;
-		if (peer->little && !partial_on_in_doubt(repl, peer, record->body)) {
+	if (record->kind == REPL_CLEARED && peer->resync == RESYNC_CLEARING) {
+		peer->partial = record->flags & REPL_KEEP;
+		if (peer->partial && !partial_on_in_doubt(repl, peer, record->body)) {
 			resync_abort(repl, now, peer);
 			return;
 		}
-		peer->fill = RESYNC_READING;
+		peer->resync = RESYNC_READING;
 		if (!MUTATED(&repl->config, FILL_WITHOUT_LIVE))
-			slot_set_add_all(&peer->wanted, &peer->filling);
+			slot_set_add_all(&peer->wanted, &peer->resync_slots);
 		for (uint32_t w = 0; w < repl->config.worker_count; w++) {
-			peer->out[w].safe_cursor = peer->little ? peer->away.from | REPL_CURSOR_BACKLOG : 0;
+			peer->out[w].safe_cursor = peer->partial ? peer->absence.from | REPL_CURSOR_BACKLOG : 0;
 			send_restart_stream(repl, now, peer, w);
 		}
-	} else if (record->kind == REPL_COMPLETE_ACK && peer->fill == RESYNC_ENDING) {
-		peer->fill = RESYNC_DONE;
+	} else if (record->kind == REPL_COMPLETE_ACK && peer->resync == RESYNC_ENDING) {
+		peer->resync = RESYNC_DONE;
 		note_filled(peer, now);
 		repl->reports_due = true;
 		repl->counters.resyncs_done++;
-		repl->counters.fills_little += peer->little;
+		repl->counters.fills_little += peer->partial;
 	}
 }
 
@@ -273,8 +273,8 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 		if (peer->cleared != record->run)
 			return;
 		note_missing(repl, peer, &wanted.slots);
-		slot_set_add_all(&repl->whole, &wanted.slots);
-		peer->whole_run = record->run;
+		slot_set_add_all(&repl->complete, &wanted.slots);
+		peer->complete_run = record->run;
 	} else if (peer->cleared == record->run || MUTATED(&repl->config, FILL_WITHOUT_CLEAR)) {
 		peer->cleared = record->run;
 		peer->clear_run = record->run;
@@ -286,9 +286,9 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 			return;
 		if (!wanted.keep)
 			partial_forget(repl, &wanted.slots);
-		peer->keeps = wanted.keep;
+		peer->keeps_items = wanted.keep;
 		peer->clearing = record->run;
-		slot_set_remove_all(&repl->whole, &wanted.slots);
+		slot_set_remove_all(&repl->complete, &wanted.slots);
 	}
 }
 
@@ -311,7 +311,7 @@ note_cleared(struct replication *repl, const struct repl_clearing *clearing)
 	if (clearing->epoch != repl->epoch)
 		return; /* another table may say something else */
 	if (clearing->vacate) {
-		slot_set_add_all(&repl->whole, &clearing->slots);
+		slot_set_add_all(&repl->complete, &clearing->slots);
 		slot_set_add_all(&repl->synced, &clearing->slots);
 		slot_set_remove_all(&repl->synced, &repl->eligible);
 		repl->readable_due = true;
@@ -364,17 +364,17 @@ resync_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 {
 	struct repl_record record = { .epoch = repl->epoch };
 
-	if (peer->clear_run || peer->whole_run) {
+	if (peer->clear_run || peer->complete_run) {
 		record.kind = peer->clear_run ? REPL_CLEARED : REPL_COMPLETE_ACK;
-		record.run = peer->clear_run ? peer->clear_run : peer->whole_run;
-		if (peer->clear_run && peer->keeps && !tell_unsure(repl, peer, &record))
+		record.run = peer->clear_run ? peer->clear_run : peer->complete_run;
+		if (peer->clear_run && peer->keeps_items && !tell_unsure(repl, peer, &record))
 			return false;
-	} else if ((peer->fill == RESYNC_CLEARING || peer->fill == RESYNC_ENDING) && now.mono_ns >= peer->fill_ns) {
-		record.kind = peer->fill == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
-		record.run = peer->fill_run;
-		record.upto = peer->broken_run;
-		record.flags = peer->fill == RESYNC_CLEARING && peer->little ? REPL_KEEP : 0;
-		record.message = record.flags ? peer->away.epoch : 0;
+	} else if ((peer->resync == RESYNC_CLEARING || peer->resync == RESYNC_ENDING) && now.mono_ns >= peer->resync_due_ns) {
+		record.kind = peer->resync == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
+		record.run = peer->resync_run;
+		record.upto = peer->aborted_run;
+		record.flags = peer->resync == RESYNC_CLEARING && peer->partial ? REPL_KEEP : 0;
+		record.message = record.flags ? peer->absence.epoch : 0;
 	} else {
 		return false;
 	}

@@ -23,9 +23,9 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 		stream->safe = repl->commit[worker];
 	stream->run = ++repl->run;
 	stream->next = stream->safe + 1;
-	stream->message = stream->arrived = stream->received = stream->bytes_out = stream->group_bytes = stream->pages_out = 0;
+	stream->message = stream->acked = stream->received = stream->bytes_out = stream->group_bytes = stream->pages_out = 0;
 	stream->cursor = stream->safe_cursor;
-	stream->moved_ns = now.mono_ns;
+	stream->retry_since_ns = now.mono_ns;
 	repl_stream_drop_read(repl, stream);
 	repl->counters.runs++;
 }
@@ -47,7 +47,7 @@ note_answered(struct repl_stream *stream, struct now now, const struct repl_sent
 static bool
 is_out(const struct repl_stream *stream)
 {
-	return stream->message != stream->arrived;
+	return stream->message != stream->acked;
 }
 
 /* Nothing is on its way: all that was looked at is there. */
@@ -69,7 +69,7 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 		return;
 	if (record->flags & REPL_BEHIND) {
 		if (!stream->behind) { /* it will in a moment; if not, it is asked less and less often */
-			stream->moved_ns = now.mono_ns;
+			stream->retry_since_ns = now.mono_ns;
 			stream->retry_ns = BEHIND_RETRY_NS;
 		}
 		stream->behind = true;
@@ -77,20 +77,20 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 	}
 	if (record->upto > stream->received && record->upto <= stream->message) {
 		stream->received = record->upto;
-		stream->moved_ns = stream->heard_ns = now.mono_ns;
+		stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
 	}
-	if (record->message <= stream->arrived)
+	if (record->message <= stream->acked)
 		return;
-	for (uint64_t m = stream->arrived + 1; m <= record->message; m++) {
+	for (uint64_t m = stream->acked + 1; m <= record->message; m++) {
 		const struct repl_sent *sent = sent_at(stream, m);
 
-		repl->counters.resync_pages_out += sent->page && peer->fill == RESYNC_READING;
+		repl->counters.resync_pages_out += sent->page && peer->resync == RESYNC_READING;
 		note_answered(stream, now, sent);
 	}
-	stream->arrived = record->message;
-	stream->moved_ns = stream->heard_ns = now.mono_ns;
+	stream->acked = record->message;
+	stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
 	stream->behind = false;
-	stream->waits = is_out(stream);
+	stream->waiting = is_out(stream);
 	if (peer->silent) {
 		peer->silent = false;
 		repl->reports_due = true;
@@ -104,7 +104,7 @@ static bool
 must_have(const struct replication *repl, const struct repl_peer *peer)
 {
 	return peer->id != 0 && !MUTATED(&repl->config, COMMIT_ALONE) &&
-	    (peer->synced || (peer->fill >= RESYNC_READING && !MUTATED(&repl->config, FILLED_BEHIND)));
+	    (peer->synced || (peer->resync >= RESYNC_READING && !MUTATED(&repl->config, FILLED_BEHIND)));
 }
 
 void
@@ -123,7 +123,7 @@ send_advance_commit(struct replication *repl)
 			upto = eligible_commit_limit(repl, w, upto);
 		if (upto <= commit)
 			continue;
-		if (repl->any_scant)
+		if (repl->any_under_replicated)
 			view_count_under_replicated(repl, w, commit, upto);
 		atomic_store_explicit(&repl->commit[w], upto, memory_order_release);
 		repl->wake |= 1u << w;
@@ -135,7 +135,7 @@ send_advance_commit(struct replication *repl)
 static bool
 concerns(const struct repl_peer *peer, const struct store_change *change)
 {
-	if (peer->lacks && eligible_is_refusal_for(peer, change))
+	if (peer->needs_resync && eligible_is_refusal_for(peer, change))
 		return true;
 	return change_names_slots(change->kind) ||
 	    (change->kind != CHANGE_NOTHING && slot_set_has(&peer->wanted, change->slot));
@@ -229,7 +229,7 @@ limit_of(const struct replication *repl, const struct repl_stream *stream, uint3
 static bool
 is_open(const struct repl_peer *peer, const struct repl_stream *stream)
 {
-	return (peer->synced || peer->fill >= RESYNC_READING) && stream->message - stream->arrived < REPL_WINDOW &&
+	return (peer->synced || peer->resync >= RESYNC_READING) && stream->message - stream->acked < REPL_WINDOW &&
 	    (stream->bytes_out < pace_window(&stream->pace) || stream->group_bytes > 0) && (!stream->read || stream->read_done);
 }
 
@@ -260,9 +260,9 @@ news_due(const struct replication *repl, struct now now, struct repl_peer *peer,
 	struct repl_stream *stream = &peer->out[worker];
 	bool ready = repl_is_ready(repl);
 
-	if (worker == 0 && ready && !peer->ready_told && (peer->synced || peer->part_count > 0))
+	if (worker == 0 && ready && !peer->ready_sent && (peer->synced || peer->part_count > 0))
 		return true;
-	return peer->synced && stream->told_commit < published(repl, worker) && now.mono_ns >= stream->tell_ns && !is_out(stream);
+	return peer->synced && stream->commit_sent < published(repl, worker) && now.mono_ns >= stream->notice_ns && !is_out(stream);
 }
 
 static void
@@ -340,9 +340,9 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 void
 send_start_timeout(struct repl_stream *stream, struct now now)
 {
-	if (!stream->waits)
-		stream->heard_ns = now.mono_ns;
-	stream->waits = true;
+	if (!stream->waiting)
+		stream->waiting_since_ns = now.mono_ns;
+	stream->waiting = true;
 }
 
 void
@@ -352,13 +352,13 @@ send_on_posted(struct replication *repl, struct now now)
 	struct repl_peer *peer = posting->peer;
 	struct repl_stream *stream = &peer->out[posting->stream];
 
-	stream->told_commit = posting->committed;
-	stream->tell_ns = now.mono_ns + REPL_COMMIT_NOTICE_NS;
-	peer->ready_told |= repl_is_ready(repl);
+	stream->commit_sent = posting->committed;
+	stream->notice_ns = now.mono_ns + REPL_COMMIT_NOTICE_NS;
+	peer->ready_sent |= repl_is_ready(repl);
 	if (!posting->numbered)
 		return;
 	if (!is_out(stream)) {
-		stream->moved_ns = now.mono_ns;
+		stream->retry_since_ns = now.mono_ns;
 		stream->retry_ns = stream->behind || stream->retry_ns > REPL_RETRY_NS ? stream->retry_ns : REPL_RETRY_NS;
 	}
 	send_start_timeout(stream, now);
@@ -368,7 +368,7 @@ send_on_posted(struct replication *repl, struct now now)
 	} else if (posting->page && stream->read->job.kind == REPL_JOB_HOT_READ) {
 		repl->counters.hot_resent += stream->read->job.keys;
 	} else if (posting->page) {
-		peer->filled.bytes += posting->bytes;
+		peer->summary.bytes += posting->bytes;
 		stream->cursor = stream->read->job.cursor;
 		stream->read_upto = stream->read->job.written;
 		stream->live_bytes = posting->bytes;
@@ -393,7 +393,7 @@ send_on_posted(struct replication *repl, struct now now)
 static bool
 is_stuck(const struct replication *repl, const struct repl_peer *peer, uint32_t worker)
 {
-	return !peer->synced && peer->out[worker].waits && !is_out(&peer->out[worker]) && send_is_due(repl, peer, worker);
+	return !peer->synced && peer->out[worker].waiting && !is_out(&peer->out[worker]) && send_is_due(repl, peer, worker);
 }
 
 /* The link loses nothing without saying so. Only a replica does, so there is no hurry to repeat what may just be long: once before it counts as silent is enough. */
@@ -421,7 +421,7 @@ is_silent(const struct replication *repl, struct now now, const struct repl_peer
 {
 	uint64_t silent_ns = repl->config.silent_ns;
 
-	return now.mono_ns >= wait_start_ns(peer, stream->heard_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
+	return now.mono_ns >= wait_start_ns(peer, stream->waiting_since_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
 }
 
 /* To send again what is still queued would only lengthen the queue. A replica that is behind has dropped it. */
@@ -431,7 +431,7 @@ is_retry_due(const struct replication *repl, struct now now, const struct repl_p
 {
 	uint64_t limit_ns = stream->behind ? 0 : repl->config.silent_ns;
 
-	return now.mono_ns >= wait_start_ns(peer, stream->moved_ns, limit_ns) + patience_ns(repl, stream);
+	return now.mono_ns >= wait_start_ns(peer, stream->retry_since_ns, limit_ns) + patience_ns(repl, stream);
 }
 
 void
@@ -441,11 +441,11 @@ send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 		struct repl_stream *stream = &peer->out[w];
 
 		if (!is_out(stream) && !stream->read && stream->next > store_submitted(repl->config.store, w))
-			stream->waits = false; /* what was on its way is not repeated: it was only to be compared */
+			stream->waiting = false; /* what was on its way is not repeated: it was only to be compared */
 		if (!is_out(stream) && !is_stuck(repl, peer, w))
 			continue;
 		if (is_silent(repl, now, peer, stream) && !peer->silent && must_have(repl, peer)) {
-			if (!peer->synced && peer->fill != RESYNC_DONE) {
+			if (!peer->synced && peer->resync != RESYNC_DONE) {
 				resync_abort(repl, now, peer);
 				return;
 			}

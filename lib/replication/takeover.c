@@ -37,7 +37,7 @@ void
 takeover_doubt_outcomes(struct repl_list *list)
 {
 	for (struct repl_batch *batch = list->first; batch; batch = batch->next)
-		batch->doubt = true;
+		batch->doubted = true;
 }
 
 /* Whether its slot's leader has made all owners equal, or it is no affair of ours any more. */
@@ -196,7 +196,7 @@ compose_unsure(const struct replication *repl, uint16_t leader, uint32_t *skip, 
 				continue; /* the leader does not wait for this node, and may write nothing later */
 			if (change.kind == CHANGE_OUTCOME)
 				key = change;
-			if (change.kind == CHANGE_OUTCOME && own && batch->doubt)
+			if (change.kind == CHANGE_OUTCOME && own && batch->doubted)
 				key.client_flags = OUTCOME_DOUBT;
 			if (seen++ < *skip)
 				continue;
@@ -217,11 +217,11 @@ takeover_post_report(struct replication *repl, struct now now, struct repl_peer 
 	uint32_t keys = peer->skip;
 	bool last;
 
-	if (!repl->reported || !peer->leads || peer->ready || now.mono_ns < peer->unsure_ns)
+	if (!repl->reported || !peer->leads || peer->ready || now.mono_ns < peer->report_ns)
 		return false;
 	last = compose_unsure(repl, ring_find_id(&repl->ring->topology, peer->id), &keys, &out);
 	record.upto = last ? peer->part + 1 : 0;
-	record.committed = repl->heir_quiet_ns > now.mono_ns ? (repl->heir_quiet_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
+	record.committed = repl->inherited_leases_end_ns > now.mono_ns ? (repl->inherited_leases_end_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
 	record.body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
 	post_record(repl, peer, &record, post);
 	repl->posting.last = last;
@@ -234,14 +234,14 @@ takeover_post_report(struct replication *repl, struct now now, struct repl_peer 
 static void
 give_again(struct replication *repl)
 {
-	struct repl_list all = repl->again;
+	struct repl_list all = repl->restage;
 	struct repl_batch *batch;
 
-	repl->again = (struct repl_list){ NULL, NULL };
+	repl->restage = (struct repl_list){ NULL, NULL };
 	while ((batch = repl_list_take(&all)) != NULL) {
 		batch->workers = batch->staging = 0;
 		if (batch->out > 0)
-			repl_list_add(&repl->again, batch);
+			repl_list_add(&repl->restage, batch);
 		else
 			repl_batch_give(repl, batch);
 	}
@@ -258,14 +258,14 @@ expect_owners(struct replication *repl, uint16_t slot, uint64_t quiet_ns, bool f
 		struct repl_peer *peer = repl_peer_at(repl, ring_owner(&repl->ring->table, slot, n));
 
 		if (peer && ring_is_synced(&repl->ring->table, slot, n))
-			peer->expected = true;
+			peer->report_expected = true;
 	}
 	if (slot_set_has(&repl->retaken, slot))
 		return; /* nobody else had a lease for it */
 	if (former && follows)
-		former->former = true;
+		former->was_leader = true;
 	else
-		repl->old_quiet_ns = quiet_ns;
+		repl->old_leases_end_ns = quiet_ns;
 }
 
 void
@@ -274,11 +274,11 @@ takeover_begin(struct replication *repl, uint64_t quiet_ns, bool unfinished, boo
 	give_again(repl);
 	repl->tail.open = 0;
 	repl->tail.begun = false;
-	if (unfinished && repl->quiet_ns > repl->old_quiet_ns)
-		repl->old_quiet_ns = repl->quiet_ns;
-	repl->quiet_ns = quiet_ns;
+	if (unfinished && repl->leases_end_ns > repl->old_leases_end_ns)
+		repl->old_leases_end_ns = repl->leases_end_ns;
+	repl->leases_end_ns = quiet_ns;
 	/* Not what this node waits for under this table: the others wait for that themselves, and would pass it on to each other, longer each time. */
-	repl->heir_quiet_ns = follows || repl->before_count == 0 ? repl->old_quiet_ns : quiet_ns;
+	repl->inherited_leases_end_ns = follows || repl->former_count == 0 ? repl->old_leases_end_ns : quiet_ns;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		repl->needed[w] = 0;
 	for (uint16_t slot = 0; repl->replicated && slot < SLOT_COUNT; slot++)
@@ -301,7 +301,7 @@ takeover_queue_restage(struct replication *repl, const struct repl_record *recor
 		return true;
 	}
 	batch->staging = batch->workers;
-	repl_list_add(&repl->again, batch);
+	repl_list_add(&repl->restage, batch);
 	repl->counters.restaged++;
 	return true;
 }
@@ -314,7 +314,7 @@ takeover_on_report(struct replication *repl, struct now now, struct repl_peer *p
 	if (record->message >= REPL_PARTS_MAX || record->upto > REPL_PARTS_MAX)
 		return;
 	if (peer->parts >> record->message & 1) {
-		peer->ready_told = false; /* it asks again, as it did not hear that we are ready */
+		peer->ready_sent = false; /* it asks again, as it did not hear that we are ready */
 		return;
 	}
 	if (!takeover_queue_restage(repl, record))
@@ -322,8 +322,8 @@ takeover_on_report(struct replication *repl, struct now now, struct repl_peer *p
 	peer->parts |= 1ull << record->message;
 	if (record->upto > 0)
 		peer->part_count = (uint32_t)record->upto;
-	if (record->committed > 0 && quiet_ns > repl->old_quiet_ns)
-		repl->old_quiet_ns = quiet_ns;
+	if (record->committed > 0 && quiet_ns > repl->old_leases_end_ns)
+		repl->old_leases_end_ns = quiet_ns;
 }
 
 void
@@ -357,7 +357,7 @@ replication_next_former_leader(const struct replication *repl, uint16_t *at)
 	while (repl->any_pending && *at < repl->peer_count) {
 		const struct repl_peer *peer = &repl->peers[(*at)++];
 
-		if (peer->id != 0 && peer->former && !peer->quiet && !has_said_all(peer))
+		if (peer->id != 0 && peer->was_leader && !peer->lease_expired && !has_said_all(peer))
 			return peer->id;
 	}
 	return 0;
@@ -369,7 +369,7 @@ replication_on_lease_expired(struct replication *repl, uint64_t member)
 	struct repl_peer *peer = repl_peer_of(repl, member);
 
 	if (peer)
-		peer->quiet = true;
+		peer->lease_expired = true;
 }
 
 /* All owners in sync have told what they are unsure of, this node among them. */
@@ -377,7 +377,7 @@ static bool
 has_heard_all(const struct replication *repl)
 {
 	for (uint16_t i = 0; i < repl->peer_count && !MUTATED(&repl->config, UNSURE_NOT_ASKED); i++)
-		if (repl->peers[i].id != 0 && repl->peers[i].expected && !has_said_all(&repl->peers[i]))
+		if (repl->peers[i].id != 0 && repl->peers[i].report_expected && !has_said_all(&repl->peers[i]))
 			return false;
 	return repl->reported;
 }
@@ -392,11 +392,11 @@ is_quiet(const struct replication *repl, struct now now)
 		const struct repl_peer *peer = &repl->peers[i];
 
 		if (peer->id != 0 && !has_said_all(peer))
-			left &= !peer->former || peer->quiet;
+			left &= !peer->was_leader || peer->lease_expired;
 	}
 	if (MUTATED(&repl->config, LEASE_NOT_AWAITED))
 		return true;
-	return now.mono_ns >= repl->old_quiet_ns && (left || now.mono_ns >= repl->quiet_ns);
+	return now.mono_ns >= repl->old_leases_end_ns && (left || now.mono_ns >= repl->leases_end_ns);
 }
 
 static bool
@@ -405,7 +405,7 @@ is_equal(const struct replication *repl)
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		if (repl->commit[w] < repl->needed[w])
 			return false;
-	return !repl->again.first;
+	return !repl->restage.first;
 }
 
 static void
@@ -443,16 +443,16 @@ report(struct replication *repl)
 static void
 go_on_again(struct replication *repl)
 {
-	struct repl_list all = repl->again;
+	struct repl_list all = repl->restage;
 	struct repl_batch *batch;
 
-	repl->again = (struct repl_list){ NULL, NULL };
+	repl->restage = (struct repl_list){ NULL, NULL };
 	while ((batch = repl_list_take(&all)) != NULL) {
 		receive_start_batch(repl, batch, REPL_JOB_RESTAGE);
 		if (batch->workers == 0 && batch->out == 0)
 			repl_batch_give(repl, batch);
 		else
-			repl_list_add(&repl->again, batch);
+			repl_list_add(&repl->restage, batch);
 	}
 }
 

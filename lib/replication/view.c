@@ -10,11 +10,11 @@
 void
 view_note_under_replicated(struct replication *repl)
 {
-	memset(&repl->scant, 0, sizeof repl->scant);
+	memset(&repl->under_replicated, 0, sizeof repl->under_replicated);
 	for (uint16_t slot = 0; repl->replicated && slot < SLOT_COUNT; slot++)
 		if (census_is_under_replicated(repl->ring, slot))
-			slot_set_add(&repl->scant, slot);
-	repl->any_scant = slot_set_any(&repl->scant);
+			slot_set_add(&repl->under_replicated, slot);
+	repl->any_under_replicated = slot_set_any(&repl->under_replicated);
 }
 
 void
@@ -25,7 +25,7 @@ view_count_under_replicated(struct replication *repl, uint32_t worker, uint64_t 
 
 		store_change(repl->config.store, worker, number, &change);
 		repl->counters.scant_writes += (change.kind == CHANGE_SET || change.kind == CHANGE_DELETE) &&
-		    slot_set_has(&repl->scant, change.slot);
+		    slot_set_has(&repl->under_replicated, change.slot);
 	}
 }
 
@@ -36,11 +36,11 @@ show_lag(const struct replication *repl, struct now now, const struct repl_peer 
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
-		uint64_t told = store_submitted(repl->config.store, w), quiet_ns = now.mono_ns - stream->heard_ns;
+		uint64_t told = store_submitted(repl->config.store, w), quiet_ns = now.mono_ns - stream->waiting_since_ns;
 
 		if (told > stream->safe && told > repl->commit[w])
 			out->lag += told - (stream->safe > repl->commit[w] ? stream->safe : repl->commit[w]);
-		if (stream->waits && now.mono_ns > stream->heard_ns && quiet_ns > out->lag_ns)
+		if (stream->waiting && now.mono_ns > stream->waiting_since_ns && quiet_ns > out->lag_ns)
 			out->lag_ns = quiet_ns;
 	}
 }
@@ -53,15 +53,15 @@ progress_of(const struct replication *repl, const struct repl_peer *peer)
 	uint64_t sum = 0;
 
 	CHECK(workers > 0);
-	if (peer->fill != RESYNC_READING)
-		return peer->fill > RESYNC_READING ? 1000 : 0;
+	if (peer->resync != RESYNC_READING)
+		return peer->resync > RESYNC_READING ? 1000 : 0;
 	for (uint32_t w = 0; w < workers; w++) {
 		const struct repl_stream *stream = &peer->out[w];
 
 		if (stream->safe_cursor >= REPL_JOB_OUTCOMES)
 			sum += 1000;
 		else if (stream->safe_cursor & REPL_CURSOR_BACKLOG)
-			sum += ((stream->safe_cursor & ~REPL_CURSOR_BACKLOG) - peer->away.from) * 1000 / (peer->names_end - peer->away.from + 1);
+			sum += ((stream->safe_cursor & ~REPL_CURSOR_BACKLOG) - peer->absence.from) * 1000 / (peer->backlog_end - peer->absence.from + 1);
 		else if (stream->positions > 0)
 			sum += stream->safe_cursor * 1000 / stream->positions;
 	}
@@ -71,10 +71,10 @@ progress_of(const struct replication *repl, const struct repl_peer *peer)
 static void
 show_fill(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
-	uint64_t so_far_ns = now.mono_ns - peer->filled.begun_ns;
+	uint64_t so_far_ns = now.mono_ns - peer->summary.begun_ns;
 
-	out->last = peer->filled_last;
-	out->resyncing = out->missing > 0 && peer->fill >= RESYNC_READING;
+	out->last = peer->last_summary;
+	out->resyncing = out->missing > 0 && peer->resync >= RESYNC_READING;
 	out->left_ns = UINT64_MAX;
 	if (!out->resyncing)
 		return;

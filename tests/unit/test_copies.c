@@ -400,10 +400,10 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 	(void)state;
 	take_over(LEADER, true);
 	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
-	assert_true(peer->lacks && !peer->synced);
+	assert_true(peer->needs_resync && !peer->synced);
 	peer->boot = 1;
-	peer->fill = RESYNC_DONE;
-	peer->filling = peer->missing;
+	peer->resync = RESYNC_DONE;
+	peer->resync_slots = peer->missing;
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &copies.own, 0));
 	shard_submit(store_shard(store, 0));
@@ -431,12 +431,12 @@ a_fill_counts_under_the_next_table_but_not_after_a_missed_one(void **state)
 	take_over(LEADER, true);
 	peer = repl_peer_of(&copies, LEADER);
 	peer->boot = 1;
-	peer->fill = RESYNC_DONE;
-	peer->filling = peer->missing;
+	peer->resync = RESYNC_DONE;
+	peer->resync_slots = peer->missing;
 	table(LEADER, false);
-	assert_int_equal(peer->fill, RESYNC_DONE);
+	assert_int_equal(peer->resync, RESYNC_DONE);
 	table_after(1, LEADER, false);
-	assert_int_equal(peer->fill, RESYNC_NONE);
+	assert_int_equal(peer->resync, RESYNC_NONE);
 }
 
 /* The next message of a kind; its body is copied. */
@@ -517,7 +517,7 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
 	now.mono_ns += NS_PER_SEC;
 	jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_true(peer->lacks && peer->little);
+	assert_true(peer->needs_resync && peer->partial);
 	assert_int_equal(posted(REPL_CLEAR, body).message, clear.epoch);
 	change = change_at(SELF);
 	while (!slot_set_has(&peer->missing, change.slot)) { /* of those that this node leads, the peer has some */
@@ -529,7 +529,7 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 		change.slot = slot_of_key(change.key);
 	}
 	change.kind = CHANGE_DELETE;
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEARED, .run = peer->fill_run, .flags = REPL_KEEP }, &change);
+	tell(LEADER, (struct repl_record){ .kind = REPL_CLEARED, .run = peer->resync_run, .flags = REPL_KEEP }, &change);
 	jobs(0, REPL_JOB_READ_KEYS, &read);
 	CHECK(read);
 	in = reader_of(read->job->changes.data, read->job->changes.len);

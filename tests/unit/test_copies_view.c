@@ -157,10 +157,10 @@ writes_with_too_few_copies_are_counted(void **state)
 	fill_ring(3);
 	lead();
 	write_keys(5);
-	assert_false(copies.any_scant);
+	assert_false(copies.any_under_replicated);
 	ring.topology.replication = 4; /* one more than there are */
 	lead();
-	assert_true(copies.any_scant);
+	assert_true(copies.any_under_replicated);
 	view_count_under_replicated(&copies, 0, 0, 3);
 	assert_int_equal(copies.counters.scant_writes, 3);
 	view_count_under_replicated(&copies, 0, 3, 5);
@@ -180,8 +180,8 @@ a_leader_shows_how_its_replicas_keep_up(void **state)
 	write_keys(5);
 	peer = repl_peer_of(&copies, 3);
 	peer->out[0].safe = 2;
-	peer->out[0].waits = true;
-	peer->out[0].heard_ns = rig.now.mono_ns;
+	peer->out[0].waiting = true;
+	peer->out[0].waiting_since_ns = rig.now.mono_ns;
 	rig.now.mono_ns += 40 * NS_PER_MS;
 	replication_view(&copies, rig.now, &view);
 	assert_int_equal(view.count, NODES - 1);
@@ -211,8 +211,8 @@ a_fill_shows_how_far_it_is(void **state)
 	replication_view(&copies, rig.now, &view);
 	replica = replica_of(&view, 2);
 	assert_true(replica->missing > 0 && replica->synced == 0 && !replica->resyncing && replica->left_ns == UINT64_MAX);
-	peer->fill = RESYNC_READING;
-	peer->filled.begun_ns = rig.now.mono_ns;
+	peer->resync = RESYNC_READING;
+	peer->summary.begun_ns = rig.now.mono_ns;
 	for (uint32_t w = 0; w < WORKERS; w++)
 		peer->out[w].positions = 1000;
 	peer->out[0].safe_cursor = REPL_JOB_END;
@@ -229,7 +229,7 @@ static struct cluster_view cluster;
 static void
 expect_advice(uint32_t scant, enum replication_status status, bool urgent, const char *words)
 {
-	struct census census = { .scant = scant };
+	struct census census = { .under_replicated = scant };
 	char text[ADVICE_TEXT_SIZE];
 
 	assert_int_equal(replication_status_of(&cluster), copied);
