@@ -287,14 +287,14 @@ struct replication_counters {
 	uint64_t runs;      /* streams begun anew */
 	uint64_t dropped;   /* messages without room, or of another epoch */
 	uint64_t takeovers, restaged; /* keys that new leaders have staged again */
-	uint64_t fills, resyncs_done, fills_broken, malformed;
+	uint64_t resyncs, resyncs_done, resyncs_aborted, malformed;
 	uint64_t compared, differences; /* keys of replicas */
 	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
-	uint64_t fills_little; /* of those filled: only what they had missed */
+	uint64_t resyncs_partial; /* of those filled: only what they had missed */
 	uint64_t resync_pages_out; /* pages of resyncs that replicas have acknowledged */
 	uint64_t resync_pages_in, resync_bytes_in;
 	uint64_t slots_without_data; /* tables counted on this node for them, and it did not have their data */
-	uint64_t scant_writes; /* committed when fewer nodes than wanted had them */
+	uint64_t under_replicated_writes; /* committed when fewer nodes than wanted had them */
 };
 
 struct replication {

@@ -33,7 +33,7 @@ resync_abort(struct replication *repl, struct now now, struct repl_peer *peer)
 	}
 	peer->resync = RESYNC_NONE;
 	peer->resync_due_ns = now.mono_ns + BROKEN_NS;
-	repl->counters.fills_broken++;
+	repl->counters.resyncs_aborted++;
 }
 
 static int
@@ -160,7 +160,7 @@ resync_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 		peer->resync_run = ++repl->run;
 		peer->resync_due_ns = 0;
 		peer->summary = (struct resync_summary){ .begun_ns = now.mono_ns };
-		repl->counters.fills++;
+		repl->counters.resyncs++;
 	} else if (peer->resync == RESYNC_READING) {
 		read_on(repl, now, peer);
 	} else if (peer->resync == RESYNC_CLEARING) {
@@ -203,7 +203,7 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 		note_filled(peer, now);
 		repl->reports_due = true;
 		repl->counters.resyncs_done++;
-		repl->counters.fills_little += peer->partial;
+		repl->counters.resyncs_partial += peer->partial;
 	}
 }
 

@@ -71,7 +71,7 @@ fill_copies(void)
 	fixed_view.census.moving = 7;
 	copies->own = 5000;
 	copies->pending = 20;
-	copies->counters.scant_writes = 12;
+	copies->counters.under_replicated_writes = 12;
 	copies->counters.takeovers = 4;
 	copies->count = 2;
 	copies->replicas[0] = (struct replication_replica){ .id = ring_member_id("n2", 2), .synced = 300, .lag = 3, .lag_ns = 7 * NS_PER_MS,

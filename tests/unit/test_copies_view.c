@@ -162,9 +162,9 @@ writes_with_too_few_copies_are_counted(void **state)
 	lead();
 	assert_true(copies.any_under_replicated);
 	view_count_under_replicated(&copies, 0, 0, 3);
-	assert_int_equal(copies.counters.scant_writes, 3);
+	assert_int_equal(copies.counters.under_replicated_writes, 3);
 	view_count_under_replicated(&copies, 0, 3, 5);
-	assert_int_equal(copies.counters.scant_writes, 5);
+	assert_int_equal(copies.counters.under_replicated_writes, 5);
 }
 
 static void

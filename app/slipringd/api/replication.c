@@ -84,7 +84,7 @@ api_replication_status(const struct api_view *view)
 	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.under_replicated, "slots_moving",
 	    (json_int_t)view->now.census.moving, "slots_emptied", (json_int_t)cluster->slots_emptied, "paused", copies->paused, "lease_held", api_replication_has_lease(view), "leases_expired",
 	    (json_int_t)cluster->leases_expired, "slots_led", (json_int_t)copies->own + copies->pending, "slots_taking_over",
-	    (json_int_t)copies->pending, "writes_short", (json_int_t)copies->counters.scant_writes, "takeovers",
+	    (json_int_t)copies->pending, "writes_short", (json_int_t)copies->counters.under_replicated_writes, "takeovers",
 	    (json_int_t)copies->counters.takeovers, "replicas", replicas);
 	json_object_set_new(status, "table_changing", json_boolean(cluster->changes_version));
 	return status;
