@@ -40,20 +40,20 @@ increment(uint64_t *number)
 
 /* --- what other nodes tell --------------------------------------------------------------- */
 
-/* Workers look at the list when `heard_changes` has grown. */
+/* Workers look at the list when `sources_version` has grown. */
 static void
-publish_heard(struct watch *watch, bool lost)
+publish_sources(struct watch *watch, bool lost)
 {
 	struct relays *relays = watch->relays;
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < watch->peer_count; i++)
 		if (watch->peers[i].remote_run)
-			__atomic_store_n(&relays->heard[count++], watch->peers[i].id, __ATOMIC_RELAXED);
-	__atomic_store_n(&relays->heard_count, count, __ATOMIC_RELAXED);
+			__atomic_store_n(&relays->sources[count++], watch->peers[i].id, __ATOMIC_RELAXED);
+	__atomic_store_n(&relays->source_count, count, __ATOMIC_RELAXED);
 	if (lost)
 		increment(&relays->lost_changes);
-	increment(&relays->heard_changes);
+	increment(&relays->sources_version);
 }
 
 static void
@@ -64,7 +64,7 @@ set_remote_run(struct watch *watch, struct watch_peer *peer, uint64_t run)
 	if (peer->remote_run == run)
 		return;
 	peer->remote_run = run;
-	publish_heard(watch, lost);
+	publish_sources(watch, lost);
 }
 
 static void
@@ -88,20 +88,20 @@ begin_remote_watch(struct watch *watch)
 {
 	struct relays *relays = watch->relays;
 
-	if (relays->abroad != 0)
+	if (relays->remote_watch != 0)
 		return;
 	for (uint32_t i = 0; i < relays->worker_count; i++)
 		watch->at[i] = event_ring_end(relays->events[i]);
-	__atomic_store_n(&relays->abroad, ++watch->numbers, __ATOMIC_RELEASE);
+	__atomic_store_n(&relays->remote_watch, ++watch->numbers, __ATOMIC_RELEASE);
 }
 
 static bool
 is_ready(const struct relays *relays)
 {
 	for (uint32_t i = 0; i < relays->worker_count; i++)
-		if (__atomic_load_n(&relays->ready[i], __ATOMIC_ACQUIRE) != relays->abroad)
+		if (__atomic_load_n(&relays->ready[i], __ATOMIC_ACQUIRE) != relays->remote_watch)
 			return false;
-	return relays->abroad != 0;
+	return relays->remote_watch != 0;
 }
 
 /* False: no room. */
@@ -165,7 +165,7 @@ watch_ring(struct watch *watch, const struct ring_topology *topology)
 	watch->peers = peers;
 	watch->peer_count = count;
 	watch->next = 0;
-	publish_heard(watch, false); /* if a member with slots has gone, workers see that in the table */
+	publish_sources(watch, false); /* if a member with slots has gone, workers see that in the table */
 }
 
 void
@@ -253,7 +253,7 @@ watch_tick(struct watch *watch, struct now now)
 	if (!relays)
 		return;
 	watch->next = watch->names_len = 0;
-	if (relays->abroad != 0)
+	if (relays->remote_watch != 0)
 		gather_names(watch);
 	wanted = is_wanted(relays);
 	ready = is_ready(relays);
@@ -261,8 +261,8 @@ watch_tick(struct watch *watch, struct now now)
 		step_peer(watch, now, &watch->peers[i], wanted, ready);
 		watched |= watch->peers[i].until_ns != 0;
 	}
-	if (relays->abroad != 0 && !watched)
-		__atomic_store_n(&relays->abroad, 0, __ATOMIC_RELEASE);
+	if (relays->remote_watch != 0 && !watched)
+		__atomic_store_n(&relays->remote_watch, 0, __ATOMIC_RELEASE);
 }
 
 bool
@@ -306,7 +306,7 @@ watch_deadline(const struct watch *watch, struct now now)
 
 	if (!watch->relays)
 		return deadline;
-	if (watch->relays->abroad != 0)
+	if (watch->relays->remote_watch != 0)
 		return now.mono_ns + WATCH_LOOK_NS;
 	for (uint32_t i = 0; i < watch->peer_count && is_wanted(watch->relays); i++)
 		deadline = watch->peers[i].ask_ns < deadline ? watch->peers[i].ask_ns : deadline;

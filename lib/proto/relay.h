@@ -30,11 +30,11 @@ struct relays {
 	uint64_t ready[WORKER_MAX];    /* atomic: the last value of `abroad` under which the worker misses no change */
 	uint32_t foreign;              /* atomic: clients read keys of other nodes that they would cache */
 	/* by the core, atomic */
-	uint64_t abroad;               /* other nodes want to know which of the keys change that they have read here: a new number each time that begins; 0: none does */
-	uint64_t heard_changes;        /* grows when `heard` is another list */
+	uint64_t remote_watch;               /* other nodes want to know which of the keys change that they have read here: a new number each time that begins; 0: none does */
+	uint64_t sources_version;        /* grows when `heard` is another list */
 	uint64_t lost_changes;         /* grows when a node has left it, so that changes may have been missed */
-	uint32_t heard_count;
-	uint64_t heard[RING_MEMBERS_MAX]; /* ids of nodes that tell this one which keys change */
+	uint32_t source_count;
+	uint64_t sources[RING_MEMBERS_MAX]; /* ids of nodes that tell this one which keys change */
 	struct event_ring *remote_events;             /* these keys; an empty name: all */
 };
 

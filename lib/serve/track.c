@@ -69,10 +69,10 @@ invalidate_entry(struct serve *serve, const struct track_entry *entry)
 	struct tracks *tracks = &serve->tracks;
 	struct view key = track_table_name(&tracks->table, entry);
 
-	if (entry->connection == TRACK_ABROAD) {
-		if (entry->life == tracks->abroad_life)
+	if (entry->connection == TRACK_REMOTE) {
+		if (entry->cache_id == tracks->remote_cache_id)
 			report_to_nodes(serve, key, RELAY_UNKNOWN);
-	} else if (entry->life == tracks->trackers[entry->connection].life) {
+	} else if (entry->cache_id == tracks->trackers[entry->connection].cache_id) {
 		invalidate_key(serve, &tracks->trackers[entry->connection], key);
 	}
 }
@@ -90,7 +90,7 @@ announce_flush(struct serve *serve)
 	tracks->reset_round = tracks->round;
 	for (struct tracker *tracker = tracks->by_key; tracker; tracker = tracker->next) {
 		if (!serve->config.ring)
-			tracker->life = ++tracks->lives;
+			tracker->cache_id = ++tracks->last_cache_id;
 		track_notice_send(serve, tracker, flush);
 	}
 	for (struct tracker *tracker = tracks->by_prefix; tracker; tracker = tracker->next)
@@ -122,7 +122,7 @@ sweep(struct serve *serve)
 		if (number >= tracks->table.fresh)
 			continue;
 		visited++;
-		if (tracks->table.entries[number].connection != TRACK_ABROAD &&
+		if (tracks->table.entries[number].connection != TRACK_REMOTE &&
 		    track_table_take_at(&tracks->table, number, &entry))
 			invalidate_entry(serve, &entry);
 	}
@@ -209,7 +209,7 @@ key_has_changed(struct serve *serve, const struct event_entry *news)
 
 	tracks->recent[news->about % TRACK_RECENT] = tracks->round;
 	while (track_table_take(&tracks->table, news->about, key, &entry))
-		if (entry.connection == TRACK_ABROAD ||
+		if (entry.connection == TRACK_REMOTE ||
 		    !has_changed_itself(serve, &tracks->trackers[entry.connection], news->by))
 			invalidate_entry(serve, &entry);
 	if (tracks->by_prefix)
@@ -359,7 +359,7 @@ read_own_changes(struct serve *serve, const struct now *now)
 static ON_WORKER void
 read_changes(struct serve *serve, const struct now *now)
 {
-	struct unnamed abroad = read_reports(serve), here = read_own_changes(serve, now);
+	struct unnamed remote_watch = read_reports(serve), here = read_own_changes(serve, now);
 
 	send_batch(serve);
 	/* Other nodes cache only this node's keys. Passing their own reports back to them would never end. */
@@ -367,9 +367,9 @@ read_changes(struct serve *serve, const struct now *now)
 		report_to_nodes(serve, view_of("", 0), RELAY_FLUSH);
 	if (here.unknown)
 		report_to_nodes(serve, view_of("", 0), RELAY_UNKNOWN);
-	if (here.flush || abroad.flush)
+	if (here.flush || remote_watch.flush)
 		announce_flush(serve);
-	if (here.unknown || abroad.unknown)
+	if (here.unknown || remote_watch.unknown)
 		invalidate_all(serve);
 	sweep(serve);
 }
@@ -395,27 +395,27 @@ check_settled(struct serve *serve)
 	}
 	tracks->behind |= !tracks->settled;
 	if (tracks->settled)
-		__atomic_store_n(&tracks->relays->ready[serve->config.worker], tracks->abroad, __ATOMIC_RELEASE);
+		__atomic_store_n(&tracks->relays->ready[serve->config.worker], tracks->remote_watch, __ATOMIC_RELEASE);
 }
 
 /* Which nodes tell this one what changes there, and whether they want to be told. */
 static void
-look_abroad(struct tracks *tracks)
+read_subscriptions(struct tracks *tracks)
 {
 	const struct relays *relays = tracks->relays;
-	uint64_t abroad = __atomic_load_n(&relays->abroad, __ATOMIC_ACQUIRE);
-	uint64_t changes = __atomic_load_n(&relays->heard_changes, __ATOMIC_ACQUIRE);
+	uint64_t remote_watch = __atomic_load_n(&relays->remote_watch, __ATOMIC_ACQUIRE);
+	uint64_t changes = __atomic_load_n(&relays->sources_version, __ATOMIC_ACQUIRE);
 
-	if (abroad != tracks->abroad)
-		tracks->abroad_life = ++tracks->lives;
-	tracks->abroad = abroad;
-	if (changes == tracks->heard_changes)
+	if (remote_watch != tracks->remote_watch)
+		tracks->remote_cache_id = ++tracks->last_cache_id;
+	tracks->remote_watch = remote_watch;
+	if (changes == tracks->sources_version)
 		return;
-	tracks->heard_changes = changes;
-	tracks->heard_round = tracks->round;
-	tracks->heard_count = __atomic_load_n(&relays->heard_count, __ATOMIC_RELAXED);
-	for (uint32_t i = 0; i < tracks->heard_count; i++)
-		tracks->heard[i] = __atomic_load_n(&relays->heard[i], __ATOMIC_RELAXED);
+	tracks->sources_version = changes;
+	tracks->sources_round = tracks->round;
+	tracks->source_count = __atomic_load_n(&relays->source_count, __ATOMIC_RELAXED);
+	for (uint32_t i = 0; i < tracks->source_count; i++)
+		tracks->sources[i] = __atomic_load_n(&relays->sources[i], __ATOMIC_RELAXED);
 }
 
 void
@@ -428,8 +428,8 @@ track_round(struct serve *serve, struct burst *burst)
 		return;
 	tracks->round++;
 	tracks->behind = false;
-	look_abroad(tracks);
-	wanted = tracks->count > 0 || tracks->abroad != 0;
+	read_subscriptions(tracks);
+	wanted = tracks->count > 0 || tracks->remote_watch != 0;
 	if (tracks->watching != wanted)
 		watch(serve, &burst->now, wanted);
 	if (tracks->watching) {
@@ -485,14 +485,14 @@ change(struct serve *serve, struct tracker *tracker)
 		*list = tracker;
 	}
 	if (is != was)
-		tracker->life = is ? ++tracks->lives : 0;
+		tracker->cache_id = is ? ++tracks->last_cache_id : 0;
 	tracks->count += (uint32_t)is - (uint32_t)was;
 	__atomic_store_n(&tracks->relays->tracking[serve->config.worker], tracks->count, __ATOMIC_RELAXED);
 }
 
 /* Whether the key's leader tells this node when it changes, and did so when it was read there. A replica may have answered instead (level one). */
 static bool
-is_heard(struct serve *serve, const struct request *request, uint64_t since)
+is_subscribed(struct serve *serve, const struct request *request, uint64_t since)
 {
 	struct tracks *tracks = &serve->tracks;
 	uint16_t executor = serve->ring ? ring_executor(&serve->ring->snapshot.table, slot_of_key(request->key)) : RING_NOBODY;
@@ -500,8 +500,8 @@ is_heard(struct serve *serve, const struct request *request, uint64_t since)
 	__atomic_store_n(&tracks->relays->foreign, 1, __ATOMIC_RELAXED);
 	if (request_level(request) == LEVEL_ONE)
 		return false;
-	for (uint32_t i = 0; executor != RING_NOBODY && since >= tracks->heard_round && i < tracks->heard_count; i++)
-		if (tracks->heard[i] == serve->ring->snapshot.topology.members[executor].id)
+	for (uint32_t i = 0; executor != RING_NOBODY && since >= tracks->sources_round && i < tracks->source_count; i++)
+		if (tracks->sources[i] == serve->ring->snapshot.topology.members[executor].id)
 			return true;
 	return false;
 }
@@ -512,16 +512,16 @@ may_have_changed(struct serve *serve, const struct request *request, uint64_t di
 	const struct tracks *tracks = &serve->tracks;
 
 	return !tracks->settled || tracks->reset_round > since || tracks->recent[digest % TRACK_RECENT] > since ||
-	    (!route_is_ours(serve, slot_of_key(request->key)) && !is_heard(serve, request, since));
+	    (!route_is_ours(serve, slot_of_key(request->key)) && !is_subscribed(serve, request, since));
 }
 
 /* Puts a key into the table, and invalidates the entries that have to make room for it. */
 static ON_WORKER void
-keep(struct serve *serve, uint64_t digest, struct view key, uint32_t connection, uint32_t life)
+keep(struct serve *serve, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id)
 {
 	struct track_entry evicted;
 
-	while (track_table_put(&serve->tracks.table, digest, key, connection, life, &evicted))
+	while (track_table_put(&serve->tracks.table, digest, key, connection, cache_id, &evicted))
 		invalidate_entry(serve, &evicted);
 }
 
@@ -537,7 +537,7 @@ remember(struct serve *serve, struct tracker *tracker, const struct request *req
 		return;
 	}
 	if (!(tracker->tracking.mode & TRACKING_BCAST))
-		keep(serve, digest, key, track_index(&serve->tracks, tracker), tracker->life);
+		keep(serve, digest, key, track_index(&serve->tracks, tracker), tracker->cache_id);
 }
 
 void
@@ -545,7 +545,7 @@ track_foreign(struct serve *serve, const struct request *requests, uint32_t coun
 {
 	for (uint32_t i = 0; i < count; i++)
 		if (op_is_read(requests[i].op) && requests[i].key.len > 0)
-			keep(serve, store_digest(serve->config.store, requests[i].key), requests[i].key, TRACK_ABROAD, serve->tracks.abroad_life);
+			keep(serve, store_digest(serve->config.store, requests[i].key), requests[i].key, TRACK_REMOTE, serve->tracks.remote_cache_id);
 }
 
 /*
@@ -560,7 +560,7 @@ invalidate_written(struct serve *serve, struct tracker *tracker, const struct st
 
 		if (op_is_write(request->op) && op_has_key(request->op) && request->op != OP_GUARD &&
 		    reply->responses[i].status == OP_STATUS_OK && track_table_remove(&serve->tracks.table,
-		    store_digest(serve->config.store, request->key), request->key, tracker->life))
+		    store_digest(serve->config.store, request->key), request->key, tracker->cache_id))
 			invalidate_key(serve, tracker, request->key);
 	}
 }

@@ -17,7 +17,7 @@
  *   Then a sweep through the table invalidates every key by its name. The keys of a BCAST client are not known, so the
  *   connection that receives its invalidations is closed.
  * Keys of other nodes: their leader tells this node when they change (forward/watch.h), as long as it is `heard`. Else clients are told right behind
- *   the reply, so that they cache none of them. The other way round, all other nodes together are one more client (TRACK_ABROAD) of each worker.
+ *   the reply, so that they cache none of them. The other way round, all other nodes together are one more client (TRACK_REMOTE) of each worker.
  * Nobody waits: writers write news without looking at readers, and notices wait beside a connection's output until it has a turn.
  * Threads: the worker's lcore. Memory: taken at creation, touched when clients track; notices stand in the connections' blocks.
  * Invariants: 1. between reading a value and remembering it, no news are read. 2. a tracker in no list has no life.
@@ -42,7 +42,7 @@ enum {
 	TRACK_RECENT = 4096, /* a key that was told counts as changed when one of so many others was */
 };
 
-#define TRACK_ABROAD UINT32_MAX /* in the place of a connection: other nodes */
+#define TRACK_REMOTE UINT32_MAX /* in the place of a connection: other nodes */
 
 struct stream;
 
@@ -53,7 +53,7 @@ struct tracker {
 	struct tracker *next_scheduled;
 	struct outq pending;           /* notices that it has not been sent */
 	struct outq deferred;          /* ... and that wait for the reply to its own write */
-	uint32_t life;                 /* of what it has cached since (track_table.h) */
+	uint32_t cache_id;                 /* of what it has cached since (track_table.h) */
 	bool scheduled;                     /* it is in the line of those that are to have a turn */
 	bool lost;                     /* a notice could not be queued, so the connection is reset */
 	bool paused;                   /* its next command waits until `settled` */
@@ -66,7 +66,7 @@ struct tracks {
 	/* owner lcore */
 	struct tracker *by_key, *by_prefix; /* lists of those that track */
 	struct tracker *first_scheduled, *last_scheduled;
-	uint32_t count, waiting, lives;
+	uint32_t count, waiting, last_cache_id;
 	bool watching;                 /* this worker reads the events */
 	bool settled;                  /* ... and every other one knows it */
 	bool leased, behind;
@@ -77,12 +77,12 @@ struct tracks {
 	uint32_t sweep_at, sweep_left; /* the last entry that the sweep has visited; how many it still has to */
 	uint64_t at[WORKER_MAX], relayed[WORKER_MAX]; /* places in news */
 	/* other nodes */
-	uint64_t abroad;               /* as relays->abroad; 0: they read nothing that is to be remembered */
+	uint64_t remote_watch;               /* as relays->abroad; 0: they read nothing that is to be remembered */
 	uint64_t remote_at;              /* place in relays->remote_events */
-	uint64_t heard_changes, lost_changes;
-	uint64_t heard_round;          /* since when `heard` is as it is */
-	uint32_t abroad_life, heard_count;
-	uint64_t heard[RING_MEMBERS_MAX]; /* as relays->heard was at the beginning of the round */
+	uint64_t sources_version, lost_changes;
+	uint64_t sources_round;          /* since when `heard` is as it is */
+	uint32_t remote_cache_id, source_count;
+	uint64_t sources[RING_MEMBERS_MAX]; /* as relays->heard was at the beginning of the round */
 	uint64_t recent[TRACK_RECENT]; /* by digest: round in which such a key was last told */
 	struct track_table table;
 	/* Changes of this round for BCAST clients: the author in 8 bytes, the key's length in 2, the key. */
@@ -104,7 +104,7 @@ void track_deinit(struct tracks *tracks);
 static inline bool
 track_remote_watch_changed(const struct tracks *tracks)
 {
-	return tracks->relays && __atomic_load_n(&tracks->relays->abroad, __ATOMIC_ACQUIRE) != tracks->abroad;
+	return tracks->relays && __atomic_load_n(&tracks->relays->remote_watch, __ATOMIC_ACQUIRE) != tracks->remote_watch;
 }
 
 /* Once a burst, before its turns: reads the events; connections that are to be told something join burst->resumed. */

@@ -36,9 +36,9 @@ key_head(const struct track_table *table, uint64_t digest)
 
 /* Lives are given one after another: a multiplication spreads them. */
 static uint32_t *
-client_head(const struct track_table *table, uint64_t digest, uint32_t life)
+client_head(const struct track_table *table, uint64_t digest, uint32_t cache_id)
 {
-	return &table->by_client[(digest ^ (life * 0x9e3779b97f4a7c15ull) >> 20) % TRACK_ENTRIES];
+	return &table->by_client[(digest ^ (cache_id * 0x9e3779b97f4a7c15ull) >> 20) % TRACK_ENTRIES];
 }
 
 static struct name_header *
@@ -65,7 +65,7 @@ static void
 unlink_entry(struct track_table *table, uint32_t number)
 {
 	struct track_entry *entry = &table->entries[number];
-	uint32_t *at = client_head(table, entry->digest, entry->life);
+	uint32_t *at = client_head(table, entry->digest, entry->cache_id);
 
 	while (*at != number)
 		at = &table->entries[*at].next_of_client;
@@ -83,11 +83,11 @@ track_table_take_at(struct track_table *table, uint32_t number, struct track_ent
 {
 	struct track_entry *entry = &table->entries[number];
 
-	if (number >= table->fresh || entry->life == 0)
+	if (number >= table->fresh || entry->cache_id == 0)
 		return false;
 	*out = *entry;
 	unlink_entry(table, number);
-	entry->life = 0;
+	entry->cache_id = 0;
 	entry->next = table->free;
 	table->free = number;
 	return true;
@@ -112,7 +112,7 @@ evict_for(struct track_table *table, struct view key, struct track_entry *out)
 		const struct track_entry *entry = &table->entries[header->number];
 
 		table->names_tail += header->size;
-		if (entry->life != 0 && entry->len > TRACK_NAME_MAX && entry->name_at == position)
+		if (entry->cache_id != 0 && entry->len > TRACK_NAME_MAX && entry->name_at == position)
 			return track_table_take_at(table, header->number, out);
 	}
 	if (table->free || table->fresh <= TRACK_ENTRIES)
@@ -139,31 +139,31 @@ store_name(struct track_table *table, uint32_t number, struct view key)
 
 /* The entry of a client for a key, or 0. */
 static uint32_t
-find_of_client(const struct track_table *table, uint64_t digest, struct view key, uint32_t life)
+find_of_client(const struct track_table *table, uint64_t digest, struct view key, uint32_t cache_id)
 {
-	uint32_t at = *client_head(table, digest, life);
+	uint32_t at = *client_head(table, digest, cache_id);
 
-	while (at && (table->entries[at].life != life || !is_of_key(table, &table->entries[at], digest, key)))
+	while (at && (table->entries[at].cache_id != cache_id || !is_of_key(table, &table->entries[at], digest, key)))
 		at = table->entries[at].next_of_client;
 	return at;
 }
 
 bool
-track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t life)
+track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t cache_id)
 {
-	uint32_t number = find_of_client(table, digest, key, life);
+	uint32_t number = find_of_client(table, digest, key, cache_id);
 	struct track_entry entry;
 
 	return number != 0 && track_table_take_at(table, number, &entry);
 }
 
 bool
-track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t life, struct track_entry *out)
+track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id, struct track_entry *out)
 {
-	uint32_t *of_client = client_head(table, digest, life), *of_key = key_head(table, digest), number;
+	uint32_t *of_client = client_head(table, digest, cache_id), *of_key = key_head(table, digest), number;
 	struct track_entry *entry;
 
-	if (find_of_client(table, digest, key, life) != 0)
+	if (find_of_client(table, digest, key, cache_id) != 0)
 		return false;
 	if (evict_for(table, key, out))
 		return true;
@@ -171,7 +171,7 @@ track_table_put(struct track_table *table, uint64_t digest, struct view key, uin
 	entry = &table->entries[number];
 	if (table->free)
 		table->free = entry->next;
-	*entry = (struct track_entry){ .digest = digest, .life = life, .connection = connection, .next = *of_key,
+	*entry = (struct track_entry){ .digest = digest, .cache_id = cache_id, .connection = connection, .next = *of_key,
 		.next_of_client = *of_client, .len = (uint16_t)key.len };
 	store_name(table, number, key);
 	if (*of_key)

@@ -28,7 +28,7 @@ enum {
 
 struct track_entry {
 	uint64_t digest;              /* of the key, under a secret */
-	uint32_t life;                /* 0: the entry is free */
+	uint32_t cache_id;                /* 0: the entry is free */
 	uint32_t connection;          /* the client's index */
 	uint32_t next, before;        /* of the same key, or of one in the same place; 0: none. Entries are counted from 1 */
 	uint32_t next_of_client;
@@ -55,13 +55,13 @@ void track_table_deinit(struct track_table *table);
  * Remembers a key of a client and returns false. If there is no room, it evicts one entry into *out instead and
  * returns true; the caller then tries again.
  */
-bool track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t life, struct track_entry *out);
+bool track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id, struct track_entry *out);
 
 /* Takes out one of the entries of a key. False: there is none. */
 bool track_table_take(struct track_table *table, uint64_t digest, struct view key, struct track_entry *out);
 
 /* Removes one client's entry of a key. False: there is none. */
-bool track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t life);
+bool track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t cache_id);
 
 /* Takes out entry `number` (1..TRACK_ENTRIES). False: it is not in use. */
 bool track_table_take_at(struct track_table *table, uint32_t number, struct track_entry *out);

@@ -37,7 +37,7 @@ all_clients_of_a_key_are_found_once(void **state)
 			for (uint32_t key = 0; key < 10; key++)
 				assert_false(track_table_put(&table, digest_of(key), key_of(key, text), client, client + 1, &entry));
 	while (track_table_take(&table, digest_of(3), key_of(3, text), &entry)) {
-		assert_true(entry.life == entry.connection + 1 && !(found >> entry.connection & 1));
+		assert_true(entry.cache_id == entry.connection + 1 && !(found >> entry.connection & 1));
 		found |= 1ull << entry.connection;
 	}
 	assert_true(found == (1ull << 40) - 1);
