@@ -111,7 +111,7 @@ invalidate_all(struct serve *serve)
 
 /* Keys that other nodes have read here stay in the table, as their changes must still be reported. */
 static ON_WORKER void
-sweep(struct serve *serve)
+sweep_table(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
 	struct track_entry entry;
@@ -201,19 +201,19 @@ add_to_batch(struct serve *serve, struct view key, uint64_t author)
 }
 
 static ON_WORKER void
-key_has_changed(struct serve *serve, const struct event_entry *news)
+key_has_changed(struct serve *serve, const struct event_entry *event)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct view key = event_name(news);
+	struct view key = event_name(event);
 	struct track_entry entry;
 
-	tracks->recent[news->about % TRACK_RECENT] = tracks->round;
-	while (track_table_take(&tracks->table, news->about, key, &entry))
+	tracks->recent[event->about % TRACK_RECENT] = tracks->round;
+	while (track_table_take(&tracks->table, event->about, key, &entry))
 		if (entry.connection == TRACK_REMOTE ||
-		    !has_changed_itself(serve, &tracks->trackers[entry.connection], news->by))
+		    !has_changed_itself(serve, &tracks->trackers[entry.connection], event->by))
 			invalidate_entry(serve, &entry);
 	if (tracks->by_prefix)
-		add_to_batch(serve, key, news->by);
+		add_to_batch(serve, key, event->by);
 }
 
 /* Changes that come without the names of their keys. */
@@ -256,10 +256,10 @@ read_events(struct serve *serve)
 	bool lost = false;
 
 	for (uint32_t i = 0; i < serve->config.worker_count; i++) {
-		const struct event_ring *news = store_events(serve->config.store, i);
+		const struct event_ring *events = store_events(serve->config.store, i);
 		enum event_found found = EVENT_NONE;
 
-		while (left > 0 && (found = event_ring_next(news, &tracks->at[i], &entry)) != EVENT_NONE) {
+		while (left > 0 && (found = event_ring_next(events, &tracks->at[i], &entry)) != EVENT_NONE) {
 			left--;
 			if (found == EVENT_ENTRY)
 				key_has_changed(serve, &entry);
@@ -302,7 +302,7 @@ has_lease(const struct serve *serve, const struct now *now)
 }
 
 static void
-watch(struct serve *serve, const struct now *now, bool on)
+set_watching(struct serve *serve, const struct now *now, bool on)
 {
 	struct tracks *tracks = &serve->tracks;
 
@@ -359,7 +359,7 @@ read_own_changes(struct serve *serve, const struct now *now)
 static ON_WORKER void
 read_changes(struct serve *serve, const struct now *now)
 {
-	struct unnamed remote_watch = read_reports(serve), here = read_own_changes(serve, now);
+	struct unnamed remote = read_reports(serve), here = read_own_changes(serve, now);
 
 	send_batch(serve);
 	/* Other nodes cache only this node's keys. Passing their own reports back to them would never end. */
@@ -367,11 +367,11 @@ read_changes(struct serve *serve, const struct now *now)
 		report_to_nodes(serve, view_of("", 0), RELAY_FLUSH);
 	if (here.unknown)
 		report_to_nodes(serve, view_of("", 0), RELAY_UNKNOWN);
-	if (here.flush || remote_watch.flush)
+	if (here.flush || remote.flush)
 		announce_flush(serve);
-	if (here.unknown || remote_watch.unknown)
+	if (here.unknown || remote.unknown)
 		invalidate_all(serve);
-	sweep(serve);
+	sweep_table(serve);
 }
 
 static void
@@ -431,7 +431,7 @@ track_round(struct serve *serve, struct burst *burst)
 	read_subscriptions(tracks);
 	wanted = tracks->count > 0 || tracks->remote_watch != 0;
 	if (tracks->watching != wanted)
-		watch(serve, &burst->now, wanted);
+		set_watching(serve, &burst->now, wanted);
 	if (tracks->watching) {
 		read_changes(serve, &burst->now);
 		check_settled(serve);
@@ -470,7 +470,7 @@ leave_list(struct tracker *tracker)
 
 /* The client has changed what it wants to be told. */
 static void
-change(struct serve *serve, struct tracker *tracker)
+update_tracker(struct serve *serve, struct tracker *tracker)
 {
 	struct tracks *tracks = &serve->tracks;
 	struct tracker **list = tracker->tracking.mode & TRACKING_BCAST ? &tracks->by_prefix : &tracks->by_key;
@@ -517,7 +517,7 @@ may_have_changed(struct serve *serve, const struct request *request, uint64_t di
 
 /* Puts a key into the table, and invalidates the entries that have to make room for it. */
 static ON_WORKER void
-keep(struct serve *serve, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id)
+put_key(struct serve *serve, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id)
 {
 	struct track_entry evicted;
 
@@ -526,7 +526,7 @@ keep(struct serve *serve, uint64_t digest, struct view key, uint32_t connection,
 }
 
 static ON_WORKER void
-remember(struct serve *serve, struct tracker *tracker, const struct request *request, uint64_t since)
+remember_read(struct serve *serve, struct tracker *tracker, const struct request *request, uint64_t since)
 {
 	struct view key = request->key;
 	uint64_t digest = store_digest(serve->config.store, key);
@@ -537,7 +537,7 @@ remember(struct serve *serve, struct tracker *tracker, const struct request *req
 		return;
 	}
 	if (!(tracker->tracking.mode & TRACKING_BCAST))
-		keep(serve, digest, key, track_index(&serve->tracks, tracker), tracker->cache_id);
+		put_key(serve, digest, key, track_index(&serve->tracks, tracker), tracker->cache_id);
 }
 
 void
@@ -545,7 +545,7 @@ track_foreign(struct serve *serve, const struct request *requests, uint32_t coun
 {
 	for (uint32_t i = 0; i < count; i++)
 		if (op_is_read(requests[i].op) && requests[i].key.len > 0)
-			keep(serve, store_digest(serve->config.store, requests[i].key), requests[i].key, TRACK_REMOTE, serve->tracks.remote_cache_id);
+			put_key(serve, store_digest(serve->config.store, requests[i].key), requests[i].key, TRACK_REMOTE, serve->tracks.remote_cache_id);
 }
 
 /*
@@ -589,16 +589,16 @@ track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t conn
 	if (tracker->at)
 		check_late_flush(serve, reply->now);
 	for (uint64_t left = reply->cached; left != 0; left &= left - 1)
-		remember(serve, tracker, &reply->requests[__builtin_ctzll(left)], since);
+		remember_read(serve, tracker, &reply->requests[__builtin_ctzll(left)], since);
 	if (tracker->at && !(tracker->tracking.mode & (TRACKING_BCAST | TRACKING_NOLOOP)))
 		invalidate_written(serve, tracker, reply);
 	if (!reply->tracks)
 		return;
-	change(serve, tracker);
+	update_tracker(serve, tracker);
 	serve->caches = true; /* the next round sees whether that is so */
 	/* A BCAST client expects every change from the moment that it has this reply. */
 	if (tracks->count > 0 && !tracks->watching)
-		watch(serve, reply->now, true);
+		set_watching(serve, reply->now, true);
 }
 
 void
@@ -609,5 +609,5 @@ track_close(struct serve *serve, uint32_t connection)
 
 	track_notice_discard(serve, tracker);
 	tracking_clear(&tracker->tracking, serve->streams.blocks);
-	change(serve, tracker);
+	update_tracker(serve, tracker);
 }
