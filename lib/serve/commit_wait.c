@@ -260,7 +260,7 @@ is_carrier(const struct mail *mail)
 }
 
 static ON_WORKER struct ask *
-keep_datagram(struct serve *serve, struct burst *burst, const struct frame *frame, struct datagram *kept)
+keep_datagram(struct serve *serve, struct burst *burst, const struct frame *frame, struct datagram *copy)
 {
 	struct mail *mail = frame->datagram->mail;
 	struct ask *ask = ask_take(&serve->commit_wait->blocks, view_of(frame->datagram->payload, frame->datagram->payload_len),
@@ -269,11 +269,11 @@ keep_datagram(struct serve *serve, struct burst *burst, const struct frame *fram
 	if (!ask)
 		return NULL;
 	ask_keep(ask, burst->responses + frame->first, answered_here(burst, frame));
-	*kept = *frame->datagram;
-	kept->payload = ask->bytes;
+	*copy = *frame->datagram;
+	copy->payload = ask->bytes;
 	frame->datagram->pkt->disposition = PKT_DONE;
 	if (mail && is_carrier(mail)) {
-		kept->mail = NULL;
+		copy->mail = NULL;
 		serve_send_home(serve, burst, mail);
 	}
 	return ask;
@@ -439,7 +439,7 @@ commit_late(struct serve *serve)
 
 /* Commits what the core says, and tells it of this burst's writes. */
 static ON_WORKER void
-commit(struct serve *serve)
+commit_writes(struct serve *serve)
 {
 	const struct serve_config *config = &serve->config;
 	uint64_t upto = atomic_load_explicit(config->commit, memory_order_acquire), written = shard_written(serve->shard);
@@ -469,7 +469,7 @@ exit_copied(struct serve *serve, struct burst *burst)
 	bool leased;
 
 	follow(serve, serve->ring);
-	commit(serve);
+	commit_writes(serve);
 	follow_flushes(serve);
 	/* Only now: a table that came during the burst is older than what the core has just said (serve.h). */
 	newest = atomic_load_explicit(serve->config.ring, memory_order_acquire);
