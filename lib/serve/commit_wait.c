@@ -27,78 +27,78 @@ struct waiter {
 struct commit_wait *
 commit_wait_create(uint32_t commit_delay)
 {
-	struct commit_wait *exit = calloc(1, sizeof *exit);
+	struct commit_wait *wait = calloc(1, sizeof *wait);
 
 	CHECK(commit_delay < COMMIT_DELAY_MAX);
-	if (exit && blocks_init(&exit->blocks, COMMIT_WAIT_BYTES)) {
-		exit->delay = commit_delay;
-		exit->lease_ns = UINT64_MAX;
-		return exit;
+	if (wait && blocks_init(&wait->blocks, COMMIT_WAIT_BYTES)) {
+		wait->delay = commit_delay;
+		wait->lease_ns = UINT64_MAX;
+		return wait;
 	}
-	free(exit);
+	free(wait);
 	return NULL;
 }
 
 static ON_WORKER void
-release(struct serve *serve, struct waiter *kept)
+release_waiter(struct serve *serve, struct waiter *waiter)
 {
-	if (kept->frame.turn && !kept->ask->abandoned)
-		kept->ask->ready = true; /* it goes with its connection */
+	if (waiter->frame.turn && !waiter->ask->abandoned)
+		waiter->ask->ready = true; /* it goes with its connection */
 	else
-		ask_release(serve, kept->ask);
-	blocks_give(&serve->commit_wait->blocks, kept, sizeof *kept);
+		ask_release(serve, waiter->ask);
+	blocks_give(&serve->commit_wait->blocks, waiter, sizeof *waiter);
 }
 
 static struct waiter *
 queue_take(struct waiter_queue *queue)
 {
-	struct waiter *kept = queue->first;
+	struct waiter *waiter = queue->first;
 
-	queue->first = kept->next;
+	queue->first = waiter->next;
 	if (!queue->first)
 		queue->last = NULL;
-	return kept;
+	return waiter;
 }
 
 static void
-queue_add(struct waiter_queue *queue, struct waiter *kept)
+queue_add(struct waiter_queue *queue, struct waiter *waiter)
 {
-	kept->next = NULL;
+	waiter->next = NULL;
 	if (queue->last)
-		queue->last->next = kept;
+		queue->last->next = waiter;
 	else
-		queue->first = kept;
-	queue->last = kept;
+		queue->first = waiter;
+	queue->last = waiter;
 }
 
 static ON_WORKER void
 free_composed(struct serve *serve)
 {
-	struct commit_wait *exit = serve->commit_wait;
+	struct commit_wait *wait = serve->commit_wait;
 
-	while (exit->composed) {
-		struct waiter *kept = exit->composed;
+	while (wait->composed) {
+		struct waiter *waiter = wait->composed;
 
-		exit->composed = kept->next;
-		release(serve, kept);
+		wait->composed = waiter->next;
+		release_waiter(serve, waiter);
 	}
 }
 
 void
 commit_wait_destroy(struct serve *serve)
 {
-	struct commit_wait *exit = serve->commit_wait ? serve->commit_wait : serve->commit_wait_spare;
+	struct commit_wait *wait = serve->commit_wait ? serve->commit_wait : serve->commit_wait_spare;
 
-	if (!exit)
+	if (!wait)
 		return;
-	serve->commit_wait = exit;
+	serve->commit_wait = wait;
 	free_composed(serve);
-	while (exit->waiting.first)
-		release(serve, queue_take(&exit->waiting));
-	while (exit->ended.first)
-		release(serve, queue_take(&exit->ended));
-	blocks_deinit(&exit->blocks);
-	free(exit);
+	while (wait->waiting.first)
+		release_waiter(serve, queue_take(&wait->waiting));
+	while (wait->ended.first)
+		release_waiter(serve, queue_take(&wait->ended));
+	blocks_deinit(&wait->blocks);
+	free(wait);
 }
 
 /* --- tables ------------------------------------------------------------------------------------- */
@@ -133,15 +133,15 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 
 /* Whether a frame has to do with a slot that is not this node's by a table. */
 static bool
-has_lost(const struct waiter *kept, const struct serve_ring *ring)
+has_lost_slot(const struct waiter *waiter, const struct serve_ring *ring)
 {
-	for (uint64_t left = kept->ask->ops; left != 0; left &= left - 1) {
-		const struct request *request = &kept->ask->requests[__builtin_ctzll(left)];
+	for (uint64_t left = waiter->ask->ops; left != 0; left &= left - 1) {
+		const struct request *request = &waiter->ask->requests[__builtin_ctzll(left)];
 
 		if ((op_has_key(request->op) || op_is_write(request->op)) && !slot_set_has(&ring->own, request->slot))
 			return true;
 		/* These name no slot. A flush counts as committed in slots that have gone, but may be lost there. */
-		if (request->op == OP_FLUSH || (op_is_shard_job(request->op) && kept->flush != 0))
+		if (request->op == OP_FLUSH || (op_is_shard_job(request->op) && waiter->flush != 0))
 			return true;
 		if (request->op == OP_KEYS) /* the page would leave with the epoch of a table that it was not made by */
 			return true;
@@ -151,7 +151,7 @@ has_lost(const struct waiter *kept, const struct serve_ring *ring)
 
 /* What was executed in slots of other nodes may not have come to anything. */
 static ON_WORKER void
-note_lost(struct serve *serve, const struct serve_ring *ring, bool missed)
+note_lost_slots(struct serve *serve, const struct serve_ring *ring, bool missed)
 {
 	uint64_t stamp = once_stamp(serve->once);
 
@@ -168,12 +168,12 @@ commit_wait_is_in_doubt(const struct serve *serve, uint16_t slot, uint64_t stamp
 
 /* Nobody knows what became of a frame's writes. True: others are asked for them, and the frame is gone. */
 static ON_WORKER bool
-give_up(struct serve *serve, struct waiter *kept)
+time_out_waiter(struct serve *serve, struct waiter *waiter)
 {
-	ask_time_out(kept->ask);
-	if (!kept->frame.turn || !ask_repeat(serve, kept->ask))
+	ask_time_out(waiter->ask);
+	if (!waiter->frame.turn || !ask_repeat(serve, waiter->ask))
 		return false;
-	blocks_give(&serve->commit_wait->blocks, kept, sizeof *kept);
+	blocks_give(&serve->commit_wait->blocks, waiter, sizeof *waiter);
 	return true;
 }
 
@@ -182,33 +182,33 @@ give_up(struct serve *serve, struct waiter *kept)
  * so that goes for all frames.
  */
 static ON_WORKER void
-follow(struct serve *serve, const struct serve_ring *ring)
+follow_topology(struct serve *serve, const struct serve_ring *ring)
 {
-	struct commit_wait *exit = serve->commit_wait;
-	struct waiter_queue all = exit->waiting;
-	bool missed = epoch_of(ring) != exit->epoch + 1;
+	struct commit_wait *wait = serve->commit_wait;
+	struct waiter_queue all = wait->waiting;
+	bool missed = epoch_of(ring) != wait->epoch + 1;
 
-	if (epoch_of(ring) == exit->epoch)
+	if (epoch_of(ring) == wait->epoch)
 		return;
-	exit->epoch = epoch_of(ring);
+	wait->epoch = epoch_of(ring);
 	if (!ring || !ring->snapshot.exact)
-		note_lost(serve, ring, missed);
-	exit->waiting = (struct waiter_queue){ NULL, NULL };
+		note_lost_slots(serve, ring, missed);
+	wait->waiting = (struct waiter_queue){ NULL, NULL };
 	while (all.first) {
-		struct waiter *kept = queue_take(&all);
-		bool lost = missed || has_lost(kept, ring);
+		struct waiter *waiter = queue_take(&all);
+		bool lost = missed || has_lost_slot(waiter, ring);
 
-		if (!lost || !give_up(serve, kept))
-			queue_add(lost ? &exit->ended : &exit->waiting, kept);
+		if (!lost || !time_out_waiter(serve, waiter))
+			queue_add(lost ? &wait->ended : &wait->waiting, waiter);
 	}
 }
 
 /* --- flushes ---------------------------------------------------------------------------------- */
 
 static bool
-is_flushing(const struct commit_wait *exit)
+is_flushing(const struct commit_wait *wait)
 {
-	return exit->flushes.committed != exit->flushes.staged;
+	return wait->flushes.committed != wait->flushes.staged;
 }
 
 /* After the burst was run. It awaits a fixed set of flushes at a time, so that later ones cannot delay an answer. */
@@ -260,7 +260,7 @@ is_carrier(const struct mail *mail)
 }
 
 static ON_WORKER struct ask *
-keep_datagram(struct serve *serve, struct burst *burst, const struct frame *frame, struct datagram *copy)
+hold_datagram(struct serve *serve, struct burst *burst, const struct frame *frame, struct datagram *copy)
 {
 	struct mail *mail = frame->datagram->mail;
 	struct ask *ask = ask_take(&serve->commit_wait->blocks, view_of(frame->datagram->payload, frame->datagram->payload_len),
@@ -280,28 +280,28 @@ keep_datagram(struct serve *serve, struct burst *burst, const struct frame *fram
 }
 
 static ON_WORKER bool
-keep(struct serve *serve, struct burst *burst, const struct frame *frame)
+hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame)
 {
-	struct commit_wait *exit = serve->commit_wait;
-	struct waiter *kept = blocks_take(&exit->blocks, sizeof *kept);
+	struct commit_wait *wait = serve->commit_wait;
+	struct waiter *waiter = blocks_take(&wait->blocks, sizeof *waiter);
 
-	if (!kept)
+	if (!waiter)
 		return false;
-	*kept = (struct waiter){ .number = shard_written(serve->shard), .frame = *frame,
-		.flush = is_flushing(exit) ? exit->flushes.staged : 0,
+	*waiter = (struct waiter){ .number = shard_written(serve->shard), .frame = *frame,
+		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
 		.until_ns = burst->now.mono_ns + COMMIT_WAIT_MS * NS_PER_MS };
-	kept->ask = frame->turn ? stream_keep(serve, burst, frame) : keep_datagram(serve, burst, frame, &kept->datagram);
-	if (!kept->ask) {
-		blocks_give(&exit->blocks, kept, sizeof *kept);
+	waiter->ask = frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
+	if (!waiter->ask) {
+		blocks_give(&wait->blocks, waiter, sizeof *waiter);
 		return false;
 	}
-	queue_add(&exit->waiting, kept);
+	queue_add(&wait->waiting, waiter);
 	return true;
 }
 
 /* There is no memory to wait in: the frame is answered now, but tells nothing of what it did. */
 static void
-time_out(const struct burst *burst, const struct frame *frame)
+time_out_frame(const struct burst *burst, const struct frame *frame)
 {
 	for (uint64_t left = answered_here(burst, frame); left != 0; left &= left - 1) {
 		uint32_t i = frame->first + (uint32_t)__builtin_ctzll(left);
@@ -328,7 +328,7 @@ needs_lease(const struct burst *burst, const struct frame *frame)
 
 /* committed: all writes of the shard are. leased: what was read in this burst may be answered. */
 static ON_WORKER void
-take_out(struct serve *serve, struct burst *burst, bool committed, bool leased)
+hold_frames(struct serve *serve, struct burst *burst, bool committed, bool leased)
 {
 	uint32_t left = 0;
 
@@ -338,10 +338,10 @@ take_out(struct serve *serve, struct burst *burst, bool committed, bool leased)
 		const struct frame *frame = &burst->frames[i];
 		bool waits = (frame->uncommitted && !committed) || (!leased && needs_lease(burst, frame));
 
-		if (waits && keep(serve, burst, frame))
+		if (waits && hold_frame(serve, burst, frame))
 			continue;
 		if (waits)
-			time_out(burst, frame);
+			time_out_frame(burst, frame);
 		burst->frames[left++] = *frame;
 	}
 	burst->frame_count = left;
@@ -351,9 +351,9 @@ take_out(struct serve *serve, struct burst *burst, bool committed, bool leased)
 
 /* The frame joins the burst behind those that were run in it. False: there is no room, or no packet to answer in. */
 static bool
-join(struct burst *burst, struct waiter *kept)
+rejoin_burst(struct burst *burst, struct waiter *waiter)
 {
-	struct ask *ask = kept->ask;
+	struct ask *ask = waiter->ask;
 	struct frame *frame = &burst->frames[burst->frame_count];
 	struct pkt *spare;
 
@@ -365,9 +365,9 @@ join(struct burst *burst, struct waiter *kept)
 		return false;
 	memcpy(burst->requests + burst->request_count, ask->requests, ask->count * sizeof *ask->requests);
 	memcpy(burst->responses + burst->request_count, ask->responses, ask->count * sizeof *ask->responses);
-	kept->datagram.pkt = spare;
-	*frame = kept->frame;
-	frame->datagram = &kept->datagram;
+	waiter->datagram.pkt = spare;
+	*frame = waiter->frame;
+	frame->datagram = &waiter->datagram;
 	frame->first = burst->request_count;
 	burst->request_count += ask->count;
 	burst->frame_count++;
@@ -376,50 +376,50 @@ join(struct burst *burst, struct waiter *kept)
 
 /* The first frame of a queue leaves. False: there is no room for it in this burst. */
 static ON_WORKER bool
-leave(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
+resume_first(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
 {
-	struct commit_wait *exit = serve->commit_wait;
-	struct waiter *kept = queue->first;
+	struct commit_wait *wait = serve->commit_wait;
+	struct waiter *waiter = queue->first;
 
-	CHECK(kept);
-	if (!(kept->frame.turn ? burst->resumed_count < BURST_MAX : join(burst, kept)))
+	CHECK(waiter);
+	if (!(waiter->frame.turn ? burst->resumed_count < BURST_MAX : rejoin_burst(burst, waiter)))
 		return false;
 	queue_take(queue);
-	if (kept->frame.turn) {
-		ask_finish(serve, burst, kept->ask);
-		blocks_give(&exit->blocks, kept, sizeof *kept);
+	if (waiter->frame.turn) {
+		ask_finish(serve, burst, waiter->ask);
+		blocks_give(&wait->blocks, waiter, sizeof *waiter);
 	} else {
-		kept->next = exit->composed;
-		exit->composed = kept;
+		waiter->next = wait->composed;
+		wait->composed = waiter;
 	}
 	return true;
 }
 
 static ON_WORKER void
-let_go(struct serve *serve, struct burst *burst)
+resume_waiters(struct serve *serve, struct burst *burst)
 {
-	struct commit_wait *exit = serve->commit_wait;
+	struct commit_wait *wait = serve->commit_wait;
 	uint64_t committed = shard_committed(serve), now_ns = burst->now.mono_ns;
 
-	exit->more = true;
+	wait->more = true;
 	for (uint32_t n = 0; n < BURST_MAX; n++) {
-		struct waiter_queue *queue = exit->ended.first ? &exit->ended : &exit->waiting;
-		struct waiter *kept = queue->first;
-		bool late = queue == &exit->waiting && kept && (kept->number > committed ||
-		    kept->flush > exit->flushes.committed || burst->ran_ns >= exit->lease_ns);
+		struct waiter_queue *queue = wait->ended.first ? &wait->ended : &wait->waiting;
+		struct waiter *waiter = queue->first;
+		bool late = queue == &wait->waiting && waiter && (waiter->number > committed ||
+		    waiter->flush > wait->flushes.committed || burst->ran_ns >= wait->lease_ns);
 
-		if (!kept || (late && now_ns < kept->until_ns)) {
-			exit->more = false;
+		if (!waiter || (late && now_ns < waiter->until_ns)) {
+			wait->more = false;
 			return;
 		}
 		if (late) {
 			queue_take(queue);
-			if (give_up(serve, kept))
+			if (time_out_waiter(serve, waiter))
 				continue;
-			queue = &exit->ended;
-			queue_add(queue, kept);
+			queue = &wait->ended;
+			queue_add(queue, waiter);
 		}
-		if (!leave(serve, burst, queue))
+		if (!resume_first(serve, burst, queue))
 			return;
 	}
 }
@@ -430,8 +430,8 @@ let_go(struct serve *serve, struct burst *burst)
 static ON_WORKER void
 commit_late(struct serve *serve)
 {
-	struct commit_wait *exit = serve->commit_wait;
-	uint64_t *written = &exit->written[exit->round++ % exit->delay];
+	struct commit_wait *wait = serve->commit_wait;
+	uint64_t *written = &wait->written[wait->round++ % wait->delay];
 
 	shard_commit(serve->shard, *written);
 	*written = shard_written(serve->shard);
@@ -451,35 +451,35 @@ commit_writes(struct serve *serve)
 
 /* All that waited has left, and there are no copies any more. */
 static void
-retire(struct serve *serve)
+retire_if_idle(struct serve *serve)
 {
-	struct commit_wait *exit = serve->commit_wait;
+	struct commit_wait *wait = serve->commit_wait;
 
-	if (serve->copied || exit->delay > 0 || exit->waiting.first || exit->ended.first || exit->composed)
+	if (serve->copied || wait->delay > 0 || wait->waiting.first || wait->ended.first || wait->composed)
 		return;
-	serve->commit_wait_spare = exit;
+	serve->commit_wait_spare = wait;
 	serve->commit_wait = NULL;
 }
 
 static ON_WORKER void
-exit_copied(struct serve *serve, struct burst *burst)
+step_replicated(struct serve *serve, struct burst *burst)
 {
-	struct commit_wait *exit = serve->commit_wait;
+	struct commit_wait *wait = serve->commit_wait;
 	const struct serve_ring *newest;
 	bool leased;
 
-	follow(serve, serve->ring);
+	follow_topology(serve, serve->ring);
 	commit_writes(serve);
 	follow_flushes(serve);
 	/* Only now: a table that came during the burst is older than what the core has just said (serve.h). */
 	newest = atomic_load_explicit(serve->config.ring, memory_order_acquire);
-	leased = !serve->copied || (burst->ran_ns < exit->lease_ns && epoch_of(newest) == epoch_of(serve->ring));
-	take_out(serve, burst, shard_committed(serve) == shard_written(serve->shard), leased && !is_flushing(exit));
-	follow(serve, newest);
+	leased = !serve->copied || (burst->ran_ns < wait->lease_ns && epoch_of(newest) == epoch_of(serve->ring));
+	hold_frames(serve, burst, shard_committed(serve) == shard_written(serve->shard), leased && !is_flushing(wait));
+	follow_topology(serve, newest);
 	if (!newest || !newest->copied)
-		exit->lease_ns = UINT64_MAX;
-	let_go(serve, burst);
-	retire(serve);
+		wait->lease_ns = UINT64_MAX;
+	resume_waiters(serve, burst);
+	retire_if_idle(serve);
 }
 
 void
@@ -487,19 +487,19 @@ commit_wait_burst(struct serve *serve, struct burst *burst)
 {
 	free_composed(serve);
 	if (serve->config.commit) {
-		exit_copied(serve, burst);
+		step_replicated(serve, burst);
 		return;
 	}
 	commit_late(serve);
 	if (shard_committed(serve) < shard_written(serve->shard))
-		take_out(serve, burst, false, true);
-	let_go(serve, burst);
+		hold_frames(serve, burst, false, true);
+	resume_waiters(serve, burst);
 }
 
 bool
 commit_wait_is_due(const struct serve *serve)
 {
-	const struct commit_wait *exit = serve->commit_wait;
+	const struct commit_wait *wait = serve->commit_wait;
 
-	return exit && (exit->delay > 0 ? serve_waits(serve) : exit->more || !serve->copied || serve->asks.foreign.first);
+	return wait && (wait->delay > 0 ? serve_waits(serve) : wait->more || !serve->copied || serve->asks.foreign.first);
 }
