@@ -128,7 +128,7 @@ digest_next(struct serve *serve, const struct now *now, struct repl_job *job, st
 }
 
 static ON_WORKER void
-digest(struct serve *serve, const struct now *now, struct repl_job *job)
+compose_digests(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct writer out = writer_of(job->out, job->out_size);
 
@@ -150,7 +150,7 @@ moved_expiry(const struct now *now, const struct repl_job *job, const struct cha
 }
 
 static ON_WORKER void
-flush(struct serve *serve, const struct repl_job *job, const struct change *change)
+apply_flush(struct serve *serve, const struct repl_job *job, const struct change *change)
 {
 	struct slot_set slots;
 
@@ -192,7 +192,7 @@ apply(struct serve *serve, const struct now *now, struct repl_job *job, const st
 		return;
 	}
 	if (change_is_flush(change)) {
-		flush(serve, job, change);
+		apply_flush(serve, job, change);
 		return;
 	}
 	if (!is_mine(serve, change))
@@ -547,7 +547,7 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		read_named(serve, now, job);
 		break;
 	case REPL_JOB_COMPARE:
-		digest(serve, now, job);
+		compose_digests(serve, now, job);
 		break;
 	case REPL_JOB_REPAIR:
 		repair(serve, now, job);
