@@ -442,15 +442,15 @@ outcome_again(struct serve *serve, const struct now *now, const struct change *c
 static ON_WORKER bool
 name_again(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
 {
-	bool once = serve->ring && !slot_set_has(&serve->ring->own, change->slot), done;
+	bool taking_over = serve->ring && !slot_set_has(&serve->ring->own, change->slot), done;
 	uint64_t name[CHANGE_OUTCOME_NAME_WORDS];
 	uint64_t digest = store_digest(serve->config.store, change_name(change, false, name));
 
-	if (once && seen_has(&serve->restaged, job->epoch, digest))
+	if (taking_over && seen_has(&serve->restaged, job->epoch, digest))
 		return true;
 	done = change->kind == CHANGE_OUTCOME ? outcome_again(serve, now, change) :
 	    shard_restage(serve->shard, now, change->key, digest);
-	if (done && once)
+	if (done && taking_over)
 		seen_add(&serve->restaged, job->epoch, digest);
 	return done;
 }
