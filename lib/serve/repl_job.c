@@ -23,7 +23,7 @@ enum {
 
 /* Whether this worker has the slot. What names a key of another slot is passed over: a node with a fault may say so. */
 static bool
-is_mine(const struct serve *serve, const struct change *change)
+is_own_change(const struct serve *serve, const struct change *change)
 {
 	return serve_owner(serve, change->slot) == serve->config.worker && (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot);
 }
@@ -37,7 +37,7 @@ change_of(const struct item *item, uint16_t slot)
 }
 
 static ON_WORKER const struct item *
-find(struct serve *serve, const struct now *now, struct view key)
+find_item(struct serve *serve, const struct now *now, struct view key)
 {
 	return shard_now(serve->shard, now, key, store_digest(serve->config.store, key));
 }
@@ -66,9 +66,9 @@ is_lasting(const struct now *now, const struct item *item)
  * worker of the leader tells of that, a moment before or later.
  */
 static ON_WORKER void
-compare(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
+compare_key(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
 {
-	const struct item *item = find(serve, now, change->key);
+	const struct item *item = find_item(serve, now, change->key);
 	bool same;
 
 	if (change->version == 0)
@@ -99,8 +99,8 @@ digest_named(struct serve *serve, const struct now *now, struct repl_job *job, s
 	uint32_t bytes = 0;
 
 	while (bytes < COMPARE_BYTES && change_next(&in, &name)) {
-		bool ours = is_mine(serve, &name) && slot_set_has(job->slots, name.slot);
-		const struct item *item = ours ? find(serve, now, name.key) : NULL;
+		bool ours = is_own_change(serve, &name) && slot_set_has(job->slots, name.slot);
+		const struct item *item = ours ? find_item(serve, now, name.key) : NULL;
 
 		if (!ours || !(item ? is_lasting(now, item) : !shard_has_lost(serve->shard)))
 			continue;
@@ -183,7 +183,7 @@ copy_of(const struct serve *serve, const struct now *now, const struct repl_job 
 }
 
 static ON_WORKER void
-apply(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
+apply_change(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
 {
 	struct store_copy copy;
 
@@ -195,10 +195,10 @@ apply(struct serve *serve, const struct now *now, struct repl_job *job, const st
 		apply_flush(serve, job, change);
 		return;
 	}
-	if (!is_mine(serve, change))
+	if (!is_own_change(serve, change))
 		return;
 	if (change->kind == CHANGE_COMPARE) {
-		compare(serve, now, job, change);
+		compare_key(serve, now, job, change);
 		return;
 	}
 	if (change->kind == CHANGE_OUTCOME) {
@@ -216,13 +216,13 @@ apply(struct serve *serve, const struct now *now, struct repl_job *job, const st
 
 /* The outcome of a write, and the change that it made. If the outcome has the version of the item that is there before, the write was answered with that item's value. */
 static ON_WORKER void
-keep_old(struct serve *serve, const struct now *now, const struct outcome *outcome, const struct change *change)
+keep_previous(struct serve *serve, const struct now *now, const struct outcome *outcome, const struct change *change)
 {
 	const struct item *item;
 
-	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change) || !is_mine(serve, change))
+	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change) || !is_own_change(serve, change))
 		return;
-	item = find(serve, now, change->key);
+	item = find_item(serve, now, change->key);
 	if (item && item->version == outcome->version)
 		previous_put(&serve->previous, outcome->client, outcome->sequence, outcome->version,
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
@@ -236,9 +236,9 @@ apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 	struct change change;
 
 	while (change_next(&in, &change)) {
-		keep_old(serve, now, &outcome, &change);
+		keep_previous(serve, now, &outcome, &change);
 		outcome = change.kind == CHANGE_OUTCOME ? change_outcome(&change) : (struct outcome){ 0 };
-		apply(serve, now, job, &change);
+		apply_change(serve, now, job, &change);
 	}
 	job->cursor = REPL_JOB_END;
 }
@@ -251,7 +251,7 @@ apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
  * The record also says whether this shard has evicted keys, because the resynced node then lacks them too.
  */
 static ON_WORKER bool
-tell_fence(const struct serve *serve, struct writer *out)
+compose_fence(const struct serve *serve, struct writer *out)
 {
 	static const struct slot_set none;
 	const struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .key = view_of((const uint8_t *)&none, sizeof none),
@@ -301,7 +301,7 @@ read_outcomes(const struct serve *serve, struct repl_job *job, struct writer *ou
 	    once_next(serve->once, job->outcome_slots ? job->outcome_slots : job->slots, &at, end, &slot, &outcome))
 		if (slot_set_has(job->slots, slot) || level_has_refused(outcome.status))
 			change_outcome_compose(out, slot, &outcome);
-	if (at == ONCE_RESULTS && tell_fence(serve, out) && compose_deadlines(serve, job, out))
+	if (at == ONCE_RESULTS && compose_fence(serve, out) && compose_deadlines(serve, job, out))
 		job->cursor = REPL_JOB_END;
 	else
 		job->cursor = REPL_JOB_OUTCOMES + at;
@@ -330,7 +330,7 @@ read_items(struct serve *serve, const struct now *now, struct repl_job *job, str
 }
 
 static ON_WORKER void
-read_out(struct serve *serve, const struct now *now, struct repl_job *job)
+read_for_resync(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct writer out = writer_of(job->out, job->out_size);
 
@@ -358,9 +358,9 @@ read_named(struct serve *serve, const struct now *now, struct repl_job *job)
 		struct change change = { .kind = CHANGE_DELETE, .slot = name.slot, .key = name.key };
 		const struct item *item;
 
-		if (!is_mine(serve, &name))
+		if (!is_own_change(serve, &name))
 			continue;
-		item = find(serve, now, name.key);
+		item = find_item(serve, now, name.key);
 		if (item)
 			change = change_of(item, name.slot);
 		if (job->out_size - writer_left(&out) >= job->out_want || change_len(&change) > writer_left(&out)) {
@@ -382,7 +382,7 @@ read_hot_items(struct serve *serve, const struct now *now, struct repl_job *job)
 	struct hot_key hot;
 
 	while (job->out_size - writer_left(&out) < job->out_want && hot_key_next(&in, &hot)) {
-		const struct item *item = slot_set_has(job->slots, hot.slot) ? find(serve, now, hot.key) : NULL;
+		const struct item *item = slot_set_has(job->slots, hot.slot) ? find_item(serve, now, hot.key) : NULL;
 
 		if (item && slot_of_key(hot.key) == hot.slot) {
 			struct change change = change_of(item, hot.slot);
@@ -402,7 +402,7 @@ read_hot_items(struct serve *serve, const struct now *now, struct repl_job *job)
 
 /* A flush that some owners may have missed, as far as the slots are ours now. */
 static ON_WORKER bool
-flush_again(struct serve *serve, const struct repl_job *job, const struct change *change)
+restage_flush(struct serve *serve, const struct repl_job *job, const struct change *change)
 {
 	struct slot_set slots, some;
 
@@ -423,7 +423,7 @@ flush_again(struct serve *serve, const struct repl_job *job, const struct change
  * itself, nobody runs that write again.
  */
 static ON_WORKER bool
-outcome_again(struct serve *serve, const struct now *now, const struct change *change)
+restage_outcome(struct serve *serve, const struct now *now, const struct change *change)
 {
 	struct outcome asked = change_outcome(change), known;
 
@@ -440,7 +440,7 @@ outcome_again(struct serve *serve, const struct now *now, const struct change *c
  * slot that is being taken over, so each of its names is staged only once. False: no room.
  */
 static ON_WORKER bool
-name_again(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
+restage_name(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
 {
 	bool taking_over = serve->ring && !slot_set_has(&serve->ring->own, change->slot), done;
 	uint64_t name[CHANGE_OUTCOME_NAME_WORDS];
@@ -448,7 +448,7 @@ name_again(struct serve *serve, const struct now *now, const struct repl_job *jo
 
 	if (taking_over && seen_has(&serve->restaged, job->epoch, digest))
 		return true;
-	done = change->kind == CHANGE_OUTCOME ? outcome_again(serve, now, change) :
+	done = change->kind == CHANGE_OUTCOME ? restage_outcome(serve, now, change) :
 	    shard_restage(serve->shard, now, change->key, digest);
 	if (done && taking_over)
 		seen_add(&serve->restaged, job->epoch, digest);
@@ -456,7 +456,7 @@ name_again(struct serve *serve, const struct now *now, const struct repl_job *jo
 }
 
 static ON_WORKER void
-write_again(struct serve *serve, const struct now *now, struct repl_job *job)
+restage_all(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data + job->cursor, job->changes.len - (uint32_t)job->cursor);
 	uint64_t cursor = job->cursor;
@@ -472,9 +472,9 @@ write_again(struct serve *serve, const struct now *now, struct repl_job *job)
 		if (steps == 0)
 			break;
 		if (change_is_flush(&change))
-			done = flush_again(serve, job, &change);
-		else if (is_mine(serve, &change))
-			done = name_again(serve, now, job, &change);
+			done = restage_flush(serve, job, &change);
+		else if (is_own_change(serve, &change))
+			done = restage_name(serve, now, job, &change);
 		if (!done)
 			break; /* too many writes wait for a commit */
 		cursor = (uint64_t)(in.at - job->changes.data);
@@ -485,13 +485,13 @@ write_again(struct serve *serve, const struct now *now, struct repl_job *job)
 /* --- REPAIR ------------------------------------------------------------------------------------ */
 
 static ON_WORKER void
-repair(struct serve *serve, const struct now *now, const struct repl_job *job)
+repair_key(struct serve *serve, const struct now *now, const struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct change change;
 	struct store_copy copy;
 
-	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !is_mine(serve, &change) || !route_is_ours(serve, change.slot))
+	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !is_own_change(serve, &change) || !route_is_ours(serve, change.slot))
 		return;
 	copy = copy_of(serve, now, job, &change);
 	if (shard_repair(serve->shard, now, &copy, job->written))
@@ -501,7 +501,7 @@ repair(struct serve *serve, const struct now *now, const struct repl_job *job)
 /* --- CLEAR, FORGET ------------------------------------------------------------------------------------ */
 
 static ON_WORKER void
-clear(struct serve *serve, struct repl_job *job)
+clear_slots(struct serve *serve, struct repl_job *job)
 {
 	uint32_t position = (uint32_t)job->cursor, steps = REPL_JOB_STEPS;
 
@@ -535,13 +535,13 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		apply_all(serve, now, job);
 		break;
 	case REPL_JOB_READ:
-		read_out(serve, now, job);
+		read_for_resync(serve, now, job);
 		break;
 	case REPL_JOB_RESTAGE:
-		write_again(serve, now, job);
+		restage_all(serve, now, job);
 		break;
 	case REPL_JOB_CLEAR:
-		clear(serve, job);
+		clear_slots(serve, job);
 		break;
 	case REPL_JOB_READ_KEYS:
 		read_named(serve, now, job);
@@ -550,7 +550,7 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		compose_digests(serve, now, job);
 		break;
 	case REPL_JOB_REPAIR:
-		repair(serve, now, job);
+		repair_key(serve, now, job);
 		break;
 	case REPL_JOB_HOT_LIST:
 		hot_keys_list(serve, now, job);
