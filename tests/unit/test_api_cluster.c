@@ -67,7 +67,7 @@ fill_copies(void)
 	fixed_view.cluster.lease_ns = fixed_view.mono_ns + NS_PER_MS;
 	fixed_view.cluster.leases_expired = 1;
 	fixed_view.cluster.slots_emptied = 2;
-	fixed_view.census.scant = 100;
+	fixed_view.census.under_replicated = 100;
 	fixed_view.census.moving = 7;
 	copies->own = 5000;
 	copies->pending = 20;
@@ -77,7 +77,7 @@ fill_copies(void)
 	copies->replicas[0] = (struct replication_replica){ .id = ring_member_id("n2", 2), .synced = 300, .lag = 3, .lag_ns = 7 * NS_PER_MS,
 		.left_ns = UINT64_MAX };
 	copies->replicas[0].last = (struct resync_summary){ .number = 1, .slots = 300, .bytes = 5000000, .took_ns = 2 * NS_PER_SEC };
-	copies->replicas[1] = (struct replication_replica){ .id = ring_member_id("n3", 2), .synced = 5, .missing = 100, .filling = true, .permille = 250,
+	copies->replicas[1] = (struct replication_replica){ .id = ring_member_id("n3", 2), .synced = 5, .missing = 100, .resyncing = true, .permille = 250,
 		.left_ns = 1500 * NS_PER_MS };
 }
 
@@ -109,7 +109,7 @@ copies_are_told_as_they_stand(void **state)
 		if (!strstr(answer, lines[i]))
 			fail_msg("no line %s", lines[i]);
 	memset(&fixed_view.copies, 0, sizeof fixed_view.copies);
-	fixed_view.census.scant = fixed_view.census.moving = 0;
+	fixed_view.census.under_replicated = fixed_view.census.moving = 0;
 	fill_members();
 }
 
