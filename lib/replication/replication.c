@@ -177,7 +177,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 
 /* The peer of this id, or a free one. */
 static struct repl_peer *
-peer_make(struct replication *repl, uint64_t id)
+peer_find_or_add(struct replication *repl, uint64_t id)
 {
 	struct repl_peer *unused = NULL;
 
@@ -232,7 +232,7 @@ peers_map(struct replication *repl, uint16_t self)
 	if (self != RING_NOBODY)
 		near[self] = false;
 	for (uint16_t i = 0; i < ring->topology.count; i++) {
-		struct repl_peer *peer = near[i] ? peer_make(repl, ring->topology.members[i].id) : NULL;
+		struct repl_peer *peer = near[i] ? peer_find_or_add(repl, ring->topology.members[i].id) : NULL;
 
 		if (peer)
 			repl->by_position[i] = (uint16_t)(peer - repl->peers + 1);
@@ -265,7 +265,7 @@ is_leader_same(const struct replication *repl, uint16_t slot)
  * right only if the slot begins empty. Otherwise another node must lead, unless no other one is listed.
  */
 static void
-data_judge(struct replication *repl, uint16_t slot, unsigned rank, bool counted)
+classify_slot_data(struct replication *repl, uint16_t slot, unsigned rank, bool counted)
 {
 	const struct ring_table *table = &repl->ring->table;
 	bool was_counted = slot_set_has(&repl->synced, slot) || slot_set_has(&repl->eligible, slot);
@@ -295,7 +295,7 @@ data_judge(struct replication *repl, uint16_t slot, unsigned rank, bool counted)
 
 /* What this node may execute, and what it has, of one slot. `had`: it executed the slot under the former table, and nobody else did since. */
 static void
-slot_judge(struct replication *repl, uint16_t slot, uint16_t self, bool had)
+classify_slot(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 {
 	const struct ring_table *table = &repl->ring->table;
 	unsigned rank = self == RING_NOBODY ? RING_OWNERS_MAX : rank_of(table, slot, self);
@@ -307,7 +307,7 @@ slot_judge(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 		slot_set_add(had && !retakes ? &repl->own : &repl->pending, slot);
 	if (retakes)
 		slot_set_add(&repl->retaken, slot);
-	data_judge(repl, slot, rank, synced || eligible);
+	classify_slot_data(repl, slot, rank, synced || eligible);
 	slot_set_put(&repl->eligible, slot, eligible);
 	slot_set_put(&repl->frozen, slot, (synced || eligible) && ring_is_frozen(table, slot));
 	if (rank < RING_OWNERS_MAX)
@@ -318,7 +318,7 @@ slot_judge(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 
 /* A table without copies. An only copy is whole, as far as there is any, and slots that come begin empty. */
 static void
-single_copy_judge(struct replication *repl)
+classify_unreplicated(struct replication *repl)
 {
 	repl->complete = repl->own;
 	memset(&repl->blank, 0xff, sizeof repl->blank);
@@ -328,7 +328,7 @@ single_copy_judge(struct replication *repl)
 }
 
 static void
-slots_judge(struct replication *repl, uint16_t self, bool follows)
+classify_slots(struct replication *repl, uint16_t self, bool follows)
 {
 	const struct slot_set own = repl->own;
 
@@ -339,12 +339,12 @@ slots_judge(struct replication *repl, uint16_t self, bool follows)
 	memset(&repl->retaken, 0, sizeof repl->retaken);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (repl->replicated)
-			slot_judge(repl, slot, self, follows && slot_set_has(&own, slot));
+			classify_slot(repl, slot, self, follows && slot_set_has(&own, slot));
 		else if (self != RING_NOBODY && ring_executor(&repl->ring->table, slot) == self)
 			slot_set_add(&repl->own, slot);
 	}
 	if (!repl->replicated)
-		single_copy_judge(repl);
+		classify_unreplicated(repl);
 	repl->any_frozen = slot_set_any(&repl->frozen);
 	repl->any_no_data = slot_set_any(&repl->no_data);
 	repl->any_pending = slot_set_any(&repl->pending);
@@ -353,7 +353,7 @@ slots_judge(struct replication *repl, uint16_t self, bool follows)
 
 /* Which peers get changes of our slots, and which are to be filled. */
 static void
-replicas_judge(struct replication *repl, uint16_t self)
+classify_peers(struct replication *repl, uint16_t self)
 {
 	const struct ring_table *table = &repl->ring->table;
 
@@ -393,7 +393,7 @@ replicas_judge(struct replication *repl, uint16_t self)
 
 /* What was between us under the former table. */
 static void
-peers_begin(struct replication *repl, struct now now, bool follows)
+peers_on_table(struct replication *repl, struct now now, bool follows)
 {
 	for (uint16_t i = 0; i < repl->peer_count; i++)
 		repl->sent_before_ready |= repl->peers[i].id != 0 && repl->peers[i].sent_before_ready;
@@ -425,7 +425,7 @@ peers_begin(struct replication *repl, struct now now, bool follows)
 
 /* Who leads now, for the next table. */
 static void
-leaders_note(struct replication *repl)
+remember_leaders(struct replication *repl)
 {
 	const struct ring_snapshot *ring = repl->ring;
 
@@ -460,19 +460,19 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	if (first)
 		/* Of what is declared empty, an empty store has everything. */
 		memset(table->vacant ? &repl->complete : &repl->held, 0xff, sizeof repl->complete);
-	slots_judge(repl, self, table->follows);
+	classify_slots(repl, self, table->follows);
 	reads_on_table(repl);
 	peers_sweep(repl);
-	replicas_judge(repl, self);
+	classify_peers(repl, self);
 	view_note_under_replicated(repl);
-	peers_begin(repl, now, table->follows);
+	peers_on_table(repl, now, table->follows);
 	partial_on_table(repl, former, table->follows);
 	repl->cleared = !slot_set_any(&repl->vacated);
 	repl->clears_due = repl->replicated;
 	takeover_begin(repl, now.mono_ns + table->lease_wait_ns, unfinished, table->follows && !first);
 	hot_on_table(repl);
 	lineage_on_table(repl, table->boots);
-	leaders_note(repl);
+	remember_leaders(repl);
 	repl->reports_due = true;
 	repl->resyncs_claimed = false;
 	repl->first_resync_done_ns = 0;
@@ -510,7 +510,7 @@ repl_is_drained(const struct replication *repl)
 /* --- messages --------------------------------------------------------------------------------- */
 
 static void
-record_came(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
+dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
 	if (record->kind == REPL_CHANGES) {
 		receive_on_changes(repl, peer, record);
@@ -551,7 +551,7 @@ record_came(struct replication *repl, struct now now, struct repl_peer *peer, co
 
 /* A peer restarted: it has nothing. */
 static void
-peer_renew(struct replication *repl, struct now now, struct repl_peer *peer)
+peer_on_restart(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	peer_reset(repl, peer);
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
@@ -570,10 +570,10 @@ replication_on_message(struct replication *repl, struct now now, uint64_t from, 
 		return;
 	}
 	if (peer->boot != 0 && peer->boot != boot)
-		peer_renew(repl, now, peer);
+		peer_on_restart(repl, now, peer);
 	peer->boot = boot;
 	while (repl_record_next(&in, &record))
-		record_came(repl, now, peer, &record);
+		dispatch_record(repl, now, peer, &record);
 	repl->counters.malformed += in.failed;
 }
 
@@ -583,21 +583,21 @@ replication_on_restart(struct replication *repl, struct now now, uint64_t member
 	struct repl_peer *peer = repl_peer_of(repl, member);
 
 	if (peer)
-		peer_renew(repl, now, peer);
+		peer_on_restart(repl, now, peer);
 }
 
 /* --- time ------------------------------------------------------------------------------------- */
 
 #define TICK_NS NS_PER_MS
-#define FILL_TICK_NS (20 * NS_PER_MS)
-#define CLEAR_PATIENCE_NS NS_PER_SEC /* an owner that has not removed what it had by then is not waited for */
+#define RESYNC_TICK_NS (20 * NS_PER_MS)
+#define CLEAR_TIMEOUT_NS NS_PER_SEC /* an owner that has not removed what it had by then is not waited for */
 
 /*
  * An epoch that names another owner may give it the lead, and then it fills the others anew. So those that are filled are reported together: when no
  * other one is being filled, or as much time has passed again as the first one took.
  */
 static void
-fills_judge(struct replication *repl, struct now now)
+claim_finished_resyncs(struct replication *repl, struct now now)
 {
 	bool any = false, more = false;
 
@@ -606,7 +606,7 @@ fills_judge(struct replication *repl, struct now now)
 
 		any |= peer->id != 0 && peer->resync == RESYNC_DONE;
 		more |= peer->id != 0 && (peer->resync == RESYNC_READING || peer->resync == RESYNC_ENDING ||
-		    (peer->resync == RESYNC_CLEARING && now.mono_ns < repl->resyncs_begun_ns + CLEAR_PATIENCE_NS));
+		    (peer->resync == RESYNC_CLEARING && now.mono_ns < repl->resyncs_begun_ns + CLEAR_TIMEOUT_NS));
 	}
 	if (!any || repl->resyncs_claimed || !repl_is_ready(repl))
 		return;
@@ -636,7 +636,7 @@ replication_tick(struct replication *repl, struct now now)
 		}
 		hot_tick(repl, now);
 		repair_tick(repl, now);
-		fills_judge(repl, now);
+		claim_finished_resyncs(repl, now);
 		reads_update_ready(repl);
 	}
 	send_advance_commit(repl);
@@ -662,7 +662,7 @@ is_busy(const struct replication *repl)
 
 /* Whether an owner is not in sync: it may be away for days, so it is not asked all the time. */
 static bool
-is_incomplete(const struct replication *repl)
+has_replica_out_of_sync(const struct replication *repl)
 {
 	for (uint16_t i = 0; i < repl->peer_count; i++)
 		if (repl->peers[i].id != 0 && repl->peers[i].needs_resync)
@@ -682,7 +682,7 @@ replication_deadline(const struct replication *repl, struct now now)
 	if (is_busy(repl))
 		return now.mono_ns + TICK_NS;
 	return hot_deadline(repl, now,
-	    is_incomplete(repl) ? now.mono_ns + FILL_TICK_NS : compare_deadline(repl));
+	    has_replica_out_of_sync(repl) ? now.mono_ns + RESYNC_TICK_NS : compare_deadline(repl));
 }
 
 bool
