@@ -2,8 +2,8 @@
 #include "replication/state.h"
 
 #define BUSY_NS (5 * NS_PER_MS)
-#define UNSURE_AGAIN_NS (50 * NS_PER_MS)
-#define ASK_AGAIN_NS (100 * NS_PER_MS)
+#define REPORT_REPEAT_NS (50 * NS_PER_MS)
+#define RESYNC_REPEAT_NS (100 * NS_PER_MS)
 
 void
 post_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record, struct replication_post *post)
@@ -93,7 +93,7 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	case REPL_IN_DOUBT:
 		peer->part = posting->last ? 0 : peer->part + 1;
 		peer->skip = posting->last ? 0 : posting->keys;
-		peer->report_ns = posting->last ? now.mono_ns + UNSURE_AGAIN_NS + orphans_pause_ns(repl) : 0;
+		peer->report_ns = posting->last ? now.mono_ns + REPORT_REPEAT_NS + orphans_pause_ns(repl) : 0;
 		break;
 	case REPL_HELD:
 	case REPL_DIFFERS:
@@ -114,7 +114,7 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 		peer->complete_run = 0;
 		break;
 	default:
-		peer->resync_due_ns = now.mono_ns + ASK_AGAIN_NS;
+		peer->resync_due_ns = now.mono_ns + RESYNC_REPEAT_NS;
 	}
 }
 
