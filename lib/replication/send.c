@@ -32,7 +32,7 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 
 /* A message was acknowledged: the next one is not given up much sooner than this one took. */
 static void
-note_answered(struct repl_stream *stream, struct now now, const struct repl_sent *sent)
+acknowledge_message(struct repl_stream *stream, struct now now, const struct repl_sent *sent)
 {
 	uint64_t took_ns = now.mono_ns - sent->at_ns;
 
@@ -45,16 +45,16 @@ note_answered(struct repl_stream *stream, struct now now, const struct repl_sent
 }
 
 static bool
-is_out(const struct repl_stream *stream)
+has_in_flight(const struct repl_stream *stream)
 {
 	return stream->message != stream->acked;
 }
 
 /* Nothing is on its way: all that was looked at is there. */
 static void
-note_safe(struct repl_stream *stream)
+advance_safe(struct repl_stream *stream)
 {
-	if (is_out(stream) || stream->next == 0 || stream->group_bytes > 0)
+	if (has_in_flight(stream) || stream->next == 0 || stream->group_bytes > 0)
 		return;
 	stream->safe = stream->next - 1;
 	stream->safe_cursor = stream->cursor;
@@ -85,23 +85,23 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 		const struct repl_sent *sent = sent_at(stream, m);
 
 		repl->counters.resync_pages_out += sent->page && peer->resync == RESYNC_READING;
-		note_answered(stream, now, sent);
+		acknowledge_message(stream, now, sent);
 	}
 	stream->acked = record->message;
 	stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
 	stream->behind = false;
-	stream->waiting = is_out(stream);
+	stream->waiting = has_in_flight(stream);
 	if (peer->silent) {
 		peer->silent = false;
 		repl->reports_due = true;
 	}
-	note_safe(stream);
+	advance_safe(stream);
 	send_advance_commit(repl);
 }
 
 /* Whether the peer must have a change before it is committed. */
 static bool
-must_have(const struct replication *repl, const struct repl_peer *peer)
+commit_waits_for(const struct replication *repl, const struct repl_peer *peer)
 {
 	return peer->id != 0 && !MUTATED(&repl->config, COMMIT_ALONE) &&
 	    (peer->synced || (peer->resync >= RESYNC_READING && !MUTATED(&repl->config, FILLED_BEHIND)));
@@ -117,7 +117,7 @@ send_advance_commit(struct replication *repl)
 		if (repl->replicated && !repl->settled && !MUTATED(&repl->config, COMMIT_UNSETTLED))
 			continue; /* workers may still write in slots that went to others */
 		for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++)
-			if (must_have(repl, &repl->peers[i]) && repl->peers[i].out[w].safe < upto)
+			if (commit_waits_for(repl, &repl->peers[i]) && repl->peers[i].out[w].safe < upto)
 				upto = repl->peers[i].out[w].safe;
 		if (repl->any_frozen)
 			upto = eligible_commit_limit(repl, w, upto);
@@ -133,7 +133,7 @@ send_advance_commit(struct replication *repl)
 /* --- messages --------------------------------------------------------------------------------- */
 
 static bool
-concerns(const struct repl_peer *peer, const struct store_change *change)
+concerns_peer(const struct repl_peer *peer, const struct store_change *change)
 {
 	if (peer->needs_resync && eligible_is_refusal_for(peer, change))
 		return true;
@@ -142,40 +142,40 @@ concerns(const struct repl_peer *peer, const struct store_change *change)
 }
 
 static struct change
-change_of(const struct store_change *told)
+change_of(const struct store_change *write)
 {
-	struct change change = { .kind = told->kind, .slot = told->slot, .version = told->version };
+	struct change change = { .kind = write->kind, .slot = write->slot, .version = write->version };
 
-	change.key = item_key(told->item);
-	change.version = told->item->version;
-	if (told->kind == CHANGE_SET || told->kind == CHANGE_FLUSH_LATER)
-		change.expiry_ms = item_expiry_ms(told->item);
-	if (told->kind != CHANGE_SET)
+	change.key = item_key(write->item);
+	change.version = write->item->version;
+	if (write->kind == CHANGE_SET || write->kind == CHANGE_FLUSH_LATER)
+		change.expiry_ms = item_expiry_ms(write->item);
+	if (write->kind != CHANGE_SET)
 		return change;
-	change.value = item_value(told->item);
-	change.client_flags = told->item->client_flags;
-	change.state = item_state(told->item);
-	change.cas = item_own_cas(told->item);
-	change.heat = item_heat(told->item);
+	change.value = item_value(write->item);
+	change.client_flags = write->item->client_flags;
+	change.state = item_state(write->item);
+	change.cas = item_own_cas(write->item);
+	change.heat = item_heat(write->item);
 	return change;
 }
 
 /* A change behind the outcome of the write that made it: both are in one message, so that no replica has only one of them. False: no room. */
 static bool
-compose_told(const struct store_change *told, struct writer *out)
+compose_write(const struct store_change *write, struct writer *out)
 {
-	uint32_t len = told->outcome ? CHANGE_OUTCOME_LEN : 0;
+	uint32_t len = write->outcome ? CHANGE_OUTCOME_LEN : 0;
 	struct change change;
 
-	if (told->kind != CHANGE_OUTCOME) {
-		change = change_of(told);
+	if (write->kind != CHANGE_OUTCOME) {
+		change = change_of(write);
 		len += change_len(&change);
 	}
 	if (len > writer_left(out))
 		return false;
-	if (told->outcome)
-		change_outcome_compose(out, told->slot, told->outcome);
-	if (told->kind != CHANGE_OUTCOME)
+	if (write->outcome)
+		change_outcome_compose(out, write->slot, write->outcome);
+	if (write->kind != CHANGE_OUTCOME)
 		change_compose(out, &change);
 	return true;
 }
@@ -194,14 +194,14 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 	uint8_t *whole_at = NULL;
 
 	for (; number <= upto; number++) {
-		struct store_change told;
+		struct store_change write;
 		bool joined;
 
-		store_change(repl->config.store, worker, number, &told);
-		if (!concerns(peer, &told))
+		store_change(repl->config.store, worker, number, &write);
+		if (!concerns_peer(peer, &write))
 			continue;
-		joined = groups_is_joined(repl, worker, number, &told);
-		if ((out->at > enough && !joined) || !compose_told(&told, out)) {
+		joined = groups_is_joined(repl, worker, number, &write);
+		if ((out->at > enough && !joined) || !compose_write(&write, out)) {
 			*more = joined && (stream->group_bytes < REPL_GROUP_BYTES || whole == 0);
 			if (!joined || *more)
 				break;
@@ -209,7 +209,7 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 			out->at = whole_at;
 			return whole;
 		}
-		if (told.kind != CHANGE_OUTCOME) {
+		if (write.kind != CHANGE_OUTCOME) {
 			whole = number + 1;
 			whole_at = out->at;
 		}
@@ -219,11 +219,11 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 
 /* Where the stream must stop for now: a part of the shard that was read out stands between the changes before and after it. */
 static uint64_t
-limit_of(const struct replication *repl, const struct repl_stream *stream, uint32_t worker)
+send_limit(const struct replication *repl, const struct repl_stream *stream, uint32_t worker)
 {
-	uint64_t told = groups_last_sendable(repl, worker);
+	uint64_t write = groups_last_sendable(repl, worker);
 
-	return stream->read && stream->read->job.written < told ? stream->read->job.written : told;
+	return stream->read && stream->read->job.written < write ? stream->read->job.written : write;
 }
 
 static bool
@@ -238,7 +238,7 @@ send_is_due(const struct replication *repl, const struct repl_peer *peer, uint32
 {
 	const struct repl_stream *stream = &peer->out[worker];
 
-	return is_open(peer, stream) && (stream->next <= limit_of(repl, stream, worker) ||
+	return is_open(peer, stream) && (stream->next <= send_limit(repl, stream, worker) ||
 	    (stream->read && groups_last_sendable(repl, worker) >= stream->read->job.written));
 }
 
@@ -247,7 +247,7 @@ send_is_due(const struct replication *repl, const struct repl_peer *peer, uint32
  * the former one here. A worker commits a moment after it was told to.
  */
 static uint64_t
-published(const struct replication *repl, uint32_t worker)
+visible_commit(const struct replication *repl, uint32_t worker)
 {
 	uint64_t committed = store_committed(repl->config.store, worker);
 
@@ -255,25 +255,25 @@ published(const struct replication *repl, uint32_t worker)
 }
 
 static bool
-news_due(const struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker)
+is_notice_due(const struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker)
 {
 	struct repl_stream *stream = &peer->out[worker];
 	bool ready = repl_is_ready(repl);
 
 	if (worker == 0 && ready && !peer->ready_sent && (peer->synced || peer->part_count > 0))
 		return true;
-	return peer->synced && stream->commit_sent < published(repl, worker) && now.mono_ns >= stream->notice_ns && !is_out(stream);
+	return peer->synced && stream->commit_sent < visible_commit(repl, worker) && now.mono_ns >= stream->notice_ns && !has_in_flight(stream);
 }
 
 static void
-hand_out(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct view body, struct replication_post *post)
+post_message(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct view body, struct replication_post *post)
 {
 	const struct repl_stream *stream = &peer->out[worker];
 	struct repl_posting *posting = &repl->posting;
 	uint8_t flags = (uint8_t)((repl_is_ready(repl) ? REPL_READY : 0) | (posting->more ? REPL_MORE : 0) | (posting->page ? REPL_PAGE : 0));
 	struct repl_record record = { .kind = REPL_CHANGES, .stream = (uint8_t)worker, .flags = flags, .epoch = repl->epoch,
 		.run = stream->run, .message = posting->numbered ? stream->message + 1 : 0, .upto = posting->next - 1,
-		.committed = published(repl, worker), .wall_ms = now.wall_ms, .body = body };
+		.committed = visible_commit(repl, worker), .wall_ms = now.wall_ms, .body = body };
 
 	repl_record_compose(&record, repl->scratch);
 	posting->peer = peer;
@@ -311,13 +311,13 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 
 	*posting = (struct repl_posting){ .next = stream->next };
 	if (send_is_due(repl, peer, worker)) {
-		uint64_t next = is_page_next(stream) ? stream->next : compose_changes(repl, peer, worker, limit_of(repl, stream, worker), &out, &posting->more);
+		uint64_t next = is_page_next(stream) ? stream->next : compose_changes(repl, peer, worker, send_limit(repl, stream, worker), &out, &posting->more);
 		uint32_t len = (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN;
 
 		posting->next = next;
 		if (len > 0) {
 			posting->numbered = true;
-			hand_out(repl, now, peer, worker, view_of(repl->scratch + REPL_HEAD_LEN, len), post);
+			post_message(repl, now, peer, worker, view_of(repl->scratch + REPL_HEAD_LEN, len), post);
 			return true;
 		}
 		stream->next = next; /* nothing of it concerns this peer */
@@ -326,14 +326,14 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 			repl_stream_drop_read(repl, stream);
 		} else if (stream->read && (next > stream->read->job.written || is_page_next(stream))) {
 			posting->numbered = posting->page = true;
-			hand_out(repl, now, peer, worker, view_of(stream->read->job.out, stream->read->job.out_len), post);
+			post_message(repl, now, peer, worker, view_of(stream->read->job.out, stream->read->job.out_len), post);
 			return true;
 		}
-		note_safe(stream);
+		advance_safe(stream);
 	}
-	if (!news_due(repl, now, peer, worker))
+	if (!is_notice_due(repl, now, peer, worker))
 		return false;
-	hand_out(repl, now, peer, worker, view_of(NULL, 0), post);
+	post_message(repl, now, peer, worker, view_of(NULL, 0), post);
 	return true;
 }
 
@@ -357,7 +357,7 @@ send_on_posted(struct replication *repl, struct now now)
 	peer->ready_sent |= repl_is_ready(repl);
 	if (!posting->numbered)
 		return;
-	if (!is_out(stream)) {
+	if (!has_in_flight(stream)) {
 		stream->retry_since_ns = now.mono_ns;
 		stream->retry_ns = stream->behind || stream->retry_ns > REPL_RETRY_NS ? stream->retry_ns : REPL_RETRY_NS;
 	}
@@ -393,16 +393,16 @@ send_on_posted(struct replication *repl, struct now now)
 static bool
 is_stuck(const struct replication *repl, const struct repl_peer *peer, uint32_t worker)
 {
-	return !peer->synced && peer->out[worker].waiting && !is_out(&peer->out[worker]) && send_is_due(repl, peer, worker);
+	return !peer->synced && peer->out[worker].waiting && !has_in_flight(&peer->out[worker]) && send_is_due(repl, peer, worker);
 }
 
 /* The link loses nothing without saying so. Only a replica does, so there is no hurry to repeat what may just be long: once before it counts as silent is enough. */
 static uint64_t
-patience_ns(const struct replication *repl, const struct repl_stream *stream)
+retry_timeout_ns(const struct replication *repl, const struct repl_stream *stream)
 {
-	uint64_t way_ns = stream->behind ? 0 : (uint64_t)stream->bytes_out * PACE_BYTE_NS;
+	uint64_t transfer_ns = stream->behind ? 0 : (uint64_t)stream->bytes_out * PACE_BYTE_NS;
 
-	return stream->retry_ns + (way_ns < repl->config.silent_ns / 2 ? way_ns : repl->config.silent_ns / 2);
+	return stream->retry_ns + (transfer_ns < repl->config.silent_ns / 2 ? transfer_ns : repl->config.silent_ns / 2);
 }
 
 /*
@@ -431,7 +431,7 @@ is_retry_due(const struct replication *repl, struct now now, const struct repl_p
 {
 	uint64_t limit_ns = stream->behind ? 0 : repl->config.silent_ns;
 
-	return now.mono_ns >= wait_start_ns(peer, stream->retry_since_ns, limit_ns) + patience_ns(repl, stream);
+	return now.mono_ns >= wait_start_ns(peer, stream->retry_since_ns, limit_ns) + retry_timeout_ns(repl, stream);
 }
 
 void
@@ -440,11 +440,11 @@ send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		struct repl_stream *stream = &peer->out[w];
 
-		if (!is_out(stream) && !stream->read && stream->next > store_submitted(repl->config.store, w))
+		if (!has_in_flight(stream) && !stream->read && stream->next > store_submitted(repl->config.store, w))
 			stream->waiting = false; /* what was on its way is not repeated: it was only to be compared */
-		if (!is_out(stream) && !is_stuck(repl, peer, w))
+		if (!has_in_flight(stream) && !is_stuck(repl, peer, w))
 			continue;
-		if (is_silent(repl, now, peer, stream) && !peer->silent && must_have(repl, peer)) {
+		if (is_silent(repl, now, peer, stream) && !peer->silent && commit_waits_for(repl, peer)) {
 			if (!peer->synced && peer->resync != RESYNC_DONE) {
 				resync_abort(repl, now, peer);
 				return;
@@ -452,7 +452,7 @@ send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 			peer->silent = true;
 			repl->reports_due = true;
 		}
-		if (!is_out(stream) || !is_retry_due(repl, now, peer, stream))
+		if (!has_in_flight(stream) || !is_retry_due(repl, now, peer, stream))
 			continue;
 		stream->retry_ns = 2 * stream->retry_ns < REPL_RETRY_MAX_NS ? 2 * stream->retry_ns : REPL_RETRY_MAX_NS;
 		pace_on_timeout(&stream->pace);
