@@ -33,7 +33,7 @@ repl_batch_give(struct replication *repl, struct repl_batch *batch)
 
 /* Slots that a peer leads, for a flush of it. Without a peer: those that this node takes over, whose leader may not have told everybody of it. */
 static bool
-note_flushed(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
+attach_flushed_slots(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
 {
 	if (batch->flushed)
 		return true;
@@ -60,7 +60,7 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 			replica_note(&repl->readable, change.slot, batch->position);
 		if (!change_is_flush(&change))
 			batch->workers |= 1u << slot_worker(change.slot, repl->config.worker_count);
-		else if ((peer && change_names_slots(change.kind)) || note_flushed(repl, peer, batch))
+		else if ((peer && change_names_slots(change.kind)) || attach_flushed_slots(repl, peer, batch))
 			batch->workers = (1u << repl->config.worker_count) - 1;
 		else
 			return false;
@@ -92,7 +92,7 @@ receive_start_batch(struct replication *repl, struct repl_batch *batch, enum rep
 
 /* The first batches of a line that have been applied are acknowledged. Until they are committed, this node is unsure of them. */
 static void
-settle_line(struct replication *repl, struct repl_peer *peer, uint32_t stream)
+acknowledge_applied(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 {
 	struct repl_inflow *inflow = &peer->in[stream];
 
@@ -109,7 +109,7 @@ settle_line(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 }
 
 static void
-go_on(struct replication *repl, struct repl_peer *peer, uint32_t stream)
+dispatch_batches(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 {
 	struct repl_inflow *inflow = &peer->in[stream];
 	struct repl_batch *batch = inflow->line.first, *last;
@@ -120,7 +120,7 @@ go_on(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 		if (last->upto > inflow->reached)
 			inflow->reached = last->upto;
 	}
-	settle_line(repl, peer, stream);
+	acknowledge_applied(repl, peer, stream);
 }
 
 void
@@ -128,7 +128,7 @@ receive_resume(struct replication *repl, struct repl_peer *peer)
 {
 	for (uint32_t s = 0; s < WORKER_MAX; s++)
 		if (peer->in[s].line.first)
-			go_on(repl, peer, s);
+			dispatch_batches(repl, peer, s);
 }
 
 void
@@ -204,7 +204,7 @@ put_early(struct replication *repl, struct repl_inflow *inflow, struct repl_batc
 }
 
 static bool
-take_next(struct replication *repl, struct repl_peer *peer, struct repl_inflow *inflow, struct repl_batch *batch)
+enqueue_batch(struct replication *repl, struct repl_peer *peer, struct repl_inflow *inflow, struct repl_batch *batch)
 {
 	/*
 	 * A new run repeats changes. If its leader died halfway, keys would be older here than the outcomes say that this node remembers. So workers get an empty
@@ -248,16 +248,16 @@ take_message(struct replication *repl, struct repl_peer *peer, const struct repl
 		put_early(repl, inflow, batch);
 		return;
 	}
-	if (!take_next(repl, peer, inflow, batch))
+	if (!enqueue_batch(repl, peer, inflow, batch))
 		return;
 	while (inflow->early && inflow->early->message == inflow->next) {
 		batch = inflow->early;
 		inflow->early = batch->next;
 		inflow->early_count--;
-		if (!take_next(repl, peer, inflow, batch))
+		if (!enqueue_batch(repl, peer, inflow, batch))
 			break;
 	}
-	go_on(repl, peer, record->stream);
+	dispatch_batches(repl, peer, record->stream);
 }
 
 /* A replica may follow its leader only when both know the same table, and this life stands there. */
