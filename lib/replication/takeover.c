@@ -42,7 +42,7 @@ takeover_doubt_outcomes(struct repl_list *list)
 
 /* Whether its slot's leader has made all owners equal, or it is no affair of ours any more. */
 static bool
-is_known(const struct replication *repl, const struct change *change)
+is_change_resolved(const struct replication *repl, const struct change *change)
 {
 	uint16_t leader = repl_leader(repl, change->slot);
 	const struct repl_peer *peer = leader == RING_NOBODY ? NULL : repl_peer_at(repl, leader);
@@ -57,13 +57,13 @@ is_known(const struct replication *repl, const struct change *change)
 }
 
 static bool
-is_settled(const struct replication *repl, const struct repl_batch *batch)
+is_batch_resolved(const struct replication *repl, const struct repl_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
 
 	while (change_next(&in, &change))
-		if (!is_known(repl, &change))
+		if (!is_change_resolved(repl, &change))
 			return false;
 	return batch->out == 0;
 }
@@ -88,7 +88,7 @@ takeover_sweep_orphans(struct replication *repl)
 		return;
 	repl->orphans = (struct repl_list){ NULL, NULL };
 	while ((batch = repl_list_take(&all)) != NULL) {
-		if (is_settled(repl, batch))
+		if (is_batch_resolved(repl, batch))
 			repl_batch_give(repl, batch);
 		else
 			repl_list_add(&repl->orphans, batch);
@@ -99,50 +99,50 @@ takeover_sweep_orphans(struct replication *repl)
 
 /* Whether a write that is not committed is another leader's affair now. A flush is every leader's: here its items are hidden already. */
 static bool
-is_lost(const struct replication *repl, const struct store_change *told)
+is_lost(const struct replication *repl, const struct store_change *write)
 {
-	if (change_names_slots(told->kind))
+	if (change_names_slots(write->kind))
 		return true;
-	if (told->kind != CHANGE_NOTHING &&
-	    (slot_set_has(&repl->retaken, told->slot) || slot_set_has(&repl->frozen, told->slot)))
+	if (write->kind != CHANGE_NOTHING &&
+	    (slot_set_has(&repl->retaken, write->slot) || slot_set_has(&repl->frozen, write->slot)))
 		return true;
-	return told->kind != CHANGE_NOTHING && !slot_set_has(&repl->own, told->slot) && !slot_set_has(&repl->pending, told->slot);
+	return write->kind != CHANGE_NOTHING && !slot_set_has(&repl->own, write->slot) && !slot_set_has(&repl->pending, write->slot);
 }
 
 /* The key of such a write, behind the outcome that it may have had. False: no room. */
 static bool
-compose_lost(const struct store_change *told, struct writer *out)
+compose_lost(const struct store_change *write, struct writer *out)
 {
-	struct change change = { .kind = change_names_slots(told->kind) ? told->kind : CHANGE_DELETE,
-		.slot = told->slot, .version = told->version };
-	uint32_t len = told->outcome ? CHANGE_OUTCOME_LEN : 0;
+	struct change change = { .kind = change_names_slots(write->kind) ? write->kind : CHANGE_DELETE,
+		.slot = write->slot, .version = write->version };
+	uint32_t len = write->outcome ? CHANGE_OUTCOME_LEN : 0;
 
-	if (told->item) {
-		change.key = item_key(told->item);
+	if (write->item) {
+		change.key = item_key(write->item);
 		len += change_len(&change);
 	}
 	if (len > writer_left(out))
 		return false;
-	if (told->outcome)
-		change_outcome_compose(out, told->slot, told->outcome);
-	if (told->item)
+	if (write->outcome)
+		change_outcome_compose(out, write->slot, write->outcome);
+	if (write->item)
 		change_compose(out, &change);
 	return true;
 }
 
 /* A worker's writes that are not committed, in slots that this node does not lead any more. Returns the first number that found no room. */
 static uint64_t
-note_lost(struct replication *repl, uint32_t worker, uint64_t number, uint64_t upto)
+orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, uint64_t upto)
 {
 	struct repl_record record = { .kind = REPL_IN_DOUBT, .body = { .data = repl->scratch } };
 	struct writer out = writer_of(repl->scratch, LOST_BLOCK_LEN);
 	struct repl_batch *batch;
 
 	for (; number <= upto; number++) {
-		struct store_change told;
+		struct store_change write;
 
-		store_change(repl->config.store, worker, number, &told);
-		if (is_lost(repl, &told) && !compose_lost(&told, &out))
+		store_change(repl->config.store, worker, number, &write);
+		if (is_lost(repl, &write) && !compose_lost(&write, &out))
 			break;
 	}
 	record.body.len = (uint32_t)(out.at - repl->scratch);
@@ -156,11 +156,11 @@ void
 takeover_on_settled(struct replication *repl)
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
-		uint64_t told = store_submitted(repl->config.store, w);
+		uint64_t write = store_submitted(repl->config.store, w);
 
-		repl->lost_upto[w] = told;
-		for (uint64_t number = repl->commit[w] + 1; number <= told;)
-			number = note_lost(repl, w, number, told);
+		repl->lost_upto[w] = write;
+		for (uint64_t number = repl->commit[w] + 1; number <= write;)
+			number = orphan_lost_writes(repl, w, number, write);
 	}
 	orphans_compact(repl);
 }
@@ -177,7 +177,7 @@ is_in_sync(const struct replication *repl, uint16_t frozen_slot)
  * Keys of slots that a position leads, behind the first *skip of them, and all flushes. Returns whether these are the last ones; *skip then counts them, too.
  */
 static bool
-compose_unsure(const struct replication *repl, uint16_t leader, uint32_t *skip, struct writer *out)
+compose_report(const struct replication *repl, uint16_t leader, uint32_t *skip, struct writer *out)
 {
 	bool own = leader != RING_NOBODY && repl->ring->topology.members[leader].id == repl->config.self;
 	uint32_t seen = 0;
@@ -219,7 +219,7 @@ takeover_post_report(struct replication *repl, struct now now, struct repl_peer 
 
 	if (!repl->reported || !peer->leads || peer->ready || now.mono_ns < peer->report_ns)
 		return false;
-	last = compose_unsure(repl, ring_find_id(&repl->ring->topology, peer->id), &keys, &out);
+	last = compose_report(repl, ring_find_id(&repl->ring->topology, peer->id), &keys, &out);
 	record.upto = last ? peer->part + 1 : 0;
 	record.committed = repl->inherited_leases_end_ns > now.mono_ns ? (repl->inherited_leases_end_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
 	record.body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
@@ -232,7 +232,7 @@ takeover_post_report(struct replication *repl, struct now now, struct repl_peer 
 /* --- taking over -------------------------------------------------------------------------------- */
 
 static void
-give_again(struct replication *repl)
+drop_restage_queue(struct replication *repl)
 {
 	struct repl_list all = repl->restage;
 	struct repl_batch *batch;
@@ -249,7 +249,7 @@ give_again(struct replication *repl)
 
 /* Who has to say something before this node may execute a slot. */
 static void
-expect_owners(struct replication *repl, uint16_t slot, uint64_t quiet_ns, bool follows)
+expect_owners(struct replication *repl, uint16_t slot, uint64_t leases_end_ns, bool follows)
 {
 	uint16_t before = repl_former_leader(repl, slot);
 	struct repl_peer *former = before == RING_NOBODY ? NULL : repl_peer_at(repl, before);
@@ -265,25 +265,25 @@ expect_owners(struct replication *repl, uint16_t slot, uint64_t quiet_ns, bool f
 	if (former && follows)
 		former->was_leader = true;
 	else
-		repl->old_leases_end_ns = quiet_ns;
+		repl->old_leases_end_ns = leases_end_ns;
 }
 
 void
-takeover_begin(struct replication *repl, uint64_t quiet_ns, bool unfinished, bool follows)
+takeover_begin(struct replication *repl, uint64_t leases_end_ns, bool unfinished, bool follows)
 {
-	give_again(repl);
+	drop_restage_queue(repl);
 	repl->tail.open = 0;
 	repl->tail.begun = false;
 	if (unfinished && repl->leases_end_ns > repl->old_leases_end_ns)
 		repl->old_leases_end_ns = repl->leases_end_ns;
-	repl->leases_end_ns = quiet_ns;
+	repl->leases_end_ns = leases_end_ns;
 	/* Not what this node waits for under this table: the others wait for that themselves, and would pass it on to each other, longer each time. */
-	repl->inherited_leases_end_ns = follows || repl->former_count == 0 ? repl->old_leases_end_ns : quiet_ns;
+	repl->inherited_leases_end_ns = follows || repl->former_count == 0 ? repl->old_leases_end_ns : leases_end_ns;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		repl->needed[w] = 0;
 	for (uint16_t slot = 0; repl->replicated && slot < SLOT_COUNT; slot++)
 		if (slot_set_has(&repl->pending, slot))
-			expect_owners(repl, slot, quiet_ns, follows);
+			expect_owners(repl, slot, leases_end_ns, follows);
 }
 
 bool
@@ -309,7 +309,7 @@ takeover_queue_restage(struct replication *repl, const struct repl_record *recor
 void
 takeover_on_report(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
-	uint64_t quiet_ns = now.mono_ns + record->committed * 5 / 4 * NS_PER_MS;
+	uint64_t leases_end_ns = now.mono_ns + record->committed * 5 / 4 * NS_PER_MS;
 
 	if (record->message >= REPL_PARTS_MAX || record->upto > REPL_PARTS_MAX)
 		return;
@@ -322,8 +322,8 @@ takeover_on_report(struct replication *repl, struct now now, struct repl_peer *p
 	peer->parts |= 1ull << record->message;
 	if (record->upto > 0)
 		peer->part_count = (uint32_t)record->upto;
-	if (record->committed > 0 && quiet_ns > repl->old_leases_end_ns)
-		repl->old_leases_end_ns = quiet_ns;
+	if (record->committed > 0 && leases_end_ns > repl->old_leases_end_ns)
+		repl->old_leases_end_ns = leases_end_ns;
 }
 
 void
@@ -346,7 +346,7 @@ takeover_on_restaged(struct replication *repl, struct repl_mail *mail)
 }
 
 static bool
-has_said_all(const struct repl_peer *peer)
+has_reported(const struct repl_peer *peer)
 {
 	return peer->part_count > 0 && peer->parts == UINT64_MAX >> (64 - peer->part_count);
 }
@@ -357,7 +357,7 @@ replication_next_former_leader(const struct replication *repl, uint16_t *at)
 	while (repl->any_pending && *at < repl->peer_count) {
 		const struct repl_peer *peer = &repl->peers[(*at)++];
 
-		if (peer->id != 0 && peer->was_leader && !peer->lease_expired && !has_said_all(peer))
+		if (peer->id != 0 && peer->was_leader && !peer->lease_expired && !has_reported(peer))
 			return peer->id;
 	}
 	return 0;
@@ -374,33 +374,33 @@ replication_on_lease_expired(struct replication *repl, uint64_t member)
 
 /* All owners in sync have told what they are unsure of, this node among them. */
 static bool
-has_heard_all(const struct replication *repl)
+have_all_reported(const struct replication *repl)
 {
 	for (uint16_t i = 0; i < repl->peer_count && !MUTATED(&repl->config, UNSURE_NOT_ASKED); i++)
-		if (repl->peers[i].id != 0 && repl->peers[i].report_expected && !has_said_all(&repl->peers[i]))
+		if (repl->peers[i].id != 0 && repl->peers[i].report_expected && !has_reported(&repl->peers[i]))
 			return false;
 	return repl->reported;
 }
 
 /* No former leader answers any more. */
 static bool
-is_quiet(const struct replication *repl, struct now now)
+have_former_leaders_stopped(const struct replication *repl, struct now now)
 {
-	bool left = true;
+	bool all_stopped = true;
 
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
 
-		if (peer->id != 0 && !has_said_all(peer))
-			left &= !peer->was_leader || peer->lease_expired;
+		if (peer->id != 0 && !has_reported(peer))
+			all_stopped &= !peer->was_leader || peer->lease_expired;
 	}
 	if (MUTATED(&repl->config, LEASE_NOT_AWAITED))
 		return true;
-	return now.mono_ns >= repl->old_leases_end_ns && (left || now.mono_ns >= repl->leases_end_ns);
+	return now.mono_ns >= repl->old_leases_end_ns && (all_stopped || now.mono_ns >= repl->leases_end_ns);
 }
 
 static bool
-is_equal(const struct replication *repl)
+is_restage_committed(const struct replication *repl)
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		if (repl->commit[w] < repl->needed[w])
@@ -409,7 +409,7 @@ is_equal(const struct replication *repl)
 }
 
 static void
-finish(struct replication *repl)
+finish_takeover(struct replication *repl)
 {
 	slot_set_add_all(&repl->own, &repl->pending);
 	memset(&repl->pending, 0, sizeof repl->pending);
@@ -420,7 +420,7 @@ finish(struct replication *repl)
 
 /* This node tells itself what it is unsure of, as it tells other leaders. */
 static void
-report(struct replication *repl)
+report_to_self(struct replication *repl)
 {
 	uint16_t self = ring_find_id(&repl->ring->topology, repl->config.self);
 	struct repl_record record = { .kind = REPL_IN_DOUBT, .body = { .data = repl->scratch } };
@@ -431,7 +431,7 @@ report(struct replication *repl)
 	while (!last) {
 		struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
 
-		last = compose_unsure(repl, self, &skip, &out);
+		last = compose_report(repl, self, &skip, &out);
 		record.body.len = (uint32_t)(out.at - repl->scratch);
 		if (!takeover_queue_restage(repl, &record)) {
 			repl->reported = false; /* once more, when there is memory */
@@ -441,7 +441,7 @@ report(struct replication *repl)
 }
 
 static void
-go_on_again(struct replication *repl)
+start_restaging(struct replication *repl)
 {
 	struct repl_list all = repl->restage;
 	struct repl_batch *batch;
@@ -476,13 +476,13 @@ takeover_tick(struct replication *repl, struct now now)
 		return;
 	resync_start_clearing(repl);
 	if (!repl->reported && repl->cleared && repl_is_drained(repl))
-		report(repl);
-	if (repl->any_pending && !repl->tail.begun && has_heard_all(repl) && !leads_without_data(repl))
+		report_to_self(repl);
+	if (repl->any_pending && !repl->tail.begun && have_all_reported(repl) && !leads_without_data(repl))
 		groups_tail_begin(repl);
 	/* Not before slots are cleared, or what this table declares empty would go to the replicas. */
 	if (repl->cleared && (repl->tail.begun || !repl->any_pending))
-		go_on_again(repl);
-	if (repl->tail.begun && repl->any_pending && is_quiet(repl, now) && is_equal(repl))
-		finish(repl);
+		start_restaging(repl);
+	if (repl->tail.begun && repl->any_pending && have_former_leaders_stopped(repl, now) && is_restage_committed(repl))
+		finish_takeover(repl);
 	takeover_sweep_orphans(repl);
 }
