@@ -31,7 +31,7 @@ flushes_is_orphan(const struct replication *repl, const struct change *change, u
 }
 
 static void
-take(uint64_t *below, const void *named, uint64_t version)
+raise_flush_version(uint64_t *below, const void *named, uint64_t version)
 {
 	struct slot_set slots;
 
@@ -48,7 +48,7 @@ take(uint64_t *below, const void *named, uint64_t version)
 
 /* Below which version each slot was flushed, by what this node is unsure of. False: none was. `below` is all zero between messages. */
 static bool
-find(const struct replication *repl)
+collect_flushes(const struct replication *repl)
 {
 	bool any = false;
 
@@ -58,7 +58,7 @@ find(const struct replication *repl)
 
 		while (change_next(&in, &change))
 			if (change_is_flush(&change) && change.kind != CHANGE_FLUSH_LATER) {
-				take(repl->flushed_below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
+				raise_flush_version(repl->flushed_below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
 				any = true;
 			}
 	}
@@ -92,7 +92,7 @@ void
 flushes_compose(const struct replication *repl, struct writer *out)
 {
 	compose_deadlines(repl, out);
-	if (!find(repl))
+	if (!collect_flushes(repl))
 		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = repl->flushed_below[slot] };
