@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#define BROKEN_NS (500 * NS_PER_MS) /* a fill that broke begins again after so long */
+#define ABORT_RETRY_NS (500 * NS_PER_MS) /* a fill that broke begins again after so long */
 
 /* --- the leader ------------------------------------------------------------------------------- */
 
@@ -32,7 +32,7 @@ resync_abort(struct replication *repl, struct now now, struct repl_peer *peer)
 		peer->out[w].waiting = false;
 	}
 	peer->resync = RESYNC_NONE;
-	peer->resync_due_ns = now.mono_ns + BROKEN_NS;
+	peer->resync_due_ns = now.mono_ns + ABORT_RETRY_NS;
 	repl->counters.resyncs_aborted++;
 }
 
@@ -97,7 +97,7 @@ resync_on_page_read(struct replication *repl, struct repl_mail *mail)
 
 /* Has a worker read out the next part of its shard. False: what the peer missed is not known any more. */
 static bool
-read_start(struct replication *repl, struct repl_peer *peer, uint32_t worker)
+start_page_read(struct replication *repl, struct repl_peer *peer, uint32_t worker)
 {
 	struct repl_stream *stream = &peer->out[worker];
 	struct repl_mail *mail;
@@ -128,14 +128,14 @@ read_start(struct replication *repl, struct repl_peer *peer, uint32_t worker)
 }
 
 static void
-read_on(struct replication *repl, struct now now, struct repl_peer *peer)
+continue_reading(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	bool all = true;
 
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
 
-		if (!read_start(repl, peer, w)) {
+		if (!start_page_read(repl, peer, w)) {
 			resync_abort(repl, now, peer);
 			return;
 		}
@@ -162,14 +162,14 @@ resync_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 		peer->summary = (struct resync_summary){ .begun_ns = now.mono_ns };
 		repl->counters.resyncs++;
 	} else if (peer->resync == RESYNC_READING) {
-		read_on(repl, now, peer);
+		continue_reading(repl, now, peer);
 	} else if (peer->resync == RESYNC_CLEARING) {
 		peer->unreachable = now.mono_ns >= peer->summary.begun_ns + repl->config.silent_ns / 2;
 	}
 }
 
 static void
-note_filled(struct repl_peer *peer, struct now now)
+record_summary(struct repl_peer *peer, struct now now)
 {
 	uint32_t number = peer->last_summary.number + 1;
 
@@ -200,7 +200,7 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 		}
 	} else if (record->kind == REPL_COMPLETE_ACK && peer->resync == RESYNC_ENDING) {
 		peer->resync = RESYNC_DONE;
-		note_filled(peer, now);
+		record_summary(peer, now);
 		repl->reports_due = true;
 		repl->counters.resyncs_done++;
 		repl->counters.resyncs_partial += peer->partial;
@@ -211,7 +211,7 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 
 /* Our slots that a peer leads and is to fill. */
 static void
-note_missing(const struct replication *repl, const struct repl_peer *peer, struct slot_set *slots)
+find_missing_slots(const struct replication *repl, const struct repl_peer *peer, struct slot_set *slots)
 {
 	const struct ring_table *table = &repl->ring->table;
 	uint16_t leader = ring_find_id(&repl->ring->topology, peer->id), self = ring_find_id(&repl->ring->topology, repl->config.self);
@@ -226,7 +226,7 @@ note_missing(const struct replication *repl, const struct repl_peer *peer, struc
 
 /* Has all workers remove items. False: not yet, there is no memory or no mail for it. */
 static bool
-clear(struct replication *repl, const struct repl_clearing *wanted)
+start_clear_jobs(struct replication *repl, const struct repl_clearing *wanted)
 {
 	struct repl_clearing *clearing;
 
@@ -272,7 +272,7 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 	if (record->kind == REPL_COMPLETE) {
 		if (peer->cleared != record->run)
 			return;
-		note_missing(repl, peer, &wanted.slots);
+		find_missing_slots(repl, peer, &wanted.slots);
 		slot_set_add_all(&repl->complete, &wanted.slots);
 		peer->complete_run = record->run;
 	} else if (peer->cleared == record->run || MUTATED(&repl->config, FILL_WITHOUT_CLEAR)) {
@@ -280,9 +280,9 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 		peer->clear_run = record->run;
 	} else if (peer->clearing != record->run) {
 		void_old_runs(repl, peer, record->upto);
-		note_missing(repl, peer, &wanted.slots);
+		find_missing_slots(repl, peer, &wanted.slots);
 		wanted.keep = (record->flags & REPL_KEEP) && partial_can_keep(repl, &wanted.slots, record->message);
-		if (!clear(repl, &wanted))
+		if (!start_clear_jobs(repl, &wanted))
 			return;
 		if (!wanted.keep)
 			partial_forget(repl, &wanted.slots);
@@ -298,13 +298,13 @@ resync_start_clearing(struct replication *repl)
 {
 	if (!repl->clears_due || !repl_is_drained(repl))
 		return;
-	if (!repl->cleared && !clear(repl, &(struct repl_clearing){ .slots = repl->vacated, .vacate = true }))
+	if (!repl->cleared && !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->vacated, .vacate = true }))
 		return;
-	repl->clears_due = slot_set_any(&repl->dropped) && !clear(repl, &(struct repl_clearing){ .slots = repl->dropped });
+	repl->clears_due = slot_set_any(&repl->dropped) && !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->dropped });
 }
 
 static void
-note_cleared(struct replication *repl, const struct repl_clearing *clearing)
+finish_clearing(struct replication *repl, const struct repl_clearing *clearing)
 {
 	struct repl_peer *peer = clearing->leader ? repl_peer_of(repl, clearing->leader) : NULL;
 
@@ -335,7 +335,7 @@ resync_on_cleared(struct replication *repl, struct repl_mail *mail)
 	repl_mail_give(repl, mail);
 	if (--clearing->out > 0)
 		return;
-	note_cleared(repl, clearing);
+	finish_clearing(repl, clearing);
 	blocks_give(&repl->blocks, clearing, sizeof *clearing);
 }
 
@@ -343,12 +343,12 @@ resync_on_cleared(struct replication *repl, struct repl_mail *mail)
 
 /* What this node has is kept; its leader must hear of what it is unsure. False: that has become too much, and the leader will ask for all to be removed. */
 static bool
-tell_unsure(struct replication *repl, struct repl_peer *peer, struct repl_record *record)
+attach_keys_in_doubt(struct replication *repl, struct repl_peer *peer, struct repl_record *record)
 {
 	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 	struct slot_set slots;
 
-	note_missing(repl, peer, &slots);
+	find_missing_slots(repl, peer, &slots);
 	if (!partial_compose_in_doubt(repl, &slots, &out)) {
 		partial_forget(repl, &slots);
 		peer->clearing = peer->cleared = peer->clear_run = 0;
@@ -367,7 +367,7 @@ resync_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 	if (peer->clear_run || peer->complete_run) {
 		record.kind = peer->clear_run ? REPL_CLEARED : REPL_COMPLETE_ACK;
 		record.run = peer->clear_run ? peer->clear_run : peer->complete_run;
-		if (peer->clear_run && peer->keeps_items && !tell_unsure(repl, peer, &record))
+		if (peer->clear_run && peer->keeps_items && !attach_keys_in_doubt(repl, peer, &record))
 			return false;
 	} else if ((peer->resync == RESYNC_CLEARING || peer->resync == RESYNC_ENDING) && now.mono_ns >= peer->resync_due_ns) {
 		record.kind = peer->resync == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
