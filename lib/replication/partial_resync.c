@@ -11,22 +11,22 @@
 /* --- whose absence is noted ---------------------------------------------------------------------- */
 
 static void
-add_absence(struct replication *repl, struct repl_absence *away)
+add_absence(struct replication *repl, struct repl_absence *absence)
 {
-	if (!slot_set_any(&away->slots))
+	if (!slot_set_any(&absence->slots))
 		return;
-	if (away->from < repl->backlog.first) { /* it missed too much */
-		memset(&away->slots, 0, sizeof away->slots);
+	if (absence->from < repl->backlog.first) { /* it missed too much */
+		memset(&absence->slots, 0, sizeof absence->slots);
 		return;
 	}
-	slot_set_add_all(&repl->recorded, &away->slots);
-	repl->recorded_from = away->from < repl->recorded_from ? away->from : repl->recorded_from;
+	slot_set_add_all(&repl->recorded, &absence->slots);
+	repl->recorded_from = absence->from < repl->recorded_from ? absence->from : repl->recorded_from;
 	repl->recording = true;
 }
 
 /* In which slots keys are noted. */
 static void
-judge(struct replication *repl)
+update_recorded_slots(struct replication *repl)
 {
 	memset(&repl->recorded, 0, sizeof repl->recorded);
 	repl->recording = false;
@@ -43,7 +43,7 @@ partial_forget(struct replication *repl, const struct slot_set *slots)
 	slot_set_remove_all(&repl->absence.slots, slots);
 	for (uint16_t i = 0; i < repl->peer_count; i++)
 		slot_set_remove_all(&repl->peers[i].absence.slots, slots);
-	judge(repl);
+	update_recorded_slots(repl);
 }
 
 /* --- which keys ---------------------------------------------------------------------------------- */
@@ -64,24 +64,24 @@ partial_record_change(struct replication *repl, const struct change *change)
 		return;
 	backlog_add(&repl->backlog, change->slot, change->key);
 	if (repl->backlog.first > repl->recorded_from)
-		judge(repl);
+		update_recorded_slots(repl);
 }
 
 void
 partial_record_writes(struct replication *repl, uint32_t worker, uint64_t upto)
 {
 	for (uint64_t number = repl->recorded_upto[worker] + 1; repl->recording && number <= upto; number++) {
-		struct store_change told;
+		struct store_change write;
 
-		store_change(repl->config.store, worker, number, &told);
-		if (told.kind != CHANGE_NOTHING && told.item)
-			partial_record_change(repl, &(struct change){ .kind = told.kind, .slot = told.slot, .key = item_key(told.item) });
+		store_change(repl->config.store, worker, number, &write);
+		if (write.kind != CHANGE_NOTHING && write.item)
+			partial_record_change(repl, &(struct change){ .kind = write.kind, .slot = write.slot, .key = item_key(write.item) });
 	}
 	repl->recorded_upto[worker] = upto;
 }
 
 static void
-note_list(struct replication *repl, const struct repl_list *list)
+record_batches(struct replication *repl, const struct repl_list *list)
 {
 	for (const struct repl_batch *batch = list->first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
@@ -94,12 +94,12 @@ note_list(struct replication *repl, const struct repl_list *list)
 
 /* What was not committed when the former table ended: an owner that is away now may have missed it, or be the only one that has it. */
 static void
-note_unsure(struct replication *repl)
+record_in_doubt(struct replication *repl)
 {
-	note_list(repl, &repl->orphans);
+	record_batches(repl, &repl->orphans);
 	for (uint16_t i = 0; i < repl->peer_count; i++)
 		for (uint32_t s = 0; s < WORKER_MAX; s++)
-			note_list(repl, &repl->peers[i].in[s].in_doubt);
+			record_batches(repl, &repl->peers[i].in[s].in_doubt);
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		repl->recorded_upto[w] = repl->commit[w];
 }
@@ -108,7 +108,7 @@ note_unsure(struct replication *repl)
 
 /* Who is in sync where by the table in force. */
 static void
-note_synced(struct replication *repl)
+update_synced_slots(struct replication *repl)
 {
 	const struct ring_table *table = &repl->ring->table;
 	uint16_t self = ring_find_id(&repl->ring->topology, repl->config.self);
@@ -132,17 +132,17 @@ note_synced(struct replication *repl)
 
 /* `known`: slots of which this node can tell what was written since. Returns whether somebody has gone. */
 static bool
-absence_judge(struct replication *repl, struct repl_absence *away, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
+update_absence(struct replication *repl, struct repl_absence *absence, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
 {
 	struct slot_set lost = *had;
 
 	slot_set_remove_all(&lost, has);
 	slot_set_keep_all(&lost, known);
-	slot_set_remove_all(&away->slots, has);
-	slot_set_keep_all(&away->slots, known);
+	slot_set_remove_all(&absence->slots, has);
+	slot_set_keep_all(&absence->slots, known);
 	if (!slot_set_any(&lost))
 		return false;
-	*away = (struct repl_absence){ .slots = lost, .epoch = epoch, .from = backlog_checkpoint(&repl->backlog) };
+	*absence = (struct repl_absence){ .slots = lost, .epoch = epoch, .from = backlog_checkpoint(&repl->backlog) };
 	return true;
 }
 
@@ -152,7 +152,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	struct slot_set had = repl->synced, known = repl->held;
 	bool gone;
 
-	note_synced(repl);
+	update_synced_slots(repl);
 	if (!repl->replicated) { /* each slot has one owner: nobody waits for what is written */
 		memset(&known, 0xff, sizeof known);
 		partial_forget(repl, &known);
@@ -160,7 +160,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	}
 	slot_set_remove_all(&known, &repl->dropped);
 	slot_set_remove_all(&known, &repl->vacated);
-	gone = absence_judge(repl, &repl->absence, &had, &repl->synced, &known, former);
+	gone = update_absence(repl, &repl->absence, &had, &repl->synced, &known, former);
 	known = repl->synced;
 	slot_set_keep_all(&known, &had);
 	if (!follows)
@@ -168,19 +168,19 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		struct repl_peer *peer = &repl->peers[i];
 
-		gone |= absence_judge(repl, &peer->absence, &peer->was_synced, &peer->synced_slots, &known, former);
+		gone |= update_absence(repl, &peer->absence, &peer->was_synced, &peer->synced_slots, &known, former);
 	}
-	judge(repl);
+	update_recorded_slots(repl);
 	if (gone && !MUTATED(&repl->config, BACKLOG_WITHOUT_TAIL))
-		note_unsure(repl);
+		record_in_doubt(repl);
 }
 
 /* --- the owner that was away ------------------------------------------------------------------------- */
 
 static bool
-can_make_good(const struct replication *repl, const struct repl_absence *away, const struct slot_set *slots)
+backlog_covers(const struct replication *repl, const struct repl_absence *absence, const struct slot_set *slots)
 {
-	return away->from >= repl->backlog.first && slot_set_covers(&away->slots, slots);
+	return absence->from >= repl->backlog.first && slot_set_covers(&absence->slots, slots);
 }
 
 bool
@@ -189,7 +189,7 @@ partial_compose_in_doubt(const struct replication *repl, const struct slot_set *
 	uint64_t position = repl->absence.from;
 	struct change name = { .kind = CHANGE_DELETE };
 
-	if (!can_make_good(repl, &repl->absence, slots))
+	if (!backlog_covers(repl, &repl->absence, slots))
 		return false;
 	while (!out->failed && backlog_next(&repl->backlog, &position, repl->backlog.end, &name.slot, &name.key))
 		if (slot_set_has(slots, name.slot) && !MUTATED(&repl->config, BACKLOG_WITHOUT_OWN))
@@ -210,7 +210,7 @@ partial_can_keep(const struct replication *repl, const struct slot_set *slots, u
 bool
 partial_is_possible(const struct replication *repl, const struct repl_peer *peer)
 {
-	return can_make_good(repl, &peer->absence, &peer->missing);
+	return backlog_covers(repl, &peer->absence, &peer->missing);
 }
 
 bool
@@ -224,8 +224,8 @@ partial_on_in_doubt(struct replication *repl, struct repl_peer *peer, struct vie
 			backlog_add(&repl->backlog, name.slot, name.key);
 	peer->backlog_end = repl->backlog.end;
 	repl->counters.malformed += in.failed;
-	judge(repl);
-	return !in.failed && can_make_good(repl, &peer->absence, &peer->resync_slots);
+	update_recorded_slots(repl);
+	return !in.failed && backlog_covers(repl, &peer->absence, &peer->resync_slots);
 }
 
 bool
