@@ -28,7 +28,7 @@ backlog_deinit(struct backlog *backlog)
 }
 
 static uint8_t *
-at(const struct backlog *backlog, uint64_t position)
+entry_at(const struct backlog *backlog, uint64_t position)
 {
 	return backlog->bytes + (position & (backlog->size - 1));
 }
@@ -40,32 +40,32 @@ left_until_wrap(const struct backlog *backlog, uint64_t position)
 }
 
 static uint32_t
-room_of(uint32_t key_len)
+entry_size(uint32_t key_len)
 {
 	return (HEAD_LEN + key_len + 3) & ~3u;
 }
 
 /* Where the entry behind this one stands. */
 static uint64_t
-behind(const struct backlog *backlog, uint64_t position)
+next_position(const struct backlog *backlog, uint64_t position)
 {
-	uint16_t len = load_le16(at(backlog, position));
+	uint16_t len = load_le16(entry_at(backlog, position));
 
-	return position + (len == GAP ? left_until_wrap(backlog, position) : room_of(len));
+	return position + (len == GAP ? left_until_wrap(backlog, position) : entry_size(len));
 }
 
 static void
 make_room(struct backlog *backlog, uint32_t len)
 {
 	while (backlog->end + len - backlog->first > backlog->size)
-		backlog->first = behind(backlog, backlog->first);
+		backlog->first = next_position(backlog, backlog->first);
 }
 
 static bool
-is_known(const struct backlog *backlog, uint16_t slot, struct view key)
+is_duplicate(const struct backlog *backlog, uint16_t slot, struct view key)
 {
 	uint64_t position = backlog->seen[slot % BACKLOG_SEEN];
-	const uint8_t *entry = at(backlog, position);
+	const uint8_t *entry = entry_at(backlog, position);
 
 	return position >= backlog->fresh && position >= backlog->first && position < backlog->end && load_le16(entry) == key.len &&
 	    memcmp(entry + HEAD_LEN, key.data, key.len) == 0;
@@ -74,19 +74,19 @@ is_known(const struct backlog *backlog, uint16_t slot, struct view key)
 void
 backlog_add(struct backlog *backlog, uint16_t slot, struct view key)
 {
-	uint32_t len = room_of(key.len), left = left_until_wrap(backlog, backlog->end);
+	uint32_t len = entry_size(key.len), left = left_until_wrap(backlog, backlog->end);
 	uint8_t *entry;
 
 	CHECK(key.len < GAP && len <= backlog->size / 2);
-	if (is_known(backlog, slot, key))
+	if (is_duplicate(backlog, slot, key))
 		return;
 	if (len > left) {
 		make_room(backlog, left);
-		store_le16(at(backlog, backlog->end), GAP);
+		store_le16(entry_at(backlog, backlog->end), GAP);
 		backlog->end += left;
 	}
 	make_room(backlog, len);
-	entry = at(backlog, backlog->end);
+	entry = entry_at(backlog, backlog->end);
 	store_le16(entry, (uint16_t)key.len);
 	store_le16(entry + 2, slot);
 	memcpy(entry + HEAD_LEN, key.data, key.len);
@@ -107,13 +107,13 @@ backlog_next(const struct backlog *backlog, uint64_t *position, uint64_t end, ui
 	const uint8_t *entry;
 
 	CHECK(*position >= backlog->first && end <= backlog->end);
-	if (*position < end && load_le16(at(backlog, *position)) == GAP)
-		*position = behind(backlog, *position);
+	if (*position < end && load_le16(entry_at(backlog, *position)) == GAP)
+		*position = next_position(backlog, *position);
 	if (*position >= end)
 		return false;
-	entry = at(backlog, *position);
+	entry = entry_at(backlog, *position);
 	*slot = load_le16(entry + 2);
 	*key = view_of(entry + HEAD_LEN, load_le16(entry));
-	*position = behind(backlog, *position);
+	*position = next_position(backlog, *position);
 	return true;
 }
