@@ -9,13 +9,13 @@
 
 enum { COMPARE_LEN = 32 << 10 }; /* of digests, at once */
 #define COMPARE_NS NS_PER_SEC
-#define SOON_NS (10 * NS_PER_MS) /* there was no room to read, or more is named: what a replica names meanwhile is not taken */
+#define COMPARE_RETRY_NS (10 * NS_PER_MS) /* there was no room to read, or more is named: what a replica names meanwhile is not taken */
 
 /* --- the leader ----------------------------------------------------------------------------------- */
 
 /* Has a worker say what its next items come to, or those that the replica has named (`held`). False: there is no room for it now. */
 static bool
-read_ours(struct replication *repl, struct repl_peer *peer, struct repl_batch *held)
+start_leader_read(struct replication *repl, struct repl_peer *peer, struct repl_batch *held)
 {
 	struct repl_compare *compare = &peer->compare;
 	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % repl->config.worker_count;
@@ -43,7 +43,7 @@ read_ours(struct replication *repl, struct repl_peer *peer, struct repl_batch *h
 }
 
 static void
-ours_read(struct replication *repl, struct repl_mail *mail)
+finish_leader_read(struct replication *repl, struct repl_mail *mail)
 {
 	if (mail->batch)
 		mail->batch->out--;
@@ -60,7 +60,7 @@ ours_read(struct replication *repl, struct repl_mail *mail)
 
 /* Has a worker name its next items in slots that the peer leads. False: there is no room for it now. */
 static bool
-read_theirs(struct replication *repl, struct repl_peer *peer)
+start_replica_read(struct replication *repl, struct repl_peer *peer)
 {
 	struct repl_compare *compare = &peer->compare;
 	struct repl_mail *mail = compare->read ? NULL : repl_read_take(repl, REPL_JOB_COMPARE);
@@ -79,7 +79,7 @@ read_theirs(struct replication *repl, struct repl_peer *peer)
 }
 
 static void
-theirs_read(struct replication *repl, struct repl_mail *mail)
+finish_replica_read(struct replication *repl, struct repl_mail *mail)
 {
 	struct repl_compare *compare = mail->compare;
 
@@ -101,9 +101,9 @@ void
 compare_on_read(struct replication *repl, struct repl_mail *mail)
 {
 	if (mail->compare || (!mail->stream && !mail->batch))
-		theirs_read(repl, mail);
+		finish_replica_read(repl, mail);
 	else
-		ours_read(repl, mail);
+		finish_leader_read(repl, mail);
 }
 
 /* Keys that differ, as they are told to the leader. */
@@ -218,13 +218,13 @@ compare_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 	if (!has_work(repl, peer))
 		return;
 	if (compare->held_left != 0 && now.mono_ns >= compare->held_ns) {
-		read_ours(repl, peer, compare->held);
-		compare->held_ns = now.mono_ns + SOON_NS;
+		start_leader_read(repl, peer, compare->held);
+		compare->held_ns = now.mono_ns + COMPARE_RETRY_NS;
 	}
 	if (now.mono_ns >= compare->ours_ns)
-		compare->ours_ns = now.mono_ns + (!peer->synced || !repl_is_ready(repl) || read_ours(repl, peer, NULL) ? COMPARE_NS : SOON_NS);
+		compare->ours_ns = now.mono_ns + (!peer->synced || !repl_is_ready(repl) || start_leader_read(repl, peer, NULL) ? COMPARE_NS : COMPARE_RETRY_NS);
 	if (now.mono_ns >= compare->theirs_ns)
-		compare->theirs_ns = now.mono_ns + (!peer->leads || !peer->ready || read_theirs(repl, peer) ? COMPARE_NS : SOON_NS);
+		compare->theirs_ns = now.mono_ns + (!peer->leads || !peer->ready || start_replica_read(repl, peer) ? COMPARE_NS : COMPARE_RETRY_NS);
 }
 
 uint64_t
