@@ -36,12 +36,12 @@ show_lag(const struct replication *repl, struct now now, const struct repl_peer 
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
-		uint64_t told = store_submitted(repl->config.store, w), quiet_ns = now.mono_ns - stream->waiting_since_ns;
+		uint64_t published = store_submitted(repl->config.store, w), waited_ns = now.mono_ns - stream->waiting_since_ns;
 
-		if (told > stream->safe && told > repl->commit[w])
-			out->lag += told - (stream->safe > repl->commit[w] ? stream->safe : repl->commit[w]);
-		if (stream->waiting && now.mono_ns > stream->waiting_since_ns && quiet_ns > out->lag_ns)
-			out->lag_ns = quiet_ns;
+		if (published > stream->safe && published > repl->commit[w])
+			out->lag += published - (stream->safe > repl->commit[w] ? stream->safe : repl->commit[w]);
+		if (stream->waiting && now.mono_ns > stream->waiting_since_ns && waited_ns > out->lag_ns)
+			out->lag_ns = waited_ns;
 	}
 }
 
@@ -69,7 +69,7 @@ progress_of(const struct replication *repl, const struct repl_peer *peer)
 }
 
 static void
-show_fill(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
+show_resync(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
 {
 	uint64_t so_far_ns = now.mono_ns - peer->summary.begun_ns;
 
@@ -92,7 +92,7 @@ show_replica(const struct replication *repl, struct now now, const struct repl_p
 	*out = (struct replication_replica){ .id = peer->id, .synced = slot_set_count(&synced), .missing = slot_set_count(&peer->missing) };
 	out->missing += slot_set_count(&peer->eligible);
 	show_lag(repl, now, peer, out);
-	show_fill(repl, now, peer, out);
+	show_resync(repl, now, peer, out);
 }
 
 void
