@@ -20,9 +20,9 @@ uint64_t
 groups_last_sendable(const struct replication *repl, uint32_t worker)
 {
 	const struct repl_tail *tail = &repl->tail;
-	uint64_t told = store_submitted(repl->config.store, worker);
+	uint64_t published = store_submitted(repl->config.store, worker);
 
-	return (tail->open >> worker & 1) || told < tail->upto[worker] ? tail->from[worker] : told;
+	return (tail->open >> worker & 1) || published < tail->upto[worker] ? tail->from[worker] : published;
 }
 
 static uint32_t
