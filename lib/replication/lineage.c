@@ -5,7 +5,7 @@
  * The place of a boot; when there is none left, that of the boot with the fewest slots, which is forgotten.
  */
 static struct slot_set *
-place_of(struct lineage *lineage, uint16_t boot)
+slots_of_boot(struct lineage *lineage, uint16_t boot)
 {
 	uint32_t least = 0, least_count = SLOT_COUNT + 1;
 
@@ -38,7 +38,7 @@ add_leaders(struct replication *repl, const struct slot_set *slots, const uint16
 			if (leader == RING_NOBODY || boots[leader] == 0)
 				continue;
 			if (!places[leader])
-				places[leader] = place_of(&repl->lineage, boots[leader]);
+				places[leader] = slots_of_boot(&repl->lineage, boots[leader]);
 			slot_set_add(places[leader], slot);
 		}
 }
