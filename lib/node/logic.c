@@ -23,12 +23,12 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 	logic->config = *config;
 	atomic_init(&logic->published.condition, NODE_NOT_JOINED);
 	if (!tables_init(logic) || !replication_init(&logic->replication, &copies))
-		goto no_copies;
+		goto no_replication;
 	if (watch_init(&logic->watch, self, own->boot, config->relays) && forward_init(&logic->forward, &forward))
 		return true;
 	watch_deinit(&logic->watch);
 	replication_deinit(&logic->replication);
-no_copies:
+no_replication:
 	tables_deinit(logic);
 	return false;
 }
