@@ -21,7 +21,7 @@ _Static_assert((int)REPL_CLAIM_RESYNCED == CLUSTER_RESYNCED && (int)REPL_CLAIM_S
 
 /* Reports the state of this leader's replicas, again in each epoch, and that the node is about to stop. */
 static ON_CORE void
-report(struct node_logic *logic, struct node_action *action)
+report_claims(struct node_logic *logic, struct node_action *action)
 {
 	struct cluster *cluster = logic->config.cluster;
 	struct replication_claim claims[REPL_CLAIMS_MAX];
@@ -92,5 +92,5 @@ replication_step(struct node_logic *logic, struct node_action *action)
 		outgoing_add(logic, mail);
 		logic->busy = true;
 	}
-	report(logic, action);
+	report_claims(logic, action);
 }
