@@ -8,7 +8,7 @@
 
 /* A table that was replaced leads there until no worker reads it any more. */
 static bool
-is_led_to(const struct node_logic *logic, const struct ring_text *text)
+is_referenced(const struct node_logic *logic, const struct ring_text *text)
 {
 	uint64_t completed = reclaim_completed();
 
@@ -29,7 +29,7 @@ texts_sweep(struct node_logic *logic)
 	for (uint32_t i = 0; i < NODE_TEXTS; i++) {
 		struct ring_text *text = logic->texts[i];
 
-		if (!text || is_led_to(logic, text) || __atomic_load_n(&text->pins, __ATOMIC_ACQUIRE) != 0)
+		if (!text || is_referenced(logic, text) || __atomic_load_n(&text->pins, __ATOMIC_ACQUIRE) != 0)
 			continue;
 		ring_text_destroy(text);
 		logic->texts[i] = NULL;
@@ -38,7 +38,7 @@ texts_sweep(struct node_logic *logic)
 
 /* Whether Redis clients get the same text for both. */
 static bool
-says_the_same(const struct serve_ring *a, const struct serve_ring *b)
+has_same_text(const struct serve_ring *a, const struct serve_ring *b)
 {
 	const struct ring_topology *topology = &b->snapshot.topology;
 
@@ -55,7 +55,7 @@ texts_give(struct node_logic *logic, const struct serve_ring *before, struct ser
 	ring->ring_text = NULL;
 	if (logic->config.cluster->config.clients.resp_port == 0)
 		return;
-	if (before && before->ring_text && says_the_same(before, ring)) {
+	if (before && before->ring_text && has_same_text(before, ring)) {
 		ring->ring_text = before->ring_text;
 		return;
 	}
