@@ -4,7 +4,7 @@
 
 /* Whether what a record says fits an item, or a flush. */
 static bool
-makes_sense(const struct change *change, uint32_t key_len, uint32_t left)
+is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
 {
 	if (change->slot >= SLOT_COUNT || key_len > left || key_len > RESP_KEY_LEN_MAX || left - key_len > VALUE_LEN_MAX)
 		return false;
@@ -38,7 +38,7 @@ change_next(struct reader *in, struct change *change)
 		*change = (struct change){ .kind = at[4], .state = at[5], .slot = load_le16(at + 6), .version = load_le64(at + 8),
 			.expiry_ms = load_le64(at + 16), .client_flags = load_le32(at + 24), .cas = cas,
 			.heat = at[30] };
-		in->failed = !makes_sense(change, key_len, left);
+		in->failed = !is_valid_change(change, key_len, left);
 		if (in->failed)
 			return false;
 		change->key = view_of(at + CHANGE_HEADER_LEN, key_len);
