@@ -26,25 +26,25 @@ put_first(struct ring_table *table, uint32_t slot, unsigned n)
 }
 
 void
-ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *marks)
+ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *in_sync)
 {
 	const unsigned count = table->owner_count;
 
 	table->copied = true;
-	memcpy(table->synced, marks->synced, sizeof table->synced);
+	memcpy(table->synced, in_sync->synced, sizeof table->synced);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		table->eligible[slot] = marks->eligible[slot] & ~marks->synced[slot];
-		table->returning[slot] = marks->eligible[slot] & marks->synced[slot];
+		table->eligible[slot] = in_sync->eligible[slot] & ~in_sync->synced[slot];
+		table->returning[slot] = in_sync->eligible[slot] & in_sync->synced[slot];
 	}
 	for (uint32_t slot = 0; count > 0 && slot < SLOT_COUNT; slot++)
-		if (marks->keeper[slot])
-			table->owners[marks->synced[slot] >> count ? count : count - 1][slot] = (uint16_t)(marks->keeper[slot] - 1);
+		if (in_sync->keeper[slot])
+			table->owners[in_sync->synced[slot] >> count ? count : count - 1][slot] = (uint16_t)(in_sync->keeper[slot] - 1);
 }
 
 void
-ring_lead(struct ring_table *table, const struct ring_in_sync *marks)
+ring_lead(struct ring_table *table, const struct ring_in_sync *in_sync)
 {
-	ring_apply_in_sync(table, marks);
+	ring_apply_in_sync(table, in_sync);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		if (ring_leader_bit(table, slot) > 1)
 			put_first(table, slot, (unsigned)__builtin_ctz(ring_leader_bit(table, slot)));
@@ -61,46 +61,46 @@ ring_owner_count(const struct ring_topology *topology)
 }
 
 void
-ring_in_sync_set_all(struct ring_in_sync *marks, uint16_t owner_count)
+ring_in_sync_set_all(struct ring_in_sync *in_sync, uint16_t owner_count)
 {
-	memset(marks->synced, (1 << owner_count) - 1, sizeof marks->synced);
-	memset(marks->keeper, 0, sizeof marks->keeper);
-	memset(marks->eligible, 0, sizeof marks->eligible);
+	memset(in_sync->synced, (1 << owner_count) - 1, sizeof in_sync->synced);
+	memset(in_sync->keeper, 0, sizeof in_sync->keeper);
+	memset(in_sync->eligible, 0, sizeof in_sync->eligible);
 }
 
 bool
-ring_in_sync_is_full(const struct ring_in_sync *marks, uint16_t owner_count)
+ring_in_sync_is_full(const struct ring_in_sync *in_sync, uint16_t owner_count)
 {
 	const uint8_t all = (uint8_t)((1 << owner_count) - 1);
 	uint32_t differ = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		differ |= (uint32_t)(marks->synced[slot] ^ all) | marks->keeper[slot] | marks->eligible[slot];
+		differ |= (uint32_t)(in_sync->synced[slot] ^ all) | in_sync->keeper[slot] | in_sync->eligible[slot];
 	return differ == 0;
 }
 
 bool
-ring_in_sync_check(const struct ring_in_sync *marks, const struct ring_topology *topology)
+ring_in_sync_check(const struct ring_in_sync *in_sync, const struct ring_topology *topology)
 {
 	uint16_t owner_count = ring_owner_count(topology), room = owner_count > 0 && owner_count < RING_OWNERS_MAX, keeper = 0;
 	uint32_t beyond = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		beyond |= (uint32_t)marks->synced[slot] >> (owner_count + (marks->keeper[slot] ? room : 0));
-		beyond |= (uint32_t)marks->eligible[slot] >> owner_count;
-		beyond |= marks->eligible[slot] && !(marks->synced[slot] & ~marks->eligible[slot]); /* no leader */
-		keeper = marks->keeper[slot] > keeper ? marks->keeper[slot] : keeper;
+		beyond |= (uint32_t)in_sync->synced[slot] >> (owner_count + (in_sync->keeper[slot] ? room : 0));
+		beyond |= (uint32_t)in_sync->eligible[slot] >> owner_count;
+		beyond |= in_sync->eligible[slot] && !(in_sync->synced[slot] & ~in_sync->eligible[slot]); /* no leader */
+		keeper = in_sync->keeper[slot] > keeper ? in_sync->keeper[slot] : keeper;
 	}
 	return beyond == 0 && keeper <= topology->count;
 }
 
 bool
-ring_is_keeper(const struct ring_in_sync *marks, uint16_t position)
+ring_is_keeper(const struct ring_in_sync *in_sync, uint16_t position)
 {
 	uint32_t found = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		found |= marks->keeper[slot] == position + 1u;
+		found |= in_sync->keeper[slot] == position + 1u;
 	return found != 0;
 }
 
@@ -121,13 +121,13 @@ digest_bytes(const void *data, size_t len)
 }
 
 uint64_t
-ring_in_sync_digest(const struct ring_in_sync *marks)
+ring_in_sync_digest(const struct ring_in_sync *in_sync)
 {
-	uint64_t digest = score_mix(digest_bytes(marks->keeper, sizeof marks->keeper));
+	uint64_t digest = score_mix(digest_bytes(in_sync->keeper, sizeof in_sync->keeper));
 	uint8_t eligible = 0;
 
-	digest = score_mix(digest_bytes(marks->synced, sizeof marks->synced) ^ digest);
+	digest = score_mix(digest_bytes(in_sync->synced, sizeof in_sync->synced) ^ digest);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		eligible |= marks->eligible[slot];
-	return eligible ? score_mix(digest ^ digest_bytes(marks->eligible, sizeof marks->eligible)) : digest;
+		eligible |= in_sync->eligible[slot];
+	return eligible ? score_mix(digest ^ digest_bytes(in_sync->eligible, sizeof in_sync->eligible)) : digest;
 }

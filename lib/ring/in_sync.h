@@ -28,13 +28,13 @@ struct ring_in_sync {
 };
 
 /* Makes `table` one with copies, and leaves each owner at its rank. */
-void ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *marks);
+void ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *in_sync);
 
 /*
  * Makes `table` one with copies. In each slot the first owner in sync moves to the front, with its mark; the others keep their order. A slot without
  * any owner in sync keeps its order: its first owner executes nothing until an epoch says more.
  */
-void ring_lead(struct ring_table *table, const struct ring_in_sync *marks);
+void ring_lead(struct ring_table *table, const struct ring_in_sync *in_sync);
 
 /* Whether owner n of a slot is in sync. */
 static inline bool
@@ -77,16 +77,16 @@ ring_has_all(const struct ring_table *table, uint16_t slot, unsigned n)
 uint16_t ring_owner_count(const struct ring_topology *topology);
 
 /* Marks owner_count owners of all slots, without any keeper; and whether that is what marks say. */
-void ring_in_sync_set_all(struct ring_in_sync *marks, uint16_t owner_count);
-bool ring_in_sync_is_full(const struct ring_in_sync *marks, uint16_t owner_count);
+void ring_in_sync_set_all(struct ring_in_sync *in_sync, uint16_t owner_count);
+bool ring_in_sync_is_full(const struct ring_in_sync *in_sync, uint16_t owner_count);
 
 /* Whether the marks make sense for a topology: no more owners than there are, and keepers that are members. */
-bool ring_in_sync_check(const struct ring_in_sync *marks, const struct ring_topology *topology);
+bool ring_in_sync_check(const struct ring_in_sync *in_sync, const struct ring_topology *topology);
 
 /* Whether a member has a place among the owners only because it keeps the data of a slot. */
-bool ring_is_keeper(const struct ring_in_sync *marks, uint16_t position);
+bool ring_is_keeper(const struct ring_in_sync *in_sync, uint16_t position);
 
 /* 64 bits that differ when any field differs. Without eligible replicas, older releases compute the same digest. */
-uint64_t ring_in_sync_digest(const struct ring_in_sync *marks);
+uint64_t ring_in_sync_digest(const struct ring_in_sync *in_sync);
 
 #endif

@@ -13,13 +13,13 @@ _Static_assert(SYNCED_BITS + 11 == WITH_KEEPERS && RING_MEMBERS_MAX < 1 << 11, "
 _Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + PEER_IN_SYNC_LEN_MAX <= PEER_PAYLOAD_MAX, "a range fits a packet");
 
 uint8_t
-peer_in_sync_bits(const struct ring_in_sync *marks, uint8_t range, uint16_t owner_count)
+peer_in_sync_bits(const struct ring_in_sync *in_sync, uint8_t range, uint16_t owner_count)
 {
 	uint32_t first = range * (uint32_t)PEER_IN_SYNC_SLOTS, keepers = 0, eligible = 0;
 
 	for (uint32_t slot = first; slot < first + PEER_IN_SYNC_SLOTS; slot++) {
-		keepers |= marks->keeper[slot];
-		eligible |= marks->eligible[slot];
+		keepers |= in_sync->keeper[slot];
+		eligible |= in_sync->eligible[slot];
 	}
 	if (eligible)
 		return keepers ? WITH_BOTH : WITH_ELIGIBLE;
@@ -34,7 +34,7 @@ eligible_shift(uint8_t bits)
 }
 
 void
-peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const struct ring_in_sync *marks)
+peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const struct ring_in_sync *in_sync)
 {
 	uint32_t first = part->range * (uint32_t)PEER_IN_SYNC_SLOTS, held = 0, bits = 0;
 
@@ -48,10 +48,10 @@ peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const 
 	writer_u8(out, part->bits);
 	writer_le16(out, 0);
 	for (uint32_t slot = first; slot < first + PEER_IN_SYNC_SLOTS; slot++) {
-		uint32_t word = marks->synced[slot] | (uint32_t)marks->eligible[slot] << eligible_shift(part->bits);
+		uint32_t word = in_sync->synced[slot] | (uint32_t)in_sync->eligible[slot] << eligible_shift(part->bits);
 
 		if (part->bits >= WITH_KEEPERS)
-			word |= (uint32_t)marks->keeper[slot] << SYNCED_BITS;
+			word |= (uint32_t)in_sync->keeper[slot] << SYNCED_BITS;
 		held |= word << bits;
 		for (bits += part->bits; bits >= 8; bits -= 8, held >>= 8)
 			writer_u8(out, (uint8_t)held);
@@ -77,7 +77,7 @@ peer_in_sync_parse(struct view body, struct peer_in_sync *part)
 }
 
 void
-peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *marks)
+peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *in_sync)
 {
 	const uint32_t first = part->range * (uint32_t)PEER_IN_SYNC_SLOTS, mask = (1u << part->bits) - 1;
 	const unsigned shift = eligible_shift(part->bits);
@@ -87,9 +87,9 @@ peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *marks)
 	for (uint32_t slot = first; slot < first + PEER_IN_SYNC_SLOTS; slot++) {
 		for (; bits < part->bits; bits += 8)
 			held |= (uint32_t)reader_u8(&in) << bits;
-		marks->synced[slot] = (uint8_t)(held & mask & ((1u << SYNCED_BITS) - 1));
-		marks->keeper[slot] = (uint16_t)((held & mask & ((1u << shift) - 1)) >> SYNCED_BITS);
-		marks->eligible[slot] = (uint8_t)((held & mask) >> shift);
+		in_sync->synced[slot] = (uint8_t)(held & mask & ((1u << SYNCED_BITS) - 1));
+		in_sync->keeper[slot] = (uint16_t)((held & mask & ((1u << shift) - 1)) >> SYNCED_BITS);
+		in_sync->eligible[slot] = (uint8_t)((held & mask) >> shift);
 		held >>= part->bits;
 		bits -= part->bits;
 	}

@@ -31,7 +31,7 @@ struct peer_in_sync {
 };
 
 /* Bits that each slot of a range needs, and bytes that the range then takes as a section's body. */
-uint8_t peer_in_sync_bits(const struct ring_in_sync *marks, uint8_t range, uint16_t owner_count);
+uint8_t peer_in_sync_bits(const struct ring_in_sync *in_sync, uint8_t range, uint16_t owner_count);
 static inline uint32_t
 peer_in_sync_len(uint8_t bits)
 {
@@ -39,9 +39,9 @@ peer_in_sync_len(uint8_t bits)
 }
 
 /* Writes a section's body; part->slots is not looked at. */
-void peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const struct ring_in_sync *marks);
+void peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const struct ring_in_sync *in_sync);
 bool peer_in_sync_parse(struct view body, struct peer_in_sync *part);
 /* Takes over what a part says. */
-void peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *marks);
+void peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *in_sync);
 
 #endif
