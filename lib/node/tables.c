@@ -121,7 +121,7 @@ find_leaders_epoch(const struct node_logic *logic, const struct serve_ring *befo
  * `whole` are the slots of which this node had all items under the former table.
  */
 static ON_CORE void
-fence(struct node_logic *logic, const struct serve_ring *before, const struct serve_ring *ring,
+fence_moved_slots(struct node_logic *logic, const struct serve_ring *before, const struct serve_ring *ring,
     const struct slot_set *whole)
 {
 	struct slot_set broken = ring->own;
@@ -156,7 +156,7 @@ begin_epoch(struct node_logic *logic, const struct serve_ring *before, const str
 
 /* Which slots workers execute. */
 static ON_CORE void
-own(struct node_logic *logic, const struct serve_ring *before, struct serve_ring *ring, bool moved)
+assign_own_slots(struct node_logic *logic, const struct serve_ring *before, struct serve_ring *ring, bool moved)
 {
 	uint16_t boots[RING_MEMBERS_MAX];
 
@@ -203,13 +203,13 @@ tables_prepare(struct node_logic *logic)
 	if (moved)
 		table->ring->snapshot.leaders_epoch = find_leaders_epoch(logic, before, &table->ring->snapshot);
 	whole = logic->replication.complete;
-	own(logic, before, table->ring, moved);
+	assign_own_slots(logic, before, table->ring, moved);
 	if (is_same(before, table->ring)) {
 		replication_on_table_moved(&logic->replication, &before->snapshot);
 		return NULL;
 	}
 	texts_give(logic, before, table->ring);
 	if (moved)
-		fence(logic, before, table->ring, &whole);
+		fence_moved_slots(logic, before, table->ring, &whole);
 	return table;
 }

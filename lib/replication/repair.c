@@ -151,7 +151,7 @@ asked_for(struct replication *repl, uint64_t question, const struct change *chan
 
 /* A worker stores what a replica has. False: there is no memory for it. */
 static bool
-store(struct replication *repl, struct repl_repair *want, const struct change *change, uint64_t wall_ms)
+store_found(struct replication *repl, struct repl_repair *want, const struct change *change, uint64_t wall_ms)
 {
 	struct repl_batch *found = batch_of(repl, change);
 	struct repl_mail *mail = found ? repl_mail_take(repl, REPL_JOB_REPAIR) : NULL;
@@ -184,7 +184,7 @@ take_found(struct replication *repl, const struct repl_record *record)
 		if (want && change.kind != CHANGE_SET) {
 			want->rank++;
 			want->state = REPAIR_DUE;
-		} else if (want && !store(repl, want, &change, record->wall_ms)) {
+		} else if (want && !store_found(repl, want, &change, record->wall_ms)) {
 			want->state = REPAIR_DONE;
 		}
 	}
