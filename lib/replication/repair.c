@@ -2,14 +2,14 @@
  * A leader asks its replicas for keys that it may have evicted, and stores what they have.
  *   It asks one replica after the other, and only when this one has applied all that the leader had written before: an older value must not come back, nor a key
  * that was deleted. If the key is written meanwhile, what comes is left out (shard_repair).
- * Bounds: REPL_REPAIRS_MAX keys at a time, WANT_PATIENCE_NS for each.
+ * Bounds: REPL_REPAIRS_MAX keys at a time, REPAIR_TIMEOUT_NS for each.
  */
 #include "replication/state.h"
 
 #include <string.h>
 
-#define WANT_PATIENCE_NS (100 * NS_PER_MS)
-#define WANT_AGAIN_NS (20 * NS_PER_MS)
+#define REPAIR_TIMEOUT_NS (100 * NS_PER_MS)
+#define REPAIR_REPEAT_NS (20 * NS_PER_MS)
 
 /* --- the leader ----------------------------------------------------------------------------------- */
 
@@ -24,25 +24,25 @@ batch_of(struct replication *repl, const struct change *change)
 }
 
 static bool
-add_want(struct replication *repl, struct now now, struct view key, uint64_t tag, bool background)
+add_repair(struct replication *repl, struct now now, struct view key, uint64_t tag, bool background)
 {
 	uint16_t slot = slot_of_key(key);
-	struct repl_repair *want = repl->repairs;
+	struct repl_repair *repair = repl->repairs;
 
 	if (!repl->replicated || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) || repl->repair_count == REPL_REPAIRS_MAX)
 		return false;
-	while (want->state != REPAIR_FREE)
-		want++;
-	want->name = batch_of(repl, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
-	if (!want->name)
+	while (repair->state != REPAIR_FREE)
+		repair++;
+	repair->name = batch_of(repl, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = key });
+	if (!repair->name)
 		return false;
-	want->state = REPAIR_DUE;
-	want->slot = slot;
-	want->rank = 1;
-	want->tag = tag;
-	want->background = background;
-	want->after = store_submitted(repl->config.store, slot_worker(slot, repl->config.worker_count));
-	want->deadline_ns = now.mono_ns + WANT_PATIENCE_NS;
+	repair->state = REPAIR_DUE;
+	repair->slot = slot;
+	repair->rank = 1;
+	repair->tag = tag;
+	repair->background = background;
+	repair->after = store_submitted(repl->config.store, slot_worker(slot, repl->config.worker_count));
+	repair->deadline_ns = now.mono_ns + REPAIR_TIMEOUT_NS;
 	repl->repair_count++;
 	return true;
 }
@@ -50,42 +50,42 @@ add_want(struct replication *repl, struct now now, struct view key, uint64_t tag
 bool
 replication_repair_key(struct replication *repl, struct now now, struct view key, uint64_t tag)
 {
-	return add_want(repl, now, key, tag, false);
+	return add_repair(repl, now, key, tag, false);
 }
 
 bool
 repair_hot_key(struct replication *repl, struct now now, struct view key)
 {
 	/* Half of the entries stay free for reads that clients wait for. */
-	return repl->repair_count < REPL_REPAIRS_MAX / 2 && add_want(repl, now, key, 0, true);
+	return repl->repair_count < REPL_REPAIRS_MAX / 2 && add_repair(repl, now, key, 0, true);
 }
 
 static void
-free_want(struct replication *repl, struct repl_repair *want)
+free_repair(struct replication *repl, struct repl_repair *repair)
 {
-	repl_batch_give(repl, want->name);
-	want->name = NULL;
-	want->state = REPAIR_FREE;
+	repl_batch_give(repl, repair->name);
+	repair->name = NULL;
+	repair->state = REPAIR_FREE;
 	repl->repair_count--;
 }
 
 /* The first one behind `want`; NULL: there is none. */
 static struct repl_repair *
-next_want(struct replication *repl, struct repl_repair *want)
+next_repair(struct replication *repl, struct repl_repair *repair)
 {
-	want = want ? want + 1 : repl->repairs;
-	while (repl->repair_count > 0 && want < repl->repairs + REPL_REPAIRS_MAX && want->state == REPAIR_FREE)
-		want++;
-	return repl->repair_count > 0 && want < repl->repairs + REPL_REPAIRS_MAX ? want : NULL;
+	repair = repair ? repair + 1 : repl->repairs;
+	while (repl->repair_count > 0 && repair < repl->repairs + REPL_REPAIRS_MAX && repair->state == REPAIR_FREE)
+		repair++;
+	return repl->repair_count > 0 && repair < repl->repairs + REPL_REPAIRS_MAX ? repair : NULL;
 }
 
 bool
 replication_next_repaired(struct replication *repl, uint64_t *tag)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;)
-		if (want->state == REPAIR_DONE && !want->background) {
-			*tag = want->tag;
-			free_want(repl, want);
+	for (struct repl_repair *repair = NULL; (repair = next_repair(repl, repair)) != NULL;)
+		if (repair->state == REPAIR_DONE && !repair->background) {
+			*tag = repair->tag;
+			free_repair(repl, repair);
 			return true;
 		}
 	return false;
@@ -93,65 +93,65 @@ replication_next_repaired(struct replication *repl, uint64_t *tag)
 
 /* The replica whose turn it is; NULL: all have been asked. */
 static struct repl_peer *
-next_replica(const struct replication *repl, struct repl_repair *want)
+next_replica(const struct replication *repl, struct repl_repair *repair)
 {
 	const struct ring_table *table = &repl->ring->table;
 
-	for (; want->rank < ring_places(table, want->slot); want->rank++) {
-		struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, want->slot, want->rank));
+	for (; repair->rank < ring_places(table, repair->slot); repair->rank++) {
+		struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, repair->slot, repair->rank));
 
-		if (peer && !peer->silent && ring_is_synced(table, want->slot, want->rank))
+		if (peer && !peer->silent && ring_is_synced(table, repair->slot, repair->rank))
 			return peer;
 	}
 	return NULL;
 }
 
 static bool
-is_due(struct replication *repl, struct repl_repair *want, const struct repl_peer *peer)
+is_due(struct replication *repl, struct repl_repair *repair, const struct repl_peer *peer)
 {
-	return want->state == REPAIR_DUE && next_replica(repl, want) == peer &&
-	    peer->out[slot_worker(want->slot, repl->config.worker_count)].safe >= want->after;
+	return repair->state == REPAIR_DUE && next_replica(repl, repair) == peer &&
+	    peer->out[slot_worker(repair->slot, repl->config.worker_count)].safe >= repair->after;
 }
 
 /* Names all keys that a peer is to be asked for now, as far as there is room. Each belongs to this question then. */
 static void
 compose_question(struct replication *repl, const struct repl_peer *peer, struct writer *out)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;) {
-		if (!is_due(repl, want, peer) || want->name->len > writer_left(out))
+	for (struct repl_repair *repair = NULL; (repair = next_repair(repl, repair)) != NULL;) {
+		if (!is_due(repl, repair, peer) || repair->name->len > writer_left(out))
 			continue;
-		writer_bytes(out, want->name->bytes, want->name->len);
-		want->question = repl->question;
+		writer_bytes(out, repair->name->bytes, repair->name->len);
+		repair->question = repl->question;
 	}
 }
 
 void
 repair_tick(struct replication *repl, struct now now)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;) {
-		if (want->state == REPAIR_ASKED && now.mono_ns >= want->asked_ns + WANT_AGAIN_NS)
-			want->state = REPAIR_DUE;
-		if ((want->state == REPAIR_DUE || want->state == REPAIR_ASKED) &&
-		    (now.mono_ns >= want->deadline_ns || !slot_set_has(&repl->own, want->slot) || !next_replica(repl, want)))
-			want->state = REPAIR_DONE;
-		if (want->state == REPAIR_DONE && want->background)
-			free_want(repl, want);
+	for (struct repl_repair *repair = NULL; (repair = next_repair(repl, repair)) != NULL;) {
+		if (repair->state == REPAIR_ASKED && now.mono_ns >= repair->asked_ns + REPAIR_REPEAT_NS)
+			repair->state = REPAIR_DUE;
+		if ((repair->state == REPAIR_DUE || repair->state == REPAIR_ASKED) &&
+		    (now.mono_ns >= repair->deadline_ns || !slot_set_has(&repl->own, repair->slot) || !next_replica(repl, repair)))
+			repair->state = REPAIR_DONE;
+		if (repair->state == REPAIR_DONE && repair->background)
+			free_repair(repl, repair);
 	}
 }
 
 static struct repl_repair *
-asked_for(struct replication *repl, uint64_t question, const struct change *change)
+find_asked(struct replication *repl, uint64_t question, const struct change *change)
 {
-	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;)
-		if (want->state == REPAIR_ASKED && want->question == question && want->slot == change->slot &&
-		    view_equal(change->key, view_of(want->name->bytes + CHANGE_HEADER_LEN, want->name->len - CHANGE_HEADER_LEN)))
-			return want;
+	for (struct repl_repair *repair = NULL; (repair = next_repair(repl, repair)) != NULL;)
+		if (repair->state == REPAIR_ASKED && repair->question == question && repair->slot == change->slot &&
+		    view_equal(change->key, view_of(repair->name->bytes + CHANGE_HEADER_LEN, repair->name->len - CHANGE_HEADER_LEN)))
+			return repair;
 	return NULL;
 }
 
 /* A worker stores what a replica has. False: there is no memory for it. */
 static bool
-store_found(struct replication *repl, struct repl_repair *want, const struct change *change, uint64_t wall_ms)
+store_found(struct replication *repl, struct repl_repair *repair, const struct change *change, uint64_t wall_ms)
 {
 	struct repl_batch *found = batch_of(repl, change);
 	struct repl_mail *mail = found ? repl_mail_take(repl, REPL_JOB_REPAIR) : NULL;
@@ -161,14 +161,14 @@ store_found(struct replication *repl, struct repl_repair *want, const struct cha
 			repl_batch_give(repl, found);
 		return false;
 	}
-	repl_batch_give(repl, want->name);
-	want->name = found;
-	want->state = REPAIR_STORING;
-	mail->repair = want;
+	repl_batch_give(repl, repair->name);
+	repair->name = found;
+	repair->state = REPAIR_STORING;
+	mail->repair = repair;
 	mail->job.changes = view_of(found->bytes, found->len);
 	mail->job.leader_ms = wall_ms;
-	mail->job.written = want->after;
-	repl_mail_send(repl, mail, slot_worker(want->slot, repl->config.worker_count));
+	mail->job.written = repair->after;
+	repl_mail_send(repl, mail, slot_worker(repair->slot, repl->config.worker_count));
 	return true;
 }
 
@@ -179,13 +179,13 @@ take_found(struct replication *repl, const struct repl_record *record)
 	struct change change;
 
 	while (change_next(&in, &change)) {
-		struct repl_repair *want = asked_for(repl, record->run, &change);
+		struct repl_repair *repair = find_asked(repl, record->run, &change);
 
-		if (want && change.kind != CHANGE_SET) {
-			want->rank++;
-			want->state = REPAIR_DUE;
-		} else if (want && !store_found(repl, want, &change, record->wall_ms)) {
-			want->state = REPAIR_DONE;
+		if (repair && change.kind != CHANGE_SET) {
+			repair->rank++;
+			repair->state = REPAIR_DUE;
+		} else if (repair && !store_found(repl, repair, &change, record->wall_ms)) {
+			repair->state = REPAIR_DONE;
 		}
 	}
 }
@@ -290,9 +290,9 @@ repair_on_posted(struct replication *repl, struct now now, struct repl_peer *pee
 		repl_read_give(repl, (struct repl_mail *)mail_line_take(&peer->found));
 		return;
 	}
-	for (struct repl_repair *want = NULL; (want = next_want(repl, want)) != NULL;)
-		if (want->state == REPAIR_DUE && want->question == repl->question) {
-			want->state = REPAIR_ASKED;
-			want->asked_ns = now.mono_ns;
+	for (struct repl_repair *repair = NULL; (repair = next_repair(repl, repair)) != NULL;)
+		if (repair->state == REPAIR_DUE && repair->question == repl->question) {
+			repair->state = REPAIR_ASKED;
+			repair->asked_ns = now.mono_ns;
 		}
 }
