@@ -122,7 +122,7 @@ find_leaders_epoch(const struct node_logic *logic, const struct serve_ring *befo
  */
 static ON_CORE void
 fence_moved_slots(struct node_logic *logic, const struct serve_ring *before, const struct serve_ring *ring,
-    const struct slot_set *whole)
+    const struct slot_set *complete)
 {
 	struct slot_set broken = ring->own;
 
@@ -134,7 +134,7 @@ fence_moved_slots(struct node_logic *logic, const struct serve_ring *before, con
 	else if (MUTATED(&logic->config.cluster->config, UNSYNCED_SLOT_KEPT))
 		return;
 	else
-		slot_set_remove_all(&broken, whole);
+		slot_set_remove_all(&broken, complete);
 	store_fence(logic->config.store, &broken);
 	counter_add(logic->config.counters, COUNTER_CLUSTER_SLOTS_FENCED, slot_set_count(&broken));
 }
@@ -185,7 +185,7 @@ tables_prepare(struct node_logic *logic)
 	const struct serve_ring *before = node_logic_table(logic);
 	bool moved = !is_same_topology(before, cluster_topology(logic->config.cluster));
 	struct node_table *table;
-	struct slot_set whole;
+	struct slot_set complete;
 
 	texts_sweep(logic);
 	if (before && is_settled(logic))
@@ -202,7 +202,7 @@ tables_prepare(struct node_logic *logic)
 	ring_make(logic, before, table->ring);
 	if (moved)
 		table->ring->snapshot.leaders_epoch = find_leaders_epoch(logic, before, &table->ring->snapshot);
-	whole = logic->replication.complete;
+	complete = logic->replication.complete;
 	assign_own_slots(logic, before, table->ring, moved);
 	if (is_same(before, table->ring)) {
 		replication_on_table_moved(&logic->replication, &before->snapshot);
@@ -210,6 +210,6 @@ tables_prepare(struct node_logic *logic)
 	}
 	texts_give(logic, before, table->ring);
 	if (moved)
-		fence_moved_slots(logic, before, table->ring, &whole);
+		fence_moved_slots(logic, before, table->ring, &complete);
 	return table;
 }
