@@ -221,9 +221,9 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 static uint64_t
 send_limit(const struct replication *repl, const struct repl_stream *stream, uint32_t worker)
 {
-	uint64_t write = groups_last_sendable(repl, worker);
+	uint64_t sendable = groups_last_sendable(repl, worker);
 
-	return stream->read && stream->read->job.written < write ? stream->read->job.written : write;
+	return stream->read && stream->read->job.written < sendable ? stream->read->job.written : sendable;
 }
 
 static bool
