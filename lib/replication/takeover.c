@@ -156,11 +156,11 @@ void
 takeover_on_settled(struct replication *repl)
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
-		uint64_t write = store_submitted(repl->config.store, w);
+		uint64_t last = store_submitted(repl->config.store, w);
 
-		repl->lost_upto[w] = write;
-		for (uint64_t number = repl->commit[w] + 1; number <= write;)
-			number = orphan_lost_writes(repl, w, number, write);
+		repl->lost_upto[w] = last;
+		for (uint64_t number = repl->commit[w] + 1; number <= last;)
+			number = orphan_lost_writes(repl, w, number, last);
 	}
 	orphans_compact(repl);
 }
