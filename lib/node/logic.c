@@ -13,7 +13,7 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 {
 	const struct cluster_config *own = &config->cluster->config;
 	uint64_t self = config->cluster->self->id;
-	const struct replication_config copies = { .self = self, .worker_count = own->workers, .peers_max = own->members_max,
+	const struct replication_config replication = { .self = self, .worker_count = own->workers, .peers_max = own->members_max,
 		.store = config->store, .silent_ns = SILENT_HEARTBEATS * own->heartbeat_ns,
 		.memory = config->changes_bytes, .backlog = config->backlog_bytes, .mutation = own->mutation };
 	const struct forward_config forward = { .self = self, .boot = own->boot, .worker_count = own->workers,
@@ -22,7 +22,7 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 	memset(logic, 0, sizeof *logic);
 	logic->config = *config;
 	atomic_init(&logic->published.condition, NODE_NOT_JOINED);
-	if (!tables_init(logic) || !replication_init(&logic->replication, &copies))
+	if (!tables_init(logic) || !replication_init(&logic->replication, &replication))
 		goto no_replication;
 	if (watch_init(&logic->watch, self, own->boot, config->relays) && forward_init(&logic->forward, &forward))
 		return true;
@@ -45,13 +45,13 @@ node_logic_deinit(struct node_logic *logic)
 void
 node_logic_connect(const struct node_logic *logic, uint32_t worker, struct serve_config *config)
 {
-	bool copies = logic->config.cluster->config.copies;
+	bool replicates = logic->config.cluster->config.copies;
 
 	config->ring = (const struct serve_ring *_Atomic *)&logic->published.table;
 	config->condition = &logic->published.condition;
-	config->commit = copies ? &logic->published.commit[worker] : NULL;
-	config->lease_ns = copies ? &logic->published.lease_ns : NULL;
-	config->replica = copies ? &logic->replication.readable : NULL;
+	config->commit = replicates ? &logic->published.commit[worker] : NULL;
+	config->lease_ns = replicates ? &logic->published.lease_ns : NULL;
+	config->replica = replicates ? &logic->replication.readable : NULL;
 }
 
 bool
