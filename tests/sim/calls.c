@@ -7,7 +7,7 @@
 #include "ring/slot.h"
 #include "tests/sim/sim.h"
 
-/* --- there ---------------------------------------------------------------------------------------- */
+/* --- requests ------------------------------------------------------------------------------------- */
 
 static void
 compose_frame(struct call *call, const struct request *request)
@@ -20,7 +20,7 @@ compose_frame(struct call *call, const struct request *request)
 	call->mail.payload_len = (uint16_t)(out.at - call->mail.payload);
 }
 
-/* To the worker's port, with the cookie that the node gave last. False: the port's queue is full. */
+/* Sends the frame to the worker's port with the node's latest cookie. Returns false if the queue is full. */
 static bool
 send_frame(struct calls *calls, struct call *call)
 {
@@ -32,7 +32,7 @@ send_frame(struct calls *calls, struct call *call)
 	return workers_receive(calls->workers, call->worker, &peer, call->mail.payload, call->mail.payload_len);
 }
 
-/* The process asks the worker that owns the key's shard. */
+/* Sends the request as the process itself would: in a mail to the worker that owns the key's shard. */
 static void
 send_mail(struct calls *calls, struct call *call, uint16_t slot)
 {
@@ -56,10 +56,11 @@ calls_send(struct calls *calls, struct now now, struct request *request, uint64_
 		return NULL;
 	request->slot = slot_of_key(request->key);
 	mail_reset(&call->mail);
-	call->header = (struct native_header){ .version = NATIVE_VERSION, .op_count = 1, .window = 1000, .client = client,
-		.sequence = calls->sequence };
+	call->header = (struct native_header){
+		.version = NATIVE_VERSION, .op_count = 1, .window = 1000, .client = client, .sequence = calls->sequence
+	};
 	call->over_udp = drawn % 2;
-	/* Few clients do not know whom to ask. */
+	/* A few frames go to a random worker, as from a client that does not know the owner. */
 	call->worker = (uint8_t)((drawn % 8 == 1 ? drawn >> 32 : request->slot) % calls->workers->count);
 	compose_frame(call, request);
 	if (call->over_udp && !send_frame(calls, call))
@@ -74,9 +75,9 @@ calls_send(struct calls *calls, struct now now, struct request *request, uint64_
 	return call;
 }
 
-/* --- and back --------------------------------------------------------------------------------------- */
+/* --- answers ---------------------------------------------------------------------------------------- */
 
-/* The only result in a response frame. */
+/* Parses a response frame, which must contain exactly one result. */
 static bool
 parse_result(struct view frame, struct native_result *result)
 {
@@ -99,17 +100,18 @@ end_call(struct calls *calls, struct call *call, const struct native_result *res
 	calls->on_answer(calls->sim, node, call, result);
 }
 
-/* The answer stands in the mail, behind its length; without one, nothing was run. */
+/* The mail holds the length of the answer, then the answer. An empty reply means that nothing was executed. */
 void
 calls_home(struct calls *calls, struct mail *mail)
 {
-	struct call *call = (struct call *)mail; /* its first member */
+	struct call *call = (struct call *)mail; /* the mail is the first member */
 	struct native_result result = { .status = OP_STATUS_BUSY };
 	struct reader in = reader_of(mail->reply, mail->reply_len);
 	uint16_t len = reader_le16(&in);
 
 	if (mail->reply_len > 0 && (!parse_result(reader_view(&in, len), &result) || in.failed || reader_left(&in) > 0))
-		sim_fail(calls->sim, "sequence %" PRIu64 " was answered by other than one result", call->header.sequence);
+		sim_fail(calls->sim, "the answer to sequence %" PRIu64 " does not contain exactly one result",
+		    call->header.sequence);
 	end_call(calls, call, &result);
 }
 
@@ -122,7 +124,10 @@ find_call(struct calls *calls, uint64_t sequence)
 	return NULL;
 }
 
-/* Some answers get lost. The client asks again, perhaps another worker; a write is not executed again, but answered as before. */
+/*
+ * Drops one in eight answers to history clients and sends the request again, perhaps to another worker. The node must
+ * deduplicate a repeated write and return the first result. Returns true if the request was sent again.
+ */
 static bool
 drop_answer_and_retry(struct calls *calls, struct call *call)
 {
@@ -132,14 +137,15 @@ drop_answer_and_retry(struct calls *calls, struct call *call)
 	return send_frame(calls, call);
 }
 
-/* Nothing was executed this time. */
+/* Returns whether the status means that this attempt was not executed. */
 static bool
 is_refusal(uint8_t status)
 {
-	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH || status == OP_STATUS_STALE_BOOT;
+	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
+	       status == OP_STATUS_STALE_BOOT;
 }
 
-/* A result, or a cookie to ask again with. */
+/* The reply carries a result, or a new cookie with which the request must be sent again. */
 void
 calls_reply(struct calls *calls, const struct reply *reply)
 {
@@ -149,17 +155,18 @@ calls_reply(struct calls *calls, const struct reply *reply)
 	struct call *call;
 
 	if (!native_header_parse(frame, &header) || (call = find_call(calls, header.sequence)) == NULL) {
-		sim_fail(calls->sim, "n%u sent a frame that answers nothing", calls->workers->node + 1);
+		sim_fail(calls->sim, "n%u sent a frame that matches no pending request", calls->workers->node + 1);
 		return;
 	}
 	if (reply->peer->local_port != NATIVE_PORT + call->worker)
-		sim_fail(calls->sim, "sequence %" PRIu64 " was answered from another port than it was sent to", header.sequence);
+		sim_fail(calls->sim, "sequence %" PRIu64 " was answered from the wrong port", header.sequence);
 	calls->cookie = header.cookie;
 	if (header.flags & NATIVE_FLAG_CHALLENGE && header.error == OP_STATUS_UNPROVEN) {
 		if (send_frame(calls, call))
 			return; /* else the port's queue is full, and the call ends as a refusal */
 	} else if (!parse_result(frame, &result)) {
-		sim_fail(calls->sim, "sequence %" PRIu64 " was answered by other than one result", header.sequence);
+		sim_fail(calls->sim, "the answer to sequence %" PRIu64 " does not contain exactly one result",
+		    header.sequence);
 	}
 	if (drop_answer_and_retry(calls, call)) {
 		call->in_doubt |= !is_refusal(result.status);

@@ -8,20 +8,24 @@ enum { EXTRA = 40 };
 static bool
 is_replica(const struct replication *copies, uint16_t slot)
 {
-	return slot_set_has(&copies->synced, slot) && !slot_set_has(&copies->own, slot) && !slot_set_has(&copies->pending, slot);
+	return slot_set_has(&copies->synced, slot) && !slot_set_has(&copies->own, slot) &&
+	       !slot_set_has(&copies->pending, slot);
 }
 
 static void
 put_item(struct workers *workers, struct now now, struct view key, const char *value, uint64_t version)
 {
-	struct store_copy copy = { .key = key, .value = view_of((const uint8_t *)value, (uint32_t)strlen(value)), .slot = slot_of_key(key), .version = version,
+	struct store_copy copy = { .key = key,
+		.value = view_of((const uint8_t *)value, (uint32_t)strlen(value)),
+		.slot = slot_of_key(key),
+		.version = version,
 		.digest = store_digest(workers->store, key) };
 
 	if (!shard_apply(store_shard(workers->store, copy.slot % workers->count), &now, &copy))
 		CHECK(!"room for an item");
 }
 
-/* A shard's items, every other one of which is removed or changed. */
+/* Damages the shard's replica items that have no expiry: removes every other one and changes the rest. */
 static uint32_t
 damage_shard(const struct replication *copies, struct workers *workers, uint32_t worker, struct now now)
 {

@@ -1,7 +1,8 @@
 /*
- * damage.h - replicas whose items are not what their leaders have, as after a fault that nobody thought of.
+ * damage.h - makes a replica's items differ from its leader's, as an unforeseen fault would.
  *
- * Purpose: nodes compare their items all the time (lib/replication/compare.c). In all other runs they must never find anything.
+ * Purpose: tests anti-entropy, which compares the items of nodes continuously. In runs without this damage it must
+ *   never find a difference.
  * Threads: none. Memory: none.
  */
 #ifndef TESTS_SIM_DAMAGE_H
@@ -9,10 +10,13 @@
 
 #include "tests/sim/workers.h"
 
-/* In slots that other nodes lead: of three keys one is gone, one has another value, and one is there that nobody has written. Returns how many. */
+/*
+ * Damages the slots that this node holds as a replica: removes some keys, changes others, and adds keys that no client
+ * wrote. Returns the number of keys affected.
+ */
 uint32_t damage_replica(const struct replication *copies, struct workers *workers, struct now now);
 
-/* If a node leads a slot with copies, it evicts all that it has. */
+/* If the node leads this slot and replication is on, evicts all the node's items and returns true. */
 bool damage_leader(const struct replication *copies, struct workers *workers, struct now now, uint16_t slot);
 
 #endif

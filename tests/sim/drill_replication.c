@@ -1,13 +1,13 @@
-/* Drills with copies: what becomes of the marks, of waiting requests and of data. replicas.c judges all the time. */
+/* Replication drills: how faults affect the in-sync sets, waiting requests and data. replicas.c checks every step. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "tests/sim/scene_replication.h"
 
-static uint64_t lease_ns; /* of the next cluster; 0: the default */
+static uint64_t lease_ns; /* lease length for the next cluster, or 0 for the default */
 
-/* Nodes that are down, and keep copies. */
+/* Creates a cluster with replication enabled. The nodes are not started. */
 static void
 open_replicated(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replication)
 {
@@ -23,7 +23,7 @@ open_replicated(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replic
 	replicas_open(&sim);
 }
 
-/* All of them run, and all slots have all copies. */
+/* Starts all nodes and waits until every slot is fully replicated. */
 static void
 start_replicated(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t replication)
 {
@@ -31,9 +31,9 @@ start_replicated(uint64_t seed, uint32_t mutation, uint16_t nodes, uint8_t repli
 	for (uint16_t i = 0; i < nodes; i++)
 		sim_start(&sim, i);
 	await_agreement(5000, "after the start");
-	run_ms(200 + 2 * lease_ns / NS_PER_MS); /* and answers */
+	run_ms(200 + 2 * lease_ns / NS_PER_MS); /* until the leaders serve requests */
 	if (replicas_waiting_ns(&sim) > 50 * NS_PER_MS)
-		sim_fail(&sim, "some slot is not served though all nodes are up");
+		sim_fail(&sim, "a slot is not served although all nodes are up");
 }
 
 static uint64_t
@@ -42,9 +42,12 @@ epoch_at(uint16_t node)
 	return cluster_topology(&sim.nodes[node].cluster)->epoch;
 }
 
-/* --- what must go on ------------------------------------------------------------------------- */
+/* --- availability ---------------------------------------------------------------------------- */
 
-/* A node dies: an epoch without its marks comes within 300 ms, and writes go on at once: voters know that it has had no lease for long. */
+/*
+ * A node dies. Within 300 ms a new epoch removes it from the in-sync sets. Writes then resume immediately, because the
+ * voters know that its lease expired long ago.
+ */
 static void
 drill_death(uint64_t seed, uint32_t mutation)
 {
@@ -57,24 +60,25 @@ drill_death(uint64_t seed, uint32_t mutation)
 		crash(victim);
 		run_ms(300);
 		if (epoch_at(witness) == epoch)
-			sim_fail(&sim, "n%u died 300 ms ago, and is still in sync", victim + 1u);
+			sim_fail(&sim, "n%u died 300 ms ago but is still in the in-sync set", victim + 1u);
 		outage = outage_ms(1000);
 		if (outage > 300)
-			sim_fail(&sim, "no write for %" PRIu64 " ms after n%u died", outage, victim + 1u);
+			sim_fail(&sim, "writes stopped for %" PRIu64 " ms after n%u died", outage, victim + 1u);
 		restart(victim);
 		await_agreement(8000, "after a death");
 	}
 	if (replicas_losses(&sim) > 0)
-		sim_fail(&sim, "slots lost their data, though one node after the other died");
+		sim_fail(&sim, "slots lost their data, although only one node was down at a time");
 }
 
-/* Two die within a moment, again and again: of three owners one is always left. */
+/* Two nodes die at nearly the same time, repeatedly. One of the three owners always survives. */
 static void
 drill_two_deaths(uint64_t seed, uint32_t mutation)
 {
 	start_replicated(seed, mutation, 6, 3);
 	for (int k = 0; k < 8 && !sim.failure[0]; k++) {
-		uint16_t first = (uint16_t)prng_below(&sim.prng, 6), second = (uint16_t)((first + 1 + prng_below(&sim.prng, 5)) % 6);
+		uint16_t first = (uint16_t)prng_below(&sim.prng, 6),
+			 second = (uint16_t)((first + 1 + prng_below(&sim.prng, 5)) % 6);
 
 		crash(first);
 		run_ms(prng_below(&sim.prng, 400));
@@ -86,10 +90,10 @@ drill_two_deaths(uint64_t seed, uint32_t mutation)
 		await_agreement(8000, "after two deaths");
 	}
 	if (replicas_losses(&sim) > 0)
-		sim_fail(&sim, "slots lost their data, though a third owner lived");
+		sim_fail(&sim, "slots lost their data, although one of three owners survived");
 }
 
-/* It comes back at once and empty, and dies again while it is filled. */
+/* A node restarts immediately with an empty store, and dies again during its resync. */
 static void
 drill_quick_restarts(uint64_t seed, uint32_t mutation)
 {
@@ -102,10 +106,13 @@ drill_quick_restarts(uint64_t seed, uint32_t mutation)
 	}
 	await_agreement(8000, "after quick restarts");
 	if (replicas_losses(&sim) > 0)
-		sim_fail(&sim, "slots lost their data, though only n2 restarted");
+		sim_fail(&sim, "slots lost their data, although only n2 restarted");
 }
 
-/* It is filled, its leaders say so, and it dies before the next epoch: they wait for it until that one comes. */
+/*
+ * A node finishes its resync, the leaders report that, and the node dies before the next epoch. The leaders wait for it
+ * until that epoch arrives.
+ */
 static void
 drill_death_after_resync(uint64_t seed, uint32_t mutation)
 {
@@ -121,13 +128,13 @@ drill_death_after_resync(uint64_t seed, uint32_t mutation)
 		crash(3);
 		outage = outage_ms(2500);
 		if (outage > 1200)
-			sim_fail(&sim, "no write for %" PRIu64 " ms after a node died that was just filled", outage);
+			sim_fail(&sim, "writes stopped for %" PRIu64 " ms after a newly resynced node died", outage);
 		restart(3);
-		await_agreement(8000, "after a node died that was just filled");
+		await_agreement(8000, "after a newly resynced node died");
 	}
 }
 
-/* Two nodes do not hear each other, or one of them does not: their leaders say so, and writes go on. */
+/* The link between two nodes is cut in one or both directions. The leaders report it, and writes continue. */
 static void
 drill_single_links(uint64_t seed, uint32_t mutation)
 {
@@ -141,40 +148,40 @@ drill_single_links(uint64_t seed, uint32_t mutation)
 		sim_disturb(&sim, 1);
 		outage = outage_ms(3000);
 		if (outage > 800)
-			sim_fail(&sim, "no write for %" PRIu64 " ms after a single link was cut", outage);
+			sim_fail(&sim, "writes stopped for %" PRIu64 " ms after a single link was cut", outage);
 		run_ms(2000);
 		if (replicas_waiting_ns(&sim) > 100 * NS_PER_MS)
-			sim_fail(&sim, "some slot is not written any more while a single link is cut");
+			sim_fail(&sim, "a slot accepts no writes while a single link is cut");
 		cut_both(0, 1, false);
 		await_agreement(8000, "after a single link was cut");
 	}
 }
 
-/* --- what must not be lost ------------------------------------------------------------------- */
+/* --- durability ------------------------------------------------------------------------------ */
 
-/* A node leaves, one after the other, down to two. Whatever only the leaving one has goes to others first. */
+/* Nodes leave one by one until two remain. Data that only the leaving node has must move to others first. */
 static void
 drill_leaving(uint64_t seed, uint32_t mutation)
 {
 	start_replicated(seed, mutation, 5, 2);
 	for (uint16_t node = 0; node < 3 && !sim.failure[0]; node++) {
-		crash(4); /* its copies are missing when the other one leaves */
+		crash(4); /* its replicas are still empty when the other node leaves */
 		run_ms(50);
 		restart(4);
 		run_ms(100);
 		sim_command(&sim, node, CLUSTER_LEAVE);
 		for (int ms = 0; ms < 6000 && !sim.failure[0] && !sim.nodes[node].cluster.left; ms += 100)
 			run_ms(100);
-		await_agreement(8000, "after somebody left");
+		await_agreement(8000, "after a node left");
 		if (node < 2 && replicas_losses(&sim) > 0)
-			sim_fail(&sim, "n%u left, and with it data that nobody else has", node + 1u);
+			sim_fail(&sim, "n%u left with the only copy of some data", node + 1u);
 	}
-	run_ms(2000); /* slots may still be on their way between the two */
+	run_ms(2000); /* slots may still be moving between the last two nodes */
 	if (!sim.failure[0] && cluster_marks(&sim.nodes[4].cluster))
-		sim_fail(&sim, "two nodes still keep copies");
+		sim_fail(&sim, "replication is still on with only two nodes");
 }
 
-/* Two nodes cannot be reached for a moment, and some slots have nobody else. They must not lose their data by that. */
+/* Two nodes are briefly unreachable, and some slots have no other owner. These slots must keep their data. */
 static void
 drill_glitch(uint64_t seed, uint32_t mutation)
 {
@@ -188,10 +195,10 @@ drill_glitch(uint64_t seed, uint32_t mutation)
 		await_agreement(10000, "after two nodes were cut off");
 	}
 	if (replicas_losses(&sim) > 0)
-		sim_fail(&sim, "slots lost their data, though nobody died");
+		sim_fail(&sim, "slots lost their data, although no node died");
 }
 
-/* Nodes come while others are being filled, and all change their weights. */
+/* Nodes join while others restart with new weights and are being resynced. */
 static void
 drill_growth(uint64_t seed, uint32_t mutation)
 {
@@ -209,13 +216,13 @@ drill_growth(uint64_t seed, uint32_t mutation)
 		restart(other);
 		run_ms(prng_below(&sim.prng, 200));
 		restart(i);
-		await_agreement(12000, "after somebody came");
+		await_agreement(12000, "after a node joined");
 	}
 	if (replicas_losses(&sim) > 0)
-		sim_fail(&sim, "slots lost their data when nodes came");
+		sim_fail(&sim, "slots lost their data when nodes joined");
 }
 
-/* Nodes restart one after the other with another replication factor: 3, 1, 2. Then no copies are kept, and then again. */
+/* Rolling restarts change the replication factor from 3 to 1 to 2. Replication must turn off, then on again. */
 static void
 drill_factor(uint64_t seed, uint32_t mutation)
 {
@@ -228,15 +235,16 @@ drill_factor(uint64_t seed, uint32_t mutation)
 			restart(i);
 			await_agreement(10000, "after a restart with another replication factor");
 			if (round == 0 && i < 3 && replicas_losses(&sim) > 0)
-				sim_fail(&sim, "slots lost their data on the way to one copy");
+				sim_fail(&sim, "slots lost their data while the replication factor was changed to 1");
 		}
 		run_ms(3000);
 		if (!sim.failure[0] && (cluster_marks(&sim.nodes[0].cluster) != NULL) != (round == 1))
-			sim_fail(&sim, "all nodes want %d owners a slot, and copies are%s kept", round + 1, round == 1 ? " not" : "");
+			sim_fail(&sim, "the replication factor is %d on all nodes, but replication is%s on", round + 1,
+			    round == 1 ? " not" : "");
 	}
 }
 
-/* All restart, as after a power cut: slots are empty, and served again within 4 s. */
+/* All nodes restart, as after a power cut. The slots are empty, and must be served again within 4 s. */
 static void
 drill_power(uint64_t seed, uint32_t mutation)
 {
@@ -251,15 +259,15 @@ drill_power(uint64_t seed, uint32_t mutation)
 		await_agreement(4000, "after a power cut");
 		run_ms(400);
 		if (replicas_waiting_ns(&sim) > 50 * NS_PER_MS)
-			sim_fail(&sim, "some slot is not served after a power cut");
+			sim_fail(&sim, "a slot is not served after a power cut");
 	}
 }
 
-/* --- what must not happen -------------------------------------------------------------------- */
+/* --- safety ---------------------------------------------------------------------------------- */
 
 /*
- * A leader is cut off, or stopped, while its clock is slow and the others' are fast. It must not answer when there is another one. Leases are so long here that the
- * cluster decides before they end.
+ * A leader is cut off or paused while its clock runs slow and the other clocks run fast. It must not answer once there
+ * is a new leader. The lease is long here, so that the cluster decides before it expires.
  */
 static void
 drill_old_leader(uint64_t seed, uint32_t mutation)
@@ -280,11 +288,11 @@ drill_old_leader(uint64_t seed, uint32_t mutation)
 		sim_pause(&sim, node);
 		run_ms(50 + prng_below(&sim.prng, 400));
 		sim_resume(&sim, node);
-		await_agreement(10000, "after a leader was stopped");
+		await_agreement(10000, "after a leader was paused");
 	}
 }
 
-/* A node stands still for a moment, and again whenever it is in sync: it is filled again every few seconds, not every time. */
+/* A node pauses briefly each time it is back in sync. It may be resynced every few seconds, but not every time. */
 static void
 drill_flapping(uint64_t seed, uint32_t mutation)
 {
@@ -294,13 +302,14 @@ drill_flapping(uint64_t seed, uint32_t mutation)
 		run_ms(235);
 		sim_resume(&sim, 2);
 		run_ms(200);
-		await_agreement(8000, "after a node stood still");
+		await_agreement(8000, "after a node was paused");
 	}
 	if (replicas_in_sync_removals(&sim, 2) > 6)
-		sim_fail(&sim, "n3 stood still 12 times for a moment, and lost its marks %u times", replicas_in_sync_removals(&sim, 2));
+		sim_fail(&sim, "12 short pauses removed n3 from the in-sync set %u times (at most 6 allowed)",
+		    replicas_in_sync_removals(&sim, 2));
 }
 
-/* What voters granted reaches a leader long after it was cut off. It can say nothing any more, so it learns of no newer table. */
+/* Lease grants reach a leader long after it was cut off. It can no longer send, so it learns of no newer table. */
 static void
 drill_late_grants(uint64_t seed, uint32_t mutation)
 {
@@ -313,11 +322,11 @@ drill_late_grants(uint64_t seed, uint32_t mutation)
 			sim_pair(&sim, node, i)->cut = i != node;
 		run_ms(1000);
 		cut_from_all(node, false);
-		await_agreement(10000, "after grants came late");
+		await_agreement(10000, "after lease grants arrived late");
 	}
 }
 
-/* Of three nodes one dies for good. It stays an owner, so that the others still keep copies; it comes back after long. */
+/* One of three nodes is down for a long time. It stays an owner, so that replication stays on. Then it returns. */
 static void
 drill_three(uint64_t seed, uint32_t mutation)
 {
@@ -325,16 +334,16 @@ drill_three(uint64_t seed, uint32_t mutation)
 	crash(2);
 	run_ms(8000);
 	if (!sim.failure[0] && (!cluster_marks(&sim.nodes[0].cluster) || replicas_waiting_ns(&sim) > 100 * NS_PER_MS))
-		sim_fail(&sim, "one of three died for good, and the others keep no copies, or do not answer");
+		sim_fail(&sim, "with one of three nodes down, replication is off or a slot is not served");
 	restart(2);
 	await_agreement(8000, "after the third node came back");
 	if (replicas_losses(&sim) > 0)
-		sim_fail(&sim, "slots lost their data though two of three nodes lived");
+		sim_fail(&sim, "slots lost their data although two of three nodes survived");
 }
 
 /*
- * A is cut off with the newest table, in which it alone has the data. B, which does not know this table, and C, which restarted, make up a majority by the
- * one before, and B was in sync by that. It must not bring its old data back.
+ * A is cut off with the newest table, in which only A has the data. B does not know this table, and C has restarted. B
+ * and C form a majority under the previous table, in which B was in sync. B must not bring its old data back.
  */
 static void
 drill_outdated(uint64_t seed, uint32_t mutation)
@@ -346,7 +355,7 @@ drill_outdated(uint64_t seed, uint32_t mutation)
 	}
 	await_agreement(5000, "after the start");
 	run_ms(300);
-	cut_from_all(1, true); /* A and C go on without B */
+	cut_from_all(1, true); /* A and C continue without B */
 	run_ms(1000);
 	crash(2);
 	cut_from_all(0, true); /* and then A is alone */
@@ -355,10 +364,10 @@ drill_outdated(uint64_t seed, uint32_t mutation)
 	restart(2);
 	run_ms(9000);
 	cut_from_all(0, false);
-	await_agreement(10000, "after an outdated table was taken up again");
+	await_agreement(10000, "after recovery from an outdated table");
 }
 
-/* Nodes of a release without copies are replaced one after the other. Only then there are copies, and nothing is lost by that. */
+/* Rolling upgrade from a release without replication. Replication must start after the last node is upgraded. */
 static void
 drill_upgrade(uint64_t seed, uint32_t mutation)
 {
@@ -370,7 +379,7 @@ drill_upgrade(uint64_t seed, uint32_t mutation)
 	await_agreement(5000, "after the start");
 	for (uint16_t i = 0; i < 4 && !sim.failure[0]; i++) {
 		if (cluster_marks(&sim.nodes[(i + 1) % 4].cluster))
-			sim_fail(&sim, "there are copies, and n%u cannot keep any", i + 1u);
+			sim_fail(&sim, "replication is on although n%u does not support it", i + 1u);
 		crash(i);
 		sim.nodes[i].config.copies = true;
 		run_ms(50);
@@ -380,15 +389,16 @@ drill_upgrade(uint64_t seed, uint32_t mutation)
 	run_ms(2000);
 	await_agreement(8000, "after an upgrade");
 	if (!sim.failure[0] && !cluster_marks(&sim.nodes[0].cluster))
-		sim_fail(&sim, "all nodes can keep copies, and there are none");
+		sim_fail(&sim, "replication is off although all nodes support it");
 }
 
 bool
 drills_replication_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
-	static void (*const drills[])(uint64_t, uint32_t) = { drill_death, drill_two_deaths, drill_quick_restarts, drill_death_after_resync,
-		drill_single_links, drill_leaving, drill_glitch, drill_growth, drill_factor, drill_power, drill_old_leader, drill_flapping, drill_late_grants,
-		drill_three, drill_outdated, drill_upgrade };
+	static void (*const drills[])(uint64_t, uint32_t) = { drill_death, drill_two_deaths, drill_quick_restarts,
+		drill_death_after_resync, drill_single_links, drill_leaving, drill_glitch, drill_growth, drill_factor,
+		drill_power, drill_old_leader, drill_flapping, drill_late_grants, drill_three, drill_outdated,
+		drill_upgrade };
 
-	return run_drills(drills, sizeof drills / sizeof drills[0], seed, mutation, "copies", failure, size);
+	return run_drills(drills, sizeof drills / sizeof drills[0], seed, mutation, "replication", failure, size);
 }

@@ -1,4 +1,4 @@
-/* Two owners and a witness: either owner may die, and any link may be cut, and nothing that was acknowledged is lost. */
+/* Drills with two owners and a witness. Either owner may die and any link may be cut without losing a write. */
 #include <stdio.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 
 enum { WITNESS = 2, NODES = 3, OUTAGE_MS = 300, LINK_OUTAGE_MS = 800 };
 
-/* All of them run, and both owners have everything. */
+/* Starts all three nodes and waits until both owners are in sync. */
 static void
 start_pair(uint64_t seed, uint32_t mutation)
 {
@@ -24,7 +24,7 @@ start_pair(uint64_t seed, uint32_t mutation)
 	await_agreement(5000, "after the start");
 	run_ms(200);
 	if (!sim.failure[0] && !cluster_marks(&sim.nodes[0].cluster))
-		sim_fail(&sim, "two nodes and a witness keep no copies");
+		sim_fail(&sim, "replication is off with two nodes and a witness");
 }
 
 static void
@@ -33,17 +33,17 @@ expect_writes(uint64_t limit_ms, const char *when)
 	uint64_t outage = outage_ms(limit_ms + 1500);
 
 	if (outage > limit_ms)
-		sim_fail(&sim, "no write for %" PRIu64 " ms %s", outage, when);
+		sim_fail(&sim, "writes stopped for %" PRIu64 " ms %s", outage, when);
 }
 
 static void
 expect_no_loss(void)
 {
 	if (replicas_losses(&sim) > 0)
-		sim_fail(&sim, "slots lost their data, though one owner was always there");
+		sim_fail(&sim, "slots lost their data, although one owner was always up");
 }
 
-/* One owner dies and comes back, for a moment or for long, and then the other one. */
+/* The two owners take turns to die and return, after short and long absences. */
 static void
 drill_owners(uint64_t seed, uint32_t mutation)
 {
@@ -58,7 +58,7 @@ drill_owners(uint64_t seed, uint32_t mutation)
 	expect_no_loss();
 }
 
-/* Each link is cut in turn, and each node from both others. */
+/* Each link is cut in turn, and each node is cut off from both others. */
 static void
 drill_links(uint64_t seed, uint32_t mutation)
 {
@@ -78,7 +78,7 @@ drill_links(uint64_t seed, uint32_t mutation)
 	expect_no_loss();
 }
 
-/* Nobody waits for the witness, however long it is away. When it is back, an owner may die. */
+/* Writes never wait for the witness, however long it is down. After it returns, an owner may die. */
 static void
 drill_witness(uint64_t seed, uint32_t mutation)
 {
@@ -87,20 +87,20 @@ drill_witness(uint64_t seed, uint32_t mutation)
 	for (int k = 0; k < 60 && !sim.failure[0]; k++) {
 		run_ms(100);
 		if (replicas_waiting_ns(&sim) > 50 * NS_PER_MS)
-			sim_fail(&sim, "writes wait for a witness");
+			sim_fail(&sim, "writes are blocked while the witness is down");
 	}
 	if (!sim.failure[0] && !cluster_marks(&sim.nodes[0].cluster))
-		sim_fail(&sim, "copies ended as the witness was away for a while");
+		sim_fail(&sim, "replication was turned off while the witness was down");
 	restart(WITNESS);
 	await_agreement(8000, "after the witness came back");
 	crash(0);
-	expect_writes(OUTAGE_MS, "after an owner died whose witness had been away");
+	expect_writes(OUTAGE_MS, "after the witness returned and an owner died");
 	restart(0);
-	await_agreement(8000, "in the end");
+	await_agreement(8000, "at the end");
 	expect_no_loss();
 }
 
-/* Power fails everywhere, and one owner does not come back: the other one and the witness begin anew. */
+/* Power fails everywhere and one owner stays down. The other owner and the witness form the cluster again. */
 static void
 drill_power_cut(uint64_t seed, uint32_t mutation)
 {
@@ -112,18 +112,19 @@ drill_power_cut(uint64_t seed, uint32_t mutation)
 	restart(1);
 	await_agreement(12000, "after a power cut that one owner did not survive");
 	if (!sim.failure[0] && !ring_is_owner(cluster_topology(&sim.nodes[1].cluster), sim_id(&sim, 1)))
-		sim_fail(&sim, "nobody owns slots after a power cut");
+		sim_fail(&sim, "the surviving owner has no slots after a power cut");
 	restart(0);
 	await_agreement(10000, "after the other owner came back, too");
 	run_ms(400);
 	if (!sim.failure[0] && (!cluster_marks(&sim.nodes[0].cluster) || replicas_waiting_ns(&sim) > 50 * NS_PER_MS))
-		sim_fail(&sim, "two nodes and a witness keep no copies after a power cut, or do not answer");
+		sim_fail(&sim, "after a power cut, replication is off or a slot is not served");
 }
 
 bool
 drills_witness_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
-	static void (*const drills[])(uint64_t, uint32_t) = { drill_owners, drill_links, drill_witness, drill_power_cut };
+	static void (*const drills[])(uint64_t, uint32_t) = { drill_owners, drill_links, drill_witness,
+		drill_power_cut };
 
 	return run_drills(drills, sizeof drills / sizeof drills[0], seed, mutation, "a witness", failure, size);
 }

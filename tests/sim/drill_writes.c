@@ -1,6 +1,6 @@
 /*
- * Writes that random clients seldom make at the right moment: to evicted keys, flushes, and writes into a slot that was
- * being cleared. Each drill has a cluster without other clients, and checks the answers itself.
+ * Drills for writes that random clients rarely send at the critical moment: writes to evicted keys, flushes, and writes
+ *   to a slot that is being cleared. Each drill has a cluster without other clients and checks the answers itself.
  */
 #include "base/check.h"
 #include "tests/sim/client.h"
@@ -29,7 +29,7 @@ open_cluster_with(uint64_t seed, uint32_t mutation, uint8_t replication, uint16_
 		sim_start(&sim, node);
 	run_ms(4000);
 	if (!stack_ring(&sim))
-		sim_fail(&sim, "no cluster was founded");
+		sim_fail(&sim, "the nodes did not form a cluster");
 }
 
 static void
@@ -38,7 +38,7 @@ open_cluster(uint64_t seed, uint32_t mutation, uint8_t replication, uint16_t run
 	open_cluster_with(seed, mutation, replication, running, CLUSTER_RUNS_WANTED);
 }
 
-/* The node that has this rank among the owners of a key; 0 is the leader. */
+/* Returns the node with this rank among the owners of a key. Rank 0 is the leader. */
 static uint16_t
 owner_of(const char *key, unsigned rank)
 {
@@ -47,7 +47,7 @@ owner_of(const char *key, unsigned rank)
 	return sim_find(&sim, ring->topology.members[ring_owner(&ring->table, slot_of_key(view_text(key)), rank)].id);
 }
 
-/* Of three copies in five nodes. */
+/* Returns a node that does not own the key. Assumes three copies and five nodes. */
 static uint16_t
 non_owner_of(const char *key)
 {
@@ -70,7 +70,7 @@ send_text(uint16_t node, uint8_t service, const char *text)
 	return socket;
 }
 
-/* All that is answered within some time; then the client hangs up. The text lives until the next call. */
+/* Returns all answers that arrive within `ms`, then disconnects. The text is valid until the next call. */
 static const char *
 read_answers(struct client_socket socket, uint64_t ms)
 {
@@ -91,11 +91,11 @@ expect(uint16_t node, uint8_t service, const char *command, const char *answer)
 	const char *got = sim.failure[0] ? answer : read_answers(send_text(node, service, command), ANSWER_MS);
 
 	if (strcmp(got, answer) != 0)
-		sim_fail(&sim, "n%u answers \"%.*s\" with \"%.40s\"", node + 1u, (int)strcspn(command, "\r"), command,
-		    got);
+		sim_fail(&sim, "n%u answered \"%.*s\" with the unexpected reply \"%.40s\"", node + 1u,
+		    (int)strcspn(command, "\r"), command, got);
 }
 
-/* Sends a command for every `step`th of the keys k0, k1, ... from `first` on and below `count`. */
+/* Sends the command for the keys k<first>, k<first + step>, ... below k<count>. */
 static struct client_socket
 send_for_keys(uint16_t node, const char *command, const char *value, uint32_t first, uint32_t count, uint32_t step)
 {
@@ -123,7 +123,7 @@ static void
 set_keys(uint16_t node, const char *value, uint32_t count)
 {
 	if (!sim.failure[0] && count_answers(send_for_keys(node, "SET", value, 0, count, 1), "+OK") != count)
-		sim_fail(&sim, "n%u does not store all %u keys", node + 1u, count);
+		sim_fail(&sim, "n%u did not acknowledge all %u SETs", node + 1u, count);
 }
 
 /* `wanted` of the first `count` keys must have this value. */
@@ -133,12 +133,12 @@ expect_keys(uint16_t node, const char *value, uint32_t count, uint32_t wanted, c
 	uint32_t found = sim.failure[0] ? wanted : count_answers(send_for_keys(node, "GET", "", 0, count, 1), value);
 
 	if (found != wanted)
-		sim_fail(&sim, "%s, %u keys have the value \"%s\" instead of %u", when, found, value, wanted);
+		sim_fail(&sim, "%s, %u keys have the value \"%s\", expected %u keys", when, found, value, wanted);
 }
 
 /* --- evicted keys ---------------------------------------------------------------------------------- */
 
-/* The leader has evicted keys that its replicas still have. Clients update or end them, and then the leader dies. */
+/* The leader has evicted keys that its replicas still have. Clients update or expire them, then the leader dies. */
 static void
 writes_to_evicted_keys(uint64_t seed, uint32_t mutation)
 {
@@ -164,7 +164,7 @@ writes_to_evicted_keys(uint64_t seed, uint32_t mutation)
 
 /* --- uncommitted writes ---------------------------------------------------------------------------- */
 
-/* Only one replica gets the last write of a leader that dies. The next leader does not hear from it for a while. */
+/* Only one replica gets the last write of a leader that dies. The next leader cannot reach it for a while. */
 static void
 write_at_a_replica_that_is_not_heard(uint64_t seed, uint32_t mutation)
 {
@@ -183,10 +183,11 @@ write_at_a_replica_that_is_not_heard(uint64_t seed, uint32_t mutation)
 	cut(other, next, true);
 	for (uint32_t ms = 0; ms < 2 * FAILOVER_MS && !sim.failure[0]; ms++) {
 		const struct item *ours = stack_copy(&sim, next, "k"), *theirs = stack_copy(&sim, other, "k");
-		bool answers = slot_set_has(&stack_process(&sim, next)->logic.replication.own, slot_of_key(view_text("k")));
+		bool answers =
+		    slot_set_has(&stack_process(&sim, next)->logic.replication.own, slot_of_key(view_text("k")));
 
 		if (answers && ours && theirs && ours->version != theirs->version)
-			sim_fail(&sim, "n%u has taken a slot over, though n%u has another value there", next + 1u,
+			sim_fail(&sim, "n%u finished a takeover although n%u has a different value", next + 1u,
 			    other + 1u);
 		cut(other, next, ms < FAILOVER_MS / 3);
 		run_ms(1);
@@ -207,7 +208,7 @@ flush_behind_cut(uint16_t reached)
 	read_answers(send_text(non_owner_of("k"), SERVICE_RESP, "FLUSHALL\r\n"), 20);
 }
 
-/* The node that was asked for the flush dies too, because it would repeat the flush with the new leader. */
+/* The node that received the flush dies too, because it would otherwise retry the flush at the new leader. */
 static void
 fail_over_during_flush(void)
 {
@@ -254,7 +255,7 @@ flush_at_one_replica(uint64_t seed, uint32_t mutation)
 
 enum { FLUSH_KEYS = 100, FLUSH_DELAY_MS = 15000 };
 
-/* A count and a flush arrive at some moment of a failover. Both wait for the new leaders. */
+/* DBSIZE and FLUSHALL arrive at some point during a failover. Both must wait for the new leaders. */
 static void
 count_and_flush_during_a_failover(uint64_t seed, uint32_t mutation)
 {
@@ -268,18 +269,18 @@ count_and_flush_during_a_failover(uint64_t seed, uint32_t mutation)
 	run_ms(seed % 10 * 40);
 	answers = read_answers(send_text(0, SERVICE_RESP, "DBSIZE\r\n"), 2ull * FAILOVER_MS);
 	if (strcmp(answers, ":100\r\n") != 0)
-		sim_fail(&sim, "DBSIZE is answered with \"%.60s\" during a failover", answers);
+		sim_fail(&sim, "DBSIZE returned \"%.60s\" during a failover", answers);
 	restart(2);
 	run_ms(RESYNC_MS);
 	crash(1);
 	run_ms(seed % 10 * 40);
 	answers = read_answers(send_text(0, SERVICE_RESP, "FLUSHALL\r\n"), 2ull * FAILOVER_MS);
 	if (strcmp(answers, "+OK\r\n") != 0)
-		sim_fail(&sim, "FLUSHALL is answered with \"%.60s\" during a failover", answers);
+		sim_fail(&sim, "FLUSHALL returned \"%.60s\" during a failover", answers);
 	expect_keys(0, "old", FLUSH_KEYS, 0, "after a flush during a failover");
 }
 
-/* Returns when the flush is due. memcached counts whole seconds, so it may come up to a second earlier. */
+/* Returns the time at which the flush is due. memcached counts whole seconds, so it may run up to 1 s earlier. */
 static uint64_t
 begin_delayed_flush(void)
 {
@@ -291,7 +292,7 @@ begin_delayed_flush(void)
 	return due_ns;
 }
 
-/* Every node that got the command restarts, and one leader is dead at the deadline. The flush happens, and once. */
+/* Every node that got the command restarts, and one leader is down at the deadline. The flush must run exactly once. */
 static void
 delayed_flush_with_restarts(uint64_t seed, uint32_t mutation)
 {
@@ -334,7 +335,7 @@ delayed_flush_with_a_new_node(uint64_t seed, uint32_t mutation)
 
 /* --- a slot that was being cleared ----------------------------------------------------------------- */
 
-/* Stops or resumes each node's last worker, unless the control core runs in it. They are asleep. */
+/* Stalls or resumes each node's last worker, unless it hosts the control core. The workers must be asleep. */
 static void
 stall_workers(uint16_t nodes, bool stalled)
 {
@@ -350,8 +351,9 @@ stall_workers(uint16_t nodes, bool stalled)
 }
 
 /*
- * With one copy of each key, slots return to nodes that still have outdated items of them. The source dies before these
- * are cleared, so the slots begin empty. The outdated items must stay hidden, and the clearing must not take new ones.
+ * With one copy of each key, slots return to nodes that still hold outdated items in them. The source dies before these
+ * items are cleared, so the slots start empty. The outdated items must stay hidden, and the clearing must not remove
+ * new items.
  */
 static void
 source_dies_while_slots_are_cleared(uint64_t seed, uint32_t mutation)
@@ -366,7 +368,7 @@ source_dies_while_slots_are_cleared(uint64_t seed, uint32_t mutation)
 	for (uint32_t ms = 0; ms < RESYNC_MS && !sim.failure[0] && !stack_ring(&sim)->copied; ms += 10)
 		run_ms(10);
 	run_ms(200); /* the source has its items, but no table says so yet */
-	stall_workers(SOURCE, true); /* so these do not finish removing what has moved away */
+	stall_workers(SOURCE, true); /* so that they do not finish clearing the slots that moved away */
 	run_ms(RESYNC_MS);
 	stall_workers(SOURCE, false);
 	set_keys(0, "second", KEYS);
@@ -377,16 +379,16 @@ source_dies_while_slots_are_cleared(uint64_t seed, uint32_t mutation)
 	run_ms(1500);
 	crash(SOURCE);
 	run_ms(2ull * RESYNC_MS);
-	for (uint32_t i = 0; i < WRITERS; i++) /* one pass each, so that all writes are there when workers resume */
+	for (uint32_t i = 0; i < WRITERS; i++) /* one pass each, so that all writes are queued on resume */
 		writers[i] = send_for_keys(i % SOURCE, "SET", "third", i, KEYS, STEP);
 	run_ms(20);
 	stall_workers(SOURCE, false);
 	for (uint32_t i = 0; i < WRITERS; i++)
 		stored += count_answers(writers[i], "+OK");
 	if (stored != WRITERS * KEYS / STEP)
-		sim_fail(&sim, "only %u writes succeed after the source has died", stored);
-	expect_keys(0, "third", KEYS, stored, "after the source has died");
-	expect_keys(0, "outdated", KEYS, 0, "after the source has died");
+		sim_fail(&sim, "only %u writes succeeded after the source died", stored);
+	expect_keys(0, "third", KEYS, stored, "after the source died");
+	expect_keys(0, "outdated", KEYS, 0, "after the source died");
 }
 
 bool

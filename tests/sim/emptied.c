@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* Identifies the process of owner n of a slot; 0 if that owner is not `listed`. */
+/* Returns an id for the process instance of owner n of a slot, or 0 if that owner is not `listed`. */
 static uint64_t
 process_of(const struct authority_table *decided, const struct ring_table *table, uint16_t slot, unsigned n,
     bool listed)
@@ -12,7 +12,10 @@ process_of(const struct authority_table *decided, const struct ring_table *table
 	return owner == RING_NOBODY ? 0 : decided->ring.members[owner].id ^ decided->boots[owner];
 }
 
-/* Whether none of those who had everything of a slot still has it. `had`: there was somebody; else nothing can have been acknowledged there. */
+/*
+ * Returns true if no process instance in `before` is also in `now`. Sets *had if `before` was not empty; otherwise no
+ * write can have been acknowledged in the slot.
+ */
 static bool
 is_emptied(const uint64_t before[RING_OWNERS_MAX], const uint64_t now[RING_OWNERS_MAX], bool *had)
 {
@@ -29,7 +32,7 @@ is_emptied(const uint64_t before[RING_OWNERS_MAX], const uint64_t now[RING_OWNER
 uint32_t
 emptied_update(struct emptied *emptied, const struct authority_table *decided, const struct ring_table *table)
 {
-	/* A node without copies that missed an epoch in between has dropped what it had. */
+	/* Without replication, a node that missed an epoch in between has dropped its data. */
 	bool kept = table->copied || emptied->copied;
 	uint32_t count = 0;
 

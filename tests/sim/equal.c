@@ -7,7 +7,7 @@
 
 enum { NODES = 64 };
 
-/* What a node holds of each slot, as a sum over its items. */
+/* For each node and slot, the sum of the hashes of its items. */
 static uint64_t sums[NODES][SLOT_COUNT];
 
 static uint64_t
@@ -60,7 +60,8 @@ equal_check(struct sim *sim, const struct ring_snapshot *ring)
 			uint16_t node = sim_find(sim, ring->topology.members[ring_owner(&ring->table, slot, n)].id);
 
 			if (sums[node][slot] != sums[leader][slot])
-				sim_fail(sim, "n%u and n%u have different items of slot %u", leader + 1u, node + 1u, slot);
+				sim_fail(sim, "n%u and n%u have different items in slot %u", leader + 1u, node + 1u,
+				    slot);
 		}
 	}
 }

@@ -1,9 +1,10 @@
 /*
- * equal.h - whether all owners of a slot hold the same, once nothing happens any more.
+ * equal.h - checks that all owners of a slot hold the same items once the cluster is idle.
  *
- * Purpose: the last check of simulated runs with copies: every slot has all its owners in sync, and these have the same items, byte for byte and
- *   with the same versions. Items that expire are left out, as clocks differ. A node that was flushed as a whole, before there were copies, gives copies
- *   higher versions than their leader has, if its clock is ahead (shard_apply): where clients flush, versions are not compared.
+ * Purpose: the final check of runs with replication. All owners of every slot must be in sync and have the same items,
+ *   byte for byte and with the same versions. Items with an expiry are skipped, because clocks differ. Versions are not
+ *   compared if clients flush: a node that was flushed entirely before replication started, and whose clock is ahead,
+ *   gives replicated items higher versions than the leader has (shard_apply).
  * Threads: none. Memory: static.
  */
 #ifndef TESTS_SIM_EQUAL_H
@@ -12,10 +13,10 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/workers.h"
 
-/* Slots in which an owner is not in sync. */
+/* Returns the number of slots with an owner that is not in sync. */
 uint32_t equal_missing(const struct ring_table *table);
 
-/* What a node has; then says in sim_fail() which slot differs from what other owners have. */
+/* Call equal_record() for each node. equal_check() then fails the run if the owners of any slot differ. */
 void equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versions);
 void equal_check(struct sim *sim, const struct ring_snapshot *ring);
 

@@ -1,8 +1,8 @@
 /*
- * grace.h - grace periods of simulated processes, in the place of store/reclaim.h's.
+ * grace.h - grace periods for simulated processes; replaces the implementation of store/reclaim.h.
  *
- * Purpose: each process has its own readers, so a worker that stalls in a round holds up its own node and no other. As
- *   in the daemon, a grace period ends a moment after the last reader has passed.
+ * Purpose: each process has its own readers, so a worker that stalls during a round delays only its own node. As in the
+ *   daemon, a grace period ends shortly after the last reader has passed a quiescent state.
  * Threads: none. Memory: the caller's.
  */
 #ifndef TESTS_SIM_GRACE_H
@@ -13,16 +13,16 @@
 #include "base/limits.h"
 
 struct grace {
-	uint64_t seen[WORKER_MAX]; /* by reader: the stamp at its last quiescent state; 0: it sleeps */
+	uint64_t seen[WORKER_MAX]; /* per reader: the stamp at its last quiescent state, or 0 while it sleeps */
 	uint64_t completed;
-	uint64_t next_ns;          /* when `completed` is brought up to date again */
+	uint64_t next_ns;          /* time of the next update of `completed` */
 };
 
-/* From now on reclaim_completed() speaks of this process. With NULL no grace period ends. */
+/* Selects the process that reclaim_completed() reports on. With NULL, no grace period ends. */
 void grace_enter(const struct grace *grace);
-/* The reader holds nothing, and is awake. */
+/* Records that the reader is awake and holds no references. */
 void grace_quiescent(struct grace *grace, uint32_t reader);
-/* Ends the grace periods that all readers have passed, if it is time to look. */
+/* Ends the grace periods that all readers have passed, if an update is due. */
 void grace_advance(struct grace *grace, uint64_t now_ns);
 
 #endif

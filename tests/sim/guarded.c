@@ -1,7 +1,9 @@
 /*
- * Transactions that count. A client watches a number and reads it, and EXEC writes the next one, unless somebody else wrote it meanwhile. EXEC also increments a second
- * number. So both say how many transactions were executed, whatever became of nodes and answers. SET also tells the value that was there: it must be the one that was read.
- * Two clients share their numbers, so some transactions are refused. Numbers of a pair are in one slot.
+ * Counting with WATCH transactions. A client watches and reads a counter. Its EXEC writes the next value, unless
+ *   another client wrote the key in between, and increments a second counter in the same slot. Both counters must
+ *   therefore equal the number of executed transactions, whichever nodes die and whichever answers are lost. The SET
+ *   also returns the old value, which must be the value that was read. Two clients share each pair of counters, so some
+ *   transactions abort.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +16,7 @@
 
 enum { WATCHED, COUNTED, KEYS };
 
-/* The answers to WATCH and GET, or to MULTI and what follows: the line in which the interesting part begins. */
+/* Line numbers of the answers to WATCH and GET (sent after UNWATCH), and to EXEC (sent after MULTI). */
 enum { WATCH_LINE = 1, GET_LINE = 2, EXEC_LINE = 3 };
 
 static uint32_t
@@ -38,7 +40,8 @@ guarded_ask(struct sim *sim, struct rival *rival)
 	key_of(group_of(sim, rival), WATCHED, watched);
 	key_of(group_of(sim, rival), COUNTED, counted);
 	if (rival->watches)
-		len = snprintf(text, sizeof text, "MULTI\r\nSET %s %" PRIu64 " GET\r\nINCR %s\r\nEXEC\r\n", watched, rival->read + 1, counted);
+		len = snprintf(text, sizeof text, "MULTI\r\nSET %s %" PRIu64 " GET\r\nINCR %s\r\nEXEC\r\n", watched,
+		    rival->read + 1, counted);
 	else
 		len = snprintf(text, sizeof text, "UNWATCH\r\nWATCH %s\r\nGET %s\r\n", watched, watched);
 	rival->in_len = 0;
@@ -47,7 +50,7 @@ guarded_ask(struct sim *sim, struct rival *rival)
 	return true;
 }
 
-/* A line of what was answered so far; NULL: it is not whole. */
+/* Returns a line of the input received so far, or NULL if that line is incomplete. */
 static const char *
 line_at(const struct rival *rival, uint32_t number)
 {
@@ -82,7 +85,7 @@ count_outcome(struct sim *sim, struct rival *rival, uint32_t key, const char *an
 	enum fate fate = answer[0] != '-' ? DONE : judge_fate(view_text(answer));
 
 	if (fate == SENT)
-		sim_fail(sim, "a transaction was answered: %s", (const char *)rival->in);
+		sim_fail(sim, "unexpected answer to a transaction: %s", (const char *)rival->in);
 	guarded->done[key] += fate == DONE;
 	guarded->unknown[key] += fate == UNKNOWN;
 }
@@ -102,7 +105,8 @@ read_exec(struct sim *sim, struct rival *rival)
 		return;
 	}
 	if (whole && old[0] == '$' && (value ? strtoull(line_at(rival, EXEC_LINE + 2), NULL, 10) : 0) != rival->read)
-		sim_fail(sim, "%" PRIu64 " was read and not changed, and SET with GET says: %s", rival->read, (const char *)rival->in);
+		sim_fail(sim, "a watched key was read as %" PRIu64 ", but SET GET in its transaction returned: %s",
+		    rival->read, (const char *)rival->in);
 	count_outcome(sim, rival, WATCHED, whole ? old : exec);
 	count_outcome(sim, rival, COUNTED, whole ? count : exec);
 }
@@ -139,10 +143,13 @@ guarded_sum(struct sim *sim)
 		key_of(i / KEYS, i % KEYS, name);
 		number = stack_number(sim, name, &whole);
 		if (sim->verbose)
-			printf("%" PRIu64 " transactions were acknowledged, %" PRIu64 " may have happened, %" PRIu64 " were refused: %s is %" PRIu64 "%s\n", done, unknown,
-			    guarded->refused, name, number, whole ? "" : ", which was lost");
+			printf("%" PRIu64 " transactions were acknowledged, %" PRIu64 " may have happened, %" PRIu64
+			       " were refused: %s is %" PRIu64 "%s\n",
+			    done, unknown, guarded->refused, name, number, whole ? "" : " (its slot was emptied)");
 		if (whole && (number < done || number > done + unknown))
-			sim_fail(sim, "%" PRIu64 " transactions were acknowledged and %" PRIu64 " more may have happened, but %s is %" PRIu64, done, unknown, name,
-			    number);
+			sim_fail(sim,
+			    "%" PRIu64 " transactions were acknowledged and %" PRIu64
+			    " more may have happened, but %s is %" PRIu64,
+			    done, unknown, name, number);
 	}
 }

@@ -38,8 +38,10 @@ heavy_write_at(struct sim *sim, uint16_t node, const char *more)
 	CHECK(stack_connect(sim, node, SERVICE_RESP, 1, &socket));
 	send_text(sim, &socket, text);
 	sim_run(sim, sim->now_ns + 500 * NS_PER_MS);
-	if (tag == 1000 || pipe_read(stack_pipes(sim, &socket), stack_pipe(sim, &socket), (uint8_t *)text, sizeof text) == 0 || text[0] != '+')
-		sim_fail(sim, "n%u takes no write as a leader", node + 1u);
+	if (tag == 1000 ||
+	    pipe_read(stack_pipes(sim, &socket), stack_pipe(sim, &socket), (uint8_t *)text, sizeof text) == 0 ||
+	    text[0] != '+')
+		sim_fail(sim, "n%u did not accept a write as a leader", node + 1u);
 	stack_pipe(sim, &socket)->dead = true;
 }
 
@@ -55,8 +57,8 @@ heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round, uint16
 	snprintf(pair->second, sizeof pair->second, "{heavy-%u}second", round);
 	pair->leader = leader_of(sim, pair->first);
 	snprintf(change, sizeof change, "SETRANGE {heavy-%u} %u x\r\n", round, len);
-	snprintf(text, sizeof text, "MULTI\r\nINCR %s\r\n%s%s%s%s%sDEL {heavy-%u}\r\nINCR %s\r\nEXEC\r\n", pair->first, change, change, change, change, change,
-	    round, pair->second);
+	snprintf(text, sizeof text, "MULTI\r\nINCR %s\r\n%s%s%s%s%sDEL {heavy-%u}\r\nINCR %s\r\nEXEC\r\n", pair->first,
+	    change, change, change, change, change, round, pair->second);
 	for (uint16_t port = 1; port <= count; port++)
 		if (stack_connect(sim, pair->leader, SERVICE_RESP, port, &pair->socket))
 			send_text(sim, &pair->socket, text);
@@ -79,9 +81,12 @@ heavy_pair_watch(struct sim *sim, struct heavy_pair *pair, uint64_t ms)
 			uint64_t first = number_at(sim, node, pair->first), second = number_at(sim, node, pair->second);
 
 			if (first != second)
-				sim_fail(sim, "n%u has half a transaction: %s is %" PRIu64 ", %s is %" PRIu64, node + 1u, pair->first, first, pair->second, second);
+				sim_fail(sim,
+				    "n%u has applied only part of a transaction: %s is %" PRIu64 ", %s is %" PRIu64,
+				    node + 1u, pair->first, first, pair->second, second);
 			if (first < pair->seen[node] && sim->nodes[node].up && stack_ring(sim)->epoch == pair->epoch)
-				sim_fail(sim, "at n%u %s fell from %" PRIu64 " to %" PRIu64, node + 1u, pair->first, pair->seen[node], first);
+				sim_fail(sim, "on n%u, %s went back from %" PRIu64 " to %" PRIu64, node + 1u,
+				    pair->first, pair->seen[node], first);
 			pair->seen[node] = first;
 			pair->compared += first > 0;
 		}
@@ -123,7 +128,8 @@ flood_send(struct sim *sim, struct flooder *flooder)
 		return;
 	flooder->sent++;
 	flood_key(flooder->tags[flooder->sent % FLOOD_KEYS], key);
-	snprintf(text, sizeof text, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$%d\r\n%-*u\r\n", strlen(key), key, FLOOD_VALUE_LEN, FLOOD_VALUE_LEN, flooder->sent);
+	snprintf(text, sizeof text, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$%d\r\n%-*u\r\n", strlen(key), key,
+	    FLOOD_VALUE_LEN, FLOOD_VALUE_LEN, flooder->sent);
 	send_text(sim, &flooder->socket, text);
 }
 
@@ -131,7 +137,8 @@ static void
 flood_read(struct sim *sim, struct heavy_flood *flood, struct flooder *flooder)
 {
 	static uint8_t text[FLOOD_WAITING * 256];
-	uint32_t len = pipe_read(stack_pipes(sim, &flooder->socket), stack_pipe(sim, &flooder->socket), text, sizeof text);
+	uint32_t len =
+	    pipe_read(stack_pipes(sim, &flooder->socket), stack_pipe(sim, &flooder->socket), text, sizeof text);
 
 	for (uint32_t i = 0; i < len; i++) {
 		if (i > 0 && text[i - 1] != '\n')
@@ -167,10 +174,11 @@ heavy_flood_close(struct sim *sim, struct heavy_flood *flood)
 		for (uint32_t tries = 0; tries < 200 && flooder->answered < flooder->sent; tries++)
 			heavy_flood_run(sim, flood, 100);
 		if (flooder->answered != flooder->sent)
-			sim_fail(sim, "%u of %u writes of a flood were answered", flooder->answered, flooder->sent);
+			sim_fail(sim, "only %u of %u flood writes were answered", flooder->answered, flooder->sent);
 		for (uint32_t k = 0; k < FLOOD_KEYS; k++)
 			if (stack_number(sim, flood_key(flooder->tags[k], key), &whole) < flooder->acknowledged[k])
-				sim_fail(sim, "write %u of %s was acknowledged and is lost", flooder->acknowledged[k], key);
+				sim_fail(sim, "write %u of %s was acknowledged but is lost", flooder->acknowledged[k],
+				    key);
 	}
 	for (uint32_t i = 0; i < FLOODERS; i++)
 		stack_pipe(sim, &flood->at[i].socket)->dead = true;

@@ -10,7 +10,7 @@
 #include "ring/slot.h"
 #include "tests/sim/stack.h"
 
-/* Values that are written are so far apart that increments do not lead from one to the next: equal values are the same write's. */
+/* Written values are so far apart that increments never reach the next one, so each value identifies its write. */
 enum { VALUE_STEP = 1000, UNKNOWN_MAX = 8 };
 
 static uint32_t
@@ -57,7 +57,7 @@ print_history(const struct history *history)
 	}
 }
 
-/* Judges a history; its place is free then. */
+/* Checks that a history is linearizable, then frees its entry. */
 static void
 end_history(struct sim *sim, struct history *history)
 {
@@ -70,7 +70,8 @@ end_history(struct sim *sim, struct history *history)
 	if (verdict == LINEAR_WRONG) {
 		if (sim->verbose)
 			print_history(history);
-		sim_fail(sim, "no order of %u operations explains what clients were told about key race-%u", history->count, history->number);
+		sim_fail(sim, "a history of %u operations on key race-%u is not linearizable", history->count,
+		    history->number);
 	}
 	history->number = 0;
 }
@@ -105,29 +106,33 @@ renew_histories(struct sim *sim)
 	}
 }
 
-/* --- asking ----------------------------------------------------------------------------------------------- */
+/* --- requests --------------------------------------------------------------------------------------------- */
 
 static void
 draw_op(struct rivals *rivals, const struct rival *rival, struct linear_op *op)
 {
-	static const uint8_t kinds[] = { LINEAR_READ, LINEAR_READ, LINEAR_READ, LINEAR_SET, LINEAR_SET, LINEAR_ADD, LINEAR_DELETE,
-		LINEAR_INCR, LINEAR_INCR, LINEAR_CAS, LINEAR_CAS, LINEAR_CAS };
+	static const uint8_t kinds[] = { LINEAR_READ, LINEAR_READ, LINEAR_READ, LINEAR_SET, LINEAR_SET, LINEAR_ADD,
+		LINEAR_DELETE, LINEAR_INCR, LINEAR_INCR, LINEAR_CAS, LINEAR_CAS, LINEAR_CAS };
 
-	*op = (struct linear_op){ .answered = LINEAR_PENDING, .kind = rivals->counts ? LINEAR_INCR : kinds[below(rivals, sizeof kinds)] };
-	if (op->kind == LINEAR_CAS && (rival->read_number != rival->number || rival->read < VALUE_STEP || rival->service == SERVICE_RESP))
+	*op = (struct linear_op){ .answered = LINEAR_PENDING,
+		.kind = rivals->counts ? LINEAR_INCR : kinds[below(rivals, sizeof kinds)] };
+	if (op->kind == LINEAR_CAS &&
+	    (rival->read_number != rival->number || rival->read < VALUE_STEP || rival->service == SERVICE_RESP))
 		op->kind = LINEAR_READ;
 	op->expected = op->kind == LINEAR_CAS ? rival->read : 0;
 	if (op->kind != LINEAR_READ && op->kind != LINEAR_DELETE)
 		op->value = rivals->value += VALUE_STEP;
 	if (op->kind == LINEAR_INCR && (rival->service != SERVICE_NATIVE || rivals->counts))
-		op->value = rival->service != SERVICE_MEMCACHED_STREAM; /* Redis counts from 0, memcached not at all */
+		/* a missing key: Redis creates it, memcached does not */
+		op->value = rival->service != SERVICE_MEMCACHED_STREAM;
 }
 
-/* The consistency level of a native operation; connections have none. */
+/* Returns the consistency level for an operation. Only native operations have one. */
 static enum level
 level_of(const struct rivals *rivals, const struct rival *rival, const struct linear_op *op)
 {
-	static const enum level reads[8] = { LEVEL_ONE, LEVEL_ALL, LEVEL_ONE, LEVEL_QUORUM }, writes[8] = { LEVEL_QUORUM, LEVEL_ALL, LEVEL_ONE };
+	static const enum level reads[8] = { LEVEL_ONE, LEVEL_ALL, LEVEL_ONE, LEVEL_QUORUM },
+				writes[8] = { LEVEL_QUORUM, LEVEL_ALL, LEVEL_ONE };
 
 	if (rival->service != SERVICE_NATIVE || rivals->counts)
 		return LEVEL_DEFAULT;
@@ -138,7 +143,9 @@ static bool
 ask_native(struct sim *sim, struct rival *rival, const struct linear_op *op, const char *key)
 {
 	static const uint8_t ops[LINEAR_KINDS] = { OP_GET, OP_SET, OP_SET, OP_SET, OP_DELETE, OP_INCR };
-	struct request request = { .op = ops[op->kind], .key = view_text(key), .initial = op->value, .delta = 1, .version = rival->version };
+	struct request request = {
+		.op = ops[op->kind], .key = view_text(key), .initial = op->value, .delta = 1, .version = rival->version
+	};
 	struct rivals *rivals = stack_rivals(sim);
 	struct call *call;
 	char value[24];
@@ -146,10 +153,14 @@ ask_native(struct sim *sim, struct rival *rival, const struct linear_op *op, con
 	snprintf(value, sizeof value, "%" PRIu64, op->value);
 	if (request.op == OP_SET)
 		request.value = view_text(value);
-	request.flags = op->kind == LINEAR_ADD ? REQUEST_ADD : op->kind == LINEAR_CAS ? REQUEST_CAS : op->kind == LINEAR_INCR ? REQUEST_CREATE : 0;
+	request.flags = op->kind == LINEAR_ADD    ? REQUEST_ADD
+			: op->kind == LINEAR_CAS  ? REQUEST_CAS
+			: op->kind == LINEAR_INCR ? REQUEST_CREATE
+						  : 0;
 	request.flags |= level_flags(level_of(rivals, rival, op));
 	call = calls_send(stack_calls(sim, rival->node), sim_now(sim, rival->node), &request,
-	    1000 + 64 * (uint64_t)(rival - rivals->at) + rival->node, prng_next(&rivals->prng)); /* sequences are the node's */
+	    /* sequence numbers are per node */
+	    1000 + 64 * (uint64_t)(rival - rivals->at) + rival->node, prng_next(&rivals->prng));
 	if (call)
 		call->asker = rival;
 	return call != NULL;
@@ -158,16 +169,18 @@ ask_native(struct sim *sim, struct rival *rival, const struct linear_op *op, con
 static uint32_t
 compose_text(const struct rival *rival, const struct linear_op *op, const char *key, char *text, size_t size)
 {
-	static const char *const resp[LINEAR_KINDS] = { "GET %s\r\n", "SET %s %s\r\n", "SET %s %s NX\r\n", "", "DEL %s\r\n", "INCR %s\r\n" };
-	static const char *const memcached[LINEAR_KINDS] = { "gets %s\r\n", "set %s 0 0 %d\r\n%s\r\n", "add %s 0 0 %d\r\n%s\r\n",
-		"cas %s 0 0 %d %s\r\n%s\r\n", "delete %s\r\n", "incr %s 1\r\n" };
+	static const char *const resp[LINEAR_KINDS] = { "GET %s\r\n", "SET %s %s\r\n", "SET %s %s NX\r\n", "",
+		"DEL %s\r\n", "INCR %s\r\n" };
+	static const char *const memcached[LINEAR_KINDS] = { "gets %s\r\n", "set %s 0 0 %d\r\n%s\r\n",
+		"add %s 0 0 %d\r\n%s\r\n", "cas %s 0 0 %d %s\r\n%s\r\n", "delete %s\r\n", "incr %s 1\r\n" };
 	char value[24], version[24];
 	int len = snprintf(value, sizeof value, "%" PRIu64, op->value);
 
 	snprintf(version, sizeof version, "%" PRIu64, rival->version);
 	if (rival->service == SERVICE_RESP)
 		return (uint32_t)snprintf(text, size, resp[op->kind], key, value);
-	return (uint32_t)snprintf(text, size, memcached[op->kind], key, len, op->kind == LINEAR_CAS ? version : value, value);
+	return (uint32_t)snprintf(text, size, memcached[op->kind], key, len, op->kind == LINEAR_CAS ? version : value,
+	    value);
 }
 
 static bool
@@ -178,10 +191,12 @@ ask_text(struct sim *sim, struct rival *rival, const struct linear_op *op, const
 	uint32_t len;
 
 	if (!rival->connected)
-		rival->connected = stack_connect(sim, rival->node, rival->service, (uint16_t)(1024 + below(rivals, 60000)), &rival->socket);
+		rival->connected = stack_connect(sim, rival->node, rival->service,
+		    (uint16_t)(1024 + below(rivals, 60000)), &rival->socket);
 	if (!rival->connected)
 		return false;
-	if (rivals->counts && rival->service == SERVICE_RESP && (rivals->transactions || rival->watches || below(rivals, 2)))
+	if (rivals->counts && rival->service == SERVICE_RESP &&
+	    (rivals->transactions || rival->watches || below(rivals, 2)))
 		return guarded_ask(sim, rival);
 	len = compose_text(rival, op, key, text, sizeof text);
 	rival->in_len = 0;
@@ -202,16 +217,17 @@ start_operation(struct sim *sim, struct rival *rival, struct history *history)
 	draw_op(rivals, rival, op);
 	op->called = ++rivals->moment;
 	snprintf(key, sizeof key, "race-%u", history->number);
-	rival->busy = rival->service == SERVICE_NATIVE ? ask_native(sim, rival, op, key) : ask_text(sim, rival, op, key);
+	rival->busy =
+	    rival->service == SERVICE_NATIVE ? ask_native(sim, rival, op, key) : ask_text(sim, rival, op, key);
 	if (rivals->counts)
 		return;
 	if (level_of(rivals, rival, op) == LEVEL_ONE && op->kind == LINEAR_READ)
-		op->called = 0; /* it may be late: any value will do that the key has had by the time of the answer */
+		op->called = 0; /* a stale read is allowed: any value that the key had before the answer */
 	history->count += rival->busy;
 	history->out += rival->busy;
 }
 
-/* Whom it asks next: mostly whom it asked before. */
+/* Chooses the node for the client's next operation, usually the same as before. */
 static void
 choose_node(struct sim *sim, struct rival *rival)
 {
@@ -225,7 +241,7 @@ choose_node(struct sim *sim, struct rival *rival)
 	rival->node = (uint16_t)below(rivals, sim->node_count);
 }
 
-/* All who have their answers read once more. */
+/* Every idle observer sends another read. */
 static void
 run_observers(struct sim *sim, const struct history *history)
 {
@@ -240,9 +256,11 @@ run_observers(struct sim *sim, const struct history *history)
 
 		if (observer->busy)
 			continue;
-		*observer = (struct observer){ .node = (uint16_t)prng_below(&rivals->observer_prng, sim->node_count), .number = history->number };
+		*observer = (struct observer){ .node = (uint16_t)prng_below(&rivals->observer_prng, sim->node_count),
+			.number = history->number };
 		if (stack_ready(sim, observer->node))
-			call = calls_send(stack_calls(sim, observer->node), sim_now(sim, observer->node), &request, 0, prng_next(&rivals->observer_prng));
+			call = calls_send(stack_calls(sim, observer->node), sim_now(sim, observer->node), &request, 0,
+			    prng_next(&rivals->observer_prng));
 		if (!call)
 			continue;
 		call->asker = observer;
@@ -264,7 +282,8 @@ rivals_act(struct sim *sim)
 	for (uint32_t i = 0; i < RIVALS && history->number; i++) {
 		struct rival *rival = &rivals->at[i];
 
-		if (rival->busy || below(rivals, 2) || history->count == LINEAR_OPS_MAX || history->unknown > UNKNOWN_MAX)
+		if (rival->busy || below(rivals, 2) || history->count == LINEAR_OPS_MAX ||
+		    history->unknown > UNKNOWN_MAX)
 			continue;
 		choose_node(sim, rival);
 		if (stack_ready(sim, rival->node))
@@ -279,7 +298,7 @@ rivals_act(struct sim *sim)
 
 /* --- answers ------------------------------------------------------------------------------------------------ */
 
-/* What is answered when the key's history has ended belongs to no other. */
+/* Records an answer. An answer that arrives after its history has ended is ignored. */
 static void
 note_answer(struct sim *sim, struct rival *rival, enum fate fate, uint64_t result)
 {
@@ -299,7 +318,7 @@ note_answer(struct sim *sim, struct rival *rival, enum fate fate, uint64_t resul
 	if (history->bump != stack_clients(sim)->bump)
 		return;
 	if (fate == REFUSED) {
-		op->kind = LINEAR_READ; /* one without an answer says nothing */
+		op->kind = LINEAR_READ; /* the check ignores an unanswered read */
 		op->value = 0;
 	} else if (fate == UNKNOWN) {
 		history->unknown += op->kind != LINEAR_READ;
@@ -336,7 +355,7 @@ check_observed_read(struct sim *sim, struct observer *observer, const struct nat
 		return;
 	if (sim->verbose)
 		stack_print_key(sim, key);
-	sim_fail(sim, "n%u told version %" PRIx64 " of %s, which was not committed", observer->node + 1u, result->version, key);
+	sim_fail(sim, "n%u returned uncommitted version %" PRIx64 " of %s", observer->node + 1u, result->version, key);
 }
 
 void
@@ -353,7 +372,8 @@ rivals_answer(struct sim *sim, void *asker, const struct native_result *result)
 	case OP_STATUS_OK:
 		if (result->op == OP_GET)
 			rival->version = result->version;
-		note_answer(sim, rival, DONE, result->op == OP_GET ? number_of(result->value) : result->op == OP_INCR ? result->number : 1);
+		note_answer(sim, rival, DONE,
+		    result->op == OP_GET ? number_of(result->value) : result->op == OP_INCR ? result->number : 1);
 		break;
 	case OP_STATUS_NOT_FOUND: case OP_STATUS_EXISTS: case OP_STATUS_NOT_STORED:
 		note_answer(sim, rival, DONE, 0);
@@ -366,18 +386,21 @@ rivals_answer(struct sim *sim, void *asker, const struct native_result *result)
 		note_answer(sim, rival, REFUSED, 0);
 		break;
 	default:
-		sim_fail(sim, "key race-%u: %s", rival->number, op_status_name(result->status));
+		sim_fail(sim, "unexpected status for key race-%u: %s", rival->number, op_status_name(result->status));
 	}
 }
 
 enum { NO_ANSWER = UNKNOWN + 1 };
 
-/* An answer of one line. */
+/* Parses a one-line answer. */
 static uint32_t
 parse_line(const char *text, uint64_t *result)
 {
-	static const struct { const char *text; uint64_t result; } answers[] = { { "+OK\r\n", 1 }, { "STORED\r\n", 1 }, { "DELETED\r\n", 1 },
-		{ "$-1\r\n", 0 }, { "END\r\n", 0 }, { "NOT_STORED\r\n", 0 }, { "EXISTS\r\n", 0 }, { "NOT_FOUND\r\n", 0 } };
+	static const struct {
+		const char *text;
+		uint64_t result;
+	} answers[] = { { "+OK\r\n", 1 }, { "STORED\r\n", 1 }, { "DELETED\r\n", 1 }, { "$-1\r\n", 0 }, { "END\r\n", 0 },
+		{ "NOT_STORED\r\n", 0 }, { "EXISTS\r\n", 0 }, { "NOT_FOUND\r\n", 0 } };
 
 	for (uint32_t i = 0; i < sizeof answers / sizeof *answers; i++)
 		if (strcmp(text, answers[i].text) == 0) {
@@ -389,7 +412,7 @@ parse_line(const char *text, uint64_t *result)
 	return text[0] >= '0' && text[0] <= '9' ? DONE : NO_ANSWER;
 }
 
-/* What an answer in text says: enum fate, where SENT is that it is not whole; or NO_ANSWER. */
+/* Parses a text answer. Returns an enum fate (SENT if the answer is incomplete), or NO_ANSWER if it is invalid. */
 static uint32_t
 parse_text(struct rival *rival, uint64_t *result)
 {
@@ -399,7 +422,8 @@ parse_text(struct rival *rival, uint64_t *result)
 	line = strstr(text, "\r\n");
 	if (!line)
 		return SENT;
-	if (text[0] == 'V' || (text[0] == '$' && text[1] != '-')) { /* the value stands in the next line; memcached has another one behind it */
+	if (text[0] == 'V' || (text[0] == '$' && text[1] != '-')) {
+		/* The value is on the next line. memcached adds an END line after it. */
 		sscanf(text, "VALUE %*s %*u %*u %" SCNu64, &rival->version);
 		*result = strtoull(line, NULL, 10);
 		return strstr(line + 2, text[0] == 'V' ? "END\r\n" : "\r\n") ? DONE : SENT;
@@ -417,10 +441,12 @@ read_rival(struct sim *sim, struct rival *rival)
 	uint32_t part, fate;
 
 	if (!pipe || pipe->aborted || pipe->closing) {
-		sim_fail(sim, "n%u broke the connection of a client of race-%u", rival->node + 1u, rival->number);
+		sim_fail(sim, "n%u closed the connection of a client that uses key race-%u", rival->node + 1u,
+		    rival->number);
 		return;
 	}
-	part = pipe_read(stack_pipes(sim, &rival->socket), pipe, rival->in + rival->in_len, RIVAL_INPUT_MAX - 1 - rival->in_len);
+	part = pipe_read(stack_pipes(sim, &rival->socket), pipe, rival->in + rival->in_len,
+	    RIVAL_INPUT_MAX - 1 - rival->in_len);
 	rival->in_len += part;
 	if (rival->guarded) {
 		guarded_read(sim, rival);
@@ -428,7 +454,7 @@ read_rival(struct sim *sim, struct rival *rival)
 	}
 	fate = part > 0 ? parse_text(rival, &result) : SENT;
 	if (fate == NO_ANSWER)
-		sim_fail(sim, "key race-%u: %s", rival->number, (const char *)rival->in);
+		sim_fail(sim, "unexpected answer for key race-%u: %s", rival->number, (const char *)rival->in);
 	else if (fate != SENT)
 		note_answer(sim, rival, fate, result);
 }
@@ -443,7 +469,7 @@ rivals_read(struct sim *sim, uint16_t node)
 			read_rival(sim, &rivals->at[i]);
 }
 
-/* --- one number -------------------------------------------------------------------------------------------------- */
+/* --- counter mode ------------------------------------------------------------------------------------------------ */
 
 enum { COUNTED_KEY = 1000000 };
 
@@ -471,16 +497,18 @@ rivals_sum(struct sim *sim)
 	snprintf(key, sizeof key, "race-%u", COUNTED_KEY);
 	sum = stack_number(sim, key, &whole);
 	if (sim->verbose)
-		printf("%" PRIu64 " increments were acknowledged, %" PRIu64 " may have happened: %" PRIu64 "%s\n", rivals->counted, rivals->unknown, sum,
-		    whole ? "" : ", after all owners in sync had died");
-	/* With so many packets lost, one owner may be all that is in sync. */
+		printf("%" PRIu64 " increments were acknowledged, %" PRIu64 " may have happened: %" PRIu64 "%s\n",
+		    rivals->counted, rivals->unknown, sum, whole ? "" : ", after all owners in sync had died");
+	/* With this much packet loss, the node that died may have been the only in-sync owner. */
 	if (whole && (sum < rivals->counted || sum > rivals->counted + rivals->unknown))
-		sim_fail(sim, "%" PRIu64 " increments were acknowledged and %" PRIu64 " more may have happened, but the sum is %" PRIu64, rivals->counted,
-		    rivals->unknown, sum);
+		sim_fail(sim,
+		    "%" PRIu64 " increments were acknowledged and %" PRIu64
+		    " more may have happened, but the sum is %" PRIu64,
+		    rivals->counted, rivals->unknown, sum);
 	guarded_sum(sim);
 }
 
-/* --- ends ------------------------------------------------------------------------------------------------------- */
+/* --- shutdown --------------------------------------------------------------------------------------------------- */
 
 void
 rivals_node_ends(struct sim *sim, uint16_t node)
@@ -513,12 +541,14 @@ rivals_close(struct sim *sim)
 		struct rival *rival = &rivals->at[i];
 
 		if (rival->busy && stack_ready(sim, rival->node))
-			sim_fail(sim, "n%u never answered an operation on key race-%u", rival->node + 1u, rival->number);
+			sim_fail(sim, "n%u never answered an operation on key race-%u", rival->node + 1u,
+			    rival->number);
 		if (rival->connected && stack_pipe(sim, &rival->socket))
 			stack_pipe(sim, &rival->socket)->dead = true;
 		rival->connected = false;
 	}
 	if (sim->verbose)
-		printf("%" PRIu64 " histories with %" PRIu64 " operations judged, %" PRIu64 " undecided; %" PRIu64 " values read at level one\n", rivals->judged,
-		    rivals->operations, rivals->undecided, rivals->observed);
+		printf("%" PRIu64 " histories with %" PRIu64 " operations checked, %" PRIu64 " undecided; %" PRIu64
+		       " values read at level one\n",
+		    rivals->judged, rivals->operations, rivals->undecided, rivals->observed);
 }

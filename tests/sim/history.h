@@ -1,13 +1,16 @@
 /*
- * history.h - clients that read and write the same few keys at the same time, and whether what they are told can be true.
+ * history.h - clients that contend for a few keys, and the check that their histories are linearizable.
  *
- * Purpose: native, Redis and memcached clients send one operation at a time, often several of them in one moment and to different
- *   nodes: reads, plain writes, writes only where nothing is (SET NX, add) or where nothing has changed (compare and set),
- *   deletions and increments. Each key has a history; when it is long enough, it must be linearizable (linear.h).
- * Levels: native operations have all consistency levels. A read of level one may be answered by a replica with any value that the key has had.
- * Faults: while no node's view of who owns the key changes, and nobody holds the owner for dead, nothing may be lost. Whatever
- *   changes that (judge_bump) ends all histories there, and other keys are next. So runs with faults are held to the same.
- *   An operation that was refused may not have taken effect; one that was not answered, or with "unknown", may have or may yet.
+ * Purpose: a "rival" is a native, Redis or memcached client that sends one operation at a time. Several rivals often
+ *   send at the same moment to different nodes: reads, plain writes, conditional writes (SET NX, add, compare and set),
+ *   deletions and increments. Each key has a history, which is checked for linearizability (linear.h) when it is long
+ *   enough.
+ * Levels: native operations use all consistency levels. A replica may answer a read of level one with any value that
+ *   the key has had.
+ * Faults: no write may be lost as long as no node's view of the key's owners changes and no node considers the owner
+ *   dead. Any such change (judge_bump) ends all histories, and the clients continue with new keys. Runs with faults are
+ *   therefore checked just as strictly. A refused operation must not take effect. An operation with no answer or an
+ *   unknown outcome may have taken effect, or may do so later.
  * Threads: none. Memory: struct rivals.
  */
 #ifndef TESTS_SIM_HISTORY_H
@@ -19,44 +22,44 @@
 
 enum { RIVALS = 6, OBSERVERS = 8, HISTORIES = 2, RIVAL_INPUT_MAX = 512, GUARDED_GROUPS = 3 };
 
-/* What became of one key. */
+/* The operations on one key. */
 struct history {
-	uint32_t number;  /* of the key; 0: there is none */
-	uint64_t bump;    /* the judge's count of changes when it began */
+	uint32_t number;  /* the key is race-<number>; 0 if this entry is unused */
+	uint64_t bump;    /* the count of judge_bump() calls when the history began */
 	struct linear_op ops[LINEAR_OPS_MAX];
 	uint32_t count;
-	uint32_t out;     /* operations that are under way */
-	uint32_t unknown; /* that will never be answered */
+	uint32_t out;     /* operations in flight */
+	uint32_t unknown; /* writes with an unknown outcome */
 };
 
 struct rival {
 	uint8_t service;             /* SERVICE_NATIVE: over UDP, or by the process itself */
 	bool connected, busy;
-	uint16_t node;               /* that was asked last */
+	uint16_t node;               /* the node that got the last request */
 	struct client_socket socket;
-	struct history *history;     /* of the operation under way, */
-	uint32_t number, op;         /* its key, and where it stands there */
-	uint8_t in[RIVAL_INPUT_MAX]; /* answered so far */
+	struct history *history;     /* the history of the operation in flight */
+	uint32_t number, op;         /* that operation's key number and its index in the history */
+	uint8_t in[RIVAL_INPUT_MAX]; /* input received so far */
 	uint32_t in_len;
-	/* What it read last, to be compared: */
-	uint32_t read_number;        /* key */
+	/* The last read, for compare and set: */
+	uint32_t read_number;        /* key number */
 	uint64_t read, version;
 	/* guarded.c */
-	bool guarded;                /* that is what it has asked for */
-	bool watches;                /* WATCH was answered, and the key was `read`: EXEC is next, or under way */
+	bool guarded;                /* the request in flight is a step of a transaction */
+	bool watches;                /* WATCH succeeded and GET returned `read`; EXEC is next or in flight */
 };
 
-/* Somebody who reads the same keys at level one, from any node. What it is told must be committed. */
+/* A client that reads the same keys at level one from any node. It must see only committed values. */
 struct observer {
 	bool busy;
 	uint16_t node;
-	uint32_t number; /* of the key */
+	uint32_t number; /* key number */
 };
 
-/* Transactions of some of them while all count (guarded.c). */
+/* Outcomes of the transactions on one pair of counters, in counter mode (guarded.c). */
 struct guarded {
-	uint64_t done[2], unknown[2]; /* writes to each key that were acknowledged; that may have happened */
-	uint64_t refused;             /* by nil */
+	uint64_t done[2], unknown[2]; /* per key: acknowledged writes, and writes with an unknown outcome */
+	uint64_t refused;             /* transactions whose EXEC returned nil */
 };
 
 struct rivals {
@@ -65,36 +68,39 @@ struct rivals {
 	struct observer observers[OBSERVERS];
 	struct history histories[HISTORIES];
 	uint32_t key_count;
-	uint64_t moment; /* counts calls and answers */
-	uint64_t value;  /* last one that was written */
+	uint64_t moment; /* logical clock: counts calls and answers */
+	uint64_t value;  /* the last value written */
 	uint64_t judged, operations, undecided, observed;
-	/* Instead of all that, they increment one number (rivals_count). */
-	bool counts, transactions; /* transactions: by nothing else */
-	uint64_t counted, unknown; /* increments that were acknowledged; that may have happened */
+	/* Counter mode (rivals_count): the clients increment counters instead of recording histories. */
+	bool counts, transactions; /* transactions: they use only WATCH transactions */
+	uint64_t counted, unknown; /* acknowledged increments, and increments with an unknown outcome */
 	struct guarded guarded[GUARDED_GROUPS];
 };
 
 void rivals_open(struct sim *sim, struct rivals *rivals);
-/* From now on all of them increment the same number, whatever becomes of nodes; or all are Redis clients and count by transactions. */
+/*
+ * Switches to counter mode: all clients increment the same counter, whatever happens to the nodes. With `transactions`,
+ * all of them are Redis clients and count with WATCH transactions.
+ */
 void rivals_count(struct sim *sim, bool transactions);
-/* It is what they were told: no less than was acknowledged, no more than may have happened. */
+/* Checks the counter: it must include all acknowledged increments, plus at most those with an unknown outcome. */
 void rivals_sum(struct sim *sim);
 
-/* guarded.c: the next step of a transaction. The connection is there. */
+/* guarded.c: sends the next step of a transaction. The client must be connected. */
 bool guarded_ask(struct sim *sim, struct rival *rival);
-/* More was answered. */
+/* Handles new input on the connection. */
 void guarded_read(struct sim *sim, struct rival *rival);
 void guarded_node_ends(struct sim *sim, struct rival *rival);
-/* As rivals_sum(). */
+/* Like rivals_sum(), for the counters of the transactions. */
 void guarded_sum(struct sim *sim);
 
-/* Some of them do something. */
+/* Lets a random subset of the clients send an operation. */
 void rivals_act(struct sim *sim);
-/* What a node has answered on connections, and to a native call. */
+/* Handle a node's answers on connections, and the answer to a native call. */
 void rivals_read(struct sim *sim, uint16_t node);
 void rivals_answer(struct sim *sim, void *asker, const struct native_result *result);
 void rivals_node_ends(struct sim *sim, uint16_t node);
-/* All histories end, and all connections do. */
+/* Checks and ends all histories, and closes all connections. */
 void rivals_close(struct sim *sim);
 
 #endif

@@ -1,6 +1,6 @@
 /*
  * Directed scenarios for the in-sync set: stalls and cut links shrink it, and then its last member is lost. Five nodes
- * keep three copies. Clients increment counters all the while, and every acknowledged increment must survive.
+ *   keep three copies. Clients increment counters throughout, and every acknowledged increment must survive.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@ enum { NODES = 5, WRITERS = 30, COUNTERS = 120, STEP_MS = 10 };
 struct counting_client {
 	struct client_socket socket;
 	bool connected, waits;
-	uint32_t counter; /* of the request that waits */
+	uint32_t counter; /* the counter of the pending request */
 };
 
 static struct ledger {
@@ -25,7 +25,7 @@ static struct ledger {
 	uint32_t sent[COUNTERS];
 	uint32_t acknowledged[COUNTERS]; /* the highest value in an answer */
 	uint32_t readable[COUNTERS];     /* a value that clients could read, and that must stay */
-	bool may_be_emptied;             /* a counter may be missing at the end, but must not have an old value */
+	bool may_be_emptied;             /* a counter may be missing at the end, but must not have a stale value */
 } ledger;
 
 /* --- clients ---------------------------------------------------------------------------------------------------- */
@@ -110,7 +110,7 @@ key_of(uint32_t counter)
 	return key;
 }
 
-/* 0 if the node does not have the counter, or is not in sync. */
+/* Returns 0 if the node does not have the counter or is not in sync. */
 static uint32_t
 value_at(uint16_t node, uint32_t counter)
 {
@@ -163,7 +163,10 @@ cut_two_links(bool is_cut)
 	cut_both(0, 3, is_cut);
 }
 
-/* n1 cannot reach two nodes. It is the one to be removed, so that writes go on and its restart loses nothing. */
+/*
+ * n1 cannot reach two nodes. The cluster must remove n1 from the in-sync sets, not the other two, so that writes
+ * continue and a restart of n1 loses nothing.
+ */
 static void
 two_links_then_restart(void)
 {
@@ -180,7 +183,7 @@ two_links_then_restart(void)
 		sim_fail(&sim, "two cut links left %u slots with one node in sync", single);
 }
 
-/* The same, but nobody crashes: n1 is out of reach until its slots have moved. */
+/* The same cuts, but no node crashes: n1 is isolated until its slots have moved. */
 static void
 two_links_then_isolated(void)
 {
@@ -200,7 +203,7 @@ stall_two(void)
 	sim_pause(&sim, 2);
 	write_ms(1100);
 	if (count_slots_with_one_in_sync() == 0)
-		sim_fail(&sim, "two nodes stall, and every slot still has two nodes in sync");
+		sim_fail(&sim, "every slot still has two in-sync nodes although two nodes are stalled");
 }
 
 static void
@@ -235,8 +238,8 @@ restart_during_return(void)
 }
 
 /*
- * Nobody dies, so a value that clients can read must stay, even if its write was not acknowledged. No later write
- * hides it if the owners still differ in the writes that were under way.
+ * No node dies, so a value that clients can read must stay, even if its write was not acknowledged. The clients stop
+ * writing, so that no later write hides a difference between the owners.
  */
 static void
 two_stalls_then_return(void)
@@ -261,7 +264,7 @@ two_stalls_then_return(void)
 	sim_resume(&sim, 2);
 }
 
-/* Writes of level `one` go on with one node. They may be lost with it, but older values must not return. */
+/* Writes of level `one` continue on a single node. They may be lost with it, but older values must not return. */
 static void
 level_one_then_restart(void)
 {
@@ -276,7 +279,7 @@ level_one_then_restart(void)
 	restart(0);
 }
 
-/* A leader of an older release may report a replica as filled for slots that it has never sent. */
+/* A leader of an older release may report a replica as resynced for slots that it never sent. */
 static void
 false_claim(void)
 {

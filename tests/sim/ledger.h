@@ -1,8 +1,9 @@
 /*
- * ledger.h - the writes of keys that have one writer each, and which of their values may still be read.
+ * ledger.h - records the writes to single-writer keys, and decides which values may still be read.
  *
- * Purpose: writes are numbered in the order in which they are sent, and a value begins with its number. An acknowledged
- *   write replaces all earlier ones of its key, except those with an unknown outcome: these may still be under way.
+ * Purpose: writes are numbered in the order in which they are sent, and each value begins with its write's number. An
+ *   acknowledged write supersedes all earlier writes to its key, except those with an unknown outcome, which may still
+ *   be in flight.
  * Threads: none. Memory: the caller's.
  */
 #ifndef TESTS_SIM_LEDGER_H
@@ -16,9 +17,9 @@ struct ledger {
 	struct ledger_write {
 		uint16_t key;
 		uint8_t fate; /* enum fate */
-		uint32_t len; /* of its value; 0: it has none */
+		uint32_t len; /* length of the value, or 0 if the write has none */
 	} writes[LEDGER_WRITES_MAX];
-	uint32_t count;                 /* the last number */
+	uint32_t count;                 /* the number of the last write */
 	uint32_t newest[LEDGER_KEYS];   /* the last acknowledged write that replaced or removed the key's value */
 };
 
@@ -26,12 +27,12 @@ const char *ledger_name(uint16_t key, char name[LEDGER_NAME_SIZE]);
 /* Returns the number of a write that is being sent. `len` is 0, or at least LEDGER_VALUE_MIN. */
 uint32_t ledger_write(struct ledger *ledger, uint16_t key, uint32_t len);
 void ledger_value(const struct ledger *ledger, uint32_t number, uint8_t *value);
-/* The write's fate is known. `replaces`: no earlier value of the key may be read from now on. */
+/* Records a write's outcome. `replaces` means that no earlier value of the key may be read from now on. */
 void ledger_settle(struct ledger *ledger, uint32_t number, enum fate fate, bool replaces);
 
-/* The number of the write that gave the key exactly this value; 0: there is none. */
+/* Returns the number of the write that gave the key exactly this value, or 0 if there is none. */
 uint32_t ledger_find(const struct ledger *ledger, uint16_t key, struct view value);
-/* Whether a write's value may be read by somebody who asked when `newest` was the key's newest acknowledged write. */
+/* Returns whether a read may see write `number`, if `newest` was the last acknowledged write when it was sent. */
 bool ledger_allows(const struct ledger *ledger, uint32_t number, uint32_t newest);
 
 #endif

@@ -10,15 +10,15 @@ enum { STATES_MAX = 1 << 16, BUCKETS = 2 * STATES_MAX };
 struct state {
 	uint64_t done; /* bit i: operation i has taken effect */
 	uint64_t value;
-	uint32_t bucket; /* in the table below */
+	uint32_t bucket; /* index in `buckets` */
 };
 
-/* States that were reached, in this order; and where to find each by its hash: its number + 1. */
+/* The visited states in order of discovery, and a hash table of them. A bucket holds a state's index plus one. */
 static struct state states[STATES_MAX];
 static uint32_t state_count;
 static uint32_t buckets[BUCKETS];
 
-/* False: there is no room for another state. */
+/* Adds a state unless it is already known. Returns false if there is no room for it. */
 static bool
 add_state(uint64_t done, uint64_t value)
 {
@@ -35,7 +35,7 @@ add_state(uint64_t done, uint64_t value)
 	return true;
 }
 
-/* What an operation makes of a value, and what it answers. */
+/* Applies an operation to *value and returns its result. */
 static uint64_t
 apply_op(const struct linear_op *op, uint64_t *value)
 {
@@ -46,7 +46,7 @@ apply_op(const struct linear_op *op, uint64_t *value)
 		return before;
 	case LINEAR_SET:
 		*value = op->value;
-		return op->result; /* it answers the same in any case */
+		return op->result; /* the result does not depend on the old value */
 	case LINEAR_ADD:
 		*value = before ? before : op->value;
 		return before == 0;
@@ -65,7 +65,7 @@ apply_op(const struct linear_op *op, uint64_t *value)
 	}
 }
 
-/* The first answer that is still to be explained; LINEAR_PENDING: none is left. */
+/* Returns the earliest answer time among the operations not in `done`, or LINEAR_PENDING if there is none. */
 static uint64_t
 first_answer(const struct linear_op *ops, uint32_t count, uint64_t done)
 {
@@ -90,7 +90,8 @@ search_order(const struct linear_op *ops, uint32_t count)
 		for (uint32_t i = 0; i < count; i++) {
 			uint64_t value = state.value, result;
 
-			if (state.done >> i & 1 || ops[i].called > before || (ops[i].kind == LINEAR_READ && ops[i].answered == LINEAR_PENDING))
+			if (state.done >> i & 1 || ops[i].called > before ||
+			    (ops[i].kind == LINEAR_READ && ops[i].answered == LINEAR_PENDING))
 				continue;
 			result = apply_op(&ops[i], &value);
 			if (ops[i].answered != LINEAR_PENDING && result != ops[i].result)

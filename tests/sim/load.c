@@ -10,11 +10,11 @@
 #include "tests/sim/stack.h"
 
 enum {
-	RESP_WRITERS = 4, WRITERS = 6, LOADERS = WRITERS + 3, /* the last ones track, the very last with BCAST */
+	RESP_WRITERS = 4, WRITERS = 6, LOADERS = WRITERS + 3, /* the last three use tracking, the last one with BCAST */
 	OWN_KEYS = LEDGER_KEYS / WRITERS,
 	DEPTH_MAX = 128,
 	BUFFER_SIZE = 3 * VALUE_LEN_MAX,
-	SHARD_VALUES = 4, /* of the largest size fit into a shard */
+	SHARD_VALUES = 4, /* values of the largest size that fit into a shard */
 };
 
 enum load_kind { LOAD_HELLO, LOAD_GET, LOAD_SET, LOAD_REPLACE, LOAD_DELETE, LOAD_TOUCH, LOAD_EXPIRE };
@@ -23,7 +23,7 @@ enum load_kind { LOAD_HELLO, LOAD_GET, LOAD_SET, LOAD_REPLACE, LOAD_DELETE, LOAD
 struct load_command {
 	enum load_kind kind;
 	uint16_t key;
-	uint32_t number; /* of the write; for a read, the key's newest acknowledged write when it was sent */
+	uint32_t number; /* a write's number; for a read, the key's newest acknowledged write when it was sent */
 };
 
 struct loader {
@@ -33,7 +33,7 @@ struct loader {
 	uint32_t out_at, out_len, in_len;
 	struct load_command commands[DEPTH_MAX];
 	uint32_t first, count;
-	uint32_t cached[LEDGER_KEYS]; /* the write whose value a tracking client keeps; 0: none */
+	uint32_t cached[LEDGER_KEYS]; /* per key: the write whose value a tracking client has cached, or 0 */
 };
 
 struct load {
@@ -122,7 +122,7 @@ add_command(struct load *load, struct loader *loader, enum load_kind kind, uint1
 	load->bytes += len;
 }
 
-/* Large values come at a rate that turns the caches over about once a second. */
+/* Draws a value length. Large values are limited to a rate that replaces the cache contents about once a second. */
 static uint32_t
 draw_len(struct load *load)
 {
@@ -142,7 +142,7 @@ read_unless_cached(struct load *load, struct loader *loader, uint16_t key)
 		add_command(load, loader, LOAD_GET, key, 0);
 }
 
-/* Commands of one kind on the client's keys in turn, or a mix. */
+/* Adds a pipeline over consecutive keys of the client: either commands of one kind, or a mix. */
 static void
 add_pipeline(struct load *load, struct loader *loader)
 {
@@ -228,7 +228,7 @@ line_len(struct view in)
 	return end ? (uint32_t)(end - in.data) + 1 : 0;
 }
 
-/* The length of a whole answer, or 0 if more has to come. *value is its last string. */
+/* Returns the length of the next answer, or 0 if it is incomplete. Sets *value to its last string. */
 static uint32_t
 parse_resp(struct view in, struct view *value)
 {
@@ -270,7 +270,7 @@ static void
 check_value(struct load *load, const char *who, uint16_t key, uint32_t number, uint32_t newest)
 {
 	if (!ledger_allows(&load->ledger, number, newest))
-		sim_fail(load->sim, "%s has the value of write %u (fate %u) under key load-%u, though write %u was "
+		sim_fail(load->sim, "%s has the value of write %u (fate %u) for key load-%u, although write %u was "
 		    "acknowledged", who, number, load->ledger.writes[number].fate, key, newest);
 }
 
@@ -290,8 +290,8 @@ check_read(struct load *load, struct loader *loader, const struct load_command *
 static void
 check_write_answer(struct load *load, const struct load_command *command, struct view text)
 {
-	bool found = starts_with(text, "+OK") || starts_with(text, ":1") || starts_with(text, "STORED") || starts_with(text, "DELETED") ||
-	    starts_with(text, "TOUCHED");
+	bool found = starts_with(text, "+OK") || starts_with(text, ":1") || starts_with(text, "STORED") ||
+		     starts_with(text, "DELETED") || starts_with(text, "TOUCHED");
 	bool missed = starts_with(text, "$-1") || starts_with(text, ":0") || starts_with(text, "NOT_STORED") ||
 	    starts_with(text, "NOT_FOUND");
 	enum fate fate = judge_fate(text);
@@ -305,12 +305,12 @@ check_write_answer(struct load *load, const struct load_command *command, struct
 	} else if (starts_with(text, "-OOM") || starts_with(text, "SERVER_ERROR out of memory")) {
 		ledger_settle(&load->ledger, command->number, REFUSED, false);
 	} else {
-		sim_fail(load->sim, "a write to load-%u was answered by %.*s", command->key, (int)line_len(text),
-		    text.data);
+		sim_fail(load->sim, "a write to load-%u got the unexpected answer %.*s", command->key,
+		    (int)line_len(text), text.data);
 	}
 }
 
-/* A push must name its keys, because this load never flushes. */
+/* An invalidation must name its keys, because these clients never flush. */
 static void
 handle_invalidation(struct load *load, struct loader *loader, struct view push)
 {
@@ -339,7 +339,7 @@ check_answer(struct load *load, struct loader *loader, struct view text, struct 
 		return;
 	}
 	if (loader->count == 0) {
-		sim_fail(load->sim, "an answer to no command: %.*s", (int)line_len(text), text.data);
+		sim_fail(load->sim, "an answer arrived with no command pending: %.*s", (int)line_len(text), text.data);
 		return;
 	}
 	if (command->kind == LOAD_GET)
@@ -347,7 +347,7 @@ check_answer(struct load *load, struct loader *loader, struct view text, struct 
 	else if (command->kind != LOAD_HELLO)
 		check_write_answer(load, command, text);
 	else if (starts_with(text, "-"))
-		sim_fail(load->sim, "a client cannot track: %.*s", (int)line_len(text), text.data);
+		sim_fail(load->sim, "a client could not enable tracking: %.*s", (int)line_len(text), text.data);
 	loader->first = (loader->first + 1) % DEPTH_MAX;
 	loader->count--;
 }
@@ -370,7 +370,7 @@ check_input(struct load *load, struct loader *loader)
 	memmove(loader->in, loader->in + at, loader->in_len);
 }
 
-/* Unanswered writes may have happened, and a client without a connection drops its cache. */
+/* The outcome of unanswered writes is unknown, and a disconnected client drops its cache. */
 static void
 disconnect_loader(struct load *load, struct loader *loader)
 {
@@ -397,7 +397,7 @@ load_read(struct load *load, uint16_t node)
 			continue;
 		}
 		if (!pipe || pipe->aborted || pipe->closing) {
-			sim_fail(load->sim, "n%u ended the connection of client %td", node + 1u, loader - load->at);
+			sim_fail(load->sim, "n%u closed the connection of client %td", node + 1u, loader - load->at);
 			return;
 		}
 		while (pipe->out.len > 0 && (part = pipe_read(stack_pipes(load->sim, &loader->socket), pipe,
@@ -417,7 +417,7 @@ load_node_ends(struct load *load, uint16_t node)
 			disconnect_loader(load, loader);
 }
 
-/* --- in the end -------------------------------------------------------------------------------------------- */
+/* --- final checks ------------------------------------------------------------------------------------------ */
 
 static uint32_t
 count_unanswered(const struct load *load)

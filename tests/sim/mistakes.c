@@ -1,6 +1,7 @@
 /*
- * Faults that cost other systems acknowledged writes, each as a scenario: five nodes with stores, three copies, and native, Redis and memcached
- * clients all the while. What clients are told must have an order (history.h), and stack_verify() compares all owners in the end.
+ * One scenario for each fault that has made other systems lose acknowledged writes. Five nodes with stores keep three
+ *   copies, while native, Redis and memcached clients send requests. The histories must be linearizable (history.h),
+ *   and stack_verify() compares all owners at the end.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +17,7 @@
 
 enum { NODES = 5 };
 
-/* A leader that drops a silent replica by itself, and then dies, leaves the others with less than it acknowledged. */
+/* If a leader dropped an unreachable replica on its own and then died, the others would lack acknowledged writes. */
 static void
 silent_replica(void)
 {
@@ -28,7 +29,7 @@ silent_replica(void)
 	restart(0);
 }
 
-/* What was read must not disappear: the leader's packets are slow, so most writes are under way when it dies. */
+/* A value that was read must not disappear. The network is slow, so most writes are in flight when the leader dies. */
 static void
 uncommitted_read(void)
 {
@@ -42,7 +43,7 @@ uncommitted_read(void)
 	crash(1);
 }
 
-/* A leader is stopped in the middle of its work, and goes on as if nothing had been. */
+/* A leader is paused in the middle of its work, and then resumes without knowing it. */
 static void
 paused_leader(void)
 {
@@ -54,7 +55,7 @@ paused_leader(void)
 	}
 }
 
-/* Replicas differ in what was under way when their leader died. So must not be what the next leader leaves. */
+/* Replicas differ in the writes that were in flight when their leader died. The next leader must make them equal. */
 static void
 two_leaders(void)
 {
@@ -70,7 +71,7 @@ two_leaders(void)
 	crash(2);
 }
 
-/* An owner that is being filled is not in sync, whatever it has already. */
+/* An owner is not in sync during its resync, however much data it already has. */
 static void
 killed_while_filling(void)
 {
@@ -86,7 +87,7 @@ killed_while_filling(void)
 	}
 }
 
-/* A node that is back before anybody missed it has nothing. */
+/* A node that restarts before its failure is detected has still lost all its data. */
 static void
 quick_restart(void)
 {
@@ -100,7 +101,7 @@ quick_restart(void)
 	}
 }
 
-/* Nodes come, leave and take another replication factor during a partition; then packets of old epochs arrive. */
+/* During a partition, nodes join, leave and change the replication factor. Then packets from old epochs arrive. */
 static void
 overlapping_changes(void)
 {
@@ -116,7 +117,7 @@ overlapping_changes(void)
 	run_ms(2000);
 }
 
-/* Every third packet is lost while nodes die: clients repeat, and nothing is counted twice. */
+/* Every third packet is lost while nodes die. Clients retry, and no write may be applied twice. */
 static void
 repeated_writes(void)
 {
@@ -133,7 +134,10 @@ repeated_writes(void)
 	sim.network.loss = sim.network.duplicate = 0;
 }
 
-/* Clients of all protocols increment one number, while packets are lost and leaders die: the sum is right. One of three copies is always left. */
+/*
+ * Clients of all protocols increment one counter while packets are lost and leaders die. The sum must be correct. One
+ * of the three copies always survives.
+ */
 static void
 counted_twice(void)
 {
@@ -147,7 +151,7 @@ counted_twice(void)
 	sim.network.loss = 0;
 }
 
-/* The same with transactions, on a slow network: many of them are under way when their leader dies, and are asked for again. */
+/* The same with transactions on a slow network. Many are in flight when their leader dies, and are retried. */
 static void
 executed_twice(void)
 {
@@ -170,7 +174,7 @@ one_way(void)
 	cut(0, 1, false);
 }
 
-/* Others are filled under load while packets are lost, and it ends. */
+/* Nodes are resynced under load while packets are lost. Each resync must finish. */
 static void
 filled_under_load(void)
 {
@@ -183,7 +187,7 @@ filled_under_load(void)
 	}
 }
 
-/* For nearly as long as a lease lasts, a node hears nobody, and all hear it. */
+/* For almost the length of a lease, the node receives no packets but can still send. */
 static void
 cut_inbound_briefly(uint16_t node)
 {
@@ -197,7 +201,9 @@ cut_inbound_briefly(uint16_t node)
 	run_ms(10);
 }
 
-/* A node that was away gets the lead back, while those that led hear of it late. Their clients may not be told what is over. */
+/*
+ * A node returns and takes its slots back, but the previous leaders learn this late. They must not serve stale values.
+ */
 static void
 late_news(void)
 {
@@ -210,7 +216,7 @@ late_news(void)
 	}
 }
 
-/* A node that leads slots is drained, and hears late that others lead them now. */
+/* A leader is drained, and learns late that other nodes now lead its slots. */
 static void
 late_leaver(void)
 {
@@ -227,7 +233,7 @@ late_leaver(void)
 	}
 }
 
-/* A link is cut while a node is filled over it, so that the next fill begins with packets of this one still under way. */
+/* A link is cut during a resync, so that the next resync starts while packets of the first are still in flight. */
 static void
 broken_fill(void)
 {
@@ -245,7 +251,10 @@ broken_fill(void)
 	}
 }
 
-/* Most nodes restart while the others are cut off: what these have is older than what was lost with the last owners in sync. */
+/*
+ * Most nodes restart while the others are cut off. The data on the others is older than the data that was lost with the
+ * last in-sync owners.
+ */
 static void
 emptied_slots(void)
 {
@@ -262,8 +271,8 @@ emptied_slots(void)
 }
 
 /*
- * A leader's last writes reach one replica only. The leader dies, and this replica is cut off, so the others go on without these writes. When it is back it has something
- * that nobody else knows of.
+ * A leader's last writes reach only one replica. The leader dies and this replica is cut off, so the others continue
+ * without these writes. When the replica returns, it has writes that no other node knows.
  */
 static void
 lone_write(void)
@@ -287,18 +296,18 @@ lone_write(void)
 	}
 }
 
-/* A replica does not have what its leaders have, for whatever reason. They find it, and mend it while clients write. */
+/* A replica's data is damaged. Anti-entropy must find and repair the differences while clients write. */
 static void
 damaged_replica(void)
 {
 	for (uint16_t i = 0; i < 2 && !sim.failure[0]; i++) {
-		for (int tries = 0; tries < 20 && stack_damage(&sim, i) < 10; tries++) /* it is filled yet */
+		for (int tries = 0; tries < 20 && stack_damage(&sim, i) < 10; tries++) /* it may still be resyncing */
 			run_ms(500);
 		run_ms(15000);
 	}
 }
 
-/* Each key is on one node. Nodes come and go under load, some at the same time, and nothing is lost. */
+/* Each key is on one node. Nodes join and drain under load, some at the same time, and nothing may be lost. */
 static void
 single_copies(void)
 {
@@ -316,7 +325,10 @@ single_copies(void)
 	run_ms(3000);
 }
 
-/* A leader dies while long transactions are on their way to its replicas. On a slow network it has sent some of them twice by then. */
+/*
+ * A leader dies while long transactions are in flight to its replicas. On a slow network it has already sent some of
+ * them twice.
+ */
 static void
 torn_transaction(void)
 {
@@ -326,7 +338,8 @@ torn_transaction(void)
 	run_ms(3000);
 	for (uint32_t round = 0; round < 12 && !sim.failure[0]; round++) {
 		sim.network.delay_min_ns = sim.network.delay_max_ns = (round % 4 < 2 ? 1 : 12) * NS_PER_MS;
-		heavy_pair_send(&sim, &pair, round, 3, round % 2 ? 230000 : 30000); /* longer than any message; longer than a usual one */
+		/* The value is either longer than any message, or longer than a typical one. */
+		heavy_pair_send(&sim, &pair, round, 3, round % 2 ? 230000 : 30000);
 		heavy_pair_watch(&sim, &pair, 1 + prng_below(&sim.prng, round % 4 < 2 ? 60 : 600));
 		crash(pair.leader);
 		heavy_pair_watch(&sim, &pair, 1000);
@@ -338,8 +351,8 @@ torn_transaction(void)
 }
 
 /*
- * A leader does not hear that its changes have arrived, sends them again over a slow cable, and dies halfway. Replicas remember the outcomes of all these writes, so
- * they may not go back to the values of the first ones.
+ * A leader misses the acknowledgements of its changes, sends the changes again over a slow link, and dies halfway. The
+ * replicas remember the outcomes of all these writes, so they must not go back to the values of the first ones.
  */
 static void
 repeated_changes(void)
@@ -367,7 +380,10 @@ repeated_changes(void)
 		sim_fail(&sim, "no transaction reached a replica");
 }
 
-/* Nodes whose clocks are an hour ahead flush. One with a right clock is filled with nothing, and then leads. Its replicas must not hide its writes. */
+/*
+ * Nodes whose clocks are an hour ahead execute a flush. A node with a correct clock is resynced with no items and then
+ * becomes a leader. The flush must not hide its writes on its replicas.
+ */
 static void
 flushed_before(void)
 {
@@ -386,7 +402,7 @@ flushed_before(void)
 	heavy_write_at(&sim, 3, "");
 }
 
-/* Whether a node leads slots, and no copy is missing. */
+/* Returns whether the node leads any slot and no slot is under-replicated. */
 static bool
 is_resynced(uint16_t node)
 {
@@ -399,7 +415,10 @@ is_resynced(uint16_t node)
 	return leads && (!ring->table.copied || equal_missing(&ring->table) == 0);
 }
 
-/* Clients send each node twice as much as its cable to the others carries. A fourth node joins, and is filled all the same. */
+/*
+ * Clients send each node twice as much as its link to the others can carry. A fourth node joins, and its resync must
+ * still finish.
+ */
 static void
 flooded(void)
 {
@@ -420,14 +439,15 @@ flooded(void)
 	for (; ms < TIMEOUT_MS && !is_resynced(3); ms += 100)
 		heavy_flood_run(&sim, &flood, 100);
 	if (ms == TIMEOUT_MS)
-		sim_fail(&sim, "n4 is not filled after %" PRIu64 " ms", ms);
+		sim_fail(&sim, "the resync of n4 has not finished after %" PRIu64 " ms", ms);
 	heavy_flood_close(&sim, &flood);
 	if (getenv("SCENARIO"))
-		printf("filled after %" PRIu64 " ms; %" PRIu64 " writes acknowledged, %" PRIu64 " refused\n", ms, flood.acknowledged, flood.refused);
+		printf("resynced after %" PRIu64 " ms; %" PRIu64 " writes acknowledged, %" PRIu64 " refused\n", ms,
+		    flood.acknowledged, flood.refused);
 	sim.network.bytes_per_s = 0;
 }
 
-/* Everything works again. Clients go on for so long. */
+/* Removes all faults, then lets the clients continue for `ms`. */
 static void
 heal(uint64_t ms)
 {
@@ -441,9 +461,13 @@ heal(uint64_t ms)
 	run_ms(ms);
 }
 
-struct scenario { const char *name; void (*run)(void); bool single; /* one owner a slot, and three nodes at first */ };
+struct scenario {
+	const char *name;
+	void (*run)(void);
+	bool single; /* one owner per slot, and three nodes at the start */
+};
 
-/* Whether clients increment one number, and do nothing else. */
+/* Returns whether the clients only increment counters. */
 static bool
 is_counting(const struct scenario *scenario)
 {
@@ -483,15 +507,30 @@ bool
 mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
 	static const struct scenario all[] = {
-		{ "silent replica", silent_replica, false }, { "uncommitted read", uncommitted_read, false }, { "paused leader", paused_leader, false },
-		{ "two leaders", two_leaders, false }, { "killed while filling", killed_while_filling, false }, { "quick restart", quick_restart, false },
-		{ "overlapping changes", overlapping_changes, false }, { "repeated writes", repeated_writes, false }, { "counted twice", counted_twice, false },
-		{ "executed twice", executed_twice, false }, { "one way", one_way, false },
-		{ "filled under load", filled_under_load, false }, { "late news", late_news, false }, { "late leaver", late_leaver, false },
-		{ "broken fill", broken_fill, false }, { "emptied slots", emptied_slots, false },
-		{ "damaged replica", damaged_replica, false }, { "lone write", lone_write, false },
-		{ "single copies", single_copies, true }, { "torn transaction", torn_transaction, false }, { "repeated changes", repeated_changes, false },
-		{ "flooded", flooded, false }, { "flooded single copies", flooded, true }, { "flushed before", flushed_before, false },
+		{ "silent replica", silent_replica, false },
+		{ "uncommitted read", uncommitted_read, false },
+		{ "paused leader", paused_leader, false },
+		{ "two leaders", two_leaders, false },
+		{ "killed while filling", killed_while_filling, false },
+		{ "quick restart", quick_restart, false },
+		{ "overlapping changes", overlapping_changes, false },
+		{ "repeated writes", repeated_writes, false },
+		{ "counted twice", counted_twice, false },
+		{ "executed twice", executed_twice, false },
+		{ "one way", one_way, false },
+		{ "filled under load", filled_under_load, false },
+		{ "late news", late_news, false },
+		{ "late leaver", late_leaver, false },
+		{ "broken fill", broken_fill, false },
+		{ "emptied slots", emptied_slots, false },
+		{ "damaged replica", damaged_replica, false },
+		{ "lone write", lone_write, false },
+		{ "single copies", single_copies, true },
+		{ "torn transaction", torn_transaction, false },
+		{ "repeated changes", repeated_changes, false },
+		{ "flooded", flooded, false },
+		{ "flooded single copies", flooded, true },
+		{ "flushed before", flushed_before, false },
 	};
 	const char *only = getenv("SCENARIO"); /* a name from the list, or "writes" */
 	bool good = (only && strcmp(only, "writes") != 0) || drills_writes_run(seed, mutation, failure, size);
@@ -509,7 +548,8 @@ mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 bool
 counts_run(uint64_t seed, uint32_t mutation, bool verbose, char *failure, size_t size)
 {
-	static const struct scenario all[] = { { "counted twice", counted_twice, false }, { "executed twice", executed_twice, false } };
+	static const struct scenario all[] = { { "counted twice", counted_twice, false },
+		{ "executed twice", executed_twice, false } };
 	const struct scenario *one = &all[seed % 64 == 63]; /* transactions take ten times as long */
 	bool good = run_scenario(one, seed, mutation, verbose);
 

@@ -7,12 +7,12 @@
 
 enum {
 	STAGED_MAX = 4096,
-	SMALL_ITEMS_MAX = 1024, SMALL_TABLES_BYTES = 1 << 20, BALLAST_LEN = 8000, /* of a shard that is to fill up */
+	SMALL_ITEMS_MAX = 1024, SMALL_TABLES_BYTES = 1 << 20, BALLAST_LEN = 8000, /* for shards that must fill up */
 	PACKETS_MAX = 128, /* in one round of the core */
-	ROUNDS_MAX = 256,  /* of a thread that always finds work, before time has to pass */
+	ROUNDS_MAX = 256,  /* rounds that a busy thread may run before simulated time must advance */
 };
 
-/* A worker has a round this often, if the process runs at all: its shard has work of its own. */
+/* While the process runs, each worker gets a round at least this often, for its shard's background work. */
 #define IDLE_ROUND_NS (5 * NS_PER_MS)
 
 static struct process *running;
@@ -31,7 +31,7 @@ __wrap_store_fence(struct store *store, const struct slot_set *slots)
 
 /* --- start and stop ---------------------------------------------------------------------------------------- */
 
-/* A store refuses a budget that is small beside its tables, so the rest is taken by an item that is never published. */
+/* A store rejects a memory budget that is small relative to its tables, so unpublished items use up the excess. */
 static void
 limit_room(struct shard *shard, struct now now, uint64_t bytes)
 {
@@ -216,7 +216,7 @@ is_in_round(const struct process *process, uint32_t index)
 	return index < process->workers.count && process->workers.at[index]->step != WORKER_BEGIN;
 }
 
-/* When a thread can make its next step, by the node's clock. */
+/* Returns the time at which a thread can make its next step, by the node's clock. */
 static uint64_t
 ready_ns(struct process *process, uint32_t index)
 {
@@ -272,7 +272,7 @@ begin_stall(struct process *process, uint32_t index, uint64_t now_ns)
 		printf("%10.3f n%u thread %u of %u%s stalls for %.3f s%s\n", (double)sim->now_ns / 1e9,
 		    process->node + 1u, index, process_thread_count(process),
 		    runs_core(process, index) ? " (core)" : "", (double)thread->stall_ns / 1e9,
-		    thread->stall_process ? ", and all others do" : "");
+		    thread->stall_process ? ", with all other threads" : "");
 	for (uint32_t i = 0; i < process_thread_count(process); i++)
 		if (i == index || thread->stall_process)
 			suspend_thread(process, process_thread(process, i), now_ns, thread->stall_ns);
@@ -283,7 +283,7 @@ begin_stall(struct process *process, uint32_t index, uint64_t now_ns)
 	thread->stall_ns = 0;
 }
 
-/* One of some hundred busy rounds is followed by a sleep, and one of some thousand by a longer one. */
+/* One busy round in a few hundred is followed by a sleep, and one in a few thousand by a longer sleep. */
 static void
 draw_pause(struct process *process, uint32_t index, uint64_t now_ns)
 {
@@ -309,7 +309,7 @@ step_worker(struct process *process, uint32_t index, struct now now, uint64_t no
 		draw_pause(process, index, now_ns);
 }
 
-/* False: the thread has ended a round, or stalls. */
+/* Runs one step of a thread. Returns false if the thread has ended a round or stalls. */
 static bool
 step_thread(struct process *process, uint32_t index, struct now node_now)
 {
@@ -362,7 +362,7 @@ process_run(struct process *process, const struct cluster_event *event)
 			if (ready_ns(process, i) <= now.mono_ns)
 				ready[count++] = i;
 		index = count > 0 ? ready[prng_below(process->config.prng, count)] : 0;
-		/* A thread mostly ends its round before another one runs. */
+		/* A thread usually finishes its round before another one runs. */
 		while (count > 0 && step_thread(process, index, now) && prng_below(process->config.prng, 16) > 0)
 			;
 	} while (count > 0 && !sim->failure[0]);

@@ -1,11 +1,11 @@
 /*
- * process.h - a simulated slipringd: workers, the daemon's own logic (node/logic.h), and which thread runs when.
+ * process.h - a simulated slipringd: workers, the daemon's own logic (node/logic.h), and a thread scheduler.
  *
- * Purpose: carries out the logic's actions on the simulated network and mailboxes, as app/slipringd/core does on real
+ * Purpose: executes the logic's actions on the simulated network and mailboxes, as app/slipringd/core does on real
  *   ones. The core is a thread, or worker 0 hosts it. The seed decides which thread makes the next step, so rounds
- *   overlap as they do on several CPUs. A thread sleeps when it has nothing to do, and only what wakes it in the daemon
- *   wakes it here.
- * Not simulated: two threads inside one step (`make race` has these), the log, and the disk.
+ *   overlap as they do on several CPUs. An idle thread sleeps, and is woken only by the events that wake it in the
+ *   daemon.
+ * Not simulated: two threads inside one step (`make race` covers that), the log, and the disk.
  * Threads: none. Memory: from process_start() to process_stop().
  */
 #ifndef TESTS_SIM_PROCESS_H
@@ -17,7 +17,7 @@
 
 enum { PROCESS_COMMANDS_MAX = 16 };
 
-/* A stall up to this length makes no answer late. */
+/* A stall of up to this length does not make any answer late. */
 #define PAUSE_SHORT_NS (20 * NS_PER_MS)
 
 struct process;
@@ -26,12 +26,12 @@ struct process_config {
 	uint32_t worker_count;
 	bool hosted;          /* worker 0 runs the core */
 	bool connections;     /* clients connect, and may cache keys */
-	uint64_t shard_bytes; /* for the items of each worker; 0: more than a run writes */
-	struct prng *prng;    /* decides on the order of threads */
+	uint64_t shard_bytes; /* item memory per worker, or 0 for more than any run writes */
+	struct prng *prng;    /* decides the order of threads */
 	/* As in struct workers; the context is the struct sim. */
 	void (*on_reply)(void *context, uint32_t node, const struct reply *reply);
 	void (*on_home)(void *context, uint32_t node, struct mail *mail);
-	/* Workers have got another table or lease. */
+	/* The core has published a new table or lease to the workers. */
 	void (*on_published)(struct process *process, const struct node_action *action);
 	/* The items of these slots are about to be dropped. */
 	void (*on_fence)(struct process *process, const struct slot_set *slots);
@@ -50,16 +50,17 @@ struct process {
 	uint64_t core_due_ns;      /* by the node's clock */
 	struct cluster_event commands[PROCESS_COMMANDS_MAX];
 	uint32_t command_count;
-	uint64_t pause_ns;         /* the caller's: now and then a worker sleeps for up to this long, whatever comes */
+	/* set by the caller: a worker occasionally sleeps this long at most, even with work */
+	uint64_t pause_ns;
 	uint64_t long_stall_end_ns;         /* end of the last stall or pause that was longer than PAUSE_SHORT_NS */
 };
 
 void process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config);
 void process_stop(struct process *process);
 
-/* Lets all threads run until none has anything to do now. The event is a command for the core, or CLUSTER_TICK. */
+/* Runs all threads until none is ready. The event is a command for the core, or CLUSTER_TICK. */
 void process_run(struct process *process, const struct cluster_event *event);
-/* When it must run again, by the node's clock. */
+/* Returns the time at which the process must run again, by the node's clock. */
 uint64_t process_deadline(struct process *process);
 
 /* The workers are threads 0 to worker_count - 1. The core is the next one, unless it is hosted. */

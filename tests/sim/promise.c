@@ -1,7 +1,7 @@
 /*
- * The cluster's promise, with whole nodes and three copies of each key. Threads stall and links are cut, in any
- * number. Nodes are killed or stopped, but only one until all copies are complete again. Then no slot may be declared
- * empty, and no acknowledged write may be lost.
+ * Checks the cluster's guarantee with whole nodes and three copies of each key. Any number of threads stall and any
+ *   number of links are cut. Nodes are killed or stopped, but only one at a time, until all slots are fully replicated
+ *   again. Under these faults no slot may be declared empty, and no acknowledged write may be lost.
  */
 #include <stdio.h>
 
@@ -16,14 +16,14 @@ enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000 };
 #define STEP_NS (20 * NS_PER_MS)
 
 struct faults {
-	uint64_t stall_gap_ns;            /* mean times between faults of a kind; 0: there are none */
+	uint64_t stall_gap_ns;            /* mean time between faults of each kind, or 0 for none */
 	uint64_t cut_gap_ns, restart_gap_ns;
-	uint64_t cut_until_ns[NODES_MAX]; /* by node: its links work again then */
-	uint16_t victim;                  /* the node that is being restarted; SIM_NOBODY: none is */
-	uint64_t end_ns, start_ns;        /* its process ends then at the latest; the next one starts then */
+	uint64_t cut_until_ns[NODES_MAX]; /* per node: when its links are restored */
+	uint16_t victim;                  /* the node that is being restarted, or SIM_NOBODY */
+	uint64_t end_ns, start_ns;        /* when its process ends at the latest, and when the next one starts */
 };
 
-/* All nodes run, and all know a table in which these processes have all their copies. */
+/* Returns whether all nodes run and have the newest table, in which their current processes are all in sync. */
 static bool
 is_complete(const struct sim *sim)
 {
@@ -44,7 +44,7 @@ await_complete(struct sim *sim)
 {
 	for (uint32_t ms = 0; !is_complete(sim) && !sim->failure[0]; ms += 50) {
 		if (ms >= COMPLETE_MS_MAX)
-			sim_fail(sim, "copies are not complete after %u ms without faults", ms);
+			sim_fail(sim, "slots are still under-replicated after %u ms without faults", ms);
 		sim_run(sim, sim->now_ns + 50 * NS_PER_MS);
 	}
 }
@@ -64,7 +64,7 @@ narrate(const struct sim *sim, uint16_t node, const char *what)
 
 /* --- links ------------------------------------------------------------------------------------------------- */
 
-/* `others`: a bit for each node. `ways`: bit 0 is what the node sends, and bit 1 what it receives. */
+/* `others` has a bit for each node to cut off. In `ways`, bit 0 cuts the node's output and bit 1 its input. */
 static void
 set_links(struct sim *sim, uint16_t node, uint64_t others, uint64_t ways)
 {
@@ -85,7 +85,7 @@ change_links(struct sim *sim, struct faults *faults)
 	for (uint16_t i = 0; i < sim->node_count; i++) {
 		if (faults->cut_until_ns[i] == 0 || sim->now_ns < faults->cut_until_ns[i])
 			continue;
-		narrate(sim, i, "has its links again");
+		narrate(sim, i, "has its links restored");
 		faults->cut_until_ns[i] = 0;
 		set_links(sim, i, 0, 0);
 	}
@@ -98,7 +98,7 @@ change_links(struct sim *sim, struct faults *faults)
 
 /* --- restarts ---------------------------------------------------------------------------------------------- */
 
-/* By SIGKILL or by SIGTERM. */
+/* Chooses a node to stop, as if by SIGKILL or by SIGTERM. */
 static void
 begin_restart(struct sim *sim, struct faults *faults)
 {
@@ -112,8 +112,8 @@ begin_restart(struct sim *sim, struct faults *faults)
 }
 
 /*
- * Whether a write of level `one` or a flush has left keys on this node alone, or is about to. The promise does not
- * cover its end then. Only the clients of stack_open_clients() send such requests.
+ * Returns whether a write of level `one` or a flush has left keys only on this node, or is about to. The guarantee then
+ * does not cover the loss of the node. Only the clients of stack_open_clients() send such requests.
  */
 static bool
 has_only_copy(const struct sim *sim, uint16_t node)
@@ -162,7 +162,7 @@ check_no_slot_emptied(struct sim *sim)
 {
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (sim->nodes[i].up && sim->nodes[i].cluster.authority.slots_emptied > 0)
-			sim_fail(sim, "n%u counts %u slots as emptied, though only one node was restarted", i + 1u,
+			sim_fail(sim, "n%u counts %u slots as emptied, although only one node was restarted", i + 1u,
 			    (unsigned)sim->nodes[i].cluster.authority.slots_emptied);
 }
 

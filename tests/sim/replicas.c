@@ -12,39 +12,39 @@ enum { SLOTS = 24, NODES_MAX = 32, SLOT_STEP = SLOT_COUNT / SLOTS };
 #define WORK_NS (5 * NS_PER_MS)
 #define SILENT_NS (250 * NS_PER_MS)
 
-/* A slot's data at a node. */
+/* The state of one slot on one node. */
 struct slot_state {
-	uint64_t number;    /* last write that it has: epoch in which the slot began empty << 32, and writes since */
-	uint64_t committed; /* leader: last one that all replicas have */
-	bool complete;         /* it has everything, as far as it knows */
-	bool own;           /* it leads the slot, and answers */
-	bool led;           /* it leads it by the table in force */
-	uint64_t ready_ns;  /* no older lease is left then */
-	uint16_t former;    /* who led it before; SIM_NOBODY: not known */
+	uint64_t number;    /* its last write: (epoch in which the slot started empty) << 32, plus the writes since */
+	uint64_t committed; /* on the leader: the last write that all replicas have */
+	bool complete;      /* the node believes that it has all data */
+	bool own;           /* the node has finished its takeover and serves the slot */
+	bool led;           /* the node is the leader in its current table */
+	uint64_t ready_ns;  /* when all older leases have expired */
+	uint16_t former;    /* the previous leader, or SIM_NOBODY if unknown */
 };
 
 struct node_state {
 	uint64_t boot, epoch, worked_ns;
-	uint32_t in_sync_removals;             /* how often this life lost marks */
+	uint32_t in_sync_removals;     /* how often this process instance was removed from in-sync sets */
 	struct slot_state slots[SLOTS];
-	/* about others, in this epoch */
-	uint64_t missed_ns[NODES_MAX]; /* it does not have what it must have since then; 0: it has */
-	uint64_t resync_ns[NODES_MAX];   /* it will be filled then */
+	/* state about each other node, reset in every epoch */
+	uint64_t missed_ns[NODES_MAX]; /* since when it has been missing writes, or 0 */
+	uint64_t resync_ns[NODES_MAX]; /* when its resync will finish */
 	uint8_t claims[NODES_MAX];     /* enum cluster_claim */
-	bool resynced[NODES_MAX];        /* it was reported as filled */
-	bool unfreezes;                /* it has a write of level `one` for a frozen slot */
-	bool needs_resync[NODES_MAX];         /* it is an owner of slots that this node leads, and not in sync */
+	bool resynced[NODES_MAX];      /* it was reported as resynced */
+	bool unfreezes;                /* this node has a write of level `one` for a frozen slot */
+	bool needs_resync[NODES_MAX];  /* it owns slots that this node leads, and is not in sync */
 };
 
-/* A leader reported a replica as filled. */
+/* A leader's report that a replica is resynced. */
 struct resync { uint64_t epoch, boot; uint16_t leader, replica; };
 
 struct replicas {
 	struct node_state holders[NODES_MAX];
-	uint64_t acknowledged[SLOTS]; /* last write that a client was told of */
-	uint64_t acknowledged_ns[SLOTS]; /* when that was */
-	uint64_t emptied[SLOTS];      /* epoch in which the slot lost its data last */
-	uint32_t losses;              /* how often a slot did, after its first table */
+	uint64_t acknowledged[SLOTS]; /* the last write acknowledged to a client */
+	uint64_t acknowledged_ns[SLOTS]; /* the time of that acknowledgement */
+	uint64_t emptied[SLOTS];      /* the last epoch in which the slot lost its data */
+	uint32_t losses;              /* how often a slot lost its data, not counting the first table */
 	struct resync *resyncs;
 	size_t resync_count, resync_size;
 	struct ring_table table;
@@ -92,14 +92,15 @@ epoch_of(const struct sim *sim, uint64_t epoch)
 	return NULL;
 }
 
-/* The node at a rank, when the table means its present life; SIM_NOBODY: another life, or nobody. */
+/* Returns the owner at a rank, or SIM_NOBODY if there is none or the table lists a process instance that has ended. */
 static uint16_t
 node_at(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, unsigned rank)
 {
 	uint16_t position = rank < ring_places(table->table, slot) ? table->table->owners[rank][slot] : RING_NOBODY;
 	uint16_t node = position == RING_NOBODY ? SIM_NOBODY : sim_find(sim, table->ring->members[position].id);
 
-	return node != SIM_NOBODY && sim->nodes[node].up && sim->nodes[node].config.boot == table->boots[position] ? node : SIM_NOBODY;
+	return node != SIM_NOBODY && sim->nodes[node].up && sim->nodes[node].config.boot == table->boots[position] ?
+	    node : SIM_NOBODY;
 }
 
 static unsigned
@@ -111,7 +112,7 @@ rank_of(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, uin
 	return RING_OWNERS_MAX;
 }
 
-/* Position of a life in a table; RING_NOBODY: it is not there. */
+/* Returns the position of a process instance in a table, or RING_NOBODY. */
 static uint16_t
 instance_position(const struct sim_epoch *table, uint64_t id, uint64_t boot)
 {
@@ -120,7 +121,7 @@ instance_position(const struct sim_epoch *table, uint64_t id, uint64_t boot)
 	return position != RING_NOBODY && table->boots[position] == boot ? position : RING_NOBODY;
 }
 
-/* In sync or eligible. */
+/* Returns whether the owner is in sync or an eligible replica. */
 static bool
 has_data(const struct sim_epoch *table, uint16_t slot, unsigned rank)
 {
@@ -140,30 +141,40 @@ static bool
 was_reported(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, uint64_t id, uint64_t boot)
 {
 	const struct replicas *r = sim->replicas;
-	uint16_t leader = sim_find(sim, table->ring->members[table->table->owners[0][slot]].id), replica = sim_find(sim, id);
+	uint16_t leader = sim_find(sim, table->ring->members[table->table->owners[0][slot]].id),
+		 replica = sim_find(sim, id);
 
 	for (size_t i = r->resync_count; i-- > 0;)
-		if (r->resyncs[i].epoch == table->epoch && r->resyncs[i].leader == leader && r->resyncs[i].replica == replica && r->resyncs[i].boot == boot)
+		if (r->resyncs[i].epoch == table->epoch && r->resyncs[i].leader == leader &&
+		    r->resyncs[i].replica == replica && r->resyncs[i].boot == boot)
 			return true;
 	return false;
 }
 
-/* Who is in sync by the new table must have the data: by the one before, or by its leader's word. */
+/* An in-sync owner in the new table must have had the data in the previous table, or been reported as resynced. */
 static void
-check_in_sync_owner(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, unsigned rank)
+check_in_sync_owner(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot,
+    unsigned rank)
 {
-	uint16_t position = entry->table->owners[rank][slot], former = base ? instance_position(base, entry->ring->members[position].id, entry->boots[position]) : RING_NOBODY;
+	uint16_t position = entry->table->owners[rank][slot],
+		 former = base ? instance_position(base, entry->ring->members[position].id, entry->boots[position])
+			       : RING_NOBODY;
 	uint64_t id = entry->ring->members[position].id;
 
 	if (former != RING_NOBODY && (had_data(base, slot, former) || base->table->synced[slot] == 0 ||
 	    was_reported(sim, base, slot, id, entry->boots[position])))
 		return;
-	sim_fail(sim, "epoch %" PRIu64 " says that n%u is in sync in slot %u, which nobody reported", entry->epoch, sim_find(sim, id) + 1u, slot);
+	sim_fail(sim, "epoch %" PRIu64 " lists n%u as in sync in slot %u without a resync report", entry->epoch,
+	    sim_find(sim, id) + 1u, slot);
 }
 
-/* Nobody who lives loses the last data of a slot, unless it has left, or was among those who were `gone` when the table was drawn up. */
+/*
+ * A slot may be declared empty only if each running node with its data is leaving, or was `gone` when the table was
+ * proposed.
+ */
 static void
-check_data_loss(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, uint64_t gone)
+check_data_loss(struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot,
+    uint64_t gone)
 {
 	for (unsigned rank = 0; rank < ring_places(base->table, slot); rank++) {
 		uint16_t node = node_at(sim, base, slot, rank), position = base->table->owners[rank][slot];
@@ -171,26 +182,32 @@ check_data_loss(struct sim *sim, const struct sim_epoch *entry, const struct sim
 		if (node == SIM_NOBODY || !has_data(base, slot, rank) || sim->nodes[node].leaving || gone >> node & 1)
 			continue;
 		if (instance_position(entry, base->ring->members[position].id, base->boots[position]) == RING_NOBODY)
-			continue; /* a restart that this node does not know of itself yet */
-		sim_fail(sim, "epoch %" PRIu64 " gives up slot %u, though n%u has its data", entry->epoch, slot, node + 1u);
+			continue; /* the table already lists another process instance of this node */
+		sim_fail(sim, "epoch %" PRIu64 " empties slot %u, although n%u has its data", entry->epoch, slot,
+		    node + 1u);
 	}
 }
 
-/* Whether somebody who was in sync in a slot is still there, by both tables. */
+/* Returns whether an in-sync owner of the slot in the previous table is still running and listed in the new one. */
 static bool
-has_survivor(const struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot, uint64_t gone)
+has_survivor(const struct sim *sim, const struct sim_epoch *entry, const struct sim_epoch *base, uint16_t slot,
+    uint64_t gone)
 {
 	for (unsigned rank = 0; rank < ring_places(base->table, slot); rank++) {
 		uint16_t position = base->table->owners[rank][slot], node = node_at(sim, base, slot, rank);
 
-		if (ring_is_synced(base->table, slot, rank) && node != SIM_NOBODY && !(gone >> node & 1) && !sim->nodes[node].leaving &&
+		if (ring_is_synced(base->table, slot, rank) && node != SIM_NOBODY && !(gone >> node & 1) &&
+		    !sim->nodes[node].leaving &&
 		    instance_position(entry, base->ring->members[position].id, base->boots[position]) != RING_NOBODY)
 			return true;
 	}
 	return false;
 }
 
-/* The table as nodes use it: with copies each slot's leader first. Without them the first owner is the only one that counts. */
+/*
+ * Builds the table as nodes use it. With replication, each slot's leader comes first. Without it, only the first owner
+ * counts.
+ */
 static void
 table_make(struct sim *sim, struct sim_epoch *entry, const struct authority_table *table)
 {
@@ -204,7 +221,8 @@ table_make(struct sim *sim, struct sim_epoch *entry, const struct authority_tabl
 }
 
 void
-replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_table *table, const struct sim_epoch *base, uint64_t gone)
+replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_table *table,
+    const struct sim_epoch *base, uint64_t gone)
 {
 	struct replicas *r = sim->replicas;
 	bool follows = base && entry->epoch == base->epoch + 1;
@@ -229,7 +247,7 @@ replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_
 
 /* --- a node's own view ------------------------------------------------------------------------ */
 
-/* What becomes of a slot here when another table comes. */
+/* Updates a node's state of one slot for a new table. */
 static void
 slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const struct sim_epoch *table, unsigned i)
 {
@@ -252,7 +270,7 @@ slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const
 	held->led = synced && rank == 0;
 }
 
-/* Who is an owner of slots that this node leads, and not in sync. */
+/* Finds the owners that are not in sync in the slots that this node leads. */
 static void
 find_owners_to_resync(struct sim *sim, uint16_t node, const struct sim_epoch *table)
 {
@@ -298,19 +316,20 @@ replicas_adopt(struct sim *sim, uint16_t node)
 	holder->in_sync_removals += lost;
 }
 
-/* Whether a message gets there and back, and is understood there. */
+/* Returns whether two nodes can exchange messages and are in the same epoch. */
 static bool
 reaches(const struct sim *sim, uint16_t a, uint16_t b)
 {
 	const struct sim_node *to = &sim->nodes[b];
 
 	return to->up && !to->paused && !to->cluster.left && !sim_pair(sim, a, b)->cut && !sim_pair(sim, b, a)->cut &&
-	    sim_pair(sim, a, b)->clogged_ns <= sim->now_ns && sim_pair(sim, b, a)->clogged_ns <= sim->now_ns &&
-	    to->clog_until_ns <= sim->now_ns && sim->nodes[a].clog_until_ns <= sim->now_ns &&
-	    sim->replicas->holders[b].boot == to->config.boot && sim->replicas->holders[b].epoch == sim->replicas->holders[a].epoch;
+	       sim_pair(sim, a, b)->clogged_ns <= sim->now_ns && sim_pair(sim, b, a)->clogged_ns <= sim->now_ns &&
+	       to->clog_until_ns <= sim->now_ns && sim->nodes[a].clog_until_ns <= sim->now_ns &&
+	       sim->replicas->holders[b].boot == to->config.boot &&
+	       sim->replicas->holders[b].epoch == sim->replicas->holders[a].epoch;
 }
 
-/* Notes whether a replica has what it must have. */
+/* Records whether a replica has all the writes that it needs, and returns `has`. */
 static bool
 track_replica(struct sim *sim, uint16_t leader, uint16_t replica, bool has)
 {
@@ -323,7 +342,7 @@ track_replica(struct sim *sim, uint16_t leader, uint16_t replica, bool has)
 	return has;
 }
 
-/* Sends what the leader has to all who must have it. True: all of them do. */
+/* Sends the leader's data to all replicas that need it. Returns true if all of them have it. */
 static bool
 replicate_slot(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
 {
@@ -337,7 +356,7 @@ replicate_slot(struct sim *sim, const struct sim_epoch *table, uint16_t node, un
 		if (!ring_is_synced(table->table, slot_at(i), rank) &&
 		    (!r->holders[node].resynced[owner] || ring_is_eligible(table->table, slot_at(i), rank)))
 			continue;
-		if (replica == SIM_NOBODY) { /* the life that the table means is over */
+		if (replica == SIM_NOBODY) { /* the process instance in the table has ended */
 			all = track_replica(sim, node, owner, false);
 			continue;
 		}
@@ -349,7 +368,7 @@ replicate_slot(struct sim *sim, const struct sim_epoch *table, uint16_t node, un
 	return all;
 }
 
-/* A new leader: older leases must be over, and then all owners get what any of them has. */
+/* A new leader waits until older leases have expired, then gives all owners the newest write that any of them has. */
 static void
 take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
 {
@@ -357,7 +376,8 @@ take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 	struct slot_state *held = &r->holders[node].slots[i];
 	struct now now = sim_now(sim, node);
 	bool all = now.mono_ns >= held->ready_ns ||
-	    (held->former != SIM_NOBODY && cluster_lease_has_expired(&sim->nodes[node].cluster, now, sim_id(sim, held->former)));
+	    (held->former != SIM_NOBODY &&
+	    cluster_lease_has_expired(&sim->nodes[node].cluster, now, sim_id(sim, held->former)));
 
 	for (unsigned rank = 1; rank < ring_places(table->table, slot_at(i)); rank++) {
 		uint16_t replica = node_at(sim, table, slot_at(i), rank);
@@ -375,7 +395,7 @@ take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 	}
 }
 
-/* Nobody else may answer for the slot now, and what it answers is what was acknowledged last. */
+/* Checks that the node has the last acknowledged write, and that no other node serves the slot. */
 static void
 check_read_safety(struct sim *sim, uint16_t node, unsigned i)
 {
@@ -383,12 +403,13 @@ check_read_safety(struct sim *sim, uint16_t node, unsigned i)
 	const struct slot_state *held = &r->holders[node].slots[i];
 
 	if (held->committed < r->acknowledged[i])
-		sim_fail(sim, "n%u answers for slot %u with write %" PRIx64 ", and %" PRIx64 " was acknowledged", node + 1u, slot_at(i), held->committed,
-		    r->acknowledged[i]);
+		sim_fail(sim, "n%u serves slot %u with write %" PRIx64 ", but write %" PRIx64 " was acknowledged",
+		    node + 1u, slot_at(i), held->committed, r->acknowledged[i]);
 	for (uint16_t other = 0; other < sim->node_count; other++)
-		if (other != node && sim->nodes[other].up && r->holders[other].boot == sim->nodes[other].config.boot && r->holders[other].slots[i].own &&
+		if (other != node && sim->nodes[other].up && r->holders[other].boot == sim->nodes[other].config.boot &&
+		    r->holders[other].slots[i].own &&
 		    sim_now(sim, other).mono_ns < cluster_lease_ns(&sim->nodes[other].cluster))
-			sim_fail(sim, "n%u and n%u both answer for slot %u", node + 1u, other + 1u, slot_at(i));
+			sim_fail(sim, "n%u and n%u both serve slot %u", node + 1u, other + 1u, slot_at(i));
 }
 
 static void
@@ -406,7 +427,7 @@ slot_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigne
 	}
 	if (leased)
 		check_read_safety(sim, node, i);
-	/* Writes are refused here, but in every fourth run they have level `one`. */
+	/* A frozen slot refuses writes. In every fourth run the writes have level `one`, which unfreezes it. */
 	if (ring_is_frozen(table->table, slot_at(i))) {
 		r->holders[node].unfreezes |= sim->seed % 4 == 0;
 		r->acknowledged_ns[i] = leased ? sim->now_ns : r->acknowledged_ns[i];
@@ -455,9 +476,9 @@ replicas_losses(const struct sim *sim)
 	return sim->replicas->losses;
 }
 
-/* --- filling, and reports ---------------------------------------------------------------------- */
+/* --- resyncs and reports ----------------------------------------------------------------------- */
 
-/* Whether this node answers for all slots that it leads. */
+/* Returns whether this node serves all slots that it leads. */
 static bool
 is_ready(const struct sim *sim, const struct sim_epoch *table, uint16_t node)
 {
@@ -499,11 +520,13 @@ peer_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, uint16_
 
 	if (holder->missed_ns[other] && sim->now_ns > holder->missed_ns[other] + SILENT_NS)
 		holder->claims[other] = CLUSTER_SILENT;
-	else if (holder->claims[other] || !holder->needs_resync[other] || !reaches(sim, node, other) || !is_ready(sim, table, node) ||
-	    instance_position(table, sim_id(sim, other), sim->nodes[other].config.boot) == RING_NOBODY)
+	else if (holder->claims[other] || !holder->needs_resync[other] || !reaches(sim, node, other) ||
+		 !is_ready(sim, table, node) ||
+		 instance_position(table, sim_id(sim, other), sim->nodes[other].config.boot) == RING_NOBODY)
 		holder->resync_ns[other] = 0;
 	else if (holder->resync_ns[other] == 0)
-		holder->resync_ns[other] = sim->now_ns + prng_below(&r->prng, prng_below(&r->prng, 2) ? NS_PER_SEC : 50 * NS_PER_MS);
+		holder->resync_ns[other] =
+		    sim->now_ns + prng_below(&r->prng, prng_below(&r->prng, 2) ? NS_PER_SEC : 50 * NS_PER_MS);
 	else if (sim->now_ns >= holder->resync_ns[other])
 		finish_resync(sim, table, node, other);
 	return holder->claims[other] != before;
@@ -533,8 +556,8 @@ replicas_run(struct sim *sim, uint16_t node)
 	const struct sim_epoch *table = epoch_of(sim, holder->epoch);
 	bool changed = false;
 
-	if (holder->boot != sim->nodes[node].config.boot || !table || !table->table->copied || sim->now_ns < holder->worked_ns + WORK_NS ||
-	    sim->nodes[node].cluster.left)
+	if (holder->boot != sim->nodes[node].config.boot || !table || !table->table->copied ||
+	    sim->now_ns < holder->worked_ns + WORK_NS || sim->nodes[node].cluster.left)
 		return;
 	holder->worked_ns = sim->now_ns;
 	for (unsigned i = 0; i < SLOTS && !sim->failure[0]; i++)
@@ -556,19 +579,24 @@ replicas_incomplete_reason(const struct sim *sim)
 
 		if (!sim->nodes[node].up || sim->nodes[node].cluster.left || !table || !table->table->copied)
 			continue;
-		snprintf(text, sizeof text, "n%u is not named by the table in force", node + 1u);
-		if (!sim->nodes[node].leaving && instance_position(table, sim_id(sim, node), holder->boot) == RING_NOBODY)
+		snprintf(text, sizeof text, "n%u is not listed in the current table", node + 1u);
+		if (!sim->nodes[node].leaving &&
+		    instance_position(table, sim_id(sim, node), holder->boot) == RING_NOBODY)
 			return text;
 		snprintf(text, sizeof text, "n%u has no lease", node + 1u);
-		if (!sim->nodes[node].config.witness && instance_position(table, sim_id(sim, node), holder->boot) != RING_NOBODY &&
+		if (!sim->nodes[node].config.witness &&
+		    instance_position(table, sim_id(sim, node), holder->boot) != RING_NOBODY &&
 		    sim_now(sim, node).mono_ns >= cluster_lease_ns(&sim->nodes[node].cluster))
 			return text;
 		for (unsigned i = 0; i < SLOTS; i++)
 			for (unsigned rank = 0; rank < ring_places(table->table, slot_at(i)); rank++) {
-				if (!sim->nodes[node].config.dead_node_removal_enabled && node_at(sim, table, slot_at(i), 0) == SIM_NOBODY)
-					continue; /* its leader is dead, and nobody else has the data */
-				snprintf(text, sizeof text, "n%u owns slot %u, and is not in sync", node + 1u, slot_at(i));
-				if (node_at(sim, table, slot_at(i), rank) == node && !ring_is_synced(table->table, slot_at(i), rank))
+				if (!sim->nodes[node].config.dead_node_removal_enabled &&
+				    node_at(sim, table, slot_at(i), 0) == SIM_NOBODY)
+					continue; /* its leader is dead, and no other node has the data */
+				snprintf(text, sizeof text, "n%u owns slot %u but is not in sync", node + 1u,
+				    slot_at(i));
+				if (node_at(sim, table, slot_at(i), rank) == node &&
+				    !ring_is_synced(table->table, slot_at(i), rank))
 					return text;
 			}
 	}

@@ -1,13 +1,15 @@
 /*
- * replicas.h - a model of what lib/replication does, so that epochs can be judged by what becomes of data.
+ * replicas.h - a model of lib/replication that checks each epoch by its effect on the data.
  *
- * Purpose: the simulator runs cores of a cluster with marks and leases, and each node here does what a slot's leader or replica would do: it writes
- *   when all replicas that must have the write are within reach, fills owners, takes over after older leases, and reports to its core. Messages between
- *   replicas take no time and are either there or not, so this is no test of lib/replication: it shows whether the epochs are right.
- * Checked: who answers has everything that was ever acknowledged; no two nodes answer for a slot at the same time; who is in sync by a new table was in sync by the
- *   one before, or was reported as filled; nobody who lives loses the last data of a slot.
- * How: data of a slot are a number that grows with each write. Some slots stand for all.
- * Threads: none. Memory: replicas_open(), until sim_close().
+ * Purpose: the simulator runs the real cluster logic with in-sync sets and leases, and this model acts as each slot's
+ *   leader or replica. A leader commits a write when all required replicas are reachable, resyncs owners, takes over
+ *   after older leases have expired, and reports to its core. Messages between replicas arrive instantly or not at all.
+ *   The model therefore tests the epochs, not lib/replication.
+ * Checked: 1. A node that serves a slot has every acknowledged write. 2. No two nodes serve a slot at the same time. 3.
+ *   An in-sync owner in a new table was in sync in the previous one, or was reported as resynced. 4. A slot is not
+ *   emptied while a running node has its data.
+ * How: a slot's data is a number that grows with each write. Only a sample of the slots is modelled.
+ * Threads: none. Memory: from replicas_open() to sim_close().
  */
 #ifndef TESTS_SIM_REPLICAS_H
 #define TESTS_SIM_REPLICAS_H
@@ -17,24 +19,27 @@
 void replicas_open(struct sim *sim);
 void replicas_close(struct sim *sim);
 
-/* A table nobody had in force before; `gone`: nodes that its proposer held for Dead for long. */
-void replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_table *table, const struct sim_epoch *base,
-    uint64_t gone);
-/* A node has another table in force. */
+/*
+ * Checks a table when the first node adopts it. `gone` has a bit for each node that the proposer had considered Dead
+ * for a long time.
+ */
+void replicas_epoch(struct sim *sim, struct sim_epoch *entry, const struct authority_table *table,
+    const struct sim_epoch *base, uint64_t gone);
+/* Call when a node adopts a new table. */
 void replicas_adopt(struct sim *sim, uint16_t node);
-/* A node had a step: it goes on with its work. */
+/* Call after each step of a node. Continues its replication work. */
 void replicas_run(struct sim *sim, uint16_t node);
 
-/* For so long no write was acknowledged in some slot. */
+/* Returns the longest time that any slot has now gone without an acknowledged write. */
 uint64_t replicas_waiting_ns(const struct sim *sim);
-/* How often a node's present life lost marks, and so had to be filled again. */
+/* Returns how often the node's current process instance was removed from in-sync sets and needed a resync. */
 uint32_t replicas_in_sync_removals(const struct sim *sim, uint16_t node);
-/* Whether a leader has reported a node as filled in the epoch in force. */
+/* Returns whether a leader has reported the node as resynced in the current epoch. */
 bool replicas_is_resynced(const struct sim *sim, uint16_t node);
-/* How often a slot lost its data. */
+/* Returns how often a slot lost its data. */
 uint32_t replicas_losses(const struct sim *sim);
 
-/* Why not all data have all their copies yet; NULL: they have. */
+/* Returns why the cluster is not fully replicated yet, or NULL if it is. */
 const char *replicas_incomplete_reason(const struct sim *sim);
 
 #endif

@@ -1,8 +1,8 @@
 /*
- * scene.h - one simulated cluster of a file's own, and what is done to it by hand: time passes, nodes die and come back, links are cut.
+ * scene.h - a file-local simulated cluster, with functions to advance time, crash and restart nodes, and cut links.
  *
- * Purpose: drills and scenarios read as what happens.
- * Threads: none. Memory: static, a cluster for each file that includes this.
+ * Purpose: lets drills and scenarios read like a script.
+ * Threads: none. Memory: static, one cluster for each file that includes this header.
  */
 #ifndef TESTS_SIM_SCENE_H
 #define TESTS_SIM_SCENE_H
@@ -20,7 +20,7 @@ run_ms(uint64_t ms)
 	sim_run(&sim, sim.now_ns + ms * NS_PER_MS);
 }
 
-/* These two do nothing once the run has failed, or when it is so already. */
+/* crash() and restart() do nothing if the run has failed or the node is already in that state. */
 static inline void
 crash(uint16_t node)
 {
@@ -35,7 +35,7 @@ restart(uint16_t node)
 		sim_start(&sim, node);
 }
 
-/* What one node sends does not reach another. */
+/* Cuts or restores one direction of a link. */
 static inline void
 cut(uint16_t from, uint16_t to, bool is_cut)
 {
@@ -59,7 +59,7 @@ cut_from_all(uint16_t node, bool is_cut)
 			cut_both(i, node, is_cut);
 }
 
-/* Each node below `middle` from each of those behind them, up to `end`. */
+/* Cuts or restores all links between the nodes [0, middle) and the nodes [middle, end). */
 static inline void
 cut_between(uint16_t middle, uint16_t end, bool is_cut)
 {
@@ -68,9 +68,10 @@ cut_between(uint16_t middle, uint16_t end, bool is_cut)
 			cut_both(a, b, is_cut);
 }
 
-/* Runs drills one after the other, each with a cluster of its own, until one fails; *failure says why. */
+/* Runs the drills in order, each with its own cluster, until one fails. The reason is written to `failure`. */
 static inline bool
-run_drills(void (*const drills[])(uint64_t, uint32_t), size_t count, uint64_t seed, uint32_t mutation, const char *kind, char *failure, size_t size)
+run_drills(void (*const drills[])(uint64_t, uint32_t), size_t count, uint64_t seed, uint32_t mutation, const char *kind,
+    char *failure, size_t size)
 {
 	bool good = true;
 
@@ -79,7 +80,8 @@ run_drills(void (*const drills[])(uint64_t, uint32_t), size_t count, uint64_t se
 		good = !sim.failure[0];
 		snprintf(failure, size, "%s", sim.failure);
 		if (!good && kind)
-			snprintf(failure + strlen(failure), size - strlen(failure), " (drill %zu with %s)", i + 1, kind);
+			snprintf(failure + strlen(failure), size - strlen(failure), " (drill %zu with %s)", i + 1,
+			    kind);
 		sim_close(&sim);
 	}
 	return good;

@@ -1,8 +1,8 @@
 /*
- * scene_replication.h - a scene (scene.h) in which slots have copies: waiting until all have them, and for how long nothing was written.
+ * scene_replication.h - additions to scene.h for replicated clusters: waiting for agreement and measuring outages.
  *
- * Purpose: what drills with copies have in common.
- * Threads: none. Memory: scene.h's.
+ * Purpose: code shared by the replication and witness drills.
+ * Threads: none. Memory: that of scene.h.
  */
 #ifndef TESTS_SIM_SCENE_REPLICATION_H
 #define TESTS_SIM_SCENE_REPLICATION_H
@@ -19,7 +19,7 @@ await_agreement(uint64_t limit_ms, const char *when)
 		sim_fail(&sim, "no agreement %s: %s", when, checker_disagreement(&sim));
 }
 
-/* Until writes are acknowledged in all slots again: the longest time that one was without. */
+/* Runs until all slots acknowledge writes again. Returns the longest time that a slot went without a write. */
 static inline uint64_t
 outage_ms(uint64_t limit_ms)
 {

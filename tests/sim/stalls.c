@@ -5,7 +5,7 @@
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
 
-enum { STEPS_MAX = 40 }; /* before a stall: a few rounds */
+enum { STEPS_MAX = 40 }; /* steps before a stall begins: a few rounds */
 
 uint64_t
 stalls_draw_gap(struct sim *sim)
@@ -13,7 +13,9 @@ stalls_draw_gap(struct sim *sim)
 	return (40 * NS_PER_MS) << prng_below(&sim->prng, 4);
 }
 
-/* Half of them are spread over all orders of magnitude. The others are about as long as the cluster's timeouts. */
+/*
+ * Half of the stalls are spread over all orders of magnitude. The others are about as long as the cluster's timeouts.
+ */
 static uint64_t
 draw_length(struct prng *prng)
 {

@@ -8,11 +8,11 @@
 
 #include "tests/sim/sim.h"
 
-/* The mean time between stalls in the whole cluster, for one run. */
+/* Draws the mean time between stalls in the whole cluster, for one run. */
 uint64_t stalls_draw_gap(struct sim *sim);
-/* As sim_run(), with stalls that are gap_ns apart on average. With 0 there are none. */
+/* Like sim_run(), with stalls that are gap_ns apart on average. If gap_ns is 0, there are no stalls. */
 void stalls_run(struct sim *sim, uint64_t until_ns, uint64_t gap_ns);
-/* Lets time pass until no thread stalls any more. */
+/* Runs the simulation until no thread is stalled. */
 void stalls_end(struct sim *sim);
 
 #endif

@@ -21,14 +21,14 @@ struct thread {
 	uint64_t skew_ns;          /* its own clock is ahead by this much */
 	uint64_t stalled_until_ns;
 	uint64_t round_ns;         /* when its last round began */
-	uint32_t rounds;           /* that began at this very time */
+	uint32_t rounds;           /* rounds that began at exactly that time */
 	/* a stall that is about to happen */
-	uint64_t stall_ns;         /* its length; 0: there is none */
+	uint64_t stall_ns;         /* its length, or 0 if none is pending */
 	uint32_t stall_steps;      /* the thread makes this many steps first */
 	bool stall_process;        /* all other threads stop with it */
 };
 
-/* What the thread reads when the node's clock shows `now`. */
+/* Returns the time on the thread's clock when the node's clock shows `now`. */
 static inline struct now
 thread_now(const struct thread *thread, struct now now)
 {

@@ -1,7 +1,8 @@
 /*
- * A cluster moves to version 2 of the table and back, with stores and clients. The seed draws the number of nodes and
- * copies, the racks, the faults during each move, and whether the way back is planned or forced by an earlier release.
- * No acknowledged write may be lost. Without faults, no slot may ever have fewer complete copies than before.
+ * A cluster with stores and clients moves to table version 2 and back. The seed decides the number of nodes, the
+ *   replication factor, the racks, the faults during each move, and whether the move back is planned or forced by a
+ *   node of an earlier release. No acknowledged write may be lost. Without faults, no slot may ever have fewer in-sync
+ *   owners than before.
  */
 #include "tests/sim/sim.h"
 #include "tests/sim/stack.h"
@@ -25,7 +26,7 @@ table_of(const struct sim *sim, uint16_t node)
 	return &sim->nodes[node].cluster.authority.committed;
 }
 
-/* Whether all nodes have one table, in which no slot waits for its data. */
+/* Returns whether all nodes have the same table, and no slot in it is waiting for its data. */
 static bool
 is_complete(struct sim *sim)
 {
@@ -47,10 +48,10 @@ await_complete(struct sim *sim)
 		sim_run(sim, sim->now_ns + STEP_NS);
 	while (!sim->failure[0] && sim->now_ns < end_ns && !is_complete(sim));
 	if (sim->now_ns >= end_ns)
-		sim_fail(sim, "the copies do not become complete");
+		sim_fail(sim, "the cluster did not become fully replicated in time");
 }
 
-/* Restarts the last node with another attitude. With one copy of each key, it gives its keys away first. */
+/* Restarts the last node with another table version setting. Without replication, the node is drained first. */
 static void
 restart_last(struct sim *sim, enum cluster_runs runs)
 {
@@ -68,17 +69,21 @@ restart_last(struct sim *sim, enum cluster_runs runs)
 	sim_start(sim, last);
 }
 
-/* Checks a table after a step. The restarted node is in sync by then, so a keeper makes up for each new owner. */
+/*
+ * Checks a table after a stage. The restarted node is in sync by then, so an old owner (a keeper) must keep the slot
+ * until each new owner has it.
+ */
 static void
 check_copies(struct sim *sim, const struct authority_table *table)
 {
 	int wanted = ring_owner_count(&table->ring);
 
 	if (wanted == RING_OWNERS_MAX)
-		wanted--; /* there is no place for a keeper */
+		wanted--; /* the table has no room for a keeper */
 	for (uint32_t slot = 0; table->copied && slot < SLOT_COUNT; slot++)
 		if (__builtin_popcount(table->marks->synced[slot]) < wanted) {
-			sim_fail(sim, "at stage %u, slot %u has fewer than %d copies", table->ring.stage, slot, wanted);
+			sim_fail(sim, "at stage %u, slot %u has fewer than %d in-sync owners", table->ring.stage, slot,
+			    wanted);
 			return;
 		}
 }
@@ -118,13 +123,14 @@ follow_move(struct sim *sim, uint8_t goal, enum fault fault, bool keeps_copies)
 		stalls_run(sim, sim->now_ns + STEP_NS, stall_gap_ns);
 	}
 	if (sim->now_ns >= end_ns)
-		sim_fail(sim, "the move ends at stage %u, not %u", table_of(sim, 0)->ring.stage, goal);
+		sim_fail(sim, "the table version change stopped at stage %u, expected %u", table_of(sim, 0)->ring.stage,
+		    goal);
 }
 
 static void
 move_by_restart(struct sim *sim, enum cluster_runs runs)
 {
-	const bool forced = runs == CLUSTER_RUNS_UNKNOWN; /* in one step, and while a copy is missing */
+	const bool forced = runs == CLUSTER_RUNS_UNKNOWN; /* in one step, and while under-replicated */
 	enum fault fault = (enum fault)prng_below(&sim->prng, table_of(sim, 0)->copied && !forced ? 3 : 2);
 
 	if (is_calm(sim->seed))

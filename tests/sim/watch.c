@@ -1,4 +1,4 @@
-/* What looks on while a test's cluster runs: checkers always, stores and replicas where there are any. */
+/* Connects a test cluster's events to the checkers, and to the stores and the replication model if it has them. */
 #include <stdlib.h>
 
 #include "tests/sim/replicas.h"
@@ -56,8 +56,13 @@ on_close(struct sim *sim)
 void
 sim_open(struct sim *sim, uint64_t seed, uint16_t node_count, const struct cluster_config *config)
 {
-	static const struct sim_watch watch = { .started = on_start, .stopping = on_stop, .acted = on_action, .stepped = on_step,
-		.arrived = checker_packet, .called = stack_issue, .closing = on_close };
+	static const struct sim_watch watch = { .started = on_start,
+		.stopping = on_stop,
+		.acted = on_action,
+		.stepped = on_step,
+		.arrived = checker_packet,
+		.called = stack_issue,
+		.closing = on_close };
 
 	sim_create(sim, seed, node_count, config, &watch);
 }

@@ -62,7 +62,8 @@ workers_send(struct workers *workers, struct mail *mail, uint32_t to)
 }
 
 bool
-workers_receive(struct workers *workers, uint32_t worker, const struct endpoint *peer, const uint8_t *bytes, uint16_t len)
+workers_receive(struct workers *workers, uint32_t worker, const struct endpoint *peer, const uint8_t *bytes,
+    uint16_t len)
 {
 	struct worker_model *w = workers->at[worker];
 	struct wire_frame *frame = &w->frames[w->frame_count];
@@ -86,7 +87,7 @@ workers_commit(struct workers *workers)
 
 /* --- a round -------------------------------------------------------------------------------------- */
 
-/* Returns how many of them were news. */
+/* Takes mails from the inbox. Returns how many were new, not counting mails that the worker had sent to itself. */
 static uint32_t
 take_mails(struct workers *workers, struct worker_model *w)
 {
@@ -117,13 +118,16 @@ take_frames(struct worker_model *w)
 
 		frame->pkt = (struct pkt){ .data = frame->bytes, .room = SERVING_ROOM,
 			.len = (uint16_t)(PKT_UDP_PAYLOAD_OFFSET + frame->len) };
-		burst->datagrams[burst->datagram_count++] = (struct datagram){ .pkt = &frame->pkt, .service = SERVICE_NATIVE,
-			.payload = frame->bytes + PKT_UDP_PAYLOAD_OFFSET, .payload_len = frame->len, .peer = frame->peer };
+		burst->datagrams[burst->datagram_count++] = (struct datagram){ .pkt = &frame->pkt,
+			.service = SERVICE_NATIVE,
+			.payload = frame->bytes + PKT_UDP_PAYLOAD_OFFSET,
+			.payload_len = frame->len,
+			.peer = frame->peer };
 	}
 	return taken;
 }
 
-/* The replies and mails of a burst leave. */
+/* Sends the replies and mails of a burst. */
 static void
 send_burst(struct workers *workers, uint32_t worker)
 {
@@ -237,8 +241,9 @@ workers_print(const struct workers *workers)
 		forwarded += counter_read(&workers->at[i]->s.counters, COUNTER_FORWARD_SENT);
 		run += counter_read(&workers->at[i]->s.counters, COUNTER_MAIL_RUN);
 	}
-	printf("n%u has %u workers; operations mailed to other workers: %" PRIu64 ", to other nodes: %" PRIu64 ", run out of mails: %" PRIu64
-	    "\n", workers->node + 1u, workers->count, mailed, forwarded, run);
+	printf("n%u has %u workers; operations mailed to other workers: %" PRIu64 ", to other nodes: %" PRIu64
+	       ", executed from mails: %" PRIu64 "\n",
+	    workers->node + 1u, workers->count, mailed, forwarded, run);
 }
 
 const char *

@@ -1,10 +1,10 @@
 /*
- * workers.h - the workers of a simulated node, their mailboxes, and the rounds they make.
+ * workers.h - the workers of a simulated node, their mailboxes, and their rounds.
  *
- * Purpose: joins up to three `struct serve` over one store as the daemon joins them: each worker has a mailbox, connections and
- *   UDP frames of its own, and mails go to other workers and to the control core.
- * How: a round has the steps of the daemon's, and other threads may run between them (process.h).
- * Threads: none. Memory: a few hundred KiB a worker, from workers_start() to workers_stop().
+ * Purpose: connects up to three `struct serve` to one store, as the daemon does. Each worker has its own mailbox,
+ *   connections and UDP frames, and sends mails to other workers and to the control core.
+ * How: a round has the same steps as in the daemon, and other threads may run between the steps (process.h).
+ * Threads: none. Memory: a few hundred KiB per worker, from workers_start() to workers_stop().
  */
 #ifndef TESTS_SIM_WORKERS_H
 #define TESTS_SIM_WORKERS_H
@@ -22,7 +22,7 @@ struct inbox {
 	uint32_t count;
 };
 
-/* A datagram of a client, from the wire. */
+/* A datagram received from a client. */
 struct wire_frame {
 	struct pkt pkt;
 	struct endpoint peer;
@@ -39,9 +39,9 @@ struct worker_model {
 	struct inbox inbox;
 	struct wire_frame frames[FRAMES_MAX];
 	uint32_t frame_count;
-	uint32_t frames_taken; /* of them, by this round */
-	uint32_t own_mails;    /* in the inbox: requests that wait for memory */
-	enum worker_step step; /* the next one */
+	uint32_t frames_taken; /* frames that the current round has taken */
+	uint32_t own_mails;    /* mails in the inbox that it sent to itself: requests that wait for memory */
+	enum worker_step step; /* the next step */
 	uint64_t written;      /* the last write that the core was woken for */
 	bool woken;            /* by the core */
 	bool busy;             /* the last round found work */
@@ -59,35 +59,36 @@ struct workers {
 	struct prng *prng;
 	void *context;
 	uint32_t node;
-	/* What leaves the node: an answer over UDP, and a mail that comes home to the process itself. */
+	/* Called when an answer leaves over UDP, and when a mail returns to the process itself. */
 	void (*on_reply)(void *context, uint32_t node, const struct reply *reply);
 	void (*on_home)(void *context, uint32_t node, struct mail *mail);
 };
 
 /*
- * Of *workers the caller has set store, count, prng, guest, context, node and the functions; of *config all that
- * workers share.
+ * The caller must have set store, count, prng, guest, context, node and the callbacks in *workers, and all fields of
+ * *config that the workers share.
  */
 void workers_start(struct workers *workers, struct serve_config *config);
 void workers_stop(struct workers *workers);
 
-/* Commits what is staged (serve/commit_wait.h), so that all that was executed can be read. */
+/* Commits all staged writes, so that every executed write can be read. */
 void workers_commit(struct workers *workers);
 
-/* To a worker, to the control core, or home to the process. */
+/* Sends a mail to a worker, to the control core, or back to the process. */
 void workers_send(struct workers *workers, struct mail *mail, uint32_t to);
-/* From the wire. False: the port's queue is full. */
-bool workers_receive(struct workers *workers, uint32_t worker, const struct endpoint *peer, const uint8_t *bytes, uint16_t len);
+/* Queues a datagram for a worker. Returns false if the port's queue is full. */
+bool workers_receive(struct workers *workers, uint32_t worker, const struct endpoint *peer, const uint8_t *bytes,
+    uint16_t len);
 
-/* Whether a worker has something to do now; `unfinished` apart. */
+/* Returns whether a worker has work now, not counting background work (`unfinished`). */
 bool workers_has_work(struct worker_model *w);
-/* The next step of a worker. `now` is by its own clock. True: this has ended a round. */
+/* Runs the next step of a worker. `now` is by the worker's clock. Returns true if the step ended a round. */
 bool workers_step(struct workers *workers, uint32_t worker, struct now now);
 /* Worker 0 runs mails of the core, between its rounds (node/host.h). */
 void workers_host(struct workers *workers, const struct node_action *action, struct now now);
-/* For who reads along: one line. */
+/* Prints one line of statistics, for verbose runs. */
 void workers_print(const struct workers *workers);
-/* What is left in a worker when nobody asks for anything; NULL: nothing. */
+/* Call when no request is pending. Returns the name of a resource that a worker still holds, or NULL. */
 const char *workers_leak(const struct workers *workers);
 
 #endif
