@@ -56,7 +56,7 @@ follow_the_kernel(uint64_t duration_ns)
 }
 
 static void
-a_fast_tsc_does_not_carry_the_clock_away(void **state)
+a_fast_tsc_does_not_make_the_clock_drift(void **state)
 {
 	(void)state;
 	follow_the_kernel(100 * NS_PER_MS);
@@ -101,7 +101,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_fast_tsc_does_not_carry_the_clock_away),
+		cmocka_unit_test(a_fast_tsc_does_not_make_the_clock_drift),
 		cmocka_unit_test(a_suspend_is_counted),
 		cmocka_unit_test(the_rate_of_the_tsc_is_right_to_one_percent),
 	};

@@ -27,7 +27,7 @@ static const struct io_profile af_packet = { .name = "af_packet", .driver = "net
 	.arguments = "iface={interface},blocksz=65536,framesz=2048,framecnt=512", .rx_descriptors = 1024, .tx_descriptors = 1024,
 	.mbufs = 4096, .queues = 1 };
 
-static const uint8_t elsewhere[6] = { 2, 0, 0, 0, 9, 77 }; /* an address that no interface here has */
+static const uint8_t foreign_mac[6] = { 2, 0, 0, 0, 9, 77 }; /* an address that no interface here has */
 
 /* ---- in the child ---- */
 
@@ -38,7 +38,7 @@ run(const char *command)
 }
 
 static bool
-says(const char *command, const char *wanted)
+output_contains(const char *command, const char *wanted)
 {
 	char line[1024] = "";
 	FILE *file = popen(command, "r");
@@ -70,7 +70,7 @@ open_port(const struct io_profile *profile, struct error *error)
 	uint8_t mac[6];
 
 	config = (struct io_config){ .worker_count = 1, .float_lcores = true, .no_huge = true, .profile = *profile };
-	memcpy(config.mac, elsewhere, 6);
+	memcpy(config.mac, foreign_mac, 6);
 	snprintf(config.interfaces[0], sizeof config.interfaces[0], "node");
 	config.memory_mb = io_memory_mb(&config, 0);
 	CHECK(io_start(&config, error) == STATUS_OK);
@@ -91,7 +91,7 @@ link_becomes(struct port *port, bool up, struct port_info *info)
 
 /* An interface that somebody had made promiscuous, or had not, is afterwards what it was; and hears all in between. */
 static int
-returned(const struct io_profile *profile, const char *promiscuous)
+check_restored(const struct io_profile *profile, const char *promiscuous)
 {
 	struct port_info info;
 	struct error error;
@@ -105,38 +105,38 @@ returned(const struct io_profile *profile, const char *promiscuous)
 	port = open_port(profile, &error);
 	CHECK(port);
 	wrong += !link_becomes(port, true, &info) || *info.notice;
-	wrong += says("ip -d link show node", " promiscuity 0 ");
+	wrong += output_contains("ip -d link show node", " promiscuity 0 ");
 	run("ip link set peer down");
 	wrong += !link_becomes(port, false, &info);
 	run("ip link set peer up");
 	port_close(port);
 	io_stop();
 	wrong += flags_of("node") != before;
-	wrong += says("ip -d link show node", " promiscuity 0 ") != (strcmp(promiscuous, "off") == 0);
+	wrong += output_contains("ip -d link show node", " promiscuity 0 ") != (strcmp(promiscuous, "off") == 0);
 	return wrong;
 }
 
 static int
-af_xdp_returns_it(void)
+af_xdp_restores_the_interface(void)
 {
-	return returned(&af_xdp, "off");
+	return check_restored(&af_xdp, "off");
 }
 
 static int
-af_xdp_returns_a_promiscuous_one(void)
+af_xdp_restores_a_promiscuous_interface(void)
 {
-	return returned(&af_xdp, "on");
+	return check_restored(&af_xdp, "on");
 }
 
 static int
-af_packet_returns_it(void)
+af_packet_restores_the_interface(void)
 {
-	return returned(&af_packet, "off");
+	return check_restored(&af_packet, "off");
 }
 
 /* The start fails, says this, and ends in order. */
 static int
-refused(const struct io_profile *profile, const char *why)
+check_start_fails(const struct io_profile *profile, const char *why)
 {
 	struct error error = { 0 };
 	struct port *port = open_port(profile, &error);
@@ -151,7 +151,7 @@ static int
 jumbo_frames_are_named(void)
 {
 	run("ip link set node mtu 9000");
-	return refused(&af_xdp, "MTU of 9000") + !says("ip link show node", "mtu 9000");
+	return check_start_fails(&af_xdp, "MTU of 9000") + !output_contains("ip link show node", "mtu 9000");
 }
 
 static int
@@ -160,7 +160,7 @@ odd_descriptors_are_named(void)
 	struct io_profile odd = af_xdp;
 
 	odd.rx_descriptors = 3000;
-	return refused(&odd, "rx_descriptors: 3000");
+	return check_start_fails(&odd, "rx_descriptors: 3000");
 }
 
 /*
@@ -199,12 +199,12 @@ in_a_namespace(int (*test)(void))
 }
 
 static void
-an_interface_is_given_back_as_it_was(void **state)
+an_interface_is_restored_on_exit(void **state)
 {
 	(void)state;
-	in_a_namespace(af_xdp_returns_it);
-	in_a_namespace(af_xdp_returns_a_promiscuous_one);
-	in_a_namespace(af_packet_returns_it);
+	in_a_namespace(af_xdp_restores_the_interface);
+	in_a_namespace(af_xdp_restores_a_promiscuous_interface);
+	in_a_namespace(af_packet_restores_the_interface);
 }
 
 static void
@@ -219,7 +219,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(an_interface_is_given_back_as_it_was),
+		cmocka_unit_test(an_interface_is_restored_on_exit),
 		cmocka_unit_test(a_refused_start_names_the_setting),
 	};
 

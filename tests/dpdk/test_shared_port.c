@@ -40,7 +40,7 @@ expect_sums(struct port *const ports[2], uint64_t expected)
 }
 
 static void
-the_losses_of_a_card_are_counted_once_and_never_fall(void **state)
+nic_drops_are_counted_once_and_never_decrease(void **state)
 {
 	static const struct io_config config = { .worker_count = 2, .no_huge = true,
 		.interfaces = { "net_ring_card", "net_ring_card" },
@@ -68,7 +68,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_losses_of_a_card_are_counted_once_and_never_fall),
+		cmocka_unit_test(nic_drops_are_counted_once_and_never_decrease),
 	};
 
 	eal_start();

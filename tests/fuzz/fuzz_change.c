@@ -25,7 +25,7 @@ static struct store *store;
 static struct serve_ring ring;
 static const struct serve_ring *_Atomic published = &ring;
 static _Atomic uint64_t commit;
-static struct slot_set every;
+static struct slot_set all_slots;
 static struct now now = { 1000 * NS_PER_SEC, 1700000000000, 0 };
 
 static void
@@ -36,9 +36,9 @@ start(void)
 	struct serving *servings[] = { &serving };
 	struct error error;
 
-	memset(&every, 0xff, sizeof every);
+	memset(&all_slots, 0xff, sizeof all_slots);
 	ring.copied = true;
-	ring.own = every;
+	ring.own = all_slots;
 	ring.epoch = 1;
 	ring.snapshot.topology.epoch = 1;
 	config.store = store = store_create(&store_config, &error);
@@ -47,7 +47,7 @@ start(void)
 
 /* Gives each record the slot of its key. */
 static void
-mend_slots(uint8_t *bytes, uint32_t len)
+fix_slots(uint8_t *bytes, uint32_t len)
 {
 	struct reader in = reader_of(bytes, len);
 	struct change change;
@@ -66,7 +66,7 @@ is_same(const struct change *a, const struct change *b)
 }
 
 static void
-compose_again(struct view changes)
+check_round_trip(struct view changes)
 {
 	static uint8_t bytes[INPUT_MAX];
 	struct reader in = reader_of(changes.data, changes.len);
@@ -84,7 +84,7 @@ compose_again(struct view changes)
 }
 
 static void
-round_of(struct mail *mail)
+run_round(struct mail *mail)
 {
 	serving_begin(&serving, now, 8);
 	if (mail)
@@ -106,7 +106,7 @@ do_job(struct repl_job *job)
 		mail.service = SERVICE_COPY;
 		mail.home = MAIL_HOME_CORE;
 		mail.job = job;
-		round_of(&mail);
+		run_round(&mail);
 	}
 }
 
@@ -133,14 +133,14 @@ static void
 use_hot_keys(uint8_t *bytes, uint32_t len)
 {
 	static uint8_t items[CHANGE_LEN_MAX];
-	struct repl_job job = { .kind = REPL_JOB_HOT_READ, .changes = view_of(bytes, len), .slots = &every, .out = items,
+	struct repl_job job = { .kind = REPL_JOB_HOT_READ, .changes = view_of(bytes, len), .slots = &all_slots, .out = items,
 		.out_size = sizeof items, .out_want = INPUT_MAX };
 	struct mail mail = { .job = &job };
 
 	store_hot_keys(job.changes);
 	serve_repl_job(serving.serve, &now, &mail);
 	CHECK(job.cursor <= len);
-	compose_again(view_of(items, job.out_len));
+	check_round_trip(view_of(items, job.out_len));
 	job = (struct repl_job){ .kind = REPL_JOB_HOT_MARK, .changes = view_of(bytes, len), .out = bytes,
 		.out_size = len };
 	serve_repl_job(serving.serve, &now, &mail);
@@ -153,7 +153,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static uint8_t bytes[INPUT_MAX];
-	struct repl_job job = { .slots = &every, .leader_ms = now.wall_ms };
+	struct repl_job job = { .slots = &all_slots, .leader_ms = now.wall_ms };
 	struct shard_stats stats;
 
 	if (!store) {
@@ -164,18 +164,18 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	memcpy(bytes, data + 1, size - 1);
 	if (data[0] & 1)
-		mend_slots(bytes, (uint32_t)size - 1);
+		fix_slots(bytes, (uint32_t)size - 1);
 	job.changes = view_of(bytes, (uint32_t)size - 1);
 	job.kind = data[0] & 2 ? REPL_JOB_RESTAGE : REPL_JOB_APPLY;
-	compose_again(job.changes);
+	check_round_trip(job.changes);
 	if (data[0] & 4)
 		use_hot_keys(bytes, job.changes.len);
 	else
 		do_job(&job);
-	job = (struct repl_job){ .kind = REPL_JOB_CLEAR, .slots = &every, .epoch = 1 };
+	job = (struct repl_job){ .kind = REPL_JOB_CLEAR, .slots = &all_slots, .epoch = 1 };
 	do_job(&job);
 	for (uint32_t i = 0; i < 4; i++)
-		round_of(NULL);
+		run_round(NULL);
 	shard_stats(store_shard(store, 0), &stats);
 	CHECK(stats.items == 0 && stats.retired == 0 && stats.active_bytes == 0);
 	return 0;

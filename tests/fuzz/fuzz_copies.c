@@ -28,7 +28,7 @@ now(void)
 
 /* The next epoch: a member in sync nowhere, or one that has got its marks back. */
 static void
-table(uint8_t choice)
+publish_table(uint8_t choice)
 {
 	struct ring_snapshot *ring = &rings[++turn % 2];
 
@@ -52,7 +52,7 @@ table(uint8_t choice)
  * missing.
  */
 static void
-outcome(void)
+run_node(void)
 {
 	struct replication_post post;
 	struct mail *mail;
@@ -72,7 +72,7 @@ outcome(void)
 
 /* A record whose numbers are small, so that they fit what is under way; the body is the input's. */
 static void
-message(const uint8_t *at, uint32_t len)
+receive_message(const uint8_t *at, uint32_t len)
 {
 	static uint8_t bytes[REPL_HEAD_LEN + 4096];
 	struct repl_record record = { .kind = (uint8_t)(REPL_CHANGES + at[1] % (REPL_KIND_END - REPL_CHANGES)), .stream = at[1] >> 4, .flags = at[2] % 4,
@@ -85,7 +85,7 @@ message(const uint8_t *at, uint32_t len)
 }
 
 static void
-begin_once(void)
+create_store_and_ring(void)
 {
 	struct error error;
 
@@ -102,13 +102,13 @@ begin(void)
 		.memory = 4 << 20, .backlog = 1 << 15 };
 
 	if (!store)
-		begin_once();
+		create_store_and_ring();
 	config.store = store;
 	now_ns = NS_PER_SEC;
 	turn = 0;
 	begun = false;
 	CHECK(replication_init(&copies, &config));
-	table(64);
+	publish_table(64);
 }
 
 int
@@ -121,7 +121,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		switch (data[at] % 8) {
 		case 0:
 			if (tables++ < 8) /* drawing them up takes longer than all else */
-				table(data[at + 1]);
+				publish_table(data[at + 1]);
 			at += 2;
 			break;
 		case 1:
@@ -133,10 +133,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			at += 2;
 			break;
 		default:
-			message(data + at + 2, len);
+			receive_message(data + at + 2, len);
 			at += 8 + len;
 		}
-		outcome();
+		run_node();
 	}
 	replication_deinit(&copies);
 	return 0;

@@ -74,7 +74,7 @@ write_one(struct shard *shard, const struct now *now, struct prng *prng)
 }
 
 static void *
-own(void *argument)
+run_owner(void *argument)
 {
 	struct shard *shard = store_shard(store, 0);
 	struct prng prng = { 5 };
@@ -105,7 +105,7 @@ own(void *argument)
 
 /* Everything of a change speaks of one key. */
 static void
-look(const struct store_change *change)
+check_change(const struct store_change *change)
 {
 	struct view key = item_key(change->item), value = item_value(change->item);
 
@@ -128,15 +128,15 @@ the_core_reads_writes_that_are_not_committed(void **state)
 	(void)state;
 	store = store_create(&config, &error);
 	assert_non_null(store);
-	assert_int_equal(pthread_create(&owner, NULL, own, NULL), 0);
+	assert_int_equal(pthread_create(&owner, NULL, run_owner, NULL), 0);
 	while (!atomic_load(&stop)) {
-		uint64_t told = store_submitted(store, 0), upto = told > LAG_MAX && told < WRITES ? told - prng_below(&prng, LAG_MAX) : told;
+		uint64_t published = store_submitted(store, 0), upto = published > LAG_MAX && published < WRITES ? published - prng_below(&prng, LAG_MAX) : published;
 
-		for (uint64_t number = atomic_load(&commit) + 1; number <= told; number++) {
+		for (uint64_t number = atomic_load(&commit) + 1; number <= published; number++) {
 			struct store_change change;
 
 			store_change(store, 0, number, &change);
-			look(&change);
+			check_change(&change);
 			seen++;
 		}
 		if (upto > atomic_load(&commit))

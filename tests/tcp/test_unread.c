@@ -27,7 +27,7 @@ static struct {
 	uint64_t written, read;  /* bytes; read: of replies that the client has taken */
 	uint32_t waiting;        /* in its kernel */
 	bool reset, finished;
-	bool owes;               /* an ACK */
+	bool owes_ack;               /* an ACK */
 } client;
 
 /* The application. */
@@ -133,7 +133,7 @@ app_segment(void *context, struct rig *at, const struct seg *seg)
 		client.reset = true;
 		return;
 	}
-	client.owes |= seg->payload_len > 0;
+	client.owes_ack |= seg->payload_len > 0;
 	client.edge = seg->ack + ((uint32_t)seg->window << (seg->flags & SEG_SYN ? 0 : SHIFT));
 	if (seg->seq == client.ack || seg->flags & SEG_SYN) {
 		if (seg->payload_len > (READER_ROOM - client.waiting) >> SHIFT << SHIFT) /* a probe of a closed window */
@@ -169,7 +169,7 @@ client_send(uint8_t flags, const uint8_t *bytes, uint32_t len)
 		seg.mss = 1460;
 		seg.wscale = SHIFT;
 	}
-	client.owes = false;
+	client.owes_ack = false;
 	rig_in(&rig, &seg);
 	client.seq += seg_len(&seg);
 }
@@ -200,10 +200,10 @@ static void
 client_reads(void)
 {
 	if (client.waiting)
-		client.owes = true; /* its window opens */
+		client.owes_ack = true; /* its window opens */
 	client.read += client.waiting;
 	client.waiting = 0;
-	if (client.owes)
+	if (client.owes_ack)
 		client_send(SEG_ACK, NULL, 0);
 	rig_wait(&rig, rig.now_ns + NS_PER_MS);
 }
@@ -213,7 +213,7 @@ static void
 client_sleeps(uint32_t seconds)
 {
 	for (uint32_t i = 0; i < 10 * seconds && !client.reset; i++) {
-		if (client.owes)
+		if (client.owes_ack)
 			client_send(SEG_ACK, NULL, 0);
 		rig_wait(&rig, rig.now_ns + NS_PER_SEC / 10);
 	}
@@ -266,7 +266,7 @@ write_all_then_read(uint32_t count, uint32_t text_max, bool closes, uint64_t see
 }
 
 static void
-all_is_answered_when_all_is_written_before_anything_is_read(void **state)
+a_client_may_write_all_requests_before_it_reads(void **state)
 {
 	(void)state;
 	write_all_then_read(20000, 60, false, 1);
@@ -274,7 +274,7 @@ all_is_answered_when_all_is_written_before_anything_is_read(void **state)
 }
 
 static void
-the_same_with_texts_that_are_waited_for_or_have_a_room(void **state)
+a_client_may_write_all_long_requests_before_it_reads(void **state)
 {
 	(void)state;
 	write_all_then_read(5000, TEXT_MAX, false, 3);
@@ -283,7 +283,7 @@ the_same_with_texts_that_are_waited_for_or_have_a_room(void **state)
 }
 
 static void
-who_writes_for_ever_and_reads_nothing_is_ended_soon_and_counted(void **state)
+a_client_that_never_reads_is_reset_and_counted(void **state)
 {
 	enum { MEMORY = 16 << 20 };
 	(void)state;
@@ -304,7 +304,7 @@ who_writes_for_ever_and_reads_nothing_is_ended_soon_and_counted(void **state)
 
 /* Our window holds it back, and opens as it reads. */
 static void
-who_writes_more_than_there_is_room_for_and_reads_at_times_is_served(void **state)
+a_slow_reader_gets_backpressure_and_all_replies(void **state)
 {
 	(void)state;
 	write_script(100000, 60, 7);
@@ -324,10 +324,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(all_is_answered_when_all_is_written_before_anything_is_read),
-		cmocka_unit_test(the_same_with_texts_that_are_waited_for_or_have_a_room),
-		cmocka_unit_test(who_writes_for_ever_and_reads_nothing_is_ended_soon_and_counted),
-		cmocka_unit_test(who_writes_more_than_there_is_room_for_and_reads_at_times_is_served),
+		cmocka_unit_test(a_client_may_write_all_requests_before_it_reads),
+		cmocka_unit_test(a_client_may_write_all_long_requests_before_it_reads),
+		cmocka_unit_test(a_client_that_never_reads_is_reset_and_counted),
+		cmocka_unit_test(a_slow_reader_gets_backpressure_and_all_replies),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

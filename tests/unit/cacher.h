@@ -82,7 +82,7 @@ take_value(const char **at, char value[24])
 }
 
 static inline void
-take_notice(struct cacher *c, const char **at)
+take_invalidation(struct cacher *c, const char **at)
 {
 	char key[24];
 
@@ -138,7 +138,7 @@ take_all(struct cacher *c)
 		if (*text == '%') /* the reply to HELLO ends with an empty list of modules */
 			text = strstr(text, "*0\r\n") + 4;
 		else if (*text == '>')
-			take_notice(c, &text);
+			take_invalidation(c, &text);
 		else
 			take_reply(c, &text);
 	}
@@ -148,25 +148,25 @@ take_all(struct cacher *c)
 
 /* Writes a command, and remembers of which keys its reply tells. */
 static inline void
-ask(struct cacher *c, struct prng *prng, const char *command, uint32_t count, bool apart)
+ask(struct cacher *c, struct prng *prng, const char *command, uint32_t count, bool in_transaction)
 {
 	uint32_t place = c->last++ % ASKED;
 	char text[16];
 
 	c->asked[place].count = (uint8_t)count;
-	if (!apart)
+	if (!in_transaction)
 		rig_write(c->stream, command);
 	for (uint32_t i = 0; i < count; i++) {
 		c->asked[place].keys[i] = (uint8_t)prng_below(prng, KEYS);
-		snprintf(text, sizeof text, apart ? "GET k%u\r\n" : " k%u", c->asked[place].keys[i]);
+		snprintf(text, sizeof text, in_transaction ? "GET k%u\r\n" : " k%u", c->asked[place].keys[i]);
 		rig_write(c->stream, text);
 	}
-	rig_write(c->stream, apart ? command : "\r\n");
+	rig_write(c->stream, in_transaction ? command : "\r\n");
 }
 
 /* Reads in a transaction, as rueidis does: only these are cached. */
 static inline void
-read_in(struct cacher *c, struct prng *prng)
+read_in_transaction(struct cacher *c, struct prng *prng)
 {
 	uint32_t count = 1 + prng_below(prng, 4);
 
@@ -187,7 +187,7 @@ step(struct cacher *c, struct prng *prng)
 		return;
 	if (prng_below(prng, 3) > 0) {
 		if (c->mode == MODE_OPTIN)
-			read_in(c, prng);
+			read_in_transaction(c, prng);
 		else if (prng_below(prng, 2))
 			ask(c, prng, "GET", 1, false);
 		else
@@ -213,7 +213,7 @@ step(struct cacher *c, struct prng *prng)
 
 /* Everything is answered and told, also that keys have expired, which takes two seconds at most: what clients have is what there is. */
 static inline void
-check_caches(struct cacher *cachers, struct rig_stream *judge, void (*pass)(uint32_t ms), uint32_t *cached)
+check_caches(struct cacher *cachers, struct rig_stream *verifier, void (*pass)(uint32_t ms), uint32_t *cached)
 {
 	for (uint32_t i = 0; i < 40; i++)
 		pass(80);
@@ -228,9 +228,9 @@ check_caches(struct cacher *cachers, struct rig_stream *judge, void (*pass)(uint
 		char text[24], value[24];
 
 		snprintf(text, sizeof text, "GET k%u\r\n", key);
-		rig_write(judge, text);
+		rig_write(verifier, text);
 		pass(0);
-		reply = rig_read(judge);
+		reply = rig_read(verifier);
 		take_value(&reply, value);
 		for (uint32_t i = 0; i < CLIENTS; i++) {
 			if (!cachers[i].values[key][0])

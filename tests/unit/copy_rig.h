@@ -27,7 +27,7 @@ configure(struct serve_config *config)
 
 /* A table in which this node has all slots but one; SLOT_COUNT: all of them. */
 static inline const struct serve_ring *
-publish(uint64_t epoch, bool copied, uint32_t but)
+publish(uint64_t epoch, bool copied, uint32_t except_slot)
 {
 	struct serve_ring *ring = &rings[++turn % 2];
 
@@ -36,7 +36,7 @@ publish(uint64_t epoch, bool copied, uint32_t but)
 	ring->epoch = (uint32_t)epoch;
 	ring->copied = copied;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot != but)
+		if (slot != except_slot)
 			slot_set_add(&ring->own, (uint16_t)slot);
 	atomic_store(&published, ring);
 	return ring;

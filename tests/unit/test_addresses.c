@@ -125,7 +125,7 @@ a_member_that_is_rolled_back_loses_its_host_and_ports(void **state)
 }
 
 static void
-a_node_that_restarts_at_once_at_another_address_is_let_in(void **state)
+a_node_that_restarts_at_once_at_another_address_rejoins(void **state)
 {
 	(void)state;
 	cluster_deinit(&nodes[2]);
@@ -210,7 +210,7 @@ main(void)
 		TEST(a_record_without_host_and_ports_does_not_erase_them, setup_named),
 		TEST(a_member_is_asked_for_what_an_older_release_dropped, setup_named),
 		TEST(a_member_that_is_rolled_back_loses_its_host_and_ports, setup_named),
-		TEST(a_node_that_restarts_at_once_at_another_address_is_let_in, setup_named),
+		TEST(a_node_that_restarts_at_once_at_another_address_rejoins, setup_named),
 		TEST(a_second_process_with_the_same_id_and_name_is_refused, setup_named),
 		TEST(founders_agree_when_their_seeds_resolve_late, setup_unfounded),
 		TEST(a_node_founds_a_cluster_when_its_only_seed_resolves_to_itself, setup_unfounded),

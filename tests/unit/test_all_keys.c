@@ -201,7 +201,7 @@ a_scan_finds_keys_that_move_behind_its_cursor(void **state)
 }
 
 static void
-a_scan_goes_on_under_an_epoch_with_the_same_leaders(void **state)
+a_scan_continues_under_an_epoch_with_the_same_leaders(void **state)
 {
 	uint64_t cursor = scan(0, KEYS - 10);
 	unsigned left = KEYS - note_keys("");
@@ -247,7 +247,7 @@ a_count_starts_again_when_its_silent_leader_is_replaced(void **state)
 }
 
 static void
-a_page_by_other_leaders_is_asked_again_until_the_timeout(void **state)
+a_page_from_other_leaders_is_retried_until_the_timeout(void **state)
 {
 	const struct stream_facts facts = { .ring = &ring_at(0)->snapshot, .self = ring_at(0)->self };
 	struct now now = { .mono_ns = 254 * NS_PER_SEC }; /* the low bits of the clock wrap around */
@@ -381,7 +381,7 @@ data_commands_name_the_condition_of_the_node(void **state)
 }
 
 static void
-a_read_under_way_names_the_lost_majority_and_a_write_stays_unknown(void **state)
+without_a_majority_pending_reads_fail_and_writes_are_in_doubt(void **state)
 {
 	const char *reply;
 	char text[64];
@@ -417,10 +417,10 @@ main(void)
 		TEST(a_dead_node_that_leads_nothing_is_not_asked),
 		TEST(a_leaving_node_is_asked_while_it_leads),
 		TEST(a_scan_finds_keys_that_move_behind_its_cursor),
-		TEST(a_scan_goes_on_under_an_epoch_with_the_same_leaders),
+		TEST(a_scan_continues_under_an_epoch_with_the_same_leaders),
 		TEST(a_scan_of_one_node_fails_when_slots_have_moved),
 		TEST(a_count_starts_again_when_its_silent_leader_is_replaced),
-		TEST(a_page_by_other_leaders_is_asked_again_until_the_timeout),
+		TEST(a_page_from_other_leaders_is_retried_until_the_timeout),
 		TEST(leaders_differ_after_a_move_or_a_restart),
 		TEST(a_flush_waits_for_the_takeover_of_another_leader),
 		TEST(a_flush_waits_for_the_takeover_of_its_own_node),
@@ -428,7 +428,7 @@ main(void)
 		TEST(a_flush_is_repeated_with_the_leaders_of_a_new_epoch),
 		TEST(a_flush_of_an_earlier_epoch_deletes_nothing),
 		TEST(data_commands_name_the_condition_of_the_node),
-		TEST(a_read_under_way_names_the_lost_majority_and_a_write_stays_unknown),
+		TEST(without_a_majority_pending_reads_fail_and_writes_are_in_doubt),
 		TEST(a_minority_without_replicas_serves_its_own_keys),
 	};
 

@@ -43,17 +43,17 @@ read_all(const struct backlog *backlog, uint64_t from, uint32_t named[KEYS])
 }
 
 static void
-whoever_reads_from_a_mark_finds_every_key_that_was_written_since(void **state)
+a_reader_finds_every_key_written_since_its_position(void **state)
 {
 	struct prng prng = { .state = 5 };
 	uint32_t named[KEYS], lost = 0, kept = 0;
 	bool written[KEYS] = { false };
 	struct backlog backlog;
-	uint64_t mark;
+	uint64_t position;
 
 	(void)state;
 	assert_true(backlog_init(&backlog, SIZE));
-	mark = backlog_checkpoint(&backlog);
+	position = backlog_checkpoint(&backlog);
 	for (uint32_t i = 0; i < ROUNDS; i++) {
 		uint32_t number = (uint32_t)prng_below(&prng, KEYS);
 
@@ -62,15 +62,15 @@ whoever_reads_from_a_mark_finds_every_key_that_was_written_since(void **state)
 		assert_true(backlog.end - backlog.first <= SIZE);
 		if (prng_below(&prng, 40) > 0)
 			continue;
-		if (mark >= backlog.first) {
-			read_all(&backlog, mark, named);
+		if (position >= backlog.first) {
+			read_all(&backlog, position, named);
 			for (uint32_t k = 0; k < KEYS; k++)
 				assert_int_equal(named[k] > 0, written[k]);
 			kept++;
 		} else {
 			lost++;
 		}
-		mark = backlog_checkpoint(&backlog);
+		position = backlog_checkpoint(&backlog);
 		memset(written, 0, sizeof written);
 	}
 	assert_true(kept > 100 && lost > 0);
@@ -78,11 +78,11 @@ whoever_reads_from_a_mark_finds_every_key_that_was_written_since(void **state)
 }
 
 static void
-a_key_that_is_written_all_the_time_takes_one_place(void **state)
+repeated_writes_of_a_key_take_one_entry(void **state)
 {
 	uint32_t named[KEYS];
 	struct backlog backlog;
-	uint64_t mark;
+	uint64_t position;
 
 	(void)state;
 	assert_true(backlog_init(&backlog, SIZE));
@@ -90,9 +90,9 @@ a_key_that_is_written_all_the_time_takes_one_place(void **state)
 		backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
 	read_all(&backlog, 0, named);
 	assert_int_equal(named[7], 1);
-	mark = backlog_checkpoint(&backlog); /* whoever begins here has not heard of it */
+	position = backlog_checkpoint(&backlog); /* whoever begins here has not heard of it */
 	backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
-	read_all(&backlog, mark, named);
+	read_all(&backlog, position, named);
 	assert_int_equal(named[7], 1);
 	backlog_deinit(&backlog);
 }
@@ -101,8 +101,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(whoever_reads_from_a_mark_finds_every_key_that_was_written_since),
-		cmocka_unit_test(a_key_that_is_written_all_the_time_takes_one_place),
+		cmocka_unit_test(a_reader_finds_every_key_written_since_its_position),
+		cmocka_unit_test(repeated_writes_of_a_key_take_one_entry),
 	};
 
 	return cmocka_run_group_tests_name("backlog", tests, NULL, NULL);

@@ -13,7 +13,7 @@
 
 static char root[40];
 static struct error error;
-static bool here; /* whether the cards' interfaces are to count as this network namespace's */
+static bool in_our_namespace; /* whether the cards' interfaces are to count as this network namespace's */
 
 static void
 run(const char *format, ...)
@@ -56,7 +56,7 @@ make_card(const char *id, unsigned vendor, unsigned device, const char *driver, 
 
 /* "" when the card may be used, else the reason. */
 static const char *
-judge(const char *id, enum binding_way *way)
+binding_error(const char *id, enum binding_way *way)
 {
 	struct devices devices;
 
@@ -64,7 +64,7 @@ judge(const char *id, enum binding_way *way)
 	assert_int_equal(devices_read(root, &devices, &error), STATUS_OK);
 	struct device *device = device_find(&devices, id);
 	assert_non_null(device);
-	device->elsewhere &= !here;
+	device->elsewhere &= !in_our_namespace;
 	if (binding_check(root, device, &error) == STATUS_OK)
 		error.text[0] = '\0';
 	*way = binding_way(root, device);
@@ -78,9 +78,9 @@ expect(const char *id, const char *reason)
 	enum binding_way way;
 
 	if (*reason)
-		assert_non_null(strstr(judge(id, &way), reason));
+		assert_non_null(strstr(binding_error(id, &way), reason));
 	else
-		assert_string_equal(judge(id, &way), "");
+		assert_string_equal(binding_error(id, &way), "");
 }
 
 /* It was refused, and told to leave the driver that it needs. */
@@ -94,8 +94,8 @@ a_connectx_card_stays_with_its_own_driver(void **state)
 	expect("0000:01:00.0", "offers no verbs, which mlx5_eth works by: modprobe -a ib_uverbs mlx5_core mlx5_ib");
 	run("mkdir %s/sys/bus/pci/devices/0000:01:00.0/infiniband", root);
 	expect("0000:01:00.0", "the interface of card 0000:01:00.0 is in another network namespace");
-	here = true;
-	assert_string_equal(judge("0000:01:00.0", &way), "");
+	in_our_namespace = true;
+	assert_string_equal(binding_error("0000:01:00.0", &way), "");
 	assert_int_equal(way, BINDING_VERBS);
 	make_card("0000:02:00.0", 0x15b3, 0x1017, "vfio-pci", 4);
 	expect("0000:02:00.0", "is bound to vfio-pci, but mlx5_eth works beside the card's own kernel driver: modprobe mlx5_core; "
@@ -105,7 +105,7 @@ a_connectx_card_stays_with_its_own_driver(void **state)
 }
 
 static void
-others_go_to_vfio_where_there_is_an_iommu(void **state)
+other_cards_need_vfio_if_there_is_an_iommu(void **state)
 {
 	enum binding_way way;
 
@@ -114,7 +114,7 @@ others_go_to_vfio_where_there_is_an_iommu(void **state)
 	expect("0000:01:00.0", "belongs to the kernel's driver ice, and a node needs it bound to vfio-pci: "
 	    "slipring nic use 0000:01:00.0 --yes");
 	make_card("0000:02:00.0", 0x8086, 0x1592, "vfio-pci", 4);
-	assert_string_equal(judge("0000:02:00.0", &way), "");
+	assert_string_equal(binding_error("0000:02:00.0", &way), "");
 	assert_int_equal(way, BINDING_VFIO);
 	make_card("0000:02:00.1", 0x8086, 0x1592, "ice", 4);
 	expect("0000:02:00.0", "shares IOMMU group 4 with 0000:02:00.1, which the kernel's driver ice has");
@@ -150,7 +150,7 @@ planned_driver(const char *id)
 
 /* A start named a mode of vfio that Debian's kernels lack, where `slipring nic use` took igb_uio. */
 static void
-without_an_iommu_both_name_the_driver_that_the_kernel_has(void **state)
+without_an_iommu_check_and_plan_name_the_same_driver(void **state)
 {
 	static const struct { const char *modules, *id, *driver; } cases[] = {
 		{ "uio_pci_generic", "0000:01:00.0", "uio_pci_generic" },
@@ -206,14 +206,14 @@ cards_without_working_legacy_interrupts_do_not_get_uio_pci_generic(void **state)
 }
 
 static void
-a_card_under_uio_is_used_if_its_driver_can(void **state)
+a_card_bound_to_uio_is_used_if_its_driver_supports_that(void **state)
 {
 	enum binding_way way;
 
 	(void)state;
 	make_modules("uio_pci_generic igb_uio");
 	make_card("0000:01:00.0", 0x8086, 0x10d3, "uio_pci_generic", -1);
-	assert_string_equal(judge("0000:01:00.0", &way), "");
+	assert_string_equal(binding_error("0000:01:00.0", &way), "");
 	assert_int_equal(way, BINDING_PHYSICAL);
 	make_card("0000:02:00.0", 0x1ae0, 0x0042, "uio_pci_generic", -1);
 	expect("0000:02:00.0", "is bound to uio_pci_generic, with which net_gve does not work; it needs igb_uio: slipring nic use");
@@ -223,19 +223,19 @@ a_card_under_uio_is_used_if_its_driver_can(void **state)
 }
 
 static void
-virtio_of_before_1_0_is_known_by_its_capabilities(void **state)
+legacy_virtio_is_detected_by_its_capabilities(void **state)
 {
 	enum binding_way way;
 
 	(void)state;
 	make_card("0000:01:00.0", 0x1af4, 0x1000, "uio_pci_generic", -1);
 	run("head -c 256 /dev/zero >%s/sys/bus/pci/devices/0000:01:00.0/config", root);
-	assert_string_equal(judge("0000:01:00.0", &way), "");
+	assert_string_equal(binding_error("0000:01:00.0", &way), "");
 	assert_int_equal(way, BINDING_PORTS);
 	/* Status says that there are capabilities, the first at 0x40: MSI-X; the next at 0x50: the vendor's. */
 	run("python3 -c \"import sys; c = bytearray(256); c[6] = 16; c[52] = 64; c[64:66] = 17, 80; c[80] = 9; "
 	    "sys.stdout.buffer.write(c)\" >%s/sys/bus/pci/devices/0000:01:00.0/config", root);
-	judge("0000:01:00.0", &way);
+	binding_error("0000:01:00.0", &way);
 	assert_int_equal(way, BINDING_PHYSICAL);
 }
 
@@ -267,11 +267,11 @@ main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_tree, remove_tree)
 	const struct CMUnitTest tests[] = {
 		TEST(a_connectx_card_stays_with_its_own_driver),
-		TEST(others_go_to_vfio_where_there_is_an_iommu),
-		TEST(without_an_iommu_both_name_the_driver_that_the_kernel_has),
+		TEST(other_cards_need_vfio_if_there_is_an_iommu),
+		TEST(without_an_iommu_check_and_plan_name_the_same_driver),
 		TEST(cards_without_working_legacy_interrupts_do_not_get_uio_pci_generic),
-		TEST(a_card_under_uio_is_used_if_its_driver_can),
-		TEST(virtio_of_before_1_0_is_known_by_its_capabilities),
+		TEST(a_card_bound_to_uio_is_used_if_its_driver_supports_that),
+		TEST(legacy_virtio_is_detected_by_its_capabilities),
 		TEST(a_card_that_no_driver_knows_stays_with_the_kernel),
 		TEST(hyper_v_cards_are_known_by_their_uuid),
 	};

@@ -330,7 +330,7 @@ costly_replies_are_composed_over_several_rounds(void **state)
 }
 
 static void
-a_deferred_reply_shows_what_its_pass_has_read(void **state)
+a_deferred_reply_has_the_value_that_its_pass_read(void **state)
 {
 	struct rig_stream *other = store_large_items(), *s = open_stream(1 - owner(), 1, SERVICE_RESP);
 	const char *text;
@@ -398,7 +398,7 @@ main(void)
 		TEST(waiting_writes_are_refused_when_nothing_is_committed),
 		TEST(staged_versions_of_one_key_evict_no_other_key),
 		TEST(costly_replies_are_composed_over_several_rounds),
-		TEST(a_deferred_reply_shows_what_its_pass_has_read),
+		TEST(a_deferred_reply_has_the_value_that_its_pass_read),
 		TEST(an_invalidation_waits_for_the_deferred_reply_to_its_write),
 		TEST(connections_may_end_while_they_wait),
 	};

@@ -16,42 +16,42 @@
 
 #define KEY(text) (text), sizeof(text) - 1
 
-static atomic_int leads_to = 1;  /* cache.example is 127.0.0.N */
-static atomic_int silent_ms;     /* so late the name server answers */
-static atomic_int asked;
+static atomic_int resolves_to = 1;  /* cache.example is 127.0.0.N */
+static atomic_int dns_delay_ms;     /* so late the name server answers */
+static atomic_int lookup_count;
 
 /* The linker takes these for the C library's. */
-int answer(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **found) __asm__("getaddrinfo");
-void forget(struct addrinfo *found) __asm__("freeaddrinfo");
+int fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **found) __asm__("getaddrinfo");
+void fake_freeaddrinfo(struct addrinfo *found) __asm__("freeaddrinfo");
 
 int
-answer(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **found)
+fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **found)
 {
 	struct {
 		struct addrinfo info;
 		struct sockaddr_in in;
-	} *told;
+	} *entry;
 	struct in_addr address;
 
 	(void)service;
 	if (inet_pton(AF_INET, host, &address) != 1) {
 		if (hints->ai_flags & AI_NUMERICHOST)
 			return EAI_NONAME;
-		asked++;
-		usleep((useconds_t)silent_ms * 1000);
-		address.s_addr = htonl((INADDR_LOOPBACK & ~0xffu) | (uint32_t)leads_to);
+		lookup_count++;
+		usleep((useconds_t)dns_delay_ms * 1000);
+		address.s_addr = htonl((INADDR_LOOPBACK & ~0xffu) | (uint32_t)resolves_to);
 	}
-	told = calloc(1, sizeof *told);
-	CHECK(told);
-	told->in = (struct sockaddr_in){ .sin_family = AF_INET, .sin_addr = address };
-	told->info = (struct addrinfo){ .ai_family = AF_INET, .ai_addr = (struct sockaddr *)&told->in,
-		.ai_addrlen = sizeof told->in };
-	*found = &told->info;
+	entry = calloc(1, sizeof *entry);
+	CHECK(entry);
+	entry->in = (struct sockaddr_in){ .sin_family = AF_INET, .sin_addr = address };
+	entry->info = (struct addrinfo){ .ai_family = AF_INET, .ai_addr = (struct sockaddr *)&entry->in,
+		.ai_addrlen = sizeof entry->in };
+	*found = &entry->info;
 	return 0;
 }
 
 void
-forget(struct addrinfo *found)
+fake_freeaddrinfo(struct addrinfo *found)
 {
 	free(found);
 }
@@ -77,12 +77,12 @@ follow_the_name(int how)
 	struct slipring *handle;
 	uint64_t begin;
 
-	leads_to = 1;
+	resolves_to = 1;
 	handle = open_name(old.port, 5000);
 	assert_int_equal(slipring_ready(handle), SLIPRING_OK);
 	assert_int_equal(slipring_set(handle, KEY("k"), KEY("old"), 0, 0, NULL), SLIPRING_OK);
 	new = loopback_start(old.port, "--host 2 --workers 2");
-	leads_to = 2;
+	resolves_to = 2;
 	kill(old.pid, how);
 	begin = now_ms();
 	assert_int_equal(slipring_get(handle, KEY("k"), &result), SLIPRING_NOT_FOUND); /* the new one is empty */
@@ -95,9 +95,9 @@ follow_the_name(int how)
 		assert_int_equal(slipring_get(handle, key, len, &result), SLIPRING_OK);
 		assert_memory_equal(result.value, "new", 3);
 	}
-	begin = (uint64_t)asked;
+	begin = (uint64_t)lookup_count;
 	assert_int_equal(slipring_ping(handle, 0), SLIPRING_OK);
-	assert_int_equal(asked, begin); /* and nobody is asked again */
+	assert_int_equal(lookup_count, begin); /* and nobody is asked again */
 	slipring_close(handle);
 	loopback_kill(&new, SIGTERM);
 	loopback_kill(&old, SIGKILL);
@@ -118,7 +118,7 @@ a_name_is_followed_when_its_node_is_silent(void **state)
 }
 
 static void
-a_silent_name_server_holds_nobody_up(void **state)
+a_silent_name_server_does_not_block_calls(void **state)
 {
 	struct loopback node = loopback_start(0, "");
 	struct slipring_result result;
@@ -126,10 +126,10 @@ a_silent_name_server_holds_nobody_up(void **state)
 	uint64_t begin;
 
 	(void)state;
-	leads_to = 1;
+	resolves_to = 1;
 	handle = open_name(node.port, 300);
 	assert_int_equal(slipring_set(handle, KEY("k"), KEY("v"), 0, 0, NULL), SLIPRING_OK);
-	silent_ms = 3000;
+	dns_delay_ms = 3000;
 	loopback_kill(&node, SIGKILL);
 	begin = now_ms();
 	assert_true(slipring_get(handle, KEY("k"), &result) >= SLIPRING_TIMEOUT);
@@ -145,7 +145,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_name_is_followed_when_its_node_is_gone),
 		cmocka_unit_test(a_name_is_followed_when_its_node_is_silent),
-		cmocka_unit_test(a_silent_name_server_holds_nobody_up),
+		cmocka_unit_test(a_silent_name_server_does_not_block_calls),
 	};
 
 	return cmocka_run_group_tests_name("client: names", tests, NULL, NULL);

@@ -16,7 +16,7 @@
 static struct error error;
 
 static uint64_t
-least(void)
+read_floor_ms(void)
 {
 	uint64_t ms = 1;
 
@@ -25,26 +25,26 @@ least(void)
 }
 
 static void
-the_clock_goes_on_until_the_machine_restarts(void **state)
+the_clock_continues_until_the_machine_restarts(void **state)
 {
 	uint64_t hour = 3600000, date = (uint64_t)time(NULL) * 1000, boot = clock_file_boot_ms();
 	char text[96];
 
 	(void)state;
-	assert_int_equal(least(), 0); /* nothing yet */
+	assert_int_equal(read_floor_ms(), 0); /* nothing yet */
 	assert_int_equal(clock_file_write(scratch_path("n1.clock"), boot - 5000, date + 2 * hour, &error), STATUS_OK);
-	assert_in_range(least(), date + 2 * hour + 5000, date + 2 * hour + 60000);
+	assert_in_range(read_floor_ms(), date + 2 * hour + 5000, date + 2 * hour + 60000);
 	/* Another start of the machine: the wall clock is behind by two hours, or is not. */
 	snprintf(text, sizeof text, "%" PRIu64 " 1 another\n", date + 2 * hour);
 	scratch_put("n1.clock", text);
-	assert_int_equal(least(), date + 3 * hour);
+	assert_int_equal(read_floor_ms(), date + 3 * hour);
 	snprintf(text, sizeof text, "%" PRIu64 " 1 another\n", date - 1000);
 	scratch_put("n1.clock", text);
-	assert_int_equal(least(), 0);
+	assert_int_equal(read_floor_ms(), 0);
 }
 
 static void
-what_is_no_time_is_told(void **state)
+an_invalid_file_is_reported(void **state)
 {
 	static const char *const texts[] = { "", "x\n", "5\n", "99999999999999 1 another\n" };
 	uint64_t ms;
@@ -62,8 +62,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_clock_goes_on_until_the_machine_restarts),
-		cmocka_unit_test(what_is_no_time_is_told),
+		cmocka_unit_test(the_clock_continues_until_the_machine_restarts),
+		cmocka_unit_test(an_invalid_file_is_reported),
 	};
 
 	return cmocka_run_group_tests_name("clock file", tests, scratch_begin, scratch_end);

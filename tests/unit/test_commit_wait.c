@@ -192,7 +192,7 @@ a_repeated_write_is_replayed_while_no_more_can_be_staged(void **state)
 
 /* The client is told that it may have happened. It did: the write stays staged, and a repetition gets its result. */
 static void
-an_answer_that_waits_too_long_says_so(void **state)
+an_answer_that_waits_too_long_times_out(void **state)
 {
 	uint64_t set, get;
 
@@ -234,7 +234,7 @@ use_up(struct blocks *blocks, void **pieces, uint32_t max)
 }
 
 static void
-without_memory_to_wait_in_a_write_is_answered_at_once(void **state)
+a_write_is_answered_at_once_if_the_wait_queue_is_full(void **state)
 {
 	static void *pieces[4096];
 	struct blocks *blocks;
@@ -259,7 +259,7 @@ without_memory_to_wait_in_a_write_is_answered_at_once(void **state)
 }
 
 static void
-a_connection_waits_and_goes_on(void **state)
+a_connection_pauses_and_resumes(void **state)
 {
 	struct rig_stream *s;
 
@@ -304,7 +304,7 @@ connections_that_end_while_their_answers_wait_leave_nothing(void **state)
 
 /* All its connections write to a shard whose replica is silent: other nodes' keys need mails, too. */
 static void
-a_silent_replica_leaves_mails_to_others(void **state)
+a_silent_replica_does_not_use_up_all_mails(void **state)
 {
 	struct rig_stream *s[RIG_STREAMS];
 	char text[64];
@@ -332,12 +332,12 @@ main(void)
 		cmocka_unit_test(answers_leave_in_the_order_of_their_writes),
 		cmocka_unit_test(reads_of_committed_keys_do_not_wait),
 		cmocka_unit_test(a_frame_for_two_workers_is_answered_by_both_when_each_has_committed),
-		cmocka_unit_test(an_answer_that_waits_too_long_says_so),
+		cmocka_unit_test(an_answer_that_waits_too_long_times_out),
 		cmocka_unit_test(a_repeated_write_is_replayed_while_no_more_can_be_staged),
-		cmocka_unit_test(without_memory_to_wait_in_a_write_is_answered_at_once),
-		cmocka_unit_test(a_connection_waits_and_goes_on),
+		cmocka_unit_test(a_write_is_answered_at_once_if_the_wait_queue_is_full),
+		cmocka_unit_test(a_connection_pauses_and_resumes),
 		cmocka_unit_test(connections_that_end_while_their_answers_wait_leave_nothing),
-		cmocka_unit_test(a_silent_replica_leaves_mails_to_others),
+		cmocka_unit_test(a_silent_replica_does_not_use_up_all_mails),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

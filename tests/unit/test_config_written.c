@@ -52,7 +52,7 @@ a_group_may_be_empty(void **state)
 }
 
 static void
-words_without_a_comma_are_no_list(void **state)
+list_items_need_commas(void **state)
 {
 	(void)state;
 	expect_yaml_problem("interfaces: eth0 eth1\n", "f:1:13: interfaces: 'eth0 eth1' has a blank in it; several are separated "
@@ -95,7 +95,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_file_is_the_same_however_an_editor_saved_it),
 		cmocka_unit_test(a_group_may_be_empty),
-		cmocka_unit_test(words_without_a_comma_are_no_list),
+		cmocka_unit_test(list_items_need_commas),
 		cmocka_unit_test(a_0_that_the_help_explains_needs_no_unit),
 	};
 

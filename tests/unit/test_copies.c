@@ -79,7 +79,7 @@ table(uint64_t lacking, bool vacant)
 
 /* Jobs of a kind that workers get now. All are done at once, but for those of `but`, which are kept. */
 static uint32_t
-jobs(enum repl_job_kind kind, enum repl_job_kind but, struct mail **kept)
+run_jobs(enum repl_job_kind kind, enum repl_job_kind kept_kind, struct mail **kept)
 {
 	struct mail *mail;
 	uint32_t count = 0;
@@ -87,7 +87,7 @@ jobs(enum repl_job_kind kind, enum repl_job_kind but, struct mail **kept)
 	replication_tick(&copies, now);
 	while ((mail = replication_next_mail(&copies)) != NULL) {
 		count += mail->job->kind == kind && (kind != REPL_JOB_APPLY || mail->job->changes.len > 0);
-		if (kept && mail->job->kind == but) {
+		if (kept && mail->job->kind == kept_kind) {
 			*kept = mail;
 			continue;
 		}
@@ -99,7 +99,7 @@ jobs(enum repl_job_kind kind, enum repl_job_kind but, struct mail **kept)
 }
 
 static void
-tell(uint64_t from, struct repl_record record, const struct change *change)
+receive_record(uint64_t from, struct repl_record record, const struct change *change)
 {
 	static uint8_t bytes[REPL_HEAD_LEN + 4096];
 	struct writer out = writer_of(bytes + REPL_HEAD_LEN, sizeof bytes - REPL_HEAD_LEN);
@@ -120,115 +120,115 @@ change_at(uint64_t leader)
 	struct change change = { .kind = CHANGE_SET, .version = 1 };
 
 	for (uint32_t i = 0;; i++) {
-		const struct ring_table *now_in_force = &copies.ring->table;
+		const struct ring_table *current = &copies.ring->table;
 
 		snprintf(key, sizeof key, "key-%u", i);
 		change.key = view_text(key);
 		change.slot = slot_of_key(change.key);
-		if (ring_owner(now_in_force, change.slot, 0) == ring_find_id(&copies.ring->topology, leader) &&
-		    ring_owns(now_in_force, change.slot, ring_find_id(&copies.ring->topology, SELF)))
+		if (ring_owner(current, change.slot, 0) == ring_find_id(&copies.ring->topology, leader) &&
+		    ring_owns(current, change.slot, ring_find_id(&copies.ring->topology, SELF)))
 			return change;
 	}
 }
 
 /* A replica answers reads only in slots of which it knows that their last change is committed, while their leader is at work. */
 static void
-workers_are_told_what_is_committed(void **state)
+a_replica_serves_reads_only_in_committed_slots(void **state)
 {
-	struct repl_record news = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = news;
+	struct repl_record heartbeat = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = heartbeat;
 	struct change change;
 
 	(void)state;
 	table(0, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(LEADER);
 	assert_false(replica_may_read(&copies.readable, change.slot));
-	tell(LEADER, news, NULL);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	receive_record(LEADER, heartbeat, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(replica_may_read(&copies.readable, change.slot));
 	message.message = message.upto = 1;
-	tell(LEADER, message, &change);
+	receive_record(LEADER, message, &change);
 	assert_false(replica_may_read(&copies.readable, change.slot)); /* before a worker applies it */
-	jobs(REPL_JOB_APPLY, 0, NULL);
+	run_jobs(REPL_JOB_APPLY, 0, NULL);
 	assert_false(replica_may_read(&copies.readable, change.slot));
 	table(0, true); /* the leader goes on, and so does its write */
-	tell(LEADER, news, NULL);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	receive_record(LEADER, heartbeat, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_false(replica_may_read(&copies.readable, change.slot));
-	news.committed = 1;
-	tell(LEADER, news, NULL);
+	heartbeat.committed = 1;
+	receive_record(LEADER, heartbeat, NULL);
 	assert_true(replica_may_read(&copies.readable, change.slot));
 	table(LEADER, true); /* another one leads the slot now, and is not ready yet */
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_false(replica_may_read(&copies.readable, change.slot));
 }
 
 static void
-late_changes_of_a_fill_that_broke_are_not_applied(void **state)
+late_changes_of_an_aborted_resync_are_not_applied(void **state)
 {
 	struct change change;
 
 	(void)state;
 	table(SELF, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(LEADER);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 1, .upto = 1 }, &change);
-	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 1);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 9, .upto = 7 }, NULL);
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL); /* late as well */
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 0);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 2, .upto = 2 }, &change);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 7, .message = 1, .upto = 2 }, &change);
-	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 0);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 10, .message = 1, .upto = 2 }, &change);
-	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 1);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 1, .upto = 1 }, &change);
+	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 1);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 9, .upto = 7 }, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL); /* late as well */
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 0);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 2, .upto = 2 }, &change);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 7, .message = 1, .upto = 2 }, &change);
+	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 0);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 10, .message = 1, .upto = 2 }, &change);
+	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 1);
 }
 
 /* It would be in sync again for a moment, and then writes would wait for it. */
 static void
-a_node_that_stops_is_not_filled(void **state)
+a_stopping_node_accepts_no_resync(void **state)
 {
 	(void)state;
 	table(SELF, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	copies.halts = true;
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 0);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 0);
 	copies.halts = false;
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
 }
 
 static void
-nothing_is_told_of_a_slot_before_it_has_been_emptied(void **state)
+a_takeover_restages_no_key_before_its_slot_is_cleared(void **state)
 {
 	struct mail *clear = NULL;
 	struct change change;
 
 	(void)state;
 	table(SELF, false);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	memset(&emptied, 0xff, sizeof emptied);
 	table(0, false);
 	change = change_at(SELF);
 	change.kind = CHANGE_DELETE;
-	assert_int_equal(jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
+	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
 	assert_non_null(clear);
 	for (uint64_t id = 2; id <= NODES; id++)
-		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == LEADER ? &change : NULL);
-	assert_int_equal(jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
+		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == LEADER ? &change : NULL);
+	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
 	clear->job->cursor = REPL_JOB_END;
 	clear->done = true;
 	replication_on_mail(&copies, clear);
-	assert_int_equal(jobs(REPL_JOB_RESTAGE, 0, NULL), 1);
+	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, 0, NULL), 1);
 }
 
 /* Flushes in what a leader is told, and how many slots they name. */
 static uint32_t
-flushes_told(uint32_t *slots)
+flushes_reported(uint32_t *slots)
 {
 	struct replication_post post;
 	uint32_t count = 0;
@@ -257,16 +257,16 @@ static void
 take_over(uint64_t lacking, bool vacant)
 {
 	table(lacking, vacant);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	for (uint64_t id = 2; id <= NODES; id++)
-		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
+		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
 	now.mono_ns += NS_PER_SEC / 4;
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(slot_set_any(&copies.own));
 }
 
 static void
-a_leader_that_loses_slots_says_which_ones_it_was_flushing(void **state)
+a_leader_that_loses_slots_reports_its_uncommitted_flushes(void **state)
 {
 	struct slot_set own;
 	uint32_t slots;
@@ -280,10 +280,10 @@ a_leader_that_loses_slots_says_which_ones_it_was_flushing(void **state)
 	assert_true(store_flush_slots(store, 0, &own, 0));
 	shard_submit(store_shard(store, 0));
 	table(SELF, false);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	shard_commit(store_shard(store, 0), store_submitted(store, 0)); /* workers end the wait of what went to others */
-	jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_true(flushes_told(&slots) >= 1);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_true(flushes_reported(&slots) >= 1);
 	assert_int_equal(slots, slot_set_count(&own));
 }
 
@@ -301,10 +301,10 @@ interrupted_takeovers_leave_each_key_in_doubt_once(void **state)
 		uint64_t leader = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 0)].id;
 
 		if (leader == LEADER) {
-			tell(leader, (struct repl_record){ .kind = REPL_CHANGES, .run = round, .message = 1, .upto = round },
+			receive_record(leader, (struct repl_record){ .kind = REPL_CHANGES, .run = round, .message = 1, .upto = round },
 			    &change);
-			assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 1);
-			jobs(REPL_JOB_APPLY, 0, NULL);
+			assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 1);
+			run_jobs(REPL_JOB_APPLY, 0, NULL);
 		}
 		table(leader == LEADER ? LEADER : 0, false);
 	}
@@ -323,13 +323,13 @@ receive_flush(enum change_kind kind, uint64_t number)
 	struct mail *apply = NULL;
 
 	memset(&slots, 0xff, sizeof slots);
-	tell(LEADER, record, &change);
-	jobs(0, REPL_JOB_APPLY, &apply);
+	receive_record(LEADER, record, &change);
+	run_jobs(0, REPL_JOB_APPLY, &apply);
 	CHECK(apply);
 	memcpy(&slots, apply->job->changes.data + CHANGE_HEADER_LEN, sizeof slots);
 	apply->done = true;
 	replication_on_mail(&copies, apply);
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	return slots;
 }
 
@@ -357,14 +357,14 @@ a_new_leader_repeats_an_uncommitted_flush_and_deadline(void **state)
 	receive_flush(CHANGE_FLUSH_SLOTS, 1);
 	receive_flush(CHANGE_FLUSH_LATER, 2);
 	table(LEADER, false);
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	for (uint64_t id = LEADER + 1; id <= NODES; id++) /* they are ready, and this node still waits for them */
-		tell(id, (struct repl_record){ .kind = REPL_CHANGES, .run = 1, .flags = REPL_READY }, NULL);
-	jobs(0, 0, NULL);
+		receive_record(id, (struct repl_record){ .kind = REPL_CHANGES, .run = 1, .flags = REPL_READY }, NULL);
+	run_jobs(0, 0, NULL);
 	table(LEADER, false);
 	for (uint64_t id = LEADER + 1; id <= NODES; id++)
-		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
-	jobs(0, REPL_JOB_RESTAGE, &again);
+		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
+	run_jobs(0, REPL_JOB_RESTAGE, &again);
 	assert_non_null(again);
 	CHECK(again);
 	for (struct reader in = reader_of(again->job->changes.data, again->job->changes.len);
@@ -386,13 +386,13 @@ deliver(uint64_t gone)
 
 		replication_posted(&copies, now, post.member != gone);
 		if (changes && post.member != gone && record.message > 0)
-			tell(post.member, record, NULL);
+			receive_record(post.member, record, NULL);
 	}
 	replication_tick(&copies, now);
 }
 
 static void
-writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
+writes_do_not_wait_for_a_resynced_node_that_is_gone(void **state)
 {
 	struct replication_claim claim;
 	struct repl_peer *peer;
@@ -423,7 +423,7 @@ writes_do_not_wait_for_a_node_that_was_filled_and_is_gone(void **state)
 
 /* The table that was missed may have taken slots from the owner, which has then removed their items. */
 static void
-a_fill_counts_under_the_next_table_but_not_after_a_missed_one(void **state)
+a_resync_survives_the_next_table_but_not_a_missed_one(void **state)
 {
 	struct repl_peer *peer;
 
@@ -441,7 +441,7 @@ a_fill_counts_under_the_next_table_but_not_after_a_missed_one(void **state)
 
 /* The next message of a kind; its body is copied. */
 static struct repl_record
-posted(uint8_t kind, uint8_t body[4096])
+next_posted(uint8_t kind, uint8_t body[4096])
 {
 	struct repl_record record = { 0 };
 	struct replication_post post;
@@ -461,9 +461,9 @@ posted(uint8_t kind, uint8_t body[4096])
 }
 
 static void
-who_was_away_for_a_moment_keeps_what_it_has_and_says_what_is_not_certain(void **state)
+a_partial_resync_keeps_items_and_reports_uncommitted_keys(void **state)
 {
-	struct repl_record news = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = news, answer;
+	struct repl_record heartbeat = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = heartbeat, answer;
 	struct repl_record clear = { .kind = REPL_CLEAR, .run = 9, .flags = REPL_KEEP };
 	struct change change, named;
 	uint8_t body[4096];
@@ -471,35 +471,35 @@ who_was_away_for_a_moment_keeps_what_it_has_and_says_what_is_not_certain(void **
 
 	(void)state;
 	table(0, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(LEADER);
-	tell(LEADER, news, NULL);
+	receive_record(LEADER, heartbeat, NULL);
 	message.message = message.upto = 1;
-	tell(LEADER, message, &change); /* not committed when the table ends */
-	jobs(REPL_JOB_APPLY, 0, NULL);
+	receive_record(LEADER, message, &change); /* not committed when the table ends */
+	run_jobs(REPL_JOB_APPLY, 0, NULL);
 	clear.message = epoch;
 	table(SELF, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
-	tell(LEADER, clear, NULL);
-	assert_int_equal(jobs(REPL_JOB_FORGET, 0, NULL), 1);
-	answer = posted(REPL_CLEARED, body);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	receive_record(LEADER, clear, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_FORGET, 0, NULL), 1);
+	answer = next_posted(REPL_CLEARED, body);
 	assert_int_equal(answer.flags, REPL_KEEP);
 	in = reader_of(answer.body.data, answer.body.len);
 	assert_true(change_next(&in, &named) && view_equal(named.key, change.key) && named.slot == change.slot);
 	assert_false(change_next(&in, &named));
 	clear.run++;
 	clear.message--; /* another absence: what was there may have been declared gone since */
-	tell(LEADER, clear, NULL);
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1);
-	assert_int_equal(posted(REPL_CLEARED, body).flags, 0);
+	receive_record(LEADER, clear, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	assert_int_equal(next_posted(REPL_CLEARED, body).flags, 0);
 	clear.run++;
 	clear.message++;
-	tell(LEADER, clear, NULL);
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 1); /* there is nothing any more that could be kept */
+	receive_record(LEADER, clear, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1); /* there is nothing any more that could be kept */
 }
 
 static void
-a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
+a_partial_resync_sends_the_keys_that_the_replica_reports(void **state)
 {
 	struct mail *read = NULL;
 	struct repl_record clear;
@@ -512,13 +512,13 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 	take_over(0, true);
 	clear.epoch = epoch;
 	table(LEADER, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	take_over(LEADER, true);
 	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
 	now.mono_ns += NS_PER_SEC;
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(peer->needs_resync && peer->partial);
-	assert_int_equal(posted(REPL_CLEAR, body).message, clear.epoch);
+	assert_int_equal(next_posted(REPL_CLEAR, body).message, clear.epoch);
 	change = change_at(SELF);
 	while (!slot_set_has(&peer->missing, change.slot)) { /* of those that this node leads, the peer has some */
 		static char key[16];
@@ -529,8 +529,8 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 		change.slot = slot_of_key(change.key);
 	}
 	change.kind = CHANGE_DELETE;
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEARED, .run = peer->resync_run, .flags = REPL_KEEP }, &change);
-	jobs(0, REPL_JOB_READ_KEYS, &read);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEARED, .run = peer->resync_run, .flags = REPL_KEEP }, &change);
+	run_jobs(0, REPL_JOB_READ_KEYS, &read);
 	CHECK(read);
 	in = reader_of(read->job->changes.data, read->job->changes.len);
 	assert_true(change_next(&in, &named) && view_equal(named.key, change.key));
@@ -542,7 +542,7 @@ a_leader_reads_out_what_an_owner_missed_and_what_that_one_names(void **state)
 
 /* What is only compared is not sent again. So nobody waits for it: the next write, much later, does not find a silent replica. */
 static void
-a_comparison_that_was_lost_accuses_nobody(void **state)
+a_lost_comparison_does_not_make_a_replica_silent(void **state)
 {
 	struct mail *read = NULL;
 	struct replication_claim claim;
@@ -552,7 +552,7 @@ a_comparison_that_was_lost_accuses_nobody(void **state)
 	take_over(0, true);
 	deliver(0);
 	now.mono_ns += 2 * NS_PER_SEC;
-	jobs(0, REPL_JOB_COMPARE, &read);
+	run_jobs(0, REPL_JOB_COMPARE, &read);
 	CHECK(read && read->job->out);
 	out = writer_of(read->job->out, read->job->out_size);
 	change_compose(&out, &(struct change){ .kind = CHANGE_COMPARE, .key = view_text("key"), .version = 1 });
@@ -564,14 +564,14 @@ a_comparison_that_was_lost_accuses_nobody(void **state)
 		replication_on_lost(&copies, now, post.tag);
 	}
 	now.mono_ns += 10 * NS_PER_SEC;
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &copies.own, 0));
 	shard_submit(store_shard(store, 0));
 	for (struct replication_post post; replication_post(&copies, now, &post);)
 		replication_posted(&copies, now, true);
 	now.mono_ns += NS_PER_MS;
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	assert_int_equal(replication_claims(&copies, &claim, 1), 0);
 	shard_commit(store_shard(store, 0), 1);
 }
@@ -582,8 +582,8 @@ applied(uint64_t run, uint64_t message, uint64_t upto, uint8_t flags)
 {
 	const struct change change = change_at(LEADER);
 
-	tell(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = run, .message = message, .upto = upto, .flags = flags }, &change);
-	return jobs(REPL_JOB_APPLY, 0, NULL);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = run, .message = message, .upto = upto, .flags = flags }, &change);
+	return run_jobs(REPL_JOB_APPLY, 0, NULL);
 }
 
 static void
@@ -594,30 +594,30 @@ half_a_group_is_never_applied(void **state)
 
 	(void)state;
 	table(0, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_int_equal(applied(5, 1, 1, REPL_MORE), 0);
-	answer = posted(REPL_APPLIED, body);
+	answer = next_posted(REPL_APPLIED, body);
 	assert_true(answer.message == 0 && answer.upto == 1);
 	assert_int_equal(applied(5, 3, 3, 0), 0);
 	assert_int_equal(applied(5, 2, 2, REPL_MORE), 3);
 	assert_int_equal(applied(5, 4, 4, REPL_MORE), 0);
 	table(LEADER, true);
-	assert_int_equal(jobs(REPL_JOB_APPLY, 0, NULL), 0);
+	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 0);
 }
 
 static void
-a_run_that_repeats_changes_does_not_take_a_replica_back(void **state)
+resent_changes_do_not_roll_a_replica_back(void **state)
 {
 	uint8_t body[4096];
 
 	(void)state;
 	table(0, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_int_equal(applied(5, 1, 10, 0) + applied(5, 2, 20, 0), 2);
 	assert_int_equal(applied(6, 1, 15, 0), 0);
 	assert_int_equal(repl_peer_of(&copies, LEADER)->in[0].applied, 0); /* not before workers are through with the first run */
-	jobs(0, 0, NULL);
-	assert_int_equal(posted(REPL_APPLIED, body).message, 1);
+	run_jobs(0, 0, NULL);
+	assert_int_equal(next_posted(REPL_APPLIED, body).message, 1);
 	assert_int_equal(applied(6, 2, 25, 0), 1);
 	replication_on_restart(&copies, now, LEADER); /* its next life counts from 1 */
 	assert_int_equal(applied(1, 1, 1, 0), 1);
@@ -638,7 +638,7 @@ changes_sent(uint64_t to, uint32_t *messages)
 }
 
 static void
-a_new_leader_sends_its_tail_as_one_group(void **state)
+a_new_leader_sends_uncommitted_keys_as_one_group(void **state)
 {
 	static char key[RESP_KEY_LEN_MAX];
 	struct shard *shard = store_shard(store, 0);
@@ -649,14 +649,14 @@ a_new_leader_sends_its_tail_as_one_group(void **state)
 
 	(void)state;
 	table(0, true);
-	jobs(REPL_JOB_CLEAR, 0, NULL);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(SELF);
 	replica = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 1)].id;
 	for (uint64_t id = 2; id <= NODES; id++) {
-		assert_int_equal(jobs(REPL_JOB_RESTAGE, 0, NULL), 0); /* not before all have spoken */
-		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == 2 ? &change : NULL);
+		assert_int_equal(run_jobs(REPL_JOB_RESTAGE, 0, NULL), 0); /* not before all have spoken */
+		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == 2 ? &change : NULL);
 	}
-	jobs(0, REPL_JOB_RESTAGE, &again);
+	run_jobs(0, REPL_JOB_RESTAGE, &again);
 	CHECK(again);
 	shard_stage(shard, true);
 	snprintf(key, sizeof key, "{%s}", (const char *)change.key.data);
@@ -687,11 +687,11 @@ own_claim(void)
 static void
 let_takeover_end(void)
 {
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	for (uint64_t id = 2; id <= NODES; id++)
-		tell(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
+		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
 	now.mono_ns += NS_PER_SEC / 4;
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 }
 
 /* A table in which one member alone is in sync wherever it is an owner. The others there may be eligible. */
@@ -738,7 +738,7 @@ the_only_listed_node_starts_empty_and_counts_that(void **state)
 	table(SELF, false);
 	table_with_one(SELF, false);
 	assert_true(own_claim() == 0 && copies.counters.slots_without_data > 0);
-	assert_int_equal(jobs(REPL_JOB_CLEAR, 0, NULL), 2); /* its slots, and those of which it is no owner */
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 2); /* its slots, and those of which it is no owner */
 	let_takeover_end();
 	assert_int_equal(slot_set_count(&copies.own), copies.counters.slots_without_data);
 }
@@ -768,9 +768,9 @@ an_eligible_replica_keeps_its_items_and_can_lead(void **state)
 	take_over(0, true);
 	slot = change_at(LEADER).slot;
 	table_with_one(LEADER, true);
-	jobs(0, 0, NULL);
-	tell(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
-	jobs(0, REPL_JOB_CLEAR, &clear);
+	run_jobs(0, 0, NULL);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
+	run_jobs(0, REPL_JOB_CLEAR, &clear);
 	CHECK(clear);
 	assert_false(slot_set_any(clear->job->slots));
 	clear->job->cursor = REPL_JOB_END;
@@ -802,17 +802,17 @@ a_write_in_a_frozen_slot_waits_for_the_next_table(void **state)
 	stage_write(change.key);
 	table_with_one(SELF, true);
 	assert_false(slot_set_has(&copies.own, change.slot)); /* so the first write is not acknowledged */
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	assert_true(copies.commit[0] == 1 && own_claim() == 0);
 	shard_commit(store_shard(store, 0), 1);
 	let_takeover_end();
 	assert_true(slot_set_has(&copies.own, change.slot));
 	assert_non_null(copies.orphans.first); /* its key is remembered until an eligible replica returns */
 	stage_write(change.key);
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	assert_true(copies.commit[0] == 1 && own_claim() == REPL_CLAIM_UNFREEZE);
 	table_with_one(SELF, false);
-	jobs(0, 0, NULL);
+	run_jobs(0, 0, NULL);
 	assert_true(copies.commit[0] == 2 && own_claim() == 0 && slot_set_has(&copies.own, change.slot));
 	shard_commit(store_shard(store, 0), 2);
 }
@@ -870,18 +870,18 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(workers_are_told_what_is_committed, start, stop),
-		cmocka_unit_test_setup_teardown(late_changes_of_a_fill_that_broke_are_not_applied, start, stop),
-		cmocka_unit_test_setup_teardown(a_node_that_stops_is_not_filled, start, stop),
-		cmocka_unit_test_setup_teardown(nothing_is_told_of_a_slot_before_it_has_been_emptied, start, stop),
-		cmocka_unit_test_setup_teardown(a_leader_that_loses_slots_says_which_ones_it_was_flushing, start, stop),
+		cmocka_unit_test_setup_teardown(a_replica_serves_reads_only_in_committed_slots, start, stop),
+		cmocka_unit_test_setup_teardown(late_changes_of_an_aborted_resync_are_not_applied, start, stop),
+		cmocka_unit_test_setup_teardown(a_stopping_node_accepts_no_resync, start, stop),
+		cmocka_unit_test_setup_teardown(a_takeover_restages_no_key_before_its_slot_is_cleared, start, stop),
+		cmocka_unit_test_setup_teardown(a_leader_that_loses_slots_reports_its_uncommitted_flushes, start, stop),
 		cmocka_unit_test_setup_teardown(interrupted_takeovers_leave_each_key_in_doubt_once, start, stop),
 		cmocka_unit_test_setup_teardown(a_flush_applies_only_to_slots_that_its_sender_still_leads, start, stop),
 		cmocka_unit_test_setup_teardown(a_new_leader_repeats_an_uncommitted_flush_and_deadline, start, stop),
-		cmocka_unit_test_setup_teardown(who_was_away_for_a_moment_keeps_what_it_has_and_says_what_is_not_certain, start, stop),
-		cmocka_unit_test_setup_teardown(a_leader_reads_out_what_an_owner_missed_and_what_that_one_names, start, stop),
-		cmocka_unit_test_setup_teardown(a_comparison_that_was_lost_accuses_nobody, start, stop),
-		cmocka_unit_test_setup_teardown(writes_do_not_wait_for_a_node_that_was_filled_and_is_gone, start, stop),
+		cmocka_unit_test_setup_teardown(a_partial_resync_keeps_items_and_reports_uncommitted_keys, start, stop),
+		cmocka_unit_test_setup_teardown(a_partial_resync_sends_the_keys_that_the_replica_reports, start, stop),
+		cmocka_unit_test_setup_teardown(a_lost_comparison_does_not_make_a_replica_silent, start, stop),
+		cmocka_unit_test_setup_teardown(writes_do_not_wait_for_a_resynced_node_that_is_gone, start, stop),
 		cmocka_unit_test_setup_teardown(a_node_in_sync_without_the_data_does_not_lead, start, stop),
 		cmocka_unit_test_setup_teardown(the_only_listed_node_starts_empty_and_counts_that, start, stop),
 		cmocka_unit_test_setup_teardown(a_skipped_table_that_emptied_slots_is_obeyed, start, stop),
@@ -890,9 +890,9 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_busy_replica_is_silent_only_after_a_longer_time, start, stop),
 		cmocka_unit_test_setup_teardown(a_long_group_is_not_cut_between_outcome_and_item, start, stop),
 		cmocka_unit_test_setup_teardown(half_a_group_is_never_applied, start, stop),
-		cmocka_unit_test_setup_teardown(a_fill_counts_under_the_next_table_but_not_after_a_missed_one, start, stop),
-		cmocka_unit_test_setup_teardown(a_run_that_repeats_changes_does_not_take_a_replica_back, start, stop),
-		cmocka_unit_test_setup_teardown(a_new_leader_sends_its_tail_as_one_group, start, stop),
+		cmocka_unit_test_setup_teardown(a_resync_survives_the_next_table_but_not_a_missed_one, start, stop),
+		cmocka_unit_test_setup_teardown(resent_changes_do_not_roll_a_replica_back, start, stop),
+		cmocka_unit_test_setup_teardown(a_new_leader_sends_uncommitted_keys_as_one_group, start, stop),
 	};
 
 	return cmocka_run_group_tests_name("copies", tests, NULL, NULL);

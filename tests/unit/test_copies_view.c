@@ -18,7 +18,7 @@ static _Atomic uint64_t commits[WORKERS], lease_ns;
 
 /* Four nodes with three copies of each slot, all of them complete. */
 static void
-fill_ring(uint8_t replication)
+build_ring(uint8_t replication)
 {
 	static struct ring_in_sync marks;
 
@@ -29,7 +29,7 @@ fill_ring(uint8_t replication)
 
 /* Takes a node's marks away, as an epoch does after its death. */
 static uint32_t
-unmark(uint64_t id)
+remove_from_sync(uint64_t id)
 {
 	uint16_t position = ring_find_id(&ring.topology, id);
 	static struct ring_in_sync marks;
@@ -48,25 +48,25 @@ unmark(uint64_t id)
 }
 
 static void
-a_table_says_who_lacks_what(void **state)
+the_census_counts_missing_replicas(void **state)
 {
 	struct census census;
 	uint32_t lost, synced = 0;
 
 	(void)state;
-	fill_ring(3);
+	build_ring(3);
 	census_take(&ring, NULL, &census);
 	assert_true(census.under_replicated == 0 && census.vacant == 0);
-	lost = unmark(2);
+	lost = remove_from_sync(2);
 	census_take(&ring, NULL, &census);
 	assert_int_equal(census.under_replicated, lost);
 	assert_int_equal(census.missing[ring_find_id(&ring.topology, 2)], lost);
 	for (uint32_t i = 0; i < NODES; i++)
 		synced += census.synced[i];
 	assert_int_equal(synced, 3 * SLOT_COUNT - lost);
-	unmark(1);
-	unmark(3);
-	unmark(4);
+	remove_from_sync(1);
+	remove_from_sync(3);
+	remove_from_sync(4);
 	census_take(&ring, NULL, &census);
 	assert_true(census.under_replicated == SLOT_COUNT && census.vacant == SLOT_COUNT);
 	ring.table.copied = false;
@@ -151,10 +151,10 @@ replica_of(const struct replication_view *view, uint64_t id)
 }
 
 static void
-writes_with_too_few_copies_are_counted(void **state)
+under_replicated_writes_are_counted(void **state)
 {
 	(void)state;
-	fill_ring(3);
+	build_ring(3);
 	lead();
 	write_keys(5);
 	assert_false(copies.any_under_replicated);
@@ -168,14 +168,14 @@ writes_with_too_few_copies_are_counted(void **state)
 }
 
 static void
-a_leader_shows_how_its_replicas_keep_up(void **state)
+a_leader_shows_the_lag_of_its_replicas(void **state)
 {
 	static struct replication_view view;
 	struct repl_peer *peer;
 	uint32_t synced = 0;
 
 	(void)state;
-	fill_ring(3);
+	build_ring(3);
 	lead();
 	write_keys(5);
 	peer = repl_peer_of(&copies, 3);
@@ -197,15 +197,15 @@ a_leader_shows_how_its_replicas_keep_up(void **state)
 }
 
 static void
-a_fill_shows_how_far_it_is(void **state)
+a_resync_shows_its_progress(void **state)
 {
 	static struct replication_view view;
 	const struct replication_replica *replica = view.replicas;
 	struct repl_peer *peer;
 
 	(void)state;
-	fill_ring(3);
-	unmark(2);
+	build_ring(3);
+	remove_from_sync(2);
 	lead();
 	peer = repl_peer_of(&copies, 2);
 	replication_view(&copies, rig.now, &view);
@@ -232,14 +232,14 @@ expect_advice(uint32_t scant, enum replication_status status, bool urgent, const
 	struct census census = { .under_replicated = scant };
 	char text[ADVICE_TEXT_SIZE];
 
-	assert_int_equal(replication_status_of(&cluster), copied);
+	assert_int_equal(replication_status_of(&cluster), status);
 	assert_int_equal(replication_status_advice(&cluster, &census, text), urgent);
 	if (words ? !strstr(text, words) : text[0] != '\0')
 		fail_msg("\"%s\" lacks \"%s\"", text, words ? words : "");
 }
 
 static void
-who_has_one_copy_only_is_told_what_would_help(void **state)
+an_under_replicated_cluster_gets_advice(void **state)
 {
 	(void)state;
 	cluster = (struct cluster_view){ .epoch = 1, .replication_factor = 1, .count = 2 };
@@ -281,11 +281,11 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_table_says_who_lacks_what),
-		cmocka_unit_test_setup_teardown(writes_with_too_few_copies_are_counted, start, stop),
-		cmocka_unit_test_setup_teardown(a_leader_shows_how_its_replicas_keep_up, start, stop),
-		cmocka_unit_test_setup_teardown(a_fill_shows_how_far_it_is, start, stop),
-		cmocka_unit_test(who_has_one_copy_only_is_told_what_would_help),
+		cmocka_unit_test(the_census_counts_missing_replicas),
+		cmocka_unit_test_setup_teardown(under_replicated_writes_are_counted, start, stop),
+		cmocka_unit_test_setup_teardown(a_leader_shows_the_lag_of_its_replicas, start, stop),
+		cmocka_unit_test_setup_teardown(a_resync_shows_its_progress, start, stop),
+		cmocka_unit_test(an_under_replicated_cluster_gets_advice),
 	};
 
 	return cmocka_run_group_tests_name("copies_view", tests, NULL, NULL);

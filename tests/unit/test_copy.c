@@ -76,7 +76,7 @@ staging_follows_the_table(void **state)
 }
 
 static void
-too_many_staged_writes_are_busy_removals_too(void **state)
+writes_and_deletes_are_busy_when_too_many_are_staged(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	uint64_t sequence;
@@ -98,7 +98,7 @@ too_many_staged_writes_are_busy_removals_too(void **state)
 /* --- leases ----------------------------------------------------------------------------------- */
 
 static void
-without_a_lease_nothing_is_told_of_any_key(void **state)
+without_a_lease_no_key_is_served(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	uint64_t mine, theirs, ping, late;
@@ -185,7 +185,7 @@ a_lease_that_ends_while_a_value_is_read_does_not_count(void **state)
 /* --- tables ----------------------------------------------------------------------------------- */
 
 static void
-answers_in_a_slot_that_went_away_end_at_once(void **state)
+waiting_answers_fail_at_once_when_their_slot_moves(void **state)
 {
 	const char *lost = rig_key_of(0, 0), *kept = rig_key_of(0, 1);
 	uint64_t set, get, other;
@@ -208,7 +208,7 @@ answers_in_a_slot_that_went_away_end_at_once(void **state)
 
 /* A slot may have gone and come back meanwhile, without the write. */
 static void
-who_has_missed_a_table_believes_no_commit(void **state)
+a_worker_that_missed_a_table_trusts_no_commit(void **state)
 {
 	uint64_t set = rig_send_one(0, rig_set(rig_key_of(0, 0), "v"));
 
@@ -222,7 +222,7 @@ who_has_missed_a_table_believes_no_commit(void **state)
 
 /* Another node may have led the slot without ever hearing of the write. */
 static void
-a_repeated_write_of_a_slot_that_went_and_came_back_is_unknown(void **state)
+a_retry_is_in_doubt_if_its_slot_moved_away_and_back(void **state)
 {
 	const char *keys[] = { rig_key_of(0, 0), rig_key_of(0, 1) };
 	uint64_t sequences[2];
@@ -245,7 +245,7 @@ a_repeated_write_of_a_slot_that_went_and_came_back_is_unknown(void **state)
 
 /* The core publishes a table, and has a lease by it, while a worker stands still between reading a value and answering. */
 static void
-a_table_that_comes_during_a_burst_counts(void **state)
+a_table_published_during_a_burst_applies_to_it(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct serving *s = &rig.workers[0]->s;
@@ -274,18 +274,18 @@ a_flush_of_a_connection_waits_for_the_replicas(void **state)
 	struct rig_stream *s = rig_connect(0, 0);
 	const char *key = rig_key_of(0, 0);
 	struct store_change change;
-	uint64_t told;
+	uint64_t staged;
 
 	(void)state;
 	set_all(&key, 1);
-	told = store_submitted(rig.store, 0);
+	staged = store_submitted(rig.store, 0);
 	rig_write(s, "flush\n");
 	poll_all(2);
 	answer_core();
 	poll_all(3);
 	assert_string_equal(rig_read(s), "");
-	assert_int_equal(store_submitted(rig.store, 0), told + 1);
-	store_change(rig.store, 0, told + 1, &change);
+	assert_int_equal(store_submitted(rig.store, 0), staged + 1);
+	store_change(rig.store, 0, staged + 1, &change);
 	assert_int_equal(change.kind, CHANGE_FLUSH_SLOTS);
 	commit_staged();
 	poll_all(3);
@@ -322,13 +322,13 @@ a_flush_counts_only_if_all_have_flushed_under_one_table(void **state)
 
 /* A flush for later, as memcached has it, comes when it is due; each node does this for the slots that it leads then. */
 static void
-a_flush_for_later_takes_led_slots_when_it_is_due(void **state)
+a_delayed_flush_clears_the_slots_led_when_it_is_due(void **state)
 {
 	const char *mine = rig_key_of(1, 0), *theirs = rig_key_of(1, 1);
 	struct request request = rig_request(OP_FLUSH, "");
 	struct store_copy copy = { .key = view_text(theirs), .digest = store_digest(rig.store, view_text(theirs)), .value = view_text("v"),
 		.slot = slot_of_key(view_text(theirs)), .version = 1 };
-	uint64_t told;
+	uint64_t staged;
 
 	(void)state;
 	set_all(&mine, 1);
@@ -340,17 +340,17 @@ a_flush_for_later_takes_led_slots_when_it_is_due(void **state)
 	poll_all(2);
 	answer_core();
 	poll_all(2);
-	told = store_submitted(rig.store, 0) + store_submitted(rig.store, 1);
+	staged = store_submitted(rig.store, 0) + store_submitted(rig.store, 1);
 	assert_int_equal(run(0, rig_request(OP_GET, mine)).status, OP_STATUS_OK);
 	pass_time(600);
 	poll_all(2);
-	assert_int_equal(store_submitted(rig.store, 0) + store_submitted(rig.store, 1), told + 1); /* by one of the workers */
+	assert_int_equal(store_submitted(rig.store, 0) + store_submitted(rig.store, 1), staged + 1); /* by one of the workers */
 	assert_int_equal(run(0, rig_request(OP_GET, mine)).status, OP_STATUS_NOT_FOUND);
 	assert_non_null(shard_find(serve_of(1)->shard, &rig.now, copy.key, copy.digest));
 }
 
 static void
-a_flush_for_later_survives_a_change_of_the_table(void **state)
+a_delayed_flush_survives_a_change_of_the_table(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct request request = rig_request(OP_FLUSH, "");
@@ -391,7 +391,7 @@ count_keys(uint32_t options)
 }
 
 static void
-lists_tell_of_led_slots_only(void **state)
+key_lists_cover_led_slots_only(void **state)
 {
 	const char *keys[] = { rig_key_of(0, 0), rig_key_of(0, 1), rig_key_of(1, 0) };
 
@@ -418,7 +418,7 @@ lists_tell_of_led_slots_only(void **state)
 
 /* The control plane asks what this very node holds. */
 static void
-a_local_question_sees_copies_without_a_lease(void **state)
+a_local_query_reads_replicas_without_a_lease(void **state)
 {
 	static struct mail mail;
 	const char *key = rig_key_of(0, 0);
@@ -467,7 +467,7 @@ held(const char *key)
 }
 
 static void
-a_leaders_changes_are_applied_by_the_workers_whose_slots_they_are_in(void **state)
+each_worker_applies_the_changes_of_its_own_slots(void **state)
 {
 	static uint8_t bytes[4096];
 	struct writer out = writer_of(bytes, sizeof bytes);
@@ -508,7 +508,7 @@ a_leaders_changes_are_applied_by_the_workers_whose_slots_they_are_in(void **stat
 
 /* Reads all items of a worker's slots out and applies them to another store. */
 static uint32_t
-copy_out(uint32_t worker, const struct slot_set *slots, struct store *replica, uint32_t out_want)
+resync_to(uint32_t worker, const struct slot_set *slots, struct store *replica, uint32_t out_want)
 {
 	static uint8_t out[CHANGE_LEN_MAX + 5000];
 	struct repl_job job = { .kind = REPL_JOB_READ, .slots = slots, .out = out, .out_size = sizeof out, .out_want = out_want };
@@ -562,7 +562,7 @@ all_items_of_some_slots_are_read_out_in_parts(void **state)
 		expected++;
 	}
 	for (uint32_t w = 0; w < WORKERS; w++)
-		assert_true(copy_out(w, &slots, replica, w == 0 ? 1 : 64 << 10) > (w == 0 ? COUNT / 8 : 1));
+		assert_true(resync_to(w, &slots, replica, w == 0 ? 1 : 64 << 10) > (w == 0 ? COUNT / 8 : 1));
 	assert_true(shard_live(store_shard(replica, 0), &rig.now) >= expected);
 	store_destroy(replica);
 }
@@ -602,7 +602,7 @@ keys_are_staged_again_as_far_as_there_is_room(void **state)
 	static uint8_t bytes[65536];
 	struct writer out = writer_of(bytes, sizeof bytes);
 	struct repl_job job = { .kind = REPL_JOB_RESTAGE, .epoch = EPOCH - 1 };
-	struct store_change told;
+	struct store_change staged;
 	const char *there = rig_key_of(0, 0), *other = rig_key_of(1, 0), *missing = rig_key_of(0, 1);
 	struct change change = change_of(CHANGE_DELETE, there, "");
 	uint64_t first, cursor;
@@ -630,10 +630,10 @@ keys_are_staged_again_as_far_as_there_is_room(void **state)
 	do_job(0, &job);
 	assert_int_equal(job.cursor, cursor);
 	poll_all(1);
-	store_change(rig.store, 0, first, &told);
-	assert_true(told.kind == CHANGE_SET && item_has_key(told.item, view_text(there)));
-	store_change(rig.store, 0, first + 1, &told);
-	assert_int_equal(told.kind, CHANGE_DELETE);
+	store_change(rig.store, 0, first, &staged);
+	assert_true(staged.kind == CHANGE_SET && item_has_key(staged.item, view_text(there)));
+	store_change(rig.store, 0, first + 1, &staged);
+	assert_int_equal(staged.kind, CHANGE_DELETE);
 	commit_staged();
 	poll_all(1);
 	do_job(0, &job);
@@ -709,7 +709,7 @@ repair(const char *key, uint64_t written)
 }
 
 static void
-an_evicted_key_comes_back_unless_it_was_written_since(void **state)
+an_evicted_key_is_repaired_unless_it_was_written_since(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct now now = rig.now;
@@ -766,38 +766,38 @@ keys_that_the_source_of_a_resync_had_evicted_are_no_differences(void **state)
 	assert_false(missing_key_differs_after_resync());
 }
 
-#define copy_test(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		copy_test(an_answer_leaves_when_the_core_has_committed_its_write),
-		copy_test(a_delete_of_a_missing_key_is_a_write_too),
-		copy_test(staging_follows_the_table),
-		copy_test(too_many_staged_writes_are_busy_removals_too),
-		copy_test(without_a_lease_nothing_is_told_of_any_key),
-		copy_test(a_leader_without_a_lease_does_not_blame_overload),
-		copy_test(keys_are_not_counted_during_a_takeover),
-		copy_test(a_lease_that_ends_while_a_value_is_read_does_not_count),
-		copy_test(answers_in_a_slot_that_went_away_end_at_once),
-		copy_test(who_has_missed_a_table_believes_no_commit),
-		copy_test(a_repeated_write_of_a_slot_that_went_and_came_back_is_unknown),
-		copy_test(a_table_that_comes_during_a_burst_counts),
-		copy_test(a_flush_of_a_connection_waits_for_the_replicas),
-		copy_test(a_flush_counts_only_if_all_have_flushed_under_one_table),
-		copy_test(a_flush_for_later_takes_led_slots_when_it_is_due),
-		copy_test(a_flush_for_later_survives_a_change_of_the_table),
-		copy_test(lists_tell_of_led_slots_only),
-		copy_test(a_local_question_sees_copies_without_a_lease),
-		copy_test(a_leaders_changes_are_applied_by_the_workers_whose_slots_they_are_in),
-		copy_test(all_items_of_some_slots_are_read_out_in_parts),
-		copy_test(a_takeover_stages_each_name_once),
-		copy_test(keys_are_staged_again_as_far_as_there_is_room),
-		copy_test(keys_that_were_missed_are_read_out_by_name),
-		copy_test(an_evicted_key_comes_back_unless_it_was_written_since),
-		copy_test(keys_that_the_source_of_a_resync_had_evicted_are_no_differences),
-		copy_test(slots_are_cleared_with_their_fences),
+		TEST(an_answer_leaves_when_the_core_has_committed_its_write),
+		TEST(a_delete_of_a_missing_key_is_a_write_too),
+		TEST(staging_follows_the_table),
+		TEST(writes_and_deletes_are_busy_when_too_many_are_staged),
+		TEST(without_a_lease_no_key_is_served),
+		TEST(a_leader_without_a_lease_does_not_blame_overload),
+		TEST(keys_are_not_counted_during_a_takeover),
+		TEST(a_lease_that_ends_while_a_value_is_read_does_not_count),
+		TEST(waiting_answers_fail_at_once_when_their_slot_moves),
+		TEST(a_worker_that_missed_a_table_trusts_no_commit),
+		TEST(a_retry_is_in_doubt_if_its_slot_moved_away_and_back),
+		TEST(a_table_published_during_a_burst_applies_to_it),
+		TEST(a_flush_of_a_connection_waits_for_the_replicas),
+		TEST(a_flush_counts_only_if_all_have_flushed_under_one_table),
+		TEST(a_delayed_flush_clears_the_slots_led_when_it_is_due),
+		TEST(a_delayed_flush_survives_a_change_of_the_table),
+		TEST(key_lists_cover_led_slots_only),
+		TEST(a_local_query_reads_replicas_without_a_lease),
+		TEST(each_worker_applies_the_changes_of_its_own_slots),
+		TEST(all_items_of_some_slots_are_read_out_in_parts),
+		TEST(a_takeover_stages_each_name_once),
+		TEST(keys_are_staged_again_as_far_as_there_is_room),
+		TEST(keys_that_were_missed_are_read_out_by_name),
+		TEST(an_evicted_key_is_repaired_unless_it_was_written_since),
+		TEST(keys_that_the_source_of_a_resync_had_evicted_are_no_differences),
+		TEST(slots_are_cleared_with_their_fences),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,7 +39,7 @@ isolate(int cpu)
 }
 
 static void
-isolated_cpus_may_be_used_though_nothing_runs_there_by_itself(void **state)
+isolated_cpus_are_usable_outside_the_affinity_mask(void **state)
 {
 	cpu_set_t all, one, usable, after;
 
@@ -67,7 +67,7 @@ isolated_cpus_may_be_used_though_nothing_runs_there_by_itself(void **state)
 }
 
 static void
-lists_are_read_and_printed_as_the_kernel_has_them(void **state)
+cpu_lists_use_the_format_of_the_kernel(void **state)
 {
 	static const char *const lists[] = { "", "0", "0-3,8", "1,3,5-7", "1023" };
 	cpu_set_t cpus;
@@ -89,8 +89,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(isolated_cpus_may_be_used_though_nothing_runs_there_by_itself),
-		cmocka_unit_test(lists_are_read_and_printed_as_the_kernel_has_them),
+		cmocka_unit_test(isolated_cpus_are_usable_outside_the_affinity_mask),
+		cmocka_unit_test(cpu_lists_use_the_format_of_the_kernel),
 	};
 
 	return cmocka_run_group_tests_name("cpus", tests, make_root, remove_root);

@@ -25,7 +25,7 @@ expect_soon(int (*open_one)(void), const char *path_asked, int status)
 }
 
 static void
-expect_service_beside_silent_ones(int (*open_one)(void), int count, const char *begun)
+expect_service_despite_idle_connections(int (*open_one)(void), int count, const char *begun)
 {
 	int silent[SILENT_MAX];
 
@@ -41,26 +41,26 @@ expect_service_beside_silent_ones(int (*open_one)(void), int count, const char *
 }
 
 static void
-silent_connections_make_room(void **state)
+idle_connections_are_evicted(void **state)
 {
 	(void)state;
-	expect_service_beside_silent_ones(open_unix, HTTP_UNIX_MAX, "");
-	expect_service_beside_silent_ones(open_unix, HTTP_UNIX_MAX + 20, "");
-	expect_service_beside_silent_ones(open_tcp, HTTP_TCP_PER_ADDRESS_MAX, "");
-	expect_service_beside_silent_ones(open_tcp, HTTP_TCP_MAX + 20, "");
+	expect_service_despite_idle_connections(open_unix, HTTP_UNIX_MAX, "");
+	expect_service_despite_idle_connections(open_unix, HTTP_UNIX_MAX + 20, "");
+	expect_service_despite_idle_connections(open_tcp, HTTP_TCP_PER_ADDRESS_MAX, "");
+	expect_service_despite_idle_connections(open_tcp, HTTP_TCP_MAX + 20, "");
 }
 
 static void
-so_do_those_that_stopped_within_a_request(void **state)
+connections_stalled_within_a_header_are_evicted(void **state)
 {
 	(void)state;
-	expect_service_beside_silent_ones(open_unix, HTTP_UNIX_MAX + 20, "GET /stats HTTP/1.1\r\nHo");
-	expect_service_beside_silent_ones(open_tcp, HTTP_TCP_MAX + 20, "GET /stats HTTP/1.1\r\nHo");
+	expect_service_despite_idle_connections(open_unix, HTTP_UNIX_MAX + 20, "GET /stats HTTP/1.1\r\nHo");
+	expect_service_despite_idle_connections(open_tcp, HTTP_TCP_MAX + 20, "GET /stats HTTP/1.1\r\nHo");
 }
 
 /* Requests under way are not ended for newcomers: these are told to come again, and health checks are answered. */
 static void
-requests_under_way_go_on(void **state)
+requests_in_progress_are_not_evicted(void **state)
 {
 	static const char begun[] = "PUT /log-level HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 4\r\n\r\nwa";
 	int busy[HTTP_UNIX_MAX];
@@ -104,9 +104,9 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(silent_connections_make_room),
-		cmocka_unit_test(so_do_those_that_stopped_within_a_request),
-		cmocka_unit_test(requests_under_way_go_on),
+		cmocka_unit_test(idle_connections_are_evicted),
+		cmocka_unit_test(connections_stalled_within_a_header_are_evicted),
+		cmocka_unit_test(requests_in_progress_are_not_evicted),
 		cmocka_unit_test(a_rush_of_short_requests_is_served),
 	};
 

@@ -93,7 +93,7 @@ cards_without_an_interface_are_listed_with_the_profile_that_fits(void **state)
 }
 
 static void
-needs_are_told_in_words(void **state)
+the_uses_of_a_device_are_described(void **state)
 {
 	struct device device = { .needs = { .address = "10.0.0.2", .default_route = true, .member_of = "br0", .ssh = true } };
 	char text[120];
@@ -111,7 +111,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(cards_without_an_interface_are_listed_with_the_profile_that_fits),
-		cmocka_unit_test(needs_are_told_in_words),
+		cmocka_unit_test(the_uses_of_a_device_are_described),
 	};
 
 	return cmocka_run_group_tests(tests, make_tree, remove_tree);

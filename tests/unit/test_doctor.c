@@ -178,20 +178,20 @@ remove_machine(void **state)
 /* --- what is said of them ----------------------------------------------------------------------- */
 
 static enum verdict
-look(enum verdict (*check)(const struct facts *, struct finding *))
+run_check(enum verdict (*check)(const struct facts *, struct finding *))
 {
 	finding = (struct finding){ .text = "" };
 	return check(&facts, &finding);
 }
 
 static enum verdict
-look_at(enum verdict (*check)(const struct facts *, const struct doctor_card *, struct finding *), const struct doctor_card *card)
+run_card_check(enum verdict (*check)(const struct facts *, const struct doctor_card *, struct finding *), const struct doctor_card *card)
 {
 	finding = (struct finding){ .text = "" };
 	return check(&facts, card, &finding);
 }
 
-#define SAYS(field, text)                                                                   \
+#define EXPECT_TEXT(field, text)                                                                   \
 	do {                                                                                \
 		if (!strstr(finding.field, text))                                           \
 			fail_msg("'%s' is not in '%s'", text, finding.field);                \
@@ -214,7 +214,7 @@ a_server_set_up_well_has_no_findings(void **state)
 	(void)state;
 	read_machine(put_server, 2, 4, 5);
 	for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++)
-		if (look(wanted[i].check) != wanted[i].verdict)
+		if (run_check(wanted[i].check) != wanted[i].verdict)
 			fail_msg("check %zu: %s", i, finding.text);
 }
 
@@ -227,48 +227,48 @@ workers_far_from_their_card_and_pages_are_found(void **state)
 	facts.card_count = 1;
 	for (int i = 0; i < 2; i++)
 		snprintf(facts.node.workers[i].interface, sizeof facts.node.workers[i].interface, "eth1");
-	assert_int_equal(look(check_distance), VERDICT_PROBLEM);
-	SAYS(text, "worker 0 runs on CPU 2 of NUMA node 0, and its card eth1 is on node 1");
-	SAYS(permanent, "sed -i '/^worker_cpus:/d; $a worker_cpus: [4, 5]' /etc/slipring/slipring.yaml\n");
-	assert_int_equal(look(check_cores), VERDICT_PROBLEM);
-	SAYS(text, "share one physical core");
-	assert_int_equal(look(check_huge_spread), VERDICT_GOOD);
+	assert_int_equal(run_check(check_distance), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "worker 0 runs on CPU 2 of NUMA node 0, and its card eth1 is on node 1");
+	EXPECT_TEXT(permanent, "sed -i '/^worker_cpus:/d; $a worker_cpus: [4, 5]' /etc/slipring/slipring.yaml\n");
+	assert_int_equal(run_check(check_cores), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "share one physical core");
+	assert_int_equal(run_check(check_huge_spread), VERDICT_GOOD);
 	facts.cards[0].device.numa_node = 0; /* where no pages are */
-	assert_int_equal(look(check_huge_spread), VERDICT_PROBLEM);
-	SAYS(now, "echo 40 >/sys/devices/system/node/node0/hugepages/hugepages-2048kB/nr_hugepages\n");
-	SAYS(permanent, "/etc/tmpfiles.d/slipring-node0.conf");
+	assert_int_equal(run_check(check_huge_spread), VERDICT_PROBLEM);
+	EXPECT_TEXT(now, "echo 40 >/sys/devices/system/node/node0/hugepages/hugepages-2048kB/nr_hugepages\n");
+	EXPECT_TEXT(permanent, "/etc/tmpfiles.d/slipring-node0.conf");
 }
 
 static void
-large_tables_are_better_off_in_pages_of_1_gib(void **state)
+large_tables_get_a_hint_to_use_1_gib_pages(void **state)
 {
 	(void)state;
 	read_machine(put_server, 1, 4, 0);
 	facts.node.dpdk_bytes = 5000ull * MIB;
-	assert_int_equal(look(check_huge_size), VERDICT_HINT);
-	SAYS(permanent, "default_hugepagesz=1G hugepagesz=1G hugepages=10");
-	assert_int_equal(look(check_huge_pages), VERDICT_PROBLEM);
-	SAYS(now, "sysctl -w vm.nr_hugepages=2500\n");
-	SAYS(permanent, "echo vm.nr_hugepages=2500 >/etc/sysctl.d/80-slipring.conf\n");
+	assert_int_equal(run_check(check_huge_size), VERDICT_HINT);
+	EXPECT_TEXT(permanent, "default_hugepagesz=1G hugepagesz=1G hugepages=10");
+	assert_int_equal(run_check(check_huge_pages), VERDICT_PROBLEM);
+	EXPECT_TEXT(now, "sysctl -w vm.nr_hugepages=2500\n");
+	EXPECT_TEXT(permanent, "echo vm.nr_hugepages=2500 >/etc/sysctl.d/80-slipring.conf\n");
 }
 
 static void
-a_virtual_machine_lacks_pages_and_time(void **state)
+a_virtual_machine_lacks_huge_pages_and_has_steal_time(void **state)
 {
 	(void)state;
 	read_machine(put_virtual_machine, 1, 1, 0);
-	assert_int_equal(look(check_huge_pages), VERDICT_PROBLEM);
-	SAYS(text, "0 pages of 2 MiB are free, and the node takes 40");
+	assert_int_equal(run_check(check_huge_pages), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "0 pages of 2 MiB are free, and the node takes 40");
 	facts.node.huge_pages = false;
-	assert_int_equal(look(check_huge_pages), VERDICT_GOOD);
-	assert_int_equal(look(check_steal), VERDICT_PROBLEM);
-	SAYS(text, "the host kept 33.3 %");
-	assert_int_equal(look(check_isolation), VERDICT_HINT);
-	SAYS(permanent, "isolcpus=managed_irq,domain,1 nohz_full=1 rcu_nocbs=1");
-	assert_int_equal(look(check_governor), VERDICT_NONE); /* the host's */
-	assert_int_equal(look(check_sleep), VERDICT_NONE);
+	assert_int_equal(run_check(check_huge_pages), VERDICT_GOOD);
+	assert_int_equal(run_check(check_steal), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "the host kept 33.3 %");
+	assert_int_equal(run_check(check_isolation), VERDICT_HINT);
+	EXPECT_TEXT(permanent, "isolcpus=managed_irq,domain,1 nohz_full=1 rcu_nocbs=1");
+	assert_int_equal(run_check(check_governor), VERDICT_NONE); /* the host's */
+	assert_int_equal(run_check(check_sleep), VERDICT_NONE);
 	facts.node.floats = true;
-	assert_int_equal(look(check_isolation), VERDICT_NONE);
+	assert_int_equal(run_check(check_isolation), VERDICT_NONE);
 }
 
 static void
@@ -277,12 +277,12 @@ a_running_node_without_huge_pages_must_start_again(void **state)
 	(void)state;
 	read_machine(put_virtual_machine, 1, 1, 0);
 	facts.node.running = true;
-	assert_int_equal(look(check_huge_pages), VERDICT_UNKNOWN);
+	assert_int_equal(run_check(check_huge_pages), VERDICT_UNKNOWN);
 	facts.node.process = 7;
-	assert_int_equal(look(check_huge_pages), VERDICT_PROBLEM);
-	SAYS(now, "sysctl -w vm.nr_hugepages=40\nsystemctl restart slipring\n");
+	assert_int_equal(run_check(check_huge_pages), VERDICT_PROBLEM);
+	EXPECT_TEXT(now, "sysctl -w vm.nr_hugepages=40\nsystemctl restart slipring\n");
 	facts.node.huge_bytes = 80 * MIB;
-	assert_int_equal(look(check_huge_pages), VERDICT_GOOD);
+	assert_int_equal(run_check(check_huge_pages), VERDICT_GOOD);
 }
 
 static void
@@ -290,42 +290,42 @@ a_laptop_saves_energy(void **state)
 {
 	(void)state;
 	read_machine(put_laptop, 1, 1, 0);
-	assert_int_equal(look(check_governor), VERDICT_PROBLEM);
-	SAYS(now, "for cpu in 1; do echo performance | tee /sys/devices/system/cpu/cpu$cpu/cpufreq/scaling_governor; done\n");
-	SAYS(permanent, "printf 'w /sys/devices/system/cpu/cpu%s/cpufreq/scaling_governor - - - - performance\\n' 1 >/etc/tmpfiles.d/");
-	assert_int_equal(look(check_energy), VERDICT_PROBLEM);
-	assert_int_equal(look(check_turbo), VERDICT_HINT);
-	SAYS(now, "echo 0 >/sys/devices/system/cpu/intel_pstate/no_turbo\n");
-	assert_int_equal(look(check_sleep), VERDICT_PROBLEM);
-	SAYS(text, "up to 260 us to wake (C8)");
-	SAYS(now, "cpuidle/state[1-9]/disable");
+	assert_int_equal(run_check(check_governor), VERDICT_PROBLEM);
+	EXPECT_TEXT(now, "for cpu in 1; do echo performance | tee /sys/devices/system/cpu/cpu$cpu/cpufreq/scaling_governor; done\n");
+	EXPECT_TEXT(permanent, "printf 'w /sys/devices/system/cpu/cpu%s/cpufreq/scaling_governor - - - - performance\\n' 1 >/etc/tmpfiles.d/");
+	assert_int_equal(run_check(check_energy), VERDICT_PROBLEM);
+	assert_int_equal(run_check(check_turbo), VERDICT_HINT);
+	EXPECT_TEXT(now, "echo 0 >/sys/devices/system/cpu/intel_pstate/no_turbo\n");
+	assert_int_equal(run_check(check_sleep), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "up to 260 us to wake (C8)");
+	EXPECT_TEXT(now, "cpuidle/state[1-9]/disable");
 	facts.node.busy = true;
-	assert_int_equal(look(check_sleep), VERDICT_NONE);
+	assert_int_equal(run_check(check_sleep), VERDICT_NONE);
 }
 
 static void
-others_on_a_workers_cpu_are_named(void **state)
+other_work_on_a_workers_cpu_is_named(void **state)
 {
 	(void)state;
 	read_machine(put_laptop, 1, 1, 0);
 	put_thread(71, "cron", 1, 51000000);
 	put("/proc/uptime", "1000.30 1");
 	facts_read_again(root, &facts);
-	assert_int_equal(look(check_threads), VERDICT_PROBLEM);
-	SAYS(text, "cron (71) takes 17 % of CPU 1");
-	SAYS(now, "systemctl set-property --runtime cron.service AllowedCPUs=0,2-3\n");
-	assert_int_equal(look(check_interrupts), VERDICT_PROBLEM);
-	SAYS(text, "16 (i915)");
-	SAYS(now, "for irq in 16; do echo 0,2-3 >/proc/irq/$irq/smp_affinity_list; done\n");
-	assert_int_equal(look(check_irqbalance), VERDICT_PROBLEM);
+	assert_int_equal(run_check(check_threads), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "cron (71) takes 17 % of CPU 1");
+	EXPECT_TEXT(now, "systemctl set-property --runtime cron.service AllowedCPUs=0,2-3\n");
+	assert_int_equal(run_check(check_interrupts), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "16 (i915)");
+	EXPECT_TEXT(now, "for irq in 16; do echo 0,2-3 >/proc/irq/$irq/smp_affinity_list; done\n");
+	assert_int_equal(run_check(check_irqbalance), VERDICT_PROBLEM);
 	put("/etc/default/irqbalance", "IRQBALANCE_BANNED_CPULIST=\"1\"");
 	facts_free(&facts);
 	facts_read(root, &facts);
-	assert_int_equal(look(check_irqbalance), VERDICT_GOOD);
+	assert_int_equal(run_check(check_irqbalance), VERDICT_GOOD);
 	facts_read_again(root, &facts); /* cron rests */
 	put("/proc/uptime", "1000.60 1");
 	facts_read_again(root, &facts);
-	assert_int_equal(look(check_threads), VERDICT_GOOD);
+	assert_int_equal(run_check(check_threads), VERDICT_GOOD);
 }
 
 /* --- cards --------------------------------------------------------------------------------------- */
@@ -346,29 +346,29 @@ links_are_judged_by_what_the_card_can_do(void **state)
 
 	(void)state;
 	memset(&facts, 0, sizeof facts);
-	assert_int_equal(look_at(check_link, &card), VERDICT_GOOD);
-	assert_int_equal(look_at(check_speed, &card), VERDICT_NONE);
-	assert_int_equal(look_at(check_pcie, &card), VERDICT_GOOD);
+	assert_int_equal(run_card_check(check_link, &card), VERDICT_GOOD);
+	assert_int_equal(run_card_check(check_speed, &card), VERDICT_NONE);
+	assert_int_equal(run_card_check(check_pcie, &card), VERDICT_GOOD);
 	card.device.link.speed_mbps = 100;
 	card.wire.half_duplex = true;
-	assert_int_equal(look_at(check_speed, &card), VERDICT_PROBLEM);
-	SAYS(text, "has 100 Mbit/s, and card and module can do 25000; half duplex");
+	assert_int_equal(run_card_check(check_speed, &card), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "has 100 Mbit/s, and card and module can do 25000; half duplex");
 	card.lanes = 4;
-	assert_int_equal(look_at(check_pcie, &card), VERDICT_GOOD); /* 31 Gbit/s are enough */
+	assert_int_equal(run_card_check(check_pcie, &card), VERDICT_GOOD); /* 31 Gbit/s are enough */
 	card.lanes = 1;
-	assert_int_equal(look_at(check_pcie, &card), VERDICT_PROBLEM);
+	assert_int_equal(run_card_check(check_pcie, &card), VERDICT_PROBLEM);
 	card.device.link.carrier = false;
-	assert_int_equal(look_at(check_link, &card), VERDICT_PROBLEM);
+	assert_int_equal(run_card_check(check_link, &card), VERDICT_PROBLEM);
 	card.device.link.up = false;
-	assert_int_equal(look_at(check_link, &card), VERDICT_PROBLEM);
-	SAYS(now, "ip link set dev eth1 up\n");
+	assert_int_equal(run_card_check(check_link, &card), VERDICT_PROBLEM);
+	EXPECT_TEXT(now, "ip link set dev eth1 up\n");
 	card.found = false;
-	assert_int_equal(look_at(check_link, &card), VERDICT_PROBLEM);
-	assert_int_equal(look_at(check_pcie, &card), VERDICT_NONE);
+	assert_int_equal(run_card_check(check_link, &card), VERDICT_PROBLEM);
+	assert_int_equal(run_card_check(check_pcie, &card), VERDICT_NONE);
 }
 
 static void
-losses_matter_while_they_grow_or_were_many(void **state)
+drops_are_reported_if_they_grow_or_were_many(void **state)
 {
 	struct doctor_card card = good_card();
 
@@ -376,22 +376,22 @@ losses_matter_while_they_grow_or_were_many(void **state)
 	memset(&facts, 0, sizeof facts);
 	card.losses.received = 1000000;
 	losses_put(&card.losses, "rx_missed", 50);
-	assert_int_equal(look_at(check_card_drops, &card), VERDICT_GOOD);
+	assert_int_equal(run_card_check(check_card_drops, &card), VERDICT_GOOD);
 	losses_put(&card.losses, "rx_missed", 5000);
-	assert_int_equal(look_at(check_card_drops, &card), VERDICT_PROBLEM);
-	SAYS(text, "rx_missed 5000 (4950 just now)");
-	SAYS(now, "ethtool -G eth1 rx 4096\n");
+	assert_int_equal(run_card_check(check_card_drops, &card), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "rx_missed 5000 (4950 just now)");
+	EXPECT_TEXT(now, "ethtool -G eth1 rx 4096\n");
 	losses_put(&card.losses, "rx_missed", 5000);
-	assert_int_equal(look_at(check_card_drops, &card), VERDICT_HINT);
+	assert_int_equal(run_card_check(check_card_drops, &card), VERDICT_HINT);
 	facts.node.running = true;
 	facts.node.drops.received = 1000;
 	losses_put(&facts.node.drops, "udp_port", 900); /* what strangers send */
-	assert_int_equal(look(check_node_drops), VERDICT_GOOD);
+	assert_int_equal(run_check(check_node_drops), VERDICT_GOOD);
 	losses_put(&facts.node.drops, "udp_checksum", 900);
-	assert_int_equal(look(check_node_drops), VERDICT_HINT);
-	SAYS(text, "ethtool -K DEVICE tx off");
+	assert_int_equal(run_check(check_node_drops), VERDICT_HINT);
+	EXPECT_TEXT(text, "ethtool -K DEVICE tx off");
 	facts.node.hidden = true;
-	assert_int_equal(look(check_port_drops), VERDICT_UNKNOWN);
+	assert_int_equal(run_check(check_port_drops), VERDICT_UNKNOWN);
 }
 
 static void
@@ -400,16 +400,16 @@ a_configuration_needs_an_interface(void **state)
 	(void)state;
 	memset(&facts, 0, sizeof facts);
 	snprintf(facts.node.driver, sizeof facts.node.driver, "pci");
-	assert_int_equal(look(check_configuration), VERDICT_PROBLEM);
+	assert_int_equal(run_check(check_configuration), VERDICT_PROBLEM);
 	snprintf(facts.node.workers[0].interface, sizeof facts.node.workers[0].interface, "0000:03:00.0");
-	assert_int_equal(look(check_configuration), VERDICT_GOOD);
+	assert_int_equal(run_check(check_configuration), VERDICT_GOOD);
 	snprintf(facts.node.config_error, sizeof facts.node.config_error, "workerz is no key");
-	assert_int_equal(look(check_configuration), VERDICT_PROBLEM);
-	SAYS(text, "workerz is no key");
+	assert_int_equal(run_check(check_configuration), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "workerz is no key");
 }
 
 static void
-the_iommu_matters_to_cards_that_are_given_away(void **state)
+the_iommu_matters_for_cards_bound_to_dpdk(void **state)
 {
 	static const struct pmd mlx5 = { .name = "mlx5_eth", .modules = "mlx5_core", .keeps_kernel = true };
 	struct doctor_card card = good_card();
@@ -417,24 +417,24 @@ the_iommu_matters_to_cards_that_are_given_away(void **state)
 	(void)state;
 	memset(&facts, 0, sizeof facts);
 	snprintf(facts.node.driver, sizeof facts.node.driver, "net_af_xdp");
-	assert_int_equal(look_at(check_iommu, &card), VERDICT_GOOD);
+	assert_int_equal(run_card_check(check_iommu, &card), VERDICT_GOOD);
 	facts.iommu = true;
 	snprintf(card.iommu_domain, sizeof card.iommu_domain, "DMA-FQ");
-	assert_int_equal(look_at(check_iommu, &card), VERDICT_HINT);
-	SAYS(permanent, "iommu=pt");
+	assert_int_equal(run_card_check(check_iommu, &card), VERDICT_HINT);
+	EXPECT_TEXT(permanent, "iommu=pt");
 	snprintf(facts.node.driver, sizeof facts.node.driver, "pci");
-	assert_int_equal(look_at(check_iommu, &card), VERDICT_GOOD);
+	assert_int_equal(run_card_check(check_iommu, &card), VERDICT_GOOD);
 	facts.iommu = false;
 	facts.cpus.intel = true;
-	assert_int_equal(look_at(check_iommu, &card), VERDICT_PROBLEM);
-	SAYS(permanent, "intel_iommu=on iommu=pt");
-	SAYS(now, "slipring nic use 0000:03:00.0 --yes\n");
+	assert_int_equal(run_card_check(check_iommu, &card), VERDICT_PROBLEM);
+	EXPECT_TEXT(permanent, "intel_iommu=on iommu=pt");
+	EXPECT_TEXT(now, "slipring nic use 0000:03:00.0 --yes\n");
 	snprintf(card.device.driver, sizeof card.device.driver, "uio_pci_generic");
-	assert_int_equal(look_at(check_iommu, &card), VERDICT_HINT);
+	assert_int_equal(run_card_check(check_iommu, &card), VERDICT_HINT);
 	facts.cpus.virtual_machine = true;
-	assert_int_equal(look_at(check_iommu, &card), VERDICT_GOOD);
+	assert_int_equal(run_card_check(check_iommu, &card), VERDICT_GOOD);
 	card.device.pmd = &mlx5;
-	assert_int_equal(look_at(check_iommu, &card), VERDICT_GOOD);
+	assert_int_equal(run_card_check(check_iommu, &card), VERDICT_GOOD);
 }
 
 int
@@ -443,15 +443,15 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(a_server_set_up_well_has_no_findings, remove_machine),
 		cmocka_unit_test_teardown(workers_far_from_their_card_and_pages_are_found, remove_machine),
-		cmocka_unit_test_teardown(large_tables_are_better_off_in_pages_of_1_gib, remove_machine),
-		cmocka_unit_test_teardown(a_virtual_machine_lacks_pages_and_time, remove_machine),
+		cmocka_unit_test_teardown(large_tables_get_a_hint_to_use_1_gib_pages, remove_machine),
+		cmocka_unit_test_teardown(a_virtual_machine_lacks_huge_pages_and_has_steal_time, remove_machine),
 		cmocka_unit_test_teardown(a_running_node_without_huge_pages_must_start_again, remove_machine),
 		cmocka_unit_test_teardown(a_laptop_saves_energy, remove_machine),
-		cmocka_unit_test_teardown(others_on_a_workers_cpu_are_named, remove_machine),
+		cmocka_unit_test_teardown(other_work_on_a_workers_cpu_is_named, remove_machine),
 		cmocka_unit_test(links_are_judged_by_what_the_card_can_do),
-		cmocka_unit_test(losses_matter_while_they_grow_or_were_many),
+		cmocka_unit_test(drops_are_reported_if_they_grow_or_were_many),
 		cmocka_unit_test(a_configuration_needs_an_interface),
-		cmocka_unit_test(the_iommu_matters_to_cards_that_are_given_away),
+		cmocka_unit_test(the_iommu_matters_for_cards_bound_to_dpdk),
 	};
 
 	return cmocka_run_group_tests_name("doctor", tests, NULL, NULL);

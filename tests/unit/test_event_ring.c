@@ -12,7 +12,7 @@
 #include "base/event_ring.h"
 
 static void
-entries_come_as_they_were_written(void **state)
+entries_are_read_as_they_were_written(void **state)
 {
 	static const uint32_t lens[] = { 0, 1, 7, 8, 9, 250, RESP_KEY_LEN_MAX };
 	struct event_ring *news = calloc(1, sizeof *news);
@@ -35,7 +35,7 @@ entries_come_as_they_were_written(void **state)
 }
 
 static void
-who_is_a_ring_behind_is_told_so_once(void **state)
+an_overrun_is_reported_to_the_reader_once(void **state)
 {
 	struct event_ring *news = calloc(1, sizeof *news);
 	struct event_entry entry;
@@ -133,8 +133,8 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(entries_of_a_group_become_readable_together),
-		cmocka_unit_test(entries_come_as_they_were_written),
-		cmocka_unit_test(who_is_a_ring_behind_is_told_so_once),
+		cmocka_unit_test(entries_are_read_as_they_were_written),
+		cmocka_unit_test(an_overrun_is_reported_to_the_reader_once),
 		cmocka_unit_test(readers_see_whole_entries_in_order_or_none),
 	};
 

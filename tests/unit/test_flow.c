@@ -139,7 +139,7 @@ small_answers_that_queue_on_the_link_do_not_time_out(void **state)
 }
 
 static void
-a_small_read_passes_large_ones(void **state)
+a_small_read_overtakes_large_ones(void **state)
 {
 	const char *keys = store_values(40, 100000);
 	struct rig_stream *light = resp_connect(8);
@@ -185,7 +185,7 @@ a_full_link_delays_a_connection(void **state)
 }
 
 static void
-values_that_wait_are_those_that_were_read(void **state)
+a_held_value_is_not_changed_by_later_writes(void **state)
 {
 	const char *key = store_values(1, 100000);
 
@@ -254,7 +254,7 @@ writes_that_wait_for_their_turn_follow_a_new_table(void **state)
 }
 
 static void
-requests_that_are_refused_each_time_come_to_an_end(void **state)
+requests_that_are_always_refused_fail_in_the_end(void **state)
 {
 	static const uint8_t without[] = { RING_ALIVE, RING_LEFT, RING_ALIVE };
 
@@ -330,15 +330,15 @@ main(void)
 		RESP_FLEET_TEST(a_shared_value_is_kept_once_while_its_pass_waits),
 		RESP_FLEET_TEST(more_values_than_memory_arrive_over_a_slow_link),
 		RESP_FLEET_TEST(small_answers_that_queue_on_the_link_do_not_time_out),
-		RESP_FLEET_TEST(a_small_read_passes_large_ones),
+		RESP_FLEET_TEST(a_small_read_overtakes_large_ones),
 		RESP_FLEET_TEST(large_writes_take_turns),
 		RESP_FLEET_TEST(a_batch_that_takes_turns_at_its_owner_does_not_time_out),
 		RESP_FLEET_TEST(a_full_link_delays_a_connection),
-		RESP_FLEET_TEST(values_that_wait_are_those_that_were_read),
+		RESP_FLEET_TEST(a_held_value_is_not_changed_by_later_writes),
 		RESP_FLEET_TEST(all_transfers_of_a_silent_node_fail_after_one_timeout),
 		RESP_FLEET_TEST(answers_to_later_calls_do_not_keep_a_lost_one_waiting),
 		RESP_FLEET_TEST(writes_that_wait_for_their_turn_follow_a_new_table),
-		RESP_FLEET_TEST(requests_that_are_refused_each_time_come_to_an_end),
+		RESP_FLEET_TEST(requests_that_are_always_refused_fail_in_the_end),
 		RESP_FLEET_TEST(without_the_flags_everything_is_sent_at_once),
 	};
 

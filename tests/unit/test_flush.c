@@ -211,7 +211,7 @@ take_over(void)
 }
 
 static void
-a_deadline_is_a_write_and_no_request_passes_it(void **state)
+a_deadline_is_replicated_and_applies_before_any_later_request(void **state)
 {
 	const char *key = stored_key();
 	uint64_t written = shard_written(serve_of(0)->shard), read;
@@ -446,27 +446,27 @@ the_only_owner_keeps_the_deadline_of_a_slot_that_has_moved_to_it(void **state)
 	assert_int_equal(get(key), OP_STATUS_NOT_FOUND);
 }
 
-#define copy_test(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		copy_test(no_answer_shows_a_flush_before_its_commit),
-		copy_test(later_flushes_do_not_delay_an_answer),
-		copy_test(a_flush_is_not_acknowledged_or_listed_after_a_new_table),
-		copy_test(a_native_flush_waits_for_the_replicas_of_the_node_that_was_asked),
-		copy_test(a_deadline_is_a_write_and_no_request_passes_it),
-		copy_test(the_last_flush_command_counts),
-		copy_test(a_new_leader_keeps_the_deadline),
-		copy_test(a_new_leader_flushes_an_overdue_slot_as_of_its_deadline),
-		copy_test(a_replica_orders_deadlines_and_flushes_by_version),
-		copy_test(a_slot_without_a_deadline_follows_the_node),
-		copy_test(a_slot_that_its_former_leader_has_flushed_is_not_flushed_again),
-		copy_test(a_new_leader_replicates_its_own_deadline_or_that_it_has_none),
-		copy_test(a_resync_includes_the_deadline),
-		copy_test(a_replica_forgets_its_deadline_before_a_resync),
-		copy_test(the_only_owner_keeps_the_deadline_of_a_slot_that_has_moved_to_it),
+		TEST(no_answer_shows_a_flush_before_its_commit),
+		TEST(later_flushes_do_not_delay_an_answer),
+		TEST(a_flush_is_not_acknowledged_or_listed_after_a_new_table),
+		TEST(a_native_flush_waits_for_the_replicas_of_the_node_that_was_asked),
+		TEST(a_deadline_is_replicated_and_applies_before_any_later_request),
+		TEST(the_last_flush_command_counts),
+		TEST(a_new_leader_keeps_the_deadline),
+		TEST(a_new_leader_flushes_an_overdue_slot_as_of_its_deadline),
+		TEST(a_replica_orders_deadlines_and_flushes_by_version),
+		TEST(a_slot_without_a_deadline_follows_the_node),
+		TEST(a_slot_that_its_former_leader_has_flushed_is_not_flushed_again),
+		TEST(a_new_leader_replicates_its_own_deadline_or_that_it_has_none),
+		TEST(a_resync_includes_the_deadline),
+		TEST(a_replica_forgets_its_deadline_before_a_resync),
+		TEST(the_only_owner_keeps_the_deadline_of_a_slot_that_has_moved_to_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,17 +13,17 @@
 /* --- workers ------------------------------------------------------------------------------ */
 
 static uint32_t connections; /* what the workers say */
-static int looks[TCP_RESETTING + 1], steps;
-static int looks_until_end;  /* from then on no connection is left */
+static int polls[TCP_RESETTING + 1], steps;
+static int polls_until_end;  /* from then on no connection is left */
 
 bool
 node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
 {
 	(void)node;
 	*left = connections;
-	if (looks[how]++ == 0)
+	if (polls[how]++ == 0)
 		return false; /* they have not looked since */
-	if (how == TCP_REFUSING && looks[how] >= looks_until_end)
+	if (how == TCP_REFUSING && polls[how] >= polls_until_end)
 		*left = connections = 0;
 	if (how == TCP_ENDING)
 		connections = 0;
@@ -42,7 +42,7 @@ start(void **state)
 {
 	(void)state;
 	for (int i = 0; i <= TCP_RESETTING; i++)
-		looks[i] = 0;
+		polls[i] = 0;
 	steps = 0;
 	return 0;
 }
@@ -50,7 +50,7 @@ start(void **state)
 /* --- when --------------------------------------------------------------------------------- */
 
 static void
-clients_are_served_until_the_time_is_over(void **state)
+clients_are_served_until_the_timeout(void **state)
 {
 	struct graceful_close f;
 
@@ -69,7 +69,7 @@ clients_are_served_until_the_time_is_over(void **state)
 }
 
 static void
-without_connections_it_is_over_at_once(void **state)
+without_connections_the_drain_ends_at_once(void **state)
 {
 	struct graceful_close f;
 
@@ -82,7 +82,7 @@ without_connections_it_is_over_at_once(void **state)
 }
 
 static void
-no_patience_means_the_last_answers_and_no_more(void **state)
+a_zero_timeout_only_sends_the_last_answers(void **state)
 {
 	struct graceful_close f;
 
@@ -94,7 +94,7 @@ no_patience_means_the_last_answers_and_no_more(void **state)
 
 /* Also when the last answers are under way already; and only the first look after the signal counts. */
 static void
-a_second_signal_shortens_it(void **state)
+a_second_signal_shortens_the_drain(void **state)
 {
 	struct graceful_close f;
 
@@ -117,7 +117,7 @@ a_second_signal_shortens_it(void **state)
 /* --- what workers are asked ---------------------------------------------------------------- */
 
 static void
-part(uint64_t timeout_ms)
+drain_clients(uint64_t timeout_ms)
 {
 	static struct condition condition;
 	static atomic_bool hurry;
@@ -127,14 +127,14 @@ part(uint64_t timeout_ms)
 }
 
 static void
-clients_that_end_are_not_closed(void **state)
+clients_that_disconnect_are_not_closed(void **state)
 {
 	(void)state;
 	connections = 2;
-	looks_until_end = 5;
-	part(60000);
-	assert_int_equal(looks[TCP_REFUSING], 5);
-	assert_int_equal(looks[TCP_ENDING], 0);
+	polls_until_end = 5;
+	drain_clients(60000);
+	assert_int_equal(polls[TCP_REFUSING], 5);
+	assert_int_equal(polls[TCP_ENDING], 0);
 	assert_int_equal(steps, 1);
 }
 
@@ -144,22 +144,22 @@ clients_that_stay_are_closed(void **state)
 {
 	(void)state;
 	connections = 2;
-	looks_until_end = INT32_MAX;
-	part(20);
-	assert_true(looks[TCP_REFUSING] > 1);
-	assert_int_equal(looks[TCP_ENDING], 3);
-	assert_int_equal(looks[TCP_RESETTING], 0);
+	polls_until_end = INT32_MAX;
+	drain_clients(20);
+	assert_true(polls[TCP_REFUSING] > 1);
+	assert_int_equal(polls[TCP_ENDING], 3);
+	assert_int_equal(polls[TCP_RESETTING], 0);
 }
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(clients_are_served_until_the_time_is_over),
-		cmocka_unit_test(without_connections_it_is_over_at_once),
-		cmocka_unit_test(no_patience_means_the_last_answers_and_no_more),
-		cmocka_unit_test(a_second_signal_shortens_it),
-		cmocka_unit_test_setup(clients_that_end_are_not_closed, start),
+		cmocka_unit_test(clients_are_served_until_the_timeout),
+		cmocka_unit_test(without_connections_the_drain_ends_at_once),
+		cmocka_unit_test(a_zero_timeout_only_sends_the_last_answers),
+		cmocka_unit_test(a_second_signal_shortens_the_drain),
+		cmocka_unit_test_setup(clients_that_disconnect_are_not_closed, start),
 		cmocka_unit_test_setup(clients_that_stay_are_closed, start),
 	};
 

@@ -500,7 +500,7 @@ reports_end_when_reads_do(void **state)
 }
 
 static void
-an_earlier_release_gets_few_reports_and_holds_nobody_up(void **state)
+an_earlier_release_gets_few_reports_and_blocks_no_other_node(void **state)
 {
 	(void)state;
 	start_cluster((struct load){ { 1, 1, 1 }, 4000, 20, 20, 100 });
@@ -573,7 +573,7 @@ main(void)
 		TEST(a_new_leader_fetches_hot_keys_that_it_lacks),
 		TEST(a_repair_never_brings_an_old_value_back),
 		TEST(reports_end_when_reads_do),
-		TEST(an_earlier_release_gets_few_reports_and_holds_nobody_up),
+		TEST(an_earlier_release_gets_few_reports_and_blocks_no_other_node),
 		TEST(items_are_resent_at_a_bounded_rate),
 		TEST(a_list_of_keys_is_read_as_written_unless_it_is_cut),
 	};

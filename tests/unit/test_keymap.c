@@ -46,7 +46,7 @@ digest_of(const struct item *item)
 }
 
 static void
-what_is_put_is_found_singly_and_in_bulk_of_any_size(void **state)
+keys_are_found_singly_and_in_batches_of_any_size(void **state)
 {
 	static struct thing things[1000];
 	struct keymap *map = new_map(900);
@@ -105,7 +105,7 @@ keys_with_one_digest_stay_apart(void **state)
 }
 
 static void
-a_full_table_takes_no_more_until_something_goes(void **state)
+a_full_table_refuses_keys_until_one_is_removed(void **state)
 {
 	enum { ROOM = 5 * KEYMAP_WAYS };
 	static struct thing things[ROOM + 1];
@@ -128,7 +128,7 @@ a_full_table_takes_no_more_until_something_goes(void **state)
 
 /* With staged writes a key has its place before readers may find an item there. */
 static void
-nothing_keeps_a_place_and_is_not_found(void **state)
+a_placeholder_keeps_its_position_and_is_not_found(void **state)
 {
 	static struct thing thing;
 	struct item *item = make(&thing, 7), *found;
@@ -250,10 +250,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(what_is_put_is_found_singly_and_in_bulk_of_any_size),
+		cmocka_unit_test(keys_are_found_singly_and_in_batches_of_any_size),
 		cmocka_unit_test(keys_with_one_digest_stay_apart),
-		cmocka_unit_test(a_full_table_takes_no_more_until_something_goes),
-		cmocka_unit_test(nothing_keeps_a_place_and_is_not_found),
+		cmocka_unit_test(a_full_table_refuses_keys_until_one_is_removed),
+		cmocka_unit_test(a_placeholder_keeps_its_position_and_is_not_found),
 		cmocka_unit_test(a_keymap_does_what_a_plain_array_does),
 		cmocka_unit_test(a_key_is_found_while_another_with_its_tag_is_removed),
 	};

@@ -5,7 +5,7 @@
 #include "seal/seal.h"
 
 static int
-setup_copies(int n)
+setup_replicated(int n)
 {
 	cluster_config_default(&common);
 	common.members_max = 8;
@@ -21,14 +21,14 @@ static int
 setup_three(void **state)
 {
 	(void)state;
-	return setup_copies(3);
+	return setup_replicated(3);
 }
 
 static int
 setup_pair(void **state)
 {
 	(void)state;
-	return setup_copies(2);
+	return setup_replicated(2);
 }
 
 static uint64_t
@@ -78,7 +78,7 @@ a_dead_node_is_out_of_sync_after_a_fifth_of_a_second(void **state)
 		if (phase == 9)
 			break;
 		teardown(NULL);
-		setup_copies(3);
+		setup_replicated(3);
 		pass((uint64_t)phase * 7);
 		epoch = cluster_topology(&nodes[0])->epoch;
 	}
@@ -86,7 +86,7 @@ a_dead_node_is_out_of_sync_after_a_fifth_of_a_second(void **state)
 
 /* So a new leader need not wait for its lease. */
 static void
-whoever_is_dead_is_known_to_have_no_lease(void **state)
+the_lease_of_a_dead_node_is_known_to_have_expired(void **state)
 {
 	struct now now = { 0 };
 	int ms = 0;
@@ -107,10 +107,10 @@ whoever_is_dead_is_known_to_have_no_lease(void **state)
 static void
 report(int leader, int replica, uint8_t claim)
 {
-	struct cluster_report said = { nodes[replica].self->id, nodes[replica].config.boot, claim,
+	struct cluster_report entry = { nodes[replica].self->id, nodes[replica].config.boot, claim,
 		cluster_topology(&nodes[leader])->epoch, NULL };
 
-	cluster_report(&nodes[leader], (struct now){ .mono_ns = now_ns }, &said, 1);
+	cluster_report(&nodes[leader], (struct now){ .mono_ns = now_ns }, &entry, 1);
 	assert_true(cluster_deadline(&nodes[leader]) <= now_ns);
 }
 
@@ -204,7 +204,7 @@ a_node_that_stops_hands_over_at_once(void **state)
 }
 
 static void
-another_life_gets_no_lease_before_the_table_names_it(void **state)
+a_restarted_node_gets_no_lease_before_the_table_names_it(void **state)
 {
 	uint64_t epoch = cluster_topology(&nodes[0])->epoch;
 
@@ -223,7 +223,7 @@ another_life_gets_no_lease_before_the_table_names_it(void **state)
 }
 
 static void
-whoever_voted_for_a_newer_table_grants_nothing(void **state)
+a_node_that_voted_for_a_newer_table_grants_no_lease(void **state)
 {
 	(void)state;
 	for (int i = 1; i < count; i++) {
@@ -239,7 +239,7 @@ whoever_voted_for_a_newer_table_grants_nothing(void **state)
 }
 
 static void
-nodes_that_disagree_on_the_length_grant_each_other_nothing(void **state)
+nodes_with_different_lease_durations_grant_each_other_none(void **state)
 {
 	(void)state;
 	nodes[2].config.lease_ns = 200 * NS_PER_MS;
@@ -249,7 +249,7 @@ nodes_that_disagree_on_the_length_grant_each_other_nothing(void **state)
 
 /* A node of an older release passes records on without what it does not know. */
 static void
-who_can_keep_copies_is_asked_for(void **state)
+missing_abilities_are_fetched_from_the_member(void **state)
 {
 	struct member *member = members_find(&nodes[0].members, nodes[1].self->id);
 
@@ -262,7 +262,7 @@ who_can_keep_copies_is_asked_for(void **state)
 }
 
 static void
-two_nodes_keep_no_copies_and_ask_for_no_leases(void **state)
+two_nodes_do_not_replicate_and_ask_for_no_leases(void **state)
 {
 	(void)state;
 	assert_null(cluster_marks(&nodes[0]));
@@ -276,7 +276,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(leases_last_while_a_majority_is_there, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(a_dead_node_is_out_of_sync_after_a_fifth_of_a_second, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(whoever_is_dead_is_known_to_have_no_lease, setup_three, teardown),
+		cmocka_unit_test_setup_teardown(the_lease_of_a_dead_node_is_known_to_have_expired, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(leaders_decide_when_a_replica_is_in_sync, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(a_claim_counts_only_for_its_epoch_and_its_slots, setup_three, teardown),
 		cmocka_unit_test_setup_teardown(a_node_without_data_is_removed_also_among_older_releases, setup_three,
@@ -284,11 +284,11 @@ main(void)
 		cmocka_unit_test_setup_teardown(slots_that_were_declared_empty_are_reported_once, setup_three,
 		    teardown),
 		cmocka_unit_test_setup_teardown(a_node_that_stops_hands_over_at_once, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(another_life_gets_no_lease_before_the_table_names_it, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(whoever_voted_for_a_newer_table_grants_nothing, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(nodes_that_disagree_on_the_length_grant_each_other_nothing, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(who_can_keep_copies_is_asked_for, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(two_nodes_keep_no_copies_and_ask_for_no_leases, setup_pair, teardown),
+		cmocka_unit_test_setup_teardown(a_restarted_node_gets_no_lease_before_the_table_names_it, setup_three, teardown),
+		cmocka_unit_test_setup_teardown(a_node_that_voted_for_a_newer_table_grants_no_lease, setup_three, teardown),
+		cmocka_unit_test_setup_teardown(nodes_with_different_lease_durations_grant_each_other_none, setup_three, teardown),
+		cmocka_unit_test_setup_teardown(missing_abilities_are_fetched_from_the_member, setup_three, teardown),
+		cmocka_unit_test_setup_teardown(two_nodes_do_not_replicate_and_ask_for_no_leases, setup_pair, teardown),
 	};
 
 	return seal_start() ? cmocka_run_group_tests(tests, NULL, NULL) : 1;

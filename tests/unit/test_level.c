@@ -147,7 +147,7 @@ run(uint32_t worker, struct request request, char text[64])
 /* --- writes --------------------------------------------------------------------------------------- */
 
 static void
-a_write_is_refused_when_fewer_replicas_are_in_sync_than_its_level_wants(void **state)
+a_write_is_refused_if_too_few_replicas_are_in_sync_for_its_level(void **state)
 {
 	static const struct {
 		uint8_t synced, one, quorum, all;
@@ -176,7 +176,7 @@ a_write_is_refused_when_fewer_replicas_are_in_sync_than_its_level_wants(void **s
 }
 
 static void
-without_a_level_a_majority_is_wanted_of_three_where_there_was_one(void **state)
+the_default_level_needs_a_majority_of_three_once_there_was_one(void **state)
 {
 	const char *key;
 
@@ -197,7 +197,7 @@ without_a_level_a_majority_is_wanted_of_three_where_there_was_one(void **state)
 }
 
 static void
-a_configured_level_holds_without_copies_too(void **state)
+a_configured_level_applies_without_replication_too(void **state)
 {
 	char text[64];
 
@@ -221,7 +221,7 @@ increment(const char *key)
 
 /* A datagram that the network doubles may come when there are replicas again. */
 static void
-a_repeated_write_has_the_outcome_that_it_had(void **state)
+a_repeated_write_keeps_its_first_outcome(void **state)
 {
 	uint64_t done, refused;
 	const char *key;
@@ -286,7 +286,7 @@ apply(const char *key, const char *value, uint64_t number)
 }
 
 static void
-a_replica_answers_what_is_committed(void **state)
+a_replica_serves_committed_values_only(void **state)
 {
 	const char *key;
 	char text[64];
@@ -352,7 +352,7 @@ a_connection_reads_from_replicas_after_readonly(void **state)
 
 /* A pass with a write: its reads of the same shard follow the write to that worker. Until they are there, the replica may have got something newer. */
 static void
-a_read_that_a_replica_cannot_answer_any_more_goes_on_to_the_leader(void **state)
+a_read_is_forwarded_if_the_replica_can_no_longer_answer_it(void **state)
 {
 	struct rig_stream *s = connect_redis();
 	const char *theirs = key_of(OTHER, 1, 0), *mine = key_of(SELF, 1, 0);
@@ -377,7 +377,7 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 {
 	const char *key, *missing;
 	struct store_change change;
-	uint64_t get, none, told;
+	uint64_t get, none, published_count;
 	char text[64];
 
 	(void)state;
@@ -385,16 +385,16 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 	key = key_of(SELF, 1, 0);
 	missing = key_of(SELF, 1, 1);
 	assert_int_equal(run(0, rig_set(key, "value"), NULL), OP_STATUS_OK);
-	told = store_submitted(rig.store, 1);
+	published_count = store_submitted(rig.store, 1);
 	get = rig_send_one(0, at_level(LEVEL_ALL, rig_request(OP_GET, key)));
 	for (uint32_t i = 0; i < 6; i++)
 		rig_poll(i % WORKERS);
 	assert_int_equal(result_of(get, NULL), NO_ANSWER);
-	store_change(rig.store, 1, told + 1, &change);
+	store_change(rig.store, 1, published_count + 1, &change);
 	assert_true(change.kind == CHANGE_SET && item_has_key(change.item, view_text(key)));
 	none = rig_send_one(1, at_level(LEVEL_ALL, rig_request(OP_GET, missing)));
 	rig_poll(1);
-	assert_int_equal(store_submitted(rig.store, 1), told + 2);
+	assert_int_equal(store_submitted(rig.store, 1), published_count + 2);
 	assert_int_equal(result_of(none, NULL), NO_ANSWER);
 	settle();
 	assert_int_equal(result_of(get, text), OP_STATUS_OK);
@@ -407,10 +407,10 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 }
 
 static void
-a_read_without_a_level_has_that_of_the_configuration(void **state)
+a_read_without_a_level_uses_the_configured_one(void **state)
 {
 	const char *theirs, *mine;
-	uint64_t told;
+	uint64_t published_count;
 	char text[64];
 
 	(void)state;
@@ -425,10 +425,10 @@ a_read_without_a_level_has_that_of_the_configuration(void **state)
 	assert_string_equal(text, "copy");
 	assert_int_equal(run(0, at_level(LEVEL_QUORUM, rig_request(OP_GET, theirs)), NULL), NO_ANSWER); /* the leader is asked */
 	rig.workers[0]->s.serve->config.read_level = LEVEL_ALL;
-	told = store_submitted(rig.store, 0);
+	published_count = store_submitted(rig.store, 0);
 	assert_int_equal(run(0, rig_request(OP_GET, mine), text), OP_STATUS_OK);
 	assert_string_equal(text, "own");
-	assert_int_equal(store_submitted(rig.store, 0), told + 1);
+	assert_int_equal(store_submitted(rig.store, 0), published_count + 1);
 }
 
 /* --- words ------------------------------------------------------------------------------------------- */
@@ -450,7 +450,7 @@ levels_have_names_and_synonyms(void **state)
 }
 
 static void
-only_what_reads_or_writes_a_key_has_a_level(void **state)
+only_operations_on_a_key_accept_a_level(void **state)
 {
 	(void)state;
 	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
@@ -460,7 +460,7 @@ only_what_reads_or_writes_a_key_has_a_level(void **state)
 
 /* The configuration was read again, and no epoch came meanwhile. */
 static void
-another_level_holds_in_the_same_epoch(void **state)
+a_changed_level_applies_in_the_same_epoch(void **state)
 {
 	static struct serve_ring strict, lenient;
 
@@ -476,7 +476,7 @@ another_level_holds_in_the_same_epoch(void **state)
 
 /* A node that has just started has never seen a majority in sync. The eligible replicas show that there was one. */
 static void
-a_frozen_slot_wants_a_majority_from_the_first_table_on(void **state)
+a_frozen_slot_needs_a_majority_from_the_first_table_on(void **state)
 {
 	(void)state;
 	eligible = ALL_OWNERS & ~LEADER_ONLY;
@@ -510,21 +510,21 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		level_test(a_write_is_refused_when_fewer_replicas_are_in_sync_than_its_level_wants),
-		level_test(without_a_level_a_majority_is_wanted_of_three_where_there_was_one),
-		level_test(a_configured_level_holds_without_copies_too),
-		level_test(a_repeated_write_has_the_outcome_that_it_had),
+		level_test(a_write_is_refused_if_too_few_replicas_are_in_sync_for_its_level),
+		level_test(the_default_level_needs_a_majority_of_three_once_there_was_one),
+		level_test(a_configured_level_applies_without_replication_too),
+		level_test(a_repeated_write_keeps_its_first_outcome),
 		level_test(a_refused_upload_gives_its_memory_back),
-		level_test(a_replica_answers_what_is_committed),
+		level_test(a_replica_serves_committed_values_only),
 		level_test(a_connection_reads_from_replicas_after_readonly),
-		level_test(a_read_that_a_replica_cannot_answer_any_more_goes_on_to_the_leader),
+		level_test(a_read_is_forwarded_if_the_replica_can_no_longer_answer_it),
 		level_test(a_read_of_level_all_waits_for_the_replicas),
-		level_test(a_read_without_a_level_has_that_of_the_configuration),
+		level_test(a_read_without_a_level_uses_the_configured_one),
 		cmocka_unit_test(levels_have_names_and_synonyms),
-		level_test(another_level_holds_in_the_same_epoch),
-		level_test(a_frozen_slot_wants_a_majority_from_the_first_table_on),
+		level_test(a_changed_level_applies_in_the_same_epoch),
+		level_test(a_frozen_slot_needs_a_majority_from_the_first_table_on),
 		level_test(a_value_without_memory_writes_nothing_in_a_frozen_slot),
-		level_test(only_what_reads_or_writes_a_key_has_a_level),
+		level_test(only_operations_on_a_key_accept_a_level),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ reads_see_the_last_write_that_was_answered(void **state)
 }
 
 static void
-reads_beside_a_write_see_either_value_but_do_not_go_back(void **state)
+reads_during_a_write_see_either_value_but_do_not_go_back(void **state)
 {
 	(void)state;
 	RIGHT(OP(1, 6, SET, 10, 0, 0), OP(2, 3, READ, 0, 0, 0), OP(4, 5, READ, 0, 10, 0));
@@ -61,7 +61,7 @@ counters_count_each_increment_once(void **state)
 }
 
 static void
-one_of_two_that_add_or_compare_wins(void **state)
+one_of_two_concurrent_adds_or_swaps_wins(void **state)
 {
 	(void)state;
 	RIGHT(OP(1, 4, ADD, 10, 1, 0), OP(2, 3, ADD, 20, 0, 0), OP(5, 6, READ, 0, 10, 0));
@@ -82,7 +82,7 @@ a_value_is_deleted_once(void **state)
 
 /* Operations that take effect at moments drawn within their time are right; with one answer changed, most are not. */
 static void
-histories_of_a_true_register_are_right(void **state)
+histories_of_an_atomic_register_are_linearizable(void **state)
 {
 	struct prng prng = { 42 };
 	uint32_t wrong = 0;
@@ -120,12 +120,12 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(reads_see_the_last_write_that_was_answered),
-		cmocka_unit_test(reads_beside_a_write_see_either_value_but_do_not_go_back),
+		cmocka_unit_test(reads_during_a_write_see_either_value_but_do_not_go_back),
 		cmocka_unit_test(a_write_of_unknown_outcome_happens_late_or_never),
 		cmocka_unit_test(counters_count_each_increment_once),
-		cmocka_unit_test(one_of_two_that_add_or_compare_wins),
+		cmocka_unit_test(one_of_two_concurrent_adds_or_swaps_wins),
 		cmocka_unit_test(a_value_is_deleted_once),
-		cmocka_unit_test(histories_of_a_true_register_are_right),
+		cmocka_unit_test(histories_of_an_atomic_register_are_linearizable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

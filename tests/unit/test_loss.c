@@ -4,7 +4,7 @@
 #include "cluster/sync.h"
 
 static void
-found(uint8_t replication)
+found_cluster(uint8_t replication)
 {
 	cluster_config_default(&common);
 	common.members_max = 8;
@@ -48,7 +48,7 @@ a_restart_of_all_nodes_loses_all_slots(void **state)
 	for (uint8_t replication = 1; replication <= 3; replication += 2) {
 		int reporters = 0;
 
-		found(replication);
+		found_cluster(replication);
 		for (int i = 0; i < count; i++)
 			restart(i);
 		pass(3000);
@@ -64,7 +64,7 @@ a_restart_loses_slots_only_with_one_copy(void **state)
 {
 	(void)state;
 	for (uint8_t replication = 1; replication <= 3; replication += 2) {
-		found(replication);
+		found_cluster(replication);
 		restart(2);
 		pass(2000);
 		assert_true(cluster_is_named(&nodes[2]));
@@ -78,7 +78,7 @@ static void
 with_one_copy_a_recovery_loses_the_slots_of_the_restarted(void **state)
 {
 	(void)state;
-	found(1);
+	found_cluster(1);
 	restart(1);
 	restart(2);
 	pass(4000);
@@ -92,7 +92,7 @@ with_one_copy_a_death_loses_its_slots(void **state)
 	uint32_t slots;
 
 	(void)state;
-	found(1);
+	found_cluster(1);
 	slots = slots_of(2);
 	isolated[2] = true;
 	pass(4000);
@@ -104,10 +104,10 @@ with_one_copy_a_death_loses_its_slots(void **state)
 static void
 a_planned_move_loses_nothing(void **state)
 {
-	struct cluster_report filled[2];
+	struct cluster_report resynced[2];
 
 	(void)state;
-	found(1);
+	found_cluster(1);
 	order(2, CLUSTER_DRAIN);
 	pass(1000);
 	assert_true(cluster_keeps(&nodes[2]));
@@ -117,10 +117,10 @@ a_planned_move_loses_nothing(void **state)
 
 			for (int i = 0; i < 2; i++)
 				if (i != leader)
-					filled[reports++] = (struct cluster_report){ nodes[i].self->id,
+					resynced[reports++] = (struct cluster_report){ nodes[i].self->id,
 						nodes[i].config.boot, CLUSTER_RESYNCED,
 						cluster_topology(&nodes[leader])->epoch, NULL };
-			cluster_report(&nodes[leader], (struct now){ .mono_ns = now_ns }, filled, reports);
+			cluster_report(&nodes[leader], (struct now){ .mono_ns = now_ns }, resynced, reports);
 		}
 		pass(700);
 	}
@@ -148,7 +148,7 @@ presence_follows_the_process_that_a_table_names(void **state)
 	unsigned seen = 0;
 
 	(void)state;
-	found(3);
+	found_cluster(3);
 	ring.topology = *cluster_topology(&nodes[0]);
 	cluster_boots(&nodes[0], &ring);
 	isolated[2] = true;

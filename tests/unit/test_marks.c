@@ -69,7 +69,7 @@ the_digest_without_eligible_replicas_is_that_of_older_releases(void **state)
 }
 
 static void
-a_keeper_has_the_last_place(void **state)
+a_keeper_replaces_the_last_owner(void **state)
 {
 	(void)state;
 	marks.synced[5] = 4;
@@ -81,7 +81,7 @@ a_keeper_has_the_last_place(void **state)
 }
 
 static void
-digests_tell_marks_apart(void **state)
+different_in_sync_sets_have_different_digests(void **state)
 {
 	uint64_t digest = ring_in_sync_digest(&marks);
 
@@ -103,7 +103,7 @@ digests_tell_marks_apart(void **state)
 }
 
 static void
-marks_must_fit_their_topology(void **state)
+in_sync_sets_must_fit_their_topology(void **state)
 {
 	struct ring_topology *ring = calloc(1, sizeof *ring);
 
@@ -134,7 +134,7 @@ marks_must_fit_their_topology(void **state)
 
 /* Sends a range and reads it into `other`. */
 static void
-carry(uint8_t range, uint16_t owner_count)
+send_range(uint8_t range, uint16_t owner_count)
 {
 	uint8_t bytes[PEER_IN_SYNC_LEN_MAX];
 	struct writer out = writer_of(bytes, sizeof bytes);
@@ -151,7 +151,7 @@ carry(uint8_t range, uint16_t owner_count)
 }
 
 static void
-what_is_sent_is_read(void **state)
+in_sync_sets_survive_a_round_trip(void **state)
 {
 	struct prng prng = { 1 };
 
@@ -165,13 +165,13 @@ what_is_sent_is_read(void **state)
 		}
 		memset(&other, 0xff, sizeof other);
 		for (uint32_t range = 0; range < PEER_IN_SYNC_RANGES; range++)
-			carry((uint8_t)range, (uint16_t)owner_count);
+			send_range((uint8_t)range, (uint16_t)owner_count);
 		assert_memory_equal(&other, &marks, sizeof marks);
 	}
 }
 
 static void
-nonsense_is_refused(void **state)
+malformed_messages_are_refused(void **state)
 {
 	uint8_t bytes[PEER_IN_SYNC_LEN_MAX];
 	struct writer out = writer_of(bytes, sizeof bytes);
@@ -198,13 +198,13 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(the_first_owner_in_sync_leads, setup),
-		cmocka_unit_test_setup(a_keeper_has_the_last_place, setup),
+		cmocka_unit_test_setup(a_keeper_replaces_the_last_owner, setup),
 		cmocka_unit_test_setup(eligible_replicas_keep_their_bits_when_the_leader_moves, setup),
 		cmocka_unit_test_setup(the_digest_without_eligible_replicas_is_that_of_older_releases, setup),
-		cmocka_unit_test_setup(digests_tell_marks_apart, setup),
-		cmocka_unit_test_setup(marks_must_fit_their_topology, setup),
-		cmocka_unit_test_setup(what_is_sent_is_read, setup),
-		cmocka_unit_test_setup(nonsense_is_refused, setup),
+		cmocka_unit_test_setup(different_in_sync_sets_have_different_digests, setup),
+		cmocka_unit_test_setup(in_sync_sets_must_fit_their_topology, setup),
+		cmocka_unit_test_setup(in_sync_sets_survive_a_round_trip, setup),
+		cmocka_unit_test_setup(malformed_messages_are_refused, setup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -277,19 +277,19 @@ a_transaction_removes_a_watched_key(void **state)
 	assert_string_equal(rig_read(s), "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
 }
 
-#define copy_test(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		copy_test(every_write_operation_reaches_the_replicas),
-		copy_test(a_refused_upload_removes_the_key),
-		copy_test(a_write_that_changes_nothing_of_a_present_key_is_not_replicated),
-		copy_test(a_write_without_memory_removes_the_key_or_is_busy),
-		copy_test(every_redis_write_reaches_the_replicas),
-		copy_test(every_memcached_write_reaches_the_replicas),
-		copy_test(a_transaction_removes_a_watched_key),
+		TEST(every_write_operation_reaches_the_replicas),
+		TEST(a_refused_upload_removes_the_key),
+		TEST(a_write_that_changes_nothing_of_a_present_key_is_not_replicated),
+		TEST(a_write_without_memory_removes_the_key_or_is_busy),
+		TEST(every_redis_write_reaches_the_replicas),
+		TEST(every_memcached_write_reaches_the_replicas),
+		TEST(a_transaction_removes_a_watched_key),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,7 +23,7 @@ apply(const char *key, const char *value, const struct outcome *outcome)
 
 /* An increment under a number that its client has used before. */
 static struct native_result
-again(const char *key, uint64_t client, uint64_t sequence, uint16_t boot)
+retry_increment(const char *key, uint64_t client, uint64_t sequence, uint16_t boot)
 {
 	struct native_header header = rig.header;
 	struct native_result result;
@@ -43,40 +43,40 @@ a_write_travels_with_its_outcome(void **state)
 	const char *key = rig_key_of(0, 0);
 	uint64_t sequence = rig_send_one(0, (struct request){ .op = OP_INCR, .key = view_text(key), .slot = slot_of_key(view_text(key)), .delta = 1, .initial = 5,
 	    .flags = REQUEST_CREATE });
-	struct store_change told;
+	struct store_change staged;
 
 	(void)state;
 	poll_all(1);
-	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
-	assert_int_equal(told.kind, CHANGE_SET);
-	assert_non_null(told.outcome);
-	assert_int_equal(told.outcome->client, rig.header.client);
-	assert_int_equal(told.outcome->sequence, sequence);
-	assert_int_equal(told.outcome->number, 5);
-	assert_int_equal(told.outcome->version, told.version);
-	assert_int_equal(told.outcome->kind, OUTCOME_DONE);
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &staged);
+	assert_int_equal(staged.kind, CHANGE_SET);
+	assert_non_null(staged.outcome);
+	assert_int_equal(staged.outcome->client, rig.header.client);
+	assert_int_equal(staged.outcome->sequence, sequence);
+	assert_int_equal(staged.outcome->number, 5);
+	assert_int_equal(staged.outcome->version, staged.version);
+	assert_int_equal(staged.outcome->kind, OUTCOME_DONE);
 }
 
 /* A datagram that the network has doubled may reach the next leader, where the key is gone. */
 static void
-what_was_refused_is_told_as_well(void **state)
+the_outcome_of_a_refused_write_is_replicated_too(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct request add = rig_set(key, "again");
-	struct store_change told;
+	struct store_change staged;
 
 	(void)state;
 	set_all(&key, 1);
 	add.flags |= REQUEST_ADD;
 	rig_send_one(0, add);
 	poll_all(1);
-	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
-	assert_int_equal(told.kind, CHANGE_OUTCOME);
-	assert_int_equal(told.outcome->status, OP_STATUS_NOT_STORED);
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &staged);
+	assert_int_equal(staged.kind, CHANGE_OUTCOME);
+	assert_int_equal(staged.outcome->status, OP_STATUS_NOT_STORED);
 }
 
 static void
-a_new_leader_answers_what_the_old_one_has_executed(void **state)
+a_new_leader_replays_outcomes_of_the_old_leader(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .number = 42, .status = OP_STATUS_OK, .kind = OUTCOME_DONE };
@@ -84,72 +84,72 @@ a_new_leader_answers_what_the_old_one_has_executed(void **state)
 
 	(void)state;
 	apply(key, "42", &outcome);
-	result = again(key, CLIENT, 10, 0);
+	result = retry_increment(key, CLIENT, 10, 0);
 	assert_int_equal(result.status, OP_STATUS_OK);
 	assert_int_equal(result.number, 42);
-	assert_int_equal(again(key, CLIENT, 11, 0).number, 43);
+	assert_int_equal(retry_increment(key, CLIENT, 11, 0).number, 43);
 	outcome.kind = OUTCOME_VOID; /* nobody else had that write */
 	outcome.sequence = 11;
 	apply(key, "42", &outcome);
-	assert_int_equal(again(key, CLIENT, 11, 0).number, 43);
+	assert_int_equal(retry_increment(key, CLIENT, 11, 0).number, 43);
 }
 
 /* A write that may only go to one boot, which may have run it. */
 static void
-writes_of_earlier_leaders_are_known_by_their_boot(void **state)
+the_boot_ids_of_earlier_leaders_are_accepted(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct lineage *lineage;
 
 	(void)state;
-	assert_int_equal(again(key, CLIENT, 10, 1234).status, OP_STATUS_STALE_BOOT);
+	assert_int_equal(retry_increment(key, CLIENT, 10, 1234).status, OP_STATUS_STALE_BOOT);
 	publish(EPOCH + 1, true, SLOT_COUNT);
 	lineage = &rings[turn % 2].lineage;
 	lineage->boots[3] = 1234;
 	slot_set_add(&lineage->slots[3], slot_of_key(view_text(key)));
-	assert_int_equal(again(key, CLIENT, 11, 1234).number, 1);
-	assert_int_equal(again(key, CLIENT, 12, 1235).status, OP_STATUS_STALE_BOOT);
-	assert_int_equal(again(rig_key_of(0, 1), CLIENT, 13, 1234).status, OP_STATUS_STALE_BOOT);
+	assert_int_equal(retry_increment(key, CLIENT, 11, 1234).number, 1);
+	assert_int_equal(retry_increment(key, CLIENT, 12, 1235).status, OP_STATUS_STALE_BOOT);
+	assert_int_equal(retry_increment(rig_key_of(0, 1), CLIENT, 13, 1234).status, OP_STATUS_STALE_BOOT);
 }
 
 /* What owners ask about a write, and what all are told then. */
 static struct outcome
-asked(const char *key, uint64_t sequence, uint8_t kind)
+resolve_outcome(const char *key, uint64_t sequence, uint8_t kind)
 {
 	struct writer out = writer_of(bytes, sizeof bytes);
 	struct repl_job job = { .kind = REPL_JOB_RESTAGE, .epoch = EPOCH };
 	struct outcome outcome = { .client = CLIENT, .sequence = sequence, .kind = kind };
-	struct store_change told;
+	struct store_change staged;
 
 	change_outcome_compose(&out, slot_of_key(view_text(key)), &outcome);
 	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
 	do_job(0, &job);
 	poll_all(1);
-	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
-	assert_int_equal(told.kind, CHANGE_OUTCOME);
-	outcome = *told.outcome;
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &staged);
+	assert_int_equal(staged.kind, CHANGE_OUTCOME);
+	outcome = *staged.outcome;
 	settle();
 	return outcome;
 }
 
 static void
-a_new_leader_tells_all_owners_what_counts(void **state)
+a_new_leader_replicates_the_final_outcome(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .number = 42, .status = OP_STATUS_OK, .kind = OUTCOME_DONE };
 
 	(void)state;
 	apply(key, "42", &outcome);
-	outcome = asked(key, 10, OUTCOME_DONE);
+	outcome = resolve_outcome(key, 10, OUTCOME_DONE);
 	assert_true(outcome.kind == OUTCOME_DONE && outcome.number == 42 && outcome.status == OP_STATUS_OK);
-	assert_int_equal(asked(key, 11, OUTCOME_DONE).kind, OUTCOME_VOID);
-	outcome = asked(key, 10, OUTCOME_DOUBT); /* its own word is in doubt */
+	assert_int_equal(resolve_outcome(key, 11, OUTCOME_DONE).kind, OUTCOME_VOID);
+	outcome = resolve_outcome(key, 10, OUTCOME_DOUBT); /* its own word is in doubt */
 	assert_true(outcome.kind == OUTCOME_DONE && outcome.status == OP_STATUS_OUTCOME_UNKNOWN);
-	assert_int_equal(again(key, CLIENT, 10, 0).status, OP_STATUS_OUTCOME_UNKNOWN);
+	assert_int_equal(retry_increment(key, CLIENT, 10, 0).status, OP_STATUS_OUTCOME_UNKNOWN);
 }
 
 static void
-an_owner_that_is_filled_gets_the_outcomes_too(void **state)
+a_resync_includes_the_outcomes(void **state)
 {
 	static uint8_t out[CHANGE_LEN_MAX];
 	const char *key = rig_key_of(0, 0);
@@ -159,8 +159,8 @@ an_owner_that_is_filled_gets_the_outcomes_too(void **state)
 
 	(void)state;
 	for (uint64_t sequence = 10; sequence < 10 + MANY; sequence++)
-		again(key, CLIENT, sequence, 0);
-	again(rig_key_of(0, 1), CLIENT, 9, 0);
+		retry_increment(key, CLIENT, sequence, 0);
+	retry_increment(rig_key_of(0, 1), CLIENT, 9, 0);
 	slot_set_add(&slots, slot_of_key(view_text(key)));
 	while (job.cursor != REPL_JOB_END) {
 		struct reader in;
@@ -179,21 +179,21 @@ an_owner_that_is_filled_gets_the_outcomes_too(void **state)
 	job = (struct repl_job){ .kind = REPL_JOB_CLEAR, .slots = &slots };
 	while (job.cursor != REPL_JOB_END)
 		do_job(0, &job);
-	assert_int_equal(again(key, CLIENT, 10, 0).number, 1); /* cleared: it runs again */
+	assert_int_equal(retry_increment(key, CLIENT, 10, 0).number, 1); /* cleared: it runs again */
 }
 
 /* --- connections ------------------------------------------------------------------------------ */
 
 static void
-publish_exact(uint64_t epoch, uint32_t but)
+publish_exact(uint64_t epoch, uint32_t except_slot)
 {
-	publish(epoch, true, but);
+	publish(epoch, true, except_slot);
 	rings[turn % 2].snapshot.exact = true;
 }
 
 /* The control core's mail about requests of a connection. */
 static struct ask *
-mailed(void)
+forwarded_ask(void)
 {
 	assert_int_equal(rig.core_count, 1);
 	return rig.core_mail[0]->ask;
@@ -201,7 +201,7 @@ mailed(void)
 
 /* `command` and `rest` stand around the key, and set it to 1. */
 static void
-write_while_the_slot_goes_away(const char *command, const char *rest)
+write_while_the_slot_moves(const char *command, const char *rest)
 {
 	const char *key = rig_key_of(0, 0);
 	struct rig_stream *s;
@@ -216,7 +216,7 @@ write_while_the_slot_goes_away(const char *command, const char *rest)
 	assert_string_equal(rig_read(s), ""); /* replicas do not have it yet */
 	publish_exact(EPOCH + 2, slot_of_key(view_text(key)));
 	poll_all(3);
-	request = &mailed()->requests[0];
+	request = &forwarded_ask()->requests[0];
 	assert_true(request->op == OP_SET && (request->flags & REQUEST_ONCE) && request->sequence > 0);
 	assert_true(view_equal(request->value, view_text("1")));
 	rig.core_mail[0]->ask->responses[0] = (struct response){ .status = OP_STATUS_OK, .has_item = true, .version = 9 };
@@ -228,22 +228,22 @@ write_while_the_slot_goes_away(const char *command, const char *rest)
 }
 
 static void
-a_write_whose_slot_goes_away_is_asked_for_at_the_new_leader(void **state)
+a_write_whose_slot_moves_is_retried_at_the_new_leader(void **state)
 {
 	(void)state;
-	write_while_the_slot_goes_away("set", "1\n");
+	write_while_the_slot_moves("set", "1\n");
 }
 
 static void
-so_is_a_value_that_came_in_pieces(void **state)
+a_streamed_write_whose_slot_moves_is_retried_too(void **state)
 {
 	(void)state;
-	write_while_the_slot_goes_away("body", "1\n1\n");
+	write_while_the_slot_moves("body", "1\n1\n");
 }
 
 /* The first try may have been executed. */
 static void
-a_write_that_was_asked_for_again_is_not_called_refused(void **state)
+a_retried_write_is_not_reported_as_refused(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct rig_stream *s;
@@ -256,7 +256,7 @@ a_write_that_was_asked_for_again_is_not_called_refused(void **state)
 	rig_write(s, text);
 	for (uint32_t round = 0; round < 1 + ASK_REPEATS_MAX; round++) {
 		poll_all(3);
-		mailed()->responses[0] = (struct response){ .status = round ? OP_STATUS_BUSY : OP_STATUS_OWNER_TIMEOUT };
+		forwarded_ask()->responses[0] = (struct response){ .status = round ? OP_STATUS_BUSY : OP_STATUS_OWNER_TIMEOUT };
 		rig.core_mail[0]->done = true;
 		rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
 		rig.core_count = 0;
@@ -337,7 +337,7 @@ check_value(const char *key, const char *value)
 
 /* The transaction was executed, and its answer was lost. Then somebody else wrote the key. */
 static void
-a_guard_knows_the_first_run_of_its_own_group(void **state)
+a_retried_group_replays_the_outcome_of_its_guard(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct request requests[] = { guard_of(key, NULL, 2), set_of(key, "mine"), set_of(key, "mine, too") };
@@ -361,13 +361,13 @@ a_guard_that_has_refused_refuses_again(void **state)
 	const char *key = rig_key_of(0, 0);
 	struct request requests[] = { guard_of(key, "free", 1), set_of(key, "mine") };
 	struct response responses[2];
-	struct store_change told;
+	struct store_change staged;
 
 	(void)state;
 	ask_group(requests, 2, 10, responses);
 	assert_int_equal(responses[1].status, OP_STATUS_CHANGED);
-	store_change(rig.store, 0, store_submitted(rig.store, 0), &told);
-	assert_int_equal(told.kind, CHANGE_NOTHING); /* committed */
+	store_change(rig.store, 0, store_submitted(rig.store, 0), &staged);
+	assert_int_equal(staged.kind, CHANGE_NOTHING); /* committed */
 	assert_int_equal(run(0, rig_set(key, "free")).status, OP_STATUS_OK);
 	ask_group(requests, 2, 10, responses);
 	assert_true(responses[0].status == OP_STATUS_CHANGED && responses[1].status == OP_STATUS_CHANGED);
@@ -378,7 +378,7 @@ a_guard_that_has_refused_refuses_again(void **state)
 
 /* MSETNX in a transaction: what it does not do is no reason not to do the rest. */
 static void
-guards_within_a_group_answer_for_themselves(void **state)
+a_nested_guard_affects_only_its_own_writes(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct request requests[] = { guard_of(key, "there", 3), guard_of(key, NULL, 1), set_of(key, "new"), set_of(key, "changed") };
@@ -397,7 +397,7 @@ guards_within_a_group_answer_for_themselves(void **state)
 
 /* A new leader was told of the write by the former one, and nobody else knows whether it counts: then nobody can tell what the guard saw. */
 static void
-a_guard_doubts_with_its_write(void **state)
+a_guard_is_in_doubt_if_its_write_is(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .status = OP_STATUS_OUTCOME_UNKNOWN, .kind = OUTCOME_DONE };
@@ -414,7 +414,7 @@ a_guard_doubts_with_its_write(void **state)
 
 /* Of a transaction that was run here, and then at the new leader, whose answer came in part. */
 static void
-a_group_is_asked_for_again_as_a_whole(void **state)
+a_group_is_retried_as_a_whole(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct rig_stream *s;
@@ -430,7 +430,7 @@ a_group_is_asked_for_again_as_a_whole(void **state)
 	publish_exact(EPOCH + 2, slot_of_key(view_text(key)));
 	for (uint32_t round = 0; round < 2; round++) {
 		poll_all(3);
-		ask = mailed();
+		ask = forwarded_ask();
 		assert_int_equal(rig.core_mail[0]->ops, 7);
 		assert_true((ask->requests[0].flags & REQUEST_ONCE) && ask->requests[0].sequence == ask->requests[1].sequence);
 		assert_int_equal(ask->requests[2].sequence, ask->requests[1].sequence + 1);
@@ -446,7 +446,7 @@ a_group_is_asked_for_again_as_a_whole(void **state)
 
 /* Guards of keys in several slots have a pass of their own. They change nothing, so they look once more. */
 static void
-a_guard_by_itself_is_asked_again(void **state)
+a_guard_without_writes_is_retried(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct rig_stream *s;
@@ -459,7 +459,7 @@ a_guard_by_itself_is_asked_again(void **state)
 	rig_write(s, text);
 	for (uint32_t round = 0; round < 2; round++) {
 		poll_all(3);
-		mailed()->responses[0] = (struct response){ .status = round == 0 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
+		forwarded_ask()->responses[0] = (struct response){ .status = round == 0 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
 		rig.core_mail[0]->done = true;
 		rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
 		rig.core_count = 0;
@@ -486,7 +486,7 @@ check_old(const char *key, const char *value, uint64_t sequence, const char *old
 }
 
 static void
-a_write_that_is_asked_for_again_tells_the_same_old_value(void **state)
+a_retried_write_returns_the_same_previous_value(void **state)
 {
 	const char *key = rig_key_of(0, 0);
 	struct request add = set_of(key, "late");
@@ -510,7 +510,7 @@ a_write_that_is_asked_for_again_tells_the_same_old_value(void **state)
 
 /* It had the old item when it was told of the change. */
 static void
-a_new_leader_knows_the_old_value_of_a_write(void **state)
+a_new_leader_knows_the_previous_value_of_a_write(void **state)
 {
 	static char long_value[PREVIOUS_LEN_MAX + 2];
 	const char *key = rig_key_of(0, 0);
@@ -539,7 +539,7 @@ a_new_leader_knows_the_old_value_of_a_write(void **state)
 /* --- numbers ------------------------------------------------------------------------------------ */
 
 static void
-guards_have_the_number_of_what_they_guard(void **state)
+guards_share_the_sequence_number_of_their_first_write(void **state)
 {
 	static struct numbers numbers;
 	struct request group[] = { { .op = OP_GUARD, .length = 3 }, { .op = OP_GUARD, .length = 1 }, { .op = OP_SET }, { .op = OP_SET }, { .op = OP_SET } };
@@ -598,23 +598,23 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		outcome_test(a_write_travels_with_its_outcome),
-		outcome_test(what_was_refused_is_told_as_well),
-		outcome_test(a_new_leader_answers_what_the_old_one_has_executed),
-		outcome_test(writes_of_earlier_leaders_are_known_by_their_boot),
-		outcome_test(a_new_leader_tells_all_owners_what_counts),
-		outcome_test(an_owner_that_is_filled_gets_the_outcomes_too),
-		outcome_test(a_write_whose_slot_goes_away_is_asked_for_at_the_new_leader),
-		outcome_test(so_is_a_value_that_came_in_pieces),
-		outcome_test(a_write_that_was_asked_for_again_is_not_called_refused),
-		outcome_test(a_guard_knows_the_first_run_of_its_own_group),
+		outcome_test(the_outcome_of_a_refused_write_is_replicated_too),
+		outcome_test(a_new_leader_replays_outcomes_of_the_old_leader),
+		outcome_test(the_boot_ids_of_earlier_leaders_are_accepted),
+		outcome_test(a_new_leader_replicates_the_final_outcome),
+		outcome_test(a_resync_includes_the_outcomes),
+		outcome_test(a_write_whose_slot_moves_is_retried_at_the_new_leader),
+		outcome_test(a_streamed_write_whose_slot_moves_is_retried_too),
+		outcome_test(a_retried_write_is_not_reported_as_refused),
+		outcome_test(a_retried_group_replays_the_outcome_of_its_guard),
 		outcome_test(a_guard_that_has_refused_refuses_again),
-		outcome_test(guards_within_a_group_answer_for_themselves),
-		outcome_test(a_guard_doubts_with_its_write),
-		outcome_test(a_group_is_asked_for_again_as_a_whole),
-		outcome_test(a_write_that_is_asked_for_again_tells_the_same_old_value),
-		outcome_test(a_new_leader_knows_the_old_value_of_a_write),
-		outcome_test(a_guard_by_itself_is_asked_again),
-		cmocka_unit_test(guards_have_the_number_of_what_they_guard),
+		outcome_test(a_nested_guard_affects_only_its_own_writes),
+		outcome_test(a_guard_is_in_doubt_if_its_write_is),
+		outcome_test(a_group_is_retried_as_a_whole),
+		outcome_test(a_retried_write_returns_the_same_previous_value),
+		outcome_test(a_new_leader_knows_the_previous_value_of_a_write),
+		outcome_test(a_guard_without_writes_is_retried),
+		cmocka_unit_test(guards_share_the_sequence_number_of_their_first_write),
 		cmocka_unit_test(numbers_are_settled_in_any_order),
 	};
 

@@ -5,7 +5,7 @@
 
 /* No node runs meanwhile, as when the host of their virtual machines freezes. */
 static void
-stop_all(uint64_t ms)
+pause_all(uint64_t ms)
 {
 	now_ns += ms * NS_PER_MS;
 }
@@ -26,14 +26,14 @@ third_owns_slots(void)
 }
 
 static void
-a_stop_does_not_count_towards_dead_delay(void **state)
+a_pause_does_not_count_towards_dead_delay(void **state)
 {
 	(void)state;
 	for (int i = 0; i < count; i++)
 		nodes[i].authority.config.dead_delay_ns = 5 * NS_PER_SEC;
 	kill_third();
 	pass(1000);
-	stop_all(60000);
+	pause_all(60000);
 	pass(3500);
 	assert_true(third_owns_slots());
 	pass(2000); /* the second before the stop has counted */
@@ -41,14 +41,14 @@ a_stop_does_not_count_towards_dead_delay(void **state)
 }
 
 static void
-a_stop_does_not_count_as_listening_for_a_cluster(void **state)
+a_pause_does_not_count_as_listening_for_a_cluster(void **state)
 {
 	(void)state;
 	teardown(NULL);
 	for (int i = 0; i < count; i++)
 		start(i, 200u + (uint32_t)i);
 	pass(10);
-	stop_all(60000);
+	pause_all(60000);
 	pass(common.found_delay_ns / NS_PER_MS - 100);
 	assert_int_equal(cluster_topology(&nodes[0])->epoch, 0);
 	pass(2000);
@@ -56,12 +56,12 @@ a_stop_does_not_count_as_listening_for_a_cluster(void **state)
 }
 
 static void
-a_stop_does_not_cut_leaving_short(void **state)
+a_pause_does_not_cut_leaving_short(void **state)
 {
 	(void)state;
 	order(2, CLUSTER_LEAVE);
 	pass(10);
-	stop_all(60000);
+	pause_all(60000);
 	for (int ms = 0; ms < 3000 && nodes[2].standing != PEER_LEFT; ms++)
 		pass(1);
 	assert_int_equal(nodes[2].standing, PEER_LEFT);
@@ -69,13 +69,13 @@ a_stop_does_not_cut_leaving_short(void **state)
 }
 
 static void
-a_stop_is_not_silence_of_the_others(void **state)
+a_pause_does_not_count_as_silence_of_other_nodes(void **state)
 {
 	const struct member *second = members_find(&nodes[0].members, nodes[1].self->id);
 
 	(void)state;
 	isolated[1] = true;
-	stop_all(60000);
+	pause_all(60000);
 	pass(1);
 	assert_true(now_ns - second->heard_ns > 60 * NS_PER_SEC);
 	assert_true(now_ns - member_silent_since_ns(second) <= 2 * common.heartbeat_ns);
@@ -88,10 +88,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_stop_does_not_count_towards_dead_delay, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_stop_does_not_count_as_listening_for_a_cluster, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_stop_does_not_cut_leaving_short, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_stop_is_not_silence_of_the_others, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_pause_does_not_count_towards_dead_delay, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_pause_does_not_count_as_listening_for_a_cluster, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_pause_does_not_cut_leaving_short, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_pause_does_not_count_as_silence_of_other_nodes, setup, teardown),
 	};
 
 	return cmocka_run_group_tests_name("pause", tests, NULL, NULL);

@@ -39,7 +39,7 @@ cards_have_their_drivers(void **state)
 }
 
 static void
-each_driver_has_its_own_rule_for_the_kernel(void **state)
+each_driver_needs_its_own_kernel_modules(void **state)
 {
 	const struct pmd *mlx5 = pmd_find(0x15b3, 0x1017), *ice = pmd_find(0x8086, 0x1592), *gve = pmd_find(0x1ae0, 0x0042);
 
@@ -57,7 +57,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(cards_have_their_drivers),
-		cmocka_unit_test(each_driver_has_its_own_rule_for_the_kernel),
+		cmocka_unit_test(each_driver_needs_its_own_kernel_modules),
 	};
 
 	return cmocka_run_group_tests_name("pmd", tests, NULL, NULL);

@@ -22,7 +22,7 @@ load(const char *name)
 }
 
 static void
-every_family_has_a_profile_that_knows_it(void **state)
+every_nic_family_has_a_profile_that_lists_it(void **state)
 {
 	static const char *const families[] = {
 		"mlx5_eth", "net_ice", "net_i40e", "net_iavf", "net_ixgbe", "net_ixgbe_vf", "net_e1000_igb", "net_e1000_igb_vf", "net_igc",
@@ -41,7 +41,7 @@ every_family_has_a_profile_that_knows_it(void **state)
 }
 
 static void
-cards_belong_to_driver_pci(void **state)
+only_driver_pci_may_list_cards(void **state)
 {
 	static const char text[] = "driver: net_ring\ncards: net_ice\n";
 	struct problems problems = { 0 };
@@ -56,8 +56,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(every_family_has_a_profile_that_knows_it),
-		cmocka_unit_test(cards_belong_to_driver_pci),
+		cmocka_unit_test(every_nic_family_has_a_profile_that_lists_it),
+		cmocka_unit_test(only_driver_pci_may_list_cards),
 	};
 
 	return cmocka_run_group_tests_name("profile", tests, NULL, NULL);

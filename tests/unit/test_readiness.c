@@ -77,7 +77,7 @@ depart_for(uint32_t seconds, bool progress)
 }
 
 static void
-only_running_processes_count_as_copies(void **state)
+only_running_processes_count_as_replicas(void **state)
 {
 	struct census census;
 
@@ -204,7 +204,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup(only_running_processes_count_as_copies, setup),
+		cmocka_unit_test_setup(only_running_processes_count_as_replicas, setup),
 		cmocka_unit_test_setup(a_restarted_node_becomes_ready_when_in_sync_and_stays_ready, setup),
 		cmocka_unit_test_setup(keys_that_nobody_can_deliver_are_not_waited_for, setup),
 		cmocka_unit_test_setup(the_service_manager_waits_only_while_there_is_progress, setup),

@@ -21,9 +21,9 @@
 /* --- the node ------------------------------------------------------------------------------ */
 
 static struct store *store;
-static struct core_settings told; /* to the control core */
+static struct core_settings core_settings; /* to the control core */
 static enum level reads;
-static int tellings;
+static int core_set_count;
 
 struct store *
 node_store(const struct node *node)
@@ -42,8 +42,8 @@ bool
 core_set(struct core *core, const struct core_settings *settings)
 {
 	(void)core;
-	told = *settings;
-	tellings++;
+	core_settings = *settings;
+	core_set_count++;
 	return true;
 }
 
@@ -116,7 +116,7 @@ start(void **state)
 	store = store_create(&of_store, &error);
 	assert_non_null(store);
 	reload_init(&reload, &config, (struct node *)&reload, NULL);
-	tellings = 0;
+	core_set_count = 0;
 	return 0;
 }
 
@@ -145,7 +145,7 @@ expect(const char *live, const char *restart)
 /* --- tests --------------------------------------------------------------------------------- */
 
 static void
-what_a_running_node_can_take_is_in_force(void **state)
+live_settings_take_effect(void **state)
 {
 	static struct config now;
 	char more[200];
@@ -156,9 +156,9 @@ what_a_running_node_can_take_is_in_force(void **state)
 	write_config("32M", "tcp:\n  stop_timeout: 3s\n", more);
 	assert_true(reload_run(&reload, &changes, &problems));
 	expect("memory, tcp.stop_timeout, cluster.write_consistency, cluster.read_consistency, cluster.previous_key_file", "none");
-	assert_int_equal(told.key_count, 2);
-	assert_int_equal(told.keys[1][0], 0x22);
-	assert_int_equal(told.write_level, LEVEL_ALL);
+	assert_int_equal(core_settings.key_count, 2);
+	assert_int_equal(core_settings.keys[1][0], 0x22);
+	assert_int_equal(core_settings.write_level, LEVEL_ALL);
 	assert_int_equal(reads, LEVEL_ONE);
 	reload_config(&reload, &now);
 	assert_true(now.memory == 32 << 20 && now.tcp_stop_timeout == 3000000000);
@@ -176,11 +176,11 @@ the_key_is_read_each_time(void **state)
 	write_key(key, '3');
 	assert_true(reload_run(&reload, &changes, &problems));
 	expect("none", "none");
-	assert_int_equal(told.keys[0][0], 0x33);
+	assert_int_equal(core_settings.keys[0][0], 0x33);
 }
 
 static void
-everything_else_is_named_and_stays(void **state)
+other_settings_are_listed_and_stay_unchanged(void **state)
 {
 	static struct config now;
 
@@ -210,7 +210,7 @@ a_mistake_changes_nothing(void **state)
 	write_file(key, "no key");
 	assert_false(reload_run(&reload, &changes, &problems));
 	assert_non_null(strstr(problems.list[0].text, "cluster.key_file"));
-	assert_int_equal(tellings, 0);
+	assert_int_equal(core_set_count, 0);
 	reload_config(&reload, &now);
 	assert_true(now.memory == 64 << 20);
 }
@@ -219,9 +219,9 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(what_a_running_node_can_take_is_in_force, start, stop),
+		cmocka_unit_test_setup_teardown(live_settings_take_effect, start, stop),
 		cmocka_unit_test_setup_teardown(the_key_is_read_each_time, start, stop),
-		cmocka_unit_test_setup_teardown(everything_else_is_named_and_stays, start, stop),
+		cmocka_unit_test_setup_teardown(other_settings_are_listed_and_stay_unchanged, start, stop),
 		cmocka_unit_test_setup_teardown(a_mistake_changes_nothing, start, stop),
 	};
 	static char *nothing[] = { NULL };

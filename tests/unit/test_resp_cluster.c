@@ -244,7 +244,7 @@ a_single_node_is_a_cluster_only_with_redirect(void **state)
 }
 
 static void
-off_refuses_every_command_of_clusters(void **state)
+standalone_mode_refuses_every_cluster_command(void **state)
 {
 	uint32_t refused = 0;
 
@@ -280,7 +280,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_replica_redirects_on_the_cluster_port, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_node_that_does_not_serve_lists_no_slots, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_single_node_is_a_cluster_only_with_redirect, setup, teardown),
-		cmocka_unit_test_setup_teardown(off_refuses_every_command_of_clusters, setup, teardown),
+		cmocka_unit_test_setup_teardown(standalone_mode_refuses_every_cluster_command, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

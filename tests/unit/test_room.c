@@ -48,7 +48,7 @@ fill(void)
 }
 
 static void
-a_write_waits_until_what_it_evicts_is_free(void **state)
+a_write_waits_until_evicted_memory_is_free(void **state)
 {
 	char key[16];
 	uint32_t ms, waited = 0;
@@ -68,7 +68,7 @@ a_write_waits_until_what_it_evicts_is_free(void **state)
 }
 
 static void
-a_wait_that_nothing_helps_ends(void **state)
+a_write_times_out_if_nothing_can_be_evicted(void **state)
 {
 	enum op_status status = OP_STATUS_OK;
 	char key[16];
@@ -115,8 +115,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_write_waits_until_what_it_evicts_is_free),
-		cmocka_unit_test(a_wait_that_nothing_helps_ends),
+		cmocka_unit_test(a_write_waits_until_evicted_memory_is_free),
+		cmocka_unit_test(a_write_times_out_if_nothing_can_be_evicted),
 		cmocka_unit_test(a_refused_write_leaves_no_old_value),
 	};
 

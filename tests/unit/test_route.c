@@ -20,7 +20,7 @@ enum place { ALONE /* there is no cluster */, OURS, ANOTHERS, NO_TABLE, PLACES }
 
 /* A node with so many workers, of which worker 0 asks. */
 static void
-stand_at(enum place place, uint32_t workers)
+set_up_node(enum place place, uint32_t workers)
 {
 	memset(&serve, 0, sizeof serve);
 	memset(&ring, 0, sizeof ring);
@@ -35,7 +35,7 @@ stand_at(enum place place, uint32_t workers)
 }
 
 static const char *
-said(struct route route)
+route_text(struct route route)
 {
 	static char text[32];
 
@@ -55,7 +55,7 @@ said(struct route route)
 }
 
 static struct request
-ask(enum op op)
+request_for(enum op op)
 {
 	struct request request = { .op = (uint8_t)op };
 
@@ -69,7 +69,7 @@ ask(enum op op)
 /* With four workers. */
 static const struct {
 	enum op op;
-	const char *said[PLACES];
+	const char *expected[PLACES];
 } executors[] = {
 	{ OP_NONE, { "any", "any", "any", "any" } },
 	{ OP_GET, { "any", "any", "node", "not_joined" } },
@@ -116,10 +116,10 @@ every_operation_has_its_executor(void **state)
 	for (uint32_t i = 0; i < sizeof executors / sizeof *executors; i++) {
 		known |= 1ull << executors[i].op;
 		for (enum place place = 0; place < PLACES; place++) {
-			struct request request = ask(executors[i].op);
+			struct request request = request_for(executors[i].op);
 
-			stand_at(place, 4);
-			assert_string_equal(said(route_of(&serve, ASKER_CLIENT, &request)), executors[i].said[place]);
+			set_up_node(place, 4);
+			assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &request)), executors[i].expected[place]);
 		}
 	}
 	for (uint32_t i = 0; i < sizeof operations / sizeof *operations; i++)
@@ -137,12 +137,12 @@ writes_go_to_the_worker_of_their_slot(void **state)
 
 	(void)state;
 	for (uint32_t i = 0; i < sizeof table / sizeof *table; i++) {
-		struct request foo = ask(OP_SET), bar = ask(OP_SET);
+		struct request foo = request_for(OP_SET), bar = request_for(OP_SET);
 
 		bar.key = view_text("bar");
-		stand_at(ALONE, table[i].workers);
-		assert_string_equal(said(route_of(&serve, ASKER_CLIENT, &foo)), table[i].foo);
-		assert_string_equal(said(route_of(&serve, ASKER_CLIENT, &bar)), table[i].bar);
+		set_up_node(ALONE, table[i].workers);
+		assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &foo)), table[i].foo);
+		assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &bar)), table[i].bar);
 		assert_int_equal(foo.slot, SLOT_OF_FOO);
 		assert_true(route_is_here(&serve, 0));
 		assert_int_equal(route_is_here(&serve, 1), table[i].workers == 1);
@@ -150,12 +150,12 @@ writes_go_to_the_worker_of_their_slot(void **state)
 }
 
 static void
-who_asks_can_change_the_answer(void **state)
+the_route_depends_on_the_asker(void **state)
 {
 	static const struct {
 		enum route_asker asker;
 		enum op op;
-		const char *said[PLACES]; /* but ALONE, where nobody asks so */
+		const char *expected[PLACES]; /* but ALONE, where nobody asks so */
 	} table[] = {
 		{ ASKER_AHEAD, OP_GET, { "", "busy", "busy", "not_joined" } },
 		{ ASKER_AHEAD, OP_SET, { "", "busy", "busy", "not_joined" } },
@@ -182,10 +182,10 @@ who_asks_can_change_the_answer(void **state)
 	(void)state;
 	for (uint32_t i = 0; i < sizeof table / sizeof *table; i++)
 		for (enum place place = OURS; place < PLACES; place++) {
-			struct request request = ask(table[i].op);
+			struct request request = request_for(table[i].op);
 
-			stand_at(place, 4);
-			assert_string_equal(said(route_of(&serve, table[i].asker, &request)), table[i].said[place]);
+			set_up_node(place, 4);
+			assert_string_equal(route_text(route_of(&serve, table[i].asker, &request)), table[i].expected[place]);
 		}
 }
 
@@ -196,21 +196,21 @@ keys_of_a_named_member_are_asked_there_once(void **state)
 
 	(void)state;
 	for (enum place place = 0; place < PLACES; place++) {
-		struct request request = ask(OP_KEYS);
+		struct request request = request_for(OP_KEYS);
 
 		request.delta = ME + 1;
-		stand_at(place, 4);
-		assert_string_equal(said(route_of(&serve, ASKER_CLIENT, &request)), client[place]);
-		assert_string_equal(said(route_of(&serve, ASKER_ROUTED, &request)), "worker 2");
+		set_up_node(place, 4);
+		assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &request)), client[place]);
+		assert_string_equal(route_text(route_of(&serve, ASKER_ROUTED, &request)), "worker 2");
 	}
 }
 
 /* Named: the slot in the request. The node owns foo's slot, and not bar's. */
 static void
-a_slot_that_is_not_the_keys_sends_no_key_astray(void **state)
+a_wrong_slot_in_a_request_misroutes_no_key(void **state)
 {
 	static const struct {
-		const char *key, *said;
+		const char *key, *expected;
 		enum op op;
 		uint16_t named, slot;
 	} table[] = {
@@ -225,18 +225,18 @@ a_slot_that_is_not_the_keys_sends_no_key_astray(void **state)
 	};
 
 	(void)state;
-	stand_at(OURS, 4);
+	set_up_node(OURS, 4);
 	for (uint32_t i = 0; i < sizeof table / sizeof *table; i++) {
 		struct request request = { .op = (uint8_t)table[i].op, .key = view_text(table[i].key), .slot = table[i].named,
 			.flags = REQUEST_TRUST_SLOT };
 
-		assert_string_equal(said(route_of(&serve, ASKER_CLIENT, &request)), table[i].said);
+		assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &request)), table[i].expected);
 		assert_int_equal(request.slot, table[i].slot);
 	}
 }
 
 static void
-a_frame_tells_who_asks(void **state)
+the_asker_is_derived_from_the_frame(void **state)
 {
 	struct answers answers = { .ops = 1 };
 	struct mail another_workers = { .service = SERVICE_NATIVE }, another_nodes = { .forwarded = true, .target = ME + 1 },
@@ -266,9 +266,9 @@ a_frame_tells_who_asks(void **state)
 		struct datagram datagram = { .mail = table[i].mail };
 		struct frame frame = { .datagram = &datagram, .service = table[i].service, .epoch = table[i].epoch };
 
-		stand_at(OURS, 1);
+		set_up_node(OURS, 1);
 		assert_int_equal(route_asker(&serve, &frame), table[i].asker);
-		stand_at(NO_TABLE, 1);
+		set_up_node(NO_TABLE, 1);
 		assert_int_equal(route_asker(&serve, &frame), table[i].without_table);
 	}
 }
@@ -279,10 +279,10 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_operation_has_its_executor),
 		cmocka_unit_test(writes_go_to_the_worker_of_their_slot),
-		cmocka_unit_test(who_asks_can_change_the_answer),
+		cmocka_unit_test(the_route_depends_on_the_asker),
 		cmocka_unit_test(keys_of_a_named_member_are_asked_there_once),
-		cmocka_unit_test(a_slot_that_is_not_the_keys_sends_no_key_astray),
-		cmocka_unit_test(a_frame_tells_who_asks),
+		cmocka_unit_test(a_wrong_slot_in_a_request_misroutes_no_key),
+		cmocka_unit_test(the_asker_is_derived_from_the_frame),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

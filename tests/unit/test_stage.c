@@ -76,7 +76,7 @@ one_step_is_enough_without_keys_to_move(void **state)
 }
 
 static void
-a_step_waits_for_every_member_and_every_copy(void **state)
+a_step_waits_for_every_member_and_every_replica(void **state)
 {
 	(void)state;
 	begin(6, 3, 4);
@@ -136,7 +136,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_cluster_moves_in_steps_and_one_member_takes_it_back),
 		cmocka_unit_test(one_step_is_enough_without_keys_to_move),
-		cmocka_unit_test(a_step_waits_for_every_member_and_every_copy),
+		cmocka_unit_test(a_step_waits_for_every_member_and_every_replica),
 		cmocka_unit_test(an_earlier_release_counts_until_it_has_left),
 		cmocka_unit_test(large_clusters_use_version_1),
 	};

@@ -19,7 +19,7 @@ new_staging_store(struct store_config config)
 }
 
 static struct item *
-own(struct store *store, struct now now, const char *key)
+owner_get(struct store *store, struct now now, const char *key)
 {
 	struct view k = view_text(key);
 
@@ -27,7 +27,7 @@ own(struct store *store, struct now now, const char *key)
 }
 
 static void
-a_write_is_the_owners_until_it_is_committed(void **state)
+only_the_owner_sees_a_write_before_its_commit(void **state)
 {
 	struct store *store = new_staging_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
@@ -35,7 +35,7 @@ a_write_is_the_owners_until_it_is_committed(void **state)
 
 	(void)state;
 	assert_int_equal(set(store, now, "k", view_text("one"), 0), STORE_OK);
-	assert_true(holds(own(store, now, "k"), "one"));
+	assert_true(holds(owner_get(store, now, "k"), "one"));
 	assert_null(get(store, now, "k"));
 	assert_int_equal(shard_written(shard), 1);
 	assert_int_equal(store_committed(store, 0), 0);
@@ -43,8 +43,8 @@ a_write_is_the_owners_until_it_is_committed(void **state)
 	assert_int_equal(store_committed(store, 0), 1);
 	assert_true(holds(get(store, now, "k"), "one"));
 	assert_int_equal(set(store, now, "k", view_text("two"), 0), STORE_OK);
-	shard_remove(shard, own(store, now, "k"), store_digest(store, view_text("k")));
-	assert_null(own(store, now, "k"));
+	shard_remove(shard, owner_get(store, now, "k"), store_digest(store, view_text("k")));
+	assert_null(owner_get(store, now, "k"));
 	assert_true(holds(get(store, now, "k"), "one"));
 	shard_commit(shard, 2);
 	assert_true(holds(get(store, now, "k"), "two"));
@@ -84,7 +84,7 @@ nothing_is_staged_or_numbered_while_staging_is_off(void **state)
 }
 
 static void
-eviction_takes_no_key_with_a_staged_write_but_any_later(void **state)
+keys_with_staged_writes_are_evicted_only_after_the_commit(void **state)
 {
 	struct store *store = new_staging_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
@@ -99,7 +99,7 @@ eviction_takes_no_key_with_a_staged_write_but_any_later(void **state)
 	shard_commit(shard, 10);
 	assert_int_equal(set(store, now, "k3", view_text("newer"), 0), STORE_OK);
 	assert_int_equal(shard_evict(shard, &now, SHARD_EVICT_MAX), 9);
-	assert_true(holds(get(store, now, "k3"), "value") && holds(own(store, now, "k3"), "newer"));
+	assert_true(holds(get(store, now, "k3"), "value") && holds(owner_get(store, now, "k3"), "newer"));
 	assert_int_equal(shard_live(shard, &now), 31);
 	shard_commit(shard, shard_written(shard));
 	assert_int_equal(shard_evict(shard, &now, SHARD_EVICT_MAX), 31);
@@ -119,7 +119,7 @@ copy_of(struct store *store, struct now now, const struct item *old)
 }
 
 static void
-what_readers_note_on_an_item_passes_on_to_its_staged_copy(void **state)
+state_set_by_readers_carries_over_to_a_staged_copy(void **state)
 {
 	struct store *store = new_staging_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
@@ -130,12 +130,12 @@ what_readers_note_on_an_item_passes_on_to_its_staged_copy(void **state)
 	(void)state;
 	assert_int_equal(set(store, now, "k", view_text("one"), 0), STORE_OK);
 	shard_commit(shard, 1);
-	copy = copy_of(store, now, own(store, now, "k"));
-	item_keep_state(copy, own(store, now, "k"), ITEM_STATES, 0);
+	copy = copy_of(store, now, owner_get(store, now, "k"));
+	item_keep_state(copy, owner_get(store, now, "k"), ITEM_STATES, 0);
 	assert_int_equal(shard_publish(shard, &now, copy, digest), STORE_OK);
 	item_read(get(store, now, "k"));
 	assert_true(item_win(get(store, now, "k")));
-	assert_int_equal(item_state(own(store, now, "k")), 0);
+	assert_int_equal(item_state(owner_get(store, now, "k")), 0);
 	shard_commit(shard, 2);
 	assert_ptr_equal(get(store, now, "k"), copy);
 	assert_int_equal(item_state(copy), ITEM_FETCHED | ITEM_TOKEN_SENT);
@@ -221,7 +221,7 @@ change_of(struct store *store, uint64_t number)
 }
 
 static void
-the_core_is_told_of_each_write(void **state)
+each_write_is_published_to_the_core(void **state)
 {
 	struct store *store = new_staging_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
@@ -236,7 +236,7 @@ the_core_is_told_of_each_write(void **state)
 	version = change.version;
 	assert_true(change.kind == CHANGE_SET && holds(change.item, "one") && change.item->version == version);
 	assert_int_equal(change.slot, slot_of_key(view_text("k")));
-	shard_remove(shard, own(store, now, "k"), digest);
+	shard_remove(shard, owner_get(store, now, "k"), digest);
 	change = change_of(store, 2);
 	assert_true(change.kind == CHANGE_DELETE && item_has_key(change.item, view_text("k")) && change.version >= version);
 	assert_true(shard_remove_absent(shard, view_text("k"), digest));
@@ -269,7 +269,7 @@ copy_for(struct store *store, const char *key, const char *value, uint64_t versi
 }
 
 static void
-what_a_leader_tells_is_there_at_once(void **state)
+a_replicated_change_is_visible_at_once(void **state)
 {
 	struct store *store = new_staging_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
@@ -284,7 +284,7 @@ what_a_leader_tells_is_there_at_once(void **state)
 	copy.client_flags = 77;
 	copy.state = ITEM_STALE | 0x80;
 	assert_true(shard_apply(shard, &now, &copy));
-	assert_true(holds(get(store, now, "k"), "theirs") && holds(own(store, now, "k"), "theirs"));
+	assert_true(holds(get(store, now, "k"), "theirs") && holds(owner_get(store, now, "k"), "theirs"));
 	assert_true(get(store, now, "k")->version == copy.version && get(store, now, "k")->client_flags == 77);
 	assert_int_equal(item_expiry_ms(get(store, now, "k")), copy.expiry_ms);
 	assert_int_equal(item_state(get(store, now, "k")), ITEM_STALE);
@@ -293,14 +293,14 @@ what_a_leader_tells_is_there_at_once(void **state)
 	shard_commit(shard, 2); /* it changes nothing any more */
 	assert_true(holds(get(store, now, "k"), "theirs") && holds(get(store, now, "other"), "mine"));
 	assert_int_equal(set(store, now, "k", view_text("next"), 0), STORE_OK);
-	assert_true(own(store, now, "k")->version > copy.version);
+	assert_true(owner_get(store, now, "k")->version > copy.version);
 	shard_apply_delete(shard, copy.key, copy.digest, copy.version + (1 << 20));
-	assert_true(!get(store, now, "k") && !own(store, now, "k"));
+	assert_true(!get(store, now, "k") && !owner_get(store, now, "k"));
 	shard_commit(shard, 3);
 	assert_null(get(store, now, "k"));
 	assert_int_equal(shard_live(shard, &now), 1);
 	assert_int_equal(set(store, now, "k", view_text("last"), 0), STORE_OK);
-	assert_true(own(store, now, "k")->version > copy.version + (1 << 20));
+	assert_true(owner_get(store, now, "k")->version > copy.version + (1 << 20));
 	shard_commit(shard, 4);
 	settle(store, now);
 	store_destroy(store);
@@ -308,7 +308,7 @@ what_a_leader_tells_is_there_at_once(void **state)
 
 /* A reader that never gets to a quiescent state holds all memory back. */
 static void
-a_copy_without_room_takes_the_old_value_along(void **state)
+a_replicated_value_without_memory_removes_the_old_one(void **state)
 {
 	static char value[100000];
 	struct store *store = new_staging_store((struct store_config){ .shard_count = 1, .memory_bytes = 4 << 20, .items_max = 1000 });
@@ -378,20 +378,20 @@ a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 	(void)state;
 	assert_int_equal(set(store, now, "k", view_text("old"), 0), STORE_OK);
 	assert_int_equal(set(store, now, "other", view_text("kept"), 0), STORE_OK);
-	copy.version = own(store, now, "k")->version;
-	kept.version = own(store, now, "other")->version;
+	copy.version = owner_get(store, now, "k")->version;
+	kept.version = owner_get(store, now, "other")->version;
 	assert_true(shard_apply(store_shard(replica, 0), &now, &copy) && shard_apply(store_shard(replica, 0), &now, &kept));
 	slot_set_add(&slots, slot_of_key(copy.key));
 	assert_true(store_flush_slots(store, 0, &slots, 0));
 	change = change_of(store, 3);
 	assert_true(change.kind == CHANGE_FLUSH_SLOTS && change.version > copy.version);
 	assert_memory_equal(item_key(change.item).data, &slots, sizeof slots);
-	assert_true(!own(store, now, "k") && holds(own(store, now, "other"), "kept"));
+	assert_true(!owner_get(store, now, "k") && holds(owner_get(store, now, "other"), "kept"));
 	store_fence_below(replica, &slots, change.version);
 	assert_true(!get(replica, now, "k") && holds(get(replica, now, "other"), "kept"));
 	/* What is stored after it has a higher version, on both. */
 	assert_int_equal(set(store, now, "k", view_text("new"), 0), STORE_OK);
-	assert_true(own(store, now, "k")->version > change.version);
+	assert_true(owner_get(store, now, "k")->version > change.version);
 	/* Another worker of the leader tells late of what was there before the flush. */
 	assert_true(shard_apply(store_shard(replica, 0), &now, &copy));
 	assert_null(get(replica, now, "k"));
@@ -422,7 +422,7 @@ a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 enum { KEYS = 300, STEPS = 60000, VALUE_MAX = 60000, NO_KEY = KEYS };
 
 struct value {
-	bool there;
+	bool exists;
 	uint64_t number, version, expiry_ms;
 };
 
@@ -468,7 +468,7 @@ digest_of(const struct world *world, uint32_t key)
 static bool
 is_live(const struct world *world, const struct value *value)
 {
-	return value->there && (value->expiry_ms == 0 || value->expiry_ms > world->now.wall_ms);
+	return value->exists && (value->expiry_ms == 0 || value->expiry_ms > world->now.wall_ms);
 }
 
 static void
@@ -480,15 +480,15 @@ assert_is(const struct item *item, const struct value *value)
 
 /* Both views of a key are as they should be. Returns the owner's item. */
 static struct item *
-look(struct world *world, uint32_t key)
+check_key(struct world *world, uint32_t key)
 {
 	const struct item *shown = get(world->store, world->now, name_of(key));
-	struct item *item = own(world->store, world->now, name_of(key));
+	struct item *item = owner_get(world->store, world->now, name_of(key));
 	struct value *value = &world->own[key];
 
 	if (world->staged[key] == 0 && !item && !shown && is_live(world, value)) {
 		world->evicted++;
-		value->there = world->shown[key].there = false;
+		value->exists = world->shown[key].exists = false;
 	}
 	if (is_live(world, value))
 		assert_is(item, value);
@@ -507,7 +507,7 @@ note_write(struct world *world, uint32_t key, struct value value)
 	assert_true(world->pending_count < world->staged_max);
 	world->own[key] = value;
 	world->pending[world->pending_count++] = (struct pending){ .key = key, .value = value, .version = value.version,
-		.number = value.number, .kind = value.there ? CHANGE_SET : CHANGE_DELETE };
+		.number = value.number, .kind = value.exists ? CHANGE_SET : CHANGE_DELETE };
 	world->staged[key]++;
 	world->written++;
 }
@@ -521,7 +521,7 @@ store_value(struct world *world, uint32_t key, uint64_t number, uint64_t expiry_
 
 	if (shard_take(world->shard, &world->now, name, len, &item) != STORE_OK)
 		return; /* readers hold too much back for the moment */
-	look(world, key); /* taking room may have evicted it */
+	check_key(world, key); /* taking room may have evicted it */
 	memcpy(item->bytes + item->key_len, &number, sizeof number);
 	item_set_expiry_ms(item, expiry_ms);
 	if (shard_publish(world->shard, &world->now, item, digest_of(world, key)) == STORE_OK) {
@@ -539,7 +539,7 @@ store_value(struct world *world, uint32_t key, uint64_t number, uint64_t expiry_
 static void
 remove_key(struct world *world, uint32_t key)
 {
-	struct item *item = look(world, key);
+	struct item *item = check_key(world, key);
 
 	assert_int_equal(shard_can_write(world->shard), world->pending_count < world->staged_max);
 	if (!shard_can_write(world->shard)) {
@@ -558,7 +558,7 @@ remove_key(struct world *world, uint32_t key)
 static void
 write_again(struct world *world, uint32_t key)
 {
-	struct item *item = look(world, key);
+	struct item *item = check_key(world, key);
 
 	if (shard_restage(world->shard, &world->now, view_text(name_of(key)), digest_of(world, key)))
 		note_write(world, key, item ? world->own[key] : (struct value){ 0 });
@@ -570,17 +570,17 @@ apply(struct world *world, uint32_t key, uint64_t number)
 {
 	struct store_copy copy = { .key = view_text(name_of(key)), .slot = slot_of_key(view_text(name_of(key))), .digest = digest_of(world, key), .version = prng_below(&world->prng, 2) ? 1 :
 		((world->now.wall_ms + 1 - VERSION_EPOCH_MS) * 1000) << 13 | 7, .value = view_of((const uint8_t *)&number, sizeof number) };
-	struct value value = { .there = true, .number = number };
+	struct value value = { .exists = true, .number = number };
 
 	if (prng_below(&world->prng, 4) == 0) {
 		shard_apply_delete(world->shard, copy.key, copy.digest, copy.version);
-		value.there = false;
+		value.exists = false;
 	} else {
-		value.there = shard_apply(world->shard, &world->now, &copy);
+		value.exists = shard_apply(world->shard, &world->now, &copy);
 	}
-	if (value.there)
-		value.version = own(world->store, world->now, name_of(key))->version;
-	assert_true(!value.there || value.version >= copy.version);
+	if (value.exists)
+		value.version = owner_get(world->store, world->now, name_of(key))->version;
+	assert_true(!value.exists || value.version >= copy.version);
 	world->own[key] = world->shown[key] = value;
 	world->overruled += world->staged[key] > 0;
 	world->staged[key] = 0;
@@ -635,11 +635,11 @@ forget(struct world *world, const struct slot_set *slots)
 	for (uint32_t key = 0; key < KEYS; key++) {
 		hidden[key] = !slots || slot_set_has(slots, slot_of_key(view_text(name_of(key))));
 		if (hidden[key])
-			world->own[key].there = world->shown[key].there = false;
+			world->own[key].exists = world->shown[key].exists = false;
 	}
 	for (uint32_t i = 0; i < world->pending_count; i++)
 		if (hidden[world->pending[i].key])
-			world->pending[i].value.there = false;
+			world->pending[i].value.exists = false;
 }
 
 static void
@@ -716,21 +716,21 @@ pass_time(struct world *world)
 static void
 count_all(struct world *world)
 {
-	uint32_t position = 0, steps = UINT32_MAX, walked = 0, there = 0, in_slot = 0;
+	uint32_t position = 0, steps = UINT32_MAX, walked = 0, exists = 0, in_slot = 0;
 	uint16_t slot = slot_of_key(view_text(name_of(0)));
 
 	shard_expire(world->shard, &world->now, &position, &steps);
 	for (uint32_t key = 0; key < KEYS; key++) {
-		bool found = look(world, key) != NULL;
+		bool found = check_key(world, key) != NULL;
 
-		there += found;
+		exists += found;
 		in_slot += found && slot_of_key(view_text(name_of(key))) == slot;
 	}
 	position = 0, steps = UINT32_MAX;
 	while (shard_walk(world->shard, &world->now, &position, &steps))
 		walked++;
-	assert_int_equal(walked, there);
-	assert_int_equal(shard_live(world->shard, &world->now), there);
+	assert_int_equal(walked, exists);
+	assert_int_equal(shard_live(world->shard, &world->now), exists);
 	assert_int_equal(shard_live_in(world->shard, &world->now, slot), in_slot);
 }
 
@@ -740,21 +740,21 @@ step(struct world *world)
 	uint32_t key = prng_below(&world->prng, KEYS), dice = prng_below(&world->prng, 1000);
 	const struct value *value = &world->own[key];
 	uint64_t expiry_ms = 0;
-	bool there;
+	bool exists;
 
 	if (dice < 350) {
 		if (prng_below(&world->prng, 8) == 0)
 			expiry_ms = world->now.wall_ms + 1 + prng_below(&world->prng, 3000);
 		store_value(world, key, prng_next(&world->prng), expiry_ms);
 	} else if (dice < 550) { /* INCR, which keeps the expiry */
-		there = look(world, key) != NULL;
-		store_value(world, key, there ? value->number + 1 : 1, there ? value->expiry_ms : 0);
+		exists = check_key(world, key) != NULL;
+		store_value(world, key, exists ? value->number + 1 : 1, exists ? value->expiry_ms : 0);
 	} else if (dice < 680) {
 		remove_key(world, key);
 	} else if (dice < 720) {
 		write_again(world, key);
 	} else if (dice < 750) {
-		look(world, key);
+		check_key(world, key);
 		apply(world, key, prng_next(&world->prng));
 	} else if (dice < 900) {
 		commit(world, world->committed + prng_below(&world->prng, (uint32_t)(world->written - world->committed) + 1));
@@ -765,14 +765,14 @@ step(struct world *world)
 	} else {
 		count_all(world);
 	}
-	look(world, key);
-	look(world, prng_below(&world->prng, KEYS));
+	check_key(world, key);
+	check_key(world, prng_below(&world->prng, KEYS));
 	assert_int_equal(shard_written(world->shard), world->written);
 	assert_int_equal(store_committed(world->store, 0), world->committed);
 }
 
 static void
-both_views_are_as_two_dictionaries_say(uint64_t seed, uint32_t staged_max)
+check_against_model(uint64_t seed, uint32_t staged_max)
 {
 	struct world *world = calloc(1, sizeof *world);
 	struct shard_stats stats;
@@ -808,19 +808,19 @@ random_writes_and_commits(void **state)
 {
 	(void)state;
 	for (uint64_t seed = 1; seed <= 4; seed++)
-		both_views_are_as_two_dictionaries_say(seed, seed % 2 ? STAGED_MAX : 32);
+		check_against_model(seed, seed % 2 ? STAGED_MAX : 32);
 }
 
 static const struct CMUnitTest staged_tests[] = {
-	cmocka_unit_test(a_write_is_the_owners_until_it_is_committed),
+	cmocka_unit_test(only_the_owner_sees_a_write_before_its_commit),
 	cmocka_unit_test(nothing_is_staged_or_numbered_while_staging_is_off),
-	cmocka_unit_test(eviction_takes_no_key_with_a_staged_write_but_any_later),
-	cmocka_unit_test(what_readers_note_on_an_item_passes_on_to_its_staged_copy),
+	cmocka_unit_test(keys_with_staged_writes_are_evicted_only_after_the_commit),
+	cmocka_unit_test(state_set_by_readers_carries_over_to_a_staged_copy),
 	cmocka_unit_test(there_is_no_room_for_writes_while_too_many_are_staged),
 	cmocka_unit_test(staged_keys_with_one_digest_stay_apart),
-	cmocka_unit_test(the_core_is_told_of_each_write),
-	cmocka_unit_test(what_a_leader_tells_is_there_at_once),
-	cmocka_unit_test(a_copy_without_room_takes_the_old_value_along),
+	cmocka_unit_test(each_write_is_published_to_the_core),
+	cmocka_unit_test(a_replicated_change_is_visible_at_once),
+	cmocka_unit_test(a_replicated_value_without_memory_removes_the_old_one),
 	cmocka_unit_test(a_flush_of_slots_is_a_write_and_holds_everywhere),
 	cmocka_unit_test(a_flush_counts_though_another_leader_flushed_at_a_higher_version),
 	cmocka_unit_test(random_writes_and_commits),

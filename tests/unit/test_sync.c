@@ -52,7 +52,7 @@ begin(uint16_t nodes, uint8_t replication)
 
 /* Puts the next table in force. False: nothing is to change. */
 static bool
-next(void)
+next_table(void)
 {
 	struct authority_table *wanted = &authority.proposal;
 
@@ -75,13 +75,13 @@ static int
 setup_synced(uint16_t nodes, uint8_t replication)
 {
 	begin(nodes, replication);
-	assert_true(next());
-	assert_true(authority.committed.copied && sync_->vacant);
+	assert_true(next_table());
+	assert_true(authority.committed.copied && sync_->has_empty_slots);
 	for (uint16_t i = 0; i < nodes; i++)
 		sync_->seen[0] |= 1ull << i;
-	assert_true(next());
+	assert_true(next_table());
 	assert_true(ring_in_sync_is_full(authority.committed.marks, replication));
-	assert_false(next());
+	assert_false(next_table());
 	return 0;
 }
 
@@ -123,7 +123,7 @@ pass(uint64_t ms)
 
 /* In how many slots a member is in sync. */
 static uint32_t
-marked(uint16_t position)
+slots_in_sync(uint16_t position)
 {
 	static struct ring_table table;
 	uint32_t slots = 0;
@@ -147,53 +147,53 @@ vacant(void)
 }
 
 static void
-whoever_is_silent_loses_its_marks_and_gets_them_back_by_its_leaders_word(void **state)
+a_silent_node_leaves_the_in_sync_sets_until_leaders_resync_it(void **state)
 {
 	(void)state;
 	state_set(2, PEER_SUSPECTED);
-	assert_false(next()); /* others say so, but it was heard here a moment ago */
+	assert_false(next_table()); /* others say so, but it was heard here a moment ago */
 	pass(150);
-	assert_true(next());
-	assert_true(marked(2) == 0 && marked(1) > 0 && vacant() == 0);
+	assert_true(next_table());
+	assert_true(slots_in_sync(2) == 0 && slots_in_sync(1) > 0 && vacant() == 0);
 	state_set(2, PEER_ALIVE);
 	pass(10);
-	assert_false(next());
+	assert_false(next_table());
 	for (uint16_t leader = 0; leader < count; leader++) {
 		const uint16_t claim = claim_of(2, CLAIM_RESYNCED);
 
 		if (leader != 2)
 			assert_true(claims_set(&sync_->claims, leader, &claim, 1));
 	}
-	assert_true(next());
+	assert_true(next_table());
 	assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 }
 
 static void
-a_leaders_word_counts_for_its_own_slots(void **state)
+a_leaders_claim_applies_only_to_its_own_slots(void **state)
 {
 	const uint16_t leader = sync_->before.owners[0][0], replica = sync_->before.owners[1][0], claim = claim_of(replica, CLAIM_SILENT);
-	uint32_t before = marked(replica);
+	uint32_t before = slots_in_sync(replica);
 
 	(void)state;
 	claims_set(&sync_->claims, leader, &claim, 1);
-	assert_true(next());
-	assert_in_range(marked(replica), before / 2, before - 1);
-	assert_false(next()); /* it was said in the epoch before */
+	assert_true(next_table());
+	assert_in_range(slots_in_sync(replica), before / 2, before - 1);
+	assert_false(next_table()); /* it was said in the epoch before */
 }
 
 static void
-a_filled_replica_that_fell_silent_needs_another_epoch(void **state)
+a_resynced_replica_that_fell_silent_needs_another_epoch(void **state)
 {
 	const uint16_t claim = claim_of(2, CLAIM_WITHDRAWN);
 
 	(void)state;
 	state_set(2, PEER_SUSPECTED);
 	pass(150);
-	assert_true(next());
+	assert_true(next_table());
 	claims_set(&sync_->claims, 1, &claim, 1);
-	assert_true(next());
-	assert_true(marked(2) == 0);
-	assert_false(next());
+	assert_true(next_table());
+	assert_true(slots_in_sync(2) == 0);
+	assert_false(next_table());
 }
 
 static void
@@ -203,17 +203,17 @@ the_last_one_in_sync_stays_until_it_is_lost(void **state)
 	for (uint16_t i = 1; i < 5; i++)
 		state_set(i, PEER_SUSPECTED);
 	pass(150);
-	assert_true(next());
+	assert_true(next_table());
 	assert_int_equal(vacant(), 0);
 	for (uint16_t i = 1; i < 5; i++)
 		state_set(i, PEER_DEAD);
 	pass(9000);
-	assert_false(next());
+	assert_false(next_table());
 	pass(2000);
-	assert_true(next());
+	assert_true(next_table());
 	assert_true(vacant() > 0 && vacant() < SLOT_COUNT); /* slots of which this node was no owner */
 	sync_->seen[0] = ~0ull;
-	assert_true(next());
+	assert_true(next_table());
 	assert_int_equal(vacant(), 0);
 }
 
@@ -227,21 +227,21 @@ a_restarted_node_has_nothing(void **state)
 	record.boot = 2;
 	record.state = PEER_JOINING;
 	members_set(&members, member, &record, now_ns);
-	assert_true(next()); /* its former life is over, though the new one is not let in yet */
-	assert_int_equal(marked(3), 0);
+	assert_true(next_table()); /* its former life is over, though the new one is not let in yet */
+	assert_int_equal(slots_in_sync(3), 0);
 	record.state = PEER_ALIVE;
 	members_set(&members, member, &record, now_ns);
-	assert_true(next());
-	assert_true(marked(3) == 0 && authority.committed.boots[3] == 2);
+	assert_true(next_table());
+	assert_true(slots_in_sync(3) == 0 && authority.committed.boots[3] == 2);
 }
 
 static void
-a_suspicion_alone_takes_marks_once_in_five_seconds(void **state)
+suspicion_alone_removes_a_replica_once_in_five_seconds(void **state)
 {
 	(void)state;
 	state_set(2, PEER_SUSPECTED);
 	pass(150);
-	assert_true(next());
+	assert_true(next_table());
 	member_of(2)->unmarked_ns = now_ns;
 	state_set(2, PEER_ALIVE);
 	for (uint16_t leader = 0; leader < count; leader++) {
@@ -250,14 +250,14 @@ a_suspicion_alone_takes_marks_once_in_five_seconds(void **state)
 		if (leader != 2)
 			claims_set(&sync_->claims, leader, &claim, 1);
 	}
-	assert_true(next());
+	assert_true(next_table());
 	pass(1000);
 	state_set(2, PEER_SUSPECTED);
 	pass(200);
-	assert_false(next());
+	assert_false(next_table());
 	state_set(2, PEER_DEAD);
-	assert_true(next());
-	assert_int_equal(marked(2), 0);
+	assert_true(next_table());
+	assert_int_equal(slots_in_sync(2), 0);
 }
 
 /* Another node, which can do what the first one can. */
@@ -313,12 +313,12 @@ data_stay_when_owners_change(void **state)
 	setup_synced(5, 2);
 	state_set(4, PEER_SUSPECTED);
 	pass(150);
-	assert_true(next());
+	assert_true(next_table());
 	state_set(4, PEER_ALIVE);
 	pass(10);
 	member_of(1)->record.abilities = PEER_KEEPS_COPIES;
 	join("another");
-	assert_true(next());
+	assert_true(next_table());
 	assert_int_equal(authority.committed.ring.count, 6);
 	assert_in_range(kept(&fewest), 100, 4000);
 	assert_int_equal(fewest, 1);
@@ -328,70 +328,70 @@ data_stay_when_owners_change(void **state)
 
 /* A member lost its marks, and is back. */
 static void
-lose(uint16_t position)
+drop_from_sync(uint16_t position)
 {
 	state_set(position, PEER_SUSPECTED);
 	pass(150);
-	assert_true(next());
-	assert_int_equal(marked(position), 0);
+	assert_true(next_table());
+	assert_int_equal(slots_in_sync(position), 0);
 	state_set(position, PEER_ALIVE);
 	pass(10);
 }
 
 /* All leaders say that all others are filled. */
 static void
-fill_all(void)
+resync_all(void)
 {
 	for (uint16_t leader = 0; leader < count; leader++) {
 		uint16_t claims[MEMBERS_MAX];
-		uint32_t said = 0;
+		uint32_t claim_count = 0;
 
 		for (uint16_t i = 0; i < count; i++)
 			if (i != leader)
-				claims[said++] = claim_of(i, CLAIM_RESYNCED);
-		claims_set(&sync_->claims, leader, claims, said);
+				claims[claim_count++] = claim_of(i, CLAIM_RESYNCED);
+		claims_set(&sync_->claims, leader, claims, claim_count);
 	}
 }
 
 static void
-copies_end_when_each_first_owner_has_all(void **state)
+replication_ends_when_every_first_owner_is_in_sync(void **state)
 {
 	(void)state;
-	lose(2);
+	drop_from_sync(2);
 	for (uint16_t i = 0; i < count; i++)
 		member_of(i)->record.replication = 1;
-	assert_true(next());
+	assert_true(next_table());
 	assert_true(authority.committed.copied && authority.committed.ring.replication == 1 && vacant() == 0);
-	assert_false(next());
-	fill_all();
-	assert_true(next()); /* they lead first: */
-	assert_true(authority.committed.copied && next());
+	assert_false(next_table());
+	resync_all();
+	assert_true(next_table()); /* they lead first: */
+	assert_true(authority.committed.copied && next_table());
 	assert_true(!authority.committed.copied && authority.committed.ring.replication == 1);
-	assert_false(next());
+	assert_false(next_table());
 }
 
 /* A slot has as many complete copies while an owner changes as before. In a few slots two change at once, as all nodes are to own equally many. */
 static void
-no_copy_is_given_up_before_another_one_is_complete(void **state)
+no_replica_is_dropped_before_its_successor_is_complete(void **state)
 {
 	int fewest;
 
 	(void)state;
 	join("another");
-	assert_true(next());
+	assert_true(next_table());
 	assert_in_range(kept(&fewest), SLOT_COUNT / 3, SLOT_COUNT * 2 / 3);
 	assert_int_equal(fewest, 2);
 	assert_in_range(fewer_than(3), 0, SLOT_COUNT / 20);
-	assert_false(next());
-	fill_all();
-	assert_true(next());
+	assert_false(next_table());
+	resync_all();
+	assert_true(next_table());
 	assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 	state_set(1, PEER_LEAVING);
-	assert_true(next());
+	assert_true(next_table());
 	assert_true(ring_is_keeper(authority.committed.marks, 1));
 	assert_in_range(fewer_than(3), 0, SLOT_COUNT / 20);
-	fill_all();
-	assert_true(next());
+	resync_all();
+	assert_true(next_table());
 	assert_false(ring_is_keeper(authority.committed.marks, 1));
 	assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 }
@@ -402,8 +402,8 @@ setup_single(uint16_t nodes)
 {
 	teardown(NULL);
 	begin(nodes, 1);
-	assert_true(next());
-	assert_false(authority.committed.copied || next());
+	assert_true(next_table());
+	assert_false(authority.committed.copied || next_table());
 }
 
 /* With one owner a slot there are copies while slots move, and only of these. */
@@ -419,68 +419,68 @@ a_single_copy_moves_before_its_owner_goes(void **state)
 			join(round ? "another" : "the first one after");
 		else
 			state_set((uint16_t)(round - 2), PEER_LEAVING);
-		assert_true(next());
+		assert_true(next_table());
 		assert_true(authority.committed.copied && authority.committed.ring.replication == 1);
 		assert_in_range(kept(&fewest), SLOT_COUNT / 4, SLOT_COUNT * 3 / 4);
 		assert_int_equal(fewest, 1);
-		assert_false(next());
-		fill_all();
-		assert_true(next());
-		assert_true(authority.committed.copied && next());
-		assert_false(authority.committed.copied || next());
+		assert_false(next_table());
+		resync_all();
+		assert_true(next_table());
+		assert_true(authority.committed.copied && next_table());
+		assert_false(authority.committed.copied || next_table());
 	}
 }
 
 static void
-a_single_copy_that_is_gone_is_waited_for_by_nobody(void **state)
+a_lost_single_copy_is_not_waited_for(void **state)
 {
 	(void)state;
 	setup_single(4);
 	state_set(2, PEER_DEAD);
 	pass(11000);
-	assert_true(next());
-	assert_false(authority.committed.copied || next());
+	assert_true(next_table());
+	assert_false(authority.committed.copied || next_table());
 	member_of(1)->record.boot = 2;
-	assert_true(next());
-	assert_false(authority.committed.copied || next());
+	assert_true(next_table());
+	assert_false(authority.committed.copied || next_table());
 }
 
 /* Nodes of older releases know no copies of a single owner's slots: there slots move as they always did. */
 static void
-a_single_copy_is_given_up_beside_an_older_node(void **state)
+a_single_copy_is_not_moved_if_an_older_release_is_a_member(void **state)
 {
 	(void)state;
 	setup_single(3);
 	member_of(1)->record.abilities = 0;
 	join("another");
-	assert_true(next());
-	assert_false(authority.committed.copied || next());
+	assert_true(next_table());
+	assert_false(authority.committed.copied || next_table());
 }
 
 static void
-two_nodes_keep_no_copies_and_lose_nothing_on_the_way(void **state)
+shrinking_to_two_nodes_ends_replication_without_loss(void **state)
 {
 	(void)state;
 	teardown(NULL);
 	setup_synced(3, 2);
-	lose(2);
+	drop_from_sync(2);
 	state_set(1, PEER_LEAVING);
-	assert_true(next());
+	assert_true(next_table());
 	assert_true(authority.committed.copied && vacant() == 0);
 	assert_true(ring_is_keeper(authority.committed.marks, 1)); /* nobody else has what it shared with the one that is empty */
-	fill_all();
-	assert_true(next());
-	assert_true(authority.committed.copied && next());
+	resync_all();
+	assert_true(next_table());
+	assert_true(authority.committed.copied && next_table());
 	assert_false(authority.committed.copied);
 }
 
 static void
-a_node_that_keeps_no_copies_has_no_slots(void **state)
+a_node_that_cannot_replicate_has_no_slots(void **state)
 {
 	(void)state;
 	member_of(4)->record.abilities = 0;
 	member_of(4)->record.boot = 2;
-	assert_true(next());
+	assert_true(next_table());
 	assert_int_equal(authority.committed.ring.members[4].state, RING_JOINING);
 	assert_true(authority.committed.copied && vacant() == 0);
 }
@@ -496,7 +496,7 @@ voters(void)
 }
 
 static void
-seven_vote_and_stay_while_they_live(void **state)
+seven_voters_are_chosen_and_stay_until_they_die(void **state)
 {
 	uint64_t before;
 	uint16_t dead = 0, racks[MEMBERS_MAX] = { 0 };
@@ -514,11 +514,11 @@ seven_vote_and_stay_while_they_live(void **state)
 		dead++;
 	state_set(dead, PEER_SUSPECTED);
 	pass(150);
-	assert_true(next());
+	assert_true(next_table());
 	assert_int_equal(authority.committed.voters[0], before);
-	assert_false(next());
+	assert_false(next_table());
 	state_set(dead, PEER_DEAD);
-	assert_true(next());
+	assert_true(next_table());
 	assert_int_equal(voters(), SYNC_VOTERS_MAX);
 	assert_false(authority_votes(&authority.committed, dead));
 	assert_int_equal(authority.committed.voters[0] & before, before & ~(1ull << dead));
@@ -535,7 +535,7 @@ is_taken(const struct authority_table *table)
 	uint8_t bytes[MEMBERS_MAX * PEER_VOTER_LEN];
 	struct writer out = writer_of(bytes, sizeof bytes);
 	struct reader in = reader_of(bytes, sizeof bytes);
-	struct authority_out said = { .count = 0 };
+	struct authority_out result = { .count = 0 };
 	bool taken;
 
 	config.sync = sync_create();
@@ -547,8 +547,8 @@ is_taken(const struct authority_table *table)
 		peer_voter_compose(&out, &(struct peer_voter){ member->id, table->boots[i], member->rack, member->index, member->weight,
 		    member->state, authority_votes(table, i) });
 	}
-	authority_part(&other, &members, now_ns, &part, &in, true, &said);
-	taken = said.committed;
+	authority_part(&other, &members, now_ns, &part, &in, true, &result);
+	taken = result.committed;
 	assert_true(!taken || ring_in_sync_is_full(other.committed.marks, table->ring.replication));
 	sync_destroy(config.sync);
 	return taken;
@@ -649,7 +649,7 @@ restart_owner(unsigned which)
 }
 
 #define assert_next(in_sync, eligible_ones) do { \
-	assert_true(next()); \
+	assert_true(next_table()); \
 	assert_int_equal(authority.committed.marks->synced[watched], in_sync); \
 	assert_int_equal(authority.committed.marks->eligible[watched], eligible_ones); \
 } while (0)
@@ -823,21 +823,21 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(whoever_is_silent_loses_its_marks_and_gets_them_back_by_its_leaders_word, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_leaders_word_counts_for_its_own_slots, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_filled_replica_that_fell_silent_needs_another_epoch, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_silent_node_leaves_the_in_sync_sets_until_leaders_resync_it, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_leaders_claim_applies_only_to_its_own_slots, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_resynced_replica_that_fell_silent_needs_another_epoch, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_last_one_in_sync_stays_until_it_is_lost, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_restarted_node_has_nothing, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_suspicion_alone_takes_marks_once_in_five_seconds, setup, teardown),
+		cmocka_unit_test_setup_teardown(suspicion_alone_removes_a_replica_once_in_five_seconds, setup, teardown),
 		cmocka_unit_test_setup_teardown(data_stay_when_owners_change, setup, teardown),
-		cmocka_unit_test_setup_teardown(copies_end_when_each_first_owner_has_all, setup, teardown),
-		cmocka_unit_test_setup_teardown(no_copy_is_given_up_before_another_one_is_complete, setup, teardown),
+		cmocka_unit_test_setup_teardown(replication_ends_when_every_first_owner_is_in_sync, setup, teardown),
+		cmocka_unit_test_setup_teardown(no_replica_is_dropped_before_its_successor_is_complete, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_single_copy_moves_before_its_owner_goes, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_single_copy_that_is_gone_is_waited_for_by_nobody, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_single_copy_is_given_up_beside_an_older_node, setup, teardown),
-		cmocka_unit_test_setup_teardown(two_nodes_keep_no_copies_and_lose_nothing_on_the_way, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_node_that_keeps_no_copies_has_no_slots, setup, teardown),
-		cmocka_unit_test_setup_teardown(seven_vote_and_stay_while_they_live, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_lost_single_copy_is_not_waited_for, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_single_copy_is_not_moved_if_an_older_release_is_a_member, setup, teardown),
+		cmocka_unit_test_setup_teardown(shrinking_to_two_nodes_ends_replication_without_loss, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_node_that_cannot_replicate_has_no_slots, setup, teardown),
+		cmocka_unit_test_setup_teardown(seven_voters_are_chosen_and_stay_until_they_die, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_table_with_more_voters_is_not_taken, setup, teardown),
 		TEST(a_leader_that_reaches_neither_replica_is_removed_itself),
 		TEST(a_leader_stays_if_the_proposer_misses_its_replicas_too),

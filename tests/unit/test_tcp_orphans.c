@@ -67,7 +67,7 @@ only_opening_and_ending_write_a_record(void **state)
 }
 
 static void
-an_orphan_is_probed_until_its_client_says_that_it_is_gone(void **state)
+an_orphan_is_probed_until_its_client_resets_it(void **state)
 {
 	struct rig_peer silent = rig_connect(4001, 5, false), peer = rig_connect(4000, 77, false);
 	uint32_t probes = 0;
@@ -120,7 +120,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(only_opening_and_ending_write_a_record),
-		TEST(an_orphan_is_probed_until_its_client_says_that_it_is_gone),
+		TEST(an_orphan_is_probed_until_its_client_resets_it),
 		TEST(probes_are_slower_than_the_resets_that_they_cause),
 	};
 

@@ -55,7 +55,7 @@ a_text_is_the_same_however_it_was_saved(void **state)
 }
 
 static void
-lines_of_bytes_keep_what_may_be_meant(void **state)
+raw_mode_keeps_nul_and_lone_cr(void **state)
 {
 	static const struct saved all[] = {
 		{ BYTES("a\rb\r\nc\r"), BYTES("a\rb\nc\r") }, { BYTES("a\0b\n"), BYTES("a\0b\n") },
@@ -68,7 +68,7 @@ lines_of_bytes_keep_what_may_be_meant(void **state)
 }
 
 static void
-half_a_character_is_told(void **state)
+a_truncated_character_is_reported(void **state)
 {
 	static const struct saved all[] = {
 		{ BYTES("\xff\xfe" "a\0b"), BYTES("a\xef\xbf\xbd") }, { BYTES("\xff\xfe\x3d\xd8"), BYTES("\xef\xbf\xbd") },
@@ -85,7 +85,7 @@ half_a_character_is_told(void **state)
 }
 
 static void
-what_is_no_text_is_named(void **state)
+unsupported_formats_are_named(void **state)
 {
 	char text[64];
 	size_t len;
@@ -100,7 +100,7 @@ what_is_no_text_is_named(void **state)
 }
 
 static void
-a_key_is_its_digits_alone(void **state)
+a_key_file_has_only_hex_digits(void **state)
 {
 	uint8_t key[2];
 
@@ -120,10 +120,10 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_text_is_the_same_however_it_was_saved),
-		cmocka_unit_test(lines_of_bytes_keep_what_may_be_meant),
-		cmocka_unit_test(half_a_character_is_told),
-		cmocka_unit_test(what_is_no_text_is_named),
-		cmocka_unit_test(a_key_is_its_digits_alone),
+		cmocka_unit_test(raw_mode_keeps_nul_and_lone_cr),
+		cmocka_unit_test(a_truncated_character_is_reported),
+		cmocka_unit_test(unsupported_formats_are_named),
+		cmocka_unit_test(a_key_file_has_only_hex_digits),
 	};
 
 	return cmocka_run_group_tests_name("textfile", tests, NULL, NULL);

@@ -60,7 +60,7 @@ expect_both(struct rig_stream *s, const char *one, const char *other)
 }
 
 static void
-a_key_that_was_read_and_changed_is_told_once(void **state)
+a_key_that_was_read_and_changed_is_invalidated_once(void **state)
 {
 	struct rig_stream *a = connect_resp(0, 0, "HELLO 3\r\nCLIENT TRACKING ON\r\n"), *b = connect_resp(0, 1, "");
 
@@ -272,7 +272,7 @@ id_of(const struct rig_stream *s)
 }
 
 static void
-lost_redirected_notices_close_only_their_receiver(void **state)
+lost_redirected_invalidations_close_only_their_receiver(void **state)
 {
 	uint32_t owner = serve_owner(rig.workers[0]->s.serve, slot_of_key(view_text("a")));
 	struct rig_stream *s = connect_resp(0, 0, "SUBSCRIBE __redis__:invalidate\r\n");
@@ -295,7 +295,7 @@ lost_redirected_notices_close_only_their_receiver(void **state)
 
 /* More keys than a pass has room for: the reply is composed in parts, between which nothing else may stand. */
 static void
-notices_stand_between_replies(void **state)
+invalidations_are_sent_only_between_replies(void **state)
 {
 	struct rig_stream *a = connect_resp(0, 0, "HELLO 3\r\nCLIENT TRACKING ON BCAST\r\n"), *b = connect_resp(0, 1, "");
 	const char *text;
@@ -341,7 +341,7 @@ a_connection_that_ends_is_forgotten(void **state)
 }
 
 static void
-another_worker_s_connection_can_be_told_instead(void **state)
+invalidations_can_be_redirected_to_another_worker(void **state)
 {
 	struct rig_stream *s = connect_resp(1, 0, "SUBSCRIBE __redis__:invalidate\r\n"), *a = connect_resp(0, 1, ""), *b = connect_resp(2, 2, "");
 	char text[64];
@@ -372,12 +372,12 @@ pass(uint32_t ms)
 }
 
 static void
-what_clients_cache_is_what_there_is(void **state)
+client_caches_match_the_store(void **state)
 {
 	const char *seed = getenv("SLIPRING_SEED");
 	struct prng prng = { seed ? strtoull(seed, NULL, 10) : 1 };
 	struct cacher cachers[CLIENTS] = { 0 };
-	struct rig_stream *judge = connect_resp(0, CLIENTS, "HELLO 3\r\n");
+	struct rig_stream *verifier = connect_resp(0, CLIENTS, "HELLO 3\r\n");
 	uint32_t cached = 0;
 
 	(void)state;
@@ -394,7 +394,7 @@ what_clients_cache_is_what_there_is(void **state)
 		if (prng_below(&prng, 4) == 0)
 			take_all(c);
 		if (i % 100 == 0)
-			check_caches(cachers, judge, pass, &cached);
+			check_caches(cachers, verifier, pass, &cached);
 	}
 	assert_true(cached > STEPS / 100 * KEYS); /* they do cache */
 }
@@ -405,8 +405,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_told_once, start_one, stop),
-		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_told_once, start_four, stop),
+		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_one, stop),
+		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_four, stop),
 		WITH(tracking_begins_without_an_invalidation, start_one),
 		WITH(tracking_begins_without_an_invalidation, start_four),
 		WITH(the_first_read_waits_until_all_workers_report_changes, start_four),
@@ -418,13 +418,13 @@ main(void)
 		WITH(a_client_that_does_not_read_gets_all_names_or_is_closed, start_one),
 		WITH(clients_that_do_not_read_share_a_quarter_of_the_memory, start_one),
 		WITH(after_lost_changes_keys_are_named_and_bcast_clients_are_closed, start_four),
-		WITH(lost_redirected_notices_close_only_their_receiver, start_four),
-		cmocka_unit_test_setup_teardown(notices_stand_between_replies, start_one, stop),
+		WITH(lost_redirected_invalidations_close_only_their_receiver, start_four),
+		cmocka_unit_test_setup_teardown(invalidations_are_sent_only_between_replies, start_one, stop),
 		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_one, stop),
 		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_four, stop),
-		cmocka_unit_test_setup_teardown(another_worker_s_connection_can_be_told_instead, start_four, stop),
-		cmocka_unit_test_setup_teardown(what_clients_cache_is_what_there_is, start_one, stop),
-		cmocka_unit_test_setup_teardown(what_clients_cache_is_what_there_is, start_four, stop),
+		cmocka_unit_test_setup_teardown(invalidations_can_be_redirected_to_another_worker, start_four, stop),
+		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_one, stop),
+		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_four, stop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -74,7 +74,7 @@ talk(struct rig_stream *s, const char *answer, const char *format, const char *k
 }
 
 static const char *
-notice_of(const char *key)
+invalidation_of(const char *key)
 {
 	static char text[128];
 
@@ -83,14 +83,14 @@ notice_of(const char *key)
 }
 
 static void
-another_node_tells_when_its_key_changes(void **state)
+another_node_reports_changes_of_its_keys(void **state)
 {
 	struct rig_stream *a = connect_resp(0, 0, "HELLO 3\r\nCLIENT TRACKING ON\r\n"), *b = connect_resp(1, 1, "");
 	char key[64], both[256];
 
 	(void)state;
 	snprintf(key, sizeof key, "%s", fleet_key_of(1, 0));
-	snprintf(both, sizeof both, "_\r\n%s", notice_of(key)); /* nobody has asked the other node to tell yet */
+	snprintf(both, sizeof both, "_\r\n%s", invalidation_of(key)); /* nobody has asked the other node to tell yet */
 	talk(a, both, "GET %s\r\n", key);
 	settle_in();
 	assert_string_equal(rig_read(a), "");
@@ -100,7 +100,7 @@ another_node_tells_when_its_key_changes(void **state)
 		talk(a, i == 0 ? "_\r\n" : "$1\r\n1\r\n", "\r\n", "");
 		talk(b, "+OK\r\n", "SET %s 1\r\n", key);
 		pass(1);
-		assert_string_equal(rig_read(a), notice_of(key));
+		assert_string_equal(rig_read(a), invalidation_of(key));
 		talk(b, "+OK\r\n", "SET %s 1\r\n", key);
 		pass(1);
 		assert_string_equal(rig_read(a), "");
@@ -124,7 +124,7 @@ connect_and_cache(uint32_t k, const char *hello, char key[64])
 }
 
 static void
-keys_are_named_when_a_node_cannot_be_heard(void **state)
+keys_are_invalidated_when_their_node_is_unreachable(void **state)
 {
 	char key[64];
 	struct rig_stream *a = connect_and_cache(0, hello_of(MODE_PLAIN), key);
@@ -133,7 +133,7 @@ keys_are_named_when_a_node_cannot_be_heard(void **state)
 	(void)state;
 	fleet.dead[1] = true;
 	settle_in();
-	assert_string_equal(rig_read(a), notice_of(key));
+	assert_string_equal(rig_read(a), invalidation_of(key));
 	assert_false(all->open);
 	fleet.dead[1] = false;
 	settle_in();
@@ -150,7 +150,7 @@ publish(uint64_t epoch, unsigned members)
 }
 
 static void
-keys_are_named_when_slots_may_have_had_other_leaders(void **state)
+keys_are_invalidated_when_their_leader_may_have_changed(void **state)
 {
 	char key[64];
 	struct rig_stream *a = connect_and_cache(0, hello_of(MODE_PLAIN), key);
@@ -161,11 +161,11 @@ keys_are_named_when_slots_may_have_had_other_leaders(void **state)
 	assert_string_equal(rig_read(a), "");
 	assert_true(all->open);
 	publish(4, 3);
-	assert_string_equal(rig_read(a), notice_of(key));
+	assert_string_equal(rig_read(a), invalidation_of(key));
 	assert_false(all->open);
 	talk(a, "_\r\n", "GET %s\r\n", key);
 	publish(5, 2);
-	assert_string_equal(rig_read(a), notice_of(key));
+	assert_string_equal(rig_read(a), invalidation_of(key));
 }
 
 /* Each node reports its own flush. A client that ignores the null invalidation must still learn of later writes. */
@@ -184,7 +184,7 @@ a_flush_closes_nobody_and_forgets_no_key(void **state)
 	assert_in_range(count_in(rig_read(all), FORGET_ALL), 1, 5);
 	talk(b, "+OK\r\n", "SET %s 1\r\n", key);
 	settle_in();
-	assert_string_equal(rig_read(a), notice_of(key));
+	assert_string_equal(rig_read(a), invalidation_of(key));
 }
 
 /* The leader's report of the change arrives before its answer to the write. */
@@ -203,18 +203,18 @@ the_reply_to_a_forwarded_write_comes_before_its_invalidation(void **state)
 	for (uint32_t i = 0; i < 3; i++)
 		rig_poll(0);
 	settle_in();
-	snprintf(both, sizeof both, "+OK\r\n%s", notice_of(key));
+	snprintf(both, sizeof both, "+OK\r\n%s", invalidation_of(key));
 	assert_string_equal(rig_read(a), both);
 }
 
 /* Messages overtake each other. In the second half, nodes are often not heard, and clients forget more than they cache. */
 static void
-what_clients_cache_is_what_there_is(void **state)
+client_caches_match_the_store(void **state)
 {
 	const char *seed = getenv("SLIPRING_SEED");
 	struct prng prng = { seed ? strtoull(seed, NULL, 10) : 1 };
 	struct cacher cachers[CLIENTS] = { 0 };
-	struct rig_stream *judge = connect_resp(0, CLIENTS, "HELLO 3\r\n");
+	struct rig_stream *verifier = connect_resp(0, CLIENTS, "HELLO 3\r\n");
 	uint32_t cached = 0;
 
 	(void)state;
@@ -236,7 +236,7 @@ what_clients_cache_is_what_there_is(void **state)
 		if (prng_below(&prng, 4) == 0)
 			take_all(c);
 		if (i % 100 == 0)
-			check_caches(cachers, judge, pass, &cached);
+			check_caches(cachers, verifier, pass, &cached);
 	}
 	assert_true(cached > 200);
 }
@@ -245,13 +245,13 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(another_node_tells_when_its_key_changes, start, stop),
-		cmocka_unit_test_setup_teardown(keys_are_named_when_a_node_cannot_be_heard, start, stop),
-		cmocka_unit_test_setup_teardown(keys_are_named_when_slots_may_have_had_other_leaders, start, stop),
+		cmocka_unit_test_setup_teardown(another_node_reports_changes_of_its_keys, start, stop),
+		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_node_is_unreachable, start, stop),
+		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_leader_may_have_changed, start, stop),
 		cmocka_unit_test_setup_teardown(a_flush_closes_nobody_and_forgets_no_key, start, stop),
 		cmocka_unit_test_setup_teardown(the_reply_to_a_forwarded_write_comes_before_its_invalidation, start,
 		    stop),
-		cmocka_unit_test_setup_teardown(what_clients_cache_is_what_there_is, start, stop),
+		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start, stop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -47,9 +47,9 @@ all_clients_of_a_key_are_found_once(void **state)
 
 /* Every key is either there, or was pushed out and told. */
 static void
-a_full_table_tells_what_it_gives_up(void **state)
+a_full_table_returns_the_entries_that_it_evicts(void **state)
 {
-	static bool there[2 * TRACK_ENTRIES];
+	static bool present[2 * TRACK_ENTRIES];
 	struct track_table table;
 	struct track_entry entry;
 	struct prng prng = { 3 };
@@ -62,19 +62,19 @@ a_full_table_tells_what_it_gives_up(void **state)
 		uint32_t key = prng_below(&prng, 2 * TRACK_ENTRIES);
 
 		if (prng_below(&prng, 8) == 0) {
-			assert_int_equal(track_table_take(&table, digest_of(key), key_of(key, text), &entry), there[key]);
-			count -= there[key];
-			there[key] = false;
+			assert_int_equal(track_table_take(&table, digest_of(key), key_of(key, text), &entry), present[key]);
+			count -= present[key];
+			present[key] = false;
 			continue;
 		}
 		while (track_table_put(&table, digest_of(key), key_of(key, text), key, 1, &entry)) {
-			assert_true(there[entry.connection]);
+			assert_true(present[entry.connection]);
 			assert_true(view_equal(track_table_name(&table, &entry), key_of(entry.connection, text)));
-			there[entry.connection] = false;
+			present[entry.connection] = false;
 			count--;
 		}
-		count += !there[key];
-		there[key] = true;
+		count += !present[key];
+		present[key] = true;
 		assert_true(count <= TRACK_ENTRIES);
 	}
 	assert_true(count > TRACK_ENTRIES / 10 * 8);
@@ -109,7 +109,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(all_clients_of_a_key_are_found_once),
-		cmocka_unit_test(a_full_table_tells_what_it_gives_up),
+		cmocka_unit_test(a_full_table_returns_the_entries_that_it_evicts),
 		cmocka_unit_test(long_keys_are_evicted_in_order_with_their_whole_names),
 	};
 

@@ -65,7 +65,7 @@ two_nodes_and_a_witness_keep_two_copies(void **state)
 }
 
 static void
-either_node_goes_on_without_the_other(void **state)
+either_node_continues_without_the_other(void **state)
 {
 	for (int dead = 0; dead < 2; dead++) {
 		int ms = 0;
@@ -124,7 +124,7 @@ a_witness_never_owns_anything(void **state)
 
 /* Of three one can be spared anyway, and of four voters no more. */
 static void
-it_votes_where_that_helps(void **state)
+a_witness_votes_only_where_that_helps(void **state)
 {
 	(void)state;
 	begin_with(3, true);
@@ -142,7 +142,7 @@ it_votes_where_that_helps(void **state)
 
 /* To them it is a node that was drained. */
 static void
-older_releases_give_it_no_slots(void **state)
+older_releases_give_a_witness_no_slots(void **state)
 {
 	(void)state;
 	begin_with(2, false);
@@ -157,11 +157,11 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(two_nodes_and_a_witness_keep_two_copies, setup_pair, teardown),
-		cmocka_unit_test_setup_teardown(either_node_goes_on_without_the_other, setup_pair, teardown),
+		cmocka_unit_test_setup_teardown(either_node_continues_without_the_other, setup_pair, teardown),
 		cmocka_unit_test_setup_teardown(nothing_stops_without_the_witness, setup_pair, teardown),
 		cmocka_unit_test_setup_teardown(a_witness_never_owns_anything, setup_pair, teardown),
-		cmocka_unit_test_teardown(it_votes_where_that_helps, teardown),
-		cmocka_unit_test_teardown(older_releases_give_it_no_slots, teardown),
+		cmocka_unit_test_teardown(a_witness_votes_only_where_that_helps, teardown),
+		cmocka_unit_test_teardown(older_releases_give_a_witness_no_slots, teardown),
 	};
 
 	if (!seal_start())
