@@ -1,6 +1,6 @@
 /*
- * Ports on interfaces of the kernel: they are asked for what the node needs, a start that fails names the way out, and
- * the interface is given back as it was. Each case runs in a process and a network namespace of its own; needs root.
+ * Ports on kernel interfaces: the interface is configured as the node needs, a failed start names the remedy, and the
+ *   interface is restored on exit. Each case runs in its own process and network namespace. Needs root.
  */
 #include <sched.h>
 #include <setjmp.h>
@@ -77,7 +77,7 @@ open_port(const struct io_profile *profile, struct error *error)
 	return port_open(&config, 0, mac, error);
 }
 
-/* The kernel notices in the background what the other end of a cable does. */
+/* The kernel detects a change of the peer's link state asynchronously. */
 static bool
 link_becomes(struct port *port, bool up, struct port_info *info)
 {
@@ -89,7 +89,7 @@ link_becomes(struct port *port, bool up, struct port_info *info)
 	return false;
 }
 
-/* An interface that somebody had made promiscuous, or had not, is afterwards what it was; and hears all in between. */
+/* The interface is promiscuous while the port is open, and gets its earlier setting back afterwards. */
 static int
 check_restored(const struct io_profile *profile, const char *promiscuous)
 {
@@ -134,7 +134,7 @@ af_packet_restores_the_interface(void)
 	return check_restored(&af_packet, "off");
 }
 
-/* The start fails, says this, and ends in order. */
+/* The start must fail with `why` in its message, and shut down cleanly. */
 static int
 check_start_fails(const struct io_profile *profile, const char *why)
 {
@@ -164,8 +164,8 @@ odd_descriptors_are_named(void)
 }
 
 /*
- * DPDK 22.11's AF_XDP driver never frees the 80 bytes by which libxdp knows a port's buffers: eth_dev_close subtracts one too many when it
- * counts who uses them.
+ * DPDK 22.11's AF_XDP driver leaks the 80 bytes of libxdp's UMEM handle: eth_dev_close decrements its reference count
+ * once too often.
  */
 const char *
 __lsan_default_suppressions(void)

@@ -1,4 +1,4 @@
-/* Two workers on one device, as on a PCI card. A ring device with two queues plays the card. */
+/* Two workers on one device, as on a PCI NIC. A ring device with two queues simulates the NIC. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

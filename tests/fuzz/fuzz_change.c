@@ -1,11 +1,13 @@
 /*
- * Fuzzes what a leader tells its replicas: the reader of changes, and then the worker that applies them, or stages their keys again.
+ * Fuzzes the changes that a leader sends to its replicas: first the parser, then the worker that applies them or stages
+ *   their keys again.
  *
- * Input: a control byte, and changes. Control: bit 0 "make the slots good" (each record gets its key's), bit 1 stage the keys again instead.
- * With bit 2 the input is a list of hot keys, which the worker marks and then reads out.
+ * Input: a control byte, then changes. Bit 0 of the control byte gives each record the slot of its key. Bit 1 stages
+ *   the keys again instead of applying the changes. With bit 2 the input is a list of hot keys, which the worker marks
+ *   and then reads out.
  *
- * Checked, besides the CHECKs of the code: what was read is composed as a record that gives the same change again; a job comes to its end;
- * once all slots are cleared no memory is held.
+ * Checked, besides the code's own CHECKs: each parsed change survives composing and parsing again, every job
+ *   terminates, and no memory is held once all slots are cleared.
  */
 #include <stdlib.h>
 

@@ -1,6 +1,7 @@
 /*
- * Fuzzes what nodes say to each other about copies (lib/replication): messages of any content come to a node that leads some slots, follows in others and
- * is filled in the rest, while tables change, time passes and workers do their jobs. Each input byte chooses what happens next.
+ * Fuzzes the replication messages between nodes (lib/replication). Arbitrary messages arrive at a node that leads some
+ *   slots, is a replica of others and is being resynced in the rest. Meanwhile tables change, time passes and workers
+ *   run their jobs. The input bytes choose each next event.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +13,7 @@
 
 enum { NODES = 4, WORKERS = 2, SELF = 1 };
 
-static struct ring_snapshot all, rings[2]; /* owners, once; tables with marks */
+static struct ring_snapshot all, rings[2]; /* the owners, computed once; tables with in-sync sets */
 static struct ring_in_sync marks;
 static struct replication copies;
 static struct store *store;
@@ -26,7 +27,7 @@ now(void)
 	return (struct now){ .mono_ns = now_ns, .wall_ms = 1000000000000 + now_ns / NS_PER_MS };
 }
 
-/* The next epoch: a member in sync nowhere, or one that has got its marks back. */
+/* Publishes the next epoch. The low bits of `choice` select the members that are out of sync. */
 static void
 publish_table(uint8_t choice)
 {
@@ -48,8 +49,8 @@ publish_table(uint8_t choice)
 }
 
 /*
- * Posts and mails go out; workers have nothing, and say so. Whatever is compared differs, and every reported key is
- * missing.
+ * Drains outgoing messages and jobs. The simulated workers have no items: every comparison differs, and every reported
+ * key is missing.
  */
 static void
 run_node(void)
@@ -70,7 +71,7 @@ run_node(void)
 	replication_check(&copies);
 }
 
-/* A record whose numbers are small, so that they fit what is under way; the body is the input's. */
+/* Delivers a record with small numbers, so that they match the node's state. The body comes from the input. */
 static void
 receive_message(const uint8_t *at, uint32_t len)
 {
@@ -120,7 +121,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		switch (data[at] % 8) {
 		case 0:
-			if (tables++ < 8) /* drawing them up takes longer than all else */
+			if (tables++ < 8) /* building a table is the slowest step */
 				publish_table(data[at + 1]);
 			at += 2;
 			break;

@@ -1,4 +1,7 @@
-/* Any bytes as a hash, as any protocol can store them: nothing is read outside, the index finds every field, and fields are read as they were written. */
+/*
+ * Treats arbitrary bytes as a hash, since any protocol can store them. Checks that no read is out of bounds, that the
+ *   index finds every field, and that fields survive a round trip.
+ */
 #include <stdlib.h>
 
 #include "base/check.h"

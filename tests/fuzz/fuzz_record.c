@@ -1,6 +1,6 @@
 /*
- * Fuzzes the reader of export files, a line at a time. Whatever the bytes: no crash, a refused line is explained in one line, and what
- * was read is written as a line that gives the same record again.
+ * Fuzzes the parser of export files, one line at a time. No input may crash it, a refused line gets a one-line error,
+ *   and a parsed record survives writing and parsing again.
  */
 #include <stdint.h>
 #include <stdio.h>

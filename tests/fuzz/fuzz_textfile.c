@@ -1,6 +1,6 @@
 /*
- * Fuzzes the decoder of texts that people save (base/textfile.h). Whatever the bytes: the text
- * is the same at once and in parts, stays within its room, and has no mark at its start that was one.
+ * Fuzzes the decoder of text files (base/textfile.h). For any input, decoding at once and in parts gives the same text,
+ *   and the output stays within its buffer.
  */
 #include <stdint.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/textfile.h"
 
-/* The first byte draws the parts; the text's room is taken exactly, so that the sanitizer sees a step beyond it. */
+/* Decodes `part` bytes at a time. Each output buffer has the exact size, so the sanitizer catches any overrun. */
 static size_t
 decode_in_parts(const uint8_t *data, size_t size, bool raw, uint32_t part, char *text)
 {

@@ -1,6 +1,6 @@
 /*
- * Staged writes on their way to the control core, under the thread sanitizer: a shard's owner writes, evicts and commits, and the core reads every
- * write where it is, as long as it has not said that it may be committed.
+ * Publishing staged writes to the control core, under the thread sanitizer. A shard's owner writes, evicts and commits.
+ *   The core reads each write in place until it allows the commit.
  */
 #include <setjmp.h>
 #include <stdatomic.h>
@@ -43,7 +43,7 @@ set(struct shard *shard, const struct now *now, struct view key, struct prng *pr
 	if (prng_below(prng, 4) == 0)
 		item_set_expiry_ms(item, now->wall_ms + 1 + prng_below(prng, 50));
 	if (shard_publish(shard, now, item, store_digest(store, key)) != STORE_OK)
-		return; /* too much waits for readers */
+		return; /* too much memory waits for readers */
 }
 
 static void
@@ -65,7 +65,7 @@ write_one(struct shard *shard, const struct now *now, struct prng *prng)
 	case 1:
 		CHECK(shard_restage(shard, now, key, digest) || !item);
 		break;
-	case 2: /* another node leads now: what is staged here stays readable all the same */
+	case 2: /* another node leads now; writes staged here must stay readable */
 		shard_apply(shard, now, &copy);
 		break;
 	default:
@@ -103,7 +103,7 @@ run_owner(void *argument)
 	return NULL;
 }
 
-/* Everything of a change speaks of one key. */
+/* All fields of a change must belong to the same key. */
 static void
 check_change(const struct store_change *change)
 {

@@ -1,6 +1,4 @@
-/*
- * numbered_ring.h - a ring for tests: members 1 to `count`, alike but for their numbers, and who owns what.
- */
+/* numbered_ring.h - a ring for tests: identical members with the ids 1 to `count`, and their table of owners. */
 #ifndef TESTS_NUMBERED_RING_H
 #define TESTS_NUMBERED_RING_H
 

@@ -1,5 +1,5 @@
 /*
- * scratch.h - a folder of its own for a test program that writes files.
+ * scratch.h - a temporary folder for a test program that writes files.
  *
  * Threads: one. Memory: static.
  */
@@ -13,7 +13,7 @@
 
 static char scratch[] = "/tmp/slipring-test-XXXXXX";
 
-/* For cmocka's group: makes the folder, and removes it with the files in it. */
+/* Group setup and teardown for cmocka: create the folder, and remove it with its files. */
 static inline int
 scratch_begin(void **state)
 {
@@ -34,7 +34,7 @@ scratch_end(void **state)
 	return rmdir(scratch);
 }
 
-/* The path of a file in it; valid until the next but one call. */
+/* The path of a file in the folder. The last two results are valid. */
 static inline const char *
 scratch_path(const char *name)
 {

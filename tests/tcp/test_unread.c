@@ -1,4 +1,4 @@
-/* Clients that write requests and read no replies: before all is written, or never. */
+/* Clients that read no replies until they have written all requests, or never read at all. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,21 +13,21 @@
 
 enum {
 	HEAD = 4,               /* a request: the length of its text in four bytes, and the text */
-	REPLY = 400,            /* number of the request, again and again */
+	REPLY = 400,            /* length of a reply, which repeats the number of its request */
 	PAYLOAD = 1400, SHIFT = 7,
-	READER_ROOM = 20 * 1024, /* bytes that wait for the client in its own kernel */
+	READER_ROOM = 20 * 1024, /* size of the client's receive buffer */
 	TEXT_MAX = 40000, ROOM_MIN = 3000,
 };
 
 static struct rig rig;
 
-/* The client. What it writes is made of its place, so that nothing need be kept. */
+/* The client. The bytes that it sends and expects follow from their offset, so it keeps no copy. */
 static struct {
 	uint32_t seq, ack, edge; /* next to send, next expected, the end of our window */
-	uint64_t written, read;  /* bytes; read: of replies that the client has taken */
-	uint32_t waiting;        /* in its kernel */
+	uint64_t written, read;  /* bytes of requests written; bytes of replies read */
+	uint32_t waiting;        /* bytes in its receive buffer */
 	bool reset, finished;
-	bool owes_ack;               /* an ACK */
+	bool owes_ack;
 } client;
 
 /* The application. */
@@ -40,7 +40,7 @@ static struct {
 	uint8_t reason;
 } app;
 
-/* Requests from `client`s script: lengths by number, bytes by place. */
+/* The client's script: the length of each request, and the bytes of all requests. */
 static uint32_t *lengths;
 static uint64_t script_len;
 static uint8_t *script;
@@ -76,7 +76,7 @@ answer(struct turn *turn)
 		turn->abort = true;
 }
 
-/* Takes a few requests a turn; a long text goes to its room, a shorter one is waited for. */
+/* Takes a few requests per turn. A long text is received into app.room; a shorter one waits in the input. */
 static void
 app_turn(void *context, struct rig *at, struct turn *turn)
 {
@@ -96,7 +96,7 @@ app_turn(void *context, struct rig *at, struct turn *turn)
 		answer(turn);
 	}
 	for (uint32_t i = 0; ; i++) {
-		/* What has no input has no pointer either, to which C lets nobody add, not even 0. */
+		/* Empty input has a NULL pointer, and C forbids adding to NULL, even 0. */
 		const uint8_t *from = turn->consumed ? turn->input.data + turn->consumed : turn->input.data;
 		struct view left = view_of(from, turn->input.len - turn->consumed);
 		uint32_t len = left.len < HEAD ? 0 : load_be32(left.data);
@@ -174,7 +174,7 @@ client_send(uint8_t flags, const uint8_t *bytes, uint32_t len)
 	client.seq += seg_len(&seg);
 }
 
-/* Writes as much as our window and `end` let it. */
+/* Writes up to offset `end`, as far as the server's window allows. */
 static void
 client_writes(uint64_t end)
 {
@@ -254,7 +254,7 @@ write_all_then_read(uint32_t count, uint32_t text_max, bool closes, uint64_t see
 	begin(64 << 20);
 	client_writes(script_len);
 	assert_int_equal(client.written, script_len);
-	assert_true(app.answered < count); /* or nothing was kept */
+	assert_true(app.answered < count); /* otherwise no input had to be buffered */
 	if (closes)
 		client_send(SEG_ACK | SEG_FIN, NULL, 0);
 	for (uint32_t i = 0; i < 100000 && client.read < (uint64_t)count * REPLY; i++)
@@ -290,7 +290,7 @@ a_client_that_never_reads_is_reset_and_counted(void **state)
 	write_script(1 << 20, 60, 6);
 	begin(MEMORY);
 	client_writes(script_len);
-	assert_in_range(client.written, MEMORY / 4, MEMORY / 2); /* others have their part */
+	assert_in_range(client.written, MEMORY / 4, MEMORY / 2); /* the rest is left for other connections */
 	assert_false(client.reset);
 	client_sleeps(8);
 	assert_false(client.reset);
@@ -302,7 +302,7 @@ a_client_that_never_reads_is_reset_and_counted(void **state)
 	finish();
 }
 
-/* Our window holds it back, and opens as it reads. */
+/* The server's window holds the client back, and opens as the client reads. */
 static void
 a_slow_reader_gets_backpressure_and_all_replies(void **state)
 {

@@ -1,7 +1,7 @@
 /*
- * loopback_sockets.h - opens and closes the sockets of loopback_node, which are lib/sock's as in the daemon.
+ * loopback_sockets.h - opens and closes the sockets of loopback_node. They use lib/sock, as in the daemon.
  *
- * Threads: one. Memory: a worker's blocks, and what lib/sock takes.
+ * Threads: one. Memory: a worker's blocks, and the allocations of lib/sock.
  */
 #ifndef TESTS_LOOPBACK_SOCKETS_H
 #define TESTS_LOOPBACK_SOCKETS_H
@@ -10,7 +10,7 @@
 
 enum { CONNECTIONS_MAX = 1024 };
 
-/* The most bytes that one recv() takes, at random from portion_prng; 0: all there are. */
+/* Each recv() returns a random number of bytes up to this limit, drawn from portion_prng. 0: no limit. */
 static uint32_t portion_max;
 static struct prng portion_prng;
 
@@ -25,7 +25,7 @@ wrapped_recv(int fd, void *bytes, size_t len, int flags)
 	return recvfrom(fd, bytes, most < len ? most : len, flags, NULL, NULL);
 }
 
-/* On 127.0.0.host. */
+/* Adds a listener on 127.0.0.host. */
 static inline void
 sockets_add(struct node *node, struct sock_listener listener, uint32_t host)
 {
@@ -33,7 +33,7 @@ sockets_add(struct node *node, struct sock_listener listener, uint32_t host)
 	node->listeners.list[node->listeners.count++] = listener;
 }
 
-/* A node's TCP port is the first node's plus its position. 0: there is none. */
+/* A node's TCP port is the first node's port plus its position. If `first` is 0, no listener is added. */
 static inline void
 sockets_add_tcp(struct node *node, const char *option, enum service service, uint32_t first)
 {
@@ -56,7 +56,7 @@ sockets_start(struct worker *worker, uint32_t number, struct error *error)
 	return worker->sock != NULL;
 }
 
-/* After serve_destroy(). It checks the blocks of the connections. */
+/* Call after serve_destroy(). Also checks the blocks of the connections. */
 static inline void
 sockets_stop(struct worker *worker)
 {
@@ -65,7 +65,7 @@ sockets_stop(struct worker *worker)
 	blocks_deinit(&worker->blocks);
 }
 
-/* All workers share the burst, so this is also due at the end of a round. */
+/* All workers share the burst, so this must also be called at the end of a round. */
 static inline void
 sockets_resume(struct worker *worker, struct burst *burst)
 {

@@ -1,7 +1,8 @@
 /*
- * cacher.h - clients that keep what they read until they are told otherwise, on connections of stream_rig.h.
+ * cacher.h - clients that cache values until they get an invalidation, on connections of stream_rig.h.
  *
- * Random commands go out, replies and notices come in. Whenever everything has been answered and told, all that a client keeps must be what there is.
+ * The clients send random commands and process replies and invalidations. Once all of those have arrived, every cached
+ *   value must equal the value in the store.
  */
 #ifndef TESTS_CACHER_H
 #define TESTS_CACHER_H
@@ -19,7 +20,7 @@ struct cacher {
 	uint32_t worker;
 	char values[KEYS][24];   /* "": not cached; "_": there is no such key */
 	struct {
-		uint8_t count;       /* values in its reply; 0: it is of no interest */
+		uint8_t count;       /* values in its reply; 0: the reply is ignored */
 		uint8_t keys[8];
 	} asked[ASKED];
 	uint32_t first, last;    /* commands that are not answered yet */
@@ -65,11 +66,11 @@ number_at(const char **at)
 	return number;
 }
 
-/* A value that was read, or any reply of one line. */
+/* Parses a bulk string, or skips any one-line reply. */
 static inline void
 take_value(const char **at, char value[24])
 {
-	assert_int_not_equal(**at, '>'); /* notices do not stand inside of replies */
+	assert_int_not_equal(**at, '>'); /* an invalidation never appears inside a reply */
 	if (**at == '$') {
 		uint32_t len = number_at(at);
 
@@ -146,7 +147,7 @@ take_all(struct cacher *c)
 		reconnect(c);
 }
 
-/* Writes a command, and remembers of which keys its reply tells. */
+/* Writes a command, and records which keys its reply has values for. */
 static inline void
 ask(struct cacher *c, struct prng *prng, const char *command, uint32_t count, bool in_transaction)
 {
@@ -211,7 +212,10 @@ step(struct cacher *c, struct prng *prng)
 	rig_write(c->stream, text);
 }
 
-/* Everything is answered and told, also that keys have expired, which takes two seconds at most: what clients have is what there is. */
+/*
+ * Waits for all replies and invalidations, including those for expired keys, which take up to two seconds. Then every
+ * cached value must match the store.
+ */
 static inline void
 check_caches(struct cacher *cachers, struct rig_stream *verifier, void (*pass)(uint32_t ms), uint32_t *cached)
 {

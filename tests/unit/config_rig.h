@@ -1,7 +1,7 @@
 /*
- * config_rig.h - reads settings from a text, for tests of the configuration.
+ * config_rig.h - reads settings from a string, for tests of the configuration.
  *
- * Purpose: read_text, and what is expected of the problems it found.
+ * Purpose: read_text(), and assertions about the problems that it finds.
  * Threads: one. Memory: static.
  */
 #ifndef TESTS_CONFIG_RIG_H

@@ -1,5 +1,6 @@
 /*
- * copy_rig.h - a node of two workers whose slots have copies on other nodes: the tests are its control core, which commits and has jobs done.
+ * copy_rig.h - a node with two workers whose slots have replicas on other nodes. The test plays the control core: it
+ *   commits writes and gives the workers replication jobs.
  */
 #ifndef TESTS_COPY_RIG_H
 #define TESTS_COPY_RIG_H
@@ -25,7 +26,7 @@ configure(struct serve_config *config)
 	config->lease_ns = &lease_ns;
 }
 
-/* A table in which this node has all slots but one; SLOT_COUNT: all of them. */
+/* Publishes a table in which this node leads all slots but `except_slot`; SLOT_COUNT: all of them. */
 static inline const struct serve_ring *
 publish(uint64_t epoch, bool copied, uint32_t except_slot)
 {
@@ -70,7 +71,7 @@ poll_all(uint32_t rounds)
 			rig_poll(w);
 }
 
-/* All replicas have what was told to them. */
+/* Commits every published write, as if all replicas had acknowledged it. */
 static inline void
 commit_staged(void)
 {
@@ -78,7 +79,7 @@ commit_staged(void)
 		atomic_store(&commits[w], store_submitted(rig.store, w));
 }
 
-/* Mails of the core's half of a flush come home. */
+/* Plays the control core's part of a flush: returns its mails with success. */
 static inline void
 answer_core(void)
 {
@@ -94,7 +95,7 @@ answer_core(void)
 	rig.core_count = 0;
 }
 
-/* Commits all and lets all answers leave. */
+/* Commits all writes and sends all answers. */
 static inline void
 settle(void)
 {
@@ -134,7 +135,7 @@ status_of(uint64_t sequence)
 	return rig_result(sequence, 0, &result) ? result.status : NO_ANSWER;
 }
 
-/* One operation, with all that it needs to be answered. */
+/* Runs one operation until it is answered. */
 static inline struct native_result
 run(uint32_t worker, struct request request)
 {

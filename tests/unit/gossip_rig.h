@@ -1,6 +1,4 @@
-/*
- * gossip_rig.h - a few nodes in one process whose packets are carried by hand, for the tests of lib/cluster.
- */
+/* gossip_rig.h - a few nodes in one process, for the tests of lib/cluster. The rig delivers their packets. */
 #ifndef TESTS_GOSSIP_RIG_H
 #define TESTS_GOSSIP_RIG_H
 
@@ -15,15 +13,15 @@
 #include "cluster/cluster.h"
 #include "ring/in_sync.h"
 
-enum { FEW = 3, MANY = 17 /* all of which watch each other */ };
+enum { FEW = 3, MANY = 17 /* few enough that all watch each other */ };
 
 static int count;
 static struct cluster nodes[MANY];
 static struct cluster_actions actions;
 static uint64_t now_ns;
 static bool isolated[MANY];
-static struct cluster_config common; /* of all nodes */
-static int witness; /* the node that is one, from 1; 0: none */
+static struct cluster_config common; /* shared by all nodes */
+static int witness; /* the number of the witness, from 1; 0: none */
 
 static inline void
 deliver(int from, const struct cluster_actions *sent)
@@ -98,7 +96,7 @@ has_lease(int node)
 	return cluster_lease_ns(&nodes[node]) > now_ns;
 }
 
-/* Owners in sync of all slots together. */
+/* The sizes of the in-sync sets of all slots, added up. */
 static inline uint32_t
 in_sync(int node)
 {

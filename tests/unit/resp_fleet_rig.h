@@ -1,4 +1,4 @@
-/* resp_fleet_rig.h - Redis clients of the first of three nodes (forward_rig.h), with commands of any bytes. */
+/* resp_fleet_rig.h - Redis clients of the first of three nodes (forward_rig.h), with binary-safe commands. */
 #ifndef TESTS_RESP_FLEET_RIG_H
 #define TESTS_RESP_FLEET_RIG_H
 
@@ -20,7 +20,7 @@ resp_fleet_start(void **state)
 	return 0;
 }
 
-/* Nothing may be left at any node. */
+/* Also checks that no node has leaked jobs, mails or blocks. */
 static inline int
 resp_fleet_stop(void **state)
 {
@@ -85,7 +85,7 @@ resp_send(struct rig_stream *s, const char *format, ...)
 	}
 }
 
-/* All that the connection is answered once nothing moves any more. */
+/* Runs all nodes until they are idle, and returns the connection's replies. */
 static inline const char *
 resp_replies(struct rig_stream *s)
 {
@@ -95,7 +95,7 @@ resp_replies(struct rig_stream *s)
 
 #define resp_expect(s, reply, ...) (resp_send(s, __VA_ARGS__), assert_string_equal(resp_replies(s), reply))
 
-/* Every node does what it can without hearing from another one. */
+/* Runs every node until it is idle, without delivering messages between nodes. */
 static inline void
 fleet_work(void)
 {

@@ -3,7 +3,7 @@
 
 #include "seal/seal.h"
 
-enum { SPARE = FEW }; /* the place, and so the address, that no node has at first */
+enum { SPARE = FEW }; /* the index, and so the address, that no node has at first */
 
 /* Starts a process of node `who` at the address of `place`. */
 static void

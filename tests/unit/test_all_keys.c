@@ -24,7 +24,7 @@ ring_at(unsigned node)
 	return &fleet.rings[node][fleet.turns[node] % 2];
 }
 
-/* Gives a node a table with replicas, in which node 1 leads the slots of `demoted`. That one stays an owner. */
+/* Publishes a table with replicas at one node. Node 1 leads the slots of `demoted`, which stays an owner. */
 static void
 publish_at(unsigned node, uint64_t epoch, unsigned demoted)
 {

@@ -1,4 +1,4 @@
-/* Names of keys that absent owners miss: lib/replication/backlog. */
+/* Unit tests of lib/replication/backlog: the keys that were written while an owner was absent. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 
 enum { SIZE = 1 << 12, KEYS = 300, ROUNDS = 20000 };
 
-/* Of different lengths, all of them unlike. */
+/* Distinct keys of varying length. */
 static struct view
 key_of(uint32_t number)
 {
@@ -23,7 +23,7 @@ key_of(uint32_t number)
 	return view_of((const uint8_t *)key, (uint32_t)len);
 }
 
-/* Counts how often each key is named between two positions. */
+/* Counts how often each key is listed from position `from` on. */
 static void
 read_all(const struct backlog *backlog, uint64_t from, uint32_t named[KEYS])
 {
@@ -90,7 +90,7 @@ repeated_writes_of_a_key_take_one_entry(void **state)
 		backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
 	read_all(&backlog, 0, named);
 	assert_int_equal(named[7], 1);
-	position = backlog_checkpoint(&backlog); /* whoever begins here has not heard of it */
+	position = backlog_checkpoint(&backlog); /* a reader that starts here has not seen the key */
 	backlog_add(&backlog, slot_of_key(key_of(7)), key_of(7));
 	read_all(&backlog, position, named);
 	assert_int_equal(named[7], 1);

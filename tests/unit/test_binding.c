@@ -1,4 +1,4 @@
-/* Whether cards are bound as their drivers need it: by a tree that looks like /sys. */
+/* Whether NICs are bound as their DPDK drivers need, tested on a fake /sys tree. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 
 static char root[40];
 static struct error error;
-static bool in_our_namespace; /* whether the cards' interfaces are to count as this network namespace's */
+static bool in_our_namespace; /* treat the cards' interfaces as part of this network namespace */
 
 static void
 run(const char *format, ...)
@@ -83,7 +83,7 @@ expect(const char *id, const char *reason)
 		assert_string_equal(binding_error(id, &way), "");
 }
 
-/* It was refused, and told to leave the driver that it needs. */
+/* Regression: such a card was refused, with the advice to unbind the driver that it needs. */
 static void
 a_connectx_card_stays_with_its_own_driver(void **state)
 {
@@ -122,14 +122,14 @@ other_cards_need_vfio_if_there_is_an_iommu(void **state)
 	expect("0000:04:00.0", ""); /* its driver calls it "vfio" */
 }
 
-/* The kernel that runs has these modules, by the tree. */
+/* Lists these modules in the tree as those of the running kernel. */
 static void
 make_modules(const char *names)
 {
 	run("set -e; d=%s/lib/modules/$(uname -r); mkdir -p $d; for m in %s; do echo kernel/drivers/$m.ko:; done >$d/modules.dep", root, names);
 }
 
-/* What `slipring nic use` would bind the card to; "" with an error. */
+/* The driver that `slipring nic use` would bind the card to; "" on error. */
 static const char *
 planned_driver(const char *id)
 {
@@ -148,7 +148,7 @@ planned_driver(const char *id)
 	return driver;
 }
 
-/* A start named a mode of vfio that Debian's kernels lack, where `slipring nic use` took igb_uio. */
+/* Regression: the daemon suggested a vfio mode that Debian's kernels lack, while `slipring nic use` chose igb_uio. */
 static void
 without_an_iommu_check_and_plan_name_the_same_driver(void **state)
 {
@@ -232,7 +232,7 @@ legacy_virtio_is_detected_by_its_capabilities(void **state)
 	run("head -c 256 /dev/zero >%s/sys/bus/pci/devices/0000:01:00.0/config", root);
 	assert_string_equal(binding_error("0000:01:00.0", &way), "");
 	assert_int_equal(way, BINDING_PORTS);
-	/* Status says that there are capabilities, the first at 0x40: MSI-X; the next at 0x50: the vendor's. */
+	/* The status register announces capabilities: MSI-X at 0x40, then a vendor-specific one at 0x50. */
 	run("python3 -c \"import sys; c = bytearray(256); c[6] = 16; c[52] = 64; c[64:66] = 17, 80; c[80] = 9; "
 	    "sys.stdout.buffer.write(c)\" >%s/sys/bus/pci/devices/0000:01:00.0/config", root);
 	binding_error("0000:01:00.0", &way);

@@ -1,6 +1,6 @@
 /*
- * libslipring when a name leads to another node by now, and when the name server is silent.
- * The test answers for the name server: its getaddrinfo(3) goes before the C library's.
+ * libslipring when a host name moves to another node, and when the name server is silent. The test simulates the name
+ *   server by overriding getaddrinfo(3).
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,10 +17,10 @@
 #define KEY(text) (text), sizeof(text) - 1
 
 static atomic_int resolves_to = 1;  /* cache.example is 127.0.0.N */
-static atomic_int dns_delay_ms;     /* so late the name server answers */
+static atomic_int dns_delay_ms;     /* how long the name server takes to answer */
 static atomic_int lookup_count;
 
-/* The linker takes these for the C library's. */
+/* These override the C library's functions at link time. */
 int fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **found) __asm__("getaddrinfo");
 void fake_freeaddrinfo(struct addrinfo *found) __asm__("freeaddrinfo");
 
@@ -68,7 +68,7 @@ open_name(uint16_t port, uint32_t deadline_ms)
 	return slipring_open("cache.example", &options);
 }
 
-/* Every call timed out until the program was started again. */
+/* Regression: every call timed out until the program was restarted. */
 static void
 follow_the_name(int how)
 {
@@ -97,7 +97,7 @@ follow_the_name(int how)
 	}
 	begin = (uint64_t)lookup_count;
 	assert_int_equal(slipring_ping(handle, 0), SLIPRING_OK);
-	assert_int_equal(lookup_count, begin); /* and nobody is asked again */
+	assert_int_equal(lookup_count, begin); /* no further lookup */
 	slipring_close(handle);
 	loopback_kill(&new, SIGTERM);
 	loopback_kill(&old, SIGKILL);
@@ -135,7 +135,7 @@ a_silent_name_server_does_not_block_calls(void **state)
 	assert_true(slipring_get(handle, KEY("k"), &result) >= SLIPRING_TIMEOUT);
 	assert_true(slipring_get(handle, KEY("k"), &result) >= SLIPRING_TIMEOUT);
 	assert_true(now_ms() - begin < 2500);
-	slipring_close(handle); /* while it is still asked for */
+	slipring_close(handle); /* while the lookup is still running */
 	assert_true(now_ms() - begin < 2500);
 }
 

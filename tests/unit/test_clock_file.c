@@ -1,4 +1,4 @@
-/* Unit tests of the clock's time on disk: after a restart it goes on, wherever the wall clock stands. */
+/* Unit tests of the clock file: after a restart the clock continues, whatever the wall clock says. */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -34,7 +34,7 @@ the_clock_continues_until_the_machine_restarts(void **state)
 	assert_int_equal(read_floor_ms(), 0); /* nothing yet */
 	assert_int_equal(clock_file_write(scratch_path("n1.clock"), boot - 5000, date + 2 * hour, &error), STATUS_OK);
 	assert_in_range(read_floor_ms(), date + 2 * hour + 5000, date + 2 * hour + 60000);
-	/* Another start of the machine: the wall clock is behind by two hours, or is not. */
+	/* After a reboot: first with the wall clock two hours behind, then with a correct one. */
 	snprintf(text, sizeof text, "%" PRIu64 " 1 another\n", date + 2 * hour);
 	scratch_put("n1.clock", text);
 	assert_int_equal(read_floor_ms(), date + 3 * hour);

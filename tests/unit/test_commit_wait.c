@@ -1,4 +1,7 @@
-/* Answers leave a worker when the writes behind them are committed: here some rounds after they were made. */
+/*
+ * A worker sends an answer only when the writes that it depends on are committed. Here each commit comes a fixed number
+ *   of rounds after its write.
+ */
 #define RIG_STAGED_MAX 4096
 #include "tests/unit/stream_rig.h"
 
@@ -13,7 +16,7 @@ delayed(struct serve_config *config)
 	config->commit_delay = DELAY;
 }
 
-/* As with a replica that does not answer: no test makes so many rounds. */
+/* Simulates a silent replica: the commit comes only when the test lets the rig settle. */
 static void
 silent(struct serve_config *config)
 {
@@ -34,13 +37,13 @@ serve_of(uint32_t worker)
 	return rig.workers[worker]->s.serve;
 }
 
-/* Nothing that waited has left anything behind. */
+/* Also checks that waiting answers have leaked no blocks or mails. */
 static void
 stop(void)
 {
 	rig_settle();
 	for (uint32_t i = 0; i < rig.worker_count; i++) {
-		rig_poll(i); /* the last answers' memory is free in the round after theirs */
+		rig_poll(i); /* an answer's memory is freed one round later */
 		blocks_check(&serve_of(i)->commit_wait->blocks);
 		assert_int_equal(serve_of(i)->commit_wait->blocks.used, 0);
 		assert_int_equal(serve_of(i)->mails.out, 0);
@@ -83,8 +86,8 @@ an_answer_leaves_when_its_write_is_committed(void **state)
 	key = rig_key_of(0, 0);
 	set = rig_send_one(0, rig_set(key, "new"));
 	poll_all(1);
-	mine = rig_send_one(0, rig_request(OP_GET, key));   /* the owner sees the new value, and must not tell it yet */
-	theirs = rig_send_one(1, rig_request(OP_GET, key)); /* all others see what is committed */
+	mine = rig_send_one(0, rig_request(OP_GET, key));   /* the owner must not return the staged value yet */
+	theirs = rig_send_one(1, rig_request(OP_GET, key)); /* other workers see the committed state */
 	poll_all(DELAY - 1);
 	assert_int_equal(status_of(set, 0), OP_STATUS_NOT_JOINED);
 	assert_int_equal(status_of(mine, 0), OP_STATUS_NOT_JOINED);
@@ -190,7 +193,7 @@ a_repeated_write_is_replayed_while_no_more_can_be_staged(void **state)
 	stop();
 }
 
-/* The client is told that it may have happened. It did: the write stays staged, and a repetition gets its result. */
+/* The client learns that the write may have happened. The write stays staged, and a retry gets its result. */
 static void
 an_answer_that_waits_too_long_times_out(void **state)
 {
@@ -212,7 +215,7 @@ an_answer_that_waits_too_long_times_out(void **state)
 	rig.header.sequence = set;
 	rig_send_one(0, rig_set("key", "v"));
 	rig_poll(0);
-	assert_int_equal(rig.reply_count, 0); /* the repetition waits for the same write */
+	assert_int_equal(rig.reply_count, 0); /* the retry waits for the same write */
 	rig_settle();
 	assert_int_equal(status_of(set, 0), OP_STATUS_OK);
 	assert_int_equal(rig_counter(COUNTER_ONCE_REPLAYED), 1);
@@ -221,7 +224,7 @@ an_answer_that_waits_too_long_times_out(void **state)
 	stop();
 }
 
-/* Takes all that is left, in pieces that fit a kept answer and smaller ones. */
+/* Takes all remaining blocks, from the largest size down to the smallest. */
 static uint32_t
 use_up(struct blocks *blocks, void **pieces, uint32_t max)
 {
@@ -276,7 +279,7 @@ a_connection_pauses_and_resumes(void **state)
 	stop();
 }
 
-/* One that has written here, and one that has written to another worker's shard. */
+/* One connection writes to its own worker's shard, and one to another worker's. */
 static void
 connections_that_end_while_their_answers_wait_leave_nothing(void **state)
 {
@@ -302,7 +305,7 @@ connections_that_end_while_their_answers_wait_leave_nothing(void **state)
 	stop();
 }
 
-/* All its connections write to a shard whose replica is silent: other nodes' keys need mails, too. */
+/* All connections of a worker write to a shard with a silent replica. Mails must remain for other nodes' keys. */
 static void
 a_silent_replica_does_not_use_up_all_mails(void **state)
 {

@@ -8,7 +8,7 @@
 
 static struct cgroup_limits limits;
 
-/* Does what a start does with the limits. */
+/* Applies the limits as the daemon does at startup. */
 static void
 fit(const char *yaml, uint64_t limit_mib, uint64_t cpu_millis)
 {

@@ -39,7 +39,7 @@ a_file_is_the_same_however_an_editor_saved_it(void **state)
 	assert_problem(0, "f: compressed with gzip; unpack it first");
 }
 
-/* A group whose last key was made a comment stopped the start. */
+/* Regression: commenting out the last key of a group made the start fail. */
 static void
 a_group_may_be_empty(void **state)
 {
@@ -66,7 +66,7 @@ list_items_need_commas(void **state)
 	assert_no_problem();
 }
 
-/* "0: never", the manual says, and a 0 was refused for lack of a unit. */
+/* Regression: the manual says "0: never", but a 0 without a unit was refused. */
 static void
 a_0_that_the_help_explains_needs_no_unit(void **state)
 {

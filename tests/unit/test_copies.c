@@ -1,4 +1,7 @@
-/* One node's half of copies, without workers or other nodes: what it has workers do, and tells others, when messages and tables come. */
+/*
+ * Unit tests of lib/replication on one node, without workers or peers: the jobs and messages that it produces in
+ *   response to messages and tables.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,7 +18,7 @@
 
 enum { NODES = 4, SELF = 1, LEADER = 2 };
 
-static struct ring_snapshot all, rings[2]; /* owners; tables with marks, by turns */
+static struct ring_snapshot all, rings[2]; /* the owners; two alternating tables with in-sync sets */
 static struct replication copies;
 static struct store *store;
 static struct now now;
@@ -49,7 +52,7 @@ stop(void **state)
 	return 0;
 }
 
-/* A table in which all owners are in sync, but for one member, or all (0). This node has missed so many before it. */
+/* Publishes a table in which all owners but `lacking` (0: none) are in sync, after `missed` skipped epochs. */
 static void
 table_after(uint32_t missed, uint64_t lacking, bool vacant)
 {
@@ -77,7 +80,10 @@ table(uint64_t lacking, bool vacant)
 	table_after(0, lacking, vacant);
 }
 
-/* Jobs of a kind that workers get now. All are done at once, but for those of `but`, which are kept. */
+/*
+ * Returns how many jobs of `kind` the workers get now. Completes all jobs at once, except that a job of `kept_kind` is
+ * returned unfinished in *kept.
+ */
 static uint32_t
 run_jobs(enum repl_job_kind kind, enum repl_job_kind kept_kind, struct mail **kept)
 {
@@ -112,7 +118,7 @@ receive_record(uint64_t from, struct repl_record record, const struct change *ch
 	replication_on_message(&copies, now, from, 1, view_of(bytes, REPL_HEAD_LEN + record.body.len));
 }
 
-/* A key of a slot that a node leads and this one has, too. */
+/* A change of a key whose slot `leader` leads and this node also owns. */
 static struct change
 change_at(uint64_t leader)
 {
@@ -131,7 +137,7 @@ change_at(uint64_t leader)
 	}
 }
 
-/* A replica answers reads only in slots of which it knows that their last change is committed, while their leader is at work. */
+/* A replica serves a slot only while its leader is ready and its last change is known to be committed. */
 static void
 a_replica_serves_reads_only_in_committed_slots(void **state)
 {
@@ -151,7 +157,7 @@ a_replica_serves_reads_only_in_committed_slots(void **state)
 	assert_false(replica_may_read(&copies.readable, change.slot)); /* before a worker applies it */
 	run_jobs(REPL_JOB_APPLY, 0, NULL);
 	assert_false(replica_may_read(&copies.readable, change.slot));
-	table(0, true); /* the leader goes on, and so does its write */
+	table(0, true); /* same leader, so its write stays uncommitted */
 	receive_record(LEADER, heartbeat, NULL);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_false(replica_may_read(&copies.readable, change.slot));
@@ -187,7 +193,7 @@ late_changes_of_an_aborted_resync_are_not_applied(void **state)
 	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 1);
 }
 
-/* It would be in sync again for a moment, and then writes would wait for it. */
+/* The node would rejoin the in-sync set for a moment, and writes would then wait for it. */
 static void
 a_stopping_node_accepts_no_resync(void **state)
 {
@@ -226,7 +232,7 @@ a_takeover_restages_no_key_before_its_slot_is_cleared(void **state)
 	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, 0, NULL), 1);
 }
 
-/* Flushes in what a leader is told, and how many slots they name. */
+/* Counts the flushes in the reports to LEADER. *slots is the number of slots in the last one. */
 static uint32_t
 flushes_reported(uint32_t *slots)
 {
@@ -252,7 +258,7 @@ flushes_reported(uint32_t *slots)
 	return count;
 }
 
-/* A table by which this node leads slots, until it executes them. */
+/* Publishes a table in which this node leads slots, and completes the takeover. */
 static void
 take_over(uint64_t lacking, bool vacant)
 {
@@ -281,7 +287,8 @@ a_leader_that_loses_slots_reports_its_uncommitted_flushes(void **state)
 	shard_submit(store_shard(store, 0));
 	table(SELF, false);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	shard_commit(store_shard(store, 0), store_submitted(store, 0)); /* workers end the wait of what went to others */
+	/* workers commit writes in slots that moved away */
+	shard_commit(store_shard(store, 0), store_submitted(store, 0));
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(flushes_reported(&slots) >= 1);
 	assert_int_equal(slots, slot_set_count(&own));
@@ -373,7 +380,7 @@ a_new_leader_repeats_an_uncommitted_flush_and_deadline(void **state)
 	assert_int_equal(kinds, 1u << CHANGE_FLUSH_SLOTS | 1u << CHANGE_FLUSH_LATER);
 }
 
-/* Messages go out, and all nodes but one, which is gone, have applied the changes. */
+/* Sends pending messages. All nodes except `gone` acknowledge the changes. */
 static void
 deliver(uint64_t gone)
 {
@@ -408,7 +415,7 @@ writes_do_not_wait_for_a_resynced_node_that_is_gone(void **state)
 	assert_true(store_flush_slots(store, 0, &copies.own, 0));
 	shard_submit(store_shard(store, 0));
 	deliver(LEADER);
-	assert_int_equal(copies.commit[0], 0); /* it counts, as the next table may name it */
+	assert_int_equal(copies.commit[0], 0); /* the next table may list the peer as in sync */
 	for (uint32_t i = 0; i < 300; i++) {
 		now.mono_ns += 5 * NS_PER_MS;
 		deliver(LEADER);
@@ -439,7 +446,7 @@ a_resync_survives_the_next_table_but_not_a_missed_one(void **state)
 	assert_int_equal(peer->resync, RESYNC_NONE);
 }
 
-/* The next message of a kind; its body is copied. */
+/* Returns the next outgoing message of this kind, and copies its body. */
 static struct repl_record
 next_posted(uint8_t kind, uint8_t body[4096])
 {
@@ -488,14 +495,14 @@ a_partial_resync_keeps_items_and_reports_uncommitted_keys(void **state)
 	assert_true(change_next(&in, &named) && view_equal(named.key, change.key) && named.slot == change.slot);
 	assert_false(change_next(&in, &named));
 	clear.run++;
-	clear.message--; /* another absence: what was there may have been declared gone since */
+	clear.message--; /* a different absence: the items may have been declared lost since */
 	receive_record(LEADER, clear, NULL);
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
 	assert_int_equal(next_posted(REPL_CLEARED, body).flags, 0);
 	clear.run++;
 	clear.message++;
 	receive_record(LEADER, clear, NULL);
-	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1); /* there is nothing any more that could be kept */
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1); /* no items are left to keep */
 }
 
 static void
@@ -520,7 +527,7 @@ a_partial_resync_sends_the_keys_that_the_replica_reports(void **state)
 	assert_true(peer->needs_resync && peer->partial);
 	assert_int_equal(next_posted(REPL_CLEAR, body).message, clear.epoch);
 	change = change_at(SELF);
-	while (!slot_set_has(&peer->missing, change.slot)) { /* of those that this node leads, the peer has some */
+	while (!slot_set_has(&peer->missing, change.slot)) { /* the peer owns only some of our slots */
 		static char key[16];
 		static uint32_t number;
 
@@ -540,7 +547,10 @@ a_partial_resync_sends_the_keys_that_the_replica_reports(void **state)
 	replication_on_mail(&copies, read);
 }
 
-/* What is only compared is not sent again. So nobody waits for it: the next write, much later, does not find a silent replica. */
+/*
+ * A comparison is not retransmitted, so nothing may wait for its acknowledgement. Otherwise the next write, much later,
+ * would find the replica silent.
+ */
 static void
 a_lost_comparison_does_not_make_a_replica_silent(void **state)
 {
@@ -576,7 +586,7 @@ a_lost_comparison_does_not_make_a_replica_silent(void **state)
 	shard_commit(store_shard(store, 0), 1);
 }
 
-/* How many jobs workers get when a message of the leader comes. */
+/* Delivers a change from the leader, and returns how many jobs the workers get. */
 static uint32_t
 applied(uint64_t run, uint64_t message, uint64_t upto, uint8_t flags)
 {
@@ -615,15 +625,15 @@ resent_changes_do_not_roll_a_replica_back(void **state)
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_int_equal(applied(5, 1, 10, 0) + applied(5, 2, 20, 0), 2);
 	assert_int_equal(applied(6, 1, 15, 0), 0);
-	assert_int_equal(repl_peer_of(&copies, LEADER)->in[0].applied, 0); /* not before workers are through with the first run */
+	assert_int_equal(repl_peer_of(&copies, LEADER)->in[0].applied, 0); /* workers have not finished the first run */
 	run_jobs(0, 0, NULL);
 	assert_int_equal(next_posted(REPL_APPLIED, body).message, 1);
 	assert_int_equal(applied(6, 2, 25, 0), 1);
-	replication_on_restart(&copies, now, LEADER); /* its next life counts from 1 */
+	replication_on_restart(&copies, now, LEADER); /* its next process counts from 1 */
 	assert_int_equal(applied(1, 1, 1, 0), 1);
 }
 
-/* Bytes of changes that go to a node now; *messages counts. */
+/* Returns the bytes of changes that are sent to a node now, and adds the message count to *messages. */
 static uint32_t
 changes_sent(uint64_t to, uint32_t *messages)
 {
@@ -653,7 +663,7 @@ a_new_leader_sends_uncommitted_keys_as_one_group(void **state)
 	change = change_at(SELF);
 	replica = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 1)].id;
 	for (uint64_t id = 2; id <= NODES; id++) {
-		assert_int_equal(run_jobs(REPL_JOB_RESTAGE, 0, NULL), 0); /* not before all have spoken */
+		assert_int_equal(run_jobs(REPL_JOB_RESTAGE, 0, NULL), 0); /* not before all owners have reported */
 		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == 2 ? &change : NULL);
 	}
 	run_jobs(0, REPL_JOB_RESTAGE, &again);

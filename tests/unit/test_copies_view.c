@@ -1,4 +1,4 @@
-/* What people are told of copies: how a table stands, how replicas keep up, and what would help. */
+/* The replication status that operators see: missing replicas, replica lag, and advice. */
 #define RIG_STAGED_MAX 256
 #include "tests/unit/stream_rig.h"
 
@@ -16,7 +16,7 @@ static struct serve_ring served;
 static const struct serve_ring *_Atomic published;
 static _Atomic uint64_t commits[WORKERS], lease_ns;
 
-/* Four nodes with three copies of each slot, all of them complete. */
+/* Four nodes with `replication` owners of each slot, all in sync. */
 static void
 build_ring(uint8_t replication)
 {
@@ -27,7 +27,7 @@ build_ring(uint8_t replication)
 	ring_lead(&ring.table, &marks);
 }
 
-/* Takes a node's marks away, as an epoch does after its death. */
+/* Removes a node from all in-sync sets, as the epoch after its death does. Returns the number of slots. */
 static uint32_t
 remove_from_sync(uint64_t id)
 {
@@ -123,7 +123,7 @@ lead(void)
 	replication_on_table(&copies, rig.now, &(struct replication_table){ .ring = &ring, .named = true, .follows = true, .vacant = true });
 }
 
-/* Writes keys of worker 0, of slots that this node leads, until it has told `count` of them. */
+/* Writes keys of worker 0 in slots that this node leads, until `count` writes are published. */
 static void
 write_keys(uint32_t count)
 {
@@ -191,7 +191,7 @@ a_leader_shows_the_lag_of_its_replicas(void **state)
 	for (uint16_t i = 0; i < view.count; i++)
 		synced += view.replicas[i].synced;
 	assert_int_equal(synced, 2 * (view.own + view.pending));
-	copies.commit[0] = 5; /* whatever streams say: all who must have them have them */
+	copies.commit[0] = 5; /* committed writes never count as lag */
 	replication_view(&copies, rig.now, &view);
 	assert_int_equal(replica_of(&view, 3)->lag, 0);
 }
@@ -222,7 +222,7 @@ a_resync_shows_its_progress(void **state)
 	assert_true(replica->resyncing && replica->permille == 750 && replica->left_ns == NS_PER_SEC);
 }
 
-/* --- what would help ------------------------------------------------------------------------------- */
+/* --- advice -------------------------------------------------------------------------------------- */
 
 static struct cluster_view cluster;
 

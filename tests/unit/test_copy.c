@@ -1,4 +1,4 @@
-/* A worker of a node that shares slots with others: what it keeps back until the control core has said its word, and the core's jobs. */
+/* A worker of a node with replicas: the answers that wait for the control core's commit, and replication jobs. */
 #include "tests/unit/copy_rig.h"
 
 #include "base/change_kind.h"
@@ -58,7 +58,7 @@ staging_follows_the_table(void **state)
 	(void)state;
 	sequence = rig_send_one(0, rig_set(key, "staged"));
 	poll_all(1);
-	publish(EPOCH + 1, false, SLOT_COUNT); /* nobody else has copies any more */
+	publish(EPOCH + 1, false, SLOT_COUNT); /* no slot has replicas any more */
 	poll_all(1);
 	assert_int_equal(status_of(sequence), OP_STATUS_OK);
 	sequence = rig_send_one(0, rig_set(key, "at once"));
@@ -66,7 +66,7 @@ staging_follows_the_table(void **state)
 	assert_int_equal(status_of(sequence), OP_STATUS_OK);
 	assert_int_equal(shard_written(serve_of(0)->shard), 1);
 	assert_null(serve_of(0)->commit_wait);
-	store_change(rig.store, 0, 1, &change); /* the core may come to it late */
+	store_change(rig.store, 0, 1, &change); /* the core may read the write late */
 	assert_int_equal(change.kind, CHANGE_NOTHING);
 	publish(EPOCH + 2, true, SLOT_COUNT);
 	sequence = rig_send_one(0, rig_set(key, "staged again"));
@@ -105,7 +105,7 @@ without_a_lease_no_key_is_served(void **state)
 
 	(void)state;
 	set_all(&key, 1);
-	atomic_store(&lease_ns, rig.now.mono_ns); /* it is over */
+	atomic_store(&lease_ns, rig.now.mono_ns); /* expired */
 	mine = rig_send_one(0, rig_request(OP_GET, key));
 	theirs = rig_send_one(1, rig_request(OP_GET, key));
 	ping = rig_send_one(0, rig_request(OP_PING, ""));
@@ -169,7 +169,7 @@ a_lease_that_ends_while_a_value_is_read_does_not_count(void **state)
 	(void)state;
 	set_all(&key, 1);
 	atomic_store(&lease_ns, rig.now.mono_ns + 10 * NS_PER_MS);
-	rig.workers[0]->s.run_ns = 20 * NS_PER_MS; /* the worker stood still */
+	rig.workers[0]->s.run_ns = 20 * NS_PER_MS; /* the worker stalled */
 	get = rig_send_one(0, rig_request(OP_GET, key));
 	rig_poll(0);
 	assert_int_equal(status_of(get), NO_ANSWER);
@@ -206,7 +206,7 @@ waiting_answers_fail_at_once_when_their_slot_moves(void **state)
 	assert_int_equal(status_of(other), OP_STATUS_OK);
 }
 
-/* A slot may have gone and come back meanwhile, without the write. */
+/* The slot may have moved away and back in between, without the write. */
 static void
 a_worker_that_missed_a_table_trusts_no_commit(void **state)
 {
@@ -243,7 +243,7 @@ a_retry_is_in_doubt_if_its_slot_moved_away_and_back(void **state)
 	assert_int_equal(rig_counter(COUNTER_ONCE_REPLAYED), 1);
 }
 
-/* The core publishes a table, and has a lease by it, while a worker stands still between reading a value and answering. */
+/* The core publishes a table and gets a lease for it while a worker stalls between reading and answering. */
 static void
 a_table_published_during_a_burst_applies_to_it(void **state)
 {
@@ -300,7 +300,7 @@ a_flush_of_a_connection_waits_for_the_replicas(void **state)
 	assert_string_equal(rig_read(s), "owner_timeout\n");
 }
 
-/* A slot that has another leader since may have been flushed by neither. */
+/* A slot that changed its leader meanwhile may have been flushed by neither leader. */
 static void
 a_flush_counts_only_if_all_have_flushed_under_one_table(void **state)
 {
@@ -320,7 +320,7 @@ a_flush_counts_only_if_all_have_flushed_under_one_table(void **state)
 	assert_string_equal(rig_read(s), "partial\n");
 }
 
-/* A flush for later, as memcached has it, comes when it is due; each node does this for the slots that it leads then. */
+/* When memcached's delayed flush is due, each node flushes the slots that it leads at that time. */
 static void
 a_delayed_flush_clears_the_slots_led_when_it_is_due(void **state)
 {
@@ -357,7 +357,7 @@ a_delayed_flush_survives_a_change_of_the_table(void **state)
 
 	(void)state;
 	request.expiry_ms = 500;
-	for (uint64_t epoch = EPOCH + 1; epoch < EPOCH + 5; epoch++) { /* from one with copies to one without, and back */
+	for (uint64_t epoch = EPOCH + 1; epoch < EPOCH + 5; epoch++) { /* replication goes off and on */
 		set_all(&key, 1);
 		rig_send_one(0, request);
 		settle();
@@ -416,7 +416,7 @@ key_lists_cover_led_slots_only(void **state)
 	}
 }
 
-/* The control plane asks what this very node holds. */
+/* The control plane asks for the items that this node itself stores. */
 static void
 a_local_query_reads_replicas_without_a_lease(void **state)
 {
@@ -546,7 +546,7 @@ all_items_of_some_slots_are_read_out_in_parts(void **state)
 	uint32_t expected = 0;
 
 	(void)state;
-	for (uint32_t i = 0; i < COUNT + 2; i++) { /* as if a leader had told them */
+	for (uint32_t i = 0; i < COUNT + 2; i++) { /* as if a leader had sent them */
 		char key[16];
 		struct store_copy copy = { .version = 9 + i, .client_flags = i };
 		int len = snprintf(key, sizeof key, "key-%u", i);
@@ -618,7 +618,7 @@ keys_are_staged_again_as_far_as_there_is_room(void **state)
 		change_compose(&out, &change);
 	}
 	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
-	do_job(0, &job); /* of a table that is not in force any more: nothing is staged */
+	do_job(0, &job); /* the job's epoch is outdated, so nothing is staged */
 	assert_true(job.cursor == REPL_JOB_END);
 	assert_int_equal(job.written, first - 1);
 	job.cursor = 0;
@@ -660,7 +660,7 @@ slots_are_cleared_with_their_fences(void **state)
 	}
 	assert_true(!held(gone) && held(kept));
 	assert_true(shard_apply(serve_of(0)->shard, &rig.now, &copy));
-	assert_int_equal(held(gone)->version, 3); /* no fence stands above it */
+	assert_int_equal(held(gone)->version, 3); /* no fence hides it */
 }
 
 static void
@@ -682,7 +682,7 @@ keys_that_were_missed_are_read_out_by_name(void **state)
 	}
 	job.changes = view_of(names, (uint32_t)(writer.at - names));
 	do_job(0, &job);
-	assert_int_equal(job.cursor, 2); /* enough for one part: it goes on with the third one */
+	assert_int_equal(job.cursor, 2); /* the part is full; the next begins with the third key */
 	in = reader_of(out, job.out_len);
 	assert_true(change_next(&in, &change) && change.kind == CHANGE_SET && view_equal(change.value, view_text("value")) && change.version > 5);
 	assert_true(change_next(&in, &change) && change.kind == CHANGE_DELETE && view_equal(change.key, view_text(missing)));

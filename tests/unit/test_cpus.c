@@ -60,8 +60,8 @@ isolated_cpus_are_usable_outside_the_affinity_mask(void **state)
 	assert_true(cpus_usable(root, &usable));
 	assert_true(CPU_COUNT(&usable) == 2 && CPU_ISSET(second, &usable));
 	assert_int_equal(sched_getaffinity(0, sizeof after, &after), 0);
-	assert_true(CPU_EQUAL(&after, &one)); /* it only asked */
-	isolate(first); /* given to us: we were meant to have this one and no other */
+	assert_true(CPU_EQUAL(&after, &one)); /* the affinity is unchanged */
+	isolate(first); /* the mask has an isolated CPU, so it was set on purpose */
 	assert_true(cpus_usable(root, &usable) && CPU_EQUAL(&usable, &one));
 	assert_int_equal(sched_setaffinity(0, sizeof all, &all), 0);
 }

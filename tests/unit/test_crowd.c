@@ -1,4 +1,7 @@
-/* The control plane with more connections than it has places for: who waits, who is let go, and that health is always told. */
+/*
+ * The control plane with more connections than its limit: which wait, which are closed, and that health checks are
+ *   always answered.
+ */
 #include "api_rig.h"
 #include "control/http.h"
 
@@ -58,7 +61,7 @@ connections_stalled_within_a_header_are_evicted(void **state)
 	expect_service_despite_idle_connections(open_tcp, HTTP_TCP_MAX + 20, "GET /stats HTTP/1.1\r\nHo");
 }
 
-/* Requests under way are not ended for newcomers: these are told to come again, and health checks are answered. */
+/* New connections do not evict requests in progress. They get a 503, except for health checks. */
 static void
 requests_in_progress_are_not_evicted(void **state)
 {
@@ -79,7 +82,7 @@ requests_in_progress_are_not_evicted(void **state)
 	expect_soon(open_unix, "/stats", 200);
 }
 
-/* All of them ask at once, and all are answered. */
+/* All clients send their request at once, and all are answered. */
 static void
 a_rush_of_short_requests_is_served(void **state)
 {

@@ -12,7 +12,7 @@
 
 static char root[] = "/tmp/slipring-device-XXXXXX";
 
-/* A card's folder in the tree; `driver` and `group` may be "". */
+/* Creates a card's folder in the tree. `driver` and `group` may be "". */
 static void
 make_card(const char *bus, const char *id, const char *facts, const char *driver, const char *group)
 {
@@ -66,7 +66,7 @@ cards_without_an_interface_are_listed_with_the_profile_that_fits(void **state)
 		{ "04:00.0", "e1000", "net_e1000_em, unused, no IOMMU" },
 		{ "05:00.0", "", "DPDK has no driver for the card" },
 		{ "06:00.0", "", "its interface is in another network namespace" },
-		{ "07:00.0", "virtio", "net_virtio, unused, no IOMMU" }, /* the card ignores the machine's */
+		{ "07:00.0", "virtio", "net_virtio, unused, no IOMMU" }, /* the card bypasses the IOMMU */
 		{ "08:00.0", "virtio", "net_virtio, unused, IOMMU on" },
 		{ "5A1B2C3D-0000-1111-2222-333344445555", "netvsc", "net_netvsc, ready for DPDK: bound to uio_hv_generic" },
 	};

@@ -1,4 +1,7 @@
-/* What `slipring doctor` says of a server with two NUMA nodes, a small virtual machine and a laptop, each a tree of files. */
+/*
+ * The findings of `slipring doctor` for a server with two NUMA nodes, a small virtual machine and a laptop. Each
+ *   machine is a tree of files.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -49,7 +52,7 @@ put_cpu(int cpu, const char *file, const char *format, ...)
 	put(path, "%s", value);
 }
 
-/* Huge pages of 2 MiB: in all, and on a NUMA node. */
+/* Sets the number of 2 MiB huge pages, in total and on one NUMA node. */
 static void
 put_pages(int node, int all, int on_node)
 {
@@ -148,7 +151,7 @@ put_laptop(void)
 	put_thread(71, "cron", 1, 1000000);
 }
 
-/* Reads a machine for a node whose workers run on these CPUs, the first as many as there are. */
+/* Builds a machine and reads its facts, for a node whose one or two workers run on CPUs `first` and `second`. */
 static void
 read_machine(void (*machine)(void), int workers, int first, int second)
 {
@@ -175,7 +178,7 @@ remove_machine(void **state)
 	return system(command);
 }
 
-/* --- what is said of them ----------------------------------------------------------------------- */
+/* --- findings ------------------------------------------------------------------------------------ */
 
 static enum verdict
 run_check(enum verdict (*check)(const struct facts *, struct finding *))
@@ -233,7 +236,7 @@ workers_far_from_their_card_and_pages_are_found(void **state)
 	assert_int_equal(run_check(check_cores), VERDICT_PROBLEM);
 	EXPECT_TEXT(text, "share one physical core");
 	assert_int_equal(run_check(check_huge_spread), VERDICT_GOOD);
-	facts.cards[0].device.numa_node = 0; /* where no pages are */
+	facts.cards[0].device.numa_node = 0; /* a node without huge pages */
 	assert_int_equal(run_check(check_huge_spread), VERDICT_PROBLEM);
 	EXPECT_TEXT(now, "echo 40 >/sys/devices/system/node/node0/hugepages/hugepages-2048kB/nr_hugepages\n");
 	EXPECT_TEXT(permanent, "/etc/tmpfiles.d/slipring-node0.conf");
@@ -265,7 +268,7 @@ a_virtual_machine_lacks_huge_pages_and_has_steal_time(void **state)
 	EXPECT_TEXT(text, "the host kept 33.3 %");
 	assert_int_equal(run_check(check_isolation), VERDICT_HINT);
 	EXPECT_TEXT(permanent, "isolcpus=managed_irq,domain,1 nohz_full=1 rcu_nocbs=1");
-	assert_int_equal(run_check(check_governor), VERDICT_NONE); /* the host's */
+	assert_int_equal(run_check(check_governor), VERDICT_NONE); /* the host controls it */
 	assert_int_equal(run_check(check_sleep), VERDICT_NONE);
 	facts.node.floats = true;
 	assert_int_equal(run_check(check_isolation), VERDICT_NONE);
@@ -322,7 +325,7 @@ other_work_on_a_workers_cpu_is_named(void **state)
 	facts_free(&facts);
 	facts_read(root, &facts);
 	assert_int_equal(run_check(check_irqbalance), VERDICT_GOOD);
-	facts_read_again(root, &facts); /* cron rests */
+	facts_read_again(root, &facts); /* cron is idle */
 	put("/proc/uptime", "1000.60 1");
 	facts_read_again(root, &facts);
 	assert_int_equal(run_check(check_threads), VERDICT_GOOD);
@@ -385,7 +388,7 @@ drops_are_reported_if_they_grow_or_were_many(void **state)
 	assert_int_equal(run_card_check(check_card_drops, &card), VERDICT_HINT);
 	facts.node.running = true;
 	facts.node.drops.received = 1000;
-	losses_put(&facts.node.drops, "udp_port", 900); /* what strangers send */
+	losses_put(&facts.node.drops, "udp_port", 900); /* unrelated traffic */
 	assert_int_equal(run_check(check_node_drops), VERDICT_GOOD);
 	losses_put(&facts.node.drops, "udp_checksum", 900);
 	assert_int_equal(run_check(check_node_drops), VERDICT_HINT);

@@ -1,4 +1,4 @@
-/* A ring of names whose readers may be too slow. */
+/* Unit tests of the event ring, whose readers may be too slow and get overrun. */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -99,7 +99,7 @@ readers_see_whole_entries_in_order_or_none(void **state)
 	while (number++ < ENTRIES)
 		event_ring_put(news, number, 0, view_of(name, make_name(number, name)));
 	for (uint32_t i = 0; i < 2; i++) {
-		/* A reader that has missed the last ones waits for others. */
+		/* A reader that has missed the last entries needs further ones to finish. */
 		while (pthread_tryjoin_np(readers[i], &done) != 0) {
 			event_ring_put(news, number, 0, view_of(name, make_name(number, name)));
 			number++;

@@ -1,4 +1,4 @@
-/* Flushes at a node with replicas: nobody sees one before its commit, and a delayed one is state of the slots. */
+/* Flushes at a node with replicas: a flush is invisible before its commit, and a delayed one is kept per slot. */
 #include "tests/unit/copy_rig.h"
 
 #include "store/deadline.h"
@@ -43,7 +43,7 @@ send_text(uint32_t worker, uint8_t service, const char *text)
 	return &rig_streams[k];
 }
 
-/* The replicas have all writes of one worker. */
+/* Commits all writes of one worker. */
 static void
 commit_worker(uint32_t worker)
 {

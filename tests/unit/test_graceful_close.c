@@ -1,6 +1,4 @@
-/*
- * Unit tests of how long a node that stops serves its clients, and of what it asks of its workers meanwhile.
- */
+/* Unit tests of how long a stopping node serves its clients, and of its commands to the workers meanwhile. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,9 +10,9 @@
 
 /* --- workers ------------------------------------------------------------------------------ */
 
-static uint32_t connections; /* what the workers say */
+static uint32_t connections; /* as reported by the workers */
 static int polls[TCP_RESETTING + 1], steps;
-static int polls_until_end;  /* from then on no connection is left */
+static int polls_until_end;  /* after this many polls no connection is left */
 
 bool
 node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
@@ -22,7 +20,7 @@ node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
 	(void)node;
 	*left = connections;
 	if (polls[how]++ == 0)
-		return false; /* they have not looked since */
+		return false; /* the workers have not seen the command yet */
 	if (how == TCP_REFUSING && polls[how] >= polls_until_end)
 		*left = connections = 0;
 	if (how == TCP_ENDING)
@@ -47,7 +45,7 @@ start(void **state)
 	return 0;
 }
 
-/* --- when --------------------------------------------------------------------------------- */
+/* --- timing -------------------------------------------------------------------------------------- */
 
 static void
 clients_are_served_until_the_timeout(void **state)
@@ -92,7 +90,9 @@ a_zero_timeout_only_sends_the_last_answers(void **state)
 	assert_int_equal(f.how, TCP_ENDING);
 }
 
-/* Also when the last answers are under way already; and only the first look after the signal counts. */
+/*
+ * This also holds while the last answers are being sent. The shorter timeout runs from the first step after the signal.
+ */
 static void
 a_second_signal_shortens_the_drain(void **state)
 {
@@ -114,7 +114,7 @@ a_second_signal_shortens_the_drain(void **state)
 	assert_int_equal(f.how, TCP_RESETTING);
 }
 
-/* --- what workers are asked ---------------------------------------------------------------- */
+/* --- commands to workers ------------------------------------------------------------------------- */
 
 static void
 drain_clients(uint64_t timeout_ms)
@@ -138,7 +138,7 @@ clients_that_disconnect_are_not_closed(void **state)
 	assert_int_equal(steps, 1);
 }
 
-/* What workers said before they knew that they are to end connections does not count. */
+/* A count that workers reported before they saw the command to end connections is ignored. */
 static void
 clients_that_stay_are_closed(void **state)
 {

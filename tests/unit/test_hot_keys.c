@@ -323,7 +323,7 @@ is_resynchronized(int absent)
 	return true;
 }
 
-/* The node dies and comes back empty, while the load goes on. No hot key is missing at its leader at any step. */
+/* The node dies and restarts empty under load. No hot key may be missing at its leader at any step. */
 static void
 restart(int absent, uint64_t memory_bytes)
 {

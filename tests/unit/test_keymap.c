@@ -1,4 +1,4 @@
-/* The table of a shard: keys, positions, and what stands for a key without an item. */
+/* The hash table of a shard: keys, positions, and the placeholder for a key without an item. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -25,7 +25,7 @@ new_map(uint64_t words)
 	return map;
 }
 
-/* An item with a number for a key, in an array of them. */
+/* Storage for an item whose key contains a number, so that tests can use arrays of items. */
 struct thing {
 	_Alignas(16) uint8_t bytes[64];
 };
@@ -72,7 +72,7 @@ keys_are_found_singly_and_in_batches_of_any_size(void **state)
 			struct item *expected = i % 3 == 2 ? NULL : item;
 
 			assert_ptr_equal(keymap_find(map, digests[i], item_key(item), &position), expected);
-			if (expected) /* another one may have the same 16 bits, but not of so few */
+			if (expected) /* 16-bit tags can collide, but not among these few keys */
 				assert_ptr_equal(items[i], expected);
 		}
 	}
@@ -126,7 +126,7 @@ a_full_table_refuses_keys_until_one_is_removed(void **state)
 	keymap_destroy(map);
 }
 
-/* With staged writes a key has its place before readers may find an item there. */
+/* With staged writes a key gets its position before readers may find an item there. */
 static void
 a_placeholder_keeps_its_position_and_is_not_found(void **state)
 {
@@ -141,7 +141,7 @@ a_placeholder_keeps_its_position_and_is_not_found(void **state)
 	assert_true(keymap_put(map, digest, &keymap_nothing, &position));
 	assert_null(keymap_find(map, digest, item_key(item), &at));
 	keymap_guess(map, &wanted, 1, &found);
-	assert_ptr_equal(found, &keymap_nothing); /* whose key is no key's */
+	assert_ptr_equal(found, &keymap_nothing); /* its key matches no real key */
 	assert_ptr_equal(keymap_at(map, position), &keymap_nothing);
 	keymap_replace(map, position, digest, item);
 	assert_ptr_equal(keymap_find(map, digest, item_key(item), &at), item);
@@ -152,7 +152,7 @@ a_placeholder_keeps_its_position_and_is_not_found(void **state)
 	keymap_destroy(map);
 }
 
-/* Random puts, replaces and removes beside a plain array. */
+/* Random puts, replaces and removes, compared with a plain array. */
 static void
 a_keymap_does_what_a_plain_array_does(void **state)
 {

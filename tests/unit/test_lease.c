@@ -1,4 +1,4 @@
-/* Unit tests of lib/cluster/lease: who may answer, until when, and what leaders say of their replicas. */
+/* Unit tests of lib/cluster/lease: which nodes may answer and until when, and leaders' claims about replicas. */
 #include "tests/unit/gossip_rig.h"
 
 #include "cluster/authority_state.h"
@@ -61,7 +61,7 @@ leases_last_while_a_majority_is_there(void **state)
 	assert_true(has_lease(0) && has_lease(1) && has_lease(2));
 }
 
-/* Requests wait for this. */
+/* Requests are blocked until then. */
 static void
 a_dead_node_is_out_of_sync_after_a_fifth_of_a_second(void **state)
 {
@@ -200,7 +200,8 @@ a_node_that_stops_hands_over_at_once(void **state)
 	pass(20);
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
 	assert_int_equal(in_sync(1), 2 * SLOT_COUNT);
-	assert_true(ring_is_owner(cluster_topology(&nodes[0]), nodes[1].self->id)); /* it keeps its slots, so a restart moves nothing */
+	/* It keeps its slots, so a restart moves nothing. */
+	assert_true(ring_is_owner(cluster_topology(&nodes[0]), nodes[1].self->id));
 }
 
 static void
@@ -233,7 +234,7 @@ a_node_that_voted_for_a_newer_table_grants_no_lease(void **state)
 	pass(110);
 	for (int i = 0; i < count; i++)
 		assert_false(has_lease(i));
-	pass(2500); /* nothing came of it, so another epoch is decided */
+	pass(2500); /* the proposal failed, so another epoch is decided */
 	for (int i = 0; i < count; i++)
 		assert_true(has_lease(i));
 }
@@ -247,7 +248,7 @@ nodes_with_different_lease_durations_grant_each_other_none(void **state)
 	assert_true(has_lease(0) && has_lease(1) && !has_lease(2));
 }
 
-/* A node of an older release passes records on without what it does not know. */
+/* An older release drops the fields that it does not know when it passes a record on. */
 static void
 missing_abilities_are_fetched_from_the_member(void **state)
 {

@@ -1,4 +1,4 @@
-/* Consistency levels: which writes are refused for want of replicas, and who answers reads. */
+/* Consistency levels: which writes are refused for lack of replicas, and which node answers reads. */
 #define RIG_STAGED_MAX 256
 #include "tests/unit/stream_rig.h"
 
@@ -26,7 +26,10 @@ configure(struct serve_config *config)
 	config->replica = &readable;
 }
 
-/* The next table: three nodes, each key on `replication` of them. synced: which owners of each slot are in sync, by rank; 0: there are no copies. */
+/*
+ * Publishes the next table: three nodes, each key on `replication` of them. `synced` has a bit for each owner in sync,
+ * by rank; 0 turns replication off.
+ */
 static void
 publish(uint8_t replication, uint8_t synced, enum level write)
 {
@@ -62,7 +65,7 @@ start(void **state)
 	return 0;
 }
 
-/* All replicas have everything; what other nodes were asked for is answered BUSY. */
+/* Commits all writes. Requests forwarded to other nodes are answered with BUSY. */
 static void
 settle(void)
 {
@@ -119,7 +122,7 @@ at_level(enum level level, struct request request)
 
 enum { NO_ANSWER = OP_STATUS_NOT_JOINED };
 
-/* The status of a request, and the value or the names that came with it. */
+/* Returns the status of a request. `text` gets the value, or the node names in an error. */
 static int
 result_of(uint64_t sequence, char text[64])
 {
@@ -171,7 +174,7 @@ a_write_is_refused_if_too_few_replicas_are_in_sync_for_its_level(void **state)
 	}
 	assert_true(strcmp(text, "n2, n3") == 0 || strcmp(text, "n3, n2") == 0);
 	assert_int_equal(run(0, rig_request(OP_GET, key), text), OP_STATUS_OK);
-	assert_string_equal(text, "one"); /* nothing of the refused ones */
+	assert_string_equal(text, "one"); /* the refused writes had no effect */
 	assert_int_equal(rig_counter(COUNTER_LEVEL_REFUSED), 3);
 }
 
@@ -181,7 +184,7 @@ the_default_level_needs_a_majority_of_three_once_there_was_one(void **state)
 	const char *key;
 
 	(void)state;
-	publish(3, LEADER_ONLY, LEVEL_DEFAULT); /* copies begin, and the others are being filled */
+	publish(3, LEADER_ONLY, LEVEL_DEFAULT); /* replication begins; the others are resyncing */
 	key = key_of(SELF, 0, 0);
 	assert_int_equal(run(0, rig_set(key, "v"), NULL), OP_STATUS_OK);
 	publish(3, TWO_OWNERS, LEVEL_DEFAULT);
@@ -219,7 +222,7 @@ increment(const char *key)
 	return request;
 }
 
-/* A datagram that the network doubles may come when there are replicas again. */
+/* A duplicated datagram may arrive after the replicas are back in sync. */
 static void
 a_repeated_write_keeps_its_first_outcome(void **state)
 {
@@ -274,7 +277,7 @@ a_refused_upload_gives_its_memory_back(void **state)
 
 /* --- reads of level one ----------------------------------------------------------------------------- */
 
-/* What another node leads: this one has it as a replica. */
+/* Applies a change from another leader, as a replica does. */
 static void
 apply(const char *key, const char *value, uint64_t number)
 {
@@ -310,14 +313,14 @@ a_replica_serves_committed_values_only(void **state)
 	atomic_store(&committed[0], 2);
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key)), text), OP_STATUS_OK);
 	assert_string_equal(text, "new");
-	memset(&readable.ready, 0, sizeof readable.ready); /* a new leader is at work */
+	memset(&readable.ready, 0, sizeof readable.ready); /* a new leader is taking over */
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key)), NULL), NO_ANSWER);
 	memset(&readable.ready, 0xff, sizeof readable.ready);
 	publish(3, LEADER_ONLY, LEVEL_DEFAULT); /* this node is not in sync any more */
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key)), NULL), NO_ANSWER);
 }
 
-/* To a replica that knows the first change of the other leader to be committed. */
+/* Connects to a replica at which the first change of the other leader is committed. */
 static struct rig_stream *
 connect_redis(void)
 {
@@ -350,7 +353,10 @@ a_connection_reads_from_replicas_after_readonly(void **state)
 	assert_int_equal(rig_counter(COUNTER_FORWARD_SENT), 1);
 }
 
-/* A pass with a write: its reads of the same shard follow the write to that worker. Until they are there, the replica may have got something newer. */
+/*
+ * In a pass with a write, reads of the same shard follow the write to its worker. By the time they arrive, the replica
+ * may have received a newer, uncommitted change.
+ */
 static void
 a_read_is_forwarded_if_the_replica_can_no_longer_answer_it(void **state)
 {
@@ -401,7 +407,7 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 	assert_string_equal(text, "value");
 	assert_int_equal(result_of(none, NULL), OP_STATUS_NOT_FOUND);
 	rig_clear();
-	publish(3, LEADER_ONLY, LEVEL_DEFAULT); /* nobody can confirm anything */
+	publish(3, LEADER_ONLY, LEVEL_DEFAULT); /* no replica can confirm a read */
 	assert_int_equal(run(0, at_level(LEVEL_ALL, rig_request(OP_GET, key)), NULL), OP_STATUS_NOT_ALL_IN_SYNC);
 	assert_int_equal(run(0, at_level(LEVEL_QUORUM, rig_request(OP_GET, key)), NULL), OP_STATUS_OK);
 }
@@ -431,7 +437,7 @@ a_read_without_a_level_uses_the_configured_one(void **state)
 	assert_int_equal(store_submitted(rig.store, 0), published_count + 1);
 }
 
-/* --- words ------------------------------------------------------------------------------------------- */
+/* --- names --------------------------------------------------------------------------------------- */
 
 static void
 levels_have_names_and_synonyms(void **state)
@@ -458,7 +464,7 @@ only_operations_on_a_key_accept_a_level(void **state)
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_FLUSH, "")), NULL), OP_STATUS_BAD_REQUEST);
 }
 
-/* The configuration was read again, and no epoch came meanwhile. */
+/* The configuration is reloaded without a new epoch. */
 static void
 a_changed_level_applies_in_the_same_epoch(void **state)
 {

@@ -1,4 +1,4 @@
-/* Unit tests of tests/sim/linear: histories that can be true, and such that cannot. */
+/* Unit tests of tests/sim/linear: histories that are linearizable, and histories that are not. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -80,7 +80,10 @@ a_value_is_deleted_once(void **state)
 	WRONG(OP(1, 2, SET, 5, 0, 0), OP(3, 4, DELETE, 0, 1, 0), OP(5, 6, READ, 0, 5, 0));
 }
 
-/* Operations that take effect at moments drawn within their time are right; with one answer changed, most are not. */
+/*
+ * A history is linearizable if each operation takes effect between its call and its answer. With one answer changed,
+ * nearly all such histories must be rejected.
+ */
 static void
 histories_of_an_atomic_register_are_linearizable(void **state)
 {

@@ -1,4 +1,4 @@
-/* Commands of many keys: what it takes to read them grows with their number, not with its square. */
+/* The time to parse a command with many keys is linear in their number, not quadratic. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,7 +19,7 @@ enum { FEW = 30000, TIMES = 4, TRIES = 5 };
 struct command {
 	const struct stream_protocol *protocol;
 	const char *name;
-	uint32_t step; /* RESP: arguments a key */
+	uint32_t step; /* RESP: arguments per key; 0: the text protocol */
 };
 
 static uint32_t
@@ -46,7 +46,7 @@ cpu_ns(void)
 	return (uint64_t)t.tv_sec * NS_PER_SEC + (uint64_t)t.tv_nsec;
 }
 
-/* Reads the command, pass by pass, until all of its keys have been asked for; how long that took. */
+/* Parses the command, pass by pass, until all keys are requested. Returns the CPU time in nanoseconds. */
 static uint64_t
 time_to_read(const struct command *command, uint32_t count)
 {

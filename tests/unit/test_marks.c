@@ -1,4 +1,4 @@
-/* Unit tests of lib/ring/marks and of the bytes that carry marks between nodes. */
+/* Unit tests of the in-sync sets (lib/ring/in_sync.h) and of their wire format. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -94,7 +94,7 @@ different_in_sync_sets_have_different_digests(void **state)
 		assert_int_not_equal(ring_in_sync_digest(&marks), digest);
 		marks.keeper[slot] = 0;
 	}
-	/* The same marks in other slots are others. */
+	/* The same bits in another slot give another digest. */
 	marks.synced[1] = 1;
 	digest = ring_in_sync_digest(&marks);
 	marks.synced[1] = 0;
@@ -118,10 +118,10 @@ in_sync_sets_must_fit_their_topology(void **state)
 	assert_int_equal(ring_owner_count(ring), 2);
 	ring_in_sync_set_all(&marks, 2);
 	assert_true(ring_in_sync_is_full(&marks, 2) && ring_in_sync_check(&marks, ring));
-	marks.synced[77] = 4; /* of a third owner */
+	marks.synced[77] = 4; /* there is no third owner */
 	assert_false(ring_in_sync_is_full(&marks, 2) || ring_in_sync_check(&marks, ring));
 	marks.synced[77] = 1;
-	for (uint8_t eligible = 1; eligible < 8; eligible++) { /* an owner, and not the only one that may lead */
+	for (uint8_t eligible = 1; eligible < 8; eligible++) { /* only an owner that is not in sync is valid here */
 		marks.eligible[77] = eligible;
 		assert_int_equal(ring_in_sync_check(&marks, ring), eligible == 2);
 	}

@@ -1,4 +1,4 @@
-/* What became of numbered writes: a leader tells it to replicas, and whoever leads the slot next knows it. */
+/* Outcomes of writes with sequence numbers: the leader replicates them, so the next leader can deduplicate. */
 #include "tests/unit/copy_rig.h"
 
 #include "serve/once.h"
@@ -7,7 +7,7 @@ enum { CLIENT = 77, MANY = 100 };
 
 static uint8_t bytes[1 << 16];
 
-/* One change, with the outcome of the write that made it, as a leader tells them. */
+/* Applies one change and the outcome of its write, as a leader sends them. */
 static void
 apply(const char *key, const char *value, const struct outcome *outcome)
 {
@@ -21,7 +21,7 @@ apply(const char *key, const char *value, const struct outcome *outcome)
 	do_job(0, &job);
 }
 
-/* An increment under a number that its client has used before. */
+/* Sends an increment with the given client id, sequence number and boot id, as a retry does. */
 static struct native_result
 retry_increment(const char *key, uint64_t client, uint64_t sequence, uint16_t boot)
 {
@@ -57,7 +57,7 @@ a_write_travels_with_its_outcome(void **state)
 	assert_int_equal(staged.outcome->kind, OUTCOME_DONE);
 }
 
-/* A datagram that the network has doubled may reach the next leader, where the key is gone. */
+/* A duplicated datagram may reach the next leader, where the key is gone. */
 static void
 the_outcome_of_a_refused_write_is_replicated_too(void **state)
 {
@@ -88,13 +88,13 @@ a_new_leader_replays_outcomes_of_the_old_leader(void **state)
 	assert_int_equal(result.status, OP_STATUS_OK);
 	assert_int_equal(result.number, 42);
 	assert_int_equal(retry_increment(key, CLIENT, 11, 0).number, 43);
-	outcome.kind = OUTCOME_VOID; /* nobody else had that write */
+	outcome.kind = OUTCOME_VOID; /* no other owner had that write */
 	outcome.sequence = 11;
 	apply(key, "42", &outcome);
 	assert_int_equal(retry_increment(key, CLIENT, 11, 0).number, 43);
 }
 
-/* A write that may only go to one boot, which may have run it. */
+/* A retry names the boot id of the process that may already have executed the write. */
 static void
 the_boot_ids_of_earlier_leaders_are_accepted(void **state)
 {
@@ -112,7 +112,7 @@ the_boot_ids_of_earlier_leaders_are_accepted(void **state)
 	assert_int_equal(retry_increment(rig_key_of(0, 1), CLIENT, 13, 1234).status, OP_STATUS_STALE_BOOT);
 }
 
-/* What owners ask about a write, and what all are told then. */
+/* An owner reports a write during a takeover. Returns the outcome that the new leader replicates. */
 static struct outcome
 resolve_outcome(const char *key, uint64_t sequence, uint8_t kind)
 {
@@ -143,7 +143,7 @@ a_new_leader_replicates_the_final_outcome(void **state)
 	outcome = resolve_outcome(key, 10, OUTCOME_DONE);
 	assert_true(outcome.kind == OUTCOME_DONE && outcome.number == 42 && outcome.status == OP_STATUS_OK);
 	assert_int_equal(resolve_outcome(key, 11, OUTCOME_DONE).kind, OUTCOME_VOID);
-	outcome = resolve_outcome(key, 10, OUTCOME_DOUBT); /* its own word is in doubt */
+	outcome = resolve_outcome(key, 10, OUTCOME_DOUBT); /* the leader's own outcome is in doubt */
 	assert_true(outcome.kind == OUTCOME_DONE && outcome.status == OP_STATUS_OUTCOME_UNKNOWN);
 	assert_int_equal(retry_increment(key, CLIENT, 10, 0).status, OP_STATUS_OUTCOME_UNKNOWN);
 }
@@ -191,7 +191,7 @@ publish_exact(uint64_t epoch, uint32_t except_slot)
 	rings[turn % 2].snapshot.exact = true;
 }
 
-/* The control core's mail about requests of a connection. */
+/* The ask in the only mail that was sent to the control core. */
 static struct ask *
 forwarded_ask(void)
 {
@@ -199,7 +199,7 @@ forwarded_ask(void)
 	return rig.core_mail[0]->ask;
 }
 
-/* `command` and `rest` stand around the key, and set it to 1. */
+/* The request is `command`, the key and `rest`. It must set the key to 1. */
 static void
 write_while_the_slot_moves(const char *command, const char *rest)
 {
@@ -269,7 +269,9 @@ a_retried_write_is_not_reported_as_refused(void **state)
 
 enum { GROUP_MAX = 4 };
 
-/* What a connection of another node asks for: its first write has number `sequence`, and so have the guards before it. */
+/*
+ * Executes a group that another node has forwarded. The first write and the guards before it get the number `sequence`.
+ */
 static void
 ask_group(struct request *requests, uint32_t count, uint64_t sequence, struct response *responses)
 {
@@ -313,7 +315,7 @@ ask_group(struct request *requests, uint32_t count, uint64_t sequence, struct re
 	}
 }
 
-/* Only if `key` has this value, or none when it is NULL: another one. */
+/* A guard for the next `length` requests: `key` must have this value, or be missing if `value` is NULL. */
 static struct request
 guard_of(const char *key, const char *value, uint32_t length)
 {
@@ -354,7 +356,7 @@ a_retried_group_replays_the_outcome_of_its_guard(void **state)
 	assert_true(responses[0].status == OP_STATUS_CHANGED && responses[1].status == OP_STATUS_CHANGED && responses[2].status == OP_STATUS_CHANGED);
 }
 
-/* A repetition that comes late must not do what was refused, though the key is now as the guard wants it. */
+/* A late retry must not execute what was refused, although the key now satisfies the guard. */
 static void
 a_guard_that_has_refused_refuses_again(void **state)
 {
@@ -376,7 +378,7 @@ a_guard_that_has_refused_refuses_again(void **state)
 	assert_int_equal(responses[1].status, OP_STATUS_OK);
 }
 
-/* MSETNX in a transaction: what it does not do is no reason not to do the rest. */
+/* MSETNX in a transaction: its failure does not stop the other commands. */
 static void
 a_nested_guard_affects_only_its_own_writes(void **state)
 {
@@ -395,7 +397,7 @@ a_nested_guard_affects_only_its_own_writes(void **state)
 	check_value(key, "changed");
 }
 
-/* A new leader was told of the write by the former one, and nobody else knows whether it counts: then nobody can tell what the guard saw. */
+/* The new leader got the write from the old one, but its outcome is unknown. So the guard's result is unknown too. */
 static void
 a_guard_is_in_doubt_if_its_write_is(void **state)
 {
@@ -412,7 +414,7 @@ a_guard_is_in_doubt_if_its_write_is(void **state)
 	check_value(key, "theirs");
 }
 
-/* Of a transaction that was run here, and then at the new leader, whose answer came in part. */
+/* A transaction runs here and then at the new leader, which answers only a part of it. */
 static void
 a_group_is_retried_as_a_whole(void **state)
 {
@@ -444,7 +446,7 @@ a_group_is_retried_as_a_whole(void **state)
 	assert_string_equal(rig_read(s), "ok\nok\nok\n");
 }
 
-/* Guards of keys in several slots have a pass of their own. They change nothing, so they look once more. */
+/* Guards of keys in several slots have a pass of their own. They change nothing, so a retry is safe. */
 static void
 a_guard_without_writes_is_retried(void **state)
 {
@@ -468,9 +470,9 @@ a_guard_without_writes_is_retried(void **state)
 	assert_string_equal(rig_read(s), "ok\n");
 }
 
-/* --- old values ----------------------------------------------------------------------------------- */
+/* --- previous values ----------------------------------------------------------------------------- */
 
-/* SET with GET, or GETDEL when the value is NULL. Whatever number it has, this is its answer. */
+/* Runs SET with GET, or GETDEL if `value` is NULL, with this sequence number. It must return `old`. */
 static void
 check_old(const char *key, const char *value, uint64_t sequence, const char *old)
 {
@@ -508,7 +510,7 @@ a_retried_write_returns_the_same_previous_value(void **state)
 	check_old(key, "third", 11, "first");
 }
 
-/* It had the old item when it was told of the change. */
+/* The new leader still had the previous item when it received the change as a replica. */
 static void
 a_new_leader_knows_the_previous_value_of_a_write(void **state)
 {
@@ -552,7 +554,7 @@ guards_share_the_sequence_number_of_their_first_write(void **state)
 	assert_true((group[0].flags & group[1].flags & group[2].flags & group[3].flags & group[4].flags) & REQUEST_ONCE);
 	assert_true(group[0].sequence == group[2].sequence && group[1].sequence == group[2].sequence && group[3].sequence == group[2].sequence + 1);
 	numbers_give(&numbers, reads, 4);
-	assert_false((reads[0].flags | reads[1].flags | reads[2].flags) & REQUEST_ONCE); /* what was read cannot be read again */
+	assert_false((reads[0].flags | reads[1].flags | reads[2].flags) & REQUEST_ONCE); /* a read cannot be replayed */
 	assert_true(reads[3].flags & REQUEST_ONCE);
 	numbers_give(&numbers, &alone, 1);
 	assert_false(alone.flags & REQUEST_ONCE);
@@ -588,7 +590,7 @@ numbers_are_settled_in_any_order(void **state)
 	}
 	second = (struct request){ .op = OP_SET };
 	numbers_give(&numbers, &second, 1);
-	assert_false(second.flags & REQUEST_ONCE); /* as many are under way as can be */
+	assert_false(second.flags & REQUEST_ONCE); /* all numbers are in use */
 }
 
 #define outcome_test(name) cmocka_unit_test_setup_teardown(name, start, stop)

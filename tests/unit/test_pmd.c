@@ -1,4 +1,4 @@
-/* Which driver takes which card, by the drivers' own tables. */
+/* Which DPDK driver supports which NIC, according to the drivers' own tables. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* Unit tests of the decisions around a restart: are copies complete, is a node ready, and may it stop. */
+/* Unit tests of the decisions around a restart: are replicas complete, is a node ready, and may it stop. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /*
- * Unit tests of reading the configuration again: what a running node takes, what is named, and that a mistake changes nothing.
+ * Unit tests of reloading the configuration: which settings apply at once, which are listed as needing a restart, and
+ *   that an invalid file changes nothing.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,7 +22,7 @@
 /* --- the node ------------------------------------------------------------------------------ */
 
 static struct store *store;
-static struct core_settings core_settings; /* to the control core */
+static struct core_settings core_settings; /* as passed to the control core */
 static enum level reads;
 static int core_set_count;
 
@@ -83,7 +84,7 @@ write_key(const char *path, char digit)
 	write_file(path, text);
 }
 
-/* The settings of each test, and more lines behind them; %s is a key's file. */
+/* Writes the settings that all tests share, plus further lines at the top level and in the group `cluster`. */
 static void
 write_config(const char *memory, const char *more, const char *more_of_cluster)
 {
@@ -226,6 +227,6 @@ main(void)
 	};
 	static char *nothing[] = { NULL };
 
-	environ = nothing; /* settings may stand there */
+	environ = nothing; /* the environment could contain settings */
 	return cmocka_run_group_tests_name("reload", tests, NULL, NULL);
 }

@@ -28,7 +28,10 @@ test_numbers(void **state)
 		assert_false(resp_number(view_text(bad[i]), &number));
 }
 
-/* Short lengths are read another way than long ones. Each is taken just when all of it has come, and wrong ones are refused. */
+/*
+ * Short and long lengths take different code paths. A length is accepted only when complete, and invalid ones are
+ * refused.
+ */
 static void
 test_lengths(void **state)
 {
@@ -53,7 +56,7 @@ test_lengths(void **state)
 	}
 }
 
-/* A pattern of many stars takes time in proportion to the lengths' product, and not exponential. */
+/* A pattern with many stars takes time proportional to the product of the lengths, not exponential time. */
 static void
 test_glob_of_many_stars(void **state)
 {

@@ -1,4 +1,4 @@
-/* Writes that find no room at once: they wait while that helps, and what they were to replace is gone when it does not. */
+/* Writes that find no memory wait while eviction makes progress. If they fail, the old value is removed. */
 #include "tests/unit/serve_rig.h"
 
 enum { LARGE = 1 << 20, ROUND_MS = 10 };
@@ -32,7 +32,7 @@ upload(const char *key)
 	return request;
 }
 
-/* Small items, more than fit. */
+/* Stores more small items than fit. */
 static void
 fill(void)
 {
@@ -77,7 +77,7 @@ a_write_times_out_if_nothing_can_be_evicted(void **state)
 	(void)state;
 	rig_start(1, NULL);
 	rig_prove();
-	for (uint32_t i = 0; status == OP_STATUS_OK && i < UPLOAD_MAX; i++) { /* which nobody can evict */
+	for (uint32_t i = 0; status == OP_STATUS_OK && i < UPLOAD_MAX; i++) { /* uploads cannot be evicted */
 		snprintf(key, sizeof key, "u%u", i);
 		status = ask(upload(key), &ms);
 	}

@@ -1,4 +1,4 @@
-/* Who executes a request: a table of operations, rings, worker counts and askers. */
+/* Where a request is executed, for each operation, ring, worker count and asker. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,7 +18,7 @@ static const struct serve_ring *_Atomic published;
 /* Where the request's slot is. */
 enum place { ALONE /* there is no cluster */, OURS, ANOTHERS, NO_TABLE, PLACES };
 
-/* A node with so many workers, of which worker 0 asks. */
+/* Sets up a node with `workers` workers. Worker 0 routes the requests. */
 static void
 set_up_node(enum place place, uint32_t workers)
 {
@@ -155,7 +155,7 @@ the_route_depends_on_the_asker(void **state)
 	static const struct {
 		enum route_asker asker;
 		enum op op;
-		const char *expected[PLACES]; /* but ALONE, where nobody asks so */
+		const char *expected[PLACES]; /* except ALONE, where these askers do not occur */
 	} table[] = {
 		{ ASKER_AHEAD, OP_GET, { "", "busy", "busy", "not_joined" } },
 		{ ASKER_AHEAD, OP_SET, { "", "busy", "busy", "not_joined" } },
@@ -205,7 +205,7 @@ keys_of_a_named_member_are_asked_there_once(void **state)
 	}
 }
 
-/* Named: the slot in the request. The node owns foo's slot, and not bar's. */
+/* `named` is the slot in the request. The node owns foo's slot, but not bar's. */
 static void
 a_wrong_slot_in_a_request_misroutes_no_key(void **state)
 {

@@ -79,7 +79,7 @@ send_segments(const struct rig *r, uint32_t len, int size, uint8_t first)
 	assert_int_equal(send(r->sender, bytes, len, 0), len);
 }
 
-/* As a worker does, it sleeps unless the deadline has come. */
+/* Like a worker, sleeps unless the deadline is due. */
 static void
 run_round(struct rig *r)
 {

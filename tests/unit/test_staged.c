@@ -1,4 +1,7 @@
-/* Writes that wait for their commit: what the owner sees of them, what others see, and what the core is told. And what replicas store. */
+/*
+ * Staged writes: what the owner sees, what other workers see, and what is published to the control core. Also the
+ *   changes that a replica applies.
+ */
 #include <stdlib.h>
 
 #include "base/change_kind.h"
@@ -139,7 +142,7 @@ state_set_by_readers_carries_over_to_a_staged_copy(void **state)
 	shard_commit(shard, 2);
 	assert_ptr_equal(get(store, now, "k"), copy);
 	assert_int_equal(item_state(copy), ITEM_FETCHED | ITEM_TOKEN_SENT);
-	assert_int_equal(set(store, now, "k", view_text("two"), 0), STORE_OK); /* a new value takes nothing over */
+	assert_int_equal(set(store, now, "k", view_text("two"), 0), STORE_OK); /* a new value inherits no state */
 	item_read(get(store, now, "k"));
 	shard_commit(shard, 3);
 	assert_int_equal(item_state(get(store, now, "k")), 0);
@@ -208,7 +211,7 @@ staged_keys_with_one_digest_stay_apart(void **state)
 	store_destroy(store);
 }
 
-/* The change that a write's number stands for. */
+/* Publishes all writes, and returns the change with this number. */
 static struct store_change
 change_of(struct store *store, uint64_t number)
 {
@@ -242,7 +245,7 @@ each_write_is_published_to_the_core(void **state)
 	assert_true(shard_remove_absent(shard, view_text("k"), digest));
 	change = change_of(store, 3);
 	assert_true(change.kind == CHANGE_DELETE && item_has_key(change.item, view_text("k")));
-	assert_true(holds(change_of(store, 1).item, "one")); /* it stays as long as it is not committed */
+	assert_true(holds(change_of(store, 1).item, "one")); /* it stays readable until its commit */
 	shard_commit(shard, 3);
 	assert_null(get(store, now, "k"));
 	assert_int_equal(set(store, now, "k", view_text("two"), 0), STORE_OK);
@@ -279,7 +282,8 @@ a_replicated_change_is_visible_at_once(void **state)
 
 	(void)state;
 	assert_int_equal(set(store, now, "other", view_text("mine"), 0), STORE_OK);
-	assert_int_equal(set(store, now, "k", view_text("mine"), 0), STORE_OK); /* from the time when this node led */
+	/* staged while this node was the leader */
+	assert_int_equal(set(store, now, "k", view_text("mine"), 0), STORE_OK);
 	copy.expiry_ms = at_ms(9000).wall_ms;
 	copy.client_flags = 77;
 	copy.state = ITEM_STALE | 0x80;
@@ -360,7 +364,7 @@ a_flush_counts_though_another_leader_flushed_at_a_higher_version(void **state)
 	settle(replica, now);
 	shard_stats(shard, &stats);
 	assert_int_equal(stats.items, 0);
-	assert_true(shard_apply(shard, &now, &copy)); /* told late */
+	assert_true(shard_apply(shard, &now, &copy)); /* arrives after the flush */
 	assert_int_equal(shard_live_in(shard, &now, copy.slot), 0);
 	store_destroy(replica);
 }
@@ -392,10 +396,10 @@ a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 	/* What is stored after it has a higher version, on both. */
 	assert_int_equal(set(store, now, "k", view_text("new"), 0), STORE_OK);
 	assert_true(owner_get(store, now, "k")->version > change.version);
-	/* Another worker of the leader tells late of what was there before the flush. */
+	/* Another worker of the leader sends an item from before the flush late. */
 	assert_true(shard_apply(store_shard(replica, 0), &now, &copy));
 	assert_null(get(replica, now, "k"));
-	/* A leader whose clock is behind fills the slot: nothing here may hide what it tells. */
+	/* A leader whose clock is behind resyncs the slot. No fence may hide its items. */
 	store_unfence(replica, slot_of_key(copy.key));
 	copy.value = view_text("new");
 	copy.version = 1000;
@@ -414,10 +418,10 @@ a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 }
 
 /*
- * The property: random operations on one shard, and after each of them both views of some keys are compared with two
- * dictionaries: `own`, which a write changes at once, and `shown`, which its commit changes. The store may evict a key that
- * has no staged write. The dictionaries learn of it when they find it missing. Just before its commit each write still tells the core
- * what it did.
+ * Property test: runs random operations on one shard. After each, both views of some keys are compared with two
+ * dictionaries: `own`, which a write changes at once, and `shown`, which its commit changes. The store may evict a key
+ * that has no staged write; the dictionaries drop the key when they find it missing. Until its commit, each write must
+ * be readable by the control core.
  */
 enum { KEYS = 300, STEPS = 60000, VALUE_MAX = 60000, NO_KEY = KEYS };
 
@@ -428,9 +432,9 @@ struct value {
 
 struct pending {
 	uint32_t key;      /* NO_KEY: it is a flush */
-	bool overruled;        /* a leader's word has taken its place */
+	bool overruled;        /* a change from a leader has replaced it */
 	uint8_t kind;
-	uint64_t version, number; /* what the core is told */
+	uint64_t version, number; /* as published to the core */
 	struct value value;
 };
 
@@ -445,7 +449,7 @@ struct world {
 	struct pending pending[STAGED_MAX];
 	uint32_t pending_count;
 	uint64_t written, committed, flush_at_ms;
-	uint32_t evicted, refused, overruled; /* that the run came past these */
+	uint32_t evicted, refused, overruled; /* to check that the run covered these cases */
 };
 
 static const char *
@@ -478,7 +482,7 @@ assert_is(const struct item *item, const struct value *value)
 	assert_true(item && memcmp(item_value(item).data, &value->number, sizeof value->number) == 0);
 }
 
-/* Both views of a key are as they should be. Returns the owner's item. */
+/* Checks both views of a key against the dictionaries. Returns the owner's item. */
 static struct item *
 check_key(struct world *world, uint32_t key)
 {
@@ -520,7 +524,7 @@ store_value(struct world *world, uint32_t key, uint64_t number, uint64_t expiry_
 	struct item *item;
 
 	if (shard_take(world->shard, &world->now, name, len, &item) != STORE_OK)
-		return; /* readers hold too much back for the moment */
+		return; /* readers pin too much memory right now */
 	check_key(world, key); /* taking room may have evicted it */
 	memcpy(item->bytes + item->key_len, &number, sizeof number);
 	item_set_expiry_ms(item, expiry_ms);
@@ -564,7 +568,7 @@ write_again(struct world *world, uint32_t key)
 		note_write(world, key, item ? world->own[key] : (struct value){ 0 });
 }
 
-/* Another node leads the slot, and tells a value or a removal. */
+/* Applies a value or a removal from another leader. */
 static void
 apply(struct world *world, uint32_t key, uint64_t number)
 {
@@ -588,7 +592,7 @@ apply(struct world *world, uint32_t key, uint64_t number)
 		world->pending[i].overruled |= world->pending[i].key == key;
 }
 
-/* What the core was told of a write is still there. */
+/* Checks that a published write is still readable. */
 static void
 check_change(struct world *world, uint64_t number, const struct pending *write)
 {
@@ -626,7 +630,7 @@ commit(struct world *world, uint64_t number)
 	world->committed = number;
 }
 
-/* What was written so far is gone for everybody, also what is committed later: in some slots, or everywhere. */
+/* Flushes the dictionaries, including staged writes: in `slots`, or everywhere if that is NULL. */
 static void
 forget(struct world *world, const struct slot_set *slots)
 {
@@ -653,7 +657,7 @@ flush_slots(struct world *world, const struct slot_set *slots)
 	}
 }
 
-/* All items of a slot are removed for good, a part a call. */
+/* Removes all items of the slots, a few steps per call. */
 static void
 clear(struct world *world, const struct slot_set *slots)
 {
@@ -686,7 +690,7 @@ flush(struct world *world)
 		store_flush(world->store, &world->now, world->flush_at_ms);
 		break;
 	case 2:
-		commit(world, world->written); /* else readers go on to see the keys until then */
+		commit(world, world->written); /* otherwise readers still see the keys */
 		clear(world, &slots);
 		forget(world, &slots);
 		break;
@@ -712,7 +716,7 @@ pass_time(struct world *world)
 	shard_tick(world->shard, &world->now, 1 + prng_below(&world->prng, 100));
 }
 
-/* A walk tells exactly what the owner sees, and once the expired are gone the counts are the same. */
+/* A walk finds exactly the owner's keys. Once expired items are removed, the counts match too. */
 static void
 count_all(struct world *world)
 {

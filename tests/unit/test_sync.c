@@ -1,4 +1,4 @@
-/* Unit tests of lib/cluster/sync: who is in sync by the next table, and who votes. */
+/* Unit tests of lib/cluster/sync: the in-sync sets and the voters of the next table. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -25,7 +25,7 @@ member_of(uint16_t position)
 	return members_find(&members, authority.committed.ring.members[position].id);
 }
 
-/* So many members that can keep copies, all heard just now, and no table yet. */
+/* Creates `nodes` members that support replication and were all heard just now. There is no table yet. */
 static void
 begin(uint16_t nodes, uint8_t replication)
 {
@@ -50,7 +50,7 @@ begin(uint16_t nodes, uint8_t replication)
 	authority_init(&authority, &config, 0, 1);
 }
 
-/* Puts the next table in force. False: nothing is to change. */
+/* Builds and commits the next table. Returns false if nothing needs to change. */
 static bool
 next_table(void)
 {
@@ -111,7 +111,7 @@ state_set(uint16_t position, uint8_t state)
 	members_set(&members, member, &record, now_ns);
 }
 
-/* Time passes; all but those who are Suspected or Dead are heard. */
+/* Advances the time. All members are heard, except Suspected and Dead ones. */
 static void
 pass(uint64_t ms)
 {
@@ -121,7 +121,7 @@ pass(uint64_t ms)
 			members_at(&members, i)->heard_ns = now_ns;
 }
 
-/* In how many slots a member is in sync. */
+/* The number of slots in which a member is in sync. */
 static uint32_t
 slots_in_sync(uint16_t position)
 {
@@ -151,7 +151,7 @@ a_silent_node_leaves_the_in_sync_sets_until_leaders_resync_it(void **state)
 {
 	(void)state;
 	state_set(2, PEER_SUSPECTED);
-	assert_false(next_table()); /* others say so, but it was heard here a moment ago */
+	assert_false(next_table()); /* others suspect it, but this node has just heard it */
 	pass(150);
 	assert_true(next_table());
 	assert_true(slots_in_sync(2) == 0 && slots_in_sync(1) > 0 && vacant() == 0);
@@ -178,7 +178,7 @@ a_leaders_claim_applies_only_to_its_own_slots(void **state)
 	claims_set(&sync_->claims, leader, &claim, 1);
 	assert_true(next_table());
 	assert_in_range(slots_in_sync(replica), before / 2, before - 1);
-	assert_false(next_table()); /* it was said in the epoch before */
+	assert_false(next_table()); /* the claim belongs to the previous epoch */
 }
 
 static void
@@ -227,7 +227,7 @@ a_restarted_node_has_nothing(void **state)
 	record.boot = 2;
 	record.state = PEER_JOINING;
 	members_set(&members, member, &record, now_ns);
-	assert_true(next_table()); /* its former life is over, though the new one is not let in yet */
+	assert_true(next_table()); /* its old process is gone; the new one has not joined yet */
 	assert_int_equal(slots_in_sync(3), 0);
 	record.state = PEER_ALIVE;
 	members_set(&members, member, &record, now_ns);
@@ -260,7 +260,7 @@ suspicion_alone_removes_a_replica_once_in_five_seconds(void **state)
 	assert_int_equal(slots_in_sync(2), 0);
 }
 
-/* Another node, which can do what the first one can. */
+/* Adds a member with the same abilities as the first one. */
 static void
 join(const char *name)
 {
@@ -271,7 +271,7 @@ join(const char *name)
 	count++;
 }
 
-/* Slots with fewer owners in sync than so many. */
+/* The number of slots with fewer than `synced` owners in sync. */
 static uint32_t
 fewer_than(int synced)
 {
@@ -282,7 +282,7 @@ fewer_than(int synced)
 	return slots;
 }
 
-/* Slots with a keeper, and the fewest owners in sync that a slot has. */
+/* Returns the number of slots with a keeper. *fewest is the size of the smallest in-sync set. */
 static uint32_t
 kept(int *fewest)
 {
@@ -300,8 +300,8 @@ kept(int *fewest)
 }
 
 /*
- * Somebody comes while only one owner of many slots has their data. It must not be pushed out by that. A node of an older release knows no place beside
- * the owners.
+ * A node joins while many slots have only one owner with their data. That owner must not be displaced. One member runs
+ * an older release, which has no extra place for a keeper beside the owners.
  */
 static void
 data_stay_when_owners_change(void **state)
@@ -326,7 +326,7 @@ data_stay_when_owners_change(void **state)
 		assert_true(authority.committed.marks->synced[slot] >> 2 == 0);
 }
 
-/* A member lost its marks, and is back. */
+/* A member drops out of all in-sync sets and comes back. */
 static void
 drop_from_sync(uint16_t position)
 {
@@ -338,7 +338,7 @@ drop_from_sync(uint16_t position)
 	pass(10);
 }
 
-/* All leaders say that all others are filled. */
+/* Every leader claims that all other members are resynced. */
 static void
 resync_all(void)
 {
@@ -364,13 +364,16 @@ replication_ends_when_every_first_owner_is_in_sync(void **state)
 	assert_true(authority.committed.copied && authority.committed.ring.replication == 1 && vacant() == 0);
 	assert_false(next_table());
 	resync_all();
-	assert_true(next_table()); /* they lead first: */
+	assert_true(next_table()); /* the first owners take the lead first */
 	assert_true(authority.committed.copied && next_table());
 	assert_true(!authority.committed.copied && authority.committed.ring.replication == 1);
 	assert_false(next_table());
 }
 
-/* A slot has as many complete copies while an owner changes as before. In a few slots two change at once, as all nodes are to own equally many. */
+/*
+ * A slot keeps its number of complete replicas while an owner changes. In a few slots two owners change at once,
+ * because all nodes must own equally many.
+ */
 static void
 no_replica_is_dropped_before_its_successor_is_complete(void **state)
 {
@@ -396,7 +399,7 @@ no_replica_is_dropped_before_its_successor_is_complete(void **state)
 	assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 }
 
-/* A table with one owner a slot is in force. */
+/* Commits a table with one owner per slot. */
 static void
 setup_single(uint16_t nodes)
 {
@@ -406,7 +409,7 @@ setup_single(uint16_t nodes)
 	assert_false(authority.committed.copied || next_table());
 }
 
-/* With one owner a slot there are copies while slots move, and only of these. */
+/* With one owner per slot, only moving slots are replicated, and only while they move. */
 static void
 a_single_copy_moves_before_its_owner_goes(void **state)
 {
@@ -445,7 +448,7 @@ a_lost_single_copy_is_not_waited_for(void **state)
 	assert_false(authority.committed.copied || next_table());
 }
 
-/* Nodes of older releases know no copies of a single owner's slots: there slots move as they always did. */
+/* Older releases cannot replicate a slot with a single owner, so slots move without their data. */
 static void
 a_single_copy_is_not_moved_if_an_older_release_is_a_member(void **state)
 {
@@ -467,7 +470,8 @@ shrinking_to_two_nodes_ends_replication_without_loss(void **state)
 	state_set(1, PEER_LEAVING);
 	assert_true(next_table());
 	assert_true(authority.committed.copied && vacant() == 0);
-	assert_true(ring_is_keeper(authority.committed.marks, 1)); /* nobody else has what it shared with the one that is empty */
+	/* It has the only copy of the slots that it shared with the member that is out of sync. */
+	assert_true(ring_is_keeper(authority.committed.marks, 1));
 	resync_all();
 	assert_true(next_table());
 	assert_true(authority.committed.copied && next_table());
@@ -524,7 +528,7 @@ seven_voters_are_chosen_and_stay_until_they_die(void **state)
 	assert_int_equal(authority.committed.voters[0] & before, before & ~(1ull << dead));
 }
 
-/* Sends the table in force to an authority that has none. Returns whether it was taken. */
+/* Sends a table to an authority that has none. Returns whether it was accepted. */
 static bool
 is_taken(const struct authority_table *table)
 {
@@ -590,7 +594,7 @@ claims_replace_each_other(void **state)
 	assert_int_equal(claims_find(&claims, 3, 7), CLAIM_RESYNCED);
 	assert_int_equal(claims_of(&claims, 9, &list), 1);
 	assert_int_equal(claims.count, 3);
-	for (uint16_t leader = 10; leader < 30; leader++) { /* what finds no room is left out */
+	for (uint16_t leader = 10; leader < 30; leader++) { /* claims that do not fit are dropped */
 		uint16_t many[CLAIMS_OF_ONE_MAX];
 
 		for (uint32_t i = 0; i < CLAIMS_OF_ONE_MAX; i++)

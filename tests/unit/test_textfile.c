@@ -17,7 +17,7 @@ struct saved {
 	size_t text_len;
 };
 
-/* At once, and byte by byte as a slow pipe brings them. */
+/* Decodes the bytes at once, and one by one as from a slow pipe. */
 static void
 expect(const struct saved *saved, bool raw)
 {

@@ -1,4 +1,4 @@
-/* Which requests are timed, and what comes of their stamps. */
+/* Which requests are sampled for timing, and how their timestamps become durations. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

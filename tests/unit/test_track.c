@@ -1,4 +1,7 @@
-/* Clients that cache over RESP: what they are told, and when. Redis 7.0 is the model; differential/test_resp_tracking.py compares. */
+/*
+ * Client-side caching over RESP: which invalidations clients get, and when. Redis 7.0 is the model;
+ *   differential/test_resp_tracking.py compares with it.
+ */
 #include "tests/unit/cacher.h"
 
 #include "serve/track_notice.h"
@@ -48,7 +51,7 @@ expect(struct rig_stream *s, const char *text)
 	assert_string_equal(rig_read(s), text);
 }
 
-/* Of two shards, in whatever order. */
+/* Expects invalidations from two shards, in either order. */
 static void
 expect_both(struct rig_stream *s, const char *one, const char *other)
 {
@@ -241,7 +244,7 @@ clients_that_do_not_read_share_a_quarter_of_the_memory(void **state)
 	assert_int_equal(rig_counter(COUNTER_TRACKING_CLOSED), READERS - rig_blocks[0].region_size / 4 / BYTES);
 }
 
-/* Worker 0 stands still while the ring buffer of another worker's changes overflows. */
+/* Worker 0 stalls while the ring buffer of another worker's changes overflows. */
 static void
 after_lost_changes_keys_are_named_and_bcast_clients_are_closed(void **state)
 {
@@ -293,7 +296,7 @@ lost_redirected_invalidations_close_only_their_receiver(void **state)
 	expect(other, "");
 }
 
-/* More keys than a pass has room for: the reply is composed in parts, between which nothing else may stand. */
+/* With more keys than fit into a pass, the reply is composed in parts. Nothing may be sent between them. */
 static void
 invalidations_are_sent_only_between_replies(void **state)
 {
@@ -359,7 +362,7 @@ invalidations_can_be_redirected_to_another_worker(void **state)
 	expect(s, "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n$-1\r\n");
 }
 
-/* --- what clients cache is true ------------------------------------------------------------------ */
+/* --- client caches match the store --------------------------------------------------------------- */
 
 enum { STEPS = 4000 };
 

@@ -41,7 +41,7 @@ pass(uint32_t ms)
 	fleet_wait(ms * NS_PER_MS);
 }
 
-/* Until all nodes have agreed on whom they tell. */
+/* Waits until all nodes know where to send invalidations. */
 static void
 settle_in(void)
 {
@@ -90,7 +90,7 @@ another_node_reports_changes_of_its_keys(void **state)
 
 	(void)state;
 	snprintf(key, sizeof key, "%s", fleet_key_of(1, 0));
-	snprintf(both, sizeof both, "_\r\n%s", invalidation_of(key)); /* nobody has asked the other node to tell yet */
+	snprintf(both, sizeof both, "_\r\n%s", invalidation_of(key)); /* not subscribed at the other node yet */
 	talk(a, both, "GET %s\r\n", key);
 	settle_in();
 	assert_string_equal(rig_read(a), "");
@@ -207,7 +207,7 @@ the_reply_to_a_forwarded_write_comes_before_its_invalidation(void **state)
 	assert_string_equal(rig_read(a), both);
 }
 
-/* Messages overtake each other. In the second half, nodes are often not heard, and clients forget more than they cache. */
+/* Messages are reordered. In the second half many are lost too, so clients often have to drop their caches. */
 static void
 client_caches_match_the_store(void **state)
 {

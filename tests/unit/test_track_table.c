@@ -45,7 +45,7 @@ all_clients_of_a_key_are_found_once(void **state)
 	track_table_deinit(&table);
 }
 
-/* Every key is either there, or was pushed out and told. */
+/* Every key is either in the table, or was evicted and returned to the caller. */
 static void
 a_full_table_returns_the_entries_that_it_evicts(void **state)
 {

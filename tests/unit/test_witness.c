@@ -1,10 +1,10 @@
-/* Unit tests of lib/cluster: a witness votes and owns nothing, and with it two nodes keep two copies. */
+/* Unit tests of lib/cluster: a witness votes but owns no slots. With one, two nodes can keep two copies. */
 #include "tests/unit/gossip_rig.h"
 
 #include "cluster/authority_state.h"
 #include "seal/seal.h"
 
-/* So many nodes that own slots, and a witness behind them. */
+/* Starts `owners` nodes that own slots, and a witness as the last node. */
 static void
 begin_with(int owners, bool copies)
 {
@@ -33,7 +33,7 @@ position_of(int node)
 	return ring_find_id(cluster_topology(&nodes[0]), nodes[node].self->id);
 }
 
-/* Who votes by the table that a node has in force: bit i for node i. */
+/* The voters in a node's current table: bit i for node i. */
 static unsigned
 voters_of(int node)
 {
@@ -74,7 +74,7 @@ either_node_continues_without_the_other(void **state)
 		for (; ms < 1000 && in_sync(1 - dead) != SLOT_COUNT; ms++)
 			pass(1);
 		assert_in_range(ms, 130, 250);
-		pass(5000); /* its place is kept, or there could be no copies again */
+		pass(5000); /* it stays an owner, or replication could not resume */
 		assert_true(has_lease(1 - dead) && !has_lease(dead));
 		assert_int_equal(in_sync(1 - dead), SLOT_COUNT);
 		assert_int_equal(voters_of(1 - dead), 7);
@@ -83,7 +83,7 @@ either_node_continues_without_the_other(void **state)
 	}
 }
 
-/* It is missed when a node dies, and by nobody before. */
+/* The witness is needed only when a node dies. */
 static void
 nothing_stops_without_the_witness(void **state)
 {
@@ -94,7 +94,7 @@ nothing_stops_without_the_witness(void **state)
 		assert_true(has_lease(0) && has_lease(1));
 	}
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
-	cluster_deinit(&nodes[2]); /* another life of it votes as soon as the others have said so */
+	cluster_deinit(&nodes[2]); /* its new process votes once a table names it */
 	start(2, 999);
 	isolated[2] = false;
 	pass(3000);
@@ -114,7 +114,7 @@ a_witness_never_owns_anything(void **state)
 	pass(2000);
 	assert_int_equal(state_of(0, 2), PEER_LEAVING);
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
-	order(2, CLUSTER_LEAVE); /* two nodes without one keep no copies */
+	order(2, CLUSTER_LEAVE); /* two nodes without a witness do not replicate */
 	pass(3000);
 	assert_true(nodes[2].left);
 	assert_int_equal(state_of(0, 2), PEER_LEFT);
@@ -122,14 +122,14 @@ a_witness_never_owns_anything(void **state)
 	assert_true(ring_is_owner(cluster_topology(&nodes[0]), nodes[1].self->id));
 }
 
-/* Of three one can be spared anyway, and of four voters no more. */
+/* Three voters already tolerate one failure, and four tolerate no more. */
 static void
 a_witness_votes_only_where_that_helps(void **state)
 {
 	(void)state;
 	begin_with(3, true);
 	assert_int_equal(voters_of(0), 7);
-	isolated[1] = true; /* now it does */
+	isolated[1] = true; /* now the witness helps */
 	pass(1500);
 	assert_int_equal(voters_of(0), 1 | 4 | 8);
 	isolated[0] = true;
@@ -140,7 +140,7 @@ a_witness_votes_only_where_that_helps(void **state)
 	assert_int_equal(voters_of(0), 31);
 }
 
-/* To them it is a node that was drained. */
+/* Older releases see the witness as a drained node. */
 static void
 older_releases_give_a_witness_no_slots(void **state)
 {
