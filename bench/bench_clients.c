@@ -1,13 +1,16 @@
 /*
- * bench_clients - so many Redis clients at the same time, each with one request in flight, against one server or several.
+ * bench_clients - many concurrent Redis clients against one or more servers.
  *
- * How: one thread and epoll. Connections are shared out among the servers. Each asks for a key or sets it, and goes on when it has the answer. With --wait a SET
- *   is followed by WAIT 1 in the same segment, and is over when both are answered: that is how Redis says that a replica has the write. With --rate
- *   requests begin at fixed intervals instead, at whichever connection is free.
- * With --pipeline N a connection sends N requests of one kind in one segment, and waits for all their replies.
- * With --memcached the clients speak memcached's text protocol. With --pid the CPU time of that process is reported.
- * All keys are stored first, unless --loaded says that they are there. Values that come back are compared.
- * One line of JSON on stdout.
+ * One thread serves all connections with epoll. The connections are spread evenly over the servers. Each sends a GET or
+ * a SET, and sends its next request when the reply has arrived. All keys are stored first, unless --loaded is given.
+ * Returned values are verified. The result is one line of JSON on stdout.
+ *
+ * With --wait, WAIT 1 follows each SET in the same segment, and the SET is complete when both are answered. This is how
+ *   a Redis client learns that a replica has the write.
+ * With --rate, requests start at fixed intervals, on any idle connection.
+ * With --pipeline N, a connection sends N requests of one kind in one segment and waits for all their replies.
+ * With --memcached, the clients use memcached's text protocol.
+ * With --pid, the CPU time of that process is reported.
  */
 #include <getopt.h>
 #include <netinet/tcp.h>
@@ -26,23 +29,26 @@ enum {
 };
 
 #define WARM_NS (200 * NS_PER_MS)
-#define FIRST_REPLY_TIMEOUT_NS (5 * NS_PER_SEC) /* for a first answer, on a machine that is very busy */
+#define FIRST_REPLY_TIMEOUT_NS (5 * NS_PER_SEC) /* extra wait for the first reply, on a very busy machine */
 
 struct connection {
 	int fd;
 	enum op op;
 	uint32_t keys[PIPELINE_MAX];
-	uint32_t replies; /* that have arrived */
+	uint32_t replies; /* replies received so far */
 	uint64_t sent_ns;
-	uint32_t missing; /* replies until the request is over */
+	uint32_t missing; /* replies still expected */
 	uint32_t len;     /* bytes in reply */
-	char reply[REPLY_SIZE]; /* the beginning of an incomplete one */
+	char reply[REPLY_SIZE]; /* the start of an incomplete reply */
 };
 
-/* A request whose key and value are filled in. With snprintf() the client would be slower than the servers. */
+/*
+ * A preformatted request with room for the key and the value. With snprintf() the client would be slower than the
+ * servers.
+ */
 struct template {
 	char text[REQUEST_SIZE];
-	uint32_t len, key_at, value_at; /* value_at 0: it has no value */
+	uint32_t len, key_at, value_at; /* value_at is 0 if the request has no value */
 };
 
 struct bench {
@@ -130,7 +136,7 @@ is_value(const char *line, uint32_t line_len, const char *ending, uint32_t key)
 	    workload_value_is((const uint8_t *)line + line_len, VALUE_LEN, key);
 }
 
-/* These two judge the reply that begins with a whole line, and return its length, or 0 if it is incomplete. */
+/* These two check a reply whose first line is complete. They return its length, or 0 if it is incomplete. */
 static uint32_t
 check_resp_reply(struct bench *b, const struct connection *c, const char *reply, uint32_t line, uint32_t len)
 {
@@ -181,7 +187,7 @@ check_reply(struct bench *b, const struct connection *c, const char *reply, uint
 	return (b->memcached ? check_memcached_reply : check_resp_reply)(b, c, reply, (uint32_t)(end - reply) + 1, len);
 }
 
-/* Takes what has come. True: the request is over. */
+/* Reads the available replies. Returns true when all replies to the pending requests have arrived. */
 static bool
 receive_replies(struct bench *b, struct connection *c)
 {
@@ -190,7 +196,7 @@ receive_replies(struct bench *b, struct connection *c)
 	uint32_t at = 0, end, len;
 
 	if (got <= 0)
-		node_fail("a server", got ? strerror(errno) : "ended a connection");
+		node_fail("a server", got ? strerror(errno) : "closed a connection");
 	memcpy(input, c->reply, c->len);
 	end = c->len + (uint32_t)got;
 	for (; c->missing > 0 && (len = check_reply(b, c, input + at, end - at)) > 0; at += len) {
@@ -213,7 +219,7 @@ record_latency(struct bench *b, const struct connection *c, uint64_t now_ns)
 	b->answered += b->pipeline;
 }
 
-/* Requests that are due, at connections that are free. */
+/* Sends the requests that are due, on idle connections. */
 static void
 send_due_requests(struct bench *b, uint64_t now_ns)
 {
@@ -263,7 +269,7 @@ reset_results(struct bench *b)
 	b->answered = b->wrong = b->missed = b->refused = b->unconfirmed = 0;
 }
 
-/* --- start and end ---------------------------------------------------------------------------------- */
+/* --- setup and report ------------------------------------------------------------------------------- */
 
 static int
 connect_to(const char *server, uint16_t port)
@@ -273,7 +279,8 @@ connect_to(const char *server, uint16_t port)
 
 	if (inet_pton(AF_INET, server, &to.sin_addr) != 1)
 		node_fail(server, "not an IPv4 address");
-	if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof to) || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on))
+	if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof to) ||
+	    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on))
 		node_fail(server, strerror(errno));
 	return fd;
 }
@@ -296,7 +303,7 @@ open_connections(struct bench *b)
 	}
 }
 
-/* Over a connection of its own, many in flight. */
+/* Stores all keys in pipelined batches, over a separate connection. */
 static void
 store_keys(struct bench *b)
 {
@@ -334,9 +341,10 @@ start_requests(struct bench *b)
 static void
 parse_options(struct bench *b, int argc, char **argv)
 {
-	static const struct option longs[] = { { "connections", 1, 0, 'c' }, { "reads", 1, 0, 'r' }, { "keys", 1, 0, 'k' }, { "seconds", 1, 0, 't' },
-		{ "rate", 1, 0, 'a' }, { "wait", 0, 0, 'w' }, { "loaded", 0, 0, 'l' }, { "pipeline", 1, 0, 'P' },
-		{ "memcached", 0, 0, 'm' }, { "port", 1, 0, 'p' }, { "pid", 1, 0, 'i' }, { 0 } };
+	static const struct option longs[] = { { "connections", 1, 0, 'c' }, { "reads", 1, 0, 'r' },
+		{ "keys", 1, 0, 'k' }, { "seconds", 1, 0, 't' }, { "rate", 1, 0, 'a' }, { "wait", 0, 0, 'w' },
+		{ "loaded", 0, 0, 'l' }, { "pipeline", 1, 0, 'P' }, { "memcached", 0, 0, 'm' }, { "port", 1, 0, 'p' },
+		{ "pid", 1, 0, 'i' }, { 0 } };
 	bool wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -358,7 +366,8 @@ parse_options(struct bench *b, int argc, char **argv)
 	for (; optind < argc && b->server_count < SERVERS_MAX; optind++)
 		b->servers[b->server_count++] = argv[optind];
 	wrong |= b->pipeline == 0 || b->pipeline > PIPELINE_MAX || (b->memcached && b->waits);
-	if (wrong || b->server_count == 0 || b->count == 0 || b->count > CONNECTIONS_MAX || b->reads > 100 || b->keys == 0 || b->seconds <= 0) {
+	if (wrong || b->server_count == 0 || b->count == 0 || b->count > CONNECTIONS_MAX || b->reads > 100 ||
+	    b->keys == 0 || b->seconds <= 0) {
 		fputs("usage: bench_clients [--connections N] [--reads PERCENT] [--keys N] [--seconds S] [--rate N]\n"
 		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded] IP...\n", stderr);
 		exit(2);
@@ -373,7 +382,7 @@ print_times(const char *name, const struct histogram *times)
 	printf("}");
 }
 
-/* Of all threads of a process, in the kernel too. Process 0 is this one. */
+/* Returns the user and kernel CPU time of all threads of a process. Pid 0 means this process. */
 static uint64_t
 cpu_ns(pid_t pid)
 {
@@ -408,9 +417,10 @@ main(int argc, char **argv)
 	run_event_loop(b, begun_ns + (uint64_t)(b->seconds * 1e9));
 	server_ns = cpu_ns(b->pid) - server_ns;
 	client_ns = cpu_ns(0) - client_ns;
-	printf("{\"bench\":\"clients\",\"connections\":%u,\"reads\":%u,\"answered\":%lu,\"ops_per_s\":%.0f,\"wrong\":%lu,\"missed\":%lu,\"refused\":%lu,"
-	    "\"unconfirmed\":%lu", b->count, b->reads, b->answered, (double)b->answered * 1e9 / (double)(node_now_ns() - begun_ns), b->wrong, b->missed,
-	    b->refused, b->unconfirmed);
+	printf("{\"bench\":\"clients\",\"connections\":%u,\"reads\":%u,\"answered\":%lu,\"ops_per_s\":%.0f,"
+	    "\"wrong\":%lu,\"missed\":%lu,\"refused\":%lu,\"unconfirmed\":%lu",
+	    b->count, b->reads, b->answered, (double)b->answered * 1e9 / (double)(node_now_ns() - begun_ns), b->wrong,
+	    b->missed, b->refused, b->unconfirmed);
 	if (b->pid != 0)
 		printf(",\"server_cpu_ns\":%lu,\"client_cpu_ns\":%lu", server_ns, client_ns);
 	print_times("get", &b->gets);

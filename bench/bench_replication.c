@@ -1,12 +1,16 @@
 /*
- * bench_replication - what a SET and a GET cost all nodes of a cluster together, where several of them keep each key.
+ * bench_replication - the cost of a SET and of a GET, summed over all nodes of a replicated cluster.
  *
- * How: one thread with a kernel UDP socket, which sleeps while it waits, speaks the native protocol to one node, with a closed window of
- *   single-operation frames. All keys are led by this node, so nobody forwards anything: what the others do is to keep copies. SETs and GETs and the
- *   windows take turns. Around every turn the counters of all nodes are read: TSC cycles of rounds of their workers and control cores that found
- *   work, and what their processes had of the CPUs, the kernel's part and idle rounds included. What they spend when nobody asks anything is
- *   measured first in each turn, and left out: a slow client would pay for more heartbeats and leases than a fast one.
- * One line of JSON an operation and window on stdout.
+ * One thread sends single-operation frames of the native protocol to one node, in a closed loop with a fixed window. It
+ * uses a kernel UDP socket and sleeps while it waits. That node leads all keys, so nothing is forwarded and the other
+ * nodes only act as replicas. Each combination of operation and window is measured in turn.
+ *
+ * Two figures of every node are read before and after each turn: the TSC cycles of the rounds in which its workers and
+ * control core found work, and the CPU time of its process, including kernel time and idle rounds. The cost of an
+ * idle cluster is measured first in each turn and subtracted. Otherwise a slow client would be charged for more
+ * heartbeats and leases than a fast one.
+ *
+ * The result is one line of JSON per operation and window on stdout.
  */
 #include <getopt.h>
 
@@ -29,17 +33,17 @@ struct usage {
 
 struct outcome {
 	struct node_load load;
-	double cycles[TURNS_MAX], cpu_ns[TURNS_MAX]; /* of an operation */
+	double cycles[TURNS_MAX], cpu_ns[TURNS_MAX]; /* per operation */
 	uint32_t turns;
 };
 
 struct bench {
 	uint32_t node_count, turns;
 	double seconds;
-	const char *op; /* only this one */
-	uint32_t window; /* only this one; 0: all */
-	struct usage idle; /* of a nanosecond */
-	struct node_client nodes[NODES_MAX]; /* the first one is asked */
+	const char *op; /* measure only this operation; NULL for all */
+	uint32_t window; /* measure only this window; 0 for all */
+	struct usage idle; /* usage of the idle cluster per nanosecond */
+	struct node_client nodes[NODES_MAX]; /* the first one receives the requests */
 	long pids[NODES_MAX];
 	uint32_t keys[KEYS];
 	struct outcome outcomes[WINDOWS][OPS];
@@ -57,14 +61,13 @@ read_usage(struct bench *b)
 
 		node_figures(&b->nodes[i], figure_names, FIGURES, figures);
 		if (!schedstat_read(&times, b->pids[i], ""))
-			node_fail("threads of a node", "the kernel tells nothing of them");
+			node_fail("threads of a node", "the kernel has no scheduler statistics for them");
 		sum.cycles += (double)(figures[WORKERS] + figures[CORE]);
 		sum.cpu_ns += (double)times.run_ns;
 	}
 	return sum;
 }
 
-/* What was spent since then. */
 static struct usage
 usage_since(struct bench *b, const struct usage *before)
 {
@@ -93,7 +96,7 @@ measure_turn(struct bench *b, struct outcome *outcome)
 	usage = usage_since(b, &before);
 	answered = outcome->load.answered - answered;
 	if (answered == 0)
-		node_fail(op_name(outcome->load.op), "none was answered");
+		node_fail(op_name(outcome->load.op), "no request was answered");
 	outcome->cycles[outcome->turns] = (usage.cycles - b->idle.cycles * usage.at_ns) / (double)answered;
 	outcome->cpu_ns[outcome->turns++] = (usage.cpu_ns - b->idle.cpu_ns * usage.at_ns) / (double)answered;
 }
@@ -101,10 +104,10 @@ measure_turn(struct bench *b, struct outcome *outcome)
 static bool
 is_selected(const struct bench *b, const struct outcome *outcome)
 {
-	return (!b->op || strcmp(b->op, op_name(outcome->load.op)) == 0) && (b->window == 0 || b->window == outcome->load.window);
+	return (!b->op || strcmp(b->op, op_name(outcome->load.op)) == 0) &&
+	    (b->window == 0 || b->window == outcome->load.window);
 }
 
-/* Nothing was measured yet. */
 static void
 reset_outcomes(struct bench *b)
 {
@@ -113,7 +116,9 @@ reset_outcomes(struct bench *b)
 		for (int o = 0; o < OPS; o++) {
 			struct node_load *load = &b->outcomes[w][o].load;
 
-			*load = (struct node_load){ .op = ops[o], .window = windows[w], .keys = b->keys, .key_count = KEYS, .prng = &b->prng };
+			*load = (struct node_load){
+				.op = ops[o], .window = windows[w], .keys = b->keys, .key_count = KEYS, .prng = &b->prng
+			};
 			histogram_init(&load->times);
 		}
 }
@@ -147,9 +152,10 @@ median(double *values, uint32_t count)
 static void
 print_report(struct outcome *o)
 {
-	printf("{\"bench\":\"copies\",\"op\":\"%s\",\"window\":%u,\"answered\":%lu,\"lost\":%lu,\"ops_per_s\":%.0f,\"busy_cycles\":%.0f,"
-	    "\"cpu_ns\":%.0f,", op_name(o->load.op), o->load.window, o->load.answered, o->load.lost, (double)o->load.answered / o->load.seconds,
-	    median(o->cycles, o->turns), median(o->cpu_ns, o->turns));
+	printf("{\"bench\":\"copies\",\"op\":\"%s\",\"window\":%u,\"answered\":%lu,\"lost\":%lu,\"ops_per_s\":%.0f,"
+	    "\"busy_cycles\":%.0f,\"cpu_ns\":%.0f,",
+	    op_name(o->load.op), o->load.window, o->load.answered, o->load.lost,
+	    (double)o->load.answered / o->load.seconds, median(o->cycles, o->turns), median(o->cpu_ns, o->turns));
 	report_latencies(&o->load.times);
 	printf("}\n");
 }
@@ -160,7 +166,7 @@ add_node(struct bench *b, char *text)
 	char *pid = strchr(text, ',');
 
 	if (!pid || b->node_count == NODES_MAX)
-		node_fail(text, "not IP,PID, or one too many");
+		node_fail(text, "not IP,PID, or too many nodes");
 	*pid++ = '\0';
 	node_open(&b->nodes[b->node_count], text, 7411, prng_next(&b->prng) | 1);
 	b->nodes[b->node_count].sleeps = true;
@@ -170,8 +176,8 @@ add_node(struct bench *b, char *text)
 static void
 parse_options(struct bench *b, int argc, char **argv)
 {
-	static const struct option longs[] = { { "seconds", 1, 0, 't' }, { "turns", 1, 0, 'n' }, { "op", 1, 0, 'o' }, { "window", 1, 0, 'w' },
-		{ 0 } };
+	static const struct option longs[] = { { "seconds", 1, 0, 't' }, { "turns", 1, 0, 'n' }, { "op", 1, 0, 'o' },
+		{ "window", 1, 0, 'w' }, { 0 } };
 	bool wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -186,7 +192,9 @@ parse_options(struct bench *b, int argc, char **argv)
 	for (; optind < argc; optind++)
 		add_node(b, argv[optind]);
 	if (wrong || b->node_count == 0 || b->seconds <= 0 || b->turns == 0 || b->turns > TURNS_MAX) {
-		fputs("usage: bench_replication [--seconds S] [--turns N] [--op get|set] [--window 1|16|128] IP,PID...\nThe first node is asked; these are all nodes of its cluster.\n", stderr);
+		fputs("usage: bench_replication [--seconds S] [--turns N] [--op get|set] "
+		    "[--window 1|16|128] IP,PID...\n"
+		    "List all nodes of the cluster. The first one receives the requests.\n", stderr);
 		exit(2);
 	}
 }
@@ -201,7 +209,7 @@ main(int argc, char **argv)
 	parse_options(b, argc, argv);
 	store_keys(b);
 	for (uint32_t t = 0; t <= b->turns; t++) {
-		if (t <= 1) /* the first one warms up */
+		if (t <= 1) /* turn 0 is a warm-up, so discard its results */
 			reset_outcomes(b);
 		measure_idle(b);
 		for (uint32_t w = 0; w < WINDOWS; w++)

@@ -1,4 +1,7 @@
-"""Two builds in one run: `--beside BUILD` measures another commit's programs by turns with these, on the same machine in the same mood."""
+"""Compares two builds in one run.
+
+`--beside BUILD` alternates between this build and another commit's, so both meet the same machine conditions.
+"""
 from __future__ import annotations
 
 import os
@@ -7,34 +10,38 @@ from collections.abc import Callable, Sequence
 
 from harness import BUILD, BenchError, median, table
 
-NOISE = 1.1  # what a median of nine turns may differ by from the next such median, on a shared machine
+NOISE = 1.1  # the factor by which two medians of nine turns may differ on a shared machine
 
 
 def builds(args: Namespace) -> list[str]:
-    """Folders of the builds to measure: ours, and the one that the user named."""
+    """Returns the folders of the builds to measure: this one, and the one named by --beside."""
     if not args.beside:
         return [BUILD]
     other = os.path.abspath(args.beside)
     if os.path.realpath(other) == os.path.realpath(BUILD):
-        raise BenchError(f"--beside {args.beside} is the build that is measured anyway: name that of another commit")
+        raise BenchError(f"--beside {args.beside} is the current build: name the build of another commit")
     return [BUILD, other]
 
 
 def in_turn(names: Sequence[str], turn: int) -> list[str]:
-    """Each is first as often as the others: what the machine does meanwhile has no favourite."""
+    """Rotates the order for each turn, so that drift of the machine favours no name."""
     first = turn % len(names)
     return [*names[first:], *names[:first]]
 
 
-def compare(what: str, other: str, cycles: dict[str, tuple[list[float], list[float]]], judge: Callable[..., None]) -> dict[str, float]:
-    """`cycles` has two lists for each load, ours and the other build's, with a value for each turn. Prints both medians, and judges the
-    median of the turns' ratios. On a busy machine the lowest values say more: other programs' time slices are in all the others."""
+def compare(what: str, other: str, cycles: dict[str, tuple[list[float], list[float]]],
+            judge: Callable[..., None]) -> dict[str, float]:
+    """Prints the medians of both builds, and judges the median of the per-turn ratios.
+
+    `cycles` maps each load to two lists, this build's and the other's, with one value per turn. On a busy machine the
+    minima are more reliable, because all other values include time slices of other programs.
+    """
     by_turn = {load: [a / b for a, b in zip(ours, theirs)] for load, (ours, theirs) in cycles.items()}
     ratios = {load: median(each) for load, each in by_turn.items()}
-    table([[f"{what}, medians", "this build", other, "ratio", "in single turns", "of the lowest"]] +
+    table([[f"{what}, medians", "this build", other, "ratio", "range of turns", "ratio of minima"]] +
           [[load, f"{median(ours):.0f}", f"{median(theirs):.0f}", f"{ratios[load]:.2f}",
             f"{min(by_turn[load]):.2f}..{max(by_turn[load]):.2f}", f"{min(ours) / min(theirs):.2f}"]
            for load, (ours, theirs) in cycles.items()])
     for load, ratio in ratios.items():
-        judge(f"{load}: cycles with this build, of those with {other}", ratio, NOISE)
+        judge(f"{load}: cycles with this build, relative to {other}", ratio, NOISE)
     return ratios

@@ -1,4 +1,7 @@
-"""Clients of all nodes at the same time, beside Redis with a replica; each consistency level; how soon a node that was away is complete."""
+"""bench/run clients: a cluster under many clients, compared with Redis and a replica.
+
+It also measures each consistency level, and how soon a node is in sync again after an outage.
+"""
 from __future__ import annotations
 
 import contextlib
@@ -22,20 +25,20 @@ import cluster  # noqa: E402
 import rack  # noqa: E402
 
 NODES = 3
-SETTINGS = {"cluster.lease_time": "100ms", "memory": "256M"}  # as they are by default; the lab has others
+SETTINGS = {"cluster.lease_time": "100ms", "memory": "256M"}  # the defaults, which the lab overrides
 COUNTS = (1, 10, 100, 1000)  # clients, each with one request in flight
-MIXES = (95, 50)             # of 100 requests so many read
+MIXES = (95, 50)             # percentages of reads
 TURNS = 3
 LEVELS = ("one", "quorum", "all")
 OUTAGES_S = [int(seconds) for seconds in os.environ.get("BENCH_AWAY_SECONDS", "1 10 60").split()]
-RATE = 2000                  # requests a second meanwhile, half of them writes
+RATE = 2000                  # requests per second during an outage, half of them writes
 RESYNC_TIMEOUT_S = 60
 
 Judge = Callable[..., None]
 
 
 class Servers:
-    """Where clients connect to, and the processes whose CPU time they cost."""
+    """The addresses that clients connect to, and the server processes whose CPU time is measured."""
 
     def __init__(self, name: str, lab: rack.Lab, addresses: list[str], pids: list[int],
                  options: tuple[str, ...] = ()) -> None:
@@ -54,7 +57,8 @@ class Servers:
 
     def run(self, seconds: float, reads: int, count: int) -> dict[str, Any]:
         before = self.cpu_s()
-        command = self.command("--seconds", seconds, "--reads", reads, "--connections", count, *(["--loaded"] if self.loaded else []))
+        command = self.command("--seconds", seconds, "--reads", reads, "--connections", count,
+                               *(["--loaded"] if self.loaded else []))
         run, = run_json(command, env=self.lab.env)
         if self.loaded:
             run["server_us_per_op"] = (self.cpu_s() - before) * 1e6 / run["answered"]
@@ -74,13 +78,14 @@ def slipring(copies: int, **settings: str) -> Iterator[Servers]:
 
 
 def redis_start(lab: rack.Lab, node: str, *options: str) -> tuple[subprocess.Popen[str], int]:
-    """redis-server on the cable of a node's place: its process here, and its pid in there."""
+    """Starts redis-server in a node's namespace. Returns the wrapper process and the pid of the server."""
     lab("in", node, "ip", "addr", "add", f"{lab.address(node)}/24", "dev", "e0")
-    process = start([rack.LAB, "in", node, "redis-server", "--bind", lab.address(node), "--protected-mode", "no", "--save", "",
-                     "--appendonly", "no", "--repl-diskless-sync-delay", "0", *options], "/dev/null", env=lab.env)
+    process = start([rack.LAB, "in", node, "redis-server", "--bind", lab.address(node), "--protected-mode", "no",
+                     "--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0", *options], "/dev/null", env=lab.env)
 
     def pid() -> int | None:
-        pids = subprocess.run(["ip", "netns", "pids", f"{lab.name}-{node}"], text=True, capture_output=True).stdout.split()
+        pids = subprocess.run(["ip", "netns", "pids", f"{lab.name}-{node}"], text=True,
+                              capture_output=True).stdout.split()
         return next((int(each) for each in pids if process_name(each) == "redis-server"), None)
     wait_for(pid, 10, "redis-server")
     return process, pid() or 0
@@ -94,10 +99,10 @@ def process_name(pid: str) -> str:
 
 @contextlib.contextmanager
 def redis(_: int) -> Iterator[Servers]:
-    """One that clients use, and its replica. With WAIT 1 a write is over when the replica has it."""
+    """Starts a Redis master and its replica. With WAIT 1 a write completes when the replica has it."""
     lab = rack.Lab(f"t{os.getpid()}redis")
     processes: list[subprocess.Popen[str]] = []
-    folder = tempfile.TemporaryDirectory()  # the replica gets the first copy as a file
+    folder = tempfile.TemporaryDirectory()  # the replica receives its first snapshot as a file
     try:
         lab("up", "--empty", 2)
         first, first_pid = redis_start(lab, "n1", "--dir", folder.name)
@@ -115,7 +120,8 @@ def redis(_: int) -> Iterator[Servers]:
 
 
 SERVERS: dict[str, tuple[Callable[[int], contextlib.AbstractContextManager[Servers]], int]] = {
-    "slipring, 2 copies": (slipring, 2), "slipring, 3 copies": (slipring, 3), "redis 7.0, a replica, WAIT 1": (redis, 2)}
+    "slipring, 2 copies": (slipring, 2), "slipring, 3 copies": (slipring, 3),
+    "redis 7.0, a replica, WAIT 1": (redis, 2)}
 
 
 # --- many clients -----------------------------------------------------------------
@@ -134,12 +140,14 @@ def loads(args: Namespace) -> list[dict[str, Any]]:
 
 def show_loads(runs: list[dict[str, Any]]) -> None:
     for reads in MIXES:
-        rows = [[f"{reads} % reads, clients", "server", "operations/s", "GET p50 us", "p99", "SET p50 us", "p99", "servers' CPU us each",
-                 "refused", "wrong"]]
+        rows = [[f"{reads} % reads, clients", "server", "operations/s", "GET p50 us", "p99", "SET p50 us", "p99",
+                 "server CPU us/op", "refused", "wrong"]]
         for count in COUNTS:
             for server in SERVERS:
-                same = [run for run in runs if (run["reads"], run["connections"], run["server"]) == (reads, count, server)]
-                times = [f"{median([run[op]['latency_us'][p] for run in same]):.0f}" for op in ("get", "set") for p in ("p50", "p99")]
+                same = [run for run in runs
+                        if (run["reads"], run["connections"], run["server"]) == (reads, count, server)]
+                times = [f"{median([run[op]['latency_us'][p] for run in same]):.0f}" for op in ("get", "set")
+                         for p in ("p50", "p99")]
                 refused = sum(run["refused"] + run["unconfirmed"] for run in same)
                 wrong = sum(run["wrong"] + run["missed"] for run in same)
                 rows.append([str(count), server, f"{median([run['ops_per_s'] for run in same]):.0f}", *times,
@@ -150,7 +158,7 @@ def show_loads(runs: list[dict[str, Any]]) -> None:
 # --- consistency levels --------------------------------------------------------------
 
 def levels(args: Namespace) -> list[dict[str, Any]]:
-    """The same clients of clusters that differ in nothing but their levels."""
+    """Runs the same load against clusters that differ only in their consistency level."""
     runs: list[dict[str, Any]] = []
     for turn in range(min(args.repeat, TURNS)):
         for level in in_turn(list(LEVELS), turn):
@@ -169,7 +177,7 @@ def show_levels(runs: list[dict[str, Any]]) -> None:
     table(rows)
 
 
-# --- a node that was away -----------------------------------------------------------
+# --- resync after an outage ---------------------------------------------------------
 
 def is_fully_replicated(lab: cluster.Cluster) -> bool:
     copies = lab.status("n1")["copies"]
@@ -177,13 +185,14 @@ def is_fully_replicated(lab: cluster.Cluster) -> bool:
 
 
 def measure_resyncs() -> list[dict[str, Any]]:
-    """A node is stopped for a while, as clients of the others go on. How long does it lack something after that?"""
+    """Pauses a node while clients use the others, and measures how long it then takes to resync."""
     runs: list[dict[str, Any]] = []
     with slipring(NODES) as servers:
         lab, pid = servers.lab, servers.pids[-1]
         assert isinstance(lab, cluster.Cluster)
         servers.addresses = servers.addresses[:-1]
-        clients = start(servers.command("--connections", 20, "--rate", RATE, "--seconds", 600), "/dev/null", env=lab.env)
+        clients = start(servers.command("--connections", 20, "--rate", RATE, "--seconds", 600), "/dev/null",
+                        env=lab.env)
         time.sleep(2)
         for seconds in OUTAGES_S:
             os.kill(pid, signal.SIGSTOP)
@@ -191,16 +200,16 @@ def measure_resyncs() -> list[dict[str, Any]]:
             missed = lab.status("n1")["copies"]["slots_short"]
             os.kill(pid, signal.SIGCONT)
             begun = time.monotonic()
-            rack.wait_for(lambda: is_fully_replicated(lab), RESYNC_TIMEOUT_S, "a node that has all its copies again")
+            rack.wait_for(lambda: is_fully_replicated(lab), RESYNC_TIMEOUT_S, "the end of the resync")
             runs.append({"away_s": seconds, "slots_missed": missed, "in_sync_ms": (time.monotonic() - begun) * 1000})
             rack.wait_for(lab.settled, RESYNC_TIMEOUT_S, "one cluster")
-            time.sleep(6)  # a node that falls silent again at once keeps its marks for five seconds
+            time.sleep(6)  # a node that fails again at once stays in the in-sync set for five seconds
         end(clients)
     return runs
 
 
 def show_resyncs(runs: list[dict[str, Any]]) -> None:
-    table([[f"a node was away, {RATE} requests a second, half of them writes", "slots that it missed", "in sync again after, ms"]] +
+    table([[f"node outage, {RATE} requests/s, 50 % writes", "under-replicated slots", "resync, ms"]] +
           [[f"{run['away_s']} s", str(run["slots_missed"]), f"{run['in_sync_ms']:.0f}"] for run in runs])
 
 
@@ -208,9 +217,11 @@ def part_clients(args: Namespace, judge: Judge) -> dict[str, Any]:
     runs = loads(args)
     show_loads(runs)
     for reads in MIXES:
-        rates = [median([run["ops_per_s"] for run in runs if (run["reads"], run["connections"], run["server"]) == (reads, 100, server)])
+        rates = [median([run["ops_per_s"] for run in runs
+                         if (run["reads"], run["connections"], run["server"]) == (reads, 100, server)])
                  for server in ("slipring, 2 copies", "redis 7.0, a replica, WAIT 1")]
-        judge(f"operations a second of 100 clients, {reads} % reads, of Redis' with as many copies", rates[0] / rates[1], 1, at_least=True)
+        judge(f"operations/s of 100 clients, {reads} % reads, relative to Redis with one replica",
+              rates[0] / rates[1], 1, at_least=True)
     by_level = levels(args)
     show_levels(by_level)
     away = measure_resyncs()

@@ -90,7 +90,7 @@ def own_threads(threads: dict[str, Thread], pids: Collection[int], cpus: set[int
 
 def sample(own: list[str], cpus: set[int]) -> Sample:
     own_s = sum(map(run_seconds, own))
-    if os.sched_getaffinity(0) <= cpus:  # there is no CPU apart for us and the clients, so their time is expected
+    if os.sched_getaffinity(0) <= cpus:  # we and the clients have no separate CPU, so our time is expected
         usages = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
         own_s += sum(usage.ru_utime + usage.ru_stime for usage in usages)
     names = {f"cpu{cpu}" for cpu in cpus}

@@ -14,7 +14,7 @@ START_MS_MAX = 200
 IDLE_S = 10            # times --seconds
 WRITTEN_BYTES = 130e6  # for each size of value, times --seconds: twice the budget
 LOADS = ((200, 16), (2000, 16), (100_000, 1))  # bytes of a value, and commands in a pipeline
-CLIENTS = 50           # of each node
+CLIENTS = 50           # per node
 SETUPS = {"single node": (1, 1), "single node, 2 workers": (1, 2), "three nodes, three copies": (3, 1)}
 
 

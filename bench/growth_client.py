@@ -1,7 +1,9 @@
-"""What `bench/run growth` runs beside a node: operations at 1, 10 and 100 times a usual size, and the CPU time of each; lines of JSON.
+"""The client of `bench/run growth`: runs operations at 1, 10 and 100 times a typical size.
+
+It prints the CPU time of each as a line of JSON.
 
 usage: growth_client.py keys|python HOST PID, or walks HOST PID SOCKET, or slots HOST PID PORT
-PID is the node's process, SOCKET leads to its control plane, PORT is that of RESP.
+PID is the node's process, SOCKET its control socket, and PORT its RESP port.
 """
 from __future__ import annotations
 
@@ -16,8 +18,9 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 FACTORS = (1, 10, 100)
-KEYS_PER_COMMAND, PIPELINE, STORED, LEFT = 100, 1000, 5000, 1000  # the usual sizes; LEFT: keys in a cache that was once larger
-TIMEOUT_S = 30  # seconds without a byte: the node stands still
+# Typical sizes. LEFT is the number of keys that remain in a cache that was once larger.
+KEYS_PER_COMMAND, PIPELINE, STORED, LEFT = 100, 1000, 5000, 1000
+TIMEOUT_S = 30  # a node that makes no progress for this long has stalled
 
 
 def key(number: int) -> bytes:
@@ -33,11 +36,11 @@ class Connection:
     def line(self) -> bytes:
         line = self.file.readline()
         if not line.endswith(b"\r\n"):
-            raise ConnectionError("the node ended the connection")
+            raise ConnectionError("the node closed the connection")
         return line[:-2]
 
     def reply(self) -> Any:
-        """A reply of RESP."""
+        """Reads one RESP reply."""
         line = self.line()
         kind, rest = line[:1], line[1:]
         if kind == b"-":
@@ -58,7 +61,7 @@ def command(*words: bytes) -> bytes:
 
 
 def in_batches(connection: Connection, commands: Iterable[bytes], each: int = 500) -> None:
-    """Sends them and reads their replies, so many at a time."""
+    """Sends the commands and reads their replies, in pipelines of `each` commands."""
     waiting: list[bytes] = []
     for one in commands:
         waiting.append(one)
@@ -78,10 +81,10 @@ def store(connection: Connection, count: int, *options: bytes) -> None:
     in_batches(connection, (command(b"SET", key(i), b"v" * 20, *options) for i in range(count)))
 
 
-# --- the clock ---------------------------------------------------------------------
+# --- timing ------------------------------------------------------------------------
 
 def cpu_ns(pid: str) -> int:
-    """Of all threads of the node, and of this process: waiting for a busy machine is not in it."""
+    """Returns the CPU time of the node's threads and of this process. Time spent waiting for a CPU is excluded."""
     total = time.process_time_ns()
     for thread in os.listdir(f"/proc/{pid}/task"):
         with open(f"/proc/{pid}/task/{thread}/schedstat", encoding="ascii") as file:
@@ -90,7 +93,7 @@ def cpu_ns(pid: str) -> int:
 
 
 def measure(operation: str, size: int, pid: str, work: Callable[[], Any], repeat: int = 1) -> None:
-    """The cheapest of `repeat` runs; what the node refuses is a result, too."""
+    """Prints the cheapest of `repeat` runs. An error from the node is reported as a result."""
     costs, times, problem = [], [], ""
     for _ in range(repeat):
         cpu, clock = cpu_ns(pid), time.monotonic()
@@ -105,16 +108,16 @@ def measure(operation: str, size: int, pid: str, work: Callable[[], Any], repeat
                       "wall_ms": min(times, default=None)}), flush=True)
 
 
-# --- many keys in one command, and many commands in one go ----------------------------
+# --- many keys in one command, and many commands in a pipeline ----------------------------
 
 def write_first(host: str, count: int) -> None:
-    """Writes a whole pipeline, and only then reads. A node may stop reading while its replies are not taken, so this notices."""
+    """Writes a whole pipeline before reading. Detects a node that stops reading while its replies are unread."""
     connection = Connection(host)
     data, sent = memoryview(b"".join(command(b"GET", key(i % STORED)) for i in range(count))), 0
     connection.socket.setblocking(False)
     while sent < len(data):
         if not select.select([], [connection.socket], [], TIMEOUT_S)[1]:
-            raise RuntimeError(f"the node took {sent} of {len(data)} bytes, and no more for {TIMEOUT_S} s")
+            raise RuntimeError(f"the node accepted {sent} of {len(data)} bytes, and no more for {TIMEOUT_S} s")
         sent += connection.socket.send(data[sent:sent + (1 << 20)])
     connection.socket.settimeout(TIMEOUT_S)
     for _ in range(count):
@@ -143,7 +146,8 @@ def many_keys(host: str, pid: str) -> None:
         measure("MGET", len(keys), pid, lambda: connection.ask(b"MGET", *keys), 5)
         measure("memcached get", len(keys), pid, lambda: memcached_get(host, keys), 5)
     for factor in FACTORS:
-        measure("pipeline, written before it is read", PIPELINE * factor, pid, lambda: write_first(host, PIPELINE * factor), 3)
+        measure("pipeline, written before it is read", PIPELINE * factor, pid,
+                lambda: write_first(host, PIPELINE * factor), 3)
     for factor in FACTORS:
         keys = [key(i) for i in range(KEYS_PER_COMMAND * factor)]
         measure("DEL", len(keys), pid, lambda: connection.ask(b"DEL", *keys))
@@ -174,19 +178,19 @@ def used_memory(connection: Connection) -> int:
 
 
 def flush(connection: Connection, before: int) -> None:
-    """Until nine tenths of the memory that items took are free again; the rest is the allocator's."""
+    """Flushes, and waits until 90 % of the items' memory is free. The allocator may keep the rest."""
     full = used_memory(connection)
     connection.ask(b"FLUSHALL")
     end = time.monotonic() + TIMEOUT_S
     while (used := used_memory(connection)) - before > (full - before) / 10 + (1 << 20):
         if time.monotonic() > end:
-            raise RuntimeError(f"{used} bytes are used {TIMEOUT_S} s after the flush of {full}, and {before} were at first")
+            raise RuntimeError(f"{used} of {full} bytes still used {TIMEOUT_S} s after the flush; {before} when empty")
         time.sleep(0.005)
 
 
 def expire(control: str) -> None:
-    body = subprocess.run(["curl", "-s", "-m", str(TIMEOUT_S), "-X", "POST", "--unix-socket", control, "http://n1/v1/cache/expire"],
-                          text=True, capture_output=True, check=False).stdout
+    body = subprocess.run(["curl", "-s", "-m", str(TIMEOUT_S), "-X", "POST", "--unix-socket", control,
+                           "http://n1/v1/cache/expire"], text=True, capture_output=True, check=False).stdout
     if '"items"' not in body:
         raise RuntimeError(body or "no answer")
 

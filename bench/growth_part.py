@@ -1,4 +1,4 @@
-"""Operations whose cost must grow as their work does: each at 1, 10 and 100 times a usual size."""
+"""bench/run growth: checks that the cost of an operation is linear in its size, at 1, 10 and 100 times."""
 from __future__ import annotations
 
 import socket
@@ -12,9 +12,9 @@ from places import Lab
 
 CLIENT = ["/usr/bin/python3", "-B", f"{ROOT}/bench/growth_client.py"]
 SETTINGS = ("idle=adaptive", "idle_polls=100", "memory=512M", "items_max=1200000", "expected_item_size=64")
-GROWTH_MAX = 2  # of a key's cost at 100 times the usual size, of that at 10 times
+GROWTH_MAX = 2  # cost per key at 100 times the typical size, relative to that at 10 times
 LIMIT = 400     # seconds for each part
-NODES = 16      # of the cluster that CLUSTER SLOTS tells
+NODES = 16      # size of the cluster that CLUSTER SLOTS describes
 
 
 def in_lab() -> list[dict[str, Any]]:
@@ -35,12 +35,12 @@ def free_port() -> int:
 
 
 def cluster_slots() -> list[dict[str, Any]]:
-    """A cluster in one process, on loopback."""
+    """Measures CLUSTER SLOTS against a cluster that runs in one process, on loopback."""
     port = free_port()
     node = start([program("tests/tools/loopback_node"), "--nodes", NODES, "--resp", port], "/dev/null", limit=LIMIT)
     try:
         time.sleep(1)
-        child = int(read(f"/proc/{node.pid}/task/{node.pid}/children"))  # start() puts `timeout` before it
+        child = int(read(f"/proc/{node.pid}/task/{node.pid}/children"))  # start() wraps it in `timeout`
         runs: list[dict[str, Any]] = run_json([*CLIENT, "slots", "127.0.0.1", child, port], limit=LIMIT)
         return runs
     finally:
@@ -49,7 +49,7 @@ def cluster_slots() -> list[dict[str, Any]]:
 
 def part_growth(_: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
     runs = in_lab() + cluster_slots()
-    rows = [["CPU time of node and client, ms", "usual size", "1 time", "10 times", "100 times", "by the clock", "growth a piece"]]
+    rows = [["CPU time of node and client, ms", "typical size", "1x", "10x", "100x", "wall time", "growth per key"]]
     growth: dict[str, float] = {}
     for operation in dict.fromkeys(r["operation"] for r in runs):
         same = [r for r in runs if r["operation"] == operation]
@@ -64,5 +64,5 @@ def part_growth(_: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
             print(f"  {run['operation']}, {run['size']}: {run['problem']}")
     if growth:
         worst = max(growth, key=lambda operation: growth[operation])
-        judge(f"{worst}, which grows most: cost of each at 100 times the size, of that at 10 times", growth[worst], GROWTH_MAX)
+        judge(f"{worst} grows most: cost per key at 100x, relative to 10x", growth[worst], GROWTH_MAX)
     return {"runs": runs, "growth": growth}

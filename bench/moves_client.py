@@ -1,6 +1,7 @@
-"""One Redis client that reads keys one after the other: moves_client.py HOST KEYS SECONDS.
+"""A Redis client that reads random keys, one at a time: moves_client.py HOST KEYS SECONDS.
 
-It prints for each read when it began, in seconds of the clock, and how long it took, in microseconds."""
+For each read it prints the start (Unix time in seconds) and the latency (microseconds).
+"""
 from __future__ import annotations
 
 import json

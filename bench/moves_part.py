@@ -1,4 +1,4 @@
-"""Slots that go to another node: how fast it is filled, what other clients notice, and upgrades of all nodes under load."""
+"""bench/run moves: resync speed of a joining node, read latency meanwhile, and rolling upgrades under load."""
 from __future__ import annotations
 
 import json
@@ -18,7 +18,7 @@ import cluster  # noqa: E402
 import rack  # noqa: E402
 
 NODES, VALUE = 3, 1000  # a fourth node joins
-KEYS = int(os.environ.get("BENCH_MOVES_KEYS", 100000))  # with 1600000 and three copies it gets a gigabyte
+KEYS = int(os.environ.get("BENCH_MOVES_KEYS", 100000))  # with 1600000 and three copies, n4 receives 1 GB
 UPGRADES = 20
 SETTINGS = {"memory": f"{max(512, KEYS * 3 // 2000)}M", "expected_item_size": "1024"}
 CLIENT = ["/usr/bin/python3", "-B", f"{ROOT}/bench/moves_client.py"]
@@ -27,7 +27,7 @@ Judge = Callable[..., None]
 
 
 def in_lab(lab: cluster.Cluster, *command: Any) -> subprocess.Popen[str]:
-    """A client's program in the lab."""
+    """Starts a command in the lab's client namespace."""
     return subprocess.Popen([f"{ROOT}/scripts/lab", "exec", *map(str, command)], env=lab.env, text=True,
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
@@ -43,17 +43,17 @@ def benchmark(lab: cluster.Cluster, node: str, *options: Any) -> subprocess.Pope
 
 
 def resync_totals(lab: cluster.Cluster) -> tuple[float, float]:
-    """MB that others have sent to n4, and how long it took until it had all of them, as the logs tell."""
+    """Returns the megabytes that the other nodes sent to n4 and the duration of the resync, from their logs."""
     logs = [read(f"/run/slipring-lab/{lab.name}/{node}.log") for node in lab.nodes()]
     resyncs = [found for log in logs for found in re.findall(r"n4 has the keys .*: ([\d.]+) MB in ([\d.]+) s", log)]
     return sum(float(megabytes) for megabytes, _ in resyncs), max(float(seconds) for _, seconds in resyncs)
 
 
 def await_rebalance(lab: cluster.Cluster) -> None:
-    def whole() -> bool:
+    def is_balanced() -> bool:
         copies = [lab.status(node)["copies"] for node in lab.nodes()]
         return lab.settled() and all(of["slots_short"] == of["slots_moving"] == 0 for of in copies)
-    rack.wait_for(whole, 120, "all slots with their owners")
+    rack.wait_for(is_balanced, 120, "the end of the rebalance")
 
 
 def p99(latencies: list[float]) -> float:
@@ -69,19 +69,19 @@ def join(copies: int) -> dict[str, float]:
         time.sleep(3)
         lab("add", "n4")
         await_rebalance(lab)
-        time.sleep(0.5)  # for the logs
+        time.sleep(0.5)  # let the nodes write their logs
         megabytes, took = resync_totals(lab)
         events = lab.events("n1", (time.time() - 60) * 1000)
         joined = next(event["time_ms"] / 1000 for event in events if event.get("node_id") == "n4")
-        whole = max(event["time_ms"] / 1000 for event in events if event["event"] == "epoch")
+        finished = max(event["time_ms"] / 1000 for event in events if event["event"] == "epoch")
         reads = json.loads(output_of(reader))
-    return {"copies": copies, "mb": megabytes, "fill_s": took, "whole_s": whole - joined,
+    return {"copies": copies, "mb": megabytes, "fill_s": took, "whole_s": finished - joined,
             "p99_before_us": p99([us for when, us in reads if when < joined]),
-            "p99_during_us": p99([us for when, us in reads if joined <= when <= whole])}
+            "p99_during_us": p99([us for when, us in reads if joined <= when <= finished])}
 
 
 def upgrade(lab: cluster.Cluster, node: str) -> dict[str, Any]:
-    """A node is stopped and started again while redis-benchmark uses it, and again while it uses another one."""
+    """Restarts a node while one redis-benchmark uses it and a second one uses another node."""
     other = next(name for name in lab.nodes() if name != node)
     begin = time.time()
     clients = [benchmark(lab, target, "-t", "set", "-n", 30000, "-c", 20) for target in (node, other)]
@@ -104,10 +104,10 @@ def upgrades(count: int) -> list[dict[str, Any]]:
 def part_moves(args: Namespace, judge: Judge) -> dict[str, Any]:
     joins = [join(copies) for _ in range(max(1, args.repeat // 2)) for copies in (1, 3)]
     columns: dict[str, Callable[[dict[str, float]], float]] = {
-        "MB it gets": lambda run: run["mb"], "MB/s": lambda run: run["mb"] / run["fill_s"],
-        "s a GB": lambda run: 1000 * run["fill_s"] / run["mb"],
+        "MB received": lambda run: run["mb"], "MB/s": lambda run: run["mb"] / run["fill_s"],
+        "s/GB": lambda run: 1000 * run["fill_s"] / run["mb"],
         "complete after s": lambda run: run["whole_s"], "p99 of reads before, us": lambda run: run["p99_before_us"],
-        "and meanwhile": lambda run: run["p99_during_us"]}
+        "during, us": lambda run: run["p99_during_us"]}
     rows = [[f"a fourth node joins, {2 * KEYS * VALUE / 1e6:.0f} MB written before", *columns]]
     for copies in (1, 3):
         runs = [run for run in joins if run["copies"] == copies]

@@ -60,7 +60,7 @@ def is_failure(connection: Connection) -> bool:
 
 
 def repeat_pipeline(pipeline: list[bytes], host: str, end_s: float) -> list[bool]:
-    """One heavy client. Returns whether each command failed; all fail whose connection is closed."""
+    """One heavy client. Returns whether each command failed; a closed connection fails the whole pipeline."""
     connection, failed = Connection(host), list[bool]()
     while not failed or time.monotonic() < end_s:
         try:

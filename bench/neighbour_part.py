@@ -17,9 +17,9 @@ from places import Lab
 CLIENT = ["/usr/bin/python3", "-B", f"{ROOT}/bench/neighbour_client.py"]
 LOADS = ("none", "HSCAN", "HSET", "HINCRBY", "HGET", "MGET")
 HOSTS = {"slipring": "10.19.0.1", "redis-server": "10.19.0.2"}
-INTERVALS = 4  # of --seconds for each load, so that 20 requests are above p99 by default
+INTERVALS = 4  # each load runs this many times --seconds, so that 20 requests are above p99 by default
 TURNS = 3
-AIM = 0.1      # of Redis' p99
+AIM = 0.1      # p99 relative to that of Redis
 
 Run = dict[str, Any]
 
@@ -69,7 +69,8 @@ def show(title: str, runs: list[Run], judge: Callable[..., None]) -> None:
                          str(sum(run["heavy_failures"] for run in same))])
     table(rows)
     for load in LOADS[1:]:
-        judge(f"{title}: p99 beside {load}, of Redis'", p99_ms[load, "slipring"] / p99_ms[load, "redis-server"], AIM)
+        judge(f"{title}: p99 under {load}, relative to Redis",
+              p99_ms[load, "slipring"] / p99_ms[load, "redis-server"], AIM)
 
 
 def part_neighbour(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:

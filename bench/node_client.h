@@ -1,9 +1,11 @@
 /*
- * node_client.h - a client of one node, over the kernel's UDP and the native protocol.
+ * node_client.h - a native protocol client of one node, over a kernel UDP socket.
  *
- * Purpose: single operations, a node's counters, who owns which key, and a closed window of GETs or SETs, a frame each.
- * How: a request that is not answered for NODE_LOSS_NS is lost, and counted as such. Values that come back are compared.
- * Threads: any, each with its own clients. Memory: the caller's. What goes wrong ends the program with a message.
+ * Purpose: run single operations, read a node's counters, find the owner of a key, and run a closed loop of GETs or
+ *   SETs with one operation per frame. A request without a reply after NODE_LOSS_NS counts as lost. Returned values are
+ *   verified.
+ * Threads: any; each thread uses its own clients.
+ * Memory: the caller's. Any error ends the program with a message.
  * Bounds: NODE_WINDOW_MAX frames in flight.
  */
 #ifndef BENCH_NODE_CLIENT_H
@@ -34,16 +36,16 @@ struct node_client {
 	int fd;
 	uint64_t client, cookie, sequence;
 	uint8_t ip[16];
-	bool sleeps; /* while it waits for answers */
+	bool sleeps; /* block instead of spinning while waiting for replies */
 	struct node_flight {
 		uint64_t sequence, sent_ns;
 		uint32_t key;
 		bool waiting;
 	} flights[NODE_WINDOW_MAX];
-	uint8_t flight_of_sequence[NODE_SEQUENCE_MAP]; /* by sequence: its flight */
+	uint8_t flight_of_sequence[NODE_SEQUENCE_MAP]; /* index into flights, by sequence number */
 };
 
-/* What is asked, and what came of it. */
+/* The parameters of a load, and its results. */
 struct node_load {
 	enum op op; /* OP_GET or OP_SET */
 	uint32_t window;
@@ -107,7 +109,7 @@ node_compose(const struct node_client *node, const struct request *request, uint
 
 /* ---- single operations ---- */
 
-/* One operation, through challenges and losses; the result's value stays in `bytes`. */
+/* Runs one operation, retrying after cookie challenges and losses. The result's value points into `bytes`. */
 static inline struct native_result
 node_call(struct node_client *node, const struct request *request, uint8_t bytes[UDP_PAYLOAD_MAX])
 {
@@ -122,7 +124,8 @@ node_call(struct node_client *node, const struct request *request, uint8_t bytes
 		if (send(node->fd, out, len, 0) < 0)
 			node_fail("send", strerror(errno));
 		while ((got = recv(node->fd, bytes, UDP_PAYLOAD_MAX, 0)) > 0) {
-			if (!native_header_parse(view_of(bytes, (uint32_t)got), &header) || header.sequence != node->sequence)
+			if (!native_header_parse(view_of(bytes, (uint32_t)got), &header) ||
+			    header.sequence != node->sequence)
 				continue;
 			node->cookie = header.cookie;
 			in = reader_of(bytes + NATIVE_HEADER_LEN, (size_t)got - NATIVE_HEADER_LEN);
@@ -135,7 +138,7 @@ node_call(struct node_client *node, const struct request *request, uint8_t bytes
 	node_fail("no answer to", op_name((enum op)request->op));
 }
 
-/* Figures of the node's statistics by name; 0 for what it does not tell. */
+/* Reads the named statistics of the node. A name that the node does not report yields 0. */
 static inline void
 node_figures(struct node_client *node, const char *const names[], uint32_t count, uint64_t *figures)
 {
@@ -164,7 +167,9 @@ static inline void
 node_set(struct node_client *node, uint32_t index)
 {
 	uint8_t key[WORKLOAD_KEY_LEN], value[NODE_VALUE_LEN], bytes[UDP_PAYLOAD_MAX];
-	struct request request = { .op = OP_SET, .key = view_of(key, sizeof key), .value = view_of(value, sizeof value) };
+	struct request request = {
+		.op = OP_SET, .key = view_of(key, sizeof key), .value = view_of(value, sizeof value)
+	};
 
 	workload_key(key, index);
 	workload_value(value, sizeof value, index);
@@ -173,7 +178,7 @@ node_set(struct node_client *node, uint32_t index)
 		node_fail("set", "refused");
 }
 
-/* ---- who owns what ---- */
+/* ---- key ownership ---- */
 
 struct node_ring {
 	struct ring_topology topology;
@@ -193,7 +198,7 @@ node_read_ring(struct node_client *node, struct node_ring *ring)
 	CHECK(scratch);
 	if (result.status != OP_STATUS_OK || result.value.len != result.total_len ||
 	    !topology_parse(result.value, &topology) || topology.rule != TOPOLOGY_RENDEZVOUS)
-		node_fail("topology", "not that of a small cluster");
+		node_fail("topology", "missing, malformed or too large for one frame");
 	memset(ring, 0, sizeof *ring);
 	ring->topology.replication = topology.replication;
 	ring->topology.stage = ring_stage_of(topology.table_version);
@@ -202,16 +207,18 @@ node_read_ring(struct node_client *node, struct node_ring *ring)
 		struct ring_member member;
 
 		topology_node(&topology, i, &of);
-		member = (struct ring_member){ .id = of.id, .rack = of.rack, .index = of.index, .weight = of.weight, .state = of.state };
+		member = (struct ring_member){
+			.id = of.id, .rack = of.rack, .index = of.index, .weight = of.weight, .state = of.state
+		};
 		memcpy(ring->ips[of.index], of.ip, 16);
 		if (!ring_topology_add(&ring->topology, &member))
-			node_fail("topology", "a member twice");
+			node_fail("topology", "lists a member twice");
 	}
 	ring_build(&ring->topology, scratch, &ring->table);
 	free(scratch);
 }
 
-/* The first keys of the workload whose first owner this node is. */
+/* Picks the first `count` keys of the workload whose first owner is this node. */
 static inline void
 node_pick_keys(const struct node_ring *ring, const struct node_client *owner, uint32_t *keys, uint32_t count)
 {
@@ -228,10 +235,12 @@ node_pick_keys(const struct node_ring *ring, const struct node_client *owner, ui
 	}
 }
 
-/* ---- the closed window ---- */
+/* ---- the closed loop ---- */
 
 static inline void
-node_queue_request(struct node_client *node, const struct node_load *load, struct node_batch *batch, uint32_t n, uint8_t flight_index)
+node_queue_request(struct node_client *node, const struct node_load *load, struct node_batch *batch, uint32_t n,
+    uint8_t flight_index)
+    struct node_client *node, const struct node_load *load, struct node_batch *batch, uint32_t n, uint8_t flight_index)
 {
 	uint32_t index = load->keys[prng_below(load->prng, load->key_count)];
 	uint8_t key[WORKLOAD_KEY_LEN], value[NODE_VALUE_LEN];
@@ -243,7 +252,8 @@ node_queue_request(struct node_client *node, const struct node_load *load, struc
 		workload_value(value, sizeof value, index);
 		request.value = view_of(value, sizeof value);
 	}
-	node->flights[flight_index] = (struct node_flight){ .sequence = node->sequence, .sent_ns = node_now_ns(), .key = index, .waiting = true };
+	node->flights[flight_index] =
+	    (struct node_flight){ .sequence = node->sequence, .sent_ns = node_now_ns(), .key = index, .waiting = true };
 	node->flight_of_sequence[node->sequence % NODE_SEQUENCE_MAP] = flight_index;
 	batch->vectors[n] = (struct iovec){ batch->bytes[n], node_compose(node, &request, batch->bytes[n]) };
 	batch->messages[n].msg_hdr = (struct msghdr){ .msg_iov = &batch->vectors[n], .msg_iovlen = 1 };
@@ -309,7 +319,7 @@ node_receive(struct node_client *node, struct node_load *load, struct node_batch
 		node_handle_reply(node, load, view_of(batch->bytes[i], batch->messages[i].msg_len));
 }
 
-/* Keeps load->window frames in flight for so long, and adds to what load says of answers. What still comes afterwards is nobody's. */
+/* Keeps load->window frames in flight for `seconds`, and adds the results to `load`. Later replies are ignored. */
 static inline void
 node_run(struct node_client *node, struct node_load *load, double seconds)
 {

@@ -1,4 +1,4 @@
-"""Several copies of every key: how long writes stop when a node dies, and what copies cost those that live."""
+"""bench/run replication: how long writes pause when a node dies, and the CPU cost of replication."""
 from __future__ import annotations
 
 import os
@@ -17,12 +17,12 @@ sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import cluster  # noqa: E402
 import rack  # noqa: E402
 
-NODES, ENTRY_NODES = 5, ("n1", "n2")  # clients know only these, which live on
+NODES, ENTRY_NODES = 5, ("n1", "n2")  # clients use only these nodes, which are never killed
 COPIES = 3
-SETTINGS = {"cluster.lease_time": "100ms"}  # as it is by default; the lab's own is longer
+SETTINGS = {"cluster.lease_time": "100ms"}  # the default; the lab sets a longer one
 GAP_MAX_MS, GAP_MEDIAN_MS, GAP_AIM_MS = 1500, 800, 250
-FAILOVER_TIMEOUT_S = 5.0       # seconds for writes to go on
-COST_MAX = 4         # of a SET with three copies, of one with one, in batches
+FAILOVER_TIMEOUT_S = 5.0  # for writes to resume
+COST_MAX = 4  # cost of a batched SET with three copies, relative to one copy
 NOISE = 1.1
 
 Judge = Callable[..., None]
@@ -31,28 +31,29 @@ Judge = Callable[..., None]
 # --- a node dies ------------------------------------------------------------------
 
 def leaders(lab: cluster.Cluster) -> list[list[str]]:
-    """Names of the owners of each slot; the first one leads it."""
+    """Returns the names of each slot's owners. The first owner is the leader."""
     ring = lab.get("n1", "/cluster/ring?slots=true")
     names = [member["node_id"] for member in ring["members"]]
     return [[names[position] for position in owners] for owners in zip(*ring["slots"])]
 
 
 def await_replication(lab: cluster.Cluster, replicated: bool = True) -> None:
-    """Until every slot has all its copies."""
+    """Waits until no slot is under-replicated."""
     def is_replicated() -> bool:
         copies = [lab.status(node)["copies"] for node in lab.nodes()]
-        return lab.settled() and all(of["state"] == ("kept" if replicated else "none") and of["slots_short"] == 0 for of in copies)
-    rack.wait_for(is_replicated, 60, "copies of all slots")
+        return lab.settled() and all(of["state"] == ("kept" if replicated else "none") and of["slots_short"] == 0
+                                     for of in copies)
+    rack.wait_for(is_replicated, 60, "replication of all slots")
 
 
 def ms_until_event(events: list[dict[str, Any]], at_ms: float, **wanted: Any) -> float | None:
-    """Milliseconds from then until the first event like this."""
+    """Returns the milliseconds from `at_ms` to the first event with the wanted fields."""
     return next((event["time_ms"] - at_ms for event in events
                  if event["time_ms"] >= at_ms and all(event[key] == value for key, value in wanted.items())), None)
 
 
 def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
-    """One node killed and started again. Keys that it led go to each of the others, as these were next in line."""
+    """Kills and restarts a node, while writing one of its slots for each node that will take slots over."""
     while True:
         owners = leaders(lab)
         successors = {after[1]: slot for slot, after in enumerate(owners) if after[0] == victim}
@@ -60,8 +61,8 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
         time.sleep(0.5)
         if leaders(lab) == owners:
             break
-        await_replication(lab)  # somebody was suspected
-    pid = lab.pid(victim)  # it takes a while
+        await_replication(lab)  # leaders changed because a node was suspected
+    pid = lab.pid(victim)  # the lookup is slow, so do it before timing starts
     writers.begin()
     at_ms = time.time() * 1000
     os.kill(pid, signal.SIGKILL)
@@ -69,7 +70,8 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
     time.sleep(0.5)
     gap, entry_node, successor = writers.longest()
     events_of = {node: lab.events(node, at_ms) for node in lab.nodes()}
-    suspected = [ms_until_event(events, at_ms, event="state", node_id=victim, status="Suspected") for events in events_of.values()]
+    suspected = [ms_until_event(events, at_ms, event="state", node_id=victim, status="Suspected")
+                 for events in events_of.values()]
     refused = dict(writers.refused)
     writers.begin()
     lab("start", victim)
@@ -77,7 +79,8 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
     return {"node": victim, "gap_ms": gap, "asked": entry_node, "new_leader": successor, "refused": refused,
             "suspected_ms": min((ms for ms in suspected if ms is not None), default=None),
             "epoch_ms": ms_until_event(events_of[successor], at_ms, event="epoch"),
-            "epochs": sum(event["event"] == "epoch" and event["time_ms"] < at_ms + gap for event in events_of[successor]),
+            "epochs": sum(event["event"] == "epoch" and event["time_ms"] < at_ms + gap
+                          for event in events_of[successor]),
             "gap_at_return_ms": writers.longest()[0]}
 
 
@@ -101,7 +104,7 @@ def show_kills(runs: list[dict[str, Any]], judge: Judge) -> None:
                          ("until another node suspects it", stage(None, "suspected_ms")),
                          ("from then until the new leader has the epoch", stage("suspected_ms", "epoch_ms")),
                          ("from then until the new leader answers", stage("epoch_ms", "gap_ms")),
-                         ("when it comes back and leads again, they were not for", stage(None, "gap_at_return_ms"))):
+                         ("pause in writes when it returns and leads again", stage(None, "gap_at_return_ms"))):
         rows.append([text, f"{median(values):.0f}", f"{max(values, default=float('nan')):.0f}"])
     table(rows)
     gaps = [run["gap_ms"] for run in runs]
@@ -126,10 +129,10 @@ def compare_kills(args: Namespace, judge: Judge) -> dict[str, Any]:
             "beside": {"build": args.beside, "kills": runs[args.beside], "ratio": ours / theirs}}
 
 
-# --- what copies cost -------------------------------------------------------------
+# --- cost of replication ----------------------------------------------------------
 
 def costs(args: Namespace) -> list[dict[str, Any]]:
-    """Clusters of three nodes that keep one, two and three copies, in turn."""
+    """Measures three-node clusters with replication factors 1, 2 and 3 in turn."""
     runs: list[dict[str, Any]] = []
     for turn in range(args.repeat):
         for copies in in_turn(("1", "2", "3"), turn):
@@ -137,12 +140,14 @@ def costs(args: Namespace) -> list[dict[str, Any]]:
                 await_replication(lab, copies != "1")
                 nodes = [f"{lab.address(node)},{lab.pid(node)}" for node in lab.nodes()]
                 runs += [{"copies": int(copies), "turn": turn, **run} for run in run_json(
-                    [os.path.join(ROOT, "scripts/lab"), "exec", program("bench/bench_replication"), "--seconds", args.seconds / 4, *nodes],
+                    [os.path.join(ROOT, "scripts/lab"), "exec", program("bench/bench_replication"), "--seconds",
+                     args.seconds / 4, *nodes],
                     env=lab.env)]
     return runs
 
 
-FIGURES = {"busy_cycles": "busy cycles of all nodes", "cpu_ns": "CPU time of all nodes, ns", "ops_per_s": "operations a second"}
+FIGURES = {"busy_cycles": "busy cycles of all nodes", "cpu_ns": "CPU time of all nodes, ns",
+           "ops_per_s": "operations/s"}
 
 
 def show_costs(runs: list[dict[str, Any]], judge: Judge) -> dict[str, float]:
@@ -150,21 +155,25 @@ def show_costs(runs: list[dict[str, Any]], judge: Judge) -> dict[str, float]:
         return [run[figure] for run in runs if (run["op"], run["window"], run["copies"]) == (op, window, copies)]
 
     def ratio(op: str, window: int, copies: int, figure: str) -> float:
-        return float(median([a / b for a, b in zip(figures(op, window, copies, figure), figures(op, window, 1, figure))]))
+        pairs = zip(figures(op, window, copies, figure), figures(op, window, 1, figure))
+        return float(median([a / b for a, b in pairs]))
     ratios: dict[str, float] = {}
     for figure, text in FIGURES.items():
-        rows = [[text, "1 copy", "2 copies", "3 copies", "2, of 1", "3, of 1"]]
+        rows = [[text, "1 copy", "2 copies", "3 copies", "ratio 2:1", "ratio 3:1"]]
         for op, window in dict.fromkeys((run["op"], run["window"]) for run in runs):
             of = [ratio(op, window, copies, figure) for copies in (2, 3)]
             ratios[f"{figure} of {op}, {window} in flight"] = of[1]
             medians = [median(figures(op, window, copies, figure)) for copies in (1, 2, 3)]
-            rows.append([f"{op.upper()}, {window} in flight"] + [f"{value:.0f}" for value in medians] + [f"{value:.2f}" for value in of])
+            rows.append([f"{op.upper()}, {window} in flight"] + [f"{value:.0f}" for value in medians] +
+                        [f"{value:.2f}" for value in of])
         table(rows)
-    judge("a SET in batches, busy cycles with three copies, of those with one", ratios["busy_cycles of set, 128 in flight"], COST_MAX)
+    judge("batched SET: busy cycles with three copies, relative to one", ratios["busy_cycles of set, 128 in flight"],
+          COST_MAX)
     for window in (1, 128):
         load = f"get, {window} in flight"
-        judge(f"{load}: busy cycles with three copies, of those with one", ratios[f"busy_cycles of {load}"], NOISE)
-        judge(f"{load}: so many a second, of those with one", ratios[f"ops_per_s of {load}"], 1 / NOISE, at_least=True)
+        judge(f"{load}: busy cycles with three copies, relative to one", ratios[f"busy_cycles of {load}"], NOISE)
+        judge(f"{load}: operations/s with three copies, relative to one", ratios[f"ops_per_s of {load}"], 1 / NOISE,
+              at_least=True)
     return ratios
 
 

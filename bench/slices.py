@@ -1,7 +1,7 @@
-"""Several nodes under the same load at the same time: each has the two CPUs for 20 ms, while the others are stopped.
+"""Measures several nodes under the same load by time slicing: each gets both CPUs for 20 ms in turn.
 
-In a virtual machine the cycles of a frame over vhost double and halve within seconds, so two runs of one build, one after the other,
-differ more than most changes do. In slices all nodes meet the same machine.
+In a virtual machine the cycles per frame over vhost double and halve within seconds, so two consecutive runs of one
+build differ by more than most changes do. With short slices all nodes meet the same machine conditions.
 """
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from harness import BenchError, end, json_of, start, take_huge_pages
 from places import GENERATOR_PAGES, SERVER_CPU, Vhost, start_slipring, with_tries
 
 SLICE_S = 0.02
-DRAIN_S = 0.002  # a node answers what is in flight before it is stopped: else the pause would count as busy cycles
+DRAIN_S = 0.002  # lets a node answer the requests in flight; otherwise the pause would count as busy cycles
 
 Options = Sequence[object]
 Figures = dict[str, Any]
@@ -35,7 +35,7 @@ class Node(NamedTuple):
 
 
 def pause(process: Popen[str]) -> None:
-    """Stops the program, but not the `timeout` around it, which wakes it to end it: when we say so, or if we are killed."""
+    """Stops the program but not its `timeout` wrapper, which must still be able to wake it and end it."""
     if process.poll() is None:
         os.killpg(process.pid, signal.SIGSTOP)
         os.kill(process.pid, signal.SIGCONT)
@@ -47,7 +47,7 @@ def resume(process: Popen[str]) -> None:
 
 
 def one_load(nodes: Sequence[Node], options: Options) -> list[Figures]:
-    """What each node's generator says in the end. The nodes are stopped before and after."""
+    """Returns the figures of each node's generator. The nodes are paused before and after the call."""
     take_huge_pages(GENERATOR_PAGES * len(nodes))
     with ExitStack() as stack:
         generators = []
@@ -83,23 +83,28 @@ def one_turn(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options],
     return {name: {load: runs[load][i] for load in loads} for i, name in enumerate(nodes)}
 
 
-def in_slices(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options], stores: str, args: Namespace) -> list[Turn]:
-    """`nodes` has a build and more settings for each name. `loads` has the generator's options; the one that `stores` names puts the keys
-    in first. Of the generator's figures only cycles and counts mean something: rates and latencies include the pauses."""
+def in_slices(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options], stores: str,
+              args: Namespace) -> list[Turn]:
+    """Measures every load on every node, `args.repeat` times.
+
+    `nodes` maps a name to a build and extra settings. `loads` maps a name to the generator's options. The load named by
+    `stores` runs first, to store the keys. Only cycles and counts are meaningful in the result, because rates and
+    latencies include the pauses.
+    """
     turns = []
     for turn in range(args.repeat):
         turns.append(one_turn({name: nodes[name] for name in in_turn(list(nodes), turn)}, loads, stores, args.seconds))
         for name, runs in turns[-1].items():
             for load, run in runs.items():
                 if run["not_found"] or run["refused"]:
-                    raise BenchError(f"{name}, {load}: {run['not_found']} keys not found and {run['refused']} requests refused, "
-                                     "so its cycles are not those of the same work")
+                    raise BenchError(f"{name}, {load}: {run['not_found']} keys not found and "
+                                     f"{run['refused']} requests refused, so its cycles are not comparable")
     return turns
 
 
 def compare_nodes(what: str, figure: str, loads: Mapping[str, Options], stores: str, args: Namespace,
                   judge: Callable[..., None]) -> Figures:
-    """One of the server's figures, with our build and with that of `--beside`. Returns what the history keeps."""
+    """Compares one server figure between this build and that of `--beside`. Returns the record for the history."""
     ours, theirs = builds(args)
     turns = in_slices({"this build": (ours, ""), args.beside: (theirs, "")}, loads, stores, args)
 
@@ -107,4 +112,5 @@ def compare_nodes(what: str, figure: str, loads: Mapping[str, Options], stores: 
         return [turn[name][load]["server"][figure] for turn in turns]
 
     cycles = {load: (of("this build", load), of(args.beside, load)) for load in loads}
-    return {"beside": {"build": args.beside, "slice_s": SLICE_S, figure: cycles, "ratios": compare(what, args.beside, cycles, judge)}}
+    return {"beside": {"build": args.beside, "slice_s": SLICE_S, figure: cycles,
+                       "ratios": compare(what, args.beside, cycles, judge)}}

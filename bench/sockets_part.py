@@ -1,4 +1,4 @@
-"""A node on the kernel's sockets beside Redis, Valkey and memcached: one thread each, over loopback, without root."""
+"""Compares a socket node with Redis, Valkey and memcached: one thread each, over loopback, without root."""
 from __future__ import annotations
 
 import contextlib
@@ -120,7 +120,7 @@ def measure(servers: dict[str, Server], args: Namespace) -> list[Run]:
 def show(runs: list[Run], judge: Callable[..., None]) -> None:
     """Ratios are medians of the turns' ratios, and above 1 where the node is better."""
     rows = [[f"loopback, {CONNECTIONS} connections", "requests/s", "p99 us", "server's CPU us", "client's",
-             "node's rate, times", "per CPU time", "in single turns"]]
+             "node's relative rate", "per CPU time", "range of turns"]]
     verdicts = []
     for load in LOADS:
         same = [run for run in runs if run["load"] == str(load)]

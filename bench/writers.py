@@ -1,4 +1,4 @@
-"""Clients that write a few keys again and again, and keep the longest time in which one was not acknowledged."""
+"""Clients that write a few keys continuously, and record the longest gap between acknowledgements."""
 from __future__ import annotations
 
 import binascii
@@ -17,8 +17,8 @@ sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import native  # noqa: E402
 import rack  # noqa: E402
 
-INTERVAL_S = 0.01   # seconds between two writes of a key through one node
-TIMEOUT_S = 2.0  # seconds: an answer that did not come by then is lost
+INTERVAL_S = 0.01  # between two writes of a key through one node
+TIMEOUT_S = 2.0  # a write without a reply after this time counts as lost
 
 
 def key_of(slot: int) -> bytes:
@@ -27,7 +27,7 @@ def key_of(slot: int) -> bytes:
 
 
 class Writer:
-    """One client of one node. It says nothing twice: another write is on its way soon."""
+    """A client of one node. It never retries, because the next write follows soon."""
 
     def __init__(self, lab: rack.Lab, node: str) -> None:
         self.node, self.client = node, lab.client(node)
@@ -41,23 +41,23 @@ class Writer:
         sequence = self.client.sequence
         floor = next(iter(self.waiting), sequence)
         write = native.operation(native.SET, key, b"%d" % sequence, native.set_extras())
-        with contextlib.suppress(OSError):  # as good as lost
+        with contextlib.suppress(OSError):  # treated as a lost packet
             self.client.sock.send(self.client.frame(write, window=sequence - floor))
         self.waiting[sequence] = slot, now
         self.client.sequence += 1
 
     def receive(self) -> tuple[int, int] | None:
-        """(slot, status) of a write that was answered, None for anything else."""
+        """Returns (slot, status) of an answered write, or None for any other packet."""
         try:
             answer = self.client.receive()
-        except OSError:  # somebody says that a write did not arrive
+        except OSError:  # an ICMP error for an earlier write
             return None
         slot, _ = self.waiting.pop(answer.sequence, (None, 0.0))
         return None if slot is None or not answer.results else (slot, answer.results[0].status)
 
 
 class Writers(threading.Thread):
-    """Writes through several nodes, from one thread. Public methods are the other thread's."""
+    """A thread that writes through several nodes. The main thread calls all methods but run and handle_reply."""
 
     def __init__(self, lab: rack.Lab, nodes: Iterable[str]) -> None:
         super().__init__(daemon=True)
@@ -67,18 +67,18 @@ class Writers(threading.Thread):
         self.names: dict[int, str] = {}
         self.since = 0.0
         self.refused: Counter[int] = Counter()  # by status
-        self.last: dict[tuple[str, int], float] = {}  # by node asked and slot: the last acknowledgement
-        self.gaps: dict[tuple[str, int], float] = {}  # the longest time between two
+        self.last: dict[tuple[str, int], float] = {}  # time of the last acknowledgement, by node and slot
+        self.gaps: dict[tuple[str, int], float] = {}  # longest time between two acknowledgements
         self.start()
 
     def set_slots(self, slots: dict[int, str]) -> None:
-        """From now on keys in these slots are written; the names are told with the longest gap."""
+        """Writes one key in each of these slots from now on. longest() reports a slot by the name given here."""
         keys = [(slot, key_of(slot)) for slot in slots]
         with self.lock:
             self.keys, self.names = keys, slots
 
     def begin(self) -> None:
-        """Forgets all gaps: the next ones begin now."""
+        """Resets all gaps, and measures new ones from now."""
         with self.lock:
             self.since = time.monotonic()
             self.last = {(writer.node, slot): self.since for writer in self.writers for slot in self.names}
@@ -86,13 +86,13 @@ class Writers(threading.Thread):
             self.refused.clear()
 
     def all_resumed(self) -> bool:
-        """Whether each key was acknowledged lately, through every node."""
+        """Whether every key was acknowledged recently through every node."""
         now = time.monotonic()
         with self.lock:
             return now - self.since > 0.1 and all(now - last < 5 * INTERVAL_S for last in self.last.values())
 
     def longest(self) -> tuple[float, str, str]:
-        """Milliseconds, the node asked, and the name of the slot."""
+        """Returns the longest gap in milliseconds, the node that the client used, and the name of the slot."""
         with self.lock:
             gap, (node, slot) = max((gap, of) for of, gap in self.gaps.items())
             return gap * 1000, node, self.names[slot]

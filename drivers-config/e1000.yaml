@@ -1,9 +1,9 @@
 # Intel's gigabit desktop cards (82540 to 82583, I217 to I219), and the cards `e1000` and `e1000e` of
 # QEMU, VMware and VirtualBox.
 #
-# Bind: slipring nic use DEV --yes (vfio-pci; the kernel's `e1000` or `e1000e` lets go of the card).
+# Bind: slipring nic use DEV --yes (binds to vfio-pci in place of the kernel's `e1000` or `e1000e`).
 # Firmware: none.
-# Run: QEMU's e1000 and e1000e, under vfio-pci with an IOMMU (make drills-pci).
+# Tested with QEMU's e1000 and e1000e, under vfio-pci with an IOMMU (make drills-pci).
 driver: pci
 cards: net_e1000_em
 

@@ -2,13 +2,13 @@
 #
 # Bind: slipring nic use DEV --yes. Only *.metal instances have an IOMMU; the others need igb_uio (README.md, "Without an
 # IOMMU"), loaded with wc_activate=1: the driver writes frames' headers straight into the card (LLQ), which is
-# fast only when the kernel lets the CPU combine such writes.
+# fast only with write combining.
 # Firmware: none.
 # Checked against the driver's source (DPDK 22.11), not run on the card.
 driver: pci
 cards: net_ena
 
-# Powers of two from 128 on; the card says how many it takes at most, and more is cut to that.
+# Powers of two from 128 up. Larger values are reduced to the card's maximum.
 rx_descriptors: 1024
 tx_descriptors: 1024
 mbufs: 8192

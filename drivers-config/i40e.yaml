@@ -1,6 +1,6 @@
 # Intel X710, XL710, XXV710, X722 (10 to 40 Gbit/s).
 #
-# Bind: slipring nic use DEV --yes (vfio-pci; the kernel's `i40e` lets go of the card).
+# Bind: slipring nic use DEV --yes (binds to vfio-pci in place of the kernel's `i40e`).
 # Firmware: on the card, updated with Intel's nvmupdate; nothing to install.
 # Checked against the driver's source (DPDK 22.11), not run on the card.
 driver: pci

@@ -1,4 +1,4 @@
-# SR-IOV virtual functions of Intel's E810, X710 and XL710: a card's share in a virtual machine.
+# SR-IOV virtual functions of Intel's E810, X710 and XL710, as seen by a virtual machine.
 #
 # On the host, for function N of card PF (`trust on` lets it see all multicast, which IPv6's neighbour discovery needs):
 #   ip link set PF vf N trust on
@@ -12,7 +12,7 @@ rx_descriptors: 1024
 tx_descriptors: 1024
 mbufs: 8192
 
-# The host's driver decides how many a function has.
+# The host's driver decides how many queues a virtual function has.
 queues: 16
 
 checksum_offload: true

@@ -1,6 +1,6 @@
 # Intel E810 and E82x (25 to 100 Gbit/s).
 #
-# Bind: slipring nic use DEV --yes (vfio-pci; the kernel's `ice` lets go of the card).
+# Bind: slipring nic use DEV --yes (binds to vfio-pci in place of the kernel's `ice`).
 # Firmware: DPDK loads the card's DDP package from /lib/firmware/updates/intel/ice/ddp/ice.pkg, else
 # /lib/firmware/intel/ice/ddp/ice.pkg. Debian has it in firmware-misc-nonfree (component non-free-firmware).
 # Without that file the driver refuses the card: it cannot spread flows over queues then.
@@ -8,12 +8,12 @@
 driver: pci
 cards: net_ice
 
-# 64 to 4096, in steps of 32. At 100 Gbit/s a worker's pause of 100 us is some 1500 frames of 800 bytes.
+# 64 to 4096, in steps of 32. At 100 Gbit/s about 1500 frames of 800 bytes arrive while a worker pauses for 100 us.
 rx_descriptors: 2048
 tx_descriptors: 1024
 mbufs: 8192
 
-# The card has more (64 a port and up); slipringd has at most 16 workers.
+# The card has more (64 or more per port); slipringd has at most 16 workers.
 queues: 16
 
 checksum_offload: true

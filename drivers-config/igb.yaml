@@ -1,12 +1,12 @@
 # Intel's gigabit server cards (82575, 82576, 82580, I350, I210, I211) and I225, I226 (2.5 Gbit/s).
 #
-# Bind: slipring nic use DEV --yes (vfio-pci; the kernel's `igb` or `igc` lets go of the card).
+# Bind: slipring nic use DEV --yes (binds to vfio-pci in place of the kernel's `igb` or `igc`).
 # Firmware: none.
 # Checked against the drivers' source (DPDK 22.11), not run on the card.
 driver: pci
 cards: net_e1000_igb net_e1000_igb_vf net_igc
 
-# 32 to 4096, in steps of 8. 512 frames of 64 bytes are a third of a millisecond at a gigabit.
+# 32 to 4096, in steps of 8. At 1 Gbit/s, 512 frames of 64 bytes arrive in a third of a millisecond.
 rx_descriptors: 512
 tx_descriptors: 512
 mbufs: 4096

@@ -1,8 +1,8 @@
 # The network device of Hyper-V and Azure. It is on the VMBus and has a UUID instead of a PCI address:
 #   basename $(readlink /sys/class/net/eth1/device)
 #
-# Bind: slipring nic use DEV --yes (uio_hv_generic). The host is told physical addresses, so huge pages are needed.
-# With accelerated networking most frames come by a second card, an NVIDIA one on the PCI bus that has the same MAC address
+# Bind: slipring nic use DEV --yes (uio_hv_generic). The host receives physical addresses, so huge pages are needed.
+# With accelerated networking most frames arrive on a second card, an NVIDIA one on the PCI bus that has the same MAC address
 # (`ip link`). Copy this file under another name and let DPDK find it there:
 #   eal: -a 1234:00:02.0
 # Firmware: none.
@@ -10,12 +10,12 @@
 driver: pci
 cards: net_netvsc
 
-# At most 4096 to send.
+# TX: at most 4096.
 rx_descriptors: 1024
 tx_descriptors: 1024
 mbufs: 8192
 
-# The host decides how many there are.
+# The host decides the number of queues.
 queues: 16
 
 checksum_offload: true

@@ -3,19 +3,19 @@
 # Bind: slipring nic use DEV --yes. vfio-pci needs "Expose IOMMU to the guest OS" in the machine's CPU settings (without:
 # README.md). The port group need not allow anything special as long as `mac` is the card's own.
 # Firmware: none.
-# Run: QEMU's card with one queue, under vfio-pci with an IOMMU (make drills-pci).
+# Tested with QEMU's card with one queue, under vfio-pci with an IOMMU (make drills-pci).
 driver: pci
 cards: net_vmxnet3
 
-# 128 to 4096 to receive, each with two buffers; 512 to 4096 to send.
+# RX: 128 to 4096, each with two buffers. TX: 512 to 4096.
 rx_descriptors: 1024
 tx_descriptors: 1024
 mbufs: 8192
 
-# The card sends from 8 queues. Before its revision 6 their number must be 1, 2, 4 or 8, and workers with it.
+# The card has 8 TX queues. Before revision 6, the number of queues, and so of workers, must be 1, 2, 4 or 8.
 queues: 8
 
-# The driver does not fill checksums of IPv4 headers, and nodes use a card only where it fills IPv4's, UDP's and TCP's.
+# The driver does not compute IPv4 header checksums. A node uses offload only if it covers IPv4, UDP and TCP.
 checksum_offload: false
 verify_checksums: true
 external_tx: false

@@ -1,6 +1,6 @@
 """The build backend (PEP 517) of the Python package, which has nothing to compile: a wheel is its files in a zip.
 
-As a program it writes only the metadata, into the folder that is named, so that pip knows of the Debian package.
+Run as a program, it writes only the metadata into the given folder, so that pip recognizes the Debian package.
 """
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SOURCE = ROOT / "lib/client/python"
-VERSION = ".".join(re.findall(r"^VERSION_MAJOR, VERSION_MINOR = (\d+), (\d+)", (SOURCE / "slipring/_library.py").read_text(), re.M)[0])
+LIBRARY = (SOURCE / "slipring/_library.py").read_text()
+VERSION = ".".join(re.findall(r"^VERSION_MAJOR, VERSION_MINOR = (\d+), (\d+)", LIBRARY, re.M)[0])
 NAME = f"slipring-{VERSION}"
 INFO = f"{NAME}.dist-info"
 METADATA = f"""Metadata-Version: 2.1
@@ -43,7 +44,8 @@ def record_line(name: str, data: bytes) -> str:
 
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: str | None = None) -> str:
     files = {str(path.relative_to(SOURCE)): path.read_bytes() for path in package_files()}
-    files.update({f"{INFO}/METADATA": METADATA, f"{INFO}/WHEEL": WHEEL, f"{INFO}/LICENSE": (ROOT / "LICENSE").read_bytes()})
+    files.update({f"{INFO}/METADATA": METADATA, f"{INFO}/WHEEL": WHEEL,
+                  f"{INFO}/LICENSE": (ROOT / "LICENSE").read_bytes()})
     files[f"{INFO}/RECORD"] = ("".join(record_line(*file) for file in files.items()) + f"{INFO}/RECORD,,\n").encode()
     wheel = f"{NAME}-py3-none-any.whl"
     with zipfile.ZipFile(Path(wheel_directory, wheel), "w") as archive:

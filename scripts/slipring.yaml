@@ -8,7 +8,7 @@
 # the node has a network stack of its own.
 #ipv4: 192.0.2.10/24
 
-# The interface the node takes. It belongs to the node while it runs.
+# The interface that the node uses exclusively while it runs.
 #interfaces: [eth1]
 
 # Names the node in logs and its control socket.
@@ -17,10 +17,10 @@ node_id: n1
 # Each worker takes a queue of the interface, a CPU, and a share of the memory.
 workers: 1
 
-# For items; packet buffers come on top. A size, or a share of the RAM (50%).
+# Memory for items, without packet buffers: a size, or a share of the RAM (50%).
 memory: 256M
 
 # Redis clients see a standalone server. In a cluster, change this to forward,
-# so that clients that know clusters can connect too.
+# so that cluster-aware clients can connect too.
 resp:
   cluster: off

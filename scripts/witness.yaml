@@ -1,13 +1,13 @@
 # Configuration of a witness: slipringd --witness --config /etc/slipring/witness.yaml
-# It votes in a cluster, so that two nodes can keep two copies of each key, and holds no keys itself.
+# A witness votes but holds no keys. It lets a cluster of two nodes keep two copies of each key.
 
-# An address that this machine has, with the length of its network's prefix. It runs on another machine than the nodes.
+# An address of this machine, with its prefix length. Run the witness on a different machine from the nodes.
 ipv4: 192.0.2.9/24
 
-# Its own name among the nodes.
+# The witness's name, unique in the cluster.
 node_id: w1
 
-# As on the nodes: name, key, seeds, gossip_interval, lease_time, dead_delay and dead_node_removal_enabled.
+# These must match the nodes: name, key, seeds, gossip_interval, lease_time, dead_delay and dead_node_removal_enabled.
 cluster:
   witness: true
   name: slipring

@@ -10,7 +10,8 @@ import ssl
 import sys
 import urllib.parse
 
-WANTED = {"rx": "rx_frames", "tx": "tx_frames", "gets": "cmd_get", "hits": "get_hits", "sets": "cmd_set", "challenges": "challenges"}
+WANTED = {"rx": "rx_frames", "tx": "tx_frames", "gets": "cmd_get", "hits": "get_hits", "sets": "cmd_set",
+          "challenges": "challenges"}
 SECONDS = 5
 
 
@@ -30,12 +31,13 @@ class UnixConnection(http.client.HTTPConnection):
 def connection(where: str, ca_file: str) -> http.client.HTTPConnection:
     url = urllib.parse.urlsplit(where)
     if url.scheme == "https":
-        return http.client.HTTPSConnection(url.netloc, timeout=SECONDS, context=ssl.create_default_context(cafile=ca_file or None))
+        return http.client.HTTPSConnection(url.netloc, timeout=SECONDS,
+                                           context=ssl.create_default_context(cafile=ca_file or None))
     return http.client.HTTPConnection(url.netloc, timeout=SECONDS) if url.scheme == "http" else UnixConnection(where)
 
 
 def counters(where: str, token_file: str = "", ca_file: str = "") -> dict[str, int]:
-    """By the names of WANTED. Raises OSError or ValueError with a text for the user."""
+    """Returns the counters under the keys of WANTED. Raises OSError or ValueError with a message for the user."""
     headers = {}
     if token_file:
         with open(token_file, encoding="utf-8") as file:

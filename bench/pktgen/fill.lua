@@ -1,4 +1,4 @@
--- Stores every key: sends each frame of the file once, slowly, and all of them again while answers are missing.
+-- Stores every key: sends each frame of the file once at a low rate, and repeats the file while replies are missing.
 local folder, frames = os.getenv("BENCH_FOLDER"), tonumber(os.getenv("BENCH_FRAMES"))
 local PORT, RATE, TRIES = "0", "1", 5
 

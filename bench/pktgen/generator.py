@@ -1,4 +1,4 @@
-"""Starts Pktgen with a pcap and a Lua script, and reads what the script found out."""
+"""Starts Pktgen with a pcap file and a Lua script, and reads the script's results."""
 import fcntl
 import os
 import pty
@@ -20,24 +20,24 @@ harness: Any = import_module("harness")
 
 @dataclass
 class Generator:
-    """How to reach the wire: the program, EAL's arguments and Pktgen's matrix of lcores and ports."""
+    """How to start Pktgen: the program, its EAL arguments, and its matrix of lcores and ports."""
     program: str
     eal: list[str]
     matrix: str
-    options: list[str] = field(default_factory=list)        # more of Pktgen's own
-    settings: dict[str, str] = field(default_factory=dict)  # of the Lua scripts
+    options: list[str] = field(default_factory=list)        # extra Pktgen options
+    settings: dict[str, str] = field(default_factory=dict)  # environment of the Lua scripts
 
 
 def find_pktgen(path: str) -> str:
     found = shutil.which(path)
     if not found:
-        raise harness.BenchError(f"{path}: no such program. Debian has no package of Pktgen; its home page is {HOME_PAGE}. "
-                                 "Build it with Lua, then name it by --pktgen or $PKTGEN")
+        raise harness.BenchError(f"{path}: no such program. Debian does not package Pktgen; get it from {HOME_PAGE}, "
+                                 "build it with Lua, and name it with --pktgen or $PKTGEN")
     return found
 
 
 def read_results(path: str) -> list[dict[str, Any]]:
-    """A line is NAME=VALUE words; values are numbers where they look so."""
+    """Parses lines of NAME=VALUE words. Numeric values become numbers."""
     results = []
     for line in harness.read(path).splitlines():
         result: dict[str, Any] = {}
@@ -55,13 +55,13 @@ def read_results(path: str) -> list[dict[str, Any]]:
 
 
 def drain(process: "subprocess.Popen[bytes]", screen: int, until: float) -> bytes:
-    """Pktgen draws on a terminal, and stands still when nobody reads it. Returns the end of what it drew."""
+    """Reads Pktgen's terminal, because Pktgen blocks when nobody does. Returns the end of the output."""
     output = b""
     while time.monotonic() < until:
         if select.select([screen], [], [], 0.2)[0]:
             try:
                 output = (output + os.read(screen, 65536))[-20000:]
-            except OSError:  # its end is closed
+            except OSError:  # Pktgen has closed the terminal
                 break
         elif process.poll() is not None:
             break
@@ -69,16 +69,17 @@ def drain(process: "subprocess.Popen[bytes]", screen: int, until: float) -> byte
 
 
 def run_script(generator: Generator, script: str, pcap: str, limit: float) -> list[dict[str, Any]]:
-    """Ends Pktgen after `limit` seconds, whatever it does."""
+    """Runs the script and returns its results. Pktgen is killed after `limit` seconds."""
     out = f"{pcap}.results"
-    command = ["timeout", "-k", "2", str(int(limit) + 5), generator.program, *generator.eal, "--", "-m", generator.matrix,
-               *generator.options, "-s", f"0:{pcap}", "-f", f"{FOLDER}/{script}"]
+    command = ["timeout", "-k", "2", str(int(limit) + 5), generator.program, *generator.eal, "--", "-m",
+               generator.matrix, *generator.options, "-s", f"0:{pcap}", "-f", f"{FOLDER}/{script}"]
     harness.take_huge_pages(HUGE_PAGES + 2 * os.path.getsize(pcap) // (2 << 20))
     screen, terminal = pty.openpty()
     fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 50, 160, 0, 0))
     process = subprocess.Popen(command, stdin=terminal, stdout=terminal, stderr=terminal, start_new_session=True,
-                               env={**os.environ, **generator.settings, "TERM": "xterm", "BENCH_FOLDER": FOLDER, "BENCH_RESULTS": out})
-    harness.running.append(process)  # ended at our exit at the latest
+                               env={**os.environ, **generator.settings, "TERM": "xterm", "BENCH_FOLDER": FOLDER,
+                                    "BENCH_RESULTS": out})
+    harness.running.append(process)  # the harness ends it on exit at the latest
     os.close(terminal)
     try:
         output = drain(process, screen, time.monotonic() + limit)
@@ -88,6 +89,7 @@ def run_script(generator: Generator, script: str, pcap: str, limit: float) -> li
     results = read_results(out)
     errors = [result["text"] for result in results if result["kind"] == "error"]
     if errors or not results:
+        tail = output.decode(errors="replace")[-1500:]
         raise harness.BenchError(f"Pktgen, {script}: " + (errors[0].replace("_", " ") if errors else
-                                 f"ended with status {process.returncode} and no result:\n" + output.decode(errors="replace")[-1500:]))
+                                 f"ended with status {process.returncode} and no result:\n{tail}"))
     return results

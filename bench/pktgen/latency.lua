@@ -1,5 +1,5 @@
--- Latency beside a load: a probe every millisecond goes to the node's echo service, through the same queue and worker
--- as the requests. Pktgen sends probes to UDP port 1028 and finds the time of sending in what comes back.
+-- Latency under load: every millisecond a probe goes to the node's echo service, through the same queue and worker as
+-- the requests. Pktgen sends probes to UDP port 1028 and reads the send time from the echo.
 local PORT, PROBE_US, SAMPLES_MAX = "0", 1000, 50000
 
 -- Runs a trial at `rate`; the round trips, in nanoseconds, go to the file `samples`.

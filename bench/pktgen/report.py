@@ -1,4 +1,4 @@
-"""What a run of Pktgen says: tables, whether both ends counted the same, a plot."""
+"""Reports a Pktgen run: tables, a comparison of both ends' counters, and a plot."""
 import subprocess
 from importlib import import_module
 from typing import Any, Sequence
@@ -12,7 +12,7 @@ def per_second(result: dict[str, Any]) -> float:
 
 
 def percentiles(path: str) -> dict[str, float]:
-    """Microseconds, from a file of Pktgen's sampler: a heading, then nanoseconds line by line."""
+    """Returns microseconds. Pktgen's sample file has a heading, then one value in nanoseconds per line."""
     samples = sorted(int(line) for line in harness.read(path).splitlines()[1:])
     if not samples:
         return {}
@@ -21,25 +21,26 @@ def percentiles(path: str) -> dict[str, float]:
 
 
 def disagreement(result: dict[str, Any], alone: bool) -> str:
-    """How the node's counts differ from Pktgen's where they must not; "" when they agree.
+    """Describes an impossible difference between the node's counts and Pktgen's, or returns "" if they agree.
 
-    alone: nothing but Pktgen is on the wire. Elsewhere ARP and the like are counted, too, but only Pktgen sends requests.
+    `alone` means that Pktgen is the only sender on the link. Otherwise the counts include ARP and similar frames, but
+    only Pktgen sends requests.
     """
     sent, taken, answered, received = (int(result[name]) for name in ("sent", "node_rx", "node_tx", "received"))
     executed = int(result["node_gets"]) + int(result["node_sets"])
     if result["lost"] == 0 and result["kind"] == "trial" and executed != sent:
-        return "nothing was lost, but not every request executed once"
+        return "nothing was lost, but not every request was executed exactly once"
     if alone and result["lost"] == 0 and not sent == taken == answered == received:
-        return "nothing was lost, so all four must be the same"
+        return "nothing was lost, so all four counts must be equal"
     if executed > sent or (alone and not sent >= taken >= answered >= received):
-        return "frames can only become fewer on their way"
+        return "a later stage counted more frames than an earlier one"
     return ""
 
 
 def tables(results: list[dict[str, Any]], alone: bool) -> bool:
-    """Prints them; returns whether all counts agree."""
-    rows: list[list[Any]] = [["", "% of the link", "reached", "frames/s", "sent", "node received", "executed", "answered", "received",
-                              "lost", "counts"]]
+    """Prints the tables. Returns whether all counts agree."""
+    rows: list[list[Any]] = [["", "% of the link", "reached", "frames/s", "sent", "node received", "executed",
+                              "answered", "received", "lost", "counts"]]
     agree = True
     for result in results:
         if result["kind"] not in ("trial", "latency"):
@@ -47,20 +48,23 @@ def tables(results: list[dict[str, Any]], alone: bool) -> bool:
         counted = "node_rx" in result
         wrong = disagreement(result, alone) if counted else ""
         agree = agree and not wrong
-        node = [result["node_rx"], result["node_gets"] + result["node_sets"], result["node_tx"]] if counted else ["-"] * 3
-        rows.append([result["kind"], f"{result['rate']:.2f}", f"{result['reached']:.2f}", f"{per_second(result):.0f}", result["sent"],
-                     *node, result["received"], result["lost"], f"DIFFER: {wrong}" if wrong else "agree" if counted else "not compared"])
+        node = ([result["node_rx"], result["node_gets"] + result["node_sets"], result["node_tx"]] if counted
+                else ["-"] * 3)
+        rows.append([result["kind"], f"{result['rate']:.2f}", f"{result['reached']:.2f}", f"{per_second(result):.0f}",
+                     result["sent"], *node, result["received"], result["lost"],
+                     f"DIFFER: {wrong}" if wrong else "agree" if counted else "not compared"])
     harness.table(rows)
     best = next((result for result in results if result["kind"] == "throughput"), None)
-    print(f"  throughput: {per_second(best):.0f} frames a second ({best['reached']:.2f} % of the link)" if best else
+    print(f"  throughput: {per_second(best):.0f} frames/s ({best['reached']:.2f} % of the link)" if best else
           "  throughput: none; frames were lost at every rate tried")
     if best and best["limited"] == "true":
-        print("  all that the generator could send was answered, so the search ended there")
+        print("  the node answered everything that the generator could send, so the generator is the limit")
     rows = [["round trip, us, at", "p50", "p90", "p99", "p99.9", "max", "samples"]]
     for result in results:
         if result["kind"] == "latency":
             times = result["latency_us"]
-            rows.append([f"{result['share']} % of it"] + [f"{times[name]:.1f}" for name in ("p50", "p90", "p99", "p99.9", "max") if times] +
+            rows.append([f"{result['share']} % of throughput"] +
+                        [f"{times[name]:.1f}" for name in ("p50", "p90", "p99", "p99.9", "max") if times] +
                         ([times["samples"]] if times else ["-"] * 5 + [0]))
     if len(rows) > 1:
         harness.table(rows)
@@ -72,20 +76,22 @@ def block(name: str, rows: Sequence[tuple[float, ...]]) -> str:
 
 
 def plot(results: list[dict[str, Any]], terminal: str, path: str = "") -> None:
-    """Answered frames beside offered ones, and round trips, by gnuplot; path "" is our own output."""
+    """Plots answered against offered frames, and round-trip times, with gnuplot. An empty path means stdout."""
     trials = sorted((per_second(r), r["received"] / r["seconds"]) for r in results if r["kind"] in ("trial", "latency"))
-    times = [(per_second(r), r["latency_us"]["p50"], r["latency_us"]["p99"]) for r in results if r["kind"] == "latency" and r["latency_us"]]
+    times = [(per_second(r), r["latency_us"]["p50"], r["latency_us"]["p99"])
+             for r in results if r["kind"] == "latency" and r["latency_us"]]
     script = f"set terminal {terminal}\n" + (f"set output '{path}'\n" if path else "")
     script += block("trials", trials) + block("times", times)
     script += f"""set multiplot layout 1,{2 if times else 1}
 set key top left
 set xrange [0:*]
 set yrange [0:*]
-set xlabel 'frames sent a second'
-plot $trials using 1:2 with linespoints title 'answered a second'
+set xlabel 'frames sent per second'
+plot $trials using 1:2 with linespoints title 'answered per second'
 """
     if times:
-        script += "plot $times using 1:2 with linespoints title 'p50, us', $times using 1:3 with linespoints title 'p99, us'\n"
+        script += ("plot $times using 1:2 with linespoints title 'p50, us', "
+                   "$times using 1:3 with linespoints title 'p99, us'\n")
     try:
         subprocess.run(["gnuplot"], input=script, text=True, check=True, timeout=30)
     except (OSError, subprocess.SubprocessError) as error:

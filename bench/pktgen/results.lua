@@ -1,4 +1,4 @@
--- Writes results where `run` reads them: one line of NAME=VALUE words each. Ends Pktgen afterwards, whatever happened.
+-- Writes results to the file that `run` reads, one line of NAME=VALUE words each. Then quits Pktgen, even on errors.
 return function(work)
   local file = io.open(os.getenv("BENCH_RESULTS"), "w")
   local function report(kind, values)

@@ -1,10 +1,10 @@
 -- The throughput search of RFC 2544, section 26.1: the highest rate at which every frame is answered.
 -- try(rate) runs a trial at a percentage of the link's speed. The first is at full speed; each next one is half way
 -- between the highest rate that passed and the lowest that failed, until these are `resolution` percent apart.
--- tolerated: percent of frames that may be lost; the RFC wants 0.
--- A port that gives no room for more frames slows the generator down. What it reached then counts, not what was asked:
--- when all of that is answered there is nothing higher to try (`limited`).
--- Returns the best trial, nil when frames were lost even at LOWEST.
+-- tolerated: percent of frames that may be lost; the RFC requires 0.
+-- A full transmit queue slows the generator down, so the search uses the achieved rate, not the requested one.
+-- If every frame was answered at such a rate, there is no higher rate to try (`limited`).
+-- Returns the best trial, or nil if frames were lost even at LOWEST.
 local LOWEST, FAITHFUL = 0.05, 0.95
 
 return function(try, resolution, tolerated)

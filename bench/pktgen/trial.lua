@@ -1,4 +1,4 @@
--- One trial: sends the pcap's frames at a rate for some seconds, then says what went out and what came back.
+-- One trial: sends the pcap's frames at a rate for some seconds, and returns the sent and received counts.
 -- Pktgen reads the port's counters once a second, so a trial ends when two readings are the same.
 local PORT, READING_MS, READINGS_MAX, PAUSE_MS = "0", 1200, 8, 20
 
@@ -7,7 +7,7 @@ local function counted()
   return { sent = stats.opackets, received = stats.ipackets }
 end
 
--- The node's own counters, by a command that prints NAME=NUMBER; nothing without one.
+-- Returns the node's counters, from a command that prints NAME=NUMBER. Without a command the table is empty.
 local function node_counted()
   local found, command = {}, os.getenv("BENCH_COUNTERS")
   if command then
@@ -25,7 +25,7 @@ local function uptime()
   return seconds
 end
 
--- Frames a second that make up the link's speed: each takes 24 bytes more on the wire (preamble, checksum, gap).
+-- Frames per second at line rate. Each frame takes 24 more bytes on the wire (preamble, checksum, gap).
 local function full_speed()
   local megabits = pktgen.linkState(PORT)[0]:match("%d+")
   return megabits * 1e6 / 8 / (tonumber(os.getenv("BENCH_FRAME_BYTES")) + 24)
@@ -41,19 +41,20 @@ local function settled()
   return now
 end
 
--- rate: percent of the link's speed. All figures are this trial's own; `reached` is the percentage at which frames left.
+-- rate: percent of the link's speed. The figures cover only this trial; `reached` is the achieved percentage.
 return function(rate, seconds)
   local before, node_before = settled(), node_counted()
   pktgen.set(PORT, "rate", string.format("%.4f", rate))
   local begun = uptime()
   pktgen.start(PORT)
-  repeat pktgen.delay(PAUSE_MS) until uptime() - begun >= seconds -- one long delay takes twice as long on a busy machine
+  repeat pktgen.delay(PAUSE_MS) until uptime() - begun >= seconds -- a single long delay overshoots on a busy machine
   pktgen.stop(PORT)
   local ended, after = uptime(), settled()
-  local trial = { rate = rate, seconds = ended - begun, sent = after.sent - before.sent, received = after.received - before.received }
+  local trial = { rate = rate, seconds = ended - begun, sent = after.sent - before.sent,
+                  received = after.received - before.received }
   trial.reached = 100 * trial.sent / trial.seconds / full_speed()
   for name, number in pairs(node_counted()) do trial["node_" .. name] = number - (node_before[name] or 0) end
-  -- Broadcasts are among what was received, and must not make up for answers that the node never sent.
+  -- The received count includes broadcasts, which must not hide replies that the node never sent.
   trial.lost = math.max(0, trial.sent - math.min(trial.received, trial.node_tx or trial.received))
   return trial
 end

@@ -43,7 +43,7 @@ class Version:
 
 
 class Latest:
-    """Of pairs (time, value), finds the greatest value whose time is before a given one."""
+    """Finds the greatest value among the (time, value) pairs before a given time."""
 
     def __init__(self, entries: Iterable[tuple[float, float, Op]]) -> None:
         ordered = sorted(entries, key=lambda entry: entry[0])

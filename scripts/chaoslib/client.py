@@ -65,7 +65,7 @@ class Client:
             self.serialize(ops)
 
     def serialize(self, ops: list[Op]) -> None:
-        """Moves the start of each operation behind the reply to the one before, so the checker demands that order.
+        """Moves the start of each operation after the reply to the previous one, so the checker demands that order.
 
         This is valid only because no other client uses the keys.
         """
@@ -75,7 +75,7 @@ class Client:
                 self.last_end = op.end = max(op.end, op.start)
 
     def execute_with_retries(self, ops: list[Op]) -> None:
-        """Repeats each operation until it has succeeded. For times without faults."""
+        """Repeats each operation until it has succeeded. Use it only while no faults are injected."""
         def attempt() -> str | None:
             if self.connect():
                 self.execute(batch)

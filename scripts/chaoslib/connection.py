@@ -1,4 +1,4 @@
-"""What all protocols have in common, and the TCP connection under RESP and memcached."""
+"""The interface of all protocol clients, and the TCP connection under RESP and memcached."""
 import abc
 import select
 import socket
@@ -22,7 +22,8 @@ class Connection(abc.ABC):
     name: str
     kinds = frozenset(Kind) - {Kind.FLUSH, Kind.RENAME}  # the operations that the protocol has
     depth_max = 1 << 30  # operations in one call of execute()
-    needs_healthy_cluster = False  # it succeeds only while all nodes are well, which may never be the case during the faults
+    # True if it succeeds only while all nodes are healthy, which may never be the case during the faults.
+    needs_healthy_cluster = False
 
     @abc.abstractmethod
     def __init__(self, bed: Testbed, node: str) -> None:
@@ -51,7 +52,7 @@ class Stream(Connection):
     def __init__(self, bed: Testbed, node: str) -> None:
         self.socket = socket.create_connection((bed.lab.address(node), self.port), CONNECT_TIMEOUT_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # Closing resets the connection, so that the kernel does not go on sending abandoned requests.
+        # Closing resets the connection, so that the kernel does not keep sending abandoned requests.
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         self.socket.settimeout(TIMEOUT_S)
         self.input = bytearray()
@@ -74,7 +75,7 @@ class Stream(Connection):
         self.socket.close()
 
     def send(self, data: bytes) -> None:
-        """Also receives, because a node stops reading from a client that does not take its replies."""
+        """Also receives, because a node stops reading from a client that does not read its replies."""
         rest = memoryview(data)
         while rest:
             readable, writable, _ = select.select([self.socket], [self.socket], [], TIMEOUT_S)
@@ -83,7 +84,7 @@ class Stream(Connection):
             elif writable:
                 rest = rest[self.socket.send(rest):]
             else:
-                raise TimeoutError("the node takes no more requests")
+                raise TimeoutError("the node accepts no more requests")
 
     def receive(self) -> None:
         data = self.socket.recv(1 << 18)

@@ -7,7 +7,7 @@ Two rules keep a copy of every acknowledged write alive:
 
 1. A node is ended only when the node that was restarted before it is in sync again. Every acknowledged write is on at
    least two nodes, so one of them keeps it. A rolling restart trusts /readyz for this, as an orchestrator does.
-2. The network is healed within half of cluster.dead_delay (10 s), so a node that is only cut off is never given up.
+2. The network is healed within half of cluster.dead_delay (10 s), so a node that is only cut off is never removed.
 """
 import random
 import signal
@@ -37,7 +37,7 @@ class Nemesis:
             self.bed.stall(rng.choice(self.bed.nodes), 10 ** rng.uniform(-3, 0))
 
     def stall_chains(self, rng: random.Random) -> None:
-        """Stalls nodes while the cluster reacts to the stall before, for about as long as it takes to suspect them."""
+        """Stalls nodes while the cluster reacts to the previous stall, each for about the failure detection time."""
         while not self.stop.wait(rng.uniform(1, 5)):
             threads = []
             for node in rng.sample(self.bed.nodes, rng.randint(2, 3)):

@@ -1,4 +1,4 @@
-"""Redis clients that know clusters: they read the slot map, and send each request to the node that it names."""
+"""Cluster-aware Redis clients: they read the slot map, and send each request to the node that it names."""
 import binascii
 import re
 from collections import defaultdict

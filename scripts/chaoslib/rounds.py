@@ -99,7 +99,8 @@ class Run:
         self.evicting_rounds += evictions > 0
         for client in clients:
             client.disconnect()
-            self.answered.update({**{p.name: 0 for p in client.protocols if not p.needs_healthy_cluster}, **client.answered})
+            self.answered.update({**{p.name: 0 for p in client.protocols if not p.needs_healthy_cluster},
+                                  **client.answered})
             self.answered[f"load {client.load.name}"] += client.answered.total()
         answered = sum(client.answered.total() for client in clients)
         self.report(f"round {number} of {count}", answered, counted)
@@ -175,7 +176,7 @@ class Run:
                 return None
             for key, read in cache.cached.items():
                 if current[key] != read.result and not (evicting and current[key] is None):
-                    return f"no invalidation came for a value that has changed: {read}"
+                    return f"no invalidation arrived for a value that has changed: {read}"
             return None
 
         for cache in (client.connection for client in clients if isinstance(client.connection, Tracking)):

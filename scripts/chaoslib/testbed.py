@@ -28,7 +28,7 @@ libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Failed(Exception):
-    """The run cannot go on. Testbed.violations says why."""
+    """The run cannot continue. Testbed.violations has the reason."""
 
 
 @dataclass
@@ -239,7 +239,7 @@ class Testbed:
         ring = self.ask(node, "/cluster/ring")
         status = ring and self.ask(node, "/cluster/status")
         if not status or ring["epoch"] < epoch_min or status["epoch"] != ring["epoch"]:
-            return f"{node} has no table of its present process"
+            return f"{node} has no topology that includes its current process"
         own = [member for member in ring["members"] if member["node_id"] == node]
         if not own or not 0 < own[0]["slots"] <= own[0]["slots_in_sync"] or status["copies"]["slots_moving"]:
             return f"{node} is not in sync in all of its slots"

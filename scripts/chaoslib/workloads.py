@@ -1,4 +1,4 @@
-"""What clients send. To add a load, subclass Load and list it in LOADS."""
+"""The loads that clients send. To add a load, subclass Load and list it in LOADS."""
 import abc
 import random
 from collections.abc import Iterable, Iterator

@@ -1,4 +1,4 @@
-"""The wall clocks of nodes are set, as NTP does after a start with a wrong one. Nothing that was acknowledged ends sooner, or is lost."""
+"""Steps the wall clocks of nodes, as NTP does. No acknowledged item may expire early or be lost."""
 import os
 import pathlib
 import shutil
@@ -7,24 +7,24 @@ import struct
 import tempfile
 import time
 
-from kit import Drill, drill  # first: it finds the others
+from kit import Drill, drill  # must be first: it sets the import path
 from replication import COPIES, Clients, await_replication
 import native
 from wall import Wall
 
 SKEWED = ("n3", "n4")
 YEARS = 10 * 365 * 86400
-STEPS = ((7200, -7200), (YEARS, 0), (-YEARS, YEARS), (0, 0))  # of each, in seconds, one after the other
-TTL_S = 3600  # seconds that a session is to live
+STEPS = ((7200, -7200), (YEARS, 0), (-YEARS, YEARS), (0, 0))  # successive offsets of the two clocks, in seconds
+TTL_S = 3600  # of each session key
 SESSIONS = 500
 
 
 def lacks_compiler() -> str | None:
-    return None if shutil.which("cc") else "as cc is not installed: scripts/deps"
+    return None if shutil.which("cc") else "cc is not installed: scripts/deps"
 
 
 def start(d: Drill, node: str, wall: Wall) -> None:
-    """With a wall clock of its own."""
+    """Starts a node with its own wall clock."""
     d.lab.env.update(wall.environment())
     try:
         d.lab("start", node)
@@ -34,7 +34,7 @@ def start(d: Drill, node: str, wall: Wall) -> None:
 
 
 def remaining_ttls(d: Drill) -> list[float]:
-    """Seconds that each session has left; 0: it is gone."""
+    """Returns the remaining TTL of each session key in seconds, or 0 if the key is missing."""
     client, left = d.lab.client("n1"), []
     for i in range(SESSIONS):
         result = client.call(native.META, b"session:%d" % i)
@@ -48,17 +48,18 @@ def step(d: Drill, walls: dict[str, Wall], begin: float) -> None:
             wall.set(ahead)
         time.sleep(1)
         expected, left = TTL_S - (time.monotonic() - begin), remaining_ttls(d)
-        d.check(f"clocks are {steps[0]} and {steps[1]} s ahead, and all sessions live as long as they should",
-                all(abs(ttl - expected) < 10 for ttl in left), f"{min(left):.0f} to {max(left):.0f} s of {expected:.0f}")
-        if steps == STEPS[1]:  # others lead its slots now, by another clock
+        d.check(f"clocks are {steps[0]} and {steps[1]} s ahead, and all TTLs are correct",
+                all(abs(ttl - expected) < 10 for ttl in left),
+                f"{min(left):.0f} to {max(left):.0f} s of {expected:.0f}")
+        if steps == STEPS[1]:  # move its slots to leaders with a different clock
             os.kill(d.lab.pid(SKEWED[0]), signal.SIGKILL)
             time.sleep(2)
             start(d, SKEWED[0], walls[SKEWED[0]])
             await_replication(d)
 
 
-@drill("copies-clock", "the wall clocks of two nodes are set, by up to ten years, and one of them is killed", 60, copies=COPIES,
-       lacks=lacks_compiler)
+@drill("copies-clock", "the wall clocks of two nodes jump by up to ten years, and one node is killed", 60,
+       copies=COPIES, lacks=lacks_compiler)
 def clock(d: Drill) -> None:
     with tempfile.TemporaryDirectory() as folder:
         walls = {}

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
-"""Increments numbers through redis-py, pymemcache and libslipring, and says how often.
+"""Increments counters through redis-py, pymemcache and libslipring, and reports the totals.
 
-  count_clients.py SECONDS ADDRESS...   nodes that live on, whatever happens to others
+  count_clients.py SECONDS ADDRESS...   the addresses of nodes that are never killed
 
-Each client has a number to itself, and one that it shares with the others of its protocol. After SECONDS a JSON object is printed: how many
-increments of each number were acknowledged, how many may have happened, and what it is now.
+Each client has a private counter, and one that it shares with the other clients of its protocol. After SECONDS the
+program prints a JSON object with three numbers per counter: acknowledged increments, increments in doubt, and the
+current value.
 """
 import json
 import sys
@@ -18,7 +19,7 @@ import redis  # type: ignore[import]
 import slipring
 from pymemcache.client.base import Client as Memcached
 
-TIMEOUT = 20  # of a request: longer than any change of leader
+TIMEOUT = 20  # seconds per request; longer than any failover
 
 
 class Unknown(Exception):
@@ -26,7 +27,7 @@ class Unknown(Exception):
 
 
 class Refused(Exception):
-    """It has not."""
+    """The increment was not executed."""
 
 
 def by_redis(address: str) -> Callable[[str], None]:

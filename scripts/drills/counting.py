@@ -1,4 +1,4 @@
-"""Increments by client libraries are counted once, whoever dies."""
+"""Increments by client libraries are applied exactly once, even when leaders die."""
 import json
 import os
 import signal
@@ -13,33 +13,37 @@ PROGRAM = os.path.join(os.path.dirname(os.path.realpath(__file__)), "count_clien
 
 
 def lacking() -> str:
-    """What is missing for the drill; "": nothing is."""
-    if subprocess.run(["/usr/bin/python3", "-c", "import redis, pymemcache"], capture_output=True, check=False).returncode != 0:
+    """Returns the missing prerequisite of the drill, or "" if there is none."""
+    if subprocess.run(["/usr/bin/python3", "-c", "import redis, pymemcache"], capture_output=True,
+                      check=False).returncode != 0:
         return "python3-redis and python3-pymemcache are not installed (scripts/deps test)"
     return "" if os.path.exists(LIBRARY) else f"{LIBRARY} is not built (make all)"
 
 
 def count(d: Drill, seconds: float) -> subprocess.Popen[str]:
     clients = subprocess.Popen(
-        ["ip", "netns", "exec", f"{d.lab.name}-client", "env", f"PYTHONPATH={ROOT}/lib/client/python", "PYTHONDONTWRITEBYTECODE=1",
-         f"SLIPRING_LIBRARY={LIBRARY}", "/usr/bin/python3", PROGRAM, str(seconds), *(d.lab.address(node) for node in ENTRY_NODES)],
+        ["ip", "netns", "exec", f"{d.lab.name}-client", "env", f"PYTHONPATH={ROOT}/lib/client/python",
+         "PYTHONDONTWRITEBYTECODE=1", f"SLIPRING_LIBRARY={LIBRARY}", "/usr/bin/python3", PROGRAM, str(seconds),
+         *(d.lab.address(node) for node in ENTRY_NODES)],
         stdout=subprocess.PIPE, text=True)
     assert clients.stdout and clients.stdout.readline() == "ready\n"
     return clients
 
 
 def judge(d: Drill, clients: subprocess.Popen[str]) -> None:
-    """Each number is at least what was acknowledged, and at most that and what may have happened."""
+    """Checks that acknowledged increments <= value <= acknowledged increments + those in doubt."""
     report = json.loads(clients.communicate(timeout=90)[0])
     numbers = report["numbers"]
     wrong = {key: n for key, n in numbers.items() if not n["counted"] <= n["now"] <= n["counted"] + n["unknown"]}
     counted, unknown = (sum(n[what] for n in numbers.values()) for what in ("counted", "unknown"))
-    d.check(f"{counted} increments were counted once, {unknown} may have happened", not wrong and counted > 0, wrong or "")
+    d.check(f"{counted} increments were counted once, {unknown} may have happened",
+            not wrong and counted > 0, wrong or "")
     if report["problems"]:
         d.tell("errors", report["problems"])
 
 
-@drill("copies-count", "redis-py, pymemcache and libslipring increment numbers while leaders are killed", 45, copies=COPIES, lacks=lacking)
+@drill("copies-count", "redis-py, pymemcache and libslipring increment counters while leaders are killed", 45,
+       copies=COPIES, lacks=lacking)
 def count_through_kills(d: Drill) -> None:
     await_replication(d)
     clients = count(d, 20)
@@ -52,11 +56,11 @@ def count_through_kills(d: Drill) -> None:
     judge(d, clients)
 
 
-@drill("copies-count-loss", "the same while three of ten packets between nodes are lost", 90, copies=COPIES, lacks=lacking)
+@drill("copies-count-loss", "the same with 30 % packet loss between nodes", 90, copies=COPIES, lacks=lacking)
 def count_through_loss(d: Drill) -> None:
     await_replication(d)
     for node in d.nodes:
-        d.lab("loss", node, "16.3%")  # out of one port and into another: 30 % in all
+        d.lab("loss", node, "16.3%")  # a packet passes two ports, which makes 30 %
     clients = count(d, 25)
     time.sleep(3)
     os.kill(d.lab.pid("n4"), signal.SIGKILL)

@@ -1,4 +1,4 @@
-"""Redis clients that write at a fixed rate, whether or not answers come, and know what their keys may hold."""
+"""Open-loop Redis clients that write at a fixed rate, and track which values each key may hold."""
 import binascii
 import collections
 import itertools
@@ -12,10 +12,10 @@ import loads
 from rack import Lab
 
 CONNECTIONS = 16
-KEYS = 128        # of each connection
+KEYS = 128  # per connection
 VALUE_LEN = 4000
-IN_FLIGHT_MAX = 64      # a connection with so many writes unanswered skips its turn
-TIMEOUT_S = 30     # seconds for the last answers
+IN_FLIGHT_MAX = 64  # a connection with this many unanswered writes skips its turn
+TIMEOUT_S = 30  # for the last replies
 
 
 class Stream:
@@ -28,7 +28,7 @@ class Stream:
 
 
 class Flood(threading.Thread):
-    """SETs of keys in some slots, through some nodes."""
+    """A thread that writes keys of the given slots through the given nodes."""
 
     def __init__(self, lab: Lab, nodes: Sequence[str], slots: set[int], bytes_per_s: float) -> None:
         super().__init__(daemon=True)
@@ -36,7 +36,8 @@ class Flood(threading.Thread):
         self.acknowledged, self.refused = 0, 0  # bytes; writes
         self.may_be: dict[bytes, set[bytes | None]] = {}
         self.wrong: Exception | None = None
-        keys = (key for key in (b"flood:%d" % i for i in itertools.count()) if binascii.crc_hqx(key, 0) % 16384 in slots)
+        keys = (key for key in (b"flood:%d" % i for i in itertools.count())
+                if binascii.crc_hqx(key, 0) % 16384 in slots)
         self.streams: list[Stream] = []
         for i in range(CONNECTIONS):
             connection = lab.socket(kind=socket.SOCK_STREAM)
@@ -55,7 +56,7 @@ class Flood(threading.Thread):
     def read(self, stream: Stream) -> None:
         got = stream.connection.recv(65536)
         if not got:
-            raise ConnectionError("a node has hung up")
+            raise ConnectionError("a node closed the connection")
         *answers, stream.unread = (stream.unread + got).split(b"\r\n")
         for answer in answers:
             key, value = stream.waiting.popleft()
@@ -68,7 +69,8 @@ class Flood(threading.Thread):
 
     def exchange(self) -> None:
         by_socket = {stream.connection: stream for stream in self.streams}
-        readable, writable, _ = select.select(by_socket, [stream.connection for stream in self.streams if stream.unsent], [], 0.005)
+        sending = [stream.connection for stream in self.streams if stream.unsent]
+        readable, writable, _ = select.select(by_socket, sending, [], 0.005)
         for stream in map(by_socket.__getitem__, writable):
             del stream.unsent[:stream.connection.send(stream.unsent)]
         for connection in readable:
@@ -85,9 +87,9 @@ class Flood(threading.Thread):
             until = time.monotonic() + TIMEOUT_S
             while any(stream.waiting for stream in self.streams):
                 if time.monotonic() > until:
-                    raise TimeoutError(f"answers are missing after {TIMEOUT_S} s")
+                    raise TimeoutError(f"replies are missing after {TIMEOUT_S} s")
                 self.exchange()
-        except OSError as problem:  # told by the main thread
+        except OSError as problem:  # reported by the main thread
             self.wrong = problem
 
     def end(self) -> None:

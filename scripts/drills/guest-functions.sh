@@ -2,7 +2,7 @@
 # Functions for scripts that run in an emulated machine (guest.py).
 export SLIPRING_PROFILES=/etc/slipring/drivers-config
 
-# PCI addresses of the network cards.
+# Prints the PCI addresses of the network cards.
 cards() {
 	local card
 	for card in /sys/bus/pci/devices/*; do
@@ -10,7 +10,7 @@ cards() {
 	done
 }
 
-# Gives cards to a driver of the kernel: bind DRIVER ADDRESS...
+# Binds network cards to a kernel driver: bind DRIVER ADDRESS...
 bind() {
 	local driver=$1 address card
 	shift
@@ -21,13 +21,14 @@ bind() {
 		echo "$driver" >"$card/driver_override"
 		echo "$address" >/sys/bus/pci/drivers_probe
 		[ "$(basename "$(readlink "$card/driver")")" = "$driver" ] || {
-			echo "$address does not go to $driver"
+			echo "$address could not be bound to $driver"
 			return 1
 		}
 	done
 }
 
-# Starts slipringd at 10.9.0.1 with these lines of configuration, and waits until it is ready; its process is $node, its log /run/node.log.
+# Starts slipringd at 10.9.0.1 with these lines of configuration, and waits until it is ready. $node is its pid, and
+# /run/node.log its log.
 node() {
 	{
 		printf '%s\n' 'node_id: n1' 'ipv4: 10.9.0.1/24' 'memory: 32M' 'float_lcores: true' 'control_cpu: 0' "$@"

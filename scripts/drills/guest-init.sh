@@ -1,5 +1,6 @@
 #!/bin/sh
-# First process of an emulated machine (guest.py): finds drivers for its cards and runs the script, or goes on in the Debian of its disk.
+# The init process of an emulated machine (guest.py). It loads the drivers of the network cards and runs the script. If
+# the machine has a disk, it boots the Debian on that disk instead.
 export PATH=/usr/sbin:/usr/bin:/busybox HOME=/root TERM=dumb
 /usr/bin/busybox --install -s /busybox
 mount -t proc proc /proc
@@ -10,7 +11,7 @@ if grep -q root= /proc/cmdline; then
 	mount /dev/vda /mnt
 	[ -e /mnt/etc/functions ] || {
 		cp -a /usr/lib/modules /mnt/usr/lib
-		for library in /usr/lib/x86_64-linux-gnu/*; do # slipringd's; the disk's own stay
+		for library in /usr/lib/x86_64-linux-gnu/*; do # for slipringd; keep those that the disk has
 			[ -e "/mnt$library" ] || cp -a "$library" "/mnt$library"
 		done
 		cp -a /installed/. /mnt
@@ -25,7 +26,7 @@ mount -t hugetlbfs hugetlbfs /dev/hugepages
 mount -t devpts devpts /dev/pts
 mount -t bpf bpf /sys/fs/bpf
 ip link set lo up
-# As udev does on a real machine; virtio cards are found behind PCI devices that have got their driver.
+# Load drivers as udev would. Virtio cards only appear after their PCI devices have a driver.
 for bus in pci virtio; do
 	cat /sys/bus/$bus/devices/*/modalias 2>/dev/null | xargs -r modprobe -qab
 done

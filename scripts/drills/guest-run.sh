@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the script of an emulated machine on its console, and ends the machine.
+# Runs the script of an emulated machine on its console, then powers the machine off.
 stty -onlcr -echo
 echo 'guest: runs'
 sh -c '. /etc/functions; . /etc/script'

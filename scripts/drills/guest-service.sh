@@ -1,29 +1,30 @@
 # shellcheck shell=dash
-# What scripts/drills/service does in its emulated Debian, at the first start and at the second.
+# The script that scripts/drills/service runs in its emulated Debian, on the first boot and on the second.
 config=/etc/slipring/slipring.yaml
-look() { # the watchdog's time, how often it was started anew, and its state
+show_service() { # prints the service's watchdog timeout, restart count and state
 	echo "service: $(systemctl show -P WatchdogUSec -P NRestarts -P ActiveState -P SubState slipring | tr '\n' ' ')"
 }
 udevadm settle
 if [ ! -e /var/lib/started ]; then
 	touch /var/lib/started
 	basename /sys/class/net/e* >/var/lib/card
-	slipring nic use "$(cat /var/lib/card)" --yes --memory 32M >/run/used || { echo "nic use: $?"; cat /run/used; lspci -k; exit 1; }
+	slipring nic use "$(cat /var/lib/card)" --yes --memory 32M >/run/used ||
+		{ echo "nic use: $?"; cat /run/used; lspci -k; exit 1; }
 	cat /run/used
 	{ printf 'node_id: n1\nipv4: 10.9.0.1/24\n'; sed '1,/^# for/d' /run/used; } >$config
 	systemctl enable --now slipring || { journalctl --no-pager -u slipring | tail -n 20; exit 1; }
-	look
+	show_service
 	echo first start
 	read -r _
-	look
-	systemctl reboot 2>/dev/null # there is no logind to tell
+	show_service
+	systemctl reboot 2>/dev/null # it complains that logind is not running
 	sleep 600
 fi
 for _ in $(seq 100); do
 	[ "$(systemctl is-active slipring)" = activating ] || break
 	sleep 1
 done
-look
+show_service
 systemctl is-active slipring slipring-nic || { journalctl --no-pager -u slipring -u slipring-nic | tail -n 40; exit 1; }
 echo second start
 read -r _

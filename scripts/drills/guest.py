@@ -1,8 +1,8 @@
-"""Emulated machines: a Debian kernel in QEMU (software emulation) with the cards one asks for, and a shell script that runs in it.
+"""Emulated machines: QEMU (software emulation) boots a Debian kernel with the given NICs and runs a shell script.
 
-The machine has no disk. Its initramfs holds busybox, kmod, ip, ethtool, lspci, the drivers of QEMU's cards, and Slipring's programs
-and profiles. Its cards hang on a bridge in a network namespace of their own, in which the host is 10.9.0.254. Kernels are unpacked
-once into build/drills; all else goes with the guest.
+The machine has no disk. Its initramfs holds busybox, kmod, ip, ethtool, lspci, the drivers of QEMU's NICs, and
+Slipring's programs and profiles. The NICs are attached to a bridge in a separate network namespace, where the host is
+10.9.0.254. Kernels are unpacked once into build/drills; everything else is removed with the guest.
 """
 from __future__ import annotations
 
@@ -23,27 +23,29 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 BUILD = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD", "build/release"))
 WORK = os.path.join(ROOT, "build/drills")
 CLIENT = "10.9.0.254"
-KERNELS = {  # a package that depends on the newest of each, and the suite that has it where apt does not look anyway
+# For each series: the metapackage of its newest kernel, and its Debian suite if apt does not use that by default.
+KERNELS = {
     "6.1": ("linux-image-amd64", ""),
     "6.12": ("linux-image-6.12-amd64", ""),
     "backports": ("linux-image-amd64", "trixie-backports"),
 }
-TOOLS = {"qemu-system-x86_64": "qemu-system-x86", "busybox": "busybox-static", "cpio": "cpio", "depmod": "kmod", "lspci": "pciutils",
-         "ethtool": "ethtool", "ip": "iproute2", "ss": "iproute2"}
-# QEMU 7.2 translates a program's code again for each address that it runs at, and keeps that by physical page, also when the machine starts
-# again. With random addresses a page of libc collects so much that the next kernel needs a minute or more to clear it.
+TOOLS = {"qemu-system-x86_64": "qemu-system-x86", "busybox": "busybox-static", "cpio": "cpio", "depmod": "kmod",
+         "lspci": "pciutils", "ethtool": "ethtool", "ip": "iproute2", "ss": "iproute2"}
+# norandmaps: QEMU 7.2 translates code again for each address that it runs at, and caches the translations by physical
+# page, even across a reboot. With random addresses a page of libc collects so many that the next kernel needs a minute
+# or more to clear it.
 BOOT = "console=ttyS0 panic=-1 quiet no_timer_check norandmaps"
-MODULES = """e1000 e1000e igb vmxnet3 virtio_net virtio_pci virtio_blk ext4 9p 9pnet_virtio vfio-pci vfio_iommu_type1 uio_pci_generic
- crc32c_generic veth bridge tun 8139cp xsk_diag""".split()
+MODULES = """e1000 e1000e igb vmxnet3 virtio_net virtio_pci virtio_blk ext4 9p 9pnet_virtio vfio-pci vfio_iommu_type1
+ uio_pci_generic crc32c_generic veth bridge tun 8139cp xsk_diag""".split()
 
 
 class Skip(Exception):
-    """Why no machine can be emulated here."""
+    """No machine can be emulated here. The argument gives the reason."""
 
 
 @dataclass
 class Card:
-    """A network card of the guest. Only virtio has several queues, and spreads flows over them as the guest says, or as the host likes."""
+    """A NIC of the guest. Only virtio has several queues: with `rss` the guest steers flows, otherwise the host."""
     model: str = "e1000e"
     queues: int = 1
     rss: bool = True
@@ -59,10 +61,11 @@ class Card:
 
 @dataclass
 class Machine:
-    """
-    What is emulated. `files` are texts by their path in the guest, `copies` files and programs of the host by theirs. With a `disk`, an
-    image with a Debian (guest_debian.py), that one starts instead, to which the folder `installed` is added; it keeps what is written
-    when it starts again, and the image does not change.
+    """The description of a machine.
+
+    `files` maps guest paths to their contents, and `copies` maps guest paths to files or programs of the host. If
+    `disk` names a Debian image (guest_debian.py), the machine boots that, with the folder `installed` copied over it.
+    Writes survive a reboot of the guest, but do not change the image.
     """
     cards: Sequence[Card] = field(default_factory=lambda: [Card()])
     kernel: str = "6.1"
@@ -88,7 +91,7 @@ def need_tools() -> None:
 
 
 def archive() -> str:
-    """Where this machine gets Debian's packages from."""
+    """Returns the URL of the Debian archive that the host uses."""
     known = run("apt-get", "indextargets", "--format", "$(SITE) $(RELEASE)", "Identifier: Packages").stdout
     match = re.search(r"^(\S+) bookworm$", known, re.M)
     if not match:
@@ -97,7 +100,7 @@ def archive() -> str:
 
 
 def suite_options(suite: str) -> list[str]:
-    """Options with which apt knows that suite of Debian alone, from lists of its own; the machine's stay as they are."""
+    """Returns apt options that select only this Debian suite. Separate lists leave the host's unchanged."""
     if not suite:
         return []
     folder = f"{WORK}/apt-{suite}"
@@ -111,7 +114,7 @@ def suite_options(suite: str) -> list[str]:
 
 
 def kernel(series: str) -> str:
-    """The folder of unpacked Debian kernel packages, which are downloaded once."""
+    """Returns the folder with the unpacked Debian kernel packages, which are downloaded on first use."""
     where = os.path.join(WORK, f"kernel-{series}")
     if os.path.exists(f"{where}/done"):
         return where
@@ -120,7 +123,8 @@ def kernel(series: str) -> str:
     image = re.findall(r"Depends: (linux-image-\d\S+)", run("apt-cache", *options, "depends", package).stdout)
     if not image:
         raise Skip(f"apt knows no {package}{' of ' * bool(suite)}{suite}; apt-get update may help")
-    parts = re.findall(r"Depends: (linux-(?:base|binary|modules)-\d\S+)", run("apt-cache", *options, "depends", image[0]).stdout)
+    parts = re.findall(r"Depends: (linux-(?:base|binary|modules)-\d\S+)",
+                       run("apt-cache", *options, "depends", image[0]).stdout)
     os.makedirs(where, exist_ok=True)
     if run("apt-get", *options, "-qq", "download", image[0], *parts, cwd=where).returncode:
         raise Skip(f"package {image[0]} cannot be downloaded")
@@ -135,7 +139,7 @@ def kernel(series: str) -> str:
 
 
 def put(root: str, source: str, target: str = "") -> None:
-    """Copies a file into the guest; a program without its debug information, and with the libraries that it is linked with."""
+    """Copies a file into the guest. A program is stripped of debug information, and its libraries are copied too."""
     where = os.path.join(root, (target or source).lstrip("/"))
     os.makedirs(os.path.dirname(where), exist_ok=True)
     shutil.copy(source, where)
@@ -149,7 +153,7 @@ def put(root: str, source: str, target: str = "") -> None:
 
 
 def put_modules(root: str, unpacked: str) -> None:
-    """The modules one needs here and those they depend on, uncompressed: the guest's processor is slow."""
+    """Copies MODULES and their dependencies, uncompressed because the guest's CPU is slow."""
     version = os.listdir(f"{unpacked}/lib/modules")[0]
     folder = f"{unpacked}/lib/modules/{version}"
     if not os.path.exists(f"{folder}/modules.dep"):
@@ -177,7 +181,8 @@ def put_programs(root: str) -> None:
     put(root, os.path.realpath(shutil.which("depmod") or ""), "usr/bin/kmod")
     for name in ("depmod", "insmod", "lsmod", "modinfo", "modprobe", "rmmod"):
         os.symlink("../bin/kmod", f"{root}/usr/sbin/{name}")
-    for path in ["/usr/share/misc/pci.ids", *glob.glob("/usr/lib/*/bpf/*.o")]:  # names for lspci, and programs of libxdp
+    # Device names for lspci, and the BPF programs of libxdp.
+    for path in ["/usr/share/misc/pci.ids", *glob.glob("/usr/lib/*/bpf/*.o")]:
         put(root, path)
     for program in ("slipringd", "slipring"):
         if not os.access(f"{BUILD}/{program}", os.X_OK):
@@ -187,11 +192,12 @@ def put_programs(root: str) -> None:
 
 
 def initramfs(machine: Machine, script: str, root: str) -> str:
-    """The guest's root as a cpio archive beside the folder `root`, which is made and removed."""
+    """Builds the guest's root in the temporary folder `root`, and returns the path of its cpio archive."""
     shutil.rmtree(root, ignore_errors=True)
     for name in "busybox dev proc sys run etc tmp root mnt var/lib usr/lib usr/lib64 usr/bin usr/sbin".split():
         os.makedirs(f"{root}/{name}")
-    for link, target in (("lib", "usr/lib"), ("lib64", "usr/lib64"), ("bin", "usr/bin"), ("sbin", "usr/sbin"), ("var/run", "../run")):
+    for link, target in (("lib", "usr/lib"), ("lib64", "usr/lib64"), ("bin", "usr/bin"), ("sbin", "usr/sbin"),
+                         ("var/run", "../run")):
         os.symlink(target, f"{root}/{link}")
     put_programs(root)
     put_modules(root, kernel(machine.kernel))
@@ -212,7 +218,7 @@ def initramfs(machine: Machine, script: str, root: str) -> str:
 
 
 class Guest:
-    """A running machine: `with Guest(Machine(...), "shell script") as guest:`. A thread reads its console into `said`."""
+    """A running machine: `with Guest(Machine(...), "script") as guest:`. A thread collects its output in `console`."""
 
     numbers = itertools.count()
 
@@ -227,7 +233,8 @@ class Guest:
                    "-kernel", vmlinuz, "-initrd", self.initrd, *machine.options,
                    "-append", " ".join([BOOT, *["intel_iommu=on"] * machine.iommu,
                                         *["root=/dev/vda"] * bool(machine.disk), machine.boot])]
-        command += ["-drive", f"file={machine.disk},if=virtio,format=raw,snapshot=on"] if machine.disk else ["-no-reboot"]
+        command += (["-drive", f"file={machine.disk},if=virtio,format=raw,snapshot=on"] if machine.disk
+                    else ["-no-reboot"])
         command += ["-M", "q35,kernel-irqchip=split" if machine.iommu else "q35"]
         command += ["-device", "intel-iommu,intremap=on,device-iotlb=on"] * machine.iommu
         for i, card in enumerate(machine.cards):
@@ -236,7 +243,8 @@ class Guest:
                         "-device", f"{card.device(machine.iommu)},netdev=n{i},romfile=,mac=02:00:00:09:00:{i + 1:02x}"]
         try:
             self.connect(machine.cards)
-            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                            stderr=subprocess.STDOUT)
         except BaseException:
             self.clean()
             raise
@@ -244,11 +252,13 @@ class Guest:
         self.listener.start()
 
     def connect(self, cards: Sequence[Card]) -> None:
-        """One cable for all cards and the host, which has CLIENT there."""
+        """Creates a bridge that connects all NICs and the host, whose address is CLIENT."""
         run("ip", "netns", "add", self.netns)
-        lines = ["link set lo up", "link add br0 type bridge mcast_snooping 0", f"addr add {CLIENT}/24 dev br0", "link set br0 up"]
+        lines = ["link set lo up", "link add br0 type bridge mcast_snooping 0", f"addr add {CLIENT}/24 dev br0",
+                 "link set br0 up"]
         for i, card in enumerate(cards):
-            lines += [f"tuntap add tap{i} mode tap{' multi_queue' * (card.queues > 1)}", f"link set tap{i} master br0 up"]
+            lines += [f"tuntap add tap{i} mode tap{' multi_queue' * (card.queues > 1)}",
+                      f"link set tap{i} master br0 up"]
         for line in lines:
             subprocess.run(["ip", "-n", self.netns, *line.split()], check=True)
 
@@ -263,26 +273,27 @@ class Guest:
             self.more.notify_all()
 
     def wait(self, pattern: str, seconds: float) -> re.Match[str]:
-        """The first match in what the guest said so far or says within that time."""
+        """Waits up to `seconds` for the pattern to appear in the console output, and returns the first match."""
         with self.more:
-            ended = self.more.wait_for(lambda: re.search(pattern, self.console) or self.process.returncode is not None, seconds)
+            ended = self.more.wait_for(lambda: re.search(pattern, self.console) or self.process.returncode is not None,
+                                       seconds)
             match = re.search(pattern, self.console)
             if not match:
-                raise AssertionError(f"the guest {'ended' if ended else 'took too long'} before it said '{pattern}'")
+                raise AssertionError(f"the guest {'ended' if ended else 'took too long'} before it printed '{pattern}'")
             return match
 
     def answer(self, text: str) -> None:
-        """What the script reads from its standard input."""
+        """Writes to the script's standard input."""
         assert self.process.stdin
         self.process.stdin.write(text.encode())
         self.process.stdin.flush()
 
     def outside(self, *command: str, timeout: float = 90) -> subprocess.CompletedProcess[str]:
-        """Runs a command of the host beside the guest's cards."""
+        """Runs a command on the host, in the network namespace of the guest's NICs."""
         return run("ip", "netns", "exec", self.netns, *command, timeout=timeout)
 
     def output(self) -> str:
-        """What the script said; all of the console if it did not begin."""
+        """Returns the script's output, or the whole console output if the script never started."""
         return self.console.replace("\r", "").split("guest: runs\n", 1)[-1]
 
     def clean(self) -> None:
@@ -293,7 +304,8 @@ class Guest:
     def __enter__(self) -> Guest:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, value: BaseException | None, trace: TracebackType | None) -> None:
+    def __exit__(self, kind: type[BaseException] | None, value: BaseException | None,
+                 trace: TracebackType | None) -> None:
         if self.process.poll() is None:
             self.process.terminate()
         self.process.wait()

@@ -1,4 +1,4 @@
-"""A small Debian with systemd on a disk, for emulated machines whose start and services are to be tested (guest.py)."""
+"""A disk image of a small Debian with systemd, for testing boot and services in an emulated machine (guest.py)."""
 import os
 import shutil
 import subprocess
@@ -20,14 +20,16 @@ Environment=HOME=/root
 ETC = {
     "hostname": "guest\n",
     "fstab": "/dev/vda / ext4 defaults 0 0\n",
-    "machine-id": "5e1195e5000040008000000000000001\n",  # without one this would be a first start, which sets all services anew
+    # Without a machine id, systemd would see a first boot and reset which services are enabled.
+    "machine-id": "5e1195e5000040008000000000000001\n",
     "systemd/system/guest.service": UNIT,
 }
-MASKED = ("serial-getty@ttyS0", "getty@tty1", "systemd-logind", "apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer")
+MASKED = ("serial-getty@ttyS0", "getty@tty1", "systemd-logind", "apt-daily.timer", "apt-daily-upgrade.timer",
+          "dpkg-db-backup.timer")
 
 
 def image() -> str:
-    """The disk's image; made once, of packages from Debian's archive, which takes minutes."""
+    """Returns the path of the image. The first call builds it from Debian's archive, which takes minutes."""
     root, made = os.path.join(WORK, "debian"), os.path.join(WORK, "debian.img")
     if os.path.exists(made):
         return made

@@ -1,4 +1,4 @@
-"""Nodes join, are drained, stop for good and are replaced under load, and no key is lost: with three copies, and with a single one."""
+"""Nodes join, drain, leave and are replaced under load. No key may be lost, with three copies or with one."""
 import json
 import subprocess
 import time
@@ -8,20 +8,22 @@ from kit import Drill, drill
 from replication import ENTRY_NODES, Clients, compare
 from flood import Flood
 
-TIMEOUT_S = 60          # seconds until keys have moved
-SLOW_LINK_RATE = 5_000_000  # bytes a second of a slow one
+TIMEOUT_S = 60  # for keys to move
+SLOW_LINK_RATE = 5_000_000  # bytes per second
 
 
 def await_rebalance(d: Drill, nodes: list[str]) -> bool:
-    """Just these nodes own slots, and have all that they own."""
+    """Checks that exactly these nodes own slots, and that all of them are in sync."""
     def is_balanced() -> bool:
         found = [d.lab.status(node)["copies"] for node in nodes]
-        return d.lab.settled(nodes, alive=nodes) and all(copies["slots_short"] == copies["slots_moving"] == 0 for copies in found)
-    return bool(d.within(f"{len(nodes)} nodes own all slots, and have their keys", d.until(is_balanced, TIMEOUT_S), TIMEOUT_S))
+        return d.lab.settled(nodes, alive=nodes) and all(copies["slots_short"] == copies["slots_moving"] == 0
+                                                         for copies in found)
+    return bool(d.within(f"{len(nodes)} nodes own all slots, and have their keys", d.until(is_balanced, TIMEOUT_S),
+                         TIMEOUT_S))
 
 
 def leave(d: Drill, node: str) -> None:
-    """A node gives its keys away, says goodbye, and ends. (By SIGTERM alone it would be expected back: it restarts.)"""
+    """The node hands its keys over, leaves the cluster and stops. SIGTERM alone would count as a restart."""
     d.lab.post(node, "/cluster/leave")
     took = d.until(lambda: d.lab.states("n1").get(node) == "Left", TIMEOUT_S)
     d.within(f"{node} left", took, TIMEOUT_S)
@@ -29,7 +31,7 @@ def leave(d: Drill, node: str) -> None:
 
 
 def join(d: Drill) -> None:
-    """A sixth node comes, and goes for good."""
+    """A sixth node joins, and then leaves permanently."""
     d.lab("add", "n6")
     if await_rebalance(d, d.nodes + ["n6"]):
         time.sleep(1)
@@ -42,16 +44,16 @@ def is_drained(d: Drill, node: str) -> bool:
 
 
 def drain(d: Drill) -> None:
-    """A node is drained, and takes keys again."""
+    """A node is drained and then undrained."""
     d.lab.post("n4", "/cluster/drain")
     took = d.until(lambda: is_drained(d, "n4"), TIMEOUT_S)
-    d.within("drained: it owns nothing any more, and others have its keys", took, TIMEOUT_S)
+    d.within("drained: the node owns no slots, and others have its keys", took, TIMEOUT_S)
     d.lab.post("n4", "/cluster/undrain")
     await_rebalance(d, d.nodes)
 
 
 def replace(d: Drill) -> None:
-    """A new node comes while the one that it replaces goes; that one comes back in the end."""
+    """A new node joins while another leaves. At the end the original node returns."""
     d.lab("add", "n6", "--no-wait")
     leave(d, "n5")
     await_rebalance(d, ["n1", "n2", "n3", "n4", "n6"])
@@ -61,11 +63,12 @@ def replace(d: Drill) -> None:
 
 
 def await_moving(d: Drill) -> None:
-    d.within("slots are on their way", d.until(lambda: d.lab.status("n1")["copies"]["slots_moving"] > 0, TIMEOUT_S), TIMEOUT_S)
+    d.within("slots are moving", d.until(lambda: d.lab.status("n1")["copies"]["slots_moving"] > 0, TIMEOUT_S),
+             TIMEOUT_S)
 
 
 def overlap(d: Drill) -> None:
-    """Faults come while slots are on their way. n1 fills nobody until the fault has begun, so that this is certain."""
+    """Injects faults while slots move. To guarantee the overlap, n1 pauses its resyncs until each fault has begun."""
     d.lab.post("n1", "/cluster/pause")
     d.lab("add", "n6", "--no-wait")
     d.lab.post("n4", "/cluster/drain")
@@ -106,8 +109,9 @@ def owned_by(d: Drill, node: str) -> set[int]:
 
 
 def link_bytes(d: Drill, node: str) -> int:
-    """Bytes that have gone through the slow cable to a node."""
-    output = subprocess.check_output(["tc", "-n", f"{d.lab.name}-sw", "-s", "-j", "qdisc", "show", "dev", f"p{node[1:]}"])
+    """Returns the bytes sent over the rate-limited link to a node."""
+    output = subprocess.check_output(["tc", "-n", f"{d.lab.name}-sw", "-s", "-j", "qdisc", "show", "dev",
+                                      f"p{node[1:]}"])
     return int(json.loads(output)[0]["bytes"])
 
 
@@ -116,19 +120,20 @@ def resync_under_load(d: Drill, writer: Flood) -> None:
     before, begin = writer.acknowledged, time.monotonic()
     time.sleep(2)
     times = (writer.acknowledged - before) / (time.monotonic() - begin) / SLOW_LINK_RATE
-    d.check("clients write twice what the cable to n5 carries, all in slots that it is to get", times >= 2, f"{times:.2f} times")
+    d.check("clients write at twice the rate of the link to n5, all to its future slots", times >= 2,
+            f"{times:.2f} times")
     before, through, begin = writer.acknowledged, link_bytes(d, "n5"), time.monotonic()
     d.lab.post("n5", "/cluster/undrain")
     await_rebalance(d, d.nodes)
     seconds = time.monotonic() - begin
     used = (link_bytes(d, "n5") - through) / seconds / SLOW_LINK_RATE
-    d.check("the cable was busy meanwhile", used >= 0.5, f"{used:.0%} of its rate")
+    d.check("the link was busy during the resync", used >= 0.5, f"{used:.0%} of its rate")
     written = (writer.acknowledged - before) / seconds
-    d.check("writes went on", written > 0, f"{written / 1e6:.1f} MB/s acknowledged, {writer.refused} writes refused")
+    d.check("writes continued", written > 0, f"{written / 1e6:.1f} MB/s acknowledged, {writer.refused} writes refused")
 
 
 def flood(d: Drill) -> None:
-    """A node gets its slots back over a slow cable. Clients want to write twice as much to these slots as it carries, to the end."""
+    """A node resyncs over a slow link, while clients offer twice the link's rate in writes to its slots."""
     slots = owned_by(d, "n5")
     d.lab.post("n5", "/cluster/drain")
     d.within("n5 is drained", d.until(lambda: is_drained(d, "n5"), TIMEOUT_S), TIMEOUT_S)
@@ -147,7 +152,7 @@ def flood(d: Drill) -> None:
 
 
 def register(name: str, what: str, function: Callable[[Drill], None], kinds: tuple[int, ...] = (3, 1)) -> None:
-    """The drill, once for each number of copies of a key."""
+    """Registers the drill once for each replication factor in `kinds`."""
     for copies in kinds:
         suffix = "-single" if copies == 1 else ""
 
@@ -160,11 +165,13 @@ def register(name: str, what: str, function: Callable[[Drill], None], kinds: tup
                 if d.lab.pid("n6"):
                     d.lab("kill", "n6")
                 clients.end()
-        drill(f"moves-{name}{suffix}", f"{what}, with {copies} cop{'ies' if copies > 1 else 'y'} of each key", 60, copies=copies)(run)
+        drill(f"moves-{name}{suffix}", f"{what}, with {copies} cop{'ies' if copies > 1 else 'y'} of each key", 60,
+              copies=copies)(run)
 
 
-register("join", "a sixth node joins and stops for good", join)
-register("drain", "a node is drained, and takes keys again", drain)
+register("join", "a sixth node joins and leaves", join)
+register("drain", "a node is drained and undrained", drain)
 register("replace", "a node is replaced by another one", replace)
-register("overlap", "a node dies and one is cut off while others join, are drained and change the number of copies", overlap, kinds=(3,))
-register("flood", "a node is filled while clients write twice as much as its cable carries", flood)
+register("overlap", "a crash and partitions during a join, drains and changes of the replication factor", overlap,
+         kinds=(3,))
+register("flood", "a node resyncs while clients write at twice the rate of its link", flood)

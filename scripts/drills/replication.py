@@ -1,4 +1,4 @@
-"""Nodes with three copies of every key lose nothing that was acknowledged, whatever happens to one after the other."""
+"""Replication drills: with three copies of each key, no acknowledged write is lost when one fault follows another."""
 import base64
 import os
 import signal
@@ -15,23 +15,26 @@ KINDS = (loads.NativeLoad, loads.RedisLoad, loads.MemcachedLoad)
 COPIES = 3
 BATCH = 200  # keys in a request
 
+DrillFunction = Callable[[Drill], None]
+
 
 def await_replication(d: Drill, bound: float = 60) -> bool:
-    """All slots have all their copies again."""
+    """Checks that all slots become fully replicated within `bound` seconds."""
     def is_replicated() -> bool:
         statuses = [d.lab.status(node)["copies"] for node in d.nodes]
         return d.lab.settled() and all(copies["slots_short"] == copies["slots_moving"] == 0 for copies in statuses)
-    return bool(d.within("every slot has all its copies", d.until(is_replicated, bound), bound))
+    return bool(d.within("every slot is fully replicated", d.until(is_replicated, bound), bound))
 
 
 class Clients:
-    """Writers and readers over three protocols, who accept no loss (`kept`), or none from keep() on."""
+    """Clients of three protocols. They treat a lost write as an error: at once if `kept`, otherwise after keep()."""
 
     def __init__(self, d: Drill, nodes: Sequence[str] = ENTRY_NODES, kept: bool = True, copies: int = COPIES) -> None:
         self.d, self.copies, self.ending, seed = d, copies, threading.Event(), int.from_bytes(os.urandom(3), "little")
         d.tell("seed", seed)
         self.evicted = self.evictions()
-        self.all = [kind(d.lab, seed * 10 + i, seed, self.ending, nodes[i % len(nodes)]) for i, kind in enumerate(KINDS * 2)]
+        self.all = [kind(d.lab, seed * 10 + i, seed, self.ending, nodes[i % len(nodes)])
+                    for i, kind in enumerate(KINDS * 2)]
         if kept:
             self.keep()
         for client in self.all:
@@ -46,7 +49,7 @@ class Clients:
             client.keep()
 
     def end(self) -> None:
-        """They stop, and what they know is compared with what each node has."""
+        """Stops the clients, and compares the values that they expect with those on each node."""
         time.sleep(1)
         before = [client.operations for client in self.all]
         time.sleep(1)
@@ -55,8 +58,9 @@ class Clients:
         for client, old, new in zip(self.all, before, after):
             client.join(30)
             client_name = f"{type(client).__name__[:-4]} at {client.node}"
-            self.d.check(f"{client_name}: nothing was answered wrongly in {new} operations, and it went on to the end",
-                         client.wrong is None and new > old, client.wrong or f"{client.unknown} outcomes unknown, {client.refused} refused")
+            self.d.check(f"{client_name}: no wrong reply in {new} operations, and progress until the end",
+                         client.wrong is None and new > old,
+                         client.wrong or f"{client.unknown} outcomes unknown, {client.refused} refused")
         await_replication(self.d)
         evicted = self.evictions() - self.evicted
         if evicted > 0:
@@ -66,29 +70,31 @@ class Clients:
 
 
 def compare(d: Drill, copies: int, may_be: dict[bytes, set[bytes | None]]) -> None:
-    """Each key is on as many nodes as wanted or on none, with one value, and that is one it may have."""
+    """Checks that each key has `copies` identical replicas or none, and that its value is an allowed one."""
     keys = sorted(may_be)
     found: dict[bytes, list[tuple[bytes, str]]] = {key: [] for key in keys}
     for node in d.nodes:
         for first in range(0, len(keys), BATCH):
             part = keys[first:first + BATCH]
-            answer = d.lab.post(node, "/v1/cache/batch/get?local=true", {"items": [{"key": key.decode()} for key in part]})
+            answer = d.lab.post(node, "/v1/cache/batch/get?local=true",
+                                {"items": [{"key": key.decode()} for key in part]})
             for key, item in zip(part, answer["items"]):
                 if item["status"] == "ok":
                     value = base64.b64decode(item["value"]) if item["encoding"] == "base64" else item["value"].encode()
                     found[key].append((value, item["version"]))
     uneven = [key for key in keys if len(found[key]) not in (0, copies) or len(set(found[key])) > 1]
     gone = [key for key in keys if not found[key] and None not in may_be[key]]
-    d.check(f"{len(keys)} keys have {copies} equal copies, or none", not uneven,
-            ", ".join(f"{key.decode()}: {len(found[key])} copies of {len(set(found[key]))} kinds" for key in uneven[:5]))
+    d.check(f"{len(keys)} keys have {copies} identical replicas, or none", not uneven,
+            ", ".join(f"{key.decode()}: {len(found[key])} replicas, {len(set(found[key]))} distinct"
+                      for key in uneven[:5]))
     wrong = [key for key in keys if any(value not in may_be[key] for value, _ in found[key])]
-    d.check("every copy has the last value that was acknowledged, or a later one", not wrong, wrong[:5] or "")
-    d.check("no key is missing that has a value", not gone, gone[:5] or "")
+    d.check("every replica has the last acknowledged value or a later one", not wrong, wrong[:5] or "")
+    d.check("no key that should exist is missing", not gone, gone[:5] or "")
 
 
-def replication_drill(name: str, what: str, seconds: float) -> Callable[[Callable[[Drill], None]], Callable[[Drill], None]]:
-    """A drill with clients around it."""
-    def register(function: Callable[[Drill], None]) -> Callable[[Drill], None]:
+def replication_drill(name: str, what: str, seconds: float) -> Callable[[DrillFunction], DrillFunction]:
+    """Registers a drill that runs while clients write and read."""
+    def register(function: DrillFunction) -> DrillFunction:
         def run(d: Drill) -> None:
             await_replication(d)
             clients = Clients(d)
@@ -118,7 +124,7 @@ def kill_two(d: Drill) -> None:
         await_replication(d)
 
 
-@replication_drill("copies-partition", "three nodes and two cut apart for 5 s", 40)
+@replication_drill("copies-partition", "a partition into three and two nodes for 5 s", 40)
 def partition(d: Drill) -> None:
     d.lab("partition", "n1,n2,n3", "n4,n5")
     time.sleep(5)
@@ -126,7 +132,7 @@ def partition(d: Drill) -> None:
     await_replication(d)
 
 
-@replication_drill("copies-mute", "nothing of what a node says reaches anybody, but it hears all", 40)
+@replication_drill("copies-mute", "a node receives packets, but all that it sends are lost", 40)
 def mute(d: Drill) -> None:
     d.lab("cut", "n4", ",".join(d.others("n4")))
     time.sleep(5)
@@ -151,10 +157,11 @@ def stop(d: Drill, seconds: float) -> None:
 
 
 for duration in (0.5, 2, 10, 60):
-    replication_drill(f"copies-stop-{duration:g}", f"SIGSTOP of a node for {duration:g} s", duration + 25)(partial(stop, seconds=duration))
+    decorate = replication_drill(f"copies-stop-{duration:g}", f"SIGSTOP of a node for {duration:g} s", duration + 25)
+    decorate(partial(stop, seconds=duration))
 
 
-@replication_drill("copies-rolling", "every node but those that clients use is stopped and started in turn", 60)
+@replication_drill("copies-rolling", "rolling restart of the nodes that clients do not use", 60)
 def rolling(d: Drill) -> None:
     for node in d.others(*ENTRY_NODES):
         d.lab("kill", node)
@@ -162,7 +169,8 @@ def rolling(d: Drill) -> None:
         await_replication(d)
 
 
-@drill("copies-witness", "kill -9 of either of two nodes that have a witness, and its return", 50, copies=2, nodes=2, witness=True)
+@drill("copies-witness", "kill -9 of either of two nodes that have a witness, and its return", 50, copies=2, nodes=2,
+       witness=True)
 def kill_with_witness(d: Drill) -> None:
     await_replication(d)
     for entry_node, victim in (d.nodes, reversed(d.nodes)):

@@ -89,8 +89,8 @@ spec:
             {{- range $name, $port := include "slipring.ports" . | fromYaml }}
             - {name: {{ $name }}, containerPort: {{ $port }}}
             {{- end }}
-          # An update goes on when this pod is ready. So a pod of a new revision also waits, once, until every key of
-          # the cluster has all its copies. Afterwards only its own state counts: otherwise the loss of one node
+          # An update continues when this pod is ready. So a pod of a new revision also waits, once, until every key of
+          # the cluster is fully replicated. Afterwards only its own state counts: otherwise the loss of one node
           # would remove all the others from the Service.
           readinessProbe:
             exec:
