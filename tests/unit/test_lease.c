@@ -271,24 +271,24 @@ two_nodes_do_not_replicate_and_ask_for_no_leases(void **state)
 	assert_in_range(lease_packets(0, 1000), 10, 40); /* heartbeats */
 }
 
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_three, teardown)
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(leases_last_while_a_majority_is_there, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(a_dead_node_is_out_of_sync_after_a_fifth_of_a_second, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(the_lease_of_a_dead_node_is_known_to_have_expired, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(leaders_decide_when_a_replica_is_in_sync, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(a_claim_counts_only_for_its_epoch_and_its_slots, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(a_node_without_data_is_removed_also_among_older_releases, setup_three,
-		    teardown),
-		cmocka_unit_test_setup_teardown(slots_that_were_declared_empty_are_reported_once, setup_three,
-		    teardown),
-		cmocka_unit_test_setup_teardown(a_node_that_stops_hands_over_at_once, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(a_restarted_node_gets_no_lease_before_the_table_names_it, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(a_node_that_voted_for_a_newer_table_grants_no_lease, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(nodes_with_different_lease_durations_grant_each_other_none, setup_three, teardown),
-		cmocka_unit_test_setup_teardown(missing_abilities_are_fetched_from_the_member, setup_three, teardown),
+		TEST(leases_last_while_a_majority_is_there),
+		TEST(a_dead_node_is_out_of_sync_after_a_fifth_of_a_second),
+		TEST(the_lease_of_a_dead_node_is_known_to_have_expired),
+		TEST(leaders_decide_when_a_replica_is_in_sync),
+		TEST(a_claim_counts_only_for_its_epoch_and_its_slots),
+		TEST(a_node_without_data_is_removed_also_among_older_releases),
+		TEST(slots_that_were_declared_empty_are_reported_once),
+		TEST(a_node_that_stops_hands_over_at_once),
+		TEST(a_restarted_node_gets_no_lease_before_the_table_names_it),
+		TEST(a_node_that_voted_for_a_newer_table_grants_no_lease),
+		TEST(nodes_with_different_lease_durations_grant_each_other_none),
+		TEST(missing_abilities_are_fetched_from_the_member),
 		cmocka_unit_test_setup_teardown(two_nodes_do_not_replicate_and_ask_for_no_leases, setup_pair, teardown),
 	};
 
