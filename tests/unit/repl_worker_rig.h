@@ -1,9 +1,9 @@
 /*
- * copy_rig.h - a node with two workers whose slots have replicas on other nodes. The test plays the control core: it
+ * repl_worker_rig.h - a node with two workers whose slots have replicas on other nodes. The test plays the control core: it
  *   commits writes and gives the workers replication jobs.
  */
-#ifndef TESTS_COPY_RIG_H
-#define TESTS_COPY_RIG_H
+#ifndef TESTS_REPL_WORKER_RIG_H
+#define TESTS_REPL_WORKER_RIG_H
 
 #define RIG_STAGED_MAX 256
 #include "tests/unit/stream_rig.h"

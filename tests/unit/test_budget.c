@@ -1,6 +1,6 @@
 /* A client with costly commands gets a bounded share of each round and of the staged bytes (serve/budget.h). */
 #define RIG_MEMORY (32ull << 20)
-#include "tests/unit/copy_rig.h"
+#include "tests/unit/repl_worker_rig.h"
 
 /* Three rewrites of a large item are one slice. All keys belong to the same worker. */
 enum { LARGE_LEN = 300000, PER_SLICE = WORK_SLICE / LARGE_LEN, COMMANDS = 30, ROUNDS_MAX = 400 };

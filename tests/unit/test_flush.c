@@ -1,5 +1,5 @@
 /* Flushes at a node with replicas: a flush is invisible before its commit, and a delayed one is kept per slot. */
-#include "tests/unit/copy_rig.h"
+#include "tests/unit/repl_worker_rig.h"
 
 #include "store/deadline.h"
 

@@ -2,7 +2,7 @@
  * A write to a key that the leader lacks must reach the replicas, as a new value or as a removal. They may still have
  * the key, and its old value would return after a failover.
  */
-#include "tests/unit/copy_rig.h"
+#include "tests/unit/repl_worker_rig.h"
 
 #include "base/change_kind.h"
 #include "serve/owner.h"

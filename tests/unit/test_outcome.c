@@ -1,5 +1,5 @@
 /* Outcomes of writes with sequence numbers: the leader replicates them, so the next leader can deduplicate. */
-#include "tests/unit/copy_rig.h"
+#include "tests/unit/repl_worker_rig.h"
 
 #include "serve/once.h"
 

@@ -1,5 +1,5 @@
 /* A worker of a node with replicas: the answers that wait for the control core's commit, and replication jobs. */
-#include "tests/unit/copy_rig.h"
+#include "tests/unit/repl_worker_rig.h"
 
 #include "base/change_kind.h"
 #include "serve/list.h"
