@@ -14,8 +14,8 @@
 enum { NODES = 4, WORKERS = 2, SELF = 1 };
 
 static struct ring_snapshot all, rings[2]; /* the owners, computed once; tables with in-sync sets */
-static struct ring_in_sync marks;
-static struct replication copies;
+static struct ring_in_sync in_sync;
+static struct replication repl;
 static struct store *store;
 static uint64_t now_ns;
 static uint32_t turn;
@@ -35,17 +35,17 @@ publish_table(uint8_t choice)
 
 	*ring = all;
 	ring->topology.epoch = turn;
-	ring_in_sync_set_all(&marks, ring->table.owner_count);
+	ring_in_sync_set_all(&in_sync, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring->table.owner_count; n++)
-			if ((choice >> ring_owner(&ring->table, (uint16_t)slot, n) & 1) && (marks.synced[slot] & ~(1u << n)))
-				marks.synced[slot] &= (uint8_t)~(1u << n);
-	ring_lead(&ring->table, &marks);
-	replication_on_table(&copies, now(), &(struct replication_table){ .ring = ring, .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32,
+			if ((choice >> ring_owner(&ring->table, (uint16_t)slot, n) & 1) && (in_sync.synced[slot] & ~(1u << n)))
+				in_sync.synced[slot] &= (uint8_t)~(1u << n);
+	ring_lead(&ring->table, &in_sync);
+	replication_on_table(&repl, now(), &(struct replication_table){ .ring = ring, .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32,
 	    .vacant = !begun, .lease_wait_ns = 160 * NS_PER_MS });
 	begun = true;
 	if (choice & 64)
-		replication_on_settled(&copies);
+		replication_on_settled(&repl);
 }
 
 /*
@@ -58,17 +58,17 @@ run_node(void)
 	struct replication_post post;
 	struct mail *mail;
 
-	replication_tick(&copies, now());
-	for (uint32_t i = 0; i < 64 && replication_post(&copies, now(), &post); i++)
-		replication_posted(&copies, now(), i % 8 != 7);
-	while ((mail = replication_next_mail(&copies)) != NULL) {
+	replication_tick(&repl, now());
+	for (uint32_t i = 0; i < 64 && replication_post(&repl, now(), &post); i++)
+		replication_posted(&repl, now(), i % 8 != 7);
+	while ((mail = replication_next_mail(&repl)) != NULL) {
 		mail->job->cursor = REPL_JOB_END;
 		mail->job->out_len = mail->job->kind == REPL_JOB_HOT_MARK ? mail->job->changes.len : 0;
 		mail->job->keys = 1;
 		mail->done = true;
-		replication_on_mail(&copies, mail);
+		replication_on_mail(&repl, mail);
 	}
-	replication_check(&copies);
+	replication_check(&repl);
 }
 
 /* Delivers a record with small numbers, so that they match the node's state. The body comes from the input. */
@@ -77,12 +77,12 @@ receive_message(const uint8_t *at, uint32_t len)
 {
 	static uint8_t bytes[REPL_HEAD_LEN + 4096];
 	struct repl_record record = { .kind = (uint8_t)(REPL_CHANGES + at[1] % (REPL_KIND_END - REPL_CHANGES)), .stream = at[1] >> 4, .flags = at[2] % 4,
-		.epoch = copies.epoch - (at[2] >> 2 & 1), .run = copies.run + at[3] % 8 - 3, .message = at[4] % 16, .upto = at[4] >> 4, .committed = at[5],
+		.epoch = repl.epoch - (at[2] >> 2 & 1), .run = repl.run + at[3] % 8 - 3, .message = at[4] % 16, .upto = at[4] >> 4, .committed = at[5],
 		.wall_ms = now().wall_ms, .body = { .data = at + 6, .len = len } };
 
 	memcpy(bytes + REPL_HEAD_LEN, at + 6, len);
 	repl_record_compose(&record, bytes);
-	replication_on_message(&copies, now(), 2 + at[0] % (NODES - 1), 1 + (at[0] >> 7), view_of(bytes, REPL_HEAD_LEN + len));
+	replication_on_message(&repl, now(), 2 + at[0] % (NODES - 1), 1 + (at[0] >> 7), view_of(bytes, REPL_HEAD_LEN + len));
 }
 
 static void
@@ -108,7 +108,7 @@ begin(void)
 	now_ns = NS_PER_SEC;
 	turn = 0;
 	begun = false;
-	CHECK(replication_init(&copies, &config));
+	CHECK(replication_init(&repl, &config));
 	publish_table(64);
 }
 
@@ -130,7 +130,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			at += 2;
 			break;
 		case 2:
-			replication_on_restart(&copies, now(), 2 + data[at + 1] % (NODES - 1));
+			replication_on_restart(&repl, now(), 2 + data[at + 1] % (NODES - 1));
 			at += 2;
 			break;
 		default:
@@ -139,6 +139,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		}
 		run_node();
 	}
-	replication_deinit(&copies);
+	replication_deinit(&repl);
 	return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * Publishing staged writes to the control core, under the thread sanitizer. A shard's owner writes, evicts and commits.
+ * Submitting staged writes to the control core, under the thread sanitizer. A shard's owner writes, evicts and commits.
  *   The core reads each write in place until it allows the commit.
  */
 #include <setjmp.h>
@@ -130,9 +130,9 @@ the_core_reads_writes_that_are_not_committed(void **state)
 	assert_non_null(store);
 	assert_int_equal(pthread_create(&owner, NULL, run_owner, NULL), 0);
 	while (!atomic_load(&stop)) {
-		uint64_t published = store_submitted(store, 0), upto = published > LAG_MAX && published < WRITES ? published - prng_below(&prng, LAG_MAX) : published;
+		uint64_t submitted = store_submitted(store, 0), upto = submitted > LAG_MAX && submitted < WRITES ? submitted - prng_below(&prng, LAG_MAX) : submitted;
 
-		for (uint64_t number = atomic_load(&commit) + 1; number <= published; number++) {
+		for (uint64_t number = atomic_load(&commit) + 1; number <= submitted; number++) {
 			struct store_change change;
 
 			store_change(store, 0, number, &change);

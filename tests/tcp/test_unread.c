@@ -136,7 +136,8 @@ app_segment(void *context, struct rig *at, const struct seg *seg)
 	client.owes_ack |= seg->payload_len > 0;
 	client.edge = seg->ack + ((uint32_t)seg->window << (seg->flags & SEG_SYN ? 0 : SHIFT));
 	if (seg->seq == client.ack || seg->flags & SEG_SYN) {
-		if (seg->payload_len > (READER_ROOM - client.waiting) >> SHIFT << SHIFT) /* a probe of a closed window */
+		/* A probe of a closed window. */
+		if (seg->payload_len > (READER_ROOM - client.waiting) >> SHIFT << SHIFT)
 			return;
 		for (uint32_t i = 0; i < seg->payload_len; i++) {
 			uint64_t place = client.read + client.waiting + i;

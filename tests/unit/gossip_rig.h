@@ -100,11 +100,11 @@ has_lease(int node)
 static inline uint32_t
 in_sync(int node)
 {
-	const struct ring_in_sync *marks = cluster_marks(&nodes[node]);
+	const struct ring_in_sync *sets = cluster_marks(&nodes[node]);
 	uint32_t sum = 0;
 
-	for (uint32_t slot = 0; marks && slot < SLOT_COUNT; slot++)
-		sum += (uint32_t)__builtin_popcount(marks->synced[slot]);
+	for (uint32_t slot = 0; sets && slot < SLOT_COUNT; slot++)
+		sum += (uint32_t)__builtin_popcount(sets->synced[slot]);
 	return sum;
 }
 

@@ -71,7 +71,7 @@ poll_all(uint32_t rounds)
 			rig_poll(w);
 }
 
-/* Commits every published write, as if all replicas had acknowledged it. */
+/* Commits every submitted write, as if all replicas had acknowledged it. */
 static inline void
 commit_staged(void)
 {

@@ -1,6 +1,6 @@
 /*
- * Hot keys on replicas (replication/hot.h): three nodes with real stores, workers' jobs and replication, in simulated time.
- * The tests play the clients, the link and the epochs.
+ * Hot keys on replicas (replication/hot.h): three nodes with real stores, jobs and replication, in simulated time. The
+ *   tests play the clients, the link and the epochs.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -19,7 +19,7 @@
 enum { NODES = 3, WORKERS_MAX = 3, MEMORY = 12 << 20, ROUND_MS = 2, NOBODY = -1 };
 
 struct node {
-	struct replication copies;
+	struct replication repl;
 	struct counters counters[WORKERS_MAX];
 	struct store *store; /* NULL: the node is down */
 	struct serve *serves[WORKERS_MAX];
@@ -67,7 +67,7 @@ start_node(int index, uint64_t memory_bytes)
 		assert_non_null(node->serves[w]);
 		shard_stage(store_shard(node->store, w), true);
 	}
-	assert_true(replication_init(&node->copies, &(struct replication_config){ .self = (uint64_t)index + 1, .peers_max = NODES,
+	assert_true(replication_init(&node->repl, &(struct replication_config){ .self = (uint64_t)index + 1, .peers_max = NODES,
 	    .worker_count = node->worker_count, .store = node->store, .silent_ns = NS_PER_SEC, .memory = 16 << 20,
 	    .backlog = 1 << 16 }));
 }
@@ -79,8 +79,8 @@ stop_node(int index)
 
 	if (!node->store)
 		return;
-	assert_int_equal(node->copies.counters.malformed + node->copies.counters.differences, 0);
-	replication_deinit(&node->copies);
+	assert_int_equal(node->repl.counters.malformed + node->repl.counters.differences, 0);
+	replication_deinit(&node->repl);
 	for (uint32_t w = 0; w < node->worker_count; w++)
 		serve_destroy(node->serves[w]);
 	store_destroy(node->store);
@@ -101,7 +101,7 @@ deliver(int from, const struct replication_post *post)
 	memcpy(bytes, post->head.data, post->head.len);
 	if (post->body.len > 0)
 		memcpy(bytes + post->head.len, post->body.data, post->body.len);
-	replication_on_message(&to->copies, now, (uint64_t)from + 1, nodes[from].boot,
+	replication_on_message(&to->repl, now, (uint64_t)from + 1, nodes[from].boot,
 	    view_of(bytes, post->head.len + post->body.len));
 }
 
@@ -115,17 +115,17 @@ run_node(int index)
 	for (uint32_t w = 0; w < node->worker_count; w++) {
 		struct shard *shard = store_shard(node->store, w);
 
-		shard_commit(shard, node->copies.commit[w]);
+		shard_commit(shard, node->repl.commit[w]);
 		shard_submit(shard);
 		reclaim_quiescent();
 		shard_tick(shard, &now, 256);
 	}
-	replication_tick(&node->copies, now);
-	for (; replication_post(&node->copies, now, &post); replication_posted(&node->copies, now, true))
+	replication_tick(&node->repl, now);
+	for (; replication_post(&node->repl, now, &post); replication_posted(&node->repl, now, true))
 		deliver(index, &post);
-	for (uint32_t jobs = 0; jobs < REPL_MAILS_MAX && (mail = replication_next_mail(&node->copies)) != NULL; jobs++) {
+	for (uint32_t jobs = 0; jobs < REPL_MAILS_MAX && (mail = replication_next_mail(&node->repl)) != NULL; jobs++) {
 		serve_repl_job(node->serves[mail->to], &now, mail);
-		replication_on_mail(&node->copies, mail);
+		replication_on_mail(&node->repl, mail);
 	}
 }
 
@@ -145,30 +145,30 @@ run_ms(uint32_t ms)
 static void
 next_epoch(int absent)
 {
-	static struct ring_in_sync marks;
+	static struct ring_in_sync in_sync;
 	uint64_t epoch = ring ? ring->topology.epoch + 1 : 1;
 
 	ring = &rings[epoch % 2];
 	*ring = owners;
 	ring->topology.epoch = epoch;
-	ring_in_sync_set_all(&marks, ring->table.owner_count);
+	ring_in_sync_set_all(&in_sync, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < NODES; n++)
 			if (ring_owner(&ring->table, (uint16_t)slot, n) == absent)
-				marks.synced[slot] &= (uint8_t)~(1u << n);
-	ring_lead(&ring->table, &marks);
+				in_sync.synced[slot] &= (uint8_t)~(1u << n);
+	ring_lead(&ring->table, &in_sync);
 	for (int index = 0; index < NODES; index++) {
-		struct replication *copies = &nodes[index].copies;
+		struct replication *repl = &nodes[index].repl;
 
 		if (!nodes[index].store)
 			continue;
-		replication_on_table(copies, now, &(struct replication_table){ .ring = ring, .named = true, .vacant = epoch == 1,
-		    .follows = copies->ring != NULL, .lease_wait_ns = 10 * NS_PER_MS });
-		replication_on_settled(copies);
+		replication_on_table(repl, now, &(struct replication_table){ .ring = ring, .named = true, .vacant = epoch == 1,
+		    .follows = repl->ring != NULL, .lease_wait_ns = 10 * NS_PER_MS });
+		replication_on_settled(repl);
 	}
 	run_ms(30);
 	for (int index = 0; index < NODES; index++)
-		assert_false(nodes[index].store && nodes[index].copies.any_pending);
+		assert_false(nodes[index].store && nodes[index].repl.any_pending);
 }
 
 static void
@@ -318,7 +318,7 @@ is_resynchronized(int absent)
 
 	for (int index = 0; index < NODES; index++)
 		if (index != absent &&
-		    (replication_claims(&nodes[index].copies, &claim, 1) == 0 || claim.kind != REPL_CLAIM_RESYNCED))
+		    (replication_claims(&nodes[index].repl, &claim, 1) == 0 || claim.kind != REPL_CLAIM_RESYNCED))
 			return false;
 	return true;
 }
@@ -334,7 +334,7 @@ restart(int absent, uint64_t memory_bytes)
 	start_node(absent, memory_bytes);
 	for (int index = 0; index < NODES; index++)
 		if (index != absent)
-			replication_on_restart(&nodes[index].copies, now, (uint64_t)absent + 1);
+			replication_on_restart(&nodes[index].repl, now, (uint64_t)absent + 1);
 	next_epoch(absent);
 	for (uint32_t turns = 0; !is_resynchronized(absent); turns++) {
 		assert_true(turns < 1000);
@@ -350,7 +350,7 @@ resent_count(void)
 	uint64_t count = 0;
 
 	for (int index = 0; index < NODES; index++)
-		count += nodes[index].copies.counters.hot_resent;
+		count += nodes[index].repl.counters.hot_resent;
 	return count;
 }
 
@@ -496,7 +496,7 @@ reports_end_when_reads_do(void **state)
 	run_load(40);
 	assert_int_equal(nodes[0].report_bytes, 0);
 	for (int index = 0; index < NODES; index++)
-		assert_int_equal(nodes[index].copies.hot.queue_count, 0);
+		assert_int_equal(nodes[index].repl.hot.queue_count, 0);
 }
 
 static void

@@ -373,7 +373,8 @@ a_read_is_forwarded_if_the_replica_can_no_longer_answer_it(void **state)
 	apply(theirs, "new", 2);
 	settle();
 	assert_int_equal(rig_counter(COUNTER_FORWARD_SENT), 1);
-	assert_string_equal(rig_read(s), "+OK\r\n+OK\r\n-TRYAGAIN too many operations in flight\r\n"); /* the leader is silent here */
+	/* The leader is silent in this rig. */
+	assert_string_equal(rig_read(s), "+OK\r\n+OK\r\n-TRYAGAIN too many operations in flight\r\n");
 }
 
 /* --- reads of level all ------------------------------------------------------------------------------ */
@@ -383,7 +384,7 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 {
 	const char *key, *missing;
 	struct store_change change;
-	uint64_t get, none, published_count;
+	uint64_t get, none, submitted;
 	char text[64];
 
 	(void)state;
@@ -391,16 +392,16 @@ a_read_of_level_all_waits_for_the_replicas(void **state)
 	key = key_of(SELF, 1, 0);
 	missing = key_of(SELF, 1, 1);
 	assert_int_equal(run(0, rig_set(key, "value"), NULL), OP_STATUS_OK);
-	published_count = store_submitted(rig.store, 1);
+	submitted = store_submitted(rig.store, 1);
 	get = rig_send_one(0, at_level(LEVEL_ALL, rig_request(OP_GET, key)));
 	for (uint32_t i = 0; i < 6; i++)
 		rig_poll(i % WORKERS);
 	assert_int_equal(result_of(get, NULL), NO_ANSWER);
-	store_change(rig.store, 1, published_count + 1, &change);
+	store_change(rig.store, 1, submitted + 1, &change);
 	assert_true(change.kind == CHANGE_SET && item_has_key(change.item, view_text(key)));
 	none = rig_send_one(1, at_level(LEVEL_ALL, rig_request(OP_GET, missing)));
 	rig_poll(1);
-	assert_int_equal(store_submitted(rig.store, 1), published_count + 2);
+	assert_int_equal(store_submitted(rig.store, 1), submitted + 2);
 	assert_int_equal(result_of(none, NULL), NO_ANSWER);
 	settle();
 	assert_int_equal(result_of(get, text), OP_STATUS_OK);
@@ -416,7 +417,7 @@ static void
 a_read_without_a_level_uses_the_configured_one(void **state)
 {
 	const char *theirs, *mine;
-	uint64_t published_count;
+	uint64_t submitted;
 	char text[64];
 
 	(void)state;
@@ -429,12 +430,12 @@ a_read_without_a_level_uses_the_configured_one(void **state)
 	rig.workers[0]->s.serve->config.read_level = LEVEL_ONE;
 	assert_int_equal(run(0, rig_request(OP_GET, theirs), text), OP_STATUS_OK);
 	assert_string_equal(text, "copy");
-	assert_int_equal(run(0, at_level(LEVEL_QUORUM, rig_request(OP_GET, theirs)), NULL), NO_ANSWER); /* the leader is asked */
+	assert_int_equal(run(0, at_level(LEVEL_QUORUM, rig_request(OP_GET, theirs)), NULL), NO_ANSWER); /* forwarded */
 	rig.workers[0]->s.serve->config.read_level = LEVEL_ALL;
-	published_count = store_submitted(rig.store, 0);
+	submitted = store_submitted(rig.store, 0);
 	assert_int_equal(run(0, rig_request(OP_GET, mine), text), OP_STATUS_OK);
 	assert_string_equal(text, "own");
-	assert_int_equal(store_submitted(rig.store, 0), published_count + 1);
+	assert_int_equal(store_submitted(rig.store, 0), submitted + 1);
 }
 
 /* --- names --------------------------------------------------------------------------------------- */

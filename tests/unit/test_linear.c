@@ -57,7 +57,8 @@ counters_count_each_increment_once(void **state)
 	RIGHT(OP(1, 4, INCR, 1, 2, 0), OP(2, 3, INCR, 1, 1, 0));
 	WRONG(OP(1, 4, INCR, 1, 1, 0), OP(2, 3, INCR, 1, 1, 0));
 	WRONG(OP(1, 2, INCR, 1, 2, 0), OP(3, 4, INCR, 1, 1, 0));
-	RIGHT(OP(1, 2, INCR, 0, 0, 0), OP(3, 4, INCR, 1, 1, 0), OP(5, 6, INCR, 0, 2, 0)); /* the first does not create */
+	/* The first increment does not create the key. */
+	RIGHT(OP(1, 2, INCR, 0, 0, 0), OP(3, 4, INCR, 1, 1, 0), OP(5, 6, INCR, 0, 2, 0));
 }
 
 static void

@@ -23,13 +23,13 @@ static uint64_t now_ns;
 static int
 setup(void **state)
 {
-	static struct ring_in_sync marks;
+	static struct ring_in_sync in_sync;
 	struct cluster_config config;
 
 	(void)state;
 	numbered_ring(&ring, 5, 3, 3);
-	ring_in_sync_set_all(&marks, 3);
-	ring_lead(&ring.table, &marks);
+	ring_in_sync_set_all(&in_sync, 3);
+	ring_lead(&ring.table, &in_sync);
 	memset(&presence, 0, sizeof presence);
 	memset(&facts, 0, sizeof facts);
 	cluster_config_default(&config);

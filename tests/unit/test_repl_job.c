@@ -344,7 +344,8 @@ a_delayed_flush_clears_the_slots_led_when_it_is_due(void **state)
 	assert_int_equal(run(0, rig_request(OP_GET, mine)).status, OP_STATUS_OK);
 	pass_time(600);
 	poll_all(2);
-	assert_int_equal(store_submitted(rig.store, 0) + store_submitted(rig.store, 1), staged + 1); /* by one of the workers */
+	/* One of the workers submits the flush. */
+	assert_int_equal(store_submitted(rig.store, 0) + store_submitted(rig.store, 1), staged + 1);
 	assert_int_equal(run(0, rig_request(OP_GET, mine)).status, OP_STATUS_NOT_FOUND);
 	assert_non_null(shard_find(serve_of(1)->shard, &rig.now, copy.key, copy.digest));
 }
@@ -492,7 +493,8 @@ each_worker_applies_the_changes_of_its_own_slots(void **state)
 	do_job(0, &job);
 	assert_true(job.cursor == REPL_JOB_END);
 	assert_true(held(keys[0]) && view_equal(item_value(held(keys[0])), view_text("one")));
-	assert_int_equal(item_expiry_ms(held(keys[0])), rig.now.wall_ms + 1000); /* the leader's clock is a second behind */
+	/* The leader's clock is a second behind. */
+	assert_int_equal(item_expiry_ms(held(keys[0])), rig.now.wall_ms + 1000);
 	assert_true(!held(keys[1]) && !held(keys[2]) && !held(keys[3]));
 	assert_int_equal(job.written, 0);
 	do_job(1, &job);

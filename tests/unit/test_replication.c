@@ -19,7 +19,7 @@
 enum { NODES = 4, SELF = 1, LEADER = 2 };
 
 static struct ring_snapshot all, rings[2]; /* the owners; two alternating tables with in-sync sets */
-static struct replication copies;
+static struct replication repl;
 static struct store *store;
 static struct now now;
 static uint64_t epoch;
@@ -39,7 +39,7 @@ start(void **state)
 	numbered_ring(&all, 0, NODES, 3);
 	now = (struct now){ .mono_ns = NS_PER_SEC, .wall_ms = 1700000000000 };
 	epoch = 0;
-	assert_true(replication_init(&copies, &config));
+	assert_true(replication_init(&repl, &config));
 	return 0;
 }
 
@@ -47,7 +47,7 @@ static int
 stop(void **state)
 {
 	(void)state;
-	replication_deinit(&copies);
+	replication_deinit(&repl);
 	store_destroy(store);
 	return 0;
 }
@@ -56,22 +56,22 @@ stop(void **state)
 static void
 table_after(uint32_t missed, uint64_t lacking, bool vacant)
 {
-	static struct ring_in_sync marks;
-	struct ring_snapshot *ring = &rings[copies.ring == &rings[0]];
+	static struct ring_in_sync in_sync;
+	struct ring_snapshot *ring = &rings[repl.ring == &rings[0]];
 
 	epoch += missed + 1;
 	*ring = all;
 	ring->topology.epoch = epoch;
-	ring_in_sync_set_all(&marks, ring->table.owner_count);
+	ring_in_sync_set_all(&in_sync, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring->table.owner_count; n++)
 			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking)
-				marks.synced[slot] &= (uint8_t)~(1u << n);
-	ring_lead(&ring->table, &marks);
-	replication_on_table(&copies, now, &(struct replication_table){ .ring = ring, .named = true, .follows = missed == 0,
+				in_sync.synced[slot] &= (uint8_t)~(1u << n);
+	ring_lead(&ring->table, &in_sync);
+	replication_on_table(&repl, now, &(struct replication_table){ .ring = ring, .named = true, .follows = missed == 0,
 	    .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied });
 	memset(&emptied, 0, sizeof emptied);
-	replication_on_settled(&copies);
+	replication_on_settled(&repl);
 }
 
 static void
@@ -90,8 +90,8 @@ run_jobs(enum repl_job_kind kind, enum repl_job_kind kept_kind, struct mail **ke
 	struct mail *mail;
 	uint32_t count = 0;
 
-	replication_tick(&copies, now);
-	while ((mail = replication_next_mail(&copies)) != NULL) {
+	replication_tick(&repl, now);
+	while ((mail = replication_next_mail(&repl)) != NULL) {
 		count += mail->job->kind == kind && (kind != REPL_JOB_APPLY || mail->job->changes.len > 0);
 		if (kept && mail->job->kind == kept_kind) {
 			*kept = mail;
@@ -99,7 +99,7 @@ run_jobs(enum repl_job_kind kind, enum repl_job_kind kept_kind, struct mail **ke
 		}
 		mail->job->cursor = REPL_JOB_END;
 		mail->done = true;
-		replication_on_mail(&copies, mail);
+		replication_on_mail(&repl, mail);
 	}
 	return count;
 }
@@ -115,7 +115,7 @@ receive_record(uint64_t from, struct repl_record record, const struct change *ch
 	record.epoch = epoch;
 	record.body = view_of(bytes + REPL_HEAD_LEN, (uint32_t)(out.at - bytes) - REPL_HEAD_LEN);
 	repl_record_compose(&record, bytes);
-	replication_on_message(&copies, now, from, 1, view_of(bytes, REPL_HEAD_LEN + record.body.len));
+	replication_on_message(&repl, now, from, 1, view_of(bytes, REPL_HEAD_LEN + record.body.len));
 }
 
 /* A change of a key whose slot `leader` leads and this node also owns. */
@@ -126,13 +126,13 @@ change_at(uint64_t leader)
 	struct change change = { .kind = CHANGE_SET, .version = 1 };
 
 	for (uint32_t i = 0;; i++) {
-		const struct ring_table *current = &copies.ring->table;
+		const struct ring_table *current = &repl.ring->table;
 
 		snprintf(key, sizeof key, "key-%u", i);
 		change.key = view_text(key);
 		change.slot = slot_of_key(change.key);
-		if (ring_owner(current, change.slot, 0) == ring_find_id(&copies.ring->topology, leader) &&
-		    ring_owns(current, change.slot, ring_find_id(&copies.ring->topology, SELF)))
+		if (ring_owner(current, change.slot, 0) == ring_find_id(&repl.ring->topology, leader) &&
+		    ring_owns(current, change.slot, ring_find_id(&repl.ring->topology, SELF)))
 			return change;
 	}
 }
@@ -148,25 +148,25 @@ a_replica_serves_reads_only_in_committed_slots(void **state)
 	table(0, true);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(LEADER);
-	assert_false(replica_may_read(&copies.readable, change.slot));
+	assert_false(replica_may_read(&repl.readable, change.slot));
 	receive_record(LEADER, heartbeat, NULL);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_true(replica_may_read(&copies.readable, change.slot));
+	assert_true(replica_may_read(&repl.readable, change.slot));
 	message.message = message.upto = 1;
 	receive_record(LEADER, message, &change);
-	assert_false(replica_may_read(&copies.readable, change.slot)); /* before a worker applies it */
+	assert_false(replica_may_read(&repl.readable, change.slot)); /* before a worker applies it */
 	run_jobs(REPL_JOB_APPLY, 0, NULL);
-	assert_false(replica_may_read(&copies.readable, change.slot));
+	assert_false(replica_may_read(&repl.readable, change.slot));
 	table(0, true); /* same leader, so its write stays uncommitted */
 	receive_record(LEADER, heartbeat, NULL);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_false(replica_may_read(&copies.readable, change.slot));
+	assert_false(replica_may_read(&repl.readable, change.slot));
 	heartbeat.committed = 1;
 	receive_record(LEADER, heartbeat, NULL);
-	assert_true(replica_may_read(&copies.readable, change.slot));
+	assert_true(replica_may_read(&repl.readable, change.slot));
 	table(LEADER, true); /* another one leads the slot now, and is not ready yet */
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_false(replica_may_read(&copies.readable, change.slot));
+	assert_false(replica_may_read(&repl.readable, change.slot));
 }
 
 static void
@@ -200,10 +200,10 @@ a_stopping_node_accepts_no_resync(void **state)
 	(void)state;
 	table(SELF, true);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	copies.halts = true;
+	repl.halts = true;
 	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 0);
-	copies.halts = false;
+	repl.halts = false;
 	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
 }
@@ -228,7 +228,7 @@ a_takeover_restages_no_key_before_its_slot_is_cleared(void **state)
 	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
 	clear->job->cursor = REPL_JOB_END;
 	clear->done = true;
-	replication_on_mail(&copies, clear);
+	replication_on_mail(&repl, clear);
 	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, 0, NULL), 1);
 }
 
@@ -240,7 +240,7 @@ flushes_reported(uint32_t *slots)
 	uint32_t count = 0;
 
 	*slots = 0;
-	for (uint32_t i = 0; i < 64 && replication_post(&copies, now, &post); i++) {
+	for (uint32_t i = 0; i < 64 && replication_post(&repl, now, &post); i++) {
 		struct reader in = reader_of(post.head.data, post.head.len), body = reader_of(post.body.data, post.body.len);
 		struct change change;
 
@@ -253,7 +253,7 @@ flushes_reported(uint32_t *slots)
 				*slots = slot_set_count(&named);
 				count++;
 			}
-		replication_posted(&copies, now, true);
+		replication_posted(&repl, now, true);
 	}
 	return count;
 }
@@ -268,7 +268,7 @@ take_over(uint64_t lacking, bool vacant)
 		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
 	now.mono_ns += NS_PER_SEC / 4;
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_true(slot_set_any(&copies.own));
+	assert_true(slot_set_any(&repl.own));
 }
 
 static void
@@ -279,7 +279,7 @@ a_leader_that_loses_slots_reports_its_uncommitted_flushes(void **state)
 
 	(void)state;
 	take_over(0, true);
-	own = copies.own;
+	own = repl.own;
 	assert_true(slot_set_count(&own) > SLOT_COUNT / NODES / 2);
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, &own, 0));
@@ -305,7 +305,7 @@ interrupted_takeovers_leave_each_key_in_doubt_once(void **state)
 	table(0, true);
 	change = change_at(LEADER);
 	for (uint64_t round = 1; round <= 20; round++) {
-		uint64_t leader = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 0)].id;
+		uint64_t leader = repl.ring->topology.members[ring_owner(&repl.ring->table, change.slot, 0)].id;
 
 		if (leader == LEADER) {
 			receive_record(leader, (struct repl_record){ .kind = REPL_CHANGES, .run = round, .message = 1, .upto = round },
@@ -315,7 +315,7 @@ interrupted_takeovers_leave_each_key_in_doubt_once(void **state)
 		}
 		table(leader == LEADER ? LEADER : 0, false);
 	}
-	for (const struct repl_batch *batch = copies.orphans.first; batch; batch = batch->next)
+	for (const struct repl_batch *batch = repl.orphans.first; batch; batch = batch->next)
 		bytes += batch->len;
 	assert_int_equal(bytes, change_len(&change));
 }
@@ -335,7 +335,7 @@ receive_flush(enum change_kind kind, uint64_t number)
 	CHECK(apply);
 	memcpy(&slots, apply->job->changes.data + CHANGE_HEADER_LEN, sizeof slots);
 	apply->done = true;
-	replication_on_mail(&copies, apply);
+	replication_on_mail(&repl, apply);
 	run_jobs(0, 0, NULL);
 	return slots;
 }
@@ -348,7 +348,7 @@ a_flush_applies_only_to_slots_that_its_sender_still_leads(void **state)
 	(void)state;
 	take_over(0, true);
 	slots = receive_flush(CHANGE_FLUSH_SLOTS, 1);
-	assert_memory_equal(&slots, &repl_peer_of(&copies, LEADER)->led, sizeof slots);
+	assert_memory_equal(&slots, &repl_peer_of(&repl, LEADER)->led, sizeof slots);
 }
 
 /* The leader is silent, but still a member. Other replicas may lack what it sent last. */
@@ -386,16 +386,16 @@ deliver(uint64_t gone)
 {
 	struct replication_post post;
 
-	for (uint32_t i = 0; i < 64 && replication_post(&copies, now, &post); i++) {
+	for (uint32_t i = 0; i < 64 && replication_post(&repl, now, &post); i++) {
 		const uint8_t *head = post.head.data;
 		struct repl_record record = { .kind = REPL_APPLIED, .stream = head[6], .run = load_le64(head + 16), .message = load_le64(head + 24) };
 		bool changes = head[5] == REPL_CHANGES;
 
-		replication_posted(&copies, now, post.member != gone);
+		replication_posted(&repl, now, post.member != gone);
 		if (changes && post.member != gone && record.message > 0)
 			receive_record(post.member, record, NULL);
 	}
-	replication_tick(&copies, now);
+	replication_tick(&repl, now);
 }
 
 static void
@@ -406,25 +406,25 @@ writes_do_not_wait_for_a_resynced_node_that_is_gone(void **state)
 
 	(void)state;
 	take_over(LEADER, true);
-	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
+	peer = &repl.peers[repl.by_position[ring_find_id(&repl.ring->topology, LEADER)] - 1];
 	assert_true(peer->needs_resync && !peer->synced);
 	peer->boot = 1;
 	peer->resync = RESYNC_DONE;
 	peer->resync_slots = peer->missing;
 	shard_stage(store_shard(store, 0), true);
-	assert_true(store_flush_slots(store, 0, &copies.own, 0));
+	assert_true(store_flush_slots(store, 0, &repl.own, 0));
 	shard_submit(store_shard(store, 0));
 	deliver(LEADER);
-	assert_int_equal(copies.commit[0], 0); /* the next table may list the peer as in sync */
+	assert_int_equal(repl.commit[0], 0); /* the next table may list the peer as in sync */
 	for (uint32_t i = 0; i < 300; i++) {
 		now.mono_ns += 5 * NS_PER_MS;
 		deliver(LEADER);
 	}
-	assert_int_equal(replication_claims(&copies, &claim, 1), 1);
+	assert_int_equal(replication_claims(&repl, &claim, 1), 1);
 	assert_true(claim.id == LEADER && claim.kind == REPL_CLAIM_SILENT && claim.epoch == epoch);
 	table(LEADER, false);
 	deliver(LEADER);
-	assert_int_equal(copies.commit[0], 1);
+	assert_int_equal(repl.commit[0], 1);
 	shard_commit(store_shard(store, 0), 1);
 }
 
@@ -436,7 +436,7 @@ a_resync_survives_the_next_table_but_not_a_missed_one(void **state)
 
 	(void)state;
 	take_over(LEADER, true);
-	peer = repl_peer_of(&copies, LEADER);
+	peer = repl_peer_of(&repl, LEADER);
 	peer->boot = 1;
 	peer->resync = RESYNC_DONE;
 	peer->resync_slots = peer->missing;
@@ -453,7 +453,7 @@ next_posted(uint8_t kind, uint8_t body[4096])
 	struct repl_record record = { 0 };
 	struct replication_post post;
 
-	for (uint32_t i = 0; i < 64 && record.kind != kind && replication_post(&copies, now, &post); i++) {
+	for (uint32_t i = 0; i < 64 && record.kind != kind && replication_post(&repl, now, &post); i++) {
 		struct reader in = reader_of(post.head.data, post.head.len);
 
 		store_le32((uint8_t *)(uintptr_t)post.head.data, REPL_HEAD_LEN);
@@ -461,7 +461,7 @@ next_posted(uint8_t kind, uint8_t body[4096])
 		if (post.body.len > 0)
 			memcpy(body, post.body.data, post.body.len);
 		record.body = view_of(body, post.body.len);
-		replication_posted(&copies, now, true);
+		replication_posted(&repl, now, true);
 	}
 	assert_int_equal(record.kind, kind);
 	return record;
@@ -521,7 +521,7 @@ a_partial_resync_sends_the_keys_that_the_replica_reports(void **state)
 	table(LEADER, true);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	take_over(LEADER, true);
-	peer = &copies.peers[copies.by_position[ring_find_id(&copies.ring->topology, LEADER)] - 1];
+	peer = &repl.peers[repl.by_position[ring_find_id(&repl.ring->topology, LEADER)] - 1];
 	now.mono_ns += NS_PER_SEC;
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_true(peer->needs_resync && peer->partial);
@@ -544,7 +544,7 @@ a_partial_resync_sends_the_keys_that_the_replica_reports(void **state)
 	assert_false(change_next(&in, &named));
 	read->job->out_len = 0;
 	read->done = true;
-	replication_on_mail(&copies, read);
+	replication_on_mail(&repl, read);
 }
 
 /*
@@ -568,21 +568,21 @@ a_lost_comparison_does_not_make_a_replica_silent(void **state)
 	change_compose(&out, &(struct change){ .kind = CHANGE_COMPARE, .key = view_text("key"), .version = 1 });
 	read->job->out_len = read->job->out_size - (uint32_t)writer_left(&out);
 	read->done = true;
-	replication_on_mail(&copies, read);
-	for (struct replication_post post; replication_post(&copies, now, &post);) {
-		replication_posted(&copies, now, true);
-		replication_on_lost(&copies, now, post.tag);
+	replication_on_mail(&repl, read);
+	for (struct replication_post post; replication_post(&repl, now, &post);) {
+		replication_posted(&repl, now, true);
+		replication_on_lost(&repl, now, post.tag);
 	}
 	now.mono_ns += 10 * NS_PER_SEC;
 	run_jobs(0, 0, NULL);
 	shard_stage(store_shard(store, 0), true);
-	assert_true(store_flush_slots(store, 0, &copies.own, 0));
+	assert_true(store_flush_slots(store, 0, &repl.own, 0));
 	shard_submit(store_shard(store, 0));
-	for (struct replication_post post; replication_post(&copies, now, &post);)
-		replication_posted(&copies, now, true);
+	for (struct replication_post post; replication_post(&repl, now, &post);)
+		replication_posted(&repl, now, true);
 	now.mono_ns += NS_PER_MS;
 	run_jobs(0, 0, NULL);
-	assert_int_equal(replication_claims(&copies, &claim, 1), 0);
+	assert_int_equal(replication_claims(&repl, &claim, 1), 0);
 	shard_commit(store_shard(store, 0), 1);
 }
 
@@ -625,11 +625,11 @@ resent_changes_do_not_roll_a_replica_back(void **state)
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	assert_int_equal(applied(5, 1, 10, 0) + applied(5, 2, 20, 0), 2);
 	assert_int_equal(applied(6, 1, 15, 0), 0);
-	assert_int_equal(repl_peer_of(&copies, LEADER)->in[0].applied, 0); /* workers have not finished the first run */
+	assert_int_equal(repl_peer_of(&repl, LEADER)->in[0].applied, 0); /* workers have not finished the first run */
 	run_jobs(0, 0, NULL);
 	assert_int_equal(next_posted(REPL_APPLIED, body).message, 1);
 	assert_int_equal(applied(6, 2, 25, 0), 1);
-	replication_on_restart(&copies, now, LEADER); /* its next process counts from 1 */
+	replication_on_restart(&repl, now, LEADER); /* its next process counts from 1 */
 	assert_int_equal(applied(1, 1, 1, 0), 1);
 }
 
@@ -639,7 +639,7 @@ changes_sent(uint64_t to, uint32_t *messages)
 {
 	uint32_t bytes = 0;
 
-	for (struct replication_post post; replication_post(&copies, now, &post); replication_posted(&copies, now, true))
+	for (struct replication_post post; replication_post(&repl, now, &post); replication_posted(&repl, now, true))
 		if (post.member == to && post.head.data[5] == REPL_CHANGES && post.body.len > 0) {
 			bytes += post.body.len;
 			++*messages;
@@ -661,7 +661,7 @@ a_new_leader_sends_uncommitted_keys_as_one_group(void **state)
 	table(0, true);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	change = change_at(SELF);
-	replica = copies.ring->topology.members[ring_owner(&copies.ring->table, change.slot, 1)].id;
+	replica = repl.ring->topology.members[ring_owner(&repl.ring->table, change.slot, 1)].id;
 	for (uint64_t id = 2; id <= NODES; id++) {
 		assert_int_equal(run_jobs(REPL_JOB_RESTAGE, 0, NULL), 0); /* not before all owners have reported */
 		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == 2 ? &change : NULL);
@@ -678,7 +678,7 @@ a_new_leader_sends_uncommitted_keys_as_one_group(void **state)
 	again->job->cursor = REPL_JOB_END;
 	again->job->written = shard_written(shard);
 	again->done = true;
-	replication_on_mail(&copies, again);
+	replication_on_mail(&repl, again);
 	assert_int_equal(changes_sent(replica, &messages), 40 * (CHANGE_HEADER_LEN + sizeof key));
 	assert_int_equal(messages, 1);
 	shard_commit(shard, shard_written(shard));
@@ -690,7 +690,7 @@ own_claim(void)
 {
 	struct replication_claim claim;
 
-	return replication_claims(&copies, &claim, 1) == 1 && claim.id == SELF && claim.epoch == epoch ? claim.kind : 0;
+	return replication_claims(&repl, &claim, 1) == 1 && claim.id == SELF && claim.epoch == epoch ? claim.kind : 0;
 }
 
 /* The other nodes report no uncommitted keys, and old leases expire. */
@@ -708,22 +708,22 @@ let_takeover_end(void)
 static void
 table_with_one(uint64_t id, bool eligible)
 {
-	static struct ring_in_sync marks;
-	struct ring_snapshot *ring = &rings[copies.ring == &rings[0]];
+	static struct ring_in_sync in_sync;
+	struct ring_snapshot *ring = &rings[repl.ring == &rings[0]];
 
 	*ring = all;
 	ring->topology.epoch = ++epoch;
-	ring_in_sync_set_all(&marks, 3);
+	ring_in_sync_set_all(&in_sync, 3);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < 3; n++)
 			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == id) {
-				marks.synced[slot] = (uint8_t)(1u << n);
-				marks.eligible[slot] = eligible ? 7 & ~marks.synced[slot] : 0;
+				in_sync.synced[slot] = (uint8_t)(1u << n);
+				in_sync.eligible[slot] = eligible ? 7 & ~in_sync.synced[slot] : 0;
 			}
-	ring_lead(&ring->table, &marks);
-	replication_on_table(&copies, now, &(struct replication_table){ .ring = ring, .named = true, .follows = true,
+	ring_lead(&ring->table, &in_sync);
+	replication_on_table(&repl, now, &(struct replication_table){ .ring = ring, .named = true, .follows = true,
 	    .lease_wait_ns = 160 * NS_PER_MS });
-	replication_on_settled(&copies);
+	replication_on_settled(&repl);
 }
 
 static void
@@ -734,9 +734,9 @@ a_node_in_sync_without_the_data_does_not_lead(void **state)
 	table(SELF, false);
 	table(0, false); /* without a resync in between */
 	assert_int_equal(own_claim(), REPL_CLAIM_NO_DATA);
-	assert_in_range(copies.counters.slots_without_data, SLOT_COUNT * 7 / 10, SLOT_COUNT * 8 / 10);
+	assert_in_range(repl.counters.slots_without_data, SLOT_COUNT * 7 / 10, SLOT_COUNT * 8 / 10);
 	let_takeover_end();
-	assert_false(slot_set_any(&copies.own) || slot_set_any(&copies.synced) || repl_is_ready(&copies));
+	assert_false(slot_set_any(&repl.own) || slot_set_any(&repl.synced) || repl_is_ready(&repl));
 	table(SELF, false);
 	assert_int_equal(own_claim(), 0);
 }
@@ -747,10 +747,10 @@ the_only_listed_node_starts_empty_and_counts_that(void **state)
 	(void)state;
 	table(SELF, false);
 	table_with_one(SELF, false);
-	assert_true(own_claim() == 0 && copies.counters.slots_without_data > 0);
+	assert_true(own_claim() == 0 && repl.counters.slots_without_data > 0);
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 2); /* its slots, and those of which it is no owner */
 	let_takeover_end();
-	assert_int_equal(slot_set_count(&copies.own), copies.counters.slots_without_data);
+	assert_int_equal(slot_set_count(&repl.own), repl.counters.slots_without_data);
 }
 
 /* The cluster may decide two tables while a worker stalls. What the node had before them must not come back. */
@@ -764,7 +764,7 @@ a_skipped_table_that_emptied_slots_is_obeyed(void **state)
 	slot = change_at(SELF).slot;
 	slot_set_add(&emptied, slot);
 	table_after(1, 0, false);
-	assert_true(slot_set_has(&copies.vacated, slot) && slot_set_count(&copies.vacated) == 1);
+	assert_true(slot_set_has(&repl.vacated, slot) && slot_set_count(&repl.vacated) == 1);
 	assert_int_equal(own_claim(), 0);
 }
 
@@ -785,10 +785,10 @@ an_eligible_replica_keeps_its_items_and_can_lead(void **state)
 	assert_false(slot_set_any(clear->job->slots));
 	clear->job->cursor = REPL_JOB_END;
 	clear->done = true;
-	replication_on_mail(&copies, clear);
+	replication_on_mail(&repl, clear);
 	table_with_one(SELF, false);
 	let_takeover_end();
-	assert_true(slot_set_has(&copies.own, slot) && copies.counters.slots_without_data == 0);
+	assert_true(slot_set_has(&repl.own, slot) && repl.counters.slots_without_data == 0);
 }
 
 static void
@@ -811,19 +811,19 @@ a_write_in_a_frozen_slot_waits_for_the_next_table(void **state)
 	change = change_at(SELF);
 	stage_write(change.key);
 	table_with_one(SELF, true);
-	assert_false(slot_set_has(&copies.own, change.slot)); /* so the first write is not acknowledged */
+	assert_false(slot_set_has(&repl.own, change.slot)); /* so the first write is not acknowledged */
 	run_jobs(0, 0, NULL);
-	assert_true(copies.commit[0] == 1 && own_claim() == 0);
+	assert_true(repl.commit[0] == 1 && own_claim() == 0);
 	shard_commit(store_shard(store, 0), 1);
 	let_takeover_end();
-	assert_true(slot_set_has(&copies.own, change.slot));
-	assert_non_null(copies.orphans.first); /* its key is remembered until an eligible replica returns */
+	assert_true(slot_set_has(&repl.own, change.slot));
+	assert_non_null(repl.orphans.first); /* its key is remembered until an eligible replica returns */
 	stage_write(change.key);
 	run_jobs(0, 0, NULL);
-	assert_true(copies.commit[0] == 1 && own_claim() == REPL_CLAIM_UNFREEZE);
+	assert_true(repl.commit[0] == 1 && own_claim() == REPL_CLAIM_UNFREEZE);
 	table_with_one(SELF, false);
 	run_jobs(0, 0, NULL);
-	assert_true(copies.commit[0] == 2 && own_claim() == 0 && slot_set_has(&copies.own, change.slot));
+	assert_true(repl.commit[0] == 2 && own_claim() == 0 && slot_set_has(&repl.own, change.slot));
 	shard_commit(store_shard(store, 0), 2);
 }
 
@@ -846,10 +846,10 @@ a_long_group_is_not_cut_between_outcome_and_item(void **state)
 	assert_true(shard_stage_outcome(shard, change.slot, &(struct outcome){ .client = 1, .kind = OUTCOME_DONE }));
 	assert_true(shard_restage(shard, &now, change.key, store_digest(store, change.key)));
 	shard_submit(shard);
-	for (uint16_t i = 0; i < copies.peer_count; i++)
-		copies.peers[i].out[0].group_bytes = REPL_GROUP_BYTES;
-	assert_true(replication_post(&copies, now, &(struct replication_post){ 0 }));
-	assert_true(copies.posting.numbered && copies.posting.next == 2 && !copies.posting.more);
+	for (uint16_t i = 0; i < repl.peer_count; i++)
+		repl.peers[i].out[0].group_bytes = REPL_GROUP_BYTES;
+	assert_true(replication_post(&repl, now, &(struct replication_post){ 0 }));
+	assert_true(repl.posting.numbered && repl.posting.next == 2 && !repl.posting.more);
 	shard_commit(shard, 3);
 }
 
@@ -861,18 +861,18 @@ a_busy_replica_is_silent_only_after_a_longer_time(void **state)
 	(void)state;
 	take_over(0, true);
 	stage_write(change_at(SELF).key);
-	copies.counters.runs = 0;
+	repl.counters.runs = 0;
 	for (uint32_t ms = 10; ms <= REPL_BUSY_FACTOR * 1000; ms += 10) {
-		assert_int_equal(replication_claims(&copies, claims, NODES), 0);
-		assert_true(ms > 1000 || copies.counters.runs == 0); /* nothing is sent twice */
-		for (struct replication_post post; replication_post(&copies, now, &post);)
-			replication_posted(&copies, now, true);
+		assert_int_equal(replication_claims(&repl, claims, NODES), 0);
+		assert_true(ms > 1000 || repl.counters.runs == 0); /* nothing is sent twice */
+		for (struct replication_post post; replication_post(&repl, now, &post);)
+			replication_posted(&repl, now, true);
 		now.mono_ns += 10 * NS_PER_MS;
-		for (uint16_t i = 0; i < copies.peer_count; i++)
-			copies.peers[i].bulk_ns = now.mono_ns;
-		replication_tick(&copies, now);
+		for (uint16_t i = 0; i < repl.peer_count; i++)
+			repl.peers[i].bulk_ns = now.mono_ns;
+		replication_tick(&repl, now);
 	}
-	assert_true(replication_claims(&copies, claims, NODES) > 0 && claims[0].kind == REPL_CLAIM_SILENT);
+	assert_true(replication_claims(&repl, claims, NODES) > 0 && claims[0].kind == REPL_CLAIM_SILENT);
 	shard_commit(store_shard(store, 0), 1);
 }
 
@@ -905,5 +905,5 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_new_leader_sends_uncommitted_keys_as_one_group, start, stop),
 	};
 
-	return cmocka_run_group_tests_name("copies", tests, NULL, NULL);
+	return cmocka_run_group_tests_name("replication", tests, NULL, NULL);
 }

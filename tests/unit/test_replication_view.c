@@ -11,7 +11,7 @@
 enum { WORKERS = 2, NODES = 4, SELF = 1 };
 
 static struct ring_snapshot ring;
-static struct replication copies;
+static struct replication repl;
 static struct serve_ring served;
 static const struct serve_ring *_Atomic published;
 static _Atomic uint64_t commits[WORKERS], lease_ns;
@@ -20,11 +20,11 @@ static _Atomic uint64_t commits[WORKERS], lease_ns;
 static void
 build_ring(uint8_t replication)
 {
-	static struct ring_in_sync marks;
+	static struct ring_in_sync in_sync;
 
 	numbered_ring(&ring, 5, NODES, replication);
-	ring_in_sync_set_all(&marks, ring.table.owner_count);
-	ring_lead(&ring.table, &marks);
+	ring_in_sync_set_all(&in_sync, ring.table.owner_count);
+	ring_lead(&ring.table, &in_sync);
 }
 
 /* Removes a node from all in-sync sets, as the epoch after its death does. Returns the number of slots. */
@@ -32,18 +32,18 @@ static uint32_t
 remove_from_sync(uint64_t id)
 {
 	uint16_t position = ring_find_id(&ring.topology, id);
-	static struct ring_in_sync marks;
+	static struct ring_in_sync in_sync;
 	uint32_t count = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		marks.synced[slot] = ring.table.synced[slot];
+		in_sync.synced[slot] = ring.table.synced[slot];
 		for (unsigned n = 0; n < ring.table.owner_count; n++)
 			if (ring_owner(&ring.table, (uint16_t)slot, n) == position) {
-				marks.synced[slot] &= (uint8_t)~(1u << n);
+				in_sync.synced[slot] &= (uint8_t)~(1u << n);
 				count++;
 			}
 	}
-	ring_lead(&ring.table, &marks);
+	ring_lead(&ring.table, &in_sync);
 	return count;
 }
 
@@ -99,7 +99,7 @@ start(void **state)
 	memset(&served.own, 0xff, sizeof served.own);
 	atomic_store(&published, &served);
 	config.store = rig.store;
-	assert_true(replication_init(&copies, &config));
+	assert_true(replication_init(&repl, &config));
 	return 0;
 }
 
@@ -112,7 +112,7 @@ stop(void **state)
 			atomic_store(&commits[w], store_submitted(rig.store, w));
 			rig_poll(w);
 		}
-	replication_deinit(&copies);
+	replication_deinit(&repl);
 	rig_streams_stop();
 	return 0;
 }
@@ -120,10 +120,10 @@ stop(void **state)
 static void
 lead(void)
 {
-	replication_on_table(&copies, rig.now, &(struct replication_table){ .ring = &ring, .named = true, .follows = true, .vacant = true });
+	replication_on_table(&repl, rig.now, &(struct replication_table){ .ring = &ring, .named = true, .follows = true, .vacant = true });
 }
 
-/* Writes keys of worker 0 in slots that this node leads, until `count` writes are published. */
+/* Writes keys of worker 0 in slots that this node leads, until `count` writes are submitted. */
 static void
 write_keys(uint32_t count)
 {
@@ -157,14 +157,14 @@ under_replicated_writes_are_counted(void **state)
 	build_ring(3);
 	lead();
 	write_keys(5);
-	assert_false(copies.any_under_replicated);
+	assert_false(repl.any_under_replicated);
 	ring.topology.replication = 4; /* one more than there are */
 	lead();
-	assert_true(copies.any_under_replicated);
-	view_count_under_replicated(&copies, 0, 0, 3);
-	assert_int_equal(copies.counters.under_replicated_writes, 3);
-	view_count_under_replicated(&copies, 0, 3, 5);
-	assert_int_equal(copies.counters.under_replicated_writes, 5);
+	assert_true(repl.any_under_replicated);
+	view_count_under_replicated(&repl, 0, 0, 3);
+	assert_int_equal(repl.counters.under_replicated_writes, 3);
+	view_count_under_replicated(&repl, 0, 3, 5);
+	assert_int_equal(repl.counters.under_replicated_writes, 5);
 }
 
 static void
@@ -178,12 +178,12 @@ a_leader_shows_the_lag_of_its_replicas(void **state)
 	build_ring(3);
 	lead();
 	write_keys(5);
-	peer = repl_peer_of(&copies, 3);
+	peer = repl_peer_of(&repl, 3);
 	peer->out[0].safe = 2;
 	peer->out[0].waiting = true;
 	peer->out[0].waiting_since_ns = rig.now.mono_ns;
 	rig.now.mono_ns += 40 * NS_PER_MS;
-	replication_view(&copies, rig.now, &view);
+	replication_view(&repl, rig.now, &view);
 	assert_int_equal(view.count, NODES - 1);
 	assert_int_equal(replica_of(&view, 3)->lag, 3);
 	assert_true(replica_of(&view, 3)->lag_ns == 40 * NS_PER_MS);
@@ -191,8 +191,8 @@ a_leader_shows_the_lag_of_its_replicas(void **state)
 	for (uint16_t i = 0; i < view.count; i++)
 		synced += view.replicas[i].synced;
 	assert_int_equal(synced, 2 * (view.own + view.pending));
-	copies.commit[0] = 5; /* committed writes never count as lag */
-	replication_view(&copies, rig.now, &view);
+	repl.commit[0] = 5; /* committed writes never count as lag */
+	replication_view(&repl, rig.now, &view);
 	assert_int_equal(replica_of(&view, 3)->lag, 0);
 }
 
@@ -207,8 +207,8 @@ a_resync_shows_its_progress(void **state)
 	build_ring(3);
 	remove_from_sync(2);
 	lead();
-	peer = repl_peer_of(&copies, 2);
-	replication_view(&copies, rig.now, &view);
+	peer = repl_peer_of(&repl, 2);
+	replication_view(&repl, rig.now, &view);
 	replica = replica_of(&view, 2);
 	assert_true(replica->missing > 0 && replica->synced == 0 && !replica->resyncing && replica->left_ns == UINT64_MAX);
 	peer->resync = RESYNC_READING;
@@ -218,7 +218,7 @@ a_resync_shows_its_progress(void **state)
 	peer->out[0].safe_cursor = REPL_JOB_END;
 	peer->out[1].safe_cursor = 500;
 	rig.now.mono_ns += 3 * NS_PER_SEC;
-	replication_view(&copies, rig.now, &view);
+	replication_view(&repl, rig.now, &view);
 	assert_true(replica->resyncing && replica->permille == 750 && replica->left_ns == NS_PER_SEC);
 }
 
@@ -227,9 +227,9 @@ a_resync_shows_its_progress(void **state)
 static struct cluster_view cluster;
 
 static void
-expect_advice(uint32_t scant, enum replication_status status, bool urgent, const char *words)
+expect_advice(uint32_t under_replicated, enum replication_status status, bool urgent, const char *words)
 {
-	struct census census = { .under_replicated = scant };
+	struct census census = { .under_replicated = under_replicated };
 	char text[ADVICE_TEXT_SIZE];
 
 	assert_int_equal(replication_status_of(&cluster), status);
@@ -288,5 +288,5 @@ main(void)
 		cmocka_unit_test(an_under_replicated_cluster_gets_advice),
 	};
 
-	return cmocka_run_group_tests_name("copies_view", tests, NULL, NULL);
+	return cmocka_run_group_tests_name("replication view", tests, NULL, NULL);
 }

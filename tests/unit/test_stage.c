@@ -6,7 +6,7 @@
 
 static struct members members;
 static struct authority authority;
-static struct ring_in_sync marks;
+static struct ring_in_sync in_sync;
 static struct ring_topology *const ring = &authority.committed.ring;
 
 /* A cluster of members that all know version 2, are up and in sync, and have the current table. */
@@ -19,8 +19,8 @@ begin(uint16_t count, uint8_t replication, uint8_t stage)
 	ring->epoch = 5;
 	ring->stage = stage;
 	authority.committed.copied = true;
-	authority.committed.marks = &marks;
-	ring_in_sync_set_all(&marks, ring_owner_count(ring));
+	authority.committed.marks = &in_sync;
+	ring_in_sync_set_all(&in_sync, ring_owner_count(ring));
 	for (uint16_t i = 0; i < count; i++) {
 		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64,
 			.abilities = PEER_KEEPS_COPIES | PEER_KNOWS_RUNS };
@@ -81,7 +81,7 @@ a_step_waits_for_every_member_and_every_replica(void **state)
 	(void)state;
 	begin(6, 3, 4);
 	assert_int_equal(authority_stage_wanted(&authority, &members, ring, true), 4);
-	marks.synced[100] = 3;
+	in_sync.synced[100] = 3;
 	assert_int_equal(next_stage(), 4);
 	begin(6, 3, 4);
 	members_at(&members, 2)->record.state = PEER_SUSPECTED;

@@ -1,5 +1,5 @@
 /*
- * Staged writes: what the owner sees, what other workers see, and what is published to the control core. Also the
+ * Staged writes: what the owner sees, what other workers see, and what is submitted to the control core. Also the
  *   changes that a replica applies.
  */
 #include <stdlib.h>
@@ -211,7 +211,7 @@ staged_keys_with_one_digest_stay_apart(void **state)
 	store_destroy(store);
 }
 
-/* Publishes all writes, and returns the change with this number. */
+/* Submits all writes, and returns the change with this number. */
 static struct store_change
 change_of(struct store *store, uint64_t number)
 {
@@ -224,7 +224,7 @@ change_of(struct store *store, uint64_t number)
 }
 
 static void
-each_write_is_published_to_the_core(void **state)
+each_write_is_submitted_to_the_core(void **state)
 {
 	struct store *store = new_staging_store(one_shard);
 	struct shard *shard = store_shard(store, 0);
@@ -434,7 +434,7 @@ struct pending {
 	uint32_t key;      /* NO_KEY: it is a flush */
 	bool overruled;        /* a change from a leader has replaced it */
 	uint8_t kind;
-	uint64_t version, number; /* as published to the core */
+	uint64_t version, number; /* as submitted to the core */
 	struct value value;
 };
 
@@ -592,7 +592,7 @@ apply(struct world *world, uint32_t key, uint64_t number)
 		world->pending[i].overruled |= world->pending[i].key == key;
 }
 
-/* Checks that a published write is still readable. */
+/* Checks that a submitted write is still readable. */
 static void
 check_change(struct world *world, uint64_t number, const struct pending *write)
 {
@@ -822,7 +822,7 @@ static const struct CMUnitTest staged_tests[] = {
 	cmocka_unit_test(state_set_by_readers_carries_over_to_a_staged_copy),
 	cmocka_unit_test(there_is_no_room_for_writes_while_too_many_are_staged),
 	cmocka_unit_test(staged_keys_with_one_digest_stay_apart),
-	cmocka_unit_test(each_write_is_published_to_the_core),
+	cmocka_unit_test(each_write_is_submitted_to_the_core),
 	cmocka_unit_test(a_replicated_change_is_visible_at_once),
 	cmocka_unit_test(a_replicated_value_without_memory_removes_the_old_one),
 	cmocka_unit_test(a_flush_of_slots_is_a_write_and_holds_everywhere),

@@ -286,14 +286,14 @@ fewer_than(int synced)
 static uint32_t
 kept(int *fewest)
 {
-	const struct ring_in_sync *marks = authority.committed.marks;
+	const struct ring_in_sync *sets = authority.committed.marks;
 	uint32_t keepers = 0;
 
 	*fewest = RING_OWNERS_MAX;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		int synced = __builtin_popcount(marks->synced[slot]);
+		int synced = __builtin_popcount(sets->synced[slot]);
 
-		keepers += marks->keeper[slot] != 0;
+		keepers += sets->keeper[slot] != 0;
 		*fewest = synced < *fewest ? synced : *fewest;
 	}
 	return keepers;
@@ -561,8 +561,8 @@ is_taken(const struct authority_table *table)
 static void
 a_table_with_more_voters_is_not_taken(void **state)
 {
-	static struct ring_in_sync marks;
-	struct authority_table table = { .marks = &marks };
+	static struct ring_in_sync sets;
+	struct authority_table table = { .marks = &sets };
 
 	(void)state;
 	teardown(NULL);

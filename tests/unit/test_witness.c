@@ -6,14 +6,14 @@
 
 /* Starts `owners` nodes that own slots, and a witness as the last node. */
 static void
-begin_with(int owners, bool copies)
+begin_with(int owners, bool can_replicate)
 {
 	cluster_config_default(&common);
 	common.members_max = 8;
 	common.key_count = 1;
 	common.dead_delay_ns = 2 * NS_PER_SEC;
 	common.replication = 2;
-	common.copies = copies;
+	common.copies = can_replicate;
 	count = owners + 1;
 	witness = count;
 	begin();
