@@ -2,140 +2,7 @@
  * Unit tests of lib/replication on one node, without workers or peers: the jobs and messages that it produces in
  *   response to messages and tables.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <string.h>
-
-#include <cmocka.h>
-
-#include "base/check.h"
-#include "replication/state.h"
-#include "store/shard.h"
-#include "store/store.h"
-#include "tests/support/numbered_ring.h"
-
-enum { NODES = 4, SELF = 1, LEADER = 2 };
-
-static struct ring_snapshot all, rings[2]; /* the owners; two alternating tables with in-sync sets */
-static struct replication repl;
-static struct store *store;
-static struct now now;
-static uint64_t epoch;
-static struct slot_set emptied; /* declared empty before the next table */
-
-static int
-start(void **state)
-{
-	struct replication_config config = { .self = SELF, .worker_count = 1, .peers_max = NODES, .silent_ns = NS_PER_SEC, .memory = 4 << 20 };
-	struct error error;
-
-	(void)state;
-	store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096, .expected_item_size = 64, .shard_count = 1, .staged_max = 64,
-	    .secret = "copies" }, &error);
-	assert_non_null(store);
-	config.store = store;
-	numbered_ring(&all, 0, NODES, 3);
-	now = (struct now){ .mono_ns = NS_PER_SEC, .wall_ms = 1700000000000 };
-	epoch = 0;
-	assert_true(replication_init(&repl, &config));
-	return 0;
-}
-
-static int
-stop(void **state)
-{
-	(void)state;
-	replication_deinit(&repl);
-	store_destroy(store);
-	return 0;
-}
-
-/* Publishes a table in which all owners but `lacking` (0: none) are in sync, after `missed` skipped epochs. */
-static void
-table_after(uint32_t missed, uint64_t lacking, bool vacant)
-{
-	static struct ring_in_sync in_sync;
-	struct ring_snapshot *ring = &rings[repl.ring == &rings[0]];
-
-	epoch += missed + 1;
-	*ring = all;
-	ring->topology.epoch = epoch;
-	ring_in_sync_set_all(&in_sync, ring->table.owner_count);
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		for (unsigned n = 0; n < ring->table.owner_count; n++)
-			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking)
-				in_sync.synced[slot] &= (uint8_t)~(1u << n);
-	ring_lead(&ring->table, &in_sync);
-	replication_on_table(&repl, now, &(struct replication_table){ .ring = ring, .named = true, .follows = missed == 0,
-	    .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied });
-	memset(&emptied, 0, sizeof emptied);
-	replication_on_settled(&repl);
-}
-
-static void
-table(uint64_t lacking, bool vacant)
-{
-	table_after(0, lacking, vacant);
-}
-
-/*
- * Returns how many jobs of `kind` the workers get now. Completes all jobs at once, except that a job of `kept_kind` is
- * returned unfinished in *kept.
- */
-static uint32_t
-run_jobs(enum repl_job_kind kind, enum repl_job_kind kept_kind, struct mail **kept)
-{
-	struct mail *mail;
-	uint32_t count = 0;
-
-	replication_tick(&repl, now);
-	while ((mail = replication_next_mail(&repl)) != NULL) {
-		count += mail->job->kind == kind && (kind != REPL_JOB_APPLY || mail->job->changes.len > 0);
-		if (kept && mail->job->kind == kept_kind) {
-			*kept = mail;
-			continue;
-		}
-		mail->job->cursor = REPL_JOB_END;
-		mail->done = true;
-		replication_on_mail(&repl, mail);
-	}
-	return count;
-}
-
-static void
-receive_record(uint64_t from, struct repl_record record, const struct change *change)
-{
-	static uint8_t bytes[REPL_HEAD_LEN + 4096];
-	struct writer out = writer_of(bytes + REPL_HEAD_LEN, sizeof bytes - REPL_HEAD_LEN);
-
-	if (change)
-		change_compose(&out, change);
-	record.epoch = epoch;
-	record.body = view_of(bytes + REPL_HEAD_LEN, (uint32_t)(out.at - bytes) - REPL_HEAD_LEN);
-	repl_record_compose(&record, bytes);
-	replication_on_message(&repl, now, from, 1, view_of(bytes, REPL_HEAD_LEN + record.body.len));
-}
-
-/* A change of a key whose slot `leader` leads and this node also owns. */
-static struct change
-change_at(uint64_t leader)
-{
-	static char key[16];
-	struct change change = { .kind = CHANGE_SET, .version = 1 };
-
-	for (uint32_t i = 0;; i++) {
-		const struct ring_table *current = &repl.ring->table;
-
-		snprintf(key, sizeof key, "key-%u", i);
-		change.key = view_text(key);
-		change.slot = slot_of_key(change.key);
-		if (ring_owner(current, change.slot, 0) == ring_find_id(&repl.ring->topology, leader) &&
-		    ring_owns(current, change.slot, ring_find_id(&repl.ring->topology, SELF)))
-			return change;
-	}
-}
+#include "tests/unit/repl_core_rig.h"
 
 /* A replica serves a slot only while its leader is ready and its last change is known to be committed. */
 static void
@@ -876,33 +743,35 @@ a_busy_replica_is_silent_only_after_a_longer_time(void **state)
 	shard_commit(store_shard(store, 0), 1);
 }
 
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_replica_serves_reads_only_in_committed_slots, start, stop),
-		cmocka_unit_test_setup_teardown(late_changes_of_an_aborted_resync_are_not_applied, start, stop),
-		cmocka_unit_test_setup_teardown(a_stopping_node_accepts_no_resync, start, stop),
-		cmocka_unit_test_setup_teardown(a_takeover_restages_no_key_before_its_slot_is_cleared, start, stop),
-		cmocka_unit_test_setup_teardown(a_leader_that_loses_slots_reports_its_uncommitted_flushes, start, stop),
-		cmocka_unit_test_setup_teardown(interrupted_takeovers_leave_each_key_in_doubt_once, start, stop),
-		cmocka_unit_test_setup_teardown(a_flush_applies_only_to_slots_that_its_sender_still_leads, start, stop),
-		cmocka_unit_test_setup_teardown(a_new_leader_repeats_an_uncommitted_flush_and_deadline, start, stop),
-		cmocka_unit_test_setup_teardown(a_partial_resync_keeps_items_and_reports_uncommitted_keys, start, stop),
-		cmocka_unit_test_setup_teardown(a_partial_resync_sends_the_keys_that_the_replica_reports, start, stop),
-		cmocka_unit_test_setup_teardown(a_lost_comparison_does_not_make_a_replica_silent, start, stop),
-		cmocka_unit_test_setup_teardown(writes_do_not_wait_for_a_resynced_node_that_is_gone, start, stop),
-		cmocka_unit_test_setup_teardown(a_node_in_sync_without_the_data_does_not_lead, start, stop),
-		cmocka_unit_test_setup_teardown(the_only_listed_node_starts_empty_and_counts_that, start, stop),
-		cmocka_unit_test_setup_teardown(a_skipped_table_that_emptied_slots_is_obeyed, start, stop),
-		cmocka_unit_test_setup_teardown(an_eligible_replica_keeps_its_items_and_can_lead, start, stop),
-		cmocka_unit_test_setup_teardown(a_write_in_a_frozen_slot_waits_for_the_next_table, start, stop),
-		cmocka_unit_test_setup_teardown(a_busy_replica_is_silent_only_after_a_longer_time, start, stop),
-		cmocka_unit_test_setup_teardown(a_long_group_is_not_cut_between_outcome_and_item, start, stop),
-		cmocka_unit_test_setup_teardown(half_a_group_is_never_applied, start, stop),
-		cmocka_unit_test_setup_teardown(a_resync_survives_the_next_table_but_not_a_missed_one, start, stop),
-		cmocka_unit_test_setup_teardown(resent_changes_do_not_roll_a_replica_back, start, stop),
-		cmocka_unit_test_setup_teardown(a_new_leader_sends_uncommitted_keys_as_one_group, start, stop),
+		TEST(a_replica_serves_reads_only_in_committed_slots),
+		TEST(late_changes_of_an_aborted_resync_are_not_applied),
+		TEST(a_stopping_node_accepts_no_resync),
+		TEST(a_takeover_restages_no_key_before_its_slot_is_cleared),
+		TEST(a_leader_that_loses_slots_reports_its_uncommitted_flushes),
+		TEST(interrupted_takeovers_leave_each_key_in_doubt_once),
+		TEST(a_flush_applies_only_to_slots_that_its_sender_still_leads),
+		TEST(a_new_leader_repeats_an_uncommitted_flush_and_deadline),
+		TEST(a_partial_resync_keeps_items_and_reports_uncommitted_keys),
+		TEST(a_partial_resync_sends_the_keys_that_the_replica_reports),
+		TEST(a_lost_comparison_does_not_make_a_replica_silent),
+		TEST(writes_do_not_wait_for_a_resynced_node_that_is_gone),
+		TEST(a_node_in_sync_without_the_data_does_not_lead),
+		TEST(the_only_listed_node_starts_empty_and_counts_that),
+		TEST(a_skipped_table_that_emptied_slots_is_obeyed),
+		TEST(an_eligible_replica_keeps_its_items_and_can_lead),
+		TEST(a_write_in_a_frozen_slot_waits_for_the_next_table),
+		TEST(a_busy_replica_is_silent_only_after_a_longer_time),
+		TEST(a_long_group_is_not_cut_between_outcome_and_item),
+		TEST(half_a_group_is_never_applied),
+		TEST(a_resync_survives_the_next_table_but_not_a_missed_one),
+		TEST(resent_changes_do_not_roll_a_replica_back),
+		TEST(a_new_leader_sends_uncommitted_keys_as_one_group),
 	};
 
 	return cmocka_run_group_tests_name("replication", tests, NULL, NULL);
