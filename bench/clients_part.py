@@ -81,7 +81,8 @@ def redis_start(lab: rack.Lab, node: str, *options: str) -> tuple[subprocess.Pop
     """Starts redis-server in a node's namespace. Returns the wrapper process and the pid of the server."""
     lab("in", node, "ip", "addr", "add", f"{lab.address(node)}/24", "dev", "e0")
     process = start([rack.LAB, "in", node, "redis-server", "--bind", lab.address(node), "--protected-mode", "no",
-                     "--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0", *options], "/dev/null", env=lab.env)
+                     "--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0", *options],
+                    "/dev/null", env=lab.env)
 
     def pid() -> int | None:
         pids = subprocess.run(["ip", "netns", "pids", f"{lab.name}-{node}"], text=True,

@@ -240,7 +240,6 @@ node_pick_keys(const struct node_ring *ring, const struct node_client *owner, ui
 static inline void
 node_queue_request(struct node_client *node, const struct node_load *load, struct node_batch *batch, uint32_t n,
     uint8_t flight_index)
-    struct node_client *node, const struct node_load *load, struct node_batch *batch, uint32_t n, uint8_t flight_index)
 {
 	uint32_t index = load->keys[prng_below(load->prng, load->key_count)];
 	uint8_t key[WORKLOAD_KEY_LEN], value[NODE_VALUE_LEN];
