@@ -36,7 +36,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not hear a majority of the cluster, and refuses requests."
+          summary: "{{ $labels.instance }} cannot reach a majority of the cluster and refuses requests."
           runbook: "RUNBOOK.md, row SlipringNoMajority"
 
       # systemd restarts such a node within seconds, so one sample is enough for these two.
@@ -51,7 +51,7 @@ groups:
         expr: max_over_time(slipring_worker_deaf[5m]) == 1
         labels: {severity: critical}
         annotations:
-          summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} received nothing, though its card got frames."
+          summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} has a stalled receive queue."
           runbook: "RUNBOOK.md, row SlipringWorkerDeaf"
 
       - alert: SlipringHitRatioFalling
@@ -69,7 +69,7 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets packets that are sealed with a key that it does not have."
+          summary: "{{ $labels.instance }} receives packets encrypted with an unknown cluster key."
           runbook: "RUNBOOK.md, row SlipringUnknownClusterKey"
 
       - alert: SlipringReplicasMissing
@@ -77,7 +77,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Some keys have fewer copies than cluster.replication_factor says."
+          summary: "Some keys have fewer copies than cluster.replication_factor."
           runbook: "RUNBOOK.md, row SlipringReplicasMissing"
 
       - alert: SlipringCopiesWaiting
@@ -85,7 +85,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Each key has one copy, although more are wanted."
+          summary: "Replication is configured but not active: each key has one copy."
           runbook: "RUNBOOK.md, row SlipringCopiesWaiting"
 
       # increase() misses what a node counts before its first scrape, as after a restart of the whole cluster.
@@ -97,7 +97,7 @@ groups:
           )
         labels: {severity: critical}
         annotations:
-          summary: "All nodes that had some keys died or restarted. These keys are gone."
+          summary: "Keys were lost because all their replicas died or restarted."
           runbook: "RUNBOOK.md, row SlipringKeysLost"
 
       # Many caches are meant to be full, so this one wakes nobody.
@@ -106,7 +106,7 @@ groups:
         for: 15m
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} has filled its memory. New items push others out."
+          summary: "{{ $labels.instance }} has filled its memory. New items cause evictions."
           runbook: "RUNBOOK.md, row SlipringMemoryFull"
 
       - alert: SlipringWritesRefused
