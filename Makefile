@@ -96,7 +96,7 @@ all: $(PROGRAMS) ## build the daemon and the CLI
 # Only root can make the lab. Other users get nodes on the kernel's sockets.
 ROOT := $(filter 0,$(shell id -u))
 
-run: ## install what is missing, build, bring one node up: as root on a virtual NIC, else on loopback
+run: ## install what is missing, build, and start one node: on a virtual NIC as root, otherwise on loopback
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
 ifeq ($(ROOT),)
@@ -108,13 +108,13 @@ else
 	@echo "       scripts/lab exec slipring get greeting"
 	@echo "       scripts/lab exec slipring stats"
 	@echo "       curl -H 'Authorization: Bearer dev-token' http://127.0.0.1:8081/v1/cache/greeting"
-	@echo "       redis-cli -p 16379 get greeting            (from here by a relay, and so slow; memcached: port 21211)"
+	@echo "       redis-cli -p 16379 get greeting            (from the host through a slow relay; memcached: port 21211)"
 	@echo "       scripts/lab exec redis-cli -h n1 get greeting"
 	@echo "Then:  scripts/lab logs -f n1, scripts/lab status, make stop"
 endif
 
 NODES ?= 5
-cluster: ## a cluster of NODES (5) nodes with RF (3) copies of each key, LOG_LEVEL=debug
+cluster: ## start a cluster of NODES (5) nodes with replication factor RF (3); LOG_LEVEL=debug logs more
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
 ifeq ($(ROOT),)
@@ -131,7 +131,7 @@ else
 	@echo "Then:  scripts/lab logs -f n1, scripts/lab status, make stop; doc/TOUR.md shows more"
 endif
 
-stop: ## end what `make run` or `make cluster` started
+stop: ## stop the nodes that `make run` or `make cluster` started
 	@$(if $(ROOT),scripts/lab,scripts/local-nodes) down
 
 # --- tests --------------------------------------------------------------------------
@@ -148,7 +148,7 @@ PYTEST := /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
 
 # Its parts run side by side and print when they end. One build (pure, -O1) serves the purity
 # check and the unit tests; `make test` runs the latter again as released, and fuzzes.
-check: ## the fast ones, about a minute: rules of the tree, unit tests, thread roles
+check: ## the fast checks, about a minute: source rules, unit tests, thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=pure check-unit check-roles check-rules
 
 check-rules: pure $(BUILD)/gen/pmds.def
@@ -170,7 +170,7 @@ unit: $(UNIT) ## unit tests, two programs at a time (TEST_JOBS)
 	@TEST_JOBS=$${TEST_JOBS:-2} scripts/run-tests $(UNIT)
 	@$(if $(filter release,$(FLAVOUR)),scripts/threaded --verify $(UNIT))
 
-dpdk: $(DPDK_TESTS) ## tests of the leaves and of lib/io, with DPDK
+dpdk: $(DPDK_TESTS) ## tests of the code that uses DPDK: lib/io and the leaf files of lib/LAYERS
 	@scripts/run-tests $(DPDK_TESTS)
 
 differential: $(DIFFERENTIAL) $(LOOPBACK_NODE) ## replies compared with memcached's and Redis', byte for byte
@@ -178,12 +178,12 @@ differential: $(DIFFERENTIAL) $(LOOPBACK_NODE) ## replies compared with memcache
 
 LATE := $(patsubst %,$(BUILD)/tests/unit/test_%,conversation memcached_conversation serve stream stream_cluster)
 late-commits: export SLIPRING_TEST_COMMIT_DELAY := 3
-late-commits: $(LATE) $(DIFFERENTIAL) $(LOOPBACK_NODE) $(SIM) ## conversations and comparisons again, with answers that wait as for replicas
+late-commits: $(LATE) $(DIFFERENTIAL) $(LOOPBACK_NODE) $(SIM) ## protocol and differential tests again, with commits delayed as by replication
 	@scripts/run-tests $(LATE)
 	@$(SIM) streams 200000 10
 	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/differential --conversations 20 -k 'three_workers and not long and not connections_end'
 
-python: $(BUILD)/slipring $(CLIENT_SO) $(LOOPBACK_NODE) ## the Python package, and the command line on terminals and files
+python: $(BUILD)/slipring $(CLIENT_SO) $(LOOPBACK_NODE) ## tests of the Python package and of the command line client
 	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/python
 
 python-cli: $(BUILD)/slipring $(LOOPBACK_NODE)
@@ -196,7 +196,7 @@ asan: ## unit, DPDK and command line tests, and many connections, under address 
 	@SLIPRING_LIBRARY=build/release/libslipring.so.0 $(MAKE) --no-print-directory FLAVOUR=asan python-cli
 
 # Of the unit tests those that start threads: in one thread there is no race to find.
-race: ## workers on threads of their own, and unit tests that start threads, under the thread sanitizer
+race: ## multi-threaded worker and unit tests, under the thread sanitizer
 	@$(MAKE) --no-print-directory FLAVOUR=tsan race-run
 	@$(MAKE) --no-print-directory FLAVOUR=tsan unit UNIT="$$(scripts/threaded build/tsan)"
 
@@ -213,13 +213,13 @@ fuzz-run: $(FUZZERS)
 fuzz-slice:
 	@$(MAKE) --no-print-directory FUZZ_SECONDS=7 fuzz
 
-system: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) ## real nodes; those in the lab need root
+system: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) ## tests against real nodes; those in the lab need root
 	@$(PYTEST) tests/system
 
-test-cluster: all ## two scripts against a cluster of their own: its interface, and a node killed under it
+test-cluster: all ## two scripts against a fresh cluster: its HTTP API, and recovery from a killed node
 	@scripts/tests/run
 
-drill: all ## what bad luck does to a cluster: kill, stop, partition, loss, attacks; NAME=kill for one
+drill: all ## fault drills on a cluster: kill, stop, partition, loss, attacks; NAME=kill runs one
 	@scripts/drill $(or $(NAME),all)
 
 drill-slice: all
@@ -227,7 +227,7 @@ drill-slice: all
 
 pure: $(call obj,$(pure_src))
 
-roles: ## what runs on which thread, by clang's thread-safety analysis
+roles: ## check which thread calls which function, with clang's thread-safety analysis
 	@scripts/run-checks roles
 
 cover: ## line coverage of the unit and DPDK tests
@@ -273,16 +273,16 @@ chaos-slice: all client
 
 # --- the rest -----------------------------------------------------------------------
 
-fmt: ## our style, for the lines changed since the last commit (tables drawn by hand stay)
+fmt: ## format the lines changed since the last commit (hand-aligned tables stay)
 	$(Q)git clang-format --force --quiet --extensions c,h
 	$(Q)git diff --stat
 
-bench: ## all benchmarks, some 10 min; BENCH_SECONDS=0.5 shortens; appends to bench/history (root)
+bench: ## all benchmarks, about 10 min; BENCH_SECONDS=0.5 shortens; appends to bench/history (root)
 	@scripts/deps test
 	@$(MAKE) --no-print-directory -s bench-programs
 	@bench/run
 
-bench-cluster: ## three nodes with many clients, beside Redis with a replica and WAIT 1, some 4 min; appends to bench/history (root)
+bench-cluster: ## three nodes with many clients, compared with Redis and a replica (WAIT 1), about 4 min; appends to bench/history (root)
 	@scripts/deps test
 	@$(MAKE) --no-print-directory -s bench-programs
 	@bench/run clients

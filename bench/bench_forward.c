@@ -84,7 +84,7 @@ read_threads(const struct bench *b, struct schedstat had[WHO])
 
 	for (int i = 0; i < WHO && b->asked_pid; i++)
 		if (!schedstat_read(&had[i], threads[i].pid, threads[i].name) && i != ASKED_CORE && i != OWNER_CORE)
-			node_fail("no thread of the name", threads[i].name);
+			node_fail("no thread with this name", threads[i].name);
 }
 
 static void

@@ -182,7 +182,7 @@ core_send(struct side *side, struct packets *out)
 	forward_tick(&side->forward, bench.now);
 	while (forward_post(&side->forward, bench.now, &post)) {
 		if (cluster_post(side->cluster, bench.now, post.member, post.head, post.body, post.tag) != CLUSTER_POST_OK)
-			fail("the link takes no more");
+			fail("the link's queue is full");
 		forward_posted(&side->forward, bench.now, FORWARD_SENT);
 	}
 	core_mail_out(side);

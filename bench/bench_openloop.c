@@ -440,7 +440,7 @@ open_socket(struct client *c)
 	int size = SOCKET_BUFFER;
 
 	if (inet_pton(AF_INET, c->options.server, &to.sin_addr) != 1)
-		fail("--server wants an IPv4 address");
+		fail("--server needs an IPv4 address");
 	c->fd = socket(AF_INET, SOCK_DGRAM, 0);
 	if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&to, sizeof to))
 		fail("no UDP socket to the server");
@@ -459,7 +459,7 @@ meet(struct client *c)
 		ssize_t got;
 
 		if (send(c->fd, c->out[0], len, 0) < 0)
-			fail("nobody listens there");
+			fail("nothing listens on that port");
 		usleep(100000);
 		got = recv(c->fd, c->in[0], sizeof c->in[0], MSG_DONTWAIT);
 		if (got > 0 && native_header_parse(view_of(c->in[0], (uint32_t)got), &header) && header.cookie) {
@@ -474,7 +474,7 @@ static const char usage[] =
     "usage: bench_openloop --server IP [--port N] [--protocol memcached|native|echo]\n"
     "                      [--rates A,B,...] [--seconds S] [--warm S] [--keys N] [--value BYTES]\n"
     "                      [--set PERCENT] [--zipf THETA] [--seed N] [--loaded]\n"
-    "One line of JSON a rate on stdout.\n";
+    "One line of JSON per rate on stdout.\n";
 
 static void
 bad_usage(void)

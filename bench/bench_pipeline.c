@@ -175,7 +175,7 @@ handshake(struct pipeline *p)
 	pkt = p->rig.burst.replies[0].pkt;
 	if (!native_header_parse(view_of(pkt->data + TEMPLATE_NATIVE, (uint32_t)(pkt->len - TEMPLATE_NATIVE)), &header)
 	    || header.cookie == 0)
-		rig_fail("the first answer brings no cookie");
+		rig_fail("the first answer has no cookie");
 	p->cookie = header.cookie;
 }
 
@@ -283,7 +283,7 @@ main(int argc, char **argv)
 	p->slots = slots_create(p->options.keys);
 	start_net(p);
 	if (!template_init(&t, &p->link, 1, p->options.op, p->options.ops, p->options.value_len))
-		rig_fail("so many operations do not fit a frame");
+		rig_fail("too many operations for one frame");
 	trace = trace_create(p->options.keys, p->options.theta, 1);
 	for (int i = 0; i < STAGE_COUNT; i++)
 		histogram_init(&p->stages[i]);

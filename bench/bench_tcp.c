@@ -268,7 +268,7 @@ print_report(const struct bench *b)
 static const char usage[] =
     "usage: bench_tcp [--protocol resp|memcached] [--connections N] [--pipeline N] [--keys N] [--value BYTES]\n"
     "                 [--rounds N] [--checksums] [--huge]\n"
-    "Times the worker's stages on 32 TCP segments of GETs a round; one line of JSON on stdout.\n"
+    "Times the worker's stages on 32 TCP segments of GETs per round; one line of JSON on stdout.\n"
     "--checksums: verified and written in software, as on a port without offload.\n";
 
 static struct options

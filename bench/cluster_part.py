@@ -14,7 +14,7 @@ NODES = [f"n{i + 1}" for i in range(5)]
 
 
 def idle(lab, seconds):
-    """Nobody asks anything: bytes and packets a node sends a second, and CPU."""
+    """Nobody asks anything: bytes and packets/s sent per node, and CPU."""
     def sample():
         gossip = [lab.metrics(node)["gossip"] for node in NODES]
         return (time.monotonic(), sum(rack.cpu_seconds(lab.pid(node)) for node in NODES), sum(g["bytes_out"] for g in gossip),
@@ -60,12 +60,12 @@ def part_cluster(args):
         resting = idle(lab, max(5, 5 * args.seconds))
         deaths = [death(lab) for _ in range(min(args.repeat, 5))]
     table([["five idle nodes", ""],
-           ["gossip, bytes a node sends a second", f"{resting['gossip_bytes_per_s']:.0f}"],
-           ["gossip, packets a node sends a second", f"{resting['gossip_packets_per_s']:.0f}"],
-           ["CPU, of a core, a node", f"{resting['cpu_of_a_core_per_node']:.2%}"],
-           ["CPU, of the machine, all five", f"{resting['cpu_of_machine']:.2%} (aim 5 %)"]])
+           ["gossip, bytes/s sent per node", f"{resting['gossip_bytes_per_s']:.0f}"],
+           ["gossip, packets/s sent per node", f"{resting['gossip_packets_per_s']:.0f}"],
+           ["CPU per node, share of a core", f"{resting['cpu_of_a_core_per_node']:.2%}"],
+           ["CPU of all five, share of the machine", f"{resting['cpu_of_machine']:.2%} (aim 5 %)"]])
     rows = [["a node killed and started, ms", "median", "worst"]]
-    for name, text in (("suspected_ms", "until all others suspect it"), ("dead_ms", "until all others call it dead"),
+    for name, text in (("suspected_ms", "until all others suspect it"), ("dead_ms", "until all others declare it dead"),
                        ("epoch_after_return_ms", "from its return until all have the new table"),
                        ("epoch_from_first_to_last_node_ms", "of these, from the first node to the last")):
         values = [d[name] for d in deaths]

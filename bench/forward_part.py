@@ -99,8 +99,8 @@ def typical(runs):
 
 
 def show(runs):
-    rows = [["GET at n1: nodes have, client, in flight", "direct/s", "p50 us", "p99 us", "forwarded/s", "p50 us", "p99 us", "p99, of direct"]]
-    threads = [["a native GET: busy cycles; us on a CPU + waiting for one (times put on one)", "workers", "cores"]]
+    rows = [["GET at n1: CPUs, client, in flight", "direct/s", "p50 us", "p99 us", "forwarded/s", "p50 us", "p99 us", "p99 relative to direct"]]
+    threads = [["a native GET: busy cycles; us running + waiting for a CPU (times scheduled)", "workers", "cores"]]
     for of in dict.fromkeys(map(who, runs)):
         kinds = [typical([r for r in runs if who(r) == of and r["mode"] == mode]) for mode in ("direct", "forwarded")]
         rows.append([", ".join(map(str, of))] + [cell for r in kinds for cell in (
@@ -124,6 +124,6 @@ def part_forward(args, judge):
     runs += native_clients(args, CORES_APART, ("sleeps",))
     show(runs)
     for of in dict.fromkeys(who(r) for r in runs if r["cpus"] != CORES_APART):
-        judge(f"p99 of a forwarded GET, of a direct one's, {of[0]}, client {of[1]}, {of[2]} in flight, median of {args.repeat} runs",
+        judge(f"p99 of a forwarded GET relative to a direct one, {of[0]}, client {of[1]}, {of[2]} in flight, median of {args.repeat} runs",
               p99_ratio(runs, of), 2)
     return {"hops": inside, "runs": runs}

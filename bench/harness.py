@@ -31,7 +31,7 @@ running = []
 def program(name, build=BUILD):
     path = os.path.join(build, name)
     if not os.access(path, os.X_OK):
-        raise BenchError(f"{path} is not there: run `make bench-programs`")
+        raise BenchError(f"{path} is missing: run `make bench-programs`")
     return path
 
 
@@ -129,7 +129,7 @@ def take_huge_pages(count):
     pages["before"] = pages["before"] if pages["added"] else before
     pages["added"] += int(read(HUGE_COUNT)) - before
     if meminfo("HugePages_Free") < count:
-        raise BenchError(f"needs {count} free huge pages of 2 MiB; the machine has no more to give")
+        raise BenchError(f"needs {count} free huge pages of 2 MiB; the kernel cannot allocate more")
 
 
 def give_huge_pages():

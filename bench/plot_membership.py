@@ -37,11 +37,11 @@ set yrange [0:*]
 plot $sizes using 1:2 with linespoints title 'start to one epoch', \\
   $sizes using 1:3 with linespoints title 'crash to Suspected, p99', \\
   $sizes using 1:4 with linespoints title 'crash to Dead, p99'{moved_line}
-set ylabel 'kB a node a second, idle'
+set ylabel 'kB per node per second, idle'
 plot $sizes using 1:5 with linespoints title 'sent'
 unset logscale x
 set xlabel 'packets lost, %'
-set ylabel 'suspicions a node and hour'
+set ylabel 'suspicions per node and hour'
 plot """ + ", ".join(f"$loss{n} using 1:2 with linespoints title '{n} nodes, "
                      f"{sum(r['false_dead'] for r in losses if r['nodes'] == n)} false Dead'" for n in largest) + "\n"
     subprocess.run(["gnuplot"], input=script, text=True, check=True)

@@ -16,11 +16,11 @@ def part_single(args, judge):
     nodes.update({"off, " + args.beside: (other, "") for other in builds(args)[1:]})
     turns = in_slices(nodes, udp_loads(args, LOADS), "GET", args)
     cycles = {name: {load: [turn[name][load]["server"]["busy_cycles_per_frame"] for turn in turns] for load in LOADS} for name in nodes}
-    table([["one node over vhost, cycles a frame"] + list(LOADS)] +
+    table([["one node over vhost, cycles per frame"] + list(LOADS)] +
           [[name] + [spread(of[load]) for load in LOADS] for name, of in cycles.items()])
     off, *others = nodes
     for other in others:
         for load in LOADS:
-            judge(f"{load}: cycles with {off}, of those with {other}",
+            judge(f"{load}: cycles with {off}, relative to {other}",
                   median([a / b for a, b in zip(cycles[off][load], cycles[other][load])]), NOISE)
     return {"turns": turns}

@@ -27,7 +27,7 @@ def stages(args):
             take_huge_pages(HUGE_PAGES)
             runs[name] += run_json(["taskset", "-c", SERVER_CPU, program("bench/bench_tcp"), "--huge", "--keys", 200000,
                                     "--rounds", int(4000 * args.seconds), *options])
-    rows = [["TSC cycles an operation over TCP, without a NIC"] + list(STAGES)]
+    rows = [["TSC cycles per operation over TCP, without a NIC"] + list(STAGES)]
     for stage in runs["GET, RESP"][0]["cycles_per_op"]:
         rows.append([stage] + [f"{median([r['cycles_per_op'][stage] for r in runs[name]]):.0f}" for name in STAGES])
     table(rows)
@@ -85,7 +85,7 @@ def beside_redis(args, cycles_hz):
                 for name, server, host in (("slipring", "slipring", NODE), ("redis 7.0", "redis-server", REDIS)):
                     run = lab.measure(server, lambda: ask(server, host, pipeline, requests))
                     runs.append({"server": name, "pipeline": pipeline, "requests": requests, **run})
-    rows = [["redis-benchmark GET, 50 connections, over veth", "requests/s", "p50 ms", "p99 ms", "server's CPU us a request"]]
+    rows = [["redis-benchmark GET, 50 connections, over veth", "requests/s", "p50 ms", "p99 ms", "server's CPU us per request"]]
     for pipeline in (1, 16):
         for name in ("slipring", "redis 7.0"):
             same = [r for r in runs if r["server"] == name and r["pipeline"] == pipeline]
@@ -114,7 +114,7 @@ def over_vhost(args, judge):
     with tempfile.TemporaryDirectory() as folder:
         turns = [slipring_loads(Vhost(folder), tcp_loads(args), "GET, RESP", args) for _ in range(args.repeat)]
     runs = [{"load": name, **run} for turn in turns for name, run in turn.items()]
-    rows = [["TCP over vhost, connections " + str(args.window), "operations/s", "cycles each", "p50 us", "p99 us", "sent again", "wrong"]]
+    rows = [["TCP over vhost, connections " + str(args.window), "operations/s", "cycles per op", "p50 us", "p99 us", "retransmitted", "wrong"]]
     of = {name: [r for r in runs if r["load"] == name] for name in LOADS}
     for name, same in of.items():
         rows.append([name, f"{median([r['ops_per_s'] for r in same]):.3g}",
@@ -124,7 +124,7 @@ def over_vhost(args, judge):
     table(rows)
     judge("busy cycles of a GET over TCP", median([r["server"]["busy_cycles_per_op"] for r in of["GET, RESP"]]), 1700)
     for name, aim in (("GET, RESP", 1.5), ("GET, RESP, pipeline of 16", 4)):
-        judge(f"million {name} a second", median([r["ops_per_s"] for r in of[name]]) / 1e6, aim, at_least=True)
+        judge(f"million {name} per second", median([r["ops_per_s"] for r in of[name]]) / 1e6, aim, at_least=True)
     return {"vhost": runs}
 
 
@@ -158,7 +158,7 @@ def one_client(args, cycles_hz):
                 options = ["--seconds", args.seconds, "--warm", 0, "--loaded", *options]
                 for server in ("slipring", "memcached" if "memcached" in load else "redis-server"):
                     runs.append({"load": load, **lab.measure(server, lambda: ask(server, *options))})
-    rows = [["one client over veth, 64 connections", "operations/s", "p50 us", "p99 us", "server's CPU us each", "sent again", "wrong"]]
+    rows = [["one client over veth, 64 connections", "operations/s", "p50 us", "p99 us", "server's CPU us per op", "retransmitted", "wrong"]]
     for load, server in dict.fromkeys((r["load"], r["server_name"]) for r in runs):
         same = [r for r in runs if (r["load"], r["server_name"]) == (load, server)]
         rows.append([f"{load}: {server}", f"{median([r['ops_per_s'] for r in same]):.3g}"]
@@ -171,7 +171,7 @@ def one_client(args, cycles_hz):
 
 def part_tcp(args, judge):
     if args.beside:
-        return compare_nodes("busy cycles each", "busy_cycles_per_op", tcp_loads(args), "GET, RESP", args, judge)
+        return compare_nodes("busy cycles per op", "busy_cycles_per_op", tcp_loads(args), "GET, RESP", args, judge)
     inside = stages(args)
     hz = inside["GET, RESP"][0]["tsc_hz"]
     return {"stages": inside, **over_vhost(args, judge), "one_client": one_client(args, hz), "runs": beside_redis(args, hz)}

@@ -1,10 +1,10 @@
 # AF_PACKET with memory-mapped rings: for kernels without AF_XDP.
 #
 # Works wherever tcpdump does, at about three quarters of AF_XDP's rate. The
-# kernel goes on seeing the same frames and may answer them itself: give the
-# interface no address. One interface a worker.
+# kernel still sees the same frames and may answer them itself: give the
+# interface no address. Each worker needs its own interface.
 #
-# On veth, beside `ethtool -K PEER tx off`, segmentation must be off too, or
+# On veth, besides `ethtool -K PEER tx off`, segmentation must be off too, or
 # frames of up to 64 KiB arrive:  ethtool -K PEER tso off gso off
 driver: net_af_packet
 

@@ -15,8 +15,8 @@ driver: net_af_xdp
 # call each (measured: 90 million polls/s against 3 million).
 arguments: iface={interface},start_queue={queue},busy_budget=0
 
-# The rings of the AF_XDP socket. The fill ring has 2048 entries whatever is
-# said here, and each takes a packet buffer: mbufs must be well above that.
+# The rings of the AF_XDP socket. The fill ring has 2048 entries regardless of
+# these values, and each takes a packet buffer: mbufs must be well above that.
 rx_descriptors: 2048
 tx_descriptors: 2048
 mbufs: 8192

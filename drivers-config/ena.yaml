@@ -1,8 +1,8 @@
 # Amazon's Elastic Network Adapter (ENA): the second interface of an EC2 instance.
 #
-# Bind: slipring nic use DEV --yes. Only *.metal instances have an IOMMU; the others need igb_uio (README.md, "Without an
-# IOMMU"), loaded with wc_activate=1: the driver writes frames' headers straight into the card (LLQ), which is
-# fast only with write combining.
+# Bind: slipring nic use DEV --yes. Only *.metal instances have an IOMMU; the others need igb_uio (README.md, "Without
+# an IOMMU"), loaded with wc_activate=1. The driver writes frame headers directly into the card (LLQ), which is fast
+# only with write combining.
 # Firmware: none.
 # Checked against the driver's source (DPDK 22.11), not run on the card.
 driver: pci

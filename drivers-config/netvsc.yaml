@@ -2,8 +2,8 @@
 #   basename $(readlink /sys/class/net/eth1/device)
 #
 # Bind: slipring nic use DEV --yes (uio_hv_generic). The host receives physical addresses, so huge pages are needed.
-# With accelerated networking most frames arrive on a second card, an NVIDIA one on the PCI bus that has the same MAC address
-# (`ip link`). Copy this file under another name and let DPDK find it there:
+# With accelerated networking most frames arrive on a second card, an NVIDIA one on the PCI bus with the same MAC
+# address (`ip link`). Copy this file under another name and give DPDK that card's address:
 #   eal: -a 1234:00:02.0
 # Firmware: none.
 # Checked against the driver's source (DPDK 22.11), not run on Azure.

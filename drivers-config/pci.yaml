@@ -1,6 +1,6 @@
 # Any PCI card that DPDK drives, by its address: interfaces: ["0000:03:00.0"]
 #
-# The kernel's driver lets go of the card first (`dpdk-devbind.py -b vfio-pci
+# The kernel's driver must release the card first (`dpdk-devbind.py -b vfio-pci
 # ADDRESS`, IOMMU on), so the card is lost to the kernel until it is bound back.
 # One address for several workers gives each a queue; the card then spreads
 # flows over them (RSS). An idle worker sleeps on the card's RX interrupt where the
@@ -19,6 +19,6 @@ queues: 16
 checksum_offload: true
 verify_checksums: true
 
-# true: the card reads large values where they stand (vfio with an IOMMU). What that
+# true: the card reads large values in place (vfio with an IOMMU). What that
 # costs in memory, and which drivers were seen to do it right: README.md.
 external_tx: false

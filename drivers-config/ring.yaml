@@ -1,6 +1,6 @@
 # A ring in memory instead of a card: what is sent comes back in.
 #
-# For tests of the daemon itself on machines without rights or interfaces;
+# For tests of the daemon itself on machines without privileges or interfaces;
 # nothing outside the process can reach the node. `interfaces` may be left out.
 driver: net_ring
 

@@ -16,5 +16,5 @@ mbufs: 8192
 checksum_offload: false
 verify_checksums: true
 
-# The driver copies frames into the guest's memory, large values from where they stand.
+# The driver copies frames into the guest's memory, large values directly from the cache.
 external_tx: true

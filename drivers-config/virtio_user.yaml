@@ -7,8 +7,8 @@
 driver: net_virtio_user
 arguments: path={interface},queues=1,queue_size=1024
 
-# The other side maps our memory through file descriptors; without one file a
-# segment no frame gets across, and nothing says so.
+# The other side maps our memory through file descriptors; without one file per
+# segment no frame gets across, and no error is reported.
 eal: --single-file-segments
 
 rx_descriptors: 1024

@@ -1,7 +1,7 @@
 # VMware's VMXNET3.
 #
-# Bind: slipring nic use DEV --yes. vfio-pci needs "Expose IOMMU to the guest OS" in the machine's CPU settings (without:
-# README.md). The port group need not allow anything special as long as `mac` is the card's own.
+# Bind: slipring nic use DEV --yes. vfio-pci needs "Expose IOMMU to the guest OS" in the machine's CPU settings
+# (otherwise see README.md). The port group needs no special permission as long as `mac` is the card's own.
 # Firmware: none.
 # Tested with QEMU's card with one queue, under vfio-pci with an IOMMU (make drills-pci).
 driver: pci

@@ -62,7 +62,7 @@ install: all client man $(BUILD)/completion.bash $(BUILD)/completion.zsh ## inst
 	$(Q)[ -n "$(DESTDIR)" ] || ldconfig
 	@echo "installed below $(DESTDIR)$(PREFIX). Next: slipring nic (finds and prepares a network card), edit $(SYSCONFDIR)/slipring/slipring.yaml, then: systemctl enable --now slipring"
 
-uninstall: ## remove what install put there, but not the configuration
+uninstall: ## remove the installed files, but not the configuration
 	$(Q)rm -f $(DESTDIR)$(PREFIX)/sbin/slipringd $(DESTDIR)$(PREFIX)/bin/slipring \
 	  $(addprefix $(DESTDIR)$(LIBDIR)/,libslipring.a libslipring.so.0 libslipring.so pkgconfig/slipring.pc) \
 	  $(DESTDIR)$(PREFIX)/include/slipring.h $(addprefix $(DESTDIR)$(UNITDIR)/,slipring.service slipring-witness.service slipring-nic.service)

@@ -75,7 +75,7 @@ def trouble(node, count):
     if alive != count:
         return f"{node} sees {alive} of {count} nodes alive"
     if seen.get("copies", {}).get("slots_moving"):
-        return f"{node}: {seen['copies']['slots_moving']} slots are on their way to other nodes"
+        return f"{node}: {seen['copies']['slots_moving']} slots are still moving to other nodes"
     if seen.get("copies", {}).get("table_changing"):
         return f"{node}: the cluster is moving to another version of its table"
     return None

@@ -82,8 +82,8 @@ def relay(netns, ways, note):
         return
     taken = [way.split(":")[0] for way in ways if not is_free(int(way.split(":")[0]))]
     if taken:
-        raise LabError(f"port {' and '.join(taken)} of 127.0.0.1 is taken by something else; SLIPRING_LAB_PORTS=18081,19081 "
-                       "makes the lab begin at other ones, SLIPRING_LAB_PORTS= at none")
+        raise LabError(f"port {' and '.join(taken)} of 127.0.0.1 is taken by another program; SLIPRING_LAB_PORTS=18081,19081 "
+                       "selects other ports, and SLIPRING_LAB_PORTS= none")
     helper_start(None, [f"{ROOT}/scripts/lab-ports", netns, *ways], note, "lab-ports")
 
 

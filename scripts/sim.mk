@@ -19,34 +19,34 @@ $(BUILD)/tests/unit/test_linear: $(BUILD)/obj-sim/tests/sim/linear.o
 SEED ?= $(shell date +%s)
 N ?= 1000
 
-sim: $(SIM) ## one simulated cluster run, told step by step: SEED=
+sim: $(SIM) ## one simulated cluster run, traced step by step: SEED=
 	@$(SIM) seed $(SEED) -v
 
-sim-many: $(SIM) ## N (1000) simulated runs, each with faults of its own, from SEED on
+sim-many: $(SIM) ## N (1000) simulated runs, each with different faults, starting at SEED
 	@scripts/keep sim-many $(N) $(SIM) many $(SEED) $(N)
 
-sim-copies: $(SIM) ## one in which slots have copies: SEED=
+sim-copies: $(SIM) ## one run with replication: SEED=
 	@$(SIM) copies $(SEED) -v
 
-sim-witness: $(SIM) ## one in which a node only votes, so that two others can keep copies: SEED=
+sim-witness: $(SIM) ## one run with two replicating nodes and a witness: SEED=
 	@$(SIM) witness $(SEED) -v
 
-sim-replicas: $(SIM) ## with copies, stores and clients: SEED=; N seeds from SEED on with `build/release/sim replicas SEED N`
+sim-replicas: $(SIM) ## one run with replication, stores and clients: SEED=; for N seeds use `build/release/sim replicas SEED N`
 	@$(SIM) replicas $(SEED) -v
 
-sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, and may lose nothing; odd seeds fill the caches: SEED=
+sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without data loss; odd seeds fill the caches: SEED=
 	@$(SIM) stalls $(SEED) -v
 
-sim-stalls-many: $(SIM) ## N (1000) of these, from SEED on
+sim-stalls-many: $(SIM) ## N (1000) sim-stalls runs, starting at SEED
 	@scripts/keep sim-stalls-many $(N) $(SIM) stalls $(SEED) $(N)
 
-sim-versions: $(SIM) ## a cluster moves to version 2 of its table and back, and may lose nothing: SEED=
+sim-versions: $(SIM) ## a cluster moves to version 2 of its topology table and back, without data loss: SEED=
 	@$(SIM) versions $(SEED) -v
 
-sim-traffic: $(SIM) ## the same with stores and operations on top, told step by step: SEED=
+sim-traffic: $(SIM) ## one run with stores and client operations, traced step by step: SEED=
 	@$(SIM) traffic $(SEED) -v
 
-sim-streams: $(SIM) ## that with Redis and memcached clients on connections as well: SEED=
+sim-streams: $(SIM) ## like sim-traffic, with Redis and memcached clients over TCP as well: SEED=
 	@$(SIM) streams $(SEED) -v
 
 sim-mutants: $(SIM) ## every deliberate protocol bug must be found by the simulator
@@ -55,5 +55,5 @@ sim-mutants: $(SIM) ## every deliberate protocol bug must be found by the simula
 sim-promises: $(SIM) ## detection times, restarts, 24 simulated hours at 20 % loss
 	@scripts/keep sim-promises - $(SIM) promises $(SEED) long
 
-sim-test: $(SIM) ## what `make test` runs of the simulator: fixed seeds, then new ones for SIM_SECONDS (120)
+sim-test: $(SIM) ## the simulator's regression runs: fixed seeds, then new ones for SIM_SECONDS (120)
 	@scripts/run-sim $(SIM)

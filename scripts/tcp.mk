@@ -34,16 +34,16 @@ $(TCPSIM): $(call obj,$(wildcard tests/tcpsim/*.c)) $(TCP_RIG) $(LIBCORE) $(LIBM
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBCORE) $(CORE_LIBS)
 
-tcp-sim: $(TCPSIM) ## one run of TCP with modelled clients over a bad link, told segment by segment: SEED=
+tcp-sim: $(TCPSIM) ## one run of TCP with modelled clients over a bad link, traced segment by segment: SEED=
 	@$(TCPSIM) seed $(SEED) -v
 
-tcp-sim-many: $(TCPSIM) ## N (1000) such runs from SEED on
+tcp-sim-many: $(TCPSIM) ## N (1000) such runs, starting at SEED
 	@$(TCPSIM) many $(SEED) $(N)
 
-tcp-sim-table: $(TCPSIM) ## writes the table of goodput beside loss anew, after a change that is meant to change it
+tcp-sim-table: $(TCPSIM) ## regenerate the table of goodput against loss, after an intended change
 	@$(TCPSIM) table >$(TCP_SIM_TABLE).new && mv $(TCP_SIM_TABLE).new $(TCP_SIM_TABLE) && cat $(TCP_SIM_TABLE)
 
-tcp-sim-test: $(TCPSIM) ## what `make test` runs of it: fixed seeds, those that failed once, new ones, the table
+tcp-sim-test: $(TCPSIM) ## the TCP simulator's regression runs: fixed seeds, seeds that once failed, new seeds, the table
 	@scripts/run-tcp-sim $(TCPSIM) $(TCP_SIM_TABLE)
 
 $(BUILD)/tests/fuzz/fuzz_tcp $(BUILD)/tests/fuzz/fuzz_tcp_struct: $(TCP_RIG)

@@ -17,13 +17,13 @@ endif
 $(TRAINED):
 	$(Q)$(MAKE) --no-print-directory FLAVOUR=train train-run
 
-train: ## count anew which ways through the code are taken; the next build uses it
+train: ## regenerate the profile for profile-guided optimization; the next build uses it
 	$(Q)rm -rf $(OUT)/train
 	$(Q)$(MAKE) --no-print-directory $(TRAINED)
 
 ifeq ($(FLAVOUR),train)
 train-run: $(TRAINERS)
 	$(call say,RUN,$^)
-	$(Q)scripts/train $(BUILD)/bench || echo "  they do not run here: lib/ is optimized without counts" >&2
+	$(Q)scripts/train $(BUILD)/bench || echo "  the training programs do not run here: lib/ is optimized without counts" >&2
 	$(Q)touch $(TRAINED)
 endif

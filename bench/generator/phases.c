@@ -17,7 +17,7 @@ phases_begin(struct generator *g, const uint32_t *keys, uint32_t keys_len, uint1
 	histogram_init(&g->latencies);
 	if (!template_init(&g->get, &link, g->client, OP_GET, ops, o->value_len)
 	    || (o->set_percent && !template_init(&g->set, &link, g->client, OP_SET, ops, o->value_len)))
-		generator_fail("so many operations do not fit a frame");
+		generator_fail("too many operations for one frame");
 	if (is_tcp(o))
 		streams_begin(g, o->set_percent == 100);
 }
@@ -142,7 +142,7 @@ phases_preload(struct generator *g)
 	}
 	n = collect_missing(g, keys);
 	if (n)
-		fprintf(stderr, "bench_generator: %u of %u keys do not stay (memory budget too small?)\n",
+		fprintf(stderr, "bench_generator: %u of %u keys were not kept (memory budget too small?)\n",
 		    n, g->options.keys);
 	free(keys);
 	free(g->missing);

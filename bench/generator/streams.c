@@ -133,7 +133,7 @@ reply_shape(struct generator *g)
 	}
 	g->reply_size = g->reply_head + (g->segment_set ? 0 : g->options.value_len) + (uint32_t)strlen(g->reply_tail);
 	if (g->reply_size * g->segment_ops > STREAM_REPLY_MAX)
-		generator_fail("so many replies do not fit a connection's buffer");
+		generator_fail("too many replies for a connection's buffer");
 }
 
 static void

@@ -66,7 +66,7 @@ def growth(before, after):
     return {reason: after[reason] - before[reason] for reason in after if after[reason] != before[reason]}
 
 
-@drill("wrong-key", "a node with another cluster key knocks", 12)
+@drill("wrong-key", "a node with another cluster key tries to join", 12)
 def wrong_key(d):
     path = f"/run/slipring-lab/{d.lab.name}/wrong.key"
     with open(os.open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600), "w") as f:
@@ -75,13 +75,13 @@ def wrong_key(d):
     try:
         d.lab("add", "n6", "--no-wait", "--set", f"cluster.key_file={path}")
         time.sleep(4)
-        d.check("nobody took it in", {d.lab.status(n)["node_count"] for n in d.nodes} == {5})
+        d.check("no node admitted it", {d.lab.status(n)["node_count"] for n in d.nodes} == {5})
         d.check("it is not ready, and says so", d.lab.http("n6", "GET", "/readyz")[0] == 503)
         d.check("it sees none of them", [m for m, s in d.lab.states("n6").items() if s == "Alive" and m != "n6"] == [])
         grown = growth(before, refused(d.lab, d.nodes))
-        d.check("its packets were refused by name", grown.get("key_unknown", 0) + grown.get("forged", 0) > 0, grown)
+        d.check("its packets were counted as refused", grown.get("key_unknown", 0) + grown.get("forged", 0) > 0, grown)
         d.check("no state of any member changed", not d.moved(versions), d.moved(versions))
-        d.check("the table stayed", d.lab.epochs(d.nodes) == table)
+        d.check("the topology did not change", d.lab.epochs(d.nodes) == table)
     finally:
         if d.lab.pid("n6"):
             d.lab("kill", "n6")
@@ -108,7 +108,7 @@ def replay(d):
         time.sleep(0.002)
     time.sleep(1)
     again = growth(before, refused(d.lab, d.nodes))
-    d.check("and so with the sender's MAC", set(again) == {"replayed"} and again["replayed"] > 1.9 * len(packets), again)
+    d.check("also when replayed with the sender's MAC", set(again) == {"replayed"} and again["replayed"] > 1.9 * len(packets), again)
     out.close()
     d.nobody_dead(at)
     d.settles("one cluster, one table", VISIBLE)
@@ -156,11 +156,11 @@ def garbage_flood(d):
     sent = pour(10, 15000, frames, out.send)
     time.sleep(1)
     grown = growth(before, refused(d.lab, d.nodes))
-    d.tell("sent", f"{sent} frames, {sent / 10:.0f} a second; refused: {grown}")
-    d.check("refused by several names", {"malformed", "forged", "replayed"} <= set(grown), grown)
+    d.tell("sent", f"{sent} frames, {sent / 10:.0f} per second; refused: {grown}")
+    d.check("refused for several reasons", {"malformed", "forged", "replayed"} <= set(grown), grown)
     d.check("most arrived", sum(grown.values()) > sent / 2, f"{sum(grown.values()) / sent:.0%}")
     d.nobody_dead(at)
-    d.check("the table stayed", d.lab.epochs() == table)
+    d.check("the topology did not change", d.lab.epochs() == table)
     d.check("no state of any member changed", not d.moved(versions), d.moved(versions))
     d.check("all answer", all(d.lab.http(n, "GET", "/readyz")[0] == 200 for n in d.nodes))
     out.close()
@@ -208,16 +208,16 @@ def data_flood(d):
         time.sleep(0.5)
     for pid in children:
         os.waitpid(pid, 0)
-    d.tell("frames the nodes took meanwhile", sum(d.lab.counters(n)["rx_frames"] for n in d.nodes) - received)
+    d.tell("frames that the nodes received meanwhile", sum(d.lab.counters(n)["rx_frames"] for n in d.nodes) - received)
     threshold = d.lab.get("n1", "/cluster/heartbeat")["phi_threshold"]
     # Five nodes and two flooders share the cores: what the kernel drops while a worker waits for one is gossip, too.
     d.tell("highest phi", f"{highest:.2f} of {threshold:g}")
-    d.settles("every suspicion was taken back", 5)
+    d.settles("every suspicion was refuted", 5)
     d.nobody_dead(at)
-    d.check("the table stayed", d.lab.epochs() == before)
+    d.check("the topology did not change", d.lab.epochs() == before)
     d.tell("changes of members' states", d.moved(versions) or "none")
     probed = sorted(e["duration_ms"] for e in d.lab.events("n1", begin_ms) if e["event"] == "probed")
     # One that is ordered anew before it was answered is one.
-    if d.check("nine of ten ordered probes were answered", ordered > 20 and len(probed) >= 0.9 * ordered, f"{len(probed)} of {ordered}"):
+    if d.check("90 % of the requested probes were answered", ordered > 20 and len(probed) >= 0.9 * ordered, f"{len(probed)} of {ordered}"):
         d.tell("median answer to a probe", f"{probed[len(probed) // 2]:.2f} ms")
         d.within("slowest answer to a probe", probed[-1] / 1000, PROBE)

@@ -32,7 +32,7 @@ def join(d):
         moved = [slot for slot in range(len(before)) if before[slot] != after[slot]]
         taken = sum(owner == "n6" for owner in after)
         d.check("it has its share", 0.95 <= taken / len(after) * 6 <= 1.02, f"{taken} of {len(after)} slots")
-        d.check("hardly more moved than that", len(moved) <= 1.10 * taken, f"{len(moved)} slots")
+        d.check("few other slots moved", len(moved) <= 1.10 * taken, f"{len(moved)} slots")
         d.check("the epoch rose", d.lab.status("n1")["epoch"] > epoch)
         d.nobody_dead(at)
     finally:
@@ -40,7 +40,7 @@ def join(d):
     d.within("it is stopped: slots return", d.until(lambda: d.lab.settled(d.nodes), WHOLE), WHOLE)
 
 
-@drill("leave", "a sixth node is drained, leaves, and comes again", 40)
+@drill("leave", "a sixth node is drained, leaves, and rejoins", 40)
 def leave(d):
     five = d.nodes
     try:
@@ -49,8 +49,8 @@ def leave(d):
         at = d.watch.now()
         d.lab.post("n6", "/cluster/drain")
         took = d.until(lambda: all("n6" not in d.lab.slots(n) for n in five), WHOLE)
-        d.within("drained: it owns nothing any more, in everybody's table", took, WHOLE)
-        d.check("it lives and answers", d.lab.http("n6", "GET", "/healthz")[0] == 200)
+        d.within("drained: it owns no slots in any node's table", took, WHOLE)
+        d.check("it still answers", d.lab.http("n6", "GET", "/healthz")[0] == 200)
         d.check("and is not ready for new clients", d.lab.http("n6", "GET", "/readyz")[0] == 503)
         d.lab.post("n6", "/cluster/leave")
         took = d.until(lambda: all(d.lab.states(n).get("n6") == "Left" for n in five), WHOLE)
@@ -58,10 +58,10 @@ def leave(d):
         d.check("all count five nodes", {d.lab.status(n)["node_count"] for n in five} == {5})
         d.nobody_dead(at)
         end_sixth(d)
-        d.settles("the five are at rest", nodes=five, alive=five)
+        d.settles("the other five have settled", nodes=five, alive=five)
         d.lab("start", "n6")
         took = d.until(lambda: d.lab.settled(five + ["n6"]), VISIBLE)
-        d.within("started again it is a member again", took, VISIBLE)
+        d.within("after a restart it is a member again", took, VISIBLE)
     finally:
         end_sixth(d)
     d.within("it is stopped: slots return", d.until(lambda: d.lab.settled(d.nodes), WHOLE + DEAD), WHOLE + DEAD)

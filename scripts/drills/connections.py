@@ -26,10 +26,10 @@ class Client:
         self.sock = connect(lab)
         self.before, self.buffers = held(lab), free_buffers(lab)
         self.alone, _ = self.ask(3)
-        d.tell("the client alone", f"{self.alone:.0f} answers a second")
+        d.tell("the client alone", f"{self.alone:.0f} replies/s")
 
     def ask(self, seconds):
-        """One PING after the other: (answers a second, the longest wait for one)."""
+        """One PING after the other: (replies/s, the longest wait for one)."""
         count, longest, begin = 0, 0, time.monotonic()
         at = begin
         while at < begin + seconds:
@@ -50,8 +50,8 @@ class Client:
         child.join()
         rate, longest = mine.recv()
         grown = growth(before, self.lab.counters())
-        self.d.tell(f"{what}: segments that came", grown.get("tcp_segments_in", 0) - round((SECONDS - 1) * rate))
-        self.d.check(f"the client is served under {what}", rate > self.alone / 10, f"{rate:.0f} answers a second, {rate / self.alone:.0%} of before")
+        self.d.tell(f"{what}: segments received", grown.get("tcp_segments_in", 0) - round((SECONDS - 1) * rate))
+        self.d.check(f"the client is served under {what}", rate > self.alone / 10, f"{rate:.0f} replies/s, {rate / self.alone:.0%} of before")
         self.d.within("its longest wait", longest, 1)
         return grown
 
@@ -92,18 +92,18 @@ def blind(lab, dice, source, port):
         yield ethernet(ipv4(segment, source, target, protocol=6), target=mac_of("n1"))
 
 
-@drill("tcp-flood", "SYNs of strangers, then blind segments for a connection, while its client asks on", 35)
+@drill("tcp-flood", "a SYN flood, then blind segments for a connection, while its client keeps sending requests", 35)
 def tcp_flood(d):
     dice, out, client = random.Random(1), injector(d.lab), Client(d, d.lab)
     frames = list(syns(d.lab, dice))
     grown = client.is_served_under("SYNs", lambda: pour(SECONDS, RATE, frames, out.send))
-    d.check("when all half-open places were taken, cookies were given out", grown.get("tcp_cookies_sent", 0) > RATE, grown.get("tcp_cookies_sent", 0))
+    d.check("SYN cookies were sent once the half-open table was full", grown.get("tcp_cookies_sent", 0) > RATE, grown.get("tcp_cookies_sent", 0))
     connect(d.lab).close()  # a new one gets in
     frames = list(blind(d.lab, dice, *client.sock.getsockname()))
     grown = client.is_served_under("blind segments", lambda: pour(SECONDS, RATE, frames, out.send))
-    d.check("RSTs with a number inside of the window were among them", grown.get("drop_tcp_rst", 0) > 0, grown.get("drop_tcp_rst", 0))
+    d.check("RSTs with a sequence number inside the window were among them", grown.get("drop_tcp_rst", 0) > 0, grown.get("drop_tcp_rst", 0))
     d.tell("challenges and RSTs sent", f"{grown.get('tcp_challenges', 0)}, {grown.get('tcp_resets_out', 0)}")
-    d.within("connections and their memory are what they were", d.until(lambda: held(d.lab) == client.before, 10), 10)
+    d.within("connections and their memory are back to the baseline", d.until(lambda: held(d.lab) == client.before, 10), 10)
     d.within("packet buffers, too", d.until(lambda: free_buffers(d.lab) == client.buffers, 10), 10)
     client.sock.close()
     out.close()
@@ -154,7 +154,7 @@ def single_bytes(crowd, members):
     mischief(crowd, members, begin, again)
 
 
-@drill("tcp-crowd", "100 000 connections of as many addresses; some ask and do not read, or do not end their request, while a client asks on", 120)
+@drill("tcp-crowd", "100 000 connections from as many addresses; some never read or never finish a request, while a client keeps sending", 120)
 def tcp_crowd(d):
     with rack.lab("crowd", no_huge=True, settings={"memory": "64M", "tcp.connections": IDLE + 1000, "tcp.partial": f"{LIMIT}s",
                                                    "tcp.zero_window": f"{LIMIT}s"}) as lab:
@@ -164,17 +164,17 @@ def tcp_crowd(d):
         memory, begin = resident(lab), time.monotonic()
         crowd.open()
         d.within(f"{IDLE} connections are open and idle", d.until(lambda: not crowd.hear(crowd.greet, 0) and held(lab) == (client.before[0] + IDLE, 0), 10), 10)
-        d.tell("opened by hand, with a request and its answer each", f"{IDLE / (time.monotonic() - begin):.0f} a second")
+        d.tell("opened with raw frames, each with one request", f"{IDLE / (time.monotonic() - begin):.0f} a second")
         each = (resident(lab) - memory) / IDLE
-        d.check("memory that each took of the process", each < 512, f"{each:.0f} bytes (less than 512)")
+        d.check("process memory per connection", each < 512, f"{each:.0f} bytes (less than 512)")
         members = iter(range(IDLE))
         for attack in (half_requests, closed_windows, slow_readers, single_bytes):
             some = list(itertools.islice(members, IDLERS))
             grown = client.is_served_under(attack.__name__.replace("_", " "), lambda: attack(crowd, some))
             ended = grown.get("tcp_limit", 0) + grown.get("tcp_no_memory", 0)
             if attack in (half_requests, closed_windows):
-                d.check("each of them was ended", ended == IDLERS, ended)
-        d.within("all have gone, and connections and their memory are what they were",
+                d.check("each of them was closed", ended == IDLERS, ended)
+        d.within("all have gone, and connections and their memory are back to the baseline",
                  d.until(lambda: crowd.leave() or held(lab) == client.before, 60), 60)
         d.within("packet buffers, too", d.until(lambda: free_buffers(lab) == client.buffers, 10), 10)
         client.sock.close()

@@ -29,8 +29,8 @@ def kill_nine(d):
     rest, boot = d.others("n3"), d.watch.boot("n1", "n3")
     epoch = d.lab.status("n1")["epoch"]
     at = kill(d, "n3")
-    d.sees("all others suspect it (or know better)", rest, "n3", ("Suspected", "Dead"), at, SUSPECTED)
-    d.sees("all others call it dead", rest, "n3", ("Dead",), at, DEAD)
+    d.sees("all others suspect it (or declare it dead)", rest, "n3", ("Suspected", "Dead"), at, SUSPECTED)
+    d.sees("all others declare it dead", rest, "n3", ("Dead",), at, DEAD)
     d.check("it still owns its slots", "n3" in owners(d.lab, "n1") and d.lab.status("n1")["epoch"] == epoch)
     took = d.until(lambda: all(owners(d.lab, n) == set(rest) for n in rest), DELAY + DEAD)
     d.within(f"its slots move, after the delay of {DELAY} s", took, DELAY + DEAD)
@@ -57,14 +57,14 @@ def stop(d, seconds):
     if seconds >= SUSPECTED:
         d.within("the others noticed", d.watch.await_all(rest, "n4", ("Suspected", "Dead"), at, 0), SUSPECTED)
     if seconds >= DEAD:
-        d.check("at the end all called it dead", len(dead) == len(rest), ", ".join(dead))
+        d.check("at the end all had declared it dead", len(dead) == len(rest), ", ".join(dead))
     took = d.until(lambda: all(d.watch.believed(n, "n4") == "Alive" for n in d.nodes), VISIBLE)
-    d.within("awake: all see it alive", took, VISIBLE)
+    d.within("resumed: all see it alive", took, VISIBLE)
     d.settles("one cluster, one table")
     time.sleep(1)  # what it might say in its first confusion arrives by then
     accused = [pair for pair in d.watch.accused(("Suspected", "Dead"), woken) if pair[1] != "n4"]
-    d.check("the one that slept accused nobody", not accused, ", ".join(f"{a} says {b}" for a, b in accused))
-    d.check("it is the same life", all(d.watch.boot(n, "n4") == boot for n in d.nodes) and d.lab.pid("n4") == pid)
+    d.check("the paused node suspected no other node", not accused, ", ".join(f"{a} says {b}" for a, b in accused))
+    d.check("it is the same process, with the same boot id", all(d.watch.boot(n, "n4") == boot for n in d.nodes) and d.lab.pid("n4") == pid)
     d.nobody_dead(at, ("n4",))
 
 
@@ -73,19 +73,19 @@ for duration in (0.5, 2, 10, 60):
         lambda d, duration=duration: stop(d, duration))
 
 
-@drill("partition", "three nodes and two cut apart, then healed", 25)
+@drill("partition", "a partition into three and two nodes, then healed", 25)
 def partition(d):
     three, two = ["n1", "n2", "n3"], ["n4", "n5"]
     epoch = d.lab.status("n1")["epoch"]
     at = d.watch.now()
     d.lab("partition", ",".join(three), ",".join(two))
     for node in two:
-        d.sees(f"the three call {node} dead", three, node, ("Dead",), at, DEAD)
+        d.sees(f"the three declare {node} dead", three, node, ("Dead",), at, DEAD)
     for node in three:
-        d.sees(f"the two call {node} dead", two, node, ("Dead",), at, DEAD)
+        d.sees(f"the two declare {node} dead", two, node, ("Dead",), at, DEAD)
     took = d.until(lambda: all(owners(d.lab, n) == set(three) for n in three), DELAY + DEAD)
     d.within(f"the three take over the slots, after the delay of {DELAY} s", took, DELAY + DEAD)
-    d.check("the two decided nothing", {d.lab.status(n)["epoch"] for n in two} == {epoch})
+    d.check("the two created no epoch", {d.lab.status(n)["epoch"] for n in two} == {epoch})
     d.lab("heal")
     took = d.until(lambda: all(d.watch.believed(a, b) == "Alive" for a in d.nodes for b in d.nodes), VISIBLE)
     d.within("healed: all see all alive", took, VISIBLE)
@@ -96,7 +96,7 @@ def partition(d):
     d.nobody_dead(at)
 
 
-@drill("halves", "two nodes and two cut apart for longer than the dead keep their slots, then healed", 30)
+@drill("halves", "a partition into two and two nodes for longer than cluster.dead_delay, then healed", 30)
 def halves(d):
     four = d.others("n5")
     d.lab("kill", "n5")  # it leaves in order
@@ -108,7 +108,7 @@ def halves(d):
     at = d.watch.now()
     d.lab("partition", "n1,n2", "n3,n4")
     for node, half in (("n3", ["n1", "n2"]), ("n4", ["n1", "n2"]), ("n1", ["n3", "n4"]), ("n2", ["n3", "n4"])):
-        d.sees(f"the other half calls {node} dead", half, node, ("Dead",), at, 2 * DEAD)  # alone, it doubts itself
+        d.sees(f"the other half declares {node} dead", half, node, ("Dead",), at, 2 * DEAD)  # alone, it doubts itself
     time.sleep(DELAY + 2)
     d.lab("pause", "n4")  # it is back a little later than the others
     d.lab("heal")
@@ -121,12 +121,12 @@ def halves(d):
     d.check("every key is where it was", [item.get("value") for item in found] == [item["value"] for item in items])
 
 
-@drill("mute", "nothing of what a node says reaches anybody, but it hears all", 25)
+@drill("mute", "a node receives packets, but all that it sends are lost", 25)
 def mute(d):
     rest = d.others("n2")
     at = d.watch.now()
     d.lab("cut", "n2", ",".join(rest))
-    d.sees("all others call it dead", rest, "n2", ("Dead",), at, DEAD)
+    d.sees("all others declare it dead", rest, "n2", ("Dead",), at, DEAD)
     d.nobody_dead(at, ("n2",))
     at = d.watch.now()
     d.lab("heal")
@@ -146,12 +146,12 @@ def undisturbed(d, seconds, words):
     time.sleep(seconds)
     d.check("frames were lost", dropped(d.lab) > 5 * seconds, dropped(d.lab))
     d.nobody_dead(at)
-    d.check("the table of slots stayed", d.lab.epochs() == before, sorted(d.lab.epochs()))
+    d.check("the topology did not change", d.lab.epochs() == before, sorted(d.lab.epochs()))
     suspected = d.watch.accused(("Suspected",), at)
     d.tell(f"suspected meanwhile ({words})", ", ".join(f"{b} by {a}" for a, b in suspected) or "nobody")
 
 
-@drill("oneway", "frames from one node to one other are lost, the other way they pass", 20)
+@drill("oneway", "frames from one node to one other are lost, in one direction only", 20)
 def oneway(d):
     d.lab("cut", "n2", "n4")
     undisturbed(d, 12, "others vouch for it")
@@ -228,11 +228,11 @@ def idle(d, seconds):
     if seconds >= 600:
         d.check("five idle nodes take at most 5 % of the machine", share <= 0.05, f"{share:.2%} of {os.cpu_count()} cores")
     else:
-        d.tell("five idle nodes take of the machine", f"{share:.2%}")
-    d.tell("gossip, bytes a node sends a second", f"{sum(sent) / took / len(sent):.0f}")
+        d.tell("share of the machine that five idle nodes use", f"{share:.2%}")
+    d.tell("gossip, bytes/s sent per node", f"{sum(sent) / took / len(sent):.0f}")
     d.check("no state of any member changed", not d.moved(before), d.moved(before))
-    d.check("the table stayed", d.lab.epochs() == table)
+    d.check("the topology did not change", d.lab.epochs() == table)
 
 
 for duration in (30, 600):
-    drill(f"idle-{duration}", f"nothing, for {duration} s", duration + 3)(lambda d, duration=duration: idle(d, duration))
+    drill(f"idle-{duration}", f"an idle cluster, for {duration} s", duration + 3)(lambda d, duration=duration: idle(d, duration))

@@ -72,7 +72,7 @@ class Drill:
 
     def nobody_dead(self, since, but=()):
         accused = self.watch.accused(("Dead",), since, but)
-        return self.check("nobody" + (" else" if but else "") + " was called dead", not accused,
+        return self.check("nobody" + (" else" if but else "") + " was declared dead", not accused,
                           ", ".join(f"{who} says {whom}" for who, whom in accused))
 
     def moved(self, before):
@@ -123,7 +123,7 @@ def run_in_lab(names, copies, _, count, witness):
                 it.check("the drill itself", False, f"{type(problem).__name__}: {problem}")
             it.end()
             results[name] = it.failed
-            print(f"  {name}: {'held' if not it.failed else 'FAILED'}, {it.checked - it.failed} of {it.checked} checks, "
+            print(f"  {name}: {'passed' if not it.failed else 'FAILED'}, {it.checked - it.failed} of {it.checked} checks, "
                   f"{time.monotonic() - begin:.0f} s", flush=True)
             try:
                 recover(lab, count, witness)

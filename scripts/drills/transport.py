@@ -14,10 +14,10 @@ def tell(d, what, node, kernel):
                  f"ratio {node[0] / kernel[0]:.2f}, {node[1] / kernel[1]:.2f}")
 
 
-@drill("tcp-loss", "TCP moves 100 MB each way at 0 to 20 % loss, and 20 over a path that delays and reorders, beside the kernel's own", 1800)
+@drill("tcp-loss", "TCP moves 100 MB each way at 0 to 20 % loss, and 20 over a path that delays and reorders, compared with the kernel's TCP", 1800)
 def tcp_loss(d):
     if not tcp_path.available():
-        d.check("memcached is there to compare with", False, "scripts/deps test")
+        d.check("memcached is installed for comparison", False, "scripts/deps test")
         return
     with tcp_path.path("loss", memory="300M") as path:
         for loss, size, connections, value, beside in LOSSES:
@@ -25,7 +25,7 @@ def tcp_loss(d):
             node, given_up = path.transfer("node", size, connections, value), path.given_up
             d.check(f"{size // MB} MB each way at {loss} loss, {connections} connections: every byte arrived", True)
             # A node gives up half a request that has not moved for a minute.
-            d.check("connections given up on the way", given_up <= (connections // 20 if loss == "20%" else 0), given_up)
+            d.check("connections aborted", given_up <= (connections // 20 if loss == "20%" else 0), given_up)
             tell(d, "goodput", node, path.transfer("kernel", beside, connections, value))
         path.impair(delay=(5, 2))
         node, kernel = path.transfer("node", 20 * MB), path.transfer("kernel", 20 * MB)

@@ -63,7 +63,7 @@ def disturb(d, clients, seed):
         d.settles("one cluster, one table", 30)
 
 
-@drill("values", "native, Redis and memcached clients write and read at two nodes while the others crash, stop, are cut off, come and leave", 90)
+@drill("values", "native, Redis and memcached clients write and read at two nodes while the others crash, stop, are cut off, join and leave", 90)
 def values(d):
     seed, stop = int.from_bytes(os.urandom(3), "little"), threading.Event()
     d.tell("seed", seed)
@@ -77,6 +77,6 @@ def values(d):
     for client in clients:
         client.join(30)
     for client, count in zip(clients, before):
-        d.check(f"{type(client).__name__[:-4]} at {client.node}: every value was one it may have been", client.wrong is None, client.wrong or
+        d.check(f"{type(client).__name__[:-4]} at {client.node}: every value read was an allowed one", client.wrong is None, client.wrong or
                 f"{client.operations} operations, {client.refused} refused, {client.unknown} of unknown outcome")
-        d.check("and it goes on", client.wrong or client.operations > count)
+        d.check("and it still makes progress", client.wrong or client.operations > count)

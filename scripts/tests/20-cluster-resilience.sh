@@ -45,13 +45,13 @@ for n in $up; do
 	is "node $n is ready" 200 "$(code "$n" GET /readyz)"
 done
 holds "the epoch rose" test "$(manage 1 /cluster/status .epoch)" -gt "$era"
-comes "all others call it dead" 5 all_see Dead
+comes "all others declare it dead" 5 all_see Dead
 holds "all others count one less" all_count $((NODES - 1))
 is "it is named" "[\"n$victim\"]" "$(from_all .dead_nodes /cluster/status)"
 is "the others lead all slots" 16384 "$(from_all '[.members[].first_slots] | add' /cluster/ring)"
 
 if [ "$NODES" -gt "$RF" ] && [ "$NODES" -gt 3 ]; then # copies need three nodes, so the third one stays an owner
-	echo "others get its copies"
+	echo "others take over its replicas"
 	comes "it owns nothing, in one table" 25 owns_nothing
 	comes "each key is on $RF nodes again" 20 have_copies "$all"
 	for n in $up; do is "node $n has all keys" $((2 * KEYS)) "$(right "$n" "$all")"; done
@@ -68,8 +68,8 @@ for n in $up; do is "node $n has all keys" $((2 * KEYS)) "$(right "$n" "$all")";
 comes "each key is on $RF nodes" 20 have_copies "$all"
 own=$(names "$victim" "$all")
 holds "some are node $victim's again ($own)" test "$own" -gt 0
-is "it has these itself" "$own" "$(right "$victim" "$all" '?local=true')"
+is "it stores these locally" "$own" "$(right "$victim" "$all" '?local=true')"
 is "and no wrong value" 0 "$(wrong "$victim" "$all" '?local=true')"
-comes "all nodes say that copies are complete" 20 complete
+comes "all nodes report complete replication" 20 complete
 is "nobody is dead" '[]' "$(from_all .dead_nodes /cluster/status)"
 finish cluster-resilience
