@@ -49,7 +49,7 @@ def test_pipeline_tells_every_stage(programs):
     before = pages()
     table = rows(bench("pipeline"))
     for stage in ("net_input", "serve_parse", "serve_run", "serve_compose", "net_output", "all"):
-        assert len(table[stage]) == len(table["cycles an operation"])
+        assert len(table[stage]) == len(table["cycles per operation"])
     assert pages() == before
 
 
@@ -178,7 +178,7 @@ def test_an_unknown_part_is_refused(programs):
 
 def test_tails_tell_both_ways_of_every_kind(programs):
     table = rows(bench("tails"))
-    lens = len(table["cycles a frame: copied, referred; bytes of the item"])
+    lens = len(table["cycles per frame: copied, referred; bytes of the item"])
     kinds = [cells for name, cells in table.items() if "items, checksum" in name]
     assert len(kinds) == 8
     for cells in kinds:
