@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 static bool
-ask(const struct netdev *netdev, unsigned long what, struct ifreq *request)
+interface_ioctl(const struct netdev *netdev, unsigned long what, struct ifreq *request)
 {
 	memset(request, 0, sizeof *request);
 	memcpy(request->ifr_name, netdev->name, sizeof netdev->name);
@@ -18,22 +18,22 @@ ask(const struct netdev *netdev, unsigned long what, struct ifreq *request)
 }
 
 void
-netdev_open(struct netdev *netdev, unsigned index, bool returns)
+netdev_open(struct netdev *netdev, unsigned index, bool restores)
 {
 	struct ifreq request;
 
-	*netdev = (struct netdev){ .socket = -1, .returns = returns };
+	*netdev = (struct netdev){ .socket = -1, .restores = restores };
 	if (index == 0 || !if_indextoname(index, netdev->name))
 		return;
 	/* Protocol 0: no frame is copied to it. */
 	netdev->socket = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (netdev->socket < 0)
 		return;
-	if (ask(netdev, SIOCGIFFLAGS, &request))
+	if (interface_ioctl(netdev, SIOCGIFFLAGS, &request))
 		netdev->flags = request.ifr_flags;
-	if (ask(netdev, SIOCGIFMTU, &request))
+	if (interface_ioctl(netdev, SIOCGIFMTU, &request))
 		netdev->mtu = request.ifr_mtu;
-	if (ask(netdev, SIOCGIFHWADDR, &request))
+	if (interface_ioctl(netdev, SIOCGIFHWADDR, &request))
 		memcpy(netdev->mac, request.ifr_hwaddr.sa_data, sizeof netdev->mac);
 }
 
@@ -43,15 +43,15 @@ restore(const struct netdev *netdev)
 	const short ours = IFF_PROMISC | IFF_ALLMULTI;
 	struct ifreq request;
 
-	if (ask(netdev, SIOCGIFFLAGS, &request) && ((request.ifr_flags ^ netdev->flags) & ours)) {
+	if (interface_ioctl(netdev, SIOCGIFFLAGS, &request) && ((request.ifr_flags ^ netdev->flags) & ours)) {
 		request.ifr_flags = (short)((request.ifr_flags & ~ours) | (netdev->flags & ours));
 		ioctl(netdev->socket, SIOCSIFFLAGS, &request);
 	}
-	if (ask(netdev, SIOCGIFMTU, &request) && request.ifr_mtu != netdev->mtu && netdev->mtu) {
+	if (interface_ioctl(netdev, SIOCGIFMTU, &request) && request.ifr_mtu != netdev->mtu && netdev->mtu) {
 		request.ifr_mtu = netdev->mtu;
 		ioctl(netdev->socket, SIOCSIFMTU, &request);
 	}
-	if (ask(netdev, SIOCGIFHWADDR, &request) && memcmp(request.ifr_hwaddr.sa_data, netdev->mac, sizeof netdev->mac) != 0) {
+	if (interface_ioctl(netdev, SIOCGIFHWADDR, &request) && memcmp(request.ifr_hwaddr.sa_data, netdev->mac, sizeof netdev->mac) != 0) {
 		memcpy(request.ifr_hwaddr.sa_data, netdev->mac, sizeof netdev->mac);
 		ioctl(netdev->socket, SIOCSIFHWADDR, &request);
 	}
@@ -62,31 +62,31 @@ netdev_close(struct netdev *netdev)
 {
 	if (netdev->socket < 0)
 		return;
-	if (netdev->returns)
+	if (netdev->restores)
 		restore(netdev);
 	close(netdev->socket);
 	netdev->socket = -1;
 }
 
 static bool
-join(const struct netdev *netdev, unsigned short what, const uint8_t *mac)
+add_membership(const struct netdev *netdev, unsigned short what, const uint8_t *mac)
 {
-	struct packet_mreq wish = { .mr_ifindex = (int)if_nametoindex(netdev->name), .mr_type = what };
+	struct packet_mreq membership = { .mr_ifindex = (int)if_nametoindex(netdev->name), .mr_type = what };
 
 	if (mac) {
-		wish.mr_alen = 6;
-		memcpy(wish.mr_address, mac, 6);
+		membership.mr_alen = 6;
+		memcpy(membership.mr_address, mac, 6);
 	}
-	return setsockopt(netdev->socket, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &wish, sizeof wish) == 0;
+	return setsockopt(netdev->socket, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &membership, sizeof membership) == 0;
 }
 
 bool
 netdev_receive_all(const struct netdev *netdev, const uint8_t mac[6])
 {
-	bool all = join(netdev, PACKET_MR_PROMISC, NULL);
+	bool all = add_membership(netdev, PACKET_MR_PROMISC, NULL);
 
-	join(netdev, PACKET_MR_ALLMULTI, NULL);
-	return memcmp(mac, netdev->mac, 6) == 0 || join(netdev, PACKET_MR_UNICAST, mac) || all;
+	add_membership(netdev, PACKET_MR_ALLMULTI, NULL);
+	return memcmp(mac, netdev->mac, 6) == 0 || add_membership(netdev, PACKET_MR_UNICAST, mac) || all;
 }
 
 bool
@@ -94,7 +94,7 @@ netdev_is_running(const struct netdev *netdev)
 {
 	struct ifreq request;
 
-	return !ask(netdev, SIOCGIFFLAGS, &request) || request.ifr_flags & IFF_RUNNING;
+	return !interface_ioctl(netdev, SIOCGIFFLAGS, &request) || request.ifr_flags & IFF_RUNNING;
 }
 
 bool

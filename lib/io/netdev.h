@@ -22,14 +22,14 @@ struct netdev {
 	int mtu;
 	short flags;
 	uint8_t mac[6];
-	bool returns; /* netdev_close() puts that back */
+	bool restores; /* netdev_close() puts that back */
 };
 
 /*
  * `index` as the port's driver tells it; 0: it has no interface. Of several ports on one interface the first returns it:
  * the others find it as that one has left it.
  */
-void netdev_open(struct netdev *netdev, unsigned index, bool returns);
+void netdev_open(struct netdev *netdev, unsigned index, bool restores);
 void netdev_close(struct netdev *netdev);
 
 /* All frames, and those for `mac` also where the card cannot be promiscuous. False: refused. */

@@ -40,7 +40,7 @@ configure(struct port *port, uint16_t queues, struct rte_eth_conf *conf)
 
 /* Flows are spread by the card's RSS where it has one. */
 static void
-spread(struct port *port, const struct rte_eth_dev_info *info, struct rte_eth_conf *conf)
+configure_rss(struct port *port, const struct rte_eth_dev_info *info, struct rte_eth_conf *conf)
 {
 	struct rte_eth_rss_conf rss = device_rss(info, port->rss_key);
 
@@ -66,7 +66,7 @@ limit_frames(const struct port *port, const struct rte_eth_dev_info *info)
 
 /* Google's newer cards: the driver probes them, but has no functions to receive and send with, and would jump to address 0. */
 static bool
-is_undriven(const struct rte_eth_dev_info *info)
+lacks_burst_functions(const struct rte_eth_dev_info *info)
 {
 	return strcmp(info->driver_name, "net_gve") == 0 && info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_TCP_LRO;
 }
@@ -76,7 +76,7 @@ check_limits(const struct port *port, const struct rte_eth_dev_info *info, uint1
 {
 	const uint16_t most = info->max_rx_queues < info->max_tx_queues ? info->max_rx_queues : info->max_tx_queues;
 
-	if (is_undriven(info))
+	if (lacks_burst_functions(info))
 		return error_set(error, STATUS_UNAVAILABLE, "interface %s: this machine type's card has queue format DQO, which DPDK's driver "
 		    "does not know: use profile af_xdp", port->interface);
 	if (queues > most)
@@ -111,7 +111,7 @@ setup_device(struct port *port, const struct io_config *config, struct error *er
 	if (port->tails == PORT_TAILS_REFERRED)
 		conf.txmode.offloads |= RTE_ETH_TX_OFFLOAD_MULTI_SEGS;
 	if (queues > 1)
-		spread(port, &info, &conf);
+		configure_rss(port, &info, &conf);
 	rc = configure(port, queues, &conf);
 	if (rc != 0)
 		return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s refused %u queue(s): %s", port->interface, info.driver_name,
