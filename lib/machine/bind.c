@@ -171,7 +171,7 @@ bind_to(const char *root, const char *id, const char *driver, bool keep, struct 
 	if (!failed && *driver && strcmp(now, driver) != 0)
 		failed = sysfs_write(id, "%s/sys/bus/%s/drivers_probe", root, bus);
 	if (!failed && !wait_for_driver(root, id, driver))
-		return error_set(error, STATUS_IO, "%s: the driver %s does not take it; the kernel's log (dmesg) says why", id,
+		return error_set(error, STATUS_IO, "%s: the driver %s did not bind to it; see the kernel log (dmesg)", id,
 		    driver);
 	if (!failed && !keep)
 		failed = sysfs_write("\n", "%s/driver_override", path);

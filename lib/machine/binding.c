@@ -28,13 +28,13 @@ check_kept(const char *root, const struct device *device, struct error *error)
 
 	core_module(device->pmd, core, sizeof core);
 	if (!pmd_works_with(device->pmd, device->driver))
-		return error_set(error, STATUS_UNAVAILABLE, "card %s %s%s, but %s works beside the card's own kernel driver: "
+		return error_set(error, STATUS_UNAVAILABLE, "card %s %s%s, but %s needs the card's own kernel driver: "
 		    "modprobe %s; dpdk-devbind.py -b %s %s", device->id, *device->driver ? "is bound to " : "has no kernel driver",
 		    device->driver, device->pmd->name, core, core, device->id);
 	snprintf(path, sizeof path, "%s/sys/bus/pci/devices/%s/infiniband", root, device->id);
 	DIR *verbs = opendir(path);
 	if (!verbs)
-		return error_set(error, STATUS_UNAVAILABLE, "card %s offers no verbs, which %s works by: modprobe -a %s",
+		return error_set(error, STATUS_UNAVAILABLE, "card %s has no RDMA verbs device, which %s needs: modprobe -a %s",
 		    device->id, device->pmd->name, device->pmd->modules);
 	closedir(verbs);
 	if (device->elsewhere)
@@ -89,7 +89,7 @@ enum status
 binding_check(const char *root, const struct device *device, struct error *error)
 {
 	if (!device->pmd && device->bus != DEVICE_VMBUS)
-		return error_set(error, STATUS_UNAVAILABLE, "no driver of DPDK knows card %s (%04x:%04x): leave it to the kernel, and "
+		return error_set(error, STATUS_UNAVAILABLE, "DPDK has no driver for card %s (%04x:%04x): leave it to the kernel, and "
 		    "give its interface with profile: af_xdp", device->id, device->vendor, device->device);
 	return device->pmd && device->pmd->keeps_kernel ? check_kept(root, device, error) : check_handed_over(root, device, error);
 }

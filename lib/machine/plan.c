@@ -56,7 +56,7 @@ check_needs(const struct maker *m, const struct device *device)
 		return STATUS_OK;
 	device_needs_text(device, needs, sizeof needs);
 	return error_set(m->error, STATUS_UNAVAILABLE, "%s is used by this machine (%s), and taking it would cut that off. Choose "
-	    "another device, or say --take-nic%s%s", device_name(device), needs, device == m->device ? "" : ". It goes along with ",
+	    "another device, or say --take-nic%s%s", device_name(device), needs, device == m->device ? "" : ". It shares an IOMMU group with ",
 	    device == m->device ? "" : device_name(m->device));
 }
 
@@ -98,7 +98,7 @@ check_non_nic_member(const struct maker *m, const char *id)
 	/* The kernel hands out a group although a bridge of the board is in it. */
 	if (!*driver || strncmp(driver, "vfio", 4) == 0 || sysfs_number(0, "%s/class", path) >> 16 == 0x06)
 		return STATUS_OK;
-	return error_set(m->error, STATUS_UNAVAILABLE, "%s is in one IOMMU group (%d) with %s, which is no network card and is driven "
+	return error_set(m->error, STATUS_UNAVAILABLE, "%s is in one IOMMU group (%d) with %s, which is not a network card and is driven "
 	    "by %s: the kernel gives away only whole groups. Put the card into another slot, or say --profile af_xdp",
 	    device_name(m->device), m->device->iommu_group, id, driver);
 }

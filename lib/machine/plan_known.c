@@ -49,7 +49,7 @@ plan_device(const struct devices *devices, const struct plan *plan, struct error
 	mac_text(device, mac, sizeof mac);
 	if (!*plan->id || !*plan->mac || !device->link.index || strcmp(mac, plan->mac) == 0)
 		return device;
-	error_set(error, STATUS_UNAVAILABLE, "%s (%s) is another card than the one that was taken: its MAC address is %s and was %s. "
+	error_set(error, STATUS_UNAVAILABLE, "%s (%s) is not the card that was taken: its MAC address is %s and was %s. "
 	    "Take it anew with `slipring nic use`, or forget the old one with `slipring nic release`", name, device->link.name, mac,
 	    plan->mac);
 	return NULL;

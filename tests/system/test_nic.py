@@ -81,7 +81,7 @@ def test_when_a_driver_refuses_the_card_everything_is_as_before(machine):
     ip("-n", machine.name, "link", "set", "eth1", "up", "mtu", "3000")
     machine.refuses.add("vfio-pci")
     said = machine.nic("use", "eth1", "--yes", code=4)
-    assert "vfio-pci does not take it" in said and "as it was before" in said
+    assert "vfio-pci did not bind to it" in said and "as it was before" in said
     assert machine.driver(CARD) == "ice" and pages(machine) == 0
     assert link(machine, "eth1")["mtu"] == 3000 and "UP" in link(machine, "eth1")["flags"]
     machine.nic("release", "eth1", code=1)
@@ -93,7 +93,7 @@ def test_cards_of_one_iommu_group_go_together(machine):
     assert f"-b vfio-pci {SECOND}" in machine.nic("use", "eth1") and "goes along" in machine.nic("use", "eth1")
     ip("-n", machine.name, "addr", "add", "10.9.0.7/24", "dev", "eth2")
     said = machine.nic("use", "eth1", code=4)
-    assert "eth2 is used by this machine (address 10.9.0.7)" in said and "goes along with eth1" in said
+    assert "eth2 is used by this machine (address 10.9.0.7)" in said and "shares an IOMMU group with eth1" in said
     ip("-n", machine.name, "addr", "flush", "dev", "eth2")
     machine.nic("use", "eth1", "--yes")
     assert machine.driver(SECOND) == "vfio-pci"
@@ -107,7 +107,7 @@ def test_a_disk_in_the_cards_iommu_group_is_not_taken(machine):
     machine.add_card("0000:03:00.2", "eth3", group=7)
     machine.write("sys/bus/pci/devices/0000:03:00.2/class", "0x010802")
     said = machine.nic("use", "eth1", "--yes", code=4)
-    assert "0000:03:00.2, which is no network card" in said and "--profile af_xdp" in said
+    assert "0000:03:00.2, which is not a network card" in said and "--profile af_xdp" in said
     assert machine.driver(CARD) == "ice"
 
 
@@ -175,7 +175,7 @@ def test_another_card_in_the_slot_is_not_taken_after_a_restart(machine):
     ip("-n", machine.name, "link", "set", "eth1", "address", "02:00:00:00:77:77")
     machine.write("var/lib/slipring/nic/0000:09:00.0", "nonsense\n")
     said = machine.nic("apply", code=4)
-    assert "is another card than the one that was taken" in said and "0000:09:00.0:1: not understood" in said
+    assert "is not the card that was taken" in said and "0000:09:00.0:1: not understood" in said
     assert machine.driver(CARD) == "ice"
     assert "forgotten" in machine.nic("release", CARD)
     assert link(machine, "eth1")["address"] == "02:00:00:00:77:77" and not os.listdir(machine.path("var/lib/slipring/nic"))[1:]

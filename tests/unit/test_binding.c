@@ -91,17 +91,17 @@ a_connectx_card_stays_with_its_own_driver(void **state)
 
 	(void)state;
 	make_card("0000:01:00.0", 0x15b3, 0x1017, "mlx5_core", 3);
-	expect("0000:01:00.0", "offers no verbs, which mlx5_eth works by: modprobe -a ib_uverbs mlx5_core mlx5_ib");
+	expect("0000:01:00.0", "has no RDMA verbs device, which mlx5_eth needs: modprobe -a ib_uverbs mlx5_core mlx5_ib");
 	run("mkdir %s/sys/bus/pci/devices/0000:01:00.0/infiniband", root);
 	expect("0000:01:00.0", "the interface of card 0000:01:00.0 is in another network namespace");
 	in_our_namespace = true;
 	assert_string_equal(binding_error("0000:01:00.0", &way), "");
 	assert_int_equal(way, BINDING_VERBS);
 	make_card("0000:02:00.0", 0x15b3, 0x1017, "vfio-pci", 4);
-	expect("0000:02:00.0", "is bound to vfio-pci, but mlx5_eth works beside the card's own kernel driver: modprobe mlx5_core; "
+	expect("0000:02:00.0", "is bound to vfio-pci, but mlx5_eth needs the card's own kernel driver: modprobe mlx5_core; "
 	    "dpdk-devbind.py -b mlx5_core 0000:02:00.0");
 	make_card("0000:03:00.0", 0x15b3, 0x1003, "", 5);
-	expect("0000:03:00.0", "has no kernel driver, but net_mlx4 works beside the card's own kernel driver: modprobe mlx4_core");
+	expect("0000:03:00.0", "has no kernel driver, but net_mlx4 needs the card's own kernel driver: modprobe mlx4_core");
 }
 
 static void
@@ -244,7 +244,7 @@ a_card_that_no_driver_knows_stays_with_the_kernel(void **state)
 {
 	(void)state;
 	make_card("0000:01:00.0", 0x1234, 0x0001, "odd", 3);
-	expect("0000:01:00.0", "no driver of DPDK knows card 0000:01:00.0 (1234:0001): leave it to the kernel, and give its interface");
+	expect("0000:01:00.0", "DPDK has no driver for card 0000:01:00.0 (1234:0001): leave it to the kernel, and give its interface");
 }
 
 static void
