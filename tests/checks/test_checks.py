@@ -187,6 +187,39 @@ def test_lint_looks_at_new_files(released, path, text, expected):
     assert (status, said) == (0, "") if expected is None else status == 1 and expected in said and path in said, said
 
 
+@pytest.mark.parametrize("path,head,comment", [
+    ("lib/base/new.c", "", "/*{}*/"), ("lib/base/new.h", "", "/*{}*/"), ("lib/base/new.def", "", "/*{}*/"),
+    ("app/page.js", "", "//{}"), ("app/page.css", "", "/*{}*/"), ("scripts/new.mk", "", "#{}"),
+    ("tests/test_new.py", "", "# a {}"), ("tests/tool", "#!/usr/bin/python3\n", "# a {}"),
+    ("scripts/new.sh", "#!/bin/sh\n", "#{}"), ("scripts/tool", "#!/bin/sh\n", "#{}"),
+])
+def test_lint_limits_new_source_to_120_columns(released, path, head, comment):
+    root, lint = released
+    (root / path).parent.mkdir(parents=True, exist_ok=True)
+
+    def lint_line(columns):
+        (root / path).write_text(head + comment.format("x" * (columns - len(comment.format("")))) + "\n")
+        return lint()
+    assert lint_line(120) == (0, "")
+    status, said = lint_line(121)
+    assert status == 1 and f"{path}:{2 if head else 1}: 121 columns, at most 120" in said and "wrap the line" in said
+
+
+def test_lint_expands_tabs_to_8_columns(released):
+    root, lint = released
+    (root / "lib/base/new.def").write_text("\t" + "x" * 112 + "\n" + "abc\t" + "x" * 113 + "\n")
+    status, said = lint()
+    assert status == 1 and "new.def:1:" not in said and "new.def:2: 121 columns" in said, said
+
+
+def test_lint_allows_long_lines_in_old_files_and_documents(released):
+    root, lint = released
+    for path in "lib/base/size.c", "NOTES.md":
+        with open(root / path, "a") as file:
+            file.write("/* " + "x" * 200 + " */\n")
+    assert lint() == (0, "")
+
+
 def test_lint_leaves_a_moved_file_alone(released):
     root, lint = released
     os.rename(root / "lib/base/old.sh", root / "scripts-old.sh")
