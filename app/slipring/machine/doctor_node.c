@@ -88,7 +88,7 @@ fill_environment(char **variables, size_t size)
 
 /* Runs slipringd; true when it exits with 0. */
 static bool
-run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *errors_text, size_t complaint_size)
+run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *errors_text, size_t errors_size)
 {
 	posix_spawn_file_actions_t actions;
 	int out[2], errors[2], status = -1, failed;
@@ -113,9 +113,9 @@ run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *errors_t
 	close(out[1]);
 	close(errors[1]);
 	read_all(out[0], answer, ANSWER_SIZE); /* each is shorter than a pipe holds, so the order does not matter */
-	read_all(errors[0], errors_text, complaint_size);
+	read_all(errors[0], errors_text, errors_size);
 	if (failed) {
-		snprintf(errors_text, complaint_size, "cannot run %s (%s)", path, strerror(failed));
+		snprintf(errors_text, errors_size, "cannot run %s (%s)", path, strerror(failed));
 		return false;
 	}
 	waitpid(child, &status, 0);

@@ -80,7 +80,7 @@ reaches(const struct rehearse_model *model, uint16_t a, uint16_t b)
 {
 	const struct sim_node *to = &model->sim->nodes[b];
 
-	return to->up && !to->cluster.left && !sim_pair(model->sim, a, b)->set_link_cut && !sim_pair(model->sim, b, a)->set_link_cut &&
+	return to->up && !to->cluster.left && !sim_pair(model->sim, a, b)->cut && !sim_pair(model->sim, b, a)->cut &&
 	    model->node_states[b].boot == to->config.boot && model->node_states[b].plan == model->node_states[a].plan;
 }
 

@@ -61,7 +61,7 @@ compose_config(struct cluster_config *config)
 	snprintf(config->name, sizeof config->name, "rehearsal");
 	config->link_bytes = 1 << 20;
 	config->replication = facts->replication;
-	config->model = true;
+	config->copies = true;
 	config->runs = facts->runs ? CLUSTER_RUNS_WANTED : CLUSTER_RUNS_DECLINED;
 	config->lease_ns = facts->lease_ns;
 	config->phi_threshold = facts->phi_threshold;
@@ -79,7 +79,7 @@ compose_node(uint16_t node)
 	config->weight = facts->nodes[node].weight;
 	config->rack = facts->nodes[node].rack;
 	config->witness = facts->nodes[node].witness;
-	config->model |= config->witness;
+	config->copies |= config->witness;
 	config->seed_count = 0;
 	for (uint16_t i = 0; i < facts->node_count && config->seed_count < 5; i++)
 		if (facts->nodes[i].state != REHEARSE_ABSENT)
@@ -167,7 +167,7 @@ draw_node(struct run *run, uint16_t other)
 static void
 set_link_cut(uint16_t a, uint16_t b, bool is_cut)
 {
-	sim_pair(&sim, a, b)->set_link_cut = sim_pair(&sim, b, a)->set_link_cut = is_cut;
+	sim_pair(&sim, a, b)->cut = sim_pair(&sim, b, a)->cut = is_cut;
 }
 
 static void

@@ -46,7 +46,7 @@ struct witness {
 	uint64_t alive_ns;         /* the service manager was told last */
 	enum vote vote;
 	bool leaving, over, refused;
-	_Atomic uint32_t absent_seeds;   /* bit i: no live member is at seed i's address */
+	_Atomic uint32_t absent;   /* bit i: no live member is at seed i's address */
 };
 
 /* A seed's name has another address. */
@@ -211,7 +211,7 @@ report_liveness(struct witness *w)
 		return;
 	w->alive_ns = w->now.mono_ns;
 	notify_send("WATCHDOG=1");
-	atomic_store_explicit(&w->absent_seeds, w->resolver ? seeds_absent(&w->cluster) : 0, memory_order_relaxed);
+	atomic_store_explicit(&w->absent, w->resolver ? seeds_absent(&w->cluster) : 0, memory_order_relaxed);
 	if (w->cluster.standing == PEER_JOINING)
 		event_log_joining(&w->cluster, w->config.seed_hosts, &w->joining_ns);
 }
@@ -260,7 +260,7 @@ run_loop(struct witness *w)
 static uint32_t
 absent_seeds(void *context)
 {
-	return atomic_load_explicit(&((struct witness *)context)->absent_seeds, memory_order_relaxed);
+	return atomic_load_explicit(&((struct witness *)context)->absent, memory_order_relaxed);
 }
 
 /* On the resolver's thread. A pipe takes so few bytes whole. */
@@ -308,7 +308,7 @@ open_signals(void)
 static ON_MAIN enum status
 start_witness(struct witness *w, const struct config *config, struct error *error)
 {
-	struct resolver_config seeds = { .absent_seeds = absent_seeds, .on_moved = on_seed_moved, .context = w };
+	struct resolver_config seeds = { .absent = absent_seeds, .on_moved = on_seed_moved, .context = w };
 
 	if (!seal_start())
 		return error_set(error, STATUS_UNAVAILABLE, "libsodium does not start");
