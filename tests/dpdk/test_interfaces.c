@@ -1,6 +1,6 @@
 /*
  * Ports on kernel interfaces: the interface is configured as the node needs, a failed start names the remedy, and the
- *   interface is restored on exit. Each case runs in its own process and network namespace. Needs root.
+ * interface is restored on exit. Each case runs in its own process and network namespace. Needs root.
  */
 #include <sched.h>
 #include <setjmp.h>
@@ -21,11 +21,11 @@
 #include "io/port.h"
 
 static const struct io_profile af_xdp = { .name = "af_xdp", .driver = "net_af_xdp",
-	.arguments = "iface={interface},start_queue={queue},busy_budget=0", .rx_descriptors = 2048, .tx_descriptors = 2048,
-	.mbufs = 4096, .queues = 1 };
+	.arguments = "iface={interface},start_queue={queue},busy_budget=0", .rx_descriptors = 2048,
+	.tx_descriptors = 2048, .mbufs = 4096, .queues = 1 };
 static const struct io_profile af_packet = { .name = "af_packet", .driver = "net_af_packet",
-	.arguments = "iface={interface},blocksz=65536,framesz=2048,framecnt=512", .rx_descriptors = 1024, .tx_descriptors = 1024,
-	.mbufs = 4096, .queues = 1 };
+	.arguments = "iface={interface},blocksz=65536,framesz=2048,framecnt=512", .rx_descriptors = 1024,
+	.tx_descriptors = 1024, .mbufs = 4096, .queues = 1 };
 
 static const uint8_t foreign_mac[6] = { 2, 0, 0, 0, 9, 77 }; /* an address that no interface here has */
 
@@ -190,7 +190,8 @@ in_a_namespace(int (*test)(void))
 	if (pid == 0) {
 		alarm(60);
 		CHECK(unshare(CLONE_NEWNET) == 0);
-		run("ip link add node numtxqueues 1 numrxqueues 1 type veth peer name peer numtxqueues 1 numrxqueues 1 && ip link set node up && ip link set peer up");
+		run("ip link add node numtxqueues 1 numrxqueues 1 type veth "
+		    "peer name peer numtxqueues 1 numrxqueues 1 && ip link set node up && ip link set peer up");
 		exit(test());
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);

@@ -1,13 +1,13 @@
 /*
  * Fuzzes the changes that a leader sends to its replicas: first the parser, then the worker that applies them or stages
- *   their keys again.
+ * their keys again.
  *
  * Input: a control byte, then changes. Bit 0 of the control byte gives each record the slot of its key. Bit 1 stages
- *   the keys again instead of applying the changes. With bit 2 the input is a list of hot keys, which the worker marks
- *   and then reads out.
+ * the keys again instead of applying the changes. With bit 2 the input is a list of hot keys, which the worker marks
+ * and then reads out.
  *
  * Checked, besides the code's own CHECKs: each parsed change survives composing and parsing again, every job
- *   terminates, and no memory is held once all slots are cleared.
+ * terminates, and no memory is held once all slots are cleared.
  */
 #include <stdlib.h>
 
@@ -33,8 +33,10 @@ static struct now now = { 1000 * NS_PER_SEC, 1700000000000, 0 };
 static void
 start(void)
 {
-	struct store_config store_config = { .shard_count = 1, .memory_bytes = 8 << 20, .items_max = 4096, .staged_max = STAGED_MAX };
-	struct serve_config config = { .worker_count = 1, .boot = 7, .version = "fuzz", .ring = &published, .commit = &commit };
+	struct store_config store_config = { .shard_count = 1, .memory_bytes = 8 << 20, .items_max = 4096,
+		.staged_max = STAGED_MAX };
+	struct serve_config config = { .worker_count = 1, .boot = 7, .version = "fuzz", .ring = &published,
+		.commit = &commit };
 	struct serving *servings[] = { &serving };
 	struct error error;
 
@@ -62,9 +64,9 @@ fix_slots(uint8_t *bytes, uint32_t len)
 static bool
 is_same(const struct change *a, const struct change *b)
 {
-	return view_equal(a->key, b->key) && view_equal(a->value, b->value) && a->version == b->version && a->expiry_ms == b->expiry_ms &&
-	    a->client_flags == b->client_flags && a->slot == b->slot && a->kind == b->kind && a->state == b->state &&
-	    a->heat == b->heat;
+	return view_equal(a->key, b->key) && view_equal(a->value, b->value) && a->version == b->version &&
+	    a->expiry_ms == b->expiry_ms && a->client_flags == b->client_flags && a->slot == b->slot &&
+	    a->kind == b->kind && a->state == b->state && a->heat == b->heat;
 }
 
 static void
@@ -135,8 +137,8 @@ static void
 use_hot_keys(uint8_t *bytes, uint32_t len)
 {
 	static uint8_t items[CHANGE_LEN_MAX];
-	struct repl_job job = { .kind = REPL_JOB_HOT_READ, .changes = view_of(bytes, len), .slots = &all_slots, .out = items,
-		.out_size = sizeof items, .out_want = INPUT_MAX };
+	struct repl_job job = { .kind = REPL_JOB_HOT_READ, .changes = view_of(bytes, len), .slots = &all_slots,
+		.out = items, .out_size = sizeof items, .out_want = INPUT_MAX };
 	struct mail mail = { .job = &job };
 
 	store_hot_keys(job.changes);

@@ -1,6 +1,6 @@
 /*
  * Treats arbitrary bytes as a hash, since any protocol can store them. Checks that no read is out of bounds, that the
- *   index finds every field, and that fields survive a round trip.
+ * index finds every field, and that fields survive a round trip.
  */
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /*
  * Fuzzes the parser of export files, one line at a time. No input may crash it, a refused line gets a one-line error,
- *   and a parsed record survives writing and parsing again.
+ * and a parsed record survives writing and parsing again.
  */
 #include <stdint.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /*
  * Fuzzes the replication messages between nodes (lib/replication). Arbitrary messages arrive at a node that leads some
- *   slots, is a replica of others and is being resynced in the rest. Meanwhile tables change, time passes and workers
- *   run their jobs. The input bytes choose each next event.
+ * slots, is a replica of others and is being resynced in the rest. Meanwhile tables change, time passes and workers
+ * run their jobs. The input bytes choose each next event.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -38,11 +38,13 @@ publish_table(uint8_t choice)
 	ring_in_sync_set_all(&in_sync, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring->table.owner_count; n++)
-			if ((choice >> ring_owner(&ring->table, (uint16_t)slot, n) & 1) && (in_sync.synced[slot] & ~(1u << n)))
+			if ((choice >> ring_owner(&ring->table, (uint16_t)slot, n) & 1) &&
+			    (in_sync.synced[slot] & ~(1u << n)))
 				in_sync.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &in_sync);
-	replication_on_table(&repl, now(), &(struct replication_table){ .ring = ring, .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32,
-	    .vacant = !begun, .lease_wait_ns = 160 * NS_PER_MS });
+	replication_on_table(&repl, now(), &(struct replication_table){ .ring = ring,
+	    .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32, .vacant = !begun,
+	    .lease_wait_ns = 160 * NS_PER_MS });
 	begun = true;
 	if (choice & 64)
 		replication_on_settled(&repl);
@@ -76,13 +78,15 @@ static void
 receive_message(const uint8_t *at, uint32_t len)
 {
 	static uint8_t bytes[REPL_HEAD_LEN + 4096];
-	struct repl_record record = { .kind = (uint8_t)(REPL_CHANGES + at[1] % (REPL_KIND_END - REPL_CHANGES)), .stream = at[1] >> 4, .flags = at[2] % 4,
-		.epoch = repl.epoch - (at[2] >> 2 & 1), .run = repl.run + at[3] % 8 - 3, .message = at[4] % 16, .upto = at[4] >> 4, .committed = at[5],
+	struct repl_record record = { .kind = (uint8_t)(REPL_CHANGES + at[1] % (REPL_KIND_END - REPL_CHANGES)),
+		.stream = at[1] >> 4, .flags = at[2] % 4, .epoch = repl.epoch - (at[2] >> 2 & 1),
+		.run = repl.run + at[3] % 8 - 3, .message = at[4] % 16, .upto = at[4] >> 4, .committed = at[5],
 		.wall_ms = now().wall_ms, .body = { .data = at + 6, .len = len } };
 
 	memcpy(bytes + REPL_HEAD_LEN, at + 6, len);
 	repl_record_compose(&record, bytes);
-	replication_on_message(&repl, now(), 2 + at[0] % (NODES - 1), 1 + (at[0] >> 7), view_of(bytes, REPL_HEAD_LEN + len));
+	replication_on_message(&repl, now(), 2 + at[0] % (NODES - 1), 1 + (at[0] >> 7),
+	    view_of(bytes, REPL_HEAD_LEN + len));
 }
 
 static void
@@ -90,8 +94,8 @@ create_store_and_ring(void)
 {
 	struct error error;
 
-	store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096, .expected_item_size = 64, .shard_count = WORKERS, .staged_max = 64,
-	    .secret = "copies" }, &error);
+	store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096,
+	    .expected_item_size = 64, .shard_count = WORKERS, .staged_max = 64, .secret = "copies" }, &error);
 	CHECK(store);
 	numbered_ring(&all, 0, NODES, 3);
 }
@@ -99,8 +103,8 @@ create_store_and_ring(void)
 static void
 begin(void)
 {
-	struct replication_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES, .silent_ns = 500 * NS_PER_MS,
-		.memory = 4 << 20, .backlog = 1 << 15 };
+	struct replication_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES,
+		.silent_ns = 500 * NS_PER_MS, .memory = 4 << 20, .backlog = 1 << 15 };
 
 	if (!store)
 		create_store_and_ring();

@@ -1,6 +1,6 @@
 /*
  * Fuzzes the decoder of text files (base/textfile.h). For any input, decoding at once and in parts gives the same text,
- *   and the output stays within its buffer.
+ * and the output stays within its buffer.
  */
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /*
  * Submitting staged writes to the control core, under the thread sanitizer. A shard's owner writes, evicts and commits.
- *   The core reads each write in place until it allows the commit.
+ * The core reads each write in place until it allows the commit.
  */
 #include <setjmp.h>
 #include <stdatomic.h>
@@ -50,7 +50,8 @@ static void
 write_one(struct shard *shard, const struct now *now, struct prng *prng)
 {
 	char name[16];
-	struct view key = view_of((const uint8_t *)name, (uint32_t)snprintf(name, sizeof name, "%u", (unsigned)prng_below(prng, KEYS)));
+	struct view key = view_of((const uint8_t *)name,
+	    (uint32_t)snprintf(name, sizeof name, "%u", (unsigned)prng_below(prng, KEYS)));
 	uint64_t digest = store_digest(store, key);
 	struct store_copy copy = { .key = key, .value = key, .digest = digest, .slot = slot_of_key(key), .version = 1 };
 	struct item *item = shard_find(shard, now, key, digest);
@@ -113,13 +114,15 @@ check_change(const struct store_change *change)
 	if (change->kind == CHANGE_DELETE)
 		return;
 	CHECK(change->kind == CHANGE_SET && change->item->version == change->version && value.len > 0);
-	CHECK(view_equal(value, key) || (value.data[0] == key.data[key.len - 1] && value.data[value.len - 1] == value.data[0]));
+	CHECK(view_equal(value, key) ||
+	    (value.data[0] == key.data[key.len - 1] && value.data[value.len - 1] == value.data[0]));
 }
 
 static void
 the_core_reads_writes_that_are_not_committed(void **state)
 {
-	struct store_config config = { .shard_count = 1, .memory_bytes = 4 << 20, .items_max = 300, .staged_max = STAGED_MAX };
+	struct store_config config = { .shard_count = 1, .memory_bytes = 4 << 20, .items_max = 300,
+		.staged_max = STAGED_MAX };
 	struct prng prng = { 9 };
 	struct error error;
 	uint64_t seen = 0;
@@ -130,7 +133,9 @@ the_core_reads_writes_that_are_not_committed(void **state)
 	assert_non_null(store);
 	assert_int_equal(pthread_create(&owner, NULL, run_owner, NULL), 0);
 	while (!atomic_load(&stop)) {
-		uint64_t submitted = store_submitted(store, 0), upto = submitted > LAG_MAX && submitted < WRITES ? submitted - prng_below(&prng, LAG_MAX) : submitted;
+		uint64_t submitted = store_submitted(store, 0);
+		uint64_t upto = submitted > LAG_MAX && submitted < WRITES ?
+		    submitted - prng_below(&prng, LAG_MAX) : submitted;
 
 		for (uint64_t number = atomic_load(&commit) + 1; number <= submitted; number++) {
 			struct store_change change;

@@ -15,7 +15,8 @@ numbered_ring(struct ring_snapshot *ring, uint64_t epoch, uint16_t count, uint8_
 	CHECK(scratch);
 	ring->topology = (struct ring_topology){ .epoch = epoch, .replication = replication };
 	for (uint16_t i = 0; i < count; i++)
-		CHECK(ring_topology_add(&ring->topology, &(struct ring_member){ .id = i + 1u, .index = i, .weight = 64, .state = RING_ALIVE }));
+		CHECK(ring_topology_add(&ring->topology,
+		    &(struct ring_member){ .id = i + 1u, .index = i, .weight = 64, .state = RING_ALIVE }));
 	ring_build(&ring->topology, scratch, &ring->table);
 	free(scratch);
 }

@@ -86,7 +86,8 @@ app_turn(void *context, struct rig *at, struct turn *turn)
 		app.reason = turn->reason;
 		return;
 	}
-	assert_true(turn->input.len == 0 || memcmp(turn->input.data, script + app.at + (app.room_len ? turn->filled : 0), turn->input.len) == 0);
+	assert_true(turn->input.len == 0 ||
+	    memcmp(turn->input.data, script + app.at + (app.room_len ? turn->filled : 0), turn->input.len) == 0);
 	if (app.room_len) {
 		if (turn->filled < app.room_len)
 			return;

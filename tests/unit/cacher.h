@@ -53,7 +53,8 @@ count_in(const char *text, const char *part)
 static inline const char *
 hello_of(enum mode mode)
 {
-	return mode == MODE_PLAIN ? "HELLO 3\r\nCLIENT TRACKING ON\r\n" : mode == MODE_OPTIN ? "HELLO 3\r\nCLIENT TRACKING ON OPTIN\r\n" :
+	return mode == MODE_PLAIN ? "HELLO 3\r\nCLIENT TRACKING ON\r\n" :
+	    mode == MODE_OPTIN ? "HELLO 3\r\nCLIENT TRACKING ON OPTIN\r\n" :
 	    "HELLO 3\r\nCLIENT TRACKING ON BCAST PREFIX k\r\n";
 }
 

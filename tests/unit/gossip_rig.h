@@ -41,7 +41,8 @@ deliver(int from, const struct cluster_actions *sent)
 
 			if (to < 0 || to >= count || isolated[to] || isolated[from] || !nodes[to].self)
 				continue;
-			memcpy(packet, copy->packets[(size_t)(action->packet - actions.packets[0]) / UDP_PAYLOAD_MAX], action->len);
+			memcpy(packet, copy->packets[(size_t)(action->packet - actions.packets[0]) / UDP_PAYLOAD_MAX],
+			    action->len);
 			cluster_step(&nodes[to], (struct now){ .mono_ns = now_ns }, &event, &actions);
 			deliver(to, &actions);
 		}

@@ -30,12 +30,13 @@ static struct slot_set emptied; /* declared empty before the next table */
 static inline int
 start(void **state)
 {
-	struct replication_config config = { .self = SELF, .worker_count = 1, .peers_max = NODES, .silent_ns = NS_PER_SEC, .memory = 4 << 20 };
+	struct replication_config config = { .self = SELF, .worker_count = 1, .peers_max = NODES,
+		.silent_ns = NS_PER_SEC, .memory = 4 << 20 };
 	struct error error;
 
 	(void)state;
-	store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096, .expected_item_size = 64, .shard_count = 1, .staged_max = 64,
-	    .secret = "copies" }, &error);
+	store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096,
+	    .expected_item_size = 64, .shard_count = 1, .staged_max = 64, .secret = "copies" }, &error);
 	assert_non_null(store);
 	config.store = store;
 	numbered_ring(&all, 0, NODES, 3);
@@ -70,8 +71,8 @@ table_after(uint32_t missed, uint64_t lacking, bool vacant)
 			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking)
 				in_sync.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &in_sync);
-	replication_on_table(&repl, now, &(struct replication_table){ .ring = ring, .named = true, .follows = missed == 0,
-	    .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied });
+	replication_on_table(&repl, now, &(struct replication_table){ .ring = ring, .named = true,
+	    .follows = missed == 0, .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied });
 	memset(&emptied, 0, sizeof emptied);
 	replication_on_settled(&repl);
 }

@@ -1,6 +1,6 @@
 /*
- * repl_worker_rig.h - a node with two workers whose slots have replicas on other nodes. The test plays the control core: it
- *   commits writes and gives the workers replication jobs.
+ * repl_worker_rig.h - a node with two workers whose slots have replicas on other nodes. The test plays the control
+ *   core: it commits writes and gives the workers replication jobs.
  */
 #ifndef TESTS_REPL_WORKER_RIG_H
 #define TESTS_REPL_WORKER_RIG_H
@@ -115,10 +115,11 @@ stop(void **state)
 		rig_streams[k].dead |= rig_streams[k].open;
 	settle();
 	for (uint32_t w = 0; w < WORKERS; w++) {
-		struct commit_wait *exit = serve_of(w)->commit_wait ? serve_of(w)->commit_wait : serve_of(w)->commit_wait_spare;
+		struct commit_wait *queue = serve_of(w)->commit_wait ? serve_of(w)->commit_wait :
+		    serve_of(w)->commit_wait_spare;
 
-		blocks_check(&exit->blocks);
-		assert_int_equal(exit->blocks.used, 0);
+		blocks_check(&queue->blocks);
+		assert_int_equal(queue->blocks.used, 0);
 		assert_int_equal(serve_of(w)->mails.out, 0);
 	}
 	rig_streams_stop();
@@ -184,8 +185,8 @@ do_job(uint32_t worker, struct repl_job *job)
 static inline struct change
 change_of(enum change_kind kind, const char *key, const char *value)
 {
-	return (struct change){ .kind = (uint8_t)kind, .key = view_text(key), .value = view_text(value), .slot = slot_of_key(view_text(key)),
-		.version = 5 };
+	return (struct change){ .kind = (uint8_t)kind, .key = view_text(key), .value = view_text(value),
+		.slot = slot_of_key(view_text(key)), .version = 5 };
 }
 
 #endif

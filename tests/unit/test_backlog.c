@@ -18,7 +18,8 @@ static struct view
 key_of(uint32_t number)
 {
 	static char key[64];
-	int len = snprintf(key, sizeof key, "%u%.*s", number, (int)(number % 40), "----------------------------------------");
+	int len = snprintf(key, sizeof key, "%u%.*s", number, (int)(number % 40),
+	    "----------------------------------------");
 
 	return view_of((const uint8_t *)key, (uint32_t)len);
 }

@@ -47,10 +47,12 @@ remove_tree(void **state)
 static void
 make_card(const char *id, unsigned vendor, unsigned device, const char *driver, int group)
 {
-	run("set -e; d=%s/sys/bus/pci/devices/%s; mkdir -p $d; cd $d; echo 0x020000 >class; echo 0x%04x >vendor; echo 0x%04x >device; "
+	run("set -e; d=%s/sys/bus/pci/devices/%s; mkdir -p $d; cd $d; "
+	    "echo 0x020000 >class; echo 0x%04x >vendor; echo 0x%04x >device; "
 	    "[ -z '%s' ] || ln -s ../../drivers/%s driver", root, id, vendor, device, driver, driver);
 	if (group >= 0)
-		run("set -e; g=%s/sys/kernel/iommu_groups/%d; mkdir -p $g/devices/%s; ln -s $g %s/sys/bus/pci/devices/%s/iommu_group",
+		run("set -e; g=%s/sys/kernel/iommu_groups/%d; mkdir -p $g/devices/%s; "
+		    "ln -s $g %s/sys/bus/pci/devices/%s/iommu_group",
 		    root, group, id, root, id);
 }
 
@@ -91,17 +93,20 @@ a_connectx_card_stays_with_its_own_driver(void **state)
 
 	(void)state;
 	make_card("0000:01:00.0", 0x15b3, 0x1017, "mlx5_core", 3);
-	expect("0000:01:00.0", "has no RDMA verbs device, which mlx5_eth needs: modprobe -a ib_uverbs mlx5_core mlx5_ib");
+	expect("0000:01:00.0",
+	    "has no RDMA verbs device, which mlx5_eth needs: modprobe -a ib_uverbs mlx5_core mlx5_ib");
 	run("mkdir %s/sys/bus/pci/devices/0000:01:00.0/infiniband", root);
 	expect("0000:01:00.0", "the interface of card 0000:01:00.0 is in another network namespace");
 	in_our_namespace = true;
 	assert_string_equal(binding_error("0000:01:00.0", &way), "");
 	assert_int_equal(way, BINDING_VERBS);
 	make_card("0000:02:00.0", 0x15b3, 0x1017, "vfio-pci", 4);
-	expect("0000:02:00.0", "is bound to vfio-pci, but mlx5_eth needs the card's own kernel driver: modprobe mlx5_core; "
+	expect("0000:02:00.0",
+	    "is bound to vfio-pci, but mlx5_eth needs the card's own kernel driver: modprobe mlx5_core; "
 	    "dpdk-devbind.py -b mlx5_core 0000:02:00.0");
 	make_card("0000:03:00.0", 0x15b3, 0x1003, "", 5);
-	expect("0000:03:00.0", "has no kernel driver, but net_mlx4 needs the card's own kernel driver: modprobe mlx4_core");
+	expect("0000:03:00.0",
+	    "has no kernel driver, but net_mlx4 needs the card's own kernel driver: modprobe mlx4_core");
 }
 
 static void
@@ -126,7 +131,8 @@ other_cards_need_vfio_if_there_is_an_iommu(void **state)
 static void
 make_modules(const char *names)
 {
-	run("set -e; d=%s/lib/modules/$(uname -r); mkdir -p $d; for m in %s; do echo kernel/drivers/$m.ko:; done >$d/modules.dep", root, names);
+	run("set -e; d=%s/lib/modules/$(uname -r); mkdir -p $d; "
+	    "for m in %s; do echo kernel/drivers/$m.ko:; done >$d/modules.dep", root, names);
 }
 
 /* The driver that `slipring nic use` would bind the card to; "" on error. */
@@ -169,10 +175,12 @@ without_an_iommu_check_and_plan_name_the_same_driver(void **state)
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		make_modules(cases[i].modules);
 		assert_string_equal(planned_driver(cases[i].id), cases[i].driver);
-		snprintf(needs, sizeof needs, "needs it bound to %s: slipring nic use %s", cases[i].driver, cases[i].id);
+		snprintf(needs, sizeof needs, "needs it bound to %s: slipring nic use %s", cases[i].driver,
+		    cases[i].id);
 		expect(cases[i].id, *cases[i].driver ? needs : "apt-get install dpdk-kmods-dkms");
 	}
-	run("mkdir -p %s/sys/module/vfio/parameters; echo N >%s/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", root, root);
+	run("mkdir -p %s/sys/module/vfio/parameters; echo N >%s/sys/module/vfio/parameters/enable_unsafe_noiommu_mode",
+	    root, root);
 	make_modules("vfio-pci");
 	assert_string_equal(planned_driver("0000:03:00.0"), "vfio-pci");
 	expect("0000:03:00.0", "needs it bound to vfio-pci");
@@ -216,7 +224,8 @@ a_card_bound_to_uio_is_used_if_its_driver_supports_that(void **state)
 	assert_string_equal(binding_error("0000:01:00.0", &way), "");
 	assert_int_equal(way, BINDING_PHYSICAL);
 	make_card("0000:02:00.0", 0x1ae0, 0x0042, "uio_pci_generic", -1);
-	expect("0000:02:00.0", "is bound to uio_pci_generic, with which net_gve does not work; it needs igb_uio: slipring nic use");
+	expect("0000:02:00.0",
+	    "is bound to uio_pci_generic, with which net_gve does not work; it needs igb_uio: slipring nic use");
 	make_card("0000:03:00.0", 0x1d0f, 0xec20, "uio_pci_generic", -1);
 	assert_string_equal(planned_driver("0000:03:00.0"), "igb_uio");
 	expect("0000:03:00.0", "with which net_ena does not work; it needs igb_uio");
@@ -244,7 +253,8 @@ a_card_that_no_driver_knows_stays_with_the_kernel(void **state)
 {
 	(void)state;
 	make_card("0000:01:00.0", 0x1234, 0x0001, "odd", 3);
-	expect("0000:01:00.0", "DPDK has no driver for card 0000:01:00.0 (1234:0001): leave it to the kernel, and give its interface");
+	expect("0000:01:00.0",
+	    "DPDK has no driver for card 0000:01:00.0 (1234:0001): leave it to the kernel, and give its interface");
 }
 
 static void
@@ -253,7 +263,8 @@ hyper_v_cards_are_known_by_their_uuid(void **state)
 	static const char id[] = "5a1b2c3d-0000-1111-2222-333344445555";
 
 	(void)state;
-	run("set -e; d=%s/sys/bus/vmbus/devices/%s; mkdir -p $d; cd $d; echo '{f8615163-df3e-46c5-913f-f2d2f965ed0e}' >class_id; "
+	run("set -e; d=%s/sys/bus/vmbus/devices/%s; mkdir -p $d; cd $d; "
+	    "echo '{f8615163-df3e-46c5-913f-f2d2f965ed0e}' >class_id; "
 	    "ln -s ../../drivers/hv_netvsc driver", root, id);
 	expect(id, "belongs to the kernel's driver hv_netvsc, and a node needs it bound to uio_hv_generic: "
 	    "slipring nic use 5a1b2c3d-0000-1111-2222-333344445555 --yes");

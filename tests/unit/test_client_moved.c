@@ -1,6 +1,6 @@
 /*
  * libslipring when a host name moves to another node, and when the name server is silent. The test simulates the name
- *   server by overriding getaddrinfo(3).
+ * server by overriding getaddrinfo(3).
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,7 +21,8 @@ static atomic_int dns_delay_ms;     /* how long the name server takes to answer 
 static atomic_int lookup_count;
 
 /* These override the C library's functions at link time. */
-int fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints, struct addrinfo **found) __asm__("getaddrinfo");
+int fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
+    struct addrinfo **found) __asm__("getaddrinfo");
 void fake_freeaddrinfo(struct addrinfo *found) __asm__("freeaddrinfo");
 
 int

@@ -1,6 +1,6 @@
 /*
  * A worker sends an answer only when the writes that it depends on are committed. Here each commit comes a fixed number
- *   of rounds after its write.
+ * of rounds after its write.
  */
 #define RIG_STAGED_MAX 4096
 #include "tests/unit/stream_rig.h"

@@ -15,10 +15,12 @@ a_file_is_the_same_however_an_editor_saved_it(void **state)
 {
 #define SAVED(text) { (text), sizeof(text) - 1 }
 	static const struct { const char *bytes; size_t len; } good[] = {
-		SAVED("\xef\xbb\xbfresp:\r\n  port: 7000\r\nworkers: 2\r\n"), SAVED("\r\rresp:\r  port: 7000\rworkers: 2\r"),
+		SAVED("\xef\xbb\xbfresp:\r\n  port: 7000\r\nworkers: 2\r\n"),
+		SAVED("\r\rresp:\r  port: 7000\rworkers: 2\r"),
 		SAVED("\xff\xfer\0e\0s\0p\0:\0\r\0\n\0 \0p\0o\0r\0t\0:\0 \0" "7\0" "0\0" "0\0" "0\0\r\0\n\0"
 		    "w\0o\0r\0k\0e\0r\0s\0:\0 \0" "2\0"),
-		SAVED("\0r\0e\0s\0p\0:\0\n\0 \0p\0o\0r\0t\0:\0 \0" "7\0" "0\0" "0\0" "0\0\n\0w\0o\0r\0k\0e\0r\0s\0:\0 \0" "2"),
+		SAVED("\0r\0e\0s\0p\0:\0\n\0 \0p\0o\0r\0t\0:\0 \0" "7\0" "0\0" "0\0"
+		    "0\0\n\0w\0o\0r\0k\0e\0r\0s\0:\0 \0" "2"),
 		SAVED("resp:\n  port:\t7000\t\n \t\nworkers: 2  \n\n"),
 	};
 
@@ -55,8 +57,8 @@ static void
 list_items_need_commas(void **state)
 {
 	(void)state;
-	expect_yaml_problem("interfaces: eth0 eth1\n", "f:1:13: interfaces: 'eth0 eth1' has a blank in it; several are separated "
-	    "by commas");
+	expect_yaml_problem("interfaces: eth0 eth1\n",
+	    "f:1:13: interfaces: 'eth0 eth1' has a blank in it; several are separated by commas");
 	expect_yaml_problem("interfaces: [eth0 eth1]\n", "f:1:13: interfaces: 'eth0 eth1' has a blank in it");
 	expect_yaml_problem("worker_cpus: 1 2\n", "f:1:14: worker_cpus: '1 2' has a blank in it");
 	read_text("interfaces: eth0, eth1\n");

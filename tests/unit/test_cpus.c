@@ -34,7 +34,8 @@ isolate(int cpu)
 {
 	char command[256];
 
-	snprintf(command, sizeof command, "mkdir -p %s/sys/devices/system/cpu && echo %d >%s/sys/devices/system/cpu/isolated", root, cpu, root);
+	snprintf(command, sizeof command,
+	    "mkdir -p %s/sys/devices/system/cpu && echo %d >%s/sys/devices/system/cpu/isolated", root, cpu, root);
 	assert_int_equal(system(command), 0);
 }
 

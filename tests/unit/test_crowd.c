@@ -1,6 +1,6 @@
 /*
  * The control plane with more connections than its limit: which wait, which are closed, and that health checks are
- *   always answered.
+ * always answered.
  */
 #include "api_rig.h"
 #include "control/http.h"
@@ -22,7 +22,8 @@ expect_soon(int (*open_one)(void), const char *path_asked, int status)
 	char request[256];
 	uint64_t start_ms = now_ms();
 
-	snprintf(request, sizeof request, "GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", path_asked);
+	snprintf(request, sizeof request, "GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n",
+	    path_asked);
 	assert_int_equal(send_raw(open_one(), request), status);
 	assert_in_range(now_ms() - start_ms, 0, SOON_MS);
 }
@@ -65,7 +66,8 @@ connections_stalled_within_a_header_are_evicted(void **state)
 static void
 requests_in_progress_are_not_evicted(void **state)
 {
-	static const char begun[] = "PUT /log-level HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 4\r\n\r\nwa";
+	static const char begun[] =
+	    "PUT /log-level HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 4\r\n\r\nwa";
 	int busy[HTTP_UNIX_MAX];
 
 	(void)state;

@@ -19,7 +19,8 @@ make_card(const char *bus, const char *id, const char *facts, const char *driver
 	char command[1024];
 
 	snprintf(command, sizeof command, "set -e; d=%s/sys/bus/%s/devices/%s; mkdir -p $d; cd $d; %s; "
-	    "[ -z '%s' ] || ln -s ../../drivers/%s driver; [ -z '%s' ] || ln -s ../../../../kernel/iommu_groups/%s iommu_group",
+	    "[ -z '%s' ] || ln -s ../../drivers/%s driver; "
+	    "[ -z '%s' ] || ln -s ../../../../kernel/iommu_groups/%s iommu_group",
 	    root, bus, id, facts, driver, driver, group, group);
 	assert_int_equal(system(command), 0);
 }
@@ -31,15 +32,17 @@ make_tree(void **state)
 	if (!mkdtemp(root))
 		return -1;
 	make_card("pci", "0000:00:1f.0", "echo 0x060100 >class", "", "");
-	make_card("pci", "0000:03:00.0", "echo 0x020000 >class; echo 0x8086 >vendor; echo 0x1592 >device; echo 1 >numa_node",
-	    "vfio-pci", "17");
+	make_card("pci", "0000:03:00.0",
+	    "echo 0x020000 >class; echo 0x8086 >vendor; echo 0x1592 >device; echo 1 >numa_node", "vfio-pci", "17");
 	make_card("pci", "0000:04:00.0", "echo 0x020000 >class; echo 0x8086 >vendor; echo 0x10d3 >device", "", "");
 	make_card("pci", "0000:05:00.0", "echo 0x020000 >class; echo 0x1234 >vendor; echo 0x0001 >device", "", "");
-	make_card("pci", "0000:06:00.0", "echo 0x020000 >class; echo 0x15b3 >vendor; echo 0x1017 >device; mkdir -p net/absent0",
-	    "mlx5_core", "18");
-	make_card("pci", "0000:07:00.0", "echo 0x020000 >class; echo 0x1af4 >vendor; echo 0x1041 >device; mkdir virtio0; "
+	make_card("pci", "0000:06:00.0",
+	    "echo 0x020000 >class; echo 0x15b3 >vendor; echo 0x1017 >device; mkdir -p net/absent0", "mlx5_core", "18");
+	make_card("pci", "0000:07:00.0",
+	    "echo 0x020000 >class; echo 0x1af4 >vendor; echo 0x1041 >device; mkdir virtio0; "
 	    "printf %034d%030d 0 0 >virtio0/features", "", "19");
-	make_card("pci", "0000:08:00.0", "echo 0x020000 >class; echo 0x1af4 >vendor; echo 0x1041 >device; mkdir virtio1; "
+	make_card("pci", "0000:08:00.0",
+	    "echo 0x020000 >class; echo 0x1af4 >vendor; echo 0x1041 >device; mkdir virtio1; "
 	    "printf %034d%030d 1 0 >virtio1/features", "", "20");
 	make_card("vmbus", "5a1b2c3d-0000-1111-2222-333344445555",
 	    "echo '{f8615163-df3e-46c5-913f-f2d2f965ed0e}' >class_id", "uio_hv_generic", "");
@@ -68,7 +71,8 @@ cards_without_an_interface_are_listed_with_the_profile_that_fits(void **state)
 		{ "06:00.0", "", "its interface is in another network namespace" },
 		{ "07:00.0", "virtio", "net_virtio, unused, no IOMMU" }, /* the card bypasses the IOMMU */
 		{ "08:00.0", "virtio", "net_virtio, unused, IOMMU on" },
-		{ "5A1B2C3D-0000-1111-2222-333344445555", "netvsc", "net_netvsc, ready for DPDK: bound to uio_hv_generic" },
+		{ "5A1B2C3D-0000-1111-2222-333344445555", "netvsc",
+		    "net_netvsc, ready for DPDK: bound to uio_hv_generic" },
 	};
 	struct devices devices;
 	struct error error;
@@ -95,7 +99,8 @@ cards_without_an_interface_are_listed_with_the_profile_that_fits(void **state)
 static void
 the_uses_of_a_device_are_described(void **state)
 {
-	struct device device = { .needs = { .address = "10.0.0.2", .default_route = true, .member_of = "br0", .ssh = true } };
+	struct device device = { .needs = { .address = "10.0.0.2", .default_route = true, .member_of = "br0",
+		.ssh = true } };
 	char text[120];
 
 	(void)state;

@@ -1,6 +1,6 @@
 /*
  * The findings of `slipring doctor` for a server with two NUMA nodes, a small virtual machine and a laptop. Each
- *   machine is a tree of files.
+ * machine is a tree of files.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -73,8 +73,9 @@ put_thread(int process, const char *name, int cpu, long long run_ns)
 	char path[128];
 
 	snprintf(path, sizeof path, "/proc/%d/task/%d/stat", process, process);
-	put(path, "%d (%s) S 1 1 1 0 -1 4194304 0 0 0 0 5 5 0 0 20 0 1 0 100 1000 10 1 1 1 1 1 1 0 0 0 0 0 0 0 17 %d 0 0", process,
-	    name, cpu);
+	put(path,
+	    "%d (%s) S 1 1 1 0 -1 4194304 0 0 0 0 5 5 0 0 20 0 1 0 100 1000 10 1 1 1 1 1 1 0 0 0 0 0 0 0 17 %d 0 0",
+	    process, name, cpu);
 	snprintf(path, sizeof path, "/proc/%d/task/%d/schedstat", process, process);
 	put(path, "%lld 0 1", run_ns);
 	snprintf(path, sizeof path, "/proc/%d/comm", process);
@@ -111,7 +112,8 @@ put_server(void)
 	put("/proc/uptime", "1000.00 1");
 	put("/proc/stat", "cpu 1\ncpu4 100 0 100 99000 0 0 0 0 0 0\ncpu5 100 0 100 99000 0 0 0 0 0 0");
 	put("/proc/interrupts", "  CPU0 CPU1 CPU2 CPU3 CPU4 CPU5 CPU6 CPU7\n"
-	    " 24: 9 0 0 0 900000 0 0 0 PCI-MSI 1-edge nvme0q5\n 25: 9 0 0 0 3 0 0 0 PCI-MSI 2-edge ahci\nNMI: 1 1 1 1 1 1 1 1 Non");
+	    " 24: 9 0 0 0 900000 0 0 0 PCI-MSI 1-edge nvme0q5\n 25: 9 0 0 0 3 0 0 0 PCI-MSI 2-edge ahci\n"
+	    "NMI: 1 1 1 1 1 1 1 1 Non");
 	put("/proc/irq/24/smp_affinity_list", "0");
 	put("/proc/irq/25/smp_affinity_list", "4");
 }
@@ -188,7 +190,8 @@ run_check(enum verdict (*check)(const struct facts *, struct finding *))
 }
 
 static enum verdict
-run_card_check(enum verdict (*check)(const struct facts *, const struct doctor_card *, struct finding *), const struct doctor_card *card)
+run_card_check(enum verdict (*check)(const struct facts *, const struct doctor_card *, struct finding *),
+    const struct doctor_card *card)
 {
 	finding = (struct finding){ .text = "" };
 	return check(&facts, card, &finding);
@@ -207,11 +210,12 @@ a_server_set_up_well_has_no_findings(void **state)
 		enum verdict (*check)(const struct facts *, struct finding *);
 		enum verdict verdict;
 	} wanted[] = {
-		{ check_huge_pages, VERDICT_GOOD }, { check_huge_spread, VERDICT_GOOD }, { check_huge_size, VERDICT_NONE },
-		{ check_distance, VERDICT_GOOD }, { check_cores, VERDICT_GOOD }, { check_isolation, VERDICT_GOOD },
-		{ check_threads, VERDICT_NONE }, { check_interrupts, VERDICT_GOOD }, { check_irqbalance, VERDICT_NONE },
-		{ check_governor, VERDICT_GOOD }, { check_energy, VERDICT_NONE }, { check_turbo, VERDICT_NONE },
-		{ check_sleep, VERDICT_GOOD }, { check_steal, VERDICT_NONE }, { check_port_drops, VERDICT_NONE },
+		{ check_huge_pages, VERDICT_GOOD }, { check_huge_spread, VERDICT_GOOD },
+		{ check_huge_size, VERDICT_NONE }, { check_distance, VERDICT_GOOD }, { check_cores, VERDICT_GOOD },
+		{ check_isolation, VERDICT_GOOD }, { check_threads, VERDICT_NONE }, { check_interrupts, VERDICT_GOOD },
+		{ check_irqbalance, VERDICT_NONE }, { check_governor, VERDICT_GOOD }, { check_energy, VERDICT_NONE },
+		{ check_turbo, VERDICT_NONE }, { check_sleep, VERDICT_GOOD }, { check_steal, VERDICT_NONE },
+		{ check_port_drops, VERDICT_NONE },
 	};
 
 	(void)state;
@@ -294,8 +298,10 @@ a_laptop_saves_energy(void **state)
 	(void)state;
 	read_machine(put_laptop, 1, 1, 0);
 	assert_int_equal(run_check(check_governor), VERDICT_PROBLEM);
-	EXPECT_TEXT(now, "for cpu in 1; do echo performance | tee /sys/devices/system/cpu/cpu$cpu/cpufreq/scaling_governor; done\n");
-	EXPECT_TEXT(permanent, "printf 'w /sys/devices/system/cpu/cpu%s/cpufreq/scaling_governor - - - - performance\\n' 1 >/etc/tmpfiles.d/");
+	EXPECT_TEXT(now,
+	    "for cpu in 1; do echo performance | tee /sys/devices/system/cpu/cpu$cpu/cpufreq/scaling_governor; done\n");
+	EXPECT_TEXT(permanent, "printf 'w /sys/devices/system/cpu/cpu%s/cpufreq/scaling_governor "
+	    "- - - - performance\\n' 1 >/etc/tmpfiles.d/");
 	assert_int_equal(run_check(check_energy), VERDICT_PROBLEM);
 	assert_int_equal(run_check(check_turbo), VERDICT_HINT);
 	EXPECT_TEXT(now, "echo 0 >/sys/devices/system/cpu/intel_pstate/no_turbo\n");
@@ -336,9 +342,10 @@ other_work_on_a_workers_cpu_is_named(void **state)
 static struct doctor_card
 good_card(void)
 {
-	return (struct doctor_card){ .name = "eth1", .found = true, .wire = { .best_mbps = 25000, .ring = 512, .ring_max = 4096 },
-		.device = { .link = { .name = "eth1", .up = true, .carrier = true, .speed_mbps = 25000 }, .bus = DEVICE_PCI,
-		    .id = "0000:03:00.0", .numa_node = -1, .iommu_group = 3 },
+	return (struct doctor_card){ .name = "eth1", .found = true,
+		.wire = { .best_mbps = 25000, .ring = 512, .ring_max = 4096 },
+		.device = { .link = { .name = "eth1", .up = true, .carrier = true, .speed_mbps = 25000 },
+		    .bus = DEVICE_PCI, .id = "0000:03:00.0", .numa_node = -1, .iommu_group = 3 },
 		.lane_gts = 8, .lane_gts_max = 8, .lanes = 8, .lanes_max = 8 };
 }
 

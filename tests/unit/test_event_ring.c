@@ -28,7 +28,8 @@ entries_are_read_as_they_were_written(void **state)
 
 		event_ring_put(events, round, ~round, view_of(name, len));
 		assert_int_equal(event_ring_next(events, &at, &entry), EVENT_ENTRY);
-		assert_true(entry.about == round && entry.by == ~round && view_equal(event_name(&entry), view_of(name, len)));
+		assert_true(entry.about == round && entry.by == ~round &&
+		    view_equal(event_name(&entry), view_of(name, len)));
 		assert_int_equal(event_ring_next(events, &at, &entry), EVENT_NONE);
 	}
 	free(events);

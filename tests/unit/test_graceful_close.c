@@ -122,7 +122,8 @@ drain_clients(uint64_t timeout_ms)
 	static struct condition condition;
 	static atomic_bool hurry;
 
-	graceful_close_run(&(struct graceful_close_config){ .condition = &condition, .hurry = &hurry, .timeout_ms = timeout_ms, .step = step });
+	graceful_close_run(&(struct graceful_close_config){ .condition = &condition, .hurry = &hurry,
+	    .timeout_ms = timeout_ms, .step = step });
 	assert_int_equal(atomic_load(&condition.connections), 0);
 }
 

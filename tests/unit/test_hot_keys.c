@@ -1,6 +1,6 @@
 /*
  * Hot keys on replicas (replication/hot.h): three nodes with real stores, jobs and replication, in simulated time. The
- *   tests play the clients, the link and the epochs.
+ * tests play the clients, the link and the epochs.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -67,9 +67,9 @@ start_node(int index, uint64_t memory_bytes)
 		assert_non_null(node->serves[w]);
 		shard_stage(store_shard(node->store, w), true);
 	}
-	assert_true(replication_init(&node->repl, &(struct replication_config){ .self = (uint64_t)index + 1, .peers_max = NODES,
-	    .worker_count = node->worker_count, .store = node->store, .silent_ns = NS_PER_SEC, .memory = 16 << 20,
-	    .backlog = 1 << 16 }));
+	assert_true(replication_init(&node->repl, &(struct replication_config){ .self = (uint64_t)index + 1,
+	    .peers_max = NODES, .worker_count = node->worker_count, .store = node->store, .silent_ns = NS_PER_SEC,
+	    .memory = 16 << 20, .backlog = 1 << 16 }));
 }
 
 static void
@@ -162,8 +162,8 @@ next_epoch(int absent)
 
 		if (!nodes[index].store)
 			continue;
-		replication_on_table(repl, now, &(struct replication_table){ .ring = ring, .named = true, .vacant = epoch == 1,
-		    .follows = repl->ring != NULL, .lease_wait_ns = 10 * NS_PER_MS });
+		replication_on_table(repl, now, &(struct replication_table){ .ring = ring, .named = true,
+		    .vacant = epoch == 1, .follows = repl->ring != NULL, .lease_wait_ns = 10 * NS_PER_MS });
 		replication_on_settled(repl);
 	}
 	run_ms(30);

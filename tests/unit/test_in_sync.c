@@ -30,8 +30,8 @@ static void
 the_first_owner_in_sync_leads(void **state)
 {
 	static const struct { uint8_t synced; uint16_t owners[3]; uint8_t after; } cases[] = {
-		{ 7, { 0, 1, 2 }, 7 }, { 1, { 0, 1, 2 }, 1 }, { 2, { 1, 0, 2 }, 1 }, { 4, { 2, 0, 1 }, 1 }, { 6, { 1, 0, 2 }, 5 },
-		{ 0, { 0, 1, 2 }, 0 } };
+		{ 7, { 0, 1, 2 }, 7 }, { 1, { 0, 1, 2 }, 1 }, { 2, { 1, 0, 2 }, 1 }, { 4, { 2, 0, 1 }, 1 },
+		{ 6, { 1, 0, 2 }, 5 }, { 0, { 0, 1, 2 }, 0 } };
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
@@ -138,7 +138,8 @@ send_range(uint8_t range, uint16_t owner_count)
 {
 	uint8_t bytes[PEER_IN_SYNC_LEN_MAX];
 	struct writer out = writer_of(bytes, sizeof bytes);
-	struct peer_in_sync part = { .epoch = 9, .digest = 10, .range = range, .bits = peer_in_sync_bits(&in_sync, range, owner_count) }, read = { 0 };
+	struct peer_in_sync part = { .epoch = 9, .digest = 10, .range = range,
+		.bits = peer_in_sync_bits(&in_sync, range, owner_count) }, read = { 0 };
 
 	peer_in_sync_compose(&out, &part, &in_sync);
 	assert_false(out.failed);
@@ -161,7 +162,8 @@ in_sync_sets_survive_a_round_trip(void **state)
 			in_sync.synced[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
 			if (slot / PEER_IN_SYNC_SLOTS % 2)
 				in_sync.eligible[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
-			in_sync.keeper[slot] = slot / PEER_IN_SYNC_SLOTS % 3 ? 0 : (uint16_t)prng_below(&prng, RING_MEMBERS_MAX + 1);
+			in_sync.keeper[slot] = slot / PEER_IN_SYNC_SLOTS % 3 ? 0 :
+			    (uint16_t)prng_below(&prng, RING_MEMBERS_MAX + 1);
 		}
 		memset(&other, 0xff, sizeof other);
 		for (uint32_t range = 0; range < PEER_IN_SYNC_RANGES; range++)
@@ -176,7 +178,8 @@ malformed_messages_are_refused(void **state)
 	uint8_t bytes[PEER_IN_SYNC_LEN_MAX];
 	struct writer out = writer_of(bytes, sizeof bytes);
 	struct peer_in_sync part = { .epoch = 1, .digest = 2, .range = 3, .bits = 3 }, read;
-	static const struct { size_t at; uint8_t value; } wrong[] = { { 0, 0 }, { 16, PEER_IN_SYNC_RANGES }, { 17, 0 }, { 17, 6 }, { 17, 15 }, { 17, 16 } };
+	static const struct { size_t at; uint8_t value; } wrong[] = { { 0, 0 }, { 16, PEER_IN_SYNC_RANGES }, { 17, 0 },
+		{ 17, 6 }, { 17, 15 }, { 17, 16 } };
 
 	(void)state;
 	peer_in_sync_compose(&out, &part, &in_sync);

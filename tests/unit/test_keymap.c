@@ -59,7 +59,8 @@ keys_are_found_singly_and_in_batches_of_any_size(void **state)
 	for (uint64_t i = 0; i < 1000; i++) {
 		make(&things[i], i);
 		if (i < 900)
-			assert_true(keymap_put(map, digest_of((struct item *)&things[i]), (struct item *)&things[i], &position));
+			assert_true(keymap_put(map, digest_of((struct item *)&things[i]), (struct item *)&things[i],
+			    &position));
 	}
 	for (uint32_t n = 1; n <= LOOKUP_BATCH_MAX; n++) {
 		for (uint32_t i = 0; i < n; i++) {
@@ -116,9 +117,11 @@ a_full_table_refuses_keys_until_one_is_removed(void **state)
 	for (int i = 0; i <= ROOM; i++)
 		make(&things[i], (uint64_t)i);
 	for (int i = 0; i < ROOM; i++)
-		assert_true(keymap_put(map, digest_of((struct item *)&things[i]), (struct item *)&things[i], &positions[i]));
+		assert_true(keymap_put(map, digest_of((struct item *)&things[i]), (struct item *)&things[i],
+		    &positions[i]));
 	assert_false(keymap_put(map, digest_of((struct item *)&things[ROOM]), (struct item *)&things[ROOM], &position));
-	assert_null(keymap_find(map, digest_of((struct item *)&things[ROOM]), item_key((struct item *)&things[ROOM]), &position));
+	assert_null(keymap_find(map, digest_of((struct item *)&things[ROOM]), item_key((struct item *)&things[ROOM]),
+	    &position));
 	keymap_remove(map, positions[3], digest_of((struct item *)&things[3]));
 	assert_null(keymap_at(map, positions[3]));
 	assert_true(keymap_put(map, digest_of((struct item *)&things[ROOM]), (struct item *)&things[ROOM], &position));
@@ -172,7 +175,8 @@ a_keymap_does_what_a_plain_array_does(void **state)
 		make(&things[i][0], i), make(&things[i][1], i);
 	for (uint64_t step = 1; step <= 400000; step++) {
 		uint64_t key = prng_below(&prng, KEYS);
-		struct item *first = (struct item *)&things[key][0], *other = (struct item *)&things[key][plain[key].item == first];
+		struct item *first = (struct item *)&things[key][0],
+		    *other = (struct item *)&things[key][plain[key].item == first];
 		uint64_t digest = digest_of(first);
 
 		assert_ptr_equal(keymap_find(map, digest, item_key(first), &position), plain[key].item);

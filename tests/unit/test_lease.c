@@ -219,7 +219,8 @@ a_restarted_node_gets_no_lease_before_the_table_names_it(void **state)
 			assert_int_equal(nodes[2].lease.until_ns, 0);
 	}
 	assert_true(has_lease(2) && cluster_topology(&nodes[2])->epoch > epoch);
-	assert_int_equal(nodes[0].authority.committed.boots[ring_find_id(cluster_topology(&nodes[0]), nodes[2].self->id)], 999);
+	assert_int_equal(nodes[0].authority.committed.boots[ring_find_id(cluster_topology(&nodes[0]),
+	    nodes[2].self->id)], 999);
 	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
 }
 

@@ -264,7 +264,8 @@ a_refused_upload_gives_its_memory_back(void **state)
 	sequence = rig_send_one(0, request);
 	settle();
 	assert_true(rig_result(sequence, 0, &begun));
-	request = (struct request){ .op = OP_UPLOAD_CHUNK, .slot = slot_of_key(view_text(key)), .handle = begun.number, .value = view_text("abc") };
+	request = (struct request){ .op = OP_UPLOAD_CHUNK, .slot = slot_of_key(view_text(key)), .handle = begun.number,
+		.value = view_text("abc") };
 	rig_clear();
 	assert_int_equal(run(0, request, NULL), OP_STATUS_OK);
 	publish(3, LEADER_ONLY, LEVEL_DEFAULT);
@@ -281,7 +282,8 @@ a_refused_upload_gives_its_memory_back(void **state)
 static void
 apply(const char *key, const char *value, uint64_t number)
 {
-	struct store_copy copy = { .key = view_text(key), .value = view_text(value), .slot = slot_of_key(view_text(key)), .version = 10 + number };
+	struct store_copy copy = { .key = view_text(key), .value = view_text(value),
+		.slot = slot_of_key(view_text(key)), .version = 10 + number };
 
 	copy.digest = store_digest(rig.store, copy.key);
 	replica_note(&readable, copy.slot, replica_position(0, number));
@@ -443,7 +445,8 @@ a_read_without_a_level_uses_the_configured_one(void **state)
 static void
 levels_have_names_and_synonyms(void **state)
 {
-	static const char *const names[][2] = { { "one", "eventual" }, { "quorum", "lease" }, { "all", "linearizable" } };
+	static const char *const names[][2] = { { "one", "eventual" }, { "quorum", "lease" },
+		{ "all", "linearizable" } };
 	enum level level;
 
 	(void)state;

@@ -12,10 +12,15 @@
 enum { NEVER = -1 };
 
 /* Called, answered, kind, value, result, expected. */
-#define OP(from, to, what, in, out, old) { .called = (from), .answered = (to) == NEVER ? LINEAR_PENDING : (uint64_t)(to), \
+#define OP(from, to, what, in, out, old) { \
+	.called = (from), .answered = (to) == NEVER ? LINEAR_PENDING : (uint64_t)(to), \
 	.kind = LINEAR_##what, .value = (in), .result = (out), .expected = (old) }
-#define RIGHT(...) assert_int_equal(check((struct linear_op[]){ __VA_ARGS__ }, sizeof (struct linear_op[]){ __VA_ARGS__ }), LINEAR_RIGHT)
-#define WRONG(...) assert_int_equal(check((struct linear_op[]){ __VA_ARGS__ }, sizeof (struct linear_op[]){ __VA_ARGS__ }), LINEAR_WRONG)
+#define RIGHT(...) \
+	assert_int_equal(check((struct linear_op[]){ __VA_ARGS__ }, \
+	    sizeof (struct linear_op[]){ __VA_ARGS__ }), LINEAR_RIGHT)
+#define WRONG(...) \
+	assert_int_equal(check((struct linear_op[]){ __VA_ARGS__ }, \
+	    sizeof (struct linear_op[]){ __VA_ARGS__ }), LINEAR_WRONG)
 
 static enum linear_verdict
 check(const struct linear_op *ops, size_t size)
@@ -100,7 +105,8 @@ histories_of_an_atomic_register_are_linearizable(void **state)
 			struct linear_op *op = &ops[i];
 
 			*op = (struct linear_op){ .called = 1000 * (i + 5) - prng_below(&prng, 4) * 1000 - 2 * i - 1,
-				.answered = 1000 * (i + 5) + prng_below(&prng, 4) * 1000 + 2 * i, .kind = LINEAR_SET, .value = i + 1 };
+				.answered = 1000 * (i + 5) + prng_below(&prng, 4) * 1000 + 2 * i, .kind = LINEAR_SET,
+				.value = i + 1 };
 			if (prng_below(&prng, 2)) {
 				op->kind = LINEAR_READ;
 				op->result = value;

@@ -30,7 +30,8 @@ write_command(const struct command *command, uint32_t count, char *out)
 	if (command->step == 0)
 		at += sprintf(at, "%s", command->name);
 	else
-		at += sprintf(at, "*%u\r\n$%zu\r\n%s\r\n", 1 + count * command->step, strlen(command->name), command->name);
+		at += sprintf(at, "*%u\r\n$%zu\r\n%s\r\n", 1 + count * command->step, strlen(command->name),
+		    command->name);
 	for (uint32_t i = 0; i < count * (command->step ? command->step : 1); i++)
 		at += sprintf(at, command->step ? "$1\r\nk\r\n" : " k");
 	at += sprintf(at, command->step ? "" : "\r\n");
@@ -62,8 +63,8 @@ time_to_read(const struct command *command, uint32_t count)
 	assert_true(blocks_init(&blocks, 16 << 20));
 	began = cpu_ns();
 	while (asked < count) {
-		struct stream_pass pass = { .now = &now, .input = view_of(text + at, len - at), .state = &state, .blocks = &blocks,
-			.facts = &facts, .requests = requests };
+		struct stream_pass pass = { .now = &now, .input = view_of(text + at, len - at), .state = &state,
+			.blocks = &blocks, .facts = &facts, .requests = requests };
 
 		command->protocol->parse(&pass);
 		assert_true(pass.count + pass.consumed > 0 && !pass.close);
@@ -99,8 +100,9 @@ static void
 four_times_the_keys_take_about_four_times_as_long(void **state)
 {
 	static const struct command commands[] = {
-		{ &resp_stream_protocol, "DEL", 1 }, { &resp_stream_protocol, "UNLINK", 1 }, { &resp_stream_protocol, "EXISTS", 1 },
-		{ &resp_stream_protocol, "TOUCH", 1 }, { &resp_stream_protocol, "MGET", 1 }, { &resp_stream_protocol, "MSET", 2 },
+		{ &resp_stream_protocol, "DEL", 1 }, { &resp_stream_protocol, "UNLINK", 1 },
+		{ &resp_stream_protocol, "EXISTS", 1 }, { &resp_stream_protocol, "TOUCH", 1 },
+		{ &resp_stream_protocol, "MGET", 1 }, { &resp_stream_protocol, "MSET", 2 },
 		{ &memcached_stream_protocol, "get", 0 }, { &memcached_stream_protocol, "gat 0", 0 },
 	};
 
@@ -108,7 +110,8 @@ four_times_the_keys_take_about_four_times_as_long(void **state)
 	for (uint32_t i = 0; i < sizeof commands / sizeof *commands; i++) {
 		uint64_t few = least_time(&commands[i], FEW), many = least_time(&commands[i], TIMES * FEW);
 
-		printf("  %s: %.2f ms for %d keys, %.2f ms for %d\n", commands[i].name, (double)few / 1e6, FEW, (double)many / 1e6, TIMES * FEW);
+		printf("  %s: %.2f ms for %d keys, %.2f ms for %d\n", commands[i].name, (double)few / 1e6, FEW,
+		    (double)many / 1e6, TIMES * FEW);
 		assert_true(many < 2 * TIMES * few);
 	}
 }

@@ -31,8 +31,8 @@ retry_increment(const char *key, uint64_t client, uint64_t sequence, uint16_t bo
 	rig.header.client = client;
 	rig.header.sequence = sequence;
 	rig.header.boot = boot;
-	result = run(0, (struct request){ .op = OP_INCR, .key = view_text(key), .slot = slot_of_key(view_text(key)), .delta = 1, .initial = 1,
-	    .flags = REQUEST_CREATE });
+	result = run(0, (struct request){ .op = OP_INCR, .key = view_text(key), .slot = slot_of_key(view_text(key)),
+	    .delta = 1, .initial = 1, .flags = REQUEST_CREATE });
 	rig.header = header;
 	return result;
 }
@@ -41,8 +41,8 @@ static void
 a_write_travels_with_its_outcome(void **state)
 {
 	const char *key = rig_key_of(0, 0);
-	uint64_t sequence = rig_send_one(0, (struct request){ .op = OP_INCR, .key = view_text(key), .slot = slot_of_key(view_text(key)), .delta = 1, .initial = 5,
-	    .flags = REQUEST_CREATE });
+	uint64_t sequence = rig_send_one(0, (struct request){ .op = OP_INCR, .key = view_text(key),
+	    .slot = slot_of_key(view_text(key)), .delta = 1, .initial = 5, .flags = REQUEST_CREATE });
 	struct store_change staged;
 
 	(void)state;
@@ -79,7 +79,8 @@ static void
 a_new_leader_replays_outcomes_of_the_old_leader(void **state)
 {
 	const char *key = rig_key_of(0, 0);
-	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .number = 42, .status = OP_STATUS_OK, .kind = OUTCOME_DONE };
+	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .number = 42, .status = OP_STATUS_OK,
+		.kind = OUTCOME_DONE };
 	struct native_result result;
 
 	(void)state;
@@ -136,7 +137,8 @@ static void
 a_new_leader_replicates_the_final_outcome(void **state)
 {
 	const char *key = rig_key_of(0, 0);
-	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .number = 42, .status = OP_STATUS_OK, .kind = OUTCOME_DONE };
+	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .number = 42, .status = OP_STATUS_OK,
+		.kind = OUTCOME_DONE };
 
 	(void)state;
 	apply(key, "42", &outcome);
@@ -154,7 +156,8 @@ a_resync_includes_the_outcomes(void **state)
 	static uint8_t out[CHANGE_LEN_MAX];
 	const char *key = rig_key_of(0, 0);
 	struct slot_set slots = { 0 };
-	struct repl_job job = { .kind = REPL_JOB_READ, .slots = &slots, .out = out, .out_size = sizeof out, .out_want = 100 };
+	struct repl_job job = { .kind = REPL_JOB_READ, .slots = &slots, .out = out, .out_size = sizeof out,
+		.out_want = 100 };
 	uint32_t found = 0, parts = 0;
 
 	(void)state;
@@ -219,7 +222,8 @@ write_while_the_slot_moves(const char *command, const char *rest)
 	request = &forwarded_ask()->requests[0];
 	assert_true(request->op == OP_SET && (request->flags & REQUEST_ONCE) && request->sequence > 0);
 	assert_true(view_equal(request->value, view_text("1")));
-	rig.core_mail[0]->ask->responses[0] = (struct response){ .status = OP_STATUS_OK, .has_item = true, .version = 9 };
+	rig.core_mail[0]->ask->responses[0] = (struct response){ .status = OP_STATUS_OK, .has_item = true,
+		.version = 9 };
 	rig.core_mail[0]->done = true;
 	rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
 	rig.core_count = 0;
@@ -256,7 +260,8 @@ a_retried_write_is_not_reported_as_refused(void **state)
 	rig_write(s, text);
 	for (uint32_t round = 0; round < 1 + ASK_REPEATS_MAX; round++) {
 		poll_all(3);
-		forwarded_ask()->responses[0] = (struct response){ .status = round ? OP_STATUS_BUSY : OP_STATUS_OWNER_TIMEOUT };
+		forwarded_ask()->responses[0] =
+		    (struct response){ .status = round ? OP_STATUS_BUSY : OP_STATUS_OWNER_TIMEOUT };
 		rig.core_mail[0]->done = true;
 		rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
 		rig.core_count = 0;
@@ -319,7 +324,8 @@ ask_group(struct request *requests, uint32_t count, uint64_t sequence, struct re
 static struct request
 guard_of(const char *key, const char *value, uint32_t length)
 {
-	return (struct request){ .op = OP_GUARD, .key = view_text(key), .options = value ? REQUEST_COMPARE : 0, .value = view_text(value ? value : ""), .length = length };
+	return (struct request){ .op = OP_GUARD, .key = view_text(key), .options = value ? REQUEST_COMPARE : 0,
+		.value = view_text(value ? value : ""), .length = length };
 }
 
 static struct request
@@ -331,7 +337,8 @@ set_of(const char *key, const char *value)
 static void
 check_value(const char *key, const char *value)
 {
-	struct native_result result = run(0, (struct request){ .op = OP_GET, .key = view_text(key), .slot = slot_of_key(view_text(key)) });
+	struct native_result result = run(0,
+	    (struct request){ .op = OP_GET, .key = view_text(key), .slot = slot_of_key(view_text(key)) });
 
 	assert_int_equal(result.status, OP_STATUS_OK);
 	assert_true(view_equal(result.value, view_text(value)));
@@ -350,10 +357,12 @@ a_retried_group_replays_the_outcome_of_its_guard(void **state)
 	assert_true(responses[0].status == OP_STATUS_OK && responses[2].status == OP_STATUS_OK);
 	assert_int_equal(run(0, rig_set(key, "theirs")).status, OP_STATUS_OK);
 	ask_group(requests, 3, 10, responses);
-	assert_true(responses[0].status == OP_STATUS_OK && responses[1].status == OP_STATUS_OK && responses[2].status == OP_STATUS_OK);
+	assert_true(responses[0].status == OP_STATUS_OK && responses[1].status == OP_STATUS_OK &&
+	    responses[2].status == OP_STATUS_OK);
 	check_value(key, "theirs");
 	ask_group(requests, 3, 20, responses); /* another transaction */
-	assert_true(responses[0].status == OP_STATUS_CHANGED && responses[1].status == OP_STATUS_CHANGED && responses[2].status == OP_STATUS_CHANGED);
+	assert_true(responses[0].status == OP_STATUS_CHANGED && responses[1].status == OP_STATUS_CHANGED &&
+	    responses[2].status == OP_STATUS_CHANGED);
 }
 
 /* A late retry must not execute what was refused, although the key now satisfies the guard. */
@@ -383,7 +392,8 @@ static void
 a_nested_guard_affects_only_its_own_writes(void **state)
 {
 	const char *key = rig_key_of(0, 0);
-	struct request requests[] = { guard_of(key, "there", 3), guard_of(key, NULL, 1), set_of(key, "new"), set_of(key, "changed") };
+	struct request requests[] = { guard_of(key, "there", 3), guard_of(key, NULL, 1), set_of(key, "new"),
+		set_of(key, "changed") };
 	struct response responses[GROUP_MAX];
 
 	(void)state;
@@ -402,7 +412,8 @@ static void
 a_guard_is_in_doubt_if_its_write_is(void **state)
 {
 	const char *key = rig_key_of(0, 0);
-	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .status = OP_STATUS_OUTCOME_UNKNOWN, .kind = OUTCOME_DONE };
+	struct outcome outcome = { .client = CLIENT, .sequence = 10, .version = 5, .status = OP_STATUS_OUTCOME_UNKNOWN,
+		.kind = OUTCOME_DONE };
 	struct request requests[] = { guard_of(key, "theirs", 2), set_of(key, "mine"), set_of(key, "mine, too") };
 	struct response responses[3];
 
@@ -434,10 +445,12 @@ a_group_is_retried_as_a_whole(void **state)
 		poll_all(3);
 		ask = forwarded_ask();
 		assert_int_equal(rig.core_mail[0]->ops, 7);
-		assert_true((ask->requests[0].flags & REQUEST_ONCE) && ask->requests[0].sequence == ask->requests[1].sequence);
+		assert_true((ask->requests[0].flags & REQUEST_ONCE) &&
+		    ask->requests[0].sequence == ask->requests[1].sequence);
 		assert_int_equal(ask->requests[2].sequence, ask->requests[1].sequence + 1);
 		for (uint32_t i = 0; i < 3; i++)
-			ask->responses[i] = (struct response){ .status = round == 0 && i == 2 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
+			ask->responses[i] = (struct response){
+				.status = round == 0 && i == 2 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
 		rig.core_mail[0]->done = true;
 		rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
 		rig.core_count = 0;
@@ -461,7 +474,8 @@ a_guard_without_writes_is_retried(void **state)
 	rig_write(s, text);
 	for (uint32_t round = 0; round < 2; round++) {
 		poll_all(3);
-		forwarded_ask()->responses[0] = (struct response){ .status = round == 0 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
+		forwarded_ask()->responses[0] =
+		    (struct response){ .status = round == 0 ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_OK };
 		rig.core_mail[0]->done = true;
 		rig.workers[0]->inbox[rig.workers[0]->inbox_count++] = rig.core_mail[0];
 		rig.core_count = 0;
@@ -476,7 +490,8 @@ a_guard_without_writes_is_retried(void **state)
 static void
 check_old(const char *key, const char *value, uint64_t sequence, const char *old)
 {
-	struct request request = value ? set_of(key, value) : (struct request){ .op = OP_DELETE, .key = view_text(key) };
+	struct request request = value ? set_of(key, value) :
+	    (struct request){ .op = OP_DELETE, .key = view_text(key) };
 	struct response response;
 
 	request.options = REQUEST_OLD;
@@ -516,21 +531,24 @@ a_new_leader_knows_the_previous_value_of_a_write(void **state)
 {
 	static char long_value[PREVIOUS_LEN_MAX + 2];
 	const char *key = rig_key_of(0, 0);
-	struct outcome outcome = { .client = CLIENT, .sequence = 9, .version = 5, .status = OP_STATUS_OK, .kind = OUTCOME_DONE };
+	struct outcome outcome = { .client = CLIENT, .sequence = 9, .version = 5, .status = OP_STATUS_OK,
+		.kind = OUTCOME_DONE };
 	struct request request = set_of(key, "new");
 	struct response response;
 	uint64_t version;
 
 	(void)state;
 	assert_int_equal(run(0, rig_set(key, "old")).status, OP_STATUS_OK);
-	version = run(0, (struct request){ .op = OP_GET, .key = view_text(key), .slot = slot_of_key(view_text(key)) }).version;
+	version = run(0,
+	    (struct request){ .op = OP_GET, .key = view_text(key), .slot = slot_of_key(view_text(key)) }).version;
 	outcome.version = version;
 	outcome.sequence = 10;
 	apply(key, "new", &outcome);
 	check_old(key, "new", 10, "old");
 	memset(long_value, 'x', PREVIOUS_LEN_MAX + 1);
 	assert_int_equal(run(0, rig_set(key, long_value)).status, OP_STATUS_OK);
-	outcome.version = run(0, (struct request){ .op = OP_META, .key = view_text(key), .slot = slot_of_key(view_text(key)) }).version;
+	outcome.version = run(0,
+	    (struct request){ .op = OP_META, .key = view_text(key), .slot = slot_of_key(view_text(key)) }).version;
 	outcome.sequence = 11;
 	apply(key, "new", &outcome);
 	request.options = REQUEST_OLD;
@@ -544,15 +562,19 @@ static void
 guards_share_the_sequence_number_of_their_first_write(void **state)
 {
 	static struct numbers numbers;
-	struct request group[] = { { .op = OP_GUARD, .length = 3 }, { .op = OP_GUARD, .length = 1 }, { .op = OP_SET }, { .op = OP_SET }, { .op = OP_SET } };
-	struct request reads[] = { { .op = OP_GUARD, .length = 2 }, { .op = OP_SET }, { .op = OP_GET }, { .op = OP_SET } };
+	struct request group[] = { { .op = OP_GUARD, .length = 3 }, { .op = OP_GUARD, .length = 1 }, { .op = OP_SET },
+		{ .op = OP_SET }, { .op = OP_SET } };
+	struct request reads[] = { { .op = OP_GUARD, .length = 2 }, { .op = OP_SET }, { .op = OP_GET },
+		{ .op = OP_SET } };
 	struct request alone = { .op = OP_GUARD };
 
 	(void)state;
 	numbers_init(&numbers, CLIENT);
 	numbers_give(&numbers, group, 5);
-	assert_true((group[0].flags & group[1].flags & group[2].flags & group[3].flags & group[4].flags) & REQUEST_ONCE);
-	assert_true(group[0].sequence == group[2].sequence && group[1].sequence == group[2].sequence && group[3].sequence == group[2].sequence + 1);
+	assert_true((group[0].flags & group[1].flags & group[2].flags & group[3].flags & group[4].flags) &
+	    REQUEST_ONCE);
+	assert_true(group[0].sequence == group[2].sequence && group[1].sequence == group[2].sequence &&
+	    group[3].sequence == group[2].sequence + 1);
 	numbers_give(&numbers, reads, 4);
 	assert_false((reads[0].flags | reads[1].flags | reads[2].flags) & REQUEST_ONCE); /* a read cannot be replayed */
 	assert_true(reads[3].flags & REQUEST_ONCE);

@@ -41,7 +41,8 @@ cards_have_their_drivers(void **state)
 static void
 each_driver_needs_its_own_kernel_modules(void **state)
 {
-	const struct pmd *mlx5 = pmd_find(0x15b3, 0x1017), *ice = pmd_find(0x8086, 0x1592), *gve = pmd_find(0x1ae0, 0x0042);
+	const struct pmd *mlx5 = pmd_find(0x15b3, 0x1017), *ice = pmd_find(0x8086, 0x1592),
+	    *gve = pmd_find(0x1ae0, 0x0042);
 
 	(void)state;
 	assert_true(mlx5->keeps_kernel && pmd_works_with(mlx5, "mlx5_core") && !pmd_works_with(mlx5, "vfio-pci"));

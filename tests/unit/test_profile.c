@@ -25,8 +25,9 @@ static void
 every_nic_family_has_a_profile_that_lists_it(void **state)
 {
 	static const char *const families[] = {
-		"mlx5_eth", "net_ice", "net_i40e", "net_iavf", "net_ixgbe", "net_ixgbe_vf", "net_e1000_igb", "net_e1000_igb_vf", "net_igc",
-		"net_e1000_em", "net_ena", "net_gve", "net_bnxt", "net_virtio", "net_vmxnet3",
+		"mlx5_eth", "net_ice", "net_i40e", "net_iavf", "net_ixgbe", "net_ixgbe_vf", "net_e1000_igb",
+		"net_e1000_igb_vf", "net_igc", "net_e1000_em", "net_ena", "net_gve", "net_bnxt", "net_virtio",
+		"net_vmxnet3",
 	};
 
 	(void)state;

@@ -1,6 +1,6 @@
 /*
  * Unit tests of reloading the configuration: which settings apply at once, which are listed as needing a restart, and
- *   that an invalid file changes nothing.
+ * that an invalid file changes nothing.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -90,7 +90,8 @@ write_config(const char *memory, const char *more, const char *more_of_cluster)
 {
 	char text[1024];
 
-	snprintf(text, sizeof text, "node_id: n1\ninterfaces: [e0]\nipv4: 10.9.0.1/24\nmemory: %s\n%scluster:\n  enabled: true\n  key_file: %s\n%s",
+	snprintf(text, sizeof text, "node_id: n1\ninterfaces: [e0]\nipv4: 10.9.0.1/24\nmemory: %s\n%s"
+	    "cluster:\n  enabled: true\n  key_file: %s\n%s",
 	    memory, more, key, more_of_cluster);
 	write_file(file, text);
 }
@@ -153,10 +154,12 @@ live_settings_take_effect(void **state)
 
 	(void)state;
 	write_key(next_key, '2');
-	snprintf(more, sizeof more, "  previous_key_file: %s\n  write_consistency: all\n  read_consistency: one\n", next_key);
+	snprintf(more, sizeof more, "  previous_key_file: %s\n  write_consistency: all\n  read_consistency: one\n",
+	    next_key);
 	write_config("32M", "tcp:\n  stop_timeout: 3s\n", more);
 	assert_true(reload_run(&reload, &changes, &problems));
-	expect("memory, tcp.stop_timeout, cluster.write_consistency, cluster.read_consistency, cluster.previous_key_file", "none");
+	expect("memory, tcp.stop_timeout, cluster.write_consistency, cluster.read_consistency, "
+	    "cluster.previous_key_file", "none");
 	assert_int_equal(core_settings.key_count, 2);
 	assert_int_equal(core_settings.keys[1][0], 0x22);
 	assert_int_equal(core_settings.write_level, LEVEL_ALL);

@@ -238,7 +238,8 @@ a_retry_is_in_doubt_if_its_slot_moved_away_and_back(void **state)
 	for (uint32_t i = 0; i < 2; i++) {
 		rig_clear();
 		rig.header.sequence = sequences[i];
-		assert_int_equal(run(0, rig_set(keys[i], "v")).status, i == 0 ? OP_STATUS_OUTCOME_UNKNOWN : OP_STATUS_OK);
+		assert_int_equal(run(0, rig_set(keys[i], "v")).status,
+		    i == 0 ? OP_STATUS_OUTCOME_UNKNOWN : OP_STATUS_OK);
 	}
 	assert_int_equal(rig_counter(COUNTER_ONCE_REPLAYED), 1);
 }
@@ -326,8 +327,8 @@ a_delayed_flush_clears_the_slots_led_when_it_is_due(void **state)
 {
 	const char *mine = rig_key_of(1, 0), *theirs = rig_key_of(1, 1);
 	struct request request = rig_request(OP_FLUSH, "");
-	struct store_copy copy = { .key = view_text(theirs), .digest = store_digest(rig.store, view_text(theirs)), .value = view_text("v"),
-		.slot = slot_of_key(view_text(theirs)), .version = 1 };
+	struct store_copy copy = { .key = view_text(theirs), .digest = store_digest(rig.store, view_text(theirs)),
+		.value = view_text("v"), .slot = slot_of_key(view_text(theirs)), .version = 1 };
 	uint64_t staged;
 
 	(void)state;
@@ -406,7 +407,8 @@ key_lists_cover_led_slots_only(void **state)
 	assert_int_equal(count_keys(REQUEST_HELD), 3);
 	assert_int_equal(count_keys(REQUEST_HELD | REQUEST_TALLY), 3);
 	for (uint32_t i = 0; i < 50; i++) {
-		struct request request = { .op = OP_KEYS, .length = 1, .options = REQUEST_RANDOM, .version = i * 77, .handle = i * 1234 };
+		struct request request = { .op = OP_KEYS, .length = 1, .options = REQUEST_RANDOM, .version = i * 77,
+			.handle = i * 1234 };
 		struct response response;
 
 		serve_of(0)->list_left = LIST_POSITIONS_BURST;
@@ -449,7 +451,8 @@ a_local_query_reads_replicas_without_a_lease(void **state)
 	rig.reply_count = 1;
 	rig.replies[0].len = load_le16(mail.reply);
 	memcpy(rig.replies[0].payload, mail.reply + 2, rig.replies[0].len);
-	assert_true(rig_result(rig.header.sequence, 0, &result) && result.status == OP_STATUS_OK && result.value.len == 5);
+	assert_true(rig_result(rig.header.sequence, 0, &result) && result.status == OP_STATUS_OK &&
+	    result.value.len == 5);
 	assert_true(rig_result(rig.header.sequence, 1, &result) && result.status == OP_STATUS_NOT_FOUND);
 	assert_true(rig_result(rig.header.sequence, 2, &result) && result.status == OP_STATUS_BAD_REQUEST);
 	rig_next_frame();
@@ -513,7 +516,8 @@ static uint32_t
 resync_to(uint32_t worker, const struct slot_set *slots, struct store *replica, uint32_t out_want)
 {
 	static uint8_t out[CHANGE_LEN_MAX + 5000];
-	struct repl_job job = { .kind = REPL_JOB_READ, .slots = slots, .out = out, .out_size = sizeof out, .out_want = out_want };
+	struct repl_job job = { .kind = REPL_JOB_READ, .slots = slots, .out = out, .out_size = sizeof out,
+		.out_want = out_want };
 	uint32_t parts = 0;
 
 	while (job.cursor != REPL_JOB_END) {
@@ -524,8 +528,9 @@ resync_to(uint32_t worker, const struct slot_set *slots, struct store *replica, 
 		assert_true(++parts < 10000);
 		in = reader_of(out, job.out_len);
 		while (change_next(&in, &change)) {
-			struct store_copy copy = { .key = change.key, .value = change.value, .digest = store_digest(replica, change.key),
-				.version = change.version, .slot = change.slot, .client_flags = change.client_flags };
+			struct store_copy copy = { .key = change.key, .value = change.value,
+				.digest = store_digest(replica, change.key), .version = change.version,
+				.slot = change.slot, .client_flags = change.client_flags };
 
 			assert_true(change.kind == CHANGE_SET && slot_set_has(slots, change.slot));
 			assert_null(shard_find(store_shard(replica, 0), &rig.now, copy.key, copy.digest));
@@ -649,8 +654,8 @@ slots_are_cleared_with_their_fences(void **state)
 	const char *gone = rig_key_of(0, 0), *kept = rig_key_of(0, 1);
 	struct slot_set slots = { 0 };
 	struct repl_job job = { .kind = REPL_JOB_CLEAR, .slots = &slots, .epoch = EPOCH };
-	struct store_copy copy = { .key = view_text(gone), .digest = store_digest(rig.store, view_text(gone)), .slot = slot_of_key(view_text(gone)),
-		.version = 3 };
+	struct store_copy copy = { .key = view_text(gone), .digest = store_digest(rig.store, view_text(gone)),
+		.slot = slot_of_key(view_text(gone)), .version = 3 };
 
 	(void)state;
 	set_all((const char *[]){ gone, kept }, 2);
@@ -671,7 +676,8 @@ keys_that_were_missed_are_read_out_by_name(void **state)
 	static uint8_t names[4096], out[CHANGE_LEN_MAX];
 	struct writer writer = writer_of(names, sizeof names);
 	const char *there = rig_key_of(0, 0), *missing = rig_key_of(0, 1), *last = rig_key_of(0, 2);
-	struct repl_job job = { .kind = REPL_JOB_READ_KEYS, .cursor = 99, .out = out, .out_size = sizeof out, .out_want = 64 };
+	struct repl_job job = { .kind = REPL_JOB_READ_KEYS, .cursor = 99, .out = out, .out_size = sizeof out,
+		.out_want = 64 };
 	struct change change;
 	struct reader in;
 
@@ -686,8 +692,10 @@ keys_that_were_missed_are_read_out_by_name(void **state)
 	do_job(0, &job);
 	assert_int_equal(job.cursor, 2); /* the part is full; the next begins with the third key */
 	in = reader_of(out, job.out_len);
-	assert_true(change_next(&in, &change) && change.kind == CHANGE_SET && view_equal(change.value, view_text("value")) && change.version > 5);
-	assert_true(change_next(&in, &change) && change.kind == CHANGE_DELETE && view_equal(change.key, view_text(missing)));
+	assert_true(change_next(&in, &change) && change.kind == CHANGE_SET &&
+	    view_equal(change.value, view_text("value")) && change.version > 5);
+	assert_true(change_next(&in, &change) && change.kind == CHANGE_DELETE &&
+	    view_equal(change.key, view_text(missing)));
 	assert_false(change_next(&in, &change));
 	job.changes = view_of(names, (uint32_t)(writer.at - names));
 	job.out_want = 4096;

@@ -1,6 +1,6 @@
 /*
  * Unit tests of lib/replication on one node, without workers or peers: the jobs and messages that it produces in
- *   response to messages and tables.
+ * response to messages and tables.
  */
 #include "tests/unit/repl_core_rig.h"
 
@@ -47,16 +47,20 @@ late_changes_of_an_aborted_resync_are_not_applied(void **state)
 	change = change_at(LEADER);
 	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL);
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
-	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 1, .upto = 1 }, &change);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 1, .upto = 1 },
+	    &change);
 	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 1);
 	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 9, .upto = 7 }, NULL);
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
 	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEAR, .run = 4 }, NULL); /* late as well */
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 0);
-	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 2, .upto = 2 }, &change);
-	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 7, .message = 1, .upto = 2 }, &change);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 5, .message = 2, .upto = 2 },
+	    &change);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 7, .message = 1, .upto = 2 },
+	    &change);
 	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 0);
-	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 10, .message = 1, .upto = 2 }, &change);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = 10, .message = 1, .upto = 2 },
+	    &change);
 	assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 1);
 }
 
@@ -91,7 +95,8 @@ a_takeover_restages_no_key_before_its_slot_is_cleared(void **state)
 	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
 	assert_non_null(clear);
 	for (uint64_t id = 2; id <= NODES; id++)
-		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, id == LEADER ? &change : NULL);
+		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 },
+		    id == LEADER ? &change : NULL);
 	assert_int_equal(run_jobs(REPL_JOB_RESTAGE, REPL_JOB_CLEAR, &clear), 0);
 	clear->job->cursor = REPL_JOB_END;
 	clear->done = true;
@@ -108,7 +113,8 @@ flushes_reported(uint32_t *slots)
 
 	*slots = 0;
 	for (uint32_t i = 0; i < 64 && replication_post(&repl, now, &post); i++) {
-		struct reader in = reader_of(post.head.data, post.head.len), body = reader_of(post.body.data, post.body.len);
+		struct reader in = reader_of(post.head.data, post.head.len),
+		    body = reader_of(post.body.data, post.body.len);
 		struct change change;
 
 		if (in.at[5] == REPL_IN_DOUBT && post.member == LEADER)
@@ -175,8 +181,8 @@ interrupted_takeovers_leave_each_key_in_doubt_once(void **state)
 		uint64_t leader = repl.ring->topology.members[ring_owner(&repl.ring->table, change.slot, 0)].id;
 
 		if (leader == LEADER) {
-			receive_record(leader, (struct repl_record){ .kind = REPL_CHANGES, .run = round, .message = 1, .upto = round },
-			    &change);
+			receive_record(leader, (struct repl_record){ .kind = REPL_CHANGES, .run = round, .message = 1,
+			    .upto = round }, &change);
 			assert_int_equal(run_jobs(REPL_JOB_APPLY, 0, NULL), 1);
 			run_jobs(REPL_JOB_APPLY, 0, NULL);
 		}
@@ -255,7 +261,8 @@ deliver(uint64_t gone)
 
 	for (uint32_t i = 0; i < 64 && replication_post(&repl, now, &post); i++) {
 		const uint8_t *head = post.head.data;
-		struct repl_record record = { .kind = REPL_APPLIED, .stream = head[6], .run = load_le64(head + 16), .message = load_le64(head + 24) };
+		struct repl_record record = { .kind = REPL_APPLIED, .stream = head[6], .run = load_le64(head + 16),
+			.message = load_le64(head + 24) };
 		bool changes = head[5] == REPL_CHANGES;
 
 		replication_posted(&repl, now, post.member != gone);
@@ -337,7 +344,8 @@ next_posted(uint8_t kind, uint8_t body[4096])
 static void
 a_partial_resync_keeps_items_and_reports_uncommitted_keys(void **state)
 {
-	struct repl_record heartbeat = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = heartbeat, answer;
+	struct repl_record heartbeat = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = heartbeat,
+	    answer;
 	struct repl_record clear = { .kind = REPL_CLEAR, .run = 9, .flags = REPL_KEEP };
 	struct change change, named;
 	uint8_t body[4096];
@@ -403,7 +411,8 @@ a_partial_resync_sends_the_keys_that_the_replica_reports(void **state)
 		change.slot = slot_of_key(change.key);
 	}
 	change.kind = CHANGE_DELETE;
-	receive_record(LEADER, (struct repl_record){ .kind = REPL_CLEARED, .run = peer->resync_run, .flags = REPL_KEEP }, &change);
+	receive_record(LEADER,
+	    (struct repl_record){ .kind = REPL_CLEARED, .run = peer->resync_run, .flags = REPL_KEEP }, &change);
 	run_jobs(0, REPL_JOB_READ_KEYS, &read);
 	CHECK(read);
 	in = reader_of(read->job->changes.data, read->job->changes.len);
@@ -459,7 +468,8 @@ applied(uint64_t run, uint64_t message, uint64_t upto, uint8_t flags)
 {
 	const struct change change = change_at(LEADER);
 
-	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = run, .message = message, .upto = upto, .flags = flags }, &change);
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = run, .message = message, .upto = upto,
+	    .flags = flags }, &change);
 	return run_jobs(REPL_JOB_APPLY, 0, NULL);
 }
 

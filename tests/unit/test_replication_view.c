@@ -89,7 +89,8 @@ configure(struct serve_config *config)
 static int
 start(void **state)
 {
-	struct replication_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES, .silent_ns = NS_PER_SEC };
+	struct replication_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES,
+		.silent_ns = NS_PER_SEC };
 
 	(void)state;
 	rig_streams_start_with(WORKERS, configure);
@@ -120,7 +121,8 @@ stop(void **state)
 static void
 lead(void)
 {
-	replication_on_table(&repl, rig.now, &(struct replication_table){ .ring = &ring, .named = true, .follows = true, .vacant = true });
+	replication_on_table(&repl, rig.now,
+	    &(struct replication_table){ .ring = &ring, .named = true, .follows = true, .vacant = true });
 }
 
 /* Writes keys of worker 0 in slots that this node leads, until `count` writes are submitted. */
@@ -210,7 +212,8 @@ a_resync_shows_its_progress(void **state)
 	peer = repl_peer_of(&repl, 2);
 	replication_view(&repl, rig.now, &view);
 	replica = replica_of(&view, 2);
-	assert_true(replica->missing > 0 && replica->synced == 0 && !replica->resyncing && replica->left_ns == UINT64_MAX);
+	assert_true(replica->missing > 0 && replica->synced == 0 && !replica->resyncing &&
+	    replica->left_ns == UINT64_MAX);
 	peer->resync = RESYNC_READING;
 	peer->summary.begun_ns = rig.now.mono_ns;
 	for (uint32_t w = 0; w < WORKERS; w++)
@@ -249,7 +252,8 @@ an_under_replicated_cluster_gets_advice(void **state)
 	}
 	expect_advice(0, REPLICATION_STATUS_NONE, false, NULL);
 	cluster.replication_factor = 2;
-	expect_advice(0, REPLICATION_STATUS_WAITING, true, "copies need 3 nodes that own keys, and there are 2. Add a node, or a witness");
+	expect_advice(0, REPLICATION_STATUS_WAITING, true,
+	    "copies need 3 nodes that own keys, and there are 2. Add a node, or a witness");
 	cluster.count = 1;
 	expect_advice(0, REPLICATION_STATUS_WAITING, true, "there is 1. Add nodes: two, or one and a witness");
 	cluster.members[1].witness = true;

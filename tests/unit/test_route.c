@@ -119,7 +119,8 @@ every_operation_has_its_executor(void **state)
 			struct request request = request_for(executors[i].op);
 
 			set_up_node(place, 4);
-			assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &request)), executors[i].expected[place]);
+			assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &request)),
+			    executors[i].expected[place]);
 		}
 	}
 	for (uint32_t i = 0; i < sizeof operations / sizeof *operations; i++)
@@ -133,7 +134,8 @@ writes_go_to_the_worker_of_their_slot(void **state)
 	static const struct {
 		uint32_t workers;
 		const char *foo, *bar;
-	} table[] = { { 1, "worker 0", "worker 0" }, { 2, "worker 0", "worker 1" }, { 3, "worker 2", "worker 0" }, { 16, "worker 6", "worker 5" } };
+	} table[] = { { 1, "worker 0", "worker 0" }, { 2, "worker 0", "worker 1" }, { 3, "worker 2", "worker 0" },
+		{ 16, "worker 6", "worker 5" } };
 
 	(void)state;
 	for (uint32_t i = 0; i < sizeof table / sizeof *table; i++) {
@@ -185,7 +187,8 @@ the_route_depends_on_the_asker(void **state)
 			struct request request = request_for(table[i].op);
 
 			set_up_node(place, 4);
-			assert_string_equal(route_text(route_of(&serve, table[i].asker, &request)), table[i].expected[place]);
+			assert_string_equal(route_text(route_of(&serve, table[i].asker, &request)),
+			    table[i].expected[place]);
 		}
 }
 
@@ -227,8 +230,8 @@ a_wrong_slot_in_a_request_misroutes_no_key(void **state)
 	(void)state;
 	set_up_node(OURS, 4);
 	for (uint32_t i = 0; i < sizeof table / sizeof *table; i++) {
-		struct request request = { .op = (uint8_t)table[i].op, .key = view_text(table[i].key), .slot = table[i].named,
-			.flags = REQUEST_TRUST_SLOT };
+		struct request request = { .op = (uint8_t)table[i].op, .key = view_text(table[i].key),
+			.slot = table[i].named, .flags = REQUEST_TRUST_SLOT };
 
 		assert_string_equal(route_text(route_of(&serve, ASKER_CLIENT, &request)), table[i].expected);
 		assert_int_equal(request.slot, table[i].slot);
@@ -239,9 +242,9 @@ static void
 the_asker_is_derived_from_the_frame(void **state)
 {
 	struct answers answers = { .ops = 1 };
-	struct mail another_workers = { .service = SERVICE_NATIVE }, another_nodes = { .forwarded = true, .target = ME + 1 },
-	    answered = { .answers = &answers }, for_us = { .target = ME }, for_another = { .target = ME + 1 },
-	    for_itself = { .local = true };
+	struct mail another_workers = { .service = SERVICE_NATIVE },
+	    another_nodes = { .forwarded = true, .target = ME + 1 }, answered = { .answers = &answers },
+	    for_us = { .target = ME }, for_another = { .target = ME + 1 }, for_itself = { .local = true };
 	const struct {
 		struct mail *mail;
 		uint8_t service;

@@ -1,6 +1,6 @@
 /*
  * Staged writes: what the owner sees, what other workers see, and what is submitted to the control core. Also the
- *   changes that a replica applies.
+ * changes that a replica applies.
  */
 #include <stdlib.h>
 
@@ -241,7 +241,8 @@ each_write_is_submitted_to_the_core(void **state)
 	assert_int_equal(change.slot, slot_of_key(view_text("k")));
 	shard_remove(shard, owner_get(store, now, "k"), digest);
 	change = change_of(store, 2);
-	assert_true(change.kind == CHANGE_DELETE && item_has_key(change.item, view_text("k")) && change.version >= version);
+	assert_true(change.kind == CHANGE_DELETE && item_has_key(change.item, view_text("k")) &&
+	    change.version >= version);
 	assert_true(shard_remove_absent(shard, view_text("k"), digest));
 	change = change_of(store, 3);
 	assert_true(change.kind == CHANGE_DELETE && item_has_key(change.item, view_text("k")));
@@ -267,8 +268,8 @@ each_write_is_submitted_to_the_core(void **state)
 static struct store_copy
 copy_for(struct store *store, const char *key, const char *value, uint64_t version)
 {
-	return (struct store_copy){ .key = view_text(key), .slot = slot_of_key(view_text(key)), .value = view_text(value), .digest = store_digest(store, view_text(key)),
-		.version = version };
+	return (struct store_copy){ .key = view_text(key), .slot = slot_of_key(view_text(key)),
+		.value = view_text(value), .digest = store_digest(store, view_text(key)), .version = version };
 }
 
 static void
@@ -315,7 +316,8 @@ static void
 a_replicated_value_without_memory_removes_the_old_one(void **state)
 {
 	static char value[100000];
-	struct store *store = new_staging_store((struct store_config){ .shard_count = 1, .memory_bytes = 4 << 20, .items_max = 1000 });
+	struct store *store = new_staging_store((struct store_config){ .shard_count = 1, .memory_bytes = 4 << 20,
+	    .items_max = 1000 });
 	struct shard *shard = store_shard(store, 0);
 	struct now now = at_ms(0);
 	struct store_copy copy = copy_for(store, "k", "old", 1);
@@ -384,7 +386,8 @@ a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 	assert_int_equal(set(store, now, "other", view_text("kept"), 0), STORE_OK);
 	copy.version = owner_get(store, now, "k")->version;
 	kept.version = owner_get(store, now, "other")->version;
-	assert_true(shard_apply(store_shard(replica, 0), &now, &copy) && shard_apply(store_shard(replica, 0), &now, &kept));
+	assert_true(shard_apply(store_shard(replica, 0), &now, &copy) &&
+	    shard_apply(store_shard(replica, 0), &now, &kept));
 	slot_set_add(&slots, slot_of_key(copy.key));
 	assert_true(store_flush_slots(store, 0, &slots, 0));
 	change = change_of(store, 3);
@@ -572,8 +575,11 @@ write_again(struct world *world, uint32_t key)
 static void
 apply(struct world *world, uint32_t key, uint64_t number)
 {
-	struct store_copy copy = { .key = view_text(name_of(key)), .slot = slot_of_key(view_text(name_of(key))), .digest = digest_of(world, key), .version = prng_below(&world->prng, 2) ? 1 :
-		((world->now.wall_ms + 1 - VERSION_EPOCH_MS) * 1000) << 13 | 7, .value = view_of((const uint8_t *)&number, sizeof number) };
+	struct store_copy copy = { .key = view_text(name_of(key)), .slot = slot_of_key(view_text(name_of(key))),
+		.digest = digest_of(world, key),
+		.version = prng_below(&world->prng, 2) ? 1 :
+		    ((world->now.wall_ms + 1 - VERSION_EPOCH_MS) * 1000) << 13 | 7,
+		.value = view_of((const uint8_t *)&number, sizeof number) };
 	struct value value = { .exists = true, .number = number };
 
 	if (prng_below(&world->prng, 4) == 0) {
@@ -761,7 +767,8 @@ step(struct world *world)
 		check_key(world, key);
 		apply(world, key, prng_next(&world->prng));
 	} else if (dice < 900) {
-		commit(world, world->committed + prng_below(&world->prng, (uint32_t)(world->written - world->committed) + 1));
+		commit(world,
+		    world->committed + prng_below(&world->prng, (uint32_t)(world->written - world->committed) + 1));
 	} else if (dice < 994) {
 		pass_time(world);
 	} else if (dice < 996) {
@@ -785,8 +792,8 @@ check_against_model(uint64_t seed, uint32_t staged_max)
 	world->prng.state = seed;
 	world->staged_max = staged_max;
 	world->now = at_ms(0);
-	world->store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 2 << 20, .items_max = seed <= 2 ? 200 : 60,
-		.staged_max = staged_max });
+	world->store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 2 << 20,
+	    .items_max = seed <= 2 ? 200 : 60, .staged_max = staged_max });
 	world->shard = store_shard(world->store, 0);
 	shard_stage(world->shard, true);
 	for (uint32_t i = 0; i < STEPS; i++)

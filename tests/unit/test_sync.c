@@ -38,7 +38,8 @@ begin(uint16_t nodes, uint8_t replication)
 	sync_ = sync_create();
 	assert_non_null(sync_);
 	for (uint16_t i = 0; i < nodes; i++) {
-		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64, .replication = replication,
+		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64,
+			.replication = replication,
 			.abilities = PEER_KEEPS_COPIES | PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE,
 			.address = { .port = (uint16_t)(i + 1) }, .rack = i / 2u };
 
@@ -171,7 +172,8 @@ a_silent_node_leaves_the_in_sync_sets_until_leaders_resync_it(void **state)
 static void
 a_leaders_claim_applies_only_to_its_own_slots(void **state)
 {
-	const uint16_t leader = sync_->before.owners[0][0], replica = sync_->before.owners[1][0], claim = claim_of(replica, CLAIM_SILENT);
+	const uint16_t leader = sync_->before.owners[0][0], replica = sync_->before.owners[1][0],
+	    claim = claim_of(replica, CLAIM_SILENT);
 	uint32_t before = slots_in_sync(replica);
 
 	(void)state;
@@ -534,8 +536,8 @@ is_taken(const struct authority_table *table)
 {
 	static struct authority other;
 	struct authority_config config = authority.config;
-	struct peer_part part = { .epoch = table->ring.epoch, .digest = table->digest, .count = table->ring.count, .here = table->ring.count,
-		.replication = table->ring.replication, .copies = PEER_COPIES_FULL };
+	struct peer_part part = { .epoch = table->ring.epoch, .digest = table->digest, .count = table->ring.count,
+		.here = table->ring.count, .replication = table->ring.replication, .copies = PEER_COPIES_FULL };
 	uint8_t bytes[MEMBERS_MAX * PEER_VOTER_LEN];
 	struct writer out = writer_of(bytes, sizeof bytes);
 	struct reader in = reader_of(bytes, sizeof bytes);
@@ -548,8 +550,8 @@ is_taken(const struct authority_table *table)
 	for (uint16_t i = 0; i < table->ring.count; i++) {
 		const struct ring_member *member = &table->ring.members[i];
 
-		peer_voter_compose(&out, &(struct peer_voter){ member->id, table->boots[i], member->rack, member->index, member->weight,
-		    member->state, authority_votes(table, i) });
+		peer_voter_compose(&out, &(struct peer_voter){ member->id, table->boots[i], member->rack, member->index,
+		    member->weight, member->state, authority_votes(table, i) });
 	}
 	authority_part(&other, &members, now_ns, &part, &in, true, &result);
 	taken = result.committed;
@@ -578,12 +580,14 @@ static void
 claims_replace_each_other(void **state)
 {
 	static struct claims claims;
-	const uint16_t first[] = { claim_of(1, CLAIM_RESYNCED), claim_of(7, CLAIM_SILENT) }, second[] = { claim_of(7, CLAIM_RESYNCED) };
+	const uint16_t first[] = { claim_of(1, CLAIM_RESYNCED), claim_of(7, CLAIM_SILENT) },
+	    second[] = { claim_of(7, CLAIM_RESYNCED) };
 	const uint32_t *list;
 
 	(void)state;
 	claims.count = 0;
-	assert_true(claims_set(&claims, 5, first, 2) && claims_set(&claims, 3, second, 1) && claims_set(&claims, 9, second, 1));
+	assert_true(claims_set(&claims, 5, first, 2) && claims_set(&claims, 3, second, 1) &&
+	    claims_set(&claims, 9, second, 1));
 	assert_false(claims_set(&claims, 5, first, 2));
 	assert_int_equal(claims_find(&claims, 5, 1), CLAIM_RESYNCED);
 	assert_int_equal(claims_find(&claims, 5, 7), CLAIM_SILENT);

@@ -45,7 +45,8 @@ a_text_is_the_same_however_it_was_saved(void **state)
 		{ BYTES("\xef\xbb\xbf" "a\r\nb\r\n"), BYTES("a\nb\n") }, { BYTES("a\rb\r"), BYTES("a\nb\n") },
 		{ BYTES("\r\r\n\n"), BYTES("\n\n\n") }, { BYTES("\xff\xfe" "a\0\r\0\n\0b\0"), BYTES("a\nb") },
 		{ BYTES("\xfe\xff\0a\0\r\0\n\0b"), BYTES("a\nb") }, { BYTES("a\0b\0"), BYTES("ab") },
-		{ BYTES("\0a\0b"), BYTES("ab") }, { BYTES("\xff\xfe\xfc\0\xac\x20\x3d\xd8\0\xde"), BYTES("\u00fc\u20ac\U0001f600") },
+		{ BYTES("\0a\0b"), BYTES("ab") },
+		{ BYTES("\xff\xfe\xfc\0\xac\x20\x3d\xd8\0\xde"), BYTES("\u00fc\u20ac\U0001f600") },
 		{ BYTES("gr\xfc\xdf"), BYTES("gr\xfc\xdf") }, { BYTES("\xff\xfe"), BYTES("") },
 	};
 
@@ -71,8 +72,10 @@ static void
 a_truncated_character_is_reported(void **state)
 {
 	static const struct saved all[] = {
-		{ BYTES("\xff\xfe" "a\0b"), BYTES("a\xef\xbf\xbd") }, { BYTES("\xff\xfe\x3d\xd8"), BYTES("\xef\xbf\xbd") },
-		{ BYTES("\xff\xfe\x3d\xd8" "a\0"), BYTES("\xef\xbf\xbd" "a") }, { BYTES("\xff\xfe\0\xde"), BYTES("\xef\xbf\xbd") },
+		{ BYTES("\xff\xfe" "a\0b"), BYTES("a\xef\xbf\xbd") },
+		{ BYTES("\xff\xfe\x3d\xd8"), BYTES("\xef\xbf\xbd") },
+		{ BYTES("\xff\xfe\x3d\xd8" "a\0"), BYTES("\xef\xbf\xbd" "a") },
+		{ BYTES("\xff\xfe\0\xde"), BYTES("\xef\xbf\xbd") },
 	};
 	char text[64];
 	size_t len;

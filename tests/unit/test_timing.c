@@ -45,8 +45,10 @@ single_writes_among_pipelines_of_reads_get_their_share(void **state)
 		pass(ms * NS_PER_MS, OP_GET, 19, 1000);
 	}
 	/* Beside its share, the first request of each of the 400 seconds is timed, and here that is always a SET. */
-	assert_in_range(durations_count(&counters.commands[OP_SET]) - 400, 400000 / TIMING_GAP * 8 / 10, 400000 / TIMING_GAP * 12 / 10);
-	assert_in_range(durations_count(&counters.commands[OP_GET]), 19 * 400000 / TIMING_GAP * 9 / 10, 19 * 400000 / TIMING_GAP * 11 / 10);
+	assert_in_range(durations_count(&counters.commands[OP_SET]) - 400, 400000 / TIMING_GAP * 8 / 10,
+	    400000 / TIMING_GAP * 12 / 10);
+	assert_in_range(durations_count(&counters.commands[OP_GET]), 19 * 400000 / TIMING_GAP * 9 / 10,
+	    19 * 400000 / TIMING_GAP * 11 / 10);
 }
 
 static void

@@ -1,6 +1,6 @@
 /*
  * Client-side caching over RESP: which invalidations clients get, and when. Redis 7.0 is the model;
- *   differential/test_resp_tracking.py compares with it.
+ * differential/test_resp_tracking.py compares with it.
  */
 #include "tests/unit/cacher.h"
 
@@ -300,7 +300,8 @@ lost_redirected_invalidations_close_only_their_receiver(void **state)
 static void
 invalidations_are_sent_only_between_replies(void **state)
 {
-	struct rig_stream *a = connect_resp(0, 0, "HELLO 3\r\nCLIENT TRACKING ON BCAST\r\n"), *b = connect_resp(0, 1, "");
+	struct rig_stream *a = connect_resp(0, 0, "HELLO 3\r\nCLIENT TRACKING ON BCAST\r\n"),
+	    *b = connect_resp(0, 1, "");
 	const char *text;
 
 	(void)state;
@@ -330,8 +331,8 @@ a_connection_that_ends_is_forgotten(void **state)
 
 	(void)state;
 	for (uint32_t i = 0; i < 20; i++) {
-		struct rig_stream *a = connect_resp(i % rig.worker_count, 0, i % 2 ? "HELLO 3\r\nCLIENT TRACKING ON BCAST PREFIX k\r\n" :
-		    "HELLO 3\r\nCLIENT TRACKING ON\r\nGET k\r\n");
+		struct rig_stream *a = connect_resp(i % rig.worker_count, 0, i % 2 ?
+		    "HELLO 3\r\nCLIENT TRACKING ON BCAST PREFIX k\r\n" : "HELLO 3\r\nCLIENT TRACKING ON\r\nGET k\r\n");
 
 		if (i % 3)
 			a->full = true;
@@ -346,7 +347,8 @@ a_connection_that_ends_is_forgotten(void **state)
 static void
 invalidations_can_be_redirected_to_another_worker(void **state)
 {
-	struct rig_stream *s = connect_resp(1, 0, "SUBSCRIBE __redis__:invalidate\r\n"), *a = connect_resp(0, 1, ""), *b = connect_resp(2, 2, "");
+	struct rig_stream *s = connect_resp(1, 0, "SUBSCRIBE __redis__:invalidate\r\n"), *a = connect_resp(0, 1, ""),
+	    *b = connect_resp(2, 2, "");
 	char text[64];
 
 	(void)state;

@@ -12,7 +12,8 @@
 static struct view
 key_of(uint32_t number, char text[128])
 {
-	return view_of(text, (uint32_t)snprintf(text, 128, "%s%u", number % 3 ? "key-" : "a-key-whose-name-is-longer-than-what-an-entry-has-room-for-which-is-told-", number));
+	return view_of(text, (uint32_t)snprintf(text, 128, "%s%u",
+	    number % 3 ? "key-" : "a-key-whose-name-is-longer-than-what-an-entry-has-room-for-which-is-told-", number));
 }
 
 /* Few digests, so that keys share them. */
@@ -35,7 +36,8 @@ all_clients_of_a_key_are_found_once(void **state)
 	for (uint32_t round = 0; round < 2; round++) /* the second time they are there */
 		for (uint32_t client = 0; client < 40; client++)
 			for (uint32_t key = 0; key < 10; key++)
-				assert_false(track_table_put(&table, digest_of(key), key_of(key, text), client, client + 1, &entry));
+				assert_false(track_table_put(&table, digest_of(key), key_of(key, text), client,
+				    client + 1, &entry));
 	while (track_table_take(&table, digest_of(3), key_of(3, text), &entry)) {
 		assert_true(entry.cache_id == entry.connection + 1 && !(found >> entry.connection & 1));
 		found |= 1ull << entry.connection;
@@ -62,7 +64,8 @@ a_full_table_returns_the_entries_that_it_evicts(void **state)
 		uint32_t key = prng_below(&prng, 2 * TRACK_ENTRIES);
 
 		if (prng_below(&prng, 8) == 0) {
-			assert_int_equal(track_table_take(&table, digest_of(key), key_of(key, text), &entry), present[key]);
+			assert_int_equal(track_table_take(&table, digest_of(key), key_of(key, text), &entry),
+			    present[key]);
 			count -= present[key];
 			present[key] = false;
 			continue;
