@@ -154,7 +154,7 @@ a_small_read_overtakes_large_ones(void **state)
 	for (uint32_t n = 0; n < MESSAGES_MAX && light->out.len == 0; n++)
 		ahead += fleet_deliver_oldest();
 	assert_string_equal(rig_read(light), "$-1\r\n");
-	assert_true(ahead < 5ull * FLOW_PULL_WINDOW); /* of 32 MB */
+	assert_true(ahead < 5ull * FLOW_PULL_WINDOW); /* the large reads total 32 MB */
 	fleet_settle();
 }
 

@@ -14,7 +14,7 @@ static const struct serve_ring *_Atomic published;
 static _Atomic uint64_t commits[WORKERS], lease_ns, committed[WORKER_MAX];
 static struct replica_reads readable = { .committed = committed };
 static uint64_t epoch;
-static uint8_t eligible; /* of each slot in the tables that publish() makes, by rank */
+static uint8_t eligible; /* the eligible replicas of each slot in publish()'s tables, by rank */
 
 static void
 configure(struct serve_config *config)

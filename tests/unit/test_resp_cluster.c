@@ -1,4 +1,4 @@
-/* What Redis clients learn about the cluster, in each mode and in each condition of the node. */
+/* The cluster as Redis clients see it, in each mode and in each condition of the node. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

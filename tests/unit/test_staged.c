@@ -396,7 +396,7 @@ a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 	assert_true(!owner_get(store, now, "k") && holds(owner_get(store, now, "other"), "kept"));
 	store_fence_below(replica, &slots, change.version);
 	assert_true(!get(replica, now, "k") && holds(get(replica, now, "other"), "kept"));
-	/* What is stored after it has a higher version, on both. */
+	/* A write after the flush gets a higher version than the flush. */
 	assert_int_equal(set(store, now, "k", view_text("new"), 0), STORE_OK);
 	assert_true(owner_get(store, now, "k")->version > change.version);
 	/* Another worker of the leader sends an item from before the flush late. */

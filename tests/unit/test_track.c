@@ -132,7 +132,7 @@ the_invalidation_comes_right_behind_the_reply_to_a_write(void **state)
 
 	(void)state;
 	for (uint32_t i = 0; i < sizeof writes / sizeof *writes; i++) {
-		for (int key = 'a'; key <= 'h'; key++) { /* of all workers */
+		for (int key = 'a'; key <= 'h'; key++) { /* keys of all workers */
 			size_t len = strlen(writes[i].replies);
 			const char *got;
 

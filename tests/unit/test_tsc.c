@@ -14,8 +14,8 @@ static uint64_t kernel_ns;
 
 struct thread {
 	struct tsc_clock clock;
-	int64_t error_ppm; /* of the TSC's real rate against HZ */
-	uint64_t offset;   /* of its CPU's TSC */
+	int64_t error_ppm; /* deviation of the TSC's real rate from HZ */
+	uint64_t offset;   /* TSC offset of the thread's CPU */
 	uint64_t last_ns, refreshes;
 };
 
