@@ -12,16 +12,16 @@
 
 struct lookup {
 	pthread_mutex_t lock;
-	int holders; /* the handle, and the thread that asks */
+	int holders; /* reference count: the handle and the resolver thread */
 	bool done;
 	struct node_address address;
 	char host[HOST_SIZE];
-	char why[HOST_SIZE]; /* "" found */
+	char why[HOST_SIZE]; /* the reason for a failure; "" on success */
 };
 
 /*
- * A name with addresses of both families is taken by IPv4: topologies name members by those, and a host
- * given at open is one of them only when it stands at the same address.
+ * Prefers IPv4 if a name has addresses of both families. Topologies list members by their IPv4 addresses, and a host
+ * passed to slipring_open() is recognized as a member only if the addresses are equal.
  */
 static void
 take_first(const struct addrinfo *found, struct node_address *address)
@@ -43,7 +43,7 @@ take_first(const struct addrinfo *found, struct node_address *address)
 	}
 }
 
-/* Writes only what is the asking thread's until `done`. Returns 0 when there is an address. */
+/* Returns 0 on success. It writes only fields that belong to the resolver thread until `done` is set. */
 static int
 resolve(struct lookup *lookup, int flags)
 {
@@ -52,7 +52,8 @@ resolve(struct lookup *lookup, int flags)
 	int error = getaddrinfo(lookup->host, NULL, &hints, &found);
 
 	if (error) {
-		snprintf(lookup->why, sizeof lookup->why, "%s", error == EAI_SYSTEM ? strerror(errno) : gai_strerror(error));
+		snprintf(lookup->why, sizeof lookup->why, "%s",
+		    error == EAI_SYSTEM ? strerror(errno) : gai_strerror(error));
 		return error;
 	}
 	take_first(found, &lookup->address);
@@ -86,7 +87,7 @@ lookup_thread(void *context)
 	return NULL;
 }
 
-/* The application's signals are not for this thread. */
+/* Blocks all signals in the new thread, so that it never runs the application's handlers. */
 static int
 start_thread(struct lookup *lookup)
 {
@@ -136,7 +137,7 @@ lookup_start(const char *host)
 	if (error) {
 		lookup->holders = 1;
 		lookup->done = true;
-		snprintf(lookup->why, sizeof lookup->why, "no thread to ask for it: %s", strerror(error));
+		snprintf(lookup->why, sizeof lookup->why, "cannot start a resolver thread: %s", strerror(error));
 	}
 	return lookup;
 }

@@ -1,11 +1,11 @@
 /*
- * lookup.h - the address of a name, without waiting for it longer than one likes.
+ * lookup.h - resolves host names without blocking the caller.
  *
- * Purpose: getaddrinfo(3) may take half a minute while a name server is silent, and cannot be
- *   stopped. So while operations run, a thread of its own asks, and the handle looks from time to time
- *   whether the answer is there. Addresses need no thread: their answer is there at once.
- * Threads: the handle's; the one that asks knows nothing but its lookup.
- * Memory: both hold the lookup, and the later one to let go frees it.
+ * Purpose: getaddrinfo(3) can take half a minute when a name server does not answer, and cannot be cancelled. So while
+ *   operations run, a separate thread resolves the name, and the handle polls for the result. A numeric address needs
+ *   no thread, and its result is ready at once.
+ * Threads: the handle's. The resolver thread touches only its struct lookup.
+ * Memory: both threads hold a reference to the lookup, and the last one to release it frees it.
  */
 #ifndef CLIENT_LOOKUP_H
 #define CLIENT_LOOKUP_H
@@ -20,16 +20,17 @@ enum { HOST_SIZE = 256 };
 struct lookup;
 
 /*
- * Asks in the caller's thread, for as long as it takes. NULL: *address is the host's first IPv4 address,
- * else its first; otherwise why there is none, copied to `why`. *named: it is a name and no address.
+ * Resolves a host in the caller's thread, without a timeout. On success it returns NULL, and *address is the first IPv4
+ * address, or else the first address. On failure it returns `why`, filled with the reason. *named is set if the host is
+ * a name rather than a numeric address.
  */
 const char *lookup_now(const char *host, struct node_address *address, bool *named, char why[HOST_SIZE]);
 
-/* Asks in another thread. NULL: no memory. */
+/* Starts to resolve a host in another thread. Returns NULL if there is no memory. */
 struct lookup *lookup_start(const char *host);
-/* Whether the answer is there. */
+/* Whether the result is ready. */
 bool lookup_is_done(struct lookup *lookup);
-/* Ends a lookup, answered or not, and tells the answer as lookup_now does. */
+/* Ends a lookup, finished or not, and returns its result as lookup_now() does. */
 const char *lookup_finish(struct lookup *lookup, struct node_address *address, char why[HOST_SIZE]);
 
 #endif

@@ -32,13 +32,14 @@ check_options(struct slipring *handle)
 	if (o->port == 0)
 		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "port 0");
 	if (o->try_timeout_us < TRY_TIMEOUT_US_MIN || o->try_timeout_us > TIMEOUT_US_MAX)
-		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "try_timeout_us %u is not %d to %d", o->try_timeout_us,
-		    TRY_TIMEOUT_US_MIN, TIMEOUT_US_MAX);
+		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "try_timeout_us %u is not %d to %d",
+		    o->try_timeout_us, TRY_TIMEOUT_US_MIN, TIMEOUT_US_MAX);
 	if (o->deadline_us < o->try_timeout_us)
 		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "deadline_us %u is less than try_timeout_us %u",
 		    o->deadline_us, o->try_timeout_us);
 	if (o->window < 1 || o->window > SLIPRING_WINDOW_MAX)
-		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "window %u is not 1 to %d", o->window, SLIPRING_WINDOW_MAX);
+		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "window %u is not 1 to %d", o->window,
+		    SLIPRING_WINDOW_MAX);
 	if (o->hedge_percent > HEDGE_PERCENT_MAX)
 		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "hedge_percent %u is not 0 to %d", o->hedge_percent,
 		    HEDGE_PERCENT_MAX);
@@ -74,7 +75,7 @@ slipring_open(const char *hosts, const struct slipring_options *options)
 		return NULL;
 	handle->forks = handle_forks;
 	if (!seal_start()) {
-		handle->ready = handle_fail(handle, SLIPRING_UNREACHABLE, "the system yields no random bytes");
+		handle->ready = handle_fail(handle, SLIPRING_UNREACHABLE, "the system provides no random bytes");
 		return handle;
 	}
 	take_options(handle, options);

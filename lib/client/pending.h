@@ -1,5 +1,5 @@
 /*
- * pending.h - one operation in flight: what the files of a lane share.
+ * pending.h - helpers for operations in flight, shared by the files that implement a lane.
  *
  * Threads: the handle's. Memory: the lane's.
  */
@@ -15,7 +15,7 @@ pending_at(const struct lane *lane, uint64_t sequence)
 	return &lane->pending[sequence & lane->mask];
 }
 
-/* The operation in flight with this number, or NULL when it is settled or was never there. */
+/* Returns the operation in flight with this sequence number, or NULL if it has completed or never existed. */
 static inline struct pending *
 pending_live(const struct lane *lane, uint64_t sequence)
 {
@@ -32,14 +32,14 @@ pending_wire(const struct lane *lane, const struct pending *pending)
 	return lane->wires[pending->sequence & lane->mask];
 }
 
-/* Bytes of operations that a frame of this lane holds. */
+/* Returns how many bytes of operations fit into one frame of this lane. */
 static inline uint32_t
 lane_wire_room(const struct lane *lane)
 {
 	return WIRE_MAX - handle_tag_len(lane->handle);
 }
 
-/* The slot of the key, as it travels: SLOT_COUNT and more for operations without one. */
+/* Returns the key's slot as encoded in the request, or at least SLOT_COUNT for an operation without a key. */
 static inline uint32_t
 pending_slot(const struct lane *lane, const struct pending *pending)
 {
@@ -52,24 +52,24 @@ pending_perhaps_executed(const struct pending *pending)
 	return pending->tries > 0 && !(pending->clean && pending->refused);
 }
 
-/* Whether it may also be asked of another node: it changes nothing. */
+/* Whether the operation only reads, so that it may also be sent to another node. */
 static inline bool
 pending_reads(const struct pending *pending)
 {
 	return op_is_read((enum op)pending->op);
 }
 
-/* How the files of a lane reach each other. */
+/* Calls between the files that implement a lane. */
 void lane_probe(struct path *path, uint64_t now_ns);
 bool lane_detour_open(struct lane *lane);
 void lane_send_hedge(struct lane *lane, struct pending *pending);
 
 /* Whether another lane may send an operation instead of this one. */
 bool lane_may_move(const struct pending *pending);
-/* Moves it: under a new number, as if it had never been sent, but with its old deadline. */
+/* Moves an operation to another lane. It gets a new sequence number, as if never sent, but keeps its deadline. */
 void lane_move(struct lane *from, struct pending *pending, struct lane *to);
 
-/* Ends an operation: its entry is free before its completion runs, which may queue more. */
+/* Completes an operation. Its entry is freed before the completion callback runs, which may queue more operations. */
 void lane_settle(struct lane *lane, struct pending *pending, enum slipring_status status,
     const struct native_result *result, const struct completion *from);
 

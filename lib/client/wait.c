@@ -5,7 +5,7 @@
 #include "base/now.h"
 #include "client/handle.h"
 
-/* One datagram, the common case of a synchronous call. Returns whether one came. */
+/* Receives one datagram, the common case for a synchronous call. Returns whether there was one. */
 static bool
 receive_one(struct slipring *handle, struct path *path, int flags)
 {
@@ -19,7 +19,7 @@ receive_one(struct slipring *handle, struct path *path, int flags)
 	return true;
 }
 
-/* All that has come to a lane, up to a batch. Returns how many datagrams. */
+/* Receives up to one batch of datagrams, and returns their number. */
 static int
 receive_batch(struct slipring *handle, struct path *path, int flags)
 {
@@ -56,7 +56,7 @@ receive(struct slipring *handle, struct path *path, bool wait)
 	return receive_batch(handle, path, wait ? MSG_WAITFORONE : MSG_DONTWAIT) > 0;
 }
 
-/* Sleeps until one of several sockets has something, or for less than a kernel tick. */
+/* Sleeps until a socket is readable or wait_ns have passed. It also handles waits shorter than a kernel tick. */
 static void
 sleep_on(struct slipring *handle, uint32_t n, uint64_t wait_ns)
 {
@@ -66,13 +66,13 @@ sleep_on(struct slipring *handle, uint32_t n, uint64_t wait_ns)
 		handle->polls[i] = (struct pollfd){ handle->polled[i]->fd, POLLIN, 0 };
 	if (ppoll(handle->polls, n, &wait, NULL) <= 0)
 		return;
-	/* Completions may open lanes, for which both lists may move and grow: no pointer into them is kept. */
+	/* Completion callbacks may open lanes and so reallocate both arrays. Keep no pointers into them. */
 	for (uint32_t i = 0; i < n && !handle->answered; i++)
 		if (handle->polls[i].revents)
 			receive(handle, handle->polled[i], false);
 }
 
-/* Asks every socket until one has something. */
+/* Busy-polls all sockets until one has data or the time is up. */
 static void
 spin_on(struct slipring *handle, uint32_t n, uint64_t until_ns)
 {
@@ -85,8 +85,8 @@ spin_on(struct slipring *handle, uint32_t n, uint64_t until_ns)
 }
 
 /*
- * One socket and time enough: a blocking recv(2), which needs no poll(2) before it,
- * but knows time by the kernel's tick only.
+ * With one socket and a long enough wait, a blocking recv(2) saves the poll(2). Its timeout is only as precise as the
+ * kernel's tick.
  */
 static bool
 can_block_in_recv(const struct slipring *handle, uint32_t n, uint64_t now_ns, uint64_t until_ns)
@@ -95,7 +95,7 @@ can_block_in_recv(const struct slipring *handle, uint32_t n, uint64_t now_ns, ui
 	    handle->options.try_timeout_us >= RECEIVE_TIMEOUT_US && handle->options.hedge_percent == 0;
 }
 
-/* The sockets of lanes with something in flight. Returns how many. */
+/* Lists the sockets of the lanes that have operations in flight, and returns their number. */
 static uint32_t
 list_sockets(struct slipring *handle)
 {

@@ -1,12 +1,12 @@
-/* When this node proposes another table. */
+/* Decides when this node proposes the next table. */
 #include "base/mutation.h"
 #include "base/now.h"
 #include "cluster/authority_state.h"
 #include "cluster/sync.h"
 
-#define URGENT_SETTLE_NS (10 * NS_PER_MS) /* two ends of a link, or several dead nodes, are noticed about together */
+#define URGENT_SETTLE_NS (10 * NS_PER_MS) /* lets related failures, such as both ends of a link, be noticed together */
 
-/* How many live voters come before this node in the order of proposing; -1: it proposes nothing, as a witness or without a vote. */
+/* Returns how many live voters propose before this node, or -1 if this node is a witness or has no vote. */
 static int
 rank_of(const struct authority *authority, const struct members *members)
 {
@@ -35,9 +35,11 @@ is_founder(const struct authority *authority, const struct member *member)
 }
 
 /*
- * A majority of those we know is in view, the dead among them until others have their slots; of the founders, before there is a
- * table: it would be too small to go on from. And of those we watch ourselves: who is cut off from a large cluster knows most of
- * it by hearsay, and that ends.
+ * Whether this node is on the majority side of any partition. It must see a majority of each of these groups:
+ * - The known members. Dead ones count until their slots have moved.
+ * - The founders, before the first table. Otherwise that table could be too small to decide a successor.
+ * - The members that it monitors itself. A node that is cut off from a large cluster knows most members only through
+ * gossip, which no longer arrives.
  */
 bool
 authority_sees_majority(const struct authority *authority, const struct members *members)
@@ -63,9 +65,9 @@ authority_sees_majority(const struct authority *authority, const struct members 
 }
 
 /*
- * Whom we voted for has AUTHORITY_ROUND_NS to itself, or rounds that last longer than the next proposer waits would end each other for
- * ever; and as much again when an ACCEPT shows that it reached a majority. Promises alone prolong nothing: who asks again and
- * again may reach nobody but us.
+ * Whether to leave another proposer's Paxos round undisturbed. The proposer that we voted for gets AUTHORITY_ROUND_NS.
+ * Otherwise slow rounds would preempt each other forever. It gets that time again when an ACCEPT shows that it reached
+ * a majority. Repeated PREPAREs extend nothing, because their sender may reach only this node.
  */
 static bool
 other_round_is_running(const struct authority *authority, const struct members *members, uint64_t now_ns)
@@ -76,16 +78,17 @@ other_round_is_running(const struct authority *authority, const struct members *
 	    proposer->record.state < PEER_SUSPECTED;
 }
 
-/* Whether sync_build_table() completes what is proposed. */
+/* Whether sync_build_table() has to complete the proposal. */
 static bool
 needs_sync_build(const struct authority *authority)
 {
-	return authority->proposal.copied || authority->committed.copied || (authority->config.sync && authority->config.sync->moves);
+	return authority->proposal.copied || authority->committed.copied ||
+	    (authority->config.sync && authority->config.sync->moves);
 }
 
 /*
- * What is wanted, as one number, so that a change of it is noticed. With copies the table itself is drawn up only when this node is to propose
- * it: sync->key stands for it.
+ * Returns a hash of the wanted table, to detect changes. With replication the table is built only when this node is
+ * about to propose it, so the hash of its inputs (sync->key) is used instead.
  */
 static uint64_t
 digest_wanted(struct authority *authority)
@@ -101,23 +104,26 @@ digest_wanted(struct authority *authority)
 }
 
 /*
- * Requests wait for the next table: there is little time to let things settle. But when several died at once, some of them are known to be silent a moment
- * earlier than others, and must not be taken for those who can go on.
+ * Whether requests wait for the next table, so that the settle time must be short. When several nodes die at once, some
+ * are suspected a moment before the others. While any silent node is not yet suspected, the proposal is delayed, so
+ * that it does not rely on that node.
  */
 static bool
 is_urgent(const struct authority *authority, uint64_t now_ns)
 {
 	const struct sync *sync = authority->config.sync;
 
-	return (authority->proposal.copied || authority->committed.copied) && sync->urgent && !MUTATED(&authority->config, SILENCE_SETTLES) &&
+	return (authority->proposal.copied || authority->committed.copied) && sync->urgent &&
+	    !MUTATED(&authority->config, SILENCE_SETTLES) &&
 	    (!sync->unclear || now_ns >= authority->differs_ns + 2 * authority->config.silence_ns);
 }
 
-/* Whether it has been this node's turn for long enough, if nothing is wanted but what is wanted now. */
+/* Whether the wanted table has been stable for long enough, and it is this node's turn to propose it. */
 static bool
 is_our_turn(const struct authority *authority, const struct members *members, uint64_t now_ns, bool urgent)
 {
-	uint64_t settle_ns = urgent ? URGENT_SETTLE_NS : authority->config.settle_ns, turn_ns = (urgent ? 100 : 400) * NS_PER_MS;
+	uint64_t settle_ns = urgent ? URGENT_SETTLE_NS : authority->config.settle_ns;
+	uint64_t turn_ns = (urgent ? 100 : 400) * NS_PER_MS;
 	int rank;
 
 	if (now_ns < authority->changed_ns + settle_ns && now_ns < authority->differs_ns + 4 * settle_ns)

@@ -2,8 +2,8 @@
  * Decides which version of the table the cluster uses, and when it takes the next step of a move between versions.
  *
  * The versions have unrelated owners. In one epoch many slots would get only new owners, and depend on a single keeper
- * until these are filled. So a move goes through the stages of ring/table.h, each of which replaces at most one owner
- * of a slot, and waits for complete copies in between. doc/CLUSTER.md, "Table versions", has the rules.
+ * until their resync ends. So a move goes through the stages of ring/table.h, each of which replaces at most one owner
+ * of a slot, and waits for the resync in between. doc/CLUSTER.md, "Table versions", has the rules.
  */
 #include "base/mutation.h"
 #include "cluster/authority_state.h"
@@ -12,7 +12,7 @@
 /* Runs are too coarse for large clusters (doc/RING.md). The gap keeps a cluster from moving back and forth. */
 enum { RUNS_BEGIN_OWNERS_MAX = 24, RUNS_KEEP_OWNERS_MAX = 32 };
 
-/* What membership says about the members of a topology that have not left. */
+/* A summary of the members of a topology that have not left. */
 struct stage_facts {
 	uint32_t owners;
 	bool unable;    /* a running member can read only version 1 */

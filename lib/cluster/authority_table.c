@@ -1,4 +1,4 @@
-/* Tables: their digests, and how one is put together that comes in parts. */
+/* Computes the digests of tables, copies them, and reassembles a table that arrives in parts. */
 #include <string.h>
 
 #include "base/check.h"
@@ -18,7 +18,7 @@ authority_table_seal(struct authority_table *table)
 		digest = (digest ^ table->boots[i]) * 0xbf58476d1ce4e5b9ull;
 		digest ^= digest >> 31;
 	}
-	if (table->copied) { /* without copies it is the digest that nodes of older releases know */
+	if (table->copied) { /* without replication the digest stays compatible with older releases */
 		digest ^= ring_in_sync_digest(table->marks);
 		for (unsigned i = 0; i < RING_MEMBERS_MAX / 64; i++) {
 			digest = (digest ^ table->voters[i]) * 0xbf58476d1ce4e5b9ull;
@@ -64,7 +64,7 @@ authority_find(const struct authority *authority, uint64_t epoch, uint64_t diges
 	return NULL;
 }
 
-/* --- a table on its way here -------------------------------------------------------------- */
+/* --- receiving a table --------------------------------------------------------------------- */
 
 static bool
 is_fully_received(const struct authority *authority)
@@ -86,7 +86,7 @@ authority_content(const struct authority *authority, uint64_t epoch, uint64_t di
 	return authority_find(authority, epoch, digest, &committed);
 }
 
-/* Parts of an older table than ours are of no use. */
+/* Parts of a table that is older than the current one are ignored. */
 static bool
 is_older_epoch(const struct authority *authority, uint64_t epoch)
 {
@@ -94,15 +94,16 @@ is_older_epoch(const struct authority *authority, uint64_t epoch)
 	    epoch != authority->committed.ring.epoch;
 }
 
-/* With copies a table takes many packets. A proposal that crosses one that is decided must not push it out. */
+/* A replicated table takes many packets. A proposal must not displace a committed table that is still arriving. */
 static bool
 would_displace_committed(const struct authority *authority, bool committed)
 {
 	return authority->config.sync && authority->coming_decided && !committed && !is_fully_received(authority) &&
-	    authority->coming.ring.epoch > authority->committed.ring.epoch && authority->now_ns < authority->coming_ns + AUTHORITY_ASK_NS;
+	    authority->coming.ring.epoch > authority->committed.ring.epoch &&
+	    authority->now_ns < authority->coming_ns + AUTHORITY_ASK_NS;
 }
 
-/* Makes room for another table, unless parts of this very one are here. False: there is none now. */
+/* Prepares to receive a table, unless it is already being received. Returns false if the buffer is busy. */
 static bool
 begin_receiving(struct authority *authority, uint64_t epoch, uint64_t digest, bool committed)
 {
@@ -123,7 +124,7 @@ begin_receiving(struct authority *authority, uint64_t epoch, uint64_t digest, bo
 	return true;
 }
 
-/* Marks fit their owners, and leases count on few voters (lease.h). */
+/* The in-sync sets must match the owners, and leases require a bounded number of voters (lease.h). */
 static bool
 is_replication_valid(const struct authority_table *table)
 {
@@ -134,7 +135,7 @@ is_replication_valid(const struct authority_table *table)
 	return voters <= SYNC_VOTERS_MAX && ring_in_sync_check(table->marks, &table->ring);
 }
 
-/* All parts are here: whether they are what their digest says. */
+/* Whether all parts have arrived, match the digest and form a valid table. An invalid table is discarded. */
 static bool
 verify_received(struct authority *authority)
 {
@@ -158,8 +159,9 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 	struct authority_table *coming = &authority->coming;
 	struct peer_voter voter;
 
-	if (part->count > RING_MEMBERS_MAX || is_older_epoch(authority, part->epoch) || part->copies > PEER_COPIES_MARKED ||
-	    (part->copies && !authority->config.sync) || (part->stage && !authority->config.knows_runs))
+	if (part->count > RING_MEMBERS_MAX || is_older_epoch(authority, part->epoch) ||
+	    part->copies > PEER_COPIES_MARKED || (part->copies && !authority->config.sync) ||
+	    (part->stage && !authority->config.knows_runs))
 		return false;
 	if (!begin_receiving(authority, part->epoch, part->digest, committed))
 		return false;
@@ -175,8 +177,8 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 	for (uint16_t i = part->first; i < part->first + part->here && peer_voter_parse(voters, &voter); i++) {
 		if (authority->here[i / 64] >> i % 64 & 1)
 			continue;
-		coming->ring.members[i] = (struct ring_member){ .id = voter.id, .rack = voter.rack, .index = voter.index,
-			.weight = voter.weight, .state = voter.state };
+		coming->ring.members[i] = (struct ring_member){ .id = voter.id, .rack = voter.rack,
+			.index = voter.index, .weight = voter.weight, .state = voter.state };
 		coming->boots[i] = voter.boot;
 		coming->voters[i / 64] |= (uint64_t)voter.votes << i % 64;
 		authority->here[i / 64] |= 1ull << i % 64;

@@ -1,4 +1,4 @@
-/* Who votes on the next table, and under which number it is decided. */
+/* Determines the voters on the next table, and the epoch that it gets. authority.h explains recovery epochs. */
 #include "base/mutation.h"
 #include "cluster/authority_state.h"
 
@@ -22,7 +22,7 @@ authority_majority(const struct authority *authority)
 	return MUTATED(&authority->config, HALF_IS_MAJORITY) ? (count + 1) / 2 : count / 2 + 1;
 }
 
-/* Remembers what it voted, as far as we know: in the same life, and not Dead for long. */
+/* Whether a voter is assumed to remember its votes: it has not restarted, and has not been Dead for long. */
 static bool
 remembers_votes(const struct authority *authority, const struct members *members, uint16_t position, uint64_t now_ns)
 {
@@ -49,9 +49,11 @@ authority_recovers(const struct authority *authority, const struct members *memb
 }
 
 /*
- * What numbers of recoveries on this table are, modulo AUTHORITY_RECOVERY_SKIP. Different for tables that a straggler
- * may still hold: those who vote on one number are of one electorate. 0 is for those alone who found anew, without any
- * table: they may hear of a straggler's in the midst of it.
+ * Returns the remainder, modulo AUTHORITY_RECOVERY_SKIP, of all recovery epochs that start from the current table.
+ *
+ * It differs between the tables that a lagging node may still hold, so all nodes that vote on one epoch agree on the
+ * set of voters. The remainder 0 is reserved for founders, which have no table and may learn of a lagging node's table
+ * in the middle of their round.
  */
 static uint64_t
 recovery_class(const struct authority *authority)
@@ -61,18 +63,20 @@ recovery_class(const struct authority *authority)
 	return base == 0 ? 0 : 1 + base % (AUTHORITY_RECOVERY_SKIP - 1);
 }
 
-/* The number that a recovery decides: well above all we know, and not below what we voted on. */
+/* Returns the epoch for a recovery: well above all known epochs, and not below one that this node has voted on. */
 static uint64_t
 recovery_epoch(const struct authority *authority)
 {
-	uint64_t base = authority->committed.ring.epoch, known = base > authority->floor ? base : authority->floor, least;
+	uint64_t base = authority->committed.ring.epoch;
+	uint64_t known = base > authority->floor ? base : authority->floor, least;
 
 	if (known == 0 && authority->instance <= 1)
-		return 1; /* the first of all */
+		return 1; /* the cluster's first table */
 	least = known + AUTHORITY_RECOVERY_SKIP;
 	if (least < authority->instance)
 		least = authority->instance;
-	return least + (recovery_class(authority) + AUTHORITY_RECOVERY_SKIP - least % AUTHORITY_RECOVERY_SKIP) % AUTHORITY_RECOVERY_SKIP;
+	return least + (recovery_class(authority) + AUTHORITY_RECOVERY_SKIP - least % AUTHORITY_RECOVERY_SKIP) %
+	    AUTHORITY_RECOVERY_SKIP;
 }
 
 uint64_t
@@ -95,11 +99,12 @@ authority_fits(const struct authority *authority, uint64_t epoch)
 }
 
 /*
- * A life that is not in the table in force may have forgotten a vote of a former one on the next number: it votes on a recovery's
- * only.
+ * A restarted process, whose boot id the current table does not list, may have forgotten its vote on the next epoch. So
+ * it votes only on recovery epochs.
  */
 uint16_t
-authority_voter(const struct authority *authority, const struct members *members, uint64_t id, uint64_t boot, uint64_t epoch)
+authority_voter(const struct authority *authority, const struct members *members, uint64_t id, uint64_t boot,
+    uint64_t epoch)
 {
 	const struct authority_table *table = &authority->committed;
 	const struct member *member = members_find(members, id);
@@ -118,19 +123,19 @@ authority_voter(const struct authority *authority, const struct members *members
 		return RING_NOBODY;
 	if (table->boots[position] == boot || MUTATED(&authority->config, RESTARTED_VOTES))
 		return position;
-	if ((epoch != table->ring.epoch + 1 || MUTATED(&authority->config, RECOVERY_VOTES_NEXT)) && authority_recovers(authority, members))
+	if ((epoch != table->ring.epoch + 1 || MUTATED(&authority->config, RECOVERY_VOTES_NEXT)) &&
+	    authority_recovers(authority, members))
 		return position;
 	return RING_NOBODY;
 }
 
-/*
- * With copies it also waits until no lease is left that a former life of this node granted (lease.h).
- */
+/* With replication a restarted node also waits until all leases that it granted before have expired (lease.h). */
 bool
 authority_is_early(const struct authority *authority, const struct members *members, uint64_t now_ns)
 {
 	const struct authority_config *config = &authority->config;
-	uint64_t delay_ns = config->sync && config->found_delay_ns < config->lease_wait_ns ? config->lease_wait_ns : config->found_delay_ns;
+	uint64_t delay_ns = config->sync && config->found_delay_ns < config->lease_wait_ns ? config->lease_wait_ns :
+	    config->found_delay_ns;
 
 	return now_ns < authority->start_ns + delay_ns && authority_recovers(authority, members);
 }

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* Place of the first entry that is not below `key`. */
+/* Returns the index of the first entry that is not below `key`. */
 static uint32_t
 lower_bound(const struct claims *claims, uint32_t key)
 {
@@ -41,7 +41,8 @@ bool
 claims_set(struct claims *claims, uint16_t leader, const uint16_t *list, uint32_t count)
 {
 	const uint32_t *now;
-	uint32_t before = claims_of(claims, leader, &now), from = (uint32_t)(now - claims->list), room = CLAIMS_MAX - (claims->count - before);
+	uint32_t before = claims_of(claims, leader, &now), from = (uint32_t)(now - claims->list);
+	uint32_t room = CLAIMS_MAX - (claims->count - before);
 
 	if (count > room)
 		count = room;
@@ -62,5 +63,6 @@ claims_find(const struct claims *claims, uint16_t leader, uint16_t replica)
 	if (claims->count == 0)
 		return CLAIM_NONE;
 	place = lower_bound(claims, key);
-	return place < claims->count && claims->list[place] >> 4 == key >> 4 ? (enum claim)(claims->list[place] & 15) : CLAIM_NONE;
+	return place < claims->count && claims->list[place] >> 4 == key >> 4 ? (enum claim)(claims->list[place] & 15) :
+	    CLAIM_NONE;
 }

@@ -52,7 +52,7 @@ claim_about_self(const struct cluster *c, uint8_t claim)
 	}
 }
 
-/* A replica that falls silent after it was reported as filled in this epoch is withdrawn. */
+/* A replica that falls silent after it was reported as resynced in this epoch is withdrawn. */
 static uint8_t
 claim_about_replica(struct sync *sync, uint16_t position, uint8_t claim)
 {

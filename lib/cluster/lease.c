@@ -1,3 +1,4 @@
+/* Requests, grants and counts leases. lease.h explains the protocol. */
 #include "cluster/lease.h"
 
 #include <string.h>
@@ -21,7 +22,7 @@ own_position(const struct cluster *c)
 	return lease_position(c, c->self->id, c->config.boot);
 }
 
-/* The place of a voter among all voters. */
+/* Returns the index of a voter among the table's voters. */
 static uint32_t
 voter_rank(const struct authority_table *table, uint16_t position)
 {
@@ -32,7 +33,7 @@ voter_rank(const struct authority_table *table, uint16_t position)
 	return rank;
 }
 
-/* Whether this node may grant leases: it votes, and did not vote for a newer table. */
+/* Whether this node may grant leases: it is a voter, and has not voted for a newer table (rule 2). */
 static bool
 may_grant(const struct cluster *c)
 {
@@ -42,7 +43,7 @@ may_grant(const struct cluster *c)
 	return self != RING_NOBODY && authority_votes(table, self) && c->authority.known <= table->ring.epoch;
 }
 
-/* Lives of all who vote on the next table, as one number. */
+/* Hashes the boot ids of the table's voters. */
 static uint64_t
 voters_digest(const struct authority_table *table)
 {
@@ -76,7 +77,7 @@ lease_deadline(const struct cluster *c)
 	return c->authority.committed.copied ? c->lease.next_ns : UINT64_MAX;
 }
 
-/* It ended before the next one was granted. */
+/* Counts a lease that expired before it was renewed. */
 static void
 count_expiry(struct cluster *c)
 {
@@ -86,7 +87,7 @@ count_expiry(struct cluster *c)
 	c->lease.expired++;
 }
 
-/* A majority has granted a lease for all that was asked up to some moment: from then on it counts. */
+/* Extends the lease from the latest send time for which a majority of the voters has granted a request (rule 1). */
 static void
 count_grants(struct cluster *c)
 {
@@ -108,7 +109,7 @@ count_grants(struct cluster *c)
 	}
 }
 
-/* --- asking --------------------------------------------------------------------------------------- */
+/* --- requests ------------------------------------------------------------------------------------- */
 
 static void
 write_claims(const struct cluster *c, uint16_t self, struct writer *out)
@@ -153,7 +154,8 @@ lease_tick(struct cluster *c)
 		return;
 	c->authority.config.sync->seen[self / 64] |= 1ull << self % 64;
 	for (uint16_t i = 0; i < table->ring.count; i++) {
-		struct member *voter = authority_votes(table, i) && i != self ? members_find(&c->members, table->ring.members[i].id) : NULL;
+		struct member *voter = authority_votes(table, i) && i != self ?
+		    members_find(&c->members, table->ring.members[i].id) : NULL;
 
 		if (i == self && may_grant(c)) {
 			c->lease.granted_ns[voter_rank(table, i)] = c->now_ns;
@@ -167,7 +169,7 @@ lease_tick(struct cluster *c)
 
 /* --- at a voter --------------------------------------------------------------------------------- */
 
-/* Sender and receiver have the same table in force, and it names the sender's life. Returns its position. */
+/* Returns the sender's position, or RING_NOBODY unless it has our current table and that table lists its boot id. */
 static uint16_t
 sender_position(const struct arrival *arrival)
 {
@@ -213,7 +215,7 @@ lease_section(struct arrival *arrival, const struct peer_section *section)
 		return;
 	}
 	if (position == RING_NOBODY || lease.lease_us != c->config.lease_ns / NS_PER_US)
-		return; /* one of us does not know the newest table yet, or is configured otherwise */
+		return; /* one node lacks the newest table, or the lease times differ */
 	if (section->flags & PEER_REPLY_WANTED) {
 		note_seen(c, position);
 		grant_lease(arrival, lease);
@@ -250,8 +252,8 @@ lease_claims(struct arrival *arrival, struct view body)
 	while (reader_left(&in) >= 2 && count < CLAIMS_OF_ONE_MAX) {
 		uint16_t claim = reader_le16(&in);
 
-		if ((count > 0 && claim >> 4 <= list[count - 1] >> 4) || claim >> 4 >= c->authority.committed.ring.count ||
-		    !is_claim_valid(claim, position)) {
+		if ((count > 0 && claim >> 4 <= list[count - 1] >> 4) ||
+		    claim >> 4 >= c->authority.committed.ring.count || !is_claim_valid(claim, position)) {
 			c->counters.malformed++;
 			return;
 		}
@@ -293,5 +295,6 @@ cluster_is_named(const struct cluster *c)
 bool
 cluster_votes(const struct cluster *c)
 {
-	return cluster_is_named(c) && authority_votes(&c->authority.committed, ring_find_id(cluster_topology(c), c->self->id));
+	return cluster_is_named(c) &&
+	    authority_votes(&c->authority.committed, ring_find_id(cluster_topology(c), c->self->id));
 }

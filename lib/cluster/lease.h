@@ -1,20 +1,51 @@
 /*
- * lease.h - until when a leader may answer, and what it says of its replicas.
+ * lease.h - leader leases: why an old leader cannot answer once a new one does.
  *
- * Purpose: a leader that is cut off cannot know that others have decided on a table in which somebody else leads its slots. So it answers only
- *   while it has a lease from a majority of the voters, and a new leader waits until all leases under older tables are over.
- * How: each owner asks all voters every quarter of a lease. A voter grants only for the table that it has in force itself, and no more after it has voted for a
- *   newer one. The next table needs votes of a majority, so with them the old leases end.
- * Clocks: a lease lasts config.lease_ns from when the question was sent, by the asker's clock. A new leader waits 1.6 times as long by its own. That is enough
- *   while clocks run up to 20 % too fast or too slow: 1 / 0.8 * 1.2 = 1.5.
- * A lease goes on when another table comes: whoever takes slots away waits for it in any case.
- * Who died has asked for no lease since. So for a while after a new table, voters say with their grants to whom they have granted none for long. When a majority says so of a member, the
- * leases that it had are over, and a new leader need not wait for it (cluster_lease_has_expired).
- * Claims ride on the same packets, since voters are those who may propose the next table (claims.h).
+ * Purpose: a slot's leader answers reads from its own memory. If it is cut off, the other nodes give the slot to a new
+ *   leader, and cannot tell the old one. The old leader would then return values that the new one has overwritten. A
+ *   lease prevents that: it is a permission to answer that expires unless a majority keeps renewing it.
+ *
+ * Terms: a table says which nodes own and lead each slot, and its number is the epoch. The voters are the members, at
+ *   most SYNC_VOTERS_MAX, that decide the next table by Paxos (authority.h). A node has one lease for all its slots.
+ *
+ * Rules:
+ *   1. A leader answers only while it has a lease. Every quarter of config.lease_ns it sends a request to all voters.
+ *      Once a majority has granted it, the lease lasts config.lease_ns from the moment the request was sent. So a
+ *      grant that is delayed in the network cannot prolong the lease.
+ *   2. A voter grants a request only if both nodes have the same current table, and the voter has not yet voted for a
+ *      newer one (may_grant).
+ *   3. A new leader waits 1.6 times config.lease_ns from the moment it learns of the table that names it
+ *      (cluster_lease_wait_ns).
+ *
+ * Why this is safe: suppose that epoch 8 moves a slot from A to B. A majority of the voters voted for epoch 8, and by
+ *   rule 2 they grant nothing more under epoch 7. Any two majorities share a voter, so no request that A sends under
+ *   epoch 7 from then on can get a majority. A's last lease therefore began before B learned of epoch 8. It ends at
+ *   most config.lease_ns later (rule 1), and B waits longer than that (rule 3). A does not have to notice anything: its
+ *   own clock stops it. To get a new lease A must first adopt epoch 8, and then it knows that B leads the slot.
+ *
+ * Example, with the default lease of 100 ms:
+ *       0 ms  A sends a request under epoch 7, and a majority grants it. A may answer until 100 ms.
+ *      10 ms  A is cut off from the other nodes, but not from its clients.
+ *      50 ms  The voters commit epoch 8, and B learns that it leads. A still answers, and its values are current.
+ *     100 ms  A's lease expires. Nobody answers for the slot.
+ *     210 ms  B has waited 160 ms, and starts to answer.
+ *
+ * Clocks: each node measures durations on its own monotonic clock, so clocks need not be synchronized. They may run up
+ *   to 20 % fast or slow: a slow A stretches 100 ms to 125 ms, and a fast B shortens 160 ms to 133 ms. A clock that
+ *   stands still, as in some paused virtual machines, breaks the guarantee.
+ *
+ * Shorter wait: a dead leader has usually requested nothing for a while. So for one second after a new table, each
+ *   grant lists the members to which the voter has granted nothing for cluster_lease_wait_ns(). If a majority lists A,
+ *   all of A's leases have expired, and B need not wait (cluster_lease_has_expired, lease_expiry.c).
+ * New tables: a running lease stays valid when the table changes. A node that takes a slot over waits for it anyway.
+ * Claims: lease requests also carry the leader's claims (claims.h), because the voters propose the next table.
+ *
  * Threads: none. Memory: by value.
- * Invariants: 1. a grant counts only from the life of a voter that the table names. Another life may have forgotten how it voted.
- *   2. members are called quiet by voters that have not changed for longer than a lease lasts: any lease that may be left has a grant from one of this majority.
- * Bounds: SYNC_VOTERS_MAX packets every quarter of a lease. Without copies there are none.
+ * Invariants: 1. A grant counts only if the table lists the voter's boot id. A restarted voter may have forgotten
+ *      that it voted for a newer table.
+ *   2. Reports of expired leases count only when the voters have been the same for cluster_lease_wait_ns(). Then any
+ *      lease that is still running has a grant from at least one member of the reporting majority.
+ * Bounds: a node sends SYNC_VOTERS_MAX packets every quarter of a lease, and none without replication.
  */
 #ifndef CLUSTER_LEASE_H
 #define CLUSTER_LEASE_H
@@ -25,36 +56,37 @@
 #include "cluster/sync.h"
 
 struct lease {
-	uint64_t granted_ns[SYNC_VOTERS_MAX]; /* by voter: when the last question left that it granted under the table in force; 0: none */
-	uint64_t until_ns;                    /* 0: there was no lease yet */
-	uint64_t next_ns;                     /* voters are asked then */
-	uint64_t begun_ns;                    /* the table in force came then */
-	uint64_t voters_digest, voters_ns;    /* lives of all voters, and since when they are the same */
-	uint8_t expired_by[RING_MEMBERS_MAX];      /* by position in force: bit n, voter n says that it is quiet */
-	uint8_t reported[RING_MEMBERS_MAX / 8];   /* what this voter says: a bit for each position */
-	uint64_t reported_ns;                     /* and since when it says so */
-	uint64_t expired;                     /* how often it ended while this node needed it */
-	bool over;                            /* it has ended, and that was counted, or none is needed */
+	uint64_t granted_ns[SYNC_VOTERS_MAX]; /* by voter: send time of the last request granted in this epoch, or 0 */
+	uint64_t until_ns;                      /* end of the lease; 0 before the first one */
+	uint64_t next_ns;                       /* when the next requests are sent */
+	uint64_t begun_ns;                      /* when the current table was adopted */
+	uint64_t voters_digest, voters_ns;      /* hash of the voters' boot ids, and when it last changed */
+	uint8_t expired_by[RING_MEMBERS_MAX];   /* by position; bit n: voter n reports its lease as expired */
+	uint8_t reported[RING_MEMBERS_MAX / 8]; /* this voter's report of expired leases: a bit for each position */
+	uint64_t reported_ns;                   /* when that report was last updated */
+	uint64_t expired;                       /* how often the lease expired while this node needed it */
+	bool over;                              /* the expiry was already counted, or no lease is needed */
 };
 
 struct cluster;
 struct arrival;
 struct peer_section;
 
-/* A process's position in the current table; RING_NOBODY if the table names another boot id or has no copies. */
+/* A process's position in the current table; RING_NOBODY if the table has another boot id or no replication. */
 uint16_t lease_position(const struct cluster *c, uint64_t id, uint64_t boot);
-/* Another table is in force. */
+/* Resets the grants and reports after a new table has become current. */
 void lease_begin(struct cluster *c);
-/* Asks voters when it is time to. */
+/* Sends lease requests to the voters when they are due. */
 void lease_tick(struct cluster *c);
-/* UINT64_MAX: never, there are no copies. */
+/* When lease_tick() is due next; UINT64_MAX without replication. */
 uint64_t lease_deadline(const struct cluster *c);
-/* PEER_LEASE: a question, or a grant. */
+/* Handles a PEER_LEASE section, which is a request or a grant. */
 void lease_section(struct arrival *arrival, const struct peer_section *section);
-/* lease_expiry.c: members that this voter says are quiet, as bits by position; and what another voter says. */
+/* Returns this voter's report: a bit, by position, for each member whose lease has expired. */
 struct view lease_expired_members(struct cluster *c);
+/* Records the report that came with a voter's grant. */
 void lease_note_expired(struct cluster *c, uint32_t voter, struct view bits);
-/* PEER_CLAIMS */
+/* Handles a PEER_CLAIMS section. */
 void lease_claims(struct arrival *arrival, struct view body);
 
 #endif

@@ -1,8 +1,11 @@
-/* Whose leases under older tables are over. */
+/* Finds the members whose leases under older tables have expired, so that a new leader need not wait for them. */
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
 
-/* Members that this voter granted nothing for longer than a lease lasts. Nobody asks long after a new table. */
+/*
+ * Lists the members to which this voter has granted nothing for longer than a lease lasts. The list is empty from one
+ * second after a new table, because no new leader waits that long.
+ */
 struct view
 lease_expired_members(struct cluster *c)
 {
@@ -11,14 +14,16 @@ lease_expired_members(struct cluster *c)
 
 	if (c->now_ns > c->lease.begun_ns + NS_PER_SEC)
 		return view_of(NULL, 0);
-	if (c->now_ns < c->lease.reported_ns + 5 * NS_PER_MS) /* in a large cluster many ask */
+	/* reuse the report: a large cluster sends many requests */
+	if (c->now_ns < c->lease.reported_ns + 5 * NS_PER_MS)
 		return view_of(bits, (ring->count + 7u) / 8);
 	c->lease.reported_ns = c->now_ns;
 	for (uint16_t i = 0; i < ring->count; i++) {
 		const struct member *member = members_find(&c->members, ring->members[i].id);
 
 		if (member && member != c->self &&
-		    (c->now_ns >= member->granted_ns + cluster_lease_wait_ns(c) || MUTATED(&c->config, QUIET_TOO_EARLY)))
+		    (c->now_ns >= member->granted_ns + cluster_lease_wait_ns(c) ||
+			MUTATED(&c->config, QUIET_TOO_EARLY)))
 			bits[i / 8] |= (uint8_t)(1u << i % 8);
 	}
 	return view_of(bits, (ring->count + 7u) / 8);

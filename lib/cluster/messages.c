@@ -1,4 +1,4 @@
-/* Messages of the caller: which member a message may go to, and what the link did with it. */
+/* Connects the caller's messages to the link: checks their destination, and turns link actions into cluster actions. */
 #include "cluster/cluster_state.h"
 
 #include "base/check.h"
@@ -20,7 +20,8 @@ cluster_post(struct cluster *c, struct now now, uint64_t id, struct view head, s
 	CHECK(!c->actions);
 	if (!member || member == c->self || !member_live(member) || c->left)
 		return CLUSTER_POST_UNREACHABLE;
-	return link_post(&c->link, now.mono_ns, peer_of(c, member), head, body, tag) ? CLUSTER_POST_OK : CLUSTER_POST_BUSY;
+	return link_post(&c->link, now.mono_ns, peer_of(c, member), head, body, tag) ? CLUSTER_POST_OK :
+	    CLUSTER_POST_BUSY;
 }
 
 uint64_t
@@ -32,7 +33,7 @@ cluster_bulk_ns(const struct cluster *c, uint64_t id)
 	return peer && peer->id == id ? peer->bulk_ns : 0;
 }
 
-/* Copies what the link wants done into the actions of this step. */
+/* Appends the link's actions to those of this step. */
 static void
 copy_link_actions(struct cluster *c)
 {
@@ -44,11 +45,12 @@ copy_link_actions(struct cluster *c)
 
 			action->id = done->id;
 			action->boot = done->boot;
-			/* Not as a whole: the processor waits when it reads in one piece what it has just written in two. */
+			/* Copy field by field: one wide load after two narrow stores defeats store forwarding. */
 			action->message.data = done->data.data;
 			action->message.len = done->data.len;
 		} else if (done->kind == LINK_SEND) {
-			action_send(c, action_add(c, CLUSTER_SEND), &c->members.places[done->peer].record.address, done->data);
+			action_send(c, action_add(c, CLUSTER_SEND), &c->members.places[done->peer].record.address,
+			    done->data);
 		} else {
 			struct cluster_action *action = action_add(c, CLUSTER_LOST);
 
@@ -67,7 +69,7 @@ messages_receive(struct cluster *c, const struct member *sender, struct view sec
 	copy_link_actions(c);
 }
 
-/* Some member changed: tells the link which of its peers are gone and which cannot be reached. */
+/* After a membership change, updates which of the link's peers are gone or unreachable. */
 static void
 peers_update(struct cluster *c)
 {

@@ -1,4 +1,4 @@
-/* Who remembers writes for the others, and under which boot id clients know each member. */
+/* Reports whether all owners replicate write outcomes for deduplication, and the boot ids that clients see. */
 #include "cluster/cluster_state.h"
 
 uint64_t
@@ -15,10 +15,10 @@ cluster_outcomes(const struct cluster *c, uint16_t boots[RING_MEMBERS_MAX])
 
 	for (uint16_t i = 0; i < table->ring.count; i++) {
 		const struct member *member = members_find(&c->members, table->ring.members[i].id);
-		bool tells = member && (member->record.abilities & PEER_TELLS_OUTCOMES);
+		bool replicates = member && (member->record.abilities & PEER_TELLS_OUTCOMES);
 
-		boots[i] = tells ? (uint16_t)table->boots[i] : 0;
-		all &= tells || !ring_state_owns(table->ring.members[i].state);
+		boots[i] = replicates ? (uint16_t)table->boots[i] : 0;
+		all &= replicates || !ring_state_owns(table->ring.members[i].state);
 	}
 	return all;
 }

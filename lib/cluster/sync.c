@@ -1,4 +1,4 @@
-/* Memory, and what has changed. sync_build.c draws up the next table. */
+/* Detects changes that require a new table. sync_build.c builds that table. */
 #include "cluster/sync.h"
 
 #include <stdlib.h>
@@ -8,8 +8,9 @@
 #include "base/now.h"
 #include "cluster/authority_state.h"
 
-#define EXCUSED_NS (5 * NS_PER_SEC)  /* after a member has lost its marks, so long a new suspicion alone takes none */
-#define STUCK_NS NS_PER_SEC          /* a vote that led to nothing for so long is taken up again */
+/* For this long after a member's removal from the in-sync sets, a new suspicion alone does not remove it. */
+#define EXCUSED_NS (5 * NS_PER_SEC)
+#define STUCK_NS NS_PER_SEC          /* a vote without an outcome for this long forces a new round */
 
 struct sync *
 sync_create(void)
@@ -88,9 +89,9 @@ sync_all_can(const struct members *members, const struct ring_topology *ring, ui
 	return true;
 }
 
-/* --- the table in force ------------------------------------------------------------------------ */
+/* --- the current table ------------------------------------------------------------------------- */
 
-/* Who has marks, and whose marks others can do without. */
+/* Notes which members are in some in-sync set, and which of them another replica could replace. */
 static void
 note_in_sync_members(struct sync *sync)
 {
@@ -110,7 +111,7 @@ note_in_sync_members(struct sync *sync)
 		}
 }
 
-/* Without copies the first owner has everything. */
+/* Without replication, the first owner of a slot counts as its in-sync set. */
 void
 sync_owners(const struct authority *authority)
 {
@@ -142,7 +143,10 @@ sync_is_witness(const struct authority *authority, const struct members *members
 	return member ? member_is_witness(member) : was != RING_NOBODY && table->copied && authority_votes(table, was);
 }
 
-/* Copies are kept when most want them, there are nodes enough, and all of these can. Of two nodes and a witness any two can decide. */
+/*
+ * Replication is on if the agreed factor is at least 2, there are enough nodes, and all owners support it. Two owners
+ * and a witness are enough, because any two of them can decide.
+ */
 static bool
 wants_replication(const struct authority *authority, const struct members *members, const struct ring_topology *ring)
 {
@@ -160,7 +164,7 @@ wants_replication(const struct authority *authority, const struct members *membe
 	return ring->replication >= 2 && owners >= 2 && owners + witness >= SYNC_OWNERS_MIN;
 }
 
-/* Nothing came from it for longer than it takes who lives, and nobody else reaches it for us. */
+/* Whether a member has sent nothing for longer than a live one would, and no other node reaches it for us. */
 static bool
 is_silent(const struct authority *authority, const struct member *member, uint64_t now_ns)
 {
@@ -168,12 +172,15 @@ is_silent(const struct authority *authority, const struct member *member, uint64
 	    now_ns > member_silent_since_ns(member) + authority->config.silence_ns;
 }
 
-/* Suspected again soon after it lost its marks: somebody's links are bad, and it would be filled again and again. It may still die. */
+/*
+ * Whether a member is suspected again soon after its removal from the in-sync sets. That points to a bad link, and
+ * removing it each time would cause one resync after another. It can still be declared Dead.
+ */
 static bool
 is_excused(const struct member *member, uint64_t now_ns)
 {
-	return member->record.state == PEER_SUSPECTED && member->unmarked_ns && member->since_ns > member->unmarked_ns &&
-	    now_ns < member->unmarked_ns + EXCUSED_NS;
+	return member->record.state == PEER_SUSPECTED && member->unmarked_ns &&
+	    member->since_ns > member->unmarked_ns && now_ns < member->unmarked_ns + EXCUSED_NS;
 }
 
 static bool
@@ -196,7 +203,7 @@ status_of(const struct authority *authority, const struct member *member, uint16
 	return is_silent(authority, member, now_ns) ? SYNC_ABSENT : SYNC_PRESENT;
 }
 
-/* Requests wait for the next table: this member has marks that it is to lose. */
+/* Whether requests wait for the next table, because it must remove this member from an in-sync set. */
 static bool
 blocks_requests(const struct authority *authority, uint16_t position)
 {
@@ -206,10 +213,10 @@ blocks_requests(const struct authority *authority, uint16_t position)
 	return sync_has(sync->status[position] == SYNC_GONE ? sync->in_sync : sync->replaceable, position);
 }
 
-/* Judges a member of the table in force. */
+/* Determines the status of a member of the current table. */
 static void
-assess_member(const struct authority *authority, const struct members *members, uint64_t now_ns, const struct authority_table *wanted,
-    uint16_t position)
+assess_member(const struct authority *authority, const struct members *members, uint64_t now_ns,
+    const struct authority_table *wanted, uint16_t position)
 {
 	const struct authority_table *table = &authority->committed;
 	const struct member *member = members_find(members, table->ring.members[position].id);
@@ -217,8 +224,8 @@ assess_member(const struct authority *authority, const struct members *members, 
 	uint16_t next = ring_find_id(&wanted->ring, table->ring.members[position].id);
 	uint8_t status = MUTATED(&authority->config, MARKS_OUTLIVE_RESTARTS) ? SYNC_PRESENT : SYNC_GONE;
 
-	if (next != RING_NOBODY && wanted->boots[next] == table->boots[position] && wanted->ring.members[next].state != RING_LEFT &&
-	    (!member || member->record.boot == table->boots[position]))
+	if (next != RING_NOBODY && wanted->boots[next] == table->boots[position] &&
+	    wanted->ring.members[next].state != RING_LEFT && (!member || member->record.boot == table->boots[position]))
 		status = (uint8_t)status_of(authority, member, position, now_ns);
 	sync->status[position] = status;
 	if (status == SYNC_ABSENT && member && member->record.state == PEER_SUSPECTED &&
@@ -235,7 +242,7 @@ assess_member(const struct authority *authority, const struct members *members, 
 		sync->urgent |= blocks_requests(authority, position);
 }
 
-/* All who are here know the table that declares slots empty: the next one may name them. */
+/* Whether all present owners have seen the table that declares slots empty. The next table may then list them. */
 static bool
 all_have_seen(const struct authority *authority)
 {
@@ -243,7 +250,8 @@ all_have_seen(const struct authority *authority)
 	const struct sync *sync = authority->config.sync;
 
 	for (uint16_t i = 0; i < table->ring.count; i++)
-		if (ring_state_owns(table->ring.members[i].state) && sync->status[i] == SYNC_PRESENT && !sync_has(sync->seen, i))
+		if (ring_state_owns(table->ring.members[i].state) && sync->status[i] == SYNC_PRESENT &&
+		    !sync_has(sync->seen, i))
 			return false;
 	return true;
 }
@@ -266,11 +274,15 @@ is_silence_claimed(const struct claims *claims)
 	return false;
 }
 
-/* This node voted for a table of which nothing was heard since. It grants no leases until there is a newer one (lease.h). */
+/*
+ * Whether this node voted for a table and never learned the outcome. It grants no leases until a newer table is
+ * committed (lease.h).
+ */
 static bool
 is_stuck(const struct authority *authority, uint64_t now_ns)
 {
-	return authority->known > authority->committed.ring.epoch && authority->accepted_ns && now_ns > authority->accepted_ns + STUCK_NS;
+	return authority->known > authority->committed.ring.epoch && authority->accepted_ns &&
+	    now_ns > authority->accepted_ns + STUCK_NS;
 }
 
 static uint64_t
@@ -280,13 +292,14 @@ mix_hash(uint64_t key, uint64_t word)
 	return key ^ key >> 32;
 }
 
-/* Of all that the next table depends on. */
+/* Hashes everything that the next table depends on. Never returns 0. */
 static uint64_t
 hash_inputs(const struct authority *authority, const struct authority_table *wanted)
 {
 	const struct authority_table *table = &authority->committed;
 	const struct sync *sync = authority->config.sync;
-	uint64_t key = mix_hash(table->digest, ring_topology_digest(&wanted->ring)) ^ (uint64_t)(2 * sync->forced + wanted->copied);
+	uint64_t key = mix_hash(table->digest, ring_topology_digest(&wanted->ring)) ^
+	    (uint64_t)(2 * sync->forced + wanted->copied);
 
 	key = mix_hash(key, sync->dead_voters);
 
@@ -301,18 +314,20 @@ hash_inputs(const struct authority *authority, const struct authority_table *wan
 	return key ? key : 1;
 }
 
-/* Nothing has happened that could change a table with copies. */
+/* Whether nothing has happened that could change a replicated table. */
 static bool
 nothing_changed(const struct authority *authority)
 {
 	const struct sync *sync = authority->config.sync;
 
-	return sync->claims.count == 0 && !sync->has_empty_slots && !memchr(sync->status, SYNC_ABSENT, authority->committed.ring.count) &&
+	return sync->claims.count == 0 && !sync->has_empty_slots &&
+	    !memchr(sync->status, SYNC_ABSENT, authority->committed.ring.count) &&
 	    !memchr(sync->status, SYNC_GONE, authority->committed.ring.count);
 }
 
 bool
-sync_needs_table(const struct authority *authority, const struct members *members, uint64_t now_ns, struct authority_table *wanted, bool changed)
+sync_needs_table(const struct authority *authority, const struct members *members, uint64_t now_ns,
+    struct authority_table *wanted, bool changed)
 {
 	struct sync *sync = authority->config.sync;
 
@@ -327,7 +342,8 @@ sync_needs_table(const struct authority *authority, const struct members *member
 	for (uint16_t i = 0; i < authority->committed.ring.count; i++)
 		assess_member(authority, members, now_ns, wanted, i);
 	sync->urgent |= is_silence_claimed(&sync->claims) || (sync->has_empty_slots && all_have_seen(authority));
-	sync->forced = is_stuck(authority, now_ns) || (is_withdrawn(&sync->claims) && !MUTATED(&authority->config, WITHDRAWN_IGNORED));
+	sync->forced = is_stuck(authority, now_ns) ||
+	    (is_withdrawn(&sync->claims) && !MUTATED(&authority->config, WITHDRAWN_IGNORED));
 	if (!changed && !sync->forced && wanted->copied == authority->committed.copied && nothing_changed(authority))
 		return false;
 	sync->key = hash_inputs(authority, wanted);

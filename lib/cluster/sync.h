@@ -1,22 +1,28 @@
 /*
- * sync.h - who is in sync in the next epoch, and who votes on the one after.
+ * sync.h - chooses the in-sync sets and the voters of the next table.
  *
- * Purpose: with copies, a table says of each slot which owners have everything that was acknowledged there (ring/in_sync.h). This part draws
- *   up these marks for the next table, from those in force, from what is known of members, and from what leaders say of their replicas.
- * Rules: 1. a mark is kept only by the life of a member that had it. 2. a new mark needs the word of the slot's leader that the owner has been filled.
- *   3. silence takes a mark away, but never the last one of a slot. 4. when all who were in sync are gone for good, nobody is: the slot's data are
- *   lost. All owners that know this table then begin with an empty slot, by the next one.
- *   5. replicas that leave an in-sync set of less than a majority become eligible (ring/in_sync.h). They return on the
- *   leader's word, and replace the set when its members are dead or gone. 6. a leader that cannot reach a majority of
- *   a slot's owners, although the proposer hears them, is removed in their place.
- * Why 4 takes two tables: an owner may have old data of the slot and miss an epoch. If a single table said "empty, and you are in sync",
- *   this owner would read the next one as if it had been in sync all the time, and bring its old data back.
- * How: sync_needs_table() is cheap and runs all the time. Only when something has changed, and it is this node's turn to propose, sync_build_table() computes owners of
- *   all slots, which takes some milliseconds.
- * Moves: with one owner a slot there are copies only while slots go from one living node to another.
- * Early removal: who is Suspected and silent to the proposer itself loses its marks at once. That is safe, since it is filled again when it comes back. So
- *   requests wait for a dead node for a fifth of a second, and not until it is declared Dead.
- * Threads: none. Memory: sync_create(), some 700 KiB.
+ * Purpose: with replication, a table lists for each slot the owners that have every acknowledged write: the in-sync set
+ *   (ring/in_sync.h). This module derives the next table's sets from the current ones, from the state of the members,
+ *   and from the leaders' claims about their replicas (claims.h).
+ * Rules:
+ *   1. A member that restarts leaves all in-sync sets.
+ *   2. An owner joins an in-sync set only when the slot's leader reports that its resync is complete.
+ *   3. A silent member leaves an in-sync set, unless it is the last one in it.
+ *   4. When all members of a set are gone for good, the set becomes empty, and the slot's data is lost. In the
+ *      following table, all owners that have seen the empty set start with an empty slot.
+ *   5. Replicas that leave a set become eligible if less than a majority stays in it (ring/in_sync.h). They return
+ *      when the leader reports them, and they replace the set when its members are dead or gone.
+ *   6. If a leader cannot reach a majority of a slot's owners, but the proposer can, the leader is removed instead.
+ * Why rule 4 takes two tables: an owner may have old data of the slot and miss an epoch. Suppose that a single table
+ *   both emptied the slot and listed this owner as in sync. If the owner missed that table, it would conclude from the
+ *   next one that it had been in sync all along, and serve its old data.
+ * How: sync_needs_table() is cheap and runs on every tick. sync_build_table() computes the owners of all slots, which
+ *   takes some milliseconds. It runs only after a change, when it is this node's turn to propose.
+ * Moves: with one owner for each slot, replication is on only while slots move from one live node to another.
+ * Early removal: a Suspected member that the proposer does not hear either leaves the in-sync sets at once. That is
+ *   safe, because it is resynced when it returns. So requests wait for a dead node for about 200 ms, and not until it
+ *   is declared Dead.
+ * Threads: none. Memory: about 700 KiB, from sync_create().
  * Bounds: SYNC_VOTERS_MAX voters.
  */
 #ifndef CLUSTER_SYNC_H
@@ -29,44 +35,47 @@
 
 enum {
 	SYNC_VOTERS_MAX = 7,
-	SYNC_OWNERS_MIN = 3, /* of two nodes none can do without the other: the loss of one stops all decisions. A witness can be the third */
+	/* With two nodes, the loss of either would block all decisions. A witness can be the third. */
+	SYNC_OWNERS_MIN = 3,
 };
 
-/* What the marks of a member are worth in the next table. */
+/* Whether a member may stay in its in-sync sets in the next table. */
 enum sync_status {
 	SYNC_PRESENT = 0,
-	SYNC_ABSENT, /* it is silent: others do better, if there are any */
-	SYNC_GONE /* its data are gone, or it is */
+	SYNC_ABSENT, /* silent or asking to be removed: it stays only where no other member can serve */
+	SYNC_GONE /* restarted, left, or Dead for long: its data is lost */
 };
 
 struct sync {
-	struct ring_in_sync marks[4];        /* of the authority's tables */
-	struct ring_table before, after;   /* owners by the table in force, and by the one that is drawn up */
-	uint64_t before_digest;            /* of the table in force that `before` was made of; 0: none */
-	uint64_t in_sync[RING_MEMBERS_MAX / 64]; /* who is in sync in some slot, by position in force */
-	uint64_t replaceable[RING_MEMBERS_MAX / 64];  /* who is so in a slot that has others in sync or eligible, too */
-	uint8_t next_in_sync[SLOT_COUNT];          /* bit n: owner n of `before` is in sync in the next table, if it has a place there */
-	uint8_t next_eligible[SLOT_COUNT];       /* bit n: it is not, but has every acknowledged write and may be eligible */
-	uint8_t returning[SLOT_COUNT];     /* bit n: it is in sync there, but must not lead yet */
-	uint16_t was[RING_MEMBERS_MAX];    /* position in the table in force, by position in the next one */
-	uint16_t will_be[RING_MEMBERS_MAX];/* and the other way round */
-	uint8_t status[RING_MEMBERS_MAX];   /* enum sync_status, by position in force */
+	struct ring_in_sync marks[4];            /* storage for the authority's four tables */
+	struct ring_table before, after;         /* owners in the current table, and in the one being built */
+	uint64_t before_digest;                  /* digest of the table from which `before` was built, or 0 */
+	uint64_t in_sync[RING_MEMBERS_MAX / 64]; /* members that are in some in-sync set, by current position */
+	uint64_t replaceable[RING_MEMBERS_MAX / 64]; /* those that share a slot with an in-sync or eligible replica */
+	uint8_t next_in_sync[SLOT_COUNT];        /* bit n: owner n of `before` stays in sync if it keeps the slot */
+	uint8_t next_eligible[SLOT_COUNT];       /* bit n: it does not, but has every acknowledged write */
+	uint8_t returning[SLOT_COUNT];           /* bit n: it is in sync in the next table, but must not lead yet */
+	uint16_t was[RING_MEMBERS_MAX];          /* maps a position in the next table to the current one */
+	uint16_t will_be[RING_MEMBERS_MAX];      /* the reverse mapping */
+	uint8_t status[RING_MEMBERS_MAX];        /* enum sync_status, by current position */
 	struct claims claims;
-	uint64_t resynced[RING_MEMBERS_MAX / 64]; /* this node said in this epoch that they are filled */
-	uint64_t seen[RING_MEMBERS_MAX / 64];   /* these lives have this table in force */
+	uint64_t resynced[RING_MEMBERS_MAX / 64]; /* replicas that this node reported as resynced in this epoch */
+	uint64_t seen[RING_MEMBERS_MAX / 64];    /* members that are known to have the current table */
 	uint64_t unheard[RING_MEMBERS_MAX / 64]; /* members from which this node has had no packet lately */
-	uint64_t suspect[RING_MEMBERS_MAX / 64]; /* silent members that are not Dead, nor ask to be removed */
-	struct slot_set emptied;           /* declared empty since the last cluster_take_emptied() */
-	bool has_empty_slots;                       /* the table in force has slots of which nobody is in sync */
-	bool urgent;                       /* requests wait for the next table */
-	bool unclear;                      /* somebody is silent, and not known to be dead */
-	bool forced;                       /* another epoch is needed though it may say the same */
-	bool moves;                        /* there are no copies, and slots may go to others: sync_build_table() sees to it that their data go first */
-	bool has_keeper_place;                       /* a keeper has a place beside the owners that are drawn up */
-	bool lists_eligible;               /* the table that is drawn up may have eligible replicas */
-	uint64_t key, unchanged_key;           /* of all that the next table depends on; when it was last drawn up and nothing was new */
-	uint32_t dead_voters;              /* others are to vote in their place */
-	void *scratch;                     /* ring_build()'s */
+	uint64_t suspect[RING_MEMBERS_MAX / 64]; /* silent members that are not Dead and not asking to be removed */
+	struct slot_set emptied;                 /* declared empty since the last cluster_take_emptied() */
+	bool has_empty_slots;                    /* the current table has slots with an empty in-sync set */
+	bool urgent;                             /* requests wait for the next table */
+	bool unclear;                            /* an owner is silent, but not yet suspected */
+	bool forced;                             /* a new epoch is needed even if the table stays the same */
+	/* Slots may change owners without replication. sync_build_table() makes sure that their data moves first. */
+	bool moves;
+	bool has_keeper_place;                   /* a keeper gets an extra place behind the new owners */
+	bool lists_eligible;                     /* the new table may list eligible replicas */
+	/* Hash of all inputs of the next table, and its value when a build last produced no change. */
+	uint64_t key, unchanged_key;
+	uint32_t dead_voters;                    /* voters that are Dead, and should be replaced */
+	void *scratch;                           /* for ring_build() */
 };
 
 static inline bool
@@ -84,42 +93,42 @@ sync_leader(const struct ring_table *table, uint32_t slot)
 	return bit ? table->owners[__builtin_ctz(bit)][slot] : RING_NOBODY;
 }
 
-/* NULL: no memory. */
+/* Returns NULL if there is no memory. */
 struct sync *sync_create(void);
 void sync_destroy(struct sync *sync);
 
 /*
- * Looks whether members, claims or votes call for another table. `changed`: the members in *wanted are not those in force.
- * Says in wanted->copied whether there are to be copies.
+ * Returns whether membership, claims or votes may require a new table. `changed` means that the members in *wanted
+ * differ from the current ones. Sets wanted->copied if the table should be replicated.
  */
-bool sync_needs_table(const struct authority *authority, const struct members *members, uint64_t now_ns, struct authority_table *wanted,
-    bool changed);
+bool sync_needs_table(const struct authority *authority, const struct members *members, uint64_t now_ns,
+    struct authority_table *wanted, bool changed);
 
-/* Whether an entry of a table is a witness. One that membership has forgotten is what it was. */
+/* Whether a table's entry is a witness. For a member that is no longer known, the current table decides. */
 bool sync_is_witness(const struct authority *authority, const struct members *members, const struct ring_member *entry);
 
 /* Whether all members of a topology that have not left are known to have an ability (enum peer_ability). */
 bool sync_all_can(const struct members *members, const struct ring_topology *ring, uint8_t ability);
 
-/* sync_slot.c: sets sync->left, sync->reserve and sync->returning for one slot. */
+/* sync_slot.c: sets sync->next_in_sync, sync->next_eligible and sync->returning for one slot. */
 void sync_slot_decide(const struct authority *authority, uint16_t slot);
 
-/* Fills sync->before with owners by the table in force, and who of them is in sync. */
+/* Fills sync->before with the owners and in-sync sets of the current table. */
 void sync_owners(const struct authority *authority);
 
-/* Completes *wanted, whose members are known, and sets its digest. False: it says what the table in force says. */
+/* Completes *wanted, whose members are set, and computes its digest. Returns false if no new table is needed. */
 bool sync_build_table(const struct authority *authority, const struct members *members, struct authority_table *wanted);
 
-/* Nobody is in sync any more by this table: a newer one may have been in force that nobody remembers. */
+/* Empties all in-sync sets of a table, because a newer table that nobody remembers may have been committed. */
 void sync_forget(struct authority_table *table);
 
-/* Slots that had data by one table and have lost them by the next one. */
+/* Counts the slots that have data under `from` and have lost it under `to`. */
 uint32_t sync_lost(const struct authority_table *from, const struct authority_table *to);
 
-/* Slots in which eligible replicas replace the whole in-sync set from the current table to the next one. */
+/* Counts the slots in which eligible replicas replace the whole in-sync set between the two tables. */
 uint32_t sync_restored(const struct authority_table *from, const struct authority_table *to);
 
-/* Another table is in force. */
+/* Resets the state that belongs to one epoch, after a new table has become current. */
 void sync_begin(struct authority *authority);
 
 #endif

@@ -1,4 +1,4 @@
-/* The next table with copies: who is in sync, and who votes. */
+/* Builds the next replicated table: its in-sync sets and its voters. */
 #include <string.h>
 
 #include "base/mutation.h"
@@ -53,8 +53,8 @@ eligible_of(const struct sync *sync, uint16_t slot, unsigned synced, unsigned re
 }
 
 /*
- * The best of those who have everything of a slot, by position in the next table: somebody who is heard, if possible. `beside`: none of the slot's new
- * owners.
+ * Returns the next-table position of a member that has all data of a slot, preferably one that is not silent. With
+ * `beside`, the slot's new owners are excluded.
  */
 static uint16_t
 best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
@@ -64,7 +64,8 @@ best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
 	for (unsigned n = 0; n < ring_places(&sync->before, slot); n++) {
 		uint16_t owner = sync->before.owners[n][slot];
 
-		if (!(sync->next_in_sync[slot] >> n & 1) || sync->will_be[owner] == RING_NOBODY || (beside && ring_owns(&sync->after, slot, sync->will_be[owner])))
+		if (!(sync->next_in_sync[slot] >> n & 1) || sync->will_be[owner] == RING_NOBODY ||
+		    (beside && ring_owns(&sync->after, slot, sync->will_be[owner])))
 			continue;
 		if (former == RING_NOBODY || sync->status[owner] < sync->status[former])
 			former = owner;
@@ -72,7 +73,7 @@ best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
 	return former == RING_NOBODY ? RING_NOBODY : sync->will_be[former];
 }
 
-/* Marks a slot's owners by the next table. As long as one of them lacks data, a former owner keeps them, too. */
+/* Sets a slot's in-sync set in the next table. While a new owner lacks the data, a former owner stays as keeper. */
 static void
 set_in_sync_set(const struct authority *authority, uint16_t slot, struct authority_table *wanted)
 {
@@ -94,24 +95,29 @@ set_in_sync_set(const struct authority *authority, uint16_t slot, struct authori
 	marks->keeper[slot] = keeper == RING_NOBODY ? 0 : (uint16_t)(keeper + 1);
 }
 
-/* Whether the member that is to have a slot alone leads it already. One that has all its data does not answer before the former leader's lease is over. */
+/*
+ * Whether a slot's future single owner already leads it. Having the data is not enough, because a new leader must wait
+ * for the old leader's lease.
+ */
 static bool
 first_owner_leads(const struct sync *sync, uint32_t slot)
 {
 	unsigned leader = ring_leader_bit(&sync->before, slot);
 
-	return (sync->next_in_sync[slot] & leader) && sync->before.owners[__builtin_ctz(leader)][slot] == sync->was[sync->after.owners[0][slot]];
+	return (sync->next_in_sync[slot] & leader) &&
+	    sync->before.owners[__builtin_ctz(leader)][slot] == sync->was[sync->after.owners[0][slot]];
 }
 
 /*
- * Whether there need not be copies, as each slot's first owner by sync->after leads it. If not, *missed is somebody who has a slot's data, by position in
- * the next table.
+ * Whether replication can end, because each slot's first owner in sync->after already leads it. If not, *missed is the
+ * next-table position of a member that has the data of an unfinished slot.
  */
 static bool
 first_owners_suffice(const struct sync *sync, uint16_t *missed)
 {
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint16_t former = sync->next_in_sync[slot] ? best_data_holder(sync, (uint16_t)slot, false) : RING_NOBODY;
+		uint16_t former =
+		    sync->next_in_sync[slot] ? best_data_holder(sync, (uint16_t)slot, false) : RING_NOBODY;
 
 		if (former != RING_NOBODY && !first_owner_leads(sync, slot)) {
 			*missed = former;
@@ -122,8 +128,9 @@ first_owners_suffice(const struct sync *sync, uint16_t *missed)
 }
 
 /*
- * There are to be no copies, but the nodes that are to have a slot alone do not have all its data yet. Until then there are copies. Nodes of older releases
- * know no keepers beside a single owner: with them, two owners a slot remain until they are upgraded, and somebody who leaves stays if he is one of two.
+ * Keeps replication on until the future single owners have all their data. Older releases do not support a keeper
+ * beside a single owner. Until they are upgraded, slots keep two owners, and a leaving member stays if it is one of the
+ * last two.
  */
 static void
 keep_replicating(struct sync *sync, struct authority_table *wanted, uint16_t missed)
@@ -140,9 +147,13 @@ keep_replicating(struct sync *sync, struct authority_table *wanted, uint16_t mis
 
 /* --- voters --------------------------------------------------------------------------------------- */
 
-/* Whether it goes on voting: it did before, and is not Dead. A suspect stays: a new leader waits longer when voters change (lease.h). */
+/*
+ * Whether a member remains a voter: it is one now, and is not Dead. A Suspected voter stays, because a change of the
+ * voters makes a new leader wait longer (lease.h).
+ */
 static bool
-stays_voter(const struct authority *authority, const struct members *members, const struct ring_member *entry, uint16_t was)
+stays_voter(const struct authority *authority, const struct members *members, const struct ring_member *entry,
+    uint16_t was)
 {
 	const struct member *member = members_find(members, entry->id);
 
@@ -150,7 +161,7 @@ stays_voter(const struct authority *authority, const struct members *members, co
 	    (!member || member->record.state < PEER_DEAD);
 }
 
-/* Voters in the rack of a member; a member without a rack is one of its own. */
+/* Counts the voters in a member's rack. A member without a rack shares it with nobody. */
 static uint32_t
 voters_in_rack(const struct authority_table *table, uint16_t position)
 {
@@ -161,7 +172,7 @@ voters_in_rack(const struct authority_table *table, uint16_t position)
 	return count;
 }
 
-/* The best of those who do not vote yet: Alive, then from a rack with few voters. RING_NOBODY: there is none. */
+/* Picks another voter, preferring Alive members, then racks with few voters. Returns RING_NOBODY if none is left. */
 static uint16_t
 next_voter(const struct members *members, const struct authority_table *table)
 {
@@ -191,7 +202,9 @@ is_dead(const struct members *members, const struct ring_member *entry)
 	return !member || member->record.state >= PEER_DEAD;
 }
 
-/* The witness that is to vote, if one is: one that lives, and rather the one that did before. */
+/*
+ * Picks the witness that may vote, preferring a live one, then the current voter. Returns RING_NOBODY if none exists.
+ */
 static uint16_t
 best_witness(const struct authority *authority, const struct members *members, const struct authority_table *wanted)
 {
@@ -201,7 +214,8 @@ best_witness(const struct authority *authority, const struct members *members, c
 	for (uint16_t i = 0; i < wanted->ring.count; i++) {
 		uint16_t was = authority->config.sync->was[i];
 		uint32_t cost = 2 * is_dead(members, &wanted->ring.members[i]) +
-		    (was == RING_NOBODY || !authority->committed.copied || !authority_votes(&authority->committed, was));
+				(was == RING_NOBODY || !authority->committed.copied ||
+				    !authority_votes(&authority->committed, was));
 
 		if (cost < best_cost && sync_is_witness(authority, members, &wanted->ring.members[i])) {
 			best = i;
@@ -212,18 +226,20 @@ best_witness(const struct authority *authority, const struct members *members, c
 }
 
 /*
- * A witness votes where that helps. It makes an even number of voters odd: three can do without one, two and four can do without no more than
- * one and three. And it takes the place of a dead voter.
+ * Adds a witness to the voters if that helps. It makes an even number odd: three voters tolerate one failure, while two
+ * tolerate none, and four no more than three do. With an odd number it only replaces a dead voter.
  */
 static void
-witness_join(const struct authority *authority, const struct members *members, struct authority_table *wanted, uint32_t count)
+witness_join(const struct authority *authority, const struct members *members, struct authority_table *wanted,
+    uint32_t count)
 {
 	uint16_t witness = best_witness(authority, members, wanted), dead = 0;
 
 	if (witness == RING_NOBODY)
 		return;
 	if (count % 2) {
-		while (dead < wanted->ring.count && !(sync_has(wanted->voters, dead) && is_dead(members, &wanted->ring.members[dead])))
+		while (dead < wanted->ring.count &&
+		    !(sync_has(wanted->voters, dead) && is_dead(members, &wanted->ring.members[dead])))
 			dead++;
 		if (dead == wanted->ring.count || is_dead(members, &wanted->ring.members[witness]))
 			return;
@@ -240,7 +256,8 @@ voters_choose(const struct authority *authority, const struct members *members, 
 
 	memset(wanted->voters, 0, sizeof wanted->voters);
 	for (uint16_t i = 0; i < wanted->ring.count; i++)
-		if (wanted->ring.members[i].state == RING_ALIVE && stays_voter(authority, members, &wanted->ring.members[i], authority->config.sync->was[i])) {
+		if (wanted->ring.members[i].state == RING_ALIVE &&
+		    stays_voter(authority, members, &wanted->ring.members[i], authority->config.sync->was[i])) {
 			wanted->voters[i / 64] |= 1ull << i % 64;
 			count++;
 		}
@@ -249,9 +266,9 @@ voters_choose(const struct authority *authority, const struct members *members, 
 	witness_join(authority, members, wanted, count);
 }
 
-/* --- all together ----------------------------------------------------------------------------------- */
+/* --- the whole table -------------------------------------------------------------------------------- */
 
-/* Whether a table says what the one in force says, whatever its number. */
+/* Whether a table equals the current one, apart from its epoch. */
 static bool
 equals_current(const struct authority *authority, struct authority_table *table)
 {
@@ -279,10 +296,11 @@ sync_build_table(const struct authority *authority, const struct members *member
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
 	sync->has_keeper_place = sync->after.owner_count < RING_OWNERS_MAX &&
 	    sync_all_can(members, &wanted->ring, PEER_KEEPS_BESIDE);
-	/* With two copies, writes go on with one of them by default. Freezing slots would only delay that. */
+	/* With two copies, writes continue on one of them by default. Freezing slots would only delay that. */
 	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL) &&
 	    sync_all_can(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
-	if (!wanted->copied && (!sync->moves || sync->has_keeper_place) && !first_owners_suffice(sync, &missed) && !MUTATED(&authority->config, COPIES_END_EARLY))
+	if (!wanted->copied && (!sync->moves || sync->has_keeper_place) && !first_owners_suffice(sync, &missed) &&
+	    !MUTATED(&authority->config, COPIES_END_EARLY))
 		keep_replicating(sync, wanted, missed);
 	if (wanted->copied) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)

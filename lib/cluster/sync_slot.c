@@ -5,7 +5,7 @@
 /* Sets of a slot's owners. Bit n is owner n of sync->before. */
 struct owner_sets {
 	uint8_t leader;
-	uint8_t resynced;  /* the leader reports them as filled; in an empty slot, they know the current table */
+	uint8_t resynced;  /* the leader reports them as resynced; in an empty slot, they know the current table */
 	uint8_t silent;  /* the leader reports that it cannot reach them */
 	uint8_t gone;    /* restarted, left, or dead for long */
 	uint8_t absent;  /* suspected and not heard, or asking to be removed */

@@ -1,7 +1,7 @@
 /*
- * More connections than there are places for. Silent ones make room for newcomers, the one that was silent longest first; a
- * request under way is never ended for another one. libmicrohttpd accepts HTTP_SPARE connections above the limit, so that health
- * checks are heard while all places are taken.
+ * Enforces the limits on HTTP connections. Idle connections are closed to make room for new ones, the longest idle
+ * first. A request in progress is never aborted for another one. libmicrohttpd accepts HTTP_SPARE connections above
+ * the limit, so that health checks still get through when the server is full.
  */
 #include <assert.h>
 #include <string.h>
@@ -9,10 +9,11 @@
 
 #include "control/server.h"
 
-/* A newcomer may take this long to send its request. */
+/* A new connection has this long to send its request before it counts as idle. */
 enum { SILENT_MS_MIN = 100 };
 
-static_assert((int)HTTP_UNIX_MAX <= (int)HTTP_TCP_PER_ADDRESS_MAX, "up to the least limit there is nothing to look at");
+static_assert((int)HTTP_UNIX_MAX <= (int)HTTP_TCP_PER_ADDRESS_MAX,
+    "crowd_make_room() assumes that HTTP_UNIX_MAX is the lowest limit");
 
 static bool
 is_open_on_same_listener(const struct http_connection *one, const struct http_connection *other)
@@ -20,7 +21,10 @@ is_open_on_same_listener(const struct http_connection *one, const struct http_co
 	return one->used && !one->ended && one->tcp == other->tcp;
 }
 
-/* Connections like `ours`, itself too: of its listener, or only those of its address; all, or only those with a request under way. */
+/*
+ * Counts the connections on the listener of `ours`, including itself. `address` restricts the count to its client
+ * address, and `busy` to connections with a request in progress.
+ */
 static uint32_t
 count_like(const struct http *http, const struct http_connection *ours, bool address, bool busy)
 {
@@ -51,7 +55,7 @@ crowd_is_busy(const struct http *http, const struct http_connection *ours)
 bool
 crowd_make_room(struct http *http, uint64_t now_ms)
 {
-	/* Most of the time this is all there is to it. */
+	/* No limit can be exceeded below the lowest one, so this loop is rarely entered. */
 	while (http->figures.connections > HTTP_UNIX_MAX) {
 		struct http_connection *oldest = NULL;
 		bool crowded = false;

@@ -108,9 +108,9 @@ port_failure(const struct port *port)
 }
 
 /*
- * ENA's watchdog gives a card up whose keep-alive message is 3 s old. After the process was stopped, that message waits
- * for DPDK's interrupt thread, so the first call after a gap is skipped to let that thread run.
- * rte_timer_manage() does nothing unless a driver has set the timer library up.
+ * ENA's watchdog declares a card failed when its last keep-alive message is 3 s old. After the process was stopped,
+ * that message is still waiting for DPDK's interrupt thread. So the first call after a gap is skipped to let that
+ * thread run. rte_timer_manage() does nothing unless a driver has initialized the timer library.
  */
 void
 io_run_timers(void)

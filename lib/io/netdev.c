@@ -25,7 +25,7 @@ netdev_open(struct netdev *netdev, unsigned index, bool restores)
 	*netdev = (struct netdev){ .socket = -1, .restores = restores };
 	if (index == 0 || !if_indextoname(index, netdev->name))
 		return;
-	/* Protocol 0: no frame is copied to it. */
+	/* With protocol 0 the socket receives no frames. */
 	netdev->socket = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (netdev->socket < 0)
 		return;
@@ -51,7 +51,8 @@ restore(const struct netdev *netdev)
 		request.ifr_mtu = netdev->mtu;
 		ioctl(netdev->socket, SIOCSIFMTU, &request);
 	}
-	if (interface_ioctl(netdev, SIOCGIFHWADDR, &request) && memcmp(request.ifr_hwaddr.sa_data, netdev->mac, sizeof netdev->mac) != 0) {
+	if (interface_ioctl(netdev, SIOCGIFHWADDR, &request) &&
+	    memcmp(request.ifr_hwaddr.sa_data, netdev->mac, sizeof netdev->mac) != 0) {
 		memcpy(request.ifr_hwaddr.sa_data, netdev->mac, sizeof netdev->mac);
 		ioctl(netdev->socket, SIOCSIFHWADDR, &request);
 	}

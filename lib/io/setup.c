@@ -12,8 +12,8 @@
 #define CHECKSUMS (RTE_ETH_TX_OFFLOAD_IPV4_CKSUM | RTE_ETH_TX_OFFLOAD_UDP_CKSUM | RTE_ETH_TX_OFFLOAD_TCP_CKSUM)
 
 /*
- * Below uio there is no MSI-X: some drivers refuse to start with RX interrupts then (ena, virtio), others share the one
- * interrupt with that of the link.
+ * uio has no MSI-X. Some drivers then refuse to start with RX interrupts (ena, virtio), and others share the single
+ * interrupt with link events.
  */
 bool
 setup_may_interrupt(const struct port *port)
@@ -22,7 +22,7 @@ setup_may_interrupt(const struct port *port)
 	    (strcmp(port->driver, "pci") == 0 && device_binding(DEVICE_PCI_FOLDER, port->interface) != DEVICE_UIO);
 }
 
-/* Asks for RX interrupts where there may be some; a device that has none after all does without. */
+/* Requests RX interrupts if the device may have them, and falls back to a configuration without them. */
 static int
 configure(struct port *port, uint16_t queues, struct rte_eth_conf *conf)
 {
@@ -38,7 +38,7 @@ configure(struct port *port, uint16_t queues, struct rte_eth_conf *conf)
 	return rc;
 }
 
-/* Flows are spread by the card's RSS where it has one. */
+/* Spreads flows over the queues with RSS, if the NIC supports it. */
 static void
 configure_rss(struct port *port, const struct rte_eth_dev_info *info, struct rte_eth_conf *conf)
 {
@@ -49,13 +49,13 @@ configure_rss(struct port *port, const struct rte_eth_dev_info *info, struct rte
 		conf->rx_adv_conf.rss_conf = rss;
 		return;
 	}
-	port_note(port, "interface %s: the card offers no RSS, so its host or firmware chooses the queue of a frame, and with it "
-	    "the worker; a worker that gets none still serves its part of the keys to the others", port->interface);
+	port_note(port, "interface %s: the card has no RSS, so its host or firmware chooses each frame's queue and "
+	    "worker; a worker that receives no frames still serves its keys through the others", port->interface);
 }
 
 /*
- * A card may come with the MTU that somebody else set (AWS: 9001) and then deliver frames that fit into no buffer. Drivers that cannot
- * change it keep to the MTU of rte_eth_dev_configure.
+ * A NIC may start with a larger MTU (9001 on AWS) and deliver frames that fit no buffer. Drivers that cannot change the
+ * MTU use the one from rte_eth_dev_configure().
  */
 static void
 limit_frames(const struct port *port, const struct rte_eth_dev_info *info)
@@ -64,7 +64,7 @@ limit_frames(const struct port *port, const struct rte_eth_dev_info *info)
 		rte_eth_dev_set_mtu(port->id, info->max_mtu < MTU ? info->max_mtu : MTU);
 }
 
-/* Google's newer cards: the driver probes them, but has no functions to receive and send with, and would jump to address 0. */
+/* The driver probes Google's newer NICs, but has no receive and transmit functions for them, and would call NULL. */
 static bool
 lacks_burst_functions(const struct rte_eth_dev_info *info)
 {
@@ -77,14 +77,16 @@ check_limits(const struct port *port, const struct rte_eth_dev_info *info, uint1
 	const uint16_t most = info->max_rx_queues < info->max_tx_queues ? info->max_rx_queues : info->max_tx_queues;
 
 	if (lacks_burst_functions(info))
-		return error_set(error, STATUS_UNAVAILABLE, "interface %s: this machine type's card has queue format DQO, which DPDK's driver "
-		    "does not know: use profile af_xdp", port->interface);
+		return error_set(error, STATUS_UNAVAILABLE, "interface %s: this machine type's card has queue "
+		    "format DQO, which DPDK's driver does not support: use profile af_xdp", port->interface);
 	if (queues > most)
-		return error_set(error, STATUS_UNAVAILABLE, "interface %s has %u queue%s (%s) for %u workers: give the others "
-		    "another card, or set workers: %u", port->interface, most, most == 1 ? "" : "s", info->driver_name, queues, most);
+		return error_set(error, STATUS_UNAVAILABLE, "interface %s has %u queue%s (%s) for %u workers: "
+		    "give the others another card, or set workers: %u", port->interface, most, most == 1 ? "" : "s",
+		    info->driver_name, queues, most);
 	if (strcmp(port->driver, "net_af_xdp") == 0 && port->netdev.mtu > (int)info->max_mtu)
-		return error_set(error, STATUS_UNAVAILABLE, "interface %s has an MTU of %d, and AF_XDP takes %u at most: "
-		    "ip link set dev %s mtu %u", port->interface, port->netdev.mtu, info->max_mtu, port->interface, MTU);
+		return error_set(error, STATUS_UNAVAILABLE,
+		    "interface %s has an MTU of %d, and AF_XDP takes %u at most: ip link set dev %s mtu %u",
+		    port->interface, port->netdev.mtu, info->max_mtu, port->interface, MTU);
 	return STATUS_OK;
 }
 
@@ -97,8 +99,8 @@ setup_device(struct port *port, const struct io_config *config, struct error *er
 	int rc = rte_eth_dev_info_get(port->id, &info);
 
 	if (rc != 0)
-		return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s does not say what it can do: %s", port->interface,
-		    port->driver, rte_strerror(-rc));
+		return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s does not report its capabilities: %s",
+		    port->interface, port->driver, rte_strerror(-rc));
 	port->tx_checksum = config->profile.checksum_offload && (info.tx_offload_capa & CHECKSUMS) == CHECKSUMS;
 	port->tails = tail_decide(config, port->worker, &info);
 	if (!port->owns_device)
@@ -114,13 +116,13 @@ setup_device(struct port *port, const struct io_config *config, struct error *er
 		configure_rss(port, &info, &conf);
 	rc = configure(port, queues, &conf);
 	if (rc != 0)
-		return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s refused %u queue(s): %s", port->interface, info.driver_name,
-		    queues, rte_strerror(-rc));
+		return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s refused %u queue(s): %s", port->interface,
+		    info.driver_name, queues, rte_strerror(-rc));
 	limit_frames(port, &info);
 	return STATUS_OK;
 }
 
-/* After setup_device(), which knows what the port will do. */
+/* Call this after setup_device(), which decides the port's offloads. */
 enum status
 setup_pools(struct port *port, const struct io_config *config, struct error *error)
 {
@@ -144,7 +146,7 @@ is_power_of_two(uint32_t n)
 	return (n & (n - 1)) == 0;
 }
 
-/* Drivers say "invalid argument" for all of these. */
+/* Drivers report only "invalid argument" for all of these causes, so find the likely one. */
 static enum status
 explain_queue(const struct port *port, const struct io_profile *profile, int rc, struct error *error)
 {
@@ -154,16 +156,19 @@ explain_queue(const struct port *port, const struct io_profile *profile, int rc,
 	while (less * 2 < given)
 		less *= 2;
 	if (!is_power_of_two(given))
-		return error_set(error, STATUS_INVALID, "profile %s: %s: %u: the driver of interface %s wants a power of two, "
-		    "such as %u (%s)", profile->name, rx ? "rx_descriptors" : "tx_descriptors", given, port->interface, less, rte_strerror(-rc));
+		return error_set(error, STATUS_INVALID,
+		    "profile %s: %s: %u: the driver of interface %s needs a power of two, such as %u (%s)",
+		    profile->name, rx ? "rx_descriptors" : "tx_descriptors", given, port->interface, less,
+		    rte_strerror(-rc));
 	if (port->netdev.mtu > MTU)
-		return error_set(error, STATUS_UNAVAILABLE, "interface %s queue %u: %s could not set up its queues (%s); the MTU is %d, "
-		    "and some cards take no more than %u then: ip link set dev %s mtu %u", port->interface, port->queue, port->driver,
-		    rte_strerror(-rc), port->netdev.mtu, MTU, port->interface, MTU);
+		return error_set(error, STATUS_UNAVAILABLE, "interface %s queue %u: %s could not set up its "
+		    "queues (%s); the MTU is %d, and some cards only work with at most %u here: "
+		    "ip link set dev %s mtu %u", port->interface, port->queue, port->driver, rte_strerror(-rc),
+		    port->netdev.mtu, MTU, port->interface, MTU);
 	if (strcmp(port->driver, "pci") == 0)
-		return error_set(error, STATUS_UNAVAILABLE, "interface %s queue %u: its driver refused %u receive and %u transmit "
-		    "descriptors (%s); DPDK's message stands above", port->interface, port->queue, profile->rx_descriptors,
-		    profile->tx_descriptors, rte_strerror(-rc));
+		return error_set(error, STATUS_UNAVAILABLE, "interface %s queue %u: its driver refused %u receive "
+		    "and %u transmit descriptors (%s); see DPDK's message above", port->interface, port->queue,
+		    profile->rx_descriptors, profile->tx_descriptors, rte_strerror(-rc));
 	return error_set(error, STATUS_UNAVAILABLE,
 	    "interface %s queue %u: %s could not set up its queues (%s); is another process "
 	    "attached to it? (ip link show %s; ip link set %s xdp off)",
@@ -171,7 +176,10 @@ explain_queue(const struct port *port, const struct io_profile *profile, int rc,
 	    port->interface, port->interface);
 }
 
-/* Some cards take more descriptors than they are asked to, and vmxnet3 two buffers for each. Without a free buffer a port receives nothing. */
+/*
+ * Some NICs use more descriptors than requested, and vmxnet3 uses two buffers for each. A port without a free buffer
+ * receives nothing.
+ */
 static enum status
 check_buffers(const struct port *port, const struct io_profile *profile, uint32_t rx, uint32_t tx, struct error *error)
 {
@@ -179,8 +187,8 @@ check_buffers(const struct port *port, const struct io_profile *profile, uint32_
 
 	if (strcmp(port->driver, "pci") != 0 || profile->mbufs >= need)
 		return STATUS_OK;
-	return error_set(error, STATUS_INVALID, "profile %s: mbufs: %u is too few for interface %s, whose queues take %u and %u descriptors: "
-	    "mbufs: %u", profile->name, profile->mbufs, port->interface, rx, tx, need);
+	return error_set(error, STATUS_INVALID, "profile %s: mbufs: %u is too few for interface %s, whose queues "
+	    "take %u and %u descriptors: mbufs: %u", profile->name, profile->mbufs, port->interface, rx, tx, need);
 }
 
 enum status

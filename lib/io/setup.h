@@ -1,8 +1,8 @@
 /*
- * setup.h - what a port's device is asked for before it starts; private to lib/io.
+ * setup.h - configures a port's device before it starts; private to lib/io.
  *
- * Purpose: a device is asked only for what it says it can do. What it refuses all the same is an error that names the
- *   setting or the command that helps.
+ * Purpose: only features that the device advertises are requested. If it still rejects one, the error names the setting
+ *   or the command that fixes the problem.
  * Threads: main thread.
  */
 #ifndef IO_SETUP_H
@@ -10,7 +10,10 @@
 
 #include "io/port.h"
 
-/* Queues, offloads, MTU; the device's first port does it for all. Then the port's buffers, and its queue. */
+/*
+ * Call these in order. setup_device() sets queue count, offloads and MTU, which a device's first port does for all its
+ * ports. The other two create the port's buffers and its queue.
+ */
 enum status setup_device(struct port *port, const struct io_config *config, struct error *error) MUST_USE ON_MAIN;
 enum status setup_pools(struct port *port, const struct io_config *config, struct error *error) MUST_USE ON_MAIN;
 enum status setup_queue(struct port *port, const struct io_config *config, struct error *error) MUST_USE ON_MAIN;

@@ -1,27 +1,29 @@
 /*
  * link.h - messages between nodes: acknowledged, of any length up to 1 MiB, delivered at most once, in any order.
  *
- * Purpose: carries messages of up to LINK_MESSAGE_MAX bytes from one life of a node to one life of another.
+ * Purpose: carries messages of up to LINK_MESSAGE_MAX bytes between two processes, each identified by its node id and
+ *   boot id.
  * Sending: messages that are posted between two steps share segments. A segment has a number. The sender keeps it and
  *   sends it again until the peer acknowledges it. Every packet to a peer also acknowledges what arrived from it.
- * Receiving: a short message is handed over as soon as its segment arrives. A long message fills several segments. It is
- *   handed over when its last segment has arrived and so have all segments with lower numbers.
- * Generations: when the sender gives up, it starts a new generation of segment numbers. A receiver that gave up refuses the
- *   rest of the generation (LINK_REFUSED). So no message is delivered twice, and nobody waits for one that was given up.
+ * Receiving: a short message is handed over as soon as its segment arrives. A long message fills several segments. It
+ *   is handed over when its last segment has arrived and so have all segments with lower numbers.
+ * Generations: when the sender gives up, it starts a new generation of segment numbers. A receiver that gave up refuses
+ *   the rest of the generation (LINK_REFUSED). So no message is delivered twice, and nobody waits for one that was
+ *   given up.
  * Giving up: the sender gives a peer's messages up when the peer is dead or has left, was restarted, refuses the
  *   generation, or has not acknowledged a segment for LINK_GIVE_UP_NS. Such a message was delivered once or never.
  * Lost packets: a segment counts as lost when three that were sent later are acknowledged, or when 9/8 of a round trip
- *   have passed since a later one was (RFC 9002 6.1, after RFC 6675 and RFC 8985). Where packets overtake each other, both
- *   limits grow. If no acknowledgement comes at all, a timeout sends one segment again (window.h).
- * Memory: taken at init. All peers and both directions share one pool of segments. A peer may hold at most as many as are
- *   free for all others (Choudhury and Hahne, "Dynamic queue length thresholds", 1998), so that a slow one does not take
- *   all. Long messages are put together in buffers of two sizes, at most one a peer at a time.
+ *   have passed since a later one was (RFC 9002 6.1, after RFC 6675 and RFC 8985). Where packets overtake each other,
+ *   both limits grow. If no acknowledgement comes at all, a timeout sends one segment again (window.h).
+ * Memory: taken at init. All peers and both directions share one pool of segments. A peer may hold at most as many as
+ *   are free for all others (Choudhury and Hahne, "Dynamic queue length thresholds", 1998), so that a slow one does not
+ *   take all. Long messages are reassembled in buffers of two sizes, at most one for each peer at a time.
  * Parts: link.c (peers, posting, timers), send.c (segments out, losses), receive.c (segments in, long messages),
  *   window.h (how much may be in flight), envelope.h (encryption).
  * Threads: none. One caller at a time, which passes the time in and carries out the actions in `step`.
- * Invariants (link_check): 1. free and held segments are all segments. 2. a peer's counts are those of its rings.
- *   3. oldest <= next <= oldest + LINK_WINDOW. 4. the heap orders peers by what is due next.
- * Bounds: LINK_WINDOW segments in flight to a peer, and as many held that came from it.
+ * Invariants (link_check): 1. every segment is either free or held. 2. a peer's counts match its rings.
+ *   3. oldest <= next <= oldest + LINK_WINDOW. 4. the heap orders peers by their next deadline.
+ * Bounds: LINK_WINDOW segments in flight to a peer, and as many buffered from it.
  */
 #ifndef LINK_LINK_H
 #define LINK_LINK_H
@@ -35,20 +37,26 @@
 #include "proto/peer/link.h"
 #include "proto/peer/peer.h"
 
-/* It takes a second until a dead node is called Dead, a process may be stopped for a second, and several timeouts
- * (WINDOW_RTO_MAX_NS) must fit. */
+/*
+ * This must cover the second that it takes to declare a node Dead, a process that is stopped for a second, and several
+ * retransmission timeouts (WINDOW_RTO_MAX_NS).
+ */
 #define LINK_GIVE_UP_NS (2 * NS_PER_SEC)
-/* An acknowledgement waits so long for a packet that goes to the peer anyway. Usually an answer is one. */
+/* An acknowledgement waits this long for a packet to piggyback on, usually the reply. */
 #define LINK_ACK_DELAY_NS (1 * NS_PER_MS)
-/* A segment that found no buffer is tried again so much later. */
+/* The delay before another attempt to find a reassembly buffer for a segment. */
 #define LINK_STALL_NS (1 * NS_PER_MS)
 
 enum {
 	LINK_BYTES_DEFAULT = 16 << 20,
-	LINK_ACK_EVERY = 4,  /* acknowledge so many long segments at once; RFC 5681 has 2, but here a packet costs as much as a kilobyte */
-	LINK_ACK_COUNT = 32, /* or so many of any length: an eighth of the window */
+	/*
+	 * Acknowledge after this many long segments. RFC 5681 says 2, but here a packet costs as much as a kilobyte of
+	 * data.
+	 */
+	LINK_ACK_EVERY = 4,
+	LINK_ACK_COUNT = 32, /* or after this many of any length: an eighth of the window */
 	LINK_TURN = 8,       /* packets to one peer before the next has its turn */
-	LINK_SMALL_SIZE = 32 << 10, /* of the smaller buffers */
+	LINK_SMALL_SIZE = 32 << 10, /* bytes of a small reassembly buffer */
 };
 
 struct link_segment {
@@ -71,16 +79,16 @@ struct link_list {
 
 enum { LINK_NONE = 0xffffffff };
 
-/* Where a long message is put together. */
+/* A reassembly buffer for a long message. */
 struct link_buffer {
 	uint8_t *data;
 	uint32_t size;
 	uint32_t next; /* in a list */
 };
 
-/* One life of a node. */
+/* The state for one process instance of another node. */
 struct link_peer {
-	uint64_t id, boot;   /* id 0: nobody has this number */
+	uint64_t id, boot;   /* id 0: the entry is unused */
 	uint64_t due_ns;     /* UINT64_MAX: never */
 	uint64_t bulk_ns;    /* last progress, in either direction, while more data waited; or the last link_pause() */
 	uint32_t heap_at;    /* index + 1; 0: not in the heap */
@@ -92,32 +100,32 @@ struct link_peer {
 	uint32_t generation;
 	uint32_t held;       /* segments, both directions */
 	uint64_t oldest, next; /* segments oldest to next - 1 were sent and are not all acknowledged */
-	uint32_t in_flight, lost; /* of these: on their way; to be sent again */
+	uint32_t in_flight, lost; /* of these segments: in flight; to be retransmitted */
 	uint64_t lost_from;  /* no segment before this one is lost */
-	uint64_t order, order_acknowledged; /* the last transmission, and the last one that is known to have arrived */
+	uint64_t order, order_acknowledged; /* the last transmission, and the last acknowledged one */
 	uint64_t timer_ns;   /* timeout; 0: nothing is in flight */
 	uint64_t loss_ns;    /* the next segment counts as lost then; 0: none */
-	uint64_t resumed_ns;/* LINK_GIVE_UP_NS does not begin before this */
+	uint64_t resumed_ns;/* last link_pause(); LINK_GIVE_UP_NS counts from no earlier than this */
 	uint64_t pace_ns;    /* pacing sends nothing until then; 0: it does not wait */
 	struct window window;
 	struct link_list queue; /* not sent yet */
 	/* receiving */
-	bool closed;         /* nothing of this generation is taken */
-	bool away;           /* the caller said that nobody reaches it */
+	bool closed;         /* the rest of this generation is refused */
+	bool away;           /* the caller reported the peer as unreachable */
 	bool ack_now;
 	uint32_t ack_count, ack_long;
 	uint32_t generation_in; /* 0: nothing has arrived */
 	uint32_t stamp_in;
-	uint32_t buffer;     /* where its long message is put together, or LINK_NONE */
+	uint32_t buffer;     /* reassembly buffer of its long message, or LINK_NONE */
 	uint32_t total, filled;
 	uint32_t held_in;    /* segments of long messages that wait for earlier ones */
 	uint64_t arrived;    /* this segment and all before it have arrived */
 	uint64_t ahead[LINK_WORDS_MAX]; /* bit sequence % LINK_WINDOW: a later segment that has arrived, too */
 	uint32_t ahead_count;
-	uint64_t arrived_ns; /* when the last segment did */
+	uint64_t arrived_ns; /* when the last segment arrived */
 	uint64_t ack_ns;     /* acknowledge then; 0: there is nothing to acknowledge */
 	uint64_t stall_ns;   /* look for a buffer again then; 0: none is needed */
-	uint64_t expiry_ns;  /* look then whether the sender has gone silent; 0: nothing is held */
+	uint64_t expiry_ns;  /* when to check whether the sender has gone silent; 0: nothing is held */
 	/* Rings of segments by sequence % LINK_WINDOW. out[] has indexes; in[] has indexes + 1, or 0 for none. */
 	uint32_t out[LINK_WINDOW], in[LINK_WINDOW];
 };
@@ -134,11 +142,15 @@ struct link_counters {
 
 enum link_action_kind {
 	LINK_SEND = 1, /* data: a sealed packet for peer number `peer` */
-	LINK_ARRIVED,  /* data: a message from life `boot` of node `id`, valid until the next link_begin() and no longer than the packet */
+	/*
+	 * data: a message from process `boot` of node `id`. It is valid until the next link_begin(), and no longer than
+	 * the packet.
+	 */
+	LINK_ARRIVED,
 	LINK_LOST,     /* the message posted to node `id` with `tag` will not be acknowledged */
 };
 
-/* What the link wants its caller to do. Fields that the kind does not name are not set. */
+/* An action for the caller to carry out. Fields that the kind does not name are not set. */
 struct link_action {
 	enum link_action_kind kind;
 	uint32_t peer;
@@ -152,9 +164,9 @@ struct link_action {
 enum { LINK_ACTIONS_MAX = 256 };
 
 /*
- * What a call may use, and what it wants done. Before link_receive() and link_send() the caller sets actions_max and
- * empties the list; link_send() also needs packets, an envelope to seal them with, and the header that all packets of
- * this node begin with (the link fills in to_boot).
+ * The resources that a call may use, and the actions that it returns. Before link_receive() and link_send() the caller
+ * sets actions_max and empties the list. link_send() also needs packets, an envelope to seal them with, and the header
+ * that all packets of this node begin with (the link fills in to_boot).
  */
 struct link_step {
 	uint32_t actions_max; /* up to LINK_ACTIONS_MAX */
@@ -174,7 +186,7 @@ struct link {
 	uint32_t peers_max, segments_max, buffer_count, small_count;
 	uint32_t segments_fresh;    /* segments from this index on were never used */
 	uint32_t free, free_count;  /* list of free segments that were used before; number of all free ones */
-	uint32_t small_free, large_free, spent; /* lists of buffers; spent: their messages were handed over in the last step */
+	uint32_t small_free, large_free, spent; /* lists of buffers; spent: delivered in the last step */
 	uint32_t generation;        /* the last one given out */
 	uint16_t *heap, *attached;
 	uint32_t heap_count, attached_count;
@@ -190,10 +202,10 @@ struct link {
 bool link_init(struct link *link, uint16_t peers_max, uint64_t bytes, uint32_t mutation);
 void link_deinit(struct link *link);
 
-/* Gives a number (below peers_max) to life `boot` of node `id`. If another life had it, the link forgets that one first. */
+/* Assigns a number below peers_max to process `boot` of node `id`. The number's previous peer is forgotten first. */
 struct link_peer *link_replace(struct link *link, uint32_t number, uint64_t id, uint64_t boot);
 
-/* The peer for life `boot` of node `id`, which has this number from now on. */
+/* Returns the peer for process `boot` of node `id`, which has this number from now on. */
 static inline struct link_peer *
 link_peer_of(struct link *link, uint32_t number, uint64_t id, uint64_t boot)
 {
@@ -202,13 +214,14 @@ link_peer_of(struct link *link, uint32_t number, uint64_t id, uint64_t boot)
 	return peer->id == id && peer->boot == boot ? peer : link_replace(link, number, id, boot);
 }
 
-/* That life is over: messages to it are lost. */
+/* Forgets a process that has ended. Messages to it are reported as lost. */
 void link_forget(struct link *link, struct link_peer *peer);
-/* Nobody reaches the peer (`away`), so messages to it are lost; or somebody reaches it again. Call it whenever that may have changed. */
+/* Sets whether the peer is unreachable, in which case messages to it are lost. Call it whenever that may change. */
 void link_away(struct link *link, struct link_peer *peer, bool away);
 
 /* Queues a message: head, then body, both copied. False: the link has no memory left for this peer. */
-bool link_post(struct link *link, uint64_t now_ns, struct link_peer *peer, struct view head, struct view body, uint64_t tag);
+bool link_post(struct link *link, uint64_t now_ns, struct link_peer *peer, struct view head, struct view body,
+    uint64_t tag);
 
 /* A step begins. Messages that earlier steps handed over may be overwritten from now on. */
 void link_begin(struct link *link, uint64_t now_ns);
@@ -218,7 +231,7 @@ void link_pause(struct link *link);
 void link_receive(struct link *link, struct link_peer *peer, struct view section);
 /* The step ends: runs timers, sends packets that may leave, and reports lost messages. */
 void link_send(struct link *link);
-/* When link_send() has something to do next: not after the present time when it has now. */
+/* Returns when link_send() next has work. If it has work now, the result is not later than the current time. */
 uint64_t link_deadline(const struct link *link);
 
 void link_check(const struct link *link);

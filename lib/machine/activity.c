@@ -9,7 +9,7 @@
 
 enum { PATH_SIZE = 512, KERNEL_THREAD = 0x00200000 /* PF_KTHREAD */ };
 
-/* One more element at the end of an array, zeroed; NULL without memory. */
+/* Appends a zeroed element to an array. Returns NULL if there is no memory. */
 static void *
 grow(void **list, size_t *count, size_t size)
 {
@@ -28,7 +28,7 @@ grow(void **list, size_t *count, size_t size)
 
 /* --- threads ------------------------------------------------------------------------ */
 
-/* Field `number` of a stat file (proc(5)), which has its state, field 3, behind the blank at `at`. */
+/* Returns field `number` of a stat file (proc(5)). `at` points to the space before field 3, the state. */
 static long long
 stat_field(const char *at, int number)
 {
@@ -37,7 +37,7 @@ stat_field(const char *at, int number)
 	return at ? strtoll(at, NULL, 10) : 0;
 }
 
-/* The name stands in brackets and may hold anything. */
+/* The thread's name is in parentheses, and may contain any character. */
 static bool
 read_stat(const char *folder, struct activity_thread *thread)
 {
@@ -59,7 +59,8 @@ add_thread(const char *folder, int process, int number, const cpu_set_t *watched
 	struct activity_thread thread = { .process = process, .thread = number }, *place;
 	char text[64];
 
-	if (!read_stat(folder, &thread) || thread.cpu < 0 || thread.cpu >= CPU_SETSIZE || !CPU_ISSET(thread.cpu, watched))
+	if (!read_stat(folder, &thread) || thread.cpu < 0 || thread.cpu >= CPU_SETSIZE ||
+	    !CPU_ISSET(thread.cpu, watched))
 		return;
 	sysfs_text(text, sizeof text, "%s/schedstat", folder);
 	thread.run_ns = strtoull(text, NULL, 10);
@@ -87,7 +88,7 @@ add_process(const char *root, int process, const cpu_set_t *watched, struct acti
 		closedir(tasks);
 }
 
-/* Last part of its cgroup's path, when that is a service. */
+/* Reads the last component of the thread's cgroup path, if that is a systemd service. */
 static void
 read_unit(const char *root, struct activity_thread *thread)
 {
@@ -122,7 +123,7 @@ add_irq(const char *root, char *line, const int *columns, int column_count, cons
 
 	irq.number = (int)strtol(line, &at, 10);
 	if (*at != ':')
-		return; /* NMI and the like, which every CPU has for itself */
+		return; /* NMI and other per-CPU interrupts */
 	at++;
 	for (int i = 0; i < column_count; i++) {
 		uint64_t count = strtoull(at, &at, 10);
@@ -175,8 +176,9 @@ read_steal(const char *root, const cpu_set_t *watched, struct activity *activity
 		unsigned long long ticks[8];
 		int cpu;
 
-		if (sscanf(line, "cpu%d %llu %llu %llu %llu %llu %llu %llu %llu", &cpu, &ticks[0], &ticks[1], &ticks[2], &ticks[3],
-		    &ticks[4], &ticks[5], &ticks[6], &ticks[7]) != 9 || cpu < 0 || cpu >= CPU_SETSIZE || !CPU_ISSET(cpu, watched))
+		if (sscanf(line, "cpu%d %llu %llu %llu %llu %llu %llu %llu %llu", &cpu, &ticks[0], &ticks[1], &ticks[2],
+			&ticks[3], &ticks[4], &ticks[5], &ticks[6], &ticks[7]) != 9 ||
+		    cpu < 0 || cpu >= CPU_SETSIZE || !CPU_ISSET(cpu, watched))
 			continue;
 		activity->steal_ticks += ticks[7];
 		for (int i = 0; i < 8; i++)
@@ -211,12 +213,13 @@ activity_sample(const char *root, const cpu_set_t *watched, struct activity *act
 static int
 busiest_first(const void *a, const void *b)
 {
-	uint64_t left = ((const struct activity_thread *)a)->run_ns, right = ((const struct activity_thread *)b)->run_ns;
+	uint64_t left = ((const struct activity_thread *)a)->run_ns;
+	uint64_t right = ((const struct activity_thread *)b)->run_ns;
 
 	return left > right ? -1 : left < right;
 }
 
-/* Of a thread that came to these CPUs in between nobody knows how much of its time was there. */
+/* Returns 0 for a thread that moved to these CPUs between the samples, because its time on them is unknown. */
 static uint64_t
 ran_since(const struct activity *before, const struct activity_thread *thread)
 {

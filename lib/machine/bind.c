@@ -12,7 +12,7 @@
 
 enum { TIMEOUT_MS = 5000, POLL_MS = 10 };
 
-/* "pci" or "vmbus", NULL: no such card. */
+/* Returns "pci" or "vmbus", or NULL if there is no such NIC. */
 static const char *
 bus_of(const char *root, const char *id)
 {
@@ -45,7 +45,7 @@ bind_driver(const char *root, const char *id, char *driver, size_t size)
 	sysfs_link(driver, size, "%s/driver", path);
 }
 
-/* Drivers register after their module is loaded, cards after their driver has looked at them. */
+/* Binding is asynchronous: a driver registers after its module has loaded, and then probes the NIC. */
 static bool
 wait_for_driver(const char *root, const char *id, const char *wanted)
 {
@@ -128,7 +128,7 @@ bind_has_unsafe_vfio(const char *root)
 	return found && bind_has_driver(root, "vfio-pci");
 }
 
-/* Amazon's card needs its memory mapped in another way than others for speed. */
+/* Amazon's ENA needs write combining to be fast. */
 static int
 load_module(const char *path, const char *driver)
 {
@@ -147,8 +147,8 @@ release_from_driver(const char *root, const char *id, const char *path, struct e
 		return STATUS_OK;
 	int failed = sysfs_write(id, "%s/driver/unbind", path);
 	if (failed || !wait_for_driver(root, id, ""))
-		return error_set(error, STATUS_IO, "%s: the driver %s does not let go of it%s%s", id, driver, failed ? ": " : "",
-		    failed ? strerror(failed) : "");
+		return error_set(error, STATUS_IO, "%s: the driver %s did not release it%s%s", id, driver,
+		    failed ? ": " : "", failed ? strerror(failed) : "");
 	return STATUS_OK;
 }
 
@@ -163,18 +163,18 @@ bind_to(const char *root, const char *id, const char *driver, bool keep, struct 
 	bind_folder(root, id, path, sizeof path);
 	bind_driver(root, id, now, sizeof now);
 	if (*driver && !is_loaded(root, driver) && (load_module(path, driver) != 0 || !is_loaded(root, driver)))
-		return error_set(error, STATUS_UNAVAILABLE, "the kernel's driver %s cannot be loaded: modprobe %s says why", driver,
-		    driver);
+		return error_set(error, STATUS_UNAVAILABLE,
+		    "the kernel's driver %s cannot be loaded: run modprobe %s to see why", driver, driver);
 	if (strcmp(now, driver) != 0 && release_from_driver(root, id, path, error) != STATUS_OK)
 		return error->status;
 	int failed = sysfs_write(*driver ? driver : "\n", "%s/driver_override", path);
 	if (!failed && *driver && strcmp(now, driver) != 0)
 		failed = sysfs_write(id, "%s/sys/bus/%s/drivers_probe", root, bus);
 	if (!failed && !wait_for_driver(root, id, driver))
-		return error_set(error, STATUS_IO, "%s: the driver %s did not bind to it; see the kernel log (dmesg)", id,
-		    driver);
+		return error_set(error, STATUS_IO, "%s: the driver %s did not bind to it; see the kernel log (dmesg)",
+		    id, driver);
 	if (!failed && !keep)
 		failed = sysfs_write("\n", "%s/driver_override", path);
-	return failed ? error_set(error, STATUS_IO, "%s: cannot give it to %s: %s", id, *driver ? driver : "no driver",
+	return failed ? error_set(error, STATUS_IO, "%s: cannot bind it to %s: %s", id, *driver ? driver : "no driver",
 	    strerror(failed)) : STATUS_OK;
 }

@@ -18,7 +18,7 @@ struct cgroup_limits {
 	uint64_t cpu_millis;   /* quota in thousandths of a CPU */
 };
 
-/* `root` goes before /sys and /proc: "" or a tree that looks like them. Files that cannot be read set no limit. */
+/* `root` is a prefix for /sys and /proc: "" or a test tree. Files that cannot be read set no limit. */
 struct cgroup_limits cgroup_limits_read(const char *root);
 
 #endif

@@ -76,7 +76,8 @@ choose_profile(struct device *device)
 	else if (device->bus == DEVICE_VIRTUAL && strcmp(kind, "veth") != 0 && strcmp(kind, "tun") != 0)
 		choose(device, "af_packet", "virtual%s%s", *needs ? "; the machine uses it: " : "", needs);
 	else if (*needs)
-		choose(device, "af_xdp", "the machine uses %s: %s", device->bus == DEVICE_VIRTUAL ? "it" : "the card", needs);
+		choose(device, "af_xdp", "the machine uses %s: %s", device->bus == DEVICE_VIRTUAL ? "it" : "the card",
+		    needs);
 	else if (device->bus == DEVICE_VIRTUAL)
 		choose(device, "af_xdp", "virtual");
 	else if (device->bus == DEVICE_OTHER)

@@ -1,5 +1,5 @@
 /*
- * choice.h - the profile of drivers-config that fits a device, and why.
+ * choice.h - chooses the profile in drivers-config that suits a device, and gives the reason.
  *
  * Threads: any. Memory: the device's.
  */
@@ -8,9 +8,9 @@
 
 #include "machine/device.h"
 
-/* Fills `profile` and `reason` by the other facts. */
+/* Sets device->profile and device->reason from the device's other fields. */
 void choose_profile(struct device *device);
-/* The profile for a card that DPDK's driver takes over; "pci" for families without their own. */
+/* Returns the profile for a DPDK driver, or "pci" if the driver has none of its own. */
 const char *profile_of_pmd(const char *pmd_name);
 
 #endif

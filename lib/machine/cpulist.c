@@ -30,7 +30,8 @@ cpulist_print(const cpu_set_t *cpus, char *text, size_t size)
 			continue;
 		while (cpu + 1 < CPU_SETSIZE && CPU_ISSET(cpu + 1, cpus))
 			cpu++;
-		at += (size_t)snprintf(text + at, size - at, cpu > first ? "%s%d-%d" : "%s%d", at ? "," : "", first, cpu);
+		at += (size_t)snprintf(text + at, size - at, cpu > first ? "%s%d-%d" : "%s%d", at ? "," : "",
+		    first, cpu);
 	}
 }
 

@@ -9,9 +9,9 @@
 #include <sched.h>
 #include <stddef.h>
 
-/* CPUs that a cpu_set_t has no room for, and what is no list, are left out. */
+/* Ignores CPUs that do not fit into a cpu_set_t, and stops at the first character that is not part of a list. */
 void cpulist_parse(const char *text, cpu_set_t *cpus);
-/* "" when there are none. */
+/* Prints "" for an empty set. */
 void cpulist_print(const cpu_set_t *cpus, char *text, size_t size);
 /* How many CPUs are in both. */
 int cpulist_common(const cpu_set_t *a, const cpu_set_t *b);

@@ -15,7 +15,7 @@ read_list(cpu_set_t *cpus, const char *root, const char *path)
 	cpulist_parse(text, cpus);
 }
 
-/* The value behind "name" in a file of lines; "" when it is missing. */
+/* Copies the rest of the first line that begins with `name`, or "" if there is none. */
 static void
 find_line(const char *root, const char *path, const char *name, char *value, size_t size)
 {
@@ -32,7 +32,7 @@ find_line(const char *root, const char *path, const char *name, char *value, siz
 		fclose(file);
 }
 
-/* Of the kernel's command line: rcu_nocbs=1-3. */
+/* Reads a CPU list from the kernel's command line, such as rcu_nocbs=1-3. */
 static void
 read_parameter(const char *root, const char *name, cpu_set_t *cpus)
 {
@@ -44,7 +44,7 @@ read_parameter(const char *root, const char *name, cpu_set_t *cpus)
 	cpulist_parse(at ? at + strlen(name) : "", cpus);
 }
 
-/* CPUs that no slice of systemd may use (AllowedCPUs=); a node there has a slice of its own. */
+/* Adds the CPUs that systemd's standard slices may not use (AllowedCPUs=). A node there has its own slice. */
 static void
 add_systemd_isolated(const char *root, const cpu_set_t *online, cpu_set_t *isolated)
 {
@@ -112,7 +112,8 @@ read_cpu(const char *root, int number, struct cpu *cpu)
 	sysfs_text(text, sizeof text, "%s/sys/devices/system/cpu/cpu%d/topology/thread_siblings_list", root, number);
 	cpulist_parse(text, &siblings);
 	cpu->core = CPU_COUNT(&siblings) ? cpulist_first(&siblings) : number;
-	sysfs_text(cpu->governor, sizeof cpu->governor, "%s/sys/devices/system/cpu/cpu%d/cpufreq/scaling_governor", root, number);
+	sysfs_text(cpu->governor, sizeof cpu->governor, "%s/sys/devices/system/cpu/cpu%d/cpufreq/scaling_governor",
+	    root, number);
 	sysfs_text(cpu->preference, sizeof cpu->preference,
 	    "%s/sys/devices/system/cpu/cpu%d/cpufreq/energy_performance_preference", root, number);
 	read_states(root, number, cpu);
@@ -121,7 +122,8 @@ read_cpu(const char *root, int number, struct cpu *cpu)
 static void
 read_turbo(const char *root, struct cpus *cpus)
 {
-	static const char intel[] = "/sys/devices/system/cpu/intel_pstate/no_turbo", others[] = "/sys/devices/system/cpu/cpufreq/boost";
+	static const char intel[] = "/sys/devices/system/cpu/intel_pstate/no_turbo";
+	static const char others[] = "/sys/devices/system/cpu/cpufreq/boost";
 
 	if (sysfs_number(0, "%s%s", root, intel) == 1)
 		snprintf(cpus->turbo_switch, sizeof cpus->turbo_switch, "%s", intel);
@@ -164,7 +166,7 @@ cpus_usable(const char *root, cpu_set_t *cpus)
 	read_list(&isolated, root, "/sys/devices/system/cpu/isolated");
 	if (CPU_COUNT(&isolated) == 0 || cpulist_common(&isolated, cpus) > 0)
 		return true;
-	/* What is asked for and not allowed here (cpusets) the kernel leaves out. */
+	/* The kernel drops the requested CPUs that the cpuset does not allow. */
 	CPU_OR(&more, cpus, &isolated);
 	if (sched_setaffinity(0, sizeof more, &more) != 0)
 		return true;

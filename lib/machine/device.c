@@ -15,7 +15,7 @@ enum { PCI_CLASS_NETWORK = 0x02 };
 /* Hyper-V's synthetic network card. */
 static const char vmbus_network[] = "{f8615163-df3e-46c5-913f-f2d2f965ed0e}";
 
-/* Another entry, NULL without memory. */
+/* Appends an entry to the list. Returns NULL if there is no memory. */
 static struct device *
 append_device(struct devices *devices)
 {
@@ -31,7 +31,7 @@ append_device(struct devices *devices)
 
 /* --- cards, by their bus ------------------------------------------------------------ */
 
-/* First name in the folder, "" none. */
+/* Finds the first name in a directory that begins with `start`, or "" if there is none. */
 static void
 first_name(const char *folder, const char *start, char *name, size_t size)
 {
@@ -46,7 +46,7 @@ first_name(const char *folder, const char *start, char *name, size_t size)
 		closedir(list);
 }
 
-/* The interface as /sys names it: below the card, or below its virtio device. */
+/* Reads the interface name from /sys, below the NIC or below its virtio device. */
 static void
 read_interface(const char *card, struct device *device)
 {
@@ -62,7 +62,7 @@ read_interface(const char *card, struct device *device)
 		first_name(folder, "", device->link.name, sizeof device->link.name);
 }
 
-/* A virtio card asks the IOMMU only if it offers VIRTIO_F_ACCESS_PLATFORM; else vfio cannot help it to the right addresses. */
+/* A virtio NIC uses the IOMMU only if it offers VIRTIO_F_ACCESS_PLATFORM. Otherwise vfio's mappings do not apply. */
 static bool
 ignores_iommu(const char *card)
 {
@@ -74,7 +74,7 @@ ignores_iommu(const char *card)
 	return strlen(features) > ACCESS_PLATFORM && features[ACCESS_PLATFORM] == '0';
 }
 
-/* A group that vfio made for want of an IOMMU is none. */
+/* Returns -1 without a real IOMMU group. A group of vfio's no-IOMMU mode does not count. */
 static int
 read_iommu_group(const char *card)
 {
@@ -141,14 +141,14 @@ read_bus(const char *root, const char *name, enum device_bus bus, struct devices
 
 /* --- interfaces ------------------------------------------------------------------------- */
 
-/* ethtool cuts an address on VMBus off behind 31 characters. */
+/* ethtool truncates a VMBus address to 31 characters. */
 static bool
 same_id(const char *id, const char *bus_id)
 {
 	return *id && *bus_id && strncmp(id, bus_id, 31) == 0;
 }
 
-/* The card that an interface belongs to: by ethtool, or by the name in /sys. NULL: no card of a bus that we read. */
+/* Finds an interface's NIC by ethtool's bus address or by the name in /sys. Returns NULL if it is not listed. */
 static struct device *
 card_of(const struct devices *devices, const struct link *link)
 {
@@ -161,7 +161,7 @@ card_of(const struct devices *devices, const struct link *link)
 	return NULL;
 }
 
-/* Interfaces that frames can be taken from; tunnels and the kernel's helpers are none. */
+/* Whether Slipring can receive frames from this kind of virtual interface. Tunnels, for example, are excluded. */
 static bool
 is_usable_kind(const struct link *link)
 {
@@ -195,7 +195,7 @@ add_link(struct devices *devices, const struct link *link)
 	return true;
 }
 
-/* Whether a driver of the kernel has made an interface of the card: virtio's has two, of which the second may be missing. */
+/* Whether a kernel network driver has the NIC. Virtio needs two drivers, and the second may be missing. */
 static bool
 is_driven(const char *root, const struct device *device)
 {
@@ -208,7 +208,7 @@ is_driven(const char *root, const struct device *device)
 	return !*child || *driver;
 }
 
-/* Cards whose interface /sys names, but which this namespace does not have. */
+/* Flags the NICs whose interface is in another network namespace. */
 static void
 mark_elsewhere(const char *root, struct devices *devices)
 {
@@ -258,7 +258,7 @@ devices_free(struct devices *devices)
 	memset(devices, 0, sizeof *devices);
 }
 
-/* --- questions ------------------------------------------------------------------------------ */
+/* --- queries -------------------------------------------------------------------------------- */
 
 struct device *
 device_find(const struct devices *devices, const char *name)
@@ -268,7 +268,8 @@ device_find(const struct devices *devices, const char *name)
 		const char *colon = strchr(device->id, ':');
 
 		if (strcmp(device->link.name, name) == 0 || strcasecmp(device->id, name) == 0 ||
-		    (device->bus == DEVICE_PCI && strncmp(device->id, "0000:", 5) == 0 && strcasecmp(colon + 1, name) == 0))
+		    (device->bus == DEVICE_PCI && strncmp(device->id, "0000:", 5) == 0 &&
+			strcasecmp(colon + 1, name) == 0))
 			return device;
 	}
 	return NULL;

@@ -38,7 +38,7 @@ is_x550(const struct device *device)
 
 /*
  * A virtual function has no interrupt pin, which also shows inside a virtual machine. Some share their DPDK driver with
- * physical cards (bnxt, enic, sfc), so its list does not tell. Every user may read this part of the configuration.
+ * physical cards (bnxt, enic, sfc), so the driver's list is no help. Any user can read this configuration byte.
  */
 static bool
 lacks_interrupt_pin(const char *root, const struct device *device)
@@ -89,8 +89,10 @@ handover_choose(const char *root, const struct device *device, struct handover *
 	else if (vfio && bind_has_unsafe_vfio(root))
 		*handover = (struct handover){ "vfio-pci", true };
 	else
-		return error_set(error, STATUS_UNAVAILABLE, "%s has no IOMMU, and this kernel has no other driver that gives it to DPDK. "
-		    "Turn the IOMMU on (BIOS: VT-d or AMD-Vi; kernel: intel_iommu=on), or apt-get install dpdk-kmods-dkms, or leave it to "
-		    "the kernel with profile af_xdp", device_name(device));
+		return error_set(error, STATUS_UNAVAILABLE,
+		    "%s has no IOMMU, and this kernel has no other driver "
+		    "that passes it to DPDK. Turn the IOMMU on (BIOS: VT-d or AMD-Vi; kernel: intel_iommu=on), or "
+		    "apt-get install dpdk-kmods-dkms, or leave it to the kernel with profile af_xdp",
+		    device_name(device));
 	return STATUS_OK;
 }

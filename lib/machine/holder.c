@@ -11,7 +11,7 @@
 #include "machine/bind.h"
 #include "machine/sysfs.h"
 
-/* The file by which programs drive the card: "/dev/vfio/17", "/dev/vfio/noiommu-0", "/dev/uio0"; "" none. */
+/* Finds the NIC's device file, such as "/dev/vfio/17", "/dev/vfio/noiommu-0" or "/dev/uio0"; "" if it has none. */
 static void
 file_of(const char *root, const struct device *device, char *file, size_t size)
 {
@@ -73,7 +73,7 @@ find_pid_with_file(const char *root, const char *file)
 	return pid;
 }
 
-/* Asked of /proc and not of the socket: a busy node does not answer, and its queue of questions is short. */
+/* Searches /proc instead of connecting to the socket: a busy node does not accept, and its backlog is short. */
 static pid_t
 find_pid_with_lock(const char *name)
 {
@@ -96,7 +96,7 @@ find_pid_with_lock(const char *name)
 	return pid ? pid : -1;
 }
 
-/* Last part of the process's control group, when it is a service. */
+/* Reads the last component of the process's cgroup path, if that is a systemd service. */
 static void
 read_unit(const char *root, struct holder *holder)
 {

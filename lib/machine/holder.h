@@ -1,7 +1,7 @@
 /*
  * holder.h - the process that uses a card or an interface now.
  *
- * Purpose: a card must not be taken from under a running node; the kernel would wait for it without end.
+ * Purpose: a NIC must not be unbound while a node uses it, because the kernel would wait for that node forever.
  * Threads: any. Memory: by value.
  */
 #ifndef MACHINE_HOLDER_H
@@ -13,17 +13,17 @@
 
 struct holder {
 	pid_t pid;       /* 0: nobody; -1: a process that cannot be seen from here */
-	char name[32];   /* of the program */
-	char unit[64];   /* of systemd, such as "slipring.service"; "" none */
+	char name[32];   /* program name */
+	char unit[64];   /* systemd unit, such as "slipring.service", or "" */
 };
 
 /*
- * The abstract socket by which a slipringd locks what it drives: first "interface" for kernel interfaces and cards, else
- * the driver of a vhost-user socket; then the name.
+ * Name of the abstract socket with which slipringd locks a device. The first part is "interface" for kernel interfaces
+ * and NICs, or the driver for a vhost-user socket. The second part is the device's name.
  */
 #define HOLDER_LOCK "slipring/%s/%s"
 
-/* Whoever has locked the device by its name or address, or has its /dev/vfio or /dev/uio file open. */
+/* Finds the process that has locked the device by name or address, or has its /dev/vfio or /dev/uio file open. */
 void holder_find(const char *root, const struct device *device, struct holder *holder);
 
 #endif

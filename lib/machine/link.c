@@ -133,11 +133,12 @@ read_channels(int fd, struct link *link)
 	link->queues_max = link->separate_queues ? channels.max_rx : channels.max_combined;
 }
 
-/* The kernel says how many words its answer has before it gives one; we read none of them. */
+/* The first call only returns the size of the link mode masks, which the second call must pass in. */
 static void
 read_speed(int fd, struct link *link)
 {
-	_Alignas(struct ethtool_link_settings) char room[sizeof(struct ethtool_link_settings) + 3 * 127 * sizeof(uint32_t)] = { 0 };
+	_Alignas(struct ethtool_link_settings) char
+	    room[sizeof(struct ethtool_link_settings) + 3 * 127 * sizeof(uint32_t)] = { 0 };
 	struct ethtool_link_settings *settings = (struct ethtool_link_settings *)room;
 
 	settings->cmd = ETHTOOL_GLINKSETTINGS;
@@ -193,7 +194,8 @@ link_read(const char *name, struct link *link)
 	struct {
 		struct nlmsghdr header;
 		struct ifinfomsg facts;
-	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK }, { .ifi_index = (int)if_nametoindex(name) } };
+	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK },
+		{ .ifi_index = (int)if_nametoindex(name) } };
 	int failed = request.facts.ifi_index ? netlink_request(&request.header, parse_link, link) : errno;
 	int fd = failed ? -1 : socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
@@ -206,9 +208,10 @@ link_read(const char *name, struct link *link)
 
 /* --- changes ------------------------------------------------------------------------- */
 
-/* `type`: of an attribute with `len` bytes of data; 0: none. */
+/* Changes an interface's flags and, unless `type` is 0, one attribute with `len` bytes of data. */
 static int
-change_link(const char *name, unsigned flags, unsigned changed, unsigned short type, const void *data, unsigned short len)
+change_link(const char *name, unsigned flags, unsigned changed, unsigned short type, const void *data,
+    unsigned short len)
 {
 	struct {
 		struct nlmsghdr header;
@@ -248,7 +251,7 @@ link_detach_xdp(const char *name)
 	return change_link(name, 0, 0, NLA_F_NESTED | IFLA_XDP, &none, sizeof none);
 }
 
-/* One order to ethtool with a socket of its own. */
+/* Runs one ethtool command on a temporary socket. */
 static int
 run_ethtool(const char *name, void *what)
 {

@@ -10,14 +10,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-const char *const merging_names[MERGING_COUNT] = { "rx-gro", "rx-gro-hw", "rx-gro-list", "rx-lro", "rx-udp-gro-forwarding" };
+const char *const merging_names[MERGING_COUNT] = { "rx-gro", "rx-gro-hw", "rx-gro-list", "rx-lro",
+	"rx-udp-gro-forwarding" };
 
-/* The kernel has 64 or so. */
+/* The kernel has about 64 features. */
 enum { FEATURES_MAX = 256, BLOCKS = FEATURES_MAX / 32 };
 
 struct features {
-	int places[MERGING_COUNT]; /* the kernel's numbers of ours, -1 unknown */
-	uint32_t blocks;           /* words that its sets have */
+	int places[MERGING_COUNT]; /* the kernel's index of each feature, or -1 */
+	uint32_t blocks;           /* 32-bit words in the kernel's feature sets */
 };
 
 static int
@@ -39,7 +40,8 @@ read_places(const char *interface, struct features *features)
 {
 	_Alignas(struct ethtool_sset_info) char count_room[sizeof(struct ethtool_sset_info) + sizeof(uint32_t)] = { 0 };
 	struct ethtool_sset_info *count = (struct ethtool_sset_info *)count_room;
-	_Alignas(struct ethtool_gstrings) char names_room[sizeof(struct ethtool_gstrings) + FEATURES_MAX * ETH_GSTRING_LEN] = { 0 };
+	_Alignas(struct ethtool_gstrings) char
+	    names_room[sizeof(struct ethtool_gstrings) + FEATURES_MAX * ETH_GSTRING_LEN] = { 0 };
 	struct ethtool_gstrings *names = (struct ethtool_gstrings *)names_room;
 	int failed;
 
@@ -56,7 +58,8 @@ read_places(const char *interface, struct features *features)
 	for (int i = 0; i < MERGING_COUNT; i++) {
 		features->places[i] = -1;
 		for (uint32_t place = 0; place < names->len; place++)
-			if (strncmp((const char *)names->data + (size_t)place * ETH_GSTRING_LEN, merging_names[i], ETH_GSTRING_LEN) == 0)
+			if (strncmp((const char *)names->data + (size_t)place * ETH_GSTRING_LEN, merging_names[i],
+				ETH_GSTRING_LEN) == 0)
 				features->places[i] = (int)place;
 	}
 	return failed;
@@ -65,7 +68,8 @@ read_places(const char *interface, struct features *features)
 int
 merging_read(const char *interface, uint32_t *on)
 {
-	_Alignas(struct ethtool_gfeatures) char answer_room[sizeof(struct ethtool_gfeatures) + BLOCKS * sizeof(struct ethtool_get_features_block)] = { 0 };
+	_Alignas(struct ethtool_gfeatures) char
+	    answer_room[sizeof(struct ethtool_gfeatures) + BLOCKS * sizeof(struct ethtool_get_features_block)] = { 0 };
 	struct ethtool_gfeatures *answer = (struct ethtool_gfeatures *)answer_room;
 	struct features features;
 	int failed = read_places(interface, &features);
@@ -89,7 +93,8 @@ merging_read(const char *interface, uint32_t *on)
 int
 merging_set(const char *interface, uint32_t which, int on)
 {
-	_Alignas(struct ethtool_sfeatures) char order_room[sizeof(struct ethtool_sfeatures) + BLOCKS * sizeof(struct ethtool_set_features_block)] = { 0 };
+	_Alignas(struct ethtool_sfeatures) char
+	    order_room[sizeof(struct ethtool_sfeatures) + BLOCKS * sizeof(struct ethtool_set_features_block)] = { 0 };
 	struct ethtool_sfeatures *order = (struct ethtool_sfeatures *)order_room;
 	struct features features;
 	int failed = which ? read_places(interface, &features) : 0;

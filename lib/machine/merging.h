@@ -1,8 +1,8 @@
 /*
- * merging.h - the features of an interface that join received segments into larger packets: GRO, LRO and the like.
+ * merging.h - interface features that merge received segments into larger packets, such as GRO and LRO.
  *
- * Purpose: who reads frames behind them (AF_PACKET) gets packets of up to 64 KiB, which no frame buffer holds.
- * How: ethtool's ioctls, as `ethtool -K` does it. XDP comes before GRO, and the kernel turns LRO off for it.
+ * Purpose: with these features an AF_PACKET socket gets packets of up to 64 KiB, which fit no frame buffer.
+ * How: ethtool ioctls, like `ethtool -K`. XDP is not affected: it runs before GRO, and the kernel turns LRO off for it.
  * Threads: any. Memory: none.
  */
 #ifndef MACHINE_MERGING_H
@@ -11,12 +11,12 @@
 #include <stdint.h>
 
 enum { MERGING_COUNT = 5 };
-/* As ethtool -k names them; bit i of a set is the i-th. */
+/* The names that ethtool -k uses. Bit i of a set stands for name i. */
 extern const char *const merging_names[MERGING_COUNT];
 
-/* Which are on and may be turned off; 0 or errno. */
+/* Reads the set of features that are on and can be turned off. Returns 0 or an errno. */
 int merging_read(const char *interface, uint32_t *on);
-/* Turns those of `which` on or off; 0 or errno. */
+/* Turns the features in `which` on or off. Returns 0 or an errno. */
 int merging_set(const char *interface, uint32_t which, int on);
 
 #endif

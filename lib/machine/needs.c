@@ -54,7 +54,7 @@ struct route_request {
 	char attributes[32];
 };
 
-/* Calls `note` for each interface that the route goes by: it may have several. */
+/* Calls `note` for each outgoing interface of a route. A multipath route has several. */
 static void
 each_route_device(const struct nlmsghdr *message, void (*note)(struct device *device), const struct devices *devices)
 {
@@ -116,7 +116,7 @@ on_route(const struct nlmsghdr *message, void *context)
 		each_route_device(message, way->note, way->devices);
 }
 
-/* Marks the interface by which the machine reaches an address; a text that is none marks nothing. */
+/* Calls `note` for the interface through which the machine reaches an address. An invalid address is ignored. */
 static void
 note_route_to(const char *address, struct devices *devices, void (*note)(struct device *device))
 {
@@ -133,7 +133,7 @@ note_route_to(const char *address, struct devices *devices, void (*note)(struct 
 	netlink_request(&request.header, on_route, &way);
 }
 
-/* --- who is logged in, and what is mounted -------------------------------------------- */
+/* --- ssh sessions and mounts ---------------------------------------------------------- */
 
 /* The value of a variable in /proc/PID/environ. */
 static void
@@ -166,7 +166,7 @@ parent_of(const char *root, long pid)
 	return parent;
 }
 
-/* sudo removes SSH_CONNECTION, so the processes above this one are asked as well. */
+/* sudo removes SSH_CONNECTION, so the ancestors of this process are searched as well. */
 static void
 note_login(const char *root, struct devices *devices)
 {
@@ -222,7 +222,7 @@ note_iscsi(const char *root, struct devices *devices)
 		closedir(folder);
 }
 
-/* --- interfaces on interfaces ------------------------------------------------------------ */
+/* --- stacked interfaces ------------------------------------------------------------------ */
 
 static const char *
 name_of(const struct link *links, size_t count, int index)

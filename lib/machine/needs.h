@@ -1,5 +1,5 @@
 /*
- * needs.h - what this machine does with its interfaces: addresses, routes, who is logged in, file systems.
+ * needs.h - finds out how the system uses its interfaces: addresses, routes, ssh sessions and file systems.
  *
  * Threads: any. Memory: the list's.
  */

@@ -7,7 +7,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-enum { REPLY_SIZE = 32768 }; /* the kernel fills at most this much of a list at once */
+enum { REPLY_SIZE = 32768 }; /* the largest part of a dump that the kernel sends at once */
 
 void
 netlink_put(struct nlmsghdr *message, unsigned short type, const void *data, unsigned short len)
@@ -20,7 +20,7 @@ netlink_put(struct nlmsghdr *message, unsigned short type, const void *data, uns
 	message->nlmsg_len = NLMSG_ALIGN(message->nlmsg_len) + RTA_ALIGN(attribute->rta_len);
 }
 
-/* Reads one datagram of the answer; true when it was the last one, with the result in *failed. */
+/* Reads one datagram of the reply. Returns true after the last one, with the result in *failed. */
 static bool
 read_some(int fd, bool dump, netlink_each *each, void *context, int *failed)
 {

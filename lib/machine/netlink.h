@@ -1,7 +1,7 @@
 /*
- * netlink.h - questions to the kernel's rtnetlink, and their answers one message at a time.
+ * netlink.h - sends rtnetlink requests, and passes each message of the reply to a callback.
  *
- * Threads: any; each question has its own socket. Memory: the answer lives until `each` returns.
+ * Threads: any; each request has its own socket. Memory: a message is valid until the callback returns.
  */
 #ifndef MACHINE_NETLINK_H
 #define MACHINE_NETLINK_H
@@ -11,11 +11,11 @@
 
 typedef void netlink_each(const struct nlmsghdr *message, void *context);
 
-/* Adds an attribute behind the message, which must have room for it. */
+/* Appends an attribute to the message, which must have room for it. */
 void netlink_put(struct nlmsghdr *message, unsigned short type, const void *data, unsigned short len);
 /*
- * Sends a question (flags NLM_F_DUMP for a list) or an order (NLM_F_ACK) and calls `each`, if there is one, for
- * every message of the answer. Returns 0 or the errno that the kernel answered with.
+ * Sends a query (NLM_F_DUMP for a list) or a command (NLM_F_ACK), and calls `each`, unless it is NULL, for every
+ * message of the reply. Returns 0 or an errno.
  */
 int netlink_request(struct nlmsghdr *message, netlink_each *each, void *context);
 

@@ -11,8 +11,10 @@ read_pool(const char *root, struct pages_pool *pool)
 {
 	unsigned long long kb = pool->size_kb;
 
-	pool->all.total = (uint64_t)sysfs_number(0, "%s/sys/kernel/mm/hugepages/hugepages-%llukB/nr_hugepages", root, kb);
-	pool->all.free = (uint64_t)sysfs_number(0, "%s/sys/kernel/mm/hugepages/hugepages-%llukB/free_hugepages", root, kb);
+	pool->all.total =
+	    (uint64_t)sysfs_number(0, "%s/sys/kernel/mm/hugepages/hugepages-%llukB/nr_hugepages", root, kb);
+	pool->all.free =
+	    (uint64_t)sysfs_number(0, "%s/sys/kernel/mm/hugepages/hugepages-%llukB/free_hugepages", root, kb);
 	for (int node = 0; node < PAGES_NODES_MAX; node++) {
 		static const char format[] = "%s/sys/devices/system/node/node%d/hugepages/hugepages-%llukB/%s";
 

@@ -20,14 +20,14 @@ struct pages_pool {
 };
 
 struct pages {
-	uint64_t default_kb; /* what vm.nr_hugepages counts; 0: the kernel has no huge pages */
+	uint64_t default_kb; /* the page size of vm.nr_hugepages; 0 if the kernel has no huge pages */
 	uint32_t count;
 	struct pages_pool pools[PAGES_SIZES_MAX];
 };
 
-/* `root` goes before /sys and /proc: "" or a tree that looks like them. */
+/* `root` is a prefix for /sys and /proc: "" or a test tree. */
 void pages_read(const char *root, struct pages *pages);
-/* NULL: there are none of this size. */
+/* Returns NULL if the kernel has no pages of this size. */
 const struct pages_pool *pages_find(const struct pages *pages, uint64_t size_kb);
 
 #endif

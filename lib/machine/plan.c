@@ -21,7 +21,10 @@ struct maker {
 	struct error *error;
 };
 
-/* Adds a setting with its value now; `wanted` NULL: kept for the way back only. Settings that cannot be read are not there. */
+/*
+ * Adds a setting and records its current value. If `wanted` is NULL, the setting is only restored on undo. A setting
+ * that cannot be read is left out.
+ */
 static void
 add_setting(struct maker *m, enum setting_kind kind, const char *target, const char *wanted)
 {
@@ -45,7 +48,7 @@ add_number(struct maker *m, enum setting_kind kind, uint32_t number)
 	add_setting(m, kind, "-", value);
 }
 
-/* --- what stands in the way ----------------------------------------------------------------- */
+/* --- checks --------------------------------------------------------------------------------- */
 
 static enum status
 check_needs(const struct maker *m, const struct device *device)
@@ -55,8 +58,9 @@ check_needs(const struct maker *m, const struct device *device)
 	if (!device_is_needed(device) || m->options->take_nic)
 		return STATUS_OK;
 	device_needs_text(device, needs, sizeof needs);
-	return error_set(m->error, STATUS_UNAVAILABLE, "%s is used by this machine (%s), and taking it would cut that off. Choose "
-	    "another device, or say --take-nic%s%s", device_name(device), needs, device == m->device ? "" : ". It shares an IOMMU group with ",
+	return error_set(m->error, STATUS_UNAVAILABLE, "%s is used by this machine (%s), and taking it would cut that "
+	    "off. Choose another device, or pass --take-nic%s%s", device_name(device), needs,
+	    device == m->device ? "" : ". It shares an IOMMU group with ",
 	    device == m->device ? "" : device_name(m->device));
 }
 
@@ -66,7 +70,7 @@ is_kernel_profile(const char *profile)
 	return strcmp(profile, "af_xdp") == 0 || strcmp(profile, "af_packet") == 0;
 }
 
-/* A profile that was asked for must be one that this device can have. */
+/* Checks that the device supports the requested profile. */
 static enum status
 check_profile(const struct maker *m, const char *profile)
 {
@@ -79,15 +83,16 @@ check_profile(const struct maker *m, const char *profile)
 	if (can_pci && (strcmp(profile, own) == 0 || (strcmp(profile, "pci") == 0 && device->bus == DEVICE_PCI)))
 		return STATUS_OK;
 	if (is_kernel_profile(profile))
-		return error_set(m->error, STATUS_INVALID, "profile %s needs an interface of the kernel, and %s has none here%s%s",
-		    profile, device_name(device), *device->driver ? ": it is bound to " : "", device->driver);
-	return error_set(m->error, STATUS_INVALID, "profile %s does not fit %s, which can have: %s%s%s", profile,
+		return error_set(m->error, STATUS_INVALID,
+		    "profile %s needs a kernel interface, and %s has none here%s%s", profile, device_name(device),
+		    *device->driver ? ": it is bound to " : "", device->driver);
+	return error_set(m->error, STATUS_INVALID, "profile %s does not fit %s, which supports: %s%s%s", profile,
 	    device_name(device), own, can_pci && can_kernel ? ", " : "", can_kernel ? "af_xdp, af_packet" : "");
 }
 
 /* --- cards that DPDK drives itself --------------------------------------------------------------- */
 
-/* A member of the card's IOMMU group that is no network device. */
+/* Checks a member of the NIC's IOMMU group that is not a network device. */
 static enum status
 check_non_nic_member(const struct maker *m, const char *id)
 {
@@ -95,12 +100,12 @@ check_non_nic_member(const struct maker *m, const char *id)
 
 	bind_folder(m->root, id, path, sizeof path);
 	bind_driver(m->root, id, driver, sizeof driver);
-	/* The kernel hands out a group although a bridge of the board is in it. */
+	/* A PCI bridge (class 0x06) in the group does not stop vfio. */
 	if (!*driver || strncmp(driver, "vfio", 4) == 0 || sysfs_number(0, "%s/class", path) >> 16 == 0x06)
 		return STATUS_OK;
-	return error_set(m->error, STATUS_UNAVAILABLE, "%s is in one IOMMU group (%d) with %s, which is not a network card and is driven "
-	    "by %s: the kernel gives away only whole groups. Put the card into another slot, or say --profile af_xdp",
-	    device_name(m->device), m->device->iommu_group, id, driver);
+	return error_set(m->error, STATUS_UNAVAILABLE, "%s is in one IOMMU group (%d) with %s, which is not a "
+	    "network card and is bound to %s: vfio needs the whole group. Put the card into another PCI slot, or "
+	    "pass --profile af_xdp", device_name(m->device), m->device->iommu_group, id, driver);
 }
 
 static const struct device *
@@ -112,7 +117,7 @@ network_card(const struct devices *devices, const char *id)
 	return NULL;
 }
 
-/* The kernel gives away a group of cards or none of it. */
+/* vfio takes only whole IOMMU groups, so the other NICs in the group are bound as well. */
 static enum status
 add_group(struct maker *m, const char *driver)
 {
@@ -137,7 +142,7 @@ add_group(struct maker *m, const char *driver)
 	return status;
 }
 
-/* Virtual functions go away with their card's driver, from under the virtual machines that have them. */
+/* Unbinding a NIC destroys its virtual functions, even while virtual machines use them. */
 static enum status
 check_functions(const struct maker *m)
 {
@@ -147,8 +152,8 @@ check_functions(const struct maker *m)
 	long count = sysfs_number(0, "%s/sriov_numvfs", path);
 	if (count == 0 || m->options->take_nic)
 		return STATUS_OK;
-	return error_set(m->error, STATUS_UNAVAILABLE, "%s has %ld virtual functions (SR-IOV), which others may use and which would go "
-	    "away: take one of them instead, or say --take-nic", device_name(m->device), count);
+	return error_set(m->error, STATUS_UNAVAILABLE, "%s has %ld virtual functions (SR-IOV), which may be in use and "
+	    "would be removed: take one of them instead, or pass --take-nic", device_name(m->device), count);
 }
 
 static enum status
@@ -177,8 +182,8 @@ plan_interface(struct maker *m)
 	bool xdp = strcmp(m->plan->profile, "af_xdp") == 0;
 
 	if (xdp && m->plan->workers > link->queues_max)
-		return error_set(m->error, STATUS_INVALID, "%s has at most %u receive queues, and so as many workers", link->name,
-		    link->queues_max);
+		return error_set(m->error, STATUS_INVALID,
+		    "%s has at most %u receive queues, and each worker needs one", link->name, link->queues_max);
 	if (xdp)
 		add_number(m, SETTING_QUEUES, m->plan->workers);
 	if (link->mtu > MTU)
@@ -197,7 +202,7 @@ plan_interface(struct maker *m)
 
 /* --- workers and memory ----------------------------------------------------------------------------------- */
 
-/* One for each CPU beside the card that this process may use, but for one that the node's other threads take. */
+/* Returns one worker for each usable CPU on the NIC's NUMA node, minus one CPU for the node's other threads. */
 static uint32_t
 default_workers(const struct maker *m, const struct cpus *cpus)
 {
@@ -210,7 +215,7 @@ default_workers(const struct maker *m, const struct cpus *cpus)
 		count += CPU_ISSET(i, &cpus->allowed) && CPU_ISSET(i, &cpus->online) &&
 		    (m->plan->node < 0 || cpus->list[i].node == m->plan->node);
 	count = count > 1 ? count - 1 : 1;
-	if (device->bus == DEVICE_VIRTUAL) /* the other end would have to follow */
+	if (device->bus == DEVICE_VIRTUAL) /* more queues would also have to be set on the peer interface */
 		count = device->link.queues;
 	if (device->link.index && count > device->link.queues_max)
 		count = device->link.queues_max;
@@ -236,7 +241,8 @@ add_pages(struct maker *m)
 {
 	const struct place place = { m->root, "", m->plan->node };
 	uint64_t bytes = bytes_needed(m->plan->workers, m->options->memory), page_bytes;
-	uint64_t have = setting_free_pages(&place, &page_bytes), need = page_bytes ? (bytes + page_bytes - 1) / page_bytes : 0;
+	uint64_t have = setting_free_pages(&place, &page_bytes);
+	uint64_t need = page_bytes ? (bytes + page_bytes - 1) / page_bytes : 0;
 	struct setting *setting = &m->plan->settings[m->plan->count];
 
 	if (have >= need || m->plan->count == PLAN_SETTINGS_MAX)
@@ -247,8 +253,8 @@ add_pages(struct maker *m)
 }
 
 enum status
-plan_make(const char *root, const struct devices *devices, const struct device *device, const struct plan_options *options,
-    struct plan *plan, struct error *error)
+plan_make(const char *root, const struct devices *devices, const struct device *device,
+    const struct plan_options *options, struct plan *plan, struct error *error)
 {
 	struct maker m = { root, devices, device, options, plan, error };
 	const char *profile = options->profile ? options->profile : device->profile;
@@ -258,7 +264,8 @@ plan_make(const char *root, const struct devices *devices, const struct device *
 	cpus_read(root, &cpus);
 	memset(plan, 0, sizeof *plan);
 	if (!*profile)
-		return error_set(error, STATUS_UNAVAILABLE, "Slipring cannot use %s: %s", device_name(device), device->reason);
+		return error_set(error, STATUS_UNAVAILABLE, "Slipring cannot use %s: %s", device_name(device),
+		    device->reason);
 	if (check_profile(&m, profile) != STATUS_OK || check_needs(&m, device) != STATUS_OK)
 		return error->status;
 	snprintf(plan->interface, sizeof plan->interface, "%s", device->link.name);
@@ -266,7 +273,8 @@ plan_make(const char *root, const struct devices *devices, const struct device *
 	snprintf(plan->id, sizeof plan->id, "%s", device->id);
 	snprintf(plan->profile, sizeof plan->profile, "%s", profile);
 	if (device->link.index)
-		snprintf(plan->mac, sizeof plan->mac, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
+		snprintf(plan->mac, sizeof plan->mac, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3],
+		    mac[4], mac[5]);
 	plan->take_nic = options->take_nic && device_is_needed(device);
 	plan->node = cpus.node_count > 1 ? device->numa_node : -1;
 	plan->workers = options->workers ? options->workers : default_workers(&m, &cpus);
@@ -275,7 +283,8 @@ plan_make(const char *root, const struct devices *devices, const struct device *
 		return error->status;
 	add_pages(&m);
 	if (plan->count == PLAN_SETTINGS_MAX)
-		return error_set(error, STATUS_UNAVAILABLE, "%s: more than %d settings, as its IOMMU group has so many cards",
+		return error_set(error, STATUS_UNAVAILABLE,
+		    "%s: more than %d settings, because its IOMMU group has too many cards",
 		    device_name(device), PLAN_SETTINGS_MAX - 1);
 	return STATUS_OK;
 }

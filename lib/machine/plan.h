@@ -1,8 +1,8 @@
 /*
- * plan.h - everything that changes when Slipring takes a network device, and the way back.
+ * plan.h - the list of changes that prepares a network device for Slipring, and how to undo them.
  *
- * Purpose: the list is made without changing anything, so that it can be shown first; it is kept in a file, by which it
- *   is applied again after a restart of the machine and undone when the device is given back.
+ * Purpose: making a plan changes nothing, so it can be shown first. The plan is saved in a file, which is used to apply
+ *   it again after a reboot, and to undo it when the device is released.
  * Threads: one process at a time changes plans (plan_lock). Memory: by value.
  * Invariants: 1. The file is written before the first change and removed after the last one is undone.
  *   2. When a step fails, those before it are undone in reverse order.
@@ -18,68 +18,69 @@
 enum { PLAN_SETTINGS_MAX = 64 };
 
 struct plan {
-	/* By these the device is known again: interfaces may be named otherwise, cards may move to another slot. */
+	/* These identify the device later, even if its interface was renamed or the NIC moved to another PCI slot. */
 	char name[LINK_NAME_SIZE], id[LINK_BUS_SIZE], mac[18];
-	char interface[LINK_NAME_SIZE]; /* its name now, "" while the kernel has none; not kept in the file */
+	char interface[LINK_NAME_SIZE]; /* its current name, or "" if it has no interface; not saved */
 	char profile[16];
 	uint32_t workers;
-	bool take_nic;            /* the machine needed it, and it was taken all the same */
-	int node;                 /* of NUMA, where the card is; -1: the machine has one node */
-	struct setting settings[PLAN_SETTINGS_MAX]; /* in the order in which they are made */
+	bool take_nic;            /* it was taken although the machine was using it */
+	int node;                 /* the NIC's NUMA node; -1 if the machine has only one */
+	struct setting settings[PLAN_SETTINGS_MAX]; /* in the order in which they are applied */
 	uint32_t count;
 };
 
 struct plan_options {
-	const char *profile;   /* NULL: the one that fits */
+	const char *profile;   /* NULL: choose automatically */
 	uint32_t workers;      /* 0: as many as the CPUs and the device allow */
-	uint64_t memory;       /* bytes for items, for the count of huge pages */
-	bool take_nic;         /* also a device that the machine needs */
+	uint64_t memory;       /* bytes for items, which determine the number of huge pages */
+	bool take_nic;         /* take the device even if the machine uses it */
 };
 
-/* Nothing is changed. Errors say what stands in the way, and the way out. */
+/* Makes a plan without changing anything. An error names the obstacle and a remedy. */
 enum status plan_make(const char *root, const struct devices *devices, const struct device *device,
     const struct plan_options *options, struct plan *plan, struct error *error) MUST_USE;
 
 /* --- plan_known.c ------------------------------------------------------------------------ */
 
-/* The device that a plan was made for, wherever it is now; NULL with an error. */
+/* Finds a plan's device, even if its address has changed. Returns NULL and sets the error if it is gone. */
 const struct device *plan_device(const struct devices *devices, const struct plan *plan, struct error *error);
-/* Makes a new plan for a device that was taken before go on from the old one: `former` stays what it was at first. */
+/* Merges a new plan with the device's old one, so that each `former` keeps the original value. */
 void plan_continue(struct plan *plan, const struct plan *old);
 /*
- * Makes a plan from before a restart fit the machine as it is now: the card may have another address on its bus, and other
- * cards in its IOMMU group.
+ * Adapts a saved plan to the machine after a reboot. The NIC may have another bus address, and its IOMMU group may have
+ * other members.
  */
 enum status plan_renew(const char *root, const struct devices *devices, const struct device *device, struct plan *plan,
     struct error *error) MUST_USE;
 
 /* --- plan_run.c -------------------------------------------------------------------------- */
 
-/* Called for an optional setting that could not be made. */
+/* Called for an optional setting that could not be applied. */
 typedef void plan_warn(const char *text);
 
-/* The value of a setting now; "" when it cannot be told. */
+/* Reads a setting's current value, or "" if it cannot be read. */
 void plan_now(const char *root, const struct plan *plan, uint32_t index, char *value);
 /* Whether the setting would be changed by plan_run. */
 bool plan_changes(const char *root, const struct plan *plan, uint32_t index);
-/* What a person would run for it. */
+/* Prints the shell command that is equivalent to a setting. */
 void plan_command(const char *root, const struct plan *plan, uint32_t index, char *text, size_t size);
 enum status plan_run(const char *root, struct plan *plan, plan_warn *warn, struct error *error) MUST_USE;
-/* Puts everything back; goes on after a failure and returns the first one. */
+/* Undoes all settings. It continues after a failure, and returns the first error. */
 enum status plan_undo(const char *root, struct plan *plan, struct error *error) MUST_USE;
 
 /* --- plan_file.c ------------------------------------------------------------------------------ */
 
-/* Where plans are kept; `root` goes before it. */
+/* The directory of saved plans, below `root`. */
 #define PLAN_FOLDER "/var/lib/slipring/nic"
 
-/* Waits for other processes that change plans; a descriptor to be closed, or -1 with an error. */
+/* Takes the lock on the plans, waiting if necessary. Returns a descriptor to close, or -1 and an error. */
 int plan_lock(const char *root, struct error *error);
 enum status plan_save(const char *root, const struct plan *plan, struct error *error) MUST_USE;
 enum status plan_remove(const char *root, const struct plan *plan, struct error *error) MUST_USE;
-/* Calls `each` for every plan that is kept; a file that cannot be read is told as an error and passed over. */
-void plan_each(const char *root, void (*each)(const struct plan *plan, const struct error *error, void *context), void *context);
-/* The plan by which the device was taken, by itself or along with another card; false: none. */
+/* Calls `each` for every saved plan. For an unreadable file it passes an error instead of a plan. */
+void plan_each(const char *root, void (*each)(const struct plan *plan, const struct error *error, void *context),
+    void *context);
+/* Finds the plan that took the device, directly or as part of an IOMMU group. Returns false if there is none. */
 bool plan_of(const char *root, const struct device *device, struct plan *plan);
 
 #endif

@@ -1,4 +1,4 @@
-/* Plans on disk: one file a device, replaced whole. */
+/* Saves and loads plans. Each device has one file, which is replaced atomically. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 
 #include "machine/plan.h"
 
-/* Cards are known by their address, other devices by their name. */
+/* A NIC's file is named after its bus address, and that of any other device after its interface. */
 static void
 path_of(const char *root, const struct plan *plan, char *path, size_t size)
 {
@@ -45,10 +45,10 @@ write_plan(FILE *file, const struct plan *plan)
 {
 	fprintf(file, "# Made by `slipring nic use`, applied again whenever the machine starts.\n"
 	    "# `slipring nic release %s` undoes it and removes this file.\n", *plan->name ? plan->name : plan->id);
-	fprintf(file, "interface %s\nid %s\nmac %s\nprofile %s\nworkers %u\nnode %d\ntake_nic %s\n", *plan->name ? plan->name : "-",
-	    *plan->id ? plan->id : "-", *plan->mac ? plan->mac : "-", plan->profile, plan->workers, plan->node,
-	    plan->take_nic ? "yes" : "no");
-	fprintf(file, "# setting, of what, before, now\n");
+	fprintf(file, "interface %s\nid %s\nmac %s\nprofile %s\nworkers %u\nnode %d\ntake_nic %s\n",
+	    *plan->name ? plan->name : "-", *plan->id ? plan->id : "-", *plan->mac ? plan->mac : "-", plan->profile,
+	    plan->workers, plan->node, plan->take_nic ? "yes" : "no");
+	fprintf(file, "# setting, target, old value, new value\n");
 	for (uint32_t i = 0; i < plan->count; i++)
 		fprintf(file, "set %s %s %s %s\n", setting_name(plan->settings[i].kind), plan->settings[i].target,
 		    plan->settings[i].former, plan->settings[i].wanted);
@@ -94,8 +94,9 @@ read_setting(struct plan *plan, const char *line)
 	struct setting *setting = &plan->settings[plan->count];
 	char kind[16];
 
-	if (plan->count == PLAN_SETTINGS_MAX || sscanf(line, "set %15s %39s %31s %31s", kind, setting->target, setting->former,
-	    setting->wanted) != 4 || (setting->kind = setting_kind(kind)) == SETTING_KINDS)
+	if (plan->count == PLAN_SETTINGS_MAX ||
+	    sscanf(line, "set %15s %39s %31s %31s", kind, setting->target, setting->former, setting->wanted) != 4 ||
+	    (setting->kind = setting_kind(kind)) == SETTING_KINDS)
 		return false;
 	plan->count++;
 	return true;
@@ -149,7 +150,8 @@ read_plan(const char *path, struct plan *plan, struct error *error)
 		if (line[strspn(line, " \t\r\n")] == '\0' || line[0] == '#')
 			continue;
 		if (!(strncmp(line, "set ", 4) == 0 ? read_setting(plan, line) : read_fact(plan, line)))
-			error_set(error, STATUS_INVALID, "%s:%d: not understood; `slipring nic use` writes these files", path, number);
+			error_set(error, STATUS_INVALID, "%s:%d: not understood; `slipring nic use` writes these files",
+			    path, number);
 	}
 	if (ferror(file) && error->status == STATUS_OK)
 		error_set(error, STATUS_IO, "%s: %s", path, strerror(errno));
@@ -160,7 +162,8 @@ read_plan(const char *path, struct plan *plan, struct error *error)
 }
 
 void
-plan_each(const char *root, void (*each)(const struct plan *plan, const struct error *error, void *context), void *context)
+plan_each(const char *root, void (*each)(const struct plan *plan, const struct error *error, void *context),
+    void *context)
 {
 	char path[PATH_MAX];
 	struct dirent **entries;
@@ -198,7 +201,8 @@ compare(const struct plan *plan, const struct error *error, void *context)
 
 	if (error || search->sure)
 		return;
-	search->sure = *device->id ? strcmp(plan->id, device->id) == 0 : !*plan->id && strcmp(plan->name, device->link.name) == 0;
+	search->sure =
+	    *device->id ? strcmp(plan->id, device->id) == 0 : !*plan->id && strcmp(plan->name, device->link.name) == 0;
 	bool along = false;
 	for (uint32_t i = 0; i < plan->count && !search->sure; i++)
 		along = along || (plan->settings[i].kind == SETTING_DRIVER && *device->id &&

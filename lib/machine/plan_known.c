@@ -1,4 +1,4 @@
-/* A device that was taken before: which one it is now, and how a new plan for it keeps the way back. */
+/* Finds the device of a saved plan, and updates the plan without losing the values needed to undo it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -28,8 +28,8 @@ by_mac(const struct devices *devices, const struct plan *plan)
 }
 
 /*
- * Addresses on the bus may change when cards are put in or taken out, so the MAC goes first: the card that now has the
- * old address may be the one that the machine is managed by.
+ * Bus addresses can change when cards are added or removed, so the MAC address is tried first. The NIC that now has the
+ * old bus address could be the machine's management interface.
  */
 const struct device *
 plan_device(const struct devices *devices, const struct plan *plan, struct error *error)
@@ -42,16 +42,16 @@ plan_device(const struct devices *devices, const struct plan *plan, struct error
 		return device;
 	device = device_find(devices, name);
 	if (!device) {
-		error_set(error, STATUS_UNAVAILABLE, "there is no network device %s%s%s now", name, *plan->mac ? " with MAC address " : "",
-		    plan->mac);
+		error_set(error, STATUS_UNAVAILABLE, "there is no network device %s%s%s now", name,
+		    *plan->mac ? " with MAC address " : "", plan->mac);
 		return NULL;
 	}
 	mac_text(device, mac, sizeof mac);
 	if (!*plan->id || !*plan->mac || !device->link.index || strcmp(mac, plan->mac) == 0)
 		return device;
-	error_set(error, STATUS_UNAVAILABLE, "%s (%s) is not the card that was taken: its MAC address is %s and was %s. "
-	    "Take it anew with `slipring nic use`, or forget the old one with `slipring nic release`", name, device->link.name, mac,
-	    plan->mac);
+	error_set(error, STATUS_UNAVAILABLE, "%s (%s) is not the card that was taken: its MAC address is %s and "
+	    "was %s. Take it again with `slipring nic use`, or forget the old one with `slipring nic release`",
+	    name, device->link.name, mac, plan->mac);
 	return NULL;
 }
 
@@ -69,7 +69,7 @@ plan_continue(struct plan *plan, const struct plan *old)
 {
 	struct plan fresh = *plan;
 
-	/* The old list stays, with the new wishes; so what was changed before is known on the way back. */
+	/* Keep the old list and update its wanted values, so that earlier changes can still be undone. */
 	plan->count = old->count;
 	memcpy(plan->settings, old->settings, sizeof plan->settings);
 	if (!*plan->name)
@@ -94,7 +94,8 @@ is_for_other_nic(const struct plan *plan, const struct setting *setting)
 }
 
 enum status
-plan_renew(const char *root, const struct devices *devices, const struct device *device, struct plan *plan, struct error *error)
+plan_renew(const char *root, const struct devices *devices, const struct device *device, struct plan *plan,
+    struct error *error)
 {
 	const struct plan_options options = { plan->profile, plan->workers, 0, plan->take_nic };
 	struct plan old = *plan, fresh;

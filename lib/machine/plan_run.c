@@ -1,4 +1,4 @@
-/* Plans are made true, and taken back. */
+/* Applies plans, and undoes them. */
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +24,7 @@ is_interface_setting(enum setting_kind kind)
 	return kind < SETTING_NOIOMMU;
 }
 
-/* --- huge pages: each device adds its own to what is there --------------------------------------- */
+/* --- huge pages: each device adds to the existing pool ------------------------------------------- */
 
 static void
 read_boot(const char *root, char *boot, size_t size)
@@ -34,7 +34,7 @@ read_boot(const char *root, char *boot, size_t size)
 		snprintf(boot, size, "unknown");
 }
 
-/* Whether the pages were added since the machine was started; a restart takes them away. */
+/* Whether the pages were added during this boot. A reboot removes them. */
 static bool
 has_pages(const char *root, const struct setting *setting)
 {
@@ -70,11 +70,12 @@ add_pages(const struct place *place, struct setting *setting, struct error *erro
 	return status;
 }
 
-/* No more than are free: what another program has taken meanwhile it keeps. */
+/* Removes the pages that the plan added, but only free ones: another program may have taken some meanwhile. */
 static enum status
 take_pages(const struct place *place, struct setting *setting, struct error *error)
 {
-	uint64_t page_bytes, free_pages = setting_free_pages(place, &page_bytes), added = strtoull(setting->wanted, NULL, 10);
+	uint64_t page_bytes, free_pages = setting_free_pages(place, &page_bytes);
+	uint64_t added = strtoull(setting->wanted, NULL, 10);
 	uint64_t total = pages_total(place);
 
 	if (!has_pages(place->root, setting))
@@ -119,23 +120,25 @@ plan_command(const char *root, const struct plan *plan, uint32_t index, char *te
 
 	snprintf(value, sizeof value, "%s", setting->wanted);
 	if (setting->kind == SETTING_PAGES)
-		snprintf(value, sizeof value, "%llu", (unsigned long long)pages_total(&place) + strtoull(setting->wanted, NULL, 10));
+		snprintf(value, sizeof value, "%llu",
+		    (unsigned long long)pages_total(&place) + strtoull(setting->wanted, NULL, 10));
 	setting_command(&place, setting->kind, setting->target, value, text, size);
 }
 
-/* A card that comes back to the kernel's driver gets an interface, and udev its name. */
+/* Waits until a NIC that returns to its kernel driver has an interface, and udev has named it. */
 static void
 wait_for_interface(const char *root, struct plan *plan)
 {
 	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000 };
 
-	for (int waited = 0; waited < TIMEOUT_MS && !device_interface(root, plan->id, plan->interface); waited += POLL_MS)
+	for (int waited = 0; waited < TIMEOUT_MS && !device_interface(root, plan->id, plan->interface);
+	     waited += POLL_MS)
 		nanosleep(&pause, NULL);
 	if (!*root && program_run("udevadm", "settle", "--timeout=10", NULL) == 0)
 		device_interface(root, plan->id, plan->interface);
 }
 
-/* Gives the setting a value; the interface comes and goes with the card's driver. */
+/* Writes a setting. A change of the NIC's driver also removes or creates its interface. */
 static enum status
 apply_setting(const char *root, struct plan *plan, uint32_t index, const char *value, struct error *error)
 {
@@ -165,7 +168,8 @@ roll_back(const char *root, struct plan *plan, char (*before)[SETTING_VALUE_SIZE
 
 	while (index-- > 0) {
 		struct setting *setting = &plan->settings[index];
-		enum status status = !*before[index] ? STATUS_OK : setting->kind == SETTING_PAGES ? take_pages(&place, setting, &error) :
+		enum status status = !*before[index] ? STATUS_OK :
+		    setting->kind == SETTING_PAGES ? take_pages(&place, setting, &error) :
 		    apply_setting(root, plan, index, before[index], &error);
 
 		if (status != STATUS_OK && !setting_is_optional(setting->kind))
@@ -185,12 +189,15 @@ plan_run(const char *root, struct plan *plan, plan_warn *warn, struct error *err
 
 		plan_now(root, plan, i, before[i]);
 		if (!plan_changes(root, plan, i)) {
-			/* A new driver forgets what the interface had. */
+			/*
+			 * A driver change resets the interface, so settings without a wanted value are rolled back too.
+			 */
 			if (strcmp(setting->wanted, "-") != 0)
 				before[i][0] = '\0';
 			continue;
 		}
-		status = setting->kind == SETTING_PAGES ? add_pages(&place, setting, error) : apply_setting(root, plan, i, setting->wanted, error);
+		status = setting->kind == SETTING_PAGES ? add_pages(&place, setting, error) :
+		    apply_setting(root, plan, i, setting->wanted, error);
 		if (status == STATUS_OK)
 			continue;
 		if (setting_is_optional(setting->kind)) {
@@ -203,7 +210,7 @@ plan_run(const char *root, struct plan *plan, plan_warn *warn, struct error *err
 	return STATUS_OK;
 }
 
-/* vfio's way of doing without an IOMMU stays on while another plan needs it. */
+/* vfio's no-IOMMU mode stays on while another plan needs it. */
 struct need {
 	const struct plan *but;
 	bool found;
@@ -243,7 +250,8 @@ plan_undo(const char *root, struct plan *plan, struct error *error)
 	for (uint32_t i = plan->count; i-- > 0;) {
 		bool optional = setting_is_optional(plan->settings[i].kind);
 
-		if (undo_one(root, plan, i, status == STATUS_OK ? error : &later) != STATUS_OK && !optional && status == STATUS_OK)
+		if (undo_one(root, plan, i, status == STATUS_OK ? error : &later) != STATUS_OK && !optional &&
+		    status == STATUS_OK)
 			status = error->status;
 	}
 	return status;

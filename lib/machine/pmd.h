@@ -1,8 +1,8 @@
 /*
- * pmd.h - which of DPDK's drivers takes a PCI device, and what the kernel must do with the device then.
+ * pmd.h - maps a PCI device to its DPDK poll mode driver (PMD), and to the kernel drivers that this PMD works with.
  *
- * Purpose: a card can be judged before DPDK starts, and by programs that do not link DPDK.
- * How: the build reads the drivers' own tables (scripts/pmds), so this list is always that of the drivers we link.
+ * Purpose: a NIC can be checked before DPDK starts, and by programs that do not link DPDK.
+ * How: the build extracts the drivers' own tables (scripts/pmds), so the list always matches the linked drivers.
  * Threads: any. Memory: constant.
  */
 #ifndef MACHINE_PMD_H
@@ -14,11 +14,11 @@
 struct pmd {
 	uint16_t vendor, device;
 	const char *name;    /* DPDK's driver, such as "net_ice" */
-	const char *modules; /* kernel drivers that it works with, the best one last: "igb_uio uio_pci_generic vfio-pci" */
+	const char *modules; /* Compatible kernel drivers, the best one last: "igb_uio uio_pci_generic vfio-pci". */
 	bool keeps_kernel;   /* the card's own kernel driver stays bound, and `modules` names it (mlx5) */
 };
 
-/* NULL: no driver that we link knows the device. */
+/* Returns NULL if no linked driver supports the device. */
 const struct pmd *pmd_find(uint16_t vendor, uint16_t device);
 /* Whether a driver's name is one of `names`, which are separated by blanks. */
 bool pmd_is_listed(const char *names, const char *name);

@@ -10,7 +10,7 @@
 
 enum { ARGUMENTS_MAX = 8 };
 
-/* The system's folders only: this runs as root, whatever the caller's PATH says. */
+/* Searches only the system directories and ignores PATH, because the program runs as root. */
 static void
 find_program(const char *name, char *path, size_t size)
 {

@@ -6,7 +6,7 @@
 #ifndef MACHINE_PROGRAM_H
 #define MACHINE_PROGRAM_H
 
-/* Arguments end with NULL; output is thrown away. Exit status, or -1 when it could not be run. */
+/* The arguments end with NULL, and the output is discarded. Returns the exit status, or -1 on failure to run. */
 int program_run(const char *name, ...) __attribute__((sentinel));
 
 #endif

@@ -14,7 +14,10 @@
 
 static const char unsafe_mode[] = "/sys/module/vfio/parameters/enable_unsafe_noiommu_mode";
 
-/* Name in files; the command for it, where 1 is the interface or card, 2 the value. A format may not skip 1, so "%1$.0s" prints nothing of it. */
+/*
+ * Each setting's name in plan files, and its shell command. Argument 1 of the format is the interface or NIC, and
+ * argument 2 is the value. A format must not skip argument 1, so "%1$.0s" consumes it without printing.
+ */
 static const struct {
 	const char *name, *command;
 	bool optional;
@@ -26,7 +29,8 @@ static const struct {
 	[SETTING_LRO] = { "lro", "ethtool -K %s lro %s", true },
 	[SETTING_VLAN] = { "rxvlan", "ethtool -K %s rxvlan %s", true },
 	[SETTING_IPV6] = { "ipv6", "sysctl -w net.ipv6.conf.%s.disable_ipv6=%s", true },
-	[SETTING_NOIOMMU] = { "noiommu", "modprobe vfio; echo %1$.0s%2$s >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", false },
+	[SETTING_NOIOMMU] = { "noiommu",
+	    "modprobe vfio; echo %1$.0s%2$s >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", false },
 	[SETTING_DRIVER] = { "driver", "dpdk-devbind.py -b %2$s %1$s", false },
 	[SETTING_PAGES] = { "pages", "sysctl -w vm.nr_hugepages=%1$.0s%2$s", true },
 };
@@ -66,7 +70,7 @@ setting_free_pages(const struct place *place, uint64_t *page_bytes)
 	return !pool ? 0 : place->node < 0 ? pool->all.free : pool->nodes[place->node].free;
 }
 
-/* The kernel's count of huge pages of the default size, which is a file that can be written. */
+/* Builds the path of the writable file that holds the number of huge pages of the default size. */
 static void
 pages_path(const struct place *place, char *path, size_t size)
 {
@@ -76,8 +80,8 @@ pages_path(const struct place *place, char *path, size_t size)
 	if (place->node < 0)
 		snprintf(path, size, "%s/proc/sys/vm/nr_hugepages", place->root);
 	else
-		snprintf(path, size, "%s/sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages", place->root,
-		    place->node, (unsigned long long)pages.default_kb);
+		snprintf(path, size, "%s/sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages",
+		    place->root, place->node, (unsigned long long)pages.default_kb);
 }
 
 static bool
@@ -170,8 +174,8 @@ setting_read(const struct place *place, enum setting_kind kind, const char *targ
 		return off >= 0;
 	}
 	default: {
-		int failed = link_get_offload(place->interface, kind == SETTING_GRO ? LINK_GRO : kind == SETTING_LRO ? LINK_LRO :
-		    LINK_VLAN, &on);
+		int failed = link_get_offload(place->interface,
+		    kind == SETTING_GRO ? LINK_GRO : kind == SETTING_LRO ? LINK_LRO : LINK_VLAN, &on);
 
 		set_word(value, on ? "on" : "off");
 		return !failed;
@@ -193,11 +197,13 @@ write_link_setting(const struct place *place, enum setting_kind kind, const char
 	case SETTING_GRO: return link_set_offload(place->interface, LINK_GRO, on);
 	case SETTING_LRO: return link_set_offload(place->interface, LINK_LRO, on);
 	case SETTING_VLAN: return link_set_offload(place->interface, LINK_VLAN, on);
-	default: return sysfs_write(on ? "0" : "1", "%s/proc/sys/net/ipv6/conf/%s/disable_ipv6", place->root, place->interface);
+	default:
+		return sysfs_write(on ? "0" : "1", "%s/proc/sys/net/ipv6/conf/%s/disable_ipv6", place->root,
+		    place->interface);
 	}
 }
 
-/* The kernel gives as many as it finds in one piece each, and no error. */
+/* The kernel allocates as many pages as it finds contiguous memory for, and reports no error, so read back. */
 static enum status
 write_pages(const struct place *place, const char *value, struct error *error)
 {
@@ -209,8 +215,8 @@ write_pages(const struct place *place, const char *value, struct error *error)
 		return error_set(error, STATUS_IO, "%s: %s", path, strerror(failed));
 	read_machine_setting(place, SETTING_PAGES, "", got);
 	if (strtoul(got, NULL, 10) < strtoul(value, NULL, 10))
-		return error_set(error, STATUS_NO_MEMORY, "only %s of %s huge pages could be had, as memory is full or in pieces; "
-		    "more are free soon after the machine has started", got, value);
+		return error_set(error, STATUS_NO_MEMORY, "only %s of %s huge pages could be allocated, because "
+		    "memory is full or fragmented; more are available soon after a reboot", got, value);
 	return STATUS_OK;
 }
 
@@ -226,13 +232,14 @@ write_unsafe_mode(const struct place *place, const char *value, struct error *er
 		program_run("modprobe", "vfio", NULL);
 	int failed = sysfs_write(value, "%s%s", place->root, unsafe_mode);
 	if (failed)
-		return error_set(error, STATUS_UNAVAILABLE, "vfio cannot hand out cards without an IOMMU here: %s%s: %s", place->root,
+		return error_set(error, STATUS_UNAVAILABLE, "cannot set vfio's no-IOMMU mode: %s%s: %s", place->root,
 		    unsafe_mode, strerror(failed));
 	return STATUS_OK;
 }
 
 enum status
-setting_write(const struct place *place, enum setting_kind kind, const char *target, const char *value, struct error *error)
+setting_write(const struct place *place, enum setting_kind kind, const char *target, const char *value,
+    struct error *error)
 {
 	char now[SETTING_VALUE_SIZE], command[160];
 

@@ -1,10 +1,10 @@
 /*
- * setting.h - one thing that `slipring nic` sets: what it was before, and what it shall be.
+ * setting.h - one system setting that `slipring nic` changes, with its old and its wanted value.
  *
- * Purpose: all settings are read, written, shown and undone the same way, so that a list of them can be applied again
- *   after a restart and taken back in reverse order.
+ * Purpose: all settings are read, written, shown and undone in the same way, so that a list of them can be applied
+ *   again after a reboot, and undone in reverse order.
  * Threads: any. Memory: by value.
- * Invariants: 1. Writing a value that is there already changes nothing.
+ * Invariants: 1. Writing the current value changes nothing.
  */
 #ifndef MACHINE_SETTING_H
 #define MACHINE_SETTING_H
@@ -17,15 +17,15 @@
 
 enum setting_kind {
 	SETTING_UP,      /* "up", "down" */
-	SETTING_QUEUES,  /* a number, as those below */
+	SETTING_QUEUES,  /* a number, like the MTU */
 	SETTING_MTU,
 	SETTING_GRO,     /* "on", "off" */
 	SETTING_LRO,
-	SETTING_VLAN,    /* the card takes VLAN tags out of frames */
-	SETTING_IPV6,    /* whether the kernel speaks IPv6 on the interface: a router's address would appear there */
-	SETTING_NOIOMMU, /* vfio hands out cards without an IOMMU; of the machine */
-	SETTING_DRIVER,  /* the kernel's driver of card `target`, "none" without */
-	SETTING_PAGES,   /* huge pages; of the machine, `target` is the start of the machine in which they were added */
+	SETTING_VLAN,    /* the NIC strips VLAN tags */
+	SETTING_IPV6,    /* IPv6 on the interface; a router advertisement would give it an address */
+	SETTING_NOIOMMU, /* vfio's no-IOMMU mode; machine-wide */
+	SETTING_DRIVER,  /* the kernel driver of NIC `target`, or "none" */
+	SETTING_PAGES,   /* huge pages; machine-wide; `target` is the kernel's boot id when they were added */
 	SETTING_KINDS
 };
 
@@ -35,29 +35,29 @@ struct setting {
 	enum setting_kind kind;
 	char target[SETTING_TARGET_SIZE]; /* "-": the plan's interface */
 	char former[SETTING_VALUE_SIZE];
-	char wanted[SETTING_VALUE_SIZE];  /* "-": left alone, but put back at the end (a new driver forgets it) */
+	char wanted[SETTING_VALUE_SIZE];  /* "-": not changed, but restored on undo (a driver change resets it) */
 };
 
-/* Where settings are looked for. */
+/* The machine, interface and NUMA node that a setting applies to. */
 struct place {
 	const char *root;      /* as for devices_read */
 	const char *interface; /* "" while the kernel has none */
-	int node;              /* of NUMA, whose huge pages are counted; -1: those of the machine */
+	int node;              /* NUMA node whose huge pages are counted; -1 for the whole machine */
 };
 
-/* "mtu": its name in files; the kind of a name, or SETTING_KINDS. */
+/* Convert between a kind and its name in plan files, such as "mtu". An unknown name gives SETTING_KINDS. */
 const char *setting_name(enum setting_kind kind);
 enum setting_kind setting_kind(const char *name);
-/* The value now; false when it cannot be told, as for what the device does not have. */
+/* Reads the current value. Returns false if that fails, for example because the device lacks the feature. */
 bool setting_read(const struct place *place, enum setting_kind kind, const char *target, char *value);
 enum status setting_write(const struct place *place, enum setting_kind kind, const char *target, const char *value,
     struct error *error) MUST_USE;
-/* Whether a node also runs without: a failure is told and the rest goes on. */
+/* Whether a node can run without the setting. A failure to apply it is then only a warning. */
 bool setting_is_optional(enum setting_kind kind);
-/* "ip link set dev eth1 mtu 1500": what a person would run for the same. */
-void setting_command(const struct place *place, enum setting_kind kind, const char *target, const char *value, char *text,
-    size_t size);
-/* Huge pages of the default size that are free there, and the bytes of one. */
+/* Prints the equivalent shell command, such as "ip link set dev eth1 mtu 1500". */
+void setting_command(const struct place *place, enum setting_kind kind, const char *target, const char *value,
+    char *text, size_t size);
+/* Returns the number of free huge pages of the default size, and that size in *page_bytes. */
 uint64_t setting_free_pages(const struct place *place, uint64_t *page_bytes);
 
 #endif

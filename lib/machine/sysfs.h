@@ -8,13 +8,13 @@
 
 #include <stddef.h>
 
-/* First line without its newline; "" when there is none. */
+/* Reads the first line without its newline, or "" if there is none. */
 void sysfs_text(char *text, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* A number, decimal or 0x...; `missing` when there is none. */
+/* Reads a decimal or hexadecimal (0x) number. Returns `missing` if there is none. */
 long sysfs_number(long missing, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Last part of what a link points to; "" when there is none. */
+/* Reads the last component of a symbolic link's target, or "" if there is no link. */
 void sysfs_link(char *text, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* Writes a file as a shell's echo does; 0 or errno. */
+/* Writes `text` to an existing file with one write(2). Returns 0 or an errno. */
 int sysfs_write(const char *text, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -37,7 +37,8 @@ parse_statistics(const struct nlmsghdr *message, void *context)
 		return;
 	for (const struct rtattr *a = IFLA_RTA(NLMSG_DATA(message)); RTA_OK(a, len); a = RTA_NEXT(a, len))
 		if (a->rta_type == IFLA_STATS64)
-			memcpy(&statistics, RTA_DATA(a), RTA_PAYLOAD(a) < sizeof statistics ? RTA_PAYLOAD(a) : sizeof statistics);
+			memcpy(&statistics, RTA_DATA(a),
+			    RTA_PAYLOAD(a) < sizeof statistics ? RTA_PAYLOAD(a) : sizeof statistics);
 	wire->received = statistics.rx_packets;
 	add_loss(wire, "rx_missed", statistics.rx_missed_errors);
 	add_loss(wire, "rx_dropped", statistics.rx_dropped);
@@ -56,7 +57,7 @@ read_statistics(int index, struct wire *wire)
 	(void)netlink_request(&request.header, parse_statistics, wire);
 }
 
-/* --- the driver's ------------------------------------------------------------------------ */
+/* --- the driver's counters --------------------------------------------------------------- */
 
 static bool
 ethtool(int fd, const char *name, void *order)
@@ -70,8 +71,8 @@ ethtool(int fd, const char *name, void *order)
 static bool
 is_loss_counter(const char *name)
 {
-	static const char *const words[] = { "drop", "miss", "discard", "no_buf", "out_of_buffer", "no_dma", "crc_err", "alloc_fail",
-		"alloc_err", "overrun" };
+	static const char *const words[] = { "drop", "miss", "discard", "no_buf", "out_of_buffer", "no_dma", "crc_err",
+		"alloc_fail", "alloc_err", "overrun" };
 
 	for (size_t i = 0; i < sizeof words / sizeof *words; i++)
 		if (strstr(name, words[i]))
@@ -79,7 +80,7 @@ is_loss_counter(const char *name)
 	return false;
 }
 
-/* Names and numbers come in two lists of the same order. */
+/* ethtool returns names and values as two lists in the same order. */
 static void
 read_counters(int fd, const char *name, struct wire *wire)
 {
@@ -123,10 +124,11 @@ static const struct {
 	uint8_t first, last;
 	uint32_t mbps;
 } modes[] = {
-	{ 0, 1, 10 }, { 2, 3, 100 }, { 4, 5, 1000 }, { 12, 12, 10000 }, { 15, 15, 2500 }, { 17, 17, 1000 }, { 18, 20, 10000 },
-	{ 21, 22, 20000 }, { 23, 26, 40000 }, { 27, 30, 56000 }, { 31, 33, 25000 }, { 34, 35, 50000 }, { 36, 39, 100000 },
-	{ 40, 40, 50000 }, { 41, 41, 1000 }, { 42, 46, 10000 }, { 47, 47, 2500 }, { 48, 48, 5000 }, { 52, 56, 50000 },
-	{ 57, 61, 100000 }, { 62, 66, 200000 }, { 67, 67, 100 }, { 68, 68, 1000 }, { 69, 73, 400000 }, { 75, 79, 100000 },
+	{ 0, 1, 10 }, { 2, 3, 100 }, { 4, 5, 1000 }, { 12, 12, 10000 }, { 15, 15, 2500 },
+	{ 17, 17, 1000 }, { 18, 20, 10000 }, { 21, 22, 20000 }, { 23, 26, 40000 }, { 27, 30, 56000 },
+	{ 31, 33, 25000 }, { 34, 35, 50000 }, { 36, 39, 100000 }, { 40, 40, 50000 }, { 41, 41, 1000 },
+	{ 42, 46, 10000 }, { 47, 47, 2500 }, { 48, 48, 5000 }, { 52, 56, 50000 }, { 57, 61, 100000 },
+	{ 62, 66, 200000 }, { 67, 67, 100 }, { 68, 68, 1000 }, { 69, 73, 400000 }, { 75, 79, 100000 },
 	{ 80, 84, 200000 }, { 85, 89, 400000 }, { 90, 91, 100 }, { 92, 92, 10 },
 };
 
@@ -142,11 +144,12 @@ fastest(const uint32_t *supported, int words)
 	return best;
 }
 
-/* The kernel says how many words its answer has before it gives one. */
+/* The first call only returns the size of the link mode masks, which the second call must pass in. */
 static void
 read_modes(int fd, const char *name, struct wire *wire)
 {
-	_Alignas(struct ethtool_link_settings) char room[sizeof(struct ethtool_link_settings) + 3 * 127 * sizeof(uint32_t)] = { 0 };
+	_Alignas(struct ethtool_link_settings) char
+	    room[sizeof(struct ethtool_link_settings) + 3 * 127 * sizeof(uint32_t)] = { 0 };
 	struct ethtool_link_settings *settings = (struct ethtool_link_settings *)room;
 
 	settings->cmd = ETHTOOL_GLINKSETTINGS;

@@ -1,7 +1,7 @@
 /*
- * wire.h - how an interface's link does: what speed it could have, and which frames it lost.
+ * wire.h - the health of an interface's link: its best possible speed, and its counters of lost frames.
  *
- * Purpose: over rtnetlink and ethtool's ioctls, as link.h, so that it is right in any network namespace.
+ * How: rtnetlink and ethtool ioctls, as in link.h, so that the results are correct in any network namespace.
  * Threads: any. Memory: the caller's.
  */
 #ifndef MACHINE_WIRE_H
@@ -12,7 +12,7 @@
 
 enum { WIRE_LOSSES_MAX = 48, WIRE_LOSS_SIZE = 33 };
 
-/* A counter of lost or broken frames, as the kernel or the card's driver calls it; none that is 0 is listed. */
+/* A nonzero counter of lost or damaged frames, under the name that the kernel or the driver gives it. */
 struct wire_loss {
 	char name[WIRE_LOSS_SIZE];
 	uint64_t count;
@@ -20,14 +20,14 @@ struct wire_loss {
 
 struct wire {
 	bool half_duplex;
-	uint32_t best_mbps;      /* the fastest that card and module can do; 0 unknown */
+	uint32_t best_mbps;      /* the highest speed that NIC and transceiver support; 0 if unknown */
 	uint32_t ring, ring_max; /* receive descriptors; 0 unknown */
-	uint64_t received;       /* frames since the interface was made, as all that follows */
+	uint64_t received;       /* frames since the interface was created, like the losses below */
 	uint32_t loss_count;
 	struct wire_loss losses[WIRE_LOSSES_MAX];
 };
 
-/* `index` and `name` are the interface's (struct link). What the driver does not tell stays 0. */
+/* `index` and `name` identify the interface (struct link). Values that the driver does not report stay 0. */
 void wire_read(int index, const char *name, struct wire *wire);
 
 #endif

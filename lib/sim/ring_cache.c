@@ -1,12 +1,17 @@
-/* Tables that were built lately: all nodes of a simulated cluster build the same ones. The linker puts this in front of ring_build() (scripts/sim.mk, build.mk). */
+/*
+ * Caches recently built tables, because all nodes of a simulated cluster build the same ones. The linker wraps
+ * ring_build() with this function (scripts/sim.mk, build.mk).
+ */
 #include <string.h>
 
 #include "ring/table.h"
 
 enum { KEPT = 8 };
 
-void __real_ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table); // NOLINT(bugprone-reserved-identifier): the linker's
-void __wrap_ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table); // NOLINT(bugprone-reserved-identifier): names
+// NOLINTNEXTLINE(bugprone-reserved-identifier): the linker chooses the name
+void __real_ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table);
+// NOLINTNEXTLINE(bugprone-reserved-identifier): the linker chooses the name
+void __wrap_ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table);
 
 void
 __wrap_ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table)
@@ -14,7 +19,7 @@ __wrap_ring_build(const struct ring_topology *topology, void *scratch, struct ri
 	static struct ring_table kept[KEPT];
 	static bool is_kept[KEPT];
 	static unsigned turn;
-	uint64_t digest = ring_topology_digest(topology); /* of all but the epoch */
+	uint64_t digest = ring_topology_digest(topology); /* covers everything but the epoch */
 	unsigned i = 0;
 
 	while (i < KEPT && !(is_kept[i] && kept[i].digest == digest))

@@ -1,11 +1,12 @@
 /*
- * sim.h - a cluster in one process: network, clocks and crashes made from one seed.
+ * sim.h - a deterministic simulation of a cluster in one process: network, clocks and crashes from one seed.
  *
- * Purpose: runs N real cluster cores under simulated time. The same seed gives the same run to the bit: trace is a hash of every packet delivered and all
- *   news. The caller sets what stands here, and so makes faults. Tests judge the cores by it (tests/sim), and `slipring rehearse` tries
- *   out what an operator is about to do.
- * Threads: none. Memory: grows with packets in flight; ends with sim_close().
- * Invariants: 1. nothing but the seed and the caller decides what happens. 2. those who watch draw their random numbers elsewhere.
+ * Purpose: runs N real cluster cores under simulated time. The same seed always gives the same run, and `trace` is a
+ *   hash of all delivered packets and all events. The caller injects faults by setting the fields of these structs. The
+ *   tests in tests/sim check the cores with it, and `slipring rehearse` tries out an operator's plan.
+ * Threads: none. Memory: grows with the packets in flight; freed by sim_close().
+ * Invariants: 1. only the seed and the caller determine what happens. 2. observers use their own random number
+ *   generators.
  * Bounds: SIM_NODES_MAX nodes.
  */
 #ifndef SIM_SIM_H
@@ -22,50 +23,55 @@ enum { SIM_NODES_MAX = 1024, SIM_NOBODY = SIM_NODES_MAX, SIM_TEXT_MAX = 400 };
 #define SIM_QUEUE_NS (10 * NS_PER_MS)
 
 struct sim_network {
-	double loss, duplicate, corrupt, replay; /* chances a packet */
+	double loss, duplicate, corrupt, replay; /* probabilities for each packet */
 	uint64_t delay_min_ns, delay_max_ns;
-	uint64_t bytes_per_s; /* of each node's cable, each way; 0: any rate. A packet that would wait longer than SIM_QUEUE_NS is lost */
+	/*
+	 * Bandwidth of each node in each direction, or 0 for no limit. A packet that would be queued for longer than
+	 * SIM_QUEUE_NS is lost.
+	 */
+	uint64_t bytes_per_s;
 };
 
 struct sim_node {
 	struct cluster cluster;
 	struct cluster_config config;
 	uint64_t id;        /* ring_member_id() of config.id */
-	bool made;          /* cluster_init() was called and cluster_deinit() not */
+	bool made;          /* between cluster_init() and cluster_deinit() */
 	bool up, paused;
-	bool duplicate;     /* was told that another process uses its id */
-	bool leaving, removed; /* told to leave or drain; has left */
-	uint64_t undrained_ns; /* when it was last told to stay after all */
-	uint64_t leave_boot; /* the last life that was told so */
-	uint64_t started_ns;/* simulated time of this life's start */
+	bool duplicate;     /* it has learned that another process uses its id */
+	bool leaving, removed; /* it was ordered to leave or drain; it has left */
+	uint64_t undrained_ns; /* when a drain was last cancelled */
+	uint64_t leave_boot; /* boot id of the last process that was ordered to leave */
+	uint64_t started_ns;/* simulated time at which this process started */
 	uint64_t anchor_ns; /* simulated time at which its clock showed mono_base */
 	uint64_t mono_base, wall_offset_ms;
 	uint32_t rate;      /* clock ticks in thousandths of true time */
-	uint32_t lives;
+	uint32_t lives;     /* how often it was started */
 	uint64_t timer_ns;  /* simulated time of its next timer in the queue */
-	uint64_t clog_from_ns, clog_until_ns; /* what is sent to it or by it then arrives afterwards */
-	uint64_t starved_until_ns; /* until then it lacks buffers: few packets leave a step, half of what arrives is lost */
-	uint64_t sending_ns, receiving_ns; /* its cable is busy until then */
+	uint64_t clog_from_ns, clog_until_ns; /* its packets in this interval are delayed until the end */
+	/* Until then it lacks buffers: a step sends few packets, and half of the incoming ones are lost. */
+	uint64_t starved_until_ns;
+	uint64_t sending_ns, receiving_ns; /* its network link is busy until then */
 	uint64_t disturbed_ns; /* last time a fault touched it or its links */
-	uint64_t epoch;     /* in force at its last step in this life */
-	uint64_t highest;   /* epoch in force in any life since it lost its floor */
+	uint64_t epoch;     /* current epoch at this process's last step */
+	uint64_t highest;   /* highest epoch, across restarts, since it lost its floor */
 	uint64_t floor;     /* cluster_epoch_floor(), kept over restarts, unless a fault takes it away */
 	uint64_t known;     /* cluster_epoch_known(), likewise */
-	uint64_t probed;    /* answers to probes that it told of */
+	uint64_t probed;    /* probe replies that it has reported */
 	struct sim_packet *held; /* arrived and not taken yet, oldest first */
 	struct sim_packet **held_end;
 };
 
-/* Of one node about another, or from one to another. */
+/* One node's view of another, and the network path from the first to the second. */
 struct sim_pair {
 	bool cut;            /* nothing gets through */
 	uint64_t clogged_ns; /* packets wait until then */
-	/* of those who watch */
-	uint64_t dead_at;    /* holds it for Dead since then; 0: does not */
+	/* for observers */
+	uint64_t dead_at;    /* since when it considers the other node Dead, or 0 */
 	uint64_t saw_suspected, saw_dead; /* first time ever */
-	uint64_t suspicion_ns; /* began last, by the clock of the node that suspects */
-	struct { uint64_t boot; uint32_t incarnation; uint8_t state; } seen; /* what it believed last */
-	struct { uint64_t boot; uint32_t incarnation; } accused; /* what it last suspected of its own */
+	uint64_t suspicion_ns; /* start of the last suspicion, by the suspecting node's clock */
+	struct { uint64_t boot; uint32_t incarnation; uint8_t state; } seen; /* its last record of the other node */
+	struct { uint64_t boot; uint32_t incarnation; } accused; /* the last process that it suspected itself */
 };
 
 struct sim_packet {
@@ -85,26 +91,26 @@ struct sim_event {
 
 struct sim;
 
-/* Who is told of a run while it goes on. Any of these may be NULL; called() only without sim_call(). */
+/* Callbacks for observers of a run. Each may be NULL, but sim_call() requires called(). */
 struct sim_watch {
 	void (*started)(struct sim *sim, uint16_t node);
-	void (*stopping)(struct sim *sim, uint16_t node); /* its core is still there */
-	/* The core said so: anything but a packet to be sent. */
+	void (*stopping)(struct sim *sim, uint16_t node); /* its core still exists */
+	/* The core has returned an action other than sending a packet. */
 	void (*acted)(struct sim *sim, uint16_t node, const struct cluster_action *action);
 	void (*stepped)(struct sim *sim, uint16_t node);
 	/* A packet has been given to the core; taken: it was not refused. */
 	void (*arrived)(struct sim *sim, uint16_t node, const struct sim_packet *packet, bool taken);
-	/* The time of sim_call() has come; returns the next one, 0: none. */
+	/* The time set by sim_call() is reached. Returns the time of the next call, or 0 for none. */
 	uint64_t (*called)(struct sim *sim);
 	void (*closing)(struct sim *sim);
 };
 
 /*
- * Runs the cluster cores in the engine's place, inside whole nodes with threads of their own. Packets then wait until
- * the node takes them by sim_receive().
+ * A driver runs the cluster cores instead of the engine, inside complete nodes with their own threads. Packets then
+ * wait until the node takes them with sim_receive().
  */
 struct sim_driver {
-	/* The node does all that it can do now. The event is a command for it, or CLUSTER_TICK. */
+	/* Runs the node until it is idle. The event is a command for it, or CLUSTER_TICK. */
 	void (*run)(struct sim *sim, uint16_t node, const struct cluster_event *event);
 	/* Steps the node's core with a packet, into sim->actions. False: it takes no more. */
 	bool (*step)(struct sim *sim, uint16_t node, const struct cluster_event *event);
@@ -112,7 +118,7 @@ struct sim_driver {
 	uint64_t (*deadline)(const struct sim *sim, uint16_t node);
 };
 
-/* What those who watch keep. */
+/* State that belongs to observers. */
 struct stack;
 struct replicas;
 struct sim_epoch;
@@ -136,25 +142,25 @@ struct sim {
 	size_t heap_count, heap_size;
 	struct cluster_actions actions;
 	struct sim_packet *free_packets;
-	struct sim_packet captured[64]; /* an attacker's: sent again later, whole */
-	/* Gets what is sent to sim_address(SIM_NOBODY); may be NULL. */
+	struct sim_packet captured[64]; /* packets recorded for replay attacks */
+	/* Receives the packets sent to sim_address(SIM_NOBODY); may be NULL. */
 	void (*stranger)(struct sim *sim, uint16_t from, const uint8_t *bytes, uint16_t len);
 	char failure[SIM_TEXT_MAX]; /* empty: none */
-	/* of those who watch */
+	/* for observers */
 	void *watcher;
 	struct stack *stack; /* NULL: nodes are cluster cores and nothing else */
-	struct replicas *replicas; /* NULL: nobody does anything with marks and leases */
+	struct replicas *replicas; /* NULL: nothing uses the in-sync sets and leases */
 	bool light;          /* checkers only count: for clusters too large to be compared at every step */
 	struct sim_epoch *epochs;
 	size_t epoch_count, epoch_size;
-	struct sim_proposal *proposals; /* all that were drawn up */
+	struct sim_proposal *proposals; /* all proposals so far */
 	size_t proposal_count, proposal_size;
 	struct sim_claim *claims;
 	size_t claim_count, claim_size;
-	struct sim_vote *votes; /* all that were given */
+	struct sim_vote *votes; /* all votes so far */
 	size_t vote_count, vote_size;
 	uint64_t index_owner[RING_MEMBERS_MAX];
-	uint64_t *taken;    /* numbers of the packets that lives took, by hash */
+	uint64_t *taken;    /* hash set of the packets that each process has accepted */
 	uint64_t false_dead, suspected_count;
 };
 
@@ -164,11 +170,12 @@ sim_pair(const struct sim *sim, uint16_t from, uint16_t to)
 	return &sim->pairs[(size_t)from * sim->node_count + to];
 }
 
-/* A cluster of node_count nodes that are down; config is their common part. */
-void sim_create(struct sim *sim, uint64_t seed, uint16_t node_count, const struct cluster_config *config, const struct sim_watch *watch);
+/* Creates a cluster of node_count stopped nodes, which share `config`. */
+void sim_create(struct sim *sim, uint64_t seed, uint16_t node_count, const struct cluster_config *config,
+    const struct sim_watch *watch);
 void sim_close(struct sim *sim);
 
-/* Another name than n1, n2...; before the node's first start. */
+/* Replaces a node's default name (n1, n2, ...). Call it before the node's first start. */
 void sim_name(struct sim *sim, uint16_t node, const char *id);
 
 void sim_start(struct sim *sim, uint16_t node);
@@ -179,19 +186,19 @@ void sim_command(struct sim *sim, uint16_t node, enum cluster_event_kind kind);
 
 /* For a driver: gives the node's core the next packet that waits. False: there is none. */
 bool sim_receive(struct sim *sim, uint16_t node);
-/* For a driver: the node's core has made another step than by sim_receive(). Carries out sim->actions. */
+/* For a driver: carries out sim->actions after a step of the core that sim_receive() did not make. */
 void sim_stepped(struct sim *sim, uint16_t node);
 
-/* The node is to ping another one. */
+/* Makes a node ping another one. */
 void sim_probe(struct sim *sim, uint16_t node, uint16_t about);
 
-/* From now on its clock ticks in thousandths of true time. */
+/* Sets the speed of a node's clock, in thousandths of true time. */
 void sim_rate(struct sim *sim, uint16_t node, uint32_t rate);
 
-/* watch->called() is called then. */
+/* Schedules a call of watch->called(). */
 void sim_call(struct sim *sim, uint64_t at_ns);
 
-/* A packet from an address where no node is. */
+/* Sends a packet from an address that belongs to no node. */
 void sim_stranger_send(struct sim *sim, uint16_t to, const uint8_t *bytes, uint16_t len);
 
 /* Notes that a fault touches a node now. */
@@ -212,7 +219,7 @@ sim_id(const struct sim *sim, uint16_t node)
 /* The node with an id, or SIM_NOBODY. */
 uint16_t sim_find(const struct sim *sim, uint64_t id);
 
-/* First failure wins. */
+/* Records a failure, unless one is already recorded. */
 void sim_fail(struct sim *sim, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -1,4 +1,4 @@
-/* The table of connections, the ready list, and how a connection ends. */
+/* The table of connections, the ready list, and the closing of connections. */
 #include "sock/state.h"
 
 #include <errno.h>

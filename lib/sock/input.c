@@ -37,7 +37,7 @@ sock_takes_input(const struct sock *sock, const struct sock_conn *conn)
 	if (sock_must_wait(conn))
 		return conn->early.len < sock->limits.input_max ||
 		    (conn->backlogged && relief_allows_input(sock->blocks, conn->early.held));
-	/* An application that asked for another turn first works on what it has. */
+	/* An application that asked for another turn first processes the input that it has. */
 	return conn->forced ? conn->input.len < sock->limits.input_max / 2 : conn->input.len < BLOCK_MAX;
 }
 
@@ -106,7 +106,7 @@ reserve(struct sock *sock, struct sock_conn *conn, uint32_t more)
 	return true;
 }
 
-/* The part of the scratch for bytes that are copied elsewhere at once. */
+/* Returns the part of the scratch buffer for bytes that are copied elsewhere at once. */
 static uint8_t *
 staging(const struct sock *sock)
 {

@@ -1,5 +1,5 @@
 /*
- * What a connection waits for, and how long it may: epoll's events, timeouts and memory pressure.
+ * Updates the epoll events that a connection waits for, and enforces timeouts and memory limits.
  *
  * A connection that waits for its peer has a timer that ticks once a second, and timeouts count these ticks. So time
  * in which the process was stopped does not count against a client.

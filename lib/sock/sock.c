@@ -69,7 +69,7 @@ sock_create(const struct sock_config *config, uint64_t now_ns, struct error *err
 		sock->blocks = config->blocks;
 		sock->counters = config->counters;
 		sock->epoll = epoll_create1(EPOLL_CLOEXEC);
-		/* The pages of these come with their first use. */
+		/* The kernel allocates these pages on first use. */
 		sock->conns = calloc(sock->limits.connections_max, sizeof *sock->conns);
 		sock->scratch = malloc((size_t)(BURST_MAX + 1) * SOCK_READ_MAX);
 		sock->udp = sock_udp_create(config->group->listeners, config->counters);

@@ -18,7 +18,7 @@
 #include "sock/udp.h"
 #include "tcp/tcp.h"
 
-/* What the workers of a node share. */
+/* The state that all workers of a node share. */
 struct sock_group;
 
 /* The listeners are open, and outlive the group. `descriptors`: connections that all workers may have together. */
@@ -30,7 +30,7 @@ void sock_group_destroy(struct sock_group *group);
 struct sock_config {
 	struct sock_group *group;
 	uint32_t worker;
-	uint32_t first_index;            /* of its connections in turns; lower indexes are the card's */
+	uint32_t first_index;            /* index of its first connection in turns; lower ones belong to the NIC */
 	const struct tcp_config *limits; /* connections, sources, buffers and timeouts; copied */
 	struct blocks *blocks;
 	struct counters *counters;
@@ -42,7 +42,7 @@ struct sock *sock_create(const struct sock_config *config, uint64_t now_ns, stru
 /* Closes the connections that are left. Does nothing for NULL. */
 void sock_destroy(struct sock *sock);
 
-/* Asks the kernel which sockets are ready, without waiting, and accepts connections. Returns how many were. */
+/* Polls the sockets without blocking, and accepts new connections. Returns the number of ready sockets. */
 uint32_t sock_poll(struct sock *sock, uint64_t now_ns);
 /* A descriptor that is readable while sock_poll() would find something. */
 int sock_fd(const struct sock *sock);
@@ -59,7 +59,7 @@ uint32_t sock_reply(struct sock *sock, struct reply *replies, uint32_t count);
 uint32_t sock_turns(struct sock *sock, uint64_t now_ns, struct turn *turns, uint32_t max);
 /* As tcp_apply(), and sends what the application has written. */
 void sock_apply(struct sock *sock, const struct turn *turns, uint32_t count);
-/* As tcp_resume(). Does nothing for a connection of the card. */
+/* As tcp_resume(). Does nothing for a connection on the NIC. */
 void sock_resume(struct sock *sock, struct connection id);
 /* As tcp_stop(). */
 uint32_t sock_stop(struct sock *sock, uint64_t now_ns, enum tcp_stopping how);

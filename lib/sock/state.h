@@ -1,8 +1,8 @@
 /*
- * state.h - connections of lib/sock, and what its files call of each other.
+ * state.h - the connection state and the internal functions of lib/sock.
  *
- * Who calls whom:
- *   sock  stop         creation, epoll and datagrams; the end of a node
+ * Layers (a file calls only those below it):
+ *   sock  stop         creation, epoll and datagrams; shutdown
  *   turns  accept      turns out and in; new connections
  *   limits             timeouts and memory pressure
  *   output             sending
@@ -24,7 +24,7 @@ enum sock_state {
 	SOCK_FREE = 0,
 	SOCK_OPEN,
 	SOCK_CLOSING, /* the application has closed it; output is still sent, and input is discarded */
-	SOCK_SHUT,    /* all output is with the kernel; closing before the peer does could make it lose that */
+	SOCK_SHUT,    /* the kernel has all output; closing before the peer does could discard it */
 	SOCK_GONE,    /* the descriptor is closed, and the last turn is due */
 };
 
@@ -39,11 +39,11 @@ struct sock_conn {
 	bool listed;        /* it is in the ready list */
 	bool opened;        /* it has had a turn */
 	bool readable;      /* epoll has reported input since the last read */
-	bool hung_up;       /* epoll would report this for ever, so it is not watched, and counts as readable */
+	bool hung_up;       /* epoll would report a hangup forever, so it is unwatched and counts as readable */
 	bool eof;           /* the peer sends no more */
 	bool reset;         /* the peer reads no more */
 	bool fresh;         /* there is input that the application has not seen */
-	bool forced;        /* it gets a turn even without that */
+	bool forced;        /* it gets a turn even without new input */
 	bool paused;        /* until sock_resume() */
 	bool backlogged;    /* too much output waits, so nothing more is executed */
 	bool partial;       /* it waits for the rest of a request */
@@ -58,7 +58,7 @@ struct sock_conn {
 	struct outq early;  /* input that was received while the connection could not have a turn */
 
 	struct wheel_node timer;
-	uint32_t idle_s, partial_s, blocked_s; /* ticks of the timer without data, a whole request, a byte sent */
+	uint32_t idle_s, partial_s, blocked_s; /* timer ticks without data, a complete request, a byte sent */
 	uint32_t holding_ms; /* since when its input or output has waited for the peer */
 	uint64_t opened_ns;
 	struct endpoint peer;
@@ -76,7 +76,7 @@ struct sock_handover {
 struct sock_group {
 	struct sock_listeners *listeners;
 	uint32_t workers, descriptors;
-	int pipes[WORKER_MAX][2];          /* of handovers, to each worker */
+	int pipes[WORKER_MAX][2];          /* carry struct sock_handover to each worker */
 	_Atomic uint32_t load[WORKER_MAX]; /* connections of each worker, and those on their way to it */
 };
 
@@ -135,7 +135,7 @@ sock_must_wait(const struct sock_conn *conn)
 
 /* conn.c */
 bool sock_watch(struct sock *sock, int operation, int fd, uint32_t events, enum sock_source source, uint32_t index);
-/* NULL: the worker has as many as it may have. */
+/* Returns NULL if the worker has reached its connection limit. */
 struct sock_conn *sock_conn_take(struct sock *sock);
 void sock_conn_give(struct sock *sock, struct sock_conn *conn);
 /* Appends it to the ready list, unless it is there. */
@@ -170,7 +170,7 @@ void sock_send(struct sock *sock, struct sock_conn *conn);
 /* limits.c */
 /* After any change of a connection: updates what epoll watches, the ready list and the timer. */
 void sock_settle(struct sock *sock, struct sock_conn *conn);
-/* Whether the application is to get a turn with the input as it is. */
+/* Whether the application should get a turn with the current input. */
 bool sock_is_due(const struct sock *sock, const struct sock_conn *conn);
 /* Whether no input will follow conn->input. */
 bool sock_is_finished(const struct sock *sock, const struct sock_conn *conn);

@@ -131,7 +131,7 @@ sock_apply(struct sock *sock, const struct turn *turns, uint32_t count)
 void
 sock_resume(struct sock *sock, struct connection id)
 {
-	uint32_t index = id.index - sock->first_index; /* a connection of the card wraps to a large number */
+	uint32_t index = id.index - sock->first_index; /* a connection on the NIC wraps to a large number */
 	struct sock_conn *conn = index < sock->conn_end ? &sock->conns[index] : NULL;
 
 	if (!conn || conn->generation != id.generation || conn->state != SOCK_OPEN)

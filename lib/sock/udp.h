@@ -34,7 +34,7 @@ bool sock_udp_has_more(const struct sock_udp *udp, uint32_t *index);
 
 /*
  * Sends the replies whose peers are reached through sockets, and takes them out of the array. Their packets become
- * PKT_DONE and their tails are unpinned. Returns how many replies are left, which are for the card.
+ * PKT_DONE and their tails are unpinned. Returns how many replies are left, which are for the NIC.
  */
 uint32_t sock_udp_send(struct sock_udp *udp, struct reply *replies, uint32_t count);
 

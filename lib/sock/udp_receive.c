@@ -1,4 +1,4 @@
-/* Turns what recvmmsg() returns into datagrams. */
+/* Converts the messages from recvmmsg() into datagrams. */
 #include "sock/udp_state.h"
 
 #include <netinet/udp.h>

@@ -28,12 +28,12 @@ _Static_assert((int)BURST_MAX <= (int)UDP_SEND_MAX, "a batch holds a received bu
 /* Messages from a socket with UDP_GRO. Each holds datagrams of one length, of which the last may be shorter. */
 struct udp_gro {
 	struct udp_batch batch;
-	uint32_t index;           /* of the socket that they came from */
+	uint32_t index;           /* index of their socket */
 	uint32_t count, next;     /* messages; the first one that has not been handed out completely */
-	uint32_t offset;          /* bytes of that message that have been */
+	uint32_t offset;          /* bytes of that message that were handed out */
 	uint32_t segment_len;     /* of its datagrams */
 	struct datagram datagram; /* their sender and service */
-	uint8_t bytes[BURST_MAX][UINT16_MAX]; /* the pages come with their first use */
+	uint8_t bytes[BURST_MAX][UINT16_MAX]; /* the kernel allocates these pages on first use */
 };
 
 struct sock_udp {

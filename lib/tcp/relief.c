@@ -1,15 +1,16 @@
-/* What TCP-lite's connections cost when memory runs short (base/relief.h). */
+/* Chooses which TCP-lite connections to close when memory runs short (base/relief.h). */
 #include "base/relief.h"
 #include "tcp/state.h"
 
-/* What the peer could let go of, in bytes. */
+/* Returns the bytes of memory that the connection holds while it waits for its peer. */
 static uint64_t
 held(const struct tcp_conn *conn)
 {
 	uint64_t bytes = conn->out.held;
 
 	if (conn->in)
-		bytes += conn->in->size + (conn->in->rest ? conn->in->rest->held : 0) + (conn_is(conn, CONN_ROOM) ? conn->in->room_len : 0);
+		bytes += conn->in->size + (conn->in->rest ? conn->in->rest->held : 0) +
+			 (conn_is(conn, CONN_ROOM) ? conn->in->room_len : 0);
 	return bytes + (conn->ooo ? conn->ooo->bytes : 0);
 }
 

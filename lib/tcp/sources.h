@@ -17,7 +17,7 @@ struct tcp_sources {
 /* The configuration outlives the table. False: no memory. */
 bool tcp_sources_init(struct tcp_sources *sources, const struct tcp_config *config);
 void tcp_sources_deinit(struct tcp_sources *sources);
-/* False: the address has as many connections as it may have. */
+/* Counts a new connection. Returns false if the address has reached its limit. */
 bool tcp_sources_take(struct tcp_sources *sources, const uint8_t ip[16]);
 void tcp_sources_give(struct tcp_sources *sources, const uint8_t ip[16]);
 

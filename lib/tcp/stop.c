@@ -1,18 +1,20 @@
 /*
- * How all connections of a worker end when its node stops: tcp_stop() in tcp.h says what the caller sees.
+ * Closes all connections of a worker when its node stops. tcp_stop() in tcp.h describes the interface.
  *
- * To the application it looks as if every client had sent its FIN. The application answers the requests that it has, and closes. So the last answers and
- * our FIN go the way that they always go, and nothing here knows what a request is. A client in the middle of a request may complete it.
- * Rejected: a FIN behind what is queued. Requests that wait for another worker or node would lose their answers.
+ * To the application it looks as if every client had sent its FIN. The application answers the requests that it has,
+ * and closes. So the last replies and our FIN take the normal path, and this file need not know what a request is. A
+ * client in the middle of a request may complete it.
+ * Rejected: queueing a FIN behind the pending output. Requests that wait for another worker or node would lose their
+ *   replies.
  */
 #include "tcp/state.h"
 
 enum {
-	STEP_MS = 2, /* between two looks at all connections */
-	LOOSE_SPARE = TCP_LOOSE_MAX / 2, /* of the queue for RSTs, what others keep */
+	STEP_MS = 2, /* between two scans of all connections */
+	LOOSE_SPARE = TCP_LOOSE_MAX / 2, /* the part of the RST queue that is left for other uses */
 };
 
-/* Whether the peer may still want something: it has not acknowledged our FIN, and so perhaps not the last answer. */
+/* Whether the peer has not yet acknowledged our FIN, and so may still lack the last reply. */
 static bool
 is_unfinished(const struct tcp_conn *conn)
 {
@@ -25,13 +27,16 @@ tcp_stop_finished(const struct tcp *tcp, const struct tcp_conn *conn)
 	return tcp->stopping >= TCP_ENDING && !conn_is(conn, CONN_PARTIAL);
 }
 
-/* A peer whose window is closed believes only a RST with the very number that it expects next; one that has got more expects snd_nxt. */
+/*
+ * A peer with a closed window accepts a RST only with the exact sequence number that it expects. That is snd_una, or
+ * snd_nxt if it has received everything, so both are sent.
+ */
 static void
 reset(struct tcp *tcp, struct tcp_conn *conn)
 {
 	if (conn->snd_una != conn->snd_nxt)
-		tcp_loose(tcp, &(struct tcp_loose){ .peer = conn->peer, .seq = conn->snd_una, .ack = conn->rcv_nxt, .flags = TCP_RST | TCP_ACK,
-			.scale = 0xff });
+		tcp_loose(tcp, &(struct tcp_loose){ .peer = conn->peer, .seq = conn->snd_una, .ack = conn->rcv_nxt,
+			.flags = TCP_RST | TCP_ACK, .scale = 0xff });
 	tcp_close_reset(tcp, conn, TCP_ABORTED);
 }
 
