@@ -29,7 +29,7 @@ def test_a_small_run_does_not_replace_a_large_one(keep):
     assert "third" in keep("sim-many", 20000, "third", status=3)[1]
 
 
-def test_without_a_size_the_checks_count(keep):
+def test_without_a_size_the_number_of_checks_decides(keep):
     keep("drills", "-", "  ok    a\\n  FAIL  b")
     assert "skip" not in keep("drills", "-", "  ok    a\\n  skip  b")[1]
     assert "  ok    c" in keep("drills", "-", "  ok    a\\n  ok    c")[1]

@@ -24,7 +24,7 @@ def tools(tmp_path):
 
 
 @pytest.mark.parametrize("goal, group", [("check", "test"), ("install", "build"), ("all", "build")])
-def test_make_names_the_script_that_installs_them(goal, group, tools):
+def test_make_names_the_script_that_installs_missing_packages(goal, group, tools):
     for changed, reason in (({"PKG_CONFIG_LIBDIR": "/nonexistent"}, "pkg-config finds no libdpdk"),
                             ({"PATH": tools}, "pkg-config is not installed")):
         status, out, err = make(goal, **changed)
@@ -32,5 +32,5 @@ def test_make_names_the_script_that_installs_them(goal, group, tools):
         assert f"{reason}. This installs all that is missing (as root): scripts/deps {group}" in err and err.count("\n") == 1
 
 
-def test_make_help_needs_none():
+def test_make_help_needs_no_packages():
     assert make("help", PKG_CONFIG_LIBDIR="/nonexistent")[0] == 0

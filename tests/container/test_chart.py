@@ -139,7 +139,7 @@ def test_a_rolling_update_and_scaling_keep_all_keys(sandbox):
         assert pipeline.execute() == list(items.values())
 
 
-def test_only_an_updated_pod_waits_for_complete_copies(sandbox):
+def test_only_an_updated_pod_waits_for_full_replication(sandbox):
     chart = StatefulSet(sandbox, {"replicas": 5, "config": {"cluster": {"dead_node_removal_enabled": False}}})
     pods = chart.start_all("first")
     pods[0].stop(signal.SIGKILL)

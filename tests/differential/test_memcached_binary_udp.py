@@ -84,7 +84,7 @@ def test_statistics_end_with_an_empty_packet(pair):
     packet(SET, b"kept", bytes(8), b"new", body_len=0xffffffff),
     b"delete kept\r\n" * 2,
 ], ids=("truncated", "oversized", "longest", "text"))
-def test_what_is_no_whole_packet_changes_nothing(pair, tail):
+def test_an_incomplete_packet_changes_nothing(pair, tail):
     pair.node.ask(store(b"kept", b"old"))
     assert pair.node.end.ask(packet(NOOP) + tail) == b"\x81\x0a" + bytes(22)
     assert pair.node.ask(packet(GET, b"kept"))[0][6] == b"old"

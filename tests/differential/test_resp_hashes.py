@@ -42,7 +42,7 @@ def test_the_limit_is_exact_and_a_refusal_changes_nothing(pair):
     assert pair.node.ask_all([["HLEN", "h"], ["HSTRLEN", "h", "f"]]) == [b":1\r\n", b":%d\r\n" % most]
 
 
-def test_the_most_fields_do_not_take_the_square_of_the_time(pair):
+def test_the_largest_hash_does_not_take_quadratic_time(pair):
     """Comparing each name with each field would take minutes."""
     names = [f"{i:04x}" for i in range(65000)]
     begin = time.monotonic()
@@ -54,7 +54,7 @@ def test_the_most_fields_do_not_take_the_square_of_the_time(pair):
     assert time.monotonic() - begin < 20
 
 
-def test_scan_tells_hashes_from_strings(pair):
+def test_scan_distinguishes_hashes_from_strings(pair):
     for i in range(40):
         both_same(pair, *(["HSET", f"k{i}", "f", "v"] if i % 3 else ["SET", f"k{i}", "v"]))
     for options in ((), ("TYPE", "hash"), ("TYPE", "STRING"), ("TYPE", "list")):
@@ -68,7 +68,7 @@ def test_a_write_that_changes_nothing_is_no_change_for_watch(pair):
         assert pair.node.ask_all(commands) == pair.redis.ask_all(commands)
 
 
-def test_rename_loses_no_write_that_comes_between(pair):
+def test_rename_loses_no_concurrent_write(pair):
     other = resp_ends.End(pair.node_address)
     for i in range(100):
         pair.node.ask("SET", f"old{i}", "0")

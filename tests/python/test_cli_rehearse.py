@@ -86,7 +86,7 @@ def test_a_death_with_one_copy(clusters):
 
 
 @pytest.mark.parametrize("order", (("drain", "n3"), ("join", "n6"), ("upgrade",)))
-def test_a_planned_change_takes_the_only_copy_along(clusters, order):
+def test_a_planned_change_keeps_the_only_copy(clusters, order):
     _, _, results = rehearse(clusters[5, 1], *order, seeds=6)
     for failure in ("none", "a link is cut", "packets are lost"):
         assert results[failure]["runs"] > 0 and results[failure]["runs_with_lost_keys"] == 0, failure
@@ -115,7 +115,7 @@ def test_two_nodes_and_a_witness(tmp_path):
     assert results["another node dies"]["runs_with_lost_keys"] > 0
 
 
-def test_a_measured_fill(tmp_path):
+def test_a_measured_resync_rate(tmp_path):
     """20 MB in a second from one of four leaders: a node is filled at 80 MB a second, and a join takes as long."""
     cluster = live(5, 3, slot_bytes=100000)
     cluster["status"]["copies"]["replicas"] = [{"node_id": "n2", "filled": {"slots": 2000, "bytes": 20000000, "duration_ms": 1000}}]
@@ -126,13 +126,13 @@ def test_a_measured_fill(tmp_path):
     assert 10 < results["none"]["seconds"]["worst"] < 16  # about half of the slots, 820 MB
 
 
-def test_a_seed_is_a_run(clusters):
+def test_a_seed_determines_the_run(clusters):
     first, again, other = (run("drain", "n3", "-c", clusters[5, 3], "--seed", seed, "--verbose").stdout for seed in (5, 5, 6))
     assert first == again != other and "SECOND FAILURE: " in first and "\nseed 5: " in first
     assert rehearse(clusters[5, 3], "drain", "n3", seeds=8) == rehearse(clusters[5, 3], "drain", "n3", seeds=8)
 
 
-def test_who_is_dead_already(tmp_path):
+def test_a_node_that_is_already_dead(tmp_path):
     """Each key has two copies, so a node has the last one of some keys while another is dead."""
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps(live(5, 2, dead=["n3"])))
@@ -210,7 +210,7 @@ def test_a_kept_file_as_editors_save_it(tmp_path, clusters, encoding):
     assert rehearse(file, "kill", "n2", seeds=1) == rehearse(clusters[3, 3], "kill", "n2", seeds=1)
 
 
-def test_a_file_without_end_is_refused():
+def test_an_endless_file_is_refused():
     done = run("kill", "n2", "-c", "/dev/zero")
     assert done.returncode == USAGE and "longer than 8192 KiB" in done.stderr
 

@@ -235,7 +235,7 @@ def test_nodes_keep_their_names_and_change_their_addresses(site):
     site.store_keys()
 
 
-def test_a_node_waits_while_its_name_leads_to_its_former_machine(site, monkeypatch):
+def test_a_node_waits_while_its_name_resolves_to_its_former_machine(site, monkeypatch):
     monkeypatch.setenv("HOST_NAME", "pod-0")
     node = site.nodes[0]
     site.publish(("pod-0.cache", ELSEWHERE))

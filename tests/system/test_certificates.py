@@ -77,7 +77,7 @@ def test_no_section_is_left_out():
     assert list(recipe()) == ["Make the certificates", "Set up the node", CALLS, "Prometheus", "A browser", "Renew", "Withdraw"]
 
 
-def test_callers_are_let_in_renewed_and_withdrawn(machine):
+def test_certificates_are_accepted_renewed_and_withdrawn(machine):
     accepted, refused = machine.follow(CALLS)
     me, end = json.JSONDecoder().raw_decode(accepted)
     assert me == {"name": "oncall", "by": "certificate", "scope": "read"} and "n1" in accepted[end:]

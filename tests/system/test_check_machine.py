@@ -28,7 +28,7 @@ def test_a_machine_that_is_ready_stays_as_it_is(check, netns, tmp_path):
     assert os.listdir(tmp_path) == []
 
 
-def test_all_problems_are_told_at_once(check, netns):
+def test_all_problems_are_reported_at_once(check, netns):
     ip("-n", netns, "link", "set", "e0", "mtu", "9000", "down")
     ip("-n", netns, "addr", "add", "10.9.0.1/24", "dev", "pe0")
     status, problems, _ = check("--interfaces", "e0,eth9", "--workers", "2", "--worker-cpus", "998,999", "--no-float-lcores")
@@ -43,7 +43,7 @@ def test_all_problems_are_told_at_once(check, netns):
     assert len(problems) == len(wanted)
 
 
-def test_a_running_node_is_not_in_its_own_way(check, start):
+def test_a_running_node_does_not_conflict_with_itself(check, start):
     node = start("--interfaces", "e0").ready()
     runs = f"node n1 runs here as process {node.process.pid}"
     for _ in range(3):
@@ -54,7 +54,7 @@ def test_a_running_node_is_not_in_its_own_way(check, start):
     assert node.stop() == 0
 
 
-def test_bad_settings_end_with_2_and_the_machine_is_told_too(check):
+def test_bad_settings_exit_with_2_and_machine_problems_are_reported_too(check):
     status, problems, _ = check("--interfaces", "eth9", "--native.shared-key-file", "/nonexistent/key")
     assert status == 2
     assert len(problems) == 2 and "/nonexistent/key" in problems[0] and "there is no interface eth9" in problems[1]
@@ -67,7 +67,7 @@ def test_descriptors_that_the_kernel_would_refuse(check, tmp_path):
     assert (status, problems) == (2, [f"{tmp_path}/odd.yaml: rx_descriptors: 3000 is no power of two, as AF_XDP wants it: 2048 or 4096"])
 
 
-def test_jumbo_frames_that_a_ring_would_cut_are_warned_of(check, netns):
+def test_jumbo_frames_that_a_ring_would_truncate_cause_a_warning(check, netns):
     ip("-n", netns, "link", "set", "e0", "mtu", "9000")
     status, problems, _ = check("--interfaces", "e0", "--profile", "af_packet")
     assert status == 0

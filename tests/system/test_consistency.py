@@ -122,7 +122,7 @@ def test_too_few_replicas_are_named_and_nothing_is_executed(three):
     assert "level all" in error and error.endswith("Missing: n3") and value == "2"
 
 
-def test_a_node_that_is_back_counts_when_it_is_filled(three):
+def test_a_restarted_node_counts_after_its_resync(three):
     three("start", "n3")
     await_complete(three)
     wait_for(lambda: put(three, "n3", "key", "after", "all")[0] == 200, 5, "a write with three replicas")

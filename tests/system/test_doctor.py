@@ -20,7 +20,7 @@ def found(report):
     return {check["check"]: check for check in report["checks"]}
 
 
-def test_it_judges_the_node_that_runs(lab):
+def test_it_checks_the_running_node(lab):
     status, report = doctor(SLIPRING_RUN_DIR=f"/run/slipring-lab/{lab.name}")
     checks = found(report)
     assert (report["node"], report["running"]) == ("n1", True)
@@ -36,7 +36,7 @@ def test_without_root_it_names_what_root_would_see(lab):
     assert found(report)["port_drops"]["result"] == "unknown" and "control socket" in found(report)["port_drops"]["text"]
 
 
-def test_a_configuration_is_judged_before_its_node_runs(tmp_path):
+def test_a_configuration_is_checked_before_its_node_runs(tmp_path):
     file = tmp_path / "n5.yaml"
     file.write_text(f"node_id: n5\nrun_dir: {tmp_path}\nipv4: 10.9.0.5/24\ninterfaces: [absent0]\nmemory: 50%\nexpected_item_size: 16\n")
     status, report = doctor("--config", str(file))
@@ -46,7 +46,7 @@ def test_a_configuration_is_judged_before_its_node_runs(tmp_path):
     assert checks["huge_pages"]["result"] == "problem" and checks["huge_pages"]["now"][0].startswith("sysctl -w vm.nr_hugepages=")
 
 
-def test_a_configuration_with_a_mistake_is_told_and_the_machine_judged(tmp_path):
+def test_a_configuration_error_is_reported_and_the_machine_is_still_checked(tmp_path):
     file = tmp_path / "bad.yaml"
     file.write_text("ipv4: 10.9.0.5/24\nworkerz: 2\n")
     status, report = doctor("--config", str(file))
@@ -56,7 +56,7 @@ def test_a_configuration_with_a_mistake_is_told_and_the_machine_judged(tmp_path)
     assert "huge_pages" in found(report)
 
 
-def test_what_is_named_must_be_there(tmp_path):
+def test_a_missing_file_or_node_is_an_error(tmp_path):
     status, answer = doctor("--config", str(tmp_path / "none.yaml"))
     assert status == USAGE and "none.yaml: No such file" in answer["error"]
     status, answer = doctor("-H", "n77", SLIPRING_RUN_DIR=str(tmp_path))

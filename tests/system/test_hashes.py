@@ -18,7 +18,7 @@ def memcached(lab, node, text):
         return connection.makefile("rb").read().decode()
 
 
-def test_they_are_there_after_every_node_was_killed():
+def test_hashes_and_cas_values_survive_a_rolling_crash():
     with cluster.cluster("hashes", nodes=3, arguments=["--rf=3"]) as lab:
         def complete():
             return lab.settled() and all(lab.status(node)["copies"]["slots_short"] == 0 for node in lab.nodes())

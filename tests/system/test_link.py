@@ -45,7 +45,7 @@ def reasons(node):
 
 
 @pytest.mark.parametrize("profile", ["af_xdp", "af_packet"])
-def test_a_node_waits_for_its_link_and_speaks_when_it_comes_back(start, netns, announcements, profile):
+def test_a_node_announces_its_address_when_the_link_comes_up(start, netns, announcements, profile):
     """They were sent while the link was down, and no switch learnt where the node is."""
     ip("-n", netns, "link", "set", "pe0", "down")
     node = start("--interfaces", "e0", "--profile", profile).ready()

@@ -62,7 +62,7 @@ def test_a_card_goes_to_vfio_and_comes_back_as_it_was(machine):
     assert "nothing to undo" in machine.nic("release", "eth1", code=1)
 
 
-def test_it_is_taken_again_after_a_restart_and_still_knows_the_way_back(machine):
+def test_a_card_is_taken_again_after_a_reboot_and_can_still_be_released(machine):
     machine.add_card(CARD, "eth1", group=7)
     ip("-n", machine.name, "link", "set", "eth1", "mtu", "4000")
     machine.nic("use", "eth1", "--yes")
@@ -127,7 +127,7 @@ def test_an_interface_that_stays_with_the_kernel(machine):
     assert (device["mtu"], device["queues"], device["up"]) == (9000, 4, False)
 
 
-def test_what_the_machine_needs_is_refused_unless_said_otherwise(machine):
+def test_an_interface_that_the_machine_uses_needs_take_nic(machine):
     machine.add_interface("v1")
     ip("-n", machine.name, "addr", "add", "192.0.2.9/24", "dev", "v1")
     ip("-n", machine.name, "link", "set", "v1", "up")
@@ -145,7 +145,7 @@ def test_a_device_in_use_is_not_given_back(machine):
     machine.nic("release", "v1")
 
 
-def test_wrong_words(machine):
+def test_invalid_arguments(machine):
     machine.add_card(CARD, "eth1", group=7)
     assert "did you mean eth1?" in machine.nic("use", "eht1", code=2)
     assert f"did you mean {CARD}?" in machine.nic("use", "0000:03:01.0", code=2)
@@ -157,7 +157,7 @@ def test_wrong_words(machine):
     assert "only root" in machine.nic("use", "eth1", "--yes", code=4, user="nobody")
 
 
-def test_workers_are_as_many_as_cpus_beside_the_card_and_its_queues(machine):
+def test_the_worker_count_follows_local_cpus_and_card_queues(machine):
     machine.add_cpus(nodes=2, each=8)
     machine.add_card(CARD, "eth1", group=7)
     machine.add_card(SECOND, "eth2", group=8, queues=16)
@@ -189,14 +189,14 @@ def test_an_interface_that_is_gone_can_be_forgotten(machine):
     assert "forgotten" in machine.nic("release", "v1") and pages(machine) == 0
 
 
-def test_a_card_whose_virtual_functions_others_have_is_not_taken(machine):
+def test_a_card_with_virtual_functions_is_not_taken(machine):
     machine.add_card(CARD, "eth1", group=7)
     machine.write(f"sys/bus/pci/devices/{CARD}/sriov_numvfs", "4")
     assert "4 virtual functions" in machine.nic("use", "eth1", code=4)
     assert "profile ice" in machine.nic("use", "eth1", "--take-nic")
 
 
-def test_a_card_that_moved_to_another_slot_is_known_and_what_is_in_its_old_place_is_left_alone(machine):
+def test_a_moved_card_is_recognized_and_its_old_iommu_group_is_left_alone(machine):
     machine.add_card(CARD, "eth1", group=7)
     machine.add_card(SECOND, "eth2", group=7)
     machine.nic("use", "eth1", "--yes")

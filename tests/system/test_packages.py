@@ -116,7 +116,7 @@ def test_debians_flags_reach_every_compiler_and_linker(debs):
     assert not [line for line in linked if "-Wl,-z,now" not in line]
 
 
-def test_all_that_the_packages_are_built_with_is_in_deps():
+def test_scripts_deps_lists_all_build_dependencies():
     wanted = re.search(r"^Build-Depends:(.*?)\n\w", pathlib.Path(rack.ROOT, "scripts/debian/control").read_text(), re.M | re.S)[1]
     names = {part.split()[0] for part in wanted.split(",")} - {"debhelper-compat", "dh-sequence-python3"}
     assert names and names <= set(run("scripts/deps", "--list", "deb").split())
@@ -209,7 +209,7 @@ def test_removing_leaves_only_what_purging_removes(root):
     assert not [path for path in root.paths("slipring") if not path.startswith(("/tmp/", "/run/"))]
 
 
-def test_what_make_install_leaves_needs_no_checkout(root, wire, tmp_path):
+def test_make_install_works_without_the_checkout(root, wire, tmp_path):
     """That Debian has never seen the tree. The libraries that the packages depended on are still there."""
     run("make", "-s", "install", f"DESTDIR={root.folder}")
     root.run("ldconfig")

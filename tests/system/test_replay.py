@@ -97,7 +97,7 @@ def test_every_replayed_get_is_answered_and_hits_what_is_stored(fresh, tmp_path)
     assert (after["cmd_get"] - before["cmd_get"], after["get_hits"] - before["get_hits"]) == (COUNT, hits)
 
 
-def test_a_node_as_installed_sends_replayed_frames_no_more_than_a_challenge(fresh, tmp_path):
+def test_by_default_replayed_frames_get_only_a_challenge(fresh, tmp_path):
     lab = fresh()
     requests, answers = replay(lab, tmp_path, "--part=mix", f"--frames={COUNT}")
     assert answers.keys() == requests.keys()

@@ -152,7 +152,7 @@ def test_an_idle_connection_is_closed(machine):
     assert is_ended(machine.connect()) and machine.counters()["tcp_idle"] == 1
 
 
-def test_clients_that_do_not_read_give_way_when_memory_is_short(machine):
+def test_clients_that_hoard_buffers_are_closed_when_memory_is_low(machine):
     machine.start("--tcp.memory", "4M").ready()
     hoarders = [machine.connect() for _ in range(100)]
     for sock in hoarders:

@@ -66,7 +66,7 @@ def test_make_run_and_make_cluster_without_root():
                      r"stopped 3 node.*Connection refused", said, re.S), said
 
 
-def test_make_cluster_replaces_the_rest_of_a_cluster_and_fits_the_copies_to_the_nodes():
+def test_make_cluster_stops_leftover_nodes_and_limits_the_replication_factor():
     said = as_user("""local-nodes up 2 3; first=$(cat build/local/n1.pid); kill -9 $first
         while kill -0 $first 2>/dev/null; do sleep 0.05; done; local-nodes up; redis-cli -p 6380 ping""")
     assert re.search(r"keep 1 of.*started 2 node.*stopped 1 node.*started 1 node.*Connection refused", said, re.S), said

@@ -55,7 +55,7 @@ def lab(fresh):
     return fresh(settings={"memory": "64M", "tcp.stop_timeout": f"{PATIENCE}s"})
 
 
-def test_an_answer_under_way_is_whole(lab):
+def test_an_answer_in_flight_is_completed(lab):
     """A Redis and a memcached client wait in the middle of a large value. Both read on only when the node's patience is over."""
     value = bytes_of(1)
     with connect(lab, MEMCACHED) as sock:
@@ -90,7 +90,7 @@ def test_open_connections_are_served_and_new_ones_refused(lab):
     assert time.monotonic() - begin < PATIENCE / 2
 
 
-def test_a_client_that_takes_nothing_is_reset_in_the_end(lab):
+def test_a_client_that_does_not_read_is_eventually_reset(lab):
     """A second signal shortens the wait for it."""
     value = bytes_of(2)
     sock = connect(lab, MEMCACHED)

@@ -43,7 +43,7 @@ def are_kept(lab, node):
     return copies(lab, node)["state"] == "kept" and copies(lab, node)["slots_short"] == copies(lab, node)["slots_moving"] == 0
 
 
-def test_two_nodes_keep_copies_with_a_witness(pair):
+def test_two_nodes_replicate_with_a_witness(pair):
     assert copies(pair, "n1")["state"] == "waiting"
     assert "Add a node, or a witness" in copies(pair, "n1")["advice"]
     pair("add", "--witness", "n3")
@@ -62,7 +62,7 @@ def test_either_node_may_die(pair):
         wait_for(lambda: are_kept(pair, other), 20, "copies on a node that is back")
 
 
-def test_a_witness_leaves_for_good_when_it_is_told(pair):
+def test_a_witness_leaves_permanently_on_sigusr1(pair):
     pid = pair.pid("n3")
     os.kill(pid, signal.SIGUSR1)
     wait_for(lambda: pair.pid("n3") is None, 10, "the end of the witness")
