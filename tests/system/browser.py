@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-PATIENCE = 60  # seconds for anything: nodes, browser and other suites share the cores
+TIMEOUT = 60  # seconds for anything: nodes, browser and other suites share the cores
 FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--disable-extensions", "--disable-dev-shm-usage", "--no-proxy-server",
          "--password-store=basic", "--hide-scrollbars"]
@@ -42,7 +42,7 @@ class Tab:
     def call(self, method, **params):
         self.number += 1
         self.pipe.sendall(json.dumps({"id": self.number, "method": method, "params": params, **self.address}).encode() + b"\0")
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + TIMEOUT
         while (message := self.receive()).get("id") != self.number:
             self.events.append(message)
             assert time.monotonic() < end, f"no answer to {method}"
@@ -66,13 +66,13 @@ class Tab:
                                  ".map(e => e.innerText ?? e.textContent).join(' ')").split())
 
     def until(self, condition, what):
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + TIMEOUT
         while time.monotonic() < end:
             with contextlib.suppress(RuntimeError):  # the page is being loaded again
                 if value := condition():
                     return value
             time.sleep(0.2)
-        raise AssertionError(f"{what}: not within {PATIENCE} s. The page says: {self.text('body')}\n{self.errors()}")
+        raise AssertionError(f"{what}: not within {TIMEOUT} s. The page says: {self.text('body')}\n{self.errors()}")
 
     def sees(self, selector, pattern):
         return self.until(lambda: re.search(pattern, self.text(selector)), f"{pattern} in {selector}")
@@ -99,13 +99,13 @@ class Tab:
             with open(os.path.join(folder, f"{name}.png"), "wb") as f:
                 f.write(base64.b64decode(self.call("Page.captureScreenshot", clip=whole, captureBeyondViewport=True)["data"]))
 
-    def told(self, method):
+    def events_of(self, method):
         return [event["params"] for event in self.events if event.get("method") == method]
 
     def errors(self):
         """Uncaught exceptions and violations of the page's policy. Failed requests do not count."""
-        entries = [told["entry"] for told in self.told("Log.entryAdded")]
-        return self.told("Runtime.exceptionThrown") + [e for e in entries if e["level"] == "error" and e["source"] != "network"]
+        entries = [event["entry"] for event in self.events_of("Log.entryAdded")]
+        return self.events_of("Runtime.exceptionThrown") + [e for e in entries if e["level"] == "error" and e["source"] != "network"]
 
 
 @contextlib.contextmanager
@@ -114,7 +114,7 @@ def chromium(netns, home, host="127.0.0.1"):
     flags = [*FLAGS, f"--user-data-dir={home}/profile", f"--host-resolver-rules=MAP {host} 127.0.0.1, MAP * ~NOTFOUND"]
     flags += ["--no-sandbox"] if os.geteuid() == 0 else []
     ours, theirs = socket.socketpair()
-    ours.settimeout(PATIENCE)
+    ours.settimeout(TIMEOUT)
     with theirs:  # Chromium reads commands from descriptor 3 and answers on 4
         process = subprocess.Popen(["ip", "netns", "exec", netns, "sh", "-c", 'exec chromium "$@" 3<&0 4<&0 </dev/null', "sh", *flags],
                                    stdin=theirs, env={"PATH": os.environ["PATH"], "HOME": str(home)}, start_new_session=True)

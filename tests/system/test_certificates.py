@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from browser import PATIENCE, chromium, needs_chromium
+from browser import TIMEOUT, chromium, needs_chromium
 from clients import have
 from nodes import BUILD, ROOT, ip
 from rack import wait_for
@@ -43,7 +43,7 @@ class Machine:
 
     def run(self, script):
         done = subprocess.run([*self.enter, "sh", "-ec", 'systemctl() { echo "systemctl $*"; }\n' + script], text=True, capture_output=True,
-                              stdin=subprocess.DEVNULL, timeout=PATIENCE,
+                              stdin=subprocess.DEVNULL, timeout=TIMEOUT,
                               env={"PATH": f"{os.path.abspath(BUILD)}:{os.environ['PATH']}", "HOME": str(self.home)})
         assert done.returncode == 0, script + done.stdout + done.stderr
         if "systemctl restart slipring\n" in done.stdout:
@@ -89,12 +89,12 @@ def test_certificates_are_accepted_renewed_and_withdrawn(machine):
     machine.follow("Renew")
     renewed = (machine.home / f"{HOST}.pem").read_text()
     assert renewed != former
-    wait_for(lambda: renewed in machine.run(f"openssl s_client -connect {HOST}:7480"), PATIENCE, "the new certificate")
+    wait_for(lambda: renewed in machine.run(f"openssl s_client -connect {HOST}:7480"), TIMEOUT, "the new certificate")
     assert machine.me("--cert oncall.pem --key oncall.key") == me
     assert machine.me("--oauth2-bearer a-valid-token")["code"] == "no_certificate"
 
     machine.follow("Withdraw")
-    wait_for(lambda: machine.me("--cert oncall.pem --key oncall.key").get("code") == "forbidden", PATIENCE, "the refusal")
+    wait_for(lambda: machine.me("--cert oncall.pem --key oncall.key").get("code") == "forbidden", TIMEOUT, "the refusal")
     assert machine.me("--cert prometheus.pem --key prometheus.key")["name"] == "prometheus"
 
 
@@ -108,7 +108,7 @@ def test_prometheus_scrapes(machine):
                            "prometheus", "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/etc/prometheus/data",
                            "--web.listen-address=127.0.0.1:9090"]) as prometheus:
         try:
-            wait_for(lambda: '"node":"n1"' in machine.run(query), PATIENCE, "a scrape")
+            wait_for(lambda: '"node":"n1"' in machine.run(query), TIMEOUT, "a scrape")
         finally:
             prometheus.kill()
 

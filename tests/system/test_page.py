@@ -140,7 +140,7 @@ class TestOneNode:
         tab.press("Enter")  # Forget token
         tab.sees("#login", "Token")
         assert tab.run("sessionStorage.length + localStorage.length + document.cookie.length") == 0
-        urls = [told["request"]["url"] for told in tab.told("Network.requestWillBeSent")]
+        urls = [event["request"]["url"] for event in tab.events_of("Network.requestWillBeSent")]
         assert urls and all(url.startswith(URL) and "-token" not in url for url in urls)
 
     @needs_chromium
