@@ -14,7 +14,7 @@ from test_cluster import agreed
 
 RESP, MEMCACHED = 6379, 11211
 LEN = 1 << 20
-PATIENCE = 2
+STOP_TIMEOUT = 2
 
 
 def bytes_of(seed):
@@ -52,7 +52,7 @@ def status(lab, path):
 
 @pytest.fixture
 def lab(fresh):
-    return fresh(settings={"memory": "64M", "tcp.stop_timeout": f"{PATIENCE}s"})
+    return fresh(settings={"memory": "64M", "tcp.stop_timeout": f"{STOP_TIMEOUT}s"})
 
 
 def test_an_answer_in_flight_is_completed(lab):
@@ -66,7 +66,7 @@ def test_an_answer_in_flight_is_completed(lab):
     memcached.sendall(b"get k\r\n" * 8)
     redis_text, memcached_text = redis.recv(1000, socket.MSG_WAITALL), memcached.recv(1000, socket.MSG_WAITALL)
     stop(lab)
-    time.sleep(PATIENCE + 0.5)
+    time.sleep(STOP_TIMEOUT + 0.5)
     redis_text += read_until_end(redis)
     memcached_text += read_until_end(memcached)
     ended(lab, 5)
@@ -87,7 +87,7 @@ def test_open_connections_are_served_and_new_ones_refused(lab):
         assert "stopping, TCP connections left: 1" in status(lab, "/readyz")
     begin = time.monotonic()
     ended(lab, 2)
-    assert time.monotonic() - begin < PATIENCE / 2
+    assert time.monotonic() - begin < STOP_TIMEOUT / 2
 
 
 def test_a_client_that_does_not_read_is_eventually_reset(lab):
