@@ -43,7 +43,7 @@ class Client:
         while self.end.left or select.select([self.end.socket], [], [], max(0, end - time.monotonic()))[0]:
             self.notices.append(self.end.reply())
 
-    def told(self):
+    def invalidated(self):
         """Names of keys; None for all; a number for a redirection that is broken."""
         keys = set()
         for notice in self.notices:
@@ -87,13 +87,13 @@ class Both:
         for name, (redis, node) in self.clients.items():
             redis.listen(0)
             node.listen(0)
-            theirs, ours = redis.told(), node.told()
+            theirs, ours = redis.invalidated(), node.invalidated()
             broken = {redis.id: node.id for redis, node in self.clients.values()}
             theirs = {broken.get(what, what) if isinstance(what, int) else what for what in theirs}
             end = time.monotonic() + 5
             while not theirs <= ours and time.monotonic() < end:
                 node.listen(0.01)
-                ours |= node.told()
+                ours |= node.invalidated()
             assert theirs == ours, f"{name} is told: redis {theirs}, slipring {ours}"
             told[name] = ours
         return told

@@ -17,7 +17,7 @@ class Client:
         self.socket = lab.socket(kind=socket.SOCK_STREAM)
         self.socket.settimeout(10)
         self.socket.connect((lab.address(node), 6379))
-        self.file, self.told = self.socket.makefile("rb"), []
+        self.file, self.invalidations = self.socket.makefile("rb"), []
         self.ask("HELLO", "3")
 
     def element(self):
@@ -35,13 +35,13 @@ class Client:
     def ask(self, *words):
         self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word.encode()) for word in words))
         while self.file.peek(1)[:1] == b">":
-            self.told.append(self.element()[1])
+            self.invalidations.append(self.element()[1])
         return self.element()
 
     def notices(self):
         """Names of keys told so far; None: all."""
         self.ask("PING")
-        told, self.told = self.told, []
+        told, self.invalidations = self.invalidations, []
         return {name for names in told for name in (names or [None])}
 
 
