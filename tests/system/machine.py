@@ -11,7 +11,7 @@ import threading
 
 BUILD = os.environ.get("SLIPRING_BUILD", "build/release")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-GIVEN_AWAY = ("vfio-pci", "uio_pci_generic")
+USERSPACE_DRIVERS = ("vfio-pci", "uio_pci_generic")
 
 
 def ip(*arguments, check=True):
@@ -36,7 +36,7 @@ class Machine:
         self.write("proc/meminfo", "Hugepagesize:       2048 kB\n")
         self.write("proc/sys/kernel/random/boot_id", "first")
         os.makedirs(self.path("var/lib"))
-        for driver in (*GIVEN_AWAY, "ice"):
+        for driver in (*USERSPACE_DRIVERS, "ice"):
             os.makedirs(self.path(f"sys/bus/pci/drivers/{driver}"))
             self.pipe(f"sys/bus/pci/drivers/{driver}/unbind", self.unbind)
         self.pipe("sys/bus/pci/drivers_probe", self.probe)
@@ -76,7 +76,7 @@ class Machine:
 
     def unbind(self, card):
         link = self.path(f"sys/bus/pci/devices/{card}/driver")
-        if os.path.basename(os.readlink(link)) not in GIVEN_AWAY:
+        if os.path.basename(os.readlink(link)) not in USERSPACE_DRIVERS:
             shutil.rmtree(self.path(f"sys/bus/pci/devices/{card}/net"))
             ip("-n", self.name, "link", "set", self.cards[card][0], "netns", self.hidden)
         os.unlink(link)
@@ -85,7 +85,7 @@ class Machine:
         driver = self.read(f"sys/bus/pci/devices/{card}/driver_override") or self.cards[card][1]
         if driver in self.refuses:
             return
-        if driver not in GIVEN_AWAY:
+        if driver not in USERSPACE_DRIVERS:
             interface = self.cards[card][0]
             ip("-n", self.hidden, "link", "set", interface, "mtu", "1500")  # a driver starts afresh
             ip("-n", self.hidden, "link", "set", interface, "netns", self.name)
@@ -134,7 +134,7 @@ class Machine:
         """Cards are back with the kernel's drivers, and what was set is forgotten."""
         for card in self.cards:
             self.write(f"sys/bus/pci/devices/{card}/driver_override", "")
-            if self.driver(card) in GIVEN_AWAY:
+            if self.driver(card) in USERSPACE_DRIVERS:
                 self.unbind(card)
                 self.probe(card)
             ip("-n", self.name, "link", "set", self.cards[card][0], "mtu", "1500", "down")
