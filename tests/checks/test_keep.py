@@ -23,9 +23,9 @@ def keep(tmp_path):
 
 def test_a_small_run_does_not_replace_a_large_one(keep):
     assert "first" in keep("sim-many", 20000, "first")[1]
-    said, kept = keep("sim-many", 50, "second")
+    output, kept = keep("sim-many", 50, "second")
     assert "first" in kept and "second" not in kept
-    assert "kept in build/results/sim-many.txt: tests/results/sim-many.txt has a larger run (20000, this one 50)" in said
+    assert "kept in build/results/sim-many.txt: tests/results/sim-many.txt has a larger run (20000, this one 50)" in output
     assert "third" in keep("sim-many", 20000, "third", status=3)[1]
 
 

@@ -103,8 +103,8 @@ def test_random_conversations_follow_the_rules(pair, request):
     pair.node.ask(b"".join(b"md %c\r\n" % key for key in b"abcde"))
     for step in range(1500):
         command, answer = rules.random.choice((rules.ms, rules.ms, rules.mg, rules.mg, rules.md, rules.ma, rules.gets))()
-        said = re.sub(r" t(\d+)", lambda found: f" t{round(int(found[1]), -3)}", pair.node.ask(command.encode()).decode())
-        assert said == answer, f"seed {seed}, step {step}: {command[:100]!r}"
+        output = re.sub(r" t(\d+)", lambda found: f" t{round(int(found[1]), -3)}", pair.node.ask(command.encode()).decode())
+        assert output == answer, f"seed {seed}, step {step}: {command[:100]!r}"
 
 
 def test_a_cas_value_of_a_client_lasts_until_the_next_write_and_hides_nothing(pair):

@@ -83,7 +83,7 @@ class Both:
     def settle(self):
         """All clients have been told the same; returns what."""
         time.sleep(WAIT_S)
-        told = {}
+        keys = {}
         for name, (redis, node) in self.clients.items():
             redis.listen(0)
             node.listen(0)
@@ -95,16 +95,16 @@ class Both:
                 node.listen(0.01)
                 ours |= node.invalidated()
             assert theirs == ours, f"{name} is told: redis {theirs}, slipring {ours}"
-            told[name] = ours
-        return told
+            keys[name] = ours
+        return keys
 
     def run(self, script):
         """Lines of `client command`, or `client < keys` for what it has been told by then."""
         for line in script.strip().splitlines():
             name, *args = shlex.split(line)
             if args[0] == "<":
-                told = self.settle()[name]
-                assert told == {None if arg == "all" else arg for arg in args[1:]}, line
+                keys = self.settle()[name]
+                assert keys == {None if arg == "all" else arg for arg in args[1:]}, line
             else:
                 self.ask(name, *args)
 

@@ -181,25 +181,25 @@ def test_a_live_cluster_is_asked_once(plane, tmp_path, clusters):
 
 
 def test_errors(plane, tmp_path, clusters):
-    def said(*arguments, code=USAGE, **environment):
+    def error_of(*arguments, code=USAGE, **environment):
         done = run(*arguments, **environment)
         assert done.returncode == code and done.stdout == "", done.stdout
         return done.stderr
     where = "--control", f"http://127.0.0.1:{plane.server_port}"
-    assert "a token is needed" in said("drain", "n3", *where, code=REFUSED)
-    assert "no such node in the cluster; there are n" in said("drain", "n9", "-c", clusters[5, 3])
-    assert "n2 is a member already" in said("join", "n2", "-c", clusters[5, 3])
-    assert "drain which node?" in said("drain", "-c", clusters[5, 3])
-    assert "burn: no operation" in said("burn", "n1", "-c", clusters[5, 3])
+    assert "a token is needed" in error_of("drain", "n3", *where, code=REFUSED)
+    assert "no such node in the cluster; there are n" in error_of("drain", "n9", "-c", clusters[5, 3])
+    assert "n2 is a member already" in error_of("join", "n2", "-c", clusters[5, 3])
+    assert "drain which node?" in error_of("drain", "-c", clusters[5, 3])
+    assert "burn: no operation" in error_of("burn", "n1", "-c", clusters[5, 3])
     older = json.loads(clusters[5, 3].read_text())
     del older["ring"]["copied"]
     plane.answers = older
-    assert "needs a node of a newer release" in said("drain", "n3", *where, SLIPRING_TOKEN="secret")
+    assert "needs a node of a newer release" in error_of("drain", "n3", *where, SLIPRING_TOKEN="secret")
     alone = tmp_path / "alone.json"
     alone.write_text(json.dumps({"status": {"node_id": "n1"}, "ring": {"epoch": 0}}))
-    assert "n1 runs by itself" in said("kill", "n1", "-c", alone)
+    assert "n1 runs by itself" in error_of("kill", "n1", "-c", alone)
     alone.write_text("{")
-    assert "alone.json: line 1: " in said("kill", "n1", "-c", alone)
+    assert "alone.json: line 1: " in error_of("kill", "n1", "-c", alone)
 
 
 @pytest.mark.parametrize("encoding", ("utf-8-sig", "utf-16", "utf-16-be"))

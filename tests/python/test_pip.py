@@ -43,14 +43,14 @@ def repository(tmp_path):
 def test_from_a_git_url(python, repository, node):
     run(python, "-m", "pip", "install", f"git+file://{repository}")
     shutil.rmtree(repository)
-    said = run(python, "-c", f"""
+    output = run(python, "-c", f"""
 import importlib.metadata, slipring
 with slipring.Cache("127.0.0.1", {node.port}) as cache:
     cache.set("pip", b"installed")
     print(cache["pip"].decode(), importlib.metadata.version("slipring") == slipring.__version__, slipring.__file__)
 """, SLIPRING_LIBRARY=os.path.abspath(os.environ["SLIPRING_LIBRARY"])).split()
-    package = pathlib.Path(said[2]).parent
-    assert said[:2] == ["installed", "True"] and package.is_relative_to(python.parent.parent) and (package / "py.typed").exists()
+    package = pathlib.Path(output[2]).parent
+    assert output[:2] == ["installed", "True"] and package.is_relative_to(python.parent.parent) and (package / "py.typed").exists()
     run(python, "-m", "pip", "uninstall", "-y", "slipring")
     assert not list(package.parent.glob("slipring*"))
 

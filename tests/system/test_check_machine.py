@@ -39,7 +39,7 @@ def test_all_problems_are_reported_at_once(check, netns):
               "ip link set dev e0 mtu 1500",
               "there is no interface eth9 here",
               "worker_cpus: CPU 998 is not one this process may use"]
-    assert [told[:len(want)] for told, want in zip(problems, wanted)] == wanted
+    assert [problem[:len(want)] for problem, want in zip(problems, wanted)] == wanted
     assert len(problems) == len(wanted)
 
 

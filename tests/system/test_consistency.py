@@ -113,12 +113,12 @@ def test_too_few_replicas_are_named_and_nothing_is_executed(three):
         status, headers, value = ask(three, node, "GET", "key", "all")  # a majority can confirm it
         assert (status, value) == (200, f"quorum at {node}".encode())
         assert (headers["Slipring-Effective-Replicas"], headers["Slipring-Dead-Peers"]) == ("2", "n3")
-    said = three.cli("set", "--consistency", "all", "key", "never", check=False)
-    assert said.returncode == 4 and "Missing: n3" in said.stderr
+    done = three.cli("set", "--consistency", "all", "key", "never", check=False)
+    assert done.returncode == 4 and "Missing: n3" in done.stderr
     library = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD") or "build/release", "libslipring.so.0")
-    said = three.exec("env", f"PYTHONPATH={ROOT}/lib/client/python", f"SLIPRING_LIBRARY={library}", "/usr/bin/python3", "-c",
+    done = three.exec("env", f"PYTHONPATH={ROOT}/lib/client/python", f"SLIPRING_LIBRARY={library}", "/usr/bin/python3", "-c",
                       PROGRAM.format(host=three.address("n1")))
-    error, value = said.stdout.splitlines()
+    error, value = done.stdout.splitlines()
     assert "level all" in error and error.endswith("Missing: n3") and value == "2"
 
 

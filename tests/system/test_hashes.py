@@ -61,6 +61,6 @@ def test_reads_count_as_an_access_when_the_setting_says_so(lab, fresh):
         memcached(rack, "n1", "ms read 1\r\nx\r\nms peeked 1\r\nx\r\n")
     time.sleep(3.1)
     for rack in (lab, noting):
-        said = memcached(rack, "n1", "get read\r\nmg peeked u\r\nmg read l\r\nmg peeked l\r\nmg peeked l\r\n")
-        idle = [int(line[4:]) >= 3 for line in said.splitlines() if line.startswith("HD l")]
-        assert idle == ([False, True, False] if rack is noting else [True] * 3), said
+        output = memcached(rack, "n1", "get read\r\nmg peeked u\r\nmg read l\r\nmg peeked l\r\nmg peeked l\r\n")
+        idle = [int(line[4:]) >= 3 for line in output.splitlines() if line.startswith("HD l")]
+        assert idle == ([False, True, False] if rack is noting else [True] * 3), output

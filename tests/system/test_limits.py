@@ -37,9 +37,9 @@ def test_the_budget_follows_the_limit(limited):
 
 
 def test_a_start_warns_of_tight_limits(limited, start):
-    said = start("--interfaces", "e0", wrap=limited(64, "50000 100000")).ready().said
-    assert re.search(r"WARN .*memory: 16M may not fit into the limit of 64M", said), said
-    assert re.search(r"WARN .*CPU quota of 0.5.*raise the CPU limit to 1$", said, re.M), said
+    output = start("--interfaces", "e0", wrap=limited(64, "50000 100000")).ready().said
+    assert re.search(r"WARN .*memory: 16M may not fit into the limit of 64M", output), output
+    assert re.search(r"WARN .*CPU quota of 0.5.*raise the CPU limit to 1$", output, re.M), output
 
 
 def advised_huge_mib(node):

@@ -80,8 +80,8 @@ def test_when_a_driver_refuses_the_card_everything_is_as_before(machine):
     machine.add_card(CARD, "eth1", group=7)
     ip("-n", machine.name, "link", "set", "eth1", "up", "mtu", "3000")
     machine.refuses.add("vfio-pci")
-    said = machine.nic("use", "eth1", "--yes", code=4)
-    assert "vfio-pci did not bind to it" in said and "as it was before" in said
+    output = machine.nic("use", "eth1", "--yes", code=4)
+    assert "vfio-pci did not bind to it" in output and "as it was before" in output
     assert machine.driver(CARD) == "ice" and pages(machine) == 0
     assert link(machine, "eth1")["mtu"] == 3000 and "UP" in link(machine, "eth1")["flags"]
     machine.nic("release", "eth1", code=1)
@@ -92,8 +92,8 @@ def test_cards_of_one_iommu_group_go_together(machine):
     machine.add_card(SECOND, "eth2", group=7)
     assert f"-b vfio-pci {SECOND}" in machine.nic("use", "eth1") and "goes along" in machine.nic("use", "eth1")
     ip("-n", machine.name, "addr", "add", "10.9.0.7/24", "dev", "eth2")
-    said = machine.nic("use", "eth1", code=4)
-    assert "eth2 is used by this machine (address 10.9.0.7)" in said and "shares an IOMMU group with eth1" in said
+    output = machine.nic("use", "eth1", code=4)
+    assert "eth2 is used by this machine (address 10.9.0.7)" in output and "shares an IOMMU group with eth1" in output
     ip("-n", machine.name, "addr", "flush", "dev", "eth2")
     machine.nic("use", "eth1", "--yes")
     assert machine.driver(SECOND) == "vfio-pci"
@@ -106,8 +106,8 @@ def test_a_disk_in_the_cards_iommu_group_is_not_taken(machine):
     machine.add_card(CARD, "eth1", group=7)
     machine.add_card("0000:03:00.2", "eth3", group=7)
     machine.write("sys/bus/pci/devices/0000:03:00.2/class", "0x010802")
-    said = machine.nic("use", "eth1", "--yes", code=4)
-    assert "0000:03:00.2, which is not a network card" in said and "--profile af_xdp" in said
+    output = machine.nic("use", "eth1", "--yes", code=4)
+    assert "0000:03:00.2, which is not a network card" in output and "--profile af_xdp" in output
     assert machine.driver(CARD) == "ice"
 
 
@@ -132,8 +132,8 @@ def test_an_interface_that_the_machine_uses_needs_take_nic(machine):
     ip("-n", machine.name, "addr", "add", "192.0.2.9/24", "dev", "v1")
     ip("-n", machine.name, "link", "set", "v1", "up")
     ip("-n", machine.name, "route", "add", "default", "via", "192.0.2.1")
-    said = machine.nic("use", "v1", "--yes", code=4)
-    assert "address 192.0.2.9, default route" in said and "--take-nic" in said
+    output = machine.nic("use", "v1", "--yes", code=4)
+    assert "address 192.0.2.9, default route" in output and "--take-nic" in output
     assert "take_nic: true" in machine.nic("use", "v1", "--take-nic")
 
 
@@ -174,8 +174,8 @@ def test_another_card_in_the_slot_is_not_taken_after_a_restart(machine):
     machine.restart()
     ip("-n", machine.name, "link", "set", "eth1", "address", "02:00:00:00:77:77")
     machine.write("var/lib/slipring/nic/0000:09:00.0", "nonsense\n")
-    said = machine.nic("apply", code=4)
-    assert "is not the card that was taken" in said and "0000:09:00.0:1: not understood" in said
+    output = machine.nic("apply", code=4)
+    assert "is not the card that was taken" in output and "0000:09:00.0:1: not understood" in output
     assert machine.driver(CARD) == "ice"
     assert "forgotten" in machine.nic("release", CARD)
     assert link(machine, "eth1")["address"] == "02:00:00:00:77:77" and not os.listdir(machine.path("var/lib/slipring/nic"))[1:]

@@ -90,12 +90,12 @@ def walk_the_first_minutes(root, wire, tmp_path, prefix, libdir):
     blocks = first_minutes()
     commands = re.findall(r"^scripts/lab exec (.*?)(?: +#.*)?$", blocks[""], re.M)
     assert len(commands) > 10
-    said = {}
+    outputs = {}
     for command in commands:  # clients that others wrote are this machine's
         ours = command.startswith("slipring ")
-        said[command] = client(root, wire, command) if ours else wire.exec("bash", "-ec", command).stdout
-    assert said["slipring get greeting"] == "hello"
-    assert 0 < int(said["redis-cli -h n1 ttl greeting"]) <= 600
+        outputs[command] = client(root, wire, command) if ours else wire.exec("bash", "-ec", command).stdout
+    assert outputs["slipring get greeting"] == "hello"
+    assert 0 < int(outputs["redis-cli -h n1 ttl greeting"]) <= 600
     include, _, code = blocks["c"].partition("\n")
     (tmp_path / "first.c").write_text(f"{include}\nint main(void) {{{code}}}\n")
     run("gcc", "-o", root / "tmp/first", tmp_path / "first.c", "-idirafter", root / f"{prefix}/include", root / f"{libdir}/libslipring.so")

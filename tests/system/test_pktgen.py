@@ -22,9 +22,9 @@ def stand_ins():
     return subprocess.run(["pgrep", "-f", f"^sleep {STAND_IN_SECONDS}"], text=True, capture_output=True).stdout.split()
 
 
-def skip_without_pages(said):
-    if "more huge pages" in said or "free huge pages" in said:
-        pytest.skip(said.strip())
+def skip_without_pages(output):
+    if "more huge pages" in output or "free huge pages" in output:
+        pytest.skip(output.strip())
 
 
 @pytest.fixture
@@ -43,9 +43,9 @@ def test_ctrl_c_ends_node_and_generator_and_gives_huge_pages_back(short_path):
                                preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
     rack.wait_for(lambda: stand_ins() or process.poll() is not None, 60, "the generator")
     process.send_signal(signal.SIGINT)
-    said = process.communicate(timeout=30)[1]
-    skip_without_pages(said)
-    assert process.returncode == 130 and "Traceback" not in said, said
+    output = process.communicate(timeout=30)[1]
+    skip_without_pages(output)
+    assert process.returncode == 130 and "Traceback" not in output, output
     assert not stand_ins()
     assert os.listdir(short_path) == ["pktgen"]
     assert subprocess.run(["pgrep", "-f", f"slipringd.*{short_path}"], capture_output=True).returncode == 1

@@ -88,8 +88,8 @@ def test_levels_memory_and_what_needs_a_restart(three):
         text = f.read()
     with open(path, "w") as f:
         f.write(text.replace("memory: 64M", "memory: 32M"))
-    said = three.cli("-H", "n1", "reload").stdout
-    assert said == "changed: memory, cluster.write_consistency\nneeds a rolling restart: cluster.name\n"
+    output = three.cli("-H", "n1", "reload").stdout
+    assert output == "changed: memory, cluster.write_consistency\nneeds a rolling restart: cluster.name\n"
     wait_for(lambda: three.counters("n1")["budget_bytes"] == 32 << 20, 5, "the budget")
     warning = r"^warning +n1 has less memory than n[23] \(32 MiB for 16384 slots, against 64 MiB .* memory setting\.$"
     for node in ("n1", "n2"):

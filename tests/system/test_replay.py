@@ -68,8 +68,8 @@ def replay(lab, folder, *bench):
         spent = generator_seconds(lab)  # it polls all the time: so much later it has written every answer to the file
         rack.wait_for(lambda: process.poll() is not None or generator_seconds(lab) > spent + 0.1, 20, "the generator")
     finally:
-        said = process.communicate("\n", timeout=15)[0]  # a line ends it
-    assert process.returncode == 0, said
+        output = process.communicate("\n", timeout=15)[0]  # a line ends it
+    assert process.returncode == 0, output
     return requests, payloads(got, 36)
 
 

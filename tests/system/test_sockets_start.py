@@ -50,54 +50,54 @@ def as_user(script, setup=""):
 
 
 def test_an_ordinary_user_starts_a_node_without_settings():
-    said = as_user("slipringd 2>log & " + WAIT + """
+    output = as_user("slipringd 2>log & " + WAIT + """
         redis-cli set greeting hello; redis-cli -h ::1 get greeting; slipring get greeting; echo
         redis-cli cluster slots; redis-cli -h 192.0.2.1 ping; slipring sockets; slipring doctor; cat log""")
-    assert said.startswith("OK\nhello\nhello\nERR This instance has cluster support disabled\n"), said
-    assert "192.0.2.1:6379: Connection refused" in said and "HOME/slipring/n1.sock" in said
-    assert re.search(r"^ok +configuration: node n1, which runs, on the kernel's sockets", said, re.M), said
-    assert " WARN " not in said and " ERROR " not in said
+    assert output.startswith("OK\nhello\nhello\nERR This instance has cluster support disabled\n"), output
+    assert "192.0.2.1:6379: Connection refused" in output and "HOME/slipring/n1.sock" in output
+    assert re.search(r"^ok +configuration: node n1, which runs, on the kernel's sockets", output, re.M), output
+    assert " WARN " not in output and " ERROR " not in output
 
 
 def test_make_run_and_make_cluster_without_root():
-    said = as_user("""local-nodes up; redis-cli ping; local-nodes up 3 3; redis-cli -p 6381 set a b; redis-cli get a
+    output = as_user("""local-nodes up; redis-cli ping; local-nodes up 3 3; redis-cli -p 6381 set a b; redis-cli get a
         ls .local/state/slipring; local-nodes down; redis-cli ping""")
     assert re.search(r"started 1 node.*resp: 127.0.0.1:6379.*PONG.*started 3 node.*OK\nb\ncluster.key.*"
-                     r"stopped 3 node.*Connection refused", said, re.S), said
+                     r"stopped 3 node.*Connection refused", output, re.S), output
 
 
 def test_make_cluster_stops_leftover_nodes_and_limits_the_replication_factor():
-    said = as_user("""local-nodes up 2 3; first=$(cat build/local/n1.pid); kill -9 $first
+    output = as_user("""local-nodes up 2 3; first=$(cat build/local/n1.pid); kill -9 $first
         while kill -0 $first 2>/dev/null; do sleep 0.05; done; local-nodes up; redis-cli -p 6380 ping""")
-    assert re.search(r"keep 1 of.*started 2 node.*stopped 1 node.*started 1 node.*Connection refused", said, re.S), said
+    assert re.search(r"keep 1 of.*started 2 node.*stopped 1 node.*started 1 node.*Connection refused", output, re.S), output
 
 
 def test_a_wildcard_of_ipv6_does_not_need_its_loopback_address():
-    said = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
+    output = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
                    "2>log & " + WAIT + "cat log", setup="ip address del ::1/128 dev lo\n")
-    assert "memcached.port: listening on 127.0.0.1:11211\n" in said and " ready: " in said, said
+    assert "memcached.port: listening on 127.0.0.1:11211\n" in output and " ready: " in output, output
 
 
 def test_another_address_needs_a_password_or_an_explicit_setting():
-    said = as_user("slipringd --bind 0.0.0.0; echo status $?")
-    assert "set resp.password_file, or sockets.insecure: true" in said and "status 2" in said
+    output = as_user("slipringd --bind 0.0.0.0; echo status $?")
+    assert "set resp.password_file, or sockets.insecure: true" in output and "status 2" in output
 
 
 def test_only_protocols_with_a_password_leave_loopback():
-    said = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
+    output = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
                    "2>log & " + WAIT + "slipring sockets; redis-cli -h 192.0.2.1 get a; cat log")
-    listed = set(re.findall(r"^(?:tcp|udp) +(\S+)", said, re.M))
+    listed = set(re.findall(r"^(?:tcp|udp) +(\S+)", output, re.M))
     assert listed == {"0.0.0.0:6379", "[::]:6379", "127.0.0.1:11211", "[::1]:11211", "127.0.0.1:7411", "[::1]:7411"}
-    assert "NOAUTH" in said and "memcached clients are served on loopback at most" in said
+    assert "NOAUTH" in output and "memcached clients are served on loopback at most" in output
 
 
 def test_a_wildcard_answers_from_the_address_that_was_asked():
     """The client's socket is connected and has another source, so it takes no reply from a wrong address."""
-    said = as_user("slipringd --bind 0.0.0.0,:: --sockets.insecure --workers 2 --resp.cluster redirect 2>log & " +
+    output = as_user("slipringd --bind 0.0.0.0,:: --sockets.insecure --workers 2 --resp.cluster redirect 2>log & " +
                    WAIT + """
         for i in 1 2 3 4; do slipring -H 127.0.0.9 set k$i v$i; slipring -H 2001:db8::1 get k$i; done; echo
         redis-cli -h 192.0.2.1 cluster nodes""")
-    assert said.replace("\n", "").startswith("v1v2v3v4") and " 192.0.2.1:6379@" in said, said
+    assert output.replace("\n", "").startswith("v1v2v3v4") and " 192.0.2.1:6379@" in output, output
 
 
 def test_a_card_and_sockets_at_once(fresh, tmp_path):

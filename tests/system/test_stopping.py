@@ -125,8 +125,8 @@ def test_a_benchmark_outlives_the_stop_of_its_node(fresh, copies):
         time.sleep(0.3)
         assert run.poll() is None, "the benchmark was over before the node stopped"
         stop(lab, node)
-        said = run.communicate(timeout=30)[0]
-        assert run.returncode == 0 and "rror" not in said and "GET" in said, said
+        output = run.communicate(timeout=30)[0]
+        assert run.returncode == 0 and "rror" not in output and "GET" in output, output
         ended(lab, 20, node)
         assert "closing" not in lab.log(node)
         if copies > 1:  # else the benchmark may be through before others have the node's keys

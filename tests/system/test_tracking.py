@@ -41,8 +41,8 @@ class Client:
     def notices(self):
         """Names of keys told so far; None: all."""
         self.ask("PING")
-        told, self.invalidations = self.invalidations, []
-        return {name for names in told for name in (names or [None])}
+        invalidated, self.invalidations = self.invalidations, []
+        return {name for names in invalidated for name in (names or [None])}
 
 
 @pytest.fixture(scope="module")
@@ -74,9 +74,9 @@ def test_keys_of_all_nodes_are_cached(lab):
     for value in "12":
         for key in KEYS:
             assert writer.ask("SET", key, value) == "OK"
-        told = set()
-        wait_for("the reader was not told of all keys", lambda: told.update(reader.notices()) or told >= set(KEYS))
-        assert None not in told
+        invalidated = set()
+        wait_for("the reader was not told of all keys", lambda: invalidated.update(reader.notices()) or invalidated >= set(KEYS))
+        assert None not in invalidated
         assert [reader.ask("GET", key) for key in KEYS] == [value] * len(KEYS)
     time.sleep(3)
     assert not reader.notices(), "nothing has happened, and yet the client was told to forget"
