@@ -103,7 +103,9 @@ measure(struct cli *cli, struct load *load)
 	if (!report(cli, rows, name, result))
 		return exit_code_of(result->failure);
 	if (!rows && result->late * 100 > result->operations)
-		printf("%.1f %% of the open loop started over 1 ms late: node, link or this client cannot keep the rate\n",
+		printf(
+		    "%.1f %% of the open loop started over 1 ms late: node, link or this client cannot sustain the "
+		    "rate\n",
 		    (double)result->late * 100 / (double)result->operations);
 	return rows ? json_print(rows) : EXIT_OK;
 }
@@ -121,7 +123,7 @@ command_bench(struct cli *cli, int argc, char **argv)
 	if (cli->quick && cli->duration_ms)
 		return cli_fail(cli, EXIT_USAGE, "--quick and --duration exclude each other");
 	if (!cli->pcap && (cli->to || cli->sources || cli->part != PART_ALL))
-		return cli_fail(cli, EXIT_USAGE, "--to, --sources and --part say what a --pcap holds; that is not given");
+		return cli_fail(cli, EXIT_USAGE, "--to, --sources and --part need --pcap");
 	if (cli->zipf > 0)
 		load.zipf = zipf_of(load.keys, cli->zipf);
 	value = cli_alloc(cli, load.value_len + 1);

@@ -60,11 +60,12 @@ print_fill(const json_t *replica)
 	if (number_of(replica, "slots_missing") == 0)
 		printf("in sync");
 	else if (!json_is_object(fill))
-		printf("waits to be filled");
+		printf("waiting for resync");
 	else if (json_is_integer(left))
-		printf("%.0f %% filled, %.1f s left", 100 * real_of(fill, "progress"), (double)json_integer_value(left) / 1000);
+		printf("resync %.0f %%, %.1f s left",
+		    100 * real_of(fill, "progress"), (double)json_integer_value(left) / 1000);
 	else
-		printf("is being filled");
+		printf("resyncing");
 }
 
 static void
@@ -95,20 +96,21 @@ print_copies(const json_t *copies)
 	if (!copies)
 		return;
 	printf("copies             %s%s\n", text_of(copies, "state"), !kept ? "" : number_of(copies, "slots_short") > 0 ? ", some are missing" :
-	    number_of(copies, "slots_moving") > 0 ? ", some on their way" : ", complete");
+	    number_of(copies, "slots_moving") > 0 ? ", some are moving" : ", complete");
 	if (advice)
 		printf("                   %s\n", advice);
 	if (kept)
-		printf("lease              %s, ended too early %lld times\n", json_is_true(json_object_get(copies, "lease_held")) ? "held" : "not held",
+		printf("lease              %s, expired %lld times\n",
+		    json_is_true(json_object_get(copies, "lease_held")) ? "held" : "not held",
 		    number_of(copies, "leases_expired"));
 	if (number_of(copies, "slots_moving") > 0)
 		printf("moving             %lld slots, which stay with their former owners until the new ones have all keys\n", number_of(copies, "slots_moving"));
 	if (json_is_true(json_object_get(copies, "table_changing")))
 		printf("table              moving to another version; each step needs all members to be up\n");
 	if (json_is_true(json_object_get(copies, "paused")))
-		printf("paused             this node fills no others; slipring resume goes on\n");
+		printf("paused             this node does not resync replicas; continue with slipring resume\n");
 	if (number_of(copies, "writes_short") > 0)
-		printf("short of copies    %lld writes\n", number_of(copies, "writes_short"));
+		printf("under-replicated   %lld writes\n", number_of(copies, "writes_short"));
 	if (number_of(copies, "slots_emptied") > 0)
 		printf("emptied            %lld slots, whose keys are lost\n", number_of(copies, "slots_emptied"));
 }

@@ -6,121 +6,126 @@
 
 const struct command commands[] = {
 	{ "get", command_get, 1, 1, WAY_NODE, "xruQ", "KEY", "Print the value of a key",
-	  "Writes the value's bytes to standard output, with a newline behind them only on a\n"
-	  "terminal. Exit status 1 when there is no such key.\n\n"
-	  "With --local it prints the copy that the node itself has, and exit status 1 says that it\n"
-	  "has none. The node's control plane is asked then, which -H or --control names as for\n"
-	  "`slipring status`. `slipring owners KEY` tells which nodes should have a copy." },
+	  "Writes the value to standard output. A newline is added only on a terminal.\n"
+	  "Exit status 1: there is no such key.\n\n"
+	  "With --local it prints the node's own copy, and exit status 1 means that the node has\n"
+	  "none. This uses the node's control plane: select it with -H or --control, as for\n"
+	  "`slipring status`. `slipring owners KEY` lists the nodes that should have a copy." },
 	{ "set", command_set, 2, 2, WAY_NODE, "xTFcaRQ", "KEY VALUE|-|@FILE", "Store a value",
-	  "VALUE is the text itself; - reads it from standard input, @FILE from a file. A value\n"
-	  "that starts with @ is written @@..., one that is - comes by standard input.\n"
-	  "Values have up to 1 MiB, keys 1 to 250 bytes. With --cas, --add or --replace exit\n"
-	  "status 1 says that nothing was stored. Exit status 5: the answer was lost, and the\n"
-	  "value may or may not be there. With too few replicas for --consistency nothing is\n"
-	  "stored, the nodes that are missing are named, and the exit status is 4.\n\n"
+	  "VALUE is the text itself; - reads it from standard input, @FILE from a file. Write a\n"
+	  "leading @ as @@. To store a single -, pass it on standard input.\n"
+	  "Values have up to 1 MiB, keys 1 to 250 bytes. With --cas, --add or --replace, exit\n"
+	  "status 1 means that nothing was stored. Exit status 5: the answer was lost, and the\n"
+	  "value may or may not be stored. With too few replicas for --consistency, nothing is\n"
+	  "stored, the missing nodes are listed, and the exit status is 4.\n\n"
 	  "  slipring set --ttl 15m session:1 @session.bin" },
 	{ "del", command_del, 1, 1, WAY_NODE, "xcQ", "KEY", "Delete a key", "" },
 	{ "incr", command_incr, 1, 2, WAY_NODE, "xTCQ", "KEY [N]", "Add N (1) to a number, print the sum",
 	  "The value must be an unsigned decimal number; sums wrap at 2^64. Executed at most\n"
-	  "once, however often the network makes it send again." },
-	{ "decr", command_decr, 1, 2, WAY_NODE, "xTCQ", "KEY [N]", "Subtract N (1) from a number, print the rest",
+	  "once, even if the request is retransmitted." },
+	{ "decr", command_decr, 1, 2, WAY_NODE, "xTCQ", "KEY [N]", "Subtract N (1) from a number, print the result",
 	  "Stops at 0." },
 	{ "touch", command_touch, 1, 1, WAY_NODE, "xTQ", "KEY", "Give a key a new TTL; without --ttl it never expires", "" },
 	{ "meta", command_meta, 1, 1, WAY_NODE, "xQ", "KEY", "Print version, TTL, flags and size, not the value",
 	  "Does not count as a read, so it does not keep a key from being evicted." },
 	{ "mget", command_mget, 1, INT_MAX, WAY_NODE, "xQ", "KEY...", "Print the values of many keys",
-	  "For each key found: the key, a blank, the length of the value, a newline, the\n"
+	  "For each key found: the key, a space, the length of the value, a newline, the\n"
 	  "value's bytes and a newline. Keys not found are named on standard error, and the\n"
 	  "exit status is then 1." },
 	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY", "FILE|-", "Store many keys from a file of JSON lines",
-	  "Each line is an object: key or key_base64, value or value_base64, and if wanted flags,\n"
-	  "ttl_ms and expires_at_ms, as `slipring export` writes them. Lines whose date has passed\n"
-	  "are skipped. --window of them are in flight at once. Keys over 250 bytes go through\n"
-	  "the node's control plane.\n"
-	  "With --add keys that are there are left alone. It stops at the first line that cannot\n"
-	  "be read or stored and says with which --from to go on: all lines before were stored.\n\n"
+	  "Each line is an object: key or key_base64, value or value_base64, and optionally flags,\n"
+	  "ttl_ms and expires_at_ms, as `slipring export` writes them. Expired lines are skipped.\n"
+	  "Up to --window writes are in flight at once. Keys over 250 bytes go through the node's\n"
+	  "control plane.\n"
+	  "With --add, existing keys are not changed. The import stops at the first line that cannot\n"
+	  "be read or stored, and prints the --from value to resume with: all earlier lines were stored.\n\n"
 	  "  slipring export keys | slipring -H n2 import -" },
 	{ "export", command_export, 1, 1, WAY_NODE, "fxUkAEY", "KEYFILE|-",
 	  "Print many keys with their values as JSON lines",
-	  "KEYFILE has one key a line (hexadecimal with --hex); empty lines are skipped. Lines\n"
-	  "come out in the order of the keys, with the TTL that was left and the date of expiry.\n"
+	  "KEYFILE has one key per line (hexadecimal with --hex); empty lines are skipped. The output\n"
+	  "is in the order of the keys and includes the remaining TTL and the expiry time.\n"
 	  "Keys not found are named on standard error, and the exit status is then 1. Keys over\n"
 	  "250 bytes go through the node's control plane." },
 	{ "top", command_top, 0, 0, WAY_EITHER, "iO", "", "Watch a node: workers, operations, hits, memory, drops",
 	  "On a terminal it redraws the screen until q or Ctrl-C; elsewhere it prints one table\n"
-	  "after the other. --json prints one object a line. Rates are of the last interval." },
+	  "after the other. --json prints one object per line. Rates cover the last interval." },
 	{ "stats", command_stats, 0, 1, WAY_EITHER, "", "[GROUP]", "Print the node's counters",
-	  "Groups: none for everything, drops, store, workers, memcached." },
+	  "GROUP is drops, store, workers or memcached. Without it, all counters are printed." },
 	{ "ping", command_ping, 0, 1, WAY_EITHER, "", "[COUNT]", "Measure round trips to each worker",
-	  "Of a control plane, where that is asked, the round trip of a request." },
+	  "Through a control plane, it measures the round trip of an HTTP request instead." },
 	{ "workers", command_workers, 0, 0, WAY_EITHER, "", "", "List the workers: lcore, port, queue, load", "" },
-	{ "sockets", command_sockets, 0, 0, WAY_EITHER, "", "", "List what listens on the node's NIC",
-	  "The node takes frames from its NIC past the kernel, so ss(8) cannot know." },
-	{ "status", command_status, 0, 0, WAY_CONTROL, "2", "", "Tell of the cluster as a node sees it",
+	{ "sockets", command_sockets, 0, 0, WAY_EITHER, "", "", "List the node's listening ports",
+	  "With a network card the node bypasses the kernel, so ss(8) does not show its ports." },
+	{ "status", command_status, 0, 0, WAY_CONTROL, "2", "", "Show the cluster's status as one node sees it",
 	  "With --wait it first waits until the node is ready, every key has all its copies, no slots\n"
 	  "are moving and no node is suspected. Then the next node can be restarted. The node need not\n"
 	  "be running yet. --timeout limits the whole wait (default 10m). After that the reason is\n"
 	  "printed, and the exit status is 1, or 3 if the node does not answer.\n\n"
 	  "  systemctl restart slipring && slipring status --wait --timeout 1h" },
 	{ "members", command_members, 0, 0, WAY_CONTROL, "", "", "List the cluster's nodes with their addresses", "" },
-	{ "ring", command_ring, 0, 0, WAY_CONTROL, "", "", "Show which node owns how much", "" },
-	{ "owners", command_owners, 1, 1, WAY_CONTROL, "x", "KEY", "Name the nodes that own a key, the first one first",
-	  "Says who would hold the key, whether or not it is there." },
-	{ "events", command_events, 0, 0, WAY_CONTROL, "L", "", "Tell what has happened in the cluster",
-	  "The last 1024 events of the node that is asked; with --follow those to come as well,\n"
-	  "until Ctrl-C. --json prints one object a line." },
-	{ "metrics", command_metrics, 0, 0, WAY_CONTROL, "", "", "Print what is counted, as Prometheus reads it",
-	  "With --json what the cluster's part of the node has counted." },
+	{ "ring", command_ring, 0, 0, WAY_CONTROL, "", "", "Show each node's share of the keys", "" },
+	{ "owners", command_owners, 1, 1, WAY_CONTROL, "x", "KEY", "List the owners of a key in rank order",
+	  "The key does not have to exist." },
+	{ "events", command_events, 0, 0, WAY_CONTROL, "L", "", "Show the cluster's recent events",
+	  "Prints the node's last 1024 events. With --follow it also prints new events until Ctrl-C.\n"
+	  "--json prints one object per line." },
+	{ "metrics", command_metrics, 0, 0, WAY_CONTROL, "", "", "Print metrics in Prometheus format",
+	  "With --json it prints the node's cluster counters instead." },
 	{ "keys", command_keys, 0, 1, WAY_CONTROL, "xm", "[PREFIX]", "List the cluster's keys, in no order",
-	  "One key a line, as `slipring export` reads them. A key that is there all the time is\n"
-	  "told at least once. Nodes that do not answer are named on standard error, and the exit\n"
-	  "status is then 1." },
-	{ "join", command_join, 1, 1, WAY_CONTROL, "", "HOST[:PORT]", "Have a node join the cluster of another one",
-	  "The node asks the other one to take it in; its seeds do that by themselves." },
-	{ "leave", command_leave, 0, 0, WAY_CONTROL, "", "", "Have a node give its keys away and leave for good", "" },
-	{ "drain", command_drain, 0, 0, WAY_CONTROL, "", "", "Have a node give its keys away and stay", "" },
-	{ "pause", command_pause, 0, 0, WAY_CONTROL, "", "", "Have a node stop filling others with its keys, until `resume`", "" },
-	{ "resume", command_resume, 0, 0, WAY_CONTROL, "", "", "Have a node go on filling others", "" },
-	{ "undrain", command_undrain, 0, 0, WAY_CONTROL, "", "", "Have a node that was drained take keys again", "" },
-	{ "probe", command_probe, 1, 1, WAY_CONTROL, "", "NODE", "Have a node ping another one now", "" },
-	{ "rehearse", command_rehearse, 1, 2, WAY_NOBODY, OPTIONS_CONTROL "SJX1", "OPERATION [NODE]", "Try out beforehand what an operation does to the cluster",
-	  "Asks a node's control plane what the cluster is like, and plays the operation --seeds times in\n"
-	  "simulated clusters like it, each time with a second failure at some moment: another node dies,\n"
-	  "a link is cut, or packets are lost. It tells how long the operation takes, for how long a slot\n"
-	  "cannot be written, and whether acknowledged writes are lost. The live cluster is not touched.\n\n"
-	  "  slipring rehearse drain n3          n3 gives its keys away\n"
-	  "  slipring rehearse kill n3           n3 dies for good\n"
-	  "  slipring rehearse join n6           a new node comes\n"
+	  "Prints one key per line, as `slipring export` reads them. A key that exists during the whole\n"
+	  "listing is printed at least once. Nodes that do not answer are named on standard error, and\n"
+	  "the exit status is then 1." },
+	{ "join", command_join, 1, 1, WAY_CONTROL, "", "HOST[:PORT]", "Make a node join another node's cluster",
+	  "The node sends a join request to HOST. Nodes with cluster.seed_nodes join automatically." },
+	{ "leave", command_leave, 0, 0, WAY_CONTROL, "", "",
+	  "Move a node's keys to other nodes and remove it from the cluster", "" },
+	{ "drain", command_drain, 0, 0, WAY_CONTROL, "", "", "Move a node's keys to other nodes; it stays a member",
+	  "" },
+	{ "pause", command_pause, 0, 0, WAY_CONTROL, "", "", "Pause the resyncs that a node sends, until `resume`",
+	  "" },
+	{ "resume", command_resume, 0, 0, WAY_CONTROL, "", "", "Resume a node's paused resyncs", "" },
+	{ "undrain", command_undrain, 0, 0, WAY_CONTROL, "", "", "Let a drained node own keys again", "" },
+	{ "probe", command_probe, 1, 1, WAY_CONTROL, "", "NODE", "Make a node ping another node now", "" },
+	{ "rehearse", command_rehearse, 1, 2, WAY_NOBODY, OPTIONS_CONTROL "SJX1", "OPERATION [NODE]",
+	  "Simulate what an operation would do to the cluster",
+	  "Reads the cluster's state from a node's control plane and runs the operation --seeds times in\n"
+	  "simulated copies of the cluster. Each run adds a failure at a random moment: another node dies,\n"
+	  "a link is cut, or packets are lost. It reports how long the operation takes, how long a slot\n"
+	  "cannot be written, and whether acknowledged writes are lost. The live cluster is not changed.\n\n"
+	  "  slipring rehearse drain n3          n3's keys move to other nodes\n"
+	  "  slipring rehearse kill n3           n3 fails permanently\n"
+	  "  slipring rehearse join n6           a new node joins\n"
 	  "  slipring rehearse upgrade           all nodes are restarted, one after the other\n\n"
 	  "Exit status 1: in some runs keys were lost, or the cluster did not recover by itself." },
-	{ "reload", command_reload, 0, 0, WAY_CONTROL, "", "", "Have a node read its configuration again",
+	{ "reload", command_reload, 0, 0, WAY_CONTROL, "", "", "Reload a node's configuration",
 	  "Cluster keys, tokens, the certificate, consistency levels, memory and tcp.stop_timeout\n"
-	  "change at once. Other settings that differ are named: they need a restart. When a file\n"
-	  "has a mistake nothing changes, and the exit status is 4." },
+	  "change at once. Other changed settings are listed and need a restart. If a file has an\n"
+	  "error, nothing changes and the exit status is 4." },
 	{ "bench", command_bench, 0, 0, WAY_NODE, "qdnvbgozPNeDIlS", "", "Measure latency and throughput from here",
-	  "Stores --keys values, then measures: a closed loop of one operation at a time, a\n"
-	  "closed loop of --batch in flight, and an open loop, whose operations start at Poisson\n"
-	  "times and whose latency counts from the time intended, so that a stall shows. With\n"
-	  "--pcap no node is needed: the file holds request frames of --batch operations (at\n"
-	  "most as many as fit) for packet generators, to be addressed by them; with --sources\n"
-	  "they can be repeated as they are, towards a node whose native.test_networks has these\n"
-	  "addresses." },
-	{ "nic", command_nic, 0, 3, WAY_NOBODY, "BWZMy", "[use|release DEV]", "List this machine's network devices; take one, give it back",
-	  "Without arguments: every device with its driver, what this machine needs it for, and\n"
-	  "the profile by which Slipring would drive it, with the reason.\n\n"
-	  "  slipring nic use eth1              what would be changed, and the lines for slipring.yaml\n"
-	  "  slipring nic use eth1 --yes        changes it, now and at each start of the machine\n"
-	  "  slipring nic release eth1          puts everything back as it was\n"
-	  "  slipring nic apply                 sets up all devices in use, after a start of the machine\n\n"
-	  "DEV is an interface or a PCI address. When a step fails, those before it are undone." },
+	  "Stores --keys values, then runs three measurements: a closed loop with one operation at a\n"
+	  "time, a closed loop with --batch in flight, and an open loop with Poisson arrivals. The\n"
+	  "open loop counts latency from the scheduled start, so it shows stalls.\n"
+	  "With --pcap no node is needed: it writes request frames for a packet generator, each with\n"
+	  "--batch operations or as many as fit. The generator must fill in the addresses. With\n"
+	  "--sources it can replay the frames unchanged, if the node's native.test_networks\n"
+	  "contains those addresses." },
+	{ "nic", command_nic, 0, 3, WAY_NOBODY, "BWZMy", "[use|release DEV]",
+	  "List, set up or release this machine's network devices",
+	  "Without arguments it lists every device with its driver, what this machine uses it for, and\n"
+	  "the profile that Slipring would choose, with the reason.\n\n"
+	  "  slipring nic use eth1              shows the changes and the lines for slipring.yaml\n"
+	  "  slipring nic use eth1 --yes        makes the changes, now and at every boot\n"
+	  "  slipring nic release eth1          restores the original settings\n"
+	  "  slipring nic apply                 sets up all devices in use again after a reboot\n\n"
+	  "DEV is an interface or a PCI address. When a step fails, the earlier steps are undone." },
 	{ "doctor", command_doctor, 0, 0, WAY_NOBODY, "GHU", "", "Find what slows a node down on this machine",
-	  "Looks at huge pages, the IOMMU, the workers' CPUs, the cards and what is lost, and prints\n"
-	  "for each problem the commands that mend it, now and for good. It changes nothing itself.\n"
-	  "It judges the machine for the node that runs here (-H where there are several), else for\n"
-	  "the one that is configured. Exit status 0: nothing is wrong; 1: there are problems." },
-	{ "completion", command_completion, 1, 1, WAY_NOBODY, "", "bash|zsh", "Print a script by which a shell completes",
+	  "Checks huge pages, the IOMMU, the workers' CPUs, the network cards and packet loss. For each\n"
+	  "problem it prints the commands that fix it, now and permanently. It changes nothing itself.\n"
+	  "It checks the machine for the running node (select one with -H if there are several), or else\n"
+	  "for the configured one. Exit status 0: nothing is wrong; 1: there are problems." },
+	{ "completion", command_completion, 1, 1, WAY_NOBODY, "", "bash|zsh", "Print a shell completion script",
 	  "  source <(slipring completion bash)\n"
-	  "`make install` puts both where the shells look." },
+	  "`make install` installs the scripts for both shells." },
 	{ "help", command_help, 0, 1, WAY_NOBODY, "", "[COMMAND]", "Explain a command", "" },
 	{ 0 },
 };

@@ -209,6 +209,6 @@ command_completion(struct cli *cli, int argc, char **argv)
 	else if (strcmp(argv[0], "zsh") == 0)
 		zsh();
 	else
-		return cli_fail(cli, EXIT_USAGE, "%s: no script for this shell; there are bash and zsh", argv[0]);
+		return cli_fail(cli, EXIT_USAGE, "%s: no script for this shell; use bash or zsh", argv[0]);
 	return EXIT_OK;
 }

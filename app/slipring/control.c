@@ -87,8 +87,8 @@ at_place(struct cli *cli, struct control *control, const char *where)
 	if (len >= sizeof control->socket)
 		return cli_fail(cli, EXIT_USAGE, "%s: too long for a socket's path", where);
 	if (!is_socket(where))
-		return cli_fail(cli, errno == EACCES ? EXIT_USAGE : EXIT_UNREACHABLE, "%s: no socket, and no URL that begins with "
-		    "http:// or https://", where);
+		return cli_fail(cli, errno == EACCES ? EXIT_USAGE : EXIT_UNREACHABLE,
+		    "%s: no such socket, and not a URL that begins with http:// or https://", where);
 	memcpy(control->socket, where, len + 1);
 	snprintf(control->url, sizeof control->url, "http://localhost");
 	return EXIT_OK;
@@ -175,8 +175,8 @@ find_place(struct cli *cli, struct control *control)
 	snprintf(path, sizeof path, "%s/n1.sock", run_dir());
 	if (is_socket(path))
 		return at_place(cli, control, path);
-	return cli_fail(cli, EXIT_USAGE, "no node named: say -H NODE for the one whose socket is %s/NODE.sock, or --control "
-	    "SOCKET|URL", run_dir());
+	return cli_fail(cli, EXIT_USAGE,
+	    "no node named: use -H NODE for the one whose socket is %s/NODE.sock, or --control SOCKET|URL", run_dir());
 }
 
 /* The first word of the file, or $SLIPRING_TOKEN. */
@@ -279,14 +279,15 @@ advice(const struct cli *cli)
 	CURLcode failed = control->failed;
 
 	if (failed == CURLE_COULDNT_CONNECT && cli->port)
-		return "; a port in --host is the native protocol's, --control URL names one of the control plane";
+		return "; a port in --host is for the native protocol, use --control URL to give the control plane's "
+		    "port";
 	if (failed == CURLE_PEER_FAILED_VERIFICATION)
-		return "; --ca FILE names the authority that signed its certificate";
+		return "; give the CA that signed its certificate with --ca FILE";
 	if (failed == CURLE_SSL_CONNECT_ERROR)
-		return "; if it speaks clear text, --control http://... asks it so, and sends the token so";
+		return "; if it does not use TLS, use --control http://..., which sends the token in clear text";
 	if ((failed == CURLE_GOT_NOTHING || failed == CURLE_RECV_ERROR) && !control->socket[0] &&
 	    strncmp(control->url, "http:", 5) == 0)
-		return "; if it speaks TLS, --control https://... asks it so";
+		return "; if it uses TLS, use --control https://...";
 	return "";
 }
 
@@ -299,8 +300,8 @@ control_unreached(const struct cli *cli)
 	if (control->failed == CURLE_SSL_CERTPROBLEM || control->failed == CURLE_SSL_CACERT_BADFILE)
 		return cli_fail(cli, EXIT_USAGE, "%s", why);
 	if (control->failed == CURLE_COULDNT_CONNECT && control->socket[0]) /* curl would name port 80 of localhost */
-		return cli_fail(cli, EXIT_UNREACHABLE, "%s: cannot connect: the node has ended, or this user may not "
-		    "open its socket", control->socket);
+		return cli_fail(cli, EXIT_UNREACHABLE,
+		    "%s: cannot connect: the node has stopped, or this user may not open its socket", control->socket);
 	return cli_fail(cli, EXIT_UNREACHABLE, "%s: %s%s", control_place(cli), why, advice(cli));
 }
 
@@ -374,7 +375,8 @@ complain(struct cli *cli, const struct control_answer *answer)
 		putchar('\n');
 		return exit_code;
 	}
-	return cli_fail(cli, exit_code, "%s (%s, HTTP %ld)", error ? error : "the node refuses", code ? code : "no code",
+	return cli_fail(cli, exit_code, "%s (%s, HTTP %ld)", error ? error : "the node refused the request",
+	    code ? code : "no code",
 	    answer->status);
 }
 

@@ -38,7 +38,7 @@ print_event(const json_t *event)
 		printf("%s %s%s%s (incarnation %lld)\n", node, before, *before ? " -> " : "is ", json_text(event, "status"),
 		    (long long)json_integer_value(json_object_get(event, "incarnation")));
 	else if (strcmp(name, "epoch") == 0)
-		printf("epoch %lld is in force\n", (long long)json_integer_value(json_object_get(event, "epoch")));
+		printf("epoch %lld is now current\n", (long long)json_integer_value(json_object_get(event, "epoch")));
 	else if (strcmp(name, "paused") == 0)
 		printf("the node's process was stopped for %.0f ms\n", duration_ms);
 	else if (strcmp(name, "probed") == 0)
@@ -69,7 +69,7 @@ take_line(void *context, const char *line)
 		    (long long)json_integer_value(json_object_get(event, "from")),
 		    (long long)json_integer_value(json_object_get(event, "to")));
 	} else {
-		fprintf(stderr, "slipring: the node has restarted and counts its events anew\n");
+		fprintf(stderr, "slipring: the node has restarted; its event numbers start again\n");
 	}
 	json_decref(event);
 	fflush(stdout);

@@ -175,7 +175,7 @@ static int
 fail_at(struct export *export, uint64_t line, int code, const char *why)
 {
 	progress_end(&export->progress);
-	return cli_fail(export->cli, code, "%s:%llu: %s; %llu exported. Go on with --from %llu", export->lines.name,
+	return cli_fail(export->cli, code, "%s:%llu: %s; %llu exported. Resume with --from %llu", export->lines.name,
 	    (unsigned long long)line, why, (unsigned long long)export->exported, (unsigned long long)line);
 }
 
@@ -268,7 +268,7 @@ run(struct export *export)
 	if (code != EXIT_OK)
 		return code;
 	progress_end(&export->progress);
-	return cli_fail(export->cli, EXIT_INTERRUPTED, "interrupted; %llu exported. Go on with --from %llu",
+	return cli_fail(export->cli, EXIT_INTERRUPTED, "interrupted; %llu exported. Resume with --from %llu",
 	    (unsigned long long)export->exported, (unsigned long long)(export->first == export->next ? export->lines.number :
 	    export->places[export->first % WINDOW].line));
 }

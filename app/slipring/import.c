@@ -190,8 +190,9 @@ report_failure(const struct import *import)
 	if (!import->cli->json && !import->any && import->code == EXIT_USAGE)
 		return cli_fail(import->cli, import->code, "%s:%llu: %s", import->lines.name, line, import->why);
 	if (!import->cli->json)
-		return cli_fail(import->cli, import->code, "%s:%llu: %s; %llu stored, all lines before this one among them. "
-		    "Go on with --from %llu", import->lines.name, line, import->why, (unsigned long long)import->stored, line);
+		return cli_fail(import->cli, import->code,
+		    "%s:%llu: %s; %llu stored, including all lines before this one. Resume with --from %llu",
+		    import->lines.name, line, import->why, (unsigned long long)import->stored, line);
 	object = json_object();
 	if (import->status != SLIPRING_OK)
 		json_set_text(object, "status", "%s", slipring_status_name(import->status));
@@ -217,7 +218,7 @@ report(const struct import *import)
 	}
 	printf("%llu stored", (unsigned long long)import->stored);
 	if (import->cli->add)
-		printf(", %llu were there", (unsigned long long)import->skipped);
+		printf(", %llu already existed", (unsigned long long)import->skipped);
 	if (import->expired > 0)
 		printf(", %llu had expired", (unsigned long long)import->expired);
 	putchar('\n');

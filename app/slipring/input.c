@@ -189,7 +189,8 @@ cli_split_port(struct cli *cli)
 		return true;
 	colon = end + bracketed;
 	if (*colon && (*colon != ':' || !number_parse(colon + 1, UINT16_MAX, &port) || port == 0))
-		return cli_fail(cli, EXIT_USAGE, "%s: no port from 1 to 65535 behind the colon", cli->host) == EXIT_OK;
+		return cli_fail(cli, EXIT_USAGE, "%s: expected a port from 1 to 65535 after the colon",
+		    cli->host) == EXIT_OK;
 	host = cli_alloc(cli, (size_t)(end - start) + 1);
 	memcpy(host, start, (size_t)(end - start));
 	cli->host = host;

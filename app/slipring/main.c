@@ -130,8 +130,9 @@ open_cache(struct cli *cli)
 	find_host(cli);
 	find_local_node(cli);
 	if (!cli->host)
-		return cli_fail(cli, EXIT_USAGE, "no node named, and none runs on 127.0.0.1: start slipringd, "
-		    "say -H HOST or set SLIPRING_HOST. Inside the lab the node is n1: scripts/lab exec slipring %s ...",
+		return cli_fail(cli, EXIT_USAGE,
+		    "no node named, and none runs on 127.0.0.1: start slipringd, use -H HOST or set SLIPRING_HOST. "
+		    "Inside the lab the node is n1: scripts/lab exec slipring %s ...",
 		    cli->command->name);
 	if (!cli_split_port(cli))
 		return EXIT_USAGE;

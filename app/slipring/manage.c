@@ -63,7 +63,7 @@ command_join(struct cli *cli, int argc, char **argv)
 	(void)argc;
 	if (!resolve(cli, argv[0], address, sizeof address))
 		return EXIT_USAGE;
-	snprintf(what, sizeof what, "the node asks %s to be taken in; slipring status shows what comes of it", address);
+	snprintf(what, sizeof what, "the node is asking %s to join; see slipring status for the result", address);
 	return order(cli, "/cluster/join", json_pack("{s:s}", "address", address), what);
 }
 
@@ -72,8 +72,8 @@ command_leave(struct cli *cli, int argc, char **argv)
 {
 	(void)argc;
 	(void)argv;
-	return order(cli, "/cluster/leave", NULL, "the node gives its slots away and leaves; slipring events tells when it has. "
-	    "Restart its process to have it join again");
+	return order(cli, "/cluster/leave", NULL,
+	    "the node is handing over its slots and leaving; see slipring events. Restart its process to join again");
 }
 
 int
@@ -81,7 +81,8 @@ command_drain(struct cli *cli, int argc, char **argv)
 {
 	(void)argc;
 	(void)argv;
-	return order(cli, "/cluster/drain", NULL, "the node gives its slots away and stays; slipring ring shows it, slipring undrain takes it back");
+	return order(cli, "/cluster/drain", NULL,
+	    "the node is handing over its slots and stays a member; see slipring ring. Undo with slipring undrain");
 }
 
 int
@@ -89,7 +90,7 @@ command_undrain(struct cli *cli, int argc, char **argv)
 {
 	(void)argc;
 	(void)argv;
-	return order(cli, "/cluster/undrain", NULL, "the node takes slots again; slipring ring shows it");
+	return order(cli, "/cluster/undrain", NULL, "the node takes slots again; see slipring ring");
 }
 
 int
@@ -97,7 +98,8 @@ command_pause(struct cli *cli, int argc, char **argv)
 {
 	(void)argc;
 	(void)argv;
-	return order(cli, "/cluster/pause", NULL, "the node stops filling others with its keys; slipring resume goes on, slipring status shows it");
+	return order(cli, "/cluster/pause", NULL,
+	    "the node pauses its resyncs; see slipring status. Continue with slipring resume");
 }
 
 int
@@ -105,7 +107,8 @@ command_resume(struct cli *cli, int argc, char **argv)
 {
 	(void)argc;
 	(void)argv;
-	return order(cli, "/cluster/resume", NULL, "the node fills others with its keys; slipring status shows how far it is");
+	return order(cli, "/cluster/resume", NULL,
+	    "the node resumes its resyncs; see slipring status for their progress");
 }
 
 int
@@ -114,6 +117,6 @@ command_probe(struct cli *cli, int argc, char **argv)
 	char what[200];
 
 	(void)argc;
-	snprintf(what, sizeof what, "%.80s is pinged; slipring events tells of its answer", argv[0]);
+	snprintf(what, sizeof what, "pinging %.80s; see slipring events for its answer", argv[0]);
 	return order(cli, "/cluster/probe", json_pack("{s:s}", "node_id", argv[0]), what);
 }

@@ -22,10 +22,11 @@ command_stats(struct cli *cli, int argc, char **argv)
 	json_t *object = stats_object(cli, group, &status), *value;
 
 	if (!object && status == SLIPRING_NOT_FOUND && cli->control)
-		return cli_fail(cli, EXIT_NO, "%s has no group of statistics \"%s\", only drops, store and workers; -H HOST asks the node "
-		    "over the network, which has more", control_place(cli), group);
+		return cli_fail(cli, EXIT_NO,
+		    "%s has no statistics group \"%s\", only drops, store and workers; use -H HOST to get the other "
+		    "groups over the network", control_place(cli), group);
 	if (!object && status == SLIPRING_NOT_FOUND)
-		return cli_fail(cli, EXIT_NO, "the node has no group of statistics \"%s\"", group);
+		return cli_fail(cli, EXIT_NO, "the node has no statistics group \"%s\"", group);
 	if (!object)
 		return cli_fail_status(cli, status);
 	if (cli->json)

@@ -12,57 +12,61 @@
 static const struct option_spec specs[] = {
 	{ 'H', 'H', "host", "HOST[:PORT]", "node to talk to; default $SLIPRING_HOST, 127.0.0.1, or n1 in the lab" },
 	{ 'p', 'p', "port", "PORT", "its UDP port; default 7411" },
-	{ 't', 't', "timeout", "TIME", "give up after this long without an answer; default 2s, of a control plane 5s" },
-	{ 'K', 'K', "key-file", "FILE", "shared key, 64 hexadecimal digits: frames are signed" },
-	{ 's', 's', "spin", NULL, "wait by spinning: lowest latency, a whole CPU" },
-	{ 'j', 'j', "json", NULL, "answer as one JSON object" },
-	{ 'h', 'h', "help", NULL, "this text" },
+	{ 't', 't', "timeout", "TIME", "timeout for an answer; default 2s, or 5s for a control plane" },
+	{ 'K', 'K', "key-file", "FILE", "sign frames with this shared key (64 hexadecimal digits)" },
+	{ 's', 's', "spin", NULL, "busy-poll for answers: lowest latency, but uses a whole CPU" },
+	{ 'j', 'j', "json", NULL, "print the result as one JSON object" },
+	{ 'h', 'h', "help", NULL, "print this help" },
 	{ 'V', 'V', "version", NULL, "print the version" },
 	{ 'x', 'x', "hex", NULL, "keys are given, and keys and values shown, as hexadecimal digits" },
-	{ 'u', 'l', "local", NULL, "the copy that the node itself has, whichever node leads the key" },
-	{ 'r', 'r', "raw", NULL, "exactly the value's bytes, also to a terminal" },
+	{ 'u', 'l', "local", NULL, "read the node's own copy, even if another node leads the key" },
+	{ 'r', 'r', "raw", NULL, "print the value's bytes unchanged, even to a terminal" },
 	{ 'T', 'T', "ttl", "TIME", "expires after TIME: 90, 90s, 15m, 12h, 7d, 500ms; default: never" },
 	{ 'F', 'F', "flags", "N", "32-bit number kept with the value for the application" },
 	{ 'c', 'c', "cas", "VERSION", "only when the item's version is still VERSION" },
 	{ 'a', 'a', "add", NULL, "only when the key is missing" },
 	{ 'R', 'R', "replace", NULL, "only when the key is present" },
-	{ 'Q', 'Q', "consistency", "LEVEL", "replicas wanted: one, quorum or all; default: as the cluster is configured" },
-	{ 'C', 'C', "create", "N", "a missing key becomes N (with --ttl)" },
-	{ 'q', 'q', "quick", NULL, "two seconds a measurement (the default)" },
+	{ 'Q', 'Q', "consistency", "LEVEL", "consistency level: one, quorum or all; default: the cluster's setting" },
+	{ 'C', 'C', "create", "N", "create a missing key with the value N (and --ttl)" },
+	{ 'q', 'q', "quick", NULL, "two seconds per measurement (the default)" },
 	{ 'd', 'd', "duration", "TIME", "length of each measurement, 100ms to 1h" },
 	{ 'n', 'n', "keys", "N", "keys used; default 10000" },
-	{ 'v', 'v', "value-size", "BYTES", "bytes a value; default 64" },
+	{ 'v', 'v', "value-size", "BYTES", "bytes per value; default 64" },
 	{ 'b', 'b', "batch", "N", "operations in flight in the batched measurement; default 64" },
 	{ 'g', 'g', "reads", "PERCENT", "share of gets, the rest are sets; default 90" },
-	{ 'o', 'o', "rate", "N", "open loop: N operations a second at Poisson times; default: what one at a time reached" },
+	{ 'o', 'o', "rate", "N", "open loop: N operations per second; default: the rate measured one at a time" },
 	{ 'P', 'P', "pcap", "FILE", "write request frames for packet generators instead of measuring" },
 	{ 'N', 'N', "frames", "N", "frames in the pcap; default 10000" },
-	{ 'D', 'D', "to", "ADDRESS[,MAC]", "the node's, in the pcap; default 192.0.2.1, for the generator to replace" },
-	{ 'I', 'I', "sources", "NETWORK[,MAC]", "source addresses in the pcap; a generator can repeat its frames as they are" },
-	{ 'l', 'l', "flows", "N", "with --sources: different addresses and ports; default 1024" },
-	{ 'e', 'e', "part", "all|fill|mix", "in the pcap: sets of every key, the mix, or first those and then the mix; default all" },
-	{ 'z', 'z', "zipf", "SKEW", "few keys are asked for most of the time, 0.01 to 0.99; default: all alike" },
-	{ 'S', 'S', "seed", "N", "number that decides all that is random; default 1" },
-	{ 'J', 'n', "seeds", "N", "runs, each with the next seed; default 1000" },
-	{ 'X', 'v', "verbose", NULL, "play the run of --seed alone, and tell each step" },
-	{ '1', 'c', "cluster", "FILE", "the cluster as FILE describes it; a new file gets what the live one is like" },
-	{ 'f', 'f', "from", "LINE", "begin with this line of the file; what came before is skipped" },
+	{ 'D', 'D', "to", "ADDRESS[,MAC]",
+	  "the node's address in the pcap; default 192.0.2.1, for the generator to replace" },
+	{ 'I', 'I', "sources", "NETWORK[,MAC]",
+	  "source addresses in the pcap, so that a generator can replay it unchanged" },
+	{ 'l', 'l', "flows", "N", "with --sources: number of distinct addresses and ports; default 1024" },
+	{ 'e', 'e', "part", "all|fill|mix",
+	  "pcap content: a set of every key (fill), the get/set mix, or both; default all" },
+	{ 'z', 'z', "zipf", "SKEW", "skew of the key distribution, 0.01 to 0.99; default: uniform" },
+	{ 'S', 'S', "seed", "N", "random seed; default 1" },
+	{ 'J', 'n', "seeds", "N", "number of runs, with consecutive seeds; default 1000" },
+	{ 'X', 'v', "verbose", NULL, "simulate only the run of --seed, and print each step" },
+	{ '1', 'c', "cluster", "FILE",
+	  "read the cluster's state from FILE; if FILE is missing, save the live state in it" },
+	{ 'f', 'f', "from", "LINE", "start at this line of the file" },
 	{ 'w', 'w', "window", "N", "operations in flight, 1 to 4096; default 256" },
-	{ 'i', 'i', "interval", "TIME", "time between two looks, 100ms to 1h; default 1s" },
+	{ 'i', 'i', "interval", "TIME", "refresh interval, 100ms to 1h; default 1s" },
 	{ 'U', 'U', "control", "SOCKET|URL", "the node's control plane; default $SLIPRING_CONTROL, else HOST.sock in $SLIPRING_RUN_DIR" },
 	{ 'k', 'k', "token-file", "FILE", "bearer token for a control plane over TCP; default $SLIPRING_TOKEN" },
-	{ 'A', 'A', "ca", "FILE", "certificate of the authority that signed the control plane's, PEM" },
-	{ 'E', 'E', "cert", "FILE", "client certificate for a control plane that wants one, PEM" },
+	{ 'A', 'A', "ca", "FILE", "CA certificate that verifies the control plane, PEM" },
+	{ 'E', 'E', "cert", "FILE", "client certificate for a control plane that requires one, PEM" },
 	{ 'Y', 'Y', "key", "FILE", "private key of --cert, PEM; default: in the same file" },
 	{ '2', 'w', "wait", NULL, "first wait until the node is ready and all copies are complete" },
-	{ 'L', 'f', "follow", NULL, "go on with what happens, until Ctrl-C" },
-	{ 'm', 'm', "limit", "N", "at most so many keys" },
-	{ 'O', 'O', "once", NULL, "look once and end" },
-	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` names" },
+	{ 'L', 'f', "follow", NULL, "keep printing new events until Ctrl-C" },
+	{ 'm', 'm', "limit", "N", "list at most N keys" },
+	{ 'O', 'O', "once", NULL, "print one table and exit" },
+	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` shows" },
 	{ 'W', 'w', "workers", "N", "workers of the node; default: as many as CPUs and device allow" },
-	{ 'Z', 'm', "memory", "SIZE", "memory of the node for items, for which huge pages are set aside; default 256M" },
-	{ 'M', 'T', "take-nic", NULL, "take a device although this machine uses it, which cuts that off" },
-	{ 'y', 'y', "yes", NULL, "do it, instead of showing what would be done" },
+	{ 'Z', 'm', "memory", "SIZE", "the node's memory for items, used to reserve huge pages; default 256M" },
+	{ 'M', 'T', "take-nic", NULL, "take a device even if this machine uses it; that traffic is cut off" },
+	{ 'y', 'y', "yes", NULL, "make the changes instead of only showing them" },
 	{ 'G', 'c', "config", "FILE", "the node's configuration; default: the running node's, else /etc/slipring/slipring.yaml" },
 };
 
@@ -163,7 +167,7 @@ take_memory(struct cli *cli, const char *text)
 	if (!unit || !*unit || len > sizeof number || !number_parse(number, 1 << 20, &cli->memory))
 		return complain(cli, "memory", text, "not a size such as 512M or 4G");
 	cli->memory <<= unit == units ? 20 : 30;
-	return cli->memory >= 16 << 20 || complain(cli, "memory", text, "a node needs 16M");
+	return cli->memory >= 16 << 20 || complain(cli, "memory", text, "a node needs at least 16M");
 }
 
 static bool
@@ -188,7 +192,8 @@ take_level(struct cli *cli, const char *text)
 		cli->level = (enum slipring_level)level; /* the numbers are the same */
 		return true;
 	}
-	return complain(cli, "consistency", text, "not one, quorum or all (nor eventual, lease or linearizable, which mean the same)");
+	return complain(cli, "consistency", text,
+	    "not one, quorum or all (or their aliases eventual, lease and linearizable)");
 }
 
 static bool
@@ -415,7 +420,8 @@ options_parse(struct cli *cli, int argc, char **argv)
 	opterr = 0;
 	while ((letter = getopt_long(argc, argv, shorts, longs, NULL)) != -1) {
 		if (letter == '?')
-			return refuse(cli, argv[optind - 1], "no such option (arguments that start with - go behind --)");
+			return refuse(cli, argv[optind - 1],
+			    "no such option (put arguments that start with - after --)");
 		if (letter == ':')
 			return refuse(cli, argv[optind - 1], "needs an argument");
 		int place = letter >= LONG ? letter - LONG : spec_of_flag(cli, letter);

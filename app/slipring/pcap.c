@@ -225,7 +225,7 @@ pcap_write(struct cli *cli, struct load *load)
 		return cli_fail(cli, EXIT_USAGE, "--pcap %s: %s", cli->pcap, strerror(errno));
 	fits = write_all(cli, load, &route, file, &tally);
 	if (!fits)
-		cli_fail(cli, EXIT_USAGE, "--value-size %u: a set does not fit a frame", load->value_len);
+		cli_fail(cli, EXIT_USAGE, "--value-size %u: a set does not fit in a frame", load->value_len);
 	else if (ferror(file))
 		fits = cli_fail(cli, EXIT_USAGE, "--pcap %s: %s", cli->pcap, strerror(errno)) == EXIT_OK;
 	if (fclose(file) != 0 && fits)

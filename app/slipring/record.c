@@ -75,7 +75,7 @@ say_unknown(char problem[PROBLEM_SIZE], const char *name)
 	for (char *at = shown; *at; at++)
 		if ((unsigned char)*at < ' ' || *at == 0x7f)
 			*at = '?';
-	return say(problem, "\"%s\" is none of key, key_base64, value, value_base64, flags, ttl_ms, expires_at_ms",
+	return say(problem, "\"%s\" is not one of key, key_base64, value, value_base64, flags, ttl_ms, expires_at_ms",
 	    shown);
 }
 
@@ -117,9 +117,10 @@ take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 	if (record->key_len == 0)
 		return say(problem, "the key is empty");
 	if (record->ttl_ms == 0 && json_is_number(json_object_get(object, "ttl_ms")))
-		return say(problem, "ttl_ms: 0; without it, or null, an item never expires");
+		return say(problem,
+		    "ttl_ms: 0 is not allowed; leave it out, or write null, for an item that never expires");
 	if (record->expires_at_ms == 0 && json_is_number(json_object_get(object, "expires_at_ms")))
-		return say(problem, "expires_at_ms: 0; leave it out, or write null, for an item without a date");
+		return say(problem, "expires_at_ms: 0 is not allowed; leave it out, or write null, for no expiry time");
 	record->flags = (uint32_t)flags;
 	return true;
 }

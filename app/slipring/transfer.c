@@ -76,7 +76,7 @@ refill(struct lines *lines, char problem[PROBLEM_SIZE])
 		lines->ended = count == 0;
 		lines->end = textfile_decode(&lines->file, lines->bytes, (size_t)count, lines->ended, lines->input);
 		if (lines->file.broken)
-			wrong = "the text begins as UTF-16 does, but does not go on so";
+			wrong = "the file starts as UTF-16 but is not valid UTF-16";
 	}
 	if (!wrong)
 		return lines->end ? LINE_READ : LINE_END;

@@ -39,8 +39,8 @@ log_open(const char *node, enum log_level level, bool json, const char *file, st
 		return STATUS_OK;
 	int fd = open_file(file);
 	if (fd < 0)
-		return error_set(error, STATUS_IO, "log_file %s: %s; give a file in a directory that exists "
-		    "and may be written", file, strerror(errno));
+		return error_set(error, STATUS_IO,
+		    "log_file %s: %s; give a file in a directory that exists and is writable", file, strerror(errno));
 	log_close();
 	out.fd = fd;
 	out.file = file;
@@ -185,7 +185,8 @@ log_reopen(void)
 		close(fd);
 		return;
 	}
-	snprintf(message, sizeof message, "log_file %s: %s; the former file is written to as before", out.file, strerror(errno));
+	snprintf(message, sizeof message, "log_file %s: %s; logging continues in the previous file",
+	    out.file, strerror(errno));
 	if (fd >= 0)
 		close(fd);
 	emit(LOG_LEVEL_ERROR, message);

@@ -100,10 +100,10 @@ tell_copied(const struct daemon *d)
 		node_port_info(d->node, i, &info);
 		if (info.tails != PORT_TAILS_REFERRED)
 			log_warn("worker %u: large values are copied into frames although external_tx is set (%s)", i,
-			    info.tails == PORT_TAILS_DRIVER ? "the driver sends no frames of several parts" :
-			    "the device reaches packet buffers only, not the cache's memory");
+			    info.tails == PORT_TAILS_DRIVER ? "the driver does not support multi-segment frames" :
+			    "the device can access only packet buffers, not the cache's memory");
 		else
-			log_info("worker %u: large values are sent from where they stand", i);
+			log_info("worker %u: large values are sent without copying", i);
 	}
 }
 
@@ -279,7 +279,7 @@ check_machine(const struct daemon *d)
 	compose_look(&d->config, &d->profile, running, &problems);
 	print_problems(&problems);
 	if (running)
-		printf("node %s runs here as process %d\n", d->config.node_id, (int)running);
+		printf("node %s is running here as process %d", d->config.node_id, (int)running);
 	if (problems.errors)
 		return EXIT_CANNOT_START;
 	printf("the machine is ready for node %s\n", d->config.node_id);
@@ -328,7 +328,7 @@ main(int argc, char **argv)
 	if (action == CONFIG_PRINT)
 		config_print(&daemon.config, stdout);
 	else if (daemon.config.cluster_witness && (action == CONFIG_PLAN || action == CONFIG_MACHINE))
-		printf("a witness needs nothing but the address it listens on: no card, huge pages or own CPU\n");
+		printf("a witness needs only the address it listens on: no card, huge pages or dedicated CPU");
 	else if (action == CONFIG_PLAN)
 		return plan_print(&daemon.config, &daemon.profile, stdout) ? EXIT_STOPPED : EXIT_BAD_CONFIG;
 	else if (action == CONFIG_MACHINE)

@@ -268,7 +268,7 @@ start(struct node *node, struct error *error)
 		return error->status;
 	node->relays = relays_create(node->config.io.worker_count, node->config.serve.connections_max);
 	if (!node->relays)
-		return error_set(error, STATUS_NO_MEMORY, "no memory for what workers know of each other's connections");
+		return error_set(error, STATUS_NO_MEMORY, "no memory for the workers' shared connection state");
 	if (io_has_card(&node->config.io) && open_ports(node, error) != STATUS_OK)
 		return error->status;
 	connection_file_open(&node->connections, &node->config);

@@ -65,8 +65,9 @@ static void
 look_at_control_socket(const struct config *config, pid_t self, struct problems *problems)
 {
 	if (usocket_is_listening(config->control_socket) && usocket_owner_of(config->control_socket) != self)
-		problems_add(problems, false, "a node answers on %s already: stop it, or give this one another "
-		    "node_id%s", config->control_socket,
+		problems_add(problems, false,
+		    "a node is already running on %s: stop it, or give this one another node_id%s",
+		    config->control_socket,
 		    config_has_card(config) ? "" : " and other ports; --port-offset 1 does both");
 }
 
@@ -76,8 +77,9 @@ look_at_address(const struct config *config, struct problems *problems)
 	char name[16];
 
 	if (nic_find_address(config->ipv4.address, name))
-		problems_add(problems, true, "ipv4: this machine has the address itself, on interface %s, so two will answer for it: give the "
-		    "node an address of its own", name);
+		problems_add(problems, true,
+		    "ipv4: this machine already has the address on interface %s, which would be an address conflict: "
+		    "give the node its own address", name);
 }
 
 /* --- cards and sockets ---------------------------------------------------------------- */
@@ -92,7 +94,7 @@ look_at_shared_card(const struct config *config, const struct device *device, st
 	device_needs_text(device, needs, sizeof needs);
 	if (device_is_needed(device))
 		problems_add(problems, config->take_nic, "card %s is used by this machine (%s: %s); taking it would cut that off%s",
-		    device->id, interface, needs, config->take_nic ? "" : ". Give another card, or say --take-nic");
+		    device->id, interface, needs, config->take_nic ? "" : ". Give another card, or use --take-nic");
 	if (!device->link.up)
 		problems_add(problems, false, "interface %s of card %s is down: ip link set dev %s up", interface, device->id, interface);
 }
@@ -104,7 +106,8 @@ look_at_family(const struct io_profile *profile, const struct device *device, st
 	const char *pmd = device->bus == DEVICE_VMBUS ? "net_netvsc" : device->pmd ? device->pmd->name : "";
 
 	if (*profile->cards && !pmd_is_listed(profile->cards, pmd))
-		problems_add(problems, false, "profile %s is for cards of %s, and %s is one of %s: profile: %s", profile->name,
+		problems_add(problems, false,
+		    "profile %s is for cards with driver %s, but %s needs driver %s; use profile: %s", profile->name,
 		    profile->cards, device->id, pmd, device->profile);
 }
 

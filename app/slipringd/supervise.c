@@ -119,11 +119,11 @@ find_deaf(struct receive_health *receive_health, const struct node *node)
 		const struct io_config *io = &node_config(node)->io;
 		bool xdp = strcmp(io->profile.driver, "net_af_xdp") == 0;
 
-		log_limited(&limit, LOG_LEVEL_ERROR, "worker %d does not receive what comes to its port %s: %s",
+		log_limited(&limit, LOG_LEVEL_ERROR, "worker %d has a stalled receive queue on port %s: %s",
 		    __builtin_ctz(deaf), io->interfaces[__builtin_ctz(deaf)],
 		    xdp ? "is its XDP program still attached (ip link show)?" :
 		    "the driver drops the frames; see rx_missed and rx_nombuf in /workers");
-		notify_send("STATUS=worker %d is deaf", __builtin_ctz(deaf));
+		notify_send("STATUS=worker %d has a stalled receive queue", __builtin_ctz(deaf));
 	}
 	return deaf;
 }
@@ -187,7 +187,7 @@ find_failed_card(const struct supervision *supervision)
 		const char *reason = node_port_failure(supervision->node, i);
 
 		if (reason && !failed) {
-			log_error("interface %s: %s; the node ends, and a restart sets the card up again",
+			log_error("interface %s: %s; the node exits, and a restart sets the card up again",
 			    io->interfaces[i], reason);
 			notify_send("STATUS=interface %s: %s", io->interfaces[i], reason);
 		}

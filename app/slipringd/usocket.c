@@ -64,8 +64,8 @@ usocket_check(const char *path, struct error *error)
 	if (lstat(path, &st) != 0)
 		return STATUS_OK;
 	if (!S_ISSOCK(st.st_mode))
-		return error_set(error, STATUS_UNAVAILABLE, "%s is in the way of the socket and is none itself; "
-		    "remove it or give another path", path);
+		return error_set(error, STATUS_UNAVAILABLE,
+		    "%s exists and is not a socket; remove it or give another path", path);
 	if (usocket_is_listening(path))
 		return error_set(error, STATUS_UNAVAILABLE, "another process listens on %s; stop it or give another "
 		    "path or node_id", path);

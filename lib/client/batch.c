@@ -68,7 +68,7 @@ handle_queue(struct slipring *handle, struct lane *lane, const struct request *r
 		if (!large_push(handle, request, done, context))
 			return handle_fail(handle, SLIPRING_NO_MEMORY, "no memory for a large value");
 	} else if (!lane_queue(lane, request, &order, now_ns)) {
-		return handle_fail(handle, SLIPRING_TOO_LARGE, "the operation does not fit a frame");
+		return handle_fail(handle, SLIPRING_TOO_LARGE, "the operation does not fit in a frame");
 	}
 	handle->pending++;
 	if (lane->queued_bytes >= WIRE_MAX)

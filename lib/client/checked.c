@@ -64,9 +64,10 @@ check_rest(struct slipring *handle, const struct slipring_request *from)
 	unsigned mode = (unsigned)from->mode;
 
 	if (!op_is_public((unsigned)from->op))
-		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "no operation has the number %d", (int)from->op);
+		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "unknown operation number %d", (int)from->op);
 	if ((mode & ~modes(from->op)) || (mode & (mode - 1)))
-		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "mode %u does not go with operation %d", mode, (int)from->op);
+		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "mode %u is not valid for operation %d",
+		    mode, (int)from->op);
 	if (mode == SLIPRING_CAS && from->version == 0)
 		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "cas with version 0; versions of items are never 0");
 	if (from->ttl_ms > SLIPRING_TTL_MS_MAX)

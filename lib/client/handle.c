@@ -81,7 +81,8 @@ slipring_ready(const struct slipring *handle)
 const char *
 slipring_error(const struct slipring *handle)
 {
-	return handle_is_ours(handle) ? handle->error : "the handle was opened before fork(); a child process opens its own";
+	return handle_is_ours(handle) ? handle->error :
+	    "the handle was opened before fork(); a child process must open its own";
 }
 
 unsigned

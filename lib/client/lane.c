@@ -52,7 +52,7 @@ name_way(const struct lane *lane, char *text, size_t size)
 	int len = snprintf(text, size, "%s", node_print(lane->node, lane->direct.port, where));
 
 	if (lane->path == detour && len >= 0 && (size_t)len < size)
-		snprintf(text + len, size - (size_t)len, " by way of %s",
+		snprintf(text + len, size - (size_t)len, " via %s",
 		    node_print(detour->node, detour->port, where));
 }
 

@@ -140,7 +140,7 @@ adopt(struct slipring *handle, uint64_t now_ns)
 	if (!done) {
 		char where[NODE_TEXT_SIZE];
 
-		handle_fail(handle, SLIPRING_BAD_REPLY, "the topology that %s tells cannot be read",
+		handle_fail(handle, SLIPRING_BAD_REPLY, "the topology from %s cannot be parsed",
 		    node_print(refresh->lane->node, refresh->lane->direct.port, where));
 	}
 	finish(handle, done ? SLIPRING_OK : SLIPRING_BAD_REPLY);

@@ -44,8 +44,8 @@ handle_worker_lane(struct slipring *handle, struct node *node, uint32_t worker)
 		char where[NODE_TEXT_SIZE];
 
 		handle_fail(handle, SLIPRING_UNREACHABLE, "%s: %s", node_print(node, node->first_port + worker, where),
-		    node->reachable ? "too many workers are talked to already" :
-		    "the node asked does not know where it is");
+		    node->reachable ? "too many workers are in use on this handle" :
+		    "the topology has no address for this node");
 		return NULL;
 	}
 	if (!handle_lists_ready(handle, 1)) {

@@ -63,7 +63,7 @@ socket_open(struct slipring *handle, const struct node *node, uint16_t port)
 		return fd;
 failed:
 	why = strerror(errno);
-	handle_fail(handle, SLIPRING_UNREACHABLE, "no socket to %s: %s", node_print(node, port, where), why);
+	handle_fail(handle, SLIPRING_UNREACHABLE, "cannot open a socket to %s: %s", node_print(node, port, where), why);
 	if (fd >= 0)
 		close(fd);
 	return -1;

@@ -17,8 +17,8 @@ static const struct {
 	{ "window_full", "too many operations in flight on this handle; poll first" },
 	{ "no_host", "the host name does not resolve" },
 	{ "no_memory", "out of memory in this process" },
-	{ "cancelled", "the handle was closed before an answer came" },
-	{ "bad_reply", "the node answered something that cannot be read" },
+	{ "cancelled", "the handle was closed before the answer arrived" },
+	{ "bad_reply", "the node's answer cannot be parsed" },
 };
 
 enum { OWN_FIRST = SLIPRING_TIMEOUT, OWN_COUNT = sizeof own / sizeof own[0] };

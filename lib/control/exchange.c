@@ -187,7 +187,7 @@ check_room(const struct http *http, const struct http_connection *ours, enum con
 {
 	if (wanted == SCOPE_NONE || !crowd_is_busy(http, ours))
 		return fine;
-	return (struct verdict){ REFUSAL_BUSY, "as many requests are under way as may be; try again" };
+	return (struct verdict){ REFUSAL_BUSY, "too many requests are in progress; try again" };
 }
 
 static struct verdict
@@ -196,7 +196,7 @@ check_route(enum route_id route)
 	if (route == ROUTE_NOT_FOUND)
 		return (struct verdict){ REFUSAL_UNKNOWN_PATH, "no such path; /openapi.json lists them" };
 	if (route == ROUTE_NOT_ALLOWED)
-		return (struct verdict){ REFUSAL_BAD_METHOD, "this path does not take that method" };
+		return (struct verdict){ REFUSAL_BAD_METHOD, "this path does not allow that method" };
 	return fine;
 }
 
@@ -247,7 +247,7 @@ static enum MHD_Result
 finish(struct http *http, struct MHD_Connection *connection, struct exchange *exchange)
 {
 	static const struct verdict too_large = { REFUSAL_TOO_LARGE,
-		"the body is longer than this path takes" };
+		"the body is too long for this path" };
 	if (exchange->too_large)
 		return refuse(http, connection, &too_large, "");
 	if (exchange->later)

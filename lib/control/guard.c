@@ -88,13 +88,13 @@ guard_host(const struct http *http, struct MHD_Connection *connection, bool tcp)
 	char host[HOST_SIZE];
 
 	if (!given || times_given(connection, "Host") != 1 || strlen(given) >= sizeof host)
-		return (struct verdict){ REFUSAL_BAD_HOST, "one Host must be given" };
+		return (struct verdict){ REFUSAL_BAD_HOST, "exactly one Host header is required" };
 	memcpy(host, given, strlen(given) + 1);
 	if (!cut_port(host))
-		return (struct verdict){ REFUSAL_BAD_HOST, "Host is not a name or address with or without a port" };
+		return (struct verdict){ REFUSAL_BAD_HOST, "Host must be a name or address, with an optional port" };
 	if (tcp && !is_ours(&http->config, host))
 		return (struct verdict){ REFUSAL_UNKNOWN_HOST,
-			"Host is not this node's name or address; control.host_names may list more" };
+			"Host is not this node's name or address; add other names to control.host_names" };
 	return fine;
 }
 
@@ -109,7 +109,7 @@ by_unix(struct MHD_Connection *connection, struct identity *who)
 	socklen_t len = sizeof peer;
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0 || (peer.uid != 0 && peer.uid != geteuid()))
-		return (struct verdict){ REFUSAL_FORBIDDEN, "this socket is for its owner and for root" };
+		return (struct verdict){ REFUSAL_FORBIDDEN, "only this socket's owner and root may use it" };
 	*who = (struct identity){ .by = "unix", .scope = SCOPE_ADMIN };
 	snprintf(who->name, sizeof who->name, "uid:%u", (unsigned)peer.uid);
 	return fine;
@@ -157,14 +157,14 @@ by_tcp(const struct http *http, struct MHD_Connection *connection, struct identi
 	if (http->config.security->client_ca) {
 		if (!tls_peer_name(connection, name, sizeof name))
 			return (struct verdict){ REFUSAL_NO_CERTIFICATE,
-				"a client certificate of the configured authority is needed" };
+				"a client certificate signed by the configured CA is required" };
 		token = tokens_certificate(security_tokens(http->config.security), name);
 	}
 	if (given)
 		return by_bearer(http, connection, given, who);
 	if (token && is_foreign_page(connection))
 		return (struct verdict){ REFUSAL_FOREIGN_ORIGIN,
-			"a page of another origin may not use its visitor's certificate; send a token" };
+			"a cross-origin request cannot authenticate with a client certificate; send a token" };
 	if (token) {
 		take_on(who, token);
 		return fine;
@@ -198,8 +198,9 @@ guard_length(struct MHD_Connection *connection, uint32_t body_max)
 	const char *length = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Content-Length");
 
 	if (length && times_given(connection, "Content-Length") + times_given(connection, "Transfer-Encoding") != 1)
-		return (struct verdict){ REFUSAL_BAD_LENGTH, "one Content-Length or Transfer-Encoding must be given" };
+		return (struct verdict){ REFUSAL_BAD_LENGTH,
+		    "only one Content-Length or Transfer-Encoding header is allowed" };
 	if (length && strtoull(length, NULL, 10) > body_max)
-		return (struct verdict){ REFUSAL_TOO_LARGE, "the body is longer than this path takes" };
+		return (struct verdict){ REFUSAL_TOO_LARGE, "the body is too long for this path" };
 	return fine;
 }

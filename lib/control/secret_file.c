@@ -36,7 +36,7 @@ read_text(int fd, char *text)
 	if (!wrong)
 		wrong = textfile_whole(bytes, (size_t)len, text, &text_len);
 	if (!wrong && strlen(text) != text_len)
-		wrong = "not a text";
+		wrong = "not a text file";
 	if (bytes)
 		explicit_bzero(bytes, SECRET_FILE_MAX + 1);
 	free(bytes);

@@ -33,18 +33,18 @@ add(struct tokens *tokens, char *words[LINE_WORDS])
 	size_t len = strlen(words[2]);
 
 	if (tokens->count == TOKENS_MAX)
-		return "more lines than the 64 that are allowed";
+		return "more than the limit of 64 lines";
 	if (strlen(words[0]) >= TOKEN_NAME_SIZE || !is_printable(words[0]))
 		return "the name must be 1..63 printable characters";
 	if (by_name(tokens, words[0]))
-		return "the name stands on an earlier line, too";
+		return "the name is already used on an earlier line";
 	if (!scope_parse(words[1], &token->scope))
 		return "the scope must be read, write or admin";
 	token->certificate = strcmp(words[2], "-") == 0;
 	if (!token->certificate && (len < TOKEN_LEN_MIN || len > TOKEN_LEN_MAX || !is_printable(words[2])))
 		return "the token must be 8..256 printable characters, or - for a client certificate";
 	if (!token->certificate && tokens_find(tokens, words[2]))
-		return "the token stands on an earlier line, too";
+		return "the token is already used on an earlier line";
 	memcpy(token->name, words[0], strlen(words[0]) + 1);
 	seal_tag(&tokens->key, words[2], len, token->tag);
 	tokens->count++;
@@ -95,8 +95,9 @@ add_lines(struct tokens *tokens, const char *path, char *text, struct error *err
 		line = end ? end + 1 : NULL;
 	}
 	if (tokens->count == 0)
-		return error_set(error, STATUS_INVALID, "control.tokens_file %s: no line in it, so nobody could be let in; "
-		    "a line is: NAME SCOPE TOKEN", path);
+		return error_set(error, STATUS_INVALID,
+		    "control.tokens_file %s: the file is empty, so no caller could authenticate; a line is: NAME SCOPE "
+		    "TOKEN", path);
 	return STATUS_OK;
 }
 

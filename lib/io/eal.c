@@ -192,8 +192,9 @@ io_check_pages(const struct io_config *config, struct error *error)
 {
 	if (!config->no_huge || !is_physical(config))
 		return STATUS_OK;
-	return error_set(error, STATUS_NO_MEMORY, "interface %s: the card works without an IOMMU here, so its packet buffers must "
-	    "stand in huge pages, and too few are free: sysctl -w vm.nr_hugepages=%u (and no `huge_pages: no`)", config->interfaces[0],
+	return error_set(error, STATUS_NO_MEMORY,
+	    "interface %s: the card works without an IOMMU here, so its packet buffers must be in huge pages, and too "
+	    "few are free: sysctl -w vm.nr_hugepages=%u (and no `huge_pages: no`)", config->interfaces[0],
 	    config->memory_mb / 2 + config->memory_mb / 16 + 1);
 }
 
@@ -216,8 +217,8 @@ io_start(const struct io_config *config, struct error *error)
 	add_extra(&arguments, config->profile.eal);
 	if (rte_eal_init(arguments.count, arguments.vector) < 0)
 		return error_set(error, STATUS_UNAVAILABLE,
-		    "DPDK did not start (%s): its own message stands above; check the interface name, "
-		    "root rights, and free huge pages (grep Huge /proc/meminfo)",
+		    "DPDK did not start (%s): see its message above; check the interface name, root rights, and free "
+		    "huge pages (grep Huge /proc/meminfo)",
 		    rte_strerror(rte_errno));
 	protect_telemetry();
 	return STATUS_OK;

@@ -22,7 +22,7 @@ op_status_text(enum op_status status)
 #define OP_STATUS(suffix, number, name, text) case OP_STATUS_##suffix: return text;
 #include "proto/op_status.def"
 #undef OP_STATUS
-	case OP_STATUS_WRONG_TYPE: return "a hash where a string is wanted, or the other way round";
+	case OP_STATUS_WRONG_TYPE: return "wrong type: the operation needs a string and found a hash, or the reverse";
 	case OP_STATUS_NOT_JOINED: return "this node has not joined its cluster yet";
 	case OP_STATUS_HAS_LEFT: return "this node has left its cluster";
 	case OP_STATUS_NO_MAJORITY: return "this node cannot reach a majority of its cluster";

@@ -301,8 +301,9 @@ arena_create(const struct arena_pages *pages, struct error *error)
 	if (!failed)
 		failed = pool_init(&arena->large, MALLOCX_TCACHE_NONE, &arena->region);
 	if (failed) {
-		error_set(error, STATUS_UNAVAILABLE, pages ? "store: no arena whose pages the card knows (profile: external_tx): %s" :
-		    "store: jemalloc refuses an arena: %s", strerror(failed));
+		error_set(error, STATUS_UNAVAILABLE, pages ?
+		    "store: cannot create an arena that the card can read by DMA (profile: external_tx): %s" :
+		    "store: jemalloc cannot create an arena: %s", strerror(failed));
 		if (arena)
 			free(arena->blocks);
 		free(arena);

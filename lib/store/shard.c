@@ -76,7 +76,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->map_bytes = (uint64_t)buckets * KEYMAP_BUCKET_BYTES;
 	if (shard->map_bytes > shard->budget_bytes / 2)
 		return error_set(error, STATUS_INVALID,
-		    "store: tables for %u items a shard take %llu of %llu bytes; lower items_max or raise memory",
+		    "store: tables for %u items per shard take %llu of %llu bytes; lower items_max or raise memory",
 		    shard->items_limit, (unsigned long long)shard->map_bytes,
 		    (unsigned long long)shard->budget_bytes);
 	if (retire_init(&shard->retired, shard->entries, config->staged_max, error) != STATUS_OK ||
@@ -95,7 +95,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	}
 	shard->events = calloc(1, sizeof *shard->events);
 	if (!shard->events)
-		return error_set(error, STATUS_NO_MEMORY, "store: no memory to tell which keys change");
+		return error_set(error, STATUS_NO_MEMORY, "store: no memory for tracking key changes");
 	count_tables(shard);
 	shard->map = keymap_create(buckets, config->secret, error);
 	if (!shard->map)

@@ -77,7 +77,7 @@ api_body_ready(struct api_view *view, bool *ready)
 		if (stalled >> i & 1)
 			json_array_append_new(reasons, json_sprintf("worker %u does not poll", i));
 		if (deaf >> i & 1)
-			json_array_append_new(reasons, json_sprintf("worker %u does not receive what comes to its port", i));
+			json_array_append_new(reasons, json_sprintf("worker %u has a stalled receive queue", i));
 	}
 	*ready = json_array_size(reasons) == 0;
 	return json_pack("{s:s, s:s, s:o}", "status", *ready ? "ready" : "unready", "node", config->config->node_id,

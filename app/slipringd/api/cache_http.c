@@ -177,7 +177,8 @@ read_consistency(const struct http_request *request, struct http_reply *reply, u
 	*flags = 0;
 	if (http_has_query(request, "consistency") &&
 	    !(http_query(request, "consistency", name, sizeof name) && level_parse(name, &level))) {
-		http_refuse(reply, REFUSAL_UNSUPPORTED_CONSISTENCY, "consistency is one, quorum or all; eventual, lease and linearizable mean the same");
+		http_refuse(reply, REFUSAL_UNSUPPORTED_CONSISTENCY,
+		    "consistency must be one, quorum or all (aliases: eventual, lease, linearizable)");
 		return false;
 	}
 	*flags = level_flags(level);
@@ -479,7 +480,8 @@ batch_done(struct cache_job *job)
 	for (uint32_t i = 0; i < errand->items; i++) {
 		if (errand->refused[i]) {
 			json_array_append_new(list, json_pack("{s:n, s:s, s:s, s:s}", "key", "key_encoding", "utf-8", "status",
-			    "bad_request", "error", "the item lacks a member, or one is of another type or out of range"));
+			    "bad_request", "error",
+			    "the item lacks a field, or a field has the wrong type or is out of range"));
 		} else {
 			json_array_append_new(list, item_json(errand->request->route, &errand->ops[at], &errand->replicas[at]));
 			at++;

@@ -36,11 +36,11 @@ api_cluster_unready(const struct api_view *view)
 	case CORE_MEMBER:
 		if (!view->placed)
 			return "warming: no partition table yet";
-		return is_cut_off(view) ? "no majority: this node does not hear most of the cluster" : NULL;
+		return is_cut_off(view) ? "no majority: this node cannot reach most of the cluster" : NULL;
 	case CORE_JOINING:
-		return "joining: the cluster has not taken this node in yet";
+		return "joining: the cluster has not admitted this node yet";
 	case CORE_DRAINING:
-		return "draining: its slots go to other nodes";
+		return "draining: its slots are moving to other nodes";
 	case CORE_LEAVING:
 		return "leaving the cluster";
 	case CORE_LEFT:

@@ -54,7 +54,7 @@ read_probe(const struct api_view *view, const struct http_request *request, stru
 	if (text && !member)
 		http_refuse(reply, REFUSAL_UNKNOWN_NODE, "no member has this node_id; see /cluster/members");
 	else if (member && member->self)
-		http_refuse(reply, REFUSAL_IS_THIS_NODE, "a node does not probe itself");
+		http_refuse(reply, REFUSAL_IS_THIS_NODE, "a node cannot probe itself");
 	else if (member)
 		command->id = ring_member_id(text, strlen(text));
 	json_decref(body);
@@ -68,8 +68,8 @@ may_join(const struct api_view *view, struct http_reply *reply)
 	if (view->now.phase < CORE_LEAVING)
 		return true;
 	http_refuse(reply, REFUSAL_NOT_MEMBER, view->now.phase == CORE_LEAVING ?
-	    "the node is leaving; once it has left, restart its process to have it join again" :
-	    "the node has left its cluster for good; restart its process to have it join again");
+	    "the node is leaving; once it has left, restart its process to join again" :
+	    "the node has left its cluster; restart its process to join again");
 	return false;
 }
 
@@ -116,17 +116,18 @@ api_cluster_command(struct api_view *view, const struct http_request *request, s
 	struct core_command command = { 0 };
 
 	if (!view->core) {
-		http_refuse(reply, REFUSAL_NOT_CLUSTERED, "this node runs by itself; cluster.enabled makes it one of several");
+		http_refuse(reply, REFUSAL_NOT_CLUSTERED,
+		    "this node is standalone; set cluster.enabled to run it in a cluster");
 		return;
 	}
 	api_view_take(view);
 	if (!read_command(view, request, reply, &command))
 		return;
 	if (!core_command(view->core, &command)) {
-		http_refuse(reply, REFUSAL_BUSY, "the control core has other commands to do; ask again");
+		http_refuse(reply, REFUSAL_BUSY, "the control core's command queue is full; try again");
 		return;
 	}
-	log_info("%s asked for by %s %s", routes[request->route].path, request->who.by, request->who.name);
+	log_info("%s requested by %s %s", routes[request->route].path, request->who.by, request->who.name);
 	reply->status = ACCEPTED;
 	reply->json = json_pack("{s:b, s:s}", "accepted", 1, "look_at",
 	    request->route == ROUTE_CLUSTER_PROBE ? "/cluster/events" : "/cluster/status");

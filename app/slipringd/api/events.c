@@ -182,11 +182,13 @@ api_events_get(struct api_events *events, const struct http_request *request, st
 	struct listener *listener;
 
 	if (!events->core) {
-		http_refuse(reply, REFUSAL_NOT_CLUSTERED, "this node runs by itself; cluster.enabled makes it one of several");
+		http_refuse(reply, REFUSAL_NOT_CLUSTERED,
+		    "this node is standalone; set cluster.enabled to run it in a cluster");
 		return;
 	}
 	if (events->listeners == API_LISTENERS_MAX) {
-		http_refuse(reply, REFUSAL_TOO_MANY_LISTENERS, "as many listen as may; come back when one has gone");
+		http_refuse(reply, REFUSAL_TOO_MANY_LISTENERS,
+		    "too many event listeners; try again when one has disconnected");
 		return;
 	}
 	listener = calloc(1, sizeof *listener);
@@ -198,7 +200,8 @@ api_events_get(struct api_events *events, const struct http_request *request, st
 	listener->follow = true;
 	if (!read_start(request, listener) || !http_query_flag(request, "follow", &listener->follow)) {
 		free(listener);
-		http_refuse(reply, REFUSAL_BAD_EVENT_ID, "Last-Event-ID and since must be numbers of events, follow true or false");
+		http_refuse(reply, REFUSAL_BAD_EVENT_ID,
+		    "Last-Event-ID and since must be event numbers, and follow must be true or false");
 		return;
 	}
 	events->listeners++;

@@ -171,7 +171,8 @@ refuse_cursor(struct listing *listing)
 {
 	const struct http_request *request = listing->request;
 
-	http_refuse(listing->reply, REFUSAL_BAD_CURSOR, "the cursor leads nowhere on its node; begin without one");
+	http_refuse(listing->reply, REFUSAL_BAD_CURSOR,
+	    "the cursor is not valid on its node; start again without a cursor");
 	free_listing(listing);
 	http_ready(request);
 }
@@ -231,7 +232,7 @@ read_request(struct listing *listing)
 	}
 	if (http_has_query(request, "cursor") && (!http_query(request, "cursor", text, sizeof text) ||
 	    !cursor_parse(listing, text))) {
-		http_refuse(reply, REFUSAL_BAD_CURSOR, "the cursor is not one that this prefix was given");
+		http_refuse(reply, REFUSAL_BAD_CURSOR, "the cursor does not belong to a listing with this prefix");
 		return false;
 	}
 	return true;
@@ -298,7 +299,7 @@ api_keys_list(struct api_view *view, struct cache *cache, const struct http_requ
 	if (call(listing))
 		return;
 	if (listing->at < listing->part_count) {
-		http_refuse(reply, REFUSAL_BUSY, "too many requests to the cache wait; try again");
+		http_refuse(reply, REFUSAL_BUSY, "too many cache requests are waiting; try again");
 		free_listing(listing);
 		http_ready(request);
 	} else {

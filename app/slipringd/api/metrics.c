@@ -53,9 +53,11 @@ put_core(struct metrics *m)
 		return;
 	exposition_family(&m->e, "slipring_core_busy_seconds_total", "counter", "Seconds that the control core worked");
 	exposition_real(&m->e, (double)counter_read(counters, COUNTER_CORE_BUSY_CYCLES) / (double)io_cycles_hz(), NULL);
-	exposition_family(&m->e, "slipring_core_round_duration_seconds", "histogram", "Seconds that a round of the control core took, if it found work");
+	exposition_family(&m->e, "slipring_core_round_duration_seconds", "histogram",
+	    "Duration of the control core's rounds that found work, in seconds");
 	exposition_durations(&m->e, &counters->rounds, NULL);
-	exposition_family(&m->e, "slipring_forward_duration_seconds", "histogram", "Seconds until other nodes had answered the operations that one request had for them");
+	exposition_family(&m->e, "slipring_forward_duration_seconds", "histogram",
+	    "Seconds until other nodes had answered the forwarded operations of a request");
 	exposition_durations(&m->e, &counters->forwarded, NULL);
 }
 
@@ -90,20 +92,23 @@ put_busy(struct metrics *m)
 {
 	double hz = (double)io_cycles_hz();
 
-	exposition_family(&m->e, "slipring_worker_busy_seconds_total", "counter", "Seconds that the worker worked, rather than polled for work");
+	exposition_family(&m->e, "slipring_worker_busy_seconds_total", "counter",
+	    "Seconds that the worker was busy, excluding idle polling");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_real(&m->e, (double)counter_read(counters_of(m, i), COUNTER_BUSY_CYCLES) / hz, WORKER_LABELS(m, i));
 	exposition_family(&m->e, "slipring_worker_round_duration_seconds", "histogram",
 	    "Seconds that a worker took for a burst of requests, from receiving them to sending the replies");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_durations(&m->e, &counters_of(m, i)->rounds, WORKER_LABELS(m, i));
-	exposition_family(&m->e, "slipring_worker_busy_ratio", "gauge", "Share of the last seconds that the worker worked, from 0 to 1");
+	exposition_family(&m->e, "slipring_worker_busy_ratio", "gauge",
+	    "Fraction of the last few seconds that the worker was busy, from 0 to 1");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_real(&m->e, api_busy_ratio(m->config, i), WORKER_LABELS(m, i));
 	exposition_family(&m->e, "slipring_worker_stalled", "gauge", "1 while the worker has stopped polling its card, otherwise 0");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_integer(&m->e, api_stalled(m->config) >> i & 1, WORKER_LABELS(m, i));
-	exposition_family(&m->e, "slipring_worker_deaf", "gauge", "1 while the worker receives nothing although its card gets frames, otherwise 0");
+	exposition_family(&m->e, "slipring_worker_deaf", "gauge",
+	    "1 while the worker's receive queue is stalled (its card gets frames, but it gets none), otherwise 0");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_integer(&m->e, api_deaf(m->config) >> i & 1, WORKER_LABELS(m, i));
 	exposition_family(&m->e, "slipring_port_link_up", "gauge", "1 while the worker's network card has a link, otherwise 0");
@@ -144,7 +149,7 @@ put_ports(struct metrics *m)
 	FIGURE(rx_missed, "rx_missed_frames_total", "counter", "Frames that the card dropped because the worker was too slow to take them")
 	FIGURE(rx_nombuf, "rx_nombuf_frames_total", "counter", "Frames dropped because there was no free packet buffer")
 	FIGURE(tx_errors, "tx_errors_total", "counter", "Frames that the card failed to send")
-	FIGURE(buffers, "buffers", "gauge", "Packet buffers that the worker has")
+	FIGURE(buffers, "buffers", "gauge", "Packet buffers in the worker's pool")
 	FIGURE(buffers_free, "buffers_free", "gauge", "Packet buffers that are free")
 #undef FIGURE
 }
@@ -168,7 +173,7 @@ put_clients(struct metrics *m)
 		all[i] = counters_of(m, i);
 	put_gauge(m, "slipring_connected_clients", counters_open(all, m->workers), "TCP connections of Redis and memcached clients that are open");
 	exposition_family(&m->e, "slipring_command_duration_seconds", "histogram",
-	    "Seconds from a request's arrival to its answer, with the wait for other nodes; a sample of the requests");
+	    "Seconds from a request's arrival to its answer, including the wait for other nodes; sampled");
 	for (unsigned op = 0; op < OP_NUMBERS; op++) {
 		struct durations sum = { 0 };
 
@@ -248,7 +253,8 @@ put_peers(struct metrics *m, const struct cluster_view *cluster)
 {
 	char state[LABEL_SIZE];
 
-	exposition_family(&m->e, "slipring_peer_phi", "gauge", "Suspicion that the node is dead: it is suspected above cluster.phi_threshold; 0 if other nodes watch it");
+	exposition_family(&m->e, "slipring_peer_phi", "gauge",
+	    "Failure detector's phi: a node is suspected above cluster.phi_threshold; 0 if others monitor it");
 	for (uint16_t i = 0; i < cluster->count; i++)
 		if (!cluster->members[i].self)
 			exposition_real(&m->e, cluster->members[i].phi, (const char *const []){ "peer", cluster->members[i].id, NULL });
@@ -295,14 +301,14 @@ static void
 put_replicas(struct metrics *m, const struct api_view *view)
 {
 	PUT_REPLICAS(m, view, "slipring_replica_slots", exposition_integer, replica->synced,
-	    "Hash slots that this node leads and of which the replica has every key")
+	    "Hash slots that this node leads and in which the replica is in sync")
 	PUT_REPLICAS(m, view, "slipring_replica_missing_slots", exposition_integer, replica->missing,
-	    "Hash slots that this node leads and whose keys the replica is still to get")
+	    "Hash slots that this node leads and in which the replica still needs a resync")
 	PUT_REPLICAS(m, view, "slipring_replica_lag_writes", exposition_integer, replica->lag, "Writes that the replica has not acknowledged")
 	PUT_REPLICAS(m, view, "slipring_replica_lag_seconds", exposition_real, (double)replica->lag_ns / NS_PER_SEC,
-	    "Seconds since the replica acknowledged anything, while writes wait for it; 0: none do")
+	    "Seconds since the replica's last acknowledgement while writes wait for it; 0 if none are waiting")
 	PUT_REPLICAS(m, view, "slipring_replica_fill_ratio", exposition_real, replica->missing ? (double)replica->permille / 1000 : 1,
-	    "How much of the keys that it lacked the replica has got, from 0 to 1; 1: it lacks none")
+	    "Progress of the replica's resync, from 0 to 1; 1 if it lacks no keys")
 }
 
 static void
@@ -311,17 +317,18 @@ put_copies(struct metrics *m, const struct api_view *view)
 	const struct cluster_view *cluster = &view->now.cluster;
 
 	exposition_family(&m->e, "slipring_copies_state", "gauge",
-	    "1 for what is true of copies of keys, 0 for the others: none are wanted, they are kept, or they are wanted and waiting (slipring status says for what)");
+	    "1 for the current replication state, 0 for the others: none (not configured), kept (active) or waiting "
+	    "(slipring status shows why)");
 	for (int state = REPLICATION_STATUS_NONE; state <= REPLICATION_STATUS_WAITING; state++)
 		exposition_integer(&m->e, replication_status_of(cluster) == (enum replication_status)state,
 		    (const char *const []){ "state", replication_status_name((enum replication_status)state), NULL });
 	put_gauge(m, "slipring_copies_short_slots", view->now.census.under_replicated,
-	    "Hash slots of the cluster with fewer complete copies than cluster.replication_factor says");
-	put_gauge(m, "slipring_copies_led_slots", view->now.copies.own, "Hash slots for whose keys this node answers");
+	    "Under-replicated hash slots: they have fewer complete copies than cluster.replication_factor");
+	put_gauge(m, "slipring_copies_led_slots", view->now.copies.own, "Hash slots that this node leads");
 	put_gauge(m, "slipring_copies_takeover_slots", view->now.copies.pending,
-	    "Hash slots that this node leads since a moment ago and does not answer for yet");
+	    "Hash slots that this node is taking over as leader and does not serve yet");
 	put_gauge(m, "slipring_copies_lease_held", api_replication_has_lease(view),
-	    "1 while this node may answer for the keys that it leads, otherwise 0; without copies no lease is needed, and it is 0");
+	    "1 while this node holds the lease for the keys that it leads, otherwise 0; 0 without replication");
 	put_replicas(m, view);
 }
 
@@ -330,7 +337,8 @@ put_cluster(struct metrics *m, const struct api_view *view)
 {
 	const struct cluster_view *cluster = &view->now.cluster;
 
-	put_gauge(m, "slipring_cluster_epoch", cluster->epoch, "Number of the current topology, which says what node owns which keys; 0: none yet");
+	put_gauge(m, "slipring_cluster_epoch", cluster->epoch,
+	    "Number of the current topology, which assigns keys to nodes; 0 if there is none yet");
 	put_gauge(m, "slipring_cluster_ring_size", cluster->ring_size, "Sum of the weights (virtual_nodes) of all nodes that own keys");
 	exposition_family(&m->e, "slipring_cluster_phase", "gauge", "1 for the phase that this node is in (joining, member, draining and so on), 0 for the others");
 	for (int phase = CORE_JOINING; phase <= CORE_REFUSED; phase++)
@@ -365,7 +373,8 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_process(&m);
 	put_http(&m, http);
 	json_decref(api_body_ready(view, &ready));
-	put_gauge(&m, "slipring_ready", ready, "1 while /readyz says that clients may be sent to this node, otherwise 0");
+	put_gauge(&m, "slipring_ready", ready,
+	    "1 while /readyz reports that this node is ready for clients, otherwise 0");
 	api_view_take(view);
 	if (view->core)
 		put_cluster(&m, view);

@@ -102,7 +102,8 @@ finish(struct sweep *sweep)
 		if (sweep->parts[0].target == 0 && sweep->progress[0].through) /* a node by itself */
 			api_refuse_status(reply, sweep->progress[0].status);
 		else
-			http_refuse(reply, REFUSAL_PARTIAL, "some nodes did not take part, or not to the end; absent names them");
+			http_refuse(reply, REFUSAL_PARTIAL,
+			    "some nodes did not take part or did not finish; they are listed in absent");
 		json_object_update(reply->json, object);
 		json_decref(object);
 	}

@@ -110,7 +110,8 @@ static const struct {
 	const char *name, *help;
 	telemetry_answer answer;
 } commands[] = {
-	{ "/slipring/ring", "Topology in force: epoch, and how many slots each member owns. Takes no parameters", tell_ring },
+	{ "/slipring/ring", "Current topology: epoch, and how many slots each member owns. Takes no parameters",
+	  tell_ring },
 	{ "/slipring/members", "Members of the cluster: status, phi, incarnation, address. Takes no parameters", tell_members },
 	{ "/slipring/workers", "Workers: lcore, port and counters of each. Takes no parameters", tell_workers },
 };

@@ -56,11 +56,12 @@ fill_cpus(const struct config *config, struct io_config *io, struct error *error
 	cpu_set_t allowed;
 
 	if (!cpus_usable("", &allowed))
-		return error_set(error, STATUS_IO, "cannot ask for the allowed CPUs: %s", strerror(errno));
+		return error_set(error, STATUS_IO, "cannot get the allowed CPUs: %s", strerror(errno));
 	io->float_lcores = config->float_lcores;
 	if (!config->float_lcores && config->workers > (uint32_t)CPU_COUNT(&allowed))
-		return error_set(error, STATUS_INVALID, "workers: %u, but only %d CPUs may be used; two workers on one CPU "
-		    "stall each other (float_lcores: true if it must be)", config->workers, CPU_COUNT(&allowed));
+		return error_set(error, STATUS_INVALID,
+		    "workers: %u, but only %d CPUs may be used; two workers on one CPU stall each other (set "
+		    "float_lcores: true to allow it)", config->workers, CPU_COUNT(&allowed));
 	choose_cpus(config, &allowed, io);
 	for (uint32_t i = 0; i < config->workers; i++)
 		if (!is_allowed(&allowed, io->worker_cpus[i]))
@@ -88,7 +89,7 @@ fill_telemetry(const struct config *config, struct io_config *io)
 	const size_t most = sizeof ((struct sockaddr_un *)0)->sun_path - sizeof "/dpdk//dpdk_telemetry.v2:1";
 
 	if (strlen(config->run_dir) + strlen(config->node_id) > most || strlen(config->run_dir) >= sizeof io->runtime_dir) {
-		log_warn("run_dir and node_id are too long for DPDK's telemetry socket; there is none");
+		log_warn("run_dir and node_id are too long for DPDK's telemetry socket; it is disabled");
 		return;
 	}
 	snprintf(io->runtime_dir, sizeof io->runtime_dir, "%.*s", (int)sizeof io->runtime_dir - 1, config->run_dir);
@@ -185,7 +186,9 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.connections_max = config->tcp_connections * (node->tcp.listen_count && node->sockets.count ? 2 : 1);
 	node->serve.test_network_count = fill_prefixes(&config->native_test_networks, node->serve.test_networks);
 	if (node->serve.test_network_count)
-		log_warn("native.test_networks is set: whoever can forge an address there can have answers sent to it");
+		log_warn(
+		    "native.test_networks is set: anyone who can forge an address in these networks can have answers "
+		    "sent to it");
 	if (!config->memcached_udp)
 		return;
 	node->memcached_port = (uint16_t)config->memcached_port;

@@ -76,7 +76,7 @@ read_environment(const struct schema *schema, struct config *config, char *const
 		char meant[2 * SCHEMA_PATH_SIZE] = "";
 		if (near)
 			config_environment_name(near, meant, sizeof meant);
-		problems_add(problems, true, "environment: SLIPRING_%s is no key%s%s%s", name,
+		problems_add(problems, true, "environment: SLIPRING_%s is not a setting%s%s%s", name,
 		    near ? "; did you mean " : "", meant, near ? "?" : " and is ignored");
 	}
 }

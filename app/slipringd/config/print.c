@@ -34,7 +34,7 @@ config_print(const struct config *config, FILE *out)
 		if (i == CONFIG_port_offset && config->port_offset != 0) /* the output can be read again */
 			fprintf(out, "# %-38s # %s; the ports below include it\n", line, place);
 		else if (i == CONFIG_profile && !config_has_card(config) && !config->cluster_witness)
-			fprintf(out, "# %-38s # %s; setting it asks for a card\n", line, place);
+			fprintf(out, "# %-38s # %s; setting it requires a card\n", line, place);
 		else
 			fprintf(out, "%-40s # %s\n", line, place);
 	}
@@ -73,15 +73,15 @@ config_print_help(FILE *out)
 	    "usage: slipringd [--config FILE] [--KEY VALUE]...\n\n"
 	    "Without settings it serves Redis, memcached and native clients on loopback, and needs no root.\n\n"
 	    "  -c, --config FILE   YAML file (else $SLIPRING_CONFIG, else %s if it exists)\n"
-	    "  --check-config      read everything, key and password files too, tell what is wrong, exit 0 or 2\n"
-	    "  --check-machine     the same, and everything that a start would check on this machine; changes nothing, exit 0, 2 or 3\n"
+	    "  --check-config      check the configuration and its key and password files; exit 0 or 2\n"
+	    "  --check-machine     also run the startup checks of this machine, changing nothing; exit 0, 2 or 3\n"
 	    "  --print-config      print the effective configuration and where each value is from\n"
-	    "  --print-plan        print as JSON which CPUs, interfaces and memory the node would take\n"
+	    "  --print-plan        print as JSON which CPUs, interfaces and memory the node would use\n"
 	    "  --version, --help\n\n"
-	    "Keys, as flags. Each may also stand in the file (native: port:) or in the environment\n"
-	    "(SLIPRING_NATIVE__PORT); a flag wins over the environment, that over the file.\n"
-	    "Flags of true or false need no value; --no-KEY is false; --no-huge is --huge-pages no.\n"
-	    "--join NODE is --cluster.enabled --cluster.seed-nodes NODE, and may be given again;\n"
+	    "Keys, as flags. Each can also be set in the file (native: port:) or in the environment\n"
+	    "(SLIPRING_NATIVE__PORT); flags override the environment, which overrides the file.\n"
+	    "Boolean flags need no value; --no-KEY is false; --no-huge is --huge-pages no.\n"
+	    "--join NODE is --cluster.enabled --cluster.seed-nodes NODE, and may be repeated;\n"
 	    "--advertise-addr is --cluster.gossip-addr, --gossip-interval is --cluster.gossip-interval,\n"
 	    "--bind is --sockets.bind.\n\n",
 	    CONFIG_FILE_DEFAULT);
@@ -93,8 +93,10 @@ config_print_help(FILE *out)
 		fprintf(out, "  %s  (%s; default %s)\n", flag, allowed, *key->preset ? key->preset : "none");
 		print_wrapped(key->help, 6, 96, out);
 	}
-	fprintf(out, "\nExit status: 0 stopped as asked, 2 bad configuration, 3 cannot start,\n"
-	    "4 the cluster does not let the node in, 130 a third signal forced the end. See slipringd(8).\n");
+	fprintf(out,
+	    "\n"
+	    "Exit status: 0 stopped as asked, 2 bad configuration, 3 cannot start,\n"
+	    "4 the cluster refused the node, 130 a third signal forced the exit. See slipringd(8).\n");
 }
 
 /* scdoc takes _ and * and \ as markup. */
@@ -137,14 +139,21 @@ config_print_manual(FILE *out)
 	const struct schema schema = config_schema(0);
 
 	fprintf(out,
-	    "slipring.yaml(5)\n\n# NAME\n\nslipring.yaml - configuration of slipringd\n\n# DESCRIPTION\n\n"
+	    "slipring.yaml(5)\n\n"
+	    "# NAME\n\n"
+	    "slipring.yaml - configuration of slipringd\n\n"
+	    "# DESCRIPTION\n\n"
 	    "*slipringd*(8) reads one YAML file. Every key may be left out; a node with a card needs _ipv4_\n"
 	    "and _interfaces_. Unknown keys, keys given twice and values out of range are refused\n"
-	    "with their line. Keys with a dot are written as groups:\n\n"
-	    "```\nnative:\n  port: 7411\n```\n\n"
+	    "with their line number. Keys with a dot are written as groups:\n\n"
+	    "```\n"
+	    "native:\n"
+	    "  port: 7411\n"
+	    "```\n\n"
 	    "Environment variables override the file, and flags override both. In the environment and in\n"
-	    "flags lists are cut at commas. Sizes are bytes or have a unit (64M, 2G; powers of 1024),\n"
-	    "all durations but 0 have one (10ms, 5s).\n\n# KEYS\n\n");
+	    "flags, lists are comma-separated. Sizes are bytes or have a unit (64M, 2G; powers of 1024),\n"
+	    "and durations other than 0 need a unit (10ms, 5s).\n\n"
+	    "# KEYS\n\n");
 	for (uint32_t i = 0; i < schema.count; i++)
 		print_manual_key(&schema.keys[i], out);
 	fprintf(out,

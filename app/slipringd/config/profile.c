@@ -64,7 +64,8 @@ verify_ring(const char *file, const char *key, uint32_t count, struct problems *
 	uint32_t below = count ? 1u << (31 - __builtin_clz(count)) : 1;
 
 	if (count != below)
-		problems_add(problems, false, "%s: %s: %u is no power of two, as AF_XDP wants it: %u or %u", file, key, count, below,
+		problems_add(problems, false, "%s: %s: %u is not a power of two, which AF_XDP requires; use %u or %u",
+		    file, key, count, below,
 		    2 * below);
 }
 
@@ -75,21 +76,24 @@ verify(const struct io_profile *profile, const char *file, struct problems *prob
 		problems_add(problems, false, "%s: driver: '%s' is not known (allowed: net_af_xdp, net_af_packet, "
 		    "net_virtio_user, net_vhost, net_ring, pci)", file, profile->driver);
 	if (profile->queues > 1 && strcmp(profile->driver, "pci") != 0)
-		problems_add(problems, false, "%s: queues: %u, but only driver pci has several queues a port; "
-		    "list one interface for each worker instead", file, profile->queues);
+		problems_add(problems, false,
+		    "%s: queues: %u, but only driver pci supports several queues per port; list one interface for each "
+		    "worker instead", file, profile->queues);
 	if (*profile->cards && strcmp(profile->driver, "pci") != 0)
-		problems_add(problems, false, "%s: cards: only driver pci has cards, and this profile's is %s", file, profile->driver);
+		problems_add(problems, false,
+		    "%s: cards: only allowed with driver pci, but this profile's driver is %s", file, profile->driver);
 	if (profile->mbufs < mbufs_needed(profile))
-		problems_add(problems, false, "%s: mbufs: %u is too few for %s, whose queues, with the worker's spare "
-		    "packets, take %u; a port without free ones receives nothing", file, profile->mbufs,
+		problems_add(problems, false,
+		    "%s: mbufs: %u is too few for %s, whose queues and the worker's spare packets take %u; a port "
+		    "without free buffers receives nothing", file, profile->mbufs,
 		    profile->driver, mbufs_needed(profile));
 	if (strcmp(profile->driver, "net_af_xdp") == 0) {
 		verify_ring(file, "rx_descriptors", profile->rx_descriptors, problems);
 		verify_ring(file, "tx_descriptors", profile->tx_descriptors, problems);
 	}
 	if (strcmp(profile->driver, "net_af_xdp") == 0 && profile->external_tx)
-		problems_add(problems, false, "%s: external_tx: net_af_xdp sends external buffers without their "
-		    "bytes; say false", file);
+		problems_add(problems, false,
+		    "%s: external_tx: net_af_xdp sends external buffers without their data; set it to false", file);
 }
 
 static void

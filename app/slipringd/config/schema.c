@@ -242,7 +242,7 @@ is_one_word(const char *text, struct why *why)
 {
 	if (*text == '/' || !strpbrk(text, " \t"))
 		return true;
-	return value_refuse(why, "'%.60s' has a blank in it; several are separated by commas", text);
+	return value_refuse(why, "'%.60s' contains a space; separate values with commas", text);
 }
 
 /* A list's fields start with their count; each value is parsed, then all are written. */
@@ -292,7 +292,7 @@ schema_set(const struct schema *schema, uint32_t index, void *object, const stru
 		return given->list || given->count != 1 ? set_list(key, field, given, why) :
 		    schema_set_text(schema, index, object, given->texts[0], why);
 	if (given->list || given->count != 1)
-		return value_refuse(why, "a list was given where one value belongs");
+		return value_refuse(why, "expected one value, not a list");
 	return set_single(schema, key, field, given->texts[0], why);
 }
 

@@ -62,7 +62,7 @@ static bool
 collect(const struct walk *walk, yaml_node_t *node, const char **texts, struct given *given, struct why *why)
 {
 	if (node->type == YAML_MAPPING_NODE)
-		return value_refuse(why, "a group of keys was given where a value belongs");
+		return value_refuse(why, "expected a value, not a group of keys");
 	if (node->type == YAML_SCALAR_NODE) {
 		texts[0] = scalar_text(node);
 		*given = (struct given){ texts, 1, false };
@@ -79,7 +79,7 @@ collect(const struct walk *walk, yaml_node_t *node, const char **texts, struct g
 			return value_refuse(why, "the list has more than %d values", VALUE_LIST_MAX);
 		texts[given->count] = scalar_text(one);
 		if (!texts[given->count] || is_null(one, texts[given->count]))
-			return value_refuse(why, "value %u of the list is no text or number", given->count + 1);
+			return value_refuse(why, "value %u of the list is not a string or number", given->count + 1);
 		given->count++;
 	}
 	return true;
@@ -201,11 +201,11 @@ parser_problem(const struct walk *walk, const yaml_parser_t *parser, const char 
 	place_print(walk, &mark, place);
 	const char *cure = "";
 	if (mark.index < len && bytes[mark.index] == '\t')
-		cure = "; indent with blanks, not tabs";
+		cure = "; indent with spaces, not tabs";
 	else if (parser->error == YAML_READER_ERROR)
 		cure = "; save the file as UTF-8";
 	else if (strstr(bytes, "\xc2\xa0"))
-		cure = "; it has no-break spaces (U+00A0), as web pages do: write plain blanks";
+		cure = "; it has no-break spaces (U+00A0), often copied from web pages: use plain spaces";
 	problems_add(walk->problems, false, "%s: not valid YAML: %s%s%s%s", place, what,
 	    parser->context ? " " : "", parser->context ? parser->context : "", cure);
 }
@@ -235,7 +235,7 @@ read_document(struct walk *walk, yaml_parser_t *parser, const char *bytes, size_
 	}
 	root = yaml_document_get_root_node(&second);
 	if (root)
-		problem_at(walk, &root->start_mark, "a second document; one file holds one");
+		problem_at(walk, &root->start_mark, "a second document; the file must have only one");
 	yaml_document_delete(&second);
 }
 

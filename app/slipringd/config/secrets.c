@@ -78,8 +78,9 @@ secrets_cluster(const struct config *config, struct cluster_config *cluster, str
 		    cluster->keys[cluster->key_count++], error) != STATUS_OK)
 			return error->status;
 	if (cluster->key_count == 2 && is_mistaken_for(cluster->keys[0], cluster->keys[1]))
-		return error_set(error, STATUS_INVALID, "cluster.previous_key_file %s: packets, which name their key in one byte, would not tell "
-		    "this one from that of cluster.key_file; make another new key", files[1]);
+		return error_set(error, STATUS_INVALID,
+		    "cluster.previous_key_file %s: this key has the same one-byte key id as the key in "
+		    "cluster.key_file; generate a different new key", files[1]);
 	return STATUS_OK;
 }
 

@@ -77,7 +77,7 @@ value_size_parse(const char *text, uint64_t *bytes, struct why *why)
 	if (*at && strcasecmp(at, "B") != 0 && (strcasecmp(at, "iB") != 0 || unit->factor == 1))
 		return value_refuse(why, "'%.40s' is not a size such as 64M or 2G", text);
 	if (__builtin_mul_overflow(n, unit->factor, &n))
-		return value_refuse(why, "'%.40s' is more than any machine has", text);
+		return value_refuse(why, "'%.40s' is too large", text);
 	*bytes = n;
 	return true;
 }
@@ -100,11 +100,11 @@ value_duration_parse(const char *text, uint64_t *ns, struct why *why)
 		if (strcmp(at, durations[i].name) != 0)
 			continue;
 		if (__builtin_mul_overflow(n, durations[i].factor, &n))
-			return value_refuse(why, "'%.40s' is too long a time", text);
+			return value_refuse(why, "'%.40s' is too long a duration", text);
 		*ns = n;
 		return true;
 	}
-	return value_refuse(why, "'%.40s' has an unknown unit; there are ns, us, ms, s, m and h", text);
+	return value_refuse(why, "'%.40s' has an unknown unit; use ns, us, ms, s, m or h", text);
 }
 
 bool
@@ -174,7 +174,7 @@ value_ipv4_prefix_parse(const char *text, struct ipv4_prefix *prefix, struct why
 	uint32_t host = ntohl(in.s_addr);
 	uint32_t rest = len == 32 ? 0 : UINT32_MAX >> len;
 	if (host >> 24 == 0 || host >> 24 == 127 || host >> 28 >= 14)
-		return value_refuse(why, "'%.60s' is no address a node can have", text);
+		return value_refuse(why, "'%.60s' is not a valid address for a node", text);
 	if (len <= 30 && ((host & rest) == 0 || (host & rest) == rest))
 		return value_refuse(why, "'%.60s' is the %s address of its network", text,
 		    (host & rest) == 0 ? "network" : "broadcast");
@@ -210,7 +210,7 @@ value_ipv6_prefix_parse(const char *text, struct ipv6_prefix *prefix, struct why
 	if (len < 1 || len > 128)
 		return value_refuse(why, "prefix length %llu is not 1..128", (unsigned long long)len);
 	if (!is_node_ipv6(ip))
-		return value_refuse(why, "'%.60s' is no address to give a node", text);
+		return value_refuse(why, "'%.60s' is not a valid address for a node", text);
 	memcpy(prefix->address, ip, 16);
 	prefix->len = (uint8_t)len;
 	return true;
@@ -248,7 +248,7 @@ value_prefix_parse(const char *text, struct prefix *prefix, struct why *why)
 	p.len = (uint8_t)(ipv6 ? len : len + 96);
 	if (clear_beyond(p.ip, p.len)) {
 		value_prefix_print(&p, meant, sizeof meant);
-		return value_refuse(why, "'%.60s' has bits beyond its length; the network is %s", text, meant);
+		return value_refuse(why, "'%.60s' has host bits set; the network is %s", text, meant);
 	}
 	*prefix = p;
 	return true;
@@ -269,7 +269,7 @@ value_route_parse(const char *text, struct ipv4_prefix *network, uint8_t router[
 	if (!value_prefix_parse(head, &prefix, why))
 		return false;
 	if (prefix.len < 97 || memcmp(prefix.ip, mapped, sizeof mapped) != 0)
-		return value_refuse(why, "'%.60s' is not an IPv4 network; gateway is the way to all others", head);
+		return value_refuse(why, "'%.60s' is not an IPv4 network; use gateway for the default route", head);
 	memcpy(network->address, prefix.ip + 12, 4);
 	network->len = (uint8_t)(prefix.len - 96);
 	return true;

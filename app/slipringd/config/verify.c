@@ -56,8 +56,9 @@ verify_cpus(const struct verify *verify)
 	for (uint32_t i = 0; i < list->count && !verify->config->float_lcores; i++)
 		for (uint32_t j = 0; j < i; j++)
 			if (list->values[i] == list->values[j])
-				complain(verify, CONFIG_worker_cpus, "CPU %u is listed twice; two workers on one CPU "
-				    "stall each other (float_lcores: true if it must be)", list->values[i]);
+				complain(verify, CONFIG_worker_cpus,
+				    "CPU %u is listed twice; two workers on one CPU stall each other (set "
+				    "float_lcores: true to allow it)", list->values[i]);
 }
 
 static void
@@ -67,7 +68,7 @@ verify_ports(const struct verify *verify)
 	uint32_t last = config->native_port + config->workers - 1;
 
 	if (last > 65535)
-		complain(verify, CONFIG_native_port, "%u workers need ports %u..%u, and there are none past 65535",
+		complain(verify, CONFIG_native_port, "%u workers need ports %u..%u, but the highest port is 65535",
 		    config->workers, config->native_port, last);
 	if (config->memcached_udp && config->memcached_port >= config->native_port &&
 	    config->memcached_port <= last)
@@ -77,11 +78,13 @@ verify_ports(const struct verify *verify)
 		complain(verify, CONFIG_echo_port, "%u is one of the native ports %u..%u",
 		    config->echo_port, config->native_port, last);
 	if (config->memcached_udp && config->echo_port == config->memcached_port)
-		complain(verify, CONFIG_echo_port, "%u is memcached.port too", config->echo_port);
+		complain(verify, CONFIG_echo_port, "%u is also memcached.port", config->echo_port);
 	if (config->memcached_tcp && config->resp_enabled && config->resp_port == config->memcached_port)
-		complain(verify, CONFIG_resp_port, "%u is memcached.port too; one TCP port speaks one protocol", config->resp_port);
+		complain(verify, CONFIG_resp_port, "%u is also memcached.port; each protocol needs its own TCP port",
+		    config->resp_port);
 	if (config->memcached_tcp && config->resp_enabled && config->resp_cluster_port == config->memcached_port)
-		complain(verify, CONFIG_resp_cluster_port, "%u is memcached.port too; one TCP port speaks one protocol",
+		complain(verify, CONFIG_resp_cluster_port,
+		    "%u is also memcached.port; each protocol needs its own TCP port",
 		    config->resp_cluster_port);
 }
 
@@ -131,8 +134,9 @@ verify_test_networks(const struct verify *verify)
 		for (size_t k = 0; !found && k < sizeof private / sizeof private[0]; k++)
 			found = networks->values[i].len >= private[k].bits && admit_listed(&private[k], 1, networks->values[i].ip);
 		if (!found)
-			complain(verify, CONFIG_native_test_networks, "number %u is not a private network; frames without proof of their "
-			    "address are taken only from 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 198.18.0.0/15 and fc00::/7", i + 1);
+			complain(verify, CONFIG_native_test_networks,
+			    "number %u is not a private network; frames with an unverified source address are accepted "
+			    "only from 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 198.18.0.0/15 and fc00::/7", i + 1);
 	}
 }
 
@@ -145,11 +149,12 @@ verify_access(const struct verify *verify)
 		complain(verify, CONFIG_ipv4, "not given; the node needs an address to answer on: "
 		    "ipv4: 10.9.0.1/24 in the configuration, or --ipv4 10.9.0.1/24");
 	if (config->memcached_udp && !config->memcached_allow.count)
-		complain(verify, CONFIG_memcached_udp, "memcached.allow is empty, so nobody would be answered; "
-		    "list the clients' networks");
+		complain(verify, CONFIG_memcached_udp,
+		    "memcached.allow is empty, so no client would be answered; list the clients' networks");
 	if (config->native_require_auth && !*config->native_shared_key_file)
-		complain(verify, CONFIG_native_require_auth, "native.shared_key_file is empty, so nobody could "
-		    "authenticate; make a key: head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n'");
+		complain(verify, CONFIG_native_require_auth,
+		    "native.shared_key_file is empty, so no client could authenticate; make a key: "
+		    "head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n'");
 }
 
 /* A wildcard has every address of its family, and the kernel lets no port be bound twice. */
@@ -170,8 +175,9 @@ verify_bind(const struct verify *verify)
 		complain(verify, CONFIG_sockets_bind, "%u addresses are more than %d", texts->count, SOCK_BIND_MAX);
 	for (uint32_t i = 0; i < texts->count; i++) {
 		if (!sock_ip_parse(texts->values[i], ips[i])) {
-			complain(verify, CONFIG_sockets_bind, "'%s' is not an address such as 127.0.0.1, ::1 or "
-			    "0.0.0.0; names and ports do not belong here", texts->values[i]);
+			complain(verify, CONFIG_sockets_bind,
+			    "'%s' is not an address such as 127.0.0.1, ::1 or 0.0.0.0; host names and ports are not "
+			    "allowed", texts->values[i]);
 			return false;
 		}
 		for (uint32_t j = 0; j < i; j++)
@@ -195,12 +201,14 @@ verify_sockets(const struct verify *verify)
 		complain(verify, CONFIG_sockets_bind, "other machines can reach this address, and no protocol has a "
 		    "password; set resp.password_file, or sockets.insecure: true on a network that you trust");
 	if (*c->resp_socket && !c->resp_enabled)
-		complain(verify, CONFIG_resp_socket, "resp.enabled is false, so nobody would be answered");
+		complain(verify, CONFIG_resp_socket, "resp.enabled is false, so no client would be answered");
 	if (*c->resp_socket && strcmp(c->resp_socket, c->memcached_socket) == 0)
-		complain(verify, CONFIG_resp_socket, "this is memcached.socket too; one socket speaks one protocol");
+		complain(verify, CONFIG_resp_socket,
+		    "this is also memcached.socket; each protocol needs its own socket");
 	if (c->ipv6.count > 0 && !config_has_card(c))
-		complain(verify, CONFIG_ipv6, "these are addresses of a network card, and interfaces is empty; "
-		    "addresses of the kernel belong in sockets.bind");
+		complain(verify, CONFIG_ipv6,
+		    "this setting is for a network card, but interfaces is empty; list the kernel's addresses in "
+		    "sockets.bind");
 }
 
 /* Whoever can reach the control plane can change the node: no way in without a token, none in clear text. */
@@ -215,7 +223,8 @@ verify_control(const struct verify *verify)
 	if (*config->control_tls_key && !*config->control_tls_cert)
 		complain(verify, CONFIG_control_tls_key, "control.tls_cert is empty; a key needs its certificate");
 	if (*config->control_tls_client_ca && !*config->control_tls_cert)
-		complain(verify, CONFIG_control_tls_client_ca, "control.tls_cert is empty; clients show certificates only over TLS");
+		complain(verify, CONFIG_control_tls_client_ca,
+		    "control.tls_cert is empty; client certificates need TLS");
 	if (!*config->control_listen)
 		return;
 	if (!listen_parse(config->control_listen, &address)) {
@@ -224,10 +233,12 @@ verify_control(const struct verify *verify)
 		return;
 	}
 	if (!*config->control_tokens_file)
-		complain(verify, CONFIG_control_listen, "control.tokens_file is empty, so nobody could be let in");
+		complain(verify, CONFIG_control_listen,
+		    "control.tokens_file is empty, so no caller could authenticate");
 	if (!listen_is_loopback(&address) && !*config->control_tls_cert && !config->control_insecure)
-		complain(verify, CONFIG_control_listen, "others can reach %s, and tokens would travel in clear text; give "
-		    "control.tls_cert and control.tls_key (control.insecure: true if it must be)", config->control_listen);
+		complain(verify, CONFIG_control_listen,
+		    "others can reach %s, and tokens would travel in clear text; give control.tls_cert and "
+		    "control.tls_key (or set control.insecure: true)", config->control_listen);
 }
 
 static bool
@@ -249,12 +260,14 @@ verify_gateway(const struct verify *verify)
 	if (!*config->gateway)
 		return;
 	if (inet_pton(AF_INET6, config->gateway, ipv6) == 1)
-		complain(verify, CONFIG_gateway, "'%s' is an IPv6 address, and no IPv6 router needs to be named: nodes speak to each other "
-		    "by IPv4, and clients are answered by the way they came", config->gateway);
+		complain(verify, CONFIG_gateway,
+		    "'%s' is an IPv6 address, but no IPv6 router is needed: nodes use IPv4 between them, and replies "
+		    "to clients go back through the router that delivered the request", config->gateway);
 	else if (inet_pton(AF_INET, config->gateway, gateway) != 1)
 		complain(verify, CONFIG_gateway, "'%s' is not an IPv4 address", config->gateway);
 	else if (!is_near(&config->ipv4, gateway) || memcmp(gateway, config->ipv4.address, 4) == 0)
-		complain(verify, CONFIG_gateway, "%s is %s; a router is another host of ipv4's network", config->gateway,
+		complain(verify, CONFIG_gateway, "%s is %s; the router must be another host in ipv4's network",
+		    config->gateway,
 		    is_near(&config->ipv4, gateway) ? "this node's own address" : "outside ipv4's network");
 }
 
@@ -344,7 +357,7 @@ verify_cluster_port(const struct verify *verify)
 	if (port >= config->native_port && port < config->native_port + config->workers)
 		complain(verify, CONFIG_cluster_port, "%u is one of the native ports", port);
 	if ((config->memcached_udp && port == config->memcached_port) || port == config->echo_port)
-		complain(verify, CONFIG_cluster_port, "%u is %s too", port,
+		complain(verify, CONFIG_cluster_port, "%u is also %s", port,
 		    port == config->echo_port ? "echo.port" : "memcached.port");
 }
 
@@ -358,17 +371,20 @@ verify_cluster(const struct verify *verify)
 	verify_routes(verify);
 	verify_ipv6(verify);
 	if (config->cluster_read_repair_enabled && config->cluster_replication_factor < 2)
-		complain(verify, CONFIG_cluster_read_repair_enabled, "keys are on one node each (cluster.replication_factor: 1), so no other has what one "
-		    "has given up; set 2 or more, or leave it false");
+		complain(verify, CONFIG_cluster_read_repair_enabled,
+		    "read repair needs replicas, but cluster.replication_factor is 1; set that to 2 or more, or leave "
+		    "this false");
 	if (!config->cluster_enabled)
 		return;
 	if (!*config->cluster_key_file && !config->cluster_insecure)
-		complain(verify, CONFIG_cluster_enabled, "cluster.key_file is empty, so anybody could join; make a key: head -c 32 "
-		    "/dev/urandom | od -An -tx1 | tr -d ' \\n' (cluster.insecure: true if it must be)");
+		complain(verify, CONFIG_cluster_enabled,
+		    "cluster.key_file is empty, so anybody could join; make a key: "
+		    "head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n' (or set cluster.insecure: true)");
 	if (*config->cluster_key_file && config->cluster_insecure)
-		complain(verify, CONFIG_cluster_insecure, "a key is given too (cluster.key_file): say one or the other");
+		complain(verify, CONFIG_cluster_insecure, "cluster.key_file is also set; use only one of the two");
 	if (*config->cluster_previous_key_file && !*config->cluster_key_file)
-		complain(verify, CONFIG_cluster_previous_key_file, "cluster.key_file is empty; the present key comes first");
+		complain(verify, CONFIG_cluster_previous_key_file,
+		    "cluster.key_file is empty; set the current key there first");
 	verify_told(verify, CONFIG_cluster_gossip_addr, config->cluster_gossip_addr);
 	verify_told(verify, CONFIG_cluster_api_addr, config->cluster_api_addr);
 	verify_told(verify, CONFIG_cluster_client_host, config->cluster_client_host);

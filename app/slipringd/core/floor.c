@@ -26,8 +26,9 @@ floor_read(const char *path, uint64_t *epoch, struct error *error)
 	errno = 0;
 	*epoch = strtoull(text, &end, 10);
 	if (len <= 0 || text[0] < '0' || text[0] > '9' || *end != '\n' || errno != 0)
-		return error_set(error, STATUS_INVALID, "state_dir: %s does not hold an epoch's number; remove it if no other "
-		    "node of the cluster is older than this one", path);
+		return error_set(error, STATUS_INVALID,
+		    "state_dir: %s does not contain an epoch number; remove it if no other node of the cluster is "
+		    "older than this one", path);
 	return STATUS_OK;
 }
 

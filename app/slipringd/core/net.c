@@ -136,7 +136,8 @@ core_net_arp(struct core *core, const struct peer_frame *frame)
 	void *held;
 
 	if (neighbour_arp(&core->neighbours, core->now.mono_ns, frame->bytes, ip, &held) == NEIGHBOUR_CONFLICT)
-		log_limited(&limit, LOG_LEVEL_ERROR, "address %u.%u.%u.%u is this node's, and %02x:%02x:%02x:%02x:%02x:%02x "
-		    "uses it too", ip[0], ip[1], ip[2], ip[3], mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
+		log_limited(&limit, LOG_LEVEL_ERROR,
+		    "address conflict: %u.%u.%u.%u belongs to this node, but %02x:%02x:%02x:%02x:%02x:%02x uses it too",
+		    ip[0], ip[1], ip[2], ip[3], mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
 	core_net_release(core, held);
 }

@@ -49,7 +49,7 @@ tell_misnamed(struct core *core, const struct core_event *e)
 			continue;
 		peer_text_print(&e->address, address);
 		counter_add(core->counters, COUNTER_CLUSTER_SEEDS_MISNAMED, 1);
-		log_warn("cluster: the node at %s is %s, and cluster.seed_nodes calls it %s", address, e->id, expected);
+		log_warn("cluster: the node at %s is %s, but cluster.seed_nodes calls it %s", address, e->id, expected);
 	}
 }
 
@@ -96,8 +96,9 @@ tell_replication(struct core *core)
 	uint8_t here = core->config.cluster.replication, table = cluster_topology(&core->cluster)->replication;
 
 	if (here != table && !core->factor_mismatch_logged)
-		log_warn("cluster: replication_factor is %u in this node's configuration and %u in the table, which follows what most "
-		    "nodes have", here, table);
+		log_warn(
+		    "cluster: replication_factor is %u in this node's configuration and %u in the table, which uses "
+		    "the value of most nodes", here, table);
 	core->factor_mismatch_logged = here != table;
 }
 

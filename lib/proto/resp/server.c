@@ -450,7 +450,7 @@ resp_compose_latency(struct resp_compose *c, const struct resp_run *run)
 		break;
 	case RESP_LATENCY_DOCTOR:
 		resp_out_begin(&text, c->reply->blocks, &queue);
-		resp_text(&text, "Latency monitoring is not a part of this server's RESP; see its metrics.\n");
+		resp_text(&text, "Latency monitoring is not available through RESP; see this server's metrics.\n");
 		resp_verbatim(c, &text);
 		break;
 	default:

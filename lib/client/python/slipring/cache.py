@@ -114,7 +114,7 @@ def _key(key: Key) -> bytes:
     if isinstance(key, str):
         key = key.encode()
     elif not isinstance(key, (bytes, bytearray, memoryview)):
-        raise TypeError(f"a key is str or bytes, not {type(key).__name__}")
+        raise TypeError(f"a key must be str or bytes, not {type(key).__name__}")
     key = bytes(key)
     if not 1 <= len(key) <= c.KEY_MAX:
         raise BadKey(f"the key has {len(key)} bytes; keys have 1 to {c.KEY_MAX}")
@@ -123,7 +123,7 @@ def _key(key: Key) -> bytes:
 
 def _value(value: Value, limit: int = c.VALUE_MAX) -> bytes:
     if not isinstance(value, (bytes, bytearray, memoryview)):
-        raise TypeError(f"a value is bytes, not {type(value).__name__}")
+        raise TypeError(f"a value must be bytes, not {type(value).__name__}")
     value = bytes(value)
     if len(value) > limit:
         raise TooLarge(f"the value has {len(value)} bytes; the limit is {limit}")
@@ -133,7 +133,7 @@ def _value(value: Value, limit: int = c.VALUE_MAX) -> bytes:
 def _number(name: str, number: int, least: int, most: int) -> int:
     """ctypes would cut off what does not fit."""
     if not isinstance(number, int) or isinstance(number, bool):
-        raise TypeError(f"{name} is a whole number, not {type(number).__name__}")
+        raise TypeError(f"{name} must be a whole number, not {type(number).__name__}")
     if not least <= number <= most:
         raise BadArgument(f"{name} {number}: not from {least} to {most}")
     return number
@@ -153,7 +153,7 @@ def _seconds(name: str, seconds: Seconds) -> float:
     if isinstance(seconds, timedelta):
         return seconds.total_seconds()
     if isinstance(seconds, bool) or not isinstance(seconds, (int, float)):
-        raise TypeError(f"{name} is a number of seconds or a timedelta, not {type(seconds).__name__}")
+        raise TypeError(f"{name} must be a number of seconds or a timedelta, not {type(seconds).__name__}")
     return seconds
 
 
@@ -163,7 +163,7 @@ def _ttl_ms(ttl: Optional[Seconds]) -> int:
         return 0
     seconds = _seconds("ttl", ttl)
     if not 0 < seconds <= c.TTL_MS_MAX / 1000:  # NaN fails, too
-        raise BadArgument(f"ttl {seconds}: not more than 0 s and at most {c.TTL_MS_MAX // 1000} s; None is for ever")
+        raise BadArgument(f"ttl {seconds}: must be over 0 s and at most {c.TTL_MS_MAX // 1000} s; None never expires")
     return min(math.ceil(seconds * 1000), c.TTL_MS_MAX)
 
 
@@ -179,9 +179,9 @@ def _shared_key(key: Union[bytes, str]) -> bytes:
         try:
             key = bytes.fromhex(key.lstrip("\ufeff"))  # the mark that Windows puts before a text
         except ValueError:
-            raise BadArgument("key: as str it is 64 hexadecimal digits") from None
+            raise BadArgument("key: a str must be 64 hexadecimal digits") from None
     if not isinstance(key, (bytes, bytearray)):
-        raise TypeError(f"key is bytes or str, not {type(key).__name__}")
+        raise TypeError(f"key must be bytes or str, not {type(key).__name__}")
     if len(key) != c.SHARED_KEY_LEN:
         raise BadArgument(f"key: {len(key)} bytes, not {c.SHARED_KEY_LEN}")
     return bytes(key)
@@ -288,7 +288,7 @@ class Cache:
         if isinstance(host, (list, tuple)) and all(isinstance(one, str) for one in host):
             host = ",".join(host)
         if not isinstance(host, str):
-            raise TypeError(f"host is str or a sequence of str, not {type(host).__name__}")
+            raise TypeError(f"host must be str or a sequence of str, not {type(host).__name__}")
         if not host or "\0" in host:
             raise BadArgument(f"host {host!r}: not a name or an address")
         self.host, self.port = host, port
@@ -336,9 +336,9 @@ class Cache:
         """A handle used twice at once would be corrupted. A child of fork() does not even close it, as the library
         would allow: another thread may have been in a call, whose lock and half-done work the child has for ever."""
         if self._pid != os.getpid():
-            raise RuntimeError("opened before fork(); a child opens its own Cache")
+            raise RuntimeError("opened before fork(); a child must open its own Cache")
         if not self._turn.acquire(blocking=False):
-            raise RuntimeError("in use by another thread; open one Cache a thread")
+            raise RuntimeError("in use by another thread; open one Cache per thread")
 
     def _take_turn(self) -> None:
         self._lock()
@@ -455,7 +455,7 @@ class Cache:
         _number("delta", delta, 0, U64_MAX)
         if initial is None:
             if ttl is not None:
-                raise BadArgument("ttl needs initial: a number that is there keeps its TTL (see touch)")
+                raise BadArgument("ttl needs initial: an existing number keeps its TTL (see touch)")
             function = self._c.slipring_incr if op == Op.INCR else self._c.slipring_decr
             return self._call(function, key, len(key), delta)[1].number
         _number("initial", initial, 0, U64_MAX)
