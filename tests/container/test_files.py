@@ -22,7 +22,7 @@ def settings_of(tmp_path):
 
     def run(*command, **environment):
         done = subprocess.run(command, env={**image, **environment}, text=True, capture_output=True, timeout=60)
-        assert done.returncode == 0 and "is no key" not in done.stderr, done.stderr
+        assert done.returncode == 0 and "is not a setting" not in done.stderr, done.stderr
         return yaml.load(done.stdout, yaml.BaseLoader)
 
     return run

@@ -360,7 +360,7 @@ def test_what_is_wrong_within_a_long_command(pair):
         replies = pair.node.ask_all([["FLUSHALL"], mset, *exists])
         assert replies[1:] == [partly + error[5:], b":1\r\n", b":%d\r\n" % left]
         assert pair.node.ask_all([["DEL", *names * 2, wrong[0], *names], ["PING"]])[1] == b"+PONG\r\n"
-    too_long = b"-ERR command is too large: 2031616 bytes at most, but for a value that it ends with\r\n"
+    too_long = b"-ERR command is too large: 2031616 bytes at most, not counting a final value\r\n"
     for args in (["MSET", *names, "odd"], ["MGET", *names], ["MSETNX", *names]):
         assert pair.node.ask_all([args, ["PING"]]) == [too_long, b"+PONG\r\n"]
     assert pair.node.ask_all([["MULTI"], ["MSET", *names], ["EXEC"]])[1:] == [

@@ -277,7 +277,7 @@ def test_scripts_of_locks_leave_a_hash_alone(pair, script):
 
 def test_other_scripts_are_refused(pair):
     for script in NOT_KNOWN:
-        assert pair.node.ask("SCRIPT", "LOAD", script).startswith(b"-ERR scripts are not run"), script
+        assert pair.node.ask("SCRIPT", "LOAD", script).startswith(b"-ERR unknown script"), script
 
 
 def test_scripts_that_only_read(pair):

@@ -11,9 +11,9 @@ REFUSED = [
     (lambda c: c.get(""), slipring.BadKey, "the key has 0 bytes; keys have 1 to 250"),
     (lambda c: c.get(b"k" * 251), slipring.BadKey, "251 bytes"),
     (lambda c: c.set("ü" * 126, b""), slipring.BadKey, "252 bytes"),
-    (lambda c: c.get(5), TypeError, "a key is str or bytes, not int"),
+    (lambda c: c.get(5), TypeError, "a key must be str or bytes, not int"),
     (lambda c: c.get(None), TypeError, "not NoneType"),
-    (lambda c: c.set("k", "text"), TypeError, "a value is bytes, not str"),
+    (lambda c: c.set("k", "text"), TypeError, "a value must be bytes, not str"),
     (lambda c: c.set("k", b"v" * (slipring.VALUE_MAX + 1)), slipring.TooLarge, "1048577 bytes; the limit is 1048576"),
     (lambda c: c.append("k", b"v" * 1025), slipring.TooLarge, "1025 bytes; the limit is 1024"),
     (lambda c: c.prepend("k", b"v" * 1025), slipring.TooLarge, "1025"),
@@ -56,7 +56,7 @@ def test_nothing_is_sent(node, call, error, text):
 @pytest.mark.parametrize("arguments,error,text", [
     ({"port": 0}, slipring.BadArgument, "port 0: not from 1 to 65535"),
     ({"port": 70000}, slipring.BadArgument, "port 70000"),
-    ({"port": "7411"}, TypeError, "port is a whole number, not str"),
+    ({"port": "7411"}, TypeError, "port must be a whole number, not str"),
     ({"timeout": 0}, slipring.BadArgument, "timeout 0"),
     ({"timeout": 5000}, slipring.BadArgument, "timeout 5000"),
     ({"timeout": "2"}, TypeError, "timeout"),
@@ -66,10 +66,10 @@ def test_nothing_is_sent(node, call, error, text):
     ({"window": 4097}, slipring.BadArgument, "window 4097"),
     ({"key": b"short"}, slipring.BadArgument, "key: 5 bytes, not 32"),
     ({"key": "zz"}, slipring.BadArgument, "64 hexadecimal digits"),
-    ({"key": 5}, TypeError, "key is bytes or str"),
+    ({"key": 5}, TypeError, "key must be bytes or str"),
     ({"host": ""}, slipring.BadArgument, "host ''"),
     ({"host": "a\0b"}, slipring.BadArgument, "host"),
-    ({"host": b"n1"}, TypeError, "host is str"),
+    ({"host": b"n1"}, TypeError, "host must be str"),
     ({"host": "no-such-host.invalid"}, slipring.NoHost, "no-such-host.invalid"),
 ])
 def test_a_cache_that_cannot_be(arguments, error, text):

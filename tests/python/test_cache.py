@@ -175,7 +175,7 @@ def test_operations_in_flight(cache):
     assert replies[2].size == 1 and replies[2].ttl is None
     assert replies[3].error is None and replies[4].number == 5
     assert isinstance(replies[5].error, slipring.NotStored)
-    assert isinstance(replies[6].error, slipring.BadArgument) and "mode 4 does not go with" in str(replies[6].error)
+    assert isinstance(replies[6].error, slipring.BadArgument) and "mode 4 is not valid for" in str(replies[6].error)
 
 
 def test_more_operations_than_the_window(node):
@@ -305,7 +305,7 @@ def test_a_second_thread_is_refused_while_a_call_runs(node):
             thread = threading.Thread(target=wait)
             thread.start()
             time.sleep(0.2)
-            with pytest.raises(RuntimeError, match="one Cache a thread"):
+            with pytest.raises(RuntimeError, match="one Cache per thread"):
                 cache.get("k")
             thread.join()
             assert len(failures) == 1

@@ -105,4 +105,4 @@ ask "$1"
 
 def test_other_shells_are_refused():
     done = subprocess.run([PROGRAM, "completion", "fish"], text=True, capture_output=True)
-    assert done.returncode == 2 and "there are bash and zsh" in done.stderr
+    assert done.returncode == 2 and "use bash or zsh" in done.stderr

@@ -121,7 +121,7 @@ def test_another_machine_is_asked_by_tls(host, url):
 def test_the_port_of_a_host_is_the_native_protocols():
     """It once was where HTTP was sent, too: with SLIPRING_HOST=n1:7411 to a port of UDP."""
     done = run("-H", "127.0.0.9:9081", "status")
-    assert "127.0.0.9:7480" in done.stderr and "--control URL names" in done.stderr
+    assert "127.0.0.9:7480" in done.stderr and "use --control URL" in done.stderr
     assert "--control URL" not in run("-H", "127.0.0.9", "status").stderr
 
 
@@ -130,7 +130,7 @@ def test_clear_text_when_the_url_says_so(serve):
     done = run("-U", f"http://127.0.0.1:{server.server_port}", "status", SLIPRING_TOKEN="secret")
     assert done.returncode == OK and server.tokens == ["Bearer secret"]
     done = run("-U", f"https://127.0.0.1:{server.server_port}", "status", SLIPRING_TOKEN="secret")
-    assert done.returncode == UNREACHABLE and "--control http://... asks it so" in done.stderr, done.stderr
+    assert done.returncode == UNREACHABLE and "use --control http://..." in done.stderr, done.stderr
 
 
 def test_tls_is_checked_and_advice_given(serve, certificates):
@@ -138,9 +138,9 @@ def test_tls_is_checked_and_advice_given(serve, certificates):
     url = f"https://127.0.0.1:{server.server_port}"
     assert run("-U", url, "--ca", certificates / "ca.pem", "status", SLIPRING_TOKEN="secret").returncode == OK
     done = run("-U", url, "status", SLIPRING_TOKEN="secret")
-    assert done.returncode == UNREACHABLE and "--ca FILE names" in done.stderr, done.stderr
+    assert done.returncode == UNREACHABLE and "with --ca FILE" in done.stderr, done.stderr
     done = run("-U", url.replace("https", "http"), "status")
-    assert done.returncode == UNREACHABLE and "--control https://... asks it so" in done.stderr, done.stderr
+    assert done.returncode == UNREACHABLE and "use --control https://..." in done.stderr, done.stderr
     done = run("-U", url.replace("https", "http"), "--ca", certificates / "ca.pem", "status", SLIPRING_TOKEN="secret")
     assert done.returncode == USAGE and "are for https://" in done.stderr
     assert server.tokens == ["Bearer secret"]

@@ -92,7 +92,7 @@ def test_add_leaves_what_is_there(node, cache):
     cache.set("add:1", b"mine")
     cache.mget(["add:2"]) and cache.delete("add:2")
     status, out, _ = run(node.port, "import", "--add", "-", data=record(b"add:1", b"x") + record(b"add:2", b"x"))
-    assert (status, out) == (OK, "1 stored, 1 were there\n")
+    assert (status, out) == (OK, "1 stored, 1 already existed\n")
     assert cache.get("add:1") == b"mine" and cache.get("add:2") == b"x"
 
 
@@ -129,7 +129,7 @@ def test_a_long_key_without_a_control_plane_fails_the_export(node, cache, tmp_pa
     cache.set("short", b"v")
     status, out, err = run(node.port, "export", "--control", tmp_path / "absent", "-", data="short\n" + "k" * 251)
     assert status == UNREACHABLE and json.loads(out)["key"] == "short"
-    assert "standard input:2: a key of 251 bytes needs the control plane" in err and "Go on with --from 2" in err
+    assert "standard input:2: a key of 251 bytes needs the control plane" in err and "Resume with --from 2" in err
 
 
 def test_missing_keys_are_named(node, cache):
@@ -144,7 +144,7 @@ def test_missing_keys_are_named(node, cache):
     ("{}", "no key"), ('{"key":"a"}', "no value"), ('{"value":"a"}', "no key"), ('{"key":"","value":"a"}', "the key is empty"),
     ('{"key":5,"value":"a"}', "key: not a string"), ('{"key":"a","key_base64":"YQ==","value":""}', "both key and key_base64"),
     ('{"key_base64":"*","value":""}', "key_base64: not base64"), ('{"key_base64":"YQ","value":""}', "not base64"),
-    ('{"key":"a","value":"","ttl":5}', '"ttl" is none of key, key_base64, value'),
+    ('{"key":"a","value":"","ttl":5}', '"ttl" is not one of key, key_base64, value'),
     ('{"key":"a","value":"","ttl_ms":0}', "ttl_ms: 0"), ('{"key":"a","value":"","ttl_ms":-1}', "ttl_ms: not a whole number"),
     ('{"key":"a","value":"","ttl_ms":3153600000001}', "ttl_ms: not a whole number from 0 to 3153600000000"),
     ('{"key":"a","value":"","flags":4294967296}', "flags: not a whole number"),
@@ -167,7 +167,7 @@ def test_a_line_that_cannot_be_read_is_named(node, cache, line, why):
     data = "".join(good[:3]) + line + "\n" + "".join(good[3:])
     status, out, err = run(node.port, "import", "-", data=data)
     assert status == USAGE and out == "" and err.startswith(f"slipring: standard input:4: ") and why in err
-    assert err.endswith("; 3 stored, all lines before this one among them. Go on with --from 4\n")
+    assert err.endswith("; 3 stored, including all lines before this one. Resume with --from 4\n")
     assert set(cache.mget(keys)) == set(keys[:3])
     status, out, _ = run(node.port, "import", "-", "--from", 5, data=data if len(line) < 1 << 20 else "\n" * 4 + "".join(good[3:]))
     assert (status, out) == (OK, "3 stored\n") and set(cache.mget(keys)) == set(keys)
@@ -208,8 +208,8 @@ def test_ctrl_c_tells_where_to_go_on(node, cache):
     process.send_signal(signal.SIGINT)
     err = process.communicate(timeout=10)[1]
     assert process.returncode == 130
-    assert err == ("slipring: standard input:11: interrupted; 10 stored, all lines before this one among them. "
-                   "Go on with --from 11\n")
+    assert err == ("slipring: standard input:11: interrupted; 10 stored, including all lines before this one. "
+                   "Resume with --from 11\n")
     assert len(cache.mget([f"int:{i}" for i in range(10)])) == 10
 
 
@@ -221,13 +221,13 @@ def test_export_stops_and_tells_where(node, cache):
         status, out, err = run(node.port, "export", "-", data=data)
         assert status == USAGE and [json.loads(line)["key"] for line in out.splitlines()] == keys[:good]
         assert err == (f"slipring: standard input:{good + 1}: the key has 8193 bytes; keys have 1 to 8192; "
-                       f"{good} exported. Go on with --from {good + 1}\n")
+                       f"{good} exported. Resume with --from {good + 1}\n")
         status, out, _ = run(node.port, "export", "--from", good + 2, "-", data=data)
         assert status == OK and len(out.splitlines()) == len(keys)
     status, out, err = run(node.port, "export", "--hex", "-", data="0g\n")
     assert status == USAGE and "standard input:1: with --hex" in err
     status, out, err = run(1, "-t", "200ms", "export", "-", data="a\nb\n")
-    assert status == UNREACHABLE and out == "" and "standard input:1: " in err and "Go on with --from 1" in err
+    assert status == UNREACHABLE and out == "" and "standard input:1: " in err and "Resume with --from 1" in err
     with open("/dev/full", "w") as full:
         cached = subprocess.run([PROGRAM, "-H", f"127.0.0.1:{node.port}", "set", "full", "v" * 9999], check=True)
         done = subprocess.run([PROGRAM, "-H", f"127.0.0.1:{node.port}", "export", "-"], input="full\n", text=True,
@@ -312,7 +312,7 @@ def test_of_other_formats_it_says_how_to_convert_them(node, cache, tmp_path, nam
     (tmp_path / name).write_bytes(data.encode() if data else "key\tvalue\r\nconv:1\teins\r\nconv:2\tzwei\r\n".encode("utf-16"))
     status, out, err = run(node.port, "import", tmp_path / name)
     assert status == USAGE and out == "" and err.startswith(f"slipring: {tmp_path / name}:1: ")
-    assert 'a line is {"key":"greeting","value":"hello"}' in err and "Go on" not in err
+    assert 'a line is {"key":"greeting","value":"hello"}' in err and "Resume with" not in err
     command = re.search(r"(?:jq|python3 -c) .*\| slipring import -$", err.strip())[0]
     done = subprocess.run(["bash", "-o", "pipefail", "-c", command], text=True, capture_output=True, timeout=30,
                           env={**os.environ, "PATH": f"{BUILD}:{os.environ['PATH']}", "SLIPRING_HOST": f"127.0.0.1:{node.port}"})

@@ -61,7 +61,7 @@ def test_any_host_given_will_do(nodes):
         slipring.Cache("no-such-host.invalid,neither.invalid")
     with pytest.raises(slipring.BadArgument, match="not host or host:port"):
         slipring.Cache("127.0.0.1:none")
-    with pytest.raises(TypeError, match="host is str or a sequence of str, not int"):
+    with pytest.raises(TypeError, match="host must be str or a sequence of str, not int"):
         slipring.Cache(7)
 
 

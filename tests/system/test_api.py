@@ -163,7 +163,7 @@ def test_tls_and_client_certificates(start, netns, tokens, certificates):
     (["--control.listen", "n1:7480", "--control.tokens-file", "{tokens}"], "is not an address and port"),
     (["--control.listen", "127.0.0.1:70000", "--control.tokens-file", "{tokens}"], "is not an address and port"),
     (["--control.tls-cert", "x"], "a certificate needs its key"),
-    (["--control.tls-client-ca", "x"], "clients show certificates only over TLS"),
+    (["--control.tls-client-ca", "x"], "client certificates need TLS"),
 ])
 def test_an_unsafe_configuration_is_refused_before_anything_starts(arguments, why, tokens):
     done = subprocess.run([DAEMON, "--ipv4", "10.9.0.1/24", *[a.format(tokens=tokens) for a in arguments]],

@@ -44,7 +44,7 @@ def test_all_keys_are_exported_and_imported(lab):
         assert client.ask("GET", key) == str(i) * i
         assert int(client.ask("TTL", key)) in (range(4800, 5001) if i % 2 else (-1,))
     assert client.ask("HGETALL", hash_key) == {"field": "value"}
-    assert lab.cli("-H", "n1", "import", "--add", "-", input=saved).stdout == f"0 stored, {len(lines)} were there\n"
+    assert lab.cli("-H", "n1", "import", "--add", "-", input=saved).stdout == f"0 stored, {len(lines)} already existed\n"
 
 
 def test_the_longest_key_with_the_largest_value(lab):

@@ -33,7 +33,7 @@ def test_all_problems_are_reported_at_once(check, netns):
     ip("-n", netns, "addr", "add", "10.9.0.1/24", "dev", "pe0")
     status, problems, _ = check("--interfaces", "e0,eth9", "--workers", "2", "--worker-cpus", "998,999", "--no-float-lcores")
     assert status == 3
-    wanted = ["warning: ipv4: this machine has the address itself, on interface pe0",
+    wanted = ["warning: ipv4: this machine already has the address on interface pe0",
               "interface e0 is down: ip link set dev e0 up",
               "interface e0 has an MTU of 9000, and AF_XDP takes 3506 at most; the node sends no frames beyond 1500: "
               "ip link set dev e0 mtu 1500",
@@ -45,7 +45,7 @@ def test_all_problems_are_reported_at_once(check, netns):
 
 def test_a_running_node_does_not_conflict_with_itself(check, start):
     node = start("--interfaces", "e0").ready()
-    runs = f"node n1 runs here as process {node.process.pid}"
+    runs = f"node n1 is running here as process {node.process.pid}"
     for _ in range(3):
         assert check("--interfaces", "e0") == (0, [], [runs, "the machine is ready for node n1"])
     status, problems, _ = check("--interfaces", "e0", "--node-id", "n2")
@@ -64,7 +64,7 @@ def test_descriptors_that_the_kernel_would_refuse(check, tmp_path):
     """A start ended in "is another process attached?"."""
     (tmp_path / "odd.yaml").write_text("driver: net_af_xdp\nrx_descriptors: 3000\narguments: iface={interface},start_queue={queue}\n")
     status, problems, _ = check("--interfaces", "e0", "--profile", "odd", SLIPRING_PROFILES=str(tmp_path))
-    assert (status, problems) == (2, [f"{tmp_path}/odd.yaml: rx_descriptors: 3000 is no power of two, as AF_XDP wants it: 2048 or 4096"])
+    assert (status, problems) == (2, [f"{tmp_path}/odd.yaml: rx_descriptors: 3000 is not a power of two, which AF_XDP requires; use 2048 or 4096"])
 
 
 def test_jumbo_frames_that_a_ring_would_truncate_cause_a_warning(check, netns):

@@ -117,7 +117,7 @@ def test_top_shows_every_node(three):
 
 
 def test_orders_are_taken_or_refused_by_name(three):
-    assert "pinged" in good(three, "probe", "n2")
+    assert "pinging" in good(three, "probe", "n2")
     assert json.loads(good(three, "join", "-j", "10.9.0.2"))["accepted"] is True
     done = run(three, "probe", "n9")
     assert done.returncode == 4 and "unknown_node" in done.stderr
@@ -133,7 +133,7 @@ def test_where_the_control_plane_is(three, tmp_path):
     socket = f"/run/slipring-lab/{three.name}/n2.sock"
     assert json.loads(good(three, "status", "-j", "-U", socket, host=None))["node_id"] == "n2"
     assert json.loads(good(three, "status", "-j", host=None, SLIPRING_CONTROL=socket))["node_id"] == "n2"
-    for arguments, status, word in ((["-U", "/nonexistent"], 3, "no socket"), (["-U", "http://127.0.0.1:1"], 3, "127.0.0.1:1"),
+    for arguments, status, word in ((["-U", "/nonexistent"], 3, "no such socket"), (["-U", "http://127.0.0.1:1"], 3, "127.0.0.1:1"),
                                     (["-k", "/nonexistent"], 2, "token-file")):
         done = run(three, "status", *arguments)
         assert done.returncode == status and word in done.stderr, done.stderr
@@ -169,7 +169,7 @@ def test_a_nodes_own_machine_asks_its_control_socket(three):
     figures = json.loads(good(three, "top", "--once", "-j", "-i", "200ms", "--control", socket, host=None))
     assert figures["workers"][0]["busy_ratio"] is not None
     refused = run(three, "stats", "memcached", "--control", socket, host=None)
-    assert refused.returncode == 1 and "-H HOST asks the node over the network" in refused.stderr
+    assert refused.returncode == 1 and "use -H HOST to get the other groups" in refused.stderr
 
 
 def test_without_a_name_the_only_control_socket_is_asked(three, tmp_path):

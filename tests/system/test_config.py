@@ -105,7 +105,7 @@ def test_what_a_node_on_sockets_prints_asks_for_no_card(file):
 def test_a_stranger_in_the_environment_is_warned_of(file):
     done = slipringd("--check-config", "--config", file(GOOD), SLIPRING_WORKER="2")
     assert done.returncode == 0
-    assert done.stderr == "slipringd: warning: environment: SLIPRING_WORKER is no key; did you mean SLIPRING_WORKERS?\n"
+    assert done.stderr == "slipringd: warning: environment: SLIPRING_WORKER is not a setting; did you mean SLIPRING_WORKERS?\n"
 
 
 def test_the_file_may_be_named_by_the_environment(file):

@@ -84,7 +84,7 @@ def all_let_go(lab):
 def test_the_node_says_that_it_refers(lab):
     worker, = (line.split() for line in lab.cli("workers").stdout.splitlines()[1:])
     assert "referred" in worker
-    assert "worker 0: large values are sent from where they stand" in lab.log()
+    assert "worker 0: large values are sent without copying" in lab.log()
 
 
 @pytest.mark.parametrize("loss", ["0%", "1%", "5%"])

@@ -169,7 +169,7 @@ def test_waiting_shows_progress_on_a_terminal_and_names_an_absent_node(lab, tmp_
     shown = os.read(master, 10000).decode()
     os.close(master)
     os.close(terminal)
-    assert done.returncode == 3 and "\r0 s: " in shown and "timed out after 0.3 s" in shown and "no socket" in shown
+    assert done.returncode == 3 and "\r0 s: " in shown and "timed out after 0.3 s" in shown and "no such socket" in shown
     assert "1ms to 7d" in wait(lab, "n1", "8d").stderr
     assert "1ms to 60s" in lab.cli("status", "--timeout", "2m", check=False).stderr
 

@@ -60,7 +60,7 @@ def test_a_new_key_without_a_restart(fresh):
     old, new = f"{run_dir(lab)}/cluster.key", key_of(lab, "new.key")
     lab.client().set(b"k", b"v")
     # Of 256 keys one cannot be told from the old one.
-    while "would not tell" in lab("in", "n1", "slipringd", "--check-config", "--config", f"{run_dir(lab)}/n1.yaml",
+    while "one-byte key id" in lab("in", "n1", "slipringd", "--check-config", "--config", f"{run_dir(lab)}/n1.yaml",
                                   "--cluster.previous-key-file", new, check=False).stderr:
         new = key_of(lab, "new.key")
     for step in ({"previous_key_file": new}, {"key_file": new, "previous_key_file": old}, {"previous_key_file": None}):

@@ -124,5 +124,5 @@ def test_a_new_key_that_packets_cannot_tell_from_the_present_one_is_refused(star
         assert check(*arguments, secret(good.hex())) == (0, [])
     path = secret(alike.hex())
     status, lines = check(*arguments, path)
-    assert status == 2 and len(lines) == 1 and path in lines[0] and "make another new key" in lines[0], lines
+    assert status == 2 and len(lines) == 1 and path in lines[0] and "generate a different new key" in lines[0], lines
     assert lines[0] == "slipringd: " + start("--interfaces", "e0", *arguments, path).refused()

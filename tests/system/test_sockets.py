@@ -265,4 +265,4 @@ def test_the_command_line_reaches_a_local_node_by_its_id(machine, monkeypatch):
         assert machine.cli("-H", f"node{i}.invalid", "set", "key", i).returncode == 0
     assert [redis.Redis(machine.address, 6379 + i).get("key") for i in range(2)] == [b"0", b"1"]
     nodes[1].kill()
-    assert "the node has ended" in machine.cli("-H", "node1.invalid", "status").stderr
+    assert "the node has stopped" in machine.cli("-H", "node1.invalid", "status").stderr

@@ -116,7 +116,7 @@ def test_an_interface_in_use_by_another_node(start, netns, tmp_path):
 
 def test_two_nodes_of_one_name(start, tmp_path):
     first = start("--interfaces", "e0").ready()
-    assert start("--interfaces", "e1").refused().startswith(f"a node answers on {tmp_path}/n1.sock already")
+    assert start("--interfaces", "e1").refused().startswith(f"a node is already running on {tmp_path}/n1.sock")
     assert first.get("/healthz")["status"] == "ok"
 
 

@@ -82,9 +82,9 @@ def test_a_deaf_port_is_noticed(start, netns, connect, interfaces, workers):
         ip("-n", netns, "link", "set", device, "xdp", "off")
         status, told = wait_for(lambda: health(node)[0] == 503 and health(node), 12, "a deaf worker")
         assert (told["status"], told["deaf_workers"], told["stalled_workers"]) == ("deaf", workers, [])
-        assert node.get("/readyz")["reasons"] == [f"worker {i} does not receive what comes to its port" for i in workers]
+        assert node.get("/readyz")["reasons"] == [f"worker {i} has a stalled receive queue" for i in workers]
     assert node.stop() == 0
-    assert f" ERROR n1 worker 0 does not receive what comes to its port {device}" in node.said
+    assert f" ERROR n1 worker 0 has a stalled receive queue on port {device}" in node.said
 
 
 def test_a_port_to_which_nothing_comes_is_idle(start, netns):
@@ -146,7 +146,7 @@ def test_a_seed_that_moved_is_found_by_its_name(three):
 def test_a_seed_under_another_name_than_it_has_is_told(three):
     three("kill", "n3")
     three("start", "n3", "--set", f"cluster.seed_nodes=[n7@{three.address('n1')}:7946, n2@{three.address('n2')}:7946]")
-    told = f"WARN n3 cluster: the node at {three.address('n1')}:7946 is n1, and cluster.seed_nodes calls it n7"
+    told = f"WARN n3 cluster: the node at {three.address('n1')}:7946 is n1, but cluster.seed_nodes calls it n7"
     assert told in three.log("n3") and "calls it n2" not in three.log("n3")
     assert three.counters("n3")["cluster_seeds_misnamed"] == 1
 

@@ -23,7 +23,7 @@ def test_a_witness_without_seeds_is_refused(tmp_path):
 def test_a_witness_needs_an_address_of_the_machine(tmp_path):
     arguments = ("--ipv4", "192.0.2.9/24", "--cluster.seed-nodes", "192.0.2.10")
     assert start(tmp_path, *arguments, "--check-config").returncode == 0
-    assert "a witness needs nothing but the address" in start(tmp_path, *arguments, "--check-machine").stdout
+    assert "a witness needs only the address" in start(tmp_path, *arguments, "--check-machine").stdout
     done = start(tmp_path, *arguments)
     assert done.returncode == 3
     assert "this machine does not have 192.0.2.9" in done.stderr

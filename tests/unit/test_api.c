@@ -61,7 +61,7 @@ health_is_lost_when_a_worker_is_deaf(void **state)
 	assert_int_equal(json_array_size(json_object_get(body, "stalled_workers")), 0);
 	json_decref(body);
 	assert_int_equal(ask("GET", "/readyz", "", NULL), 503);
-	assert_non_null(strstr(answer, "worker 0 does not receive what comes to its port"));
+	assert_non_null(strstr(answer, "worker 0 has a stalled receive queue"));
 	assert_int_equal(ask("GET", "/metrics", "", NULL), 200);
 	assert_non_null(strstr(answer, "slipring_worker_deaf{worker=\"0\"} 1\n"));
 	condition.deaf = 0;
@@ -223,7 +223,7 @@ a_stale_socket_is_taken_and_a_file_is_not(void **state)
 	unlink(address.sun_path);
 	close(creat(address.sun_path, 0600));
 	assert_int_equal(usocket_listen(address.sun_path, &error), -1);
-	assert_non_null(strstr(error.text, "is in the way"));
+	assert_non_null(strstr(error.text, "exists and is not a socket"));
 	unlink(address.sun_path);
 	assert_int_equal(usocket_listen("/nonexistent/s", &error), -1);
 	assert_non_null(strstr(error.text, "No such file or directory"));

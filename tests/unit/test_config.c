@@ -103,9 +103,9 @@ node_addresses_are_hosts_in_their_network(void **state)
 		{ "10.9.0.1/", "is not a whole number" },
 		{ "10.9.0.0/24", "is the network address" },
 		{ "10.9.0.255/24", "is the broadcast address" },
-		{ "127.0.0.1/8", "no address a node can have" },
-		{ "224.0.0.1/24", "no address a node can have" },
-		{ "0.0.0.0/8", "no address a node can have" },
+		{ "127.0.0.1/8", "not a valid address for a node" },
+		{ "224.0.0.1/24", "not a valid address for a node" },
+		{ "0.0.0.0/8", "not a valid address for a node" },
 		{ "fd00::1/64", "is not an IPv4 address" },
 		{ "10.9.0.1.2.3.4.5.6.7.8/24", "is not an IP address" },
 	};
@@ -278,8 +278,8 @@ a_value_of_the_wrong_type_says_what_is_allowed(void **state)
 	expect_yaml_problem("workers: two\n", "f:1:10: workers: 'two' is not a whole number (allowed: 1..16)");
 	expect_yaml_problem("workers: 1.5\n", "f:1:10: workers: '1.5' is not a whole number");
 	expect_yaml_problem("workers: -1\n", "f:1:10: workers: '-1' is not a whole number");
-	expect_yaml_problem("workers: [1]\n", "f:1:10: workers: a list was given where one value belongs");
-	expect_yaml_problem("workers: {a: 1}\n", "f:1:10: workers: a group of keys was given where a value belongs");
+	expect_yaml_problem("workers: [1]\n", "f:1:10: workers: expected one value, not a list");
+	expect_yaml_problem("workers: {a: 1}\n", "f:1:10: workers: expected a value, not a group of keys");
 	expect_yaml_problem("workers:\nnode_id: n1\n", "f:1:9: workers: no value was given");
 	expect_yaml_problem("workers: ~\n", "f:1:10: workers: no value was given");
 	expect_yaml_problem("memory: 64Q\n", "f:1:9: memory: '64Q' is not a size such as 64M or 2G");
@@ -289,12 +289,12 @@ a_value_of_the_wrong_type_says_what_is_allowed(void **state)
 	    "f:1:11: take_nic: 'maybe' is neither true nor false (allowed: true, false)");
 	expect_yaml_problem("ipv4: 10.9.0.1\n", "f:1:7: ipv4: '10.9.0.1' lacks its prefix length");
 	expect_yaml_problem("mac: 1\n", "f:1:6: mac: '1' is not a MAC address");
-	expect_yaml_problem("memcached:\n  allow: [10.0.0.1/8]\n", "f:2:10: memcached.allow: '10.0.0.1/8' has bits");
+	expect_yaml_problem("memcached:\n  allow: [10.0.0.1/8]\n", "f:2:10: memcached.allow: '10.0.0.1/8' has host bits");
 	expect_yaml_problem("node_id: a/b\n", "f:1:10: node_id: 'a/b' has a character that names may not have");
 	expect_yaml_problem("node_id: \"\"\n", "f:1:10: node_id: the name is empty");
 	expect_yaml_problem("node_id: abcdefghijklmnopqrstuvwxyz0123456789\n", "f:1:10: node_id: ");
 	expect_yaml_problem("native: 7411\n", "f:1:9: native is a group; its keys belong below it, indented");
-	expect_yaml_problem("interfaces: [[e0]]\n", "f:1:13: interfaces: value 1 of the list is no text or number");
+	expect_yaml_problem("interfaces: [[e0]]\n", "f:1:13: interfaces: value 1 of the list is not a string or number");
 	expect_yaml_problem("interfaces: [e0,, e1]\n", "f:1:17: not valid YAML: ");
 	expect_yaml_problem("run_dir: \"a\\u0001b\"\n", "f:1:10: run_dir: the text has a control character in it");
 	expect_yaml_problem("run_dir: \"a\\0b\"\n", "f:1:10: run_dir: the text has a NUL in it");
@@ -307,13 +307,13 @@ what_is_no_yaml_is_refused_with_line_and_column(void **state)
 {
 	(void)state;
 	expect_yaml_problem("workers: 1\n\tnode_id: n1\n", "f:2:1: not valid YAML: ");
-	assert_non_null(strstr(problems.list[0].text, "indent with blanks, not tabs"));
+	assert_non_null(strstr(problems.list[0].text, "indent with spaces, not tabs"));
 	expect_yaml_problem("workers: 1\nnode_id: 'n1\n", "f:3:1: not valid YAML: ");
 	expect_yaml_problem("workers: 1\n  node_id: n1\n", "f:2:10: not valid YAML: ");
 	expect_yaml_problem("workers: 1\nnode_id: \xff\xfe\n", "f:2:10: not valid YAML: ");
 	expect_yaml_problem("- workers\n", "f:1:1: the file must hold 'key: value' lines");
 	expect_yaml_problem("workers\n", "f:1:1: the file must hold 'key: value' lines");
-	expect_yaml_problem("workers: 1\n---\nworkers: 2\n", "f:3:1: a second document; one file holds one");
+	expect_yaml_problem("workers: 1\n---\nworkers: 2\n", "f:3:1: a second document; the file must have only one");
 	expect_yaml_problem("? [a]\n: b\n", "f:1:3: a key must be a plain word");
 	expect_yaml_problem("workers: *nobody\n", "f:1:10: not valid YAML: ");
 }
@@ -361,7 +361,7 @@ a_cluster_that_cannot_be_is_refused_with_what_to_change(void **state)
 	verify_text(GOOD "cluster:\n  enabled: true\n  key_file: /etc/slipring/cluster.key\n");
 	assert_no_problem();
 	expect_rule(GOOD "cluster:\n  enabled: true\n", "f:4:12: cluster.enabled: cluster.key_file is empty, so anybody could join");
-	expect_rule(CLUSTER "  key_file: k\n", "f:5:13: cluster.insecure: a key is given too");
+	expect_rule(CLUSTER "  key_file: k\n", "f:5:13: cluster.insecure: cluster.key_file is also set");
 	expect_rule(CLUSTER "  previous_key_file: k\n", "f:6:22: cluster.previous_key_file: cluster.key_file is empty");
 	expect_rule(CLUSTER "  read_repair_enabled: true\n", "f:6:24: cluster.read_repair_enabled: keys are on one node each");
 	expect_rule(CLUSTER "  seed_nodes: ['n2@', b]\n", "f:6:15: cluster.seed_nodes: 'n2@' is not a node such as");
@@ -374,16 +374,16 @@ a_cluster_that_cannot_be_is_refused_with_what_to_change(void **state)
 	expect_rule(CLUSTER "  client_host: cache1:6379\n", "f:6:16: cluster.client_host: 'cache1:6379' has a port");
 	expect_rule(CLUSTER "  api_addr: 0.0.0.0:7411\n", "f:6:13: cluster.api_addr: '0.0.0.0:7411' is not the");
 	expect_rule(CLUSTER "  port: 7411\n", "f:6:9: cluster.port: 7411 is one of the native ports");
-	expect_rule(CLUSTER "  port: 7000\necho: { port: 7000 }\n", "f:6:9: cluster.port: 7000 is echo.port too");
+	expect_rule(CLUSTER "  port: 7000\necho: { port: 7000 }\n", "f:6:9: cluster.port: 7000 is also echo.port");
 	expect_rule(GOOD "gateway: 10.8.0.1\n", "f:3:10: gateway: 10.8.0.1 is outside ipv4's network");
 	expect_rule(GOOD "gateway: 10.9.0.1\n", "f:3:10: gateway: 10.9.0.1 is this node's own address");
 	expect_rule(GOOD "gateway: '2001:db8:1111:2222:3333:4444:5555:6666'\n",
-	    "f:3:10: gateway: '2001:db8:1111:2222:3333:4444:5555:6666' is an IPv6 address, and no IPv6 router needs to be named");
+	    "f:3:10: gateway: '2001:db8:1111:2222:3333:4444:5555:6666' is an IPv6 address, but no IPv6 router is needed");
 	expect_rule(GOOD "gateway: router\n", "f:3:10: gateway: 'router' is not an IPv4 address");
 	verify_text(GOOD "routes: ['10.20.0.0/16@10.9.0.253', 10.30.0.0/24@10.9.0.2]\n");
 	assert_no_problem();
 	expect_rule(GOOD "routes: [10.20.0.0/16]\n", "f:3:9: routes: '10.20.0.0/16' is not a network and its router");
-	expect_rule(GOOD "routes: ['10.20.0.1/16@10.9.0.2']\n", "f:3:9: routes: '10.20.0.1/16' has bits beyond its length");
+	expect_rule(GOOD "routes: ['10.20.0.1/16@10.9.0.2']\n", "f:3:9: routes: '10.20.0.1/16' has host bits set");
 	expect_rule(GOOD "routes: ['fd09::/64@10.9.0.2']\n", "f:3:9: routes: 'fd09::/64' is not an IPv4 network");
 	expect_rule(GOOD "routes: ['10.20.0.0/16@10.8.0.2']\n", "f:3:9: routes: the router of '10.20.0.0/16@10.8.0.2' is not");
 	expect_rule(GOOD "routes: ['10.20.0.0/16@10.9.0.1']\n", "f:3:9: routes: the router of '10.20.0.0/16@10.9.0.1' is not");
@@ -407,7 +407,7 @@ addresses_that_a_node_cannot_have_are_refused(void **state)
 		snprintf(text, sizeof text, GOOD "ipv6: ['%s']\n", bad[i]);
 		verify_text(text);
 		assert_int_equal(problems.errors, 1);
-		assert_non_null(strstr(problems.list[0].text, "is no address to give a node"));
+		assert_non_null(strstr(problems.list[0].text, "is not a valid address for a node"));
 	}
 	expect_rule(GOOD "ipv6: ['fd09::1']\n", "f:3:7: ipv6: 'fd09::1' lacks its prefix length");
 	expect_rule(GOOD "ipv6: ['fd09::1/129']\n", "f:3:7: ipv6: prefix length 129 is not 1..128");
@@ -449,10 +449,10 @@ rules_between_keys_name_the_line_to_change(void **state)
 	assert_no_problem();
 	expect_rule(GOOD "echo:\n  port: 7411\n", "f:4:9: echo.port: 7411 is one of the native ports");
 	expect_rule(GOOD "echo:\n  port: 11211\nmemcached: { udp: on, allow: 10.0.0.0/8 }\n",
-	    "f:4:9: echo.port: 11211 is memcached.port too");
+	    "f:4:9: echo.port: 11211 is also memcached.port");
 	expect_rule(GOOD "resp:\n  cluster_port: 11211\n",
-	    "f:4:17: resp.cluster_port: 11211 is memcached.port too; one TCP port speaks one protocol");
-	expect_rule(GOOD "resp:\n  port: 11211\n", "f:4:9: resp.port: 11211 is memcached.port too; one TCP port speaks one protocol");
+	    "f:4:17: resp.cluster_port: 11211 is also memcached.port; each protocol needs its own TCP port");
+	expect_rule(GOOD "resp:\n  port: 11211\n", "f:4:9: resp.port: 11211 is also memcached.port; each protocol needs its own TCP port");
 	expect_rule(GOOD "memcached:\n  udp: true\n", "f:4:8: memcached.udp: memcached.allow is empty");
 	expect_rule(GOOD "native:\n  test_networks: [10.0.0.0/8, 8.8.8.0/24]\n",
 	    "f:4:18: native.test_networks: number 2 is not a private network");
@@ -520,7 +520,7 @@ bad_socket_settings_are_refused(void **state)
 	load(ARGS(BARE, "--bind", "::", "--resp.password-file", "p", "--no-resp.enabled"), NULL);
 	assert_problem(0, "--sockets.bind: sockets.bind: other machines can reach this address");
 	load(ARGS(BARE, "--resp.socket", "s", "--memcached.socket", "s"), NULL);
-	assert_problem(0, "--resp.socket: resp.socket: this is memcached.socket too");
+	assert_problem(0, "--resp.socket: resp.socket: this is also memcached.socket");
 	load(ARGS(BARE, "--resp.port", "65535", "--port-offset", "1"), NULL);
 	assert_problem(0, "port_offset: resp.port would be 65536");
 }
@@ -656,7 +656,7 @@ bad_overrides_name_the_variable_or_the_flag(void **state)
 	    ARGS("SLIPRING_MEMORY=lots", "SLIPRING_NATIVE__PROT=1", "SLIPRING_NATIVE__PORT=0"));
 	assert_int_equal(problems.errors, 5);
 	assert_problem(0, "SLIPRING_MEMORY: memory: 'lots' is not a size");
-	assert_problem(1, "environment: SLIPRING_NATIVE__PROT is no key; did you mean SLIPRING_NATIVE__PORT?");
+	assert_problem(1, "environment: SLIPRING_NATIVE__PROT is not a setting; did you mean SLIPRING_NATIVE__PORT?");
 	assert_true(problems.list[1].warning);
 	assert_problem(2, "SLIPRING_NATIVE__PORT: native.port: 0 is out of range (allowed: 1..65535)");
 	assert_problem(3, "--workers: workers: 'x' is not a whole number (allowed: 1..16)");
@@ -753,7 +753,7 @@ help_and_manual_know_every_key(void **state)
 	}
 	config_environment_name("native.shared_key_file", variable, sizeof variable);
 	assert_string_equal(variable, "SLIPRING_NATIVE__SHARED_KEY_FILE");
-	assert_non_null(strstr(text, "4 the cluster does not let the node in"));
+	assert_non_null(strstr(text, "4 the cluster refused the node"));
 	free(text);
 }
 
@@ -775,7 +775,7 @@ profiles_are_checked_like_the_configuration(void **state)
 		{ "driver: net_ring\nmbuf: 9\n", "p.yaml:2:1: unknown key 'mbuf'; did you mean 'mbufs'?" },
 		{ "driver: net_ring\nmbufs: 9\n", "p.yaml:2:8: mbufs: 9 is out of range (allowed: 512..4194304)" },
 		{ "driver: net_af_xdp\nmbufs: 2048\n", "p.yaml: mbufs: 2048 is too few for net_af_xdp" },
-		{ "driver: net_af_xdp\nqueues: 2\n", "p.yaml: queues: 2, but only driver pci has several" },
+		{ "driver: net_af_xdp\nqueues: 2\n", "p.yaml: queues: 2, but only driver pci supports several" },
 		{ "driver: net_af_xdp\nexternal_tx: yes\n", "p.yaml: external_tx: net_af_xdp sends" },
 		{ "driver: pci\nmbufs: 3000\n", "p.yaml: mbufs: 3000 is too few for pci" },
 		{ "driver: pci\nrx_descriptors: 65536\n", "p.yaml:2:17: rx_descriptors: 65536 is out of range" },

@@ -58,9 +58,9 @@ list_items_need_commas(void **state)
 {
 	(void)state;
 	expect_yaml_problem("interfaces: eth0 eth1\n",
-	    "f:1:13: interfaces: 'eth0 eth1' has a blank in it; several are separated by commas");
-	expect_yaml_problem("interfaces: [eth0 eth1]\n", "f:1:13: interfaces: 'eth0 eth1' has a blank in it");
-	expect_yaml_problem("worker_cpus: 1 2\n", "f:1:14: worker_cpus: '1 2' has a blank in it");
+	    "f:1:13: interfaces: 'eth0 eth1' contains a space; several are separated by commas");
+	expect_yaml_problem("interfaces: [eth0 eth1]\n", "f:1:13: interfaces: 'eth0 eth1' contains a space");
+	expect_yaml_problem("worker_cpus: 1 2\n", "f:1:14: worker_cpus: '1 2' contains a space");
 	read_text("interfaces: eth0, eth1\n");
 	assert_no_problem();
 	assert_int_equal(config.interfaces.count, 2);

@@ -222,9 +222,9 @@ a_bad_tokens_file_names_its_line(void **state)
 		{ "# x\na read 12345678 more\n", ":2: a line is: NAME SCOPE TOKEN" },
 		{ "a none 12345678\n", ":1: the scope must be" },
 		{ "a read 1234567\n", ":1: the token must be" },
-		{ "a read 12345678\na write 87654321\n", ":2: the name stands on an earlier line" },
-		{ "a read 12345678\nb write 12345678\n", ":2: the token stands on an earlier line" },
-		{ "# nobody\n", "nobody could be let in" },
+		{ "a read 12345678\na write 87654321\n", ":2: the name is already used on an earlier line" },
+		{ "a read 12345678\nb write 12345678\n", ":2: the token is already used on an earlier line" },
+		{ "# nobody\n", "no caller could authenticate" },
 	};
 	struct error error;
 

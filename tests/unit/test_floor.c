@@ -58,7 +58,7 @@ what_is_no_number_is_refused(void **state)
 	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
 		scratch_put("n1.epoch", texts[i]);
 		assert_int_equal(floor_read(scratch_path("n1.epoch"), &epoch, &error), STATUS_INVALID);
-		assert_non_null(strstr(error.text, "does not hold an epoch's number"));
+		assert_non_null(strstr(error.text, "does not contain an epoch number"));
 	}
 }
 

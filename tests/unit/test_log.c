@@ -238,7 +238,7 @@ a_file_that_cannot_be_opened_anew_is_kept(void **state)
 	snprintf(in_it, sizeof in_it, "%s/log", kept);
 	assert_int_equal(rename(in_it, file_name), 0);
 	rmdir(kept);
-	assert_non_null(strstr(written(), "/log: No such file or directory; the former file is written to as before"));
+	assert_non_null(strstr(written(), "/log: No such file or directory; logging continues in the previous file"));
 	assert_non_null(strstr(written(), "goes on"));
 }
 

@@ -50,7 +50,7 @@ only_driver_pci_may_list_cards(void **state)
 	(void)state;
 	profile_read(&profile, "p", "p.yaml", text, strlen(text), &problems);
 	assert_int_equal(problems.count, 1);
-	assert_non_null(strstr(problems.list[0].text, "p.yaml: cards: only driver pci has cards"));
+	assert_non_null(strstr(problems.list[0].text, "p.yaml: cards: only allowed with driver pci"));
 }
 
 int

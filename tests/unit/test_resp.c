@@ -350,7 +350,7 @@ static void
 test_a_pass_is_full_when_what_is_skipped_breaks(void **state)
 {
 	static const char refused[] = "*400000\r\n$3\r\nGET\r\n$1\r\na\r\nxyz\r\n";
-	static const char told[] = "-ERR command is too large: 2031616 bytes at most, but for a value that it ends with\r\n"
+	static const char told[] = "-ERR command is too large: 2031616 bytes at most, not counting a final value\r\n"
 	    "-ERR Protocol error: invalid bulk length\r\n";
 
 	(void)state;
@@ -708,8 +708,7 @@ test_keys_that_do_not_fit_name_the_limit(void **state)
 
 		expect_bytes_of(&node->conns[0], command, (uint32_t)len, "+OK\r\n", 5);
 	}
-	expect("KEYS *\r\n", "-OOM so many keys do not fit into the memory for connections (setting tcp.memory); ask for a part at a "
-	    "time: SCAN\r\n");
+	expect("KEYS *\r\n", "-OOM too many keys for the connection memory (setting tcp.memory); use SCAN\r\n");
 	expect("FLUSHALL\r\n", "+OK\r\n");
 }
 
