@@ -1,8 +1,9 @@
 /*
- * The command slipringd of a package, which has the daemon twice: starts the build that is the fastest on this CPU.
+ * The slipringd command of a package. The package has two builds of the daemon, and this starts the fastest one that
+ * the CPU supports.
  *
- * glibc tells what the CPU can do. It chooses between the builds of libslipring in the same way, so GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2
- * gives the build for older CPUs of both.
+ * glibc reports the CPU's features. It chooses between the builds of libslipring in the same way, so
+ * GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2 selects the older build of both.
  */
 #include <errno.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* What all commands use: memory that lives until the end, complaints and exit codes. */
+/* Shared by all commands: memory that is freed at exit, error messages and exit codes. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

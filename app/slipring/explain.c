@@ -1,4 +1,4 @@
-/* What somebody gave to `slipring import` that is no list of records, and the command that makes it one. */
+/* Explains why an input of `slipring import` is not a list of records, and suggests a command to convert it. */
 #include <string.h>
 #include <strings.h>
 
@@ -6,7 +6,7 @@
 
 #define WANTED "; a line is {\"key\":\"greeting\",\"value\":\"hello\"}"
 
-/* For a command line; a name that a shell would take apart stands as FILE. */
+/* The file's name for a suggested command, or "FILE" if it is stdin or would need quoting. */
 static const char *
 name_of(const struct lines *lines)
 {

@@ -1,4 +1,4 @@
-/* slipring get --local: the copy of an item that one node has, byte for byte. */
+/* slipring get --local: prints one node's replica of an item, byte for byte. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 
 enum { PATH_SIZE = 1024 };
 
-/* As `slipring get --json` has it, and the TTL, since copies are compared by all of it. */
+/* Prints the fields of `slipring get --json` plus the TTL, so that replicas can be compared in full. */
 static int
 print_object(const struct bytes *key, const struct bytes *value, json_t *item)
 {

@@ -25,7 +25,7 @@ open_control(struct cli *cli)
 	return control_open(cli);
 }
 
-/* From here until finish_request(), complaints are kept instead of printed. */
+/* Until finish_request(), error messages are stored in cli->complaint instead of printed. */
 static int
 begin_request(struct cli *cli, const struct record *record, char path[PATH_SIZE])
 {
@@ -38,7 +38,7 @@ begin_request(struct cli *cli, const struct record *record, char path[PATH_SIZE]
 	return cli->control ? EXIT_OK : open_control(cli);
 }
 
-/* What an answer of the control plane means. `negative` is the error code that is no failure, and gives EXIT_NO. */
+/* Maps a response to an exit code. The error code `negative` is not a failure and gives EXIT_NO. */
 static int
 judge_answer(struct cli *cli, const struct control_answer *answer, const char *negative, int timeout_exit)
 {

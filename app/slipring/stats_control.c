@@ -1,6 +1,6 @@
 /*
- * The node's statistics as its control plane tells them, under the names of the native protocol's. On the node's own machine nothing
- * else answers: the kernel has no way to an address that lives on a card of the node's.
+ * Reads a node's statistics from its control plane and gives them the native protocol's names. On the node's own
+ * machine this is the only way, because the kernel cannot reach an address on a network card that the node drives.
  */
 #include <stdio.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 #include "base/counters.h"
 #include "control.h"
 
-/* What went wrong is kept in cli->complaint, for whoever asked to tell. */
+/* On failure, the message is stored in cli->complaint for the caller to report. */
 static json_t *
 fetch(struct cli *cli, const char *path, enum slipring_status *status)
 {
@@ -25,7 +25,7 @@ fetch(struct cli *cli, const char *path, enum slipring_status *status)
 	return json;
 }
 
-/* Adds the members of `from` to an object, their names behind a prefix. */
+/* Copies the members of `from` into `object`, with a prefix before each name. */
 static void
 add_all(json_t *object, const char *prefix, const json_t *from)
 {
@@ -122,7 +122,7 @@ stats_control_sockets(struct cli *cli, enum slipring_status *status)
 	return fetch(cli, "/sockets", status);
 }
 
-/* Any path that is told at once does. */
+/* Any route that responds immediately works as a ping. */
 enum slipring_status
 stats_control_ping(struct cli *cli)
 {

@@ -93,7 +93,7 @@ check_copies(struct cli *cli, const json_t *copies)
 	return EXIT_OK;
 }
 
-/* With EXIT_OK, *status is the caller's to free. */
+/* On EXIT_OK the caller must free *status. */
 static int
 check_node(struct cli *cli, struct control_answer *status)
 {

@@ -6,13 +6,16 @@
 #include "xdp_note.h"
 
 enum {
-	/* XDP wants a frame in one page, with its headroom and the kernel's notes: 3498 to 3506 by driver (tried: 3506 on veth). */
+	/*
+	 * XDP needs a frame, its headroom and the kernel's metadata to fit in one page. That leaves 3498 to 3506 bytes,
+	 * depending on the driver (tested: 3506 on veth).
+	 */
 	XDP_MTU_MAX = 3506,
-	/* AF_PACKET's ring: before a frame are the kernel's notes on it; without framesz the driver takes this. */
+	/* AF_PACKET's ring: the driver's frame size without framesz, and the kernel's header before each frame. */
 	RING_FRAME_SIZE = 2048, RING_FRAME_HEAD = 66,
 };
 
-/* Frames for the kernel would end at the node: whoever is logged in over it would be cut off. */
+/* The node would consume the kernel's frames, which would cut off anyone logged in over this interface. */
 static void
 check_unused(const struct config *config, const char *interface, const struct nic *nic, struct problems *problems)
 {
@@ -69,7 +72,7 @@ check_xdp(const struct config *config, const char *interface, const struct nic *
 		    "beyond %d: ip link set dev %s mtu %d", interface, nic->mtu, XDP_MTU_MAX, MTU, interface, MTU);
 }
 
-/* Only what somebody sends with that MTU is lost, so it is no reason to refuse. */
+/* A large MTU is only a warning, because only packets that really are that large get lost. */
 static void
 check_ring(const struct config *config, const struct io_profile *profile, const char *interface, const struct nic *nic,
     struct problems *problems)

@@ -1,5 +1,5 @@
 /*
- * check_nic.h - may the node take this interface of the kernel, and will its profile work on it?
+ * check_nic.h - checks that the node may take a kernel interface, and that its profile will work there.
  *
  * Threads: main thread. Memory: by value. Nothing is changed.
  */
@@ -10,9 +10,9 @@
 #include "io/io.h"
 #include "nic.h"
 
-/* Adds everything that is wrong with it. */
+/* Adds every problem of the interface to `problems`. */
 void check_nic(const struct config *config, const struct io_profile *profile, const char *interface, struct problems *problems);
-/* Workers that open a queue of this interface. */
+/* Returns the number of workers that open a queue of this interface. */
 uint32_t check_queues_wanted(const struct config *config, const char *interface);
 
 #endif

@@ -13,7 +13,7 @@
 
 enum { PATH_SIZE = 256, BOOT_SIZE = 40, TEXT_SIZE = 96 };
 
-/* Versions have 51 bits of microseconds; what is near their end is no time that a clock has shown. */
+/* Versions have 51 bits of microseconds. A time near the end of that range cannot come from a real clock. */
 #define LATEST_MS (VERSION_EPOCH_MS + (1ull << 51) / 1000 * 9 / 10)
 
 static uint64_t
@@ -31,7 +31,7 @@ clock_file_boot_ms(void)
 	return clock_now_ms(CLOCK_BOOTTIME);
 }
 
-/* A file's text, ended by a NUL. False: errno says why. */
+/* Reads a file into a NUL-terminated string. On failure returns false and sets errno. */
 static bool
 read_text(const char *path, char *text, size_t size)
 {
@@ -44,7 +44,7 @@ read_text(const char *path, char *text, size_t size)
 	return len >= 0;
 }
 
-/* Which start of the machine this is; empty when the kernel does not say. */
+/* Reads the kernel's boot id, or "" if it is unavailable. */
 static void
 read_boot(char boot[BOOT_SIZE])
 {

@@ -1,13 +1,14 @@
 /*
- * clock_file.h - how far this node's clock of versions has come, kept over a restart.
+ * clock_file.h - keeps the node's version clock across restarts.
  *
- * Purpose: versions must grow although the wall clock was set back before the restart: clients and other nodes know
- *   some. The file tells the clock's time, the time since the machine's start and which start that was; so a
- *   process started later on the same one goes on exactly where the former would be now. After a restart of the
- *   machine whose wall clock shows an earlier time, the clock begins an hour after the last time written.
+ * Purpose: clients and other nodes hold versions, so versions must keep growing even if the wall clock was set back
+ *   before a restart.
+ * How: the file stores the version clock, the machine's uptime and the kernel's boot id. A later process in the same
+ *   boot continues exactly where the old one would be now. After a reboot, if the wall clock is behind the stored time,
+ *   the clock starts one hour after the stored time.
  * Threads: main. Memory: none.
- * Bounds: after a power cut, up to an hour before it is not known: a wall clock set back by less than
- *   that is believed.
+ * Bounds: after a power failure the file may be up to an hour old. A wall clock that was set back by less than that is
+ *   trusted.
  */
 #ifndef SLIPRINGD_CLOCK_FILE_H
 #define SLIPRINGD_CLOCK_FILE_H
@@ -18,11 +19,13 @@
 
 enum { CLOCK_FILE_PERIOD_MS = 3600 * 1000 }; /* between two writes */
 
-/* What now->wall_ms has to begin with at least; 0 when there is no file. An error when it makes no sense. */
+/*
+ * Sets *least_ms to the lowest start value for now->wall_ms, or to 0 if there is no file. Fails if the file is corrupt.
+ */
 enum status clock_file_read(const char *path, uint64_t *least_ms, struct error *error) MUST_USE;
-/* boot_ms: clock_file_boot_ms(), read before wall_ms. Does not wait for the disk. */
+/* boot_ms is clock_file_boot_ms(), read before wall_ms. Does not sync the file to disk. */
 enum status clock_file_write(const char *path, uint64_t boot_ms, uint64_t wall_ms, struct error *error) MUST_USE;
-/* Since the machine's start, sleep included. */
+/* The machine's uptime, including suspend. */
 uint64_t clock_file_boot_ms(void);
 
 #endif

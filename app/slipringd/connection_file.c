@@ -51,7 +51,7 @@ worker_record_count(const struct node_config *config)
 	return (size_t)config->io.worker_count * config->tcp.connections_max;
 }
 
-/* Renumbers the address that the client has connected to. False: the node does not have that address any more. */
+/* Maps the endpoint's local address to its new index. Returns false if the node no longer has that address. */
 static bool
 find_local_address(const struct node_config *config, const struct header *former, struct endpoint *endpoint)
 {
@@ -109,7 +109,7 @@ read_orphans(const struct node_config *config)
 	return orphans;
 }
 
-/* Creates a file of zeros and maps it. NULL: errno says why not. */
+/* Creates a file of zeros and maps it. On failure returns NULL and sets errno. */
 static void *
 map_new_file(const char *path, size_t size)
 {
@@ -129,7 +129,7 @@ map_new_file(const char *path, size_t size)
 	return map == MAP_FAILED ? NULL : map;
 }
 
-/* False: errno says why not. */
+/* On failure returns false and sets errno. */
 static bool
 replace_file(struct connection_file *file, const struct node_config *config, const struct orphans *orphans,
     const char *temporary)

@@ -8,8 +8,8 @@
 
 enum {
 	STEP_MS = 5,
-	COUNT_MS = 2000, /* between two lines about how many are left */
-	REMAINING_STOP_S = 30,     /* what comes afterwards takes no longer: last answers, goodbye to the cluster, ports */
+	COUNT_MS = 2000, /* between two log lines with the number of open connections */
+	REMAINING_STOP_S = 30,     /* bounds the rest of the stop: last replies, leaving the cluster, closing ports */
 };
 
 void
@@ -44,11 +44,11 @@ graceful_close_step(struct graceful_close *state, uint64_t now_ms, uint32_t left
 	return true;
 }
 
-/* --- telling ------------------------------------------------------------------------------- */
+/* --- progress reports ---------------------------------------------------------------------- */
 
 struct progress {
-	enum tcp_stopping how;      /* what the log was told last */
-	uint64_t step_ms, count_ms; /* when the service manager, and the log, hear of it again */
+	enum tcp_stopping how;      /* the last stage that was logged */
+	uint64_t step_ms, count_ms; /* when the service manager and the log get their next update */
 };
 
 static void
@@ -65,7 +65,7 @@ log_stage(const struct graceful_close *state, uint64_t now_ms, uint32_t left)
 		log_warn("stopping: resetting %u TCP connection%s whose client did not take its answers in time", left, s);
 }
 
-/* The service manager shows how many are left, and waits for as long as this goes on, whatever its own limit is (sd_notify(3)). */
+/* Sends the number of open connections to the service manager, and extends its stop timeout (sd_notify(3)). */
 static void
 notify_manager(const struct graceful_close *state, uint64_t now_ms, uint32_t left)
 {
@@ -88,9 +88,12 @@ log_progress(struct progress *progress, const struct graceful_close *state, uint
 	}
 }
 
-/* --- clients ------------------------------------------------------------------------------- */
+/* --- the loop ------------------------------------------------------------------------------ */
 
-/* Whether all workers have looked at their connections since they were told what to do. One that has stalled is waited for until the time is over. */
+/*
+ * Passes the stage to the workers, and returns whether all have acted on it. A stalled worker counts as an open
+ * connection, so it is waited for until the timeout.
+ */
 static ON_MAIN bool
 poll_workers(const struct graceful_close_config *config, enum tcp_stopping how, uint32_t *left)
 {

@@ -13,7 +13,10 @@
 
 enum { LISTEN_BACKLOG = 64 };
 
-/* Both sides of a vhost-user socket name the same path; a kernel interface is one whatever drives it. */
+/*
+ * Both ends of a vhost-user socket use the same path, so their lock names include the driver. A kernel interface has
+ * one lock for all drivers.
+ */
 static socklen_t
 lock_address(const struct io_profile *profile, const char *interface, struct sockaddr_un *address)
 {

@@ -1,9 +1,9 @@
 /*
- * interface_lock.h - one slipringd an interface.
+ * interface_lock.h - ensures that only one slipringd uses an interface.
  *
- * How: an abstract UNIX socket, which the kernel scopes to the network namespace as it does interfaces, and drops when
- *   the process dies. It listens, so that whoever comes second can ask who has it.
- * Threads: main thread. Memory: a descriptor a lock; close(2) ends it.
+ * How: the lock is an abstract UNIX socket. The kernel scopes it to the network namespace, like interfaces, and
+ *   releases it when the process dies. The socket listens, so that a second process can find out who holds it.
+ * Threads: main thread. Memory: one descriptor per lock; close(2) releases it.
  */
 #ifndef SLIPRINGD_INTERFACE_LOCK_H
 #define SLIPRINGD_INTERFACE_LOCK_H
@@ -17,9 +17,9 @@
 
 /* The lock's descriptor, or -1 with *error. */
 int interface_lock(const struct io_profile *profile, const char *interface, struct error *error) MUST_USE;
-/* Lets go of who asked; now and then, as only so many may wait. */
+/* Accepts and closes pending connections. Call it periodically, because the backlog is limited. */
 void interface_lock_answer(int fd);
-/* Process that has it, 0 none. */
+/* Returns the process that holds the lock, or 0. */
 pid_t interface_lock_holder(const struct io_profile *profile, const char *interface);
 
 #endif

@@ -9,7 +9,7 @@
 /* Facts of /proc/meminfo. */
 struct memory {
 	uint64_t page_bytes, huge_total; /* huge pages */
-	uint64_t available;              /* bytes a process may take before others suffer; huge pages apart */
+	uint64_t available;              /* MemAvailable in bytes, which excludes huge pages */
 };
 
 static void
@@ -48,7 +48,7 @@ memory_held_by(pid_t process)
 	return (struct memory_held){ huge_kb * 1024, small_kb * 1024 };
 }
 
-/* A start has taken its pages long before. */
+/* A starting node normally allocates its pages in much less time. */
 enum { START_LOCK_WAIT_MS = 10000 };
 
 static int start_lock_fd = -1;
@@ -71,7 +71,9 @@ memory_start_unlock(void)
 	start_lock_fd = -1;
 }
 
-/* Too few huge pages: an error that says what to run, or doing without. */
+/*
+ * Reports too few huge pages: as an error with huge_pages: yes, otherwise as a warning. Both give the command to run.
+ */
 static void
 report_shortage(const struct config *config, const struct memory *memory, uint64_t bytes, uint64_t huge_free_bytes,
     struct problems *problems)
@@ -100,7 +102,7 @@ memory_decide(const struct config *config, uint64_t bytes, uint64_t huge_free_by
 	read_memory(&memory);
 	if (config->huge_pages != HUGE_PAGES_NO && no_huge)
 		report_shortage(config, &memory, bytes, huge_free_bytes, problems);
-	/* Not refused: what others hold now they may give back before the cache is full. */
+	/* Only a warning: other processes may free memory before the cache is full. */
 	if (memory.available && needed > memory.available + small_free_bytes)
 		problems_add(problems, true, "memory: the node may grow to %llu MiB, and %llu MiB are available now; once they are used "
 		    "up the kernel kills processes", (unsigned long long)(needed >> 20),

@@ -1,7 +1,7 @@
 /*
- * plan.h - what a node would take of the machine: CPUs, interfaces, memory.
+ * plan.h - prints the CPUs, interfaces and memory that a node would use.
  *
- * Purpose: programs that judge the machine (`slipring doctor`) need not know how a start decides.
+ * Purpose: tools that check the machine (`slipring doctor`) need not repeat the daemon's decisions.
  * Threads: main thread.
  */
 #ifndef SLIPRINGD_PLAN_H
@@ -12,7 +12,9 @@
 #include "io/io.h"
 #include "slipringd/config/config.h"
 
-/* One JSON object; false after complaining on stderr: there is no such plan on this machine. */
+/*
+ * Prints one JSON object. If the configuration does not fit this machine, prints an error to stderr and returns false.
+ */
 bool plan_print(const struct config *config, const struct io_profile *profile, FILE *out);
 
 #endif

@@ -37,7 +37,7 @@ add_error(struct problems *problems, const struct error *error)
 	return false;
 }
 
-/* What the node will have: what is in force, but for settings that it can take. */
+/* Builds the next configuration: the current one, plus the changed settings that can be applied at run time. */
 static bool
 merge_live_settings(const struct reload *reload, const struct config *read, struct config *next, struct config_changes *changes, struct problems *problems)
 {
@@ -56,7 +56,7 @@ merge_live_settings(const struct reload *reload, const struct config *read, stru
 	return problems->errors == 0;
 }
 
-/* Files that hold secrets are read whether or not their names differ: what they hold may. */
+/* Secret files are read even if their paths are unchanged, because their contents may have changed. */
 static bool
 read_secrets(const struct reload *reload, const struct config *next, struct core_settings *core, struct problems *problems)
 {
@@ -70,13 +70,13 @@ read_secrets(const struct reload *reload, const struct config *next, struct core
 	core->key_count = cluster.key_count;
 	memcpy(core->keys, cluster.keys, sizeof core->keys);
 	explicit_bzero(&cluster, sizeof cluster);
-	/* The last step that may fail, and it changes nothing then. */
+	/* This is the last step that can fail, and it changes nothing if it does. */
 	if (status == STATUS_OK)
 		status = api_reload(next, reload->security, &error);
 	return status == STATUS_OK || add_error(problems, &error);
 }
 
-/* --- steps that may not -------------------------------------------------------------------- */
+/* --- steps that cannot fail ---------------------------------------------------------------- */
 
 static void
 apply_to_node(const struct reload *reload, struct config *next, struct core_settings *core,
@@ -104,7 +104,7 @@ apply_settings(struct reload *reload, struct config *next, struct core_settings 
 	reload->config = *next;
 }
 
-/* --- all of it ----------------------------------------------------------------------------- */
+/* --- the whole reload ---------------------------------------------------------------------- */
 
 static void
 log_result(const struct reload *reload, bool good, const struct config_changes *changes, const struct problems *problems)

@@ -1,10 +1,11 @@
 /*
- * reload.h - the configuration is read again while the node runs.
+ * reload.h - reloads the configuration while the node runs.
  *
- * Purpose: for SIGHUP and POST /config/reload. Reads the same file, environment and flags as the start did. Settings that a running node can take are
- *   in force afterwards (config/changes.h has the list), and the others that differ are named: they need a restart of each node in turn.
- * How: everything that may fail comes first. So a mistake in any file changes nothing.
- * Threads: any; one reload at a time, by a mutex that no worker takes.
+ * Purpose: implements SIGHUP and POST /config/reload. Reads the same file, environment and flags as the start did.
+ *   Settings that can change at run time take effect (config/changes.c lists them). Other differences are reported, and
+ *   need a rolling restart.
+ * How: all steps that can fail come first, so an error in any file changes nothing.
+ * Threads: any. A mutex that no worker takes allows one reload at a time.
  * Memory: by value; keys are wiped.
  */
 #ifndef SLIPRINGD_RELOAD_H
@@ -23,18 +24,18 @@ struct reload {
 	char *const *argv;
 	struct node *node;         /* NULL: a witness */
 	struct security *security; /* NULL without control.listen */
-	void (*rekey)(void *context, const struct core_settings *settings); /* of a witness: it takes the keys */
+	void (*rekey)(void *context, const struct core_settings *settings); /* witness only: applies new keys */
 	void *context;
 	/* under the mutex */
 	pthread_mutex_t mutex;
-	struct config config;      /* in force */
+	struct config config;      /* the current configuration */
 };
 
-/* argc and argv were set before. */
+/* Set argc and argv first. */
 void reload_init(struct reload *reload, const struct config *config, struct node *node, struct security *security);
-/* False: *problems says what is wrong and where, and nothing has changed. Either way the log is told. */
+/* Logs the result. On failure returns false, *problems describes the errors, and nothing has changed. */
 bool reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems);
-/* Copies the configuration in force. */
+/* Copies the current configuration. */
 void reload_config(struct reload *reload, struct config *config);
 
 #endif

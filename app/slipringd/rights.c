@@ -36,7 +36,7 @@ require_capability(struct missing *missing, unsigned capability, const char *nam
 		snprintf(missing->names + len, sizeof missing->names - len, "%s%s", len ? "," : "", name);
 }
 
-/* AF_XDP's packet memory is locked, and what vfio shows to a card. */
+/* AF_XDP's packet memory and the memory that vfio maps for a card must be locked. */
 static void
 require_locked_memory(struct missing *missing, const struct io_profile *profile)
 {
@@ -46,9 +46,7 @@ require_locked_memory(struct missing *missing, const struct io_profile *profile)
 		require_capability(missing, CAP_IPC_LOCK, "cap_ipc_lock");
 }
 
-/*
- * libxdp looks programs up by id, for which the kernel wants cap_sys_admin (tried: cap_bpf alone fails).
- */
+/* libxdp looks programs up by id, which needs cap_sys_admin (tested: cap_bpf alone fails). */
 enum status
 rights_check(const struct io_profile *profile, struct error *error)
 {
@@ -66,7 +64,7 @@ rights_check(const struct io_profile *profile, struct error *error)
 	}
 	if (!*missing.names)
 		return STATUS_OK;
-	/* In a package the command slipringd only starts this program, and rights given to that one would be lost. */
+	/* Name the real executable. A package's slipringd is only a launcher, whose capabilities exec would drop. */
 	if (!realpath("/proc/self/exe", program))
 		snprintf(program, sizeof program, "slipringd");
 	return error_set(error, STATUS_UNAVAILABLE, "profile %s needs rights this process lacks (%s): run it as root, "

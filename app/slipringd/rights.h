@@ -1,5 +1,5 @@
 /*
- * rights.h - what a driver's system calls ask for, and whether this process may.
+ * rights.h - checks that this process has the capabilities that a driver needs.
  *
  * Threads: main thread. Memory: by value.
  */
@@ -10,9 +10,9 @@
 #include "io/io.h"
 #include "machine/binding.h"
 
-/* Of the profile's driver; the error names the capabilities that are missing. */
+/* Checks for the profile's driver. The error names the missing capabilities. */
 enum status rights_check(const struct io_profile *profile, struct error *error) MUST_USE;
-/* Of a card that DPDK drives. */
+/* Checks for a network card that DPDK drives. */
 enum status rights_check_card(const struct io_profile *profile, const char *card, enum binding_way way,
     struct error *error) MUST_USE;
 

@@ -1,9 +1,11 @@
 /*
- * segments.h - keeps the kernel from joining TCP segments on the node's interfaces while it runs.
+ * segments.h - keeps the kernel from merging TCP segments (GRO, LRO) on the node's interfaces while it runs.
  *
- * Purpose: AF_PACKET reads behind GRO, and a joined packet is longer than a frame of its ring. (AF_XDP reads before it.)
- * How: what was on is noted in run_dir before it is turned off, so that the start after a kill -9 knows it.
- * Threads: main thread. Memory: by value; a file in run_dir while something is turned off.
+ * Purpose: AF_PACKET receives after GRO, and a merged packet does not fit a frame of its ring. AF_XDP receives before
+ *   GRO and is not affected.
+ * How: the enabled features are recorded in run_dir before they are turned off, so that a start after kill -9 can still
+ *   restore them.
+ * Threads: main thread. Memory: by value; a file in run_dir while a feature is turned off.
  */
 #ifndef SLIPRINGD_SEGMENTS_H
 #define SLIPRINGD_SEGMENTS_H
@@ -19,11 +21,11 @@ struct segments {
 	char note[VALUE_TEXT_SIZE + VALUE_NAME_SIZE + 12];
 };
 
-/* Takes over what an earlier life of this node turned off and could not turn on again. */
+/* Reads which features an earlier process of this node turned off and did not restore. */
 void segments_init(struct segments *segments, const struct config *config);
-/* Turns joining off on one more interface. */
+/* Turns merging off on one more interface. */
 void segments_split(struct segments *segments, const char *interface);
-/* Turns on what was on; the note is removed. */
+/* Restores the features and removes the file. */
 void segments_restore(struct segments *segments);
 
 #endif

@@ -1,10 +1,10 @@
 /*
- * startup.h - tells the service manager when the start of a node is complete.
+ * startup.h - notifies the service manager when a node's start is complete.
  *
  * Purpose: `systemctl restart slipring` returns when the node is in sync again, so restarting one node after the other
  *   loses no keys. While a resync makes progress, the manager's start timeout is extended. A node that makes no
- *   progress (replication/readiness.h) is reported as started anyway: it may be waiting for nodes that the operator will
- *   start only afterwards.
+ *   progress (replication/readiness.h) is reported as started anyway: it may be waiting for nodes that the operator
+ *   will start only afterwards.
  * Threads: main thread. Memory: the caller's.
  */
 #ifndef SLIPRINGD_STARTUP_H

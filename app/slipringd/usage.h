@@ -1,7 +1,7 @@
 /*
- * usage.h - what the process has used of CPU and memory, for Redis' INFO.
+ * usage.h - the process's CPU and memory usage, for Redis' INFO.
  *
- * Threads: the main thread asks the kernel; workers read what it has noted. Memory: the caller's.
+ * Threads: the main thread queries the kernel; workers read the stored values. Memory: the caller's.
  */
 #ifndef SLIPRINGD_USAGE_H
 #define SLIPRINGD_USAGE_H

@@ -1,7 +1,9 @@
 /*
- * xdp_note.h - which XDP programs are ours: a killed process leaves its program attached, and frames then pass it by.
+ * xdp_note.h - records which XDP programs this node has attached.
  *
- * How: a file in run_dir names the programs that the node attached, so that a start after kill -9 knows them from a stranger's.
+ * Purpose: a killed process leaves its program attached, and frames then bypass the next process.
+ * How: a file in run_dir lists the node's programs, so that a start after kill -9 can tell them from those of other
+ *   software.
  * Threads: main thread. Memory: by value.
  */
 #ifndef SLIPRINGD_XDP_NOTE_H
@@ -10,9 +12,11 @@
 #include "slipringd/config/config.h"
 #include "nic.h"
 
-/* Whether an earlier life of this node attached the interface's program, or any AF_XDP program without a dispatcher did. */
+/*
+ * Whether the interface's program was attached by an earlier process of this node, or is libxdp's plain AF_XDP program.
+ */
 bool xdp_note_is_ours(const struct config *config, const char *interface, const struct nic *nic);
-/* Writes what is attached now. */
+/* Records the programs that are attached now. */
 void xdp_note_write(const struct config *config, const char *const *interfaces, uint32_t count);
 void xdp_note_remove(const struct config *config);
 

@@ -1,11 +1,11 @@
-/* slipring doctor: looks at this machine and its node, runs the checks, prints what they found. */
+/* slipring doctor: inspects this machine and its node, runs the checks and prints the findings. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "doctor.h"
 
-enum { SAMPLE_US = 300000 }; /* long enough for the ticks of /proc/stat, and short for who waits */
+enum { SAMPLE_US = 300000 }; /* long enough for /proc/stat to tick, short enough to wait for */
 
 static const struct {
 	const char *name, *shown;

@@ -1,9 +1,9 @@
 /*
- * doctor.h - `slipring doctor`: facts of this machine and of its node, and what each check says of them.
+ * doctor.h - `slipring doctor`: facts about this machine and its node, and the checks on them.
  *
- * Purpose: a check is a function of struct facts alone, so that tests can make up any machine. To add one, write
- *   it beside those of its kind (doctor_memory.c, doctor_cpu.c, doctor_card.c) and name it in the table of doctor_checks.c.
- * Threads: one. Memory: the facts are large and live once, in doctor.c.
+ * Purpose: a check depends only on struct facts, so tests can describe any machine. To add a check, write it in
+ *   doctor_memory.c, doctor_cpu.c or doctor_card.c, and list it in the table in doctor_checks.c.
+ * Threads: one. Memory: the facts are large; doctor.c allocates them once.
  */
 #ifndef SLIPRING_DOCTOR_H
 #define SLIPRING_DOCTOR_H
@@ -20,12 +20,12 @@
 
 struct doctor_loss {
 	char name[40];
-	uint64_t count, lately; /* in all, and while the doctor looked */
+	uint64_t count, lately; /* in total, and during the sampling interval */
 };
 
 struct doctor_losses {
-	uint64_t received; /* frames, to compare with */
-	bool again;        /* the first look is over */
+	uint64_t received; /* frames received, for comparison with the losses */
+	bool again;        /* the first sample has been taken */
 	uint32_t count;
 	struct doctor_loss list[96];
 };
@@ -36,35 +36,35 @@ struct doctor_worker {
 };
 
 struct doctor_node {
-	bool assumed;           /* there is no configuration: what a node of default settings would take */
-	char config_error[400];      /* why the configuration gives no node; "" it does */
+	bool assumed;           /* no usable configuration: the fields describe a node with default settings */
+	char config_error[400];      /* why the configuration is unusable, or "" */
 	char id[64], file[256], driver[32], control_socket[128];
 	bool floats, busy, huge_pages;
-	uint64_t dpdk_bytes;    /* packets and tables, in huge pages if it can be */
+	uint64_t dpdk_bytes;    /* for packets and tables; on huge pages if possible */
 	uint32_t worker_count;
 	struct doctor_worker workers[WORKER_MAX];
-	/* of the running one */
-	bool running, hidden;   /* hidden: its control socket is not for this user */
+	/* about the running node */
+	bool running, hidden;   /* hidden: this user may not open its control socket */
 	bool elsewhere;         /* in a network namespace that this user may not enter */
-	int process;            /* 0 unknown */
-	uint64_t huge_bytes;    /* that it holds */
+	int process;            /* 0 if unknown */
+	uint64_t huge_bytes;    /* huge pages that the process holds */
 	struct doctor_losses ports, drops;
 };
 
 struct doctor_card {
-	char name[64];          /* as the configuration has it */
+	char name[64];          /* as written in the configuration */
 	bool found;             /* in this network namespace, or on the bus */
 	struct device device;
-	struct wire wire;       /* of a card that the kernel drives */
+	struct wire wire;       /* only for a card with a kernel driver */
 	struct doctor_losses losses;
-	double lane_gts, lane_gts_max; /* PCIe, each lane; 0 unknown */
+	double lane_gts, lane_gts_max; /* PCIe GT/s per lane, or 0 if unknown */
 	int lanes, lanes_max;
 	char iommu_domain[16];  /* "DMA" and "DMA-FQ" translate, "identity" does not; "" none */
 };
 
 struct facts {
 	struct cpus cpus;
-	cpu_set_t watched;      /* CPUs of the workers; all, when these float */
+	cpu_set_t watched;      /* the workers' CPUs, or all CPUs if workers are not pinned */
 	struct pages pages;
 	struct activity activity; /* without the interrupts of the node's own cards */
 	struct doctor_node node;
@@ -72,67 +72,71 @@ struct facts {
 	struct doctor_card cards[WORKER_MAX];
 	bool iommu;
 	bool container;
-	bool irqbalance;        /* it runs */
-	cpu_set_t banned;       /* to it, by its settings */
+	bool irqbalance;        /* irqbalance is running */
+	cpu_set_t banned;       /* CPUs that its settings exclude */
 };
 
 /*
- * What the node took or would take: `slipringd --print-plan`, asked about --config, the running node's settings, or
- * those of the machine. EXIT_OK, or what to exit with after complaining: what was named is not there.
+ * Finds out which resources the node uses or would use. Runs `slipringd --print-plan` with --config, the running node's
+ * settings, or the machine's configuration. Returns EXIT_OK, or prints an error and returns the exit code if a file or
+ * node that the user named is unavailable.
  */
 int node_read(struct cli *cli, struct doctor_node *node);
-/* Reads what the running node lost; the second time, how much that grew. */
+/* Reads the running node's drop counters. The second call also computes their increase. */
 void node_read_losses(struct cli *cli, struct doctor_node *node);
 
-/* The machine, once the node is known. `root` goes before /sys, /proc, /etc and /run: "" or a tree that looks like them. */
+/*
+ * Reads the machine's facts; call node_read() first. `root` is a prefix for /sys, /proc, /etc and /run: "" or a fake
+ * tree.
+ */
 void facts_read(const char *root, struct facts *facts);
-/* What happened since. */
+/* Takes the second sample and computes the changes since facts_read(). */
 void facts_read_again(const char *root, struct facts *facts);
 void facts_free(struct facts *facts);
-/* Notes a counter; one that was noted before shows how much it grew. */
+/* Records a counter. If it was recorded before, `lately` becomes its increase. */
 void losses_put(struct doctor_losses *losses, const char *name, uint64_t count);
 
 /* --- findings --------------------------------------------------------------------------- */
 
 enum verdict {
-	VERDICT_NONE,    /* nothing to say on this machine */
+	VERDICT_NONE,    /* the check does not apply to this machine */
 	VERDICT_GOOD,
-	VERDICT_HINT,    /* it would be faster, or was bad once; no problem now */
+	VERDICT_HINT,    /* could be faster, or was a problem earlier */
 	VERDICT_PROBLEM,
-	VERDICT_UNKNOWN, /* root would know */
+	VERDICT_UNKNOWN, /* the check needs root */
 };
 
 enum { FINDING_SIZE = 8192 };
 
 struct finding {
-	char text[FINDING_SIZE];    /* what was found, for a person */
-	char now[FINDING_SIZE];     /* commands, a line each, that mend it until the machine restarts */
-	char permanent[FINDING_SIZE]; /* and for good */
+	char text[FINDING_SIZE];    /* the explanation for the user */
+	char now[FINDING_SIZE];     /* commands, one per line, that fix it until the next reboot */
+	char permanent[FINDING_SIZE]; /* commands that fix it permanently */
 };
 
-/* Adds to one of a finding's texts; what does not fit is cut. */
+/* Appends to one of a finding's texts, and truncates what does not fit. */
 void finding_add(char text[FINDING_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Adds the commands that put a parameter on the kernel's command line from the next start on; name is of the file. */
+/* Adds the commands that set kernel parameters from the next boot on. `name` is part of the grub file's name. */
 void finding_add_boot(struct finding *finding, const char *name, const char *parameters);
 /* Adds the commands that write a value to a file of each of these CPUs, below /sys/devices/system/cpu/cpuN. */
 void finding_add_cpus(struct finding *finding, const struct facts *facts, const cpu_set_t *cpus, const char *file,
     const char *value, const char *name);
 
-/* Adds the commands that give a configuration file's key another value and start the node anew. */
+/* Adds the commands that change a key in the configuration file and restart the node. */
 void finding_add_key(struct finding *finding, const struct facts *facts, const char *key, const char *value);
-/* The same for worker_cpus: a core of its own on this NUMA node for each worker, if there are so many. */
+/* The same for worker_cpus: one core of this NUMA node per worker. Adds nothing if there are too few cores. */
 void finding_add_worker_cpus(struct finding *finding, const struct facts *facts, int numa_node);
 
 struct check {
 	const char *name;
-	/* One of both: of the machine, or of each card. */
+	/* Exactly one is set. `machine` runs once, `card` once for each network card. */
 	enum verdict (*machine)(const struct facts *facts, struct finding *finding);
 	enum verdict (*card)(const struct facts *facts, const struct doctor_card *card, struct finding *finding);
 };
 
 extern const struct check doctor_checks[]; /* ends with a NULL name */
 
-/* The card that a worker's frames come from; NULL: none that was found. */
+/* Returns the network card of a worker, or NULL if it was not found. */
 const struct doctor_card *worker_card(const struct facts *facts, uint32_t worker);
 
 enum verdict check_configuration(const struct facts *facts, struct finding *finding);

@@ -1,12 +1,12 @@
-/* The doctor on cards: the link, the bus, and what is lost between the wire and the cache. */
+/* Checks of network cards: the link, the PCIe bus, and frames dropped between the wire and the cache. */
 #include <fnmatch.h>
 #include <string.h>
 
 #include "doctor.h"
 
 enum {
-	HARMLESS_FRAMES = 10,      /* frames that nobody misses: switches send some that no machine wants (LLDP, spanning tree) */
-	HARMLESS_RATIO = 10000, /* one lost frame in so many is not worth a word once it is over */
+	HARMLESS_FRAMES = 10,      /* a few drops are normal: switches send LLDP and spanning tree frames */
+	HARMLESS_RATIO = 10000, /* past drops of at most one frame in this many are not reported */
 };
 
 /* --- the link -------------------------------------------------------------------------------- */
@@ -64,7 +64,7 @@ check_speed(const struct facts *facts, const struct doctor_card *card, struct fi
 	return VERDICT_PROBLEM;
 }
 
-/* Mbit/s that a slot carries: up to 5 GT/s a fifth goes for the code, above 1 of 65. */
+/* Bandwidth of a PCIe slot in Mbit/s. The line code takes 1/5 up to 5 GT/s, and 1/65 above that. */
 static double
 slot_mbps(double gts, int lanes)
 {
@@ -93,17 +93,17 @@ check_pcie(const struct facts *facts, const struct doctor_card *card, struct fin
 	return VERDICT_PROBLEM;
 }
 
-/* --- what is lost ------------------------------------------------------------------------------ */
+/* --- dropped frames ---------------------------------------------------------------------------- */
 
 static const char longer_ring[] = "";
 
 struct remedy {
-	const char *pattern; /* of the counter's name, as fnmatch(3) has them; the first one that fits holds */
+	const char *pattern; /* fnmatch(3) pattern for the counter's name; the first match wins */
 	const char *meaning;
-	const char *command; /* that helps, to be followed by the interface's name; or longer_ring; NULL: the meaning says it all */
+	const char *command; /* a command to which the interface's name is appended, longer_ring, or NULL */
 };
 
-/* Returns how bad it is: more now, or much before. */
+/* Current drops are a problem. Many past drops are a hint. */
 static enum verdict
 rate_loss(const struct doctor_losses *losses, const struct doctor_loss *loss)
 {
@@ -203,7 +203,7 @@ check_port_drops(const struct facts *facts, struct finding *finding)
 	return check_losses(NULL, &facts->node.ports, remedies, finding);
 }
 
-/* Reasons that an operator can do something about; others are what strangers send. */
+/* Lists only the drop reasons that an operator can fix. The others come from unrelated traffic. */
 enum verdict
 check_node_drops(const struct facts *facts, struct finding *finding)
 {

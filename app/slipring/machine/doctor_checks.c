@@ -1,4 +1,4 @@
-/* The doctor's checks in one table, and what they share: how commands are written. */
+/* The table of checks, and shared functions that compose the suggested commands. */
 #include <stdarg.h>
 #include <string.h>
 
@@ -86,7 +86,7 @@ finding_add_cpus(struct finding *finding, const struct facts *facts, const cpu_s
 	finding_add(finding->permanent, " >/etc/tmpfiles.d/slipring-%s.conf\n", name);
 }
 
-/* A value that goes over several lines would leave its rest behind, which --check-config then refuses. */
+/* sed would remove only the first line of a multi-line value. --check-config then rejects the file. */
 void
 finding_add_key(struct finding *finding, const struct facts *facts, const char *key, const char *value)
 {
@@ -96,7 +96,7 @@ finding_add_key(struct finding *finding, const struct facts *facts, const char *
 	    key, key, value, file, file);
 }
 
-/* CPU 0 is left to the kernel, and the second thread of a core to nobody. */
+/* Skips CPU 0, which is left to the kernel, and the second hardware thread of each core. */
 void
 finding_add_worker_cpus(struct finding *finding, const struct facts *facts, int numa_node)
 {

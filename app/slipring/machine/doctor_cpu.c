@@ -1,12 +1,12 @@
-/* The doctor on CPUs: what else runs on the workers', how fast these run, how long they take to wake. */
+/* Checks of the workers' CPUs: competing threads and interrupts, clock speed, and wake-up latency. */
 #include <string.h>
 
 #include "doctor.h"
 
 enum {
-	LATE_US = 50,     /* a frame that finds its worker asleep waits so long for the CPU to wake, and no longer */
-	SHOWN_MAX = 5,    /* threads or interrupts that are named */
-	BUSY_PERCENT = 2, /* of a CPU; the kernel's own threads stay below */
+	LATE_US = 50,     /* the longest acceptable wake-up latency of an idle CPU */
+	SHOWN_MAX = 5,    /* the most threads or interrupts that a finding lists */
+	BUSY_PERCENT = 2, /* share of a CPU that counts as busy; kernel threads stay below it */
 };
 
 /* Whether workers have CPUs of their own, so that it matters what else runs there. */
@@ -25,7 +25,7 @@ print_others(const struct facts *facts, char *text, size_t size)
 	cpulist_print(&others, text, size);
 }
 
-/* --- who shares them ----------------------------------------------------------------------- */
+/* --- competing threads --------------------------------------------------------------------- */
 
 enum verdict
 check_cores(const struct facts *facts, struct finding *finding)
@@ -81,7 +81,7 @@ check_isolation(const struct facts *facts, struct finding *finding)
 	return VERDICT_HINT;
 }
 
-/* Of the node itself: by DPDK's name for a worker's thread where the process is not known. */
+/* Whether a thread belongs to the node. If the process id is unknown, DPDK's name for worker threads decides. */
 static bool
 is_ours(const struct facts *facts, const struct activity_thread *thread)
 {
@@ -90,7 +90,7 @@ is_ours(const struct facts *facts, const struct activity_thread *thread)
 	return facts->node.process ? thread->process == facts->node.process : strncmp(thread->name, "rte-worker", 10) == 0;
 }
 
-/* A unit of systemd can be kept off some CPUs at once and for good, any other process for as long as it lives. */
+/* A systemd unit can be kept off CPUs both now and permanently, any other process only until it exits. */
 static void
 add_thread(const struct activity_thread *thread, const char *others, struct finding *finding)
 {
@@ -182,7 +182,7 @@ check_irqbalance(const struct facts *facts, struct finding *finding)
 	return VERDICT_PROBLEM;
 }
 
-/* --- how fast they run ------------------------------------------------------------------------- */
+/* --- clock speed and wake-up latency ----------------------------------------------------------- */
 
 enum verdict
 check_governor(const struct facts *facts, struct finding *finding)
@@ -241,7 +241,7 @@ check_turbo(const struct facts *facts, struct finding *finding)
 	return VERDICT_HINT;
 }
 
-/* The first idle state that takes too long to wake from and is allowed; -1 none. */
+/* Returns the first enabled idle state whose wake-up is too slow, or -1. */
 static int
 slow_state(const struct cpu *cpu)
 {
@@ -279,7 +279,7 @@ check_sleep(const struct facts *facts, struct finding *finding)
 	return VERDICT_GOOD;
 }
 
-/* Time that the host gave to others although this machine wanted it. */
+/* Steal time: this virtual machine was runnable, but the host ran something else. */
 enum verdict
 check_steal(const struct facts *facts, struct finding *finding)
 {

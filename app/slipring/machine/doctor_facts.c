@@ -1,4 +1,4 @@
-/* The machine's facts for `slipring doctor`: most are lib/machine's. */
+/* Collects the machine's facts for `slipring doctor`, mostly through lib/machine. */
 #include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 
 enum { PATH_SIZE = 512 };
 
-/* --- what was lost ------------------------------------------------------------------------- */
+/* --- drop counters ------------------------------------------------------------------------- */
 
 void
 losses_put(struct doctor_losses *losses, const char *name, uint64_t count)
@@ -78,7 +78,8 @@ add_card(const char *root, struct facts *facts, const char *name, const struct d
 	for (uint32_t i = 0; i < facts->card_count; i++)
 		if (strcmp(facts->cards[i].name, name) == 0)
 			return;
-	if (!name[0] || strchr(name, '/') || facts->card_count == WORKER_MAX) /* a path is a switch's socket */
+	/* a path names a virtual switch's socket */
+	if (!name[0] || strchr(name, '/') || facts->card_count == WORKER_MAX)
 		return;
 	snprintf(card->name, sizeof card->name, "%s", name);
 	facts->card_count++;
@@ -90,7 +91,7 @@ add_card(const char *root, struct facts *facts, const char *name, const struct d
 	read_losses(card);
 }
 
-/* Those of the node; without a configuration, cards that have a link. */
+/* Reads the node's network cards or, without a configuration, all cards that have a link. */
 static void
 read_cards(const char *root, struct facts *facts)
 {
@@ -159,7 +160,7 @@ exists(const char *root, const char *name)
 	return access(path, F_OK) == 0;
 }
 
-/* CPUs that are to be judged: those of the workers, or all that these may float over. */
+/* Chooses the CPUs to check: the workers', or all online CPUs if workers are not pinned. */
 static void
 choose_watched(struct facts *facts)
 {
@@ -181,7 +182,7 @@ drop_own_threads(struct activity *activity)
 	activity->thread_count = kept;
 }
 
-/* The kernel's half of AF_XDP runs where the card's own interrupts go, so these are no strangers. */
+/* Ignores the interrupts of the node's own cards: the kernel's half of AF_XDP runs on the CPUs that serve them. */
 static void
 drop_own_irqs(const char *root, struct facts *facts)
 {

@@ -1,4 +1,4 @@
-/* The doctor on memory: the configuration, huge pages, NUMA, the IOMMU. */
+/* Checks of the configuration and of memory: huge pages, NUMA and the IOMMU. */
 #include <string.h>
 
 #include "doctor.h"
@@ -77,7 +77,7 @@ check_huge_pages(const struct facts *facts, struct finding *finding)
 	const struct doctor_node *node = &facts->node;
 
 	if (node->worker_count == 0)
-		return VERDICT_NONE; /* without slipringd nobody knows */
+		return VERDICT_NONE; /* the need is unknown without slipringd */
 	if (!node->huge_pages) {
 		finding_add(finding->text, "not wanted (huge_pages: no)");
 		return VERDICT_GOOD;
@@ -97,7 +97,7 @@ check_huge_pages(const struct facts *facts, struct finding *finding)
 	return VERDICT_PROBLEM;
 }
 
-/* Where a worker's packets should be: beside its card, else beside its CPU. */
+/* The NUMA node for a worker's packets: that of its network card if known, otherwise that of its CPU. */
 static int
 home_of(const struct facts *facts, uint32_t worker)
 {
@@ -138,7 +138,7 @@ check_huge_spread(const struct facts *facts, struct finding *finding)
 	return verdict;
 }
 
-/* Below some GiB 2 MiB pages do: a worker's TLB then misses little. */
+/* Below 4 GiB, pages of 2 MiB cause few enough TLB misses. */
 enum verdict
 check_huge_size(const struct facts *facts, struct finding *finding)
 {
@@ -165,10 +165,11 @@ check_huge_size(const struct facts *facts, struct finding *finding)
 static const char *
 parameters_of(const struct facts *facts)
 {
-	return facts->cpus.intel ? "intel_iommu=on iommu=pt" : "iommu=pt"; /* AMD's is on unless the firmware says no */
+	/* AMD's IOMMU is on unless the firmware disables it */
+	return facts->cpus.intel ? "intel_iommu=on iommu=pt" : "iommu=pt";
 }
 
-/* The node has the card for itself, by vfio or the like. */
+/* Checks a card that DPDK drives directly, through vfio or uio. */
 static enum verdict
 check_given_away(const struct facts *facts, const struct doctor_card *card, struct finding *finding)
 {
@@ -178,7 +179,7 @@ check_given_away(const struct facts *facts, const struct doctor_card *card, stru
 	}
 	if (strncmp(card->device.driver, "uio", 3) == 0 || strcmp(card->device.driver, "igb_uio") == 0) {
 		finding_add(finding->text, "off; %s does without, but the card may then write to all of the memory", card->device.driver);
-		if (facts->cpus.virtual_machine) /* its host would have to give it one */
+		if (facts->cpus.virtual_machine) /* only its host could provide an IOMMU */
 			return VERDICT_GOOD;
 		finding_add_boot(finding, "iommu", parameters_of(facts));
 		return VERDICT_HINT;

@@ -1,4 +1,4 @@
-/* What `slipring doctor` knows of the node: slipringd itself says what it would take, and the running one what it lost. */
+/* Collects the node's facts for `slipring doctor`: its plan from slipringd, and the running node's drop counters. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -41,7 +41,7 @@ add_argument(struct arguments *arguments, const char *format, ...)
 
 /* --- slipringd --print-plan ------------------------------------------------------------------ */
 
-/* Beside this program (a source tree), in the sbin beside its bin (an installation), else anywhere in $PATH. */
+/* Looks for slipringd next to this program (a source tree), then in ../sbin (an installation), then in $PATH. */
 static void
 find_daemon(char *path, size_t size)
 {
@@ -59,7 +59,7 @@ find_daemon(char *path, size_t size)
 	snprintf(path, size, "slipringd");
 }
 
-/* All that comes until the other end is closed; what does not fit is lost. */
+/* Reads until end of file and closes fd. Input that does not fit is discarded. */
 static void
 read_all(int fd, char *text, size_t size)
 {
@@ -73,7 +73,7 @@ read_all(int fd, char *text, size_t size)
 	close(fd);
 }
 
-/* Without settings of whoever asks: the node has an environment of its own. */
+/* Copies the environment without the caller's SLIPRING_ settings, because the node has its own environment. */
 static void
 fill_environment(char **variables, size_t size)
 {
@@ -112,7 +112,8 @@ run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *errors_t
 	posix_spawn_file_actions_destroy(&actions);
 	close(out[1]);
 	close(errors[1]);
-	read_all(out[0], answer, ANSWER_SIZE); /* each is shorter than a pipe holds, so the order does not matter */
+	/* Both outputs fit into a pipe's buffer, so reading them in turn cannot deadlock. */
+	read_all(out[0], answer, ANSWER_SIZE);
 	read_all(errors[0], errors_text, errors_size);
 	if (failed) {
 		snprintf(errors_text, errors_size, "cannot run %s (%s)", path, strerror(failed));
@@ -148,7 +149,7 @@ take_plan(const json_t *plan, struct doctor_node *node)
 	}
 }
 
-/* False: the node would not start so, and *mistake says why. */
+/* Returns false if the node would not start with these arguments, and writes the reason to config_error. */
 static bool
 read_plan(struct arguments *arguments, struct doctor_node *node, char *config_error, size_t size)
 {
@@ -168,7 +169,7 @@ read_plan(struct arguments *arguments, struct doctor_node *node, char *config_er
 
 /* --- the running node ---------------------------------------------------------------------------- */
 
-/* Whether somebody listens at the socket, and which process. */
+/* Finds out whether a process listens on the control socket, and which one. */
 static void
 find_process(struct doctor_node *node)
 {
@@ -189,8 +190,8 @@ find_process(struct doctor_node *node)
 }
 
 /*
- * Interfaces are those of the node's network namespace, which root may enter: this process alone moves there, and
- * what it asks of the control socket goes by a path.
+ * Enters the node's network namespace, where its interfaces are. That needs root and affects only this process. The
+ * control socket stays reachable because it has a path.
  */
 static void
 enter_network(struct doctor_node *node)
@@ -223,7 +224,7 @@ huge_bytes_of(int process)
 	return kb * 1024;
 }
 
-/* A list as flags have it: ["0000:03:00.0", e0] is 0000:03:00.0,e0. */
+/* Converts a list to flag syntax: ["0000:03:00.0", e0] becomes 0000:03:00.0,e0. */
 static void
 print_flag_value(const char *value, char *text, size_t size)
 {
@@ -235,7 +236,7 @@ print_flag_value(const char *value, char *text, size_t size)
 	text[at] = '\0';
 }
 
-/* The settings that it runs with, as flags for slipringd. */
+/* Converts the running node's settings into flags for slipringd. */
 static void
 add_settings(const json_t *settings, struct arguments *arguments, struct doctor_node *node)
 {
@@ -254,13 +255,13 @@ add_settings(const json_t *settings, struct arguments *arguments, struct doctor_
 		snprintf(name, sizeof name, " %s ", key);
 		print_flag_value(json_text(setting, "value"), value, sizeof value);
 		if (strcmp(key, "profile") == 0 && strcmp(origin, "default") == 0)
-			continue; /* naming it would ask for a card */
+			continue; /* an explicit profile would select a network card */
 		if (strstr(wanted, name) && value[0])
 			add_argument(arguments, "--%s=%s", key, value);
 	}
 }
 
-/* Where there is one that may be asked. */
+/* Fetches the settings of a running node whose control socket is accessible. */
 static int
 ask_settings(struct cli *cli, struct arguments *arguments, struct doctor_node *node)
 {
@@ -278,9 +279,9 @@ ask_settings(struct cli *cli, struct arguments *arguments, struct doctor_node *n
 	return EXIT_OK;
 }
 
-/* --- together ---------------------------------------------------------------------------------------- */
+/* --- entry points ------------------------------------------------------------------------------------ */
 
-/* What a node takes that was told nothing but what it must. */
+/* Reads the plan of a node with only the mandatory settings. */
 static void
 assume_node(struct doctor_node *node)
 {
@@ -292,7 +293,8 @@ assume_node(struct doctor_node *node)
 	add_argument(&arguments, "--config=/dev/null");
 	add_argument(&arguments, "--ipv4=192.0.2.1/24");
 	node->assumed = true;
-	if (!read_plan(&arguments, node, config_error, sizeof config_error) && !node->config_error[0]) /* such as: there is no slipringd */
+	/* e.g. slipringd is not installed */
+	if (!read_plan(&arguments, node, config_error, sizeof config_error) && !node->config_error[0])
 		memcpy(node->config_error, config_error, sizeof config_error);
 }
 
@@ -334,7 +336,7 @@ node_read(struct cli *cli, struct doctor_node *node)
 	if (!read_plan(arguments, node, node->config_error, sizeof node->config_error))
 		assume_node(node);
 	else if (!node->running)
-		find_process(node); /* --config named the file of a node that runs */
+		find_process(node); /* --config may name the file of a running node */
 	node->huge_bytes = huge_bytes_of(node->process);
 	enter_network(node);
 	return EXIT_OK;

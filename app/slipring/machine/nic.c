@@ -1,4 +1,4 @@
-/* slipring nic: the machine's network devices, and what each is good for. */
+/* slipring nic: lists the machine's network devices and the profile that suits each. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,9 +13,9 @@ nic_root(void)
 	return root ? root : "";
 }
 
-/* --- the device that was meant --------------------------------------------------------- */
+/* --- finding a device by name ---------------------------------------------------------- */
 
-/* Letters to change, add or take away to make one word of the other (Levenshtein). */
+/* The Levenshtein distance. */
 static size_t
 edit_distance(const char *a, const char *b)
 {
@@ -37,7 +37,7 @@ edit_distance(const char *a, const char *b)
 	return row[len];
 }
 
-/* A card that was taken has no interface any more, but people know it by that. */
+/* A card bound to DPDK has no kernel interface, but users still call it by its former name. */
 struct former {
 	const struct devices *devices;
 	const char *name;
@@ -58,7 +58,7 @@ nic_find(const struct cli *cli, const struct devices *devices, const char *name)
 {
 	struct former former = { devices, name, device_find(devices, name) };
 	const char *likely = NULL;
-	size_t least = 3; /* more than two slips are another name */
+	size_t least = 3; /* suggest names with at most two typos */
 
 	if (!former.found)
 		plan_each(nic_root(), compare_former, &former);

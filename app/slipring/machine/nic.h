@@ -1,5 +1,5 @@
 /*
- * nic.h - parts of `slipring nic`: the list, what a device's plan says, and changes.
+ * nic.h - the parts of `slipring nic`: listing devices, printing a device's plan, and making changes.
  *
  * Threads: one.
  */
@@ -10,13 +10,13 @@
 #include "machine/device.h"
 #include "machine/plan.h"
 
-/* $SLIPRING_ROOT, which goes before /sys, /proc and /var: "" but in tests. */
+/* $SLIPRING_ROOT, a prefix for /sys, /proc and /var. It is "" except in tests. */
 const char *nic_root(void);
-/* The device of a name; NULL after complaining, with the likely one. */
+/* Finds a device by name. If there is none, prints an error that suggests a similar name, and returns NULL. */
 const struct device *nic_find(const struct cli *cli, const struct devices *devices, const char *name);
 int nic_list(const struct cli *cli, const struct devices *devices);
 
-/* nic_plan.c: what would be run, or was, and the lines for slipring.yaml. */
+/* nic_plan.c: prints the equivalent shell commands, and the lines for slipring.yaml. */
 void nic_print_plan(const struct plan *plan, const struct device *device);
 void nic_print_config(const struct cli *cli, const struct plan *plan, const struct device *device);
 json_t *nic_plan_json(const struct cli *cli, const struct plan *plan, const struct device *device);

@@ -1,4 +1,4 @@
-/* slipring nic use, release and apply: devices are taken, given back, and taken again after a restart. */
+/* slipring nic use, release and apply: set a device up, restore it, and set it up again after a reboot. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +27,7 @@ may_change(const struct cli *cli)
 	return false;
 }
 
-/* The kernel would wait for the program to let go of the card, without end. */
+/* Fails if a program is using the card: unbinding would block in the kernel until that program closes it. */
 static enum status
 check_free(const struct device *device, struct error *error)
 {
@@ -48,7 +48,7 @@ check_free(const struct device *device, struct error *error)
 	    *holder.name ? holder.name : "a program", (int)holder.pid, command);
 }
 
-/* --- again at each start of the machine -------------------------------------------------- */
+/* --- the systemd unit for reboots -------------------------------------------------------- */
 
 static const char unit[] = "slipring-nic.service";
 
@@ -74,7 +74,7 @@ count_plan(const struct plan *plan, const struct error *error, void *count)
 
 /* --- use ------------------------------------------------------------------------------------ */
 
-/* A plan that goes on from the device's earlier one, if it has one. */
+/* Makes a plan. If the device already has one, the new plan continues it. */
 static int
 make_plan(const struct cli *cli, const struct devices *devices, const struct device *device, struct plan *plan)
 {
@@ -110,14 +110,14 @@ has_changes(const struct plan *plan)
 	return false;
 }
 
-/* The file goes first: if we are killed halfway, `slipring nic release` still knows the way back. */
+/* Saves the plan first, so that `slipring nic release` can undo it even if this process is killed halfway. */
 static int
 execute_plan(const struct cli *cli, const struct device *device, struct plan *plan)
 {
 	struct plan old;
 	bool known = plan_of(nic_root(), device, &old);
 	struct error error, later;
-	interrupt_catch(); /* Ctrl-C would leave half of it */
+	interrupt_catch(); /* Ctrl-C must not leave the plan half executed */
 	int lock = plan_lock(nic_root(), &error);
 
 	if (lock < 0 || plan_save(nic_root(), plan, &error) != STATUS_OK)
@@ -224,7 +224,7 @@ undo_plan(const struct cli *cli, struct plan *plan)
 	return EXIT_OK;
 }
 
-/* The plan of a card that is not there any more, or in whose place is another one. */
+/* A search for the plan of a card that was removed or replaced. */
 struct gone {
 	const struct devices *devices;
 	const char *name;
@@ -245,7 +245,7 @@ compare_gone(const struct plan *plan, const struct error *error, void *context)
 		*gone->plan = *plan;
 }
 
-/* Only what is the machine's own is undone. */
+/* Undoes only the machine-wide settings, since the card is gone. */
 static int
 forget_missing_device(const struct cli *cli, struct plan *plan)
 {

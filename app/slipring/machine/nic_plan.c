@@ -1,4 +1,4 @@
-/* What a plan says to people and programs: commands that would do the same, and lines for slipring.yaml. */
+/* Prints a plan as text or JSON: the equivalent shell commands, and the lines for slipring.yaml. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@ now_text(const struct plan *plan, uint32_t index, char *now)
 		snprintf(now, SETTING_VALUE_SIZE, "unknown");
 }
 
-/* Intel's E8xx cards start only with a file that Debian keeps apart. */
+/* Intel's E8xx cards need a firmware file that Debian ships in a separate package. */
 static bool
 lacks_firmware(const struct plan *plan)
 {
@@ -52,7 +52,7 @@ nic_print_plan(const struct plan *plan, const struct device *device)
 		    "apt-get install firmware-misc-nonfree");
 }
 
-/* Cards are named by their address, what stays with the kernel by its interface. */
+/* The configuration names a card by its PCI address, or by its interface if the kernel keeps driving it. */
 static const char *
 config_name(const struct plan *plan, const struct device *device)
 {
@@ -61,7 +61,10 @@ config_name(const struct plan *plan, const struct device *device)
 	return by_name ? device_name(device) : device->id;
 }
 
-/* On a machine with several NUMA nodes: the card's own CPUs, the first one for the node's other threads. "" else. */
+/*
+ * On a NUMA machine, lists the CPUs of the card's NUMA node: the first for control threads, the following ones for
+ * workers. Otherwise both texts are empty.
+ */
 static void
 cpus_text(const struct plan *plan, char *control, char *workers, size_t size)
 {
@@ -81,7 +84,7 @@ cpus_text(const struct plan *plan, char *control, char *workers, size_t size)
 		else if (at < size)
 			at += (size_t)snprintf(workers + at, size - at, "%s%d", at ? ", " : "", i);
 	}
-	if (count <= plan->workers) /* too few: the daemon shares them out by itself */
+	if (count <= plan->workers) /* too few: let the daemon choose */
 		control[0] = workers[0] = '\0';
 	free(cpus);
 }

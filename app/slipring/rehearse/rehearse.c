@@ -1,4 +1,4 @@
-/* slipring rehearse: what an operation on the live cluster will do, from many simulated ones. */
+/* slipring rehearse: predicts the effect of an operation on the live cluster from many simulated runs. */
 #include "rehearse.h"
 
 #include <stdio.h>
@@ -11,9 +11,9 @@
 static const char *const kinds[] = { [REHEARSE_DRAIN] = "drain", [REHEARSE_KILL] = "kill", [REHEARSE_JOIN] = "join", [REHEARSE_UPGRADE] = "upgrade" };
 enum { KIND_COUNT = sizeof kinds / sizeof kinds[0] };
 
-/* --- the order -------------------------------------------------------------------------------- */
+/* --- the operation ---------------------------------------------------------------------------- */
 
-/* A node that is to join is like the others. */
+/* A joining node gets the weight of the first node that is not a witness. */
 static int
 add_node(struct cli *cli, struct rehearse_facts *facts, const char *id, uint16_t *number)
 {
@@ -75,9 +75,9 @@ parse_operation(struct cli *cli, int argc, char **argv, struct rehearse_operatio
 	return EXIT_OK;
 }
 
-/* --- playing ------------------------------------------------------------------------------------- */
+/* --- running ------------------------------------------------------------------------------------- */
 
-/* Ready to be copied for each run; EXIT_OK, or what to exit with after complaining. */
+/* Builds the cluster that each run forks. Returns EXIT_OK, or prints an error and returns the exit code. */
 static int
 prepare_cluster(struct cli *cli, const struct rehearse_facts *facts)
 {

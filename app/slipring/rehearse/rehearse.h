@@ -1,14 +1,15 @@
 /*
- * rehearse.h - slipring rehearse: an operation on the live cluster, tried out beforehand in simulated ones.
+ * rehearse.h - slipring rehearse: tries an operation in simulated copies of the live cluster.
  *
- * Purpose: asks the control plane what the cluster is like (rehearse_live.c), builds one of simulated nodes (lib/sim) that own the same slots, and carries
- *   out the operation there many times, each time with a second failure at another moment (rehearse_run.c, rehearse_many.c).
- * What is real: the code by which nodes agree (lib/cluster) on members, epochs, owners in sync and leases, with the live cluster's settings.
- * What is modelled (rehearse_model.c): items are sizes. Filling a node takes as long as its bytes do at an assumed or measured rate, and messages between leaders
- *   and replicas take no time.
- * Threads: one, and a process for each run. Memory: static or allocated once; processes end.
- * Invariants: the facts and the seed decide what happens in a run, to the bit.
- * Bounds: REHEARSE_NODES_MAX nodes; REHEARSE_SLOTS slots stand for all.
+ * Purpose: reads the cluster's state from the control plane (rehearse_live.c) and builds a cluster of simulated nodes
+ *   (lib/sim) that own the same slots. It then runs the operation there many times, each time with a second failure at
+ *   a different moment (rehearse_run.c, rehearse_many.c).
+ * Real code: lib/cluster agrees on members, epochs, in-sync sets and leases, with the live cluster's settings.
+ * Modelled (rehearse_model.c): items are only sizes. A resync takes its bytes divided by an assumed or measured rate.
+ *   Messages between leaders and replicas take no time.
+ * Threads: one, and a process for each run. Memory: static, or allocated once and kept until the process ends.
+ * Invariants: a run is fully determined by the facts and the seed.
+ * Bounds: REHEARSE_NODES_MAX nodes. Only a sample of REHEARSE_SLOTS slots is modelled.
  */
 #ifndef SLIPRING_REHEARSE_H
 #define SLIPRING_REHEARSE_H
@@ -18,14 +19,20 @@
 
 enum { REHEARSE_NODES_MAX = 32, REHEARSE_SLOTS = 64 };
 
-/* The slots that stand for all. */
+/* Returns the hash slot of sample i. */
 static inline uint16_t
 rehearse_slot(unsigned i)
 {
 	return (uint16_t)(i * (SLOT_COUNT / REHEARSE_SLOTS) + 7);
 }
 
-enum rehearse_state { REHEARSE_UP, REHEARSE_BEHIND /* up, and not in sync in all of its slots */, REHEARSE_DRAINED, REHEARSE_DEAD, REHEARSE_ABSENT /* to join */ };
+enum rehearse_state {
+	REHEARSE_UP,
+	REHEARSE_BEHIND, /* up, but out of sync in some of its slots */
+	REHEARSE_DRAINED,
+	REHEARSE_DEAD,
+	REHEARSE_ABSENT, /* not a member yet; it will join */
+};
 
 struct rehearse_node {
 	char id[PEER_ID_MAX + 1];
@@ -35,64 +42,67 @@ struct rehearse_node {
 	bool witness;
 };
 
-/* All that a rehearsal depends on. */
+/* All inputs of a rehearsal, apart from the operation and the seed. */
 struct rehearse_facts {
 	struct rehearse_node nodes[REHEARSE_NODES_MAX];
 	uint16_t node_count;
 	char asked[PEER_ID_MAX + 1];       /* the node that answered */
 	uint64_t epoch;
 	uint8_t replication;
-	bool runs;                         /* the table is of version 2 */
+	bool runs;                         /* the partition table has version 2 */
 	bool copied;
 	bool removes_dead;
-	bool settings_known;               /* else the next four are defaults */
+	bool settings_known;               /* false: some of the three durations below are defaults */
 	uint64_t gossip_ns, lease_ns, dead_delay_ns;
-	uint64_t left_out_ns;              /* of a long dead_delay, what is not simulated */
+	uint64_t left_out_ns;              /* the part of a long dead_delay that is not simulated */
 	double phi_threshold;
-	double slot_bytes, slot_items;     /* of one slot */
-	double writes;                     /* a second, in the whole cluster */
-	double resync_rate;                  /* bytes a second to a node that is filled, from all others together */
+	double slot_bytes, slot_items;     /* average per slot */
+	double writes;                     /* per second, in the whole cluster */
+	double resync_rate;                  /* bytes per second that a resyncing node receives from all leaders */
 	bool resync_measured;
-	bool unstable;                     /* tables or leases changed by themselves while the cluster was looked at */
-	uint16_t owners[REHEARSE_SLOTS][RING_OWNERS_MAX]; /* positions in nodes, the leader first; SIM_NOBODY */
+	bool unstable;                     /* the epoch changed or a lease expired while the facts were read */
+	uint16_t owners[REHEARSE_SLOTS][RING_OWNERS_MAX]; /* indexes into nodes, leader first, or SIM_NOBODY */
 	bool owners_known;
 };
 
 /* --- rehearse_live.c */
 
-/* Asks the control plane, or reads the file that --cluster names; writes that file when it is not there. EXIT_OK, or what to exit with after complaining. */
+/*
+ * Reads the facts from the file that --cluster names. If there is no such file, queries the control plane and writes
+ * the file. Returns EXIT_OK, or prints an error and returns the exit code.
+ */
 int rehearse_read_facts(struct cli *cli, struct rehearse_facts *facts);
 
-/* --- rehearse_model.c: what becomes of data; attached to a simulated cluster before its nodes start. */
+/* --- rehearse_model.c: the replication model. Attach it to a simulated cluster before the nodes start. */
 
 struct rehearse_model;
 extern const struct sim_watch rehearse_watch;
 
 struct rehearse_model *rehearse_model_open(struct sim *sim, const struct rehearse_facts *facts);
-/* Gaps, losses and time count from now on. */
+/* Starts measuring time, write gaps and data loss. */
 void rehearse_model_begin(struct rehearse_model *model);
 uint64_t rehearse_model_ns(const struct rehearse_model *model);
-/* With --verbose: a line of what happens, behind the time. */
+/* With --verbose, prints a line with the current time. */
 void rehearse_model_trace(const struct rehearse_model *model, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The longest time since then in which some slot was not written. */
+/* The longest time, since measuring began, for which some slot accepted no writes. */
 uint64_t rehearse_model_gap_ns(const struct rehearse_model *model);
-/* How many of REHEARSE_SLOTS have lost what was acknowledged. */
+/* How many of the REHEARSE_SLOTS have lost acknowledged writes. */
 uint32_t rehearse_model_lost(const struct rehearse_model *model);
-/* Nobody else comes back: what only dead nodes had is lost. */
+/* Ends the run. Data that only dead nodes hold counts as lost. */
 void rehearse_model_end(struct rehearse_model *model);
-/* The node gives the slots that it leads to others, as it does when its process is told to stop. */
+/* Makes the node hand over the slots that it leads, as in a graceful stop. */
 void rehearse_model_halt(struct rehearse_model *model, uint16_t node);
-/* Whether it leads none any more, and others answer for all slots. */
+/* Whether the node leads no slot, and the new leaders have finished their takeovers. */
 bool rehearse_model_is_idle(const struct rehearse_model *model, uint16_t node);
-/* Slots, of all, that a node owns by the newest table. */
+/* How many of all SLOT_COUNT slots the node owns in the newest topology. */
 uint32_t rehearse_model_owned(const struct rehearse_model *model, uint16_t node);
-/* NULL: every owner that is up has everything, and all slots are written. Else what is missing, for people. */
+/* Describes what the cluster still waits for. NULL: every live owner is in sync and all slots accept writes. */
 const char *rehearse_model_pending(struct rehearse_model *model);
-/* Whether somebody who has been dead for less than delay_ns still owns slots. */
+/* Whether a node that died less than delay_ns ago still owns slots. */
 bool rehearse_model_awaits_removal(const struct rehearse_model *model, uint64_t delay_ns);
 /* How many of REHEARSE_SLOTS have other owners, or another leader, than the live cluster. */
 uint32_t rehearse_model_differ(const struct rehearse_model *model);
-/* While nodes are filled and nothing else happens, time can be left out: moves the fills on and returns by how much, `most` at most. */
+/* Fast-forwards the resyncs by at most `most` ns, if nothing else is happening. Returns the time skipped. */
 uint64_t rehearse_model_skip(struct rehearse_model *model, uint64_t most);
 
 /* --- rehearse_run.c: one run */
@@ -105,29 +115,32 @@ struct rehearse_operation {
 	uint16_t node; /* SIM_NOBODY: all */
 };
 
-/* What came of a run; small enough for a pipe to take it in one piece. */
+/* The result of a run. It is small enough for an atomic write to a pipe. */
 struct rehearse_outcome {
 	uint64_t seed, took_ns, gap_ns;
-	uint64_t fault_ns;      /* when the second failure came, from the order on */
-	uint16_t fault_a, fault_b; /* whom it touched */
+	uint64_t fault_ns;      /* time from the operation's start to the second failure */
+	uint16_t fault_a, fault_b; /* the nodes that it affected */
 	uint8_t fault;          /* enum rehearse_fault */
-	bool dead_keeps_slots;             /* a dead node keeps its slots, so keys have a copy less until it is back */
-	bool ended;             /* else it was given up after took_ns */
-	bool broken;            /* the simulated nodes contradicted themselves */
-	uint32_t lost;          /* of REHEARSE_SLOTS */
-	char pending[80];          /* what was still missing when it was given up */
+	bool dead_keeps_slots;             /* so its slots are under-replicated until it returns */
+	bool ended;             /* false: the run timed out after took_ns */
+	bool broken;            /* the simulation found an inconsistency, or its process crashed */
+	uint32_t lost;          /* how many of the REHEARSE_SLOTS lost data */
+	char pending[80];          /* what the cluster was still waiting for at the timeout */
 };
 
-/* A simulated cluster like the live one, at rest. Returns why it did not come to rest, or NULL. */
+/* Builds a simulated cluster like the live one and runs it until it is stable. Returns NULL, or why it is not. */
 const char *rehearse_prepare(const struct rehearse_facts *given);
 uint32_t rehearse_differs(void);
 void rehearse_close(void);
-/* Plays the order in the prepared cluster, which is used up by that. baseline_ns: how long it takes without a second failure; 0: this run is to tell. */
+/*
+ * Runs the operation in the prepared cluster, which cannot be used again afterwards. baseline_ns is the duration
+ * without a second failure; pass 0 to run without one.
+ */
 void rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose, struct rehearse_outcome *outcome);
 
 /* --- rehearse_many.c */
 
-/* Plays count seeds from `first` on; returns how many outcomes there are, fewer after Ctrl-C. In the order of their seeds. */
+/* Runs `count` seeds, starting at `first`. Returns the number of outcomes (fewer after Ctrl-C), sorted by seed. */
 uint32_t rehearse_many(const struct rehearse_operation *operation, uint64_t first, uint32_t count, uint64_t baseline_ns, struct rehearse_outcome *outcomes);
 
 /* --- rehearse_print.c */
@@ -142,7 +155,7 @@ struct rehearsal {
 	uint32_t count;
 };
 
-/* Keys were lost, or it did not come to a good end. */
+/* Whether keys were lost, or the run timed out or was inconsistent. */
 bool rehearse_is_bad(const struct rehearse_outcome *outcome);
 void rehearse_print(const struct rehearsal *rehearsal);
 void rehearse_print_one(const struct rehearse_facts *facts, const struct rehearse_outcome *outcome);

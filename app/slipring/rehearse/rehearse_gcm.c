@@ -1,6 +1,6 @@
 /*
- * Stands in for lib/seal/gcm.c. The simulated nodes of a rehearsal speak in clear text, so this program need not load the library that gcm.c wants, which
- * machines of clients do not have.
+ * Replaces lib/seal/gcm.c with stubs. The simulated nodes of a rehearsal do not encrypt, so this program need not load
+ * the library behind gcm.c, which client machines do not have.
  */
 #include "seal/gcm.h"
 

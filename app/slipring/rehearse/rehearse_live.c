@@ -1,4 +1,4 @@
-/* What the live cluster is like: answers of one node's control plane, or a file in which they were kept. */
+/* Reads the live cluster's state from one node's control plane, or from a file of saved responses. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,11 +8,11 @@
 #include "slipring/control.h"
 #include "rehearse.h"
 
-enum { SAMPLE_MS = 1000 };      /* between two looks at counters */
-enum { SAVED_MAX = 8 << 20 };   /* bytes of a file */
-#define LINK_RATE 125e6         /* 1 Gbit/s: assumed of a node's link where no fill has been measured */
-#define DEAD_DELAY_MAX_NS (20 * NS_PER_SEC) /* nothing happens while it lasts, and simulating that takes long */
-#define RESYNC_BYTES_MIN 1e6      /* less says nothing of a rate */
+enum { SAMPLE_MS = 1000 };      /* between two readings of the counters */
+enum { SAVED_MAX = 8 << 20 };   /* size limit of the file */
+#define LINK_RATE 125e6         /* 1 Gbit/s: the resync rate if none has been measured */
+#define DEAD_DELAY_MAX_NS (20 * NS_PER_SEC) /* the cluster is idle meanwhile, and simulating it is slow */
+#define RESYNC_BYTES_MIN 1e6      /* a smaller resync gives no meaningful rate */
 
 static double
 number_of(const json_t *object, const char *name)
@@ -20,7 +20,7 @@ number_of(const json_t *object, const char *name)
 	return json_number_value(json_object_get(object, name));
 }
 
-/* --- asking ------------------------------------------------------------------------------- */
+/* --- queries ------------------------------------------------------------------------------ */
 
 static int
 ask_all(struct cli *cli, json_t *live)
@@ -44,7 +44,7 @@ ask_all(struct cli *cli, json_t *live)
 	return code;
 }
 
-/* From the file that --cluster names, or from the cluster, and then to this file. */
+/* Loads the file that --cluster names if it exists. Otherwise queries the cluster and saves the responses there. */
 static int
 live_get(struct cli *cli, json_t **live)
 {
@@ -127,7 +127,7 @@ find_named(const json_t *list, const char *id)
 	return NULL;
 }
 
-/* How a member of the table in force begins; false: it has no part in a rehearsal. */
+/* Sets the initial state of a member of the current topology. Returns false if the rehearsal leaves it out. */
 static bool
 state_of(const json_t *entry, const json_t *member, uint8_t *state)
 {
@@ -144,7 +144,7 @@ state_of(const json_t *entry, const json_t *member, uint8_t *state)
 	return true;
 }
 
-/* Fills nodes with the members of the table, and says which of them each position is. */
+/* Fills facts->nodes from the topology. numbers[] maps each position in the ring to an index in facts->nodes. */
 static int
 read_nodes(struct cli *cli, const json_t *live, struct rehearse_facts *facts, uint16_t numbers[RING_MEMBERS_MAX])
 {
@@ -188,7 +188,7 @@ read_owners(const json_t *live, struct rehearse_facts *facts, const uint16_t num
 
 /* --- sizes and rates ------------------------------------------------------------------------------- */
 
-/* Three digits: what a replay is told some seconds later is then mostly the same. */
+/* Rounds to two significant digits, so that a replay some seconds later usually gets the same inputs. */
 static double
 rounded(double number)
 {
@@ -208,7 +208,7 @@ writes_of(const json_t *stats)
 	return sum;
 }
 
-/* The node that was asked stands for all: keys are spread over slots evenly. */
+/* Extrapolates from the queried node, because keys are spread evenly over slots. */
 static void
 read_sizes(const json_t *live, struct rehearse_facts *facts)
 {
@@ -227,7 +227,10 @@ read_sizes(const json_t *live, struct rehearse_facts *facts)
 		facts->writes = rounded(writes / seconds * SLOT_COUNT / firsts);
 }
 
-/* The slowest of the last fills by the node that was asked. All other leaders fill the same replica meanwhile, each a part. */
+/*
+ * Uses the slowest of the queried node's last resyncs. Its rate is multiplied by the number of leaders, because they
+ * all send to the same replica at once.
+ */
 static void
 read_resync_rate(const json_t *live, struct rehearse_facts *facts)
 {
@@ -246,7 +249,7 @@ read_resync_rate(const json_t *live, struct rehearse_facts *facts)
 	}
 }
 
-/* Whether leases ended too early, or the table changed, while we looked. */
+/* Whether a lease expired or the epoch changed between the two status queries. */
 static bool
 is_unstable(const json_t *live)
 {
@@ -256,7 +259,7 @@ is_unstable(const json_t *live)
 	    number_of(json_object_get(before, "copies"), "leases_expired") != number_of(json_object_get(after, "copies"), "leases_expired"));
 }
 
-/* People edit a kept file to try another cluster. The limits are those of a node's settings. */
+/* Users edit the saved file to try a different cluster, so check it against the limits of a node's settings. */
 static int
 check_facts(struct cli *cli, const struct rehearse_facts *facts, double replication)
 {

@@ -1,5 +1,6 @@
 /*
- * Many runs at once. Each is a process of its own, a copy of this one with its prepared cluster: so all begin with the same, and that is made only once.
+ * Runs many seeds in parallel. Each run is a fork of this process, so the cluster is prepared only once and every run
+ * starts from the same state.
  */
 #include <errno.h>
 #include <signal.h>
@@ -13,11 +14,11 @@
 
 enum { AT_ONCE_MAX = 64, PROGRESS_MS = 200 };
 
-/* What is under way. */
+/* The runs in progress. */
 struct runs {
 	struct { pid_t process; uint64_t seed; } list[AT_ONCE_MAX];
 	uint32_t count, max;
-	int ends[2]; /* of the pipe on which outcomes come */
+	int ends[2]; /* the pipe that carries the outcomes */
 };
 
 static void
@@ -25,7 +26,7 @@ play_in_child(const struct runs *runs, const struct rehearse_operation *operatio
 {
 	struct rehearse_outcome outcome;
 
-	signal(SIGINT, SIG_IGN); /* a terminal sends it to all; the first process ends the others */
+	signal(SIGINT, SIG_IGN); /* Ctrl-C reaches all processes; the parent ends the children */
 	rehearse_play(operation, seed, baseline_ns, false, &outcome);
 	_exit(write(runs->ends[1], &outcome, sizeof outcome) != sizeof outcome);
 }
@@ -46,7 +47,10 @@ run_begin(struct runs *runs, const struct rehearse_operation *operation, uint64_
 	return true;
 }
 
-/* Waits for any of them. One that ended badly has told nothing. False: a signal came first. */
+/*
+ * Waits for any run to end. A run that crashed has sent no outcome and counts as broken. Returns false if a signal
+ * interrupted the wait.
+ */
 static bool
 run_end(struct runs *runs, struct rehearse_outcome *outcome)
 {
@@ -77,7 +81,7 @@ runs_stop(struct runs *runs)
 	close(runs->ends[1]);
 }
 
-/* On a terminal, several times a second. */
+/* Updates a progress line several times a second, if stderr is a terminal. */
 static void
 show_progress(uint32_t done, uint32_t count)
 {

@@ -1,4 +1,7 @@
-/* What leaders and replicas do in a rehearsal: leaders write, fill their replicas and report them to the cluster, which decides who is in sync. */
+/*
+ * The replication model of a rehearsal. Leaders write, resync their replicas and report on them to the cluster, which
+ * decides the in-sync sets.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,8 +10,8 @@
 #include "rehearse_state.h"
 
 #define WORK_NS (5 * NS_PER_MS)
-#define SILENT_NS (250 * NS_PER_MS) /* lib/replication: a replica that does not acknowledge for so long is reported */
-#define TRACE_GAP_NS (50 * NS_PER_MS)    /* --verbose: a gap that is longer by so much than any before is told */
+#define SILENT_NS (250 * NS_PER_MS) /* as in lib/replication: acknowledgement timeout of a replica */
+#define TRACE_GAP_NS (50 * NS_PER_MS)    /* --verbose prints a write gap that beats the longest by this much */
 
 /* --- a node's own view ------------------------------------------------------------------------ */
 
@@ -43,7 +46,7 @@ slot_adopt(struct rehearse_model *model, uint16_t node, const struct plan *befor
 	slot_state->leads = in_sync && rank == 0;
 }
 
-/* A node has another table in force. */
+/* Called when a node switches to a new topology. */
 static void
 adopt_topology(struct rehearse_model *model, uint16_t node)
 {
@@ -74,7 +77,7 @@ adopt_topology(struct rehearse_model *model, uint16_t node)
 
 /* --- writing ------------------------------------------------------------------------------- */
 
-/* Whether a message gets there and back, and is understood there. */
+/* Whether a and b can exchange messages and have the same topology. */
 static bool
 reaches(const struct rehearse_model *model, uint16_t a, uint16_t b)
 {
@@ -96,7 +99,7 @@ note_missed(struct rehearse_model *model, uint16_t leader, uint16_t replica, boo
 	return has;
 }
 
-/* Sends what the leader has to all who must have it. True: all of them do. */
+/* Sends the leader's writes to every replica that must have them. Returns whether all have them now. */
 static bool
 replicate_write(struct rehearse_model *model, uint16_t node, unsigned i)
 {
@@ -117,7 +120,10 @@ replicate_write(struct rehearse_model *model, uint16_t node, unsigned i)
 	return all;
 }
 
-/* Nobody else answers for a slot any more: the former leader says so itself, has had no lease for long, or would have lost it by now. */
+/*
+ * The previous leader has stopped if it confirms that itself, if it is known to have had no lease for a long time, or
+ * if its lease must have expired by now.
+ */
 static bool
 old_leader_has_stopped(const struct rehearse_model *model, uint16_t node, const struct slot_state *slot_state)
 {
@@ -127,7 +133,7 @@ old_leader_has_stopped(const struct rehearse_model *model, uint16_t node, const 
 	    cluster_lease_has_expired(&model->sim->nodes[node].cluster, now, sim_id(model->sim, slot_state->former))));
 }
 
-/* A new leader. All owners get what any of them has. */
+/* The takeover of a new leader: all in-sync owners get the newest write that any of them has. */
 static void
 take_over(struct rehearse_model *model, uint16_t node, unsigned i)
 {
@@ -175,7 +181,7 @@ slot_work(struct rehearse_model *model, uint16_t node, unsigned i)
 
 	if (!slot_state->complete || rehearse_owner_at(model, plan, i, 0) != node)
 		return;
-	if (!plan->copied) { /* the only copy: nobody else is asked */
+	if (!plan->copied) { /* no replicas to wait for */
 		slot_state->committed = ++slot_state->number;
 		acknowledge(model, i, slot_state->committed);
 		return;
@@ -196,9 +202,9 @@ slot_work(struct rehearse_model *model, uint16_t node, unsigned i)
 		acknowledge(model, i, slot_state->committed);
 }
 
-/* --- filling, and reports ---------------------------------------------------------------------- */
+/* --- resyncs and claims ------------------------------------------------------------------------ */
 
-/* Whether this node answers for all slots that it leads. */
+/* Whether the node has finished the takeover of every slot that it leads. */
 static bool
 is_ready(const struct rehearse_model *model, uint16_t node)
 {
@@ -210,7 +216,7 @@ is_ready(const struct rehearse_model *model, uint16_t node)
 	return true;
 }
 
-/* Bytes to send. Who was away for a moment gets only what was written meanwhile (lib/replication/partial_resync.c). */
+/* Size of a resync in bytes. After a short absence a partial resync sends only the writes that the replica missed. */
 static double
 bytes_missing(const struct rehearse_model *model, uint16_t other, uint32_t slots)
 {
@@ -246,7 +252,7 @@ resync_begin(struct rehearse_model *model, uint16_t node, uint16_t other)
 	uint32_t slots = model->node_states[node].plan->lacking[node][other];
 	uint64_t boot = model->sim->nodes[other].config.boot;
 
-	/* The same life, and no other slots: what is there already counts. */
+	/* Keep the progress if the replica has not restarted and needs no additional slots. */
 	if (!resync->begun || resync->boot != boot || slots > resync->slots)
 		resync->left = bytes_missing(model, other, slots);
 	resync->boot = boot;
@@ -269,7 +275,7 @@ resync_end(struct rehearse_model *model, uint16_t node, uint16_t other)
 	node_state->claims[other] = CLUSTER_RESYNCED;
 }
 
-/* What a leader does about one other node; true: it has something new to report. */
+/* Advances a leader's work for one replica. Returns whether its claim about the replica has changed. */
 static bool
 peer_work(struct rehearse_model *model, uint16_t node, uint16_t other, uint64_t passed_ns)
 {
@@ -315,9 +321,9 @@ rehearse_report(struct rehearse_model *model, uint16_t node)
 	cluster_report(&sim->nodes[node].cluster, sim_now(sim, node), reports, count);
 }
 
-/* --- what the simulation tells ------------------------------------------------------------------ */
+/* --- callbacks of the simulation ---------------------------------------------------------------- */
 
-/* Of what nodes think of a member, what is new. */
+/* Prints a member's new state when the first node reports it. */
 static void
 trace_member_state(struct rehearse_model *model, uint16_t node, const struct cluster_action *action)
 {

@@ -1,4 +1,4 @@
-/* Tables of the simulated cluster, as the model of copies needs them, and what is lost from one to the next. */
+/* Converts each topology of the simulated cluster for the replication model, and detects data loss between two. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "rehearse_state.h"
 
-/* Without copies only the first owner counts. */
+/* Without replication only the first owner counts. */
 static unsigned
 places_of(const struct rehearse_model *model, const struct plan *plan, uint32_t slot)
 {
@@ -57,7 +57,7 @@ rehearse_slots_missing(const struct plan *plan, uint16_t node)
 	return sum;
 }
 
-/* Whether a slot's data are still somewhere by the new table. */
+/* Whether some owner in the new topology still has the slot's data. */
 static bool
 has_data(const struct plan *plan, const struct plan *former, unsigned i)
 {
@@ -67,7 +67,7 @@ has_data(const struct plan *plan, const struct plan *former, unsigned i)
 		if (!(plan->synced[i] >> rank & 1) || node == SIM_NOBODY)
 			continue;
 		if (plan->copied && former->copied)
-			return true; /* marks are given to nobody else */
+			return true; /* only a node with the data enters the in-sync set */
 		for (unsigned n = 0; n < former->places[i]; n++)
 			if (former->owners[i][n] == node && former->synced[i] >> n & 1 && former->boots[node] == plan->boots[node])
 				return true;
@@ -90,7 +90,7 @@ note_losses(struct rehearse_model *model, const struct plan *plan, const struct 
 		rehearse_model_trace(model, "KEYS ARE LOST: nobody who had them is left, in %.0f %% of the slots", 100.0 * rehearse_model_lost(model) / SLOTS);
 }
 
-/* Who is not in sync, by a table that nobody had before. */
+/* Prints which nodes are out of sync in a new topology. */
 static void
 trace_plan(const struct rehearse_model *model, const struct plan *plan)
 {

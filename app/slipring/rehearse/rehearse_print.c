@@ -1,4 +1,4 @@
-/* What a rehearsal has shown, for people and for programs. */
+/* Prints the results of a rehearsal, as text or JSON. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 static const char *const faults[FAULT_COUNT] = { "none", "another node dies", "a link is cut", "packets are lost" };
 
-/* Of some runs: those with one second failure, or all. */
+/* Statistics over the runs with one kind of second failure, or over all runs. */
 struct summary {
 	uint32_t runs, lost, stuck, broken;
 	bool any_ended;
@@ -36,7 +36,7 @@ set_times(uint64_t *times, uint32_t count, uint64_t *median_ns, uint64_t *worst_
 	*worst_ns = count ? times[count - 1] : 0;
 }
 
-/* fault FAULT_COUNT: all. */
+/* Pass FAULT_COUNT to include all runs. */
 static struct summary
 summarize(const struct rehearsal *rehearsal, uint32_t fault)
 {
@@ -65,7 +65,7 @@ summarize(const struct rehearsal *rehearsal, uint32_t fault)
 	return summary;
 }
 
-/* Lost keys are worse than no end, and that is worse than a long time without writes. */
+/* From worst to least bad: an inconsistent run, lost keys, a timeout, a long write gap. */
 static bool
 is_worse(const struct rehearse_outcome *a, const struct rehearse_outcome *b)
 {
@@ -95,7 +95,7 @@ seconds(uint64_t ns)
 	return (double)ns / 1e9;
 }
 
-/* --- for people --------------------------------------------------------------------------------- */
+/* --- text --------------------------------------------------------------------------------------- */
 
 static void
 print_basis(const struct rehearsal *rehearsal)
@@ -136,7 +136,7 @@ print_row(const char *name, const struct summary *summary)
 	printf(" %11.2f %9.2f %10u %9u\n", seconds(summary->gap_median_ns), seconds(summary->gap_worst_ns), summary->lost, summary->stuck);
 }
 
-/* Of the run without a second failure. */
+/* The summary of the single run without a second failure. */
 static struct summary
 summary_of(const struct rehearse_outcome *baseline)
 {
@@ -211,7 +211,7 @@ rehearse_print(const struct rehearsal *rehearsal)
 	    node == SIM_NOBODY ? "" : rehearsal->facts->nodes[node].id, rehearsal->saved ? " --cluster " : "", rehearsal->saved ? rehearsal->saved : "", worst->seed);
 }
 
-/* --- for programs --------------------------------------------------------------------------------- */
+/* --- JSON ----------------------------------------------------------------------------------------- */
 
 static json_t *
 summary_json(const char *fault, const struct summary *summary)

@@ -6,11 +6,11 @@
 #include "rehearse.h"
 
 #define STEP_NS (5 * NS_PER_MS)
-#define RESTART_NS (5 * NS_PER_SEC)  /* from the end of a process until its node is up again: assumed */
+#define RESTART_NS (5 * NS_PER_SEC)  /* assumed time from a process's exit until the node is up again */
 
 struct fault {
 	enum rehearse_fault kind;
-	uint64_t at_ns, end_ns; /* since the order; end_ns 0: it has not begun */
+	uint64_t at_ns, end_ns; /* since the operation began; end_ns is 0 until the fault starts */
 	uint16_t a, b;
 };
 
@@ -19,30 +19,30 @@ struct run {
 	struct rehearse_outcome *outcome;
 	struct fault fault;
 	struct prng prng;
-	uint64_t deadline_ns; /* of the simulation */
-	uint16_t busy;              /* the node that is being restarted, or that the order is about */
-	bool last;                  /* nothing more is to be done: the second failure must come now, if it has not yet */
+	uint64_t deadline_ns; /* in simulated time */
+	uint16_t busy;              /* the node being restarted, or the target of the operation */
+	bool last;                  /* this is the last step, so the run must wait for the second failure */
 };
 
 static struct sim sim;
 static struct rehearse_model *model;
 static const struct rehearse_facts *facts;
 
-/* A failure shows within this time. */
+/* The cluster detects a failure within this time. */
 static uint64_t
 notice_ns(void)
 {
 	return NS_PER_SEC + 10 * facts->gossip_ns;
 }
 
-/* Whoever died has lost its slots by then, if it is to lose them. A suspicion lasts 24 heartbeats at most. */
+/* A dead node that is going to lose its slots does so within this time. A suspicion lasts 24 heartbeats at most. */
 static uint64_t
 removal_ns(void)
 {
 	return notice_ns() + (facts->removes_dead ? facts->dead_delay_ns + 2 * NS_PER_SEC + 40 * facts->gossip_ns : 0);
 }
 
-/* A cluster that has not recovered by then does not. */
+/* A cluster that has not recovered within this time counts as stuck. */
 static uint64_t
 recovery_timeout_ns(void)
 {
@@ -57,7 +57,7 @@ compose_config(struct cluster_config *config)
 	cluster_config_default(config);
 	cluster_config_interval(config, facts->gossip_ns);
 	config->members_max = 2 * REHEARSE_NODES_MAX;
-	config->insecure = true; /* nobody listens */
+	config->insecure = true; /* simulated packets need no encryption */
 	snprintf(config->name, sizeof config->name, "rehearsal");
 	config->link_bytes = 1 << 20;
 	config->replication = facts->replication;
@@ -69,7 +69,7 @@ compose_config(struct cluster_config *config)
 	config->dead_node_removal_enabled = facts->removes_dead;
 }
 
-/* Nodes that are there found the cluster; one that is to join knows them. */
+/* The existing nodes are the seeds and founders. A joining node uses the same seeds. */
 static void
 compose_node(uint16_t node)
 {
@@ -86,7 +86,7 @@ compose_node(uint16_t node)
 			config->seeds[config->seed_count++] = sim_address(i);
 }
 
-/* Until nothing is missing; else why. */
+/* Runs until the cluster is stable. Returns NULL, or what it was still waiting for at the timeout. */
 static const char *
 run_until_stable(void)
 {
@@ -136,7 +136,7 @@ rehearse_close(void)
 	sim_close(&sim);
 }
 
-/* Who is dead in the live cluster dies now, and who is being filled there begins to be filled. */
+/* Crashes the nodes that are dead in the live cluster, and restarts those that are resyncing there. */
 static void
 reproduce_failures(void)
 {
@@ -152,7 +152,7 @@ reproduce_failures(void)
 
 /* --- the second failure ----------------------------------------------------------------------- */
 
-/* Somebody who is up, and neither what the order is about nor `other`; SIM_NOBODY: there is nobody. */
+/* Picks a random live node other than run->busy and `other`. Returns SIM_NOBODY if there is none. */
 static uint16_t
 draw_node(struct run *run, uint16_t other)
 {
@@ -182,7 +182,7 @@ fault_begin(struct run *run)
 	if (fault->kind == FAULT_LINK && fault->b == SIM_NOBODY && run->busy != SIM_NOBODY && sim.nodes[run->busy].up)
 		fault->b = run->busy;
 	if (fault->a == SIM_NOBODY || (fault->kind == FAULT_LINK && fault->b == SIM_NOBODY))
-		fault->kind = FAULT_LOSS; /* too few are left for anything else */
+		fault->kind = FAULT_LOSS; /* too few nodes are left for another fault */
 	if (fault->kind == FAULT_LOSS) {
 		sim.network.loss = 0.05 + 0.25 * prng_unit(&run->prng);
 		rehearse_model_trace(model, "SECOND FAILURE: %.0f %% of all packets are lost for %.1f s", 100 * sim.network.loss, (double)lasts_ns / 1e9);
@@ -216,7 +216,7 @@ fault_end(struct run *run)
 	fault->kind = FAULT_NONE;
 }
 
-/* --- time passes --------------------------------------------------------------------------------- */
+/* --- advancing time ------------------------------------------------------------------------------ */
 
 static bool
 has_time_left(const struct run *run)
@@ -224,7 +224,7 @@ has_time_left(const struct run *run)
 	return sim.now_ns < run->deadline_ns && !sim.failure[0];
 }
 
-/* A moment, in which the second failure may begin or end. Fills are shortened while nothing else happens. */
+/* Advances one step, or starts or ends the second failure. Resyncs are fast-forwarded while nothing else happens. */
 static void
 advance(struct run *run)
 {
@@ -250,7 +250,7 @@ run_for(struct run *run, uint64_t ns)
 		advance(run);
 }
 
-/* Whether the second failure has shown all that comes of it, or need not have come yet. */
+/* Whether the second failure has had its full effect, or may still wait for a later step of the operation. */
 static bool
 is_over(const struct run *run)
 {
@@ -261,7 +261,7 @@ is_over(const struct run *run)
 	return rehearse_model_ns(model) >= run->outcome->fault_ns + notice_ns();
 }
 
-/* Until all that are up have all they should. False: they do not get there. */
+/* Runs until every live node is in sync. Returns false on a timeout. */
 static bool
 settle(struct run *run)
 {
@@ -285,24 +285,25 @@ settle(struct run *run)
 
 /* --- operations ------------------------------------------------------------------------------------ */
 
-/* As a process that is told to stop does: others lead its slots first, or get them where there are no copies. */
+/* A graceful stop. Other nodes first take over the leadership of the slots or, without replication, their data. */
 static void
 stop_node(struct run *run, uint16_t node)
 {
 	const struct cluster *cluster = &sim.nodes[node].cluster;
 	uint64_t bound_ns = cluster->config.leave_ns + NS_PER_SEC, end_ns = rehearse_model_ns(model) + bound_ns;
-	bool copied = cluster_marks(cluster) != NULL && cluster_topology(cluster)->replication > 1; /* with one copy there are marks only while slots move */
+	/* With a replication factor of 1, in-sync sets exist only while slots move. */
+	bool copied = cluster_marks(cluster) != NULL && cluster_topology(cluster)->replication > 1;
 
 	rehearse_model_trace(model, "%s is told to stop", facts->nodes[node].id);
 	if (facts->nodes[node].witness)
-		return; /* it has nothing to give away */
+		return; /* a witness has no slots to hand over */
 	if (copied)
 		rehearse_model_halt(model, node);
 	else
 		sim_command(&sim, node, CLUSTER_LEAVE);
 	while (rehearse_model_ns(model) < end_ns && has_time_left(run) && !(copied ? rehearse_model_is_idle(model, node) : cluster->left)) {
 		advance(run);
-		if (cluster_keeps(cluster)) /* others are being filled with what only this node has */
+		if (cluster_keeps(cluster)) /* other nodes are resyncing data that only this node has */
 			end_ns = rehearse_model_ns(model) + bound_ns;
 	}
 }
@@ -360,7 +361,7 @@ execute_operation(struct run *run)
 	return settle(run);
 }
 
-/* All that is random in a run follows from its seed. */
+/* Derives all randomness of a run from its seed. */
 static void
 seed_run(struct run *run, uint64_t seed, uint64_t baseline_ns)
 {

@@ -1,10 +1,11 @@
 /*
- * rehearse_state.h - what the parts of the model of copies share.
+ * rehearse_state.h - the state of the replication model; private to its three files.
  *
- * Purpose: rehearse_plan.c keeps the tables that were in force, and finds out which slots lost their data; rehearse_model.c does what leaders and
- *   replicas do; rehearse_view.c tells what has come of it. Nobody else includes this.
- * How: in each of some slots the data are a number that grows with each write. Whoever has the highest one has everything.
- * Threads: none. Memory: rehearse_model_open(), until the simulation is closed.
+ * Purpose: rehearse_plan.c records each topology and detects data loss. rehearse_model.c acts as the leaders and
+ *   replicas. rehearse_view.c reports the results.
+ * How: the data of a sampled slot is a number that grows with each write. A node with the highest number has all
+ *   writes.
+ * Threads: none. Memory: from rehearse_model_open() until the simulation is closed.
  */
 #ifndef SLIPRING_REHEARSE_STATE_H
 #define SLIPRING_REHEARSE_STATE_H
@@ -13,31 +14,34 @@
 
 enum { NODES = REHEARSE_NODES_MAX, SLOTS = REHEARSE_SLOTS };
 
-/* A table that was in force, as far as this model needs it. Nodes are numbers of the simulation. */
+/* The parts of one topology that the model needs. Nodes are identified by their index in the simulation. */
 struct plan {
 	struct plan *older;
 	uint64_t epoch, digest;
 	bool copied;
 	unsigned owner_count;
 	uint16_t owners[SLOTS][RING_OWNERS_MAX]; /* the leader first */
-	uint8_t places[SLOTS];            /* owners of a slot; with a former one that keeps it until the others are filled, one more (ring_places) */
-	uint8_t synced[SLOTS];            /* bit n: owner n */
+	/* Number of owners, including a former one that keeps the slot until the new ones are in sync (ring_places). */
+	uint8_t places[SLOTS];
+	uint8_t synced[SLOTS];            /* bit n: owner n is in sync */
 	uint8_t eligible[SLOTS];          /* bit n: owner n is an eligible replica (ring/in_sync.h) */
-	uint64_t boots[NODES];            /* the life that the table means; 0: none */
-	uint32_t owned[NODES];            /* slots, of all */
-	uint32_t lacking[NODES][NODES];   /* slots that one node leads, and in which another one is an owner and not in sync */
+	uint64_t boots[NODES];            /* boot id of each node in this topology, or 0 */
+	uint32_t owned[NODES];            /* how many of all SLOT_COUNT slots the node owns */
+	uint32_t lacking[NODES][NODES];   /* [a][b]: slots led by a in which owner b is not in sync */
 };
 
-/* A slot at a node. */
+/* One node's state for one slot. */
 struct slot_state {
 	uint64_t number, committed;
-	bool complete, serving, leads; /* it has everything; it leads the slot, and answers; it is to lead it by the table in force */
-	bool resumable;            /* it had everything when it lost its mark, and has missed little since */
-	uint64_t ready_ns;    /* no older lease is left then */
-	uint16_t former;      /* who led it before; SIM_NOBODY: not known */
+	bool complete;        /* the node has all writes */
+	bool serving;         /* it leads the slot and has finished the takeover */
+	bool leads;           /* the current topology makes it the leader */
+	bool resumable;            /* it was complete when it left the in-sync set, so a partial resync is enough */
+	uint64_t ready_ns;    /* when the previous leader's lease has certainly expired */
+	uint16_t former;      /* the previous leader, or SIM_NOBODY if unknown */
 };
 
-/* What a leader still has to send. */
+/* A resync from a leader to one replica. */
 struct resync {
 	uint64_t boot;     /* of the replica */
 	uint32_t slots;
@@ -46,12 +50,12 @@ struct resync {
 };
 
 struct node_state {
-	uint64_t boot, worked_ns, away_ns; /* away_ns: it lost marks then */
+	uint64_t boot, worked_ns, away_ns; /* away_ns: when it last left an in-sync set */
 	const struct plan *plan, *reported;
 	bool halts;
 	bool unfreezes;              /* a write waits in a frozen slot */
 	struct slot_state slots[SLOTS];
-	/* about others, in this epoch */
+	/* indexed by replica; missed_ns and claims are reset in each epoch */
 	uint64_t missed_ns[NODES];
 	uint8_t claims[NODES];
 	struct resync resyncs[NODES];
@@ -65,25 +69,25 @@ struct rehearse_model {
 	uint64_t acknowledged[SLOTS], written_ns[SLOTS], emptied[SLOTS];
 	bool lost[SLOTS], measuring;
 	uint64_t gap_ns, begun_ns, skipped_ns;
-	uint8_t traced_states[NODES]; /* --verbose: state of each member */
+	uint8_t traced_states[NODES]; /* --verbose: the last state printed for each member */
 	struct ring_table table;
 	void *scratch;
 };
 
 /* --- rehearse_plan.c */
 
-/* What a node has in force. Whoever comes first to a table makes the plan of it. */
+/* Returns the plan of a node's current topology. The first call for a topology creates it. */
 const struct plan *rehearse_plan_of(struct rehearse_model *model, const struct cluster *cluster);
-/* The owner at a rank, when the table means its present life; else SIM_NOBODY. */
+/* Returns the owner at a rank, or SIM_NOBODY if it is down or has restarted since this topology. */
 uint16_t rehearse_owner_at(const struct rehearse_model *model, const struct plan *plan, unsigned i, unsigned rank);
 /* Slots in which a node is an owner and not in sync. */
 uint32_t rehearse_slots_missing(const struct plan *plan, uint16_t node);
 
 /* --- rehearse_model.c */
 
-/* Bytes a second from a leader to a replica: each node's link is shared by all that it fills, and by all that fill it. */
+/* Bytes per second from a leader to a replica. All resyncs from or to a node share its link. */
 double rehearse_rate(const struct rehearse_model *model, uint16_t leader, uint16_t replica);
-/* Tells the cluster what a leader says of its replicas. */
+/* Reports a leader's claims about its replicas to the cluster. */
 void rehearse_report(struct rehearse_model *model, uint16_t node);
 
 #endif

@@ -1,11 +1,11 @@
-/* What has come of a rehearsal so far, and the time that can be left out. */
+/* Queries on the replication model, and fast-forwarding of resyncs. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "rehearse_state.h"
 
-#define STALE_NS (100 * NS_PER_MS) /* a slot that was not written for so long is not served */
+#define STALE_NS (100 * NS_PER_MS) /* a slot without a write for this long counts as unavailable */
 #define SKIP_MARGIN_NS (2 * NS_PER_SEC)
 
 void
@@ -108,7 +108,7 @@ describe_pending(const struct rehearse_model *model, uint16_t node, const char *
 	return text;
 }
 
-/* What one node lacks, or NULL. */
+/* Describes what one node still waits for, or returns NULL. */
 static const char *
 node_pending(const struct rehearse_model *model, uint16_t node)
 {
@@ -164,9 +164,9 @@ rehearse_model_differ(const struct rehearse_model *model)
 	return count;
 }
 
-/* --- time that can be left out -------------------------------------------------------------------- */
+/* --- fast-forwarding ------------------------------------------------------------------------------ */
 
-/* How long the shortest fill still takes; 0: something else than filling is going on. */
+/* The remaining time of the shortest resync, or 0 if anything other than resyncs is in progress. */
 static uint64_t
 shortest_resync_ns(const struct rehearse_model *model)
 {

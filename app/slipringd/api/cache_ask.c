@@ -7,7 +7,7 @@
 #include "proto/ask.h"
 
 struct single_ask {
-	struct ask ask; /* first, so that mail->ask leads to the whole */
+	struct ask ask; /* first, so that mail->ask points to the whole struct */
 	struct request request;
 	struct response response;
 	uint8_t bytes[]; /* key and value */

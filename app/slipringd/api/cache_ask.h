@@ -14,7 +14,7 @@
 
 /* Puts the request into an empty mail whose target is set. Its expiry is relative, as in a frame. False: no memory. */
 bool cache_ask_compose(struct mail *mail, const struct request *request, const struct now *now);
-/* The answer in a mail that has come home. Its value is valid until cache_ask_release(). */
+/* Reads the result from a mail that has returned. The value is valid until cache_ask_release(). */
 struct native_result cache_ask_result(const struct mail *mail, const struct now *now);
 /* Frees the ask, and what holds its value: a pin on the item, or the control core's memory. */
 void cache_ask_release(struct mail *mail);

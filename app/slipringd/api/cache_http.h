@@ -1,8 +1,9 @@
 /*
- * cache_http.h - /v1/cache: HTTP to cache jobs and back; private to the control plane.
+ * cache_http.h - translates /v1/cache requests into cache jobs and their results into replies; private to the control
+ *   plane.
  *
- * Threads: handlers on the HTTP thread; replies are filled on the cache's thread.
- * Memory: one allocation a request for its operations, given back when the reply is filled.
+ * Threads: handlers run on the HTTP thread; replies are filled on the cache's thread.
+ * Memory: one allocation per request for its operations, freed when the reply is filled.
  */
 #ifndef SLIPRINGD_API_CACHE_HTTP_H
 #define SLIPRINGD_API_CACHE_HTTP_H
@@ -13,14 +14,14 @@
 
 enum { API_BATCH_MAX = 256 };
 
-/* The view was taken lately: it says how many copies a key has. */
+/* The view must be recent, because replies report the key's replica count from it. */
 void api_cache_get(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 void api_cache_put(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 void api_cache_delete(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 /* For the three batch routes. */
 void api_cache_batch(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 
-/* Of enum op_status and CACHE_TIMEOUT: as a stable code, and as an HTTP error. */
+/* Convert an enum op_status or CACHE_TIMEOUT into a stable code, and into an HTTP error. */
 const char *api_status_name(int status);
 void api_refuse_status(struct http_reply *reply, int status);
 

@@ -21,7 +21,7 @@ find_file(const char *name)
 	return NULL;
 }
 
-/* A program that asks for JSON has no use for the page. It is told where the paths are listed. */
+/* A client that asks for JSON has no use for the page, so it gets an error that points to the list of routes. */
 static bool
 wants_json(const struct http_request *request)
 {

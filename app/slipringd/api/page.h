@@ -1,8 +1,8 @@
 /*
  * page.h - serves the live page: the files of app/slipringd/page, which are compiled into the program.
  *
- * Purpose: the files are the same on every node and tell nothing about it, so they need no token.
- *   The page gets its figures from the other routes, as any caller does.
+ * Purpose: the files are the same on every node and reveal nothing about it, so they need no token. The page gets its
+ *   data from the other routes, like any other client.
  * Threads: the HTTP thread.
  * Memory: a copy of the file for each reply.
  */

@@ -18,7 +18,7 @@ keys_array(const struct config_list *list)
 	return array;
 }
 
-/* All mistakes in one text: whoever mends one wants to know of the others. */
+/* Reports all errors in one reply, so that the operator can fix them together. */
 static void
 refuse_bad_config(const struct problems *problems, struct http_reply *reply)
 {

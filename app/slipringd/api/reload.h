@@ -1,8 +1,8 @@
 /*
- * reload.h - POST /config/reload: has the node read its configuration again, and tells what came of it.
+ * reload.h - POST /config/reload: reloads the configuration and reports the result.
  *
- * Threads: the HTTP server's. It reads some small files meanwhile, and waits for no other thread but one that does the same.
- * Memory: its own, until it returns.
+ * Threads: the HTTP thread. It reads a few small files, and blocks only while another reload is running.
+ * Memory: freed before the call returns.
  */
 #ifndef SLIPRINGD_API_RELOAD_H
 #define SLIPRINGD_API_RELOAD_H

@@ -22,7 +22,8 @@ api_replicas_of(const struct api_view *view, struct view key)
 			json_array_append_new(replicas.missing, json_string(name));
 		}
 	}
-	if (replicas.effective >= view->snapshot.topology.replication) /* nobody is missing: an owner is filled, and a former one stands in for it */
+	/* If a former owner still covers for a new one that is resyncing, no replica is missing. */
+	if (replicas.effective >= view->snapshot.topology.replication)
 		json_array_clear(replicas.missing);
 	return replicas;
 }

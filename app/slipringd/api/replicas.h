@@ -1,9 +1,10 @@
 /*
- * replicas.h - how many copies a key has now, for answers of the cache; private to the control plane.
+ * replicas.h - a key's current replica count, for the replies of /v1/cache; private to the control plane.
  *
- * Purpose: whoever writes a key learns whether all its replicas have it. By the table that this node knows, at most a tenth of a second old.
- * Threads: api_replicas_of() the HTTP thread; the rest any that has the struct.
- * Memory: `missing` is a reference, until api_replicas_free().
+ * Purpose: a client that writes a key learns whether all replicas have it. The count comes from this node's topology,
+ *   which is at most 100 ms old.
+ * Threads: api_replicas_of() runs on the HTTP thread, the rest on any thread that holds the struct.
+ * Memory: `missing` holds a reference until api_replicas_free().
  */
 #ifndef SLIPRINGD_API_REPLICAS_H
 #define SLIPRINGD_API_REPLICAS_H
@@ -12,16 +13,16 @@
 #include "slipringd/api/view.h"
 
 struct api_replicas {
-	unsigned effective; /* owners in sync; 0: there is no table */
-	json_t *missing;    /* array of names: the other owners, where there are copies */
+	unsigned effective; /* in-sync owners, or 0 if there is no topology yet */
+	json_t *missing;    /* names of the other owners; empty without replication */
 };
 
 struct api_replicas api_replicas_of(const struct api_view *view, struct view key);
 void api_replicas_free(struct api_replicas *replicas);
 
-/* As headers, for answers whose body is a value. */
+/* Adds both as headers, for replies whose body is a value. */
 void api_replicas_add_headers(struct http_reply *reply, const struct api_replicas *replicas);
-/* As members of a JSON object. */
+/* Adds both as members of a JSON object. */
 void api_replicas_add_json(json_t *object, const struct api_replicas *replicas);
 
 #endif

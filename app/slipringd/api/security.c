@@ -1,4 +1,4 @@
-/* What secures the control plane over TCP: which files the configuration names for it (control/security.h). */
+/* Passes the configured token and TLS files of the TCP control plane to control/security.h. */
 #include "slipringd/api/api.h"
 
 static struct security_files

@@ -14,7 +14,7 @@
 
 #include "slipringd/api/view.h"
 
-/* An array of sentences, each with what to do. */
+/* Returns an array of sentences. Each names a problem and its fix. */
 json_t *api_warnings(const struct api_view *view);
 
 #endif

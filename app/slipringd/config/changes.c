@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* What reload.c gives to the running node, or reads anew each time. */
+/* The settings that reload.c applies to the running node or reads again on every reload. */
 static const uint16_t live_keys[] = {
 	CONFIG_log_level, CONFIG_memory, CONFIG_tcp_stop_timeout, CONFIG_control_tokens_file, CONFIG_control_tls_cert, CONFIG_control_tls_key,
 	CONFIG_cluster_write_consistency, CONFIG_cluster_read_consistency, CONFIG_cluster_key_file, CONFIG_cluster_previous_key_file,
@@ -17,7 +17,7 @@ is_live(uint32_t key)
 	return false;
 }
 
-/* Values are the same when they are printed the same: what is unused of a text or a list does not count. */
+/* Compares the printed values, so that unused bytes of a text or a list do not matter. */
 static bool
 is_same(const struct key *key, const struct config *a, const struct config *b)
 {

@@ -1,8 +1,8 @@
 /*
- * changes.h - which settings differ between two configurations, and which of them a running node can take.
+ * changes.h - which settings differ between two configurations, and which of them can change at run time.
  *
- * Purpose: a configuration that was read again is compared with the one in force. What can change without a restart is taken over (config_take), and everything
- *   else that differs is named.
+ * Purpose: compares a reloaded configuration with the current one. Settings that can change without a restart are
+ *   applied (config_take), and the other differences are reported.
  * Threads: any, on the caller's objects. Memory: the caller's. Pure.
  * Invariants: 1. a key is in at most one of the two lists. 2. lists are in config.def's order.
  */
@@ -17,16 +17,16 @@ struct config_list {
 };
 
 struct config_changes {
-	struct config_list live;    /* a running node can take these */
-	struct config_list restart; /* these are read at a start only */
+	struct config_list live;    /* can change at run time */
+	struct config_list restart; /* need a restart */
 };
 
 void config_compare(const struct config *before, const struct config *after, struct config_changes *changes);
-/* Sets one key of `config` to what it is in `from`, with its origin. */
+/* Copies one key's value and origin from `from` to `config`. */
 void config_take(struct config *config, const struct config *from, enum config_key key);
-/* A key that was to be taken needs a restart after all. */
+/* Moves a key from the `live` list to the `restart` list. */
 void config_defer(struct config_changes *changes, enum config_key key);
-/* "cluster.name, workers"; "none" of an empty list. Cut where there is no more room. */
+/* Prints e.g. "cluster.name, workers", or "none" for an empty list. Truncates to `size`. */
 void config_list_print(const struct config_list *list, char *text, size_t size);
 
 #endif

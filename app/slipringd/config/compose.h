@@ -1,8 +1,8 @@
 /*
- * compose.h - from what the operator said to what the modules want.
+ * compose.h - converts the operator's settings into the configurations of the modules.
  *
- * Purpose: struct config and a profile become struct node_config; CPUs left
- *   open are chosen, the shared key is read, memory for EAL is computed.
+ * Purpose: builds struct node_config from struct config and a profile. It chooses the CPUs that were not set, reads the
+ *   shared key, and computes the memory for EAL.
  * Threads: main thread at start. Memory: by value.
  */
 #ifndef SLIPRINGD_CONFIG_COMPOSE_H
@@ -13,7 +13,7 @@
 #include "slipringd/config/config.h"
 #include "slipringd/node.h"
 
-/* For struct serve_config: quorum is what reads are without a level. */
+/* The read level for struct serve_config, where LEVEL_DEFAULT means quorum. */
 static inline enum level
 compose_read_level(const struct config *config)
 {
@@ -24,15 +24,15 @@ compose_read_level(const struct config *config)
 enum status compose_node(const struct config *config, const struct io_profile *profile,
     struct node_config *node, struct error *error) MUST_USE;
 /*
- * Its part for lib/io: the workers' CPUs and interfaces, and how much memory DPDK takes for packets and tables; the
- * budget for items is not part of that.
+ * Builds only the part for lib/io: the workers' CPUs and interfaces, and DPDK's memory for packets and tables. That
+ * does not include the budget for items.
  */
 enum status compose_io(const struct config *config, const struct io_profile *profile, struct io_config *io,
     struct error *error) MUST_USE;
 
 /*
- * Adds what about CPUs, memory and names would stop compose_node() or make it warn; files are secrets_check()'s. Changes
- * nothing. What the process `self` holds (0: none) counts as free.
+ * A dry run of compose_node(): adds its errors and warnings about CPUs, memory and host names to `problems`. Files are
+ * checked by secrets_check(). Resources held by the process `self` (0: none) count as free.
  */
 void compose_look(const struct config *config, const struct io_profile *profile, pid_t self, struct problems *problems);
 

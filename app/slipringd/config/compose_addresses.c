@@ -22,7 +22,7 @@ struct composer {
 	struct core_config *core;
 	struct problems *problems; /* NULL: the node is starting */
 	struct error *error;
-	uint64_t deadline_ms;      /* of the wait for the node's own names */
+	uint64_t deadline_ms;      /* when to stop waiting for the node's own names to resolve */
 	char own_host[PEER_HOST_MAX + 1]; /* of the gossip address */
 };
 
@@ -56,7 +56,7 @@ only_family(const struct composer *c)
 
 enum owner { OWNER_UNKNOWN, OWNER_THIS_MACHINE, OWNER_ANOTHER };
 
-/* Trying to bind the address would not tell: with ip_nonlocal_bind, that succeeds for all. */
+/* A test with bind() would not work: with ip_nonlocal_bind it succeeds for every address. */
 static enum owner
 owner_of(const uint8_t ip[16])
 {
@@ -84,8 +84,9 @@ owner_of(const uint8_t ip[16])
 }
 
 /*
- * After a pod was replaced, its name leads to the former pod until caches expire. A pod's name begins with its host
- * name. Other names may lead elsewhere on purpose, as behind NAT, and a card's address is never the kernel's.
+ * Detects a stale DNS answer. After a pod is replaced, its name resolves to the old pod until caches expire. Only names
+ * that begin with this machine's host name are checked, as a pod's does: other names may resolve elsewhere on purpose,
+ * e.g. behind NAT. A node with a network card is skipped, because the kernel never has its address.
  */
 static bool
 is_outdated(const struct composer *c, const char *host, const uint8_t ip[16])
@@ -98,7 +99,7 @@ is_outdated(const struct composer *c, const char *host, const uint8_t ip[16])
 	return strcspn(machine, ".") == len && strncasecmp(machine, host, len) == 0 && owner_of(ip) == OWNER_ANOTHER;
 }
 
-/* False: the process is to stop. */
+/* Returns false if SIGTERM or SIGINT arrived. */
 static bool
 sleep_ms(uint32_t ms)
 {
@@ -262,7 +263,10 @@ is_bound(const struct config *config, const uint8_t ip[16])
 	return false;
 }
 
-/* Another port than cluster.port, or the address of another machine, may be forwarded to the node. */
+/*
+ * Checks that the node listens on its gossip address. A different port or another machine's address is accepted,
+ * because it may be forwarded to the node.
+ */
 static enum status
 check_gossip(const struct composer *c)
 {
@@ -307,7 +311,7 @@ compose_gossip(struct composer *c)
 	return check_gossip(c);
 }
 
-/* What the configuration says about clients takes precedence over the name of the gossip address. */
+/* For clients, cluster.api_addr takes precedence over the name in the gossip address. */
 static enum status
 compose_api(const struct composer *c)
 {
@@ -345,7 +349,7 @@ compose_client_host(const struct composer *c)
 
 /* --- seeds --------------------------------------------------------------------------- */
 
-/* The core's resolver keeps asking for a name that has no address. */
+/* A name without an address is only a warning, because the control core's resolver keeps retrying it. */
 static void
 resolve_seed(const struct composer *c, const char *host, struct peer_address *address)
 {

@@ -14,8 +14,8 @@
 
 /*
  * Fills in the node's addresses, its host name for clients, and its seeds. Errors name the setting to change.
- * With `problems`, a name without an address is a warning there. Without, warnings go to the log, and the call waits up
- * to a minute for the node's own names; SIGTERM or SIGINT, if blocked, end that wait with an error.
+ * If `problems` is given, an unresolved name adds a warning to it. Otherwise warnings go to the log, and the call waits
+ * up to a minute for the node's own names. SIGTERM or SIGINT, if blocked, ends that wait with an error.
  */
 enum status compose_addresses(const struct config *config, struct core_config *core, struct problems *problems,
     struct error *error) MUST_USE;

@@ -49,13 +49,13 @@ compose_settings(const struct config *config, struct cluster_config *cluster)
 	cluster->replication = (uint8_t)config->cluster_replication_factor;
 	cluster->witness = config->cluster_witness;
 	cluster->memory_mib = config->cluster_witness ? 0 : (uint32_t)(config->memory >> 20);
-	cluster->copies = true; /* with one owner a slot while slots move */
+	cluster->copies = true; /* even a factor of 1 replicates while slots move */
 	cluster->runs = config->cluster_table_version == 1 ? CLUSTER_RUNS_DECLINED : CLUSTER_RUNS_WANTED;
 	cluster->lease_ns = config->cluster_lease_time;
 	cluster->phi_threshold = config->cluster_phi_threshold;
 	cluster->dead_node_removal_enabled = config->cluster_dead_node_removal_enabled;
 	cluster->dead_delay_ns = config->cluster_dead_delay;
-	if (*config->cluster_rack) /* 0 is no rack, and no id is 0 in both halves */
+	if (*config->cluster_rack) /* 0 means no rack, so the low bit is always set */
 		cluster->rack = (uint32_t)ring_member_id(config->cluster_rack, strlen(config->cluster_rack)) | 1;
 }
 
@@ -71,7 +71,7 @@ compose_cluster(const struct config *config, struct core_config *core, struct er
 	core->write_level = (enum level)config->cluster_write_consistency;
 	if (compose_addresses(config, core, NULL, error) != STATUS_OK)
 		return error->status;
-	if (cluster->witness) /* no client is to come here */
+	if (cluster->witness) /* a witness serves no clients */
 		memset(&cluster->api, 0, sizeof cluster->api);
 	return secrets_cluster(config, cluster, error);
 }

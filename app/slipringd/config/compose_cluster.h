@@ -1,7 +1,7 @@
 /*
- * compose_cluster.h - from what the operator said of the cluster to what the core wants.
+ * compose_cluster.h - converts the cluster settings into the control core's configuration.
  *
- * Purpose: names are resolved, addresses parsed, keys read.
+ * Purpose: resolves names, parses addresses and reads keys.
  * Threads: main thread at start. Memory: by value.
  */
 #ifndef SLIPRINGD_CONFIG_COMPOSE_CLUSTER_H
@@ -10,9 +10,9 @@
 #include "slipringd/config/config.h"
 #include "slipringd/core/node.h"
 
-/* cluster.enabled is on. Errors name the key to change. */
+/* Requires cluster.enabled. Errors name the key to change. */
 enum status compose_cluster(const struct config *config, struct core_config *core, struct error *error) MUST_USE;
-/* Makes the directory for the epoch. */
+/* Creates state_dir and sets the path of the epoch file in it. */
 enum status compose_floor(const struct config *config, struct core_config *core, struct error *error) MUST_USE;
 
 #endif

@@ -22,7 +22,7 @@ struct offer {
 	const char *setting;
 	enum sock_kind kind;
 	enum service service;
-	uint32_t port; /* 0: it is off */
+	uint32_t port; /* 0: disabled */
 	bool guarded;  /* by a password, a key or a list of sources */
 	uint32_t worker;
 };
@@ -67,7 +67,7 @@ add_path(struct sock_listeners *listeners, const char *path, struct offer offer)
 		snprintf(append(listeners, &offer, ip)->path, SOCK_PATH_SIZE, "%.*s", SOCK_PATH_SIZE - 1, path);
 }
 
-/* With a card, other nodes and clients that know clusters come through the card. */
+/* With a network card, peers and cluster-aware clients connect through the card. */
 static void
 add_client_ports(const struct config *config, struct sock_listeners *listeners)
 {

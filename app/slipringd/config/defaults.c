@@ -59,7 +59,7 @@ shift_control_listen(struct config *config, struct problems *problems)
 	sprintf(colon + 1, "%u", shifted("control.listen", (uint32_t)port, config->port_offset, problems));
 }
 
-/* A seed without a port is a node without an offset. */
+/* A seed without a port means a node without an offset, so add the unshifted cluster port to it. */
 static void
 pin_seed_ports(struct config *config, struct problems *problems)
 {
@@ -102,7 +102,7 @@ shift_ports(struct config *config, struct problems *problems)
 
 /* --- a node without a card --------------------------------------------------------------------- */
 
-/* The system's directories are used by root, and where a service manager or an image has prepared them. */
+/* Root uses the system directories. So do other users if a service manager or an image has made them writable. */
 static void
 derive_directories(struct config *config)
 {

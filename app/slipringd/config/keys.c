@@ -1,4 +1,4 @@
-/* The keys of slipringd's configuration: their table, and the name that each has in every source of settings. */
+/* The table of slipringd's configuration keys, and their names as environment variables and flags. */
 #include "slipringd/config/config.h"
 
 #include <ctype.h>

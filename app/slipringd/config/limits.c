@@ -1,6 +1,6 @@
 #include "slipringd/config/limits.h"
 
-/* What the process takes beside `memory`, in MiB. `bench/run footprint` measures it. */
+/* Memory that the process uses in addition to `memory`, in MiB. `bench/run footprint` measures it. */
 enum {
 	IDLE_MIB = 24,         /* an idle node */
 	IDLE_CLUSTER_MIB = 8,  /* more for an idle node of a cluster */
@@ -31,7 +31,7 @@ idle_mib(const struct config *config)
 	return IDLE_MIB + (config->cluster_enabled ? IDLE_CLUSTER_MIB : 0);
 }
 
-/* What a loaded node takes whatever its budget. */
+/* The overhead of a node under load that does not depend on the budget. */
 static uint64_t
 fixed_mib(const struct config *config)
 {
@@ -44,14 +44,14 @@ fixed_mib(const struct config *config)
 	return idle_mib(config) + config->workers * worker_mib;
 }
 
-/* What a loaded node takes beside its budget. */
+/* The total overhead of a node under load, in addition to the budget. */
 static uint64_t
 loaded_mib(const struct config *config)
 {
 	return fixed_mib(config) + mib(config->memory) / SLACK_PART;
 }
 
-/* What the limit leaves when `used_mib` are taken. */
+/* The memory left under the limit once `used_mib` are in use. */
 static uint64_t
 spare_mib(const struct cgroup_limits *limits, uint64_t used_mib)
 {

@@ -1,4 +1,4 @@
-/* The control core's thread: what wakes it, and who gets what. */
+/* The control core's thread: its loop, the dispatch of actions, and start and stop. */
 #include "slipringd/core/core.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "slipringd/log.h"
 
 enum {
-	SLEEP_MAX_US = 100 * 1000, /* the view is refreshed as often */
+	SLEEP_MAX_US = 100 * 1000, /* also the refresh interval of the view */
 	MAIL_BURSTS = 4,           /* of NODE_MAILS_BURST mails, in one round */
 	MAILS_SIZE = 4 * WORKER_MAX * MAILS_MAX, /* every worker's mails, and as many of the core's own */
 };
@@ -49,7 +49,7 @@ read_mail(struct core *core)
 	}
 }
 
-/* Mailboxes have room for every mail there is. */
+/* Cannot fail: every mailbox has room for all mails that exist. */
 static ON_CORE void
 send_mail(struct core *core, const struct node_action *action)
 {
@@ -131,7 +131,7 @@ run_round(struct core *core)
 	return busy;
 }
 
-/* Until the next deadline; 0: it has passed. */
+/* Returns 0 if the deadline has passed, and at most SLEEP_MAX_US. */
 static ON_CORE uint32_t
 time_to_deadline_us(struct core *core)
 {
@@ -166,7 +166,7 @@ core_round(void *context)
 {
 	struct core *core = context;
 
-	role_core_begin(); /* no other thread has it */
+	role_core_begin(); /* no other thread has this role */
 	return !atomic_load_explicit(&core->stop, memory_order_relaxed) && run_round(core);
 }
 
@@ -180,7 +180,7 @@ core_wait_us(void *context)
 	role_core_begin();
 	if (atomic_load_explicit(&core->stop, memory_order_relaxed))
 		return SLEEP_MAX_US;
-	wait_us = time_to_deadline_us(core); /* it reads the clock */
+	wait_us = time_to_deadline_us(core); /* also updates core->now */
 	if (halt_poll(&core->halt_poll, core->now.mono_ns, forward->counters.asked, forward->first_job != NULL))
 		return 0;
 	return wait_us;
@@ -235,7 +235,8 @@ no_cluster:
 struct core *
 core_create(const struct core_config *config, struct peer_io *io, struct counters *counters, struct error *error)
 {
-	struct core *core = aligned_alloc(_Alignof(struct core), sizeof *core); /* keys want more than calloc gives */
+	/* the keys need more alignment than calloc guarantees */
+	struct core *core = aligned_alloc(_Alignof(struct core), sizeof *core);
 
 	if (!core) {
 		error_set(error, STATUS_NO_MEMORY, "no memory for the control core");

@@ -72,7 +72,7 @@ event_log_write(const struct cluster_config *config, const struct core_event *e)
 		log_warn("cluster: this process was stopped for %llu ms", (unsigned long long)(e->ns / NS_PER_MS));
 		break;
 	case CLUSTER_LEFT:
-		break; /* whoever asked for it tells */
+		break; /* logged by the code that requested the leave */
 	case CLUSTER_PROBED:
 		log_debug("cluster: %s answered a probe after %llu us", e->id, (unsigned long long)(e->ns / NS_PER_US));
 		break;
@@ -94,7 +94,7 @@ event_log_check_address(const struct core_config *config, const struct core_even
 	log_error("cluster: %s is at %s, but %s", e->id, address, conflict);
 }
 
-/* --- while it joins ---------------------------------------------------------------------------- */
+/* --- while joining ----------------------------------------------------------------------------- */
 
 static bool
 is_heard(const struct cluster *c, const struct peer_address *address)
@@ -107,7 +107,7 @@ is_heard(const struct cluster *c, const struct peer_address *address)
 	return false;
 }
 
-/* "10.9.0.3:7946, cache9.example (no address)": the seeds that nobody was heard from, as many as fit. */
+/* Lists as many unresponsive seeds as fit, e.g. "10.9.0.3:7946, cache9.example (no address)". */
 static void
 silent_text(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], char *text, size_t size)
 {
@@ -148,7 +148,10 @@ event_log_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES
 
 /* --- packets that cannot be read ----------------------------------------------------------------- */
 
-/* One address is told every 30 s, and another one after a second: noise from one place must not hide a node that wants in. */
+/*
+ * Allows a line every 30 s for the same address, but after 1 s for a different one. Noise from one source must not hide
+ * a node that is trying to join.
+ */
 static bool
 is_due(uint64_t now_ns, const uint8_t ip[16])
 {

@@ -1,6 +1,6 @@
 /*
- * A node of a cluster is about to stop. The main thread waits until others lead or own its slots (node/halt.c). Then
- * the node stays a member for as long as it has clients, and forwards what they ask. At last it says goodbye.
+ * The graceful stop of a cluster node. The main thread waits until other nodes lead or own its slots (node/halt.c). The
+ * node then stays a member while it has clients, and forwards their requests. Finally it leaves the cluster.
  */
 #include <time.h>
 
@@ -75,7 +75,7 @@ core_hand_over(struct core *core, const atomic_bool *hurry)
 		log_warn("cluster %s: stopped before other nodes had taken over; what only this node had is lost", name);
 }
 
-/* With replicas a node remains the owner of its slots, and comes back to them. */
+/* With replication, a stopped node remains an owner of its slots and resumes them when it returns. */
 static bool
 remains_owner(uint8_t halt)
 {
@@ -86,7 +86,7 @@ void
 core_leave(struct core *core, const atomic_bool *hurry)
 {
 	uint8_t halt = atomic_load(&core->logic.halt);
-	/* A node that could not give its slots away in all that time need not wait for that again. */
+	/* If draining has already timed out, do not wait for it a second time. */
 	bool drain_failed = halt == HALT_DRAINS || halt == HALT_DRAIN_EXPIRED;
 	uint64_t timeout_ns = NS_PER_SEC + (drain_failed ? 0 : core->config.cluster.leave_ns);
 

@@ -1,7 +1,7 @@
 /*
  * node.h - how the node starts and stops its control core.
  *
- * Threads: main thread. Memory: core_create takes all.
+ * Threads: main thread. Memory: core_create() allocates all of it.
  */
 #ifndef SLIPRINGD_CORE_NODE_H
 #define SLIPRINGD_CORE_NODE_H
@@ -15,24 +15,25 @@
 #include "slipringd/core/resolver.h"
 
 struct core_config {
-	struct cluster_config cluster; /* boot is drawn by the node */
-	bool on_sockets;               /* the kernel finds the way to other nodes, so there is no neighbour table */
+	struct cluster_config cluster; /* the boot id is chosen by the node */
+	bool on_sockets;               /* the kernel routes to other nodes, so there is no neighbour table */
 	struct neighbour_config net;   /* mac is set by the node */
 	char seed_hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE]; /* names of cluster.seeds; "": given by address */
 	char seed_ids[RESOLVER_NAMES_MAX][PEER_ID_MAX + 1]; /* node ids expected there; "": any */
-	struct store *store;           /* whose slots come and go */
+	struct store *store;           /* the core adds and removes its slots */
 	struct relays *relays;         /* of the workers; NULL: no client caches */
 	uint16_t port;                 /* UDP port of the peers */
-	enum level write_level;        /* of writes that name none; LEVEL_DEFAULT: by the replication factor (serve/level.h) */
+	/* default for writes; LEVEL_DEFAULT depends on the replication factor (serve/level.h) */
+	enum level write_level;
 	uint16_t boot;                 /* boot id that clients know */
-	enum resolver_family family;   /* of the addresses that seed names are to have */
-	bool cards_know_items;         /* cards read large values themselves, and no other memory (store_config.share) */
+	enum resolver_family family;   /* address family for resolving seed names */
+	bool cards_know_items;         /* NICs read large values directly from items (store_config.share) */
 	char floor_file[224];          /* where the epoch floor is kept */
-	const _Atomic uint32_t *link;  /* net.h's; the first step waits for it */
-	bool on_worker;                /* no thread: worker 0 runs core_round between its own */
+	const _Atomic uint32_t *link;  /* link state from net.h; the first step waits for the link */
+	bool on_worker;                /* no own thread: worker 0 calls core_round() between its rounds */
 };
 
-/* on_worker: worker 0, which runs mails in the core's round (worker_run). */
+/* With on_worker: lets the core execute mails on worker 0 during its round (worker_run). */
 struct core_host {
 	void (*run)(void *context, struct now now, struct mail *const *mails, uint32_t n);
 	void *context;
@@ -42,38 +43,47 @@ struct core_host {
 struct core *core_create(const struct core_config *config, struct peer_io *io, struct counters *counters,
     struct error *error) MUST_USE ON_MAIN;
 enum status core_start(struct core *core, struct error *error) MUST_USE ON_MAIN;
-/* on_worker: a round, and for how long there is nothing to do unless mail comes. On worker 0's lcore, from its start on. */
+/*
+ * With on_worker, worker 0 calls these on its lcore from its start on. core_round() runs one round. core_wait_us()
+ * returns how long the core can sleep unless mail arrives.
+ */
 bool core_round(void *context);
 uint32_t core_wait_us(void *context);
-/* on_worker: a mail that worker 0 would mail to the core; the next round posts what it asks. Between rounds, on that lcore. */
+/*
+ * With on_worker, worker 0 passes a mail directly to the core, on its lcore and between rounds. The next round sends
+ * the mail's requests.
+ */
 void core_take(void *context, struct now now, struct mail *mail);
-/* Where workers mail mails that another node is to answer (base/mail.h). */
+/* The mailbox for requests that another node must execute (base/mail.h). */
 struct mailbox *core_mailbox(struct core *core);
 /* Points a worker's configuration at the table, the commit point and the lease. */
 void core_connect_worker(const struct core *core, uint32_t worker, struct serve_config *config);
-/* Where mails go from the core: to each worker, to the control plane. Before core_start. */
+/* Sets the mailboxes of the workers and the control plane. Call it before core_start(). */
 void core_connect(struct core *core, struct mailbox *const mailboxes[MAIL_HOMES]) ON_MAIN;
-/* on_worker: who runs other nodes' mails for worker 0 in the core's round. Before core_start. */
+/* With on_worker, sets the callback that executes other nodes' mails on worker 0. Call it before core_start(). */
 void core_connect_host(struct core *core, const struct core_host *host) ON_MAIN;
 /*
- * Has others take this node's slots, or lead them, and waits until they do, until node/departure.h gives up, or until
- * `hurry` is true. Afterwards the node is still a member, and forwards what clients ask it.
+ * Hands this node's slots, or their leadership, to other nodes. Waits until that is done, until node/departure.h gives
+ * up, or until `hurry` is true. Afterwards the node is still a member and forwards its clients' requests.
  */
 void core_hand_over(struct core *core, const atomic_bool *hurry) ON_MAIN;
-/* Then announces that it leaves, unless it will come back to its slots. Waits cluster.leave_ns + 1 s at most. */
+/*
+ * Call it after core_hand_over(). Announces that the node leaves, unless it will return to its slots. Waits at most
+ * cluster.leave_ns + 1 s.
+ */
 void core_leave(struct core *core, const atomic_bool *hurry) ON_MAIN;
 void core_stop(struct core *core) ON_MAIN; /* ends the thread; rounds do nothing from now on */
-/* The workers have stopped. NULL is nothing. */
+/* Call it after the workers have stopped. Does nothing for NULL. */
 void core_destroy(struct core *core) ON_MAIN;
 
 /* Settings that may change while the node runs. */
 struct core_settings {
 	uint8_t keys[ENVELOPE_KEYS_MAX][AEAD_CLUSTER_KEY_LEN];
-	uint8_t key_count; /* 0: those in use stay */
+	uint8_t key_count; /* 0: keep the current keys */
 	enum level write_level;
 	uint32_t memory_mib;
 };
-/* The core goes over to them within a tenth of a second. Any thread. False: no memory, nothing changes. */
+/* The core applies the settings within 100 ms. Any thread. Returns false, and changes nothing, if memory runs out. */
 bool core_set(struct core *core, const struct core_settings *settings);
 
 /* Any thread. */

@@ -1,4 +1,4 @@
-/* Packets of other nodes: those of the cluster itself first, then data. */
+/* Receives the packets of other nodes: control packets first, then data. */
 #include <string.h>
 
 #include "slipringd/core/event_log.h"
@@ -40,7 +40,7 @@ receive_burst(struct core *core, enum peer_class class)
 	return n;
 }
 
-/* For time's sake even they come in portions. */
+/* Even control packets are limited per call, to bound the length of a round. */
 static ON_CORE uint32_t
 receive_control(struct core *core)
 {
@@ -51,7 +51,10 @@ receive_control(struct core *core)
 	return n;
 }
 
-/* Control packets pass data. As a guest the core has as many bursts to take as there were rounds without it. */
+/*
+ * Control packets take priority over data. Several bursts are read, because a core hosted on worker 0 must catch up
+ * with the worker's rounds since its last one.
+ */
 bool
 core_receive(struct core *core)
 {

@@ -8,7 +8,7 @@ enum replication_status
 replication_status_of(const struct cluster_view *cluster)
 {
 	if (cluster->replication_factor < 2)
-		return REPLICATION_STATUS_NONE; /* while slots move there are some */
+		return REPLICATION_STATUS_NONE; /* temporary replicas of moving slots do not count */
 	return cluster->copied ? REPLICATION_STATUS_KEPT : REPLICATION_STATUS_WAITING;
 }
 
@@ -20,14 +20,14 @@ replication_status_name(enum replication_status status)
 	return status <= REPLICATION_STATUS_WAITING ? names[status] : "unknown";
 }
 
-/* Whether it owns slots, or soon does again. */
+/* Whether the member owns slots, or soon will again. */
 static bool
 is_owner(const struct cluster_member_view *member)
 {
 	return !member->witness && (member->state == PEER_ALIVE || member->state == PEER_SUSPECTED);
 }
 
-/* Some owner that cannot keep copies; NULL: all can. *owners is how many there are. */
+/* Returns a data node that does not support replication, or NULL. Sets *owners to the number of live data nodes. */
 static const struct cluster_member_view *
 find_unable(const struct cluster_view *cluster, uint32_t *owners)
 {
@@ -46,7 +46,7 @@ find_unable(const struct cluster_view *cluster, uint32_t *owners)
 	return unable;
 }
 
-/* A witness in this state; NULL: there is none. */
+/* Returns a witness in this state, or NULL. */
 static const struct cluster_member_view *
 find_witness(const struct cluster_view *cluster, uint8_t state)
 {
@@ -56,7 +56,7 @@ find_witness(const struct cluster_view *cluster, uint8_t state)
 	return NULL;
 }
 
-/* What a cluster of one or two nodes lacks. */
+/* Advice for a cluster of only one or two nodes. */
 static void
 advise_growth(const struct cluster_view *cluster, uint32_t owners, char text[ADVICE_TEXT_SIZE])
 {
@@ -117,7 +117,7 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 	return owners < wanted;
 }
 
-/* Two nodes whose witness is dead: each needs the other one. */
+/* Advice for two nodes whose witness is dead: neither has a majority without the other. */
 static bool
 advise_witness(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 {

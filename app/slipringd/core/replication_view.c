@@ -1,15 +1,15 @@
-/* What becomes of copies, for the log and for other threads. */
+/* Reports the state of replication to the log and to other threads. */
 #include <stdio.h>
 
 #include "slipringd/core/replication_status.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
 
-#define WAITING_GRACE_NS (10 * NS_PER_SEC) /* what is missing for a shorter time, as when nodes start, is no news */
-#define LOG_INTERVAL_NS (15 * NS_PER_SEC)     /* a line about the cluster's copies in so long; */
-#define LOG_BURST_NS (3 * LOG_INTERVAL_NS)        /* but some may come at once */
+#define WAITING_GRACE_NS (10 * NS_PER_SEC) /* shorter waits, as when nodes start, are not logged */
+#define LOG_INTERVAL_NS (15 * NS_PER_SEC)     /* average time between two lines about the replication state */
+#define LOG_BURST_NS (3 * LOG_INTERVAL_NS)        /* allows a short burst of lines */
 
-/* Whether a line about the cluster's copies may be written now. */
+/* A rate limit (token bucket) for lines about the replication state. */
 static bool
 take_log_token(struct core_replication_logged *logged, uint64_t now_ns)
 {
@@ -19,7 +19,7 @@ take_log_token(struct core_replication_logged *logged, uint64_t now_ns)
 	return true;
 }
 
-/* What the log is to know of. */
+/* Reduces the cluster's view to the states whose changes are logged. */
 static enum core_replication_state
 state_of(const struct cluster_view *cluster, const struct census *census)
 {
@@ -57,7 +57,7 @@ log_transition(enum core_replication_state before, enum core_replication_state s
 	}
 }
 
-/* The table says the same on every node, and so does each log. */
+/* Logs a change of the replication state. It depends only on the topology, so all nodes log the same. */
 static void
 log_state(struct core *core, const struct cluster_view *cluster)
 {
@@ -67,7 +67,7 @@ log_state(struct core *core, const struct cluster_view *cluster)
 	uint64_t now_ns = core->now.mono_ns;
 
 	if (core->window.view.census_epoch != cluster->epoch)
-		return; /* workers do not know this table yet */
+		return; /* this topology has not been published to the workers yet */
 	if (cluster->epoch == 0 || state == logged->state) {
 		logged->since_ns = now_ns;
 		return;
@@ -78,7 +78,7 @@ log_state(struct core *core, const struct cluster_view *cluster)
 	logged->state = state;
 }
 
-/* Owners change, and the new ones are filled first. */
+/* Logs when slots start and finish moving to new owners. */
 static void
 log_moves(struct core *core)
 {
@@ -149,7 +149,7 @@ name_of(const struct core *core, uint64_t id)
 	return member ? member->record.id : "a node that is gone";
 }
 
-/* This node has filled another one. */
+/* Logs the resyncs that this node has completed as a leader. */
 static void
 log_resyncs(struct core *core, const struct replication_view *copies)
 {
@@ -187,7 +187,7 @@ log_expired_lease(struct core *core, const struct cluster_view *cluster)
 	    "the keys that it leads");
 }
 
-/* The owners that are missing in slots where writes are refused: "n2, n3". */
+/* Lists the out-of-sync owners of the slots that refuse writes, e.g. "n2, n3". */
 static void
 name_missing(const struct serve_ring *ring, char *text, size_t size)
 {
@@ -204,7 +204,7 @@ name_missing(const struct serve_ring *ring, char *text, size_t size)
 			len += (size_t)snprintf(text + len, size - len, "%s%s", len > 0 ? ", " : "", ring->names[i]);
 }
 
-/* Writes are refused since this table, or no more. */
+/* Logs when the topology starts or stops refusing writes for lack of in-sync replicas. */
 static void
 log_refused_writes(struct core *core)
 {

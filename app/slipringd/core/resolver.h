@@ -1,11 +1,12 @@
 /*
- * resolver.h - seeds given by name, looked up again while nobody is at their address.
+ * resolver.h - resolves a seed's name again while no member is at its address.
  *
- * Purpose: a seed that is started again elsewhere has its name and another address. Looking a name up may
- *   take a resolver's patience (seconds), so neither the control core nor the main thread does it.
- * Threads: resolver_start and resolver_stop on the main thread; `absent` and `tell` are called on the resolver's own.
- * Memory: by value, RESOLVER_NAMES_MAX names. A lookup that does not end within RESOLVER_STOP_MS of the stop is left
- *   to itself, with its memory; it calls nobody any more.
+ * Purpose: a seed that restarts elsewhere keeps its name but has a new address. A lookup can block for seconds, so
+ *   neither the control core nor the main thread does it.
+ * Threads: resolver_start() and resolver_stop() run on the main thread. `absent` and `on_moved` are called on the
+ *   resolver's own thread.
+ * Memory: by value, RESOLVER_NAMES_MAX names. A lookup that is still running RESOLVER_STOP_MS after the stop is
+ *   abandoned with its memory, and makes no more callbacks.
  */
 #ifndef SLIPRINGD_CORE_RESOLVER_H
 #define SLIPRINGD_CORE_RESOLVER_H
@@ -36,8 +37,8 @@ enum resolver_family {
 };
 
 struct resolver_name {
-	char host[VALUE_ITEM_SIZE]; /* "": the seed was given by address, and stays */
-	struct peer_address address; /* as it is known */
+	char host[VALUE_ITEM_SIZE]; /* "": the seed was given by address */
+	struct peer_address address; /* the last known address */
 };
 
 struct resolver_config {
@@ -47,18 +48,18 @@ struct resolver_config {
 	enum resolver_family family;
 	/* Fills in ip, keeps the port; false: no answer. */
 	bool (*lookup)(const char *host, enum resolver_family family, struct peer_address *address);
-	/* Bit i: name i is to be looked up again. */
+	/* Returns a mask in which bit i requests a new lookup of name i. */
 	uint32_t (*absent)(void *context);
-	/* Name i has another address. */
+	/* Called when name i resolves to a new address. */
 	void (*on_moved)(void *context, uint32_t i, const struct resolver_name *name);
 	void *context;
 };
 
 struct resolver;
 
-/* *resolver is NULL when there is no name among them. */
+/* Sets *resolver to NULL if all seeds were given by address. */
 enum status resolver_start(const struct resolver_config *config, struct resolver **resolver, struct error *error) MUST_USE;
-void resolver_stop(struct resolver *resolver); /* NULL is nothing */
+void resolver_stop(struct resolver *resolver); /* does nothing for NULL */
 
 /* Sets address->ip to a host's first address, by the system's resolver. Returns 0 or an error of getaddrinfo(3). */
 int resolver_ask(const char *host, enum resolver_family family, struct peer_address *address);
@@ -71,8 +72,8 @@ const char *resolver_conflict(enum resolver_family family, const struct peer_add
     const struct peer_address *other);
 
 /*
- * Where a host is whose name has no address yet: an address of its own in 100::/64, from where nothing ever answers (RFC 6666). It is the
- * same on every node, so that nodes that do not know it either count the same founders.
+ * Gives an unresolved host a placeholder address in the discard prefix 100::/64 (RFC 6666). The address depends only on
+ * the name, so all nodes that cannot resolve it count the same founders.
  */
 void resolver_nowhere(const char *host, struct peer_address *address);
 bool resolver_is_nowhere(const struct peer_address *address);

@@ -1,8 +1,9 @@
 /*
- * seeds.h - seeds of the cluster that are given by name, and looked up again while nobody is there (resolver.h).
+ * seeds.h - connects the cluster's seeds to the resolver (resolver.h).
  *
- * Purpose: nodes and witnesses do the same.
- * Threads: seeds_watch() the main thread; seeds_absent() the one that steps the cluster. Memory: the caller's.
+ * Purpose: shared by nodes and witnesses.
+ * Threads: seeds_watch() runs on the main thread, seeds_absent() on the one that steps the cluster.
+ * Memory: the caller's.
  */
 #ifndef SLIPRINGD_CORE_SEEDS_H
 #define SLIPRINGD_CORE_SEEDS_H
@@ -11,7 +12,7 @@
 #include "slipringd/core/node.h"
 #include "slipringd/core/resolver.h"
 
-/* Starts the resolver for the seeds of a configuration. `config` has absent, tell and context; the rest is filled in. */
+/* Starts the resolver for the configured seeds. The caller sets absent, on_moved and context in `config`. */
 enum status seeds_watch(const struct core_config *core, struct resolver_config *config, struct resolver **resolver, struct error *error) MUST_USE;
 
 /* Logs that a seed's name has another address. Any thread. */

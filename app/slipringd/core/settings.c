@@ -1,4 +1,4 @@
-/* Settings of the control core that change without a restart: somebody leaves new ones, and the core takes them in its next round. */
+/* Settings of the control core that change at run time. Another thread stores them, and the next round applies them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,7 +21,7 @@ core_set(struct core *core, const struct core_settings *settings)
 	if (!next)
 		return false;
 	*next = *settings;
-	settings_free(atomic_exchange(&core->settings, next)); /* nobody has looked since */
+	settings_free(atomic_exchange(&core->settings, next)); /* frees earlier settings that were never applied */
 	mailbox_kick(peer_io_bell(core->io));
 	return true;
 }

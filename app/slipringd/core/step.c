@@ -1,9 +1,9 @@
-/* What the daemon does after a step of the cluster: it stores the epoch floor, sends packets and logs news. */
+/* After a step of the cluster, the daemon stores the epoch floor, sends packets and logs events. */
 #include "slipringd/core/floor.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
 
-/* Before the step's packets leave: they may carry a vote for this epoch. */
+/* Must run before the step's packets are sent, because they may carry a vote for this epoch. */
 static void
 persist_floor(struct core *core)
 {
@@ -16,7 +16,7 @@ persist_floor(struct core *core)
 	core->floor = floor;
 	if (floor_write(core->config.floor_file, floor, &error) == STATUS_OK)
 		return;
-	/* The cluster goes on: only if all its nodes restart at once could this number be given twice. */
+	/* Continue anyway: this epoch could only be reused if all nodes restarted at once. */
 	counter_add(core->counters, COUNTER_CLUSTER_FLOOR_FAILURES, 1);
 	log_limited(&limit, LOG_LEVEL_ERROR, "epoch %llu is not on disk: %s", (unsigned long long)floor, error.text);
 }

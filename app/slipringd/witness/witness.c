@@ -24,32 +24,32 @@
 #include "slipringd/witness/socket.h"
 
 enum {
-	BURST = 64,         /* packets read before time is looked at again */
-	WAIT_MAX_MS = 1000, /* the service manager wants a sign of life every few seconds */
+	BURST = 64,         /* packets to read before timers are checked again */
+	WAIT_MAX_MS = 1000, /* the service manager's watchdog needs a message every few seconds */
 };
 
-/* What the log knows of this witness' vote. */
+/* The last logged state of this witness' vote. */
 enum vote { VOTE_UNKNOWN = 0, VOTE_NONE, VOTE_GIVEN };
 
 struct witness {
-	struct cluster cluster; /* first, as parts of it have cache lines of their own */
+	struct cluster cluster; /* first, because parts of it are aligned to cache lines */
 	struct core_config config;
 	struct cluster_actions actions;
 	struct now now;
 	struct resolver *resolver; /* NULL: no seed was given by name */
 	struct reload *reload;
 	struct witness_socket packets;
-	int signals;               /* a descriptor */
+	int signals;               /* a signalfd */
 	int moved[2];              /* a pipe from the resolver's thread: struct moved */
 	uint64_t floor;            /* on disk */
-	uint64_t joining_ns;       /* of event_log_joining() */
-	uint64_t alive_ns;         /* the service manager was told last */
+	uint64_t joining_ns;       /* state of event_log_joining() */
+	uint64_t alive_ns;         /* time of the last watchdog message */
 	enum vote vote;
 	bool leaving, over, refused;
 	_Atomic uint32_t absent;   /* bit i: no live member is at seed i's address */
 };
 
-/* A seed's name has another address. */
+/* Message: a seed's name resolves to a new address. */
 struct moved {
 	uint32_t seed;
 	struct peer_address address;
@@ -66,9 +66,9 @@ clock_read(struct witness *w)
 	w->now.wall_ms = (uint64_t)t.tv_sec * MS_PER_SEC + (uint64_t)t.tv_nsec / NS_PER_MS;
 }
 
-/* --- what comes out of a step -------------------------------------------------------------------- */
+/* --- actions of a step --------------------------------------------------------------------------- */
 
-/* Before the step's packets leave: they may carry a vote for this epoch. */
+/* Must run before the step's packets are sent, because they may carry a vote for this epoch. */
 static void
 persist_floor(struct witness *w)
 {
@@ -137,7 +137,7 @@ step_cluster(struct witness *w, const struct cluster_event *event)
 	}
 }
 
-/* --- what comes in ------------------------------------------------------------------------------ */
+/* --- input -------------------------------------------------------------------------------------- */
 
 static void
 read_packets(struct witness *w, uint32_t listener)
@@ -161,7 +161,7 @@ read_moved(struct witness *w)
 		step_cluster(w, &(struct cluster_event){ .kind = CLUSTER_SEED, .id = moved.seed, .from = moved.address });
 }
 
-/* In the middle of reload_run(). */
+/* Called by reload_run(). */
 static void
 on_new_keys(void *context, const struct core_settings *settings)
 {
@@ -181,7 +181,7 @@ read_settings(struct witness *w)
 	reload_run(w->reload, &changes, &problems);
 }
 
-/* A second wish to stop is one not to wait. */
+/* SIGTERM and SIGINT stop the witness at once, even while it is leaving the cluster. */
 static void
 read_signal(struct witness *w)
 {
@@ -203,7 +203,7 @@ read_signal(struct witness *w)
 
 /* --- the loop ----------------------------------------------------------------------------------- */
 
-/* Every second: what others want to know of this process. */
+/* Once a second: feeds the watchdog, updates the resolver's absent seeds, and logs a stalled join. */
 static void
 report_liveness(struct witness *w)
 {
@@ -216,7 +216,7 @@ report_liveness(struct witness *w)
 		event_log_joining(&w->cluster, w->config.seed_hosts, &w->joining_ns);
 }
 
-/* In whole milliseconds, rounded up: a step before its time does nothing. */
+/* Rounds up to whole milliseconds, because a step before the deadline does nothing. */
 static int
 wait_ms(const struct witness *w)
 {
@@ -263,7 +263,7 @@ absent_seeds(void *context)
 	return atomic_load_explicit(&((struct witness *)context)->absent, memory_order_relaxed);
 }
 
-/* On the resolver's thread. A pipe takes so few bytes whole. */
+/* Runs on the resolver's thread. A write this small to a pipe is atomic. */
 static void
 on_seed_moved(void *context, uint32_t i, const struct resolver_name *name)
 {
@@ -290,7 +290,7 @@ start_cluster(struct witness *w, struct error *error)
 	return STATUS_OK;
 }
 
-/* Blocked signals come as bytes, so that nothing is interrupted. */
+/* Signals are blocked and read from a signalfd, so they interrupt nothing. */
 static int
 open_signals(void)
 {
@@ -332,7 +332,7 @@ witness_run(const struct config *config, struct reload *reload, bool *refused, s
 
 	log_info("slipringd %s starting as a witness%s%s", SLIPRING_VERSION, *config->file ? ", configuration " : "", config->file);
 	if (start_witness(&w, config, error) != STATUS_OK)
-		return error->status; /* the process ends, and with it whatever was taken */
+		return error->status; /* the process exits, which frees everything */
 	w.reload = reload;
 	w.reload->rekey = on_new_keys;
 	w.reload->context = &w;

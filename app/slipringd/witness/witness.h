@@ -1,11 +1,13 @@
 /*
- * witness.h - slipringd --witness: a member of the cluster that votes and grants leases, and holds no keys.
+ * witness.h - slipringd --witness: a cluster member that votes and grants leases, but holds no keys.
  *
- * Purpose: two nodes cannot decide anything when one of them dies. With a witness as the third voter, they can keep two copies of each key (cluster/sync.h).
- * How: runs lib/cluster as the control core does, but on a UDP socket of the kernel. So it needs no network card, no huge pages and no DPDK.
+ * Purpose: two nodes have no majority once one of them dies. With a witness as the third voter, they can keep two
+ *   copies of each key (cluster/sync.h).
+ * How: runs lib/cluster as the control core does, but on a kernel UDP socket. It needs no dedicated network card, no
+ *   huge pages and no DPDK.
  * Threads: main thread; the resolver (core/resolver.h) has its own.
- * Memory: that of a cluster core, some MB; taken at start.
- * Invariants: an epoch is on disk before a packet of the step that raised it leaves.
+ * Memory: a few MB for struct cluster, allocated at start.
+ * Invariants: an epoch is on disk before any packet of the step that raised it is sent.
  */
 #ifndef SLIPRINGD_WITNESS_WITNESS_H
 #define SLIPRINGD_WITNESS_WITNESS_H
@@ -14,9 +16,11 @@
 #include "slipringd/reload.h"
 
 /*
- * Runs until a signal ends it; supervise_block_signals() was called. SIGTERM and SIGINT: it stops, and the cluster waits for its return. SIGUSR1: it leaves the
- * cluster for good first. SIGHUP: the log is opened anew, and the configuration is read again by `reload`, which is initialized here. *refused: another process has its
- * node id, or the cluster is full.
+ * Runs until a signal ends it. Call supervise_block_signals() first.
+ * - SIGTERM, SIGINT: the witness stops, and the cluster waits for its return.
+ * - SIGUSR1: the witness leaves the cluster permanently, then stops.
+ * - SIGHUP: reopens the log and reloads the configuration through `reload`, which this function initializes.
+ * Sets *refused if another process has the node id or the cluster is full.
  */
 enum status witness_run(const struct config *config, struct reload *reload, bool *refused, struct error *error) MUST_USE ON_MAIN;
 

@@ -22,7 +22,7 @@ monitor_step(struct receive_monitor *monitor, uint64_t received, uint64_t offere
 	return monitor->idle_steps == RECEIVE_STALL_STEPS && offered - monitor->offered >= RECEIVE_STALL_FRAMES;
 }
 
-/* A count of 0 means that there is no reading. The comparison then begins again with the next one. */
+/* `offered` is 0 if there is no reading. The comparison then restarts with the next reading. */
 static bool
 monitor_step_if_known(struct receive_monitor *monitor, uint64_t received, uint64_t offered)
 {

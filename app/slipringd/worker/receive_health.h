@@ -1,16 +1,16 @@
 /*
- * receive_health.h - does what reaches a worker's port reach the worker?
+ * receive_health.h - detects receive queues that have stalled.
  *
- * Purpose: a port can be deaf though its worker polls: no buffers offered to the kernel, a program
- *   detached from the interface, a queue that nobody reads. Such a node is no use to anybody, and looks well.
+ * Purpose: a receive queue can stall although its worker polls: the kernel was given no buffers, the XDP program was
+ *   detached, or no worker reads the queue. Such a node looks healthy but serves nobody.
  * How: each step compares the frames received with the frames offered, in three ways.
- *   1. All workers of a DPDK port together, with the frames that its driver dropped. A PCI card counts those only for
- *      all queues together.
- *   2. A worker that has run out of packet buffers, with the same count: its queue is one that drops frames.
- *   3. All workers of an interface together, with the frames that the kernel saw arrive there.
- *   Workers are compared in groups because the card chooses between them, and may send nothing to one of them.
- *   A group has stalled if it received nothing for RECEIVE_STALL_STEPS steps in which at least RECEIVE_STALL_FRAMES were offered.
- *   One received frame ends that. A port to which nothing is sent is idle, and so is one whose network is cut.
+ * 1. All workers of a DPDK port together, with the frames that its driver dropped. A PCI card counts those only for all
+ *   queues together.
+ * 2. A worker that has run out of packet buffers, with the same count: its queue is one that drops frames.
+ * 3. All workers of an interface together, with the frames that the kernel saw arrive there.
+ * Workers are compared in groups because the NIC chooses between them, and may send nothing to one of them. A group has
+ *   stalled if it received nothing for RECEIVE_STALL_STEPS steps in which at least RECEIVE_STALL_FRAMES were offered.
+ *   One received frame ends the stall. A port without traffic or without a network is only idle.
  * Threads: one thread steps it. Memory: fixed.
  */
 #ifndef SLIPRINGD_WORKER_RECEIVE_HEALTH_H
@@ -23,20 +23,20 @@
 
 enum { RECEIVE_STALL_STEPS = 2, RECEIVE_STALL_FRAMES = 8 };
 
-/* Of one worker, since it started. */
+/* One worker's counters since it started. */
 struct receive_counts {
-	uint64_t received;     /* frames that it received; read after the others */
+	uint64_t received;     /* frames that it received; read this after the other counters */
 	uint64_t missed;    /* frames that its port's driver dropped; read only from the port's first worker */
-	uint64_t arrived;   /* frames that came to its interface, as the kernel counts them; 0: it does not tell */
-	uint32_t interface; /* the first worker on it */
+	uint64_t arrived;   /* frames that the kernel counted on its interface, or 0 if unknown */
+	uint32_t interface; /* index of the first worker on the same interface */
 	bool shares_port;   /* it serves a further queue of that worker's port */
 	bool out_of_buffers;
 };
 
 struct receive_monitor {
-	uint64_t received, offered; /* when it last heard something */
-	uint32_t idle_steps;         /* steps since */
-	bool known;              /* there was a first reading: what came before it is not missed */
+	uint64_t received, offered; /* the counters when it last received a frame */
+	uint32_t idle_steps;         /* steps since then */
+	bool known;              /* it has a first reading; frames before that do not count as missed */
 };
 
 struct receive_health {
@@ -47,7 +47,7 @@ struct receive_health {
 
 void receive_health_init(struct receive_health *health, uint32_t worker_count);
 
-/* Bit i of the result: worker i is deaf. */
+/* Returns a mask in which bit i means that worker i's receive queue has stalled. */
 uint32_t receive_health_step(struct receive_health *health, const struct receive_counts *counts);
 
 #endif

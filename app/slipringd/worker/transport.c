@@ -5,14 +5,14 @@
 #include "net/frag.h"
 #include "slipringd/worker/stray.h"
 
-enum { PACKET_SIZE = 2048 }; /* of a spare packet without a card; as much as an mbuf holds */
+enum { PACKET_SIZE = 2048 }; /* size of a spare packet without a card; the same as an mbuf's */
 
 /* An empty epoll_wait() takes as long as several requests, so a worker with a card rarely makes one. */
 #define SOCKET_POLL_NS (50 * NS_PER_US)
 
 /* --- the card ------------------------------------------------------------------------------------ */
 
-/* A frame's last bytes, which stand in an item; what is not to be sent has no use for them. */
+/* Attaches a tail, whose bytes are stored in an item, to a packet. If the packet will not be sent, unpins the item. */
 static ON_WORKER void
 append_tail(struct worker *w, struct pkt *pkt, const struct pkt_tail *tail)
 {
@@ -33,7 +33,10 @@ card_replies(struct worker *w, const struct reply *replies, uint32_t count)
 
 		if (__builtin_expect(reply->tail_len == 0, 1))
 			continue;
-		/* Before net_output the payload stands where all do; it moves `data` of what it sends. */
+		/*
+		 * net_output() moves `data` to the headers of packets that it sends. In the others, the payload is
+		 * still at the standard offset.
+		 */
 		tail = pkt_tail_at(pkt->disposition == PKT_SEND ? pkt->data + pkt->len :
 		    pkt->data + PKT_UDP_PAYLOAD_OFFSET + reply->payload_len - reply->tail_len);
 		append_tail(w, pkt, &tail);
@@ -132,7 +135,10 @@ reset_spares(struct worker *w, uint32_t count)
 	spares->used = 0;
 }
 
-/* Dashboards show frames. Beside a card only its own count, because they tell whether it still receives. */
+/*
+ * Dashboards show frames, so socket reads and writes count as frames. A worker with a card does not do this, because
+ * its frame counters are used to detect a stalled receive queue.
+ */
 static void
 count_as_frames(struct counters *counters)
 {
@@ -160,7 +166,7 @@ transport_receive(struct worker *w)
 	return datagrams + frames;
 }
 
-/* The node stops. */
+/* Called while the node is stopping. */
 static ON_WORKER void __attribute__((noinline, cold))
 close_connections(struct worker *w, uint64_t now_ns, enum tcp_stopping how)
 {
@@ -270,7 +276,7 @@ create_card(struct worker *w, uint64_t now_ns, struct error *error)
 static bool
 create_packets(struct worker *w)
 {
-	w->packets = malloc((size_t)SPARE_MAX * PACKET_SIZE); /* its pages come with their first use */
+	w->packets = malloc((size_t)SPARE_MAX * PACKET_SIZE); /* pages are faulted in on first use */
 	if (!w->packets)
 		return false;
 	w->burst.spares.size = SPARE_MAX;

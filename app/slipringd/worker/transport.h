@@ -28,7 +28,7 @@ void transport_send_replies(struct worker *w) ON_WORKER;
 uint64_t transport_deadline(const struct worker *w) ON_WORKER;
 /* Sleeps until something arrives, there is mail, or the time is over. */
 void transport_wait(struct worker *w, uint32_t timeout_us) ON_WORKER;
-/* The worker ends: gives its spare packets back. */
+/* Returns the spare packets when the worker ends. */
 void transport_release(struct worker *w) ON_WORKER;
 
 #endif
