@@ -363,7 +363,7 @@ a_cluster_that_cannot_be_is_refused_with_what_to_change(void **state)
 	expect_rule(GOOD "cluster:\n  enabled: true\n", "f:4:12: cluster.enabled: cluster.key_file is empty, so anybody could join");
 	expect_rule(CLUSTER "  key_file: k\n", "f:5:13: cluster.insecure: cluster.key_file is also set");
 	expect_rule(CLUSTER "  previous_key_file: k\n", "f:6:22: cluster.previous_key_file: cluster.key_file is empty");
-	expect_rule(CLUSTER "  read_repair_enabled: true\n", "f:6:24: cluster.read_repair_enabled: keys are on one node each");
+	expect_rule(CLUSTER "  read_repair_enabled: true\n", "f:6:24: cluster.read_repair_enabled: read repair needs replicas");
 	expect_rule(CLUSTER "  seed_nodes: ['n2@', b]\n", "f:6:15: cluster.seed_nodes: 'n2@' is not a node such as");
 	expect_rule(CLUSTER "  seed_nodes: ['n2:99999']\n", "f:6:15: cluster.seed_nodes: port 99999 is not 1..65535");
 	expect_rule(CLUSTER "  seed_nodes: ['-x@n2']\n", "f:6:15: cluster.seed_nodes: '-x' has a character");

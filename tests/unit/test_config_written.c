@@ -58,7 +58,7 @@ list_items_need_commas(void **state)
 {
 	(void)state;
 	expect_yaml_problem("interfaces: eth0 eth1\n",
-	    "f:1:13: interfaces: 'eth0 eth1' contains a space; several are separated by commas");
+	    "f:1:13: interfaces: 'eth0 eth1' contains a space; separate values with commas");
 	expect_yaml_problem("interfaces: [eth0 eth1]\n", "f:1:13: interfaces: 'eth0 eth1' contains a space");
 	expect_yaml_problem("worker_cpus: 1 2\n", "f:1:14: worker_cpus: '1 2' contains a space");
 	read_text("interfaces: eth0, eth1\n");
