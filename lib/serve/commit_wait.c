@@ -234,6 +234,28 @@ follow_flushes(struct serve *serve)
 	}
 }
 
+/* --- the lease -------------------------------------------------------------------------------- */
+
+/* Whether the lease was still valid after this burst had been executed. */
+static bool
+is_lease_valid(const struct commit_wait *wait, const struct burst *burst)
+{
+	return burst->ran_ns < wait->lease_ns;
+}
+
+/*
+ * The check that stops an old leader from answering. A new leader executes nothing until the old leader's lease has
+ * expired. So if the lease was still valid after the burst's reads, no other node can have written those keys.
+ * The lease may have been granted for the `newest` table, so the burst must have run under that table too.
+ */
+static bool
+lease_covers_read(const struct serve *serve, const struct burst *burst, const struct serve_ring *newest)
+{
+	if (!serve->copied)
+		return true;
+	return is_lease_valid(serve->commit_wait, burst) && epoch_of(newest) == epoch_of(serve->ring);
+}
+
 /* --- frames that must wait -------------------------------------------------------------------- */
 
 /* The requests that were answered here, by their place in the frame. */
@@ -326,17 +348,20 @@ needs_lease(const struct burst *burst, const struct frame *frame)
 	return false;
 }
 
-/* committed: all writes of the shard are. leased: what was read in this burst may be answered. */
+/*
+ * Moves the frames that must wait from the burst to the queue.
+ * `committed`: the shard has no uncommitted write. `reads_safe`: the results of this burst's reads may be returned.
+ */
 static ON_WORKER void
-hold_frames(struct serve *serve, struct burst *burst, bool committed, bool leased)
+hold_frames(struct serve *serve, struct burst *burst, bool committed, bool reads_safe)
 {
 	uint32_t left = 0;
 
-	if (committed && leased)
+	if (committed && reads_safe)
 		return;
 	for (uint32_t i = 0; i < burst->frame_count; i++) {
 		const struct frame *frame = &burst->frames[i];
-		bool waits = (frame->uncommitted && !committed) || (!leased && needs_lease(burst, frame));
+		bool waits = (frame->uncommitted && !committed) || (!reads_safe && needs_lease(burst, frame));
 
 		if (waits && hold_frame(serve, burst, frame))
 			continue;
@@ -406,7 +431,7 @@ resume_waiters(struct serve *serve, struct burst *burst)
 		struct waiter_queue *queue = wait->ended.first ? &wait->ended : &wait->waiting;
 		struct waiter *waiter = queue->first;
 		bool late = queue == &wait->waiting && waiter && (waiter->number > committed ||
-		    waiter->flush > wait->flushes.committed || burst->ran_ns >= wait->lease_ns);
+		    waiter->flush > wait->flushes.committed || !is_lease_valid(wait, burst));
 
 		if (!waiter || (late && now_ns < waiter->until_ns)) {
 			wait->more = false;
@@ -466,15 +491,15 @@ step_replicated(struct serve *serve, struct burst *burst)
 {
 	struct commit_wait *wait = serve->commit_wait;
 	const struct serve_ring *newest;
-	bool leased;
+	bool reads_safe;
 
 	follow_topology(serve, serve->ring);
 	commit_writes(serve);
 	follow_flushes(serve);
 	/* Only now: a table that came during the burst is older than what the core has just said (serve.h). */
 	newest = atomic_load_explicit(serve->config.ring, memory_order_acquire);
-	leased = !serve->copied || (burst->ran_ns < wait->lease_ns && epoch_of(newest) == epoch_of(serve->ring));
-	hold_frames(serve, burst, shard_committed(serve) == shard_written(serve->shard), leased && !is_flushing(wait));
+	reads_safe = lease_covers_read(serve, burst, newest) && !is_flushing(wait);
+	hold_frames(serve, burst, shard_committed(serve) == shard_written(serve->shard), reads_safe);
 	follow_topology(serve, newest);
 	if (!newest || !newest->copied)
 		wait->lease_ns = UINT64_MAX;
