@@ -20,7 +20,7 @@ struct listener {
 /* --- as text --------------------------------------------------------------------------- */
 
 static const char *
-event_name(const struct core_event *event)
+core_event_name(const struct core_event *event)
 {
 	return event->news ? cluster_news_name(event->news) : "epoch";
 }
@@ -35,7 +35,7 @@ static json_t *
 event_object(const struct core_event *event)
 {
 	return json_pack("{s:I, s:I, s:s, s:o, s:o, s:o, s:I, s:I, s:f}", "sequence", (json_int_t)event->sequence, "time_ms",
-	    (json_int_t)event->wall_ms, "event", event_name(event), "node_id",
+	    (json_int_t)event->wall_ms, "event", core_event_name(event), "node_id",
 	    *event->id ? json_string(event->id) : json_null(), "status", state_json(event->state), "status_before",
 	    state_json(event->state_before), "incarnation", (json_int_t)event->incarnation, "epoch",
 	    (json_int_t)event->epoch, "duration_ms", (double)event->ns / 1e6);
@@ -66,7 +66,7 @@ add_event(struct page *page, const struct core_event *event)
 	char *text = json_dumps(object, JSON_COMPACT | JSON_REAL_PRECISION(6));
 
 	if (text)
-		add(page, "id: %llu\nevent: %s\ndata: %s\n\n", (unsigned long long)event->sequence, event_name(event), text);
+		add(page, "id: %llu\nevent: %s\ndata: %s\n\n", (unsigned long long)event->sequence, core_event_name(event), text);
 	free(text);
 	json_decref(object);
 }
