@@ -42,7 +42,7 @@ explain_format(const struct lines *lines, const char *problem, char text[EXPLAIN
 		snprintf(text, EXPLAIN_SIZE, "the JSON object does not end on its line" WANTED ". To convert it: jq -c . %s | "
 		    "slipring import -", name_of(lines));
 	else if (*line != '{' && separator)
-		snprintf(text, EXPLAIN_SIZE, "not JSON but columns, as a CSV has them" WANTED ". To convert it, when the first column "
+		snprintf(text, EXPLAIN_SIZE, "not JSON but CSV columns" WANTED ". To convert it, when the first column "
 		    "is the key and the second the value: python3 -c 'import csv,json,sys; [print(json.dumps({\"key\":r[0],"
 		    "\"value\":r[1]})) for r in list(csv.reader(open(sys.argv[1],encoding=\"%s\",newline=\"\"),delimiter=\"%s\"))"
 		    "[%d:] if r]' %s | slipring import -", lines->file.code == TEXTFILE_BYTES ? "utf-8-sig" : "utf-16", separator,

@@ -7,7 +7,7 @@ static void
 help_all(void)
 {
 	printf("usage: slipring [OPTION...] COMMAND [OPTION...] [ARGUMENT...]\n\n"
-	    "Gets and stores values in a Slipring cache over its native UDP protocol, and looks after its\n"
+	    "Gets and stores values in a Slipring cache over its native UDP protocol, and manages its\n"
 	    "nodes over their control planes.\n\nCommands:\n");
 	for (const struct command *c = commands; c->name; c++)
 		printf("  %-10s %-22s %s\n", c->name, c->synopsis, c->summary);
@@ -16,7 +16,7 @@ help_all(void)
 	printf("\nOptions of top, stats, ping, workers and sockets, too, and of status, members, ring, owners, events, metrics, keys,\n"
 	    "join, leave, drain, undrain, pause, resume, probe, rehearse, reload:\n");
 	options_help(OPTIONS_GENERAL OPTIONS_CONTROL);
-	printf("\n`slipring COMMAND --help` tells more. Exit status: 0 done, 1 not found or not stored,\n"
+	printf("\n`slipring COMMAND --help` shows more. Exit status: 0 done, 1 not found or not stored,\n"
 	    "2 usage, 3 node not reached, 4 refused by the node, 5 outcome unknown. See slipring(1).\n");
 }
 

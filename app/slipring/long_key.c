@@ -76,7 +76,7 @@ take_item(struct cli *cli, const json_t *item, struct record *record)
 	if (!record->value)
 		return cli_fail(cli, EXIT_REFUSED, "out of memory");
 	if (!control_item_value(item, record->value, &record->value_len))
-		return cli_fail(cli, EXIT_REFUSED, "the answer is no item");
+		return cli_fail(cli, EXIT_REFUSED, "the answer is not an item");
 	record->flags = (uint32_t)json_integer_value(json_object_get(item, "flags"));
 	record_set_ttl(record, json_is_integer(ttl) ? (uint64_t)json_integer_value(ttl) : SLIPRING_TTL_NEVER);
 	return EXIT_OK;

@@ -26,7 +26,7 @@ check_unused(const struct config *config, const char *interface, const struct ni
 		    *nic->address ? ", address " : "", nic->address, nic->default_route ? ", default route" : "");
 	else
 		problems_add(problems, false, "interface %s is used by this machine%s%s%s; taking it would cut "
-		    "that off. Give another interface, remove the address (ip addr flush dev %s), or say --take-nic",
+		    "that off. Give another interface, remove the address (ip addr flush dev %s), or pass --take-nic",
 		    interface, *nic->address ? ": it has address " : "", nic->address,
 		    !nic->default_route ? "" : *nic->address ? " and the default route" : ": it has the default route",
 		    interface);

@@ -62,7 +62,7 @@ log_stage(const struct graceful_close *state, uint64_t now_ms, uint32_t left)
 	else if (state->how == TCP_ENDING)
 		log_info("stopping: closing %u TCP connection%s after the last answer", left, s);
 	else
-		log_warn("stopping: resetting %u TCP connection%s whose client did not take its answers in time", left, s);
+		log_warn("stopping: resetting %u TCP connection%s whose client did not read its answers in time", left, s);
 }
 
 /* Sends the number of open connections to the service manager, and extends its stop timeout (sd_notify(3)). */
@@ -130,5 +130,5 @@ graceful_close_run(const struct graceful_close_config *config)
 		nanosleep(&step, NULL);
 	}
 	if (progress.how != TCP_SERVING)
-		log_info("stopping: %s", left == 0 ? "all TCP connections have ended" : "a worker has stalled, and its clients hear nothing");
+		log_info("stopping: %s", left == 0 ? "all TCP connections have ended" : "a worker has stalled, so its connections were not closed");
 }

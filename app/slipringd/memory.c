@@ -84,10 +84,10 @@ report_shortage(const struct config *config, const struct memory *memory, uint64
 
 	if (config->huge_pages == HUGE_PAGES_YES)
 		problems_add(problems, false, "%llu huge pages of %llu KiB are needed and %llu are free: "
-		    "sysctl -w vm.nr_hugepages=%llu (huge_pages: auto does without)", needed,
+		    "sysctl -w vm.nr_hugepages=%llu (huge_pages: auto runs without them)", needed,
 		    (unsigned long long)(memory->page_bytes >> 10), free_pages, to_set);
 	else
-		problems_add(problems, true, "only %llu of %llu huge pages are free: doing without (%llu MiB of small pages). For speed: "
+		problems_add(problems, true, "only %llu of %llu huge pages are free: using %llu MiB of small pages instead. For speed: "
 		    "sysctl -w vm.nr_hugepages=%llu", free_pages, needed, (unsigned long long)(bytes >> 20), to_set);
 }
 

@@ -55,7 +55,7 @@ print_summary(const struct report *report, const struct facts *facts)
 {
 	const int *counts = report->counts;
 
-	printf("\n%d problem%s, %d hint%s. Nothing was changed; the commands are for root", counts[VERDICT_PROBLEM],
+	printf("\n%d problem%s, %d hint%s. Nothing was changed; run the commands as root", counts[VERDICT_PROBLEM],
 	    counts[VERDICT_PROBLEM] == 1 ? "" : "s", counts[VERDICT_HINT], counts[VERDICT_HINT] == 1 ? "" : "s");
 	printf("%s.\n", facts->container ? ", and those for the kernel belong on this container's host" : "");
 }

@@ -17,7 +17,7 @@ check_link(const struct facts *facts, const struct doctor_card *card, struct fin
 	const struct link *link = &card->device.link;
 
 	if (facts->node.elsewhere) {
-		finding_add(finding->text, "it in the node's network namespace");
+		finding_add(finding->text, "this interface, which is in the node's network namespace");
 		return VERDICT_UNKNOWN;
 	}
 	if (!card->found) {
@@ -59,7 +59,7 @@ check_speed(const struct facts *facts, const struct doctor_card *card, struct fi
 		finding_add(finding->text, "has %u Mbit/s, and card and module can do %u", link->speed_mbps, card->wire.best_mbps);
 	if (card->wire.half_duplex)
 		finding_add(finding->text, "%shalf duplex: frames collide", slow ? "; " : "runs ");
-	finding_add(finding->text, "; when it stays so after this, the cable or the switch's port can do no more");
+	finding_add(finding->text, "; if this command does not help, the cable or the switch's port is the limit");
 	finding_add(finding->now, "ethtool -s %s autoneg on && ethtool -r %s\n", link->name, link->name);
 	return VERDICT_PROBLEM;
 }
@@ -161,19 +161,19 @@ check_losses(const struct doctor_card *card, const struct doctor_losses *losses,
 		worst = verdict > worst ? verdict : worst;
 	}
 	if (worst == VERDICT_GOOD)
-		finding_add(finding->text, "%llu frames came, next to none was lost", (unsigned long long)losses->received);
+		finding_add(finding->text, "%llu frames received, almost none lost", (unsigned long long)losses->received);
 	return worst;
 }
 
 enum verdict
 check_card_drops(const struct facts *facts, const struct doctor_card *card, struct finding *finding)
 {
-	static const char late[] = "frames came faster than they were taken: a longer ring helps in bursts, more workers or queues always";
+	static const char late[] = "frames arrived faster than they were read: add workers or queues, or use a longer ring for bursts";
 	static const struct remedy remedies[] = {
 		{ "*crc*", "frames arrive broken: cable, module, or the switch's port", "ethtool -m " },
 		{ "*alloc*", "the driver found no memory for a frame: more free memory, or larger mbufs in the profile", NULL },
-		{ "rx_queue_*drops", "the worker was late, and the ring of its socket full: more workers, or idle: busy", NULL },
-		{ "rx_dropped", "dropped by the kernel: no room in a socket, or protocols that nobody here speaks", "ethtool -S " },
+		{ "rx_queue_*drops", "the worker fell behind and its socket's ring was full: more workers, or idle: busy", NULL },
+		{ "rx_dropped", "dropped by the kernel: no room in a socket, or an unknown protocol", "ethtool -S " },
 		{ "*", late, longer_ring },
 		{ 0 },
 	};
@@ -188,7 +188,7 @@ enum verdict
 check_port_drops(const struct facts *facts, struct finding *finding)
 {
 	static const struct remedy remedies[] = {
-		{ "rx_missed", "the worker was late: more workers, or more rx_descriptors in the profile", NULL },
+		{ "rx_missed", "the worker fell behind: more workers, or more rx_descriptors in the profile", NULL },
 		{ "rx_nombuf", "no packet buffer was free: more mbufs in the profile", NULL },
 		{ "tx_errors", "the card refused replies: its link, or the profile's offloads", NULL },
 		{ 0 },
@@ -197,7 +197,7 @@ check_port_drops(const struct facts *facts, struct finding *finding)
 	if (!facts->node.running)
 		return VERDICT_NONE;
 	if (facts->node.hidden) {
-		finding_add(finding->text, "what the running node's ports dropped: its control socket %s is for its owner", facts->node.control_socket);
+		finding_add(finding->text, "what the running node's ports dropped: only its owner may open the control socket %s", facts->node.control_socket);
 		return VERDICT_UNKNOWN;
 	}
 	return check_losses(NULL, &facts->node.ports, remedies, finding);
@@ -208,15 +208,15 @@ enum verdict
 check_node_drops(const struct facts *facts, struct finding *finding)
 {
 	static const struct remedy remedies[] = {
-		{ "vlan", "frames have another VLAN tag than `vlan` says, or the switch's port sends none", NULL },
-		{ "[ut][dc]p_checksum", "a sender leaves checksums to a card that is not there (veth): ethtool -K DEVICE tx off on its side", NULL },
-		{ "native_auth", "clients with another shared key, or none: compare native.shared_key_file", NULL },
+		{ "vlan", "the VLAN tag of frames differs from `vlan`, or the switch's port sends no tag", NULL },
+		{ "[ut][dc]p_checksum", "a sender offloads checksums without a real NIC (veth): ethtool -K DEVICE tx off on its side", NULL },
+		{ "native_auth", "clients with a different shared key, or none: compare native.shared_key_file", NULL },
 		{ "memcached_source", "memcached clients by UDP from outside of memcached.allow", NULL },
 		{ "no_spare", "no packet buffer was free for a reply: more mbufs in the profile", NULL },
 		{ "tx_full", "the card sends more slowly than the node answers: its link, or more tx_descriptors in the profile", NULL },
 		{ "tx_refused", "the card cannot write these checksums: checksum_offload: false in the profile", NULL },
 		{ "rx_chain", "frames larger than a packet buffer: an MTU of 1500 on the interface", NULL },
-		{ "*_full", "more work than the node keeps up with: more workers, or more nodes", NULL },
+		{ "*_full", "the node is overloaded: more workers, or more nodes", NULL },
 		{ "tcp_memory", "connections hold all of tcp.memory: raise it, or find the clients that do not read", NULL },
 		{ "tcp_connections", "as many connections as tcp.connections allows", NULL },
 		{ "tcp_source_limit", "one address has as many connections as tcp.per_source allows", NULL },

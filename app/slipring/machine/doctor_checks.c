@@ -55,7 +55,7 @@ void
 finding_add_boot(struct finding *finding, const char *name, const char *parameters)
 {
 	finding_add(finding->permanent, "echo 'GRUB_CMDLINE_LINUX=\"$GRUB_CMDLINE_LINUX %s\"' >/etc/default/grub.d/slipring-%s.cfg\n"
-	    "update-grub # holds from the machine's next start on\n", parameters, name);
+	    "update-grub # takes effect at the next reboot\n", parameters, name);
 }
 
 static void

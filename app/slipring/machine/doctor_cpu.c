@@ -152,7 +152,7 @@ check_interrupts(const struct facts *facts, struct finding *finding)
 		finding_add(finding->now, found > 1 ? " %d" : "for irq in %d", irq->number);
 	}
 	if (!found) {
-		finding_add(finding->text, "none of other devices on the workers' CPUs");
+		finding_add(finding->text, "no other device interrupts the workers' CPUs");
 		return VERDICT_GOOD;
 	}
 	finding_add(finding->now, "; do echo %s >/proc/irq/$irq/smp_affinity_list; done\n", others);
@@ -293,6 +293,6 @@ check_steal(const struct facts *facts, struct finding *finding)
 	finding_add(finding->text, "the host kept %.1f %% of the workers' CPU time since the start, %.0f %% just now", always, lately);
 	if (always < 1 && lately < 10)
 		return VERDICT_GOOD;
-	finding_add(finding->text, "; nothing in this machine changes that: it needs CPUs of its own there (dedicated, pinned, or a quieter host)");
+	finding_add(finding->text, "; this cannot be fixed inside the virtual machine: give it dedicated or pinned CPUs, or a quieter host");
 	return VERDICT_PROBLEM;
 }

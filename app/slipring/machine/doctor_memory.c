@@ -11,12 +11,12 @@ check_configuration(const struct facts *facts, struct finding *finding)
 	const struct doctor_node *node = &facts->node;
 
 	if (node->config_error[0]) {
-		finding_add(finding->text, "%s; what follows is for a node of default settings", node->config_error);
+		finding_add(finding->text, "%s; the remaining checks assume default settings", node->config_error);
 		finding_add(finding->now, "slipringd --check-config%s%s\n", node->file[0] ? " --config " : "", node->file);
 		return VERDICT_PROBLEM;
 	}
 	if (node->assumed && node->running) {
-		finding_add(finding->text, "that of the running node");
+		finding_add(finding->text, "the configuration of the running node");
 		return VERDICT_UNKNOWN;
 	}
 	if (!node->assumed && node->driver[0] && !node->workers[0].interface[0] &&
@@ -26,9 +26,9 @@ check_configuration(const struct facts *facts, struct finding *finding)
 		return VERDICT_PROBLEM;
 	}
 	if (node->assumed)
-		finding_add(finding->text, "none; the machine is judged for a node of default settings");
+		finding_add(finding->text, "none; the checks assume default settings");
 	else
-		finding_add(finding->text, "node %s, %s", node->id, node->running ? "which runs" : node->file);
+		finding_add(finding->text, "node %s, %s", node->id, node->running ? "running" : node->file);
 	if (!node->assumed && !node->driver[0])
 		finding_add(finding->text, ", on the kernel's sockets; `slipring nic` lists cards that it could take");
 	return VERDICT_GOOD;
@@ -55,14 +55,14 @@ check_running(const struct doctor_node *node, const struct pages_pool *pool, str
 	uint64_t wanted = pages_for(node->dpdk_bytes, pool);
 
 	if (node->process == 0) {
-		finding_add(finding->text, "whether the running node has them");
+		finding_add(finding->text, "whether the running node has huge pages");
 		return VERDICT_UNKNOWN;
 	}
 	if (node->huge_bytes) {
-		finding_add(finding->text, "the node has %llu MiB in them", (unsigned long long)(node->huge_bytes / MIB));
+		finding_add(finding->text, "the node uses %llu MiB of huge pages", (unsigned long long)(node->huge_bytes / MIB));
 		return VERDICT_GOOD;
 	}
-	finding_add(finding->text, "the node runs without: %llu pages of %llu MiB were not free when it started",
+	finding_add(finding->text, "the node runs without huge pages: %llu pages of %llu MiB were not free when it started",
 	    (unsigned long long)wanted, (unsigned long long)pool->size_kb / 1024);
 	if (pool->all.free < wanted)
 		add_total(finding, pool->all.total + wanted - pool->all.free);
@@ -178,14 +178,14 @@ check_given_away(const struct facts *facts, const struct doctor_card *card, stru
 		return VERDICT_GOOD;
 	}
 	if (strncmp(card->device.driver, "uio", 3) == 0 || strcmp(card->device.driver, "igb_uio") == 0) {
-		finding_add(finding->text, "off; %s does without, but the card may then write to all of the memory", card->device.driver);
+		finding_add(finding->text, "off; %s works without it, but the card may then write to all of the memory", card->device.driver);
 		if (facts->cpus.virtual_machine) /* only its host could provide an IOMMU */
 			return VERDICT_GOOD;
 		finding_add_boot(finding, "iommu", parameters_of(facts));
 		return VERDICT_HINT;
 	}
 	finding_add(finding->text, "off, and vfio-pci needs it%s", facts->cpus.virtual_machine ?
-	    "; a virtual machine has one only if its host gives it one, and does with uio_pci_generic or igb_uio" :
+	    "; a virtual machine has one only if its host gives it one, and can otherwise use uio_pci_generic or igb_uio" :
 	    "; it must be on in the firmware's settings (VT-d, AMD-Vi), too");
 	finding_add(finding->now, "slipring nic use %s --yes\n", card->device.id);
 	finding_add_boot(finding, "iommu", parameters_of(facts));

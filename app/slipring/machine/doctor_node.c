@@ -162,7 +162,7 @@ read_plan(struct arguments *arguments, struct doctor_node *node, char *config_er
 	if (plan)
 		take_plan(plan, node);
 	else
-		snprintf(config_error, size, "%.*s", text[0] ? (int)strcspn(text, "\n") : 64, text[0] ? text : "slipringd gives no plan");
+		snprintf(config_error, size, "%.*s", text[0] ? (int)strcspn(text, "\n") : 64, text[0] ? text : "slipringd printed no plan");
 	json_decref(plan);
 	return plan != NULL;
 }

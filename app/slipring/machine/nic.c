@@ -204,7 +204,7 @@ run_action(struct cli *cli, const struct devices *devices, int argc, char **argv
 		return argc == 1 ? nic_apply(cli, devices) : cli_fail(cli, EXIT_USAGE, "nic apply takes no device: it sets up all that "
 		    "were taken with `slipring nic use`");
 	if (!use && !release && device_find(devices, argv[0]))
-		return cli_fail(cli, EXIT_USAGE, "what of %s? slipring nic use %s, or: slipring nic release %s", argv[0], argv[0], argv[0]);
+		return cli_fail(cli, EXIT_USAGE, "%s needs an action: slipring nic use %s, or: slipring nic release %s", argv[0], argv[0], argv[0]);
 	if (!use && !release)
 		return cli_fail(cli, EXIT_USAGE, "%s: not use, release or apply; see slipring nic --help", argv[0]);
 	if (argc == 1)

@@ -85,7 +85,7 @@ make_plan(const struct cli *cli, const struct devices *devices, const struct dev
 	bool known = plan_of(nic_root(), device, &old);
 
 	if (known && strcmp(old.id, device->id) != 0)
-		return cli_fail(cli, EXIT_USAGE, "%s went along with %s, as both are in one IOMMU group: it can be used as it is, with "
+		return cli_fail(cli, EXIT_USAGE, "%s was rebound together with %s, as both are in one IOMMU group: it can be used as it is, with "
 		    "`profile: %s`. To give both back: slipring nic release %s", device_name(device), old.id, old.profile, old.id);
 	if (known && cli->profile && strcmp(old.profile, cli->profile) != 0)
 		return cli_fail(cli, EXIT_USAGE, "%s is set up for profile %s: slipring nic release %s first", device_name(device),
@@ -149,7 +149,7 @@ print_use(const struct cli *cli, const struct plan *plan, const struct device *d
 static void
 print_command_to_confirm(const struct cli *cli, const char *name)
 {
-	printf("Nothing was changed yet; this does it: slipring nic use %s", name);
+	printf("Nothing was changed yet; to apply it: slipring nic use %s", name);
 	if (cli->profile)
 		printf(" --profile %s", cli->profile);
 	if (cli->workers)
@@ -259,7 +259,7 @@ forget_missing_device(const struct cli *cli, struct plan *plan)
 		return EXIT_REFUSED;
 	if (cli->json)
 		return json_print(json_pack("{s:s, s:b}", "device", *plan->name ? plan->name : plan->id, "released", 1));
-	printf("%s is not there any more, and is forgotten\n", *plan->name ? plan->name : plan->id);
+	printf("%s no longer exists; its saved setup was removed\n", *plan->name ? plan->name : plan->id);
 	return EXIT_OK;
 }
 
@@ -280,7 +280,7 @@ nic_release(struct cli *cli, const struct devices *devices, const char *name)
 	if (!plan_of(nic_root(), device, plan))
 		return cli_fail(cli, EXIT_NO, "%s was not taken with `slipring nic use`, so there is nothing to undo", device_name(device));
 	if (strcmp(plan->id, device->id) != 0)
-		return cli_fail(cli, EXIT_USAGE, "%s went along with %s, as both are in one IOMMU group: slipring nic release %s gives back "
+		return cli_fail(cli, EXIT_USAGE, "%s was rebound together with %s, as both are in one IOMMU group: slipring nic release %s gives back "
 		    "both", device_name(device), plan->id, plan->id);
 	if (!may_change(cli))
 		return EXIT_REFUSED;

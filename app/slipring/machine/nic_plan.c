@@ -45,7 +45,7 @@ nic_print_plan(const struct plan *plan, const struct device *device)
 		plan_command(nic_root(), plan, i, command, sizeof command);
 		now_text(plan, i, now);
 		printf("  %-58s # now %s%s\n", command, now, setting->kind == SETTING_DRIVER && strcmp(setting->target, device->id) != 0 ?
-		    "; in the same IOMMU group, so it goes along" : "");
+		    "; in the same IOMMU group, so it is rebound too" : "");
 	}
 	if (lacks_firmware(plan))
 		printf("  %-58s # missing: the card needs its firmware (section non-free-firmware)\n",

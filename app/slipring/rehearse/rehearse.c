@@ -39,7 +39,7 @@ fail_unknown(struct cli *cli, const struct rehearse_facts *facts, const char *id
 
 	for (uint16_t i = 0; i < facts->node_count; i++)
 		used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "", facts->nodes[i].id);
-	return cli_fail(cli, EXIT_USAGE, "%s: no such node in the cluster; there are %s", id, names);
+	return cli_fail(cli, EXIT_USAGE, "%s: no such node in the cluster; its nodes are %s", id, names);
 }
 
 static int
@@ -56,7 +56,7 @@ find_node(struct cli *cli, struct rehearse_facts *facts, const char *id, struct 
 	if (joins != (facts->nodes[i].state == REHEARSE_DEAD))
 		return cli_fail(cli, EXIT_USAGE, joins ? "%s is a member already" : "%s is dead already", id);
 	if (operation->kind == REHEARSE_DRAIN && (facts->nodes[i].witness || facts->nodes[i].state == REHEARSE_DRAINED))
-		return cli_fail(cli, EXIT_USAGE, "%s owns no slots that it could give away", id);
+		return cli_fail(cli, EXIT_USAGE, "%s owns no slots, so there is nothing to drain", id);
 	return EXIT_OK;
 }
 
@@ -69,9 +69,9 @@ parse_operation(struct cli *cli, int argc, char **argv, struct rehearse_operatio
 		kind++;
 	*operation = (struct rehearse_operation){ (enum rehearse_kind)kind, SIM_NOBODY };
 	if (kind == KIND_COUNT)
-		return cli_fail(cli, EXIT_USAGE, "%s: no operation; there are drain NODE, kill NODE, join NODE and upgrade", argv[0]);
+		return cli_fail(cli, EXIT_USAGE, "%s: unknown operation; use drain NODE, kill NODE, join NODE or upgrade", argv[0]);
 	if ((argc == 1) != (kind == REHEARSE_UPGRADE))
-		return cli_fail(cli, EXIT_USAGE, kind == REHEARSE_UPGRADE ? "upgrade is about all nodes and takes no name" : "%s which node?", argv[0]);
+		return cli_fail(cli, EXIT_USAGE, kind == REHEARSE_UPGRADE ? "upgrade applies to all nodes and takes no name" : "%s which node?", argv[0]);
 	return EXIT_OK;
 }
 
@@ -86,7 +86,7 @@ prepare_cluster(struct cli *cli, const struct rehearse_facts *facts)
 	if (!seal_start())
 		return cli_fail(cli, EXIT_REFUSED, "libsodium cannot be used");
 	pending = rehearse_prepare(facts);
-	return pending ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not come to rest like the live one: %s", pending) : EXIT_OK;
+	return pending ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not reach a stable state: %s", pending) : EXIT_OK;
 }
 
 static int
@@ -108,7 +108,7 @@ play_many(struct cli *cli, const struct rehearse_facts *facts, const struct rehe
 
 	rehearsal.count = rehearse_many(operation, cli->seed, cli->seeds, baseline->took_ns, outcomes);
 	if (rehearsal.count == 0)
-		return interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "no process can be started for a run");
+		return interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
 	for (uint32_t i = 0; i < rehearsal.count; i++)
 		bad |= rehearse_is_bad(&outcomes[i]);
 	if (cli->json)
@@ -127,7 +127,7 @@ command_rehearse(struct cli *cli, int argc, char **argv)
 	int code = parse_operation(cli, argc, argv, &operation);
 
 	if (code == EXIT_OK && cli->seed == 0 && !cli->verbose)
-		code = cli_fail(cli, EXIT_USAGE, "--seed 0 is the run without a second failure, which is always played; --verbose tells its steps");
+		code = cli_fail(cli, EXIT_USAGE, "--seed 0 is the run without a second failure, which is always included; add --verbose to show its steps");
 	if (code == EXIT_OK)
 		code = rehearse_read_facts(cli, facts);
 	if (code == EXIT_OK && argc > 1)
@@ -138,7 +138,7 @@ command_rehearse(struct cli *cli, int argc, char **argv)
 		return code;
 	interrupt_catch();
 	if (rehearse_many(&operation, 0, 1, 0, &baseline) == 0)
-		code = interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "no process can be started for a run");
+		code = interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
 	else if (cli->verbose)
 		code = play_one(facts, &operation, cli->seed, cli->seed ? baseline.took_ns : 0);
 	else

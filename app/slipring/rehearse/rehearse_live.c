@@ -297,7 +297,7 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 	if (facts->epoch == 0)
 		return cli_fail(cli, EXIT_USAGE, "%s runs by itself or has not joined yet: there is no cluster to rehearse with", facts->asked);
 	if (!json_is_array(json_object_get(ring, "members")) || !json_object_get(ring, "copied"))
-		return cli_fail(cli, EXIT_USAGE, "%s does not say who has copies of which slots: a rehearsal needs a node of a newer release", facts->asked);
+		return cli_fail(cli, EXIT_USAGE, "%s does not report the replicas of its slots: a rehearsal needs a node of a newer release", facts->asked);
 	facts->copied = json_is_true(json_object_get(ring, "copied"));
 	read_settings(live, facts);
 	code = read_nodes(cli, live, facts, numbers);

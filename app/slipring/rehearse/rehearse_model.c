@@ -165,7 +165,7 @@ acknowledge(struct rehearse_model *model, unsigned i, uint64_t number)
 
 	if (model->measuring && gap_ns > model->gap_ns) {
 		if (gap_ns > model->gap_ns + TRACE_GAP_NS)
-			rehearse_model_trace(model, "slot %u is written again, after %.2f s", rehearse_slot(i), (double)gap_ns / 1e9);
+			rehearse_model_trace(model, "slot %u accepts writes again after %.2f s", rehearse_slot(i), (double)gap_ns / 1e9);
 		model->gap_ns = gap_ns;
 	}
 	model->written_ns[i] = model->sim->now_ns;

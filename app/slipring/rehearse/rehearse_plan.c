@@ -87,7 +87,7 @@ note_losses(struct rehearse_model *model, const struct plan *plan, const struct 
 			model->acknowledged[i] = 0;
 		}
 	if (rehearse_model_lost(model) > before)
-		rehearse_model_trace(model, "KEYS ARE LOST: nobody who had them is left, in %.0f %% of the slots", 100.0 * rehearse_model_lost(model) / SLOTS);
+		rehearse_model_trace(model, "KEYS ARE LOST: %.0f %% of the slots have no replica left", 100.0 * rehearse_model_lost(model) / SLOTS);
 }
 
 /* Prints which nodes are out of sync in a new topology. */
@@ -103,7 +103,7 @@ trace_plan(const struct rehearse_model *model, const struct plan *plan)
 		if (missing > 0)
 			used += (size_t)snprintf(text + used, sizeof text - used, "%s %s in %u", used ? "," : "", model->facts->nodes[node].id, missing);
 	}
-	rehearse_model_trace(model, "epoch %" PRIu64 ": %s%s%s", plan->epoch, used ? "not in sync are" : plan->copied ? "all owners are in sync" :
+	rehearse_model_trace(model, "epoch %" PRIu64 ": %s%s%s", plan->epoch, used ? "out of sync:" : plan->copied ? "all owners are in sync" :
 	    "each slot has one owner", text, used ? " slots" : "");
 }
 

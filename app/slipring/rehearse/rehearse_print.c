@@ -107,22 +107,22 @@ print_basis(const struct rehearsal *rehearsal)
 	printf("%s%s%s, in simulated clusters like the live one at epoch %" PRIu64 ":\n", rehearsal->name, node == SIM_NOBODY ? "" : " ",
 	    node == SIM_NOBODY ? "" : facts->nodes[node].id, facts->epoch);
 	printf("  simulated  %u nodes that agree on members, owners and leaders as real ones do%s\n", facts->node_count,
-	    facts->settings_known ? ", with the settings of the cluster" : "; the node does not tell all settings, so some are defaults");
+	    facts->settings_known ? ", with the settings of the cluster" : "; the node does not report all settings, so some are defaults");
 	if (facts->owners_known && differ > 0)
-		printf("             of %d slots looked at, %u have other owners or another leader than in the live cluster now\n", REHEARSE_SLOTS, differ);
+		printf("             of %d sampled slots, %u have different owners or a different leader in the live cluster\n", REHEARSE_SLOTS, differ);
 	printf("  measured   %.0f keys with %.0f MB in the whole cluster, and %.0f writes a second, if all nodes are like %s\n", facts->slot_items * SLOT_COUNT,
 	    facts->slot_bytes * SLOT_COUNT / 1e6, facts->writes, facts->asked);
 	if (facts->copied)
-		printf("  %s   a node is filled at %.3g MB a second%s\n", facts->resync_measured ? "measured" : "assumed ",
-		    facts->resync_rate / 1e6, facts->resync_measured ? "" : " (links of 1 Gbit/s; nothing was filled lately)");
+		printf("  %s   a node resyncs at %.3g MB a second%s\n", facts->resync_measured ? "measured" : "assumed ",
+		    facts->resync_rate / 1e6, facts->resync_measured ? "" : " (links of 1 Gbit/s; no recent resync to measure)");
 	printf("  assumed    packets take 0.1 to 0.5 ms%s\n", rehearsal->operation->kind == REHEARSE_UPGRADE ? "; a node that was stopped is up again after 5 s" : "");
 	if (facts->left_out_ns > 0)
-		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its slots for so much longer\n", seconds(facts->left_out_ns));
+		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its slots that much longer\n", seconds(facts->left_out_ns));
 	if (facts->unstable)
-		printf("The live cluster is not at rest: its table or its leases changed within a second. Nodes short of CPU, or a bad network, make everything below\n"
-		    "take longer than this rehearsal can tell.\n");
+		printf("The live cluster is not stable: its epoch changed or a lease expired within a second. Nodes short of CPU, or a bad network, make everything below\n"
+		    "take longer than this rehearsal predicts.\n");
 	if (!facts->copied)
-		printf("Each key has one copy: a planned change takes it along, but the keys of a node that dies are lost.\n");
+		printf("Each key has one copy: a planned change moves the keys, but the keys of a node that dies are lost.\n");
 }
 
 static void
@@ -161,9 +161,9 @@ print_table(const struct rehearsal *rehearsal)
 	print_row("all with a failure", &summary);
 	printf("\n\"No writes\" is the longest time in which some slot could not be written.\n");
 	if (rehearsal->baseline->dead_keeps_slots && !rehearsal->baseline->lost)
-		printf("Too few nodes are left for others to get the slots of a dead one: keys have a copy less until it is back.\n");
+		printf("Too few nodes are left to take a dead node's slots: they are under-replicated until it is back.\n");
 	if (summary.broken > 0)
-		printf("In %u runs the simulated nodes contradicted themselves. This should not happen: please report it.\n", summary.broken);
+		printf("In %u runs the simulated nodes became inconsistent. This should not happen: please report it.\n", summary.broken);
 }
 
 static void
@@ -179,7 +179,7 @@ print_fault(const struct rehearse_facts *facts, const struct rehearse_outcome *o
 	else if (outcome->fault == FAULT_LOSS)
 		printf("packets are lost after %.1f s", seconds(outcome->fault_ns));
 	else
-		printf("it was over before a second failure came");
+		printf("the operation finished before a second failure");
 }
 
 void
@@ -187,7 +187,7 @@ rehearse_print_one(const struct rehearse_facts *facts, const struct rehearse_out
 {
 	printf("\nseed %" PRIu64 ": ", outcome->seed);
 	print_fault(facts, outcome);
-	printf(outcome->ended ? "; all is well again after %.1f s" : "; given up after %.1f s", seconds(outcome->took_ns));
+	printf(outcome->ended ? "; recovered after %.1f s" : "; timed out after %.1f s", seconds(outcome->took_ns));
 	if (!outcome->ended)
 		printf(": %s", outcome->pending);
 	printf("; some slot could not be written for %.2f s; ", seconds(outcome->gap_ns));

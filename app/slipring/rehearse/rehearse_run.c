@@ -211,7 +211,7 @@ fault_end(struct run *run)
 		rehearse_model_trace(model, "no packets are lost any more");
 	} else if (fault->kind == FAULT_LINK) {
 		set_link_cut(fault->a, fault->b, false);
-		rehearse_model_trace(model, "the link is mended");
+		rehearse_model_trace(model, "the link is restored");
 	}
 	fault->kind = FAULT_NONE;
 }
@@ -294,7 +294,7 @@ stop_node(struct run *run, uint16_t node)
 	/* With a replication factor of 1, in-sync sets exist only while slots move. */
 	bool copied = cluster_marks(cluster) != NULL && cluster_topology(cluster)->replication > 1;
 
-	rehearse_model_trace(model, "%s is told to stop", facts->nodes[node].id);
+	rehearse_model_trace(model, "%s is asked to stop", facts->nodes[node].id);
 	if (facts->nodes[node].witness)
 		return; /* a witness has no slots to hand over */
 	if (copied)
@@ -315,7 +315,7 @@ restart(struct run *run, uint16_t node)
 	if (sim.nodes[node].up) {
 		stop_node(run, node);
 		sim_crash(&sim, node);
-		rehearse_model_trace(model, "%s is down, and started again after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
+		rehearse_model_trace(model, "%s is down, and restarts after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
 		run_for(run, RESTART_NS);
 	}
 	sim_start(&sim, node);

@@ -118,11 +118,11 @@ node_pending(const struct rehearse_model *model, uint16_t node)
 	if (!n->up || n->cluster.left)
 		return NULL;
 	if (model->node_states[node].plan != newest)
-		return describe_pending(model, node, "does not know the newest table", 0);
+		return describe_pending(model, node, "does not have the newest topology", 0);
 	if (n->leaving)
-		return newest->owned[node] ? describe_pending(model, node, "still has keys to give away", newest->owned[node]) : NULL;
+		return newest->owned[node] ? describe_pending(model, node, "still has keys to hand over", newest->owned[node]) : NULL;
 	if (newest->boots[node] != n->config.boot)
-		return describe_pending(model, node, "is no member yet", 0);
+		return describe_pending(model, node, "is not a member yet", 0);
 	return rehearse_slots_missing(newest, node) ? describe_pending(model, node, "lacks keys", rehearse_slots_missing(newest, node)) : NULL;
 }
 
@@ -130,7 +130,7 @@ const char *
 rehearse_model_pending(struct rehearse_model *model)
 {
 	if (!model->newest)
-		return "there is no table yet";
+		return "there is no topology yet";
 	for (unsigned i = 0; i < SLOTS; i++)
 		if (model->sim->now_ns - model->written_ns[i] > STALE_NS)
 			return "some slots cannot be written";

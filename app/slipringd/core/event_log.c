@@ -173,10 +173,10 @@ event_log_unreadable(const struct cluster_config *config, enum envelope_verdict 
 	const char *why = NULL;
 
 	if (verdict == ENVELOPE_KEY_UNKNOWN)
-		why = "are sealed with a key that this node does not have: compare cluster.key_file of both, and while keys are "
+		why = "are encrypted with a key that this node does not have: compare cluster.key_file of both, and while keys are "
 		    "changed, cluster.previous_key_file";
 	else if (verdict == ENVELOPE_FORGED)
-		why = "do not open with this node's key: compare cluster.key_file and cluster.name of both";
+		why = "cannot be decrypted with this node's key: compare cluster.key_file and cluster.name of both";
 	else if (verdict == ENVELOPE_CLEAR)
 		why = "are clear text where this node has a key, or the other way round: compare cluster.key_file and cluster.insecure of both";
 	if (!why || !is_due(now_ns, from->ip))

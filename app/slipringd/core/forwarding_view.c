@@ -19,7 +19,7 @@ core_forwarding_log(struct core *core)
 		const struct member *member = members_find(&core->cluster.members, ids[i]);
 
 		len += (uint32_t)snprintf(names + len, sizeof names - len, "%s%s", i ? ", " : "",
-		    member ? member->record.id : "one that is forgotten");
+		    member ? member->record.id : "a removed member");
 	}
 	log_warn("cluster: %llu flush%s not carried out by all nodes; absent: %s", (unsigned long long)partial,
 	    partial == 1 ? " was" : "es were", count > 0 ? names : "all others");

@@ -60,7 +60,7 @@ find_witness(const struct cluster_view *cluster, uint8_t state)
 static void
 advise_growth(const struct cluster_view *cluster, uint32_t owners, char text[ADVICE_TEXT_SIZE])
 {
-	int used = snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: copies need %d nodes that own keys, and there %s "
+	int used = snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: replication needs %d nodes that own keys, and there %s "
 	    "%u. ", cluster->replication_factor, SYNC_OWNERS_MIN, owners == 1 ? "is" : "are", owners);
 
 	snprintf(text + used, ADVICE_TEXT_SIZE - (size_t)used, "%s", find_witness(cluster, PEER_ALIVE) ? "Add a node: with the witness, two are enough" :
@@ -75,7 +75,7 @@ advise_waiting(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 	unsigned wanted = cluster->replication_factor;
 
 	if (unable)
-		snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: %s keeps no copies. Upgrade it if its release is "
+		snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: %s does not replicate. Upgrade it if its release is "
 		    "older than this node's, and set cluster.replication_factor to %u there", wanted, unable->id, wanted);
 	else if (owners < enough)
 		advise_growth(cluster, owners, text);
@@ -107,13 +107,13 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, or add nodes",
 		    census->under_replicated, wanted, owners, owners == 1 ? "is" : "are");
 	else if (dead)
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, as %s is dead. They are filled again when it comes back, or on other "
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, as %s is dead. They are resynced when it comes back, or on other "
 		    "nodes after cluster.dead_delay", census->under_replicated, wanted, dead->id);
 	else if (suspected)
 		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
 		    census->under_replicated, wanted, suspected->id);
 	else
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies yet, and are being filled", census->under_replicated, wanted);
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and are being resynced", census->under_replicated, wanted);
 	return owners < wanted;
 }
 
@@ -127,7 +127,7 @@ advise_witness(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 	find_unable(cluster, &owners);
 	if (!witness || owners >= SYNC_OWNERS_MIN || find_witness(cluster, PEER_ALIVE))
 		return false;
-	snprintf(text, ADVICE_TEXT_SIZE, "the witness %s is dead. If a node dies before it is back, the cluster answers nothing. Start it again", witness->id);
+	snprintf(text, ADVICE_TEXT_SIZE, "the witness %s is dead. If a node dies before it is back, the cluster stops serving. Start it again", witness->id);
 	return true;
 }
 

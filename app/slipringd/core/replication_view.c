@@ -41,19 +41,19 @@ log_transition(enum core_replication_state before, enum core_replication_state s
 
 	switch (state) {
 	case CORE_REPLICATION_OFF:
-		log_info("copies: none are kept from now on, as replication_factor is 1");
+		log_info("replication: off from now on, as replication_factor is 1");
 		break;
 	case CORE_REPLICATION_WAITING:
-		log_warn("copies: %s", advice);
+		log_warn("replication: %s", advice);
 		break;
 	case CORE_REPLICATION_COMPLETE:
-		log_info("copies: complete, each key is on %u nodes", cluster->replication_factor);
+		log_info("replication: complete, each key is on %u nodes", cluster->replication_factor);
 		break;
 	case CORE_REPLICATION_DEGRADED:
 		if (before < CORE_REPLICATION_DEGRADED)
-			log_info("copies: the cluster keeps %u of each key. %s", cluster->replication_factor, advice);
+			log_info("replication: the cluster keeps %u copies of each key. %s", cluster->replication_factor, advice);
 		else
-			log_write(urgent ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "copies: %s", advice);
+			log_write(urgent ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replication: %s", advice);
 	}
 }
 
@@ -88,7 +88,7 @@ log_moves(struct core *core)
 		return;
 	core->replication_logged.moving = moving > 0;
 	if (moving > 0)
-		log_info("cluster: %u slots go to other nodes. Their former owners keep them until the new ones have all keys", moving);
+		log_info("cluster: %u slots are moving to other nodes. Their former owners keep them until the new ones have all keys", moving);
 	else
 		log_info("cluster: all slots are with their new owners");
 }
@@ -101,7 +101,7 @@ log_emptied(struct core *core, const struct cluster_view *cluster)
 	if (emptied == 0)
 		return;
 	core->replication_logged.emptied = cluster->slots_emptied;
-	log_warn("copies: %llu slots are empty now: all nodes that had their keys have died or restarted", (unsigned long long)emptied);
+	log_warn("replication: %llu slots are empty now: all nodes that had their keys have died or restarted", (unsigned long long)emptied);
 }
 
 static void
@@ -112,7 +112,7 @@ log_restored(struct core *core)
 	if (count == 0)
 		return;
 	core->replication_logged.restored += count;
-	log_warn("copies: %llu slots lost their last in-sync node. Eligible replicas lead them now, and have every "
+	log_warn("replication: %llu slots lost their last in-sync node. Eligible replicas lead them now, and have every "
 	    "acknowledged write", (unsigned long long)count);
 }
 
@@ -124,7 +124,7 @@ log_without_data(struct core *core, const struct replication_view *copies)
 	if (count == 0)
 		return;
 	core->replication_logged.without_data += count;
-	log_error("copies: the cluster lists this node as in sync in %llu slots whose data it does not have. It leaves "
+	log_error("replication: the cluster lists this node as in sync in %llu slots whose data it does not have. It leaves "
 	    "them to the other in-sync nodes and asks for a resync; a slot without another one starts empty. Upgrade "
 	    "nodes of older releases; if there are none, please report this", (unsigned long long)count);
 }
@@ -137,7 +137,7 @@ log_differences(struct core *core, const struct replication_view *copies)
 	if (count == 0)
 		return;
 	core->replication_logged.differences = copies->counters.differences;
-	log_warn("copies: replicas had something else than this node under %llu keys, which were sent again. This should not happen: please report it",
+	log_warn("replication: replicas differed from this node in %llu keys, which were sent again. This should not happen: please report it",
 	    (unsigned long long)count);
 }
 
@@ -159,8 +159,8 @@ log_resyncs(struct core *core, const struct replication_view *copies)
 		const struct replication_replica *replica = &copies->replicas[i];
 
 		if (replica->last.number > 0 && replica->last.begun_ns + replica->last.took_ns > core->replication_logged.filled_ns)
-			log_limited(&limit, LOG_LEVEL_INFO, "copies: %s has %s of %u slots from this node: %.1f MB in %.2f s", name_of(core, replica->id),
-			    replica->last.partial ? "what it missed" : "the keys", replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
+			log_limited(&limit, LOG_LEVEL_INFO, "replication: %s finished a %s resync of %u slots from this node: %.1f MB in %.2f s", name_of(core, replica->id),
+			    replica->last.partial ? "partial" : "full", replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
 	}
 	core->replication_logged.filled = copies->counters.resyncs_done;
 	core->replication_logged.filled_ns = core->now.mono_ns;
@@ -171,7 +171,7 @@ core_replication_log_silent(const struct core *core, uint64_t id)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
-	log_limited(&limit, LOG_LEVEL_WARN, "copies: %s confirms no writes for %.1f s: this node asks the cluster to go on without its copies", name_of(core, id),
+	log_limited(&limit, LOG_LEVEL_WARN, "replication: %s has acknowledged no writes for %.1f s; asking the cluster to remove it from the in-sync set", name_of(core, id),
 	    (double)core->logic.replication.config.silent_ns / NS_PER_SEC);
 }
 
@@ -183,8 +183,7 @@ log_expired_lease(struct core *core, const struct cluster_view *cluster)
 	if (cluster->leases_expired == core->replication_logged.leases)
 		return;
 	core->replication_logged.leases = cluster->leases_expired;
-	log_limited(&limit, LOG_LEVEL_WARN, "copies: the lease of this node ended, as too few nodes answered in time: until they do, it answers nothing for "
-	    "the keys that it leads");
+	log_limited(&limit, LOG_LEVEL_WARN, "replication: this node's lease expired, as too few nodes answered in time; until they do, it does not serve the keys that it leads");
 }
 
 /* Lists the out-of-sync owners of the slots that refuse writes, e.g. "n2, n3". */
@@ -215,11 +214,11 @@ log_refused_writes(struct core *core)
 		return;
 	core->replication_logged.strict = ring->strict;
 	if (!ring->strict) {
-		log_info("copies: no writes are refused any more for want of replicas");
+		log_info("replication: writes are no longer refused for lack of replicas");
 		return;
 	}
 	name_missing(ring, missing, sizeof missing);
-	log_warn("copies: writes to %u slots are refused, as level %s wants %u of %u replicas in sync. Missing: %s", slot_set_count(&ring->scant),
+	log_warn("replication: writes to %u slots are refused, as level %s needs %u of %u replicas in sync. Missing: %s", slot_set_count(&ring->scant),
 	    level_name((enum level)ring->write_level), level_wants((enum level)ring->write_level, ring->snapshot.topology.replication),
 	    ring->snapshot.topology.replication, missing);
 }
@@ -228,7 +227,7 @@ static void
 log_readiness(struct core *core, const struct readiness_report *report)
 {
 	if (report->readiness == READINESS_READY && core->replication_logged.readiness == READINESS_RESYNCING)
-		log_info("copies: this node is in sync, and now passes /readyz");
+		log_info("replication: this node is in sync, and now passes /readyz");
 	core->replication_logged.readiness = report->readiness;
 }
 

@@ -31,7 +31,7 @@ export async function request(path, { statuses = [200], timeoutMs = TIMEOUT_MS }
 
 export const json = async (path, options) => JSON.parse((await request(path, options)).text);
 
-// What the node says now. One request follows the other, so that an open page keeps only one of the node's connections busy.
+// Reads the node's current state. The requests are sequential, so that an open page uses only one connection.
 export async function readState() {
   const { text, date } = await request("metrics");
   const metrics = new Metrics(text, performance.now() / 1000);

@@ -1,13 +1,14 @@
 // Turns the partition table into arcs.
 //
 // Neighbouring slots have unrelated owners, so a ring in the order of the slots would be noise. The slots are sorted by their
-// leader, then by their first replica, and so on. Each leader gets one arc, and the arcs inside it show where its copies are.
+// leader, then by their first replica, and so on. Each leader gets one arc, and the arcs inside it show its replicas.
 
 import { compareNames } from "./format.js";
 
-const STEPS = 1024; // of a circle: the eye sees no more, and it bounds the number of arcs
+const STEPS = 1024; // per circle: finer steps are invisible, and this bounds the number of arcs
 
-// For each rank of owners a list of { name, synced, from, to }, in turns. `name` is undefined where nobody has that rank.
+// Returns a list of { name, synced, from, to } for each rank of owners. Angles are fractions of a turn.
+// `name` is undefined where no node has that rank.
 export function arcsOf(table) {
   const ranks = table.copied ? table.slots : table.slots.slice(0, 1);
   const names = table.members.map((member) => member.node_id);

@@ -16,7 +16,7 @@ const WORDING = {
     `${name} ${status === "Left" ? "has" : "is"} ${status.toLowerCase()}${before ? ` (before: ${before.toLowerCase()})` : ""}`,
     LEVELS[status],
   ],
-  epoch: (event) => [`Epoch ${event.epoch} is in force`],
+  epoch: (event) => [`Epoch ${event.epoch} is now current`],
   restarted: (event) => [`${event.node_id} has restarted`, "warn"],
   forgotten: (event) => [`${event.node_id} was removed from the list of members`],
   duplicate: (event) => [`Another process uses the name ${event.node_id}`, "bad"],

@@ -1,4 +1,4 @@
-// Decides what is wrong. A finding is { level, title, detail }: "bad" needs somebody now, "warn" is worth a look.
+// Finds problems. A finding is { level, title, detail }: "bad" needs action now, "warn" is worth a look.
 
 import { age, count, counted, namesAre, sentence } from "./format.js";
 
@@ -9,7 +9,7 @@ const REMEMBER_SECONDS = 30;
 const counters = (...names) => names.map((name) => [`${name}_total`]);
 const drops = (...reasons) => reasons.map((reason) => ["dropped_frames_total", { reason }]);
 
-// Counters that stand still on a healthy node.
+// Counters that do not grow on a healthy node.
 const SYMPTOMS = [
   { ...bad("Keys were lost", "All nodes with a complete copy of some slots died or restarted."), series: counters("cluster_slots_emptied") },
   { ...bad("Writes were refused", "This node had no memory for them, even after evicting."), series: counters("store_no_memory") },
@@ -26,7 +26,7 @@ const SYMPTOMS = [
     ],
   },
   {
-    ...warn("Unknown cluster key", "Another node seals its packets with a key that is not in this node's cluster.key_file."),
+    ...warn("Unknown cluster key", "Another node encrypts its packets with a key that is not in this node's cluster.key_file."),
     series: [["cluster_refused_packets_total", { reason: "key_unknown" }]],
   },
 ];
@@ -59,16 +59,16 @@ function* ofMembers({ members, ring }) {
   if (having("Suspected").length) yield warn(`${namesAre(having("Suspected"))} suspected`, "Heartbeats are overdue.");
   for (const status of ["Joining", "Leaving"]) {
     const others = having(status).filter((member) => !member.self);
-    if (others.length) yield warn(`${namesAre(others)} ${status.toLowerCase()}`, "Slots change their owners.");
+    if (others.length) yield warn(`${namesAre(others)} ${status.toLowerCase()}`, "Slots are changing owners.");
   }
 }
 
-function* ofCopies({ name, copies, ring }) {
-  if (!ring.owners) return; // a node that has not joined knows nothing of the cluster's copies
+function* ofReplication({ name, copies, ring }) {
+  if (!ring.owners) return; // a node that has not joined knows nothing about replication
   const missing = copies.slots_short > 0 || copies.state === "waiting";
-  if (copies.advice) yield warn(missing ? "Copies are missing" : "No further node may fail", sentence(copies.advice));
+  if (copies.advice) yield warn(missing ? "Replicas are missing" : "No further node may fail", sentence(copies.advice));
   else if (copies.slots_moving) yield warn("Slots are moving", `${counted(copies.slots_moving, "slot")} must still be copied to new owners.`);
-  if (copies.paused) yield warn("Refill is paused", `${name} fills no other nodes until POST /cluster/resume.`);
+  if (copies.paused) yield warn("Resync is paused", `${name} resyncs no other nodes until POST /cluster/resume.`);
 }
 
 function allWell({ name, clustered, members, copies, ring }) {
@@ -80,6 +80,6 @@ function allWell({ name, clustered, members, copies, ring }) {
 
 // At least one finding, the worst one first.
 export function findings(state, rates) {
-  const found = [...ofThisNode(state), ...ofMembers(state), ...ofCopies(state), ...ofCounters(state, rates)];
+  const found = [...ofThisNode(state), ...ofMembers(state), ...ofReplication(state), ...ofCounters(state, rates)];
   return found.length ? found.sort((a, b) => (b.level === "bad") - (a.level === "bad")) : [allWell(state)];
 }

@@ -17,7 +17,7 @@ function submitted() {
       event.preventDefault();
       const text = byId("token").value.trim();
       byId("token").value = "";
-      const sendable = /^[!-~]{1,1024}$/.test(text); // anything else cannot stand in a header field
+      const sendable = /^[!-~]{1,1024}$/.test(text); // anything else is not valid in an HTTP header
       show(byId("login-error"), sendable ? "" : WRONG_TOKEN);
       if (sendable) resolve(text);
     };

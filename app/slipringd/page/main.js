@@ -1,4 +1,4 @@
-// Asks the node once a second, and hands its answers to the parts of the page.
+// Polls the node once a second, and passes its state to the parts of the page.
 
 import { NoAnswer, readState } from "./api.js";
 import { showCommands } from "./commands.js";
@@ -10,7 +10,7 @@ import { age, clock, counted, sentence } from "./format.js";
 import { askForToken, forgetToken, hideLogin } from "./login.js";
 import { showNodes } from "./nodes.js";
 import { Rates } from "./rates.js";
-import { showRefill } from "./refill.js";
+import { showResync } from "./resync.js";
 import { showRing } from "./ring.js";
 import { showTiles } from "./tiles.js";
 import { token } from "./token.js";
@@ -31,7 +31,7 @@ function showHeader({ name, metrics, uptime, readAt }) {
 async function showState(state) {
   await showEvents(state);
   if (rates.add(state.metrics)) addEvent(`${state.name} has restarted`, "warn");
-  for (const part of [showHeader, showTiles, showNodes, showRing, showRefill, showCommands, showDrops]) part(state, rates);
+  for (const part of [showHeader, showTiles, showNodes, showRing, showResync, showCommands, showDrops]) part(state, rates);
   showVerdict(findings(state, rates), state.name);
   if (stale) addEvent(`${state.name} answers this page again`, "ok");
   byId("figures").hidden = false;

@@ -1,4 +1,4 @@
-// What the counters did in the last seconds. Every result is NaN until there are two readings of the same process.
+// Rates of counters over the last seconds. Every result is NaN until there are two readings of the same process.
 
 const WINDOW_SECONDS = 5.5; // five refreshes, each of which takes a little more than a second
 

@@ -1,4 +1,5 @@
-// How complete the cluster's copies are, and which replicas this node is filling. A node knows the progress of its own fills only.
+// Shows how many slots are fully replicated, and which replicas this node is resyncing.
+// A node knows only the progress of the resyncs that it sends.
 
 import { byId, html, note, show } from "./dom.js";
 import { age, bytes, compareNames, count, counted, duration, percent } from "./format.js";
@@ -13,12 +14,12 @@ function* ofCluster({ copies, ring }) {
   if (!ring.owners) yield html("p", {}, "Not known until this node has joined.");
   else if (copies.state === "kept")
     yield bar(`Slots with ${ring.replication_factor} copies`, `${count(complete)} of ${count(ring.slot_count)}`, complete / ring.slot_count);
-  else yield html("p", {}, "Each key has one copy, so there are no replicas to fill.");
+  else yield html("p", {}, "Each key has one copy, so there are no replicas to resync.");
   if (copies.slots_moving) yield html("p", {}, `Moving to new owners: ${counted(copies.slots_moving, "slot")}`);
   if (copies.slots_emptied) yield html("p", { class: "warn" }, `Keys lost since this node started: ${counted(copies.slots_emptied, "slot")}`);
 }
 
-function fillBar({ name, copies }, { node_id: replica, filling, slots_missing: missing }) {
+function resyncBar({ name, copies }, { node_id: replica, filling, slots_missing: missing }) {
   const progress = filling?.progress ?? 0;
   const left = filling?.remaining_ms ? `, ${age(Math.ceil(filling.remaining_ms / 1000))} left` : "";
   const text = copies.paused ? "paused" : filling ? percent(progress) + left : "waiting";
@@ -28,13 +29,13 @@ function fillBar({ name, copies }, { node_id: replica, filling, slots_missing: m
 function* ofThisNode(state) {
   const replicas = [...state.copies.replicas].sort((a, b) => compareNames(a.node_id, b.node_id));
   const open = replicas.filter((replica) => replica.filling || replica.slots_missing);
-  yield* open.map((replica) => fillBar(state, replica));
+  yield* open.map((replica) => resyncBar(state, replica));
   if (open.length || !replicas.length) return;
-  yield html("p", {}, `${state.name} is filling no node now.`);
+  yield html("p", {}, `${state.name} is resyncing no node now.`);
   for (const { node_id: replica, filled } of replicas)
-    if (filled?.bytes) yield note(`Its last fill of ${replica}: ${bytes(filled.bytes)} in ${duration(filled.duration_ms / 1000)}`);
+    if (filled?.bytes) yield note(`Its last resync of ${replica}: ${bytes(filled.bytes)} in ${duration(filled.duration_ms / 1000)}`);
 }
 
-export function showRefill(state) {
-  show(byId("refill"), ...ofCluster(state), ...ofThisNode(state));
+export function showResync(state) {
+  show(byId("resync"), ...ofCluster(state), ...ofThisNode(state));
 }

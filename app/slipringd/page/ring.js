@@ -34,7 +34,7 @@ function drawArc({ name, synced, from, to }, rank, dead) {
   const d = `M${point(radius, from + gap)}${arcTo((from + to) / 2)}${arcTo(to - gap)}`; // in halves: one arc cannot be a whole circle
   const whole = name && synced && !dead.includes(name);
   const look = whole ? { stroke: colourOf(name), "stroke-width": width } : { class: "missing", "stroke-width": 2.5 };
-  const title = `${name ?? "nobody"}: ${rank ? "replica" : "leader"} of ${percent(to - from)}${whole ? "" : ", copy missing"}`;
+  const title = `${name ?? "nobody"}: ${rank ? "replica" : "leader"} of ${percent(to - from)}${whole ? "" : ", replica missing"}`;
   return svg("path", { d, ...look }, svg("title", {}, title));
 }
 
@@ -57,7 +57,7 @@ function draw({ bands, epoch }, dead) {
 function legend(ring) {
   if (!ring.owners) return "This node has no partition table yet.";
   if (!loaded) return "Loading the partition table…";
-  const bands = loaded.bands.length > 1 ? "Outer band: the leader. Inner bands: its replicas. A thin line is a missing copy." : "There are no replicas.";
+  const bands = loaded.bands.length > 1 ? "Outer band: the leader. Inner bands: its replicas. A thin line is a missing replica." : "There are no replicas.";
   return `${count(ring.slot_count)} slots, sorted by owner. ${bands}${loaded.epoch >= ring.epoch ? "" : ` Loading epoch ${ring.epoch}…`}`;
 }
 

@@ -39,7 +39,7 @@ witness_send(struct witness_socket *s, const struct cluster_action *action)
 		return;
 	peer_text_print(&action->to, address);
 	log_limited(&limit, failure == EHOSTUNREACH || failure == EAGAIN ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN,
-	    "cluster: nothing can be sent to %s: %s", address, strerror(failure));
+	    "cluster: cannot send to %s: %s", address, strerror(failure));
 }
 
 bool

@@ -95,7 +95,7 @@ log_vote(struct witness *w)
 	if (vote == VOTE_GIVEN)
 		log_info("witness: has a vote from epoch %llu on", epoch);
 	else
-		log_info("witness: has no vote in epoch %llu: the cluster keeps no copies yet, or its nodes are enough to decide", epoch);
+		log_info("witness: has no vote in epoch %llu: the cluster does not replicate yet, or has enough voters without it", epoch);
 	notify_send("STATUS=%s in cluster %s", vote == VOTE_GIVEN ? "votes" : "has no vote", w->config.cluster.name);
 }
 
@@ -192,7 +192,7 @@ read_signal(struct witness *w)
 	if (signal.ssi_signo == SIGHUP) {
 		read_settings(w);
 	} else if (signal.ssi_signo == SIGUSR1 && !w->leaving) {
-		log_info("leaving cluster %s for good", w->config.cluster.name);
+		log_info("leaving cluster %s permanently", w->config.cluster.name);
 		w->leaving = true;
 		step_cluster(w, &(struct cluster_event){ .kind = CLUSTER_LEAVE });
 	} else if (signal.ssi_signo != SIGUSR1) {
@@ -272,7 +272,7 @@ on_seed_moved(void *context, uint32_t i, const struct resolver_name *name)
 
 	seeds_log_moved(&w->config, name);
 	if (write(w->moved[1], &moved, sizeof moved) != sizeof moved)
-		log_warn("cluster: the new address of %s was not taken: %s", name->host, strerror(errno));
+		log_warn("cluster: the new address of %s was not applied: %s", name->host, strerror(errno));
 }
 
 static enum status
@@ -311,7 +311,7 @@ start_witness(struct witness *w, const struct config *config, struct error *erro
 	struct resolver_config seeds = { .absent = absent_seeds, .on_moved = on_seed_moved, .context = w };
 
 	if (!seal_start())
-		return error_set(error, STATUS_UNAVAILABLE, "libsodium does not start");
+		return error_set(error, STATUS_UNAVAILABLE, "cannot initialize libsodium");
 	aead_start();
 	if (user_files_prepare(config, error) != STATUS_OK || compose_cluster(config, &w->config, error) != STATUS_OK ||
 	    compose_floor(config, &w->config, error) != STATUS_OK)
@@ -343,7 +343,7 @@ witness_run(const struct config *config, struct reload *reload, bool *refused, s
 	run_loop(&w);
 	notify_send("STOPPING=1");
 	if (w.leaving)
-		log_info("cluster %s: %s", w.config.cluster.name, w.cluster.left ? "left" : "gone without goodbye");
+		log_info("cluster %s: %s", w.config.cluster.name, w.cluster.left ? "left" : "stopped before the leave was confirmed");
 	resolver_stop(w.resolver);
 	cluster_deinit(&w.cluster);
 	*refused = w.refused;
