@@ -187,10 +187,10 @@ def test_errors(plane, tmp_path, clusters):
         return done.stderr
     where = "--control", f"http://127.0.0.1:{plane.server_port}"
     assert "a token is needed" in error_of("drain", "n3", *where, code=REFUSED)
-    assert "no such node in the cluster; there are n" in error_of("drain", "n9", "-c", clusters[5, 3])
+    assert "no such node in the cluster; its nodes are n" in error_of("drain", "n9", "-c", clusters[5, 3])
     assert "n2 is a member already" in error_of("join", "n2", "-c", clusters[5, 3])
     assert "drain which node?" in error_of("drain", "-c", clusters[5, 3])
-    assert "burn: no operation" in error_of("burn", "n1", "-c", clusters[5, 3])
+    assert "burn: unknown operation" in error_of("burn", "n1", "-c", clusters[5, 3])
     older = json.loads(clusters[5, 3].read_text())
     del older["ring"]["copied"]
     plane.answers = older

@@ -240,7 +240,7 @@ def test_a_node_waits_while_its_name_resolves_to_its_former_machine(site, monkey
     node = site.nodes[0]
     site.publish(("pod-0.cache", ELSEWHERE))
     node.start("127.0.1.1", {"cluster.gossip_addr": "pod-0.cache"})
-    node.await_log(f"leads to {ELSEWHERE}, which this machine does not have")
+    node.await_log(f"resolves to {ELSEWHERE}, which this machine lacks")
     site.publish(("pod-0.cache", "127.0.1.1"))
     assert wait_for(node.members, TIMEOUT, "n1")["n1"]["address"] == f"127.0.1.1:{node.ports['cluster.port']}"
 

@@ -195,7 +195,7 @@ def test_a_wrong_key_has_a_counter_and_changes_nothing(three, place, tmp_path):
         wait_for(lambda: counter(three, "n1", "cluster_key_unknown") + counter(three, "n1", "cluster_forged") > 0, 10,
                  "the wrong key is counted")
         assert counter(three, "n1", "cluster_changes") == changes
-        wait_for(lambda: re.search(r"WARN n1 cluster \S+: packets from 10.9.0.3:7946 (are sealed with a|do not open with) .*: compare "
+        wait_for(lambda: re.search(r"WARN n1 cluster \S+: packets from 10.9.0.3:7946 (are encrypted with a|cannot be decrypted with) .*: compare "
                                    r"cluster.key_file", three.log("n1")), 10, "the node logs who has another key")
         assert topology(three, "n3") is None  # it stays outside, and says so
         with three.socket(socket.AF_INET, socket.SOCK_STREAM) as client:
@@ -213,7 +213,7 @@ def test_seeds_that_do_not_answer_or_have_no_address_are_told_and_waited_for(thr
     three("partition", "n3", "n1,n2")  # they ask after n3 there
     said = log_until(by_hand(three, place, "--node-id", "n9", "--run-dir", str(tmp_path), "--state-dir", str(tmp_path),
                              "--join", "10.9.0.77:7946", "--join", "n8@cache8.invalid"), "not let in yet")
-    assert re.search(r"WARN n9 cluster.seed_nodes: cache8.invalid has no address now \(.+\); it is asked for again", said), said
+    assert re.search(r"WARN n9 cluster.seed_nodes: cache8.invalid has no address now \(.+\); it will be retried", said), said
     assert re.search(r"WARN n9 cluster \S+: not let in yet; of 2 seeds 10.9.0.77:7946, cache8.invalid \(no address\) did not answer", said), said
     assert "a new cluster needs 2 of 3 founders" in said, said
 

@@ -46,7 +46,7 @@ def test_a_second_signal_does_not_wait_for_the_cluster():
         assert lab.pid("n1") == pid
         os.kill(pid, signal.SIGTERM)
         wait_for(lambda: lab.pid("n1") is None, 3, "stop")
-        assert "gone without goodbye" in lab.log("n1")
+        assert "stopped before the leave was confirmed" in lab.log("n1")
         assert "prog/xdp" not in lab("in", "n1", "ip", "link", "show", "e0").stdout
         assert not os.path.exists(f"/run/slipring-lab/{lab.name}/n1.sock")
         lab("resume", "n2")

@@ -32,7 +32,7 @@ def pages(machine):
 def test_as_many_huge_pages_are_reserved_as_the_node_asks_for(machine, workers, memory):
     machine.add_card(CARD, "eth1", group=7)
     size = ["--workers", str(workers), "--memory", memory]
-    suggested = machine.nic("use", "eth1", *size).split("this does it: slipring nic ")[1].splitlines()[0]
+    suggested = machine.nic("use", "eth1", *size).split("to apply it: slipring nic ")[1].splitlines()[0]
     machine.nic(*suggested.split())
     plan = subprocess.run([DAEMON, "--print-plan", "--profile", "ice", "--interfaces", CARD, "--ipv4", "10.9.0.1/24",
                            "--float-lcores", *size], text=True, capture_output=True, timeout=20)
@@ -90,14 +90,14 @@ def test_when_a_driver_refuses_the_card_everything_is_as_before(machine):
 def test_cards_of_one_iommu_group_go_together(machine):
     machine.add_card(CARD, "eth1", group=7)
     machine.add_card(SECOND, "eth2", group=7)
-    assert f"-b vfio-pci {SECOND}" in machine.nic("use", "eth1") and "goes along" in machine.nic("use", "eth1")
+    assert f"-b vfio-pci {SECOND}" in machine.nic("use", "eth1") and "is rebound too" in machine.nic("use", "eth1")
     ip("-n", machine.name, "addr", "add", "10.9.0.7/24", "dev", "eth2")
     output = machine.nic("use", "eth1", code=4)
     assert "eth2 is used by this machine (address 10.9.0.7)" in output and "shares an IOMMU group with eth1" in output
     ip("-n", machine.name, "addr", "flush", "dev", "eth2")
     machine.nic("use", "eth1", "--yes")
     assert machine.driver(SECOND) == "vfio-pci"
-    assert f"went along with {CARD}" in machine.nic("release", SECOND, code=2)
+    assert f"was rebound together with {CARD}" in machine.nic("release", SECOND, code=2)
     machine.nic("release", "eth1")
     assert machine.driver(CARD) == machine.driver(SECOND) == "ice"
 

@@ -131,7 +131,7 @@ class TestOneNode:
             tab.sees("#login-error", "does not know that token")
         tab.screenshot("wrong-token")
         log_in(tab)
-        for part in ("Nodes", "Refill", "Events, newest first", "Dropped frames"):
+        for part in ("Nodes", "Resync", "Events, newest first", "Dropped frames"):
             tab.press("Tab")
             assert tab.run("document.activeElement.ariaLabel") == part
         tab.open(URL)
@@ -229,7 +229,7 @@ def test_five_nodes_of_which_one_is_killed(tmp_path):
             tab.sees("#operations", r"second [1-9].*passed to other nodes")
             tab.screenshot("five")
         lab("kill", "n3", "-9")
-        tab.sees("#verdict", "^n3 is dead.*Copies are missing")
+        tab.sees("#verdict", "^n3 is dead.*Replicas are missing")
         tab.sees("#nodes tbody tr:first-child", r"n3 \S+ Dead")
         tab.sees("#events", "n3 is dead")
         tab.sees("#ring text", "n1 n2 n4 n5 epoch")
@@ -242,11 +242,11 @@ def test_five_nodes_of_which_one_is_killed(tmp_path):
         lab.post("n1", "/cluster/pause")
         lab("start", "n3")
         tab.sees("#nodes", r"n3 \S+ Alive")
-        tab.sees("#refill", r"n1 → n3, [\d,]+ slots paused")
-        tab.sees("#verdict", "Refill is paused")
+        tab.sees("#resync", r"n1 → n3, [\d,]+ slots paused")
+        tab.sees("#verdict", "Resync is paused")
         tab.screenshot("refill")
         lab.post("n1", "/cluster/resume")
-        tab.sees("#refill", "16,384 of 16,384.*filling no node")
+        tab.sees("#resync", "16,384 of 16,384.*resyncing no node")
         tab.until(lambda: not tab.run(missing), "a whole ring")
 
         lab("add", "n6", "--witness", timeout=120)

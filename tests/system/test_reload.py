@@ -73,7 +73,7 @@ def test_a_new_key_without_a_restart(fresh):
     time.sleep(2)
     assert refused(lab) == 0
     assert [lab.pid(node) for node in NODES] == pids and agreed(lab, ("n1", "n2"))
-    assert not re.findall(r".*(?:Suspected|sealed with a key).*", "".join(map(lab.log, NODES)))
+    assert not re.findall(r".*(?:Suspected|encrypted with a key).*", "".join(map(lab.log, NODES)))
     assert lab.client("n2").get(b"k") == b"v"
     os.rename(old, f"{old}.gone")  # nobody needs it any more
     assert "no setting differs" in lab.cli("-H", "n1", "reload").stdout

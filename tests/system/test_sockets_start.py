@@ -55,7 +55,7 @@ def test_an_ordinary_user_starts_a_node_without_settings():
         redis-cli cluster slots; redis-cli -h 192.0.2.1 ping; slipring sockets; slipring doctor; cat log""")
     assert output.startswith("OK\nhello\nhello\nERR This instance has cluster support disabled\n"), output
     assert "192.0.2.1:6379: Connection refused" in output and "HOME/slipring/n1.sock" in output
-    assert re.search(r"^ok +configuration: node n1, which runs, on the kernel's sockets", output, re.M), output
+    assert re.search(r"^ok +configuration: node n1, running, on the kernel's sockets", output, re.M), output
     assert " WARN " not in output and " ERROR " not in output
 
 

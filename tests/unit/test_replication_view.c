@@ -253,7 +253,7 @@ an_under_replicated_cluster_gets_advice(void **state)
 	expect_advice(0, REPLICATION_STATUS_NONE, false, NULL);
 	cluster.replication_factor = 2;
 	expect_advice(0, REPLICATION_STATUS_WAITING, true,
-	    "copies need 3 nodes that own keys, and there are 2. Add a node, or a witness");
+	    "replication needs 3 nodes that own keys, and there are 2. Add a node, or a witness");
 	cluster.count = 1;
 	expect_advice(0, REPLICATION_STATUS_WAITING, true, "there is 1. Add nodes: two, or one and a witness");
 	cluster.members[1].witness = true;
@@ -269,10 +269,10 @@ an_under_replicated_cluster_gets_advice(void **state)
 	cluster.copied = false;
 	cluster.count = 3;
 	cluster.members[1].able = false;
-	expect_advice(0, REPLICATION_STATUS_WAITING, true, "n2 keeps no copies");
+	expect_advice(0, REPLICATION_STATUS_WAITING, true, "n2 does not replicate");
 	cluster.members[1].able = cluster.copied = true;
 	expect_advice(0, REPLICATION_STATUS_KEPT, false, NULL);
-	expect_advice(7, REPLICATION_STATUS_KEPT, false, "7 slots have fewer than 2 copies yet");
+	expect_advice(7, REPLICATION_STATUS_KEPT, false, "7 slots have fewer than 2 copies, and are being resynced");
 	cluster.members[2].state = PEER_SUSPECTED;
 	expect_advice(7, REPLICATION_STATUS_KEPT, false, "n3 does not answer");
 	cluster.members[2].state = PEER_DEAD;
