@@ -146,7 +146,7 @@ def test_a_damaged_value_is_found():
 
 
 def run_correctly(seed, kinds, apply):
-    """Returns a history of overlapping operations, each of which `apply` executes at a moment of its interval."""
+    """Returns a history of overlapping operations. `apply` executes each at some moment within its interval."""
     dice, ops = random.Random(seed), []
     for now in range(60):
         op = Op(dice.choice(kinds), b"k", start=now - dice.expovariate(0.5), end=now + dice.expovariate(0.5))

@@ -14,7 +14,8 @@ def keep(tmp_path):
     shutil.copy(os.path.join(ROOT, "scripts/keep"), tmp_path / "scripts")
 
     def run(name, size, text, status=0):
-        done = subprocess.run([tmp_path / "scripts/keep", name, str(size), "sh", "-c", f"printf '{text}\\n'; exit {status}"],
+        done = subprocess.run([tmp_path / "scripts/keep", name, str(size), "sh", "-c",
+                               f"printf '{text}\\n'; exit {status}"],
                               text=True, capture_output=True, timeout=20)
         assert done.returncode == status
         return done.stdout, (tmp_path / f"tests/results/{name}.txt").read_text()
@@ -25,7 +26,8 @@ def test_a_small_run_does_not_replace_a_large_one(keep):
     assert "first" in keep("sim-many", 20000, "first")[1]
     output, kept = keep("sim-many", 50, "second")
     assert "first" in kept and "second" not in kept
-    assert "kept in build/results/sim-many.txt: tests/results/sim-many.txt has a larger run (20000, this one 50)" in output
+    assert "kept in build/results/sim-many.txt: tests/results/sim-many.txt has a larger run (20000, this one 50)" \
+        in output
     assert "third" in keep("sim-many", 20000, "third", status=3)[1]
 
 

@@ -1,4 +1,4 @@
-"""A machine without the packages: make says what installs them, and no compiler is asked."""
+"""On a machine that lacks packages, make names the script that installs them and does not run the compiler."""
 import os
 import subprocess
 
@@ -29,7 +29,8 @@ def test_make_names_the_script_that_installs_missing_packages(goal, group, tools
                             ({"PATH": tools}, "pkg-config is not installed")):
         status, out, err = make(goal, **changed)
         assert status == 2 and out == ""
-        assert f"{reason}. This installs all that is missing (as root): scripts/deps {group}" in err and err.count("\n") == 1
+        assert f"{reason}. This installs all that is missing (as root): scripts/deps {group}" in err and \
+            err.count("\n") == 1
 
 
 def test_make_help_needs_no_packages():

@@ -23,7 +23,7 @@ checks = Checks("redis-py with its cache", redis.__version__)
 def eventually(condition):
     end = time.monotonic() + 20
     while not condition():
-        assert time.monotonic() < end, "it did not happen in 20 s"
+        assert time.monotonic() < end, "the condition was not met within 20 s"
         time.sleep(0.01)
 
 

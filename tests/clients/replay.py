@@ -1,20 +1,20 @@
-"""Sends what a client once sent, and expects the replies that it got: replay.py HOST PORT NAME
+"""Replays a client's recorded requests, and expects the recorded replies: replay.py HOST PORT NAME
 
 For clients that come with neither Debian nor npm. The lines of recordings/NAME.resp and NAME.memcached:
 
   # a comment          the first ones say where the conversation comes from
   = name               begins a check
-  @ 2                  goes on with this connection; the first one is 1
-  > HMGET key a b      a command of Redis, or a line for memcached; those in a row are sent in one write
-  < [ "text" nil ]     a reply of Redis (others: +OK, -ERR why, :1, { key value }), or a line of memcached
+  @ 2                  switches to this connection; the first one is 1
+  > HMGET key a b      a Redis command or a memcached line; consecutive ones are sent in one write
+  < [ "text" nil ]     a Redis reply (others: +OK, -ERR why, :1, { key value }), or a memcached line
 
 Bytes that would be misread are written as in URLs (%0D), and an empty argument or line as "". Maps are sorted by key.
-What differs between runs or servers is in angle brackets:
+Values that differ between runs or servers are in angle brackets:
 
   <any>                in a reply: any text
   <590..600>           in a reply: a number in this range, such as a time to live
-  <cas1>               a number that the server chooses; it is the same wherever the name comes again
-  <now+1000>           in a request: Unix time in milliseconds, plus so many
+  <cas1>               a number that the server chooses; it must be the same wherever the name appears
+  <now+1000>           in a request: Unix time in milliseconds, plus this offset
 """
 import os
 import re
@@ -108,13 +108,15 @@ class Replay:
         return self.numbers.setdefault(name, number) == number
 
     def matches(self, expected, reply):
-        parts = PLACEHOLDER.split(expected)  # text and names by turns
-        pattern = "".join(re.escape(part) if i % 2 == 0 else "(.*)" if part == "any" else r"(\d+)" for i, part in enumerate(parts))
+        parts = PLACEHOLDER.split(expected)  # text and placeholder names alternate
+        pattern = "".join(re.escape(part) if i % 2 == 0 else "(.*)" if part == "any" else r"(\d+)"
+                          for i, part in enumerate(parts))
         found = re.fullmatch(pattern, reply)
-        return found and all(name == "any" or self.number_fits(name, int(text)) for name, text in zip(parts[1::2], found.groups()))
+        return found and all(name == "any" or self.number_fits(name, int(text))
+                             for name, text in zip(parts[1::2], found.groups()))
 
     def run(self, lines):
-        """Reads on after a wrong reply, so that the next check does not get the replies of this one."""
+        """Keeps reading after a wrong reply, so that the next check does not get the replies of this one."""
         wrong = []
         for number, sign, text in lines:
             if sign == ">":

@@ -1,4 +1,4 @@
-"""Stands for `docker compose` in scripts/tests: compose_command.py FOLDER kill|start SERVICE"""
+"""Replaces `docker compose` in scripts/tests: compose_command.py FOLDER kill|start SERVICE"""
 import signal
 import sys
 

@@ -1,7 +1,7 @@
 """Runs the image without a container engine: `buildah run` in network namespaces on a bridge.
 
 A container has the image's user, environment and entry point, no capabilities, and Buildah's seccomp profile. A hosts
-file stands for DNS and lists only running containers. All state is in a folder, so any process can act on it.
+file replaces DNS and lists only running containers. All state is in a folder, so any process can act on it.
 scripts/container/check provides the image and a private network.
 """
 import contextlib
@@ -126,7 +126,7 @@ def running(folder):
 
 
 def write_hosts(folder):
-    """In place and at a fixed size, because containers have the file mounted and may be reading it."""
+    """Rewrites the file in place and at a fixed size, because containers have it mounted and may be reading it."""
     lines = ["127.0.0.1 localhost", *(f"{it.spec['address']} {it.spec['alias']} {it.name}" for it in running(folder))]
     with open(folder / "hosts", "r+") as hosts:
         hosts.write(("\n".join(lines) + "\n").ljust(1024, "\n"))

@@ -69,7 +69,7 @@ class TestApiServer:
 
 
 class StatefulSet:
-    """Does the kubelet's part: volumes, variables, a new address for each pod, and probes."""
+    """Acts as the kubelet: provides volumes, variables, a new address for each pod, and probes."""
 
     def __init__(self, sandbox, values):
         self.sandbox, self.objects, self.started = sandbox, render({"memory": "64M", **values}), 0

@@ -1,4 +1,4 @@
-"""Compose and Helm, and what they make of the files in scripts/container."""
+"""Runs Compose and Helm on the files in scripts/container."""
 import json
 import os
 import pathlib
@@ -53,7 +53,7 @@ def helm(*arguments, values, **how):
 
 
 def render(values, release="cache"):
-    """The chart's objects by kind. Of the two Services this has the headless one."""
+    """Returns the chart's objects by kind. Only the headless one of the two Services is included."""
     objects = yaml.safe_load_all(helm("template", release, CHART, values=values).stdout)
     return {it["kind"]: it for it in objects if it and (it["kind"] != "Service" or "clusterIP" in it["spec"])}
 

@@ -1,4 +1,7 @@
-"""Hashes beside Redis 7.0, where random streams (test_resp.py) do not get; and commands of later releases, beside scripts that say the same."""
+"""Compares hashes with Redis 7.0, in cases that the random streams of test_resp.py do not reach.
+
+Commands of later Redis releases are compared with equivalent Lua scripts.
+"""
 import random
 import re
 import time
@@ -6,7 +9,7 @@ import time
 import resp_ends
 from test_resp import both_same, fresh, pair, scan  # noqa: F401
 
-# flake8 takes each use of the imported fixture for a new definition.
+# flake8 mistakes each use of the imported fixture for a redefinition.
 # flake8: noqa: F811
 
 
@@ -14,7 +17,8 @@ def test_all_reads_over_resp3(pair):
     pair.both("HELLO", "3")
     both_same(pair, "HSET", "h", "a", "1", "b", "2", "a", "3")
     for key in ("h", "missing"):
-        for name, *args in (["HGETALL"], ["HKEYS"], ["HVALS"], ["HGET", "c"], ["HMGET", "a", "c"], ["HSCAN", "0"], ["TYPE"]):
+        for name, *args in (["HGETALL"], ["HKEYS"], ["HVALS"], ["HGET", "c"], ["HMGET", "a", "c"], ["HSCAN", "0"],
+                            ["TYPE"]):
             both_same(pair, name, key, *args)
     both_same(pair, "OBJECT", "ENCODING", "h")
 
@@ -28,9 +32,11 @@ def test_typed_commands(pair):
 def test_many_fields_and_large_values(pair):
     names = [f"field:{i}" for i in range(1500)]
     large = random.Random(1).randbytes(900000)
-    for args in (["HSET", "h", *[part for name in names + names[:70] for part in (name, name * 2)]], ["HMGET", "h", *names[::-3], "none"],
-                 ["HSET", "h", "field:7", large], ["HGET", "h", "field:7"], ["HDEL", "h", *names[::2] * 2], ["EXPIRE", "h", "900"],
-                 ["RENAME", "h", "g"], ["TTL", "g"], ["HGETALL", "g"], ["HSCAN", "g", "0", "MATCH", "*99"], ["HDEL", "g", *names], ["EXISTS", "g"]):
+    for args in (["HSET", "h", *[part for name in names + names[:70] for part in (name, name * 2)]],
+                 ["HMGET", "h", *names[::-3], "none"], ["HSET", "h", "field:7", large], ["HGET", "h", "field:7"],
+                 ["HDEL", "h", *names[::2] * 2],
+                 ["EXPIRE", "h", "900"], ["RENAME", "h", "g"], ["TTL", "g"], ["HGETALL", "g"],
+                 ["HSCAN", "g", "0", "MATCH", "*99"], ["HDEL", "g", *names], ["EXISTS", "g"]):
         both_same(pair, *args)
 
 

@@ -1,4 +1,4 @@
-"""Patterns of KEYS, SCAN and their like: the same matches as in Redis 7.0, and a quick refusal of those that would take minutes."""
+"""Patterns of KEYS, SCAN and similar commands match as in Redis 7.0. Very slow patterns are refused quickly."""
 import random
 import time
 
@@ -6,11 +6,11 @@ import pytest
 
 from test_resp import both_same, fresh, pair  # noqa: F401
 
-# flake8 takes each use of the imported fixture for a new definition.
+# flake8 mistakes each use of the imported fixture for a redefinition.
 # flake8: noqa: F811
 
 LONG = "a" * 8000
-ALMOST = "*" + "a" * 4000 + "b"  # is compared to its end at thousands of places
+ALMOST = "*" + "a" * 4000 + "b"  # fails only at its last byte, at thousands of positions
 LARGE_SET = "*[" + "0" * 1000000 + "]"
 
 
@@ -24,7 +24,8 @@ def test_random_patterns_match_the_same_fields(pair):
 
 @pytest.mark.parametrize("command", [
     ["HSCAN", "h", "0", "MATCH", ALMOST], ["HSCAN", "h", "0", "MATCH", LARGE_SET], ["KEYS", ALMOST],
-    ["SCAN", "0", "MATCH", ALMOST, "COUNT", "1000"], ["CONFIG", "GET", LARGE_SET], ["COMMAND", "LIST", "FILTERBY", "PATTERN", LARGE_SET],
+    ["SCAN", "0", "MATCH", ALMOST, "COUNT", "1000"], ["CONFIG", "GET", LARGE_SET],
+    ["COMMAND", "LIST", "FILTERBY", "PATTERN", LARGE_SET],
 ], ids=lambda command: f"{command[0]}-{len(max(command, key=len))}")
 def test_a_pattern_that_takes_too_long_is_refused_quickly(pair, command):
     assert pair.node.ask_all([["HSET", "h", "a" * 900000, "v"], ["SET", LONG, "v"]]) == [b":1\r\n", b"+OK\r\n"]
@@ -37,6 +38,7 @@ def test_a_pattern_that_takes_too_long_is_refused_quickly(pair, command):
 def test_long_patterns_and_long_names_are_no_reason_to_refuse(pair):
     both_same(pair, "HSET", "h", LONG * 100 + "x", "v")
     both_same(pair, "SET", LONG, "v")
-    for args in (["HSCAN", "h", "0", "MATCH", LONG * 100 + "?"], ["HSCAN", "h", "0", "MATCH", "*[bcdefghijklmnopqrstuvwxyz]"],
+    for args in (["HSCAN", "h", "0", "MATCH", LONG * 100 + "?"],
+                 ["HSCAN", "h", "0", "MATCH", "*[bcdefghijklmnopqrstuvwxyz]"],
                  ["KEYS", "?" + LONG[1:]], ["KEYS", "*" + "a" * 40]):
         both_same(pair, *args)

@@ -1,7 +1,7 @@
-"""Clients that cache: what Redis 7.0 and a Slipring node answer to CLIENT TRACKING and its kin, and what they tell of their own accord.
+"""Client-side caching: compares the replies and invalidations of Redis 7.0 and a Slipring node.
 
-Notices may come a moment later than from Redis, and each key in one of its own. So they are read until the expected ones have come, and
-compared as sets; those that must not come are waited for in vain.
+The node may send invalidations slightly later than Redis, and one per key. The tests therefore read until the expected
+ones have arrived, and compare them as sets. A short wait checks that no others arrive.
 
     /usr/bin/python3 -m pytest tests/differential/test_resp_tracking.py
 """
@@ -15,19 +15,20 @@ import pytest
 import resp_ends
 
 CHANNEL = "__redis__:invalidate"
-WAIT_S = 0.05  # Redis has told everything by then
+WAIT_S = 0.05  # Redis has sent all invalidations by then
 ENDS = {"one_worker": ("--workers", "1"), "three_workers": ("--workers", "3")}
 
 
 class Client:
-    """A connection that can tell notices from replies."""
+    """A connection that separates invalidations from replies."""
 
     def __init__(self, address):
         self.end, self.notices, self.resp3 = resp_ends.End(address), [], False
         self.id = int(self.end.ask("CLIENT", "ID")[1:])
 
     def is_notice(self, reply):
-        return reply.startswith((b">2\r\n$10\r\ninvalidate", b">2\r\n$21\r\ntracking-redir-broken", b"*3\r\n$7\r\nmessage\r\n"))
+        return reply.startswith((b">2\r\n$10\r\ninvalidate", b">2\r\n$21\r\ntracking-redir-broken",
+                                 b"*3\r\n$7\r\nmessage\r\n"))
 
     def ask(self, *args):
         self.end.socket.sendall(resp_ends.command(*args))
@@ -38,13 +39,13 @@ class Client:
             self.notices.append(reply)
 
     def listen(self, seconds):
-        """What comes without being asked for."""
+        """Collects the push messages that arrive within this time."""
         end = time.monotonic() + seconds
         while self.end.left or select.select([self.end.socket], [], [], max(0, end - time.monotonic()))[0]:
             self.notices.append(self.end.reply())
 
     def invalidated(self):
-        """Names of keys; None for all; a number for a redirection that is broken."""
+        """Returns the invalidated keys. None stands for all keys, and a client id for a broken redirection."""
         keys = set()
         for notice in self.notices:
             what = resp_ends.tree(notice.replace(b">", b"*", 1))[0][-1]
@@ -65,7 +66,7 @@ class Both:
         return self.clients[name]
 
     def named(self, reply, end):
-        """Ids of clients are each end's own."""
+        """Replaces client ids, which differ between the servers, with the clients' names."""
         for name, ends in self.clients.items():
             reply = reply.replace(b":%d\r\n" % ends[end].id, b"@%s\r\n" % name.encode())
         return reply
@@ -81,7 +82,7 @@ class Both:
         assert replies[0] == replies[1], f"{name}: {args}\n redis:    {replies[0]!r}\n slipring: {replies[1]!r}"
 
     def settle(self):
-        """All clients have been told the same; returns what."""
+        """Checks that both servers sent each client the same invalidations, and returns them by client."""
         time.sleep(WAIT_S)
         keys = {}
         for name, (redis, node) in self.clients.items():
@@ -94,12 +95,12 @@ class Both:
             while not theirs <= ours and time.monotonic() < end:
                 node.listen(0.01)
                 ours |= node.invalidated()
-            assert theirs == ours, f"{name} is told: redis {theirs}, slipring {ours}"
+            assert theirs == ours, f"invalidations for {name}: redis {theirs}, slipring {ours}"
             keys[name] = ours
         return keys
 
     def run(self, script):
-        """Lines of `client command`, or `client < keys` for what it has been told by then."""
+        """Runs lines of `client command`, or `client < keys` for the invalidations expected by then."""
         for line in script.strip().splitlines():
             name, *args = shlex.split(line)
             if args[0] == "<":
@@ -288,7 +289,8 @@ def test_redirect_over_resp3(both):
         assert b"broken_redirect" in end.ask("CLIENT", "TRACKINGINFO")
 
 
-# Two of the same prefix in one command: Redis 7.0.15 answers twice. CLIENT TRACKING ON BCAST PREFIX a PREFIX ab is tested below.
+# Avoids the same prefix twice in one command, which Redis 7.0.15 answers twice. Overlapping prefixes (CLIENT TRACKING
+# ON BCAST PREFIX a PREFIX ab) are tested below.
 def options(random_):
     chosen = []
     for _ in range(random_.choice([0, 0, 1, 1, 2, 3])):
@@ -307,9 +309,11 @@ def test_random_options(both, request):
         both.run(f"{name} HELLO {random_.choice('23')}")
         for _ in range(30):
             both.ask(name, *random_.choice([
-                ["CLIENT", "TRACKING", random_.choice(["ON", "ON", "on", "OFF", "x"]), *options(random_)], ["CLIENT", "TRACKINGINFO"],
-                ["CLIENT", "GETREDIR"], ["CLIENT", "CACHING", random_.choice(["yes", "no", "x"])], ["PING"], ["GET", "nothing"],
-                ["MULTI"], ["EXEC"], ["SUBSCRIBE", CHANNEL], ["UNSUBSCRIBE"], ["UNSUBSCRIBE", "a"], ["RESET"]]))
+                ["CLIENT", "TRACKING", random_.choice(["ON", "ON", "on", "OFF", "x"]), *options(random_)],
+                ["CLIENT", "TRACKINGINFO"], ["CLIENT", "GETREDIR"],
+                ["CLIENT", "CACHING", random_.choice(["yes", "no", "x"])], ["PING"],
+                ["GET", "nothing"], ["MULTI"], ["EXEC"], ["SUBSCRIBE", CHANNEL], ["UNSUBSCRIBE"], ["UNSUBSCRIBE", "a"],
+                ["RESET"]]))
 
 
 def test_caching_inside_a_transaction_ends_with_it(both):

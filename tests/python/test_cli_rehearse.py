@@ -1,4 +1,4 @@
-"""slipring rehearse: operations on clusters that are described by what a control plane says of them."""
+"""slipring rehearse, on clusters that are described by made-up control plane answers."""
 import http.server
 import json
 import os
@@ -11,8 +11,8 @@ from slipring import ring
 
 OK, NO, USAGE, UNREACHABLE, REFUSED = range(5)
 PROGRAM = os.path.join(BUILD, "slipring")
-SETTINGS = {"cluster.gossip_interval": "50ms", "cluster.lease_time": "100ms", "cluster.dead_delay": "2s", "cluster.phi_threshold": "8",
-            "cluster.dead_node_removal_enabled": "true"}
+SETTINGS = {"cluster.gossip_interval": "50ms", "cluster.lease_time": "100ms", "cluster.dead_delay": "2s",
+            "cluster.phi_threshold": "8", "cluster.dead_node_removal_enabled": "true"}
 
 
 def live(count, copies, dead=(), slot_bytes=10000):
@@ -23,12 +23,15 @@ def live(count, copies, dead=(), slot_bytes=10000):
     table = ring.build(members, copies)
     ranks = [[table.owners(slot)[rank] for slot in range(ring.SLOT_COUNT)] for rank in range(copies)]
     owned = [sum(rank.count(at) for rank in ranks) for at in range(count)]
-    entries = [{"node_id": named[m.id], "status": "Alive", "weight": m.weight, "rack": m.rack, "first_slots": ranks[0].count(at),
-                "slots": owned[at], "slots_in_sync": owned[at]} for at, m in enumerate(members)]
+    entries = [{"node_id": named[m.id], "status": "Alive", "weight": m.weight, "rack": m.rack,
+                "first_slots": ranks[0].count(at), "slots": owned[at], "slots_in_sync": owned[at]}
+               for at, m in enumerate(members)]
     slots = next(entry["slots"] for entry in entries if entry["node_id"] == "n1")
     return {"status": {"node_id": "n1", "copies": {"replicas": []}},
-            "members": {"members": [{"node_id": name, "status": "Dead" if name in dead else "Alive"} for name in names]},
-            "ring": {"epoch": 7, "replication_factor": copies, "copied": copies > 1, "members": entries, "slots": ranks},
+            "members": {"members": [{"node_id": name, "status": "Dead" if name in dead else "Alive"}
+                                    for name in names]},
+            "ring": {"epoch": 7, "replication_factor": copies, "copied": copies > 1, "members": entries,
+                     "slots": ranks},
             "config": [{"key": key, "value": value} for key, value in SETTINGS.items()],
             "stats": {"counters": {"cmd_set": 100}, "store": {"items": 10 * slots, "item_bytes": slot_bytes * slots}},
             "stats_later": {"counters": {"cmd_set": 600}, "store": {}}}
@@ -42,7 +45,7 @@ def run(*arguments, **environment):
 
 @pytest.fixture(scope="module")
 def clusters(tmp_path_factory):
-    """Files, by (nodes, copies)."""
+    """Cluster description files, by (nodes, copies)."""
     folder = tmp_path_factory.mktemp("clusters")
     files = {}
     for shape in ((5, 3), (5, 1), (3, 3)):
@@ -52,7 +55,7 @@ def clusters(tmp_path_factory):
 
 
 def rehearse(file, *arguments, seeds=12):
-    """The exit status, the answer, and its results by second failure."""
+    """Returns the exit status, the answer, and its results by second failure."""
     done = run(*arguments, "--cluster", file, "--seeds", seeds, "--json")
     assert done.stderr == ""
     answer = json.loads(done.stdout)
@@ -77,7 +80,7 @@ def test_operations_come_to_an_end(clusters, order):
 
 
 def test_a_death_with_one_copy(clusters):
-    """What the node held is gone, with a second failure or without."""
+    """The node's keys are lost, with or without a second failure."""
     code, _, results = rehearse(clusters[5, 1], "kill", "n2", seeds=3)
     assert code == NO and results["none"]["runs_with_lost_keys"] == 1 and results["any"]["runs_with_lost_keys"] == 3
     assert results["none"]["seconds_without_writes"]["worst"] > 2
@@ -93,17 +96,18 @@ def test_a_planned_change_keeps_the_only_copy(clusters, order):
 
 
 def test_two_deaths_of_three_nodes(clusters):
-    """Nobody can decide any more, and the rehearsal says so."""
+    """No majority is left, and the rehearsal reports that."""
     code, _, results = rehearse(clusters[3, 3], "kill", "n1")
     assert code == NO and results["another node dies"]["runs_without_end"] == results["another node dies"]["runs"] > 0
     assert results["a link is cut"]["runs_with_lost_keys"] == results["packets are lost"]["runs_with_lost_keys"] == 0
 
 
 def test_two_nodes_and_a_witness(tmp_path):
-    """Either node may die; nobody else can have its slots."""
+    """Either node may die. No other node can take its slots."""
     cluster = live(2, 2)
     entries = cluster["ring"]["members"]
-    entries.append({"node_id": "w3", "status": "Leaving", "weight": 64, "rack": 0, "slots": 0, "first_slots": 0, "witness": True})
+    entries.append({"node_id": "w3", "status": "Leaving", "weight": 64, "rack": 0, "slots": 0, "first_slots": 0,
+                    "witness": True})
     cluster["members"]["members"].append({"node_id": "w3", "status": "Alive", "witness": True})
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps(cluster))
@@ -111,14 +115,15 @@ def test_two_nodes_and_a_witness(tmp_path):
     assert answer["dead_keep_slots"] and results["none"]["runs_with_lost_keys"] == 0
     assert results["none"]["seconds_without_writes"]["worst"] < 0.5
     assert "w3 owns no slots" in run("drain", "w3", "-c", file).stderr
-    _, _, results = rehearse(file, "kill", "n1", seeds=8)  # both are gone, and with them all keys
+    _, _, results = rehearse(file, "kill", "n1", seeds=8)  # if both die, all keys are lost
     assert results["another node dies"]["runs_with_lost_keys"] > 0
 
 
 def test_a_measured_resync_rate(tmp_path):
-    """20 MB in a second from one of four leaders: a node is filled at 80 MB a second, and a join takes as long."""
+    """One of four leaders sent 20 MB in a second, so the join assumes a resync rate of 80 MB/s."""
     cluster = live(5, 3, slot_bytes=100000)
-    cluster["status"]["copies"]["replicas"] = [{"node_id": "n2", "filled": {"slots": 2000, "bytes": 20000000, "duration_ms": 1000}}]
+    cluster["status"]["copies"]["replicas"] = [{"node_id": "n2",
+                                                "filled": {"slots": 2000, "bytes": 20000000, "duration_ms": 1000}}]
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps(cluster))
     _, answer, results = rehearse(file, "join", "n6", seeds=1)
@@ -127,13 +132,14 @@ def test_a_measured_resync_rate(tmp_path):
 
 
 def test_a_seed_determines_the_run(clusters):
-    first, again, other = (run("drain", "n3", "-c", clusters[5, 3], "--seed", seed, "--verbose").stdout for seed in (5, 5, 6))
+    first, again, other = (run("drain", "n3", "-c", clusters[5, 3], "--seed", seed, "--verbose").stdout
+                           for seed in (5, 5, 6))
     assert first == again != other and "SECOND FAILURE: " in first and "\nseed 5: " in first
     assert rehearse(clusters[5, 3], "drain", "n3", seeds=8) == rehearse(clusters[5, 3], "drain", "n3", seeds=8)
 
 
 def test_a_node_that_is_already_dead(tmp_path):
-    """Each key has two copies, so a node has the last one of some keys while another is dead."""
+    """Each key has two copies, so while one node is dead, others hold the last copy of some keys."""
     file = tmp_path / "cluster.json"
     file.write_text(json.dumps(live(5, 2, dead=["n3"])))
     code, _, results = rehearse(file, "kill", "n2", seeds=3)
@@ -149,7 +155,8 @@ class Plane(http.server.BaseHTTPRequestHandler):
         name += "_later" if name == "stats" and "stats" in asked else ""
         asked.append(name)
         refused = answers is None or self.headers["Authorization"] != "Bearer secret"
-        body = json.dumps({"code": "unauthenticated", "error": "a token is needed"} if refused else answers[name]).encode()
+        body = json.dumps({"code": "unauthenticated", "error": "a token is needed"} if refused
+                          else answers[name]).encode()
         self.send_response(401 if refused else 200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -171,7 +178,7 @@ def plane():
 
 
 def test_a_live_cluster_is_asked_once(plane, tmp_path, clusters):
-    """--cluster keeps what it said, so that the same runs can be played when it is another one."""
+    """--cluster saves the answers, so that the same runs can be repeated after the cluster has changed."""
     plane.answers = json.loads(clusters[5, 3].read_text())
     where = "--control", f"http://127.0.0.1:{plane.server_port}"
     file = tmp_path / "kept.json"

@@ -7,7 +7,7 @@ import pytest
 import slipring
 from slipring import Op, Operation, _library
 
-RATIO_MAX = 7.5  # CPU time; 4 when it grows with the number, 10 and more with its square
+RATIO_MAX = 7.5  # of CPU times; linear growth gives 4, quadratic growth 10 or more
 
 
 def mget_of_the_library(cache, keys):
@@ -28,7 +28,7 @@ def timed(call):
     return run
 
 
-CALLS = {  # and how many keys are few
+CALLS = {  # each with its smaller key count
     "mget": (timed(lambda cache, keys: cache.mget(keys)), 150_000),
     "mset": (timed(lambda cache, keys: cache.mset(dict.fromkeys(keys, b"v"))), 15_000),
     "run": (timed(lambda cache, keys: cache.run([Operation(Op.GET, key) for key in keys])), 15_000),
@@ -42,7 +42,7 @@ def test_time_grows_with_the_number_of_keys(start, name):
     keys = [b"grow:%d" % i for i in range(4 * count)]
     with slipring.Cache("127.0.0.1", start("--workers", 2, "--memory-mb", 128).port, timeout=30) as cache:
         few = many = float("inf")
-        for _ in range(3):  # a busy machine spoils some
+        for _ in range(3):  # a busy machine can distort a measurement
             few = min(few, call(cache, keys[:count]))
             many = min(many, call(cache, keys))
             if many < RATIO_MAX * few:

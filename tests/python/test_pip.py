@@ -16,14 +16,15 @@ pytestmark = pytest.mark.skipif(not shutil.which("git") or not os.path.isdir("/u
 
 
 def run(*command, cwd="/", **environment):
-    done = subprocess.run(command, cwd=cwd, env={**ENVIRONMENT, **environment}, text=True, capture_output=True, timeout=300)
+    done = subprocess.run(command, cwd=cwd, env={**ENVIRONMENT, **environment}, text=True, capture_output=True,
+                          timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
 @pytest.fixture(scope="module")
 def python(tmp_path_factory):
-    """Of a virtual environment."""
+    """The interpreter of a new virtual environment."""
     folder = tmp_path_factory.mktemp("venv")
     run(sys.executable, "-m", "venv", folder)
     return folder / "bin/python"
@@ -31,7 +32,7 @@ def python(tmp_path_factory):
 
 @pytest.fixture
 def repository(tmp_path):
-    """The tree as it is now, also what is not committed."""
+    """A git repository with the current tree, including uncommitted changes."""
     where = tmp_path / "slipring"
     shutil.copytree(ROOT, where, symlinks=True, ignore=shutil.ignore_patterns("build", ".git", "tests"))
     run("git", "init", "-q", cwd=where)
@@ -50,12 +51,15 @@ with slipring.Cache("127.0.0.1", {node.port}) as cache:
     print(cache["pip"].decode(), importlib.metadata.version("slipring") == slipring.__version__, slipring.__file__)
 """, SLIPRING_LIBRARY=os.path.abspath(os.environ["SLIPRING_LIBRARY"])).split()
     package = pathlib.Path(output[2]).parent
-    assert output[:2] == ["installed", "True"] and package.is_relative_to(python.parent.parent) and (package / "py.typed").exists()
+    assert output[:2] == ["installed", "True"] and package.is_relative_to(python.parent.parent) and \
+        (package / "py.typed").exists()
     run(python, "-m", "pip", "uninstall", "-y", "slipring")
     assert not list(package.parent.glob("slipring*"))
 
 
 def test_from_a_source_distribution(python, tmp_path):
-    name = run(python, "-B", "-c", f"import python_build; print(python_build.build_sdist({str(tmp_path)!r}))", cwd=f"{ROOT}/scripts")
+    name = run(python, "-B", "-c", f"import python_build; print(python_build.build_sdist({str(tmp_path)!r}))",
+               cwd=f"{ROOT}/scripts")
     run(python, "-m", "pip", "install", "--target", tmp_path / "target", tmp_path / name.strip())
-    assert run(python, "-c", "import slipring.ring; print(slipring.__file__)", cwd=tmp_path / "target").startswith(str(tmp_path))
+    assert run(python, "-c", "import slipring.ring; print(slipring.__file__)",
+               cwd=tmp_path / "target").startswith(str(tmp_path))

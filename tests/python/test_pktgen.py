@@ -1,4 +1,4 @@
-"""The scripts by which Pktgen measures a node, without Pktgen: their syntax, the search on a node that is a function, and what is told."""
+"""Tests the Pktgen scripts without Pktgen: their syntax, the rate search on a model node, and error messages."""
 import glob
 import os
 import shutil
@@ -37,7 +37,8 @@ def test_the_scripts_are_lua():
 
 def search(tmp_path, capacity, most=100, resolution=1):
     (tmp_path / "search.lua").write_text(SEARCH)
-    done = subprocess.run([program("lua5.4"), tmp_path / "search.lua", FOLDER, str(capacity), str(most), str(resolution)], check=True,
+    done = subprocess.run([program("lua5.4"), tmp_path / "search.lua", FOLDER, str(capacity), str(most),
+                           str(resolution)], check=True,
                           text=True, capture_output=True, timeout=10)
     best, limited, trials = done.stdout.split()
     return best if best == "none" else float(best), limited, int(trials)
@@ -68,12 +69,15 @@ def run(*arguments, **environment):
 
 def test_without_pktgen_its_home_page_is_named():
     done = run("--pktgen", "no-such-program")
-    assert done.returncode == 1 and "https://github.com/pktgen/Pktgen-DPDK" in done.stderr and "Traceback" not in done.stderr
+    assert done.returncode == 1 and "https://github.com/pktgen/Pktgen-DPDK" in done.stderr and \
+        "Traceback" not in done.stderr
 
 
 def test_wrong_arguments_are_refused_before_anything_starts():
-    for wrong, reason in ((["--trial-seconds", "0"], "0.1 to 3600"), (["--device", "0000:03:00.0"], "--device needs --node"),
-                          (["--device", "0000:03:00.0", "--node", "10.0.0.1", "--sources", "10.0.0.0/8"], "--device needs --node"),
+    for wrong, reason in ((["--trial-seconds", "0"], "0.1 to 3600"),
+                          (["--device", "0000:03:00.0"], "--device needs --node"),
+                          (["--device", "0000:03:00.0", "--node", "10.0.0.1", "--sources", "10.0.0.0/8"],
+                           "--device needs --node"),
                           (["--node", "10.0.0.1,02:00:00:00:00:01"], "for a node elsewhere"),
                           (["--keys", "1000001"], "--keys is 1 to 1000000"),
                           (["--resolution", "x"], "invalid float")):

@@ -1,4 +1,4 @@
-"""Files that released versions wrote, each in a folder of tests/released: they are opened with the same result for good."""
+"""Files written by released versions (tests/released) must always be read with the same result."""
 import base64
 import glob
 import json
@@ -31,7 +31,8 @@ def test_an_export_is_imported_with_the_same_items(start, path):
             assert cache.get(key) == bytes_of(line, "value")
             meta = cache.meta(key)
             assert meta.flags == line.get("flags", 0)
-            assert meta.ttl is None if "ttl_ms" not in line else line["ttl_ms"] / 1000 - 30 < meta.ttl <= line["ttl_ms"] / 1000
+            assert meta.ttl is None if "ttl_ms" not in line \
+                else line["ttl_ms"] / 1000 - 30 < meta.ttl <= line["ttl_ms"] / 1000
 
 
 def test_there_is_an_export():

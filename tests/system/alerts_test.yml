@@ -1,4 +1,5 @@
-# Cases for `promtool test rules`. There is a sample each 30 s. "bad" has the fault; the other nodes have something that looks like it.
+# Cases for `promtool test rules`, with one sample every 30 s.
+# The instance "bad" has the fault. The others have similar but harmless symptoms.
 rule_files: [../../doc/examples/alerts.yml]
 evaluation_interval: 30s
 tests:
@@ -9,11 +10,15 @@ tests:
       - {series: 'up{job="slipring", instance="restart"}', values: 1 1 1 0 0 1x8}
       - {series: 'up{job="other", instance="other"}', values: 0x12}
     promql_expr_test:
-      - {expr: &firing 'sum without (alertstate, severity, job, reason) (ALERTS{alertstate="firing"})', eval_time: 90s, exp_samples: []}
-      - {expr: *firing, eval_time: 2m, exp_samples: [{labels: '{alertname="SlipringNodeDown", instance="bad"}', value: 1}]}
+      - expr: &firing 'sum without (alertstate, severity, job, reason) (ALERTS{alertstate="firing"})'
+        eval_time: 90s
+        exp_samples: []
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="SlipringNodeDown", instance="bad"}', value: 1}]
       - {expr: *firing, eval_time: 5m, exp_samples: []}
 
-  - name: all report one death
+  - name: all nodes report the same dead member
     interval: 30s
     input_series:
       - {series: 'slipring_peer_state{instance="a", peer="bad", state="dead"}', values: 0 1x6}
@@ -22,7 +27,9 @@ tests:
       - {series: 'slipring_peer_state{instance="a", peer="gone", state="left"}', values: 1x7}
     promql_expr_test:
       - {expr: *firing, eval_time: 30s, exp_samples: []}
-      - {expr: *firing, eval_time: 1m, exp_samples: [{labels: '{alertname="SlipringMemberDead", peer="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: [{labels: '{alertname="SlipringMemberDead", peer="bad"}', value: 1}]
 
   - name: a node stays unready
     interval: 30s
@@ -31,9 +38,11 @@ tests:
       - {series: 'slipring_ready{instance="joins"}', values: 0x7 1x4}
     promql_expr_test:
       - {expr: *firing, eval_time: 3m, exp_samples: []}
-      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="SlipringNodeNotReady", instance="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="SlipringNodeNotReady", instance="bad"}', value: 1}]
 
-  - name: a node is cut off; with one copy none has a lease
+  - name: a node is cut off; a node without replication needs no lease
     interval: 30s
     input_series:
       - {series: 'slipring_copies_lease_held{instance="bad"}', values: 1 0x4}
@@ -44,7 +53,9 @@ tests:
       - {series: 'slipring_copies_state{instance="single", state="kept"}', values: 0x5}
     promql_expr_test:
       - {expr: *firing, eval_time: 30s, exp_samples: []}
-      - {expr: *firing, eval_time: 1m, exp_samples: [{labels: '{alertname="SlipringNoMajority", instance="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: [{labels: '{alertname="SlipringNoMajority", instance="bad"}', value: 1}]
 
   - name: a worker is stalled until its node restarts
     interval: 30s
@@ -53,17 +64,21 @@ tests:
       - {series: 'slipring_worker_stalled{instance="bad", worker="1"}', values: 0 0 1 0x13}
     promql_expr_test:
       - {expr: *firing, eval_time: 30s, exp_samples: []}
-      - {expr: *firing, eval_time: 2m, exp_samples: [{labels: '{alertname="SlipringWorkerStalled", instance="bad", worker="1"}', value: 1}]}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="SlipringWorkerStalled", instance="bad", worker="1"}', value: 1}]
       - {expr: *firing, eval_time: 7m, exp_samples: []}
 
-  - name: a worker is deaf until its node restarts
+  - name: a worker's receive queue is stalled until its node restarts
     interval: 30s
     input_series:
       - {series: 'slipring_worker_deaf{instance="bad", worker="0"}', values: 0x16}
       - {series: 'slipring_worker_deaf{instance="bad", worker="1"}', values: 0 0 1 0x13}
     promql_expr_test:
       - {expr: *firing, eval_time: 30s, exp_samples: []}
-      - {expr: *firing, eval_time: 2m, exp_samples: [{labels: '{alertname="SlipringWorkerDeaf", instance="bad", worker="1"}', value: 1}]}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="SlipringWorkerDeaf", instance="bad", worker="1"}', value: 1}]
       - {expr: *firing, eval_time: 7m, exp_samples: []}
 
   - name: hits fall after an hour
@@ -80,7 +95,9 @@ tests:
       - {series: 'slipring_store_evictions_total{instance="always-low", worker="0"}', values: 0+50x181}
     promql_expr_test:
       - {expr: *firing, eval_time: 65m, exp_samples: []}
-      - {expr: *firing, eval_time: 75m, exp_samples: [{labels: '{alertname="SlipringHitRatioFalling", instance="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 75m
+        exp_samples: [{labels: '{alertname="SlipringHitRatioFalling", instance="bad"}', value: 1}]
 
   - name: a node lacks the key
     interval: 30s
@@ -90,9 +107,11 @@ tests:
       - {series: 'slipring_cluster_refused_packets_total{instance="doubled", reason="replayed"}', values: 0+9x12}
     promql_expr_test:
       - {expr: *firing, eval_time: 2m, exp_samples: []}
-      - {expr: *firing, eval_time: 4m, exp_samples: [{labels: '{alertname="SlipringUnknownClusterKey", instance="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="SlipringUnknownClusterKey", instance="bad"}', value: 1}]
 
-  - name: copies stay missing in one cluster, and are filled in another
+  - name: one cluster stays under-replicated, another finishes its resync
     interval: 30s
     input_series:
       - {series: 'slipring_copies_short_slots{instance="a", cluster="bad"}', values: 900x22}
@@ -100,16 +119,20 @@ tests:
       - {series: 'slipring_copies_short_slots{instance="c", cluster="fills"}', values: 900x16 0x5}
     promql_expr_test:
       - {expr: *firing, eval_time: 8m, exp_samples: []}
-      - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="SlipringReplicasMissing", cluster="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="SlipringReplicasMissing", cluster="bad"}', value: 1}]
 
-  - name: copies are wanted and not kept
+  - name: replication is configured but not active
     interval: 30s
     input_series:
       - {series: 'slipring_copies_state{instance="a", cluster="bad", state="waiting"}', values: 1x22}
       - {series: 'slipring_copies_state{instance="b", cluster="single", state="none"}', values: 1x22}
     promql_expr_test:
       - {expr: *firing, eval_time: 8m, exp_samples: []}
-      - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="SlipringCopiesWaiting", cluster="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="SlipringCopiesWaiting", cluster="bad"}', value: 1}]
 
   - name: slots lose their keys
     interval: 30s
@@ -134,9 +157,11 @@ tests:
       - {series: 'slipring_store_budget_bytes{instance="roomy", worker="0"}', values: 100x32}
     promql_expr_test:
       - {expr: *firing, eval_time: 10m, exp_samples: []}
-      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="SlipringMemoryFull", instance="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="SlipringMemoryFull", instance="bad"}', value: 1}]
 
-  - name: writes find no memory
+  - name: writes are refused for lack of memory
     interval: 30s
     input_series:
       - {series: 'slipring_store_refused_memory_total{instance="bad", worker="0"}', values: 0+9x12}
@@ -145,7 +170,9 @@ tests:
       - {series: 'slipring_store_refused_retired_total{instance="once", worker="0"}', values: 0x12}
     promql_expr_test:
       - {expr: *firing, eval_time: 2m, exp_samples: []}
-      - {expr: *firing, eval_time: 4m, exp_samples: [{labels: '{alertname="SlipringWritesRefused", instance="bad"}', value: 1}]}
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="SlipringWritesRefused", instance="bad"}', value: 1}]
 
   - name: all nodes restart, and count the loss before they are scraped
     interval: 30s

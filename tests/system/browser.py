@@ -1,4 +1,4 @@
-"""Headless Chromium, driven by its DevTools protocol over a pipe. It runs in a network namespace without a way to the internet."""
+"""Headless Chromium, driven by the DevTools protocol over a pipe, in a network namespace without internet access."""
 import base64
 import contextlib
 import json
@@ -12,10 +12,10 @@ import time
 
 import pytest
 
-TIMEOUT = 60  # seconds for anything: nodes, browser and other suites share the cores
-FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-         "--disable-component-update", "--disable-sync", "--disable-extensions", "--disable-dev-shm-usage", "--no-proxy-server",
-         "--password-store=basic", "--hide-scrollbars"]
+TIMEOUT = 60  # seconds; generous, because the nodes, the browser and other suites share the cores
+FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-quic", "--no-first-run",
+         "--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-extensions",
+         "--disable-dev-shm-usage", "--no-proxy-server", "--password-store=basic", "--hide-scrollbars"]
 KEYS = {"Tab": (9, ""), "Enter": (13, "\r")}
 
 needs_chromium = pytest.mark.skipif(not shutil.which("chromium"), reason="chromium is not installed: scripts/deps test")
@@ -34,14 +34,15 @@ class Tab:
     def receive(self):
         while b"\0" not in self.received:
             more = self.pipe.recv(1 << 20)
-            assert more, "Chromium has ended"
+            assert more, "Chromium has exited"
             self.received += more
         message, _, self.received = self.received.partition(b"\0")
         return json.loads(message)
 
     def call(self, method, **params):
         self.number += 1
-        self.pipe.sendall(json.dumps({"id": self.number, "method": method, "params": params, **self.address}).encode() + b"\0")
+        request = {"id": self.number, "method": method, "params": params, **self.address}
+        self.pipe.sendall(json.dumps(request).encode() + b"\0")
         end = time.monotonic() + TIMEOUT
         while (message := self.receive()).get("id") != self.number:
             self.events.append(message)
@@ -55,20 +56,20 @@ class Tab:
         assert "errorText" not in answer, answer
 
     def run(self, script):
-        """The value of the script's last expression. It may use await."""
+        """Returns the value of the script's last expression. The script may use await."""
         answer = self.call("Runtime.evaluate", expression=script, returnByValue=True, replMode=True)
         assert "exceptionDetails" not in answer, answer
         return answer["result"].get("value")
 
     def text(self, selector):
-        """What can be seen in these elements, with single blanks."""
+        """Returns the visible text of these elements, with whitespace collapsed."""
         return " ".join(self.run(f"[...document.querySelectorAll({selector!r})].filter(e => e.checkVisibility())"
                                  ".map(e => e.innerText ?? e.textContent).join(' ')").split())
 
     def until(self, condition, what):
         end = time.monotonic() + TIMEOUT
         while time.monotonic() < end:
-            with contextlib.suppress(RuntimeError):  # the page is being loaded again
+            with contextlib.suppress(RuntimeError):  # the page is reloading
                 if value := condition():
                     return value
             time.sleep(0.2)
@@ -83,45 +84,50 @@ class Tab:
         self.call("Input.dispatchKeyEvent", type="keyUp", key=key, windowsVirtualKeyCode=code)
 
     def enter(self, text):
-        """Types into whatever has the focus."""
+        """Types the text into the focused element and presses Enter."""
         self.call("Input.insertText", text=text)
         self.press("Enter")
 
     def screen(self, width=1200, height=900, scheme="light"):
-        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 600)
+        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1,
+                  mobile=width < 600)
         self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
 
     def screenshot(self, name):
-        """Of the whole page, into the folder SLIPRING_SCREENSHOTS if that is set."""
+        """Saves a screenshot of the whole page in the folder SLIPRING_SCREENSHOTS, if that is set."""
         if folder := os.environ.get("SLIPRING_SCREENSHOTS"):
             whole = {**self.call("Page.getLayoutMetrics")["cssContentSize"], "scale": 1}
             os.makedirs(folder, exist_ok=True)
             with open(os.path.join(folder, f"{name}.png"), "wb") as f:
-                f.write(base64.b64decode(self.call("Page.captureScreenshot", clip=whole, captureBeyondViewport=True)["data"]))
+                f.write(base64.b64decode(self.call("Page.captureScreenshot", clip=whole,
+                                                   captureBeyondViewport=True)["data"]))
 
     def events_of(self, method):
         return [event["params"] for event in self.events if event.get("method") == method]
 
     def errors(self):
-        """Uncaught exceptions and violations of the page's policy. Failed requests do not count."""
+        """Returns uncaught exceptions and content security policy violations, but not failed requests."""
         entries = [event["entry"] for event in self.events_of("Log.entryAdded")]
-        return self.events_of("Runtime.exceptionThrown") + [e for e in entries if e["level"] == "error" and e["source"] != "network"]
+        logged = [e for e in entries if e["level"] == "error" and e["source"] != "network"]
+        return self.events_of("Runtime.exceptionThrown") + logged
 
 
 @contextlib.contextmanager
 def chromium(netns, home, host="127.0.0.1"):
-    """A tab of a new browser, whose profile is home/profile. The only name that it resolves is `host`, to 127.0.0.1."""
+    """Yields a tab of a new browser with the profile home/profile. It resolves only `host`, to 127.0.0.1."""
     flags = [*FLAGS, f"--user-data-dir={home}/profile", f"--host-resolver-rules=MAP {host} 127.0.0.1, MAP * ~NOTFOUND"]
     flags += ["--no-sandbox"] if os.geteuid() == 0 else []
     ours, theirs = socket.socketpair()
     ours.settimeout(TIMEOUT)
     with theirs:  # Chromium reads commands from descriptor 3 and answers on 4
-        process = subprocess.Popen(["ip", "netns", "exec", netns, "sh", "-c", 'exec chromium "$@" 3<&0 4<&0 </dev/null', "sh", *flags],
-                                   stdin=theirs, env={"PATH": os.environ["PATH"], "HOME": str(home)}, start_new_session=True)
+        process = subprocess.Popen(["ip", "netns", "exec", netns, "sh", "-c", 'exec chromium "$@" 3<&0 4<&0 </dev/null',
+                                    "sh", *flags],
+                                   stdin=theirs, env={"PATH": os.environ["PATH"], "HOME": str(home)},
+                                   start_new_session=True)
     try:
         yield Tab(ours)
     finally:
-        ours.close()  # which tells it to end
+        ours.close()  # Chromium exits when the pipe closes
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(10)
         with contextlib.suppress(ProcessLookupError):

@@ -1,4 +1,4 @@
-"""An empty Debian 12 in a folder: what apt needs and nothing else, from the archives that this machine uses."""
+"""A minimal Debian 12 in a folder, with only what apt needs, built from the archives that this machine uses."""
 import contextlib
 import pathlib
 import re
@@ -11,13 +11,18 @@ from rack import wait_for
 
 # The mounts are private to one command, so nothing is mounted below the folder when it is removed.
 ENTER = 'for folder in dev proc sys; do mount --rbind /$folder "$0/$folder"; done; exec chroot "$0" "$@"'
-ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
+ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root",
+               "DEBIAN_FRONTEND": "noninteractive"}
 
 
 def sources():
-    """Lines for sources.list. Updates count, as the packages depend on the versions of libraries that they were built with."""
-    known = subprocess.run(["apt-get", "indextargets", "--format", "deb $(REPO_URI) $(RELEASE) main", "Identifier: Packages",
-                            "Origin: Debian", "Component: main"], text=True, capture_output=True).stdout
+    """Returns the lines for sources.list.
+
+    They include updates, because the packages depend on the library versions that they were built with.
+    """
+    known = subprocess.run(["apt-get", "indextargets", "--format", "deb $(REPO_URI) $(RELEASE) main",
+                            "Identifier: Packages", "Origin: Debian", "Component: main"], text=True,
+                           capture_output=True).stdout
     return sorted(set(re.findall(r"^deb \S+ bookworm(?:-updates|-security)? main$", known, re.M)))
 
 
@@ -26,7 +31,8 @@ class Root:
         self.folder = pathlib.Path(folder)
         if not sources():
             pytest.skip("apt knows no archive with Debian 12: apt-get update")
-        done = subprocess.run(["mmdebstrap", "--variant=apt", "--skip=cleanup/apt/lists", "bookworm", folder, *sources()],
+        done = subprocess.run(["mmdebstrap", "--variant=apt", "--skip=cleanup/apt/lists", "bookworm", folder,
+                               *sources()],
                               text=True, capture_output=True, stdin=subprocess.DEVNULL, timeout=900)
         if done.returncode:
             pytest.skip(f"mmdebstrap cannot build a Debian here: {done.stderr[-300:]}")
@@ -40,24 +46,29 @@ class Root:
         return [*network, "unshare", "--mount", "sh", "-ec", ENTER, self.folder, "bash", "-ec", script]
 
     def run(self, script, netns=None, check=True, **environment):
-        """What a shell script prints in there."""
-        done = subprocess.run(self.command(script, netns), env={**ENVIRONMENT, **environment}, text=True, stdin=subprocess.DEVNULL,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600)
+        """Runs a shell script in the chroot and returns its output."""
+        done = subprocess.run(self.command(script, netns), env={**ENVIRONMENT, **environment}, text=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600)
         assert done.returncode == 0 or not check, f"{script}: status {done.returncode}\n{done.stdout[-3000:]}"
         return done.stdout
 
     def paths(self, word):
-        """All that have the word in them."""
-        found = subprocess.run(["find", self.folder, "-printf", "/%P\n"], text=True, capture_output=True, check=True).stdout
+        """Returns all paths in the chroot that contain the word."""
+        found = subprocess.run(["find", self.folder, "-printf", "/%P\n"], text=True, capture_output=True,
+                               check=True).stdout
         return {path for path in found.splitlines() if word in path}
 
     @contextlib.contextmanager
     def service(self, unit, netns, **environment):
-        """Runs what the unit's file says, as there is no systemd, until the node is ready. It must stop cleanly."""
+        """Runs the unit's ExecStart command, as there is no systemd, and yields when the node is ready.
+
+        The node must stop cleanly afterwards.
+        """
         start = re.search(r"^ExecStart=(.*)", (self / unit).read_text(), re.M)[1]
         log = self / "tmp/service.log"
         with open(log, "w") as file:
-            process = subprocess.Popen(self.command(f"exec {start}", netns), env={**ENVIRONMENT, **environment}, stderr=file)
+            process = subprocess.Popen(self.command(f"exec {start}", netns), env={**ENVIRONMENT, **environment},
+                                       stderr=file)
         try:
             wait_for(lambda: " ready: " in log.read_text() or process.poll() is not None, 60, "the start")
             assert process.poll() is None, log.read_text()

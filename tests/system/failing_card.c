@@ -1,8 +1,9 @@
 /*
- * failing_card.c - linked into a copy of slipringd, makes its first virtual device fail as a card does.
+ * failing_card.c - linked into a copy of slipringd, makes its first virtual device fail like a real NIC.
  *
  * Like ENA's driver, it starts a periodic DPDK timer with the device and raises events from that timer. CARD_FAULT
- * names a file that says which. The linker routes the daemon's calls to the __wrap_ functions (scripts/build.mk).
+ * names a file that selects the event. The linker routes the daemon's calls to the __wrap_ functions
+ * (scripts/build.mk).
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /*
  * Preloaded into a node, this replaces the system's resolver, so that tests control names without root or a network.
- * Names come from the file $HOST_NAMES, which has a line "ADDRESS NAME" for each address. $HOST_NAME is the machine's.
+ * Names come from the file $HOST_NAMES, which has a line "ADDRESS NAME" for each address.
+ * gethostname() returns $HOST_NAME.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE

@@ -15,7 +15,7 @@ COUNTER = itertools.count(1)
 
 
 def own_address():
-    """An address of 127/8 that no other test uses, so that the default ports are free on it."""
+    """Returns an address in 127/8 that no other test uses, so that the default ports are free on it."""
     pid = os.getpid()
     return f"127.{1 + pid // 256 % 250}.{pid % 256}.{1 + next(COUNTER) % 250}"
 
@@ -41,7 +41,7 @@ class Node:
         return self
 
     def refused(self):
-        """The log of a start that failed."""
+        """Waits for the start to fail and returns the log."""
         assert self.process.wait(30) in (2, 3), self.log()
         return self.log()
 

@@ -1,6 +1,9 @@
-"""A machine with cards that can be given to other drivers, without hardware: a tree that looks like /sys and /proc, and a
-thread that does in it what the kernel does when drivers are told to take a card or let go of it. Interfaces are veth
-pairs in a network namespace of the test's own; while a card has another driver, its interface is in a second one."""
+"""A fake machine whose NICs can be bound to other drivers, without hardware.
+
+A folder tree imitates /sys and /proc, and a thread acts as the kernel when a driver is asked to bind or unbind a card.
+Interfaces are veth pairs in the test's own network namespace. While a card is bound to a userspace driver, its
+interface is hidden in a second namespace.
+"""
 import contextlib
 import os
 import select
@@ -24,7 +27,7 @@ class Machine:
         self.name = f"nic-{os.getpid()}"
         self.hidden = f"{self.name}-hidden"
         self.cards = {}     # address -> (interface, driver)
-        self.refuses = set()  # drivers that take no card
+        self.refuses = set()  # drivers that refuse to bind any card
         self.pipes = {}
         self.ending = False
         for namespace in (self.name, self.hidden):
@@ -32,7 +35,8 @@ class Machine:
         self.write("sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages", "0")
         os.symlink("nr_hugepages", self.path("sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages"))
         self.write("proc/sys/vm/x", "")
-        os.symlink("../../../sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages", self.path("proc/sys/vm/nr_hugepages"))
+        os.symlink("../../../sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages",
+                   self.path("proc/sys/vm/nr_hugepages"))
         self.write("proc/meminfo", "Hugepagesize:       2048 kB\n")
         self.write("proc/sys/kernel/random/boot_id", "first")
         os.makedirs(self.path("var/lib"))
@@ -87,16 +91,17 @@ class Machine:
             return
         if driver not in USERSPACE_DRIVERS:
             interface = self.cards[card][0]
-            ip("-n", self.hidden, "link", "set", interface, "mtu", "1500")  # a driver starts afresh
+            ip("-n", self.hidden, "link", "set", interface, "mtu", "1500")  # binding a driver resets the MTU
             ip("-n", self.hidden, "link", "set", interface, "netns", self.name)
             os.makedirs(self.path(f"sys/bus/pci/devices/{card}/net/{interface}"))
         os.symlink(f"../../drivers/{driver}", self.path(f"sys/bus/pci/devices/{card}/driver"))
 
-    # --- what is done to it ---
+    # --- actions of the tests ---
 
     def add_interface(self, interface, queues=4):
-        ip("-n", self.name, "link", "add", interface, "numtxqueues", str(queues), "numrxqueues", str(queues), "type", "veth",
-           "peer", "name", f"{interface}-far", "netns", self.hidden, "numtxqueues", str(queues), "numrxqueues", str(queues))
+        ip("-n", self.name, "link", "add", interface, "numtxqueues", str(queues), "numrxqueues", str(queues),
+           "type", "veth", "peer", "name", f"{interface}-far", "netns", self.hidden,
+           "numtxqueues", str(queues), "numrxqueues", str(queues))
         ip("-n", self.hidden, "link", "set", f"{interface}-far", "up")
 
     def add_cpus(self, nodes, each):
@@ -109,7 +114,7 @@ class Machine:
                 self.write(f"sys/devices/system/node/node{node}/hugepages/hugepages-2048kB/{count}_hugepages", "0")
 
     def add_card(self, address, interface, group=None, queues=4):
-        """An E810."""
+        """Adds an Intel E810."""
         folder = f"sys/bus/pci/devices/{address}"
         for name, text in (("class", "0x020000"), ("vendor", "0x8086"), ("device", "0x1592"), ("driver_override", "")):
             self.write(f"{folder}/{name}", text)
@@ -131,7 +136,7 @@ class Machine:
         return os.path.basename(os.readlink(link)) if os.path.lexists(link) else None
 
     def restart(self):
-        """Cards are back with the kernel's drivers, and what was set is forgotten."""
+        """Simulates a reboot: the cards return to the kernel's drivers, and all settings are reset."""
         for card in self.cards:
             self.write(f"sys/bus/pci/devices/{card}/driver_override", "")
             if self.driver(card) in USERSPACE_DRIVERS:
@@ -142,7 +147,7 @@ class Machine:
         self.write("proc/sys/kernel/random/boot_id", "second")
 
     def move_card(self, old, new):
-        """Into a slot with an IOMMU group of its own."""
+        """Moves a card to another PCI slot, which has its own IOMMU group."""
         os.rename(self.path(f"sys/bus/pci/devices/{old}"), self.path(f"sys/bus/pci/devices/{new}"))
         self.cards[new] = self.cards.pop(old)
         os.unlink(self.path(f"sys/bus/pci/devices/{new}/iommu_group"))
@@ -150,18 +155,20 @@ class Machine:
 
     @contextlib.contextmanager
     def lock(self, interface):
-        """A process that holds an interface as slipringd does."""
-        code = "import socket, sys; s = socket.socket(socket.AF_UNIX); s.bind('\\0slipring/interface/' + sys.argv[1]); " \
-               "s.listen(); print(flush=True); sys.stdin.read()"
-        with subprocess.Popen(["ip", "netns", "exec", self.name, sys.executable, "-c", code, interface], stdin=subprocess.PIPE,
-                              stdout=subprocess.PIPE) as process:
+        """Runs a process that locks an interface as slipringd does."""
+        code = "import socket, sys; s = socket.socket(socket.AF_UNIX); " \
+               "s.bind('\\0slipring/interface/' + sys.argv[1]); s.listen(); print(flush=True); sys.stdin.read()"
+        with subprocess.Popen(["ip", "netns", "exec", self.name, sys.executable, "-c", code, interface],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
             process.stdout.readline()
             yield process
             process.stdin.close()
 
     def nic(self, *arguments, code=0, user="root"):
-        """What `slipring nic` prints, or says on standard error when it shall fail."""
-        done = subprocess.run(["ip", "netns", "exec", self.name, "setpriv", "--reuid", user, os.path.join(ROOT, BUILD, "slipring"), "nic",
-                               *arguments], text=True, capture_output=True, timeout=60, env={**os.environ, "SLIPRING_ROOT": self.root})
+        """Runs `slipring nic` and returns its standard output, or its standard error if it is expected to fail."""
+        done = subprocess.run(["ip", "netns", "exec", self.name, "setpriv", "--reuid", user,
+                               os.path.join(ROOT, BUILD, "slipring"), "nic", *arguments],
+                              text=True, capture_output=True, timeout=60,
+                              env={**os.environ, "SLIPRING_ROOT": self.root})
         assert done.returncode == code, (done.returncode, done.stdout, done.stderr)
         return done.stderr if code else done.stdout

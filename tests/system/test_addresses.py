@@ -19,7 +19,7 @@ KEYS = [f"key{i}" for i in range(60)]
 
 
 def free_ports(count):
-    """Below the range from which the kernel gives ports to clients."""
+    """Returns free ports below the kernel's ephemeral range."""
     found = []
     for port in random.sample(range(20000, 30000), 1000):
         with contextlib.suppress(OSError), socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
@@ -41,7 +41,7 @@ def read_reply(stream):
 
 
 class Member:
-    """A node id with ports of its own, over all of its processes."""
+    """A node id and its ports, which stay the same across restarts."""
 
     def __init__(self, site, name):
         self.site, self.name, self.node, self.host = site, name, None, None
@@ -55,7 +55,7 @@ class Member:
                                             *arguments, bind=bind)
 
     def check(self, bind, settings, *arguments):
-        """What a start would complain of. Nothing is sent."""
+        """Returns the exit status and the log of --check-machine, which sends no packets."""
         self.start(bind, settings, "--check-machine", *arguments)
         return self.node.process.wait(TIMEOUT), self.node.log()
 
@@ -96,7 +96,7 @@ class Site:
         return ",".join(f"{host(node)}:{node.ports['cluster.port']}" for node in self.nodes)
 
     def await_settled(self):
-        """Every node sees all three at the addresses that they have now, and all copies are complete."""
+        """Waits until every node sees all three at their current addresses, and all slots are fully replicated."""
         wanted = {(node.name, "Alive", node.host) for node in self.nodes}
         for node in self.nodes:
             def seen(node=node):
@@ -224,7 +224,7 @@ def test_nodes_keep_their_names_and_change_their_addresses(site):
         site.await_settled()
     site.read_keys(site.nodes[0])
 
-    for node in site.nodes:  # all at once; each finds the former addresses of those that start after it
+    for node in site.nodes:  # all at once; each resolves the old addresses of the nodes that start after it
         node.kill()
     for i, node in enumerate(site.nodes):
         addresses[node.name] = f"127.0.3.{i + 1}"

@@ -1,4 +1,4 @@
-"""The alert rules of doc/examples under `promtool test rules`: each fires for its fault, in time, and for nothing that is harmless."""
+"""Checks the alert rules of doc/examples with promtool: each fires in time for its fault, and never without one."""
 import pathlib
 import re
 import shutil

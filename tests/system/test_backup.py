@@ -10,7 +10,7 @@ import cluster
 from rack import wait_for
 from test_tracking import Client
 
-# Enough of each length that every node and worker leads some.
+# Enough keys of each length that every node and worker leads some.
 KEYS = [f"page:{i}:".ljust(length, "x") for length in (20, 250, 251, 1500, 8192) for i in range(12)]
 
 
@@ -44,11 +44,12 @@ def test_all_keys_are_exported_and_imported(lab):
         assert client.ask("GET", key) == str(i) * i
         assert int(client.ask("TTL", key)) in (range(4800, 5001) if i % 2 else (-1,))
     assert client.ask("HGETALL", hash_key) == {"field": "value"}
-    assert lab.cli("-H", "n1", "import", "--add", "-", input=saved).stdout == f"0 stored, {len(lines)} already existed\n"
+    assert lab.cli("-H", "n1", "import", "--add", "-",
+                   input=saved).stdout == f"0 stored, {len(lines)} already existed\n"
 
 
 def test_the_longest_key_with_the_largest_value(lab):
-    """Every byte of the key takes three in the URL. Each node is asked, so the leader is among them."""
+    """Every byte of the key takes three bytes in the URL. All nodes are asked, including the leader."""
     key = b"large:".ljust(8192, b"\xff")
     for node in lab.nodes():
         value = random.Random(node).randbytes(1 << 20)

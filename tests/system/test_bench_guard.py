@@ -1,4 +1,4 @@
-"""A benchmark fails when other work uses the measured server's CPU, and a server is measured while the others stop."""
+"""A benchmark fails if other work uses the measured server's CPU. Other servers are paused during a measurement."""
 import contextlib
 import os
 import subprocess
@@ -37,7 +37,7 @@ def test_a_process_that_has_exited_counts_as_other_work():
 
 
 def test_the_servers_own_time_is_not_other_work():
-    """The spinner stands for a polling server. Other tests may add the same foreign time to both intervals."""
+    """The spinner acts as a polling server. Other tests may add the same foreign time to both intervals."""
     with spinner() as server:
         done = python("import cpu_guard, time\n"
                       "cpu_guard.enforced = False\n"

@@ -1,6 +1,6 @@
-"""doc/CERTIFICATES.md, run as written: on a machine with a network and an /etc of its own.
+"""Runs the commands of doc/CERTIFICATES.md as written, on a test machine with its own network and /etc.
 
-That machine has no systemd. Its systemctl notes what was asked for, and the test does what the unit would do.
+That machine has no systemd. A fake systemctl prints its arguments, and the test does what the unit would do.
 """
 import json
 import os
@@ -19,13 +19,14 @@ from rack import wait_for
 HOST = "cache1.example.net"
 URL = f"https://{HOST}:7480"
 CALLS = "curl and the command line"
-# What is written to /etc goes to memory. Folders of a Slipring or a Prometheus that is installed here are covered.
+# Writes to /etc go to a tmpfs. The folders of an installed Slipring or Prometheus are hidden.
 BOOT = f"""
 mkdir layer; mount -t tmpfs none layer; mkdir layer/upper layer/work
 mount -t overlay none -o lowerdir=/etc,upperdir=layer/upper,workdir=layer/work /etc
 for folder in /etc/slipring /etc/prometheus; do mkdir -p $folder; mount -t tmpfs none $folder; done
 echo '127.0.0.1 localhost {HOST}' >hosts; mount --bind hosts /etc/hosts
-{{ cat '{ROOT}/scripts/slipring.yaml'; echo 'ipv4: 10.9.0.1/24'; echo 'interfaces: [e0]'; }} >/etc/slipring/slipring.yaml
+{{ cat '{ROOT}/scripts/slipring.yaml'
+  echo 'ipv4: 10.9.0.1/24'; echo 'interfaces: [e0]'; }} >/etc/slipring/slipring.yaml
 echo up; read -r
 """
 
@@ -42,8 +43,8 @@ class Machine:
         self.enter = ["nsenter", f"--target={pid}", "--mount", "--net", "--wd"]
 
     def run(self, script):
-        done = subprocess.run([*self.enter, "sh", "-ec", 'systemctl() { echo "systemctl $*"; }\n' + script], text=True, capture_output=True,
-                              stdin=subprocess.DEVNULL, timeout=TIMEOUT,
+        done = subprocess.run([*self.enter, "sh", "-ec", 'systemctl() { echo "systemctl $*"; }\n' + script], text=True,
+                              capture_output=True, stdin=subprocess.DEVNULL, timeout=TIMEOUT,
                               env={"PATH": f"{os.path.abspath(BUILD)}:{os.environ['PATH']}", "HOME": str(self.home)})
         assert done.returncode == 0, script + done.stdout + done.stderr
         if "systemctl restart slipring\n" in done.stdout:
@@ -63,8 +64,8 @@ class Machine:
 def machine(netns, start, tmp_path):
     have("openssl", "curl")
     ip("-n", netns, "link", "set", "lo", "up")
-    with subprocess.Popen(["ip", "netns", "exec", netns, "unshare", "--mount", "bash", "-ec", BOOT], cwd=tmp_path, text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+    with subprocess.Popen(["ip", "netns", "exec", netns, "unshare", "--mount", "bash", "-ec", BOOT], cwd=tmp_path,
+                          text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout.readline() == "up\n"
         it = Machine(holder.pid, tmp_path, start)
         it.follow("Make the certificates")
@@ -74,7 +75,8 @@ def machine(netns, start, tmp_path):
 
 
 def test_no_section_is_left_out():
-    assert list(recipe()) == ["Make the certificates", "Set up the node", CALLS, "Prometheus", "A browser", "Renew", "Withdraw"]
+    assert list(recipe()) == ["Make the certificates", "Set up the node", CALLS, "Prometheus", "A browser", "Renew",
+                              "Withdraw"]
 
 
 def test_certificates_are_accepted_renewed_and_withdrawn(machine):
@@ -82,7 +84,8 @@ def test_certificates_are_accepted_renewed_and_withdrawn(machine):
     me, end = json.JSONDecoder().raw_decode(accepted)
     assert me == {"name": "oncall", "by": "certificate", "scope": "read"} and "n1" in accepted[end:]
     assert json.loads(refused)["code"] == "no_certificate"
-    assert machine.me(f"--cert {HOST}.pem --key {HOST}.key")["code"] == "no_certificate"  # a node's is not for calling
+    # a node's certificate is not a client certificate
+    assert machine.me(f"--cert {HOST}.pem --key {HOST}.key")["code"] == "no_certificate"
 
     former = (machine.home / f"{HOST}.pem").read_text()
     machine.run("echo 'script read a-valid-token' >>/etc/slipring/tokens")
@@ -94,7 +97,8 @@ def test_certificates_are_accepted_renewed_and_withdrawn(machine):
     assert machine.me("--oauth2-bearer a-valid-token")["code"] == "no_certificate"
 
     machine.follow("Withdraw")
-    wait_for(lambda: machine.me("--cert oncall.pem --key oncall.key").get("code") == "forbidden", TIMEOUT, "the refusal")
+    wait_for(lambda: machine.me("--cert oncall.pem --key oncall.key").get("code") == "forbidden", TIMEOUT,
+             "the refusal")
     assert machine.me("--cert prometheus.pem --key prometheus.key")["name"] == "prometheus"
 
 
@@ -104,8 +108,9 @@ def test_prometheus_scrapes(machine):
     machine.run(install)
     machine.run(f"cat >/etc/prometheus/prometheus.yml <<END\nglobal: {{scrape_interval: 2s}}\n{job}END")
     query = "sleep 0.3; curl -s 'http://127.0.0.1:9090/api/v1/query?query=slipring_build_info' || true"
-    with subprocess.Popen([*machine.enter, "setpriv", "--reuid=prometheus", "--regid=prometheus", "--clear-groups", "env", "-C", "/",
-                           "prometheus", "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/etc/prometheus/data",
+    with subprocess.Popen([*machine.enter, "setpriv", "--reuid=prometheus", "--regid=prometheus", "--clear-groups",
+                           "env", "-C", "/", "prometheus", "--config.file=/etc/prometheus/prometheus.yml",
+                           "--storage.tsdb.path=/etc/prometheus/data",
                            "--web.listen-address=127.0.0.1:9090"]) as prometheus:
         try:
             wait_for(lambda: '"node":"n1"' in machine.run(query), TIMEOUT, "a scrape")
@@ -117,10 +122,11 @@ def test_prometheus_scrapes(machine):
 def test_a_browser_needs_the_certificate_and_no_token(machine, netns):
     have("certutil", "pk12util")
     machine.follow("A browser")
-    # Nobody is there to choose the certificate, so the profile does.
+    # No user can choose the certificate, so the profile selects it.
     choice = {"auto_select_certificate": {f"{URL},*": {"setting": {"filters": [{}]}}}}
     (machine.home / "profile/Default").mkdir(parents=True)
-    (machine.home / "profile/Default/Preferences").write_text(json.dumps({"profile": {"content_settings": {"exceptions": choice}}}))
+    (machine.home / "profile/Default/Preferences").write_text(
+        json.dumps({"profile": {"content_settings": {"exceptions": choice}}}))
     with chromium(netns, machine.home, HOST) as tab:
         tab.open(URL)
         tab.sees("#nodes", "n1 this node")

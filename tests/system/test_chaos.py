@@ -1,4 +1,4 @@
-"""scripts/chaos fails when the cluster misbehaves behind its back, keeps the evidence, and removes its lab."""
+"""scripts/chaos fails when the cluster is sabotaged, keeps the evidence, and removes its lab."""
 import os
 import re
 import shutil

@@ -1,4 +1,4 @@
-"""slipringd --check-machine: what a start would find, all at once, and nothing changed."""
+"""slipringd --check-machine reports all problems that a start would find, and changes nothing."""
 import os
 import subprocess
 
@@ -11,14 +11,17 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
 @pytest.fixture
 def check(netns, tmp_path):
-    """Exit status, what is wrong, and the last line of what is right."""
-    clean = {name: value for name, value in os.environ.items() if not name.startswith("SLIPRING_")}  # it would warn of what is no key
+    """Returns a function that returns the exit status, the problems, and the lines of standard output."""
+    # The daemon would warn about SLIPRING_ variables that are not settings.
+    clean = {name: value for name, value in os.environ.items() if not name.startswith("SLIPRING_")}
 
     def run(*arguments, run_dir=tmp_path, **environment):
-        done = subprocess.run(["ip", "netns", "exec", netns, DAEMON, "--check-machine", "--no-huge", "--float-lcores", "--memory", "16M",
-                               "--ipv4", "10.9.0.1/24", "--run-dir", str(run_dir), "--node-id", "n1", *arguments],
+        done = subprocess.run(["ip", "netns", "exec", netns, DAEMON, "--check-machine", "--no-huge", "--float-lcores",
+                               "--memory", "16M", "--ipv4", "10.9.0.1/24", "--run-dir", str(run_dir), "--node-id", "n1",
+                               *arguments],
                               env={**clean, **environment}, text=True, capture_output=True, timeout=20)
-        return done.returncode, [line.removeprefix("slipringd: ") for line in done.stderr.splitlines()], done.stdout.splitlines()
+        problems = [line.removeprefix("slipringd: ") for line in done.stderr.splitlines()]
+        return done.returncode, problems, done.stdout.splitlines()
     return run
 
 
@@ -31,7 +34,8 @@ def test_a_machine_that_is_ready_stays_as_it_is(check, netns, tmp_path):
 def test_all_problems_are_reported_at_once(check, netns):
     ip("-n", netns, "link", "set", "e0", "mtu", "9000", "down")
     ip("-n", netns, "addr", "add", "10.9.0.1/24", "dev", "pe0")
-    status, problems, _ = check("--interfaces", "e0,eth9", "--workers", "2", "--worker-cpus", "998,999", "--no-float-lcores")
+    status, problems, _ = check("--interfaces", "e0,eth9", "--workers", "2", "--worker-cpus", "998,999",
+                                "--no-float-lcores")
     assert status == 3
     wanted = ["warning: ipv4: this machine already has the address on interface pe0",
               "interface e0 is down: ip link set dev e0 up",
@@ -49,8 +53,9 @@ def test_a_running_node_does_not_conflict_with_itself(check, start):
     for _ in range(3):
         assert check("--interfaces", "e0") == (0, [], [runs, "the machine is ready for node n1"])
     status, problems, _ = check("--interfaces", "e0", "--node-id", "n2")
-    assert (status, problems) == (3, [f"interface e0 is in use by another slipringd, process {node.process.pid}: stop that one, "
-                                      "or give this one its own interface"])
+    assert (status, problems) == \
+        (3, [f"interface e0 is in use by another slipringd, process {node.process.pid}: stop that one, "
+             "or give this one its own interface"])
     assert node.stop() == 0
 
 
@@ -61,15 +66,18 @@ def test_bad_settings_exit_with_2_and_machine_problems_are_reported_too(check):
 
 
 def test_descriptors_that_the_kernel_would_refuse(check, tmp_path):
-    """A start ended in "is another process attached?"."""
-    (tmp_path / "odd.yaml").write_text("driver: net_af_xdp\nrx_descriptors: 3000\narguments: iface={interface},start_queue={queue}\n")
+    """Regression test: the start failed with the misleading error "is another process attached?"."""
+    (tmp_path / "odd.yaml").write_text(
+        "driver: net_af_xdp\nrx_descriptors: 3000\narguments: iface={interface},start_queue={queue}\n")
     status, problems, _ = check("--interfaces", "e0", "--profile", "odd", SLIPRING_PROFILES=str(tmp_path))
-    assert (status, problems) == (2, [f"{tmp_path}/odd.yaml: rx_descriptors: 3000 is not a power of two, which AF_XDP requires; use 2048 or 4096"])
+    assert (status, problems) == \
+        (2, [f"{tmp_path}/odd.yaml: rx_descriptors: 3000 is not a power of two, which AF_XDP requires; use 2048 or 4096"])
 
 
 def test_jumbo_frames_that_a_ring_would_truncate_cause_a_warning(check, netns):
     ip("-n", netns, "link", "set", "e0", "mtu", "9000")
     status, problems, _ = check("--interfaces", "e0", "--profile", "af_packet")
     assert status == 0
-    assert [problem.split(":")[:2] for problem in problems] == [["warning", " interface e0 has an MTU of 9000, and the frames of profile "
-                                                                 "af_packet hold 1968"]] and "ip link set dev e0 mtu 1500" in problems[0]
+    assert [problem.split(":")[:2] for problem in problems] == \
+        [["warning", " interface e0 has an MTU of 9000, and the frames of profile af_packet hold 1968"]] and \
+        "ip link set dev e0 mtu 1500" in problems[0]

@@ -1,4 +1,4 @@
-"""The wall clock of a node is set, as NTP does after a start with a wrong one. What was to live for an hour does."""
+"""A node's wall clock jumps, as when NTP corrects it after the start. TTLs must not be affected."""
 import json
 import shutil
 import socket
@@ -12,7 +12,7 @@ import native
 from rack import wait_for
 from wall import Wall
 
-HOURS = 7200  # of a step
+HOURS = 7200  # size of a clock step, in seconds
 
 
 @pytest.fixture
@@ -28,12 +28,12 @@ def wall(tmp_path, monkeypatch):
 @pytest.fixture
 def lab(wall, fresh):
     made = fresh()
-    del made.env["LD_PRELOAD"]  # the node has it; commands need none
+    del made.env["LD_PRELOAD"]  # only the node needs the preloaded library
     return made
 
 
 class Node:
-    """One node in all its protocols."""
+    """A client for all protocols of one node."""
 
     def __init__(self, lab):
         self.lab, self.native = lab, lab.client()
@@ -50,7 +50,7 @@ class Node:
         return self.stream(11211, line.encode() + b"\r\n").decode().split("\r\n")[:-1]
 
     def binary(self, opcode, key, extras=b"", value=b""):
-        """Status and value."""
+        """Sends a request in memcached's binary protocol. Returns the status and the value."""
         head = struct.pack("!BBHBBHIIQ", 0x80, opcode, len(key), len(extras), 0, 0, len(extras + key + value), 0, 0)
         answer = self.stream(11211, head + extras + key + value)
         return struct.unpack_from("!H", answer, 6)[0], answer[24 + answer[4]:]
@@ -60,17 +60,18 @@ class Node:
         return int(answer[0][1:]) if answer[0][0] == ":" else answer
 
     def http(self, path, *arguments):
-        done = subprocess.run(["curl", "-sS", "-m", "10", "--unix-socket", f"/run/slipring-lab/{self.lab.name}/n1.sock", "-H",
-                               "Accept: application/json", *arguments, f"http://n1{path}"], check=True, text=True, capture_output=True)
+        done = subprocess.run(["curl", "-sS", "-m", "10", "--unix-socket", f"/run/slipring-lab/{self.lab.name}/n1.sock",
+                               "-H", "Accept: application/json", *arguments, f"http://n1{path}"],
+                              check=True, text=True, capture_output=True)
         return json.loads(done.stdout)
 
     def native_ttl(self, key):
-        """Milliseconds left of an item, None when it is gone."""
+        """Returns an item's remaining TTL in milliseconds, or None if it is gone."""
         result = self.native.call(native.META, key)
         return struct.unpack_from("<Q", result.extras, 8)[0] if result.status == native.OK else None
 
     def store(self, name, seconds):
-        """A key in each protocol."""
+        """Stores one key through each protocol."""
         assert self.text(f"set text-{name} 0 {seconds} 1\r\nx") == ["STORED"]
         assert self.binary(1, f"binary-{name}".encode(), struct.pack("!II", 0, seconds), b"x")[0] == 0
         assert self.resp(f"SET resp-{name} x EX {seconds}") == ["+OK", ""]
@@ -78,11 +79,13 @@ class Node:
         self.http(f"/v1/cache/http-{name}", "-X", "PUT", "-H", f"Slipring-TTL-Ms: {seconds * 1000}", "-d", "x")
 
     def left(self, name):
-        """Seconds left in each protocol; each key is told by the one that stored it."""
+        """Returns each key's remaining TTL in seconds, read through the protocol that stored it if possible."""
         meta = self.text(f"mg text-{name} t")[0]
         return {"text": float(meta[4:]) if meta.startswith("HD t") else None,
-                "binary": 0 if self.binary(0, f"binary-{name}".encode())[0] else self.resp(f"PTTL binary-{name}") / 1000,
-                "resp": self.resp(f"PTTL resp-{name}") / 1000, "native": self.native_ttl(f"native-{name}".encode()) / 1000,
+                "binary": 0 if self.binary(0, f"binary-{name}".encode())[0]
+                else self.resp(f"PTTL binary-{name}") / 1000,
+                "resp": self.resp(f"PTTL resp-{name}") / 1000,
+                "native": self.native_ttl(f"native-{name}".encode()) / 1000,
                 "http": self.http(f"/v1/cache/http-{name}")["ttl_ms"] / 1000}
 
 
@@ -109,7 +112,7 @@ def test_lifetimes_outlive_a_step_of_the_wall_clock(wall, lab, step):
 
 @pytest.mark.parametrize("step", (HOURS, -HOURS))
 def test_dates_are_those_of_the_wall_clock(wall, lab, step):
-    """A date is a date of the clock as it stands when the command comes."""
+    """An absolute expiry time is interpreted by the wall clock at the moment when the command arrives."""
     node = Node(lab)
     for ahead in (0, step):
         wall.set(ahead)

@@ -19,8 +19,9 @@ def three():
 
 
 def is_complete(lab):
-    return lab.settled() and all((s["state"], s["slots_short"], s["slots_moving"], s["slots_taking_over"]) == ("kept", 0, 0, 0)
-                                 for s in (lab.status(node)["copies"] for node in lab.nodes()))
+    return lab.settled() and all(
+        (s["state"], s["slots_short"], s["slots_moving"], s["slots_taking_over"]) == ("kept", 0, 0, 0)
+        for s in (lab.status(node)["copies"] for node in lab.nodes()))
 
 
 def await_complete(lab):
@@ -49,7 +50,7 @@ def test_every_level_is_served_by_every_node(three):
 
 
 def test_replicas_answer_reads_of_level_one(three):
-    """Of any key two nodes are replicas, and hear within a moment that a write is committed."""
+    """Each key has two replicas, which learn shortly after a write that it is committed."""
     def reads():
         return {node: three.counters(node)["replica_reads"] for node in NODES}
 
@@ -106,7 +107,8 @@ def test_too_few_replicas_are_named_and_nothing_is_executed(three):
     wait_for(lambda: three.status("n1")["copies"]["slots_short"] == 16384, 10, "a table without n3")
     for node in ("n1", "n2"):
         for level in (None, "one", "quorum"):
-            wait_for(lambda: put(three, node, "key", f"{level} at {node}", level)[0] == 200, 5, "a write with two replicas")
+            wait_for(lambda: put(three, node, "key", f"{level} at {node}", level)[0] == 200, 5,
+                     "a write with two replicas")
         status, body = put(three, node, "key", "never", "all")
         assert (status, body["code"]) == (503, "not_all_in_sync")
         assert "level all" in body["error"] and body["error"].endswith("Missing: n3")
@@ -116,8 +118,8 @@ def test_too_few_replicas_are_named_and_nothing_is_executed(three):
     done = three.cli("set", "--consistency", "all", "key", "never", check=False)
     assert done.returncode == 4 and "Missing: n3" in done.stderr
     library = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD") or "build/release", "libslipring.so.0")
-    done = three.exec("env", f"PYTHONPATH={ROOT}/lib/client/python", f"SLIPRING_LIBRARY={library}", "/usr/bin/python3", "-c",
-                      PROGRAM.format(host=three.address("n1")))
+    done = three.exec("env", f"PYTHONPATH={ROOT}/lib/client/python", f"SLIPRING_LIBRARY={library}", "/usr/bin/python3",
+                      "-c", PROGRAM.format(host=three.address("n1")))
     error, value = done.stdout.splitlines()
     assert "level all" in error and error.endswith("Missing: n3") and value == "2"
 
@@ -130,11 +132,11 @@ def test_a_restarted_node_counts_after_its_resync(three):
 
 
 def test_a_node_that_is_cut_off_is_not_ready(three):
-    """It refuses every key, so a load balancer must not send it clients."""
+    """The node refuses every key, so a load balancer must not send clients to it."""
     three("partition", "n1,n2", "n3")
-    wait_for(lambda: b"no majority" in three.http("n3", "GET", "/readyz")[2], 10, "n3 says why")
+    wait_for(lambda: b"no majority" in three.http("n3", "GET", "/readyz")[2], 10, "n3 to report the reason")
     assert three.http("n3", "GET", "/readyz")[0] == 503
-    wait_for(lambda: three.status("n1")["dead_nodes"] == ["n3"], 10, "n1 misses n3")
+    wait_for(lambda: three.status("n1")["dead_nodes"] == ["n3"], 10, "n1 to declare n3 dead")
     assert [three.http(node, "GET", "/readyz")[0] for node in ("n1", "n2")] == [200, 200]
     three("heal")
     await_complete(three)

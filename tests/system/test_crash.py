@@ -1,4 +1,4 @@
-"""After a crash, the next process resets the connections of clients that only wait."""
+"""After a crash, the next process resets the connections of idle clients."""
 import os
 import select
 import socket
@@ -15,7 +15,7 @@ def connection_file(lab):
 
 
 def waiting_client(lab, family, address, port):
-    """A connection on which everything is acknowledged, so that its kernel sends nothing."""
+    """Returns a connection with all data acknowledged, so that the client's kernel sends nothing."""
     sock = lab.socket(family, socket.SOCK_STREAM)
     sock.settimeout(20)
     sock.connect((address, port))

@@ -21,7 +21,7 @@ def test_an_idle_node_is_resident_with_at_most_40_mb(count):
 
 
 def test_a_node_answers_soon_after_its_start():
-    """The promise is 200 ms. Without the wait for a CPU, the best start is below the 100 ms that EAL would sleep."""
+    """The documented limit is 200 ms. Excluding run queue time, the best start must beat the 100 ms sleep of EAL."""
     times_ms = []
     for _ in range(30):
         with running(DAEMON, 1) as (node,):

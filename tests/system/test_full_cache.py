@@ -1,4 +1,4 @@
-"""A full cache takes every value, as memcached and Redis do: what was evicted for it is free a moment later, and the SET waits."""
+"""A full cache accepts every value, as memcached and Redis do: a SET waits until evicted memory is reclaimed."""
 import contextlib
 import socket
 
@@ -47,7 +47,8 @@ def test_many_connections_at_once(lab, length, depth, rounds):
         ends = [stack.enter_context(connection(lab, RESP)) for _ in range(50)]
         for turn in range(rounds):
             for i, (sock, _) in enumerate(ends):
-                sock.sendall(b"".join(b"*3\r\n$3\r\nSET\r\n$7\r\n%07d\r\n$%d\r\n%s\r\n" % (turn * 1000 + i * depth + j, length, value)
+                sock.sendall(b"".join(b"*3\r\n$3\r\nSET\r\n$7\r\n%07d\r\n$%d\r\n%s\r\n" %
+                                      (turn * 1000 + i * depth + j, length, value)
                                       for j in range(depth)))
             for _, stream in ends:
                 assert [stream.readline() for _ in range(depth)] == [b"+OK\r\n"] * depth

@@ -1,4 +1,4 @@
-"""Hashes, and CAS values that clients chose, in whole nodes: they outlive their leader, reach a node that is filled, and are exported."""
+"""Hashes and client-chosen CAS values on real nodes: they survive failovers and resyncs, and can be exported."""
 import json
 import socket
 import time
@@ -46,8 +46,9 @@ def test_a_hash_is_listed_exported_and_imported(lab, tmp_path):
     assert "exported-hash" in lab.cli("keys").stdout.split()
     (tmp_path / "keys").write_text("exported-hash\n")
     exported = lab.cli("export", tmp_path / "keys").stdout
-    line = json.loads(exported)  # files that people keep have this form
-    assert line["flags"] == 1213417521 and line["value"].startswith("$4\r\nname\r\n$4\r\ntext\r\n$5\r\nlarge\r\n$50000\r\nxx")
+    line = json.loads(exported)  # users keep such files, so this format must not change
+    assert line["flags"] == 1213417521 and \
+        line["value"].startswith("$4\r\nname\r\n$4\r\ntext\r\n$5\r\nlarge\r\n$50000\r\nxx")
     assert client.ask("DEL", "exported-hash") == "1"
     (tmp_path / "export").write_text(exported)
     lab.cli("import", tmp_path / "export")

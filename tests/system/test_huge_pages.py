@@ -3,7 +3,7 @@ import rack
 
 
 def test_two_nodes_with_large_tables_start_together():
-    """Both had counted on the same free pages, and the second found none for its table."""
+    """Regression test: both nodes planned with the same free pages, and the second had none left for its table."""
     with rack.lab("hp", nodes=2, settings={"memory": "1G", "expected_item_size": "64"}) as lab:
         for node in ("n1", "n2"):
             assert lab.cli("-H", node, "ping", check=False).returncode == 0, lab.log(node)

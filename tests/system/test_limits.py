@@ -12,7 +12,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a moun
 
 @pytest.fixture
 def limited(tmp_path):
-    """limited(memory_mib, cpu_max) returns the words that run a command under these limits."""
+    """limited(memory_mib, cpu_max) returns a command prefix that applies these limits."""
     def make(memory_mib, cpu_max="max 100000"):
         (tmp_path / "tree/node").mkdir(parents=True, exist_ok=True)
         (tmp_path / "tree/memory.max").write_text(f"{memory_mib << 20}\n")

@@ -1,4 +1,4 @@
-"""A node whose cable is out: what it says, to whom, and when."""
+"""A node whose link is down: its readiness, its log, and its gratuitous ARPs when the link returns."""
 import os
 import subprocess
 import time
@@ -10,7 +10,7 @@ from rack import wait_for
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
-# Prints when each gratuitous ARP came.
+# Prints the arrival time of each gratuitous ARP.
 LISTEN = """
 import socket, time
 s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x806))
@@ -28,7 +28,7 @@ while True:
 
 @pytest.fixture
 def announcements(netns, tmp_path_factory):
-    """Times at which the node told the other end of e0 of its address."""
+    """Yields a function that returns the times at which the node announced its address on e0."""
     path = tmp_path_factory.mktemp("heard") / "times"
     with open(path, "w") as out:
         listener = subprocess.Popen(["ip", "netns", "exec", netns, "python3", "-c", LISTEN], stdout=out)
@@ -46,12 +46,12 @@ def reasons(node):
 
 @pytest.mark.parametrize("profile", ["af_xdp", "af_packet"])
 def test_a_node_announces_its_address_when_the_link_comes_up(start, netns, announcements, profile):
-    """They were sent while the link was down, and no switch learnt where the node is."""
+    """Regression test: the gratuitous ARPs were sent while the link was down, so no switch learned the address."""
     ip("-n", netns, "link", "set", "pe0", "down")
     node = start("--interfaces", "e0", "--profile", profile).ready()
     assert reasons(node) == ["interface e0: link down"]
     assert node.get("/workers")[0]["link"] == "down"
-    time.sleep(2.5)  # all three would have been sent
+    time.sleep(2.5)  # long enough for all three announcements
     for _ in range(2):
         before = len(announcements())
         ip("-n", netns, "link", "set", "pe0", "up")

@@ -1,4 +1,4 @@
-"""What real nodes tell a real Prometheus: latency and clients are right, every panel has data, and alerts see real faults."""
+"""Real nodes with a real Prometheus: metrics are correct, every panel has data, and alerts detect real faults."""
 import contextlib
 import http.client
 import json
@@ -31,7 +31,8 @@ def lab(tmp_path_factory):
 
 
 def await_complete(lab):
-    wait_for(lambda: lab.settled() and lab.status("n1")["copies"]["state"] == "kept" and lab.status("n1")["copies"]["slots_short"] == 0,
+    wait_for(lambda: lab.settled() and lab.status("n1")["copies"]["state"] == "kept" and
+             lab.status("n1")["copies"]["slots_short"] == 0,
              60, "three copies")
 
 
@@ -41,7 +42,7 @@ def metrics(lab, node="n1"):
 
 
 def timed(lab, command, node="n1"):
-    """How many requests were timed, and how many of them took more than 16 ms."""
+    """Returns how many requests were timed, and how many of them took more than 16 ms."""
     found = metrics(lab, node)
     count = found[f'slipring_command_duration_seconds_count{{command="{command}"}}']
     bucket = f'slipring_command_duration_seconds_bucket{{command="{command}",le="0.0167'
@@ -57,7 +58,7 @@ def test_connected_clients_are_counted(lab):
 
 
 def test_a_write_is_timed_once_and_with_the_wait_for_its_replicas(lab):
-    """Some of the keys are the asked worker's, some the other worker's, and some another node's."""
+    """The keys belong to the receiving worker, to the other worker, and to other nodes."""
     redis, native, memcached = Client(lab, "n1"), lab.client(timeout=5), lab.udp(11211, timeout=5)
 
     def by_datagram(key):
@@ -70,7 +71,8 @@ def test_a_write_is_timed_once_and_with_the_wait_for_its_replicas(lab):
             count, slow = timed(lab, "set")
             for key in KEYS:
                 write(key)
-            wait_for(lambda: timed(lab, "set") == (count + len(KEYS), slow + len(KEYS)), what="all writes timed as slow")
+            wait_for(lambda: timed(lab, "set") == (count + len(KEYS), slow + len(KEYS)),
+                     what="all writes timed as slow")
     finally:
         lab("heal")
     assert timed(lab, "set", "n2") == timed(lab, "get") == (0, 0)
@@ -78,7 +80,7 @@ def test_a_write_is_timed_once_and_with_the_wait_for_its_replicas(lab):
 
 @pytest.fixture(scope="module")
 def query(lab, tmp_path_factory):
-    """Asks a Prometheus that is configured as MONITORING.md says. It runs beside n1, and scrapes more often."""
+    """Queries a Prometheus that is configured as in MONITORING.md. It runs next to n1 and scrapes more often."""
     if not shutil.which("prometheus"):
         pytest.skip("prometheus is not installed")
     folder = tmp_path_factory.mktemp("prometheus")
@@ -97,10 +99,12 @@ def query(lab, tmp_path_factory):
             connection.request("GET", "/api/v1/query?" + urllib.parse.urlencode({"query": expression}))
             answer = connection.getresponse()
             assert answer.status in (200, 503), answer.read()
-            return [one for one in json.load(answer)["data"]["result"] if one["value"][1] != "NaN"] if answer.status == 200 else []
+            return [one for one in json.load(answer)["data"]["result"]
+                    if one["value"][1] != "NaN"] if answer.status == 200 else []
     await_complete(lab)
-    with subprocess.Popen(["ip", "netns", "exec", f"{lab.name}-n1", "prometheus", f"--config.file={folder}/prometheus.yml",
-                           f"--storage.tsdb.path={folder}/data", "--web.listen-address=127.0.0.1:9090"]) as server:
+    with subprocess.Popen(["ip", "netns", "exec", f"{lab.name}-n1", "prometheus",
+                           f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/data",
+                           "--web.listen-address=127.0.0.1:9090"]) as server:
         try:
             wait_for(lambda: ask("up == 1"), 60, "the first scrape")
             yield ask
@@ -116,7 +120,8 @@ def test_every_panel_has_data(lab, query):
     panels = json.loads((DOC / "examples/grafana-dashboard.json").read_text())["panels"]
     for panel in (panel for panel in panels if panel["type"] != "row"):
         for target in panel["targets"]:
-            expression = target["expr"].replace("$job", "slipring").replace("$instance", ".*").replace("$__rate_interval", "5m")
+            expression = target["expr"].replace("$job", "slipring").replace("$instance", ".*")
+            expression = expression.replace("$__rate_interval", "5m")
             found = wait_for(lambda: query(expression), 20, panel["title"])
             assert set(re.findall(r"{{(\w+)}}", target["legendFormat"])) <= set(found[0]["metric"]), panel["title"]
 
@@ -126,7 +131,7 @@ def test_the_rules_name_series_that_nodes_have(query):
 
 
 def test_alerts_see_real_faults(lab, query):
-    """They are pending, as nobody waits here for minutes."""
+    """Pending alerts count too, because waiting for them to fire would take minutes."""
     def expect(*names):
         for name in names:
             wait_for(lambda: query(f'ALERTS{{alertname="Slipring{name}"}}'), 30, name)
@@ -144,5 +149,5 @@ def test_alerts_see_real_faults(lab, query):
     lab("kill", "n1", "-9")
     expect("NodeDown")
     assert not query('ALERTS{alertname="SlipringKeysLost"}')
-    lab("start", "n1", "n2")  # both are needed to found the cluster again
+    lab("start", "n1", "n2")  # both are needed to form the cluster again
     expect("KeysLost")

@@ -1,4 +1,4 @@
-"""`slipring nic`: devices are listed, taken, taken again after a restart, and given back, on a machine of files and veth pairs."""
+"""`slipring nic` lists devices, takes them, takes them again after a reboot, and releases them (see machine.py)."""
 import json
 import os
 import subprocess
@@ -47,7 +47,7 @@ def test_a_card_goes_to_vfio_and_comes_back_as_it_was(machine):
     shown = machine.nic("use", "eth1", "--workers", "2")
     assert f"dpdk-devbind.py -b vfio-pci {CARD}" in shown and "# now ice" in shown and "--yes" in shown
     assert "firmware-misc-nonfree" in shown  # no ice.pkg there
-    assert machine.driver(CARD) == "ice" and pages(machine) == 0  # only shown
+    assert machine.driver(CARD) == "ice" and pages(machine) == 0  # without --yes nothing changes
     machine.write("lib/firmware/intel/ice/ddp/ice.pkg", "")
     done = machine.nic("use", "eth1", "--workers", "2", "--yes")
     assert "firmware" not in done
@@ -55,7 +55,7 @@ def test_a_card_goes_to_vfio_and_comes_back_as_it_was(machine):
     assert machine.driver(CARD) == "vfio-pci" and pages(machine) > 0
     assert "vfio-pci" in machine.nic()
     assert "nothing to change" in machine.nic("use", CARD, "--yes")
-    machine.nic("release", "eth1")  # the name it had
+    machine.nic("release", "eth1")  # by its former interface name
     assert machine.driver(CARD) == "ice" and pages(machine) == 0
     assert link(machine, "eth1")["mtu"] == 9000 and "UP" in link(machine, "eth1")["flags"]
     assert machine.read(f"sys/bus/pci/devices/{CARD}/driver_override") == ""
@@ -116,12 +116,13 @@ def test_an_interface_that_stays_with_the_kernel(machine):
     ip("-n", machine.name, "link", "set", "v1", "mtu", "9000")
     before = link(machine, "v1")
     shown = machine.nic("use", "v1", "--workers", "2")
-    assert "ethtool -L v1 rx 2 tx 2" in shown and "ip link set dev v1 mtu 1500" in shown and "ip link set dev v1 up" in shown
+    assert "ethtool -L v1 rx 2 tx 2" in shown and "ip link set dev v1 mtu 1500" in shown and \
+        "ip link set dev v1 up" in shown
     assert link(machine, "v1") == before
     assert 'profile: af_xdp\ninterfaces: ["v1"]\nworkers: 2\n' in machine.nic("use", "v1", "--workers", "2", "--yes")
     [device] = [d for d in json.loads(machine.nic("--json"))["devices"] if d["name"] == "v1"]
     assert (device["mtu"], device["queues"], device["up"], device["virtual"]) == (1500, 2, True, True)
-    machine.nic("use", "v1", "--workers", "3", "--yes")  # changed one's mind
+    machine.nic("use", "v1", "--workers", "3", "--yes")  # a second `use` with other settings
     machine.nic("release", "v1")
     [device] = [d for d in json.loads(machine.nic("--json"))["devices"] if d["name"] == "v1"]
     assert (device["mtu"], device["queues"], device["up"]) == (9000, 4, False)
@@ -164,7 +165,8 @@ def test_the_worker_count_follows_local_cpus_and_card_queues(machine):
     for card in (CARD, SECOND):
         machine.write(f"sys/bus/pci/devices/{card}/numa_node", "1")
     assert "workers: 4\ncontrol_cpu: 8\nworker_cpus: [9, 10, 11, 12]\n" in machine.nic("use", "eth1", "--yes")
-    assert machine.read("sys/devices/system/node/node1/hugepages/hugepages-2048kB/nr_hugepages") != "0" and pages(machine) == 0
+    assert machine.read("sys/devices/system/node/node1/hugepages/hugepages-2048kB/nr_hugepages") != "0" and \
+        pages(machine) == 0
     assert "workers: 7\n" in machine.nic("use", "eth2")
 
 
@@ -178,7 +180,8 @@ def test_another_card_in_the_slot_is_not_taken_after_a_restart(machine):
     assert "is not the card that was taken" in output and "0000:09:00.0:1: not understood" in output
     assert machine.driver(CARD) == "ice"
     assert "forgotten" in machine.nic("release", CARD)
-    assert link(machine, "eth1")["address"] == "02:00:00:00:77:77" and not os.listdir(machine.path("var/lib/slipring/nic"))[1:]
+    assert link(machine, "eth1")["address"] == "02:00:00:00:77:77" and \
+        not os.listdir(machine.path("var/lib/slipring/nic"))[1:]
 
 
 def test_an_interface_that_is_gone_can_be_forgotten(machine):

@@ -1,7 +1,7 @@
-"""`make deb`, and the life of its packages in an empty Debian: install, the README's first minutes, upgrade, remove, purge.
+"""`make deb`, and its packages in an empty Debian: install, the README's tutorial, upgrade, remove, purge.
 
-The tests share that Debian, and each goes on where the one before it has ended. With SLIPRING_KEEP_DEBS=1 they take the packages that
-are in build/deb, which saves some minutes.
+The tests share one Debian, and each continues from the state that the previous one left. With SLIPRING_KEEP_DEBS=1 they
+use the existing packages in build/deb, which saves a few minutes.
 """
 import glob
 import os
@@ -42,7 +42,7 @@ def debs():
 
 @pytest.fixture(scope="module")
 def root(debs, tmp_path_factory):
-    """With the packages installed, and nothing that they only recommend."""
+    """A Debian with the packages installed, without the packages that they only recommend."""
     have("mmdebstrap")
     rack.need_root("an empty Debian in a chroot")
     folder = tmp_path_factory.mktemp("debian")
@@ -57,19 +57,19 @@ def root(debs, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def wire():
-    """A network with the place for a node."""
+    """A lab network with an empty namespace for a node."""
     with rack.lab("deb", empty=1) as lab:
         yield lab
 
 
 def configure(root, wire):
-    """The two settings that the file asks for."""
+    """Fills in the two settings that the shipped configuration file asks for."""
     root.run(f"sed -i 's|^#ipv4: .*|ipv4: {wire.address()}/24|; s|^#interfaces: .*|interfaces: [e0]|' {CONFIG}")
     root.run(f"echo {wire.address()} n1 >>/etc/hosts")
 
 
 def node(root, wire, unit=UNIT, **environment):
-    """It takes no huge pages, which other tests count."""
+    """Runs the node without huge pages, because other tests count them."""
     return root.service(unit, f"{wire.name}-n1", SLIPRING_HUGE_PAGES="no", **environment)
 
 
@@ -78,7 +78,7 @@ def client(root, wire, script, **environment):
 
 
 def first_minutes():
-    """{language: its code blocks} of that part of the README."""
+    """Returns {language: its code blocks} for the README's tutorial."""
     text = pathlib.Path(rack.ROOT, "README.md").read_text().split("## The first fifteen minutes")[1].split("\n## ")[0]
     blocks = {}
     for language, code in re.findall(r"^```(\w*)\n(.*?)^```", text, re.M | re.S):
@@ -91,14 +91,15 @@ def walk_the_first_minutes(root, wire, tmp_path, prefix, libdir):
     commands = re.findall(r"^scripts/lab exec (.*?)(?: +#.*)?$", blocks[""], re.M)
     assert len(commands) > 10
     outputs = {}
-    for command in commands:  # clients that others wrote are this machine's
+    for command in commands:  # third-party clients run from this machine, not from the chroot
         ours = command.startswith("slipring ")
         outputs[command] = client(root, wire, command) if ours else wire.exec("bash", "-ec", command).stdout
     assert outputs["slipring get greeting"] == "hello"
     assert 0 < int(outputs["redis-cli -h n1 ttl greeting"]) <= 600
     include, _, code = blocks["c"].partition("\n")
     (tmp_path / "first.c").write_text(f"{include}\nint main(void) {{{code}}}\n")
-    run("gcc", "-o", root / "tmp/first", tmp_path / "first.c", "-idirafter", root / f"{prefix}/include", root / f"{libdir}/libslipring.so")
+    run("gcc", "-o", root / "tmp/first", tmp_path / "first.c", "-idirafter", root / f"{prefix}/include",
+        root / f"{libdir}/libslipring.so")
     assert client(root, wire, "slipring del greeting; /tmp/first; slipring get greeting").endswith("hello, world")
     assert "b'hello, world'" in client(root, wire, f"python3 -c {shlex.quote(blocks['python'])}")
 
@@ -109,29 +110,37 @@ def test_lintian_finds_nothing(debs):
 
 
 def test_debians_flags_reach_every_compiler_and_linker(debs):
-    lines = [line for line in (debs / "build.log").read_text().replace("\\\n", " ").splitlines() if line.startswith("gcc ")]
-    compiled, linked = [line for line in lines if re.search(r"\.c\b", line)], [line for line in lines if " -c " not in line]
+    lines = [line for line in (debs / "build.log").read_text().replace("\\\n", " ").splitlines()
+             if line.startswith("gcc ")]
+    compiled = [line for line in lines if re.search(r"\.c\b", line)]
+    linked = [line for line in lines if " -c " not in line]
     assert len(compiled) > 500 and linked
-    assert not [line for line in compiled if "-D_FORTIFY_SOURCE=2" not in line or "-fstack-protector-strong" not in line]
+    assert not [line for line in compiled
+                if "-D_FORTIFY_SOURCE=2" not in line or "-fstack-protector-strong" not in line]
     assert not [line for line in linked if "-Wl,-z,now" not in line]
 
 
 def test_scripts_deps_lists_all_build_dependencies():
-    wanted = re.search(r"^Build-Depends:(.*?)\n\w", pathlib.Path(rack.ROOT, "scripts/debian/control").read_text(), re.M | re.S)[1]
+    wanted = re.search(r"^Build-Depends:(.*?)\n\w", pathlib.Path(rack.ROOT, "scripts/debian/control").read_text(),
+                       re.M | re.S)[1]
     names = {part.split()[0] for part in wanted.split(",")} - {"debhelper-compat", "dh-sequence-python3"}
     assert names and names <= set(run("scripts/deps", "--list", "deb").split())
 
 
 def test_files_are_in_their_usual_places(root):
     assert root.run(f"dpkg-query -W -f='${{db:Status-Status}} ' {PACKAGES}").split() == ["installed"] * 4
-    for path in (CONFIG, UNIT, "/lib/systemd/system/slipring-nic.service", "/lib/systemd/system/slipring-witness.service",
-                 "/etc/logrotate.d/slipring", "/usr/include/slipring.h", f"{LIBDIR}/libslipring.a", "/usr/share/slipring/witness.yaml",
-                 "/usr/share/man/man1/slipring.1.gz", "/usr/share/man/man3/libslipring.3.gz", "/usr/share/man/man5/slipring.yaml.5.gz",
-                 "/usr/share/man/man8/slipringd.8.gz", "/usr/share/bash-completion/completions/slipring",
+    for path in (CONFIG, UNIT, "/lib/systemd/system/slipring-nic.service",
+                 "/lib/systemd/system/slipring-witness.service",
+                 "/etc/logrotate.d/slipring", "/usr/include/slipring.h", f"{LIBDIR}/libslipring.a",
+                 "/usr/share/slipring/witness.yaml", "/usr/share/man/man1/slipring.1.gz",
+                 "/usr/share/man/man3/libslipring.3.gz",
+                 "/usr/share/man/man5/slipring.yaml.5.gz", "/usr/share/man/man8/slipringd.8.gz",
+                 "/usr/share/bash-completion/completions/slipring",
                  "/usr/share/zsh/vendor-completions/_slipring", "/usr/share/doc/slipring/doc/RUNBOOK.md"):
         assert (root / path).is_file(), path
     assert run("pkg-config", "--variable=libdir", root / f"{LIBDIR}/pkgconfig/slipring.pc").strip() == LIBDIR
-    root.run("python3 -c 'import importlib.metadata as m, slipring; assert m.version(\"slipring\") == slipring.__version__'")
+    root.run("python3 -c 'import importlib.metadata as m, slipring; "
+             "assert m.version(\"slipring\") == slipring.__version__'")
 
 
 def test_the_service_is_not_enabled_and_would_serve_only_this_machine(root):
@@ -176,7 +185,8 @@ def test_an_emulated_cpu_without_avx_runs_them(root, wire):
         return wire.exec("env", f"SLIPRING_PROFILES={root / 'usr/share/slipring/drivers-config'}",
                          "qemu-x86_64", "-cpu", *cpu.split(), root / program, *arguments, check=False)
     assert "x86-64-v2/slipringd" in emulated("Nehalem -strace", "usr/sbin/slipringd", "--version").stderr
-    checked = emulated("Nehalem", "usr/libexec/slipring/x86-64-v2/slipringd", "--check-config", "--config", root / CONFIG)
+    checked = emulated("Nehalem", "usr/libexec/slipring/x86-64-v2/slipringd", "--check-config", "--config",
+                       root / CONFIG)
     assert checked.stdout == "the configuration is valid\n", checked
     with node(root, wire):
         assert emulated("Nehalem", "usr/bin/slipring", "set", "k", "old").returncode == 0
@@ -197,7 +207,7 @@ def test_an_upgrade_keeps_the_configuration_and_the_node(root, wire):
 
 
 def test_removing_leaves_only_what_purging_removes(root):
-    # What an operator, systemd and a node add in the course of time.
+    # Files that an operator, systemd and a node add over time.
     root.run(f"""mkdir -p /var/lib/slipring /var/log/slipring /etc/systemd/system/multi-user.target.wants
         touch /etc/slipring/cluster.key /var/lib/slipring/n1.epoch /var/log/slipring/n1.log
         ln -s {UNIT} /etc/systemd/system/multi-user.target.wants/""")
@@ -210,7 +220,7 @@ def test_removing_leaves_only_what_purging_removes(root):
 
 
 def test_make_install_works_without_the_checkout(root, wire, tmp_path):
-    """That Debian has never seen the tree. The libraries that the packages depended on are still there."""
+    """The chroot has no checkout. It still has the libraries that the packages depended on."""
     run("make", "-s", "install", f"DESTDIR={root.folder}")
     root.run("ldconfig")
     configure(root, wire)

@@ -1,4 +1,4 @@
-"""The live page in Chromium, against real nodes. SLIPRING_SCREENSHOTS=FOLDER keeps pictures of what the tests see."""
+"""The live page in Chromium, against real nodes. SLIPRING_SCREENSHOTS=FOLDER saves screenshots."""
 import contextlib
 import json
 import os
@@ -34,7 +34,7 @@ def lab_with_ports(name, *arguments):
 
 @contextlib.contextmanager
 def load(lab):
-    """Requests to n1, for five minutes at most. Three of four reads are hits."""
+    """Sends requests to n1 for at most five minutes. Three of four reads are hits."""
     client, done = lab.client(), threading.Event()
 
     def work():
@@ -92,19 +92,23 @@ def tab(browser):
     assert not errors
 
 
-# Changes what the node says on its way to the page: a lab cannot have 300 nodes, nor names like these.
+# Rewrites the node's answers before the page sees them, because a lab cannot have 300 nodes or names like these.
 MANY_NODES = """
 const names = Array.from({ length: 300 }, (_, i) => i == 250 ? "<img src=x>" : `cache-with-a-long-name-in-rack-${i}`);
-const many = (one) => names.map((node_id, i) => ({ ...one, node_id, self: false, share: 1 / 300, status: i == 250 ? "Dead" : "Alive" }));
-const ranks = [0, 1, 2].map((rank) => Array.from({ length: 16384 }, (_, slot) => (slot + rank * (1 + slot % 97)) % 300));
+const many = (one) => names.map((node_id, i) =>
+  ({ ...one, node_id, self: false, share: 1 / 300, status: i == 250 ? "Dead" : "Alive" }));
+const ranks = [0, 1, 2].map((rank) =>
+  Array.from({ length: 16384 }, (_, slot) => (slot + rank * (1 + slot % 97)) % 300));
 const event = { sequence: 1, time_ms: Date.now(), event: "state", node_id: names[250], status: "Dead" };
 const real = fetch;
 fetch = async (path, options) => {
-  if (path.includes("events")) return new Response(path.endsWith("=0") ? `event: state\\ndata: ${JSON.stringify(event)}\\n\\n` : "");
+  if (path.includes("events"))
+    return new Response(path.endsWith("=0") ? `event: state\\ndata: ${JSON.stringify(event)}\\n\\n` : "");
   if (!path.startsWith("cluster/")) return real(path, options);
   const body = await (await real(path, options)).json();
   const table = body.slots && { slots: ranks, in_sync: body.in_sync.fill(7) };
-  return Response.json({ ...body, ...table, members: many(body.members?.[0]), epoch: 7, copied: true, interval_ms: 50 });
+  return Response.json({ ...body, ...table, members: many(body.members?.[0]),
+    epoch: 7, copied: true, interval_ms: 50 });
 };
 """
 
@@ -113,14 +117,17 @@ class TestOneNode:
     def test_only_the_files_need_no_token(self, single):
         port = int(re.search(r"live page: http://127\.0\.0\.1:(\d+)/ ", single.said)[1])
         for file in FILES:
-            assert ask(port, "GET", "/" if file.name == "index.html" else f"/page/{file.name}", {}) == (200, file.read_bytes())
+            assert ask(port, "GET", "/" if file.name == "index.html" else f"/page/{file.name}", {}) == \
+                (200, file.read_bytes())
         for path in ("/page/", "/page/nothing.js", "/page/../stats", "/page/..%2fstats"):
             assert ask(port, "GET", path, {})[0] == 404
-        for path in ("/metrics", "/cluster/status", "/cluster/members", "/cluster/ring", "/cluster/heartbeat", "/cluster/events"):
+        for path in ("/metrics", "/cluster/status", "/cluster/members", "/cluster/ring", "/cluster/heartbeat",
+                     "/cluster/events"):
             assert ask(port, "GET", path, {})[0] == 401
         assert json.loads(ask(port, "GET", "/", {"Accept": "application/json"})[1])["code"] == "unknown_path"
         policy = single.http("n1", "HEAD", "/")[1]["Content-Security-Policy"]
-        assert "default-src 'none'" in policy and "require-trusted-types-for 'script'" in policy and "unsafe" not in policy
+        assert "default-src 'none'" in policy and "require-trusted-types-for 'script'" in policy and \
+            "unsafe" not in policy
 
     @needs_chromium
     def test_the_token_with_the_keyboard_only(self, tab):
@@ -185,10 +192,12 @@ class TestOneNode:
         """10 reads at each of two workers in 2 s; 98 fast commands and 2 slow ones; then a restart."""
         tab.sees("#login", "Token")
         assert tab.run("""
-            const { Metrics } = await import("/page/metrics.js"), { Rates } = await import("/page/rates.js"), rates = new Rates();
+            const { Metrics } = await import("/page/metrics.js"), { Rates } = await import("/page/rates.js");
+            const rates = new Rates();
             const add = (at, start, reads, fast, all) => rates.add(new Metrics([`process_start_time_seconds ${start}`,
               `reads{worker="0"} ${reads}`, `reads{worker="1"} ${reads}`,
-              `d_bucket{le="1e-06"} ${fast}`, `d_bucket{le="0.5"} ${all}`, `d_bucket{le="+Inf"} ${all}`].join("\\n"), at));
+              `d_bucket{le="1e-06"} ${fast}`, `d_bucket{le="0.5"} ${all}`,
+              `d_bucket{le="+Inf"} ${all}`].join("\\n"), at));
             const figures = () => [rates.perSecond("reads"), rates.quantile("d", 0.5), rates.quantile("d", 0.99)];
             [add(0, 1, 50, 0, 900), add(2, 1, 60, 98, 1000), figures(), add(3, 9, 70, 0, 0), figures()].join(" ")
         """) == "false false 10,0.000001,0.5 true NaN,NaN,NaN"
@@ -200,13 +209,14 @@ class TestOneNode:
         for part in ("#headline", "#nodes tbody tr:first-child", "#events"):
             tab.sees(part, "<img src=x> .*[Dd]ead")
         tab.sees("#ring text", "epoch 7")
-        assert tab.run("['#nodes tbody tr', 'main img'].map(what => document.querySelectorAll(what).length)") == [300, 0]
+        assert tab.run("['#nodes tbody tr', 'main img'].map(what => document.querySelectorAll(what).length)") == \
+            [300, 0]
         tab.screenshot("many")
         check_phone(tab, "many-phone")
 
 
 def check_metric_names(lab, tab):
-    """A metric that was renamed would read as zero. So note which ones the page asks for, and find each in /metrics."""
+    """A renamed metric would read as zero, so record the names that the page uses and find each in /metrics."""
     tab.run("""const asked = new Set(), { prototype } = (await import("/page/metrics.js")).Metrics, sum = prototype.sum;
                prototype.sum = function (name, labels) { asked.add(name); return sum.call(this, name, labels); }""")
     tab.until(lambda: tab.run("asked.has('cmd_get_total')"), "a refresh")
@@ -217,8 +227,9 @@ def check_metric_names(lab, tab):
 @needs_chromium
 def test_five_nodes_of_which_one_is_killed(tmp_path):
     missing = "document.querySelectorAll('#ring .missing').length"
-    # The dead node keeps its slots, and the refill is paused: so each state lasts until the browser has seen it.
-    with lab_with_ports("page5", "--cluster", "--rf=3", "--set=cluster.dead_delay=10m") as lab, chromium(f"{lab.name}-n1", tmp_path) as tab:
+    # The dead node keeps its slots and the resync is paused, so each state lasts until the browser has seen it.
+    with lab_with_ports("page5", "--cluster", "--rf=3", "--set=cluster.dead_delay=10m") as lab, \
+            chromium(f"{lab.name}-n1", tmp_path) as tab:
         tab.open(URL)
         log_in(tab)
         tab.sees("#verdict", "All is well.*5 nodes are alive, and each key has 3 copies")

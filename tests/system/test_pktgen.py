@@ -1,4 +1,4 @@
-"""bench/pktgen/run with a node on a vhost port: with Pktgen where there is one, and ended halfway with a stand-in."""
+"""bench/pktgen/run against a node on a vhost port: with Pktgen if it is installed, and interrupted with a stub."""
 import os
 import shutil
 import signal
@@ -10,7 +10,7 @@ import pytest
 import rack
 
 RUN = f"{rack.ROOT}/bench/pktgen/run"
-STAND_IN_SECONDS = "61.75"  # by which it is found among the processes
+STAND_IN_SECONDS = "61.75"  # an unusual value, to find the stub in the process list
 
 
 def huge_page_count():
@@ -29,7 +29,7 @@ def skip_without_pages(output):
 
 @pytest.fixture
 def short_path():
-    """For a socket: pytest's own folders have names that are too long."""
+    """A folder for a Unix socket. The paths of pytest's own folders are too long."""
     with tempfile.TemporaryDirectory(prefix="pg", dir="/tmp") as folder:
         yield folder
 
@@ -38,8 +38,8 @@ def test_ctrl_c_ends_node_and_generator_and_gives_huge_pages_back(short_path):
     program, before = f"{short_path}/pktgen", huge_page_count()
     with open(program, "w", opener=lambda path, flags: os.open(path, flags, 0o755)) as f:
         f.write(f"#!/bin/sh\nexec sleep {STAND_IN_SECONDS}\n")
-    process = subprocess.Popen([RUN, "--no-history", "--pktgen", program], text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                               env={**os.environ, "TMPDIR": short_path},
+    process = subprocess.Popen([RUN, "--no-history", "--pktgen", program], text=True, stdout=subprocess.PIPE,
+                               stderr=subprocess.PIPE, env={**os.environ, "TMPDIR": short_path},
                                preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
     rack.wait_for(lambda: stand_ins() or process.poll() is not None, 60, "the generator")
     process.send_signal(signal.SIGINT)

@@ -1,4 +1,4 @@
-"""Nodes that are full evict different keys: with read repair a leader finds at its replicas what it has given up."""
+"""Full nodes evict different keys. With read repair, a leader fetches keys that it evicted from its replicas."""
 import socket
 
 import cluster
@@ -10,13 +10,15 @@ COUNT, SIZE = 30000, 1000  # twice what a node has memory for
 
 @pytest.fixture(scope="module")
 def three():
-    with cluster.cluster("repair", nodes=3, arguments=["--rf=3"], settings={"memory": "24M", "cluster.read_repair_enabled": "true"}) as lab:
-        wait_for(lambda: lab.settled() and all(lab.status(node)["copies"]["slots_short"] == 0 for node in lab.nodes()), 30, "three copies")
+    with cluster.cluster("repair", nodes=3, arguments=["--rf=3"],
+                         settings={"memory": "24M", "cluster.read_repair_enabled": "true"}) as lab:
+        wait_for(lambda: lab.settled() and all(lab.status(node)["copies"]["slots_short"] == 0 for node in lab.nodes()),
+                 30, "three copies")
         yield lab
 
 
 def own_cas(key):
-    """Every other key is stored with a CAS value of the client's choice, which is to come back with it."""
+    """Every other key has a client-chosen CAS value, which read repair must preserve."""
     number = int(key[4:])
     return number if number % 2 else 0
 
@@ -30,11 +32,12 @@ class Memcached:
 
     def store(self, keys):
         flags = (b" E%d" % own_cas(key) if own_cas(key) else b"" for key in keys)
-        self.socket.sendall(b"".join(b"ms %s %d%s\r\n%s\r\n" % (key, SIZE, flag, key.ljust(SIZE, b".")) for key, flag in zip(keys, flags)))
+        self.socket.sendall(b"".join(b"ms %s %d%s\r\n%s\r\n" % (key, SIZE, flag, key.ljust(SIZE, b"."))
+                                     for key, flag in zip(keys, flags)))
         return [self.lines.readline() for _ in keys]
 
     def read(self, keys):
-        """Those that are there."""
+        """Returns the keys that were found."""
         self.socket.sendall(b"gets " + b" ".join(keys) + b"\r\n")
         found = []
         while (line := self.lines.readline()) != b"END\r\n":

@@ -1,4 +1,4 @@
-"""Restarts in a cluster: when a node is ready, when copies are complete, and when SIGTERM may end a node."""
+"""Restarts in a cluster: when a node is ready, when replication is complete, and when SIGTERM may end a node."""
 import contextlib
 import json
 import os
@@ -120,7 +120,7 @@ def test_dead_nodes_do_not_count_although_the_table_lists_them(lab):
 
 
 def test_sigterm_waits_while_the_last_copy_is_being_resynced(lab):
-    """The signal comes while the table still lists the restarted nodes as in sync, and the resync takes 6 s or more."""
+    """The signal arrives while the table still lists the restarted nodes as in sync. The resync takes 6 s or more."""
     crash(lab, "n1", "n3")
     lab("rate", "n1", 4)
     lab("rate", "n3", 4)
@@ -169,7 +169,8 @@ def test_waiting_shows_progress_on_a_terminal_and_names_an_absent_node(lab, tmp_
     shown = os.read(master, 10000).decode()
     os.close(master)
     os.close(terminal)
-    assert done.returncode == 3 and "\r0 s: " in shown and "timed out after 0.3 s" in shown and "no such socket" in shown
+    assert done.returncode == 3 and "\r0 s: " in shown and "timed out after 0.3 s" in shown and \
+        "no such socket" in shown
     assert "1ms to 7d" in wait(lab, "n1", "8d").stderr
     assert "1ms to 60s" in lab.cli("status", "--timeout", "2m", check=False).stderr
 

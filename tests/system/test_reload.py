@@ -1,4 +1,4 @@
-"""The configuration is read again while a cluster runs: a new key on all nodes, other levels, less memory, and what needs a restart."""
+"""Reloading the configuration of a running cluster: key rotation, levels, memory, and restart-only settings."""
 import os
 import re
 import signal
@@ -17,7 +17,7 @@ def run_dir(lab):
 
 
 def edit(lab, node, **lines):
-    """Sets lines of a node's file below `cluster:`, or takes them out (None)."""
+    """Sets keys under `cluster:` in a node's file, or removes those whose value is None."""
     path = f"{run_dir(lab)}/{node}.yaml"
     with open(path) as f:
         text = f.read()
@@ -30,7 +30,7 @@ def edit(lab, node, **lines):
 
 
 def key_of(lab, name):
-    """Draws one."""
+    """Writes a new random key to a file and returns its path."""
     path = f"{run_dir(lab)}/{name}"
     with open(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600), "w") as f:
         f.write(os.urandom(32).hex())
@@ -38,8 +38,9 @@ def key_of(lab, name):
 
 
 def refused(lab):
-    """Packets of others that no key of n1 or n2 opened."""
-    return sum(lab.counters(node)["cluster_key_unknown"] + lab.counters(node)["cluster_forged"] for node in ("n1", "n2"))
+    """Returns how many cluster packets n1 and n2 could not authenticate with any key."""
+    return sum(lab.counters(node)["cluster_key_unknown"] + lab.counters(node)["cluster_forged"]
+               for node in ("n1", "n2"))
 
 
 @pytest.fixture
@@ -51,15 +52,19 @@ def three(fresh):
 
 
 def test_a_new_key_without_a_restart(fresh):
-    """The three steps of doc/OPERATIONS.md for two nodes and a witness: no packet is refused, nobody missed, and no key lost."""
-    # With heartbeats every 50 ms a node is suspected when it gets no CPU for a fifth of a second. A wrong key would last for seconds.
+    """The three steps of doc/OPERATIONS.md, for two nodes and a witness.
+
+    No packet may be refused, no node suspected, and no data lost.
+    """
+    # With heartbeats every 50 ms, a node that gets no CPU for 200 ms is suspected. A wrong key would cause seconds of
+    # silence, so a longer interval still detects it.
     lab = fresh(nodes=2, cluster=True, settings={"cluster.replication_factor": 2, "cluster.gossip_interval": "200ms"})
     lab("add", "--witness", "n3", "--set", "cluster.gossip_interval=200ms")
     wait_for(lambda: "complete, each key is on 2 nodes" in lab.log("n1") + lab.log("n2"), 20, "copies")
     pids = [lab.pid(node) for node in NODES]
     old, new = f"{run_dir(lab)}/cluster.key", key_of(lab, "new.key")
     lab.client().set(b"k", b"v")
-    # Of 256 keys one cannot be told from the old one.
+    # One in 256 keys has the same one-byte id as the old key, and is refused.
     while "one-byte key id" in lab("in", "n1", "slipringd", "--check-config", "--config", f"{run_dir(lab)}/n1.yaml",
                                   "--cluster.previous-key-file", new, check=False).stderr:
         new = key_of(lab, "new.key")
@@ -75,12 +80,12 @@ def test_a_new_key_without_a_restart(fresh):
     assert [lab.pid(node) for node in NODES] == pids and agreed(lab, ("n1", "n2"))
     assert not re.findall(r".*(?:Suspected|encrypted with a key).*", "".join(map(lab.log, NODES)))
     assert lab.client("n2").get(b"k") == b"v"
-    os.rename(old, f"{old}.gone")  # nobody needs it any more
+    os.rename(old, f"{old}.gone")  # no node needs the old key any more
     assert "no setting differs" in lab.cli("-H", "n1", "reload").stdout
 
 
 def test_levels_memory_and_what_needs_a_restart(three):
-    """By `slipring reload`, which says what came of it."""
+    """Uses `slipring reload`, which reports what has changed."""
     assert "warning" not in three.cli("-H", "n2", "status").stdout
     edit(three, "n1", write_consistency="all", name="other")
     path = f"{run_dir(three)}/n1.yaml"

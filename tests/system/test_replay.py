@@ -1,4 +1,4 @@
-"""Frames of `slipring bench --pcap`, sent as they are by a generator that only replays: dpdk-testpmd between the file and a node."""
+"""dpdk-testpmd replays the frames of `slipring bench --pcap` to a node, unchanged."""
 import contextlib
 import json
 import re
@@ -12,9 +12,10 @@ import frames
 import native
 import rack
 
-STORED, ASKED = 400, 1000  # keys: of those asked for, the first ones are there
-COUNT = 900                # frames; fewer than a ring holds, so that none is lost however late the other end wakes up
-EAL = ["--no-pci", "--no-telemetry", "--no-huge", "--no-shconf", "-m", "128", "--iova-mode=va", "--lcores", "0@(0-1),1@(0-1)"]
+STORED, ASKED = 400, 1000  # keys; only the first STORED of the requested keys exist
+COUNT = 900                # frames; fewer than a ring holds, so that none is lost if the receiver wakes up late
+EAL = ["--no-pci", "--no-telemetry", "--no-huge", "--no-shconf", "-m", "128", "--iova-mode=va", "--lcores",
+       "0@(0-1),1@(0-1)"]
 
 
 def mac(octets):
@@ -37,15 +38,16 @@ def payloads(path, port_at):
 
 
 def counters(lab):
-    """By the control plane's socket: the client's port belongs to testpmd meanwhile."""
+    """Reads the counters through the control socket, because testpmd holds the client's port."""
     out = subprocess.run(["curl", "-sS", "--unix-socket", f"/run/slipring-lab/{lab.name}/n1.sock", "http://n1/stats"],
                          check=True, text=True, capture_output=True, timeout=10).stdout
     return json.loads(out)["counters"]
 
 
 def generator_seconds(lab):
-    """Of processor time that testpmd has had."""
-    for pid in subprocess.run(["ip", "netns", "pids", f"{lab.name}-client"], text=True, capture_output=True).stdout.split():
+    """Returns the CPU time that testpmd has used."""
+    for pid in subprocess.run(["ip", "netns", "pids", f"{lab.name}-client"], text=True,
+                              capture_output=True).stdout.split():
         with contextlib.suppress(OSError), open(f"/proc/{pid}/comm") as f:
             if f.read().strip() == "dpdk-testpmd":
                 return rack.cpu_seconds(pid)
@@ -59,16 +61,20 @@ def replay(lab, folder, *bench):
             "--sources", f"{lab.net}.0.128/25,{mac(frames.CLIENT_MAC)}", *bench)
     requests, before = payloads(sent, 34), counters(lab)["tx_frames"]
     process = subprocess.Popen(
-        [rack.LAB, "exec", "timeout", "-k", "2", "40", "dpdk-testpmd", *EAL, "--vdev", f"net_pcap0,rx_pcap={sent},tx_pcap={got}",
-         "--vdev", "net_af_xdp0,iface=e0,busy_budget=0", "--", "--no-mlockall", "--no-flush-rx", "--total-num-mbufs=8192",
-         "--forward-mode=io", "--auto-start"], env=lab.env, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        [rack.LAB, "exec", "timeout", "-k", "2", "40", "dpdk-testpmd", *EAL, "--vdev",
+         f"net_pcap0,rx_pcap={sent},tx_pcap={got}", "--vdev", "net_af_xdp0,iface=e0,busy_budget=0", "--",
+         "--no-mlockall", "--no-flush-rx",
+         "--total-num-mbufs=8192", "--forward-mode=io", "--auto-start"], env=lab.env, text=True, stdin=subprocess.PIPE,
+         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT)
     try:
-        rack.wait_for(lambda: process.poll() is not None or counters(lab)["tx_frames"] >= before + len(requests), 30, "the answers")
-        spent = generator_seconds(lab)  # it polls all the time: so much later it has written every answer to the file
+        rack.wait_for(lambda: process.poll() is not None or counters(lab)["tx_frames"] >= before + len(requests), 30,
+                      "the answers")
+        # testpmd polls constantly, so after 0.1 s more CPU time it has written every answer to the file.
+        spent = generator_seconds(lab)
         rack.wait_for(lambda: process.poll() is not None or generator_seconds(lab) > spent + 0.1, 20, "the generator")
     finally:
-        output = process.communicate("\n", timeout=15)[0]  # a line ends it
+        output = process.communicate("\n", timeout=15)[0]  # a newline makes testpmd exit
     assert process.returncode == 0, output
     return requests, payloads(got, 36)
 
@@ -84,7 +90,8 @@ def test_every_replayed_get_is_answered_and_hits_what_is_stored(fresh, tmp_path)
     requests, answers = replay(lab, tmp_path, "--part=fill", f"--keys={STORED}")
     assert len(requests) == STORED and answers.keys() == requests.keys()
     before = counters(lab)
-    requests, answers = replay(lab, tmp_path, "--part=mix", "--reads=100", f"--keys={ASKED}", f"--frames={COUNT}", "--zipf=0.5")
+    requests, answers = replay(lab, tmp_path, "--part=mix", "--reads=100", f"--keys={ASKED}", f"--frames={COUNT}",
+                               "--zipf=0.5")
     assert len(requests) == COUNT and answers.keys() == requests.keys()
     hits = 0
     for port, request in requests.items():
@@ -102,5 +109,6 @@ def test_by_default_replayed_frames_get_only_a_challenge(fresh, tmp_path):
     requests, answers = replay(lab, tmp_path, "--part=mix", f"--frames={COUNT}")
     assert answers.keys() == requests.keys()
     for port, answer in answers.items():
-        assert native.Answer(answer).error == native.UNPROVEN and len(answer) == native.HEADER.size < len(requests[port])
+        assert native.Answer(answer).error == native.UNPROVEN and \
+            len(answer) == native.HEADER.size < len(requests[port])
     assert counters(lab)["cmd_get"] == counters(lab)["cmd_set"] == 0

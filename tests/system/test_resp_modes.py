@@ -1,4 +1,4 @@
-"""What Redis clients learn about the cluster: resp.cluster, the second port, the slot map and INFO."""
+"""The cluster as Redis clients see it: resp.cluster, the second port, the slot map and INFO."""
 import os
 import re
 import socket

@@ -1,4 +1,4 @@
-"""A node on the kernel's sockets: every protocol, several workers, limits, and its end."""
+"""A node on the kernel's sockets: every protocol, several workers, limits, and shutdown."""
 import os
 import resource
 import signal
@@ -160,7 +160,7 @@ def test_clients_that_hoard_buffers_are_closed_when_memory_is_low(machine):
             sock.sendall(b"*100000\r\n" + b"$1\r\nk\r\n" * 8000)
         except (ConnectionResetError, BrokenPipeError):
             pass
-    wait_for(lambda: machine.counters()["tcp_no_memory"] > 0, 20, "relief")
+    wait_for(lambda: machine.counters()["tcp_no_memory"] > 0, 20, "a connection closed for lack of memory")
     wait_for(lambda: pings(machine.connect()), 20, "room for a new client")
 
 
@@ -179,7 +179,7 @@ def test_connections_beyond_a_limit_are_reset(machine, setting, drop):
 
     assert not one_more() and machine.counters()[drop] == 1
     held.pop().close()
-    wait_for(one_more, 10, "a free place")
+    wait_for(one_more, 10, "a free connection")
 
 
 def test_clients_cannot_take_the_descriptors_of_the_control_plane(machine):

@@ -11,7 +11,7 @@ import redis
 from nodes import BUILD, ROOT
 from rack import need_root
 
-# It is run in a network namespace of its own, so the default ports are free and no other machine is reached.
+# Each script runs in its own network namespace, so the default ports are free and no other machine is reached.
 SETUP = """set -e
 ip link set lo up
 ip address add 192.0.2.1/32 dev lo
@@ -23,7 +23,7 @@ WAIT = "for _ in $(seq 600); do grep -qs ' ready: \\| ERROR ' log && break; slee
 
 @contextlib.contextmanager
 def home():
-    """A directory of an ordinary user, with copies of the programs: the checkout may be closed to that user."""
+    """A home directory for an ordinary user, with copies of the programs, as the checkout may be unreadable."""
     path = tempfile.mkdtemp(prefix="slipring-")
     try:
         os.mkdir(f"{path}/bin")
@@ -36,7 +36,7 @@ def home():
 
 
 def as_user(script, setup=""):
-    """What a shell script of the user nobody prints. All its processes end with it."""
+    """Runs a shell script as the user nobody and returns its output. All its processes end with it."""
     need_root("a network namespace and another user")
     with home() as path:
         done = subprocess.run(
@@ -69,12 +69,13 @@ def test_make_run_and_make_cluster_without_root():
 def test_make_cluster_stops_leftover_nodes_and_limits_the_replication_factor():
     output = as_user("""local-nodes up 2 3; first=$(cat build/local/n1.pid); kill -9 $first
         while kill -0 $first 2>/dev/null; do sleep 0.05; done; local-nodes up; redis-cli -p 6380 ping""")
-    assert re.search(r"keep 1 of.*started 2 node.*stopped 1 node.*started 1 node.*Connection refused", output, re.S), output
+    assert re.search(r"keep 1 of.*started 2 node.*stopped 1 node.*started 1 node.*Connection refused", output, re.S), \
+        output
 
 
 def test_a_wildcard_of_ipv6_does_not_need_its_loopback_address():
     output = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
-                   "2>log & " + WAIT + "cat log", setup="ip address del ::1/128 dev lo\n")
+                     "2>log & " + WAIT + "cat log", setup="ip address del ::1/128 dev lo\n")
     assert "memcached.port: listening on 127.0.0.1:11211\n" in output and " ready: " in output, output
 
 
@@ -85,16 +86,16 @@ def test_another_address_needs_a_password_or_an_explicit_setting():
 
 def test_only_protocols_with_a_password_leave_loopback():
     output = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
-                   "2>log & " + WAIT + "slipring sockets; redis-cli -h 192.0.2.1 get a; cat log")
+                     "2>log & " + WAIT + "slipring sockets; redis-cli -h 192.0.2.1 get a; cat log")
     listed = set(re.findall(r"^(?:tcp|udp) +(\S+)", output, re.M))
     assert listed == {"0.0.0.0:6379", "[::]:6379", "127.0.0.1:11211", "[::1]:11211", "127.0.0.1:7411", "[::1]:7411"}
     assert "NOAUTH" in output and "memcached clients are served on loopback at most" in output
 
 
 def test_a_wildcard_answers_from_the_address_that_was_asked():
-    """The client's socket is connected and has another source, so it takes no reply from a wrong address."""
+    """The client's socket is connected and has another source address, so it ignores replies from a wrong address."""
     output = as_user("slipringd --bind 0.0.0.0,:: --sockets.insecure --workers 2 --resp.cluster redirect 2>log & " +
-                   WAIT + """
+                     WAIT + """
         for i in 1 2 3 4; do slipring -H 127.0.0.9 set k$i v$i; slipring -H 2001:db8::1 get k$i; done; echo
         redis-cli -h 192.0.2.1 cluster nodes""")
     assert output.replace("\n", "").startswith("v1v2v3v4") and " 192.0.2.1:6379@" in output, output

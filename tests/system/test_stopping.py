@@ -1,4 +1,7 @@
-"""SIGTERM while clients are connected: every answer comes whole, connections end by FIN, and whoever ends by itself notices nothing."""
+"""SIGTERM while clients are connected.
+
+Every answer arrives complete, connections end with a FIN, and a client that finishes in time sees no error.
+"""
 import os
 import random
 import signal
@@ -23,7 +26,8 @@ def bytes_of(seed):
 
 def connect(lab, port, node="n1"):
     sock = lab.socket(socket.AF_INET, socket.SOCK_STREAM)
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)  # the answer does not fit: the node has it still when it stops
+    # The answer does not fit into this buffer, so the node still holds part of it when it stops.
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
     sock.settimeout(20)
     sock.connect((lab.address(node), port))
     return sock
@@ -47,7 +51,8 @@ def ended(lab, seconds, node="n1"):
 
 
 def status(lab, path):
-    return lab("in", "n1", "curl", "-s", "--unix-socket", f"/run/slipring-lab/{lab.name}/n1.sock", f"http://n1{path}").stdout
+    return lab("in", "n1", "curl", "-s", "--unix-socket", f"/run/slipring-lab/{lab.name}/n1.sock",
+               f"http://n1{path}").stdout
 
 
 @pytest.fixture
@@ -56,7 +61,7 @@ def lab(fresh):
 
 
 def test_an_answer_in_flight_is_completed(lab):
-    """A Redis and a memcached client wait in the middle of a large value. Both read on only when the node's patience is over."""
+    """A Redis and a memcached client pause in the middle of a large value, until tcp.stop_timeout has passed."""
     value = bytes_of(1)
     with connect(lab, MEMCACHED) as sock:
         sock.sendall(b"set k 0 0 %d\r\n%s\r\n" % (len(value), value))
@@ -72,11 +77,12 @@ def test_an_answer_in_flight_is_completed(lab):
     ended(lab, 5)
     assert redis_text == b"$%d\r\n%s\r\n" % (len(value), value) * 8
     assert memcached_text == b"VALUE k 0 %d\r\n%s\r\nEND\r\n" % (len(value), value) * 8
-    assert "closing 2 TCP connections after the last answer" in lab.log() and "all TCP connections have ended" in lab.log()
+    assert "closing 2 TCP connections after the last answer" in lab.log() and \
+        "all TCP connections have ended" in lab.log()
 
 
 def test_open_connections_are_served_and_new_ones_refused(lab):
-    """The node ends as soon as its last client has; /readyz says what it waits for."""
+    """The node exits as soon as its last client disconnects. /readyz reports what it is waiting for."""
     with connect(lab, RESP) as sock:
         stop(lab)
         wait_for(lambda: "1 TCP connection still open" in lab.log(), 2, "the log")
@@ -91,7 +97,7 @@ def test_open_connections_are_served_and_new_ones_refused(lab):
 
 
 def test_a_client_that_does_not_read_is_eventually_reset(lab):
-    """A second signal shortens the wait for it."""
+    """A second signal shortens the wait for the client."""
     value = bytes_of(2)
     sock = connect(lab, MEMCACHED)
     sock.sendall(b"set k 0 0 %d\r\n%s\r\n" % (len(value), value))
@@ -108,14 +114,15 @@ def test_a_client_that_does_not_read_is_eventually_reset(lab):
 
 
 def benchmark(lab, node, requests):
-    command = ["redis-benchmark", "-h", lab.address(node), "-t", "get", "-n", str(requests), "-c", "20", "-r", "1000", "--csv"]
+    command = ["redis-benchmark", "-h", lab.address(node), "-t", "get", "-n", str(requests), "-c", "20", "-r", "1000",
+               "--csv"]
     return subprocess.Popen(["ip", "netns", "exec", f"{lab.name}-client", *command], text=True, stdout=subprocess.PIPE,
                             stderr=subprocess.STDOUT)
 
 
 @pytest.mark.parametrize("copies", [1, 3])
 def test_a_benchmark_outlives_the_stop_of_its_node(fresh, copies):
-    """A node of a cluster has given its keys away, and forwards what its clients ask until they are through."""
+    """A stopping cluster node hands its keys over, and forwards its clients' requests until they finish."""
     have("redis-benchmark")
     nodes = ("n1", "n2", "n3")
     lab = fresh(nodes=3, cluster=True, settings={"cluster.replication_factor": copies})
@@ -129,7 +136,7 @@ def test_a_benchmark_outlives_the_stop_of_its_node(fresh, copies):
         assert run.returncode == 0 and "rror" not in output and "GET" in output, output
         ended(lab, 20, node)
         assert "closing" not in lab.log(node)
-        if copies > 1:  # else the benchmark may be through before others have the node's keys
+        if copies > 1:  # otherwise the benchmark may finish before the node has handed its keys over
             assert "all TCP connections have ended" in lab.log(node)
         lab("start", node)
         wait_for(lambda: agreed(lab, nodes), 20, "agreement")

@@ -40,7 +40,7 @@ def forwarded_by_library_reads(lab):
 
 
 def test_one_setting_moves_the_cluster_to_version_1_and_back():
-    """With one copy of each key, so that no replica hides a key that was not moved."""
+    """Uses one copy of each key, so that no replica can hide a key that was not moved."""
     with cluster.cluster("tv", nodes=4) as lab:
         await_version(lab, 2)
         assert ranges_of(lab) <= 1024

@@ -1,4 +1,4 @@
-"""A client of one node of three caches what it reads, whichever node leads the keys, and is told when it changes."""
+"""Client-side caching in a cluster: a client of one node gets invalidations, whichever node leads the keys."""
 import socket
 import time
 
@@ -11,7 +11,7 @@ KEYS = [f"cached-{i}" for i in range(40)]
 
 
 class Client:
-    """A connection over RESP3 that keeps notices apart from replies."""
+    """A RESP3 connection that separates invalidations from replies."""
 
     def __init__(self, lab, node):
         self.socket = lab.socket(kind=socket.SOCK_STREAM)
@@ -33,13 +33,14 @@ class Client:
         return None if kind == "_" else rest
 
     def ask(self, *words):
-        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word.encode()) for word in words))
+        self.socket.sendall(b"*%d\r\n" % len(words) +
+                            b"".join(b"$%d\r\n%b\r\n" % (len(word), word.encode()) for word in words))
         while self.file.peek(1)[:1] == b">":
             self.invalidations.append(self.element()[1])
         return self.element()
 
     def notices(self):
-        """Names of keys told so far; None: all."""
+        """Returns the keys invalidated since the last call. None stands for all keys."""
         self.ask("PING")
         invalidated, self.invalidations = self.invalidations, []
         return {name for names in invalidated for name in (names or [None])}
@@ -60,7 +61,7 @@ def wait_for(what, condition, seconds=10):
 
 
 def read_all(client):
-    """Whether the client may keep all of them: nothing is told behind the replies."""
+    """Reads all keys. Returns whether the client may cache them, that is, no invalidation follows the replies."""
     for key in KEYS:
         client.ask("GET", key)
     time.sleep(0.05)
@@ -75,11 +76,12 @@ def test_keys_of_all_nodes_are_cached(lab):
         for key in KEYS:
             assert writer.ask("SET", key, value) == "OK"
         invalidated = set()
-        wait_for("the reader was not told of all keys", lambda: invalidated.update(reader.notices()) or invalidated >= set(KEYS))
+        wait_for("the reader did not get invalidations for all keys",
+                 lambda: invalidated.update(reader.notices()) or invalidated >= set(KEYS))
         assert None not in invalidated
         assert [reader.ask("GET", key) for key in KEYS] == [value] * len(KEYS)
     time.sleep(3)
-    assert not reader.notices(), "nothing has happened, and yet the client was told to forget"
+    assert not reader.notices(), "the client got an invalidation although nothing changed"
 
 
 def test_a_flush_is_not_echoed_between_nodes_with_tracking_clients(lab):
@@ -89,7 +91,7 @@ def test_a_flush_is_not_echoed_between_nodes_with_tracking_clients(lab):
         wait_for("some keys cannot be cached", lambda: read_all(reader))
     assert Client(lab, "n3").ask("FLUSHALL") == "OK"
     for reader in readers:
-        wait_for("the reader did not hear of the flush", lambda: None in reader.notices())
+        wait_for("the reader got no invalidation for the flush", lambda: None in reader.notices())
         wait_for("the invalidations do not end", lambda: read_all(reader))
 
 
@@ -101,7 +103,7 @@ def test_all_keys_are_named_when_a_node_dies(lab):
     assert broadcast.ask("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "other") == "OK"
     lab("kill", "n3", "-9")
     named = set()
-    wait_for("the reader still trusts its keys", lambda: named.update(reader.notices()) or named >= set(KEYS), 20)
+    wait_for("the reader's keys were not invalidated", lambda: named.update(reader.notices()) or named >= set(KEYS), 20)
     assert None not in named
     with pytest.raises(ConnectionResetError):
         broadcast.file.read(1)

@@ -1,4 +1,4 @@
-"""slipringd --witness: a voter without keys, on a socket of the kernel."""
+"""slipringd --witness: a voter that stores no keys and uses a kernel socket."""
 import os
 import signal
 import subprocess
@@ -10,7 +10,8 @@ from rack import wait_for
 
 
 def start(tmp_path, *arguments):
-    return subprocess.run([f"{BUILD}/slipringd", "--witness", "--cluster.insecure", "--state-dir", tmp_path / "state", *arguments],
+    return subprocess.run([f"{BUILD}/slipringd", "--witness", "--cluster.insecure", "--state-dir", tmp_path / "state",
+                           *arguments],
                           text=True, capture_output=True, timeout=20, env={"PATH": os.environ["PATH"]})
 
 
@@ -40,7 +41,8 @@ def copies(lab, node):
 
 
 def are_kept(lab, node):
-    return copies(lab, node)["state"] == "kept" and copies(lab, node)["slots_short"] == copies(lab, node)["slots_moving"] == 0
+    return copies(lab, node)["state"] == "kept" and \
+        copies(lab, node)["slots_short"] == copies(lab, node)["slots_moving"] == 0
 
 
 def test_two_nodes_replicate_with_a_witness(pair):
@@ -59,7 +61,7 @@ def test_either_node_may_die(pair):
         os.kill(pair.pid(victim), signal.SIGKILL)
         assert pair.exec("slipring", "--host", other, "get", "color").stdout.strip() == victim
         pair("start", victim)
-        wait_for(lambda: are_kept(pair, other), 20, "copies on a node that is back")
+        wait_for(lambda: are_kept(pair, other), 20, "the resync of the restarted node")
 
 
 def test_a_witness_leaves_permanently_on_sigusr1(pair):

@@ -16,14 +16,14 @@ class Wall:
         self.set(0)
 
     def set(self, seconds: int) -> None:
-        """So far ahead of the machine's."""
+        """Sets the clock this many seconds ahead of the machine's clock."""
         with open(self.path, "r+b" if os.path.exists(self.path) else "wb") as f:
             f.write(struct.pack("<q", seconds))
         self.ahead = seconds
         time.sleep(0.1)
 
     def environment(self) -> dict[str, str]:
-        """What a node is to be started with."""
+        """Returns the environment variables with which the node must be started."""
         return {"LD_PRELOAD": self.library, "WALL_CLOCK": self.path}
 
     def date(self) -> float:

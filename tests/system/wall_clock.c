@@ -1,5 +1,5 @@
 /*
- * wall_clock.c - preloaded into a node, sets the wall clock that it sees. Its monotonic clocks stay.
+ * wall_clock.c - preloaded into a node, shifts its wall clock. Monotonic clocks are not affected.
  *
  * WALL_CLOCK names a file that holds the seconds to add, a little-endian int64; it may change at any time.
  */
@@ -36,7 +36,8 @@ open_file(void)
 		close(fd);
 }
 
-/* The C library's own names of the parameters are reserved. NOLINTBEGIN(readability-inconsistent-declaration-parameter-name) */
+/* The C library uses reserved names for these parameters. */
+/* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name) */
 int
 clock_gettime(clockid_t clock, struct timespec *t)
 {
