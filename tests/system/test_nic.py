@@ -153,7 +153,7 @@ def test_invalid_arguments(machine):
     assert "are one device" in machine.nic("use", "eth1", CARD, code=2)
     assert "which device?" in machine.nic("use", code=2)
     assert "slipring nic use eth1" in machine.nic("eth1", code=2)
-    assert "can have: ice, af_xdp, af_packet" in machine.nic("use", "eth1", "--profile", "mlx5", code=2)
+    assert "which supports: ice, af_xdp, af_packet" in machine.nic("use", "eth1", "--profile", "mlx5", code=2)
     assert "at most 4 receive queues" in machine.nic("use", "eth1", "--profile", "af_xdp", "--workers", "5", code=2)
     assert "only root" in machine.nic("use", "eth1", "--yes", code=4, user="nobody")
 
