@@ -71,7 +71,8 @@ def test_descriptors_that_the_kernel_would_refuse(check, tmp_path):
         "driver: net_af_xdp\nrx_descriptors: 3000\narguments: iface={interface},start_queue={queue}\n")
     status, problems, _ = check("--interfaces", "e0", "--profile", "odd", SLIPRING_PROFILES=str(tmp_path))
     assert (status, problems) == \
-        (2, [f"{tmp_path}/odd.yaml: rx_descriptors: 3000 is not a power of two, which AF_XDP requires; use 2048 or 4096"])
+        (2, [f"{tmp_path}/odd.yaml: "
+             "rx_descriptors: 3000 is not a power of two, which AF_XDP requires; use 2048 or 4096"])
 
 
 def test_jumbo_frames_that_a_ring_would_truncate_cause_a_warning(check, netns):

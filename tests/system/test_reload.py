@@ -66,7 +66,7 @@ def test_a_new_key_without_a_restart(fresh):
     lab.client().set(b"k", b"v")
     # One in 256 keys has the same one-byte id as the old key, and is refused.
     while "one-byte key id" in lab("in", "n1", "slipringd", "--check-config", "--config", f"{run_dir(lab)}/n1.yaml",
-                                  "--cluster.previous-key-file", new, check=False).stderr:
+                                   "--cluster.previous-key-file", new, check=False).stderr:
         new = key_of(lab, "new.key")
     for step in ({"previous_key_file": new}, {"key_file": new, "previous_key_file": old}, {"previous_key_file": None}):
         for node in NODES:

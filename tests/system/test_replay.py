@@ -63,10 +63,8 @@ def replay(lab, folder, *bench):
     process = subprocess.Popen(
         [rack.LAB, "exec", "timeout", "-k", "2", "40", "dpdk-testpmd", *EAL, "--vdev",
          f"net_pcap0,rx_pcap={sent},tx_pcap={got}", "--vdev", "net_af_xdp0,iface=e0,busy_budget=0", "--",
-         "--no-mlockall", "--no-flush-rx",
-         "--total-num-mbufs=8192", "--forward-mode=io", "--auto-start"], env=lab.env, text=True, stdin=subprocess.PIPE,
-         stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT)
+         "--no-mlockall", "--no-flush-rx", "--total-num-mbufs=8192", "--forward-mode=io", "--auto-start"],
+        env=lab.env, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     try:
         rack.wait_for(lambda: process.poll() is not None or counters(lab)["tx_frames"] >= before + len(requests), 30,
                       "the answers")
