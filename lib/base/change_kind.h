@@ -1,7 +1,7 @@
 /*
- * change_kind.h - what a write did to a key, as it is told to replicas (proto/peer/change.h).
+ * change_kind.h - the kinds of change that a leader sends to its replicas (proto/peer/change.h).
  *
- * The numbers stand on the wire: they never change.
+ * The numbers are part of the wire format and never change.
  */
 #ifndef BASE_CHANGE_KIND_H
 #define BASE_CHANGE_KIND_H
@@ -9,13 +9,16 @@
 #include <stdbool.h>
 
 enum change_kind {
-	CHANGE_NOTHING = 0, /* never travels: a write that nobody has to be told of */
+	CHANGE_NOTHING = 0, /* never sent: a write that replicas do not need */
 	CHANGE_SET = 1,     /* the key has this value */
-	CHANGE_DELETE = 2,  /* the key is gone */
-	CHANGE_FLUSH = 3,   /* no key: versions below its own are gone, in all slots that the leader has. Only earlier releases say so */
-	CHANGE_FLUSH_SLOTS = 4, /* the same in the slots of a struct slot_set, which is the key */
-	CHANGE_OUTCOME = 5, /* no key: what became of a numbered write (base/outcome.h), which the record behind it has made, if there is one */
-	CHANGE_COMPARE = 6, /* changes nothing: what the key's value comes to. The version is a digest, 0: there is no such key */
+	CHANGE_DELETE = 2,  /* the key was deleted */
+	/* No key. Flushes lower versions in all slots of the leader. Only earlier releases send it. */
+	CHANGE_FLUSH = 3,
+	CHANGE_FLUSH_SLOTS = 4, /* flushes lower versions in the struct slot_set that the key holds */
+	/* No key. The outcome of a numbered write (base/outcome.h); the write's change, if any, is the next record. */
+	CHANGE_OUTCOME = 5,
+	/* For anti-entropy; changes nothing. The version is a digest of the value, or 0 if the key is missing. */
+	CHANGE_COMPARE = 6,
 	CHANGE_CAS = 7,     /* no key: the version is the CAS value that a client gave the item of the next record */
 	CHANGE_FLUSH_LATER = 8, /* the slots of the key are to be flushed at the expiry; 0: never (store/deadline.h) */
 };

@@ -1,8 +1,9 @@
 /*
  * eight.h - searches the eight words of a cache line at once.
  *
- * Purpose: sets of a hash table that fill a line are searched in ten instructions, without a branch to guess wrong.
- * Threads: others may write the words atomically meanwhile: each is seen as it was at some moment, not all at the same.
+ * Purpose: searches a hash table bucket of one cache line in ten instructions, without a branch to mispredict.
+ * Threads: other threads may write the words atomically meanwhile. Each word is read atomically, but the eight together
+ *   are not a snapshot.
  */
 #ifndef BASE_EIGHT_H
 #define BASE_EIGHT_H
@@ -12,7 +13,7 @@
 
 #include "base/race.h"
 
-/* Bit i is set when words[i] >> shift is equal to `wanted`. The words begin at a cache line. */
+/* Bit i is set when words[i] >> shift is equal to `wanted`. `words` must be aligned to a cache line. */
 static inline uint32_t
 eight_equal(const uint64_t words[8], int shift, uint64_t wanted)
 {

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 
-/* Before the name: `about`, `by`, its length. */
+/* An entry's header: `about`, `by` and the length of the name. */
 enum { HEAD_WORDS = 3 };
 
 static uint32_t
@@ -11,7 +11,7 @@ words_of(uint32_t len)
 	return (len + 7) / 8;
 }
 
-/* Release, so that whoever reads the word also sees that `begun` was raised before. */
+/* Release order, so that a reader of the word also sees that `begun` was raised. */
 static void
 store_word(struct event_ring *ring, uint64_t at, uint64_t word)
 {
@@ -53,7 +53,7 @@ event_ring_group(struct event_ring *ring, bool begin)
 	ring->grouped = begin;
 }
 
-/* Whether the writer has come round to this place, after words from there on were read. */
+/* Call after reading from `at`. Returns whether the writer has wrapped around to that position. */
 static bool
 is_overwritten(const struct event_ring *ring, uint64_t at)
 {

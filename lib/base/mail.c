@@ -6,7 +6,7 @@ bool
 mail_pool_init(struct mail_pool *table, uint8_t home, uint32_t count, uint32_t size, uint32_t reply_size)
 {
 	*table = (struct mail_pool){ .home = home, .count = count, .size = size, .reply_size = reply_size };
-	/* Pages come with their first use. */
+	/* The kernel maps these pages on first use. */
 	table->mails = calloc(count, size);
 	table->replies = calloc(count, reply_size);
 	if (table->mails && table->replies)

@@ -1,8 +1,10 @@
 /*
- * outcome.h - what became of a write that its client has numbered, as one node tells another.
+ * outcome.h - the result of a numbered write, in the form in which nodes exchange it.
  *
- * Purpose: a client repeats a write whose answer was lost. Whoever leads the key's slot by then must know whether it was executed. So the outcome
- *   travels with the change that the write made (store/store.h, proto/peer/change.h), and all owners of the slot remember it (serve/once.h).
+ * Purpose: a client retries a write whose answer was lost. The slot's leader at that time must know whether the write
+ *   was executed (deduplication, as in RIFL). So the outcome travels with the change that the write made
+ *   (store/store.h, proto/peer/change.h), and all owners of the slot keep it in their deduplication table
+ *   (serve/once.h).
  * Threads: none. Memory: the caller's.
  */
 #ifndef BASE_OUTCOME_H
@@ -10,19 +12,19 @@
 
 #include <stdint.h>
 
-/* The numbers stand on the wire: they never change. */
+/* The numbers are part of the wire format and never change. */
 enum outcome_kind {
 	OUTCOME_NONE = 0,
-	OUTCOME_DONE = 1, /* it was executed, with this result */
-	OUTCOME_VOID = 2, /* nobody has what it did: it counts as never sent */
-	OUTCOME_DOUBT = 3, /* a node has this from a leader that did not end its takeover: perhaps nobody else has it */
+	OUTCOME_DONE = 1, /* the write was executed, with this result */
+	OUTCOME_VOID = 2, /* no node has the write's effect, so it counts as never sent */
+	OUTCOME_DOUBT = 3, /* received from a leader that did not finish its takeover; other owners may lack it */
 };
 
 struct outcome {
-	uint64_t client, sequence; /* name the write */
-	uint64_t floor;            /* whatever the client numbered below is settled, or was forgotten */
-	uint64_t version, number;  /* of the result */
-	uint8_t status;            /* likewise: enum op_status */
+	uint64_t client, sequence; /* identify the write */
+	uint64_t floor;            /* the client's writes with lower numbers are settled or forgotten */
+	uint64_t version, number;  /* the result */
+	uint8_t status;            /* the result's enum op_status */
 	uint8_t kind;              /* enum outcome_kind */
 };
 

@@ -1,14 +1,16 @@
 /*
- * relief.h - which connections are ended when their worker's blocks run short.
+ * relief.h - chooses the connections to close when a worker runs short of blocks (connection memory).
  *
- * Purpose: the connections that have kept most memory for longest give way before a new client is refused.
- * How: when less than an eighth of the blocks is free, connections are ended until a quarter is. A connection's cost
- *   is the bytes that it holds times how long its peer has made it wait: by not reading, or by half a request.
+ * Purpose: the connections that have held the most memory for the longest time are closed before a new client is
+ *   refused.
+ * How: when less than an eighth of the blocks is free, connections are closed until a quarter is free. A connection's
+ *   cost is the bytes that it holds times how long it has waited for its peer, which either does not read or has sent
+ *   half a request.
  *   The caller makes two passes over its connections, 1.4 ms for 100 000: relief_count(), then relief_takes().
- *   Before it comes to that, a connection with a large share of the free memory gets nothing more executed, so that
- *   pipelines slow down instead.
- *   Rejected: ending the newest connection, which hits any client; a fixed bound for each, which many connections
- *   together exceed; a list by age, which every reply would have to enter and leave.
+ *   Backpressure comes first: a connection that holds a large share of the free memory gets no more requests executed,
+ *   so pipelines slow down instead.
+ *   Rejected: closing the newest connection, which hits an arbitrary client; a fixed limit per connection, which many
+ *   connections together exceed; a list by age, which every reply would have to enter and leave.
  * Threads: the owner of the blocks. Memory: the caller's.
  */
 #ifndef BASE_RELIEF_H
@@ -33,7 +35,7 @@ struct relief_cost {
 struct relief {
 	uint64_t wanted;                /* bytes still to be freed */
 	uint64_t bytes[RELIEF_CLASSES]; /* held by connections, by log2 of their cost */
-	uint32_t from;                  /* connections of this class and above are ended */
+	uint32_t from;                  /* connections of this class and above are closed */
 };
 
 /* Free bytes beyond the point at which relief begins. */
@@ -68,7 +70,7 @@ void relief_begin(struct relief *relief, const struct blocks *blocks);
 void relief_count(struct relief *relief, struct relief_cost cost);
 /* Between the two passes. */
 void relief_choose(struct relief *relief);
-/* True: the caller ends this connection. */
+/* True: the caller must close this connection. */
 bool relief_takes(struct relief *relief, struct relief_cost cost);
 
 #endif

@@ -1,6 +1,6 @@
 #include "base/seen.h"
 
-/* The place that has this digest, or the free one where it belongs. */
+/* Returns the index of the entry with this digest, or of the free entry where it belongs. */
 static uint32_t
 place_of(const struct seen *seen, uint64_t digest)
 {

@@ -1,8 +1,8 @@
 /*
- * seen.h - a set of 64-bit digests that have been seen in one epoch, to leave out duplicates.
+ * seen.h - a set of 64-bit digests that have been seen in one epoch, to skip duplicates.
  *
- * How: an open hash table, which is emptied when another epoch uses it.
- * Threads: one. Memory: the caller's, all zero at first; its pages come with their first use. Pure.
+ * How: a hash table with open addressing, which is emptied when another epoch uses it.
+ * Threads: one. Memory: the caller's, all zero at first; its pages are mapped on first use. Pure.
  * Bounds: beyond SEEN_MAX digests, further ones are not remembered.
  */
 #ifndef BASE_SEEN_H
@@ -19,8 +19,8 @@ enum {
 struct seen {
 	uint64_t epoch;
 	uint32_t count;
-	uint32_t used[SEEN_MAX];       /* the places that are not free, so that emptying touches only these */
-	uint64_t digests[SEEN_PLACES]; /* 0: the place is free */
+	uint32_t used[SEEN_MAX];       /* indexes of the used entries, so that emptying touches only these */
+	uint64_t digests[SEEN_PLACES]; /* 0: the entry is free */
 };
 
 bool seen_has(const struct seen *seen, uint64_t epoch, uint64_t digest);

@@ -19,7 +19,7 @@ static char *
 put_byte(struct textfile *file, uint8_t byte, char *to)
 {
 	if (byte == '\n')
-		file->cr = false; /* CR LF is one line's end */
+		file->cr = false; /* CR LF is a single line end */
 	to = put_held_cr(file, to);
 	if (byte == '\r')
 		file->cr = true;
@@ -114,9 +114,9 @@ put_decoded(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
 	return file->code == TEXTFILE_BYTES ? put_bytes(file, bytes, len, to) : put_utf16(file, bytes, len, to);
 }
 
-/* --- which of them ------------------------------------------------------------------------------- */
+/* --- detecting the encoding ---------------------------------------------------------------------- */
 
-/* From the first bytes; *mark: how many of them are no text. Unknown: more are needed. */
+/* Decides from the first bytes, and sets *mark to the length of the BOM. TEXTFILE_UNKNOWN: more bytes are needed. */
 static enum textfile_code
 detect_encoding(const struct textfile *file, bool last, uint32_t *mark)
 {
@@ -166,7 +166,7 @@ textfile_decode(struct textfile *file, const void *bytes, size_t len, bool last,
 	return (size_t)((last ? put_held_cr(file, at) : at) - to);
 }
 
-/* --- files that are no texts ------------------------------------------------------------------------ */
+/* --- files that are not text ------------------------------------------------------------------------ */
 
 const char *
 textfile_foreign(const void *bytes, size_t len)
@@ -180,8 +180,8 @@ textfile_foreign(const void *bytes, size_t len)
 		{ 4, "\x28\xb5\x2f\xfd", "compressed with zstd; unpack it first (unzstd)" },
 		{ 6, "\xfd" "7zXZ", "compressed with xz; unpack it first (unxz)" },
 		{ 10, "BZh91AY&SY", "compressed with bzip2; unpack it first (bunzip2)" },
-		{ 4, "PK\3\4", "a ZIP archive, as spreadsheets (.xlsx) are, and no text" },
-		{ 8, "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "a document of an older Office (.xls, .doc), and no text" },
+		{ 4, "PK\3\4", "a ZIP archive, such as a spreadsheet (.xlsx), not text" },
+		{ 8, "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an older Office document (.xls, .doc), not text" },
 		{ 4, "\xff\xfe\0", "in UTF-32; save it as UTF-8" },
 		{ 4, "\0\0\xfe\xff", "in UTF-32; save it as UTF-8" },
 	};
@@ -203,7 +203,7 @@ textfile_whole(const void *bytes, size_t len, char *to, size_t *to_len)
 	if (foreign)
 		return foreign;
 	if (file.broken)
-		return "damaged: it begins as UTF-16 does, but does not go on so";
+		return "damaged: it begins as UTF-16, but is not valid UTF-16";
 	return NULL;
 }
 

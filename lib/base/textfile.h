@@ -1,14 +1,13 @@
 /*
- * textfile.h - the text of a file, however an editor or a spreadsheet saved it.
+ * textfile.h - decodes a text file, however an editor or a spreadsheet saved it.
  *
- * Purpose: every reader of files that people write (settings, secrets, lists to import)
- *   decodes them here, so that all accept the same: UTF-8 with or without a byte-order mark,
- *   UTF-16 in both orders, and lines that end with LF, CR LF or (as old Macs did) CR. What
- *   comes out is UTF-8 with LF. Bytes of another encoding stay as they are.
- * How: UTF-16 is known by its mark, or by the NUL beside its first character, which a text
- *   in UTF-8 does not have. A file may come in parts of any size.
+ * Purpose: all files that people write (settings, secrets, lists to import) are decoded here, so that every reader
+ *   accepts the same input: UTF-8 with or without a byte-order mark (BOM), UTF-16 in both byte orders, and lines that
+ *   end with LF, CR LF or CR. The output is UTF-8 with LF. Bytes of other encodings pass through unchanged.
+ * How: UTF-16 is recognised by its BOM, or by the NUL byte in its first character, which UTF-8 text does not have. A
+ *   file may be passed in parts of any size.
  * Threads: any, on the caller's objects. Memory: the caller's.
- * Bounds: TEXTFILE_ROOM(len) bytes come out of len.
+ * Bounds: `len` bytes of input produce at most TEXTFILE_ROOM(len) bytes.
  */
 #ifndef BASE_TEXTFILE_H
 #define BASE_TEXTFILE_H
@@ -17,18 +16,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Two bytes become three at most; and what was held back before. */
+/* Two input bytes become at most three. The constant covers bytes held back from the previous part. */
 #define TEXTFILE_ROOM(len) ((len) / 2 * 3 + 16)
 
 enum textfile_code { TEXTFILE_UNKNOWN, TEXTFILE_BYTES, TEXTFILE_UTF16_LE, TEXTFILE_UTF16_BE };
 
-/* Begins as zeros, but for `raw`. */
+/* Initialise to zero, except for `raw`. */
 struct textfile {
-	bool raw;        /* lines may hold any bytes: a CR inside one stays, and UTF-16 needs its mark */
-	bool broken;     /* UTF-16 that makes no sense was met; U+FFFD stands for it */
-	bool cr;         /* a CR waits for what follows */
+	bool raw;        /* lines may hold any bytes: a CR inside one stays, and UTF-16 needs its BOM */
+	bool broken;     /* invalid UTF-16 was found and replaced by U+FFFD */
+	bool cr;         /* a CR is held back until the next byte is known */
 	uint8_t held_len;
-	uint8_t held[4]; /* of the mark, or of a character that is not whole */
+	uint8_t held[4]; /* bytes of the BOM or of an incomplete character */
 	uint16_t high;   /* first half of a surrogate pair; 0 none */
 	enum textfile_code code;
 };
@@ -38,14 +37,14 @@ size_t textfile_decode(struct textfile *file, const void *bytes, size_t len, boo
 
 /*
  * Decodes a whole text into `to`, which has TEXTFILE_ROOM(len) bytes, and ends it with a NUL.
- * Returns NULL, or what the file is instead, to follow its name: "compressed with gzip; ...".
+ * Returns NULL, or a description of the problem to print after the file's name: "compressed with gzip; ...".
  */
 const char *textfile_whole(const void *bytes, size_t len, char *to, size_t *to_len);
 
-/* What a file is that begins like this and is certainly no text, or NULL. */
+/* Describes a file whose first bytes show that it is not a usable text. Otherwise returns NULL. */
 const char *textfile_foreign(const void *bytes, size_t len);
 
-/* A key of key_len bytes as hexadecimal digits, with nothing but white space around them. */
+/* Parses a key of key_len bytes from hexadecimal digits. Only white space may surround them. */
 bool textfile_key(const char *text, uint8_t *key, size_t key_len);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * zipf.h - ranks drawn by the Zipf law: few keys are asked for most of the time.
+ * zipf.h - draws ranks from a Zipf distribution, in which a few keys get most of the requests.
  *
  * Threads: a struct zipf is read-only once made. Memory: by value.
  * Source: Gray et al., "Quickly Generating Billion-Record Synthetic Databases"
@@ -17,7 +17,7 @@ struct zipf {
 	double n, theta, alpha, zeta, eta, second;
 };
 
-/* n of at least 1, theta from 0 to below 1. Takes n steps. */
+/* Requires n >= 1 and 0 <= theta < 1. Takes O(n) time. */
 static inline struct zipf
 zipf_of(uint32_t n, double theta)
 {
@@ -30,7 +30,7 @@ zipf_of(uint32_t n, double theta)
 	return zipf;
 }
 
-/* A rank, 0 the most frequent. */
+/* Returns a rank. Rank 0 is the most frequent. */
 static inline uint32_t
 zipf_draw(const struct zipf *zipf, struct prng *prng)
 {

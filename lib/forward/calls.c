@@ -1,4 +1,4 @@
-/* The pool of calls, their numbers, and the queues in which they wait. */
+/* The pool of calls, their ids, and the queues in which they wait. */
 #include "forward/state.h"
 
 static void
@@ -27,7 +27,7 @@ forward_queue_take(struct forward_queue *queue)
 enum { INDEX_BITS = 12, INDEX_MASK = (1 << INDEX_BITS) - 1 };
 _Static_assert(FORWARD_CALLS_MAX <= 1 << INDEX_BITS, "a call's index is part of its number");
 
-/* The highest bit is of the tags of copies; the one below it leaves room to count. */
+/* Ids are also link tags. Replication uses the highest bit, and the next one leaves room for the id to grow. */
 uint64_t
 forward_call_first(uint64_t boot, uint32_t index)
 {
@@ -38,7 +38,7 @@ void
 forward_call_release(struct forward *forward, struct forward_call *call)
 {
 	call->state = FORWARD_FREE;
-	call->id += 1 << INDEX_BITS; /* what is still said to the old number is late */
+	call->id += 1 << INDEX_BITS; /* answers that carry the old id now count as late */
 	call->next = forward->free_calls;
 	forward->free_calls = call;
 }
@@ -66,7 +66,7 @@ forward_call_take(struct forward *forward, struct forward_job *job, uint64_t mem
 	return call;
 }
 
-/* Out of its job. While it stands in a queue, the queue lets go of it later. */
+/* Removes a call from its job. If the call is in a queue, the queue frees it later. */
 void
 forward_call_end(struct forward *forward, struct forward_call *call)
 {

@@ -1,5 +1,5 @@
 /*
- * flow.h - flow control for the requests that connections forward to other nodes.
+ * flow.h - flow control (backpressure) for the requests that connections forward to other nodes.
  *
  * Purpose: a few short commands can ask for many megabytes. If they all travelled at once, they would fill the link
  *   and the asking node's memory, and every other client's request would wait behind them. So large transfers take
@@ -21,7 +21,7 @@
  *   Owners of older releases ignore the flags and send everything at once.
  * Memory: a pass is answered as a whole, so its values stay in the core's blocks until the last one has arrived. If
  *   all jobs pulled in turns, they could fill the blocks before any of them is complete. So above a quarter of the
- *   blocks only one job, the favoured one, goes on pulling, and so do jobs that lack only one message.
+ *   blocks only one job, the favoured one, continues to pull, and so do jobs that lack only one message.
  * Deadlines: a job's deadline starts again when an answer arrives for it, or for a call that is ahead of it at the same
  *   member. A held call has no deadline. It fails when a transfer to or from its member times out.
  * Rejected: reading large values again when there is room. A pipeline or a transaction would then see later writes.
@@ -52,7 +52,7 @@ enum {
 struct forward_call;
 struct forward_job;
 
-/* A call's part. */
+/* The flow control state of a call. */
 struct flow_call {
 	struct forward_call *before, *after; /* in the queue of held calls */
 	uint64_t asked_ns;                   /* when its request, last pull or last reminder was sent */

@@ -67,7 +67,7 @@ forward_ask_all(struct forward *forward, struct forward_job *job, uint64_t ops)
 			forward_ask_one(forward, job, topology->members[i].id, ops);
 }
 
-/* Whether `epoch` is another one than the flush's. Without replicas a node flushes all that it has, under any epoch. */
+/* Whether `epoch` differs from the flush's. Without replicas a node flushes all that it has, in any epoch. */
 static bool
 is_split(const struct forward *forward, const struct forward_job *job, uint64_t epoch)
 {
@@ -175,7 +175,7 @@ forward_flush_finish(struct forward *forward, struct forward_job *job)
 
 /* --- answers ------------------------------------------------------------------------------------ */
 
-/* Bits of a record: operations whose response in a batch is no OK. */
+/* Returns the operations whose response in a batch is not OK, as bits of a record. */
 static uint64_t
 refused_in_batch(struct now now, struct view body)
 {
@@ -191,7 +191,7 @@ refused_in_batch(struct now now, struct view body)
 	return refused;
 }
 
-/* The same in native response frames, each behind its length. */
+/* The same for native response frames, each of which follows its length. */
 static uint64_t
 refused_in_frames(struct view body)
 {
@@ -203,12 +203,13 @@ refused_in_frames(struct view body)
 		struct native_result result;
 
 		while (native_result_parse(&in, &result))
-			refused |= (uint64_t)(result.op == OP_FLUSH && result.status != OP_STATUS_OK) << result.index % 64;
+			refused |= (uint64_t)(result.op == OP_FLUSH && result.status != OP_STATUS_OK) <<
+			    result.index % 64;
 	}
 	return refused;
 }
 
-/* Of the operations `ops` of a call, those that the member has not carried out. */
+/* Returns those of a call's operations `ops` that the member has not executed. */
 static uint64_t
 find_refused(struct now now, const struct forward_call *call, uint64_t ops, const struct call_record *record)
 {

@@ -8,7 +8,7 @@ enum { SHARED_MIN = 1024 };
 _Static_assert(2 * CALL_RECORD_LEN + CALL_HELD_LEN + BATCH_HEAD_LEN + FRAME_OPS_MAX * BATCH_RESPONSE_LEN +
     VALUE_LEN_MAX <= LINK_MESSAGE_MAX, "a message has room for all heads beside its values");
 
-/* --- what the next message holds ---------------------------------------------------------------------------------- */
+/* --- content of the next message ---------------------------------------------------------------------------------- */
 
 /* The first response of `ops`, and all others among them that have the same value. */
 static uint64_t
@@ -126,7 +126,7 @@ forward_asks_add(struct forward_asks *line, struct forward_ask *own)
 	line->last = own;
 }
 
-/* Takes the ask behind `before`, or the first one if that is NULL. */
+/* Removes and returns the ask after `before`, or the first one if `before` is NULL. */
 static struct forward_ask *
 take_behind(struct forward_asks *line, struct forward_ask *before)
 {
@@ -153,7 +153,7 @@ forward_ask_again(struct forward *forward)
 		forward_asks_add(&forward->asks, take_behind(&forward->asks_aside, NULL));
 }
 
-/* Other nodes' requests need the mails. Only those stay that hold a copy of a value. */
+/* Frees the mails for other requests, except those that hold a copy of a value. */
 static void
 give_empty_mails(struct forward *forward, struct forward_ask *own)
 {
@@ -199,7 +199,7 @@ forward_held_pull(struct forward *forward, struct now now, uint64_t from, const 
 
 	for (; own && (own->member != from || own->call != record->call); own = own->next)
 		before = own;
-	if (!own && (record->flags & CALL_KEEP)) /* the pull behind it may have overtaken it */
+	if (!own && (record->flags & CALL_KEEP)) /* a later pull may have overtaken this reminder */
 		return;
 	if (!own) { /* an answer without results says that they are lost */
 		forward_notify(forward, (struct forward_notice){ .member = from, .call = record->call,

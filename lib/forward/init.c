@@ -1,4 +1,4 @@
-/* What forwarding has from its start to its end, and whether it is sound. */
+/* Setup, teardown and invariant checks. */
 #include <stdlib.h>
 
 #include "base/check.h"

@@ -3,7 +3,7 @@
  * the upload that is to be committed.
  *
  * Such a refusal says that nothing was executed. That is not certain if the write was sent to another leader before:
- * this one may have executed it without a commit, and may lead the slot again.
+ * that leader may have executed it without a commit, and may lead the slot again.
  */
 #include "forward/state.h"
 

@@ -1,6 +1,7 @@
 /*
- * Reads of this node's own keys that it may have evicted. A worker has given such a frame back (serve/repair.h); it waits here until the replicas have been
- * asked for each of these keys, and is then run, whatever came of it.
+ * Read repair on the control core. A worker returns a frame that reads keys which this node may have evicted
+ *   (serve/repair.h). The frame waits here until the replicas have been asked for each of these keys. It is then run,
+ *   whatever they answered.
  */
 #include "base/check.h"
 #include "forward/state.h"

@@ -1,4 +1,4 @@
-/* What is not to be asked again: writes that native clients have settled, and reads in front of writes whose outcome nobody knows. */
+/* Finds what must not be retried: writes that native clients have settled, and reads before writes in doubt. */
 #include "forward/state.h"
 
 #include "ring/slot.h"
@@ -50,7 +50,7 @@ forward_settled(struct forward *forward, uint32_t count)
 uint64_t
 forward_repeatable(const struct forward *forward, uint32_t count, uint64_t ops)
 {
-	struct slot_set written = { { 0 } }; /* a frame may name slots that there are not */
+	struct slot_set written = { { 0 } }; /* a frame may name slots that do not exist */
 
 	for (uint32_t i = count; i > 0; i--) {
 		const struct request *request = &forward->requests[i - 1];

@@ -1,9 +1,9 @@
 /*
- * state.h - what the files of this folder share: forward.c (jobs), calls.c, life.c (start and end), post.c (messages
- *   out), memcached.c (jobs of memcached frames), ask.c (jobs of connections' asks), flow.c and held.c (flow control),
- *   owner.c (other nodes' frames), flushed.c and repair.c.
+ * state.h - internal interface of lib/forward: forward.c (jobs), calls.c, init.c (setup and teardown), post.c (outgoing
+ *   messages), memcached.c (jobs of memcached frames), ask.c (jobs of connections' asks), flow.c and held.c (flow
+ *   control), owner.c (other nodes' frames), flushed.c and repair.c. forward.h defines *job* and *call*.
  *
- * Threads: none. Memory: struct forward's. Nobody else includes this.
+ * Threads: none. Memory: struct forward's. Only this folder includes this header.
  */
 #ifndef FORWARD_STATE_H
 #define FORWARD_STATE_H
@@ -15,9 +15,9 @@
 
 /* forward.c */
 
-/* The mail's operations parsed into forward->requests; false: not a frame that can be run. */
+/* Parses the mail's operations into forward->requests. Returns false if the frame cannot be run. */
 bool forward_parse(struct forward *forward, struct now now, struct mail *mail, uint32_t *count);
-/* The results of the next response frame in an answer, whose frames have been found to fit. */
+/* Returns the results of the next response frame in an answer. The frames' lengths must have been validated. */
 static inline struct reader
 forward_next_results(struct reader *frames)
 {
@@ -27,111 +27,116 @@ forward_next_results(struct reader *frames)
 	return reader_of(frame.data + NATIVE_HEADER_LEN, frame.len - NATIVE_HEADER_LEN);
 }
 
-/* What a member says to a call; `from` must be whom it asked. */
+/* Handles a member's answer to a call. `from` must be the member that was asked. */
 void forward_answer(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
 void forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to);
 
-/* As forward_call_take(), but answers `ops` by BUSY if there is no call left. */
+/* Like forward_call_take(), but answers `ops` with BUSY if no call is free. */
 struct forward_call *forward_call_new(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* Operations of a call that are answered by a status of this node; a range that fails is a matter of its round. */
+/* Fails operations of a call with a local status. A failed range fails its round of pulls instead. */
 void forward_call_fail(struct forward *forward, const struct forward_call *call, uint64_t ops, enum op_status status);
-/* The mail goes home when all calls of the job have ended, and none follow. */
+/* Sends the mail home if all calls of the job have ended and no further calls follow. */
 void forward_finish_if_done(struct forward *forward, struct now now, struct forward_job *job);
-/* Operations of a job that are answered by a status of this node. */
+/* Fails operations of a job with a local status. */
 void forward_fail(struct forward_job *job, uint64_t ops, enum op_status status);
-/* Operations that were run and whose results are lost: of what only reads `status` says why; of all else, OWNER_TIMEOUT that it may have happened. */
+/*
+ * Fails operations that were run but whose results are lost. Reads get `status`. All others get OWNER_TIMEOUT, because
+ * they may have taken effect.
+ */
 void forward_results_lost(struct forward_job *job, uint64_t ops, enum op_status status);
-/* A call to be posted, appended to the queue; when there is none left, BUSY. */
+/* Takes a call and queues it for sending. Answers `ops` with BUSY if no call is free. */
 struct forward_call *forward_call_add(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* Calls to the owners of the operations named, requests [0, count) being in forward->requests. */
+/* Makes calls to the owners of `ops`. The job's `count` requests must be in forward->requests. */
 void forward_ask_owners(struct forward *forward, struct forward_job *job, uint32_t count, uint64_t ops);
 void forward_note_kinds(struct forward *forward, struct forward_job *job, uint32_t count);
-/* Calls to one member, in the job's protocol. */
+/* Makes calls to one member, in the job's protocol. */
 void forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Sets the status of operations, whatever it was before. */
 void forward_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
-/* Bits of a record as operations of the call. */
+/* Translates the operation bits of a record into operations of the call. */
 uint64_t forward_ops_of(const struct forward_call *call, uint64_t bits);
-/* From now on for another FORWARD_PATIENCE_NS. */
+/* Restarts the job's timeout. */
 void forward_extend(struct forward *forward, struct now now, struct forward_job *job);
 
 /* calls.c */
 
 struct forward_call *forward_queue_take(struct forward_queue *queue);
-/* The call with this number if it was asked and has not ended, or NULL. */
+/* Returns the call with this id if it was sent and has not ended, or NULL. */
 struct forward_call *forward_call_find(struct forward *forward, uint64_t id);
-/* A new call of a job, in no queue yet. NULL: there is none left. */
+/* Takes a new call for a job, without queueing it. Returns NULL if no call is free. */
 struct forward_call *forward_call_take(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* Appends a call to those that are to be posted. */
+/* Queues a call for sending. */
 void forward_call_queue(struct forward *forward, struct forward_call *call);
-/* Asked again soon, of whom the table names then; `why` is the answer if the job's time ends before. */
+/* Retries `ops` soon, at the owner that the table names then. `why` is their status if the job times out first. */
 void forward_wait(struct forward *forward, struct now now, struct forward_job *job, uint64_t member, uint64_t ops,
     enum op_status why);
-/* The number before the first one of the call at `index`, in a life of the node. */
+/* The initial id of the call at `index`, which depends on the boot id. Its first use has the next id. */
 uint64_t forward_call_first(uint64_t boot, uint32_t index);
-/* Back to the free ones; its number is another one then. */
+/* Returns a call to the free list, and gives it a new id. */
 void forward_call_release(struct forward *forward, struct forward_call *call);
-/* Out of its job; while it stands in a queue, the queue lets go of it later. */
+/* Removes a call from its job. If the call is in a queue, the queue frees it later. */
 void forward_call_end(struct forward *forward, struct forward_call *call);
 
 /* memcached.c */
 
 bool forward_memcached_init(struct forward *forward);
 void forward_memcached_deinit(struct forward *forward);
-/* Requests of the frame into forward->requests; returns how many. */
+/* Parses the frame into forward->requests, and returns the number of requests. */
 uint32_t forward_memcached_parse(struct forward *forward, struct now now, const struct forward_job *job);
-/* A place for the answers of a mail, in the mail. */
+/* Sets up the job's answers inside its mail. */
 void forward_memcached_open(struct forward_job *job);
 void forward_memcached_start(struct forward *forward, struct now now, struct forward_job *job);
 void forward_memcached_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
-/* Calls for operations of one owner: as many as there are frames. */
+/* Makes calls for the operations of one owner, one call per frame. */
 void forward_memcached_ask(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* Appends a queued call's record to a message, in native words; false: no room. */
+/* Appends a queued call's record to a message, as native operations. Returns false if there is no room. */
 bool forward_memcached_compose(struct forward *forward, struct now now, const struct forward_call *call,
     struct writer *out);
-/* What a record's bits say of a call's frame as the job's operations (or ranges). */
+/* Translates a record's bits, which refer to the call's frame, into the job's operations or ranges. */
 uint64_t forward_memcached_ops(const struct forward_call *call, uint64_t bits);
-/* Takes results out of response frames; which of the call's ops had one. */
-uint64_t forward_memcached_results(struct forward *forward, struct now now, struct forward_call *call, struct view body);
-/* Takes responses out of a batch; which of `ops` had one. */
+/* Reads the results from response frames. Returns the call's operations that had one. */
+uint64_t forward_memcached_results(struct forward *forward, struct now now, struct forward_call *call,
+    struct view body);
+/* Reads the responses from a batch. Returns those of `ops` that had one. */
 uint64_t forward_memcached_batch(struct forward *forward, struct now now, struct forward_job *job, uint64_t ops,
     struct view body);
-/* All calls of the job have ended: whether there are others now. */
+/* Call when all calls of the job have ended. Returns whether it has made further calls. */
 bool forward_memcached_next(struct forward *forward, struct now now, struct forward_job *job);
-/* The job ends before its time: what has no answer yet. */
+/* Ends the job early, and fails the operations that have no answer yet. */
 void forward_memcached_cut(struct forward_job *job);
-/* The mail takes the answers home. */
+/* Attaches the answers to the mail before it returns home. */
 void forward_memcached_finish(const struct forward_job *job);
 
 /* post.c */
 
 /* Queues a record without a body. False: too many are queued. */
 bool forward_notify(struct forward *forward, struct forward_notice notice);
-/* Answers for this member wait, and others' pass them. */
+/* Whether the link takes no answers for this member now. Answers for other members overtake them. */
 bool forward_is_clogged(const struct forward *forward, uint64_t member);
 
 /* ask.c */
 
 bool forward_ask_init(struct forward *forward);
 void forward_ask_deinit(struct forward *forward);
-/* The mail's requests into forward->requests; returns how many. */
+/* Copies the mail's requests into forward->requests, and returns their number. */
 uint32_t forward_ask_parse(struct forward *forward, const struct forward_job *job);
 void forward_ask_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
-/* A call for requests of one owner; what does not fit its message comes later. */
+/* Makes a call for the requests of one owner. Requests that do not fit its message are sent later. */
 void forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* A call's record, in forward->batch: of a connection's requests, or of a memcached frame's. */
+/* Composes a call's record in forward->batch, from the requests of a connection or of a memcached frame. */
 struct call_record forward_ask_compose(struct forward *forward, struct now now, const struct forward_call *call);
-/* Takes responses out of an answer; which of `ops` had one. */
-uint64_t forward_ask_results(struct forward *forward, struct now now, struct forward_job *job, uint64_t ops, struct view body);
-/* All calls of the job have ended: whether there was something left. */
+/* Reads the responses from an answer. Returns those of `ops` that had one. */
+uint64_t forward_ask_results(struct forward *forward, struct now now, struct forward_job *job, uint64_t ops,
+    struct view body);
+/* Call when all calls of the job have ended. Returns whether requests were left to send. */
 bool forward_ask_next(struct forward *forward, struct now now, struct forward_job *job);
-/* The job ends before its time. */
+/* Ends the job early. */
 void forward_ask_cut(struct forward_job *job);
-/* The mail takes the responses' values home. */
+/* Lends the responses' values to the mail before it returns home. */
 void forward_ask_finish(struct forward *forward, struct forward_job *job);
-/* Runs requests here: for another member, or for ourselves. */
+/* Runs requests on this node, for another member or for this node itself. */
 void forward_ask_run(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
-/* A worker has run its part. */
+/* Call when a worker has run its part of an ask. */
 void forward_ask_ran(struct forward *forward, struct now now, struct mail *mail);
 /* Frees another node's ask, with its pins and mails. */
 void forward_ask_give(struct forward *forward, struct forward_ask *own);
@@ -140,23 +145,23 @@ void forward_take_back(struct forward *forward);
 
 /* working.c */
 
-/* Owner: tells the askers of batches that wait for their turns at a worker. */
+/* Owner: reports progress to the senders of batches that are queued at a worker. */
 void forward_working_report(struct forward *forward, struct now now);
-/* Asker: the deadline of the call's job starts again. */
+/* Asking node: restarts the timeout of the call's job. */
 void forward_working_on_report(struct forward *forward, struct now now, uint64_t from, uint64_t id);
 
 /* held.c */
 
 void forward_asks_add(struct forward_asks *line, struct forward_ask *own);
-/* The next answer of an ask, in forward->batch. Its `ops` are 0 if all responses wait for a pull. */
+/* Composes the next answer of an ask in forward->batch. Its `ops` are 0 if all responses wait for a pull. */
 struct call_record forward_answer_compose(struct forward *forward, struct now now, const struct forward_ask *own);
-/* Whether there is an answer that the link may take; it is the first one then. */
+/* Whether an ask has an answer that the link may take. That ask is then first in forward->asks. */
 bool forward_ask_due(struct forward *forward);
-/* Those that were put off are due, too. */
+/* Requeues the asks that were set aside for clogged members. */
 void forward_ask_again(struct forward *forward);
-/* The next message of the first one, in forward->batch. */
+/* Composes the next message of the first ask in forward->batch. */
 struct view forward_ask_answer(struct forward *forward, struct now now);
-/* It was taken, or its asker is gone. */
+/* Call when the link has taken that message, or the asking node is `gone`. */
 void forward_ask_answered(struct forward *forward, struct now now, bool gone);
 /* A CALL_PULL has arrived. */
 void forward_held_pull(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
@@ -183,24 +188,25 @@ void forward_flow_step(struct forward *forward, struct now now);
 void forward_flow_reroute(struct forward *forward, struct now now);
 
 /* owner.c */
-/* Runs a frame here: for another member, or for ourselves when the slots have become ours meanwhile. */
+/* Runs a frame on this node, for another member, or for this node if it has become the slots' leader meanwhile. */
 void forward_run(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
-/* A worker has run it. */
+/* Call when a worker has run such a frame. */
 void forward_ran(struct forward *forward, struct now now, struct mail *mail);
-/* Refuses a caller, who may be this node. */
+/* Refuses a call, which may come from this node itself. */
 void forward_refuse_call(struct forward *forward, struct now now, uint64_t from, const struct call_record *record,
     uint64_t ops, enum op_status status);
-/* A mail for an asker's call, forwarded; NULL: there is none. */
+/* Takes a mail for a call that a node has forwarded. Returns NULL if no mail is free. */
 struct mail *forward_slot_take(struct forward *forward, uint64_t from, const struct call_record *record);
 /* Whether the asker has another epoch than this node. */
 bool forward_tables_differ(const struct forward *forward, const struct call_record *record);
 /*
- * Whether that keeps a request from being run. A newer table may give us slots that were another node's meanwhile, of
- * which we have only old values (store/fence.h). Leaders flush their slots only under the asker's epoch (flushed.c).
+ * Whether the different epoch prevents a request from running. A newer table may give this node slots that another node
+ * led meanwhile, and for which it has only old values (store/fence.h). Leaders flush their slots only in the asking
+ * node's epoch (flushed.c).
  */
 bool forward_needs_table(const struct forward *forward, const struct call_record *record,
     const struct request *request);
-/* The worker of a request: its shard's owner; what has none goes to any. */
+/* Returns the worker that owns the request's shard. A request without a shard goes to any worker. */
 uint32_t forward_worker_of(const struct forward *forward, const struct request *request);
 
 /* flushed.c */
@@ -211,7 +217,7 @@ void forward_flush_answer(struct forward *forward, struct now now, const struct 
     const struct call_record *record);
 /* The member will not answer. True: the call is a flush, and its job waits for the next epoch instead of failing. */
 bool forward_flush_lost(struct forward *forward, const struct forward_call *call);
-/* A call has waited (forward_wait). */
+/* Retries a flush after forward_wait(). */
 void forward_flush_retry(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* All calls of job->flush_round have ended: makes further calls, or ends the round. */
 void forward_flush_next(struct forward *forward, struct now now, struct forward_job *job);
@@ -228,19 +234,22 @@ bool forward_has_level_refusal(struct now now, const struct forward_job *job, st
 
 /* repair.c */
 
-/* Keeps a frame that a worker has given back, until replicas were asked. */
+/* Holds a frame that a worker has returned, until the replicas have been asked for its missing keys. */
 void forward_repair_hold(struct forward *forward, struct mail *mail);
 
-/* settled.c, of the requests parsed last */
+/* settled.c: these work on the requests that were parsed last */
 
-/* Of these, all but those in front of a write to the same slot: it may have happened, and they must not see it. */
+/*
+ * Returns `ops` without the reads that precede a write to the same slot. That write may have been executed, and a
+ * retried read must not see it.
+ */
 uint64_t forward_repeatable(const struct forward *forward, uint32_t count, uint64_t ops);
 
-/* Whether all writes among these are numbered, so that they may be asked for again. */
+/* Whether all writes among `ops` are numbered, so that they can be retried. */
 bool forward_is_numbered(const struct forward *forward, uint32_t count, uint64_t ops);
-/* Native frames say below which number their client has settled everything. */
+/* Records the floors in native frames: their client has settled all writes with lower numbers. */
 void forward_note_settled(struct forward *forward, uint32_t count);
-/* Those that a later frame has settled, by index. */
+/* Returns the requests that a later frame of their client has settled, as bits by index. */
 uint64_t forward_settled(struct forward *forward, uint32_t count);
 
 #endif

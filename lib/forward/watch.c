@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-/* Tags of the link: those of copies have the highest bit, calls count from below. */
+/* Link tags: those of replication have the highest bit set, and those of calls count up from below. */
 #define TAG_WATCH (1ull << 62)
 enum { TAG_ID_BITS = 58 };
 #define TAG_ID_MASK ((1ull << TAG_ID_BITS) - 1)
@@ -38,9 +38,9 @@ increment(uint64_t *number)
 	__atomic_fetch_add(number, 1, __ATOMIC_RELEASE);
 }
 
-/* --- what other nodes tell --------------------------------------------------------------- */
+/* --- reports from other nodes ------------------------------------------------------------ */
 
-/* Workers look at the list when `sources_version` has grown. */
+/* Workers reread the list when `sources_version` has grown. */
 static void
 publish_sources(struct watch *watch, bool lost)
 {
@@ -76,13 +76,14 @@ receive_names(struct watch *watch, const struct watch_record *record)
 		struct view name = reader_view(&in, reader_le16(&in));
 
 		if (!in.failed && name.len <= RESP_KEY_LEN_MAX)
-			event_ring_put(watch->relays->remote_events, RELAY_NODES, record->flushed ? RELAY_FLUSH : RELAY_UNKNOWN, name);
+			event_ring_put(watch->relays->remote_events, RELAY_NODES,
+			    record->flushed ? RELAY_FLUSH : RELAY_UNKNOWN, name);
 	}
 }
 
-/* --- what they are told ------------------------------------------------------------------ */
+/* --- reports to other nodes -------------------------------------------------------------- */
 
-/* Workers begin to remember what other nodes read. */
+/* Makes the workers track the keys that other nodes read. */
 static void
 begin_remote_watch(struct watch *watch)
 {
@@ -117,7 +118,7 @@ add_name(struct watch *watch, struct view name)
 	return true;
 }
 
-/* What workers have noticed since the last round, as far as there is room. */
+/* Collects the names that workers have reported since the last round, as far as there is room. */
 static void
 gather_names(struct watch *watch)
 {
@@ -154,7 +155,7 @@ watch_ring(struct watch *watch, const struct ring_topology *topology)
 		return;
 	peers = calloc(RING_MEMBERS_MAX, sizeof *peers);
 	if (!peers)
-		return; /* the members that were there before go on */
+		return; /* keep the old list of members */
 	for (uint32_t i = 0; i < topology->count; i++) {
 		const struct watch_peer *known = peer_of(watch, topology->members[i].id);
 
@@ -181,7 +182,7 @@ watch_message(struct watch *watch, struct now now, uint64_t from, const struct w
 		set_remote_run(watch, peer, record->run);
 	} else if (record->what == WATCH_WANTED) {
 		peer->until_ns = now.mono_ns + WATCH_LAPSE_NS;
-		if (peer->run != 0 && peer->run != record->run) /* it has not heard that */
+		if (peer->run != 0 && peer->run != record->run) /* the peer does not know the current run yet */
 			peer->owed |= 1 << WATCH_BEGUN;
 		begin_remote_watch(watch);
 	}
@@ -193,7 +194,7 @@ tag_of(const struct watch_peer *peer, enum watch_what what)
 	return TAG_WATCH | (uint64_t)what << TAG_ID_BITS | (peer->id & TAG_ID_MASK);
 }
 
-/* What a message would have said is not known there. */
+/* The peer has not received a message, so the subscription or the run ends. */
 static void
 on_message_lost(struct watch *watch, struct watch_peer *peer, enum watch_what what)
 {

@@ -1,8 +1,8 @@
 /*
- * Keeps the deadline of a batch open while it waits for its turns at the owner (serve/budget.h).
+ * Keeps a forwarded batch from timing out while it waits for its turns at the owner (serve/budget.h).
  *
- * A worker whose queue moves sets `progressed` in the mails that wait there. The core collects these flags and tells
- * each asker. So a worker that hangs or cannot commit extends no deadline.
+ * A worker whose queue moves sets `progressed` in the mails that wait there. The core collects these flags and reports
+ *   to each asking node. So a worker that hangs or cannot commit extends no deadline.
  */
 #include "forward/state.h"
 

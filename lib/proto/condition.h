@@ -11,7 +11,7 @@ enum node_condition {
 	NODE_SERVING = 0, /* a single node is always in this condition */
 	NODE_NOT_JOINED,  /* it has no table yet, or the cluster has refused it */
 	NODE_LEFT,        /* it has left the cluster, and its table is no longer updated */
-	NODE_NO_MAJORITY, /* it hears no majority of the members and holds no lease, so its table may be outdated */
+	NODE_NO_MAJORITY, /* it reaches no majority and holds no lease, so its table may be outdated */
 };
 
 #endif

@@ -119,7 +119,7 @@ digest_of(uint64_t seed, struct view name)
 	return digest;
 }
 
-/* The list from a place's name on. */
+/* Returns the rest of the list, starting at an entry's name. */
 static struct view
 list_at(const struct hash_index *index, uint32_t place)
 {
@@ -147,9 +147,12 @@ hash_index_build(struct hash_index *index, uint32_t *places, struct view list, b
 {
 	struct view rest = list, name, value;
 
-	*index = (struct hash_index){ .list = list, .places = places, .mask = hash_index_places(list, values) - 1, .seed = seed };
+	*index = (struct hash_index){
+		.list = list, .places = places, .mask = hash_index_places(list, values) - 1, .seed = seed
+	};
 	memset(places, 0, ((size_t)index->mask + 1) * sizeof *places);
-	for (uint32_t at = 0; hash_next_string(&rest, &name) && (!values || hash_next_string(&rest, &value)); at = list.len - rest.len)
+	for (uint32_t at = 0; hash_next_string(&rest, &name) && (!values || hash_next_string(&rest, &value));
+	    at = list.len - rest.len)
 		*hash_index_find(index, name) = at + 1;
 }
 

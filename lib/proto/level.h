@@ -1,16 +1,17 @@
 /*
- * level.h - consistency levels: how many replicas a request needs, and who may answer it.
+ * level.h - consistency levels: how many replicas a request needs, and which node may answer it.
  *
- * Purpose: where keys have copies, each request has a level. It is named in the request, or is the node's setting.
+ * Purpose: with replication, each request has a level. The request names it, or the node's setting applies.
  *
- *            a write is accepted when in sync are      a read is answered by
- *   one      one replica                               any replica in sync: what it knows to be committed
- *   quorum   a majority of the replication factor      the leader, while it has its lease
- *   all      as many as the replication factor says    the leader, when all replicas in sync have confirmed that it still leads
+ *   level    a write needs in sync                   a read is answered by
+ *   one      one replica                             any replica in sync, if it knows the value to be committed
+ *   quorum   a majority of the replication factor    the leader, while it has its lease
+ *   all      the full replication factor             the leader, after all replicas in sync confirm that it leads
  *
- *   Every write waits for all replicas in sync, whatever its level is: the level only says how few of them are acceptable.
- *   Programs may say eventual, lease and linearizable for the three.
- * Where it stands: in two bits of request.flags (REQUEST_LEVEL), and in a byte of native frames that was reserved and 0 before (native.h).
+ *   Every write waits for all replicas in sync, whatever its level. The level only sets their minimum number.
+ *   The synonyms of the three levels are eventual, lease and linearizable.
+ * Encoding: two bits of request.flags (REQUEST_LEVEL), and in native frames a byte that was reserved and 0 in earlier
+ *   releases (native.h).
  * Threads: any. Memory: none. Pure.
  */
 #ifndef PROTO_LEVEL_H
@@ -18,7 +19,7 @@
 
 #include "proto/request.h"
 
-/* The numbers stand on the wire. */
+/* The numbers are part of the wire format. */
 enum level {
 	LEVEL_DEFAULT = 0, /* the request names none */
 	LEVEL_ONE = 1,
@@ -42,7 +43,7 @@ level_flags(enum level level)
 	return (uint16_t)(level << LEVEL_SHIFT);
 }
 
-/* How many replicas in sync a level wants. */
+/* How many replicas in sync a level requires. */
 static inline unsigned
 level_wants(enum level level, unsigned replication)
 {
@@ -51,7 +52,10 @@ level_wants(enum level level, unsigned replication)
 	return level == LEVEL_QUORUM ? replication / 2 + 1 : 1;
 }
 
-/* Whether a request was refused because too few replicas are in sync. Then nothing was executed, and the response's value names those that are missing. */
+/*
+ * Whether a request was refused because too few replicas are in sync. Nothing was executed then, and the response's
+ * value names the missing replicas.
+ */
 static inline bool
 level_has_refused(uint8_t status)
 {
@@ -69,7 +73,7 @@ level_refusal_is_local(uint8_t op, uint8_t status)
 }
 
 const char *level_name(enum level level); /* "one", ...; "default" */
-/* A level by its name or its synonym. False: there is none of this name. */
+/* Parses a level's name or synonym. Returns false if the name is unknown. */
 bool level_parse(const char *text, enum level *level);
 
 #endif

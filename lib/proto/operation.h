@@ -1,11 +1,11 @@
 /*
- * operation.h - operations, and questions about them.
+ * operation.h - the operations, and predicates about them.
  *
- * Purpose: code asks these functions instead of listing operations, so that a new line in operation.def is known everywhere.
- *   The set of operations for which the answer is yes is a constant: each question is one bit test.
+ * Purpose: code calls these predicates instead of listing operations, so that a new line in operation.def takes effect
+ *   everywhere. Each predicate is one bit test against a constant set.
  * Threads: any. Memory: none.
- * Invariants: 1. a number is below OP_NUMBERS and belongs to one operation for ever. 2. request.op is always a number of the table;
- *   only op_is_native, op_is_public and op_name take any number.
+ * Invariants: 1. A number is below OP_NUMBERS and belongs to one operation forever.
+ *   2. request.op is always a number from the table. Only op_is_native, op_is_public and op_name accept any number.
  */
 #ifndef PROTO_OPERATION_H
 #define PROTO_OPERATION_H
@@ -23,25 +23,34 @@ enum { OP_NUMBERS = 64 };
 
 _Static_assert(OP_SETRANGE == 23 && OP_GUARD == 24, "nodes of all releases know these two by their numbers");
 
-/* What an operation has for a key; where it has none, what its slot means. */
+/* The meaning of an operation's key and slot fields. */
 enum op_key {
 	OP_KEY_NONE = 0, /* slot 0 */
 	OP_KEY_NEEDED,   /* 1..KEY_LEN_MAX bytes; slot of the key or NATIVE_SLOT_NONE */
-	OP_KEY_GROUP,    /* 0..KEY_LEN_MAX bytes that are no key; slot 0 */
+	OP_KEY_GROUP,    /* 0..KEY_LEN_MAX bytes that are not a key; slot 0 */
 	OP_KEY_SLOT,     /* no key, but the slot of one */
 	OP_KEY_PREFIX,   /* 0..KEY_LEN_MAX bytes that keys begin with, and a slot */
 };
 
-/* Words of the table's columns sender, kind and retry. */
+/* The values of the columns sender, kind and retry in operation.def. */
 enum op_trait {
-	OP_TRAIT_PROGRAM = 1, OP_TRAIT_CLIENT = 2, OP_TRAIT_NODE = 4, OP_TRAIT_NOBODY = 8,
-	OP_TRAIT_READ = 16, OP_TRAIT_WRITE = 32, OP_TRAIT_UPLOAD = 64, OP_TRAIT_SHARD = 128, OP_TRAIT_LOCAL = 256, OP_TRAIT_ALL = 512,
+	OP_TRAIT_PROGRAM = 1,
+	OP_TRAIT_CLIENT = 2,
+	OP_TRAIT_NODE = 4,
+	OP_TRAIT_NOBODY = 8,
+	OP_TRAIT_READ = 16,
+	OP_TRAIT_WRITE = 32,
+	OP_TRAIT_UPLOAD = 64,
+	OP_TRAIT_SHARD = 128,
+	OP_TRAIT_LOCAL = 256,
+	OP_TRAIT_ALL = 512,
 	OP_TRAIT_DONE = 1024,
-	OP_TRAIT_ONCE = 2048, OP_TRAIT_AGAIN = 4096,
+	OP_TRAIT_ONCE = 2048,
+	OP_TRAIT_AGAIN = 4096,
 	OP_TRAIT_KEYED = 8192, /* the key is OP_KEY_NEEDED */
 };
 
-/* Whether an operation has one of some traits, which are constants: then `set` is one, too. */
+/* Whether an operation has any of these traits. With constant `traits`, the compiler folds `set` to a constant. */
 static inline __attribute__((always_inline)) bool
 op_has_trait(enum op op, unsigned traits)
 {
@@ -107,7 +116,7 @@ op_is_shard_job(enum op op)
 	return op_has_trait(op, OP_TRAIT_SHARD);
 }
 
-/* Whether running it twice would have another outcome than running it once, so that its result is remembered. */
+/* Whether it is not idempotent, so that its result is kept in the deduplication table. */
 static inline bool
 op_is_once(enum op op)
 {

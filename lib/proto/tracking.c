@@ -23,7 +23,7 @@ compare_prefixes(struct view a, struct view b)
 	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-/* Where a prefix belongs. True: it is there. */
+/* Finds the offset at which a prefix belongs. Returns true if it is already there. */
 static bool
 find_place(const struct tracking *tracking, struct view prefix, uint32_t *place)
 {
@@ -38,7 +38,7 @@ find_place(const struct tracking *tracking, struct view prefix, uint32_t *place)
 	return false;
 }
 
-/* Into a block of the new size: prefixes are added rarely. */
+/* Copies all prefixes into a new block, because prefixes are rarely added. */
 bool
 tracking_add_prefix(struct tracking *tracking, struct blocks *blocks, struct view prefix)
 {
@@ -59,7 +59,8 @@ tracking_add_prefix(struct tracking *tracking, struct blocks *blocks, struct vie
 	if (prefix.len > 0)
 		memcpy(bytes + place + LEN_SIZE, prefix.data, prefix.len);
 	if (place < tracking->prefixes_len)
-		memcpy(bytes + place + LEN_SIZE + prefix.len, tracking->prefixes + place, tracking->prefixes_len - place);
+		memcpy(bytes + place + LEN_SIZE + prefix.len, tracking->prefixes + place,
+		    tracking->prefixes_len - place);
 	if (tracking->prefixes)
 		blocks_give(blocks, tracking->prefixes, tracking->prefixes_size);
 	tracking->prefixes = bytes;

@@ -1,7 +1,7 @@
 /*
  * walk.h - a walk through all keys, for SCAN, KEYS, DBSIZE, RANDOMKEY and memcached's metadump.
  *
- * Purpose: says which page of which shard to ask for next, and whether the answer counts.
+ * Purpose: decides which page of which shard to request next, and whether the answer is valid.
  * How: a walk visits the leaders in the order of their node indexes, and each leader's shards position by position.
  *   A leader lists only the slots that it leads, and an item keeps its position while its node leads the slot. So a
  *   walk sees every key that exists throughout, provided that no slot changes its leader. If one does, its keys may
@@ -56,7 +56,7 @@ void walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_sco
 enum walk_step walk_judge(struct walk *walk, const struct stream_facts *facts, const struct now *now,
     const struct response *response);
 
-/* Moves behind a page; a response without a page ends the member. False: that was the last page. */
+/* Advances past a page. A response without a page ends the member. Returns false after the last page. */
 bool walk_advance(struct walk *walk, const struct stream_facts *facts, enum walk_scope scope,
     const struct response *response);
 

@@ -26,7 +26,10 @@ plan_add(struct plan *plan, uint32_t i, struct route route)
 	}
 }
 
-/* Reads follow other requests of their shard: a write behind one may not overtake it. With `all`, they go to their shard's worker in any case. */
+/*
+ * Sends a read to its shard's worker if other requests go there, so that a later write cannot overtake it. With `all`,
+ * reads always go to their shard's worker.
+ */
 static void
 add_reads(const struct serve *serve, struct plan *plan, const struct request *requests, bool all)
 {
@@ -39,9 +42,11 @@ add_reads(const struct serve *serve, struct plan *plan, const struct request *re
 }
 
 bool
-plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all, struct plan *plan)
+plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all,
+    struct plan *plan)
 {
-	uint64_t missing = serve->repairs ? repair_misses(serve, requests, count, false) : 0; /* replicas may have these */
+	/* Reads that need read repair. */
+	uint64_t missing = serve->repairs ? repair_misses(serve, requests, count, false) : 0;
 	struct route route = { .to = ROUTE_ANY };
 	uint32_t guarded = 0;
 

@@ -1,11 +1,11 @@
 /*
- * ask_plan.h - which requests of a connection's pass others execute, and who (ask.h).
+ * ask_plan.h - decides where each request of a connection's pass is executed (ask.h).
  *
- * Purpose: asks route.h about each request and sorts the answers: one set for each worker, one for the control core, one that
- *   is refused. What is in no set is executed by the connection's own worker.
- * Order: the requests of one shard are executed in their order. So a read, which any worker could do, goes to the worker that is asked for
- *   another request of its shard. An OP_GUARD and the requests that it guards go to one place, the guard's.
- *   But what the parser has answered (OP_NONE) goes nowhere.
+ * Purpose: routes each request (route.h) and sorts the requests into sets: one for each worker, one for the control
+ *   core, and one for refusals. The connection's own worker executes the requests that are in no set.
+ * Order: the requests of one shard are executed in order. So a read, which any worker could execute, goes to its
+ *   shard's worker if another request of the pass goes there. An OP_GUARD and the requests that it guards all go to the
+ *   guard's destination. Requests that the parser has answered (OP_NONE) are not sent anywhere.
  * Threads: the worker's lcore. Memory: the caller's.
  */
 #ifndef SERVE_ASK_PLAN_H
@@ -20,17 +20,18 @@ struct serve;
 /* Sets of requests: bit i is request i of the pass. */
 struct plan {
 	uint64_t at[WORKER_MAX]; /* by worker */
-	uint64_t reads;          /* reads that this worker could do as well; they are in at[] only to keep the order */
-	uint64_t core;           /* other nodes' */
+	uint64_t reads;          /* reads that this worker could execute; they are in at[] only to keep the order */
+	uint64_t core;           /* requests for other nodes */
 	uint64_t nobody;         /* refused */
 	uint32_t workers;        /* bit w: at[w] is not empty */
-	uint8_t status[FRAME_OPS_MAX]; /* why, of those in `nobody` */
+	uint8_t status[FRAME_OPS_MAX]; /* the reason for each request in `nobody` */
 };
 
 /*
- * Plans for the requests `ops`. With `all`, each shard's requests go to its worker, this one too: they are executed before anything else of the pass.
- * False: nobody has to be asked, and nothing is refused.
+ * Plans the requests `ops`. With `all`, each shard's requests go to its worker, even if that is this worker; they are
+ * then executed before the rest of the pass. Returns false if no request is sent elsewhere and none is refused.
  */
-bool plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all, struct plan *plan) ON_WORKER;
+bool plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all,
+    struct plan *plan) ON_WORKER;
 
 #endif

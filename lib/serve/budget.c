@@ -8,7 +8,8 @@
 static bool
 is_committed(const struct serve *serve)
 {
-	return !serve->commit_wait || store_committed(serve->config.store, serve->config.worker) >= serve->budget.staged_upto;
+	return !serve->commit_wait ||
+	    store_committed(serve->config.store, serve->config.worker) >= serve->budget.staged_upto;
 }
 
 static bool
@@ -143,7 +144,7 @@ budget_plan_pass(struct serve *serve, const struct now *now, const struct stream
 	return slice.work > WORK_LIGHT ? slice.work : 0;
 }
 
-/* A memcached datagram that pauses keeps its reply so far in the mail. Whether the values that it reads fit there. */
+/* Whether the values that a memcached datagram reads fit into its mail, which holds the reply during a pause. */
 static ON_WORKER bool
 reply_fits_mail(struct serve *serve, const struct burst *burst, const struct frame *frame)
 {
@@ -251,7 +252,7 @@ has_waited_too_long(const struct budget *budget, const struct now *now)
 	return now->mono_ns >= since_ns + COMMIT_WAIT_MS * NS_PER_MS;
 }
 
-/* Other nodes wait for some of the queued mails, and their deadlines are not to pass (forward/working.c). */
+/* Keeps the deadlines of other nodes from expiring while they wait for queued mails (forward/working.c). */
 static void
 report_progress(struct budget *budget, const struct now *now)
 {
@@ -280,7 +281,7 @@ continue_writes(struct serve *serve, struct burst *burst)
 		refuse_rest(serve, burst, mail);
 	else
 		outbox_add(&burst->outbox, mail, serve->config.worker);
-	budget->debt += BUDGET_DEBT_MAX; /* the slice runs in the next round, and no other one is to start before it */
+	budget->debt += BUDGET_DEBT_MAX; /* the slice runs in the next round, and no other may start before it */
 }
 
 static ON_WORKER void

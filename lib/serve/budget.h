@@ -10,7 +10,7 @@
  *   time as the slice took. A round without requests clears the debt. While the debt is high, heavy frames wait in
  *   two FIFO queues, one for writes and one for replies. A frame with work left goes to the end of its queue.
  * Writes wait as mails. A heavy pass or datagram is mailed to this worker itself, as in room.h, and mail->first_op
- *   says where the next slice begins. Each slice leaves through commit_wait.h, so the next one begins after its commit.
+ *   says where the next slice begins. Each slice passes commit_wait.h, so the next one begins after its commit.
  *   Also, no slice of any client begins while BUDGET_STAGED bytes of earlier slices are uncommitted. A small write
  *   is committed after everything that was staged before it, so this bounds its delay.
  * Replies wait as asks with all their responses, and the protocol composes the rest later (stream_reply.unfinished).
@@ -62,7 +62,7 @@ budget_may_rewrite(uint64_t ops)
 	    1ull << OP_HSET | 1ull << OP_HDEL | 1ull << OP_HINCR | 1ull << OP_DELETE);
 }
 
-/* The test that GET and SET pay for. If it fails, the requests are light. */
+/* The only check on the path of GET and SET. If it returns false, the requests are light. */
 static inline bool
 budget_applies(const struct request *requests, uint32_t count)
 {

@@ -20,7 +20,7 @@ struct waiter {
 	uint64_t number;          /* the shard's write that must be committed */
 	uint64_t flush;           /* the node's flush that must be committed (struct flush_commits); 0: none */
 	uint64_t until_ns;
-	struct frame frame;       /* of a connection: `turn` is not NULL, and the ask is all there is */
+	struct frame frame;       /* for a connection, `turn` is not NULL and only the ask holds data */
 	struct datagram datagram; /* with the frame's mail, if it came in one */
 };
 
@@ -43,7 +43,7 @@ static ON_WORKER void
 release_waiter(struct serve *serve, struct waiter *waiter)
 {
 	if (waiter->frame.turn && !waiter->ask->abandoned)
-		waiter->ask->ready = true; /* it goes with its connection */
+		waiter->ask->ready = true; /* it is released with its connection */
 	else
 		ask_release(serve, waiter->ask);
 	blocks_give(&serve->commit_wait->blocks, waiter, sizeof *waiter);
@@ -113,7 +113,7 @@ void
 commit_wait_switch(struct serve *serve, const struct now *now)
 {
 	serve->copied = !serve->copied;
-	if (!serve->copied) { /* this node alone has what it stores: no one is to be waited for */
+	if (!serve->copied) { /* there are no replicas to wait for */
 		static const struct slot_set none;
 
 		store_flush_as_whole(serve->config.store, now, serve->ring ? &serve->ring->own : &none);
@@ -131,7 +131,7 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 	shard_stage(serve->shard, true);
 }
 
-/* Whether a frame has to do with a slot that is not this node's by a table. */
+/* Whether a frame touches a slot that this node does not lead in `ring`. */
 static bool
 has_lost_slot(const struct waiter *waiter, const struct serve_ring *ring)
 {
@@ -140,16 +140,16 @@ has_lost_slot(const struct waiter *waiter, const struct serve_ring *ring)
 
 		if ((op_has_key(request->op) || op_is_write(request->op)) && !slot_set_has(&ring->own, request->slot))
 			return true;
-		/* These name no slot. A flush counts as committed in slots that have gone, but may be lost there. */
+		/* These name no slot. A flush counts as committed in slots that have moved, but may be lost there. */
 		if (request->op == OP_FLUSH || (op_is_shard_job(request->op) && waiter->flush != 0))
 			return true;
-		if (request->op == OP_KEYS) /* the page would leave with the epoch of a table that it was not made by */
+		if (request->op == OP_KEYS) /* the page would carry the epoch of a table that it was not read under */
 			return true;
 	}
 	return false;
 }
 
-/* What was executed in slots of other nodes may not have come to anything. */
+/* Records the slots that other nodes lead. Writes that were executed in them here may be lost. */
 static ON_WORKER void
 note_lost_slots(struct serve *serve, const struct serve_ring *ring, bool missed)
 {
@@ -166,7 +166,7 @@ commit_wait_is_in_doubt(const struct serve *serve, uint16_t slot, uint64_t stamp
 	return stamp <= serve->commit_wait->lost[slot];
 }
 
-/* Nobody knows what became of a frame's writes. True: others are asked for them, and the frame is gone. */
+/* The frame's writes are in doubt. Returns true if they are retried elsewhere; the waiter is then freed. */
 static ON_WORKER bool
 time_out_waiter(struct serve *serve, struct waiter *waiter)
 {
@@ -178,8 +178,8 @@ time_out_waiter(struct serve *serve, struct waiter *waiter)
 }
 
 /*
- * Another table is in force: ends the wait of frames whose slots have gone. If this worker has missed a table, slots may have gone and come back,
- * so that goes for all frames.
+ * After a topology change, ends the wait of frames whose slots have moved. If this worker has skipped an epoch, any
+ * slot may have moved away and back, so all frames are affected.
  */
 static ON_WORKER void
 follow_topology(struct serve *serve, const struct serve_ring *ring)
@@ -211,7 +211,7 @@ is_flushing(const struct commit_wait *wait)
 	return wait->flushes.committed != wait->flushes.staged;
 }
 
-/* After the burst was run. It awaits a fixed set of flushes at a time, so that later ones cannot delay an answer. */
+/* Call after the burst has run. Awaits a fixed set of flushes at a time, so later ones cannot delay an answer. */
 static void
 follow_flushes(struct serve *serve)
 {
@@ -258,7 +258,7 @@ lease_covers_read(const struct serve *serve, const struct burst *burst, const st
 
 /* --- frames that must wait -------------------------------------------------------------------- */
 
-/* The requests that were answered here, by their place in the frame. */
+/* Returns the requests that this worker has answered, as bits by their index in the frame. */
 static uint64_t
 answered_here(const struct burst *burst, const struct frame *frame)
 {
@@ -273,7 +273,7 @@ answered_here(const struct burst *burst, const struct frame *frame)
 	return ops;
 }
 
-/* A native frame is answered from here, and its mail has only carried it. Others bring the answers home. */
+/* Whether the mail only carried a native frame, which is answered from here. Other mails take the answers home. */
 static bool
 is_carrier(const struct mail *mail)
 {
@@ -285,8 +285,9 @@ static ON_WORKER struct ask *
 hold_datagram(struct serve *serve, struct burst *burst, const struct frame *frame, struct datagram *copy)
 {
 	struct mail *mail = frame->datagram->mail;
-	struct ask *ask = ask_take(&serve->commit_wait->blocks, view_of(frame->datagram->payload, frame->datagram->payload_len),
-	    burst->requests + frame->first, frame->count);
+	struct ask *ask = ask_take(&serve->commit_wait->blocks,
+	    view_of(frame->datagram->payload, frame->datagram->payload_len), burst->requests + frame->first,
+	    frame->count);
 
 	if (!ask)
 		return NULL;
@@ -312,7 +313,8 @@ hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame)
 	*waiter = (struct waiter){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
 		.until_ns = burst->now.mono_ns + COMMIT_WAIT_MS * NS_PER_MS };
-	waiter->ask = frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
+	waiter->ask =
+	    frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
 	if (!waiter->ask) {
 		blocks_give(&wait->blocks, waiter, sizeof *waiter);
 		return false;
@@ -321,7 +323,7 @@ hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame)
 	return true;
 }
 
-/* There is no memory to wait in: the frame is answered now, but tells nothing of what it did. */
+/* There is no memory to queue the frame. Replaces its results by errors, so that it can be answered now. */
 static void
 time_out_frame(const struct burst *burst, const struct frame *frame)
 {
@@ -333,7 +335,10 @@ time_out_frame(const struct burst *burst, const struct frame *frame)
 	}
 }
 
-/* Whether a frame executed something here that depends on who has a slot. What the control plane asks of this very node does not. */
+/*
+ * Whether a frame executed a request whose result depends on which node leads a slot. Local requests of the control
+ * plane do not.
+ */
 static bool
 needs_lease(const struct burst *burst, const struct frame *frame)
 {
@@ -374,7 +379,7 @@ hold_frames(struct serve *serve, struct burst *burst, bool committed, bool reads
 
 /* --- frames that may leave --------------------------------------------------------------------- */
 
-/* The frame joins the burst behind those that were run in it. False: there is no room, or no packet to answer in. */
+/* Appends the frame to the burst. Returns false if there is no room, or no packet for the answer. */
 static bool
 rejoin_burst(struct burst *burst, struct waiter *waiter)
 {
@@ -399,7 +404,7 @@ rejoin_burst(struct burst *burst, struct waiter *waiter)
 	return true;
 }
 
-/* The first frame of a queue leaves. False: there is no room for it in this burst. */
+/* Resumes the first frame of a queue. Returns false if this burst has no room for it. */
 static ON_WORKER bool
 resume_first(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
 {
@@ -451,7 +456,7 @@ resume_waiters(struct serve *serve, struct burst *burst)
 
 /* --- a burst -------------------------------------------------------------------------------------- */
 
-/* For tests: commits what was written so many rounds ago. */
+/* For tests: commits the writes that were made `delay` rounds ago. */
 static ON_WORKER void
 commit_late(struct serve *serve)
 {
@@ -462,19 +467,21 @@ commit_late(struct serve *serve)
 	*written = shard_written(serve->shard);
 }
 
-/* Commits what the core says, and tells it of this burst's writes. */
+/* Submits this burst's writes to the core, commits up to the core's commit point, and reads the lease. */
 static ON_WORKER void
 commit_writes(struct serve *serve)
 {
 	const struct serve_config *config = &serve->config;
-	uint64_t upto = atomic_load_explicit(config->commit, memory_order_acquire), written = shard_written(serve->shard);
+	uint64_t upto = atomic_load_explicit(config->commit, memory_order_acquire);
+	uint64_t written = shard_written(serve->shard);
 
 	shard_submit(serve->shard);
 	shard_commit(serve->shard, upto < written ? upto : written);
-	serve->commit_wait->lease_ns = config->lease_ns ? atomic_load_explicit(config->lease_ns, memory_order_acquire) : UINT64_MAX;
+	serve->commit_wait->lease_ns =
+	    config->lease_ns ? atomic_load_explicit(config->lease_ns, memory_order_acquire) : UINT64_MAX;
 }
 
-/* All that waited has left, and there are no copies any more. */
+/* Turns the queue off when replication has ended and nothing waits any more. */
 static void
 retire_if_idle(struct serve *serve)
 {
@@ -496,7 +503,7 @@ step_replicated(struct serve *serve, struct burst *burst)
 	follow_topology(serve, serve->ring);
 	commit_writes(serve);
 	follow_flushes(serve);
-	/* Only now: a table that came during the burst is older than what the core has just said (serve.h). */
+	/* Load the table last. The core publishes it before the commit point and lease that belong to it (serve.h). */
 	newest = atomic_load_explicit(serve->config.ring, memory_order_acquire);
 	reads_safe = lease_covers_read(serve, burst, newest) && !is_flushing(wait);
 	hold_frames(serve, burst, shard_committed(serve) == shard_written(serve->shard), reads_safe);
@@ -526,5 +533,6 @@ commit_wait_is_due(const struct serve *serve)
 {
 	const struct commit_wait *wait = serve->commit_wait;
 
-	return wait && (wait->delay > 0 ? serve_waits(serve) : wait->more || !serve->copied || serve->asks.foreign.first);
+	return wait &&
+	    (wait->delay > 0 ? serve_waits(serve) : wait->more || !serve->copied || serve->asks.foreign.first);
 }

@@ -3,7 +3,7 @@
  *
  * Purpose: clients of Redis and memcached get the cause at once, and nothing is executed. Otherwise their requests
  *   would wait for a lease or for other nodes, and end as BUSY or as writes with an unknown outcome.
- *   Without replicas no lease is needed, so a node without a majority goes on serving its own slots.
+ *   Without replicas no lease is needed, so a node without a majority continues to serve its own slots.
  *   The native protocol has no such statuses, and its requests are routed as usual (route.h).
  * Threads: the worker's lcore.
  */
@@ -15,7 +15,7 @@
 /* The status that data commands get in this burst, or OP_STATUS_OK if they are served. */
 enum op_status condition_refusal(const struct serve *serve);
 
-/* Answers the data commands among `count` requests by serve->refusal. None of them has been routed yet. */
+/* Answers the data commands among `count` requests with serve->refusal. None of them has been routed yet. */
 void condition_refuse(const struct serve *serve, struct request *requests, struct response *responses, uint32_t count);
 
 /* Names the cause in refusals of requests that have waited, as the majority may have been lost meanwhile. */

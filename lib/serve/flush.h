@@ -1,9 +1,9 @@
 /*
- * flush.h - FLUSH: everything that this node executes requests for is gone.
+ * flush.h - FLUSH: removes all items of the slots that this node serves.
  *
- * Purpose: without copies the whole store is flushed by one word (store_flush), which is no write. With copies only the slots that this node leads
- *   are, and that is a write: replicas do the same, and the answer waits for them (commit_wait.h).
- *   So does every answer that may have seen the flush.
+ * Purpose: without replication, one atomic word flushes the whole store (store_flush), and that is not a staged write.
+ *   With replication, only the slots that this node leads are flushed, by a replicated write. Its answer waits for the
+ *   replicas (commit_wait.h), and so does every answer that may have seen the flush.
  *   A delayed flush is two writes: its deadline (store/deadline.h), and later the flush itself.
  * Threads: the worker's lcore; any worker flushes for all of them.
  */
@@ -13,8 +13,9 @@
 #include "serve/state.h"
 
 /*
- * When: wall ms; 0, or what is past, is now. OP_STATUS_OK or BUSY; PARTIAL if other nodes have flushed under the table of another epoch, so that
- * a slot may have been flushed by nobody (mail.flush_epoch; 0: there are no others).
+ * Flushes at wall time `when_ms`; 0 or a past time means now. `epoch` is the epoch in which the other nodes have
+ * flushed (mail.flush_epoch), or 0 if there are none. Returns OP_STATUS_OK or BUSY, or PARTIAL if this node has another
+ * epoch, because a slot may then have been flushed by no node.
  */
 enum op_status flush_execute(struct serve *serve, const struct now *now, uint64_t when_ms, uint64_t epoch) ON_WORKER;
 /* With replicas, before the requests of each burst: flushes the slots of this node whose deadline has passed. */

@@ -6,17 +6,20 @@
 #include "serve/repair.h"
 #include "serve/route.h"
 
-/* A datagram in a cluster. */
+/* A datagram whose requests are being routed in a cluster. */
 struct parcel {
 	struct serve *serve;
 	struct burst *burst;
 	struct frame *frame;
 	struct request *requests;
 	uint64_t away; /* requests for other nodes, by index */
-	uint64_t here; /* of those, the ones that are run here, too */
+	uint64_t here; /* the subset of `away` that also runs here */
 };
 
-/* Answers a request that nobody executes. To another node only one thing is said about a slot that is not ours: that its table and ours differ. */
+/*
+ * Answers a request that no node executes. If another node forwarded it for a slot that this node does not lead, that
+ * node only learns that the two tables differ.
+ */
 static void
 refuse_request(const struct parcel *parcel, struct request *request, enum op_status status)
 {
@@ -43,7 +46,7 @@ refuse_remote(const struct parcel *parcel, enum op_status status)
 			refuse_request(parcel, &parcel->requests[i], status);
 }
 
-/* A mail for the core, unless too many wait already. */
+/* Takes a mail for the control core. Returns NULL if too many mails already wait for other nodes. */
 static struct mail *
 take_mail(struct serve *serve, const struct datagram *datagram)
 {
@@ -56,7 +59,7 @@ count_sent(const struct parcel *parcel)
 	counter_add(parcel->serve->config.counters, COUNTER_FORWARD_SENT, (uint64_t)__builtin_popcountll(parcel->away));
 }
 
-/* Whether no slot had to be computed: then the core can believe those in the frame. */
+/* Whether the frame named all slots itself. The core can then trust them, and need not compute them. */
 static bool
 slots_true(const struct parcel *parcel)
 {
@@ -73,7 +76,7 @@ send_native(const struct parcel *parcel)
 	struct mail *mail = frame->datagram->mail;
 
 	if (mail) {
-		mail->asks = parcel->away; /* it goes on when the rest has been run */
+		mail->asks = parcel->away; /* the mail travels on after the other requests have run */
 	} else {
 		mail = take_mail(parcel->serve, frame->datagram);
 		if (!mail) {
@@ -121,7 +124,7 @@ send_memcached(const struct parcel *parcel)
 	count_sent(parcel);
 }
 
-/* Other nodes' answers take the place of what would be run. */
+/* Uses the answers of other nodes as the responses, so that these requests are not run here. */
 static void
 take_answers(struct serve *serve, const struct burst *burst, const struct frame *frame, const struct answers *answers)
 {
@@ -135,24 +138,31 @@ take_answers(struct serve *serve, const struct burst *burst, const struct frame 
 		responses[i] = answers->responses[i];
 		if (responses[i].status == OP_STATUS_OWNER_DEAD)
 			read_dead(serve, request, &responses[i]);
-		if (responses[i].status == OP_STATUS_TOO_LARGE && (request->op == OP_APPEND || request->op == OP_PREPEND))
-			responses[i].status = OP_STATUS_NOT_STORED; /* memcached's word for it; the composer sees no op any more */
+		if (responses[i].status == OP_STATUS_TOO_LARGE &&
+		    (request->op == OP_APPEND || request->op == OP_PREPEND))
+			/* memcached's status; the op is overwritten below */
+			responses[i].status = OP_STATUS_NOT_STORED;
 		if (op_is_read(request->op))
 			request->options |= REQUEST_WAS_READ;
 		if (request->op == OP_FLUSH)
-			request->local = responses[i].status; /* what it came to elsewhere */
+			request->local = responses[i].status; /* the result on the other nodes */
 		else
 			request->op = OP_ANSWERED;
 	}
 }
 
-/* A frame from the control core that asks for what may be at replicas only: nothing of it is run yet. Other frames: the reads that are to go to the core. */
+/*
+ * Finds the reads that need read repair (repair.h). A frame that another node has forwarded is not run at all if it has
+ * such reads; they are marked in its mail. For other frames, returns the reads to send to the core.
+ */
 static ON_WORKER uint64_t __attribute__((noinline))
 look_for_misses(const struct serve *serve, const struct frame *frame, struct request *requests)
 {
 	struct mail *mail = frame->datagram->mail;
-	bool here = mail && mail->forwarded, process = mail && mail->home == MAIL_HOME_LOCAL && !mail->local && mail->target == 0;
-	uint64_t missing = mail && !process && (!here || mail->repaired) ? 0 : repair_misses(serve, requests, frame->count, here);
+	bool here = mail && mail->forwarded;
+	bool process = mail && mail->home == MAIL_HOME_LOCAL && !mail->local && mail->target == 0;
+	uint64_t missing =
+	    mail && !process && (!here || mail->repaired) ? 0 : repair_misses(serve, requests, frame->count, here);
 
 	if (!here || missing == 0)
 		return missing;
@@ -164,7 +174,10 @@ look_for_misses(const struct serve *serve, const struct frame *frame, struct req
 	return 0;
 }
 
-/* Takes out of a frame what is not run here, from its first such request on. `missing`: bit i of request i, which replicas may have. */
+/*
+ * Takes the requests that do not run here out of a frame, from request `first` on. Bit i of `missing`: request i needs
+ * read repair.
+ */
 static ON_WORKER void __attribute__((noinline))
 split_frame(struct parcel *parcel, enum route_asker asker, uint32_t first, uint64_t missing)
 {
@@ -200,28 +213,30 @@ hand_over_burst(struct serve *serve, struct burst *burst)
 		enum route_asker asker;
 		uint32_t i = 0;
 
-		if (frame->turn) /* of a connection's pass the others were asked before (ask.h) */
+		if (frame->turn) /* a connection's pass was routed earlier (ask.h) */
 			continue;
 		if (mail) {
 			if (mail->answers)
 				take_answers(serve, burst, frame, mail->answers);
 			mail->stale = 0;
-			i = mail->first_op; /* those before it have been executed */
+			i = mail->first_op; /* earlier requests have been executed */
 		} else if (__builtin_expect(serve->refusal != OP_STATUS_OK, 0) && frame->service == SERVICE_MEMCACHED) {
 			condition_refuse(serve, requests, burst->responses + frame->first, frame->count);
 			missing = 0;
 		}
 		asker = route_asker(serve, frame);
-		while (i < frame->count && !(missing >> i & 1) && route_node(serve, asker, &requests[i]).to == ROUTE_ANY)
+		while (i < frame->count && !(missing >> i & 1) &&
+		    route_node(serve, asker, &requests[i]).to == ROUTE_ANY)
 			i++;
 		if (i < frame->count)
-			split_frame(&(struct parcel){ .serve = serve, .burst = burst, .frame = frame, .requests = requests }, asker, i, missing);
+			split_frame(&(struct parcel){ .serve = serve, .burst = burst, .frame = frame,
+			    .requests = requests }, asker, i, missing);
 	}
 }
 
 /* --- to another worker ----------------------------------------------------------------------------- */
 
-/* Copies the frame for a worker, once, and names the request to run there. False: no mail left. */
+/* Copies the frame once for each worker, and marks the request to run there. Returns false if no mail is free. */
 static bool
 hand_over_native(struct serve *serve, struct hand_over *over, struct frame *frame, struct request *request, uint32_t to)
 {
@@ -240,9 +255,10 @@ hand_over_native(struct serve *serve, struct hand_over *over, struct frame *fram
 	return true;
 }
 
-/* The whole rest of the datagram moves on. */
+/* Sends the rest of the datagram to the worker. */
 static bool
-hand_over_memcached(struct serve *serve, const struct hand_over *over, struct frame *frame, const struct request *request, uint32_t to)
+hand_over_memcached(struct serve *serve, const struct hand_over *over, struct frame *frame,
+    const struct request *request, uint32_t to)
 {
 	struct datagram *datagram = frame->datagram;
 
@@ -262,10 +278,11 @@ hand_over(struct serve *serve, struct hand_over *over, struct frame *frame, stru
 	bool native = frame->service == SERVICE_NATIVE;
 
 	if (frame->turn || frame->service == SERVICE_ASK)
-		return OP_STATUS_BUSY; /* others were asked before, as far as there was room (ask.h) */
+		return OP_STATUS_BUSY; /* it was routed earlier, as far as there was room (ask.h) */
 	if (native && frame->datagram->mail)
-		return OP_STATUS_WRONG_SLOT; /* whoever sent the mail does not know this node's workers */
-	if (!(native ? hand_over_native(serve, over, frame, request, to) : hand_over_memcached(serve, over, frame, request, to)))
+		return OP_STATUS_WRONG_SLOT; /* the mail's sender does not know this node's workers */
+	if (!(native ? hand_over_native(serve, over, frame, request, to) :
+	    hand_over_memcached(serve, over, frame, request, to)))
 		return OP_STATUS_BUSY;
 	serve_count(serve, COUNTER_MAIL_SENT);
 	return OP_STATUS_OK;

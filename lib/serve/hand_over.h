@@ -1,13 +1,13 @@
 /*
- * hand_over.h - requests of datagrams that another worker or another node executes.
+ * hand_over.h - sends the requests of datagrams to the worker or node that executes them.
  *
- * Purpose: carries out what route.h has decided, in the way of the datagram's protocol. (Connections: ask.h.)
- *   Native: the frame is copied into a mail for each worker that executes some of it, and into one for the control core,
- *     which asks the other nodes. A mail names its requests. Each result carries its request's index, so nobody has to
- *     merge answers: another worker answers the client itself, other nodes' answers come back in the mail.
- *   memcached: the answers are one text in order, so the datagram travels as a whole, with the text so far. It goes to other nodes before
- *     anything of it is run, and takes their answers from its mail when it is back.
- *   A flush goes to the other nodes and is run here, too.
+ * Purpose: carries out the decision of route.h in the way that the datagram's protocol needs. Connections use ask.h.
+ *   Native: the frame is copied into one mail for each worker that executes a part of it, and into one for the control
+ *   core, which asks the other nodes. A mail marks its requests. Each result carries its request's index, so answers
+ *   need no merging. Another worker answers the client itself; other nodes' answers return in the mail.
+ *   memcached: the answers form one ordered text, so the datagram travels as a whole, with the text so far. It goes to
+ *   other nodes before any of it is run here, and takes their answers from its mail when it returns.
+ *   A flush goes to the other nodes and also runs here.
  * Threads: the worker's lcore. Memory: mails (base/mail.h).
  * Bounds: without a free mail the answer is BUSY.
  */
@@ -16,7 +16,7 @@
 
 #include "serve/state.h"
 
-/* In a cluster, before a burst is run: takes out what other nodes execute, and what nobody does. */
+/* In a cluster, before a burst is run: takes out the requests for other nodes, and those that are refused. */
 void hand_over_burst(struct serve *serve, struct burst *burst) ON_WORKER;
 
 /* Mails of one native frame to other workers. */
@@ -26,7 +26,11 @@ struct hand_over {
 	struct mail *mails[WORKER_MAX];
 };
 
-/* Hands a request over to a worker, which may be this one if it has to wait for room. OK, or what the client is answered instead. */
-enum op_status hand_over(struct serve *serve, struct hand_over *over, struct frame *frame, struct request *request, uint32_t to) ON_WORKER;
+/*
+ * Hands a request over to a worker, which may be this one if the request has to wait for memory. Returns OP_STATUS_OK,
+ * or the error for the client.
+ */
+enum op_status hand_over(struct serve *serve, struct hand_over *over, struct frame *frame, struct request *request,
+    uint32_t to) ON_WORKER;
 
 #endif

@@ -8,8 +8,8 @@
 enum {
 	SPARED_STEPS = 1024,
 	/*
-	 * An item that expires sooner is not fetched by those who lack it. Copies expire a little later than the
-	 * original, so a leader could otherwise get a key back that has just expired there.
+	 * An owner that lacks an item does not fetch it if it expires sooner than this. Replicas expire an item
+	 * slightly later than the leader, so the leader could otherwise fetch a key that has just expired there.
 	 */
 	FETCH_LEFT_MS = 5000,
 };

@@ -38,7 +38,7 @@ refuse_for_level(struct serve *serve, uint16_t slot, enum level level, struct re
 	serve_count(serve, COUNTER_LEVEL_REFUSED);
 }
 
-/* Only what stores something for good. A guard must not fail for this: its writes say why. */
+/* Only writes that store something permanently are checked. A guard is exempt: its writes report the refusal. */
 static bool
 needs_level_check(const struct request *request)
 {
@@ -48,7 +48,8 @@ needs_level_check(const struct request *request)
 static ON_WORKER void
 release_value(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request)
 {
-	struct upload *upload = request->op == OP_UPLOAD_COMMIT ? upload_find(&serve->uploads, now, frame->client, request->handle) : NULL;
+	struct upload *upload =
+	    request->op == OP_UPLOAD_COMMIT ? upload_find(&serve->uploads, now, frame->client, request->handle) : NULL;
 
 	if (upload)
 		shard_give(serve->shard, upload_end(&serve->uploads, upload));
@@ -73,7 +74,8 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 	if (!scant)
 		return false;
 	release_value(serve, now, frame, request);
-	refuse_for_level(serve, request->slot, level == LEVEL_DEFAULT ? (enum level)ring->write_level : level, response);
+	refuse_for_level(serve, request->slot, level == LEVEL_DEFAULT ? (enum level)ring->write_level : level,
+	    response);
 	return true;
 }
 
@@ -125,7 +127,8 @@ level_read_all(struct serve *serve, const struct now *now, const struct request 
 {
 	const struct serve_ring *ring = serve->ring;
 
-	if (ring && level_synced(ring, request->slot) < level_wants(LEVEL_QUORUM, ring->snapshot.topology.replication)) {
+	if (ring &&
+	    level_synced(ring, request->slot) < level_wants(LEVEL_QUORUM, ring->snapshot.topology.replication)) {
 		refuse_for_level(serve, request->slot, LEVEL_ALL, response);
 		return false;
 	}

@@ -1,18 +1,20 @@
 /*
- * level.h - consistency levels (proto/level.h) where requests are executed.
+ * level.h - enforces consistency levels (proto/level.h) where requests are executed.
  *
- * Purpose:
- *   Writes: the leader refuses a write if fewer of the slot's owners are in sync, by the table in force, than the request's level wants. Nothing is executed
- *     then. The response names the owners that are missing. A request without a level has that of the node's configuration.
- *   Reads of level one: a replica in sync answers from what it has, if that is committed (proto/replica.h). What it does not find, or does not know to be
- *     committed, it asks the leader for, as every node does with another node's keys. The answer needs a lease like all others (commit_wait.h), so a
- *     node that was cut off does not tell old values for ever.
- *   Reads of level all: the leader reads, and then sends the replicas what it has of the key once more. The answer waits until all of them have that. A replica
- *     that knows a newer table does not follow this leader any more, so nobody has to trust a clock. The same repairs a replica that has lost the key.
- * When copies begin in a running cluster, each slot has one replica until the others are filled. So a level that no request names is demanded in a slot only
- *   after it was reached there once. Eligible replicas count for that, so a node that has just started knows it too.
- * Threads: the worker's lcore, but for serve_ring_level() (serve.h).
- * Cost without copies: one branch for a write, none for a read.
+ * Writes: the leader refuses a write if the current table has fewer owners in sync than the request's level requires.
+ *   Nothing is executed then, and the response names the missing owners. A request without a level gets the node's
+ *   configured level.
+ * Reads of level one: a replica that is in sync answers from its own items, if they are committed (proto/replica.h). If
+ *   it does not find the key, or does not know that the value is committed, it forwards the read to the leader. The
+ *   answer needs a lease like any other (commit_wait.h), so a partitioned node does not return old values forever.
+ * Reads of level all: the leader reads the key, and then replicates its current state again. The answer waits until all
+ *   replicas have confirmed it. A replica that knows a newer table no longer follows this leader, so the read does not
+ *   depend on any clock. This also repairs a replica that has lost the key.
+ * When replication is turned on in a running cluster, each slot has one replica until the others are resynced. So the
+ *   built-in default level is enforced in a slot only after the slot has reached it once. Eligible replicas count for
+ *   that, so a node that has just started also knows it.
+ * Threads: the worker's lcore, except for serve_ring_level() (serve.h).
+ * Cost without replication: one branch for a write, none for a read.
  */
 #ifndef SERVE_LEVEL_H
 #define SERVE_LEVEL_H
@@ -21,7 +23,7 @@
 #include "serve/state.h"
 
 /*
- * Whether a write has too few replicas. Then *response says so, and the request's item or upload is given back.
+ * Whether a write's slot has too few replicas in sync. If so, sets *response and frees the request's item or upload.
  * `frame` is needed only for an upload.
  */
 bool level_refuses(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
@@ -34,20 +36,20 @@ level_is_frozen(const struct serve *serve, uint16_t slot)
 	return serve->ring && ring_is_frozen(&serve->ring->snapshot.table, slot);
 }
 
-/* Gives reads without a level that of the configuration. */
+/* Gives the configured level to the reads that have none. */
 void level_set_reads(enum level level, struct request *requests, uint32_t count);
 
-/* A read of a slot that another node leads: whether this replica answers it, in this burst. Its item is in request->item then. */
+/* Whether this replica answers a read of a slot that another node leads, in this burst. If so, sets request->item. */
 bool level_reads_here(const struct serve *serve, struct request *request) ON_WORKER;
 
 /*
- * A read of level all, at the slot's worker: finds the newest item, and stages it once more. False: *response says why not. The frame waits for this
- * write.
+ * Executes a read of level all on the slot's worker: finds the newest item and stages it again. The frame waits for the
+ * commit of that write. If it returns false, *response holds the error.
  */
 bool level_read_all(struct serve *serve, const struct now *now, const struct request *request, const struct item **item,
     struct response *response) ON_WORKER;
 
-/* Owners that have everything of a slot. Without copies it is the first one alone. */
+/* The size of a slot's in-sync set. Without replication, only the first owner counts. */
 static inline unsigned
 level_synced(const struct serve_ring *ring, uint16_t slot)
 {

@@ -1,5 +1,5 @@
 /*
- * mails.h - a worker's mails (base/mail.h): datagrams that wait for others, and come home.
+ * mails.h - a worker's mails (base/mail.h): copies of datagrams that other workers or nodes execute.
  *
  * Threads: the home worker. Memory: its pool of MAILS_MAX mails.
  */
@@ -9,10 +9,10 @@
 #include "base/mail.h"
 #include "base/pkt.h"
 
-/* A mail that holds a copy of the datagram, proven, no operations named; NULL when all are out. */
+/* Takes a mail and copies the datagram into it. It is `proven` and marks no operations. NULL: all are in use. */
 struct mail *mail_take(struct mail_pool *table, const struct datagram *datagram);
 
-/* A mail came home. */
+/* Frees a mail that has returned. */
 void mail_give(struct mail_pool *table, struct mail *mail);
 
 #endif

@@ -22,7 +22,7 @@ give_number(struct numbers *numbers, struct request *request)
 	request->floor = numbers->floor;
 }
 
-/* Behind the last request that the guard at i guards, and the guards among those. */
+/* Returns the index after the last request that the guard at i covers, directly or through nested guards. */
 static uint32_t
 group_end(const struct request *requests, uint32_t count, uint32_t i)
 {
@@ -34,7 +34,7 @@ group_end(const struct request *requests, uint32_t count, uint32_t i)
 	return end < count ? end : count;
 }
 
-/* Whether a group may be asked for again. What it has read cannot be read once more, and all of its writes need numbers. */
+/* Whether a group can be retried. Its reads could not be repeated, and all of its writes need numbers. */
 static bool
 is_repeatable(const struct numbers *numbers, const struct request *requests, uint32_t first, uint32_t end)
 {
@@ -44,7 +44,7 @@ is_repeatable(const struct numbers *numbers, const struct request *requests, uin
 	return numbers->next - numbers->floor + (end - first) <= NUMBERS_MAX;
 }
 
-/* A guard gets the number of the first write that it guards: serve/owner.c says what for. */
+/* A guard gets the number of the first write that it guards: serve/owner.c explains why. */
 static void
 number_guards(struct request *requests, uint32_t first, uint32_t end)
 {
@@ -74,8 +74,8 @@ numbers_give(struct numbers *numbers, struct request *requests, uint32_t count)
 		if (guarded && !is_repeatable(numbers, requests, i, end))
 			continue;
 		for (uint32_t k = i; k < end; k++)
-			if (op_has_trait(requests[k].op, OP_TRAIT_WRITE) && requests[k].op != OP_GUARD && !(requests[k].flags & REQUEST_ONCE) &&
-			    numbers->next - numbers->floor < NUMBERS_MAX)
+			if (op_has_trait(requests[k].op, OP_TRAIT_WRITE) && requests[k].op != OP_GUARD &&
+			    !(requests[k].flags & REQUEST_ONCE) && numbers->next - numbers->floor < NUMBERS_MAX)
 				give_number(numbers, &requests[k]);
 		if (guarded)
 			number_guards(requests, i, end);
@@ -88,7 +88,8 @@ numbers_settle(struct numbers *numbers, const struct request *requests, uint32_t
 	for (uint32_t i = 0; i < count; i++) {
 		const struct request *request = &requests[i];
 
-		if ((request->flags & REQUEST_ONCE) && request->client == numbers->client && request->sequence >= numbers->floor)
+		if ((request->flags & REQUEST_ONCE) && request->client == numbers->client &&
+		    request->sequence >= numbers->floor)
 			numbers->open[request->sequence % NUMBERS_MAX / 64] &= ~(1ull << request->sequence % 64);
 	}
 	while (numbers->floor < numbers->next && !is_open(numbers, numbers->floor))

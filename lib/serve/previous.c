@@ -4,7 +4,7 @@
 
 _Static_assert(sizeof(struct previous_value) == 1024, "the header's figures");
 
-/* A client's numbers follow one another, and so do their places. */
+/* Consecutive writes of a client get consecutive entries. */
 static uint32_t
 index_of(uint64_t client, uint64_t sequence)
 {
@@ -31,5 +31,6 @@ previous_find(const struct previous_cache *cache, uint64_t client, uint64_t sequ
 {
 	const struct previous_value *entry = &cache->at[index_of(client, sequence)];
 
-	return version != 0 && entry->version == version && entry->client == client && entry->sequence == sequence ? entry : NULL;
+	return version != 0 && entry->version == version && entry->client == client && entry->sequence == sequence ?
+	    entry : NULL;
 }

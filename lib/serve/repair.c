@@ -17,7 +17,8 @@ static ON_WORKER bool
 is_missing(const struct serve *serve, const struct request *request)
 {
 	const struct store *store = serve->config.store;
-	struct lookup lookup = { .key = request->key, .digest = store_digest(store, request->key), .shard = serve_owner(serve, request->slot) };
+	struct lookup lookup = { .key = request->key, .digest = store_digest(store, request->key),
+		.shard = serve_owner(serve, request->slot) };
 	const struct item *item;
 	uint64_t expired;
 

@@ -15,25 +15,26 @@
 #include "store/heat.h"
 
 enum {
-	OUTCOME_STEPS = ONCE_RESULTS / 8, /* looked at in one job */
-	COMPARE_STEPS = 1024,             /* items, in one job */
+	OUTCOME_STEPS = ONCE_RESULTS / 8, /* entries of the deduplication table per job */
+	COMPARE_STEPS = 1024,             /* items per job */
 	COMPARE_LEFT_MS = 5000,
-	COMPARE_BYTES = 256 << 10, /* of values that are read in one job */
+	COMPARE_BYTES = 256 << 10, /* bytes of values read per job */
 };
 
-/* Whether this worker has the slot. What names a key of another slot is passed over: a node with a fault may say so. */
+/* Whether this worker owns the change's slot. A faulty node may send a key with the wrong slot; that is skipped. */
 static bool
 is_own_change(const struct serve *serve, const struct change *change)
 {
-	return serve_owner(serve, change->slot) == serve->config.worker && (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot);
+	return serve_owner(serve, change->slot) == serve->config.worker &&
+	    (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot);
 }
 
 static struct change
 change_of(const struct item *item, uint16_t slot)
 {
-	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item), .version = item->version,
-		.expiry_ms = item_expiry_ms(item), .client_flags = item->client_flags, .state = item_state(item),
-		.cas = item_own_cas(item), .heat = item_heat(item) };
+	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item),
+		.version = item->version, .expiry_ms = item_expiry_ms(item), .client_flags = item->client_flags,
+		.state = item_state(item), .cas = item_own_cas(item), .heat = item_heat(item) };
 }
 
 static ON_WORKER const struct item *
@@ -42,9 +43,12 @@ find_item(struct serve *serve, const struct now *now, struct view key)
 	return shard_now(serve->shard, now, key, store_digest(serve->config.store, key));
 }
 
-/* --- COMPARE ---------------------------------------------------------------------------------- */
+/* --- COMPARE (anti-entropy) ------------------------------------------------------------------- */
 
-/* Of value and flags. Not of the version, which a replica may have to move, nor of the expiry, as clocks differ. Never 0. */
+/*
+ * Hashes the value and the flags; never returns 0. It leaves out the version, which a replica may have to raise, and
+ * the expiry, because clocks differ.
+ */
 static uint64_t
 digest_of(const struct item *item)
 {
@@ -54,7 +58,7 @@ digest_of(const struct item *item)
 	return (digest_siphash13(secret, value.data, value.len) ^ item->client_flags) | 1;
 }
 
-/* An item that expires in a moment may be there and not here. */
+/* An item that is about to expire may exist on only one of two nodes, so it is not compared. */
 static bool
 is_lasting(const struct now *now, const struct item *item)
 {
@@ -62,8 +66,8 @@ is_lasting(const struct now *now, const struct item *item)
 }
 
 /*
- * Marks a key of which this replica has something else than its leader. What it had to give up is no difference, nor what is flushed on one side only: another
- * worker of the leader tells of that, a moment before or later.
+ * Marks a key whose value on this replica differs from the leader's. An evicted key is not a difference. Neither is a
+ * key that only one side has flushed: another worker of the leader sends that flush, slightly earlier or later.
  */
 static ON_WORKER void
 compare_key(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
@@ -74,7 +78,8 @@ compare_key(struct serve *serve, const struct now *now, struct repl_job *job, co
 	if (change->version == 0)
 		same = !item || item->version < change->expiry_ms || !is_lasting(now, item);
 	else if (!item)
-		same = change->expiry_ms < shard_hidden_below(serve->shard, now, change->slot) || shard_has_lost(serve->shard);
+		same = change->expiry_ms < shard_hidden_below(serve->shard, now, change->slot) ||
+		    shard_has_lost(serve->shard);
 	else
 		same = digest_of(item) == change->version;
 	if (same)
@@ -84,10 +89,11 @@ compare_key(struct serve *serve, const struct now *now, struct repl_job *job, co
 }
 
 static ON_WORKER void
-compose_digest(struct repl_job *job, struct writer *out, uint16_t slot, struct view key, const struct item *item, uint64_t hidden)
+compose_digest(struct repl_job *job, struct writer *out, uint16_t slot, struct view key, const struct item *item,
+    uint64_t hidden)
 {
-	change_compose(out, &(struct change){ .kind = CHANGE_COMPARE, .slot = slot, .key = key, .version = item ? digest_of(item) : 0,
-	    .expiry_ms = item ? item->version : hidden });
+	change_compose(out, &(struct change){ .kind = CHANGE_COMPARE, .slot = slot, .key = key,
+	    .version = item ? digest_of(item) : 0, .expiry_ms = item ? item->version : hidden });
 	job->keys += !out->failed;
 }
 
@@ -115,7 +121,8 @@ digest_next(struct serve *serve, const struct now *now, struct repl_job *job, st
 	uint32_t position = (uint32_t)job->cursor, steps = COMPARE_STEPS, bytes = 0;
 	const struct item *item;
 
-	while (bytes < COMPARE_BYTES && job->out_size - writer_left(out) < job->out_want && (item = shard_walk(serve->shard, now, &position, &steps))) {
+	while (bytes < COMPARE_BYTES && job->out_size - writer_left(out) < job->out_want &&
+	    (item = shard_walk(serve->shard, now, &position, &steps))) {
 		uint16_t slot = slot_of_key(item_key(item));
 
 		if (!slot_set_has(job->slots, slot) || !is_lasting(now, item))
@@ -142,7 +149,7 @@ compose_digests(struct serve *serve, const struct now *now, struct repl_job *job
 
 /* --- APPLY ------------------------------------------------------------------------------------ */
 
-/* An expiry by this node's clock. */
+/* Converts the change's expiry to this node's clock. */
 static uint64_t
 moved_expiry(const struct now *now, const struct repl_job *job, const struct change *change)
 {
@@ -177,9 +184,10 @@ apply_deadline(struct serve *serve, const struct now *now, const struct repl_job
 static struct store_copy
 copy_of(const struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
 {
-	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version, .slot = change->slot,
-		.client_flags = change->client_flags, .state = change->state, .digest = store_digest(serve->config.store, change->key),
-		.expiry_ms = moved_expiry(now, job, change), .cas = change->cas, .heat = change->heat };
+	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version,
+		.slot = change->slot, .client_flags = change->client_flags, .state = change->state,
+		.digest = store_digest(serve->config.store, change->key), .expiry_ms = moved_expiry(now, job, change),
+		.cas = change->cas, .heat = change->heat };
 }
 
 static ON_WORKER void
@@ -214,13 +222,17 @@ apply_change(struct serve *serve, const struct now *now, struct repl_job *job, c
 		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);
 }
 
-/* The outcome of a write, and the change that it made. If the outcome has the version of the item that is there before, the write was answered with that item's value. */
+/*
+ * Fills the previous-value cache on a replica. `outcome` belongs to the write that made `change`. If the outcome has
+ * the version of the item that is about to be replaced, the write returned that item's value.
+ */
 static ON_WORKER void
 keep_previous(struct serve *serve, const struct now *now, const struct outcome *outcome, const struct change *change)
 {
 	const struct item *item;
 
-	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change) || !is_own_change(serve, change))
+	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change) ||
+	    !is_own_change(serve, change))
 		return;
 	item = find_item(serve, now, change->key);
 	if (item && item->version == outcome->version)
@@ -246,9 +258,10 @@ apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 /* --- READ ------------------------------------------------------------------------------------- */
 
 /*
- * A flush of no slots: it only lifts the versions of the node that is filled above all flushes that it missed. Otherwise, if its clock is behind and it leads
- * later, the other replicas would take its writes for flushed. False: no room.
+ * Composes a flush of no slots. It only raises the resynced node's versions above all flushes that the node missed.
+ * Otherwise, if that node's clock is behind and it leads later, the other replicas would treat its writes as flushed.
  * The record also says whether this shard has evicted keys, because the resynced node then lacks them too.
+ * Returns false if there is no room.
  */
 static ON_WORKER bool
 compose_fence(const struct serve *serve, struct writer *out)
@@ -288,7 +301,7 @@ compose_deadlines(const struct serve *serve, const struct repl_job *job, struct 
 	return true;
 }
 
-/* Behind the items: what this worker remembers of writes in the slots. */
+/* After the items, a resync sends this worker's deduplication entries for the slots. */
 static ON_WORKER void
 read_outcomes(const struct serve *serve, struct repl_job *job, struct writer *out)
 {
@@ -313,14 +326,15 @@ read_items(struct serve *serve, const struct now *now, struct repl_job *job, str
 	uint32_t position = (uint32_t)job->cursor, steps = REPL_JOB_STEPS;
 	const struct item *item;
 
-	while (job->out_size - writer_left(out) < job->out_want && (item = shard_walk(serve->shard, now, &position, &steps))) {
+	while (job->out_size - writer_left(out) < job->out_want &&
+	    (item = shard_walk(serve->shard, now, &position, &steps))) {
 		uint16_t slot = slot_of_key(item_key(item));
 		struct change change = change_of(item, slot);
 
 		if (!slot_set_has(job->slots, slot))
 			continue;
 		if (change_len(&change) > writer_left(out)) {
-			position--; /* this one begins the next part */
+			position--; /* this item begins the next part */
 			break;
 		}
 		change_compose(out, &change);
@@ -345,7 +359,7 @@ read_for_resync(struct serve *serve, const struct now *now, struct repl_job *job
 	job->out_len = job->out_size - writer_left(&out);
 }
 
-/* --- NAMED ------------------------------------------------------------------------------------- */
+/* --- READ_KEYS --------------------------------------------------------------------------------- */
 
 static ON_WORKER void
 read_named(struct serve *serve, const struct now *now, struct repl_job *job)
@@ -398,9 +412,9 @@ read_hot_items(struct serve *serve, const struct now *now, struct repl_job *job)
 	job->out_len = job->out_size - (uint32_t)writer_left(&out);
 }
 
-/* --- AGAIN ------------------------------------------------------------------------------------ */
+/* --- RESTAGE ---------------------------------------------------------------------------------- */
 
-/* A flush that some owners may have missed, as far as the slots are ours now. */
+/* Stages a flush again that some owners may have missed, for those of its slots that this node leads now. */
 static ON_WORKER bool
 restage_flush(struct serve *serve, const struct repl_job *job, const struct change *change)
 {
@@ -419,8 +433,9 @@ restage_flush(struct serve *serve, const struct repl_job *job, const struct chan
 }
 
 /*
- * A write of which some owners may not know what others know. What counts is what this node has of it, as its items are what all will have. If it is in doubt
- * itself, nobody runs that write again.
+ * Stages the outcome of a write again, because the owners may disagree about it. This node's entry decides, as all
+ * owners will have this node's items. If the reported outcome is itself in doubt, the write is marked as having an
+ * unknown outcome, so that no node executes it again.
  */
 static ON_WORKER bool
 restage_outcome(struct serve *serve, const struct now *now, const struct change *change)
@@ -436,8 +451,9 @@ restage_outcome(struct serve *serve, const struct now *now, const struct change 
 }
 
 /*
- * Every owner reports what it is in doubt about, so a new leader hears most names several times. Nothing changes in a
- * slot that is being taken over, so each of its names is staged only once. False: no room.
+ * Every owner reports its uncommitted keys and outcomes, so a new leader receives most names several times. Nothing
+ * changes in a slot that is being taken over, so each of its names is staged only once. Returns false if there is no
+ * room.
  */
 static ON_WORKER bool
 restage_name(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
@@ -491,7 +507,8 @@ repair_key(struct serve *serve, const struct now *now, const struct repl_job *jo
 	struct change change;
 	struct store_copy copy;
 
-	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !is_own_change(serve, &change) || !route_is_ours(serve, change.slot))
+	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !is_own_change(serve, &change) ||
+	    !route_is_ours(serve, change.slot))
 		return;
 	copy = copy_of(serve, now, job, &change);
 	if (shard_repair(serve->shard, now, &copy, job->written))

@@ -1,10 +1,10 @@
 /*
- * copy.h - what a worker does for the control core, so that several nodes hold a slot's items (proto/repl_job.h).
+ * repl_job.h - runs the replication jobs that the control core mails to a worker (proto/repl_job.h).
  *
- * Purpose: a mail of SERVICE_COPY is no request. The worker has it done here as soon as it comes, and sends it home.
- * How: a job first takes notice of the table in force, so that a mail which is home says that its worker knows this table.
+ * Purpose: a mail with a job is not a request. The worker runs the job as soon as it arrives, and sends the mail home.
+ * How: each job first loads the current table. So a returned mail proves that its worker knows that table.
  * Threads: the worker's lcore, between its bursts. Memory: the core's, and the shard's.
- * Bounds: REPL_JOB_STEPS items a job, but for APPLY, which a message of the link limits.
+ * Bounds: REPL_JOB_STEPS items per job, except for APPLY, which the size of a link message limits.
  */
 #ifndef SERVE_REPL_JOB_H
 #define SERVE_REPL_JOB_H
@@ -13,12 +13,12 @@
 #include "serve/serve.h"
 
 #ifdef MUTATIONS
-enum { REPL_JOB_STEPS = 16 }; /* the simulator's shards are small, and are to need several jobs, too */
+enum { REPL_JOB_STEPS = 16 }; /* so that the simulator's small shards also need several jobs */
 #else
 enum { REPL_JOB_STEPS = 1024 };
 #endif
 
-/* Does the job and marks the mail done. */
+/* Runs the job and marks the mail done. */
 void serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail) ON_WORKER;
 
 #endif

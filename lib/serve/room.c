@@ -20,16 +20,17 @@ is_here(const struct serve *serve, struct request *request)
 	return route_is_here(serve, request->slot);
 }
 
-/* Of a write that makes a new item from the present one. */
+/* The length of the key's current value, for a write that builds its new item from it. */
 static ON_WORKER uint64_t
 present_len(struct serve *serve, const struct now *now, const struct request *request)
 {
-	const struct item *item = shard_find(serve->shard, now, request->key, store_digest(serve->config.store, request->key));
+	const struct item *item =
+	    shard_find(serve->shard, now, request->key, store_digest(serve->config.store, request->key));
 
 	return item ? item->value_len : 0;
 }
 
-/* Bytes of the item that a request makes, with what size classes add; 0: it makes none. */
+/* The size of the item that a request creates, with an allowance for size classes; 0 if it creates none. */
 static ON_WORKER uint64_t
 bytes_for(struct serve *serve, const struct now *now, struct request *request)
 {

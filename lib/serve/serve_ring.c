@@ -1,4 +1,4 @@
-/* What a table means for this node: which slots are its own, and where writes are refused for want of replicas. */
+/* Derives from a table which slots this node leads, and which are too under-replicated to accept writes. */
 #include <string.h>
 
 #include "serve/level.h"
@@ -26,7 +26,8 @@ void
 serve_ring_level(const struct serve_ring *before, struct serve_ring *ring, enum level write)
 {
 	unsigned replication = ring->snapshot.topology.replication;
-	bool moved = !before || before->snapshot.topology.epoch != ring->snapshot.topology.epoch, named = write != LEVEL_DEFAULT;
+	bool moved = !before || before->snapshot.topology.epoch != ring->snapshot.topology.epoch;
+	bool named = write != LEVEL_DEFAULT;
 
 	ring->write_level = (uint8_t)level_of_writes(ring, write);
 	if (!moved && before->write_level == ring->write_level) {

@@ -44,7 +44,7 @@ timing_stamp_burst(struct timing *timing, struct burst *burst)
 
 	while (place >= frame->first + frame->count)
 		frame++;
-	if (!frame->datagram->mail) /* a mail had its chance where it arrived */
+	if (!frame->datagram->mail) /* a mail was sampled where its datagram arrived */
 		frame->stamp = stamp_of(burst->now.mono_ns, burst->requests + frame->first, place - frame->first);
 }
 
@@ -53,8 +53,10 @@ timing_count(const struct burst *burst, uint64_t now_ns, struct counters *counte
 {
 	for (uint32_t i = 0; i < burst->timed_count; i++) {
 		uint64_t stamp = burst->timed[i];
-		int64_t ns = (int64_t)((now_ns - (stamp >> TIME_SHIFT)) << TIME_SHIFT) >> TIME_SHIFT; /* another worker's clock may be a little ahead */
+		/* Signed, because another worker's clock may be slightly ahead. */
+		int64_t ns = (int64_t)((now_ns - (stamp >> TIME_SHIFT)) << TIME_SHIFT) >> TIME_SHIFT;
 
-		durations_add(&counters->commands[stamp >> TIMING_FIELD_BITS & TIMING_FIELD_MASK], ns > 0 ? (uint64_t)ns : 0);
+		durations_add(&counters->commands[stamp >> TIMING_FIELD_BITS & TIMING_FIELD_MASK],
+		    ns > 0 ? (uint64_t)ns : 0);
 	}
 }

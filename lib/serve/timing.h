@@ -1,9 +1,11 @@
 /*
- * timing.h - how long requests take, by operation: from the round in which one arrives to the end of the round in which it is answered.
+ * timing.h - request latency by operation, from the round of arrival to the end of the round that answers.
  *
- * Purpose: the latency that a client sees, without the network. Waiting for another worker, another node or replicas is part of it.
- * How: timing all of them would slow them down, so only some requests are timed: one in TIMING_GAP at random, and more when few come. Such a
- *   request has a stamp, which goes along with it: in its frame, its ask or its mail. Only one of them has it at a time.
+ * Purpose: measures the latency that a client sees, without the network. It includes waiting for another worker,
+ *   another node or replicas.
+ * How: timing every request would slow them down, so requests are sampled: one in TIMING_GAP at random, and more under
+ *   light load. A sampled request has a stamp, which moves with it between its frame, its ask and its mail. Only one of
+ *   these holds the stamp at a time.
  * Threads: the worker. A request counts at the worker that answers it. Memory: none of its own.
  */
 #ifndef SERVE_TIMING_H
@@ -15,20 +17,22 @@
 enum {
 	TIMING_GAP = 256,
 	TIMING_PER_SEC = 64, /* the gap is smaller if fewer would be timed */
-	/* A stamp has the request's index in its frame, then its operation, then the low bits of the time. 0 is none. */
+	/*
+	 * From its low bits up, a stamp holds the request's index in its frame, its operation and the time. 0 is none.
+	 */
 	TIMING_FIELD_BITS = 6,
 	TIMING_FIELD_MASK = (1 << TIMING_FIELD_BITS) - 1,
 };
 
 struct timing {
 	uint32_t left; /* requests before the next one that is timed */
-	uint64_t seen; /* requests in this second, those that are `left` among them */
+	uint64_t seen; /* requests in this second, including `left` */
 	uint64_t seen_before; /* in the second before */
 	uint64_t until_ns;    /* the end of this second */
 	struct prng prng;
 };
 
-/* So many requests have been parsed. True: one of them is to get a stamp, by one of the next two functions. */
+/* Call when `count` requests have been parsed. If it returns true, stamp one with one of the next two functions. */
 static inline bool
 timing_is_due(struct timing *timing, uint64_t now_ns, uint32_t count)
 {
@@ -38,12 +42,12 @@ timing_is_due(struct timing *timing, uint64_t now_ns, uint32_t count)
 	return false;
 }
 
-/* The stamp for a connection's pass; 0 if the request that was drawn is no operation. */
+/* Returns the stamp for a connection's pass, or 0 if the sampled request is not an operation. */
 uint64_t timing_stamp_pass(struct timing *timing, uint64_t now_ns, const struct request *requests, uint32_t count);
 /* Stamps one of the burst's frames, which are all datagrams. */
 void timing_stamp_burst(struct timing *timing, struct burst *burst);
 
-/* A frame came in a mail. */
+/* Moves the stamp from a mail to the frame that it carried. */
 static inline void
 timing_take_over(struct frame *frame, struct mail *mail)
 {
@@ -51,7 +55,7 @@ timing_take_over(struct frame *frame, struct mail *mail)
 	mail->stamp = 0;
 }
 
-/* The requests `ops` of a frame go on in a mail. */
+/* Moves the stamp to a mail if the sampled request is among the `ops` that the mail carries. */
 static inline void
 timing_pass_on(struct frame *frame, struct mail *mail, uint64_t ops)
 {
@@ -61,7 +65,7 @@ timing_pass_on(struct frame *frame, struct mail *mail, uint64_t ops)
 	frame->stamp = 0;
 }
 
-/* The answer is composed. */
+/* Call when the answer has been composed. */
 static inline void
 timing_end(struct burst *burst, uint64_t stamp)
 {
@@ -69,7 +73,7 @@ timing_end(struct burst *burst, uint64_t stamp)
 		burst->timed[burst->timed_count++] = stamp;
 }
 
-/* The burst's answers have been sent. */
+/* Records the latencies. Call when the burst's answers have been sent. */
 void timing_count(const struct burst *burst, uint64_t now_ns, struct counters *counters);
 
 #endif

@@ -14,7 +14,7 @@ track_init(struct tracks *tracks, const struct serve_config *config)
 	*tracks = (struct tracks){ .relays = config->relays };
 	if (!config->relays || config->connections_max == 0)
 		return true;
-	tracks->trackers = calloc(config->connections_max, sizeof *tracks->trackers); /* pages come with their first use */
+	tracks->trackers = calloc(config->connections_max, sizeof *tracks->trackers); /* mapped on first use */
 	return tracks->trackers && track_table_init(&tracks->table);
 }
 
@@ -25,7 +25,7 @@ track_deinit(struct tracks *tracks)
 	track_table_deinit(&tracks->table);
 }
 
-/* --- who writes ------------------------------------------------------------------------ */
+/* --- authors of writes ----------------------------------------------------------------- */
 
 static uint64_t
 author_of(uint32_t worker, struct connection id)
@@ -97,7 +97,7 @@ announce_flush(struct serve *serve)
 		track_notice_send(serve, tracker, flush);
 }
 
-/* Any key may have changed. A sweep that is under way goes on from where it is, for another full circle. */
+/* Any key may have changed. A running sweep continues from its position, for another full circle. */
 static ON_WORKER void
 invalidate_all(struct serve *serve)
 {
@@ -246,7 +246,7 @@ read_reports(struct serve *serve)
 	return unnamed;
 }
 
-/* False: news were lost. */
+/* Reads the event rings of all shards. Returns false if events were lost. */
 static ON_WORKER bool
 read_events(struct serve *serve)
 {
@@ -398,7 +398,7 @@ check_settled(struct serve *serve)
 		__atomic_store_n(&tracks->relays->ready[serve->config.worker], tracks->remote_watch, __ATOMIC_RELEASE);
 }
 
-/* Which nodes tell this one what changes there, and whether they want to be told. */
+/* Reads which nodes report their changes to this one, and whether any node wants this node's reports. */
 static void
 read_subscriptions(struct tracks *tracks)
 {
@@ -438,7 +438,8 @@ track_round(struct serve *serve, struct burst *burst)
 	}
 	track_notice_receive(serve);
 	track_notice_wake(serve, burst);
-	serve->caches = tracks->count + tracks->waiting + tracks->watching > 0 || tracks->behind || tracks->first_scheduled;
+	serve->caches =
+	    tracks->count + tracks->waiting + tracks->watching > 0 || tracks->behind || tracks->first_scheduled;
 }
 
 bool
@@ -468,7 +469,7 @@ leave_list(struct tracker *tracker)
 	tracker->at = NULL;
 }
 
-/* The client has changed what it wants to be told. */
+/* Applies a change of the client's tracking mode. */
 static void
 update_tracker(struct serve *serve, struct tracker *tracker)
 {
@@ -490,12 +491,16 @@ update_tracker(struct serve *serve, struct tracker *tracker)
 	__atomic_store_n(&tracks->relays->tracking[serve->config.worker], tracks->count, __ATOMIC_RELAXED);
 }
 
-/* Whether the key's leader tells this node when it changes, and did so when it was read there. A replica may have answered instead (level one). */
+/*
+ * Whether the key's leader reports changes to this node, and already did when the key was read. A read of level one
+ * never qualifies, because a replica may have answered it.
+ */
 static bool
 is_subscribed(struct serve *serve, const struct request *request, uint64_t since)
 {
 	struct tracks *tracks = &serve->tracks;
-	uint16_t executor = serve->ring ? ring_executor(&serve->ring->snapshot.table, slot_of_key(request->key)) : RING_NOBODY;
+	uint16_t executor =
+	    serve->ring ? ring_executor(&serve->ring->snapshot.table, slot_of_key(request->key)) : RING_NOBODY;
 
 	__atomic_store_n(&tracks->relays->foreign, 1, __ATOMIC_RELAXED);
 	if (request_level(request) == LEVEL_ONE)
@@ -545,7 +550,8 @@ track_foreign(struct serve *serve, const struct request *requests, uint32_t coun
 {
 	for (uint32_t i = 0; i < count; i++)
 		if (op_is_read(requests[i].op) && requests[i].key.len > 0)
-			put_key(serve, store_digest(serve->config.store, requests[i].key), requests[i].key, TRACK_REMOTE, serve->tracks.remote_cache_id);
+			put_key(serve, store_digest(serve->config.store, requests[i].key), requests[i].key,
+			    TRACK_REMOTE, serve->tracks.remote_cache_id);
 }
 
 /*
@@ -565,7 +571,7 @@ invalidate_written(struct serve *serve, struct tracker *tracker, const struct st
 	}
 }
 
-/* A flush since the beginning of this round. Any read of the round may be older or newer than it. */
+/* Handles a flush since the beginning of this round. Any read of the round may be older or newer than it. */
 static ON_WORKER void
 check_late_flush(struct serve *serve, const struct now *now)
 {
@@ -595,7 +601,7 @@ track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t conn
 	if (!reply->tracks)
 		return;
 	update_tracker(serve, tracker);
-	serve->caches = true; /* the next round sees whether that is so */
+	serve->caches = true; /* the next round computes the exact value */
 	/* A BCAST client expects every change from the moment that it has this reply. */
 	if (tracks->count > 0 && !tracks->watching)
 		set_watching(serve, reply->now, true);

@@ -1,26 +1,32 @@
 /*
- * track.h - tells clients that cache values when these have changed.
+ * track.h - sends invalidations to clients that cache values.
  *
- * Purpose: a client that has read a key over RESP may keep the value, and is told when it is not to be used any more (CLIENT TRACKING, doc/COMPATIBILITY.md).
- *   Whatever a client keeps is as new as what it was told last.
+ * Purpose: a client that has read a key over RESP may cache the value, and gets an invalidation when it must stop using
+ *   it (CLIENT TRACKING, doc/COMPATIBILITY.md). A cached value is never older than the client's last invalidation.
  * How, once a round, before anything is read for clients:
- *   1. The worker reads which keys have changed in any shard (store_events). Their clients are told, and the keys forgotten.
- *   2. Then requests are run. What they read is remembered when the reply is composed. A change after that is in the next round's news.
- *   A reply that has waited for others (proto/ask.h) may be older than what was told meanwhile. `recent` says whether its keys may have
- *   changed since. If so, the client is told again, behind the reply.
+ *   1. The worker reads which keys have changed in any shard (store_events). It invalidates these keys for their
+ *      clients and removes them from its table.
+ *   2. Then requests run. The keys that they read enter the table when the reply is composed. A later change is among
+ *      the next round's events.
+ *   A reply that has waited for others (proto/ask.h) may be older than an invalidation that was sent meanwhile.
+ *   `recent` says whether its keys may have changed since. If so, another invalidation follows the reply.
  * Start: other workers report changes only a grace period after this one has begun to watch. Until then, the commands
  *   that follow CLIENT TRACKING ON wait, so that nothing is read whose change could be missed.
  * A flush is sent as the null invalidation. Nothing else is, because clients such as Lettuce ignore that message.
  * Changes may have been missed when
  *   - slots have other leaders, or this node's lease has expired, so that other nodes may write its keys;
- *   - this worker was too slow to read a ring buffer of changes, or reports of another node were lost.
+ *   - this worker was too slow to read an event ring, or reports of another node were lost.
  *   Then a sweep through the table invalidates every key by its name. The keys of a BCAST client are not known, so the
  *   connection that receives its invalidations is closed.
- * Keys of other nodes: their leader tells this node when they change (forward/watch.h), as long as it is `heard`. Else clients are told right behind
- *   the reply, so that they cache none of them. The other way round, all other nodes together are one more client (TRACK_REMOTE) of each worker.
- * Nobody waits: writers write news without looking at readers, and notices wait beside a connection's output until it has a turn.
- * Threads: the worker's lcore. Memory: taken at creation, touched when clients track; notices stand in the connections' blocks.
- * Invariants: 1. between reading a value and remembering it, no news are read. 2. a tracker in no list has no life.
+ * Keys of other nodes: a leader reports changes to this node while it is listed in `sources` (forward/watch.h). For
+ *   keys of any other leader, an invalidation directly follows the reply, so clients do not cache them. In the other
+ *   direction, each worker treats all other nodes together as one more client (TRACK_REMOTE).
+ * Nothing blocks: writers publish events without looking at readers, and notices (invalidations and related messages)
+ *   are queued beside a connection's output until its next turn.
+ * Threads: the worker's lcore.
+ * Memory: allocated at creation, touched when clients track. Notices are stored in the connections' blocks.
+ * Invariants: 1. No events are read between reading a value and adding its key to the table.
+ *   2. A tracker that is in no list has cache_id 0.
  * Bounds: track_table.h and track_notice.h; TRACK_EVENTS_MAX changes, TRACK_SWEEP_MAX swept keys and TRACK_WAKES
  *   connections a round. Each change costs a comparison for each prefix of each BCAST client. While no client of the
  *   node tracks, a write costs a branch.
@@ -39,51 +45,51 @@ enum {
 	TRACK_WAKES = BURST_MAX / 2,
 	TRACK_SWEEP_MAX = 256,
 	TRACK_BATCH_SIZE = 32 << 10,
-	TRACK_RECENT = 4096, /* a key that was told counts as changed when one of so many others was */
+	TRACK_RECENT = 4096, /* buckets of `recent`; a key counts as changed if any key in its bucket has changed */
 };
 
-#define TRACK_REMOTE UINT32_MAX /* in the place of a connection: other nodes */
+#define TRACK_REMOTE UINT32_MAX /* a connection index that stands for all other nodes */
 
 struct stream;
 
-/* A connection; all zero when it has nothing to do with caching. */
+/* The tracking state of a connection. All zero if the connection takes no part in caching. */
 struct tracker {
-	struct tracking tracking;      /* first; the protocol writes it */
-	struct tracker *next, **at;    /* in its list; at NULL: it is in none */
+	struct tracking tracking;      /* must be first; the protocol writes it */
+	struct tracker *next, **at;    /* links in by_key or by_prefix; `at` is NULL if it is in neither */
 	struct tracker *next_scheduled;
-	struct outq pending;           /* notices that it has not been sent */
-	struct outq deferred;          /* ... and that wait for the reply to its own write */
-	uint32_t cache_id;                 /* of what it has cached since (track_table.h) */
-	bool scheduled;                     /* it is in the line of those that are to have a turn */
+	struct outq pending;           /* notices that have not been sent yet */
+	struct outq deferred;          /* notices that wait for the reply to the connection's own write */
+	uint32_t cache_id;             /* identifies the client's current cache (track_table.h) */
+	bool scheduled;                /* it is in the queue of connections that need a turn */
 	bool lost;                     /* a notice could not be queued, so the connection is reset */
 	bool paused;                   /* its next command waits until `settled` */
 };
 
 struct tracks {
 	/* set once */
-	struct tracker *trackers;      /* by index of connection; NULL: nobody can track */
+	struct tracker *trackers;      /* by connection index; NULL: tracking is not available */
 	struct relays *relays;
 	/* owner lcore */
-	struct tracker *by_key, *by_prefix; /* lists of those that track */
+	struct tracker *by_key, *by_prefix; /* lists of tracking clients: default mode, and BCAST */
 	struct tracker *first_scheduled, *last_scheduled;
 	uint32_t count, waiting, last_cache_id;
 	bool watching;                 /* this worker reads the events */
-	bool settled;                  /* ... and every other one knows it */
+	bool settled;                  /* all other workers know that, and report their changes */
 	bool leased, behind;
-	uint64_t stamp;                /* the grace period after which they do */
+	uint64_t stamp;                /* the grace period after which `settled` is set */
 	uint64_t round, queued_bytes;
 	uint64_t flush_stamp, move_stamp, epoch, leaders_digest; /* as they were at the beginning of the round */
 	uint64_t reset_round;          /* last round that found a flush, or that changes may have been missed */
-	uint32_t sweep_at, sweep_left; /* the last entry that the sweep has visited; how many it still has to */
-	uint64_t at[WORKER_MAX], relayed[WORKER_MAX]; /* places in news */
+	uint32_t sweep_at, sweep_left; /* the last entry that the sweep has visited; entries still to visit */
+	uint64_t at[WORKER_MAX], relayed[WORKER_MAX]; /* read positions in the event rings of shards, and of relays */
 	/* other nodes */
-	uint64_t remote_watch;               /* as relays->abroad; 0: they read nothing that is to be remembered */
-	uint64_t remote_at;              /* place in relays->remote_events */
+	uint64_t remote_watch;         /* copy of relays->remote_watch; 0: no other node wants invalidations */
+	uint64_t remote_at;            /* read position in relays->remote_events */
 	uint64_t sources_version, lost_changes;
-	uint64_t sources_round;          /* since when `heard` is as it is */
+	uint64_t sources_round;        /* the round in which `sources` last changed */
 	uint32_t remote_cache_id, source_count;
-	uint64_t sources[RING_MEMBERS_MAX]; /* as relays->heard was at the beginning of the round */
-	uint64_t recent[TRACK_RECENT]; /* by digest: round in which such a key was last told */
+	uint64_t sources[RING_MEMBERS_MAX]; /* copy of relays->sources from the beginning of the round */
+	uint64_t recent[TRACK_RECENT]; /* by digest: the last round in which such a key changed */
 	struct track_table table;
 	/* Changes of this round for BCAST clients: the author in 8 bytes, the key's length in 2, the key. */
 	uint32_t batch_len;
@@ -96,30 +102,31 @@ track_index(const struct tracks *tracks, const struct tracker *tracker)
 	return (uint32_t)(tracker - tracks->trackers);
 }
 
-/* Nobody can track without config->relays. False: no memory. */
+/* Tracking is available only with config->relays. Returns false if memory is short. */
 bool track_init(struct tracks *tracks, const struct serve_config *config);
 void track_deinit(struct tracks *tracks);
 
-/* Whether other nodes begin or end to want to know what changes here. */
+/* Whether other nodes have started or stopped watching this node's keys since the last round. */
 static inline bool
 track_remote_watch_changed(const struct tracks *tracks)
 {
-	return tracks->relays && __atomic_load_n(&tracks->relays->remote_watch, __ATOMIC_ACQUIRE) != tracks->remote_watch;
+	return tracks->relays &&
+	    __atomic_load_n(&tracks->relays->remote_watch, __ATOMIC_ACQUIRE) != tracks->remote_watch;
 }
 
-/* Once a burst, before its turns: reads the events; connections that are to be told something join burst->resumed. */
+/* Call once a burst, before its turns. Reads the events, and adds connections with notices to burst->resumed. */
 void track_round(struct serve *serve, struct burst *burst) ON_WORKER;
 /* Delivers notices at the beginning of a connection's turn. False: nothing more may happen in this turn. */
 bool track_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
-/* Notices go to the connection's output, if no reply is under way there. */
+/* Moves queued notices to the connection's output, unless a reply is half composed. */
 void track_deliver(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
-/* A reply was composed; what it tells was read in round `since`, or later. */
+/* Tracks the keys of a reply that was just composed. Its values were read in round `since` or later. */
 void track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t connection, uint64_t since) ON_WORKER;
-/* Requests of another node, before they are run: what they read is remembered. */
+/* Tracks the keys that another node's requests read. Call it before they run. */
 void track_foreign(struct serve *serve, const struct request *requests, uint32_t count) ON_WORKER;
-/* The connection is gone. */
+/* Call when a connection has closed. */
 void track_close(struct serve *serve, uint32_t connection) ON_WORKER;
-/* The writes that follow are a connection's, or nobody's. */
+/* Attributes the following writes to the frame's connection, if it has one (for NOLOOP). */
 void track_author(struct serve *serve, const struct frame *frame) ON_WORKER;
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * track_notice.h - carries invalidations to the connection that receives them (serve/track.h decides what they say).
+ * track_notice.h - carries invalidations to the connection that receives them (serve/track.h decides which to send).
  *
  * Purpose: a notice waits in the tracker's `pending` queue until the connection has a turn and no reply is half
  *   composed. With REDIRECT, the receiver may belong to another worker, which gets the notice through proto/relay.h.

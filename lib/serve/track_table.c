@@ -12,8 +12,10 @@ struct name_header {
 bool
 track_table_init(struct track_table *table)
 {
-	*table = (struct track_table){ .fresh = 1, .hand = 1, .entries = calloc(TRACK_ENTRIES + 1, sizeof *table->entries),
-		.by_key = calloc(TRACK_ENTRIES, sizeof(uint32_t)), .by_client = calloc(TRACK_ENTRIES, sizeof(uint32_t)) };
+	*table = (struct track_table){ .fresh = 1, .hand = 1,
+		.entries = calloc(TRACK_ENTRIES + 1, sizeof *table->entries),
+		.by_key = calloc(TRACK_ENTRIES, sizeof(uint32_t)),
+		.by_client = calloc(TRACK_ENTRIES, sizeof(uint32_t)) };
 	/* A name is never split: the last one may reach beyond the end of the ring. */
 	table->names = malloc(TRACK_NAMES_SIZE + RESP_KEY_LEN_MAX);
 	return table->entries && table->by_key && table->by_client && table->names;
@@ -34,7 +36,7 @@ key_head(const struct track_table *table, uint64_t digest)
 	return &table->by_key[digest % TRACK_ENTRIES];
 }
 
-/* Lives are given one after another: a multiplication spreads them. */
+/* Cache ids are consecutive, so a multiplication spreads them. */
 static uint32_t *
 client_head(const struct track_table *table, uint64_t digest, uint32_t cache_id)
 {
@@ -158,7 +160,8 @@ track_table_remove(struct track_table *table, uint64_t digest, struct view key, 
 }
 
 bool
-track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id, struct track_entry *out)
+track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id,
+    struct track_entry *out)
 {
 	uint32_t *of_client = client_head(table, digest, cache_id), *of_key = key_head(table, digest), number;
 	struct track_entry *entry;
@@ -171,8 +174,8 @@ track_table_put(struct track_table *table, uint64_t digest, struct view key, uin
 	entry = &table->entries[number];
 	if (table->free)
 		table->free = entry->next;
-	*entry = (struct track_entry){ .digest = digest, .cache_id = cache_id, .connection = connection, .next = *of_key,
-		.next_of_client = *of_client, .len = (uint16_t)key.len };
+	*entry = (struct track_entry){ .digest = digest, .cache_id = cache_id, .connection = connection,
+		.next = *of_key, .next_of_client = *of_client, .len = (uint16_t)key.len };
 	store_name(table, number, key);
 	if (*of_key)
 		table->entries[*of_key].before = number;

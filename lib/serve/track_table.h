@@ -1,14 +1,14 @@
 /*
  * track_table.h - which clients have cached which keys.
  *
- * Purpose: when a key changes, finds the clients that have read it. When a client reads a key, remembers that, once.
- * How: an entry is one key of one client. It is in two hash tables: by its key, to find all clients of a key, and by key and client, to find out
- *   whether it is there. So a key that ten thousand clients read costs a read no more than any other.
- *   A client is known by its `life`, a number that nobody else ever has. One that forgets everything gets another one, and its
- *   old entries say nothing any more. They go when their key changes, or when their place is needed.
- * Threads: one owner. Memory: taken by track_table_init; pages come with their first use.
- * Names: an invalidation has to name its key, so every key is kept in full. A long one is appended to the ring
- *   buffer `names`, behind a header that points back to its entry.
+ * Purpose: records, without duplicates, that a client has read a key. Finds these clients when the key changes.
+ * How: an entry is one key of one client. It is in two hash tables: by key, to find all clients of a key, and by key
+ *   and client, to find duplicates. So reading a key that ten thousand clients track costs no more than any other read.
+ *   A client is identified by its `cache_id`, which is never reused. A client that drops its whole cache gets a new id,
+ *   and its old entries become stale. They are removed when their key changes or their space is needed.
+ * Threads: one owner. Memory: allocated by track_table_init; pages are mapped on first use.
+ * Names: an invalidation has to name its key, so every key is kept in full. A long one is appended to the ring buffer
+ *   `names`, after a header that points back to its entry.
  * Bounds: TRACK_ENTRIES and TRACK_NAMES_SIZE. When either is used up, the oldest entries are evicted, and the caller
  *   has to invalidate them.
  */
@@ -27,10 +27,10 @@ enum {
 };
 
 struct track_entry {
-	uint64_t digest;              /* of the key, under a secret */
-	uint32_t cache_id;                /* 0: the entry is free */
+	uint64_t digest;              /* keyed hash of the key */
+	uint32_t cache_id;            /* 0: the entry is free */
 	uint32_t connection;          /* the client's index */
-	uint32_t next, before;        /* of the same key, or of one in the same place; 0: none. Entries are counted from 1 */
+	uint32_t next, before;        /* links in the chain of by_key; entries count from 1, and 0 is none */
 	uint32_t next_of_client;
 	uint16_t len;                 /* of the key */
 	union {
@@ -40,9 +40,9 @@ struct track_entry {
 };
 
 struct track_table {
-	struct track_entry *entries;  /* NULL: there are none */
+	struct track_entry *entries;  /* NULL: the table is not allocated */
 	uint32_t *by_key, *by_client; /* first entries, by hash */
-	uint32_t free, fresh, hand;   /* given back; never used from here on; the next one to be used again */
+	uint32_t free, fresh, hand;   /* head of the free list; first entry never used; next entry to evict */
 	uint8_t *names;
 	uint64_t names_head, names_tail; /* bytes ever appended, and ever released */
 };
@@ -55,7 +55,8 @@ void track_table_deinit(struct track_table *table);
  * Remembers a key of a client and returns false. If there is no room, it evicts one entry into *out instead and
  * returns true; the caller then tries again.
  */
-bool track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id, struct track_entry *out);
+bool track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection,
+    uint32_t cache_id, struct track_entry *out);
 
 /* Takes out one of the entries of a key. False: there is none. */
 bool track_table_take(struct track_table *table, uint64_t digest, struct view key, struct track_entry *out);

@@ -4,17 +4,18 @@
 #include "serve/write.h"
 
 /*
- * A new hash is made twice: first only to know its length, then in its item. The first time reads all fields and finds
- * the span of those that the request names. The second time reads only that span, and copies the rest in one piece.
+ * The new hash is built in two passes: the first computes its length, and the second writes it into its item. The first
+ * pass reads all fields and finds the span of those that the request names. The second parses only that span, and
+ * copies the rest as it is.
  */
 struct merge {
 	const struct request *request;
 	struct view old;
-	struct hash_index given; /* HSET, HDEL: what the request names */
+	struct hash_index given; /* HSET, HDEL: the fields that the request names */
 	uint64_t filter;         /* filter_bit() of each name in the request */
 	struct view sum;         /* HINCR: the field's new value */
 	uint32_t from, to, end;  /* offsets in `old`: the span, and the end of the last whole field */
-	uint8_t *at;             /* NULL: the first time */
+	uint8_t *at;             /* output position; NULL in the first pass */
 	uint32_t len;
 	uint32_t counted;        /* fields that were added or removed */
 };
@@ -48,7 +49,7 @@ put_unchanged(struct merge *merge, uint32_t from, uint32_t to)
 	merge->at += to - from;
 }
 
-/* Marks a name of an HSET whose field has been put. */
+/* The bit that marks a field of an HSET as written in this pass. */
 static uint32_t
 done_mark(const struct merge *merge)
 {
@@ -83,7 +84,7 @@ change_field(struct merge *merge, struct view name, struct view value)
 	}
 }
 
-/* Fields keep their places. */
+/* Existing fields keep their order. */
 static void
 merge_old_fields(struct merge *merge)
 {
@@ -143,7 +144,8 @@ filter_of(struct view list, bool values)
 }
 
 static ON_WORKER void
-store_merged(struct serve *serve, const struct now *now, struct merge *merge, struct item *old, struct response *response)
+store_merged(struct serve *serve, const struct now *now, struct merge *merge, struct item *old,
+    struct response *response)
 {
 	const struct request *request = merge->request;
 	struct item *item;
@@ -167,7 +169,8 @@ store_merged(struct serve *serve, const struct now *now, struct merge *merge, st
 }
 
 static ON_WORKER void
-add_to_field(struct serve *serve, const struct now *now, struct merge merge, struct item *old, struct response *response)
+add_to_field(struct serve *serve, const struct now *now, struct merge merge, struct item *old,
+    struct response *response)
 {
 	char text[DECIMAL_LEN_MAX + 1];
 	struct view value;
@@ -199,7 +202,8 @@ write_hash(struct serve *serve, const struct now *now, const struct request *req
 	} else {
 		serve_count(serve, COUNTER_CMD_SET);
 		merge.filter = filter_of(request->value, request->op == OP_HSET);
-		hash_index_build(&merge.given, serve->hash_places, request->value, request->op == OP_HSET, request->digest);
+		hash_index_build(&merge.given, serve->hash_places, request->value, request->op == OP_HSET,
+		    request->digest);
 		store_merged(serve, now, &merge, old, response);
 	}
 }

@@ -217,7 +217,7 @@ deadline_replicate(struct store *store, uint32_t shard, const struct slot_set *s
 	return staged;
 }
 
-/* --- when the time has come ------------------------------------------------------------------------ */
+/* --- expired deadlines ----------------------------------------------------------------------------- */
 
 bool
 deadline_is_due(const struct store *store, const struct now *now)
@@ -233,7 +233,7 @@ deadline_expirations(const struct store *store)
 	return __atomic_load_n(&store_deadlines(store)->expirations, __ATOMIC_ACQUIRE);
 }
 
-/* The node's deadline has come, and becomes that of the slots to which it applies. */
+/* The node's deadline has passed. Copies it to the slots to which it applies. */
 static void
 expire_node(struct deadlines *all, const struct fence *fence, const struct slot_set *led)
 {
@@ -274,7 +274,7 @@ deadline_expire(struct store *store, const struct now *now, const struct slot_se
 	unlock_deadlines(all);
 }
 
-/* Finds those of `slots` that became overdue together with the first one. Returns their `below`; 0: there is none. */
+/* Finds the slots that became overdue together with the first overdue one. Returns their `below`, or 0 if none. */
 static uint64_t
 find_overdue(struct deadlines *all, const struct fence *fence, const struct slot_set *slots, struct slot_set *overdue)
 {

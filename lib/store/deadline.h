@@ -1,5 +1,5 @@
 /*
- * deadline.h - delayed flushes while slots have replicas: when is each slot to be flushed?
+ * deadline.h - the time of each slot's delayed flush, while slots have replicas.
  *
  * Purpose: a delayed flush must happen whichever node leads a slot by then. So its deadline is state of the slot, as
  *   items are: the leader replicates it (CHANGE_FLUSH_LATER), a resync includes it, and every owner keeps it.
@@ -35,7 +35,7 @@ bool deadline_set(struct store *store, uint32_t shard, const struct slot_set *sl
     uint64_t due_ms) MUST_USE ON_WORKER;
 /* Replaces only the node's deadline; 0: none. */
 void deadline_set_for_node(struct store *store, uint64_t due_ms);
-/* Replica. Takes over a leader's deadline for the slots of the caller's shard. */
+/* Replica. Applies a leader's deadline for the slots of the caller's shard. */
 void deadline_apply(struct store *store, uint32_t shard, const struct deadline *deadline) ON_WORKER;
 /*
  * New leader. Replicates the deadlines that it has for these slots, or that there are none, with versions above
@@ -50,7 +50,7 @@ void deadline_clear(struct store *store, uint32_t shard, const struct slot_set *
 
 /* Whether deadline_expire() has something to do. */
 bool deadline_is_due(const struct store *store, const struct now *now);
-/* Marks the slots as overdue whose time has come. `led`: the slots to which the node's deadline applies. */
+/* Marks each slot whose deadline has passed as overdue. `led`: the slots to which the node's deadline applies. */
 void deadline_expire(struct store *store, const struct now *now, const struct slot_set *led);
 /* How often slots have become overdue. Call it after deadline_is_due(). */
 uint64_t deadline_expirations(const struct store *store);
@@ -63,7 +63,7 @@ bool deadline_flush_overdue(struct store *store, uint32_t shard, const struct sl
  */
 uint64_t deadline_take(struct store *store, const struct slot_set *own);
 
-/* For store.c. NULL: no memory. It is given back by free(). */
+/* For store.c. Returns NULL if memory is short. Release it with free(). */
 struct deadlines *deadlines_create(void);
 
 #endif

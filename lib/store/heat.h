@@ -1,10 +1,10 @@
 /*
- * heat.h - an item's standing with eviction, in a form that other owners of its slot can use.
+ * heat.h - an item's eviction state, in a form that other owners of its slot can use.
  *
  * Purpose: a read raises an item's counter only on the node that answers it. The other owners would evict the item as
  *   unused, so nodes exchange its *heat*: the S3-FIFO counter and the queue that holds it (replication/hot.h).
- * How: a read sets ITEM_UNREPORTED, in the store that raises the counter. Reporting clears the bit, and heat that
- *   comes from another node never sets it. So reports do not echo, and a key that nobody reads cools everywhere.
+ * How: a read sets ITEM_UNREPORTED in the same write that raises the counter. Reporting clears the bit, and heat
+ *   from another node never sets it. So reports do not echo, and a key that nobody reads cools everywhere.
  * Threads: item_heat() on any thread that may look at the item; the rest on the shard's owner.
  * Memory: one bit per table position, in shards that can stage writes.
  */

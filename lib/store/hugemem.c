@@ -1,4 +1,4 @@
-/* hugemem.c - the only file of the store that knows DPDK. */
+/* hugemem.c - the only file of the store that uses DPDK. */
 #include "store/hugemem.h"
 
 #include <rte_malloc.h>

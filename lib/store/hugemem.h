@@ -1,7 +1,7 @@
 /*
  * hugemem.h - memory of a shard's table, on DPDK's huge pages where there are any (leaf: rte_malloc).
  *
- * Purpose: look-ups go to random places of a large table; on huge pages they do not wait for page tables as well.
+ * Purpose: lookups hit random addresses of a large table. On huge pages they avoid most TLB misses.
  * Threads: main, after EAL start.
  */
 #ifndef STORE_HUGEMEM_H
@@ -11,7 +11,7 @@
 
 #include "base/roles.h"
 
-/* Cleared, and aligned to a cache line; NULL: there is not so much. */
+/* Returns zeroed memory that is aligned to a cache line, or NULL if there is not enough. */
 void *hugemem_take(uint64_t bytes) ON_MAIN;
 void hugemem_give(void *memory) ON_MAIN;
 

@@ -43,7 +43,7 @@ reset_slot(struct slot_counts *slots, uint32_t slot)
 	__atomic_store_n(&slots->expiring[slot], 0, __ATOMIC_RELAXED);
 }
 
-/* Slots that were fenced since the last time have no key but those that come now. */
+/* Resets the counts of the slots that were fenced since the last call. */
 static void
 see_fences(struct slot_counts *slots, const struct fence *fence)
 {

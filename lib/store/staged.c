@@ -13,8 +13,10 @@ staged_create(uint32_t writes_max, struct error *error)
 	while (limit < writes_max && limit < 1u << 31)
 		limit *= 2;
 	if (staged)
-		*staged = (struct staged){ .limit = limit, .group_from = UINT64_MAX, .writes = calloc(limit, sizeof *staged->writes),
-			.outcomes = calloc(limit, sizeof *staged->outcomes), .by_key = calloc(limit, sizeof(uint64_t)), .by_position = calloc(limit, sizeof(uint64_t)) };
+		*staged = (struct staged){ .limit = limit, .group_from = UINT64_MAX,
+			.writes = calloc(limit, sizeof *staged->writes),
+			.outcomes = calloc(limit, sizeof *staged->outcomes), .by_key = calloc(limit, sizeof(uint64_t)),
+			.by_position = calloc(limit, sizeof(uint64_t)) };
 	if (staged && staged->writes && staged->outcomes && staged->by_key && staged->by_position)
 		return staged;
 	staged_destroy(staged);
@@ -37,7 +39,8 @@ staged_destroy(struct staged *staged)
 uint64_t
 staged_bytes(const struct staged *staged)
 {
-	return staged ? sizeof *staged + (uint64_t)staged->limit * (sizeof *staged->writes + sizeof *staged->outcomes + 2 * sizeof(uint64_t)) : 0;
+	return staged ? sizeof *staged + (uint64_t)staged->limit *
+	    (sizeof *staged->writes + sizeof *staged->outcomes + 2 * sizeof(uint64_t)) : 0;
 }
 
 static uint64_t
@@ -70,7 +73,7 @@ staged_last(const struct staged *staged, uint64_t digest)
 	return *key_head(staged, digest);
 }
 
-/* The newest staged write of a key, or NULL. A write that was committed ends the search: those before it were, too. */
+/* Returns a key's newest staged write, or NULL. The search ends at a committed write, as all older ones are too. */
 static struct staged_write *
 newest_of_key(const struct staged *staged, uint64_t digest, struct view key)
 {
@@ -125,7 +128,7 @@ staged_newest(const struct staged *staged, uint32_t position, struct item *item)
 	return write->removes ? NULL : write->item;
 }
 
-/* The caller has seen to it that there is room, and fills in the rest. */
+/* Appends a write to the ring. The caller has checked that there is room. */
 static void
 append_write(struct staged *staged, struct staged_write write)
 {
@@ -141,7 +144,7 @@ append_write(struct staged *staged, struct staged_write write)
 	*write_at(staged, staged->put) = write;
 }
 
-/* For each staged write there may be an item more than the owner sees. The retire list must have room for all of them. */
+/* Each staged write may keep one extra item alive. The retire list must have room for all of them. */
 static bool
 has_room(const struct shard *shard, uint64_t more)
 {
@@ -176,7 +179,8 @@ staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 static bool
 can_merge(const struct staged *staged, const struct staged_write *write)
 {
-	return write == write_at(staged, staged->put) && staged->put > staged->group_from && staged->put > staged->submitted;
+	return write == write_at(staged, staged->put) && staged->put > staged->group_from &&
+	    staged->put > staged->submitted;
 }
 
 /*
@@ -211,8 +215,8 @@ staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_
 		return false;
 	if (__builtin_expect(item->value_len >= STAGED_LARGE_LEN, 0))
 		keeps = supersede_write(shard, position, keeps);
-	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
-	    .author = shard->author, .kind = CHANGE_SET, .keeps = keeps, .stores = true });
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version,
+	    .position = position, .author = shard->author, .kind = CHANGE_SET, .keeps = keeps, .stores = true });
 	return true;
 }
 
@@ -239,8 +243,9 @@ last_version(const struct shard *shard)
 void
 staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
 {
-	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = last_version(shard), .position = position,
-	    .author = shard->author, .kind = CHANGE_DELETE, .removes = true });
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest,
+	    .version = last_version(shard), .position = position, .author = shard->author, .kind = CHANGE_DELETE,
+	    .removes = true });
 }
 
 bool
@@ -260,7 +265,7 @@ staged_forget(struct shard *shard, uint64_t digest, struct view key)
 
 		if (write->ended || write->digest != digest || !item_has_key(write->item, key))
 			continue;
-		/* Several writes can be of one item, one after the other. It goes with the last of them. */
+		/* Consecutive writes can refer to the same item. The commit of the last one frees it. */
 		write->drops = write->item != last;
 		write->ended = true;
 		last = write->item;
@@ -274,7 +279,7 @@ staged_forget(struct shard *shard, uint64_t digest, struct view key)
 	return true;
 }
 
-/* What readers noted on the published item since the new one was made. */
+/* Copies the state that readers have recorded on the published item since the new one was made. */
 static void
 merge_state(struct item *item, const struct item *old, uint8_t keeps)
 {
@@ -384,8 +389,8 @@ shard_remove_absent(struct shard *shard, struct view key, uint64_t digest)
 	if (!item)
 		return false;
 	item->version = last_version(shard);
-	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .kind = CHANGE_DELETE,
-	    .drops = true, .ended = true });
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version,
+	    .kind = CHANGE_DELETE, .drops = true, .ended = true });
 	return true;
 }
 
@@ -411,8 +416,8 @@ shard_restage(struct shard *shard, const struct now *now, struct view key, uint6
 	item = staged_find(shard, digest, key, &position);
 	if (!item || shard_gone(shard, item, now->wall_ms))
 		return shard_remove_absent(shard, key, digest);
-	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version, .position = position,
-	    .kind = CHANGE_SET });
+	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version,
+	    .position = position, .kind = CHANGE_SET });
 	return true;
 }
 
@@ -420,7 +425,8 @@ bool
 staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *slots, uint64_t version,
     uint64_t due_ms)
 {
-	struct item *item = shard_can_write(shard) ? shard_take_name(shard, view_of((const uint8_t *)slots, sizeof *slots)) : NULL;
+	struct item *item =
+	    shard_can_write(shard) ? shard_take_name(shard, view_of((const uint8_t *)slots, sizeof *slots)) : NULL;
 
 	if (!item)
 		return false;
@@ -482,6 +488,7 @@ staged_read_change(const struct staged *staged, uint64_t number, struct store_ch
 	*change = (struct store_change){ .kind = CHANGE_NOTHING };
 	if (number <= __atomic_load_n(&staged->committed, __ATOMIC_ACQUIRE))
 		return;
-	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot, .kind = write->kind, .joined = write->joined,
+	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot,
+		.kind = write->kind, .joined = write->joined,
 		.outcome = write->numbered ? &staged->outcomes[number & (staged->limit - 1)] : NULL };
 }

@@ -1,23 +1,29 @@
 /*
  * staged.h - writes of a shard that wait until all replicas have them; private to lib/store.
  *
- * Purpose: until a write is committed, only the shard's owner sees it; all other readers see what was committed last.
- * How: the table (keymap.h) always shows the committed item, so that readers need to know nothing of this. Each staged write
- *   is a record in a ring, in the order in which the writes were made. The owner looks into the ring first: two small hash
- *   tables lead to the newest record of a key, and of a position in the table. All that the owner keeps about its items
- *   (eviction queue, expiry, counts, which positions are taken) follows the newest write at once. Only the table's pointer and
- *   the old item's memory wait. So a commit swaps a pointer and cannot fail: a key that is not in the table yet gets its
- *   position when it is staged, with `keymap_nothing` there, which has no key that a reader could ask for.
- *   Rejected: the newest item in the table with a link to the committed one. Every GET would have to follow it.
- * What the control core reads: `item`, `version`, `slot`, `kind` and the outcome of each write, as far as shard_submit() went (store.h, struct store_change).
- *   They do not change after that. Eviction and expiry of a staged item set other fields.
+ * Purpose: until a write is committed, only the shard's owner sees it. All other readers see the last committed value.
+ * How: the table (keymap.h) always holds the committed item, so readers need not know about staging. Each staged write
+ *   is a record in a ring, in the order of execution. The owner searches the ring first: two small hash tables lead to
+ *   the newest record of a key, and of a table position.
+ *   The owner's bookkeeping (eviction queue, expiry, counts, occupied positions) follows the newest write at once. Only
+ *   the table's pointer and the old item's memory wait. So a commit swaps a pointer and cannot fail. A key that is not
+ *   in the table yet gets its position when it is staged. The position then holds `keymap_nothing`, a placeholder that
+ *   matches no key.
+ *   Rejected: the newest item in the table, with a link to the committed one. Every GET would have to follow the link.
+ * The control core reads `item`, `version`, `slot`, `kind` and the outcome of each write that shard_submit() has
+ *   submitted (store.h, struct store_change). These do not change afterwards. Eviction and expiry of a staged item set
+ *   other fields.
  * Several versions of one key: if a frame rewrites a large item in consecutive writes, only the last version stays
  *   staged. Other superseded versions wait for their commit, and no item is evicted to make room for them.
- * Keys that another node leads now: what it tells takes the place of the writes that are still staged here (staged_forget).
- * Threads: the owner; `committed` is read by anyone, and writes by the core as well.
- * Memory: taken by staged_create; 136 bytes for each write that may be staged, of which 48 are touched only by writes that their clients have numbered.
- * Invariants: 1. the number of a write is its place in the ring. 2. the table has a position for every key with a staged write that is not `ended`.
- *   3. no item that the core may read is freed before its commit. 4. eviction takes only keys without such a write.
+ * Keys that another node leads now: the new leader's changes replace the writes still staged here (staged_forget).
+ * Threads: the owner. Any thread reads `committed`, and the core also reads the writes.
+ * Memory: allocated by staged_create; 136 bytes for each write that may be staged. Only numbered writes touch the 48
+ *   bytes for the outcome.
+ * Invariants:
+ *   1. A write's number determines its index in the ring.
+ *   2. The table has a position for every key with a staged write that is not `ended`.
+ *   3. No item that the core may read is freed before its commit.
+ *   4. Eviction takes only keys without such a write.
  * Bounds: when the ring is full, every write is refused.
  */
 #ifndef STORE_STAGED_H
@@ -31,35 +37,36 @@ enum { STAGED_LARGE_LEN = 1024 };
 
 /* Writes are counted from 1. */
 struct staged_write {
-	struct item *item;          /* the new one; of a removal the last one, or one that only has the key; of a flush NULL */
+	/* SET: the new item. Removal: the last item, or one that only holds the key. Flush: its key holds the slots. */
+	struct item *item;
 	uint64_t digest;
-	uint64_t older_by_key;      /* the write before it with the same low bits of the digest */
-	uint64_t older_by_position; /* ... and with the same low bits of the position */
+	uint64_t older_by_key;      /* the previous write with the same low bits of the digest */
+	uint64_t older_by_position; /* the previous write with the same low bits of the position */
 	uint64_t version;
 	uint64_t author;            /* shard_set_author() */
 	uint32_t position;          /* in the table */
 	uint16_t slot;
 	uint8_t kind;               /* enum change_kind */
-	uint8_t keeps;              /* enum item_state: what a new item takes over from the one that it replaces */
-	/* what the commit does; the core does not look at these */
+	uint8_t keeps;              /* enum item_state: the bits that a new item inherits from the one it replaces */
+	/* actions of the commit; the core does not read these */
 	bool stores, removes;       /* both: the new item was removed before its commit */
-	bool drops;                 /* the item is in no table: its memory is given back */
-	bool ended;                 /* it says nothing about its key any more */
-	bool numbered;              /* its outcome stands beside it */
-	bool joined;                /* it is in one group with the write before it */
+	bool drops;                 /* the item is in no table, so the commit frees it */
+	bool ended;                 /* the write no longer affects its key */
+	bool numbered;              /* its outcome is stored in `outcomes` */
+	bool joined;                /* it belongs to the same group as the previous write */
 	bool superseded;            /* its item is counted in shard.superseded_bytes */
 };
 
 struct staged {
 	uint32_t limit;
 	struct staged_write *writes;    /* a ring of `limit`, a power of two */
-	struct outcome *outcomes;       /* by the same place */
+	struct outcome *outcomes;       /* same index as `writes` */
 	uint64_t *by_key, *by_position; /* the last write for the low bits of a digest, and of a position */
-	uint64_t put, gone;             /* writes that were ever staged, and committed: those between are staged now */
-	uint64_t group_from;            /* writes behind this one may be a group; UINT64_MAX: none may */
-	/* what others read has a cache line of its own */
-	uint64_t committed;             /* atomic: `gone`, for others */
-	uint64_t submitted;                  /* atomic: the core may look at the writes up to this one */
+	uint64_t put, gone;             /* how many writes were ever staged, and how many of them are committed */
+	uint64_t group_from;            /* writes after this one may form a group; UINT64_MAX: no group is open */
+	/* fields that other threads read, on their own cache line */
+	uint64_t committed;             /* atomic: a copy of `gone` */
+	uint64_t submitted;                  /* atomic: the core may read the writes up to this one */
 	uint64_t last_flush;            /* atomic: store_last_flush() */
 };
 
@@ -72,29 +79,29 @@ uint64_t staged_bytes(const struct staged *staged);
 
 /* Whether a write of the key at this position is staged. */
 bool staged_has(const struct staged *staged, uint32_t position);
-/* So few more writes can be staged that new ones should wait. */
+/* Whether the ring is so full that new writes should wait. */
 bool staged_is_nearly_full(const struct shard *shard);
-/* Stages the removal of a key that the owner sees. There is room. */
+/* Stages the removal of a key that the owner sees. The caller has checked that there is room. */
 void staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest);
 /*
- * Takes a key out of the table, with all its staged writes: their commits change nothing any more. Only for a key that nobody reads here.
- * False: it has no staged write, and nothing was done.
+ * Removes a key from the table and cancels its staged writes, so that their commits change nothing. Use it only for a
+ * key that nobody reads on this node. Returns false, and does nothing, if the key has no staged write.
  */
 bool staged_forget(struct shard *shard, uint64_t digest, struct view key);
 
 /*
- * Stages a flush of these slots below a version. It names them: when it goes to replicas, another table may be in force, by which this node leads other ones.
- * CHANGE_FLUSH_LATER: their deadline instead, with `due_ms`. Call it before any reader can see the effect.
- * False: no room for it now.
+ * Stages a flush of the versions below `version` in these slots. The write lists the slots, because this node may lead
+ * other slots by the time the write is sent to replicas. With CHANGE_FLUSH_LATER it stages the slots' deadline `due_ms`
+ * instead. Call it before any reader can see the effect. Returns false if there is no room now.
  */
 bool staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *slots, uint64_t version,
     uint64_t due_ms);
 
-/* The core. */
+/* For the control core. */
 uint64_t staged_submitted(const struct staged *staged);
 void staged_read_change(const struct staged *staged, uint64_t number, struct store_change *change);
 
-/* What the functions below do while writes are staged. */
+/* The slow paths of the inline functions below, used while staging is on. */
 struct item *staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position);
 struct item *staged_newest(const struct staged *staged, uint32_t position, struct item *item);
 bool staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint32_t *position) MUST_USE;
@@ -102,7 +109,7 @@ bool staged_change(struct shard *shard, uint32_t position, struct item *item, ui
 void staged_take_back(struct shard *shard, uint32_t position, struct item *item, uint64_t digest);
 
 /*
- * The table as the owner sees it. While nothing is staged, these are keymap.h's functions behind a branch that is always
+ * The table as the owner sees it. While staging is off, these are keymap.h's functions behind a branch that is always
  * predicted.
  */
 
@@ -121,7 +128,7 @@ staged_at(const struct shard *shard, uint32_t position)
 	return __builtin_expect(!shard->staging || !item, 1) ? item : staged_newest(shard->staging, position, item);
 }
 
-/* Number of the last write of a key, or of one that shares its place. */
+/* Returns the number of the last write of this key, or of another key in the same hash bucket. */
 uint64_t staged_last(const struct staged *staged, uint64_t digest);
 
 /* Adds a key that the owner does not see; false: no room. */
@@ -136,9 +143,10 @@ staged_put(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 	return true;
 }
 
-/* Puts an item in the place of the one that the owner sees, and retires that one; false: no room. */
+/* Replaces the item that the owner sees, and retires the old one. Returns false if there is no room. */
 static inline bool
-staged_replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
+staged_replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest,
+    uint8_t keeps)
 {
 	if (__builtin_expect(shard->staging != NULL, 0))
 		return staged_change(shard, position, item, digest, keeps);
@@ -148,7 +156,10 @@ staged_replace(struct shard *shard, uint32_t position, struct item *old, struct 
 	return true;
 }
 
-/* Takes the item that the owner sees out, because it was evicted or is hidden, or as a write (by_author) while nothing is staged. */
+/*
+ * Removes the item that the owner sees, because it was evicted or is hidden. While staging is off, the removal may also
+ * be a client's write (`by_author`).
+ */
 static inline void
 staged_unlink(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, bool by_author)
 {

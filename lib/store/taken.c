@@ -20,7 +20,7 @@ taken_init(struct taken *taken, uint32_t positions, struct error *error)
 	*taken = (struct taken){ .positions = positions, .words = calloc(word_count(positions), sizeof *taken->words),
 		.groups = calloc(group_count(positions), sizeof *taken->groups) };
 	if (!taken->words || !taken->groups)
-		return error_set(error, STATUS_NO_MEMORY, "store: no memory to tell which of %u positions are taken", positions);
+		return error_set(error, STATUS_NO_MEMORY, "store: no memory for a bitmap of %u positions", positions);
 	return STATUS_OK;
 }
 
@@ -45,7 +45,7 @@ taken_clear(struct taken *taken)
 			taken->words[group * 64 + (uint32_t)__builtin_ctzll(taken->groups[group])] = 0;
 }
 
-/* The first bit from number `from` on that is set; `count` words of 64. */
+/* Returns the first set bit at or after `from` in `count` words, or UINT64_MAX. */
 static uint64_t
 bit_from(const uint64_t *words, uint32_t count, uint64_t from)
 {

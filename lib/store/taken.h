@@ -1,10 +1,10 @@
 /*
- * taken.h - which positions of a shard's table hold an item.
+ * taken.h - a bitmap of the positions of a shard's table that hold an item.
  *
- * Purpose: a walk goes from item to item, so that it costs what the table holds and not what it once held.
- * How: a bit a position, and above them a bit for each word of 64 that is not zero: an empty range of 4096 positions
- *   is one bit, and the largest table that is empty is passed over in 1024 words.
- * Threads: one owner. Memory: taken at init, an eighth of a byte a position; untouched pages cost nothing.
+ * Purpose: a walk skips from item to item, so its cost depends on the number of items and not on the table's size.
+ * How: two levels. `words` has one bit per position, and `groups` one bit per word. So an empty range of 4096 positions
+ *   is one word of `groups`, and skipping the largest empty table reads 1024 words.
+ * Threads: one owner. Memory: allocated at init, one bit per position; untouched pages cost nothing.
  * Invariant: a bit in `groups` is set when its word in `words` is not zero.
  */
 #ifndef STORE_TAKEN_H
@@ -24,7 +24,7 @@ enum status taken_init(struct taken *taken, uint32_t positions, struct error *er
 void taken_deinit(struct taken *taken);
 uint64_t taken_bytes(const struct taken *taken);
 
-/* No position holds an item any more; costs what is taken. */
+/* Clears all bits. The cost grows with the number of bits that are set. */
 void taken_clear(struct taken *taken);
 /* The first position from `position` on that holds an item; `positions` when there is none. */
 uint32_t taken_next(const struct taken *taken, uint32_t position);

@@ -1,7 +1,8 @@
 /*
- * dump.c - lru_crawler metadump: a line for each item, in a cluster for those of all nodes.
+ * dump.c - lru_crawler metadump: prints a line for each item. In a cluster it covers all nodes.
  *
- * Each pass asks one shard for one page of keys. A connection has no turn while its output is full, so a dump of any size needs little memory.
+ * Each pass asks one shard for one page of keys. A connection gets no turn while its output is full, so a dump of any
+ *   size needs little memory.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -45,7 +46,8 @@ put_escaped(struct memcached_stream *out, struct view key)
 		if ((c < 128 && isalnum(c)) || c == '-' || c == '.' || c == '_' || c == '~')
 			memcached_stream_char(out, (char)c);
 		else
-			memcached_stream_put(out, view_of(escaped, (uint32_t)snprintf(escaped, sizeof escaped, "%%%02X", c)));
+			memcached_stream_put(out,
+			    view_of(escaped, (uint32_t)snprintf(escaped, sizeof escaped, "%%%02X", c)));
 	}
 }
 
@@ -56,9 +58,11 @@ put_item(struct memcached_composer *c, struct view key, const uint8_t details[KE
 	uint64_t date_ms = now_date_of(c->now, c->now->wall_ms), left_ms = load_le64(details + 8);
 	char text[160];
 
-	snprintf(text, sizeof text, " exp=%lld la=%llu cas=%llu fetch=%s cls=0 size=%u flags=%u\n", left_ms ? (long long)((date_ms + left_ms) / MS_PER_SEC) : -1,
-	    (unsigned long long)(date_ms / MS_PER_SEC - load_le32(details + 16)), (unsigned long long)load_le64(details), details[28] ? "yes" : "no",
-	    key.len + load_le32(details + 20), load_le32(details + 24));
+	snprintf(text, sizeof text, " exp=%lld la=%llu cas=%llu fetch=%s cls=0 size=%u flags=%u\n",
+	    left_ms ? (long long)((date_ms + left_ms) / MS_PER_SEC) : -1,
+	    (unsigned long long)(date_ms / MS_PER_SEC - load_le32(details + 16)),
+	    (unsigned long long)load_le64(details), details[28] ? "yes" : "no", key.len + load_le32(details + 20),
+	    load_le32(details + 24));
 	memcached_stream_text(&c->stream, "key=");
 	put_escaped(&c->stream, key);
 	memcached_stream_text(&c->stream, text);
@@ -78,14 +82,15 @@ put_page(struct memcached_composer *c, const struct response *response)
 	}
 }
 
-/* A dump without some node's keys ends with an error instead of END. A node of an earlier release tells no details. */
+/* A dump that lacks some node's keys ends with an error instead of END. Earlier releases send no details. */
 bool
 memcached_dump_compose(struct stream_reply *reply)
 {
 	struct memcached_session *session = memcached_session_of(reply->state);
 	const struct response *response = reply->responses;
 	uint8_t gather[MEMCACHED_STREAM_GATHER];
-	struct memcached_composer c = { .session = session, .now = reply->now, .stream = memcached_stream_of_outq(reply->blocks, reply->out, gather) };
+	struct memcached_composer c = { .session = session, .now = reply->now,
+		.stream = memcached_stream_of_outq(reply->blocks, reply->out, gather) };
 	enum walk_step step = walk_judge(&session->dump, reply->facts, reply->now, response);
 
 	if (step == WALK_PAGE && response->offset == KEYS_DETAILS_LEN) {

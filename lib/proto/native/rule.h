@@ -1,7 +1,7 @@
 /*
- * rule.h - what each operation of the native protocol may and must carry: the last columns of proto/operation.def.
+ * rule.h - the fields and flags of each native operation, from the last columns of proto/operation.def.
  *
- * Purpose: the server's parser and composer and the client's read the same table.
+ * Purpose: the parsers and composers of both server and client use this one table.
  * Threads: any. Memory: none.
  */
 #ifndef PROTO_NATIVE_RULE_H
@@ -9,7 +9,10 @@
 
 #include "proto/native/native.h"
 
-/* What a request has besides its key. All but the value are its extras, which travel in this order and before those that flags add. */
+/*
+ * The fields of a request besides its key. All except the value are *extras*. They are sent in this order, before the
+ * extras that flags add.
+ */
 enum native_field {
 	NATIVE_CLIENT_FLAGS = 1, /* u32 */
 	NATIVE_TTL = 2,          /* u64 */
@@ -20,7 +23,7 @@ enum native_field {
 	NATIVE_VALUE = 64,
 };
 
-/* What a successful result has: extras, value. */
+/* The contents of a successful result: extras; value. */
 enum native_answer {
 	NATIVE_ANSWER_NONE = 0,
 	NATIVE_ANSWER_ITEM,   /* client_flags u32, total_len u32 (between nodes also ttl_ms u64); the item's value */
@@ -35,21 +38,31 @@ struct native_rule {
 	uint8_t key;        /* enum op_key */
 	uint8_t flags;      /* NATIVE_OP_* allowed */
 	uint8_t fields;     /* enum native_field */
-	uint8_t extras_len; /* without what flags add */
+	uint8_t extras_len; /* without the extras that flags add */
 	uint8_t answer;     /* enum native_answer */
 };
 
-#define NATIVE_FIELDS_LEN(fields) (4 * (!!((fields) & NATIVE_CLIENT_FLAGS) + !!((fields) & NATIVE_OFFSET) + !!((fields) & NATIVE_LENGTH)) + \
-	8 * (!!((fields) & NATIVE_TTL) + !!((fields) & NATIVE_DELTA) + !!((fields) & NATIVE_HANDLE)))
+#define NATIVE_FIELDS_LEN(fields) \
+	(4 * (!!((fields) & NATIVE_CLIENT_FLAGS) + !!((fields) & NATIVE_OFFSET) + !!((fields) & NATIVE_LENGTH)) + \
+	    8 * (!!((fields) & NATIVE_TTL) + !!((fields) & NATIVE_DELTA) + !!((fields) & NATIVE_HANDLE)))
 
-/* Of any number; one that is no native operation carries nothing. */
+/* Accepts any number. The rule of a number that is not a native operation allows nothing. */
 static inline const struct native_rule *
 native_rule(uint8_t op)
 {
 	enum {
-		ADD = NATIVE_OP_ADD, REPLACE = NATIVE_OP_REPLACE, CAS = NATIVE_OP_CAS, CREATE = NATIVE_OP_CREATE, RANGE = NATIVE_OP_RANGE,
-		CLIENT_FLAGS = NATIVE_CLIENT_FLAGS, TTL = NATIVE_TTL, DELTA = NATIVE_DELTA, HANDLE = NATIVE_HANDLE, OFFSET = NATIVE_OFFSET,
-		LENGTH = NATIVE_LENGTH, VALUE = NATIVE_VALUE,
+		ADD = NATIVE_OP_ADD,
+		REPLACE = NATIVE_OP_REPLACE,
+		CAS = NATIVE_OP_CAS,
+		CREATE = NATIVE_OP_CREATE,
+		RANGE = NATIVE_OP_RANGE,
+		CLIENT_FLAGS = NATIVE_CLIENT_FLAGS,
+		TTL = NATIVE_TTL,
+		DELTA = NATIVE_DELTA,
+		HANDLE = NATIVE_HANDLE,
+		OFFSET = NATIVE_OFFSET,
+		LENGTH = NATIVE_LENGTH,
+		VALUE = NATIVE_VALUE,
 	};
 	static const struct native_rule rules[OP_NUMBERS] = {
 #define OPERATION(suffix, number, name, sender, kind, retry, key, flags, fields, answer) \
@@ -61,7 +74,7 @@ native_rule(uint8_t op)
 	return &rules[op < OP_NUMBERS ? op : OP_NONE];
 }
 
-/* Whether the slot of an operation is to be looked at. */
+/* Whether the operation's slot field has a meaning. */
 static inline bool
 native_names_slot(const struct native_rule *rule)
 {

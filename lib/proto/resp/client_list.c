@@ -1,4 +1,8 @@
-/* client_list.c - CLIENT INFO and CLIENT LIST. Only a connection's worker may look at it, so the list asks the other workers for their lines. */
+/*
+ * client_list.c - CLIENT INFO and CLIENT LIST.
+ *
+ * Only a connection's own worker may read its state, so CLIENT LIST asks the other workers for their lines.
+ */
 #include <stdio.h>
 
 #include "proto/resp/resp.h"
@@ -20,7 +24,7 @@ address_of(const uint8_t ip[16], uint16_t port, char text[ADDRESS_SIZE])
 
 enum { FLAGS_SIZE = 8 };
 
-/* As Redis' letters. */
+/* Uses the same letters as Redis. */
 static const char *
 client_flags(const struct resp_state *state, const struct tracking *tracking, char flags[FLAGS_SIZE])
 {
@@ -52,9 +56,13 @@ queued_bytes(const struct resp_memory *memory)
 	return bytes;
 }
 
-/* Input has no room in advance, arguments are not copied, and replies stand in one queue: so qbuf-free, argv-mem and oll are 0. */
+/*
+ * qbuf-free, argv-mem and oll are always 0: input memory is not reserved in advance, arguments are not copied, and all
+ * replies are in one queue.
+ */
 void
-resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now, char line[STREAM_LINE_SIZE])
+resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now,
+    char line[STREAM_LINE_SIZE])
 {
 	static const struct resp_memory nothing;
 	const struct resp_state *state = (const struct resp_state *)client->state->bytes;
@@ -63,15 +71,19 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	char flags[FLAGS_SIZE], peer[ADDRESS_SIZE], own[ADDRESS_SIZE];
 	uint32_t queued = queued_bytes(memory);
 
-	snprintf(line, STREAM_LINE_SIZE, "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%u sub=%d psub=0 ssub=0 multi=%lld "
-	    "qbuf=%u qbuf-free=0 argv-mem=0 multi-mem=%u obl=%u oll=0 omem=%u tot-mem=%u user=default redir=%lld resp=%d lib-name=%s lib-ver=%s\n",
-	    (unsigned long long)client->id, address_of(client->peer.ip, client->peer.port, peer), address_of(client->ip, client->peer.local_port, own),
-	    memory->name, (unsigned long long)((now->mono_ns - client->opened_ns) / NS_PER_SEC),
+	snprintf(line, STREAM_LINE_SIZE,
+	    "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%u sub=%d psub=0 ssub=0 multi=%lld "
+	    "qbuf=%u qbuf-free=0 argv-mem=0 multi-mem=%u obl=%u oll=0 omem=%u tot-mem=%u "
+	    "user=default redir=%lld resp=%d lib-name=%s lib-ver=%s\n",
+	    (unsigned long long)client->id, address_of(client->peer.ip, client->peer.port, peer),
+	    address_of(client->ip, client->peer.local_port, own), memory->name,
+	    (unsigned long long)((now->mono_ns - client->opened_ns) / NS_PER_SEC),
 	    (unsigned long long)(now->mono_ns > client->heard_ns ? (now->mono_ns - client->heard_ns) / NS_PER_SEC : 0),
 	    client_flags(state, tracking, flags), facts->database, (state->shown & RESP_SHOWN_LISTENS) != 0,
-	    state->mode & RESP_MODE_MULTI ? (long long)memory->queue_count : -1LL,
-	    client->input_len, queued, client->output_len, client->output_len, client->input_len + queued + client->output_len,
-	    tracking ? (long long)tracking->redirect : -1LL, state->shown & RESP_SHOWN_3 ? 3 : 2, memory->lib_name, memory->lib_version);
+	    state->mode & RESP_MODE_MULTI ? (long long)memory->queue_count : -1LL, client->input_len, queued,
+	    client->output_len, client->output_len, client->input_len + queued + client->output_len,
+	    tracking ? (long long)tracking->redirect : -1LL, state->shown & RESP_SHOWN_3 ? 3 : 2, memory->lib_name,
+	    memory->lib_version);
 }
 
 void
@@ -88,7 +100,7 @@ resp_compose_client_info(struct resp_compose *c, const struct resp_run *run)
 	resp_verbatim(c, &text);
 }
 
-/* --- all of them -------------------------------------------------------------------- */
+/* --- all connections ---------------------------------------------------------------- */
 
 static enum resp_reply_code
 check_filter(const struct resp_args *args)
@@ -178,7 +190,7 @@ resp_compose_client_list(struct resp_compose *c, const struct resp_run *run)
 	struct resp_out text;
 
 	if (run->responses->status == OP_STATUS_BUSY)
-		return; /* the same page once more */
+		return; /* request the same page again */
 	resp_args_of(c, run, &args);
 	resp_out_begin(&text, c->reply->blocks, &memory->gathered);
 	if (memory->shard == c->reply->facts->worker)

@@ -1,6 +1,6 @@
 /*
- * client_tracking.c - clients that cache: CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR, the one channel that can be
- * subscribed to, and the notices themselves (proto/tracking.h).
+ * client_tracking.c - client-side caching: CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR, the only channel
+ * that can be subscribed to, and the invalidation messages (proto/tracking.h).
  */
 #include "proto/resp/resp.h"
 #include "proto/tracking.h"
@@ -20,7 +20,10 @@ static const struct {
 	const char *word;
 	enum tracking_mode mode;
 } modes[] = {
-	{ "bcast", TRACKING_BCAST }, { "optin", TRACKING_OPTIN }, { "optout", TRACKING_OPTOUT }, { "noloop", TRACKING_NOLOOP },
+	{ "bcast", TRACKING_BCAST },
+	{ "optin", TRACKING_OPTIN },
+	{ "optout", TRACKING_OPTOUT },
+	{ "noloop", TRACKING_NOLOOP },
 };
 
 static enum resp_reply_code
@@ -59,7 +62,7 @@ read_option(const struct resp_compose *c, struct resp_walk *walk, struct view na
 	return RESP_REPLY_COMPOSED;
 }
 
-/* Why a client may not ask for this, while it tracks as it does. */
+/* Returns the error if the options conflict with each other or with the current tracking mode. */
 static enum resp_reply_code
 check_mode(const struct tracking *tracking, const struct options *options)
 {
@@ -73,7 +76,8 @@ check_mode(const struct tracking *tracking, const struct options *options)
 		return RESP_REPLY_BCAST_OPT;
 	if ((next & TRACKING_OPTIN) && (next & TRACKING_OPTOUT))
 		return RESP_REPLY_OPT_BOTH;
-	if (((next & TRACKING_OPTIN) && (now & TRACKING_OPTOUT)) || ((next & TRACKING_OPTOUT) && (now & TRACKING_OPTIN)))
+	if (((next & TRACKING_OPTIN) && (now & TRACKING_OPTOUT)) ||
+	    ((next & TRACKING_OPTOUT) && (now & TRACKING_OPTIN)))
 		return RESP_REPLY_OPT_SWITCH;
 	return RESP_REPLY_COMPOSED;
 }
@@ -96,7 +100,7 @@ refuse_overlap(struct resp_compose *c, struct view prefix, const char *with, str
 	resp_text(&c->out, "'. Prefixes for a single client must not overlap.\r\n");
 }
 
-/* Whether prefixes overlap, which is then the reply. */
+/* Whether any prefixes overlap. If so, composes the error reply. */
 static bool
 prefixes_overlap(struct resp_compose *c, const struct tracking *tracking, const struct options *options)
 {
@@ -119,7 +123,7 @@ prefixes_overlap(struct resp_compose *c, const struct tracking *tracking, const 
 	return false;
 }
 
-/* Without prefixes, the empty one: that of all keys. */
+/* BCAST without a prefix adds the empty prefix, which matches all keys. */
 static bool
 add_prefixes(struct resp_compose *c, struct tracking *tracking, const struct options *options)
 {
@@ -146,7 +150,8 @@ switch_on(struct resp_compose *c, struct tracking *tracking, const struct option
 		return;
 	c->reply->tracks = true;
 	c->state->shown |= RESP_SHOWN_TRACKS;
-	tracking->mode = (uint16_t)((tracking->mode & (TRACKING_CACHING | TRACKING_SPENT)) | TRACKING_ON | options->mode);
+	tracking->mode =
+	    (uint16_t)((tracking->mode & (TRACKING_CACHING | TRACKING_SPENT)) | TRACKING_ON | options->mode);
 	tracking->redirect = options->redirect;
 	resp_reply(c, add_prefixes(c, tracking, options) ? RESP_REPLY_OK : RESP_REPLY_NO_BLOCK);
 }
@@ -198,7 +203,7 @@ resp_stop_tracking(struct resp_compose *c)
 
 /* --- CLIENT CACHING, TRACKINGINFO, GETREDIR ------------------------------------------- */
 
-/* What this connection wants to be told; NULL: nothing. */
+/* Returns the connection's tracking options, or NULL if tracking is off. */
 static struct tracking *
 tracking_of(struct resp_compose *c)
 {
@@ -289,7 +294,7 @@ resp_compose_client_trackinginfo(struct resp_compose *c, const struct resp_run *
 
 /* --- what may be cached --------------------------------------------------------------- */
 
-/* CACHING is for the command behind it, or for the transaction. */
+/* CLIENT CACHING applies only to the next command or transaction. */
 static void
 spend_caching(struct resp_compose *c, const struct resp_run *run, struct tracking *tracking)
 {
@@ -297,7 +302,8 @@ spend_caching(struct resp_compose *c, const struct resp_run *run, struct trackin
 		return;
 	if (tracking->mode & TRACKING_SPENT)
 		tracking->mode &= (uint16_t)~(TRACKING_CACHING | TRACKING_SPENT);
-	else if (!run->command || (run->command->verb != RESP_MULTI && strncmp(run->command->name, "client", 6) != 0 && run->requests->local != RESP_REPLY_QUEUED))
+	else if (!run->command || (run->command->verb != RESP_MULTI && strncmp(run->command->name, "client", 6) != 0 &&
+	    run->requests->local != RESP_REPLY_QUEUED))
 		tracking->mode |= TRACKING_SPENT;
 }
 
@@ -312,8 +318,8 @@ resp_note_cached(struct resp_compose *c, const struct resp_run *run)
 		return;
 	spend_caching(c, run, tracking);
 	caching = tracking->mode & TRACKING_CACHING;
-	if (!run->command || !(run->command->flags & RESP_FLAG_READ) || ((tracking->mode & TRACKING_OPTIN) && !caching) ||
-	    ((tracking->mode & TRACKING_OPTOUT) && caching))
+	if (!run->command || !(run->command->flags & RESP_FLAG_READ) ||
+	    ((tracking->mode & TRACKING_OPTIN) && !caching) || ((tracking->mode & TRACKING_OPTOUT) && caching))
 		return;
 	for (uint32_t i = 0; i < run->count; i++)
 		if (op_has_key(run->requests[i].op) || run->requests[i].op == OP_ANSWERED)
@@ -354,7 +360,7 @@ resp_parse_unsubscribe(struct resp_parse *p)
 	resp_refuse(p, RESP_REPLY_COMPOSED);
 }
 
-/* An array of so many elements that no command is answered with: RESP3 has a type for it. */
+/* Begins a push message with `count` elements. RESP2 has no push type and uses an array. */
 static void
 put_push(struct resp_out *out, bool resp3, uint32_t count, const char *kind)
 {
@@ -422,7 +428,8 @@ put_keys(struct resp_out *out, const struct stream_notice *notice)
 }
 
 bool
-resp_notify(const struct stream_state *stream_state, const struct stream_notice *notice, struct blocks *blocks, struct outq *queue)
+resp_notify(const struct stream_state *stream_state, const struct stream_notice *notice, struct blocks *blocks,
+    struct outq *queue)
 {
 	const struct resp_state *state = (const struct resp_state *)stream_state->bytes;
 	bool resp3 = state->shown & RESP_SHOWN_3;

@@ -1,5 +1,5 @@
 /*
- * cluster.c - CLUSTER and its kin: the ring's partitions are Redis Cluster's slots.
+ * cluster.c - the CLUSTER commands. The ring's partitions are Redis Cluster's slots.
  *
  * A Redis node is either a master or a replica, and clients keep one role for each address and port. Here a node leads
  * some slots and is a replica of others. So the slot map names it by one port as a leader, and by another as a replica
@@ -62,7 +62,7 @@ resp_endpoint(const struct stream_node *node, char buffer[RESP_HOST_SIZE])
 }
 
 /*
- * The member's host name, or NULL. A name stands beside the address, as in a Redis with cluster-announce-hostname and
+ * The member's host name, or NULL. A name is shown beside the address, as in a Redis with cluster-announce-hostname and
  * cluster-preferred-endpoint-type hostname. A host that is an address replaces it, like cluster-announce-ip.
  */
 static const char *
@@ -85,7 +85,7 @@ ip_of(const struct stream_node *node, char buffer[RESP_HOST_SIZE])
 	return buffer;
 }
 
-/* The first of a slot's owners that is not dead, by position; RING_NOBODY: there is none. */
+/* Returns the position of the slot's first owner that is not dead, or RING_NOBODY. */
 static uint16_t
 owner_of(const struct ring_snapshot *ring, uint16_t slot)
 {
@@ -128,9 +128,9 @@ resp_refuse_without_cluster(struct resp_parse *p)
 	return true;
 }
 
-/* --- the node, or all of them ------------------------------------------------------- */
+/* --- members ---------------- ------------------------------------------------------- */
 
-/* What clients see of the ring: members by position; a node without a table is a ring of its own. */
+/* Clients see the members by position. A node without a table appears as a cluster of one. */
 static uint32_t
 member_count(const struct stream_facts *facts)
 {
@@ -177,7 +177,7 @@ epoch_of(const struct stream_facts *facts)
 	return facts->condition == NODE_SERVING ? 1 : 0;
 }
 
-/* Whether clients can be led to a member. */
+/* Whether clients can be directed to a member. */
 static bool
 is_shown(const struct stream_facts *facts, uint32_t position)
 {
@@ -224,7 +224,7 @@ replicas_of(const struct stream_facts *facts, uint16_t slot, uint16_t leader)
 struct ranges {
 	uint32_t count;
 	uint16_t first[SLOT_COUNT], last[SLOT_COUNT], owner[SLOT_COUNT];
-	uint16_t next[SLOT_COUNT];           /* of the same owner; NO_RANGE: that was its last */
+	uint16_t next[SLOT_COUNT];           /* next range of the same owner, or NO_RANGE */
 	uint16_t first_of[RING_MEMBERS_MAX]; /* by position */
 	uint16_t count_of[RING_MEMBERS_MAX];
 	uint16_t node_len[RING_MEMBERS_MAX][ROLE_COUNT]; /* 0: not composed yet */
@@ -268,7 +268,7 @@ find_ranges(const struct stream_facts *facts, bool by_replicas, struct ranges *r
 	}
 }
 
-/* NULL: there is no memory, and that is the reply. */
+/* If memory is short, composes the error reply and returns NULL. */
 static struct ranges *
 take_ranges(struct resp_compose *c, bool by_replicas)
 {
@@ -287,7 +287,7 @@ give_ranges(struct resp_compose *c, struct ranges *ranges)
 	blocks_give(c->reply->blocks, ranges, sizeof *ranges);
 }
 
-/* The answer as it was composed when the ring was made; false: it was not. */
+/* Appends the reply that was composed in advance for this table. Returns false if there is none. */
 static bool
 put_ready(struct resp_compose *c, enum ring_text_part part)
 {
@@ -466,7 +466,7 @@ resp_compose_cluster_shards(struct resp_compose *c, const struct resp_run *run)
 	give_ranges(c, ranges);
 }
 
-/* The port of Redis' cluster bus is the client's and 10000; nothing listens there. */
+/* Redis' cluster bus port is the client port plus 10000. Nothing listens there. */
 static void
 put_node_line(struct resp_out *out, const struct stream_facts *facts, const struct ranges *ranges, uint32_t position)
 {
@@ -477,10 +477,12 @@ put_node_line(struct resp_out *out, const struct stream_facts *facts, const stru
 
 	resp_format(out, "%s %s:%u@%u%s%s %smaster%s - 0 0 %llu %s", id, ip_of(&node, buffer), node.port,
 	    node.port + 10000u, hostname ? "," : "", hostname ? hostname : "",
-	    is_self(facts, position) ? "myself," : "", state == RING_DEAD ? ",fail" : state == RING_SUSPECTED ? ",fail?" : "",
+	    is_self(facts, position) ? "myself," : "",
+	    state == RING_DEAD ? ",fail" : state == RING_SUSPECTED ? ",fail?" : "",
 	    epoch_of(facts), state == RING_DEAD ? "disconnected" : "connected");
 	for (uint32_t i = ranges->first_of[position]; i != NO_RANGE; i = ranges->next[i])
-		resp_format(out, ranges->first[i] == ranges->last[i] ? " %u" : " %u-%u", ranges->first[i], ranges->last[i]);
+		resp_format(out, ranges->first[i] == ranges->last[i] ? " %u" : " %u-%u", ranges->first[i],
+		    ranges->last[i]);
 	resp_text(out, "\n");
 }
 
@@ -522,11 +524,13 @@ resp_compose_cluster_info(struct resp_compose *c, const struct resp_run *run)
 		size += ring_state_owns(state_of(facts, i));
 	}
 	resp_out_begin(&text, c->reply->blocks, &queue);
-	resp_format(&text, "cluster_enabled:%d\r\ncluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n",
+	resp_format(&text,
+	    "cluster_enabled:%d\r\ncluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n",
 	    resp_is_cluster(facts), served == SLOT_COUNT ? "ok" : "fail", assigned, served);
 	resp_format(&text, "cluster_slots_pfail:0\r\ncluster_slots_fail:%u\r\ncluster_nodes_suspected:%u\r\n"
 	    "cluster_nodes_dead:%u\r\n", assigned - served, suspected, dead);
-	resp_format(&text, "cluster_known_nodes:%u\r\ncluster_size:%u\r\ncluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\n",
+	resp_format(&text,
+	    "cluster_known_nodes:%u\r\ncluster_size:%u\r\ncluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\n",
 	    member_count(facts), size, epoch_of(facts), epoch_of(facts));
 	resp_verbatim(c, &text);
 }

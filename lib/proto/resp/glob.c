@@ -1,18 +1,18 @@
-/* glob.c - patterns of KEYS, SCAN and their like, with a bound on the time that they take. */
+/* glob.c - glob patterns of KEYS, SCAN and similar commands, with a limit on the matching time. */
 #include <ctype.h>
 
 #include "proto/resp/resp.h"
 
 /*
- * A step reads one byte of a pattern. Patterns that people write take a few for each byte of text. A long one on a long name could take
- * 10^11, and the worker would answer nobody meanwhile.
+ * A step reads one byte of a pattern. Ordinary patterns take a few steps per byte of text. A long pattern on a long
+ * name could take 10^11 steps, and would block the worker meanwhile.
  */
 enum { STEPS_FREE = 2 << 20, STEPS_A_BYTE = 4 };
 
 /* After this many steps the pattern is compiled to an automaton, which takes 256 steps for each of its bytes. */
 enum { COMPILE_AFTER_STEPS = 32 << 10, COMPILE_LEN_MAX = 2048, AUTOMATON_ELEMENTS_MAX = 127 };
 
-/* One step of a set [...] of a pattern; *at stands on the '[' and then on its last byte. */
+/* Matches one byte against a set [...]. *at is the index of the '[' on entry, and of the set's last byte on return. */
 static bool
 glob_set(struct view pattern, uint32_t *at, int c, bool ignore_case)
 {
@@ -22,7 +22,7 @@ glob_set(struct view pattern, uint32_t *at, int c, bool ignore_case)
 	i += negated;
 	for (;; i++) {
 		if (i >= pattern.len) {
-			i--; /* no end: what there is counts */
+			i--; /* no closing bracket: the set ends with the pattern */
 			break;
 		}
 		if (pattern.data[i] == '\\' && pattern.len - i >= 2) {
@@ -65,7 +65,7 @@ glob_one(struct view pattern, uint32_t *at, int c, bool ignore_case)
 	return ignore_case ? tolower(p) == tolower(c) : p == c;
 }
 
-/* False: that was too much. */
+/* Counts steps. Returns false if the limit is exceeded. */
 static bool
 spend_steps(struct resp_effort *effort, uint32_t steps)
 {
@@ -123,8 +123,8 @@ try_compile(struct view pattern, bool ignore_case, struct resp_effort *effort)
 }
 
 /*
- * Without recursion: of several stars only the last one may have to take more, as what matched before it would
- * match then, too. Steps are the product of the lengths at worst.
+ * Needs no recursion, because only the last star ever has to backtrack: any match that extends an earlier star can also
+ * extend the last one. The worst case takes the product of the two lengths in steps.
  */
 bool
 resp_glob(struct view pattern, struct view text, bool ignore_case, struct resp_effort *effort)

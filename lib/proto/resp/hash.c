@@ -1,4 +1,8 @@
-/* hash.c - commands on hashes. Writes are operations of their own. Reads get the whole hash (proto/hash.h), and pick their fields from it here. */
+/*
+ * hash.c - commands on hashes.
+ *
+ * Writes are operations of their own. Reads get the whole hash (proto/hash.h), and pick their fields from it here.
+ */
 #include "proto/resp/resp.h"
 
 /* --- writes ------------------------------------------------------------------------- */
@@ -42,7 +46,7 @@ resp_hash_request(struct resp_parse *p, enum op op, struct view key, const struc
 	return request;
 }
 
-/* HSET, HMSET, HSETNX, HDEL. What a client sends behind the key is a list as it is, unless somebody typed it. */
+/* HSET, HMSET, HSETNX, HDEL. The arguments after the key are already in hash format, except in an inline command. */
 void
 resp_parse_hash_write(struct resp_parse *p)
 {
@@ -76,7 +80,7 @@ resp_parse_hincrby(struct resp_parse *p)
 		request->delta = (uint64_t)delta;
 }
 
-/* Also of the script that stores an entry, which returns 1. */
+/* Also composes the reply of the script that stores an entry, which returns 1. */
 void
 resp_compose_hash_write(struct resp_compose *c, const struct resp_run *run)
 {
@@ -99,7 +103,7 @@ resp_compose_hash_write(struct resp_compose *c, const struct resp_run *run)
 
 /* --- reads -------------------------------------------------------------------------- */
 
-/* The hash that was read; a missing one is empty. False: an error is the reply. */
+/* Sets *hash to the hash that was read, which is empty for a missing key. Returns false after composing an error. */
 static bool
 read_hash(struct resp_compose *c, const struct resp_run *run, struct view *hash)
 {
@@ -201,7 +205,7 @@ resp_compose_hash_all(struct resp_compose *c, const struct resp_run *run)
 	}
 }
 
-/* Redis looks at the cursor first, then at the key, and at the options only if there is a hash. */
+/* Redis checks the cursor first, then the key, and the options only if the hash exists. */
 void
 resp_parse_hscan(struct resp_parse *p)
 {
@@ -214,15 +218,17 @@ resp_parse_hscan(struct resp_parse *p)
 }
 
 static bool
-next_match(struct view *rest, const struct resp_scan *scan, struct resp_effort *effort, struct view *name, struct view *value)
+next_match(struct view *rest, const struct resp_scan *scan, struct resp_effort *effort, struct view *name,
+    struct view *value)
 {
 	while (hash_next(rest, name, value))
-		if (!scan->has_pattern || view_equal(scan->pattern, view_text("*")) || resp_glob(scan->pattern, *name, false, effort))
+		if (!scan->has_pattern || view_equal(scan->pattern, view_text("*")) ||
+		    resp_glob(scan->pattern, *name, false, effort))
 			return true;
 	return false;
 }
 
-/* All fields in one call, whatever the cursor and COUNT say: so does Redis with small hashes. */
+/* Returns all fields in one call, whatever the cursor and COUNT are, as Redis does for small hashes. */
 void
 resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 {

@@ -39,7 +39,7 @@ wait_for_options(struct resp_parse *p, const struct resp_hole *hole)
 	memory->oversized = true;
 	p->state->body_verb = RESP_SET;
 	p->state->body_args = hole->skip_args;
-	p->state->skip_bytes = hole->arg_len; /* without its line end, as behind a body */
+	p->state->skip_bytes = hole->arg_len; /* without its line end, as after a body */
 	p->state->skip_args = 0;
 	return true;
 }

@@ -6,7 +6,7 @@
  *   1. Read both keys.
  *   2. Claim the source item. If another RENAME has claimed it, wait until the item is gone or has changed.
  *   3. Store the value at the destination, if that is still as it was read.
- *   4. Delete the source, if it is still as it was read. If it has changed, read it again and go on with step 3.
+ *   4. Delete the source, if it is still as it was read. If it has changed, read it again and continue with step 3.
  * Other clients may find both keys meanwhile, but never none, and a crash between two steps loses no value.
  * The deletion decides: of several clients that rename one key, only one deletes it. A RENAME that fails after step 3
  * puts back what the destination had. If somebody has written the destination since, that write may build on the value
@@ -16,7 +16,7 @@
  * releases take it for a plain guard.
  * Rejected: deleting first. The value would be lost if the node ended between the two steps. A loser would also be
  * answered before the destination is stored, and its next write to that key would be overwritten.
- * A read tells the replicas nothing. So if it finds no item, a guard confirms that, which removes their copies too.
+ * A read is not replicated. So if it finds no item, a guard confirms the miss, which removes the key on replicas too.
  */
 #include "proto/resp/resp.h"
 
@@ -29,8 +29,8 @@ enum { CLAIM_POLLS_MAX = 50000 };
 #define CLAIM_WAIT_NS (250 * NS_PER_MS)
 
 /*
- * What was read: `made` (the source) and `replaced` (the destination) have this, and then the value. Version 0: there
- * was no item. `replaced` is empty if the destination's former item is not known.
+ * The header of an item that was read. `made` (the source) and `replaced` (the destination) hold it, followed by the
+ * value. Version 0 means that there was no item. `replaced` is empty if the destination's former item is not known.
  */
 struct found {
 	uint64_t version, expiry_ms;
@@ -149,7 +149,7 @@ resp_parse_rename(struct resp_parse *p)
 		ask_undo(p, memory);
 }
 
-/* False: no block; the piece is empty then. */
+/* Copies an item into a piece. If memory is short, returns false and leaves the piece empty. */
 static bool
 keep_item(struct resp_compose *c, struct resp_piece *piece, const struct response *response)
 {
@@ -181,7 +181,7 @@ end_with_reply(struct resp_compose *c, enum resp_reply_code code)
 	end_rename(c);
 }
 
-/* The new key stays, or may stay. */
+/* Replies "partly executed": the new key stays, or may stay. */
 static void
 end_partly(struct resp_compose *c, enum resp_reply_code code, uint32_t in_doubt)
 {
@@ -189,7 +189,7 @@ end_partly(struct resp_compose *c, enum resp_reply_code code, uint32_t in_doubt)
 	end_rename(c);
 }
 
-/* The old key was certainly not deleted by this command. */
+/* Fails the command, and undoes its store if it can. This command has certainly not deleted the old key. */
 static void
 fail_rename(struct resp_compose *c, enum resp_reply_code code)
 {

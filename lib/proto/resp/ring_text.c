@@ -4,7 +4,7 @@
 
 #include "proto/resp/resp.h"
 
-/* Room for the longest answer while it is composed; its pages go back afterwards. */
+/* Scratch memory for composing the longest reply. It is freed afterwards. */
 enum { COMPOSING_BYTES = 16 << 20 };
 
 static void (*const composers[])(struct resp_compose *c, const struct resp_run *run) = {
@@ -15,7 +15,8 @@ static void (*const composers[])(struct resp_compose *c, const struct resp_run *
 
 /* Appends an answer to the text's bytes. */
 static bool
-compose_part(struct ring_text *text, const struct stream_facts *facts, struct blocks *blocks, uint32_t part, uint32_t *len)
+compose_part(struct ring_text *text, const struct stream_facts *facts, struct blocks *blocks, uint32_t part,
+    uint32_t *len)
 {
 	struct outq queue = { 0 };
 	struct stream_reply reply = { .facts = facts, .blocks = blocks, .out = &queue };

@@ -1,10 +1,10 @@
 /*
- * ring_text.h - what CLUSTER SLOTS, SHARDS and NODES answer, composed once for a ring.
+ * ring_text.h - the replies to CLUSTER SLOTS, SHARDS and NODES, composed once for each table.
  *
- * Purpose: nearly every slot is a range of its own, so these answers have up to a megabyte, and each client asks for one when it
- *   connects or the ring changes. Workers refer to the text as they do to a large value (base/outq.h).
- * Threads: made by one thread; any worker reads it. `pins` counts who still does.
- * Memory: one piece, 3 MB for a cluster. Whoever made it frees it when no ring leads to it any more and `pins` is 0.
+ * Purpose: nearly every slot is a range of its own, so these replies have up to a megabyte. Each client requests one
+ *   when it connects or the table changes. Workers refer to the text as they do to a large value (base/outq.h).
+ * Threads: one thread creates it, and any worker reads it. `pins` counts the references.
+ * Memory: one allocation, 3 MB for a cluster. Its creator frees it when no table points to it and `pins` is 0.
  */
 #ifndef PROTO_RESP_RING_TEXT_H
 #define PROTO_RESP_RING_TEXT_H
@@ -23,12 +23,15 @@ enum ring_text_part {
 
 struct ring_text {
 	uint16_t pins;
-	bool must_copy;     /* it may not be referred to: a card would read it, and does not know this memory */
+	bool must_copy;  /* replies must not refer to the text, because the NIC cannot read this memory */
 	struct view parts[RING_TEXT_PARTS];
 	uint8_t *bytes;
 };
 
-/* Of facts' ring, its nodes and this node's place there. NULL: no memory; the answers are then composed for each client. */
+/*
+ * Composes the replies from the table, the nodes and this node's position in `facts`. Returns NULL if memory is short;
+ * the replies are then composed for each client.
+ */
 struct ring_text *ring_text_create(const struct stream_facts *facts, bool must_copy);
 void ring_text_destroy(struct ring_text *text);
 

@@ -64,7 +64,7 @@ resp_reply_tally(struct resp_compose *c, const struct resp_tally *tally)
 {
 	const char *cause = strchr(resp_reply_text(tally->error), ' ') + 1;
 
-	if (tally->changed > 0) /* behind a semicolon, an error says what has become of one request */
+	if (tally->changed > 0) /* the part after a semicolon describes a single request */
 		resp_format(&c->out, "-ERR partly executed (keys changed: %u, in doubt: %u): %.*s\r\n", tally->changed,
 		    tally->in_doubt, (int)strcspn(cause, ";"), cause);
 	else if (tally->in_doubt > 0)

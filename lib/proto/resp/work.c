@@ -4,8 +4,8 @@
 #include "proto/work.h"
 
 enum {
-	SERVER_TEXT_LEN = 16 << 10, /* is charged for a reply that describes the server */
-	PATTERN_LEN_PER_PASS = 32,  /* matching is charged as one more pass over the names for this many bytes of it */
+	SERVER_TEXT_LEN = 16 << 10, /* the charge for a reply that describes the server */
+	PATTERN_LEN_PER_PASS = 32,  /* this many bytes of a pattern are charged as one more pass over the names */
 };
 
 /* How often a composer goes through its bytes. Writing a field to the reply counts as three passes. */
@@ -58,7 +58,7 @@ resp_work_admits(struct resp_compose *c, const struct resp_run *run)
 	return true;
 }
 
-/* The commands of a transaction stand in the connection's text. */
+/* The commands of a transaction are stored in the connection's text. */
 bool
 resp_is_joined(const struct request *request)
 {
