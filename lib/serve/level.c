@@ -63,15 +63,15 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 {
 	const struct serve_ring *ring = serve->ring;
 	enum level level = request_level(request);
-	bool scant;
+	bool too_few;
 
 	if (!ring || !needs_level_check(request))
 		return false;
 	if (level == LEVEL_DEFAULT)
-		scant = slot_set_has(&ring->scant, request->slot);
+		too_few = slot_set_has(&ring->scant, request->slot);
 	else
-		scant = level_synced(ring, request->slot) < level_wants(level, ring->snapshot.topology.replication);
-	if (!scant)
+		too_few = level_synced(ring, request->slot) < level_wants(level, ring->snapshot.topology.replication);
+	if (!too_few)
 		return false;
 	release_value(serve, now, frame, request);
 	refuse_for_level(serve, request->slot, level == LEVEL_DEFAULT ? (enum level)ring->write_level : level,
