@@ -1,10 +1,10 @@
-/* Forwarding (forward/forward.h) in the core's round: operations on other nodes' keys, and theirs on ours. */
+/* Forwarding (forward/forward.h) in the core's round: operations sent to other nodes, and received from them. */
 #include "base/mutation.h"
 #include "node/state.h"
 
 _Static_assert((int)BURST_MAX <= (int)NODE_MAILS_BURST, "an action has room for a worker's burst");
 
-/* The member will answer nothing that it was asked. */
+/* Whether the member has died, left or restarted, so that it will not answer pending requests. */
 static bool
 is_gone(const struct cluster_action *action)
 {
@@ -24,7 +24,7 @@ forwarding_on_action(struct node_logic *logic, const struct cluster_action *acti
 		forward_gone(&logic->forward, logic->now, action->id);
 }
 
-/* Read repair: replicas are asked for keys that this node may have evicted, and the reads go on afterwards. */
+/* Read repair: replicas are asked for keys that this node may have evicted, and the reads resume afterwards. */
 static ON_CORE void
 ask_replicas(struct node_logic *logic)
 {

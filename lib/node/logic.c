@@ -1,4 +1,4 @@
-/* Setup and teardown, and which part gets which event. */
+/* Setup and teardown, and the dispatch of events to the other parts. */
 #include "node/logic.h"
 
 #include <string.h>

@@ -48,7 +48,7 @@ struct node_logic_config {
 	struct relays *relays;           /* of the workers; NULL: no client caches keys */
 	struct counters *counters;       /* the core's own */
 	enum level write_level;          /* of writes that name none; LEVEL_DEFAULT: by the replication factor */
-	bool cards_know_items;           /* cards read large values themselves (store_config.share) */
+	bool cards_know_items;           /* network cards read large values by DMA (store_config.share) */
 	bool hosted;                     /* worker 0 runs the rounds, so its mails need no mailbox */
 	uint64_t changes_bytes;          /* replication_config.memory */
 	uint32_t backlog_bytes;          /* replication_config.backlog */
@@ -59,12 +59,12 @@ enum node_action_kind {
 	NODE_READ_PACKETS,  /* pass the packets that wait to node_logic_event(), control packets first */
 	NODE_READ_COMMANDS, /* pass the operator's commands to node_logic_event() */
 	NODE_READ_MAIL,     /* pass the mails in the core's mailbox to node_logic_take() */
-	NODE_STEPPED,       /* the cluster has made a step: go on as after node_logic_event() */
+	NODE_STEPPED,       /* the cluster has made a step: continue as after node_logic_event() */
 	NODE_SEND_MAIL,     /* put `mails` into mailbox `to` */
 	NODE_RUN_MAIL,      /* have worker 0 run `mails` now (host_run) */
 	NODE_SILENT,        /* this leader has reported that replica `member` acknowledges nothing */
 	NODE_FLUSH_PACKETS, /* the packets of this round must leave now, because the next step can take milliseconds */
-	NODE_PUBLISHED,     /* workers have news: wake those in `wake` */
+	NODE_PUBLISHED,     /* a table, commit point or lease was published: wake the workers in `wake` */
 };
 
 /* An action is valid until the next step. */
@@ -91,10 +91,10 @@ enum node_halt {
 	HALT_ALONE,         /* there is no other node */
 };
 
-/* What workers read (struct serve_config). Only publish.c writes it. */
+/* The state that workers read (struct serve_config). Only publish.c writes it. */
 struct node_published {
 	_Alignas(64) const struct serve_ring *_Atomic table; /* NULL: there is none yet */
-	_Atomic uint64_t lease_ns;                           /* until then workers may answer what they have read */
+	_Atomic uint64_t lease_ns;                           /* workers may answer reads until this time */
 	_Atomic uint8_t condition;                           /* enum node_condition */
 	_Alignas(64) _Atomic uint64_t commit[WORKER_MAX];    /* a worker may commit its writes up to this one */
 };
@@ -154,7 +154,7 @@ uint64_t node_logic_deadline(const struct node_logic *logic, struct now now) ON_
 
 /*
  * A packet or a command, when an action asks for them. If it returns true, the cluster has made a step, and the caller
- * stores cluster_epoch_floor() before it sends the packets in config.actions. It may also log the news there.
+ * stores cluster_epoch_floor() before it sends the packets in config.actions. It may also log the events there.
  */
 bool node_logic_event(struct node_logic *logic, const struct cluster_event *event) ON_CORE;
 /* A mail for the core. Worker 0 calls this in place of mailing when it is the host, also between rounds. */

@@ -1,8 +1,8 @@
 /*
- * What the core publishes to the workers: the table, the commit points and the lease, in this order.
+ * The core publishes the table, the commit points and the lease to the workers, in this order.
  *
- * A worker loads them in the opposite order (serve/commit_wait.c). So when it sees a commit point or a lease, it also sees
- * the table under which that was reached, or a newer one. Otherwise:
+ * A worker loads them in the opposite order (serve/commit_wait.c). So when it sees a commit point or a lease, it also
+ * sees the table under which that was reached, or a newer one. Otherwise:
  *   - It would acknowledge a write in a slot that another node leads by now. The commit point passes such writes,
  *     though no replica has them.
  *   - It would answer for a slot of an old table under a lease that was granted for a new one, while the slot's new

@@ -1,4 +1,4 @@
-/* Replication (replication/replication.h) in the core's round: messages and time go in; messages, mails and claims come out. */
+/* Drives lib/replication in the core's round: messages and time go in; messages, mails and claims come out. */
 #include "node/state.h"
 
 bool

@@ -1,12 +1,12 @@
 /*
- * state.h - what the files of lib/node share. Only they and their tests include it.
+ * state.h - the functions that the files of lib/node share. Only they and their tests include it.
  *
  * Who calls whom:
  *   round  host                           the steps in their order; how worker 0 hosts them
  *   halt  departure                       handing over before the process ends; how long to wait for it
  *   logic                                 setup, and events
  *   forwarding  replication  tracking     the steps that drive lib/forward and lib/replication
- *   publish                               table, commit points and lease go to the workers
+ *   publish                               passes table, commit points and lease to the workers
  *   tables                                builds tables, and reuses them after a grace period
  *   survey                                complete copies and readiness, counting only running processes
  *   texts  topology  outgoing             how a table is described to clients; mails that wait to be sent
@@ -27,7 +27,7 @@ bool node_logic_is_alone(const struct node_logic *logic);
 
 /* forwarding.c */
 void forwarding_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
-/* Timeouts, and keys for which replicas must be asked. */
+/* Runs the timeouts of forwarding, and starts and ends read repairs. */
 void forwarding_tick(struct node_logic *logic) ON_CORE;
 /* Posts messages and queues mails. True: the action has mails for worker 0, and this must be called again after it. */
 bool forwarding_send(struct node_logic *logic, struct node_action *action) ON_CORE;
@@ -55,7 +55,7 @@ bool tables_wait(const struct node_logic *logic);
 struct node_table *tables_prepare(struct node_logic *logic) ON_CORE;
 
 /* texts.c */
-/* Gives a table that is otherwise complete the text for CLUSTER SLOTS and its relatives. */
+/* Gives a table that is otherwise complete the text for CLUSTER SLOTS, SHARDS and NODES. */
 void texts_give(struct node_logic *logic, const struct serve_ring *before, struct serve_ring *ring) ON_CORE;
 /* Frees the texts that no table refers to and that no connection is sending. */
 void texts_sweep(struct node_logic *logic);

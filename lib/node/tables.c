@@ -35,7 +35,7 @@ tables_deinit(struct node_logic *logic)
 	logic->scratch = NULL;
 }
 
-/* A table that nobody reads, or NULL. */
+/* Returns a table that no thread reads, or NULL. */
 static struct node_table *
 find_free(struct node_logic *logic)
 {
@@ -50,7 +50,7 @@ find_free(struct node_logic *logic)
 	return NULL;
 }
 
-/* No worker is in a round any more that began under a table before the current one. */
+/* Whether every worker has ended the rounds that began under earlier tables. */
 static bool
 is_settled(const struct node_logic *logic)
 {
@@ -89,7 +89,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 	topology_describe(logic, ring);
 }
 
-/* A member may come back with other ports or another name before any epoch says so. */
+/* Compares more than the epoch, because a member may restart with other ports or another name within one. */
 static bool
 is_same(const struct serve_ring *a, const struct serve_ring *b)
 {
@@ -115,10 +115,10 @@ find_leaders_epoch(const struct node_logic *logic, const struct serve_ring *befo
 }
 
 /*
- * Without replicas, the items of slots that go or come are dropped: a slot may come back with keys that were
- * overwritten elsewhere meanwhile. No worker writes in slots that come, as all have seen that these were foreign.
- * When replication ends, this applies to slots that come before their resync has finished, because the source has died.
- * `whole` are the slots of which this node had all items under the former table.
+ * Without replication, the items of slots that this node loses or gains are dropped: a slot may return with keys that
+ * were overwritten elsewhere meanwhile. No worker writes in a gained slot yet, because all have seen it as foreign.
+ * When replication ends, the same applies to slots gained before their resync had finished, because the source has
+ * died. `complete` has the slots of which this node had all items under the former table.
  */
 static ON_CORE void
 fence_moved_slots(struct node_logic *logic, const struct serve_ring *before, const struct serve_ring *ring,
@@ -154,7 +154,7 @@ begin_epoch(struct node_logic *logic, const struct serve_ring *before, const str
 	replication_on_table(&logic->replication, logic->now, &table);
 }
 
-/* Which slots workers execute. */
+/* Passes the table to lib/replication, which decides the slots that workers execute under it. */
 static ON_CORE void
 assign_own_slots(struct node_logic *logic, const struct serve_ring *before, struct serve_ring *ring, bool moved)
 {

@@ -1,12 +1,12 @@
 /*
- * What CLUSTER SLOTS, SHARDS and NODES answer: composed once for a table, and kept while a table leads to it or
- * a connection sends it (proto/resp/ring_text.h).
+ * The answers to CLUSTER SLOTS, SHARDS and NODES (proto/resp/ring_text.h). They are composed once for a table, and kept
+ *   while a table refers to them or a connection sends them.
  */
 #include "node/state.h"
 #include "proto/resp/ring_text.h"
 #include "store/reclaim.h"
 
-/* A table that was replaced leads there until no worker reads it any more. */
+/* A replaced table counts as a reference until no worker reads it any more. */
 static bool
 is_referenced(const struct node_logic *logic, const struct ring_text *text)
 {
@@ -22,7 +22,7 @@ is_referenced(const struct node_logic *logic, const struct ring_text *text)
 	return false;
 }
 
-/* Pins only grow while a table leads there, so once they are 0 they stay 0. */
+/* A text gains pins only while a table refers to it. After that, 0 pins stay 0. */
 void
 texts_sweep(struct node_logic *logic)
 {
@@ -62,7 +62,7 @@ texts_give(struct node_logic *logic, const struct serve_ring *before, struct ser
 	texts_sweep(logic);
 	while (free < NODE_TEXTS && logic->texts[free])
 		free++;
-	/* When slow clients hold all of them, workers compose these answers until some let go. */
+	/* When slow clients hold all texts, workers compose these answers themselves. */
 	if (free < NODE_TEXTS)
 		ring->ring_text = logic->texts[free] = ring_text_create(&facts, logic->config.cards_know_items);
 }

@@ -12,7 +12,7 @@ static uint8_t
 state_now(const struct ring_member *member, const struct member *known)
 {
 	if (known && member_is_witness(known))
-		return TOPOLOGY_NODE_JOINING; /* clients have nothing to ask it, now or later */
+		return TOPOLOGY_NODE_JOINING; /* a witness never serves clients */
 	if (!known || !ring_state_owns(member->state))
 		return member->state;
 	switch (known->record.state) {
@@ -26,7 +26,7 @@ state_now(const struct ring_member *member, const struct member *known)
 	}
 }
 
-/* Ports that make no sense would make clients refuse the whole answer. */
+/* Invalid ports would make clients reject the whole answer. */
 static bool
 is_reachable(const struct peer_record *record)
 {

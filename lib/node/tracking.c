@@ -1,4 +1,4 @@
-/* Keys that clients cache of other nodes, and those that other nodes' clients cache of this one (forward/watch.h). */
+/* Client-side caching across nodes (forward/watch.h) in the core's round: sends and receives invalidations. */
 #include "node/state.h"
 
 bool

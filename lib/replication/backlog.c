@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 
-enum { HEAD_LEN = 4, GAP = UINT16_MAX }; /* a length that says: go on at the start of the region */
+enum { HEAD_LEN = 4, GAP = UINT16_MAX }; /* GAP as a length: the next entry is at the start of the region */
 
 bool
 backlog_init(struct backlog *backlog, uint32_t size)
@@ -45,7 +45,7 @@ entry_size(uint32_t key_len)
 	return (HEAD_LEN + key_len + 3) & ~3u;
 }
 
-/* Where the entry behind this one stands. */
+/* The position of the entry after this one. */
 static uint64_t
 next_position(const struct backlog *backlog, uint64_t position)
 {

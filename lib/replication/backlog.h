@@ -1,12 +1,14 @@
 /*
- * backlog.h - names of keys that were written while an owner of their slots was away.
+ * backlog.h - the keys that were written while an owner of their slots was absent.
  *
- * Purpose: whoever comes back soon gets the present state of these keys, and not all that there is (partial_resync.c).
- * How: a ring of bytes: u16 length, u16 slot, and the key, by four bytes. Positions count bytes since the start, so a reader knows whether what it is looking
- *   for is still there. A key that was noted a moment ago is not noted again: its state is looked up when it is needed.
- * Threads: the control core's. Memory: one region, whose pages come with their first use. Pure.
- * Invariants: first <= end, and everything between them can be read.
- * Bounds: the region. The oldest keys make room for new ones.
+ * Purpose: an owner that returns soon gets only the current state of these keys (partial_resync.c). Unlike the
+ *   replication backlog of Redis, this one has no values.
+ * How: a ring buffer of entries: u16 key length, u16 slot and the key, padded to four bytes. A position counts the
+ *   bytes since the start, so a reader can see whether its entries were overwritten. A key is not added again if it is
+ *   still the last one added in its slot.
+ * Threads: the control core's. Memory: one region, whose pages are mapped on first use. Pure.
+ * Invariants: first <= end, and all entries between them can be read.
+ * Bounds: the region's size. New keys overwrite the oldest ones.
  */
 #ifndef REPLICATION_BACKLOG_H
 #define REPLICATION_BACKLOG_H
@@ -22,18 +24,20 @@ struct backlog {
 	uint8_t *bytes;
 	uint32_t size;       /* a power of two */
 	uint64_t first, end; /* positions */
-	uint64_t fresh;      /* a key that stands behind this position is not noted again */
-	uint64_t *seen;      /* by slot: where a key was noted last */
+	uint64_t fresh;      /* only entries from this position on count as duplicates */
+	uint64_t *seen;      /* by slot: the position of its last entry */
 };
 
-/* False: no memory. Room for `size` bytes, a power of two and more than the longest key takes. */
+/* `size` is a power of two, and at least twice the longest entry. Returns false if there is no memory. */
 bool backlog_init(struct backlog *backlog, uint32_t size);
 void backlog_deinit(struct backlog *backlog);
 
 void backlog_add(struct backlog *backlog, uint16_t slot, struct view key);
-/* From now on all keys are noted, also those that were before: somebody begins to read here. Returns the position. */
+/* Returns the position at which a new reader begins. Keys from before it are added again when they are written. */
 uint64_t backlog_checkpoint(struct backlog *backlog);
-/* The key at or behind *position, which moves on. False: there is none before `end`. The key lives until the next backlog_add(). */
+/*
+ * Reads the entry at *position and advances it. Returns false at `end`. The key is valid until the next backlog_add().
+ */
 bool backlog_next(const struct backlog *backlog, uint64_t *position, uint64_t end, uint16_t *slot, struct view *key);
 
 #endif

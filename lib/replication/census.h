@@ -1,9 +1,10 @@
 /*
- * census.h - how many copies there are, by a table and by which of its processes are still running.
+ * census.h - counts the copies of slots, from a table and from which of its processes are still running.
  *
- * Purpose: counts slots with too few copies, and the slots that each member has or is to get. `slipring status`, the log and /cluster/ring tell them.
+ * Purpose: counts the under-replicated slots, and the slots that each member has or lacks. `slipring status`, the log
+ *   and /cluster/ring show these numbers.
  * Threads: any, on a snapshot of its own. Memory: the caller's. Pure.
- * Bounds: all slots once.
+ * Bounds: visits every slot once.
  */
 #ifndef REPLICATION_CENSUS_H
 #define REPLICATION_CENSUS_H
@@ -11,13 +12,13 @@
 #include "ring/in_sync.h"
 #include "ring/presence.h"
 
-/* What a table with copies says; zero of one without. */
+/* All zero for a table without replication. */
 struct census {
-	uint32_t under_replicated;    /* slots with fewer owners in sync than the topology wants */
-	uint32_t moving;   /* slots that a former owner keeps until the new ones have everything */
-	uint32_t vacant;   /* slots of which nobody is in sync: their data are lost, and they will begin empty */
-	uint16_t synced[RING_MEMBERS_MAX]; /* by position: slots that a member has */
-	uint16_t missing[RING_MEMBERS_MAX]; /* slots that it is to get */
+	uint32_t under_replicated;    /* slots with fewer owners in sync than the replication factor */
+	uint32_t moving;   /* slots that a former owner keeps until the new ones are in sync */
+	uint32_t vacant;   /* slots with no owner in sync: their data is lost, and they will begin empty */
+	uint16_t synced[RING_MEMBERS_MAX]; /* by position: slots in which a member is in sync */
+	uint16_t missing[RING_MEMBERS_MAX]; /* slots in which it needs a resync */
 };
 
 static inline bool

@@ -1,19 +1,27 @@
 /*
- * Leader and replicas look all the time whether they have the same, some items every COMPARE_NS. The leader reads out what values come to, in the stream of
- * changes, so that the replica compares them with what it has at the same point. The keys are the leader's, one after the other, and some that the replica
- * names: it may have a key that was deleted. Of what differs, the leader sends the present state once more, to all replicas.
- *   An item that a full node has given up is no difference.
- *   Rejected: digests of whole slots. Nodes evict different items, and a slot that is written all the time is never the same on both sides.
+ * Anti-entropy: leader and replicas compare a few items every COMPARE_NS.
+ *
+ * The leader sends digests of values in the stream of changes, so the replica compares them at the same point of the
+ *   history. The leader goes through its own keys in turn. It also takes keys that the replica lists (REPL_HELD),
+ *   because the replica may hold a key that was deleted. The replica reports the keys that differ (REPL_DIFFERS), and
+ *   the leader restages them for all replicas. An item that a full node has evicted does not count as a difference.
+ *
+ * Rejected: digests of whole slots. Nodes evict different items, and a slot that is written all the time is never the
+ *   same on both sides.
  */
 #include "replication/state.h"
 
-enum { COMPARE_LEN = 32 << 10 }; /* of digests, at once */
+enum { COMPARE_LEN = 32 << 10 }; /* bytes of digests in one message */
 #define COMPARE_NS NS_PER_SEC
-#define COMPARE_RETRY_NS (10 * NS_PER_MS) /* there was no room to read, or more is named: what a replica names meanwhile is not taken */
+/*
+ * The pause when no read buffer was free, and between the workers that read the keys of a REPL_HELD. It is short,
+ * because the next REPL_HELD is dropped until all of them have finished.
+ */
+#define COMPARE_RETRY_NS (10 * NS_PER_MS)
 
 /* --- the leader ----------------------------------------------------------------------------------- */
 
-/* Has a worker say what its next items come to, or those that the replica has named (`held`). False: there is no room for it now. */
+/* Has a worker compute the digests of its next items, or of the keys in `held`. Returns false if no buffer is free. */
 static bool
 start_leader_read(struct replication *repl, struct repl_peer *peer, struct repl_batch *held)
 {
@@ -58,7 +66,7 @@ finish_leader_read(struct replication *repl, struct repl_mail *mail)
 
 /* --- the replica ----------------------------------------------------------------------------------- */
 
-/* Has a worker name its next items in slots that the peer leads. False: there is no room for it now. */
+/* Has a worker list its next items in slots that the peer leads. Returns false if no buffer is free. */
 static bool
 start_replica_read(struct replication *repl, struct repl_peer *peer)
 {
@@ -106,7 +114,7 @@ compare_on_read(struct replication *repl, struct repl_mail *mail)
 		finish_leader_read(repl, mail);
 }
 
-/* Keys that differ, as they are told to the leader. */
+/* Writes the body of REPL_DIFFERS. */
 static bool
 compose_differing(const struct repl_batch *batch, struct writer *out)
 {
@@ -134,7 +142,7 @@ compare_on_applied(struct replication *repl, struct repl_peer *peer, struct repl
 
 /* --- messages ---------------------------------------------------------------------------------------- */
 
-/* How many keys a replica names, all of them in slots that are executed here; 0: some are not. */
+/* Counts the keys in a replica's list. Returns 0 unless all are in slots that this node executes. */
 static uint32_t
 count_own(const struct replication *repl, struct view body)
 {
@@ -199,7 +207,7 @@ compare_on_posted(struct replication *repl, struct repl_peer *peer, enum repl_ki
 
 /* --- time -------------------------------------------------------------------------------------------- */
 
-/* As its leader, as its replica, or neither. */
+/* Whether this node compares with the peer now, as its leader or as its replica. */
 static bool
 has_work(const struct replication *repl, const struct repl_peer *peer)
 {
@@ -252,11 +260,11 @@ compare_forget(struct replication *repl, struct repl_peer *peer)
 	if (compare->read && compare->read_done)
 		repl_read_give(repl, compare->read);
 	else if (compare->read)
-		compare->read->compare = NULL; /* it ends when the worker is through */
+		compare->read->compare = NULL; /* it is freed when its job returns */
 	if (compare->differs)
 		repl_batch_give(repl, compare->differs);
 	compare->read = NULL;
 	compare->differs = NULL;
 	compare->read_done = false;
-	compare->held_left = 0; /* what workers still read is given back by a later tick */
+	compare->held_left = 0; /* a later tick frees `held`, which workers may still be reading */
 }

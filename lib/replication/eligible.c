@@ -41,7 +41,7 @@ eligible_is_refusal_for(const struct repl_peer *peer, const struct store_change 
 	    slot_set_has(&peer->eligible, change->slot) && level_has_refused(change->outcome->status);
 }
 
-/* Whether an eligible replica would miss something that a client is told has happened. */
+/* Whether an eligible replica would miss a write that is acknowledged to a client. */
 static bool
 needs_unfreeze(const struct replication *repl, const struct store_change *change)
 {

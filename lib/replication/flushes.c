@@ -1,6 +1,7 @@
 /*
- * Flushes that this node is unsure of, as it tells them to leaders. Each leader that hears of a flush flushes once more, so their number would grow with each table.
- * But in a slot only the last flush counts, and most flushes take all slots of a leader: so few versions are left when each slot has one.
+ * Flushes in doubt, as this node reports them to leaders. A leader repeats each reported flush, so their number would
+ *   grow with every table. But only the last flush of a slot matters, and most flushes cover all slots of a leader. So
+ *   the report keeps one version for each slot, which leaves few records.
  */
 #include "replication/state.h"
 
@@ -46,7 +47,10 @@ raise_flush_version(uint64_t *below, const void *named, uint64_t version)
 		}
 }
 
-/* Below which version each slot was flushed, by what this node is unsure of. False: none was. `below` is all zero between messages. */
+/*
+ * Sets flushed_below to the highest flush version of each slot among the orphans. Returns false if there is no flush.
+ * The array is all zero between messages.
+ */
 static bool
 collect_flushes(const struct replication *repl)
 {

@@ -1,9 +1,12 @@
 /*
- * Changes that a replica applies together or not at all, so that no new leader finds half a transaction.
+ * Groups: changes that a replica applies atomically, so that no new leader finds half a transaction.
  *
- * There are two kinds of groups. One is what a frame wrote in a slot (shard_group). The other is the tail: the keys that a new leader stages once more. It
- * completes or undoes transactions at the replicas, and this leader may die as well.
- * A message ends between groups. A group that is too long for one goes on in the next (REPL_MORE), and the replica waits for that.
+ * There are two kinds. One is the writes of a frame in one slot (shard_group). The other is the *tail*: the keys that a
+ *   new leader restages. The tail completes or undoes transactions at the replicas. It must be atomic too, because the
+ *   new leader may die as well.
+ *
+ * A message ends between two groups. A group that is too long for one message continues in the next (REPL_MORE), and
+ *   the replica waits for its end.
  */
 #include "replication/state.h"
 
@@ -15,7 +18,7 @@ groups_is_joined(const struct replication *repl, uint32_t worker, uint64_t numbe
 	return change->joined || (number > repl->tail.from[worker] + 1 && number <= repl->tail.upto[worker]);
 }
 
-/* Workers tell their writes at the end of a round, when all frames are whole. A tail may take several rounds. */
+/* Workers publish their writes at the end of a round, when all frames are complete. A tail may take several rounds. */
 uint64_t
 groups_last_sendable(const struct replication *repl, uint32_t worker)
 {

@@ -293,7 +293,7 @@ take_request(struct replication *repl, struct repl_peer *peer, struct view reque
 	repl->counters.malformed += in.failed;
 }
 
-/* Has a worker read out requested items. They take half of the stream's window at most, or one item. */
+/* Has a worker read requested items. They take half of the stream's window at most, or one item. */
 static bool
 start_resend(struct replication *repl, struct repl_peer *peer, uint32_t worker)
 {

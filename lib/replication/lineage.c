@@ -1,9 +1,7 @@
-/* Whose writes this node remembers (ring/lineage.h). */
+/* Keeps track of the leaders whose write outcomes this node remembers (ring/lineage.h). */
 #include "replication/state.h"
 
-/*
- * The place of a boot; when there is none left, that of the boot with the fewest slots, which is forgotten.
- */
+/* Returns the slots of a boot id. If all entries are in use, a new id replaces the one with the fewest slots. */
 static struct slot_set *
 slots_of_boot(struct lineage *lineage, uint16_t boot)
 {
@@ -24,7 +22,10 @@ slots_of_boot(struct lineage *lineage, uint16_t boot)
 	return &lineage->slots[least];
 }
 
-/* Of some slots, those that members lead now, or by the former table. */
+/*
+ * Adds each of `slots` to the entry of its leader: under the former table if `before` is set, else under the current
+ * one.
+ */
 static void
 add_leaders(struct replication *repl, const struct slot_set *slots, const uint16_t *boots, bool before)
 {
@@ -43,7 +44,7 @@ add_leaders(struct replication *repl, const struct slot_set *slots, const uint16
 		}
 }
 
-/* This node knows what was written in slots of which it has everything: it was told, or filled by somebody who was. */
+/* This node has the outcomes of all writes in the slots in which it is complete, from the stream or from a resync. */
 void
 lineage_on_table(struct replication *repl, const uint16_t *boots)
 {

@@ -1,10 +1,11 @@
 /*
- * pace.h - how much of a stream of changes may be on its way, and how long its sender waits.
+ * pace.h - congestion control for a stream of changes: how many bytes may be in flight.
  *
- * Purpose: clients can write faster than the link to a replica carries. What is posted then stands in the link's queue, and acknowledgements of the other
- *   direction stand behind it. If that queue grows long, a healthy replica looks silent and loses its mark. So changes wait in the shard instead.
- * How: the window follows the delay, as in LEDBAT (RFC 6817). It shrinks while answers take much longer than the fastest one did, and grows while it is
- *   used and they do not.
+ * Purpose: clients can write faster than the link to a replica carries. Changes would then pile up in the link's queue,
+ *   and acknowledgements for the other direction would wait behind them. A healthy replica would look silent and be
+ *   removed from the in-sync set. So changes wait in the shard instead.
+ * How: the window follows the delay, as in LEDBAT (RFC 6817). It shrinks while round trips take much longer than the
+ *   fastest one. Otherwise it grows, if at least half of it is in use.
  * Threads: none. Memory: the caller's; all zero at first. Pure.
  * Bounds: PACE_WINDOW_MIN to PACE_WINDOW_MAX bytes.
  */
@@ -18,10 +19,10 @@
 enum { PACE_WINDOW_MIN = 32 << 10, PACE_WINDOW_MAX = 2 << 20 };
 
 #define PACE_QUEUE_NS (25 * NS_PER_MS) /* a tenth of the time after which a replica is silent by default */
-#define PACE_BYTE_NS 1000              /* 1 MB/s: a stream that is slower is sent again */
+#define PACE_BYTE_NS 1000              /* 1 MB/s: a slower stream runs into the retransmission timeout */
 
 struct pace {
-	uint64_t fastest_ns; /* of all answers; 0: none came yet */
+	uint64_t fastest_ns; /* the shortest round trip; 0: none was measured yet */
 	uint32_t grown;      /* the window, less PACE_WINDOW_MIN */
 };
 
@@ -31,7 +32,9 @@ pace_window(const struct pace *pace)
 	return PACE_WINDOW_MIN + pace->grown;
 }
 
-/* A message of `bytes` was acknowledged after so long. bytes_out were on their way with it when it left. */
+/*
+ * A message of `bytes` was acknowledged after took_ns. When it was sent, bytes_out were in flight, including its own.
+ */
 static inline void
 pace_on_ack(struct pace *pace, uint32_t bytes, uint32_t bytes_out, uint64_t took_ns)
 {
@@ -45,7 +48,7 @@ pace_on_ack(struct pace *pace, uint32_t bytes, uint32_t bytes_out, uint64_t took
 		pace->grown += step < room ? step : room;
 }
 
-/* No answer came, and messages are sent again. The first ones may still be on their way. */
+/* The stream is retransmitted after a timeout. The first transmission may still be in flight. */
 static inline void
 pace_on_timeout(struct pace *pace)
 {

@@ -1,21 +1,26 @@
 /*
- * An owner that was away for a moment gets only what it missed. Others that were in sync all the time, of whom one leads now, note which keys are written
- * meanwhile. The owner itself notes of which keys it is unsure: what it did not know to be committed when it was last in sync, and what it is told until it is in
- * sync again. The present state of all these keys makes it complete.
- *   Both must mean the same absence, or the slot may have been declared empty in between: the epoch in which the owner was last in sync tells.
+ * Partial resync: after a short absence an owner gets only the keys that it has missed (resync.h).
+ *
+ * The owners that stay in sync record in their backlogs which keys are written meanwhile, because any of them may be
+ *   the leader when the owner returns. The absent owner records its keys in doubt: those that it did not know to be
+ *   committed when it left, and those that it receives until it is in sync again. The leader sends the current state of
+ *   the keys on both lists.
+ *
+ * Both sides must refer to the same absence, or the slot may have been declared empty in between. So they compare the
+ *   epoch in which the owner was last in sync.
  */
 #include "replication/state.h"
 
 #include <string.h>
 
-/* --- whose absence is noted ---------------------------------------------------------------------- */
+/* --- absences ------------------------------------------------------------------------------------ */
 
 static void
 add_absence(struct replication *repl, struct repl_absence *absence)
 {
 	if (!slot_set_any(&absence->slots))
 		return;
-	if (absence->from < repl->backlog.first) { /* it missed too much */
+	if (absence->from < repl->backlog.first) { /* the backlog has lost some of its keys */
 		memset(&absence->slots, 0, sizeof absence->slots);
 		return;
 	}
@@ -24,7 +29,7 @@ add_absence(struct replication *repl, struct repl_absence *absence)
 	repl->recording = true;
 }
 
-/* In which slots keys are noted. */
+/* Computes the slots in which some owner is absent and can still get a partial resync. */
 static void
 update_recorded_slots(struct replication *repl)
 {
@@ -46,14 +51,14 @@ partial_forget(struct replication *repl, const struct slot_set *slots)
 	update_recorded_slots(repl);
 }
 
-/* --- which keys ---------------------------------------------------------------------------------- */
+/* --- recording ----------------------------------------------------------------------------------- */
 
 void
 partial_record_change(struct replication *repl, const struct change *change)
 {
 	struct slot_set flushed;
 
-	if (change_is_flush(change)) { /* all keys: that is no moment's work */
+	if (change_is_flush(change)) { /* A flush affects every key, so fall back to a full resync. */
 		memset(&flushed, 0xff, sizeof flushed);
 		if (change_names_slots(change->kind))
 			memcpy(&flushed, change->key.data, sizeof flushed);
@@ -92,7 +97,10 @@ record_batches(struct replication *repl, const struct repl_list *list)
 	}
 }
 
-/* What was not committed when the former table ended: an owner that is away now may have missed it, or be the only one that has it. */
+/*
+ * Records the keys that were uncommitted when the former table ended. An absent owner may have missed these writes, or
+ * be the only node that has them.
+ */
 static void
 record_in_doubt(struct replication *repl)
 {
@@ -106,7 +114,7 @@ record_in_doubt(struct replication *repl)
 
 /* --- tables ---------------------------------------------------------------------------------------- */
 
-/* Who is in sync where by the table in force. */
+/* Computes where this node and each peer are in sync by the current table. */
 static void
 update_synced_slots(struct replication *repl)
 {
@@ -130,7 +138,10 @@ update_synced_slots(struct replication *repl)
 		}
 }
 
-/* `known`: slots of which this node can tell what was written since. Returns whether somebody has gone. */
+/*
+ * Updates an owner's absence. It was in sync in `had`, and is in `has`. This node sees all writes in `known`. Returns
+ * whether a new absence has begun.
+ */
 static bool
 update_absence(struct replication *repl, struct repl_absence *absence, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
 {
@@ -153,7 +164,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	bool gone;
 
 	update_synced_slots(repl);
-	if (!repl->replicated) { /* each slot has one owner: nobody waits for what is written */
+	if (!repl->replicated) { /* without replicas no owner can be absent */
 		memset(&known, 0xff, sizeof known);
 		partial_forget(repl, &known);
 		return;
@@ -175,7 +186,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 		record_in_doubt(repl);
 }
 
-/* --- the owner that was away ------------------------------------------------------------------------- */
+/* --- the absent owner -------------------------------------------------------------------------------- */
 
 static bool
 backlog_covers(const struct replication *repl, const struct repl_absence *absence, const struct slot_set *slots)

@@ -1,4 +1,4 @@
-/* What is to be told to other nodes, one message after the other. */
+/* Chooses the next message for the link. Peers and their streams take turns. */
 #include "replication/state.h"
 
 #define BUSY_NS (5 * NS_PER_MS)
@@ -13,7 +13,7 @@ post_record(struct replication *repl, struct repl_peer *peer, const struct repl_
 	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN), .body = record->body };
 }
 
-/* All acknowledgements for a peer in one message. */
+/* Puts all acknowledgements for a peer into one message. */
 static bool
 post_acks(struct replication *repl, struct repl_peer *peer, struct replication_post *post)
 {

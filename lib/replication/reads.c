@@ -1,4 +1,4 @@
-/* As a replica: what workers may answer for reads of level one (proto/replica.h). */
+/* Keeps track of the slots in which a replica's workers may answer reads of level one (proto/replica.h). */
 #include "replication/state.h"
 
 static uint32_t
@@ -20,7 +20,7 @@ reads_on_commit(struct replication *repl, const struct repl_peer *peer, uint32_t
 
 	if (MUTATED(&repl->config, UNCOMMITTED_READ))
 		upto = UINT64_MAX;
-	if (upto > atomic_load_explicit(committed, memory_order_relaxed)) /* messages overtake each other */
+	if (upto > atomic_load_explicit(committed, memory_order_relaxed)) /* messages may be reordered */
 		atomic_store_explicit(committed, upto, memory_order_release);
 }
 
@@ -32,8 +32,8 @@ reads_forget(struct replication *repl, const struct repl_peer *peer)
 }
 
 /*
- * What came from a leader that goes on may still be uncommitted, so its marks stay. Those of former leaders count no more: the new one makes all owners
- * equal before it is ready.
+ * Changes of a leader that stays may still be uncommitted, so their positions are kept. Those of a replaced leader are
+ * dropped, because the new one makes all owners equal before it is ready.
  */
 void
 reads_on_table(struct replication *repl)

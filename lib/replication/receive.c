@@ -1,4 +1,4 @@
-/* As a replica: changes of leaders, in their order. */
+/* The replica's end of a stream: orders a leader's changes, has workers apply them, and acknowledges them. */
 #include "replication/state.h"
 
 #include <string.h>
@@ -31,7 +31,10 @@ repl_batch_give(struct replication *repl, struct repl_batch *batch)
 	blocks_give(&repl->blocks, batch, batch->size);
 }
 
-/* Slots that a peer leads, for a flush of it. Without a peer: those that this node takes over, whose leader may not have told everybody of it. */
+/*
+ * Sets the slots that a flush in the batch applies to: those that the peer leads. Without a peer they are the slots
+ * that this node takes over, because their former leader's flush may not have reached all owners.
+ */
 static bool
 attach_flushed_slots(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
 {
@@ -55,7 +58,7 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 			flushes_restrict(&change, &peer->led);
 		if (repl->recording)
 			partial_record_change(repl, &change);
-		batch->compares |= change.kind == CHANGE_COMPARE; /* a message of these has no others */
+		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
 		if (!change_is_flush(&change) && !batch->compares && batch->position != 0)
 			replica_note(&repl->readable, change.slot, batch->position);
 		if (!change_is_flush(&change))
@@ -90,7 +93,9 @@ receive_start_batch(struct replication *repl, struct repl_batch *batch, enum rep
 	return true;
 }
 
-/* The first batches of a line that have been applied are acknowledged. Until they are committed, this node is unsure of them. */
+/*
+ * Acknowledges the batches at the head of the line that have been applied. They stay in doubt until they are committed.
+ */
 static void
 acknowledge_applied(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 {
@@ -136,7 +141,7 @@ receive_on_applied(struct replication *repl, struct repl_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
 	mail->batch->differ += mail->job.keys;
-	mail->batch->out--; /* the next tick looks at the line that it stands in */
+	mail->batch->out--; /* the next tick acknowledges it */
 	repl_mail_give(repl, mail);
 }
 
@@ -154,7 +159,7 @@ forget_early(struct replication *repl, struct repl_inflow *inflow)
 	inflow->early_count = 0;
 }
 
-/* What some workers were told of may have been applied: that is what this node is unsure of now. */
+/* A batch that some workers have got may have been applied, so it becomes a batch in doubt. */
 void
 receive_reset(struct replication *repl, struct repl_inflow *inflow, bool all)
 {
@@ -176,7 +181,7 @@ receive_reset(struct replication *repl, struct repl_inflow *inflow, bool all)
 	inflow->behind = false;
 }
 
-/* Changes that are committed are with all owners. */
+/* All owners have the committed changes, so these are no longer in doubt. */
 static void
 forget_committed(struct replication *repl, struct repl_inflow *inflow, uint64_t committed)
 {
@@ -186,7 +191,7 @@ forget_committed(struct replication *repl, struct repl_inflow *inflow, uint64_t 
 		repl_batch_give(repl, repl_list_take(&inflow->in_doubt));
 }
 
-/* Keeps a message that came before others, in the order of numbers. */
+/* Buffers a message that has arrived out of order. */
 static void
 put_early(struct replication *repl, struct repl_inflow *inflow, struct repl_batch *batch)
 {
@@ -207,8 +212,9 @@ static bool
 enqueue_batch(struct replication *repl, struct repl_peer *peer, struct repl_inflow *inflow, struct repl_batch *batch)
 {
 	/*
-	 * A new run repeats changes. If its leader died halfway, keys would be older here than the outcomes say that this node remembers. So workers get an empty
-	 * job instead: when that is back, they have applied what they got before.
+	 * A new run repeats changes. If they were applied again and the leader died halfway, keys would be older than
+	 * the outcomes that this node remembers. So workers get an empty job instead. When it returns, they have
+	 * applied the earlier ones.
 	 */
 	if (batch->upto < inflow->reached && !batch->page && !MUTATED(&repl->config, STEPS_BACK)) {
 		batch->len = 0;
@@ -218,7 +224,8 @@ enqueue_batch(struct replication *repl, struct repl_peer *peer, struct repl_infl
 		repl->counters.resync_pages_in++;
 		repl->counters.resync_bytes_in += batch->len;
 	}
-	peer->acks_due |= (uint32_t)batch->more << (inflow - peer->in); /* the leader hears that its group is arriving */
+	/* acknowledge that a part of a group has arrived */
+	peer->acks_due |= (uint32_t)batch->more << (inflow - peer->in);
 	batch->position = reads_position(repl, peer, (uint32_t)(inflow - peer->in), batch->upto);
 	if (!receive_assign_workers(repl, peer, batch)) {
 		repl_batch_give(repl, batch);
@@ -260,7 +267,7 @@ take_message(struct replication *repl, struct repl_peer *peer, const struct repl
 	dispatch_batches(repl, peer, record->stream);
 }
 
-/* A replica may follow its leader only when both know the same table, and this life stands there. */
+/* A replica accepts changes only from its own epoch, and only if the table names this process. */
 static bool
 may_follow(const struct replication *repl, const struct repl_record *record)
 {
@@ -275,7 +282,11 @@ receive_on_changes(struct replication *repl, struct repl_peer *peer, const struc
 	if (!may_follow(repl, record)) {
 		repl->counters.dropped++;
 		if (record->message == 0 || record->epoch <= repl->epoch)
-			return; /* it will hear of the newer table, and begin anew; or this one means a former life of ours */
+			/*
+			 * The sender restarts its stream when it gets the newer table. Or this table names an earlier
+			 * process of this node.
+			 */
+			return;
 		inflow->run = record->run;
 		inflow->behind = true;
 		peer->acks_due |= 1u << record->stream;

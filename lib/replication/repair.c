@@ -1,7 +1,10 @@
 /*
- * A leader asks its replicas for keys that it may have evicted, and stores what they have.
- *   It asks one replica after the other, and only when this one has applied all that the leader had written before: an older value must not come back, nor a key
- * that was deleted. If the key is written meanwhile, what comes is left out (shard_repair).
+ * Read repair: a leader asks its replicas for keys that it may have evicted, and stores the items that they have.
+ *
+ * It asks one replica after the other. A replica is asked only after it has applied all earlier writes of the leader,
+ *   so that neither an older value nor a deleted key comes back. If the key is written meanwhile, the answer is
+ *   discarded (shard_repair).
+ *
  * Bounds: REPL_REPAIRS_MAX keys at a time, REPAIR_TIMEOUT_NS for each.
  */
 #include "replication/state.h"
@@ -13,7 +16,7 @@
 
 /* --- the leader ----------------------------------------------------------------------------------- */
 
-/* A copy of one change; NULL: no memory. */
+/* Makes a batch of one change. Returns NULL if there is no memory. */
 static struct repl_batch *
 batch_of(struct replication *repl, const struct change *change)
 {
@@ -69,7 +72,7 @@ free_repair(struct replication *repl, struct repl_repair *repair)
 	repl->repair_count--;
 }
 
-/* The first one behind `want`; NULL: there is none. */
+/* Iterates over the repairs in progress: returns the one after `repair`, or the first one for NULL. NULL at the end. */
 static struct repl_repair *
 next_repair(struct replication *repl, struct repl_repair *repair)
 {
@@ -91,7 +94,7 @@ replication_next_repaired(struct replication *repl, uint64_t *tag)
 	return false;
 }
 
-/* The replica whose turn it is; NULL: all have been asked. */
+/* The replica to ask next, or NULL if all have been asked. */
 static struct repl_peer *
 next_replica(const struct replication *repl, struct repl_repair *repair)
 {
@@ -113,7 +116,7 @@ is_due(struct replication *repl, struct repl_repair *repair, const struct repl_p
 	    peer->out[slot_worker(repair->slot, repl->config.worker_count)].safe >= repair->after;
 }
 
-/* Names all keys that a peer is to be asked for now, as far as there is room. Each belongs to this question then. */
+/* Lists the keys that are due for this peer, as many as fit, and assigns them to the current question. */
 static void
 compose_question(struct replication *repl, const struct repl_peer *peer, struct writer *out)
 {
@@ -149,7 +152,7 @@ find_asked(struct replication *repl, uint64_t question, const struct change *cha
 	return NULL;
 }
 
-/* A worker stores what a replica has. False: there is no memory for it. */
+/* Has a worker store the item that a replica has sent. Returns false if there is no memory. */
 static bool
 store_found(struct replication *repl, struct repl_repair *repair, const struct change *change, uint64_t wall_ms)
 {
@@ -199,7 +202,7 @@ repair_on_stored(struct replication *repl, struct repl_mail *mail)
 
 /* --- the replica ----------------------------------------------------------------------------------- */
 
-/* Which workers have keys that are named. */
+/* The workers that own the listed keys, as a bit mask. */
 static uint32_t
 workers_of(const struct replication *repl, struct view names)
 {
@@ -213,7 +216,7 @@ workers_of(const struct replication *repl, struct view names)
 	return workers;
 }
 
-/* Has workers look what there is of some keys. */
+/* Has workers look up the keys of a REPL_WANT. */
 static void
 take_question(struct replication *repl, const struct repl_peer *peer, const struct repl_record *record)
 {
@@ -223,7 +226,7 @@ take_question(struct replication *repl, const struct repl_peer *peer, const stru
 		struct repl_mail *mail = repl_read_take(repl, REPL_JOB_READ_KEYS);
 
 		if (!mail)
-			return; /* it will ask again */
+			return; /* the leader will ask again */
 		memcpy(mail->job.out + LINK_MESSAGE_MAX, record->body.data, record->body.len);
 		mail->job.changes = view_of(mail->job.out + LINK_MESSAGE_MAX, record->body.len);
 		mail->job.out_want = UINT32_MAX;

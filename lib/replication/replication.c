@@ -6,7 +6,7 @@
 #include "base/seen.h"
 #include "replication/state.h"
 
-/* --- life ------------------------------------------------------------------------------------ */
+/* --- setup ----------------------------------------------------------------------------------- */
 
 bool
 replication_init(struct replication *repl, const struct replication_config *config)
@@ -89,38 +89,38 @@ replication_next_mail(struct replication *repl)
 void
 replication_on_mail(struct replication *repl, struct mail *mail)
 {
-	struct repl_mail *job = (struct repl_mail *)mail;
+	struct repl_mail *returned = (struct repl_mail *)mail;
 
 	CHECK(mail->done && mail->service == SERVICE_COPY);
-	switch ((enum repl_job_kind)job->job.kind) {
+	switch ((enum repl_job_kind)returned->job.kind) {
 	case REPL_JOB_APPLY:
-		receive_on_applied(repl, job);
+		receive_on_applied(repl, returned);
 		break;
 	case REPL_JOB_READ:
 	case REPL_JOB_READ_KEYS:
-		(job->asker ? repair_on_read : resync_on_page_read)(repl, job);
+		(returned->asker ? repair_on_read : resync_on_page_read)(repl, returned);
 		break;
 	case REPL_JOB_RESTAGE:
-		takeover_on_restaged(repl, job);
+		takeover_on_restaged(repl, returned);
 		break;
 	case REPL_JOB_CLEAR:
 	case REPL_JOB_FORGET:
-		resync_on_cleared(repl, job);
+		resync_on_cleared(repl, returned);
 		break;
 	case REPL_JOB_COMPARE:
-		compare_on_read(repl, job);
+		compare_on_read(repl, returned);
 		break;
 	case REPL_JOB_REPAIR:
-		repair_on_stored(repl, job);
+		repair_on_stored(repl, returned);
 		break;
 	case REPL_JOB_HOT_LIST:
-		hot_on_listed(repl, job);
+		hot_on_listed(repl, returned);
 		break;
 	case REPL_JOB_HOT_MARK:
-		hot_on_marked(repl, job);
+		hot_on_marked(repl, returned);
 		break;
 	case REPL_JOB_HOT_READ:
-		hot_on_read(repl, job);
+		hot_on_read(repl, returned);
 		break;
 	}
 }
@@ -149,7 +149,7 @@ repl_former_leader(const struct replication *repl, uint16_t slot)
 	return before == RING_NOBODY ? RING_NOBODY : repl->former_positions[before];
 }
 
-/* Another life of the same node, or another node: nothing that was under way counts. */
+/* The peer has restarted or shares no slot any more, so everything in progress with it is dropped. */
 static void
 peer_reset(struct replication *repl, struct repl_peer *peer)
 {
@@ -175,7 +175,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	peer->acks_due = 0;
 }
 
-/* The peer of this id, or a free one. */
+/* Returns the peer with this id, which is added if necessary. NULL: there is no room. */
 static struct repl_peer *
 peer_find_or_add(struct replication *repl, uint64_t id)
 {
@@ -194,7 +194,7 @@ peer_find_or_add(struct replication *repl, uint64_t id)
 	return unused;
 }
 
-/* Peers of the former table that share no slot with us any more. */
+/* Frees the peers that no longer share a slot with this node. */
 static void
 peers_sweep(struct replication *repl)
 {
@@ -208,7 +208,7 @@ peers_sweep(struct replication *repl)
 	}
 }
 
-/* Who shares a slot with us, and has a place for what is between us. */
+/* Finds the members that share a slot with this node, and gives each an entry in `peers`. */
 static void
 peers_map(struct replication *repl, uint16_t self)
 {
@@ -221,7 +221,8 @@ peers_map(struct replication *repl, uint16_t self)
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; ring_owns(&ring->table, slot, self) && n < ring_places(&ring->table, slot); n++)
 			near[ring_owner(&ring->table, slot, n)] = true;
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) { /* whoever led a slot before has something to tell its new leader */
+	/* A slot's former leader must report to the new one, even if it is no longer an owner. */
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		uint16_t leader = repl_leader(repl, slot), before = repl_former_leader(repl, slot);
 
 		if (leader == RING_NOBODY || before == RING_NOBODY)
@@ -241,7 +242,7 @@ peers_map(struct replication *repl, uint16_t self)
 
 /* --- tables ----------------------------------------------------------------------------------- */
 
-/* Our rank among the owners of a slot; RING_OWNERS_MAX: none. */
+/* This node's rank among the owners of a slot, or RING_OWNERS_MAX if it is no owner. */
 static unsigned
 rank_of(const struct ring_table *table, uint16_t slot, uint16_t self)
 {
@@ -251,7 +252,7 @@ rank_of(const struct ring_table *table, uint16_t slot, uint16_t self)
 	return RING_OWNERS_MAX;
 }
 
-/* Whether the leader of a slot is the one it was. */
+/* Whether the slot has the same leader as under the former table. */
 static bool
 is_leader_same(const struct replication *repl, uint16_t slot)
 {
@@ -293,7 +294,7 @@ classify_slot_data(struct replication *repl, uint16_t slot, unsigned rank, bool 
 		slot_set_add(&repl->vacated, slot);
 }
 
-/* What this node may execute, and what it has, of one slot. `had`: it executed the slot under the former table, and nobody else did since. */
+/* Puts a slot into the right sets. `had`: this node executed it under the former table, and no other node has since. */
 static void
 classify_slot(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 {
@@ -316,7 +317,7 @@ classify_slot(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 		slot_set_add(&repl->dropped, slot);
 }
 
-/* A table without copies. An only copy is whole, as far as there is any, and slots that come begin empty. */
+/* Without replication, the only copy of a slot counts as complete, and newly assigned slots begin empty. */
 static void
 classify_unreplicated(struct replication *repl)
 {
@@ -351,7 +352,7 @@ classify_slots(struct replication *repl, uint16_t self, bool follows)
 	repl->own_changes++;
 }
 
-/* Which peers get changes of our slots, and which are to be filled. */
+/* Decides which slots each peer leads, in which it gets this node's changes, and in which it needs a resync. */
 static void
 classify_peers(struct replication *repl, uint16_t self)
 {
@@ -391,7 +392,7 @@ classify_peers(struct replication *repl, uint16_t self)
 	}
 }
 
-/* What was between us under the former table. */
+/* Ends the streams and takeovers of the former table. Changes in doubt whose leader was replaced become orphans. */
 static void
 peers_on_table(struct replication *repl, struct now now, bool follows)
 {
@@ -423,7 +424,7 @@ peers_on_table(struct replication *repl, struct now now, bool follows)
 	}
 }
 
-/* Who leads now, for the next table. */
+/* Saves the current leaders, which are the former leaders when the next table arrives. */
 static void
 remember_leaders(struct replication *repl)
 {
@@ -458,7 +459,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 		slot_set_remove_all(&repl->complete, &table->emptied);
 	slot_set_add_all(&repl->blank, &table->emptied);
 	if (first)
-		/* Of what is declared empty, an empty store has everything. */
+		/* An empty store is complete in every slot that is declared empty. */
 		memset(table->vacant ? &repl->complete : &repl->held, 0xff, sizeof repl->complete);
 	classify_slots(repl, self, table->follows);
 	reads_on_table(repl);
@@ -516,17 +517,17 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 		receive_on_changes(repl, peer, record);
 		return;
 	}
-	if (record->kind == REPL_APPLIED) { /* its run says what it is about */
+	if (record->kind == REPL_APPLIED) { /* its run identifies the epoch */
 		send_on_ack(repl, now, peer, record);
 		return;
 	}
 	if (record->kind == REPL_HOT || record->kind == REPL_HOT_ACK || record->kind == REPL_HOT_MISSING) {
-		hot_on_record(repl, peer, record); /* advice that holds in any epoch */
+		hot_on_record(repl, peer, record); /* hints are valid in any epoch */
 		return;
 	}
 	if (record->epoch != repl->epoch || !repl->replicated || !repl->named) {
 		repl->counters.dropped++;
-		return; /* it is said again in the epoch that both of us know */
+		return; /* the sender repeats it once both nodes have the same table */
 	}
 	switch ((enum repl_kind)record->kind) {
 	case REPL_IN_DOUBT:
@@ -549,7 +550,7 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 	}
 }
 
-/* A peer restarted: it has nothing. */
+/* A restarted peer has lost all items. */
 static void
 peer_on_restart(struct replication *repl, struct now now, struct repl_peer *peer)
 {
@@ -590,11 +591,12 @@ replication_on_restart(struct replication *repl, struct now now, uint64_t member
 
 #define TICK_NS NS_PER_MS
 #define RESYNC_TICK_NS (20 * NS_PER_MS)
-#define CLEAR_TIMEOUT_NS NS_PER_SEC /* an owner that has not removed what it had by then is not waited for */
+#define CLEAR_TIMEOUT_NS NS_PER_SEC /* claims wait no longer for an owner that is still clearing */
 
 /*
- * An epoch that names another owner may give it the lead, and then it fills the others anew. So those that are filled are reported together: when no
- * other one is being filled, or as much time has passed again as the first one took.
+ * The epoch that adds an owner to the in-sync set may also make it the leader, which restarts the resyncs of the
+ * others. So finished resyncs are claimed together: when no other one is in progress, or after twice the time that the
+ * first one took.
  */
 static void
 claim_finished_resyncs(struct replication *repl, struct now now)
@@ -642,7 +644,7 @@ replication_tick(struct replication *repl, struct now now)
 	send_advance_commit(repl);
 }
 
-/* Something is under way that time alone may end. */
+/* Whether something is in progress that needs frequent ticks. */
 static bool
 is_busy(const struct replication *repl)
 {
@@ -660,7 +662,7 @@ is_busy(const struct replication *repl)
 	return false;
 }
 
-/* Whether an owner is not in sync: it may be away for days, so it is not asked all the time. */
+/* An owner may be out of sync for days, so this needs only infrequent ticks. */
 static bool
 has_replica_out_of_sync(const struct replication *repl)
 {

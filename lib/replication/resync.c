@@ -1,18 +1,18 @@
-/* Owners that are not in sync: the leader fills them, and they remove first what they have. */
+/* Both ends of a resync, and the clearing of slots. resync.h has the state machine. */
 #include "replication/state.h"
 
 #include <string.h>
 
-#define ABORT_RETRY_NS (500 * NS_PER_MS) /* a fill that broke begins again after so long */
+#define ABORT_RETRY_NS (500 * NS_PER_MS) /* pause after an aborted resync */
 
 /* --- the leader ------------------------------------------------------------------------------- */
 
 void
 resync_on_table(struct repl_peer *peer, bool follows)
 {
-	/* A table that this node has missed may have taken slots from the owner, which has then removed what it had got. */
+	/* A table that this node has missed may have taken slots from the peer, which has then removed their items. */
 	if (follows && peer->resync >= RESYNC_READING && !peer->silent && peer->needs_resync && slot_set_covers(&peer->resync_slots, &peer->missing)) {
-		/* The same leader, and no other slots: what is there already counts. */
+		/* The peer lacks no additional slots, so the resync continues. */
 		slot_set_add_all(&peer->wanted, &peer->missing);
 		peer->resync_slots = peer->missing;
 		return;
@@ -79,7 +79,7 @@ repl_stream_drop_read(struct replication *repl, struct repl_stream *stream)
 	if (stream->read_done)
 		repl_read_give(repl, stream->read);
 	else
-		stream->read->stream = NULL; /* it ends when the worker is through */
+		stream->read->stream = NULL; /* it is freed when its job returns */
 	stream->read = NULL;
 	stream->read_done = false;
 }
@@ -95,7 +95,7 @@ resync_on_page_read(struct replication *repl, struct repl_mail *mail)
 	mail->stream->positions = mail->job.positions;
 }
 
-/* Has a worker read out the next part of its shard. False: what the peer missed is not known any more. */
+/* Has a worker read the next page, if one is due. Returns false if the backlog has lost keys that the peer needs. */
 static bool
 start_page_read(struct replication *repl, struct repl_peer *peer, uint32_t worker)
 {
@@ -209,7 +209,7 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 
 /* --- the owner -------------------------------------------------------------------------------- */
 
-/* Our slots that a peer leads and is to fill. */
+/* Finds the slots that the peer leads and in which this node needs a resync. */
 static void
 find_missing_slots(const struct replication *repl, const struct repl_peer *peer, struct slot_set *slots)
 {
@@ -224,7 +224,7 @@ find_missing_slots(const struct replication *repl, const struct repl_peer *peer,
 				slot_set_add(slots, slot);
 }
 
-/* Has all workers remove items. False: not yet, there is no memory or no mail for it. */
+/* Sends every worker a job to clear slots. Returns false if there is no memory or there are too few mails. */
 static bool
 start_clear_jobs(struct replication *repl, const struct repl_clearing *wanted)
 {
@@ -249,7 +249,7 @@ start_clear_jobs(struct replication *repl, const struct repl_clearing *wanted)
 	return true;
 }
 
-/* Late changes of a fill that broke would bring back items that have been deleted meanwhile. */
+/* Late changes of an aborted resync would bring back items that have been deleted since. */
 static void
 void_old_runs(struct replication *repl, struct repl_peer *peer, uint64_t upto)
 {
@@ -265,9 +265,9 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 	struct repl_clearing wanted = { .leader = peer->id, .run = record->run };
 
 	if (!repl_is_drained(repl) || repl->halts)
-		return; /* it will ask again */
+		return; /* the leader will ask again */
 	if (record->run < peer->clearing)
-		return; /* of an earlier fill: it would remove what this one has brought */
+		return; /* a late request of an earlier resync would remove the items of this one */
 	peer->resyncs_us = record->kind != REPL_COMPLETE;
 	if (record->kind == REPL_COMPLETE) {
 		if (peer->cleared != record->run)
@@ -292,7 +292,7 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 	}
 }
 
-/* What this table declares empty, and what is not ours any more. */
+/* The slots in `vacated` go first, because the takeover waits for them. */
 void
 resync_start_clearing(struct replication *repl)
 {
@@ -309,7 +309,7 @@ finish_clearing(struct replication *repl, const struct repl_clearing *clearing)
 	struct repl_peer *peer = clearing->leader ? repl_peer_of(repl, clearing->leader) : NULL;
 
 	if (clearing->epoch != repl->epoch)
-		return; /* another table may say something else */
+		return; /* the new table decides again */
 	if (clearing->vacate) {
 		slot_set_add_all(&repl->complete, &clearing->slots);
 		slot_set_add_all(&repl->synced, &clearing->slots);
@@ -341,7 +341,10 @@ resync_on_cleared(struct replication *repl, struct repl_mail *mail)
 
 /* --- messages ----------------------------------------------------------------------------------- */
 
-/* What this node has is kept; its leader must hear of what it is unsure. False: that has become too much, and the leader will ask for all to be removed. */
+/*
+ * In a partial resync this node keeps its items, so its answer lists its keys in doubt. Returns false if these no
+ * longer fit. The leader's next request then leads to a full resync.
+ */
 static bool
 attach_keys_in_doubt(struct replication *repl, struct repl_peer *peer, struct repl_record *record)
 {

@@ -1,4 +1,4 @@
-/* As a leader: changes to replicas, and what is committed. */
+/* The leader's end of a stream: sends changes to replicas, and decides which writes are committed. */
 #include "replication/state.h"
 
 #include "store/heat.h"
@@ -18,7 +18,7 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 {
 	struct repl_stream *stream = &peer->out[worker];
 
-	/* What is committed is with everybody who must have it, and may be gone from the shard's ring. */
+	/* Every required replica has the committed writes, and the shard may have freed their records. */
 	if (stream->safe < repl->commit[worker])
 		stream->safe = repl->commit[worker];
 	stream->run = ++repl->run;
@@ -30,7 +30,7 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 	repl->counters.runs++;
 }
 
-/* A message was acknowledged: the next one is not given up much sooner than this one took. */
+/* Accounts for an acknowledged message. The retransmission timeout becomes twice its round-trip time. */
 static void
 acknowledge_message(struct repl_stream *stream, struct now now, const struct repl_sent *sent)
 {
@@ -40,7 +40,7 @@ acknowledge_message(struct repl_stream *stream, struct now now, const struct rep
 	stream->retry_ns = 2 * took_ns < REPL_RETRY_NS ? REPL_RETRY_NS : 2 * took_ns < REPL_RETRY_MAX_NS ? 2 * took_ns : REPL_RETRY_MAX_NS;
 	stream->bytes_out -= sent->bytes;
 	stream->pages_out -= sent->page;
-	stream->safe = sent->more ? stream->safe : sent->upto; /* half a group is not committed */
+	stream->safe = sent->more ? stream->safe : sent->upto; /* never commit half a group */
 	stream->safe_cursor = sent->cursor;
 }
 
@@ -50,7 +50,7 @@ has_in_flight(const struct repl_stream *stream)
 	return stream->message != stream->acked;
 }
 
-/* Nothing is on its way: all that was looked at is there. */
+/* With no message in flight, the replica has every examined change that concerns it. */
 static void
 advance_safe(struct repl_stream *stream)
 {
@@ -68,7 +68,7 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 	if (record->run != stream->run || record->message > stream->message)
 		return;
 	if (record->flags & REPL_BEHIND) {
-		if (!stream->behind) { /* it will in a moment; if not, it is asked less and less often */
+		if (!stream->behind) { /* the table should arrive soon, so retry early and then back off */
 			stream->retry_since_ns = now.mono_ns;
 			stream->retry_ns = BEHIND_RETRY_NS;
 		}
@@ -160,7 +160,10 @@ change_of(const struct store_change *write)
 	return change;
 }
 
-/* A change behind the outcome of the write that made it: both are in one message, so that no replica has only one of them. False: no room. */
+/*
+ * Writes the outcome of a write and then its change. Both go into the same message, so that no replica has only one of
+ * them. Returns false if there is no room.
+ */
 static bool
 compose_write(const struct store_change *write, struct writer *out)
 {
@@ -181,16 +184,17 @@ compose_write(const struct store_change *write, struct writer *out)
 }
 
 /*
- * Writes changes from stream->next to `upto`, as many as a message takes. Returns the number of the first one that was not looked at. *more: that one
- * belongs to the last one in the message.
+ * Writes the changes from stream->next to `upto`, as many as fit a message. Returns the number of the first change that
+ * was left out. Sets *more if that change is in the same group as the message's last one.
  */
 static uint64_t
 compose_changes(const struct replication *repl, const struct repl_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
 {
 	const struct repl_stream *stream = &peer->out[worker];
 	uint32_t len = pace_window(&stream->pace) / 2 < REPL_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : REPL_MESSAGE_LEN;
-	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : len); /* the end of a long group has a message of its own */
-	uint64_t number = stream->next, whole = 0; /* the number behind the last change with a key, if there is one */
+	/* The end of a long group gets a message of its own. */
+	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : len);
+	uint64_t number = stream->next, whole = 0; /* whole: the number after the last change with a key, or 0 */
 	uint8_t *whole_at = NULL;
 
 	for (; number <= upto; number++) {
@@ -217,7 +221,7 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 	return number;
 }
 
-/* Where the stream must stop for now: a part of the shard that was read out stands between the changes before and after it. */
+/* The last change that may be sent now. A page must go out before the changes that were made after it was read. */
 static uint64_t
 send_limit(const struct replication *repl, const struct repl_stream *stream, uint32_t worker)
 {
@@ -243,8 +247,9 @@ send_is_due(const struct replication *repl, const struct repl_peer *peer, uint32
 }
 
 /*
- * Writes of a worker up to this one can be read here by everybody. Replicas are told of these: they answer reads, too, and nobody may read a value there and then
- * the former one here. A worker commits a moment after it was told to.
+ * The commit point that replicas get: the last write that all workers of this node can read. It lags commit[worker]
+ * until the worker has acted. Replicas answer reads too, and a client must not read a new value there and then the old
+ * one here.
  */
 static uint64_t
 visible_commit(const struct replication *repl, uint32_t worker)
@@ -285,7 +290,7 @@ post_message(struct replication *repl, struct now now, struct repl_peer *peer, u
 		.tag = posting->numbered ? REPL_TAG | (uint64_t)(peer - repl->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
 }
 
-/* Whether what was read out for the stream belongs to a resync, and not to comparing or to hot keys. */
+/* Whether the stream's page belongs to a resync, and not to anti-entropy or hot keys. */
 static bool
 is_resync_page(const struct repl_stream *stream)
 {
@@ -293,8 +298,9 @@ is_resync_page(const struct repl_stream *stream)
 }
 
 /*
- * A part of a fill need not wait for the changes before it: nobody counts on these slots yet, and when the changes have followed, the keys are right again. So
- * parts and changes take turns, and a fill has half of the stream however much is written.
+ * A page of a resync may overtake earlier changes: nobody relies on the replica in these slots yet, and the keys are
+ * correct again once the changes have followed. So pages and changes take turns, and a resync gets half of the stream
+ * under any write load.
  */
 static bool
 is_page_next(const struct repl_stream *stream)
@@ -320,7 +326,7 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 			post_message(repl, now, peer, worker, view_of(repl->scratch + REPL_HEAD_LEN, len), post);
 			return true;
 		}
-		stream->next = next; /* nothing of it concerns this peer */
+		stream->next = next; /* none of these changes concerns the peer */
 		if (stream->read && next > stream->read->job.written && !is_resync_page(stream) &&
 		    stream->read->job.out_len == 0) {
 			repl_stream_drop_read(repl, stream);
@@ -387,8 +393,9 @@ send_on_posted(struct replication *repl, struct now now)
 }
 
 /*
- * Whether the link takes nothing for a peer that is being filled, or was. Others that are gone lose their marks by the next table; this one has none, and
- * writes would wait for it as long as it is away.
+ * Whether the link refuses messages for a peer that is in a resync or has just finished one. A dead replica in the
+ * in-sync set is removed by the next table. This peer is not in that set, so writes would wait for it as long as it is
+ * away.
  */
 static bool
 is_stuck(const struct replication *repl, const struct repl_peer *peer, uint32_t worker)
@@ -396,7 +403,10 @@ is_stuck(const struct replication *repl, const struct repl_peer *peer, uint32_t 
 	return !peer->synced && peer->out[worker].waiting && !has_in_flight(&peer->out[worker]) && send_is_due(repl, peer, worker);
 }
 
-/* The link loses nothing without saying so. Only a replica does, so there is no hurry to repeat what may just be long: once before it counts as silent is enough. */
+/*
+ * The link reports its own losses, so this timeout only covers messages that the replica dropped. It grows with the
+ * bytes in flight, but leaves time for one retransmission before the replica counts as silent.
+ */
 static uint64_t
 retry_timeout_ns(const struct replication *repl, const struct repl_stream *stream)
 {
@@ -424,7 +434,10 @@ is_silent(const struct replication *repl, struct now now, const struct repl_peer
 	return now.mono_ns >= wait_start_ns(peer, stream->waiting_since_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
 }
 
-/* To send again what is still queued would only lengthen the queue. A replica that is behind has dropped it. */
+/*
+ * Retransmitting messages that are still queued would only lengthen the queue. A replica that lacks the table has
+ * dropped them.
+ */
 static bool
 is_retry_due(const struct replication *repl, struct now now, const struct repl_peer *peer,
     const struct repl_stream *stream)
@@ -441,7 +454,7 @@ send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 		struct repl_stream *stream = &peer->out[w];
 
 		if (!has_in_flight(stream) && !stream->read && stream->next > store_submitted(repl->config.store, w))
-			stream->waiting = false; /* what was on its way is not repeated: it was only to be compared */
+			stream->waiting = false; /* only digests were in flight, and these are not retransmitted */
 		if (!has_in_flight(stream) && !is_stuck(repl, peer, w))
 			continue;
 		if (is_silent(repl, now, peer, stream) && !peer->silent && commit_waits_for(repl, peer)) {

@@ -1,5 +1,5 @@
 /*
- * stake.h - what one node has of the cluster's keys, and how much the cluster depends on it.
+ * stake.h - how much of the cluster's data one node holds, and how much the cluster depends on it.
  *
  * Purpose: provides the numbers from which a node decides whether it is ready and whether it may stop.
  * Terms: a *holder* of a slot is an owner in its in-sync set whose process is up and not suspected. A *receiver* is an
@@ -15,7 +15,7 @@
 
 /* All counts are slots, and zero for a table without replication. */
 struct stake {
-	bool named;         /* the table names this very process */
+	bool named;         /* the table names this process */
 	bool owner;         /* and gives it slots */
 	uint32_t places;    /* it is an owner or a keeper */
 	uint32_t lacking;   /* it is not in sync, and can expect to be: not every node with the keys is gone */

@@ -1,11 +1,11 @@
-/* A slot has another leader: owners tell it of which keys they are unsure, and it makes all owners equal before it executes anything. */
+/* A new leader makes all owners equal before it executes requests. takeover.h has the state machine. */
 #include "replication/state.h"
 
 #include <string.h>
 
 enum { LOST_BLOCK_LEN = 64 << 10 };
 
-/* --- unsure keys ------------------------------------------------------------------------------ */
+/* --- keys in doubt ---------------------------------------------------------------------------- */
 
 /* Whether another node than `from` leads a slot of the batch, or a slot is frozen. */
 static bool
@@ -40,7 +40,7 @@ takeover_doubt_outcomes(struct repl_list *list)
 		batch->doubted = true;
 }
 
-/* Whether its slot's leader has made all owners equal, or it is no affair of ours any more. */
+/* Whether the leader of the change's slot has made all owners equal, or the slot no longer concerns this node. */
 static bool
 is_change_resolved(const struct replication *repl, const struct change *change)
 {
@@ -83,7 +83,10 @@ takeover_sweep_orphans(struct replication *repl)
 	struct repl_list all = repl->orphans;
 	struct repl_batch *batch;
 
-	/* Leaders that are not ready count what was told them by its place: nothing may leave meanwhile. */
+	/*
+	 * The parts of a report are found by their offset in the list, so the list must not shrink while one is
+	 * awaited.
+	 */
 	if (!repl->orphans.first || !repl->reported || takeover_is_report_awaited(repl))
 		return;
 	repl->orphans = (struct repl_list){ NULL, NULL };
@@ -95,9 +98,12 @@ takeover_sweep_orphans(struct replication *repl)
 	}
 }
 
-/* --- what this node did as a leader ------------------------------------------------------------- */
+/* --- this node's writes as a former leader ---------------------------------------------------- */
 
-/* Whether a write that is not committed is another leader's affair now. A flush is every leader's: here its items are hidden already. */
+/*
+ * Whether a takeover must decide the fate of an uncommitted write. That holds for every flush, because its items are
+ * hidden here already.
+ */
 static bool
 is_lost(const struct replication *repl, const struct store_change *write)
 {
@@ -109,7 +115,7 @@ is_lost(const struct replication *repl, const struct store_change *write)
 	return write->kind != CHANGE_NOTHING && !slot_set_has(&repl->own, write->slot) && !slot_set_has(&repl->pending, write->slot);
 }
 
-/* The key of such a write, behind the outcome that it may have had. False: no room. */
+/* Writes the outcome of such a write, if it has one, and then its key. Returns false if there is no room. */
 static bool
 compose_lost(const struct store_change *write, struct writer *out)
 {
@@ -130,7 +136,7 @@ compose_lost(const struct store_change *write, struct writer *out)
 	return true;
 }
 
-/* A worker's writes that are not committed, in slots that this node does not lead any more. Returns the first number that found no room. */
+/* Adds one batch of a worker's lost writes to the orphans. Returns the number of the first write that did not fit. */
 static uint64_t
 orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, uint64_t upto)
 {
@@ -165,7 +171,7 @@ takeover_on_settled(struct replication *repl)
 	orphans_compact(repl);
 }
 
-/* --- telling leaders ---------------------------------------------------------------------------- */
+/* --- reports ------------------------------------------------------------------------------------ */
 
 static bool
 is_in_sync(const struct replication *repl, uint16_t frozen_slot)
@@ -174,7 +180,8 @@ is_in_sync(const struct replication *repl, uint16_t frozen_slot)
 }
 
 /*
- * Keys of slots that a position leads, behind the first *skip of them, and all flushes. Returns whether these are the last ones; *skip then counts them, too.
+ * Writes one part of the report for the leader at position `leader`: all flushes, and the keys of its slots after the
+ * first *skip. Adds the number of keys to *skip. Returns whether this is the last part.
  */
 static bool
 compose_report(const struct replication *repl, uint16_t leader, uint32_t *skip, struct writer *out)
@@ -247,7 +254,7 @@ drop_restage_queue(struct replication *repl)
 	}
 }
 
-/* Who has to say something before this node may execute a slot. */
+/* Notes whose reports and leases this node must wait for before it executes a slot. */
 static void
 expect_owners(struct replication *repl, uint16_t slot, uint64_t leases_end_ns, bool follows)
 {
@@ -277,7 +284,10 @@ takeover_begin(struct replication *repl, uint64_t leases_end_ns, bool unfinished
 	if (unfinished && repl->leases_end_ns > repl->old_leases_end_ns)
 		repl->old_leases_end_ns = repl->leases_end_ns;
 	repl->leases_end_ns = leases_end_ns;
-	/* Not what this node waits for under this table: the others wait for that themselves, and would pass it on to each other, longer each time. */
+	/*
+	 * This excludes the wait for the current table. The other nodes wait for that themselves, and would pass it
+	 * back and forth, longer each time.
+	 */
 	repl->inherited_leases_end_ns = follows || repl->former_count == 0 ? repl->old_leases_end_ns : leases_end_ns;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		repl->needed[w] = 0;
@@ -314,7 +324,7 @@ takeover_on_report(struct replication *repl, struct now now, struct repl_peer *p
 	if (record->message >= REPL_PARTS_MAX || record->upto > REPL_PARTS_MAX)
 		return;
 	if (peer->parts >> record->message & 1) {
-		peer->ready_sent = false; /* it asks again, as it did not hear that we are ready */
+		peer->ready_sent = false; /* it repeats its report, so it has missed REPL_READY */
 		return;
 	}
 	if (!takeover_queue_restage(repl, record))
@@ -372,7 +382,7 @@ replication_on_lease_expired(struct replication *repl, uint64_t member)
 		peer->lease_expired = true;
 }
 
-/* All owners in sync have told what they are unsure of, this node among them. */
+/* Whether all owners in sync, including this node, have reported their keys in doubt. */
 static bool
 have_all_reported(const struct replication *repl)
 {
@@ -382,7 +392,7 @@ have_all_reported(const struct replication *repl)
 	return repl->reported;
 }
 
-/* No former leader answers any more. */
+/* The fencing rule: whether it is certain that no former leader answers clients any more. */
 static bool
 have_former_leaders_stopped(const struct replication *repl, struct now now)
 {
@@ -418,7 +428,7 @@ finish_takeover(struct replication *repl)
 	repl->counters.takeovers++;
 }
 
-/* This node tells itself what it is unsure of, as it tells other leaders. */
+/* Queues this node's own keys in doubt for restaging, in the same format as a report to another leader. */
 static void
 report_to_self(struct replication *repl)
 {
@@ -434,7 +444,7 @@ report_to_self(struct replication *repl)
 		last = compose_report(repl, self, &skip, &out);
 		record.body.len = (uint32_t)(out.at - repl->scratch);
 		if (!takeover_queue_restage(repl, &record)) {
-			repl->reported = false; /* once more, when there is memory */
+			repl->reported = false; /* try again when there is memory */
 			return;
 		}
 	}
@@ -479,7 +489,7 @@ takeover_tick(struct replication *repl, struct now now)
 		report_to_self(repl);
 	if (repl->any_pending && !repl->tail.begun && have_all_reported(repl) && !leads_without_data(repl))
 		groups_tail_begin(repl);
-	/* Not before slots are cleared, or what this table declares empty would go to the replicas. */
+	/* Restage only after clearing, or items of slots that are declared empty would go to the replicas. */
 	if (repl->cleared && (repl->tail.begun || !repl->any_pending))
 		start_restaging(repl);
 	if (repl->tail.begun && repl->any_pending && have_former_leaders_stopped(repl, now) && is_restage_committed(repl))

@@ -5,7 +5,7 @@
 #include "replication/census.h"
 #include "replication/state.h"
 
-/* --- writes with too few copies ------------------------------------------------------------------ */
+/* --- under-replicated writes --------------------------------------------------------------------- */
 
 void
 view_note_under_replicated(struct replication *repl)
@@ -45,7 +45,7 @@ show_lag(const struct replication *repl, struct now now, const struct repl_peer 
 	}
 }
 
-/* How much of our shards is there, in thousandths. */
+/* The progress of a resync, in thousandths. */
 static uint32_t
 progress_of(const struct replication *repl, const struct repl_peer *peer)
 {

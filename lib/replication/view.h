@@ -1,11 +1,11 @@
 /*
- * view.h - copies of slots, as people and programs want to see them.
+ * view.h - a snapshot of replication, for status and metrics.
  *
- * Purpose: a plain snapshot of what a leader knows of its replicas: how far behind they are, how far they are filled. It also counts writes that are
- *   committed although fewer nodes than wanted have them.
+ * Purpose: shows what a leader knows about its replicas: their lag, and the progress of their resyncs.
  * Threads: the control core's.
  * Memory: the caller's. Pure.
- * Bounds: a replica for each member at most. replication_view() looks at all slots of each of them: call it some times a second.
+ * Bounds: at most one replica for each member. replication_view() visits all slots for each of them, so call it only a
+ *   few times a second.
  */
 #ifndef REPLICATION_VIEW_H
 #define REPLICATION_VIEW_H
@@ -16,18 +16,18 @@
 /* An owner of slots that this node leads. */
 struct replication_replica {
 	uint64_t id;
-	uint32_t synced, missing; /* slots that it has; slots that it is still to get */
+	uint32_t synced, missing; /* slots in which it is in sync; slots in which it needs a resync */
 	uint64_t lag;             /* writes that it has not acknowledged */
-	uint64_t lag_ns;          /* so long it has acknowledged nothing, although something waits; 0: nothing does */
-	bool resyncing;             /* it gets the missing slots now; if not, it is not ready for them or cannot be reached */
-	uint32_t permille;        /* of the fill that is under way */
-	uint64_t left_ns;         /* until it is through; UINT64_MAX: not known yet */
-	struct resync_summary last; /* the last fill that went to its end */
+	uint64_t lag_ns;          /* how long this node has waited for an acknowledgement; 0: it does not wait */
+	bool resyncing;             /* false with missing slots: it is not ready for them, or is unreachable */
+	uint32_t permille;        /* progress of the current resync */
+	uint64_t left_ns;         /* estimated time to its end; UINT64_MAX: not known yet */
+	struct resync_summary last; /* the last finished resync */
 };
 
 struct replication_view {
-	bool paused;              /* nobody is filled by this node for now */
-	uint32_t own, pending;    /* slots that this node executes; slots that it leads and does not execute yet */
+	bool paused;              /* this node's resyncs send no items for now */
+	uint32_t own, pending;    /* slots that this node executes; slots that it is taking over */
 	struct replication_counters counters;
 	uint16_t count;
 	struct replication_replica replicas[RING_MEMBERS_MAX];

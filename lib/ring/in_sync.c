@@ -104,7 +104,7 @@ ring_is_keeper(const struct ring_in_sync *in_sync, uint16_t position)
 	return found != 0;
 }
 
-/* Words are mixed apart, each with its place, and then added: so the processor works on several at a time. */
+/* Each word is mixed with its offset independently and then added, so the processor can work on several at a time. */
 static uint64_t
 digest_bytes(const void *data, size_t len)
 {

@@ -1,38 +1,42 @@
 /*
- * in_sync.h - which owners of a slot are in sync: they hold everything that was ever acknowledged there.
+ * in_sync.h - the in-sync set of each slot: the owners that hold every write that was acknowledged there.
  *
- * Purpose: with copies, a slot's leader is its first owner that is in sync. An epoch names the owners in sync, and only the next
- *   epoch can change that.
- * How: the table of owners follows from the topology alone (table.h), so that clients can compute it. The marks come with the epoch, a bit for each
- *   owner. ring_lead() puts a slot's leader first, so that whoever asks for the first owner gets the node that executes.
- * Keepers: when members come and go, a slot gets owners that have nothing of it yet. Until they are filled, a former owner in sync has a place behind
- *   them. So a slot has as many complete copies as before, and no data are lost even if there is only one. Beside RING_OWNERS_MAX owners there is no room,
- *   and nodes of older releases know no such place: there the keeper takes the last owner's place, and only if no owner is in sync.
+ * Purpose: with replication, a slot's leader is its first owner that is in sync. Each epoch names the in-sync sets, and
+ *   only the next epoch can change them.
+ * How: the table of owners follows from the topology alone (table.h), so that clients can compute it. The in-sync sets
+ *   come with the epoch, one bit for each owner. ring_lead() moves each slot's leader to the front, so that the first
+ *   owner is the node that executes requests.
+ * Keepers: when members join or leave, a slot gets owners that have none of its items. Until their resync ends, a
+ *   former owner that is in sync stays as the *keeper*, ranked after them. So the slot has as many complete copies as
+ *   before, and no data is lost even with a single copy. There is no extra rank after RING_OWNERS_MAX owners, and older
+ *   releases do not know it. In these cases the keeper replaces the last owner, and only if no owner is in sync.
  * Eligible replicas: an owner that leaves the in-sync set while less than a majority stays in it is listed as eligible.
- *   No write is acknowledged in a slot that has an eligible replica (the slot is "frozen"), so this replica keeps
- *   every acknowledged write and may lead later. Kafka's eligible leader replicas (KIP-966) follow the same idea.
+ *   No write is acknowledged in a slot that has an eligible replica (the slot is "frozen"), so this replica keeps every
+ *   acknowledged write and may lead later. Kafka's eligible leader replicas (KIP-966) follow the same idea.
  * Returning replicas: an eligible replica may lack unacknowledged writes that clients have read at the leader. So it
  *   returns in two epochs. In the first one it is in sync, but does not lead, and the leader sends it these keys.
  * Threads: none of its own. Memory: the caller's. Pure.
- * Invariants: a slot without anybody in sync has lost its data. Nobody executes it until the next epoch names owners that begin with an empty one.
+ * Invariants: a slot with an empty in-sync set has lost its data. Nobody executes it until a later epoch names owners
+ *   that begin with no items.
  */
 #ifndef RING_IN_SYNC_H
 #define RING_IN_SYNC_H
 
 #include "ring/table.h"
 
+/* A keeper has bit owner_count of `synced` if it ranks after the owners, and else the bit of the owner it replaces. */
 struct ring_in_sync {
-	uint8_t synced[SLOT_COUNT];  /* bit n: owner n of the table that ring_build() makes, with the keeper in its place */
-	uint16_t keeper[SLOT_COUNT]; /* 1 + position of the keeper; 0: there is none. Behind owner_count owners it has bit owner_count of `synced` */
+	uint8_t synced[SLOT_COUNT];   /* bit n: owner n of the table that ring_build() makes */
+	uint16_t keeper[SLOT_COUNT];  /* position of the keeper plus one, or 0 if there is none */
 	uint8_t eligible[SLOT_COUNT]; /* bits as in `synced`; an owner with both bits is returning */
 };
 
-/* Makes `table` one with copies, and leaves each owner at its rank. */
+/* Adds the in-sync sets and the keepers to a table, and leaves each owner at its rank. */
 void ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *in_sync);
 
 /*
- * Makes `table` one with copies. In each slot the first owner in sync moves to the front, with its mark; the others keep their order. A slot without
- * any owner in sync keeps its order: its first owner executes nothing until an epoch says more.
+ * Like ring_apply_in_sync(), and moves each slot's leader to the front. The other owners keep their order. A slot with
+ * no owner in sync keeps its order too, and its first owner executes nothing.
  */
 void ring_lead(struct ring_table *table, const struct ring_in_sync *in_sync);
 
@@ -66,24 +70,24 @@ ring_is_frozen(const struct ring_table *table, uint16_t slot)
 	return table->eligible[slot] != 0;
 }
 
-/* Whether owner n has everything of a slot. Without copies that is the first one alone. */
+/* Whether owner n has all data of a slot. Without replication only the first owner does. */
 static inline bool
 ring_has_all(const struct ring_table *table, uint16_t slot, unsigned n)
 {
 	return table->copied ? ring_is_synced(table, slot, n) : n == 0;
 }
 
-/* How many owners each slot has by a topology. */
+/* The number of owners of each slot under a topology. */
 uint16_t ring_owner_count(const struct ring_topology *topology);
 
-/* Marks owner_count owners of all slots, without any keeper; and whether that is what marks say. */
+/* Puts all owners of all slots in sync, with no keepers or eligible replicas; and tests for that state. */
 void ring_in_sync_set_all(struct ring_in_sync *in_sync, uint16_t owner_count);
 bool ring_in_sync_is_full(const struct ring_in_sync *in_sync, uint16_t owner_count);
 
-/* Whether the marks make sense for a topology: no more owners than there are, and keepers that are members. */
+/* Whether the sets are valid for a topology: they name only existing owners, and all keepers are members. */
 bool ring_in_sync_check(const struct ring_in_sync *in_sync, const struct ring_topology *topology);
 
-/* Whether a member has a place among the owners only because it keeps the data of a slot. */
+/* Whether a member is the keeper of some slot. */
 bool ring_is_keeper(const struct ring_in_sync *in_sync, uint16_t position);
 
 /* 64 bits that differ when any field differs. Without eligible replicas, older releases compute the same digest. */

@@ -1,10 +1,11 @@
 /*
- * lineage.h - leaders of slots whose writes a node remembers, under the boot ids that clients know.
+ * lineage.h - the leaders whose write outcomes a node remembers, by the boot ids that clients know.
  *
- * Purpose: a write may name the only boot of a node that may run it (proto/native/native.h), since that one may have run it before. With copies, whoever leads the
- *   slot later knows what earlier leaders did, and so may run it as well. This says of which leaders that is true, slot by slot.
+ * Purpose: a repeated write may name the only process that may run it (proto/native/native.h), because that process may
+ *   have run it before and would detect the duplicate. With replication, a later leader of the slot has the outcomes of
+ *   earlier leaders, so it may run the write as well. The lineage lists these leaders for each slot.
  * Threads: any; it is written before it is published. Memory: the caller's.
- * Bounds: LINEAGE_MAX boots. A node that is not known is one whose writes are not remembered, so forgetting some does no harm.
+ * Bounds: LINEAGE_MAX boot ids. Forgetting one is safe: the node then acts as if it did not have its outcomes.
  */
 #ifndef RING_LINEAGE_H
 #define RING_LINEAGE_H

@@ -19,7 +19,7 @@ range_end(const struct ring_table *table, uint32_t first)
 	return end;
 }
 
-/* Puts the owner with the least excess first, if that brings it closer to the present first one. Returns whether. */
+/* Puts the owner with the least excess first, if that evens out the two. Returns whether it did. */
 static bool
 balance_range(struct ring_table *table, int32_t *excess, uint32_t first, uint32_t end)
 {

@@ -2,7 +2,7 @@
 
 #include "ring/slot.h"
 
-/* Whether what a record says fits an item, or a flush. */
+/* Whether a record's slot and lengths are valid for its kind. */
 static bool
 is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
 {

@@ -1,10 +1,10 @@
 /*
- * hot_key.h - bytes of a list of keys that clients read, as the owners of a slot exchange it (replication/hot.h).
+ * hot_key.h - wire format of the lists of hot keys that the owners of a slot exchange (replication/hot.h).
  *
  * Format, little-endian, one entry after the other:
  *    0 u16 slot   2 u16 key length   4 u24 value length   7 u8 heat (store/heat.h)   8 key
  * Threads: any. Memory: borrowed; views die with the bytes. Pure.
- * Invariants: readers never touch a byte outside the list, and what they accept fits an item.
+ * Invariants: readers never touch a byte outside the list, and every entry that they accept fits an item.
  */
 #ifndef PROTO_PEER_HOT_KEY_H
 #define PROTO_PEER_HOT_KEY_H
@@ -21,16 +21,16 @@ struct hot_key {
 	uint8_t heat;
 };
 
-/* Bytes of its entry. */
+/* The encoded length of an entry. */
 static inline uint32_t
 hot_key_len(const struct hot_key *hot)
 {
 	return HOT_KEY_HEADER_LEN + hot->key.len;
 }
 
-/* The next entry; false at the end, and when the rest is malformed (in->failed). */
+/* Parses the next entry. Returns false at the end, or if the input is malformed (in->failed). */
 bool hot_key_next(struct reader *in, struct hot_key *hot);
-/* Appends an entry; without room for it nothing is written, and out->failed is set. The key may overlap the output. */
+/* Appends an entry. If it does not fit, nothing is written and out->failed is set. The key may overlap the output. */
 void hot_key_compose(struct writer *out, const struct hot_key *hot);
 
 #endif

@@ -9,7 +9,7 @@ enum {
 	WITH_BOTH = WITH_KEEPERS + SYNCED_BITS,
 };
 
-_Static_assert(SYNCED_BITS + 11 == WITH_KEEPERS && RING_MEMBERS_MAX < 1 << 11, "marks and a keeper fit 16 bits");
+_Static_assert(SYNCED_BITS + 11 == WITH_KEEPERS && RING_MEMBERS_MAX < 1 << 11, "in-sync set and keeper fit 16 bits");
 _Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + PEER_IN_SYNC_LEN_MAX <= PEER_PAYLOAD_MAX, "a range fits a packet");
 
 uint8_t

@@ -1,10 +1,10 @@
 /*
- * in_sync.h - bytes of the owners in sync (ring/in_sync.h), as a table of the cluster carries them.
+ * in_sync.h - wire format of the in-sync sets (ring/in_sync.h) that belong to a table.
  *
- * Purpose: all slots together do not fit a packet, so they come in ranges of 512 slots, several in a packet.
+ * Purpose: all slots do not fit one packet, so they are sent in ranges of 512 slots, several in a packet.
  * Format, little-endian: section PEER_IN_SYNC with
  *    0 u64 epoch   8 u64 digest of the table   16 u8 range (slots from range * 512 on)   17 u8 bits a slot   18 u16 0
- *   20 the slots: `bits` bits each, lowest first. With 16 bits: 5 of marks, then 11 for the keeper.
+ *   20 the slots: `bits` bits each, lowest first. With 16 bits: 5 for the in-sync set, then 11 for the keeper.
  *   In a range with eligible replicas, 5 bits for these follow: a slot has 10 bits, or 21 with the keeper.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: readers never touch a byte outside the section.
@@ -30,7 +30,7 @@ struct peer_in_sync {
 	struct view slots;
 };
 
-/* Bits that each slot of a range needs, and bytes that the range then takes as a section's body. */
+/* The bits that each slot of a range needs, and the length of the section's body with that many. */
 uint8_t peer_in_sync_bits(const struct ring_in_sync *in_sync, uint8_t range, uint16_t owner_count);
 static inline uint32_t
 peer_in_sync_len(uint8_t bits)
@@ -38,10 +38,10 @@ peer_in_sync_len(uint8_t bits)
 	return PEER_IN_SYNC_HEAD_LEN + PEER_IN_SYNC_SLOTS / 8u * bits;
 }
 
-/* Writes a section's body; part->slots is not looked at. */
+/* Writes a section's body. part->slots is ignored. */
 void peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const struct ring_in_sync *in_sync);
 bool peer_in_sync_parse(struct view body, struct peer_in_sync *part);
-/* Takes over what a part says. */
+/* Copies the slots of a parsed range into `in_sync`. */
 void peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *in_sync);
 
 #endif

@@ -1,12 +1,12 @@
 /*
- * watch.h - what nodes tell each other about keys that clients cache (forward/watch.h).
+ * watch.h - wire format of the invalidations between nodes, for keys that clients cache (forward/watch.h).
  *
  * Format, little-endian; a message is one record:
  *    0 u32 length, this head of 40 bytes included  4 u8 version (1)  5 u8 kind (8)  6 u8 what
- *    7 u8 flags   CHANGED: bit 0, each empty name below stands for a flush. Older releases send 0 and ignore it
- *    8 u64 run    BEGUN, CHANGED: a new number whenever something may have been missed
+ *    7 u8 flags   CHANGED: bit 0, each empty key below means a flush. Older releases send 0 and ignore it
+ *    8 u64 run    BEGUN, CHANGED: a new number whenever invalidations may have been lost
  *   16 24 bytes 0
- *   40 CHANGED: names, each behind its length in two bytes; an empty one: all keys
+ *   40 CHANGED: keys, each preceded by its u16 length; an empty one invalidates all keys
  *   It begins like a call (call.h), so that nodes which do not know it skip it.
  * Threads: any. Memory: borrowed; views die with the message.
  */
@@ -20,9 +20,9 @@
 enum { WATCH_VERSION = 1, WATCH_KIND = 8, WATCH_HEAD_LEN = 40 };
 
 enum watch_what {
-	WATCH_WANTED = 1, /* tell me which keys change, of those that I ask you for */
-	WATCH_BEGUN = 2,  /* from now on I do */
-	WATCH_CHANGED = 3,
+	WATCH_WANTED = 1,  /* subscribes to invalidations of the keys that the sender reads from the receiver */
+	WATCH_BEGUN = 2,   /* confirms the subscription */
+	WATCH_CHANGED = 3, /* invalidates keys */
 };
 
 struct watch_record {
@@ -32,7 +32,7 @@ struct watch_record {
 	struct view names;
 };
 
-/* False: it is another message. */
+/* Returns false if the message is of another kind. */
 bool watch_parse(struct view message, struct watch_record *record);
 /* Writes the head of a message whose names follow. */
 void watch_compose(const struct watch_record *record, uint8_t out[WATCH_HEAD_LEN]);
