@@ -23,15 +23,17 @@ enum { EXIT_CANNOT_START = 3 }; /* as in slipringd(8) */
 static bool
 has_v2(void)
 {
-	return CPU_FEATURE_ACTIVE(CMPXCHG16B) && CPU_FEATURE_ACTIVE(LAHF64_SAHF64) && CPU_FEATURE_ACTIVE(POPCNT) && CPU_FEATURE_ACTIVE(SSE3) &&
-	    CPU_FEATURE_ACTIVE(SSSE3) && CPU_FEATURE_ACTIVE(SSE4_1) && CPU_FEATURE_ACTIVE(SSE4_2);
+	return CPU_FEATURE_ACTIVE(CMPXCHG16B) && CPU_FEATURE_ACTIVE(LAHF64_SAHF64) && CPU_FEATURE_ACTIVE(POPCNT) &&
+	       CPU_FEATURE_ACTIVE(SSE3) && CPU_FEATURE_ACTIVE(SSSE3) && CPU_FEATURE_ACTIVE(SSE4_1) &&
+	       CPU_FEATURE_ACTIVE(SSE4_2);
 }
 
 static bool
 has_v3(void)
 {
-	return CPU_FEATURE_ACTIVE(AVX) && CPU_FEATURE_ACTIVE(AVX2) && CPU_FEATURE_ACTIVE(BMI1) && CPU_FEATURE_ACTIVE(BMI2) &&
-	    CPU_FEATURE_ACTIVE(F16C) && CPU_FEATURE_ACTIVE(FMA) && CPU_FEATURE_ACTIVE(LZCNT) && CPU_FEATURE_ACTIVE(MOVBE);
+	return CPU_FEATURE_ACTIVE(AVX) && CPU_FEATURE_ACTIVE(AVX2) && CPU_FEATURE_ACTIVE(BMI1) &&
+	       CPU_FEATURE_ACTIVE(BMI2) && CPU_FEATURE_ACTIVE(F16C) && CPU_FEATURE_ACTIVE(FMA) &&
+	       CPU_FEATURE_ACTIVE(LZCNT) && CPU_FEATURE_ACTIVE(MOVBE);
 }
 
 int
@@ -46,6 +48,7 @@ main(int argc, char **argv)
 		return EXIT_CANNOT_START;
 	}
 	execv(program, argv);
-	fprintf(stderr, "slipringd: cannot start %s: %s. Install the package slipring again.\n", program, strerror(errno));
+	fprintf(
+	    stderr, "slipringd: cannot start %s: %s. Install the package slipring again.\n", program, strerror(errno));
 	return EXIT_CANNOT_START;
 }

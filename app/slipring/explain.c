@@ -36,16 +36,21 @@ explain_format(const struct lines *lines, const char *problem, char text[EXPLAIN
 	while (len > 0 && (line[len - 1] == ' ' || line[len - 1] == '\t'))
 		len--;
 	if (*line == '[')
-		snprintf(text, EXPLAIN_SIZE, "a JSON array, not an object" WANTED ". To convert it: jq -c '.[]' %s | slipring import -",
+		snprintf(text, EXPLAIN_SIZE,
+		    "a JSON array, not an object" WANTED ". To convert it: jq -c '.[]' %s | slipring import -",
 		    name_of(lines));
 	else if (*line == '{' && line[len - 1] != '}')
-		snprintf(text, EXPLAIN_SIZE, "the JSON object does not end on its line" WANTED ". To convert it: jq -c . %s | "
-		    "slipring import -", name_of(lines));
+		snprintf(text, EXPLAIN_SIZE,
+		    "the JSON object does not end on its line" WANTED ". To convert it: jq -c . %s | slipring import -",
+		    name_of(lines));
 	else if (*line != '{' && separator)
-		snprintf(text, EXPLAIN_SIZE, "not JSON but CSV columns" WANTED ". To convert it, when the first column "
-		    "is the key and the second the value: python3 -c 'import csv,json,sys; [print(json.dumps({\"key\":r[0],"
-		    "\"value\":r[1]})) for r in list(csv.reader(open(sys.argv[1],encoding=\"%s\",newline=\"\"),delimiter=\"%s\"))"
-		    "[%d:] if r]' %s | slipring import -", lines->file.code == TEXTFILE_BYTES ? "utf-8-sig" : "utf-16", separator,
+		snprintf(text, EXPLAIN_SIZE,
+		    "not JSON but CSV columns" WANTED
+		    ". To convert it, when the first column is the key and the second the value: python3 -c 'import "
+		    "csv,json,sys; [print(json.dumps({\"key\":r[0],\"value\":r[1]})) for r in "
+		    "list(csv.reader(open(sys.argv[1],encoding=\"%s\",newline=\"\"),delimiter=\"%s\"))[%d:] if r]' %s "
+		    "| slipring import -",
+		    lines->file.code == TEXTFILE_BYTES ? "utf-8-sig" : "utf-16", separator,
 		    strncasecmp(line + (*line == '"'), "key", 3) == 0, name_of(lines));
 	else
 		snprintf(text, EXPLAIN_SIZE, "%s" WANTED, problem);

@@ -13,8 +13,9 @@ help_all(void)
 		printf("  %-10s %-22s %s\n", c->name, c->synopsis, c->summary);
 	printf("\nOptions of commands that speak to a node by UDP:\n");
 	options_help(OPTIONS_GENERAL OPTIONS_FIRST OPTIONS_NODE);
-	printf("\nOptions of top, stats, ping, workers and sockets, too, and of status, members, ring, owners, events, metrics, keys,\n"
-	    "join, leave, drain, undrain, pause, resume, probe, rehearse, reload:\n");
+	printf("\nOptions of top, stats, ping, workers and sockets, too, and of status, members, ring, owners, events, "
+	       "metrics, keys,\n"
+	       "join, leave, drain, undrain, pause, resume, probe, rehearse, reload:\n");
 	options_help(OPTIONS_GENERAL OPTIONS_CONTROL);
 	printf("\n`slipring COMMAND --help` shows more. Exit status: 0 done, 1 not found or not stored,\n"
 	    "2 usage, 3 node not reached, 4 refused by the node, 5 outcome unknown. See slipring(1).\n");

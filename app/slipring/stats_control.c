@@ -97,7 +97,8 @@ stats_control_object(struct cli *cli, const char *group, enum slipring_status *s
 json_t *
 stats_control_workers(struct cli *cli, enum slipring_status *status)
 {
-	json_t *workers = fetch(cli, "/workers", status), *stats = workers ? fetch(cli, "/stats", status) : NULL, *worker;
+	json_t *workers = fetch(cli, "/workers", status), *stats = workers ? fetch(cli, "/stats", status) : NULL,
+	       *worker;
 	size_t i;
 
 	json_array_foreach(workers, i, worker) {

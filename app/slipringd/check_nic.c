@@ -22,8 +22,9 @@ check_unused(const struct config *config, const char *interface, const struct ni
 	if (!*nic->address && !nic->default_route)
 		return;
 	if (config->take_nic)
-		problems_add(problems, true, "interface %s: taken although the kernel uses it%s%s%s (take_nic)", interface,
-		    *nic->address ? ", address " : "", nic->address, nic->default_route ? ", default route" : "");
+		problems_add(problems, true, "interface %s: taken although the kernel uses it%s%s%s (take_nic)",
+		    interface, *nic->address ? ", address " : "", nic->address,
+		    nic->default_route ? ", default route" : "");
 	else
 		problems_add(problems, false, "interface %s is used by this machine%s%s%s; taking it would cut "
 		    "that off. Give another interface, remove the address (ip addr flush dev %s), or pass --take-nic",
@@ -55,9 +56,10 @@ check_queues(const struct config *config, const char *interface, const struct ni
 		    "interface, or more queues: ethtool -L %s combined %u (veth: rx %u tx %u, on both ends)", interface,
 		    nic->rx_queues, wanted, interface, wanted, wanted, wanted);
 	if (wanted < nic->rx_queues)
-		problems_add(problems, false, "interface %s has %u receive queues and %u would be read, so frames in "
-		    "the others would be lost: ethtool -L %s combined %u (veth: rx %u tx %u, on both ends), or more workers", interface,
-		    nic->rx_queues, wanted, interface, wanted, wanted, wanted);
+		problems_add(problems, false,
+		    "interface %s has %u receive queues and %u would be read, so frames in the others would be lost: "
+		    "ethtool -L %s combined %u (veth: rx %u tx %u, on both ends), or more workers",
+		    interface, nic->rx_queues, wanted, interface, wanted, wanted, wanted);
 }
 
 static void
@@ -68,8 +70,10 @@ check_xdp(const struct config *config, const char *interface, const struct nic *
 		    "not ours: stop what uses it, or: ip link set dev %s xdp off", interface, nic->xdp_program,
 		    *nic->xdp_name ? ", " : "", nic->xdp_name, interface);
 	if (nic->mtu > XDP_MTU_MAX)
-		problems_add(problems, false, "interface %s has an MTU of %u, and AF_XDP takes %d at most; the node sends no frames "
-		    "beyond %d: ip link set dev %s mtu %d", interface, nic->mtu, XDP_MTU_MAX, MTU, interface, MTU);
+		problems_add(problems, false,
+		    "interface %s has an MTU of %u, and AF_XDP takes %d at most; the node sends no frames beyond %d: "
+		    "ip link set dev %s mtu %d",
+		    interface, nic->mtu, XDP_MTU_MAX, MTU, interface, MTU);
 }
 
 /* A large MTU is only a warning, because only packets that really are that large get lost. */
@@ -86,12 +90,15 @@ check_ring(const struct config *config, const struct io_profile *profile, const 
 		problems_add(problems, false, "profile %s opens one queue an interface, and %s is given to "
 		    "%u workers: each would see every frame", profile->name, interface, wanted);
 	if (frame > RING_FRAME_HEAD && nic->mtu > most)
-		problems_add(problems, true, "interface %s has an MTU of %u, and the frames of profile %s hold %u: longer packets will "
-		    "be cut off and dropped: ip link set dev %s mtu %d", interface, nic->mtu, profile->name, most, interface, MTU);
+		problems_add(problems, true,
+		    "interface %s has an MTU of %u, and the frames of profile %s hold %u: longer packets will be cut "
+		    "off and dropped: ip link set dev %s mtu %d",
+		    interface, nic->mtu, profile->name, most, interface, MTU);
 }
 
 void
-check_nic(const struct config *config, const struct io_profile *profile, const char *interface, struct problems *problems)
+check_nic(
+    const struct config *config, const struct io_profile *profile, const char *interface, struct problems *problems)
 {
 	struct error error;
 	char names[160];

@@ -11,7 +11,8 @@
 #include "nic.h"
 
 /* Adds every problem of the interface to `problems`. */
-void check_nic(const struct config *config, const struct io_profile *profile, const char *interface, struct problems *problems);
+void check_nic(
+    const struct config *config, const struct io_profile *profile, const char *interface, struct problems *problems);
 /* Returns the number of workers that open a queue of this interface. */
 uint32_t check_queues_wanted(const struct config *config, const char *interface);
 

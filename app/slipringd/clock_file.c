@@ -60,7 +60,8 @@ clock_file_read(const char *path, uint64_t *least_ms, struct error *error)
 
 	*least_ms = 0;
 	if (!read_text(path, text, sizeof text))
-		return errno == ENOENT ? STATUS_OK : error_set(error, STATUS_IO, "state_dir: %s: %s", path, strerror(errno));
+		return errno == ENOENT ? STATUS_OK
+				       : error_set(error, STATUS_IO, "state_dir: %s: %s", path, strerror(errno));
 	if (sscanf(text, "%" SCNu64 " %" SCNu64 " %39s", &wall_ms, &since_ms, then) < 2 || wall_ms > LATEST_MS)
 		return error_set(error, STATUS_INVALID, "state_dir: %s does not hold a valid time", path);
 	read_boot(boot);

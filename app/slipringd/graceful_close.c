@@ -57,12 +57,14 @@ log_stage(const struct graceful_close *state, uint64_t now_ms, uint32_t left)
 	const char *s = left == 1 ? "" : "s";
 
 	if (state->how == TCP_REFUSING)
-		log_info("stopping: %u TCP connection%s still open, served until the client ends it, for %.1f s at most", left, s,
-		    (double)(state->until_ms - now_ms) / MS_PER_SEC);
+		log_info(
+		    "stopping: %u TCP connection%s still open, served until the client ends it, for %.1f s at most",
+		    left, s, (double)(state->until_ms - now_ms) / MS_PER_SEC);
 	else if (state->how == TCP_ENDING)
 		log_info("stopping: closing %u TCP connection%s after the last answer", left, s);
 	else
-		log_warn("stopping: resetting %u TCP connection%s whose client did not read its answers in time", left, s);
+		log_warn(
+		    "stopping: resetting %u TCP connection%s whose client did not read its answers in time", left, s);
 }
 
 /* Sends the number of open connections to the service manager, and extends its stop timeout (sd_notify(3)). */
@@ -71,8 +73,8 @@ notify_manager(const struct graceful_close *state, uint64_t now_ms, uint32_t lef
 {
 	uint64_t rest_s = REMAINING_STOP_S + (state->until_ms > now_ms ? (state->until_ms - now_ms) / MS_PER_SEC : 0);
 
-	notify_send("EXTEND_TIMEOUT_USEC=%llu\nSTATUS=stopping, %u TCP connection%s left", (unsigned long long)rest_s * 1000000, left,
-	    left == 1 ? "" : "s");
+	notify_send("EXTEND_TIMEOUT_USEC=%llu\nSTATUS=stopping, %u TCP connection%s left",
+	    (unsigned long long)rest_s * 1000000, left, left == 1 ? "" : "s");
 }
 
 static void
@@ -130,5 +132,6 @@ graceful_close_run(const struct graceful_close_config *config)
 		nanosleep(&step, NULL);
 	}
 	if (progress.how != TCP_SERVING)
-		log_info("stopping: %s", left == 0 ? "all TCP connections have ended" : "a worker has stalled, so its connections were not closed");
+		log_info("stopping: %s", left == 0 ? "all TCP connections have ended"
+						   : "a worker has stalled, so its connections were not closed");
 }

@@ -13,7 +13,8 @@
 #include "base/status.h"
 #include "io/io.h"
 
-#define INTERFACE_IN_USE "interface %s is in use by another slipringd, process %d: stop that one, or give this one its own interface"
+#define INTERFACE_IN_USE \
+	"interface %s is in use by another slipringd, process %d: stop that one, or give this one its own interface"
 
 /* The lock's descriptor, or -1 with *error. */
 int interface_lock(const struct io_profile *profile, const char *interface, struct error *error) MUST_USE;

@@ -59,7 +59,8 @@ memory_start_lock(void)
 	const struct timespec pause = { 0, 1000000 };
 
 	start_lock_fd = open("/proc/sys/vm/nr_hugepages", O_RDONLY | O_CLOEXEC);
-	for (uint32_t ms = 0; start_lock_fd >= 0 && ms < START_LOCK_WAIT_MS && flock(start_lock_fd, LOCK_EX | LOCK_NB) != 0; ms++)
+	for (uint32_t ms = 0;
+	     start_lock_fd >= 0 && ms < START_LOCK_WAIT_MS && flock(start_lock_fd, LOCK_EX | LOCK_NB) != 0; ms++)
 		nanosleep(&pause, NULL);
 }
 
@@ -87,8 +88,10 @@ report_shortage(const struct config *config, const struct memory *memory, uint64
 		    "sysctl -w vm.nr_hugepages=%llu (huge_pages: auto runs without them)", needed,
 		    (unsigned long long)(memory->page_bytes >> 10), free_pages, to_set);
 	else
-		problems_add(problems, true, "only %llu of %llu huge pages are free: using %llu MiB of small pages instead. For speed: "
-		    "sysctl -w vm.nr_hugepages=%llu", free_pages, needed, (unsigned long long)(bytes >> 20), to_set);
+		problems_add(problems, true,
+		    "only %llu of %llu huge pages are free: using %llu MiB of small pages instead. For speed: sysctl "
+		    "-w vm.nr_hugepages=%llu",
+		    free_pages, needed, (unsigned long long)(bytes >> 20), to_set);
 }
 
 bool
@@ -104,8 +107,10 @@ memory_decide(const struct config *config, uint64_t bytes, uint64_t huge_free_by
 		report_shortage(config, &memory, bytes, huge_free_bytes, problems);
 	/* Only a warning: other processes may free memory before the cache is full. */
 	if (memory.available && needed > memory.available + small_free_bytes)
-		problems_add(problems, true, "memory: the node may grow to %llu MiB, and %llu MiB are available now; once they are used "
-		    "up the kernel kills processes", (unsigned long long)(needed >> 20),
+		problems_add(problems, true,
+		    "memory: the node may grow to %llu MiB, and %llu MiB are available now; once they are used up the "
+		    "kernel kills processes",
+		    (unsigned long long)(needed >> 20),
 		    (unsigned long long)((memory.available + small_free_bytes) >> 20));
 	return no_huge;
 }

@@ -39,7 +39,8 @@ add_error(struct problems *problems, const struct error *error)
 
 /* Builds the next configuration: the current one, plus the changed settings that can be applied at run time. */
 static bool
-merge_live_settings(const struct reload *reload, const struct config *read, struct config *next, struct config_changes *changes, struct problems *problems)
+merge_live_settings(const struct reload *reload, const struct config *read, struct config *next,
+    struct config_changes *changes, struct problems *problems)
 {
 	const struct schema schema = config_schema((uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE));
 
@@ -58,7 +59,8 @@ merge_live_settings(const struct reload *reload, const struct config *read, stru
 
 /* Secret files are read even if their paths are unchanged, because their contents may have changed. */
 static bool
-read_secrets(const struct reload *reload, const struct config *next, struct core_settings *core, struct problems *problems)
+read_secrets(
+    const struct reload *reload, const struct config *next, struct core_settings *core, struct problems *problems)
 {
 	struct cluster_config cluster = { .key_count = 0 };
 	struct error error;
@@ -107,13 +109,15 @@ apply_settings(struct reload *reload, struct config *next, struct core_settings 
 /* --- the whole reload ---------------------------------------------------------------------- */
 
 static void
-log_result(const struct reload *reload, bool good, const struct config_changes *changes, const struct problems *problems)
+log_result(
+    const struct reload *reload, bool good, const struct config_changes *changes, const struct problems *problems)
 {
 	const char *file = *reload->config.file ? reload->config.file : "no file";
 	char text[LIST_SIZE];
 
 	for (uint32_t i = 0; i < problems->count; i++)
-		log_write(problems->list[i].warning ? LOG_LEVEL_WARN : LOG_LEVEL_ERROR, "reload: %s", problems->list[i].text);
+		log_write(
+		    problems->list[i].warning ? LOG_LEVEL_WARN : LOG_LEVEL_ERROR, "reload: %s", problems->list[i].text);
 	if (!good) {
 		log_error("reload: nothing was changed");
 		return;
@@ -135,7 +139,8 @@ read_and_apply(struct reload *reload, struct config_changes *changes, struct pro
 
 	if (read) {
 		config_load(read, reload->argc, reload->argv, environ, &action, problems);
-		good = problems->errors == 0 && merge_live_settings(reload, read, next, changes, problems) && read_secrets(reload, next, &core, problems);
+		good = problems->errors == 0 && merge_live_settings(reload, read, next, changes, problems) &&
+		       read_secrets(reload, next, &core, problems);
 	} else {
 		problems_add(problems, false, "no memory to read the configuration again");
 	}

@@ -87,6 +87,8 @@ rights_check_card(const struct io_profile *profile, const char *card, enum bindi
 		require_locked_memory(&missing, profile);
 	if (!*missing.names)
 		return STATUS_OK;
-	return error_set(error, STATUS_UNAVAILABLE, "card %s needs rights this process lacks (%s): run it as root; under systemd "
-	    "add them to CapabilityBoundingSet= (systemctl edit slipring)", card, missing.names);
+	return error_set(error, STATUS_UNAVAILABLE,
+	    "card %s needs rights this process lacks (%s): run it as root; under systemd add them to "
+	    "CapabilityBoundingSet= (systemctl edit slipring)",
+	    card, missing.names);
 }

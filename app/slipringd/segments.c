@@ -89,15 +89,17 @@ segments_split(struct segments *segments, const char *interface)
 		return;
 	segments->list[i].were_on |= on;
 	if (!write_note(segments))
-		log_warn("%s: %s; after a crash the settings of %s would not be restored", segments->note, strerror(errno), interface);
+		log_warn("%s: %s; after a crash the settings of %s would not be restored", segments->note,
+		    strerror(errno), interface);
 	int failed = merging_set(interface, on, false);
 	format_features(on, names, sizeof names);
 	if (failed)
-		log_warn("interface %s: cannot turn off %s (%s), so large values may not arrive: ethtool -K %s gro off lro off",
+		log_warn("interface %s: cannot turn off %s (%s), so large values may not arrive: ethtool -K %s gro off "
+			 "lro off",
 		    interface, names, strerror(failed), interface);
 	else
-		log_info("interface %s: turned off %s until the node stops; merged segments would not fit into a frame", interface,
-		    names);
+		log_info("interface %s: turned off %s until the node stops; merged segments would not fit into a frame",
+		    interface, names);
 }
 
 void

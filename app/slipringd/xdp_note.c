@@ -50,7 +50,8 @@ xdp_note_write(const struct config *config, const char *const *interfaces, uint3
 	note_path(config, path);
 	FILE *file = fopen(path, "w");
 	if (!file) {
-		log_warn("%s: %s; a start after a crash may not recognize this node's XDP program", path, strerror(errno));
+		log_warn(
+		    "%s: %s; a start after a crash may not recognize this node's XDP program", path, strerror(errno));
 		return;
 	}
 	for (uint32_t i = 0; i < count; i++)

@@ -45,7 +45,8 @@ print_finding(const char *name, const char *device, enum verdict verdict, const 
 	snprintf(title, sizeof title, "%s%s%s", name, device ? " " : "", device ? device : "");
 	for (char *at = title; *at && at < title + strlen(name); at++)
 		*at = *at == '_' ? ' ' : *at;
-	printf("%-8s %s: %s%s\n", verdicts[verdict].shown, title, verdict == VERDICT_UNKNOWN ? "root would see " : "", finding->text);
+	printf("%-8s %s: %s%s\n", verdicts[verdict].shown, title, verdict == VERDICT_UNKNOWN ? "root would see " : "",
+	    finding->text);
 	print_commands("now:", finding->now);
 	print_commands("for good:", finding->permanent);
 }
@@ -79,8 +80,8 @@ lines_array(const char *text)
 static void
 add_finding(json_t *array, const char *name, const char *device, enum verdict verdict, const struct finding *finding)
 {
-	json_t *object = json_pack("{s:s, s:s, s:s, s:o, s:o}", "check", name, "result", verdicts[verdict].name, "text", finding->text,
-	    "now", lines_array(finding->now), "for_good", lines_array(finding->permanent));
+	json_t *object = json_pack("{s:s, s:s, s:s, s:o, s:o}", "check", name, "result", verdicts[verdict].name, "text",
+	    finding->text, "now", lines_array(finding->now), "for_good", lines_array(finding->permanent));
 
 	if (device)
 		json_object_set_new(object, "device", json_string(device));
@@ -90,9 +91,9 @@ add_finding(json_t *array, const char *name, const char *device, enum verdict ve
 static void
 print_json(const struct report *report, const struct facts *facts)
 {
-	json_print(json_pack("{s:s, s:b, s:b, s:i, s:i, s:O}", "node", facts->node.assumed ? "" : facts->node.id, "running",
-	    facts->node.running, "container", facts->container, "problems", report->counts[VERDICT_PROBLEM], "hints",
-	    report->counts[VERDICT_HINT], "checks", report->checks));
+	json_print(json_pack("{s:s, s:b, s:b, s:i, s:i, s:O}", "node", facts->node.assumed ? "" : facts->node.id,
+	    "running", facts->node.running, "container", facts->container, "problems", report->counts[VERDICT_PROBLEM],
+	    "hints", report->counts[VERDICT_HINT], "checks", report->checks));
 }
 
 /* --- the command ---------------------------------------------------------------------------- */
@@ -119,7 +120,8 @@ run_checks(const struct facts *facts, struct report *report)
 		}
 		for (uint32_t i = 0; check->card && i < facts->card_count; i++) {
 			report->finding = (struct finding){ .text = "" };
-			report_finding(report, check->name, facts->cards[i].name, check->card(facts, &facts->cards[i], &report->finding));
+			report_finding(report, check->name, facts->cards[i].name,
+			    check->card(facts, &facts->cards[i], &report->finding));
 		}
 	}
 }

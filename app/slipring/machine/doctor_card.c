@@ -30,7 +30,9 @@ check_link(const struct facts *facts, const struct doctor_card *card, struct fin
 	if (!link->up) {
 		finding_add(finding->text, "is switched off");
 		finding_add(finding->now, "ip link set dev %s up\n", link->name);
-		finding_add(finding->permanent, "printf 'auto %s\\niface %s inet manual\\n    up ip link set dev %s up\\n' >/etc/network/interfaces.d/%s\n",
+		finding_add(finding->permanent,
+		    "printf 'auto %s\\niface %s inet manual\\n    up ip link set dev %s up\\n' "
+		    ">/etc/network/interfaces.d/%s\n",
 		    link->name, link->name, link->name, link->name);
 		return VERDICT_PROBLEM;
 	}
@@ -56,7 +58,8 @@ check_speed(const struct facts *facts, const struct doctor_card *card, struct fi
 	if (!card->found || !link->carrier || (!slow && !card->wire.half_duplex))
 		return VERDICT_NONE;
 	if (slow)
-		finding_add(finding->text, "has %u Mbit/s, and card and module can do %u", link->speed_mbps, card->wire.best_mbps);
+		finding_add(finding->text, "has %u Mbit/s, and card and module can do %u", link->speed_mbps,
+		    card->wire.best_mbps);
 	if (card->wire.half_duplex)
 		finding_add(finding->text, "%shalf duplex: frames collide", slow ? "; " : "runs ");
 	finding_add(finding->text, "; if this command does not help, the cable or the switch's port is the limit");
@@ -75,7 +78,8 @@ enum verdict
 check_pcie(const struct facts *facts, const struct doctor_card *card, struct finding *finding)
 {
 	double has = slot_mbps(card->lane_gts, card->lanes), can = slot_mbps(card->lane_gts_max, card->lanes_max);
-	uint32_t speed = card->wire.best_mbps > card->device.link.speed_mbps ? card->wire.best_mbps : card->device.link.speed_mbps;
+	uint32_t speed =
+	    card->wire.best_mbps > card->device.link.speed_mbps ? card->wire.best_mbps : card->device.link.speed_mbps;
 
 	(void)facts;
 	if (!card->found || has <= 0 || can <= 0)
@@ -88,7 +92,9 @@ check_pcie(const struct facts *facts, const struct doctor_card *card, struct fin
 		finding_add(finding->text, "; enough for its %u Mbit/s", speed);
 		return VERDICT_GOOD;
 	}
-	finding_add(finding->text, ": %.0f Gbit/s at most. Put it into a wider slot; the firmware's settings may split or slow this one", has / 1000);
+	finding_add(finding->text,
+	    ": %.0f Gbit/s at most. Put it into a wider slot; the firmware's settings may split or slow this one",
+	    has / 1000);
 	finding_add(finding->now, "lspci -vv -s %s | grep -E 'LnkCap:|LnkSta:'\n", card->device.id);
 	return VERDICT_PROBLEM;
 }
@@ -109,7 +115,8 @@ rate_loss(const struct doctor_losses *losses, const struct doctor_loss *loss)
 {
 	if (loss->lately >= HARMLESS_FRAMES)
 		return VERDICT_PROBLEM;
-	return loss->count >= HARMLESS_FRAMES && loss->count > losses->received / HARMLESS_RATIO ? VERDICT_HINT : VERDICT_GOOD;
+	return loss->count >= HARMLESS_FRAMES && loss->count > losses->received / HARMLESS_RATIO ? VERDICT_HINT
+												 : VERDICT_GOOD;
 }
 
 static const struct remedy *
@@ -128,9 +135,12 @@ add_remedy(const struct doctor_card *card, const struct remedy *remedy, struct f
 
 	if (remedy->command == longer_ring && card && card->wire.ring < card->wire.ring_max) {
 		finding_add(finding->now, "ethtool -G %s rx %u\n", name, card->wire.ring_max);
-		finding_add(finding->permanent, "mkdir -p /etc/systemd/system/slipring.service.d\n"
-		    "printf '[Service]\\nExecStartPre=-+/usr/sbin/ethtool -G %s rx %u\\n' >/etc/systemd/system/slipring.service.d/ring-%s.conf\n"
-		    "systemctl daemon-reload\n", name, card->wire.ring_max, name);
+		finding_add(finding->permanent,
+		    "mkdir -p /etc/systemd/system/slipring.service.d\n"
+		    "printf '[Service]\\nExecStartPre=-+/usr/sbin/ethtool -G %s rx %u\\n' "
+		    ">/etc/systemd/system/slipring.service.d/ring-%s.conf\n"
+		    "systemctl daemon-reload\n",
+		    name, card->wire.ring_max, name);
 	} else if (remedy->command && remedy->command != longer_ring) {
 		finding_add(finding->now, "%s%s\n", remedy->command, name);
 	}
@@ -150,7 +160,8 @@ check_losses(const struct doctor_card *card, const struct doctor_losses *losses,
 
 		if (!remedy || verdict == VERDICT_GOOD)
 			continue;
-		finding_add(finding->text, "%s%s %llu", finding->text[0] ? "; " : "", loss->name, (unsigned long long)loss->count);
+		finding_add(finding->text, "%s%s %llu", finding->text[0] ? "; " : "", loss->name,
+		    (unsigned long long)loss->count);
 		if (loss->lately)
 			finding_add(finding->text, " (%llu just now)", (unsigned long long)loss->lately);
 		if (remedy != last) {
@@ -161,18 +172,22 @@ check_losses(const struct doctor_card *card, const struct doctor_losses *losses,
 		worst = verdict > worst ? verdict : worst;
 	}
 	if (worst == VERDICT_GOOD)
-		finding_add(finding->text, "%llu frames received, almost none lost", (unsigned long long)losses->received);
+		finding_add(
+		    finding->text, "%llu frames received, almost none lost", (unsigned long long)losses->received);
 	return worst;
 }
 
 enum verdict
 check_card_drops(const struct facts *facts, const struct doctor_card *card, struct finding *finding)
 {
-	static const char late[] = "frames arrived faster than they were read: add workers or queues, or use a longer ring for bursts";
+	static const char late[] =
+	    "frames arrived faster than they were read: add workers or queues, or use a longer ring for bursts";
 	static const struct remedy remedies[] = {
 		{ "*crc*", "frames arrive broken: cable, module, or the switch's port", "ethtool -m " },
-		{ "*alloc*", "the driver found no memory for a frame: more free memory, or larger mbufs in the profile", NULL },
-		{ "rx_queue_*drops", "the worker fell behind and its socket's ring was full: more workers, or idle: busy", NULL },
+		{ "*alloc*", "the driver found no memory for a frame: more free memory, or larger mbufs in the profile",
+		    NULL },
+		{ "rx_queue_*drops",
+		    "the worker fell behind and its socket's ring was full: more workers, or idle: busy", NULL },
 		{ "rx_dropped", "dropped by the kernel: no room in a socket, or an unknown protocol", "ethtool -S " },
 		{ "*", late, longer_ring },
 		{ 0 },
@@ -197,7 +212,9 @@ check_port_drops(const struct facts *facts, struct finding *finding)
 	if (!facts->node.running)
 		return VERDICT_NONE;
 	if (facts->node.hidden) {
-		finding_add(finding->text, "what the running node's ports dropped: only its owner may open the control socket %s", facts->node.control_socket);
+		finding_add(finding->text,
+		    "what the running node's ports dropped: only its owner may open the control socket %s",
+		    facts->node.control_socket);
 		return VERDICT_UNKNOWN;
 	}
 	return check_losses(NULL, &facts->node.ports, remedies, finding);
@@ -209,15 +226,20 @@ check_node_drops(const struct facts *facts, struct finding *finding)
 {
 	static const struct remedy remedies[] = {
 		{ "vlan", "the VLAN tag of frames differs from `vlan`, or the switch's port sends no tag", NULL },
-		{ "[ut][dc]p_checksum", "a sender offloads checksums without a real NIC (veth): ethtool -K DEVICE tx off on its side", NULL },
+		{ "[ut][dc]p_checksum",
+		    "a sender offloads checksums without a real NIC (veth): ethtool -K DEVICE tx off on its side",
+		    NULL },
 		{ "native_auth", "clients with a different shared key, or none: compare native.shared_key_file", NULL },
 		{ "memcached_source", "memcached clients by UDP from outside of memcached.allow", NULL },
 		{ "no_spare", "no packet buffer was free for a reply: more mbufs in the profile", NULL },
-		{ "tx_full", "the card sends more slowly than the node answers: its link, or more tx_descriptors in the profile", NULL },
+		{ "tx_full",
+		    "the card sends more slowly than the node answers: its link, or more tx_descriptors in the profile",
+		    NULL },
 		{ "tx_refused", "the card cannot write these checksums: checksum_offload: false in the profile", NULL },
 		{ "rx_chain", "frames larger than a packet buffer: an MTU of 1500 on the interface", NULL },
 		{ "*_full", "the node is overloaded: more workers, or more nodes", NULL },
-		{ "tcp_memory", "connections hold all of tcp.memory: raise it, or find the clients that do not read", NULL },
+		{ "tcp_memory", "connections hold all of tcp.memory: raise it, or find the clients that do not read",
+		    NULL },
 		{ "tcp_connections", "as many connections as tcp.connections allows", NULL },
 		{ "tcp_source_limit", "one address has as many connections as tcp.per_source allows", NULL },
 		{ "icmp_rate", "pings above icmp.echoes a second", NULL },

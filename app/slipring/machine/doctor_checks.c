@@ -54,8 +54,10 @@ finding_add(char text[FINDING_SIZE], const char *format, ...)
 void
 finding_add_boot(struct finding *finding, const char *name, const char *parameters)
 {
-	finding_add(finding->permanent, "echo 'GRUB_CMDLINE_LINUX=\"$GRUB_CMDLINE_LINUX %s\"' >/etc/default/grub.d/slipring-%s.cfg\n"
-	    "update-grub # takes effect at the next reboot\n", parameters, name);
+	finding_add(finding->permanent,
+	    "echo 'GRUB_CMDLINE_LINUX=\"$GRUB_CMDLINE_LINUX %s\"' >/etc/default/grub.d/slipring-%s.cfg\n"
+	    "update-grub # takes effect at the next reboot\n",
+	    parameters, name);
 }
 
 static void
@@ -74,8 +76,8 @@ finding_add_cpus(struct finding *finding, const struct facts *facts, const cpu_s
 
 	if (CPU_EQUAL(cpus, &facts->cpus.online)) {
 		finding_add(finding->now, "echo %s | tee %s[0-9]*/%s\n", value, folder, file);
-		finding_add(finding->permanent, "echo 'w %s[0-9]*/%s - - - - %s' >/etc/tmpfiles.d/slipring-%s.conf\n", folder, file,
-		    value, name);
+		finding_add(finding->permanent, "echo 'w %s[0-9]*/%s - - - - %s' >/etc/tmpfiles.d/slipring-%s.conf\n",
+		    folder, file, value, name);
 		return;
 	}
 	finding_add(finding->now, "for cpu in");
@@ -92,8 +94,9 @@ finding_add_key(struct finding *finding, const struct facts *facts, const char *
 {
 	const char *file = facts->node.file[0] ? facts->node.file : "/etc/slipring/slipring.yaml";
 
-	finding_add(finding->permanent, "sed -i '/^%s:/d; $a %s: %s' %s\nslipringd --check-config --config %s && systemctl restart slipring\n",
-	    key, key, value, file, file);
+	finding_add(finding->permanent,
+	    "sed -i '/^%s:/d; $a %s: %s' %s\nslipringd --check-config --config %s && systemctl restart slipring\n", key,
+	    key, value, file, file);
 }
 
 /* Skips CPU 0, which is left to the kernel, and the second hardware thread of each core. */
@@ -107,7 +110,8 @@ finding_add_worker_cpus(struct finding *finding, const struct facts *facts, int 
 	for (int cpu = 1; cpu < CPU_SETSIZE && wanted; cpu++) {
 		const struct cpu *one = &facts->cpus.list[cpu];
 
-		if (!(CPU_ISSET(cpu, &facts->cpus.allowed) || CPU_ISSET(cpu, &facts->cpus.isolated)) || one->node != numa_node || one->core != cpu)
+		if (!(CPU_ISSET(cpu, &facts->cpus.allowed) || CPU_ISSET(cpu, &facts->cpus.isolated)) ||
+		    one->node != numa_node || one->core != cpu)
 			continue;
 		at += (size_t)snprintf(list + at, sizeof list - at, at > 1 ? ", %d" : "%d", cpu);
 		wanted--;

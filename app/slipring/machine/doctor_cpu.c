@@ -40,8 +40,9 @@ check_cores(const struct facts *facts, struct finding *finding)
 
 			if (facts->cpus.list[a].core != facts->cpus.list[b].core)
 				continue;
-			finding_add(finding->text, "workers %u and %u (CPUs %d and %d) share one physical core: each has about half of it", i, k,
-			    a, b);
+			finding_add(finding->text,
+			    "workers %u and %u (CPUs %d and %d) share one physical core: each has about half of it", i,
+			    k, a, b);
 			finding_add_worker_cpus(finding, facts, facts->cpus.list[a].node);
 			return VERDICT_PROBLEM;
 		}
@@ -56,7 +57,8 @@ add_isolation(const struct facts *facts, struct finding *finding)
 	char parameters[1024], list[256];
 
 	cpulist_print(&facts->watched, list, sizeof list);
-	snprintf(parameters, sizeof parameters, "isolcpus=managed_irq,domain,%s nohz_full=%s rcu_nocbs=%s", list, list, list);
+	snprintf(parameters, sizeof parameters, "isolcpus=managed_irq,domain,%s nohz_full=%s rcu_nocbs=%s", list, list,
+	    list);
 	finding_add_boot(finding, "cpus", parameters);
 }
 
@@ -87,7 +89,8 @@ is_ours(const struct facts *facts, const struct activity_thread *thread)
 {
 	if (!facts->node.running)
 		return false;
-	return facts->node.process ? thread->process == facts->node.process : strncmp(thread->name, "rte-worker", 10) == 0;
+	return facts->node.process ? thread->process == facts->node.process
+				   : strncmp(thread->name, "rte-worker", 10) == 0;
 }
 
 /* A systemd unit can be kept off CPUs both now and permanently, any other process only until it exits. */
@@ -109,7 +112,8 @@ check_threads(const struct facts *facts, struct finding *finding)
 	char others[256];
 	int shown = 0;
 
-	if (!are_pinned(facts) || CPU_COUNT(&facts->watched) >= CPU_COUNT(&facts->cpus.online) || activity->seconds_lately <= 0)
+	if (!are_pinned(facts) || CPU_COUNT(&facts->watched) >= CPU_COUNT(&facts->cpus.online) ||
+	    activity->seconds_lately <= 0)
 		return VERDICT_NONE;
 	print_others(facts, others, sizeof others);
 	for (size_t i = 0; i < activity->thread_count && shown < SHOWN_MAX; i++) {
@@ -118,8 +122,8 @@ check_threads(const struct facts *facts, struct finding *finding)
 
 		if (percent < BUSY_PERCENT || is_ours(facts, thread))
 			continue;
-		finding_add(finding->text, "%s%s (%d) takes %.0f %% of CPU %d", shown++ ? ", " : "", thread->name, thread->process, percent,
-		    thread->cpu);
+		finding_add(finding->text, "%s%s (%d) takes %.0f %% of CPU %d", shown++ ? ", " : "", thread->name,
+		    thread->process, percent, thread->cpu);
 		add_thread(thread, others, finding);
 	}
 	if (!shown) {
@@ -148,7 +152,8 @@ check_interrupts(const struct facts *facts, struct finding *finding)
 		if ((double)irq->count < activity->seconds) /* less than one a second */
 			continue;
 		if (found++ < SHOWN_MAX)
-			finding_add(finding->text, "%s%d (%s)", found > 1 ? ", " : "the workers' CPUs serve interrupts ", irq->number, irq->name);
+			finding_add(finding->text, "%s%d (%s)",
+			    found > 1 ? ", " : "the workers' CPUs serve interrupts ", irq->number, irq->name);
 		finding_add(finding->now, found > 1 ? " %d" : "for irq in %d", irq->number);
 	}
 	if (!found) {
@@ -158,7 +163,8 @@ check_interrupts(const struct facts *facts, struct finding *finding)
 	finding_add(finding->now, "; do echo %s >/proc/irq/$irq/smp_affinity_list; done\n", others);
 	if (found > SHOWN_MAX)
 		finding_add(finding->text, " and %d more", found - SHOWN_MAX);
-	finding_add(finding->text, "; one that refuses to move (I/O error) is placed by its driver, and moves with isolcpus=managed_irq");
+	finding_add(finding->text,
+	    "; one that refuses to move (I/O error) is placed by its driver, and moves with isolcpus=managed_irq");
 	snprintf(parameter, sizeof parameter, "irqaffinity=%s", others);
 	finding_add_boot(finding, "interrupts", parameter);
 	return VERDICT_PROBLEM;
@@ -178,7 +184,8 @@ check_irqbalance(const struct facts *facts, struct finding *finding)
 	}
 	cpulist_print(&facts->watched, list, sizeof list);
 	finding_add(finding->text, "it runs, and may move interrupts to the workers' CPUs");
-	finding_add(finding->permanent, "echo IRQBALANCE_BANNED_CPULIST=%s >>/etc/default/irqbalance && systemctl restart irqbalance\n", list);
+	finding_add(finding->permanent,
+	    "echo IRQBALANCE_BANNED_CPULIST=%s >>/etc/default/irqbalance && systemctl restart irqbalance\n", list);
 	return VERDICT_PROBLEM;
 }
 
@@ -221,7 +228,8 @@ check_energy(const struct facts *facts, struct finding *finding)
 		    strcmp(preference, "0") == 0)
 			continue;
 		finding_add(finding->text, "the hardware prefers %s on CPU %d", preference, cpu);
-		finding_add_cpus(finding, facts, &facts->watched, "cpufreq/energy_performance_preference", "performance", "energy");
+		finding_add_cpus(
+		    finding, facts, &facts->watched, "cpufreq/energy_performance_preference", "performance", "energy");
 		return VERDICT_PROBLEM;
 	}
 	return VERDICT_NONE;
@@ -267,7 +275,8 @@ check_sleep(const struct facts *facts, struct finding *finding)
 		if (!CPU_ISSET(cpu, &facts->watched) || state < 0)
 			continue;
 		const struct cpu_state *deepest = &one->states[one->state_count - 1];
-		finding_add(finding->text, "an idle CPU takes up to %u us to wake (%s): the first frame after a pause waits for it",
+		finding_add(finding->text,
+		    "an idle CPU takes up to %u us to wake (%s): the first frame after a pause waits for it",
 		    deepest->wake_us, deepest->name);
 		snprintf(file, sizeof file, "cpuidle/state[%d-9]/disable", state);
 		finding_add_cpus(finding, facts, &facts->watched, file, "1", "sleep");
@@ -288,11 +297,14 @@ check_steal(const struct facts *facts, struct finding *finding)
 	if (!facts->cpus.virtual_machine || activity->ticks == 0)
 		return VERDICT_NONE;
 	double always = 100.0 * (double)activity->steal_ticks / (double)activity->ticks;
-	double lately = activity->ticks_lately ? 100.0 * (double)activity->steal_lately / (double)activity->ticks_lately : 0;
+	double lately =
+	    activity->ticks_lately ? 100.0 * (double)activity->steal_lately / (double)activity->ticks_lately : 0;
 
-	finding_add(finding->text, "the host kept %.1f %% of the workers' CPU time since the start, %.0f %% just now", always, lately);
+	finding_add(finding->text, "the host kept %.1f %% of the workers' CPU time since the start, %.0f %% just now",
+	    always, lately);
 	if (always < 1 && lately < 10)
 		return VERDICT_GOOD;
-	finding_add(finding->text, "; this cannot be fixed inside the virtual machine: give it dedicated or pinned CPUs, or a quieter host");
+	finding_add(finding->text,
+	    "; this cannot be fixed inside the virtual machine: give it dedicated or pinned CPUs, or a quieter host");
 	return VERDICT_PROBLEM;
 }

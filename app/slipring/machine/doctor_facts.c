@@ -102,7 +102,8 @@ read_cards(const char *root, struct facts *facts)
 		return;
 	facts->iommu = devices.iommu;
 	for (uint32_t i = 0; !facts->node.assumed && i < facts->node.worker_count; i++)
-		add_card(root, facts, facts->node.workers[i].interface, device_find(&devices, facts->node.workers[i].interface));
+		add_card(root, facts, facts->node.workers[i].interface,
+		    device_find(&devices, facts->node.workers[i].interface));
 	for (size_t i = 0; facts->node.assumed && i < devices.count; i++)
 		if (devices.list[i].bus != DEVICE_VIRTUAL && devices.list[i].link.carrier)
 			add_card(root, facts, device_name(&devices.list[i]), &devices.list[i]);
@@ -194,7 +195,8 @@ drop_own_irqs(const char *root, struct facts *facts)
 		bool own = false;
 
 		for (uint32_t c = 0; c < facts->card_count && !own; c++) {
-			snprintf(path, sizeof path, "/sys/bus/pci/devices/%s/msi_irqs/%d", facts->cards[c].device.id, activity->irqs[i].number);
+			snprintf(path, sizeof path, "/sys/bus/pci/devices/%s/msi_irqs/%d", facts->cards[c].device.id,
+			    activity->irqs[i].number);
 			own = facts->cards[c].device.id[0] && exists(root, path);
 		}
 		if (!own)
@@ -211,7 +213,8 @@ facts_read(const char *root, struct facts *facts)
 	pages_read(root, &facts->pages);
 	read_cards(root, facts);
 	read_irqbalance(root, facts);
-	facts->container = exists(root, "/.dockerenv") || exists(root, "/run/.containerenv") || exists(root, "/run/systemd/container");
+	facts->container =
+	    exists(root, "/.dockerenv") || exists(root, "/run/.containerenv") || exists(root, "/run/systemd/container");
 	activity_sample(root, &facts->watched, &facts->activity);
 }
 

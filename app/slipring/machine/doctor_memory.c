@@ -12,7 +12,8 @@ check_configuration(const struct facts *facts, struct finding *finding)
 
 	if (node->config_error[0]) {
 		finding_add(finding->text, "%s; the remaining checks assume default settings", node->config_error);
-		finding_add(finding->now, "slipringd --check-config%s%s\n", node->file[0] ? " --config " : "", node->file);
+		finding_add(
+		    finding->now, "slipringd --check-config%s%s\n", node->file[0] ? " --config " : "", node->file);
 		return VERDICT_PROBLEM;
 	}
 	if (node->assumed && node->running) {
@@ -46,7 +47,8 @@ static void
 add_total(struct finding *finding, uint64_t total)
 {
 	finding_add(finding->now, "sysctl -w vm.nr_hugepages=%llu\n", (unsigned long long)total);
-	finding_add(finding->permanent, "echo vm.nr_hugepages=%llu >/etc/sysctl.d/80-slipring.conf\n", (unsigned long long)total);
+	finding_add(finding->permanent, "echo vm.nr_hugepages=%llu >/etc/sysctl.d/80-slipring.conf\n",
+	    (unsigned long long)total);
 }
 
 static enum verdict
@@ -59,10 +61,12 @@ check_running(const struct doctor_node *node, const struct pages_pool *pool, str
 		return VERDICT_UNKNOWN;
 	}
 	if (node->huge_bytes) {
-		finding_add(finding->text, "the node uses %llu MiB of huge pages", (unsigned long long)(node->huge_bytes / MIB));
+		finding_add(finding->text, "the node uses %llu MiB of huge pages",
+		    (unsigned long long)(node->huge_bytes / MIB));
 		return VERDICT_GOOD;
 	}
-	finding_add(finding->text, "the node runs without huge pages: %llu pages of %llu MiB were not free when it started",
+	finding_add(finding->text,
+	    "the node runs without huge pages: %llu pages of %llu MiB were not free when it started",
 	    (unsigned long long)wanted, (unsigned long long)pool->size_kb / 1024);
 	if (pool->all.free < wanted)
 		add_total(finding, pool->all.total + wanted - pool->all.free);
@@ -83,14 +87,15 @@ check_huge_pages(const struct facts *facts, struct finding *finding)
 		return VERDICT_GOOD;
 	}
 	if (!pool) {
-		finding_add(finding->text, "this kernel has none; packets and tables take small pages, which is slower");
+		finding_add(
+		    finding->text, "this kernel has none; packets and tables take small pages, which is slower");
 		return VERDICT_HINT;
 	}
 	if (node->running)
 		return check_running(node, pool, finding);
 	uint64_t wanted = pages_for(node->dpdk_bytes, pool);
-	finding_add(finding->text, "%llu pages of %llu MiB are free, and the node takes %llu", (unsigned long long)pool->all.free,
-	    (unsigned long long)pool->size_kb / 1024, (unsigned long long)wanted);
+	finding_add(finding->text, "%llu pages of %llu MiB are free, and the node takes %llu",
+	    (unsigned long long)pool->all.free, (unsigned long long)pool->size_kb / 1024, (unsigned long long)wanted);
 	if (pool->all.free >= wanted)
 		return VERDICT_GOOD;
 	add_total(finding, pool->all.total + wanted - pool->all.free);
@@ -115,7 +120,8 @@ check_huge_spread(const struct facts *facts, struct finding *finding)
 	unsigned homes[PAGES_NODES_MAX] = { 0 };
 	enum verdict verdict = VERDICT_GOOD;
 
-	if (facts->cpus.node_count < 2 || !node->huge_pages || !pool || node->running || node->worker_count == 0 || pool->all.total == 0)
+	if (facts->cpus.node_count < 2 || !node->huge_pages || !pool || node->running || node->worker_count == 0 ||
+	    pool->all.total == 0)
 		return VERDICT_NONE;
 	for (uint32_t i = 0; i < node->worker_count; i++)
 		homes[home_of(facts, i) % PAGES_NODES_MAX]++;
@@ -126,12 +132,16 @@ check_huge_spread(const struct facts *facts, struct finding *finding)
 		if (homes[i] == 0 || pool->nodes[i].free >= wanted)
 			continue;
 		verdict = VERDICT_PROBLEM;
-		finding_add(finding->text, "%sNUMA node %d has %llu free, and the workers there take %llu", finding->text[0] ? "; " : "",
-		    i, (unsigned long long)pool->nodes[i].free, (unsigned long long)wanted);
-		finding_add(finding->now, "echo %llu >/sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages\n",
-		    total, i, kb);
-		finding_add(finding->permanent, "echo 'w /sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages - - - - "
-		    "%llu' >/etc/tmpfiles.d/slipring-node%d.conf\n", i, kb, total, i);
+		finding_add(finding->text, "%sNUMA node %d has %llu free, and the workers there take %llu",
+		    finding->text[0] ? "; " : "", i, (unsigned long long)pool->nodes[i].free,
+		    (unsigned long long)wanted);
+		finding_add(finding->now,
+		    "echo %llu >/sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages\n", total, i,
+		    kb);
+		finding_add(finding->permanent,
+		    "echo 'w /sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages - - - - %llu' "
+		    ">/etc/tmpfiles.d/slipring-node%d.conf\n",
+		    i, kb, total, i);
 	}
 	if (verdict == VERDICT_GOOD)
 		finding_add(finding->text, "enough are free on the workers' NUMA nodes");
@@ -178,15 +188,17 @@ check_given_away(const struct facts *facts, const struct doctor_card *card, stru
 		return VERDICT_GOOD;
 	}
 	if (strncmp(card->device.driver, "uio", 3) == 0 || strcmp(card->device.driver, "igb_uio") == 0) {
-		finding_add(finding->text, "off; %s works without it, but the card may then write to all of the memory", card->device.driver);
+		finding_add(finding->text, "off; %s works without it, but the card may then write to all of the memory",
+		    card->device.driver);
 		if (facts->cpus.virtual_machine) /* only its host could provide an IOMMU */
 			return VERDICT_GOOD;
 		finding_add_boot(finding, "iommu", parameters_of(facts));
 		return VERDICT_HINT;
 	}
-	finding_add(finding->text, "off, and vfio-pci needs it%s", facts->cpus.virtual_machine ?
-	    "; a virtual machine has one only if its host gives it one, and can otherwise use uio_pci_generic or igb_uio" :
-	    "; it must be on in the firmware's settings (VT-d, AMD-Vi), too");
+	finding_add(finding->text, "off, and vfio-pci needs it%s",
+	    facts->cpus.virtual_machine ? "; a virtual machine has one only if its host gives it one, and can "
+					  "otherwise use uio_pci_generic or igb_uio"
+					: "; it must be on in the firmware's settings (VT-d, AMD-Vi), too");
 	finding_add(finding->now, "slipring nic use %s --yes\n", card->device.id);
 	finding_add_boot(finding, "iommu", parameters_of(facts));
 	return VERDICT_PROBLEM;
@@ -228,8 +240,9 @@ check_distance(const struct facts *facts, struct finding *finding)
 		return VERDICT_GOOD;
 	}
 	int home = home_of(facts, (uint32_t)far), cpu = node->workers[far].cpu;
-	finding_add(finding->text, "worker %d runs on CPU %d of NUMA node %d, and its card %s is on node %d: every frame crosses over",
-	    far, cpu, facts->cpus.list[cpu].node, node->workers[far].interface, home);
+	finding_add(finding->text,
+	    "worker %d runs on CPU %d of NUMA node %d, and its card %s is on node %d: every frame crosses over", far,
+	    cpu, facts->cpus.list[cpu].node, node->workers[far].interface, home);
 	finding_add_worker_cpus(finding, facts, home);
 	return VERDICT_PROBLEM;
 }

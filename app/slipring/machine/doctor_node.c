@@ -144,7 +144,8 @@ take_plan(const json_t *plan, struct doctor_node *node)
 		if (i == WORKER_MAX)
 			break;
 		node->workers[i].cpu = (int)json_integer_value(json_object_get(worker, "cpu")) % CPU_SETSIZE;
-		snprintf(node->workers[i].interface, sizeof node->workers[i].interface, "%s", json_text(worker, "interface"));
+		snprintf(node->workers[i].interface, sizeof node->workers[i].interface, "%s",
+		    json_text(worker, "interface"));
 		node->worker_count++;
 	}
 }
@@ -162,7 +163,8 @@ read_plan(struct arguments *arguments, struct doctor_node *node, char *config_er
 	if (plan)
 		take_plan(plan, node);
 	else
-		snprintf(config_error, size, "%.*s", text[0] ? (int)strcspn(text, "\n") : 64, text[0] ? text : "slipringd printed no plan");
+		snprintf(config_error, size, "%.*s", text[0] ? (int)strcspn(text, "\n") : 64,
+		    text[0] ? text : "slipringd printed no plan");
 	json_decref(plan);
 	return plan != NULL;
 }
@@ -200,7 +202,8 @@ enter_network(struct doctor_node *node)
 	char path[64];
 
 	snprintf(path, sizeof path, "/proc/%d/ns/net", node->process);
-	if (node->process == 0 || stat(path, &theirs) != 0 || stat("/proc/self/ns/net", &ours) != 0 || theirs.st_ino == ours.st_ino)
+	if (node->process == 0 || stat(path, &theirs) != 0 || stat("/proc/self/ns/net", &ours) != 0 ||
+	    theirs.st_ino == ours.st_ino)
 		return;
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	node->elsewhere = fd < 0 || setns(fd, CLONE_NEWNET) != 0;
@@ -240,14 +243,15 @@ print_flag_value(const char *value, char *text, size_t size)
 static void
 add_settings(const json_t *settings, struct arguments *arguments, struct doctor_node *node)
 {
-	static const char wanted[] = " node_id run_dir interfaces profile ipv4 workers worker_cpus control_cpu float_lcores idle memory "
-	    "items_max expected_item_size huge_pages ";
+	static const char wanted[] = " node_id run_dir interfaces profile ipv4 workers worker_cpus control_cpu "
+				     "float_lcores idle memory items_max expected_item_size huge_pages ";
 	const json_t *setting;
 	size_t i;
 
 	add_argument(arguments, "--config=/dev/null");
 	json_array_foreach(settings, i, setting) {
-		const char *key = json_text(setting, "key"), *origin = json_text(setting, "origin"), *end = strstr(origin, ".yaml:");
+		const char *key = json_text(setting, "key"), *origin = json_text(setting, "origin"),
+			   *end = strstr(origin, ".yaml:");
 		char name[64], value[1000];
 
 		if (end && !node->file[0])
@@ -319,7 +323,8 @@ node_read(struct cli *cli, struct doctor_node *node)
 	if (!cli->config && control_find_socket(cli, node->control_socket, sizeof node->control_socket))
 		find_process(node);
 	else if (cli->host || cli->control_at)
-		return cli_fail(cli, EXIT_UNREACHABLE, "%s: no control socket of a node on this machine", node->control_socket);
+		return cli_fail(
+		    cli, EXIT_UNREACHABLE, "%s: no control socket of a node on this machine", node->control_socket);
 	else
 		node->control_socket[0] = '\0';
 	if (node->running && !node->hidden) {

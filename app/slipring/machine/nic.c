@@ -118,8 +118,8 @@ print_device(const struct device *device, int width, int id_width)
 		snprintf(queues, sizeof queues, "%u/%u", device->link.queues, device->link.queues_max);
 	}
 	printf("%-*s %-15s %-*s %-5s %-10s %-5s %-7s %-6s %-6s %-10s %s\n", width, device_name(device),
-	    *device->driver ? device->driver : "-", id_width, *device->id ? device->id : "-", node, speed, mtu, queues, group,
-	    *needs ? "yes" : "no", *device->profile ? device->profile : "none", device->reason);
+	    *device->driver ? device->driver : "-", id_width, *device->id ? device->id : "-", node, speed, mtu, queues,
+	    group, *needs ? "yes" : "no", *device->profile ? device->profile : "none", device->reason);
 }
 
 static json_t *
@@ -135,20 +135,23 @@ device_json(const struct device *device)
 	json_object_set_new(object, "driver", *device->driver ? json_string(device->driver) : json_null());
 	json_object_set_new(object, "dpdk_driver", device->pmd ? json_string(device->pmd->name) : json_null());
 	json_object_set_new(object, "numa_node", device->numa_node < 0 ? json_null() : json_integer(device->numa_node));
-	json_object_set_new(object, "iommu_group", device->iommu_group < 0 ? json_null() : json_integer(device->iommu_group));
+	json_object_set_new(
+	    object, "iommu_group", device->iommu_group < 0 ? json_null() : json_integer(device->iommu_group));
 	json_object_set_new(object, "virtual", json_boolean(device->bus == DEVICE_VIRTUAL));
 	if (link->index) {
 		json_object_set_new(object, "up", json_boolean(link->up));
 		json_object_set_new(object, "carrier", json_boolean(link->carrier));
-		json_object_set_new(object, "speed_mbps", link->speed_mbps ? json_integer(link->speed_mbps) : json_null());
+		json_object_set_new(
+		    object, "speed_mbps", link->speed_mbps ? json_integer(link->speed_mbps) : json_null());
 		json_set_number(object, "mtu", link->mtu);
 		json_set_number(object, "queues", link->queues);
 		json_set_number(object, "queues_max", link->queues_max);
 	}
 	json_object_set_new(object, "needed", json_boolean(device_is_needed(device)));
-	json_object_set_new(object, "needs", json_pack("{s:s*, s:b, s:s*, s:b, s:b}", "ip", *needs->address ? needs->address : NULL,
-	    "default_route", needs->default_route, "member_of", *needs->member_of ? needs->member_of : NULL, "ssh", needs->ssh,
-	    "storage", needs->storage));
+	json_object_set_new(object, "needs",
+	    json_pack("{s:s*, s:b, s:s*, s:b, s:b}", "ip", *needs->address ? needs->address : NULL, "default_route",
+		needs->default_route, "member_of", *needs->member_of ? needs->member_of : NULL, "ssh", needs->ssh,
+		"storage", needs->storage));
 	json_object_set_new(object, "profile", *device->profile ? json_string(device->profile) : json_null());
 	json_set_text(object, "reason", "%s", device->reason);
 	return object;
@@ -176,8 +179,8 @@ nic_list(const struct cli *cli, const struct devices *devices)
 		width = len > width ? len : width;
 		id_width = id_len > id_width ? id_len : id_width;
 	}
-	printf("%-*s %-15s %-*s %-5s %-10s %-5s %-7s %-6s %-6s %-10s %s\n", width, "DEVICE", "DRIVER", id_width, "ADDRESS", "NODE",
-	    "LINK", "MTU", "QUEUES", "IOMMU", "NEEDED", "PROFILE", "WHY");
+	printf("%-*s %-15s %-*s %-5s %-10s %-5s %-7s %-6s %-6s %-10s %s\n", width, "DEVICE", "DRIVER", id_width,
+	    "ADDRESS", "NODE", "LINK", "MTU", "QUEUES", "IOMMU", "NEEDED", "PROFILE", "WHY");
 	for (size_t i = 0; i < devices->count; i++)
 		print_device(&devices->list[i], width, id_width);
 	return EXIT_OK;
@@ -186,7 +189,8 @@ nic_list(const struct cli *cli, const struct devices *devices)
 /* --- the command ------------------------------------------------------------------------------- */
 
 static int
-fail_too_many_devices(const struct cli *cli, const struct devices *devices, const char *action, const char *first, const char *second)
+fail_too_many_devices(
+    const struct cli *cli, const struct devices *devices, const char *action, const char *first, const char *second)
 {
 	const struct device *device = device_find(devices, first);
 
@@ -201,10 +205,13 @@ run_action(struct cli *cli, const struct devices *devices, int argc, char **argv
 	bool use = strcmp(argv[0], "use") == 0, release = strcmp(argv[0], "release") == 0;
 
 	if (strcmp(argv[0], "apply") == 0)
-		return argc == 1 ? nic_apply(cli, devices) : cli_fail(cli, EXIT_USAGE, "nic apply takes no device: it sets up all that "
-		    "were taken with `slipring nic use`");
+		return argc == 1
+			   ? nic_apply(cli, devices)
+			   : cli_fail(cli, EXIT_USAGE,
+				 "nic apply takes no device: it sets up all that were taken with `slipring nic use`");
 	if (!use && !release && device_find(devices, argv[0]))
-		return cli_fail(cli, EXIT_USAGE, "%s needs an action: slipring nic use %s, or: slipring nic release %s", argv[0], argv[0], argv[0]);
+		return cli_fail(cli, EXIT_USAGE, "%s needs an action: slipring nic use %s, or: slipring nic release %s",
+		    argv[0], argv[0], argv[0]);
 	if (!use && !release)
 		return cli_fail(cli, EXIT_USAGE, "%s: not use, release or apply; see slipring nic --help", argv[0]);
 	if (argc == 1)

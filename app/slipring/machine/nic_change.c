@@ -38,14 +38,15 @@ check_free(const struct device *device, struct error *error)
 	if (!holder.pid)
 		return STATUS_OK;
 	if (holder.pid < 0)
-		return error_set(error, STATUS_UNAVAILABLE, "%s is in use by a slipringd that cannot be seen from here, perhaps in a "
-		    "container: stop it first", device_name(device));
+		return error_set(error, STATUS_UNAVAILABLE,
+		    "%s is in use by a slipringd that cannot be seen from here, perhaps in a container: stop it first",
+		    device_name(device));
 	if (*holder.unit)
 		snprintf(command, sizeof command, "systemctl stop %s", holder.unit);
 	else
 		snprintf(command, sizeof command, "kill %d", (int)holder.pid);
-	return error_set(error, STATUS_UNAVAILABLE, "%s is in use by %s, process %d: stop it first (%s)", device_name(device),
-	    *holder.name ? holder.name : "a program", (int)holder.pid, command);
+	return error_set(error, STATUS_UNAVAILABLE, "%s is in use by %s, process %d: stop it first (%s)",
+	    device_name(device), *holder.name ? holder.name : "a program", (int)holder.pid, command);
 }
 
 /* --- the systemd unit for reboots -------------------------------------------------------- */
@@ -55,7 +56,8 @@ static const char unit[] = "slipring-nic.service";
 static bool
 has_unit(void)
 {
-	return !*nic_root() && access("/run/systemd/system", F_OK) == 0 && program_run("systemctl", "cat", unit, NULL) == 0;
+	return !*nic_root() && access("/run/systemd/system", F_OK) == 0 &&
+	       program_run("systemctl", "cat", unit, NULL) == 0;
 }
 
 static bool
@@ -78,18 +80,21 @@ count_plan(const struct plan *plan, const struct error *error, void *count)
 static int
 make_plan(const struct cli *cli, const struct devices *devices, const struct device *device, struct plan *plan)
 {
-	const struct plan_options wish = { cli->profile, cli->workers, cli->memory ? cli->memory : MEMORY, cli->take_nic };
+	const struct plan_options wish = { cli->profile, cli->workers, cli->memory ? cli->memory : MEMORY,
+		cli->take_nic };
 	struct plan_options again = wish;
 	struct error error;
 	struct plan old;
 	bool known = plan_of(nic_root(), device, &old);
 
 	if (known && strcmp(old.id, device->id) != 0)
-		return cli_fail(cli, EXIT_USAGE, "%s was rebound together with %s, as both are in one IOMMU group: it can be used as it is, with "
-		    "`profile: %s`. To give both back: slipring nic release %s", device_name(device), old.id, old.profile, old.id);
+		return cli_fail(cli, EXIT_USAGE,
+		    "%s was rebound together with %s, as both are in one IOMMU group: it can be used as it is, with "
+		    "`profile: %s`. To give both back: slipring nic release %s",
+		    device_name(device), old.id, old.profile, old.id);
 	if (known && cli->profile && strcmp(old.profile, cli->profile) != 0)
-		return cli_fail(cli, EXIT_USAGE, "%s is set up for profile %s: slipring nic release %s first", device_name(device),
-		    old.profile, device_name(device));
+		return cli_fail(cli, EXIT_USAGE, "%s is set up for profile %s: slipring nic release %s first",
+		    device_name(device), old.profile, device_name(device));
 	if (known)
 		again.profile = old.profile;
 	if (known && !wish.workers)
@@ -136,9 +141,12 @@ execute_plan(const struct cli *cli, const struct device *device, struct plan *pl
 static void
 print_use(const struct cli *cli, const struct plan *plan, const struct device *device, bool changes, bool boot)
 {
-	printf("%s%s%s%s for profile %s, %u worker%s: %s\n", device_name(device), *device->id && *device->link.name ? " (" : "",
-	    *device->link.name ? device->id : "", *device->id && *device->link.name ? ")" : "", plan->profile, plan->workers,
-	    plan->workers == 1 ? "" : "s", !changes ? "nothing to change" : cli->yes ? "changing" : "this would be changed");
+	printf("%s%s%s%s for profile %s, %u worker%s: %s\n", device_name(device),
+	    *device->id && *device->link.name ? " (" : "", *device->link.name ? device->id : "",
+	    *device->id && *device->link.name ? ")" : "", plan->profile, plan->workers, plan->workers == 1 ? "" : "s",
+	    !changes   ? "nothing to change"
+	    : cli->yes ? "changing"
+		       : "this would be changed");
 	nic_print_plan(plan, device);
 	if (boot)
 		printf("  %-58s # does the same at each start of the machine\n", "systemctl enable slipring-nic");
@@ -186,7 +194,8 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		return code;
 	}
 	if (cli->yes && boot && program_run("systemctl", "enable", unit, NULL) != 0)
-		print_warning("systemctl enable slipring-nic failed: run it, or `slipring nic apply` after each start of the machine");
+		print_warning("systemctl enable slipring-nic failed: run it, or `slipring nic apply` after each start "
+			      "of the machine");
 	if (cli->json) {
 		json_object_set_new(object, "done", json_boolean(cli->yes));
 		return json_print(object);
@@ -258,7 +267,8 @@ forget_missing_device(const struct cli *cli, struct plan *plan)
 	if (!may_change(cli) || undo_plan(cli, plan) != EXIT_OK)
 		return EXIT_REFUSED;
 	if (cli->json)
-		return json_print(json_pack("{s:s, s:b}", "device", *plan->name ? plan->name : plan->id, "released", 1));
+		return json_print(
+		    json_pack("{s:s, s:b}", "device", *plan->name ? plan->name : plan->id, "released", 1));
 	printf("%s no longer exists; its saved setup was removed\n", *plan->name ? plan->name : plan->id);
 	return EXIT_OK;
 }
@@ -278,10 +288,13 @@ nic_release(struct cli *cli, const struct devices *devices, const char *name)
 	if (!device)
 		return EXIT_USAGE;
 	if (!plan_of(nic_root(), device, plan))
-		return cli_fail(cli, EXIT_NO, "%s was not taken with `slipring nic use`, so there is nothing to undo", device_name(device));
+		return cli_fail(cli, EXIT_NO, "%s was not taken with `slipring nic use`, so there is nothing to undo",
+		    device_name(device));
 	if (strcmp(plan->id, device->id) != 0)
-		return cli_fail(cli, EXIT_USAGE, "%s was rebound together with %s, as both are in one IOMMU group: slipring nic release %s gives back "
-		    "both", device_name(device), plan->id, plan->id);
+		return cli_fail(cli, EXIT_USAGE,
+		    "%s was rebound together with %s, as both are in one IOMMU group: slipring nic release %s gives "
+		    "back both",
+		    device_name(device), plan->id, plan->id);
 	if (!may_change(cli))
 		return EXIT_REFUSED;
 	if (check_free(device, &error) != STATUS_OK)
@@ -290,7 +303,8 @@ nic_release(struct cli *cli, const struct devices *devices, const char *name)
 	if ((code = undo_plan(cli, plan)) != EXIT_OK)
 		return code;
 	if (cli->json)
-		return json_print(json_pack("{s:s, s:b}", "device", *plan->interface ? plan->interface : plan->id, "released", 1));
+		return json_print(
+		    json_pack("{s:s, s:b}", "device", *plan->interface ? plan->interface : plan->id, "released", 1));
 	printf("%s is as it was before\n", *plan->interface ? plan->interface : plan->id);
 	return EXIT_OK;
 }
@@ -316,12 +330,13 @@ apply_plan(const struct applying *applying, struct plan *plan, bool *changed, st
 		return error->status;
 	snprintf(plan->interface, sizeof plan->interface, "%s", device->link.name);
 	if (strcmp(plan->id, device->id) != 0) {
-		snprintf(text, sizeof text, "%s is at %s now, and was at %s: change `interfaces` in slipring.yaml", device_name(device),
-		    device->id, plan->id);
+		snprintf(text, sizeof text, "%s is at %s now, and was at %s: change `interfaces` in slipring.yaml",
+		    device_name(device), device->id, plan->id);
 		print_warning(text);
 	}
 	plan->take_nic = plan->take_nic || applying->cli->take_nic;
-	if (!device_is_bound_for_dpdk(device) && plan_renew(nic_root(), applying->devices, device, plan, error) != STATUS_OK)
+	if (!device_is_bound_for_dpdk(device) &&
+	    plan_renew(nic_root(), applying->devices, device, plan, error) != STATUS_OK)
 		return error->status;
 	*changed = has_changes(plan);
 	if (*changed && check_free(device, error) != STATUS_OK)
@@ -351,10 +366,13 @@ apply_one(const struct plan *kept, const struct error *unread, void *context)
 	if (!good)
 		applying->code = EXIT_REFUSED;
 	if (applying->cli->json)
-		json_array_append_new(applying->list, good ? json_pack("{s:s, s:s, s:b}", "device", *plan.id ? plan.id : plan.interface,
-		    "profile", plan.profile, "changed", changed) : json_pack("{s:s}", "error", error.text));
+		json_array_append_new(applying->list, good ?
+		    json_pack("{s:s, s:s, s:b}", "device", *plan.id ? plan.id : plan.interface,
+		    "profile", plan.profile, "changed", changed) :
+		    json_pack("{s:s}", "error", error.text));
 	else if (good)
-		printf("%s: %s for profile %s\n", *plan.name ? plan.name : plan.id, changed ? "set up" : "was ready", plan.profile);
+		printf("%s: %s for profile %s\n", *plan.name ? plan.name : plan.id, changed ? "set up" : "was ready",
+		    plan.profile);
 	else
 		print_warning(error.text);
 }

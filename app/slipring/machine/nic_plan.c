@@ -25,7 +25,8 @@ lacks_firmware(const struct plan *plan)
 	char path[PATH_MAX];
 
 	for (size_t i = 0; i < 6; i++) {
-		snprintf(path, sizeof path, "%s/lib/firmware/%sintel/ice/ddp/ice.pkg%s", nic_root(), files[i % 2], ends[i / 2]);
+		snprintf(path, sizeof path, "%s/lib/firmware/%sintel/ice/ddp/ice.pkg%s", nic_root(), files[i % 2],
+		    ends[i / 2]);
 		if (access(path, F_OK) == 0)
 			return false;
 	}
@@ -44,8 +45,10 @@ nic_print_plan(const struct plan *plan, const struct device *device)
 			continue;
 		plan_command(nic_root(), plan, i, command, sizeof command);
 		now_text(plan, i, now);
-		printf("  %-58s # now %s%s\n", command, now, setting->kind == SETTING_DRIVER && strcmp(setting->target, device->id) != 0 ?
-		    "; in the same IOMMU group, so it is rebound too" : "");
+		printf("  %-58s # now %s%s\n", command, now,
+		    setting->kind == SETTING_DRIVER && strcmp(setting->target, device->id) != 0
+			? "; in the same IOMMU group, so it is rebound too"
+			: "");
 	}
 	if (lacks_firmware(plan))
 		printf("  %-58s # missing: the card needs its firmware (section non-free-firmware)\n",
@@ -102,7 +105,8 @@ nic_print_config(const struct cli *cli, const struct plan *plan, const struct de
 	char control[128], workers[128];
 
 	cpus_text(plan, control, workers, sizeof control);
-	printf("profile: %s\ninterfaces: [\"%s\"]\nworkers: %u\n", plan->profile, config_name(plan, device), plan->workers);
+	printf("profile: %s\ninterfaces: [\"%s\"]\nworkers: %u\n", plan->profile, config_name(plan, device),
+	    plan->workers);
 	if (*workers)
 		printf("control_cpu: %s\nworker_cpus: [%s]\n", control, workers);
 	if (cli->memory)
@@ -122,11 +126,12 @@ nic_plan_json(const struct cli *cli, const struct plan *plan, const struct devic
 			continue;
 		plan_command(nic_root(), plan, i, command, sizeof command);
 		now_text(plan, i, now);
-		json_array_append_new(changes, json_pack("{s:s, s:s, s:s, s:s}", "setting", setting_name(plan->settings[i].kind), "now",
-		    now, "wanted", plan->settings[i].wanted, "command", command));
+		json_array_append_new(
+		    changes, json_pack("{s:s, s:s, s:s, s:s}", "setting", setting_name(plan->settings[i].kind), "now",
+				 now, "wanted", plan->settings[i].wanted, "command", command));
 	}
-	config = json_pack("{s:s, s:[s], s:i}", "profile", plan->profile, "interfaces", config_name(plan, device), "workers",
-	    (int)plan->workers);
+	config = json_pack("{s:s, s:[s], s:i}", "profile", plan->profile, "interfaces", config_name(plan, device),
+	    "workers", (int)plan->workers);
 	if (cli->memory)
 		json_set_text(config, "memory", "%lluM", (unsigned long long)cli->memory >> 20);
 	if (must_take(plan, device))

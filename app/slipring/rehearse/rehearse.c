@@ -8,7 +8,9 @@
 #include "slipring/control.h"
 #include "seal/seal.h"
 
-static const char *const kinds[] = { [REHEARSE_DRAIN] = "drain", [REHEARSE_KILL] = "kill", [REHEARSE_JOIN] = "join", [REHEARSE_UPGRADE] = "upgrade" };
+static const char *const kinds[] = {
+	[REHEARSE_DRAIN] = "drain", [REHEARSE_KILL] = "kill", [REHEARSE_JOIN] = "join", [REHEARSE_UPGRADE] = "upgrade"
+};
 enum { KIND_COUNT = sizeof kinds / sizeof kinds[0] };
 
 /* --- the operation ---------------------------------------------------------------------------- */
@@ -69,9 +71,12 @@ parse_operation(struct cli *cli, int argc, char **argv, struct rehearse_operatio
 		kind++;
 	*operation = (struct rehearse_operation){ (enum rehearse_kind)kind, SIM_NOBODY };
 	if (kind == KIND_COUNT)
-		return cli_fail(cli, EXIT_USAGE, "%s: unknown operation; use drain NODE, kill NODE, join NODE or upgrade", argv[0]);
+		return cli_fail(
+		    cli, EXIT_USAGE, "%s: unknown operation; use drain NODE, kill NODE, join NODE or upgrade", argv[0]);
 	if ((argc == 1) != (kind == REHEARSE_UPGRADE))
-		return cli_fail(cli, EXIT_USAGE, kind == REHEARSE_UPGRADE ? "upgrade applies to all nodes and takes no name" : "%s which node?", argv[0]);
+		return cli_fail(cli, EXIT_USAGE,
+		    kind == REHEARSE_UPGRADE ? "upgrade applies to all nodes and takes no name" : "%s which node?",
+		    argv[0]);
 	return EXIT_OK;
 }
 
@@ -86,11 +91,13 @@ prepare_cluster(struct cli *cli, const struct rehearse_facts *facts)
 	if (!seal_start())
 		return cli_fail(cli, EXIT_REFUSED, "libsodium cannot be used");
 	pending = rehearse_prepare(facts);
-	return pending ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not reach a stable state: %s", pending) : EXIT_OK;
+	return pending ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not reach a stable state: %s", pending)
+		       : EXIT_OK;
 }
 
 static int
-play_one(const struct rehearse_facts *facts, const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns)
+play_one(
+    const struct rehearse_facts *facts, const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns)
 {
 	struct rehearse_outcome outcome;
 
@@ -100,15 +107,18 @@ play_one(const struct rehearse_facts *facts, const struct rehearse_operation *op
 }
 
 static int
-play_many(struct cli *cli, const struct rehearse_facts *facts, const struct rehearse_operation *operation, const struct rehearse_outcome *baseline)
+play_many(struct cli *cli, const struct rehearse_facts *facts, const struct rehearse_operation *operation,
+    const struct rehearse_outcome *baseline)
 {
 	struct rehearse_outcome *outcomes = cli_alloc(cli, cli->seeds * sizeof *outcomes);
-	struct rehearsal rehearsal = { .facts = facts, .operation = operation, .name = kinds[operation->kind], .saved = cli->saved, .baseline = baseline, .outcomes = outcomes };
+	struct rehearsal rehearsal = { .facts = facts, .operation = operation, .name = kinds[operation->kind],
+		.saved = cli->saved, .baseline = baseline, .outcomes = outcomes };
 	bool bad = rehearse_is_bad(baseline);
 
 	rehearsal.count = rehearse_many(operation, cli->seed, cli->seeds, baseline->took_ns, outcomes);
 	if (rehearsal.count == 0)
-		return interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
+		return interrupted() ? EXIT_INTERRUPTED
+				     : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
 	for (uint32_t i = 0; i < rehearsal.count; i++)
 		bad |= rehearse_is_bad(&outcomes[i]);
 	if (cli->json)
@@ -127,7 +137,9 @@ command_rehearse(struct cli *cli, int argc, char **argv)
 	int code = parse_operation(cli, argc, argv, &operation);
 
 	if (code == EXIT_OK && cli->seed == 0 && !cli->verbose)
-		code = cli_fail(cli, EXIT_USAGE, "--seed 0 is the run without a second failure, which is always included; add --verbose to show its steps");
+		code = cli_fail(cli, EXIT_USAGE,
+		    "--seed 0 is the run without a second failure, which is always included; add --verbose to show its "
+		    "steps");
 	if (code == EXIT_OK)
 		code = rehearse_read_facts(cli, facts);
 	if (code == EXIT_OK && argc > 1)
@@ -138,7 +150,8 @@ command_rehearse(struct cli *cli, int argc, char **argv)
 		return code;
 	interrupt_catch();
 	if (rehearse_many(&operation, 0, 1, 0, &baseline) == 0)
-		code = interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
+		code =
+		    interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
 	else if (cli->verbose)
 		code = play_one(facts, &operation, cli->seed, cli->seed ? baseline.took_ns : 0);
 	else

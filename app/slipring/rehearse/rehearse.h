@@ -83,7 +83,8 @@ struct rehearse_model *rehearse_model_open(struct sim *sim, const struct rehears
 void rehearse_model_begin(struct rehearse_model *model);
 uint64_t rehearse_model_ns(const struct rehearse_model *model);
 /* With --verbose, prints a line with the current time. */
-void rehearse_model_trace(const struct rehearse_model *model, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void rehearse_model_trace(const struct rehearse_model *model, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* The longest time, since measuring began, for which some slot accepted no writes. */
 uint64_t rehearse_model_gap_ns(const struct rehearse_model *model);
 /* How many of the REHEARSE_SLOTS have lost acknowledged writes. */
@@ -136,12 +137,14 @@ void rehearse_close(void);
  * Runs the operation in the prepared cluster, which cannot be used again afterwards. baseline_ns is the duration
  * without a second failure; pass 0 to run without one.
  */
-void rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose, struct rehearse_outcome *outcome);
+void rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose,
+    struct rehearse_outcome *outcome);
 
 /* --- rehearse_many.c */
 
 /* Runs `count` seeds, starting at `first`. Returns the number of outcomes (fewer after Ctrl-C), sorted by seed. */
-uint32_t rehearse_many(const struct rehearse_operation *operation, uint64_t first, uint32_t count, uint64_t baseline_ns, struct rehearse_outcome *outcomes);
+uint32_t rehearse_many(const struct rehearse_operation *operation, uint64_t first, uint32_t count, uint64_t baseline_ns,
+    struct rehearse_outcome *outcomes);
 
 /* --- rehearse_print.c */
 

@@ -27,8 +27,8 @@ gcm_expand(uint8_t *schedule, const uint8_t key[GCM_KEY_LEN])
 }
 
 void
-gcm_seal(const uint8_t *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data, size_t len,
-    uint8_t tag[GCM_TAG_LEN])
+gcm_seal(const uint8_t *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data,
+    size_t len, uint8_t tag[GCM_TAG_LEN])
 {
 	(void)schedule;
 	(void)nonce;
@@ -41,8 +41,8 @@ gcm_seal(const uint8_t *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void
 }
 
 bool
-gcm_open(const uint8_t *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data, size_t len,
-    const uint8_t tag[GCM_TAG_LEN])
+gcm_open(const uint8_t *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data,
+    size_t len, const uint8_t tag[GCM_TAG_LEN])
 {
 	(void)schedule;
 	(void)nonce;

@@ -25,9 +25,11 @@ number_of(const json_t *object, const char *name)
 static int
 ask_all(struct cli *cli, json_t *live)
 {
-	static const struct { const char *name, *path; } answers[] = { { "status", "/cluster/status" }, { "members", "/cluster/members" },
-		{ "ring", "/cluster/ring?slots=true" }, { "config", "/config" }, { "stats", "/stats" }, { "stats_later", "/stats" },
-		{ "status_later", "/cluster/status" } };
+	static const struct {
+		const char *name, *path;
+	} answers[] = { { "status", "/cluster/status" }, { "members", "/cluster/members" },
+		{ "ring", "/cluster/ring?slots=true" }, { "config", "/config" }, { "stats", "/stats" },
+		{ "stats_later", "/stats" }, { "status_later", "/cluster/status" } };
 	int code = control_open(cli);
 
 	for (size_t i = 0; i < sizeof answers / sizeof answers[0] && code == EXIT_OK; i++) {
@@ -57,7 +59,9 @@ live_get(struct cli *cli, json_t **live)
 		if (!text_read(cli, "--cluster", cli->saved, SAVED_MAX, text))
 			return EXIT_USAGE;
 		*live = json_loads(text, 0, &error);
-		return *live ? EXIT_OK : cli_fail(cli, EXIT_USAGE, "--cluster %s: line %d: %s", cli->saved, error.line, error.text);
+		return *live
+			   ? EXIT_OK
+			   : cli_fail(cli, EXIT_USAGE, "--cluster %s: line %d: %s", cli->saved, error.line, error.text);
 	}
 	*live = json_object();
 	code = ask_all(cli, *live);
@@ -96,7 +100,8 @@ static void
 read_settings(const json_t *live, struct rehearse_facts *facts)
 {
 	struct cluster_config config;
-	const char *phi = setting(live, "cluster.phi_threshold"), *removal = setting(live, "cluster.dead_node_removal_enabled");
+	const char *phi = setting(live, "cluster.phi_threshold"),
+		   *removal = setting(live, "cluster.dead_node_removal_enabled");
 
 	cluster_config_default(&config);
 	facts->gossip_ns = config.heartbeat_ns;
@@ -139,7 +144,8 @@ state_of(const json_t *entry, const json_t *member, uint8_t *state)
 		return slots > 0;
 	}
 	*state = strcmp(status, "Leaving") == 0 ? REHEARSE_DRAINED : REHEARSE_UP;
-	if (*state == REHEARSE_UP && json_object_get(entry, "slots_in_sync") && number_of(entry, "slots_in_sync") < slots)
+	if (*state == REHEARSE_UP && json_object_get(entry, "slots_in_sync") &&
+	    number_of(entry, "slots_in_sync") < slots)
 		*state = REHEARSE_BEHIND;
 	return true;
 }
@@ -161,11 +167,13 @@ read_nodes(struct cli *cli, const json_t *live, struct rehearse_facts *facts, ui
 		if (!state_of(entry, member, &node->state))
 			continue;
 		if (facts->node_count == REHEARSE_NODES_MAX - 1)
-			return cli_fail(cli, EXIT_USAGE, "a rehearsal has room for %d nodes, and the cluster has more", REHEARSE_NODES_MAX - 1);
+			return cli_fail(cli, EXIT_USAGE, "a rehearsal has room for %d nodes, and the cluster has more",
+			    REHEARSE_NODES_MAX - 1);
 		snprintf(node->id, sizeof node->id, "%s", json_text(entry, "node_id"));
 		node->weight = (uint16_t)number_of(entry, "weight");
 		node->rack = (uint32_t)number_of(entry, "rack");
-		node->witness = json_is_true(json_object_get(entry, "witness")) || json_is_true(json_object_get(member, "witness"));
+		node->witness =
+		    json_is_true(json_object_get(entry, "witness")) || json_is_true(json_object_get(member, "witness"));
 		numbers[i % RING_MEMBERS_MAX] = facts->node_count++;
 	}
 	return EXIT_OK;
@@ -182,7 +190,8 @@ read_owners(const json_t *live, struct rehearse_facts *facts, const uint16_t num
 			const json_t *owner = json_array_get(json_array_get(ranks, rank), rehearse_slot(i));
 			json_int_t position = owner ? json_integer_value(owner) : RING_NOBODY;
 
-			facts->owners[i][rank] = position >= 0 && position < RING_MEMBERS_MAX ? numbers[position] : SIM_NOBODY;
+			facts->owners[i][rank] =
+			    position >= 0 && position < RING_MEMBERS_MAX ? numbers[position] : SIM_NOBODY;
 		}
 }
 
@@ -200,7 +209,8 @@ rounded(double number)
 static double
 writes_of(const json_t *stats)
 {
-	static const char *const names[] = { "cmd_set", "cmd_delete", "cmd_touch", "incr_hits", "incr_misses", "decr_hits", "decr_misses" };
+	static const char *const names[] = { "cmd_set", "cmd_delete", "cmd_touch", "incr_hits", "incr_misses",
+		"decr_hits", "decr_misses" };
 	double sum = 0;
 
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
@@ -212,7 +222,8 @@ writes_of(const json_t *stats)
 static void
 read_sizes(const json_t *live, struct rehearse_facts *facts)
 {
-	const json_t *ring = json_object_get(live, "ring"), *own, *store = json_object_get(json_object_get(live, "stats"), "store");
+	const json_t *ring = json_object_get(live, "ring"), *own,
+		     *store = json_object_get(json_object_get(live, "stats"), "store");
 	double slots, firsts, seconds = SAMPLE_MS / 1000.0, writes;
 
 	own = find_named(json_object_get(ring, "members"), facts->asked);
@@ -238,11 +249,14 @@ read_resync_rate(const json_t *live, struct rehearse_facts *facts)
 	size_t i;
 
 	facts->resync_rate = LINK_RATE;
-	json_array_foreach(json_object_get(json_object_get(json_object_get(live, "status"), "copies"), "replicas"), i, replica) {
+	json_array_foreach(json_object_get(json_object_get(json_object_get(live, "status"), "copies"), "replicas"),
+	    i, replica) {
 		const json_t *filled = json_object_get(replica, "filled");
-		double ms = number_of(filled, "duration_ms"), rate = ms > 0 ? rounded(number_of(filled, "bytes") / ms * 1000 * (facts->node_count - 1)) : 0;
+		double ms = number_of(filled, "duration_ms"),
+		       rate = ms > 0 ? rounded(number_of(filled, "bytes") / ms * 1000 * (facts->node_count - 1)) : 0;
 
-		if (rate > 0 && number_of(filled, "bytes") >= RESYNC_BYTES_MIN && (!facts->resync_measured || rate < facts->resync_rate)) {
+		if (rate > 0 && number_of(filled, "bytes") >= RESYNC_BYTES_MIN &&
+		    (!facts->resync_measured || rate < facts->resync_rate)) {
 			facts->resync_rate = rate;
 			facts->resync_measured = true;
 		}
@@ -256,7 +270,8 @@ is_unstable(const json_t *live)
 	const json_t *before = json_object_get(live, "status"), *after = json_object_get(live, "status_later");
 
 	return after && (number_of(before, "epoch") != number_of(after, "epoch") ||
-	    number_of(json_object_get(before, "copies"), "leases_expired") != number_of(json_object_get(after, "copies"), "leases_expired"));
+			    number_of(json_object_get(before, "copies"), "leases_expired") !=
+				number_of(json_object_get(after, "copies"), "leases_expired"));
 }
 
 /* Users edit the saved file to try a different cluster, so check it against the limits of a node's settings. */
@@ -266,7 +281,8 @@ check_facts(struct cli *cli, const struct rehearse_facts *facts, double replicat
 	const char *from = cli->saved ? cli->saved : facts->asked;
 
 	if (replication < 1 || replication > RING_OWNERS_MAX)
-		return cli_fail(cli, EXIT_USAGE, "%s: replication_factor is %g, and must be from 1 to %d", from, replication, RING_OWNERS_MAX);
+		return cli_fail(cli, EXIT_USAGE, "%s: replication_factor is %g, and must be from 1 to %d", from,
+		    replication, RING_OWNERS_MAX);
 	if (facts->gossip_ns < 5 * NS_PER_MS || facts->gossip_ns > 10 * NS_PER_SEC)
 		return cli_fail(cli, EXIT_USAGE, "%s: cluster.gossip_interval must be from 5ms to 10s", from);
 	if (facts->lease_ns < 10 * NS_PER_MS || facts->lease_ns > CLUSTER_LEASE_MAX_NS)
@@ -277,10 +293,12 @@ check_facts(struct cli *cli, const struct rehearse_facts *facts, double replicat
 		const struct rehearse_node *node = &facts->nodes[i];
 
 		if (!node->id[0] || node->weight == 0)
-			return cli_fail(cli, EXIT_USAGE, "%s: each member of the ring needs a node_id, and a weight of 1 or more", from);
+			return cli_fail(cli, EXIT_USAGE,
+			    "%s: each member of the ring needs a node_id, and a weight of 1 or more", from);
 		for (uint16_t k = 0; k < i; k++)
 			if (strcmp(facts->nodes[k].id, node->id) == 0)
-				return cli_fail(cli, EXIT_USAGE, "%s: the ring has two members named %s", from, node->id);
+				return cli_fail(
+				    cli, EXIT_USAGE, "%s: the ring has two members named %s", from, node->id);
 	}
 	return facts->node_count > 0 ? EXIT_OK : cli_fail(cli, EXIT_USAGE, "%s: the ring has no members", from);
 }
@@ -295,9 +313,12 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 	snprintf(facts->asked, sizeof facts->asked, "%s", json_text(status, "node_id"));
 	facts->epoch = (uint64_t)number_of(ring, "epoch");
 	if (facts->epoch == 0)
-		return cli_fail(cli, EXIT_USAGE, "%s runs by itself or has not joined yet: there is no cluster to rehearse with", facts->asked);
+		return cli_fail(cli, EXIT_USAGE,
+		    "%s runs by itself or has not joined yet: there is no cluster to rehearse with", facts->asked);
 	if (!json_is_array(json_object_get(ring, "members")) || !json_object_get(ring, "copied"))
-		return cli_fail(cli, EXIT_USAGE, "%s does not report the replicas of its slots: a rehearsal needs a node of a newer release", facts->asked);
+		return cli_fail(cli, EXIT_USAGE,
+		    "%s does not report the replicas of its slots: a rehearsal needs a node of a newer release",
+		    facts->asked);
 	facts->copied = json_is_true(json_object_get(ring, "copied"));
 	read_settings(live, facts);
 	code = read_nodes(cli, live, facts, numbers);

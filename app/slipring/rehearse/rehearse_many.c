@@ -64,7 +64,8 @@ run_end(struct runs *runs, struct rehearse_outcome *outcome)
 		return false;
 	*outcome = (struct rehearse_outcome){ .seed = runs->list[i].seed, .broken = true };
 	runs->list[i] = runs->list[--runs->count];
-	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && read(runs->ends[0], outcome, sizeof *outcome) != sizeof *outcome)
+	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 &&
+	    read(runs->ends[0], outcome, sizeof *outcome) != sizeof *outcome)
 		return false;
 	return true;
 }
@@ -106,7 +107,8 @@ by_seed(const void *a, const void *b)
 }
 
 uint32_t
-rehearse_many(const struct rehearse_operation *operation, uint64_t first, uint32_t count, uint64_t baseline_ns, struct rehearse_outcome *outcomes)
+rehearse_many(const struct rehearse_operation *operation, uint64_t first, uint32_t count, uint64_t baseline_ns,
+    struct rehearse_outcome *outcomes)
 {
 	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
 	struct runs runs = { .max = cpus < 1 ? 1 : cpus > AT_ONCE_MAX ? AT_ONCE_MAX : (uint32_t)cpus };

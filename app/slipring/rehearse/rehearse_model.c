@@ -36,7 +36,8 @@ slot_adopt(struct rehearse_model *model, uint16_t node, const struct plan *befor
 
 	if (in_sync && !slot_state->complete)
 		*slot_state = (struct slot_state){ .number = model->emptied[i] << 32 };
-	slot_state->resumable = !in_sync && rank < node_state->plan->places[i] && before && (slot_state->complete || slot_state->resumable);
+	slot_state->resumable =
+	    !in_sync && rank < node_state->plan->places[i] && before && (slot_state->complete || slot_state->resumable);
 	slot_state->complete = in_sync || (eligible && slot_state->complete);
 	slot_state->serving = in_sync && rank == 0 && slot_state->serving && before;
 	if (!slot_state->leads || !before) {
@@ -112,7 +113,8 @@ replicate_write(struct rehearse_model *model, uint16_t node, unsigned i)
 
 		if (!(plan->synced[i] >> rank & 1) && node_state->claims[owner] != CLUSTER_RESYNCED)
 			continue;
-		if (note_missed(model, node, owner, rehearse_owner_at(model, plan, i, rank) == owner && reaches(model, node, owner)))
+		if (note_missed(model, node, owner,
+			rehearse_owner_at(model, plan, i, rank) == owner && reaches(model, node, owner)))
 			model->node_states[owner].slots[i].number = node_state->slots[i].number;
 		else
 			all = false;
@@ -129,7 +131,8 @@ old_leader_has_stopped(const struct rehearse_model *model, uint16_t node, const 
 {
 	struct now now = sim_now(model->sim, node);
 
-	return now.mono_ns >= slot_state->ready_ns || (slot_state->former != SIM_NOBODY && (reaches(model, node, slot_state->former) ||
+	return now.mono_ns >= slot_state->ready_ns ||
+	    (slot_state->former != SIM_NOBODY && (reaches(model, node, slot_state->former) ||
 	    cluster_lease_has_expired(&model->sim->nodes[node].cluster, now, sim_id(model->sim, slot_state->former))));
 }
 
@@ -146,7 +149,8 @@ take_over(struct rehearse_model *model, uint16_t node, unsigned i)
 
 		if (!(plan->synced[i] >> rank & 1))
 			continue;
-		if (!note_missed(model, node, owner, rehearse_owner_at(model, plan, i, rank) == owner && reaches(model, node, owner)))
+		if (!note_missed(model, node, owner,
+			rehearse_owner_at(model, plan, i, rank) == owner && reaches(model, node, owner)))
 			all = false;
 		else if (model->node_states[owner].slots[i].number > slot_state->number)
 			slot_state->number = model->node_states[owner].slots[i].number;
@@ -165,7 +169,8 @@ acknowledge(struct rehearse_model *model, unsigned i, uint64_t number)
 
 	if (model->measuring && gap_ns > model->gap_ns) {
 		if (gap_ns > model->gap_ns + TRACE_GAP_NS)
-			rehearse_model_trace(model, "slot %u accepts writes again after %.2f s", rehearse_slot(i), (double)gap_ns / 1e9);
+			rehearse_model_trace(
+			    model, "slot %u accepts writes again after %.2f s", rehearse_slot(i), (double)gap_ns / 1e9);
 		model->gap_ns = gap_ns;
 	}
 	model->written_ns[i] = model->sim->now_ns;
@@ -227,9 +232,11 @@ bytes_missing(const struct rehearse_model *model, uint16_t other, uint32_t slots
 
 	for (unsigned i = 0; i < SLOTS; i++)
 		for (unsigned rank = 0; rank < node_state->plan->places[i]; rank++)
-			if (node_state->plan->owners[i][rank] == other && !node_state->slots[i].complete && !node_state->slots[i].resumable)
+			if (node_state->plan->owners[i][rank] == other && !node_state->slots[i].complete &&
+			    !node_state->slots[i].resumable)
 				return all;
-	written = facts->writes * slots / SLOT_COUNT * (double)(model->sim->now_ns - node_state->away_ns) / (double)NS_PER_SEC * item;
+	written = facts->writes * slots / SLOT_COUNT * (double)(model->sim->now_ns - node_state->away_ns) /
+		  (double)NS_PER_SEC * item;
 	return written < all ? written : all;
 }
 
@@ -332,7 +339,8 @@ trace_member_state(struct rehearse_model *model, uint16_t node, const struct clu
 	if (action->news != CLUSTER_STATE || about == SIM_NOBODY || model->traced_states[about] == action->state)
 		return;
 	model->traced_states[about] = action->state;
-	rehearse_model_trace(model, "%s is %s, says %s", model->facts->nodes[about].id, member_state_name(action->state), model->facts->nodes[node].id);
+	rehearse_model_trace(model, "%s is %s, says %s", model->facts->nodes[about].id,
+	    member_state_name(action->state), model->facts->nodes[node].id);
 }
 
 static void
@@ -352,7 +360,8 @@ on_step(struct sim *sim, uint16_t node)
 	uint64_t passed_ns = sim->now_ns - node_state->worked_ns;
 	bool changed = node_state->reported != node_state->plan;
 
-	if (passed_ns < WORK_NS || !node_state->plan || node_state->boot != sim->nodes[node].config.boot || sim->nodes[node].cluster.left)
+	if (passed_ns < WORK_NS || !node_state->plan || node_state->boot != sim->nodes[node].config.boot ||
+	    sim->nodes[node].cluster.left)
 		return;
 	node_state->worked_ns = sim->now_ns;
 	for (unsigned i = 0; i < SLOTS; i++)

@@ -26,7 +26,8 @@ count_slots(const struct rehearse_model *model, struct plan *plan, const uint16_
 			if (owner == RING_NOBODY)
 				continue;
 			plan->owned[nodes[owner]]++;
-			plan->lacking[nodes[leader]][nodes[owner]] += plan->copied && !ring_is_synced(table, (uint16_t)slot, rank);
+			plan->lacking[nodes[leader]][nodes[owner]] +=
+			    plan->copied && !ring_is_synced(table, (uint16_t)slot, rank);
 		}
 }
 
@@ -69,7 +70,8 @@ has_data(const struct plan *plan, const struct plan *former, unsigned i)
 		if (plan->copied && former->copied)
 			return true; /* only a node with the data enters the in-sync set */
 		for (unsigned n = 0; n < former->places[i]; n++)
-			if (former->owners[i][n] == node && former->synced[i] >> n & 1 && former->boots[node] == plan->boots[node])
+			if (former->owners[i][n] == node && former->synced[i] >> n & 1 &&
+			    former->boots[node] == plan->boots[node])
 				return true;
 	}
 	return false;
@@ -87,7 +89,8 @@ note_losses(struct rehearse_model *model, const struct plan *plan, const struct 
 			model->acknowledged[i] = 0;
 		}
 	if (rehearse_model_lost(model) > before)
-		rehearse_model_trace(model, "KEYS ARE LOST: %.0f %% of the slots have no replica left", 100.0 * rehearse_model_lost(model) / SLOTS);
+		rehearse_model_trace(model, "KEYS ARE LOST: %.0f %% of the slots have no replica left",
+		    100.0 * rehearse_model_lost(model) / SLOTS);
 }
 
 /* Prints which nodes are out of sync in a new topology. */
@@ -101,10 +104,14 @@ trace_plan(const struct rehearse_model *model, const struct plan *plan)
 		uint32_t missing = rehearse_slots_missing(plan, node);
 
 		if (missing > 0)
-			used += (size_t)snprintf(text + used, sizeof text - used, "%s %s in %u", used ? "," : "", model->facts->nodes[node].id, missing);
+			used += (size_t)snprintf(text + used, sizeof text - used, "%s %s in %u", used ? "," : "",
+			    model->facts->nodes[node].id, missing);
 	}
-	rehearse_model_trace(model, "epoch %" PRIu64 ": %s%s%s", plan->epoch, used ? "out of sync:" : plan->copied ? "all owners are in sync" :
-	    "each slot has one owner", text, used ? " slots" : "");
+	rehearse_model_trace(model, "epoch %" PRIu64 ": %s%s%s", plan->epoch,
+	    used           ? "out of sync:"
+	    : plan->copied ? "all owners are in sync"
+			   : "each slot has one owner",
+	    text, used ? " slots" : "");
 }
 
 const struct plan *

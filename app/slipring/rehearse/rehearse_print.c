@@ -104,25 +104,34 @@ print_basis(const struct rehearsal *rehearsal)
 	uint16_t node = rehearsal->operation->node;
 	uint32_t differ = rehearse_differs();
 
-	printf("%s%s%s, in simulated clusters like the live one at epoch %" PRIu64 ":\n", rehearsal->name, node == SIM_NOBODY ? "" : " ",
-	    node == SIM_NOBODY ? "" : facts->nodes[node].id, facts->epoch);
+	printf("%s%s%s, in simulated clusters like the live one at epoch %" PRIu64 ":\n", rehearsal->name,
+	    node == SIM_NOBODY ? "" : " ", node == SIM_NOBODY ? "" : facts->nodes[node].id, facts->epoch);
 	printf("  simulated  %u nodes that agree on members, owners and leaders as real ones do%s\n", facts->node_count,
-	    facts->settings_known ? ", with the settings of the cluster" : "; the node does not report all settings, so some are defaults");
+	    facts->settings_known ? ", with the settings of the cluster"
+				  : "; the node does not report all settings, so some are defaults");
 	if (facts->owners_known && differ > 0)
-		printf("             of %d sampled slots, %u have different owners or a different leader in the live cluster\n", REHEARSE_SLOTS, differ);
-	printf("  measured   %.0f keys with %.0f MB in the whole cluster, and %.0f writes a second, if all nodes are like %s\n", facts->slot_items * SLOT_COUNT,
-	    facts->slot_bytes * SLOT_COUNT / 1e6, facts->writes, facts->asked);
+		printf("             of %d sampled slots, %u have different owners or a different leader in the live "
+		       "cluster\n",
+		    REHEARSE_SLOTS, differ);
+	printf("  measured   %.0f keys with %.0f MB in the whole cluster, and %.0f writes a second, if all nodes are "
+	       "like %s\n",
+	    facts->slot_items * SLOT_COUNT, facts->slot_bytes * SLOT_COUNT / 1e6, facts->writes, facts->asked);
 	if (facts->copied)
-		printf("  %s   a node resyncs at %.3g MB a second%s\n", facts->resync_measured ? "measured" : "assumed ",
-		    facts->resync_rate / 1e6, facts->resync_measured ? "" : " (links of 1 Gbit/s; no recent resync to measure)");
-	printf("  assumed    packets take 0.1 to 0.5 ms%s\n", rehearsal->operation->kind == REHEARSE_UPGRADE ? "; a node that was stopped is up again after 5 s" : "");
+		printf("  %s   a node resyncs at %.3g MB a second%s\n",
+		    facts->resync_measured ? "measured" : "assumed ", facts->resync_rate / 1e6,
+		    facts->resync_measured ? "" : " (links of 1 Gbit/s; no recent resync to measure)");
+	printf("  assumed    packets take 0.1 to 0.5 ms%s\n",
+	    rehearsal->operation->kind == REHEARSE_UPGRADE ? "; a node that was stopped is up again after 5 s" : "");
 	if (facts->left_out_ns > 0)
-		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its slots that much longer\n", seconds(facts->left_out_ns));
+		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its slots that much longer\n",
+		    seconds(facts->left_out_ns));
 	if (facts->unstable)
-		printf("The live cluster is not stable: its epoch changed or a lease expired within a second. Nodes short of CPU, or a bad network, make everything below\n"
-		    "take longer than this rehearsal predicts.\n");
+		printf("The live cluster is not stable: its epoch changed or a lease expired within a second. Nodes "
+		       "short of CPU, or a bad network, make everything below\n"
+		       "take longer than this rehearsal predicts.\n");
 	if (!facts->copied)
-		printf("Each key has one copy: a planned change moves the keys, but the keys of a node that dies are lost.\n");
+		printf("Each key has one copy: a planned change moves the keys, but the keys of a node that dies are "
+		       "lost.\n");
 }
 
 static void
@@ -133,15 +142,16 @@ print_row(const char *name, const struct summary *summary)
 		printf(" %9.1f %9.1f", seconds(summary->took_median_ns), seconds(summary->took_worst_ns));
 	else
 		printf(" %9s %9s", "-", "-");
-	printf(" %11.2f %9.2f %10u %9u\n", seconds(summary->gap_median_ns), seconds(summary->gap_worst_ns), summary->lost, summary->stuck);
+	printf(" %11.2f %9.2f %10u %9u\n", seconds(summary->gap_median_ns), seconds(summary->gap_worst_ns),
+	    summary->lost, summary->stuck);
 }
 
 /* The summary of the single run without a second failure. */
 static struct summary
 summary_of(const struct rehearse_outcome *baseline)
 {
-	return (struct summary){ 1, baseline->lost > 0, !baseline->ended && !baseline->broken, baseline->broken, baseline->ended, baseline->took_ns, baseline->took_ns, baseline->gap_ns,
-		baseline->gap_ns };
+	return (struct summary){ 1, baseline->lost > 0, !baseline->ended && !baseline->broken, baseline->broken,
+		baseline->ended, baseline->took_ns, baseline->took_ns, baseline->gap_ns, baseline->gap_ns };
 }
 
 static void
@@ -149,8 +159,9 @@ print_table(const struct rehearsal *rehearsal)
 {
 	struct summary summary = summary_of(rehearsal->baseline);
 
-	printf("\n%-22s %6s %19s %21s %10s %9s\n%-22s %6s %9s %9s %11s %9s %10s %9s\n", "", "", "takes, seconds", "no writes, seconds", "runs that", "runs with",
-	    "SECOND FAILURE", "RUNS", "MEDIAN", "WORST", "MEDIAN", "WORST", "LOST KEYS", "NO END");
+	printf("\n%-22s %6s %19s %21s %10s %9s\n%-22s %6s %9s %9s %11s %9s %10s %9s\n", "", "", "takes, seconds",
+	    "no writes, seconds", "runs that", "runs with", "SECOND FAILURE", "RUNS", "MEDIAN", "WORST", "MEDIAN",
+	    "WORST", "LOST KEYS", "NO END");
 	print_row(faults[FAULT_NONE], &summary);
 	for (uint32_t fault = FAULT_NONE + 1; fault < FAULT_COUNT; fault++) {
 		summary = summarize(rehearsal, fault);
@@ -161,9 +172,12 @@ print_table(const struct rehearsal *rehearsal)
 	print_row("all with a failure", &summary);
 	printf("\n\"No writes\" is the longest time in which some slot could not be written.\n");
 	if (rehearsal->baseline->dead_keeps_slots && !rehearsal->baseline->lost)
-		printf("Too few nodes are left to take a dead node's slots: they are under-replicated until it is back.\n");
+		printf("Too few nodes are left to take a dead node's slots: they are under-replicated until it is "
+		       "back.\n");
 	if (summary.broken > 0)
-		printf("In %u runs the simulated nodes became inconsistent. This should not happen: please report it.\n", summary.broken);
+		printf(
+		    "In %u runs the simulated nodes became inconsistent. This should not happen: please report it.\n",
+		    summary.broken);
 }
 
 static void
@@ -207,8 +221,9 @@ rehearse_print(const struct rehearsal *rehearsal)
 	print_table(rehearsal);
 	printf("\nThe worst run:");
 	rehearse_print_one(rehearsal->facts, worst);
-	printf("Step by step:  slipring rehearse %s%s%s%s%s --seed %" PRIu64 " --verbose\n", rehearsal->name, node == SIM_NOBODY ? "" : " ",
-	    node == SIM_NOBODY ? "" : rehearsal->facts->nodes[node].id, rehearsal->saved ? " --cluster " : "", rehearsal->saved ? rehearsal->saved : "", worst->seed);
+	printf("Step by step:  slipring rehearse %s%s%s%s%s --seed %" PRIu64 " --verbose\n", rehearsal->name,
+	    node == SIM_NOBODY ? "" : " ", node == SIM_NOBODY ? "" : rehearsal->facts->nodes[node].id,
+	    rehearsal->saved ? " --cluster " : "", rehearsal->saved ? rehearsal->saved : "", worst->seed);
 }
 
 /* --- JSON ----------------------------------------------------------------------------------------- */
@@ -216,10 +231,16 @@ rehearse_print(const struct rehearsal *rehearsal)
 static json_t *
 summary_json(const char *fault, const struct summary *summary)
 {
-	return json_pack("{s:s, s:I, s:{s:f, s:f}, s:{s:f, s:f}, s:I, s:I, s:I}", "second_failure", fault, "runs", (json_int_t)summary->runs,
-	    "seconds", "median", seconds(summary->took_median_ns), "worst", seconds(summary->took_worst_ns),
-	    "seconds_without_writes", "median", seconds(summary->gap_median_ns), "worst", seconds(summary->gap_worst_ns),
-	    "runs_with_lost_keys", (json_int_t)summary->lost, "runs_without_end", (json_int_t)summary->stuck, "runs_broken", (json_int_t)summary->broken);
+	return json_pack("{s:s, s:I, s:{s:f, s:f}, s:{s:f, s:f}, s:I, s:I, s:I}",
+	    "second_failure", fault,
+	    "runs", (json_int_t)summary->runs,
+	    "seconds", "median", seconds(summary->took_median_ns),
+	    "worst", seconds(summary->took_worst_ns),
+	    "seconds_without_writes", "median", seconds(summary->gap_median_ns),
+	    "worst", seconds(summary->gap_worst_ns),
+	    "runs_with_lost_keys", (json_int_t)summary->lost,
+	    "runs_without_end", (json_int_t)summary->stuck,
+	    "runs_broken", (json_int_t)summary->broken);
 }
 
 json_t *
@@ -233,11 +254,22 @@ rehearse_json(const struct rehearsal *rehearsal)
 	for (uint32_t fault = FAULT_NONE + 1; fault <= FAULT_COUNT; fault++) {
 		summary = summarize(rehearsal, fault);
 		if (summary.runs > 0)
-			json_array_append_new(list, summary_json(fault == FAULT_COUNT ? "any" : faults[fault], &summary));
+			json_array_append_new(
+			    list, summary_json(fault == FAULT_COUNT ? "any" : faults[fault], &summary));
 	}
-	return json_pack("{s:s, s:s?, s:I, s:o, s:I, s:b, s:{s:I, s:b, s:f, s:f, s:f, s:b, s:b, s:I}}", "operation", rehearsal->name, "node_id",
-	    rehearsal->operation->node == SIM_NOBODY ? NULL : facts->nodes[rehearsal->operation->node].id, "epoch", (json_int_t)facts->epoch, "results", list,
-	    "worst_seed", (json_int_t)worst_of(rehearsal)->seed, "dead_keep_slots", rehearsal->baseline->dead_keeps_slots, "based_on", "nodes", (json_int_t)facts->node_count, "copied", facts->copied,
-	    "slot_bytes", facts->slot_bytes, "writes_per_second", facts->writes, "fill_bytes_per_second", facts->resync_rate, "fill_measured",
-	    facts->resync_measured, "at_rest", !facts->unstable, "slots_that_differ", (json_int_t)rehearse_differs());
+	return json_pack("{s:s, s:s?, s:I, s:o, s:I, s:b, s:{s:I, s:b, s:f, s:f, s:f, s:b, s:b, s:I}}",
+	    "operation", rehearsal->name,
+	    "node_id", rehearsal->operation->node == SIM_NOBODY ? NULL : facts->nodes[rehearsal->operation->node].id,
+	    "epoch", (json_int_t)facts->epoch,
+	    "results", list,
+	    "worst_seed", (json_int_t)worst_of(rehearsal)->seed,
+	    "dead_keep_slots", rehearsal->baseline->dead_keeps_slots,
+	    "based_on", "nodes", (json_int_t)facts->node_count,
+	    "copied", facts->copied,
+	    "slot_bytes", facts->slot_bytes,
+	    "writes_per_second", facts->writes,
+	    "fill_bytes_per_second", facts->resync_rate,
+	    "fill_measured", facts->resync_measured,
+	    "at_rest", !facts->unstable,
+	    "slots_that_differ", (json_int_t)rehearse_differs());
 }

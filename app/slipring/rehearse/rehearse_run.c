@@ -185,11 +185,12 @@ fault_begin(struct run *run)
 		fault->kind = FAULT_LOSS; /* too few nodes are left for another fault */
 	if (fault->kind == FAULT_LOSS) {
 		sim.network.loss = 0.05 + 0.25 * prng_unit(&run->prng);
-		rehearse_model_trace(model, "SECOND FAILURE: %.0f %% of all packets are lost for %.1f s", 100 * sim.network.loss, (double)lasts_ns / 1e9);
+		rehearse_model_trace(model, "SECOND FAILURE: %.0f %% of all packets are lost for %.1f s",
+		    100 * sim.network.loss, (double)lasts_ns / 1e9);
 	} else if (fault->kind == FAULT_LINK) {
 		set_link_cut(fault->a, fault->b, true);
-		rehearse_model_trace(model, "SECOND FAILURE: the link between %s and %s is cut for %.1f s", facts->nodes[fault->a].id, facts->nodes[fault->b].id,
-		    (double)lasts_ns / 1e9);
+		rehearse_model_trace(model, "SECOND FAILURE: the link between %s and %s is cut for %.1f s",
+		    facts->nodes[fault->a].id, facts->nodes[fault->b].id, (double)lasts_ns / 1e9);
 	} else {
 		sim_crash(&sim, fault->a);
 		rehearse_model_trace(model, "SECOND FAILURE: %s dies", facts->nodes[fault->a].id);
@@ -229,7 +230,8 @@ static void
 advance(struct run *run)
 {
 	struct fault *fault = &run->fault;
-	uint64_t now_ns = rehearse_model_ns(model), next_ns = fault->kind == FAULT_NONE ? UINT64_MAX : fault->end_ns ? fault->end_ns : fault->at_ns;
+	uint64_t now_ns = rehearse_model_ns(model);
+	uint64_t next_ns = fault->kind == FAULT_NONE ? UINT64_MAX : fault->end_ns ? fault->end_ns : fault->at_ns;
 
 	if (now_ns >= next_ns) {
 		if (fault->end_ns)
@@ -238,7 +240,8 @@ advance(struct run *run)
 			fault_begin(run);
 		return;
 	}
-	if ((!fault->end_ns || fault->kind == FAULT_NONE || fault->kind == FAULT_DEATH) && !rehearse_model_awaits_removal(model, removal_ns()))
+	if ((!fault->end_ns || fault->kind == FAULT_NONE || fault->kind == FAULT_DEATH) &&
+	    !rehearse_model_awaits_removal(model, removal_ns()))
 		next_ns -= rehearse_model_skip(model, next_ns - now_ns);
 	sim_run(&sim, sim.now_ns + (next_ns - now_ns < STEP_NS ? next_ns - now_ns : STEP_NS));
 }
@@ -301,7 +304,8 @@ stop_node(struct run *run, uint16_t node)
 		rehearse_model_halt(model, node);
 	else
 		sim_command(&sim, node, CLUSTER_LEAVE);
-	while (rehearse_model_ns(model) < end_ns && has_time_left(run) && !(copied ? rehearse_model_is_idle(model, node) : cluster->left)) {
+	while (rehearse_model_ns(model) < end_ns && has_time_left(run) &&
+	       !(copied ? rehearse_model_is_idle(model, node) : cluster->left)) {
 		advance(run);
 		if (cluster_keeps(cluster)) /* other nodes are resyncing data that only this node has */
 			end_ns = rehearse_model_ns(model) + bound_ns;
@@ -315,7 +319,8 @@ restart(struct run *run, uint16_t node)
 	if (sim.nodes[node].up) {
 		stop_node(run, node);
 		sim_crash(&sim, node);
-		rehearse_model_trace(model, "%s is down, and restarts after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
+		rehearse_model_trace(
+		    model, "%s is down, and restarts after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
 		run_for(run, RESTART_NS);
 	}
 	sim_start(&sim, node);
@@ -370,13 +375,16 @@ seed_run(struct run *run, uint64_t seed, uint64_t baseline_ns)
 	for (uint16_t node = 0; node < sim.node_count; node++)
 		if (sim.nodes[node].up)
 			sim.nodes[node].cluster.prng.state = prng_next(&run->prng);
-	run->fault.kind = baseline_ns ? (enum rehearse_fault)(FAULT_DEATH + prng_below(&run->prng, FAULT_COUNT - FAULT_DEATH)) : FAULT_NONE;
+	run->fault.kind = baseline_ns
+			      ? (enum rehearse_fault)(FAULT_DEATH + prng_below(&run->prng, FAULT_COUNT - FAULT_DEATH))
+			      : FAULT_NONE;
 	run->fault.at_ns = baseline_ns ? prng_below(&run->prng, baseline_ns) : 0;
 	sim_run(&sim, sim.now_ns + prng_below(&run->prng, NS_PER_SEC));
 }
 
 void
-rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose, struct rehearse_outcome *outcome)
+rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose,
+    struct rehearse_outcome *outcome)
 {
 	struct run run = { .operation = operation, .outcome = outcome, .busy = operation->node, .last = true };
 
@@ -396,7 +404,8 @@ rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_
 		const char *pending = outcome->broken ? sim.failure : rehearse_model_pending(model);
 
 		outcome->took_ns = rehearse_model_ns(model);
-		snprintf(outcome->pending, sizeof outcome->pending, "%.79s", pending ? pending : "a dead node still owns slots");
+		snprintf(outcome->pending, sizeof outcome->pending, "%.79s",
+		    pending ? pending : "a dead node still owns slots");
 	}
 	sim.verbose = false;
 }

@@ -36,7 +36,7 @@ struct slot_state {
 	bool complete;        /* the node has all writes */
 	bool serving;         /* it leads the slot and has finished the takeover */
 	bool leads;           /* the current topology makes it the leader */
-	bool resumable;            /* it was complete when it left the in-sync set, so a partial resync is enough */
+	bool resumable;       /* it was complete when it left the in-sync set, so a partial resync is enough */
 	uint64_t ready_ns;    /* when the previous leader's lease has certainly expired */
 	uint16_t former;      /* the previous leader, or SIM_NOBODY if unknown */
 };

@@ -64,8 +64,9 @@ rehearse_model_end(struct rehearse_model *model)
 		bool there = false;
 
 		for (uint16_t node = 0; node < model->sim->node_count; node++)
-			there |= model->sim->nodes[node].up && model->node_states[node].boot == model->sim->nodes[node].config.boot &&
-			    model->node_states[node].slots[i].complete;
+			there |= model->sim->nodes[node].up &&
+				 model->node_states[node].boot == model->sim->nodes[node].config.boot &&
+				 model->node_states[node].slots[i].complete;
 		model->lost[i] |= !there;
 	}
 }
@@ -85,7 +86,8 @@ rehearse_model_is_idle(const struct rehearse_model *model, uint16_t node)
 	for (unsigned i = 0; plan && i < SLOTS; i++) {
 		uint16_t leader = plan->owners[i][0];
 
-		if (leader == node || (leader != SIM_NOBODY && plan->synced[i] && model->sim->nodes[leader].up && !model->node_states[leader].slots[i].serving))
+		if (leader == node || (leader != SIM_NOBODY && plan->synced[i] && model->sim->nodes[leader].up &&
+					  !model->node_states[leader].slots[i].serving))
 			return false;
 	}
 	return true;
@@ -120,10 +122,14 @@ node_pending(const struct rehearse_model *model, uint16_t node)
 	if (model->node_states[node].plan != newest)
 		return describe_pending(model, node, "does not have the newest topology", 0);
 	if (n->leaving)
-		return newest->owned[node] ? describe_pending(model, node, "still has keys to hand over", newest->owned[node]) : NULL;
+		return newest->owned[node]
+			   ? describe_pending(model, node, "still has keys to hand over", newest->owned[node])
+			   : NULL;
 	if (newest->boots[node] != n->config.boot)
 		return describe_pending(model, node, "is not a member yet", 0);
-	return rehearse_slots_missing(newest, node) ? describe_pending(model, node, "lacks keys", rehearse_slots_missing(newest, node)) : NULL;
+	return rehearse_slots_missing(newest, node)
+		   ? describe_pending(model, node, "lacks keys", rehearse_slots_missing(newest, node))
+		   : NULL;
 }
 
 const char *
@@ -149,7 +155,8 @@ rehearse_model_awaits_removal(const struct rehearse_model *model, uint64_t delay
 	const struct sim *sim = model->sim;
 
 	for (uint16_t node = 0; node < sim->node_count; node++)
-		if (!sim->nodes[node].up && rehearse_model_owned(model, node) > 0 && sim->now_ns < sim->nodes[node].disturbed_ns + delay_ns)
+		if (!sim->nodes[node].up && rehearse_model_owned(model, node) > 0 &&
+		    sim->now_ns < sim->nodes[node].disturbed_ns + delay_ns)
 			return true;
 	return false;
 }
@@ -160,7 +167,8 @@ rehearse_model_differ(const struct rehearse_model *model)
 	uint32_t count = 0;
 
 	for (unsigned i = 0; i < SLOTS; i++)
-		count += memcmp(model->newest->owners[i], model->facts->owners[i], model->newest->owner_count * sizeof model->facts->owners[i][0]) != 0;
+		count += memcmp(model->newest->owners[i], model->facts->owners[i],
+			     model->newest->owner_count * sizeof model->facts->owners[i][0]) != 0;
 	return count;
 }
 

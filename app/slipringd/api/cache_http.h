@@ -15,11 +15,15 @@
 enum { API_BATCH_MAX = 256 };
 
 /* The view must be recent, because replies report the key's replica count from it. */
-void api_cache_get(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
-void api_cache_put(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
-void api_cache_delete(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
+void api_cache_get(
+    struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
+void api_cache_put(
+    struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
+void api_cache_delete(
+    struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 /* For the three batch routes. */
-void api_cache_batch(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
+void api_cache_batch(
+    struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 
 /* Convert an enum op_status or CACHE_TIMEOUT into a stable code, and into an HTTP error. */
 const char *api_status_name(int status);

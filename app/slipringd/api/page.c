@@ -7,8 +7,9 @@
  * The page holds a token. So it may load from and talk to this node only, may not be framed, and may not submit a form.
  * Trusted types make the browser refuse every attempt to turn a string into markup.
  */
-static const char policy[] = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
+static const char policy[] =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
+    "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
 _Static_assert(sizeof policy <= HTTP_HEADER_VALUE_SIZE, "the whole policy fits its header field");
 

@@ -28,7 +28,8 @@ refuse_bad_config(const struct problems *problems, struct http_reply *reply)
 	text[0] = '\0';
 	for (uint32_t i = 0; i < problems->count && at < sizeof text; i++)
 		if (!problems->list[i].warning)
-			at += (size_t)snprintf(text + at, sizeof text - at, "%s%s", at ? "; " : "", problems->list[i].text);
+			at += (size_t)snprintf(
+			    text + at, sizeof text - at, "%s%s", at ? "; " : "", problems->list[i].text);
 	http_refuse(reply, REFUSAL_BAD_CONFIG, text);
 }
 
@@ -45,7 +46,8 @@ api_reload_post(const struct api_config *config, const struct http_request *requ
 	}
 	log_info("/config/reload asked for by %s %s", request->who.by, request->who.name);
 	if (config->reload->run(config->reload->context, &changes, problems))
-		reply->json = json_pack("{s:o, s:o}", "changed", keys_array(&changes.live), "restart", keys_array(&changes.restart));
+		reply->json = json_pack(
+		    "{s:o, s:o}", "changed", keys_array(&changes.live), "restart", keys_array(&changes.restart));
 	else
 		refuse_bad_config(problems, reply);
 	free(problems);

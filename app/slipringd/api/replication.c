@@ -53,8 +53,8 @@ last_resync_json(const struct resync_summary *last)
 {
 	if (last->number == 0)
 		return json_null();
-	return json_pack("{s:I, s:I, s:I}", "slots", (json_int_t)last->slots, "bytes", (json_int_t)last->bytes, "duration_ms",
-	    (json_int_t)(last->took_ns / NS_PER_MS));
+	return json_pack("{s:I, s:I, s:I}", "slots", (json_int_t)last->slots, "bytes", (json_int_t)last->bytes,
+	    "duration_ms", (json_int_t)(last->took_ns / NS_PER_MS));
 }
 
 static json_t *
@@ -63,9 +63,14 @@ replica_object(const struct api_view *view, const struct replication_replica *re
 	char name[PEER_ID_MAX + 1];
 
 	api_replication_node_name(view, replica->id, name);
-	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "node_id", name, "slots_in_sync", (json_int_t)replica->synced, "slots_missing",
-	    (json_int_t)replica->missing, "lag_records", (json_int_t)replica->lag, "lag_ms", (json_int_t)(replica->lag_ns / NS_PER_MS),
-	    "filling", resync_json(replica), "filled", last_resync_json(&replica->last));
+	return json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:o}",
+	    "node_id", name,
+	    "slots_in_sync", (json_int_t)replica->synced,
+	    "slots_missing", (json_int_t)replica->missing,
+	    "lag_records", (json_int_t)replica->lag,
+	    "lag_ms", (json_int_t)(replica->lag_ns / NS_PER_MS),
+	    "filling", resync_json(replica),
+	    "filled", last_resync_json(&replica->last));
 }
 
 json_t *
@@ -80,12 +85,19 @@ api_replication_status(const struct api_view *view)
 	for (uint16_t i = 0; i < copies->count; i++)
 		json_array_append_new(replicas, replica_object(view, &copies->replicas[i]));
 	status = json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:o}",
-	    "state", replication_status_name(replication_status_of(cluster)), "advice",
-	    advice[0] ? json_string(advice) : json_null(), "slots_short", (json_int_t)view->now.census.under_replicated, "slots_moving",
-	    (json_int_t)view->now.census.moving, "slots_emptied", (json_int_t)cluster->slots_emptied, "paused", copies->paused, "lease_held", api_replication_has_lease(view), "leases_expired",
-	    (json_int_t)cluster->leases_expired, "slots_led", (json_int_t)copies->own + copies->pending, "slots_taking_over",
-	    (json_int_t)copies->pending, "writes_short", (json_int_t)copies->counters.under_replicated_writes, "takeovers",
-	    (json_int_t)copies->counters.takeovers, "replicas", replicas);
+	    "state", replication_status_name(replication_status_of(cluster)),
+	    "advice", advice[0] ? json_string(advice) : json_null(),
+	    "slots_short", (json_int_t)view->now.census.under_replicated,
+	    "slots_moving", (json_int_t)view->now.census.moving,
+	    "slots_emptied", (json_int_t)cluster->slots_emptied,
+	    "paused", copies->paused,
+	    "lease_held", api_replication_has_lease(view),
+	    "leases_expired", (json_int_t)cluster->leases_expired,
+	    "slots_led", (json_int_t)copies->own + copies->pending,
+	    "slots_taking_over", (json_int_t)copies->pending,
+	    "writes_short", (json_int_t)copies->counters.under_replicated_writes,
+	    "takeovers", (json_int_t)copies->counters.takeovers,
+	    "replicas", replicas);
 	json_object_set_new(status, "table_changing", json_boolean(cluster->changes_version));
 	return status;
 }

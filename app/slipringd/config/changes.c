@@ -4,8 +4,16 @@
 
 /* The settings that reload.c applies to the running node or reads again on every reload. */
 static const uint16_t live_keys[] = {
-	CONFIG_log_level, CONFIG_memory, CONFIG_tcp_stop_timeout, CONFIG_control_tokens_file, CONFIG_control_tls_cert, CONFIG_control_tls_key,
-	CONFIG_cluster_write_consistency, CONFIG_cluster_read_consistency, CONFIG_cluster_key_file, CONFIG_cluster_previous_key_file,
+	CONFIG_log_level,
+	CONFIG_memory,
+	CONFIG_tcp_stop_timeout,
+	CONFIG_control_tokens_file,
+	CONFIG_control_tls_cert,
+	CONFIG_control_tls_key,
+	CONFIG_cluster_write_consistency,
+	CONFIG_cluster_read_consistency,
+	CONFIG_cluster_key_file,
+	CONFIG_cluster_previous_key_file,
 };
 
 static bool

@@ -17,7 +17,8 @@
 static inline enum level
 compose_read_level(const struct config *config)
 {
-	return config->cluster_read_consistency == LEVEL_QUORUM ? LEVEL_DEFAULT : (enum level)config->cluster_read_consistency;
+	return config->cluster_read_consistency == LEVEL_QUORUM ? LEVEL_DEFAULT
+								: (enum level)config->cluster_read_consistency;
 }
 
 /* Errors name the key to change, or say what to run. */

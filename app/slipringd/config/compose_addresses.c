@@ -274,7 +274,10 @@ check_gossip(const struct composer *c)
 	char ip[SOCK_ADDRESS_TEXT_SIZE];
 
 	if (config_has_card(c->config) && is_name(c->own_host) && sock_ip_is_loopback(address->ip))
-		return error_set(c->error, STATUS_INVALID, "cluster.gossip_addr: %s resolves to a loopback address; it must resolve to the address in ipv4 (see /etc/hosts)", c->own_host);
+		return error_set(c->error, STATUS_INVALID,
+		    "cluster.gossip_addr: %s resolves to a loopback address; it must resolve to the address in ipv4 "
+		    "(see /etc/hosts)",
+		    c->own_host);
 	if (config_has_card(c->config) || address->port != c->config->cluster_port || is_bound(c->config, address->ip))
 		return STATUS_OK;
 	if (owner_of(address->ip) != OWNER_THIS_MACHINE && !config_is_loopback(c->config))
@@ -357,7 +360,10 @@ resolve_seed(const struct composer *c, const char *host, struct peer_address *ad
 
 	if (!failed)
 		return;
-	snprintf(text, sizeof text, "cluster.seed_nodes: %.63s has no address now (%s%.60s); it will be retried, and counts as a founder meanwhile", host, only_family(c), resolver_strerror(failed));
+	snprintf(text, sizeof text,
+	    "cluster.seed_nodes: %.63s has no address now (%s%.60s); it will be retried, and counts as a founder "
+	    "meanwhile",
+	    host, only_family(c), resolver_strerror(failed));
 	resolver_nowhere(host, address);
 	report_warning(c, text);
 }

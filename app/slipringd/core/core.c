@@ -277,7 +277,8 @@ core_start(struct core *core, struct error *error)
 		return error->status;
 	failed = core->config.on_worker ? 0 : pthread_create(&core->thread, NULL, core_main, core);
 	if (failed)
-		return error_set(error, STATUS_UNAVAILABLE, "cannot start the control core's thread: %s", strerror(failed));
+		return error_set(
+		    error, STATUS_UNAVAILABLE, "cannot start the control core's thread: %s", strerror(failed));
 	core->started = true;
 	return STATUS_OK;
 }

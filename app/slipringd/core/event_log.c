@@ -21,7 +21,8 @@ event_log_convert(struct core_event *event, const struct cluster *cluster, const
 	event->news = action->news;
 	event->witness = member && member_is_witness(member);
 	event->state = event->witness && action->state == PEER_LEAVING ? (uint8_t)PEER_ALIVE : action->state;
-	event->state_before = event->witness && action->state_before == PEER_LEAVING ? (uint8_t)PEER_ALIVE : action->state_before;
+	event->state_before =
+	    event->witness && action->state_before == PEER_LEAVING ? (uint8_t)PEER_ALIVE : action->state_before;
 	event->incarnation = action->incarnation;
 	event->ns = action->ns;
 	event->address = action->to;
@@ -61,12 +62,14 @@ event_log_write(const struct cluster_config *config, const struct core_event *e)
 		log_info("cluster: %s is forgotten", e->id);
 		break;
 	case CLUSTER_DUPLICATE:
-		log_limited(&duplicates, LOG_LEVEL_ERROR, "cluster: another process, at %s, uses the node id %s%s; every node needs "
-		    "one of its own", address, e->id, own ? ", which is this node's" : "");
+		log_limited(&duplicates, LOG_LEVEL_ERROR,
+		    "cluster: another process, at %s, uses the node id %s%s; every node needs one of its own", address,
+		    e->id, own ? ", which is this node's" : "");
 		break;
 	case CLUSTER_REFUSED:
-		log_error("cluster %s does not let this node in: the node id %s belongs to another process, at %s, or the "
-		    "cluster is full; give it another node_id", config->name, config->id, address);
+		log_error("cluster %s does not let this node in: the node id %s belongs to another process, at %s, or "
+			  "the cluster is full; give it another node_id",
+		    config->name, config->id, address);
 		break;
 	case CLUSTER_PAUSED:
 		log_warn("cluster: this process was stopped for %llu ms", (unsigned long long)(e->ns / NS_PER_MS));
@@ -102,14 +105,16 @@ is_heard(const struct cluster *c, const struct peer_address *address)
 	if (peer_address_equal(address, &c->config.address))
 		return true;
 	for (uint16_t i = 0; i < c->members.count; i++)
-		if (members_at(&c->members, i)->heard_ns && peer_address_equal(&members_at(&c->members, i)->record.address, address))
+		if (members_at(&c->members, i)->heard_ns &&
+		    peer_address_equal(&members_at(&c->members, i)->record.address, address))
 			return true;
 	return false;
 }
 
 /* Lists as many unresponsive seeds as fit, e.g. "10.9.0.3:7946, cache9.example (no address)". */
 static void
-silent_text(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], char *text, size_t size)
+silent_text(
+    const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], char *text, size_t size)
 {
 	const struct cluster_config *config = &cluster->config;
 	char address[PEER_TEXT_SIZE];
@@ -120,13 +125,15 @@ silent_text(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][
 		if (is_heard(cluster, &config->seeds[i]))
 			continue;
 		peer_text_print(&config->seeds[i], address);
-		at += (size_t)snprintf(text + at, size - at, "%s%s%s", at ? ", " : "", resolver_is_nowhere(&config->seeds[i]) ? hosts[i] : address,
+		at += (size_t)snprintf(text + at, size - at, "%s%s%s", at ? ", " : "",
+		    resolver_is_nowhere(&config->seeds[i]) ? hosts[i] : address,
 		    resolver_is_nowhere(&config->seeds[i]) ? " (no address)" : "");
 	}
 }
 
 void
-event_log_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], uint64_t *due_ns)
+event_log_joining(
+    const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], uint64_t *due_ns)
 {
 	const struct cluster_config *config = &cluster->config;
 	uint8_t founders = cluster->authority.config.founder_count;
@@ -138,9 +145,9 @@ event_log_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES
 		return;
 	*due_ns = cluster->now_ns + 2 * JOINING_LOG_NS;
 	silent_text(cluster, hosts, silent, sizeof silent);
-	log_warn("cluster %s: not let in yet; of %u seeds %s did not answer (their address, cluster.name, the key?); a new cluster needs "
-	    "%u of %u founders, which are the seeds and this node", config->name, config->seed_count, *silent ? silent : "none",
-	    founders / 2u + 1u, founders);
+	log_warn("cluster %s: not let in yet; of %u seeds %s did not answer (their address, cluster.name, the key?); a "
+		 "new cluster needs %u of %u founders, which are the seeds and this node",
+	    config->name, config->seed_count, *silent ? silent : "none", founders / 2u + 1u, founders);
 	if (*silent && sock_ip_is_loopback(config->address.ip))
 		log_warn("cluster %s: a node that was started without cluster settings does not listen for others; "
 		    "start the first node with --join localhost too", config->name);
@@ -167,18 +174,20 @@ is_due(uint64_t now_ns, const uint8_t ip[16])
 }
 
 void
-event_log_unreadable(const struct cluster_config *config, enum envelope_verdict verdict, const struct peer_address *from, uint64_t now_ns)
+event_log_unreadable(const struct cluster_config *config, enum envelope_verdict verdict,
+    const struct peer_address *from, uint64_t now_ns)
 {
 	char address[PEER_TEXT_SIZE];
 	const char *why = NULL;
 
 	if (verdict == ENVELOPE_KEY_UNKNOWN)
-		why = "are encrypted with a key that this node does not have: compare cluster.key_file of both, and while keys are "
-		    "changed, cluster.previous_key_file";
+		why = "are encrypted with a key that this node does not have: compare cluster.key_file of both, and "
+		      "while keys are changed, cluster.previous_key_file";
 	else if (verdict == ENVELOPE_FORGED)
 		why = "cannot be decrypted with this node's key: compare cluster.key_file and cluster.name of both";
 	else if (verdict == ENVELOPE_CLEAR)
-		why = "are clear text where this node has a key, or the other way round: compare cluster.key_file and cluster.insecure of both";
+		why = "are clear text where this node has a key, or the other way round: compare cluster.key_file and "
+		      "cluster.insecure of both";
 	if (!why || !is_due(now_ns, from->ip))
 		return;
 	peer_text_print(from, address);

@@ -22,13 +22,15 @@ void event_log_check_address(const struct core_config *config, const struct core
  * Logs why a packet could not be decrypted. A node with the wrong key gets no reply and cannot know the reason, so the
  * receiving nodes, which the operator will check, report it.
  */
-void event_log_unreadable(const struct cluster_config *config, enum envelope_verdict verdict, const struct peer_address *from, uint64_t now_ns);
+void event_log_unreadable(const struct cluster_config *config, enum envelope_verdict verdict,
+    const struct peer_address *from, uint64_t now_ns);
 
 /*
  * Call this regularly while the node joins. A node whose seeds do not respond looks alive but serves nothing, so this
  * logs a warning after 5 s and then every 10 s. *due_ns must be 0 at first. `hosts` has the seeds' names, or "" for
  * seeds given by address.
  */
-void event_log_joining(const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], uint64_t *due_ns);
+void event_log_joining(
+    const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], uint64_t *due_ns);
 
 #endif

@@ -72,7 +72,8 @@ core_hand_over(struct core *core, const atomic_bool *hurry)
 	else if (halt == HALT_DRAINED)
 		log_info("cluster %s: other nodes own the keys of this one now", name);
 	else if (halt != HALT_ALONE)
-		log_warn("cluster %s: stopped before other nodes had taken over; keys that only this node had are lost", name);
+		log_warn("cluster %s: stopped before other nodes had taken over; keys that only this node had are lost",
+		    name);
 }
 
 /* With replication, a stopped node remains an owner of its slots and resumes them when it returns. */
@@ -95,5 +96,6 @@ core_leave(struct core *core, const atomic_bool *hurry)
 		return;
 	for (uint64_t ns = 0; ns < timeout_ns && core_phase(core) < CORE_LEFT && !atomic_load(hurry); ns += POLL_NS)
 		sleep_briefly();
-	log_info("cluster %s: %s", core->config.cluster.name, core_phase(core) == CORE_LEFT ? "left" : "stopped before the leave was confirmed");
+	log_info("cluster %s: %s", core->config.cluster.name,
+	    core_phase(core) == CORE_LEFT ? "left" : "stopped before the leave was confirmed");
 }

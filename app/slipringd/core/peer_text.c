@@ -57,7 +57,8 @@ peer_text_parse(const char *text, uint16_t port_default, struct peer_text *peer,
 	peer->port = port_default;
 	if (at) {
 		if ((size_t)(at - text) >= sizeof name)
-			return value_refuse(why, "'%.40s': the node id before @ is longer than %zu characters", text, sizeof name - 1);
+			return value_refuse(
+			    why, "'%.40s': the node id before @ is longer than %zu characters", text, sizeof name - 1);
 		memcpy(name, text, (size_t)(at - text));
 		if (!value_name_parse(name, peer->id, why))
 			return false;

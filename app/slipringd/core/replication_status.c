@@ -60,11 +60,15 @@ find_witness(const struct cluster_view *cluster, uint8_t state)
 static void
 advise_growth(const struct cluster_view *cluster, uint32_t owners, char text[ADVICE_TEXT_SIZE])
 {
-	int used = snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: replication needs %d nodes that own keys, and there %s "
-	    "%u. ", cluster->replication_factor, SYNC_OWNERS_MIN, owners == 1 ? "is" : "are", owners);
+	int used = snprintf(text, ADVICE_TEXT_SIZE,
+	    "each key has one copy, although replication_factor is %u: replication needs %d nodes that own keys, and "
+	    "there %s %u. ",
+	    cluster->replication_factor, SYNC_OWNERS_MIN, owners == 1 ? "is" : "are", owners);
 
-	snprintf(text + used, ADVICE_TEXT_SIZE - (size_t)used, "%s", find_witness(cluster, PEER_ALIVE) ? "Add a node: with the witness, two are enough" :
-	    owners == 1 ? "Add nodes: two, or one and a witness (slipringd --witness)" : "Add a node, or a witness (slipringd --witness)");
+	snprintf(text + used, ADVICE_TEXT_SIZE - (size_t)used, "%s",
+	    find_witness(cluster, PEER_ALIVE) ? "Add a node: with the witness, two are enough"
+	    : owners == 1                     ? "Add nodes: two, or one and a witness (slipringd --witness)"
+					      : "Add a node, or a witness (slipringd --witness)");
 }
 
 static bool
@@ -75,8 +79,10 @@ advise_waiting(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 	unsigned wanted = cluster->replication_factor;
 
 	if (unable)
-		snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy, although replication_factor is %u: %s does not replicate. Upgrade it if its release is "
-		    "older than this node's, and set cluster.replication_factor to %u there", wanted, unable->id, wanted);
+		snprintf(text, ADVICE_TEXT_SIZE,
+		    "each key has one copy, although replication_factor is %u: %s does not replicate. Upgrade it if "
+		    "its release is older than this node's, and set cluster.replication_factor to %u there",
+		    wanted, unable->id, wanted);
 	else if (owners < enough)
 		advise_growth(cluster, owners, text);
 	else
@@ -104,16 +110,21 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 
 	find_unable(cluster, &owners);
 	if (owners < wanted)
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, or add nodes",
+		snprintf(text, ADVICE_TEXT_SIZE,
+		    "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, "
+		    "or add nodes",
 		    census->under_replicated, wanted, owners, owners == 1 ? "is" : "are");
 	else if (dead)
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, as %s is dead. They are resynced when it comes back, or on other "
-		    "nodes after cluster.dead_delay", census->under_replicated, wanted, dead->id);
+		snprintf(text, ADVICE_TEXT_SIZE,
+		    "%u slots have fewer than %u copies, as %s is dead. They are resynced when it comes back, or on "
+		    "other nodes after cluster.dead_delay",
+		    census->under_replicated, wanted, dead->id);
 	else if (suspected)
 		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
 		    census->under_replicated, wanted, suspected->id);
 	else
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and are being resynced", census->under_replicated, wanted);
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and are being resynced",
+		    census->under_replicated, wanted);
 	return owners < wanted;
 }
 
@@ -127,7 +138,9 @@ advise_witness(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 	find_unable(cluster, &owners);
 	if (!witness || owners >= SYNC_OWNERS_MIN || find_witness(cluster, PEER_ALIVE))
 		return false;
-	snprintf(text, ADVICE_TEXT_SIZE, "the witness %s is dead. If a node dies before it is back, the cluster stops serving. Start it again", witness->id);
+	snprintf(text, ADVICE_TEXT_SIZE,
+	    "the witness %s is dead. If a node dies before it is back, the cluster stops serving. Start it again",
+	    witness->id);
 	return true;
 }
 
@@ -137,7 +150,8 @@ replication_status_advice(const struct cluster_view *cluster, const struct censu
 	text[0] = '\0';
 	if (replication_status_of(cluster) == REPLICATION_STATUS_WAITING)
 		return advise_waiting(cluster, text);
-	return replication_status_of(cluster) == REPLICATION_STATUS_KEPT && (census->under_replicated > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
+	return replication_status_of(cluster) == REPLICATION_STATUS_KEPT &&
+	       (census->under_replicated > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
 }
 
 bool

@@ -28,7 +28,8 @@ const char *replication_status_name(enum replication_status status); /* "none", 
  * Writes a sentence that says what is missing and how to fix it. The text is empty if nothing is missing or replication
  * is off. Returns whether the operator must act.
  */
-bool replication_status_advice(const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE]);
+bool replication_status_advice(
+    const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE]);
 
 /* Returns true if the node has not been in sync since it started. `text` is then the reason for /readyz. */
 bool replication_status_unready(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE]);

@@ -34,7 +34,8 @@ state_of(const struct cluster_view *cluster, const struct census *census)
 }
 
 static void
-log_transition(enum core_replication_state before, enum core_replication_state state, const struct cluster_view *cluster, const struct census *census)
+log_transition(enum core_replication_state before, enum core_replication_state state,
+    const struct cluster_view *cluster, const struct census *census)
 {
 	char advice[ADVICE_TEXT_SIZE];
 	bool urgent = replication_status_advice(cluster, census, advice);
@@ -51,7 +52,8 @@ log_transition(enum core_replication_state before, enum core_replication_state s
 		break;
 	case CORE_REPLICATION_DEGRADED:
 		if (before < CORE_REPLICATION_DEGRADED)
-			log_info("replication: the cluster keeps %u copies of each key. %s", cluster->replication_factor, advice);
+			log_info("replication: the cluster keeps %u copies of each key. %s",
+			    cluster->replication_factor, advice);
 		else
 			log_write(urgent ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replication: %s", advice);
 	}
@@ -72,7 +74,8 @@ log_state(struct core *core, const struct cluster_view *cluster)
 		logged->since_ns = now_ns;
 		return;
 	}
-	if ((state == CORE_REPLICATION_WAITING && now_ns < logged->since_ns + WAITING_GRACE_NS) || !take_log_token(logged, now_ns))
+	if ((state == CORE_REPLICATION_WAITING && now_ns < logged->since_ns + WAITING_GRACE_NS) ||
+	    !take_log_token(logged, now_ns))
 		return;
 	log_transition(logged->state, state, cluster, census);
 	logged->state = state;
@@ -88,7 +91,9 @@ log_moves(struct core *core)
 		return;
 	core->replication_logged.moving = moving > 0;
 	if (moving > 0)
-		log_info("cluster: %u slots are moving to other nodes. Their former owners keep them until the new ones have all keys", moving);
+		log_info("cluster: %u slots are moving to other nodes. Their former owners keep them until the new "
+			 "ones have all keys",
+		    moving);
 	else
 		log_info("cluster: all slots are with their new owners");
 }
@@ -101,7 +106,8 @@ log_emptied(struct core *core, const struct cluster_view *cluster)
 	if (emptied == 0)
 		return;
 	core->replication_logged.emptied = cluster->slots_emptied;
-	log_warn("replication: %llu slots are empty now: all nodes that had their keys have died or restarted", (unsigned long long)emptied);
+	log_warn("replication: %llu slots are empty now: all nodes that had their keys have died or restarted",
+	    (unsigned long long)emptied);
 }
 
 static void
@@ -112,8 +118,9 @@ log_restored(struct core *core)
 	if (count == 0)
 		return;
 	core->replication_logged.restored += count;
-	log_warn("replication: %llu slots lost their last in-sync node. Eligible replicas lead them now, and have every "
-	    "acknowledged write", (unsigned long long)count);
+	log_warn("replication: %llu slots lost their last in-sync node. Eligible replicas lead them now, and have "
+		 "every acknowledged write",
+	    (unsigned long long)count);
 }
 
 static void
@@ -124,9 +131,10 @@ log_without_data(struct core *core, const struct replication_view *copies)
 	if (count == 0)
 		return;
 	core->replication_logged.without_data += count;
-	log_error("replication: the cluster lists this node as in sync in %llu slots whose data it does not have. It leaves "
-	    "them to the other in-sync nodes and asks for a resync; a slot without another one starts empty. Upgrade "
-	    "nodes of older releases; if there are none, please report this", (unsigned long long)count);
+	log_error("replication: the cluster lists this node as in sync in %llu slots whose data it does not have. It "
+		  "leaves them to the other in-sync nodes and asks for a resync; a slot without another one starts "
+		  "empty. Upgrade nodes of older releases; if there are none, please report this",
+	    (unsigned long long)count);
 }
 
 static void
@@ -137,7 +145,8 @@ log_differences(struct core *core, const struct replication_view *copies)
 	if (count == 0)
 		return;
 	core->replication_logged.differences = copies->counters.differences;
-	log_warn("replication: replicas differed from this node in %llu keys, which were sent again. This should not happen: please report it",
+	log_warn("replication: replicas differed from this node in %llu keys, which were sent again. This should not "
+		 "happen: please report it",
 	    (unsigned long long)count);
 }
 
@@ -155,15 +164,19 @@ log_resyncs(struct core *core, const struct replication_view *copies)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
-	for (uint16_t i = 0; core->replication_logged.filled != copies->counters.resyncs_done && i < copies->count; i++) {
+	for (uint16_t i = 0; core->replication_logged.resyncs != copies->counters.resyncs_done && i < copies->count;
+	     i++) {
 		const struct replication_replica *replica = &copies->replicas[i];
 
-		if (replica->last.number > 0 && replica->last.begun_ns + replica->last.took_ns > core->replication_logged.filled_ns)
-			log_limited(&limit, LOG_LEVEL_INFO, "replication: %s finished a %s resync of %u slots from this node: %.1f MB in %.2f s", name_of(core, replica->id),
-			    replica->last.partial ? "partial" : "full", replica->last.slots, (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
+		if (replica->last.number > 0 &&
+		    replica->last.begun_ns + replica->last.took_ns > core->replication_logged.resyncs_ns)
+			log_limited(&limit, LOG_LEVEL_INFO,
+			    "replication: %s finished a %s resync of %u slots from this node: %.1f MB in %.2f s",
+			    name_of(core, replica->id), replica->last.partial ? "partial" : "full", replica->last.slots,
+			    (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
 	}
-	core->replication_logged.filled = copies->counters.resyncs_done;
-	core->replication_logged.filled_ns = core->now.mono_ns;
+	core->replication_logged.resyncs = copies->counters.resyncs_done;
+	core->replication_logged.resyncs_ns = core->now.mono_ns;
 }
 
 void
@@ -171,8 +184,10 @@ core_replication_log_silent(const struct core *core, uint64_t id)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
-	log_limited(&limit, LOG_LEVEL_WARN, "replication: %s has acknowledged no writes for %.1f s; asking the cluster to remove it from the in-sync set", name_of(core, id),
-	    (double)core->logic.replication.config.silent_ns / NS_PER_SEC);
+	log_limited(&limit, LOG_LEVEL_WARN,
+	    "replication: %s has acknowledged no writes for %.1f s; asking the cluster to remove it from the in-sync "
+	    "set",
+	    name_of(core, id), (double)core->logic.replication.config.silent_ns / NS_PER_SEC);
 }
 
 static void
@@ -183,7 +198,9 @@ log_expired_lease(struct core *core, const struct cluster_view *cluster)
 	if (cluster->leases_expired == core->replication_logged.leases)
 		return;
 	core->replication_logged.leases = cluster->leases_expired;
-	log_limited(&limit, LOG_LEVEL_WARN, "replication: this node's lease expired, as too few nodes answered in time; until they do, it does not serve the keys that it leads");
+	log_limited(&limit, LOG_LEVEL_WARN,
+	    "replication: this node's lease expired, as too few nodes answered in time; until they do, it does not "
+	    "serve the keys that it leads");
 }
 
 /* Lists the out-of-sync owners of the slots that refuse writes, e.g. "n2, n3". */
@@ -218,8 +235,10 @@ log_refused_writes(struct core *core)
 		return;
 	}
 	name_missing(ring, missing, sizeof missing);
-	log_warn("replication: writes to %u slots are refused, as level %s needs %u of %u replicas in sync. Missing: %s", slot_set_count(&ring->scant),
-	    level_name((enum level)ring->write_level), level_wants((enum level)ring->write_level, ring->snapshot.topology.replication),
+	log_warn(
+	    "replication: writes to %u slots are refused, as level %s needs %u of %u replicas in sync. Missing: %s",
+	    slot_set_count(&ring->scant), level_name((enum level)ring->write_level),
+	    level_wants((enum level)ring->write_level, ring->snapshot.topology.replication),
 	    ring->snapshot.topology.replication, missing);
 }
 

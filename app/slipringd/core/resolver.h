@@ -58,7 +58,8 @@ struct resolver_config {
 struct resolver;
 
 /* Sets *resolver to NULL if all seeds were given by address. */
-enum status resolver_start(const struct resolver_config *config, struct resolver **resolver, struct error *error) MUST_USE;
+enum status resolver_start(
+    const struct resolver_config *config, struct resolver **resolver, struct error *error) MUST_USE;
 void resolver_stop(struct resolver *resolver); /* does nothing for NULL */
 
 /* Sets address->ip to a host's first address, by the system's resolver. Returns 0 or an error of getaddrinfo(3). */

@@ -5,7 +5,8 @@
 #include "slipringd/log.h"
 
 enum status
-seeds_watch(const struct core_config *core, struct resolver_config *config, struct resolver **resolver, struct error *error)
+seeds_watch(
+    const struct core_config *core, struct resolver_config *config, struct resolver **resolver, struct error *error)
 {
 	config->count = core->cluster.seed_count;
 	config->step_ms = RESOLVER_STEP_MS;

@@ -13,7 +13,8 @@
 #include "slipringd/core/resolver.h"
 
 /* Starts the resolver for the configured seeds. The caller sets absent, on_moved and context in `config`. */
-enum status seeds_watch(const struct core_config *core, struct resolver_config *config, struct resolver **resolver, struct error *error) MUST_USE;
+enum status seeds_watch(const struct core_config *core, struct resolver_config *config, struct resolver **resolver,
+    struct error *error) MUST_USE;
 
 /* Logs that a seed's name has another address. Any thread. */
 void seeds_log_moved(const struct core_config *core, const struct resolver_name *name);

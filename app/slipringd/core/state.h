@@ -38,12 +38,17 @@ struct core_window {
 };
 
 /* The replication state and counters that were last logged (replication_view.c). */
-enum core_replication_state { CORE_REPLICATION_OFF = 0, CORE_REPLICATION_WAITING, CORE_REPLICATION_DEGRADED, CORE_REPLICATION_COMPLETE };
+enum core_replication_state {
+	CORE_REPLICATION_OFF = 0,
+	CORE_REPLICATION_WAITING,
+	CORE_REPLICATION_DEGRADED,
+	CORE_REPLICATION_COMPLETE
+};
 struct core_replication_logged {
 	enum core_replication_state state;
 	uint64_t since_ns; /* when `state` last matched the cluster */
 	uint64_t due_ns;   /* rate limit: the lines so far have used the budget up to this time */
-	uint64_t emptied, differences, leases, filled, filled_ns;
+	uint64_t emptied, differences, leases, resyncs, resyncs_ns;
 	enum readiness readiness;
 	uint64_t restored, without_data;
 	bool strict;       /* writes are refused in some slots */

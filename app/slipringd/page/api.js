@@ -17,7 +17,10 @@ export class Refusal extends Error {
 }
 
 export async function request(path, { statuses = [200], timeoutMs = TIMEOUT_MS } = {}) {
-  const options = { headers: token ? { Authorization: `Bearer ${token}` } : {}, signal: AbortSignal.timeout(timeoutMs) };
+  const options = {
+    headers: token ? { Authorization: `Bearer ${token}` } : {},
+    signal: AbortSignal.timeout(timeoutMs)
+  };
   let response, text;
   try {
     response = await fetch(path, options);
@@ -41,5 +44,8 @@ export async function readState() {
   const ring = await json("cluster/ring");
   const { reasons: unready } = await json("readyz", { statuses: [200, 503] });
   const uptime = date / 1000 - metrics.started; // both by the node's clock
-  return { name, metrics, members, copies, heartbeat, ring, unready, uptime, clustered: heartbeat.interval_ms > 0, readAt: Date.now() };
+  return {
+    name, metrics, members, copies, heartbeat, ring, unready, uptime,
+    clustered: heartbeat.interval_ms > 0, readAt: Date.now()
+  };
 }

@@ -6,7 +6,9 @@ import { bound } from "./format.js";
 const DURATIONS = "command_duration_seconds";
 
 export function showCommands({ metrics }, rates) {
-  const used = metrics.values(`${DURATIONS}_count`, "command").filter((command) => metrics.sum(`${DURATIONS}_count`, { command }) > 0);
-  const rows = used.map((command) => [command, ...[0.5, 0.99].map((share) => bound(rates.quantile(DURATIONS, share, { command })))]);
+  const used = metrics.values(`${DURATIONS}_count`, "command")
+    .filter((command) => metrics.sum(`${DURATIONS}_count`, { command }) > 0);
+  const rows = used.map((command) =>
+    [command, ...[0.5, 0.99].map((share) => bound(rates.quantile(DURATIONS, share, { command })))]);
   show(byId("commands"), rows.length ? table(["Command", "Median", "p99"], rows) : "No command has been sampled yet.");
 }

@@ -9,7 +9,8 @@ export class Curve {
   #points = [];
 
   add(at, value) {
-    this.#points = [...this.#points, { at, value }].filter((point) => at - point.at <= SPAN_SECONDS && Number.isFinite(point.value));
+    this.#points = [...this.#points, { at, value }]
+      .filter((point) => at - point.at <= SPAN_SECONDS && Number.isFinite(point.value));
   }
 
   // `top` is the value at the upper edge, unless a point is higher.
@@ -19,7 +20,10 @@ export class Curve {
       const joined = index > 0 && at - this.#points[index - 1].at < GAP_SECONDS;
       return `${joined ? "L" : "M"}${(at - now).toFixed(1)} ${(100 - (100 * value) / highest).toFixed(1)}h0`;
     });
-    const frame = { class: "curve", viewBox: `${-SPAN_SECONDS} -5 ${SPAN_SECONDS + 1} 110`, preserveAspectRatio: "none", "aria-hidden": true };
+    const frame = {
+      class: "curve", viewBox: `${-SPAN_SECONDS} -5 ${SPAN_SECONDS + 1} 110`,
+      preserveAspectRatio: "none", "aria-hidden": true
+    };
     return svg("svg", frame, svg("path", { d: steps.join("") }));
   }
 }

@@ -9,7 +9,8 @@ function fill(element, attributes, children) {
 }
 
 export const html = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
-export const svg = (tag, attributes, ...children) => fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
+export const svg = (tag, attributes, ...children) =>
+  fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 export const note = (text) => html("p", { class: "note" }, text);
 
 // A cell is a string, an element, or a list of these.
@@ -19,7 +20,8 @@ export function table(headings, rows) {
   return html("table", {}, html("thead", {}, head), html("tbody", {}, ...body));
 }
 
-// Gives `parent` these children. Only what differs is replaced, so selected text and a screen reader's place survive a refresh.
+// Gives `parent` these children.
+// Only what differs is replaced, so selected text and a screen reader's place survive a refresh.
 export function show(parent, ...children) {
   children.forEach((child, index) => {
     const next = child instanceof Node ? child : new Text(child);

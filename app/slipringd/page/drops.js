@@ -10,11 +10,13 @@ const OF_THE_CARD = [
 ];
 
 export function showDrops({ metrics }, rates) {
-  const ofWorkers = metrics.values("dropped_frames_total", "reason").map((reason) => [reason, "dropped_frames_total", { reason }]);
+  const ofWorkers = metrics.values("dropped_frames_total", "reason")
+    .map((reason) => [reason, "dropped_frames_total", { reason }]);
   const rows = [...ofWorkers, ...OF_THE_CARD]
     .map(([reason, name, labels]) => ({ reason, now: rates.perSecond(name, labels), total: metrics.sum(name, labels) }))
     .filter((drop) => drop.total > 0)
     .sort((a, b) => b.now - a.now || b.total - a.total)
     .map((drop) => [drop.reason, rate(drop.now), count(drop.total)]);
-  show(byId("drops"), rows.length ? table(["Reason", "Per second", "Since the start"], rows) : "No frame has been dropped.");
+  show(byId("drops"),
+    rows.length ? table(["Reason", "Per second", "Since the start"], rows) : "No frame has been dropped.");
 }

@@ -13,7 +13,8 @@ const LEVELS = { Dead: "bad", Suspected: "warn", Alive: "ok" };
 // The text and the level of each kind of event.
 const WORDING = {
   state: ({ node_id: name, status, status_before: before }) => [
-    `${name} ${status === "Left" ? "has" : "is"} ${status.toLowerCase()}${before ? ` (before: ${before.toLowerCase()})` : ""}`,
+    `${name} ${status === "Left" ? "has" : "is"} ${status.toLowerCase()}` +
+      `${before ? ` (before: ${before.toLowerCase()})` : ""}`,
     LEVELS[status],
   ],
   epoch: (event) => [`Epoch ${event.epoch} is now current`],
@@ -49,7 +50,8 @@ async function readEvents() {
 export async function showEvents({ clustered }) {
   try {
     if (clustered) await readEvents();
-    show(byId("events-note"), clustered ? "" : "Without a cluster, only outages and restarts that this page notices are listed.");
+    show(byId("events-note"),
+      clustered ? "" : "Without a cluster, only outages and restarts that this page notices are listed.");
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     show(byId("events-note"), html("span", { class: "warn" }, `New events cannot be read now: ${error.message}.`));

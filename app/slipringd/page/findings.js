@@ -11,12 +11,22 @@ const drops = (...reasons) => reasons.map((reason) => ["dropped_frames_total", {
 
 // Counters that do not grow on a healthy node.
 const SYMPTOMS = [
-  { ...bad("Keys were lost", "All nodes with a complete copy of some slots died or restarted."), series: counters("cluster_slots_emptied") },
-  { ...bad("Writes were refused", "This node had no memory for them, even after evicting."), series: counters("store_no_memory") },
-  { ...bad("Address conflict", "Another machine uses an IP address of this node."), series: counters("address_conflicts") },
+  {
+    ...bad("Keys were lost", "All nodes with a complete copy of some slots died or restarted."),
+    series: counters("cluster_slots_emptied")
+  },
+  {
+    ...bad("Writes were refused", "This node had no memory for them, even after evicting."),
+    series: counters("store_no_memory")
+  },
+  {
+    ...bad("Address conflict", "Another machine uses an IP address of this node."),
+    series: counters("address_conflicts")
+  },
   {
     ...warn("Requests failed", "The owner of their key was dead, slow or changing, or too few replicas were in sync."),
-    series: counters("forward_owner_dead", "forward_owner_timeout", "forward_stale_epoch", "forward_busy", "level_refused"),
+    series: counters("forward_owner_dead", "forward_owner_timeout", "forward_stale_epoch", "forward_busy",
+      "level_refused"),
   },
   {
     ...warn("This node was overloaded", "It dropped frames because it had no room for them; see Dropped frames."),
@@ -26,7 +36,8 @@ const SYMPTOMS = [
     ],
   },
   {
-    ...warn("Unknown cluster key", "Another node encrypts its packets with a key that is not in this node's cluster.key_file."),
+    ...warn("Unknown cluster key",
+      "Another node encrypts its packets with a key that is not in this node's cluster.key_file."),
     series: [["cluster_refused_packets_total", { reason: "key_unknown" }]],
   },
 ];
@@ -37,13 +48,15 @@ function* ofCounters({ metrics }, rates) {
   for (const { level, title, detail, series } of SYMPTOMS) {
     if (series.some(([name, labels]) => rates.increase(name, labels) > 0)) lastSeen.set(title, metrics.at);
     const since = metrics.at - lastSeen.get(title);
-    if (since < REMEMBER_SECONDS) yield { level, title, detail: since ? `${detail} It stopped ${age(since)} ago.` : detail };
+    if (since < REMEMBER_SECONDS)
+      yield { level, title, detail: since ? `${detail} It stopped ${age(since)} ago.` : detail };
   }
 }
 
 function* ofThisNode({ name, unready, copies }) {
   if (copies.state === "kept" && copies.slots_led > 0 && !copies.lease_held)
-    yield bad(`${name} cannot answer for its keys`, "Too few nodes confirm its lease. They are down, or this node is cut off from them.");
+    yield bad(`${name} cannot answer for its keys`,
+      "Too few nodes confirm its lease. They are down, or this node is cut off from them.");
   if (unready.length) {
     const planned = unready.every((reason) => /^(draining|leaving|resyncing)/.test(reason));
     yield (planned ? warn : bad)(`${name} is not ready`, unready.map(sentence).join(" "));
@@ -54,7 +67,8 @@ function* ofMembers({ members, ring }) {
   const having = (status) => members.filter((member) => member.status === status);
   const ownsSlots = (member) => ring.members.some((place) => place.node_id === member.node_id && place.slots > 0);
   const dead = having("Dead");
-  if (dead.some(ownsSlots)) yield bad(`${namesAre(dead)} dead`, "Check the machine, its network and the slipring service.");
+  if (dead.some(ownsSlots))
+    yield bad(`${namesAre(dead)} dead`, "Check the machine, its network and the slipring service.");
   else if (dead.length) yield warn(`${namesAre(dead)} dead`, "The other nodes own all slots.");
   if (having("Suspected").length) yield warn(`${namesAre(having("Suspected"))} suspected`, "Heartbeats are overdue.");
   for (const status of ["Joining", "Leaving"]) {
@@ -67,7 +81,8 @@ function* ofReplication({ name, copies, ring }) {
   if (!ring.owners) return; // a node that has not joined knows nothing about replication
   const missing = copies.slots_short > 0 || copies.state === "waiting";
   if (copies.advice) yield warn(missing ? "Replicas are missing" : "No further node may fail", sentence(copies.advice));
-  else if (copies.slots_moving) yield warn("Slots are moving", `${counted(copies.slots_moving, "slot")} must still be copied to new owners.`);
+  else if (copies.slots_moving)
+    yield warn("Slots are moving", `${counted(copies.slots_moving, "slot")} must still be copied to new owners.`);
   if (copies.paused) yield warn("Resync is paused", `${name} resyncs no other nodes until POST /cluster/resume.`);
 }
 
@@ -75,7 +90,11 @@ function allWell({ name, clustered, members, copies, ring }) {
   const alive = members.filter((member) => member.status === "Alive").length;
   const kept = copies.state === "kept" ? `${ring.owners} copies` : "one copy";
   const cluster = `${count(alive)} ${alive === 1 ? "node is" : "nodes are"} alive, and each key has ${kept}.`;
-  return { level: "ok", title: "All is well", detail: `${name} is ready. ${clustered ? cluster : "It runs by itself, without a cluster."}` };
+  return {
+    level: "ok",
+    title: "All is well",
+    detail: `${name} is ready. ${clustered ? cluster : "It runs by itself, without a cluster."}`
+  };
 }
 
 // At least one finding, the worst one first.

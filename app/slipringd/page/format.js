@@ -22,11 +22,14 @@ export const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`;
 export const bound = (seconds) => (seconds === Infinity ? "> 8 s" : known((value) => `≤ ${duration(value)}`)(seconds));
 
 export function age(seconds) {
-  const [size, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([length]) => seconds >= 2 * length) ?? [1, "s"];
+  const [size, unit] =
+    [[86400, "days"], [3600, "h"], [60, "min"]].find(([length]) => seconds >= 2 * length) ?? [1, "s"];
   return `${Math.max(0, Math.floor(seconds / size))}\u00a0${unit}`;
 }
 
-const CLOCK = new Intl.DateTimeFormat("en-GB", { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit" });
+const CLOCK = new Intl.DateTimeFormat("en-GB", {
+  month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit"
+});
 export const clock = (ms) => CLOCK.format(ms);
 
 // n2 comes before n10.
@@ -35,5 +38,6 @@ export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 // "n3 is", "n3, n4 are", "n1, n2, n3 and 9 more are"
 export function namesAre(members) {
   const first = members.slice(0, 3).map((member) => member.node_id).join(", ");
-  return `${first}${members.length > 3 ? ` and ${members.length - 3} more` : ""} ${members.length === 1 ? "is" : "are"}`;
+  const more = members.length > 3 ? ` and ${members.length - 3} more` : "";
+  return `${first}${more} ${members.length === 1 ? "is" : "are"}`;
 }

@@ -1,4 +1,5 @@
-// The form that asks for a token. It appears only when the node refuses the page, because a client certificate may be enough.
+// The form that asks for a token.
+// It appears only when the node refuses the page, because a client certificate may be enough.
 
 import { byId, show } from "./dom.js";
 import { sentence } from "./format.js";
@@ -8,7 +9,8 @@ const WRONG_TOKEN = "This node does not know that token.";
 const REASONS = {
   unauthenticated: "",
   bad_token: WRONG_TOKEN,
-  no_certificate: "This node needs a client certificate, and the browser showed no valid one. Import one (see CERTIFICATES.md) and restart the browser.",
+  no_certificate: "This node needs a client certificate, and the browser showed no valid one. " +
+    "Import one (see CERTIFICATES.md) and restart the browser.",
 };
 
 function submitted() {

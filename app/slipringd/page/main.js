@@ -25,13 +25,15 @@ let stale = false;
 function showHeader({ name, metrics, uptime, readAt }) {
   for (const element of document.querySelectorAll(".node-name")) show(element, name);
   const clients = counted(metrics.sum("connected_clients"), "TCP client");
-  show(byId("about"), `${metrics.values("build_info", "version")[0]} · up ${age(uptime)} · ${clients} · updated ${clock(readAt)}`);
+  show(byId("about"),
+    `${metrics.values("build_info", "version")[0]} · up ${age(uptime)} · ${clients} · updated ${clock(readAt)}`);
 }
 
 async function showState(state) {
   await showEvents(state);
   if (rates.add(state.metrics)) addEvent(`${state.name} has restarted`, "warn");
-  for (const part of [showHeader, showTiles, showNodes, showRing, showResync, showCommands, showDrops]) part(state, rates);
+  for (const part of [showHeader, showTiles, showNodes, showRing, showResync, showCommands, showDrops])
+    part(state, rates);
   showVerdict(findings(state, rates), state.name);
   if (stale) addEvent(`${state.name} answers this page again`, "ok");
   byId("figures").hidden = false;

@@ -23,7 +23,8 @@ export class Metrics {
   // The sum of the series that have these labels. Without labels that is the sum over all workers.
   sum(name, labels = {}) {
     const wanted = Object.entries(labels).map(([label, value]) => `${label}="${value}"`);
-    return this.#samples(name).reduce((sum, sample) => sum + (wanted.every((pair) => sample.labels.includes(pair)) ? sample.value : 0), 0);
+    return this.#samples(name)
+      .reduce((sum, sample) => sum + (wanted.every((pair) => sample.labels.includes(pair)) ? sample.value : 0), 0);
   }
 
   // The values that a label has, in the node's order.

@@ -34,7 +34,8 @@ function cells(member, { ring, heartbeat }) {
 
 // "1 dead, 4 alive"
 function tally(members) {
-  const counts = ORDER.map((status) => [members.filter((member) => member.status === status).length, status.toLowerCase()]);
+  const counts = ORDER.map((status) =>
+    [members.filter((member) => member.status === status).length, status.toLowerCase()]);
   return counts.filter(([number]) => number > 0).map((pair) => pair.join(" ")).join(", ");
 }
 
@@ -43,7 +44,9 @@ export function showNodes(state) {
   const rows = state.members.map((member) => ({ rank: ORDER.indexOf(member.status), cells: cells(member, state) }));
   rows.sort((a, b) => a.rank - b.rank);
   show(byId("nodes"), table(["Node", "Address", "State", "Phi", "Leads", "In sync"], rows.map((row) => row.cells)));
-  const legend = `Phi grows while a node is silent; above ${state.heartbeat.phi_threshold} it is suspected. A dash: ${state.name} does not watch it. ` +
+  const legend = `Phi grows while a node is silent; above ${state.heartbeat.phi_threshold} it is suspected. ` +
+    `A dash: ${state.name} does not watch it. ` +
     "Leads: its share of all slots. In sync: the share of its own slots of which it has every key.";
-  show(byId("nodes-note"), state.clustered ? legend : "This node runs by itself. cluster.enabled makes it one of several.");
+  show(byId("nodes-note"),
+    state.clustered ? legend : "This node runs by itself. cluster.enabled makes it one of several.");
 }

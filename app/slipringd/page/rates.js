@@ -8,7 +8,8 @@ export class Rates {
   // Returns true if the node has restarted since the last reading.
   add(metrics) {
     const last = this.#readings.at(-1);
-    const restarted = Boolean(last) && (Math.abs(metrics.started - last.started) > 1 || metrics.sum("polls_total") < last.sum("polls_total"));
+    const restarted = Boolean(last) &&
+      (Math.abs(metrics.started - last.started) > 1 || metrics.sum("polls_total") < last.sum("polls_total"));
     if (restarted) this.#readings = [];
     this.#readings.push(metrics);
     while (this.#readings.length > 2 && metrics.at - this.#readings[0].at > WINDOW_SECONDS) this.#readings.shift();

@@ -13,10 +13,12 @@ function* ofCluster({ copies, ring }) {
   const complete = ring.slot_count - copies.slots_short;
   if (!ring.owners) yield html("p", {}, "Not known until this node has joined.");
   else if (copies.state === "kept")
-    yield bar(`Slots with ${ring.replication_factor} copies`, `${count(complete)} of ${count(ring.slot_count)}`, complete / ring.slot_count);
+    yield bar(`Slots with ${ring.replication_factor} copies`,
+      `${count(complete)} of ${count(ring.slot_count)}`, complete / ring.slot_count);
   else yield html("p", {}, "Each key has one copy, so there are no replicas to resync.");
   if (copies.slots_moving) yield html("p", {}, `Moving to new owners: ${counted(copies.slots_moving, "slot")}`);
-  if (copies.slots_emptied) yield html("p", { class: "warn" }, `Keys lost since this node started: ${counted(copies.slots_emptied, "slot")}`);
+  if (copies.slots_emptied)
+    yield html("p", { class: "warn" }, `Keys lost since this node started: ${counted(copies.slots_emptied, "slot")}`);
 }
 
 function resyncBar({ name, copies }, { node_id: replica, filling, slots_missing: missing }) {
@@ -33,7 +35,8 @@ function* ofThisNode(state) {
   if (open.length || !replicas.length) return;
   yield html("p", {}, `${state.name} is resyncing no node now.`);
   for (const { node_id: replica, filled } of replicas)
-    if (filled?.bytes) yield note(`Its last resync of ${replica}: ${bytes(filled.bytes)} in ${duration(filled.duration_ms / 1000)}`);
+    if (filled?.bytes)
+      yield note(`Its last resync of ${replica}: ${bytes(filled.bytes)} in ${duration(filled.duration_ms / 1000)}`);
 }
 
 export function showResync(state) {

@@ -21,7 +21,8 @@ const point = (radius, turns) => [radius * Math.sin(2 * Math.PI * turns), -radiu
 // The whole table is half a megabyte. It is fetched only when it has changed, and the other figures do not wait for it.
 async function load() {
   loading = true;
-  const table = await json("cluster/ring?slots=true", { timeoutMs: TABLE_TIMEOUT_MS }).catch(() => null); // the next refresh tries again
+  // After a failure, the next refresh tries again.
+  const table = await json("cluster/ring?slots=true", { timeoutMs: TABLE_TIMEOUT_MS }).catch(() => null);
   loading = false;
   if (table) loaded = { version: versionOf(table), epoch: table.epoch, bands: arcsOf(table) };
   update(latest);
@@ -31,10 +32,12 @@ function drawArc({ name, synced, from, to }, rank, dead) {
   const [radius, width] = rank ? [89 - 13 * rank, 11] : [94, 20];
   const gap = to - from > 0.01 && to - from < 1 ? 0.001 : 0;
   const arcTo = (turns) => `A${radius} ${radius} 0 0 1 ${point(radius, turns)}`;
-  const d = `M${point(radius, from + gap)}${arcTo((from + to) / 2)}${arcTo(to - gap)}`; // in halves: one arc cannot be a whole circle
+  // Drawn in two halves, because one SVG arc cannot be a whole circle.
+  const d = `M${point(radius, from + gap)}${arcTo((from + to) / 2)}${arcTo(to - gap)}`;
   const whole = name && synced && !dead.includes(name);
   const look = whole ? { stroke: colourOf(name), "stroke-width": width } : { class: "missing", "stroke-width": 2.5 };
-  const title = `${name ?? "nobody"}: ${rank ? "replica" : "leader"} of ${percent(to - from)}${whole ? "" : ", replica missing"}`;
+  const title =
+    `${name ?? "nobody"}: ${rank ? "replica" : "leader"} of ${percent(to - from)}${whole ? "" : ", replica missing"}`;
   return svg("path", { d, ...look }, svg("title", {}, title));
 }
 
@@ -57,8 +60,11 @@ function draw({ bands, epoch }, dead) {
 function legend(ring) {
   if (!ring.owners) return "This node has no partition table yet.";
   if (!loaded) return "Loading the partition table…";
-  const bands = loaded.bands.length > 1 ? "Outer band: the leader. Inner bands: its replicas. A thin line is a missing replica." : "There are no replicas.";
-  return `${count(ring.slot_count)} slots, sorted by owner. ${bands}${loaded.epoch >= ring.epoch ? "" : ` Loading epoch ${ring.epoch}…`}`;
+  const bands = loaded.bands.length > 1
+    ? "Outer band: the leader. Inner bands: its replicas. A thin line is a missing replica."
+    : "There are no replicas.";
+  const pending = loaded.epoch >= ring.epoch ? "" : ` Loading epoch ${ring.epoch}…`;
+  return `${count(ring.slot_count)} slots, sorted by owner. ${bands}${pending}`;
 }
 
 function update({ ring, members }) {

@@ -4,7 +4,9 @@ import { Curve } from "./curve.js";
 import { byId, html, note, show } from "./dom.js";
 import { bound, bytes, counted, percent, rate } from "./format.js";
 
-const WRITES = ["cmd_set", "cmd_delete", "cmd_touch", "cmd_flush", "incr_hits", "incr_misses", "decr_hits", "decr_misses"];
+const WRITES = [
+  "cmd_set", "cmd_delete", "cmd_touch", "cmd_flush", "incr_hits", "incr_misses", "decr_hits", "decr_misses"
+];
 
 function operations(metrics, rates) {
   const reads = rates.perSecond("cmd_get_total");
@@ -18,13 +20,20 @@ function operations(metrics, rates) {
 function hits(metrics, rates) {
   const found = rates.perSecond("get_hits_total");
   const missed = rates.perSecond("get_misses_total");
-  const notes = [found + missed === 0 ? "no reads now" : `${rate(missed)} misses/s`, `${rate(rates.perSecond("store_evictions_total"))} evictions/s`];
+  const notes = [
+    found + missed === 0 ? "no reads now" : `${rate(missed)} misses/s`,
+    `${rate(rates.perSecond("store_evictions_total"))} evictions/s`
+  ];
   return { value: found / (found + missed), format: percent, top: 1, notes };
 }
 
 function latency(metrics, rates) {
   const [median, value] = [0.5, 0.99].map((share) => rates.quantile("command_duration_seconds", share));
-  return { value, format: bound, notes: [Number.isNaN(median) ? "no samples now" : `median ${bound(median)}`, "without the client's network"] };
+  return {
+    value,
+    format: bound,
+    notes: [Number.isNaN(median) ? "no samples now" : `median ${bound(median)}`, "without the client's network"]
+  };
 }
 
 function memory(metrics) {
@@ -34,12 +43,14 @@ function memory(metrics) {
   return { value: used / budget, format: percent, top: 1, notes };
 }
 
-const TILES = Object.entries({ operations, hits, latency, memory }).map(([id, measure]) => ({ id, measure, curve: new Curve() }));
+const TILES = Object.entries({ operations, hits, latency, memory })
+  .map(([id, measure]) => ({ id, measure, curve: new Curve() }));
 
 export function showTiles({ metrics }, rates) {
   for (const { id, measure, curve } of TILES) {
     const { value, format, top = 0, notes } = measure(metrics, rates);
     curve.add(metrics.at, value);
-    show(byId(id).lastElementChild, html("p", { class: "value" }, format(value)), curve.draw(metrics.at, top), ...notes.map(note));
+    show(byId(id).lastElementChild,
+      html("p", { class: "value" }, format(value)), curve.draw(metrics.at, top), ...notes.map(note));
   }
 }

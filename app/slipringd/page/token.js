@@ -1,4 +1,5 @@
-// Keeps the token for as long as the tab lives. Where the browser forbids storage, it is kept until the page is loaded again.
+// Keeps the token for as long as the tab lives.
+// Where the browser forbids storage, it is kept until the page is loaded again.
 
 const KEY = "slipring-token";
 

@@ -5,7 +5,8 @@ import { byId, html, show } from "./dom.js";
 const SIGNS = { ok: "✓", warn: "▲", bad: "✕" };
 
 export function showVerdict([worst, ...others], name = "") {
-  const line = ({ level, title, detail }) => html("li", {}, html("strong", { class: level }, `${title}.`), ` ${detail}`);
+  const line = ({ level, title, detail }) =>
+    html("li", {}, html("strong", { class: level }, `${title}.`), ` ${detail}`);
   byId("verdict").hidden = false;
   byId("verdict").dataset.level = worst.level;
   byId("headline").className = worst.level;

@@ -80,7 +80,8 @@ persist_floor(struct witness *w)
 		return;
 	w->floor = floor;
 	if (floor_write(w->config.floor_file, floor, &error) != STATUS_OK)
-		log_limited(&limit, LOG_LEVEL_ERROR, "epoch %llu is not on disk: %s", (unsigned long long)floor, error.text);
+		log_limited(
+		    &limit, LOG_LEVEL_ERROR, "epoch %llu is not on disk: %s", (unsigned long long)floor, error.text);
 }
 
 static void
@@ -95,7 +96,9 @@ log_vote(struct witness *w)
 	if (vote == VOTE_GIVEN)
 		log_info("witness: has a vote from epoch %llu on", epoch);
 	else
-		log_info("witness: has no vote in epoch %llu: the cluster does not replicate yet, or has enough voters without it", epoch);
+		log_info("witness: has no vote in epoch %llu: the cluster does not replicate yet, or has enough voters "
+			 "without it",
+		    epoch);
 	notify_send("STATUS=%s in cluster %s", vote == VOTE_GIVEN ? "votes" : "has no vote", w->config.cluster.name);
 }
 
@@ -158,7 +161,8 @@ read_moved(struct witness *w)
 	struct moved moved;
 
 	if (read(w->moved[0], &moved, sizeof moved) == sizeof moved)
-		step_cluster(w, &(struct cluster_event){ .kind = CLUSTER_SEED, .id = moved.seed, .from = moved.address });
+		step_cluster(
+		    w, &(struct cluster_event){ .kind = CLUSTER_SEED, .id = moved.seed, .from = moved.address });
 }
 
 /* Called by reload_run(). */
@@ -280,7 +284,8 @@ start_cluster(struct witness *w, struct error *error)
 {
 	struct cluster_config *config = &w->config.cluster;
 
-	if (floor_read(w->config.floor_file, &w->floor, error) != STATUS_OK || floor_write(w->config.floor_file, w->floor, error) != STATUS_OK)
+	if (floor_read(w->config.floor_file, &w->floor, error) != STATUS_OK ||
+	    floor_write(w->config.floor_file, w->floor, error) != STATUS_OK)
 		return error->status;
 	config->epoch_floor = w->floor;
 	config->boot = seal_number();
@@ -330,7 +335,8 @@ witness_run(const struct config *config, struct reload *reload, bool *refused, s
 	static struct witness w; /* too large for a stack */
 	char address[PEER_TEXT_SIZE];
 
-	log_info("slipringd %s starting as a witness%s%s", SLIPRING_VERSION, *config->file ? ", configuration " : "", config->file);
+	log_info("slipringd %s starting as a witness%s%s", SLIPRING_VERSION, *config->file ? ", configuration " : "",
+	    config->file);
 	if (start_witness(&w, config, error) != STATUS_OK)
 		return error->status; /* the process exits, which frees everything */
 	w.reload = reload;
@@ -343,7 +349,8 @@ witness_run(const struct config *config, struct reload *reload, bool *refused, s
 	run_loop(&w);
 	notify_send("STOPPING=1");
 	if (w.leaving)
-		log_info("cluster %s: %s", w.config.cluster.name, w.cluster.left ? "left" : "stopped before the leave was confirmed");
+		log_info("cluster %s: %s", w.config.cluster.name,
+		    w.cluster.left ? "left" : "stopped before the leave was confirmed");
 	resolver_stop(w.resolver);
 	cluster_deinit(&w.cluster);
 	*refused = w.refused;

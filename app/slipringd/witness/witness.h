@@ -22,6 +22,7 @@
  * - SIGHUP: reopens the log and reloads the configuration through `reload`, which this function initializes.
  * Sets *refused if another process has the node id or the cluster is full.
  */
-enum status witness_run(const struct config *config, struct reload *reload, bool *refused, struct error *error) MUST_USE ON_MAIN;
+enum status witness_run(
+    const struct config *config, struct reload *reload, bool *refused, struct error *error) MUST_USE ON_MAIN;
 
 #endif

@@ -12,7 +12,8 @@ local_create(struct error *error)
 {
 	struct local *local = calloc(1, sizeof *local);
 
-	if (!local || !mail_pool_init(&local->mails, MAIL_HOME_LOCAL, LOCAL_MAILS, sizeof(struct mail), MAIL_REPLY_MAX)) {
+	if (!local ||
+	    !mail_pool_init(&local->mails, MAIL_HOME_LOCAL, LOCAL_MAILS, sizeof(struct mail), MAIL_REPLY_MAX)) {
 		error_set(error, STATUS_NO_MEMORY, "no memory for the control plane's mails");
 		free(local);
 		return NULL;

@@ -59,7 +59,8 @@ receive_health_step(struct receive_health *health, const struct receive_counts *
 		if (port == i)
 			port_stalled[i] = monitor_step(&health->ports[i], port_frames[i], own->missed);
 		if (own->interface == i)
-			interface_stalled[i] = monitor_step_if_known(&health->interfaces[i], interface_frames[i], own->arrived);
+			interface_stalled[i] =
+			    monitor_step_if_known(&health->interfaces[i], interface_frames[i], own->arrived);
 		stalled |= (uint32_t)(starved || port_stalled[port] || interface_stalled[own->interface]) << i;
 	}
 	return stalled;
