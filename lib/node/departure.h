@@ -4,8 +4,8 @@
  * Purpose: a stop must not take away keys that a resync is still delivering, and yet stopping a whole cluster, where
  *   nobody is left to take over, must end.
  * How: normally a node hands over at once: it asks to be removed from the in-sync sets (or, with one copy of each key,
- *   to be drained) and ends when that has happened. While the cluster cannot spare it (replication/stake.h: `exposed`), it
- *   first stays an ordinary member, so that the resync can finish.
+ *   to be drained) and ends when that has happened. While the cluster cannot spare it (`exposed` in
+ *   replication/stake.h), it first stays an ordinary member, so that the resync can finish.
  *
  *       RESYNC <--> HANDOVER --> DONE
  *                       |

@@ -13,9 +13,10 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 {
 	const struct cluster_config *own = &config->cluster->config;
 	uint64_t self = config->cluster->self->id;
-	const struct replication_config replication = { .self = self, .worker_count = own->workers, .peers_max = own->members_max,
-		.store = config->store, .silent_ns = SILENT_HEARTBEATS * own->heartbeat_ns,
-		.memory = config->changes_bytes, .backlog = config->backlog_bytes, .mutation = own->mutation };
+	const struct replication_config replication = { .self = self, .worker_count = own->workers,
+		.peers_max = own->members_max, .store = config->store,
+		.silent_ns = SILENT_HEARTBEATS * own->heartbeat_ns, .memory = config->changes_bytes,
+		.backlog = config->backlog_bytes, .mutation = own->mutation };
 	const struct forward_config forward = { .self = self, .boot = own->boot, .worker_count = own->workers,
 		.mutation = own->mutation };
 

@@ -46,7 +46,8 @@ publish_commits(struct node_logic *logic, struct node_action *action)
 		uint64_t before = atomic_load_explicit(commit, memory_order_relaxed);
 
 		atomic_store_explicit(commit, logic->replication.commit[worker], memory_order_release);
-		if (store_last_flush(logic->replication.config.store, worker) > before) /* all workers wait for a flush */
+		/* All workers wait for a flush. */
+		if (store_last_flush(logic->replication.config.store, worker) > before)
 			action->wake = (1u << logic->replication.config.worker_count) - 1;
 	}
 }

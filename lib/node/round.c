@@ -99,7 +99,8 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 uint64_t
 node_logic_deadline(const struct node_logic *logic, struct now now)
 {
-	uint64_t deadline = now_earlier(forward_deadline(&logic->forward), replication_deadline(&logic->replication, now));
+	uint64_t deadline =
+	    now_earlier(forward_deadline(&logic->forward), replication_deadline(&logic->replication, now));
 
 	deadline = now_earlier(deadline, watch_deadline(&logic->watch, now));
 	if (tables_wait(logic))

@@ -12,7 +12,8 @@ bool
 backlog_init(struct backlog *backlog, uint32_t size)
 {
 	CHECK(size > 0 && (size & (size - 1)) == 0);
-	*backlog = (struct backlog){ .bytes = calloc(1, size), .size = size, .seen = calloc(BACKLOG_SEEN, sizeof *backlog->seen) };
+	*backlog = (struct backlog){ .bytes = calloc(1, size), .size = size,
+		.seen = calloc(BACKLOG_SEEN, sizeof *backlog->seen) };
 	if (backlog->bytes && backlog->seen)
 		return true;
 	backlog_deinit(backlog);
@@ -67,8 +68,8 @@ is_duplicate(const struct backlog *backlog, uint16_t slot, struct view key)
 	uint64_t position = backlog->seen[slot % BACKLOG_SEEN];
 	const uint8_t *entry = entry_at(backlog, position);
 
-	return position >= backlog->fresh && position >= backlog->first && position < backlog->end && load_le16(entry) == key.len &&
-	    memcmp(entry + HEAD_LEN, key.data, key.len) == 0;
+	return position >= backlog->fresh && position >= backlog->first && position < backlog->end &&
+	    load_le16(entry) == key.len && memcmp(entry + HEAD_LEN, key.data, key.len) == 0;
 }
 
 void

@@ -26,7 +26,8 @@ static bool
 start_leader_read(struct replication *repl, struct repl_peer *peer, struct repl_batch *held)
 {
 	struct repl_compare *compare = &peer->compare;
-	uint32_t worker = held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % repl->config.worker_count;
+	uint32_t worker =
+	    held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % repl->config.worker_count;
 	struct repl_stream *stream = &peer->out[worker];
 	struct repl_mail *mail = stream->read ? NULL : repl_read_take(repl, REPL_JOB_COMPARE);
 
@@ -123,7 +124,8 @@ compose_differing(const struct repl_batch *batch, struct writer *out)
 
 	while (change_next(&in, &change))
 		if (change.state != 0)
-			change_compose(out, &(struct change){ .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key });
+			change_compose(out,
+			    &(struct change){ .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key });
 	return !out->failed;
 }
 
@@ -229,10 +231,16 @@ compare_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 		start_leader_read(repl, peer, compare->held);
 		compare->held_ns = now.mono_ns + COMPARE_RETRY_NS;
 	}
-	if (now.mono_ns >= compare->ours_ns)
-		compare->ours_ns = now.mono_ns + (!peer->synced || !repl_is_ready(repl) || start_leader_read(repl, peer, NULL) ? COMPARE_NS : COMPARE_RETRY_NS);
-	if (now.mono_ns >= compare->theirs_ns)
-		compare->theirs_ns = now.mono_ns + (!peer->leads || !peer->ready || start_replica_read(repl, peer) ? COMPARE_NS : COMPARE_RETRY_NS);
+	if (now.mono_ns >= compare->ours_ns) {
+		bool done = !peer->synced || !repl_is_ready(repl) || start_leader_read(repl, peer, NULL);
+
+		compare->ours_ns = now.mono_ns + (done ? COMPARE_NS : COMPARE_RETRY_NS);
+	}
+	if (now.mono_ns >= compare->theirs_ns) {
+		bool done = !peer->leads || !peer->ready || start_replica_read(repl, peer);
+
+		compare->theirs_ns = now.mono_ns + (done ? COMPARE_NS : COMPARE_RETRY_NS);
+	}
 }
 
 uint64_t

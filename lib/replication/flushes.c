@@ -62,7 +62,9 @@ collect_flushes(const struct replication *repl)
 
 		while (change_next(&in, &change))
 			if (change_is_flush(&change) && change.kind != CHANGE_FLUSH_LATER) {
-				raise_flush_version(repl->flushed_below, change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed, change.version);
+				raise_flush_version(repl->flushed_below,
+				    change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed,
+				    change.version);
 				any = true;
 			}
 	}

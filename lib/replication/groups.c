@@ -18,14 +18,14 @@ groups_is_joined(const struct replication *repl, uint32_t worker, uint64_t numbe
 	return change->joined || (number > repl->tail.from[worker] + 1 && number <= repl->tail.upto[worker]);
 }
 
-/* Workers publish their writes at the end of a round, when all frames are complete. A tail may take several rounds. */
+/* Workers submit their writes at the end of a round, when all frames are complete. A tail may take several rounds. */
 uint64_t
 groups_last_sendable(const struct replication *repl, uint32_t worker)
 {
 	const struct repl_tail *tail = &repl->tail;
-	uint64_t published = store_submitted(repl->config.store, worker);
+	uint64_t submitted = store_submitted(repl->config.store, worker);
 
-	return (tail->open >> worker & 1) || published < tail->upto[worker] ? tail->from[worker] : published;
+	return (tail->open >> worker & 1) || submitted < tail->upto[worker] ? tail->from[worker] : submitted;
 }
 
 static uint32_t

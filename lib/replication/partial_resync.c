@@ -65,7 +65,8 @@ partial_record_change(struct replication *repl, const struct change *change)
 		partial_forget(repl, &flushed);
 		return;
 	}
-	if ((change->kind != CHANGE_SET && change->kind != CHANGE_DELETE) || !slot_set_has(&repl->recorded, change->slot))
+	if ((change->kind != CHANGE_SET && change->kind != CHANGE_DELETE) ||
+	    !slot_set_has(&repl->recorded, change->slot))
 		return;
 	backlog_add(&repl->backlog, change->slot, change->key);
 	if (repl->backlog.first > repl->recorded_from)
@@ -80,7 +81,8 @@ partial_record_writes(struct replication *repl, uint32_t worker, uint64_t upto)
 
 		store_change(repl->config.store, worker, number, &write);
 		if (write.kind != CHANGE_NOTHING && write.item)
-			partial_record_change(repl, &(struct change){ .kind = write.kind, .slot = write.slot, .key = item_key(write.item) });
+			partial_record_change(repl,
+			    &(struct change){ .kind = write.kind, .slot = write.slot, .key = item_key(write.item) });
 	}
 	repl->recorded_upto[worker] = upto;
 }
@@ -129,11 +131,13 @@ update_synced_slots(struct replication *repl)
 	for (uint16_t slot = 0; repl->replicated && repl->named && slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(table, slot); n++) {
 			uint16_t owner = ring_owner(table, slot, n);
-			struct repl_peer *peer = owner == self || !ring_is_synced(table, slot, n) ? NULL : repl_peer_at(repl, owner);
+			struct repl_peer *peer =
+			    owner == self || !ring_is_synced(table, slot, n) ? NULL : repl_peer_at(repl, owner);
 
 			if (peer)
 				slot_set_add(&peer->synced_slots, slot);
-			else if (owner == self && ring_is_synced(table, slot, n) && slot_set_has(&repl->complete, slot) && !slot_set_has(&repl->vacated, slot))
+			else if (owner == self && ring_is_synced(table, slot, n) &&
+			    slot_set_has(&repl->complete, slot) && !slot_set_has(&repl->vacated, slot))
 				slot_set_add(&repl->synced, slot);
 		}
 }
@@ -143,7 +147,8 @@ update_synced_slots(struct replication *repl)
  * whether a new absence has begun.
  */
 static bool
-update_absence(struct replication *repl, struct repl_absence *absence, const struct slot_set *had, const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
+update_absence(struct replication *repl, struct repl_absence *absence, const struct slot_set *had,
+    const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
 {
 	struct slot_set lost = *had;
 
@@ -240,7 +245,8 @@ partial_on_in_doubt(struct replication *repl, struct repl_peer *peer, struct vie
 }
 
 bool
-partial_read_keys(struct replication *repl, const struct repl_peer *peer, uint32_t worker, uint64_t cursor, uint8_t *room, struct repl_job *job)
+partial_read_keys(struct replication *repl, const struct repl_peer *peer, uint32_t worker, uint64_t cursor,
+    uint8_t *room, struct repl_job *job)
 {
 	struct writer out = writer_of(room, REPL_NAMES_LEN);
 	uint64_t position = cursor & ~REPL_CURSOR_BACKLOG;
@@ -249,8 +255,10 @@ partial_read_keys(struct replication *repl, const struct repl_peer *peer, uint32
 	if (position < repl->backlog.first)
 		return false;
 	name.version = position | REPL_CURSOR_BACKLOG;
-	for (uint32_t steps = REPL_NAMES_STEPS; steps > 0 && backlog_next(&repl->backlog, &position, peer->backlog_end, &name.slot, &name.key); steps--) {
-		if (slot_set_has(&peer->resync_slots, name.slot) && slot_worker(name.slot, repl->config.worker_count) == worker) {
+	for (uint32_t steps = REPL_NAMES_STEPS;
+	    steps > 0 && backlog_next(&repl->backlog, &position, peer->backlog_end, &name.slot, &name.key); steps--) {
+		if (slot_set_has(&peer->resync_slots, name.slot) &&
+		    slot_worker(name.slot, repl->config.worker_count) == worker) {
 			if (change_len(&name) > writer_left(&out)) {
 				position = name.version & ~REPL_CURSOR_BACKLOG;
 				break;

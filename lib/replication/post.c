@@ -6,11 +6,13 @@
 #define RESYNC_REPEAT_NS (100 * NS_PER_MS)
 
 void
-post_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record, struct replication_post *post)
+post_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record,
+    struct replication_post *post)
 {
 	repl->posting = (struct repl_posting){ .peer = peer, .kind = record->kind };
 	repl_record_compose(record, repl->scratch);
-	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN), .body = record->body };
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN),
+		.body = record->body };
 }
 
 /* Puts all acknowledgements for a peer into one message. */
@@ -26,15 +28,18 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 		uint32_t stream = (uint32_t)__builtin_ctz(left);
 		const struct repl_inflow *inflow = &peer->in[stream];
 
-		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream, .flags = inflow->behind ? REPL_BEHIND : 0,
-			.epoch = repl->epoch, .run = inflow->run, .message = inflow->applied, .upto = inflow->next - 1 }, at);
+		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream,
+			.flags = inflow->behind ? REPL_BEHIND : 0, .epoch = repl->epoch, .run = inflow->run,
+			.message = inflow->applied, .upto = inflow->next - 1 }, at);
 	}
-	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, (uint32_t)(at - repl->scratch)) };
+	*post = (struct replication_post){ .member = peer->id,
+		.head = view_of(repl->scratch, (uint32_t)(at - repl->scratch)) };
 	return true;
 }
 
 static bool
-post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
+post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker,
+    struct replication_post *post)
 {
 	if (now.mono_ns < peer->busy_ns)
 		return false;
@@ -43,10 +48,10 @@ post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32
 		return true;
 	if (!repl->replicated || !repl->named)
 		return false;
-	return (worker == 0 && (resync_post(repl, now, peer, post) || takeover_post_report(repl, now, peer, post) || repair_post(repl, now, peer, post) ||
-	    compare_post(repl, peer, post))) ||
-	    send_post_changes(repl, now, peer, worker, post) ||
-	    (worker == 0 && hot_post(repl, now, peer, post));
+	if (worker == 0 && (resync_post(repl, now, peer, post) || takeover_post_report(repl, now, peer, post) ||
+	    repair_post(repl, now, peer, post) || compare_post(repl, peer, post)))
+		return true;
+	return send_post_changes(repl, now, peer, worker, post) || (worker == 0 && hot_post(repl, now, peer, post));
 }
 
 bool

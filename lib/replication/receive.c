@@ -16,7 +16,8 @@ repl_batch_take(struct replication *repl, const struct repl_record *record)
 		return NULL;
 	}
 	*batch = (struct repl_batch){ .message = record->message, .upto = record->upto, .leader_ms = record->wall_ms,
-		.len = record->body.len, .size = size, .more = record->flags & REPL_MORE, .page = record->flags & REPL_PAGE };
+		.len = record->body.len, .size = size, .more = record->flags & REPL_MORE,
+		.page = record->flags & REPL_PAGE };
 	if (record->body.len > 0)
 		memcpy(batch->bytes, record->body.data, record->body.len);
 	return batch;
@@ -271,7 +272,8 @@ take_message(struct replication *repl, struct repl_peer *peer, const struct repl
 static bool
 may_follow(const struct replication *repl, const struct repl_record *record)
 {
-	return repl->replicated && repl->named && (record->epoch == repl->epoch || MUTATED(&repl->config, OLD_LEADER_FOLLOWED));
+	return repl->replicated && repl->named &&
+	    (record->epoch == repl->epoch || MUTATED(&repl->config, OLD_LEADER_FOLLOWED));
 }
 
 void

@@ -23,7 +23,8 @@ batch_of(struct replication *repl, const struct change *change)
 	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
 
 	change_compose(&out, change);
-	return repl_batch_take(repl, &(struct repl_record){ .body = view_of(repl->scratch, (uint32_t)(out.at - repl->scratch)) });
+	return repl_batch_take(repl,
+	    &(struct repl_record){ .body = view_of(repl->scratch, (uint32_t)(out.at - repl->scratch)) });
 }
 
 static bool
@@ -32,7 +33,8 @@ add_repair(struct replication *repl, struct now now, struct view key, uint64_t t
 	uint16_t slot = slot_of_key(key);
 	struct repl_repair *repair = repl->repairs;
 
-	if (!repl->replicated || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) || repl->repair_count == REPL_REPAIRS_MAX)
+	if (!repl->replicated || !repl_is_ready(repl) || !slot_set_has(&repl->own, slot) ||
+	    repl->repair_count == REPL_REPAIRS_MAX)
 		return false;
 	while (repair->state != REPAIR_FREE)
 		repair++;
@@ -135,7 +137,8 @@ repair_tick(struct replication *repl, struct now now)
 		if (repair->state == REPAIR_ASKED && now.mono_ns >= repair->asked_ns + REPAIR_REPEAT_NS)
 			repair->state = REPAIR_DUE;
 		if ((repair->state == REPAIR_DUE || repair->state == REPAIR_ASKED) &&
-		    (now.mono_ns >= repair->deadline_ns || !slot_set_has(&repl->own, repair->slot) || !next_replica(repl, repair)))
+		    (now.mono_ns >= repair->deadline_ns || !slot_set_has(&repl->own, repair->slot) ||
+		    !next_replica(repl, repair)))
 			repair->state = REPAIR_DONE;
 		if (repair->state == REPAIR_DONE && repair->background)
 			free_repair(repl, repair);
@@ -147,7 +150,8 @@ find_asked(struct replication *repl, uint64_t question, const struct change *cha
 {
 	for (struct repl_repair *repair = NULL; (repair = next_repair(repl, repair)) != NULL;)
 		if (repair->state == REPAIR_ASKED && repair->question == question && repair->slot == change->slot &&
-		    view_equal(change->key, view_of(repair->name->bytes + CHANGE_HEADER_LEN, repair->name->len - CHANGE_HEADER_LEN)))
+		    view_equal(change->key,
+		    view_of(repair->name->bytes + CHANGE_HEADER_LEN, repair->name->len - CHANGE_HEADER_LEN)))
 			return repair;
 	return NULL;
 }
@@ -270,7 +274,8 @@ repair_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 {
 	const struct repl_mail *found = (const struct repl_mail *)peer->found.first;
 	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, REPL_NAMES_LEN);
-	struct repl_record record = { .kind = found ? REPL_FOUND : REPL_WANT, .epoch = repl->epoch, .wall_ms = now.wall_ms };
+	struct repl_record record = { .kind = found ? REPL_FOUND : REPL_WANT, .epoch = repl->epoch,
+		.wall_ms = now.wall_ms };
 
 	if (found) {
 		record.run = found->question;
@@ -278,7 +283,8 @@ repair_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 	} else {
 		record.run = ++repl->question;
 		compose_question(repl, peer, &out);
-		record.body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
+		record.body =
+		    view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
 		if (record.body.len == 0)
 			return false;
 	}

@@ -23,8 +23,8 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	repl->orphans_seen = calloc(1, sizeof *repl->orphans_seen);
 	if (repl->orphans_seen && blocks_init(&repl->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
 	    backlog_init(&repl->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
-	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) &&
-	    repl->peers && repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch && repl->flushed_below)
+	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) && repl->peers &&
+	    repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch && repl->flushed_below)
 		return true;
 	replication_deinit(repl);
 	return false;
@@ -368,11 +368,13 @@ classify_peers(struct replication *repl, uint16_t self)
 		memset(&peer->eligible, 0, sizeof peer->eligible);
 	}
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		struct repl_peer *leader = repl_leader(repl, slot) == RING_NOBODY ? NULL : repl_peer_at(repl, repl_leader(repl, slot));
+		struct repl_peer *leader =
+		    repl_leader(repl, slot) == RING_NOBODY ? NULL : repl_peer_at(repl, repl_leader(repl, slot));
 
 		if (leader)
 			slot_set_add(&leader->led, slot);
-		if (leader && (slot_set_has(&repl->complete, slot) || slot_set_has(&repl->vacated, slot) || repl_former_leader(repl, slot) == self))
+		if (leader && (slot_set_has(&repl->complete, slot) || slot_set_has(&repl->vacated, slot) ||
+		    repl_former_leader(repl, slot) == self))
 			leader->leads = true;
 		if (!slot_set_has(&repl->own, slot) && !slot_set_has(&repl->pending, slot))
 			continue;
@@ -410,7 +412,8 @@ peers_on_table(struct replication *repl, struct now now, bool follows)
 			receive_reset(repl, &peer->in[s], false);
 			if (peer->sent_before_ready)
 				takeover_doubt_outcomes(&peer->in[s].in_doubt);
-			takeover_add_orphans(repl, &peer->in[s].in_doubt, ring_find_id(&repl->ring->topology, peer->id));
+			takeover_add_orphans(repl, &peer->in[s].in_doubt,
+			    ring_find_id(&repl->ring->topology, peer->id));
 		}
 		compare_forget(repl, peer);
 		resync_on_table(peer, follows);
@@ -418,7 +421,8 @@ peers_on_table(struct replication *repl, struct now now, bool follows)
 			send_restart_stream(repl, now, peer, w);
 			peer->out[w].waiting = peer->out[w].behind = false;
 		}
-		peer->report_expected = peer->was_leader = peer->lease_expired = peer->ready = peer->sent_before_ready = peer->ready_sent = peer->silent = false;
+		peer->report_expected = peer->was_leader = peer->lease_expired = false;
+		peer->ready = peer->sent_before_ready = peer->ready_sent = peer->silent = false;
 		peer->parts = peer->report_ns = peer->clear_run = peer->complete_run = 0;
 		peer->part_count = peer->part = peer->skip = peer->acks_due = 0;
 	}
@@ -431,7 +435,8 @@ remember_leaders(struct replication *repl)
 	const struct ring_snapshot *ring = repl->ring;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		repl->former_leaders[slot] = repl->replicated ? repl_leader(repl, slot) : ring_executor(&ring->table, slot);
+		repl->former_leaders[slot] =
+		    repl->replicated ? repl_leader(repl, slot) : ring_executor(&ring->table, slot);
 	for (uint16_t i = 0; i < ring->topology.count; i++)
 		repl->former_ids[i] = ring->topology.members[i].id;
 	repl->former_count = ring->topology.count;
@@ -648,7 +653,8 @@ replication_tick(struct replication *repl, struct now now)
 static bool
 is_busy(const struct replication *repl)
 {
-	if (!repl->settled || repl->any_pending || repl->repair_count > 0 || repl->orphans.first || !repl->cleared || repl->clears_due)
+	if (!repl->settled || repl->any_pending || repl->repair_count > 0 || repl->orphans.first || !repl->cleared ||
+	    repl->clears_due)
 		return true;
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
@@ -679,7 +685,8 @@ replication_deadline(const struct replication *repl, struct now now)
 		return UINT64_MAX;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		for (uint16_t i = 0; i < repl->peer_count; i++)
-			if (repl->peers[i].id != 0 && repl->peers[i].busy_ns <= now.mono_ns && send_is_due(repl, &repl->peers[i], w))
+			if (repl->peers[i].id != 0 && repl->peers[i].busy_ns <= now.mono_ns &&
+			    send_is_due(repl, &repl->peers[i], w))
 				return now.mono_ns;
 	if (is_busy(repl))
 		return now.mono_ns + TICK_NS;

@@ -11,7 +11,8 @@ void
 resync_on_table(struct repl_peer *peer, bool follows)
 {
 	/* A table that this node has missed may have taken slots from the peer, which has then removed their items. */
-	if (follows && peer->resync >= RESYNC_READING && !peer->silent && peer->needs_resync && slot_set_covers(&peer->resync_slots, &peer->missing)) {
+	if (follows && peer->resync >= RESYNC_READING && !peer->silent && peer->needs_resync &&
+	    slot_set_covers(&peer->resync_slots, &peer->missing)) {
 		/* The peer lacks no additional slots, so the resync continues. */
 		slot_set_add_all(&peer->wanted, &peer->missing);
 		peer->resync_slots = peer->missing;
@@ -115,7 +116,8 @@ start_page_read(struct replication *repl, struct repl_peer *peer, uint32_t worke
 	}
 	mail->stream = stream;
 	mail->job.cursor = stream->cursor;
-	mail->job.out_want = pace_window(&stream->pace) / 2 < REPL_READ_LEN ? pace_window(&stream->pace) / 2 : REPL_READ_LEN;
+	mail->job.out_want =
+	    pace_window(&stream->pace) / 2 < REPL_READ_LEN ? pace_window(&stream->pace) / 2 : REPL_READ_LEN;
 	if (stream->cursor & REPL_CURSOR_BACKLOG && stream->cursor < REPL_JOB_OUTCOMES &&
 	    !partial_read_keys(repl, peer, worker, stream->cursor, mail->job.out + LINK_MESSAGE_MAX, &mail->job)) {
 		repl_read_give(repl, mail);
@@ -214,7 +216,8 @@ static void
 find_missing_slots(const struct replication *repl, const struct repl_peer *peer, struct slot_set *slots)
 {
 	const struct ring_table *table = &repl->ring->table;
-	uint16_t leader = ring_find_id(&repl->ring->topology, peer->id), self = ring_find_id(&repl->ring->topology, repl->config.self);
+	uint16_t leader = ring_find_id(&repl->ring->topology, peer->id);
+	uint16_t self = ring_find_id(&repl->ring->topology, repl->config.self);
 
 	memset(slots, 0, sizeof *slots);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
@@ -298,9 +301,11 @@ resync_start_clearing(struct replication *repl)
 {
 	if (!repl->clears_due || !repl_is_drained(repl))
 		return;
-	if (!repl->cleared && !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->vacated, .vacate = true }))
+	if (!repl->cleared &&
+	    !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->vacated, .vacate = true }))
 		return;
-	repl->clears_due = slot_set_any(&repl->dropped) && !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->dropped });
+	repl->clears_due =
+	    slot_set_any(&repl->dropped) && !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->dropped });
 }
 
 static void
@@ -372,7 +377,8 @@ resync_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 		record.run = peer->clear_run ? peer->clear_run : peer->complete_run;
 		if (peer->clear_run && peer->keeps_items && !attach_keys_in_doubt(repl, peer, &record))
 			return false;
-	} else if ((peer->resync == RESYNC_CLEARING || peer->resync == RESYNC_ENDING) && now.mono_ns >= peer->resync_due_ns) {
+	} else if ((peer->resync == RESYNC_CLEARING || peer->resync == RESYNC_ENDING) &&
+	    now.mono_ns >= peer->resync_due_ns) {
 		record.kind = peer->resync == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
 		record.run = peer->resync_run;
 		record.upto = peer->aborted_run;

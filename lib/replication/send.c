@@ -23,7 +23,8 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 		stream->safe = repl->commit[worker];
 	stream->run = ++repl->run;
 	stream->next = stream->safe + 1;
-	stream->message = stream->acked = stream->received = stream->bytes_out = stream->group_bytes = stream->pages_out = 0;
+	stream->message = stream->acked = stream->received = stream->bytes_out = stream->group_bytes =
+	    stream->pages_out = 0;
 	stream->cursor = stream->safe_cursor;
 	stream->retry_since_ns = now.mono_ns;
 	repl_stream_drop_read(repl, stream);
@@ -37,7 +38,8 @@ acknowledge_message(struct repl_stream *stream, struct now now, const struct rep
 	uint64_t took_ns = now.mono_ns - sent->at_ns;
 
 	pace_on_ack(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
-	stream->retry_ns = 2 * took_ns < REPL_RETRY_NS ? REPL_RETRY_NS : 2 * took_ns < REPL_RETRY_MAX_NS ? 2 * took_ns : REPL_RETRY_MAX_NS;
+	stream->retry_ns = 2 * took_ns < REPL_RETRY_NS ? REPL_RETRY_NS :
+	    2 * took_ns < REPL_RETRY_MAX_NS ? 2 * took_ns : REPL_RETRY_MAX_NS;
 	stream->bytes_out -= sent->bytes;
 	stream->pages_out -= sent->page;
 	stream->safe = sent->more ? stream->safe : sent->upto; /* never commit half a group */
@@ -188,14 +190,16 @@ compose_write(const struct store_change *write, struct writer *out)
  * was left out. Sets *more if that change is in the same group as the message's last one.
  */
 static uint64_t
-compose_changes(const struct replication *repl, const struct repl_peer *peer, uint32_t worker, uint64_t upto, struct writer *out, bool *more)
+compose_changes(const struct replication *repl, const struct repl_peer *peer, uint32_t worker, uint64_t upto,
+    struct writer *out, bool *more)
 {
 	const struct repl_stream *stream = &peer->out[worker];
-	uint32_t len = pace_window(&stream->pace) / 2 < REPL_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : REPL_MESSAGE_LEN;
+	uint32_t len =
+	    pace_window(&stream->pace) / 2 < REPL_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : REPL_MESSAGE_LEN;
 	/* The end of a long group gets a message of its own. */
 	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : len);
-	uint64_t number = stream->next, whole = 0; /* whole: the number after the last change with a key, or 0 */
-	uint8_t *whole_at = NULL;
+	uint64_t number = stream->next, cut = 0; /* cut: the number after the last change with a key, or 0 */
+	uint8_t *cut_at = NULL;
 
 	for (; number <= upto; number++) {
 		struct store_change write;
@@ -206,16 +210,16 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 			continue;
 		joined = groups_is_joined(repl, worker, number, &write);
 		if ((out->at > enough && !joined) || !compose_write(&write, out)) {
-			*more = joined && (stream->group_bytes < REPL_GROUP_BYTES || whole == 0);
+			*more = joined && (stream->group_bytes < REPL_GROUP_BYTES || cut == 0);
 			if (!joined || *more)
 				break;
 			/* A long group is cut here. Outcomes of merged writes (staged.h) must stay with their item. */
-			out->at = whole_at;
-			return whole;
+			out->at = cut_at;
+			return cut;
 		}
 		if (write.kind != CHANGE_OUTCOME) {
-			whole = number + 1;
-			whole_at = out->at;
+			cut = number + 1;
+			cut_at = out->at;
 		}
 	}
 	return number;
@@ -234,7 +238,8 @@ static bool
 is_open(const struct repl_peer *peer, const struct repl_stream *stream)
 {
 	return (peer->synced || peer->resync >= RESYNC_READING) && stream->message - stream->acked < REPL_WINDOW &&
-	    (stream->bytes_out < pace_window(&stream->pace) || stream->group_bytes > 0) && (!stream->read || stream->read_done);
+	    (stream->bytes_out < pace_window(&stream->pace) || stream->group_bytes > 0) &&
+	    (!stream->read || stream->read_done);
 }
 
 bool
@@ -267,18 +272,22 @@ is_notice_due(const struct replication *repl, struct now now, struct repl_peer *
 
 	if (worker == 0 && ready && !peer->ready_sent && (peer->synced || peer->part_count > 0))
 		return true;
-	return peer->synced && stream->commit_sent < visible_commit(repl, worker) && now.mono_ns >= stream->notice_ns && !has_in_flight(stream);
+	return peer->synced && stream->commit_sent < visible_commit(repl, worker) && now.mono_ns >= stream->notice_ns &&
+	    !has_in_flight(stream);
 }
 
 static void
-post_message(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct view body, struct replication_post *post)
+post_message(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct view body,
+    struct replication_post *post)
 {
 	const struct repl_stream *stream = &peer->out[worker];
 	struct repl_posting *posting = &repl->posting;
-	uint8_t flags = (uint8_t)((repl_is_ready(repl) ? REPL_READY : 0) | (posting->more ? REPL_MORE : 0) | (posting->page ? REPL_PAGE : 0));
-	struct repl_record record = { .kind = REPL_CHANGES, .stream = (uint8_t)worker, .flags = flags, .epoch = repl->epoch,
-		.run = stream->run, .message = posting->numbered ? stream->message + 1 : 0, .upto = posting->next - 1,
-		.committed = visible_commit(repl, worker), .wall_ms = now.wall_ms, .body = body };
+	uint8_t flags = (uint8_t)((repl_is_ready(repl) ? REPL_READY : 0) | (posting->more ? REPL_MORE : 0) |
+	    (posting->page ? REPL_PAGE : 0));
+	struct repl_record record = { .kind = REPL_CHANGES, .stream = (uint8_t)worker, .flags = flags,
+		.epoch = repl->epoch, .run = stream->run, .message = posting->numbered ? stream->message + 1 : 0,
+		.upto = posting->next - 1, .committed = visible_commit(repl, worker), .wall_ms = now.wall_ms,
+		.body = body };
 
 	repl_record_compose(&record, repl->scratch);
 	posting->peer = peer;
@@ -286,8 +295,9 @@ post_message(struct replication *repl, struct now now, struct repl_peer *peer, u
 	posting->stream = (uint8_t)worker;
 	posting->bytes = body.len;
 	posting->committed = record.committed;
-	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN), .body = body,
-		.tag = posting->numbered ? REPL_TAG | (uint64_t)(peer - repl->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
+	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN),
+		.body = body, .tag = posting->numbered ?
+		REPL_TAG | (uint64_t)(peer - repl->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };
 }
 
 /* Whether the stream's page belongs to a resync, and not to anti-entropy or hot keys. */
@@ -309,7 +319,8 @@ is_page_next(const struct repl_stream *stream)
 }
 
 bool
-send_post_changes(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker, struct replication_post *post)
+send_post_changes(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker,
+    struct replication_post *post)
 {
 	struct repl_stream *stream = &peer->out[worker];
 	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
@@ -317,7 +328,8 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 
 	*posting = (struct repl_posting){ .next = stream->next };
 	if (send_is_due(repl, peer, worker)) {
-		uint64_t next = is_page_next(stream) ? stream->next : compose_changes(repl, peer, worker, send_limit(repl, stream, worker), &out, &posting->more);
+		uint64_t next = is_page_next(stream) ? stream->next :
+		    compose_changes(repl, peer, worker, send_limit(repl, stream, worker), &out, &posting->more);
 		uint32_t len = (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN;
 
 		posting->next = next;
@@ -332,7 +344,8 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 			repl_stream_drop_read(repl, stream);
 		} else if (stream->read && (next > stream->read->job.written || is_page_next(stream))) {
 			posting->numbered = posting->page = true;
-			post_message(repl, now, peer, worker, view_of(stream->read->job.out, stream->read->job.out_len), post);
+			post_message(repl, now, peer, worker,
+			    view_of(stream->read->job.out, stream->read->job.out_len), post);
 			return true;
 		}
 		advance_safe(stream);
@@ -365,7 +378,8 @@ send_on_posted(struct replication *repl, struct now now)
 		return;
 	if (!has_in_flight(stream)) {
 		stream->retry_since_ns = now.mono_ns;
-		stream->retry_ns = stream->behind || stream->retry_ns > REPL_RETRY_NS ? stream->retry_ns : REPL_RETRY_NS;
+		stream->retry_ns =
+		    stream->behind || stream->retry_ns > REPL_RETRY_NS ? stream->retry_ns : REPL_RETRY_NS;
 	}
 	send_start_timeout(stream, now);
 	stream->next = posting->next;
@@ -383,8 +397,9 @@ send_on_posted(struct replication *repl, struct now now)
 	}
 	if (posting->page)
 		repl_stream_drop_read(repl, stream);
-	*sent_at(stream, ++stream->message) = (struct repl_sent){ .upto = stream->next - 1, .cursor = stream->cursor, .at_ns = now.mono_ns,
-		.bytes = posting->bytes, .bytes_out = stream->bytes_out + posting->bytes, .more = posting->more, .page = posting->page };
+	*sent_at(stream, ++stream->message) = (struct repl_sent){ .upto = stream->next - 1, .cursor = stream->cursor,
+		.at_ns = now.mono_ns, .bytes = posting->bytes, .bytes_out = stream->bytes_out + posting->bytes,
+		.more = posting->more, .page = posting->page };
 	stream->pages_out += posting->page;
 	stream->group_bytes = posting->more ? stream->group_bytes + posting->bytes : 0;
 	stream->bytes_out += posting->bytes;
@@ -400,7 +415,8 @@ send_on_posted(struct replication *repl, struct now now)
 static bool
 is_stuck(const struct replication *repl, const struct repl_peer *peer, uint32_t worker)
 {
-	return !peer->synced && peer->out[worker].waiting && !has_in_flight(&peer->out[worker]) && send_is_due(repl, peer, worker);
+	return !peer->synced && peer->out[worker].waiting && !has_in_flight(&peer->out[worker]) &&
+	    send_is_due(repl, peer, worker);
 }
 
 /*
@@ -431,7 +447,8 @@ is_silent(const struct replication *repl, struct now now, const struct repl_peer
 {
 	uint64_t silent_ns = repl->config.silent_ns;
 
-	return now.mono_ns >= wait_start_ns(peer, stream->waiting_since_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
+	return now.mono_ns >=
+	    wait_start_ns(peer, stream->waiting_since_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
 }
 
 /*

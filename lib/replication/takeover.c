@@ -112,7 +112,8 @@ is_lost(const struct replication *repl, const struct store_change *write)
 	if (write->kind != CHANGE_NOTHING &&
 	    (slot_set_has(&repl->retaken, write->slot) || slot_set_has(&repl->frozen, write->slot)))
 		return true;
-	return write->kind != CHANGE_NOTHING && !slot_set_has(&repl->own, write->slot) && !slot_set_has(&repl->pending, write->slot);
+	return write->kind != CHANGE_NOTHING && !slot_set_has(&repl->own, write->slot) &&
+	    !slot_set_has(&repl->pending, write->slot);
 }
 
 /* Writes the outcome of such a write, if it has one, and then its key. Returns false if there is no room. */
@@ -228,7 +229,8 @@ takeover_post_report(struct replication *repl, struct now now, struct repl_peer 
 		return false;
 	last = compose_report(repl, ring_find_id(&repl->ring->topology, peer->id), &keys, &out);
 	record.upto = last ? peer->part + 1 : 0;
-	record.committed = repl->inherited_leases_end_ns > now.mono_ns ? (repl->inherited_leases_end_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
+	record.committed = repl->inherited_leases_end_ns > now.mono_ns ?
+	    (repl->inherited_leases_end_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
 	record.body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
 	post_record(repl, peer, &record, post);
 	repl->posting.last = last;
@@ -492,7 +494,8 @@ takeover_tick(struct replication *repl, struct now now)
 	/* Restage only after clearing, or items of slots that are declared empty would go to the replicas. */
 	if (repl->cleared && (repl->tail.begun || !repl->any_pending))
 		start_restaging(repl);
-	if (repl->tail.begun && repl->any_pending && have_former_leaders_stopped(repl, now) && is_restage_committed(repl))
+	if (repl->tail.begun && repl->any_pending && have_former_leaders_stopped(repl, now) &&
+	    is_restage_committed(repl))
 		finish_takeover(repl);
 	takeover_sweep_orphans(repl);
 }

@@ -2,9 +2,9 @@
  * types.h - the limits of replication, and the parts of struct replication. Read replication.h first.
  *
  * Terms: a *peer* is another node that shares a slot with this one. It can be this node's replica in some slots and its
- *   leader in others. A *run* is one attempt to send a stream: after a loss, a timeout or a new table, the leader starts
- *   a run with a higher number at the first unacknowledged change. A *page* is a message with items that a worker has
- *   read from its shard, as opposed to live writes. A *batch* is the stored body of a message.
+ *   leader in others. A *run* is one attempt to send a stream: after a loss, a timeout or a new table, the leader
+ *   starts a run with a higher number at the first unacknowledged change. A *page* is a message with items that a
+ *   worker has read from its shard, as opposed to live writes. A *batch* is the stored body of a message.
  * Threads: the control core's. Memory: struct replication's.
  */
 #ifndef REPLICATION_TYPES_H

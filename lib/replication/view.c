@@ -36,10 +36,11 @@ show_lag(const struct replication *repl, struct now now, const struct repl_peer 
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
-		uint64_t published = store_submitted(repl->config.store, w), waited_ns = now.mono_ns - stream->waiting_since_ns;
+		uint64_t submitted = store_submitted(repl->config.store, w);
+		uint64_t waited_ns = now.mono_ns - stream->waiting_since_ns;
 
-		if (published > stream->safe && published > repl->commit[w])
-			out->lag += published - (stream->safe > repl->commit[w] ? stream->safe : repl->commit[w]);
+		if (submitted > stream->safe && submitted > repl->commit[w])
+			out->lag += submitted - (stream->safe > repl->commit[w] ? stream->safe : repl->commit[w]);
 		if (stream->waiting && now.mono_ns > stream->waiting_since_ns && waited_ns > out->lag_ns)
 			out->lag_ns = waited_ns;
 	}
@@ -61,7 +62,8 @@ progress_of(const struct replication *repl, const struct repl_peer *peer)
 		if (stream->safe_cursor >= REPL_JOB_OUTCOMES)
 			sum += 1000;
 		else if (stream->safe_cursor & REPL_CURSOR_BACKLOG)
-			sum += ((stream->safe_cursor & ~REPL_CURSOR_BACKLOG) - peer->absence.from) * 1000 / (peer->backlog_end - peer->absence.from + 1);
+			sum += ((stream->safe_cursor & ~REPL_CURSOR_BACKLOG) - peer->absence.from) * 1000 /
+			    (peer->backlog_end - peer->absence.from + 1);
 		else if (stream->positions > 0)
 			sum += stream->safe_cursor * 1000 / stream->positions;
 	}
@@ -69,7 +71,8 @@ progress_of(const struct replication *repl, const struct repl_peer *peer)
 }
 
 static void
-show_resync(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
+show_resync(const struct replication *repl, struct now now, const struct repl_peer *peer,
+    struct replication_replica *out)
 {
 	uint64_t so_far_ns = now.mono_ns - peer->summary.begun_ns;
 
@@ -84,12 +87,14 @@ show_resync(const struct replication *repl, struct now now, const struct repl_pe
 }
 
 static void
-show_replica(const struct replication *repl, struct now now, const struct repl_peer *peer, struct replication_replica *out)
+show_replica(const struct replication *repl, struct now now, const struct repl_peer *peer,
+    struct replication_replica *out)
 {
 	struct slot_set synced = peer->wanted;
 
 	slot_set_remove_all(&synced, &peer->missing);
-	*out = (struct replication_replica){ .id = peer->id, .synced = slot_set_count(&synced), .missing = slot_set_count(&peer->missing) };
+	*out = (struct replication_replica){ .id = peer->id, .synced = slot_set_count(&synced),
+		.missing = slot_set_count(&peer->missing) };
 	out->missing += slot_set_count(&peer->eligible);
 	show_lag(repl, now, peer, out);
 	show_resync(repl, now, peer, out);

@@ -38,7 +38,8 @@ ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *in_sync)
 	}
 	for (uint32_t slot = 0; count > 0 && slot < SLOT_COUNT; slot++)
 		if (in_sync->keeper[slot])
-			table->owners[in_sync->synced[slot] >> count ? count : count - 1][slot] = (uint16_t)(in_sync->keeper[slot] - 1);
+			table->owners[in_sync->synced[slot] >> count ? count : count - 1][slot] =
+			    (uint16_t)(in_sync->keeper[slot] - 1);
 }
 
 void
@@ -82,13 +83,15 @@ ring_in_sync_is_full(const struct ring_in_sync *in_sync, uint16_t owner_count)
 bool
 ring_in_sync_check(const struct ring_in_sync *in_sync, const struct ring_topology *topology)
 {
-	uint16_t owner_count = ring_owner_count(topology), room = owner_count > 0 && owner_count < RING_OWNERS_MAX, keeper = 0;
+	uint16_t owner_count = ring_owner_count(topology);
+	uint16_t room = owner_count > 0 && owner_count < RING_OWNERS_MAX, keeper = 0;
 	uint32_t beyond = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		beyond |= (uint32_t)in_sync->synced[slot] >> (owner_count + (in_sync->keeper[slot] ? room : 0));
 		beyond |= (uint32_t)in_sync->eligible[slot] >> owner_count;
-		beyond |= in_sync->eligible[slot] && !(in_sync->synced[slot] & ~in_sync->eligible[slot]); /* no leader */
+		/* A slot with eligible replicas must have an owner that can lead. */
+		beyond |= in_sync->eligible[slot] && !(in_sync->synced[slot] & ~in_sync->eligible[slot]);
 		keeper = in_sync->keeper[slot] > keeper ? in_sync->keeper[slot] : keeper;
 	}
 	return beyond == 0 && keeper <= topology->count;

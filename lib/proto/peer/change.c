@@ -6,7 +6,8 @@
 static bool
 is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
 {
-	if (change->slot >= SLOT_COUNT || key_len > left || key_len > RESP_KEY_LEN_MAX || left - key_len > VALUE_LEN_MAX)
+	if (change->slot >= SLOT_COUNT || key_len > left || key_len > RESP_KEY_LEN_MAX ||
+	    left - key_len > VALUE_LEN_MAX)
 		return false;
 	if (change->kind == CHANGE_FLUSH)
 		return left == 0;
@@ -23,7 +24,8 @@ change_next(struct reader *in, struct change *change)
 	uint64_t cas = 0;
 
 	while (!in->failed && reader_left(in) > 0) {
-		uint32_t len = reader_left(in) >= CHANGE_HEADER_LEN ? load_le32(in->at) : 0, left = len - CHANGE_HEADER_LEN, key_len;
+		uint32_t len = reader_left(in) >= CHANGE_HEADER_LEN ? load_le32(in->at) : 0;
+		uint32_t left = len - CHANGE_HEADER_LEN, key_len;
 		const uint8_t *at = len >= CHANGE_HEADER_LEN ? reader_take(in, len) : NULL;
 
 		if (!at) {
@@ -35,9 +37,9 @@ change_next(struct reader *in, struct change *change)
 		if (at[4] < CHANGE_SET || (at[4] > CHANGE_COMPARE && at[4] != CHANGE_FLUSH_LATER))
 			continue;
 		key_len = load_le16(at + 28);
-		*change = (struct change){ .kind = at[4], .state = at[5], .slot = load_le16(at + 6), .version = load_le64(at + 8),
-			.expiry_ms = load_le64(at + 16), .client_flags = load_le32(at + 24), .cas = cas,
-			.heat = at[30] };
+		*change = (struct change){ .kind = at[4], .state = at[5], .slot = load_le16(at + 6),
+			.version = load_le64(at + 8), .expiry_ms = load_le64(at + 16),
+			.client_flags = load_le32(at + 24), .cas = cas, .heat = at[30] };
 		in->failed = !is_valid_change(change, key_len, left);
 		if (in->failed)
 			return false;
@@ -81,8 +83,9 @@ void
 change_outcome_compose(struct writer *out, uint16_t slot, const struct outcome *outcome)
 {
 	uint8_t key[CHANGE_OUTCOME_KEY];
-	struct change change = { .kind = CHANGE_OUTCOME, .slot = slot, .version = outcome->version, .expiry_ms = outcome->number, .state = outcome->status,
-		.client_flags = outcome->kind, .key = view_of(key, sizeof key) };
+	struct change change = { .kind = CHANGE_OUTCOME, .slot = slot, .version = outcome->version,
+		.expiry_ms = outcome->number, .state = outcome->status, .client_flags = outcome->kind,
+		.key = view_of(key, sizeof key) };
 
 	store_le64(key, outcome->client);
 	store_le64(key + 8, outcome->sequence);
@@ -95,6 +98,7 @@ change_outcome(const struct change *change)
 {
 	const uint8_t *key = change->key.data;
 
-	return (struct outcome){ .client = load_le64(key), .sequence = load_le64(key + 8), .floor = load_le64(key + 16), .version = change->version,
-		.number = change->expiry_ms, .status = change->state, .kind = (uint8_t)change->client_flags };
+	return (struct outcome){ .client = load_le64(key), .sequence = load_le64(key + 8), .floor = load_le64(key + 16),
+		.version = change->version, .number = change->expiry_ms, .status = change->state,
+		.kind = (uint8_t)change->client_flags };
 }

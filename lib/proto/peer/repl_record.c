@@ -19,9 +19,10 @@ repl_record_next(struct reader *in, struct repl_record *record)
 		}
 		if (at[4] != REPL_VERSION || at[5] < REPL_CHANGES || at[5] >= REPL_KIND_END)
 			continue;
-		*record = (struct repl_record){ .kind = at[5], .stream = at[6], .flags = at[7], .epoch = load_le64(at + 8),
-			.run = load_le64(at + 16), .message = load_le64(at + 24), .upto = load_le64(at + 32), .committed = load_le64(at + 40),
-			.wall_ms = load_le64(at + 48), .body = view_of(at + REPL_HEAD_LEN, len - REPL_HEAD_LEN) };
+		*record = (struct repl_record){ .kind = at[5], .stream = at[6], .flags = at[7],
+			.epoch = load_le64(at + 8), .run = load_le64(at + 16), .message = load_le64(at + 24),
+			.upto = load_le64(at + 32), .committed = load_le64(at + 40), .wall_ms = load_le64(at + 48),
+			.body = view_of(at + REPL_HEAD_LEN, len - REPL_HEAD_LEN) };
 		in->failed = record->stream >= WORKER_MAX;
 		return !in->failed;
 	}

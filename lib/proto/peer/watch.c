@@ -5,7 +5,8 @@ watch_parse(struct view message, struct watch_record *record)
 {
 	const uint8_t *at = message.data;
 
-	if (message.len < WATCH_HEAD_LEN || at[4] != WATCH_VERSION || at[5] != WATCH_KIND || load_le32(at) != message.len)
+	if (message.len < WATCH_HEAD_LEN || at[4] != WATCH_VERSION || at[5] != WATCH_KIND ||
+	    load_le32(at) != message.len)
 		return false;
 	*record = (struct watch_record){ .what = at[6], .flushed = at[7] & 1, .run = load_le64(at + 8),
 		.names = view_of(at + WATCH_HEAD_LEN, message.len - WATCH_HEAD_LEN) };
