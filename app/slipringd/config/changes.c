@@ -2,28 +2,13 @@
 
 #include <string.h>
 
-/* The settings that reload.c applies to the running node or reads again on every reload. */
-static const uint16_t live_keys[] = {
-	CONFIG_log_level,
-	CONFIG_memory,
-	CONFIG_tcp_stop_timeout,
-	CONFIG_control_tokens_file,
-	CONFIG_control_tls_cert,
-	CONFIG_control_tls_key,
-	CONFIG_cluster_write_consistency,
-	CONFIG_cluster_read_consistency,
-	CONFIG_cluster_key_file,
-	CONFIG_cluster_previous_key_file,
-};
+enum applied { APPLIED_AT_RESTART, APPLIED_AT_RELOAD };
 
-static bool
-is_live(uint32_t key)
-{
-	for (size_t i = 0; i < sizeof live_keys / sizeof *live_keys; i++)
-		if (live_keys[i] == key)
-			return true;
-	return false;
-}
+static const enum applied applied_at[CONFIG_KEY_COUNT] = {
+#define KEY(field, path, kind, preset, min, max, more, applied, help) APPLIED_AT_##applied,
+#include "slipringd/config/config.def"
+#undef KEY
+};
 
 /* Compares the printed values, so that unused bytes of a text or a list do not matter. */
 static bool
@@ -43,7 +28,7 @@ config_compare(const struct config *before, const struct config *after, struct c
 
 	changes->live.count = changes->restart.count = 0;
 	for (uint32_t i = 0; i < schema.count; i++) {
-		struct config_list *list = is_live(i) ? &changes->live : &changes->restart;
+		struct config_list *list = applied_at[i] == APPLIED_AT_RELOAD ? &changes->live : &changes->restart;
 
 		if (!is_same(&schema.keys[i], before, after))
 			list->keys[list->count++] = (uint16_t)i;

@@ -31,7 +31,7 @@
 #define FIELD_MAC(name) uint8_t name[6]
 
 enum config_key {
-#define KEY(field, path, kind, preset, min, max, more, help) CONFIG_##field,
+#define KEY(field, path, kind, preset, min, max, more, applied, help) CONFIG_##field,
 #include "slipringd/config/config.def"
 #undef KEY
 	CONFIG_KEY_COUNT
@@ -45,7 +45,7 @@ enum config_resp_cluster { RESP_FORWARD = 0, RESP_REDIRECT, RESP_OFF };
 enum config_huge_pages { HUGE_PAGES_AUTO = 0, HUGE_PAGES_YES, HUGE_PAGES_NO };
 
 struct config {
-#define KEY(field, path, kind, preset, min, max, more, help) FIELD_##kind(field);
+#define KEY(field, path, kind, preset, min, max, more, applied, help) FIELD_##kind(field);
 #include "slipringd/config/config.def"
 #undef KEY
 	struct origin origins[CONFIG_KEY_COUNT];

@@ -4,7 +4,7 @@
 #include <ctype.h>
 
 static const struct key keys[] = {
-#define KEY(field, path, kind, preset, min, max, more, help) \
+#define KEY(field, path, kind, preset, min, max, more, applied, help) \
 	{ path, KIND_##kind, offsetof(struct config, field), sizeof(((struct config *)0)->field), \
 	  min, max, more, preset, help },
 #include "slipringd/config/config.def"
