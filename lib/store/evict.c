@@ -173,13 +173,15 @@ evict_sweep_queue(struct shard *shard)
 void
 evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 {
-	bool forgotten = shard->expiry.missed > 0;
+	bool forgotten = shard->expiry.missed > 0 || shard->slots.needs_sweep;
 
 	if (shard->sweep_position == 0) {
 		shard->sweep = (struct swept){ shard->floor, fence_raised(shard->fence) };
 		if (shard->swept.floor == shard->sweep.floor && shard->swept.fence == shard->sweep.fence && !forgotten)
 			return;
 		shard->expiry.missed = 0;
+		shard->slots.needs_sweep = false;
+		shard_see_flush(shard, now);
 	}
 	for (; limit > 0 && shard->sweep_position < shard->entries; limit--) {
 		uint32_t position = taken_next(&shard->taken, shard->sweep_position);
@@ -197,6 +199,8 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 	if (shard->sweep_position == shard->entries) {
 		shard->sweep_position = 0;
 		shard->swept = shard->sweep;
+		if (evict_has_swept(shard, now))
+			slots_swept(&shard->slots, shard->fence, shard->swept.fence);
 	}
 }
 

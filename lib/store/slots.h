@@ -3,11 +3,14 @@
  *
  * Purpose: answers CLUSTER COUNTKEYSINSLOT without a walk, lets GETKEYSINSLOT stop early, and provides the keyspace
  *   line of INFO.
- * How: a key counts from its first store until its item leaves the table. A flush or a fence hides many items at once.
- *   The counts of their slots are then reset to 0, and a hidden item is not subtracted again when it leaves.
+ * How: a key counts from its first store until its item leaves the table. A flush or a fence hides many items at once,
+ *   so all keys of its slots are then counted as hidden. That is an estimate: a replica can receive a flush after
+ *   newer writes, for example from a new leader. The shard's sweep removes the hidden items, and slots_swept() then
+ *   counts those that are left as visible again.
  *   Replacing a key's value changes nothing here, unless the key gains or loses an expiry.
  * Threads: the owner, except for slots_sum().
- * Memory: allocated at init, 64 KiB a shard. Keys that expire touch another 64 KiB, and fences 128 KiB.
+ * Memory: allocated at init, 64 KiB a shard. Keys that expire touch another 64 KiB, and flushes and fences 256 KiB.
+ * Invariants: 1. A slot's visible and hidden counts add up to its items in the table.
  */
 #ifndef STORE_SLOTS_H
 #define STORE_SLOTS_H
@@ -18,12 +21,18 @@
 
 enum { SLOTS_BYTES = SLOT_COUNT * sizeof(uint32_t) };
 
+/* Both arrays are indexed by slot. */
+struct slot_tally {
+	uint32_t *visible, *hidden;
+};
+
 struct slot_counts {
-	uint32_t *counts; /* by slot */
-	uint32_t *expiring; /* by slot: those of `counts` that have an expiry */
-	uint64_t *fences; /* by slot: its fence, as last seen */
-	uint64_t fenced;  /* how many fences have been seen */
-	uint64_t floor;   /* items below this version were flushed */
+	struct slot_tally keys;
+	struct slot_tally expiring; /* those of `keys` that have an expiry */
+	uint64_t *fences;           /* by slot: its fence, as last seen */
+	uint64_t fenced;            /* how many fences have been seen */
+	uint64_t floor;             /* items below this version were flushed */
+	bool needs_sweep;           /* an item arrived after the fence that hides it; a sweep clears this at its start */
 };
 
 enum status slots_init(struct slot_counts *slots, struct error *error) MUST_USE;
@@ -37,6 +46,8 @@ void slots_replace(struct slot_counts *slots, const struct fence *fence, const s
     const struct item *item);
 /* All versions below `floor` were flushed, and the table holds no newer item. */
 void slots_flush(struct slot_counts *slots, uint64_t floor);
+/* A sweep has removed all items that the current flush and the first `raised` fences hide. */
+void slots_swept(struct slot_counts *slots, const struct fence *fence, uint64_t raised);
 uint32_t slots_count(struct slot_counts *slots, const struct fence *fence, uint16_t slot);
 /* Adds the keys of the wanted slots (NULL: all) to *sum. Versions below `floor` are flushed. Any thread. */
 void slots_sum(const struct slot_counts *slots, const struct fence *fence, uint64_t floor,

@@ -34,6 +34,8 @@ void
 equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versions)
 {
 	struct now now = sim_now(sim, node);
+	struct store_keys counted;
+	uint64_t listed = 0;
 
 	memset(sums[node], 0, sizeof sums[node]);
 	for (uint32_t w = 0; w < workers->count; w++) {
@@ -44,10 +46,16 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 			uint32_t steps = 1024;
 			const struct item *item = shard_walk(shard, &now, &position, &steps);
 
-			if (item && item_expiry_ms(item) == 0)
-				sums[node][slot_of_key(item_key(item))] += hash_item(item, versions);
+			if (!item || item_expiry_ms(item) != 0)
+				continue;
+			sums[node][slot_of_key(item_key(item))] += hash_item(item, versions);
+			listed++;
 		}
 	}
+	counted = store_count_keys(workers->store, &now, NULL);
+	if (counted.keys - counted.expiring != listed)
+		sim_fail(sim, "n%u counts %llu keys without an expiry, but holds %llu", node + 1u,
+		    (unsigned long long)(counted.keys - counted.expiring), (unsigned long long)listed);
 }
 
 void

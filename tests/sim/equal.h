@@ -4,7 +4,8 @@
  * Purpose: the final check of runs with replication. All owners of every slot must be in sync and have the same items,
  *   byte for byte and with the same versions. Items with an expiry are skipped, because clocks differ. Versions are not
  *   compared if clients flush: a node that was flushed entirely before replication started, and whose clock is ahead,
- *   gives replicated items higher versions than the leader has (shard_apply).
+ *   gives replicated items higher versions than the leader has (shard_apply). Each node's count of keys, which DBSIZE
+ *   returns, must agree with a walk.
  * Threads: none. Memory: static.
  */
 #ifndef TESTS_SIM_EQUAL_H

@@ -345,6 +345,30 @@ a_replicated_value_without_memory_removes_the_old_one(void **state)
 }
 
 static void
+a_key_that_is_newer_than_a_late_flush_is_counted(void **state)
+{
+	struct store *replica = new_staging_store(one_shard);
+	struct shard *shard = store_shard(replica, 0);
+	struct now now = at_ms(0);
+	struct store_copy old = copy_for(replica, "{a}old", "v", 1000), new = copy_for(replica, "{a}new", "v", 3000);
+	struct slot_set ours = { 0 };
+
+	(void)state;
+	slot_set_add(&ours, new.slot);
+	assert_true(shard_apply(shard, &now, &old));
+	assert_true(shard_apply(shard, &now, &new));
+	store_fence_below(replica, &ours, 2000);
+	settle(replica, now);
+	assert_int_equal(shard_live_in(shard, &now, new.slot), 1);
+	assert_true(shard_apply(shard, &now, &old)); /* hidden on arrival */
+	assert_int_equal(shard_live_in(shard, &now, new.slot), 1);
+	settle(replica, now);
+	assert_int_equal(shard_live(shard, &now), 1);
+	assert_int_equal(store_count_keys(replica, &now, NULL).keys, 1);
+	store_destroy(replica);
+}
+
+static void
 a_flush_counts_though_another_leader_flushed_at_a_higher_version(void **state)
 {
 	struct store *replica = new_staging_store(one_shard);
@@ -834,6 +858,7 @@ static const struct CMUnitTest staged_tests[] = {
 	cmocka_unit_test(a_replicated_value_without_memory_removes_the_old_one),
 	cmocka_unit_test(a_flush_of_slots_is_a_write_and_holds_everywhere),
 	cmocka_unit_test(a_flush_counts_though_another_leader_flushed_at_a_higher_version),
+	cmocka_unit_test(a_key_that_is_newer_than_a_late_flush_is_counted),
 	cmocka_unit_test(random_writes_and_commits),
 };
 
