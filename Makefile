@@ -137,8 +137,9 @@ stop: ## stop the nodes that `make run` or `make cluster` started
 # --- tests --------------------------------------------------------------------------
 
 # Behind a +: what computes, beside suites that mostly wait.
-SUITES := programs check fuzz-slice python+unit differential+dpdk system+sim-test+tcp-sim-test+race+asan soak-slice \
-  chaos-slice test-cluster+late-commits containers-slice drill-slice+drills-pci-slice
+SUITES := programs check python+unit differential+dpdk system-short+sim-test+tcp-sim-test containers-slice
+SUITES_LONG := programs fuzz-slice system-long+race+asan soak-slice chaos-slice test-cluster+late-commits \
+  drill-slice+drills-pci-slice
 NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
 include scripts/sim.mk
 include scripts/tcp.mk
@@ -147,7 +148,7 @@ CHECKS := layers purity length headers docs words requirements lint
 PYTEST := /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
 
 # Its parts run side by side and print when they end. One build (pure, -O1) serves the purity
-# check and the unit tests; `make test` runs the latter again as released, and fuzzes.
+# check and the unit tests; `make test` runs the latter again as released.
 check: ## the fast checks, about a minute: source rules, unit tests, thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=pure check-unit check-roles check-rules
 
@@ -159,9 +160,13 @@ check-roles: roles
 check-unit: $(UNIT)
 	@SUITE=unit TEST_JOBS=4 scripts/run-tests $(UNIT)
 
-test: ## everything: installs what is missing, all suites, sanitizers, the lab; half an hour or more
+test: ## install what is missing, then run unit, differential, simulator and short system tests; about 20 minutes
 	@scripts/deps test
 	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES)
+
+test-long: ## the other tests: long system tests, sanitizers, fuzzers, chaos and drills; about 40 minutes
+	@scripts/deps test
+	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES_LONG)
 
 TEST_TOOLS := $(patsubst tests/tools/%.c,$(BUILD)/tests/tools/%,$(wildcard tests/tools/*.c)) $(FAILING_CARD)
 programs: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) $(UNIT) $(DPDK_TESTS) $(SIM) $(TCPSIM)
@@ -213,8 +218,20 @@ fuzz-run: $(FUZZERS)
 fuzz-slice:
 	@$(MAKE) --no-print-directory FUZZ_SECONDS=7 fuzz
 
-system: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) ## tests against real nodes; those in the lab need root
+# `make test` runs these files of tests/system, and `make test-long` all others. Both end with test_nothing_left.py.
+SYSTEM_SHORT := $(patsubst %,tests/system/test_%.py,addresses api auth backup cli clients_memcached clients_redis \
+  clients_table cluster config consistency data_path footprint forward full_cache hashes library memcached oracles \
+  passwords secrets sockets sockets_start tcp thin tracking)
+SYSTEM_PROGRAMS := all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL)
+
+system: $(SYSTEM_PROGRAMS) ## all tests with real nodes; those in the lab need root
 	@$(PYTEST) tests/system
+
+system-short: $(SYSTEM_PROGRAMS)
+	@$(PYTEST) $(SYSTEM_SHORT) tests/system/test_nothing_left.py
+
+system-long: $(SYSTEM_PROGRAMS)
+	@$(PYTEST) tests/system $(SYSTEM_SHORT:%=--ignore=%)
 
 test-cluster: all ## two scripts against a fresh cluster: its HTTP API, and recovery from a killed node
 	@scripts/tests/run

@@ -15,7 +15,7 @@ LAB = f"t{os.getpid()}chaos"
 def start(*arguments):
     need_root()
     command = [f"{ROOT}/scripts/chaos", "--seed", "0", "--nodes", "3", *arguments]
-    # These runs are meant to fail, so they must not add to the tally of `make test`.
+    # These runs are meant to fail, so they must not add to the tally of `make test-long`.
     environment = {**os.environ, "SLIPRING_LAB": LAB, "SLIPRING_COUNTS": ""}
     return subprocess.Popen(command, cwd=ROOT, env=environment, text=True,
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True)
