@@ -579,7 +579,7 @@ def test_the_document_names_every_command_that_is_not_spoken(pair):
             yield from ((sub[0], set(sub[6])) for sub in command[9])
 
     with open(f"{resp_ends.ROOT}/doc/COMPATIBILITY.md") as file:
-        words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("Not spoken;")[2].partition("# Clients")[0]))
+        words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Clients")[0]))
     spoken = dict(told(pair.node))
     for name, categories in told(pair.redis):
         container, _, subcommand = name.upper().partition("|")
