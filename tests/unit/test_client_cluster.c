@@ -321,7 +321,7 @@ a_dead_owner_is_named(void **state)
 	struct slipring_result r;
 	enum slipring_status status;
 
-	snprintf(place, sizeof place, "127.0.0.1:%u by", f->nodes.ports[1] + slipring_slot(key, strlen(key)) % 2);
+	snprintf(place, sizeof place, "127.0.0.1:%u via", f->nodes.ports[1] + slipring_slot(key, strlen(key)) % 2);
 	assert_int_equal(slipring_set(f->cache, key, strlen(key), "v", 1, 0, 0, NULL), SLIPRING_OK);
 	loopback_order(&f->nodes, "kill 2");
 	/* Before it is known to be dead, the node asked waits for it. */
