@@ -1,0 +1,136 @@
+"""bench/run peers: a node beside Valkey, Redis and memcached, in the rows where it has a goal relative to them."""
+from __future__ import annotations
+
+import argparse
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+import peers_replicated
+import peers_single
+import peers_traces
+from harness import median, output, table
+from peers_servers import (MEMCACHED, NODE, PROGRAMS, REDIS, VALKEY, Figures, Lines, Servers, installed_peers,
+                           lab_of)
+from peers_single import Load
+
+TURNS = 3
+SMOKE_SCALE = 0.01
+SMOKE_SETTINGS = {"cluster.lease_time": "500ms"}  # a busy machine must not cost a leader its lease
+
+
+class Goal(NamedTuple):
+    """Relative to Valkey: a ratio, or for hits a difference in points. The aim for hits also holds for memcached."""
+    must: float
+    aim: float
+    at_least: bool = True
+
+
+GOALS = {"get-1k": Goal(1, 1.5), "get-100k": Goal(0.9, 1.2), "get-1m": Goal(0.9, 1.2), "set-1m": Goal(0.9, 1.2),
+         "copies-64": Goal(1, 2), "copies-1k": Goal(0.8, 1.2), "copies-16k": Goal(0.8, 1.2), "resync": Goal(1, 3),
+         "memory": Goal(1.15, 0.9, at_least=False), "hits": Goal(0, 2)}
+SINGLE_LOADS = {"get-1k": Load("GET/s of 1 kB, 16 deep", "GET", 1000, 16, 120000),
+                "get-100k": Load("GET/s of 100 kB", "GET", 100000, 1, 2000),
+                "get-1m": Load("GET/s of 1 MB", "GET", 1000000, 1, 240),
+                "set-1m": Load("SET/s of 1 MB", "SET", 1000000, 1, 240)}
+REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 160000),
+                    "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 64000),
+                    "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 5000)}
+
+
+def row_names(text: str) -> list[str]:
+    for name in text.split(","):
+        if name not in GOALS:
+            raise argparse.ArgumentTypeError(f"no row '{name}'; there are {', '.join(GOALS)}")
+    return text.split(",")
+
+
+def setting(text: str) -> tuple[str, str]:
+    key, equals, value = text.partition("=")
+    if not key or not equals:
+        raise argparse.ArgumentTypeError(f"needs KEY=VALUE, not '{text}'")
+    return key, value
+
+
+def share(text: str) -> float:
+    if not 0 < float(text) <= 1:
+        raise argparse.ArgumentTypeError(f"needs a number above 0 and at most 1, not '{text}'")
+    return float(text)
+
+
+def add_peers_options(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("options of peers")
+    group.add_argument("--rows", type=row_names, default=list(GOALS), metavar="ROW,...",
+                       help=f"measure only these of the rows {', '.join(GOALS)}")
+    group.add_argument("--trace", action="append", default=[], metavar="PATH[:BYTES]",
+                       help="for hits, replay this file (ARC's text or Scarab's binary format) instead of generated "
+                       f"traces, with values of BYTES ({peers_traces.VALUE_LEN}); may be repeated")
+    group.add_argument("--scale", type=share, metavar="SHARE",
+                       help=f"use this share of all requests and items (1; with --smoke {SMOKE_SCALE}, in one turn)")
+    group.add_argument("--set", type=setting, action="append", default=[], metavar="KEY=VALUE",
+                       help="a setting for every Slipring node; may be repeated")
+
+
+def measure(args: argparse.Namespace, peers: list[str]) -> Iterator[tuple[str, Lines]]:
+    """Yields each chosen row with its lines. --seconds scales the rates' turns, but not the amounts of data."""
+    brief = args.smoke and not args.scale
+    size, turns = (SMOKE_SCALE, 1) if brief else (args.scale or 1, max(1, min(args.repeat, TURNS)))
+    length = size * args.seconds
+    traces = [peers_traces.from_file(argument, size) for argument in args.trace]  # a bad file fails before the rest
+    single = {row: load for row, load in SINGLE_LOADS.items() if row in args.rows}
+    replicated = {row: load for row, load in REPLICATED_LOADS.items() if row in args.rows}
+    with lab_of("peers", "--empty", 4) as lab:
+        servers = Servers(lab, peers, dict(args.set))
+        if single:
+            yield from peers_single.rates(servers, single, length, turns).items()
+        if replicated or "resync" in args.rows:
+            with peers_replicated.three_copies(servers, SMOKE_SETTINGS if args.smoke else {}) as groups:
+                for row, load in replicated.items():
+                    yield row, peers_replicated.set_rates(groups, load, length, turns)
+                if "resync" in args.rows:
+                    yield "resync", peers_replicated.resync(groups, size, turns)
+        if "memory" in args.rows:
+            yield "memory", peers_single.memory(servers, size)
+        if "hits" in args.rows:
+            yield "hits", peers_single.hits(servers, traces or peers_traces.generated(size))
+
+
+def relative(row: str, figures: Figures, peer: str) -> float:
+    ours, theirs = median(figures[NODE]), median(figures[peer])
+    return float(ours - theirs if row == "hits" else ours / theirs)
+
+
+def show(results: dict[str, Lines], peers: list[str], judge: Callable[..., None]) -> None:
+    reference = VALKEY if VALKEY in peers else REDIS
+    rows = [["medians", NODE, *peers, *(f"to {peer}" for peer in peers), "must", "aim"]]
+    verdicts = []
+    for row, lines in results.items():
+        goal, form = GOALS[row], "+.1f" if row == "hits" else ".2f"
+        digits = 1 if row in ("hits", "memory") else 0
+        for index, (label, figures) in enumerate(lines.items()):
+            judged = index == 0 or row == "hits"
+            rows.append([label,
+                         *(f"{median(figures[name]):.{digits}f}" if name in figures else "-"
+                           for name in (NODE, *peers)),
+                         *(f"{relative(row, figures, peer):{form}}" if peer in figures else "-" for peer in peers),
+                         *(f"{bound:{form}}" if judged else "-" for bound in (goal.must, goal.aim))])
+            if judged:
+                how = "points more than" if row == "hits" else "relative to"
+                verdicts.append((f"{label}: {how} {reference}", relative(row, figures, reference), *goal))
+    table(rows)
+    for verdict in verdicts:
+        judge(*verdict)
+
+
+def part_peers(args: argparse.Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+    peers = installed_peers()
+    if VALKEY not in peers:
+        print(f"  {PROGRAMS[VALKEY]} is not on PATH, so it is left out and the goals are applied to Redis")
+    results: dict[str, Lines] = {}
+    try:
+        for row, lines in measure(args, peers):
+            results[row] = lines
+    finally:  # a row that fails does not hide those before it
+        if results:
+            show(results, peers, judge)
+    return {"rows": results, "settings": dict(args.set),
+            "versions": {peer: output(PROGRAMS[peer], "-V" if peer == MEMCACHED else "--version") for peer in peers}}

@@ -1,0 +1,126 @@
+"""The rows of `bench/run peers` that compare single servers: rates, memory and hit ratios."""
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from beside import in_turn
+from cpu_guard import stopped, undisturbed
+from harness import BenchError
+from peers_client import KEY, Exchange, repeat_exchanges
+from peers_servers import CONNECTIONS, MEMCACHED, NODE, TIMEOUT_S, Figures, Lines, Server, Servers, compact_table
+from peers_traces import Trace
+from places import SERVER_CPU
+
+RATE_KEYS = 100
+ITEMS, ITEM_VALUE_LEN = 2000000, 32
+CACHE_MIB = 32
+REPLAY_BATCH = 200
+POLICIES = ("allkeys-lru", "allkeys-lfu")
+TEXT = ", memcached text"  # ends the label of a line
+
+
+class Load(NamedTuple):
+    label: str
+    op: str
+    value_len: int
+    depth: int  # of the pipeline
+    requests: int  # in one turn
+
+
+def resp_rate(server: Server, load: Load, scale: float) -> float:
+    count = int(load.requests * scale)
+    return server.benchmark(count, load.depth, "-t", load.op, "-d", load.value_len, "-r", RATE_KEYS)
+
+
+def text_rate(server: Server, load: Load, scale: float) -> float:
+    """redis-benchmark cannot speak to memcached, so the node and memcached are compared with a client of our own."""
+    pipelines, value = max(int(load.requests * scale) // load.depth, CONNECTIONS), b"v" * load.value_len
+    with contextlib.ExitStack() as stack:
+        exchanges = []
+        for i in range(CONNECTIONS):
+            client = server.text()
+            stack.enter_context(client)
+            keys = [KEY % ((i * load.depth + k) % RATE_KEYS) for k in range(load.depth)]
+            exchanges.append(Exchange(client, load.op, keys, value))
+        seconds = repeat_exchanges(exchanges, pipelines, TIMEOUT_S)
+    return pipelines * load.depth / seconds
+
+
+def load_rates(servers: Sequence[Server], load: Load, scale: float, turns: int) -> Lines:
+    by_product = {server.product: server for server in servers}
+    lines: Lines = {}
+    if load.op == "GET":
+        for server in servers:
+            with server.client() as client:
+                client.store(RATE_KEYS, load.value_len)
+    for label, rate, products in ((load.label, resp_rate, [name for name in by_product if name != MEMCACHED]),
+                                  (load.label + TEXT, text_rate, [NODE, MEMCACHED])):
+        lines[label] = {product: [] for product in products}
+        for turn in range(turns):
+            for product in in_turn(products, turn):
+                server = by_product[product]
+                with stopped([other.pid for other in servers if other is not server]):
+                    lines[label][product].append(undisturbed(product, [server.pid], {SERVER_CPU},
+                                                             functools.partial(rate, server, load, scale)))
+    return lines
+
+
+def rates(servers: Servers, loads: dict[str, Load], scale: float, turns: int) -> dict[str, Lines]:
+    """Requests per second. The measured server has one CPU, its client has another, and the others are stopped."""
+    with servers.one_of_each({"memory": "1G"}, 1024) as started:
+        return {row: load_rates(started, load, scale, turns) for row, load in loads.items()}
+
+
+def memory(servers: Servers, scale: float) -> Lines:
+    """Resident memory of the whole process, which must still hold every item."""
+    count = max(1, int(ITEMS * scale))
+    settings = {"memory": "256M", "expected_item_size": str(len(KEY % 0) + ITEM_VALUE_LEN), **compact_table()}
+    figures: Figures = {}
+    with servers.one_of_each(settings, 1024) as started:
+        for server in started:
+            with server.client() as client:
+                client.store(count, ITEM_VALUE_LEN)
+                if (held := client.item_count()) != count:
+                    raise BenchError(f"{server.product} holds only {held} of {count} items")
+            figures[server.product] = [server.resident_mib()]
+    return {f"MiB resident with {count} items of 16 + {ITEM_VALUE_LEN} B": figures}
+
+
+def replay(servers: Sequence[Server], trace: Trace) -> list[float]:
+    """Returns each server's hits in per cent. A key that misses is stored, as an application does with a cache.
+
+    All servers get each batch together. Their clocks then advance alike, which matters because eviction in Valkey,
+    Redis and memcached depends on time. A key that occurs twice in a batch misses at most once.
+    """
+    value, misses = b"v" * trace.value_len, [0] * len(servers)
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(server.client()) for server in servers]
+        for first in range(0, len(trace.keys), REPLAY_BATCH):
+            keys = [b"%016d" % (key % 10**16) for key in trace.keys[first:first + REPLAY_BATCH]]
+            for client in clients:
+                client.connection.sendall(client.multiget(keys))
+            missed = [dict.fromkeys(client.receive_misses(keys, value)) for client in clients]
+            for client, absent in zip(clients, missed):
+                client.connection.sendall(client.sets(absent, value))
+            for i, (client, absent) in enumerate(zip(clients, missed)):
+                client.receive_stored(len(absent))
+                misses[i] += len(absent)
+    return [100 * (1 - count / len(trace.keys)) for count in misses]
+
+
+def hits(servers: Servers, traces: Sequence[Trace]) -> Lines:
+    """Every trace starts with new servers. For Valkey and Redis the better of LRU and LFU counts."""
+    variants = [("--maxmemory", f"{CACHE_MIB}mb", "--maxmemory-policy", policy) for policy in POLICIES]
+    table = compact_table()
+    lines: Lines = {}
+    for trace in traces:
+        settings = {"memory": f"{CACHE_MIB}M", "expected_item_size": str(16 + trace.value_len), **table}
+        best: Figures = {}
+        with servers.one_of_each(settings, CACHE_MIB, *variants) as started:
+            for server, percent in zip(started, replay(started, trace)):
+                best[server.product] = max(best.get(server.product, []), [percent])
+        lines[f"% hits in {CACHE_MIB} MiB, {trace.name}, {trace.value_len} B"] = best
+    return lines
