@@ -50,12 +50,12 @@
 enum {
 	LINK_BYTES_DEFAULT = 16 << 20,
 	/*
-	 * Acknowledge after this many long segments. RFC 5681 says 2, but here a packet costs as much as a kilobyte of
-	 * data.
+	 * Acknowledge after this many long segments, unless the last one has LINK_ACK_LATER. RFC 5681 says 2, but here a
+	 * packet costs as much as a kilobyte of data.
 	 */
 	LINK_ACK_EVERY = 4,
 	LINK_ACK_COUNT = 32, /* or after this many of any length: an eighth of the window */
-	LINK_TURN = 8,       /* packets to one peer before the next has its turn */
+	LINK_TURN = 32,      /* packets to one peer before the next has its turn; a socket sends them in one call */
 	LINK_SMALL_SIZE = 32 << 10, /* bytes of a small reassembly buffer */
 };
 

@@ -217,11 +217,11 @@ link_ack_fill(struct link_peer *peer, uint64_t now_ns, struct link_header *heade
 }
 
 static void
-ack_owe(struct link *link, struct link_peer *peer, size_t len)
+ack_owe(struct link *link, struct link_peer *peer, size_t len, bool later)
 {
 	peer->ack_count++;
 	peer->ack_long += len > LINK_SEGMENT_MAX / 2;
-	if (peer->ahead_count > 0 || peer->ack_long >= LINK_ACK_EVERY || peer->ack_count >= LINK_ACK_COUNT)
+	if (peer->ahead_count > 0 || (!later && peer->ack_long >= LINK_ACK_EVERY) || peer->ack_count >= LINK_ACK_COUNT)
 		peer->ack_now = true; /* something is missing, or much is there */
 	else if (peer->ack_ns == 0)
 		peer->ack_ns = link->now_ns + LINK_ACK_DELAY_NS;
@@ -319,7 +319,7 @@ link_segment_in(struct link *link, struct link_peer *peer, const struct link_hea
 	if (peer->closed)
 		peer->ack_now = true;
 	else
-		ack_owe(link, peer, len);
+		ack_owe(link, peer, len, header->flags & LINK_ACK_LATER);
 }
 
 void

@@ -21,6 +21,23 @@ packet_seal(struct link *link, const struct link_peer *peer, uint8_t *packet, co
 	action->data = view_of(packet, (uint32_t)envelope_seal(link->step.envelope, packet, len, ENVELOPE_DATA));
 }
 
+/* Whether the window has room to spare after all waiting segments. */
+static bool
+has_spare_window(const struct link_peer *peer)
+{
+	return peer->in_flight + peer->lost + peer->queue.count < peer->window.size;
+}
+
+/*
+ * Whether an acknowledgement every LINK_ACK_COUNT segments keeps this sender going. An acknowledgement costs both nodes
+ * as much as a segment, so the sender asks for more of them only while a small window holds it back.
+ */
+static bool
+can_wait_for_ack(const struct link_peer *peer)
+{
+	return peer->lost == 0 && (peer->window.size >= 2 * LINK_ACK_COUNT || has_spare_window(peer));
+}
+
 /* Sends one packet: a segment or none, and what has arrived. Returns false when the step has no room for it. */
 static bool
 packet_send(struct link *link, struct link_peer *peer, const struct link_segment *segment)
@@ -38,6 +55,8 @@ packet_send(struct link *link, struct link_peer *peer, const struct link_segment
 	header.generation = peer->generation;
 	header.stamp = stamp_of(link->now_ns);
 	link_ack_fill(peer, link->now_ns, &header);
+	if (segment && can_wait_for_ack(peer))
+		header.flags |= LINK_ACK_LATER;
 	len = link_header_len(&header);
 	packet = *step->packets++;
 	step->packets_left--;
@@ -123,6 +142,7 @@ link_flush(struct link *link, struct link_peer *peer)
 		}
 		if (window_pace_at(&peer->window) > link->now_ns) {
 			peer->pace_ns = window_pace_at(&peer->window);
+			peer->full = !has_spare_window(peer); /* pacing must not keep the window small (RFC 9002 7.8) */
 			break;
 		}
 		if (sent == LINK_TURN || !send_next(link, peer))

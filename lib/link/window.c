@@ -2,7 +2,11 @@
 
 #include "base/check.h"
 
-enum { PACE_BURST = 16 }; /* segments that may leave at once after a pause; the caller's timers are not finer */
+/*
+ * Segments that may leave at once after a pause, because the caller's timers are not finer. A larger window allows
+ * more, up to the 64 KiB that TCP hands to a network card in one piece.
+ */
+enum { PACE_BURST_MIN = 16, PACE_BURST_MAX = 48 };
 
 void
 window_init(struct window *window)
@@ -130,7 +134,9 @@ void
 window_sent(struct window *window, uint64_t now_ns)
 {
 	uint64_t interval = window->interval_ns;
-	uint64_t earliest = now_ns > PACE_BURST * interval ? now_ns - PACE_BURST * interval : 0;
+	uint32_t burst = window->size < PACE_BURST_MIN ? PACE_BURST_MIN :
+	    window->size < PACE_BURST_MAX ? window->size : PACE_BURST_MAX;
+	uint64_t earliest = now_ns > burst * interval ? now_ns - burst * interval : 0;
 
 	window->pace_ns = (window->pace_ns > earliest ? window->pace_ns : earliest) + interval;
 	window->sent_ns = now_ns;

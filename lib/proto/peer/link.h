@@ -11,7 +11,7 @@
  *   28 u32 echo: the stamp of the segment that arrived last
  *   32 u32 delay: microseconds since that arrived
  *   36 u16 back: sequence - back is the oldest segment that is not acknowledged
- *   38 u8 words: of the bitmap, 0..4  39 u8 flags: 1 LINK_REFUSED
+ *   38 u8 words: of the bitmap, 0..4  39 u8 flags: enum link_flag; a reader ignores unknown ones
  *   40 u64 bitmap[words]: bit i: segment ack + 1 + i has arrived
  * then, if sequence is not 0, the segment: chunks until the end.
  *   chunk: 0 u16 len  2 u8 kind  3 u8 0  4 [u32 total, HEAD only]  data[len]
@@ -57,6 +57,7 @@ enum link_chunk_kind {
 
 enum link_flag {
 	LINK_REFUSED = 1, /* segments of ack_generation are not taken (any more): begin a new one */
+	LINK_ACK_LATER = 2, /* the sender's window is not about to run out, so this segment needs no early acknowledgement */
 };
 
 struct link_header {
