@@ -69,12 +69,47 @@ note_busy_links(struct node_logic *logic)
 	}
 }
 
+/* All jobs for one worker take the same way, because it must run them in order. */
+static ON_CORE void
+queue_jobs(struct node_logic *logic)
+{
+	struct mail *mail;
+
+	while ((mail = replication_next_mail(&logic->replication)) != NULL) {
+		if (logic->config.hosted && mail->to == 0)
+			mail_line_add(&logic->host_jobs, mail);
+		else
+			outgoing_add(logic, mail);
+		logic->busy = true;
+	}
+}
+
+/*
+ * The host applies changes in the round that received them, so their acknowledgement leaves in that round too. A job
+ * that continues after it has returned, such as the clearing of slots, waits for the next round.
+ */
+bool
+replication_run_jobs(struct node_logic *logic, struct node_action *action)
+{
+	if (logic->host_jobs_run == 0)
+		queue_jobs(logic);
+	if (!logic->host_jobs.first || logic->host_jobs_run >= NODE_MAILS_BURST) {
+		logic->host_jobs_run = 0;
+		return false;
+	}
+	*action = (struct node_action){ .kind = NODE_RUN_MAIL, .mails = logic->mails };
+	while (action->count < BURST_MAX && logic->host_jobs.first)
+		logic->mails[action->count++] = mail_line_take(&logic->host_jobs);
+	logic->host_jobs_run += action->count;
+	logic->busy = true;
+	return true;
+}
+
 void
 replication_step(struct node_logic *logic, struct node_action *action)
 {
 	struct replication *repl = &logic->replication;
 	struct replication_post post;
-	struct mail *mail;
 
 	if (!repl->ring)
 		return;
@@ -88,9 +123,6 @@ replication_step(struct node_logic *logic, struct node_action *action)
 		replication_posted(repl, logic->now, posted == CLUSTER_POST_OK);
 		logic->busy = true;
 	}
-	while ((mail = replication_next_mail(repl)) != NULL) {
-		outgoing_add(logic, mail);
-		logic->busy = true;
-	}
+	queue_jobs(logic);
 	report_claims(logic, action);
 }

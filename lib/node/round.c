@@ -15,6 +15,7 @@ enum step {
 	STEP_FORWARD,
 	STEP_FORWARD_MAIL,
 	STEP_HALT,
+	STEP_REPLICATE_JOBS,
 	STEP_REPLICATE,
 	STEP_REPLICATE_MAIL,
 	STEP_CLUSTER,
@@ -75,6 +76,9 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 		break;
 	case STEP_HALT:
 		halt_step(logic, action);
+		break;
+	case STEP_REPLICATE_JOBS:
+		again = replication_run_jobs(logic, action);
 		break;
 	case STEP_REPLICATE:
 		replication_step(logic, action);

@@ -35,6 +35,8 @@ bool forwarding_send(struct node_logic *logic, struct node_action *action) ON_CO
 /* replication.c */
 /* True: the action was a message for replication, and nobody else needs it. */
 bool replication_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
+/* Makes an action of the jobs for worker 0, if it is the host. False: there is none in this round any more. */
+bool replication_run_jobs(struct node_logic *logic, struct node_action *action) ON_CORE;
 void replication_step(struct node_logic *logic, struct node_action *action) ON_CORE;
 
 /* tracking.c */
