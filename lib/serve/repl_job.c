@@ -19,6 +19,7 @@ enum {
 	COMPARE_STEPS = 1024,             /* items per job */
 	COMPARE_LEFT_MS = 5000,
 	COMPARE_BYTES = 256 << 10, /* bytes of values read per job */
+	APPLY_BATCH = 32,          /* changes whose memory is prefetched together */
 };
 
 /* Whether this worker owns the change's slot. A faulty node may send a key with the wrong slot; that is skipped. */
@@ -182,16 +183,16 @@ apply_deadline(struct serve *serve, const struct now *now, const struct repl_job
 }
 
 static struct store_copy
-copy_of(const struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
+copy_of(const struct now *now, const struct repl_job *job, const struct change *change, uint64_t digest)
 {
 	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version,
 		.slot = change->slot, .client_flags = change->client_flags, .state = change->state,
-		.digest = store_digest(serve->config.store, change->key), .expiry_ms = moved_expiry(now, job, change),
-		.cas = change->cas, .heat = change->heat };
+		.digest = digest, .expiry_ms = moved_expiry(now, job, change), .cas = change->cas, .heat = change->heat };
 }
 
 static ON_WORKER void
-apply_change(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
+apply_change(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change,
+    uint64_t digest)
 {
 	struct store_copy copy;
 
@@ -215,7 +216,7 @@ apply_change(struct serve *serve, const struct now *now, struct repl_job *job, c
 		once_learn(serve->once, now, change->slot, &outcome);
 		return;
 	}
-	copy = copy_of(serve, now, job, change);
+	copy = copy_of(now, job, change, digest);
 	if (change->kind == CHANGE_SET)
 		shard_apply(serve->shard, now, &copy);
 	else
@@ -240,18 +241,63 @@ keep_previous(struct serve *serve, const struct now *now, const struct outcome *
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
 }
 
+struct apply_batch {
+	struct change changes[APPLY_BATCH];
+	uint64_t digests[APPLY_BATCH]; /* of the keys that are set or deleted */
+	uint32_t count;
+};
+
+_Static_assert((int)APPLY_BATCH <= (int)LOOKUP_BATCH_MAX, "one lookup covers a batch");
+
+/*
+ * Parses the next changes and looks this worker's keys up together, so that the cache misses overlap. The items that
+ * are found are not used, because an earlier change of the batch may replace them.
+ */
+static ON_WORKER void
+prefetch_changes(struct serve *serve, const struct now *now, struct reader *in, struct apply_batch *batch)
+{
+	struct lookup lookups[APPLY_BATCH];
+	const struct item *items[APPLY_BATCH];
+	uint32_t keys = 0;
+	uint64_t expired;
+
+	for (batch->count = 0; batch->count < APPLY_BATCH && change_next(in, &batch->changes[batch->count]);) {
+		const struct change *change = &batch->changes[batch->count];
+		uint64_t *digest = &batch->digests[batch->count++];
+
+		*digest = 0;
+		if (serve_owner(serve, change->slot) != serve->config.worker)
+			continue;
+		if (change->kind == CHANGE_OUTCOME) {
+			const struct outcome outcome = change_outcome(change);
+
+			once_prefetch(serve->once, outcome.client, outcome.sequence);
+		} else if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE) {
+			*digest = store_digest(serve->config.store, change->key);
+			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
+		}
+	}
+	if (keys > 1)
+		store_find(serve->config.store, now, lookups, keys, items, &expired);
+}
+
 static ON_WORKER void
 apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct outcome outcome = { 0 };
-	struct change change;
+	struct apply_batch batch;
 
-	while (change_next(&in, &change)) {
-		keep_previous(serve, now, &outcome, &change);
-		outcome = change.kind == CHANGE_OUTCOME ? change_outcome(&change) : (struct outcome){ 0 };
-		apply_change(serve, now, job, &change);
-	}
+	do {
+		prefetch_changes(serve, now, &in, &batch);
+		for (uint32_t i = 0; i < batch.count; i++) {
+			const struct change *change = &batch.changes[i];
+
+			keep_previous(serve, now, &outcome, change);
+			outcome = change->kind == CHANGE_OUTCOME ? change_outcome(change) : (struct outcome){ 0 };
+			apply_change(serve, now, job, change, batch.digests[i]);
+		}
+	} while (batch.count == APPLY_BATCH);
 	job->cursor = REPL_JOB_END;
 }
 
@@ -510,7 +556,7 @@ repair_key(struct serve *serve, const struct now *now, const struct repl_job *jo
 	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !is_own_change(serve, &change) ||
 	    !route_is_ours(serve, change.slot))
 		return;
-	copy = copy_of(serve, now, job, &change);
+	copy = copy_of(now, job, &change, store_digest(serve->config.store, change.key));
 	if (shard_repair(serve->shard, now, &copy, job->written))
 		serve_count(serve, COUNTER_READ_REPAIRS);
 }
