@@ -6,6 +6,9 @@
  *   removed from the in-sync set. So changes wait in the shard instead.
  * How: the window follows the delay, as in LEDBAT (RFC 6817). It shrinks while round trips take much longer than the
  *   fastest one. Otherwise it grows, if at least half of it is in use.
+ * Pages: a resync would fill this window, and every write would wait behind its pages. So while the leader has clients,
+ *   pages have a second window with a much shorter target delay. That window does not slow a stream down below
+ *   PAGE_PACE_BYTES_PER_MS, so that a resync still ends soon on a machine whose round trips are long for other reasons.
  * Threads: none. Memory: the caller's; all zero at first. Pure.
  * Bounds: PACE_WINDOW_MIN to PACE_WINDOW_MAX bytes.
  */
@@ -53,6 +56,56 @@ static inline void
 pace_on_timeout(struct pace *pace)
 {
 	pace->grown /= 2;
+}
+
+/* --- the pages of a resync -------------------------------------------------------------------- */
+
+enum { PAGE_PACE_BYTES_PER_MS = 16000 };
+
+#define PAGE_PACE_QUEUE_NS (500 * NS_PER_US)  /* the delay that pages may add; on a slow path, one more round trip */
+#define PAGE_PACE_CLIENTS_NS (250 * NS_PER_MS) /* the window holds for this long after a client's request */
+
+struct page_pace {
+	uint64_t requests;  /* repl_job.requests of the last page */
+	uint64_t until_ns;  /* the window holds until then */
+	uint32_t grown;     /* the window, less PACE_WINDOW_MIN */
+	uint32_t bytes_out; /* of pages in flight */
+};
+
+static inline void
+page_pace_on_read(struct page_pace *pages, uint64_t now_ns, uint64_t requests)
+{
+	if (requests != pages->requests)
+		pages->until_ns = now_ns + PAGE_PACE_CLIENTS_NS;
+	pages->requests = requests;
+}
+
+/*
+ * The bytes of pages that may be in flight. bytes_out is that of the whole stream: pages may always match the writes,
+ * so that a resync gets half of a busy stream.
+ */
+static inline uint32_t
+page_pace_window(const struct page_pace *pages, uint64_t now_ns, uint32_t bytes_out)
+{
+	uint32_t window = PACE_WINDOW_MIN + pages->grown, writes = bytes_out - pages->bytes_out;
+
+	if (now_ns >= pages->until_ns)
+		return UINT32_MAX;
+	return writes > window ? writes : window;
+}
+
+/* A page of `bytes` was acknowledged after took_ns. fastest_ns is the stream's shortest round trip. */
+static inline void
+page_pace_on_ack(struct page_pace *pages, uint32_t bytes, uint64_t took_ns, uint64_t fastest_ns)
+{
+	uint64_t target_ns = fastest_ns + (fastest_ns > PAGE_PACE_QUEUE_NS ? fastest_ns : PAGE_PACE_QUEUE_NS);
+	uint32_t window = PACE_WINDOW_MIN + pages->grown, step = bytes / 2, room = PACE_WINDOW_MAX - window;
+
+	pages->bytes_out -= bytes;
+	if (took_ns > target_ns && window * NS_PER_MS >= took_ns * PAGE_PACE_BYTES_PER_MS)
+		pages->grown -= step < pages->grown ? step : pages->grown;
+	else
+		pages->grown += step < room ? step : room;
 }
 
 #endif

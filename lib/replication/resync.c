@@ -96,14 +96,27 @@ resync_on_page_read(struct replication *repl, struct repl_mail *mail)
 	mail->stream->positions = mail->job.positions;
 }
 
+/* The length of the stream's next page, or 0 if enough pages are in flight. */
+static uint32_t
+next_page_len(const struct repl_stream *stream, struct now now)
+{
+	uint32_t window = page_pace_window(&stream->page_pace, now.mono_ns, stream->bytes_out);
+
+	if (stream->pages_out >= REPL_WINDOW / 4 || stream->page_pace.bytes_out >= window)
+		return 0;
+	window = window < pace_window(&stream->pace) ? window : pace_window(&stream->pace);
+	return window / 2 < REPL_READ_LEN ? window / 2 : REPL_READ_LEN;
+}
+
 /* Has a worker read the next page, if one is due. Returns false if the backlog has lost keys that the peer needs. */
 static bool
-start_page_read(struct replication *repl, struct repl_peer *peer, uint32_t worker)
+start_page_read(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker)
 {
 	struct repl_stream *stream = &peer->out[worker];
+	uint32_t len = next_page_len(stream, now);
 	struct repl_mail *mail;
 
-	if (repl->paused || stream->read || stream->cursor == REPL_JOB_END || stream->pages_out >= REPL_WINDOW / 4)
+	if (repl->paused || stream->read || stream->cursor == REPL_JOB_END || len == 0)
 		return true;
 	mail = repl_read_take(repl, REPL_JOB_READ);
 	if (!mail)
@@ -116,8 +129,7 @@ start_page_read(struct replication *repl, struct repl_peer *peer, uint32_t worke
 	}
 	mail->stream = stream;
 	mail->job.cursor = stream->cursor;
-	mail->job.out_want =
-	    pace_window(&stream->pace) / 2 < REPL_READ_LEN ? pace_window(&stream->pace) / 2 : REPL_READ_LEN;
+	mail->job.out_want = len;
 	if (stream->cursor & REPL_CURSOR_BACKLOG && stream->cursor < REPL_JOB_OUTCOMES &&
 	    !partial_read_keys(repl, peer, worker, stream->cursor, mail->job.out + LINK_MESSAGE_MAX, &mail->job)) {
 		repl_read_give(repl, mail);
@@ -137,7 +149,7 @@ continue_reading(struct replication *repl, struct now now, struct repl_peer *pee
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		const struct repl_stream *stream = &peer->out[w];
 
-		if (!start_page_read(repl, peer, w)) {
+		if (!start_page_read(repl, now, peer, w)) {
 			resync_abort(repl, now, peer);
 			return;
 		}

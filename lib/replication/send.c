@@ -24,7 +24,7 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 	stream->run = ++repl->run;
 	stream->next = stream->safe + 1;
 	stream->message = stream->acked = stream->received = stream->bytes_out = stream->group_bytes =
-	    stream->pages_out = 0;
+	    stream->pages_out = stream->page_pace.bytes_out = 0;
 	stream->cursor = stream->safe_cursor;
 	stream->retry_since_ns = now.mono_ns;
 	repl_stream_drop_read(repl, stream);
@@ -42,6 +42,8 @@ acknowledge_message(struct repl_stream *stream, struct now now, const struct rep
 	    2 * took_ns < REPL_RETRY_MAX_NS ? 2 * took_ns : REPL_RETRY_MAX_NS;
 	stream->bytes_out -= sent->bytes;
 	stream->pages_out -= sent->page;
+	if (sent->page)
+		page_pace_on_ack(&stream->page_pace, sent->bytes, took_ns, stream->pace.fastest_ns);
 	stream->safe = sent->more ? stream->safe : sent->upto; /* never commit half a group */
 	stream->safe_cursor = sent->cursor;
 }
@@ -388,6 +390,7 @@ send_on_posted(struct replication *repl, struct now now)
 	} else if (posting->page && stream->read->job.kind == REPL_JOB_HOT_READ) {
 		repl->counters.hot_resent += stream->read->job.keys;
 	} else if (posting->page) {
+		page_pace_on_read(&stream->page_pace, now.mono_ns, stream->read->job.requests);
 		peer->summary.bytes += posting->bytes;
 		stream->cursor = stream->read->job.cursor;
 		stream->read_upto = stream->read->job.written;
@@ -401,6 +404,7 @@ send_on_posted(struct replication *repl, struct now now)
 		.at_ns = now.mono_ns, .bytes = posting->bytes, .bytes_out = stream->bytes_out + posting->bytes,
 		.more = posting->more, .page = posting->page };
 	stream->pages_out += posting->page;
+	stream->page_pace.bytes_out += posting->page ? posting->bytes : 0;
 	stream->group_bytes = posting->more ? stream->group_bytes + posting->bytes : 0;
 	stream->bytes_out += posting->bytes;
 	repl->counters.bytes_out += posting->bytes;

@@ -73,6 +73,7 @@ struct repl_stream {
 	uint64_t cursor, safe_cursor; /* of the resync: after the last page sent, and after the last one acknowledged */
 	uint64_t read_upto;        /* the last page sent shows the state after this change */
 	uint32_t pages_out;        /* unacknowledged pages */
+	struct page_pace page_pace;
 	uint32_t live_bytes;       /* this many bytes of waiting changes go before the next page */
 	uint32_t positions;        /* the cursor's value at the end of the shard; 0: not known yet */
 	struct repl_mail *read;    /* the job that reads the next page, or NULL */

@@ -629,6 +629,7 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		job->cursor = REPL_JOB_END;
 		break;
 	}
+	job->requests = counter_read(serve->config.counters, COUNTER_CMD_GET) + shard_written(serve->shard);
 	job->written = shard_written(serve->shard);
 	mail->done = true;
 }
