@@ -52,6 +52,7 @@ cluster_config_default(struct cluster_config *config)
 	config->dead_delay_ns = 10 * NS_PER_SEC;
 	config->tombstone_ns = 24 * 3600 * NS_PER_SEC;
 	config->link_bytes = LINK_BYTES_DEFAULT;
+	config->packet_max = UDP_PAYLOAD_MAX;
 	config->lease_ns = 100 * NS_PER_MS;
 }
 
@@ -132,7 +133,8 @@ bool
 cluster_init(struct cluster *c, const struct cluster_config *config, struct now now, uint64_t seed)
 {
 	struct envelope_config envelope = { .key_count = config->key_count, .insecure = config->insecure,
-		.algorithm = config->algorithm, .lives_max = config->members_max * 2u, .mutation = config->mutation };
+		.algorithm = config->algorithm, .lives_max = config->members_max * 2u,
+		.packet_max = config->packet_max, .mutation = config->mutation };
 	struct authority_config authority;
 	struct peer_record record;
 
@@ -149,7 +151,7 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 		return false;
 	c->sync = config->copies ? sync_create() : NULL;
 	if ((config->copies && !c->sync) || !members_init(&c->members, config->members_max) ||
-	    !link_init(&c->link, config->members_max, config->link_bytes, config->mutation)) {
+	    !link_init(&c->link, config->members_max, config->link_bytes, config->packet_max, config->mutation)) {
 		sync_destroy(c->sync);
 		members_deinit(&c->members);
 		envelope_deinit(&c->envelope);

@@ -91,6 +91,7 @@ struct cluster_config {
 	bool insecure;             /* clear text */
 	char name[ENVELOPE_NAME_MAX + 1]; /* of the cluster */
 	uint64_t link_bytes;       /* memory of messages on their way, and as much of those that arrive in pieces */
+	uint16_t packet_max;       /* the longest UDP payload of the link, by the MTU (link_init) */
 	uint32_t mutation;         /* mutation.h */
 };
 

@@ -67,6 +67,7 @@ struct envelope_config {
 	uint8_t algorithm; /* enum aead_algorithm to seal with; AEAD_NONE: the best one */
 	char name[ENVELOPE_NAME_MAX + 1]; /* of the cluster */
 	uint32_t lives_max;
+	uint16_t packet_max; /* packets of UDP_PAYLOAD_MAX bytes are opened even if this is less */
 	uint32_t mutation;
 };
 

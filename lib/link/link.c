@@ -28,21 +28,25 @@ buffers_init(struct link *link)
 
 /* The pools are large, but the kernel gives a page only when it is first written, and little traffic uses few pages. */
 bool
-link_init(struct link *link, uint16_t peers_max, uint64_t bytes, uint32_t mutation)
+link_init(struct link *link, uint16_t peers_max, uint64_t bytes, uint16_t packet_max, uint32_t mutation)
 {
 	uint32_t large = (uint32_t)(bytes / LINK_MESSAGE_MAX) + BUFFERS_MIN;
 
+	CHECK(packet_max >= LINK_PACKET_MIN && packet_max <= LINK_PACKET_MAX);
 	memset(link, 0, sizeof *link);
 	link->peers_max = peers_max;
+	link->packet_max = packet_max;
+	/* A peer that does not know a smaller limit sends segments of the standard length. */
+	link->segment_size = (packet_max > UDP_PAYLOAD_MAX ? packet_max : UDP_PAYLOAD_MAX) - LINK_PACKET_OVERHEAD;
 	link->mutation = mutation;
-	link->segments_max = (uint32_t)(bytes / sizeof *link->segments);
+	link->segments_max = (uint32_t)(bytes / segment_stride(LINK_SEGMENT_MAX));
 	link->free_count = link->segments_max;
 	link->free = link->losing.first = link->losing.last = LINK_NONE;
 	link->ready_first = link->ready_last = LINK_NONE;
 	link->small_count = large * SMALL_PER_LARGE;
 	link->buffer_count = large + link->small_count;
 	link->peers = calloc(peers_max, sizeof *link->peers);
-	link->segments = malloc(bytes ? bytes : 1);
+	link->segments = malloc(link->segments_max * segment_stride(link->segment_size) + 1);
 	link->buffers = calloc(link->buffer_count, sizeof *link->buffers);
 	link->buffer_bytes = malloc((size_t)large * LINK_MESSAGE_MAX + (size_t)link->small_count * LINK_SMALL_SIZE);
 	link->heap = calloc(peers_max, sizeof *link->heap);
@@ -303,6 +307,7 @@ link_replace(struct link *link, uint32_t number, uint64_t id, uint64_t boot)
 	peer->attached_at = link->attached_count;
 	link->attached[link->attached_count++] = (uint16_t)number;
 	window_init(&peer->window);
+	link_path_reset(link, peer);
 	return peer;
 }
 
@@ -355,6 +360,13 @@ copy(uint8_t *out, struct source *source, uint32_t len)
 	source->body.len -= len - first;
 }
 
+/* The most data in a new segment for this peer. */
+static uint32_t
+segment_len_max(const struct link_peer *peer)
+{
+	return (uint32_t)peer->path.packet_max - LINK_PACKET_OVERHEAD;
+}
+
 /* The last segment that waits, when a message of this length goes into it; a new one; or NULL. */
 static struct link_segment *
 segment_for(struct link *link, struct link_peer *peer, uint32_t len)
@@ -364,7 +376,7 @@ segment_for(struct link *link, struct link_peer *peer, uint32_t len)
 
 	if (peer->queue.count > 0) {
 		segment = segment_at(link, peer->queue.last);
-		if (segment->count < LINK_MESSAGES_MAX && segment->len + LINK_CHUNK_LEN + len <= LINK_SEGMENT_MAX)
+		if (segment->count < LINK_MESSAGES_MAX && segment->len + LINK_CHUNK_LEN + len <= segment_len_max(peer))
 			return segment;
 	}
 	index = link_take(link, peer);
@@ -390,14 +402,15 @@ post_whole(struct link *link, struct link_peer *peer, struct source *source, uin
 static bool
 post_long(struct link *link, struct link_peer *peer, struct source *source, uint32_t len, uint64_t tag)
 {
-	uint32_t needed = (len + LINK_TOTAL_LEN + LINK_WHOLE_MAX - 1) / LINK_WHOLE_MAX;
+	uint32_t piece_max = segment_len_max(peer) - LINK_CHUNK_LEN;
+	uint32_t needed = (len + LINK_TOTAL_LEN + piece_max - 1) / piece_max;
 	uint32_t left = len;
 
 	if (!link_allowed(link, peer, needed))
 		return false;
 	for (uint32_t i = 0; i < needed; i++) {
 		enum link_chunk_kind kind = i == 0 ? LINK_HEAD : i + 1 == needed ? LINK_TAIL : LINK_BODY;
-		uint32_t room = i == 0 ? (uint32_t)LINK_WHOLE_MAX - LINK_TOTAL_LEN : (uint32_t)LINK_WHOLE_MAX;
+		uint32_t room = i == 0 ? piece_max - LINK_TOTAL_LEN : piece_max;
 		uint32_t here = left < room ? left : room, index = link_take(link, peer);
 		struct link_segment *segment = segment_at(link, index);
 		uint8_t *at = link_chunk_compose(segment->data, kind, here, len);
@@ -421,7 +434,8 @@ link_post(struct link *link, uint64_t now_ns, struct link_peer *peer, struct vie
 	bool taken;
 
 	CHECK(head.len <= LINK_MESSAGE_MAX && body.len <= LINK_MESSAGE_MAX - head.len);
-	taken = len <= LINK_WHOLE_MAX ? post_whole(link, peer, &source, len, tag) : post_long(link, peer, &source, len, tag);
+	taken = LINK_CHUNK_LEN + len <= segment_len_max(peer) ? post_whole(link, peer, &source, len, tag) :
+	    post_long(link, peer, &source, len, tag);
 	if (!taken) {
 		link->counters.busy++;
 		return false;
@@ -454,6 +468,8 @@ link_receive(struct link *link, struct link_peer *peer, struct view section)
 	}
 	if (header.sequence != 0)
 		link_segment_in(link, peer, &header, &in);
+	else if (header.flags & (LINK_PROBE | LINK_PROBE_REPLY))
+		link->counters.malformed += !link_path_receive(link, peer, header.flags, &in);
 	if (peer->ack_now || peer->queue.count > 0 || peer->lost > 0)
 		link_ready(link, peer);
 	schedule(link, peer);

@@ -19,7 +19,7 @@
  *   are free for all others (Choudhury and Hahne, "Dynamic queue length thresholds", 1998), so that a slow one does not
  *   take all. Long messages are reassembled in buffers of two sizes, at most one for each peer at a time.
  * Parts: link.c (peers, posting, timers), send.c (segments out, losses), receive.c (segments in, long messages),
- *   window.h (how much may be in flight), envelope.h (encryption).
+ *   path.c (how long a packet may be), window.h (how much may be in flight), envelope.h (encryption).
  * Threads: none. One caller at a time, which passes the time in and carries out the actions in `step`.
  * Invariants (link_check): 1. every segment is either free or held. 2. a peer's counts match its rings.
  *   3. oldest <= next <= oldest + LINK_WINDOW. 4. the heap orders peers by their next deadline.
@@ -46,6 +46,8 @@
 #define LINK_ACK_DELAY_NS (1 * NS_PER_MS)
 /* The delay before another attempt to find a reassembly buffer for a segment. */
 #define LINK_STALL_NS (1 * NS_PER_MS)
+/* The time between two probes for longer packets. */
+#define LINK_PROBE_NS (1 * NS_PER_SEC)
 
 enum {
 	LINK_BYTES_DEFAULT = 16 << 20,
@@ -70,7 +72,7 @@ struct link_segment {
 	uint8_t count;          /* of tags */
 	bool acknowledged, lost;
 	uint64_t tags[LINK_MESSAGES_MAX]; /* of the messages that end here */
-	uint8_t data[LINK_SEGMENT_MAX];
+	uint8_t data[];         /* link.segment_size */
 };
 
 struct link_list {
@@ -84,6 +86,15 @@ struct link_buffer {
 	uint8_t *data;
 	uint32_t size;
 	uint32_t next; /* in a list */
+};
+
+/* Lengths of the UDP payloads on the way to a peer. */
+struct link_path {
+	uint64_t probe_ns;   /* no probe is sent before this time */
+	uint16_t packet_max; /* new segments fit into packets of this length */
+	uint16_t limit;      /* the peer's own; 0: it has not sent it */
+	uint16_t probed_len; /* of the peer's last probe */
+	bool reply_due;      /* to that probe */
 };
 
 /* The state for one process instance of another node. */
@@ -108,6 +119,7 @@ struct link_peer {
 	uint64_t resumed_ns;/* last link_pause(); LINK_GIVE_UP_NS counts from no earlier than this */
 	uint64_t pace_ns;    /* pacing sends nothing until then; 0: it does not wait */
 	struct window window;
+	struct link_path path;
 	struct link_list queue; /* not sent yet */
 	/* receiving */
 	bool closed;         /* the rest of this generation is refused */
@@ -172,7 +184,7 @@ struct link_step {
 	uint32_t actions_max; /* up to LINK_ACTIONS_MAX */
 	uint32_t action_count;
 	uint32_t packets_left;
-	uint8_t (*packets)[UDP_PAYLOAD_MAX]; /* the next free one */
+	uint8_t (*packets)[UDP_PAYLOAD_MAX]; /* the next free one; a longer packet takes several */
 	struct envelope *envelope;
 	struct peer_header header;
 	struct link_action actions[LINK_ACTIONS_MAX];
@@ -180,10 +192,12 @@ struct link_step {
 
 struct link {
 	struct link_peer *peers;    /* by the number that the caller gave them */
-	struct link_segment *segments;
+	uint8_t *segments;          /* each is a struct link_segment with its data */
 	struct link_buffer *buffers;
 	uint8_t *buffer_bytes;
 	uint32_t peers_max, segments_max, buffer_count, small_count;
+	uint32_t segment_size;      /* room for the data of a segment */
+	uint16_t packet_max;        /* this node's limit for UDP payloads */
 	uint32_t segments_fresh;    /* segments from this index on were never used */
 	uint32_t free, free_count;  /* list of free segments that were used before; number of all free ones */
 	uint32_t small_free, large_free, spent; /* lists of buffers; spent: delivered in the last step */
@@ -198,8 +212,11 @@ struct link {
 	struct link_step step;
 };
 
-/* False: no memory. `bytes` are for segments, and as much again for buffers. */
-bool link_init(struct link *link, uint16_t peers_max, uint64_t bytes, uint32_t mutation);
+/*
+ * False: no memory. `bytes` are for segments of the standard length, and as much again for buffers. With a larger
+ * packet_max (LINK_PACKET_MIN to LINK_PACKET_MAX) there are as many segments, because a peer may need short ones.
+ */
+bool link_init(struct link *link, uint16_t peers_max, uint64_t bytes, uint16_t packet_max, uint32_t mutation);
 void link_deinit(struct link *link);
 
 /* Assigns a number below peers_max to process `boot` of node `id`. The number's previous peer is forgotten first. */

@@ -303,7 +303,7 @@ link_segment_in(struct link *link, struct link_peer *peer, const struct link_hea
 		peer->ack_now = true;
 		return;
 	}
-	if (!link_content_parse(in, &content)) {
+	if (len > link->segment_size || !link_content_parse(in, &content)) {
 		link->counters.malformed++;
 		return;
 	}

@@ -38,47 +38,69 @@ can_wait_for_ack(const struct link_peer *peer)
 	return peer->lost == 0 && (peer->window.size >= 2 * LINK_ACK_COUNT || has_spare_window(peer));
 }
 
-/* Sends one packet: a segment or none, and what has arrived. Returns false when the step has no room for it. */
-static bool
-packet_send(struct link *link, struct link_peer *peer, const struct link_segment *segment)
+/* Takes room for a packet with a body of `len` bytes. NULL: there is none, and the step sends nothing more. */
+static uint8_t *
+packet_take(struct link *link, uint32_t len)
 {
 	struct link_step *step = &link->step;
+	uint32_t count = (LINK_PACKET_OVERHEAD + len + UDP_PAYLOAD_MAX - 1) / UDP_PAYLOAD_MAX;
+	uint8_t *packet = (uint8_t *)step->packets;
+
+	if (step->packets_left < count)
+		step->packets_left = 0;
+	if (step->packets_left == 0 || link_room(link) == 0)
+		return NULL;
+	step->packets += count;
+	step->packets_left -= count;
+	return packet;
+}
+
+/* Sends one packet, which also says what has arrived. `sequence` is 0 if the body is no segment. */
+static bool
+packet_send(struct link *link, struct link_peer *peer, uint64_t sequence, uint8_t flags, struct view body)
+{
+	uint8_t *packet = packet_take(link, body.len), *section, *at;
 	struct link_header header;
 	struct writer out;
-	uint8_t *packet, *section, *at;
-	uint32_t len;
 
-	if (step->packets_left == 0 || link_room(link) == 0)
+	if (!packet)
 		return false;
-	header.sequence = segment ? segment->sequence : 0;
-	header.back = segment ? (uint16_t)(segment->sequence - peer->oldest) : 0;
+	header.sequence = sequence;
+	header.back = sequence ? (uint16_t)(sequence - peer->oldest) : 0;
 	header.generation = peer->generation;
 	header.stamp = stamp_of(link->now_ns);
 	link_ack_fill(peer, link->now_ns, &header);
-	if (segment && can_wait_for_ack(peer))
-		header.flags |= LINK_ACK_LATER;
-	len = link_header_len(&header);
-	packet = *step->packets++;
-	step->packets_left--;
-	out = writer_of(packet + ENVELOPE_HEADER_LEN, PEER_PAYLOAD_MAX);
-	step->header.to_boot = peer->boot;
-	peer_header_compose(&out, &step->header);
+	header.flags |= flags;
+	if (flags & LINK_PROBE) /* it must be as long as a segment beside the longest bitmap */
+		for (; header.words < LINK_WORDS_MAX; header.words++)
+			header.bitmap[header.words] = 0;
+	out = writer_of(packet + ENVELOPE_HEADER_LEN, LINK_PACKET_OVERHEAD - PEER_ENVELOPE_MAX + body.len);
+	link->step.header.to_boot = peer->boot;
+	peer_header_compose(&out, &link->step.header);
 	section = peer_section_begin(&out, PEER_LINK, 0);
-	at = writer_take(&out, len + (segment ? segment->len : 0));
+	at = writer_take(&out, link_header_len(&header) + body.len);
 	CHECK(at);
 	link_header_compose(at, &header);
-	if (segment)
-		memcpy(at + len, segment->data, segment->len);
+	if (body.len > 0)
+		memcpy(at + link_header_len(&header), body.data, body.len);
 	peer_section_end(&out, section);
 	packet_seal(link, peer, packet, out.at);
-	link->counters.acks_out += segment == NULL;
+	link->counters.acks_out += sequence == 0;
 	return true;
+}
+
+bool
+link_packet_send(struct link *link, struct link_peer *peer, uint8_t flags, struct view body)
+{
+	return packet_send(link, peer, 0, flags, body);
 }
 
 static bool
 transmit(struct link *link, struct link_peer *peer, struct link_segment *segment)
 {
-	if (!packet_send(link, peer, segment))
+	uint8_t flags = can_wait_for_ack(peer) ? LINK_ACK_LATER : 0;
+
+	if (!packet_send(link, peer, segment->sequence, flags, view_of(segment->data, segment->len)))
 		return false;
 	segment->order = ++peer->order;
 	segment->sent_ns = link->now_ns;
@@ -131,6 +153,8 @@ link_flush(struct link *link, struct link_peer *peer)
 {
 	uint32_t sent = 0;
 
+	if ((peer->path.reply_due || link->packet_max != UDP_PAYLOAD_MAX) && !link_path_send(link, peer))
+		return true;
 	peer->full = false;
 	peer->pace_ns = 0;
 	if (peer->queue.count > 0 && peer->in_flight == 0)
@@ -151,7 +175,7 @@ link_flush(struct link *link, struct link_peer *peer)
 	}
 	if (peer->queue.count > 0 && peer->next - peer->oldest == LINK_WINDOW)
 		peer->full = true;
-	return peer->ack_now && !packet_send(link, peer, NULL);
+	return peer->ack_now && !link_packet_send(link, peer, 0, view_of(NULL, 0));
 }
 
 /* --- what has arrived ---------------------------------------------------------------- */
@@ -371,4 +395,5 @@ link_reset(struct link *link, struct link_peer *peer)
 	peer->timer_ns = peer->loss_ns = peer->pace_ns = 0;
 	peer->full = false;
 	window_init(&peer->window);
+	link_path_reset(link, peer); /* the path may have stopped carrying long packets */
 }

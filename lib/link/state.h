@@ -10,16 +10,23 @@
 #include "base/mutation.h"
 #include "link/link.h"
 
+/* The distance between segments that have room for `size` bytes of data. */
+static inline size_t
+segment_stride(uint32_t size)
+{
+	return sizeof(struct link_segment) + (size + 7) / 8 * 8;
+}
+
 static inline struct link_segment *
 segment_at(const struct link *link, uint32_t index)
 {
-	return &link->segments[index];
+	return (struct link_segment *)(void *)(link->segments + index * segment_stride(link->segment_size));
 }
 
 static inline struct link_segment *
 segment_out(const struct link *link, const struct link_peer *peer, uint64_t sequence)
 {
-	return &link->segments[peer->out[sequence % LINK_WINDOW]];
+	return segment_at(link, peer->out[sequence % LINK_WINDOW]);
 }
 
 /* So many actions more may be asked for in this call. */
@@ -58,6 +65,8 @@ void link_ready(struct link *link, struct link_peer *peer);
 bool link_acknowledged(struct link *link, struct link_peer *peer, const struct link_header *header);
 /* Sends what may leave now, at most LINK_TURN packets; true: there is more. */
 bool link_flush(struct link *link, struct link_peer *peer);
+/* Sends a packet without a segment, in which `body` follows the header. False: the step has no room for it. */
+bool link_packet_send(struct link *link, struct link_peer *peer, uint8_t flags, struct view body);
 void link_send_timers(struct link *link, struct link_peer *peer);
 /* Gives up all that was posted and begins a new generation. */
 void link_reset(struct link *link, struct link_peer *peer);
@@ -71,5 +80,13 @@ void link_close(struct link *link, struct link_peer *peer);
 void link_ack_fill(struct link_peer *peer, uint64_t now_ns, struct link_header *header);
 /* What was handed over in the last step may be written over. */
 void link_buffers_free(struct link *link);
+
+/* path.c */
+/* Returns to the packet length that needs no probe. */
+void link_path_reset(const struct link *link, struct link_peer *peer);
+/* Reads a probe or the reply to one. False: it is malformed. */
+bool link_path_receive(struct link *link, struct link_peer *peer, uint8_t flags, struct reader *in);
+/* Sends the reply and the probe that are due. False: the step has no room for them. */
+bool link_path_send(struct link *link, struct link_peer *peer);
 
 #endif

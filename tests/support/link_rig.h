@@ -22,7 +22,7 @@ enum { RIG_NODES = 3, RIG_PACKETS = 8192 };
 struct rig_packet {
 	uint64_t at_ns, number;
 	uint16_t from, to, len;
-	uint8_t bytes[UDP_PAYLOAD_MAX];
+	uint8_t bytes[LINK_PACKET_MAX];
 };
 
 struct rig {
@@ -41,6 +41,9 @@ struct rig {
 	uint32_t packet_count;
 	uint32_t dropped;
 	uint64_t link_bytes;
+	uint16_t packet_max[RIG_NODES];  /* of a node's next start; 0: the standard one */
+	uint16_t path_max;               /* longer packets are dropped; 0: none is */
+	uint16_t longest[RIG_NODES];     /* of the link's packets that were sent to a node */
 	/* called for CLUSTER_MESSAGE, CLUSTER_LOST and news */
 	void (*told)(struct rig *rig, int node, const struct cluster_action *action);
 	void *user;
@@ -73,6 +76,8 @@ rig_start(struct rig *rig, int node)
 	config.members_max = 8;
 	config.key_count = 1;
 	config.link_bytes = rig->link_bytes;
+	if (rig->packet_max[node])
+		config.packet_max = rig->packet_max[node];
 	for (uint16_t i = 0; i < RIG_NODES; i++)
 		config.seeds[config.seed_count++].port = (uint16_t)(i + 1);
 	CHECK(cluster_init(&rig->nodes[node], &config, rig_now(rig), rig->lives));
@@ -111,7 +116,9 @@ rig_fly(struct rig *rig, int from, int to, const struct cluster_action *action)
 	struct rig_packet *packet;
 	uint32_t place = rig->packet_count;
 
-	if (!spared && prng_unit(&rig->prng) < rig->loss)
+	if (!action->priority && action->len > rig->longest[to])
+		rig->longest[to] = action->len;
+	if ((!spared && prng_unit(&rig->prng) < rig->loss) || (rig->path_max && action->len > rig->path_max))
 		return;
 	if (rig->packet_ns && !action->priority) {
 		uint64_t *wire = &rig->wire_free_ns[from][to];
@@ -125,7 +132,11 @@ rig_fly(struct rig *rig, int from, int to, const struct cluster_action *action)
 	}
 	CHECK(rig->packet_count < RIG_PACKETS);
 	packet = &rig->packets[rig->order[rig->packet_count++]];
-	*packet = (struct rig_packet){ .at_ns = at, .number = ++rig->numbers, .from = (uint16_t)from, .to = (uint16_t)to, .len = action->len };
+	packet->at_ns = at;
+	packet->number = ++rig->numbers;
+	packet->from = (uint16_t)from;
+	packet->to = (uint16_t)to;
+	packet->len = action->len;
 	memcpy(packet->bytes, action->packet, action->len);
 	if (!spared && prng_unit(&rig->prng) < rig->corrupt)
 		packet->bytes[prng_below(&rig->prng, action->len)] ^= (uint8_t)(1 << prng_below(&rig->prng, 8));
@@ -196,8 +207,10 @@ rig_next(struct rig *rig, uint64_t until_ns)
 	if (node >= 0) {
 		rig_step(rig, node, &event);
 	} else {
-		struct rig_packet packet = rig->packets[rig_pop(rig)];
+		const struct rig_packet *next = &rig->packets[rig_pop(rig)];
+		struct rig_packet packet;
 
+		memcpy(&packet, next, offsetof(struct rig_packet, bytes) + next->len);
 		event = (struct cluster_event){ .kind = CLUSTER_PACKET, .from = { .port = (uint16_t)(packet.from + 1) },
 			.data = packet.bytes, .len = packet.len };
 		if (rig->up[packet.to] && !rig->stopped[packet.to])

@@ -488,6 +488,118 @@ the_window_follows_what_the_wire_takes(void **state)
 	assert_all_arrived();
 }
 
+static void
+a_long_transfer_needs_few_acknowledgements(void **state)
+{
+	(void)state;
+	rig.delay_max_ns = rig.delay_min_ns;
+	for (int i = 0; i < 4; i++)
+		assert_int_equal(post(0, 1, 1 << 20), CLUSTER_POST_OK);
+	run(100 * NS_PER_MS);
+	assert_all_arrived();
+	assert_true(counters(1)->acks_out < counters(0)->segments_out / 24);
+}
+
+/* --- other MTUs ---------------------------------------------------------------------- */
+
+enum { JUMBO = 8972, SMALL = 1252 };
+
+static void
+restart_with_limits(uint16_t first, uint16_t second, uint16_t third)
+{
+	const uint16_t limits[RIG_NODES] = { first, second, third };
+
+	for (int i = 0; i < RIG_NODES; i++) {
+		rig_stop(&rig, i);
+		rig.packet_max[i] = limits[i];
+		rig_start(&rig, i);
+	}
+	run(3 * NS_PER_SEC);
+}
+
+/* Returns the number of segments that 100 kB take, once the probes have had their time. */
+static uint64_t
+segments_after_probes(int from, int to)
+{
+	uint64_t before = 0;
+
+	for (int i = 0; i < 3; i++) {
+		before = counters(from)->segments_out;
+		assert_int_equal(post(from, to, 100000), CLUSTER_POST_OK);
+		run(LINK_PROBE_NS);
+	}
+	return counters(from)->segments_out - before;
+}
+
+static void
+long_packets_go_only_to_a_peer_that_takes_them(void **state)
+{
+	(void)state;
+	restart_with_limits(JUMBO, 3000, UDP_PAYLOAD_MAX);
+	assert_int_equal(segments_after_probes(0, 1), 36);
+	assert_int_equal(segments_after_probes(0, 2), 77);
+	assert_int_equal(segments_after_probes(1, 0), 36);
+	assert_int_equal(segments_after_probes(2, 0), 77);
+	assert_int_equal(rig.longest[0], 3000);
+	assert_int_equal(rig.longest[1], 3000);
+	assert_true(rig.longest[2] <= UDP_PAYLOAD_MAX);
+	assert_all_arrived();
+}
+
+static void
+a_switch_without_jumbo_frames_loses_only_probes(void **state)
+{
+	(void)state;
+	restart_with_limits(JUMBO, JUMBO, JUMBO);
+	rig.path_max = JUMBO - 1;
+	assert_int_equal(segments_after_probes(0, 1), 77);
+	rig.path_max = 0;
+	assert_int_equal(segments_after_probes(0, 1), 12);
+	assert_all_arrived();
+}
+
+static void
+a_path_that_stops_carrying_long_packets_gets_short_ones_again(void **state)
+{
+	(void)state;
+	restart_with_limits(JUMBO, JUMBO, JUMBO);
+	assert_int_equal(segments_after_probes(0, 1), 12);
+	rig.path_max = UDP_PAYLOAD_MAX;
+	post(0, 1, 100000);
+	run(LINK_GIVE_UP_NS + NS_PER_SEC);
+	assert_int_equal(lost_count, 1);
+	assert_int_equal(segments_after_probes(0, 1), 77);
+	assert_int_equal(arrived_count, tag_count - 1);
+	assert_empty();
+}
+
+static void
+both_directions_keep_to_a_small_mtu(void **state)
+{
+	(void)state;
+	restart_with_limits(SMALL, UDP_PAYLOAD_MAX, JUMBO);
+	for (int other = 1; other < RIG_NODES; other++) {
+		assert_int_equal(segments_after_probes(0, other), 93);
+		assert_int_equal(segments_after_probes(other, 0), 93);
+	}
+	for (int i = 0; i < RIG_NODES; i++)
+		assert_true(rig.longest[i] <= SMALL);
+	assert_all_arrived();
+}
+
+static void
+segments_of_different_lengths_survive_loss_and_overtaking(void **state)
+{
+	(void)state;
+	restart_with_limits(LINK_PACKET_MAX, JUMBO, LINK_PACKET_MIN);
+	rig.loss = rig.duplicate = 0.05;
+	rig.delay_max_ns = 300 * NS_PER_US;
+	traffic(600, 60000);
+	run(3 * NS_PER_SEC);
+	assert_all_arrived();
+	assert_int_equal(rig.longest[1], JUMBO);
+}
+
 /* --- any of it ----------------------------------------------------------------------- */
 
 static void
@@ -571,6 +683,14 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_small_node_takes_large_messages_one_by_one, setup, teardown),
 		cmocka_unit_test_setup_teardown(more_long_messages_than_buffers_wait_for_them, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_window_follows_what_the_wire_takes, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_long_transfer_needs_few_acknowledgements, setup, teardown),
+		cmocka_unit_test_setup_teardown(long_packets_go_only_to_a_peer_that_takes_them, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_switch_without_jumbo_frames_loses_only_probes, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_path_that_stops_carrying_long_packets_gets_short_ones_again,
+		    setup, teardown),
+		cmocka_unit_test_setup_teardown(both_directions_keep_to_a_small_mtu, setup, teardown),
+		cmocka_unit_test_setup_teardown(segments_of_different_lengths_survive_loss_and_overtaking,
+		    setup, teardown),
 		cmocka_unit_test_setup_teardown(whatever_happens_messages_arrive_at_most_once_or_are_told, setup, teardown),
 	};
 

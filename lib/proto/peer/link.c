@@ -48,6 +48,21 @@ link_header_compose(uint8_t *out, const struct link_header *header)
 		store_le64(out + LINK_HEADER_LEN + 8 * i, header->bitmap[i]);
 }
 
+bool
+link_sizes_parse(struct reader *in, struct link_sizes *sizes)
+{
+	sizes->limit = reader_le16(in);
+	sizes->probe_len = reader_le16(in);
+	return !in->failed && sizes->limit >= LINK_PACKET_MIN;
+}
+
+void
+link_sizes_compose(uint8_t *out, const struct link_sizes *sizes)
+{
+	store_le16(out, sizes->limit);
+	store_le16(out + 2, sizes->probe_len);
+}
+
 static bool
 chunk_next(struct reader *in, struct link_chunk *chunk)
 {

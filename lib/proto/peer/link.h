@@ -18,6 +18,7 @@
  *   A WHOLE chunk is a message. A longer message begins with a HEAD (total: its length), goes on
  *   in BODYs and ends in a TAIL, in segments that follow one another. Such a piece stands first
  *   in its segment; after a TAIL whole messages may follow, after a HEAD or BODY nothing does.
+ * or, if sequence is 0 and the flags have LINK_PROBE or LINK_PROBE_REPLY: 0 u16 limit  2 u16 probe_len  4 padding.
  * Threads: any. Memory: borrowed; views die with the packet.
  * Invariants: 1. readers never touch a byte outside the view. 2. a segment that is accepted has
  *   at least one chunk, and at most LINK_MESSAGES_MAX messages. 3. total fits LINK_MESSAGE_MAX.
@@ -41,6 +42,11 @@ enum {
 	LINK_TOTAL_LEN = 4,
 	/* A segment stays as it is when it is sent again, beside a bitmap of any length. */
 	LINK_SEGMENT_MAX = PEER_PAYLOAD_MAX - PEER_HEADER_LEN - PEER_SECTION_LEN - LINK_HEADER_LEN - LINK_WORDS_MAX * 8,
+	/* These are for a standard MTU. With another one, a segment has this many bytes less than a UDP payload. */
+	LINK_PACKET_OVERHEAD = UDP_PAYLOAD_MAX - LINK_SEGMENT_MAX,
+	LINK_PACKET_MIN = 512,
+	LINK_PACKET_MAX = 9216,
+	LINK_SIZES_LEN = 4,
 	LINK_WHOLE_MAX = LINK_SEGMENT_MAX - LINK_CHUNK_LEN,
 	/* Messages that end in one segment: each is an action of the receiver's step. */
 	LINK_MESSAGES_MAX = 32,
@@ -58,6 +64,8 @@ enum link_chunk_kind {
 enum link_flag {
 	LINK_REFUSED = 1, /* segments of ack_generation are not taken (any more): begin a new one */
 	LINK_ACK_LATER = 2, /* the sender's window is not about to run out, so this segment needs no early acknowledgement */
+	LINK_PROBE = 4,       /* struct link_sizes and padding follow; the receiver replies */
+	LINK_PROBE_REPLY = 8, /* struct link_sizes follows */
 };
 
 struct link_header {
@@ -67,6 +75,12 @@ struct link_header {
 	uint32_t stamp, echo, delay;
 	uint16_t back;
 	uint8_t words, flags;
+};
+
+/* Lengths of UDP payloads. */
+struct link_sizes {
+	uint16_t limit;     /* the longest that the sender sends and receives; at least LINK_PACKET_MIN */
+	uint16_t probe_len; /* the length that the probe tests, or 0 if it only asks for the limit */
 };
 
 struct link_chunk {
@@ -86,6 +100,10 @@ struct link_content {
 bool link_header_parse(struct reader *in, struct link_header *header);
 /* All of a segment: what is left in `in`. */
 bool link_content_parse(struct reader *in, struct link_content *content);
+bool link_sizes_parse(struct reader *in, struct link_sizes *sizes);
+
+/* Writes LINK_SIZES_LEN bytes. */
+void link_sizes_compose(uint8_t *out, const struct link_sizes *sizes);
 
 /* Bytes that link_header_compose() writes. */
 static inline uint32_t
