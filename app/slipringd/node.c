@@ -164,6 +164,7 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.node_name = node->config.name;
 	memcpy(config.serve.ip, node->config.address, sizeof config.serve.ip);
 	config.sockets = node->sockets;
+	config.peer_payload_max = node->core ? node->config.core.cluster.packet_max : 0;
 	config.tcp.hops_max = (uint8_t)(node->config.io.worker_count - 1);
 	connection_file_assign(&node->connections, &node->config, i, &config.tcp);
 	config.serve.worker_count = node->config.io.worker_count;
@@ -236,7 +237,7 @@ create_core(struct node *node, struct error *error)
 	config->cards_know_items = node->config.store.share != NULL;
 	config->net.vlan = node->config.vlan;
 	config->on_sockets = !io_has_card(&node->config.io);
-	node->peer_io = peer_io_create(node->config.io.worker_count, error);
+	node->peer_io = peer_io_create(node->config.io.worker_count, config->cluster.packet_max, error);
 	if (!node->peer_io)
 		return error->status;
 	node->core = core_create(config, node->peer_io, &node->core_counters, error);

@@ -187,7 +187,8 @@ copy_of(const struct now *now, const struct repl_job *job, const struct change *
 {
 	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version,
 		.slot = change->slot, .client_flags = change->client_flags, .state = change->state,
-		.digest = digest, .expiry_ms = moved_expiry(now, job, change), .cas = change->cas, .heat = change->heat };
+		.digest = digest, .expiry_ms = moved_expiry(now, job, change), .cas = change->cas,
+		.heat = change->heat };
 }
 
 static ON_WORKER void

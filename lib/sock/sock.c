@@ -38,7 +38,7 @@ sock_group_destroy(struct sock_group *group)
 }
 
 static bool
-watch_shared(struct sock *sock)
+watch_shared(struct sock *sock, uint16_t peer_payload_max)
 {
 	const struct sock_listeners *listeners = sock->group->listeners;
 
@@ -48,7 +48,7 @@ watch_shared(struct sock *sock)
 		if (listener->worker != sock->worker)
 			continue;
 		if (!sock_watch(sock, EPOLL_CTL_ADD, listener->fd, EPOLLIN, SOCK_SOURCE_LISTENER, i) ||
-		    (listener->service == SERVICE_PEER && !sock_udp_enable_gro(sock->udp, i)))
+		    (listener->service == SERVICE_PEER && !sock_udp_enable_gro(sock->udp, i, peer_payload_max)))
 			return false;
 	}
 	if (sock->worker == 0)
@@ -75,7 +75,7 @@ sock_create(const struct sock_config *config, uint64_t now_ns, struct error *err
 		sock->udp = sock_udp_create(config->group->listeners, config->counters);
 	}
 	if (!sock || sock->epoll < 0 || !sock->conns || !sock->scratch || !sock->udp ||
-	    !tcp_sources_init(&sock->sources, &sock->limits) || !watch_shared(sock)) {
+	    !tcp_sources_init(&sock->sources, &sock->limits) || !watch_shared(sock, config->peer_payload_max)) {
 		error_set(error, STATUS_UNAVAILABLE, "cannot set up the sockets of worker %u: %s", config->worker,
 		    strerror(errno));
 		sock_destroy(sock);

@@ -25,8 +25,9 @@ sock_udp_destroy(struct sock_udp *udp)
 }
 
 bool
-sock_udp_enable_gro(struct sock_udp *udp, uint32_t index)
+sock_udp_enable_gro(struct sock_udp *udp, uint32_t index, uint16_t payload_max)
 {
+	udp->peer_payload_max = payload_max > UDP_PAYLOAD_MAX ? payload_max : UDP_PAYLOAD_MAX;
 	if (!udp->gro)
 		udp->gro = calloc(1, sizeof *udp->gro);
 	if (udp->gro) /* before Linux 5.0 this fails, and each message has one datagram */
@@ -178,7 +179,7 @@ take_segment(struct sock_udp *udp, struct pkt *pkt, struct datagram *datagram)
 		gro->segment_len = len;
 		why = fill_datagram(udp, gro->index, message, &gro->datagram);
 	}
-	if (why == DROP_NONE && gro->segment_len > UDP_PAYLOAD_MAX)
+	if (why == DROP_NONE && gro->segment_len > udp->peer_payload_max)
 		why = DROP_UDP_LARGE;
 	if (why == DROP_NONE) {
 		len = len < gro->segment_len ? len : gro->segment_len;

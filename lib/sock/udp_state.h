@@ -42,6 +42,7 @@ struct sock_udp {
 	int failure;
 	bool no_gso; /* the kernel or a route has refused segmentation offload */
 	uint32_t overflows[SOCK_LISTENERS_MAX]; /* the kernel's count for each socket, as last seen */
+	uint16_t peer_payload_max;
 	struct udp_gro *gro; /* NULL: no socket has UDP_GRO */
 	struct udp_batch batch;
 	uint8_t large[BURST_MAX][DATAGRAM_LEN_MAX]; /* memcached's requests may be longer than a packet */

@@ -28,7 +28,7 @@ begin(void **state)
 
 	(void)state;
 	memset(&counters, 0, sizeof counters);
-	io = peer_io_create(2, &error);
+	io = peer_io_create(2, UDP_PAYLOAD_MAX, &error);
 	worker0 = mailbox_create("worker0", 64, &error);
 	assert_true(io && worker0);
 	peer_io_connect(io, worker0);

@@ -1,8 +1,12 @@
 /* Sends the core's packets through worker 0, and finds the Ethernet address of each neighbour. */
 #include <string.h>
 
+#include "net/fragment_out.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
+
+/* A raw frame, with its Ethernet header, must fit a struct peer_frame. */
+enum { FRAGMENT_MTU_MAX = UDP_PAYLOAD_MAX - ETHERNET_HEADER_LEN - VLAN_TAG_LEN };
 
 static bool
 is_ipv4(const uint8_t ip[16])
@@ -28,6 +32,35 @@ lose(struct core *core, struct peer_frame *frame)
 	give(core, frame);
 }
 
+/* A control packet can be longer than cluster.mtu allows. The link's packets are not. */
+static ON_CORE void
+send_fragments(struct core *core, struct peer_frame *frame)
+{
+	const struct neighbour_config *net = &core->config.net;
+	uint32_t mtu = core->config.cluster.packet_max + (uint32_t)IPV4_HEADER_LEN + UDP_HEADER_LEN;
+	struct fragment_out out = { .l3.vlan = net->vlan, .source_port = frame->peer.local_port,
+		.destination_port = frame->peer.port, .id = ++core->fragment_id,
+		.mtu = (uint16_t)(mtu < FRAGMENT_MTU_MAX ? mtu : FRAGMENT_MTU_MAX),
+		.payload = view_of(frame->bytes, frame->len) };
+
+	memcpy(out.l3.source_mac, net->mac, sizeof net->mac);
+	memcpy(out.l3.destination_mac, frame->peer.mac, sizeof frame->peer.mac);
+	endpoint_map_ipv4(out.l3.source, net->ipv4);
+	memcpy(out.l3.destination, frame->peer.ip, sizeof frame->peer.ip);
+	while (!fragment_out_is_done(&out)) {
+		struct peer_frame *fragment = peer_io_take(core->io, (enum peer_class)frame->class);
+
+		if (!fragment) {
+			lose(core, frame);
+			return;
+		}
+		fragment->kind = PEER_KIND_RAW;
+		fragment->len = fragment_out_next(&out, fragment->bytes);
+		peer_io_send(core->io, fragment);
+	}
+	give(core, frame);
+}
+
 static ON_CORE void
 transmit(struct core *core, struct peer_frame *frame)
 {
@@ -35,7 +68,10 @@ transmit(struct core *core, struct peer_frame *frame)
 
 	switch (neighbour_find(&core->neighbours, core->now.mono_ns, frame->peer.ip + MAPPED, frame->peer.mac, &lost)) {
 	case NEIGHBOUR_FOUND:
-		peer_io_send(core->io, frame);
+		if (frame->len > core->config.cluster.packet_max)
+			send_fragments(core, frame);
+		else
+			peer_io_send(core->io, frame);
 		break;
 	case NEIGHBOUR_ASKING:
 		displaced = neighbour_hold(&core->neighbours, frame->peer.ip + MAPPED, frame);

@@ -21,10 +21,11 @@ struct hand {
 
 struct peer_io {
 	uint32_t workers;
+	uint32_t payload_max, frame_size;
 	struct mailbox *in[PEER_CLASS_COUNT];  /* to the core; data rings control's bell */
 	struct mailbox *out[PEER_CLASS_COUNT]; /* to worker 0 */
 	struct mailbox *pools[WORKER_MAX + 1][PEER_CLASS_COUNT]; /* free frames of a home */
-	struct peer_frame *frames;
+	uint8_t *frames;
 	struct hand hands[WORKER_MAX + 1][PEER_CLASS_COUNT]; /* each its home's */
 	_Atomic uint64_t lives[PEER_LIVES]; /* open hash; written by the core, in place: see peer_io_lives */
 	/* the core's */
@@ -51,15 +52,17 @@ pool_size(uint32_t home)
 
 /* A pool's mailbox has room for all its frames: rings hold one less than their size. */
 static bool
-create_pool(struct peer_io *io, uint32_t home, uint32_t class, struct peer_frame *frames, struct error *error)
+create_pool(struct peer_io *io, uint32_t home, uint32_t class, uint8_t *frames, struct error *error)
 {
 	struct mailbox *pool = create_box("pool", home, class, 2 * pool_size(home), error);
 
 	io->pools[home][class] = pool;
 	for (uint32_t i = 0; pool && i < pool_size(home); i++) {
-		frames[i].home = (uint8_t)home;
-		frames[i].class = (uint8_t)class;
-		CHECK(mailbox_send(pool, &frames[i]));
+		struct peer_frame *frame = (struct peer_frame *)(void *)(frames + (size_t)i * io->frame_size);
+
+		frame->home = (uint8_t)home;
+		frame->class = (uint8_t)class;
+		CHECK(mailbox_send(pool, frame));
 	}
 	return pool != NULL;
 }
@@ -67,15 +70,15 @@ create_pool(struct peer_io *io, uint32_t home, uint32_t class, struct peer_frame
 static bool
 create_boxes(struct peer_io *io, struct error *error)
 {
-	struct peer_frame *next = io->frames;
+	uint8_t *next = io->frames;
 
 	for (uint32_t class = 0; class < PEER_CLASS_COUNT; class++) {
 		io->in[class] = create_box("in", 0, class, 2 * PEER_IN_FRAMES * WORKER_MAX, error);
 		io->out[class] = create_box("out", 0, class, 2 * PEER_OUT_FRAMES, error);
 		if (!io->in[class] || !io->out[class] || !create_pool(io, HOME_CORE, class, next, error))
 			return false;
-		next += pool_size(HOME_CORE);
-		for (uint32_t i = 0; i < io->workers; i++, next += pool_size(i))
+		next += (size_t)pool_size(HOME_CORE) * io->frame_size;
+		for (uint32_t i = 0; i < io->workers; i++, next += (size_t)PEER_IN_FRAMES * io->frame_size)
 			if (!create_pool(io, i, class, next, error))
 				return false;
 	}
@@ -84,7 +87,7 @@ create_boxes(struct peer_io *io, struct error *error)
 }
 
 struct peer_io *
-peer_io_create(uint32_t workers, struct error *error)
+peer_io_create(uint32_t workers, uint16_t payload_max, struct error *error)
 {
 	struct peer_io *io = aligned_alloc(64, (sizeof *io + 63) / 64 * 64);
 	size_t count = (size_t)PEER_CLASS_COUNT * (PEER_OUT_FRAMES + PEER_IN_FRAMES * workers);
@@ -95,7 +98,9 @@ peer_io_create(uint32_t workers, struct error *error)
 		return NULL;
 	memset(io, 0, sizeof *io);
 	io->workers = workers;
-	io->frames = calloc(count, sizeof *io->frames);
+	io->payload_max = payload_max > UDP_PAYLOAD_MAX ? payload_max : UDP_PAYLOAD_MAX;
+	io->frame_size = (uint32_t)sizeof(struct peer_frame) + (io->payload_max + 7) / 8 * 8;
+	io->frames = calloc(count, io->frame_size);
 	if (io->frames && create_boxes(io, error))
 		return io;
 	peer_io_destroy(io);
@@ -221,7 +226,7 @@ peer_io_in(struct peer_io *io, uint32_t worker, const struct datagram *datagrams
 		if (datagram->service != SERVICE_PEER && datagram->service != SERVICE_ARP)
 			continue;
 		count++;
-		if (datagram->payload_len > UDP_PAYLOAD_MAX) { /* of a jumbo frame: no node sends such */
+		if (datagram->payload_len > io->payload_max) {
 			pkt_drop(datagram->pkt, counters, DROP_UDP_LARGE);
 			continue;
 		}

@@ -11,7 +11,7 @@
  *   back through mailboxes nobody sleeps on, so that returning one wakes nobody.
  * Threads: created and destroyed on the main thread. peer_io_in and peer_io_out: workers;
  *   peer_io_take, _send, _flush, _receive, _give: the core.
- * Memory: all taken at creation: PEER_IN_FRAMES a worker and PEER_OUT_FRAMES frames of 1.5 KiB.
+ * Memory: all taken at creation: PEER_IN_FRAMES a worker and PEER_OUT_FRAMES frames of an MTU.
  * Invariants: 1. a frame is in one pool, one mailbox or one hand. 2. data can fill neither the
  *   pool nor the mailbox of control packets: each class has its own.
  * Bounds: a full pool or mailbox drops by name (control_full, peer_full).
@@ -46,12 +46,12 @@ struct peer_frame {
 	uint8_t kind;  /* enum peer_kind */
 	uint8_t class; /* enum peer_class: whose pool it is from */
 	uint8_t home;  /* worker whose pool it is from; the core's: WORKER_MAX */
-	uint8_t bytes[UDP_PAYLOAD_MAX] __attribute__((aligned(8)));
+	uint8_t bytes[] __attribute__((aligned(8))); /* UDP_PAYLOAD_MAX, or payload_max if that is more */
 };
 
 struct peer_io;
 
-struct peer_io *peer_io_create(uint32_t workers, struct error *error) MUST_USE;
+struct peer_io *peer_io_create(uint32_t workers, uint16_t payload_max, struct error *error) MUST_USE;
 void peer_io_destroy(struct peer_io *io); /* all threads have stopped; NULL is nothing */
 
 /* What the core sleeps on: wakes for control, data, and whatever is attached to it. */

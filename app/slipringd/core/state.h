@@ -73,6 +73,7 @@ struct core {
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of the workers */
 	struct resolver *resolver;  /* owned by the main thread; NULL if no seed was given by name */
 	uint32_t pending_event_count;
+	uint16_t fragment_id;  /* of the last packet that was sent in fragments */
 	bool started;          /* set once */
 	bool view_dirty;
 	bool factor_mismatch_logged; /* the topology's replication factor differs from the configured one */

@@ -63,7 +63,7 @@ enum link_chunk_kind {
 
 enum link_flag {
 	LINK_REFUSED = 1, /* segments of ack_generation are not taken (any more): begin a new one */
-	LINK_ACK_LATER = 2, /* the sender's window is not about to run out, so this segment needs no early acknowledgement */
+	LINK_ACK_LATER = 2, /* the sender's window has room, so this segment needs no early acknowledgement */
 	LINK_PROBE = 4,       /* struct link_sizes and padding follow; the receiver replies */
 	LINK_PROBE_REPLY = 8, /* struct link_sizes follows */
 };
