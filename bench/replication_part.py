@@ -177,10 +177,23 @@ def show_costs(runs: list[dict[str, Any]], judge: Judge) -> dict[str, float]:
     return ratios
 
 
+def commit_cycles(args: Namespace) -> list[dict[str, Any]]:
+    """Cycles of a SET with three copies at each thread, without a NIC."""
+    runs: list[dict[str, Any]] = [run for _ in range(args.repeat) for run in run_json([program("bench/bench_commit")])]
+    batches = list(dict.fromkeys(run["batch"] for run in runs))
+    rows = [["SET with three copies, cycles without a NIC"] + [f"batch of {batch}" for batch in batches]]
+    for thread in runs[0]["cycles"]:
+        medians = [median([run["cycles"][thread] for run in runs if run["batch"] == batch]) for batch in batches]
+        rows.append([thread] + [f"{value:.0f}" for value in medians])
+    table(rows)
+    return runs
+
+
 def part_replication(args: Namespace, judge: Judge) -> dict[str, Any]:
     if args.beside:
         return compare_kills(args, judge)
     dead = kills(args.kills)
     show_kills(dead, judge)
     spent = costs(args)
-    return {"settings": SETTINGS, "kills": dead, "costs": spent, "ratios": show_costs(spent, judge)}
+    return {"settings": SETTINGS, "kills": dead, "costs": spent, "ratios": show_costs(spent, judge),
+            "commit": commit_cycles(args)}
