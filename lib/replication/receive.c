@@ -48,10 +48,36 @@ attach_flushed_slots(struct replication *repl, const struct repl_peer *peer, str
 	return true;
 }
 
+/* Slots whose position is about to be noted. Their entries are prefetched meanwhile, because slots come at random. */
+struct notes {
+	uint16_t slots[32];
+	uint32_t count;
+};
+
+static void
+notes_flush(struct replication *repl, struct notes *notes, uint64_t position)
+{
+	for (uint32_t i = 0; i < notes->count; i++)
+		replica_note(&repl->readable, notes->slots[i], position);
+	notes->count = 0;
+}
+
+static void
+notes_add(struct replication *repl, struct notes *notes, uint16_t slot, uint64_t position)
+{
+	if (notes->count > 0 && notes->slots[notes->count - 1] == slot)
+		return;
+	if (notes->count == sizeof notes->slots / sizeof *notes->slots)
+		notes_flush(repl, notes, position);
+	__builtin_prefetch(&repl->readable.last[slot], 1);
+	notes->slots[notes->count++] = slot;
+}
+
 bool
 receive_assign_workers(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
+	struct notes notes = { .count = 0 };
 	struct change change;
 
 	while (change_next(&in, &change)) {
@@ -61,7 +87,7 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 			partial_record_change(repl, &change);
 		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
 		if (!change_is_flush(&change) && !batch->compares && batch->position != 0)
-			replica_note(&repl->readable, change.slot, batch->position);
+			notes_add(repl, &notes, change.slot, batch->position);
 		if (!change_is_flush(&change))
 			batch->workers |= 1u << slot_worker(change.slot, repl->config.worker_count);
 		else if ((peer && change_names_slots(change.kind)) || attach_flushed_slots(repl, peer, batch))
@@ -69,6 +95,7 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 		else
 			return false;
 	}
+	notes_flush(repl, &notes, batch->position);
 	repl->counters.malformed += in.failed;
 	return !in.failed;
 }

@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 
+enum { PREFETCH_AHEAD = 4 }; /* writes; the ring is too large to stay in the CPU's cache */
+
 struct staged *
 staged_create(uint32_t writes_max, struct error *error)
 {
@@ -142,6 +144,7 @@ append_write(struct staged *staged, struct staged_write write)
 	write.older_by_position = *by_position;
 	*by_key = *by_position = ++staged->put;
 	*write_at(staged, staged->put) = write;
+	__builtin_prefetch(write_at(staged, staged->put + PREFETCH_AHEAD), 1);
 }
 
 /* Each staged write may keep one extra item alive. The retire list must have room for all of them. */
@@ -370,6 +373,13 @@ shard_can_write(const struct shard *shard)
 	return !shard->staging || count_of(shard->staging) < shard->staging->limit;
 }
 
+void
+shard_prefetch_staged(const struct shard *shard, uint64_t digest)
+{
+	if (shard->staging)
+		__builtin_prefetch(key_head(shard->staging, digest), 1);
+}
+
 bool
 shard_is_staged(const struct shard *shard, uint64_t digest)
 {
@@ -450,6 +460,7 @@ shard_outcome(struct shard *shard, const struct outcome *outcome)
 
 	staged->outcomes[staged->put & (staged->limit - 1)] = *outcome;
 	write_at(staged, staged->put)->numbered = true;
+	__builtin_prefetch(&staged->outcomes[(staged->put + PREFETCH_AHEAD) & (staged->limit - 1)], 1);
 }
 
 bool

@@ -171,6 +171,8 @@ void shard_inherit_evictions(struct shard *shard) ON_WORKER;
 const struct item *shard_now(const struct shard *shard, const struct now *now, struct view key, uint64_t digest) ON_WORKER;
 /* Owner. Whether the key's newest write may be staged, so that store_find does not tell it. False: it is not. */
 bool shard_is_staged(const struct shard *shard, uint64_t digest);
+/* Owner. Prefetches what that question and a write of the key read. */
+void shard_prefetch_staged(const struct shard *shard, uint64_t digest);
 /* Owner. Publishes all writes up to this number, which is at most shard_written(). */
 void shard_commit(struct shard *shard, uint64_t number) ON_WORKER;
 /* Any thread. The number of the last committed write: whoever reads it finds that write with store_find. */

@@ -13,9 +13,11 @@ enum { HOME_CORE = WORKER_MAX, BURST = 32 };
 _Static_assert((int)PEER_CLASS_CONTROL == (int)ENVELOPE_CONTROL && (int)PEER_CLASS_DATA == (int)ENVELOPE_DATA,
     "a packet's class is its envelope's");
 
-/* Free frames that a home has taken from its pool, in one piece, for one after the other. */
+_Static_assert(PEER_IN_FRAMES <= PEER_OUT_FRAMES, "a hand has room for a whole pool");
+
+/* The free frames that a home has taken from its pool. As a stack, it uses few, and these stay cached. */
 struct hand {
-	void *frames[BURST];
+	void *frames[PEER_OUT_FRAMES];
 	uint32_t count;
 } __attribute__((aligned(64)));
 
@@ -147,8 +149,9 @@ take(struct peer_io *io, uint32_t home, enum peer_class class)
 {
 	struct hand *hand = &io->hands[home][class];
 
-	if (hand->count == 0)
-		hand->count = mailbox_receive(io->pools[home][class], hand->frames, BURST);
+	if (hand->count % BURST == 0)
+		hand->count +=
+		    mailbox_receive(io->pools[home][class], hand->frames + hand->count, PEER_OUT_FRAMES - hand->count);
 	return hand->count ? hand->frames[--hand->count] : NULL;
 }
 
