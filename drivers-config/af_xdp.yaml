@@ -27,3 +27,7 @@ verify_checksums: true
 
 # The driver silently sends external buffers without their bytes.
 external_tx: false
+
+# Where AF_XDP copies frames anyway (veth, and drivers without zero copy), TCP hands
+# the kernel up to 64 KiB at a time through a packet socket. Not with a VLAN tag.
+segmentation_offload: true

@@ -18,3 +18,7 @@ verify_checksums: true
 
 # The driver copies frames into the guest's memory, large values directly from the cache.
 external_tx: true
+
+# TCP frames of up to 64 KiB in both directions, if the guest negotiates them.
+segmentation_offload: true
+receive_offload: true

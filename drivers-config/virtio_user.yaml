@@ -20,3 +20,7 @@ verify_checksums: true
 
 # Every buffer sent needs a file descriptor that the other side knows.
 external_tx: false
+
+# TCP frames of up to 64 KiB in both directions, if the switch negotiates them.
+segmentation_offload: true
+receive_offload: true

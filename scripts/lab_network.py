@@ -5,7 +5,7 @@ import os
 import re
 
 from lab_machine import (CLIENT, CLONE_NEWNET, NET, NET6, ROOT, RUN, call, end, helper_pid, helper_start, hosts_text, ip_batch,
-                         libc, namespace, namespaces, read_json, run, switch_port, write)
+                         libc, namespace, namespaces, node_pid, read_json, run, switch_port, write)
 from lab_ports import first_ports
 
 # Inside the lab's namespaces only: no IPv6 chatter (but the client's e0 with --ipv6), and a switch that passes broken IP on.
@@ -125,10 +125,20 @@ def no_impairments():
     return {"cut": [], "oneway": [], "loss": {}, "delay": {}, "rate": {}}
 
 
+def set_segmentation(lossy):
+    """The switch must lose single frames, so while it loses any, the nodes' kernels cut large TCP frames before it."""
+    for node in (f"n{i + 1}" for i in range(read_json(f"{RUN}/lab.json", {}).get("nodes", 0))):
+        if lossy or (node_pid(node) and not read_json(f"{RUN}/{node}.json", {}).get("kernel")):
+            run("ip", "netns", "exec", namespace(node), "ethtool", "-K", "e0", "tso", "off" if lossy else "on",
+                check=False)
+
+
 def apply_impairments(state):
     """Writes the switch's whole rule set at once. Hooks on a node's own e0 would see
     nothing: XDP comes before them."""
     rules = []
+    if bool(state["loss"]) != bool(impairments()["loss"]):
+        set_segmentation(bool(state["loss"]))
     for a, b in state["cut"]:
         a, b = switch_port(a, state["delay"]), switch_port(b, state["delay"])
         rules += [f'iifname "{a}" oifname "{b}" counter drop', f'iifname "{b}" oifname "{a}" counter drop']

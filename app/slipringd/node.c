@@ -21,6 +21,7 @@
 
 enum {
 	SHARED_POLLS = 64,   /* some 16 us: a client on the same machine has asked again by then */
+	TCP_HEADERS_LEN = 52, /* IPv4, TCP and timestamps */
 	STAGED_MAX = 32768,  /* writes of a shard that wait for replicas: as many as a worker executes in some 30 ms */
 };
 
@@ -74,6 +75,8 @@ open_ports(struct node *node, struct error *error)
 
 	if (config->has_mac)
 		memcpy(config->io.mac, config->mac, 6);
+	config->io.mtu = config->tcp.mtu;
+	config->io.tagged = config->vlan != 0;
 	for (uint32_t i = 0; i < config->io.worker_count; i++) {
 		uint8_t mac[6];
 
@@ -183,6 +186,9 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 		config.serve.all_counters[w] = &node->counters[w];
 	fill_net(node, i, &config.net);
 	node_port_info(node, i, &info);
+	if (node->ports[i])
+		config.tcp.mtu = info.mtu;
+	config.tcp.queue_bytes = node->config.io.profile.rx_descriptors * (uint32_t)(MTU - TCP_HEADERS_LEN);
 	config.tcp.refer_min = config.serve.refer_min = info.tails == PORT_TAILS_REFERRED ? PORT_TAIL_MIN : 0;
 	seal_random(config.fragment_secret, sizeof config.fragment_secret);
 	node->workers[i] = worker_create(&config, node->ports[i], &node->counters[i], error);

@@ -221,6 +221,18 @@ outq_refer(struct outq *q, uint32_t offset, uint16_t len, uint16_t min, struct p
 	return (uint16_t)left;
 }
 
+struct pkt_tail
+outq_piece(struct outq *q, uint32_t offset, uint16_t len)
+{
+	const struct outq_run *run;
+	uint32_t start;
+
+	CHECK(len > 0 && offset <= q->len && len <= q->len - offset);
+	run = seek(q, offset, &start);
+	return (struct pkt_tail){ .data = run->data + start, .pins = run->pins,
+		.len = run->len - start < len ? (uint16_t)(run->len - start) : len };
+}
+
 void
 outq_drop(struct blocks *blocks, struct outq *q, uint32_t len)
 {

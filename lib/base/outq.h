@@ -57,6 +57,8 @@ void outq_read(struct outq *q, uint32_t offset, uint8_t *out, uint32_t len);
  * counted: they become *tail, which holds that pin. Returns how many; 0: read them.
  */
 uint16_t outq_refer(struct outq *q, uint32_t offset, uint16_t len, uint16_t min, struct pkt_tail *tail);
+/* The contiguous bytes at `offset`, at most `len` > 0 of them. Takes no pin; `pins` is NULL for copied bytes. */
+struct pkt_tail outq_piece(struct outq *q, uint32_t offset, uint16_t len);
 /* The first `len` bytes are not needed any more. */
 void outq_drop(struct blocks *blocks, struct outq *q, uint32_t len);
 /* Pinned runs become copies, so that a peer that does not answer holds no item. False: no room for all. */

@@ -39,10 +39,12 @@ struct pkt {
 	uint8_t drop;        /* enum drop */
 	uint16_t flow;       /* low bits of the NIC's RSS hash, 0 when there is none */
 	void *handle;        /* io's */
+	bool verified;       /* received: the device vouches for the TCP checksum, whatever that field holds */
+	bool bulk;           /* to send: the payload is elsewhere (pkt_bulk_of); l2_len, l3_len and ipv6 are set */
 	bool tx_checksum;    /* the NIC is to fill layer 3's and 4's checksums; then these are set: */
 	uint8_t l2_len, l3_len; /* bytes of the Ethernet header with its tag, and of the IP header */
 	bool ipv6, tcp;
-	uint8_t pad[3];
+	uint8_t pad;
 };
 
 _Static_assert(sizeof(struct pkt) == 32, "two pkts a cache line");
@@ -120,6 +122,29 @@ pkt_tail_at(const uint8_t *place)
 
 	memcpy(&tail, place, sizeof tail);
 	return tail;
+}
+
+struct outq; /* base/outq.h */
+
+/*
+ * The payload of a TCP frame that is too large for its packet. It stays in the connection's output queue, which must
+ * not change before port_tx() has sent the frame.
+ */
+struct pkt_bulk {
+	struct outq *queue;
+	uint32_t offset;
+	uint16_t len;         /* 0: there is none */
+	uint16_t segment_len; /* if len is larger, the port cuts the frame into segments with this much payload */
+};
+
+/* A packet with `bulk` holds its headers, followed by the description of its payload. */
+static inline struct pkt_bulk
+pkt_bulk_of(const struct pkt *pkt)
+{
+	struct pkt_bulk bulk;
+
+	memcpy(&bulk, pkt->data + pkt->len, sizeof bulk);
+	return bulk;
 }
 
 /* Fresh packets for replies that do not fit their request's buffer. */

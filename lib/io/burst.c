@@ -4,14 +4,13 @@
 #include <rte_prefetch.h>
 
 #include "base/check.h"
+#include "io/bulk.h"
+#include "io/gather.h"
 #include "io/port.h"
 
 _Static_assert(PKT_HEADROOM <= RTE_PKTMBUF_HEADROOM, "fresh packets have it (base/pkt.h, invariant 3)");
 
-enum {
-	TX_RETRIES = 64,   /* rte_eth_tx_burst calls without progress before a frame is dropped */
-	REFILL_BATCH = 64, /* spares topped up a call */
-};
+enum { REFILL_BATCH = 64 }; /* spares topped up a call */
 
 static inline void
 pkt_of(struct pkt *pkt, struct rte_mbuf *mbuf)
@@ -22,7 +21,7 @@ pkt_of(struct pkt *pkt, struct rte_mbuf *mbuf)
 	pkt->disposition = PKT_PENDING;
 	pkt->drop = DROP_NONE;
 	pkt->flow = (uint16_t)mbuf->hash.rss;
-	pkt->tx_checksum = pkt->tcp = false;
+	pkt->verified = pkt->bulk = pkt->tx_checksum = pkt->tcp = false;
 	pkt->handle = mbuf;
 }
 
@@ -41,10 +40,12 @@ port_rx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counte
 	for (uint32_t i = 0; i < got; i++) {
 		pkt_of(&pkts[i], mbufs[i]);
 		bytes += mbufs[i]->pkt_len;
-		if (mbufs[i]->nb_segs != 1)
+		if (mbufs[i]->nb_segs != 1 && !port->gathers)
 			pkt_drop(&pkts[i], counters, DROP_RX_CHAIN);
 	}
 	if (got) {
+		if (port->gathers)
+			gather_burst(port, pkts, got, counters);
 		port->blind_us = PORT_BLIND_MIN_US;
 		counter_add(counters, COUNTER_RX_FRAMES, got);
 		counter_add(counters, COUNTER_RX_BYTES, bytes);
@@ -104,7 +105,7 @@ transmit(struct port *port, struct rte_mbuf **mbufs, uint32_t n, struct counters
 	for (uint32_t i = 0; i < n; i++) /* before they go: the driver may free them */
 		tails += mbufs[i]->nb_segs > 1;
 
-	for (uint32_t idle = 0; sent < n && idle < TX_RETRIES;) {
+	for (uint32_t idle = 0; sent < n && idle < PORT_TX_RETRIES;) {
 		uint32_t now = rte_eth_tx_burst(port->id, port->queue, mbufs + sent, (uint16_t)(n - sent));
 
 		idle = now ? 0 : idle + 1;
@@ -130,6 +131,13 @@ port_tx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counte
 
 	for (uint32_t i = 0; i < n; i++) {
 		CHECK(pkts[i].disposition != PKT_PENDING);
+		if (__builtin_expect(pkts[i].bulk, 0)) {
+			if (count) /* frames keep their order */
+				transmit(port, out, count, counters);
+			count = 0;
+			bulk_send(port, &pkts[i], counters);
+			continue;
+		}
 		if (pkts[i].disposition != PKT_SEND || !finish(port, &pkts[i], counters)) {
 			rte_pktmbuf_free(pkts[i].handle);
 			continue;

@@ -166,6 +166,9 @@ device_arguments(const struct io_config *config, uint32_t worker, char *out, siz
 		at += (size_t)n;
 	}
 	stay_awake(config, worker, out, size);
+	at = strlen(out);
+	if (config->profile.receive_offload && strcmp(config->profile.driver, "net_vhost") == 0)
+		snprintf(out + at, size - at, ",tso=1"); /* lets the guest send large frames */
 }
 
 /* Some drivers hash UDP by addresses only, and say so by leaving it out. */

@@ -34,6 +34,7 @@ struct io_profile {
 	bool checksum_offload;/* use the NIC's if it offers it */
 	bool verify_checksums;/* verify in software on RX */
 	bool external_tx;     /* refer to large values rather than copy them, where the port can */
+	bool segmentation_offload, receive_offload; /* of TCP, where the port has them (offload.h) */
 };
 
 struct io_config {
@@ -44,6 +45,8 @@ struct io_config {
 	bool shares;                      /* every page that items stand in goes through io_share() */
 	bool no_huge;                     /* decided by the caller (io_huge_free_bytes) */
 	uint32_t memory_mb;               /* EAL memory with no_huge: computed by io_memory_mb */
+	uint16_t mtu;                     /* of TCP; 0: MTU */
+	bool tagged;                      /* frames carry a VLAN tag */
 	uint8_t mac[6];                   /* the node's address, which every port is to receive; zeros: each port's own */
 	char interfaces[WORKER_MAX][64];  /* device, PCI address or socket path of each worker's port */
 	struct io_profile profile;
@@ -88,6 +91,8 @@ void port_close(struct port *port) ON_MAIN;
 uint32_t port_rx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counters) ON_WORKER;
 /* Sends PKT_SEND, frees the rest; all n are consumed. A chain the port cannot send is refused. */
 void port_tx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counters) ON_WORKER;
+/* Whether port_tx() takes a bulk frame of several segments now. With vhost, that depends on the guest. Any thread. */
+bool port_can_segment(const struct port *port);
 /* Refills spares: used ones are replaced by fresh packets; size shrinks when the pool is empty. */
 void port_refill(struct port *port, struct spares *spares) ON_WORKER;
 /* Frees all spares that are left. */
@@ -119,6 +124,7 @@ enum port_tails {
 struct port_info {
 	char device[64], driver[32], interface[64];
 	uint16_t port, queue;
+	uint16_t mtu;          /* of TCP: io_config.mtu, or the kernel interface's if that is smaller */
 	int numa_node;
 	bool tx_checksum;      /* what the port offers and the profile allows */
 	enum port_tails tails;

@@ -12,6 +12,7 @@
 #include <rte_ethdev.h>
 
 #include "io/health.h"
+#include "io/offload.h"
 #include "io/setup.h"
 
 /* AF_XDP and AF_PACKET ports have a socket to poll, which the PMD does not tell:
@@ -146,6 +147,7 @@ start(struct port *port, const struct io_config *config, struct error *error)
 	port->late = port->fd < 0 && setup_may_interrupt(port);
 	if (port->fd < 0 && strcmp(port->driver, "net_af_packet") == 0)
 		port->fd = nth_socket(port->worker);
+	offload_start(port); /* last, because its packet socket looks like a driver's */
 	return STATUS_OK;
 }
 
@@ -157,7 +159,7 @@ fill_names(struct port *port, const struct io_config *config, uint32_t worker)
 	port->queue = device_queues(config, worker) > 1 ? (uint16_t)io_queue_of(config, worker) : 0;
 	snprintf(port->driver, sizeof port->driver, "%s", config->profile.driver);
 	snprintf(port->interface, sizeof port->interface, "%s", config->interfaces[worker]);
-	port->netdev.socket = -1;
+	port->netdev.socket = port->packet_socket = -1;
 }
 
 /* Its queues give their buffers back, so pools go later. */
@@ -217,6 +219,7 @@ void
 port_close(struct port *port)
 {
 	port_stop(port);
+	offload_close(port);
 	rte_mempool_free(port->tail_pool);
 	rte_mempool_free(port->pool);
 	free(port);
@@ -264,6 +267,7 @@ port_info(struct port *port, struct port_info *info)
 	memcpy(info->interface, port->interface, sizeof info->interface);
 	info->port = port->id;
 	info->queue = port->queue;
+	info->mtu = port->mtu;
 	info->numa_node = rte_eth_dev_socket_id(port->id);
 	info->tails = port->tails;
 	info->tx_checksum = port->tx_checksum;

@@ -11,7 +11,13 @@
 #include "io/io.h"
 #include "io/netdev.h"
 
-enum { PORT_FATAL_PER_QUEUE = 4 };
+enum {
+	PORT_FATAL_PER_QUEUE = 4,
+	PORT_TX_RETRIES = 64, /* rte_eth_tx_burst calls without progress before a frame is dropped */
+};
+
+/* Who cuts large TCP frames into segments (offload.h). */
+enum port_segmenter { PORT_SEGMENTER_NONE, PORT_SEGMENTER_DEVICE, PORT_SEGMENTER_GUEST, PORT_SEGMENTER_KERNEL };
 
 struct port {
 	/* set once */
@@ -19,6 +25,12 @@ struct port {
 	int fd; /* to sleep on; -1: the device has none */
 	bool tx_checksum, owns_device;
 	enum port_tails tails;
+	enum port_segmenter segmenter;
+	bool segmenter_sums_ipv4; /* the device computes the IPv4 checksum of each segment */
+	bool gathers;             /* received frames may be chains, or lack their checksum (gather.h) */
+	uint16_t mtu;
+	int packet_socket, interface_index; /* for PORT_SEGMENTER_KERNEL; the socket is -1 if there is none */
+	uint8_t *scratch;         /* for gather.c if `gathers`, else for bulk.c's kernel path */
 	bool stopped;
 	bool interrupts; /* fd tells of frames only after rte_eth_dev_rx_intr_enable */
 	bool event;      /* fd then is an eventfd, to be read; else the driver does that */

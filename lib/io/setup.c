@@ -6,6 +6,7 @@
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 
+#include "io/offload.h"
 #include "io/pool.h"
 #include "io/tail.h"
 
@@ -60,8 +61,10 @@ configure_rss(struct port *port, const struct rte_eth_dev_info *info, struct rte
 static void
 limit_frames(const struct port *port, const struct rte_eth_dev_info *info)
 {
+	uint16_t mtu = port->mtu > MTU ? port->mtu : MTU; /* a smaller one is for TCP only */
+
 	if (strcmp(port->driver, "pci") == 0)
-		rte_eth_dev_set_mtu(port->id, info->max_mtu < MTU ? info->max_mtu : MTU);
+		rte_eth_dev_set_mtu(port->id, info->max_mtu < mtu ? info->max_mtu : mtu);
 }
 
 /* The driver probes Google's newer NICs, but has no receive and transmit functions for them, and would call NULL. */
@@ -103,9 +106,12 @@ setup_device(struct port *port, const struct io_config *config, struct error *er
 		    port->interface, port->driver, rte_strerror(-rc));
 	port->tx_checksum = config->profile.checksum_offload && (info.tx_offload_capa & CHECKSUMS) == CHECKSUMS;
 	port->tails = tail_decide(config, port->worker, &info);
+	if (port->owns_device)
+		netdev_open(&port->netdev, info.if_index, io_queue_of(config, port->worker) == 0);
+	if (offload_configure(port, config, &info, &conf, error) != STATUS_OK)
+		return error->status;
 	if (!port->owns_device)
 		return STATUS_OK;
-	netdev_open(&port->netdev, info.if_index, io_queue_of(config, port->worker) == 0);
 	if (check_limits(port, &info, queues, error) != STATUS_OK)
 		return error->status;
 	if (port->tx_checksum)

@@ -106,15 +106,15 @@ let_go(void *bytes, void *pins)
 	outq_unpin(pins);
 }
 
-static bool
-refer(struct port *port, struct pkt *pkt, const struct pkt_tail *tail)
+struct rte_mbuf *
+tail_attach(struct port *port, const struct pkt_tail *tail)
 {
 	struct rte_mbuf *mbuf = rte_pktmbuf_alloc(port->tail_pool);
 	struct rte_mbuf_ext_shared_info *shared;
 	uint8_t *bytes = (uint8_t *)(uintptr_t)tail->data; /* DPDK's buffers are not const; nobody writes to this one */
 
 	if (!mbuf)
-		return false;
+		return NULL;
 	shared = rte_mbuf_to_priv(mbuf);
 	shared->free_cb = let_go;
 	shared->fcb_opaque = tail->pins;
@@ -122,15 +122,18 @@ refer(struct port *port, struct pkt *pkt, const struct pkt_tail *tail)
 	rte_pktmbuf_attach_extbuf(mbuf, bytes, (rte_iova_t)(uintptr_t)bytes, tail->len, shared);
 	mbuf->data_len = tail->len;
 	mbuf->pkt_len = tail->len;
-	CHECK(rte_pktmbuf_chain(pkt->handle, mbuf) == 0);
-	return true;
+	return mbuf;
 }
 
 void
 port_append(struct port *port, struct pkt *pkt, const struct pkt_tail *tail)
 {
-	if (port->tails == PORT_TAILS_REFERRED && refer(port, pkt, tail))
+	struct rte_mbuf *mbuf = port->tails == PORT_TAILS_REFERRED ? tail_attach(port, tail) : NULL;
+
+	if (mbuf) {
+		CHECK(rte_pktmbuf_chain(pkt->handle, mbuf) == 0);
 		return;
+	}
 	CHECK((uint32_t)pkt->len + tail->len <= pkt->room);
 	memcpy(pkt->data + pkt->len, tail->data, tail->len);
 	pkt->len = (uint16_t)(pkt->len + tail->len);

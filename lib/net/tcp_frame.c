@@ -5,7 +5,7 @@
 #include "net/l3.h"
 #include "net/stages.h"
 
-enum { CHECKSUM_AT = 16 };
+enum { CHECKSUM_AT = 16, FLAGS_OF_LAST = 1 | 8 /* FIN and PSH */ };
 
 static uint64_t
 pseudo_sum(const uint8_t source[16], const uint8_t destination[16], uint16_t len)
@@ -43,45 +43,101 @@ tcp_segment_input(struct net *net, struct pkt *pkt, uint8_t local, uint8_t *head
 		memcpy(segment->source, ipv6_of(pkt)->source, 16);
 		memcpy(segment->destination, ipv6_of(pkt)->destination, 16);
 	}
-	if (net->config.verify_checksums && !tcp_checksum_is_right(segment))
+	if (net->config.verify_checksums && !pkt->verified && !tcp_checksum_is_right(segment))
 		pkt_drop(pkt, net->counters, DROP_TCP_CHECKSUM);
 	else
 		net->segment_count++;
 }
 
+uint16_t
+tcp_segment_copy_part(const struct tcp_segment *segment, uint32_t *offset, uint8_t frame[FRAME_LEN_MAX])
+{
+	uint32_t before = (uint32_t)(segment->header - segment->pkt->data);
+	uint32_t header_len = (segment->header[12] >> 4) * 4u;
+	uint32_t left = segment->len - header_len - *offset, room = FRAME_LEN_MAX - before - header_len;
+	uint16_t part = (uint16_t)(left < room ? left : room), len = (uint16_t)(header_len + part);
+	uint8_t *ip = frame + ETHERNET_HEADER_LEN, *header = frame + before;
+
+	memcpy(frame, segment->pkt->data, before + header_len);
+	memcpy(header + header_len, segment->header + header_len + *offset, part);
+	if (segment->local == ENDPOINT_IPV4)
+		l3_write_ipv4(ip, segment->source + 12, segment->destination + 12,
+		    l3_sum_ipv4(segment->source + 12, segment->destination + 12), WIRE_PROTOCOL_TCP, len, 0, true);
+	else
+		l3_write_ipv6(ip, segment->source, segment->destination, WIRE_PROTOCOL_TCP, len);
+	store_be32(header + 4, load_be32(header + 4) + *offset);
+	if (part < left)
+		header[13] &= (uint8_t)~FLAGS_OF_LAST;
+	store_le16(header + CHECKSUM_AT, 0);
+	store_le16(header + CHECKSUM_AT,
+	    checksum_finish(checksum_add(pseudo_sum(segment->source, segment->destination, len), header, len)));
+	*offset = part < left ? *offset + part : 0;
+	return (uint16_t)(before + len);
+}
+
+/* Writes the headers before TCP's, and returns the sum of the pseudo-header. */
+static inline __attribute__((always_inline)) uint64_t
+write_headers(struct net *net, const struct tcp_frame *frame, bool ipv6, uint16_t vlan, bool checksum)
+{
+	const struct endpoint *peer = &frame->peer;
+	const int before = l3_len(ipv6, vlan) - TCP_FRAME_OFFSET;
+	struct pkt *pkt = frame->pkt;
+	uint64_t addresses;
+	uint8_t *ip;
+
+	pkt->data -= before;
+	pkt->room = (uint16_t)(pkt->room + before);
+	pkt->l2_len = (uint8_t)(ETHERNET_HEADER_LEN + (vlan ? VLAN_TAG_LEN : 0));
+	pkt->l3_len = ipv6 ? IPV6_HEADER_LEN : IPV4_HEADER_LEN;
+	pkt->ipv6 = ipv6;
+	ip = l3_write_ethernet(pkt->data, net->config.mac, peer->mac, vlan,
+	    ipv6 ? WIRE_ETHERTYPE_IPV6 : WIRE_ETHERTYPE_IPV4);
+	if (ipv6) {
+		const uint8_t *own = net->config.ipv6[peer->local - 1];
+
+		addresses = checksum_add(checksum_add(0, own, 16), peer->ip, 16);
+		l3_write_ipv6(ip, own, peer->ip, WIRE_PROTOCOL_TCP, frame->len);
+	} else {
+		addresses = l3_sum_ipv4(net->config.ipv4, peer->ip + 12);
+		l3_write_ipv4(ip, net->config.ipv4, peer->ip + 12, addresses, WIRE_PROTOCOL_TCP, frame->len,
+		    net->next_id++, checksum);
+	}
+	return addresses + be16(frame->len) + be16(WIRE_PROTOCOL_TCP);
+}
+
+static __attribute__((noinline)) uint64_t
+write_other_headers(struct net *net, const struct tcp_frame *frame, bool checksum)
+{
+	CHECK(frame->peer.local <= net->config.ipv6_count);
+	return write_headers(net, frame, endpoint_is_ipv6(&frame->peer), net->config.vlan, checksum);
+}
+
 static void
 output(struct net *net, const struct tcp_frame *frame)
 {
-	struct l3 l3 = { .vlan = net->config.vlan };
 	struct pkt *pkt = frame->pkt;
 	uint8_t *header = pkt->data + TCP_FRAME_OFFSET;
-	uint16_t headers_len, here = (uint16_t)(frame->len - frame->tail.len);
-	uint64_t sum;
+	uint16_t here = (uint16_t)(frame->len - frame->tail.len - frame->bulk.len);
+	bool offload = net->config.tx_checksum_offload, ip_checksum = !offload || frame->bulk.len;
+	uint64_t sum = __builtin_expect(endpoint_is_ipv6(&frame->peer) || net->config.vlan, 0) ?
+	    write_other_headers(net, frame, ip_checksum) : write_headers(net, frame, false, 0, ip_checksum);
 
-	memcpy(l3.source_mac, net->config.mac, 6);
-	memcpy(l3.destination_mac, frame->peer.mac, 6);
-	net_address(net, frame->peer.local, l3.source);
-	memcpy(l3.destination, frame->peer.ip, 16);
-	headers_len = l3_len(l3_is_ipv6(&l3), l3.vlan);
-	pkt->data = header - headers_len;
-	pkt->room = (uint16_t)(pkt->room + headers_len - TCP_FRAME_OFFSET);
-	pkt->len = (uint16_t)(headers_len + here);
-	l3_write(pkt->data, &l3, WIRE_PROTOCOL_TCP, frame->len, net->next_id++, !net->config.tx_checksum_offload);
-	sum = pseudo_sum(l3.source, l3.destination, frame->len);
-	if (net->config.tx_checksum_offload) {
-		/* The NIC adds the segment to the pseudo-header's sum that stands here. */
-		store_le16(header + CHECKSUM_AT, (uint16_t)~checksum_finish(sum));
+	pkt->len = (uint16_t)(header + here - pkt->data);
+	pkt->disposition = PKT_SEND;
+	if (__builtin_expect(frame->bulk.len != 0, 0)) {
+		pkt->bulk = true;
+		memcpy(header + here, &frame->bulk, sizeof frame->bulk);
+	} else if (offload) {
 		pkt->tx_checksum = pkt->tcp = true;
-		pkt->l2_len = (uint8_t)(ETHERNET_HEADER_LEN + (l3.vlan ? VLAN_TAG_LEN : 0));
-		pkt->l3_len = (uint8_t)(headers_len - pkt->l2_len);
-		pkt->ipv6 = l3_is_ipv6(&l3);
 	} else {
 		sum = checksum_add(sum, header, here);
 		if (frame->tail.len)
 			sum = checksum_add_at(sum, here, frame->tail.data, frame->tail.len);
 		store_le16(header + CHECKSUM_AT, checksum_finish(sum));
+		return;
 	}
-	pkt->disposition = PKT_SEND;
+	/* The port adds the segment to the pseudo-header's sum that stands here. */
+	store_le16(header + CHECKSUM_AT, (uint16_t)~checksum_finish(sum));
 }
 
 void

@@ -19,4 +19,10 @@ bool tcp_checksum_is_right(const struct tcp_segment *segment);
 /* What net_input found in ICMP errors of the burst (net->errors) goes to TCP; those that it does not know a connection for become `stray`. */
 void tcp_errors_input(struct net *net, struct tcp *tcp, uint64_t now_ns) ON_WORKER;
 
+/*
+ * Copies the part of a well-formed received segment that begins at payload byte *offset into an ordinary frame, with
+ * checksums of its own, and returns that frame's length. Advances *offset, or sets it to 0 after the last part.
+ */
+uint16_t tcp_segment_copy_part(const struct tcp_segment *segment, uint32_t *offset, uint8_t frame[FRAME_LEN_MAX]);
+
 #endif

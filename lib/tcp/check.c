@@ -110,7 +110,7 @@ check_queues_of_halves(const struct tcp *tcp)
 void
 tcp_check(struct tcp *tcp)
 {
-	uint32_t conns = 0, live = 0;
+	uint32_t conns = 0, live = 0, rooms = 0;
 	uint64_t ooo = 0;
 
 	for (uint32_t i = 0; i < tcp->conn_next; i++) {
@@ -119,9 +119,11 @@ tcp_check(struct tcp *tcp)
 		check_conn(tcp, &tcp->conns[i]);
 		ooo += check_ooo(&tcp->conns[i]);
 		conns++;
+		rooms += conn_is(&tcp->conns[i], CONN_ROOM);
 		live += tcp->conns[i].state != TCP_GONE;
 	}
 	CHECK(conns == tcp->conn_used && ooo == tcp->ooo_bytes && ooo <= tcp->config.ooo_bytes_max); /* 6 */
+	CHECK(rooms == tcp->room_count); /* 13 */
 	check_queue_of_waits(tcp);
 	check_queues_of_halves(tcp);
 	CHECK(tcp->table.count == live + tcp->half_count + tcp->wait_count); /* 8 */

@@ -272,6 +272,13 @@ tcp_in_refill(struct tcp *tcp, struct tcp_conn *conn, bool all_seen)
 	return true;
 }
 
+static void
+end_room(struct tcp *tcp, struct tcp_conn *conn)
+{
+	tcp->room_count -= conn_is(conn, CONN_ROOM);
+	conn->flags &= ~CONN_ROOM;
+}
+
 bool
 tcp_in_set(struct tcp *tcp, struct tcp_conn *conn, uint32_t wanted, uint8_t *room, uint32_t room_len)
 {
@@ -281,7 +288,7 @@ tcp_in_set(struct tcp *tcp, struct tcp_conn *conn, uint32_t wanted, uint8_t *roo
 		conn->in->wanted = least(wanted, BLOCK_MAX - (uint32_t)sizeof *conn->in);
 		return true;
 	}
-	conn->flags &= ~CONN_ROOM;
+	end_room(tcp, conn);
 	if ((wanted || room) && !conn_in(conn) && !grow(tcp, conn, 0))
 		return false;
 	if (conn_in(conn)) {
@@ -292,6 +299,7 @@ tcp_in_set(struct tcp *tcp, struct tcp_conn *conn, uint32_t wanted, uint8_t *roo
 	}
 	if (room) {
 		conn->flags |= CONN_ROOM;
+		tcp->room_count++;
 		move_to_room(tcp, conn);
 		if (conn->in->filled == room_len)
 			conn->flags |= CONN_NEWS;
@@ -312,7 +320,19 @@ tcp_in_clear(struct tcp *tcp, struct tcp_conn *conn)
 	if (conn->in)
 		blocks_give(&tcp->blocks, conn->in, conn->in->size);
 	conn->in = NULL;
-	conn->flags &= ~CONN_ROOM;
+	end_room(tcp, conn);
+}
+
+/*
+ * A large value is offered the rest of its room. But clients that send such values at the same time would overflow the
+ * port's receive queue (incast), so they share what that queue holds.
+ */
+static uint32_t
+widen_for_room(const struct tcp *tcp, const struct tcp_in *in, uint32_t space)
+{
+	uint32_t all = space + in->room_len - in->filled;
+
+	return tcp->config.queue_bytes ? least(all, most(space, tcp->config.queue_bytes / tcp->room_count)) : all;
 }
 
 uint32_t
@@ -321,7 +341,7 @@ tcp_in_space(const struct tcp *tcp, const struct tcp_conn *conn)
 	uint32_t limit = block_limit(tcp, conn), unread = tcp_in_unread(tcp, conn) + tcp_in_rest(conn), space;
 
 	space = limit > unread ? limit - unread : 0;
-	if (conn_is(conn, CONN_ROOM)) /* a large value that comes in is offered all of its room */
-		space += conn->in->room_len - conn->in->filled;
+	if (conn_is(conn, CONN_ROOM))
+		space = widen_for_room(tcp, conn->in, space);
 	return conn_is(conn, CONN_OVER) && tcp_may_keep(tcp, conn) ? most(space, tcp->config.input_max) : space;
 }

@@ -10,22 +10,29 @@ struct sink {
 	struct spares *spares;
 	struct tcp_frame *frames;
 	uint32_t count, max;
+	uint32_t segments; /* in these frames; `max` limits them too, so that bulk frames do not lengthen a round */
 	bool full;
 };
 
 enum { OPTION_NOP = 1, OPTION_MSS = 2, OPTION_SCALE = 3, OPTION_SACK_PERMITTED = 4, OPTIONS_MAX = 40, SCALE_NONE = 0xff };
+enum {
+	OFFLOAD_SEGMENT_MIN = 512, /* some cards refuse to cut much smaller segments */
+	DUP_ACKS_MAX = 3,          /* in a round, with SACK: they are all alike, and three start a fast retransmit */
+};
 
 static uint8_t *
 take(struct sink *sink)
 {
 	struct pkt *pkt;
 
-	if (sink->count == sink->max || !(pkt = spares_take(sink->spares))) {
+	if (sink->segments >= sink->max || !(pkt = spares_take(sink->spares))) {
 		sink->full = true;
 		return NULL;
 	}
 	sink->frames[sink->count].pkt = pkt;
-	sink->frames[sink->count].tail = (struct pkt_tail){ 0 };
+	sink->frames[sink->count].tail.len = 0;
+	sink->frames[sink->count].bulk.len = 0;
+	sink->segments++;
 	return pkt->data + TCP_FRAME_OFFSET;
 }
 
@@ -46,7 +53,6 @@ finish(struct sink *sink, const struct endpoint *peer, uint8_t *at, uint32_t seq
 	store_be32(at + 16, 0);
 	frame->len = (uint16_t)(TCP_HEADER_LEN + options_len + len);
 	frame->peer = *peer;
-	CHECK((uint32_t)TCP_FRAME_OFFSET + frame->len <= frame->pkt->room); /* tail included: there must be room to copy it */
 }
 
 /* --- segments of no connection -------------------------------------------------------------- */
@@ -163,6 +169,7 @@ wants_update(const struct tcp *tcp, const struct tcp_conn *conn)
 struct cut {
 	uint32_t seq, len; /* payload: bytes from seq on */
 	uint8_t flags;
+	bool bulk;         /* the payload stays in the queue even if it fits the packet */
 };
 
 static uint32_t
@@ -177,12 +184,17 @@ options_of(struct tcp *tcp, struct tcp_conn *conn, uint8_t *at, const struct cut
 	return len;
 }
 
-/* The payload: copied, but for bytes at its end that may be left where they are. */
+/* Copies the payload into the packet, except for a tail. A bulk frame's payload is only described. */
 static void
 put_payload(struct tcp *tcp, struct tcp_conn *conn, struct tcp_frame *frame, const struct cut *cut, uint8_t *at)
 {
 	uint32_t offset = cut->seq - conn->snd_una, copied = cut->len;
 
+	/* A tail counts too, because the port may have to copy it. */
+	if (__builtin_expect(cut->bulk || (uint32_t)(at - frame->pkt->data) + cut->len > frame->pkt->room, 0)) {
+		frame->bulk = (struct pkt_bulk){ &conn->out, offset, (uint16_t)cut->len, (uint16_t)cut->len };
+		return;
+	}
 	if (tcp->config.refer_min)
 		copied -= outq_refer(&conn->out, offset, (uint16_t)cut->len, tcp->config.refer_min, &frame->tail);
 	outq_read(&conn->out, offset, at, copied);
@@ -304,9 +316,49 @@ note_limited(struct tcp_conn *conn, bool held)
 	conn->flags = limited ? conn->flags | CONN_LIMITED : conn->flags & ~CONN_LIMITED;
 }
 
+/*
+ * A bulk frame pays off from three segments on. It may take another way through the machine than ordinary frames, which
+ * could overtake it. So new data follows it that way until all is acknowledged.
+ */
+static bool
+is_for_offload(const struct tcp_conn *conn, uint32_t queued)
+{
+	uint32_t max = payload_max(conn), usable = conn->snd_una + conn_snd_wnd(conn) - conn->snd_nxt;
+
+	return conn->rtx->offloaded ||
+	    (max >= OFFLOAD_SEGMENT_MIN && least(least(queued, usable), tcp_rtx_room(conn)) > 2 * max);
+}
+
+/*
+ * Sends a new segment with offload: as the start of a bulk frame, or as a part of *open, the bulk frame that ends right
+ * before it. The segments on the wire are the same as without offload, and each has its own record for loss recovery.
+ */
+static bool
+emit_offloaded(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, struct cut *cut, struct tcp_frame **open)
+{
+	struct tcp_frame *frame = *open;
+
+	if (frame) {
+		frame->len = (uint16_t)(frame->len + cut->len);
+		frame->bulk.len = (uint16_t)(frame->bulk.len + cut->len);
+		frame->pkt->data[TCP_FRAME_OFFSET + 13] |= cut->flags; /* PSH and FIN go to the last segment */
+		sink->segments++;
+	} else {
+		cut->bulk = true;
+		if (!emit(tcp, conn, sink, cut))
+			return false;
+		frame = &sink->frames[sink->count - 1];
+	}
+	conn->rtx->offloaded = true;
+	*open = cut->len == payload_max(conn) && cut->len >= OFFLOAD_SEGMENT_MIN ? frame : NULL;
+	return true;
+}
+
 static bool
 send_new(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *budget)
 {
+	struct tcp_frame *open = NULL;
+
 	for (;;) {
 		uint32_t queued = conn->out.len - (conn->snd_nxt - conn->snd_una), len;
 		bool close = conn_is(conn, CONN_CLOSE), fin;
@@ -329,7 +381,8 @@ send_new(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *bu
 			break;
 		cut.len = len;
 		cut.flags = (uint8_t)((fin ? TCP_FIN : 0) | (len && len == queued ? TCP_PSH : 0));
-		if (!emit(tcp, conn, sink, &cut))
+		if (tcp->config.offload && len && is_for_offload(conn, queued) ?
+		    !emit_offloaded(tcp, conn, sink, &cut, &open) : !emit(tcp, conn, sink, &cut))
 			return false;
 		if (fin)
 			conn->flags |= CONN_FIN_SENT;
@@ -337,6 +390,8 @@ send_new(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *bu
 		conn->rtx->tlp_new = false;
 		note_limited(conn, false);
 		*budget -= least(*budget, len);
+		if (open && open->bulk.len + len > TCP_BULK_MAX)
+			*budget = 0;
 	}
 	if (conn->rtx && conn->rtx->count == 0)
 		tcp_rtx_clear(tcp, conn);
@@ -392,6 +447,8 @@ send_acks(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink)
 	if (!conn_is(conn, CONN_COLD))
 		return true;
 	/* RFC 5681 4.2: "an immediate duplicate ACK when an out-of-order segment arrives", one for each. */
+	if (conn_is(conn, CONN_SACK) && conn->dup_due > DUP_ACKS_MAX)
+		conn->dup_due = DUP_ACKS_MAX;
 	for (; conn->dup_due > 0; conn->dup_due--) {
 		if (!emit(tcp, conn, sink, &cut))
 			return false;
@@ -416,6 +473,34 @@ note_zero_window(struct tcp *tcp, struct tcp_conn *conn)
 	}
 }
 
+#ifndef TCP_NO_FASTPATH
+/* The usual case: nothing is in flight, and the output is one segment that both windows let out. */
+static inline bool
+is_single_reply(const struct tcp *tcp, const struct tcp_conn *conn)
+{
+	enum { UNUSUAL = CONN_COLD | CONN_CLOSE | CONN_FIN_SENT | CONN_PROBE | CONN_KEEPALIVE | CONN_ZERO };
+	uint32_t len = conn->out.len;
+
+	return !conn->rtx && (conn->flags & (UNUSUAL | CONN_SCALED)) == CONN_SCALED && len > 0 &&
+	    len <= payload_max(conn) && len <= conn_snd_wnd(conn) && len <= conn->cwnd &&
+	    (uint64_t)(tcp->now_ms - conn->last_tx_ms) * 1000 <= tcp->config.rto_min_us;
+}
+
+/* Does what send_conn() does in that case. There is room for the segment's record. */
+static inline bool
+send_single_reply(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink)
+{
+	const struct cut cut = { .seq = conn->snd_nxt, .len = conn->out.len, .flags = TCP_PSH };
+
+	if (!emit(tcp, conn, sink, &cut))
+		return false;
+	tcp_rtx_sent(tcp, conn, cut.len, false);
+	note_limited(conn, false);
+	tcp_rtx_arm(tcp, conn);
+	return true;
+}
+#endif
+
 /* Everything that the connection may send now; false: the sink is full. */
 static bool
 send_conn(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *budget)
@@ -423,6 +508,10 @@ send_conn(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *b
 	bool window_closed = conn->rtx && conn->snd_field == 0;
 	struct cut cut = { 0 };
 
+#ifndef TCP_NO_FASTPATH
+	if (is_single_reply(tcp, conn) && tcp_rtx_reserve(tcp, conn))
+		return send_single_reply(tcp, conn, sink);
+#endif
 	if (!send_acks(tcp, conn, sink) || !send_tail(tcp, conn, sink) || (!window_closed && !send_old(tcp, conn, sink, budget)) ||
 	    !send_new(tcp, conn, sink, budget))
 		return false;
@@ -462,7 +551,7 @@ tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_f
 		else if (budget == 0)
 			tcp_list_output(tcp, conn); /* the others first */
 	}
-	counter_add(tcp->counters, COUNTER_TCP_SEGMENTS_OUT, sink.count);
+	counter_add(tcp->counters, COUNTER_TCP_SEGMENTS_OUT, sink.segments);
 	counters_follow_memory(tcp->counters, tcp->blocks.used, &tcp->blocks_told);
 	return sink.count;
 }

@@ -463,6 +463,40 @@ learn_twice(struct tcp_conn *conn, const struct tcp_parsed *p)
 	tcp_undo_dsack(conn, p);
 }
 
+/* RFC 8985 6.2 step 1. Echoes are too coarse for the minimum; 0: none since an idle time (tcp_cc_restart). */
+static void
+take_sample(struct tcp_conn *conn, uint32_t rtt_us)
+{
+	tcp_rtt_sample(conn, rtt_us);
+	conn->min_rtt_us = least(conn->min_rtt_us ? conn->min_rtt_us : UINT32_MAX, most(rtt_us, 1));
+}
+
+#ifndef TCP_NO_FASTPATH
+/* The usual case: the only segment in flight was sent once and is acknowledged. Does what tcp_rtx_ack() does then. */
+static inline bool
+ack_single_reply(struct tcp *tcp, struct tcp_conn *conn, const struct tcp_parsed *p)
+{
+	const struct tcp_rtx *rtx = conn->rtx;
+	const struct tcp_record *record = &rtx->ring[rtx->head];
+	uint32_t len = record->len, rtt_us = tcp->now_us - record->tx_us;
+
+	if (rtx->count != 1 || p->ack != conn->snd_nxt || record->flags || record->tries || rtx->tlp ||
+	    rtx->undo_cwnd || p->options.sack_count || rtt_us > RTT_MAX_US ||
+	    conn_is(conn, CONN_COLD | CONN_RECOVERY | CONN_LOSS))
+		return false;
+	carried(conn, record);
+	tcp_rtx_clear(tcp, conn);
+	conn->snd_una = p->ack;
+	outq_drop(&tcp->blocks, &conn->out, len);
+	take_sample(conn, rtt_us);
+	tcp_cc_acked(tcp, conn, len);
+	conn->flags &= ~(CONN_TIMER | CONN_IMPATIENT);
+	tcp_rtx_arm(tcp, conn);
+	tcp_list_output(tcp, conn);
+	return true;
+}
+#endif
+
 void
 tcp_rtx_ack(struct tcp *tcp, struct tcp_conn *conn, const struct tcp_parsed *p, bool window_same)
 {
@@ -470,6 +504,10 @@ tcp_rtx_ack(struct tcp *tcp, struct tcp_conn *conn, const struct tcp_parsed *p, 
 
 	if (!conn->rtx)
 		return;
+#ifndef TCP_NO_FASTPATH
+	if (ack_single_reply(tcp, conn, p))
+		return;
+#endif
 	recover = conn->rtx->recover;
 	tlp = conn->rtx->tlp;
 	tlp_end = conn->rtx->tlp_end;
@@ -489,9 +527,7 @@ tcp_rtx_ack(struct tcp *tcp, struct tcp_conn *conn, const struct tcp_parsed *p, 
 	if (conn->rtx)
 		tcp_undo_try(tcp, conn);
 	if (rtt_us != UINT32_MAX) {
-		tcp_rtt_sample(conn, rtt_us);
-		/* RFC 8985 6.2 step 1. Echoes are too coarse for it; 0: none since an idle time (tcp_cc_restart). */
-		conn->min_rtt_us = least(conn->min_rtt_us ? conn->min_rtt_us : UINT32_MAX, most(rtt_us, 1));
+		take_sample(conn, rtt_us);
 	} else if (bytes > 0 && conn_is(conn, CONN_TIMESTAMPS) && p->options.has_timestamps && p->options.tsecr) {
 		/* RFC 7323 4.1: the echo says which of two transmissions it was. */
 		tcp_rtt_sample(conn, (conn_timestamp(tcp, conn->ts_offset) - p->options.tsecr) * 1000);

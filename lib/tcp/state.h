@@ -20,6 +20,7 @@
  *  10. a connection that is gone holds no block; blocks hold what connections hold.
  *  11. the queues of half-open and TIME-WAIT records are in order of time.
  *  12. without CONN_COLD, the fields with a star are 0; `awake` says what it says.
+ *  13. room_count is the number of connections with CONN_ROOM.
  */
 #ifndef TCP_STATE_H
 #define TCP_STATE_H
@@ -114,7 +115,8 @@ struct tcp_rtx {
 	uint8_t tlp;            /* a tail loss probe is out, and what it was (rack.c) */
 	bool tlp_new;           /* it is to be new data, beyond cwnd */
 	bool tlp_old;           /* it is to be the last segment again */
-	bool in_dsack_round;    /* until dsack_round is acknowledged, DSACK teaches no more (RFC 8985 6.2 step 4) */
+	bool offloaded : 1;     /* some of it left in a bulk frame (output.c, is_for_offload) */
+	bool in_dsack_round : 1; /* until dsack_round is acknowledged, DSACK teaches no more (RFC 8985 6.2 step 4) */
 	uint32_t fack;          /* the end of the highest segment that is known to have arrived */
 	uint32_t fack_before;   /* and as it was before the ACK that is looked at, whose blocks have no order of time */
 	uint32_t dsack_round;
@@ -336,6 +338,7 @@ struct tcp {
 	uint32_t loose_first, loose_count;
 	struct tcp_loose loose[TCP_LOOSE_MAX];
 	uint64_t ooo_bytes;
+	uint32_t room_count;            /* connections with CONN_ROOM */
 	struct tcp_bucket challenges, resets;
 	uint32_t cookies_ms;            /* when a cookie was last sent */
 	bool cookies_sent;              /* ever */

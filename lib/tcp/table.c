@@ -23,6 +23,10 @@ tcp_hash(const struct tcp *tcp, const struct endpoint *peer)
 {
 	uint64_t words[3];
 
+	if (peer->local == ENDPOINT_IPV4) { /* the address is a mapped one; one word saves two rounds */
+		words[0] = (uint64_t)load_le32(peer->ip + 12) << 32 | (uint64_t)peer->port << 16 | peer->local_port;
+		return (uint32_t)digest_siphash13(tcp->config.secret, words, sizeof words[0]);
+	}
 	memcpy(words, peer->ip, 16);
 	words[2] = (uint64_t)peer->port << 32 | (uint64_t)peer->local_port << 16 | peer->local;
 	return (uint32_t)digest_siphash13(tcp->config.secret, words, sizeof words);

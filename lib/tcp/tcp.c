@@ -121,6 +121,12 @@ tcp_destroy(struct tcp *tcp)
 	free(tcp);
 }
 
+void
+tcp_set_offload(struct tcp *tcp, bool offload)
+{
+	tcp->config.offload = offload;
+}
+
 struct blocks *
 tcp_blocks(struct tcp *tcp)
 {

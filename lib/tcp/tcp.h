@@ -35,6 +35,8 @@ enum {
 	TCP_STUCK_S = 10,          /* for a peer that reads no replies, and whose requests cannot be kept any more */
 	/* Where TCP's header stands in a packet to send, whatever its peer's family: what IPv6 and a tag need more, goes before. */
 	TCP_FRAME_OFFSET = ETHERNET_HEADER_LEN + IPV4_HEADER_LEN,
+	/* Payload of a bulk frame. With the longest headers, the frame still stays below 64 KiB. */
+	TCP_BULK_MAX = UINT16_MAX - TCP_FRAME_OFFSET - PKT_HEADROOM - 60,
 };
 
 struct tcp_config {
@@ -53,7 +55,9 @@ struct tcp_config {
 	uint32_t rto_min_us, idle_timeout_s, keepalive_s, partial_s; /* 0: never */
 	uint32_t zero_window_s;       /* a window closed for so long; output that waits: for give_up_s more, and 1 ms a byte acknowledged; 0: for ever */
 	uint32_t give_up_s;           /* RFC 9293's R2: no answer to retransmissions for so long */
+	uint32_t queue_bytes;         /* payload that the port's receive queue holds; 0: unlimited */
 	uint16_t mtu;
+	bool offload;                 /* the port cuts bulk frames into segments (tcp_frame.bulk) */
 	uint16_t refer_min;           /* so many pinned bytes at a segment's end are referred to (tcp_frame.tail); 0: all are copied */
 	uint8_t secret[16];           /* of initial sequence numbers, cookies and the table; random per boot */
 	uint8_t hops_max;             /* other workers that may know a connection which this one does not: so many are asked before a RST */
@@ -131,11 +135,14 @@ uint32_t tcp_stop(struct tcp *tcp, uint64_t now_ns, enum tcp_stopping how);
  */
 struct tcp_frame {
 	struct pkt *pkt;
-	uint16_t len;             /* TCP header and payload, tail included */
+	uint16_t len;             /* TCP header and payload, tail or bulk included */
 	struct pkt_tail tail;    /* the last bytes of the payload; they do not stand in pkt */
+	struct pkt_bulk bulk;     /* or the whole payload: a jumbo frame's, or with config.offload several segments' */
 	struct endpoint peer;     /* ip, mac, local address */
 };
 uint32_t tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_frame *frames, uint32_t max);
+/* Changes config.offload. */
+void tcp_set_offload(struct tcp *tcp, bool offload);
 
 /* An ICMP error about one of our segments (RFC 5927, RFC 8201). */
 struct tcp_icmp {

@@ -244,6 +244,26 @@ frame_out(struct rig *rig, const struct tcp_frame *frame)
 	rig->app.segment(rig->app.context, rig, &seg);
 }
 
+/* Cuts a bulk frame into segments, as a NIC does. */
+static void
+bulk_out(struct rig *rig, const struct tcp_frame *whole)
+{
+	const struct pkt_bulk *bulk = &whole->bulk;
+	uint8_t *bytes = whole->pkt->data + TCP_FRAME_OFFSET, flags = bytes[13];
+	uint32_t header_len = (uint32_t)whole->len - bulk->len, seq = load_be32(bytes + 4);
+	struct tcp_frame frame = *whole;
+
+	CHECK(bulk->len <= TCP_BULK_MAX);
+	for (uint32_t done = 0, len; done < bulk->len; done += len) {
+		len = bulk->len - done < bulk->segment_len ? bulk->len - done : bulk->segment_len;
+		store_be32(bytes + 4, seq + done);
+		bytes[13] = done + len < bulk->len ? flags & (uint8_t)~(SEG_FIN | SEG_PSH) : flags;
+		outq_read(bulk->queue, bulk->offset + done, bytes + header_len, len);
+		frame.len = (uint16_t)(header_len + len);
+		frame_out(rig, &frame);
+	}
+}
+
 static void
 output(struct rig *rig)
 {
@@ -260,7 +280,7 @@ output(struct rig *rig)
 		count = rig->api->output(rig->tcp, rig->now_ns, &rig->spares, frames, RIG_BURST);
 		CHECK(count <= RIG_BURST);
 		for (uint32_t i = 0; i < count; i++)
-			frame_out(rig, &frames[i]);
+			(frames[i].bulk.len ? bulk_out : frame_out)(rig, &frames[i]);
 		if (++passes > 10000)
 			rig_fail(rig, "output does not end");
 	} while (count && !rig->failure[0]);

@@ -205,7 +205,7 @@ static void
 step_data(struct storm *storm, struct peer *peer, bool in_order)
 {
 	struct seg seg = seg_none();
-	uint8_t payload[2048];
+	uint8_t payload[2048] = { 0 };
 	uint32_t len = next_byte(storm) * 8u;
 
 	len = len > 1460 ? 1460 : len;
@@ -413,6 +413,7 @@ begin(struct storm *storm, uint8_t how)
 	config.keepalive_s = how & 8 ? 10 : 0;
 	config.idle_timeout_s = how & 16 ? 100 : 0;
 	config.per_source_max = how & 32 ? 3 : 0;
+	config.offload = how & 64;
 	for (uint32_t i = 0; i < RIGS; i++) {
 		storm->rigs[i] = malloc(sizeof *storm->rigs[i]);
 		CHECK(storm->rigs[i]);

@@ -358,6 +358,7 @@ begin(struct sim *sim, const struct tcp_api *api, uint64_t seed, bool verbose)
 	config.idle_timeout_s = 0;
 	config.zero_window_s = 0;
 	config.partial_s = 0;
+	config.offload = seed % 4 == 2;
 	for (uint32_t i = 0; i < SIM_RIGS; i++) {
 		sim->rigs[i] = malloc(sizeof *sim->rigs[i]);
 		CHECK(sim->rigs[i]);

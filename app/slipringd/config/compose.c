@@ -150,6 +150,7 @@ fill_tcp(const struct config *config, struct tcp_config *tcp)
 	tcp->ooo_bytes_max = config->tcp_out_of_order ? config->tcp_out_of_order : config->tcp_memory / 4;
 	tcp->resets_per_s = config->tcp_resets;
 	tcp->challenges_per_s = config->tcp_challenges;
+	tcp->mtu = (uint16_t)config->tcp_mtu;
 	tcp->rto_min_us = (uint32_t)(config->tcp_rto_min / NS_PER_US);
 }
 

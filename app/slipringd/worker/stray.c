@@ -68,25 +68,57 @@ stray_mark(struct worker *w)
 		w->net.errors[i].hops = hops_of(w, w->net.errors[i].pkt);
 }
 
-/* net took headers off the front as it went: the frame begins where the IP header's Ethernet header stands now. */
-static ON_WORKER void
-hand_on(struct worker *w, struct pkt *pkt, uint8_t hops)
+/* Mails the frame to the next worker. False: there is no mail for it. */
+static ON_WORKER bool
+mail_frame(struct worker *w, uint8_t *frame, uint16_t len, uint8_t hops)
 {
-	struct datagram whole = { .payload = pkt->data, .payload_len = pkt->len, .service = SERVICE_FRAME };
+	struct datagram whole = { .payload = frame, .payload_len = len, .service = SERVICE_FRAME };
 	uint32_t to = (w->config.serve.worker + 1) % w->config.serve.worker_count;
 	struct mail *mail = NULL;
 
-	if (whole.payload_len <= MAIL_PAYLOAD_MAX && w->strays_out < MAIL_STRAYS_MAX)
+	if (len <= MAIL_PAYLOAD_MAX && w->strays_out < MAIL_STRAYS_MAX)
 		mail = serve_mail(w->serve, &whole);
-	if (!mail) {
-		pkt_drop(pkt, w->counters, DROP_DEFERRED_FULL);
-		return;
-	}
+	if (!mail)
+		return false;
 	w->strays_out++;
 	mail->first_op = (uint8_t)(hops + 1);
 	counter_add(w->counters, COUNTER_TCP_STRAYS, 1); /* before the other worker can act on it */
 	CHECK(mailbox_send(w->mailboxes[to], mail));
-	pkt->disposition = PKT_DONE;
+	return true;
+}
+
+static ON_WORKER void
+settle_frame(struct worker *w, struct pkt *pkt, bool mailed)
+{
+	if (mailed)
+		pkt->disposition = PKT_DONE;
+	else
+		pkt_drop(pkt, w->counters, DROP_DEFERRED_FULL);
+}
+
+/* net took headers off the front as it went, so the frame begins at the IP header's Ethernet header. */
+static ON_WORKER void
+hand_on(struct worker *w, struct pkt *pkt, uint8_t hops)
+{
+	settle_frame(w, pkt, mail_frame(w, pkt->data, pkt->len, hops));
+}
+
+/* The next worker has ordinary packets and verifies checksums, so a large or vouched-for frame is rebuilt in parts. */
+static ON_WORKER void
+hand_on_segment(struct worker *w, const struct tcp_segment *segment)
+{
+	uint8_t frame[FRAME_LEN_MAX];
+	uint32_t offset = 0;
+	bool mailed;
+
+	if (segment->pkt->len <= FRAME_LEN_MAX && !segment->pkt->verified) {
+		hand_on(w, segment->pkt, segment->hops);
+		return;
+	}
+	do
+		mailed = mail_frame(w, frame, tcp_segment_copy_part(segment, &offset, frame), segment->hops);
+	while (mailed && offset > 0);
+	settle_frame(w, segment->pkt, mailed);
 }
 
 void
@@ -94,7 +126,7 @@ stray_post(struct worker *w)
 {
 	for (uint32_t i = 0; i < w->net.segment_count; i++)
 		if (__builtin_expect(w->net.segments[i].stray, 0))
-			hand_on(w, w->net.segments[i].pkt, w->net.segments[i].hops);
+			hand_on_segment(w, &w->net.segments[i]);
 	for (uint32_t i = 0; i < w->net.error_count; i++)
 		if (w->net.errors[i].stray)
 			hand_on(w, w->net.errors[i].pkt, w->net.errors[i].hops);

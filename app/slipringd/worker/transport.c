@@ -87,6 +87,7 @@ card_segments_out(struct worker *w)
 	uint32_t n;
 
 	tcp_apply(w->tcp, b->now.mono_ns, w->turns + w->socket_turns, b->turn_count - w->socket_turns);
+	tcp_set_offload(w->tcp, port_can_segment(w->port));
 	n = tcp_output(w->tcp, b->now.mono_ns, &b->spares, w->tcp_frames, WORKER_TCP_FRAMES_MAX);
 	tcp_frames_output(&w->net, w->tcp_frames, n);
 	for (uint32_t i = 0; i < n; i++)

@@ -1,0 +1,137 @@
+"""Large TCP frames and other MTUs, with the kernel's TCP as the client: over AF_XDP, and over vhost through a tap."""
+# flake8: noqa: F811 (the imported fixtures are also parameters)
+import contextlib
+import os
+import random
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from nodes import BUILD, ROOT, Node, connect, ip, netns, start  # noqa: F401 (fixtures)
+from rack import wait_for
+
+IPV4, IPV6 = "10.9.0.1", "fd09::1"
+SIZES = (1, 1448, 2047, 2897, 4096, 8948, 65160, 65537, 300001, 1 << 20)
+SEGMENTS = sum(SIZES) // 1460
+
+Start = Callable[..., Node]
+Connect = Callable[..., str]
+
+
+def redis(node: Node, address: str, *words: str, value: bytes = b"") -> bytes:
+    return subprocess.run(["ip", "netns", "exec", node.netns, "redis-cli", "--raw", "-h", address, *words], input=value,
+                          check=True, capture_output=True, timeout=60).stdout
+
+
+def exchange(node: Node, address: str = IPV4) -> dict[str, int]:
+    """Stores values of many sizes, reads them in one reply and returns the node's counters."""
+    values = {f"k{size}": random.Random(size).randbytes(size) for size in SIZES}
+    for key, value in values.items():
+        assert redis(node, address, "-x", "set", key, value=value) == b"OK\n"
+    assert redis(node, address, "mget", *values) == b"".join(value + b"\n" for value in values.values())
+    stats = node.get("/stats")
+    assert not {name for name, count in stats["drops"].items() if count and ("checksum" in name or "chain" in name)}
+    return dict(stats["counters"])
+
+
+def add_ipv6(node: Node, device: str) -> None:
+    inside = ["ip", "netns", "exec", node.netns]
+    subprocess.run([*inside, "sysctl", "-qw", f"net.ipv6.conf.{device}.disable_ipv6=0"], check=True)
+    ip("-n", node.netns, "addr", "add", "fd09::fa/64", "dev", device, "nodad")
+    wait_for(lambda: subprocess.run([*inside, "ping", "-nqc1", "-W1", IPV6], capture_output=True).returncode == 0, 30,
+             "duplicate address detection")
+
+
+def without_offloads(profile: str, folder: Path) -> str:
+    """Returns a folder for SLIPRING_PROFILES."""
+    text = Path(ROOT, "drivers-config", f"{profile}.yaml").read_text()
+    (folder / f"{profile}.yaml").write_text(text.replace("_offload: true", "_offload: false"))
+    return str(folder)
+
+
+@pytest.mark.parametrize("checksums", ["on", "off"], ids=["whole", "cut_by_the_kernel"])
+def test_af_xdp_hands_large_frames_to_the_kernel(start: Start, connect: Connect, checksums: str) -> None:
+    """Without checksum offload on the interface, the client gets single segments and verifies each."""
+    subprocess.run(["ip", "netns", "exec", connect("e0"), "ethtool", "-K", "e0", "tx", checksums], check=True,
+                   capture_output=True)
+    node = start("--interfaces", "e0", "--ipv6", f"{IPV6}/64").ready()
+    first = exchange(node)["tx_offloaded"]
+    add_ipv6(node, "pe0")
+    assert SEGMENTS // 2 < first < exchange(node, IPV6)["tx_offloaded"] - SEGMENTS // 2
+
+
+def test_the_profile_turns_it_off(start: Start, connect: Connect, tmp_path: Path) -> None:
+    connect("e0")
+    node = start("--interfaces", "e0", SLIPRING_PROFILES=without_offloads("af_xdp", tmp_path)).ready()
+    assert exchange(node)["tx_offloaded"] == 0
+
+
+@pytest.mark.parametrize("interface, setting", [("1000", "1500"), ("1500", "1000")], ids=["interface", "setting"])
+def test_the_smaller_mtu_applies(start: Start, connect: Connect, interface: str, setting: str) -> None:
+    name = connect("e0")
+    for device in ("pe0", "e0"):
+        ip("-n", name, "link", "set", device, "mtu", interface)
+    ip("-n", name, "route", "add", IPV4, "dev", "pe0", "advmss", "1460")  # the client does not know of it
+    counters = exchange(start("--interfaces", "e0", "--tcp.mtu", setting).ready())
+    assert min(counters["tcp_segments_in"], counters["tcp_segments_out"]) > sum(SIZES) // 960
+    assert counters["tcp_black_holes"] == 0
+
+
+def test_af_xdp_refuses_jumbo_frames(start: Start) -> None:
+    said = start("--interfaces", "e0", "--tcp.mtu", "9000").refused()
+    assert "tcp.mtu: 9000 is too large for interface e0, whose driver net_af_xdp carries at most 1500" in said
+
+
+@pytest.fixture
+def vhost() -> Iterator[str]:
+    """A socket's path must be short."""
+    folder = tempfile.mkdtemp(dir="/tmp")
+    yield f"{folder}/port"
+    shutil.rmtree(folder)
+
+
+@contextlib.contextmanager
+def guest(node: Node, path: str, *options: str, mtu: int = 1500) -> Iterator[None]:
+    relay = subprocess.Popen(
+        ["ip", "netns", "exec", node.netns, f"{BUILD}/bench/bench_tap", "--lcores",
+         f"0@({','.join(map(str, os.sched_getaffinity(0)))})", "--no-huge", "-m", "96", "--no-pci", "--no-shconf",
+         "--no-telemetry", "--iova-mode=va", "--vdev", f"net_virtio_user0,path={path},queue_size=1024", "--", "tap0",
+         *options], stdout=subprocess.PIPE, text=True)
+    try:
+        assert relay.stdout and "relaying\n" in relay.stdout
+        ip("-n", node.netns, "addr", "add", "10.9.0.250/24", "dev", "tap0")
+        ip("-n", node.netns, "link", "set", "tap0", "mtu", str(mtu), "up")
+        yield
+    finally:
+        relay.kill()
+        relay.communicate()
+
+
+def test_vhost_follows_what_each_guest_negotiates(start: Start, vhost: str) -> None:
+    node = start("--profile", "vhost", "--interfaces", vhost, "--ipv6", f"{IPV6}/64").ready()
+    with guest(node, vhost):
+        first = exchange(node)
+        assert first["tx_offloaded"] > SEGMENTS // 2 and first["rx_gathered"] > 0 and first["tx_referred"] > 0
+        add_ipv6(node, "tap0")
+        second = exchange(node, IPV6)
+        assert second["tx_offloaded"] > first["tx_offloaded"] and second["rx_gathered"] > first["rx_gathered"]
+        native = subprocess.run(["ip", "netns", "exec", node.netns, f"{BUILD}/slipring", "-H", IPV4, "get", "k1"],
+                                capture_output=True, timeout=60)
+        assert native.returncode == 0, "the guest leaves UDP checksums to the node too"
+    with guest(node, vhost, "--plain"):
+        third = exchange(node)
+        assert (third["tx_offloaded"], third["rx_gathered"]) == (second["tx_offloaded"], second["rx_gathered"])
+    assert node.stop() == 0
+
+
+@pytest.mark.parametrize("options", [(), ("--plain",)], ids=["offloads", "plain"])
+def test_jumbo_frames(start: Start, vhost: str, options: tuple[str, ...]) -> None:
+    node = start("--profile", "vhost", "--interfaces", vhost, "--tcp.mtu", "9000").ready()
+    with guest(node, vhost, *options, mtu=9000):
+        counters = exchange(node)
+    assert counters["rx_gathered"] > 0 and counters["tcp_segments_out"] < SEGMENTS
+    assert node.stop() == 0
