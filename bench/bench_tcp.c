@@ -33,7 +33,7 @@ static const char *const stage_names[] = { "net_input", "tcp_input", "serve_pars
 struct options {
 	uint32_t keys, rounds, connections, pipeline;
 	uint16_t value_len;
-	bool memcached, huge, checksums;
+	bool memcached, huge, checksums, set;
 };
 
 struct bench {
@@ -210,10 +210,10 @@ run(struct bench *b, const uint32_t *trace, uint32_t rounds, bool measure)
 		uint32_t n;
 
 		rig_now(&b->rig.burst.now);
-		n = requests(b, trace + position, b->options.pipeline, false);
+		n = requests(b, trace + position, b->options.pipeline, b->options.set);
 		position = position + 2 * step <= TRACE_LEN ? position + step : 0;
 		receive(b, measured_round(b, n, at));
-		if (b->reply_bytes - bytes < (uint64_t)n * b->options.pipeline * b->options.value_len)
+		if (b->reply_bytes - bytes < (uint64_t)n * b->options.pipeline * (b->options.set ? 1 : b->options.value_len))
 			b->short_rounds++; /* a stall of the machine: what nobody acknowledged meanwhile is sent again first */
 		b->replies += n * b->options.pipeline;
 		for (int i = 0; i < STAGE_COUNT && measure; i++)
@@ -267,8 +267,9 @@ print_report(const struct bench *b)
 
 static const char usage[] =
     "usage: bench_tcp [--protocol resp|memcached] [--connections N] [--pipeline N] [--keys N] [--value BYTES]\n"
-    "                 [--rounds N] [--checksums] [--huge]\n"
+    "                 [--rounds N] [--checksums] [--huge] [--set]\n"
     "Times the worker's stages on 32 TCP segments of GETs per round; one line of JSON on stdout.\n"
+    "--set: SETs instead, at most 8 in a pipeline.\n"
     "--checksums: verified and written in software, as on a port without offload.\n";
 
 static struct options
@@ -276,7 +277,7 @@ parse_options(int argc, char **argv)
 {
 	static const struct option longs[] = { { "protocol", 1, 0, 'p' }, { "connections", 1, 0, 'c' }, { "pipeline", 1, 0, 'n' },
 		{ "keys", 1, 0, 'k' }, { "value", 1, 0, 'v' }, { "rounds", 1, 0, 'r' }, { "huge", 0, 0, 'H' },
-		{ "checksums", 0, 0, 'C' }, { 0 } };
+		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { 0 } };
 	struct options options = { .keys = 1000000, .rounds = 20000, .value_len = 64, .connections = 1024, .pipeline = 1 };
 
 	for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -288,12 +289,14 @@ parse_options(int argc, char **argv)
 		case 'v': options.value_len = (uint16_t)atoi(optarg); break;
 		case 'r': options.rounds = (uint32_t)atoi(optarg); break;
 		case 'H': options.huge = true; break;
+		case 's': options.set = true; break;
 		case 'C': options.checksums = true; break;
 		default: fputs(usage, stderr); exit(2);
 		}
 	}
 	if (options.pipeline < 1 || options.pipeline > PIPELINE_MAX || options.keys < 1024 || options.connections < BURST_MAX ||
-	    options.value_len > 100) { /* eight SETs and sixteen replies each fit a segment */
+	    options.value_len > 100 || (options.set && options.pipeline > 8)) {
+		/* Eight SETs and sixteen replies each fit a segment. */
 		fputs(usage, stderr);
 		exit(2);
 	}

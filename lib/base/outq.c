@@ -113,8 +113,24 @@ give_runs(struct blocks *blocks, struct outq_run *run)
 	}
 }
 
-bool
-outq_put(struct blocks *blocks, struct outq *q, const void *data, uint32_t len)
+/* The usual case: a short reply in an empty queue. */
+static bool
+put_first(struct blocks *blocks, struct outq *q, const void *data, uint32_t len)
+{
+	struct outq_run *run = blocks_take(blocks, RUN_MIN);
+
+	if (!run)
+		return false;
+	*run = (struct outq_run){ .data = run->bytes, .len = len, .block_size = RUN_MIN };
+	q->first = run;
+	q->len = len;
+	q->held = RUN_MIN;
+	memcpy(run->bytes, data, len);
+	return true;
+}
+
+static bool
+put_behind(struct blocks *blocks, struct outq *q, const void *data, uint32_t len)
 {
 	struct outq_run *last = last_of(q);
 	uint32_t part = room(last) < len ? room(last) : len;
@@ -146,6 +162,14 @@ outq_put(struct blocks *blocks, struct outq *q, const void *data, uint32_t len)
 		append(q, run);
 	}
 	return true;
+}
+
+bool
+outq_put(struct blocks *blocks, struct outq *q, const void *data, uint32_t len)
+{
+	if (!q->first && len > 0 && len <= RUN_MIN - sizeof(struct outq_run))
+		return put_first(blocks, q, data, len);
+	return put_behind(blocks, q, data, len);
 }
 
 bool
@@ -195,6 +219,10 @@ outq_read(struct outq *q, uint32_t offset, uint8_t *out, uint32_t len)
 	CHECK(offset <= q->len && len <= q->len - offset);
 	if (len == 0)
 		return;
+	if (!q->first->next) {
+		memcpy(out, q->first->data + offset, len);
+		return;
+	}
 	for (run = seek(q, offset, &start); len > 0; run = run->next, start = 0) {
 		uint32_t part = run->len - start < len ? run->len - start : len;
 

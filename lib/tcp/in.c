@@ -338,8 +338,12 @@ widen_for_room(const struct tcp *tcp, const struct tcp_in *in, uint32_t space)
 uint32_t
 tcp_in_space(const struct tcp *tcp, const struct tcp_conn *conn)
 {
-	uint32_t limit = block_limit(tcp, conn), unread = tcp_in_unread(tcp, conn) + tcp_in_rest(conn), space;
+	uint32_t limit, unread, space;
 
+	if (!conn->offer && !conn_is(conn, CONN_COLD)) /* nothing is unread */
+		return tcp->config.input_max;
+	limit = block_limit(tcp, conn);
+	unread = tcp_in_unread(tcp, conn) + tcp_in_rest(conn);
 	space = limit > unread ? limit - unread : 0;
 	if (conn_is(conn, CONN_ROOM))
 		space = widen_for_room(tcp, conn->in, space);

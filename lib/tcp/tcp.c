@@ -376,6 +376,16 @@ apply_partial(struct tcp *tcp, struct tcp_conn *conn, bool progress)
 	}
 }
 
+/* Keeps the input that the application left unread, and notes what it waits for. False: no memory. */
+static bool
+keep_input(struct tcp *tcp, struct tcp_conn *conn, const struct turn *turn)
+{
+	if (!conn->offer && !conn_is(conn, CONN_COLD) && !turn->wanted && !turn->room)
+		return true;
+	return tcp_in_set(tcp, conn, turn->wanted, turn->room, turn->room_len) && tcp_in_settle(tcp, conn) &&
+	    tcp_in_refill(tcp, conn, !turn->again && !turn->pause);
+}
+
 static void
 apply_turn(struct tcp *tcp, struct tcp_conn *conn, const struct turn *turn)
 {
@@ -391,8 +401,7 @@ apply_turn(struct tcp *tcp, struct tcp_conn *conn, const struct turn *turn)
 	} else if (!turn->close) {
 		tcp_in_consume(tcp, conn, turn->consumed);
 		conn->flags = turn->pause ? conn->flags | CONN_PAUSED : conn->flags & ~CONN_PAUSED;
-		if (!tcp_in_set(tcp, conn, turn->wanted, turn->room, turn->room_len) || !tcp_in_settle(tcp, conn) ||
-		    !tcp_in_refill(tcp, conn, !turn->again && !turn->pause)) {
+		if (!keep_input(tcp, conn, turn)) {
 			tcp_close_reset(tcp, conn, TCP_NO_MEMORY);
 			return;
 		}

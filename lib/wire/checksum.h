@@ -72,11 +72,10 @@ checksum_add(uint64_t sum, const void *data, uint32_t len)
 static inline uint16_t
 checksum_finish(uint64_t sum)
 {
-	sum = (sum & 0xffffffff) + (sum >> 32);
-	sum = (sum & 0xffffffff) + (sum >> 32);
-	sum = (sum & 0xffff) + (sum >> 16);
-	sum = (sum & 0xffff) + (sum >> 16);
-	return (uint16_t)~sum;
+	/* Adding a number to itself with its halves swapped leaves their sum, carry included, in the upper half. */
+	uint32_t half = (uint32_t)((sum + (sum << 32 | sum >> 32)) >> 32);
+
+	return (uint16_t)~((half + (half << 16 | half >> 16)) >> 16);
 }
 
 /* Adds data that stands `at` bytes behind where the sum began: what lies at an odd place counts swapped (RFC 1071 2 (B)). */
