@@ -12,6 +12,7 @@ from harness import median, output, table
 from peers_servers import (MEMCACHED, NODE, PROGRAMS, REDIS, VALKEY, Figures, Lines, Servers, installed_peers,
                            lab_of)
 from peers_single import Load
+from peers_vhost import VhostServers
 
 TURNS = 3
 SMOKE_SCALE = 0.01
@@ -68,6 +69,8 @@ def add_peers_options(parser: argparse.ArgumentParser) -> None:
                        help=f"use this share of all requests and items (1; with --smoke {SMOKE_SCALE}, in one turn)")
     group.add_argument("--set", type=setting, action="append", default=[], metavar="KEY=VALUE",
                        help="a setting for every Slipring node; may be repeated")
+    group.add_argument("--vhost", action="store_true",
+                       help="put the single node on a vhost port, and let all cables carry frames of up to 64 KiB")
 
 
 def measure(args: argparse.Namespace, peers: list[str]) -> Iterator[tuple[str, Lines]]:
@@ -79,7 +82,7 @@ def measure(args: argparse.Namespace, peers: list[str]) -> Iterator[tuple[str, L
     single = {row: load for row, load in SINGLE_LOADS.items() if row in args.rows}
     replicated = {row: load for row, load in REPLICATED_LOADS.items() if row in args.rows}
     with lab_of("peers", "--empty", 4) as lab:
-        servers = Servers(lab, peers, dict(args.set))
+        servers = (VhostServers if args.vhost else Servers)(lab, peers, dict(args.set))
         if single:
             yield from peers_single.rates(servers, single, length, turns).items()
         if replicated or "resync" in args.rows:
@@ -132,5 +135,5 @@ def part_peers(args: argparse.Namespace, judge: Callable[..., None]) -> dict[str
     finally:  # a row that fails does not hide those before it
         if results:
             show(results, peers, judge)
-    return {"rows": results, "settings": dict(args.set),
+    return {"rows": results, "settings": dict(args.set), "vhost": args.vhost,
             "versions": {peer: output(PROGRAMS[peer], "-V" if peer == MEMCACHED else "--version") for peer in peers}}

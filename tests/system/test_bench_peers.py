@@ -72,3 +72,10 @@ def test_generated_traces_are_repeatable_and_differ():
             "print(len({tuple(each.keys) for each in a}), all(len(set(each.keys)) < len(each.keys) for each in a))")
     done = subprocess.run([sys.executable, "-B", "-c", code], cwd=f"{ROOT}/bench", text=True, capture_output=True)
     assert done.stdout == "3 True\n", done.stderr
+
+
+def test_the_single_node_can_be_on_vhost():
+    need_root()
+    status, out, err = peers("--vhost", "--rows", "get-100k,set-1m")
+    assert status == 0, err
+    assert [line["slipring"] > 0 for line in lines_of(out).values()] == [True] * 4
