@@ -279,7 +279,7 @@ check_machine(const struct daemon *d)
 	compose_look(&d->config, &d->profile, running, &problems);
 	print_problems(&problems);
 	if (running)
-		printf("node %s is running here as process %d", d->config.node_id, (int)running);
+		printf("node %s is running here as process %d\n", d->config.node_id, (int)running);
 	if (problems.errors)
 		return EXIT_CANNOT_START;
 	printf("the machine is ready for node %s\n", d->config.node_id);
@@ -328,7 +328,7 @@ main(int argc, char **argv)
 	if (action == CONFIG_PRINT)
 		config_print(&daemon.config, stdout);
 	else if (daemon.config.cluster_witness && (action == CONFIG_PLAN || action == CONFIG_MACHINE))
-		printf("a witness needs only the address it listens on: no card, huge pages or dedicated CPU");
+		printf("a witness needs only the address it listens on: no card, huge pages or dedicated CPU\n");
 	else if (action == CONFIG_PLAN)
 		return plan_print(&daemon.config, &daemon.profile, stdout) ? EXIT_STOPPED : EXIT_BAD_CONFIG;
 	else if (action == CONFIG_MACHINE)

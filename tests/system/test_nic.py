@@ -179,7 +179,7 @@ def test_another_card_in_the_slot_is_not_taken_after_a_restart(machine):
     output = machine.nic("apply", code=4)
     assert "is not the card that was taken" in output and "0000:09:00.0:1: not understood" in output
     assert machine.driver(CARD) == "ice"
-    assert "forgotten" in machine.nic("release", CARD)
+    assert "setup was removed" in machine.nic("release", CARD)
     assert link(machine, "eth1")["address"] == "02:00:00:00:77:77" and \
         not os.listdir(machine.path("var/lib/slipring/nic"))[1:]
 
@@ -189,7 +189,7 @@ def test_an_interface_that_is_gone_can_be_forgotten(machine):
     machine.nic("use", "v1", "--yes")
     ip("-n", machine.name, "link", "del", "v1")
     assert "there is no network device v1" in machine.nic("apply", code=4)
-    assert "forgotten" in machine.nic("release", "v1") and pages(machine) == 0
+    assert "setup was removed" in machine.nic("release", "v1") and pages(machine) == 0
 
 
 def test_a_card_with_virtual_functions_is_not_taken(machine):
