@@ -157,7 +157,7 @@ change_of(const struct store_change *write)
 	if (write->kind != CHANGE_SET)
 		return change;
 	change.value = item_value(write->item);
-	change.client_flags = write->item->client_flags;
+	change.client_flags = item_client_flags(write->item);
 	change.state = item_state(write->item);
 	change.cas = item_own_cas(write->item);
 	change.heat = item_heat(write->item);

@@ -324,7 +324,8 @@ stands_in_item(const struct response *response)
 	if (!response->pins)
 		return false;
 	item = (const struct item *)(const void *)((const uint8_t *)response->pins - offsetof(struct item, pins));
-	return response->value.data >= item->bytes && response->value.data < item->bytes + item->key_len + item->value_len;
+	return response->value.data >= item->bytes &&
+	    response->value.data < item->bytes + item_key_len(item) + item->value_len;
 }
 
 void

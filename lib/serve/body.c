@@ -34,7 +34,7 @@ is_kept(const struct serve *serve, const struct blocks *blocks, uint32_t len)
 static uint64_t
 bytes_of_item(const struct item *item)
 {
-	return item_size(item->key_len, item->value_len);
+	return item_size(item_key_len(item), item->value_len);
 }
 
 /* The body's item is somebody else's from here on. */
@@ -93,7 +93,7 @@ body_begin(struct serve *serve, const struct now *now, struct blocks *blocks, co
 static uint8_t *
 bytes_of(const struct stream_body *body)
 {
-	return body->item ? body->item->bytes + body->item->key_len : body->block;
+	return body->item ? item_value_room(body->item) : body->block;
 }
 
 uint8_t *

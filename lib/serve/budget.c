@@ -160,7 +160,7 @@ reply_fits_mail(struct serve *serve, const struct burst *burst, const struct fra
 		lookup.digest = store_digest(serve->config.store, request->key);
 		lookup.shard = serve_owner(serve, slot_of_key(request->key));
 		store_find(serve->config.store, &burst->now, &lookup, 1, &item, &expired);
-		len += item ? item_size(item->key_len, item->value_len) : 0;
+		len += item ? item_size(item_key_len(item), item->value_len) : 0;
 	}
 	return len <= MAIL_REPLY_MAX / 2;
 }

@@ -74,7 +74,7 @@ is_wanted(const struct request *request, const struct item *item)
 {
 	struct view key = item_key(item);
 
-	if (request->options & (item->client_flags == HASH_FLAGS ? REQUEST_STRINGS : REQUEST_HASHES))
+	if (request->options & (item_client_flags(item) == HASH_FLAGS ? REQUEST_STRINGS : REQUEST_HASHES))
 		return false;
 	if (!(request->options & REQUEST_WIDE) && key.len > KEY_LEN_MAX)
 		return false;
@@ -96,7 +96,7 @@ put_details(struct writer *out, const struct now *now, const struct item *item)
 	writer_le64(out, item_expiry_ms(item) ? item_expiry_ms(item) - now->wall_ms : 0);
 	writer_le32(out, read_idle_s(now, item));
 	writer_le32(out, item->value_len);
-	writer_le32(out, item->client_flags);
+	writer_le32(out, item_client_flags(item));
 	writer_u8(out, (item_state(item) & ITEM_FETCHED) != 0);
 }
 

@@ -29,7 +29,7 @@ begin(struct serve *serve, const struct now *now, const struct frame *frame,
 			write_replicate_miss(serve, now, request->key, request->digest, written, response);
 			return;
 		}
-		item->client_flags = request->client_flags;
+		item_set_client_flags(item, request->client_flags);
 		item_set_expiry_ms(item, request->expiry_ms);
 		upload = upload_begin(&serve->uploads, now, frame->client, sequence, request->digest, item);
 	}
@@ -43,7 +43,7 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 {
 	uint64_t digest = upload->digest, written = shard_written(serve->shard);
 	uint8_t key_bytes[KEY_LEN_MAX]; /* a write that fails gives the item back, and the key with it */
-	struct view key = view_of(key_bytes, upload->item->key_len);
+	struct view key = view_of(key_bytes, item_key_len(upload->item));
 	struct item *item, *present;
 	enum op_status status;
 

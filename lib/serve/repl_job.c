@@ -34,7 +34,7 @@ static struct change
 change_of(const struct item *item, uint16_t slot)
 {
 	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item),
-		.version = item->version, .expiry_ms = item_expiry_ms(item), .client_flags = item->client_flags,
+		.version = item->version, .expiry_ms = item_expiry_ms(item), .client_flags = item_client_flags(item),
 		.state = item_state(item), .cas = item_own_cas(item), .heat = item_heat(item) };
 }
 
@@ -56,7 +56,7 @@ digest_of(const struct item *item)
 	static const uint8_t secret[16] = "same everywhere";
 	struct view value = item_value(item);
 
-	return (digest_siphash13(secret, value.data, value.len) ^ item->client_flags) | 1;
+	return (digest_siphash13(secret, value.data, value.len) ^ item_client_flags(item)) | 1;
 }
 
 /* An item that is about to expire may exist on only one of two nodes, so it is not compared. */

@@ -128,7 +128,7 @@ respond_item(struct response *response, const struct item *item)
 	response->expiry_ms = item_expiry_ms(item);
 	response->offset = 0;
 	response->total_len = item->value_len;
-	response->client_flags = item->client_flags;
+	response->client_flags = item_client_flags(item);
 	response->pins = (uint16_t *)(uintptr_t)&item->pins;
 	response->status = OP_STATUS_OK;
 	response->has_item = true;

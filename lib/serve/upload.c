@@ -110,7 +110,7 @@ upload_write(struct upload *upload, uint32_t offset, struct view chunk)
 		return OP_STATUS_OK;
 	if (!add_span(upload, offset, offset + chunk.len))
 		return OP_STATUS_BUSY;
-	memcpy(item->bytes + item->key_len + offset, chunk.data, chunk.len);
+	memcpy(item_value_room(item) + offset, chunk.data, chunk.len);
 	return OP_STATUS_OK;
 }
 

@@ -33,19 +33,17 @@ write_allowed(struct serve *serve, const struct request *request, const struct i
 bool
 write_meets_hash(const struct item *present, struct response *response)
 {
-	if (!present || present->client_flags != HASH_FLAGS)
+	if (!present || item_client_flags(present) != HASH_FLAGS)
 		return false;
 	respond(response, OP_STATUS_WRONG_TYPE);
 	return true;
 }
 
-struct item *
-write_take(struct serve *serve, const struct now *now, struct view key, uint32_t value_len,
-    struct response *response)
+/* Returns the item if it was taken. Otherwise answers with the reason. */
+static inline struct item *
+check_taken(struct serve *serve, enum store_result result, struct item *item, struct response *response)
 {
-	struct item *item;
-
-	switch (shard_take(serve->shard, now, key, value_len, &item)) {
+	switch (result) {
 	case STORE_OK:
 		return item;
 	case STORE_TOO_LARGE:
@@ -59,23 +57,32 @@ write_take(struct serve *serve, const struct now *now, struct view key, uint32_t
 	}
 }
 
-static uint8_t *
-value_room(struct item *item)
+struct item *
+write_take(struct serve *serve, const struct now *now, struct view key, uint32_t value_len,
+    struct response *response)
 {
-	return item->bytes + item->key_len;
+	struct item *item;
+	enum store_result result = shard_take(serve->shard, now, key, value_len, &item);
+
+	return check_taken(serve, result, item, response);
 }
 
 struct item *
-write_take_value(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+write_take_value(struct serve *serve, const struct now *now, const struct request *request, uint64_t expiry_ms,
+    struct response *response)
 {
+	enum store_result result;
 	struct item *item;
 
 	if (request->options & REQUEST_ITEM)
 		return request->item;
-	item = write_take(serve, now, request->key, request->value.len, response);
-	if (item && request->value.len > 0)
-		memcpy(value_room(item), request->value.data, request->value.len);
-	return item;
+	if (expiry_ms == 0 && request->client_flags == 0)
+		result = shard_take_plain(serve->shard, now, request->key, request->value.len, &item);
+	else
+		result = shard_take(serve->shard, now, request->key, request->value.len, &item);
+	if (result == STORE_OK && request->value.len > 0)
+		memcpy(item_value_room(item), request->value.data, request->value.len);
+	return check_taken(serve, result, item, response);
 }
 
 void
@@ -98,7 +105,9 @@ move_to_extra(struct serve *serve, const struct now *now, struct item *plain, ui
 	struct item *item;
 
 	if (shard_take_extra(serve->shard, now, item_key(plain), plain->value_len, cas, &item) == STORE_OK) {
-		memcpy(item, plain, item_size(plain->key_len, plain->value_len));
+		memcpy(item, plain, ITEM_HEADER_LEN + item_key_len(plain) + plain->value_len);
+		item_set_client_flags(item, item_client_flags(plain));
+		item_set_expiry_ms(item, item_expiry_ms(plain));
 		item->mark |= ITEM_EXTRA;
 	} else {
 		serve_count(serve, COUNTER_NO_MEMORY);
@@ -141,10 +150,10 @@ void
 write_value(struct serve *serve, const struct now *now, const struct request *request, uint64_t expiry_ms,
     struct response *response)
 {
-	struct item *item = write_take_value(serve, now, request, response);
+	struct item *item = write_take_value(serve, now, request, expiry_ms, response);
 
 	if (item) {
-		item->client_flags = request->client_flags;
+		item_set_client_flags(item, request->client_flags);
 		item_set_expiry_ms(item, expiry_ms);
 		write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	}
@@ -220,7 +229,7 @@ write_take_like(struct serve *serve, const struct now *now, const struct item *o
 	struct item *item = write_take(serve, now, item_key(old), value_len, response);
 
 	if (item) {
-		item->client_flags = old->client_flags;
+		item_set_client_flags(item, item_client_flags(old));
 		item_set_expiry_ms(item, item_expiry_ms(old));
 	}
 	return item;
@@ -243,7 +252,7 @@ write_touch(struct serve *serve, const struct now *now, const struct request *re
 			return;
 		item_set_expiry_ms(item, expiry_ms);
 		item_keep_state(item, old, ITEM_STATES, ITEM_FETCHED); /* a touch is a read, says memcached */
-		memcpy(value_room(item), item_value(old).data, old->value_len);
+		memcpy(item_value_room(item), item_value(old).data, old->value_len);
 		item = write_publish_as(serve, now, item, request->digest, item_own_cas(old), response);
 	}
 	if (!item)
@@ -281,9 +290,9 @@ create_number(struct serve *serve, const struct now *now, const struct request *
 
 	if (!item)
 		return;
-	item->client_flags = 0;
+	item_set_client_flags(item, 0);
 	item_set_expiry_ms(item, request->expiry_ms);
-	memcpy(value_room(item), text, len);
+	memcpy(item_value_room(item), text, len);
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	response->number = request->initial;
 	response->state = RESPONSE_MADE;
@@ -315,8 +324,8 @@ put_number(struct serve *serve, const struct now *now, const struct request *req
 		item_keep_state(item, old, ITEM_STATES, 0);
 	if (request->options & REQUEST_RENEW)
 		item_set_expiry_ms(item, request->handle);
-	memcpy(value_room(item), text, len);
-	memset(value_room(item) + len, ' ', room - len);
+	memcpy(item_value_room(item), text, len);
+	memset(item_value_room(item) + len, ' ', room - len);
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	response->number = number;
 	response->state = 0;
@@ -357,7 +366,7 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 		write_value(serve, now, request, request->expiry_ms, response);
 		return;
 	}
-	if (!old || old->client_flags == HASH_FLAGS) {
+	if (!old || item_client_flags(old) == HASH_FLAGS) {
 		respond(response, OP_STATUS_NOT_STORED);
 		return;
 	}
@@ -368,9 +377,9 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 	item = write_take_like(serve, now, old, old->value_len + added.len, response);
 	if (!item)
 		return;
-	memcpy(value_room(item) + (append ? 0 : added.len), item_value(old).data, old->value_len);
+	memcpy(item_value_room(item) + (append ? 0 : added.len), item_value(old).data, old->value_len);
 	if (added.len > 0)
-		memcpy(value_room(item) + (append ? old->value_len : 0), added.data, added.len);
+		memcpy(item_value_room(item) + (append ? old->value_len : 0), added.data, added.len);
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 }
 

@@ -27,9 +27,12 @@ bool write_meets_hash(const struct item *present, struct response *response);
 struct item *write_take(struct serve *serve, const struct now *now, struct view key, uint32_t value_len,
     struct response *response) ON_WORKER;
 
-/* The item of a request's value: the one it came straight into, else a new one with a copy. The caller sets the rest. */
+/*
+ * The item for a request's value: the one that it was received into, or else a new one with a copy. The caller sets the
+ * request's client flags and `expiry_ms`.
+ */
 struct item *write_take_value(struct serve *serve, const struct now *now, const struct request *request,
-    struct response *response) ON_WORKER;
+    uint64_t expiry_ms, struct response *response) ON_WORKER;
 
 /* Stores a SET's value; without room the key is gone. */
 void write_value(struct serve *serve, const struct now *now, const struct request *request, uint64_t expiry_ms,

@@ -160,9 +160,9 @@ store_merged(struct serve *serve, const struct now *now, struct merge *merge, st
 		item = write_take(serve, now, request->key, merge->len, response);
 		if (!item)
 			return;
-		item->client_flags = HASH_FLAGS;
+		item_set_client_flags(item, HASH_FLAGS);
 		item_set_expiry_ms(item, request->expiry_ms != 0 || !old ? request->expiry_ms : item_expiry_ms(old));
-		merge_into(merge, item->bytes + item->key_len);
+		merge_into(merge, item_value_room(item));
 		write_publish(serve, now, item, request->digest, response);
 	}
 	response->number = merge->counted;
@@ -194,7 +194,7 @@ write_hash(struct serve *serve, const struct now *now, const struct request *req
 	struct item *old = shard_find(serve->shard, now, request->key, request->digest);
 	struct merge merge = { .request = request, .old = old ? item_value(old) : view_of(NULL, 0) };
 
-	if (old && old->client_flags != HASH_FLAGS) {
+	if (old && item_client_flags(old) != HASH_FLAGS) {
 		respond(response, OP_STATUS_WRONG_TYPE);
 	} else if (request->op == OP_HINCR) {
 		merge.filter = filter_bit(request->value);

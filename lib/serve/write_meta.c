@@ -2,12 +2,6 @@
 
 #include "serve/read.h"
 
-static uint8_t *
-value_room(struct item *item)
-{
-	return item->bytes + item->key_len;
-}
-
 /* An empty item that its reader is to fill. */
 static ON_WORKER void
 vivify(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
@@ -47,7 +41,7 @@ renew(struct serve *serve, const struct now *now, const struct request *request,
 		return NULL;
 	item_set_expiry_ms(item, request->expiry_ms);
 	item_keep_state(item, old, ITEM_STATES, 0);
-	memcpy(value_room(item), item_value(old).data, old->value_len);
+	memcpy(item_value_room(item), item_value(old).data, old->value_len);
 	return write_publish_as(serve, now, item, request->digest, item_own_cas(old), response);
 }
 
@@ -105,7 +99,7 @@ write_meta_mark_stale(struct serve *serve, const struct now *now, const struct r
 		item_set_expiry_ms(item, request->expiry_ms);
 	/* The next reader can win the token again. */
 	item_keep_state(item, old, ITEM_FETCHED, ITEM_STALE);
-	memcpy(value_room(item), item_value(old).data, old->value_len);
+	memcpy(item_value_room(item), item_value(old).data, old->value_len);
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 }
 
@@ -116,7 +110,7 @@ write_meta_empty(struct serve *serve, const struct now *now, const struct reques
 
 	if (!item)
 		return;
-	item->client_flags = request->client_flags;
+	item_set_client_flags(item, request->client_flags);
 	item_set_expiry_ms(item, request->expiry_ms);
 	item_set_state(item, request->options & REQUEST_STALE ? ITEM_STALE : 0);
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
@@ -133,10 +127,10 @@ write_meta_set_stale(struct serve *serve, const struct now *now, const struct re
 		return false;
 	serve_count(serve, COUNTER_CMD_SET);
 	serve_count(serve, COUNTER_CAS_HITS);
-	item = write_take_value(serve, now, request, response);
+	item = write_take_value(serve, now, request, item_expiry_ms(old), response);
 	if (!item)
 		return true;
-	item->client_flags = request->client_flags;
+	item_set_client_flags(item, request->client_flags);
 	item_set_expiry_ms(item, item_expiry_ms(old));
 	item_keep_state(item, old, ITEM_TOKEN_SENT, ITEM_STALE);
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);

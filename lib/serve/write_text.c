@@ -17,7 +17,7 @@ take_text(struct serve *serve, const struct now *now, const struct request *requ
 	struct item *item = write_take(serve, now, request->key, len, response);
 
 	if (item) {
-		item->client_flags = old ? old->client_flags : 0;
+		item_set_client_flags(item, old ? item_client_flags(old) : 0);
 		item_set_expiry_ms(item, old ? item_expiry_ms(old) : 0);
 	}
 	return item;
@@ -33,7 +33,7 @@ put_text(struct serve *serve, const struct now *now, const struct request *reque
 		return;
 	if (renew)
 		item_set_expiry_ms(item, request->expiry_ms);
-	memcpy(item->bytes + item->key_len, text, len);
+	memcpy(item_value_room(item), text, len);
 	write_publish(serve, now, item, request->digest, response);
 	if (response->status == OP_STATUS_OK)
 		response->value = item_value(item);
@@ -164,7 +164,7 @@ write_range(struct serve *serve, const struct now *now, const struct request *re
 	item = take_text(serve, now, request, old, len, response);
 	if (!item)
 		return;
-	room = item->bytes + item->key_len;
+	room = item_value_room(item);
 	if (before.len > 0)
 		memcpy(room, before.data, before.len);
 	if (request->offset > before.len)
@@ -180,7 +180,7 @@ write_range(struct serve *serve, const struct now *now, const struct request *re
 static enum op_status
 set_objection(const struct request *request, const struct item *old)
 {
-	if ((request->options & (REQUEST_OLD | REQUEST_COMPARE)) && old && old->client_flags == HASH_FLAGS)
+	if ((request->options & (REQUEST_OLD | REQUEST_COMPARE)) && old && item_client_flags(old) == HASH_FLAGS)
 		return OP_STATUS_WRONG_TYPE;
 	if ((request->flags & REQUEST_ADD) && old)
 		return OP_STATUS_NOT_STORED;

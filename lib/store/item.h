@@ -4,8 +4,10 @@
  * Invariants: 1. Immutable once published, but for freq (readers, relaxed,
  *   below saturation only), mark and pins. 2. An update publishes a new item; the old
  *   one is freed after a grace period and with pins == 0.
- * Layout: 28 bytes of header, then key_len bytes of key, then value_len bytes
- *   of value. No padding; the allocator rounds. Few items have a struct item_extra behind that.
+ * Layout: 16 bytes of header, then the key, then the value, without padding. Most items need nothing else. An item with
+ *   an expiry, client flags or a key of 1 KiB or more has a struct item_options of 12 bytes in front of its header.
+ *   Allocations are aligned to 8 bytes, so the header's address shows whether it is there. A few items also have a
+ *   struct item_extra behind the value.
  */
 #ifndef STORE_ITEM_H
 #define STORE_ITEM_H
@@ -15,23 +17,74 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "base/check.h"
+#include "base/limits.h"
+
+enum { ITEM_VALUE_LEN_BITS = 21, ITEM_KEY_CODE_BITS = 11, ITEM_LONG_KEY = 1 << (ITEM_KEY_CODE_BITS - 1) };
+
+typedef uint64_t item_version __attribute__((aligned(4)));
 
 struct item {
-	uint64_t version;      /* before publishing: the states that it keeps (item_keep_state) */
-	uint32_t expiry_low;   /* absolute wall ms, 48 bits; 0 never */
-	uint16_t expiry_high;
+	item_version version;  /* before publishing: the states that it keeps (item_keep_state) */
+	uint32_t value_len : ITEM_VALUE_LEN_BITS; /* 0..VALUE_LEN_MAX */
+	uint32_t key_code : ITEM_KEY_CODE_BITS;   /* see item_key_len() */
 	uint16_t pins;         /* atomic; holders beyond RCU */
-	uint32_t client_flags;
-	uint32_t value_len;    /* 0..VALUE_LEN_MAX */
-	uint16_t key_len;      /* 1.. */
 	uint8_t freq;          /* atomic; S3-FIFO's 2-bit counter; ITEM_FETCHED, ITEM_UNREPORTED, ITEM_CLAIMED */
 	uint8_t mark;          /* atomic; the owner's: queue; ITEM_STALE; anybody's: ITEM_TOKEN_SENT */
-	/* key, then value: item_key, item_value. offsetof is 28; sizeof would pad. */
-	uint8_t bytes[];
+	uint8_t bytes[];       /* key, then value: item_key, item_value */
 };
 
-enum { ITEM_HEADER_LEN = offsetof(struct item, bytes) };
-_Static_assert(ITEM_HEADER_LEN == 28, "header budget");
+struct item_options {
+	uint32_t expiry_low;      /* absolute wall ms, 48 bits; 0: never */
+	uint16_t expiry_high;
+	uint8_t key_len_high : 4; /* the key's length / ITEM_LONG_KEY */
+	uint8_t type : 4;         /* reserved, 0 */
+	uint8_t database;         /* reserved, 0 */
+	uint32_t client_flags;
+};
+
+enum { ITEM_HEADER_LEN = sizeof(struct item), ITEM_OPTIONS_LEN = sizeof(struct item_options) };
+_Static_assert(ITEM_HEADER_LEN == 16 && ITEM_OPTIONS_LEN == 12, "header budget");
+_Static_assert(VALUE_LEN_MAX < 1 << ITEM_VALUE_LEN_BITS && RESP_KEY_LEN_MAX < 15 * ITEM_LONG_KEY, "lengths fit");
+
+static inline bool
+item_has_options(const struct item *item)
+{
+	return (uintptr_t)item & 4;
+}
+
+/* The start of the item's allocation. */
+static inline void *
+item_memory(const struct item *item)
+{
+	return (void *)((uintptr_t)item - (item_has_options(item) ? ITEM_OPTIONS_LEN : 0));
+}
+
+/* The item's options, or the defaults. Their key_len_high gives keymap_nothing a length that no key has. */
+static inline const struct item_options *
+item_options(const struct item *item)
+{
+	static const struct item_options defaults = { .key_len_high = 15 };
+
+	return item_has_options(item) ? (const struct item_options *)((uintptr_t)item - ITEM_OPTIONS_LEN) : &defaults;
+}
+
+static inline uint32_t
+item_key_len(const struct item *item)
+{
+	uint32_t code = item->key_code;
+
+	if (__builtin_expect(code < ITEM_LONG_KEY, 1))
+		return code;
+	return (uint32_t)item_options(item)->key_len_high * ITEM_LONG_KEY + code % ITEM_LONG_KEY;
+}
+
+/* Where the value of an unpublished item is to be written. */
+static inline uint8_t *
+item_value_room(struct item *item)
+{
+	return item->bytes + item_key_len(item);
+}
 
 /* What memcached's meta commands know of an item, in bits that eviction leaves free. */
 enum item_state {
@@ -112,10 +165,11 @@ item_set_queue(struct item *item, uint8_t queue)
 		;
 }
 
+/* Bytes of an item with options. */
 static inline size_t
 item_size(uint32_t key_len, uint32_t value_len)
 {
-	return (size_t)ITEM_HEADER_LEN + key_len + value_len;
+	return (size_t)ITEM_OPTIONS_LEN + ITEM_HEADER_LEN + key_len + value_len;
 }
 
 /* What only some clients of memcached want. It stands behind the value, at the next multiple of 4. */
@@ -132,14 +186,17 @@ item_extra(const struct item *item)
 {
 	if (!(__atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA))
 		return NULL;
-	return (struct item_extra *)(uintptr_t)(item->bytes + ((item->key_len + item->value_len + 3) & ~3u));
+	return (struct item_extra *)(uintptr_t)(item->bytes + ((item_key_len(item) + item->value_len + 3) & ~3u));
 }
 
 /* Bytes that it was taken with. */
 static inline size_t
 item_taken(const struct item *item)
 {
-	return item_size(item->key_len, item->value_len) + (__atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA) / (ITEM_EXTRA / ITEM_EXTRA_SIZE);
+	size_t extra = __atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA ? ITEM_EXTRA_SIZE : 0;
+	size_t header = (uintptr_t)item->bytes - (uintptr_t)item_memory(item);
+
+	return header + item_key_len(item) + item->value_len + extra;
 }
 
 /* 0: no client gave it one. */
@@ -168,32 +225,58 @@ item_is_known_as(const struct item *item, uint64_t cas)
 static inline struct view
 item_key(const struct item *item)
 {
-	return view_of(item->bytes, item->key_len);
+	return view_of(item->bytes, item_key_len(item));
 }
 
 static inline bool
 item_has_key(const struct item *item, struct view key)
 {
-	return item->key_len == key.len && bytes_equal(item->bytes, key.data, key.len);
+	return item_key_len(item) == key.len && bytes_equal(item->bytes, key.data, key.len);
 }
 
 static inline struct view
 item_value(const struct item *item)
 {
-	return view_of(item->bytes + item->key_len, item->value_len);
+	return view_of(item->bytes + item_key_len(item), item->value_len);
 }
 
 static inline uint64_t
 item_expiry_ms(const struct item *item)
 {
-	return (uint64_t)item->expiry_high << 32 | item->expiry_low;
+	const struct item_options *options = item_options(item);
+
+	return (uint64_t)options->expiry_high << 32 | options->expiry_low;
 }
 
+static inline uint32_t
+item_client_flags(const struct item *item)
+{
+	return item_options(item)->client_flags;
+}
+
+/* These two are for unpublished items. An item without options (shard_take_plain) accepts only 0. */
 static inline void
 item_set_expiry_ms(struct item *item, uint64_t expiry_ms)
 {
-	item->expiry_low = (uint32_t)expiry_ms;
-	item->expiry_high = (uint16_t)(expiry_ms >> 32);
+	struct item_options *options = item_memory(item);
+
+	if (!item_has_options(item)) {
+		CHECK(expiry_ms == 0);
+		return;
+	}
+	options->expiry_low = (uint32_t)expiry_ms;
+	options->expiry_high = (uint16_t)(expiry_ms >> 32);
+}
+
+static inline void
+item_set_client_flags(struct item *item, uint32_t client_flags)
+{
+	struct item_options *options = item_memory(item);
+
+	if (item_has_options(item))
+		options->client_flags = client_flags;
+	else
+		CHECK(client_flags == 0);
 }
 
 #endif

@@ -24,7 +24,7 @@ struct keymap {
 	struct bucket buckets[] __attribute__((aligned(64)));
 };
 
-const struct item keymap_nothing = { .key_len = UINT16_MAX };
+const struct item keymap_nothing __attribute__((aligned(8))) = { .key_code = ITEM_LONG_KEY };
 
 static bool
 is_prime(uint32_t n)

@@ -117,7 +117,7 @@ retire_free(struct shard *shard, uint32_t limit)
 			put(list, item, FOUND_PINNED);
 			continue;
 		}
-		arena_give(shard->arena, item, item_taken(item));
+		arena_give(shard->arena, item_memory(item), item_taken(item));
 	}
 	figure_set(&shard->retired_count, list->chain.count);
 }

@@ -40,7 +40,7 @@ limit_of(uint32_t buckets)
 static uint32_t
 buckets_of(const struct store_config *config)
 {
-	uint64_t item_len = arena_rounded(ITEM_HEADER_LEN + config->expected_item_size) + KEYMAP_BUCKET_BYTES / KEYMAP_WAYS;
+	uint64_t item_len = arena_rounded(item_size(0, config->expected_item_size)) + KEYMAP_BUCKET_BYTES / KEYMAP_WAYS;
 	uint64_t items = config->items_max > 0 ? config->items_max : config->memory_bytes / item_len * (100 + SPARE_PERCENT) / 100;
 
 	return keymap_buckets((items + config->shard_count - 1) / config->shard_count * 100 / LOAD_PERCENT);
@@ -250,35 +250,40 @@ shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 	return false;
 }
 
-/* The header and the key of an item that was just taken. */
-static inline void
-begin_item(struct item *item, struct view key, uint32_t value_len)
+/* Writes the options, the header and the key of an item into memory that was just taken. */
+static inline struct item *
+begin_item(uint8_t *memory, bool has_options, struct view key, uint32_t value_len)
 {
-	memset(item, 0, ITEM_HEADER_LEN); /* an assignment would write sizeof, 4 bytes more */
-	item->value_len = value_len;
-	item->key_len = (uint16_t)key.len;
+	struct item_options *options = (struct item_options *)(void *)memory;
+	struct item *item = (struct item *)(void *)(memory + (has_options ? ITEM_OPTIONS_LEN : 0));
+
+	if (has_options)
+		*options = (struct item_options){ .key_len_high = key.len / ITEM_LONG_KEY };
+	*item = (struct item){ .value_len = value_len,
+		.key_code = key.len < ITEM_LONG_KEY ? key.len : ITEM_LONG_KEY + key.len % ITEM_LONG_KEY };
 	memcpy(item->bytes, key.data, key.len);
+	return item;
 }
 
 struct item *
 shard_take_name(struct shard *shard, struct view key)
 {
 	size_t size = item_size(key.len, 0);
-	struct item *item;
+	uint8_t *memory;
 
 	if (!shard_has_place(shard) || arena_active(shard->arena) + arena_rounded(size) > arena_limit(shard))
 		return NULL;
-	item = arena_take(shard->arena, size);
-	if (item)
-		begin_item(item, key, 0);
-	return item;
+	memory = arena_take(shard->arena, size);
+	return memory ? begin_item(memory, true, key, 0) : NULL;
 }
 
 static inline __attribute__((always_inline)) enum store_result
-take_item(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, uint32_t extra_size, struct item **item)
+take_item(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, bool has_options,
+    uint32_t extra_size, struct item **item)
 {
-	size_t size = item_size(key.len, value_len) + extra_size;
+	size_t size = item_size(key.len, value_len) - (has_options ? 0 : ITEM_OPTIONS_LEN) + extra_size;
 	uint64_t rounded = arena_rounded(size), limit = arena_limit(shard);
+	uint8_t *memory;
 
 	*item = NULL;
 	if (value_len > VALUE_LEN_MAX)
@@ -291,10 +296,10 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
 		if (arena_active(shard->arena) + rounded > limit)
 			return refuse(shard, now, rounded);
 	}
-	*item = arena_take(shard->arena, size);
-	if (!*item)
+	memory = arena_take(shard->arena, size);
+	if (!memory)
 		return STORE_NO_MEMORY;
-	begin_item(*item, key, value_len);
+	*item = begin_item(memory, has_options, key, value_len);
 	shard->demand.taken += rounded;
 	if (rounded >= shard->wanted_bytes)
 		shard->wanted_bytes = 0;
@@ -305,7 +310,7 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
 enum store_result
 shard_take_extra(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, uint64_t cas, struct item **item)
 {
-	enum store_result result = take_item(shard, now, key, value_len, ITEM_EXTRA_SIZE, item);
+	enum store_result result = take_item(shard, now, key, value_len, true, ITEM_EXTRA_SIZE, item);
 
 	if (result != STORE_OK)
 		return result;
@@ -320,13 +325,21 @@ shard_take(struct shard *shard, const struct now *now, struct view key, uint32_t
 {
 	if (__builtin_expect(shard->extra_all, 0))
 		return shard_take_extra(shard, now, key, value_len, 0, item);
-	return take_item(shard, now, key, value_len, 0, item);
+	return take_item(shard, now, key, value_len, true, 0, item);
+}
+
+enum store_result
+shard_take_plain(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, struct item **item)
+{
+	if (__builtin_expect(shard->extra_all || key.len >= ITEM_LONG_KEY, 0))
+		return shard_take(shard, now, key, value_len, item);
+	return take_item(shard, now, key, value_len, false, 0, item);
 }
 
 void
 shard_give(struct shard *shard, struct item *item)
 {
-	arena_give(shard->arena, item, item_taken(item));
+	arena_give(shard->arena, item_memory(item), item_taken(item));
 }
 
 /* Every flush is seen here before anything is stored behind it: so all that is there then was flushed by it. */
@@ -590,20 +603,29 @@ version_of(struct shard *shard, const struct now *now, const struct store_copy *
 	return copy->version > below ? copy->version : below;
 }
 
+static ON_WORKER enum store_result
+take_for_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, struct item **item)
+{
+	if (copy->cas != 0)
+		return shard_take_extra(shard, now, copy->key, copy->value.len, copy->cas, item);
+	if (copy->expiry_ms != 0 || copy->client_flags != 0)
+		return shard_take(shard, now, copy->key, copy->value.len, item);
+	return shard_take_plain(shard, now, copy->key, copy->value.len, item);
+}
+
 bool
 shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy)
 {
 	struct item *item;
 	uint32_t position;
 
-	if ((copy->cas ? shard_take_extra(shard, now, copy->key, copy->value.len, copy->cas, &item) :
-	    shard_take(shard, now, copy->key, copy->value.len, &item)) != STORE_OK) {
+	if (take_for_copy(shard, now, copy, &item) != STORE_OK) {
 		shard_apply_delete(shard, copy->key, copy->digest, copy->version);
 		return false;
 	}
 	if (copy->value.len > 0)
-		memcpy(item->bytes + item->key_len, copy->value.data, copy->value.len);
-	item->client_flags = copy->client_flags;
+		memcpy(item_value_room(item), copy->value.data, copy->value.len);
+	item_set_client_flags(item, copy->client_flags);
 	item_set_expiry_ms(item, copy->expiry_ms);
 	item->freq = copy->heat & HEAT_COUNT;
 	item_set_state(item, copy->state & ITEM_STATES);

@@ -142,7 +142,7 @@ struct group {
 static inline void
 prefetch_item(const struct item *item, uint32_t key_len)
 {
-	__builtin_prefetch(item);
+	__builtin_prefetch(item_memory(item));
 	__builtin_prefetch((const void *)((uintptr_t)item + ITEM_HEADER_LEN + key_len));
 }
 

@@ -99,7 +99,10 @@ struct item *shard_find(struct shard *shard, const struct now *now, struct view 
  */
 enum store_result shard_take(struct shard *shard, const struct now *now, struct view key,
     uint32_t value_len, struct item **item) MUST_USE ON_WORKER;
-/* The same with a struct item_extra that has this CAS value. */
+/* The same for an item that will have neither an expiry nor client flags. It is 12 bytes smaller. */
+enum store_result shard_take_plain(struct shard *shard, const struct now *now, struct view key,
+    uint32_t value_len, struct item **item) MUST_USE ON_WORKER;
+/* Like shard_take, with a struct item_extra that has this CAS value. */
 enum store_result shard_take_extra(struct shard *shard, const struct now *now, struct view key, uint32_t value_len, uint64_t cas,
     struct item **item) MUST_USE ON_WORKER;
 /*

@@ -171,7 +171,7 @@ race_set(struct racer *me, struct shard *shard, uint32_t number, uint64_t sequen
 		sched_yield();
 		return;
 	}
-	race_fill(item->bytes + item->key_len, len, number, sequence);
+	race_fill(item_value_room(item), len, number, sequence);
 	if (expires)
 		item_set_expiry_ms(item, now.wall_ms + 1 + prng_below(prng, 3000));
 	if (shard_publish(shard, &now, item, store_digest(race->store, key)) == STORE_OK) {

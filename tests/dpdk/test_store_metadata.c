@@ -22,7 +22,7 @@ static void
 print_costs(const struct shard *shard, const char *expiries)
 {
 	double items = (double)shard->items;
-	double header = ITEM_HEADER_LEN, map = shard->map_bytes / items;
+	double header = (double)item_size(0, 0), map = shard->map_bytes / items;
 	double queues = chain_pool_bytes(&shard->queue.pool) / items, ghost = ghost_bytes(&shard->queue.ghost) / items;
 	double expiry = expiry_bytes(&shard->expiry) / items;
 	double retired = chain_pool_bytes(&shard->retired.pool) / items;

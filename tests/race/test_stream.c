@@ -306,7 +306,7 @@ put_counters(void)
 		view = view_text(name);
 		shard = store_shard(store, slot_of_key(view) % WORKERS);
 		assert_int_equal(shard_take(shard, &moment, view, 1, &item), STORE_OK);
-		item->bytes[item->key_len] = '0';
+		*item_value_room(item) = '0';
 		assert_int_equal(shard_publish(shard, &moment, item, store_digest(store, view)), STORE_OK);
 	}
 }

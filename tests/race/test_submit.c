@@ -39,7 +39,7 @@ set(struct shard *shard, const struct now *now, struct view key, struct prng *pr
 
 	if (shard_take(shard, now, key, len, &item) != STORE_OK)
 		return;
-	memset(item->bytes + item->key_len, key.data[key.len - 1], len);
+	memset(item_value_room(item), key.data[key.len - 1], len);
 	if (prng_below(prng, 4) == 0)
 		item_set_expiry_ms(item, now->wall_ms + 1 + prng_below(prng, 50));
 	if (shard_publish(shard, now, item, store_digest(store, key)) != STORE_OK)

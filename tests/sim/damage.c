@@ -40,7 +40,7 @@ damage_shard(const struct replication *copies, struct workers *workers, uint32_t
 
 		if (!item || item_expiry_ms(item) != 0 || !is_replica(copies, slot_of_key(item_key(item))))
 			continue;
-		key = view_of(bytes, item->key_len);
+		key = view_of(bytes, item_key_len(item));
 		memcpy(bytes, item_key(item).data, key.len);
 		if (done++ % 2)
 			put_item(workers, now, key, "damaged", item->version);

@@ -13,9 +13,9 @@ static uint64_t sums[NODES][SLOT_COUNT];
 static uint64_t
 hash_item(const struct item *item, bool versions)
 {
-	uint64_t hash = (versions ? item->version : 1) ^ (uint64_t)item->client_flags << 32;
+	uint64_t hash = (versions ? item->version : 1) ^ (uint64_t)item_client_flags(item) << 32;
 
-	for (uint32_t i = 0; i < item->key_len + item->value_len; i++)
+	for (uint32_t i = 0; i < item_key_len(item) + item->value_len; i++)
 		hash = (hash ^ item->bytes[i]) * 0x100000001b3ull;
 	return hash ^ hash >> 29;
 }

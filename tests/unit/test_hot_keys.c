@@ -235,7 +235,7 @@ write_key(struct view key, uint32_t len, uint8_t fill, uint64_t expiry_ms)
 		run_ms(ROUND_MS);
 	}
 	assert_int_equal(shard_take(shard, &now, key, len, &item), STORE_OK);
-	memset(item->bytes + item->key_len, fill, len);
+	memset(item_value_room(item), fill, len);
 	item_set_expiry_ms(item, expiry_ms);
 	assert_int_equal(shard_publish(shard, &now, item, store_digest(nodes[leader].store, key)), STORE_OK);
 }

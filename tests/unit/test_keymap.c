@@ -35,7 +35,7 @@ make(struct thing *thing, uint64_t number)
 {
 	struct item *item = (struct item *)thing;
 
-	item->key_len = (uint16_t)snprintf((char *)item->bytes, 30, "key:%lu", (unsigned long)number);
+	item->key_code = (uint32_t)snprintf((char *)item->bytes, 30, "key:%lu", (unsigned long)number);
 	return item;
 }
 

@@ -117,7 +117,7 @@ copy_of(struct store *store, struct now now, const struct item *old)
 	struct item *item;
 
 	assert_int_equal(shard_take(store_shard(store, 0), &now, item_key(old), old->value_len, &item), STORE_OK);
-	memcpy(item->bytes + item->key_len, item_value(old).data, old->value_len);
+	memcpy(item_value_room(item), item_value(old).data, old->value_len);
 	return item;
 }
 
@@ -194,7 +194,7 @@ staged_keys_with_one_digest_stay_apart(void **state)
 		struct item *item;
 
 		assert_int_equal(shard_take(shard, &now, lookups[i % 2].key, 1, &item), STORE_OK);
-		item->bytes[item->key_len] = (uint8_t)('1' + i);
+		*item_value_room(item) = (uint8_t)('1' + i);
 		assert_int_equal(shard_publish(shard, &now, item, DIGEST), STORE_OK);
 	}
 	assert_true(holds(shard_find(shard, &now, lookups[0].key, DIGEST), "3"));
@@ -290,7 +290,7 @@ a_replicated_change_is_visible_at_once(void **state)
 	copy.state = ITEM_STALE | 0x80;
 	assert_true(shard_apply(shard, &now, &copy));
 	assert_true(holds(get(store, now, "k"), "theirs") && holds(owner_get(store, now, "k"), "theirs"));
-	assert_true(get(store, now, "k")->version == copy.version && get(store, now, "k")->client_flags == 77);
+	assert_true(get(store, now, "k")->version == copy.version && item_client_flags(get(store, now, "k")) == 77);
 	assert_int_equal(item_expiry_ms(get(store, now, "k")), copy.expiry_ms);
 	assert_int_equal(item_state(get(store, now, "k")), ITEM_STALE);
 	assert_int_equal(shard_written(shard), 2);
@@ -553,7 +553,7 @@ store_value(struct world *world, uint32_t key, uint64_t number, uint64_t expiry_
 	if (shard_take(world->shard, &world->now, name, len, &item) != STORE_OK)
 		return; /* readers pin too much memory right now */
 	check_key(world, key); /* taking room may have evicted it */
-	memcpy(item->bytes + item->key_len, &number, sizeof number);
+	memcpy(item_value_room(item), &number, sizeof number);
 	item_set_expiry_ms(item, expiry_ms);
 	if (shard_publish(world->shard, &world->now, item, digest_of(world, key)) == STORE_OK) {
 		note_write(world, key, (struct value){ true, number, item->version, expiry_ms });
