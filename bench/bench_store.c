@@ -9,7 +9,7 @@
  *   same machine; medians over rounds. Digests are computed beforehand.
  *   "digest" and "read" add what a GET does besides: the digest, and reading the
  *   value's bytes. Batches of 32 are two sub-batches of 16; never 64.
- * Prints one JSON object a line. Usage: bench_store [keys] [rounds]
+ * Prints one JSON object a line. Usage: bench_store [keys] [rounds] [compact|rte_hash]
  */
 #include <rte_cycles.h>
 #include <rte_eal.h>
@@ -22,6 +22,7 @@
 #include "base/check.h"
 #include "base/prng.h"
 #include "store/arena.h"
+#include "store/keymap_rte.h"
 #include "store/reclaim.h"
 #include "store/store.h"
 
@@ -30,6 +31,7 @@ enum { KEY_LEN = 16, VALUE_LEN = 64, LOOKUPS = 1 << 20, ROUNDS_MAX = 101 };
 struct bench {
 	uint32_t keys, rounds;
 	uint8_t (*requests)[KEY_LEN]; /* the key of every lookup, in order, as frames bring them */
+	const struct keymap_ops *table;
 	struct store *store;
 	struct rte_hash *raw;
 	struct lookup *lookups; /* LOOKUPS random present keys */
@@ -75,7 +77,7 @@ static void
 make_store(struct bench *bench)
 {
 	struct error error;
-	struct store_config config = { .shard_count = 1, .items_max = bench->keys,
+	struct store_config config = { .table = bench->table, .shard_count = 1, .items_max = bench->keys,
 		.memory_bytes = (uint64_t)bench->keys * 320 + (64 << 20), .secret = "sixteen bytes.." };
 
 	bench->store = store_create(&config, &error);
@@ -242,11 +244,13 @@ main(int argc, char **argv)
 	struct bench bench = {
 		.keys = argc > 1 ? (uint32_t)atoi(argv[1]) : 1000000,
 		.rounds = argc > 2 ? (uint32_t)atoi(argv[2]) : 11,
+		.table = argc > 3 && strcmp(argv[3], "rte_hash") == 0 ? &keymap_rte_hash : NULL,
 		.now = { 1, 1700000000000 },
 	};
 	struct error error;
 
 	CHECK(bench.keys > 0 && bench.rounds > 0 && bench.rounds <= ROUNDS_MAX);
+	CHECK(argc <= 3 || bench.table || strcmp(argv[3], "compact") == 0);
 	bench.requests = calloc(LOOKUPS, KEY_LEN);
 	bench.lookups = calloc(LOOKUPS, sizeof bench.lookups[0]);
 	CHECK(bench.requests && bench.lookups);

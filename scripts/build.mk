@@ -3,7 +3,7 @@
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
 LIBS := sim node forward replication cluster link serve net tcp proto store ring wire seal base
-LEAVES := lib/store/hugemem.c lib/store/arena.c lib/store/reclaim.c
+LEAVES := lib/store/hugemem.c lib/store/keymap_rte.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)
 
 # A folder may have folders of its own.

@@ -325,6 +325,6 @@ def size_mib(text):
 
 
 def huge_pages_for(nodes, workers, memory, item_size):
-    """2 MiB pages: for each node 24 MiB of rings and EAL's own, a sixth of the budget for
+    """2 MiB pages: for each node 24 MiB of rings and EAL's own, a fifth of the budget for
     tables, or half of it when items are small, and 16 MiB a worker for its packet buffers."""
-    return nodes * (12 + 8 * workers + -(-size_mib(memory) // (12 if size_bytes(item_size) >= 256 else 4)))
+    return nodes * (12 + 8 * workers + -(-size_mib(memory) // (10 if size_bytes(item_size) >= 256 else 4)))

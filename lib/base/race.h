@@ -23,7 +23,10 @@ void __tsan_acquire(void *address);
 void __tsan_release(void *address);
 #define RACE_RELEASE(address) __tsan_release((void *)(uintptr_t)(address))
 #define RACE_ACQUIRE(address) __tsan_acquire((void *)(uintptr_t)(address))
+/* For a function that a library calls under its own synchronization. */
+#define RACE_UNSEEN __attribute__((no_sanitize("thread")))
 #else
+#define RACE_UNSEEN
 #define RACE_RELEASE(address) ((void)(address))
 #define RACE_ACQUIRE(address) ((void)(address))
 #endif

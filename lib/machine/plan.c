@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/table_size.h"
 #include "machine/bind.h"
 #include "machine/choice.h"
 #include "machine/cpus.h"
@@ -227,13 +228,16 @@ default_workers(const struct maker *m, const struct cpus *cpus)
 
 /*
  * An upper bound of what slipringd asks for (io_memory_mb) with the profiles that are shipped and the default
- * expected_item_size: 12 MiB for DPDK itself, 8192 packet buffers of 4.2 KiB for each worker, and the tables, which
- * take 5.22 % of the budget with the margin that the node adds. A system test compares the two.
+ * expected_item_size: 12 MiB for DPDK itself, 8192 packet buffers of 4.2 KiB for each worker, and an rte_hash for each
+ * worker, with the margin that the node adds. A system test compares the two.
  */
 static uint64_t
 bytes_needed(uint32_t workers, uint64_t memory)
 {
-	return (12ull << 20) + workers * (34ull << 20) + memory / 10000 * 522;
+	const uint64_t item_bytes = 329; /* 256 with header, rounding and a word of the table */
+	uint64_t table_bytes = table_bytes_of(table_entries_for_budget(memory / workers, item_bytes));
+
+	return (12ull << 20) + workers * ((34ull << 20) + table_bytes + table_bytes / 8);
 }
 
 static void

@@ -109,6 +109,8 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 	uint32_t position = (uint32_t)request->handle, count = 0, details = request->options & REQUEST_DETAILS ? KEYS_DETAILS_LEN : 0;
 	const struct item *item;
 
+	if (!(request->options & REQUEST_RANDOM))
+		shard_hold_positions(serve->shard, now);
 	while (count < request->length && (item = shard_walk(serve->shard, now, &position, &steps))) {
 		struct view key = item_key(item);
 
@@ -160,7 +162,7 @@ probe(struct serve *serve, const struct now *now, const struct request *request,
 		uint32_t position, steps = 1;
 
 		x = prng_first(x);
-		position = (uint32_t)(x % shard_positions(serve->shard));
+		position = shard_random_position(serve->shard, x);
 		if (shard_walk_from(serve->shard, position) != position)
 			continue;
 		*found = position;
@@ -178,7 +180,7 @@ probe(struct serve *serve, const struct now *now, const struct request *request,
 static ON_WORKER uint32_t
 choose_near(struct serve *serve, const struct now *now, const struct request *request)
 {
-	uint32_t from = (uint32_t)(request->handle % shard_positions(serve->shard)), position, nth, count;
+	uint32_t from = shard_random_position(serve->shard, request->handle), position, nth, count;
 	uint64_t live = tally(serve, now, request), x = request->version;
 
 	if (live <= RANDOM_NEAR)

@@ -122,6 +122,7 @@ digest_next(struct serve *serve, const struct now *now, struct repl_job *job, st
 	uint32_t position = (uint32_t)job->cursor, steps = COMPARE_STEPS, bytes = 0;
 	const struct item *item;
 
+	shard_hold_positions(serve->shard, now);
 	while (bytes < COMPARE_BYTES && job->out_size - writer_left(out) < job->out_want &&
 	    (item = shard_walk(serve->shard, now, &position, &steps))) {
 		uint16_t slot = slot_of_key(item_key(item));

@@ -187,3 +187,9 @@ chain_sweep_end(struct chain_pool *pool, struct chain *chain, uint32_t kept)
 	else
 		chain->swept = at;
 }
+
+void
+chain_sweep_restart(struct chain *chain)
+{
+	chain->swept = NONE;
+}

@@ -68,5 +68,7 @@ void chain_drop(struct chain_pool *pool, struct chain *chain);
  */
 uint32_t *chain_sweep_begin(struct chain_pool *pool, struct chain *chain, uint32_t *count);
 void chain_sweep_end(struct chain_pool *pool, struct chain *chain, uint32_t kept);
+/* The next chain_sweep_begin() starts a round. */
+void chain_sweep_restart(struct chain *chain);
 
 #endif

@@ -47,12 +47,15 @@ evict_expired(struct shard *shard, const struct now *now, uint32_t limit)
 	return taken;
 }
 
-/* The live item of a queue entry, or NULL for a stale one. */
+/* The live item of a queue entry, or NULL for a stale one. Updates the entry if its key has moved (growth.h). */
 static struct item *
-resolve(const struct shard *shard, const struct s3fifo_entry *entry)
+resolve(const struct shard *shard, struct s3fifo_entry *entry)
 {
-	struct item *item = taken_has(&shard->taken, entry->position) ? staged_at(shard, entry->position) : NULL;
+	struct item *item;
 
+	if (__builtin_expect(entry->position < shard->growth.first, 0))
+		entry->position = keymap_moved_to(shard->map, entry->position);
+	item = taken_has(&shard->taken, entry->position) ? staged_at(shard, entry->position) : NULL;
 	return item && item_queue(item) == entry->mark ? item : NULL;
 }
 
@@ -106,7 +109,7 @@ may_look(struct shard *shard, uint32_t looks)
 {
 	if (looks < LOOKS_MAX)
 		return true;
-	if (looks >= LOOKS_ON_CREDIT_MAX || shard->looks_owed >= shard->entries)
+	if (looks >= LOOKS_ON_CREDIT_MAX || shard->looks_owed >= shard->queue.positions)
 		return false;
 	shard->looks_owed++;
 	return true;
@@ -159,13 +162,14 @@ evict_sweep_queue(struct shard *shard)
 
 	if (!records) {
 		shard->sweep_main = !shard->sweep_main;
+		shard->queue_rounds++;
 		return;
 	}
 	for (uint32_t i = 0; i < count; i++) {
 		struct s3fifo_entry entry = s3fifo_entry_of(records[i], shard->sweep_main);
 
 		if (resolve(shard, &entry))
-			records[kept++] = records[i];
+			records[kept++] = s3fifo_record_of(entry.position, entry.mark);
 	}
 	chain_sweep_end(&shard->queue.pool, chain, kept);
 }

@@ -11,7 +11,7 @@ enum { NOWHERE = 0, REACH = EXPIRY_BUCKETS - 1 };
 _Static_assert(EXPIRY_LEVELS * EXPIRY_BUCKETS < 256, "waits is a byte");
 
 enum status
-expiry_init(struct expiry *expiry, uint32_t positions, struct error *error)
+expiry_init(struct expiry *expiry, uint32_t positions, uint32_t records, struct error *error)
 {
 	*expiry = (struct expiry){ .positions = positions };
 	for (uint32_t level = 0; level < EXPIRY_LEVELS; level++)
@@ -20,7 +20,7 @@ expiry_init(struct expiry *expiry, uint32_t positions, struct error *error)
 	expiry->waits = calloc(positions, 1);
 	if (!expiry->waits)
 		return error_set(error, STATUS_NO_MEMORY, "store: no memory for %u expiries", positions);
-	return chain_pool_init(&expiry->pool, positions, 1, EXPIRY_LEVELS * EXPIRY_BUCKETS, error);
+	return chain_pool_init(&expiry->pool, records, 1, EXPIRY_LEVELS * EXPIRY_BUCKETS, error);
 }
 
 void
@@ -168,4 +168,23 @@ expiry_may_be_over(const struct expiry *expiry, uint32_t position, uint64_t wall
 	/* The bucket before the present one is being emptied; a bucket of level 0 is due a second after it began. */
 	return at % EXPIRY_BUCKETS == (expiry->now[level] - 1) % EXPIRY_BUCKETS ||
 	    waits_until_ms(expiry, position) <= wall_ms + MS_PER_SEC;
+}
+
+bool
+expiry_drop_below(struct expiry *expiry, uint32_t position, uint32_t *cursor)
+{
+	for (; *cursor < EXPIRY_LEVELS * EXPIRY_BUCKETS; ++*cursor) {
+		struct chain *chain = &expiry->buckets[*cursor / EXPIRY_BUCKETS][*cursor % EXPIRY_BUCKETS];
+		uint32_t count, kept = 0;
+		uint32_t *records = chain_sweep_begin(&expiry->pool, chain, &count);
+
+		if (!records)
+			continue;
+		for (uint32_t i = 0; i < count; i++)
+			if (records[i] >= position)
+				records[kept++] = records[i];
+		chain_sweep_end(&expiry->pool, chain, kept);
+		return true;
+	}
+	return false;
 }

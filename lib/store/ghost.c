@@ -19,6 +19,12 @@ ghost_init(struct ghost *ghost, uint32_t entries, uint64_t window_max, struct er
 }
 
 void
+ghost_fit(struct ghost *ghost, uint32_t entries)
+{
+	ghost->set_count = entries / GHOST_WAYS + 1;
+}
+
+void
 ghost_deinit(struct ghost *ghost)
 {
 	free(ghost->memory);

@@ -39,6 +39,8 @@ struct ghost {
 /* window_max: bytes of the longest window. */
 enum status ghost_init(struct ghost *ghost, uint32_t entries, uint64_t window_max,
     struct error *error) MUST_USE;
+/* Uses only so many of the entries that it was made with. Most keys are forgotten. */
+void ghost_fit(struct ghost *ghost, uint32_t entries);
 void ghost_deinit(struct ghost *ghost);
 uint64_t ghost_bytes(const struct ghost *ghost);
 

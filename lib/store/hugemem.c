@@ -1,7 +1,10 @@
-/* hugemem.c - the only file of the store that uses DPDK. */
+/* hugemem.c - memory for tables, from DPDK or from the kernel. */
 #include "store/hugemem.h"
 
 #include <rte_malloc.h>
+#include <sys/mman.h>
+
+enum { PAGE_LEN = 4096 };
 
 void *
 hugemem_take(uint64_t bytes)
@@ -13,4 +16,30 @@ void
 hugemem_give(void *memory)
 {
 	rte_free(memory);
+}
+
+void *
+hugemem_reserve(uint64_t bytes, bool huge)
+{
+	void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+	if (memory == MAP_FAILED)
+		return NULL;
+	madvise(memory, bytes, huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+	return memory;
+}
+
+void
+hugemem_unreserve(void *memory, uint64_t bytes)
+{
+	munmap(memory, bytes);
+}
+
+void
+hugemem_release(void *memory, uint64_t bytes)
+{
+	uint64_t skipped = -(uintptr_t)memory % PAGE_LEN;
+
+	if (bytes > skipped)
+		madvise((uint8_t *)memory + skipped, (bytes - skipped) / PAGE_LEN * PAGE_LEN, MADV_DONTNEED);
 }

@@ -3,10 +3,12 @@
  *
  * Purpose: lookups hit random addresses of a large table. On huge pages they avoid most TLB misses.
  * Threads: main, after EAL start.
+ * A table that grows cannot use EAL's memory, which is planned at the start. It reserves addresses instead.
  */
 #ifndef STORE_HUGEMEM_H
 #define STORE_HUGEMEM_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/roles.h"
@@ -14,5 +16,11 @@
 /* Returns zeroed memory that is aligned to a cache line, or NULL if there is not enough. */
 void *hugemem_take(uint64_t bytes) ON_MAIN;
 void hugemem_give(void *memory) ON_MAIN;
+
+/* Returns zeroed memory whose pages become resident when they are written, or NULL. `huge`: transparent huge pages. */
+void *hugemem_reserve(uint64_t bytes, bool huge) ON_MAIN;
+void hugemem_unreserve(void *memory, uint64_t bytes) ON_MAIN;
+/* Returns the whole pages in a range of private memory to the system. Others may still read it, and then get zeros. */
+void hugemem_release(void *memory, uint64_t bytes);
 
 #endif

@@ -9,14 +9,15 @@ enum { RECORD_WORDS = 2, LIMIT_MIN = 4096, LIMIT_MAX = 65536 };
 enum { FOUND_PINNED = 1 };
 
 enum status
-retire_init(struct retire_list *list, uint32_t positions, uint32_t staged_max, struct error *error)
+retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint32_t staged_max,
+    struct error *error)
 {
 	uint64_t limit = positions / 4;
 
 	limit = limit < LIMIT_MIN ? LIMIT_MIN : limit > LIMIT_MAX ? LIMIT_MAX : limit;
 	list->limit = limit;
 	chain_init(&list->chain, RECORD_WORDS);
-	list->capacity = limit + positions;
+	list->capacity = limit + positions_max;
 	/* A staged write has an item that is not counted yet, and may hide one. The ring is at most twice as long as was asked for. */
 	return chain_pool_init(&list->pool, list->capacity + 4ull * staged_max, RECORD_WORDS, 1, error);
 }

@@ -8,6 +8,12 @@ enum {
 	POSITION_MASK = (1 << S3FIFO_POSITION_BITS) - 1,
 };
 
+static uint32_t
+ghost_entries(uint32_t items_limit)
+{
+	return items_limit / 100 * (100 - SMALL_PERCENT) + GHOST_WAYS;
+}
+
 enum status
 s3fifo_init(struct s3fifo *queue, uint32_t positions, uint32_t items_limit, uint64_t bytes_limit,
     struct error *error)
@@ -17,8 +23,14 @@ s3fifo_init(struct s3fifo *queue, uint32_t positions, uint32_t items_limit, uint
 	chain_init(&queue->main, 1);
 	if (chain_pool_init(&queue->pool, positions, 1, 2, error) != STATUS_OK)
 		return error->status;
-	return ghost_init(&queue->ghost, items_limit / 100 * (100 - SMALL_PERCENT) + GHOST_WAYS,
-	    bytes_limit, error);
+	return ghost_init(&queue->ghost, ghost_entries(items_limit), bytes_limit, error);
+}
+
+void
+s3fifo_fit(struct s3fifo *queue, uint32_t positions, uint32_t items_limit)
+{
+	queue->positions = positions;
+	ghost_fit(&queue->ghost, ghost_entries(items_limit));
 }
 
 void
@@ -41,10 +53,16 @@ weigh(struct s3fifo *queue, bool in_main, int64_t items, int64_t bytes)
 	*(in_main ? &queue->main_bytes : &queue->small_bytes) += (uint64_t)bytes;
 }
 
+uint32_t
+s3fifo_record_of(uint32_t position, uint8_t mark)
+{
+	return (uint32_t)(mark & GENERATION_MASK) << S3FIFO_POSITION_BITS | position;
+}
+
 static void
 enqueue(struct s3fifo *queue, uint32_t position, uint8_t mark)
 {
-	uint32_t record = (uint32_t)(mark & GENERATION_MASK) << S3FIFO_POSITION_BITS | position;
+	uint32_t record = s3fifo_record_of(position, mark);
 
 	CHECK(chain_push(&queue->pool, mark & S3FIFO_MARK_MAIN ? &queue->main : &queue->small, &record));
 }

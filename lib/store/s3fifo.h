@@ -51,6 +51,8 @@ struct s3fifo_entry {
 
 enum status s3fifo_init(struct s3fifo *queue, uint32_t positions, uint32_t items_limit,
     uint64_t bytes_limit, struct error *error) MUST_USE;
+/* Follows the size of a growing table, up to the numbers that s3fifo_init() was given. */
+void s3fifo_fit(struct s3fifo *queue, uint32_t positions, uint32_t items_limit);
 void s3fifo_deinit(struct s3fifo *queue);
 /* Bytes it takes now: ghost, and chunks that were ever used. */
 uint64_t s3fifo_bytes(const struct s3fifo *queue);
@@ -77,5 +79,6 @@ bool s3fifo_judge(struct s3fifo *queue, const struct s3fifo_entry *entry, uint64
 bool s3fifo_sweep_due(const struct s3fifo *queue);
 /* The entry of a record that chain_sweep_begin gave for small or main. */
 struct s3fifo_entry s3fifo_entry_of(uint32_t record, bool in_main);
+uint32_t s3fifo_record_of(uint32_t position, uint8_t mark);
 
 #endif

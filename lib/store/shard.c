@@ -18,86 +18,88 @@ enum { SHARED_EXTRA = 64 << 20 };
 /* For each step of the tick so many positions are swept, and items freed, after a flush: a worker at work does 16 a round. */
 enum { SWEEPS_PER_STEP = 4, RETIRE_MANY = 1024 };
 
+/* Positions of removed keys that one step of the tick frees. */
+enum { FREES_PER_STEP = 16 };
+
 /* While the budget shrinks, it is so small a part above what is in use: less than short_of() wants to be free. */
 enum { SHRINK_PART = 64 };
 
 /* The reserve for SETs falls by an eighth so often: to half in 1.3 s. */
 #define RESERVE_EASE_NS (250 * NS_PER_MS)
 
-/*
- * How full a table is with the items that it is made for, and at most: above that, keys stand ever further from their home
- * buckets. Between both there is room for a shard that gets more keys than the others. A table that follows from the budget has
- * room for a quarter more, as items may be smaller than expected.
- */
-enum { LOAD_PERCENT = 75, LOAD_MAX_PERCENT = 80, SPARE_PERCENT = 25 };
-
-static uint32_t
-limit_of(uint32_t buckets)
+void
+shard_count_tables(struct shard *shard)
 {
-	return (uint32_t)((uint64_t)buckets * KEYMAP_WAYS * LOAD_MAX_PERCENT / 100);
+	uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&shard->taken);
+
+	figure_set(&shard->table_bytes, shard->map_bytes + shard->growth.charged_bytes + bitmaps + SLOTS_BYTES +
+	    s3fifo_bytes(&shard->queue) + expiry_bytes(&shard->expiry) + chain_pool_bytes(&shard->retired.pool));
 }
 
-static uint32_t
-buckets_of(const struct store_config *config)
+/* Everything that is indexed by position is allocated for the largest table. Untouched pages cost nothing. */
+static enum status
+init_bookkeeping(struct shard *shard, const struct store_config *config, const struct sizing *size,
+    struct error *error)
 {
-	uint64_t item_len = arena_rounded(item_size(0, config->expected_item_size)) + KEYMAP_BUCKET_BYTES / KEYMAP_WAYS;
-	uint64_t items = config->items_max > 0 ? config->items_max : config->memory_bytes / item_len * (100 + SPARE_PERCENT) / 100;
+	bool grows = size->buckets_max > 0;
+	uint32_t all = size->positions_total, most = size->positions_max, expected = sizing_expected_positions(config);
+	uint32_t items_max = grows ? most : size->items_limit;
 
-	return keymap_buckets((items + config->shard_count - 1) / config->shard_count * 100 / LOAD_PERCENT);
+	if (retire_init(&shard->retired, expected, most, config->staged_max, error) != STATUS_OK ||
+	    s3fifo_init(&shard->queue, most, items_max, shard->budget_bytes, error) != STATUS_OK ||
+	    expiry_init(&shard->expiry, all, grows ? 2 * most : most, error) != STATUS_OK ||
+	    taken_init(&shard->taken, all, error) != STATUS_OK || taken_init(&shard->shown, all, error) != STATUS_OK ||
+	    slots_init(&shard->slots, error) != STATUS_OK)
+		return error->status;
+	if (config->staged_max > 0) {
+		shard->staged = staged_create(config->staged_max, error);
+		if (!shard->staged || taken_init(&shard->spared, all, error) != STATUS_OK)
+			return error->status;
+		shard->map_bytes += staged_bytes(shard->staged);
+	}
+	if (grows)
+		growth_init(shard, size);
+	return STATUS_OK;
 }
 
-uint64_t
-store_table_bytes(const struct store_config *config)
+static ON_MAIN struct keymap *
+create_map(const struct store_config *config, const struct sizing *size, struct error *error)
 {
-	return (uint64_t)config->shard_count * buckets_of(config) * KEYMAP_BUCKET_BYTES;
-}
-
-static void
-count_tables(struct shard *shard)
-{
-	figure_set(&shard->table_bytes, shard->map_bytes + 2 * taken_bytes(&shard->taken) + SLOTS_BYTES + s3fifo_bytes(&shard->queue) +
-	    expiry_bytes(&shard->expiry) + chain_pool_bytes(&shard->retired.pool));
+	if (config->table)
+		return keymap_create_other(config->table, size->entries, config->secret, error);
+	if (size->buckets_max == 0)
+		return keymap_create(size->buckets, config->secret, error);
+	return keymap_create_growing(size->buckets, size->buckets_total, config->grows_on_huge_pages, config->secret,
+	    error);
 }
 
 enum status
 shard_init(struct shard *shard, const struct store_config *config, const struct flush *flush,
     struct fence *fence, struct error *error)
 {
-	uint32_t buckets = buckets_of(config);
+	struct sizing size = sizing_of(config);
 	struct arena_pages pages;
 
 	shard->clock.node = config->node;
 	shard->flush = flush;
 	shard->fence = fence;
 	shard->extra_all = config->extra_all;
-	shard->entries = buckets * KEYMAP_BUCKET_POSITIONS;
-	shard->items_limit = limit_of(buckets);
+	shard->entries = size.positions;
+	shard->items_limit = size.items_limit;
 	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / config->shard_count;
-	shard->map_bytes = (uint64_t)buckets * KEYMAP_BUCKET_BYTES;
+	shard->map_bytes = size.bytes;
 	if (shard->map_bytes > shard->budget_bytes / 2)
 		return error_set(error, STATUS_INVALID,
 		    "store: tables for %u items per shard take %llu of %llu bytes; lower items_max or raise memory",
 		    shard->items_limit, (unsigned long long)shard->map_bytes,
 		    (unsigned long long)shard->budget_bytes);
-	if (retire_init(&shard->retired, shard->entries, config->staged_max, error) != STATUS_OK ||
-	    s3fifo_init(&shard->queue, shard->entries, shard->items_limit, shard->budget_bytes, error) != STATUS_OK ||
-	    expiry_init(&shard->expiry, shard->entries, error) != STATUS_OK ||
-	    taken_init(&shard->taken, shard->entries, error) != STATUS_OK ||
-	    taken_init(&shard->shown, shard->entries, error) != STATUS_OK || slots_init(&shard->slots, error) != STATUS_OK)
+	if (init_bookkeeping(shard, config, &size, error) != STATUS_OK)
 		return error->status;
-	if (config->staged_max > 0) {
-		shard->staged = staged_create(config->staged_max, error);
-		if (!shard->staged)
-			return error->status;
-		if (taken_init(&shard->spared, shard->entries, error) != STATUS_OK)
-			return error->status;
-		shard->map_bytes += staged_bytes(shard->staged) + taken_bytes(&shard->spared);
-	}
 	shard->events = calloc(1, sizeof *shard->events);
 	if (!shard->events)
 		return error_set(error, STATUS_NO_MEMORY, "store: no memory for tracking key changes");
-	count_tables(shard);
-	shard->map = keymap_create(buckets, config->secret, error);
+	shard_count_tables(shard);
+	shard->map = create_map(config, &size, error);
 	if (!shard->map)
 		return error->status;
 	pages = (struct arena_pages){ config->share, 2 * shard->budget_bytes + SHARED_EXTRA };
@@ -148,13 +150,6 @@ shard_find(struct shard *shard, const struct now *now, struct view key, uint64_t
 	return item;
 }
 
-/* Active pages may come to here. */
-static uint64_t
-arena_limit(const struct shard *shard)
-{
-	return shard->budget_bytes > shard->table_bytes ? shard->budget_bytes - shard->table_bytes : 0;
-}
-
 /*
  * Is there too little room for `more` bytes, once what is retired is free? Aims below the limit by what SETs take while
  * that waits for its grace period: 1/32, or as much as they took lately, to a quarter.
@@ -162,7 +157,7 @@ arena_limit(const struct shard *shard)
 static bool
 short_of(const struct shard *shard, uint64_t more)
 {
-	uint64_t limit = arena_limit(shard), active = arena_active(shard->arena);
+	uint64_t limit = shard_arena_limit(shard), active = arena_active(shard->arena);
 	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes, reserve = shard->demand.reserve;
 
 	if (reserve < limit / 32)
@@ -226,11 +221,11 @@ slack(uint64_t limit)
 uint64_t
 shard_room(const struct shard *shard)
 {
-	uint64_t limit = arena_limit(shard), used = arena_active(shard->arena) + slack(limit);
+	uint64_t limit = shard_arena_limit(shard), used = arena_active(shard->arena) + slack(limit);
 
 	if (shard->retired.chain.count + FRAME_OPS_MAX > shard->retired.limit ||
 	    shard->items + shard->retired.chain.count + FRAME_OPS_MAX > shard->retired.capacity ||
-	    (shard->staging && staged_is_nearly_full(shard)))
+	    (shard->staging && staged_is_nearly_full(shard)) || keymap_is_nearly_full(shard->map))
 		return 0;
 	return limit > used ? limit - used : 0;
 }
@@ -238,7 +233,7 @@ shard_room(const struct shard *shard)
 bool
 shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 {
-	uint64_t limit = arena_limit(shard);
+	uint64_t limit = shard_arena_limit(shard);
 
 	if (bytes > limit - slack(limit))
 		return true; /* no wait would help */
@@ -271,7 +266,7 @@ shard_take_name(struct shard *shard, struct view key)
 	size_t size = item_size(key.len, 0);
 	uint8_t *memory;
 
-	if (!shard_has_place(shard) || arena_active(shard->arena) + arena_rounded(size) > arena_limit(shard))
+	if (!shard_has_place(shard) || arena_active(shard->arena) + arena_rounded(size) > shard_arena_limit(shard))
 		return NULL;
 	memory = arena_take(shard->arena, size);
 	return memory ? begin_item(memory, true, key, 0) : NULL;
@@ -282,7 +277,7 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
     uint32_t extra_size, struct item **item)
 {
 	size_t size = item_size(key.len, value_len) - (has_options ? 0 : ITEM_OPTIONS_LEN) + extra_size;
-	uint64_t rounded = arena_rounded(size), limit = arena_limit(shard);
+	uint64_t rounded = arena_rounded(size), limit = shard_arena_limit(shard);
 	uint8_t *memory;
 
 	*item = NULL;
@@ -463,6 +458,8 @@ replace(struct shard *shard, uint32_t position, struct item *old, struct item *i
 static void
 make_place(struct shard *shard, const struct now *now)
 {
+	if (shard->growth.due_at != 0 || shard->growth.stage != GROWTH_IDLE)
+		growth_on_insert(shard, now);
 	if (shard->items >= shard->items_limit && evict(shard, now))
 		figure_add(&shard->evictions_table_full, 1);
 	if (s3fifo_sweep_due(&shard->queue))
@@ -715,11 +712,13 @@ bool
 shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 {
 	bool due, shrinks = follow_budget(shard);
+	bool grows = shard->growth.stage != GROWTH_IDLE && growth_tick(shard, now, steps);
 
 	figure_set(&shard->floor, shard_flushed_below(shard, now->wall_ms));
-	count_tables(shard);
+	shard_count_tables(shard);
 	retire_stamp(&shard->retired);
 	retire_free(shard, shard->retired.chain.count > RETIRE_MANY ? SWEEPS_PER_STEP * steps : steps);
+	keymap_tick(shard->map, FREES_PER_STEP * steps);
 	follow_demand(shard, now);
 	evict_expired(shard, now, steps);
 	if (now->wall_ms > shard->wanted_until_ms)
@@ -730,7 +729,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 		evict_sweep_queue(shard);
 	evict_swept(shard, now, SWEEPS_PER_STEP * steps);
 	flush_cache(shard);
-	return due || shrinks || shard->sweep_position > 0 || retire_has_free(&shard->retired);
+	return due || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired);
 }
 
 void

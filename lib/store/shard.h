@@ -17,6 +17,7 @@
 #include "store/chain.h"
 #include "store/expiry.h"
 #include "store/fence.h"
+#include "store/growth.h"
 #include "store/keymap.h"
 #include "store/s3fifo.h"
 #include "store/slots.h"
@@ -54,19 +55,19 @@ struct shard {
 	struct arena *arena;
 	const struct flush *flush;  /* the store's */
 	struct fence *fence;        /* the store's */
-	uint32_t entries;           /* positions of map */
-	uint32_t items_limit;       /* below what they have room for */
 	uint64_t budget_max;        /* this shard's part of the memory for which the tables were made */
 	uint64_t floor; /* atomic: versions below were flushed */
 	uint32_t watched; /* atomic: how many workers read `events`; 0: nothing is written there. On the cache line that every write reads */
 	bool extra_all;   /* as in store_config */
-	uint64_t map_bytes;
 	struct staged *staged; /* memory for staged writes, or NULL (staged.h) */
 	struct event_ring *events; /* keys that have changed */
 
 	/* owner */
 	struct version_clock clock __attribute__((aligned(64)));
 	struct staged *staging; /* `staged` while writes are staged; NULL: they are published at once */
+	uint32_t entries;       /* the end of the map's positions */
+	uint32_t items_limit;   /* fewer than it has room for */
+	struct growth growth;
 	struct retire_list retired;
 	struct s3fifo queue;
 	struct expiry expiry;
@@ -95,12 +96,13 @@ struct shard {
 	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
 	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
+	uint32_t queue_rounds; /* how many sweeps of a whole queue have ended */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
 
 	/* figures: owner writes, anyone reads (relaxed) */
 	uint64_t last_clock __attribute__((aligned(64)));
-	uint64_t items, item_bytes, table_bytes, retired_count;
+	uint64_t items, item_bytes, map_bytes, table_bytes, retired_count;
 	uint64_t evictions, evictions_table_full, expired_reclaimed, total_items;
 	uint64_t refused_memory, refused_retired;
 	uint64_t evictions_inherited; /* 1 after a resync from a node that had evicted keys */
@@ -151,7 +153,9 @@ bool evict_has_swept(const struct shard *shard, const struct now *now);
 /* Thins one chunk of a queue out. */
 void evict_sweep_queue(struct shard *shard);
 
-enum status retire_init(struct retire_list *list, uint32_t positions, uint32_t staged_max, struct error *error) MUST_USE;
+/* The table is expected to have `positions`, and has at most `positions_max`. */
+enum status retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint32_t staged_max,
+    struct error *error) MUST_USE;
 /* There is room for an item that another one replaces. */
 bool retire_has_room(const struct retire_list *list);
 void retire_put(struct retire_list *list, struct item *item);
@@ -178,6 +182,16 @@ static inline uint64_t
 figure_read(const uint64_t *figure)
 {
 	return __atomic_load_n(figure, __ATOMIC_RELAXED);
+}
+
+/* Updates table_bytes. */
+void shard_count_tables(struct shard *shard);
+
+/* The arena's active pages may reach this many bytes. */
+static inline uint64_t
+shard_arena_limit(const struct shard *shard)
+{
+	return shard->budget_bytes > shard->table_bytes ? shard->budget_bytes - shard->table_bytes : 0;
 }
 
 /* As the arena counts it. */

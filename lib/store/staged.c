@@ -109,6 +109,41 @@ staged_has(const struct staged *staged, uint32_t position)
 	return newest_at(staged, position) != NULL;
 }
 
+uint64_t
+staged_digest_at(const struct staged *staged, uint32_t position)
+{
+	const struct staged_write *write = newest_at(staged, position);
+
+	CHECK(write);
+	return write->digest;
+}
+
+void
+staged_move(struct staged *staged, uint32_t from, uint32_t to)
+{
+	uint64_t *link = position_head(staged, from), *target = position_head(staged, to);
+	bool same_chain = link == target;
+
+	while (*link > staged->gone) {
+		uint64_t at = *link;
+		struct staged_write *write = write_at(staged, at);
+		bool moves = !write->ended && write->position == from;
+
+		if (moves)
+			write->position = to;
+		if (!moves || same_chain) {
+			link = &write->older_by_position;
+			continue;
+		}
+		/* Chains are sorted, newest first. */
+		*link = write->older_by_position;
+		while (*target > at)
+			target = &write_at(staged, *target)->older_by_position;
+		write->older_by_position = *target;
+		*target = at;
+	}
+}
+
 struct item *
 staged_lookup(const struct shard *shard, uint64_t digest, struct view key, uint32_t *position)
 {

@@ -79,6 +79,10 @@ uint64_t staged_bytes(const struct staged *staged);
 
 /* Whether a write of the key at this position is staged. */
 bool staged_has(const struct staged *staged, uint32_t position);
+/* The digest of the key at a position that holds `keymap_nothing`. */
+uint64_t staged_digest_at(const struct staged *staged, uint32_t position);
+/* A key has moved to another position of the table. Its staged writes, if it has any, follow. */
+void staged_move(struct staged *staged, uint32_t from, uint32_t to);
 /* Whether the ring is so full that new writes should wait. */
 bool staged_is_nearly_full(const struct shard *shard);
 /* Stages the removal of a key that the owner sees. The caller has checked that there is room. */

@@ -365,7 +365,7 @@ store_resize(struct store *store, uint64_t memory_bytes)
 	uint64_t bytes = memory_bytes / store->shard_count;
 
 	for (uint32_t i = 0; i < store->shard_count; i++)
-		if (bytes > store->shards[i].budget_max || bytes / 2 < store->shards[i].map_bytes)
+		if (bytes > store->shards[i].budget_max || bytes / 2 < figure_read(&store->shards[i].map_bytes))
 			return false;
 	for (uint32_t i = 0; i < store->shard_count; i++)
 		figure_set(&store->shards[i].budget_goal, bytes);
@@ -375,8 +375,10 @@ store_resize(struct store *store, uint64_t memory_bytes)
 void
 store_trim(struct store *store)
 {
-	for (uint32_t i = 0; i < store->shard_count; i++)
+	for (uint32_t i = 0; i < store->shard_count; i++) {
 		arena_trim(store->shards[i].arena);
+		growth_release(&store->shards[i]);
+	}
 }
 
 struct store_keys

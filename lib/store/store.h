@@ -23,11 +23,16 @@
 #include "ring/slot.h"
 #include "store/item.h"
 
+struct keymap_ops;
+
 struct store_config {
+	const struct keymap_ops *table; /* &keymap_rte_hash, or NULL for the compact table */
 	uint32_t shard_count;        /* 1..WORKER_MAX */
 	uint64_t memory_bytes;       /* budget of all shards together */
 	uint64_t items_max;          /* all shards; 0: from memory and expected_item_size */
 	uint32_t expected_item_size; /* bytes of key + value, for sizing tables */
+	bool grows;                  /* a compact table without items_max starts small and grows (growth.h) */
+	bool grows_on_huge_pages;    /* transparent ones */
 	uint16_t node;               /* node index in versions, 0..1023 */
 	uint8_t secret[16];          /* of the keyed hash; random per process */
 	bool extra_all;              /* every item has a struct item_extra, so that its reads can be noted */
@@ -292,6 +297,13 @@ void store_flush_as_whole(struct store *store, const struct now *now, const stru
  * *steps items are looked at, and *steps is what is left of them. Positions without an item cost nothing.
  */
 uint32_t shard_positions(const struct shard *shard);
+/*
+ * Owner. While the table grows, keys move to higher positions and shard_positions() rises, so a walk may see a key
+ * twice. This postpones such moves for some seconds, unless the table is about to be full.
+ */
+void shard_hold_positions(struct shard *shard, const struct now *now) ON_WORKER;
+/* Owner. Maps a random number to a position that may hold an item. */
+uint32_t shard_random_position(const struct shard *shard, uint64_t random) ON_WORKER;
 /* Owner. The first position from here on that holds an item not flushed, if only one that has expired; shard_positions(): there is none. */
 uint32_t shard_walk_from(const struct shard *shard, uint32_t position) ON_WORKER;
 /* Owner. Items that are there: not flushed; those that have expired or are behind a fence count until they are taken back. */

@@ -401,9 +401,60 @@ a_pinned_item_outlives_its_grace_period(void **state)
 	store_destroy(store);
 }
 
+enum { FILL_KEYS = 58000 };
+
+struct filling {
+	struct store *store;
+	_Atomic uint32_t stored; /* keys below this number must be found */
+};
+
+static void *
+read_stored(void *argument)
+{
+	struct filling *filling = argument;
+	struct prng prng = { 5 };
+	struct now now = at_ms(0);
+	uint32_t stored, position;
+	char key[16];
+
+	reclaim_register();
+	while ((stored = atomic_load(&filling->stored)) < FILL_KEYS) {
+		snprintf(key, sizeof key, "%u", (unsigned)prng_below(&prng, stored));
+		CHECK(holds(get(filling->store, now, key), key));
+		CHECK(keymap_find(store_shard(filling->store, 0)->map, store_digest(filling->store, view_text(key)),
+		    view_text(key), &position));
+		reclaim_quiescent();
+	}
+	reclaim_unregister();
+	return NULL;
+}
+
+/* The compact table grows several times, and rte_hash moves keys between its buckets. */
+static void
+readers_miss_no_key_while_the_table_fills(void **state)
+{
+	struct filling filling = { .store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 8 << 20,
+	    .expected_item_size = 128, .grows = true }) };
+	pthread_t reader;
+	char key[16];
+
+	(void)state;
+	for (uint32_t i = 0; i < FILL_KEYS; i++) {
+		snprintf(key, sizeof key, "%u", i);
+		assert_int_equal(set(filling.store, at_ms(0), key, view_text(key), 0), STORE_OK);
+		atomic_store(&filling.stored, i + 1);
+		if (i == 0)
+			assert_int_equal(pthread_create(&reader, NULL, read_stored, &filling), 0);
+	}
+	pthread_join(reader, NULL);
+	assert_int_equal(store_evictions(filling.store, 0), 0);
+	store_destroy(filling.store);
+}
+
 static const struct CMUnitTest race_tests[] = {
 	cmocka_unit_test(readers_never_see_a_torn_foreign_old_or_expired_value),
 	cmocka_unit_test(nor_do_they_while_writes_are_staged),
+	cmocka_unit_test(readers_miss_no_key_while_the_table_fills),
 	cmocka_unit_test(a_stalled_reader_keeps_its_item_and_costs_bounded_memory),
 	cmocka_unit_test(a_pinned_item_outlives_its_grace_period),
 };

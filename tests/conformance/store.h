@@ -25,12 +25,17 @@ static const struct store_config small_config = {
 
 static const struct store_config one_shard = { .shard_count = 1, .memory_bytes = 16 << 20, .items_max = 13000 };
 
+/* The table of all stores that are made from now on; NULL: the compact one. */
+static const struct keymap_ops *tested_table;
+
 static struct store *
 new_store(struct store_config config)
 {
 	struct error error = { 0 };
-	struct store *store = store_create(&config, &error);
+	struct store *store;
 
+	config.table = tested_table;
+	store = store_create(&config, &error);
 	if (!store)
 		fail_msg("%s", error.text);
 	return store;
@@ -491,6 +496,11 @@ keys_with_one_digest_stay_apart(void **state)
 	assert_true(shard_find(shard, &now, lookups[0].key, DIGEST) == items[0]);
 	shard_stats(shard, &stats);
 	assert_true(stats.items == 2 && stats.evictions == 0);
+	shard_remove(shard, shard_find(shard, &now, lookups[0].key, DIGEST), DIGEST);
+	store_find(store, &now, lookups, 2, items, &expired);
+	assert_true(!items[0] && holds(items[1], "2"));
+	shard_remove(shard, shard_find(shard, &now, lookups[1].key, DIGEST), DIGEST);
+	assert_null(shard_find(shard, &now, lookups[1].key, DIGEST));
 	store_destroy(store);
 }
 

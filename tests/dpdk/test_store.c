@@ -1,11 +1,16 @@
-/* The store over jemalloc and liburcu. */
+/* The store over jemalloc and liburcu, with each of the two tables. */
 #include "tests/conformance/store.h"
 
+#include "store/keymap_rte.h"
 #include "tests/dpdk/eal.h"
 
 int
 main(void)
 {
+	int failed;
+
 	eal_start();
-	return cmocka_run_group_tests_name("store", store_tests, start_reader, stop_reader);
+	failed = cmocka_run_group_tests_name("store, compact", store_tests, start_reader, stop_reader);
+	tested_table = &keymap_rte_hash;
+	return failed + cmocka_run_group_tests_name("store, rte_hash", store_tests, start_reader, stop_reader);
 }

@@ -17,3 +17,23 @@ hugemem_give(void *memory)
 {
 	free(memory);
 }
+
+void *
+hugemem_reserve(uint64_t bytes, bool huge)
+{
+	(void)huge;
+	return hugemem_take(bytes);
+}
+
+void
+hugemem_unreserve(void *memory, uint64_t bytes)
+{
+	(void)bytes;
+	free(memory);
+}
+
+void
+hugemem_release(void *memory, uint64_t bytes)
+{
+	memset(memory, 0, bytes);
+}

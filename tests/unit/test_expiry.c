@@ -17,7 +17,7 @@ new_expiry(uint32_t positions)
 	struct expiry expiry;
 	struct error error;
 
-	assert_int_equal(expiry_init(&expiry, positions, &error), STATUS_OK);
+	assert_int_equal(expiry_init(&expiry, positions, positions, &error), STATUS_OK);
 	return expiry;
 }
 

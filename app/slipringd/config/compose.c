@@ -20,6 +20,7 @@
 #include "slipringd/preflight.h"
 #include "slipringd/config/secrets.h"
 #include "slipringd/sockets.h"
+#include "store/keymap_rte.h"
 
 static bool
 is_allowed(const cpu_set_t *allowed, uint32_t cpu)
@@ -96,6 +97,9 @@ fill_telemetry(const struct config *config, struct io_config *io)
 	snprintf(io->name, sizeof io->name, "%s", config->node_id);
 }
 
+/* With table: auto, rte_hash may take this fraction of the budget. */
+enum { RTE_HASH_BUDGET_PART = 3 };
+
 static void
 fill_store(const struct config *config, struct store_config *store)
 {
@@ -104,6 +108,31 @@ fill_store(const struct config *config, struct store_config *store)
 	store->extra_all = config->memcached_last_access;
 	store->items_max = config->items_max;
 	store->expected_item_size = config->expected_item_size;
+	store->grows = config->table == TABLE_COMPACT || (config->table == TABLE_AUTO && !config_has_card(config));
+	store->table = store->grows ? NULL : &keymap_rte_hash;
+	if (config->table == TABLE_AUTO && store_table_bytes(store) > config->memory / RTE_HASH_BUDGET_PART)
+		store->table = NULL;
+}
+
+/*
+ * With table: auto, falls back to a compact table of fixed size if the free huge pages are enough only for that.
+ * Machines that were set up for earlier releases have reserved just so many.
+ */
+static void
+fit_table(const struct config *config, uint64_t huge_free_bytes, struct store_config *store, struct io_config *io)
+{
+	struct store_config compact = *store;
+	uint32_t compact_mb;
+
+	if (config->table != TABLE_AUTO || config->huge_pages == HUGE_PAGES_NO ||
+	    huge_free_bytes >> 20 >= io->memory_mb)
+		return;
+	compact.table = NULL;
+	compact_mb = io_memory_mb(io, store_table_bytes(&compact));
+	if (huge_free_bytes >> 20 < compact_mb)
+		return;
+	*store = compact;
+	io->memory_mb = compact_mb;
 }
 
 static void
@@ -296,6 +325,9 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	node->transparent_huge = limits_huge_pages(&limits, config);
 	limits_warn(&limits, config, &problems);
 	memory_start_lock();
+	fit_table(config, io_huge_free_bytes(), &node->store, &node->io);
+	if (config->table == TABLE_AUTO && config_has_card(config) && !node->store.table)
+		log_info("using the compact table: rte_hash needs more huge pages, or over a third of `memory`");
 	node->io.no_huge = memory_decide(config, (uint64_t)node->io.memory_mb << 20, io_huge_free_bytes(), 0, &problems);
 	if (preflight_verdict(&problems, error) != STATUS_OK)
 		return error->status;
@@ -312,12 +344,15 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	static struct sock_listeners sockets;
 	static struct core_config core;
 	static struct io_config io;
+	struct store_config store = { 0 };
 	struct error error;
 
 	limits_warn(&limits, config, problems);
 	memset(&io, 0, sizeof io);
 	if (compose_io(config, profile, &io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
+	fill_store(config, &store);
+	fit_table(config, io_huge_free_bytes() + held.huge_bytes, &store, &io);
 	io.no_huge = memory_decide(config, (uint64_t)io.memory_mb << 20, io_huge_free_bytes() + held.huge_bytes, held.small_bytes,
 	    problems);
 	if (io_check_pages(&io, &error) != STATUS_OK)

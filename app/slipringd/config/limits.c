@@ -136,12 +136,12 @@ limits_warn(const struct cgroup_limits *limits, const struct config *config, str
 
 /*
  * A socket node under a limit has no huge pages at all: khugepaged fills the holes that evicted items leave in them,
- * and the budget does not count those.
+ * and the budget does not count those. A node with a card that asks for the compact table is treated likewise.
  */
 enum arena_huge
 limits_huge_pages(const struct cgroup_limits *limits, const struct config *config)
 {
-	if (!config_has_card(config))
+	if (!config_has_card(config) || config->table == TABLE_COMPACT)
 		return !limits->memory_bytes && mib(config->memory) >= HUGE_ITEMS_MIB ? ARENA_HUGE_ITEMS :
 		    ARENA_HUGE_NOTHING;
 	if (limits->memory_bytes && spare_mib(limits, mib(config->memory)) < (uint64_t)config->workers * HUGE_HEAP_MIB)

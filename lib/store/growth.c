@@ -1,0 +1,264 @@
+#include "store/growth.h"
+
+#include "store/hugemem.h"
+#include "store/staged.h"
+
+enum {
+	STEP_POSITIONS = 4 * KEYMAP_BUCKET_POSITIONS,
+	STEP_BYTES = 64 << 10,
+	INSERTIONS_PER_STEP = 4, /* a growth takes one step for about ten keys */
+	HOLD_SECONDS = 5,
+	BUCKET_COST = KEYMAP_BUCKET_BYTES + 8 + 3 + 8, /* with expiry, bitmaps and the ghost queue's increase */
+	ITEM_COST = 23,          /* bytes of table, queues and bitmaps for each item of a full shard */
+	PRIME_GAP_MAX = 256,     /* keymap_buckets() rounds up by less */
+};
+
+static uint32_t
+newest_buckets(const struct shard *shard)
+{
+	return (shard->entries - shard->growth.first) / KEYMAP_BUCKET_POSITIONS;
+}
+
+static uint32_t
+least_next(const struct shard *shard)
+{
+	return newest_buckets(shard) + newest_buckets(shard) / 4;
+}
+
+static uint32_t
+most_next(const struct growth *growth)
+{
+	uint32_t most = growth->buckets_left < growth->buckets_max ? growth->buckets_left : growth->buckets_max;
+
+	return most > PRIME_GAP_MAX ? most - PRIME_GAP_MAX : 0;
+}
+
+/* Fits everything that is indexed by position, or sized by the table, to the newest level. */
+static void
+fit_to_level(struct shard *shard)
+{
+	struct growth *growth = &shard->growth;
+	uint32_t buckets = newest_buckets(shard), full = sizing_items(buckets, SIZING_LOAD_MAX_PERCENT);
+
+	growth->due_at = least_next(shard) <= most_next(growth) ? full : 0;
+	shard->items_limit = growth->due_at ? sizing_items(buckets, SIZING_LOAD_GROWING_PERCENT) : full;
+	shard->taken.positions = shard->shown.positions = shard->spared.positions = shard->entries;
+	shard->expiry.positions = shard->entries - growth->live_from;
+	s3fifo_fit(&shard->queue, shard->entries - growth->first, full);
+}
+
+void
+growth_init(struct shard *shard, const struct sizing *size)
+{
+	shard->growth.buckets_max = size->buckets_max;
+	shard->growth.buckets_left = size->buckets_total - size->buckets;
+	fit_to_level(shard);
+}
+
+/* Divides the size for a full budget by 3/2 as often as possible. */
+static uint32_t
+choose_buckets(const struct shard *shard)
+{
+	uint64_t item_len = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST;
+	uint64_t items = (shard->budget_bytes - shard->budget_bytes / 32) / item_len;
+	uint64_t last = items * 100 / SIZING_LOAD_PERCENT / KEYMAP_WAYS, next = last;
+	uint32_t least = least_next(shard), most = most_next(&shard->growth);
+
+	while (next * 2 / 3 >= least)
+		next = next * 2 / 3;
+	if (next + last > shard->growth.buckets_left) /* there would be no positions left for the last level */
+		next = last;
+	next = next < least ? least : next > most ? most : next;
+	return keymap_buckets(next * KEYMAP_WAYS);
+}
+
+static void
+open_level(struct shard *shard)
+{
+	struct growth *growth = &shard->growth;
+
+	keymap_add_level(shard->map, growth->next_buckets);
+	figure_add(&shard->map_bytes, (uint64_t)growth->next_buckets * KEYMAP_BUCKET_BYTES);
+	growth->buckets_left -= growth->next_buckets;
+	growth->charged_bytes = 0;
+	growth->cursor = growth->first;
+	growth->first = shard->entries;
+	growth->stage = GROWTH_MOVE;
+	shard->entries += growth->next_buckets * KEYMAP_BUCKET_POSITIONS;
+	fit_to_level(shard);
+}
+
+/* Returns false if the step must wait for evictions. It takes at most a quarter of the shard's reserve. */
+static bool
+prepare_level(struct shard *shard)
+{
+	struct growth *growth = &shard->growth;
+	uint64_t table_bytes = (uint64_t)growth->next_buckets * KEYMAP_BUCKET_BYTES, from = growth->charged_bytes;
+	uint64_t limit = shard_arena_limit(shard), step = limit / 128 < STEP_BYTES ? limit / 128 : STEP_BYTES;
+
+	if (step == 0 || arena_active(shard->arena) + step > limit - limit / 64)
+		return false;
+	if (from < table_bytes)
+		keymap_touch_next(shard->map, from, from + step < table_bytes ? from + step : table_bytes);
+	growth->charged_bytes += step;
+	if (growth->charged_bytes >= (uint64_t)growth->next_buckets * BUCKET_COST)
+		open_level(shard);
+	shard_count_tables(shard);
+	return true;
+}
+
+static void
+move_bit(struct taken *bits, uint32_t from, uint32_t to)
+{
+	if (!taken_has(bits, from))
+		return;
+	taken_remove(bits, from);
+	taken_add(bits, to);
+}
+
+static void
+move_key(struct shard *shard, const struct now *now, uint32_t from, const struct item *item)
+{
+	uint64_t digest =
+	    item == &keymap_nothing ? staged_digest_at(shard->staging, from) : keymap_digest_of(shard->map, item);
+	uint32_t to = keymap_move(shard->map, from, digest);
+
+	move_bit(&shard->taken, from, to);
+	move_bit(&shard->shown, from, to);
+	if (shard->staged)
+		move_bit(&shard->spared, from, to);
+	if (shard->staging) {
+		staged_move(shard->staging, from, to);
+		item = staged_at(shard, to);
+	}
+	if (item && item_expiry_ms(item) != 0)
+		expiry_put(&shard->expiry, to, item_expiry_ms(item), now->wall_ms);
+}
+
+static void
+move_keys(struct shard *shard, const struct now *now)
+{
+	struct growth *growth = &shard->growth;
+	uint32_t left = growth->first - growth->cursor, count = left < STEP_POSITIONS ? left : STEP_POSITIONS;
+	const struct item *items[STEP_POSITIONS];
+
+	for (uint32_t i = 0; i < count; i++) {
+		items[i] = keymap_at(shard->map, growth->cursor + i);
+		if (items[i]) {
+			__builtin_prefetch(item_memory(items[i]));
+			__builtin_prefetch(items[i]->bytes + ITEM_HEADER_LEN);
+		}
+	}
+	for (uint32_t i = 0; i < count; i++)
+		if (items[i])
+			move_key(shard, now, growth->cursor + i, items[i]);
+	growth->cursor += count;
+	if (count < left)
+		return;
+	keymap_end_moves(shard->map);
+	chain_sweep_restart(&shard->queue.small);
+	chain_sweep_restart(&shard->queue.main);
+	shard->sweep_main = false; /* items pass from the small queue to the main one, so that comes last */
+	growth->cursor = shard->queue_rounds;
+	growth->stage = GROWTH_QUEUES;
+}
+
+static void
+sweep_queues(struct shard *shard)
+{
+	evict_sweep_queue(shard);
+	if (shard->queue_rounds - shard->growth.cursor < 2)
+		return;
+	shard->growth.cursor = 0;
+	shard->growth.stage = GROWTH_EXPIRY;
+}
+
+static void
+sweep_expiry(struct shard *shard)
+{
+	struct growth *growth = &shard->growth;
+	uint64_t old_buckets = (growth->first - growth->live_from) / KEYMAP_BUCKET_POSITIONS;
+
+	if (expiry_drop_below(&shard->expiry, growth->first, &growth->cursor))
+		return;
+	figure_set(&shard->map_bytes, shard->map_bytes - old_buckets * KEYMAP_BUCKET_BYTES);
+	__atomic_store_n(&growth->live_from, growth->first, __ATOMIC_RELEASE);
+	shard->expiry.positions = shard->entries - growth->first;
+	growth->stage = GROWTH_IDLE;
+	shard_count_tables(shard);
+}
+
+/* Returns false if nothing can be done now. An urgent step also moves keys while a walk holds their positions. */
+static bool
+take_step(struct shard *shard, const struct now *now, bool urgent)
+{
+	switch (shard->growth.stage) {
+	case GROWTH_PREPARE:
+		return prepare_level(shard);
+	case GROWTH_MOVE:
+		if (!urgent && now->mono_ns < shard->growth.held_until_ns)
+			return false;
+		move_keys(shard, now);
+		return true;
+	case GROWTH_QUEUES:
+		sweep_queues(shard);
+		return true;
+	case GROWTH_EXPIRY:
+		sweep_expiry(shard);
+		return true;
+	default:
+		return false;
+	}
+}
+
+void
+growth_on_insert(struct shard *shard, const struct now *now)
+{
+	struct growth *growth = &shard->growth;
+	uint32_t used = keymap_used(shard->map);
+	bool urgent = growth->due_at != 0 && used >= growth->due_at - growth->due_at / 8;
+
+	if (growth->stage == GROWTH_IDLE) {
+		if (used < growth->due_at)
+			return;
+		growth->next_buckets = choose_buckets(shard);
+		growth->stage = GROWTH_PREPARE;
+	}
+	if (urgent || ++growth->insertions % INSERTIONS_PER_STEP == 0)
+		take_step(shard, now, urgent);
+}
+
+bool
+growth_tick(struct shard *shard, const struct now *now, uint32_t steps)
+{
+	for (uint32_t done = 0; done <= steps / 8; done++)
+		if (!take_step(shard, now, false))
+			return false;
+	return true;
+}
+
+void
+growth_release(struct shard *shard)
+{
+	uint32_t live_from = __atomic_load_n(&shard->growth.live_from, __ATOMIC_ACQUIRE);
+
+	if (live_from == shard->growth.released)
+		return;
+	keymap_release_below(shard->map, live_from);
+	hugemem_release(shard->expiry.waits, live_from);
+	shard->growth.released = live_from;
+}
+
+void
+shard_hold_positions(struct shard *shard, const struct now *now)
+{
+	shard->growth.held_until_ns = now->mono_ns + HOLD_SECONDS * NS_PER_SEC;
+}
+
+uint32_t
+shard_random_position(const struct shard *shard, uint64_t random)
+{
+	uint32_t from = shard->growth.stage == GROWTH_MOVE ? shard->growth.cursor : shard->growth.first;
+
+	return from + (uint32_t)(random % (shard->entries - from));
+}

@@ -1,0 +1,103 @@
+#include "store/sizing.h"
+
+#include "base/table_size.h"
+#include "store/arena.h"
+#include "store/keymap.h"
+
+enum {
+	SPARE_PERCENT = 25,       /* more items than expected, for a table that follows from the budget */
+	FIRST_BUCKETS_MIN = 512,
+	FIRST_BUDGET_PART = 128,  /* a growing table starts with this fraction of the budget */
+	BUDGET_PER_BUCKET = 200,  /* its largest level has room for a budget that is full of the smallest items */
+	TOTAL_PER_LARGEST = 5,    /* each level is at least 5/4 of the one before */
+};
+
+uint32_t
+sizing_items(uint32_t buckets, uint32_t percent)
+{
+	return (uint32_t)((uint64_t)buckets * KEYMAP_WAYS * percent / 100);
+}
+
+static uint64_t
+expected_item_bytes(const struct store_config *config)
+{
+	return arena_rounded(item_size(0, config->expected_item_size)) + KEYMAP_BUCKET_BYTES / KEYMAP_WAYS;
+}
+
+static uint32_t
+expected_buckets(const struct store_config *config)
+{
+	uint64_t items = config->items_max;
+
+	if (items == 0)
+		items = config->memory_bytes / expected_item_bytes(config) * (100 + SPARE_PERCENT) / 100;
+	return keymap_buckets((items + config->shard_count - 1) / config->shard_count * 100 / SIZING_LOAD_PERCENT);
+}
+
+uint32_t
+sizing_expected_positions(const struct store_config *config)
+{
+	return expected_buckets(config) * KEYMAP_BUCKET_POSITIONS;
+}
+
+static struct sizing
+size_rte_hash(const struct store_config *config)
+{
+	uint32_t entries = config->items_max > 0 ?
+	    table_entries_for(sizing_items(expected_buckets(config), SIZING_LOAD_MAX_PERCENT)) :
+	    table_entries_for_budget(config->memory_bytes / config->shard_count, expected_item_bytes(config));
+	uint32_t positions = table_power_above(entries);
+
+	return (struct sizing){ .entries = entries, .positions = positions, .positions_max = positions,
+		.positions_total = positions, .items_limit = table_items_in(entries), .bytes = table_bytes_of(entries) };
+}
+
+static struct sizing
+size_compact(uint32_t buckets)
+{
+	uint32_t positions = buckets * KEYMAP_BUCKET_POSITIONS;
+
+	return (struct sizing){ .buckets = buckets, .buckets_total = buckets, .positions = positions,
+		.positions_max = positions, .positions_total = positions,
+		.items_limit = sizing_items(buckets, SIZING_LOAD_MAX_PERCENT),
+		.bytes = (uint64_t)buckets * KEYMAP_BUCKET_BYTES };
+}
+
+static uint32_t
+at_most_buckets(uint64_t buckets)
+{
+	return buckets < KEYMAP_BUCKETS_MAX ? (uint32_t)buckets : KEYMAP_BUCKETS_MAX;
+}
+
+static struct sizing
+size_growing(uint64_t budget_bytes)
+{
+	uint64_t first = budget_bytes / FIRST_BUDGET_PART / KEYMAP_BUCKET_BYTES;
+	struct sizing size = size_compact(keymap_buckets((first > FIRST_BUCKETS_MIN ? first : FIRST_BUCKETS_MIN) *
+	    KEYMAP_WAYS));
+
+	size.buckets_max = at_most_buckets(budget_bytes / BUDGET_PER_BUCKET + size.buckets);
+	size.buckets_total = at_most_buckets((uint64_t)size.buckets_max * TOTAL_PER_LARGEST);
+	size.positions_max = size.buckets_max * KEYMAP_BUCKET_POSITIONS;
+	size.positions_total = size.buckets_total * KEYMAP_BUCKET_POSITIONS;
+	return size;
+}
+
+struct sizing
+sizing_of(const struct store_config *config)
+{
+	if (config->table)
+		return size_rte_hash(config);
+	/* Every level uses up positions. A table that is expected to need most of them starts at its full size. */
+	if (config->grows && config->items_max == 0 && expected_buckets(config) <= KEYMAP_BUCKETS_MAX / 2)
+		return size_growing(config->memory_bytes / config->shard_count);
+	return size_compact(expected_buckets(config));
+}
+
+uint64_t
+store_table_bytes(const struct store_config *config)
+{
+	struct sizing size = sizing_of(config);
+
+	return size.buckets_max > 0 ? 0 : config->shard_count * size.bytes;
+}
