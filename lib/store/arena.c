@@ -54,16 +54,28 @@ struct pool {
 /*
  * What waits of a size class: as much as SETs of this size take while a grace period passes, so that what one period frees serves the next.
  */
-enum { WAITING_MAX = 1024, WAITING_BYTES = 128 << 10, CLASSES = 36, GIVES_PER_EASE = 256 };
+enum { WAITING_MAX = 1024, WAITING_BYTES = 128 << 10, CLASSES = 39, GIVES_PER_EASE = 256 };
 
 /* Memory is brought near so many SETs before it is written, and so much of it: the hardware sees longer copies coming. */
 enum { AHEAD = 8, AHEAD_BYTES = 192 };
+
+/*
+ * jemalloc has no classes of 144, 176 and 208 bytes. Such blocks are cut from single pages, which begin with this
+ * header. A page goes back to jemalloc with its last block.
+ */
+struct page {
+	struct page *next, **link; /* in the list of its class's pages that have a free block */
+	void *free;                /* a list through the first word of each free block */
+	uint64_t used;
+};
 
 struct waiting {
 	uint32_t count, limit;
 	uint32_t unused; /* the fewest there were since the list was last looked at */
 	uint32_t size;   /* of the class */
+	bool is_cut;     /* its blocks are cut from pages */
 	void **blocks;
+	struct page *pages;
 };
 
 struct arena {
@@ -257,13 +269,13 @@ pool_call(const struct pool *pool, const char *what)
 	CHECK(mallctl(name, NULL, NULL, NULL, 0) == 0);
 }
 
-/* Up to 128 bytes classes are 16 bytes apart, above that there are four to a power of two. */
+/* The index of arena_rounded(size) among all classes. */
 static inline uint32_t
 class_of(size_t size)
 {
 	uint32_t last = (uint32_t)size - 1, power = 31 - (uint32_t)__builtin_clz(last | 64);
 
-	return size <= 128 ? last / 16 : 4 * power - 20 + (last >> (power - 2) & 3);
+	return size <= ARENA_FINE_MAX ? last / 16 : 4 * power - 17 + (last >> (power - 2) & 3);
 }
 
 /* Also makes sure that this jemalloc has the size classes of arena_rounded(). */
@@ -275,8 +287,10 @@ waiting_init(struct arena *arena)
 	for (size_t size = 1; size < ARENA_LARGE_MIN; size = arena_rounded(size) + 1) {
 		struct waiting *waiting = &arena->waiting[class_of(size)];
 
-		CHECK(waiting->size == 0 && nallocx(size, 0) <= arena_rounded(size) && nallocx(arena_rounded(size), 0) == arena_rounded(size));
+		CHECK(waiting->size == 0);
 		waiting->size = (uint32_t)arena_rounded(size);
+		waiting->is_cut = nallocx(waiting->size, 0) != waiting->size;
+		CHECK(waiting->is_cut ? waiting->size < ARENA_FINE_MAX : nallocx(size, 0) <= waiting->size);
 		waiting->limit = WAITING_BYTES / waiting->size < WAITING_MAX ? WAITING_BYTES / waiting->size : WAITING_MAX;
 		total += waiting->limit;
 	}
@@ -338,12 +352,86 @@ purge_if_shrunk(struct pool *pool)
 	pool_call(pool, "purge");
 }
 
+static void
+list_page(struct waiting *waiting, struct page *page)
+{
+	page->next = waiting->pages;
+	page->link = &waiting->pages;
+	if (page->next)
+		page->next->link = &page->next;
+	waiting->pages = page;
+}
+
+static void
+unlist_page(struct page *page)
+{
+	*page->link = page->next;
+	if (page->next)
+		page->next->link = page->link;
+}
+
+static int
+page_flags(const struct arena *arena)
+{
+	return MALLOCX_ARENA(arena->small.index) | MALLOCX_TCACHE_NONE | MALLOCX_ALIGN(PAGE_LEN);
+}
+
+static void
+push_free(struct page *page, void *block)
+{
+	*(void **)block = page->free;
+	page->free = block;
+}
+
+static void * __attribute__((noinline))
+cut_block(struct arena *arena, struct waiting *waiting)
+{
+	struct page *page = waiting->pages;
+	void *block;
+
+	if (!page) {
+		page = mallocx(PAGE_LEN, page_flags(arena));
+		if (!page)
+			return NULL;
+		*page = (struct page){ 0 };
+		for (size_t end = PAGE_LEN; end >= sizeof *page + waiting->size; end -= waiting->size)
+			push_free(page, (uint8_t *)page + end - waiting->size);
+		list_page(waiting, page);
+	}
+	block = page->free;
+	CHECK(block);
+	page->free = *(void **)block;
+	page->used++;
+	if (!page->free)
+		unlist_page(page);
+	return block;
+}
+
+/* Returns a small block to jemalloc or to its page. */
+static void
+free_block(struct arena *arena, struct waiting *waiting, void *block)
+{
+	struct page *page = (struct page *)((uintptr_t)block & ~(uintptr_t)(PAGE_LEN - 1));
+
+	if (!waiting->is_cut) {
+		sdallocx(block, waiting->size, arena->small.flags);
+		return;
+	}
+	if (!page->free)
+		list_page(waiting, page);
+	push_free(page, block);
+	if (--page->used > 0)
+		return;
+	unlist_page(page);
+	sdallocx(page, PAGE_LEN, page_flags(arena));
+}
+
 /* Gives up to `count` of a class back to jemalloc, those first that have waited longest. */
 static void
 let_go(struct arena *arena, struct waiting *waiting, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++)
-		sdallocx(waiting->blocks[i], waiting->size, arena->small.flags);
+		free_block(arena, waiting, waiting->blocks[i]);
 	waiting->count -= count;
 	memmove(waiting->blocks, waiting->blocks + count, waiting->count * sizeof *waiting->blocks);
 	waiting->unused = waiting->count;
@@ -377,7 +465,7 @@ arena_take(struct arena *arena, size_t size)
 		return mallocx(size, arena->large.flags);
 	waiting = &arena->waiting[class_of(size)];
 	if (waiting->count == 0)
-		return mallocx(size, arena->small.flags);
+		return waiting->is_cut ? cut_block(arena, waiting) : mallocx(waiting->size, arena->small.flags);
 	if (--waiting->count < waiting->unused)
 		waiting->unused = waiting->count;
 	if (waiting->count >= AHEAD) /* a later SET of this burst writes there */
@@ -402,7 +490,7 @@ arena_give(struct arena *arena, void *memory, size_t size)
 	if (waiting->count < waiting->limit)
 		waiting->blocks[waiting->count++] = memory;
 	else
-		sdallocx(memory, size, arena->small.flags);
+		free_block(arena, waiting, memory);
 }
 
 uint64_t

@@ -27,6 +27,7 @@
 
 /* From here on jemalloc takes whole pages for an allocation. */
 enum { ARENA_LARGE_MIN = 16384 };
+enum { ARENA_FINE_MAX = 224 };
 
 struct arena;
 
@@ -66,11 +67,14 @@ void arena_destroy(struct arena *arena);
 void *arena_take(struct arena *arena, size_t size) MUST_USE;
 /* Gives back what arena_take(arena, size) returned. */
 void arena_give(struct arena *arena, void *memory, size_t size);
-/* What a request of size really takes: its size class. jemalloc has four of them between one power of two and the next. */
+/*
+ * What a request of `size` really takes: its size class. Classes are 16 bytes apart up to ARENA_FINE_MAX. Above that
+ * they are jemalloc's, four between one power of two and the next.
+ */
 static inline size_t
 arena_rounded(size_t size)
 {
-	size_t step = size <= 128 ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
+	size_t step = size <= ARENA_FINE_MAX ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
 
 	return (size + step - 1) & ~(step - 1);
 }
