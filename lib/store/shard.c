@@ -151,6 +151,19 @@ shard_find(struct shard *shard, const struct now *now, struct view key, uint64_t
 }
 
 /*
+ * Bytes of active pages that are kept free of live items. New items take these blocks while evicted ones wait for their
+ * grace period. Otherwise a burst of writes adds pages above the limit, and eviction must go on until whole slabs are
+ * empty again, which can take a large part of all items.
+ */
+static uint64_t
+spare_blocks(const struct shard *shard, uint64_t limit)
+{
+	uint64_t bytes = limit / 128 + shard->demand.in_slabs;
+
+	return bytes < limit / 16 ? bytes : limit / 16;
+}
+
+/*
  * Is there too little room for `more` bytes, once what is retired is free? Aims below the limit by what SETs take while
  * that waits for its grace period: 1/32, or as much as they took lately, to a quarter.
  */
@@ -164,6 +177,8 @@ short_of(const struct shard *shard, uint64_t more)
 		reserve = limit / 32;
 	if (reserve > limit / 4)
 		reserve = limit / 4;
+	if (shard->item_bytes + spare_blocks(shard, limit) + more > limit - reserve)
+		return true;
 	return (active > leaving ? active - leaving : 0) + more > limit - reserve;
 }
 
@@ -176,15 +191,19 @@ follow_demand(struct shard *shard, const struct now *now)
 
 	if (now->mono_ns >= demand->eased_ns + RESERVE_EASE_NS) {
 		demand->reserve -= demand->reserve / 8;
+		demand->in_slabs -= demand->in_slabs / 8;
 		demand->eased_ns = now->mono_ns;
 	}
 	if (shard->retired.chain.count > 0) {
 		if (taken > demand->reserve)
 			demand->reserve = taken;
+		if (taken - demand->large > demand->in_slabs)
+			demand->in_slabs = taken - demand->large;
 		if (completed < demand->period + 2)
 			return;
 	}
 	demand->from = demand->taken;
+	demand->large = 0;
 	demand->period = completed;
 }
 
@@ -296,6 +315,8 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
 		return STORE_NO_MEMORY;
 	*item = begin_item(memory, has_options, key, value_len);
 	shard->demand.taken += rounded;
+	if (rounded >= ARENA_LARGE_MIN)
+		shard->demand.large += rounded;
 	if (rounded >= shard->wanted_bytes)
 		shard->wanted_bytes = 0;
 	shard->cache_flushed = false;

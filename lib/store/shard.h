@@ -75,6 +75,8 @@ struct shard {
 		uint64_t taken;        /* bytes of items ever taken */
 		uint64_t from, period; /* what `taken` was when this grace period was the last one over */
 		uint64_t reserve;      /* bytes to keep free: as many were lately taken while a grace period passed */
+		uint64_t large;        /* the part of taken - from that went to items outside slabs */
+		uint64_t in_slabs;     /* like `reserve`, without that part */
 		uint64_t eased_ns;     /* when it last fell */
 	} demand;
 	uint64_t budget_bytes; /* atomic: what holds now */
