@@ -218,6 +218,9 @@ make_room(struct shard *shard, const struct now *now, uint64_t more, uint32_t li
 static void
 want(struct shard *shard, const struct now *now, uint64_t bytes)
 {
+	/* If no item is about to be freed, the arena's cached blocks may be all that keeps its pages active. */
+	if (shard->retired.chain.count == 0)
+		arena_flush(shard->arena);
 	shard->wanted_bytes = bytes;
 	shard->wanted_until_ms = now->wall_ms + MS_PER_SEC;
 }
