@@ -36,7 +36,7 @@ upload(const char *key)
 static void
 fill(void)
 {
-	static char value[1001];
+	static char value[1101];
 	char key[16];
 	uint32_t ms;
 
