@@ -1,4 +1,4 @@
-/* Requests of connections: in batches to their owners, and the owner's half of that. */
+/* Requests of connections, the batches that carry them and memcached datagrams, and the owner's half of that. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -172,13 +172,6 @@ forward_ask_next(struct forward *forward, struct now now, struct forward_job *jo
 	return true;
 }
 
-void
-forward_ask_cut(struct forward_job *job)
-{
-	forward_fail(job, job->later, OP_STATUS_BUSY);
-	job->later = 0;
-}
-
 struct call_record
 forward_ask_compose(struct forward *forward, struct now now, const struct forward_call *call)
 {
@@ -187,9 +180,8 @@ forward_ask_compose(struct forward *forward, struct now now, const struct forwar
 	struct call_record record = { .kind = CALL_BATCH, .hops = 1, .call = call->id,
 		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = call->ops };
 
-	if (call->job->ask)
-		record.flags = forward->first_job == forward->last_job ? CALL_PACED | CALL_EAGER : CALL_PACED;
-	if (call->job->inner)
+	record.flags = forward->first_job == forward->last_job ? CALL_PACED | CALL_EAGER : CALL_PACED;
+	if (call->job->memcached)
 		forward_memcached_parse(forward, now, call->job);
 	batch_head_compose(&out, (uint32_t)__builtin_popcountll(call->ops), now);
 	for (uint64_t left = call->ops; left != 0; left &= left - 1) {

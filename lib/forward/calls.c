@@ -55,8 +55,6 @@ forward_call_take(struct forward *forward, struct forward_job *job, uint64_t mem
 	call->job = job;
 	call->member = member;
 	call->ops = ops;
-	call->frame = 0;
-	call->pull = false;
 	call->flow = (struct flow_call){ 0 };
 	call->before = NULL;
 	call->after = job->calls;

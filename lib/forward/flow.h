@@ -1,5 +1,5 @@
 /*
- * flow.h - flow control (backpressure) for the requests that connections forward to other nodes.
+ * flow.h - flow control (backpressure) for the batches that a node forwards to other nodes.
  *
  * Purpose: a few short commands can ask for many megabytes. If they all travelled at once, they would fill the link
  *   and the asking node's memory, and every other client's request would wait behind them. So large transfers take
@@ -24,6 +24,8 @@
  *   blocks only one job, the favoured one, continues to pull, and so do jobs that lack only one message.
  * Deadlines: a job's deadline starts again when an answer arrives for it, or for a call that is ahead of it at the same
  *   member. A held call has no deadline. It fails when a transfer to or from its member times out.
+ * Datagrams: memcached's large values are pulled in the same way, but are kept outside the blocks. A datagram keeps
+ *   its deadline while it is held, because its client does not wait long, and nothing slows that client down.
  * Rejected: reading large values again when there is room. A pipeline or a transaction would then see later writes.
  * Threads: the control core's. Bounds: a window is exceeded by at most one message.
  */

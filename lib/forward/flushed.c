@@ -46,7 +46,7 @@ forward_absent(struct forward *forward, uint64_t members[FORWARD_ABSENT_MAX])
 static bool
 may_repeat(const struct forward_job *job)
 {
-	return job->ask || job->inner || job->mail->home == MAIL_HOME_LOCAL;
+	return job->ask || job->memcached || job->mail->home == MAIL_HOME_LOCAL;
 }
 
 void
@@ -94,7 +94,7 @@ must_flush_here_again(const struct forward *forward, const struct forward_job *j
 {
 	const struct mail *mail = job->mail;
 
-	if (job->ask || job->inner || !(job->flush_copied || forward->ring->table.copied))
+	if (job->ask || job->memcached || !(job->flush_copied || forward->ring->table.copied))
 		return false;
 	return mail->flush_failed || (mail->flush_epoch != 0 && mail->flush_epoch != job->flush_epoch);
 }
@@ -106,7 +106,7 @@ forward_flush_next(struct forward *forward, struct now now, struct forward_job *
 
 	if (is_round_over(forward, job)) {
 		extend_flush(forward, now, job);
-		job->mail->flush_failed = !job->ask && !job->inner;
+		job->mail->flush_failed = !job->ask && !job->memcached;
 		job->flush_epoch = 0;
 		forward_ask_all(forward, job, ops);
 		if (job->calls)
@@ -141,7 +141,7 @@ forward_flush_lost(struct forward *forward, const struct forward_call *call)
 {
 	struct forward_job *job = call->job;
 
-	if (call->pull || !(call->ops & job->flush_round) || !job->flush_copied)
+	if (!(call->ops & job->flush_round) || !job->flush_copied)
 		return false;
 	forward_note_absent(forward, call->member);
 	job->flush_outdated = true; /* the message may still arrive, so it is not repeated under this epoch */
@@ -165,7 +165,7 @@ void
 forward_flush_finish(struct forward *forward, struct forward_job *job)
 {
 	struct mail *mail = job->mail;
-	bool flushed_here = !job->inner && !job->ask && mail->flush_epoch != 0;
+	bool flushed_here = !job->memcached && !job->ask && mail->flush_epoch != 0;
 
 	if (mail->flush_failed || (flushed_here && is_split(forward, job, mail->flush_epoch)) ||
 	    (forward->ring && is_split(forward, job, forward->ring->topology.epoch)))
@@ -218,8 +218,8 @@ find_refused(struct now now, const struct forward_call *call, uint64_t ops, cons
 
 	if (record->status != OP_STATUS_OK)
 		return ops;
-	bits = job->ask || job->batch ? refused_in_batch(now, record->body) : refused_in_frames(record->body);
-	return ops & forward_ops_of(call, bits | record->stale);
+	bits = forward_uses_batches(job) ? refused_in_batch(now, record->body) : refused_in_frames(record->body);
+	return ops & (bits | record->stale);
 }
 
 void

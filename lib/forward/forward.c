@@ -21,7 +21,7 @@ forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to)
 void
 forward_set_status(struct forward_job *job, uint64_t ops, enum op_status status)
 {
-	if (job->inner) {
+	if (job->memcached) {
 		forward_memcached_set_status(job, ops, status);
 		return;
 	}
@@ -47,16 +47,19 @@ forward_fail(struct forward_job *job, uint64_t ops, enum op_status status)
 	forward_set_status(job, ops & ~job->flushes, status);
 }
 
-/* The same of a call's; a range that fails is a matter of its round. */
 void
 forward_call_fail(struct forward *forward, const struct forward_call *call, uint64_t ops, enum op_status status)
 {
-	if (!call->pull && (ops & call->job->flushes))
+	if (ops & call->job->flushes)
 		forward_note_absent(forward, call->member);
-	if (!call->pull)
-		forward_fail(call->job, ops, status);
-	else if (ops != 0 && call->job->pull_status == OP_STATUS_OK)
-		call->job->pull_status = (uint8_t)status;
+	forward_fail(call->job, ops, status);
+}
+
+void
+forward_fail_later(struct forward_job *job)
+{
+	forward_fail(job, job->later, OP_STATUS_BUSY);
+	job->later = 0;
 }
 
 void
@@ -127,9 +130,9 @@ count_told(struct forward *forward, const struct forward_job *job)
 {
 	struct forward_counters *counters = &forward->counters;
 
-	for (uint64_t left = job->inner ? job->answers->ops : job->told; left != 0; left &= left - 1) {
+	for (uint64_t left = job->memcached ? job->answers->ops : job->told; left != 0; left &= left - 1) {
 		uint32_t op = (uint32_t)__builtin_ctzll(left);
-		uint8_t status = job->inner ? job->answers->responses[op].status :
+		uint8_t status = job->memcached ? job->answers->responses[op].status :
 		    job->ask ? job->ask->responses[op].status : job->statuses[op];
 
 		counters->owner_dead += status == OP_STATUS_OWNER_DEAD;
@@ -163,12 +166,12 @@ go_home(struct forward *forward, struct forward_job *job)
 	count_told(forward, job);
 	if (job->told != 0 && !job->ask)
 		put_statuses(mail, job);
-	if (job->inner)
+	if (job->memcached)
 		forward_memcached_finish(job);
 	if (job->ask)
 		forward_ask_finish(forward, job);
-	mail->done = !job->inner;
-	mail->answered = !job->inner && !job->ask && mail->home < MAIL_HOME_LOCAL;
+	mail->done = !job->memcached;
+	mail->answered = !job->memcached && !job->ask && mail->home < MAIL_HOME_LOCAL;
 	forward_mail_to(forward, mail, mail->home);
 }
 
@@ -188,7 +191,7 @@ forward_finish_if_done(struct forward *forward, struct now now, struct forward_j
 		forward_flush_next(forward, now, job);
 	while (!job->calls && job->ask && forward_ask_next(forward, now, job))
 		;
-	if (!job->calls && !(job->inner && forward_memcached_next(forward, now, job)))
+	if (!job->calls && !(job->memcached && forward_memcached_next(forward, now, job)))
 		job_finish(forward, now, job);
 }
 
@@ -214,7 +217,7 @@ parse(struct forward *forward, struct now now, const struct forward_job *job)
 {
 	uint32_t count;
 
-	if (job->inner)
+	if (job->memcached)
 		return forward_memcached_parse(forward, now, job);
 	if (job->ask)
 		return forward_ask_parse(forward, job);
@@ -261,9 +264,7 @@ forward_call_add(struct forward *forward, struct forward_job *job, uint64_t memb
 void
 forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops)
 {
-	if (job->inner)
-		forward_memcached_ask(forward, job, member, ops);
-	else if (job->ask)
+	if (job->ask)
 		forward_ask_member(forward, job, member, ops);
 	else
 		forward_call_add(forward, job, member, ops);
@@ -394,9 +395,7 @@ on_stale(struct forward *forward, struct now now, const struct forward_call *cal
 	struct forward_job *job = call->job;
 
 	forward->counters.stale += (uint64_t)__builtin_popcountll(ops);
-	if (call->pull)
-		job->pull_status = OP_STATUS_CHANGED; /* its new owner is asked for all of it */
-	else if (job->mail->target != 0 || !forward->ring)
+	if (job->mail->target != 0 || !forward->ring)
 		forward_fail(job, ops, OP_STATUS_STALE_EPOCH);
 	else if (forward->ring->topology.epoch != call->epoch)
 		ask_again(forward, now, job, ops);
@@ -437,12 +436,6 @@ keep_frames(struct mail *mail, struct view body)
 	return body.len > 0;
 }
 
-uint64_t
-forward_ops_of(const struct forward_call *call, uint64_t bits)
-{
-	return call->job->inner && !call->job->batch ? forward_memcached_ops(call, bits) : bits;
-}
-
 /* Takes what came for operations that were run; returns those of which something did. */
 static uint64_t
 keep_results(struct forward *forward, struct now now, struct forward_call *call, uint64_t ops, struct view body)
@@ -451,10 +444,8 @@ keep_results(struct forward *forward, struct now now, struct forward_call *call,
 
 	if (job->ask)
 		return forward_ask_results(forward, now, job, ops, body);
-	if (job->batch)
-		return forward_memcached_batch(forward, now, job, ops, body);
-	if (job->inner)
-		return forward_memcached_results(forward, now, call, body);
+	if (job->memcached)
+		return forward_memcached_results(forward, now, job, ops, body);
 	return keep_frames(job->mail, body) ? ops : 0;
 }
 
@@ -467,23 +458,20 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 		forward_call_fail(forward, call, ops, record->status);
 		return;
 	}
-	if ((ops & call->job->doubtful) && !call->pull && forward_has_level_refusal(now, call->job, record->body)) {
+	if ((ops & call->job->doubtful) && forward_has_level_refusal(now, call->job, record->body)) {
 		forward_results_lost(call->job, ops, OP_STATUS_BUSY); /* frames are passed on whole or not at all */
 		return;
 	}
 	if (ops != 0)
 		ops &= ~keep_results(forward, now, call, ops, record->body);
-	if (call->pull)
-		forward_call_fail(forward, call, ops, OP_STATUS_BUSY);
-	else
-		forward_results_lost(call->job, ops, OP_STATUS_BUSY);
+	forward_results_lost(call->job, ops, OP_STATUS_BUSY);
 }
 
 void
 forward_answer(struct forward *forward, struct now now, uint64_t from, const struct call_record *record)
 {
 	struct forward_call *call = forward_call_find(forward, record->call);
-	uint64_t ops = call ? forward_ops_of(call, record->ops) & call->ops : 0, stale;
+	uint64_t ops = call ? record->ops & call->ops : 0, stale;
 	struct forward_job *job;
 	bool batch;
 
@@ -492,17 +480,17 @@ forward_answer(struct forward *forward, struct now now, uint64_t from, const str
 		return;
 	}
 	job = call->job;
-	batch = job->ask || job->batch;
+	batch = forward_uses_batches(job);
 	if (record->body.len > 0 && ((record->kind == CALL_BATCH_ANSWER) != batch || (!batch && !frames_fit(record->body)))) {
 		forward->counters.malformed++;
 		return;
 	}
-	stale = record->status == OP_STATUS_STALE_EPOCH ? ops : forward_ops_of(call, record->stale) & ops;
+	stale = record->status == OP_STATUS_STALE_EPOCH ? ops : record->stale & ops;
 	forward_flow_leave(forward, call);
 	if (ops & ~stale & ~job->flushes) /* the others may be asked again and again, until the deadline */
 		forward_flow_on_results(forward, now, call);
 	forward->counters.answered += (uint64_t)__builtin_popcountll(ops & ~stale);
-	if ((ops & job->flushes) && !call->pull) { /* a flush has calls of its own */
+	if (ops & job->flushes) { /* a flush has calls of its own */
 		forward_flush_answer(forward, now, call, ops, record);
 		stale = 0;
 	} else {
@@ -526,12 +514,13 @@ find_repeatable(struct forward *forward, struct now now, const struct forward_ca
 	struct forward_job *job = call->job;
 	uint32_t count;
 
-	if (job->mail->target || call->pull)
+	if (job->mail->target)
 		return 0;
 	count = parse(forward, now, job);
 	if (forward->ring && forward->ring->exact && !job->ask && (call->ops & job->flushes) == 0 && forward_is_numbered(forward, count, call->ops)) {
 		job->doubtful |= call->ops & ~job->reads;
-		return job->inner ? forward_repeatable(forward, count, call->ops) : call->ops; /* memcached promises the order of a frame */
+		/* memcached promises the order of a frame. */
+		return job->memcached ? forward_repeatable(forward, count, call->ops) : call->ops;
 	}
 	return forward_repeatable(forward, count, call->ops) & job->reads;
 }
@@ -543,9 +532,7 @@ on_lost(struct forward *forward, struct now now, struct forward_call *call)
 	struct forward_job *job = call->job;
 	uint64_t again = find_repeatable(forward, now, call);
 
-	if (call->pull)
-		job->pull_status = OP_STATUS_CHANGED; /* as for a new owner */
-	else if (!forward_flush_lost(forward, call))
+	if (!forward_flush_lost(forward, call))
 		forward_call_fail(forward, call, call->ops & ~again, OP_STATUS_OWNER_TIMEOUT);
 	forward_call_end(forward, call);
 	if (again != 0 && forward->ring)
@@ -558,23 +545,10 @@ on_lost(struct forward *forward, struct now now, struct forward_call *call)
 void
 forward_lost(struct forward *forward, struct now now, uint64_t tag)
 {
-	struct forward_call *call = forward_call_find(forward, tag), *next;
-	uint64_t member;
+	struct forward_call *call = forward_call_find(forward, tag);
 
-	if (!call)
-		return;
-	if (!call->job->inner || call->job->batch) {
+	if (call)
 		on_lost(forward, now, call);
-		return;
-	}
-	/* The frames of one memcached job to one member share a message. */
-	member = call->member;
-	call = call->job->calls;
-	for (; call; call = next) {
-		next = call->after;
-		if (call->member == member && call->state == FORWARD_ASKED)
-			on_lost(forward, now, call);
-	}
 }
 
 void
@@ -641,14 +615,13 @@ give_up(struct forward *forward, struct now now, struct forward_job *job)
 		forward_call_fail(forward, call, call->ops, status_of(call));
 		forward_call_end(forward, call);
 		if (job->ask) /* later requests must not overtake those that have timed out */
-			forward_ask_cut(job);
+			forward_fail_later(job);
 	}
 	if (job->calls) {
 		forward_extend(forward, now, job);
 		return;
 	}
-	if (job->inner)
-		forward_memcached_cut(job);
+	forward_fail_later(job);
 	job_finish(forward, now, job);
 }
 
@@ -705,7 +678,7 @@ follow_leaders(struct forward *forward, struct now now)
 	for (uint32_t i = 0; i < FORWARD_CALLS_MAX; i++) {
 		struct forward_call *call = &forward->calls[i];
 
-		if (call->state == FORWARD_ASKED && !call->pull && (!call->job->inner || call->job->batch) && call->job->mail->target == 0 &&
+		if (call->state == FORWARD_ASKED && call->job->mail->target == 0 &&
 		    (call->ops & call->job->flushes) == 0 && call->epoch != forward->ring->topology.epoch && is_moved(forward, now, call))
 			on_lost(forward, now, call);
 	}

@@ -15,11 +15,9 @@
  *     Waiting -> Queued   our table has moved, or FORWARD_RETRY_NS passed: to whom owns it then
  *   A job ends when all its calls have, or at its deadline. For a connection that runs only while nothing arrives.
  *   Native mails: a call carries the client's frame; response frames are kept as they come.
- *   memcached mails (memcached.c): commands become native operations, in frames of their
- *   owners; results become the mail's `answers`. Commands before a flush are asked before it, those
- *   behind it after it. The rest of a large value is pulled by ranges; every round is a new deadline. A frame with a
- *   command that says more, or is told more, than native words can, goes to each owner as a batch, as asks do. So does one
- *   with writes where slots have copies: they get numbers here, so that the next leader can be asked for them.
+ *   memcached datagrams (memcached.c): commands go to their owners in batches, as asks do, and responses become the
+ *   mail's `answers`. Commands before a flush are sent before it, and those behind it after it. Where slots have
+ *   replicas, writes are numbered here, so that they can be retried at the next leader.
  *   Mails of asks (ask.c), for connections: the requests are the ask's own, and go to their owners in
  *   batches (proto/peer/batch.h); responses go into the ask, and their values into blocks that are lent until the worker
  *   has composed. For another node's requests there is an ask of our own, which the workers run.
@@ -58,10 +56,6 @@ enum {
 	/* memcached's large values: what does not fit a mail's reply has a loan. */
 	FORWARD_LOANS = 8,
 	FORWARD_LOAN_SIZE = SPARE_MAX * 1408, /* more cannot be answered over UDP */
-	FORWARD_PULLS = 4,   /* frames of ranges on their way at once */
-	FORWARD_TRIES = 4,   /* of values that change meanwhile */
-	FORWARD_SHIFT_MAX = 8, /* half as many ranges in a frame, so often */
-	FORWARD_MESSAGE_MAX = 16384, /* what a memcached frame becomes, at most */
 	/* Batches of requests with our workers, and responses that workers compose: at most 32 of the largest. */
 #ifdef MUTATIONS
 	FORWARD_BLOCKS = 16 << 20, /* simulated nodes start by the million */
@@ -98,9 +92,6 @@ struct forward_call {
 	uint64_t id;                           /* generation and index */
 	uint64_t member, epoch, retry_ns;
 	uint64_t ops;                          /* of the job, not answered yet */
-	uint64_t frame;                        /* memcached: operations in the frame, in order; or ranges, see pull */
-	uint32_t pull_from;                    /* offset of the first range */
-	bool pull;                             /* ops are ranges of the job's pull_op */
 	uint8_t state;                         /* enum forward_call_state */
 	uint8_t why;                           /* waiting: status if nothing comes of it */
 	struct flow_call flow;
@@ -121,16 +112,10 @@ struct forward_job {
 	uint64_t told;                      /* operations whose status stands below */
 	uint8_t statuses[FRAME_OPS_MAX];
 	/* memcached */
-	bool inner;
-	bool batch;                         /* some command says, or asks for, what native words do not: all go in batches */
+	bool memcached;                     /* the mail has a memcached datagram */
 	uint64_t sequence;                  /* number of its first command, if writes are numbered; else 0 */
-	uint8_t tries, pull_shift;
-	uint8_t pull_op;
-	uint8_t pull_status;                /* of the round under way; OK so far */
-	uint32_t pull_end;                  /* the value is there up to here when the round has succeeded */
 	uint32_t bytes_used, bytes_size;    /* behind answers */
 	uint64_t later;                     /* operations of later stages; of an ask, of later messages */
-	uint64_t partial;                   /* values not whole yet; response.number: bytes that are */
 	struct answers *answers;
 	/* asks */
 	uint32_t turns;                     /* large requests that were sent since the last result (flow.h) */
@@ -184,7 +169,6 @@ struct forward_counters {
 	uint64_t refused;              /* operations of others not taken */
 	uint64_t late;                 /* answers nobody waits for */
 	uint64_t malformed;            /* messages not to be read */
-	uint64_t pulls;                /* ranges of memcached's large values asked for */
 	struct durations durations;    /* of jobs */
 };
 
@@ -211,9 +195,7 @@ struct forward {
 	/* the message last handed out */
 	enum { FORWARD_NOTHING, FORWARD_NOTICE, FORWARD_HOME, FORWARD_BATCH, FORWARD_CALL } posting;
 	uint8_t head[CALL_RECORD_LEN];
-	uint32_t posting_count;           /* calls in it */
 	uint64_t posting_member;          /* whom it is for */
-	uint8_t *message;                 /* scratch: FORWARD_MESSAGE_MAX */
 	struct request *requests;         /* scratch: FRAME_OPS_MAX */
 	uint8_t *loans;                   /* FORWARD_LOANS of FORWARD_LOAN_SIZE */
 	_Atomic bool lent[FORWARD_LOANS]; /* cleared by the worker whose mail it was */

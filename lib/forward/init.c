@@ -50,8 +50,6 @@ check_job(const struct forward_job *job)
 	CHECK(job->mail && job->calls);
 	for (const struct forward_call *call = job->calls; call; call = call->after) {
 		CHECK(call->job == job && call->ops != 0 && call->state != FORWARD_FREE);
-		if (call->pull)
-			continue;
 		CHECK((ops & call->ops & ~job->flushes) == 0);
 		CHECK((call->ops & job->told & ~job->flushes) == 0);
 		ops |= call->ops;
@@ -69,6 +67,6 @@ forward_check(const struct forward *forward)
 		check_job(job);
 	}
 	for (const struct forward_call *call = forward->flow.first; call; call = call->flow.after)
-		CHECK(call->flow.held && call->flow.charge == 0 && call->job && call->job->ask);
+		CHECK(call->flow.held && call->flow.charge == 0 && call->job && forward_uses_batches(call->job));
 	CHECK(forward->clogged_count > 0 || (!forward->home_aside.first && !forward->asks_aside.first));
 }

@@ -107,72 +107,34 @@ post_answer(struct forward *forward, struct now now, struct forward_post *post)
 
 /* --- calls ------------------------------------------------------------------------------------------------------ */
 
+/* The record of a call. A batch is composed in forward->batch; a native frame stays in its mail. */
 static struct call_record
-record_of(const struct forward *forward, const struct forward_call *call)
+record_of(struct forward *forward, struct now now, const struct forward_call *call)
 {
 	const struct mail *mail = call->job->mail;
 
+	if (forward_uses_batches(call->job))
+		return forward_ask_compose(forward, now, call);
 	return (struct call_record){ .kind = CALL_ASK, .hops = 1, .call = call->id,
 		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = call->ops,
 		.body = view_of(mail->payload, mail->payload_len) };
-}
-
-/* The calls of one memcached job to one member, as they stand in the queue: frames keep their order. */
-static void
-compose_message(struct forward *forward, struct now now, struct forward_post *post)
-{
-	const struct forward_call *first = forward->queued.first, *call = first;
-	struct writer out = writer_of(forward->message, FORWARD_MESSAGE_MAX);
-
-	forward_memcached_parse(forward, now, first->job);
-	forward->posting_count = 0;
-	while (call && call->job == first->job && call->member == first->member &&
-	    forward_memcached_compose(forward, now, call, &out)) {
-		forward->posting_count++;
-		call = call->next;
-	}
-	CHECK(forward->posting_count > 0);
-	post->head = view_of(forward->message, (uint32_t)(out.at - forward->message));
 }
 
 static void
 post_call(struct forward *forward, struct now now, struct forward_post *post)
 {
 	const struct forward_call *call = forward->queued.first;
-	struct call_record record;
+	const struct call_record record = record_of(forward, now, call);
 
 	forward->posting = FORWARD_CALL;
 	post->member = call->member;
 	post->tag = call->id;
-	if (call->job->inner && !call->job->batch) {
-		compose_message(forward, now, post);
-		return;
-	}
-	forward->posting_count = 1;
-	if (call->job->ask || call->job->batch) {
-		record = forward_ask_compose(forward, now, call);
+	if (record.kind == CALL_BATCH) {
 		post->head = view_of(forward->batch, CALL_RECORD_LEN + record.body.len);
 		return;
 	}
-	record = record_of(forward, call);
 	call_record_compose(&record, forward->head);
 	post->body = record.body;
-}
-
-static struct call_record
-own_record(struct forward *forward, struct now now, const struct forward_call *call)
-{
-	struct writer out = writer_of(forward->message, FORWARD_MESSAGE_MAX);
-	struct call_record record;
-	struct reader in;
-
-	forward_memcached_parse(forward, now, call->job);
-	if (!forward_memcached_compose(forward, now, call, &out))
-		CHECK(!"a call is smaller than a message");
-	in = reader_of(forward->message, (size_t)(out.at - forward->message));
-	if (!call_record_next(&in, &record))
-		CHECK(!"a record that has just been composed");
-	return record;
 }
 
 /* Slots that have become our own since they were asked for are run here. */
@@ -188,11 +150,7 @@ run_own(struct forward *forward, struct now now)
 	}
 	if (call->member != forward->config.self)
 		return false;
-	record = record_of(forward, call);
-	if (call->job->ask || call->job->batch)
-		record = forward_ask_compose(forward, now, call);
-	else if (call->job->inner)
-		record = own_record(forward, now, call);
+	record = record_of(forward, now, call);
 	forward_queue_take(&forward->queued);
 	call->state = FORWARD_ASKED;
 	call->epoch = record.epoch;
@@ -233,7 +191,8 @@ forward_post(struct forward *forward, struct now now, struct forward_post *post)
 static bool
 is_replaced(struct forward *forward, struct now now, const struct forward_call *call)
 {
-	uint16_t position = forward->ring && call->job->mail->target == 0 && !call->pull ? ring_find_id(&forward->ring->topology, call->member) : RING_NOBODY;
+	uint16_t position = forward->ring && call->job->mail->target == 0 ?
+	    ring_find_id(&forward->ring->topology, call->member) : RING_NOBODY;
 	uint64_t *gone_ns;
 
 	if (position == RING_NOBODY || !(forward->replaced[position / 64] >> position % 64 & 1))
@@ -280,8 +239,7 @@ forward_posted(struct forward *forward, struct now now, enum forward_result resu
 	CHECK(posting != FORWARD_NOTHING);
 	forward->posting = FORWARD_NOTHING;
 	if (posting == FORWARD_CALL) {
-		for (uint32_t n = forward->posting_count; n > 0; n--)
-			call_posted(forward, now, forward_queue_take(&forward->queued), result);
+		call_posted(forward, now, forward_queue_take(&forward->queued), result);
 	} else if (result == FORWARD_BUSY) {
 		put_off(forward, now, forward->posting_member); /* answers stay, and so hold new frames off */
 	} else if (posting == FORWARD_BATCH) {

@@ -44,5 +44,5 @@ frames_have_refusal(struct view body)
 bool
 forward_has_level_refusal(struct now now, const struct forward_job *job, struct view body)
 {
-	return body.len > 0 && (job->ask || job->batch ? batch_has_refusal(now, body) : frames_have_refusal(body));
+	return body.len > 0 && (forward_uses_batches(job) ? batch_has_refusal(now, body) : frames_have_refusal(body));
 }

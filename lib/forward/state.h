@@ -15,6 +15,13 @@
 
 /* forward.c */
 
+/* Whether the job's calls are batches. Otherwise they carry the client's native frame. */
+static inline bool
+forward_uses_batches(const struct forward_job *job)
+{
+	return job->ask || job->memcached;
+}
+
 /* Parses the mail's operations into forward->requests. Returns false if the frame cannot be run. */
 bool forward_parse(struct forward *forward, struct now now, struct mail *mail, uint32_t *count);
 /* Returns the results of the next response frame in an answer. The frames' lengths must have been validated. */
@@ -33,7 +40,7 @@ void forward_mail_to(struct forward *forward, struct mail *mail, uint8_t to);
 
 /* Like forward_call_take(), but answers `ops` with BUSY if no call is free. */
 struct forward_call *forward_call_new(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* Fails operations of a call with a local status. A failed range fails its round of pulls instead. */
+/* Fails operations of a call with a local status. */
 void forward_call_fail(struct forward *forward, const struct forward_call *call, uint64_t ops, enum op_status status);
 /* Sends the mail home if all calls of the job have ended and no further calls follow. */
 void forward_finish_if_done(struct forward *forward, struct now now, struct forward_job *job);
@@ -53,8 +60,8 @@ void forward_note_kinds(struct forward *forward, struct forward_job *job, uint32
 void forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Sets the status of operations, whatever it was before. */
 void forward_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
-/* Translates the operation bits of a record into operations of the call. */
-uint64_t forward_ops_of(const struct forward_call *call, uint64_t bits);
+/* Fails the operations that have not been sent yet, when a job ends early. */
+void forward_fail_later(struct forward_job *job);
 /* Restarts the job's timeout. */
 void forward_extend(struct forward *forward, struct now now, struct forward_job *job);
 
@@ -87,23 +94,11 @@ uint32_t forward_memcached_parse(struct forward *forward, struct now now, const 
 void forward_memcached_open(struct forward_job *job);
 void forward_memcached_start(struct forward *forward, struct now now, struct forward_job *job);
 void forward_memcached_set_status(struct forward_job *job, uint64_t ops, enum op_status status);
-/* Makes calls for the operations of one owner, one call per frame. */
-void forward_memcached_ask(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
-/* Appends a queued call's record to a message, as native operations. Returns false if there is no room. */
-bool forward_memcached_compose(struct forward *forward, struct now now, const struct forward_call *call,
-    struct writer *out);
-/* Translates a record's bits, which refer to the call's frame, into the job's operations or ranges. */
-uint64_t forward_memcached_ops(const struct forward_call *call, uint64_t bits);
-/* Reads the results from response frames. Returns the call's operations that had one. */
-uint64_t forward_memcached_results(struct forward *forward, struct now now, struct forward_call *call,
-    struct view body);
 /* Reads the responses from a batch. Returns those of `ops` that had one. */
-uint64_t forward_memcached_batch(struct forward *forward, struct now now, struct forward_job *job, uint64_t ops,
+uint64_t forward_memcached_results(struct forward *forward, struct now now, struct forward_job *job, uint64_t ops,
     struct view body);
 /* Call when all calls of the job have ended. Returns whether it has made further calls. */
 bool forward_memcached_next(struct forward *forward, struct now now, struct forward_job *job);
-/* Ends the job early, and fails the operations that have no answer yet. */
-void forward_memcached_cut(struct forward_job *job);
 /* Attaches the answers to the mail before it returns home. */
 void forward_memcached_finish(const struct forward_job *job);
 
@@ -130,8 +125,6 @@ uint64_t forward_ask_results(struct forward *forward, struct now now, struct for
     struct view body);
 /* Call when all calls of the job have ended. Returns whether requests were left to send. */
 bool forward_ask_next(struct forward *forward, struct now now, struct forward_job *job);
-/* Ends the job early. */
-void forward_ask_cut(struct forward_job *job);
 /* Lends the responses' values to the mail before it returns home. */
 void forward_ask_finish(struct forward *forward, struct forward_job *job);
 /* Runs requests on this node, for another member or for this node itself. */

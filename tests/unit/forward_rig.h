@@ -12,6 +12,7 @@
 
 #include "forward/forward.h"
 #include "forward/watch.h"
+#include "proto/peer/batch.h"
 
 enum { FLEET_MESSAGES = 4096 };
 
@@ -39,7 +40,7 @@ static struct fleet {
 	bool full;             /* the link takes nothing */
 	bool clogged[RIG_NODES]; /* nothing for these */
 	bool backwards;        /* the last message arrives first */
-	bool unwilling[RIG_NODES]; /* answers flushes by BUSY */
+	bool unwilling[RIG_NODES]; /* answers flushes, and the first request of any batch, by BUSY */
 	struct prng prng;
 	double loss;           /* share of messages that are lost, and known to be later */
 	double watch_loss;     /* ... of those about what clients cache */
@@ -143,6 +144,7 @@ fleet_send(const struct forward_post *post)
 {
 	struct fleet_message *message = &fleet.messages[fleet.message_count];
 	const uint32_t at = CALL_RECORD_LEN + 2 + NATIVE_HEADER_LEN; /* of the first result in an answer */
+	const uint32_t status_at = CALL_RECORD_LEN + BATCH_HEAD_LEN + 5; /* of the first response in a batch */
 
 	if (fleet.dead[fleet_node(post->member)])
 		return FORWARD_UNREACHABLE;
@@ -159,6 +161,8 @@ fleet_send(const struct forward_post *post)
 		memcpy(message->bytes + post->head.len, post->body.data, post->body.len);
 	if (fleet.unwilling[rig_node] && message->len > at + 1 && message->bytes[at] == OP_FLUSH)
 		message->bytes[at + 1] = OP_STATUS_BUSY;
+	if (fleet.unwilling[rig_node] && message->len > status_at && message->bytes[5] == CALL_BATCH_ANSWER)
+		message->bytes[status_at] = OP_STATUS_BUSY;
 	fleet.message_bytes += message->len;
 	return FORWARD_SENT;
 }

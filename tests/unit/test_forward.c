@@ -531,13 +531,46 @@ large_values_of_other_nodes_are_gathered_whole(void **state)
 	upload(1, a, 9000, 1);
 	upload(2, b, 40000, 2);
 	upload(1, c, 20001, 3);
+	fleet.messages_sent = 0;
 	snprintf(command, sizeof command, "get %s nix %s %s\r\n", a, b, c);
 	text = fleet_say(0, command);
 	text = take_value(text, a, 9000, 1);
 	text = take_value(text, b, 40000, 2);
 	text = take_value(text, c, 20001, 3);
 	assert_string_equal(text, "END\r\n");
-	assert_true(fleet.forwards[0].counters.pulls >= 48);
+	assert_int_equal(fleet.messages_sent, 4); /* one batch and one answer for each owner */
+}
+
+static void
+large_values_of_datagrams_wait_for_the_window_until_their_deadline(void **state)
+{
+	const char *key = fleet_key_of(1, 0);
+	struct forward *forward = &fleet.forwards[0];
+	char command[64], unanswered[64];
+
+	(void)state;
+	upload(1, key, FLOW_SMALL + 1, 4);
+	snprintf(command, sizeof command, "get %s\r\n", key);
+	snprintf(unanswered, sizeof unanswered, "set %s 0 0 1 noreply\r\nx\r\n", fleet_key_of(2, 0));
+	fleet.deaf[2] = true; /* a node's only job would get its first message without a pull */
+	assert_string_equal(fleet_say(0, unanswered), "");
+	fleet.messages_sent = 0;
+	assert_string_equal(take_value(fleet_say(0, command), key, FLOW_SMALL + 1, 4), "END\r\n");
+	assert_int_equal(fleet.messages_sent, 4); /* batch, held, pull, answer */
+
+	forward->flow.pulling[1] = FLOW_PULL_WINDOW;
+	assert_string_equal(fleet_say(0, command), "");
+	forward->flow.pulling[1] = 0;
+	fleet_wait(FLOW_POLL_NS);
+	assert_string_equal(take_value(fleet_text(), key, FLOW_SMALL + 1, 4), "END\r\n");
+
+	forward->flow.pulling[1] = FLOW_PULL_WINDOW;
+	assert_string_equal(fleet_say(0, command), "");
+	fleet_wait(FORWARD_PATIENCE_NS);
+	assert_true(!forward->first_job && !forward->flow.first && fleet.forwards[1].asks_held.first);
+	assert_int_equal(forward->counters.owner_timeout, 2);
+	fleet_wait(FLOW_HOLD_NS);
+	assert_null(fleet.forwards[1].asks_held.first);
 }
 
 /* More than a mail has room for: the core lends a buffer, and has it back when the answer is out. */
@@ -551,7 +584,7 @@ a_value_that_needs_a_loan_gives_it_back(void **state)
 	(void)state;
 	upload(1, key, 300000, 5);
 	snprintf(command, sizeof command, "get %s\r\nmn\r\n", key);
-	snprintf(meta, sizeof meta, "mg %s s v\r\nmg %s s\r\n", key, key); /* in a batch: no ranges are pulled */
+	snprintf(meta, sizeof meta, "mg %s s v\r\nmg %s s\r\n", key, key);
 	for (int i = 0; i < 2 * FORWARD_LOANS; i++) { /* the rig's packets do not hold so much: an error line, and the loan is back */
 		assert_string_equal(fleet_say(0, meta), "SERVER_ERROR out of memory writing response\r\nHD s300000\r\n");
 		assert_string_equal(fleet_say(0, command), "SERVER_ERROR out of memory writing response\r\nMN\r\n");
@@ -559,7 +592,7 @@ a_value_that_needs_a_loan_gives_it_back(void **state)
 	for (uint32_t i = 0; i < FORWARD_LOANS; i++)
 		lent += atomic_load(&fleet.forwards[0].lent[i]);
 	assert_int_equal(lent, 0);
-	assert_true(fleet.forwards[0].counters.pulls >= 200);
+	assert_int_equal(fleet.forwards[0].counters.busy, 0);
 }
 
 /* "busy" says that nothing was executed, but the key was touched. */
@@ -799,6 +832,7 @@ main(void)
 
 		FLEET_TEST(commands_around_a_flush_keep_their_order),
 		FLEET_TEST(large_values_of_other_nodes_are_gathered_whole),
+		FLEET_TEST(large_values_of_datagrams_wait_for_the_window_until_their_deadline),
 		FLEET_TEST(a_value_that_needs_a_loan_gives_it_back),
 		FLEET_TEST(a_value_without_room_is_busy_only_to_who_did_nothing_but_read),
 		FLEET_TEST(meta_commands_keep_their_flags_on_the_way),

@@ -86,8 +86,9 @@ enum native_op_flag {
 	NATIVE_OP_CREATE = 8,
 	NATIVE_OP_RANGE = 16,
 	/*
-	 * Only other nodes may send these flags (mail->inner). They forward memcached commands, which can say more than
-	 * native operations. The answers to their GET and GAT have eight more bytes of extras: the time left, as in META.
+	 * Only other nodes may send these flags (mail->inner). Earlier releases forward memcached datagrams with them,
+	 * so they are needed during a rolling upgrade. The answers to their GET and GAT have eight more bytes of
+	 * extras: the time left, as in META.
 	 */
 	NATIVE_OP_NO_VALUE = 32,   /* GET */
 	NATIVE_OP_EXPIRED = 32,    /* SET, TOUCH, GAT: the item has expired already */

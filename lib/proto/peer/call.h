@@ -1,9 +1,8 @@
 /*
  * call.h - operations that one node asks another to run, and what became of them.
  *
- * Purpose: bytes of the messages by which a key's owner is asked (forward/forward.h). What is
- *   asked is a native request frame, as the client sent it or as a memcached command reads in
- *   native words; what is answered are native response frames.
+ * Purpose: bytes of the messages by which a key's owner is asked (forward/forward.h). A call has the
+ *   native request frame that a client sent, or a batch. Its answer has native response frames, or a batch.
  * Format, little-endian: records one behind the other, each
  *    0 u32 length of the record, these 40 bytes included
  *    4 u8 version (1)  5 u8 kind  6 u8 flags
@@ -13,7 +12,7 @@
  *   24 u64 ops     bit i: operation i of the frame is asked for, or answered here
  *   32 u64 stale   answer: of `ops` those that were not run, as their keys are not the answerer's
  *   40 call: the request frame. Answer: response frames, each behind its length in two bytes.
- *   Kinds: 1 call, 2 answer; 3 and 4 are the same about requests of connections, and hold batches (proto/peer/batch.h)
+ *   Kinds: 1 call, 2 answer; 3 and 4 are the same for Redis and memcached, and hold batches (proto/peer/batch.h)
  *   of requests and of responses.
  *   Kinds 5 and 6 are flow control (forward/flow.h), only for a batch with CALL_PACED. 5: the owner holds the responses
  *   of `ops`; the body is a u32, the bytes of their values. 6, without a body: the owner is to send the next message.
@@ -46,7 +45,7 @@ enum call_kind {
 };
 
 enum call_flag {
-	CALL_INNER = 1, /* ask: for a memcached client: inner flags, and answers with the time left */
+	CALL_INNER = 1, /* ask: a memcached datagram as native operations (native.h); only earlier releases send it */
 	CALL_PACED = 2, /* batch: the asker pulls large values, and reads responses that share a value (batch.h) */
 	CALL_EAGER = 4, /* paced batch: the first message needs no pull */
 	CALL_KEEP = 8,  /* pull: send nothing yet, but keep the responses */
