@@ -65,12 +65,13 @@ plan_save(const char *root, const struct plan *plan, struct error *error)
 	if (!file)
 		return error_set(error, STATUS_IO, "%s: %s", fresh, strerror(errno));
 	write_plan(file, plan);
-	bool good = fflush(file) == 0 && fsync(fileno(file)) == 0;
-	int why = errno;
-	good = fclose(file) == 0 && good && rename(fresh, path) == 0;
-	if (good)
+	int why = fflush(file) == 0 && fsync(fileno(file)) == 0 ? 0 : errno;
+	if (fclose(file) != 0 && why == 0)
+		why = errno;
+	if (why == 0 && rename(fresh, path) != 0)
+		why = errno;
+	if (why == 0)
 		return STATUS_OK;
-	why = why ? why : errno;
 	unlink(fresh);
 	return error_set(error, STATUS_IO, "%s: %s", path, strerror(why));
 }

@@ -1,4 +1,5 @@
 /* Whether NICs are bound as their DPDK drivers need, tested on a fake /sys tree. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -272,6 +273,18 @@ hyper_v_cards_are_known_by_their_uuid(void **state)
 	expect(id, "");
 }
 
+static void
+a_plan_that_cannot_be_saved_reports_the_real_error(void **state)
+{
+	static const struct plan plan = { .id = "0000:01:00.0" };
+
+	(void)state;
+	run("mkdir -p %s" PLAN_FOLDER "/%s", root, plan.id);
+	errno = EEXIST; /* as plan_lock() leaves it */
+	assert_int_equal(plan_save(root, &plan, &error), STATUS_IO);
+	assert_non_null(strstr(error.text, strerror(EISDIR)));
+}
+
 int
 main(void)
 {
@@ -285,6 +298,7 @@ main(void)
 		TEST(legacy_virtio_is_detected_by_its_capabilities),
 		TEST(a_card_that_no_driver_knows_stays_with_the_kernel),
 		TEST(hyper_v_cards_are_known_by_their_uuid),
+		TEST(a_plan_that_cannot_be_saved_reports_the_real_error),
 	};
 
 	return cmocka_run_group_tests_name("binding", tests, NULL, NULL);
