@@ -128,6 +128,17 @@ bind_has_unsafe_vfio(const char *root)
 	return found && bind_has_driver(root, "vfio-pci");
 }
 
+bool
+bind_is_for_dpdk(const char *driver)
+{
+	static const char *const drivers[] = { "vfio-pci", "uio_pci_generic", "igb_uio", "uio_hv_generic" };
+
+	for (size_t i = 0; i < sizeof drivers / sizeof *drivers; i++)
+		if (strcmp(driver, drivers[i]) == 0)
+			return true;
+	return false;
+}
+
 /* Amazon's ENA needs write combining to be fast. */
 static int
 load_module(const char *path, const char *driver)

@@ -20,6 +20,8 @@ void bind_driver(const char *root, const char *id, char *driver, size_t size);
  * binds it to no other driver until the next reboot.
  */
 enum status bind_to(const char *root, const char *id, const char *driver, bool keep, struct error *error) MUST_USE;
+/* Whether the driver passes a NIC to user space: vfio-pci, uio_pci_generic, igb_uio or uio_hv_generic. */
+bool bind_is_for_dpdk(const char *driver);
 /* Whether this kernel has the driver, loaded or as a module. */
 bool bind_has_driver(const char *root, const char *driver);
 /* Whether this kernel's vfio supports the no-IOMMU mode. */

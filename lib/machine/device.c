@@ -332,10 +332,5 @@ device_needs_text(const struct device *device, char *text, size_t size)
 bool
 device_is_bound_for_dpdk(const struct device *device)
 {
-	static const char *const drivers[] = { "vfio-pci", "uio_pci_generic", "igb_uio", "uio_hv_generic" };
-
-	for (size_t i = 0; i < sizeof drivers / sizeof *drivers; i++)
-		if (strcmp(device->driver, drivers[i]) == 0)
-			return true;
-	return false;
+	return bind_is_for_dpdk(device->driver);
 }

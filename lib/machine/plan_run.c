@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "machine/bind.h"
 #include "machine/plan.h"
 #include "machine/program.h"
 #include "machine/sysfs.h"
@@ -153,7 +154,7 @@ apply_setting(const char *root, struct plan *plan, uint32_t index, const char *v
 	if (!own || strcmp(now, value) == 0)
 		return STATUS_OK;
 	plan->interface[0] = '\0';
-	if (strncmp(value, "vfio", 4) != 0 && strncmp(value, "uio", 3) != 0 && strcmp(value, "none") != 0)
+	if (!bind_is_for_dpdk(value) && strcmp(value, "none") != 0)
 		wait_for_interface(root, plan);
 	return STATUS_OK;
 }

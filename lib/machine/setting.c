@@ -251,7 +251,7 @@ setting_write(const struct place *place, enum setting_kind kind, const char *tar
 		return write_unsafe_mode(place, value, error);
 	if (kind == SETTING_DRIVER)
 		return bind_to(place->root, target, strcmp(value, "none") == 0 ? "" : value,
-		    strncmp(value, "vfio", 4) == 0 || strncmp(value, "uio", 3) == 0, error);
+		    bind_is_for_dpdk(value), error);
 	int failed = *place->interface ? write_link_setting(place, kind, value) : ENODEV;
 	if (!failed)
 		return STATUS_OK;

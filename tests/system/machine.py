@@ -14,7 +14,7 @@ import threading
 
 BUILD = os.environ.get("SLIPRING_BUILD", "build/release")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-USERSPACE_DRIVERS = ("vfio-pci", "uio_pci_generic")
+USERSPACE_DRIVERS = ("vfio-pci", "uio_pci_generic", "igb_uio")
 
 
 def ip(*arguments, check=True):
@@ -40,9 +40,8 @@ class Machine:
         self.write("proc/meminfo", "Hugepagesize:       2048 kB\n")
         self.write("proc/sys/kernel/random/boot_id", "first")
         os.makedirs(self.path("var/lib"))
-        for driver in (*USERSPACE_DRIVERS, "ice"):
-            os.makedirs(self.path(f"sys/bus/pci/drivers/{driver}"))
-            self.pipe(f"sys/bus/pci/drivers/{driver}/unbind", self.unbind)
+        for driver in ("vfio-pci", "uio_pci_generic", "ice"):
+            self.add_driver(driver)
         self.pipe("sys/bus/pci/drivers_probe", self.probe)
         self.thread = threading.Thread(target=self.serve, daemon=True)
         self.thread.start()
@@ -97,6 +96,10 @@ class Machine:
         os.symlink(f"../../drivers/{driver}", self.path(f"sys/bus/pci/devices/{card}/driver"))
 
     # --- actions of the tests ---
+
+    def add_driver(self, driver):
+        os.makedirs(self.path(f"sys/bus/pci/drivers/{driver}"))
+        self.pipe(f"sys/bus/pci/drivers/{driver}/unbind", self.unbind)
 
     def add_interface(self, interface, queues=4):
         ip("-n", self.name, "link", "add", interface, "numtxqueues", str(queues), "numrxqueues", str(queues),

@@ -1,6 +1,7 @@
 """`slipring nic` lists devices, takes them, takes them again after a reboot, and releases them (see machine.py)."""
 import json
 import os
+import shutil
 import subprocess
 
 import pytest
@@ -60,6 +61,17 @@ def test_a_card_goes_to_vfio_and_comes_back_as_it_was(machine):
     assert link(machine, "eth1")["mtu"] == 9000 and "UP" in link(machine, "eth1")["flags"]
     assert machine.read(f"sys/bus/pci/devices/{CARD}/driver_override") == ""
     assert "nothing to undo" in machine.nic("release", "eth1", code=1)
+
+
+def test_a_card_stays_reserved_for_igb_uio(machine):
+    """Without driver_override, the kernel's own driver could take the card back."""
+    shutil.rmtree(machine.path("sys/bus/pci/drivers/uio_pci_generic"))
+    machine.add_driver("igb_uio")
+    machine.add_card(CARD, "eth1")
+    machine.nic("use", "eth1", "--yes")
+    assert machine.driver(CARD) == machine.read(f"sys/bus/pci/devices/{CARD}/driver_override") == "igb_uio"
+    machine.nic("release", "eth1")
+    assert machine.driver(CARD) == "ice" and machine.read(f"sys/bus/pci/devices/{CARD}/driver_override") == ""
 
 
 def test_a_card_is_taken_again_after_a_reboot_and_can_still_be_released(machine):
