@@ -131,6 +131,18 @@ def test_a_measured_resync_rate(tmp_path):
     assert 10 < results["none"]["seconds"]["worst"] < 16  # about half of the slots, 820 MB
 
 
+def test_a_witness_adds_nothing_to_the_resync_rate(tmp_path):
+    cluster = live(2, 2)
+    cluster["ring"]["members"].append({"node_id": "w3", "status": "Leaving", "weight": 64, "rack": 0, "first_slots": 0,
+                                       "slots": 0, "witness": True})
+    cluster["members"]["members"].append({"node_id": "w3", "status": "Alive", "witness": True})
+    cluster["status"]["copies"]["replicas"] = [{"node_id": "n2",
+                                                "filled": {"slots": 8000, "bytes": 20000000, "duration_ms": 1000}}]
+    file = tmp_path / "cluster.json"
+    file.write_text(json.dumps(cluster))
+    assert rehearse(file, "kill", "n1", seeds=1)[1]["based_on"]["fill_bytes_per_second"] == 20e6
+
+
 def test_a_seed_determines_the_run(clusters):
     first, again, other = (run("drain", "n3", "-c", clusters[5, 3], "--seed", seed, "--verbose").stdout
                            for seed in (5, 5, 6))

@@ -247,13 +247,16 @@ read_resync_rate(const json_t *live, struct rehearse_facts *facts)
 {
 	json_t *replica;
 	size_t i;
+	double senders = -1; /* all nodes that hold keys, except the replica */
 
+	for (i = 0; i < facts->node_count; i++)
+		senders += !facts->nodes[i].witness;
 	facts->resync_rate = LINK_RATE;
 	json_array_foreach(json_object_get(json_object_get(json_object_get(live, "status"), "copies"), "replicas"),
 	    i, replica) {
 		const json_t *filled = json_object_get(replica, "filled");
 		double ms = number_of(filled, "duration_ms"),
-		       rate = ms > 0 ? rounded(number_of(filled, "bytes") / ms * 1000 * (facts->node_count - 1)) : 0;
+		       rate = ms > 0 ? rounded(number_of(filled, "bytes") / ms * 1000 * senders) : 0;
 
 		if (rate > 0 && number_of(filled, "bytes") >= RESYNC_BYTES_MIN &&
 		    (!facts->resync_measured || rate < facts->resync_rate)) {
