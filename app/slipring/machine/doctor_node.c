@@ -178,9 +178,11 @@ find_process(struct doctor_node *node)
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
 	struct ucred peer = { 0 };
 	socklen_t size = sizeof peer;
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-	if (fd < 0 || strlen(node->control_socket) >= sizeof address.sun_path)
+	if (strlen(node->control_socket) >= sizeof address.sun_path)
+		return;
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
 		return;
 	memcpy(address.sun_path, node->control_socket, strlen(node->control_socket) + 1);
 	node->running = connect(fd, (const struct sockaddr *)&address, sizeof address) == 0;
