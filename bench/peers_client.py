@@ -56,16 +56,18 @@ class Client:
     def multiget(self, keys: Sequence[bytes]) -> bytes:
         raise NotImplementedError
 
-    def receive_misses(self, keys: Sequence[bytes], value: bytes) -> list[bytes]:
-        """Reads the reply to multiget(), in which every hit must have `value`."""
+    def receive_misses(self, sets: int, keys: Sequence[bytes], value: bytes) -> list[bytes]:
+        """Reads the replies to `sets` SETs and a multiget(), in which every hit must have `value`."""
         raise NotImplementedError
 
     def item_count(self) -> int:
         raise NotImplementedError
 
-    def receive_stored(self, count: int) -> None:
-        if count and (reply := self.receive(b"\n", count)) != self.stored * count:
+    def receive_after_sets(self, sets: int, end: bytes) -> bytes:
+        """Reads up to `end`, and returns what follows the replies to `sets` SETs."""
+        if not (reply := self.receive(end)).startswith(self.stored * sets):
             raise self.unexpected(reply)
+        return reply[len(self.stored) * sets:]
 
     def store(self, count: int, value_len: int) -> None:
         """Stores the keys numbered from 0 to `count` - 1."""
@@ -73,7 +75,8 @@ class Client:
         for first in range(0, count, step):
             numbers = range(first, min(count, first + step))
             self.connection.sendall(self.sets([KEY % number for number in numbers], value))
-            self.receive_stored(len(numbers))
+            if (reply := self.receive(b"\n", len(numbers))) != self.stored * len(numbers):
+                raise self.unexpected(reply)
 
 
 class RespClient(Client):
@@ -103,8 +106,8 @@ class RespClient(Client):
     def multiget(self, keys: Sequence[bytes]) -> bytes:
         return b"*%d\r\n$4\r\nMGET\r\n$16\r\n%s\r\nPING\r\n" % (len(keys) + 1, b"\r\n$16\r\n".join(keys))
 
-    def receive_misses(self, keys: Sequence[bytes], value: bytes) -> list[bytes]:
-        reply = self.receive(b"+PONG\r\n")
+    def receive_misses(self, sets: int, keys: Sequence[bytes], value: bytes) -> list[bytes]:
+        reply = self.receive_after_sets(sets, b"+PONG\r\n")
         values = reply.partition(b"\n")[2].removesuffix(b"+PONG\r\n")
         missed = values.replace(b"$%d\r\n%s\r\n" % (len(value), value), b"\0").replace(b"$-1\r\n", b"\1")
         if len(missed) != len(keys):
@@ -125,8 +128,8 @@ class TextClient(Client):
     def multiget(self, keys: Sequence[bytes]) -> bytes:
         return b"get %s\r\n" % b" ".join(keys)
 
-    def receive_misses(self, keys: Sequence[bytes], value: bytes) -> list[bytes]:
-        reply = self.receive(b"END\r\n")
+    def receive_misses(self, sets: int, keys: Sequence[bytes], value: bytes) -> list[bytes]:
+        reply = self.receive_after_sets(sets, b"END\r\n")
         *hits, rest = reply.replace(b"VALUE ", b"").split(b" 0 %d\r\n%s\r\n" % (len(value), value))
         if rest != b"END\r\n":
             raise self.unexpected(reply)

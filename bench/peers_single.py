@@ -96,18 +96,16 @@ def replay(servers: Sequence[Server], trace: Trace) -> list[float]:
     Redis and memcached depends on time. A key that occurs twice in a batch misses at most once.
     """
     value, misses = b"v" * trace.value_len, [0] * len(servers)
+    missed: list[dict[bytes, None]] = [{} for _ in servers]  # of the previous batch, in order
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(server.client()) for server in servers]
         for first in range(0, len(trace.keys), REPLAY_BATCH):
             keys = [b"%016d" % (key % 10**16) for key in trace.keys[first:first + REPLAY_BATCH]]
-            for client in clients:
-                client.connection.sendall(client.multiget(keys))
-            missed = [dict.fromkeys(client.receive_misses(keys, value)) for client in clients]
             for client, absent in zip(clients, missed):
-                client.connection.sendall(client.sets(absent, value))
-            for i, (client, absent) in enumerate(zip(clients, missed)):
-                client.receive_stored(len(absent))
-                misses[i] += len(absent)
+                client.connection.sendall(client.sets(absent, value) + client.multiget(keys))
+            for i, client in enumerate(clients):
+                missed[i] = dict.fromkeys(client.receive_misses(len(missed[i]), keys, value))
+                misses[i] += len(missed[i])
     return [100 * (1 - count / len(trace.keys)) for count in misses]
 
 
