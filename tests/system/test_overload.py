@@ -68,7 +68,7 @@ def test_memory_returns_after_deleting_everything(fresh):
     client = lab.client()
     empty = lab.counters()
     for n in range(8192):
-        client.set(b"gone:%d" % n, b"x" * 1000)
+        client.set(b"gone:%d" % n, b"x" * 1024)
     full = lab.counters()
     assert full["active_bytes"] - empty["active_bytes"] > 8 << 20
     for n in range(8192):
