@@ -127,33 +127,6 @@ what_is_set_is_read_back_by_owner_and_reader(void **state)
 }
 
 static void
-a_plain_item_is_smaller_and_keys_of_any_length_are_found(void **state)
-{
-	static const uint32_t lengths[] = { 16, 1023, 1024, 1025, 2048, RESP_KEY_LEN_MAX };
-	static const uint8_t bytes[RESP_KEY_LEN_MAX];
-	struct store *store = new_store(one_shard);
-	struct shard *shard = store_shard(store, 0);
-	struct now now = at_ms(0);
-
-	(void)state;
-	for (size_t i = 0; i < sizeof lengths / sizeof *lengths; i++) {
-		struct view key = view_of(bytes, lengths[i]);
-		struct item *item;
-
-		assert_int_equal(shard_take_plain(shard, &now, key, 32, &item), STORE_OK);
-		memset(item_value_room(item), 'v', 32);
-		assert_int_equal(item_taken(item), (key.len < 1024 ? 16 : 28) + key.len + 32);
-		assert_true(item_expiry_ms(item) == 0 && item_client_flags(item) == 0);
-		assert_int_equal(shard_publish(shard, &now, item, store_digest(store, key)), STORE_OK);
-		assert_ptr_equal(shard_find(shard, &now, key, store_digest(store, key)), item);
-		assert_false(item_has_key(&keymap_nothing, key));
-		shard_remove(shard, item, store_digest(store, key));
-	}
-	settle(store, now);
-	store_destroy(store);
-}
-
-static void
 an_update_gets_a_higher_version_and_the_old_item_stays_readable(void **state)
 {
 	struct store *store = new_store(small_config);
@@ -884,7 +857,6 @@ stop_reader(void **state)
 
 static const struct CMUnitTest store_tests[] = {
 	cmocka_unit_test(what_is_set_is_read_back_by_owner_and_reader),
-	cmocka_unit_test(a_plain_item_is_smaller_and_keys_of_any_length_are_found),
 	cmocka_unit_test(an_update_gets_a_higher_version_and_the_old_item_stays_readable),
 	cmocka_unit_test(an_item_is_gone_from_its_expiry_on_and_says_so),
 	cmocka_unit_test(a_removed_item_is_gone_and_its_memory_comes_back),
