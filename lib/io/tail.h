@@ -35,6 +35,6 @@ uint64_t tail_pool_bytes(const struct io_profile *profile);
 struct rte_mempool *tail_pool_create(const struct io_profile *profile, uint32_t worker) MUST_USE ON_MAIN;
 
 /* A buffer that refers to the tail's bytes and takes over its pin. NULL: the pool is empty. */
-struct rte_mbuf *tail_attach(struct port *port, const struct pkt_tail *tail) ON_WORKER;
+struct rte_mbuf *tail_attach(struct port *port, const struct pkt_tail *tail);
 
 #endif

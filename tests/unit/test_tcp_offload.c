@@ -187,7 +187,7 @@ a_burst_behind_a_gap_gets_three_duplicate_acks(void **state)
 	assert_int_equal(rig_out[0].options.sack[0].end, peer.seq + 9 * MSS);
 }
 
-static void
+static ON_WORKER void
 expect_parts(const struct tcp_segment *large, uint32_t len)
 {
 	static struct net net;
