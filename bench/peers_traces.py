@@ -16,7 +16,7 @@ from typing import BinaryIO, NamedTuple
 from harness import BenchError
 
 FILE_REQUESTS = 1500000  # the rest of a longer file is ignored
-GENERATED_REQUESTS = 500000
+GENERATED_REQUESTS = 300000
 VALUE_LEN, VALUE_LEN_MAX = 400, 10000
 OBJECTS = 1000000
 ARCHIVES = (b"\x1f\x8b\x08", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"PK\x03\x04", b"BZh9")  # gzip, xz, zstd, zip, bzip2
