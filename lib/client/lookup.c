@@ -21,7 +21,7 @@ struct lookup {
 
 /*
  * Prefers IPv4 if a name has addresses of both families. Topologies list members by their IPv4 addresses, and a host
- * passed to slipring_open() is recognized as a member only if the addresses are equal.
+ * passed to slipring_open is recognized as a member only if the addresses are equal.
  */
 static void
 take_first(const struct addrinfo *found, struct node_address *address)
