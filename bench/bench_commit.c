@@ -38,10 +38,10 @@ struct packet {
 struct side {
 	struct cluster cluster;
 	struct node_logic logic;
+	struct counters counters, core_counters;
 	struct cluster_actions actions;
 	struct store *store;
 	struct serve *serve;
-	struct counters counters, core_counters;
 	struct burst burst;
 	struct pkt pkts[BURST_MAX], spares[SPARES];
 	uint8_t buffers[BURST_MAX][ROOM], spare_buffers[SPARES][ROOM];
@@ -308,8 +308,8 @@ open_core(struct side *side, uint16_t number)
 	config.members_max = NODES;
 	config.key_count = 1;
 	config.copies = true;
-	for (uint16_t i = 1; i <= NODES; i++)
-		config.seeds[config.seed_count++].port = i;
+	for (int i = 1; i <= NODES; i++)
+		config.seeds[config.seed_count++].port = (uint16_t)i;
 	if (!cluster_init(&side->cluster, &config, bench.now, number) || !node_logic_init(&side->logic, &logic))
 		fail("no memory");
 	side->logic.linked = true;
@@ -417,7 +417,7 @@ main(int argc, char **argv)
 	aead_start();
 	role_worker_begin();
 	reclaim_register();
-	for (uint16_t i = 0; i < NODES; i++)
+	for (int i = 0; i < NODES; i++)
 		open_side(&bench.sides[i], (uint16_t)(i + 1));
 	form_cluster();
 	for (size_t i = 0; i < (only ? 1 : sizeof batches / sizeof *batches); i++)

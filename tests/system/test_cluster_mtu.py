@@ -34,8 +34,8 @@ def call(lab: cluster.Cluster, node: str, *words: bytes) -> bytes:
         connection.connect((lab.address(node), 6379))
         connection.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words))
         reply = connection.makefile("rb")
-        line = reply.readline()
-        return reply.readline() if line.startswith(b"$") and line != b"$-1\r\n" else line
+        line: bytes = reply.readline()
+        return bytes(reply.readline()) if line.startswith(b"$") and line != b"$-1\r\n" else line
 
 
 def assert_values_survive_a_restart(lab: cluster.Cluster) -> None:
