@@ -246,6 +246,8 @@ growth_release(struct shard *shard)
 		return;
 	keymap_release_below(shard->map, live_from);
 	hugemem_release(shard->expiry.waits, live_from);
+	hugemem_release(shard->taken.words, live_from / 64 * sizeof(uint64_t));
+	hugemem_release(shard->shown.words, live_from / 64 * sizeof(uint64_t));
 	shard->growth.released = live_from;
 }
 

@@ -26,9 +26,10 @@ struct table {
 	uint32_t ordinal_max;           /* atomic: the highest ordinal that was ever used */
 	/* owner */
 	uint32_t free_slots __attribute__((aligned(64)));
+	uint32_t stamped;               /* so many of `removed` are free once `stamp` has passed */
+	uint64_t stamp;
 	struct chain removed;           /* slots that wait for a grace period, oldest first */
 	struct chain_pool pool;
-	uint64_t stamped, stamp;        /* the first `stamped` of them are free once `stamp` has passed */
 };
 
 /* rte_hash's hash function. Callers pass the same value as the signature. */
@@ -184,7 +185,7 @@ free_removed(void *state, uint32_t limit)
 		}
 	}
 	if (table->stamped == 0 && table->removed.count > 0) {
-		table->stamped = table->removed.count;
+		table->stamped = (uint32_t)table->removed.count;
 		table->stamp = reclaim_stamp();
 	}
 }
