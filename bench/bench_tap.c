@@ -4,6 +4,7 @@
  * It does what a virtual machine's driver does: frames pass between a virtio_user port and a tap interface, together
  * with their offloads. A frame of 64 KiB stays whole in both directions, and nobody computes its checksum.
  * It sleeps while both sides are idle, because it shares the client's CPU.
+ * With a vhost port instead, it is the switch for a node on virtio_user, and polls every millisecond.
  */
 #include <fcntl.h>
 #include <linux/if_tun.h>
@@ -28,7 +29,7 @@ static struct rte_mbuf *waiting; /* read from the tap, and the port had no room 
 
 static const char usage[] =
     "usage: bench_tap EAL-OPTIONS -- INTERFACE [--plain]\n"
-    "Creates the tap interface and relays between it and the virtio_user port of the EAL options until it is killed.\n"
+    "Creates the tap interface and relays between it and the port of the EAL options until it is killed.\n"
     "--plain: negotiates no offloads.\n";
 
 static void __attribute__((noreturn))
@@ -51,29 +52,30 @@ open_tap(const char *name, bool offloads)
 	return fd;
 }
 
-/* Returns the descriptor that tells of received frames. */
+/* Returns the descriptor that tells of received frames, or -1. */
 static int
 start_port(bool offloads)
 {
 	struct rte_mempool *pool = rte_pktmbuf_pool_create("rx", RX_BUFFERS, 0, 0, RTE_MBUF_DEFAULT_BUF_SIZE, 0);
-	struct rte_eth_conf conf = { .rxmode = { .mtu = MTU_MAX, .offloads = RTE_ETH_RX_OFFLOAD_SCATTER },
-		.intr_conf.rxq = 1 };
+	struct rte_eth_conf conf = { .rxmode = { .mtu = MTU_MAX, .offloads = RTE_ETH_RX_OFFLOAD_SCATTER } };
 	struct rte_eth_dev_info info;
 
 	if (!pool || rte_eth_dev_info_get(PORT, &info) != 0)
 		fail("the port does not start");
 	if (offloads) {
-		conf.rxmode.offloads |= info.rx_offload_capa &
-		    (RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_TCP_LRO);
+		conf.rxmode.offloads |= RTE_ETH_RX_OFFLOAD_TCP_CKSUM | RTE_ETH_RX_OFFLOAD_TCP_LRO;
 		conf.txmode.offloads = RTE_ETH_TX_OFFLOAD_UDP_CKSUM | RTE_ETH_TX_OFFLOAD_TCP_CKSUM |
 		    RTE_ETH_TX_OFFLOAD_TCP_TSO;
 	}
+	conf.rxmode.offloads &= info.rx_offload_capa;
+	conf.txmode.offloads &= info.tx_offload_capa;
+	conf.intr_conf.rxq = strcmp(info.driver_name, "net_vhost") != 0;
 	if (rte_eth_dev_configure(PORT, 1, 1, &conf) != 0 ||
 	    rte_eth_rx_queue_setup(PORT, 0, DESCRIPTORS, 0, NULL, pool) != 0 ||
 	    rte_eth_tx_queue_setup(PORT, 0, TX_DESCRIPTORS, 0, NULL) != 0 || rte_eth_dev_start(PORT) != 0 ||
-	    rte_eth_dev_rx_intr_enable(PORT, 0) != 0)
+	    (conf.intr_conf.rxq && rte_eth_dev_rx_intr_enable(PORT, 0) != 0))
 		fail("the port does not start");
-	return rte_eth_dev_rx_intr_ctl_q_get_fd(PORT, 0);
+	return conf.intr_conf.rxq ? rte_eth_dev_rx_intr_ctl_q_get_fd(PORT, 0) : -1;
 }
 
 static void
@@ -181,7 +183,7 @@ main(int argc, char **argv)
 	for (;;) {
 		if (relay_to_tap(sides[0].fd) + relay_to_port(sides[0].fd, large) > 0)
 			continue;
-		if (poll(sides, 2, waiting ? 0 : SLEEP_MS) > 0 && sides[1].revents &&
+		if (poll(sides, 2, waiting || sides[1].fd < 0 ? 1 : SLEEP_MS) > 0 && sides[1].revents &&
 		    read(sides[1].fd, &events, sizeof events) < 0)
 			fail("the port is gone");
 	}

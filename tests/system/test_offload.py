@@ -95,20 +95,33 @@ def vhost() -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def guest(node: Node, path: str, *options: str, mtu: int = 1500) -> Iterator[None]:
+def tap(name: str, device: str, *options: str, mtu: int = 1500) -> Iterator[None]:
     relay = subprocess.Popen(
-        ["ip", "netns", "exec", node.netns, f"{BUILD}/bench/bench_tap", "--lcores",
+        ["ip", "netns", "exec", name, f"{BUILD}/bench/bench_tap", "--lcores",
          f"0@({','.join(map(str, os.sched_getaffinity(0)))})", "--no-huge", "-m", "96", "--no-pci", "--no-shconf",
-         "--no-telemetry", "--iova-mode=va", "--vdev", f"net_virtio_user0,path={path},queue_size=1024", "--", "tap0",
-         *options], stdout=subprocess.PIPE, text=True)
+         "--no-telemetry", "--iova-mode=va", "--vdev", device, "--", "tap0", *options],
+        stdout=subprocess.PIPE, text=True)
     try:
         assert relay.stdout and "relaying\n" in relay.stdout
-        ip("-n", node.netns, "addr", "add", "10.9.0.250/24", "dev", "tap0")
-        ip("-n", node.netns, "link", "set", "tap0", "mtu", str(mtu), "up")
+        ip("-n", name, "addr", "add", "10.9.0.250/24", "dev", "tap0")
+        ip("-n", name, "link", "set", "tap0", "mtu", str(mtu), "up")
         yield
     finally:
         relay.kill()
         relay.communicate()
+
+
+def guest(node: Node, path: str, *options: str, mtu: int = 1500) -> contextlib.AbstractContextManager[None]:
+    return tap(node.netns, f"net_virtio_user0,path={path},queue_size=1024", *options, mtu=mtu)
+
+
+@pytest.mark.parametrize("mtu", [1500, 9000])
+def test_virtio_user_uses_the_offloads_of_its_driver(netns: str, start: Start, vhost: str, mtu: int) -> None:
+    with tap(netns, f"net_vhost0,iface={vhost},tso=1", mtu=mtu):
+        node = start("--profile", "virtio_user", "--interfaces", vhost, "--tcp.mtu", str(mtu)).ready()
+        counters = exchange(node)
+        assert counters["tx_offloaded"] > sum(SIZES) // mtu // 2 and counters["rx_gathered"] > 0
+        assert node.stop() == 0
 
 
 def test_vhost_follows_what_each_guest_negotiates(start: Start, vhost: str) -> None:
