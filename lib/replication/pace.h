@@ -6,7 +6,7 @@
  *   removed from the in-sync set. So changes wait in the shard instead.
  * How: the window follows the delay, as in LEDBAT (RFC 6817). It shrinks while round trips take much longer than the
  *   fastest one. Otherwise it grows, if at least half of it is in use.
- * Pages: a resync would fill this window, and every write would wait behind its pages. So while the leader has clients,
+ * Pages: a resync would fill this window, and every write would wait behind its pages. So while there are clients,
  *   pages have a second window with a much shorter target delay. That window does not slow a stream down below
  *   PAGE_PACE_BYTES_PER_MS, so that a resync still ends soon on a machine whose round trips are long for other reasons.
  * Threads: none. Memory: the caller's; all zero at first. Pure.

@@ -366,6 +366,21 @@ send_start_timeout(struct repl_stream *stream, struct now now)
 	stream->waiting = true;
 }
 
+/*
+ * A count that rises with the requests of clients. It includes the writes of other leaders, because these wait for this
+ * node and usually for the resyncing one too.
+ */
+static uint64_t
+count_requests(const struct replication *repl, const struct repl_stream *stream)
+{
+	uint64_t count = stream->read->job.requests;
+
+	for (uint16_t i = 0; i < repl->peer_count; i++)
+		for (uint32_t s = 0; s < WORKER_MAX; s++)
+			count += repl->peers[i].in[s].reached;
+	return count;
+}
+
 void
 send_on_posted(struct replication *repl, struct now now)
 {
@@ -390,7 +405,7 @@ send_on_posted(struct replication *repl, struct now now)
 	} else if (posting->page && stream->read->job.kind == REPL_JOB_HOT_READ) {
 		repl->counters.hot_resent += stream->read->job.keys;
 	} else if (posting->page) {
-		page_pace_on_read(&stream->page_pace, now.mono_ns, stream->read->job.requests);
+		page_pace_on_read(&stream->page_pace, now.mono_ns, count_requests(repl, stream));
 		peer->summary.bytes += posting->bytes;
 		stream->cursor = stream->read->job.cursor;
 		stream->read_upto = stream->read->job.written;
