@@ -63,7 +63,7 @@ struct arena *arena_create(const struct arena_pages *pages, struct error *error)
 /* Main thread. Everything taken from it is gone. */
 void arena_destroy(struct arena *arena);
 
-/* size bytes, not cleared, or NULL when the system refuses. */
+/* size bytes (aligned to 16 if more than 8), not cleared, or NULL when the system refuses. */
 void *arena_take(struct arena *arena, size_t size) MUST_USE;
 /* Gives back what arena_take(arena, size) returned. */
 void arena_give(struct arena *arena, void *memory, size_t size);

@@ -6,7 +6,7 @@
  *   one is freed after a grace period and with pins == 0.
  * Layout: 16 bytes of header, then the key, then the value, without padding. Most items need nothing else. An item with
  *   an expiry, client flags or a key of 1 KiB or more has a struct item_options of 12 bytes in front of its header.
- *   Allocations are aligned to 8 bytes, so the header's address shows whether it is there. A few items also have a
+ *   Allocations are aligned to 16 bytes, so the header's address shows whether it is there. A few items also have a
  *   struct item_extra behind the value.
  */
 #ifndef STORE_ITEM_H
@@ -45,7 +45,7 @@ struct item_options {
 
 enum { ITEM_HEADER_LEN = sizeof(struct item), ITEM_OPTIONS_LEN = sizeof(struct item_options) };
 _Static_assert(ITEM_HEADER_LEN == 16 && ITEM_OPTIONS_LEN == 12, "header budget");
-_Static_assert(VALUE_LEN_MAX < 1 << ITEM_VALUE_LEN_BITS && RESP_KEY_LEN_MAX < 15 * ITEM_LONG_KEY, "lengths fit");
+_Static_assert(VALUE_LEN_MAX < 1 << ITEM_VALUE_LEN_BITS && RESP_KEY_LEN_MAX < 16 * ITEM_LONG_KEY, "lengths fit");
 
 static inline bool
 item_has_options(const struct item *item)
@@ -57,16 +57,18 @@ item_has_options(const struct item *item)
 static inline void *
 item_memory(const struct item *item)
 {
-	return (void *)((uintptr_t)item - (item_has_options(item) ? ITEM_OPTIONS_LEN : 0));
+	return (void *)((uintptr_t)item & ~(uintptr_t)15);
 }
 
-/* The item's options, or the defaults. Their key_len_high gives keymap_nothing a length that no key has. */
-static inline const struct item_options *
-item_options(const struct item *item)
+/* Only keymap_nothing has a long key and no options. No real key has its length. */
+static inline uint32_t
+item_long_key_len(const struct item *item)
 {
-	static const struct item_options defaults = { .key_len_high = 15 };
+	const struct item_options *options = item_memory(item);
 
-	return item_has_options(item) ? (const struct item_options *)((uintptr_t)item - ITEM_OPTIONS_LEN) : &defaults;
+	if (!item_has_options(item))
+		return UINT16_MAX;
+	return (uint32_t)options->key_len_high * ITEM_LONG_KEY + item->key_code % ITEM_LONG_KEY;
 }
 
 static inline uint32_t
@@ -74,9 +76,7 @@ item_key_len(const struct item *item)
 {
 	uint32_t code = item->key_code;
 
-	if (__builtin_expect(code < ITEM_LONG_KEY, 1))
-		return code;
-	return (uint32_t)item_options(item)->key_len_high * ITEM_LONG_KEY + code % ITEM_LONG_KEY;
+	return __builtin_expect(code < ITEM_LONG_KEY, 1) ? code : item_long_key_len(item);
 }
 
 /* Where the value of an unpublished item is to be written. */
@@ -194,9 +194,19 @@ static inline size_t
 item_taken(const struct item *item)
 {
 	size_t extra = __atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA ? ITEM_EXTRA_SIZE : 0;
-	size_t header = (uintptr_t)item->bytes - (uintptr_t)item_memory(item);
+	size_t header = (uintptr_t)item % 16 + ITEM_HEADER_LEN;
 
 	return header + item_key_len(item) + item->value_len + extra;
+}
+
+/* Whether two items of one key have the same layout and length. */
+static inline bool
+item_has_size_of(const struct item *item, const struct item *other)
+{
+	uint8_t mark = __atomic_load_n(&item->mark, __ATOMIC_RELAXED);
+
+	return item->value_len == other->value_len && item_has_options(item) == item_has_options(other) &&
+	    !((mark ^ __atomic_load_n(&other->mark, __ATOMIC_RELAXED)) & ITEM_EXTRA);
 }
 
 /* 0: no client gave it one. */
@@ -231,7 +241,9 @@ item_key(const struct item *item)
 static inline bool
 item_has_key(const struct item *item, struct view key)
 {
-	return item_key_len(item) == key.len && bytes_equal(item->bytes, key.data, key.len);
+	uint32_t len = __builtin_expect(key.len < ITEM_LONG_KEY, 1) ? item->key_code : item_key_len(item);
+
+	return len == key.len && bytes_equal(item->bytes, key.data, key.len);
 }
 
 static inline struct view
@@ -243,15 +255,15 @@ item_value(const struct item *item)
 static inline uint64_t
 item_expiry_ms(const struct item *item)
 {
-	const struct item_options *options = item_options(item);
+	const struct item_options *options = item_memory(item);
 
-	return (uint64_t)options->expiry_high << 32 | options->expiry_low;
+	return item_has_options(item) ? (uint64_t)options->expiry_high << 32 | options->expiry_low : 0;
 }
 
 static inline uint32_t
 item_client_flags(const struct item *item)
 {
-	return item_options(item)->client_flags;
+	return item_has_options(item) ? ((const struct item_options *)item_memory(item))->client_flags : 0;
 }
 
 /* These two are for unpublished items. An item without options (shard_take_plain) accepts only 0. */

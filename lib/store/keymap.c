@@ -38,7 +38,7 @@ struct keymap {
 	uint32_t used __attribute__((aligned(64))); /* the owner's */
 };
 
-const struct item keymap_nothing __attribute__((aligned(8))) = { .key_code = ITEM_LONG_KEY };
+const struct item keymap_nothing __attribute__((aligned(16))) = { .key_code = ITEM_LONG_KEY };
 
 static bool
 is_prime(uint32_t n)

@@ -83,9 +83,9 @@ still_pinned(const struct item *item)
 	return __atomic_load_n(&item->pins, __ATOMIC_ACQUIRE) != 0;
 }
 
-/* The next item whose grace period is over; NULL when there is none. */
+/* The next item whose grace period is over, and its item_taken() in *size; NULL when there is none. */
 static struct item *
-next_free(struct retire_list *list, uint64_t completed)
+next_free(struct retire_list *list, uint64_t completed, size_t *size)
 {
 	struct retire_stamp *stamp = stamp_at(list, 0);
 	const uint32_t *record;
@@ -96,8 +96,9 @@ next_free(struct retire_list *list, uint64_t completed)
 	record = chain_peek(&list->pool, &list->chain);
 	CHECK(record);
 	item = (struct item *)(uintptr_t)((uint64_t)record[1] << 32 | (record[0] & ~(uint32_t)FOUND_PINNED));
+	*size = item_taken(item);
 	if (!(record[0] & FOUND_PINNED))
-		list->bytes -= item_bytes(item);
+		list->bytes -= arena_rounded(*size);
 	chain_drop(&list->pool, &list->chain);
 	if (++list->freed == stamp->upto) {
 		list->first_stamp = (list->first_stamp + 1) % RETIRE_STAMPS;
@@ -112,13 +113,14 @@ retire_free(struct shard *shard, uint32_t limit)
 	struct retire_list *list = &shard->retired;
 	uint64_t completed = reclaim_completed();
 	struct item *item;
+	size_t size;
 
-	while (limit-- > 0 && (item = next_free(list, completed)) != NULL) {
+	while (limit-- > 0 && (item = next_free(list, completed, &size)) != NULL) {
 		if (still_pinned(item)) {
 			put(list, item, FOUND_PINNED);
 			continue;
 		}
-		arena_give(shard->arena, item_memory(item), item_taken(item));
+		arena_give(shard->arena, item_memory(item), size);
 	}
 	figure_set(&shard->retired_count, list->chain.count);
 }

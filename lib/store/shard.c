@@ -457,15 +457,15 @@ static inline __attribute__((always_inline)) bool
 replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_UNREPORTED | ITEM_FREQ_MASK);
-	size_t old_size = item_taken(old), size = item_taken(item);
+	bool same_size = item_has_size_of(item, old);
 
 	/* A write is a use of the key like a read. */
 	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
 	item->mark = (uint8_t)((item->mark & ITEM_MARK_OWN) | item_queue(old));
 	if (!staged_replace(shard, position, old, item, digest, keeps))
 		return false;
-	if (size != old_size) {
-		uint64_t old_bytes = arena_rounded(old_size), bytes = arena_rounded(size);
+	if (!same_size) {
+		uint64_t old_bytes = item_bytes(old), bytes = item_bytes(item);
 
 		s3fifo_resize(&shard->queue, item_queue(item), old_bytes, bytes);
 		count_items(shard, 0, (int64_t)bytes - (int64_t)old_bytes);
