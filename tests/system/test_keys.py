@@ -59,6 +59,18 @@ def test_tables_are_sized_by_items_or_by_their_expected_size(start):
     assert 0 < large < small / 4
 
 
+def test_the_table_is_chosen_or_falls_back_to_the_one_that_fits(start):
+    def table_bytes(*arguments):
+        node = start("--interfaces", "e0", "--memory", "32M", "--huge-pages", "no", *arguments).ready()
+        size = node.get("/stats")["store"]["table_bytes"]
+        assert node.stop() == 0
+        return size
+    assert table_bytes() == table_bytes("--table", "rte_hash") > 4 * table_bytes("--table", "compact")
+    many = ("--items-max", "1000000")
+    assert table_bytes(*many) == table_bytes(*many, "--table", "compact")
+    assert "lower items_max" in start("--interfaces", "e0", "--memory", "32M", *many, "--table", "rte_hash").refused()
+
+
 def test_the_native_port(start, client):
     start("--interfaces", "e0", "--native.port", "7500").ready()
     assert cli(client, "-p", "7500", "set", "k", "v").returncode == 0
