@@ -406,7 +406,7 @@ system over the network), and the driver profile that fits, with the reason.
 *slipring nic use* _DEV_ shows what that profile needs and what the values are now, and
 the lines for _slipring.yaml_. With *--yes* it makes the changes: the card goes to vfio-pci
 (without an IOMMU to uio_pci_generic if it has working legacy interrupts, else to igb_uio), or an interface that stays with the kernel
-gets as many queues as there will be workers, an MTU of 1500, no receive offloads that merge frames,
+gets as many queues as there will be workers, an MTU of at most 1500, no receive offloads that merge frames,
 no kernel IPv6, and is brought up. Missing huge pages are reserved. When a step fails, the earlier
 steps are undone. _DEV_ is an interface or an address on the bus.
 
@@ -430,8 +430,8 @@ All cards of one IOMMU group change their driver together; the plan names them.
 
 *-m*, *--memory* _SIZE_
 	The node's *memory*, as 512M or 4G, used to compute the number of huge pages. Default 256M.
-	The count assumes the default *items_max* and *expected_item_size*; *slipring doctor* gives
-	it for others.
+	The count assumes the default *table*, *items_max* and *expected_item_size*;
+	*slipring doctor* gives it for others.
 
 *-T*, *--take-nic*
 	Takes a device that this machine needs. The machine's own traffic on it is cut off.

@@ -25,6 +25,10 @@ The interface belongs to slipringd while it runs. An interface with a kernel add
 route is refused, because taking it would cut the machine off (see *take_nic* in
 *slipring.yaml*(5)).
 
+*slipring.yaml*(5) describes every setting. Among them, _memory_ limits the cache, _table_ selects
+its hash table, and _tcp.mtu_ and _cluster.mtu_ set the largest packets to TCP clients and to other
+nodes. The card's offloads are keys of the driver profile that _profile_ names.
+
 # OPTIONS
 
 *-c*, *--config* _FILE_
@@ -47,8 +51,8 @@ route is refused, because taking it would cut the machine off (see *take_nic* in
 
 *--print-plan*
 	Print as one JSON object the resources that the node would use: the CPU and the interface of
-	each worker, and how much memory for packets and tables (_dpdk_bytes_, in huge pages when
-	enough are free) and for items. *slipring doctor* reads it.
+	each worker, and how much memory for packets and hash tables of fixed size (_dpdk_bytes_, in
+	huge pages when enough are free) and for items. *slipring doctor* reads it.
 
 *--KEY* _VALUE_, *--KEY*=_VALUE_
 	Set a key of *slipring.yaml*(5); use dots for groups and commas for lists: *--native.port
