@@ -52,7 +52,7 @@ open_tap(const char *name, bool offloads)
 	return fd;
 }
 
-/* Returns the descriptor that tells of received frames, or -1. */
+/* Returns the descriptor that signals received frames, or -1. */
 static int
 start_port(bool offloads)
 {

@@ -2,7 +2,7 @@
  * lease.h - leader leases: why an old leader cannot answer once a new one does.
  *
  * Purpose: a slot's leader answers reads from its own memory. If it is cut off, the other nodes give the slot to a new
- *   leader, and cannot tell the old one. The old leader would then return values that the new one has overwritten. A
+ *   leader, and cannot notify the old one. The old leader would then return values that the new one has overwritten. A
  *   lease prevents that: it is a permission to answer that expires unless a majority keeps renewing it.
  *
  * Terms: a table says which nodes own and lead each slot, and its number is the epoch. The voters are the members, at

@@ -15,7 +15,7 @@ _Static_assert(MAIL_REPLY_MAX % _Alignof(struct answers) == 0 &&
 bool
 forward_memcached_init(struct forward *forward)
 {
-	forward->loans = malloc((size_t)FORWARD_LOANS * FORWARD_LOAN_SIZE); /* pages come with their first use */
+	forward->loans = malloc((size_t)FORWARD_LOANS * FORWARD_LOAN_SIZE); /* pages are mapped on first use */
 	return forward->loans != NULL;
 }
 
@@ -25,7 +25,7 @@ forward_memcached_deinit(struct forward *forward)
 	free(forward->loans);
 }
 
-/* This life of the control core is the client. Numbered jobs keep their deadlines, so the first of them is the oldest. */
+/* The client id is that of this process instance. Numbered jobs keep their deadlines, so the first is the oldest. */
 static void
 number_writes(struct forward *forward, const struct forward_job *job, uint32_t count)
 {
@@ -91,7 +91,7 @@ forward_memcached_finish(const struct forward_job *job)
 	job->mail->answers = job->answers;
 }
 
-/* The answers move into a loan, values and all. False: none is free. */
+/* Moves the answers and their values into a larger buffer, a loan. Returns false if no loan is free. */
 static bool
 borrow(struct forward *forward, struct forward_job *job)
 {
@@ -117,7 +117,7 @@ borrow(struct forward *forward, struct forward_job *job)
 	return true;
 }
 
-/* Room for a value among the answers; NULL, and the status told, when there is none. */
+/* Reserves room for a value among the answers. If there is none, sets the operation's status and returns NULL. */
 static uint8_t *
 make_room(struct forward *forward, struct forward_job *job, uint32_t op, uint32_t len)
 {
@@ -156,7 +156,7 @@ forward_memcached_results(struct forward *forward, struct now now, struct forwar
 		if (response.value.len > 0) {
 			room = make_room(forward, job, op, response.value.len);
 			if (!room)
-				continue; /* why is told */
+				continue; /* make_room() has set the status */
 			memcpy(room, response.value.data, response.value.len);
 		}
 		response.value = view_of(room, response.value.len);
@@ -168,7 +168,7 @@ forward_memcached_results(struct forward *forward, struct now now, struct forwar
 
 /* --- stages -------------------------------------------------------------------------------------- */
 
-/* The operations before the next flush, or the flush. */
+/* Sends the operations before the next flush, or the flush itself if there are none. */
 static void
 start_stage(struct forward *forward, struct forward_job *job, uint32_t count)
 {

@@ -132,7 +132,7 @@ offload_configure(struct port *port, const struct io_config *config, const struc
 	return port->scratch ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "no memory for a port's large frames");
 }
 
-/* Kernels before 5.3 do not tell, and are taken to use zero-copy mode. */
+/* Kernels before 5.3 do not report the mode, and are assumed to use zero-copy mode. */
 static bool
 is_copy_mode(int xdp_socket)
 {

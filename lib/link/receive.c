@@ -103,7 +103,7 @@ ahead_flip(struct link_peer *peer, uint64_t sequence)
 	peer->ahead[sequence % LINK_WINDOW / 64] ^= 1ull << sequence % 64;
 }
 
-/* A piece that waits for those before. */
+/* Buffers a piece until the earlier ones have been processed. */
 static bool
 piece_hold(struct link *link, struct link_peer *peer, uint64_t sequence, const struct link_chunk *piece)
 {
@@ -145,7 +145,7 @@ held_take(struct link *link, struct link_peer *peer, uint64_t sequence)
 	return outcome;
 }
 
-/* Goes on as far as all has arrived. */
+/* Processes buffered segments up to the next gap. */
 static void
 advance(struct link *link, struct link_peer *peer)
 {
@@ -222,14 +222,14 @@ ack_owe(struct link *link, struct link_peer *peer, size_t len, bool later)
 	peer->ack_count++;
 	peer->ack_long += len > LINK_SEGMENT_MAX / 2;
 	if (peer->ahead_count > 0 || (!later && peer->ack_long >= LINK_ACK_EVERY) || peer->ack_count >= LINK_ACK_COUNT)
-		peer->ack_now = true; /* something is missing, or much is there */
+		peer->ack_now = true; /* there is a gap, or enough segments have arrived */
 	else if (peer->ack_ns == 0)
 		peer->ack_ns = link->now_ns + LINK_ACK_DELAY_NS;
 }
 
 /* --- segments ------------------------------------------------------------------------ */
 
-/* False: not of the generation that is taken. */
+/* Returns false if the segment's generation is stale or refused. */
 static bool
 generation_take(struct link *link, struct link_peer *peer, const struct link_header *header)
 {
@@ -244,7 +244,7 @@ generation_take(struct link *link, struct link_peer *peer, const struct link_hea
 		peer->arrived = 0;
 		peer->arrived_ns = link->now_ns;
 		peer->stamp_in = header->stamp;
-		/* Whoever was forgotten in its middle must begin anew: what it repeats may have been taken. */
+		/* Refuse a generation whose start we missed: its segments may have been delivered already. */
 		peer->closed = header->sequence - header->back != 1;
 	}
 	peer->ack_now |= peer->closed;

@@ -116,7 +116,7 @@ transmit(struct link *link, struct link_peer *peer, struct link_segment *segment
 	return true;
 }
 
-/* The next one that leaves: lost ones first. */
+/* Sends the next segment. Lost segments go first. */
 static bool
 send_next(struct link *link, struct link_peer *peer)
 {
@@ -196,7 +196,7 @@ arrived(struct link *link, struct link_peer *peer, struct link_segment *segment,
 	} else {
 		peer->in_flight--;
 	}
-	/* Nothing sent that late has arrived yet: it was a former transmission (Eifel, RFC 3522). */
+	/* The echo predates the retransmission, so an earlier transmission has arrived (Eifel, RFC 3522). */
 	if (segment->transmissions > 1 && (int32_t)(echo - stamp_of(segment->sent_ns)) < 0) {
 		link->counters.spurious++;
 		window_spurious(&peer->window);
@@ -217,7 +217,7 @@ lose(struct link_peer *peer, struct link_segment *segment)
 		peer->lost_from = segment->sequence;
 }
 
-/* What should have been acknowledged before something that was sent later. */
+/* Marks segments as lost if later ones were acknowledged by more than reordering explains. */
 static void
 losses(struct link *link, struct link_peer *peer)
 {
@@ -285,7 +285,7 @@ link_acknowledged(struct link *link, struct link_peer *peer, const struct link_h
 
 	link->counters.acks_in += header->sequence == 0;
 	if (header->ack_generation != peer->generation)
-		return true; /* of what was given up, or nothing */
+		return true; /* for an abandoned generation, or nothing has arrived yet */
 	if (header->flags & LINK_REFUSED) {
 		link->counters.refused++;
 		link_reset(link, peer);
@@ -303,7 +303,7 @@ link_acknowledged(struct link *link, struct link_peer *peer, const struct link_h
 		measure(link, peer, header);
 	peer->order_acknowledged = news.order;
 	peer->timer_ns = peer->oldest < peer->next ? link->now_ns + window_timeout_ns(&peer->window) : 0;
-	/* All that was sent after it and no more is on its way: nothing was overtaken. */
+	/* If only segments sent after the newest acknowledged one are in flight, none was overtaken. */
 	if (peer->in_flight + news.order == peer->order)
 		peer->loss_ns = 0;
 	else
@@ -334,7 +334,7 @@ timed_out(struct link *link, struct link_peer *peer)
 	peer->timer_ns = link->now_ns + window_timeout_ns(&peer->window);
 	if (peer->lost > 0)
 		return; /* the window lets them out */
-	/* The oldest that is not known to be there; all are: the first, to be told that it can go. */
+	/* Probe with the oldest unacknowledged segment. If there is none, resend the first to get a cumulative ack. */
 	for (uint64_t sequence = peer->oldest; sequence < peer->next; sequence++)
 		if (!segment_out(link, peer, sequence)->acknowledged) {
 			oldest = segment_out(link, peer, sequence);

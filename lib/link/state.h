@@ -29,7 +29,7 @@ segment_out(const struct link *link, const struct link_peer *peer, uint64_t sequ
 	return segment_at(link, peer->out[sequence % LINK_WINDOW]);
 }
 
-/* So many actions more may be asked for in this call. */
+/* Returns the number of actions that this call may still add. */
 static inline uint32_t
 link_room(const struct link *link)
 {
@@ -60,8 +60,8 @@ void link_append(struct link *link, struct link_list *list, uint32_t index);
 uint32_t link_remove_first(struct link *link, struct link_list *list);
 void link_ready(struct link *link, struct link_peer *peer);
 
-/* link_send.c */
-/* What the peer says has arrived. False: that makes no sense. */
+/* send.c */
+/* Processes the peer's acknowledgement. Returns false if it is invalid. */
 bool link_acknowledged(struct link *link, struct link_peer *peer, const struct link_header *header);
 /* Sends what may leave now, at most LINK_TURN packets; true: there is more. */
 bool link_flush(struct link *link, struct link_peer *peer);
@@ -71,14 +71,14 @@ void link_send_timers(struct link *link, struct link_peer *peer);
 /* Gives up all that was posted and begins a new generation. */
 void link_reset(struct link *link, struct link_peer *peer);
 
-/* link_receive.c */
+/* receive.c */
 void link_segment_in(struct link *link, struct link_peer *peer, const struct link_header *header, struct reader *in);
 void link_receive_timers(struct link *link, struct link_peer *peer);
-/* Gives up what is half there: nothing of this generation is taken any more. */
+/* Drops incomplete messages, and refuses further segments of this generation. */
 void link_close(struct link *link, struct link_peer *peer);
-/* What has arrived, as the peer is to be told. */
+/* Writes the acknowledgement for this peer into `header`. */
 void link_ack_fill(struct link_peer *peer, uint64_t now_ns, struct link_header *header);
-/* What was handed over in the last step may be written over. */
+/* Frees the buffers of the messages that the last step delivered. */
 void link_buffers_free(struct link *link);
 
 /* path.c */

@@ -25,7 +25,7 @@ struct growth {
 	uint32_t first;         /* the first position of the newest level */
 	uint32_t live_from;     /* atomic: lower positions are no longer in use */
 	uint32_t released;      /* main thread: the memory of lower positions was returned to the system */
-	uint32_t due_at;        /* the table grows when it holds so many keys; 0: it cannot grow */
+	uint32_t due_at;        /* the table grows at this number of keys; 0: it cannot grow */
 	uint32_t buckets_max;   /* of one level */
 	uint32_t buckets_left;  /* for all further levels */
 	uint32_t next_buckets;  /* PREPARE: of the next level */

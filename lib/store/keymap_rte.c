@@ -26,7 +26,7 @@ struct table {
 	uint32_t ordinal_max;           /* atomic: the highest ordinal that was ever used */
 	/* owner */
 	uint32_t free_slots __attribute__((aligned(64)));
-	uint32_t stamped;               /* so many of `removed` are free once `stamp` has passed */
+	uint32_t stamped;               /* number of slots in `removed` that are free once `stamp` has passed */
 	uint64_t stamp;
 	struct chain removed;           /* slots that wait for a grace period, oldest first */
 	struct chain_pool pool;

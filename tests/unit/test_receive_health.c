@@ -1,5 +1,5 @@
 /*
- * Unit tests of hearing: who is deaf, who is idle, and that nobody stays what he was.
+ * Unit tests of receive health: a stalled queue is detected and can recover, and an idle one is not stalled.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,7 +24,7 @@ start(void **state)
 	return 0;
 }
 
-/* Steps in which so many frames come to the ports of both. */
+/* Runs n steps. In each, `offered` frames arrive at both ports, and worker 1 receives `received`. */
 static uint32_t
 steps(int n, uint64_t received, uint64_t offered)
 {
@@ -80,7 +80,7 @@ some_loss_is_not_deafness(void **state)
 	assert_int_equal(steps(RECEIVE_STALL_FRAMES, 1, 1), 1);
 }
 
-/* A dozen pings before the start, and a quiet link since: the node was called deaf and its watchdog starved. */
+/* A dozen pings before the start and an idle link since must not count as a stall, which starves the watchdog. */
 static void
 frames_from_before_the_start_are_not_missed(void **state)
 {
@@ -92,7 +92,7 @@ frames_from_before_the_start_are_not_missed(void **state)
 	assert_int_equal(steps(1, 1, RECEIVE_STALL_FRAMES), 1);
 }
 
-/* 0: the kernel did not tell, or the interface was away; what it tells next is no news of frames. */
+/* A count of 0 means that the reading failed. The jump at the next reading must not count as new frames. */
 static void
 a_reading_that_failed_is_none(void **state)
 {
@@ -106,7 +106,7 @@ a_reading_that_failed_is_none(void **state)
 	assert_int_equal(steps(1, 1, RECEIVE_STALL_FRAMES), 1);
 }
 
-/* An interface's figures begin again at 0 when it is made anew. */
+/* An interface's counters restart at 0 when it is created again. */
 static void
 figures_that_fall_begin_again(void **state)
 {
@@ -117,7 +117,7 @@ figures_that_fall_begin_again(void **state)
 	assert_int_equal(steps(1, 1, 50), 1);
 }
 
-/* The card gives all flows to one queue: the other worker is idle, not deaf. */
+/* The card gives all flows to one queue: the other worker is idle, not stalled. */
 static void
 who_shares_an_interface_is_judged_with_the_others(void **state)
 {

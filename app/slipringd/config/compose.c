@@ -116,7 +116,7 @@ fill_store(const struct config *config, struct store_config *store)
 
 /*
  * With table: auto, falls back to a compact table of fixed size if the free huge pages are enough only for that.
- * Machines that were set up for earlier releases have reserved just so many.
+ * Machines that were set up for earlier releases have reserved only that number of pages.
  */
 static void
 fit_table(const struct config *config, uint64_t huge_free_bytes, struct store_config *store, struct io_config *io)
