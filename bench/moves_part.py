@@ -45,7 +45,8 @@ def benchmark(lab: cluster.Cluster, node: str, *options: Any) -> subprocess.Pope
 def resync_totals(lab: cluster.Cluster) -> tuple[float, float]:
     """Returns the megabytes that the other nodes sent to n4 and the duration of the resync, from their logs."""
     logs = [read(f"/run/slipring-lab/{lab.name}/{node}.log") for node in lab.nodes()]
-    resyncs = [found for log in logs for found in re.findall(r"n4 finished a full resync .*: ([\d.]+) MB in ([\d.]+) s", log)]
+    finished = re.compile(r"n4 finished a full resync .*: ([\d.]+) MB in ([\d.]+) s")
+    resyncs = [found for log in logs for found in finished.findall(log)]
     return sum(float(megabytes) for megabytes, _ in resyncs), max(float(seconds) for _, seconds in resyncs)
 
 

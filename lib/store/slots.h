@@ -32,7 +32,7 @@ struct slot_counts {
 	uint64_t *fences;           /* by slot: its fence, as last seen */
 	uint64_t fenced;            /* how many fences have been seen */
 	uint64_t floor;             /* items below this version were flushed */
-	bool needs_sweep;           /* an item arrived after the fence that hides it; a sweep clears this at its start */
+	bool needs_sweep;           /* an item arrived after the fence that hides it; cleared when a sweep starts */
 };
 
 enum status slots_init(struct slot_counts *slots, struct error *error) MUST_USE;
