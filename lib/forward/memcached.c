@@ -25,7 +25,7 @@ forward_memcached_deinit(struct forward *forward)
 	free(forward->loans);
 }
 
-/* The client id is that of this process instance. Numbered jobs keep their deadlines, so the first is the oldest. */
+/* The client id identifies this process instance. Numbered jobs keep their deadlines, so the first is oldest. */
 static void
 number_writes(struct forward *forward, const struct forward_job *job, uint32_t count)
 {
@@ -117,23 +117,25 @@ borrow(struct forward *forward, struct forward_job *job)
 	return true;
 }
 
-/* Reserves room for a value among the answers. If there is none, sets the operation's status and returns NULL. */
-static uint8_t *
-make_room(struct forward *forward, struct forward_job *job, uint32_t op, uint32_t len)
+/* Copies a value behind the answers and points *value at the copy. Without room, sets the status and returns false. */
+static bool
+keep_value(struct forward *forward, struct forward_job *job, uint32_t op, struct view *value)
 {
 	uint8_t *room;
 
-	if (len > FORWARD_LOAN_SIZE - sizeof *job->answers - job->bytes_used) {
+	if (value->len > FORWARD_LOAN_SIZE - sizeof *job->answers - job->bytes_used) {
 		forward_results_lost(job, 1ull << op, OP_STATUS_OUT_OF_MEMORY);
-		return NULL;
+		return false;
 	}
-	if (len > job->bytes_size - job->bytes_used && (job->mail->lent || !borrow(forward, job))) {
+	if (value->len > job->bytes_size - job->bytes_used && (job->mail->lent || !borrow(forward, job))) {
 		forward_results_lost(job, 1ull << op, OP_STATUS_BUSY);
-		return NULL;
+		return false;
 	}
 	room = (uint8_t *)(job->answers + 1) + job->bytes_used;
-	job->bytes_used += len;
-	return room;
+	job->bytes_used += value->len;
+	memcpy(room, value->data, value->len);
+	value->data = room;
+	return true;
 }
 
 uint64_t
@@ -148,18 +150,13 @@ forward_memcached_results(struct forward *forward, struct now now, struct forwar
 	if (!batch_open(&batch, body, now))
 		return 0;
 	while (batch_response_next(&batch, &op, &response)) {
-		uint8_t *room = NULL;
-
 		if (op >= FRAME_OPS_MAX || !(ops & ~had & 1ull << op))
 			continue;
 		had |= 1ull << op;
-		if (response.value.len > 0) {
-			room = make_room(forward, job, op, response.value.len);
-			if (!room)
-				continue; /* make_room() has set the status */
-			memcpy(room, response.value.data, response.value.len);
-		}
-		response.value = view_of(room, response.value.len);
+		if (response.value.len == 0)
+			response.value.data = NULL;
+		else if (!keep_value(forward, job, op, &response.value))
+			continue;
 		job->answers->ops |= 1ull << op;
 		job->answers->responses[op] = response;
 	}
@@ -173,7 +170,8 @@ static void
 start_stage(struct forward *forward, struct forward_job *job, uint32_t count)
 {
 	uint64_t flush = job->later & job->flushes & -(job->later & job->flushes);
-	uint64_t stage = flush == 0 ? job->later : flush == (job->later & -job->later) ? flush : job->later & (flush - 1);
+	uint64_t before = job->later & (flush - 1); /* all of them if there is no flush */
+	uint64_t stage = before != 0 ? before : flush;
 
 	job->later &= ~stage;
 	if (stage == flush)

@@ -52,8 +52,8 @@
 enum {
 	LINK_BYTES_DEFAULT = 16 << 20,
 	/*
-	 * Acknowledge after this many long segments, unless the last one has LINK_ACK_LATER. RFC 5681 says 2, but here a
-	 * packet costs as much as a kilobyte of data.
+	 * Acknowledge after this many long segments, unless the last one has LINK_ACK_LATER. RFC 5681 says 2, but here
+	 * a packet costs as much as a kilobyte of data.
 	 */
 	LINK_ACK_EVERY = 4,
 	LINK_ACK_COUNT = 32, /* or after this many of any length: an eighth of the window */

@@ -180,16 +180,17 @@ link_flush(struct link *link, struct link_peer *peer)
 
 /* --- what has arrived ---------------------------------------------------------------- */
 
-struct news {
+struct ack_progress {
 	uint32_t count;
 	uint64_t order; /* of the newest transmission that is known to have arrived */
 };
 
 static void
-arrived(struct link *link, struct link_peer *peer, struct link_segment *segment, uint32_t echo, struct news *news)
+mark_arrived(struct link *link, struct link_peer *peer, struct link_segment *segment, uint32_t echo,
+    struct ack_progress *progress)
 {
 	segment->acknowledged = true;
-	news->count++;
+	progress->count++;
 	if (segment->lost) {
 		segment->lost = false;
 		peer->lost--;
@@ -202,8 +203,8 @@ arrived(struct link *link, struct link_peer *peer, struct link_segment *segment,
 		window_spurious(&peer->window);
 		return;
 	}
-	if (segment->order > news->order)
-		news->order = segment->order;
+	if (segment->order > progress->order)
+		progress->order = segment->order;
 	window_acknowledged(&peer->window, segment->order, peer->full);
 }
 
@@ -229,7 +230,8 @@ losses(struct link *link, struct link_peer *peer)
 
 		if (segment->acknowledged || segment->lost || segment->order > peer->order_acknowledged)
 			continue;
-		if (segment->order + peer->window.reorder <= peer->order_acknowledged || link->now_ns >= segment->sent_ns + wait) {
+		if (segment->order + peer->window.reorder <= peer->order_acknowledged ||
+		    link->now_ns >= segment->sent_ns + wait) {
 			lose(peer, segment);
 			window_lost(&peer->window, segment->order, peer->order);
 		} else if (peer->loss_ns == 0 || segment->sent_ns + wait < peer->loss_ns) {
@@ -239,13 +241,14 @@ losses(struct link *link, struct link_peer *peer)
 }
 
 static void
-acknowledged_up_to(struct link *link, struct link_peer *peer, uint64_t ack, uint32_t echo, struct news *news)
+acknowledged_up_to(
+    struct link *link, struct link_peer *peer, uint64_t ack, uint32_t echo, struct ack_progress *progress)
 {
 	for (; peer->oldest <= ack; peer->oldest++) {
 		struct link_segment *segment = segment_out(link, peer, peer->oldest);
 
 		if (!segment->acknowledged)
-			arrived(link, peer, segment, echo, news);
+			mark_arrived(link, peer, segment, echo, progress);
 		link_give(link, peer, peer->out[peer->oldest % LINK_WINDOW]);
 	}
 	if (peer->lost_from < peer->oldest)
@@ -253,7 +256,8 @@ acknowledged_up_to(struct link *link, struct link_peer *peer, uint64_t ack, uint
 }
 
 static void
-acknowledged_bitmap(struct link *link, struct link_peer *peer, const struct link_header *header, struct news *news)
+acknowledged_bitmap(
+    struct link *link, struct link_peer *peer, const struct link_header *header, struct ack_progress *progress)
 {
 	for (uint32_t i = 0; i < header->words; i++)
 		for (uint64_t word = header->bitmap[i]; word; word &= word - 1) {
@@ -264,7 +268,7 @@ acknowledged_bitmap(struct link *link, struct link_peer *peer, const struct link
 				continue;
 			segment = segment_out(link, peer, sequence);
 			if (!segment->acknowledged)
-				arrived(link, peer, segment, header->echo, news);
+				mark_arrived(link, peer, segment, header->echo, progress);
 		}
 }
 
@@ -280,7 +284,7 @@ measure(struct link *link, struct link_peer *peer, const struct link_header *hea
 bool
 link_acknowledged(struct link *link, struct link_peer *peer, const struct link_header *header)
 {
-	struct news news = { 0, peer->order_acknowledged };
+	struct ack_progress progress = { 0, peer->order_acknowledged };
 	uint64_t oldest = peer->oldest;
 
 	link->counters.acks_in += header->sequence == 0;
@@ -293,18 +297,18 @@ link_acknowledged(struct link *link, struct link_peer *peer, const struct link_h
 	}
 	if (header->ack >= peer->next)
 		return false;
-	acknowledged_up_to(link, peer, header->ack, header->echo, &news);
-	acknowledged_bitmap(link, peer, header, &news);
-	if (news.count == 0 && peer->oldest == oldest)
+	acknowledged_up_to(link, peer, header->ack, header->echo, &progress);
+	acknowledged_bitmap(link, peer, header, &progress);
+	if (progress.count == 0 && peer->oldest == oldest)
 		return true;
 	if (peer->queue.count > 0)
 		peer->bulk_ns = link->now_ns;
-	if (news.count > 0)
+	if (progress.count > 0)
 		measure(link, peer, header);
-	peer->order_acknowledged = news.order;
+	peer->order_acknowledged = progress.order;
 	peer->timer_ns = peer->oldest < peer->next ? link->now_ns + window_timeout_ns(&peer->window) : 0;
 	/* If only segments sent after the newest acknowledged one are in flight, none was overtaken. */
-	if (peer->in_flight + news.order == peer->order)
+	if (peer->in_flight + progress.order == peer->order)
 		peer->loss_ns = 0;
 	else
 		losses(link, peer);

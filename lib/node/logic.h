@@ -128,8 +128,8 @@ struct node_logic {
 	struct mail_line outgoing[MAIL_HOMES];
 	struct mail *mails[NODE_MAILS_BURST]; /* of the last action */
 	uint32_t hosted_count;           /* of them, worker 0 has just run these */
+	uint32_t host_jobs_run;          /* how many of host_jobs have run in this round */
 	struct mail_line host_jobs;      /* jobs of replication for worker 0, if it is the host */
-	uint32_t host_jobs_run;          /* in this round */
 	uint64_t reported_epoch;
 	/* tables */
 	struct node_table tables[NODE_TABLES];

@@ -290,7 +290,7 @@ doubt_misses(uint32_t n, struct item *items[])
 {
 	for (uint32_t i = 0; i < n; i++)
 		if (!items[i])
-			items[i] = keymap_unsure();
+			items[i] = keymap_needs_find();
 }
 
 static __attribute__((noinline)) void

@@ -46,7 +46,7 @@ extern const struct item keymap_nothing;
 
 /* A result of keymap_guess() that sends the caller to keymap_find(). */
 static inline struct item *
-keymap_unsure(void)
+keymap_needs_find(void)
 {
 	return (struct item *)(uintptr_t)&keymap_nothing;
 }

@@ -144,7 +144,7 @@ guess_items(const void *state, const uint64_t *const digests[], uint32_t n, stru
 	rte_hash_lookup_with_hash_bulk_data(table->hash, (const void **)(uintptr_t)digests, signatures, n, &hits,
 	    (void **)items);
 	if (__atomic_load_n(&table->ordinal_max, __ATOMIC_ACQUIRE) > 0)
-		missing = keymap_unsure();
+		missing = keymap_needs_find();
 	for (uint32_t i = 0; i < n; i++) {
 		if (hits >> i & 1)
 			RACE_ACQUIRE(items[i]);

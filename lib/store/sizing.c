@@ -49,7 +49,8 @@ size_rte_hash(const struct store_config *config)
 	uint32_t positions = table_power_above(entries);
 
 	return (struct sizing){ .entries = entries, .positions = positions, .positions_max = positions,
-		.positions_total = positions, .items_limit = table_items_in(entries), .bytes = table_bytes_of(entries) };
+		.positions_total = positions, .items_limit = table_items_in(entries),
+		.bytes = table_bytes_of(entries) };
 }
 
 static struct sizing

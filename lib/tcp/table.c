@@ -1,4 +1,4 @@
-/* Where a tuple leads to: open addressing with linear probing, keyed by SipHash so that nobody can aim. */
+/* Finds the connection of a 4-tuple: linear probing, keyed with SipHash so that nobody can cause collisions. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -82,7 +82,7 @@ entry_of(const struct tcp *tcp, const struct endpoint *peer, uint32_t ref)
 	return at;
 }
 
-/* Slots behind move up, so that no marks of what was removed stay (Knuth, TAOCP 6.4, algorithm R). */
+/* Later entries move up, so that no tombstones are needed (Knuth, TAOCP 6.4, algorithm R). */
 static void
 close_gap(struct tcp_entry *entries, uint32_t mask, uint32_t gap)
 {
@@ -132,7 +132,10 @@ source_entry(const struct tcp_sources *sources, const uint8_t ip[16], uint32_t *
 {
 	uint32_t at;
 
-	/* Of IPv6 the first half: every host has 2^64 addresses of one /64. Two of one hash share a count: 2^-32, and nobody can aim. */
+	/*
+	 * IPv6 addresses count by their /64, because a host has all of one. Addresses with equal hashes share a count,
+	 * but the hash is keyed, so the chance is 2^-32.
+	 */
 	*hash = (uint32_t)digest_siphash13(sources->config->secret, ip, endpoint_is_mapped(ip) ? 16 : 8);
 	for (at = *hash & sources->mask; sources->entries[at].ref && sources->entries[at].hash != *hash;)
 		at = (at + 1) & sources->mask;

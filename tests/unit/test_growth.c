@@ -44,7 +44,9 @@ it_holds_as_much_as_a_table_for_the_right_size(void **state)
 {
 	(void)state;
 	for (uint32_t len = 20; len <= 2000; len *= 10) {
-		struct store_config right = { .shard_count = 1, .memory_bytes = 8 << 20, .expected_item_size = len + 7 };
+		struct store_config right = {
+			.shard_count = 1, .memory_bytes = 8 << 20, .expected_item_size = len + 7
+		};
 
 		assert_true(capacity_of(new_growing(8, 0), len) * 100 >= capacity_of(new_store(right), len) * 97);
 	}
@@ -207,7 +209,8 @@ staged_writes_follow_their_keys(void **state)
 	for (uint32_t step = 1; step < 5 * MODEL_KEYS; step++) {
 		uint32_t keys = step / 5 + 1, among = step % 2 && keys > 200 ? 200 : keys;
 
-		write_key(store, &model, keys - 1 - (uint32_t)prng_below(&prng, among), prng_below(&prng, 4) ? step : 0);
+		write_key(store, &model, keys - 1 - (uint32_t)prng_below(&prng, among),
+		    prng_below(&prng, 4) ? step : 0);
 		if (step % 500 == 0 && shard_written(shard) > 1000)
 			commit_up_to(store, &model, shard_written(shard) - 1000);
 		if (step % 16 == 0) {

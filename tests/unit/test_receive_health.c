@@ -28,19 +28,19 @@ start(void **state)
 static uint32_t
 steps(int n, uint64_t received, uint64_t offered)
 {
-	uint32_t deaf = 0;
+	uint32_t stalled = 0;
 
 	for (int i = 0; i < n; i++) {
 		now[0].arrived += offered;
 		now[1].arrived += offered;
 		now[1].received += received;
-		deaf = receive_health_step(&receive_health, now);
+		stalled = receive_health_step(&receive_health, now);
 	}
-	return deaf;
+	return stalled;
 }
 
 static void
-who_hears_nothing_of_what_comes_is_deaf(void **state)
+a_worker_that_receives_none_of_its_frames_is_stalled(void **state)
 {
 	(void)state;
 	assert_int_equal(steps(1, 5, 5), 0);
@@ -60,7 +60,7 @@ one_frame_ends_it(void **state)
 }
 
 static void
-who_is_sent_nothing_is_idle(void **state)
+a_worker_without_traffic_is_idle(void **state)
 {
 	(void)state;
 	assert_int_equal(steps(1000, 0, 0), 0);
@@ -68,7 +68,7 @@ who_is_sent_nothing_is_idle(void **state)
 
 /* Frames that were lost while others arrived say nothing; nor do one or two that nobody else heard. */
 static void
-some_loss_is_not_deafness(void **state)
+some_loss_is_not_a_stall(void **state)
 {
 	(void)state;
 	for (int i = 0; i < 50; i++) {
@@ -94,7 +94,7 @@ frames_from_before_the_start_are_not_missed(void **state)
 
 /* A count of 0 means that the reading failed. The jump at the next reading must not count as new frames. */
 static void
-a_reading_that_failed_is_none(void **state)
+a_failed_reading_is_ignored(void **state)
 {
 	uint64_t arrived = now[0].arrived;
 
@@ -108,7 +108,7 @@ a_reading_that_failed_is_none(void **state)
 
 /* An interface's counters restart at 0 when it is created again. */
 static void
-figures_that_fall_begin_again(void **state)
+counters_that_fall_were_reset(void **state)
 {
 	(void)state;
 	now[0].arrived = 3;
@@ -119,7 +119,7 @@ figures_that_fall_begin_again(void **state)
 
 /* The card gives all flows to one queue: the other worker is idle, not stalled. */
 static void
-who_shares_an_interface_is_judged_with_the_others(void **state)
+workers_that_share_an_interface_are_judged_together(void **state)
 {
 	(void)state;
 	now[1].interface = 0;
@@ -128,7 +128,7 @@ who_shares_an_interface_is_judged_with_the_others(void **state)
 
 /* Nobody noticed that a program was taken off an interface with several workers, the usual case. */
 static void
-an_interface_that_gives_none_of_its_workers_anything_is_deaf(void **state)
+an_interface_that_delivers_to_no_worker_is_stalled(void **state)
 {
 	(void)state;
 	now[1].interface = 0;
@@ -198,15 +198,15 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup(who_hears_nothing_of_what_comes_is_deaf, start),
+		cmocka_unit_test_setup(a_worker_that_receives_none_of_its_frames_is_stalled, start),
 		cmocka_unit_test_setup(one_frame_ends_it, start),
-		cmocka_unit_test_setup(who_is_sent_nothing_is_idle, start),
-		cmocka_unit_test_setup(some_loss_is_not_deafness, start),
+		cmocka_unit_test_setup(a_worker_without_traffic_is_idle, start),
+		cmocka_unit_test_setup(some_loss_is_not_a_stall, start),
 		cmocka_unit_test_setup(frames_from_before_the_start_are_not_missed, start),
-		cmocka_unit_test_setup(a_reading_that_failed_is_none, start),
-		cmocka_unit_test_setup(figures_that_fall_begin_again, start),
-		cmocka_unit_test_setup(who_shares_an_interface_is_judged_with_the_others, start),
-		cmocka_unit_test_setup(an_interface_that_gives_none_of_its_workers_anything_is_deaf, start),
+		cmocka_unit_test_setup(a_failed_reading_is_ignored, start),
+		cmocka_unit_test_setup(counters_that_fall_were_reset, start),
+		cmocka_unit_test_setup(workers_that_share_an_interface_are_judged_together, start),
+		cmocka_unit_test_setup(an_interface_that_delivers_to_no_worker_is_stalled, start),
 		cmocka_unit_test_setup(frames_that_the_driver_cannot_hand_over_are_its_workers, start),
 		cmocka_unit_test_setup(an_idle_worker_is_not_blamed_for_the_drops_of_its_card, start),
 		cmocka_unit_test_setup(a_card_that_drops_everything_stalls_all_its_workers, start),

@@ -83,13 +83,14 @@ fill_interfaces(const struct config *config, struct io_config *io)
 		    config->interfaces.values[config->interfaces.count == 1 ? 0 : i]);
 }
 
-/* A socket's path is short: who has a long run_dir does without this one. */
+/* The path of a Unix socket is short. If run_dir is too long for this socket, the node does without it. */
 static void
 fill_telemetry(const struct config *config, struct io_config *io)
 {
 	const size_t most = sizeof ((struct sockaddr_un *)0)->sun_path - sizeof "/dpdk//dpdk_telemetry.v2:1";
 
-	if (strlen(config->run_dir) + strlen(config->node_id) > most || strlen(config->run_dir) >= sizeof io->runtime_dir) {
+	if (strlen(config->run_dir) + strlen(config->node_id) > most ||
+	    strlen(config->run_dir) >= sizeof io->runtime_dir) {
 		log_warn("run_dir and node_id are too long for DPDK's telemetry socket; it is disabled");
 		return;
 	}
@@ -143,7 +144,7 @@ listen_on(struct tcp_config *tcp, uint32_t port, enum service service)
 	tcp->listen[tcp->listen_count++].service = (uint8_t)service;
 }
 
-/* Rounded up: 0 is for ever. */
+/* Rounds up, because 0 means no timeout. */
 static uint32_t
 whole_seconds(uint64_t ns)
 {
@@ -266,7 +267,7 @@ compose_io(const struct config *config, const struct io_profile *profile, struct
 	return fill_cpus(config, io, error);
 }
 
-/* A core of its own thread that shares the worker's CPU makes the two wait for each other's time slices. */
+/* If the core's own thread shares the worker's CPU, the two wait for each other's time slices. */
 static bool
 core_on_worker(const struct config *config, const struct io_config *io)
 {
@@ -275,7 +276,7 @@ core_on_worker(const struct config *config, const struct io_config *io)
 	return config->cluster_core == CORE_WORKER;
 }
 
-/* Of a cluster's node, not before the time that its versions have reached. */
+/* In a cluster, the clock does not start before the time that the node's versions have reached. */
 static void
 start_clock(const struct config *config, struct node_config *node)
 {
@@ -311,7 +312,8 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	fill_store(config, &node->store);
 	fill_services(config, node);
 	fill_address(config, node);
-	if (secrets_native(config, &node->serve, error) != STATUS_OK || secrets_resp(config, &node->serve, error) != STATUS_OK ||
+	if (secrets_native(config, &node->serve, error) != STATUS_OK ||
+	    secrets_resp(config, &node->serve, error) != STATUS_OK ||
 	    secrets_memcached(config, &node->serve, error) != STATUS_OK)
 		return error->status;
 	node->cluster = config->cluster_enabled;
@@ -328,11 +330,13 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	fit_table(config, io_huge_free_bytes(), &node->store, &node->io);
 	if (config->table == TABLE_AUTO && config_has_card(config) && !node->store.table)
 		log_info("using the compact table: rte_hash needs more huge pages, or over a third of `memory`");
-	node->io.no_huge = memory_decide(config, (uint64_t)node->io.memory_mb << 20, io_huge_free_bytes(), 0, &problems);
+	node->io.no_huge =
+	    memory_decide(config, (uint64_t)node->io.memory_mb << 20, io_huge_free_bytes(), 0, &problems);
 	if (preflight_verdict(&problems, error) != STATUS_OK)
 		return error->status;
 	if (!node->io.no_huge || (config->huge_pages == HUGE_PAGES_NO && config_has_card(config)))
-		log_info("%s huge pages: %u MiB for packets and tables", node->io.no_huge ? "no" : "using", node->io.memory_mb);
+		log_info("%s huge pages: %u MiB for packets and tables", node->io.no_huge ? "no" : "using",
+		    node->io.memory_mb);
 	return STATUS_OK;
 }
 
@@ -353,8 +357,8 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 		problems_add(problems, false, "%s", error.text);
 	fill_store(config, &store);
 	fit_table(config, io_huge_free_bytes() + held.huge_bytes, &store, &io);
-	io.no_huge = memory_decide(config, (uint64_t)io.memory_mb << 20, io_huge_free_bytes() + held.huge_bytes, held.small_bytes,
-	    problems);
+	io.no_huge = memory_decide(config, (uint64_t)io.memory_mb << 20, io_huge_free_bytes() + held.huge_bytes,
+	    held.small_bytes, problems);
 	if (io_check_pages(&io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
 	compose_sockets(config, &sockets);

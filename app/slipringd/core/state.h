@@ -74,7 +74,6 @@ struct core {
 	struct resolver *resolver;  /* owned by the main thread; NULL if no seed was given by name */
 	uint32_t pending_event_count;
 	uint16_t fragment_id;  /* of the last packet that was sent in fragments */
-	bool started;          /* set once */
 	bool view_dirty;
 	bool factor_mismatch_logged; /* the topology's replication factor differs from the configured one */
 	uint64_t boots_digest; /* of the members whose boot ids the workers have */
@@ -89,6 +88,7 @@ struct core {
 	_Atomic uint32_t phase; /* enum core_phase */
 	_Atomic uint32_t absent; /* bit i: no live member is at seed i's address */
 	atomic_bool stop;
+	bool started; /* set once */
 	_Atomic uint32_t ticks; /* counts refreshes of the view, which shows that rounds are running */
 	struct core_settings *_Atomic settings; /* new settings for the core to apply, or NULL */
 };
