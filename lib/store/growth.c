@@ -55,11 +55,20 @@ growth_init(struct shard *shard, const struct sizing *size)
 	fit_to_level(shard);
 }
 
+/* Bytes per item in the expiry wheel. A key that moves has two records there until the growth ends. */
+static uint64_t
+expiry_cost(const struct shard *shard)
+{
+	uint64_t bytes = (uint64_t)shard->expiry.pool.used * CHAIN_CHUNK_BYTES / (shard->items + 1);
+
+	return 2 * (bytes < sizeof(uint32_t) ? bytes : sizeof(uint32_t));
+}
+
 /* Divides the size for a full budget by 3/2 as often as possible. */
 static uint32_t
 choose_buckets(const struct shard *shard)
 {
-	uint64_t item_len = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST;
+	uint64_t item_len = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST + expiry_cost(shard);
 	uint64_t items = (shard->budget_bytes - shard->budget_bytes / 32) / item_len;
 	uint64_t last = items * 100 / SIZING_LOAD_PERCENT / KEYMAP_WAYS, next = last;
 	uint32_t least = least_next(shard), most = most_next(&shard->growth);

@@ -62,6 +62,25 @@ a_full_cache_follows_a_shift_to_small_items(void **state)
 	assert_true(capacity_of(store, 20) * 100 >= capacity_of(new_growing(8, 0), 20) * 90);
 }
 
+/* Eviction in the middle of a burst frees no slab, so it would go on until nearly all items are gone. */
+static void
+small_items_with_an_expiry_are_not_evicted_while_keys_move(void **state)
+{
+	struct store *store = new_growing(16, 0);
+	struct shard *shard = store_shard(store, 0);
+	struct now now = at_ms(0);
+	char prefix[16];
+
+	(void)state;
+	for (uint32_t i = 0; stats_of(store).evictions == 0; i++) {
+		snprintf(prefix, sizeof prefix, "%u-", i);
+		fill(store, now, prefix, 100, 4, now.wall_ms + 9000000);
+	}
+	assert_int_not_equal(shard->growth.stage, GROWTH_MOVE);
+	assert_true(shard->items < shard->growth.due_at);
+	store_destroy(store);
+}
+
 static void
 eviction_order_and_expiry_survive(void **state)
 {
@@ -234,6 +253,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_holds_as_much_as_a_table_for_the_right_size),
 		cmocka_unit_test(a_full_cache_follows_a_shift_to_small_items),
+		cmocka_unit_test(small_items_with_an_expiry_are_not_evicted_while_keys_move),
 		cmocka_unit_test(eviction_order_and_expiry_survive),
 		cmocka_unit_test(a_walk_misses_no_key),
 		cmocka_unit_test(a_walk_that_holds_positions_sees_each_key_once),
