@@ -359,13 +359,22 @@ store_flush_as_whole(struct store *store, const struct now *now, const struct sl
 		store_flush(store, now, when_ms);
 }
 
+/* table_bytes includes queues and the expiry wheel, which for small items are larger than the table itself. */
+static bool
+is_valid_budget(const struct shard *shard, uint64_t bytes)
+{
+	if (bytes > shard->budget_max || bytes / 2 < figure_read(&shard->map_bytes))
+		return false;
+	return bytes >= figure_read(&shard->budget_goal) || figure_read(&shard->table_bytes) <= bytes - bytes / 4;
+}
+
 bool
 store_resize(struct store *store, uint64_t memory_bytes)
 {
 	uint64_t bytes = memory_bytes / store->shard_count;
 
 	for (uint32_t i = 0; i < store->shard_count; i++)
-		if (bytes > store->shards[i].budget_max || bytes / 2 < figure_read(&store->shards[i].map_bytes))
+		if (!is_valid_budget(&store->shards[i], bytes))
 			return false;
 	for (uint32_t i = 0; i < store->shard_count; i++)
 		figure_set(&store->shards[i].budget_goal, bytes);

@@ -325,8 +325,9 @@ uint32_t shard_evict(struct shard *shard, const struct now *now, uint32_t count)
 bool shard_tick(struct shard *shard, const struct now *now, uint32_t steps) ON_WORKER;
 
 /*
- * Another budget for all shards together, at most what the store was created with and at least twice its tables: else false, and nothing changes. Shards follow
- * in their ticks; for a smaller budget they evict items, while writes go on. Any thread.
+ * Sets the budget of all shards together. Returns false and changes nothing if it is more than the store was created
+ * with, less than twice its tables, or a reduction that leaves less than a quarter of it for items. Shards follow in
+ * their ticks; for a smaller budget they evict items, while writes go on. Any thread.
  */
 bool store_resize(struct store *store, uint64_t memory_bytes);
 

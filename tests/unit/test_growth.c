@@ -82,6 +82,24 @@ small_items_with_an_expiry_are_not_evicted_while_keys_move(void **state)
 }
 
 static void
+a_lower_budget_must_leave_room_for_items(void **state)
+{
+	struct store *store = new_growing(8, 0);
+	struct now now = at_ms(0);
+	uint64_t table_bytes;
+
+	(void)state;
+	fill(store, now, "k", 200000, 1, now.wall_ms + 9000000);
+	finish_growth(store, now);
+	table_bytes = stats_of(store).table_bytes;
+	assert_true(table_bytes > 2 * store_shard(store, 0)->map_bytes);
+	assert_false(store_resize(store, table_bytes));
+	assert_true(store_resize(store, table_bytes * 3 / 2));
+	assert_true(store_resize(store, 8 << 20));
+	store_destroy(store);
+}
+
+static void
 eviction_order_and_expiry_survive(void **state)
 {
 	struct store *store = new_growing(16, 0);
@@ -254,6 +272,7 @@ main(void)
 		cmocka_unit_test(it_holds_as_much_as_a_table_for_the_right_size),
 		cmocka_unit_test(a_full_cache_follows_a_shift_to_small_items),
 		cmocka_unit_test(small_items_with_an_expiry_are_not_evicted_while_keys_move),
+		cmocka_unit_test(a_lower_budget_must_leave_room_for_items),
 		cmocka_unit_test(eviction_order_and_expiry_survive),
 		cmocka_unit_test(a_walk_misses_no_key),
 		cmocka_unit_test(a_walk_that_holds_positions_sees_each_key_once),
