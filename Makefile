@@ -137,8 +137,8 @@ stop: ## stop the nodes that `make run` or `make cluster` started
 # --- tests --------------------------------------------------------------------------
 
 # Behind a +: what computes, beside suites that mostly wait.
-SUITES := programs check python+unit differential+dpdk system-short+sim-test+tcp-sim-test containers-slice
-SUITES_LONG := programs fuzz-slice system-long+race+asan soak-slice chaos-slice test-cluster+late-commits \
+SUITES := programs check python+unit differential+dpdk system-short+tcp-sim-test containers-slice
+SUITES_LONG := programs fuzz-slice system-long+sim-test+race+asan soak-slice chaos-slice test-cluster+late-commits \
   drill-slice+drills-pci-slice
 NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
 include scripts/sim.mk
@@ -160,11 +160,11 @@ check-roles: roles
 check-unit: $(UNIT)
 	@SUITE=unit TEST_JOBS=4 scripts/run-tests $(UNIT)
 
-test: ## install what is missing, then run unit, differential, simulator and short system tests; about 20 minutes
+test: ## install what is missing, then run the unit, differential and short system tests; about 20 minutes
 	@scripts/deps test
 	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES)
 
-test-long: ## the other tests: long system tests, sanitizers, fuzzers, chaos and drills; about 40 minutes
+test-long: ## the other tests: long system tests, the simulator, sanitizers, fuzzers, chaos and drills; about 40 minutes
 	@scripts/deps test
 	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES_LONG)
 
@@ -219,8 +219,8 @@ fuzz-slice:
 	@$(MAKE) --no-print-directory FUZZ_SECONDS=7 fuzz
 
 # `make test` runs these files of tests/system, and `make test-long` all others. Both end with test_nothing_left.py.
-SYSTEM_SHORT := $(patsubst %,tests/system/test_%.py,addresses api auth backup cli clients_memcached clients_redis \
-  clients_table cluster config consistency data_path footprint forward full_cache hashes library memcached oracles \
+SYSTEM_SHORT := $(patsubst %,tests/system/test_%.py,addresses api auth backup cli clients_redis clients_table cluster \
+  config consistency data_path footprint forward full_cache hashes library memcached \
   passwords secrets sockets sockets_start tcp thin tracking)
 SYSTEM_PROGRAMS := all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL)
 
