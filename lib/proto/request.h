@@ -177,7 +177,8 @@ struct response {
 	uint64_t version;     /* KEYS: epoch of the table by which the keys were chosen; 0: none */
 	uint64_t expiry_ms;   /* absolute; 0 never */
 	uint64_t number;      /* INCR, DECR: new value; UPLOAD_BEGIN: handle; KEYS, EXPIRE: next cursor, 0 at the end; META: uses of late */
-	uint32_t offset;      /* where value starts in the whole value */
+	uint32_t offset;      /* where value starts in the whole value; KEYS: bytes of each key's details, or for a
+	                       * wide page without details, a number that changes when keys move */
 	uint32_t total_len;   /* of the whole value; STATS: number of lines; KEYS, EVICT, EXPIRE: items */
 	uint32_t client_flags; /* KEYS, EVICT, EXPIRE: shards of the node */
 	uint8_t status;       /* enum op_status */

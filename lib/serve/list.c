@@ -130,7 +130,7 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 		count++;
 	}
 	answer(serve, response, shard_walk_from(serve->shard, position), count);
-	response->offset = details;
+	response->offset = wide && !details ? shard_moved_below(serve->shard) : details;
 	response->value = view_of(serve->scratch + serve->scratch_used,
 	    (uint32_t)(out.at - (serve->scratch + serve->scratch_used)));
 	serve->scratch_used += response->value.len;

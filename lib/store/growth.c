@@ -197,15 +197,24 @@ sweep_expiry(struct shard *shard)
 	shard_count_tables(shard);
 }
 
-/* Returns false if nothing can be done now. An urgent step also moves keys while a walk holds their positions. */
+/* Whether the newest level is nearly full. Keys then move even while a walk holds their positions. */
 static bool
-take_step(struct shard *shard, const struct now *now, bool urgent)
+is_urgent(const struct shard *shard)
+{
+	uint32_t due_at = shard->growth.due_at;
+
+	return due_at != 0 && keymap_used(shard->map) >= due_at - due_at / 8;
+}
+
+/* Returns false if nothing can be done now. */
+static bool
+take_step(struct shard *shard, const struct now *now)
 {
 	switch (shard->growth.stage) {
 	case GROWTH_PREPARE:
 		return prepare_level(shard);
 	case GROWTH_MOVE:
-		if (!urgent && now->mono_ns < shard->growth.held_until_ns)
+		if (now->mono_ns < shard->growth.held_until_ns && !is_urgent(shard))
 			return false;
 		move_keys(shard, now);
 		return true;
@@ -224,24 +233,22 @@ void
 growth_on_insert(struct shard *shard, const struct now *now)
 {
 	struct growth *growth = &shard->growth;
-	uint32_t used = keymap_used(shard->map);
-	bool urgent = growth->due_at != 0 && used >= growth->due_at - growth->due_at / 8;
 
 	if (growth->stage == GROWTH_IDLE) {
-		if (used < growth->due_at)
+		if (keymap_used(shard->map) < growth->due_at)
 			return;
 		growth->next_buckets = choose_buckets(shard);
 		growth->stage = GROWTH_PREPARE;
 	}
-	if (urgent || ++growth->insertions % INSERTIONS_PER_STEP == 0)
-		take_step(shard, now, urgent);
+	if (is_urgent(shard) || ++growth->insertions % INSERTIONS_PER_STEP == 0)
+		take_step(shard, now);
 }
 
 bool
 growth_tick(struct shard *shard, const struct now *now, uint32_t steps)
 {
 	for (uint32_t done = 0; done <= steps / 8; done++)
-		if (!take_step(shard, now, false))
+		if (!take_step(shard, now))
 			return false;
 	return true;
 }
@@ -267,9 +274,15 @@ shard_hold_positions(struct shard *shard, const struct now *now)
 }
 
 uint32_t
+shard_moved_below(const struct shard *shard)
+{
+	return shard->growth.stage == GROWTH_MOVE ? shard->growth.cursor : shard->growth.first;
+}
+
+uint32_t
 shard_random_position(const struct shard *shard, uint64_t random)
 {
-	uint32_t from = shard->growth.stage == GROWTH_MOVE ? shard->growth.cursor : shard->growth.first;
+	uint32_t from = shard_moved_below(shard);
 
 	return from + (uint32_t)(random % (shard->entries - from));
 }

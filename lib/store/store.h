@@ -302,6 +302,8 @@ uint32_t shard_positions(const struct shard *shard);
  * twice. This postpones such moves for some seconds, unless the table is about to be full.
  */
 void shard_hold_positions(struct shard *shard, const struct now *now) ON_WORKER;
+/* Owner. The keys of all lower positions have moved. This rises with every move. */
+uint32_t shard_moved_below(const struct shard *shard) ON_WORKER;
 /* Owner. Maps a random number to a position that may hold an item. */
 uint32_t shard_random_position(const struct shard *shard, uint64_t random) ON_WORKER;
 /* Owner. The first position from here on that holds an item not flushed, if only one that has expired; shard_positions(): there is none. */

@@ -118,6 +118,22 @@ def test_a_pipeline_is_executed_although_its_replies_cannot_be_sent(machine, kin
     assert client.keys() == [b"k300"]
 
 
+def test_keys_lists_each_key_once_while_the_table_grows(machine):
+    machine.start("--memory", "256M").ready()
+    client, old = redis.Redis(machine.address), sorted(b"old%d" % i for i in range(20000))
+    client.mset(dict.fromkeys(old, "v"))
+    with machine.connect(11211) as sock:
+        writes = b"".join(b"set new%d 0 0 1 noreply\r\nx\r\n" % i for i in range(400000))
+        writer = threading.Thread(target=sock.sendall, args=(writes,))
+        writer.start()
+
+        def has_all_keys():
+            assert sorted(client.keys("old*")) == old
+            return client.dbsize() == 420000
+        wait_for(has_all_keys, 60, "all keys")
+        writer.join()
+
+
 def test_waiting_connections_cost_no_cpu(machine):
     node = machine.start().ready()
     redis.Redis(machine.address).set("big", b"x" * MIB)

@@ -407,13 +407,31 @@ resp_parse_keys(struct resp_parse *p)
 		ask_there(p, 0, UINT32_MAX)->key = prefix_of(p->args.at[1]);
 }
 
+/* KEYS lists each key once, so it starts again if a growing table has moved keys between two pages of a shard. */
+static enum walk_step
+judge_keys_page(struct resp_compose *c, const struct response *response)
+{
+	struct resp_memory *memory = c->state->memory;
+	enum walk_step step = judge_page(c, response);
+
+	if (step != WALK_PAGE)
+		return step;
+	if (memory->walk.position != 0 && response->offset != memory->moved_below) {
+		memory->walk = (struct walk){ 0 };
+		return WALK_RESTARTED;
+	}
+	memory->moved_below = response->offset;
+	return WALK_PAGE;
+}
+
 void
 resp_compose_keys(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_args args;
 
 	resp_args_of(c, run, &args);
-	if (take_page(c, judge_page(c, run->responses), run->responses, &args.at[1]) && !move_on(c, run->responses))
+	if (take_page(c, judge_keys_page(c, run->responses), run->responses, &args.at[1]) &&
+	    !move_on(c, run->responses))
 		put_gathered(c);
 }
 

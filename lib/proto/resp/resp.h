@@ -169,6 +169,7 @@ struct resp_memory {
 	uint64_t sum;
 	uint64_t cursor;
 	uint32_t shard;               /* CLIENT LIST: the worker that is asked */
+	uint32_t moved_below;         /* KEYS: response.offset of the last page */
 	struct walk walk;             /* where a walk through all keys is */
 	struct walk chosen;           /* RANDOMKEY: the shard to take a key from */
 	uint64_t gathered_count;
