@@ -578,6 +578,17 @@ tell_boot(void *context, const struct slipring_result *result)
 		boots->second++;
 }
 
+/* The first write to a restarted worker has an unknown outcome if it was sent twice. A SET may simply be repeated. */
+static void
+set_after_restart(struct fixture *f, const char *key, const char *value)
+{
+	enum slipring_status status = SLIPRING_OUTCOME_UNKNOWN;
+
+	for (int tries = 0; tries < 10 && status == SLIPRING_OUTCOME_UNKNOWN; tries++)
+		status = slipring_set(f->cache, key, strlen(key), value, strlen(value), 0, 0, NULL);
+	assert_int_equal(status, SLIPRING_OK);
+}
+
 /* An owner is killed amid writes, cut off from the client or not, and starts again. */
 static void
 a_restart_amid_writes_lets_none_run_twice(void **state)
@@ -592,7 +603,7 @@ a_restart_amid_writes_lets_none_run_twice(void **state)
 		struct boots boots = { 0 };
 		struct slipring_result r;
 
-		assert_int_equal(slipring_set(f->cache, key, strlen(key), "0", 1, 0, 0, NULL), SLIPRING_OK);
+		set_after_restart(f, key, "0");
 		assert_int_equal(slipring_get(cache, key, strlen(key), &r), SLIPRING_OK);
 		for (unsigned i = 0; i < WRITES; i++) {
 			assert_int_equal(slipring_submit(cache, &(struct slipring_request){ .op = SLIPRING_OP_INCR, .key = key,
@@ -611,8 +622,7 @@ a_restart_amid_writes_lets_none_run_twice(void **state)
 		loopback_order(&f->nodes, "start 2");
 		if (polls % 2)
 			loopback_order(&f->nodes, "cut 2");
-		while (slipring_set(f->cache, key, strlen(key), "1000000", 7, 0, 0, NULL) == SLIPRING_OUTCOME_UNKNOWN)
-			; /* a set may simply be done again */
+		set_after_restart(f, key, "1000000");
 		slipring_flush(cache);
 		assert_int_equal(boots.first + boots.second + boots.unknown + boots.none, WRITES + WRITES_AFTER);
 		loopback_order(&f->nodes, "mend 2");
