@@ -136,10 +136,11 @@ stop: ## stop the nodes that `make run` or `make cluster` started
 
 # --- tests --------------------------------------------------------------------------
 
-# Behind a +: what computes, beside suites that mostly wait.
+# Behind a +: what computes, beside suites that mostly wait. Unit tests with time limits would starve beside the long
+# system tests, which build packages.
 SUITES := programs check python+unit differential+dpdk system-short+tcp-sim-test containers-slice
-SUITES_LONG := programs fuzz-slice system-long+sim-test+race+asan soak-slice chaos-slice test-cluster+late-commits \
-  drill-slice+drills-pci-slice
+SUITES_LONG := programs fuzz-slice system-long+sanitized-programs+sim-test+race-workers sanitized-unit+asan-dpdk-cli \
+  soak-slice chaos-slice test-cluster+late-commits drill-slice+drills-pci-slice
 NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
 include scripts/sim.mk
 include scripts/tcp.mk
@@ -196,14 +197,34 @@ python-cli: $(BUILD)/slipring $(LOOPBACK_NODE)
 
 asan: ## unit, DPDK and command line tests, and many connections, under address and undefined-behaviour sanitizers
 	@$(MAKE) --no-print-directory FLAVOUR=asan unit
+	@$(MAKE) --no-print-directory asan-dpdk-cli
+
+asan-dpdk-cli:
 	@$(MAKE) --no-print-directory FLAVOUR=asan dpdk
 	@$(MAKE) --no-print-directory FLAVOUR=release build/release/libslipring.so.0
 	@SLIPRING_LIBRARY=build/release/libslipring.so.0 $(MAKE) --no-print-directory FLAVOUR=asan python-cli
 
 # Of the unit tests those that start threads: in one thread there is no race to find.
 race: ## multi-threaded worker and unit tests, under the thread sanitizer
+	@$(MAKE) --no-print-directory race-workers
+	@$(MAKE) --no-print-directory race-unit
+
+race-workers:
 	@$(MAKE) --no-print-directory FLAVOUR=tsan race-run
+
+race-unit:
 	@$(MAKE) --no-print-directory FLAVOUR=tsan unit UNIT="$$(scripts/threaded build/tsan)"
+
+sanitized-unit:
+	@$(MAKE) --no-print-directory FLAVOUR=asan unit
+	@$(MAKE) --no-print-directory race-unit
+
+sanitized-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=asan unit-programs dpdk-programs build/asan/slipring
+	@$(MAKE) --no-print-directory FLAVOUR=tsan unit-programs UNIT="$$(scripts/threaded build/tsan)"
+
+unit-programs: $(UNIT) $(LOOPBACK_NODE)
+dpdk-programs: $(DPDK_TESTS)
 
 race-run: $(RACE) $(BUILD)/tests/dpdk/test_store_race
 	@scripts/run-tests $^
