@@ -12,6 +12,8 @@ from harness import BenchError
 
 KEY = b"key:%012d"  # 16 bytes, and the keys that redis-benchmark uses
 STORE_BYTES = 200000  # of one batch of SETs
+# A full memcached refuses a SET if it finds no item to evict at the moment.
+MEMCACHED_FULL = b"SERVER_ERROR out of memory storing object\r\n"
 
 
 def command(*words: object) -> bytes:
@@ -65,7 +67,8 @@ class Client:
 
     def receive_after_sets(self, sets: int, end: bytes) -> bytes:
         """Reads up to `end`, and returns what follows the replies to `sets` SETs."""
-        if not (reply := self.receive(end)).startswith(self.stored * sets):
+        reply = self.receive(end).replace(MEMCACHED_FULL, self.stored)  # the key then misses again
+        if not reply.startswith(self.stored * sets):
             raise self.unexpected(reply)
         return reply[len(self.stored) * sets:]
 
