@@ -315,7 +315,7 @@ fmt: ## format the lines changed since the last commit (hand-aligned tables stay
 	$(Q)git clang-format --force --quiet --extensions c,h
 	$(Q)git diff --stat
 
-bench: ## all benchmarks, about 10 min; BENCH_SECONDS=0.5 shortens; appends to bench/history (root)
+bench: ## all benchmarks; BENCH_SECONDS=0.5 shortens; appends to bench/history (root)
 	@scripts/deps test
 	@$(MAKE) --no-print-directory -s bench-programs
 	@bench/run

@@ -1,5 +1,5 @@
 # What a release knows of itself: GCC optimizes lib/ by how often each way through it was taken while the benchmarks below ran, built
-# with counters into build/train. That saves a GET over TCP an eighth of its cycles, and a forwarded one a seventh (doc/BENCHMARKS.md).
+# with counters into build/train. That saves a GET over TCP an eighth of its cycles, and a forwarded one a seventh.
 # A function that was changed since is compiled without its counts: after large changes, `make train`.
 # Not the comparisons of secrets (lib/seal/seal.c): they are to take the same time whichever way they go.
 
