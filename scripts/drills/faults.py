@@ -34,7 +34,7 @@ def kill_nine(d):
     d.check("it still owns its slots", "n3" in owners(d.lab, "n1") and d.lab.status("n1")["epoch"] == epoch)
     took = d.until(lambda: all(owners(d.lab, n) == set(rest) for n in rest), DELAY + DEAD)
     d.within(f"its slots move, after the delay of {DELAY} s", took, DELAY + DEAD)
-    d.check("one epoch, one table", len(d.lab.epochs(rest)) == 1, sorted(d.lab.epochs(rest)))
+    d.settles("one epoch, one table", nodes=rest)  # slots also move between the survivors, which takes another epoch
     begin = d.watch.now()
     d.lab("start", "n3")
     back = d.until(lambda: all(d.watch.believed(n, "n3") == "Alive" and d.watch.boot(n, "n3") != boot for n in d.nodes), VISIBLE)
