@@ -49,16 +49,34 @@ class Asker:
         self.connection.close()
 
 
+def shows_moves(status, ring):
+    copies = status.get("copies", {})  # releases without replication lack it
+    return bool(copies.get("table_changing") or copies.get("slots_moving") or
+                (ring.get("copied") and ring["replication_factor"] == 1))
+
+
 def are_moving(lab, node):
     """Whether slots are on their way from one node to another, as this node says."""
     asker = Asker(lab.socket_path(node), 5)
     try:
-        copies, ring = (json.loads(asker("GET", path)[2]) for path in ("/cluster/status", "/cluster/ring"))
+        return shows_moves(*(json.loads(asker("GET", path)[2]) for path in ("/cluster/status", "/cluster/ring")))
     finally:
         asker.close()
-    if copies.get("copies", {}).get("table_changing"):
-        return True
-    return bool(copies.get("copies", {}).get("slots_moving") or (ring.get("copied") and ring["replication_factor"] == 1))
+
+
+def is_serving(status):
+    """Whether a node answers for all slots that it leads: it has a lease if it needs one, and no takeover runs."""
+    copies = status.get("copies", {})
+    return not copies.get("slots_taking_over") and (copies.get("state") != "kept" or copies["lease_held"])
+
+
+def is_final(ring, members, alive):
+    """Whether just these nodes lead slots, they have all their keys, and the table knows who has left."""
+    places, left = ring["members"], {m["node_id"] for m in members if m["status"] == "Left"}
+    if ring.get("copied") and any(m["slots_in_sync"] < m["slots"] for m in places if m["node_id"] in alive):
+        return False
+    return ({m["node_id"] for m in places if m["first_slots"]} == alive and
+            all(m["status"] == "Left" for m in places if m["node_id"] in left))
 
 
 class Cluster(rack.Lab):
@@ -126,23 +144,28 @@ class Cluster(rack.Lab):
     def metrics(self, node):
         return self.get(node, "/dist/metrics")
 
-    def settled(self, nodes=None, alive=None):
-        """Every node is ready, sees just these alive, and all have one table with just these as owners, which have all their keys.
+    def settled_table(self, node, alive):
+        """(epoch, digest) of a node's table; None while the node still expects a change, or cannot serve."""
+        if self.http(node, "GET", "/readyz")[0] != 200:
+            return None
+        members = self.get(node, "/cluster/members")["members"]
+        if {m["node_id"] for m in members if m["status"] == "Alive" and not m.get("witness")} != alive:
+            return None
+        status, ring = self.status(node), self.get(node, "/cluster/ring")
+        if status["epoch"] != ring["epoch"] or shows_moves(status, ring) or not is_serving(status):
+            return None
+        return (ring["epoch"], ring["table_digest"]) if is_final(ring, members, alive) else None
 
-        Witnesses do not count."""
+    def settled(self, nodes=None, alive=None):
+        """Every node is ready, serves its slots, and sees just these alive. All have one table with just these as
+        leaders, which have all their keys. Witnesses do not count.
+
+        Each node is judged by its own table, so an epoch between two requests cannot make this true too early."""
         nodes = nodes or self.nodes()
         alive = set(alive or nodes)
         try:
-            for node in nodes:
-                if self.http(node, "GET", "/readyz")[0] != 200:
-                    return False
-                members = self.get(node, "/cluster/members")["members"]
-                if {m["node_id"] for m in members if m["status"] == "Alive" and not m.get("witness")} != alive:
-                    return False
-            if len(self.epochs(nodes)) != 1:
-                return False
-            ring = self.get(nodes[0], "/cluster/ring")
-            return not are_moving(self, nodes[0]) and {m["node_id"] for m in ring["members"] if m["first_slots"]} == alive
+            table = self.settled_table(nodes[0], alive)
+            return table is not None and all(self.settled_table(node, alive) == table for node in nodes[1:])
         except (OSError, http.client.HTTPException):
             return False
 
