@@ -16,6 +16,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 LAB = os.path.join(ROOT, "scripts/lab")
 CLONE_NEWNET = 0x40000000
 libc = ctypes.CDLL(None, use_errno=True)
+making = threading.Lock()  # two threads that wait for a Maker at once could get each other's sockets
 
 
 def need_root(reason="network namespaces"):
@@ -111,9 +112,10 @@ class Lab:
 
     def socket(self, family=socket.AF_INET, kind=socket.SOCK_DGRAM, protocol=0, where="client"):
         """A socket that lives in a namespace of the lab."""
-        if where not in self.makers:
-            self.makers[where] = Maker(f"{self.name}-{where}")
-        return self.makers[where].make(family, kind, protocol)
+        with making:
+            if where not in self.makers:
+                self.makers[where] = Maker(f"{self.name}-{where}")
+            return self.makers[where].make(family, kind, protocol)
 
     def address(self, node="n1"):
         return f"{self.net}.0.{node[1:]}"
