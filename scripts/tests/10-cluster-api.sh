@@ -8,9 +8,9 @@ for n in $up; do
 	is "node $n is ready" 200 "$(code "$n" GET /readyz)"
 done
 is "all count $NODES nodes" "$NODES" "$(from_all .node_count /cluster/status)"
-is "all see all others alive" "$((NODES - 1))" "$(from_all '[.peers[] | select(.status == "Alive")] | length' /cluster/status)"
+comes "all see all others alive" 5 all_say "$((NODES - 1))" '[.peers[] | select(.status == "Alive")] | length' /cluster/status
 is "nobody is dead" '[]' "$(from_all .dead_nodes /cluster/status)"
-is "all are at one epoch" 1 "$(from_all .epoch /cluster/status | wc -l)"
+comes "all are at one epoch" 5 agree .epoch /cluster/status
 is "which is a number above 0" true "$(manage 1 /cluster/status '.epoch > 0')"
 is "ring_size is nodes x virtual_nodes" "$((NODES * 64))" "$(from_all .ring_size /cluster/status)"
 is "the replication factor is $RF" "$RF" "$(from_all .replication_factor /cluster/status)"
@@ -18,7 +18,7 @@ comes "and is" 20 complete
 is "read repair is off, as configured" false "$(from_all .read_repair_enabled /cluster/status)"
 is "members are $NODES, too" "$NODES" "$(from_all '.members | length' /cluster/members)"
 is "each reports its own node id" "$NODES" "$(from_all '.node_id' /cluster/members | wc -l)"
-is "one partition table" 1 "$(from_all .table_digest /cluster/ring | wc -l)"
+comes "one partition table" 5 agree .table_digest /cluster/ring
 is "every slot has a first owner" 16384 "$(from_all '[.members[].first_slots] | add' /cluster/ring)"
 is "and $RF in all" $((16384 * RF)) "$(from_all '[.members[].slots] | add' /cluster/ring)"
 in_time() { [ "$(from_all '.phi_threshold as $most | all(.peers[]; .phi < $most)' /cluster/heartbeat)" = true ]; }
@@ -39,7 +39,7 @@ is "PUT at node 1" 200 "$(code 1 PUT /v1/cache/greeting --data world)"
 for n in $up; do
 	is "GET at node $n" world "$(body "$n" /v1/cache/greeting)"
 done
-is "all name the same owners" 1 "$(from_all '[.slot, .epoch, .owners]' /v1/owners/greeting | wc -l)"
+comes "all name the same owners" 5 agree '[.slot, .epoch, .owners]' /v1/owners/greeting
 is "they are $RF nodes" "$RF" "$(manage 1 /v1/owners/greeting '[.owners[].node_id] | unique | length')"
 have_it() { for n in $up; do [ "$(code "$n" GET "/v1/cache/greeting?local=true")" = 200 ] && echo "n$n"; done | xargs; }
 is "only the owners have a replica" "$(manage 1 /v1/owners/greeting '[.owners[].node_id] | sort | join(" ")')" "$(have_it)"
@@ -84,5 +84,5 @@ holds "openapi.json lists the paths" test "$(manage 1 /openapi.json '.paths | ha
 body 1 /metrics >"$scratch/metrics"
 holds "figures for Prometheus" grep -q '^slipring_.*cluster.* [0-9]' "$scratch/metrics"
 holds "process statistics" test "$(manage 3 /debug/vars .process.threads)" -gt 1
-is "none of this changed the membership" 1 "$(from_all .epoch /cluster/status | wc -l)"
+comes "all are still at one epoch" 5 agree .epoch /cluster/status
 finish cluster-api

@@ -8,13 +8,13 @@ before=$scratch/before during=$scratch/during all=$scratch/all
 
 all_see() { [ "$(from_all "[.peers[] | select(.node_id == \"n$victim\") | .status][0]" /cluster/status)" = "$1" ]; }
 all_count() { [ "$(from_all .node_count /cluster/status)" = "$1" ]; }
-one_table() { [ "$(from_all '[.epoch, .table_digest]' /cluster/ring | wc -l)" = 1 ]; }
+one_table() { agree '[.epoch, .table_digest]' /cluster/ring && in_one_epoch true; }
 # slots_of FIELD: how many slots the victim leads (first_slots), or has a copy of (slots).
 slots_of() { manage 1 /cluster/ring "[.members[] | select(.node_id == \"n$victim\") | .$1] | add // 0"; }
 leads_nothing() { [ "$(slots_of first_slots)" = 0 ] && one_table; }
 owns_nothing() { [ "$(slots_of slots)" = 0 ] && one_table; }
 writes() { [ "$(write_all "$1" "$2")" = $KEYS ]; }
-have_copies() { [ "$(copies "$1")" = "$RF" ]; }
+have_copies() { complete && [ "$(copies "$1")" = "$RF" ]; }
 ready() { [ "$(code "$1" GET /readyz)" = 200 ]; }
 # names NODE FILE: how many of the keys have this node among their owners.
 names() {
@@ -28,7 +28,7 @@ seq -f 'during:%g' $KEYS >"$during"
 cat "$before" "$during" >"$all"
 is "all count $NODES nodes" "$NODES" "$(from_all .node_count /cluster/status)"
 comes "each key is on $RF nodes" 20 complete
-holds "one partition table" one_table
+comes "one partition table" 10 one_table
 era=$(manage 1 /cluster/status .epoch)
 is "$KEYS keys are written" $KEYS "$(write_all 1 "$before")"
 for n in $up; do is "all are right at node $n" $KEYS "$(right "$n" "$before")"; done
@@ -64,8 +64,8 @@ up=$(seq "$NODES")
 comes "all count $NODES nodes" 10 all_count "$NODES"
 comes "it is ready" 10 ready "$victim"
 comes "one partition table" 10 one_table
-for n in $up; do is "node $n has all keys" $((2 * KEYS)) "$(right "$n" "$all")"; done
 comes "each key is on $RF nodes" 20 have_copies "$all"
+for n in $up; do is "node $n has all keys" $((2 * KEYS)) "$(right "$n" "$all")"; done
 own=$(names "$victim" "$all")
 holds "some are node $victim's again ($own)" test "$own" -gt 0
 is "it stores these locally" "$own" "$(right "$victim" "$all" '?local=true')"

@@ -46,8 +46,17 @@ read_all() {
 }
 right() { read_all "$@" | grep -c ' right$'; }
 wrong() { read_all "$@" | grep -c ' wrong$'; }
+# in_one_epoch FILTER: whether all nodes have one epoch, hold a lease, take over no slot, and FILTER is true of `copies`.
+in_one_epoch() {
+	local filter="[.epoch, (.copies | .lease_held and .slots_taking_over == 0 and ($1))]"
+	[[ $(from_all "$filter" /cluster/status) =~ ^\[[0-9]+,true\]$ ]]
+}
 # Whether all nodes say that each key is on as many nodes as wanted.
-complete() { [ "$(from_all '[.copies.state, .copies.slots_short, .copies.slots_moving]' /cluster/status)" = '["kept",0,0]' ]; }
+complete() { in_one_epoch '.state == "kept" and .slots_short == 0 and .slots_moving == 0'; }
+# agree FILTER PATH: whether all nodes give the same answer. They are asked in turn, so a new epoch can come between.
+agree() { [ "$(from_all "$1" "$2" | wc -l)" = 1 ]; }
+# all_say ANSWER FILTER PATH
+all_say() { [ "$(from_all "$2" "$3")" = "$1" ]; }
 # copies FILE: on how many nodes the keys are, each number once, and "wrong" when a node has another value. "3": each key is on three.
 copies() {
 	local n
