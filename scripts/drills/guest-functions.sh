@@ -36,7 +36,7 @@ node() {
 	} >/etc/slipring/slipring.yaml
 	slipringd --config /etc/slipring/slipring.yaml >/run/node.log 2>&1 &
 	node=$!
-	for _ in $(seq 300); do
+	for _ in $(seq 900); do
 		! grep -qw ready /run/node.log || return 0
 		kill -0 "$node" 2>/dev/null || break
 		sleep 0.2
