@@ -25,6 +25,7 @@ Loads = tuple[type[Load], ...]
 # The loads of each round, and its share of the time.
 CYCLE: tuple[tuple[Loads, float], ...] = ((ROOMY, 0.4), (LOADS, 0.4), ((Flushed,), 0.2))
 CYCLE_S = 50
+EXTRA_ROUNDS_MAX = 3  # with room, for a run in which every round has evicted
 ANSWERED_PER_S_MIN = 50  # a small fraction of what the clients attempt
 EVICTIONS = ("evictions", "evictions_table_full", "refused_memory", "refused_retired")
 EMPTIED = "cluster_slots_emptied"
@@ -51,7 +52,7 @@ class Run:
         self.loads: list[Load] = []  # of the current round
         self.faults: Counter[str] = Counter()
         self.answered: Counter[str] = Counter()  # during faults, by protocol and by load
-        self.evicting_rounds = 0
+        self.evicting_rounds = self.exact_rounds = 0  # with and without evictions; rounds of flushes are neither
 
     def run(self) -> None:
         """Raises Failed after a violation."""
@@ -59,14 +60,19 @@ class Run:
         self.bed.enter_client_namespace()
         self.bed.wait_until(self.bed.why_not_all_in_sync)
         cycles = max(1, round(self.plan.seconds / CYCLE_S))
-        answered = sum(self.run_round(number, cycles * len(CYCLE), loads, self.plan.seconds / cycles * share)
+        count, cycle_s = cycles * len(CYCLE), self.plan.seconds / cycles
+        answered = sum(self.run_round(number, count, loads, cycle_s * share)
                        for number, (loads, share) in enumerate(CYCLE * cycles, 1))
+        # A stall can fill a node with replaced items, so a round with room sometimes evicts too.
+        for number in range(count + 1, count + 1 + EXTRA_ROUNDS_MAX):
+            if not self.exact_rounds:
+                self.run_round(number, number, ROOMY, cycle_s * CYCLE[0][1])
         idle = [name for name, successes in self.answered.items() if not successes]
         if idle or answered < ANSWERED_PER_S_MIN * self.plan.seconds:
             raise self.bed.fail(Violation(f"too few operations succeeded to prove anything: {dict(self.answered)}"))
-        count = cycles * sum(Flushed not in loads for loads, _ in CYCLE)
-        if not 0 < self.evicting_rounds < count:
-            raise self.bed.fail(Violation(f"{self.evicting_rounds} of {count} rounds evicted; a run needs both kinds"))
+        if not (self.evicting_rounds and self.exact_rounds):
+            raise self.bed.fail(Violation(f"{self.evicting_rounds} rounds evicted and {self.exact_rounds} did not; "
+                                          "a run needs both kinds"))
 
     def run_round(self, number: int, count: int, loads: Loads, seconds: float) -> int:
         """Returns the number of operations that succeeded during the faults."""
@@ -96,7 +102,9 @@ class Run:
         # A flush ends the eligibility of replicas, so a restart may then empty slots (doc/CLUSTER.md).
         self.check(counted, evictions, Flushed in loads and counted[EMPTIED] > 0)
         self.check_caches(clients, final, evictions > 0)
-        self.evicting_rounds += evictions > 0
+        if Flushed not in loads:
+            self.evicting_rounds += evictions > 0
+            self.exact_rounds += evictions == 0
         for client in clients:
             client.disconnect()
             self.answered.update({**{p.name: 0 for p in client.protocols if not p.needs_healthy_cluster},
