@@ -80,12 +80,17 @@ def wrong_key(d):
         d.check("it sees none of them", [m for m, s in d.lab.states("n6").items() if s == "Alive" and m != "n6"] == [])
         grown = growth(before, refused(d.lab, d.nodes))
         d.check("its packets were counted as refused", grown.get("key_unknown", 0) + grown.get("forged", 0) > 0, grown)
-        d.check("no state of any member changed", not d.moved(versions), d.moved(versions))
+        d.members_unchanged(versions)
         d.check("the topology did not change", d.lab.epochs(d.nodes) == table)
     finally:
         if d.lab.pid("n6"):
             d.lab("kill", "n6")
         os.unlink(path)
+
+
+def await_replays(d, before, count):
+    """Nodes publish their counters only every 100 ms."""
+    d.until(lambda: growth(before, refused(d.lab, d.nodes)).get("replayed", 0) >= count, VISIBLE)
 
 
 @drill("replay", "packets between nodes are recorded and sent again", 20)
@@ -98,15 +103,15 @@ def replay(d):
     for payload, source, target in packets:
         out.send(peer_frame(payload, source, target))
         time.sleep(0.002)
-    time.sleep(0.5)
+    await_replays(d, before, len(packets))
     grown = growth(before, refused(d.lab, d.nodes))
     d.check("each was refused as a replay", grown == {"replayed": len(packets)}, grown)
-    d.check("no state of any member changed", not d.moved(versions), d.moved(versions))
+    d.members_unchanged(versions)
     # Now with the sender's MAC, too, which misleads the switch: frames for n2 go astray until it speaks again.
     for payload, source, target in packets:
         out.send(peer_frame(payload, source, target, mac_of("n2")))
         time.sleep(0.002)
-    time.sleep(1)
+    await_replays(d, before, 2 * len(packets))
     again = growth(before, refused(d.lab, d.nodes))
     d.check("also when replayed with the sender's MAC", set(again) == {"replayed"} and again["replayed"] > 1.9 * len(packets), again)
     out.close()
@@ -161,7 +166,7 @@ def garbage_flood(d):
     d.check("most arrived", sum(grown.values()) > sent / 2, f"{sum(grown.values()) / sent:.0%}")
     d.nobody_dead(at)
     d.check("the topology did not change", d.lab.epochs() == table)
-    d.check("no state of any member changed", not d.moved(versions), d.moved(versions))
+    d.members_unchanged(versions)
     d.check("all answer", all(d.lab.http(n, "GET", "/readyz")[0] == 200 for n in d.nodes))
     out.close()
 

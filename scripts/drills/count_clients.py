@@ -4,8 +4,8 @@
   count_clients.py SECONDS ADDRESS...   the addresses of nodes that are never killed
 
 Each client has a private counter, and one that it shares with the other clients of its protocol. After SECONDS the
-program prints a JSON object with three numbers per counter: acknowledged increments, increments in doubt, and the
-current value.
+program waits for the end of its input, which says that the cluster has recovered. It then prints a JSON object with
+three numbers per counter: acknowledged increments, increments in doubt, and the current value.
 """
 import json
 import sys
@@ -108,6 +108,7 @@ def main() -> None:
         counter.start()
     for counter in counters:
         counter.join()
+    sys.stdin.read()
     totals: dict[str, dict[str, int]] = {}
     for counter in counters:
         for key in counter.keys:

@@ -25,7 +25,7 @@ def count(d: Drill, seconds: float) -> subprocess.Popen[str]:
         ["ip", "netns", "exec", f"{d.lab.name}-client", "env", f"PYTHONPATH={ROOT}/lib/client/python",
          "PYTHONDONTWRITEBYTECODE=1", f"SLIPRING_LIBRARY={LIBRARY}", "/usr/bin/python3", PROGRAM, str(seconds),
          *(d.lab.address(node) for node in ENTRY_NODES)],
-        stdout=subprocess.PIPE, text=True)
+        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     assert clients.stdout and clients.stdout.readline() == "ready\n"
     return clients
 
@@ -59,13 +59,13 @@ def count_through_kills(d: Drill) -> None:
 @drill("copies-count-loss", "the same with 30 % packet loss between nodes", 90, copies=COPIES, lacks=lacking)
 def count_through_loss(d: Drill) -> None:
     await_replication(d)
+    clients = count(d, 26)  # creates the counters, which could fail under loss
     for node in d.nodes:
         d.lab("loss", node, "16.3%")  # a packet passes two ports, which makes 30 %
-    clients = count(d, 25)
     time.sleep(3)
     os.kill(d.lab.pid("n4"), signal.SIGKILL)
     time.sleep(22)
     d.lab("heal")
-    judge(d, clients)
     d.lab("start", "n4")
     await_replication(d)
+    judge(d, clients)

@@ -11,8 +11,9 @@ from rack import processor_use
 
 def kill(d, node):
     """Without a word, and without the lab's own waiting; returns when it happened on the watch's clock."""
-    os.kill(d.lab.pid(node), signal.SIGKILL)
-    return d.watch.now()
+    pid, at = d.lab.pid(node), d.watch.now()
+    os.kill(pid, signal.SIGKILL)
+    return at
 
 
 def owners(lab, node):
@@ -102,6 +103,7 @@ def halves(d):
     d.lab("kill", "n5")  # it leaves in order
     gone = d.until(lambda: all(ring_state(d.lab, n, "n5") == "Left" for n in four), WHOLE)
     d.within("four are left", gone, WHOLE)
+    d.settles("its slots have moved", nodes=four)
     items = [{"key": f"halves:{i}", "value": str(i)} for i in range(200)]
     d.lab.post("n1", "/v1/cache/batch/put", {"items": items})
     before = d.lab.epochs(four)
@@ -110,10 +112,11 @@ def halves(d):
     for node, half in (("n3", ["n1", "n2"]), ("n4", ["n1", "n2"]), ("n1", ["n3", "n4"]), ("n2", ["n3", "n4"])):
         d.sees(f"the other half declares {node} dead", half, node, ("Dead",), at, 2 * DEAD)  # alone, it doubts itself
     time.sleep(DELAY + 2)
-    d.lab("pause", "n4")  # it is back a little later than the others
+    pid = d.lab.pid("n4")
+    os.kill(pid, signal.SIGSTOP)  # it is back a little later than the others
     d.lab("heal")
     time.sleep(DELAY / 2)
-    d.lab("resume", "n4")
+    os.kill(pid, signal.SIGCONT)  # a command of the lab could take the rest of the delay to start
     d.settles("healed: one cluster, one table", nodes=four)
     time.sleep(2)  # a table that was asked for in the confusion would be in force by then
     d.check("no half took the other's slots", d.lab.epochs(four) == before, sorted(d.lab.epochs(four)))
@@ -201,6 +204,8 @@ def whole(d):
     epoch = d.lab.status("n1")["epoch"]
     for node in d.nodes:
         kill(d, node)
+    for node in d.nodes:
+        d.lab("kill", node, "-9", check=False)  # waits for a process that has not exited yet
     begin = d.watch.now()
     d.lab("start", "n4", "n1", "n5", "n3", "n2")
     d.settles("all ready, one table", WHOLE)
@@ -230,7 +235,7 @@ def idle(d, seconds):
     else:
         d.tell("share of the machine that five idle nodes use", f"{share:.2%}")
     d.tell("gossip, bytes/s sent per node", f"{sum(sent) / took / len(sent):.0f}")
-    d.check("no state of any member changed", not d.moved(before), d.moved(before))
+    d.members_unchanged(before)
     d.check("the topology did not change", d.lab.epochs() == table)
 
 

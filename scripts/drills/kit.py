@@ -2,17 +2,19 @@
 import os
 import signal
 import sys
+import threading
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import cluster  # noqa: E402
-from cluster import WHOLE  # noqa: E402
+from cluster import VISIBLE, WHOLE  # noqa: E402
 from rack import wait_for  # noqa: E402
 
 NODES = 5
 DELAY = 3  # cluster.dead_delay of the drills' lab, in seconds: slots of the dead move sooner than by default
+STALL_S = 0.1  # a node is suspected after 190 ms of silence, of which 50 may be the time between two heartbeats
 drills = {}  # name: (function, what happens, roughly how many seconds)
 kept = {}  # name: (how many nodes are to have each key, the name again if it wants a lab for itself, how many nodes, whether there is a witness, too)
 needs = {}  # name: a function that says what is missing for it, if anything is
@@ -27,13 +29,32 @@ def drill(name, what, seconds, copies=1, alone=False, nodes=NODES, witness=False
     return register
 
 
+class Stalls:
+    """Measures how long the machine keeps a thread from running, on each CPU. A node would have been kept as long."""
+
+    def __init__(self):
+        self.delays, self.ending = dict.fromkeys(os.sched_getaffinity(0), 0.0), threading.Event()
+        for cpu in self.delays:
+            threading.Thread(target=self.measure, args=(cpu,), daemon=True).start()
+
+    def measure(self, cpu, interval=0.02):
+        os.sched_setaffinity(0, {cpu})  # of this thread only
+        last = time.monotonic()
+        while not self.ending.wait(interval):
+            now = time.monotonic()
+            self.delays[cpu], last = max(self.delays[cpu], now - last - interval), now
+
+    def longest(self):
+        return max(self.delays.values())
+
+
 class Drill:
     """One run of one drill: what it looks at, and what it found."""
 
     def __init__(self, lab, count=NODES):
         self.lab, self.failed, self.checked = lab, 0, 0
         self.nodes = [f"n{i + 1}" for i in range(count)]
-        self.watch = cluster.Watch(lab, self.nodes)
+        self.watch, self.stalls = cluster.Watch(lab, self.nodes), Stalls()
         for observer in self.nodes:  # the picture that changes are changes of
             self.watch.await_all([observer], "n1", ("Alive",), 0, 10)
 
@@ -80,8 +101,28 @@ class Drill:
         after = self.lab.versions(list(before))
         return {node: after[node] - before[node] for node in before if after[node] != before[node]}
 
+    def members_unchanged(self, before):
+        """No member changed its state since these versions. Only a stall of the machine excuses a suspicion."""
+        moved, stall = self.moved(before), self.stalls.longest()
+        if not moved or stall < STALL_S:
+            return self.check("no state of any member changed", not moved, moved)
+        changes = {(e["node_id"], e["status"]) for node in before for e in self.lab.events(node, self.watch.begin_ms)
+                   if e["event"] == "state"}
+        others = sorted(changes - {(node, status) for node in self.nodes for status in ("Suspected", "Alive")})
+        return self.check(f"members were only suspected, and the machine stalled for {stall:.2f} s", not others, others)
+
+    def await_progress(self, clients):
+        """Returns for each client whether it completes another operation."""
+        before = [client.operations for client in clients]
+
+        def progress():
+            return [client.operations > count for client, count in zip(clients, before)]
+        self.until(lambda: all(progress()) or any(client.wrong for client in clients), VISIBLE)
+        return progress()
+
     def end(self):
         self.watch.end()
+        self.stalls.ending.set()
 
 
 def recover(lab, count, witness):

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable
 
 from kit import Drill, drill
-from replication import ENTRY_NODES, Clients, compare
+from replication import ENTRY_NODES, Clients, compare, is_replicated
 from flood import Flood
 
 TIMEOUT_S = 60  # for keys to move
@@ -14,12 +14,8 @@ SLOW_LINK_RATE = 5_000_000  # bytes per second
 
 def await_rebalance(d: Drill, nodes: list[str]) -> bool:
     """Checks that exactly these nodes own slots, and that all of them are in sync."""
-    def is_balanced() -> bool:
-        found = [d.lab.status(node)["copies"] for node in nodes]
-        return d.lab.settled(nodes, alive=nodes) and all(copies["slots_short"] == copies["slots_moving"] == 0
-                                                         for copies in found)
-    return bool(d.within(f"{len(nodes)} nodes own all slots, and have their keys", d.until(is_balanced, TIMEOUT_S),
-                         TIMEOUT_S))
+    took = d.until(lambda: is_replicated(d, nodes), TIMEOUT_S)
+    return bool(d.within(f"{len(nodes)} nodes own all slots, and have their keys", took, TIMEOUT_S))
 
 
 def leave(d: Drill, node: str) -> None:

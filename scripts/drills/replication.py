@@ -9,21 +9,27 @@ from functools import partial
 
 from kit import Drill, drill
 import loads
+from rack import wait_for
 
 ENTRY_NODES = ("n1", "n2")  # clients are connected to these
 KINDS = (loads.NativeLoad, loads.RedisLoad, loads.MemcachedLoad)
 COPIES = 3
 BATCH = 200  # keys in a request
 
+READ_TIMEOUT_S = 60  # for a reading of all replicas that no new epoch disturbs
+
 DrillFunction = Callable[[Drill], None]
+Replicas = dict[bytes, list[tuple[bytes, str]]]  # the value and version of each replica of a key
+
+
+def is_replicated(d: Drill, nodes: Sequence[str]) -> bool:
+    """Whether exactly these nodes own slots, and all of them are in sync."""
+    return bool(d.lab.settled(nodes)) and not any(d.lab.status(node)["copies"]["slots_short"] for node in nodes)
 
 
 def await_replication(d: Drill, bound: float = 60) -> bool:
     """Checks that all slots become fully replicated within `bound` seconds."""
-    def is_replicated() -> bool:
-        statuses = [d.lab.status(node)["copies"] for node in d.nodes]
-        return d.lab.settled() and all(copies["slots_short"] == copies["slots_moving"] == 0 for copies in statuses)
-    return bool(d.within("every slot is fully replicated", d.until(is_replicated, bound), bound))
+    return bool(d.within("every slot is fully replicated", d.until(lambda: is_replicated(d, d.nodes), bound), bound))
 
 
 class Clients:
@@ -50,16 +56,14 @@ class Clients:
 
     def end(self) -> None:
         """Stops the clients, and compares the values that they expect with those on each node."""
-        time.sleep(1)
-        before = [client.operations for client in self.all]
-        time.sleep(1)
-        after = [client.operations for client in self.all]
+        time.sleep(2)
+        progress = self.d.await_progress(self.all)
         self.ending.set()
-        for client, old, new in zip(self.all, before, after):
+        for client, advanced in zip(self.all, progress):
             client.join(30)
             client_name = f"{type(client).__name__[:-4]} at {client.node}"
-            self.d.check(f"{client_name}: no wrong reply in {new} operations, and progress until the end",
-                         client.wrong is None and new > old,
+            self.d.check(f"{client_name}: no wrong reply in {client.operations} operations, and progress until the end",
+                         client.wrong is None and advanced,
                          client.wrong or f"{client.unknown} outcomes unknown, {client.refused} refused")
         await_replication(self.d)
         evicted = self.evictions() - self.evicted
@@ -69,10 +73,12 @@ class Clients:
         compare(self.d, self.copies, may_be)
 
 
-def compare(d: Drill, copies: int, may_be: dict[bytes, set[bytes | None]]) -> None:
-    """Checks that each key has `copies` identical replicas or none, and that its value is an allowed one."""
-    keys = sorted(may_be)
-    found: dict[bytes, list[tuple[bytes, str]]] = {key: [] for key in keys}
+def read_replicas(d: Drill, keys: list[bytes]) -> Replicas | None:
+    """Returns None if a node did not answer for a key, or if a new epoch may have moved replicas meanwhile."""
+    found: Replicas = {key: [] for key in keys}
+    table = d.lab.epochs(d.nodes)
+    if not is_replicated(d, d.nodes):
+        return None
     for node in d.nodes:
         for first in range(0, len(keys), BATCH):
             part = keys[first:first + BATCH]
@@ -82,6 +88,16 @@ def compare(d: Drill, copies: int, may_be: dict[bytes, set[bytes | None]]) -> No
                 if item["status"] == "ok":
                     value = base64.b64decode(item["value"]) if item["encoding"] == "base64" else item["value"].encode()
                     found[key].append((value, item["version"]))
+                elif item["status"] != "not_found":
+                    d.tell(f"{node} did not answer for {key.decode()}", item["status"])
+                    return None
+    return found if d.lab.epochs(d.nodes) == table else None
+
+
+def compare(d: Drill, copies: int, may_be: dict[bytes, set[bytes | None]]) -> None:
+    """Checks that each key has `copies` identical replicas or none, and that its value is an allowed one."""
+    keys = sorted(may_be)
+    found: Replicas = wait_for(lambda: read_replicas(d, keys), READ_TIMEOUT_S, "all replicas, read in one epoch")
     uneven = [key for key in keys if len(found[key]) not in (0, copies) or len(set(found[key])) > 1]
     gone = [key for key in keys if not found[key] and None not in may_be[key]]
     d.check(f"{len(keys)} keys have {copies} identical replicas, or none", not uneven,

@@ -71,12 +71,12 @@ def values(d):
     for client in clients:
         client.start()
     disturb(d, clients, seed)
-    before = [client.operations for client in clients]
     time.sleep(1)
+    progress = d.await_progress(clients)
     stop.set()
     for client in clients:
         client.join(30)
-    for client, count in zip(clients, before):
+    for client, advanced in zip(clients, progress):
         d.check(f"{type(client).__name__[:-4]} at {client.node}: every value read was an allowed one", client.wrong is None, client.wrong or
                 f"{client.operations} operations, {client.refused} refused, {client.unknown} of unknown outcome")
-        d.check("and it still makes progress", client.wrong or client.operations > count)
+        d.check("and it still makes progress", client.wrong or advanced)
