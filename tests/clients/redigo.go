@@ -71,8 +71,9 @@ func strs(c redis.Conn) {
 		same(f, -8.5)
 	})
 	check("expiry", func() {
-		same(ask(c, "SET", k("e"), "1", "NX", "PX", 60), "OK")
+		same(ask(c, "SET", k("e"), "1", "NX", "PX", 60000), "OK")
 		same(ask(c, "SET", k("e"), "2", "NX"), nil)
+		same(ask(c, "SET", k("e"), "3", "XX", "PX", 60), "OK")
 		time.Sleep(80 * time.Millisecond)
 		same(ask(c, "TTL", k("e")), -2)
 		same(ask(c, "SETEX", k("e"), 100, "1"), "OK")

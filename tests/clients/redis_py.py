@@ -66,7 +66,8 @@ def conditions():
         assert r.set(k("c"), "3", xx=True) is True and r.set(k("c"), "4", get=True) == b"3"
         assert r.setnx(k("c"), "5") is False
     with checks("expiry"):
-        assert r.set(k("e"), "1", px=60) is True and 0 < r.pttl(k("e")) <= 60
+        assert r.set(k("e"), "1", px=60000) is True and 50000 < r.pttl(k("e")) <= 60000
+        assert r.set(k("e"), "1", px=60) is True
         time.sleep(0.08)
         assert r.get(k("e")) is None and r.ttl(k("e")) == -2
         assert r.setex(k("e"), 100, "x") and r.ttl(k("e")) in (99, 100) and r.persist(k("e")) and r.ttl(k("e")) == -1

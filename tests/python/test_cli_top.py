@@ -60,7 +60,6 @@ class Terminal:
 
 def test_figures_are_those_of_what_was_done(start):
     node = start("--workers", 2)
-    wanted = {"operations_per_second": 700, "gets_per_second": 400, "sets_per_second": 300}
     with slipring.Cache("127.0.0.1", node.port) as cache:
         process = subprocess.Popen([PROGRAM, "-H", f"127.0.0.1:{node.port}", "top", "--json", "--interval", "300ms"],
                                    stdout=subprocess.PIPE, text=True)
@@ -73,6 +72,10 @@ def test_figures_are_those_of_what_was_done(start):
             seen.append(json.loads(process.stdout.readline()))
         process.terminate()
         process.communicate(timeout=10)
+        # The library sends a frame again after 5 ms without an answer, and the node then executes its reads twice.
+        gets = cache.stats()["cmd_get"]
+        assert 400 <= gets <= 400 + cache.counters().retries
+    wanted = {"operations_per_second": gets + 300, "gets_per_second": gets, "sets_per_second": 300}
     for name, count in wanted.items():
         assert sum(f[name] * f["interval_seconds"] for f in seen) == pytest.approx(count, abs=0.5)
         assert sum(w[name] * f["interval_seconds"] for f in seen for w in f["workers"]) == pytest.approx(count, abs=0.5)

@@ -54,7 +54,7 @@ def test_an_answer_lost_for_good_is_an_outcome_unknown(start):
     known = unknown = 0
     with Cache("127.0.0.1", node.port, timeout=30, try_timeout=0.005) as patient:
         patient.set("n", b"0")
-        for _ in range(150):
+        for _ in range(1000):  # only about one attempt in 25 is answered
             with Cache("127.0.0.1", node.port, timeout=0.03, try_timeout=0.005) as hasty:
                 try:
                     hasty.incr("n")

@@ -268,7 +268,7 @@ def test_a_duplicate_address_is_not_used(fresh):
     heard.bind(("e0", 0x0806))
     lab("start", "n1", "--set=ipv6=['fd09::77/64', 'fd09::78/64']")
     wait_for(lambda: "address fd09::77 belongs to another host" in lab.log(), 5, "the log says so")
-    lab.exec("ping", "-6", "-nqc1", "-W2", "fd09::78")
+    wait_for(lambda: lab.exec("ping", "-6", "-nqc1", "-W1", "fd09::78", check=False).returncode == 0, 5, "the other address")
     assert counted(lab, "address_conflicts") >= 1
     lab.exec("ip", "addr", "del", "fd09::77/64", "dev", "e0")
     time.sleep(0.1)

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from nodes import BUILD, connect, ip, netns, start  # noqa: F401 (fixtures)
+from rack import wait_for
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 HOST = "10.9.0.1"
@@ -150,7 +151,7 @@ def test_a_log_file_that_cannot_be_written(start):
 
 def test_a_quiet_log_has_only_its_level(start):
     node = start("--interfaces", "e0", "--log-level", "error")
-    time.sleep(1)
+    wait_for(lambda: os.path.exists(f"{node.run_dir}/n1.sock"), 10, "the control socket")
     assert node.stop() == 0
     assert node.said == ""
 
@@ -167,11 +168,11 @@ def test_how_soon_and_how_long_a_worker_sleeps(start):
     def sleeps_in_a_second(*arguments):
         node = start("--interfaces", "e0", *arguments).ready()
         time.sleep(0.3)
-        before = node.get("/workers")[0]["sleeps"]
+        begin, before = time.monotonic(), node.get("/workers")[0]["sleeps"]
         time.sleep(1)
-        count = node.get("/workers")[0]["sleeps"] - before
+        rate = (node.get("/workers")[0]["sleeps"] - before) / (time.monotonic() - begin)
         assert node.stop() == 0
-        return count
+        return rate
     assert 50 <= sleeps_in_a_second() <= 120           # 10 ms each
     assert 2 <= sleeps_in_a_second("--idle-sleep", "200ms") <= 8
     assert sleeps_in_a_second("--idle-polls", "1000000000") == 0  # it does not come to that

@@ -169,12 +169,14 @@ def test_a_slow_cable_carries_no_more_than_its_rate(fresh):
     assert seconds_for_a_megabyte() < 1.9 and not lab.is_impaired()
 
 
-@pytest.mark.parametrize("seconds", [0.1, 0.2, 0.4])
+@pytest.mark.parametrize("seconds", [0, 0.1, 0.3])
 def test_ctrl_c_while_it_comes_up_leaves_what_down_takes_away(seconds):
     """Wherever it stops, `down` finds everything: namespaces, processes, sockets."""
     lab = rack.Lab(f"t{os.getpid()}int")
     coming = subprocess.Popen([rack.LAB, "up", "--no-huge"], env=lab.env, start_new_session=True,
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    # Python itself exits with status 1 if it is interrupted while it starts.
+    wait_for(lambda: os.path.exists(f"/run/netns/{lab.name}-sw"), 30, "the first namespace")
     time.sleep(seconds)
     os.killpg(coming.pid, signal.SIGINT)
     assert coming.wait(timeout=30) in (0, 130, -signal.SIGINT)

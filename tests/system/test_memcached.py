@@ -76,11 +76,11 @@ def test_a_foreign_network_is_not_answered(lab):
 
 
 def test_a_binary_packet_runs_no_line_of_its_value(lab):
-    m, value, dropped = Memcached(lab, timeout=0.3), b"first line\ndelete keep\nlast", lab.counters()["drop_memcached_binary"]
+    m, value, dropped = Memcached(lab), b"first line\ndelete keep\nlast", lab.counters()["drop_memcached_binary"]
     m.ask(b"set keep 0 0 1\r\n1\r\n")
     packet = struct.pack("!BBHBBHIIQ", 0x80, 1, 4, 8, 0, 0, 12 + len(value), 1, 0) + bytes(8) + b"page" + value
     with pytest.raises(socket.timeout):
-        m.ask(packet[:-1])
+        Memcached(lab, timeout=0.3).ask(packet[:-1])
     assert Memcached(lab).ask(packet)[:8] == b"\x81\x01" + bytes(6)
     assert m.ask(b"get page\r\n") == b"VALUE page 0 %d\r\n%s\r\nEND\r\n" % (len(value), value)
     assert m.ask(b"get keep\r\n") == b"VALUE keep 0 1\r\n1\r\nEND\r\n"

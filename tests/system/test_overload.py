@@ -85,5 +85,6 @@ def test_expired_items_give_their_memory_back(fresh):
     client = lab.client()
     for n in range(4096):
         client.set(b"soon:%d" % n, b"x" * 1000, ttl_ms=500)
-    assert lab.counters()["items"] == 4096
     wait_for(lambda: lab.counters()["items"] == 0, 20, "sweep of expired items")
+    # The first items may expire before the last one is stored, so they are counted afterwards.
+    assert lab.counters()["expired_reclaimed"] == 4096

@@ -120,20 +120,22 @@ def test_commands_in_single_bytes(lab):
 def test_limits_are_what_the_configuration_says(fresh):
     """Two answers to pings a second, one RST a second for a port that nobody listens on."""
     lab = fresh(settings={"icmp.echoes": 2, "icmp.unreachables": 1, "tcp.resets": 1})
-    answered = int(re.search(r" (\d+) received", lab.exec("ping", "-nqc100", "-i0.02", "-W1", lab.address(), check=False).stdout)[1])
-    assert 2 <= answered <= 6  # two seconds, or somewhat more on a busy machine
+    pings = lab.exec("ping", "-nqc100", "-i0.02", "-W1", lab.address(), check=False).stdout
+    answered, ms = map(int, re.search(r" (\d+) received.* time (\d+)ms", pings).groups())
+    assert 2 <= answered <= 2 + 2 * max(ms, 2000) // 1000, pings  # a busy machine takes more than two seconds
     refused = 0
-    for _ in range(5):
+    timeouts = (5, .1, .1, .1, .1)  # only the first attempt is sure of an answer
+    for timeout in timeouts:
         s = lab.socket(socket.AF_INET, socket.SOCK_STREAM)
-        s.settimeout(.1)
+        s.settimeout(timeout)
         with contextlib.suppress(socket.timeout):
             refused += s.connect_ex((lab.address(), 9)) == errno.ECONNREFUSED
         s.close()
     counters = lab.counters()
     assert 1 <= refused <= 2 and counters["tcp_resets_held"] >= 3, (refused, counters["tcp_resets_held"])
     told = 0
-    for _ in range(5):
-        s = lab.udp(9, timeout=.1)
+    for timeout in timeouts:
+        s = lab.udp(9, timeout=timeout)
         s.send(b"anybody?")
         try:
             s.recv(100)
