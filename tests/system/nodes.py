@@ -1,13 +1,17 @@
-"""A daemon of one's own choosing in a namespace of its own: for tests of starting, refusing and stopping."""
+"""A daemon in a namespace of its own, for tests of starting and stopping; and waits for the nodes of a lab."""
+import contextlib
+import http.client
 import json
 import os
 import re
 import signal
 import subprocess
+import time
 
 import pytest
 
-from rack import need_root
+from cluster import Asker, is_serving, shows_moves
+from rack import need_root, wait_for
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("SLIPRING_BUILD") or os.path.join(ROOT, "build/release")
@@ -110,3 +114,43 @@ def connect(netns):
         ip("-n", netns, "addr", "add", "10.9.0.250/24", "dev", here)
         return netns
     return join
+
+
+def steady_epoch(lab, node, nodes, complete):
+    """Returns the node's epoch, or None while it has a reason to expect another one, or cannot serve all its slots."""
+    try:
+        with contextlib.closing(Asker(lab.socket_path(node), 5)) as ask:
+            ready, ring, status = (json.loads(ask("GET", path)[2])
+                                   for path in ("/readyz", "/cluster/ring", "/cluster/status"))
+    except (OSError, http.client.HTTPException):
+        return None
+    if ready["reasons"] or ring.get("epoch") != status["epoch"]:
+        return None
+    alive = {node, *(peer["node_id"] for peer in status["peers"] if peer["status"] == "Alive")}
+    if not set(nodes) <= alive & {member["node_id"] for member in ring["members"] if member["first_slots"]}:
+        return None
+    if shows_moves(status, ring) or not is_serving(status) or (complete and status["copies"]["slots_short"]):
+        return None
+    return status["epoch"]
+
+
+def is_steady(lab, nodes, complete=True):
+    """Whether these nodes own slots under one epoch, and no move or takeover is under way; if `complete`, no resync.
+
+    Being Alive is not enough: a restarted node is Alive one or more epochs before it serves keys.
+    """
+    epochs = {steady_epoch(lab, node, nodes, complete) for node in nodes}
+    return len(epochs) == 1 and None not in epochs
+
+
+def await_steady(lab, nodes=("n1", "n2", "n3"), complete=True):
+    wait_for(lambda: is_steady(lab, nodes, complete), 30, f"a steady cluster of {', '.join(nodes)}")
+
+
+def signal_once(lab, node):
+    """Sends SIGTERM, and returns the pid when the node would take another signal for a second one."""
+    pid, mark = lab.pid(node), len(lab.log(node))
+    os.kill(pid, signal.SIGTERM)
+    wait_for(lambda: "stopping: Terminated" in lab.log(node)[mark:], 10, "the log line of the first signal")
+    time.sleep(1.05)  # signals within one second of that line count as one
+    return pid

@@ -33,13 +33,14 @@ def attempt(function, *arguments):
         value, outcome = str(error), type(error).__name__
     return [outcome, value.decode() if isinstance(value, bytes) else value, time.monotonic() - begin]
 
-def epoch():
-    return cache.cluster().epoch
-
 for line in sys.stdin:
     name, *arguments = json.loads(line)
-    if name in ("owner", "epoch"):
-        answer = {"owner": owner, "epoch": epoch}[name](*arguments)
+    if name == "owner":
+        answer = owner(*arguments)
+    elif name == "silent":
+        answer = sum(node.failures > 0 for node in cache.nodes())
+    elif name in ("epoch", "failovers"):
+        answer = getattr(cache.cluster(), name)
     else:
         if name == "set":
             arguments[1] = arguments[1].encode()
@@ -99,14 +100,20 @@ def keys_of(lab, agent, node, count):
 
 
 def test_a_key_goes_straight_to_its_owner(three, agent):
+    def undisturbed_run():
+        """The library goes round a node that stalls for 35 ms, so such a run says nothing about the routing."""
+        failovers, silent = agent("failovers"), agent("silent")
+        before = {node: three.counters(node) for node in NODES}
+        written = {node: 0 for node in NODES}
+        for i in range(300):
+            key = f"straight-{i}"
+            assert agent("set", key, str(i))[0] == "ok"
+            assert agent("get", key)[:2] == ["ok", str(i)]
+            written[node_at(three, agent("owner", key))] += 1
+        return not silent and agent("failovers") == failovers and (before, written)
+
     agent("set", "first", "v")
-    before = {node: three.counters(node) for node in NODES}
-    written = {node: 0 for node in NODES}
-    for i in range(300):
-        key = f"straight-{i}"
-        assert agent("set", key, str(i))[0] == "ok"
-        assert agent("get", key)[:2] == ["ok", str(i)]
-        written[node_at(three, agent("owner", key))] += 1
+    before, written = wait_for(undisturbed_run, 20, "a run in which no node was silent")
     assert all(count > 50 for count in written.values())
     for node in NODES:
         after = three.counters(node)
@@ -135,6 +142,9 @@ def test_a_killed_node_is_gone_round_and_its_slots_are_followed(three, agent):
     # The first answer with the new epoch makes the library ask; within a second it goes by it.
     wait_for(lambda: agent("get", kept[0])[0] == "ok" and agent("epoch") > epoch, 5, "the new epoch")
     assert time.monotonic() - moved < 2.0  # this look itself takes some of it
+    # The survivors also exchange slots, and a write that meets a change of the table may have an unknown outcome.
+    last, _ = wait_for(lambda: agreed(three, ("n1", "n3")), 15, "the end of the move")
+    wait_for(lambda: agent("get", kept[0])[0] == "ok" and agent("epoch") >= last, 5, "the last epoch")
     for key in lost:
         assert agent("owner", key) != three.address("n2")
         assert agent("get", key)[:2] == ["ok", None]  # its memory is gone
@@ -150,7 +160,7 @@ def test_a_rolling_restart_never_answers_wrongly(three, agent):
         three("kill", node, "-9")
         until = time.monotonic() + 1.0
         started = False
-        while time.monotonic() < until + 2.0:
+        while not started or time.monotonic() < until + 2.0:
             if not started and time.monotonic() > until:
                 three("start", node)
                 started = True
@@ -168,5 +178,7 @@ def test_a_rolling_restart_never_answers_wrongly(three, agent):
         wait_for(lambda: agreed(three, NODES), 20, f"agreement after {node}")
     assert rounds > 20
     for i in range(20):
-        assert agent("set", f"roll-{i}", "end")[0] == "ok"
+        # The first write to a restarted node has an unknown outcome if it is sent twice. A SET may be repeated.
+        outcome = wait_for(lambda: (o := agent("set", f"roll-{i}", "end")[0]) != "OutcomeUnknown" and o, 5, "a write")
+        assert outcome == "ok"
         assert agent("get", f"roll-{i}")[:2] == ["ok", "end"]

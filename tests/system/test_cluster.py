@@ -11,8 +11,7 @@ import time
 
 import pytest
 import rack
-from cluster import are_moving
-from nodes import BUILD
+from nodes import BUILD, is_steady, signal_once
 from rack import wait_for
 
 ALIVE, SUSPECTED, DEAD, JOINING, LEAVING, LEFT = 1, 2, 3, 4, 5, 6
@@ -48,10 +47,12 @@ def three():
 
 def agreed(lab, nodes):
     """All of them tell the same topology, in it all are alive, and they have the keys of their slots."""
+    if not is_steady(lab, nodes):
+        return False
     told = [topology(lab, n) for n in nodes]
     alive = {lab.address(n) for n in nodes}
     return all(t and t == told[0] for t in told) and \
-        {m[0] for m in told[0][1].values() if m[3] == ALIVE} == alive and not are_moving(lab, nodes[0]) and told[0]
+        {m[0] for m in told[0][1].values() if m[3] == ALIVE} == alive and told[0]
 
 
 def test_three_nodes_agree_on_one_topology(three):
@@ -128,10 +129,10 @@ def test_a_clean_stop_tells_the_others(three):
     three("kill", "n3")
     assert time.monotonic() - begun < 6
     assert re.search(r"INFO n3 cluster \S+: left\n", three.log("n3"))
-    told = three.log("n1")[mark:]
-    assert "cluster: n3 is Leaving" in told and "cluster: n3 is Left" in told
-    assert "n3 is Suspected" not in told and "n3 is Dead" not in told
     try:
+        wait_for(lambda: "cluster: n3 is Left" in three.log("n1")[mark:], 3, "n1 logs that n3 has left")
+        told = three.log("n1")[mark:]
+        assert "cluster: n3 is Leaving" in told and "n3 is Suspected" not in told and "n3 is Dead" not in told
         wait_for(lambda: states(three, "n1")[three.address("n3")] == LEFT, 3, "n3 as one that has left in TOPOLOGY")
     finally:
         three("start", "n3")
@@ -142,7 +143,9 @@ def test_a_clean_stop_tells_the_others(three):
 def place(three):
     """n3's place without n3, which comes back afterwards."""
     wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 10, "agreement")
+    mark = len(three.log("n1"))
     three("kill", "n3")
+    wait_for(lambda: "cluster: n3 is Left" in three.log("n1")[mark:], 5, "n1 logs that n3 has left")
     yield "n3"
     three("heal")
     three("start", "n3")
@@ -278,9 +281,7 @@ def test_the_core_has_a_thread_where_it_has_a_cpu(three, place):
 def test_a_second_signal_ends_a_node_that_waits_for_others(three):
     wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 15, "agreement")
     three("partition", "n3", "n1,n2")  # nobody can acknowledge that it leaves
-    pid = three.pid("n3")
-    os.kill(pid, signal.SIGTERM)
-    time.sleep(1.2)
+    pid = signal_once(three, "n3")
     assert three.pid("n3") == pid, "it waits"
     os.kill(pid, signal.SIGTERM)
     wait_for(lambda: three.pid("n3") is None, 0.7, "the end")
@@ -289,15 +290,20 @@ def test_a_second_signal_ends_a_node_that_waits_for_others(three):
     wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 15, "agreement after the return")
 
 
+def log_without_stalls(lab, node):
+    """A node also logs when the machine has given it no CPU for 100 ms."""
+    return [line for line in lab.log(node).splitlines() if "this process was stopped for" not in line]
+
+
 def test_nothing_moves_when_nothing_happens(three):
     wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 10, "agreement")
-    time.sleep(1)  # what follows a return settles
+    time.sleep(1)  # the last lines about the return reach the logs
     nodes = ("n1", "n2", "n3")
     before = {n: (counter(three, n, "cluster_changes"), topology(three, n)) for n in nodes}
-    logs = {n: three.log(n) for n in nodes}
+    logs = {n: log_without_stalls(three, n) for n in nodes}
     time.sleep(5)
     assert {n: (counter(three, n, "cluster_changes"), topology(three, n)) for n in nodes} == before
-    assert {n: three.log(n) for n in nodes} == logs
+    assert {n: log_without_stalls(three, n) for n in nodes} == logs
 
 
 def test_a_cluster_is_founded_while_a_seed_has_no_address():

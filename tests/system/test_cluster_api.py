@@ -10,7 +10,7 @@ import time
 import cluster
 import pytest
 import rack
-from nodes import netns, start  # noqa: F401
+from nodes import await_steady, netns, start  # noqa: F401
 from rack import wait_for
 
 NODES = ["n1", "n2", "n3"]
@@ -321,6 +321,7 @@ def listed(lab, node, **query):
 
 def test_any_node_lists_evicts_and_clears_for_all(fresh):
     lab = fresh(nodes=3, cluster=True, no_huge=True, settings={"memory": "16M", "cluster.dead_delay": "300s"})
+    await_steady(lab)
     wanted = {f"any:{i}" for i in range(60)}
     for i, key in enumerate(sorted(wanted)):
         status, body = ask(lab, NODES[i % 3], f"/v1/cache/{key}", "-X", "PUT", "-d", key)
@@ -334,7 +335,7 @@ def test_any_node_lists_evicts_and_clears_for_all(fresh):
     assert len(listed(lab, "n3", prefix="any:", limit=1000)[0]) == 51
     lab("kill", "n3", "-9")
     lost = {k for k in wanted if get(lab, "n1", f"/v1/owners/{k}")["owners"][0]["node_id"] == "n3"}
-    wait_for(lambda: peer(lab, "n1", "n3")["status"] == "Dead", 5, "n3 is called dead")
+    wait_for(lambda: {peer(lab, node, "n3")["status"] for node in ("n1", "n2")} == {"Dead"}, 5, "n3 is called dead")
     keys, absent = listed(lab, "n1", limit=1000)
     assert absent == {"n3"} and not set(keys) & lost and keys
     status, body = ask(lab, "n1", "/v1/cache/clear", "-X", "POST")

@@ -7,6 +7,7 @@ import time
 
 import pytest
 import rack
+from nodes import await_steady
 from rack import wait_for
 
 PROGRAM = os.path.join(os.environ.get("SLIPRING_BUILD") or os.path.join(rack.ROOT, "build/release"), "slipring")
@@ -15,6 +16,7 @@ PROGRAM = os.path.join(os.environ.get("SLIPRING_BUILD") or os.path.join(rack.ROO
 @pytest.fixture(scope="module")
 def three():
     with rack.lab("cli", nodes=3, cluster=True, no_huge=True, settings={"memory": "16M"}) as lab:
+        await_steady(lab)
         yield lab
 
 
@@ -85,6 +87,7 @@ def test_events_are_told_and_followed(three):
     follower.terminate()
     assert follower.wait(10) == 0 and "Suspected" in states
     wait_for(lambda: json.loads(good(three, "status", "-j"))["dead_nodes"] == [], 10, "n3 is back")
+    await_steady(three)
 
 
 def test_metrics_come_for_prometheus_and_as_json(three):
@@ -114,6 +117,7 @@ def test_top_shows_every_node(three):
     assert re.search(r"^10\.9\.0\.2:7411 +\w+ +no answer$", text, re.M)
     three("start", "n2")
     wait_for(lambda: json.loads(good(three, "status", "-j"))["dead_nodes"] == [], 10, "n2 is back")
+    await_steady(three)
 
 
 def test_orders_are_taken_or_refused_by_name(three):

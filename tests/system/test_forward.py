@@ -169,9 +169,9 @@ def test_a_dead_owner_is_said_and_then_its_keys_move(three):
     wait_for(lambda: client.call(native.GET, keys[0]).status == native.NOT_FOUND, 15, "the slots to move")
     for key in keys:
         wait_for(lambda: three.client("n2").call(native.SET, key, b"again", native.set_extras()).status == native.OK, 5, "a write")
-        assert client.get(key) == b"again"
-    # The survivors also exchange slots, and a native flush that meets a change of the table is partial.
+    # The survivors also exchange slots. A change of the table may refuse a read, and makes a native flush partial.
     wait_for(lambda: agreed(three, ("n1", "n2")), 15, "the end of the move")
+    assert [client.get(key) for key in keys] == [b"again"] * len(keys)
     assert client.call(native.FLUSH, extras=struct.pack("<Q", 0)).status == native.OK
     three("start", "n3")
     wait_for(lambda: agreed(three, NODES), 10, "agreement after the return")

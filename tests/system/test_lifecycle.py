@@ -9,6 +9,7 @@ import pytest
 
 import native
 import rack
+from nodes import signal_once
 from rack import ROOT, cpu_seconds, wait_for
 from test_cluster import agreed
 
@@ -40,9 +41,7 @@ def test_a_second_signal_does_not_wait_for_the_cluster():
     with rack.lab("hurry", nodes=2, cluster=True, settings={"cluster.gossip_interval": "250ms"}) as lab:
         wait_for(lambda: agreed(lab, ("n1", "n2")), 20, "agreement")
         lab("pause", "n2")
-        pid = lab.pid("n1")
-        os.kill(pid, signal.SIGTERM)
-        time.sleep(1.2)
+        pid = signal_once(lab, "n1")
         assert lab.pid("n1") == pid
         os.kill(pid, signal.SIGTERM)
         wait_for(lambda: lab.pid("n1") is None, 3, "stop")

@@ -5,12 +5,12 @@ import os
 import pty
 import signal
 import socket
-import time
 from unittest import mock
 
 import pytest
 
 import cluster
+from nodes import await_steady, signal_once
 from rack import wait_for
 from test_tracking import Client
 
@@ -129,6 +129,7 @@ def test_sigterm_waits_while_the_last_copy_is_being_resynced(lab):
     terminate(lab, "n2")
     wait_for(lambda: not lab.pid("n2"), 90, "n2 to end")
     lab("heal")
+    await_steady(lab, ("n1", "n3"), complete=False)
     assert count_keys(lab, "n1") == len(KEYS)
 
 
@@ -140,6 +141,7 @@ def test_two_nodes_that_stop_together_finish_the_resync_of_the_third(lab):
     wait_for(lambda: lab.running() == ["n3"], 90, "both to end")
     lab("heal")
     lab("start", "n1", "n2", "--wait")
+    await_steady(lab)
     assert count_keys(lab, "n3") == len(KEYS)
 
 
@@ -148,9 +150,8 @@ def test_a_second_signal_ends_the_wait_for_a_resync(lab):
     lab("rate", "n3", 1)
     lab("start", "n3")
     wait_for(lambda: "resyncing" in reasons(lab, "n3"), 20, "the resync")
-    terminate(lab, "n1")
+    signal_once(lab, "n1")
     wait_for(lambda: "a second signal" in lab.log("n1").rpartition("stopping: Terminated")[2], 10, "the log line")
-    time.sleep(1.1)  # signals within one second count as one
     terminate(lab, "n1")
     wait_for(lambda: not lab.pid("n1"), 4, "n1 to end")
 
@@ -181,6 +182,7 @@ def test_with_one_copy_only_a_crash_counts_as_a_loss():
             return max(lab.status(node)["copies"]["slots_emptied"] for node in lab.nodes())
         lab("kill", "n3")
         lab("start", "n3", "--wait")
+        await_steady(lab)
         assert emptied() == 0
         crash(lab, "n3")
         lab("start", "n3", "--wait")

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from nodes import await_steady
 from rack import wait_for
 from test_cluster import agreed
 
@@ -61,6 +62,7 @@ def test_a_new_key_without_a_restart(fresh):
     lab = fresh(nodes=2, cluster=True, settings={"cluster.replication_factor": 2, "cluster.gossip_interval": "200ms"})
     lab("add", "--witness", "n3", "--set", "cluster.gossip_interval=200ms")
     wait_for(lambda: "complete, each key is on 2 nodes" in lab.log("n1") + lab.log("n2"), 20, "copies")
+    await_steady(lab, ("n1", "n2"))
     pids = [lab.pid(node) for node in NODES]
     old, new = f"{run_dir(lab)}/cluster.key", key_of(lab, "new.key")
     lab.client().set(b"k", b"v")

@@ -8,7 +8,7 @@ import tempfile
 
 import redis
 
-from nodes import BUILD, ROOT
+from nodes import BUILD, ROOT, await_steady
 from rack import need_root
 
 # Each script runs in its own network namespace, so the default ports are free and no other machine is reached.
@@ -107,6 +107,7 @@ def test_a_card_and_sockets_at_once(fresh, tmp_path):
     lab = fresh(nodes=2, cluster=True, workers=2, settings={"resp.cluster": "redirect", "sockets.bind": "[127.0.0.1]"})
     lab("kill", "n1")
     lab("start", "n1", "--set", f"resp.socket={path}", "--wait")
+    await_steady(lab, ("n1", "n2"))
     values = {b"key%d" % i: os.urandom(3000 * i) for i in range(40)}
     client = redis.Redis(unix_socket_path=path)
     for key, value in values.items():

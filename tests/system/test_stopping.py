@@ -12,6 +12,7 @@ import time
 import pytest
 
 from clients import have
+from nodes import signal_once
 from rack import wait_for
 from test_cluster import agreed
 
@@ -41,9 +42,7 @@ def read_until_end(sock):
 
 
 def stop(lab, node="n1"):
-    pid = lab.pid(node)
-    os.kill(pid, signal.SIGTERM)
-    return pid
+    os.kill(lab.pid(node), signal.SIGTERM)
 
 
 def ended(lab, seconds, node="n1"):
@@ -84,6 +83,7 @@ def test_an_answer_in_flight_is_completed(lab):
 def test_open_connections_are_served_and_new_ones_refused(lab):
     """The node exits as soon as its last client disconnects. /readyz reports what it is waiting for."""
     with connect(lab, RESP) as sock:
+        wait_for(lambda: lab.counters()["tcp_accepted"] == 1, 5, "the end of the handshake")
         stop(lab)
         wait_for(lambda: "1 TCP connection still open" in lab.log(), 2, "the log")
         with pytest.raises(ConnectionRefusedError):
@@ -104,9 +104,7 @@ def test_a_client_that_does_not_read_is_eventually_reset(lab):
     assert sock.recv(100) == b"STORED\r\n"
     sock.sendall(b"get k\r\n" * 8)
     assert sock.recv(7, socket.MSG_WAITALL) == b"VALUE k"
-    pid = stop(lab)
-    time.sleep(1.2)
-    os.kill(pid, signal.SIGTERM)
+    os.kill(signal_once(lab, "n1"), signal.SIGTERM)
     ended(lab, 3)
     assert "resetting 1 TCP connection" in lab.log()
     with pytest.raises(ConnectionResetError):
@@ -114,10 +112,13 @@ def test_a_client_that_does_not_read_is_eventually_reset(lab):
 
 
 def benchmark(lab, node, requests):
+    """Returns the process as soon as all its clients are connected. One more connection reads the settings."""
     command = ["redis-benchmark", "-h", lab.address(node), "-t", "get", "-n", str(requests), "-c", "20", "-r", "1000",
                "--csv"]
-    return subprocess.Popen(["ip", "netns", "exec", f"{lab.name}-client", *command], text=True, stdout=subprocess.PIPE,
-                            stderr=subprocess.STDOUT)
+    before = lab.counters(node)["tcp_accepted"]
+    run = subprocess.Popen([*lab.in_client, *command], text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    wait_for(lambda: lab.counters(node)["tcp_accepted"] > before + 20, 20, "the benchmark's connections")
+    return run
 
 
 @pytest.mark.parametrize("copies", [1, 3])
@@ -129,7 +130,6 @@ def test_a_benchmark_outlives_the_stop_of_its_node(fresh, copies):
     wait_for(lambda: agreed(lab, nodes), 20, "agreement")
     for node in nodes:
         run = benchmark(lab, node, 30000)
-        time.sleep(0.3)
         assert run.poll() is None, "the benchmark was over before the node stopped"
         stop(lab, node)
         output = run.communicate(timeout=30)[0]

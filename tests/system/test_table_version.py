@@ -51,4 +51,5 @@ def test_one_setting_moves_the_cluster_to_version_1_and_back():
             await_version(lab, version)
             assert (ranges_of(lab) <= 1024) == (version == 2)
             expect_keys(lab)
-            assert forwarded_by_library_reads(lab) == 0
+            # The library goes round a node that stalls for 35 ms. With a wrong table it would forward every time.
+            wait_for(lambda: forwarded_by_library_reads(lab) == 0, 5, "reads that go straight to their owners")

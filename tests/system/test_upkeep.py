@@ -11,7 +11,7 @@ import time
 import pytest
 
 import cluster
-from nodes import connect, ip, netns, start, xdp_of  # noqa: F401 (fixtures)
+from nodes import await_steady, connect, ip, netns, start, xdp_of  # noqa: F401 (fixtures)
 from rack import wait_for
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
@@ -132,6 +132,8 @@ def test_a_seed_that_moved_is_found_by_its_name(three):
     """n4, which is nobody's seed, knows one by name, and nobody is at its address."""
     three("add", "n4")  # which writes the lab's hosts anew
     three("kill", "n4")
+    # A node that still sent heartbeats to n4 would let it join without a seed.
+    wait_for(lambda: {three.states(node)["n4"] for node in three.nodes()} == {"Left"}, 10, "all see that n4 has left")
     set_hosts(three, **{"seed.test": "10.9.0.99"})
     three("start", "n4", "--set", "cluster.seed_nodes=seed.test:7946", check=False)
     wait_for(lambda: os.path.exists(three.socket_path("n4")), 5, "n4's socket")
@@ -144,8 +146,9 @@ def test_a_seed_that_moved_is_found_by_its_name(three):
 
 
 def test_a_seed_under_another_name_than_it_has_is_told(three):
+    await_steady(three, three.nodes())
     three("kill", "n3")
-    three("start", "n3", "--set", f"cluster.seed_nodes=[n7@{three.address('n1')}:7946, n2@{three.address('n2')}:7946]")
+    three("start", "n3", "--wait", "--set", f"cluster.seed_nodes=[n7@{three.address('n1')}:7946, n2@{three.address('n2')}:7946]")
     told = f"WARN n3 cluster: the node at {three.address('n1')}:7946 is n1, but cluster.seed_nodes calls it n7"
     assert told in three.log("n3") and "calls it n2" not in three.log("n3")
     assert three.counters("n3")["cluster_seeds_misnamed"] == 1

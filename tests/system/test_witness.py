@@ -5,7 +5,7 @@ import subprocess
 
 import cluster
 import pytest
-from nodes import BUILD
+from nodes import BUILD, await_steady
 from rack import wait_for
 
 
@@ -57,17 +57,21 @@ def test_two_nodes_replicate_with_a_witness(pair):
 
 def test_either_node_may_die(pair):
     for victim, other in (("n1", "n2"), ("n2", "n1")):
+        await_steady(pair, ("n1", "n2"))
         pair.cli("set", "color", victim)
         os.kill(pair.pid(victim), signal.SIGKILL)
         assert pair.exec("slipring", "--host", other, "get", "color").stdout.strip() == victim
+        wait_for(lambda: pair.pid(victim) is None, 10, "the end of the killed process")
         pair("start", victim)
         wait_for(lambda: are_kept(pair, other), 20, "the resync of the restarted node")
 
 
 def test_a_witness_leaves_permanently_on_sigusr1(pair):
+    await_steady(pair, ("n1", "n2"))
     pid = pair.pid("n3")
     os.kill(pid, signal.SIGUSR1)
     wait_for(lambda: pair.pid("n3") is None, 10, "the end of the witness")
     assert "left" in pair.log("n3").splitlines()[-1]
     wait_for(lambda: copies(pair, "n1")["state"] == "waiting", 20, "one copy of each key")
+    await_steady(pair, ("n1", "n2"))
     assert pair.cli("get", "color").stdout.strip() == "n2"
