@@ -118,6 +118,9 @@ check_nic(
 	check_unused(config, interface, &nic, problems);
 	if (!nic.up)
 		problems_add(problems, false, "interface %s is down: ip link set dev %s up", interface, interface);
+	if (config->tcp_mtu > MTU) /* neither AF_XDP nor AF_PACKET chains packet buffers */
+		problems_add(problems, false, "tcp.mtu: %u is too large for interface %s, whose driver %s carries at "
+		    "most %d", (uint32_t)config->tcp_mtu, interface, profile->driver, MTU);
 	if (strcmp(profile->driver, "net_af_xdp") == 0) {
 		check_queues(config, interface, &nic, problems);
 		check_xdp(config, interface, &nic, problems);

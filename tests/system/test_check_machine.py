@@ -75,6 +75,14 @@ def test_descriptors_that_the_kernel_would_refuse(check, tmp_path):
              "rx_descriptors: 3000 is not a power of two, which AF_XDP requires; use 2048 or 4096"])
 
 
+@pytest.mark.parametrize("profile", ["af_xdp", "af_packet"])
+def test_a_jumbo_tcp_mtu_is_refused_on_a_kernel_interface(check, profile):
+    """Regression test: the check passed, and the start then failed."""
+    status, problems, _ = check("--interfaces", "e0", "--profile", profile, "--tcp.mtu", "1501")
+    assert (status, problems) == \
+        (3, [f"tcp.mtu: 1501 is too large for interface e0, whose driver net_{profile} carries at most 1500"])
+
+
 def test_jumbo_frames_that_a_ring_would_truncate_cause_a_warning(check, netns):
     ip("-n", netns, "link", "set", "e0", "mtu", "9000")
     status, problems, _ = check("--interfaces", "e0", "--profile", "af_packet")
