@@ -158,7 +158,7 @@ complete_checksum(const struct pkt *pkt, struct rte_mbuf *head)
 	((struct rte_tcp_hdr *)(pkt->data + at))->cksum = (uint16_t)~sum;
 }
 
-/* The driver owns the chain if DROP_NONE is returned. */
+/* The driver or the port's backlog owns the chain if DROP_NONE is returned. */
 static enum drop
 send_to_driver(struct port *port, const struct pkt *pkt, const struct pkt_bulk *bulk, struct counters *counters)
 {
@@ -175,12 +175,11 @@ send_to_driver(struct port *port, const struct pkt *pkt, const struct pkt_bulk *
 		complete_checksum(pkt, head);
 	if (rte_eth_tx_prepare(port->id, port->queue, &head, 1) == 0)
 		return DROP_TX_REFUSED;
-	for (uint32_t tries = 0; tries < PORT_TX_RETRIES; tries++)
-		if (rte_eth_tx_burst(port->id, port->queue, &head, 1) == 1) {
-			counter_add(counters, COUNTER_TX_REFERRED, chain.refers);
-			return DROP_NONE;
-		}
-	return DROP_TX_FULL;
+	if ((port->backlog.count > 0 || rte_eth_tx_burst(port->id, port->queue, &head, 1) == 0) &&
+	    tx_backlog_append(&port->backlog, &head, 1, true) == 0)
+		return DROP_TX_FULL;
+	counter_add(counters, COUNTER_TX_REFERRED, chain.refers);
+	return DROP_NONE;
 }
 
 void

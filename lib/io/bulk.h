@@ -15,7 +15,7 @@
 /* Buffers in a chain at most: 32 full ones and the headers, with some to spare. */
 enum { BULK_BUFFERS_MAX = 40 };
 
-/* Sends or drops the frame, and frees the packet. The counters see each of its segments as a frame. */
+/* Sends, queues (tx_backlog.h) or drops the frame, and frees the packet. Counters see each segment as a frame. */
 void bulk_send(struct port *port, const struct pkt *pkt, struct counters *counters) ON_WORKER;
 
 #endif

@@ -105,7 +105,9 @@ transmit(struct port *port, struct rte_mbuf **mbufs, uint32_t n, struct counters
 	for (uint32_t i = 0; i < n; i++) /* before they go: the driver may free them */
 		tails += mbufs[i]->nb_segs > 1;
 
-	for (uint32_t idle = 0; sent < n && idle < PORT_TX_RETRIES;) {
+	if (__builtin_expect(port->backlog.count > 0, 0))
+		sent = tx_backlog_append(&port->backlog, mbufs, n, false);
+	for (uint32_t idle = 0; sent < n && idle < PORT_TX_RETRIES && port->backlog.count == 0;) {
 		uint32_t now = rte_eth_tx_burst(port->id, port->queue, mbufs + sent, (uint16_t)(n - sent));
 
 		idle = now ? 0 : idle + 1;
@@ -190,7 +192,7 @@ port_refill(struct port *port, struct spares *spares)
 void
 port_release(struct port *port, struct spares *spares)
 {
-	(void)port;
+	tx_backlog_clear(&port->backlog);
 	for (uint32_t i = spares->used; i < spares->size; i++)
 		rte_pktmbuf_free(spares->pkts[i].handle);
 	spares->size = spares->used = 0;

@@ -91,11 +91,17 @@ void port_close(struct port *port) ON_MAIN;
 uint32_t port_rx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counters) ON_WORKER;
 /* Sends PKT_SEND, frees the rest; all n are consumed. A chain the port cannot send is refused. */
 void port_tx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counters) ON_WORKER;
+/*
+ * Sends frames that port_tx() kept because the transmit queue was full (tx_backlog.h). A caller that sends bulk frames
+ * calls this every round, sends no TCP segments while it returns false, and does not sleep while there is a backlog.
+ */
+bool port_drain(struct port *port, uint64_t now_ns, struct counters *counters) ON_WORKER;
+bool port_has_backlog(const struct port *port); /* on the port's lcore */
 /* Whether port_tx() takes a bulk frame of several segments now. With vhost, that depends on the guest. Any thread. */
 bool port_can_segment(const struct port *port);
 /* Refills spares: used ones are replaced by fresh packets; size shrinks when the pool is empty. */
 void port_refill(struct port *port, struct spares *spares) ON_WORKER;
-/* Frees all spares that are left. */
+/* Frees all spares that are left, and the backlog. */
 void port_release(struct port *port, struct spares *spares) ON_WORKER;
 
 /*

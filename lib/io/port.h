@@ -10,6 +10,7 @@
 #include "io/device.h"
 #include "io/io.h"
 #include "io/netdev.h"
+#include "io/tx_backlog.h"
 
 enum {
 	PORT_FATAL_PER_QUEUE = 4,
@@ -49,6 +50,7 @@ struct port {
 	uint64_t rx_missed, rx_nombuf, tx_errors;
 	/* owner lcore */
 	uint32_t blind_us; /* next wait without anything to wake us */
+	struct tx_backlog backlog;
 };
 
 /* Adds a sentence to what the operator is to know. */

@@ -87,6 +87,8 @@ card_segments_out(struct worker *w)
 	uint32_t n;
 
 	tcp_apply(w->tcp, b->now.mono_ns, w->turns + w->socket_turns, b->turn_count - w->socket_turns);
+	if (!port_drain(w->port, b->now.mono_ns, w->counters))
+		return 0;
 	tcp_set_offload(w->tcp, port_can_segment(w->port));
 	n = tcp_output(w->tcp, b->now.mono_ns, &b->spares, w->tcp_frames, WORKER_TCP_FRAMES_MAX);
 	tcp_frames_output(&w->net, w->tcp_frames, n);
@@ -249,6 +251,8 @@ transport_send_replies(struct worker *w)
 uint64_t
 transport_deadline(const struct worker *w)
 {
+	if (w->port && port_has_backlog(w->port)) /* nothing signals that the device has room again */
+		return 0;
 	return now_earlier(w->tcp ? tcp_deadline(w->tcp) : UINT64_MAX, w->sock ? sock_deadline(w->sock) : UINT64_MAX);
 }
 
