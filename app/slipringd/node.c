@@ -188,7 +188,8 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	node_port_info(node, i, &info);
 	if (node->ports[i])
 		config.tcp.mtu = info.mtu;
-	config.tcp.queue_bytes = node->config.io.profile.rx_descriptors * (uint32_t)(MTU - TCP_HEADERS_LEN);
+	if (strcmp(node->config.io.profile.driver, "net_vhost") != 0) /* a guest keeps its frames until we take them */
+		config.tcp.queue_bytes = node->config.io.profile.rx_descriptors * (uint32_t)(MTU - TCP_HEADERS_LEN);
 	config.tcp.refer_min = config.serve.refer_min = info.tails == PORT_TAILS_REFERRED ? PORT_TAIL_MIN : 0;
 	seal_random(config.fragment_secret, sizeof config.fragment_secret);
 	node->workers[i] = worker_create(&config, node->ports[i], &node->counters[i], error);

@@ -93,14 +93,26 @@ avoid(const struct tcp *tcp, struct tcp_conn *conn, uint32_t bytes)
 	}
 }
 
+/*
+ * How much one ACK may add in slow start. RFC 3465 2.2, 2.3: L = 2 MSS, and 1 MSS after a timeout. But a peer
+ * acknowledges a bulk frame as a whole, and the window would then grow by 2 MSS for 45, instead of doubling.
+ */
+static uint32_t
+growth_limit(const struct tcp *tcp, const struct tcp_conn *conn)
+{
+	if (conn_is(conn, CONN_LOSS))
+		return conn->mss;
+	return tcp->config.offload ? TCP_BULK_MAX : 2u * conn->mss;
+}
+
 void
 tcp_cc_acked(struct tcp *tcp, struct tcp_conn *conn, uint32_t bytes)
 {
 	/* RFC 7661 in its simplest form: a window that was not used proves nothing. */
 	if (!conn_is(conn, CONN_LIMITED))
 		return;
-	if (conn->cwnd < conn->ssthresh) /* RFC 3465 2.2, 2.3: L = 2 MSS a segment acknowledged, L = 1 after a timeout */
-		conn->cwnd += least(bytes, (conn_is(conn, CONN_LOSS) ? 1u : 2u) * conn->mss);
+	if (conn->cwnd < conn->ssthresh)
+		conn->cwnd += least(bytes, growth_limit(tcp, conn));
 	else
 		avoid(tcp, conn, bytes);
 	conn->cwnd = least(conn->cwnd, CWND_MAX);

@@ -275,8 +275,11 @@ tcp_in_refill(struct tcp *tcp, struct tcp_conn *conn, bool all_seen)
 static void
 end_room(struct tcp *tcp, struct tcp_conn *conn)
 {
-	tcp->room_count -= conn_is(conn, CONN_ROOM);
+	if (!conn_is(conn, CONN_ROOM))
+		return;
+	tcp->room_count--;
 	conn->flags &= ~CONN_ROOM;
+	conn->streaming = false;
 }
 
 bool

@@ -10,6 +10,7 @@ enum {
 	CHALLENGE_MS = 500,            /* between two challenge ACKs of a connection */
 	LINGER_MS = 2000, LINGER_KB = 64, /* input that is thrown away behind our FIN */
 	PAWS_VALID_MS = 24 * 24 * 3600 * 1000, /* RFC 7323 5.5: a stamp older than 24 days says nothing */
+	STREAMING_LEN_MIN = 512,       /* so that an ACK waits for at most 128 rounds */
 };
 
 /* RFC 5961 10: challenge ACKs are limited; the limit of all connections is drawn anew (CVE-2016-5696). */
@@ -598,6 +599,21 @@ prefetch_flight(const struct tcp *tcp, uint32_t ref)
 	__builtin_prefetch(conn->out.first);
 }
 
+/* After a full burst, more input probably waits. Marks the connections whose ACK may wait for it (output.c). */
+static void
+mark_streaming(struct tcp *tcp, const struct tcp_parsed *parsed, uint32_t count)
+{
+	for (const struct tcp_parsed *p = parsed; p < parsed + count; p++) {
+		struct tcp_conn *conn;
+
+		if (tcp_ref_kind(p->ref) != TCP_KIND_CONN || p->len < STREAMING_LEN_MIN)
+			continue;
+		conn = &tcp->conns[tcp_ref_index(p->ref)];
+		if (conn_is(conn, CONN_ROOM) && !conn->ooo && p->seq == conn->rcv_nxt)
+			conn->streaming = true;
+	}
+}
+
 static void
 burst(struct tcp *tcp, struct tcp_segment *segments, uint32_t count)
 {
@@ -617,6 +633,8 @@ burst(struct tcp *tcp, struct tcp_segment *segments, uint32_t count)
 		parsed[i].ref = tcp_table_find(tcp, &parsed[i].peer, parsed[i].hash);
 		prefetch_flight(tcp, parsed[i].ref);
 	}
+	if (tcp->room_count > 0 && count == BURST_MAX)
+		mark_streaming(tcp, parsed, n);
 	for (uint32_t i = 0; i < n; i++) {
 		/* Who opened or closed before it in the burst may have changed where it leads. */
 		if (tcp->table.changes != changes)

@@ -17,6 +17,7 @@ struct sink {
 enum { OPTION_NOP = 1, OPTION_MSS = 2, OPTION_SCALE = 3, OPTION_SACK_PERMITTED = 4, OPTIONS_MAX = 40, SCALE_NONE = 0xff };
 enum {
 	OFFLOAD_SEGMENT_MIN = 512, /* some cards refuse to cut much smaller segments */
+	SHORT_PATH_US = 1000,      /* the round trip within a data centre, at most */
 	DUP_ACKS_MAX = 3,          /* in a round, with SACK: they are all alike, and three start a fast retransmit */
 };
 
@@ -354,6 +355,29 @@ emit_offloaded(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, struct
 	return true;
 }
 
+/*
+ * If every ACK released a frame of the size that it acknowledged, frames could only get smaller. So a bulk frame waits
+ * until it can be full, take all that is queued, or take a third of the window, as in Linux (tcp_tso_win_divisor).
+ * Two thirds are then in flight, and their ACKs end the wait. Loss recovery and probes never wait. Nor does a long path,
+ * where the unused window would cost more than small frames do.
+ */
+static bool
+awaits_larger_frame(struct tcp_conn *conn, uint32_t queued)
+{
+	const struct tcp_rtx *rtx = conn->rtx;
+	uint32_t wanted;
+
+	if (!rtx || !rtx->offloaded || rtx->tlp_new || rtx->sacked || conn->dupacks ||
+	    conn_is(conn, CONN_RECOVERY | CONN_LOSS | CONN_PROBE) || conn->min_rtt_us > SHORT_PATH_US)
+		return false;
+	wanted = least(least(queued, TCP_BULK_MAX), least(conn->cwnd, conn_snd_wnd(conn)) / 3);
+	if (tcp_rtx_room(conn) < wanted) {
+		note_limited(conn, true);
+		return true;
+	}
+	return seq_lt(conn->snd_una + conn_snd_wnd(conn), conn->snd_nxt + wanted);
+}
+
 static bool
 send_new(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *budget)
 {
@@ -375,6 +399,8 @@ send_new(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *bu
 				note_limited(conn, true);
 			break;
 		}
+		if (!open && len && awaits_larger_frame(conn, queued))
+			break;
 		/* The FIN goes with the last byte; it takes no room in the window that a peer would miss. */
 		fin = close && len == queued;
 		if (!tcp_rtx_reserve(tcp, conn))
@@ -529,10 +555,29 @@ send_conn(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *b
 	return emit(tcp, conn, sink, &cut);
 }
 
+/*
+ * An ACK costs both ends as much as several segments, and each one lets the sender send only a little more. So while a
+ * large value streams in from a backlog, its ACK waits until 64 KiB have come or a round brings no more of it. The
+ * kernel's GRO has the same effect. Anything else that the peer should know ends the wait.
+ */
+static bool
+defers_ack(struct tcp_conn *conn)
+{
+	enum { URGENT = CONN_FIN_IN | CONN_CLOSE | CONN_PROBE | CONN_KEEPALIVE };
+
+	if (!conn_is(conn, CONN_ROOM) || !conn->streaming)
+		return false;
+	conn->streaming = false;
+	return conn->unacked < UINT16_MAX && conn->in->filled < conn->in->room_len && conn->out.len == 0 &&
+	    !conn->ooo && conn->dup_due == 0 && !conn_is(conn, URGENT);
+}
+
 uint32_t
 tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_frame *frames, uint32_t max)
 {
 	struct sink sink = { .spares = spares, .frames = frames, .max = max };
+	struct tcp_conn *deferred[BURST_MAX];
+	uint32_t deferred_count = 0;
 
 	tcp_now(tcp, now_ns);
 	send_loose(tcp, &sink);
@@ -540,7 +585,9 @@ tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_f
 		struct tcp_conn *conn = tcp_line_first(tcp, &tcp->outputs);
 		uint32_t budget = TCP_PASS_BYTES;
 
-		if (conn->state != TCP_GONE && conn->state != TCP_FREE && !send_conn(tcp, conn, &sink, &budget))
+		if (deferred_count < BURST_MAX && defers_ack(conn))
+			deferred[deferred_count++] = conn;
+		else if (conn->state != TCP_GONE && conn->state != TCP_FREE && !send_conn(tcp, conn, &sink, &budget))
 			break;
 		tcp_line_next(tcp, &tcp->outputs);
 		conn->flags &= ~CONN_OUTPUT;
@@ -551,6 +598,9 @@ tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_f
 		else if (budget == 0)
 			tcp_list_output(tcp, conn); /* the others first */
 	}
+	for (uint32_t i = 0; i < deferred_count; i++)
+		tcp_list_output(tcp, deferred[i]);
+	tcp->acks_deferred = deferred_count > 0;
 	counter_add(tcp->counters, COUNTER_TCP_SEGMENTS_OUT, sink.segments);
 	counters_follow_memory(tcp->counters, tcp->blocks.used, &tcp->blocks_told);
 	return sink.count;

@@ -205,6 +205,7 @@ struct tcp_conn {
 	uint8_t carried;        /* payload of the largest segment that has arrived, in steps of 64 bytes */
 	uint8_t discarded;      /* KB of input thrown away since our FIN was acknowledged */
 	uint8_t reason;
+	bool streaming;         /* a full burst has brought more of its large value in this round (output.c) */
 } __attribute__((aligned(128)));
 
 _Static_assert(sizeof(struct tcp_conn) == 256, "four cache lines");
@@ -339,6 +340,7 @@ struct tcp {
 	struct tcp_loose loose[TCP_LOOSE_MAX];
 	uint64_t ooo_bytes;
 	uint32_t room_count;            /* connections with CONN_ROOM */
+	bool acks_deferred;             /* the last tcp_output() left ACKs to the next one */
 	struct tcp_bucket challenges, resets;
 	uint32_t cookies_ms;            /* when a cookie was last sent */
 	bool cookies_sent;              /* ever */

@@ -96,7 +96,7 @@ struct blocks *tcp_blocks(struct tcp *tcp);
 void tcp_input(struct tcp *tcp, uint64_t now_ns, struct tcp_segment *segments, uint32_t count);
 /* Retransmissions, probes, timeouts that are due. Once a round. */
 void tcp_timers(struct tcp *tcp, uint64_t now_ns);
-/* When tcp_timers() has something to do next; UINT64_MAX: never. */
+/* When tcp_timers() has something to do next, or now if tcp_output() has deferred an ACK; UINT64_MAX: never. */
 uint64_t tcp_deadline(const struct tcp *tcp);
 
 /*

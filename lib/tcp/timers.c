@@ -208,6 +208,8 @@ tcp_deadline(const struct tcp *tcp)
 	uint64_t deadline = UINT64_MAX, at;
 	uint32_t tick;
 
+	if (tcp->acks_deferred)
+		return tcp->now_ns;
 	if (wheel_deadline(&tcp->wheel, &tick))
 		deadline = ns_of(tcp, tick);
 	for (uint32_t i = 0; i <= TCP_SYN_TRIES; i++)

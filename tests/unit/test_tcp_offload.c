@@ -96,6 +96,49 @@ a_bulk_frame_obeys_the_congestion_window_and_the_round(void **state)
 	expect_bulk(1, 10 * MSS + 2 * full, 200000 - 10 * MSS - 2 * full, MSS, TCP_PSH);
 }
 
+/* Acknowledges the first `segments` of the connection, and returns the number of frames that this releases. */
+static uint32_t
+acknowledge(const struct rig_peer *peer, uint32_t segments)
+{
+	struct tcp_segment segment;
+
+	rig_segment(&pkts[0], &segment, packets[0], peer, TCP_ACK, peer->seq, peer->ack + segments * MSS, WINDOW, NULL,
+	    0, NULL, 0);
+	tcp_input(rig, rig_now_ns, &segment, 1);
+	return output(FRAMES);
+}
+
+static void
+slow_start_counts_the_whole_ack_of_a_bulk_frame(void **state)
+{
+	struct rig_peer peer = connect_with(true, MTU);
+
+	(void)state;
+	reply(200000, false);
+	output(FRAMES);
+	assert_int_equal(acknowledge(&peer, 10), 1);
+	expect_bulk(0, 0, 20 * MSS, MSS, 0);
+}
+
+static void
+a_bulk_frame_waits_for_a_third_of_the_window(void **state)
+{
+	struct rig_peer peer = connect_with(true, MTU);
+
+	(void)state;
+	rig_conn()->cwnd = rig_conn()->ssthresh = 30 * MSS;
+	reply(200000, false);
+	output(FRAMES);
+	assert_int_equal(acknowledge(&peer, 8), 0);
+	assert_int_equal(acknowledge(&peer, 12), 1);
+	expect_bulk(0, 18 * MSS, 12 * MSS, MSS, 0);
+	assert_int_equal(acknowledge(&peer, 14), 0);
+	rig_now_ns += 50 * NS_PER_MS;
+	tcp_timers(rig, rig_now_ns);
+	assert_int_equal(counter_read(&rig_counters, COUNTER_TCP_TAIL_PROBES), 1);
+	assert_int_equal(output(FRAMES), 1); /* a tail loss probe does not wait */
+}
+
 static void
 a_small_reply_does_not_overtake_a_bulk_frame(void **state)
 {
@@ -187,6 +230,56 @@ a_burst_behind_a_gap_gets_three_duplicate_acks(void **state)
 	assert_int_equal(rig_out[0].options.sack[0].end, peer.seq + 9 * MSS);
 }
 
+/* One round with `count` segments of `len` bytes. Returns how many segments the node sends. */
+static uint32_t
+stream(struct rig_peer *peer, uint32_t count, uint32_t len)
+{
+	struct tcp_segment segments[BURST_MAX];
+
+	for (uint32_t i = 0; i < count; i++, peer->seq += len)
+		rig_segment(&pkts[i], &segments[i], packets[i], peer, TCP_ACK, peer->seq, peer->ack, WINDOW, NULL, len,
+		    NULL, 0);
+	tcp_input(rig, rig_now_ns, segments, count);
+	rig_wait_ms(0);
+	return rig_out_count;
+}
+
+static void
+a_backlog_of_a_large_value_gets_one_ack_for_64_kib(void **state)
+{
+	struct rig_peer peer = connect_with(false, MTU);
+
+	(void)state;
+	window_with_room(0);
+	for (uint32_t i = 0; i < 3; i++) {
+		assert_int_equal(stream(&peer, BURST_MAX, MSS), 0);
+		assert_int_equal(stream(&peer, BURST_MAX, MSS), 1);
+		assert_int_equal(rig_out[0].ack, peer.seq);
+	}
+	assert_int_equal(stream(&peer, BURST_MAX, MSS), 0);
+	assert_true(tcp_deadline(rig) <= rig_now_ns);
+	assert_int_equal(stream(&peer, 0, 0), 1);
+	assert_int_equal(rig_out[0].ack, peer.seq);
+	assert_true(tcp_deadline(rig) > rig_now_ns);
+}
+
+static void
+other_input_is_acknowledged_in_its_round(void **state)
+{
+	struct rig_peer peer = connect_with(false, MTU);
+
+	(void)state;
+	assert_int_equal(stream(&peer, BURST_MAX, MSS), 1); /* no large value */
+	window_with_room(0);
+	assert_int_equal(stream(&peer, BURST_MAX - 1, MSS), 1); /* no backlog */
+	assert_int_equal(stream(&peer, BURST_MAX, 100), 1);
+	peer.seq += BURST_MAX * MSS;
+	assert_int_equal(stream(&peer, BURST_MAX, MSS), 3); /* behind a gap */
+	peer.seq -= 2 * BURST_MAX * MSS;
+	assert_int_equal(stream(&peer, BURST_MAX, MSS), 1); /* the gap is closed */
+	assert_int_equal(rig_out[0].ack, peer.seq + BURST_MAX * MSS);
+}
+
 static ON_WORKER void
 expect_parts(const struct tcp_segment *large, uint32_t len)
 {
@@ -248,11 +341,15 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(three_segments_share_a_frame_and_two_do_not, rig_teardown),
 		cmocka_unit_test_teardown(a_bulk_frame_obeys_the_congestion_window_and_the_round, rig_teardown),
+		cmocka_unit_test_teardown(slow_start_counts_the_whole_ack_of_a_bulk_frame, rig_teardown),
+		cmocka_unit_test_teardown(a_bulk_frame_waits_for_a_third_of_the_window, rig_teardown),
 		cmocka_unit_test_teardown(a_small_reply_does_not_overtake_a_bulk_frame, rig_teardown),
 		cmocka_unit_test_teardown(a_lost_part_is_repeated_as_one_segment, rig_teardown),
 		cmocka_unit_test_teardown(a_jumbo_segment_is_a_bulk_frame_without_offload, rig_teardown),
 		cmocka_unit_test_teardown(large_values_share_the_receive_queue, rig_teardown),
 		cmocka_unit_test_teardown(a_burst_behind_a_gap_gets_three_duplicate_acks, rig_teardown),
+		cmocka_unit_test_teardown(a_backlog_of_a_large_value_gets_one_ack_for_64_kib, rig_teardown),
+		cmocka_unit_test_teardown(other_input_is_acknowledged_in_its_round, rig_teardown),
 		cmocka_unit_test(a_large_segment_is_copied_into_ordinary_frames),
 	};
 
