@@ -6,24 +6,24 @@
  * It sleeps while both sides are idle, because it shares the client's CPU.
  * With a vhost port instead, it is the switch for a node on virtio_user, and polls every millisecond.
  */
-#include <fcntl.h>
-#include <linux/if_tun.h>
 #include <linux/virtio_net.h>
-#include <net/if.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include <rte_ethdev.h>
 #include <rte_net.h>
 
-enum { PORT = 0, DESCRIPTORS = 1024, TX_DESCRIPTORS = 256, BURST = 32, MTU_MAX = 9216, BUFFER = UINT16_MAX };
-enum { RX_BUFFERS = 4095, LARGE_BUFFERS = 511, CHAIN_MAX = 40, SLEEP_MS = 100 };
+#include "tap.h"
+
+enum { PORT = 0, TX_DESCRIPTORS = 256, BURST = 32, MTU_MAX = 9216, BUFFER = UINT16_MAX };
+/* The receive ring holds 8 MiB, as much as a ring of bench_relay. */
+enum { DESCRIPTORS = 512, RX_BUFFERS = 767, RX_BUFFER = 16384 + RTE_PKTMBUF_HEADROOM };
+enum { LARGE_BUFFERS = 511, CHAIN_MAX = 40, SLEEP_MS = 100 };
 
 static struct rte_mbuf *waiting; /* read from the tap, and the port had no room for it */
 
@@ -39,24 +39,11 @@ fail(const char *what)
 	exit(1);
 }
 
-static int
-open_tap(const char *name, bool offloads)
-{
-	struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR };
-	int fd = open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
-
-	snprintf(request.ifr_name, sizeof request.ifr_name, "%s", name);
-	if (fd < 0 || ioctl(fd, TUNSETIFF, &request) != 0 ||
-	    ioctl(fd, TUNSETOFFLOAD, offloads ? TUN_F_CSUM | TUN_F_TSO4 | TUN_F_TSO6 : 0) != 0)
-		fail("cannot create the tap interface");
-	return fd;
-}
-
 /* Returns the descriptor that signals received frames, or -1. */
 static int
 start_port(bool offloads)
 {
-	struct rte_mempool *pool = rte_pktmbuf_pool_create("rx", RX_BUFFERS, 0, 0, RTE_MBUF_DEFAULT_BUF_SIZE, 0);
+	struct rte_mempool *pool = rte_pktmbuf_pool_create("rx", RX_BUFFERS, 0, 0, RX_BUFFER, 0);
 	struct rte_eth_conf conf = { .rxmode = { .mtu = MTU_MAX, .offloads = RTE_ETH_RX_OFFLOAD_SCATTER } };
 	struct rte_eth_dev_info info;
 
@@ -177,7 +164,9 @@ main(int argc, char **argv)
 	if (!large)
 		fail("no memory for packet buffers");
 	sides[1].fd = start_port(left == 1);
-	sides[0].fd = open_tap(argv[used + 1], left == 1);
+	sides[0].fd = tap_create(argv[used + 1], left == 1);
+	if (sides[0].fd < 0)
+		fail("cannot create the tap interface");
 	puts("relaying");
 	fflush(stdout);
 	for (;;) {

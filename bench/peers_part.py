@@ -9,6 +9,7 @@ import peers_replicated
 import peers_single
 import peers_traces
 from harness import median, output, table
+from peers_profile import Profiles
 from peers_servers import (MEMCACHED, NODE, PROGRAMS, REDIS, VALKEY, Figures, Lines, Servers, installed_peers,
                            lab_of)
 from peers_single import Load
@@ -70,10 +71,12 @@ def add_peers_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--set", type=setting, action="append", default=[], metavar="KEY=VALUE",
                        help="a setting for every Slipring node; may be repeated")
     group.add_argument("--vhost", action="store_true",
-                       help="put the single node on a vhost port, and let all cables carry frames of up to 64 KiB")
+                       help="put the single node on a vhost port, and the other single servers behind an equal relay")
+    group.add_argument("--profile", action="store_true",
+                       help="after each rate, run one more turn under perf and print who used the CPUs")
 
 
-def measure(args: argparse.Namespace, peers: list[str]) -> Iterator[tuple[str, Lines]]:
+def measure(args: argparse.Namespace, peers: list[str], profiles: Profiles | None) -> Iterator[tuple[str, Lines]]:
     """Yields each chosen row with its lines. --seconds scales the rates' turns, but not the amounts of data."""
     brief = args.smoke and not args.scale
     size, turns = (SMOKE_SCALE, 1) if brief else (args.scale or 1, max(1, min(args.repeat, TURNS)))
@@ -84,11 +87,11 @@ def measure(args: argparse.Namespace, peers: list[str]) -> Iterator[tuple[str, L
     with lab_of("peers", "--empty", 4) as lab:
         servers = (VhostServers if args.vhost else Servers)(lab, peers, dict(args.set))
         if single:
-            yield from peers_single.rates(servers, single, length, turns).items()
+            yield from peers_single.rates(servers, single, length, turns, profiles).items()
         if replicated or "resync" in args.rows:
             with peers_replicated.three_copies(servers, SMOKE_SETTINGS if args.smoke else {}) as groups:
                 for row, load in replicated.items():
-                    yield row, peers_replicated.set_rates(groups, load, length, turns)
+                    yield row, peers_replicated.set_rates(groups, load, length, turns, profiles)
                 if "resync" in args.rows:
                     yield "resync", peers_replicated.resync(groups, size, turns)
         if "memory" in args.rows:
@@ -125,15 +128,19 @@ def show(results: dict[str, Lines], peers: list[str], judge: Callable[..., None]
 
 
 def part_peers(args: argparse.Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+    profiles = Profiles() if args.profile else None
     peers = installed_peers()
     if VALKEY not in peers:
         print(f"  {PROGRAMS[VALKEY]} is not on PATH, so it is left out and the goals are applied to Redis")
     results: dict[str, Lines] = {}
     try:
-        for row, lines in measure(args, peers):
+        for row, lines in measure(args, peers, profiles):
             results[row] = lines
     finally:  # a row that fails does not hide those before it
         if results:
             show(results, peers, judge)
+        if profiles:
+            profiles.show()
     return {"rows": results, "settings": dict(args.set), "vhost": args.vhost,
+            **({"profiles": profiles.shares} if profiles else {}),
             "versions": {peer: output(PROGRAMS[peer], "-V" if peer == MEMCACHED else "--version") for peer in peers}}

@@ -20,6 +20,7 @@ from beside import in_turn
 from cpu_guard import undisturbed
 from harness import BenchError, wait_for
 from peers_client import KEY, RespClient
+from peers_profile import Profiles
 from peers_servers import NODE, RESP_PORT, TIMEOUT_S, Lines, Server, Servers, lab_of, set_flags
 from peers_single import Load
 from replication_part import await_replication, leaders
@@ -119,14 +120,17 @@ def guarded(groups: dict[str, Copies], product: str, measure: Callable[[], float
     return undisturbed(product, pids, os.sched_getaffinity(0), measure)
 
 
-def set_rates(groups: dict[str, Copies], load: Load, scale: float, turns: int) -> Lines:
+def set_rates(groups: dict[str, Copies], load: Load, scale: float, turns: int, profiles: Profiles | None) -> Lines:
     rates: dict[str, list[float]] = {product: [] for product in groups}
     for turn in range(turns):
         for product in in_turn(list(groups), turn):
             group = groups[product]
-            rates[product].append(guarded(groups, product, functools.partial(
-                group.entry.benchmark, int(load.requests * scale), load.depth, "-r", SET_KEYS,
-                "SET", f"{{{group.local_tag()}}}__rand_int__", "v" * load.value_len)))
+            measure = functools.partial(group.entry.benchmark, int(load.requests * scale), load.depth, "-r", SET_KEYS,
+                                        "SET", f"{{{group.local_tag()}}}__rand_int__", "v" * load.value_len)
+            rates[product].append(guarded(groups, product, measure))
+            if profiles and turn == turns - 1:
+                group.await_sync()
+                profiles.take(load.label, product, group.pids(), measure)
             group.await_sync()  # replicas that lag must not catch up during another product's turn
     return {load.label: rates}
 

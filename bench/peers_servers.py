@@ -42,6 +42,7 @@ class Server(NamedTuple):
     host: str
     port: int
     pid: int
+    relay: int = 0  # pid of a process that moves the server's frames on the server's CPU
 
     def connect(self, port: int = 0) -> socket.socket:
         connection: socket.socket = self.lab.socket(kind=socket.SOCK_STREAM)

@@ -7,9 +7,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from beside import in_turn
-from cpu_guard import stopped, undisturbed
+from cpu_guard import avoiding, stopped, undisturbed
 from harness import BenchError
 from peers_client import KEY, Exchange, repeat_exchanges
+from peers_profile import Profiles
 from peers_servers import CONNECTIONS, MEMCACHED, NODE, TIMEOUT_S, Figures, Lines, Server, Servers, compact_table
 from peers_traces import Trace
 from places import SERVER_CPU
@@ -49,7 +50,7 @@ def text_rate(server: Server, load: Load, scale: float) -> float:
     return pipelines * load.depth / seconds
 
 
-def load_rates(servers: Sequence[Server], load: Load, scale: float, turns: int) -> Lines:
+def load_rates(servers: Sequence[Server], load: Load, scale: float, turns: int, profiles: Profiles | None) -> Lines:
     by_product = {server.product: server for server in servers}
     lines: Lines = {}
     if load.op == "GET":
@@ -62,16 +63,21 @@ def load_rates(servers: Sequence[Server], load: Load, scale: float, turns: int) 
         for turn in range(turns):
             for product in in_turn(products, turn):
                 server = by_product[product]
+                measure = functools.partial(rate, server, load, scale)
+                pids = [server.pid, server.relay] if server.relay else [server.pid]
                 with stopped([other.pid for other in servers if other is not server]):
-                    lines[label][product].append(undisturbed(product, [server.pid], {SERVER_CPU},
-                                                             functools.partial(rate, server, load, scale)))
+                    lines[label][product].append(undisturbed(product, pids, {SERVER_CPU}, measure))
+                    if profiles and rate is resp_rate and turn == turns - 1:
+                        with avoiding({SERVER_CPU}):
+                            profiles.take(label, product, [server.pid], measure)
     return lines
 
 
-def rates(servers: Servers, loads: dict[str, Load], scale: float, turns: int) -> dict[str, Lines]:
+def rates(servers: Servers, loads: dict[str, Load], scale: float, turns: int,
+          profiles: Profiles | None) -> dict[str, Lines]:
     """Requests per second. The measured server has one CPU, its client has another, and the others are stopped."""
     with servers.one_of_each({"memory": "1G"}, 1024) as started:
-        return {row: load_rates(started, load, scale, turns) for row, load in loads.items()}
+        return {row: load_rates(started, load, scale, turns, profiles) for row, load in loads.items()}
 
 
 def memory(servers: Servers, scale: float) -> Lines:

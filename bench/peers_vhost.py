@@ -1,21 +1,22 @@
-"""`bench/run peers --vhost`: the single node is on a vhost port, so that frames of up to 64 KiB arrive whole.
+"""`bench/run peers --vhost`: single servers are behind rings in memory, so that frames of up to 64 KiB arrive whole.
 
 The lab's cables carry single segments, and AF_XDP copies each of them twice in the kernel. Here the clients reach the
-node through bench_tap, which runs on their CPU. The other products stay in the lab, and their cable passes whole frames
-too. They need no relay.
+node's vhost port through bench_tap, and the other products through bench_relay. Either way a frame is copied once on
+the clients' CPU, between a tap interface and the ring, and once on the server's CPU, between the ring and the server's
+network stack.
 """
 from __future__ import annotations
 
 import contextlib
 import signal
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from harness import BenchError, end, output, program, read, start, wait_for
 from peers_servers import NODE, PINNED, RESP_PORT, TIMEOUT_S, Server, Servers
-from places import CLIENT_CPU
+from places import CLIENT_CPU, SERVER_CPU
 
-TAP = "tap0"
+TAP, CLIENT_TAP, SERVER_TAP = "tap0", "tap1", "tap2"  # to the node; the two ends of the other products' link
 
 
 @contextlib.contextmanager
@@ -32,9 +33,19 @@ def running_until(word: str, command: list[object], log: str) -> Iterator[int]:
 
 
 class VhostServers(Servers):
-    def set_offloads(self, state: str) -> None:
-        for port in ("pc", "p2"):
-            output("ip", "netns", "exec", f"{self.lab.name}-sw", "ethtool", "-K", port, "tx", state, "tso", state)
+    @contextlib.contextmanager
+    def one_of_each(self, settings: dict[str, str], memcached_mib: int,
+                    *variants: Sequence[object]) -> Iterator[list[Server]]:
+        """The other products keep their address in n2. Host routes lead their traffic through the relay."""
+        client, server = f"{self.lab.net}.0.254", self.lab.address("n2")
+        command = [*self.lab.in_client, program("bench/bench_relay"), CLIENT_TAP, CLIENT_CPU, SERVER_TAP, SERVER_CPU]
+        with tempfile.TemporaryDirectory() as folder, running_until("relaying", command, f"{folder}/log") as relay:
+            self.lab("in", "client", "ip", "link", "set", SERVER_TAP, "netns", f"{self.lab.name}-n2")
+            for place, tap, own, other in (("client", CLIENT_TAP, client, server), ("n2", SERVER_TAP, server, client)):
+                self.lab("in", place, "ip", "-batch", "-",
+                         input=f"link set {tap} up\nroute add {other} dev {tap} src {own}\n")
+            with super().one_of_each(settings, memcached_mib, *variants) as started:
+                yield [each if each.product == NODE else each._replace(relay=relay) for each in started]
 
     @contextlib.contextmanager
     def node(self, settings: dict[str, str]) -> Iterator[Server]:
@@ -52,6 +63,4 @@ class VhostServers(Servers):
                 f"net_virtio_user0,path={folder}/port,queue_size=1024", "--", TAP], f"{folder}/relay.log"))
             output("ip", "-n", client, "addr", "add", f"{net}.254/24", "dev", TAP)
             output("ip", "-n", client, "link", "set", TAP, "up")
-            self.set_offloads("on")
-            stack.callback(self.set_offloads, "off")
             yield Server(NODE, self.lab, f"{net}.1", RESP_PORT, pid)

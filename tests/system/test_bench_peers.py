@@ -62,6 +62,25 @@ def test_a_bad_trace_is_refused(tmp_path, content, suffix, message):
     assert status == 1 and message in err and "Traceback" not in err, err
 
 
+def test_a_profile_divides_all_samples():
+    need_root()
+    if not shutil.which("perf") or subprocess.run(["perf", "record", "-qNBa", "-e", "cpu-clock", "-o", "-", "true"],
+                                                  capture_output=True).returncode:
+        pytest.skip("needs a perf that can sample all CPUs")
+    status, out, err = peers("--profile", "--rows", "set-1m")
+    assert status == 0, err
+    lines = lines_of(out[out.index("  % of the samples"):])
+    assert sorted(lines) == sorted(f"SET/s of 1 MB: {name}" for name in ("slipring", *PEERS[:-1]))
+    for line in lines.values():
+        assert sum(line.values()) - line["of all: XDP"] == pytest.approx(100, abs=4)
+
+
+def test_a_profile_needs_perf():
+    done = subprocess.run([sys.executable, "-B", "-c", "import peers_profile; peers_profile.Profiles()"],
+                          cwd=f"{ROOT}/bench", env={"PATH": "/nonexistent"}, text=True, capture_output=True)
+    assert "BenchError: --profile needs perf on PATH: install Debian's linux-perf" in done.stderr
+
+
 def test_an_unknown_row_is_refused():
     status, _, err = peers("--rows", "memory,nonsense")
     assert status == 2 and "no row 'nonsense'" in err and "copies-64" in err
