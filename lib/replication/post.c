@@ -54,12 +54,30 @@ post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32
 	return send_post_changes(repl, now, peer, worker, post) || (worker == 0 && hot_post(repl, now, peer, post));
 }
 
+/* The changes that were composed last go to all replicas that need them, before their bytes are overwritten. */
+static bool
+post_encoded(struct replication *repl, struct now now, struct replication_post *post)
+{
+	struct repl_encoded *encoded = &repl->encoded;
+
+	for (; encoded->peer && encoded->offered < repl->peer_count; encoded->offered++) {
+		struct repl_peer *peer = &repl->peers[encoded->offered];
+
+		if (peer->id != 0 && send_can_share(repl, peer) && post_to(repl, now, peer, encoded->worker, post))
+			return true;
+	}
+	encoded->peer = NULL;
+	return false;
+}
+
 bool
 replication_post(struct replication *repl, struct now now, struct replication_post *post)
 {
 	uint32_t workers = repl->config.worker_count, all = repl->peer_count * workers;
 
 	repl->posting.peer = NULL;
+	if (post_encoded(repl, now, post))
+		return true;
 	for (uint32_t n = 0; n < all; n++, repl->turn++) {
 		struct repl_peer *peer;
 

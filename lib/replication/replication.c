@@ -19,12 +19,14 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	repl->readable.committed = calloc((size_t)config->peers_max * WORKER_MAX, sizeof *repl->readable.committed);
 	repl->read_buffers = calloc(REPL_READS_MAX, LINK_MESSAGE_MAX + REPL_NAMES_LEN);
 	repl->scratch = calloc(1, LINK_MESSAGE_MAX);
+	repl->encoded.bytes = calloc(1, LINK_MESSAGE_MAX);
 	repl->flushed_below = calloc(SLOT_COUNT, sizeof *repl->flushed_below);
 	repl->orphans_seen = calloc(1, sizeof *repl->orphans_seen);
 	if (repl->orphans_seen && blocks_init(&repl->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
 	    backlog_init(&repl->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
 	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) && repl->peers &&
-	    repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch && repl->flushed_below)
+	    repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch &&
+	    repl->encoded.bytes && repl->flushed_below)
 		return true;
 	replication_deinit(repl);
 	return false;
@@ -42,6 +44,7 @@ replication_deinit(struct replication *repl)
 	free(repl->by_position);
 	free(repl->read_buffers);
 	free(repl->scratch);
+	free(repl->encoded.bytes);
 	free(repl->flushed_below);
 	free(repl->orphans_seen);
 }

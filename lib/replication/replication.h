@@ -137,7 +137,7 @@ struct replication_post {
 	struct view head, body; /* valid until replication_posted() */
 };
 
-/* Fetches the next message for the link. Returns false if there is none. */
+/* Fetches the next message for the link. Repeat this, with no other input in between, until it returns false. */
 bool replication_post(struct replication *repl, struct now now, struct replication_post *post);
 /* Reports whether the link has accepted that message. */
 void replication_posted(struct replication *repl, struct now now, bool taken);
@@ -183,6 +183,7 @@ void replication_check(const struct replication *repl);
 
 struct replication_counters {
 	uint64_t changes_out, changes_in, bytes_out, bytes_in;
+	uint64_t changes_shared;           /* those of changes_out that were composed for another replica */
 	uint64_t runs;                     /* restarts of streams */
 	uint64_t dropped;                  /* messages that found no memory or were from another epoch */
 	uint64_t takeovers, restaged;      /* restaged: lists of keys that this node has staged again */
@@ -255,6 +256,7 @@ struct replication {
 	uint8_t *scratch;              /* room for one message */
 	uint64_t *flushed_below;       /* scratch of flushes_compose(), by slot */
 	struct repl_posting posting;
+	struct repl_encoded encoded;
 	struct repl_repair repairs[REPL_REPAIRS_MAX];
 	uint32_t repair_count;
 	uint64_t question;             /* number of the last REPL_WANT */

@@ -1,6 +1,8 @@
 /* The leader's end of a stream: sends changes to replicas, and decides which writes are committed. */
 #include "replication/state.h"
 
+#include <string.h>
+
 #include "store/heat.h"
 
 #define BEHIND_RETRY_NS (2 * NS_PER_MS)
@@ -21,6 +23,7 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 	/* Every required replica has the committed writes, and the shard may have freed their records. */
 	if (stream->safe < repl->commit[worker])
 		stream->safe = repl->commit[worker];
+	repl->encoded.peer = NULL;
 	stream->run = ++repl->run;
 	stream->next = stream->safe + 1;
 	stream->message = stream->acked = stream->received = stream->bytes_out = stream->group_bytes =
@@ -187,6 +190,13 @@ compose_write(const struct store_change *write, struct writer *out)
 	return true;
 }
 
+/* A message of changes ends with the first group that goes beyond this length. */
+static uint32_t
+target_len(const struct repl_stream *stream)
+{
+	return pace_window(&stream->pace) / 2 < REPL_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : REPL_MESSAGE_LEN;
+}
+
 /*
  * Writes the changes from stream->next to `upto`, as many as fit a message. Returns the number of the first change that
  * was left out. Sets *more if that change is in the same group as the message's last one.
@@ -196,10 +206,8 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
     struct writer *out, bool *more)
 {
 	const struct repl_stream *stream = &peer->out[worker];
-	uint32_t len =
-	    pace_window(&stream->pace) / 2 < REPL_MESSAGE_LEN ? pace_window(&stream->pace) / 2 : REPL_MESSAGE_LEN;
 	/* The end of a long group gets a message of its own. */
-	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : len);
+	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : target_len(stream));
 	uint64_t number = stream->next, cut = 0; /* cut: the number after the last change with a key, or 0 */
 	uint8_t *cut_at = NULL;
 
@@ -320,24 +328,64 @@ is_page_next(const struct repl_stream *stream)
 	return stream->read && is_resync_page(stream) && stream->live_bytes == 0 && stream->group_bytes == 0;
 }
 
+/* Long groups and the refusals for eligible replicas are rare, and are composed for each peer. */
+static bool
+is_plain(const struct repl_peer *peer, const struct repl_stream *stream)
+{
+	return !peer->needs_resync && stream->group_bytes == 0;
+}
+
+bool
+send_can_share(const struct replication *repl, const struct repl_peer *peer)
+{
+	const struct repl_encoded *encoded = &repl->encoded;
+	const struct repl_stream *stream = &peer->out[encoded->worker];
+
+	return encoded->peer && stream->next == encoded->from && is_plain(peer, stream) && is_open(peer, stream) &&
+	    !is_page_next(stream) && encoded->next - 1 <= send_limit(repl, stream, encoded->worker) &&
+	    (encoded->len <= target_len(stream) || encoded->target_len <= target_len(stream)) &&
+	    memcmp(&peer->wanted, &encoded->peer->wanted, sizeof peer->wanted) == 0;
+}
+
+/* Returns the stream's next changes, and sets `next` and `more` of repl->posting. */
+static struct view
+next_changes(struct replication *repl, const struct repl_peer *peer, uint32_t worker)
+{
+	const struct repl_stream *stream = &peer->out[worker];
+	struct repl_encoded *encoded = &repl->encoded;
+	struct writer out = writer_of(encoded->bytes, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
+
+	if (worker == encoded->worker && send_can_share(repl, peer)) {
+		repl->counters.changes_shared++;
+	} else {
+		uint64_t next = compose_changes(repl, peer, worker, send_limit(repl, stream, worker), &out,
+		    &repl->posting.more);
+
+		*encoded = (struct repl_encoded){ .bytes = encoded->bytes, .from = stream->next, .next = next,
+			.worker = worker, .len = (uint32_t)(out.at - encoded->bytes),
+			.target_len = target_len(stream) };
+		if (encoded->len > 0 && is_plain(peer, stream) && !repl->posting.more)
+			encoded->peer = peer;
+	}
+	repl->posting.next = encoded->next;
+	return view_of(encoded->bytes, encoded->len);
+}
+
 bool
 send_post_changes(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker,
     struct replication_post *post)
 {
 	struct repl_stream *stream = &peer->out[worker];
-	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 	struct repl_posting *posting = &repl->posting;
 
 	*posting = (struct repl_posting){ .next = stream->next };
 	if (send_is_due(repl, peer, worker)) {
-		uint64_t next = is_page_next(stream) ? stream->next :
-		    compose_changes(repl, peer, worker, send_limit(repl, stream, worker), &out, &posting->more);
-		uint32_t len = (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN;
+		struct view changes = is_page_next(stream) ? view_of(NULL, 0) : next_changes(repl, peer, worker);
+		uint64_t next = posting->next;
 
-		posting->next = next;
-		if (len > 0) {
+		if (changes.len > 0) {
 			posting->numbered = true;
-			post_message(repl, now, peer, worker, view_of(repl->scratch + REPL_HEAD_LEN, len), post);
+			post_message(repl, now, peer, worker, changes, post);
 			return true;
 		}
 		stream->next = next; /* none of these changes concerns the peer */

@@ -113,6 +113,8 @@ void send_advance_commit(struct replication *repl);
 /* Composes the stream's next message: changes, a page or a commit notice. Returns false if none is due. */
 bool send_post_changes(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker,
     struct replication_post *post);
+/* Whether the peer's next message is the one in repl->encoded. */
+bool send_can_share(const struct replication *repl, const struct repl_peer *peer);
 /* The link has accepted that message. */
 void send_on_posted(struct replication *repl, struct now now);
 /* Starts the timeout after which the replica is silent, unless it is running already. */

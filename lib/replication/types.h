@@ -80,6 +80,16 @@ struct repl_stream {
 	bool read_done;            /* that page is ready to be sent */
 };
 
+/* The last message of changes that was composed. Other replicas at the same point of the stream get the same bytes. */
+struct repl_encoded {
+	const struct repl_peer *peer; /* it was composed for this one; NULL: there is none */
+	uint8_t *bytes;               /* room for one message */
+	uint64_t from, next;          /* its first change, and the one after its last */
+	uint32_t worker, len;
+	uint32_t target_len;          /* it ends with the first group that goes beyond this length */
+	uint16_t offered;             /* the peers before this index have had their chance to get it */
+};
+
 /* The message that replication_post() returned last. replication_posted() updates the state from it. */
 struct repl_posting {
 	struct repl_peer *peer; /* NULL: none */

@@ -753,6 +753,50 @@ a_busy_replica_is_silent_only_after_a_longer_time(void **state)
 	shard_commit(store_shard(store, 0), 1);
 }
 
+/* Posts what is due. Returns how many messages have changes, which must all be for owners of `slot`. */
+static uint32_t
+messages_with_changes(uint16_t slot)
+{
+	uint32_t count = 0;
+
+	for (struct replication_post post; replication_post(&repl, now, &post); replication_posted(&repl, now, true)) {
+		struct reader in = reader_of(post.body.data, post.body.len);
+		struct change change;
+
+		if (!repl.posting.numbered || !change_next(&in, &change))
+			continue;
+		assert_int_equal(change.slot, slot);
+		assert_true(ring_owns(&repl.ring->table, slot, ring_find_id(&repl.ring->topology, post.member)));
+		count++;
+	}
+	return count;
+}
+
+static void
+replicas_of_the_same_slots_share_an_encoded_message(void **state)
+{
+	struct shard *shard = store_shard(store, 0);
+
+	(void)state;
+	for (uint64_t nodes = NODES; nodes >= 3; nodes--) { /* among four, each replica has other slots */
+		struct change change;
+
+		numbered_ring(&all, 0, nodes, 3);
+		take_over(0, true);
+		deliver(0);
+		change = change_at(SELF);
+		shard_stage(shard, true);
+		stage_write(change.key);
+		shard_submit(shard);
+		assert_int_equal(messages_with_changes(change.slot), 2);
+		assert_int_equal(repl.counters.changes_shared, nodes == 3);
+		shard_commit(shard, 1);
+		stop(NULL);
+		start(NULL);
+		shard = store_shard(store, 0);
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -779,6 +823,7 @@ main(void)
 		TEST(a_busy_replica_is_silent_only_after_a_longer_time),
 		TEST(a_long_group_is_not_cut_between_outcome_and_item),
 		TEST(half_a_group_is_never_applied),
+		TEST(replicas_of_the_same_slots_share_an_encoded_message),
 		TEST(a_resync_survives_the_next_table_but_not_a_missed_one),
 		TEST(resent_changes_do_not_roll_a_replica_back),
 		TEST(a_new_leader_sends_uncommitted_keys_as_one_group),
