@@ -504,6 +504,17 @@ keymap_at(const struct keymap *map, uint32_t position)
 	return holds_key(word) ? item_of(word) : NULL;
 }
 
+void
+keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n)
+{
+	if (map->ops) {
+		map->ops->prefetch(map->other, positions, n);
+		return;
+	}
+	for (uint32_t i = 0; i < n; i++)
+		__builtin_prefetch(keymap_at(map, positions[i]));
+}
+
 uint64_t
 keymap_digest_of(const struct keymap *map, const struct item *item)
 {

@@ -61,6 +61,7 @@ struct keymap_ops {
 	void (*replace)(void *table, uint32_t position, uint64_t digest, const struct item *item);
 	void (*remove)(void *table, uint32_t position, uint64_t digest);
 	struct item *(*at)(const void *table, uint32_t position);
+	void (*prefetch)(const void *table, const uint32_t *positions, uint32_t n);
 	void (*tick)(void *table, uint32_t limit);
 	bool (*is_nearly_full)(const void *table);
 };
@@ -97,6 +98,8 @@ void keymap_remove(struct keymap *map, uint32_t position, uint64_t digest);
 
 /* Owner. What stands at a position: an item, keymap_nothing or NULL. */
 struct item *keymap_at(const struct keymap *map, uint32_t position);
+/* Owner. Lets the cache misses of keymap_at() and its items overlap, for 1 <= n <= LOOKUP_BATCH_MAX taken positions. */
+void keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n);
 /* Any thread. The digest of an item's key. */
 uint64_t keymap_digest_of(const struct keymap *map, const struct item *item);
 

@@ -23,6 +23,8 @@ struct table {
 	struct rte_hash *hash;
 	uint32_t entries;
 	uint32_t mask, factor, inverse; /* position = slot * factor & mask */
+	const uint8_t *keys;            /* the key of slot 0, if rte_hash has them in an array; else NULL */
+	uint32_t key_stride;
 	uint32_t ordinal_max;           /* atomic: the highest ordinal that was ever used */
 	/* owner */
 	uint32_t free_slots __attribute__((aligned(64)));
@@ -72,6 +74,24 @@ slot_at(const struct table *table, uint32_t position)
 	return position * table->inverse & table->mask;
 }
 
+/* rte_hash gives the address of a key only together with a lookup, which waits for two cache misses. */
+static void
+find_key_array(struct table *table)
+{
+	const uint32_t last = table->entries - 1;
+	void *keys[3] = { NULL };
+	uintptr_t stride;
+
+	rte_hash_get_key_with_position(table->hash, 0, &keys[0]);
+	rte_hash_get_key_with_position(table->hash, 1, &keys[1]);
+	rte_hash_get_key_with_position(table->hash, (int32_t)last, &keys[2]);
+	stride = (uintptr_t)keys[1] - (uintptr_t)keys[0];
+	if (keys[0] && stride <= UINT32_MAX && (uintptr_t)keys[2] == (uintptr_t)keys[0] + last * stride) {
+		table->keys = keys[0];
+		table->key_stride = (uint32_t)stride;
+	}
+}
+
 static void
 destroy_table(void *state)
 {
@@ -106,6 +126,7 @@ create_table(uint32_t entries, struct error *error)
 		    (unsigned long long)(table_bytes_of(entries) >> 20));
 	} else if (chain_pool_init(&table->pool, entries, 1, 1, error) == STATUS_OK) {
 		rte_hash_set_cmp_func(table->hash, keys_differ);
+		find_key_array(table);
 		return table;
 	}
 	destroy_table(table);
@@ -266,8 +287,28 @@ item_at(const void *state, uint32_t position)
 	return key != 0 && look_up(state, key, &item) >= 0 ? item : NULL;
 }
 
+/* A bulk lookup loads the keys and their buckets. Nothing depends on its results. */
+static void
+prefetch_items(const void *state, const uint32_t *positions, uint32_t n)
+{
+	const struct table *table = state;
+	const void *keys[LOOKUP_BATCH_MAX];
+	void *items[LOOKUP_BATCH_MAX];
+	uint64_t hits = 0;
+
+	if (!table->keys)
+		return;
+	for (uint32_t i = 0; i < n; i++) {
+		keys[i] = table->keys + (size_t)slot_at(table, positions[i]) * table->key_stride;
+		__builtin_prefetch(keys[i]);
+	}
+	rte_hash_lookup_bulk_data(table->hash, keys, n, &hits, items);
+	for (; hits != 0; hits &= hits - 1)
+		__builtin_prefetch(items[__builtin_ctzll(hits)]);
+}
+
 const struct keymap_ops keymap_rte_hash = {
 	.create = create_table, .destroy = destroy_table, .guess = guess_items, .find = find_item, .put = put_item,
-	.replace = replace_item, .remove = remove_item, .at = item_at, .tick = free_removed,
-	.is_nearly_full = is_nearly_full,
+	.replace = replace_item, .remove = remove_item, .at = item_at, .prefetch = prefetch_items,
+	.tick = free_removed, .is_nearly_full = is_nearly_full,
 };

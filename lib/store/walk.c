@@ -16,13 +16,29 @@ shard_walk_from(const struct shard *shard, uint32_t position)
 	return taken_next(&shard->shown, position);
 }
 
+enum { PREFETCH_STEPS = 16 };
+
+static ON_WORKER void
+prefetch_from(const struct shard *shard, const struct taken *taken, uint32_t position)
+{
+	uint32_t positions[PREFETCH_STEPS], n = 0;
+
+	do
+		positions[n++] = position;
+	while (n < PREFETCH_STEPS && (position = taken_next(taken, position + 1)) < shard->entries);
+	keymap_prefetch(shard->map, positions, n);
+}
+
 /* The next item of a walk, and its position; *position moves behind it. NULL: steps are used up, or the walk is at its end. */
 static ON_WORKER struct item *
 next_item(const struct shard *shard, const struct taken *taken, uint32_t *position, uint32_t *steps)
 {
 	while (*steps > 0 && (*position = taken_next(taken, *position)) < shard->entries) {
-		struct item *item = staged_at(shard, (*position)++);
+		struct item *item;
 
+		if (*steps % PREFETCH_STEPS == 0)
+			prefetch_from(shard, taken, *position);
+		item = staged_at(shard, (*position)++);
 		--*steps;
 		if (item)
 			return item;
