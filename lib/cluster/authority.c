@@ -192,6 +192,7 @@ adopt(struct authority *authority, const struct authority_table *table, struct a
 	authority->phase = AUTHORITY_IDLE;
 	authority->wanted_digest = 0;
 	authority->differs_ns = authority->voted_ns = 0;
+	authority->adopted_ns = authority->now_ns;
 	out->committed = true;
 }
 

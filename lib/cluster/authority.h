@@ -109,6 +109,7 @@ struct authority {
 	bool accepted_others;    /* and others after it, or for somebody who knows of a higher epoch than that in force */
 	struct peer_ballot waiting; /* an ACCEPT whose table is on its way here, and whose it is; digest 0: none */
 	uint64_t waiting_from;
+	uint64_t adopted_ns;  /* the current table's arrival */
 	uint64_t accepted_ns; /* last vote for a table */
 	uint64_t voted_ns; /* since when another's round has its time; 0: nobody's since our own last one */
 	/* proposer */

@@ -118,11 +118,15 @@ is_urgent(const struct authority *authority, uint64_t now_ns)
 	    (!sync->unclear || now_ns >= authority->differs_ns + 2 * authority->config.silence_ns);
 }
 
-/* Whether the wanted table has been stable for long enough, and it is this node's turn to propose it. */
+/*
+ * Whether the wanted table has been stable for long enough, and it is this node's turn to propose it. The settle time
+ * lets several changes share an epoch. The end of the last resync has no others to wait for.
+ */
 static bool
 is_our_turn(const struct authority *authority, const struct members *members, uint64_t now_ns, bool urgent)
 {
-	uint64_t settle_ns = urgent ? URGENT_SETTLE_NS : authority->config.settle_ns;
+	bool complete = authority->committed.copied && authority->config.sync->completes;
+	uint64_t settle_ns = urgent || complete ? URGENT_SETTLE_NS : authority->config.settle_ns;
 	uint64_t turn_ns = (urgent ? 100 : 400) * NS_PER_MS;
 	int rank;
 

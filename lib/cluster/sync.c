@@ -274,6 +274,24 @@ is_silence_claimed(const struct claims *claims)
 	return false;
 }
 
+/* Whether every owner that is not in sync has been claimed as resynced, so that no further claim is to be expected. */
+static bool
+all_are_resynced(const struct authority *authority)
+{
+	const struct sync *sync = authority->config.sync;
+	const struct ring_table *before = &sync->before;
+
+	if (sync->claims.count == 0 || sync->has_empty_slots)
+		return false;
+	sync_owners(authority);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		for (unsigned n = 0; n < ring_places(before, slot); n++)
+			if (!ring_is_synced(before, slot, n) && claims_find(&sync->claims, sync_leader(before, slot),
+			    before->owners[n][slot]) != CLAIM_RESYNCED)
+				return false;
+	return true;
+}
+
 /*
  * Whether this node voted for a table and never learned the outcome. It grants no leases until a newer table is
  * committed (lease.h).
@@ -332,7 +350,7 @@ sync_needs_table(const struct authority *authority, const struct members *member
 	struct sync *sync = authority->config.sync;
 
 	wanted->copied = wants_replication(authority, members, &wanted->ring);
-	sync->urgent = sync->unclear = sync->forced = false;
+	sync->urgent = sync->completes = sync->unclear = sync->forced = false;
 	sync->dead_voters = 0;
 	memset(sync->unheard, 0, sizeof sync->unheard);
 	memset(sync->suspect, 0, sizeof sync->suspect);
@@ -348,5 +366,7 @@ sync_needs_table(const struct authority *authority, const struct members *member
 		return false;
 	sync->key = hash_inputs(authority, wanted);
 	sync->urgent &= !sync->moves;
+	sync->completes = !changed && !sync->unclear && sync->key != sync->unchanged_key &&
+	    now_ns >= authority->adopted_ns + authority->config.settle_ns && all_are_resynced(authority);
 	return sync->key != sync->unchanged_key;
 }

@@ -66,6 +66,7 @@ struct sync {
 	struct slot_set emptied;                 /* declared empty since the last cluster_take_emptied() */
 	bool has_empty_slots;                    /* the current table has slots with an empty in-sync set */
 	bool urgent;                             /* requests wait for the next table */
+	bool completes;                          /* it only adds resynced owners, and all that are missing */
 	bool unclear;                            /* an owner is silent, but not yet suspected */
 	bool forced;                             /* a new epoch is needed even if the table stays the same */
 	/* Slots may change owners without replication. sync_build_table() makes sure that their data moves first. */

@@ -170,6 +170,28 @@ a_silent_node_leaves_the_in_sync_sets_until_leaders_resync_it(void **state)
 }
 
 static void
+only_the_end_of_the_last_resync_skips_the_settle_time(void **state)
+{
+	const uint16_t claim = claim_of(2, CLAIM_RESYNCED);
+
+	(void)state;
+	state_set(2, PEER_SUSPECTED);
+	pass(150);
+	assert_true(next_table());
+	state_set(2, PEER_ALIVE);
+	pass(10);
+	for (uint16_t leader = 0; leader < count; leader++) {
+		if (leader != 2)
+			claims_set(&sync_->claims, leader, &claim, 1);
+		assert_true(authority_wanted(&authority, &members, now_ns, &authority.proposal));
+		assert_int_equal(sync_->completes, leader == count - 1);
+	}
+	authority.adopted_ns = now_ns; /* quick resyncs must not raise the rate of epochs */
+	assert_true(authority_wanted(&authority, &members, now_ns, &authority.proposal));
+	assert_false(sync_->completes);
+}
+
+static void
 a_leaders_claim_applies_only_to_its_own_slots(void **state)
 {
 	const uint16_t leader = sync_->before.owners[0][0], replica = sync_->before.owners[1][0],
@@ -833,6 +855,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_silent_node_leaves_the_in_sync_sets_until_leaders_resync_it),
 		TEST(a_leaders_claim_applies_only_to_its_own_slots),
+		TEST(only_the_end_of_the_last_resync_skips_the_settle_time),
 		TEST(a_resynced_replica_that_fell_silent_needs_another_epoch),
 		TEST(the_last_one_in_sync_stays_until_it_is_lost),
 		TEST(a_restarted_node_has_nothing),
