@@ -26,7 +26,7 @@ from peers_single import Load
 from replication_part import await_replication, leaders
 
 SET_KEYS = 10000
-RESYNC_KEYS, RESYNC_VALUE_LEN = 200000, 1000
+RESYNC_KEYS, RESYNC_VALUE_LEN = 300000, 1000
 RESYNC_TIMEOUT_S = 120
 BASELINE_S, READ_PAUSE_S, POLL_S = 0.6, 0.001, 0.05
 RESYNC, P99_BEFORE, P99_DURING = "MB/s of a full resync", "p99 of a reader before it, us", "p99 during it, us"
