@@ -6,6 +6,7 @@
  *   SETs, and runs all workers and cores in turn until every SET is acknowledged. Each turn is timed.
  *   A core's figure includes one copy of each packet that it sends. Not measured: the NIC, IP and UDP headers, the
  *   workers' copies of packets between nodes, mailboxes, and cache lines that move between CPUs.
+ *   With --threads, data is encrypted and decrypted outside the cores' turns, as replication threads do it.
  * At the end every node must have the last value of every key. One line of JSON per batch size goes to stdout.
  */
 #include <getopt.h>
@@ -25,18 +26,21 @@
 #include "store/reclaim.h"
 
 enum { NODES = 3, KEYS = 20000, VALUE_MAX = 1024, ROOM = 2048, SPARES = 256, PACKETS = 1024, STEPS_MAX = 20000 };
-enum party { LEADER_WORKER, LEADER_CORE, REPLICA_CORE, REPLICA_WORKER, PARTIES };
+enum party { LEADER_WORKER, LEADER_CORE, REPLICA_CORE, REPLICA_WORKER, THREADS, PARTIES };
 
-static const char *const party_names[PARTIES] = { "leader worker", "leader core", "replica core", "replica worker" };
+static const char *const party_names[PARTIES] = { "leader worker", "leader core", "replica core", "replica worker",
+	"all replication threads" };
 static const uint32_t batches[] = { 1, 32, 256 };
 
 struct packet {
 	uint16_t from, len;
+	bool opened;
 	uint8_t bytes[UDP_PAYLOAD_MAX];
 };
 
 struct side {
 	struct cluster cluster;
+	struct envelope envelope; /* of its replication threads */
 	struct node_logic logic;
 	struct counters counters, core_counters;
 	struct cluster_actions actions;
@@ -54,6 +58,7 @@ static struct bench {
 	struct side sides[NODES]; /* the first one leads all keys that are written */
 	struct now now;
 	struct prng prng;
+	bool threads;
 	uint32_t value_len, keys[KEYS], values[KEYS]; /* values: the number of each key's last write */
 	uint64_t cookie, sequence, acknowledged, packets, cycles[PARTIES];
 } bench = { .value_len = 64, .now = { .mono_ns = NS_PER_SEC, .wall_ms = 1800000000000 }, .sequence = 1 };
@@ -82,6 +87,7 @@ send_packets(const struct side *side)
 		packet = &to->packets[to->packet_count++];
 		packet->from = side->cluster.config.address.port;
 		packet->len = action->len;
+		packet->opened = false;
 		memcpy(packet->bytes, action->packet, action->len);
 		bench.packets++;
 	}
@@ -93,7 +99,7 @@ read_packets(struct side *side)
 	for (uint32_t i = 0; i < side->packet_count; i++) {
 		struct packet *packet = &side->packets[i];
 		const struct cluster_event event = { .kind = CLUSTER_PACKET, .from.port = packet->from,
-			.data = packet->bytes, .len = packet->len };
+			.data = packet->bytes, .len = packet->len, .opened = packet->opened };
 
 		if (node_logic_event(&side->logic, &event))
 			send_packets(side);
@@ -117,6 +123,23 @@ run_core(struct side *side)
 			node_logic_take(&side->logic, bench.now, mail);
 		for (uint32_t i = 0; action.kind == NODE_SEND_MAIL && i < action.count; i++)
 			mail_line_add(&side->for_worker, action.mails[i]);
+	}
+}
+
+/* The work of the senders' replication threads and of this node's, for the packets that have arrived. */
+static void
+run_threads(struct side *side)
+{
+	for (struct packet *packet = side->packets; packet < side->packets + side->packet_count; packet++) {
+		uint8_t *payload;
+		uint64_t boot;
+		size_t len;
+
+		packet->opened = envelope_is_deferred(packet->bytes);
+		if (!packet->opened)
+			continue;
+		envelope_seal_deferred(&bench.sides[packet->from - 1].envelope, packet->bytes, packet->len);
+		CHECK(envelope_open(&side->envelope, packet->bytes, packet->len, &boot, &payload, &len) == ENVELOPE_OK);
 	}
 }
 
@@ -219,6 +242,14 @@ take_turn(enum party party, void (*run)(struct side *), struct side *side)
 	bench.cycles[party] += rte_rdtsc() - start;
 }
 
+static void
+take_core_turn(enum party party, struct side *side)
+{
+	if (bench.threads)
+		take_turn(THREADS, run_threads, side);
+	take_turn(party, run_core, side);
+}
+
 /* The way of a write: to the replicas, and back to the client. */
 static void
 step_all(uint64_t ns)
@@ -228,13 +259,13 @@ step_all(uint64_t ns)
 	bench.now.mono_ns += ns;
 	take_turn(LEADER_WORKER, run_worker, leader);
 	read_replies(&leader->burst);
-	take_turn(LEADER_CORE, run_core, leader);
+	take_core_turn(LEADER_CORE, leader);
 	for (struct side *replica = leader + 1; replica < bench.sides + NODES; replica++) {
-		take_turn(REPLICA_CORE, run_core, replica);
+		take_core_turn(REPLICA_CORE, replica);
 		take_turn(REPLICA_WORKER, run_worker, replica);
-		take_turn(REPLICA_CORE, run_core, replica);
+		take_core_turn(REPLICA_CORE, replica);
 	}
-	take_turn(LEADER_CORE, run_core, leader);
+	take_core_turn(LEADER_CORE, leader);
 	take_turn(LEADER_WORKER, run_worker, leader);
 	read_replies(&leader->burst);
 }
@@ -266,11 +297,12 @@ measure(uint32_t batch, uint32_t rounds)
 	for (uint32_t r = 0; r < rounds; r++) {
 		commit_batch(batch);
 		for (int p = 0; p < PARTIES; p++)
-			histogram_record(&cycles[p], bench.cycles[p] / (p < REPLICA_CORE ? 1 : NODES - 1));
+			histogram_record(&cycles[p],
+			    bench.cycles[p] / (p == REPLICA_CORE || p == REPLICA_WORKER ? NODES - 1 : 1));
 	}
 	printf("{\"bench\":\"commit\",\"value\":%u,\"batch\":%u,\"hz\":%lu,\"packets_per_set\":%.2f,\"cycles\":{",
 	    bench.value_len, batch, rte_get_tsc_hz(), (double)(bench.packets - packets) / rounds / batch);
-	for (int p = 0; p < PARTIES; p++)
+	for (int p = 0; p < THREADS + bench.threads; p++)
 		printf("%s\"%s\":%.0f", p ? "," : "", party_names[p],
 		    (double)histogram_percentile(&cycles[p], 50) / batch);
 	printf("}}\n");
@@ -310,8 +342,10 @@ open_core(struct side *side, uint16_t number)
 	config.copies = true;
 	for (int i = 1; i <= NODES; i++)
 		config.seeds[config.seed_count++].port = (uint16_t)i;
-	if (!cluster_init(&side->cluster, &config, bench.now, number) || !node_logic_init(&side->logic, &logic))
+	if (!cluster_init(&side->cluster, &config, bench.now, number) || !node_logic_init(&side->logic, &logic) ||
+	    !envelope_init(&side->envelope, &side->cluster.envelope.config, config.boot))
 		fail("no memory");
+	side->cluster.envelope.defers_data = bench.threads;
 	side->logic.linked = true;
 }
 
@@ -382,7 +416,7 @@ static void
 parse_options(int argc, char **argv, uint32_t *rounds, uint32_t *batch)
 {
 	static const struct option longs[] = { { "rounds", 1, 0, 'r' }, { "batch", 1, 0, 'b' }, { "value", 1, 0, 'v' },
-		{ 0 } };
+		{ "threads", 0, 0, 't' }, { 0 } };
 	bool wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -390,11 +424,12 @@ parse_options(int argc, char **argv, uint32_t *rounds, uint32_t *batch)
 		case 'r': *rounds = (uint32_t)atoi(optarg); break;
 		case 'b': *batch = (uint32_t)atoi(optarg); break;
 		case 'v': bench.value_len = (uint32_t)atoi(optarg); break;
+		case 't': bench.threads = true; break;
 		default: wrong = true; break;
 		}
 	}
 	if (wrong || optind < argc || *rounds == 0 || *batch > 256 || bench.value_len > VALUE_MAX) {
-		fputs("usage: bench_commit [--rounds N] [--batch 1..256] [--value 0..1024]\n", stderr);
+		fputs("usage: bench_commit [--rounds N] [--batch 1..256] [--value 0..1024] [--threads]\n", stderr);
 		exit(2);
 	}
 }

@@ -177,11 +177,13 @@ def show_costs(runs: list[dict[str, Any]], judge: Judge) -> dict[str, float]:
     return ratios
 
 
-def commit_cycles(args: Namespace) -> list[dict[str, Any]]:
+def commit_cycles(args: Namespace, *options: str) -> list[dict[str, Any]]:
     """Cycles of a SET with three copies at each thread, without a NIC."""
-    runs: list[dict[str, Any]] = [run for _ in range(args.repeat) for run in run_json([program("bench/bench_commit")])]
+    command = [program("bench/bench_commit"), *options]
+    runs: list[dict[str, Any]] = [run for _ in range(args.repeat) for run in run_json(command)]
     batches = list(dict.fromkeys(run["batch"] for run in runs))
-    rows = [["SET with three copies, cycles without a NIC"] + [f"batch of {batch}" for batch in batches]]
+    rows = [[" ".join(["SET with three copies, cycles without a NIC", *options])]
+            + [f"batch of {batch}" for batch in batches]]
     for thread in runs[0]["cycles"]:
         medians = [median([run["cycles"][thread] for run in runs if run["batch"] == batch]) for batch in batches]
         rows.append([thread] + [f"{value:.0f}" for value in medians])
@@ -196,4 +198,4 @@ def part_replication(args: Namespace, judge: Judge) -> dict[str, Any]:
     show_kills(dead, judge)
     spent = costs(args)
     return {"settings": SETTINGS, "kills": dead, "costs": spent, "ratios": show_costs(spent, judge),
-            "commit": commit_cycles(args)}
+            "commit": commit_cycles(args), "commit_with_threads": commit_cycles(args, "--threads")}

@@ -151,7 +151,8 @@ $(RACE): $(BUILD)/tests/race/%: $(BUILD)/obj/tests/race/%.o $(LIBCORE) $(LIBMODE
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(LIBCORE) $(LIBMODEL) $(LIBCORE) -lcmocka $(CORE_LIBS)
 
 # The daemon's poll loop, run on two lcores.
-POLL_LOOP := $(call obj,$(patsubst %,app/slipringd/%.c,worker/worker worker/transport worker/stray core/peer_io) \
+POLL_LOOP := $(call obj,$(patsubst %,app/slipringd/%.c,worker/worker worker/transport worker/stray core/peer_io \
+  core/sender) \
   $(wildcard lib/sock/*.c))
 $(BUILD)/tests/dpdk/test_workers: $(POLL_LOOP)
 $(BUILD)/tests/dpdk/test_tails: $(POLL_LOOP) $(call obj,tests/tcp/segment.c)

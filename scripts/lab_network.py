@@ -126,11 +126,12 @@ def no_impairments():
 
 
 def set_segmentation(lossy):
-    """The switch must lose single frames, so while it loses any, the nodes' kernels cut large TCP frames before it."""
+    """The switch must lose single frames, so while it loses any, the nodes' kernels cut large frames before it."""
+    state = "off" if lossy else "on"
     for node in (f"n{i + 1}" for i in range(read_json(f"{RUN}/lab.json", {}).get("nodes", 0))):
         if lossy or (node_pid(node) and not read_json(f"{RUN}/{node}.json", {}).get("kernel")):
-            run("ip", "netns", "exec", namespace(node), "ethtool", "-K", "e0", "tso", "off" if lossy else "on",
-                check=False)
+            run("ip", "netns", "exec", namespace(node), "ethtool", "-K", "e0", "tso", state,
+                "tx-udp-segmentation", state, check=False)
 
 
 def apply_impairments(state):

@@ -35,7 +35,8 @@ struct node {
 	struct worker *workers[WORKER_MAX];
 	struct local *local;
 	struct connection_file connections;
-	struct peer_io *peer_io;             /* these two: NULL for a single node */
+	struct peer_io *peer_io;             /* these three: NULL for a single node */
+	struct senders *senders;
 	struct core *core;
 	struct net_shared net_shared;        /* of all workers */
 	struct script_cache scripts;         /* likewise */
@@ -77,6 +78,10 @@ open_ports(struct node *node, struct error *error)
 		memcpy(config->io.mac, config->mac, 6);
 	config->io.mtu = config->tcp.mtu;
 	config->io.tagged = config->vlan != 0;
+	if (config->cluster) {
+		config->io.peer_port = config->core.port;
+		config->io.peer_threads = (uint16_t)(!config->core.on_worker + config->core.threads.count);
+	}
 	for (uint32_t i = 0; i < config->io.worker_count; i++) {
 		uint8_t mac[6];
 
@@ -208,7 +213,7 @@ launch_workers(struct node *node, struct error *error)
 		worker_connect(node->workers[i], node->workers, count);
 		worker_connect_local(node->workers[i], local_mailbox(node->local));
 		if (node->core)
-			worker_connect_core(node->workers[i], node->peer_io, core_mailbox(node->core));
+			worker_connect_core(node->workers[i], node->peer_io, node->senders, core_mailbox(node->core));
 	}
 	if (node->core) {
 		peer_io_connect(node->peer_io, node->workers[0]->mailbox);
@@ -224,6 +229,19 @@ launch_workers(struct node *node, struct error *error)
 			return error_set(error, STATUS_UNAVAILABLE, "lcore of worker %u is busy",
 			    node->launched);
 	return STATUS_OK;
+}
+
+static ON_MAIN struct senders *
+create_senders(struct node *node, struct error *error)
+{
+	struct node_config *config = &node->config;
+	struct senders_config senders = { .card = { .port = node->ports[0], .vlan = config->vlan },
+		.listeners = &config->sockets, .counters = &node->counters[0],
+		.thread_count = config->core.threads.count, .core_on_worker = config->core.on_worker };
+
+	memcpy(senders.card.mac, config->mac, sizeof config->mac);
+	memcpy(senders.card.ipv4, config->ipv4, sizeof config->ipv4);
+	return senders_create(&senders, error);
 }
 
 static ON_MAIN enum status
@@ -244,10 +262,12 @@ create_core(struct node *node, struct error *error)
 	config->cards_know_items = node->config.store.share != NULL;
 	config->net.vlan = node->config.vlan;
 	config->on_sockets = !io_has_card(&node->config.io);
-	node->peer_io = peer_io_create(node->config.io.worker_count, config->cluster.packet_max, error);
-	if (!node->peer_io)
+	node->peer_io =
+	    peer_io_create(node->config.io.worker_count, config->threads.count, config->cluster.packet_max, error);
+	node->senders = node->peer_io ? create_senders(node, error) : NULL;
+	if (!node->senders)
 		return error->status;
-	node->core = core_create(config, node->peer_io, &node->core_counters, error);
+	node->core = core_create(config, node->peer_io, node->senders, &node->core_counters, error);
 	explicit_bzero(config->cluster.keys, sizeof config->cluster.keys);
 	return node->core ? STATUS_OK : error->status;
 }
@@ -337,6 +357,7 @@ node_stop(struct node *node)
 	sockets_close(&node->config.sockets, node->sockets);
 	connection_file_close(&node->connections, &node->config);
 	core_destroy(node->core);
+	senders_destroy(node->senders);
 	peer_io_destroy(node->peer_io);
 	local_destroy(node->local);
 	for (uint32_t i = 0; i < WORKER_MAX; i++)

@@ -14,6 +14,7 @@ enum {
 	LOOKUP_BATCH_MAX = 32,
 	/* Workers of a node; one port, one shard and one mailbox each. */
 	WORKER_MAX = 16,
+	REPLICATION_THREADS_MAX = 4,
 	/* Redis Cluster's slot count: CRC-16/XMODEM of the key or its {tag}, mod this. */
 	SLOT_COUNT = 16384,
 

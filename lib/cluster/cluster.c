@@ -520,14 +520,17 @@ static bool
 packet_in(struct cluster *c, const struct cluster_event *event)
 {
 	struct arrival arrival = { .c = c, .from = event->from };
-	enum envelope_verdict verdict;
+	enum envelope_verdict verdict = (enum envelope_verdict)event->verdict;
 	struct reader in;
-	uint8_t *payload;
-	size_t len;
+	uint8_t *payload = NULL;
+	size_t len = 0;
 
 	c->counters.packets_in++;
 	c->counters.bytes_in += event->len;
-	verdict = envelope_open(&c->envelope, event->data, event->len, &arrival.boot, &payload, &len);
+	if (!event->opened)
+		verdict = envelope_open(&c->envelope, event->data, event->len, &arrival.boot, &payload, &len);
+	else if (verdict == ENVELOPE_OK)
+		envelope_content(&c->envelope, event->data, event->len, &arrival.boot, &payload, &len);
 	c->counters.refused[verdict] += verdict != ENVELOPE_OK;
 	c->actions->verdict = verdict;
 	if (verdict != ENVELOPE_OK || arrival.boot == c->config.boot)

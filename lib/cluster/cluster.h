@@ -112,6 +112,8 @@ struct cluster_event {
 	uint8_t *data;
 	size_t len;
 	uint64_t id;
+	bool opened;     /* PACKET: the caller has opened it with another envelope of this process */
+	uint8_t verdict; /* enum envelope_verdict of that */
 };
 
 enum cluster_action_kind {
@@ -139,6 +141,7 @@ struct cluster_action {
 	const uint8_t *packet; /* in cluster_actions.packets */
 	uint16_t len;
 	bool priority;         /* probes, heartbeats, gossip: before any data */
+	uint16_t peer;         /* SEND of data: the link's number for the receiver, from 0 */
 	enum cluster_news news;
 	uint64_t id, ns;
 	uint64_t boot, tag;

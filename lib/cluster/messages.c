@@ -49,8 +49,10 @@ copy_link_actions(struct cluster *c)
 			action->message.data = done->data.data;
 			action->message.len = done->data.len;
 		} else if (done->kind == LINK_SEND) {
-			action_send(c, action_add(c, CLUSTER_SEND), &c->members.places[done->peer].record.address,
-			    done->data);
+			struct cluster_action *action = action_add(c, CLUSTER_SEND);
+
+			action_send(c, action, &c->members.places[done->peer].record.address, done->data);
+			action->peer = (uint16_t)done->peer;
 		} else {
 			struct cluster_action *action = action_add(c, CLUSTER_LOST);
 

@@ -82,11 +82,11 @@ finish(const struct port *port, const struct pkt *pkt, struct counters *counters
 
 /* What a card needs for its checksums is its driver's to know: it changes headers, or refuses a frame. Returns how many are left. */
 static uint32_t
-prepare(struct port *port, struct rte_mbuf **mbufs, uint32_t n, struct counters *counters)
+prepare(const struct port *port, uint16_t queue, struct rte_mbuf **mbufs, uint32_t n, struct counters *counters)
 {
 	uint32_t ready = 0;
 
-	while ((ready += rte_eth_tx_prepare(port->id, port->queue, mbufs + ready, (uint16_t)(n - ready))) < n) {
+	while ((ready += rte_eth_tx_prepare(port->id, queue, mbufs + ready, (uint16_t)(n - ready))) < n) {
 		rte_pktmbuf_free(mbufs[ready]);
 		counters_bump(&counters->drops[DROP_TX_REFUSED], 1);
 		mbufs[ready] = mbufs[--n];
@@ -94,21 +94,28 @@ prepare(struct port *port, struct rte_mbuf **mbufs, uint32_t n, struct counters 
 	return n;
 }
 
-/* A full queue drains by itself: try again, but never for long. */
-static void
-transmit(struct port *port, struct rte_mbuf **mbufs, uint32_t n, struct counters *counters)
+static bool
+has_tail(const struct rte_mbuf *mbuf)
 {
+	return mbuf->nb_segs > 1 && RTE_MBUF_HAS_EXTBUF(mbuf->next);
+}
+
+/* A full queue drains by itself: try again, but never for long. */
+void
+port_transmit(struct port *port, uint16_t queue, struct rte_mbuf **mbufs, uint32_t n, struct counters *counters)
+{
+	const bool is_backlogged = queue == port->queue && port->backlog.count > 0;
 	uint32_t sent = 0, tails = 0;
 
 	if (port->tx_checksum)
-		n = prepare(port, mbufs, n, counters);
+		n = prepare(port, queue, mbufs, n, counters);
 	for (uint32_t i = 0; i < n; i++) /* before they go: the driver may free them */
-		tails += mbufs[i]->nb_segs > 1;
+		tails += has_tail(mbufs[i]);
 
-	if (__builtin_expect(port->backlog.count > 0, 0))
+	if (__builtin_expect(is_backlogged, 0))
 		sent = tx_backlog_append(&port->backlog, mbufs, n, false);
-	for (uint32_t idle = 0; sent < n && idle < PORT_TX_RETRIES && port->backlog.count == 0;) {
-		uint32_t now = rte_eth_tx_burst(port->id, port->queue, mbufs + sent, (uint16_t)(n - sent));
+	for (uint32_t idle = 0; sent < n && idle < PORT_TX_RETRIES && !is_backlogged;) {
+		uint32_t now = rte_eth_tx_burst(port->id, queue, mbufs + sent, (uint16_t)(n - sent));
 
 		idle = now ? 0 : idle + 1;
 		sent += now;
@@ -117,7 +124,7 @@ transmit(struct port *port, struct rte_mbuf **mbufs, uint32_t n, struct counters
 	if (sent < n) {
 		counters_bump(&counters->drops[DROP_TX_FULL], n - sent);
 		for (uint32_t i = sent; i < n; i++)
-			tails -= mbufs[i]->nb_segs > 1;
+			tails -= has_tail(mbufs[i]);
 		rte_pktmbuf_free_bulk(mbufs + sent, n - sent);
 	}
 	if (tails)
@@ -135,7 +142,7 @@ port_tx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counte
 		CHECK(pkts[i].disposition != PKT_PENDING);
 		if (__builtin_expect(pkts[i].bulk, 0)) {
 			if (count) /* frames keep their order */
-				transmit(port, out, count, counters);
+				port_transmit(port, port->queue, out, count, counters);
 			count = 0;
 			bulk_send(port, &pkts[i], counters);
 			continue;
@@ -147,12 +154,12 @@ port_tx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counte
 		bytes += rte_pktmbuf_pkt_len((struct rte_mbuf *)pkts[i].handle);
 		out[count++] = pkts[i].handle;
 		if (count == BURST_MAX) {
-			transmit(port, out, count, counters);
+			port_transmit(port, port->queue, out, count, counters);
 			count = 0;
 		}
 	}
 	if (count)
-		transmit(port, out, count, counters);
+		port_transmit(port, port->queue, out, count, counters);
 	if (bytes)
 		counter_add(counters, COUNTER_TX_BYTES, bytes);
 }

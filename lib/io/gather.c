@@ -31,6 +31,17 @@ complete_udp_checksum(struct pkt *pkt, uint32_t at)
 	udp->dgram_cksum = sum ? sum : UINT16_MAX;
 }
 
+/* No answer is ever written into such a datagram, which could not be sent from the scratch memory. */
+static bool
+is_from_peer(const struct port *port, const struct rte_mbuf *mbuf, uint32_t at)
+{
+	const struct rte_udp_hdr *udp = rte_pktmbuf_mtod_offset(mbuf, const struct rte_udp_hdr *, at);
+
+	return port->peer_port != 0 && at + sizeof *udp <= mbuf->data_len &&
+	    RTE_ETH_IS_IPV4_HDR(rte_net_get_ptype(mbuf, NULL, RTE_PTYPE_L2_MASK | RTE_PTYPE_L3_MASK)) &&
+	    udp->dst_port == rte_cpu_to_be_16(port->peer_port);
+}
+
 static void
 copy_chain(struct pkt *pkt, uint8_t *to)
 {
@@ -58,15 +69,17 @@ gather_burst(struct port *port, struct pkt *pkts, uint32_t n, struct counters *c
 		if (mbuf->nb_segs == 1 && !unsummed)
 			continue;
 		protocol = find_layer4(mbuf, &at);
-		if (mbuf->nb_segs == 1) {
-			if (protocol == RTE_PTYPE_L4_UDP)
-				complete_udp_checksum(pkt, at);
-		} else if (protocol == RTE_PTYPE_L4_TCP && mbuf->pkt_len <= GATHER_LEN_MAX) {
+		if (mbuf->nb_segs > 1) {
+			if (mbuf->pkt_len > GATHER_LEN_MAX || !(protocol == RTE_PTYPE_L4_TCP ||
+			    (protocol == RTE_PTYPE_L4_UDP && is_from_peer(port, mbuf, at)))) {
+				pkt_drop(pkt, counters, DROP_RX_CHAIN);
+				continue;
+			}
 			copy_chain(pkt, scratch);
 			scratch += RTE_CACHE_LINE_ROUNDUP(pkt->len);
 			counter_add(counters, COUNTER_RX_GATHERED, 1);
-		} else {
-			pkt_drop(pkt, counters, DROP_RX_CHAIN);
 		}
+		if (unsummed && protocol == RTE_PTYPE_L4_UDP)
+			complete_udp_checksum(pkt, at);
 	}
 }

@@ -34,7 +34,8 @@ struct io_profile {
 	bool checksum_offload;/* use the NIC's if it offers it */
 	bool verify_checksums;/* verify in software on RX */
 	bool external_tx;     /* refer to large values rather than copy them, where the port can */
-	bool segmentation_offload, receive_offload; /* of TCP, where the port has them (offload.h) */
+	bool segmentation_offload, receive_offload; /* where the port has them (offload.h) */
+	bool spare_tx_queues; /* the card may have more transmit queues than receive queues (tx_queue.h) */
 };
 
 struct io_config {
@@ -46,6 +47,8 @@ struct io_config {
 	bool no_huge;                     /* decided by the caller (io_huge_free_bytes) */
 	uint32_t memory_mb;               /* EAL memory with no_huge: computed by io_memory_mb */
 	uint16_t mtu;                     /* of TCP; 0: MTU */
+	uint16_t peer_port;               /* UDP port on which other nodes may send jumbo frames; 0: none */
+	uint16_t peer_threads;            /* threads other than workers that send to other nodes (tx_queue.h) */
 	bool tagged;                      /* frames carry a VLAN tag */
 	uint8_t mac[6];                   /* the node's address, which every port is to receive; zeros: each port's own */
 	char interfaces[WORKER_MAX][64];  /* device, PCI address or socket path of each worker's port */

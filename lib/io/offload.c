@@ -143,23 +143,30 @@ is_copy_mode(int xdp_socket)
 	    !(options.flags & XDP_OPTIONS_ZEROCOPY);
 }
 
-static void
-open_packet_socket(struct port *port)
+int
+offload_packet_socket(void)
 {
 	const int on = 1, size = SEND_BUFFER;
 	int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); /* protocol 0: it receives nothing */
 
-	if (fd < 0 || setsockopt(fd, SOL_PACKET, PACKET_VNET_HDR, &on, sizeof on) != 0) {
-		port_note(port, "interface %s: no segmentation offload, because a packet socket cannot be opened: %s",
-		    port->interface, strerror(errno));
-		if (fd >= 0)
-			close(fd);
-		return;
-	}
+	if (fd < 0)
+		return -1;
 	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size) != 0)
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
-	port->packet_socket = fd;
-	can_segment[port->id] = true;
+	if (setsockopt(fd, SOL_PACKET, PACKET_VNET_HDR, &on, sizeof on) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+static void
+open_packet_socket(struct port *port)
+{
+	port->packet_socket = offload_packet_socket();
+	can_segment[port->id] = port->packet_socket >= 0;
+	if (port->packet_socket < 0)
+		port_note(port, "interface %s: no segmentation offload, because a packet socket cannot be opened: %s",
+		    port->interface, strerror(errno));
 }
 
 void

@@ -26,5 +26,7 @@ enum status offload_configure(struct port *port, const struct io_config *config,
 /* Call this once the device runs and port->fd is known. */
 void offload_start(struct port *port) ON_MAIN;
 void offload_close(struct port *port) ON_MAIN;
+/* Opens a packet socket that only sends. Each frame begins with a virtio_net_hdr. Returns -1 and errno on failure. */
+int offload_packet_socket(void);
 
 #endif

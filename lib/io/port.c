@@ -155,6 +155,7 @@ static void
 fill_names(struct port *port, const struct io_config *config, uint32_t worker)
 {
 	port->worker = worker;
+	port->peer_port = config->peer_port;
 	port->owns_device = !device_is_shared(config, worker);
 	port->queue = device_queues(config, worker) > 1 ? (uint16_t)io_queue_of(config, worker) : 0;
 	snprintf(port->driver, sizeof port->driver, "%s", config->profile.driver);

@@ -5,6 +5,7 @@
 #define IO_PORT_H
 
 #include <rte_ether.h>
+#include <rte_mbuf.h>
 #include <rte_mempool.h>
 
 #include "io/device.h"
@@ -30,6 +31,8 @@ struct port {
 	bool segmenter_sums_ipv4; /* the device computes the IPv4 checksum of each segment */
 	bool gathers;             /* received frames may be chains, or lack their checksum (gather.h) */
 	uint16_t mtu;
+	uint16_t peer_port;       /* io_config.peer_port */
+	uint16_t spare_next, spare_end; /* the device's transmit queues that tx_queue_open() has not given out */
 	int packet_socket, interface_index; /* for PORT_SEGMENTER_KERNEL; the socket is -1 if there is none */
 	uint8_t *scratch;         /* for gather.c if `gathers`, else for bulk.c's kernel path */
 	bool stopped;
@@ -55,6 +58,9 @@ struct port {
 
 /* Adds a sentence to what the operator is to know. */
 void port_note(struct port *port, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Sends frames on one of the device's queues, or drops them. Only one thread may use each queue. */
+void port_transmit(struct port *port, uint16_t queue, struct rte_mbuf **mbufs, uint32_t n, struct counters *counters);
 
 /* Of a device that runs. */
 void port_find_interrupts(struct port *port);

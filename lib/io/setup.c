@@ -27,16 +27,28 @@ setup_may_interrupt(const struct port *port)
 static int
 configure(struct port *port, uint16_t queues, struct rte_eth_conf *conf)
 {
+	uint16_t tx_queues = (uint16_t)(queues + port->spare_end - port->spare_next);
 	int rc = -ENOTSUP;
 
 	conf->intr_conf.rxq = setup_may_interrupt(port);
 	if (conf->intr_conf.rxq)
-		rc = rte_eth_dev_configure(port->id, queues, queues, conf);
+		rc = rte_eth_dev_configure(port->id, queues, tx_queues, conf);
 	if (rc != 0) {
 		conf->intr_conf.rxq = 0;
-		rc = rte_eth_dev_configure(port->id, queues, queues, conf);
+		rc = rte_eth_dev_configure(port->id, queues, tx_queues, conf);
 	}
 	return rc;
+}
+
+/* Worker 0's device gets further transmit queues for other threads, as far as it has them. */
+static void
+reserve_spare_queues(struct port *port, const struct io_config *config, const struct rte_eth_dev_info *info,
+    uint16_t queues)
+{
+	if (port->worker != 0 || !config->profile.spare_tx_queues || !device_is_pci(config))
+		return;
+	port->spare_next = queues;
+	port->spare_end = (uint16_t)RTE_MIN(queues + config->peer_threads, (int)info->max_tx_queues);
 }
 
 /* Spreads flows over the queues with RSS, if the NIC supports it. */
@@ -120,6 +132,7 @@ setup_device(struct port *port, const struct io_config *config, struct error *er
 		conf.txmode.offloads |= RTE_ETH_TX_OFFLOAD_MULTI_SEGS;
 	if (queues > 1)
 		configure_rss(port, &info, &conf);
+	reserve_spare_queues(port, config, &info, queues);
 	rc = configure(port, queues, &conf);
 	if (rc != 0)
 		return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s refused %u queue(s): %s", port->interface,
@@ -189,7 +202,7 @@ explain_queue(const struct port *port, const struct io_profile *profile, int rc,
 static enum status
 check_buffers(const struct port *port, const struct io_profile *profile, uint32_t rx, uint32_t tx, struct error *error)
 {
-	uint32_t need = 2 * rx + tx + SPARE_MAX + POOL_CACHED;
+	uint32_t need = 2 * rx + (1u + port->spare_end - port->spare_next) * tx + SPARE_MAX + POOL_CACHED;
 
 	if (strcmp(port->driver, "pci") != 0 || profile->mbufs >= need)
 		return STATUS_OK;
@@ -209,5 +222,7 @@ setup_queue(struct port *port, const struct io_config *config, struct error *err
 		rc = pool_attach(port->pool, port->id, port->queue, rx);
 	if (rc == 0)
 		rc = rte_eth_tx_queue_setup(port->id, port->queue, tx, SOCKET_ID_ANY, NULL);
+	for (uint16_t queue = port->spare_next; rc == 0 && queue < port->spare_end; queue++)
+		rc = rte_eth_tx_queue_setup(port->id, queue, tx, SOCKET_ID_ANY, NULL);
 	return rc == 0 ? STATUS_OK : explain_queue(port, &config->profile, rc, error);
 }

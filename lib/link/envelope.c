@@ -116,21 +116,44 @@ put_header(uint8_t *at, uint64_t kind, uint64_t boot, uint64_t counter)
 	store_le64(at + 16, counter);
 }
 
-size_t
-envelope_seal(struct envelope *envelope, uint8_t *packet, size_t len, enum envelope_class class)
+static inline size_t
+overhead_of(const struct envelope *envelope)
+{
+	return ENVELOPE_HEADER_LEN + (envelope->config.insecure ? (size_t)ENVELOPE_CLEAR_LEN : AEAD_TAG_LEN);
+}
+
+static inline void
+seal_numbered(struct envelope *envelope, uint8_t *packet, size_t len, enum envelope_class class, uint64_t counter)
 {
 	uint64_t kind = ENVELOPE_VERSION | (uint32_t)envelope->sealing.algorithm << 8 |
 	    (uint32_t)envelope->key_tags[0] << 16 | (uint32_t)class << 24;
 
-	put_header(packet, kind, envelope->boot, ++envelope->counter);
+	put_header(packet, kind, envelope->boot, counter);
 	if (envelope->config.insecure) {
 		store_le64(packet + ENVELOPE_HEADER_LEN + len, clear_sum(envelope, packet, ENVELOPE_HEADER_LEN + len));
-		return ENVELOPE_HEADER_LEN + len + ENVELOPE_CLEAR_LEN;
+		return;
 	}
-	put_header(envelope->ad, kind, envelope->boot, envelope->counter); /* not copied: the packet's would not be there yet */
-	aead_seal(&envelope->sealing, envelope->counter, envelope->ad, ENVELOPE_HEADER_LEN + envelope->name_len,
+	put_header(envelope->ad, kind, envelope->boot, counter); /* not copied: the packet's would not be there yet */
+	aead_seal(&envelope->sealing, counter, envelope->ad, ENVELOPE_HEADER_LEN + envelope->name_len,
 	    packet + ENVELOPE_HEADER_LEN, len);
-	return ENVELOPE_HEADER_LEN + len + AEAD_TAG_LEN;
+}
+
+size_t
+envelope_seal(struct envelope *envelope, uint8_t *packet, size_t len, enum envelope_class class)
+{
+	if (class == ENVELOPE_DATA && envelope->defers_data)
+		put_header(packet, 0, envelope->boot, ++envelope->counter);
+	else
+		seal_numbered(envelope, packet, len, class, ++envelope->counter);
+	return overhead_of(envelope) + len;
+}
+
+void
+envelope_seal_deferred(struct envelope *envelope, uint8_t *packet, size_t len)
+{
+	/* A second pass with the same nonce would restore the plain text. */
+	CHECK(envelope_is_deferred(packet) && envelope_boot_claimed(packet) == envelope->boot);
+	seal_numbered(envelope, packet, len - overhead_of(envelope), ENVELOPE_DATA, load_le64(packet + 16));
 }
 
 /* Boot nonces are random already. */
@@ -242,9 +265,7 @@ life_of(struct envelope *envelope, const uint8_t *packet, struct envelope_life *
 static enum envelope_verdict
 header_verdict(const struct envelope *envelope, const uint8_t *packet, size_t len)
 {
-	size_t overhead = ENVELOPE_HEADER_LEN + (envelope->config.insecure ? (size_t)ENVELOPE_CLEAR_LEN : AEAD_TAG_LEN);
-
-	if (len < overhead || (len > UDP_PAYLOAD_MAX && len > envelope->config.packet_max) ||
+	if (len < overhead_of(envelope) || (len > UDP_PAYLOAD_MAX && len > envelope->config.packet_max) ||
 	    packet[0] != ENVELOPE_VERSION || packet[3] >= ENVELOPE_CLASS_COUNT || load_le64(packet + 8) == 0)
 		return ENVELOPE_MALFORMED;
 	if ((packet[1] == AEAD_NONE) != envelope->config.insecure)
@@ -299,10 +320,17 @@ envelope_open(struct envelope *envelope, uint8_t *packet, size_t len, uint64_t *
 		return verdict;
 	window_take(life, load_le64(packet + 16));
 	life->heard = ++envelope->clock;
-	*boot = life->boot;
-	*payload = packet + ENVELOPE_HEADER_LEN;
-	*payload_len = len - ENVELOPE_HEADER_LEN - (envelope->config.insecure ? (size_t)ENVELOPE_CLEAR_LEN : AEAD_TAG_LEN);
+	envelope_content(envelope, packet, len, boot, payload, payload_len);
 	return ENVELOPE_OK;
+}
+
+void
+envelope_content(const struct envelope *envelope, uint8_t *packet, size_t len, uint64_t *boot, uint8_t **payload,
+    size_t *payload_len)
+{
+	*boot = envelope_boot_claimed(packet);
+	*payload = packet + ENVELOPE_HEADER_LEN;
+	*payload_len = len - overhead_of(envelope);
 }
 
 const char *

@@ -83,6 +83,7 @@ struct envelope {
 	uint32_t *table; /* open hash over lives: index + 1 */
 	uint32_t life_count, table_mask;
 	uint64_t clock;  /* counts packets opened: which life was heard last */
+	bool defers_data; /* set by the caller: packets of ENVELOPE_DATA wait for envelope_seal_deferred() */
 };
 
 /* False: no memory. boot is this process's nonce: random, never 0, never used before. */
@@ -99,6 +100,16 @@ void envelope_rekey(struct envelope *envelope, const uint8_t keys[][AEAD_CLUSTER
  * (at most len + ENVELOPE_OVERHEAD_MAX, for which there must be room).
  */
 size_t envelope_seal(struct envelope *envelope, uint8_t *packet, size_t len, enum envelope_class class);
+
+/* Whether envelope_seal() has only numbered this packet. It is plain text, and must not be sent like that. */
+static inline bool
+envelope_is_deferred(const uint8_t *packet)
+{
+	return packet[0] != ENVELOPE_VERSION;
+}
+
+/* Encrypts such a packet of `len` bytes. Any envelope of the same process may do that, with its own current key. */
+void envelope_seal_deferred(struct envelope *envelope, uint8_t *packet, size_t len);
 
 /* What a packet claims to be, and of which life, before it is opened; one that is no packet of ours is data. */
 static inline enum envelope_class
@@ -117,6 +128,10 @@ envelope_boot_claimed(const uint8_t *packet)
 /* Opens a packet in place. OK: *payload and *payload_len are inside it, *boot is the sender's. */
 enum envelope_verdict envelope_open(struct envelope *envelope, uint8_t *packet, size_t len, uint64_t *boot,
     uint8_t **payload, size_t *payload_len);
+
+/* The results of envelope_open(), for a packet that another envelope of this process has opened. */
+void envelope_content(const struct envelope *envelope, uint8_t *packet, size_t len, uint64_t *boot, uint8_t **payload,
+    size_t *payload_len);
 
 const char *envelope_verdict_name(enum envelope_verdict verdict);
 

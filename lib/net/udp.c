@@ -2,6 +2,21 @@
 
 #include "net/stages.h"
 
+/*
+ * A veth passes a run of another node's datagrams (io/tx_queue.h) on without completing their checksums. These are
+ * accepted, because their envelopes are authenticated.
+ */
+static inline bool
+checksum_is_right(const struct net *net, const struct wire_udp *udp, uint16_t len, uint64_t addresses)
+{
+	uint64_t pseudo = addresses + be16(len) + be16(WIRE_PROTOCOL_UDP);
+
+	if (__builtin_expect(checksum_finish(checksum_add(pseudo, udp, len)) == 0, 1))
+		return true;
+	return net->services[be16(udp->destination_port)] == SERVICE_PEER &&
+	    checksum_finish(pseudo) + udp->checksum == UINT16_MAX;
+}
+
 /* room: bytes of the IP packet behind its header. addresses: the sum of both. */
 static inline enum drop
 verdict(const struct net *net, const struct wire_udp *udp, uint32_t room, uint64_t addresses, bool ipv6)
@@ -18,8 +33,7 @@ verdict(const struct net *net, const struct wire_udp *udp, uint32_t room, uint64
 	if (udp->checksum == 0) {
 		if (ipv6)
 			return DROP_UDP_CHECKSUM;
-	} else if (net->config.verify_checksums &&
-	    checksum_finish(checksum_add(addresses + be16(len) + be16(WIRE_PROTOCOL_UDP), udp, len)) != 0) {
+	} else if (net->config.verify_checksums && !checksum_is_right(net, udp, len, addresses)) {
 		return DROP_UDP_CHECKSUM;
 	}
 	service = net->services[be16(udp->destination_port)];

@@ -8,6 +8,7 @@
 #ifndef SOCK_UDP_H
 #define SOCK_UDP_H
 
+#include "base/datagram_out.h"
 #include "base/pkt.h"
 #include "sock/listeners.h"
 
@@ -38,6 +39,8 @@ bool sock_udp_has_more(const struct sock_udp *udp, uint32_t *index);
  * PKT_DONE and their tails are unpinned. Returns how many replies are left, which are for the NIC.
  */
 uint32_t sock_udp_send(struct sock_udp *udp, struct reply *replies, uint32_t count);
+/* Sends at most DATAGRAM_OUT_MAX datagrams, whose peers are all reached through sockets. */
+void sock_udp_send_datagrams(struct sock_udp *udp, const struct datagram_out *datagrams, uint32_t count);
 
 /* Returns the errno of the last send that failed since the previous call, or 0. */
 int sock_udp_failure(struct sock_udp *udp);

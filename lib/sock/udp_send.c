@@ -1,15 +1,11 @@
-/*
- * Sends replies with sendmmsg(). Consecutive datagrams of one length to one peer become one message, which the kernel
- * cuts apart (UDP_SEGMENT): most of the cost of a datagram is its way through the network stack.
- */
+/* Sends datagrams with sendmmsg(). Each run (base/datagram_out.h) is one message, which the kernel cuts apart. */
 #include "sock/udp_state.h"
 
 #include <errno.h>
 #include <netinet/udp.h>
 
+#include "base/check.h"
 #include "base/outq.h"
-
-enum { GSO_BYTES_MAX = 65000 }; /* a message must fit into one IP packet */
 
 int
 sock_udp_failure(struct sock_udp *udp)
@@ -54,26 +50,6 @@ tail_of(const struct reply *reply)
 	return pkt_tail_at(reply->pkt->data + PKT_UDP_PAYLOAD_OFFSET + reply->payload_len - reply->tail_len);
 }
 
-static bool
-is_same_destination(const struct endpoint *a, const struct endpoint *b)
-{
-	return a == b || (a->port == b->port && a->socket == b->socket && a->local == b->local &&
-	    memcmp(a->ip, b->ip, sizeof a->ip) == 0);
-}
-
-/* How many replies from the first one on can share a message. Only the last of them may be shorter. */
-static uint32_t
-segment_count(const struct sock_udp *udp, const struct reply *replies, uint32_t count)
-{
-	uint32_t size = replies[0].payload_len, n = 1;
-
-	while (!udp->no_gso && n < count && (n + 1) * size <= GSO_BYTES_MAX && replies[n - 1].payload_len == size &&
-	    replies[n].payload_len <= size && replies[n].payload_len > 0 &&
-	    is_same_destination(replies[n].peer, replies[0].peer))
-		n++;
-	return n;
-}
-
 static void
 add_control(struct msghdr *header, int level, int type, const void *data, size_t len)
 {
@@ -101,27 +77,27 @@ add_source(struct msghdr *header, const uint8_t ip[16])
 		    &(struct in6_pktinfo){ .ipi6_addr = address.v6.sin6_addr }, sizeof(struct in6_pktinfo));
 }
 
-/* Fills message i of the batch with `count` replies, and returns the first unused one of `parts`. */
+/* Fills message i of the batch with `count` datagrams, and returns the first unused one of `parts`. */
 static struct iovec *
-fill_message(struct sock_udp *udp, uint32_t i, struct iovec *parts, const struct reply *replies, uint32_t count)
+fill_message(struct sock_udp *udp, uint32_t i, struct iovec *parts, const struct datagram_out *run, uint32_t count)
 {
 	struct msghdr *header = &udp->batch.messages[i].msg_hdr;
-	const struct endpoint *peer = replies[0].peer;
+	const struct endpoint *peer = run->peer;
+	const uint16_t size = (uint16_t)datagram_out_len(run);
 
 	*header = (struct msghdr){ .msg_name = &udp->batch.addresses[i], .msg_iov = parts,
 		.msg_control = udp->batch.controls[i].bytes };
 	header->msg_namelen = sock_address_make(peer->ip, peer->port, &udp->batch.addresses[i]);
-	for (const struct reply *reply = replies; reply < replies + count; reply++) {
-		*parts++ = (struct iovec){ reply->pkt->data + PKT_UDP_PAYLOAD_OFFSET,
-			(size_t)(reply->payload_len - reply->tail_len) };
-		if (reply->tail_len != 0)
-			*parts++ = (struct iovec){ (void *)tail_of(reply).data, reply->tail_len };
+	for (const struct datagram_out *datagram = run; datagram < run + count; datagram++) {
+		*parts++ = (struct iovec){ (void *)datagram->payload.data, datagram->payload.len };
+		if (datagram->tail.len != 0)
+			*parts++ = (struct iovec){ (void *)datagram->tail.data, datagram->tail.len };
 	}
 	header->msg_iovlen = (size_t)(parts - header->msg_iov);
 	if (peer->local != 0)
 		add_source(header, udp->listeners->locals[peer->local - 1]);
 	if (count > 1)
-		add_control(header, SOL_UDP, UDP_SEGMENT, &replies[0].payload_len, sizeof replies[0].payload_len);
+		add_control(header, SOL_UDP, UDP_SEGMENT, &size, sizeof size);
 	return parts;
 }
 
@@ -132,18 +108,18 @@ refuses_gso(int failure)
 	return failure == EINVAL || failure == EMSGSIZE || failure == EIO || failure == ENOPROTOOPT;
 }
 
-/* Makes one system call, and returns how many of the replies have been sent or dropped. */
+/* Makes one system call, and returns how many of the datagrams have been sent or dropped. */
 static uint32_t
-send_some(struct sock_udp *udp, int fd, const struct reply *replies, uint32_t count)
+send_some(struct sock_udp *udp, int fd, const struct datagram_out *datagrams, uint32_t count)
 {
 	struct iovec *parts = udp->batch.parts;
-	uint32_t ends[UDP_SEND_MAX] = { 0 }, messages = 0;
+	uint32_t ends[DATAGRAM_OUT_MAX] = { 0 }, messages = 0;
 	uint64_t bytes = 0;
 	int sent;
 
 	for (uint32_t at = 0; at < count; at = ends[messages++]) {
-		ends[messages] = at + segment_count(udp, replies + at, count - at);
-		parts = fill_message(udp, messages, parts, replies + at, ends[messages] - at);
+		ends[messages] = at + (udp->no_gso ? 1 : datagram_out_run(datagrams + at, count - at));
+		parts = fill_message(udp, messages, parts, datagrams + at, ends[messages] - at);
 	}
 	sent = sendmmsg(fd, udp->batch.messages, messages, MSG_DONTWAIT);
 	if (sent <= 0 && ends[0] > 1 && refuses_gso(errno)) {
@@ -161,14 +137,38 @@ send_some(struct sock_udp *udp, int fd, const struct reply *replies, uint32_t co
 	return ends[sent - 1];
 }
 
-/* Sends at most UDP_SEND_MAX replies from one socket, which is -1 if none reaches their peers. */
-static void
-send_all(struct sock_udp *udp, int fd, const struct reply *replies, uint32_t count)
+void
+sock_udp_send_datagrams(struct sock_udp *udp, const struct datagram_out *datagrams, uint32_t count)
 {
-	if (fd < 0)
-		count_failure(udp, EAFNOSUPPORT, count);
-	for (uint32_t done = 0; fd >= 0 && done < count;)
-		done += send_some(udp, fd, replies + done, count - done);
+	for (uint32_t at = 0, end; at < count; at = end) {
+		int fd = socket_for(udp->listeners, datagrams[at].peer);
+
+		end = at + 1;
+		while (end < count && socket_for(udp->listeners, datagrams[end].peer) == fd)
+			end++;
+		if (fd < 0)
+			count_failure(udp, EAFNOSUPPORT, end - at);
+		while (fd >= 0 && at < end)
+			at += send_some(udp, fd, datagrams + at, end - at);
+	}
+}
+
+/* Sends at most DATAGRAM_OUT_MAX replies. */
+static void
+send_replies(struct sock_udp *udp, const struct reply *replies, uint32_t count)
+{
+	struct datagram_out datagrams[DATAGRAM_OUT_MAX];
+
+	CHECK(count > 0);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct reply *reply = &replies[i];
+		const uint8_t *payload = reply->pkt->data + PKT_UDP_PAYLOAD_OFFSET;
+
+		datagrams[i] = (struct datagram_out){ .payload = view_of(payload, reply->payload_len - reply->tail_len),
+			.tail = view_of(reply->tail_len ? tail_of(reply).data : NULL, reply->tail_len),
+			.peer = reply->peer };
+	}
+	sock_udp_send_datagrams(udp, datagrams, count);
 	for (const struct reply *reply = replies; reply < replies + count; reply++) {
 		if (reply->tail_len != 0)
 			outq_unpin(tail_of(reply).pins);
@@ -182,18 +182,14 @@ sock_udp_send(struct sock_udp *udp, struct reply *replies, uint32_t count)
 	uint32_t left = 0;
 
 	for (uint32_t at = 0, end; at < count; at = end) {
-		int fd;
-
 		end = at + 1;
 		if (replies[at].peer->socket == ENDPOINT_CARD) {
 			replies[left++] = replies[at];
 			continue;
 		}
-		fd = socket_for(udp->listeners, replies[at].peer);
-		while (end < count && end - at < UDP_SEND_MAX && replies[end].peer->socket != ENDPOINT_CARD &&
-		    socket_for(udp->listeners, replies[end].peer) == fd)
+		while (end < count && end - at < DATAGRAM_OUT_MAX && replies[end].peer->socket != ENDPOINT_CARD)
 			end++;
-		send_all(udp, fd, replies + at, end - at);
+		send_replies(udp, replies + at, end - at);
 	}
 	return left;
 }

@@ -8,8 +8,6 @@
 
 #include "sock/udp.h"
 
-enum { UDP_SEND_MAX = 64 }; /* datagrams of one sendmmsg() */
-
 /* Room for a local address, the count of overflows and a segment size. */
 struct udp_control {
 	_Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(struct in6_pktinfo)) + 2 * CMSG_SPACE(sizeof(int))];
@@ -17,13 +15,13 @@ struct udp_control {
 
 /* The arguments of recvmmsg() and sendmmsg(). */
 struct udp_batch {
-	struct mmsghdr messages[UDP_SEND_MAX];
-	union sock_address addresses[UDP_SEND_MAX];
-	struct udp_control controls[UDP_SEND_MAX];
-	struct iovec parts[2 * UDP_SEND_MAX]; /* a reply may have a tail */
+	struct mmsghdr messages[DATAGRAM_OUT_MAX];
+	union sock_address addresses[DATAGRAM_OUT_MAX];
+	struct udp_control controls[DATAGRAM_OUT_MAX];
+	struct iovec parts[2 * DATAGRAM_OUT_MAX]; /* a reply may have a tail */
 };
 
-_Static_assert((int)BURST_MAX <= (int)UDP_SEND_MAX, "a batch holds a received burst");
+_Static_assert((int)BURST_MAX <= (int)DATAGRAM_OUT_MAX, "a batch holds a received burst");
 
 /* Messages from a socket with UDP_GRO. Each holds datagrams of one length, of which the last may be shorter. */
 struct udp_gro {

@@ -17,24 +17,18 @@ enum { PAYLOAD = 100, KNOWN = 77 };
 static struct peer_io *io;
 static struct counters counters;
 static struct mailbox *worker0;
-static uint8_t buffers[SPARE_MAX][PKT_UDP_PAYLOAD_OFFSET + UDP_PAYLOAD_MAX];
-static struct pkt spare_pkts[SPARE_MAX];
-static struct spares spares;
 
 static int
 begin(void **state)
 {
+	const uint32_t *threads = *state;
 	struct error error;
 
-	(void)state;
 	memset(&counters, 0, sizeof counters);
-	io = peer_io_create(2, UDP_PAYLOAD_MAX, &error);
+	io = peer_io_create(2, threads ? *threads : 0, UDP_PAYLOAD_MAX, &error);
 	worker0 = mailbox_create("worker0", 64, &error);
 	assert_true(io && worker0);
 	peer_io_connect(io, worker0);
-	spares = (struct spares){ spare_pkts, SPARE_MAX, 0 };
-	for (int i = 0; i < SPARE_MAX; i++)
-		spare_pkts[i] = (struct pkt){ .data = buffers[i], .room = sizeof buffers[i] };
 	return 0;
 }
 
@@ -167,8 +161,7 @@ send(enum peer_class class, uint8_t name)
 static void
 control_leaves_first_and_no_round_takes_more_than_a_burst(void **state)
 {
-	struct reply replies[PEER_OUT_BURST];
-	struct peer_out out;
+	struct peer_frame *frames[PEER_OUT_BURST];
 	uint32_t rounds = 0, sent = 0;
 
 	(void)state;
@@ -178,16 +171,14 @@ control_leaves_first_and_no_round_takes_more_than_a_burst(void **state)
 		send(PEER_CLASS_DATA, 1);
 	send(PEER_CLASS_CONTROL, 2);
 	peer_io_flush(io);
-	for (uint32_t n; (n = peer_io_out(io, &out, &spares, &counters)) > 0; rounds++) {
+	for (uint32_t n; (n = peer_io_out(io, frames)) > 0; rounds++) {
 		assert_true(n <= PEER_OUT_BURST);
-		assert_int_equal(peer_io_replies(&out, replies), n);
 		for (uint32_t i = 0; i < n; i++) {
-			assert_int_equal(replies[i].payload_len, PAYLOAD);
-			assert_int_equal(replies[i].pkt->data[PKT_UDP_PAYLOAD_OFFSET], rounds == 0 && i == 0 ? 2 : 1);
+			assert_int_equal(frames[i]->len, PAYLOAD);
+			assert_int_equal(frames[i]->bytes[0], rounds == 0 && i == 0 ? 2 : 1);
 		}
 		sent += n;
-		peer_io_done(io, &out);
-		spares.used = 0;
+		peer_io_give(io, frames, n);
 	}
 	assert_int_equal(sent, 101);
 	assert_int_equal(rounds, 4);
@@ -197,7 +188,6 @@ static void
 every_frame_comes_back_to_its_pool(void **state)
 {
 	struct peer_frame *frames[PEER_OUT_FRAMES];
-	struct peer_out out;
 
 	(void)state;
 	role_worker_begin();
@@ -205,11 +195,9 @@ every_frame_comes_back_to_its_pool(void **state)
 	for (int i = 0; i < 5000; i++) {
 		send(i % 3 ? PEER_CLASS_DATA : PEER_CLASS_CONTROL, 1);
 		peer_io_flush(io);
-		spares.used = i % 7 ? 0 : SPARE_MAX; /* without a packet, too */
-		assert_int_equal(peer_io_out(io, &out, &spares, &counters), 1);
-		peer_io_done(io, &out);
+		assert_int_equal(peer_io_out(io, frames), 1);
+		peer_io_give(io, frames, 1);
 	}
-	assert_int_equal(drop_read(&counters, DROP_NO_SPARE), 5000 / 7 + 1);
 	for (uint32_t class = 0; class < PEER_CLASS_COUNT; class++) {
 		for (uint32_t i = 0; i < PEER_OUT_FRAMES; i++) {
 			frames[i] = peer_io_take(io, class);
@@ -220,40 +208,69 @@ every_frame_comes_back_to_its_pool(void **state)
 	}
 }
 
-static void
-a_raw_frame_is_sent_as_it_is(void **state)
+static uint32_t
+waiting_for_thread(uint32_t thread)
 {
-	struct reply replies[PEER_OUT_BURST];
-	struct peer_frame *frame;
-	struct peer_out out;
+	struct peer_frame *frames[32];
+	uint32_t n = mailbox_receive(peer_io_thread_mailbox(io, thread), (void **)frames, 32);
+
+	peer_io_give(io, frames, n);
+	return n;
+}
+
+/* If two envelopes could get the same packet, it could be replayed once. */
+static void
+data_of_a_process_goes_to_one_thread_and_control_to_the_core(void **state)
+{
+	uint64_t known = KNOWN;
 
 	(void)state;
 	role_worker_begin();
 	role_core_begin();
-	frame = peer_io_take(io, PEER_CLASS_CONTROL);
-	frame->kind = PEER_KIND_RAW;
-	frame->len = 60;
-	memset(frame->bytes, 0x5a, 60);
-	peer_io_send(io, frame);
+	for (uint32_t count = 0; count < 2; count++) { /* as a stranger, and then as a member */
+		peer_io_lives(io, &known, count);
+		assert_true(comes(ENVELOPE_DATA, KNOWN, ENVELOPE_VERSION));
+		assert_true(comes(ENVELOPE_CONTROL, KNOWN, ENVELOPE_VERSION));
+	}
+	assert_int_equal(take_all(PEER_CLASS_CONTROL) + take_all(PEER_CLASS_DATA), 2);
+	assert_int_equal(waiting_for_thread(KNOWN % 2), 2);
+	assert_true(comes(ENVELOPE_DATA, KNOWN + 1, ENVELOPE_VERSION));
+	assert_int_equal(waiting_for_thread((KNOWN + 1) % 2), 1);
+}
+
+static void
+plain_text_goes_to_its_peers_thread(void **state)
+{
+	struct peer_frame *frames[PEER_OUT_BURST];
+
+	(void)state;
+	role_worker_begin();
+	role_core_begin();
+	for (uint32_t peer = 1; peer <= 3; peer++) {
+		struct peer_frame *frame = peer_io_take(io, PEER_CLASS_DATA);
+
+		frame->kind = PEER_KIND_PLAIN;
+		peer_io_send_plain(io, frame, peer);
+	}
 	peer_io_flush(io);
-	assert_int_equal(peer_io_out(io, &out, &spares, &counters), 1);
-	assert_int_equal(peer_io_replies(&out, replies), 0);
-	assert_int_equal(spare_pkts[0].disposition, PKT_SEND);
-	assert_int_equal(spare_pkts[0].len, 60);
-	assert_memory_equal(spare_pkts[0].data, frame->bytes, 60);
-	peer_io_done(io, &out);
+	assert_int_equal(peer_io_out(io, frames), 0);
+	assert_int_equal(waiting_for_thread(0), 1);
+	assert_int_equal(waiting_for_thread(1), 2);
 }
 
 int
 main(void)
 {
+	static uint32_t threads = 2;
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_flood_of_data_leaves_room_for_control, begin, end),
 		cmocka_unit_test_setup_teardown(other_datagrams_are_left_to_others, begin, end),
 		cmocka_unit_test_setup_teardown(a_packet_that_is_too_long_is_dropped_by_name, begin, end),
 		cmocka_unit_test_setup_teardown(control_leaves_first_and_no_round_takes_more_than_a_burst, begin, end),
 		cmocka_unit_test_setup_teardown(every_frame_comes_back_to_its_pool, begin, end),
-		cmocka_unit_test_setup_teardown(a_raw_frame_is_sent_as_it_is, begin, end),
+		cmocka_unit_test_prestate_setup_teardown(data_of_a_process_goes_to_one_thread_and_control_to_the_core,
+		    begin, end, &threads),
+		cmocka_unit_test_prestate_setup_teardown(plain_text_goes_to_its_peers_thread, begin, end, &threads),
 	};
 
 	eal_start();

@@ -148,3 +148,33 @@ def test_jumbo_frames(start: Start, vhost: str, options: tuple[str, ...]) -> Non
         counters = exchange(node)
     assert counters["rx_gathered"] > 0 and counters["tcp_segments_out"] < SEGMENTS
     assert node.stop() == 0
+
+
+def test_jumbo_frames_between_two_cards(start: Start, vhost: str, tmp_path: Path) -> None:
+    """The nodes are the two ends of one vhost port. n1 forwards the keys that n2 owns."""
+    both = ("--interfaces", vhost, "--cluster.enabled=true", "--cluster.insecure=true", "--cluster.mtu", "9000",
+            "--state-dir", str(tmp_path), "--cluster.seed-nodes", "10.9.0.1:7946,10.9.0.2:7946",
+            "--cluster.gossip-interval", "200ms")
+    first = start("--profile", "vhost", "--tcp.mtu", "9000", *both).ready()
+    second = start("--profile", "virtio_user", "--tcp.mtu", "9000", "--ipv4", "10.9.0.2/24", *both, node="n2").ready()
+    value = random.Random(1).randbytes(100000)
+
+    def request(key: int, *options: str) -> bytes:
+        return subprocess.run(["curl", "-sf", "--unix-socket", f"{tmp_path}/n1.sock", *options,
+                               f"http://n1/v1/cache/k{key}"], input=value, capture_output=True, timeout=30).stdout
+
+    def values_pass_in_jumbo_frames() -> bool:
+        for key in range(8):
+            request(key, "-X", "PUT", "--data-binary", "@-")
+        return all(request(key) == value for key in range(8)) and all(
+            node.get("/stats")["counters"]["rx_gathered"] > 0 for node in (first, second))
+
+    wait_for(values_pass_in_jumbo_frames, 30, "jumbo frames")
+    assert second.get("/stats")["counters"]["cluster_forged"] == 0
+
+
+def test_a_card_needs_tcp_mtu_for_jumbo_frames_between_nodes() -> None:
+    done = subprocess.run([f"{BUILD}/slipringd", "--config", "/dev/null", "--check-config", "--interfaces", "e0",
+                           "--ipv4", f"{IPV4}/24", "--cluster.enabled=true", "--cluster.insecure=true",
+                           "--cluster.mtu", "9000"], capture_output=True, text=True, timeout=30)
+    assert done.returncode != 0 and "set tcp.mtu: 9000 too" in done.stderr

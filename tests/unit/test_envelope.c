@@ -211,6 +211,39 @@ keys_change_in_running_nodes(void **state)
 	envelope_deinit(&nodes[1]);
 }
 
+/* The helper may have a newer key than the envelope that numbers the packets. */
+static void
+another_envelope_can_encrypt_numbered_data(void **state)
+{
+	struct envelope_config config = config_of(1, "a"), both = config_of(2, "a");
+	struct envelope core, helper, to;
+	uint8_t data[256], control[256], *payload;
+	size_t len, payload_len;
+	uint64_t boot;
+
+	(void)state;
+	memset(both.keys[both.key_count++], 1, sizeof both.keys[0]);
+	assert_true(envelope_init(&core, &config, 77) && envelope_init(&helper, &both, 77));
+	assert_true(envelope_init(&to, &both, 78));
+	core.defers_data = true;
+	memcpy(data + ENVELOPE_HEADER_LEN, "hello", 6);
+	len = envelope_seal(&core, data, 6, ENVELOPE_DATA);
+	assert_true(envelope_is_deferred(data));
+	assert_int_equal(open_copy(&to, control, seal_text(&core, control, "ping")), ENVELOPE_OK);
+	assert_false(envelope_is_deferred(control));
+	envelope_seal_deferred(&helper, data, len);
+	assert_false(envelope_is_deferred(data));
+	assert_null(memmem(data, len, "hello", 5));
+	assert_int_equal(helper.counter, 0);
+	assert_int_equal(envelope_open(&to, data, len, &boot, &payload, &payload_len), ENVELOPE_OK);
+	envelope_content(&core, data, len, &boot, &payload, &payload_len);
+	assert_true(boot == 77 && payload_len == 6);
+	assert_string_equal((char *)payload, "hello");
+	envelope_deinit(&core);
+	envelope_deinit(&helper);
+	envelope_deinit(&to);
+}
+
 int
 main(void)
 {
@@ -222,6 +255,7 @@ main(void)
 		cmocka_unit_test(a_new_key_is_rolled_out_without_a_gap),
 		cmocka_unit_test(keys_change_in_running_nodes),
 		cmocka_unit_test(lives_are_bounded),
+		cmocka_unit_test(another_envelope_can_encrypt_numbered_data),
 	};
 
 	if (!seal_start())

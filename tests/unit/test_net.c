@@ -200,6 +200,26 @@ short_frames_are_runts_at_every_length(void **state)
 }
 
 static void
+only_other_nodes_may_leave_a_checksum_unfinished(void **state)
+{
+	struct test_frame f;
+	uint16_t pseudo;
+
+	(void)state;
+	rig_init((struct net_config){ .port_count = 2, .ports = { { 7, SERVICE_ECHO }, { 7946, SERVICE_PEER } } });
+	frame_udp(&f, 1000, 7946, "hello", 5);
+	pseudo = (uint16_t)~checksum_finish(checksum_pseudo_ipv4((struct wire_ipv4 *)(f.bytes + 14), 13));
+	memcpy(f.bytes + 40, &pseudo, 2);
+	assert_int_equal(net_input(&net, 0, &f.pkt, 1, &datagram), 1);
+	frame_udp(&f, 1000, 7946, "hello", 5);
+	f.bytes[42] ^= 1;
+	expect_drop(&f, DROP_UDP_CHECKSUM);
+	frame_udp(&f, 1000, 7, "hello", 5);
+	memcpy(f.bytes + 40, &pseudo, 2);
+	expect_drop(&f, DROP_UDP_CHECKSUM);
+}
+
+static void
 a_sender_without_a_udp_checksum_is_served(void **state)
 {
 	struct test_frame f;
@@ -257,6 +277,7 @@ main(void)
 		cmocka_unit_test_setup(a_reply_may_end_in_bytes_that_stand_elsewhere, reset),
 		cmocka_unit_test_setup(every_bad_frame_has_its_own_name, reset),
 		cmocka_unit_test_setup(short_frames_are_runts_at_every_length, reset),
+		cmocka_unit_test(only_other_nodes_may_leave_a_checksum_unfinished),
 		cmocka_unit_test_setup(a_sender_without_a_udp_checksum_is_served, reset),
 		cmocka_unit_test_setup(with_offload_the_checksum_field_holds_the_pseudo_header_sum, reset),
 		cmocka_unit_test_setup(the_fast_checksum_agrees_with_the_slow_one, reset),

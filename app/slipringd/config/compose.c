@@ -276,6 +276,39 @@ core_on_worker(const struct config *config, const struct io_config *io)
 	return config->cluster_core == CORE_WORKER;
 }
 
+/* Whether a worker or the control core runs on this CPU. */
+static bool
+is_taken(const struct io_config *io, uint32_t cpu)
+{
+	for (uint32_t i = 0; i < io->worker_count; i++)
+		if (io->worker_cpus[i] == cpu)
+			return true;
+	return cpu == io->control_cpu;
+}
+
+static enum status
+fill_threads(const struct config *config, const struct io_config *io, struct replication_threads_config *threads,
+    struct error *error)
+{
+	const struct numbers *list = &config->cluster_replication_cpus;
+	cpu_set_t allowed;
+
+	if (!config->cluster_enabled || !cpus_usable("", &allowed))
+		return STATUS_OK;
+	threads->floating = io->float_lcores;
+	for (; threads->count < list->count; threads->count++) {
+		uint32_t cpu = threads->cpus[threads->count] = list->values[threads->count];
+
+		if (!is_allowed(&allowed, cpu))
+			return error_set(error, STATUS_INVALID, "cluster.replication_cpus: CPU %u is not one this "
+			    "process may use (see Cpus_allowed_list in /proc/self/status)", cpu);
+		if (!io->float_lcores && is_taken(io, cpu))
+			return error_set(error, STATUS_INVALID, "cluster.replication_cpus: a worker or the control "
+			    "core runs on CPU %u; choose a spare one, or change worker_cpus and control_cpu", cpu);
+	}
+	return STATUS_OK;
+}
+
 /* In a cluster, the clock does not start before the time that the node's versions have reached. */
 static void
 start_clock(const struct config *config, struct node_config *node)
@@ -321,7 +354,8 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	    compose_floor(config, &node->core, error) != STATUS_OK))
 		return error->status;
 	start_clock(config, node);
-	if (compose_io(config, profile, &node->io, error) != STATUS_OK)
+	if (compose_io(config, profile, &node->io, error) != STATUS_OK ||
+	    fill_threads(config, &node->io, &node->core.threads, error) != STATUS_OK)
 		return error->status;
 	node->core.on_worker = core_on_worker(config, &node->io);
 	node->transparent_huge = limits_huge_pages(&limits, config);
@@ -367,7 +401,8 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	if (!config->cluster_enabled)
 		return;
 	memset(&core, 0, sizeof core);
-	if (compose_addresses(config, &core, problems, &error) != STATUS_OK)
+	if (compose_addresses(config, &core, problems, &error) != STATUS_OK ||
+	    fill_threads(config, &io, &core.threads, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
 	if (!config->state_dir_is_users) /* that one is created with its parents */
 		preflight_look_at_folder("state_dir", config->state_dir, problems);

@@ -59,16 +59,13 @@ compose_settings(const struct config *config, struct cluster_config *cluster)
 		cluster->rack = (uint32_t)ring_member_id(config->cluster_rack, strlen(config->cluster_rack)) | 1;
 }
 
-static enum status
-compose_mtu(const struct config *config, struct cluster_config *cluster, struct error *error)
+/* Call this when the node's address is known. */
+static void
+compose_mtu(const struct config *config, struct cluster_config *cluster)
 {
 	uint32_t ip_len = endpoint_is_mapped(cluster->address.ip) ? (uint32_t)IPV4_HEADER_LEN : IPV6_HEADER_LEN;
 
-	if (config->cluster_mtu > MTU && config_has_card(config))
-		return error_set(error, STATUS_INVALID,
-		    "cluster.mtu: a node with interfaces sends at most %d bytes to other nodes", MTU);
 	cluster->packet_max = (uint16_t)(config->cluster_mtu - ip_len - UDP_HEADER_LEN);
-	return STATUS_OK;
 }
 
 enum status
@@ -81,9 +78,9 @@ compose_cluster(const struct config *config, struct core_config *core, struct er
 	compose_net(config, &core->net);
 	core->port = (uint16_t)config->cluster_port;
 	core->write_level = (enum level)config->cluster_write_consistency;
-	if (compose_addresses(config, core, NULL, error) != STATUS_OK ||
-	    compose_mtu(config, cluster, error) != STATUS_OK)
+	if (compose_addresses(config, core, NULL, error) != STATUS_OK)
 		return error->status;
+	compose_mtu(config, cluster);
 	if (cluster->witness) /* a witness serves no clients */
 		memset(&cluster->api, 0, sizeof cluster->api);
 	return secrets_cluster(config, cluster, error);

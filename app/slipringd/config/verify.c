@@ -46,19 +46,40 @@ verify_interfaces(const struct verify *verify)
 }
 
 static void
+verify_cpus_differ(const struct verify *verify, enum config_key key, const struct numbers *list, const char *threads)
+{
+	for (uint32_t i = 0; i < list->count && !verify->config->float_lcores; i++)
+		for (uint32_t j = 0; j < i; j++)
+			if (list->values[i] == list->values[j])
+				complain(verify, key,
+				    "CPU %u is listed twice; two %s on one CPU stall each other (set "
+				    "float_lcores: true to allow it)", list->values[i], threads);
+}
+
+static void
 verify_cpus(const struct verify *verify)
 {
-	const struct numbers *list = &verify->config->worker_cpus;
+	const struct numbers *list = &verify->config->worker_cpus, *spare = &verify->config->cluster_replication_cpus;
 
 	if (list->count && list->count != verify->config->workers)
 		complain(verify, CONFIG_worker_cpus, "%u CPUs for %u workers; give one for each, or none",
 		    list->count, verify->config->workers);
-	for (uint32_t i = 0; i < list->count && !verify->config->float_lcores; i++)
-		for (uint32_t j = 0; j < i; j++)
-			if (list->values[i] == list->values[j])
-				complain(verify, CONFIG_worker_cpus,
-				    "CPU %u is listed twice; two workers on one CPU stall each other (set "
-				    "float_lcores: true to allow it)", list->values[i]);
+	verify_cpus_differ(verify, CONFIG_worker_cpus, list, "workers");
+	if (spare->count > REPLICATION_THREADS_MAX)
+		complain(verify, CONFIG_cluster_replication_cpus, "%u CPUs; a node has at most %d replication threads",
+		    spare->count, REPLICATION_THREADS_MAX);
+	verify_cpus_differ(verify, CONFIG_cluster_replication_cpus, spare, "threads");
+}
+
+static void
+verify_mtu(const struct verify *verify)
+{
+	const struct config *config = verify->config;
+
+	if (config->cluster_enabled && config_has_card(config) && config->cluster_mtu > MTU &&
+	    config->cluster_mtu > config->tcp_mtu)
+		complain(verify, CONFIG_cluster_mtu, "%u is more than the card is set up for; set tcp.mtu: %u too, if "
+		    "its driver supports jumbo frames", config->cluster_mtu, config->cluster_mtu);
 }
 
 static void
@@ -430,6 +451,7 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_test_networks(&verify);
 	verify_control(&verify);
 	verify_cpus(&verify);
+	verify_mtu(&verify);
 	verify_memory(&verify);
 	verify_tcp(&verify);
 	verify_ports(&verify);

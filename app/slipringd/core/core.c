@@ -197,8 +197,20 @@ core_take(void *context, struct now now, struct mail *mail)
 
 /* --- start and stop ------------------------------------------------------------------------ */
 
-static bool
-init_core(struct core *core, struct error *error)
+static ON_MAIN bool
+start_threads(struct core *core, const struct senders *senders, struct error *error)
+{
+	struct envelope *envelope = &core->cluster.envelope;
+
+	if (core->config.threads.count == 0)
+		return true;
+	core->threads = replication_threads_start(&core->config.threads, envelope, core->io, senders, error);
+	envelope->defers_data = true;
+	return core->threads != NULL;
+}
+
+static ON_MAIN bool
+init_core(struct core *core, const struct senders *senders, struct error *error)
 {
 	struct cluster_config *config = &core->config.cluster;
 	const struct node_logic_config logic = { .cluster = &core->cluster, .actions = &core->actions,
@@ -221,10 +233,14 @@ init_core(struct core *core, struct error *error)
 		goto no_cluster;
 	if (!node_logic_init(&core->logic, &logic))
 		goto no_logic;
+	if (!start_threads(core, senders, error))
+		goto no_threads;
 	neighbour_init(&core->neighbours, &core->config.net);
 	core_view_init(core);
 	return true;
 
+no_threads:
+	node_logic_deinit(&core->logic);
 no_logic:
 	cluster_deinit(&core->cluster);
 no_cluster:
@@ -233,7 +249,8 @@ no_cluster:
 }
 
 struct core *
-core_create(const struct core_config *config, struct peer_io *io, struct counters *counters, struct error *error)
+core_create(const struct core_config *config, struct peer_io *io, const struct senders *senders,
+    struct counters *counters, struct error *error)
 {
 	/* the keys need more alignment than calloc guarantees */
 	struct core *core = aligned_alloc(_Alignof(struct core), sizeof *core);
@@ -245,8 +262,9 @@ core_create(const struct core_config *config, struct peer_io *io, struct counter
 	memset(core, 0, sizeof *core);
 	core->config = *config;
 	core->io = io;
+	core->sender = senders_at(senders, SENDER_CORE);
 	core->counters = counters;
-	if (init_core(core, error))
+	if (init_core(core, senders, error))
 		return core;
 	free(core);
 	return NULL;
@@ -306,13 +324,13 @@ core_stop(struct core *core)
 {
 	resolver_stop(core->resolver);
 	core->resolver = NULL;
-	if (!core->started)
-		return;
 	atomic_store_explicit(&core->stop, true, memory_order_relaxed);
 	mailbox_kick(peer_io_bell(core->io));
-	if (!core->config.on_worker)
+	if (core->started && !core->config.on_worker)
 		pthread_join(core->thread, NULL);
 	core->started = false;
+	replication_threads_stop(core->threads);
+	core->threads = NULL;
 }
 
 void

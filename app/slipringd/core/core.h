@@ -2,7 +2,7 @@
  * core.h - the control core: who speaks to the other nodes.
  *
  * Purpose: runs a node's logic (node/logic.h) on the packets that workers mail to it and on time, and sends what
- *   comes out through worker 0.
+ *   comes out (sender.h).
  * Threads: created and destroyed on the main thread; the core has a thread of its own, or worker 0
  *   runs its rounds where both would share a CPU: "the core's thread" is the one that does. The
  *   functions that look in are for any thread: they copy under a mutex that the core only

@@ -1,4 +1,4 @@
-/* Sends the core's packets through worker 0, and finds the Ethernet address of each neighbour. */
+/* Sends the core's packets, and finds the Ethernet address of each neighbour. */
 #include <string.h>
 
 #include "net/fragment_out.h"
@@ -61,59 +61,106 @@ send_fragments(struct core *core, struct peer_frame *frame)
 	give(core, frame);
 }
 
-static ON_CORE void
-transmit(struct core *core, struct peer_frame *frame)
+/* Sets the peer's Ethernet address if the answer is NEIGHBOUR_FOUND. */
+static ON_CORE enum neighbour_answer
+find_neighbour(struct core *core, struct endpoint *peer)
 {
-	void *lost, *displaced = NULL;
+	enum neighbour_answer answer = NEIGHBOUR_FOUND;
+	void *lost = NULL;
 
-	switch (neighbour_find(&core->neighbours, core->now.mono_ns, frame->peer.ip + MAPPED, frame->peer.mac, &lost)) {
-	case NEIGHBOUR_FOUND:
-		if (frame->len > core->config.cluster.packet_max)
-			send_fragments(core, frame);
-		else
-			peer_io_send(core->io, frame);
-		break;
-	case NEIGHBOUR_ASKING:
-		displaced = neighbour_hold(&core->neighbours, frame->peer.ip + MAPPED, frame);
-		break;
-	case NEIGHBOUR_NO_WAY:
-		displaced = frame;
-		break;
-	}
+	if (!core->config.on_sockets)
+		answer = neighbour_find(&core->neighbours, core->now.mono_ns, peer->ip + MAPPED, peer->mac, &lost);
 	lose(core, lost);
-	lose(core, displaced);
+	return answer;
 }
 
-void
-core_net_send(struct core *core, const struct cluster_action *action)
+static bool
+needs_fragments(const struct core *core, uint16_t len)
 {
-	struct peer_frame *frame;
+	return !core->config.on_sockets && len > core->config.cluster.packet_max;
+}
 
-	if (core->config.on_sockets ? resolver_is_nowhere(&action->to) : !is_ipv4(action->to.ip))
-		return; /* a seed whose name has no address yet, or that a card cannot reach */
-	frame = peer_io_take(core->io, action->priority ? PEER_CLASS_CONTROL : PEER_CLASS_DATA);
+/* Has worker 0 send a frame, now or when the neighbour has answered. */
+static ON_CORE void
+mail_frame(struct core *core, struct peer_frame *frame, enum neighbour_answer answer)
+{
+	if (frame->kind == PEER_KIND_PLAIN)
+		envelope_seal_deferred(&core->cluster.envelope, frame->bytes, frame->len);
+	frame->kind = PEER_KIND_UDP;
+	if (answer == NEIGHBOUR_ASKING)
+		lose(core, neighbour_hold(&core->neighbours, frame->peer.ip + MAPPED, frame));
+	else if (answer == NEIGHBOUR_NO_WAY)
+		lose(core, frame);
+	else if (needs_fragments(core, frame->len))
+		send_fragments(core, frame);
+	else
+		peer_io_send(core->io, frame);
+}
+
+/* Copies a packet into a frame for another thread. */
+static ON_CORE void
+mail_packet(struct core *core, const struct cluster_action *action, const struct endpoint *peer,
+    enum neighbour_answer answer)
+{
+	struct peer_frame *frame = peer_io_take(core->io, action->priority ? PEER_CLASS_CONTROL : PEER_CLASS_DATA);
+
 	if (!frame) {
 		counter_add(core->counters, COUNTER_CLUSTER_UNSENT, 1);
 		return;
 	}
-	frame->kind = PEER_KIND_UDP;
+	frame->kind = envelope_is_deferred(action->packet) ? PEER_KIND_PLAIN : PEER_KIND_UDP;
 	frame->len = action->len;
-	memcpy(frame->peer.ip, action->to.ip, 16);
-	frame->peer.port = action->to.port;
-	frame->peer.local_port = core->config.port;
-	frame->peer.socket = core->config.on_sockets ? ENDPOINT_ANY_SOCKET : ENDPOINT_CARD;
+	frame->peer = *peer;
 	memcpy(frame->bytes, action->packet, action->len);
-	if (core->config.on_sockets)
-		peer_io_send(core->io, frame);
+	if (frame->kind == PEER_KIND_PLAIN && answer == NEIGHBOUR_FOUND && !needs_fragments(core, frame->len))
+		peer_io_send_plain(core->io, frame, action->peer);
 	else
-		transmit(core, frame);
+		mail_frame(core, frame, answer);
+}
+
+/* False: a seed whose name has no address yet, or that a card cannot reach. */
+static bool
+is_reachable(const struct core *core, const struct peer_address *address)
+{
+	return core->config.on_sockets ? !resolver_is_nowhere(address) : is_ipv4(address->ip);
+}
+
+_Static_assert((int)CLUSTER_PACKETS_MAX <= (int)DATAGRAM_OUT_MAX, "one call sends the packets of a step");
+
+void
+core_net_send(struct core *core)
+{
+	struct datagram_out datagrams[CLUSTER_PACKETS_MAX];
+	struct endpoint peers[CLUSTER_PACKETS_MAX];
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < core->actions.count; i++) {
+		const struct cluster_action *action = &core->actions.list[i];
+		struct endpoint *peer = &peers[count];
+		enum neighbour_answer answer;
+
+		if (action->kind != CLUSTER_SEND || !is_reachable(core, &action->to))
+			continue;
+		*peer = (struct endpoint){ .port = action->to.port, .local_port = core->config.port,
+			.socket = core->config.on_sockets ? ENDPOINT_ANY_SOCKET : ENDPOINT_CARD };
+		memcpy(peer->ip, action->to.ip, sizeof peer->ip);
+		answer = find_neighbour(core, peer);
+		if (core->sender && answer == NEIGHBOUR_FOUND && !needs_fragments(core, action->len) &&
+		    !envelope_is_deferred(action->packet))
+			datagrams[count++] =
+			    (struct datagram_out){ .payload = view_of(action->packet, action->len), .peer = peer };
+		else
+			mail_packet(core, action, peer, answer);
+	}
+	if (count > 0)
+		sender_send(core->sender, datagrams, count);
 }
 
 void
 core_net_release(struct core *core, struct peer_frame *frame)
 {
 	if (frame)
-		transmit(core, frame);
+		mail_frame(core, frame, find_neighbour(core, &frame->peer));
 }
 
 static ON_CORE struct peer_frame *

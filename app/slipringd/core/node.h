@@ -12,6 +12,7 @@
 #include "serve/serve.h"
 #include "slipringd/core/core.h"
 #include "slipringd/core/peer_io.h"
+#include "slipringd/core/replication_threads.h"
 #include "slipringd/core/resolver.h"
 
 struct core_config {
@@ -20,6 +21,7 @@ struct core_config {
 	struct neighbour_config net;   /* mac is set by the node */
 	char seed_hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE]; /* names of cluster.seeds; "": given by address */
 	char seed_ids[RESOLVER_NAMES_MAX][PEER_ID_MAX + 1]; /* node ids expected there; "": any */
+	struct replication_threads_config threads;
 	struct store *store;           /* the core adds and removes its slots */
 	struct relays *relays;         /* of the workers; NULL: no client caches */
 	uint16_t port;                 /* UDP port of the peers */
@@ -40,8 +42,8 @@ struct core_host {
 };
 
 /* counters: the core's own. */
-struct core *core_create(const struct core_config *config, struct peer_io *io, struct counters *counters,
-    struct error *error) MUST_USE ON_MAIN;
+struct core *core_create(const struct core_config *config, struct peer_io *io, const struct senders *senders,
+    struct counters *counters, struct error *error) MUST_USE ON_MAIN;
 enum status core_start(struct core *core, struct error *error) MUST_USE ON_MAIN;
 /*
  * With on_worker, worker 0 calls these on its lcore from its start on. core_round() runs one round. core_wait_us()

@@ -8,7 +8,12 @@
 #include "base/check.h"
 #include "link/envelope.h"
 
-enum { HOME_CORE = WORKER_MAX, BURST = 32 };
+enum {
+	HOME_CORE = WORKER_MAX,
+	BURST = 32,
+	LANES = PEER_CLASS_COUNT + REPLICATION_THREADS_MAX, /* mailboxes: one for each class and thread */
+	IN_SIZE = 2 * PEER_IN_FRAMES * WORKER_MAX,
+};
 
 _Static_assert((int)PEER_CLASS_CONTROL == (int)ENVELOPE_CONTROL && (int)PEER_CLASS_DATA == (int)ENVELOPE_DATA,
     "a packet's class is its envelope's");
@@ -21,18 +26,24 @@ struct hand {
 	uint32_t count;
 } __attribute__((aligned(64)));
 
+struct batch {
+	void *mails[BURST];
+	uint32_t count;
+};
+
+_Static_assert((int)BURST_MAX <= (int)BURST, "a batch holds a received burst");
+
 struct peer_io {
-	uint32_t workers;
+	uint32_t workers, threads;
 	uint32_t payload_max, frame_size;
-	struct mailbox *in[PEER_CLASS_COUNT];  /* to the core; data rings control's bell */
-	struct mailbox *out[PEER_CLASS_COUNT]; /* to worker 0 */
+	struct mailbox *in[LANES];  /* to the core, where data rings control's bell; to the threads */
+	struct mailbox *out[LANES]; /* to worker 0; the same mailboxes of the threads */
 	struct mailbox *pools[WORKER_MAX + 1][PEER_CLASS_COUNT]; /* free frames of a home */
 	uint8_t *frames;
 	struct hand hands[WORKER_MAX + 1][PEER_CLASS_COUNT]; /* each its home's */
 	_Atomic uint64_t lives[PEER_LIVES]; /* open hash; written by the core, in place: see peer_io_lives */
 	/* the core's */
-	struct peer_frame *going[PEER_CLASS_COUNT][BURST];
-	uint32_t going_count[PEER_CLASS_COUNT];
+	struct batch going[LANES];
 };
 
 /* --- making it ---------------------------------------------------------------------------- */
@@ -75,7 +86,7 @@ create_boxes(struct peer_io *io, struct error *error)
 	uint8_t *next = io->frames;
 
 	for (uint32_t class = 0; class < PEER_CLASS_COUNT; class++) {
-		io->in[class] = create_box("in", 0, class, 2 * PEER_IN_FRAMES * WORKER_MAX, error);
+		io->in[class] = create_box("in", 0, class, IN_SIZE, error);
 		io->out[class] = create_box("out", 0, class, 2 * PEER_OUT_FRAMES, error);
 		if (!io->in[class] || !io->out[class] || !create_pool(io, HOME_CORE, class, next, error))
 			return false;
@@ -85,21 +96,27 @@ create_boxes(struct peer_io *io, struct error *error)
 				return false;
 	}
 	mailbox_attach(io->in[PEER_CLASS_DATA], io->in[PEER_CLASS_CONTROL]);
+	for (uint32_t lane = PEER_CLASS_COUNT; lane < PEER_CLASS_COUNT + io->threads; lane++) {
+		io->in[lane] = io->out[lane] = create_box("in", 0, lane, IN_SIZE, error);
+		if (!io->in[lane])
+			return false;
+	}
 	return true;
 }
 
 struct peer_io *
-peer_io_create(uint32_t workers, uint16_t payload_max, struct error *error)
+peer_io_create(uint32_t workers, uint32_t threads, uint16_t payload_max, struct error *error)
 {
 	struct peer_io *io = aligned_alloc(64, (sizeof *io + 63) / 64 * 64);
 	size_t count = (size_t)PEER_CLASS_COUNT * (PEER_OUT_FRAMES + PEER_IN_FRAMES * workers);
 
-	CHECK(workers >= 1 && workers <= WORKER_MAX);
+	CHECK(workers >= 1 && workers <= WORKER_MAX && threads <= REPLICATION_THREADS_MAX);
 	error_set(error, STATUS_NO_MEMORY, "no memory for packets between nodes");
 	if (!io)
 		return NULL;
 	memset(io, 0, sizeof *io);
 	io->workers = workers;
+	io->threads = threads;
 	io->payload_max = payload_max > UDP_PAYLOAD_MAX ? payload_max : UDP_PAYLOAD_MAX;
 	io->frame_size = (uint32_t)sizeof(struct peer_frame) + (io->payload_max + 7) / 8 * 8;
 	io->frames = calloc(count, io->frame_size);
@@ -121,8 +138,9 @@ peer_io_destroy(struct peer_io *io)
 {
 	if (!io)
 		return;
+	for (uint32_t lane = 0; lane < LANES; lane++)
+		destroy_box(io->in[lane]);
 	for (uint32_t class = 0; class < PEER_CLASS_COUNT; class++) {
-		destroy_box(io->in[class]);
 		destroy_box(io->out[class]);
 		for (uint32_t home = 0; home <= WORKER_MAX; home++)
 			destroy_box(io->pools[home][class]);
@@ -153,6 +171,14 @@ take(struct peer_io *io, uint32_t home, enum peer_class class)
 		hand->count +=
 		    mailbox_receive(io->pools[home][class], hand->frames + hand->count, PEER_OUT_FRAMES - hand->count);
 	return hand->count ? hand->frames[--hand->count] : NULL;
+}
+
+/* Every mailbox has room for all frames that can be sent to it. */
+static void
+send_all(struct mailbox *mailbox, void *const *frames, uint32_t n)
+{
+	if (n)
+		CHECK(mailbox_send_many(mailbox, frames, n) == n);
 }
 
 /* --- workers ------------------------------------------------------------------------------ */
@@ -201,30 +227,32 @@ fill(struct peer_frame *frame, const struct datagram *datagram)
 	memcpy(frame->bytes, datagram->payload, datagram->payload_len);
 }
 
-struct batch {
-	void *mails[BURST_MAX];
-	uint32_t count;
-};
-
-/* The mailbox has room for every frame of every pool. */
-static void
-post(struct peer_io *io, struct batch batches[PEER_CLASS_COUNT])
+/*
+ * Class and boot id are authenticated. So a genuine packet can only reach one envelope, whose window then refuses it a
+ * second time.
+ */
+static uint32_t
+lane_of(const struct peer_io *io, const struct peer_frame *frame)
 {
-	for (uint32_t class = 0; class < PEER_CLASS_COUNT; class++)
-		if (batches[class].count)
-			CHECK(mailbox_send_many(io->in[class], batches[class].mails, batches[class].count) == batches[class].count);
+	if (io->threads == 0 || frame->kind != PEER_KIND_UDP || frame->len <= ENVELOPE_HEADER_LEN ||
+	    envelope_class_claimed(frame->bytes, frame->len) != ENVELOPE_DATA)
+		return frame->class;
+	return PEER_CLASS_COUNT + bucket_of(envelope_boot_claimed(frame->bytes)) % io->threads;
 }
 
 uint32_t
 peer_io_in(struct peer_io *io, uint32_t worker, const struct datagram *datagrams, uint32_t n, struct counters *counters)
 {
-	struct batch batches[PEER_CLASS_COUNT] = { { .count = 0 }, { .count = 0 } };
-	uint32_t count = 0;
+	uint32_t lanes = PEER_CLASS_COUNT + io->threads, count = 0;
+	struct batch batches[LANES];
 
+	for (uint32_t lane = 0; lane < LANES; lane++)
+		batches[lane].count = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct datagram *datagram = &datagrams[i];
 		struct peer_frame *frame;
 		enum peer_class class;
+		struct batch *batch;
 
 		if (datagram->service != SERVICE_PEER && datagram->service != SERVICE_ARP)
 			continue;
@@ -240,62 +268,40 @@ peer_io_in(struct peer_io *io, uint32_t worker, const struct datagram *datagrams
 			continue;
 		}
 		fill(frame, datagram);
-		batches[class].mails[batches[class].count++] = frame;
+		batch = &batches[lane_of(io, frame)];
+		batch->mails[batch->count++] = frame;
 	}
-	post(io, batches);
+	for (uint32_t lane = 0; lane < lanes; lane++)
+		send_all(io->in[lane], batches[lane].mails, batches[lane].count);
 	return count;
 }
 
-/* Copies a frame into a packet; a raw one is ready to be sent. */
-static struct pkt *
-copy(const struct peer_frame *frame, struct spares *spares, struct counters *counters)
+uint32_t
+peer_io_out(struct peer_io *io, struct peer_frame *frames[PEER_OUT_BURST])
 {
-	struct pkt *pkt = spares_take(spares);
+	uint32_t n = mailbox_receive(io->out[PEER_CLASS_CONTROL], (void **)frames, PEER_OUT_BURST);
 
-	if (!pkt) {
-		counters_bump(&counters->drops[DROP_NO_SPARE], 1);
-		return NULL;
-	}
-	if (frame->kind == PEER_KIND_RAW) {
-		memcpy(pkt->data, frame->bytes, frame->len);
-		pkt->len = frame->len;
-		pkt->disposition = PKT_SEND;
-		return NULL;
-	}
-	memcpy(pkt->data + PKT_UDP_PAYLOAD_OFFSET, frame->bytes, frame->len);
-	return pkt;
+	return n + mailbox_receive(io->out[PEER_CLASS_DATA], (void **)frames + n, PEER_OUT_BURST - n);
 }
 
-uint32_t
-peer_io_out(struct peer_io *io, struct peer_out *out, struct spares *spares, struct counters *counters)
+/* --- replication threads ------------------------------------------------------------------ */
+
+struct mailbox *
+peer_io_thread_mailbox(struct peer_io *io, uint32_t thread)
 {
-	void **frames = (void **)out->frames;
-
-	out->count = mailbox_receive(io->out[PEER_CLASS_CONTROL], frames, PEER_OUT_BURST);
-	out->count += mailbox_receive(io->out[PEER_CLASS_DATA], frames + out->count, PEER_OUT_BURST - out->count);
-	for (uint32_t i = 0; i < out->count; i++)
-		out->pkts[i] = copy(out->frames[i], spares, counters);
-	return out->count;
-}
-
-uint32_t
-peer_io_replies(const struct peer_out *out, struct reply *replies)
-{
-	uint32_t count = 0;
-
-	for (uint32_t i = 0; i < out->count; i++)
-		if (out->pkts[i])
-			replies[count++] = (struct reply){ .pkt = out->pkts[i], .payload_len = out->frames[i]->len,
-				.peer = &out->frames[i]->peer };
-	return count;
+	return io->in[PEER_CLASS_COUNT + thread];
 }
 
 void
-peer_io_done(struct peer_io *io, struct peer_out *out)
+peer_io_pass_to_core(struct peer_io *io, struct peer_frame *const *frames, uint32_t n)
 {
-	if (out->count)
-		peer_io_give(io, out->frames, out->count);
-	out->count = 0;
+	send_all(io->in[PEER_CLASS_DATA], (void *const *)frames, n);
+}
+
+void
+peer_io_pass_to_worker(struct peer_io *io, struct peer_frame *const *frames, uint32_t n)
+{
+	send_all(io->out[PEER_CLASS_DATA], (void *const *)frames, n);
 }
 
 /* --- the core ----------------------------------------------------------------------------- */
@@ -329,8 +335,7 @@ peer_io_give(struct peer_io *io, struct peer_frame *const *frames, uint32_t n)
 	for (uint32_t i = 0, end; i < n; i = end) {
 		for (end = i + 1; end < n && frames[end]->home == frames[i]->home && frames[end]->class == frames[i]->class;)
 			end++;
-		CHECK(mailbox_send_many(io->pools[frames[i]->home][frames[i]->class], (void *const *)(frames + i), end - i) ==
-		    end - i);
+		send_all(io->pools[frames[i]->home][frames[i]->class], (void *const *)(frames + i), end - i);
 	}
 }
 
@@ -341,28 +346,40 @@ peer_io_take(struct peer_io *io, enum peer_class class)
 }
 
 static ON_CORE void
-flush(struct peer_io *io, enum peer_class class)
+flush(struct peer_io *io, uint32_t lane)
 {
-	uint32_t count = io->going_count[class];
+	send_all(io->out[lane], io->going[lane].mails, io->going[lane].count);
+	io->going[lane].count = 0;
+}
 
-	/* There is room for every frame of the pool. */
-	if (count)
-		CHECK(mailbox_send_many(io->out[class], (void *const *)io->going[class], count) == count);
-	io->going_count[class] = 0;
+static ON_CORE void
+send_on_lane(struct peer_io *io, struct peer_frame *frame, uint32_t lane)
+{
+	struct batch *batch = &io->going[lane];
+
+	CHECK(frame->home == HOME_CORE);
+	batch->mails[batch->count++] = frame;
+	if (batch->count == BURST)
+		flush(io, lane);
 }
 
 void
 peer_io_send(struct peer_io *io, struct peer_frame *frame)
 {
-	CHECK(frame->home == HOME_CORE);
-	io->going[frame->class][io->going_count[frame->class]++] = frame;
-	if (io->going_count[frame->class] == BURST)
-		flush(io, frame->class);
+	CHECK(frame->kind != PEER_KIND_PLAIN);
+	send_on_lane(io, frame, frame->class);
+}
+
+void
+peer_io_send_plain(struct peer_io *io, struct peer_frame *frame, uint32_t peer)
+{
+	CHECK(frame->kind == PEER_KIND_PLAIN && io->threads > 0);
+	send_on_lane(io, frame, PEER_CLASS_COUNT + peer % io->threads);
 }
 
 void
 peer_io_flush(struct peer_io *io)
 {
-	flush(io, PEER_CLASS_CONTROL);
-	flush(io, PEER_CLASS_DATA);
+	for (uint32_t lane = 0; lane < PEER_CLASS_COUNT + io->threads; lane++)
+		flush(io, lane);
 }

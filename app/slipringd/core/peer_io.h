@@ -2,7 +2,8 @@
  * peer_io.h - packets between the workers, who have the NIC, and the control core.
  *
  * Purpose: a worker copies what came for the port of the peers (and ARP news) into a frame
- *   and mails it to the core; the core's frames go out through worker 0.
+ *   and mails it to the core, or data to a replication thread if there are any. Threads without a sender of their own
+ *   (sender.h) send their frames through worker 0.
  * How: two mailboxes each way, so that gossip and probes pass data: the core empties
  *   that of control packets before it looks at the other, and worker 0 sends them first. What a
  *   packet is, its envelope says in the clear (link/envelope.h); that is believed only of
@@ -10,7 +11,7 @@
  *   go with the data, and ask again when that is too much. Frames come from two pools and go
  *   back through mailboxes nobody sleeps on, so that returning one wakes nobody.
  * Threads: created and destroyed on the main thread. peer_io_in and peer_io_out: workers;
- *   peer_io_take, _send, _flush, _receive, _give: the core.
+ *   peer_io_take, _send, _flush, _receive: the core; peer_io_pass_*: replication threads.
  * Memory: all taken at creation: PEER_IN_FRAMES a worker and PEER_OUT_FRAMES frames of an MTU.
  * Invariants: 1. a frame is in one pool, one mailbox or one hand. 2. data can fill neither the
  *   pool nor the mailbox of control packets: each class has its own.
@@ -38,6 +39,8 @@ enum peer_kind {
 	PEER_KIND_UDP = 1, /* bytes: a UDP payload; peer: where from, where to */
 	PEER_KIND_ARP,     /* in: an ARP packet of NEIGHBOUR_ARP_LEN bytes */
 	PEER_KIND_RAW,     /* out: a whole Ethernet frame */
+	PEER_KIND_PLAIN,   /* out: a UDP payload that a replication thread must still encrypt */
+	PEER_KIND_OPENED,  /* in: a UDP payload that a replication thread has opened, with `verdict` */
 };
 
 struct peer_frame {
@@ -46,12 +49,13 @@ struct peer_frame {
 	uint8_t kind;  /* enum peer_kind */
 	uint8_t class; /* enum peer_class: whose pool it is from */
 	uint8_t home;  /* worker whose pool it is from; the core's: WORKER_MAX */
+	uint8_t verdict; /* enum envelope_verdict */
 	uint8_t bytes[] __attribute__((aligned(8))); /* UDP_PAYLOAD_MAX, or payload_max if that is more */
 };
 
 struct peer_io;
 
-struct peer_io *peer_io_create(uint32_t workers, uint16_t payload_max, struct error *error) MUST_USE;
+struct peer_io *peer_io_create(uint32_t workers, uint32_t threads, uint16_t payload_max, struct error *error) MUST_USE;
 void peer_io_destroy(struct peer_io *io); /* all threads have stopped; NULL is nothing */
 
 /* What the core sleeps on: wakes for control, data, and whatever is attached to it. */
@@ -62,19 +66,13 @@ void peer_io_connect(struct peer_io *io, struct mailbox *worker0);
 /* Workers: mails the peers' datagrams and ARP news of a burst to the core; returns how many. */
 uint32_t peer_io_in(struct peer_io *io, uint32_t worker, const struct datagram *datagrams, uint32_t n,
     struct counters *counters) ON_WORKER;
-/*
- * Worker 0: takes frames to be sent into fresh packets, before anything else of the round
- * takes those. Returns how many; peer_io_replies appends their replies, and peer_io_done
- * gives the frames back when net_output is through with their addresses.
- */
-struct peer_out {
-	struct peer_frame *frames[PEER_OUT_BURST];
-	struct pkt *pkts[PEER_OUT_BURST]; /* NULL: a raw frame, or there was no packet */
-	uint32_t count;
-};
-uint32_t peer_io_out(struct peer_io *io, struct peer_out *out, struct spares *spares, struct counters *counters) ON_WORKER;
-uint32_t peer_io_replies(const struct peer_out *out, struct reply *replies) ON_WORKER;
-void peer_io_done(struct peer_io *io, struct peer_out *out) ON_WORKER;
+/* Worker 0: takes frames to be sent, control packets first. It gives them back afterwards. */
+uint32_t peer_io_out(struct peer_io *io, struct peer_frame *frames[PEER_OUT_BURST]) ON_WORKER;
+
+/* Where a replication thread gets frames of PEER_KIND_PLAIN to encrypt, and of PEER_KIND_UDP to decrypt. */
+struct mailbox *peer_io_thread_mailbox(struct peer_io *io, uint32_t thread);
+void peer_io_pass_to_core(struct peer_io *io, struct peer_frame *const *frames, uint32_t n);
+void peer_io_pass_to_worker(struct peer_io *io, struct peer_frame *const *frames, uint32_t n);
 
 /* The core: these lives (boot nonces, not 0) are known, and no others; at most PEER_LIVES / 2. */
 void peer_io_lives(struct peer_io *io, const uint64_t *boots, uint32_t n) ON_CORE;
@@ -86,6 +84,8 @@ void peer_io_give(struct peer_io *io, struct peer_frame *const *frames, uint32_t
 struct peer_frame *peer_io_take(struct peer_io *io, enum peer_class class) ON_CORE;
 /* Sends a frame; it leaves with the next flush, or when a burst is full. */
 void peer_io_send(struct peer_io *io, struct peer_frame *frame) ON_CORE;
+/* The same for a frame of PEER_KIND_PLAIN. Frames with the same `peer` number pass the same thread. */
+void peer_io_send_plain(struct peer_io *io, struct peer_frame *frame, uint32_t peer) ON_CORE;
 void peer_io_flush(struct peer_io *io) ON_CORE;
 
 #endif

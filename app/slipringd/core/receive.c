@@ -9,7 +9,8 @@ enum { CONTROL_BURSTS = 8, DATA_BURSTS = 4 };
 static ON_CORE void
 handle_packet(struct core *core, struct peer_frame *frame)
 {
-	struct cluster_event event = { .kind = CLUSTER_PACKET, .data = frame->bytes, .len = frame->len };
+	struct cluster_event event = { .kind = CLUSTER_PACKET, .data = frame->bytes, .len = frame->len,
+		.opened = frame->kind == PEER_KIND_OPENED, .verdict = frame->verdict };
 	struct now now = core->now;
 
 	memcpy(event.from.ip, frame->peer.ip, sizeof event.from.ip);

@@ -21,6 +21,8 @@ core_set(struct core *core, const struct core_settings *settings)
 	if (!next)
 		return false;
 	*next = *settings;
+	if (core->threads && settings->key_count > 0)
+		replication_threads_rekey(core->threads, settings->keys, settings->key_count);
 	settings_free(atomic_exchange(&core->settings, next)); /* frees earlier settings that were never applied */
 	mailbox_kick(peer_io_bell(core->io));
 	return true;

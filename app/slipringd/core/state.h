@@ -61,6 +61,8 @@ struct core {
 	/* set once */
 	struct core_config config;
 	struct peer_io *io;
+	struct sender *sender;   /* NULL: worker 0 sends */
+	struct replication_threads *threads; /* NULL: there are none */
 	struct mailbox *mailbox; /* mails for other nodes, and the core's own when they return */
 	struct core_host host;   /* on_worker */
 	struct counters *counters;
@@ -103,8 +105,8 @@ void core_apply_actions(struct core *core) ON_CORE;
 
 /* net.c */
 enum { MAPPED = 12 }; /* offset of the IPv4 address in an IPv4-mapped IPv6 address */
-/* Sends the packet of a CLUSTER_SEND action. */
-void core_net_send(struct core *core, const struct cluster_action *action) ON_CORE;
+/* Sends the packets of the CLUSTER_SEND actions in core->actions. */
+void core_net_send(struct core *core) ON_CORE;
 /* Handles an ARP frame that a worker passed on. */
 void core_net_arp(struct core *core, const struct peer_frame *frame) ON_CORE;
 /* Sends a frame that was held until its neighbour's MAC address became known. Does nothing for NULL. */

@@ -25,12 +25,8 @@ void
 core_apply_actions(struct core *core)
 {
 	persist_floor(core);
-	for (uint32_t i = 0; i < core->actions.count; i++) {
-		const struct cluster_action *action = &core->actions.list[i];
-
-		if (action->kind == CLUSTER_SEND)
-			core_net_send(core, action);
-		else if (action->kind == CLUSTER_NEWS)
-			core_view_add_event(core, action);
-	}
+	core_net_send(core);
+	for (uint32_t i = 0; i < core->actions.count; i++)
+		if (core->actions.list[i].kind == CLUSTER_NEWS)
+			core_view_add_event(core, &core->actions.list[i]);
 }

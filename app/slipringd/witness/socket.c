@@ -24,16 +24,14 @@ witness_send(struct witness_socket *s, const struct cluster_action *action)
 	static struct log_limit limit = LOG_LIMIT(30000);
 	struct endpoint to = { .port = action->to.port, .local_port = s->listeners.list[0].port,
 		.socket = ENDPOINT_ANY_SOCKET };
-	uint8_t bytes[sizeof s->received];
-	struct reply reply = { .pkt = &(struct pkt){ .data = bytes }, .payload_len = action->len, .peer = &to };
+	const struct datagram_out datagram = { .payload = view_of(action->packet, action->len), .peer = &to };
 	char address[PEER_TEXT_SIZE];
 	int failure;
 
 	if (resolver_is_nowhere(&action->to))
 		return; /* a seed whose name has no address yet */
 	memcpy(to.ip, action->to.ip, sizeof to.ip);
-	memcpy(bytes + PKT_UDP_PAYLOAD_OFFSET, action->packet, action->len);
-	sock_udp_send(s->udp, &reply, 1);
+	sock_udp_send_datagrams(s->udp, &datagram, 1);
 	failure = sock_udp_failure(s->udp);
 	if (failure == 0)
 		return;

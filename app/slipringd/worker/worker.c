@@ -75,18 +75,21 @@ wake_core(struct worker *w)
 	mailbox_kick(w->mailboxes[MAIL_HOME_CORE]);
 }
 
-/* Frames of the control core take fresh packets before any reply does. */
+/* Sends the frames of threads that have no sender. Returns how many all threads have sent since the last round. */
 static ON_WORKER uint32_t
 peers_out(struct worker *w)
 {
-	uint32_t n = 0;
+	struct peer_frame *frames[PEER_OUT_BURST];
+	uint32_t n;
 
-	if (__builtin_expect(w->peer_io != NULL, 0) && w->config.serve.worker == 0) {
-		n = peer_io_out(w->peer_io, &w->peer_out, &w->burst.spares, w->counters);
-		if (n)
-			counter_add(w->counters, COUNTER_PEER_FRAMES_OUT, n);
+	if (__builtin_expect(!w->senders, 1))
+		return 0;
+	n = peer_io_out(w->peer_io, frames);
+	if (n) {
+		sender_send_frames(senders_at(w->senders, SENDER_WORKER), frames, n);
+		peer_io_give(w->peer_io, frames, n);
 	}
-	return n;
+	return senders_collect(w->senders);
 }
 
 /* What other nodes sent goes to the control core; serve passes it over. */
@@ -146,16 +149,12 @@ worker_poll(struct worker *w)
 	note_ran(w);
 	serve_compose(w->serve, b);
 	b->reply_count += net_echo(b->datagrams, b->datagram_count, b->replies + b->reply_count);
-	if (peers)
-		b->reply_count += peer_io_replies(&w->peer_out, b->replies + b->reply_count);
 	streams += transport_send(w);
 	mailbox_post(w);
 	wake_core(w);
 	note_answered(w);
 	w->unfinished = serve_tick(w->serve, &b->now, frames ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
 	reclaim_quiescent();
-	if (peers)
-		peer_io_done(w->peer_io, &w->peer_out);
 	return frames + mails + streams > heard ? ROUND_BUSY : frames + peers > 0 ? ROUND_OF_PEERS : ROUND_EMPTY;
 }
 
@@ -366,9 +365,10 @@ worker_connect_local(struct worker *w, struct mailbox *local)
 }
 
 void
-worker_connect_core(struct worker *w, struct peer_io *io, struct mailbox *slots)
+worker_connect_core(struct worker *w, struct peer_io *io, struct senders *senders, struct mailbox *slots)
 {
 	w->peer_io = io;
+	w->senders = w->config.serve.worker == 0 ? senders : NULL;
 	w->mailboxes[MAIL_HOME_CORE] = slots;
 }
 

@@ -18,7 +18,7 @@
 #include "net/net.h"
 #include "net/tcp_frame.h"
 #include "node/host.h"
-#include "slipringd/core/peer_io.h"
+#include "slipringd/core/sender.h"
 #include "sock/sock.h"
 
 /* Who has no CPU of its own has its rounds between the worker's, one to each that is idle, or to a few: the control core (slipringd/core/node.h). */
@@ -61,6 +61,7 @@ struct worker {
 	struct mailbox *mailbox;
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of every worker, this one's too; the process's own (local.h); the core's */
 	struct peer_io *peer_io; /* NULL: a single node */
+	struct senders *senders; /* of the node; only worker 0 has them */
 	struct frags *frags;
 	struct worker_guest guest;
 	struct serve *serve;
@@ -82,7 +83,6 @@ struct worker {
 	uint64_t written;            /* number of the last write that the core was woken for */
 	uint32_t strays_out;         /* mails with frames that this worker has handed on, not home yet */
 	struct burst burst;
-	struct peer_out peer_out;
 	struct turn turns[WORKER_TURNS_MAX];
 	struct tcp_frame tcp_frames[WORKER_TCP_FRAMES_MAX];
 	struct counters *counters;
@@ -104,7 +104,7 @@ void worker_connect(struct worker *worker, struct worker *const *workers, uint32
 /* Where mails of MAIL_HOME_LOCAL go home; before worker_main starts. */
 void worker_connect_local(struct worker *worker, struct mailbox *local);
 /* A node of a cluster: where packets and mails for other nodes go; before worker_main starts. */
-void worker_connect_core(struct worker *worker, struct peer_io *io, struct mailbox *slots);
+void worker_connect_core(struct worker *worker, struct peer_io *io, struct senders *senders, struct mailbox *slots);
 /* Before worker_main starts. */
 void worker_connect_guest(struct worker *worker, const struct worker_guest *guest);
 void worker_destroy(struct worker *worker) ON_MAIN;

@@ -1,0 +1,150 @@
+#include "slipringd/core/sender.h"
+
+#include <stdlib.h>
+
+#include "sock/udp.h"
+
+/* All that sending counts. */
+static const enum counter sent_counters[] = { COUNTER_PEER_FRAMES_OUT, COUNTER_TX_FRAMES, COUNTER_TX_BYTES,
+	COUNTER_TX_OFFLOADED, COUNTER_SOCKET_WRITES };
+static const enum drop sent_drops[] = { DROP_TX_FULL, DROP_TX_REFUSED, DROP_NO_SPARE, DROP_SOCKET_SEND };
+
+enum {
+	SENT_COUNTERS = sizeof sent_counters / sizeof *sent_counters,
+	SENT_DROPS = sizeof sent_drops / sizeof *sent_drops,
+};
+
+struct sender {
+	struct counters own;       /* unused by worker 0's sender */
+	struct counters *counters;
+	struct tx_queue *queue;    /* one of these two is NULL */
+	struct sock_udp *udp;
+};
+
+/* The part of a sender's counts that worker 0 has taken over. */
+struct collected {
+	uint64_t counters[SENT_COUNTERS], drops[SENT_DROPS];
+};
+
+struct senders {
+	struct sender *list[SENDERS_MAX]; /* NULL: that thread has none of its own */
+	struct collected collected[SENDERS_MAX];
+	uint64_t frames; /* at the last senders_collect() */
+	bool core_on_worker;
+};
+
+static ON_MAIN struct sender *
+open_sender(const struct senders_config *config, bool on_worker)
+{
+	struct sender *sender = aligned_alloc(_Alignof(struct sender), sizeof *sender);
+
+	if (!sender)
+		return NULL;
+	memset(sender, 0, sizeof *sender);
+	sender->counters = on_worker ? config->counters : &sender->own;
+	if (config->card.port)
+		sender->queue = tx_queue_open(&config->card, on_worker, sender->counters);
+	else
+		sender->udp = sock_udp_create(config->listeners, sender->counters);
+	if (sender->queue || sender->udp)
+		return sender;
+	free(sender);
+	return NULL;
+}
+
+struct senders *
+senders_create(const struct senders_config *config, struct error *error)
+{
+	struct senders *senders = calloc(1, sizeof *senders);
+
+	if (senders)
+		senders->list[SENDER_WORKER] = open_sender(config, true);
+	if (!senders || !senders->list[SENDER_WORKER]) {
+		error_set(error, STATUS_NO_MEMORY, "no memory for sending to other nodes");
+		free(senders);
+		return NULL;
+	}
+	senders->core_on_worker = config->core_on_worker;
+	for (uint32_t i = SENDER_CORE + config->core_on_worker; i < SENDER_THREADS + config->thread_count; i++)
+		senders->list[i] = open_sender(config, false);
+	return senders;
+}
+
+void
+senders_destroy(struct senders *senders)
+{
+	for (uint32_t i = 0; senders && i < SENDERS_MAX; i++)
+		if (senders->list[i]) {
+			tx_queue_close(senders->list[i]->queue);
+			sock_udp_destroy(senders->list[i]->udp);
+			free(senders->list[i]);
+		}
+	free(senders);
+}
+
+struct sender *
+senders_at(const struct senders *senders, uint32_t index)
+{
+	return senders->list[index == SENDER_CORE && senders->core_on_worker ? SENDER_WORKER : index];
+}
+
+static void
+carry_over(uint64_t *total, uint64_t *collected, uint64_t now)
+{
+	counters_bump(total, now - *collected);
+	*collected = now;
+}
+
+uint32_t
+senders_collect(struct senders *senders)
+{
+	struct counters *total = senders->list[SENDER_WORKER]->counters;
+	uint64_t before = senders->frames;
+
+	for (uint32_t i = SENDER_CORE; i < SENDERS_MAX; i++) {
+		const struct sender *sender = senders->list[i];
+		struct collected *collected = &senders->collected[i];
+
+		if (!sender || counter_read(&sender->own, sent_counters[0]) == collected->counters[0])
+			continue;
+		for (uint32_t k = 0; k < SENT_COUNTERS; k++)
+			carry_over(&total->values[sent_counters[k]], &collected->counters[k],
+			    counter_read(&sender->own, sent_counters[k]));
+		for (uint32_t k = 0; k < SENT_DROPS; k++)
+			carry_over(&total->drops[sent_drops[k]], &collected->drops[k],
+			    drop_read(&sender->own, sent_drops[k]));
+	}
+	senders->frames = counter_read(total, COUNTER_PEER_FRAMES_OUT);
+	return (uint32_t)(senders->frames - before);
+}
+
+void
+sender_send(struct sender *sender, const struct datagram_out *datagrams, uint32_t count)
+{
+	if (count == 0)
+		return;
+	if (sender->queue)
+		tx_queue_send(sender->queue, datagrams, count);
+	else
+		sock_udp_send_datagrams(sender->udp, datagrams, count);
+	counter_add(sender->counters, COUNTER_PEER_FRAMES_OUT, count);
+}
+
+void
+sender_send_frames(struct sender *sender, struct peer_frame *const *frames, uint32_t count)
+{
+	struct datagram_out datagrams[DATAGRAM_OUT_MAX];
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct view bytes = view_of(frames[i]->bytes, frames[i]->len);
+
+		if (frames[i]->kind != PEER_KIND_RAW) {
+			datagrams[n++] = (struct datagram_out){ .payload = bytes, .peer = &frames[i]->peer };
+			continue;
+		}
+		tx_queue_send_frame(sender->queue, bytes);
+		counter_add(sender->counters, COUNTER_PEER_FRAMES_OUT, 1);
+	}
+	sender_send(sender, datagrams, n);
+}

@@ -1,0 +1,44 @@
+/*
+ * sender.h - how a thread sends packets to other nodes.
+ *
+ * Purpose: gives worker 0, the control core and each replication thread a way out that it shares with no other thread:
+ *   the kernel's UDP socket, or a transmit queue of the card (io/tx_queue.h). A thread for which the card has no queue
+ *   gets no sender, and mails its packets to worker 0 (peer_io.h). A core that runs on worker 0 uses that one's sender.
+ * Counters: the frames, bytes and drops of all senders appear in worker 0's counters.
+ * Threads: created and destroyed on the main thread. Each sender is used by its own thread.
+ * Memory: all taken at creation.
+ */
+#ifndef SLIPRINGD_CORE_SENDER_H
+#define SLIPRINGD_CORE_SENDER_H
+
+#include "io/tx_queue.h"
+#include "slipringd/core/peer_io.h"
+#include "sock/listeners.h"
+
+/* The senders of a node, by thread. */
+enum { SENDER_WORKER, SENDER_CORE, SENDER_THREADS, SENDERS_MAX = SENDER_THREADS + REPLICATION_THREADS_MAX };
+
+struct senders_config {
+	struct tx_queue_config card;      /* worker 0's port; NULL if the node has none */
+	struct sock_listeners *listeners; /* without a card */
+	struct counters *counters;        /* worker 0's */
+	uint32_t thread_count;            /* replication threads */
+	bool core_on_worker;
+};
+
+struct senders;
+struct sender;
+
+struct senders *senders_create(const struct senders_config *config, struct error *error) MUST_USE ON_MAIN;
+/* Does nothing for NULL. */
+void senders_destroy(struct senders *senders) ON_MAIN;
+/* Returns NULL if that thread must send through worker 0. */
+struct sender *senders_at(const struct senders *senders, uint32_t index);
+/* Worker 0 adds what other threads have sent to its counters. Returns the frames of all senders since the last call. */
+uint32_t senders_collect(struct senders *senders) ON_WORKER;
+
+/* Both take at most DATAGRAM_OUT_MAX, and are done with the bytes when they return. */
+void sender_send(struct sender *sender, const struct datagram_out *datagrams, uint32_t count);
+void sender_send_frames(struct sender *sender, struct peer_frame *const *frames, uint32_t count);
+
+#endif
