@@ -11,7 +11,8 @@ ifneq ($(and $(filter release profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),
 TRAINED_OBJ := $(call obj,$(filter-out lib/seal/seal.c,$(wildcard lib/*/*.c lib/*/*/*.c)))
 $(TRAINED_OBJ): $(TRAINED)
 # The counts lie beside the objects of build/train, which were warned of everything.
-$(TRAINED_OBJ): COUNTS = -fprofile-use -fprofile-partial-training -dumpdir $(OUT)/train/obj/$(<D)/ -w
+# Without the correction, counts that no longer fit a changed function can stop the build.
+$(TRAINED_OBJ): COUNTS = -fprofile-use -fprofile-partial-training -fprofile-correction -dumpdir $(OUT)/train/obj/$(<D)/ -w
 endif
 
 $(TRAINED):
