@@ -6,6 +6,7 @@
 enum {
 	STEP_POSITIONS = 4 * KEYMAP_BUCKET_POSITIONS,
 	STEP_BYTES = 64 << 10,
+	RELEASE_POSITIONS = (2 << 20) / KEYMAP_BUCKET_BYTES * KEYMAP_BUCKET_POSITIONS, /* a huge page of buckets */
 	INSERTIONS_PER_STEP = 4, /* a growth takes one step for about ten keys */
 	HOLD_SECONDS = 5,
 	BUCKET_COST = KEYMAP_BUCKET_BYTES + 8 + 3 + 8, /* with expiry, bitmaps and the ghost queue's increase */
@@ -186,12 +187,38 @@ static void
 sweep_expiry(struct shard *shard)
 {
 	struct growth *growth = &shard->growth;
-	uint64_t old_buckets = (growth->first - growth->live_from) / KEYMAP_BUCKET_POSITIONS;
 
 	if (expiry_drop_below(&shard->expiry, growth->first, &growth->cursor))
 		return;
+	growth->cursor = growth->live_from;
+	growth->stage = GROWTH_RELEASE;
+}
+
+static void
+release_bits(struct taken *bits, uint32_t from, uint32_t to)
+{
+	hugemem_release(bits->words + from / 64, (to / 64 - from / 64) * sizeof(uint64_t));
+}
+
+/* Each step overlaps the one before, so that a page on the border between them is released too. */
+static void
+release_level(struct shard *shard)
+{
+	struct growth *growth = &shard->growth;
+	uint32_t from = growth->cursor > RELEASE_POSITIONS ? growth->cursor - RELEASE_POSITIONS : 0;
+	uint32_t left = growth->first - growth->cursor;
+	uint32_t to = growth->cursor + (left < RELEASE_POSITIONS ? left : RELEASE_POSITIONS);
+	uint64_t old_buckets = (growth->first - growth->live_from) / KEYMAP_BUCKET_POSITIONS;
+
+	keymap_release(shard->map, from, to);
+	hugemem_release(shard->expiry.waits + from, to - from);
+	release_bits(&shard->taken, from, to);
+	release_bits(&shard->shown, from, to);
+	growth->cursor = to;
+	if (to < growth->first)
+		return;
 	figure_set(&shard->map_bytes, shard->map_bytes - old_buckets * KEYMAP_BUCKET_BYTES);
-	__atomic_store_n(&growth->live_from, growth->first, __ATOMIC_RELEASE);
+	growth->live_from = growth->first;
 	shard->expiry.positions = shard->entries - growth->first;
 	growth->stage = GROWTH_IDLE;
 	shard_count_tables(shard);
@@ -224,6 +251,9 @@ take_step(struct shard *shard, const struct now *now)
 	case GROWTH_EXPIRY:
 		sweep_expiry(shard);
 		return true;
+	case GROWTH_RELEASE:
+		release_level(shard);
+		return true;
 	default:
 		return false;
 	}
@@ -251,20 +281,6 @@ growth_tick(struct shard *shard, const struct now *now, uint32_t steps)
 		if (!take_step(shard, now))
 			return false;
 	return true;
-}
-
-void
-growth_release(struct shard *shard)
-{
-	uint32_t live_from = __atomic_load_n(&shard->growth.live_from, __ATOMIC_ACQUIRE);
-
-	if (live_from == shard->growth.released)
-		return;
-	keymap_release_below(shard->map, live_from);
-	hugemem_release(shard->expiry.waits, live_from);
-	hugemem_release(shard->taken.words, live_from / 64 * sizeof(uint64_t));
-	hugemem_release(shard->shown.words, live_from / 64 * sizeof(uint64_t));
-	shard->growth.released = live_from;
 }
 
 void

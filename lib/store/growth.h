@@ -1,14 +1,15 @@
 /*
  * growth.h - enlarges a shard's compact table while it is in use; private to lib/store.
  *
- * How: the table gets a new, larger level (keymap.h), in four stages. Each is done in steps of a few microseconds.
+ * How: the table gets a new, larger level (keymap.h), in five stages. Each is done in short steps.
  *   1. PREPARE: the level's pages are touched and charged to the budget, so eviction makes room gradually.
  *   2. MOVE: new keys go to the new level, and the old level's keys follow in the order of their positions.
  *   3. QUEUES: the eviction queues are swept once, which rewrites old positions. The order of eviction is kept.
- *   4. EXPIRY: records of old positions are dropped from the expiry wheel. Then the old level is released.
+ *   4. EXPIRY: records of old positions are dropped from the expiry wheel.
+ *   5. RELEASE: the old level's pages go back to the system, and only then to the budget.
  *   Levels grow by about half, and are chosen so that the last one fits a full budget of items of the present mean
  *   size. So the last growth happens while there is still room for two levels.
- * Threads: the owner, except for growth_release().
+ * Threads: the owner.
  * Invariants: 1. A key only moves to a higher position, so a walk never misses it. It may see it twice, which
  *   shard_hold_positions() avoids. 2. Insertions drive the stages, and no stage waits for another thread. So the table
  *   is never full while the budget has room.
@@ -19,17 +20,16 @@
 
 #include "store/sizing.h"
 
-enum growth_stage { GROWTH_IDLE = 0, GROWTH_PREPARE, GROWTH_MOVE, GROWTH_QUEUES, GROWTH_EXPIRY };
+enum growth_stage { GROWTH_IDLE = 0, GROWTH_PREPARE, GROWTH_MOVE, GROWTH_QUEUES, GROWTH_EXPIRY, GROWTH_RELEASE };
 
 struct growth {
 	uint32_t first;         /* the first position of the newest level */
-	uint32_t live_from;     /* atomic: lower positions are no longer in use */
-	uint32_t released;      /* main thread: the memory of lower positions was returned to the system */
+	uint32_t live_from;     /* lower positions take no memory any more */
 	uint32_t due_at;        /* the table grows at this number of keys; 0: it cannot grow */
 	uint32_t buckets_max;   /* of one level */
 	uint32_t buckets_left;  /* for all further levels */
 	uint32_t next_buckets;  /* PREPARE: of the next level */
-	uint32_t cursor;        /* MOVE: a position; QUEUES: shard.queue_rounds at the start; EXPIRY: a bucket */
+	uint32_t cursor;        /* MOVE, RELEASE: a position; QUEUES: shard.queue_rounds at first; EXPIRY: a bucket */
 	uint32_t insertions;
 	uint8_t stage;          /* enum growth_stage */
 	uint64_t charged_bytes; /* PREPARE: what the next level costs so far */
@@ -41,7 +41,5 @@ void growth_init(struct shard *shard, const struct sizing *size);
 void growth_on_insert(struct shard *shard, const struct now *now);
 /* Background work. Returns true if more can be done at once. */
 bool growth_tick(struct shard *shard, const struct now *now, uint32_t steps);
-/* Main thread. Returns the pages of former levels to the system. */
-void growth_release(struct shard *shard);
 
 #endif

@@ -2,7 +2,7 @@
  * hugemem.h - memory of a shard's table, on DPDK's huge pages where there are any (leaf: rte_malloc).
  *
  * Purpose: lookups hit random addresses of a large table. On huge pages they avoid most TLB misses.
- * Threads: main, after EAL start.
+ * Threads: main, after EAL start; hugemem_release() on any.
  * A table that grows cannot use EAL's memory, which is planned at the start. It reserves addresses instead.
  */
 #ifndef STORE_HUGEMEM_H

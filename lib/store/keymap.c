@@ -598,7 +598,8 @@ keymap_end_moves(struct keymap *map)
 }
 
 void
-keymap_release_below(struct keymap *map, uint32_t position)
+keymap_release(struct keymap *map, uint32_t from, uint32_t to)
 {
-	hugemem_release(map->buckets, (uint64_t)position / KEYMAP_BUCKET_POSITIONS * KEYMAP_BUCKET_BYTES);
+	hugemem_release(&map->buckets[from / KEYMAP_BUCKET_POSITIONS],
+	    (uint64_t)(to - from) / KEYMAP_BUCKET_POSITIONS * KEYMAP_BUCKET_BYTES);
 }

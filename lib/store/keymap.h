@@ -108,7 +108,7 @@ void keymap_tick(struct keymap *map, uint32_t limit);
 /* Owner. Whether so many positions wait for that, that new keys should wait too. */
 bool keymap_is_nearly_full(const struct keymap *map);
 
-/* The rest is for tables from keymap_create_growing(), and for the owner unless noted. */
+/* The rest is for tables from keymap_create_growing(), and for the owner. */
 
 /* How many positions are taken. */
 uint32_t keymap_used(const struct keymap *map);
@@ -122,7 +122,7 @@ uint32_t keymap_move(struct keymap *map, uint32_t position, uint64_t digest);
 uint32_t keymap_moved_to(const struct keymap *map, uint32_t position);
 /* The old level holds no key any more. */
 void keymap_end_moves(struct keymap *map);
-/* Main thread. Releases the memory of lower positions, which the owner no longer uses. */
-void keymap_release_below(struct keymap *map, uint32_t position);
+/* Releases the memory of a range of whole buckets in former levels. */
+void keymap_release(struct keymap *map, uint32_t from, uint32_t to);
 
 #endif

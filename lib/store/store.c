@@ -384,10 +384,8 @@ store_resize(struct store *store, uint64_t memory_bytes)
 void
 store_trim(struct store *store)
 {
-	for (uint32_t i = 0; i < store->shard_count; i++) {
+	for (uint32_t i = 0; i < store->shard_count; i++)
 		arena_trim(store->shards[i].arena);
-		growth_release(&store->shards[i]);
-	}
 }
 
 struct store_keys

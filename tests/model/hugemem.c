@@ -32,8 +32,12 @@ hugemem_unreserve(void *memory, uint64_t bytes)
 	free(memory);
 }
 
+/* Word by word, because readers may still search the memory. */
 void
 hugemem_release(void *memory, uint64_t bytes)
 {
-	memset(memory, 0, bytes);
+	uint64_t *words = memory;
+
+	for (uint64_t i = 0; i < bytes / sizeof *words; i++)
+		__atomic_store_n(&words[i], 0, __ATOMIC_RELEASE);
 }

@@ -23,7 +23,6 @@ finish_growth(struct store *store, struct now now)
 	while (shard_tick(store_shard(store, 0), &now, 64))
 		reclaim_quiescent();
 	assert_int_equal(store_shard(store, 0)->growth.stage, GROWTH_IDLE);
-	store_trim(store);
 }
 
 /* Returns how many items stay in a store that gets three times as many bytes as fit. */
@@ -122,6 +121,23 @@ eviction_order_and_expiry_survive(void **state)
 	while (shard_evict(shard, &later, 64) > 0)
 		;
 	assert_int_equal(stats_of(store).items, 0);
+	store_destroy(store);
+}
+
+/* A moved key leaves its new position behind, until that memory is released. */
+static void
+the_old_level_is_released_without_the_main_thread(void **state)
+{
+	struct store *store = new_growing(32, 0);
+	struct shard *shard = store_shard(store, 0);
+
+	(void)state;
+	fill(store, at_ms(0), "k", 250000, 1, 0);
+	finish_growth(store, at_ms(0));
+	assert_true(shard->growth.first > 500000);
+	for (uint32_t position = 0; position < shard->growth.first; position++)
+		if (position % KEYMAP_BUCKET_POSITIONS < KEYMAP_WAYS)
+			assert_int_equal(keymap_moved_to(shard->map, position), position);
 	store_destroy(store);
 }
 
@@ -274,6 +290,7 @@ main(void)
 		cmocka_unit_test(small_items_with_an_expiry_are_not_evicted_while_keys_move),
 		cmocka_unit_test(a_lower_budget_must_leave_room_for_items),
 		cmocka_unit_test(eviction_order_and_expiry_survive),
+		cmocka_unit_test(the_old_level_is_released_without_the_main_thread),
 		cmocka_unit_test(a_walk_misses_no_key),
 		cmocka_unit_test(a_walk_that_holds_positions_sees_each_key_once),
 		cmocka_unit_test(staged_writes_follow_their_keys),
