@@ -19,6 +19,7 @@ const char *malloc_conf = "thp:never,tcache_max:16384,slab_sizes:32-32:4|64-64:4
 
 enum {
 	PAGE_LEN = 4096,
+	HUGE_PAGE_LEN = 2 << 20,
 	/* Dirty pages below this, and below 1/16 of the active ones, stay: they are used again. */
 	DIRTY_MIN = 2 << 20,
 	/*
@@ -99,13 +100,14 @@ arena_purge_early(void)
 	purges_early = true;
 }
 
+/* Only jemalloc's metadata is aligned to a huge page. It is sparsely used, so it stays on small pages. */
 static void *
 take_huge(extent_hooks_t *hooks, void *wish, size_t size, size_t alignment, bool *zero, bool *commit, unsigned index)
 {
 	void *memory = default_hooks->alloc(default_hooks, wish, size, alignment, zero, commit, index);
 
 	(void)hooks;
-	if (memory)
+	if (memory && alignment < HUGE_PAGE_LEN)
 		madvise(memory, size, MADV_HUGEPAGE);
 	return memory;
 }
