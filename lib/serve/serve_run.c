@@ -96,7 +96,7 @@ static inline void
 prefetch_value(const struct item *item)
 {
 	const uint8_t *head = (const uint8_t *)item;
-	size_t size = ITEM_HEADER_LEN + item_key_len(item) + item->value_len;
+	size_t size = item_len(item);
 
 	__builtin_prefetch(head + 64);
 	__builtin_prefetch(head + (size < 192 ? size - 1 : 128));

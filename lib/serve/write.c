@@ -105,7 +105,7 @@ move_to_extra(struct serve *serve, const struct now *now, struct item *plain, ui
 	struct item *item;
 
 	if (shard_take_extra(serve->shard, now, item_key(plain), plain->value_len, cas, &item) == STORE_OK) {
-		memcpy(item, plain, ITEM_HEADER_LEN + item_key_len(plain) + plain->value_len);
+		memcpy(item, plain, item_len(plain));
 		item_set_client_flags(item, item_client_flags(plain));
 		item_set_expiry_ms(item, item_expiry_ms(plain));
 		item->mark |= ITEM_EXTRA;

@@ -69,8 +69,8 @@ expiry_cost(const struct shard *shard)
 static uint32_t
 choose_buckets(const struct shard *shard)
 {
-	uint64_t item_len = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST + expiry_cost(shard);
-	uint64_t items = (shard->budget_bytes - shard->budget_bytes / 32) / item_len;
+	uint64_t item_cost = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST + expiry_cost(shard);
+	uint64_t items = (shard->budget_bytes - shard->budget_bytes / 32) / item_cost;
 	uint64_t last = items * 100 / SIZING_LOAD_PERCENT / KEYMAP_WAYS, next = last;
 	uint32_t least = least_next(shard), most = most_next(&shard->growth);
 

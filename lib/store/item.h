@@ -189,14 +189,20 @@ item_extra(const struct item *item)
 	return (struct item_extra *)(uintptr_t)(item->bytes + ((item_key_len(item) + item->value_len + 3) & ~3u));
 }
 
+/* Bytes of header, key and value, which follow each other. */
+static inline size_t
+item_len(const struct item *item)
+{
+	return ITEM_HEADER_LEN + item_key_len(item) + item->value_len;
+}
+
 /* Bytes that it was taken with. */
 static inline size_t
 item_taken(const struct item *item)
 {
 	size_t extra = __atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA ? ITEM_EXTRA_SIZE : 0;
-	size_t header = (uintptr_t)item % 16 + ITEM_HEADER_LEN;
 
-	return header + item_key_len(item) + item->value_len + extra;
+	return (uintptr_t)item % 16 + item_len(item) + extra;
 }
 
 /* Whether two items of one key have the same layout and length. */
