@@ -318,8 +318,10 @@ main(int argc, char **argv)
 		return EXIT_STOPPED;
 	if (!problems.errors && config_has_card(&daemon.config))
 		profile_load(&daemon.profile, daemon.config.profile, &problems);
-	if (!problems.errors && (action == CONFIG_CHECK || action == CONFIG_MACHINE))
+	if (!problems.errors && (action == CONFIG_CHECK || action == CONFIG_MACHINE)) {
 		secrets_check(&daemon.config, &problems);
+		compose_check_tables(&daemon.config, &problems);
+	}
 	print_problems(&problems);
 	if (problems.errors && action == CONFIG_MACHINE && *daemon.profile.name)
 		check_machine(&daemon);

@@ -88,12 +88,8 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->items_limit = size.items_limit;
 	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / config->shard_count;
 	shard->map_bytes = size.bytes;
-	if (shard->map_bytes > shard->budget_bytes / 2)
-		return error_set(error, STATUS_INVALID,
-		    "store: tables for %u items per shard take %llu of %llu bytes; lower items_max or raise memory",
-		    shard->items_limit, (unsigned long long)shard->map_bytes,
-		    (unsigned long long)shard->budget_bytes);
-	if (init_bookkeeping(shard, config, &size, error) != STATUS_OK)
+	if (store_check_config(config, error) != STATUS_OK ||
+	    init_bookkeeping(shard, config, &size, error) != STATUS_OK)
 		return error->status;
 	shard->events = calloc(1, sizeof *shard->events);
 	if (!shard->events)

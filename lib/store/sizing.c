@@ -95,6 +95,21 @@ sizing_of(const struct store_config *config)
 	return size_compact(expected_buckets(config));
 }
 
+enum status
+store_check_config(const struct store_config *config, struct error *error)
+{
+	struct sizing size = sizing_of(config);
+	uint64_t budget_bytes = config->memory_bytes / config->shard_count;
+
+	if (size.bytes <= budget_bytes / 2)
+		return STATUS_OK;
+	return error_set(error, STATUS_INVALID,
+	    "store: tables for %u items per shard take %llu of %llu bytes, and at most half is allowed; %s",
+	    size.items_limit, (unsigned long long)size.bytes, (unsigned long long)budget_bytes,
+	    config->items_max > 0 ? "lower items_max or raise memory" :
+	    config->table ? "raise expected_item_size, or set items_max or table: compact" : "raise memory");
+}
+
 uint64_t
 store_table_bytes(const struct store_config *config)
 {

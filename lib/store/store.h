@@ -51,6 +51,8 @@ enum store_result {
 	STORE_TOO_LARGE,
 };
 
+/* Whether the tables fit the budget, as store_create() requires. Any thread. */
+enum status store_check_config(const struct store_config *config, struct error *error) MUST_USE;
 /* Creates all shards, or NULL with *error. Main thread, after EAL start. */
 struct store *store_create(const struct store_config *config, struct error *error) MUST_USE ON_MAIN;
 /* No reader or owner may be left. */

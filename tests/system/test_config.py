@@ -42,6 +42,15 @@ def test_every_mistake_is_told_with_its_line(file):
     assert "first in line 1" in lines[4]
 
 
+@pytest.mark.parametrize("setting,hint", [("items_max: 1000000", "lower items_max"),
+                                          ("expected_item_size: 16", "raise expected_item_size")])
+def test_a_table_that_does_not_fit_the_budget_is_refused(file, setting, hint):
+    text = f"{GOOD}memory: 32M\n{setting}\n"
+    done = slipringd("--check-config", "--config", file(text + "table: rte_hash\n"))
+    assert done.returncode == 2 and hint in done.stderr
+    assert slipringd("--check-config", "--config", file(text)).returncode == 0
+
+
 def test_a_bad_configuration_does_not_start(file):
     done = slipringd("--config", file("workers: 0\n"))
     assert done.returncode == 2

@@ -115,6 +115,19 @@ fill_store(const struct config *config, struct store_config *store)
 		store->table = NULL;
 }
 
+void
+compose_check_tables(const struct config *config, struct problems *problems)
+{
+	struct store_config store = { 0 };
+	struct error error;
+
+	if (config->cluster_witness)
+		return;
+	fill_store(config, &store);
+	if (store_check_config(&store, &error) != STATUS_OK)
+		problems_add(problems, false, "%s", error.text);
+}
+
 /*
  * With table: auto, falls back to a compact table of fixed size if the free huge pages are enough only for that.
  * Machines that were set up for earlier releases have reserved only that number of pages.
@@ -134,6 +147,18 @@ fit_table(const struct config *config, uint64_t huge_free_bytes, struct store_co
 		return;
 	*store = compact;
 	io->memory_mb = compact_mb;
+}
+
+/* Chooses the table, and then the kind of pages. `held` is the memory of a running node that this one will replace. */
+static void
+choose_memory(const struct config *config, struct memory_held held, struct store_config *store, struct io_config *io,
+    struct problems *problems)
+{
+	uint64_t huge_free_bytes = io_huge_free_bytes() + held.huge_bytes;
+
+	fill_store(config, store);
+	fit_table(config, huge_free_bytes, store, io);
+	io->no_huge = memory_decide(config, (uint64_t)io->memory_mb << 20, huge_free_bytes, held.small_bytes, problems);
 }
 
 static void
@@ -342,7 +367,6 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	snprintf(node->connection_file, sizeof node->connection_file, "%.80s/%s.connections", config->run_dir,
 	    config->node_id);
 	fill_telemetry(config, &node->io);
-	fill_store(config, &node->store);
 	fill_services(config, node);
 	fill_address(config, node);
 	if (secrets_native(config, &node->serve, error) != STATUS_OK ||
@@ -361,11 +385,9 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	node->transparent_huge = limits_huge_pages(&limits, config);
 	limits_warn(&limits, config, &problems);
 	memory_start_lock();
-	fit_table(config, io_huge_free_bytes(), &node->store, &node->io);
+	choose_memory(config, (struct memory_held){ 0 }, &node->store, &node->io, &problems);
 	if (config->table == TABLE_AUTO && config_has_card(config) && !node->store.table)
 		log_info("using the compact table: rte_hash needs more huge pages, or over a third of `memory`");
-	node->io.no_huge =
-	    memory_decide(config, (uint64_t)node->io.memory_mb << 20, io_huge_free_bytes(), 0, &problems);
 	if (preflight_verdict(&problems, error) != STATUS_OK)
 		return error->status;
 	if (!node->io.no_huge || (config->huge_pages == HUGE_PAGES_NO && config_has_card(config)))
@@ -378,7 +400,6 @@ void
 compose_look(const struct config *config, const struct io_profile *profile, pid_t self, struct problems *problems)
 {
 	const struct cgroup_limits limits = cgroup_limits_read("");
-	struct memory_held held = memory_held_by(self);
 	static struct sock_listeners sockets;
 	static struct core_config core;
 	static struct io_config io;
@@ -389,10 +410,7 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	memset(&io, 0, sizeof io);
 	if (compose_io(config, profile, &io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
-	fill_store(config, &store);
-	fit_table(config, io_huge_free_bytes() + held.huge_bytes, &store, &io);
-	io.no_huge = memory_decide(config, (uint64_t)io.memory_mb << 20, io_huge_free_bytes() + held.huge_bytes,
-	    held.small_bytes, problems);
+	choose_memory(config, memory_held_by(self), &store, &io, problems);
 	if (io_check_pages(&io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
 	compose_sockets(config, &sockets);

@@ -31,6 +31,9 @@ enum status compose_node(const struct config *config, const struct io_profile *p
 enum status compose_io(const struct config *config, const struct io_profile *profile, struct io_config *io,
     struct error *error) MUST_USE;
 
+/* Adds an error to `problems` if the hash tables do not fit into `memory`, on whatever machine. */
+void compose_check_tables(const struct config *config, struct problems *problems);
+
 /*
  * A dry run of compose_node(): adds its errors and warnings about CPUs, memory and host names to `problems`. Files are
  * checked by secrets_check(). Resources held by the process `self` (0: none) count as free.
