@@ -116,13 +116,13 @@ digest_named(struct serve *serve, const struct now *now, struct repl_job *job, s
 	}
 }
 
+/* This walk never pauses for long, so it must not hold positions. A key that moves is just compared twice. */
 static ON_WORKER void
 digest_next(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
 	uint32_t position = (uint32_t)job->cursor, steps = COMPARE_STEPS, bytes = 0;
 	const struct item *item;
 
-	shard_hold_positions(serve->shard, now);
 	while (bytes < COMPARE_BYTES && job->out_size - writer_left(out) < job->out_want &&
 	    (item = shard_walk(serve->shard, now, &position, &steps))) {
 		uint16_t slot = slot_of_key(item_key(item));

@@ -4,6 +4,7 @@
 #include "base/change_kind.h"
 #include "serve/list.h"
 #include "serve/room.h"
+#include "store/shard.h"
 
 /* --- answers ---------------------------------------------------------------------------------- */
 
@@ -776,6 +777,24 @@ keys_that_the_source_of_a_resync_had_evicted_are_no_differences(void **state)
 	assert_false(missing_key_differs_after_resync());
 }
 
+/* Anti-entropy walks all the time, so a growing table would keep two levels. */
+static void
+a_comparison_does_not_hold_up_the_growth_of_the_table(void **state)
+{
+	static uint8_t bytes[CHANGE_LEN_MAX];
+	const char *key = rig_key_of(0, 0);
+	struct slot_set all;
+	struct repl_job job = { .kind = REPL_JOB_COMPARE, .slots = &all, .out = bytes, .out_size = sizeof bytes,
+		.out_want = sizeof bytes / 2 };
+
+	(void)state;
+	memset(&all, 0xff, sizeof all);
+	set_all(&key, 1);
+	do_job(0, &job);
+	assert_int_equal(job.keys, 1);
+	assert_true(serve_of(0)->shard->growth.held_until_ns <= rig.now.mono_ns);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -807,6 +826,7 @@ main(void)
 		TEST(keys_that_were_missed_are_read_out_by_name),
 		TEST(an_evicted_key_is_repaired_unless_it_was_written_since),
 		TEST(keys_that_the_source_of_a_resync_had_evicted_are_no_differences),
+		TEST(a_comparison_does_not_hold_up_the_growth_of_the_table),
 		TEST(slots_are_cleared_with_their_fences),
 	};
 
