@@ -1,4 +1,5 @@
 /* evict.c - which items go: expired ones, flushed and fenced ones, then by S3-FIFO. */
+#include "store/heat.h"
 #include "store/staged.h"
 
 enum {
@@ -75,7 +76,7 @@ spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item,
 		count = S3FIFO_FREQ_MAX; /* it may not go: its turn comes again */
 	if (s3fifo_judge(&shard->queue, entry, digest, item_bytes(item), &queue, &count))
 		return false;
-	if (shard->staging && (freq & ITEM_UNREPORTED) && (freq & ITEM_FREQ_MASK) >= S3FIFO_PROMOTE_FREQ)
+	if (shard->staging && (freq & ITEM_UNREPORTED) && (freq & ITEM_FREQ_MASK) >= HEAT_HOT_COUNT)
 		taken_add(&shard->spared, entry->position);
 	item_set_queue(item, queue);
 	__atomic_store_n(&item->freq, (uint8_t)((freq & ~(ITEM_FREQ_MASK | ITEM_CLAIMED)) | count), __ATOMIC_RELAXED);

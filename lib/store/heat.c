@@ -3,7 +3,7 @@
 #include "store/staged.h"
 
 _Static_assert((int)HEAT_COUNT == ITEM_FREQ_MASK && (int)HEAT_MAIN == S3FIFO_MARK_MAIN &&
-    (int)HEAT_HOT_COUNT == S3FIFO_PROMOTE_FREQ, "heat is made of eviction's own bits");
+    (int)HEAT_HOT_COUNT >= S3FIFO_PROMOTE_FREQ, "heat is made of eviction's own bits");
 
 bool
 item_take_unreported(const struct item *item)

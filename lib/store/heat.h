@@ -34,7 +34,7 @@ heat_is_hot(uint8_t heat)
 	return (heat & HEAT_COUNT) >= HEAT_HOT_COUNT;
 }
 
-/* Whether an item is in the main queue, or will be moved there when its turn comes. */
+/* Whether an item belongs into the main queue of every owner. One read in the small queue is not worth a report. */
 static inline bool
 heat_is_popular(uint8_t heat)
 {

@@ -2,13 +2,14 @@
  * s3fifo.h - eviction order of one shard: S3-FIFO, weighted by bytes.
  *
  * Intuition: most keys are used once. New keys pass through a small queue (10 %
- *   of the bytes) and leave soon unless they were read twice there; what was
+ *   of the bytes) and leave soon unless they were read there; what was
  *   goes to the main queue, where every read buys another round. Who leaves
  *   the small queue is remembered as a fingerprint (ghost.h) and starts in the
  *   main queue if it comes back soon. A read changes nothing but a 2-bit
  *   counter in the item, and that only below 3.
  * Source: Yang et al., "FIFO queues are all you need for cache eviction"
- *   (SOSP 2023), algorithm 1; promotion at two reads.
+ *   (SOSP 2023), algorithm 1, but with promotion at the first read. With two, a key
+ *   that is read once in the small queue has to miss again before it may stay.
  * How: a queue entry is one word, position and generation. An item that is
  *   removed leaves its entry behind; such stale entries are skipped when their
  *   turn comes, and swept when they grow many (s3fifo_sweep_due). An item
@@ -28,7 +29,7 @@
 
 enum {
 	S3FIFO_FREQ_MAX = 3,
-	S3FIFO_PROMOTE_FREQ = 2,
+	S3FIFO_PROMOTE_FREQ = 1,
 	S3FIFO_POSITION_BITS = 28,
 	S3FIFO_MARK_MAIN = 0x80, /* in item.mark: in the main queue; low 4 bits: generation */
 };

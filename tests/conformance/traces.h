@@ -2,7 +2,8 @@
  * traces.h - request traces and a plain S3-FIFO to compare the store's with.
  *
  * The reference is written from the paper's algorithm and shares nothing with
- * lib/store: objects of one size, exact ghost, arrays instead of chains.
+ * lib/store: objects of one size, exact ghost, arrays instead of chains. Like the
+ * store, it promotes an object at its first read.
  */
 #ifndef TESTS_CONFORMANCE_TRACES_H
 #define TESTS_CONFORMANCE_TRACES_H
@@ -152,7 +153,7 @@ reference_evict(struct reference *r)
 	while (r->small.count > 0 && (r->small.count >= r->capacity / 10 || r->main.count == 0)) {
 		uint32_t object = fifo_pop(&r->small);
 
-		if (r->freq[object] < 2) {
+		if (r->freq[object] == 0) {
 			reference_to_ghost(r, object);
 			return;
 		}

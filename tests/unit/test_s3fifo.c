@@ -105,9 +105,8 @@ one_hit_wonders_leave_first_and_return_to_main(void **state)
 	(void)state;
 	for (uint32_t i = 0; i < 20; i++)
 		marks[i] = s3fifo_insert(&queue, i, i + 1, 100);
-	freqs[0] = 2;
-	freqs[1] = 1;
-	assert_int_equal(evicted(&queue, marks, freqs), 1); /* 0 was read twice: promoted */
+	freqs[0] = 1;
+	assert_int_equal(evicted(&queue, marks, freqs), 1); /* 0 was read: promoted */
 	assert_true(marks[0] & S3FIFO_MARK_MAIN);
 	assert_int_equal(freqs[0], 0);
 	marks[1] = s3fifo_insert(&queue, 50, 2, 100); /* the digest of 1 */
