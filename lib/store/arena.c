@@ -56,28 +56,46 @@ struct pool {
 /*
  * What waits of a size class: as much as SETs of this size take while a grace period passes, so that what one period frees serves the next.
  */
-enum { WAITING_MAX = 1024, WAITING_BYTES = 128 << 10, CLASSES = 39, GIVES_PER_EASE = 256 };
+enum { WAITING_MAX = 1024, WAITING_BYTES = 128 << 10, CLASSES = 41, GIVES_PER_EASE = 256 };
 
 /* Memory is brought near so many SETs before it is written, and so much of it: the hardware sees longer copies coming. */
 enum { AHEAD = 8, AHEAD_BYTES = 192 };
 
 /*
- * jemalloc has no classes of 144, 176 and 208 bytes. Such blocks are cut from single pages, which begin with this
- * header. A page goes back to jemalloc with its last block.
+ * jemalloc has no classes of 144, 176, 208, 576 and 1104 bytes. Such blocks are cut from slabs of a few pages, from
+ * the end down. A slab begins with this header, and goes back to jemalloc with its last block.
  */
-struct page {
-	struct page *next, **link; /* in the list of its class's pages that have a free block */
+struct slab {
+	struct slab *next, **link; /* in the list of its class's slabs that have a free block */
 	void *free;                /* a list through the first word of each free block */
 	uint64_t used;
 };
 
 struct waiting {
 	uint32_t count, limit;
-	uint32_t unused; /* the fewest there were since the list was last looked at */
-	uint32_t size;   /* of the class */
-	bool is_cut;     /* its blocks are cut from pages */
+	uint32_t unused;   /* the fewest there were since the list was last looked at */
+	uint32_t size;     /* of the class */
+	uint32_t slab_len; /* 0: jemalloc has this class */
+	bool drains;       /* its free blocks in the stripes are withheld */
 	void **blocks;
-	struct page *pages;
+	struct slab *slabs;
+};
+
+/*
+ * Withheld blocks are listed by address, and freed a whole list at a time. In any other order, new items would take
+ * some blocks of nearly every slab before it is empty.
+ */
+enum { STRIPE_PERIOD = 512, WITHHELD_LISTS = 1021, WITHHELD_SPAN = 128 << 10, FREES_PER_STEP = 2048 };
+
+struct withheld {
+	struct withheld *next;
+	struct waiting *waiting;
+};
+
+struct drain {
+	uint32_t first, width; /* the stripe's pages in each STRIPE_PERIOD */
+	uint32_t next_list;    /* to be freed */
+	struct withheld *lists[WITHHELD_LISTS];
 };
 
 struct arena {
@@ -86,7 +104,10 @@ struct arena {
 	uint32_t gives, eased; /* until a list is looked at; which one was last */
 	struct waiting waiting[CLASSES];
 	void **blocks; /* of all lists */
+	uint64_t out_bytes;   /* small blocks that are in use, waiting or withheld */
+	uint64_t overhead_bytes;
 	struct region region; /* base NULL: there is none */
+	struct drain drain;
 };
 
 /* Set once by arena_use_huge_pages. huge_hooks are jemalloc's own hooks, except for alloc. */
@@ -278,7 +299,29 @@ class_of(size_t size)
 {
 	uint32_t last = (uint32_t)size - 1, power = 31 - (uint32_t)__builtin_clz(last | 64);
 
-	return size <= ARENA_FINE_MAX ? last / 16 : 4 * power - 17 + (last >> (power - 2) & 3);
+	if (size <= ARENA_FINE_MAX)
+		return last / 16;
+	if (arena_is_above_power(size))
+		return CLASSES - 1 - (size <= ARENA_ABOVE_512);
+	return 4 * power - 17 + (last >> (power - 2) & 3);
+}
+
+static uint32_t
+blocks_in(uint32_t slab_len, uint32_t size)
+{
+	return (slab_len - (uint32_t)sizeof(struct slab)) / size;
+}
+
+/* The length that wastes least. From ARENA_LARGE_MIN on, jemalloc would add a page to each slab. */
+static uint32_t
+best_slab_len(uint32_t size)
+{
+	uint32_t best = PAGE_LEN;
+
+	for (uint32_t len = 2 * PAGE_LEN; len < ARENA_LARGE_MIN; len += PAGE_LEN)
+		if (blocks_in(len, size) * best > blocks_in(best, size) * len)
+			best = len;
+	return best;
 }
 
 /* Also makes sure that this jemalloc has the size classes of arena_rounded(). */
@@ -292,8 +335,9 @@ waiting_init(struct arena *arena)
 
 		CHECK(waiting->size == 0);
 		waiting->size = (uint32_t)arena_rounded(size);
-		waiting->is_cut = nallocx(waiting->size, 0) != waiting->size;
-		CHECK(waiting->is_cut ? waiting->size < ARENA_FINE_MAX : nallocx(size, 0) <= waiting->size);
+		if (nallocx(waiting->size, 0) != waiting->size)
+			waiting->slab_len = best_slab_len(waiting->size);
+		CHECK(waiting->slab_len ? waiting->size <= ARENA_ABOVE_1024 : nallocx(size, 0) <= waiting->size);
 		waiting->limit = WAITING_BYTES / waiting->size < WAITING_MAX ? WAITING_BYTES / waiting->size : WAITING_MAX;
 		total += waiting->limit;
 	}
@@ -341,11 +385,17 @@ arena_destroy(struct arena *arena)
 	free(arena);
 }
 
+static uint64_t
+pool_bytes(const struct pool *pool)
+{
+	return (uint64_t)__atomic_load_n(pool->pages, __ATOMIC_RELAXED) * PAGE_LEN;
+}
+
 /* The owner calls this when it gives memory back to jemalloc. */
 static void
 purge_if_shrunk(struct pool *pool)
 {
-	uint64_t bytes = (uint64_t)__atomic_load_n(pool->pages, __ATOMIC_RELAXED) * PAGE_LEN;
+	uint64_t bytes = pool_bytes(pool);
 
 	if (bytes > pool->peak_bytes)
 		pool->peak_bytes = bytes;
@@ -356,77 +406,145 @@ purge_if_shrunk(struct pool *pool)
 }
 
 static void
-list_page(struct waiting *waiting, struct page *page)
+list_slab(struct waiting *waiting, struct slab *slab)
 {
-	page->next = waiting->pages;
-	page->link = &waiting->pages;
-	if (page->next)
-		page->next->link = &page->next;
-	waiting->pages = page;
+	slab->next = waiting->slabs;
+	slab->link = &waiting->slabs;
+	if (slab->next)
+		slab->next->link = &slab->next;
+	waiting->slabs = slab;
 }
 
 static void
-unlist_page(struct page *page)
+unlist_slab(struct slab *slab)
 {
-	*page->link = page->next;
-	if (page->next)
-		page->next->link = page->link;
+	*slab->link = slab->next;
+	if (slab->next)
+		slab->next->link = slab->link;
 }
 
 static int
-page_flags(const struct arena *arena)
+uncached_flags(const struct arena *arena)
 {
-	return MALLOCX_ARENA(arena->small.index) | MALLOCX_TCACHE_NONE | MALLOCX_ALIGN(PAGE_LEN);
+	return MALLOCX_ARENA(arena->small.index) | MALLOCX_TCACHE_NONE;
+}
+
+static int
+slab_flags(const struct arena *arena)
+{
+	return uncached_flags(arena) | MALLOCX_ALIGN(PAGE_LEN);
+}
+
+static uint32_t
+slab_overhead(const struct waiting *waiting)
+{
+	return waiting->slab_len - blocks_in(waiting->slab_len, waiting->size) * waiting->size;
 }
 
 static void
-push_free(struct page *page, void *block)
+push_free(struct slab *slab, void *block)
 {
-	*(void **)block = page->free;
-	page->free = block;
+	*(void **)block = slab->free;
+	slab->free = block;
 }
 
-static void * __attribute__((noinline))
+static void *
 cut_block(struct arena *arena, struct waiting *waiting)
 {
-	struct page *page = waiting->pages;
+	struct slab *slab = waiting->slabs;
 	void *block;
 
-	if (!page) {
-		page = mallocx(PAGE_LEN, page_flags(arena));
-		if (!page)
+	if (!slab) {
+		slab = mallocx(waiting->slab_len, slab_flags(arena));
+		if (!slab)
 			return NULL;
-		*page = (struct page){ 0 };
-		for (size_t end = PAGE_LEN; end >= sizeof *page + waiting->size; end -= waiting->size)
-			push_free(page, (uint8_t *)page + end - waiting->size);
-		list_page(waiting, page);
+		*slab = (struct slab){ 0 };
+		arena->overhead_bytes += slab_overhead(waiting);
+		for (size_t end = waiting->slab_len; end >= sizeof *slab + waiting->size; end -= waiting->size)
+			push_free(slab, (uint8_t *)slab + end - waiting->size);
+		list_slab(waiting, slab);
 	}
-	block = page->free;
+	block = slab->free;
 	CHECK(block);
-	page->free = *(void **)block;
-	page->used++;
-	if (!page->free)
-		unlist_page(page);
+	slab->free = *(void **)block;
+	slab->used++;
+	if (!slab->free)
+		unlist_slab(slab);
 	return block;
 }
 
-/* Returns a small block to jemalloc or to its page. */
-static void
-free_block(struct arena *arena, struct waiting *waiting, void *block)
+/*
+ * A slab ends a whole number of blocks after each of its blocks. That holds for only one of the next three page
+ * boundaries, because the size of a cut block is not a power of two.
+ */
+static struct slab *
+slab_of(const struct waiting *waiting, void *block)
 {
-	struct page *page = (struct page *)((uintptr_t)block & ~(uintptr_t)(PAGE_LEN - 1));
+	uint32_t to_end = PAGE_LEN - (uint32_t)((uintptr_t)block % PAGE_LEN);
 
-	if (!waiting->is_cut) {
-		sdallocx(block, waiting->size, arena->small.flags);
+	while (to_end % waiting->size != 0)
+		to_end += PAGE_LEN;
+	return (struct slab *)((uintptr_t)block + to_end - waiting->slab_len);
+}
+
+/* Returns a small block to jemalloc or to its slab. */
+static void
+free_block(struct arena *arena, struct waiting *waiting, void *block, int flags)
+{
+	struct slab *slab;
+
+	arena->out_bytes -= waiting->size;
+	if (waiting->slab_len == 0) {
+		sdallocx(block, waiting->size, flags);
 		return;
 	}
-	if (!page->free)
-		list_page(waiting, page);
-	push_free(page, block);
-	if (--page->used > 0)
+	slab = slab_of(waiting, block);
+	if (!slab->free)
+		list_slab(waiting, slab);
+	push_free(slab, block);
+	if (--slab->used > 0)
 		return;
-	unlist_page(page);
-	sdallocx(page, PAGE_LEN, page_flags(arena));
+	unlist_slab(slab);
+	arena->overhead_bytes -= slab_overhead(waiting);
+	sdallocx(slab, waiting->slab_len, slab_flags(arena));
+}
+
+bool
+arena_is_drained(const struct arena *arena, const void *memory)
+{
+	return ((uintptr_t)memory / PAGE_LEN - arena->drain.first) % STRIPE_PERIOD < arena->drain.width;
+}
+
+/* Returns false if the free block may be used again. */
+static inline bool
+withhold(struct arena *arena, struct waiting *waiting, void *block)
+{
+	struct withheld **list;
+
+	if (__builtin_expect(!waiting->drains, 1) || !arena_is_drained(arena, block))
+		return false;
+	list = &arena->drain.lists[(uintptr_t)block / WITHHELD_SPAN % WITHHELD_LISTS];
+	*(struct withheld *)block = (struct withheld){ *list, waiting };
+	*list = block;
+	return true;
+}
+
+/* Takes a small block from jemalloc or from a slab. */
+static void * __attribute__((noinline))
+take_block(struct arena *arena, struct waiting *waiting, int flags)
+{
+	uint64_t active = pool_bytes(&arena->small);
+	void *block;
+
+	do {
+		block = waiting->slab_len ? cut_block(arena, waiting) : mallocx(waiting->size, flags);
+		if (!block)
+			return NULL;
+		arena->out_bytes += waiting->size;
+		if (waiting->drains && pool_bytes(&arena->small) > active)
+			waiting->drains = false;
+	} while (withhold(arena, waiting, block));
+	return block;
 }
 
 /* Gives up to `count` of a class back to jemalloc, those first that have waited longest. */
@@ -434,7 +552,7 @@ static void
 let_go(struct arena *arena, struct waiting *waiting, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++)
-		free_block(arena, waiting, waiting->blocks[i]);
+		free_block(arena, waiting, waiting->blocks[i], arena->small.flags);
 	waiting->count -= count;
 	memmove(waiting->blocks, waiting->blocks + count, waiting->count * sizeof *waiting->blocks);
 	waiting->unused = waiting->count;
@@ -468,7 +586,7 @@ arena_take(struct arena *arena, size_t size)
 		return mallocx(size, arena->large.flags);
 	waiting = &arena->waiting[class_of(size)];
 	if (waiting->count == 0)
-		return waiting->is_cut ? cut_block(arena, waiting) : mallocx(waiting->size, arena->small.flags);
+		return take_block(arena, waiting, arena->small.flags);
 	if (--waiting->count < waiting->unused)
 		waiting->unused = waiting->count;
 	if (waiting->count >= AHEAD) /* a later SET of this burst writes there */
@@ -490,19 +608,30 @@ arena_give(struct arena *arena, void *memory, size_t size)
 	waiting = &arena->waiting[class_of(size)];
 	if (++arena->gives == GIVES_PER_EASE)
 		ease(arena);
+	if (withhold(arena, waiting, memory))
+		return;
 	if (waiting->count < waiting->limit)
 		waiting->blocks[waiting->count++] = memory;
 	else
-		free_block(arena, waiting, memory);
+		free_block(arena, waiting, memory, arena->small.flags);
 }
 
 uint64_t
 arena_active(const struct arena *arena)
 {
-	size_t pages = __atomic_load_n(arena->small.pages, __ATOMIC_RELAXED) +
-	    __atomic_load_n(arena->large.pages, __ATOMIC_RELAXED);
+	return pool_bytes(&arena->small) + pool_bytes(&arena->large);
+}
 
-	return (uint64_t)pages * PAGE_LEN;
+uint64_t
+arena_overhead(const struct arena *arena)
+{
+	return arena->overhead_bytes;
+}
+
+uint64_t
+arena_free_bytes(const struct arena *arena)
+{
+	return pool_bytes(&arena->small) - arena->overhead_bytes - arena->out_bytes;
 }
 
 void
@@ -513,6 +642,55 @@ arena_flush(struct arena *arena)
 	for (uint32_t class = 0; class < CLASSES; class++)
 		let_go(arena, &arena->waiting[class], arena->waiting[class].count);
 	CHECK(mallctl("tcache.flush", NULL, NULL, &cache, sizeof cache) == 0);
+}
+
+/* A quarter of the free blocks stays for new items. */
+void
+arena_drain_begin(struct arena *arena)
+{
+	struct drain *drain = &arena->drain;
+
+	arena_flush(arena);
+	drain->first = (drain->first + drain->width) % STRIPE_PERIOD;
+	drain->width = (uint32_t)(arena_free_bytes(arena) * STRIPE_PERIOD * 3 / 4 / (pool_bytes(&arena->small) + 1));
+	drain->next_list = 0;
+	for (uint32_t class = 0; class < CLASSES; class++)
+		arena->waiting[class].drains = true;
+}
+
+void *
+arena_take_free(struct arena *arena, size_t size)
+{
+	struct waiting *waiting = size < ARENA_LARGE_MIN ? &arena->waiting[class_of(size)] : NULL;
+	void *block;
+
+	if (!waiting || !waiting->drains)
+		return NULL;
+	if (waiting->count > 0)
+		return arena_take(arena, size);
+	block = take_block(arena, waiting, uncached_flags(arena));
+	if (!block || waiting->drains)
+		return block;
+	free_block(arena, waiting, block, uncached_flags(arena));
+	return NULL;
+}
+
+bool
+arena_drain_end(struct arena *arena)
+{
+	struct drain *drain = &arena->drain;
+
+	for (uint32_t class = 0; class < CLASSES; class++)
+		arena->waiting[class].drains = false;
+	for (uint32_t freed = 0; freed < FREES_PER_STEP && drain->next_list < WITHHELD_LISTS; drain->next_list++) {
+		struct withheld **list = &drain->lists[drain->next_list];
+
+		for (struct withheld *block; (block = *list) != NULL; freed++) {
+			*list = block->next;
+			free_block(arena, block->waiting, block, uncached_flags(arena));
+		}
+	}
+	return drain->next_list == WITHHELD_LISTS;
 }
 
 static uint64_t

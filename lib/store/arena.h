@@ -27,7 +27,7 @@
 
 /* From here on jemalloc takes whole pages for an allocation. */
 enum { ARENA_LARGE_MIN = 16384 };
-enum { ARENA_FINE_MAX = 224 };
+enum { ARENA_FINE_MAX = 224, ARENA_ABOVE_512 = 576, ARENA_ABOVE_1024 = 1104 };
 
 struct arena;
 
@@ -67,20 +67,51 @@ void arena_destroy(struct arena *arena);
 void *arena_take(struct arena *arena, size_t size) MUST_USE;
 /* Gives back what arena_take(arena, size) returned. */
 void arena_give(struct arena *arena, void *memory, size_t size);
+
+/* Values of 500, 512, 1000 and 1024 bytes are common. With header and key, jemalloc's classes would waste a fifth. */
+static inline bool
+arena_is_above_power(size_t size)
+{
+	return (size > 512 && size <= ARENA_ABOVE_512) || (size > 1024 && size <= ARENA_ABOVE_1024);
+}
+
 /*
  * What a request of `size` really takes: its size class. Classes are 16 bytes apart up to ARENA_FINE_MAX. Above that
- * they are jemalloc's, four between one power of two and the next.
+ * they are jemalloc's, four between one power of two and the next, and two more (arena_is_above_power). Sixteen per
+ * power of two were rejected: with mixed sizes, their free blocks cost as much as they save.
  */
 static inline size_t
 arena_rounded(size_t size)
 {
-	size_t step = size <= ARENA_FINE_MAX ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
+	size_t step;
 
+	if (size <= ARENA_FINE_MAX)
+		return (size + 15) & ~(size_t)15;
+	if (arena_is_above_power(size))
+		return size <= ARENA_ABOVE_512 ? ARENA_ABOVE_512 : ARENA_ABOVE_1024;
+	step = (size_t)1 << (61 - __builtin_clzll(size - 1));
 	return (size + step - 1) & ~(step - 1);
 }
 
 /* Bytes of pages that hold at least one live allocation, or are cached for the owner. */
 uint64_t arena_active(const struct arena *arena);
+/* Owner. The part of those bytes that no block can use: headers and ends of slabs. */
+uint64_t arena_overhead(const struct arena *arena);
+/* Owner. The part that is free blocks in slabs, apart from the owner's lists. */
+uint64_t arena_free_bytes(const struct arena *arena);
+
+/*
+ * Draining empties slabs (defrag.h). The arena chooses a stripe in every 2 MiB of addresses, narrow enough for the
+ * blocks in the stripes to fit into the free blocks outside. Free blocks in a stripe are then withheld from use. That
+ * stops for a size class when it has no other free block. All of this is for the owner.
+ */
+void arena_drain_begin(struct arena *arena);
+bool arena_is_drained(const struct arena *arena, const void *memory);
+/* Like arena_take, but only a free block outside the stripes, in a slab that is active already. */
+void *arena_take_free(struct arena *arena, size_t size) MUST_USE;
+/* Frees a part of the withheld blocks. Call it until it returns true. */
+bool arena_drain_end(struct arena *arena);
+
 /* Owner. Gives back what the owner's cache holds, so that pages may become free. */
 void arena_flush(struct arena *arena);
 /*

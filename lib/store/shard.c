@@ -21,6 +21,9 @@ enum { SWEEPS_PER_STEP = 4, RETIRE_MANY = 1024 };
 /* Positions of removed keys that one step of the tick frees. */
 enum { FREES_PER_STEP = 16 };
 
+/* Items that defragmentation looks at for each step of the tick, and in a tick while a write waits for room. */
+enum { DEFRAGS_PER_STEP = 32, DEFRAGS_MAX = 1024 };
+
 /* While the budget shrinks, it is so small a part above what is in use: less than short_of() wants to be free. */
 enum { SHRINK_PART = 64 };
 
@@ -160,22 +163,36 @@ spare_blocks(const struct shard *shard, uint64_t limit)
 }
 
 /*
- * Is there too little room for `more` bytes, once what is retired is free? Aims below the limit by what SETs take while
- * that waits for its grace period: 1/32, or as much as they took lately, to a quarter.
+ * Eviction aims below the limit by what SETs take while evicted items wait for their grace period: 1/32, or as much as
+ * they took lately, to a quarter.
  */
+static uint64_t
+reserve_of(const struct shard *shard, uint64_t limit)
+{
+	uint64_t reserve = shard->demand.reserve;
+
+	return reserve < limit / 32 ? limit / 32 : reserve > limit / 4 ? limit / 4 : reserve;
+}
+
+/* Will too few pages be free for `more` bytes, even if retired items free all of theirs? */
+static bool
+lacks_pages(const struct shard *shard, uint64_t more)
+{
+	uint64_t limit = shard_arena_limit(shard), active = arena_active(shard->arena);
+	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes;
+
+	return (active > leaving ? active - leaving : 0) + more > limit - reserve_of(shard, limit);
+}
+
+/* Must an item be evicted to make room for `more` bytes? */
 static bool
 short_of(const struct shard *shard, uint64_t more)
 {
-	uint64_t limit = shard_arena_limit(shard), active = arena_active(shard->arena);
-	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes, reserve = shard->demand.reserve;
+	uint64_t limit = shard_arena_limit(shard), bytes = shard->item_bytes + more;
 
-	if (reserve < limit / 32)
-		reserve = limit / 32;
-	if (reserve > limit / 4)
-		reserve = limit / 4;
-	if (shard->item_bytes + spare_blocks(shard, limit) + more > limit - reserve)
+	if (bytes + arena_overhead(shard->arena) + spare_blocks(shard, limit) > limit - reserve_of(shard, limit))
 		return true;
-	return (active > leaving ? active - leaving : 0) + more > limit - reserve;
+	return bytes >= shard->defrag.floor_bytes && lacks_pages(shard, more);
 }
 
 /* What is retired now is free two grace periods later at most: the reserve follows what was taken in that time. */
@@ -728,10 +745,22 @@ follow_budget(struct shard *shard)
 	return shard->budget_bytes != goal && shard->retired.chain.count > 0;
 }
 
+static bool
+defragment(struct shard *shard, uint32_t steps)
+{
+	if (shard->defrag.stage == DEFRAG_IDLE)
+		defrag_consider(shard, lacks_pages(shard, shard->wanted_bytes));
+	if (shard->defrag.stage == DEFRAG_IDLE)
+		return false;
+	if (shard->wanted_bytes > 0 || steps > DEFRAGS_MAX / DEFRAGS_PER_STEP)
+		return defrag_tick(shard, DEFRAGS_MAX);
+	return defrag_tick(shard, DEFRAGS_PER_STEP * steps);
+}
+
 bool
 shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 {
-	bool due, shrinks = follow_budget(shard);
+	bool due, moves, shrinks = follow_budget(shard);
 	bool grows = shard->growth.stage != GROWTH_IDLE && growth_tick(shard, now, steps);
 
 	figure_set(&shard->floor, shard_flushed_below(shard, now->wall_ms));
@@ -743,13 +772,14 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	evict_expired(shard, now, steps);
 	if (now->wall_ms > shard->wanted_until_ms)
 		shard->wanted_bytes = 0;
+	moves = defragment(shard, steps);
 	make_room(shard, now, shard->wanted_bytes, steps);
 	due = s3fifo_sweep_due(&shard->queue);
 	for (uint32_t chunks = 0; due && chunks <= steps / 16; chunks++)
 		evict_sweep_queue(shard);
 	evict_swept(shard, now, SWEEPS_PER_STEP * steps);
 	flush_cache(shard);
-	return due || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired);
+	return due || moves || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired);
 }
 
 void

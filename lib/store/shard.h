@@ -15,6 +15,7 @@
 #include "base/version.h"
 #include "store/arena.h"
 #include "store/chain.h"
+#include "store/defrag.h"
 #include "store/expiry.h"
 #include "store/fence.h"
 #include "store/growth.h"
@@ -68,6 +69,7 @@ struct shard {
 	uint32_t entries;       /* the end of the map's positions */
 	uint32_t items_limit;   /* fewer than it has room for */
 	struct growth growth;
+	struct defrag defrag;
 	struct retire_list retired;
 	struct s3fifo queue;
 	struct expiry expiry;

@@ -18,10 +18,15 @@ sizing_items(uint32_t buckets, uint32_t percent)
 	return (uint32_t)((uint64_t)buckets * KEYMAP_WAYS * percent / 100);
 }
 
+/* Machines have reserved huge pages by this rule, so it ignores the arena's two classes above powers of two. */
 static uint64_t
 expected_item_bytes(const struct store_config *config)
 {
-	return arena_rounded(item_size(0, config->expected_item_size)) + KEYMAP_BUCKET_BYTES / KEYMAP_WAYS;
+	uint64_t size = item_size(0, config->expected_item_size);
+
+	if (arena_is_above_power(size))
+		size = arena_rounded(size) + 1;
+	return arena_rounded(size) + KEYMAP_BUCKET_BYTES / KEYMAP_WAYS;
 }
 
 static uint32_t

@@ -56,6 +56,33 @@ an_arena_gives_apart_memory_and_counts_it(void **state)
 	arena_destroy(arena);
 }
 
+/* A class costs little more than its size, with the unused end of its slabs. */
+static void
+every_small_class_fills_its_pages_and_frees_them(void **state)
+{
+	enum { BYTES = 1 << 20 };
+	static void *blocks[BYTES / 16];
+	struct error error;
+	struct arena *arena = arena_create(NULL, &error);
+
+	(void)state;
+	assert_non_null(arena);
+	assert_int_equal(arena_rounded(1024 + 32), 1104);
+	for (size_t size = 16; size <= 2048; size = arena_rounded(size + 1)) {
+		for (size_t i = 0; i < BYTES / size; i++) {
+			blocks[i] = arena_take(arena, size);
+			assert_true(blocks[i] && (uintptr_t)blocks[i] % 16 == 0);
+			memset(blocks[i], 0xff, size);
+		}
+		assert_true(arena_active(arena) < BYTES + BYTES / 32 + 65536);
+		for (size_t i = 0; i < BYTES / size; i++)
+			arena_give(arena, blocks[i], size);
+		arena_flush(arena);
+		assert_int_equal(arena_active(arena), 0);
+	}
+	arena_destroy(arena);
+}
+
 static void
 destroying_an_arena_gives_everything_back(void **state)
 {
@@ -110,6 +137,7 @@ a_grace_period_waits_for_readers_online_only(void **state)
 
 static const struct CMUnitTest leaf_tests[] = {
 	cmocka_unit_test(an_arena_gives_apart_memory_and_counts_it),
+	cmocka_unit_test(every_small_class_fills_its_pages_and_frees_them),
 	cmocka_unit_test(destroying_an_arena_gives_everything_back),
 	cmocka_unit_test(a_grace_period_waits_for_readers_online_only),
 };

@@ -80,6 +80,48 @@ arena_active(const struct arena *arena)
 	return atomic_load_explicit(&arena->active, memory_order_relaxed);
 }
 
+uint64_t
+arena_overhead(const struct arena *arena)
+{
+	(void)arena;
+	return 0;
+}
+
+uint64_t
+arena_free_bytes(const struct arena *arena)
+{
+	(void)arena;
+	return 0;
+}
+
+/* Without slabs there is nothing to drain. */
+void
+arena_drain_begin(struct arena *arena)
+{
+	(void)arena;
+}
+
+bool
+arena_is_drained(const struct arena *arena, const void *memory)
+{
+	(void)arena, (void)memory;
+	return false;
+}
+
+void *
+arena_take_free(struct arena *arena, size_t size)
+{
+	(void)arena, (void)size;
+	return NULL;
+}
+
+bool
+arena_drain_end(struct arena *arena)
+{
+	(void)arena;
+	return true;
+}
+
 void
 arena_flush(struct arena *arena)
 {

@@ -1,0 +1,168 @@
+/* A shard that needs free pages moves small items together, instead of evicting until whole slabs are empty. */
+#include "tests/conformance/store.h"
+#include "tests/dpdk/eal.h"
+
+#include "store/keymap_rte.h"
+
+enum { MIB = 1 << 20, SETS_PER_TICK = 32, SETS_PER_PERIOD = 512 };
+
+/* The only place where this reader is quiescent, so the grace thread's speed does not matter. */
+static void
+pass_grace_period(void)
+{
+	const struct timespec pause = { 0, 50000 };
+	uint64_t stamp = reclaim_stamp();
+
+	reclaim_offline();
+	while (reclaim_completed() <= stamp)
+		nanosleep(&pause, NULL);
+	reclaim_online();
+}
+
+static const char *
+key_of(uint32_t number)
+{
+	static char key[16];
+
+	snprintf(key, sizeof key, "%07u", number);
+	return key;
+}
+
+/* The expiry wheel grows after the arena is full. Each page that it took cost nearly all items. */
+static void
+tiny_items_with_mixed_expiries_stay_in_a_full_cache(void **state)
+{
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 16 * MIB,
+	    .expected_item_size = 256, .grows = true });
+	struct shard *shard = store_shard(store, 0);
+	struct now now = at_ms(0);
+	struct prng prng = { 5 };
+	uint64_t most = 0;
+
+	(void)state;
+	for (uint32_t i = 0; i < 700000; i++) {
+		uint64_t expiry_ms = now.wall_ms + 1000 + prng_below(&prng, 3600000);
+
+		assert_int_equal(set(store, now, key_of(i), view_text("v"), expiry_ms), STORE_OK);
+		if (i % SETS_PER_PERIOD == 0)
+			pass_grace_period();
+		if (i % SETS_PER_TICK == 0)
+			shard_tick(shard, &now, 16);
+		most = shard->items > most ? shard->items : most;
+		assert_true(shard->items >= most * 2 / 3);
+	}
+	assert_true(shard->evictions > most);
+	store_destroy(store);
+}
+
+enum { KEYS = 120000, KEPT_ONE_IN = 3, VALUE_LEN = 100, STAGED_KEYS = 900 };
+
+/* Items come in all three layouts, and in classes of jemalloc's and of the arena's own. */
+static void
+store_numbered(struct store *store, const struct now *now, uint32_t number)
+{
+	struct shard *shard = store_shard(store, 0);
+	struct view key = view_text(key_of(number));
+	uint32_t layout = number / KEPT_ONE_IN % 3;
+	struct item *item;
+
+	assert_int_equal(layout == 0 ? shard_take_plain(shard, now, key, VALUE_LEN, &item) :
+	    layout == 1 ? shard_take(shard, now, key, VALUE_LEN, &item) :
+	    shard_take_extra(shard, now, key, VALUE_LEN, number + 1, &item), STORE_OK);
+	memset(item_value_room(item), (uint8_t)number, VALUE_LEN);
+	item_set_client_flags(item, layout == 0 ? 0 : number);
+	item_set_expiry_ms(item, layout == 0 ? 0 : now->wall_ms + 60000 + number);
+	item_set_state(item, ITEM_STALE);
+	assert_int_equal(shard_publish(shard, now, item, store_digest(store, key)), STORE_OK);
+}
+
+static void
+assert_numbered(const struct item *item, const struct now *now, uint32_t number)
+{
+	uint32_t layout = number / KEPT_ONE_IN % 3;
+	uint8_t value[VALUE_LEN];
+
+	memset(value, (uint8_t)number, sizeof value);
+	assert_true(view_equal(item_value(item), view_of(value, sizeof value)));
+	assert_int_equal(item_client_flags(item), layout == 0 ? 0 : number);
+	assert_int_equal(item_expiry_ms(item), layout == 0 ? 0 : now->wall_ms + 60000 + number);
+	assert_int_equal(item_own_cas(item), layout == 2 ? number + 1 : 0);
+	assert_int_equal(item_state(item), ITEM_STALE);
+}
+
+/* Leaves live items in every slab. */
+static void
+fill_sparsely(struct store *store, const struct now *now)
+{
+	struct shard *shard = store_shard(store, 0);
+
+	for (uint32_t i = 0; i < KEYS; i++)
+		store_numbered(store, now, i);
+	for (uint32_t i = 0; i < KEYS; i++) {
+		struct view key = view_text(key_of(i));
+		uint64_t digest = store_digest(store, key);
+
+		if (i % KEPT_ONE_IN != 0)
+			shard_remove(shard, shard_find(shard, now, key, digest), digest);
+	}
+	while (shard->retired.chain.count > 0) {
+		pass_grace_period();
+		shard_tick(shard, now, KEYS);
+	}
+}
+
+static void
+a_lower_budget_moves_items_and_changes_none(void **state)
+{
+	static uint64_t versions[KEYS];
+	const struct now now = at_ms(0);
+	struct store *store;
+	struct shard *shard;
+	uint32_t kept = 0;
+
+	tested_table = *state;
+	store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 * MIB, .items_max = KEYS,
+	    .staged_max = 1024 });
+	shard = store_shard(store, 0);
+	fill_sparsely(store, &now);
+	shard_stage(shard, true);
+	for (uint32_t i = 0; i < STAGED_KEYS; i++)
+		store_numbered(store, &now, i * KEPT_ONE_IN);
+	for (uint32_t i = 0; i < KEYS; i += KEPT_ONE_IN)
+		versions[i] = shard_find(shard, &now, view_text(key_of(i)),
+		    store_digest(store, view_text(key_of(i))))->version;
+	assert_true(store_resize(store, shard->table_bytes + 12 * MIB));
+	for (uint32_t round = 0; shard->budget_bytes != shard->budget_goal || shard->defrag.stage; round++) {
+		assert_true(round < 10000);
+		pass_grace_period();
+		shard_tick(shard, &now, 64);
+	}
+	assert_int_equal(shard_written(shard), STAGED_KEYS);
+	shard_commit(shard, STAGED_KEYS);
+	for (uint32_t i = 0; i < KEYS; i += KEPT_ONE_IN) {
+		const struct item *item = get(store, now, key_of(i));
+
+		if (!item)
+			continue;
+		assert_numbered(item, &now, i);
+		assert_int_equal(item->version, versions[i]);
+		kept++;
+	}
+	print_message("%u of %u items kept\n", kept, KEYS / KEPT_ONE_IN);
+	assert_true(kept > KEYS / KEPT_ONE_IN / 2);
+	store_destroy(store);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(tiny_items_with_mixed_expiries_stay_in_a_full_cache),
+		cmocka_unit_test_prestate(a_lower_budget_moves_items_and_changes_none, NULL),
+		cmocka_unit_test_prestate(a_lower_budget_moves_items_and_changes_none,
+		    (void *)(uintptr_t)&keymap_rte_hash),
+	};
+
+	eal_start();
+	return cmocka_run_group_tests_name("defragmentation", tests, start_reader, stop_reader);
+}
