@@ -8,6 +8,7 @@
 #include <rte_mbuf_pool_ops.h>
 
 #include "io/netdev.h"
+#include "io/tx_backlog.h"
 
 enum {
 	PAGE = 4096, LINE = RTE_CACHE_LINE_SIZE, HEADER = RTE_ALIGN(sizeof(struct rte_mempool_objhdr), RTE_MEMPOOL_ALIGN),
@@ -16,7 +17,11 @@ enum {
 	PAGED = HEADER + USUAL + KERNEL_HEADROOM,
 	PLACES = (PAGE - PAGED) / LINE + 1,
 	PIECE = 192, /* what EAL notes of each piece of memory */
+	XDP_FILL_RING = 2048, /* whatever rx_descriptors says */
+	OUTSIDE_RINGS = 2048,
 };
+
+_Static_assert(SPARE_MAX + POOL_CACHED + TX_BACKLOG_MAX + 8 * BURST_MAX <= OUTSIDE_RINGS, "what a worker may hold");
 
 static const struct {
 	uint32_t element; /* mbuf and buffer; DPDK puts HEADER before it */
@@ -33,6 +38,17 @@ pool_layout(const struct io_config *config, uint32_t worker)
 	if (strcmp(config->profile.driver, "pci") == 0)
 		return POOL_USUAL;
 	return strcmp(config->profile.driver, "net_af_xdp") == 0 && netdev_is_nic(config->interfaces[worker]) ? POOL_PAGED : POOL_DENSE;
+}
+
+uint32_t
+pool_buffers(const struct io_config *config, uint32_t worker)
+{
+	const struct io_profile *profile = &config->profile;
+	uint32_t most = XDP_FILL_RING + RTE_MAX(profile->rx_descriptors, profile->tx_descriptors) + OUTSIDE_RINGS;
+
+	if (strcmp(profile->driver, "net_af_xdp") != 0 || pool_layout(config, worker) != POOL_DENSE)
+		return profile->mbufs;
+	return RTE_MIN(profile->mbufs, most);
 }
 
 uint32_t

@@ -27,6 +27,12 @@ enum pool_layout { POOL_DENSE, POOL_PAGED, POOL_USUAL };
 /* What worker i's port wants. */
 enum pool_layout pool_layout(const struct io_config *config, uint32_t worker);
 
+/*
+ * How many buffers worker i's pool gets: the profile's mbufs, with one exception. AF_XDP makes its whole pool resident.
+ * On a virtual interface it sends at once, so no buffer waits in a card, and the pool has no more than can be in use.
+ */
+uint32_t pool_buffers(const struct io_config *config, uint32_t worker);
+
 /* Buffers that the pool's per-core cache may keep: half as much again as its size. */
 enum { POOL_CACHE = 256, POOL_CACHED = POOL_CACHE * 3 / 2 };
 

@@ -148,7 +148,7 @@ setup_pools(struct port *port, const struct io_config *config, struct error *err
 	char name[32];
 
 	snprintf(name, sizeof name, "pkt%u", port->worker);
-	port->pool = pool_create(name, pool_layout(config, port->worker), config->profile.mbufs);
+	port->pool = pool_create(name, pool_layout(config, port->worker), pool_buffers(config, port->worker));
 	if (port->pool && port->tails == PORT_TAILS_REFERRED)
 		port->tail_pool = tail_pool_create(&config->profile, port->worker);
 	if (port->pool && (port->tail_pool || port->tails != PORT_TAILS_REFERRED))
@@ -156,7 +156,7 @@ setup_pools(struct port *port, const struct io_config *config, struct error *err
 	return error_set(error, STATUS_NO_MEMORY,
 	    "no memory for %u packet buffers of worker %u (%s): free huge pages "
 	    "(sysctl -w vm.nr_hugepages=N), or set huge_pages: no",
-	    config->profile.mbufs, port->worker, rte_strerror(rte_errno));
+	    pool_buffers(config, port->worker), port->worker, rte_strerror(rte_errno));
 }
 
 static bool

@@ -131,12 +131,27 @@ a_card_keeps_its_buffers_within_pages(void **state)
 	rte_mempool_free(pool);
 }
 
+static void
+af_xdp_on_a_virtual_interface_gets_no_more_buffers_than_it_can_use(void **state)
+{
+	static struct io_config config = { .worker_count = 1, .interfaces = { "lo" },
+		.profile = { .driver = "net_af_xdp", .rx_descriptors = 2048, .tx_descriptors = 2048, .mbufs = COUNT } };
+
+	(void)state;
+	assert_int_equal(pool_buffers(&config, 0), 6144);
+	config.profile.mbufs = 4096;
+	assert_int_equal(pool_buffers(&config, 0), 4096);
+	config.profile = (struct io_profile){ .driver = "net_vhost", .mbufs = COUNT };
+	assert_int_equal(pool_buffers(&config, 0), COUNT);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(buffers_stand_without_gaps),
 		cmocka_unit_test(a_card_behind_an_iommu_finds_each_buffer_in_one_page),
+		cmocka_unit_test(af_xdp_on_a_virtual_interface_gets_no_more_buffers_than_it_can_use),
 		cmocka_unit_test(buffers_are_ready_for_frames),
 		cmocka_unit_test(a_card_keeps_its_buffers_within_pages),
 	};
