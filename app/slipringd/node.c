@@ -231,6 +231,16 @@ launch_workers(struct node *node, struct error *error)
 	return STATUS_OK;
 }
 
+static bool
+all_accept_runs(const struct node *node)
+{
+	struct port_info info = { .accepts_runs = true };
+
+	for (uint32_t i = 0; i < node->config.io.worker_count && info.accepts_runs; i++)
+		node_port_info(node, i, &info);
+	return info.accepts_runs;
+}
+
 static ON_MAIN struct senders *
 create_senders(struct node *node, struct error *error)
 {
@@ -262,6 +272,8 @@ create_core(struct node *node, struct error *error)
 	config->cards_know_items = node->config.store.share != NULL;
 	config->net.vlan = node->config.vlan;
 	config->on_sockets = !io_has_card(&node->config.io);
+	config->worker0 = &node->counters[0];
+	config->accepts_runs = all_accept_runs(node);
 	node->peer_io =
 	    peer_io_create(node->config.io.worker_count, config->threads.count, config->cluster.packet_max, error);
 	node->senders = node->peer_io ? create_senders(node, error) : NULL;
@@ -354,9 +366,9 @@ node_stop(struct node *node)
 	if (node->core)
 		core_stop(node->core);
 	stop_workers(node);
+	core_destroy(node->core);
 	sockets_close(&node->config.sockets, node->sockets);
 	connection_file_close(&node->connections, &node->config);
-	core_destroy(node->core);
 	senders_destroy(node->senders);
 	peer_io_destroy(node->peer_io);
 	local_destroy(node->local);
@@ -443,7 +455,7 @@ node_port_info(const struct node *node, uint32_t worker, struct port_info *info)
 		port_info(node->ports[worker], info);
 	else
 		*info = (struct port_info){ .device = "-", .driver = "sockets", .numa_node = -1,
-			.tails = PORT_TAILS_OFF, .usable = true, .link_up = true, .notice = "" };
+			.tails = PORT_TAILS_OFF, .accepts_runs = true, .usable = true, .link_up = true, .notice = "" };
 }
 
 void

@@ -20,6 +20,7 @@ struct datagram_out {
 	struct view payload;
 	struct view tail; /* more payload, from another place; only for kernel sockets */
 	const struct endpoint *peer;
+	bool peer_accepts_runs; /* only a card asks for this (io/tx_queue.h) */
 };
 
 static inline uint32_t

@@ -141,6 +141,7 @@ struct cluster_action {
 	const uint8_t *packet; /* in cluster_actions.packets */
 	uint16_t len;
 	bool priority;         /* probes, heartbeats, gossip: before any data */
+	bool accepts_runs;     /* SEND of data: the receiver has announced LINK_ACCEPTS_RUNS */
 	uint16_t peer;         /* SEND of data: the link's number for the receiver, from 0 */
 	enum cluster_news news;
 	uint64_t id, ns;

@@ -53,6 +53,7 @@ copy_link_actions(struct cluster *c)
 
 			action_send(c, action, &c->members.places[done->peer].record.address, done->data);
 			action->peer = (uint16_t)done->peer;
+			action->accepts_runs = c->link.peers[done->peer].accepts_runs;
 		} else {
 			struct cluster_action *action = action_add(c, CLUSTER_LOST);
 

@@ -137,6 +137,7 @@ struct port_info {
 	int numa_node;
 	bool tx_checksum;      /* what the port offers and the profile allows */
 	enum port_tails tails;
+	bool accepts_runs;     /* UDP datagrams that another machine has sent as one always arrive cut apart */
 	bool usable;           /* false: the device has failed, or its driver is recovering it; it has no link then */
 	bool link_up;          /* a card's or interface's carrier; vhost: a guest is connected; others say yes */
 	const char *notice;    /* what the operator is to know of the port, "" or sentences; as long as the port lives */

@@ -98,18 +98,32 @@ netdev_is_running(const struct netdev *netdev)
 	return !interface_ioctl(netdev, SIOCGIFFLAGS, &request) || request.ifr_flags & IFF_RUNNING;
 }
 
-bool
-netdev_is_nic(const char *name)
+/* All names are empty if the kernel does not answer. */
+static struct ethtool_drvinfo
+driver_of(const char *name)
 {
 	struct ethtool_drvinfo info = { .cmd = ETHTOOL_GDRVINFO };
 	struct ifreq request = { .ifr_data = (void *)&info };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	bool card;
 
 	if (fd < 0)
-		return false;
+		return info;
 	snprintf(request.ifr_name, sizeof request.ifr_name, "%s", name);
-	card = ioctl(fd, SIOCETHTOOL, &request) == 0 && *info.bus_info;
+	ioctl(fd, SIOCETHTOOL, &request);
 	close(fd);
-	return card;
+	return info;
+}
+
+bool
+netdev_is_nic(const char *name)
+{
+	return driver_of(name).bus_info[0] != '\0';
+}
+
+bool
+netdev_is_veth(const char *name)
+{
+	const struct ethtool_drvinfo info = driver_of(name);
+
+	return strcmp(info.driver, "veth") == 0;
 }

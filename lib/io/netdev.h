@@ -44,5 +44,6 @@ bool netdev_is_running(const struct netdev *netdev);
  * AF_XDP's packet buffers by DMA ("zero copy").
  */
 bool netdev_is_nic(const char *name);
+bool netdev_is_veth(const char *name);
 
 #endif

@@ -151,6 +151,15 @@ start(struct port *port, const struct io_config *config, struct error *error)
 	return STATUS_OK;
 }
 
+/* Packet sockets and generic XDP get a frame as another process of this machine has sent it. veth's XDP does not. */
+static bool
+accepts_runs(const struct port *port)
+{
+	if (strcmp(port->driver, "net_af_xdp") == 0)
+		return netdev_is_nic(port->interface) || netdev_is_veth(port->interface);
+	return strcmp(port->driver, "net_af_packet") != 0;
+}
+
 static void
 fill_names(struct port *port, const struct io_config *config, uint32_t worker)
 {
@@ -189,6 +198,7 @@ port_open(const struct io_config *config, uint32_t worker, uint8_t mac[6], struc
 		return NULL;
 	}
 	fill_names(port, config, worker);
+	port->accepts_runs = accepts_runs(port);
 	device_dpdk_name(config, worker, name);
 	if (!device_find_port(name, &port->id)) {
 		error_set(error, STATUS_UNAVAILABLE,
@@ -271,6 +281,7 @@ port_info(struct port *port, struct port_info *info)
 	info->mtu = port->mtu;
 	info->numa_node = rte_eth_dev_socket_id(port->id);
 	info->tails = port->tails;
+	info->accepts_runs = port->accepts_runs;
 	info->tx_checksum = port->tx_checksum;
 	info->usable = health_is_good(port);
 	info->link_up = info->usable && is_up(port);

@@ -31,6 +31,7 @@ struct port {
 	bool segmenter_sums_ipv4; /* the device computes the IPv4 checksum of each segment */
 	bool gathers;             /* received frames may be chains, or lack their checksum (gather.h) */
 	uint16_t mtu;
+	bool accepts_runs;        /* port_info.accepts_runs */
 	uint16_t peer_port;       /* io_config.peer_port */
 	uint16_t spare_next, spare_end; /* the device's transmit queues that tx_queue_open() has not given out */
 	int packet_socket, interface_index; /* for PORT_SEGMENTER_KERNEL; the socket is -1 if there is none */

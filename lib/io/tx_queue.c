@@ -147,7 +147,8 @@ send_to_kernel(struct tx_queue *queue, const struct datagram_out *datagrams, uin
 	int sent;
 
 	for (uint32_t at = 0; at < count; at += runs[messages++]) {
-		runs[messages] = queue->no_runs ? 1 : datagram_out_run(datagrams + at, count - at);
+		runs[messages] = queue->no_runs || !datagrams[at].peer_accepts_runs ? 1 :
+		    datagram_out_run(datagrams + at, count - at);
 		parts = fill_message(queue, messages, parts, datagrams + at, runs[messages]);
 	}
 	queue->interface.sll_protocol = be16(WIRE_ETHERTYPE_IPV4);

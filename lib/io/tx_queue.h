@@ -5,6 +5,8 @@
  * How: a queue is one of these, in this order:
  *   - a packet socket, beside AF_XDP in copy mode (offload.h). The kernel reads the payloads where they are, and takes
  *     a run of datagrams as one frame (base/datagram_out.h). Linux before 6.2 refuses runs, and gets single datagrams.
+ *     So does a peer that has not said that it accepts runs: a virtual network may deliver them uncut, or without
+ *     checksums.
  *   - the port's own queue, for a caller on the port's lcore.
  *   - a spare transmit queue of the card (profile: spare_tx_queues).
  * Threads: opened and closed on the main thread. In between, one thread sends.

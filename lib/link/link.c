@@ -466,6 +466,7 @@ link_receive(struct link *link, struct link_peer *peer, struct view section)
 		link->counters.malformed++;
 		return;
 	}
+	peer->accepts_runs = header.flags & LINK_ACCEPTS_RUNS;
 	if (header.sequence != 0)
 		link_segment_in(link, peer, &header, &in);
 	else if (header.flags & (LINK_PROBE | LINK_PROBE_REPLY))

@@ -107,6 +107,7 @@ struct link_peer {
 	uint32_t ready_next; /* in the list of peers with something to send */
 	bool ready;
 	/* sending */
+	bool accepts_runs;   /* its last packet had LINK_ACCEPTS_RUNS */
 	bool full;           /* more would have been sent if the window had allowed it */
 	uint32_t generation;
 	uint32_t held;       /* segments, both directions */
@@ -198,6 +199,7 @@ struct link {
 	uint32_t peers_max, segments_max, buffer_count, small_count;
 	uint32_t segment_size;      /* room for the data of a segment */
 	uint16_t packet_max;        /* this node's limit for UDP payloads */
+	bool accepts_runs;          /* set by the caller: this node's packets have LINK_ACCEPTS_RUNS */
 	uint32_t segments_fresh;    /* segments from this index on were never used */
 	uint32_t free, free_count;  /* list of free segments that were used before; number of all free ones */
 	uint32_t small_free, large_free, spent; /* lists of buffers; spent: delivered in the last step */

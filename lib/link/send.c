@@ -70,7 +70,7 @@ packet_send(struct link *link, struct link_peer *peer, uint64_t sequence, uint8_
 	header.generation = peer->generation;
 	header.stamp = stamp_of(link->now_ns);
 	link_ack_fill(peer, link->now_ns, &header);
-	header.flags |= flags;
+	header.flags |= flags | (link->accepts_runs ? LINK_ACCEPTS_RUNS : 0);
 	if (flags & LINK_PROBE) /* it must be as long as a segment beside the longest bitmap */
 		for (; header.words < LINK_WORDS_MAX; header.words++)
 			header.bitmap[header.words] = 0;

@@ -1,8 +1,11 @@
 """Who sends the packets between nodes: a core on worker 0, a core of its own, or replication threads."""
+import contextlib
+import ctypes
 import os
 import re
 import signal
 import subprocess
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -40,9 +43,26 @@ def assert_worker_0_counts_all_frames(lab: cluster.Cluster) -> None:
     assert sum(lab.counters(node)["tx_bytes"] for node in NODES) > 2 * sent
 
 
+def threads_of(pid: int, name: str) -> list[Path]:
+    return [task for task in Path(f"/proc/{pid}/task").iterdir() if (task / "comm").read_text().startswith(name)]
+
+
 def cpu_ns_of_threads(pid: int) -> list[int]:
-    return [int((task / "schedstat").read_text().split()[0]) for task in Path(f"/proc/{pid}/task").iterdir()
-            if (task / "comm").read_text().startswith("replication-")]
+    return [int((task / "schedstat").read_text().split()[0]) for task in threads_of(pid, "replication-")]
+
+
+@contextlib.contextmanager
+def stalled(thread: Path) -> Iterator[None]:
+    seize, interrupt, detach, any_child = 0x4206, 0x4207, 17, 0x40000000
+    libc, tid = ctypes.CDLL(None), int(thread.name)
+    if libc.ptrace(seize, tid, None, None) != 0:
+        pytest.skip("needs ptrace to stop one thread")
+    libc.ptrace(interrupt, tid, None, None)
+    os.waitpid(tid, any_child)
+    try:
+        yield
+    finally:
+        libc.ptrace(detach, tid, None, None)
 
 
 def test_a_core_of_its_own_sends_runs_of_datagrams() -> None:
@@ -64,6 +84,29 @@ def test_threads_carry_the_data(transport: tuple[str, ...]) -> None:
         assert_values_replicate(lab)
         assert_worker_0_counts_all_frames(lab)
         assert len(before) == 2 and all(now > then for now, then in zip(cpu_ns_of_threads(lab.pid("n1")), before))
+
+
+def test_runs_go_only_to_nodes_that_accept_them() -> None:
+    """With its default offloads, the switch passes a run on as one frame, which AF_PACKET cannot use."""
+    with three({}) as lab:
+        lab("kill", "n3", "-9")
+        lab("start", "n3", "--wait", "--set=profile=af_packet")
+        lab.exec("ethtool", "-K", "e0", "tx", "off")
+        for port in ("p1", "p2", "p3"):
+            lab("in", "sw", "ethtool", "-K", port, "tx", "on", "tso", "on", "gso", "on", check=False)
+        lab.await_settled()
+        assert_values_replicate(lab)
+        assert lab.counters("n3")["drop_udp_checksum"] + lab.counters("n3")["drop_ipv4_header"] == 0
+
+
+def test_a_stalled_thread_causes_a_failover() -> None:
+    with three(THREADS) as lab:
+        for name in ("replication-1", "rte-worker"):
+            lab.await_settled()
+            with stalled(threads_of(lab.pid("n3"), name)[0]):
+                wait_for(lambda: lab.states("n1")["n3"] != "Alive", 20, f"a suspicion while {name} is stalled")
+        lab.await_settled()
+        assert_values_replicate(lab)
 
 
 def test_threads_follow_a_new_key() -> None:

@@ -235,6 +235,7 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 		goto no_logic;
 	if (!start_threads(core, senders, error))
 		goto no_threads;
+	core->cluster.link.accepts_runs = core->config.accepts_runs;
 	neighbour_init(&core->neighbours, &core->config.net);
 	core_view_init(core);
 	return true;
@@ -311,6 +312,7 @@ void
 core_connect(struct core *core, struct mailbox *const mailboxes[MAIL_HOMES])
 {
 	memcpy(core->mailboxes, mailboxes, sizeof core->mailboxes);
+	core_stalls_init(core);
 }
 
 void
@@ -329,8 +331,6 @@ core_stop(struct core *core)
 	if (core->started && !core->config.on_worker)
 		pthread_join(core->thread, NULL);
 	core->started = false;
-	replication_threads_stop(core->threads);
-	core->threads = NULL;
 }
 
 void
@@ -338,6 +338,7 @@ core_destroy(struct core *core)
 {
 	if (!core)
 		return;
+	replication_threads_stop(core->threads);
 	core_settings_deinit(core);
 	core_view_deinit(core);
 	node_logic_deinit(&core->logic);

@@ -111,6 +111,7 @@ mail_packet(struct core *core, const struct cluster_action *action, const struct
 	frame->kind = envelope_is_deferred(action->packet) ? PEER_KIND_PLAIN : PEER_KIND_UDP;
 	frame->len = action->len;
 	frame->peer = *peer;
+	frame->peer_accepts_runs = action->accepts_runs;
 	memcpy(frame->bytes, action->packet, action->len);
 	if (frame->kind == PEER_KIND_PLAIN && answer == NEIGHBOUR_FOUND && !needs_fragments(core, frame->len))
 		peer_io_send_plain(core->io, frame, action->peer);
@@ -134,6 +135,8 @@ core_net_send(struct core *core)
 	struct endpoint peers[CLUSTER_PACKETS_MAX];
 	uint32_t count = 0;
 
+	if (core_stalls_found(core))
+		return;
 	for (uint32_t i = 0; i < core->actions.count; i++) {
 		const struct cluster_action *action = &core->actions.list[i];
 		struct endpoint *peer = &peers[count];
@@ -147,8 +150,8 @@ core_net_send(struct core *core)
 		answer = find_neighbour(core, peer);
 		if (core->sender && answer == NEIGHBOUR_FOUND && !needs_fragments(core, action->len) &&
 		    !envelope_is_deferred(action->packet))
-			datagrams[count++] =
-			    (struct datagram_out){ .payload = view_of(action->packet, action->len), .peer = peer };
+			datagrams[count++] = (struct datagram_out){ .payload = view_of(action->packet, action->len),
+				.peer = peer, .peer_accepts_runs = action->accepts_runs };
 		else
 			mail_packet(core, action, peer, answer);
 	}

@@ -32,6 +32,8 @@ struct core_config {
 	bool cards_know_items;         /* NICs read large values directly from items (store_config.share) */
 	char floor_file[224];          /* where the epoch floor is kept */
 	const _Atomic uint32_t *link;  /* link state from net.h; the first step waits for the link */
+	const struct counters *worker0; /* its counters */
+	bool accepts_runs;             /* port_info.accepts_runs of all ports */
 	bool on_worker;                /* no own thread: worker 0 calls core_round() between its rounds */
 };
 
@@ -75,7 +77,7 @@ void core_hand_over(struct core *core, const atomic_bool *hurry) ON_MAIN;
  */
 void core_leave(struct core *core, const atomic_bool *hurry) ON_MAIN;
 void core_stop(struct core *core) ON_MAIN; /* ends the thread; rounds do nothing from now on */
-/* Call it after the workers have stopped. Does nothing for NULL. */
+/* Also ends the replication threads. Call it after the workers have stopped. Does nothing for NULL. */
 void core_destroy(struct core *core) ON_MAIN;
 
 /* Settings that may change while the node runs. */

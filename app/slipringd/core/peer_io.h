@@ -50,6 +50,7 @@ struct peer_frame {
 	uint8_t class; /* enum peer_class: whose pool it is from */
 	uint8_t home;  /* worker whose pool it is from; the core's: WORKER_MAX */
 	uint8_t verdict; /* enum envelope_verdict */
+	bool peer_accepts_runs; /* out: as in struct datagram_out */
 	uint8_t bytes[] __attribute__((aligned(8))); /* UDP_PAYLOAD_MAX, or payload_max if that is more */
 };
 

@@ -18,6 +18,7 @@ struct thread {
 	struct mailbox *mailbox;
 	struct sender *sender; /* NULL: worker 0 sends */
 	pthread_t id;
+	uint64_t rounds;
 	uint32_t key_changes;  /* those that its envelope has had */
 	bool started;
 };
@@ -43,6 +44,12 @@ replication_threads_rekey(struct replication_threads *threads, const uint8_t key
 	threads->key_count = key_count;
 	atomic_fetch_add(&threads->key_changes, 1);
 	pthread_mutex_unlock(&threads->mutex);
+}
+
+const uint64_t *
+replication_threads_rounds(const struct replication_threads *threads, uint32_t thread)
+{
+	return &threads->list[thread].rounds;
 }
 
 static void
@@ -77,6 +84,7 @@ run_round(struct thread *thread)
 	uint32_t count = mailbox_receive(thread->mailbox, (void **)frames, DATAGRAM_OUT_MAX), in = 0, out = 0;
 	struct peer_io *io = thread->all->io;
 
+	counters_bump(&thread->rounds, 1);
 	take_new_keys(thread);
 	for (uint32_t i = 0; i < count; i++) {
 		if (frames[i]->kind == PEER_KIND_PLAIN) {

@@ -32,6 +32,8 @@ struct replication_threads *replication_threads_start(const struct replication_t
     struct error *error) MUST_USE ON_MAIN;
 /* The threads finish the packets that they have, and end. Does nothing for NULL. */
 void replication_threads_stop(struct replication_threads *threads) ON_MAIN;
+/* A counter of the thread's rounds, for relaxed loads until the threads are stopped. */
+const uint64_t *replication_threads_rounds(const struct replication_threads *threads, uint32_t thread);
 /* As envelope_rekey(). The threads use the keys from their next packet on. Any thread. */
 void replication_threads_rekey(struct replication_threads *threads, const uint8_t keys[][AEAD_CLUSTER_KEY_LEN],
     uint8_t key_count);

@@ -140,7 +140,8 @@ sender_send_frames(struct sender *sender, struct peer_frame *const *frames, uint
 		struct view bytes = view_of(frames[i]->bytes, frames[i]->len);
 
 		if (frames[i]->kind != PEER_KIND_RAW) {
-			datagrams[n++] = (struct datagram_out){ .payload = bytes, .peer = &frames[i]->peer };
+			datagrams[n++] = (struct datagram_out){ .payload = bytes, .peer = &frames[i]->peer,
+				.peer_accepts_runs = frames[i]->peer_accepts_runs };
 			continue;
 		}
 		tx_queue_send_frame(sender->queue, bytes);

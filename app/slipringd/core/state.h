@@ -4,7 +4,7 @@
  * Parts: the logic is in lib/node. These files execute its actions: core.c (thread and loop), receive.c (packets in),
  *   step.c (after a step of the cluster), net.c (packets out, neighbours), view.c (state for other threads),
  *   replication_view.c and forwarding_view.c (log lines and counters), floor.c (the epoch on disk), halt.c (the
- *   graceful stop), settings.c (settings that change at run time).
+ *   graceful stop), settings.c (settings that change at run time), stalls.c (threads that have stopped).
  * Threads: only the core's, except for the atomics and the fields that view.c guards with `mutex`.
  */
 #ifndef SLIPRINGD_CORE_STATE_H
@@ -55,6 +55,21 @@ struct core_replication_logged {
 	bool moving;       /* slots are moving between nodes */
 };
 
+/* A thread that packets between nodes pass (stalls.c). */
+struct core_helper {
+	const uint64_t *rounds;
+	struct mailbox *mailbox;
+	uint64_t rounds_seen;
+	uint64_t woken_ns; /* the first attempt to wake it since its last round; 0: none */
+};
+
+struct core_stalls {
+	struct core_helper helpers[1 + REPLICATION_THREADS_MAX];
+	uint64_t check_ns; /* of the next check */
+	uint32_t count;
+	bool found;
+};
+
 struct core {
 	struct cluster cluster; /* first, because parts of it are aligned to cache lines */
 	struct node_logic logic;
@@ -72,6 +87,7 @@ struct core {
 	struct now now;
 	struct neighbours neighbours;
 	struct halt_poll halt_poll;
+	struct core_stalls stalls;
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of the workers */
 	struct resolver *resolver;  /* owned by the main thread; NULL if no seed was given by name */
 	uint32_t pending_event_count;
@@ -95,7 +111,7 @@ struct core {
 	struct core_settings *_Atomic settings; /* new settings for the core to apply, or NULL */
 };
 
-/* Each of these files calls only those below it: core.c, receive.c, step.c, net.c. */
+/* Each of these files calls only those below it: core.c, receive.c, step.c, net.c, stalls.c. */
 
 /* receive.c: handles waiting packets from other nodes. Returns whether there were any. */
 bool core_receive(struct core *core) ON_CORE;
@@ -114,6 +130,11 @@ void core_net_release(struct core *core, struct peer_frame *frame) ON_CORE;
 void core_net_tick(struct core *core) ON_CORE;
 /* Publishes the members' boot ids, by which the workers recognize their packets. */
 void core_net_publish_boots(struct core *core) ON_CORE;
+
+/* stalls.c */
+void core_stalls_init(struct core *core);
+/* Whether worker 0 or a replication thread has stopped, so that this node must send nothing. */
+bool core_stalls_found(struct core *core) ON_CORE;
 
 /* settings.c */
 /* Applies new settings, if there are any. */

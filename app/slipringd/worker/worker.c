@@ -99,7 +99,8 @@ peers_in(struct worker *w)
 	uint32_t n = 0;
 
 	if (__builtin_expect(w->peer_io != NULL, 0))
-		n = peer_io_in(w->peer_io, w->config.serve.worker, w->burst.datagrams, w->burst.datagram_count, w->counters);
+		n = peer_io_in(w->peer_io, w->config.serve.worker, w->burst.datagrams, w->burst.datagram_count,
+		    w->counters);
 	if (n)
 		counter_add(w->counters, COUNTER_PEER_FRAMES_IN, n);
 	return n;
@@ -107,7 +108,7 @@ peers_in(struct worker *w)
 
 enum round { ROUND_EMPTY, ROUND_OF_PEERS /* nothing but frames from and to other nodes */, ROUND_BUSY };
 
-/* Values were read before now; that matters only where other nodes may lead the same slots later (serve/commit_wait.h). */
+/* Values were read before now. That matters only if other nodes may lead the slots later (serve/commit_wait.h). */
 static ON_WORKER void
 note_ran(struct worker *w)
 {
@@ -217,8 +218,9 @@ soon_idle(struct worker *w)
 }
 
 /*
- * Only work that follows other work closely earns a full spell of polling. After a request now and then polling finds nothing, and on a
- * shared CPU it costs the next one a millisecond: the scheduler lets whoever used the CPU for so long wait for the others.
+ * Only work that follows other work closely earns a full period of polling. After an occasional request, polling finds
+ * nothing. On a shared CPU it also delays the next request by a millisecond, because the scheduler makes a thread that
+ * has used the CPU for so long wait for the others.
  */
 static void
 stay_awake(struct worker *w)
@@ -246,8 +248,9 @@ sleep_us(const struct worker *w)
 }
 
 /*
- * The CPU is offered to other nodes that share it: at the first empty round after frames from or to others, and while the guest polls for
- * an answer. The scheduler alone would let whom we have just told something wait until we sleep (bench/bench_forward.c).
+ * Yields the CPU to other nodes that share it: in the first empty round after frames from or to them, and while the
+ * guest polls for an answer. Otherwise the receiver of a message would wait until this worker sleeps
+ * (bench/bench_forward.c).
  */
 static ON_WORKER void
 idle(struct worker *w)

@@ -108,7 +108,7 @@ void worker_connect_core(struct worker *worker, struct peer_io *io, struct sende
 /* Before worker_main starts. */
 void worker_connect_guest(struct worker *worker, const struct worker_guest *guest);
 void worker_destroy(struct worker *worker) ON_MAIN;
-int worker_main(void *worker); /* returns 0 after worker_stop */
+int worker_main(void *argument); /* returns 0 after worker_stop */
 void worker_stop(struct worker *worker);
 /*
  * A node that stops ends its connections first: tcp_stop(), round by round. Any thread. False: the worker has not looked at them since; else *left

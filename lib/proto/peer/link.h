@@ -66,6 +66,7 @@ enum link_flag {
 	LINK_ACK_LATER = 2, /* the sender's window has room, so this segment needs no early acknowledgement */
 	LINK_PROBE = 4,       /* struct link_sizes and padding follow; the receiver replies */
 	LINK_PROBE_REPLY = 8, /* struct link_sizes follows */
+	LINK_ACCEPTS_RUNS = 16, /* the sender can receive datagrams that were sent as one (base/datagram_out.h) */
 };
 
 struct link_header {
