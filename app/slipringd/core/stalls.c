@@ -51,7 +51,7 @@ core_stalls_found(struct core *core)
 	for (uint32_t i = 0; i < stalls->count; i++)
 		stalls->found |= is_stalled(&stalls->helpers[i], now_ns);
 	if (stalls->found)
-		log_limited(&limit, LOG_LEVEL_WARN, "cluster: worker 0 or a replication thread is stalled, so this node "
-		    "sends nothing and others will take over; check what else uses its CPUs");
+		log_limited(&limit, LOG_LEVEL_WARN, "cluster: worker 0 or a replication thread is stalled, so this "
+		    "node sends nothing and others will take over; check what else uses its CPUs");
 	return stalls->found;
 }
