@@ -84,9 +84,13 @@ void
 once_prefetch(const struct once *once, uint64_t client, uint64_t sequence)
 {
 	uint64_t hash = mix(client ^ once->seed);
+	uint32_t set = set_of(hash, sequence);
 
 	__builtin_prefetch(&once->clients[hash & (ONCE_CLIENTS - 1)], 1);
-	__builtin_prefetch(&once->tags[set_of(hash, sequence)], 1);
+	__builtin_prefetch(&once->tags[set], 1);
+	/* Most results are settled soon, so the first way is usually the one that is written. */
+	__builtin_prefetch(&once->results[set], 1);
+	__builtin_prefetch(&once->slots[set], 1);
 }
 
 /* Gives an entry to a client that has none. */

@@ -119,6 +119,23 @@ chain_peek(const struct chain_pool *pool, const struct chain *chain)
 	return &chunk->words[chunk->begin];
 }
 
+const uint32_t *
+chain_peek_ahead(const struct chain_pool *pool, const struct chain *chain, uint32_t ahead)
+{
+	const struct chain_chunk *chunk;
+	uint32_t at;
+
+	if (chain->count <= ahead)
+		return NULL;
+	chunk = &pool->chunks[chain->first];
+	at = chunk->begin + ahead * chain->record_words;
+	if (at < chunk->end)
+		return &chunk->words[at];
+	at -= chunk->end;
+	chunk = &pool->chunks[chunk->next];
+	return chunk->begin + at < chunk->end ? &chunk->words[chunk->begin + at] : NULL;
+}
+
 void
 chain_drop(struct chain_pool *pool, struct chain *chain)
 {

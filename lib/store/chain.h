@@ -58,6 +58,8 @@ void chain_init(struct chain *chain, uint32_t record_words);
 bool chain_push(struct chain_pool *pool, struct chain *chain, const uint32_t *record) MUST_USE;
 /* The oldest record, which stays; NULL when there is none. Dies with the next call. */
 const uint32_t *chain_peek(const struct chain_pool *pool, const struct chain *chain);
+/* The record that is `ahead` places behind the oldest, or NULL. For prefetching: it searches two chunks at most. */
+const uint32_t *chain_peek_ahead(const struct chain_pool *pool, const struct chain *chain, uint32_t ahead);
 /* Drops the oldest record. */
 void chain_drop(struct chain_pool *pool, struct chain *chain);
 

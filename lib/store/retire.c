@@ -5,6 +5,9 @@
 
 enum { RECORD_WORDS = 2, LIMIT_MIN = 4096, LIMIT_MAX = 65536 };
 
+/* Records. An item has left the CPU's cache during its grace period, and freeing it reads its header. */
+enum { PREFETCH_AHEAD = 8 };
+
 /* In a record's first word, where an item's address has no bit: it was still pinned when a grace period was over. */
 enum { FOUND_PINNED = 1 };
 
@@ -83,6 +86,12 @@ still_pinned(const struct item *item)
 	return __atomic_load_n(&item->pins, __ATOMIC_ACQUIRE) != 0;
 }
 
+static struct item *
+item_of(const uint32_t *record)
+{
+	return (struct item *)(uintptr_t)((uint64_t)record[1] << 32 | (record[0] & ~(uint32_t)FOUND_PINNED));
+}
+
 /* The next item whose grace period is over, and its item_taken() in *size; NULL when there is none. */
 static struct item *
 next_free(struct retire_list *list, uint64_t completed, size_t *size)
@@ -93,9 +102,12 @@ next_free(struct retire_list *list, uint64_t completed, size_t *size)
 
 	if (list->stamp_count == 0 || completed <= stamp->stamp)
 		return NULL;
+	record = chain_peek_ahead(&list->pool, &list->chain, PREFETCH_AHEAD);
+	if (record)
+		__builtin_prefetch(item_of(record), 1);
 	record = chain_peek(&list->pool, &list->chain);
 	CHECK(record);
-	item = (struct item *)(uintptr_t)((uint64_t)record[1] << 32 | (record[0] & ~(uint32_t)FOUND_PINNED));
+	item = item_of(record);
 	*size = item_taken(item);
 	if (!(record[0] & FOUND_PINNED))
 		list->bytes -= arena_rounded(*size);

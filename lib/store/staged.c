@@ -4,7 +4,18 @@
 
 #include "base/check.h"
 
-enum { PREFETCH_AHEAD = 4 }; /* writes; the ring is too large to stay in the CPU's cache */
+enum {
+	PREFETCH_AHEAD = 4, /* writes; the ring is too large to stay in the CPU's cache */
+	COMMIT_BATCH = 16,  /* writes whose cache misses overlap in a commit */
+	/* A position is known too late to prefetch its chain's head, so the heads must stay in the CPU's cache. */
+	POSITION_HEADS_MAX = 2048,
+};
+
+static uint32_t
+position_heads(uint32_t limit)
+{
+	return limit < POSITION_HEADS_MAX ? limit : POSITION_HEADS_MAX;
+}
 
 struct staged *
 staged_create(uint32_t writes_max, struct error *error)
@@ -18,7 +29,7 @@ staged_create(uint32_t writes_max, struct error *error)
 		*staged = (struct staged){ .limit = limit, .group_from = UINT64_MAX,
 			.writes = calloc(limit, sizeof *staged->writes),
 			.outcomes = calloc(limit, sizeof *staged->outcomes), .by_key = calloc(limit, sizeof(uint64_t)),
-			.by_position = calloc(limit, sizeof(uint64_t)) };
+			.by_position = calloc(position_heads(limit), sizeof(uint64_t)) };
 	if (staged && staged->writes && staged->outcomes && staged->by_key && staged->by_position)
 		return staged;
 	staged_destroy(staged);
@@ -41,8 +52,10 @@ staged_destroy(struct staged *staged)
 uint64_t
 staged_bytes(const struct staged *staged)
 {
-	return staged ? sizeof *staged + (uint64_t)staged->limit *
-	    (sizeof *staged->writes + sizeof *staged->outcomes + 2 * sizeof(uint64_t)) : 0;
+	if (!staged)
+		return 0;
+	return sizeof *staged + position_heads(staged->limit) * sizeof *staged->by_position +
+	    (uint64_t)staged->limit * (sizeof *staged->writes + sizeof *staged->outcomes + sizeof *staged->by_key);
 }
 
 static uint64_t
@@ -66,7 +79,7 @@ key_head(const struct staged *staged, uint64_t digest)
 static uint64_t *
 position_head(const struct staged *staged, uint32_t position)
 {
-	return &staged->by_position[position & (staged->limit - 1)];
+	return &staged->by_position[position & (staged->limit - 1) & (POSITION_HEADS_MAX - 1)];
 }
 
 uint64_t
@@ -350,6 +363,25 @@ publish_write(struct shard *shard, const struct staged_write *write)
 	retire_put(&shard->retired, write->item);
 }
 
+/* The items of these writes, and those that they replace, have left the CPU's cache during the round trip. */
+static void
+prefetch_commits(const struct shard *shard, uint64_t last)
+{
+	uint32_t positions[COMMIT_BATCH], n = 0;
+
+	for (uint64_t at = shard->staging->gone + 1; at <= last; at++) {
+		const struct staged_write *write = write_at(shard->staging, at);
+
+		__builtin_prefetch(write_at(shard->staging, at + COMMIT_BATCH));
+		if (write->ended)
+			continue;
+		__builtin_prefetch(write->item, 1);
+		positions[n++] = write->position;
+	}
+	if (n > 1)
+		keymap_prefetch(shard->map, positions, n);
+}
+
 void
 shard_commit(struct shard *shard, uint64_t number)
 {
@@ -362,9 +394,13 @@ shard_commit(struct shard *shard, uint64_t number)
 	watched = shard_is_watched(shard);
 	if (watched)
 		event_ring_group(shard->events, true);
-	while (staged->gone < number) {
+	for (uint64_t prefetched = staged->gone; staged->gone < number; staged->gone++) {
 		const struct staged_write *write = write_at(staged, staged->gone + 1);
 
+		if (staged->gone == prefetched) {
+			prefetched = number - prefetched < COMMIT_BATCH ? number : prefetched + COMMIT_BATCH;
+			prefetch_commits(shard, prefetched);
+		}
 		if (__builtin_expect(write->superseded, 0))
 			shard->superseded_bytes -= item_bytes(write->item);
 		if (!write->ended) {
@@ -373,7 +409,6 @@ shard_commit(struct shard *shard, uint64_t number)
 		} else if (write->drops) {
 			retire_put(&shard->retired, write->item);
 		}
-		staged->gone++;
 	}
 	if (watched)
 		event_ring_group(shard->events, false);
@@ -418,7 +453,9 @@ shard_prefetch_staged(const struct shard *shard, uint64_t digest)
 bool
 shard_is_staged(const struct shard *shard, uint64_t digest)
 {
-	return shard->staging && *key_head(shard->staging, digest) > shard->staging->gone;
+	const struct staged *staged = shard->staging;
+
+	return staged && count_of(staged) > 0 && *key_head(staged, digest) > staged->gone;
 }
 
 /* --- writes that change nothing here ------------------------------------------------------------ */

@@ -17,7 +17,7 @@
  *   staged. Other superseded versions wait for their commit, and no item is evicted to make room for them.
  * Keys that another node leads now: the new leader's changes replace the writes still staged here (staged_forget).
  * Threads: the owner. Any thread reads `committed`, and the core also reads the writes.
- * Memory: allocated by staged_create; 136 bytes for each write that may be staged. Only numbered writes touch the 48
+ * Memory: allocated by staged_create; 128 bytes for each write that may be staged. Only numbered writes touch the 48
  *   bytes for the outcome.
  * Invariants:
  *   1. A write's number determines its index in the ring.
