@@ -277,7 +277,7 @@ prefetch_changes(struct serve *serve, const struct now *now, struct reader *in, 
 		} else if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE) {
 			*digest = store_digest(serve->config.store, change->key);
 			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
-			shard_prefetch_staged(serve->shard, *digest);
+			shard_prefetch_apply(serve->shard, *digest, change->slot);
 		}
 	}
 	if (keys > 1)

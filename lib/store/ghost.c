@@ -73,6 +73,12 @@ ghost_put(struct ghost *ghost, uint64_t digest, uint64_t bytes)
 	ghost->clock += bytes;
 }
 
+void
+ghost_prefetch(const struct ghost *ghost, uint64_t digest)
+{
+	__builtin_prefetch(set_of(ghost, digest));
+}
+
 bool
 ghost_take(struct ghost *ghost, uint64_t digest, uint64_t window)
 {

@@ -48,5 +48,7 @@ uint64_t ghost_bytes(const struct ghost *ghost);
 void ghost_put(struct ghost *ghost, uint64_t digest, uint64_t bytes);
 /* Was it put within the last `window` bytes? Forgets it. */
 bool ghost_take(struct ghost *ghost, uint64_t digest, uint64_t window);
+/* Starts to load what ghost_take() reads. */
+void ghost_prefetch(const struct ghost *ghost, uint64_t digest);
 
 #endif

@@ -647,6 +647,16 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 	return shard_take_plain(shard, now, copy->key, copy->value.len, item);
 }
 
+void
+shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot)
+{
+	__builtin_prefetch(&shard->fence->since[slot]);
+	__builtin_prefetch(&shard->fence->told[slot]);
+	__builtin_prefetch(&shard->slots.keys.visible[slot], 1);
+	ghost_prefetch(&shard->queue.ghost, digest);
+	shard_prefetch_staged(shard, digest);
+}
+
 bool
 shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy)
 {

@@ -253,6 +253,8 @@ struct store_copy {
  * version, the item gets the lowest that is seen. False: there is no room, and the key is gone, with its old value.
  */
 bool shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy) ON_WORKER;
+/* Owner. Starts to load what shard_apply() reads for a key, except for the table. */
+void shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot) ON_WORKER;
 /*
  * Owner. Stores what a replica still has of a key that was missing here, unless it was written since write `after`, or flushed. Replicas are not told. False:
  * nothing was stored.

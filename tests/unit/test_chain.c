@@ -114,6 +114,28 @@ a_sweep_keeps_the_order_and_gives_chunks_back(void **state)
 	chain_pool_deinit(&pool);
 }
 
+static void
+records_behind_the_oldest_are_found_across_chunks(void **state)
+{
+	struct chain_pool pool = new_pool(100, 2, 1);
+	struct chain chain;
+
+	(void)state;
+	chain_init(&chain, 2);
+	assert_null(chain_peek_ahead(&pool, &chain, 0));
+	for (uint32_t i = 0; i < 100; i++)
+		assert_true(chain_push(&pool, &chain, (uint32_t[]){ i, 0 }));
+	assert_null(chain_peek_ahead(&pool, &chain, CHAIN_CHUNK_WORDS)); /* it is in the third chunk */
+	for (uint32_t i = 0; i < 100; i++) {
+		if (i + 8 < 100)
+			assert_int_equal(*chain_peek_ahead(&pool, &chain, 8), i + 8);
+		else
+			assert_null(chain_peek_ahead(&pool, &chain, 8));
+		chain_drop(&pool, &chain);
+	}
+	chain_pool_deinit(&pool);
+}
+
 /* Pushes, drops and sweeps in any order: what stays comes out in order. */
 static void
 sweeping_while_the_queue_moves_loses_nothing(void **state)
@@ -157,6 +179,7 @@ main(void)
 		cmocka_unit_test(records_come_out_in_order_and_chunks_go_back),
 		cmocka_unit_test(a_pool_without_chunks_says_so),
 		cmocka_unit_test(a_sweep_keeps_the_order_and_gives_chunks_back),
+		cmocka_unit_test(records_behind_the_oldest_are_found_across_chunks),
 		cmocka_unit_test(sweeping_while_the_queue_moves_loses_nothing),
 	};
 
