@@ -85,12 +85,12 @@ def redis_figures(said):
     return {"requests_per_s": float(row["rps"]), "p50_ms": float(row["p50_latency_ms"]), "p99_ms": float(row["p99_latency_ms"])}
 
 
-def wait_for(condition, seconds, what):
+def wait_for(condition, seconds, what, pause=0.02):
     end_at = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > end_at:
             raise BenchError(f"{what}: not within {seconds} s")
-        time.sleep(0.02)
+        time.sleep(pause)
 
 
 # --- huge pages ------------------------------------------------------------------

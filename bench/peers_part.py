@@ -34,9 +34,9 @@ SINGLE_LOADS = {"get-1k": Load("GET/s of 1 kB, 16 deep", "GET", 1000, 16, 100000
                 "get-100k": Load("GET/s of 100 kB", "GET", 100000, 1, 1500),
                 "get-1m": Load("GET/s of 1 MB", "GET", 1000000, 1, 160),
                 "set-1m": Load("SET/s of 1 MB", "SET", 1000000, 1, 160)}
-REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 160000),
-                    "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 50000),
-                    "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 4000)}
+REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 400000),
+                    "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 100000),
+                    "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 10000)}
 
 
 def row_names(text: str) -> list[str]:

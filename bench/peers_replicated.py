@@ -29,7 +29,8 @@ SET_KEYS = 10000
 RESYNC_KEYS, RESYNC_VALUE_LEN = 300000, 1000
 RESYNC_TIMEOUT_S = 120
 BASELINE_S, READ_PAUSE_S, POLL_S = 0.6, 0.001, 0.05
-RESYNC, P99_BEFORE, P99_DURING = "MB/s of a full resync", "p99 of a reader before it, us", "p99 during it, us"
+RESYNC, RESYNC_BESIDE_READER = "MB/s of a full resync", "MB/s of a full resync beside a reader"
+P99_BEFORE, P99_DURING = "p99 of the reader before it, us", "p99 during it, us"
 # The snapshot goes from socket to socket at once. The values would compress to almost nothing, which real ones do not.
 REDIS_OPTIONS = ("--repl-diskless-sync-delay", 0, "--repl-diskless-load", "swapdb", "--rdbcompression", "no",
                  "--client-output-buffer-limit", "replica 0 0 0")
@@ -158,7 +159,9 @@ def baseline_p99_us(client: RespClient, keys: int, seconds: float) -> float:
 def resync(groups: dict[str, Copies], scale: float, turns: int) -> Lines:
     """Only the interval before a resync is guarded: the guard cannot follow processes that start during it."""
     keys = max(1, int(RESYNC_KEYS * scale))
-    lines: Lines = {label: {product: [] for product in groups} for label in (RESYNC, P99_BEFORE, P99_DURING)}
+    megabytes = keys * RESYNC_VALUE_LEN / 1e6
+    lines: Lines = {label: {product: [] for product in groups}
+                    for label in (RESYNC, RESYNC_BESIDE_READER, P99_BEFORE, P99_DURING)}
     for group in groups.values():
         with group.entry.resp() as client:
             client.call("FLUSHALL")
@@ -167,12 +170,17 @@ def resync(groups: dict[str, Copies], scale: float, turns: int) -> Lines:
     for turn in range(turns):
         for product in in_turn(list(groups), turn):
             group = groups[product]
+            group.begin_resync()
+            begun = time.monotonic()
+            wait_for(group.is_synced, RESYNC_TIMEOUT_S, f"the resync of {product}", POLL_S)
+            lines[RESYNC][product].append(megabytes / (time.monotonic() - begun))
+            group.await_sync()
             with group.entry.resp() as client:
                 baseline = functools.partial(baseline_p99_us, client, keys, BASELINE_S * scale)
                 lines[P99_BEFORE][product].append(guarded(groups, product, baseline))
                 group.begin_resync()
                 begun = time.monotonic()
                 lines[P99_DURING][product].append(read_p99_us(client, keys, group.is_synced))
-                lines[RESYNC][product].append(keys * RESYNC_VALUE_LEN / 1e6 / (time.monotonic() - begun))
+                lines[RESYNC_BESIDE_READER][product].append(megabytes / (time.monotonic() - begun))
             group.await_sync()
     return lines
