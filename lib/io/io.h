@@ -157,7 +157,7 @@ struct mailbox;
 struct mailbox *mailbox_create(const char *name, uint32_t size, struct error *error) MUST_USE;
 void mailbox_destroy(struct mailbox *mailbox);
 bool mailbox_send(struct mailbox *mailbox, void *mail); /* false: full; wakes a sleeper */
-void mailbox_kick(struct mailbox *mailbox);              /* wakes a sleeper without mail */
+void mailbox_kick(struct mailbox *mailbox);              /* ends the present or the next sleep, without mail */
 /* Returns how many went in, from the first on; one wake-up for all. */
 uint32_t mailbox_send_many(struct mailbox *mailbox, void *const *mails, uint32_t n);
 uint32_t mailbox_receive(struct mailbox *mailbox, void **mails, uint32_t n); /* its owner's thread only */

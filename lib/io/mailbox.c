@@ -19,6 +19,7 @@ struct mailbox {
 	struct mailbox *attached[MAILBOX_ATTACHED_MAX];
 	uint32_t attached_count;
 	_Alignas(64) atomic_bool sleeping;
+	atomic_bool kicked; /* since its owner last tried to sleep */
 };
 
 struct mailbox *
@@ -73,10 +74,9 @@ mailbox_move(struct mailbox *bell, struct mailbox *to)
 	mailbox_attach(bell, to);
 }
 
-void
-mailbox_kick(struct mailbox *mailbox)
+static void
+wake_sleeper(struct mailbox *bell)
 {
-	struct mailbox *bell = mailbox->bell;
 	uint64_t one = 1;
 
 	/* Orders the enqueue before the look at the flag; the sleeper's fence is its mirror. */
@@ -88,12 +88,26 @@ mailbox_kick(struct mailbox *mailbox)
 	}
 }
 
+/* Without the flag, a kick would be lost on an owner that has looked for work and is about to sleep. */
+void
+mailbox_kick(struct mailbox *mailbox)
+{
+	struct mailbox *bell = mailbox->bell;
+
+	/* Orders the caller's news before the look at the flag, which the owner may be clearing. */
+	atomic_thread_fence(memory_order_seq_cst);
+	if (atomic_load_explicit(&bell->kicked, memory_order_relaxed))
+		return;
+	atomic_store_explicit(&bell->kicked, true, memory_order_relaxed);
+	wake_sleeper(bell);
+}
+
 bool
 mailbox_send(struct mailbox *mailbox, void *mail)
 {
 	if (rte_ring_mp_enqueue(mailbox->ring, mail) != 0)
 		return false;
-	mailbox_kick(mailbox);
+	wake_sleeper(mailbox->bell);
 	return true;
 }
 
@@ -103,7 +117,7 @@ mailbox_send_many(struct mailbox *mailbox, void *const *mails, uint32_t n)
 	uint32_t sent = rte_ring_mp_enqueue_burst(mailbox->ring, mails, n, NULL);
 
 	if (sent)
-		mailbox_kick(mailbox);
+		wake_sleeper(mailbox->bell);
 	return sent;
 }
 
@@ -195,9 +209,11 @@ io_wait_also(struct port *port, int fd, struct mailbox *mailbox, uint32_t timeou
 	/* Orders the flag before the last look at the rings: whoever enqueues after
 	 * this look sees the flag and kicks. */
 	atomic_thread_fence(memory_order_seq_cst);
-	if (!any_mail(mailbox))
+	if (!any_mail(mailbox) && !atomic_load_explicit(&mailbox->kicked, memory_order_relaxed))
 		sleep_on(port, mailbox->event, fd, timeout_us);
 	atomic_store_explicit(&mailbox->sleeping, false, memory_order_relaxed);
+	atomic_store_explicit(&mailbox->kicked, false, memory_order_relaxed);
+	atomic_thread_fence(memory_order_seq_cst); /* before the caller looks for the news of a kick that was skipped */
 }
 
 void
