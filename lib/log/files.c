@@ -1,0 +1,306 @@
+#include "log/files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "log/format.h"
+
+struct files {
+	struct log_disk disk;
+	int directory;
+	char path[PATH_MAX];
+	/* the background sync */
+	pthread_t thread;
+	bool has_thread;
+	sem_t begun, ended;
+	int sync_fd;    /* -1 ends the thread */
+	int sync_errno; /* 0: success */
+	atomic_bool sync_done;
+	void (*wake)(void *context);
+	void *wake_context;
+};
+
+static struct files *
+files_of(struct log_disk *disk)
+{
+	return (struct files *)disk;
+}
+
+static enum status
+fail(const struct log_disk *disk, const char *action, const char *name, struct error *error)
+{
+	return error_set(error, STATUS_IO, "cannot %s %s/%s: %s", action, disk->path, name, strerror(errno));
+}
+
+/* --- files ------------------------------------------------------------------------------------ */
+
+static void
+close_file(struct log_disk *disk, struct log_file *file)
+{
+	(void)disk;
+	if (file->handle >= 0)
+		close(file->handle);
+	file->handle = -1;
+}
+
+/* O_NONBLOCK has no effect on a regular file, and keeps a FIFO of the same name from blocking. */
+static enum status
+open_file(struct log_disk *disk, const char *name, enum log_open_mode mode, struct log_file *file, struct error *error)
+{
+	int flags = mode == LOG_OPEN_READ ? O_RDONLY : mode == LOG_OPEN_WRITE ? O_WRONLY : O_WRONLY | O_CREAT | O_TRUNC;
+	struct stat status;
+
+	snprintf(file->name, sizeof file->name, "%s", name);
+	file->handle = openat(files_of(disk)->directory, name, flags | O_CLOEXEC | O_NONBLOCK, 0600);
+	if (file->handle < 0 && errno == ENOENT && mode != LOG_OPEN_EMPTY)
+		return error_set(error, STATUS_UNAVAILABLE, "%s/%s does not exist", disk->path, name);
+	if (file->handle < 0 || fstat(file->handle, &status) != 0) {
+		fail(disk, "open", name, error);
+		close_file(disk, file);
+		return error->status;
+	}
+	file->size = (uint64_t)status.st_size;
+	return STATUS_OK;
+}
+
+static enum status
+read_file(struct log_disk *disk, const struct log_file *file, uint64_t offset, uint8_t *bytes, uint32_t len,
+    struct error *error)
+{
+	for (uint32_t done = 0; done < len;) {
+		ssize_t got = pread(file->handle, bytes + done, len - done, (off_t)(offset + done));
+
+		if (got == 0)
+			return error_set(error, STATUS_IO, "%s/%s shrank while it was read", disk->path, file->name);
+		if (got < 0 && errno != EINTR)
+			return fail(disk, "read", file->name, error);
+		done += got > 0 ? (uint32_t)got : 0;
+	}
+	return STATUS_OK;
+}
+
+static enum status
+write_file(struct log_disk *disk, const struct log_file *file, uint64_t offset, struct view bytes, struct error *error)
+{
+	for (uint32_t done = 0; done < bytes.len;) {
+		ssize_t put = pwrite(file->handle, bytes.data + done, bytes.len - done, (off_t)(offset + done));
+
+		if (put < 0 && errno != EINTR)
+			return fail(disk, "write", file->name, error);
+		done += put > 0 ? (uint32_t)put : 0;
+	}
+	return STATUS_OK;
+}
+
+static enum status
+truncate_file(struct log_disk *disk, const struct log_file *file, uint64_t size, struct error *error)
+{
+	return ftruncate(file->handle, (off_t)size) == 0 ? STATUS_OK : fail(disk, "truncate", file->name, error);
+}
+
+/* --- syncs ------------------------------------------------------------------------------------ */
+
+static enum status
+sync_file(struct log_disk *disk, const struct log_file *file, struct error *error)
+{
+	return fdatasync(file->handle) == 0 ? STATUS_OK : fail(disk, "sync", file->name, error);
+}
+
+static void
+await(sem_t *semaphore)
+{
+	while (sem_wait(semaphore) != 0)
+		continue; /* a signal */
+}
+
+static void
+run_sync(struct files *files)
+{
+	files->sync_errno = fdatasync(files->sync_fd) == 0 ? 0 : errno;
+	atomic_store(&files->sync_done, true);
+	sem_post(&files->ended);
+	if (files->wake)
+		files->wake(files->wake_context);
+}
+
+static void *
+sync_main(void *argument)
+{
+	struct files *files = argument;
+
+	pthread_setname_np(pthread_self(), "log-sync");
+	for (await(&files->begun); files->sync_fd >= 0; await(&files->begun))
+		run_sync(files);
+	return NULL;
+}
+
+static void
+begin_sync(struct log_disk *disk, const struct log_file *file)
+{
+	struct files *files = files_of(disk);
+
+	files->sync_fd = file->handle;
+	atomic_store(&files->sync_done, false);
+	if (!files->has_thread)
+		files->has_thread = pthread_create(&files->thread, NULL, sync_main, files) == 0;
+	if (files->has_thread)
+		sem_post(&files->begun);
+	else
+		run_sync(files);
+}
+
+static bool
+is_sync_done(struct log_disk *disk)
+{
+	return atomic_load(&files_of(disk)->sync_done);
+}
+
+static enum status
+end_sync(struct log_disk *disk, const struct log_file *file, struct error *error)
+{
+	await(&files_of(disk)->ended);
+	errno = files_of(disk)->sync_errno;
+	return errno == 0 ? STATUS_OK : fail(disk, "sync", file->name, error);
+}
+
+/* --- names ------------------------------------------------------------------------------------ */
+
+static enum status
+rename_file(struct log_disk *disk, const char *from, const char *to, struct error *error)
+{
+	int directory = files_of(disk)->directory;
+
+	return renameat(directory, from, directory, to) == 0 ? STATUS_OK : fail(disk, "replace", to, error);
+}
+
+static enum status
+remove_file(struct log_disk *disk, const char *name, struct error *error)
+{
+	return unlinkat(files_of(disk)->directory, name, 0) == 0 ? STATUS_OK : fail(disk, "remove", name, error);
+}
+
+static enum status
+sync_names(struct log_disk *disk, struct error *error)
+{
+	return fsync(files_of(disk)->directory) == 0 ? STATUS_OK : fail(disk, "sync", ".", error);
+}
+
+static uint64_t
+free_bytes(struct log_disk *disk)
+{
+	struct statvfs figures;
+
+	if (fstatvfs(files_of(disk)->directory, &figures) != 0 || figures.f_blocks == 0)
+		return UINT64_MAX;
+	return (uint64_t)figures.f_bavail * figures.f_frsize;
+}
+
+static uint64_t
+next_segment(struct log_disk *disk, uint64_t segment)
+{
+	DIR *listing = opendir(disk->path);
+	const struct dirent *entry;
+	uint64_t next = 0;
+
+	while (listing && (entry = readdir(listing)) != NULL) {
+		uint64_t found = log_segment_of(entry->d_name);
+
+		if (found > segment && (next == 0 || found < next))
+			next = found;
+	}
+	if (listing)
+		closedir(listing);
+	return next;
+}
+
+/* --- the directory ---------------------------------------------------------------------------- */
+
+/* The directory's own name must be on the disk before anything in it counts. */
+static bool
+sync_parent(int directory)
+{
+	int parent = openat(directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool synced = parent >= 0 && fsync(parent) == 0;
+
+	if (parent >= 0)
+		close(parent);
+	return synced;
+}
+
+static enum status
+open_directory(struct files *files, enum log_files_access access, struct error *error)
+{
+	bool created = access == LOG_FILES_CREATE && mkdir(files->path, 0700) == 0;
+
+	if (access == LOG_FILES_CREATE && !created && errno != EEXIST)
+		return error_set(error, STATUS_IO, "cannot create %s: %s", files->path, strerror(errno));
+	files->directory = open(files->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (files->directory < 0 || (created && !sync_parent(files->directory)))
+		return error_set(error, STATUS_IO, "cannot open %s: %s", files->path, strerror(errno));
+	if (flock(files->directory, (access == LOG_FILES_READ ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
+		return STATUS_OK;
+	if (errno == EWOULDBLOCK)
+		return error_set(error, STATUS_UNAVAILABLE, "%s is in use by a running node or by `slipring data`",
+		    files->path);
+	return error_set(error, STATUS_IO, "cannot lock %s: %s", files->path, strerror(errno));
+}
+
+struct log_disk *
+log_files_open(const char *path, enum log_files_access access, struct error *error)
+{
+	struct files *files = calloc(1, sizeof *files);
+
+	if (!files) {
+		error_set(error, STATUS_NO_MEMORY, "no memory to open %s", path);
+		return NULL;
+	}
+	files->disk = (struct log_disk){ .path = files->path, .open = open_file, .close = close_file, .read = read_file,
+		.write = write_file, .truncate = truncate_file, .sync = sync_file, .sync_begin = begin_sync,
+		.sync_is_done = is_sync_done, .sync_end = end_sync, .rename = rename_file, .remove = remove_file,
+		.sync_names = sync_names, .free_bytes = free_bytes, .next_segment = next_segment };
+	files->directory = -1;
+	snprintf(files->path, sizeof files->path, "%s", path);
+	sem_init(&files->begun, 0, 0);
+	sem_init(&files->ended, 0, 0);
+	if (open_directory(files, access, error) == STATUS_OK)
+		return &files->disk;
+	log_files_close(&files->disk);
+	return NULL;
+}
+
+void
+log_files_close(struct log_disk *disk)
+{
+	struct files *files = files_of(disk);
+
+	if (!files)
+		return;
+	if (files->has_thread) {
+		files->sync_fd = -1;
+		sem_post(&files->begun);
+		pthread_join(files->thread, NULL);
+	}
+	if (files->directory >= 0)
+		close(files->directory);
+	sem_destroy(&files->begun);
+	sem_destroy(&files->ended);
+	free(files);
+}
+
+void
+log_files_on_sync(struct log_disk *disk, void (*wake)(void *context), void *context)
+{
+	files_of(disk)->wake = wake;
+	files_of(disk)->wake_context = context;
+}

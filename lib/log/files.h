@@ -1,0 +1,20 @@
+/*
+ * files.h - a data directory in the file system, as a struct log_disk (leaf: system calls, and a thread for syncs).
+ *
+ * Lock: flock(2) on the directory. It is exclusive for LOG_FILES_CREATE and LOG_FILES_WRITE, and ends with the process.
+ * Threads: one user at a time. The first background sync starts a thread.
+ */
+#ifndef LOG_FILES_H
+#define LOG_FILES_H
+
+#include "log/disk.h"
+
+enum log_files_access { LOG_FILES_READ, LOG_FILES_WRITE, LOG_FILES_CREATE /* also creates the directory */ };
+
+/* Returns NULL with *error, also if another process holds the lock. */
+struct log_disk *log_files_open(const char *path, enum log_files_access access, struct error *error) MUST_USE;
+void log_files_close(struct log_disk *disk);
+/* The sync thread calls wake(context) when a background sync is done. Call this before the first one. */
+void log_files_on_sync(struct log_disk *disk, void (*wake)(void *context), void *context);
+
+#endif

@@ -1,0 +1,180 @@
+#include "log/format.h"
+
+#include <stdio.h>
+#include <xxhash.h>
+
+enum {
+	BLOCK_MAGIC = 0x474f4c53,    /* "SLOG" */
+	MANIFEST_MAGIC = 0x4e414d53, /* "SMAN" */
+	CHECKSUM_LEN = 8,
+	BLOCK_MORE = 1,
+	RECORD_KIND_AT = 4,
+	RECORD_DATABASE_AT = 31,
+};
+
+static uint64_t
+checksum_of(const uint8_t *bytes, size_t len, uint64_t seed)
+{
+	return XXH3_64bits_withSeed(bytes + CHECKSUM_LEN, len - CHECKSUM_LEN, seed);
+}
+
+static void
+put_stamp(struct writer *out, const struct log_stamp *stamp)
+{
+	writer_le64(out, stamp->wall_ms);
+	writer_le64(out, (uint64_t)stamp->stepped_ms);
+	writer_le64(out, stamp->flush.floor);
+	writer_le64(out, stamp->flush.word);
+}
+
+static void
+take_stamp(struct reader *in, struct log_stamp *stamp)
+{
+	stamp->wall_ms = reader_le64(in);
+	stamp->stepped_ms = (int64_t)reader_le64(in);
+	stamp->flush.floor = reader_le64(in);
+	stamp->flush.word = reader_le64(in);
+}
+
+/* --- blocks ----------------------------------------------------------------------------------- */
+
+void
+log_block_seal(uint8_t *bytes, const struct log_block *block, uint64_t disk_id)
+{
+	struct writer out = writer_of(bytes + CHECKSUM_LEN, LOG_HEADER_LEN - CHECKSUM_LEN);
+
+	writer_le32(&out, BLOCK_MAGIC);
+	writer_le16(&out, LOG_VERSION);
+	writer_le16(&out, block->more ? BLOCK_MORE : 0);
+	writer_le64(&out, block->body.len);
+	writer_le64(&out, block->number);
+	writer_le64(&out, block->synced);
+	put_stamp(&out, &block->stamp);
+	store_le64(bytes, checksum_of(bytes, LOG_HEADER_LEN + block->body.len, disk_id));
+}
+
+uint32_t
+log_block_len(struct view bytes)
+{
+	uint64_t body_len;
+
+	if (bytes.len < LOG_HEADER_LEN || load_le32(bytes.data + CHECKSUM_LEN) != BLOCK_MAGIC)
+		return 0;
+	body_len = load_le64(bytes.data + 16);
+	return body_len <= LOG_BODY_MAX ? LOG_HEADER_LEN + (uint32_t)body_len : 0;
+}
+
+/* change_next() skips the kinds that it does not know, so these are checked first. */
+static bool
+has_known_records(struct view body)
+{
+	struct reader in = reader_of(body.data, body.len);
+	struct change change;
+
+	for (uint32_t at = 0, len; at < body.len; at += len) {
+		const uint8_t *record = body.data + at;
+		uint8_t kind;
+
+		len = body.len - at >= CHANGE_HEADER_LEN ? load_le32(record) : 0;
+		if (len < CHANGE_HEADER_LEN || len > body.len - at || record[RECORD_DATABASE_AT] != 0)
+			return false;
+		kind = record[RECORD_KIND_AT];
+		if (kind != CHANGE_SET && kind != CHANGE_DELETE && kind != CHANGE_CAS)
+			return false;
+	}
+	while (change_next(&in, &change))
+		continue;
+	return !in.failed;
+}
+
+enum log_parsed
+log_block_parse(struct view bytes, uint64_t disk_id, struct log_block *block)
+{
+	uint32_t len = log_block_len(bytes);
+	uint16_t version, flags;
+	struct reader in;
+
+	if (len == 0 || len > bytes.len || load_le64(bytes.data) != checksum_of(bytes.data, len, disk_id))
+		return LOG_GARBLED;
+	in = reader_of(bytes.data + 12, LOG_HEADER_LEN - 12);
+	version = reader_le16(&in);
+	flags = reader_le16(&in);
+	block->body = view_of(bytes.data + LOG_HEADER_LEN, (uint32_t)reader_le64(&in));
+	block->number = reader_le64(&in);
+	block->synced = reader_le64(&in);
+	block->more = flags & BLOCK_MORE;
+	take_stamp(&in, &block->stamp);
+	if (version != LOG_VERSION || (flags & ~BLOCK_MORE) || !has_known_records(block->body))
+		return LOG_UNKNOWN;
+	return LOG_PARSED;
+}
+
+/* --- the manifest ----------------------------------------------------------------------------- */
+
+void
+log_manifest_compose(const struct log_manifest *manifest, uint8_t bytes[LOG_MANIFEST_LEN])
+{
+	struct writer out = writer_of(bytes + CHECKSUM_LEN, LOG_MANIFEST_LEN - CHECKSUM_LEN);
+
+	writer_le32(&out, MANIFEST_MAGIC);
+	writer_le16(&out, LOG_VERSION);
+	writer_le16(&out, manifest->flags);
+	writer_le64(&out, manifest->disk_id);
+	writer_le64(&out, manifest->first.segment);
+	writer_le64(&out, manifest->first.offset);
+	writer_le64(&out, manifest->first.number);
+	writer_le64(&out, manifest->last_segment);
+	writer_le64(&out, manifest->synced);
+	writer_le64(&out, manifest->expired_below);
+	writer_le64(&out, manifest->saved_ms);
+	put_stamp(&out, &manifest->stamp);
+	store_le64(bytes, checksum_of(bytes, LOG_MANIFEST_LEN, 0));
+}
+
+enum log_parsed
+log_manifest_parse(struct view bytes, struct log_manifest *manifest)
+{
+	struct reader in = reader_of(bytes.data, bytes.len);
+	uint64_t checksum = reader_le64(&in);
+	uint32_t magic = reader_le32(&in);
+	uint16_t version = reader_le16(&in);
+
+	manifest->flags = reader_le16(&in);
+	if (in.failed || magic != MANIFEST_MAGIC || checksum != checksum_of(bytes.data, bytes.len, 0))
+		return LOG_GARBLED;
+	if (version != LOG_VERSION || bytes.len != LOG_MANIFEST_LEN || manifest->flags > (LOG_STOPPED | LOG_OUTDATED))
+		return LOG_UNKNOWN;
+	manifest->disk_id = reader_le64(&in);
+	manifest->first.segment = reader_le64(&in);
+	manifest->first.offset = reader_le64(&in);
+	manifest->first.number = reader_le64(&in);
+	manifest->last_segment = reader_le64(&in);
+	manifest->synced = reader_le64(&in);
+	manifest->expired_below = reader_le64(&in);
+	manifest->saved_ms = reader_le64(&in);
+	take_stamp(&in, &manifest->stamp);
+	if (manifest->first.segment > manifest->last_segment || manifest->first.segment > manifest->first.number)
+		return LOG_GARBLED;
+	return LOG_PARSED;
+}
+
+/* --- names ------------------------------------------------------------------------------------ */
+
+const char *
+log_segment_name(uint64_t segment, char name[LOG_NAME_SIZE])
+{
+	snprintf(name, LOG_NAME_SIZE, "%0*llu" LOG_SEGMENT_SUFFIX, LOG_NUMBER_DIGITS, (unsigned long long)segment);
+	return name;
+}
+
+uint64_t
+log_segment_of(const char *name)
+{
+	uint64_t segment = 0;
+
+	for (uint32_t i = 0; i < LOG_NUMBER_DIGITS; i++)
+		if (name[i] < '0' || name[i] > '9' || __builtin_mul_overflow(segment, 10, &segment) ||
+		    __builtin_add_overflow(segment, (uint64_t)(name[i] - '0'), &segment))
+			return 0;
+	return strcmp(name + LOG_NUMBER_DIGITS, LOG_SEGMENT_SUFFIX) == 0 ? segment : 0;
+}
