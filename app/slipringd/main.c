@@ -15,6 +15,7 @@
 #include "slipringd/foreign_log.h"
 #include "slipringd/log.h"
 #include "slipringd/memory.h"
+#include "slipringd/persistence.h"
 #include "slipringd/plan.h"
 #include "slipringd/preflight.h"
 #include "slipringd/config/profile.h"
@@ -28,13 +29,21 @@
 #include "slipringd/witness/witness.h"
 
 /* slipringd(8) documents them. 130: a third signal (supervise.c). */
-enum { EXIT_STOPPED = 0, EXIT_BAD_CONFIG = 2, EXIT_CANNOT_START = 3, EXIT_REFUSED = 4, EXIT_CARD_FAILED = 5 };
+enum {
+	EXIT_STOPPED = 0,
+	EXIT_BAD_CONFIG = 2,
+	EXIT_CANNOT_START = 3,
+	EXIT_REFUSED = 4,
+	EXIT_CARD_FAILED = 5,
+	EXIT_NOT_SAVED = 6,
+};
 
 struct daemon {
 	struct config config;
 	struct io_profile profile;
 	struct node_config node_config;
 	struct preflight preflight;
+	struct persistence *persistence;
 	struct node *node;
 	struct security *security;
 	struct api *api;
@@ -73,7 +82,8 @@ start(struct daemon *d, struct error *error)
 	if (user_files_prepare(&d->config, error) != STATUS_OK ||
 	    api_security(&d->config, &d->security, error) != STATUS_OK ||
 	    preflight_run(&d->preflight, &d->config, &d->profile, error) != STATUS_OK ||
-	    compose_node(&d->config, &d->profile, &d->node_config, error) != STATUS_OK)
+	    persistence_open(&d->config, &d->persistence, error) != STATUS_OK ||
+	    compose_node(&d->config, &d->profile, d->persistence, &d->node_config, error) != STATUS_OK)
 		return error->status;
 	d->node = node_start(&d->node_config, error);
 	memory_start_unlock();
@@ -120,16 +130,22 @@ tell_notices(const struct daemon *d)
 	}
 }
 
-static ON_MAIN void
+/* Returns false if the node's data could not be saved. */
+static ON_MAIN bool
 stop(struct daemon *d)
 {
+	bool saved;
+
 	api_telemetry_stop(d->telemetry);
 	api_stop(d->api);
 	if (d->node)
 		node_stop(d->node);
+	saved = !persistence_has_lost_data(d->persistence);
+	persistence_close(d->persistence);
 	preflight_release(&d->preflight);
 	security_free(d->security);
 	log_close();
+	return saved;
 }
 
 static void
@@ -159,7 +175,7 @@ tell_ready(struct daemon *d)
 	report_startup(d);
 }
 
-/* A node of a cluster writes down how far its clock has come: at once, every hour and at the end. */
+/* With a cluster or persistence, the node notes how far its clock has come: at once, every hour and at the end. */
 static void
 keep_clock(struct daemon *d)
 {
@@ -235,8 +251,7 @@ run(struct daemon *d)
 		log_error("%s", error.text);
 		status = EXIT_CANNOT_START;
 	}
-	stop(d);
-	return status;
+	return stop(d) || status != EXIT_STOPPED ? status : EXIT_NOT_SAVED;
 }
 
 /* A witness has no node behind it: no card, no workers, no store. */

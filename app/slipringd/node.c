@@ -22,7 +22,7 @@
 enum {
 	SHARED_POLLS = 64,   /* some 16 us: a client on the same machine has asked again by then */
 	TCP_HEADERS_LEN = 52, /* IPv4, TCP and timestamps */
-	STAGED_MAX = 32768,  /* writes of a shard that wait for replicas: as many as a worker executes in some 30 ms */
+	STAGED_MAX = 32768,  /* writes of a shard that wait for a commit: as many as a worker executes in some 30 ms */
 };
 
 _Static_assert(PORT_TAIL_MIN >= sizeof(struct pkt_tail), "a reply's tail leaves room for where it is");
@@ -184,6 +184,8 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.unlinked = &node->unlinked;
 	if (node->core)
 		core_connect_worker(node->core, i, &config.serve);
+	if (node->config.persistence)
+		config.serve.commit = persistence_commit(node->config.persistence, i);
 	config.serve.protocols[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol;
 	config.serve.protocols[SERVICE_RESP] = &resp_stream_protocol;
 	config.serve.core_counters = node->core ? &node->core_counters : NULL;
@@ -224,6 +226,9 @@ launch_workers(struct node *node, struct error *error)
 		worker_connect_guest(node->workers[0], &(struct worker_guest){ core_round, core_wait_us, core_take, node->core });
 		core_connect_host(node->core, &(struct core_host){ worker_run, node->workers[0] });
 	}
+	if ((node->config.persistence ? persistence_start(node->config.persistence, node->store, node->workers, error) :
+	    persistence_outdate(node->config.data_dir, error)) != STATUS_OK)
+		return error->status;
 	for (; node->launched < count; node->launched++)
 		if (io_launch(node->launched, worker_main, node->workers[node->launched]) != STATUS_OK)
 			return error_set(error, STATUS_UNAVAILABLE, "lcore of worker %u is busy",
@@ -301,7 +306,7 @@ start(struct node *node, struct error *error)
 	node->reclaim_started = true;
 	node->config.io.shares = io_can_share(&node->config.io.profile);
 	node->config.store.share = node->config.io.shares ? io_share : NULL;
-	if (node->config.cluster && node->config.core.cluster.copies)
+	if ((node->config.cluster && node->config.core.cluster.copies) || node->config.persistence)
 		node->config.store.staged_max = STAGED_MAX;
 	node->config.store.grows_on_huge_pages = node->config.transparent_huge != ARENA_HUGE_NOTHING;
 	node->store = store_create(&node->config.store, error);
@@ -355,6 +360,8 @@ stop_workers(struct node *node)
 		worker_stop(node->workers[i]);
 	for (uint32_t i = 0; i < node->launched; i++)
 		io_join(i);
+	if (node->config.persistence)
+		persistence_stop(node->config.persistence);
 	for (uint32_t i = 0; i < WORKER_MAX; i++)
 		if (node->workers[i])
 			worker_destroy(node->workers[i]);

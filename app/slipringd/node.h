@@ -13,6 +13,7 @@
 #include "tcp/tcp.h"
 #include "serve/serve.h"
 #include "slipringd/core/node.h"
+#include "slipringd/persistence.h"
 #include "slipringd/worker/local.h"
 #include "slipringd/worker/worker.h"
 #include "store/arena.h"
@@ -21,7 +22,7 @@
 struct node_config {
 	char name[SERVE_NAME_SIZE]; /* node id */
 	uint64_t started_ms;        /* clock_ms() */
-	char clock_file[224];       /* of a cluster's node (clock_file.h), else empty */
+	char clock_file[224];       /* with a cluster or persistence (clock_file.h), else empty */
 	char connection_file[224];  /* path (connection_file.h); empty: none is kept */
 	enum arena_huge transparent_huge; /* what is placed on transparent huge pages */
 	struct io_config io;
@@ -41,6 +42,8 @@ struct node_config {
 	uint16_t memcached_port;   /* 0: off */
 	uint16_t echo_port;        /* 0: off */
 	struct tcp_config tcp;     /* each worker's; listen_count 0: no TCP on the card. The secret is drawn */
+	char data_dir[PERSISTENCE_PATH_SIZE];
+	struct persistence *persistence; /* opened by the caller (persistence.h); NULL: it is off */
 	bool cluster;              /* core below counts */
 	struct core_config core;   /* MAC and boot are filled in */
 };

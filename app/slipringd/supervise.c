@@ -39,6 +39,7 @@ supervise_block_signals(void)
 	sigaddset(&set, SIGHUP);
 	sigprocmask(SIG_BLOCK, &set, NULL);
 	signal(SIGPIPE, SIG_IGN); /* a reader of our log or socket may leave */
+	signal(SIGXFSZ, SIG_IGN); /* a file that reaches RLIMIT_FSIZE is a disk error like any other */
 }
 
 /* timeout(1) and shells signal a process and then its group: at once, that is one wish, not two. */

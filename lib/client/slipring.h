@@ -89,6 +89,7 @@ enum slipring_status {
 	SLIPRING_PARTIAL = 23,         /* cluster: some nodes did not take part */
 	SLIPRING_NO_QUORUM = 24,       /* level quorum: no majority of the key's replicas is in sync; nothing was executed */
 	SLIPRING_NOT_ALL_IN_SYNC = 25, /* level all: too few of the key's replicas are in sync; nothing was executed */
+	SLIPRING_DISK_FAILED = 26,     /* the node cannot write its log to disk; nothing was executed */
 
 	SLIPRING_TIMEOUT = 64,         /* no answer before the deadline; nothing was changed */
 	SLIPRING_UNREACHABLE = 65,     /* as TIMEOUT, and the network said why (slipring_error) */

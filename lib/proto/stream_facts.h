@@ -14,6 +14,7 @@
 #include "base/endpoint.h"
 #include "base/limits.h"
 #include "proto/condition.h"
+#include "proto/persistence.h"
 #include "ring/table.h"
 
 struct ring_text;
@@ -74,6 +75,7 @@ struct stream_facts {
 	uint8_t ip[16];         /* of the node, as clients reach it */
 	uint32_t database;      /* the one number that SELECT accepts */
 	const struct stream_usage *usage; /* NULL: not known */
+	const struct persistence_state *persistence; /* NULL: it is off */
 	bool standalone;        /* Redis clients get the answers of a Redis without cluster support */
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */

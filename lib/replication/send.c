@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "store/heat.h"
+#include "replication/staged_change.h"
 
 #define BEHIND_RETRY_NS (2 * NS_PER_MS)
 
@@ -148,25 +148,6 @@ concerns_peer(const struct repl_peer *peer, const struct store_change *change)
 	    (change->kind != CHANGE_NOTHING && slot_set_has(&peer->wanted, change->slot));
 }
 
-static struct change
-change_of(const struct store_change *write)
-{
-	struct change change = { .kind = write->kind, .slot = write->slot, .version = write->version };
-
-	change.key = item_key(write->item);
-	change.version = write->item->version;
-	if (write->kind == CHANGE_SET || write->kind == CHANGE_FLUSH_LATER)
-		change.expiry_ms = item_expiry_ms(write->item);
-	if (write->kind != CHANGE_SET)
-		return change;
-	change.value = item_value(write->item);
-	change.client_flags = item_client_flags(write->item);
-	change.state = item_state(write->item);
-	change.cas = item_own_cas(write->item);
-	change.heat = item_heat(write->item);
-	return change;
-}
-
 /*
  * Writes the outcome of a write and then its change. Both go into the same message, so that no replica has only one of
  * them. Returns false if there is no room.
@@ -178,7 +159,7 @@ compose_write(const struct store_change *write, struct writer *out)
 	struct change change;
 
 	if (write->kind != CHANGE_OUTCOME) {
-		change = change_of(write);
+		change = staged_change_of(write);
 		len += change_len(&change);
 	}
 	if (len > writer_left(out))

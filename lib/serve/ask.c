@@ -118,6 +118,7 @@ flush(struct serve *serve, const struct now *now, struct ask *ask, uint64_t bit,
 		ask->flushed = true;
 		ask->flushed_epoch = serve->ring->snapshot.topology.epoch;
 	}
+	ask->flushed |= serve->config.persistence != NULL;
 	answer(ask, bit, status == OP_STATUS_OK ? here : status);
 }
 

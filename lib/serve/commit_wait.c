@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
+#include "serve/log_wait.h"
 #include "serve/state.h"
 
 /* Frames wait for this worker's shard. */
@@ -97,6 +98,8 @@ commit_wait_destroy(struct serve *serve)
 		release_waiter(serve, queue_take(&wait->waiting));
 	while (wait->ended.first)
 		release_waiter(serve, queue_take(&wait->ended));
+	while (wait->ticketed.first)
+		release_waiter(serve, queue_take(&wait->ticketed));
 	blocks_deinit(&wait->blocks);
 	free(wait);
 }
@@ -303,23 +306,24 @@ hold_datagram(struct serve *serve, struct burst *burst, const struct frame *fram
 }
 
 static ON_WORKER bool
-hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame)
+hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame, struct waiter_queue *queue)
 {
 	struct commit_wait *wait = serve->commit_wait;
+	uint64_t wait_ms = serve->config.persistence ? COMMIT_WAIT_LOG_MS : COMMIT_WAIT_MS;
 	struct waiter *waiter = blocks_take(&wait->blocks, sizeof *waiter);
 
 	if (!waiter)
 		return false;
 	*waiter = (struct waiter){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
-		.until_ns = burst->now.mono_ns + COMMIT_WAIT_MS * NS_PER_MS };
+		.until_ns = burst->now.mono_ns + wait_ms * NS_PER_MS };
 	waiter->ask =
 	    frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
 	if (!waiter->ask) {
 		blocks_give(&wait->blocks, waiter, sizeof *waiter);
 		return false;
 	}
-	queue_add(&wait->waiting, waiter);
+	queue_add(queue, waiter);
 	return true;
 }
 
@@ -368,7 +372,7 @@ hold_frames(struct serve *serve, struct burst *burst, bool committed, bool reads
 		const struct frame *frame = &burst->frames[i];
 		bool waits = (frame->uncommitted && !committed) || (!reads_safe && needs_lease(burst, frame));
 
-		if (waits && hold_frame(serve, burst, frame))
+		if (waits && hold_frame(serve, burst, frame, &serve->commit_wait->waiting))
 			continue;
 		if (waits)
 			time_out_frame(burst, frame);
@@ -514,10 +518,81 @@ step_replicated(struct serve *serve, struct burst *burst)
 	retire_if_idle(serve);
 }
 
+/* --- with a log ------------------------------------------------------------------------------- */
+
+/* The waiting writes may be lost, and so may any write whose result is remembered. */
+static ON_WORKER void
+time_out_all(struct serve *serve)
+{
+	struct commit_wait *wait = serve->commit_wait;
+
+	if (shard_committed(serve) < shard_written(serve->shard))
+		note_lost_slots(serve, NULL, true);
+	while (wait->waiting.first) {
+		struct waiter *waiter = queue_take(&wait->waiting);
+
+		ask_time_out(waiter->ask);
+		queue_add(&wait->ended, waiter);
+	}
+}
+
+static ON_WORKER void
+hold_ticketed(struct serve *serve, struct burst *burst)
+{
+	uint32_t left = 0;
+
+	for (uint32_t i = 0; i < burst->frame_count; i++) {
+		const struct frame *frame = &burst->frames[i];
+		bool waits = frame->turn && frame->count == 1 && log_wait_is_wanted(&burst->requests[frame->first]);
+
+		if (waits && hold_frame(serve, burst, frame, &serve->commit_wait->ticketed))
+			continue;
+		if (waits)
+			time_out_frame(burst, frame);
+		burst->frames[left++] = *frame;
+	}
+	burst->frame_count = left;
+	serve->awaits_log = false;
+}
+
+static ON_WORKER void
+follow_tickets(struct serve *serve, const struct now *now)
+{
+	struct commit_wait *wait = serve->commit_wait;
+	struct waiter_queue all = wait->ticketed;
+
+	wait->ticketed = (struct waiter_queue){ NULL, NULL };
+	while (all.first) {
+		struct waiter *waiter = queue_take(&all);
+		bool is_over = log_wait_is_over(serve, now, waiter->ask->requests, waiter->ask->responses);
+
+		queue_add(is_over || waiter->ask->abandoned ? &wait->ended : &wait->ticketed, waiter);
+	}
+}
+
+static ON_WORKER void
+step_logged(struct serve *serve, struct burst *burst)
+{
+	if (serve->log_failed)
+		time_out_all(serve);
+	commit_writes(serve);
+	follow_flushes(serve);
+	if (serve->awaits_log)
+		hold_ticketed(serve, burst);
+	hold_frames(serve, burst, shard_committed(serve) == shard_written(serve->shard),
+	    !is_flushing(serve->commit_wait));
+	follow_tickets(serve, &burst->now);
+	resume_waiters(serve, burst);
+}
+
 void
 commit_wait_burst(struct serve *serve, struct burst *burst)
 {
 	free_composed(serve);
+	if (serve->config.persistence) {
+		step_logged(serve, burst);
+		return;
+	}
 	if (serve->config.commit) {
 		step_replicated(serve, burst);
 		return;
@@ -534,5 +609,6 @@ commit_wait_is_due(const struct serve *serve)
 	const struct commit_wait *wait = serve->commit_wait;
 
 	return wait &&
-	    (wait->delay > 0 ? serve_waits(serve) : wait->more || !serve->copied || serve->asks.foreign.first);
+	    (wait->delay > 0 ? serve_waits(serve) : wait->more || !serve_shares_writes(serve) ||
+	    serve->asks.foreign.first);
 }

@@ -22,6 +22,9 @@
  *   such a slot are answered at once, as if they had timed out. Frames of connections are retried at the new leader
  *   instead (ask_repeat). If that leader may run an older release, the slot's entries in the deduplication table
  *   (once.h) become invalid, even if the slot returns.
+ * With a log: a single node's recorder (log/recorder.h) takes the place of the control core. There is no lease and no
+ *   topology. When the log fails, all waiting frames time out at once. Frames that wait for a ticket (log_wait.h) have
+ *   a queue of their own, so that they delay no other.
  * Cost without replicas: one branch per burst.
  * Threads: the worker's lcore.
  * Memory: COMMIT_WAIT_BYTES for datagrams and mails. A connection's ask is in the connection's own memory.
@@ -41,6 +44,7 @@ enum {
 	COMMIT_WAIT_BYTES = 32 << 20, /* about 30 000 answers to SETs; pages are mapped on first use */
 #endif
 	COMMIT_WAIT_MS = 700, /* below the timeout of forwarding nodes (FORWARD_PATIENCE_NS) */
+	COMMIT_WAIT_LOG_MS = 10000, /* with a log: no other node waits, and a disk may stall for seconds */
 	COMMIT_DELAY_MAX = 64,
 };
 
@@ -59,6 +63,7 @@ struct commit_wait {
 	struct waiter_queue {
 		struct waiter *first, *last; /* oldest first */
 	} waiting, ended;          /* ended: timed out; they leave as soon as a burst has room */
+	struct waiter_queue ticketed; /* wait for a sync or a checkpoint */
 	struct waiter *composed;     /* resumed in this burst; freed in the next one */
 	uint64_t epoch;            /* the epoch against which waiting frames were last checked */
 	uint64_t lost[SLOT_COUNT]; /* once_stamp() when another node last led the slot */

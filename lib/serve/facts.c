@@ -25,6 +25,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->boot = config->boot;
 	f->database = config->resp_database;
 	f->usage = config->usage;
+	f->persistence = config->persistence;
 	f->own_counters = config->counters;
 	f->scripts = config->scripts;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;

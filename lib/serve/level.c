@@ -65,7 +65,14 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 	enum level level = request_level(request);
 	bool too_few;
 
-	if (!ring || !needs_level_check(request))
+	if (!needs_level_check(request))
+		return false;
+	if (serve->log_failed) {
+		release_value(serve, now, frame, request);
+		respond(response, OP_STATUS_DISK_FAILED);
+		return true;
+	}
+	if (!ring)
 		return false;
 	if (level == LEVEL_DEFAULT)
 		too_few = slot_set_has(&ring->scant, request->slot);

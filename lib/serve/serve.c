@@ -18,7 +18,7 @@ check_config(const struct serve_config *config)
 	for (uint32_t i = 0; i < config->memcached_allow_count; i++)
 		CHECK(config->memcached_allow[i].bits <= 128);
 	CHECK(config->test_network_count <= SERVE_PREFIXES_MAX);
-	CHECK(!config->commit || (config->ring && config->commit_delay == 0));
+	CHECK(!config->commit || (!config->ring != !config->persistence && config->commit_delay == 0));
 	for (uint32_t i = 0; i < config->test_network_count; i++)
 		CHECK(config->test_networks[i].bits <= 128);
 }
@@ -60,8 +60,9 @@ serve_create(const struct serve_config *config, struct error *error)
 		goto no_facts;
 	if (!track_init(&serve->tracks, config))
 		goto no_exit;
-	if ((config->commit_delay > 0 && !(serve->commit_wait = commit_wait_create(config->commit_delay))) ||
-	    (config->commit && !(serve->commit_wait_spare = commit_wait_create(0))))
+	if (((config->commit_delay > 0 || config->persistence) &&
+	    !(serve->commit_wait = commit_wait_create(config->commit_delay))) ||
+	    (config->commit && config->ring && !(serve->commit_wait_spare = commit_wait_create(0))))
 		goto no_exit;
 	serve->config = *config;
 	serve->epoch = config->epoch;
@@ -132,10 +133,15 @@ serve_set_read_level(struct serve *serve, enum level level)
 	__atomic_store_n(&serve->config.read_level, (uint8_t)level, __ATOMIC_RELAXED);
 }
 
+/* Between two snapshots a worker commits by itself, which is no news. */
 uint64_t
-serve_written(const struct serve *serve)
+serve_news(struct serve *serve)
 {
-	return shard_written(serve->shard);
+	uint64_t written = shard_written(serve->shard);
+
+	if (!serve->config.persistence || written > store_committed(serve->config.store, serve->config.worker))
+		serve->announced = written;
+	return serve->announced + serve->log_tickets;
 }
 
 bool

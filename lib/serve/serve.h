@@ -118,6 +118,7 @@ struct serve_config {
 	bool read_repair;                             /* a leader asks its replicas for keys that it may have evicted (repair.h) */
 	uint8_t read_level;                           /* enum level of reads that name none; LEVEL_DEFAULT is quorum */
 	const _Atomic uint64_t *lease_ns;             /* until then (mono_ns) what was read may be answered, in a table with copies; NULL: always */
+	struct persistence_state *persistence;        /* a single node's recorder sets `commit`; NULL: no log */
 	uint32_t commit_delay;                        /* for tests: writes are committed so many rounds later (commit_wait.h); 0: at once. The store can stage */
 };
 
@@ -187,8 +188,8 @@ void serve_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_
 struct mail *serve_mail(struct serve *serve, const struct datagram *datagram) ON_WORKER;
 /* Another read_level of struct serve_config. Any thread. */
 void serve_set_read_level(struct serve *serve, enum level level);
-/* Number of the last write that replicas are to have; 0 without copies. */
-uint64_t serve_written(const struct serve *serve) ON_WORKER;
+/* A number that changes when the control core, or the recorder of a log, has something to do for this worker. */
+uint64_t serve_news(struct serve *serve) ON_WORKER;
 /* Whether writes or answers wait to be committed (commit_wait.h), or for their turn (budget.h). */
 bool serve_waits(const struct serve *serve) ON_WORKER;
 /* Whether clients may have to be told what other workers change (track.h): the worker should not sleep for long. */

@@ -185,7 +185,7 @@ serve_compose(struct serve *serve, struct burst *burst)
 		timing_end(burst, frame->stamp);
 	}
 	/* A connection's flush may have been staged just now. The core must see it before this round counts as over. */
-	if (__builtin_expect(serve->copied, 0))
+	if (__builtin_expect(serve_shares_writes(serve), 0))
 		shard_submit(serve->shard);
 	for (uint32_t i = 0; i < burst->answered_count; i++)
 		send_answered(serve, burst, burst->answered[i]);

@@ -196,6 +196,8 @@ serve_parse(struct serve *serve, struct burst *burst)
 {
 	if (__builtin_expect(serve->config.ring != NULL, 0))
 		serve_see_table(serve, &burst->now);
+	else if (__builtin_expect(serve->config.persistence != NULL, 0))
+		serve->strict = serve->log_failed = serve->config.persistence->failed;
 	if (__builtin_expect(serve->copied, 0))
 		flush_if_due(serve, &burst->now);
 	if (__builtin_expect(somebody_caches(serve), 0))

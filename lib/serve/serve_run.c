@@ -5,6 +5,7 @@
 #include "serve/hand_over.h"
 #include "serve/level.h"
 #include "serve/list.h"
+#include "serve/log_wait.h"
 #include "serve/owner.h"
 #include "serve/read.h"
 #include "serve/room.h"
@@ -253,7 +254,9 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 	} else {
 		run->written |= doubts(request);
 		owner_execute(serve, run->now, run->frame, request, response);
-		run->frame->uncommitted |= response->status != OP_STATUS_BUSY && !level_has_refused(response->status); /* these tell nothing of the key */
+		/* Refusals tell nothing of the key. */
+		run->frame->uncommitted |= response->status != OP_STATUS_BUSY &&
+		    response->status != OP_STATUS_DISK_FAILED && !level_has_refused(response->status);
 		if (request->op == OP_GUARD && response->status != OP_STATUS_OK)
 			bar(run, request, place, response->status);
 	}
@@ -348,7 +351,7 @@ run_flush(struct run *run, const struct request *request, struct response *respo
 	enum op_status status = flush_execute(run->serve, run->now, request->expiry_ms, mail ? mail->flush_epoch : 0);
 
 	serve_count(run->serve, COUNTER_CMD_FLUSH);
-	run->frame->uncommitted |= run->serve->copied;
+	run->frame->uncommitted |= serve_shares_writes(run->serve);
 	run->written = UINT64_MAX; /* whatever this batch has looked up may be flushed */
 	respond(response, request->local ? request->local : status); /* what it came to on other nodes comes first */
 }
@@ -367,6 +370,9 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 		run_flush(run, request, response);
 		break;
 	case OP_ANSWERED:
+		break;
+	case OP_PERSIST:
+		log_wait_begin(run->serve, request, response);
 		break;
 	case OP_STATS:
 		stats_execute(run->serve, run->now, request, response);
@@ -472,7 +478,7 @@ wait_for_room(struct run *run)
 static ON_WORKER void
 begin_rare_frame(struct run *run, struct mail *mail)
 {
-	if (run->serve->copied)
+	if (serve_shares_writes(run->serve))
 		shard_group(run->serve->shard, true); /* a transaction is one frame */
 	if (run->watched)
 		track_author(run->serve, run->frame);
@@ -553,7 +559,7 @@ run_all(struct serve *serve, struct burst *burst)
 	struct run run = { .serve = serve, .burst = burst, .now = &burst->now, .next = burst->frames, .tight = room_is_tight(serve), .over.burst = burst };
 
 	run.watched = shard_is_watched(serve->shard);
-	run.rare = run.tight || run.watched || serve->copied;
+	run.rare = run.tight || run.watched || serve_shares_writes(serve);
 	for (uint32_t first = 0; first < burst->request_count; first += LOOKUP_BATCH_MAX) {
 		uint32_t left = burst->request_count - first;
 
@@ -561,7 +567,7 @@ run_all(struct serve *serve, struct burst *burst)
 	}
 	if (__builtin_expect(run.watched, 0))
 		track_author(serve, NULL);
-	if (__builtin_expect(serve->copied, 0))
+	if (__builtin_expect(serve_shares_writes(serve), 0))
 		shard_group(serve->shard, false);
 	add_counters(&run);
 }

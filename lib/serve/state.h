@@ -59,6 +59,10 @@ struct serve {
 	uint8_t refusal;               /* enum op_status of data commands in this burst (condition.h); OK: none */
 	bool repairs;                  /* reads that find nothing ask the replicas (repair.h) */
 	bool strict;                   /* by this table some writes are refused that name no level (level.h) */
+	bool log_failed;               /* in this burst, writes are refused because the log cannot be written */
+	bool awaits_log;               /* a request of this burst waits for its ticket (log_wait.h) */
+	uint64_t log_tickets;          /* that this worker has ever taken */
+	uint64_t announced;            /* the last write that serve_news() has counted */
 	struct now now;                /* in a cluster: of this burst */
 	struct flush_checked flush_checked;
 	uint64_t room_kept;    /* bytes for writes of this burst that were told that there is room (room.h) */
@@ -76,6 +80,13 @@ static inline uint32_t
 serve_owner(const struct serve *serve, uint16_t slot)
 {
 	return slot_worker(slot, serve->config.worker_count);
+}
+
+/* Whether another thread reads this worker's staged writes: for replicas, or for a log. */
+static inline bool
+serve_shares_writes(const struct serve *serve)
+{
+	return serve->copied || serve->config.persistence;
 }
 
 static inline void

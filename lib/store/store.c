@@ -263,6 +263,35 @@ store_flush(struct store *store, const struct now *now, uint64_t when_ms)
 	    flush_word(VERSION_EPOCH_MS + from, latest_clock(store, before) - from), __ATOMIC_RELEASE);
 }
 
+bool
+store_flush_staged(struct store *store, uint32_t shard, const struct now *now, uint64_t when_ms)
+{
+	struct slot_set all;
+
+	memset(&all, 0xff, sizeof all);
+	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, &all, 0, 0))
+		return false;
+	store_flush(store, now, when_ms);
+	return true;
+}
+
+/* store_flush() raises the floor before it replaces the word, so they are read in the other order. */
+struct flush
+store_flush_state(const struct store *store)
+{
+	struct flush flush = { .word = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE) };
+
+	for (uint32_t i = 0; i < store->shard_count; i++)
+		fence_lift(&flush.floor, shard_flushed_below(&store->shards[i], 0));
+	return flush;
+}
+
+void
+store_restore_flush(struct store *store, struct flush flush)
+{
+	store->flush = flush;
+}
+
 struct deadlines *
 store_deadlines(const struct store *store)
 {

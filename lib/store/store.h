@@ -21,6 +21,7 @@
 #include "base/roles.h"
 #include "base/status.h"
 #include "ring/slot.h"
+#include "store/flush.h"
 #include "store/item.h"
 
 struct keymap_ops;
@@ -90,6 +91,12 @@ void item_read(const struct item *item) ON_WORKER;
  * is stored after it stays, though the workers' clocks may differ by FLUSH_SKEW_MS.
  */
 void store_flush(struct store *store, const struct now *now, uint64_t when_ms);
+/* Owner of this shard, which stages. The same as a write of the shard, for a log. False: there is no room for it. */
+bool store_flush_staged(struct store *store, uint32_t shard, const struct now *now, uint64_t when_ms) ON_WORKER;
+/* Any thread. The effect of all store_flush() calls so far. */
+struct flush store_flush_state(const struct store *store);
+/* Gives an empty store the flushes of an earlier one. */
+void store_restore_flush(struct store *store, struct flush flush);
 
 /*
  * One thread, which sees to it that no owner stores under keys of these slots meanwhile: what is stored there is gone when it

@@ -77,7 +77,7 @@ DEVIATIONS = [
     Deviation("acl", ("ACL", "WHOAMI"), rb"\$7\r\ndefault\r\n", UNKNOWN),
     Deviation("modules", ("MODULE", "LIST"), rb"\*0\r\n", UNKNOWN),
     Deviation("monitor", ("MONITOR", "x"), rb"-ERR wrong number of arguments for 'monitor' command\r\n", UNKNOWN),
-    Deviation("persistence", ("LASTSAVE",), rb":\d+\r\n", UNKNOWN),
+    Deviation("shutdown", ("SHUTDOWN", "ABORT"), rb"-ERR No shutdown in progress.\r\n", UNKNOWN),
     Deviation("replication", ("REPLICAOF", "NO", "ONE"), rb"\+OK.*", UNKNOWN),
     Deviation("swapdb", ("SWAPDB", "0", "0"), rb"\+OK\r\n", UNKNOWN),
     Deviation("lolwut", ("LOLWUT",), rb"[$=]\d+\r\n.*", UNKNOWN),

@@ -175,8 +175,8 @@ answer_burst(struct workers *workers, uint32_t worker)
 	send_burst(workers, worker);
 	w->frame_count -= w->frames_taken;
 	memmove(w->frames, w->frames + w->frames_taken, w->frame_count * sizeof *w->frames);
-	workers->core_woken |= serve_written(w->s.serve) != w->written;
-	w->written = serve_written(w->s.serve);
+	workers->core_woken |= serve_news(w->s.serve) != w->written;
+	w->written = serve_news(w->s.serve);
 	w->unfinished = serve_tick(w->s.serve, &burst->now, w->busy ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
 	w->unfinished |= w->own_mails > 0;
 	w->woken |= commit_wait_is_due(w->s.serve) && !w->s.serve->asks.foreign.first;

@@ -184,6 +184,30 @@ put_clients(struct metrics *m)
 	}
 }
 
+static void
+put_total(struct metrics *m, const char *name, uint64_t value, const char *help)
+{
+	exposition_family(&m->e, name, "counter", help);
+	exposition_integer(&m->e, value, NULL);
+}
+
+static void
+put_persistence(struct metrics *m, const struct persistence_state *state)
+{
+	if (!state)
+		return;
+	put_gauge(m, "slipring_persistence_failed", state->failed || state->checkpoint_failed,
+	    "1 while the log cannot be written or the last checkpoint or snapshot has failed, otherwise 0");
+	put_gauge(m, "slipring_persistence_log_bytes", state->log_bytes, "Bytes of the log or of the last snapshot");
+	put_gauge(m, "slipring_persistence_last_checkpoint_seconds", state->saved_ms / MS_PER_SEC,
+	    "Time of the last checkpoint or snapshot, in seconds since 1970-01-01 UTC; 0 if there was none");
+	put_total(m, "slipring_persistence_written_bytes_total", state->written_bytes, "Bytes written to the log");
+	put_total(m, "slipring_persistence_syncs_total", state->syncs, "Syncs of the log");
+	put_total(m, "slipring_persistence_checkpoints_total", state->checkpoints,
+	    "Finished checkpoints and snapshots");
+	put_total(m, "slipring_persistence_errors_total", state->errors, "Failed writes and syncs of the log");
+}
+
 /* Named as Prometheus' own client libraries name them. */
 static void
 put_process(struct metrics *m)
@@ -370,6 +394,7 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_clients(&m);
 	put_store(&m);
 	put_ports(&m);
+	put_persistence(&m, node_config(config->node)->serve.persistence);
 	put_process(&m);
 	put_http(&m, http);
 	json_decref(api_body_ready(view, &ready));

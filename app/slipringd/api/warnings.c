@@ -39,9 +39,16 @@ find_larger_peer(const struct api_view *view, const uint32_t *slots, uint16_t po
 json_t *
 api_warnings(const struct api_view *view)
 {
+	const struct persistence_state *persistence = node_config(view->config->node)->serve.persistence;
 	json_t *warnings = json_array();
 	uint32_t slots[RING_MEMBERS_MAX], owners = 0;
 
+	if (persistence && persistence->failed)
+		json_array_append_new(warnings, json_string("The log cannot be written, so writes are refused. "
+		    "Free disk space or repair the disk; the node then recovers by itself."));
+	else if (persistence && persistence->checkpoint_failed)
+		json_array_append_new(warnings, json_string("The last snapshot or checkpoint has failed. "
+		    "Free disk space or repair the disk, and run SAVE."));
 	if (!view->placed)
 		return warnings;
 	ring_shares(&view->snapshot.table, slots, NULL);

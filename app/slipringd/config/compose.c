@@ -334,26 +334,28 @@ fill_threads(const struct config *config, const struct io_config *io, struct rep
 	return STATUS_OK;
 }
 
-/* In a cluster, the clock does not start before the time that the node's versions have reached. */
+/* With a cluster or persistence, the clock does not start before the time that the node's versions have reached. */
 static void
 start_clock(const struct config *config, struct node_config *node)
 {
 	uint64_t least_ms = 0;
 	struct error error;
 
-	if (node->cluster) {
+	if (node->cluster || node->persistence) {
 		snprintf(node->clock_file, sizeof node->clock_file, "%s/%s.clock", config->state_dir, config->node_id);
 		if (clock_file_read(node->clock_file, &least_ms, &error) != STATUS_OK)
 			log_warn("%s; versions begin at the wall clock's time", error.text);
 	}
+	if (node->persistence && persistence_least_ms(node->persistence) > least_ms)
+		least_ms = persistence_least_ms(node->persistence);
 	io_clock_start(least_ms);
 	node->serve.start_wall_ms = io_wall_ms();
 	node->started_ms = clock_ms();
 }
 
 enum status
-compose_node(const struct config *config, const struct io_profile *profile, struct node_config *node,
-    struct error *error)
+compose_node(const struct config *config, const struct io_profile *profile, struct persistence *persistence,
+    struct node_config *node, struct error *error)
 {
 	const struct cgroup_limits limits = cgroup_limits_read("");
 	struct problems problems = { 0 };
@@ -373,6 +375,9 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	    secrets_resp(config, &node->serve, error) != STATUS_OK ||
 	    secrets_memcached(config, &node->serve, error) != STATUS_OK)
 		return error->status;
+	persistence_path(config, node->data_dir);
+	node->persistence = persistence;
+	node->serve.persistence = persistence ? persistence_state(persistence) : NULL;
 	node->cluster = config->cluster_enabled;
 	if (node->cluster && (compose_cluster(config, &node->core, error) != STATUS_OK ||
 	    compose_floor(config, &node->core, error) != STATUS_OK))
@@ -416,12 +421,12 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	compose_sockets(config, &sockets);
 	if (!self && sockets_try(&sockets, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
+	if (config_has_state(config) && !config->state_dir_is_users) /* that one is created with its parents */
+		preflight_look_at_folder("state_dir", config->state_dir, problems);
 	if (!config->cluster_enabled)
 		return;
 	memset(&core, 0, sizeof core);
 	if (compose_addresses(config, &core, problems, &error) != STATUS_OK ||
 	    fill_threads(config, &io, &core.threads, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
-	if (!config->state_dir_is_users) /* that one is created with its parents */
-		preflight_look_at_folder("state_dir", config->state_dir, problems);
 }

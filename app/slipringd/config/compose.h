@@ -23,7 +23,7 @@ compose_read_level(const struct config *config)
 
 /* Errors name the key to change, or say what to run. */
 enum status compose_node(const struct config *config, const struct io_profile *profile,
-    struct node_config *node, struct error *error) MUST_USE;
+    struct persistence *persistence, struct node_config *node, struct error *error) MUST_USE;
 /*
  * Builds only the part for lib/io: the workers' CPUs and interfaces, and DPDK's memory for packets and tables. That
  * does not include the budget for items.

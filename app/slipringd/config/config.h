@@ -14,6 +14,7 @@
 
 #include <stdio.h>
 
+#include "proto/persistence.h"
 #include "ring/table.h"
 #include "slipringd/config/schema.h"
 
@@ -83,6 +84,12 @@ void config_load(struct config *config, int argc, char *const *argv, char *const
 
 /* Whether the node takes a network card. A witness has none. */
 bool config_has_card(const struct config *config);
+/* Whether the node keeps files in state_dir. */
+static inline bool
+config_has_state(const struct config *config)
+{
+	return config->cluster_enabled || config->persistence_mode != PERSISTENCE_OFF;
+}
 /* Whether no address of sockets.bind can be reached from other machines. */
 bool config_is_loopback(const struct config *config);
 

@@ -421,6 +421,18 @@ verify_witness(const struct verify *verify)
 		complain(verify, CONFIG_cluster_witness, "cluster.seed_nodes is empty; a witness joins nodes that own keys, so list some of them");
 }
 
+static void
+verify_persistence(const struct verify *verify)
+{
+	const struct config *config = verify->config;
+
+	if (config->persistence_mode != PERSISTENCE_OFF && (config->cluster_enabled || config->cluster_witness))
+		complain(verify, CONFIG_persistence_mode, "only a single node can keep its items on disk; in a "
+		    "cluster, set it to off and rely on cluster.replication_factor");
+	if (config->persistence_snapshot_interval != 0 && config->persistence_mode != PERSISTENCE_SNAPSHOT)
+		complain(verify, CONFIG_persistence_snapshot_interval, "it needs persistence.mode: snapshot");
+}
+
 /* The control socket's name follows from run_dir and node_id unless it is given. */
 static void
 verify_socket(const struct verify *verify, struct config *config)
@@ -456,4 +468,5 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_tcp(&verify);
 	verify_ports(&verify);
 	verify_cluster(&verify);
+	verify_persistence(&verify);
 }

@@ -63,15 +63,15 @@ mailbox_post(struct worker *w)
 	}
 }
 
-/* Replicas are to hear of what was written in this round: the core may sleep. */
+/* Replicas or the log are to get what was written in this round, and their thread may sleep. */
 static ON_WORKER void
 wake_core(struct worker *w)
 {
-	uint64_t written = w->config.serve.commit ? serve_written(w->serve) : 0;
+	uint64_t news = w->config.serve.commit ? serve_news(w->serve) : 0;
 
-	if (__builtin_expect(written == w->written, 1))
+	if (__builtin_expect(news == w->news, 1))
 		return;
-	w->written = written;
+	w->news = news;
 	mailbox_kick(w->mailboxes[MAIL_HOME_CORE]);
 }
 

@@ -80,7 +80,7 @@ struct worker {
 	uint32_t socket_turns;       /* the first turns of the round are those of sockets */
 	uint32_t stray_count;        /* of pkts, from the first on: frames that other workers handed over */
 	uint8_t stray_hops[BURST_MAX];
-	uint64_t written;            /* number of the last write that the core was woken for */
+	uint64_t news;               /* serve_news() when the core or the recorder was last woken */
 	uint32_t strays_out;         /* mails with frames that this worker has handed on, not home yet */
 	struct burst burst;
 	struct turn turns[WORKER_TURNS_MAX];

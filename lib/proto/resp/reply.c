@@ -374,6 +374,8 @@ resp_error_of(uint8_t status)
 		return RESP_REPLY_NO_QUORUM;
 	case OP_STATUS_NOT_ALL_IN_SYNC:
 		return RESP_REPLY_NOT_ALL_IN_SYNC;
+	case OP_STATUS_DISK_FAILED:
+		return RESP_REPLY_DISK_FAILED;
 	case OP_STATUS_PARTIAL:
 		return RESP_REPLY_PARTIAL;
 	default:

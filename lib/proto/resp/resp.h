@@ -508,6 +508,9 @@ const char *resp_endpoint(const struct stream_node *node, char buffer[RESP_HOST_
 enum { RESP_ID_SIZE = 2 * RESP_SHA1_LEN + 1 };
 void resp_id_of(const char *name, char id[RESP_ID_SIZE]);
 
+/* LASTSAVE: the date of the last checkpoint, or else of the start, in seconds. */
+uint64_t resp_last_save_s(const struct stream_facts *facts, const struct now *now);
+
 /* Whether INFO, HELLO and CONFIG GET describe a cluster. */
 bool resp_is_cluster(const struct stream_facts *facts);
 /* With resp.cluster off, refuses a command of the group "cluster". True: it was refused. */

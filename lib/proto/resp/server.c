@@ -132,15 +132,34 @@ cpu(struct info *info)
 	line_text(info, "used_cpu_user_children", "0.000000");
 }
 
-/* Nothing is written to disk; tools look for these lines all the same. */
+/* A checkpoint is both of Redis' background jobs: a save, and with a log also its rewrite. */
 static void
 persistence(struct info *info)
 {
+	static const struct persistence_state off;
+	const struct persistence_state *state = info->facts->persistence ? info->facts->persistence : &off;
+	const char *checkpoint_status = state->checkpoint_failed ? "err" : "ok";
+	bool logs = persistence_logs_changes(state), running = state->checkpointing;
+
+	/* From BGSAVE's reply on, though the recorder may not have seen the ticket yet. */
+	running |= state->tickets[PERSISTENCE_CHECKPOINT].asked > state->tickets[PERSISTENCE_CHECKPOINT].done &&
+	    state->tickets[PERSISTENCE_CHECKPOINT].asked > state->tickets[PERSISTENCE_CHECKPOINT].refused;
 	line(info, "loading", 0);
 	line(info, "async_loading", 0);
-	line(info, "rdb_bgsave_in_progress", 0);
-	line(info, "aof_enabled", 0);
-	line(info, "aof_rewrite_in_progress", 0);
+	line(info, "rdb_bgsave_in_progress", running);
+	line(info, "aof_enabled", logs);
+	line(info, "aof_rewrite_in_progress", logs && running);
+	if (state == &off)
+		return;
+	line(info, "rdb_changes_since_last_save", state->unsaved);
+	line(info, "rdb_last_save_time", resp_last_save_s(info->facts, info->now));
+	line_text(info, "rdb_last_bgsave_status", checkpoint_status);
+	line(info, "rdb_saves", state->checkpoints);
+	if (!logs)
+		return;
+	line_text(info, "aof_last_bgrewrite_status", checkpoint_status);
+	line_text(info, "aof_last_write_status", state->failed ? "err" : "ok");
+	line(info, "aof_current_size", state->log_bytes);
 }
 
 static uint64_t
@@ -278,9 +297,15 @@ static uint64_t databases(const struct stream_facts *facts) { return facts->data
 static uint64_t port(const struct stream_facts *facts) { return facts->resp_port; }
 static const char *cluster_enabled(const struct stream_facts *facts) { return resp_is_cluster(facts) ? "yes" : "no"; }
 
+static const char *
+appendonly(const struct stream_facts *facts)
+{
+	return persistence_logs_changes(facts->persistence) ? "yes" : "no";
+}
+
 /* What clients and tools ask for, by name; nothing that has no counterpart here. */
 static const struct setting settings[] = {
-	{ "appendonly", .text = "no" },
+	{ "appendonly", .word = appendonly },
 	{ "cluster-enabled", .word = cluster_enabled },
 	{ "databases", .number = databases },
 	{ "io-threads", .text = "1" },

@@ -22,7 +22,8 @@ needs nothing.
 from ._library import (APPEND_MAX, KEY_MAX, LARGE_MAX, PORT, SHARED_KEY_LEN, TTL_MS_MAX, VALUE_MAX, VERSION_MAJOR,
                        VERSION_MINOR, WINDOW_MAX, WORKERS_MAX, Level, Mode, Op, Status)
 from .cache import Cache, Cluster, Counters, Item, Meta, Node, Operation, Reply, Topology, compose_frame, slot
-from .errors import (BadArgument, BadKey, Busy, Changed, Error, Exists, NoHost, NoMemory, NoQuorum, NotAllInSync, NotANumber, NotFound,
+from .errors import (BadArgument, BadKey, Busy, Changed, DiskFailed, Error, Exists, NoHost, NoMemory, NoQuorum,
+                     NotAllInSync, NotANumber, NotFound,
                      NotStored, OutcomeUnknown, OutOfMemory, OwnerDead, OwnerTimeout, Partial, Refused, SomeFailed, Timeout, TooLarge,
                      Unreachable, error_of, status_name, status_text)
 
@@ -32,7 +33,8 @@ __all__ = [
     "VERSION_MINOR", "WINDOW_MAX", "WORKERS_MAX",
     "Cache", "Cluster", "Counters", "Item", "Level", "Meta", "Mode", "Node", "Op", "Operation", "Reply", "Status", "Topology",
     "compose_frame", "slot",
-    "BadArgument", "BadKey", "Busy", "Changed", "Error", "Exists", "NoHost", "NoMemory", "NoQuorum", "NotAllInSync", "NotANumber",
+    "BadArgument", "BadKey", "Busy", "Changed", "DiskFailed", "Error", "Exists", "NoHost", "NoMemory", "NoQuorum",
+    "NotAllInSync", "NotANumber",
     "NotFound", "NotStored", "OutOfMemory", "OutcomeUnknown", "OwnerDead", "OwnerTimeout", "Partial", "Refused", "SomeFailed", "Timeout",
     "TooLarge", "Unreachable", "error_of", "status_name", "status_text",
 ]

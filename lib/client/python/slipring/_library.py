@@ -50,6 +50,7 @@ class Status(IntEnum):
     PARTIAL = 23
     NO_QUORUM = 24
     NOT_ALL_IN_SYNC = 25
+    DISK_FAILED = 26
     TIMEOUT = 64
     UNREACHABLE = 65
     BAD_ARGUMENT = 66

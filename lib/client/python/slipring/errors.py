@@ -101,6 +101,11 @@ class NotAllInSync(Error):
     status = Status.NOT_ALL_IN_SYNC
 
 
+class DiskFailed(Error):
+    """The node cannot write its log to disk; nothing was executed."""
+    status = Status.DISK_FAILED
+
+
 class Timeout(Error, TimeoutError):
     """No answer before the deadline; nothing was changed."""
     status = Status.TIMEOUT

@@ -1,0 +1,317 @@
+#include "slipringd/persistence.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "log/files.h"
+#include "log/recorder.h"
+#include "serve/repl_job.h"
+#include "slipringd/clock.h"
+#include "slipringd/log.h"
+#include "slipringd/memory.h"
+#include "slipringd/notify.h"
+#include "slipringd/replay.h"
+
+enum { PAGE_BYTES = 128 << 10, MAILBOX_SIZE = 2 * WORKER_MAX, PROGRESS_MS = 2000 };
+
+struct persistence {
+	struct persistence_state state;
+	_Atomic uint64_t commits[WORKER_MAX];
+	struct recorder_config config;
+	struct log_disk *disk;
+	struct log_startup startup;
+	uint32_t worker_count;
+	struct worker *const *workers;
+	struct mailbox *mailbox;
+	struct recorder *recorder;
+	pthread_t thread;
+	atomic_bool stop;
+	bool running, lost_data;
+};
+
+/* --- opening ---------------------------------------------------------------------------------- */
+
+void
+persistence_path(const struct config *config, char path[PERSISTENCE_PATH_SIZE])
+{
+	snprintf(path, PERSISTENCE_PATH_SIZE, "%.80s/%s.data", config->state_dir, config->node_id);
+}
+
+enum status
+persistence_outdate(const char *path, struct error *error)
+{
+	struct log_disk *disk;
+	struct error cause;
+	bool marked, done;
+
+	if (access(path, F_OK) != 0)
+		return STATUS_OK;
+	disk = log_files_open(path, LOG_FILES_WRITE, &cause);
+	done = disk && log_mark_outdated(disk, &marked, &cause) == STATUS_OK;
+	log_files_close(disk);
+	if (!done)
+		return error_set(error, cause.status, "persistence.mode is off, but earlier data cannot be marked as "
+		    "outdated: %s", cause.text);
+	if (marked)
+		log_warn("persistence.mode is off, so the data in %s is outdated and will not be loaded again", path);
+	return STATUS_OK;
+}
+
+static enum status
+open_log(struct persistence *persistence, const char *path, struct error *error)
+{
+	struct log_startup *startup = &persistence->startup;
+	struct timespec date;
+	uint64_t disk_id;
+
+	persistence->disk = log_files_open(path, LOG_FILES_CREATE, error);
+	if (!persistence->disk)
+		return error->status;
+	CHECK(getrandom(&disk_id, sizeof disk_id, 0) == (ssize_t)sizeof disk_id);
+	clock_gettime(CLOCK_REALTIME, &date);
+	if (log_startup_open(startup, persistence->disk, (uint64_t)date.tv_sec * MS_PER_SEC +
+	    (uint64_t)date.tv_nsec / NS_PER_MS, disk_id, error) != STATUS_OK) {
+		if (startup->damaged)
+			replay_advise(&startup->reader, error);
+		return error->status;
+	}
+	if (startup->was_outdated)
+		log_warn("persistence: the node has run without the data in %s, so it starts empty", path);
+	if (startup->downtime_unknown)
+		log_warn("persistence: the date has gone back or jumped since the data was written, so items with an "
+		    "expiry are dropped");
+	return STATUS_OK;
+}
+
+enum status
+persistence_open(const struct config *config, struct persistence **result, struct error *error)
+{
+	struct persistence *persistence;
+	char path[PERSISTENCE_PATH_SIZE];
+
+	*result = NULL;
+	if (config->persistence_mode == PERSISTENCE_OFF)
+		return STATUS_OK;
+	persistence_path(config, path);
+	*result = persistence = calloc(1, sizeof *persistence);
+	if (!persistence)
+		return error_set(error, STATUS_NO_MEMORY, "no memory for persistence");
+	persistence->state.mode = (enum persistence_mode)config->persistence_mode;
+	persistence->config = (struct recorder_config){ .state = &persistence->state, .commits = persistence->commits,
+		.sync_changes = config->persistence_sync_changes, .sync_ns = config->persistence_sync_interval,
+		.snapshot_ns = config->persistence_snapshot_interval,
+		.checkpoint_bytes = config->persistence_checkpoint_size, .page_bytes = PAGE_BYTES };
+	return open_log(persistence, path, error);
+}
+
+static void
+close_log(struct persistence *persistence)
+{
+	log_reader_close(&persistence->startup.reader);
+	log_files_close(persistence->disk);
+	persistence->disk = NULL;
+}
+
+void
+persistence_close(struct persistence *persistence)
+{
+	if (persistence)
+		close_log(persistence);
+	free(persistence);
+}
+
+uint64_t
+persistence_least_ms(const struct persistence *persistence)
+{
+	return persistence->startup.least_ms;
+}
+
+struct persistence_state *
+persistence_state(struct persistence *persistence)
+{
+	return &persistence->state;
+}
+
+const _Atomic uint64_t *
+persistence_commit(const struct persistence *persistence, uint32_t worker)
+{
+	return &persistence->commits[worker];
+}
+
+/* --- the thread ------------------------------------------------------------------------------- */
+
+static void
+report_error(struct persistence *persistence)
+{
+	const char *result = "the snapshot was abandoned, and an earlier one stays";
+
+	if (persistence->state.failed)
+		result = "writes are refused until a new log has been written, which the node keeps trying";
+	else if (persistence_logs_changes(&persistence->state))
+		result = "the log keeps growing, and writes will be refused when the disk is full";
+	log_error("persistence: %s; %s", persistence->recorder->error.text, result);
+	persistence->recorder->has_error = false;
+}
+
+/* Runs the recorder once, and logs what has happened. */
+static void
+step(struct persistence *persistence)
+{
+	struct persistence_state *state = &persistence->state;
+	struct recorder *recorder = persistence->recorder;
+	uint64_t checkpoints = state->checkpoints;
+	bool had_failed = state->failed;
+	struct now now;
+
+	io_now(&now);
+	recorder_step(recorder, now);
+	if (recorder->has_error)
+		report_error(persistence);
+	if (had_failed && !state->failed)
+		log_info("persistence: a new log has been written, and writes are accepted again");
+	else if (state->checkpoints != checkpoints)
+		log_write(persistence_logs_changes(state) ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO,
+		    "persistence: saved %.1f MB", (double)state->log_bytes / 1e6);
+}
+
+static void
+await_work(const struct persistence *persistence)
+{
+	uint64_t deadline_ns = persistence->recorder->deadline_ns;
+	struct now now;
+
+	io_now(&now);
+	if (deadline_ns > now.mono_ns)
+		io_wait_us(NULL, persistence->mailbox, (uint32_t)((deadline_ns - now.mono_ns) / NS_PER_US + 1));
+}
+
+static void *
+log_main(void *argument)
+{
+	struct persistence *persistence = argument;
+	struct recorder *recorder = persistence->recorder;
+	void *mails[WORKER_MAX];
+
+	pthread_setname_np(pthread_self(), "log");
+	while (!atomic_load(&persistence->stop)) {
+		for (uint32_t n = mailbox_receive(persistence->mailbox, mails, WORKER_MAX); n > 0; n--)
+			recorder_on_mail(recorder, mails[n - 1]);
+		step(persistence);
+		for (uint32_t w = 0; w < persistence->worker_count; w++)
+			if (recorder->sending >> w & 1)
+				CHECK(mailbox_send(persistence->workers[w]->mailbox, recorder->shards[w].mail));
+			else if (recorder->waking >> w & 1)
+				mailbox_kick(persistence->workers[w]->mailbox);
+		recorder->sending = recorder->waking = 0;
+		await_work(persistence);
+	}
+	return NULL;
+}
+
+static void
+wake_thread(void *mailbox)
+{
+	mailbox_kick(mailbox);
+}
+
+enum status
+persistence_start(struct persistence *persistence, struct store *store, struct worker *const *workers,
+    struct error *error)
+{
+	struct log_reader *reader = &persistence->startup.reader;
+	struct now now;
+	int failure;
+
+	memory_start_unlock(); /* other nodes of this machine need not wait for the loading */
+	persistence->config.store = store;
+	persistence->workers = workers;
+	persistence->worker_count = store_shard_count(store);
+	persistence->mailbox = mailbox_create("log", MAILBOX_SIZE, error);
+	if (!persistence->mailbox || replay_log(&persistence->startup, store, workers, error) != STATUS_OK)
+		return error->status;
+	log_reader_close(reader);
+	log_files_on_sync(persistence->disk, wake_thread, persistence->mailbox);
+	io_now(&now);
+	persistence->recorder =
+	    recorder_create(&persistence->config, persistence->disk, &reader->manifest, reader->end, now, error);
+	if (!persistence->recorder)
+		return error->status;
+	for (uint32_t w = 0; w < persistence->worker_count; w++)
+		worker_connect_core(workers[w], NULL, NULL, persistence->mailbox);
+	failure = pthread_create(&persistence->thread, NULL, log_main, persistence);
+	persistence->running = failure == 0;
+	return persistence->running ? STATUS_OK :
+	    error_set(error, STATUS_UNAVAILABLE, "persistence: cannot start a thread: %s", strerror(failure));
+}
+
+/* --- the stop --------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+run_jobs(struct persistence *persistence)
+{
+	struct recorder *recorder = persistence->recorder;
+
+	for (; recorder->sending != 0; recorder->sending &= recorder->sending - 1) {
+		uint32_t worker = (uint32_t)__builtin_ctz(recorder->sending);
+
+		serve_repl_job(persistence->workers[worker]->serve, &recorder->now, recorder->shards[worker].mail);
+		recorder_on_mail(recorder, recorder->shards[worker].mail);
+	}
+}
+
+static void
+save_at_stop(struct persistence *persistence)
+{
+	struct recorder *recorder = persistence->recorder;
+	uint64_t report_ms = clock_ms() + PROGRESS_MS, bytes_before = recorder->writer.bytes;
+
+	role_worker_begin();
+	recorder_stop(recorder);
+	for (step(persistence); !recorder_has_stopped(recorder); step(persistence)) {
+		double megabytes = (double)(recorder->writer.bytes - bytes_before) / 1e6;
+
+		if (recorder->sending != 0)
+			run_jobs(persistence);
+		else
+			await_work(persistence);
+		if (clock_ms() < report_ms)
+			continue;
+		report_ms = clock_ms() + PROGRESS_MS;
+		log_info("persistence: saving, %.0f MB so far", megabytes);
+		notify_send("WATCHDOG=1\nEXTEND_TIMEOUT_USEC=60000000\nSTATUS=saving the data, %.0f MB so far",
+		    megabytes);
+	}
+	persistence->lost_data = !(recorder->writer.manifest.flags & LOG_STOPPED);
+	if (persistence->lost_data)
+		log_error("persistence: the node stops without having saved its data; the disk has what was written "
+		    "before the error");
+}
+
+void
+persistence_stop(struct persistence *persistence)
+{
+	void *mails[WORKER_MAX];
+
+	if (persistence->running) {
+		atomic_store(&persistence->stop, true);
+		mailbox_kick(persistence->mailbox);
+		pthread_join(persistence->thread, NULL);
+		mailbox_receive(persistence->mailbox, mails, WORKER_MAX); /* or they would end every wait */
+		save_at_stop(persistence);
+	}
+	recorder_destroy(persistence->recorder);
+	close_log(persistence); /* the thread of its syncs uses the mailbox */
+	if (persistence->mailbox)
+		mailbox_destroy(persistence->mailbox);
+}
+
+bool
+persistence_has_lost_data(const struct persistence *persistence)
+{
+	return persistence && persistence->lost_data;
+}

@@ -1,0 +1,137 @@
+#include "slipringd/replay.h"
+
+#include <signal.h>
+#include <time.h>
+
+#include "serve/repl_job.h"
+#include "slipringd/clock.h"
+#include "slipringd/log.h"
+#include "slipringd/notify.h"
+
+enum {
+	PROGRESS_MS = 2000,
+	ROOM_PAUSE_NS = 50 * 1000, /* evicted items are free after a grace period */
+	ROOM_WAIT_MS = 1000,       /* an item that finds no room for so long is left out */
+	TICK_STEPS = 64,
+	TICK_BYTES = 64 << 10,     /* of records between two ticks */
+};
+
+struct replay {
+	struct log_reader *reader;
+	struct worker *const *workers;
+	uint32_t worker_count;
+	struct now now; /* wall_ms stands still, so that no delayed flush takes effect halfway */
+	uint64_t bytes, ticked_bytes, total_bytes, begun_ms, report_ms;
+};
+
+static ON_WORKER void
+tick(struct replay *replay, uint32_t worker)
+{
+	struct now now;
+
+	io_now(&now);
+	replay->now.mono_ns = now.mono_ns;
+	serve_tick(replay->workers[worker]->serve, &replay->now, TICK_STEPS);
+}
+
+static ON_WORKER void
+load_block(struct replay *replay, uint32_t worker, const struct log_block *block)
+{
+	struct serve_load load = { .changes = block->body,
+		.expiries_passed = block->number < replay->reader->manifest.expired_below };
+	uint64_t stuck_ms = 0;
+
+	for (uint32_t left = load.changes.len; !serve_load(replay->workers[worker]->serve, &replay->now, &load);) {
+		if (stuck_ms == 0 || load.changes.len != left)
+			stuck_ms = clock_ms();
+		left = load.changes.len;
+		load.impatient = clock_ms() - stuck_ms >= ROOM_WAIT_MS;
+		tick(replay, worker);
+		nanosleep(&(struct timespec){ .tv_nsec = ROOM_PAUSE_NS }, NULL);
+	}
+}
+
+static bool
+is_asked_to_stop(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) == 0 && (sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT));
+}
+
+static void
+report_progress(struct replay *replay)
+{
+	unsigned long long percent = replay->total_bytes ? 100 * replay->bytes / replay->total_bytes : 0;
+
+	if (clock_ms() < replay->report_ms)
+		return;
+	replay->report_ms = clock_ms() + PROGRESS_MS;
+	log_info("persistence: loading, %llu %% of %.1f MB", percent, (double)replay->total_bytes / 1e6);
+	notify_send("EXTEND_TIMEOUT_USEC=60000000\nSTATUS=loading the data, %llu %%", percent);
+}
+
+static void
+report_result(const struct replay *replay, struct store *store)
+{
+	const struct log_reader *reader = replay->reader;
+	time_t date = (time_t)((reader->stamp.wall_ms + (uint64_t)reader->stamp.stepped_ms) / MS_PER_SEC);
+	struct shard_stats stats;
+	char text[32] = "";
+	struct tm parts;
+
+	store_stats(store, &stats);
+	log_info("persistence: loaded %llu items from %.1f MB in %.2f s", (unsigned long long)stats.items,
+	    (double)replay->total_bytes / 1e6, (double)(clock_ms() - replay->begun_ms) / 1e3);
+	if (reader->manifest.flags & LOG_STOPPED)
+		return;
+	if (gmtime_r(&date, &parts))
+		strftime(text, sizeof text, "%FT%TZ", &parts);
+	log_warn("persistence: the node did not stop cleanly; its data is that of %s%s", text,
+	    reader->torn_bytes ? ", and an unfinished write at the end of the log was discarded" : "");
+}
+
+void
+replay_advise(const struct log_reader *reader, struct error *error)
+{
+	struct error cause = *error;
+
+	error_set(error, cause.status, "%s. The node does not start, because old values could return. "
+	    "`slipring data repair %s` shows what can be kept", cause.text, reader->disk->path);
+}
+
+enum status
+replay_log(struct log_startup *startup, struct store *store, struct worker *const *workers, struct error *error)
+{
+	struct log_reader *reader = &startup->reader;
+	struct replay replay = { .reader = reader, .workers = workers, .worker_count = store_shard_count(store),
+		.total_bytes = log_size(reader->disk, &reader->manifest), .begun_ms = clock_ms(),
+		.report_ms = clock_ms() + PROGRESS_MS };
+	struct log_block block;
+	enum log_read found;
+
+	if (reader->manifest.first.segment == 0)
+		return STATUS_OK;
+	role_worker_begin();
+	io_now(&replay.now);
+	store_restore_flush(store, reader->stamp.flush);
+	while ((found = log_next(reader, &block, error)) == LOG_READ_BLOCK) {
+		for (uint32_t w = 0; w < replay.worker_count; w++)
+			load_block(&replay, w, &block);
+		replay.bytes += LOG_HEADER_LEN + block.body.len;
+		if (replay.bytes - replay.ticked_bytes < TICK_BYTES)
+			continue;
+		replay.ticked_bytes = replay.bytes;
+		for (uint32_t w = 0; w < replay.worker_count; w++)
+			tick(&replay, w);
+		report_progress(&replay);
+		if (is_asked_to_stop())
+			return error_set(error, STATUS_UNAVAILABLE, "stopped while loading; the data is unchanged");
+	}
+	if (found == LOG_READ_BAD)
+		replay_advise(reader, error);
+	if (found != LOG_READ_END)
+		return error->status;
+	report_result(&replay, store);
+	return STATUS_OK;
+}

@@ -1,0 +1,17 @@
+/*
+ * replay.h - loads a log into the shards of workers that do not run yet, and reports its progress.
+ *
+ * Threads: main, as the owner of all shards. Nobody else reads them, so it is no RCU reader.
+ */
+#ifndef SLIPRINGD_REPLAY_H
+#define SLIPRINGD_REPLAY_H
+
+#include "log/startup.h"
+#include "slipringd/worker/worker.h"
+
+enum status replay_log(struct log_startup *startup, struct store *store, struct worker *const *workers,
+    struct error *error) MUST_USE ON_MAIN;
+/* Appends to the error of a damaged log what the operator can do. */
+void replay_advise(const struct log_reader *reader, struct error *error);
+
+#endif

@@ -1,0 +1,238 @@
+/* Writes all items of the store to the log while the workers go on. recorder.h has the state machine. */
+#include "log/recorder_state.h"
+
+#include "base/pkt.h"
+
+#define RETRY_MIN_NS NS_PER_SEC
+#define RETRY_MAX_NS (32 * NS_PER_SEC)
+
+static void
+send_job(struct recorder *recorder, uint32_t worker)
+{
+	struct recorder_shard *shard = &recorder->shards[worker];
+
+	mail_reset(shard->mail);
+	shard->mail->service = SERVICE_COPY;
+	shard->mail->home = MAIL_HOME_CORE;
+	shard->mail->job = &shard->job;
+	shard->away = true;
+	recorder->sending |= 1u << worker;
+}
+
+static bool
+is_any_away(const struct recorder *recorder)
+{
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		if (recorder->shards[w].away)
+			return true;
+	return false;
+}
+
+/* --- the beginning ---------------------------------------------------------------------------- */
+
+/* A little more than the pages of a checkpoint would take. */
+static uint64_t
+estimate_bytes(const struct recorder *recorder)
+{
+	struct shard_stats stats;
+
+	store_stats(recorder->config.store, &stats);
+	return stats.item_bytes + stats.items * (CHANGE_HEADER_LEN - ITEM_HEADER_LEN);
+}
+
+static bool
+is_log_long(const struct recorder *recorder)
+{
+	uint64_t log_bytes = recorder->writer.bytes - recorder->log_bytes_from;
+
+	return log_bytes >= recorder->config.checkpoint_bytes && log_bytes / 2 >= estimate_bytes(recorder);
+}
+
+/* Fails the checkpoint if the disk lacks the space for it. */
+static bool
+has_space(struct recorder *recorder)
+{
+	struct log_disk *disk = recorder->writer.disk;
+	uint64_t needed = estimate_bytes(recorder), available = disk->free_bytes(disk);
+
+	if (needed <= available)
+		return true;
+	error_set(&recorder->error, STATUS_IO, "a checkpoint needs %.1f MB in %s, and %.1f MB are free",
+	    (double)needed / 1e6, disk->path, (double)available / 1e6);
+	recorder->has_error = true;
+	checkpoint_abandon(recorder);
+	return false;
+}
+
+bool
+checkpoint_is_asked_for(const struct recorder *recorder)
+{
+	return recorder->config.state->tickets[PERSISTENCE_CHECKPOINT].asked > recorder->checkpoint.ticket;
+}
+
+static bool
+is_due(const struct recorder *recorder)
+{
+	const struct persistence_state *state = recorder->config.state;
+	uint64_t now_ns = recorder->now.mono_ns;
+
+	if (recorder->writer.has_leftovers)
+		return false; /* their space may be needed */
+	if (recorder->stopping)
+		return !recorder->has_ended;
+	if (checkpoint_is_asked_for(recorder))
+		return true;
+	if (now_ns < recorder->retry_ns)
+		return false;
+	if (recorder->writer.attached)
+		return is_log_long(recorder);
+	return state->failed || (recorder->config.snapshot_ns != 0 && now_ns >= recorder->snapshot_due_ns &&
+	    recorder_count_writes(recorder) != recorder->saved_writes);
+}
+
+/* An empty job, whose return proves that the worker no longer commits by itself. */
+static void
+begin_meeting(struct recorder *recorder)
+{
+	recorder->phase = RECORDER_MEETING;
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		atomic_store(&recorder->config.commits[w], store_committed(recorder->config.store, w));
+		recorder->shards[w].job = (struct repl_job){ .kind = REPL_JOB_APPLY };
+		send_job(recorder, w);
+	}
+}
+
+static bool
+begin_walk(struct recorder *recorder)
+{
+	struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
+	const struct log_stamp stamp = recorder_stamp(recorder);
+
+	recorder->phase = RECORDER_WALKING;
+	if (log_writer_roll(&recorder->writer, &stamp, &recorder->error) != STATUS_OK)
+		return false;
+	checkpoint->segment = recorder->writer.at.segment;
+	checkpoint->bytes_from = recorder->writer.bytes;
+	checkpoint->writes = recorder_count_writes(recorder);
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		struct recorder_shard *shard = &recorder->shards[w];
+
+		if (!recorder->writer.attached) /* the pages will show these writes */
+			shard->logged = store_submitted(recorder->config.store, w);
+		shard->job = (struct repl_job){ .kind = REPL_JOB_READ, .slots = &recorder->slots,
+			.out = shard->page + LOG_HEADER_LEN, .out_size = LOG_BODY_MAX,
+			.out_want = recorder->config.page_bytes };
+	}
+	recorder_on_all_synced(recorder);
+	return true;
+}
+
+bool
+checkpoint_prepare(struct recorder *recorder)
+{
+	struct persistence_state *state = recorder->config.state;
+
+	if (recorder->phase == RECORDER_WALKING || is_any_away(recorder))
+		return true;
+	if (recorder->phase == RECORDER_MEETING)
+		return begin_walk(recorder);
+	if (!is_due(recorder))
+		return true;
+	recorder->checkpoint = (struct recorder_checkpoint){ .ticket = state->tickets[PERSISTENCE_CHECKPOINT].asked };
+	state->checkpointing = true;
+	if (recorder->writer.attached)
+		return !has_space(recorder) || begin_walk(recorder);
+	begin_meeting(recorder);
+	return true;
+}
+
+/* --- the walk --------------------------------------------------------------------------------- */
+
+bool
+checkpoint_log_page(struct recorder *recorder, uint32_t worker)
+{
+	struct recorder_shard *shard = &recorder->shards[worker];
+
+	if (!shard->has_page)
+		return true;
+	shard->has_page = false;
+	recorder->checkpoint.page_bytes += shard->job.out_len;
+	return recorder_log_changes(recorder, worker, shard->job.written) && recorder_end_block(recorder) &&
+	    (shard->job.out_len == 0 || recorder_append(recorder, shard->page, shard->job.out_len, false));
+}
+
+bool
+checkpoint_is_behind(const struct recorder *recorder)
+{
+	const struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
+	uint64_t change_bytes = recorder->writer.bytes - checkpoint->bytes_from - checkpoint->page_bytes;
+
+	return recorder->phase == RECORDER_WALKING && change_bytes > checkpoint->page_bytes / 2 + RECORDER_SLACK;
+}
+
+static bool
+finish(struct recorder *recorder)
+{
+	struct persistence_state *state = recorder->config.state;
+	const struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
+	const struct log_stamp stamp = recorder_stamp(recorder);
+
+	if (log_writer_publish(&recorder->writer, checkpoint->segment, &stamp, recorder->stopping ? LOG_STOPPED : 0,
+	    &recorder->error) != STATUS_OK)
+		return false;
+	recorder_on_all_synced(recorder);
+	recorder->phase = RECORDER_IDLE;
+	recorder->log_bytes_from = checkpoint->bytes_from;
+	recorder->saved_writes = checkpoint->writes;
+	recorder->snapshot_due_ns = recorder->now.mono_ns + recorder->config.snapshot_ns;
+	recorder->retry_ns = recorder->retry_pause_ns = 0;
+	recorder->has_ended = recorder->stopping;
+	state->log_bytes = recorder->writer.bytes - checkpoint->bytes_from;
+	state->saved_ms = recorder->writer.manifest.saved_ms;
+	state->checkpoints++;
+	state->failed = state->checkpointing = state->checkpoint_failed = false;
+	recorder_answer(recorder, &state->tickets[PERSISTENCE_CHECKPOINT].done, checkpoint->ticket);
+	if (recorder->stopping || !persistence_logs_changes(state))
+		recorder_release_workers(recorder);
+	return true;
+}
+
+bool
+checkpoint_continue(struct recorder *recorder)
+{
+	/* Syncs of live changes must not wait behind many pages. */
+	bool is_disk_busy = recorder->writer.bytes - recorder->synced_bytes >= RECORDER_SLACK, is_complete = true;
+
+	if (recorder->phase != RECORDER_WALKING)
+		return true;
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		const struct recorder_shard *shard = &recorder->shards[w];
+
+		/* The results of writes follow the items. They are not stored, and `job` is the worker's while away. */
+		if (!shard->away && shard->job.cursor >= REPL_JOB_OUTCOMES)
+			continue;
+		is_complete = false;
+		if (!shard->away && !is_disk_busy)
+			send_job(recorder, w);
+	}
+	return !is_complete || finish(recorder);
+}
+
+void
+checkpoint_abandon(struct recorder *recorder)
+{
+	struct persistence_state *state = recorder->config.state;
+
+	if (!state->checkpointing)
+		return;
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		recorder->shards[w].has_page = false;
+	recorder->phase = RECORDER_IDLE;
+	recorder->retry_pause_ns =
+	    now_earlier(recorder->retry_pause_ns ? 2 * recorder->retry_pause_ns : RETRY_MIN_NS, RETRY_MAX_NS);
+	recorder->retry_ns = recorder->now.mono_ns + recorder->retry_pause_ns;
+	recorder->has_ended = recorder->stopping;
+	state->checkpointing = false;
+	state->checkpoint_failed = true;
+	recorder_answer(recorder, &state->tickets[PERSISTENCE_CHECKPOINT].refused, recorder->checkpoint.ticket);
+}

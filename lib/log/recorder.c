@@ -1,0 +1,468 @@
+/* Logs changes, syncs them, and moves the commit points. */
+#include "log/recorder_state.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "log/reader.h"
+#include "replication/staged_change.h"
+
+#define IDLE_NS (250 * NS_PER_MS)
+#define SEAL_NS (100 * NS_PER_MS) /* of quiet, after which an empty block records the last sync */
+
+struct log_stamp
+recorder_stamp(const struct recorder *recorder)
+{
+	return (struct log_stamp){ recorder->now.wall_ms, recorder->now.stepped_ms,
+		store_flush_state(recorder->config.store) };
+}
+
+void
+recorder_answer(struct recorder *recorder, _Atomic uint64_t *counter, uint64_t ticket)
+{
+	if (ticket <= atomic_load(counter))
+		return;
+	atomic_store(counter, ticket);
+	recorder->waking = (1u << recorder->worker_count) - 1;
+}
+
+uint64_t
+recorder_count_writes(const struct recorder *recorder)
+{
+	uint64_t writes = 0;
+
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		writes += store_submitted(recorder->config.store, w);
+	return writes;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+bool
+recorder_append(struct recorder *recorder, uint8_t *bytes, uint32_t body_len, bool more)
+{
+	const struct log_stamp stamp = recorder_stamp(recorder);
+
+	if (recorder->dirty.since_ns == 0)
+		recorder->dirty.since_ns = recorder->now.mono_ns;
+	recorder->seal_ns = recorder->now.mono_ns + SEAL_NS;
+	return log_writer_append(&recorder->writer, bytes, body_len, more, &stamp, &recorder->error) == STATUS_OK;
+}
+
+static bool
+write_block(struct recorder *recorder, bool more)
+{
+	uint32_t body_len = recorder->body_len;
+
+	recorder->body_len = 0;
+	recorder->flushed = false;
+	return recorder_append(recorder, recorder->block, body_len, more);
+}
+
+bool
+recorder_end_block(struct recorder *recorder)
+{
+	return (recorder->body_len == 0 && !recorder->flushed) || write_block(recorder, false);
+}
+
+bool
+recorder_log_changes(struct recorder *recorder, uint32_t worker, uint64_t upto)
+{
+	struct recorder_shard *shard = &recorder->shards[worker];
+
+	for (; shard->logged < upto; shard->logged++) {
+		struct store_change write;
+		struct change change;
+		struct writer out;
+
+		store_change(recorder->config.store, worker, shard->logged + 1, &write);
+		recorder->dirty.changes++;
+		recorder->flushed |= write.kind == CHANGE_FLUSH_SLOTS;
+		if (write.kind != CHANGE_SET && write.kind != CHANGE_DELETE)
+			continue;
+		if (recorder->body_len >= LOG_BODY_WANT && !write_block(recorder, true))
+			return false;
+		change = staged_change_of(&write);
+		out = writer_of(recorder->block + LOG_HEADER_LEN + recorder->body_len, CHANGE_LEN_MAX);
+		change_compose(&out, &change);
+		CHECK(!out.failed);
+		recorder->body_len += change_len(&change);
+	}
+	return true;
+}
+
+/* The writes of a worker that is reading a page wait, because some of them belong before that page. */
+static bool
+log_all_changes(struct recorder *recorder)
+{
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		if (recorder->phase == RECORDER_WALKING && recorder->shards[w].away)
+			continue;
+		if (!checkpoint_log_page(recorder, w) ||
+		    !recorder_log_changes(recorder, w, store_submitted(recorder->config.store, w)))
+			return false;
+	}
+	return recorder_end_block(recorder);
+}
+
+static bool
+roll_if_long(struct recorder *recorder)
+{
+	const struct log_stamp stamp = recorder_stamp(recorder);
+
+	if (recorder->writer.at.offset < recorder->config.checkpoint_bytes / 2)
+		return true;
+	if (log_writer_roll(&recorder->writer, &stamp, &recorder->error) != STATUS_OK)
+		return false;
+	recorder_on_all_synced(recorder);
+	return true;
+}
+
+/* --- syncs ------------------------------------------------------------------------------------ */
+
+static void
+begin_batch(struct recorder *recorder)
+{
+	recorder->syncing = recorder->dirty;
+	recorder->syncing.block = recorder->writer.at.number - 1;
+	recorder->syncing_bytes = recorder->writer.bytes;
+	recorder->dirty = (struct recorder_batch){ .ticket = recorder->dirty.ticket };
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		recorder->shards[w].syncing = recorder->shards[w].logged;
+}
+
+static void
+end_batch(struct recorder *recorder)
+{
+	struct persistence_state *state = recorder->config.state;
+
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		recorder->shards[w].synced = recorder->shards[w].syncing;
+	if (recorder->writer.attached)
+		recorder_answer(recorder, &state->tickets[PERSISTENCE_SYNC].done, recorder->syncing.ticket);
+	state->syncs += recorder->syncing.since_ns != 0;
+	recorder->synced_bytes = recorder->syncing_bytes;
+	recorder->syncing = (struct recorder_batch){ 0 };
+}
+
+void
+recorder_on_all_synced(struct recorder *recorder)
+{
+	begin_batch(recorder);
+	end_batch(recorder);
+}
+
+static bool
+is_sync_due(const struct recorder *recorder)
+{
+	const struct recorder_config *config = &recorder->config;
+	const struct recorder_batch *dirty = &recorder->dirty;
+
+	if (recorder->writer.bytes - recorder->synced_bytes >= RECORDER_SLACK / 2)
+		return true;
+	if (!recorder->writer.attached)
+		return false;
+	return config->state->mode == PERSISTENCE_ALWAYS || dirty->changes >= config->sync_changes ||
+	    dirty->ticket > config->state->tickets[PERSISTENCE_SYNC].done ||
+	    recorder->now.mono_ns >= dirty->since_ns + config->sync_ns;
+}
+
+static bool
+follow_syncs(struct recorder *recorder)
+{
+	struct log_writer *writer = &recorder->writer;
+
+	if (log_writer_poll_sync(writer, &recorder->error) != STATUS_OK)
+		return false;
+	if (writer->syncing != 0)
+		return true;
+	if (recorder->syncing.block != 0)
+		end_batch(recorder);
+	if (recorder->dirty.since_ns == 0) {
+		recorder_on_all_synced(recorder);
+	} else if (is_sync_due(recorder)) {
+		begin_batch(recorder);
+		log_writer_begin_sync(writer);
+	}
+	return true;
+}
+
+/* Without a later block that says so, damage to the last synced block would look like a torn tail. */
+static bool
+seal_if_idle(struct recorder *recorder)
+{
+	if (recorder->now.mono_ns < recorder->seal_ns || recorder->writer.synced < recorder->writer.at.number - 1)
+		return true;
+	if (!write_block(recorder, false))
+		return false;
+	recorder->seal_ns = UINT64_MAX;
+	return true;
+}
+
+/* --- commit points ---------------------------------------------------------------------------- */
+
+static bool
+is_recording(const struct recorder *recorder)
+{
+	return recorder->writer.attached || recorder->phase == RECORDER_WALKING;
+}
+
+static bool
+is_disk_behind(const struct recorder *recorder)
+{
+	uint64_t since_ns = recorder->syncing.since_ns ? recorder->syncing.since_ns : recorder->dirty.since_ns;
+
+	return recorder->writer.attached && since_ns != 0 && recorder->now.mono_ns >= since_ns + RECORDER_LAG_NS;
+}
+
+static void
+set_commit(struct recorder *recorder, uint32_t worker, uint64_t number)
+{
+	atomic_store_explicit(&recorder->config.commits[worker], number, memory_order_release);
+	recorder->waking |= 1u << worker;
+}
+
+static void
+advance_commits(struct recorder *recorder)
+{
+	bool needs_sync = recorder->writer.attached &&
+	    (recorder->config.state->mode == PERSISTENCE_ALWAYS || is_disk_behind(recorder));
+
+	if (checkpoint_is_behind(recorder))
+		return;
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		uint64_t upto = needs_sync ? recorder->shards[w].synced : recorder->shards[w].logged;
+
+		if (upto > atomic_load_explicit(&recorder->config.commits[w], memory_order_relaxed))
+			set_commit(recorder, w, upto);
+	}
+}
+
+void
+recorder_release_workers(struct recorder *recorder)
+{
+	log_writer_detach(&recorder->writer);
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		set_commit(recorder, w, UINT64_MAX);
+}
+
+/* --- a step ----------------------------------------------------------------------------------- */
+
+/*
+ * Writes that wait for a failed log must not be acknowledged. So their commit points stay, until the next MEETING
+ * proves that every worker has seen `failed`.
+ */
+static void
+on_disk_error(struct recorder *recorder)
+{
+	struct persistence_state *state = recorder->config.state;
+	bool was_logging = recorder->writer.attached && persistence_logs_changes(state);
+
+	recorder->has_error = true;
+	state->errors++;
+	recorder->body_len = 0;
+	recorder->dirty = recorder->syncing = (struct recorder_batch){ 0 };
+	checkpoint_abandon(recorder);
+	if (!was_logging) {
+		recorder_release_workers(recorder);
+		return;
+	}
+	state->failed = true;
+	recorder->waking = (1u << recorder->worker_count) - 1;
+	recorder->retry_ns = recorder->now.mono_ns;
+	log_writer_detach(&recorder->writer);
+}
+
+static bool
+record(struct recorder *recorder)
+{
+	if (!checkpoint_prepare(recorder))
+		return false;
+	if (!is_recording(recorder))
+		return true;
+	/* The ticket is read first, so that the writes before it are among those that are logged now. */
+	recorder->dirty.ticket = recorder->config.state->tickets[PERSISTENCE_SYNC].asked;
+	if (!log_all_changes(recorder) || !roll_if_long(recorder) ||
+	    (recorder->writer.attached && !seal_if_idle(recorder)) || !follow_syncs(recorder))
+		return false;
+	if (!checkpoint_continue(recorder))
+		return false;
+	advance_commits(recorder);
+	return true;
+}
+
+static uint64_t
+find_deadline(const struct recorder *recorder)
+{
+	uint64_t now_ns = recorder->now.mono_ns, deadline_ns = now_ns + IDLE_NS;
+	bool is_waiting = recorder->writer.syncing != 0;
+
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		is_waiting |= recorder->shards[w].away && !recorder->writer.attached;
+	if (recorder->writer.has_leftovers)
+		return now_ns;
+	if (is_waiting)
+		return deadline_ns;
+	if (recorder->phase == RECORDER_IDLE && checkpoint_is_asked_for(recorder))
+		return now_ns;
+	if (recorder->config.state->failed)
+		return now_earlier(deadline_ns, recorder->retry_ns);
+	if (!recorder->writer.attached)
+		return deadline_ns;
+	return now_earlier(deadline_ns,
+	    recorder->dirty.since_ns != 0 ? recorder->dirty.since_ns + recorder->config.sync_ns : recorder->seal_ns);
+}
+
+/* The last step of a log that has every change. */
+static bool
+close_log(struct recorder *recorder)
+{
+	struct log_stamp stamp;
+
+	if (!log_all_changes(recorder))
+		return false;
+	stamp = recorder_stamp(recorder);
+	if (log_writer_publish(&recorder->writer, 0, &stamp, LOG_STOPPED, &recorder->error) != STATUS_OK)
+		return false;
+	recorder_release_workers(recorder);
+	recorder->has_ended = true;
+	return true;
+}
+
+void
+recorder_step(struct recorder *recorder, struct now now)
+{
+	struct persistence_state *state = recorder->config.state;
+	struct persistence_tickets *syncs = &state->tickets[PERSISTENCE_SYNC];
+
+	recorder->now = now;
+	if (recorder->writer.has_leftovers)
+		log_writer_trim(&recorder->writer); /* one in each step, so that writes go on in between */
+	if (!(recorder->stopping && recorder->writer.attached ? close_log(recorder) : record(recorder)))
+		on_disk_error(recorder);
+	if (state->failed)
+		recorder_answer(recorder, &syncs->refused, syncs->asked);
+	state->unsaved = recorder_count_writes(recorder) - recorder->saved_writes;
+	state->written_bytes = recorder->writer.bytes;
+	if (recorder->writer.attached)
+		state->log_bytes = recorder->writer.bytes - recorder->log_bytes_from;
+	recorder->deadline_ns = find_deadline(recorder);
+}
+
+void
+recorder_on_mail(struct recorder *recorder, const struct mail *mail)
+{
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		if (recorder->shards[w].mail == mail) {
+			recorder->shards[w].away = false;
+			recorder->shards[w].has_page = recorder->phase == RECORDER_WALKING;
+		}
+}
+
+/* --- start and stop --------------------------------------------------------------------------- */
+
+void
+recorder_stop(struct recorder *recorder)
+{
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		recorder->shards[w].away = recorder->shards[w].has_page = false;
+	if (!recorder->writer.attached)
+		log_writer_detach(&recorder->writer);
+	recorder->phase = RECORDER_IDLE;
+	recorder->config.state->checkpointing = false;
+	recorder->sending = 0;
+	recorder->stopping = true;
+}
+
+bool
+recorder_has_stopped(const struct recorder *recorder)
+{
+	return recorder->has_ended && !recorder->writer.has_leftovers;
+}
+
+static bool
+take_memory(struct recorder *recorder)
+{
+	bool taken = (recorder->block = malloc(LOG_BLOCK_MAX)) != NULL;
+
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		recorder->shards[w].mail = calloc(1, sizeof(struct mail));
+		recorder->shards[w].page = malloc(LOG_BLOCK_MAX);
+		taken &= recorder->shards[w].mail && recorder->shards[w].page;
+	}
+	return taken;
+}
+
+/* From now on the node changes its items, and a snapshot is no longer that of a clean stop. */
+static enum status
+take_over_snapshot(struct recorder *recorder, struct error *error)
+{
+	struct log_manifest manifest = recorder->writer.manifest;
+
+	if ((manifest.flags & LOG_STOPPED) && recorder->config.snapshot_ns == 0) {
+		manifest.first = (struct log_place){ 0 };
+		manifest.last_segment = 0;
+	}
+	manifest.flags = 0;
+	recorder_release_workers(recorder);
+	return log_writer_set_manifest(&recorder->writer, &manifest, error);
+}
+
+static enum status
+take_over_log(struct recorder *recorder, struct error *error)
+{
+	struct persistence_state *state = recorder->config.state;
+	struct log_writer *writer = &recorder->writer;
+	const struct log_stamp stamp = recorder_stamp(recorder);
+
+	/* Segments must never exist without a manifest, nor beside one that names others with their numbers. */
+	if (writer->manifest.first.segment == 0 &&
+	    log_writer_set_manifest(writer, &writer->manifest, error) != STATUS_OK)
+		return error->status;
+	while (writer->has_leftovers)
+		log_writer_trim(writer);
+	if ((persistence_logs_changes(state) ? log_writer_attach(writer, &stamp, error) :
+	    take_over_snapshot(recorder, error)) != STATUS_OK)
+		return error->status;
+	state->saved_ms = writer->manifest.saved_ms;
+	state->log_bytes = log_size(writer->disk, &writer->manifest);
+	recorder->log_bytes_from = writer->bytes - state->log_bytes;
+	return STATUS_OK;
+}
+
+struct recorder *
+recorder_create(const struct recorder_config *config, struct log_disk *disk, const struct log_manifest *manifest,
+    struct log_place end, struct now now, struct error *error)
+{
+	struct recorder *recorder = calloc(1, sizeof *recorder);
+
+	CHECK(config->state->mode != PERSISTENCE_OFF && config->page_bytes <= LOG_BODY_WANT);
+	error_set(error, STATUS_NO_MEMORY, "no memory to write the log");
+	if (!recorder)
+		return NULL;
+	recorder->config = *config;
+	recorder->now = now;
+	recorder->worker_count = store_shard_count(config->store);
+	recorder->snapshot_due_ns = now.mono_ns + config->snapshot_ns;
+	recorder->seal_ns = UINT64_MAX;
+	memset(&recorder->slots, 0xff, sizeof recorder->slots);
+	log_writer_init(&recorder->writer, disk, manifest, end);
+	if (take_memory(recorder) && take_over_log(recorder, error) == STATUS_OK)
+		return recorder;
+	recorder_destroy(recorder);
+	return NULL;
+}
+
+void
+recorder_destroy(struct recorder *recorder)
+{
+	if (!recorder)
+		return;
+	log_writer_detach(&recorder->writer);
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		free(recorder->shards[w].mail);
+		free(recorder->shards[w].page);
+	}
+	free(recorder->block);
+	free(recorder);
+}

@@ -1,0 +1,132 @@
+/*
+ * recorder.h - writes a node's changes and checkpoints to its log, and tells the workers what they may acknowledge.
+ *
+ * Purpose: the log takes the place of a replica. Workers stage their writes (store.h), and the recorder reads them as
+ *   the control core would. It raises a worker's commit point when the write is as safe as the mode promises:
+ *     batch     when the kernel has the block, so that it survives the process. A sync follows soon
+ *     always    when the block is synced. All writes that arrive during one sync share the next one
+ *     snapshot  at once, because changes are logged only during a checkpoint
+ * Checkpoints: the recorder begins a new segment, and has every worker read its shard page by page (proto/repl_job.h).
+ *   Pages and live changes go into the log in the order in which they happened. When all shards are read, the manifest
+ *   drops the older segments. A snapshot is a checkpoint that continues no log; it shows the state at its end.
+ *
+ *                  due, attached
+ *         IDLE ------------------------------------------> WALKING --- all pages are synced ---> IDLE
+ *           |                                                 ^
+ *           +--- due, detached ---> MEETING --- all workers --+
+ *                                               have answered
+ *
+ *   While nothing is logged, workers commit by themselves. MEETING proves that they have stopped doing so.
+ * Disk errors: a snapshot is abandoned. In the other modes writes are refused (persistence_state.failed), and the
+ *   recorder keeps trying to write a new log from memory. The old log stays until that has succeeded. A checkpoint
+ *   for which there is no space is put off, because its failure would be that of the log.
+ * Use: call recorder_step() when a worker has staged writes or has asked for something, when a mail has come back, when
+ *   a sync is done, and at `deadline_ns`. Then send the mails in `sending`, and wake the workers in `waking`.
+ * Threads: one, which is no worker: it waits for the disk. Memory: a block for each worker and one more. Pure.
+ * Invariants: 1. Every prefix of the log that ends with a whole group is a state that each shard has had.
+ *   2. A flush is in the stamp of every block that is written after it.
+ * Bounds: clients write at most half as much as a running checkpoint, apart from RECORDER_SLACK bytes. In mode batch,
+ *   writes wait while a block has been unsynced for RECORDER_LAG_NS.
+ */
+#ifndef LOG_RECORDER_H
+#define LOG_RECORDER_H
+
+#include "base/mail.h"
+#include "base/now.h"
+#include "log/writer.h"
+#include "proto/persistence.h"
+#include "proto/repl_job.h"
+#include "store/store.h"
+
+enum { RECORDER_SLACK = 8 << 20 };
+
+#define RECORDER_LAG_NS NS_PER_SEC
+
+struct recorder_config {
+	struct store *store;             /* its shards stage their writes */
+	struct persistence_state *state; /* with the mode */
+	_Atomic uint64_t *commits;       /* the commit point of each worker; all 0 */
+	uint64_t sync_changes, sync_ns;  /* batch: a sync begins after so many changes, or this long after one */
+	uint64_t snapshot_ns;            /* snapshot: the interval; 0: only when asked for, and at the stop */
+	uint64_t checkpoint_bytes;       /* a shorter log gets no checkpoint. A segment is half as long */
+	uint32_t page_bytes;             /* of items that a worker reads in one job; at most LOG_BODY_WANT */
+};
+
+enum recorder_phase { RECORDER_IDLE, RECORDER_MEETING, RECORDER_WALKING };
+
+/* The recorder's view of one worker. */
+struct recorder_shard {
+	struct mail *mail;
+	struct repl_job job;
+	uint8_t *page;    /* a block, into which the worker reads */
+	uint64_t logged;  /* the worker's last write that is in the log, or needs not be */
+	uint64_t syncing; /* `logged` when the running sync began */
+	uint64_t synced;
+	bool away;        /* the worker has the mail */
+	bool has_page;    /* it has come back with a page that is not logged yet */
+};
+
+/* Blocks that no finished sync covers. */
+struct recorder_batch {
+	uint64_t since_ns; /* when the first one was written; 0: there is none */
+	uint64_t changes;
+	uint64_t block;    /* the last one, once their sync has begun */
+	uint64_t ticket;   /* the PERSISTENCE_SYNC that this sync answers */
+};
+
+struct recorder_checkpoint {
+	uint64_t segment;    /* its first */
+	uint64_t ticket;     /* the PERSISTENCE_CHECKPOINT that it answers */
+	uint64_t writes;     /* of all workers when it began */
+	uint64_t bytes_from; /* writer.bytes at that time */
+	uint64_t page_bytes;
+};
+
+struct recorder {
+	/* results of a step; the caller clears `sending`, `waking` and `has_error` */
+	uint32_t sending;     /* bit w: shards[w].mail is to be sent to worker w */
+	uint32_t waking;      /* bit w: worker w has news */
+	uint64_t deadline_ns;
+	bool has_error;
+	struct error error;
+	struct recorder_shard shards[WORKER_MAX];
+
+	struct recorder_config config;
+	struct log_writer writer;
+	struct now now;
+	uint32_t worker_count;
+	enum recorder_phase phase;
+	struct recorder_checkpoint checkpoint;
+	struct recorder_batch dirty, syncing;
+	struct slot_set slots; /* all */
+	uint8_t *block;        /* of changes */
+	uint32_t body_len;
+	bool flushed;          /* the next block must be written even if it is empty */
+	bool stopping, has_ended; /* recorder_stop() was called; nothing more will be written */
+	uint64_t log_bytes_from;  /* what writer.bytes would have been at the log's beginning */
+	uint64_t synced_bytes, syncing_bytes; /* writer.bytes when the last finished sync began, and the running one */
+	uint64_t saved_writes;    /* checkpoint.writes of the last one that succeeded */
+	uint64_t snapshot_due_ns, retry_ns, retry_pause_ns, seal_ns;
+};
+
+/*
+ * Takes over the log that has been loaded into the store: `manifest` and `end` are the reader's. Call it before any
+ * worker runs. In mode snapshot without an interval, it retires the snapshot of a clean stop, so that a crash cannot
+ * bring that state back. Returns NULL with *error.
+ */
+struct recorder *recorder_create(const struct recorder_config *config, struct log_disk *disk,
+    const struct log_manifest *manifest, struct log_place end, struct now now, struct error *error) MUST_USE;
+void recorder_destroy(struct recorder *recorder);
+
+void recorder_step(struct recorder *recorder, struct now now);
+/* A worker has returned the mail of a job. */
+void recorder_on_mail(struct recorder *recorder, const struct mail *mail);
+
+/*
+ * Call when the workers have stopped; mails that they still had are forgotten. Then call recorder_step() and run its
+ * jobs until recorder_has_stopped(). If the writer's manifest has LOG_STOPPED then, everything is on the disk.
+ */
+void recorder_stop(struct recorder *recorder);
+bool recorder_has_stopped(const struct recorder *recorder);
+
+#endif

@@ -1,0 +1,44 @@
+/*
+ * persistence.h - what workers and the control plane share with the thread that writes the log (log/recorder.h).
+ *
+ * Tickets: a worker asks for a sync or a checkpoint by raising `asked`, and the new value is its ticket. The recorder
+ *   raises `done` or `refused` to that ticket when it has finished work that it began afterwards.
+ * Threads: workers write `asked`, and the recorder all the rest. Any thread reads. Memory: the node's.
+ */
+#ifndef PROTO_PERSISTENCE_H
+#define PROTO_PERSISTENCE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* In the order of the setting's choices. */
+enum persistence_mode { PERSISTENCE_OFF, PERSISTENCE_SNAPSHOT, PERSISTENCE_BATCH, PERSISTENCE_ALWAYS };
+
+/* `handle` of OP_PERSIST. */
+enum persistence_task { PERSISTENCE_SYNC, PERSISTENCE_CHECKPOINT, PERSISTENCE_TASKS };
+
+struct persistence_tickets {
+	_Atomic uint64_t asked, done, refused;
+};
+
+struct persistence_state {
+	enum persistence_mode mode; /* set once, and not OFF */
+	atomic_bool failed;         /* the log cannot be written, so writes are refused */
+	struct persistence_tickets tickets[PERSISTENCE_TASKS];
+	/* figures */
+	atomic_bool checkpointing, checkpoint_failed; /* one is running; the last one has failed */
+	_Atomic uint64_t saved_ms;                    /* date of the last checkpoint; 0: there was none */
+	_Atomic uint64_t unsaved;                     /* changes since that one began, or since the start */
+	_Atomic uint64_t checkpoints, syncs, errors;
+	_Atomic uint64_t log_bytes, written_bytes;    /* of the log; ever written by this process */
+};
+
+/* Whether every change is logged, and not only snapshots are written. `state` is NULL if persistence is off. */
+static inline bool
+persistence_logs_changes(const struct persistence_state *state)
+{
+	return state && state->mode >= PERSISTENCE_BATCH;
+}
+
+#endif

@@ -1,0 +1,25 @@
+#include "serve/log_wait.h"
+
+void
+log_wait_begin(struct serve *serve, const struct request *request, struct response *response)
+{
+	respond(response, OP_STATUS_OK);
+	response->number = ++serve->config.persistence->tickets[request->handle].asked;
+	serve->log_tickets++;
+	serve->awaits_log |= log_wait_is_wanted(request);
+}
+
+bool
+log_wait_is_over(const struct serve *serve, const struct now *now, const struct request *request,
+    struct response *response)
+{
+	const struct persistence_tickets *tickets = &serve->config.persistence->tickets[request->handle];
+
+	if (tickets->done >= response->number)
+		return true;
+	if (tickets->refused >= response->number)
+		response->status = OP_STATUS_DISK_FAILED;
+	else if (now->wall_ms >= request->expiry_ms)
+		response->status = OP_STATUS_OWNER_TIMEOUT;
+	return response->status != OP_STATUS_OK;
+}

@@ -1,0 +1,399 @@
+/* A node with persistence on a simulated disk: time across restarts, disk errors, damage and its repair. */
+#include "tests/unit/log_rig.h"
+
+#include "log/repair.h"
+
+enum { WRITES = 60, KEYS = 10 };
+
+static void
+start(enum persistence_mode mode)
+{
+	if (!node_start(mode, 2, 0))
+		fail_msg("%s", node.error.text);
+}
+
+static int
+fresh_disk(void **state)
+{
+	(void)state;
+	node_reset(1);
+	return 0;
+}
+
+static int
+end_node(void **state)
+{
+	(void)state;
+	if (node.recorder)
+		node_kill();
+	disk_reset(0);
+	return 0;
+}
+
+static void
+restart_after(int64_t downtime_ms)
+{
+	node_kill();
+	node.date_ms += (uint64_t)downtime_ms;
+	start(PERSISTENCE_BATCH);
+}
+
+/* --- time ------------------------------------------------------------------------------------- */
+
+static void
+an_expired_item_does_not_bring_its_older_value_back(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	node_talk("SET a old\r\nSET a new PX 5000\r\nSET b stays PX 9000\r\n", "+OK\r\n+OK\r\n+OK\r\n");
+	restart_after(5999);
+	node_talk("GET a\r\nPTTL b\r\n", "$-1\r\n:3000\r\n");
+}
+
+static void
+a_step_of_the_date_while_the_node_ran_makes_no_item_live_longer(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	node_talk("SET a 1 PX 9000\r\n", "+OK\r\n");
+	rig.now.stepped_ms = -3600 * 1000;
+	node_talk("SET b 1\r\n", "+OK\r\n");
+	restart_after(999);
+	node_talk("PTTL a\r\n", ":8000\r\n");
+}
+
+static void
+a_date_that_went_back_drops_expiring_items_for_good(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	node_talk("SET a old\r\nSET a new EX 100\r\nSET b lasting\r\n", "+OK\r\n+OK\r\n+OK\r\n");
+	restart_after(-60000);
+	assert_true(node.startup.downtime_unknown);
+	node_talk("GET a\r\nSET c later EX 100\r\n", "$-1\r\n+OK\r\n");
+	restart_after(10);
+	node_talk("MGET a b c\r\n", "*3\r\n$-1\r\n$7\r\nlasting\r\n$5\r\nlater\r\n");
+}
+
+static void
+a_delayed_flush_happens_after_a_restart_unless_a_later_one_replaced_it(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	rig_streams[0].service = SERVICE_MEMCACHED_STREAM;
+	node_talk("flush_all 5\r\nflush_all 20\r\nset a 0 0 1\r\n1\r\n", "OK\r\nOK\r\nSTORED\r\n");
+	restart_after(10000);
+	node_talk("GET a\r\n", "$1\r\n1\r\n");
+	restart_after(15000);
+	node_talk("GET a\r\nSET b 2\r\n", "$-1\r\n+OK\r\n");
+	restart_after(10);
+	node_talk("KEYS *\r\n", "*1\r\n$1\r\nb\r\n");
+}
+
+/* --- what the log has ------------------------------------------------------------------------- */
+
+static void
+a_write_that_missed_an_evicted_key_keeps_it_from_returning(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	node_talk("SET a old\r\nSET b old\r\n", "+OK\r\n+OK\r\n");
+	for (uint32_t w = 0; w < rig.worker_count; w++)
+		shard_evict(store_shard(rig.store, w), &rig.now, 2);
+	node_talk("DEL a\r\nSET b new XX\r\n", ":0\r\n$-1\r\n");
+	restart_after(10);
+	node_talk("DBSIZE\r\n", ":0\r\n");
+}
+
+static void
+a_log_that_the_node_has_served_without_is_not_loaded(void **state)
+{
+	struct error error;
+	bool marked;
+
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	node_talk("SET a old\r\n", "+OK\r\n");
+	assert_true(node_stop());
+	assert_int_equal(log_mark_outdated(&disk.ops, &marked, &error), STATUS_OK);
+	assert_true(marked);
+	start(PERSISTENCE_BATCH);
+	assert_true(node.startup.was_outdated);
+	node_talk("GET a\r\nSET b 1\r\n", "$-1\r\n+OK\r\n");
+	restart_after(10);
+	node_talk("KEYS *\r\n", "*1\r\n$1\r\nb\r\n");
+}
+
+static void
+the_snapshot_of_a_stop_is_loaded_only_once(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_SNAPSHOT);
+	node_talk("SET a old\r\n", "+OK\r\n");
+	assert_true(node_stop());
+	start(PERSISTENCE_SNAPSHOT);
+	node_talk("GETDEL a\r\n", "$3\r\nold\r\n");
+	node_kill();
+	disk_lose_power();
+	start(PERSISTENCE_SNAPSHOT);
+	node_talk("GET a\r\n", "$-1\r\n");
+}
+
+/* --- transactions ----------------------------------------------------------------------------- */
+
+/* Gives KEYS keys of one slot the same value, of `len` bytes. */
+static void
+send_transaction(char letter, uint32_t len)
+{
+	static char value[LOG_BODY_WANT / 4];
+	char head[64];
+
+	memset(value, letter, len);
+	rig_write(&rig_streams[1], "MULTI\r\n");
+	for (uint32_t key = 0; key < KEYS; key++) {
+		snprintf(head, sizeof head, "*3\r\n$3\r\nSET\r\n$4\r\n{t}%u\r\n$%u\r\n", key, len);
+		rig_write(&rig_streams[1], head);
+		rig_put(&rig_streams[1], value, len);
+		rig_write(&rig_streams[1], "\r\n");
+	}
+	rig_write(&rig_streams[1], "EXEC\r\n");
+}
+
+/* Transactions go on during a checkpoint. Each is longer than a page, and the last one also than a block. */
+static void
+a_kill_at_any_step_of_a_checkpoint_leaves_whole_transactions(void **state)
+{
+	bool was_killed = true;
+
+	(void)state;
+	for (uint32_t operations = 1; was_killed; operations++) {
+		char name[] = "{t}0";
+
+		node_reset(1);
+		start(PERSISTENCE_BATCH);
+		send_transaction('a', 100);
+		node_run(20);
+		disk.operations_left = operations;
+		rig_write(&rig_streams[0], "BGSAVE\r\n");
+		for (char letter = 'b'; letter <= 'm'; letter++)
+			send_transaction(letter, letter < 'm' ? 100 : LOG_BODY_WANT / 8);
+		for (uint32_t rounds = 0; rounds < 600 && !disk.dead; rounds++)
+			node_run(1);
+		was_killed = disk.dead;
+		assert_true(was_killed || (node.state.checkpoints >= 1 && item_value(node_item(name)).data[0] == 'm'));
+		restart_after(10);
+		for (; name[3] < '0' + KEYS; name[3]++)
+			assert_int_equal(item_value(node_item(name)).data[0], item_value(node_item("{t}0")).data[0]);
+		node_kill();
+	}
+}
+
+/* --- slow and failing disks ------------------------------------------------------------------- */
+
+static void
+writes_wait_for_a_sync_that_is_a_second_late_and_reads_do_not(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_BATCH);
+	node_talk("SET a 1\r\n", "+OK\r\n");
+	pass_ms(20);
+	node_record();
+	disk.polls_left = 100000;
+	node_talk("SET b 1\r\nWAITAOF 1 0 500\r\n", "+OK\r\n");
+	pass_ms(1000);
+	node_talk("GET a\r\n", "*2\r\n:0\r\n:0\r\n$1\r\n1\r\n");
+	node_talk("SET c 1\r\n", "");
+	disk.polls_left = 0;
+	node_talk("WAITAOF 1 0 0\r\n", "+OK\r\n*2\r\n:1\r\n:0\r\n");
+}
+
+static void
+a_failed_log_refuses_writes_until_a_new_one_is_written(void **state)
+{
+#define REFUSED "-MISCONF the node cannot write its log to disk and refuses writes; its messages say why\r\n"
+	(void)state;
+	start(PERSISTENCE_ALWAYS);
+	node_talk("SET a 1\r\n", "+OK\r\n");
+	disk.error_percent = 100;
+	node_talk("SET b 1\r\n", "-ERR the key's owner did not answer in time; a write may have happened\r\n");
+	node_talk("SET c 1\r\nDEL a\r\nFLUSHALL\r\nWAITAOF 1 0 0\r\nGET a\r\n",
+	    REFUSED REFUSED REFUSED REFUSED "$1\r\n1\r\n");
+	node_talk("SAVE\r\n", "-ERR the data could not be written to disk; the node's messages say why\r\n");
+	disk.error_percent = 0;
+	pass_ms(60000);
+	node_run(100);
+	node_talk("SET d 1\r\n", "+OK\r\n");
+	node_kill();
+	disk_lose_power();
+	start(PERSISTENCE_ALWAYS);
+	node_talk("EXISTS a b d\r\nEXISTS c\r\n", ":3\r\n:0\r\n");
+#undef REFUSED
+}
+
+/* --- damage ----------------------------------------------------------------------------------- */
+
+/* Write i gives key i % KEYS the value i. They take several segments, and the node is idle before it is killed. */
+static void
+write_and_crash(uint64_t seed)
+{
+	char command[64];
+
+	node_reset(seed);
+	start(PERSISTENCE_ALWAYS);
+	node.recorder->retry_ns = UINT64_MAX; /* no checkpoint */
+	for (uint32_t i = 0; i < WRITES; i++) {
+		snprintf(command, sizeof command, "SET k%u %u\r\n", i % KEYS, i);
+		rig_write(&rig_streams[0], command);
+		while (rig_streams[0].out.len == 0)
+			node_run(1);
+		assert_string_equal(rig_read(&rig_streams[0]), "+OK\r\n");
+	}
+	pass_ms(200);
+	node_run(20);
+	node_kill();
+}
+
+/* The number of the key's value; -1 if it is missing. */
+static int
+value_of(uint32_t key)
+{
+	char name[16], value[16] = "-1";
+	const struct item *item;
+
+	snprintf(name, sizeof name, "k%u", key);
+	item = node_item(name);
+	if (item)
+		snprintf(value, sizeof value, "%.*s", (int)item->value_len, (const char *)item_value(item).data);
+	return (int)strtol(value, NULL, 10);
+}
+
+/* Flips a bit in a block, or cuts a segment short or removes it. Only the newest block has no witness. */
+static void
+damage_log(void)
+{
+	struct log_reader reader;
+	struct log_block block;
+	struct error error;
+	char name[LOG_NAME_SIZE];
+	struct disk_name *entry;
+	uint64_t kind = prng_below(&disk.prng, 3), offset;
+
+	assert_int_equal(log_reader_open(&reader, &disk.ops, &error), STATUS_OK);
+	do
+		assert_int_equal(log_next(&reader, &block, &error), LOG_READ_BLOCK);
+	while (block.number < WRITES && prng_below(&disk.prng, WRITES / 2) != 0);
+	entry = disk_name_of(log_segment_name(reader.at.segment, name));
+	offset = reader.at.offset - 1 - prng_below(&disk.prng, LOG_HEADER_LEN + block.body.len);
+	if (kind == 0)
+		entry->file = entry->stored_file = DISK_NONE;
+	else if (kind == 1 && reader.at.segment != reader.manifest.last_segment)
+		disk_resize(&disk.files[entry->file], offset);
+	else
+		disk.files[entry->file].cached[offset] ^= (uint8_t)(1 << prng_below(&disk.prng, 8));
+	log_reader_close(&reader);
+}
+
+static void
+repair(enum log_keep keep)
+{
+	struct log_reader reader;
+	struct log_repair plan;
+	struct error error;
+
+	assert_int_equal(log_reader_open(&reader, &disk.ops, &error), STATUS_OK);
+	assert_int_equal(log_repair_plan(&reader, keep, &plan, &error), STATUS_OK);
+	log_reader_close(&reader);
+	assert_true(plan.damaged);
+	assert_int_equal(log_repair_apply(&disk.ops, &plan, &error), STATUS_OK);
+}
+
+static void
+damage_stops_the_start_and_a_repair_leaves_no_old_value(void **state)
+{
+	uint32_t found = 0;
+
+	(void)state;
+	for (uint64_t seed = 0; seed < 12; seed++) {
+		write_and_crash(seed);
+		damage_log();
+		assert_false(node_start(PERSISTENCE_ALWAYS, 2, 0));
+		assert_int_equal(node.error.status, STATUS_INVALID);
+		repair(LOG_KEEP_LATER);
+		start(PERSISTENCE_BATCH);
+		restart_after(10);
+		for (uint32_t key = 0; key < KEYS; key++) {
+			assert_true(value_of(key) == -1 || value_of(key) == (int)(WRITES - KEYS + key));
+			found += value_of(key) != -1;
+		}
+		node_kill();
+	}
+	assert_true(found > 4 * KEYS);
+}
+
+static void
+a_rollback_leaves_the_state_after_some_write(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 100; seed < 112; seed++) {
+		int newest = -1;
+
+		write_and_crash(seed);
+		damage_log();
+		repair(LOG_KEEP_EARLIER);
+		start(PERSISTENCE_BATCH);
+		node_talk("SET other 1\r\n", "+OK\r\n");
+		restart_after(10);
+		for (uint32_t key = 0; key < KEYS; key++)
+			newest = value_of(key) > newest ? value_of(key) : newest;
+		assert_true(newest < WRITES - 1);
+		for (int i = newest; i >= 0 && i > newest - KEYS; i--)
+			assert_int_equal(value_of((uint32_t)i % KEYS), i);
+		node_talk("GET other\r\n", "$1\r\n1\r\n");
+		node_kill();
+	}
+}
+
+/* Byte 4 of a record is its kind, and byte 31 its database. */
+static void
+a_record_of_a_later_release_is_refused_and_not_skipped(void **state)
+{
+	static const uint32_t places[] = { 4, 31 };
+
+	(void)state;
+	for (uint32_t i = 0; i < 2; i++) {
+		uint8_t bytes[LOG_HEADER_LEN + CHANGE_HEADER_LEN + 1];
+		struct log_block block = { .body = view_of(bytes + LOG_HEADER_LEN, CHANGE_HEADER_LEN + 1) };
+		struct writer out = writer_of(bytes + LOG_HEADER_LEN, block.body.len);
+
+		change_compose(&out, &(struct change){ .kind = CHANGE_DELETE, .key = view_text("k") });
+		log_block_seal(bytes, &block, 7);
+		assert_int_equal(log_block_parse(view_of(bytes, sizeof bytes), 7, &block), LOG_PARSED);
+		assert_int_equal(log_block_parse(view_of(bytes, sizeof bytes), 8, &block), LOG_GARBLED);
+		bytes[LOG_HEADER_LEN + places[i]] = 32;
+		log_block_seal(bytes, &block, 7);
+		assert_int_equal(log_block_parse(view_of(bytes, sizeof bytes), 7, &block), LOG_UNKNOWN);
+	}
+}
+
+int
+main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, fresh_disk, end_node)
+	const struct CMUnitTest tests[] = {
+		TEST(an_expired_item_does_not_bring_its_older_value_back),
+		TEST(a_step_of_the_date_while_the_node_ran_makes_no_item_live_longer),
+		TEST(a_date_that_went_back_drops_expiring_items_for_good),
+		TEST(a_delayed_flush_happens_after_a_restart_unless_a_later_one_replaced_it),
+		TEST(a_write_that_missed_an_evicted_key_keeps_it_from_returning),
+		TEST(a_log_that_the_node_has_served_without_is_not_loaded),
+		TEST(the_snapshot_of_a_stop_is_loaded_only_once),
+		TEST(a_kill_at_any_step_of_a_checkpoint_leaves_whole_transactions),
+		TEST(writes_wait_for_a_sync_that_is_a_second_late_and_reads_do_not),
+		TEST(a_failed_log_refuses_writes_until_a_new_one_is_written),
+		TEST(damage_stops_the_start_and_a_repair_leaves_no_old_value),
+		TEST(a_rollback_leaves_the_state_after_some_write),
+		TEST(a_record_of_a_later_release_is_refused_and_not_skipped),
+	};
+
+	return cmocka_run_group_tests_name("persistence", tests, NULL, NULL);
+}
