@@ -79,6 +79,7 @@ struct cli {
 	uint32_t workers;
 	uint64_t memory;      /* bytes, 0 not given */
 	bool take_nic, yes;
+	bool rollback;        /* data repair */
 	/* rehearse */
 	uint32_t seeds;
 	const char *saved;    /* what the cluster was like */
@@ -227,6 +228,7 @@ int command_rehearse(struct cli *cli, int argc, char **argv);
 int command_reload(struct cli *cli, int argc, char **argv);
 int command_keys(struct cli *cli, int argc, char **argv);
 int command_nic(struct cli *cli, int argc, char **argv);
+int command_data(struct cli *cli, int argc, char **argv);
 int command_doctor(struct cli *cli, int argc, char **argv);
 int command_completion(struct cli *cli, int argc, char **argv);
 int command_help(struct cli *cli, int argc, char **argv);

@@ -118,6 +118,13 @@ const struct command commands[] = {
 	  "  slipring nic release eth1          restores the original settings\n"
 	  "  slipring nic apply                 sets up all devices in use again after a reboot\n\n"
 	  "DEV is an interface or a PCI address. When a step fails, the earlier steps are undone." },
+	{ "data", command_data, 2, 2, WAY_NOBODY, "y3", "inspect|verify|dump|repair DIRECTORY",
+	  "Look into the files of a stopped node, or repair them",
+	  "DIRECTORY is STATE_DIR/NODE_ID.data of a node with persistence.mode.\n\n"
+	  "  inspect   shows the format, the size, and whether the node stopped cleanly\n"
+	  "  verify    reads all blocks and checks them; exit status 1: there is damage\n"
+	  "  dump      prints every record in the order of the log; --json adds the values\n"
+	  "  repair    shows what can be kept of a damaged log, and with --yes gives up the rest" },
 	{ "doctor", command_doctor, 0, 0, WAY_NOBODY, "GHU", "", "Find what slows a node down on this machine",
 	  "Checks huge pages, the IOMMU, the workers' CPUs, the network cards and packet loss. For each\n"
 	  "problem it prints the commands that fix it, now and permanently. It changes nothing itself.\n"

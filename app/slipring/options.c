@@ -67,6 +67,7 @@ static const struct option_spec specs[] = {
 	{ 'Z', 'm', "memory", "SIZE", "the node's memory for items, used to reserve huge pages; default 256M" },
 	{ 'M', 'T', "take-nic", NULL, "take a device even if this machine uses it; that traffic is cut off" },
 	{ 'y', 'y', "yes", NULL, "make the changes instead of only showing them" },
+	{ '3', 'R', "rollback", NULL, "keep what precedes the damage, although old values then return" },
 	{ 'G', 'c', "config", "FILE", "the node's configuration; default: the running node's, else /etc/slipring/slipring.yaml" },
 };
 
@@ -287,6 +288,7 @@ take_control(struct cli *cli, int letter, const char *text)
 	case 'E': cli->cert_file = text; return true;
 	case 'Y': cli->cert_key_file = text; return true;
 	case '2': return cli->wait = true;
+	case '3': return cli->rollback = true;
 	case 'L': return cli->follow = true;
 	case 'G': cli->config = text; return true;
 	case 'm': return take_number(cli, "limit", text, 1, UINT64_MAX, &cli->limit);

@@ -156,6 +156,14 @@ Invalid keys, values and times are refused before anything is sent.
 	Lists this machine's network devices, sets one up for Slipring, or releases it. See *NETWORK
 	DEVICES*.
 
+*data* *inspect*|*verify*|*dump*|*repair* _DIRECTORY_
+	Reads the files of a stopped node with _persistence.mode_, in _state_dir_/_node_id_.data.
+	*inspect* shows their size and whether the node stopped cleanly. *verify* checks every block,
+	and exits with 1 if there is damage. *dump* prints all records in the order of the log, and
+	with *--json* also their values. *repair* shows what can be kept of a damaged log, and with
+	*--yes* gives up the rest. It keeps what follows the last damage, so that no old value
+	returns; with *--rollback* it keeps what precedes the first damage.
+
 *doctor*
 	Finds what slows a node down on this machine; see *THE DOCTOR*.
 

@@ -141,6 +141,9 @@ SIGHUP
 	A card needs a reset, was removed, or could not be recovered by its driver. The log names it.
 	The service manager restarts the node, which sets the card up again.
 
+*6*
+	The node has stopped, but could not write its data to disk (_persistence.mode_).
+
 *130*
 	A third signal forced the exit. The XDP program may still be attached; the next start
 	removes it.

@@ -1,0 +1,266 @@
+/* slipring data: looks into the data directory of a node that is not running, and repairs it. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/now.h"
+#include "cli.h"
+#include "log/files.h"
+#include "log/repair.h"
+
+enum { DATE_SIZE = 32 };
+
+struct survey {
+	uint64_t blocks, sets, deletes;
+	enum log_read result;
+	struct error error;
+};
+
+static const char *
+format_date(uint64_t date_ms, char text[DATE_SIZE])
+{
+	time_t seconds = (time_t)(date_ms / MS_PER_SEC);
+	struct tm parts;
+
+	if (date_ms == 0 || !gmtime_r(&seconds, &parts) || strftime(text, DATE_SIZE, "%FT%TZ", &parts) == 0)
+		return "never";
+	return text;
+}
+
+static uint64_t
+date_of(const struct log_stamp *stamp, uint64_t wall_ms)
+{
+	return wall_ms == 0 ? 0 : wall_ms + (uint64_t)stamp->stepped_ms;
+}
+
+/* --- dump ------------------------------------------------------------------------------------- */
+
+static bool
+is_flushed(const struct log_reader *reader, const struct change *change)
+{
+	const struct flush *flush = &reader->stamp.flush;
+
+	return change->version < flush->floor ||
+	    (flush_active(flush->word, reader->stamp.wall_ms) && change->version < flush_boundary(flush->word));
+}
+
+static void
+print_record_json(const struct log_reader *reader, const struct log_block *block, const struct change *change)
+{
+	json_t *object = json_pack("{s:s}", "kind", change->kind == CHANGE_SET ? "set" : "delete");
+
+	json_set_number(object, "block", block->number);
+	json_set_bytes(object, "key", change->key.data, change->key.len);
+	if (change->kind == CHANGE_SET) {
+		json_set_bytes(object, "value", change->value.data, change->value.len);
+		json_set_number(object, "flags", change->client_flags);
+		json_set_text(object, "version", "%llu", (unsigned long long)change->version);
+		json_set_number(object, "expires_ms", date_of(&reader->stamp, change->expiry_ms));
+		json_object_set_new(object, "flushed", json_boolean(is_flushed(reader, change)));
+	}
+	json_print(object);
+}
+
+static void
+print_record(const struct log_reader *reader, const struct log_block *block, const struct change *change)
+{
+	char *key = text_shown(change->key.data, change->key.len, ""), date[DATE_SIZE];
+
+	if (change->kind == CHANGE_SET)
+		printf("%llu\tset\t%s\t%u bytes, expires %s%s\n", (unsigned long long)block->number, key,
+		    change->value.len, format_date(date_of(&reader->stamp, change->expiry_ms), date),
+		    is_flushed(reader, change) ? ", flushed" : "");
+	else
+		printf("%llu\tdelete\t%s\n", (unsigned long long)block->number, key);
+	free(key);
+}
+
+/* --- inspect and verify ----------------------------------------------------------------------- */
+
+/* Reads the log up to its end or its first damage. `print` is NULL, or gets every record. */
+static void
+survey_log(struct log_reader *reader, struct survey *survey,
+    void (*print)(const struct log_reader *, const struct log_block *, const struct change *))
+{
+	struct log_block block;
+	struct change change;
+
+	if (log_find_end(reader, &survey->error) == LOG_READ_FAILED) {
+		survey->result = LOG_READ_FAILED;
+		return;
+	}
+	reader->at = reader->manifest.first;
+	while ((survey->result = log_next(reader, &block, &survey->error)) == LOG_READ_BLOCK) {
+		struct reader in = reader_of(block.body.data, block.body.len);
+
+		survey->blocks++;
+		while (change_next(&in, &change)) {
+			survey->sets += change.kind == CHANGE_SET;
+			survey->deletes += change.kind == CHANGE_DELETE;
+			if (print)
+				print(reader, &block, &change);
+		}
+	}
+}
+
+static int
+report_damage(const struct cli *cli, const struct log_reader *reader, const struct survey *survey)
+{
+	if (survey->result == LOG_READ_FAILED)
+		return cli_fail(cli, EXIT_REFUSED, "%s", survey->error.text);
+	return cli_fail(cli, EXIT_NO, "%s; `slipring data repair %s` shows what can be kept", survey->error.text,
+	    reader->disk->path);
+}
+
+static const char *
+state_of(const struct log_manifest *manifest)
+{
+	if (manifest->first.segment == 0)
+		return "empty";
+	if (manifest->flags & LOG_OUTDATED)
+		return "outdated";
+	return manifest->flags & LOG_STOPPED ? "stopped" : "interrupted";
+}
+
+static int
+inspect(const struct cli *cli, struct log_reader *reader)
+{
+	const struct log_manifest *manifest = &reader->manifest;
+	char written[DATE_SIZE], saved[DATE_SIZE];
+	struct survey survey = { 0 };
+	const char *name;
+	json_t *facts, *value;
+
+	survey.result = log_find_end(reader, &survey.error);
+	if (survey.result != LOG_READ_END)
+		return report_damage(cli, reader, &survey);
+	facts = json_pack("{s:i, s:s, s:s, s:s}", "format", LOG_VERSION, "state", state_of(manifest), "last_write",
+	    format_date(date_of(&reader->stamp, reader->stamp.wall_ms), written), "last_checkpoint",
+	    format_date(manifest->saved_ms, saved));
+	json_set_text(facts, "disk_id", "%016llx", (unsigned long long)manifest->disk_id);
+	json_set_number(facts, "bytes", log_size(reader->disk, manifest));
+	json_set_number(facts, "first_block", manifest->first.number);
+	json_set_number(facts, "blocks", reader->end.number - manifest->first.number);
+	json_set_number(facts, "torn_bytes", reader->torn_bytes);
+	if (cli->json)
+		return json_print(facts);
+	json_object_foreach(facts, name, value) {
+		if (json_is_string(value))
+			printf("%-16s %s\n", name, json_string_value(value));
+		else
+			printf("%-16s %lld\n", name, (long long)json_integer_value(value));
+	}
+	json_decref(facts);
+	return EXIT_OK;
+}
+
+static int
+verify(const struct cli *cli, struct log_reader *reader)
+{
+	struct survey survey = { 0 };
+
+	survey_log(reader, &survey, NULL);
+	if (survey.result != LOG_READ_END)
+		return report_damage(cli, reader, &survey);
+	if (cli->json)
+		return json_print(json_pack("{s:s, s:I, s:I, s:I}", "state", state_of(&reader->manifest), "blocks",
+		    (json_int_t)survey.blocks, "sets", (json_int_t)survey.sets, "deletes", (json_int_t)survey.deletes));
+	printf("no damage in %llu blocks with %llu sets and %llu deletes; state: %s\n",
+	    (unsigned long long)survey.blocks, (unsigned long long)survey.sets, (unsigned long long)survey.deletes,
+	    state_of(&reader->manifest));
+	return EXIT_OK;
+}
+
+static int
+dump(const struct cli *cli, struct log_reader *reader)
+{
+	struct survey survey = { 0 };
+
+	survey_log(reader, &survey, cli->json ? print_record_json : print_record);
+	return survey.result == LOG_READ_END ? EXIT_OK : report_damage(cli, reader, &survey);
+}
+
+/* --- repair ----------------------------------------------------------------------------------- */
+
+static void
+explain_repair(const struct cli *cli, const struct log_repair *plan)
+{
+	printf("%s %llu of %llu intact blocks: those %s.\n", cli->yes ? "Kept" : "This would keep",
+	    (unsigned long long)plan->kept, (unsigned long long)plan->blocks,
+	    cli->rollback ? "before the first damage" : "after the last damage");
+	printf("%s\n", cli->rollback ? "Later writes are undone, so deleted and replaced values return." :
+	    "Keys that were last written before it are missing, and no key has an old value.");
+	if (!cli->yes)
+		printf("Add --yes to do it%s.\n",
+		    cli->rollback ? "" : ", or --rollback to keep what precedes the first damage instead");
+}
+
+static int
+repair(const struct cli *cli, struct log_reader *reader)
+{
+	struct log_repair plan;
+	struct error error;
+
+	if (log_repair_plan(reader, cli->rollback ? LOG_KEEP_EARLIER : LOG_KEEP_LATER, &plan, &error) != STATUS_OK ||
+	    (plan.damaged && cli->yes && log_repair_apply(reader->disk, &plan, &error) != STATUS_OK))
+		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
+	if (cli->json)
+		return json_print(json_pack("{s:b, s:b, s:I, s:I}", "damaged", plan.damaged, "repaired",
+		    plan.damaged && cli->yes, "blocks", (json_int_t)plan.blocks, "kept", (json_int_t)plan.kept));
+	if (plan.damaged)
+		explain_repair(cli, &plan);
+	else
+		printf("There is no damage, and nothing to repair.\n");
+	return EXIT_OK;
+}
+
+/* --- the command ------------------------------------------------------------------------------ */
+
+static const struct action {
+	const char *name;
+	int (*run)(const struct cli *cli, struct log_reader *reader);
+} actions[] = { { "inspect", inspect }, { "verify", verify }, { "dump", dump }, { "repair", repair } };
+
+static int
+run_action(const struct cli *cli, const struct action *action, struct log_disk *disk)
+{
+	struct log_reader reader;
+	struct error error;
+	enum status status = log_reader_open(&reader, disk, &error);
+	int code;
+
+	if (status == STATUS_OK)
+		code = action->run(cli, &reader);
+	else if (status == STATUS_UNAVAILABLE)
+		code = cli_fail(cli, EXIT_USAGE, "%s is no data directory; a node's is STATE_DIR/NODE_ID.data",
+		    disk->path);
+	else
+		code = cli_fail(cli, status == STATUS_INVALID ? EXIT_NO : EXIT_REFUSED, "%s", error.text);
+	log_reader_close(&reader);
+	return code;
+}
+
+int
+command_data(struct cli *cli, int argc, char **argv)
+{
+	const struct action *action = NULL;
+	struct log_disk *disk;
+	struct error error;
+	int code;
+
+	(void)argc;
+	for (size_t i = 0; i < sizeof actions / sizeof *actions; i++)
+		if (strcmp(argv[0], actions[i].name) == 0)
+			action = &actions[i];
+	if (!action)
+		return cli_fail(cli, EXIT_USAGE, "data %s: not one of inspect, verify, dump and repair", argv[0]);
+	if ((cli->yes || cli->rollback) && action->run != repair)
+		return cli_fail(cli, EXIT_USAGE, "--yes and --rollback are options of data repair");
+	disk = log_files_open(argv[1], cli->yes ? LOG_FILES_WRITE : LOG_FILES_READ, &error);
+	if (!disk)
+		return cli_fail(cli, EXIT_USAGE, "%s", error.text);
+	code = run_action(cli, action, disk);
+	log_files_close(disk);
+	return code;
+}
