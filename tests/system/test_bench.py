@@ -62,6 +62,14 @@ def test_footprint_tells_start_time_and_memory(programs):
         assert start_ms > 0 and 0 < idle_mb < peak_mb
 
 
+def test_persistence_measures_every_mode_and_loads_all_keys(programs):
+    if not shutil.which("redis-benchmark") or not shutil.which("redis-server"):
+        pytest.skip("needs redis-server and redis-benchmark")
+    table = rows(bench("persistence", "--seconds", "0.01", "--repeat", "1"))
+    assert len(table["SET"]) == 7 and all(float(rate) > 0 for rate in table["SET"])
+    assert all(float(seconds) > 0 for seconds in table["slipring"])
+
+
 def test_transport_answers_every_load_with_right_values(programs):
     before = pages()
     table = rows(bench("transport"))

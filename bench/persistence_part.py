@@ -1,0 +1,123 @@
+"""Compares the persistence modes of a socket node with Redis' AOF and RDB: rates over loopback, and load times.
+
+The files go into the temporary directory ($TMPDIR). A server's threads may use both CPUs, as may the client, because
+the threads that write would otherwise take turns with the one that serves.
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import socket
+import tempfile
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from beside import in_turn
+from harness import BenchError, end, median, output, program, read, redis_figures, start, table, wait_for
+from peers_client import RespClient
+from sockets_part import HOST, free_ports, listens
+
+VALUE_LEN, KEYS, CONNECTIONS, MEMORY = 100, 100000, 100, "1G"
+LOAD_KEYS = (200000, 2000000)
+REDIS = {"off": ["--appendonly", "no"], "batch": ["--appendonly", "yes", "--appendfsync", "everysec"],
+         "always": ["--appendonly", "yes", "--appendfsync", "always"], "snapshot": ["--appendonly", "no"]}
+# By label: the command, the depth of its pipelines, and the requests of a turn of one second.
+LOADS = {"GET, 16 deep": ("get", 16, 400000), "SET, 16 deep": ("set", 16, 200000), "SET": ("set", 1, 30000)}
+
+
+def command_of(product: str, mode: str, folder: str, port: int) -> list[object]:
+    if product == "redis":
+        return ["redis-server", "--bind", HOST, "--port", port, "--dir", folder, "--save", "", *REDIS[mode]]
+    return [program("slipringd"), "--config", "/dev/null", "--run-dir", folder, "--state-dir", folder, "--bind", HOST,
+            "--memory", MEMORY, "--float-lcores", "--resp.port", port, "--no-memcached.tcp",
+            "--native.port", port, "--persistence.mode", mode]
+
+
+def connect(port: int) -> RespClient:
+    return RespClient("the server", socket.create_connection((HOST, port), 120))
+
+
+def answers(port: int) -> bool:
+    if not listens(port):
+        return False
+    with connect(port) as client:
+        return bool(client.ask("PING") == b"+PONG\r\n")
+
+
+@contextlib.contextmanager
+def serving(product: str, mode: str, folder: str) -> Iterator[int]:
+    """Yields the port when the server has loaded its data."""
+    port = free_ports("RESP")["RESP"]
+    process = start(command_of(product, mode, folder, port), f"{folder}/messages", limit=3600, env={"PATH": os.defpath})
+    try:
+        wait_for(lambda: process.poll() is not None or answers(port), 120, f"the start of {product}", 0.005)
+        if process.poll() is not None:
+            raise BenchError(f"{product} did not start: {read(f'{folder}/messages')[-300:]}")
+        yield port
+    finally:
+        end(process, signal.SIGKILL)
+
+
+def benchmark(port: int, command: str, depth: int, count: int) -> float:
+    said = output("redis-benchmark", "-h", HOST, "-p", str(port), "--csv", "-t", command, "-d", str(VALUE_LEN),
+                  "-r", str(KEYS), "-c", str(CONNECTIONS), "-P", str(depth), "-n", str(max(count, CONNECTIONS * depth)))
+    return float(redis_figures(said[said.index('"test"'):])["requests_per_s"])
+
+
+def measure_rates(args: Namespace) -> dict[str, dict[str, float]]:
+    """Medians by load and server."""
+    rates: dict[str, dict[str, list[float]]] = {label: {} for label in LOADS}
+    with contextlib.ExitStack() as stack:
+        ports = {f"{product} {mode}": stack.enter_context(
+                     serving(product, mode, stack.enter_context(tempfile.TemporaryDirectory())))
+                 for product in ("slipring", "redis") for mode in ("off", "snapshot", "batch", "always")
+                 if (product, mode) != ("redis", "snapshot")}
+        for port in ports.values():
+            with connect(port) as client:
+                client.store(int(KEYS * min(1, args.seconds)), VALUE_LEN)
+        for turn in range(args.repeat):
+            for label, (command, depth, count) in LOADS.items():
+                for name in in_turn(list(ports), turn):
+                    rates[label].setdefault(name, []).append(
+                        benchmark(ports[name], command, depth, int(count * args.seconds)))
+    return {label: {name: median(each) for name, each in by_name.items()} for label, by_name in rates.items()}
+
+
+def load_seconds(product: str, keys: int, turns: int) -> float:
+    """From exec to the first answer, with the snapshot in the page cache."""
+    times = []
+    with tempfile.TemporaryDirectory() as folder:
+        with serving(product, "snapshot", folder) as port, connect(port) as client:
+            client.store(keys, VALUE_LEN)
+            client.call("SAVE")
+        for _ in range(turns):
+            begun = time.monotonic()
+            with serving(product, "snapshot", folder) as port, connect(port) as client:
+                times.append(time.monotonic() - begun)
+                if client.item_count() != keys:
+                    raise BenchError(f"{product} has loaded {client.item_count()} of {keys} keys")
+    return float(median(times))
+
+
+def part_persistence(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+    if not shutil.which("redis-server") or not shutil.which("redis-benchmark"):
+        raise BenchError("redis-server or redis-benchmark is not on PATH: run `scripts/deps`")
+    rates = measure_rates(args)
+    names = list(rates["SET"])
+    table([["requests/s", *names]] + [[label, *(f"{rates[label][name]:.0f}" for name in names)] for label in LOADS])
+    sizes = [max(1, int(keys * min(1, args.seconds))) for keys in LOAD_KEYS]
+    loads = {product: [load_seconds(product, keys, min(3, args.repeat)) for keys in sizes]
+             for product in ("slipring", "redis")}
+    table([["seconds to start with a snapshot of", *(f"{keys} keys" for keys in sizes)]] +
+          [[product, *(f"{seconds:.2f}" for seconds in times)] for product, times in loads.items()])
+    pipelined = rates["SET, 16 deep"]
+    judge("start with ten times the data, relative time", loads["slipring"][1] / loads["slipring"][0], 12)
+    judge("SET, 16 deep: batch relative to off", pipelined["slipring batch"] / pipelined["slipring off"], 0.8,
+          at_least=True)
+    judge("SET: always relative to Redis' always", rates["SET"]["slipring always"] / rates["SET"]["redis always"], 1,
+          at_least=True)
+    return {"rates": rates, "load_keys": sizes, "load_seconds": loads, "redis": output("redis-server", "--version")}
