@@ -116,3 +116,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses writes for lack of memory."
           runbook: "RUNBOOK.md, row SlipringWritesRefused"
+
+      - alert: SlipringPersistenceFailed
+        expr: slipring_persistence_failed == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its data to disk."
+          runbook: "RUNBOOK.md, row SlipringPersistenceFailed"

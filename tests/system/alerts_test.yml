@@ -174,6 +174,17 @@ tests:
         eval_time: 4m
         exp_samples: [{labels: '{alertname="SlipringWritesRefused", instance="bad"}', value: 1}]
 
+  - name: a disk stays full, and another one recovers
+    interval: 30s
+    input_series:
+      - {series: 'slipring_persistence_failed{instance="bad"}', values: 0 1x10}
+      - {series: 'slipring_persistence_failed{instance="once"}', values: 0 1 0x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="SlipringPersistenceFailed", instance="bad"}', value: 1}]
+
   - name: all nodes restart, and count the loss before they are scraped
     interval: 30s
     input_series:
