@@ -12,8 +12,18 @@ import pytest
 
 import streams
 from comparison import both, difference, report
-from conversations import LETTERS, Command, Talker
+from conversations import LETTERS, STORES, Command, Talker, int32
 from deviations import DEVIATIONS, STREAM_DEVIATIONS
+
+
+def ends_among_lines(text):
+    """Whether a store command announces only a part of a value that has several lines. If the command is refused, the
+    node goes on behind that part and memcached before it (refused-set-takes-its-value), so each runs other commands."""
+    line, _, data = text.partition(b"\n")
+    words = [word for word in line.split(b"\0")[0].split(b" ") if word]
+    if len(words) < 5 or words[0] not in STORES or words[0] == b"ms":
+        return False
+    return 0 <= int32(words[4]) < len(data) - 2 and data.count(b"\n") > 1
 
 
 class StreamTalker(Talker):
@@ -58,7 +68,7 @@ class StreamTalker(Talker):
         """None with flag b, and none that has lost it: that would store one of the keys above as it stands."""
         while True:
             command = super().malformed()
-            if not re.search(rb" b|[bn]64", command.text.partition(b"\n")[0]):
+            if not re.search(rb" b|[bn]64", command.text.partition(b"\n")[0]) and not ends_among_lines(command.text):
                 return command
 
     def datagram(self):
