@@ -143,7 +143,7 @@ the_snapshot_of_a_stop_is_loaded_only_once(void **state)
 
 /* Gives KEYS keys of one slot the same value, of `len` bytes. */
 static void
-send_transaction(char letter, uint32_t len)
+send_transaction(int letter, uint32_t len)
 {
 	static char value[LOG_BODY_WANT / 4];
 	char head[64];
@@ -175,15 +175,17 @@ a_kill_at_any_step_of_a_checkpoint_leaves_whole_transactions(void **state)
 		node_run(20);
 		disk.operations_left = operations;
 		rig_write(&rig_streams[0], "BGSAVE\r\n");
-		for (char letter = 'b'; letter <= 'm'; letter++)
+		for (int letter = 'b'; letter <= 'm'; letter++)
 			send_transaction(letter, letter < 'm' ? 100 : LOG_BODY_WANT / 8);
 		for (uint32_t rounds = 0; rounds < 600 && !disk.dead; rounds++)
 			node_run(1);
 		was_killed = disk.dead;
 		assert_true(was_killed || (node.state.checkpoints >= 1 && item_value(node_item(name)).data[0] == 'm'));
 		restart_after(10);
-		for (; name[3] < '0' + KEYS; name[3]++)
+		for (int key = 0; key < KEYS; key++) {
+			name[3] = (char)('0' + key);
 			assert_int_equal(item_value(node_item(name)).data[0], item_value(node_item("{t}0")).data[0]);
+		}
 		node_kill();
 	}
 }
