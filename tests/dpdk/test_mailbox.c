@@ -238,6 +238,22 @@ a_full_mailbox_says_so(void **state)
 	mailbox_destroy(mailbox);
 }
 
+static void
+a_kick_before_a_sleep_ends_that_sleep_and_no_other(void **state)
+{
+	struct mailbox *mailbox = create("kicked");
+	uint64_t begun_ms = now_ms();
+
+	(void)state;
+	mailbox_kick(mailbox);
+	io_wait_us(NULL, mailbox, SLEEP_MS * 1000);
+	assert_true(now_ms() - begun_ms < LOST_MS);
+	begun_ms = now_ms();
+	io_wait_us(NULL, mailbox, 20 * 1000);
+	assert_true(now_ms() - begun_ms >= 19);
+	mailbox_destroy(mailbox);
+}
+
 int
 main(void)
 {
@@ -246,6 +262,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_sleeper_never_misses_its_wake_up),
 		cmocka_unit_test(mails_of_many_senders_arrive_once_and_in_each_ones_order),
+		cmocka_unit_test(a_kick_before_a_sleep_ends_that_sleep_and_no_other),
 		cmocka_unit_test(a_full_mailbox_says_so),
 		cmocka_unit_test(mail_in_an_attached_mailbox_wakes_who_sleeps_on_the_bell),
 		cmocka_unit_test(mail_in_what_was_attached_to_a_bell_that_moved_wakes_the_new_sleeper),
