@@ -180,7 +180,7 @@ log_skip_damage(struct log_reader *reader, struct log_block *block, struct error
 			found = search_block(reader, &offset, block, error);
 		if (found == LOG_READ_FAILED)
 			return found;
-		if (found == LOG_READ_BLOCK && block->number >= at->number) {
+		if (found == LOG_READ_BLOCK && block->number >= at->number && block->number >= at->segment) {
 			move_behind(reader, offset, block);
 			return found;
 		}
