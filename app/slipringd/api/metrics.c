@@ -194,10 +194,10 @@ put_total(struct metrics *m, const char *name, uint64_t value, const char *help)
 static void
 put_persistence(struct metrics *m, const struct persistence_state *state)
 {
+	put_gauge(m, "slipring_persistence_failed", state && (state->failed || state->checkpoint_failed),
+	    "1 while the log cannot be written or the last checkpoint or snapshot has failed, otherwise 0");
 	if (!state)
 		return;
-	put_gauge(m, "slipring_persistence_failed", state->failed || state->checkpoint_failed,
-	    "1 while the log cannot be written or the last checkpoint or snapshot has failed, otherwise 0");
 	put_gauge(m, "slipring_persistence_log_bytes", state->log_bytes, "Bytes of the log or of the last snapshot");
 	put_gauge(m, "slipring_persistence_last_checkpoint_seconds", state->saved_ms / MS_PER_SEC,
 	    "Time of the last checkpoint or snapshot, in seconds since 1970-01-01 UTC; 0 if there was none");
