@@ -34,6 +34,7 @@ mailbox_create(const char *name, uint32_t size, struct error *error)
 	mailbox->ring = rte_ring_create(name, size, SOCKET_ID_ANY, RING_F_SC_DEQ);
 	mailbox->event = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	atomic_init(&mailbox->sleeping, false);
+	atomic_init(&mailbox->kicked, false);
 	mailbox->bell = mailbox;
 	mailbox->attached_count = 0;
 	if (!mailbox->ring || mailbox->event < 0) {
