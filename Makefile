@@ -165,7 +165,7 @@ test: ## install what is missing, then run the unit, differential and short syst
 	@scripts/deps test
 	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES)
 
-test-long: ## the other tests: long system tests, the simulator, sanitizers, fuzzers, chaos and drills; about 40 minutes
+test-long: ## the other tests: long system tests, the simulator, sanitizers, fuzzers, chaos and drills; about 45 minutes
 	@scripts/deps test
 	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES_LONG)
 
