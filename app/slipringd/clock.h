@@ -13,14 +13,21 @@
 
 #include "base/now.h"
 
+/* Any clock of clock_gettime(2), in milliseconds. */
+static inline uint64_t
+clock_now_ms(clockid_t clock)
+{
+	struct timespec t;
+
+	clock_gettime(clock, &t);
+	return (uint64_t)t.tv_sec * MS_PER_SEC + (uint64_t)t.tv_nsec / NS_PER_MS;
+}
+
 /* Milliseconds since an arbitrary origin. */
 static inline uint64_t
 clock_ms(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * MS_PER_SEC + (uint64_t)t.tv_nsec / NS_PER_MS;
+	return clock_now_ms(CLOCK_MONOTONIC);
 }
 
 #endif

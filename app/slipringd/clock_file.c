@@ -10,20 +10,12 @@
 
 #include "base/now.h"
 #include "base/version.h"
+#include "slipringd/clock.h"
 
 enum { PATH_SIZE = 256, BOOT_SIZE = 40, TEXT_SIZE = 96 };
 
 /* Versions have 51 bits of microseconds. A time near the end of that range cannot come from a real clock. */
 #define LATEST_MS (VERSION_EPOCH_MS + (1ull << 51) / 1000 * 9 / 10)
-
-static uint64_t
-clock_now_ms(clockid_t clock)
-{
-	struct timespec t;
-
-	clock_gettime(clock, &t);
-	return (uint64_t)t.tv_sec * MS_PER_SEC + (uint64_t)t.tv_nsec / NS_PER_MS;
-}
 
 uint64_t
 clock_file_boot_ms(void)

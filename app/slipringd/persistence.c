@@ -66,16 +66,13 @@ static enum status
 open_log(struct persistence *persistence, const char *path, struct error *error)
 {
 	struct log_startup *startup = &persistence->startup;
-	struct timespec date;
 	uint64_t disk_id;
 
 	persistence->disk = log_files_open(path, LOG_FILES_CREATE, error);
 	if (!persistence->disk)
 		return error->status;
 	CHECK(getrandom(&disk_id, sizeof disk_id, 0) == (ssize_t)sizeof disk_id);
-	clock_gettime(CLOCK_REALTIME, &date);
-	if (log_startup_open(startup, persistence->disk, (uint64_t)date.tv_sec * MS_PER_SEC +
-	    (uint64_t)date.tv_nsec / NS_PER_MS, disk_id, error) != STATUS_OK) {
+	if (log_startup_open(startup, persistence->disk, clock_now_ms(CLOCK_REALTIME), disk_id, error) != STATUS_OK) {
 		if (startup->damaged)
 			replay_advise(&startup->reader, error);
 		return error->status;

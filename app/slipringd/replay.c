@@ -11,7 +11,7 @@
 enum {
 	PROGRESS_MS = 2000,
 	ROOM_PAUSE_NS = 50 * 1000, /* evicted items are free after a grace period */
-	ROOM_WAIT_MS = 1000,       /* an item that finds no room for so long is left out */
+	EVICTION_WAIT_MS = 1000,   /* an item is left out if eviction frees no memory for it in this time */
 	TICK_STEPS = 64,
 	TICK_BYTES = 64 << 10,     /* of records between two ticks */
 };
@@ -45,7 +45,7 @@ load_block(struct replay *replay, uint32_t worker, const struct log_block *block
 		if (stuck_ms == 0 || load.changes.len != left)
 			stuck_ms = clock_ms();
 		left = load.changes.len;
-		load.impatient = clock_ms() - stuck_ms >= ROOM_WAIT_MS;
+		load.impatient = clock_ms() - stuck_ms >= EVICTION_WAIT_MS;
 		tick(replay, worker);
 		nanosleep(&(struct timespec){ .tv_nsec = ROOM_PAUSE_NS }, NULL);
 	}

@@ -339,6 +339,16 @@ time_out_frame(const struct burst *burst, const struct frame *frame)
 	}
 }
 
+/* Returns false if there is no memory to hold the frame. It has then timed out, and stays in the burst. */
+static ON_WORKER bool
+hold_or_time_out(struct serve *serve, struct burst *burst, const struct frame *frame, struct waiter_queue *queue)
+{
+	if (hold_frame(serve, burst, frame, queue))
+		return true;
+	time_out_frame(burst, frame);
+	return false;
+}
+
 /*
  * Whether a frame executed a request whose result depends on which node leads a slot. Local requests of the control
  * plane do not.
@@ -372,11 +382,8 @@ hold_frames(struct serve *serve, struct burst *burst, bool committed, bool reads
 		const struct frame *frame = &burst->frames[i];
 		bool waits = (frame->uncommitted && !committed) || (!reads_safe && needs_lease(burst, frame));
 
-		if (waits && hold_frame(serve, burst, frame, &serve->commit_wait->waiting))
-			continue;
-		if (waits)
-			time_out_frame(burst, frame);
-		burst->frames[left++] = *frame;
+		if (!waits || !hold_or_time_out(serve, burst, frame, &serve->commit_wait->waiting))
+			burst->frames[left++] = *frame;
 	}
 	burst->frame_count = left;
 }
@@ -545,11 +552,8 @@ hold_ticketed(struct serve *serve, struct burst *burst)
 		const struct frame *frame = &burst->frames[i];
 		bool waits = frame->turn && frame->count == 1 && log_wait_is_wanted(&burst->requests[frame->first]);
 
-		if (waits && hold_frame(serve, burst, frame, &serve->commit_wait->ticketed))
-			continue;
-		if (waits)
-			time_out_frame(burst, frame);
-		burst->frames[left++] = *frame;
+		if (!waits || !hold_or_time_out(serve, burst, frame, &serve->commit_wait->ticketed))
+			burst->frames[left++] = *frame;
 	}
 	burst->frame_count = left;
 	serve->awaits_log = false;

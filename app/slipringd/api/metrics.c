@@ -237,11 +237,10 @@ put_http(struct metrics *m, const struct http_figures *http)
 		snprintf(status, sizeof status, "%d", i);
 		exposition_integer(&m->e, http->by_status[i], (const char *const []){ "code", status, NULL });
 	}
-	exposition_family(&m->e, "slipring_http_overdue_connections_total", "counter", "HTTP connections closed because the client was too slow");
-	exposition_integer(&m->e, http->overdue, NULL);
-	exposition_family(&m->e, "slipring_http_crowded_out_connections_total", "counter",
+	put_total(m, "slipring_http_overdue_connections_total", http->overdue,
+	    "HTTP connections closed because the client was too slow");
+	put_total(m, "slipring_http_crowded_out_connections_total", http->crowded_out,
 	    "Idle HTTP connections closed to make room for new ones");
-	exposition_integer(&m->e, http->crowded_out, NULL);
 	exposition_family(&m->e, "slipring_http_request_duration_seconds", "histogram", "Seconds that an HTTP request took, from its header to the last byte of the reply");
 	exposition_durations(&m->e, &http->durations, NULL);
 	put_gauge(m, "slipring_http_connections", http->connections, "HTTP connections that are open");
