@@ -119,7 +119,7 @@ begin_walk(struct recorder *recorder)
 
 		if (!recorder->writer.attached) /* the pages will show these writes */
 			shard->logged = store_submitted(recorder->config.store, w);
-		shard->job = (struct repl_job){ .kind = REPL_JOB_READ, .slots = &recorder->slots,
+		shard->job = (struct repl_job){ .kind = REPL_JOB_READ, .slots = &recorder->slots, .items_only = true,
 			.out = shard->page + LOG_HEADER_LEN, .out_size = LOG_BODY_MAX,
 			.out_want = recorder->config.page_bytes };
 	}
@@ -208,8 +208,7 @@ checkpoint_continue(struct recorder *recorder)
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		const struct recorder_shard *shard = &recorder->shards[w];
 
-		/* The results of writes follow the items. They are not stored, and `job` is the worker's while away. */
-		if (!shard->away && shard->job.cursor >= REPL_JOB_OUTCOMES)
+		if (!shard->away && shard->job.cursor == REPL_JOB_END) /* `job` is the worker's while it is away */
 			continue;
 		is_complete = false;
 		if (!shard->away && !is_disk_busy)

@@ -69,6 +69,7 @@ struct repl_job {
 	uint32_t out_size, out_len;
 	uint32_t out_want;            /* the job stops when out_len has reached this */
 	uint32_t steps;               /* HOT_LIST: items to sweep */
+	bool items_only;              /* READ: without the outcomes and flushes that follow the items */
 	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
 	/* results */
 	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE, HOT_READ: keys in `out`;

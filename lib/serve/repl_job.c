@@ -446,7 +446,7 @@ read_for_resync(struct serve *serve, const struct now *now, struct repl_job *job
 	job->positions = shard_positions(serve->shard);
 	if (job->cursor < REPL_JOB_OUTCOMES)
 		read_items(serve, now, job, &out);
-	if (job->cursor >= REPL_JOB_OUTCOMES && MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES))
+	if (job->cursor >= REPL_JOB_OUTCOMES && (job->items_only || MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES)))
 		job->cursor = REPL_JOB_END;
 	else if (job->cursor >= REPL_JOB_OUTCOMES)
 		read_outcomes(serve, job, &out);

@@ -88,6 +88,19 @@ def test_a_restart_with_other_workers_keeps_every_kind_of_item(machine, mode):
     assert "did not stop cleanly" not in node.log()
 
 
+@pytest.mark.parametrize("mode", ["snapshot", "batch"])
+def test_a_checkpoint_after_native_writes_can_be_loaded(machine, mode):
+    """The node remembers the result of each, and a resync would carry those along with the items."""
+    node, client = start(machine, mode)
+    for i in range(60):
+        assert machine.cli("-H", machine.address, "set", f"key{i}", i).returncode == 0
+    client.save()
+    client.close()
+    stop(node)
+    _, client = start(machine, mode)
+    assert client.dbsize() == 60 and client.get("key59") == b"59"
+
+
 @contextlib.contextmanager
 def writers(machine, count=4):
     """Each writes two keys of one slot in a transaction, counting up. Yields the last acknowledged numbers."""
