@@ -152,6 +152,13 @@ recorder_on_all_synced(struct recorder *recorder)
 	end_batch(recorder);
 }
 
+/* Only the last durable write is known, so any unsynced write before it may be durable too. */
+static bool
+owes_sync(const struct recorder *recorder, uint32_t worker)
+{
+	return recorder->config.state->durable[worker] > recorder->shards[worker].synced;
+}
+
 static bool
 is_sync_due(const struct recorder *recorder)
 {
@@ -162,6 +169,9 @@ is_sync_due(const struct recorder *recorder)
 		return true;
 	if (!recorder->writer.attached)
 		return false;
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		if (owes_sync(recorder, w))
+			return true;
 	return config->state->mode == PERSISTENCE_ALWAYS || dirty->changes >= config->sync_changes ||
 	    dirty->ticket > config->state->tickets[PERSISTENCE_SYNC].done ||
 	    recorder->now.mono_ns >= dirty->since_ns + config->sync_ns;
@@ -231,7 +241,8 @@ advance_commits(struct recorder *recorder)
 	if (checkpoint_is_behind(recorder))
 		return;
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
-		uint64_t upto = needs_sync ? recorder->shards[w].synced : recorder->shards[w].logged;
+		bool waits = needs_sync || (recorder->writer.attached && owes_sync(recorder, w));
+		uint64_t upto = waits ? recorder->shards[w].synced : recorder->shards[w].logged;
 
 		if (upto > atomic_load_explicit(&recorder->config.commits[w], memory_order_relaxed))
 			set_commit(recorder, w, upto);

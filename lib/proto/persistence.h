@@ -3,7 +3,9 @@
  *
  * Tickets: a worker asks for a sync or a checkpoint by raising `asked`, and the new value is its ticket. The recorder
  *   raises `done` or `refused` to that ticket when it has finished work that it began afterwards.
- * Threads: workers write `asked`, and the recorder all the rest. Any thread reads. Memory: the node's.
+ * Durable writes: a worker raises its entry of `durable` to the number of such a write before it submits the write.
+ *   The recorder then syncs at once, and commits the write only when it is synced.
+ * Threads: workers write `asked` and `durable`, and the recorder all the rest. Any thread reads. Memory: the node's.
  */
 #ifndef PROTO_PERSISTENCE_H
 #define PROTO_PERSISTENCE_H
@@ -11,6 +13,8 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "base/limits.h"
 
 /* In the order of the setting's choices. */
 enum persistence_mode { PERSISTENCE_OFF, PERSISTENCE_SNAPSHOT, PERSISTENCE_BATCH, PERSISTENCE_ALWAYS };
@@ -26,6 +30,7 @@ struct persistence_state {
 	enum persistence_mode mode; /* set once, and not OFF */
 	atomic_bool failed;         /* the log cannot be written, so writes are refused */
 	struct persistence_tickets tickets[PERSISTENCE_TASKS];
+	_Atomic uint64_t durable[WORKER_MAX]; /* each worker's last write that must be synced before its commit */
 	/* figures */
 	atomic_bool checkpointing, checkpoint_failed; /* one is running; the last one has failed */
 	_Atomic uint64_t saved_ms;                    /* date of the last checkpoint; 0: there was none */
