@@ -3,7 +3,7 @@
 #include <signal.h>
 #include <time.h>
 
-#include "serve/repl_job.h"
+#include "serve/load.h"
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"

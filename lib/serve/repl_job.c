@@ -8,6 +8,7 @@
 #include "proto/peer/change.h"
 #include "proto/peer/hot_key.h"
 #include "seal/digest.h"
+#include "serve/apply.h"
 #include "serve/hot_keys.h"
 #include "serve/route.h"
 #include "serve/state.h"
@@ -19,16 +20,7 @@ enum {
 	COMPARE_STEPS = 1024,             /* items per job */
 	COMPARE_LEFT_MS = 5000,
 	COMPARE_BYTES = 256 << 10, /* bytes of values read per job */
-	APPLY_BATCH = 32,          /* changes whose memory is prefetched together */
 };
-
-/* Whether this worker owns the change's slot. A faulty node may send a key with the wrong slot; that is skipped. */
-static bool
-is_own_change(const struct serve *serve, const struct change *change)
-{
-	return serve_owner(serve, change->slot) == serve->config.worker &&
-	    (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot);
-}
 
 static struct change
 change_of(const struct item *item, uint16_t slot)
@@ -106,7 +98,7 @@ digest_named(struct serve *serve, const struct now *now, struct repl_job *job, s
 	uint32_t bytes = 0;
 
 	while (bytes < COMPARE_BYTES && change_next(&in, &name)) {
-		bool ours = is_own_change(serve, &name) && slot_set_has(job->slots, name.slot);
+		bool ours = apply_is_own(serve, &name) && slot_set_has(job->slots, name.slot);
 		const struct item *item = ours ? find_item(serve, now, name.key) : NULL;
 
 		if (!ours || !(item ? is_lasting(now, item) : !shard_has_lost(serve->shard)))
@@ -151,80 +143,6 @@ compose_digests(struct serve *serve, const struct now *now, struct repl_job *job
 
 /* --- APPLY ------------------------------------------------------------------------------------ */
 
-/* Converts the change's expiry to this node's clock. */
-static uint64_t
-moved_expiry(const struct now *now, const struct repl_job *job, const struct change *change)
-{
-	return expiry_moved(change->expiry_ms, (int64_t)(now->wall_ms - job->leader_ms));
-}
-
-static ON_WORKER void
-apply_flush(struct serve *serve, const struct repl_job *job, const struct change *change)
-{
-	struct slot_set slots;
-
-	if (change->kind == CHANGE_FLUSH_SLOTS) {
-		memcpy(&slots, change->key.data, sizeof slots);
-		store_fence_below(serve->config.store, &slots, change->version);
-		if (change->state == CHANGE_SOURCE_EVICTED)
-			shard_inherit_evictions(serve->shard);
-	} else if (job->slots) {
-		store_fence_below(serve->config.store, job->slots, change->version);
-	}
-	shard_follow(serve->shard, change->version);
-}
-
-static ON_WORKER void
-apply_deadline(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
-{
-	struct deadline deadline = { .due_ms = moved_expiry(now, job, change), .version = change->version };
-
-	memcpy(&deadline.slots, change->key.data, sizeof deadline.slots);
-	deadline_apply(serve->config.store, serve->config.worker, &deadline);
-}
-
-static struct store_copy
-copy_of(const struct now *now, const struct repl_job *job, const struct change *change, uint64_t digest)
-{
-	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version,
-		.slot = change->slot, .client_flags = change->client_flags, .state = change->state,
-		.digest = digest, .expiry_ms = moved_expiry(now, job, change), .cas = change->cas,
-		.heat = change->heat };
-}
-
-static ON_WORKER void
-apply_change(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change,
-    uint64_t digest)
-{
-	struct store_copy copy;
-
-	if (change->kind == CHANGE_FLUSH_LATER) {
-		apply_deadline(serve, now, job, change);
-		return;
-	}
-	if (change_is_flush(change)) {
-		apply_flush(serve, job, change);
-		return;
-	}
-	if (!is_own_change(serve, change))
-		return;
-	if (change->kind == CHANGE_COMPARE) {
-		compare_key(serve, now, job, change);
-		return;
-	}
-	if (change->kind == CHANGE_OUTCOME) {
-		const struct outcome outcome = change_outcome(change);
-
-		once_learn(serve->once, now, change->slot, &outcome);
-		return;
-	}
-	copy = copy_of(now, job, change, digest);
-	if (change->kind == CHANGE_SET)
-		shard_apply(serve->shard, now, &copy);
-	else
-		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);
-}
-
 /*
  * Fills the previous-value cache on a replica. `outcome` belongs to the write that made `change`. If the outcome has
  * the version of the item that is about to be replaced, the write returned that item's value.
@@ -235,53 +153,12 @@ keep_previous(struct serve *serve, const struct now *now, const struct outcome *
 	const struct item *item;
 
 	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change) ||
-	    !is_own_change(serve, change))
+	    !apply_is_own(serve, change))
 		return;
 	item = find_item(serve, now, change->key);
 	if (item && item->version == outcome->version)
 		previous_put(&serve->previous, outcome->client, outcome->sequence, outcome->version,
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
-}
-
-struct apply_batch {
-	struct change changes[APPLY_BATCH];
-	uint64_t digests[APPLY_BATCH]; /* of the keys that are set or deleted */
-	uint32_t count;
-};
-
-_Static_assert((int)APPLY_BATCH <= (int)LOOKUP_BATCH_MAX, "one lookup covers a batch");
-
-/*
- * Parses the next changes and looks this worker's keys up together, so that the cache misses overlap. The items that
- * are found are not used, because an earlier change of the batch may replace them.
- */
-static ON_WORKER void
-prefetch_changes(struct serve *serve, const struct now *now, struct reader *in, struct apply_batch *batch)
-{
-	struct lookup lookups[APPLY_BATCH];
-	const struct item *items[APPLY_BATCH];
-	uint32_t keys = 0;
-	uint64_t expired;
-
-	for (batch->count = 0; batch->count < APPLY_BATCH && change_next(in, &batch->changes[batch->count]);) {
-		const struct change *change = &batch->changes[batch->count];
-		uint64_t *digest = &batch->digests[batch->count++];
-
-		*digest = 0;
-		if (serve_owner(serve, change->slot) != serve->config.worker)
-			continue;
-		if (change->kind == CHANGE_OUTCOME) {
-			const struct outcome outcome = change_outcome(change);
-
-			once_prefetch(serve->once, outcome.client, outcome.sequence);
-		} else if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE) {
-			*digest = store_digest(serve->config.store, change->key);
-			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
-			shard_prefetch_apply(serve->shard, *digest, change->slot);
-		}
-	}
-	if (keys > 1)
-		store_find(serve->config.store, now, lookups, keys, items, &expired);
 }
 
 static ON_WORKER void
@@ -292,61 +169,19 @@ apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 	struct apply_batch batch;
 
 	do {
-		prefetch_changes(serve, now, &in, &batch);
+		apply_prefetch(serve, now, &in, &batch);
 		for (uint32_t i = 0; i < batch.count; i++) {
 			const struct change *change = &batch.changes[i];
 
 			keep_previous(serve, now, &outcome, change);
 			outcome = change->kind == CHANGE_OUTCOME ? change_outcome(change) : (struct outcome){ 0 };
-			apply_change(serve, now, job, change, batch.digests[i]);
+			if (change->kind != CHANGE_COMPARE)
+				apply_change(serve, now, job, change, batch.digests[i]);
+			else if (apply_is_own(serve, change))
+				compare_key(serve, now, job, change);
 		}
 	} while (batch.count == APPLY_BATCH);
 	job->cursor = REPL_JOB_END;
-}
-
-/* --- loading a log ---------------------------------------------------------------------------- */
-
-/* An item that is gone still replaces the key's earlier value. */
-static bool
-is_gone(const struct serve *serve, const struct now *now, const struct serve_load *load, const struct change *change)
-{
-	return change->version < shard_hidden_below(serve->shard, now, change->slot) ||
-	    (change->expiry_ms != 0 && (load->expiries_passed || change->expiry_ms <= now->wall_ms));
-}
-
-static ON_WORKER bool
-has_room_for(struct serve *serve, const struct now *now, const struct change *change)
-{
-	uint64_t bytes = item_size(change->key.len, change->value.len) + ITEM_EXTRA_SIZE;
-
-	bytes += bytes / 4; /* for size classes */
-	return shard_room(serve->shard) >= bytes || shard_make_room(serve->shard, now, bytes);
-}
-
-bool
-serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
-{
-	struct reader in = reader_of(load->changes.data, load->changes.len);
-	struct repl_job job = { .leader_ms = now->wall_ms };
-	struct apply_batch batch;
-
-	do {
-		prefetch_changes(serve, now, &in, &batch);
-		for (uint32_t i = 0; i < batch.count; i++) {
-			struct change *change = &batch.changes[i];
-			const uint8_t *end = change->value.data + change->value.len;
-
-			if (serve_owner(serve, change->slot) == serve->config.worker && change->kind == CHANGE_SET) {
-				if (is_gone(serve, now, load, change))
-					change->kind = CHANGE_DELETE;
-				else if (!has_room_for(serve, now, change) && !load->impatient)
-					return false;
-			}
-			apply_change(serve, now, &job, change, batch.digests[i]);
-			load->changes = view_of(end, (uint32_t)(in.end - end));
-		}
-	} while (batch.count == APPLY_BATCH);
-	return true;
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
@@ -466,7 +301,7 @@ read_named(struct serve *serve, const struct now *now, struct repl_job *job)
 		struct change change = { .kind = CHANGE_DELETE, .slot = name.slot, .key = name.key };
 		const struct item *item;
 
-		if (!is_own_change(serve, &name))
+		if (!apply_is_own(serve, &name))
 			continue;
 		item = find_item(serve, now, name.key);
 		if (item)
@@ -583,7 +418,7 @@ restage_all(struct serve *serve, const struct now *now, struct repl_job *job)
 			break;
 		if (change_is_flush(&change))
 			done = restage_flush(serve, job, &change);
-		else if (is_own_change(serve, &change))
+		else if (apply_is_own(serve, &change))
 			done = restage_name(serve, now, job, &change);
 		if (!done)
 			break; /* too many writes wait for a commit */
@@ -601,10 +436,10 @@ repair_key(struct serve *serve, const struct now *now, const struct repl_job *jo
 	struct change change;
 	struct store_copy copy;
 
-	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !is_own_change(serve, &change) ||
+	if (!change_next(&in, &change) || change.kind != CHANGE_SET || !apply_is_own(serve, &change) ||
 	    !route_is_ours(serve, change.slot))
 		return;
-	copy = copy_of(now, job, &change, store_digest(serve->config.store, change.key));
+	copy = apply_copy_of(now, job, &change, store_digest(serve->config.store, change.key));
 	if (shard_repair(serve->shard, now, &copy, job->written))
 		serve_count(serve, COUNTER_READ_REPAIRS);
 }

@@ -21,17 +21,4 @@ enum { REPL_JOB_STEPS = 1024 };
 /* Runs the job and marks the mail done. */
 void serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail) ON_WORKER;
 
-/* The records of a log's block, on their way into one worker's shard. */
-struct serve_load {
-	struct view changes;  /* those that are left */
-	bool expiries_passed; /* items with an expiry have expired */
-	bool impatient;       /* an item that finds no room is left out */
-};
-
-/*
- * Applies this worker's records, as a replica would. The store has the log's last flush already. Returns false if the
- * shard needs a grace period to make room for the rest.
- */
-bool serve_load(struct serve *serve, const struct now *now, struct serve_load *load) MUST_USE ON_WORKER;
-
 #endif

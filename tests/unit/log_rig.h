@@ -8,6 +8,7 @@
 
 #include "log/recorder.h"
 #include "log/startup.h"
+#include "serve/load.h"
 #include "serve/repl_job.h"
 #include "tests/unit/sim_disk.h"
 

@@ -1,0 +1,106 @@
+#include "serve/apply.h"
+
+#include <string.h>
+
+#include "store/deadline.h"
+
+/* Converts the change's expiry to this node's clock. */
+static uint64_t
+moved_expiry(const struct now *now, const struct repl_job *job, const struct change *change)
+{
+	return expiry_moved(change->expiry_ms, (int64_t)(now->wall_ms - job->leader_ms));
+}
+
+static ON_WORKER void
+apply_flush(struct serve *serve, const struct repl_job *job, const struct change *change)
+{
+	struct slot_set slots;
+
+	if (change->kind == CHANGE_FLUSH_SLOTS) {
+		memcpy(&slots, change->key.data, sizeof slots);
+		store_fence_below(serve->config.store, &slots, change->version);
+		if (change->state == CHANGE_SOURCE_EVICTED)
+			shard_inherit_evictions(serve->shard);
+	} else if (job->slots) {
+		store_fence_below(serve->config.store, job->slots, change->version);
+	}
+	shard_follow(serve->shard, change->version);
+}
+
+static ON_WORKER void
+apply_deadline(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change)
+{
+	struct deadline deadline = { .due_ms = moved_expiry(now, job, change), .version = change->version };
+
+	memcpy(&deadline.slots, change->key.data, sizeof deadline.slots);
+	deadline_apply(serve->config.store, serve->config.worker, &deadline);
+}
+
+struct store_copy
+apply_copy_of(const struct now *now, const struct repl_job *job, const struct change *change, uint64_t digest)
+{
+	return (struct store_copy){ .key = change->key, .value = change->value, .version = change->version,
+		.slot = change->slot, .client_flags = change->client_flags, .state = change->state,
+		.digest = digest, .expiry_ms = moved_expiry(now, job, change), .cas = change->cas,
+		.heat = change->heat };
+}
+
+void
+apply_change(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change,
+    uint64_t digest)
+{
+	struct store_copy copy;
+
+	if (change->kind == CHANGE_FLUSH_LATER) {
+		apply_deadline(serve, now, job, change);
+		return;
+	}
+	if (change_is_flush(change)) {
+		apply_flush(serve, job, change);
+		return;
+	}
+	if (!apply_is_own(serve, change))
+		return;
+	if (change->kind == CHANGE_OUTCOME) {
+		const struct outcome outcome = change_outcome(change);
+
+		once_learn(serve->once, now, change->slot, &outcome);
+		return;
+	}
+	copy = apply_copy_of(now, job, change, digest);
+	if (change->kind == CHANGE_SET)
+		shard_apply(serve->shard, now, &copy);
+	else
+		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);
+}
+
+_Static_assert((int)APPLY_BATCH <= (int)LOOKUP_BATCH_MAX, "one lookup covers a batch");
+
+void
+apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, struct apply_batch *batch)
+{
+	struct lookup lookups[APPLY_BATCH];
+	const struct item *items[APPLY_BATCH];
+	uint32_t keys = 0;
+	uint64_t expired;
+
+	for (batch->count = 0; batch->count < APPLY_BATCH && change_next(in, &batch->changes[batch->count]);) {
+		const struct change *change = &batch->changes[batch->count];
+		uint64_t *digest = &batch->digests[batch->count++];
+
+		*digest = 0;
+		if (serve_owner(serve, change->slot) != serve->config.worker)
+			continue;
+		if (change->kind == CHANGE_OUTCOME) {
+			const struct outcome outcome = change_outcome(change);
+
+			once_prefetch(serve->once, outcome.client, outcome.sequence);
+		} else if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE) {
+			*digest = store_digest(serve->config.store, change->key);
+			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
+			shard_prefetch_apply(serve->shard, *digest, change->slot);
+		}
+	}
+	if (keys > 1)
+		store_find(serve->config.store, now, lookups, keys, items, &expired);
+}

@@ -1,0 +1,24 @@
+/*
+ * load.h - loads the records of a log (log/reader.h) into a worker's shard, before the node serves.
+ *
+ * Threads: the worker's lcore. Memory: the shard's.
+ */
+#ifndef SERVE_LOAD_H
+#define SERVE_LOAD_H
+
+#include "serve/serve.h"
+
+/* The records of a log's block, on their way into one worker's shard. */
+struct serve_load {
+	struct view changes;  /* those that are left */
+	bool expiries_passed; /* items with an expiry have expired */
+	bool impatient;       /* an item that finds no room is left out */
+};
+
+/*
+ * Applies this worker's records, as a replica would. The store has the log's last flush already. Returns false if the
+ * shard needs a grace period to make room for the rest.
+ */
+bool serve_load(struct serve *serve, const struct now *now, struct serve_load *load) MUST_USE ON_WORKER;
+
+#endif
