@@ -116,6 +116,17 @@ print_copies(const json_t *copies)
 }
 
 static void
+print_progress(const json_t *status)
+{
+	json_t *task;
+	size_t index;
+
+	json_array_foreach(json_object_get(status, "progress"), index, task)
+		printf("%-18s %d %%, %lld items\n", text_of(task, "task"), (int)(100 * real_of(task, "fraction")),
+		    number_of(task, "items"));
+}
+
+static void
 print_status(const json_t *status)
 {
 	json_t *peers = json_object_get(status, "peers"), *peer, *warning;
@@ -126,6 +137,7 @@ print_status(const json_t *status)
 	    number_of(status, "epoch"), number_of(status, "replication_factor"), number_of(status, "ring_size"),
 	    json_is_true(json_object_get(status, "read_repair_enabled")) ? "on" : "off");
 	print_copies(json_object_get(status, "copies"));
+	print_progress(status);
 	json_array_foreach(json_object_get(status, "warnings"), index, warning)
 		if (json_is_string(warning))
 			printf("warning            %s\n", json_string_value(warning));
@@ -137,11 +149,28 @@ print_status(const json_t *status)
 	print_replicas(status, json_object_get(status, "copies"));
 }
 
+/* A node that loads its data reports only that. */
+static int
+ask_status(struct cli *cli, struct control_answer *answer)
+{
+	int code = control_send(cli, &(struct control_request){ .method = "GET", .path = "/cluster/status" }, answer);
+
+	if (code != EXIT_OK)
+		return code;
+	if (cli->json || strcmp(text_of(answer->json, "code"), "loading") != 0)
+		return control_require_success(cli, answer);
+	printf("node               %s, not ready: %s\n", text_of(answer->json, "node_id"),
+	    text_of(answer->json, "error"));
+	print_progress(answer->json);
+	control_free(answer);
+	return EXIT_REFUSED;
+}
+
 int
 command_status(struct cli *cli, int argc, char **argv)
 {
 	struct control_answer answer;
-	int code = cli->wait ? status_wait(cli, &answer) : control_ask(cli, "GET", "/cluster/status", NULL, &answer);
+	int code = cli->wait ? status_wait(cli, &answer) : ask_status(cli, &answer);
 
 	(void)argc;
 	(void)argv;

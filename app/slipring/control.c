@@ -380,9 +380,8 @@ complain(struct cli *cli, const struct control_answer *answer)
 	    answer->status);
 }
 
-/* Complains of an answer that is no success, and frees it. */
-static int
-require_success(struct cli *cli, struct control_answer *answer)
+int
+control_require_success(struct cli *cli, struct control_answer *answer)
 {
 	int code;
 
@@ -398,7 +397,7 @@ control_ask(struct cli *cli, const char *method, const char *path, json_t *body,
 {
 	int code = ask(cli, method, path, body, answer);
 
-	return code == EXIT_OK ? require_success(cli, answer) : code;
+	return code == EXIT_OK ? control_require_success(cli, answer) : code;
 }
 
 int
@@ -406,7 +405,7 @@ control_ask_allowing(struct cli *cli, const char *path, long status, struct cont
 {
 	int code = ask(cli, "GET", path, NULL, answer);
 
-	return code == EXIT_OK && answer->status != status ? require_success(cli, answer) : code;
+	return code == EXIT_OK && answer->status != status ? control_require_success(cli, answer) : code;
 }
 
 void

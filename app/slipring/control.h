@@ -45,6 +45,8 @@ int control_ask(struct cli *cli, const char *method, const char *path, json_t *b
 int control_ask_allowing(struct cli *cli, const char *path, long status, struct control_answer *answer);
 /* EXIT_OK with an answer of any status. If the node is not reached, complains and returns what to exit with. */
 int control_send(struct cli *cli, const struct control_request *request, struct control_answer *answer);
+/* Complains of an answer that is no success, and frees it. */
+int control_require_success(struct cli *cli, struct control_answer *answer);
 void control_free(struct control_answer *answer);
 
 /*

@@ -14,6 +14,7 @@
 struct condition {
 	_Atomic uint32_t stalled; /* bit i: worker i does not poll (watchdog.h) */
 	_Atomic uint32_t deaf;    /* bit i: worker i does not receive what comes to its port (receive_health.h) */
+	_Atomic bool loading;           /* the node loads its data, so its workers do not run yet */
 	_Atomic bool stopping;          /* the node was asked to stop */
 	_Atomic uint32_t connections;   /* stopping: TCP connections that it still serves */
 	_Atomic uint32_t busy[WORKER_MAX]; /* share of the last step that worker i spent in rounds with work, of BUSY_ALL (busy.h) */

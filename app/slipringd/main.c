@@ -68,6 +68,20 @@ show_config(void *reload, struct config *config)
 	reload_config(reload, config);
 }
 
+/* With persistence the control plane starts first, so that it can report the loading. */
+static ON_MAIN enum status
+launch(struct daemon *d, const struct api_config *api, struct error *error)
+{
+	d->condition.loading = d->persistence != NULL;
+	if (!d->persistence && node_launch(d->node, error) != STATUS_OK)
+		return error->status;
+	d->api = api_start(api, error);
+	if (!d->api || (d->persistence && node_launch(d->node, error) != STATUS_OK))
+		return error->status;
+	d->condition.loading = false;
+	return STATUS_OK;
+}
+
 /* The ladder up; stop() is the same ladder down, from wherever this got to. */
 static ON_MAIN enum status
 start(struct daemon *d, struct error *error)
@@ -85,7 +99,7 @@ start(struct daemon *d, struct error *error)
 	    persistence_open(&d->config, &d->persistence, error) != STATUS_OK ||
 	    compose_node(&d->config, &d->profile, d->persistence, &d->node_config, error) != STATUS_OK)
 		return error->status;
-	d->node = node_start(&d->node_config, error);
+	d->node = node_create(&d->node_config, error);
 	memory_start_unlock();
 	if (!d->node)
 		return error->status;
@@ -93,8 +107,7 @@ start(struct daemon *d, struct error *error)
 	reload_init(&d->reload, &d->config, d->node, d->security);
 	d->api_reload = (struct api_reload){ run_reload, show_config, &d->reload };
 	const struct api_config api = { &d->config, d->node, &d->condition, d->security, &d->api_reload };
-	d->api = api_start(&api, error);
-	if (!d->api)
+	if (launch(d, &api, error) != STATUS_OK)
 		return error->status;
 	d->telemetry = api_telemetry_start(&api);
 	return d->telemetry ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "no memory for the telemetry commands");

@@ -204,7 +204,7 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 }
 
 static ON_MAIN enum status
-launch_workers(struct node *node, struct error *error)
+create_workers(struct node *node, struct error *error)
 {
 	uint32_t count = node->config.io.worker_count;
 
@@ -226,6 +226,14 @@ launch_workers(struct node *node, struct error *error)
 		worker_connect_guest(node->workers[0], &(struct worker_guest){ core_round, core_wait_us, core_take, node->core });
 		core_connect_host(node->core, &(struct core_host){ worker_run, node->workers[0] });
 	}
+	return STATUS_OK;
+}
+
+enum status
+node_launch(struct node *node, struct error *error)
+{
+	uint32_t count = node->config.io.worker_count;
+
 	if ((node->config.persistence ? persistence_start(node->config.persistence, node->store, node->workers, error) :
 	    persistence_outdate(node->config.data_dir, error)) != STATUS_OK)
 		return error->status;
@@ -233,7 +241,7 @@ launch_workers(struct node *node, struct error *error)
 		if (io_launch(node->launched, worker_main, node->workers[node->launched]) != STATUS_OK)
 			return error_set(error, STATUS_UNAVAILABLE, "lcore of worker %u is busy",
 			    node->launched);
-	return STATUS_OK;
+	return node->core ? core_start(node->core, error) : STATUS_OK;
 }
 
 static bool
@@ -323,13 +331,11 @@ start(struct node *node, struct error *error)
 	node->local = local_create(error);
 	if (!node->local)
 		return error->status;
-	if (create_core(node, error) != STATUS_OK || launch_workers(node, error) != STATUS_OK)
-		return error->status;
-	return node->core ? core_start(node->core, error) : STATUS_OK;
+	return create_core(node, error) == STATUS_OK ? create_workers(node, error) : error->status;
 }
 
 struct node *
-node_start(const struct node_config *config, struct error *error)
+node_create(const struct node_config *config, struct error *error)
 {
 	struct node *node;
 

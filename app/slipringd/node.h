@@ -1,7 +1,7 @@
 /*
  * node.h - one node put together: store, ports, workers; started and stopped as a whole.
  *
- * Threads: node_start, node_leave and node_stop on the main thread; the figures may be read by any thread while the node runs.
+ * Threads: the main thread creates, launches and stops a node. Any thread may read its figures.
  * Memory: the node owns everything it starts. A failed start leaves nothing behind.
  */
 #ifndef SLIPRINGD_NODE_H
@@ -50,8 +50,10 @@ struct node_config {
 
 struct node;
 
-/* Starts EAL, store, ports and workers; when it returns, the node answers. */
-struct node *node_start(const struct node_config *config, struct error *error) MUST_USE ON_MAIN;
+/* Starts EAL, and sets up store, ports and workers. */
+struct node *node_create(const struct node_config *config, struct error *error) MUST_USE ON_MAIN;
+/* Loads the data and starts the threads; when it returns, the node answers. After a failure, call node_stop. */
+enum status node_launch(struct node *node, struct error *error) MUST_USE ON_MAIN;
 /* Workers finish their round, ports are closed, memory is given back. */
 void node_stop(struct node *node) ON_MAIN;
 

@@ -3,7 +3,9 @@
 #include <signal.h>
 #include <time.h>
 
+#include "proto/persistence.h"
 #include "serve/load.h"
+#include "serve/state.h"
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
@@ -20,6 +22,7 @@ struct replay {
 	struct log_reader *reader;
 	struct worker *const *workers;
 	uint32_t worker_count;
+	struct persistence_state *state;
 	struct now now; /* wall_ms stands still, so that no delayed flush takes effect halfway */
 	uint64_t bytes, ticked_bytes, total_bytes, begun_ms, report_ms;
 };
@@ -64,6 +67,8 @@ report_progress(struct replay *replay)
 {
 	unsigned long long percent = replay->total_bytes ? 100 * replay->bytes / replay->total_bytes : 0;
 
+	replay->state->load_bytes = replay->total_bytes;
+	replay->state->loaded_bytes = replay->bytes;
 	if (clock_ms() < replay->report_ms)
 		return;
 	replay->report_ms = clock_ms() + PROGRESS_MS;
@@ -106,7 +111,7 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 	struct log_reader *reader = &startup->reader;
 	struct replay replay = { .reader = reader, .workers = workers, .worker_count = store_shard_count(store),
 		.total_bytes = log_size(reader->disk, &reader->manifest), .begun_ms = clock_ms(),
-		.report_ms = clock_ms() + PROGRESS_MS };
+		.report_ms = clock_ms() + PROGRESS_MS, .state = workers[0]->serve->config.persistence };
 	struct log_block block;
 	enum log_read found;
 

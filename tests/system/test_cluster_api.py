@@ -15,7 +15,7 @@ from rack import wait_for
 
 NODES = ["n1", "n2", "n3"]
 FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor",
-          "read_repair_enabled", "copies", "warnings"}
+          "read_repair_enabled", "copies", "warnings", "progress"}
 PEER = {"node_id", "api_addr", "phi", "status", "incarnation"}
 
 

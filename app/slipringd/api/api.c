@@ -16,9 +16,11 @@
 #include "slipringd/api/keys.h"
 #include "slipringd/api/metrics.h"
 #include "slipringd/api/page.h"
+#include "slipringd/api/progress.h"
 #include "slipringd/api/reload.h"
 #include "slipringd/api/replicas.h"
 #include "slipringd/api/sweep.h"
+#include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/usocket.h"
 
@@ -31,6 +33,7 @@ struct api {
 	/* on the server's thread */
 	struct api_view *view;
 	struct api_events events;
+	struct api_progress progress;
 };
 
 static void
@@ -187,8 +190,17 @@ get_openapi(void *context, const struct http_request *request, struct http_reply
 static void
 get_status(void *context, const struct http_request *request, struct http_reply *reply)
 {
+	struct api *api = context;
+
 	(void)request;
-	reply->json = api_cluster_status(((struct api *)context)->view);
+	reply->json = api_cluster_status(api->view);
+	json_object_set_new(reply->json, "progress", api_progress_list(&api->progress, clock_ms()));
+}
+
+static void
+post_progress(void *context, const struct http_request *request, struct http_reply *reply)
+{
+	api_progress_post(&((struct api *)context)->progress, clock_ms(), request, reply);
 }
 
 static void
@@ -384,7 +396,25 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_EVICT] = post_sweep,
 	[ROUTE_EXPIRE] = post_sweep,
 	[ROUTE_CLEAR] = post_sweep,
+	[ROUTE_PROGRESS] = post_progress,
 };
+
+static bool
+works_while_loading(enum route_id route)
+{
+	return route == ROUTE_SOCKETS || (routes[route].scope == SCOPE_NONE && route != ROUTE_READYZ);
+}
+
+static void
+dispatch(void *context, const struct http_request *request, struct http_reply *reply)
+{
+	struct api *api = context;
+
+	if (api->config.condition->loading && !works_while_loading(request->route))
+		api_progress_answer_loading(&api->config, request, reply);
+	else
+		handlers[request->route](context, request, reply);
+}
 
 _Static_assert((int)VALUE_LIST_MAX + 1 <= (int)HTTP_HOSTS_MAX, "the node's name and every host name fit");
 
@@ -397,7 +427,8 @@ fill_http(struct api *api, struct http_config *http)
 	http->hosts[http->host_count++] = config->node_id;
 	for (uint32_t i = 0; i < config->control_host_names.count; i++)
 		http->hosts[http->host_count++] = config->control_host_names.values[i];
-	memcpy(http->handlers, handlers, sizeof http->handlers);
+	for (int i = 0; i < ROUTE_COUNT; i++)
+		http->handlers[i] = dispatch;
 }
 
 /* The sockets, then the server, whose the sockets become. */

@@ -33,6 +33,7 @@ fill_alone(struct api_view *view)
 	self->state = PEER_ALIVE;
 	self->weight = weight;
 	self->self = true;
+	self->boot = node->serve.boot;
 	view->snapshot.topology.replication = 1;
 	ring_topology_add(&view->snapshot.topology, &(struct ring_member){ .id = ring_member_id(self->id, strlen(self->id)),
 	    .weight = weight, .state = RING_ALIVE });

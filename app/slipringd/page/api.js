@@ -12,6 +12,7 @@ export class Refusal extends Error {
     const body = response.headers.get("Content-Type") === "application/json" ? JSON.parse(text) : {};
     super(body.error ?? `HTTP status ${response.status}`);
     this.code = body.code;
+    this.body = body;
     this.denied = response.status === 401 || response.status === 403;
   }
 }
@@ -39,13 +40,13 @@ export async function readState() {
   const { text, date } = await request("metrics");
   const metrics = new Metrics(text, performance.now() / 1000);
   const { node_id: name, members } = await json("cluster/members");
-  const { copies } = await json("cluster/status");
+  const { copies, progress = [] } = await json("cluster/status");
   const heartbeat = await json("cluster/heartbeat");
   const ring = await json("cluster/ring");
   const { reasons: unready } = await json("readyz", { statuses: [200, 503] });
   const uptime = date / 1000 - metrics.started; // both by the node's clock
   return {
-    name, metrics, members, copies, heartbeat, ring, unready, uptime,
+    name, metrics, members, copies, progress, heartbeat, ring, unready, uptime,
     clustered: heartbeat.interval_ms > 0, readAt: Date.now()
   };
 }

@@ -13,6 +13,11 @@ export const svg = (tag, attributes, ...children) =>
   fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 export const note = (text) => html("p", { class: "note" }, text);
 
+export function bar(label, text, value) {
+  const caption = html("p", { class: "row" }, html("span", {}, label), html("span", {}, text));
+  return html("div", {}, caption, html("progress", { value, "aria-label": label }));
+}
+
 // A cell is a string, an element, or a list of these.
 export function table(headings, rows) {
   const head = html("tr", {}, ...headings.map((heading) => html("th", { scope: "col" }, heading)));

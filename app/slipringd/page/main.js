@@ -9,6 +9,7 @@ import { findings } from "./findings.js";
 import { age, clock, counted, sentence } from "./format.js";
 import { askForToken, forgetToken, hideLogin } from "./login.js";
 import { showNodes } from "./nodes.js";
+import { showProgress } from "./progress.js";
 import { Rates } from "./rates.js";
 import { showResync } from "./resync.js";
 import { showRing } from "./ring.js";
@@ -32,13 +33,19 @@ function showHeader({ name, metrics, uptime, readAt }) {
 async function showState(state) {
   await showEvents(state);
   if (rates.add(state.metrics)) addEvent(`${state.name} has restarted`, "warn");
-  for (const part of [showHeader, showTiles, showNodes, showRing, showResync, showCommands, showDrops])
+  for (const part of [showHeader, showProgress, showTiles, showNodes, showRing, showResync, showCommands, showDrops])
     part(state, rates);
   showVerdict(findings(state, rates), state.name);
   if (stale) addEvent(`${state.name} answers this page again`, "ok");
   byId("figures").hidden = false;
   shown = state;
   stale = false;
+}
+
+function showLoading({ node_id: name, progress }) {
+  showVerdict([{ level: "warn", title: `${name} is loading its data`, detail: "It serves clients afterwards." }], name);
+  showProgress({ progress });
+  stale = shown !== null;
 }
 
 function showFailure(error) {
@@ -49,6 +56,7 @@ function showFailure(error) {
   const figures = shown ? ` The figures below are ${age((Date.now() - shown.readAt) / 1000)} old.` : "";
   const others = shown?.clustered ? " Another node's page shows how the cluster is doing." : "";
   showVerdict([{ level: "bad", title, detail: `${cause}${figures} This page keeps trying.${others}` }], shown?.name);
+  showProgress({ progress: [] });
   if (!stale) addEvent(title, "bad");
   stale = true;
 }
@@ -61,7 +69,8 @@ async function refresh() {
       askForToken(error).then(refresh);
       return;
     }
-    showFailure(error);
+    if (error.code === "loading") showLoading(error.body);
+    else showFailure(error);
   }
   hideLogin();
   byId("forget").hidden = !token;

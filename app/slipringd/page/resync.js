@@ -1,13 +1,8 @@
 // Shows how many slots are fully replicated, and which replicas this node is resyncing.
 // A node knows only the progress of the resyncs that it sends.
 
-import { byId, html, note, show } from "./dom.js";
+import { bar, byId, html, note, show } from "./dom.js";
 import { age, bytes, compareNames, count, counted, duration, percent } from "./format.js";
-
-function bar(label, text, value) {
-  const caption = html("p", { class: "row" }, html("span", {}, label), html("span", {}, text));
-  return html("div", {}, caption, html("progress", { value, "aria-label": label }));
-}
 
 function* ofCluster({ copies, ring }) {
   const complete = ring.slot_count - copies.slots_short;

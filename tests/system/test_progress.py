@@ -1,0 +1,52 @@
+"""A node reports that it loads its data, and shows the progress that backups and restores report to it."""
+import contextlib
+import json
+import os
+import re
+import subprocess
+
+import redis
+
+import loopback
+from rack import ROOT, wait_for
+
+
+def reason(lab):
+    with contextlib.suppress(OSError):
+        status, _, body = lab.http("n1", "GET", "/readyz")
+        return json.loads(body)["reasons"][0] if status == 503 else ""
+    return ""
+
+
+def test_a_node_answers_while_it_loads(tmp_path, monkeypatch):
+    library, hold = tmp_path / "slow_loading.so", tmp_path / "hold"
+    subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, f"{ROOT}/tests/system/slow_loading.c"], check=True)
+    with loopback.nodes(1, {"persistence.mode": "batch"}) as lab:
+        machine, client = lab.machine, redis.Redis(lab.address(), socket_timeout=60)
+        for i in range(4):
+            client.set(f"key{i}", bytes(1 << 20))
+        lab.kill("n1")
+        hold.touch()
+        with monkeypatch.context() as patch:
+            patch.setenv("LD_PRELOAD", str(library))
+            patch.setenv("HOLD_LOADING", str(hold))
+            patch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+            node = machine.start("--persistence.mode", "batch", bind=lab.address())
+        wait_for(lambda: re.fullmatch(r"loading its data: 2\d % of 4\.\d MB", reason(lab)), 30, "the first item")
+        assert [lab.http("n1", "GET", path)[0] for path in ("/healthz", "/", "/v1/cache/key0")] == [200, 200, 503]
+        shown = machine.cli("status")
+        assert shown.returncode == 4 and re.search(r"n1, not ready: .*\nload +2\d %, 1 items\n", shown.stdout)
+        assert json.loads(machine.cli("status", "--json").stdout)["progress"][0]["task"] == "load"
+        assert "not ready: loading its data" in machine.cli("status", "--wait", "--timeout", "1ms").stderr
+        hold.unlink()
+        node.ready()
+        assert machine.cli("status", "--wait").returncode == 0 and lab.status("n1")["progress"] == []
+        assert lab.http("n1", "GET", "/v1/cache/key3")[0] == 200
+
+
+def test_reported_progress_is_shown_until_it_ends():
+    with loopback.nodes() as lab:
+        report = {"id": 7, "task": "backup", "fraction": 0.25, "items": 1000}
+        lab.post("n1", "/v1/progress", report)
+        assert "\nbackup             25 %, 1000 items\n" in lab.machine.cli("status").stdout
+        assert lab.post("n1", "/v1/progress", {**report, "ended": True}) == {"progress": []}
