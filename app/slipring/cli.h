@@ -60,7 +60,7 @@ struct cli {
 	uint64_t ttl_ms, cas, initial;
 	uint32_t flags;
 	enum slipring_level level;
-	bool add, replace, create;
+	bool add, replace, create, durable;
 	/* bench */
 	bool quick;
 	uint32_t duration_ms, keys, value_len, batch, reads, frames, flows;

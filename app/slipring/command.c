@@ -11,7 +11,7 @@ const struct command commands[] = {
 	  "With --local it prints the node's own copy, and exit status 1 means that the node has\n"
 	  "none. This uses the node's control plane: select it with -H or --control, as for\n"
 	  "`slipring status`. `slipring owners KEY` lists the nodes that should have a copy." },
-	{ "set", command_set, 2, 2, WAY_NODE, "xTFcaRQ", "KEY VALUE|-|@FILE", "Store a value",
+	{ "set", command_set, 2, 2, WAY_NODE, "xTFcaRQ9", "KEY VALUE|-|@FILE", "Store a value",
 	  "VALUE is the text itself; - reads it from standard input, @FILE from a file. Write a\n"
 	  "leading @ as @@. To store a single -, pass it on standard input.\n"
 	  "Values have up to 1 MiB, keys 1 to 250 bytes. With --cas, --add or --replace, exit\n"
@@ -19,13 +19,14 @@ const struct command commands[] = {
 	  "value may or may not be stored. With too few replicas for --consistency, nothing is\n"
 	  "stored, the missing nodes are listed, and the exit status is 4.\n\n"
 	  "  slipring set --ttl 15m session:1 @session.bin" },
-	{ "del", command_del, 1, 1, WAY_NODE, "xcQ", "KEY", "Delete a key", "" },
-	{ "incr", command_incr, 1, 2, WAY_NODE, "xTCQ", "KEY [N]", "Add N (1) to a number, print the sum",
+	{ "del", command_del, 1, 1, WAY_NODE, "xcQ9", "KEY", "Delete a key", "" },
+	{ "incr", command_incr, 1, 2, WAY_NODE, "xTCQ9", "KEY [N]", "Add N (1) to a number, print the sum",
 	  "The value must be an unsigned decimal number; sums wrap at 2^64. Executed at most\n"
 	  "once, even if the request is retransmitted." },
-	{ "decr", command_decr, 1, 2, WAY_NODE, "xTCQ", "KEY [N]", "Subtract N (1) from a number, print the result",
+	{ "decr", command_decr, 1, 2, WAY_NODE, "xTCQ9", "KEY [N]", "Subtract N (1) from a number, print the result",
 	  "Stops at 0." },
-	{ "touch", command_touch, 1, 1, WAY_NODE, "xTQ", "KEY", "Give a key a new TTL; without --ttl it never expires", "" },
+	{ "touch", command_touch, 1, 1, WAY_NODE, "xTQ9", "KEY",
+	  "Give a key a new TTL; without --ttl it never expires", "" },
 	{ "meta", command_meta, 1, 1, WAY_NODE, "xQ", "KEY", "Print version, TTL, flags and size, not the value",
 	  "Does not count as a read, so it does not keep a key from being evicted." },
 	{ "mget", command_mget, 1, INT_MAX, WAY_NODE, "xQ", "KEY...", "Print the values of many keys",

@@ -156,6 +156,7 @@ open_cache(struct cli *cli)
 	if (slipring_ready(cli->cache) != SLIPRING_OK)
 		return cli_fail_status(cli, slipring_ready(cli->cache));
 	slipring_levels(cli->cache, cli->level, cli->level);
+	slipring_durable(cli->cache, cli->durable);
 	return EXIT_OK;
 }
 

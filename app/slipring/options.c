@@ -27,6 +27,7 @@ static const struct option_spec specs[] = {
 	{ 'a', 'a', "add", NULL, "only when the key is missing" },
 	{ 'R', 'R', "replace", NULL, "only when the key is present" },
 	{ 'Q', 'Q', "consistency", "LEVEL", "consistency level: one, quorum or all; default: the cluster's setting" },
+	{ '9', 'D', "durable", NULL, "return only when the write is synced to disk; needs mode batch or always" },
 	{ 'C', 'C', "create", "N", "create a missing key with the value N (and --ttl)" },
 	{ 'q', 'q', "quick", NULL, "two seconds per measurement (the default)" },
 	{ 'd', 'd', "duration", "TIME", "length of each measurement, 100ms to 1h" },
@@ -202,6 +203,7 @@ take_data(struct cli *cli, int letter, const char *text)
 {
 	switch (letter) {
 	case 'Q': return take_level(cli, text);
+	case '9': return cli->durable = true;
 	case 'T': return take_ttl(cli, text);
 	case 'F': return take_u32(cli, "flags", text, 0, UINT32_MAX, &cli->flags);
 	case 'c': return take_number(cli, "cas", text, 1, UINT64_MAX, &cli->cas);

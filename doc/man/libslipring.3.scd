@@ -129,6 +129,13 @@ sync; with fewer than its level requires, it ends as SLIPRING_NO_QUORUM or SLIPR
 nothing was executed, and *slipring_error* names the nodes that are missing. Releases without
 consistency levels refuse an operation that has a level.
 
+## Durable writes
+
+After *slipring_durable*(_handle_, true), the handle's writes complete only when they are synced to
+the node's disk. A node whose *persistence.mode* is neither *batch* nor *always* refuses them as
+SLIPRING_NO_DURABILITY, and a release without durable writes as SLIPRING_BAD_REQUEST. Nothing was
+executed then.
+
 ## Errors
 
 Every call returns an *enum slipring_status*. *slipring_error* describes the last failure on the

@@ -295,6 +295,10 @@ scheme explicitly, for example for a node with _control.insecure_.
 	replica (*one*), by the key's leader (*quorum*), or by the leader after the replicas have
 	confirmed the value (*all*). Default: the cluster's setting.
 
+*-D*, *--durable*
+	*set*, *del*, *incr*, *decr*, *touch*: returns only when the write is synced to the node's
+	disk. A node whose *persistence.mode* is neither *batch* nor *always* refuses the write.
+
 ## Import, export, top
 
 *-f*, *--from* _LINE_

@@ -76,13 +76,15 @@ check_rest(struct slipring *handle, const struct slipring_request *from)
 	return SLIPRING_OK;
 }
 
-/* The handle's level, for what has one. */
+/* The flags for the handle's level and durability, for what has them. */
 static uint16_t
-level_of(const struct slipring *handle, enum op op)
+handle_flags(const struct slipring *handle, enum op op)
 {
 	if (!handle || !op_has_key(op))
 		return 0;
-	return level_flags((enum level)(op_is_read(op) ? handle->read_level : handle->write_level));
+	if (op_is_read(op))
+		return level_flags((enum level)handle->read_level);
+	return level_flags((enum level)handle->write_level) | (handle->durable ? REQUEST_DURABLE : 0);
 }
 
 enum slipring_status
@@ -92,6 +94,13 @@ slipring_levels(struct slipring *handle, enum slipring_level reads, enum sliprin
 		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "levels %d and %d; the highest is %d", (int)reads, (int)writes, (int)SLIPRING_LEVEL_ALL);
 	handle->read_level = (uint8_t)reads;
 	handle->write_level = (uint8_t)writes;
+	return SLIPRING_OK;
+}
+
+enum slipring_status
+slipring_durable(struct slipring *handle, bool durable)
+{
+	handle->durable = durable;
 	return SLIPRING_OK;
 }
 
@@ -106,7 +115,8 @@ request_check(struct slipring *handle, const struct slipring_request *from, stru
 		status = check_value(handle, from);
 	if (status != SLIPRING_OK)
 		return status;
-	*to = (struct request){ .op = (uint8_t)from->op, .flags = (uint16_t)((unsigned)from->mode | level_of(handle, (enum op)from->op)),
+	*to = (struct request){ .op = (uint8_t)from->op,
+		.flags = (uint16_t)((unsigned)from->mode | handle_flags(handle, (enum op)from->op)),
 		.version = from->version, .expiry_ms = from->ttl_ms, .delta = from->delta,
 		.initial = from->initial, .client_flags = from->flags };
 	if (op_has_key(to->op)) {

@@ -65,6 +65,7 @@ struct slipring {
 	uint64_t failovers, hedges, hedge_wins;
 	char error[512];
 	uint8_t read_level, write_level; /* enum slipring_level */
+	bool durable;                    /* of writes */
 
 	/* the hosts given at open, for when nobody answers any more (seed.c) */
 	struct seed seeds[SEEDS_MAX];

@@ -139,7 +139,8 @@ lane_settle(struct lane *lane, struct pending *pending, enum slipring_status sta
 {
 	struct slipring *handle = lane->handle;
 	struct completion completion = { .status = status, .lane = lane, .context = pending->context,
-		.done = pending->done, .tag = pending->tag, .level = pending_wire(lane, pending)[7], .key = view_of(pending_wire(lane, pending) + pending->key_at, pending->key_len) };
+		.done = pending->done, .tag = pending->tag, .level = pending_wire(lane, pending)[7] % NATIVE_DURABLE,
+		.key = view_of(pending_wire(lane, pending) + pending->key_at, pending->key_len) };
 	lane_run run = pending->run;
 
 	if (result)

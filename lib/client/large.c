@@ -304,7 +304,7 @@ open_transfer(struct transfer *transfer, struct lane *lane)
 		return;
 	}
 	request.op = OP_UPLOAD_BEGIN;
-	request.flags &= REQUEST_LEVEL;
+	request.flags &= REQUEST_LEVEL | REQUEST_DURABLE;
 	request.value = view_of(NULL, 0);
 	request.length = transfer->total_len;
 	queue(transfer, lane, &request, on_begun, 0);
@@ -349,7 +349,8 @@ commit(struct transfer *transfer, struct lane *lane)
 {
 	struct request request = upload_request(transfer, OP_UPLOAD_COMMIT);
 
-	request.flags = transfer->request.flags & (REQUEST_ADD | REQUEST_REPLACE | REQUEST_CAS | REQUEST_LEVEL);
+	request.flags = transfer->request.flags &
+	    (REQUEST_ADD | REQUEST_REPLACE | REQUEST_CAS | REQUEST_LEVEL | REQUEST_DURABLE);
 	request.version = transfer->request.version;
 	queue(transfer, lane, &request, on_committed, 0);
 }

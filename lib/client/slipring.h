@@ -90,6 +90,7 @@ enum slipring_status {
 	SLIPRING_NO_QUORUM = 24,       /* level quorum: no majority of the key's replicas is in sync; nothing was executed */
 	SLIPRING_NOT_ALL_IN_SYNC = 25, /* level all: too few of the key's replicas are in sync; nothing was executed */
 	SLIPRING_DISK_FAILED = 26,     /* the node cannot write its log to disk; nothing was executed */
+	SLIPRING_NO_DURABILITY = 27,   /* a durable write, and the node keeps no log; nothing was executed */
 
 	SLIPRING_TIMEOUT = 64,         /* no answer before the deadline; nothing was changed */
 	SLIPRING_UNREACHABLE = 65,     /* as TIMEOUT, and the network said why (slipring_error) */
@@ -369,6 +370,13 @@ enum slipring_level {
  * refuse operations that have one, as BAD_REQUEST.
  */
 enum slipring_status slipring_levels(struct slipring *handle, enum slipring_level reads, enum slipring_level writes);
+
+/*
+ * Whether writes from now on are durable; those in flight stay as they are. A durable write completes only when it is
+ * synced to the node's disk. That needs persistence.mode batch or always; other nodes refuse it as NO_DURABILITY, and
+ * earlier releases as BAD_REQUEST. Returns SLIPRING_OK.
+ */
+enum slipring_status slipring_durable(struct slipring *handle, bool durable);
 
 /* What a handle has done so far. */
 struct slipring_counters {

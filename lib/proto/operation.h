@@ -102,6 +102,13 @@ op_is_write(enum op op)
 	return op_has_trait(op, OP_TRAIT_WRITE | OP_TRAIT_UPLOAD);
 }
 
+/* Whether it may ask to be answered only after a sync of the log: a write or a flush. */
+static inline bool
+op_may_be_durable(enum op op)
+{
+	return op_has_trait(op, OP_TRAIT_WRITE | OP_TRAIT_UPLOAD | OP_TRAIT_ALL);
+}
+
 /* Whether it belongs to an upload, and so to its client. */
 static inline bool
 op_is_upload(enum op op)

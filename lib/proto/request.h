@@ -43,6 +43,7 @@ enum request_flag {
 	REQUEST_CAS = 4,       /* only when the version is `version` */
 	REQUEST_CREATE = 8,    /* INCR, DECR: create from `initial` when missing */
 	REQUEST_RANGE = 16,    /* GET: from `offset` of `version` */
+	REQUEST_DURABLE = 16,  /* the same bit with writes and FLUSH: answer after a sync (serve/durable.h) */
 	REQUEST_ONCE = 32,     /* (client, sequence) names this write: at most once */
 	REQUEST_FOREIGN = 64,  /* serve: belongs to another worker, mailed; no response here */
 	REQUEST_TRUST_SLOT = 128, /* slot came from the wire; a miss recomputes it, a write verifies it */
@@ -146,6 +147,12 @@ struct request {
 	uint32_t options;     /* enum request_option */
 	struct item *item;    /* REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what it found in this burst */
 };
+
+static inline bool
+request_is_durable(const struct request *request)
+{
+	return (request->flags & REQUEST_DURABLE) && op_may_be_durable(request->op);
+}
 
 /* 0: none. It stands in two fields that no such write needs otherwise. */
 static inline uint64_t

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
+#include "serve/durable.h"
 #include "serve/log_wait.h"
 #include "serve/state.h"
 
@@ -484,8 +485,11 @@ commit_writes(struct serve *serve)
 {
 	const struct serve_config *config = &serve->config;
 	uint64_t upto = atomic_load_explicit(config->commit, memory_order_acquire);
-	uint64_t written = shard_written(serve->shard);
+	uint64_t written;
 
+	if (__builtin_expect(serve->ran_durable, 0))
+		durable_end_burst(serve);
+	written = shard_written(serve->shard);
 	shard_submit(serve->shard);
 	shard_commit(serve->shard, upto < written ? upto : written);
 	serve->commit_wait->lease_ns =

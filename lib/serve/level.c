@@ -5,6 +5,7 @@
 
 #include "proto/replica.h"
 #include "ring/in_sync.h"
+#include "serve/durable.h"
 
 /* --- refusals ------------------------------------------------------------------------------------ */
 
@@ -67,9 +68,9 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 
 	if (!needs_level_check(request))
 		return false;
-	if (serve->log_failed) {
+	if (serve->log_failed || !durable_admit(serve, request)) {
 		release_value(serve, now, frame, request);
-		respond(response, OP_STATUS_DISK_FAILED);
+		respond(response, serve->log_failed ? OP_STATUS_DISK_FAILED : OP_STATUS_NO_DURABILITY);
 		return true;
 	}
 	if (!ring)

@@ -23,8 +23,8 @@
 #include "serve/state.h"
 
 /*
- * Whether a write's slot has too few replicas in sync, or the log has failed. If so, sets *response and frees the
- * request's item or upload. `frame` is needed only for an upload.
+ * Whether a write's slot has too few replicas in sync, the log has failed, or the write is durable and there is no log
+ * (durable.h). If so, sets *response and frees the request's item or upload. `frame` is needed only for an upload.
  */
 bool level_refuses(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
     struct response *response) ON_WORKER;

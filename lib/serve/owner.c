@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
+#include "serve/durable.h"
 #include "serve/level.h"
 #include "serve/read.h"
 #include "serve/write.h"
@@ -105,7 +106,8 @@ static ON_WORKER void
 execute(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
 {
-	if (__builtin_expect(serve->strict || (request->flags & REQUEST_LEVEL), 0) && level_refuses(serve, now, frame, request, response))
+	if (__builtin_expect(serve->strict || (request->flags & (REQUEST_LEVEL | REQUEST_DURABLE)), 0) &&
+	    level_refuses(serve, now, frame, request, response))
 		return;
 	if (request->op == OP_UPLOAD_BEGIN)
 		begin(serve, now, frame, request, response);
@@ -189,6 +191,13 @@ static ON_WORKER void __attribute__((noinline))
 replay(struct serve *serve, const struct now *now, const struct frame *frame, const struct request *request,
     const struct once_result *result, struct response *response)
 {
+	enum op_status refusal =
+	    request->flags & REQUEST_DURABLE ? durable_admit_retry(serve, result->status) : OP_STATUS_OK;
+
+	if (refusal != OP_STATUS_OK) {
+		respond(response, refusal);
+		return;
+	}
 	if (request->op == OP_GUARD) {
 		replay_guard(request, result, response);
 		if (MUTATED(&serve->config, GUARDS_JUDGE_AGAIN))

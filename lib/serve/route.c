@@ -25,6 +25,8 @@ route_without_key(const struct serve *serve, enum route_asker asker, const struc
 
 	if (asker == ASKER_ROUTED || !(all || names_member))
 		return (struct route){ .to = ROUTE_ANY };
+	if (request_is_durable(request) && !persistence_logs_changes(serve->config.persistence))
+		return route_nobody(OP_STATUS_NO_DURABILITY); /* before any other node has flushed */
 	return serve->ring ? (struct route){ .to = all ? ROUTE_ALL : ROUTE_NODE } : route_nobody(OP_STATUS_NOT_JOINED);
 }
 

@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "ring/slot.h"
 #include "serve/ask.h"
+#include "serve/durable.h"
 #include "serve/flush.h"
 #include "serve/hand_over.h"
 #include "serve/level.h"
@@ -348,8 +349,13 @@ static ON_WORKER void
 run_flush(struct run *run, const struct request *request, struct response *response)
 {
 	const struct mail *mail = run->frame->datagram->mail;
-	enum op_status status = flush_execute(run->serve, run->now, request->expiry_ms, mail ? mail->flush_epoch : 0);
+	enum op_status status;
 
+	if (!durable_admit(run->serve, request)) {
+		respond(response, OP_STATUS_NO_DURABILITY);
+		return;
+	}
+	status = flush_execute(run->serve, run->now, request->expiry_ms, mail ? mail->flush_epoch : 0);
 	serve_count(run->serve, COUNTER_CMD_FLUSH);
 	run->frame->uncommitted |= serve_shares_writes(run->serve);
 	run->written = UINT64_MAX; /* whatever this batch has looked up may be flushed */

@@ -60,6 +60,7 @@ struct serve {
 	bool repairs;                  /* reads that find nothing ask the replicas (repair.h) */
 	bool strict;                   /* by this table some writes are refused that name no level (level.h) */
 	bool log_failed;               /* in this burst, writes are refused because the log cannot be written */
+	bool ran_durable;              /* this burst has run a durable request (durable.h) */
 	bool awaits_log;               /* a request of this burst waits for its ticket (log_wait.h) */
 	uint64_t log_tickets;          /* that this worker has ever taken */
 	uint64_t announced;            /* the last write that serve_news() has counted */

@@ -547,6 +547,15 @@ shard_stage_outcome(struct shard *shard, uint16_t slot, const struct outcome *ou
 	return true;
 }
 
+bool
+shard_stage_barrier(struct shard *shard)
+{
+	if (!shard_can_write(shard))
+		return false;
+	append_write(shard->staging, (struct staged_write){ .kind = CHANGE_NOTHING, .ended = true });
+	return true;
+}
+
 /* --- the control core ----------------------------------------------------------------------------- */
 
 void

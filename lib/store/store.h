@@ -210,6 +210,8 @@ struct store_change {
 void shard_outcome(struct shard *shard, const struct outcome *outcome) ON_WORKER;
 /* Owner. Tells replicas an outcome by itself, which is a write as any. False: there is no room. While staging is off, nothing happens. */
 bool shard_stage_outcome(struct shard *shard, uint16_t slot, const struct outcome *outcome) MUST_USE ON_WORKER;
+/* Owner, which stages. Stages a write without effect, for an answer to wait for. False: there is no room. */
+bool shard_stage_barrier(struct shard *shard) MUST_USE ON_WORKER;
 /* Owner, once a round: writes so far may be looked at by the core. */
 void shard_submit(struct shard *shard) ON_WORKER;
 /* The core. Number of the last write that it may look at. */

@@ -327,6 +327,21 @@ def test_a_child_of_fork_is_refused(cache):
     assert cache.get("py:fork") == b"1"
 
 
+def test_a_node_without_a_log_refuses_durable_writes(cache):
+    cache.set("py:durable", b"1")
+    with cache.durable():
+        for write in (lambda: cache.set("py:durable", b"2"), lambda: cache.set("py:durable", bytes(100000)),
+                      lambda: cache.incr("py:durable"), lambda: cache.delete("py:durable")):
+            with pytest.raises(slipring.NoDurability, match="persistence.mode batch or always"):
+                write()
+        assert cache.get("py:durable") == b"1"
+        with cache.durable(False):
+            assert cache.incr("py:durable") == 2
+        with pytest.raises(slipring.NoDurability):
+            cache.touch("py:durable", 5)
+    assert cache.incr("py:durable") == 3
+
+
 def test_handles_are_closed_when_they_are_dropped(node):
     before = len(os.listdir("/proc/self/fd"))
     for _ in range(20):

@@ -545,6 +545,7 @@ the_caches_statuses_have_their_http_statuses(void **state)
 		{ OP_STATUS_NO_QUORUM, 503, "no_quorum", NULL }, { OP_STATUS_NOT_ALL_IN_SYNC, 503, "not_all_in_sync", NULL },
 		{ OP_STATUS_OWNER_TIMEOUT, 504, "owner_timeout", NULL }, { CACHE_TIMEOUT, 504, "timeout", NULL },
 		{ OP_STATUS_OUTCOME_UNKNOWN, 504, "owner_timeout", NULL },
+		{ OP_STATUS_NO_DURABILITY, 409, "no_durability", "PUT DELETE" },
 		{ OP_STATUS_WRONG_SLOT, 500, "unexpected", NULL } };
 	static const char *const methods[] = { "GET", "PUT", "DELETE" };
 

@@ -4,6 +4,8 @@
  */
 #include "tests/support/native_fixture.h"
 
+#include "proto/level.h"
+
 static void
 every_operation_arrives_as_it_was_sent(void **state)
 {
@@ -403,6 +405,32 @@ each_malformed_operation_has_its_status(void **state)
 	expect_bad_op(OP_FLUSH, 3, 1, OP_STATUS_BAD_REQUEST);
 }
 
+static void
+only_writes_and_flush_may_be_durable(void **state)
+{
+	(void)state;
+	for (unsigned o = 0; o < OP_NUMBERS; o++) {
+		struct request written = request(o, op_has_key(o) ? "key" : "");
+
+		if (!op_is_native(o))
+			continue;
+		if (!op_is_write(o) && o != OP_FLUSH) {
+			expect_bad_op(o, 7, NATIVE_DURABLE, OP_STATUS_BAD_REQUEST);
+			continue;
+		}
+		expect_bad_op(o, 7, NATIVE_DURABLE | 4, OP_STATUS_BAD_REQUEST);
+		setup(NULL);
+		written.flags = REQUEST_DURABLE | (o == OP_FLUSH ? 0 : level_flags(LEVEL_ALL));
+		write_request(written);
+		assert_int_equal(op()[1], 0);
+		assert_int_equal(op()[7], o == OP_FLUSH ? 128 : 131);
+		parse_ok();
+		assert_int_equal(t.requests[0].op, o);
+		assert_int_equal(t.requests[0].flags & (REQUEST_DURABLE | REQUEST_LEVEL), written.flags);
+	}
+	expect_bad_op(OP_FLUSH, 7, NATIVE_DURABLE | LEVEL_ONE, OP_STATUS_BAD_REQUEST);
+}
+
 /* One operation, written raw: lengths that add up, but are wrong. */
 static void
 expect_bad_lengths(enum op o, uint16_t key_len, uint8_t extras_len, uint32_t value_len, enum op_status status)
@@ -516,6 +544,7 @@ main(void)
 		TEST(lengths_that_overflow_are_refused),
 		TEST(a_frame_too_short_for_its_tag),
 		TEST(each_malformed_operation_has_its_status),
+		TEST(only_writes_and_flush_may_be_durable),
 		TEST(lengths_that_add_up_and_are_still_wrong),
 		TEST(the_longest_key_is_taken),
 		TEST(an_upload_over_the_limit_is_refused_at_its_beginning),

@@ -390,7 +390,9 @@ give_up(struct cache *cache, struct cache_job *job, struct cache_op *op)
 static uint64_t
 timeout_ns(const struct cache_op *op)
 {
-	return (op->op == OP_FLUSH && op->target == 0 ? CACHE_FLUSH_MS : CACHE_PATIENCE_MS) * NS_PER_MS;
+	bool is_slow = (op->op == OP_FLUSH && op->target == 0) || (op->flags & REQUEST_DURABLE);
+
+	return (is_slow ? CACHE_FLUSH_MS : CACHE_PATIENCE_MS) * NS_PER_MS;
 }
 
 static void

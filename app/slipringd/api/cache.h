@@ -10,7 +10,8 @@
  *   of one key are done in the job's order.
  *   Mail is not lost, so nothing is repeated; what came home unexecuted, for want of a packet to answer in, is BUSY.
  * Deadlines: without an answer for CACHE_PATIENCE_MS an operation ends as CACHE_TIMEOUT, its outcome unknown when it writes;
- *   a flush of the whole cluster has CACHE_FLUSH_MS, as it waits out a change of leaders;
+ *   a flush of the whole cluster has CACHE_FLUSH_MS, as it waits out a change of leaders, and so has a
+ *   durable write, which waits for a disk;
  *   its slots are taken back whenever they come home. After CACHE_JOB_MS a job asks nothing more, and what it has not asked
  *   ends so, too. (Another node that is silent is found out before that: OWNER_TIMEOUT, forward/forward.h.)
  * Threads: cache_start and cache_stop on the main thread; cache_submit on any. `done` is called on the module's thread.
@@ -40,7 +41,7 @@ struct cache_op {
 	uint16_t slot;         /* KEYS, EVICT, EXPIRE: names a shard; others: the module's */
 	uint32_t limit;        /* KEYS, EVICT */
 	uint64_t cursor;       /* KEYS, EXPIRE; afterwards where to go on, 0 at the end */
-	uint16_t flags;        /* REQUEST_ADD, REQUEST_CAS, and a level (proto/level.h) */
+	uint16_t flags;        /* REQUEST_ADD, REQUEST_CAS, REQUEST_DURABLE, and a level (proto/level.h) */
 	uint64_t version;      /* CAS; afterwards the item's */
 	uint64_t ttl_ms;       /* SET: 0 never; afterwards, of GET and META, what is left, UINT64_MAX never */
 	uint32_t client_flags; /* SET; afterwards the item's */

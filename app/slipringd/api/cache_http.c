@@ -185,6 +185,22 @@ read_consistency(const struct http_request *request, struct http_reply *reply, u
 	return true;
 }
 
+bool
+api_read_durable(const struct http_request *request, struct http_reply *reply, uint16_t *flags)
+{
+	const char *durable = http_header(request, "Slipring-Durable");
+
+	if (!durable || strcmp(durable, "false") == 0)
+		return true;
+	if (strcmp(durable, "true") != 0) {
+		http_refuse(reply, REFUSAL_BAD_REQUEST, "Slipring-Durable must be true or false");
+		return false;
+	}
+	*flags |= REQUEST_DURABLE;
+	http_reply_header(reply, "Slipring-Durable", "true"); /* earlier releases ignore unknown headers */
+	return true;
+}
+
 /* ?local=true: the copy that this very node has, whoever leads the key's slot. */
 static bool
 read_local(const struct http_request *request, struct http_reply *reply, bool *here)
@@ -213,17 +229,18 @@ errand_of_key(const struct http_request *request, struct http_reply *reply, enum
 {
 	struct errand *errand;
 	uint32_t len_max;
-	uint16_t level;
+	uint16_t flags;
 	bool long_key;
 
-	if (!read_consistency(request, reply, &level) || !read_long_keys(request, reply, &long_key))
+	if (!read_consistency(request, reply, &flags) || !read_long_keys(request, reply, &long_key) ||
+	    (op_is_write(op) && !api_read_durable(request, reply, &flags)))
 		return NULL;
 	len_max = long_key ? RESP_KEY_LEN_MAX : KEY_LEN_MAX;
 	errand = make_errand(request, reply, 1, len_max);
 	if (!errand)
 		return out_of_memory(reply);
 	errand->ops[0].op = op;
-	errand->ops[0].flags = level;
+	errand->ops[0].flags = flags;
 	errand->ops[0].long_key = long_key;
 	if (api_path_key(request, reply, errand->values, len_max, &errand->ops[0].key))
 		return errand;
@@ -505,11 +522,13 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 	uint32_t ops = 0;
 	size_t count;
 	bool here = false, long_keys;
-	uint16_t level;
+	uint16_t flags;
 
-	if (!read_consistency(request, reply, &level) || (request->route == ROUTE_BATCH_GET && !read_local(request, reply, &here)))
+	if (!read_consistency(request, reply, &flags) ||
+	    (request->route == ROUTE_BATCH_GET && !read_local(request, reply, &here)))
 		return;
-	if (!read_long_keys(request, reply, &long_keys))
+	if (!read_long_keys(request, reply, &long_keys) ||
+	    (request->route != ROUTE_BATCH_GET && !api_read_durable(request, reply, &flags)))
 		return;
 	body = json_loadb(request->body, request->body_len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
 	items = json_object_get(body, "items");
@@ -533,7 +552,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 		errand->ops[ops].op = op_of(request->route);
 		errand->ops[ops].here = here;
 		errand->ops[ops].long_key = long_keys;
-		errand->ops[ops].flags = level;
+		errand->ops[ops].flags = flags;
 		if (errand->refused[i])
 			errand->ops[ops] = (struct cache_op){ 0 };
 		else

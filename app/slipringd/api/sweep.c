@@ -30,6 +30,7 @@ struct sweep {
 	const struct http_request *request;
 	struct http_reply *reply;
 	enum op op;
+	uint16_t flags;       /* FLUSH: REQUEST_DURABLE */
 	uint64_t count;       /* EVICT: items of each node */
 	uint64_t until_ms;
 	bool by_leaders;      /* FLUSH with replicas */
@@ -88,6 +89,15 @@ tell_nodes(const struct sweep *sweep, json_t *object)
 	return done;
 }
 
+static bool
+has_status(const struct sweep *sweep, int status)
+{
+	for (uint32_t i = 0; i < sweep->part_count; i++)
+		if (sweep->progress[i].status == status)
+			return true;
+	return false;
+}
+
 static void
 finish(struct sweep *sweep)
 {
@@ -101,6 +111,8 @@ finish(struct sweep *sweep)
 	} else {
 		if (sweep->parts[0].target == 0 && sweep->progress[0].through) /* a node by itself */
 			api_refuse_status(reply, sweep->progress[0].status);
+		else if (done == 0 && has_status(sweep, OP_STATUS_NO_DURABILITY))
+			api_refuse_status(reply, OP_STATUS_NO_DURABILITY);
 		else
 			http_refuse(reply, REFUSAL_PARTIAL,
 			    "some nodes did not take part or did not finish; they are listed in absent");
@@ -182,7 +194,7 @@ call_of(const struct sweep *sweep, uint32_t part)
 	uint32_t limit = progress->left < SHARD_EVICT_MAX ? progress->left : SHARD_EVICT_MAX;
 
 	return (struct cache_op){ .op = sweep->op, .target = sweep->parts[part].target, .slot = (uint16_t)progress->shard,
-		.cursor = progress->cursor, .limit = sweep->op == OP_EVICT ? limit : 0 };
+		.flags = sweep->flags, .cursor = progress->cursor, .limit = sweep->op == OP_EVICT ? limit : 0 };
 }
 
 static void rounded(struct cache_job *job);
@@ -232,7 +244,7 @@ flushed_by_core(struct cache_job *job)
 static bool
 flush_by_core(struct sweep *sweep)
 {
-	sweep->ops[0] = (struct cache_op){ .op = OP_FLUSH };
+	sweep->ops[0] = (struct cache_op){ .op = OP_FLUSH, .flags = sweep->flags };
 	sweep->job = (struct cache_job){ .ops = sweep->ops, .count = 1, .done = flushed_by_core };
 	return cache_submit(sweep->cache, &sweep->job);
 }
@@ -267,7 +279,8 @@ fill(struct sweep *sweep, const struct api_view *view)
 		http_refuse(sweep->reply, REFUSAL_NO_TOPOLOGY, "the cluster has no partition table yet; see /cluster/status");
 		return false;
 	}
-	if (!read_count(sweep))
+	if (!read_count(sweep) ||
+	    (sweep->op == OP_FLUSH && !api_read_durable(sweep->request, sweep->reply, &sweep->flags)))
 		return false;
 	sweep->by_leaders = sweep->op == OP_FLUSH && view->snapshot.table.copied;
 	sweep->epoch = (uint32_t)view->snapshot.topology.epoch;

@@ -121,7 +121,7 @@ native_request_compose(struct writer *out, const struct request *request)
 	writer_le16(out, native_names_slot(rule) ? request->slot : 0);
 	writer_le16(out, (uint16_t)request->key.len);
 	writer_u8(out, (uint8_t)native_extras_len(rule, flags));
-	writer_u8(out, (uint8_t)request_level(request));
+	writer_u8(out, (uint8_t)(request_level(request) | (request_is_durable(request) ? NATIVE_DURABLE : 0)));
 	writer_le32(out, value.len);
 	put_extras(out, request);
 	writer_bytes(out, request->key.data, request->key.len);

@@ -28,6 +28,7 @@
  *    worker's shard. Other operations without a key have slot 0.
  *    level: enum level (proto/level.h), 0: the node's setting. Only of operations that read or write a key. Releases that know no levels demand 0
  *    here and answer BAD_REQUEST, so no request gets less than it asked for.
+ *    Bit 7 of that byte is NATIVE_DURABLE, for writes and FLUSH. Releases without it answer BAD_REQUEST, too.
  *
  *  Response operation, 16 bytes, then extras, value:
  *    0 u8 opcode  1 u8 status  2 u8 index  3 u8 extras_len  4 u32 value_len  8 u64 version (0 none)
@@ -96,6 +97,8 @@ enum native_op_flag {
 	NATIVE_OP_NO_BUMP = 128,   /* GET */
 	NATIVE_OP_INNER = 32 | 64 | 128,
 };
+
+enum { NATIVE_DURABLE = 128 }; /* in an operation's level byte */
 
 struct native_header {
 	uint8_t version, flags, op_count, error; /* error: enum op_status */

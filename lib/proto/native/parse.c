@@ -109,10 +109,14 @@ lengths_add_up(struct reader in, uint32_t count)
 	return reader_left(&in) == 0;
 }
 
-/* Whether an operation may name this level. */
+/* Whether an operation may have this level byte. */
 static bool
 takes_level(uint8_t op, uint8_t level)
 {
+	if (__builtin_expect(level == LEVEL_DEFAULT, 1))
+		return true;
+	if (op_may_be_durable(op))
+		level &= (uint8_t)~NATIVE_DURABLE;
 	return level == LEVEL_DEFAULT || (level <= LEVEL_ALL && (op_is_read(op) || op_is_write(op)));
 }
 
@@ -223,11 +227,13 @@ read_op(const uint8_t *op, uint32_t index, const struct frame *frame, uint64_t f
 	request->key = view_of(key, load_le16(op + 4));
 	request->value = view_of(key + request->key.len, load_le32(op + 8));
 	request->slot = load_le16(op + 2);
-	request->flags = flags | execution_flags(op, frame->client) | level_flags(op[7]);
+	request->flags = flags | execution_flags(op, frame->client);
 	request->client = frame->client;
 	request->sequence = frame->sequence + index;
 	request->floor = floor;
 	read_extras(reader_of(op + NATIVE_REQUEST_OP_LEN, op[6]), native_rule(op[0])->fields, now, request);
+	if (__builtin_expect(op[7] != 0, 0)) /* after the extras, because DURABLE has the bit of RANGE */
+		request->flags |= level_flags(op[7] & LEVEL_ALL) | (op[7] & NATIVE_DURABLE ? REQUEST_DURABLE : 0);
 	if (request->op == OP_UPLOAD_BEGIN && request->length > VALUE_LEN_MAX) {
 		request->op = OP_NONE;
 		request->local = OP_STATUS_TOO_LARGE;

@@ -8,6 +8,9 @@ enum {
 	    REQUEST_KEEP_WIDTH | REQUEST_NO_BUMP | REQUEST_STATE,
 };
 
+/* Added to the op of a durable request. Releases that would ignore the flag then refuse the batch. */
+enum { OP_DURABLE = 128 };
+
 /* Byte 6 of a response. */
 enum { HAS_ITEM = 1, SHARES_VALUE = 2 };
 
@@ -48,7 +51,7 @@ batch_request_compose(struct writer *out, uint32_t index, const struct request *
 		return;
 	store_le32(at, batch_request_size(request));
 	at[4] = (uint8_t)index;
-	at[5] = request->op;
+	at[5] = request->op | (request_is_durable(request) ? OP_DURABLE : 0);
 	store_le16(at + 6, request->flags & FLAGS);
 	store_le16(at + 8, request->slot);
 	store_le16(at + 10, (uint16_t)request->key.len);
@@ -173,7 +176,7 @@ batch_request_next(struct batch_reader *batch, struct request *request)
 
 	if (!at)
 		return false;
-	*request = (struct request){ .index = at[4], .op = at[5], .flags = load_le16(at + 6) & FLAGS,
+	*request = (struct request){ .index = at[4], .op = at[5] % OP_DURABLE, .flags = load_le16(at + 6) & FLAGS,
 		.slot = load_le16(at + 8), .key = view_of(at + BATCH_REQUEST_LEN, load_le16(at + 10)),
 		.options = load_le32(at + 12) & ~(uint32_t)REQUEST_ITEM, .client_flags = load_le32(at + 20),
 		.version = load_le64(at + 24), .expiry_ms = load_le64(at + 32), .delta = load_le64(at + 40),
@@ -186,7 +189,7 @@ batch_request_next(struct batch_reader *batch, struct request *request)
 		request->initial = moved(batch, request->initial);
 	if (request->options & (REQUEST_RECACHE | REQUEST_RENEW))
 		request->handle = moved(batch, request->handle);
-	batch->in.failed = !makes_sense(request);
+	batch->in.failed = !makes_sense(request) || request_is_durable(request) != (at[5] >= OP_DURABLE);
 	return !batch->in.failed;
 }
 

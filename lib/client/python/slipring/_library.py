@@ -51,6 +51,7 @@ class Status(IntEnum):
     NO_QUORUM = 24
     NOT_ALL_IN_SYNC = 25
     DISK_FAILED = 26
+    NO_DURABILITY = 27
     TIMEOUT = 64
     UNREACHABLE = 65
     BAD_ARGUMENT = 66
@@ -183,6 +184,7 @@ PROTOTYPES = {
     "slipring_flush": (None, _HANDLE),
     "slipring_mget": (c_int, _HANDLE + [POINTER(Item), c_size_t, c_void_p, c_size_t]),
     "slipring_levels": (c_int, _HANDLE + [c_int, c_int]),
+    "slipring_durable": (c_int, _HANDLE + [c_bool]),
     "slipring_counters": (None, _HANDLE + [POINTER(Counters)]),
     "slipring_compose_frame": (c_size_t, [POINTER(Request), c_size_t, c_uint64, c_uint64, c_void_p, c_size_t]),
 }

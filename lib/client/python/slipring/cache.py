@@ -294,6 +294,7 @@ class Cache:
         self.host, self.port = host, port
         self._pid, self._turn = os.getpid(), threading.Lock()
         self._levels: Tuple[Level, Level] = (Level.DEFAULT, Level.DEFAULT)
+        self._durable = False
         self._open(host, options)
 
     def _open(self, host: str, options: c.Options) -> None:
@@ -390,6 +391,23 @@ class Cache:
             self._levels = before
             if self._handle:
                 self._do(self._c.slipring_levels, *before)
+
+    @contextmanager
+    def durable(self, on: bool = True) -> Iterator["Cache"]:
+        """Writes within `with` return only when they are synced to the node's disk. That needs persistence.mode batch
+        or always; otherwise they raise NoDurability, and nothing was executed.
+
+            with cache.durable():
+                cache.set("order:17", b"paid")
+        """
+        before, self._durable = self._durable, bool(on)
+        self._do(self._c.slipring_durable, self._durable)
+        try:
+            yield self
+        finally:
+            self._durable = before
+            if self._handle:
+                self._do(self._c.slipring_durable, before)
 
     # --- one key -------------------------------------------------------------------------
 

@@ -106,6 +106,11 @@ class DiskFailed(Error):
     status = Status.DISK_FAILED
 
 
+class NoDurability(Error):
+    """A durable write needs persistence.mode batch or always; nothing was executed."""
+    status = Status.NO_DURABILITY
+
+
 class Timeout(Error, TimeoutError):
     """No answer before the deadline; nothing was changed."""
     status = Status.TIMEOUT
