@@ -19,8 +19,8 @@ has_room_for(struct serve *serve, const struct now *now, const struct change *ch
 	return shard_room(serve->shard) >= bytes || shard_make_room(serve->shard, now, bytes);
 }
 
-bool
-serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
+static ON_WORKER bool
+load_changes(struct serve *serve, const struct now *now, struct serve_load *load)
 {
 	struct reader in = reader_of(load->changes.data, load->changes.len);
 	struct repl_job job = { .leader_ms = now->wall_ms };
@@ -43,4 +43,15 @@ serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
 		}
 	} while (batch.count == APPLY_BATCH);
 	return true;
+}
+
+bool
+serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
+{
+	bool done;
+
+	shard_load(serve->shard, true);
+	done = load_changes(serve, now, load);
+	shard_load(serve->shard, false);
+	return done;
 }

@@ -65,17 +65,42 @@ expiry_cost(const struct shard *shard)
 	return 2 * (bytes < sizeof(uint32_t) ? bytes : sizeof(uint32_t));
 }
 
+static uint64_t
+buckets_for(uint64_t bytes, uint64_t item_cost, uint32_t load_percent)
+{
+	return bytes / item_cost * 100 / load_percent / KEYMAP_WAYS;
+}
+
+/* Bytes for the items and the table of a full shard. A load counts more exactly, so that its table is not too large. */
+static uint64_t
+full_bytes(const struct shard *shard)
+{
+	uint64_t bytes = shard->budget_bytes - shard->budget_bytes / 32;
+	uint64_t fixed = SLOTS_BYTES + (shard->staged ? staged_bytes(shard->staged) : 0);
+
+	return shard->growth.is_loading && fixed < bytes ? bytes - fixed : bytes;
+}
+
+/* The size of the level before the last one. */
+static uint64_t
+buckets_before(const struct shard *shard, uint64_t last, uint64_t item_cost)
+{
+	uint64_t bytes = full_bytes(shard) - full_bytes(shard) / 16, last_bytes = last * BUCKET_COST;
+	uint64_t fitting = buckets_for(bytes > last_bytes ? bytes - last_bytes : 0, item_cost, SIZING_LOAD_MAX_PERCENT);
+
+	return shard->growth.is_loading && fitting < last * 2 / 3 ? fitting : last * 2 / 3;
+}
+
 /* Divides the size for a full budget by 3/2 as often as possible. */
 static uint32_t
 choose_buckets(const struct shard *shard)
 {
 	uint64_t item_cost = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST + expiry_cost(shard);
-	uint64_t items = (shard->budget_bytes - shard->budget_bytes / 32) / item_cost;
-	uint64_t last = items * 100 / SIZING_LOAD_PERCENT / KEYMAP_WAYS, next = last;
+	uint64_t last = buckets_for(full_bytes(shard), item_cost, SIZING_LOAD_PERCENT), next = last;
 	uint32_t least = least_next(shard), most = most_next(&shard->growth);
 
-	while (next * 2 / 3 >= least)
-		next = next * 2 / 3;
+	for (uint64_t smaller = buckets_before(shard, last, item_cost); smaller >= least; smaller = smaller * 2 / 3)
+		next = smaller;
 	if (next + last > shard->growth.buckets_left) /* there would be no positions left for the last level */
 		next = last;
 	next = next < least ? least : next > most ? most : next;
@@ -270,6 +295,8 @@ growth_on_insert(struct shard *shard, const struct now *now)
 		growth->next_buckets = choose_buckets(shard);
 		growth->stage = GROWTH_PREPARE;
 	}
+	while (growth->is_loading && take_step(shard, now))
+		;
 	if (is_urgent(shard) || ++growth->insertions % INSERTIONS_PER_STEP == 0)
 		take_step(shard, now);
 }

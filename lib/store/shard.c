@@ -220,6 +220,14 @@ follow_demand(struct shard *shard, const struct now *now)
 	demand->period = completed;
 }
 
+void
+shard_load(struct shard *shard, bool begins)
+{
+	shard->growth.is_loading = begins;
+	shard->demand.from = shard->demand.taken;
+	shard->demand.large = 0;
+}
+
 /* Evicts up to `limit` items until `more` bytes have room. */
 static void
 make_room(struct shard *shard, const struct now *now, uint64_t more, uint32_t limit)

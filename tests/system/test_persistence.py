@@ -153,6 +153,18 @@ def test_a_full_cache_is_loaded_into_less_memory_without_an_old_value(machine):
     assert client.set("more", b"3" * 4000)
 
 
+@pytest.mark.parametrize("mode, count, size", [("snapshot", 200000, 100), ("batch", 12000, 4000)],
+                         ids=["the table grows late", "the log has evicted items"])
+def test_a_full_cache_is_loaded_into_the_same_memory_without_loss(machine, mode, count, size):
+    node, client = start(machine, mode, "--memory", "32M")
+    fill(client, count, bytes(size), "longer-key")
+    before = client.dbsize()
+    client.close()
+    stop(node)
+    _, client = start(machine, mode, "--memory", "32M")
+    assert before < count and client.dbsize() >= 0.995 * before
+
+
 def test_snapshots_on_request_and_by_interval(machine):
     node, client = start(machine, "snapshot")
     client.set("saved", 1)
