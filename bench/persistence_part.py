@@ -1,4 +1,4 @@
-"""Compares the persistence modes of a socket node with Redis' AOF and RDB: rates over loopback, and load times.
+"""Compares the persistence modes of a socket node with Redis' AOF and RDB: rates, latencies and load times.
 
 The files go into the temporary directory ($TMPDIR). A server's threads may use both CPUs, as may the client, because
 the threads that write would otherwise take turns with the one that serves.
@@ -14,19 +14,23 @@ import tempfile
 import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from beside import in_turn
-from harness import BenchError, end, median, output, program, read, redis_figures, start, table, wait_for
+from harness import BenchError, end, median, output, program, read, redis_figures, run_json, start, table, wait_for
 from peers_client import RespClient
 from sockets_part import HOST, free_ports, listens
 
 VALUE_LEN, KEYS, CONNECTIONS, MEMORY = 100, 100000, 100, "1G"
 LOAD_KEYS = (200000, 2000000)
+# Latencies: requests start at a fixed rate on idle connections, so a stall of up to 50 ms holds none of them back.
+LATENCY_KEYS, LATENCY_RATE, LATENCY_CONNECTIONS, LATENCY_SECONDS = 1000000, 10000, 500, 4
 REDIS = {"off": ["--appendonly", "no"], "batch": ["--appendonly", "yes", "--appendfsync", "everysec"],
          "always": ["--appendonly", "yes", "--appendfsync", "always"], "snapshot": ["--appendonly", "no"]}
 # By label: the command, the depth of its pipelines, and the requests of a turn of one second.
-LOADS = {"GET, 16 deep": ("get", 16, 400000), "SET, 16 deep": ("set", 16, 200000), "SET": ("set", 1, 30000)}
+LOADS = {"GET, 16 deep": ("get", 16, 400000), "GET": ("get", 1, 30000), "SET, 16 deep": ("set", 16, 200000),
+         "SET": ("set", 1, 30000)}
 
 
 def command_of(product: str, mode: str, folder: str, port: int) -> list[object]:
@@ -87,6 +91,41 @@ def measure_rates(args: Namespace) -> dict[str, dict[str, float]]:
     return {label: {name: median(each) for name, each in by_name.items()} for label, by_name in rates.items()}
 
 
+def is_checkpointing(client: RespClient) -> bool:
+    return b"aof_rewrite_in_progress:1" in client.call("INFO", "persistence")
+
+
+def measure_tail(port: int, seconds: float, *options: str) -> dict[str, float]:
+    """The 99.9th percentiles in ms, of as many GETs as SETs."""
+    run = run_json([program("bench/bench_clients"), "--connections", LATENCY_CONNECTIONS, "--rate", LATENCY_RATE,
+                    "--keys", max(1, int(KEYS * min(1, seconds))), "--seconds", LATENCY_SECONDS * seconds,
+                    "--port", port, *options, HOST])[0]
+    if run["missed"] or run["refused"]:
+        raise BenchError(f"{run['missed']} misses and {run['refused']} errors among {run['answered']} answers")
+    return {op: run[op.lower()]["latency_us"]["p99.9"] / 1e3 for op in ("GET", "SET")}
+
+
+def measure_checkpoints(product: str, args: Namespace) -> dict[str, float]:
+    """Medians of the tail latencies in mode batch: at rest, and while one checkpoint follows the other."""
+    turns: list[dict[str, float]] = []
+    with tempfile.TemporaryDirectory() as folder, serving(product, "batch", folder) as port, connect(port) as client:
+        client.store(int(LATENCY_KEYS * min(1, args.seconds)), VALUE_LEN)
+        for _ in range(args.repeat):
+            wait_for(lambda: not is_checkpointing(client), 120, f"the end of {product}'s checkpoint")
+            at_rest = measure_tail(port, args.seconds)
+            begun = 0
+            with ThreadPoolExecutor(1) as pool:
+                during = pool.submit(measure_tail, port, args.seconds, "--loaded")
+                while not during.done():
+                    if not is_checkpointing(client):
+                        begun += client.ask("BGREWRITEAOF").startswith(b"+")  # Redis may have begun one itself
+                    time.sleep(0.01)
+            turns.append({**{f"{op} at rest": ms for op, ms in at_rest.items()},
+                          **{f"{op} during": ms for op, ms in during.result().items()},
+                          "checkpoints": begun})
+    return {name: median([turn[name] for turn in turns]) for name in turns[0]}
+
+
 def load_seconds(product: str, keys: int, turns: int) -> float:
     """From exec to the first answer, with the snapshot in the page cache."""
     times = []
@@ -114,10 +153,21 @@ def part_persistence(args: Namespace, judge: Callable[..., None]) -> dict[str, A
              for product in ("slipring", "redis")}
     table([["seconds to start with a snapshot of", *(f"{keys} keys" for keys in sizes)]] +
           [[product, *(f"{seconds:.2f}" for seconds in times)] for product, times in loads.items()])
-    pipelined = rates["SET, 16 deep"]
+    tails = {product: measure_checkpoints(product, args) for product in ("slipring", "redis")}
+    table([["p99.9 in ms, and checkpoints", *tails["slipring"]]] +
+          [[f"{product} batch", *(f"{value:.0f}" if name == "checkpoints" else f"{value:.2f}"
+                                  for name, value in figures.items())] for product, figures in tails.items()])
+    pipelined, gets = rates["SET, 16 deep"], rates["GET, 16 deep"]
+    judge("GET, 16 deep: the slowest mode relative to off",
+          min(gets[f"slipring {mode}"] for mode in ("snapshot", "batch", "always")) / gets["slipring off"], 0.98,
+          at_least=True)
+    for op in ("GET", "SET"):
+        judge(f"{op}: p99.9 during a checkpoint, relative to Redis during a rewrite",
+              tails["slipring"][f"{op} during"] / max(tails["redis"][f"{op} during"], 0.001), 0.5)
     judge("start with ten times the data, relative time", loads["slipring"][1] / loads["slipring"][0], 12)
     judge("SET, 16 deep: batch relative to off", pipelined["slipring batch"] / pipelined["slipring off"], 0.8,
           at_least=True)
     judge("SET: always relative to Redis' always", rates["SET"]["slipring always"] / rates["SET"]["redis always"], 1,
           at_least=True)
-    return {"rates": rates, "load_keys": sizes, "load_seconds": loads, "redis": output("redis-server", "--version")}
+    return {"rates": rates, "load_keys": sizes, "load_seconds": loads, "p999_ms": tails,
+            "redis": output("redis-server", "--version")}

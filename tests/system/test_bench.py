@@ -66,7 +66,8 @@ def test_persistence_measures_every_mode_and_loads_all_keys(programs):
     if not shutil.which("redis-benchmark") or not shutil.which("redis-server"):
         pytest.skip("needs redis-server and redis-benchmark")
     table = rows(bench("persistence", "--seconds", "0.01", "--repeat", "1"))
-    assert len(table["SET"]) == 7 and all(float(rate) > 0 for rate in table["SET"])
+    assert len(table["SET"]) == 7 and all(float(rate) > 0 for rate in table["SET"] + table["GET"])
+    assert len(table["slipring batch"]) == len(table["redis batch"]) == 5
     assert all(float(seconds) > 0 for seconds in table["slipring"])
 
 
