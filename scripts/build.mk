@@ -136,6 +136,10 @@ $(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSET
 # What the command line's doctor says of made-up machines.
 $(BUILD)/tests/unit/test_doctor: $(call obj,$(patsubst %,app/slipring/machine/doctor_%.c,checks memory cpu card facts))
 
+# The command line's archives.
+$(BUILD)/tests/unit/test_archive $(BUILD)/tests/fuzz/fuzz_archive: $(call obj,app/slipring/archive.c)
+$(BUILD)/tests/unit/test_archive $(BUILD)/tests/fuzz/fuzz_archive: CORE_LIBS += -lzstd
+
 # Programs that a test beside them compares with the real thing.
 $(DIFFERENTIAL): $(BUILD)/tests/differential/%: $(BUILD)/obj/tests/differential/%.o $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
@@ -201,7 +205,7 @@ $(FAILING_CARD): $(BUILD)/obj/tests/system/failing_card.o $(BUILD)/gen/page_file
 $(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -ljansson $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lzstd -ljansson $(CORE_LIBS)
 
 .PRECIOUS: $(BUILD)/%.o $(BUILD)/%.a
 .SECONDARY:

@@ -74,6 +74,7 @@ struct cli {
 	uint32_t window;      /* operations in flight */
 	uint32_t interval_ms;
 	bool once;
+	bool overwrite;       /* restore */
 	/* nic */
 	const char *profile;
 	uint32_t workers;
@@ -87,8 +88,11 @@ struct cli {
 	struct owned *owned; /* freed at the end */
 };
 
-/* What a command talks to. EITHER: to a node over the network, or to the control plane of one on this machine. */
-enum command_way { WAY_NODE, WAY_NOBODY, WAY_CONTROL, WAY_EITHER };
+/*
+ * What a command talks to. EITHER: to a node over the network, or to the control plane of one on this machine. BOTH: to
+ * a node and to its control plane.
+ */
+enum command_way { WAY_NODE, WAY_NOBODY, WAY_CONTROL, WAY_EITHER, WAY_BOTH };
 
 struct command {
 	const char *name;
@@ -179,6 +183,11 @@ void print_bytes(const struct cli *cli, const void *data, size_t len);
 /* For people: what would steer a terminal, or is no UTF-8, becomes \x1b; but for the characters in `kept`. To be freed. */
 char *text_shown(const void *data, size_t len, const char *kept);
 void print_ttl(uint64_t ttl_ms);
+/* "2026-01-31T12:00:00Z", or "never" for 0. */
+enum { DATE_SIZE = 32 };
+const char *format_date(uint64_t date_ms, char text[DATE_SIZE]);
+/* Prints an object of texts and integers as a table, or with --json as it is. Consumes it; returns EXIT_OK. */
+int print_facts(const struct cli *cli, json_t *facts);
 
 /* The node's statistics (stats.c), to be freed; NULL: *status says why. Workers are an array of objects. */
 json_t *stats_object(struct cli *cli, const char *group, enum slipring_status *status);
@@ -211,6 +220,8 @@ int command_bench(struct cli *cli, int argc, char **argv);
 int command_top(struct cli *cli, int argc, char **argv);
 int command_import(struct cli *cli, int argc, char **argv);
 int command_export(struct cli *cli, int argc, char **argv);
+int command_backup(struct cli *cli, int argc, char **argv);
+int command_restore(struct cli *cli, int argc, char **argv);
 int command_status(struct cli *cli, int argc, char **argv);
 int command_members(struct cli *cli, int argc, char **argv);
 int command_ring(struct cli *cli, int argc, char **argv);
@@ -229,6 +240,7 @@ int command_reload(struct cli *cli, int argc, char **argv);
 int command_keys(struct cli *cli, int argc, char **argv);
 int command_nic(struct cli *cli, int argc, char **argv);
 int command_data(struct cli *cli, int argc, char **argv);
+int data_archive(struct cli *cli, const char *action, const char *path); /* the same for a file */
 int command_doctor(struct cli *cli, int argc, char **argv);
 int command_completion(struct cli *cli, int argc, char **argv);
 int command_help(struct cli *cli, int argc, char **argv);

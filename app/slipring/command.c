@@ -47,6 +47,16 @@ const struct command commands[] = {
 	  "is in the order of the keys and includes the remaining TTL and the expiry time.\n"
 	  "Keys not found are named on standard error, and the exit status is then 1. Keys over\n"
 	  "250 bytes go through the node's control plane." },
+	{ "backup", command_backup, 1, 1, WAY_BOTH, "", "FILE", "Save all items of a node or cluster in an archive",
+	  "Clients are served meanwhile. The archive has every key that exists during the whole backup,\n"
+	  "each as it was at some moment of it. If leaders change, the backup starts again; if the\n"
+	  "cluster loses keys, it fails. FILE is replaced only by a complete archive.\n"
+	  "It needs the node's native protocol and its control plane." },
+	{ "restore", command_restore, 1, 1, WAY_BOTH, "a9w", "FILE", "Store the items of an archive",
+	  "The target may have any size. Nothing is stored unless the whole archive is intact and the\n"
+	  "target is empty. With --add or --overwrite the target may have keys: --add keeps their values,\n"
+	  "and --overwrite prefers those of the archive. Items that have expired are skipped.\n"
+	  "Exit status 1: the target has evicted or refused items." },
 	{ "top", command_top, 0, 0, WAY_EITHER, "iO", "", "Watch a node: workers, operations, hits, memory, drops",
 	  "On a terminal it redraws the screen until q or Ctrl-C; elsewhere it prints one table\n"
 	  "after the other. --json prints one object per line. Rates cover the last interval." },
@@ -119,9 +129,10 @@ const struct command commands[] = {
 	  "  slipring nic release eth1          restores the original settings\n"
 	  "  slipring nic apply                 sets up all devices in use again after a reboot\n\n"
 	  "DEV is an interface or a PCI address. When a step fails, the earlier steps are undone." },
-	{ "data", command_data, 2, 2, WAY_NOBODY, "y3", "inspect|verify|dump|repair DIRECTORY",
-	  "Look into the files of a stopped node, or repair them",
-	  "DIRECTORY is STATE_DIR/NODE_ID.data of a node with persistence.mode.\n\n"
+	{ "data", command_data, 2, 2, WAY_NOBODY, "y3", "inspect|verify|dump|repair DIRECTORY|FILE",
+	  "Look into a stopped node's files or an archive",
+	  "DIRECTORY is STATE_DIR/NODE_ID.data of a node with persistence.mode. FILE is an archive\n"
+	  "of `slipring backup`, which cannot be repaired.\n\n"
 	  "  inspect   shows the format, the size, and whether the node stopped cleanly\n"
 	  "  verify    reads all blocks and checks them; exit status 1: there is damage\n"
 	  "  dump      prints every record in the order of the log; --json adds the values\n"

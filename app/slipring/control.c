@@ -218,6 +218,21 @@ control_open(struct cli *cli)
 	return EXIT_OK;
 }
 
+int
+control_open_beside_cache(struct cli *cli)
+{
+	const char *where = getenv("SLIPRING_CONTROL");
+	char socket[256];
+
+	if (!cli->control_at && cli->host_implied && where && where[0])
+		cli->control_at = where;
+	if (!cli->control_at && !control_find_socket(cli, socket, sizeof socket) &&
+	    (strchr(cli->host, ',') || cli->options.port != SLIPRING_PORT))
+		return cli_fail(cli, EXIT_USAGE, "%s does not follow from a port or a list of hosts",
+		    cli->command->way == WAY_BOTH ? "--control is needed: the control plane's address" : "its address");
+	return control_open(cli);
+}
+
 void
 control_close(struct cli *cli)
 {

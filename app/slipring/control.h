@@ -29,6 +29,8 @@ struct control_request {
 
 /* Finds out where it is; EXIT_OK, or what to exit with after complaining. */
 int control_open(struct cli *cli);
+/* The same when cli->cache is open. It must be that node's control plane, so its address is not guessed. */
+int control_open_beside_cache(struct cli *cli);
 void control_close(struct cli *cli);
 
 /* For commands that can ask either: --control was given, or no node of the network is named and a control plane is here. */

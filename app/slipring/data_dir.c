@@ -2,31 +2,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <sys/stat.h>
 
-#include "base/now.h"
 #include "cli.h"
 #include "log/files.h"
 #include "log/repair.h"
-
-enum { DATE_SIZE = 32 };
 
 struct survey {
 	uint64_t blocks, sets, deletes;
 	enum log_read result;
 	struct error error;
 };
-
-static const char *
-format_date(uint64_t date_ms, char text[DATE_SIZE])
-{
-	time_t seconds = (time_t)(date_ms / MS_PER_SEC);
-	struct tm parts;
-
-	if (date_ms == 0 || !gmtime_r(&seconds, &parts) || strftime(text, DATE_SIZE, "%FT%TZ", &parts) == 0)
-		return "never";
-	return text;
-}
 
 static uint64_t
 date_of(const struct log_stamp *stamp, uint64_t wall_ms)
@@ -129,8 +115,7 @@ inspect(const struct cli *cli, struct log_reader *reader)
 	const struct log_manifest *manifest = &reader->manifest;
 	char written[DATE_SIZE], saved[DATE_SIZE];
 	struct survey survey = { 0 };
-	const char *name;
-	json_t *facts, *value;
+	json_t *facts;
 
 	survey.result = log_find_end(reader, &survey.error);
 	if (survey.result != LOG_READ_END)
@@ -143,16 +128,7 @@ inspect(const struct cli *cli, struct log_reader *reader)
 	json_set_number(facts, "first_block", manifest->first.number);
 	json_set_number(facts, "blocks", reader->end.number - manifest->first.number);
 	json_set_number(facts, "torn_bytes", reader->torn_bytes);
-	if (cli->json)
-		return json_print(facts);
-	json_object_foreach(facts, name, value) {
-		if (json_is_string(value))
-			printf("%-16s %s\n", name, json_string_value(value));
-		else
-			printf("%-16s %lld\n", name, (long long)json_integer_value(value));
-	}
-	json_decref(facts);
-	return EXIT_OK;
+	return print_facts(cli, facts);
 }
 
 static int
@@ -247,6 +223,7 @@ command_data(struct cli *cli, int argc, char **argv)
 	const struct action *action = NULL;
 	struct log_disk *disk;
 	struct error error;
+	struct stat facts;
 	int code;
 
 	(void)argc;
@@ -257,6 +234,8 @@ command_data(struct cli *cli, int argc, char **argv)
 		return cli_fail(cli, EXIT_USAGE, "data %s: not one of inspect, verify, dump and repair", argv[0]);
 	if ((cli->yes || cli->rollback) && action->run != repair)
 		return cli_fail(cli, EXIT_USAGE, "--yes and --rollback are options of data repair");
+	if (stat(argv[1], &facts) == 0 && !S_ISDIR(facts.st_mode))
+		return data_archive(cli, argv[0], argv[1]);
 	disk = log_files_open(argv[1], cli->yes ? LOG_FILES_WRITE : LOG_FILES_READ, &error);
 	if (!disk)
 		return cli_fail(cli, EXIT_USAGE, "%s", error.text);

@@ -1,5 +1,5 @@
 /*
- * Export and import of keys that are too long for the native protocol. Only Redis clients store such keys. They go
+ * Reads and stores keys that are too long for the native protocol. Only Redis clients store such keys. They go
  * through the node's control plane, one request at a time, and the control plane is opened for the first of them.
  */
 #include <stdlib.h>
@@ -8,34 +8,20 @@
 #include "control.h"
 #include "transfer.h"
 
-enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 64, HEADER_SIZE = 48 };
-
-/* The control plane must be that of the node which gets the other keys, so its address is not guessed. */
-static int
-open_control(struct cli *cli)
-{
-	const char *where = getenv("SLIPRING_CONTROL");
-	char socket[256];
-
-	if (!cli->control_at && cli->host_implied && where && where[0])
-		cli->control_at = where;
-	if (!cli->control_at && !control_find_socket(cli, socket, sizeof socket) &&
-	    (strchr(cli->host, ',') || cli->options.port != SLIPRING_PORT))
-		return cli_fail(cli, EXIT_USAGE, "its address does not follow from a port or a list of hosts");
-	return control_open(cli);
-}
+enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 96, HEADER_SIZE = 48 };
 
 /* Until finish_request(), error messages are stored in cli->complaint instead of printed. */
 static int
-begin_request(struct cli *cli, const struct record *record, char path[PATH_SIZE])
+begin_request(struct cli *cli, const struct record *record, char path[PATH_SIZE], bool *was_held)
 {
 	slipring_flush(cli->cache); /* operations in flight would time out while we wait */
 	if (!cli->complaint)
 		cli->complaint = cli_alloc(cli, sizeof *cli->complaint);
+	*was_held = cli->complaint->hold;
 	cli->complaint->hold = true;
 	if (!control_key_path(path, PATH_SIZE, record->key, record->key_len, "long_keys"))
 		return cli_fail(cli, EXIT_USAGE, "the key is too long");
-	return cli->control ? EXIT_OK : open_control(cli);
+	return cli->control ? EXIT_OK : control_open_beside_cache(cli);
 }
 
 /* Maps a response to an exit code. The error code `negative` is not a failure and gives EXIT_NO. */
@@ -57,10 +43,12 @@ judge_answer(struct cli *cli, const struct control_answer *answer, const char *n
 }
 
 static int
-finish_request(struct cli *cli, const struct record *record, int code, char why[EXPLAIN_SIZE])
+finish_request(struct cli *cli, const struct record *record, bool was_held, int code, char why[EXPLAIN_SIZE])
 {
-	cli->complaint->hold = false;
-	if (code != EXIT_OK && code != EXIT_NO)
+	cli->complaint->hold = was_held;
+	if (code != EXIT_OK && code != EXIT_NO && cli->command->way == WAY_BOTH)
+		snprintf(why, EXPLAIN_SIZE, "%.500s", cli->complaint->text);
+	else if (code != EXIT_OK && code != EXIT_NO)
 		snprintf(why, EXPLAIN_SIZE, "a key of %zu bytes needs the control plane (--control SOCKET|URL): %.500s",
 		    record->key_len, cli->complaint->text);
 	return code;
@@ -87,8 +75,11 @@ long_key_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE])
 {
 	struct control_answer answer = { 0 };
 	char path[PATH_SIZE];
-	int code = begin_request(cli, record, path);
+	bool was_held;
+	int code = begin_request(cli, record, path, &was_held);
 
+	if (cli->level == SLIPRING_LEVEL_QUORUM)
+		control_query(path, sizeof path, "consistency", "quorum", strlen("quorum"));
 	if (code == EXIT_OK)
 		code = control_send(cli, &(struct control_request){ .method = "GET", .path = path }, &answer);
 	if (code == EXIT_OK)
@@ -96,11 +87,11 @@ long_key_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE])
 	if (code == EXIT_OK)
 		code = take_item(cli, answer.json, record);
 	control_free(&answer);
-	return finish_request(cli, record, code, why);
+	return finish_request(cli, record, was_held, code, why);
 }
 
 int
-long_key_set(struct cli *cli, const struct record *record, char why[EXPLAIN_SIZE])
+long_key_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE])
 {
 	char path[PATH_SIZE], ttl[HEADER_SIZE], flags[HEADER_SIZE];
 	const char *headers[] = {
@@ -108,7 +99,8 @@ long_key_set(struct cli *cli, const struct record *record, char why[EXPLAIN_SIZE
 	};
 	const struct control_request request = { "PUT", path, headers, record->value, record->value_len };
 	struct control_answer answer = { 0 };
-	int code = begin_request(cli, record, path);
+	bool was_held;
+	int code = begin_request(cli, record, path, &was_held);
 
 	snprintf(ttl, sizeof ttl, "Slipring-TTL-Ms: %llu", (unsigned long long)record->ttl_ms);
 	snprintf(flags, sizeof flags, "Slipring-Flags: %u", record->flags);
@@ -116,6 +108,7 @@ long_key_set(struct cli *cli, const struct record *record, char why[EXPLAIN_SIZE
 		code = control_send(cli, &request, &answer);
 	if (code == EXIT_OK)
 		code = judge_answer(cli, &answer, "not_stored", EXIT_UNKNOWN);
+	*has_no_room = strcmp(json_text(answer.json, "code"), "out_of_memory") == 0;
 	control_free(&answer);
-	return finish_request(cli, record, code, why);
+	return finish_request(cli, record, was_held, code, why);
 }

@@ -108,6 +108,26 @@ find_local_node(struct cli *cli)
 		cli->control_at = NULL;
 }
 
+/*
+ * A command that uses both ways must reach the same cluster by both. So unless a host is named, the control socket is
+ * asked for it, and no host is guessed for a control plane that was named. False after complaining.
+ */
+static bool
+find_host_of_control(struct cli *cli)
+{
+	const char *host = getenv("SLIPRING_HOST"), *where = getenv("SLIPRING_CONTROL");
+
+	if (cli->host || (host && host[0]))
+		return true;
+	if (!cli->control_at && where && where[0])
+		cli->control_at = where;
+	where = cli->control_at;
+	find_local_node(cli);
+	if (where && !cli->host)
+		cli_fail(cli, EXIT_USAGE, "%s does not say where its node is; name the node with -H HOST, too", where);
+	return !where || cli->host;
+}
+
 static bool
 read_shared_key(struct cli *cli, uint8_t key[SLIPRING_SHARED_KEY_LEN])
 {
@@ -127,6 +147,8 @@ open_cache(struct cli *cli)
 	struct slipring_options options;
 
 	slipring_options_init(&options);
+	if (cli->command->way == WAY_BOTH && !find_host_of_control(cli))
+		return EXIT_USAGE;
 	find_host(cli);
 	find_local_node(cli);
 	if (!cli->host)
@@ -174,10 +196,12 @@ run(struct cli *cli, int argc, char **argv)
 		    command->name);
 	if (by_control)
 		cli->complaint = cli_alloc(cli, sizeof *cli->complaint);
-	if ((way == WAY_NODE && !cli->pcap) || (way == WAY_EITHER && !by_control))
+	if ((way == WAY_NODE && !cli->pcap) || way == WAY_BOTH || (way == WAY_EITHER && !by_control))
 		code = open_cache(cli);
 	else if ((way == WAY_CONTROL || by_control) && !cli->wait) /* --wait opens it again for each attempt */
 		code = control_open(cli);
+	if (code == EXIT_OK && way == WAY_BOTH)
+		code = control_open_beside_cache(cli);
 	if (code == EXIT_OK)
 		code = command->run(cli, argc, argv);
 	slipring_close(cli->cache);

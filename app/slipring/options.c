@@ -63,6 +63,7 @@ static const struct option_spec specs[] = {
 	{ 'L', 'f', "follow", NULL, "keep printing new events until Ctrl-C" },
 	{ 'm', 'm', "limit", "N", "list at most N keys" },
 	{ 'O', 'O', "once", NULL, "print one table and exit" },
+	{ '9', 'O', "overwrite", NULL, "restore into a target that has keys, and replace their values" },
 	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` shows" },
 	{ 'W', 'w', "workers", "N", "workers of the node; default: as many as CPUs and device allow" },
 	{ 'Z', 'm', "memory", "SIZE", "the node's memory for items, used to reserve huge pages; default 256M" },
@@ -276,6 +277,7 @@ take_many(struct cli *cli, int letter, const char *text)
 	case 'w': return take_u32(cli, "window", text, 1, SLIPRING_WINDOW_MAX, &cli->window);
 	case 'i': return take_time(cli, "interval", text, 100, 3600000, &cli->interval_ms);
 	case 'O': return cli->once = true;
+	case '9': return cli->overwrite = true;
 	default: return take_bench(cli, letter, text);
 	}
 }
@@ -363,7 +365,7 @@ const char *
 options_of_way(enum command_way way)
 {
 	static const char *const options[] = { [WAY_NODE] = OPTIONS_NODE, [WAY_NOBODY] = "", [WAY_CONTROL] = OPTIONS_CONTROL,
-		[WAY_EITHER] = OPTIONS_NODE OPTIONS_CONTROL };
+		[WAY_EITHER] = OPTIONS_NODE OPTIONS_CONTROL, [WAY_BOTH] = OPTIONS_NODE OPTIONS_CONTROL };
 
 	return options[way];
 }

@@ -3,8 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "base/now.h"
 #include "cli.h"
 
 static char *
@@ -143,4 +145,33 @@ print_ttl(uint64_t ttl_ms)
 		printf("never\n");
 	else
 		printf("%llu.%03llus\n", (unsigned long long)(ttl_ms / 1000), (unsigned long long)(ttl_ms % 1000));
+}
+
+const char *
+format_date(uint64_t date_ms, char text[DATE_SIZE])
+{
+	time_t seconds = (time_t)(date_ms / MS_PER_SEC);
+	struct tm parts;
+
+	if (date_ms == 0 || !gmtime_r(&seconds, &parts) || strftime(text, DATE_SIZE, "%FT%TZ", &parts) == 0)
+		return "never";
+	return text;
+}
+
+int
+print_facts(const struct cli *cli, json_t *facts)
+{
+	const char *name;
+	json_t *value;
+
+	if (cli->json)
+		return json_print(facts);
+	json_object_foreach(facts, name, value) {
+		if (json_is_string(value))
+			printf("%-16s %s\n", name, json_string_value(value));
+		else
+			printf("%-16s %lld\n", name, (long long)json_integer_value(value));
+	}
+	json_decref(facts);
+	return EXIT_OK;
 }

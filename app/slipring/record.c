@@ -186,6 +186,18 @@ record_write(FILE *to, const struct record *record)
 	return good;
 }
 
+void
+record_copy_value(struct record *record, const void *value, size_t len)
+{
+	free(record->value);
+	record->value = malloc(len + 1);
+	if (!record->value)
+		abort();
+	if (len > 0)
+		memcpy(record->value, value, len);
+	record->value_len = len;
+}
+
 /* Redis clients can set an expiry that is later than the longest TTL of an import. */
 static uint64_t
 limit_ttl(uint64_t ttl_ms)

@@ -139,8 +139,14 @@ columns(void)
 	return ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : 80;
 }
 
+double
+progress_fraction(uint64_t done, uint64_t total)
+{
+	return total == 0 ? 0 : done < total ? (double)done / (double)total : 1;
+}
+
 static void
-draw(const struct progress *progress, const struct lines *lines, uint64_t count)
+draw(const struct progress *progress, uint64_t done, uint64_t total, uint64_t count)
 {
 	double seconds = progress_seconds(progress);
 	int width = columns() - 45 < BAR_MAX ? columns() - 45 : BAR_MAX;
@@ -148,11 +154,11 @@ draw(const struct progress *progress, const struct lines *lines, uint64_t count)
 
 	snprintf(figures, sizeof figures, "%llu %s, %.0f/s", (unsigned long long)count, progress->done,
 	    seconds > 0 ? (double)count / seconds : 0);
-	if (lines->size == 0 || width < 8) {
+	if (total == 0 || width < 8) {
 		fprintf(stderr, "\r%.*s\033[K", columns() - 1, figures);
 		return;
 	}
-	double share = lines->at < lines->size ? (double)lines->at / (double)lines->size : 1;
+	double share = progress_fraction(done, total);
 	int full = (int)(share * width);
 
 	fprintf(stderr, "\r[%.*s%*s] %3.0f %%  %s\033[K", full, "########################################", width - full, "",
@@ -160,7 +166,7 @@ draw(const struct progress *progress, const struct lines *lines, uint64_t count)
 }
 
 void
-progress_show(struct progress *progress, const struct lines *lines, uint64_t count)
+progress_show(struct progress *progress, uint64_t done, uint64_t total, uint64_t count)
 {
 	uint64_t now;
 
@@ -170,7 +176,7 @@ progress_show(struct progress *progress, const struct lines *lines, uint64_t cou
 	if (progress->drawn_ns != 0 && now - progress->drawn_ns < REDRAW_NS)
 		return;
 	progress->drawn_ns = now;
-	draw(progress, lines, count);
+	draw(progress, done, total, count);
 }
 
 void

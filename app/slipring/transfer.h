@@ -1,5 +1,5 @@
 /*
- * transfer.h - what import and export share: lines of a file, records, a progress bar.
+ * transfer.h - what import, export, backup and restore share: lines of a file, records, a progress bar.
  *
  * Purpose: one JSON object a line,
  *     {"key":"greeting","value":"hello","flags":7,"ttl_ms":60000,"expires_at_ms":1798000060000}
@@ -58,6 +58,8 @@ struct record {
 	uint64_t expires_at_ms; /* 0: none is given */
 };
 
+/* Replaces the value by a copy of these bytes. */
+void record_copy_value(struct record *record, const void *value, size_t len);
 /* Sets ttl_ms to the time that a node says is left; that may be SLIPRING_TTL_NEVER. */
 void record_set_ttl(struct record *record, uint64_t left_ms);
 /* Shortens ttl_ms so that an item which is stored now ends by expires_at_ms. False: that date has passed. */
@@ -78,7 +80,7 @@ bool record_write(FILE *to, const struct record *record);
  * the key is missing, or is there in spite of --add; or what to exit with, and then `why` has the reason.
  */
 int long_key_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE]);
-int long_key_set(struct cli *cli, const struct record *record, char why[EXPLAIN_SIZE]);
+int long_key_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE]);
 
 /* A bar on a terminal's standard error, redrawn ten times a second at most. */
 struct progress {
@@ -88,7 +90,10 @@ struct progress {
 };
 
 void progress_start(struct progress *progress, const char *done, bool wanted);
-void progress_show(struct progress *progress, const struct lines *lines, uint64_t count);
+/* `done` and `total` have any unit; total 0: it is not known. `count` is that of the items. */
+void progress_show(struct progress *progress, uint64_t done, uint64_t total, uint64_t count);
+/* From 0 to 1; 0 if the total is not known. */
+double progress_fraction(uint64_t done, uint64_t total);
 /* Makes room for other lines; the bar comes back. */
 void progress_clear(struct progress *progress);
 void progress_end(struct progress *progress);

@@ -95,6 +95,8 @@ Invalid keys, values and times are refused before anything is sent.
 	*--timeout* then limits the whole wait, up to 7d; the default is 10m. After the timeout, the
 	reason is printed and the exit status is 1, or 3 if the node does not answer.
 
+	While a node loads its data, *status* shows only the progress, and exits with 4.
+
 *members*
 	Lists all nodes with the addresses of gossip and of the native protocol.
 
@@ -156,13 +158,28 @@ Invalid keys, values and times are refused before anything is sent.
 	Lists this machine's network devices, sets one up for Slipring, or releases it. See *NETWORK
 	DEVICES*.
 
-*data* *inspect*|*verify*|*dump*|*repair* _DIRECTORY_
+*backup* _FILE_
+	Saves all items of a node or cluster in a compressed archive, while clients are served. It has
+	every key that exists during the whole backup, each as it was at some moment of it; different
+	keys are read at different moments. If leaders change, the backup starts again. If the cluster
+	may have lost keys, it fails. _FILE_ is replaced only by a complete archive.
+
+*restore* _FILE_
+	Stores the items of an archive with ordinary writes, in a node or cluster of any size. Nothing
+	is stored unless the whole archive is intact and the target is empty; see *--add* and
+	*--overwrite*. Expired items are skipped. Exit status 1: the target has evicted or refused items.
+
+	*backup* and *restore* need both the native protocol and the control plane of a node. *status*
+	shows their progress on that node.
+
+*data* *inspect*|*verify*|*dump*|*repair* _DIRECTORY_|_FILE_
 	Reads the files of a stopped node with _persistence.mode_, in _state_dir_/_node_id_.data.
 	*inspect* shows their size and whether the node stopped cleanly. *verify* checks every block,
 	and exits with 1 if there is damage. *dump* prints all records in the order of the log, and
 	with *--json* also their values. *repair* shows what can be kept of a damaged log, and with
 	*--yes* gives up the rest. It keeps what follows the last damage, so that no old value
-	returns; with *--rollback* it keeps what precedes the first damage.
+	returns; with *--rollback* it keeps what precedes the first damage. *inspect*, *verify* and
+	*dump* also read a _FILE_ of *backup*.
 
 *doctor*
 	Finds what slows a node down on this machine; see *THE DOCTOR*.
@@ -281,7 +298,8 @@ scheme explicitly, for example for a node with _control.insecure_.
 	*get --json* print it.
 
 *-a*, *--add*
-	*set*: only when the key is missing. *import*: existing keys are counted and not changed.
+	*set*: only when the key is missing. *import*, *restore*: existing keys are counted and not
+	changed.
 
 *-R*, *--replace*
 	*set*: only when the key is present.
@@ -299,14 +317,17 @@ scheme explicitly, for example for a node with _control.insecure_.
 	*set*, *del*, *incr*, *decr*, *touch*: returns only when the write is synced to the node's
 	disk. A node whose *persistence.mode* is neither *batch* nor *always* refuses the write.
 
-## Import, export, top
+## Import, export, restore, top
 
 *-f*, *--from* _LINE_
 	*import*, *export*: begins with this line of the file.
 
 *-w*, *--window* _N_
-	*import*: operations in flight, 1 to 4096, 256 by default; the values in flight are limited
-	to about 16 MiB.
+	*import*, *restore*: operations in flight, 1 to 4096, 256 by default; the values in flight
+	are limited to about 16 MiB.
+
+*-O*, *--overwrite*
+	*restore*: the target may have keys, and the archive's values replace theirs.
 
 *-i*, *--interval* _TIME_
 	*top*: refresh interval, 100ms to 1h; 1s by default.
@@ -586,7 +607,7 @@ _failures_ are operations without a successful answer.
 	once or not at all.
 
 *130*
-	*import*, *export*: interrupted.
+	*import*, *export*, *backup*, *restore*: interrupted.
 
 # ENVIRONMENT
 
@@ -614,6 +635,7 @@ slipring incr --create 1 visits
 version=$(slipring get -j page | jq -r .version)
 slipring set --cas "$version" page - < page.html
 slipring -H n1 export keys | slipring -H n2 import -
+slipring backup cache.backup && slipring -H n2 restore cache.backup
 slipring top --once --json | jq .hit_ratio
 slipring status -H n1
 systemctl restart slipring && slipring status --wait --timeout 1h

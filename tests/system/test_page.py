@@ -188,6 +188,19 @@ class TestOneNode:
         tab.sees("#operations .value", "^0$")
 
     @needs_chromium
+    def test_progress(self, single, tab):
+        log_in(tab)
+        report = {"id": 1, "task": "restore", "fraction": 0.25, "items": 1000}
+        tab.until(lambda: single.post("n1", "/v1/progress", report) and
+                  re.search(r"Restore\s*25.0%, 1,000 items", tab.text("#progress")), "the restore")
+        tab.screenshot("restore")
+        single.post("n1", "/v1/progress", {**report, "ended": True})
+        tab.run("""fetch = async () => Response.json({ code: "loading", error: "loading", node_id: "n1",
+                     progress: [{ task: "load", fraction: 0.5, items: 7 }] }, { status: 503 })""")
+        tab.sees("#headline", "n1 is loading its data")
+        tab.sees("#progress", r"Loading the data\s*50.0%, 7 items")
+
+    @needs_chromium
     def test_rates_and_percentiles(self, tab):
         """10 reads at each of two workers in 2 s; 98 fast commands and 2 slow ones; then a restart."""
         tab.sees("#login", "Token")

@@ -1,0 +1,301 @@
+/*
+ * slipring backup: lists all keys, reads each from its leader, and writes them to an archive.
+ *
+ * A pass is one walk through the keys. It has every key that exists throughout, provided that no slot changes its
+ * leader and no node restarts. Otherwise the archive is emptied and a new pass begins. If the cluster may have lost
+ * keys, the backup fails instead, because it would replace an older archive that still has them.
+ */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "archive.h"
+#include "backup_file.h"
+#include "clock.h"
+#include "fetch.h"
+#include "listing.h"
+#include "task.h"
+#include "watch.h"
+
+enum {
+	PASSES_MAX = 10,
+	PASS_PAUSE_MS = 50,    /* doubles with each pass, since slots often move in several steps */
+	RETRY_PAUSE_MS = 100,  /* after no answer; a tenth of it after a refusal, such as a value that keeps changing */
+	RETRY_TIMEOUTS = 15,   /* a failed request is repeated for this many times --timeout */
+	MISSING_SUSPECT = 16,  /* listed keys that are missing, if none is found: the clusters may differ */
+	READ_AGAIN = -1,       /* beside the exit codes: this pass is void */
+};
+
+struct backup {
+	struct cli *cli;
+	struct task task;
+	struct watch watch;
+	struct listing listing;
+	uint64_t expected;        /* items, by the nodes' counts at the start */
+	uint64_t missing;         /* listed in this pass, but gone when they were read */
+	uint64_t give_up_ns;      /* of the request that is being repeated; 0: none has failed */
+	uint32_t passes;
+	struct backup_file file;
+	struct fetch fetch;
+	struct archive archive;
+};
+
+static int
+fail_interrupted(const struct backup *backup)
+{
+	return cli_fail(backup->cli, EXIT_INTERRUPTED, "interrupted");
+}
+
+/* The expected count is an estimate, so the bar is never full. */
+static void
+show_progress(struct backup *backup)
+{
+	uint64_t done = backup->archive.items, least = done + done / 100 + 1;
+
+	task_show(&backup->task, done, backup->expected > least ? backup->expected : least, done);
+}
+
+static void
+pause_for(struct backup *backup, uint64_t pause_ms)
+{
+	for (uint64_t end_ns = clock_ns() + pause_ms * NS_PER_MS; clock_ns() < end_ns && !interrupted();) {
+		show_progress(backup);
+		usleep(10000);
+	}
+}
+
+/* --- failures --------------------------------------------------------------------------------- */
+
+/* A request has failed with `code` and has complained. Returns EXIT_OK if it should be repeated now. */
+static int
+handle_failure(struct backup *backup, int code)
+{
+	uint64_t timeout_ns = (uint64_t)backup->cli->options.deadline_us * NS_PER_US;
+	struct complaint cause = *backup->cli->complaint;
+	enum watch_change change;
+	int checked;
+
+	slipring_flush(backup->cli->cache);
+	if (interrupted())
+		return fail_interrupted(backup);
+	if (backup->give_up_ns == 0) {
+		backup->give_up_ns = clock_ns() + RETRY_TIMEOUTS * timeout_ns;
+		return EXIT_OK; /* many requests fail together, and most of them succeed at the second try */
+	}
+	checked = watch_check(backup->cli, &backup->watch, &change);
+	if (change != WATCH_NONE)
+		return change == WATCH_LOSS ? checked : READ_AGAIN;
+	if (clock_ns() >= backup->give_up_ns)
+		return cli_fail(backup->cli, code, "%s", cause.text);
+	pause_for(backup, code == EXIT_UNREACHABLE ? RETRY_PAUSE_MS : RETRY_PAUSE_MS / 10);
+	return EXIT_OK;
+}
+
+/* Repeats a request until it succeeds, or until handle_failure() ends the pass. */
+static int
+repeat_request(struct backup *backup, int (*request)(struct backup *backup))
+{
+	int code;
+
+	backup->give_up_ns = 0;
+	while ((code = request(backup)) != EXIT_OK && code != READ_AGAIN)
+		if ((code = handle_failure(backup, code)) != EXIT_OK)
+			break;
+	return code;
+}
+
+/* --- requests --------------------------------------------------------------------------------- */
+
+static int
+request_page(struct backup *backup)
+{
+	int code = listing_next(&backup->listing);
+
+	if (code != EXIT_OK)
+		return code;
+	return backup->listing.restarted ? READ_AGAIN : listing_require_all(&backup->listing);
+}
+
+/* A key that is missing leaves its record without a value. */
+static int
+request_item(struct backup *backup)
+{
+	struct fetch_place *place = fetch_first(&backup->fetch);
+	int code = fetch_await(&backup->fetch);
+	char *key;
+
+	if (code == EXIT_NO) {
+		free(place->record.value);
+		place->record.value = NULL;
+	}
+	if (code == EXIT_OK || code == EXIT_NO)
+		return EXIT_OK;
+	key = text_shown(place->record.key, place->record.key_len, "");
+	cli_fail(backup->cli, code, "cannot read the key %.100s: %s", key, place->why);
+	free(key);
+	return code;
+}
+
+static int
+request_verdict(struct backup *backup)
+{
+	enum watch_change change;
+	int code = watch_check(backup->cli, &backup->watch, &change);
+
+	return change == WATCH_RESTART ? READ_AGAIN : code;
+}
+
+/* --- a pass ----------------------------------------------------------------------------------- */
+
+static int
+save_item(struct backup *backup)
+{
+	const struct record *record = &fetch_first(&backup->fetch)->record;
+	int code = repeat_request(backup, request_item);
+	const struct archive_item item = { .key = view_of(record->key, (uint32_t)record->key_len),
+		.value = view_of(record->value, (uint32_t)record->value_len), .flags = record->flags,
+		.expires_at_ms = record->expires_at_ms };
+	struct error error;
+
+	if (code != EXIT_OK)
+		return code;
+	if (!record->value)
+		backup->missing++;
+	else if (archive_add(&backup->archive, &item, &error) != STATUS_OK)
+		return cli_fail(backup->cli, EXIT_REFUSED, "%s", error.text);
+	fetch_release(&backup->fetch);
+	show_progress(backup);
+	return interrupted() ? fail_interrupted(backup) : EXIT_OK;
+}
+
+static int
+save_page(struct backup *backup)
+{
+	int code = repeat_request(backup, request_page);
+	size_t count = json_array_size(backup->listing.keys), next = 0;
+
+	while (code == EXIT_OK && (next < count || fetch_first(&backup->fetch))) {
+		struct fetch_place *place = next < count ? fetch_vacant(&backup->fetch) : NULL;
+
+		if (!place) {
+			code = save_item(backup);
+			continue;
+		}
+		code = listing_key(&backup->listing, json_array_get(backup->listing.keys, next++), &place->record);
+		if (code == EXIT_OK)
+			fetch_submit(&backup->fetch);
+	}
+	fetch_clear(&backup->fetch);
+	return code == EXIT_OK && interrupted() ? fail_interrupted(backup) : code;
+}
+
+static int
+run_pass(struct backup *backup)
+{
+	struct cli *cli = backup->cli;
+	struct backup_file *file = &backup->file;
+	struct error error;
+	int code = backup_file_rewind(cli, file);
+
+	if (code != EXIT_OK)
+		return code;
+	if (archive_begin(&backup->archive, file->stream, file->path, clock_date_ms(), &error) != STATUS_OK)
+		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
+	backup->passes++;
+	backup->missing = 0;
+	backup->listing = (struct listing){ .cli = cli };
+	task_step(&backup->task, "backup", "saved");
+	while (code == EXIT_OK && !backup->listing.ended) {
+		show_progress(backup);
+		code = save_page(backup);
+	}
+	listing_close(&backup->listing);
+	return code == EXIT_OK ? repeat_request(backup, request_verdict) : code;
+}
+
+/* --- the command ------------------------------------------------------------------------------ */
+
+static int
+prepare_backup(struct backup *backup)
+{
+	struct cli *cli = backup->cli;
+	struct slipring_cluster cluster;
+	struct watch_totals totals;
+	int code = watch_begin(cli, &backup->watch);
+
+	if (code != EXIT_OK)
+		return code;
+	watch_take_totals(cli, &totals);
+	slipring_cluster(cli->cache, &cluster);
+	backup->expected = totals.items;
+	if (watch_is_replicated(&backup->watch)) {
+		backup->expected /= cluster.owner_count ? cluster.owner_count : 1;
+		cli->level = SLIPRING_LEVEL_QUORUM; /* a replica may lag behind */
+		slipring_levels(cli->cache, cli->level, cli->level);
+	}
+	return EXIT_OK;
+}
+
+static int
+run_passes(struct backup *backup)
+{
+	struct cli *cli = backup->cli;
+	struct error error;
+	int code;
+
+	while ((code = run_pass(backup)) == READ_AGAIN) {
+		if (backup->passes == PASSES_MAX)
+			return cli_fail(cli, EXIT_REFUSED, "leaders have changed during each of %d attempts; try again "
+			    "after `slipring status --wait`", PASSES_MAX);
+		progress_clear(&backup->task.bar);
+		fprintf(stderr, "slipring: leaders have changed or a node has restarted; the backup starts again\n");
+		pause_for(backup, (uint64_t)PASS_PAUSE_MS << backup->passes);
+	}
+	if (code != EXIT_OK)
+		return code;
+	if (backup->archive.items == 0 && backup->missing >= MISSING_SUSPECT)
+		return cli_fail(cli, EXIT_REFUSED, "%s has none of the keys that %s lists: they were flushed, or "
+		    "these are different clusters", cli->host, control_place(cli));
+	if (archive_end(&backup->archive, clock_date_ms(), &error) != STATUS_OK)
+		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
+	return backup_file_commit(cli, &backup->file);
+}
+
+static int
+report_backup(const struct backup *backup)
+{
+	const struct archive *archive = &backup->archive;
+	json_t *object;
+
+	if (!backup->cli->json) {
+		printf("%llu items saved in %.1f s, %.1f MB\n", (unsigned long long)archive->items,
+		    task_seconds(&backup->task), (double)archive->offset / 1e6);
+		return EXIT_OK;
+	}
+	object = json_object();
+	json_set_number(object, "items", archive->items);
+	json_set_number(object, "bytes", archive->offset);
+	json_set_number(object, "passes", backup->passes);
+	json_object_set_new(object, "seconds", json_real(task_seconds(&backup->task)));
+	return json_print(object);
+}
+
+int
+command_backup(struct cli *cli, int argc, char **argv)
+{
+	struct backup *backup = cli_alloc(cli, sizeof *backup);
+	const char *why;
+	int code;
+
+	(void)argc;
+	backup->cli = backup->fetch.cli = cli;
+	task_begin(&backup->task, cli);
+	code = backup_file_create(cli, &backup->file, argv[0]);
+	if (code == EXIT_OK)
+		code = prepare_backup(backup);
+	if (code == EXIT_OK)
+		code = run_passes(backup);
+	backup_file_close(&backup->file);
+	watch_end(&backup->watch);
+	why = task_end(&backup->task);
+	return code == EXIT_OK ? report_backup(backup) : cli_fail(cli, code, "%s. No archive was written", why);
+}

@@ -1,0 +1,157 @@
+#include "fetch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "clock.h"
+
+enum { TRIES_MAX = 4, POLL_US = 1000000 };
+enum { DATE_ERROR_MAX_MS = 1000 }; /* a slower answer with a TTL is asked for again, as after blocked output */
+
+static void
+note_failure(struct fetch_place *place, enum slipring_status status)
+{
+	const char *why = slipring_error(place->cache);
+
+	if (place->status != SLIPRING_OK)
+		return;
+	place->status = status;
+	snprintf(place->why, sizeof place->why, "%s", why[0] ? why : slipring_status_text(status));
+}
+
+static void
+got_value(void *context, const struct slipring_result *result)
+{
+	struct fetch_place *place = context;
+	struct record *record = &place->record;
+
+	place->waiting--;
+	if (result->status != SLIPRING_OK) {
+		note_failure(place, result->status);
+		return;
+	}
+	record_copy_value(record, result->value, result->value_len);
+	record->flags = result->flags;
+	place->value_version = result->version;
+}
+
+static void
+got_meta(void *context, const struct slipring_result *result)
+{
+	struct fetch_place *place = context;
+
+	place->waiting--;
+	if (result->status != SLIPRING_OK)
+		note_failure(place, result->status);
+	place->meta_version = result->version;
+	place->answered_ms = clock_date_ms();
+	record_set_ttl(&place->record, result->ttl_ms);
+}
+
+static void
+ask_once(struct fetch_place *place, enum slipring_op op, slipring_done done)
+{
+	const struct slipring_request request = { .op = op, .key = place->record.key, .key_len = place->record.key_len,
+		.done = done, .context = place };
+	enum slipring_status status;
+
+	place->waiting++;
+	while ((status = slipring_submit(place->cache, &request)) == SLIPRING_WINDOW_FULL)
+		slipring_poll(place->cache, POLL_US);
+	if (status != SLIPRING_OK)
+		done(place, &(struct slipring_result){ .status = status });
+}
+
+static void
+ask_both(struct fetch_place *place)
+{
+	place->status = SLIPRING_OK;
+	place->is_asked = true;
+	place->asked_ms = clock_date_ms();
+	ask_once(place, SLIPRING_OP_GET, got_value);
+	ask_once(place, SLIPRING_OP_META, got_meta);
+}
+
+struct fetch_place *
+fetch_vacant(struct fetch *fetch)
+{
+	return fetch->next - fetch->first < FETCH_WINDOW ? &fetch->places[fetch->next % FETCH_WINDOW] : NULL;
+}
+
+void
+fetch_submit(struct fetch *fetch)
+{
+	struct fetch_place *place = &fetch->places[fetch->next++ % FETCH_WINDOW];
+
+	place->cache = fetch->cli->cache;
+	if (place->record.key_len <= SLIPRING_KEY_MAX)
+		ask_both(place);
+}
+
+struct fetch_place *
+fetch_first(struct fetch *fetch)
+{
+	return fetch->first < fetch->next ? &fetch->places[fetch->first % FETCH_WINDOW] : NULL;
+}
+
+static bool
+is_date_inexact(const struct fetch_place *place)
+{
+	return place->record.ttl_ms != 0 && place->answered_ms > place->asked_ms + DATE_ERROR_MAX_MS;
+}
+
+static int
+await_short_key(struct fetch_place *place)
+{
+	for (unsigned tries = 0; tries < TRIES_MAX; tries++) {
+		if (!place->is_asked)
+			ask_both(place);
+		while (place->waiting > 0)
+			slipring_poll(place->cache, POLL_US);
+		place->is_asked = false;
+		if (place->status != SLIPRING_OK)
+			return exit_code_of(place->status);
+		if (place->value_version == place->meta_version && !is_date_inexact(place))
+			return EXIT_OK;
+	}
+	if (place->value_version == place->meta_version)
+		return EXIT_OK;
+	note_failure(place, SLIPRING_CHANGED);
+	return exit_code_of(place->status);
+}
+
+int
+fetch_await(struct fetch *fetch)
+{
+	struct fetch_place *place = fetch_first(fetch);
+	int code;
+
+	CHECK(place);
+	if (place->record.key_len > SLIPRING_KEY_MAX) {
+		slipring_flush(place->cache);
+		place->asked_ms = clock_date_ms();
+		code = long_key_get(fetch->cli, &place->record, place->why);
+	} else {
+		code = await_short_key(place);
+	}
+	place->record.expires_at_ms = place->record.ttl_ms ? place->asked_ms + place->record.ttl_ms : 0;
+	return code;
+}
+
+void
+fetch_release(struct fetch *fetch)
+{
+	struct record *record = &fetch->places[fetch->first++ % FETCH_WINDOW].record;
+
+	free(record->value);
+	record->value = NULL;
+}
+
+void
+fetch_clear(struct fetch *fetch)
+{
+	slipring_flush(fetch->cli->cache);
+	while (fetch_first(fetch))
+		fetch_release(fetch);
+}

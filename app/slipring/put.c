@@ -1,0 +1,150 @@
+#include "put.h"
+
+#include <stdlib.h>
+
+#include "clock.h"
+
+enum { WINDOW = 256, BYTES_MAX = 16 << 20 /* of values in flight */, POLL_US = 1000000 };
+
+struct put_entry {
+	struct put *put;
+	struct put_entry *next; /* in the list of vacant ones */
+	struct record record;
+	uint64_t line;
+};
+
+static void
+release_entry(struct put_entry *entry)
+{
+	struct put *put = entry->put;
+
+	put->bytes -= entry->record.value_len;
+	free(entry->record.value);
+	entry->record.value = NULL;
+	entry->next = put->vacant;
+	put->vacant = entry;
+}
+
+void
+put_init(struct put *put, struct cli *cli)
+{
+	uint32_t window = cli->window ? cli->window : WINDOW;
+	struct put_entry *entries = cli_alloc(cli, window * sizeof *entries);
+
+	*put = (struct put){ .cli = cli };
+	for (uint32_t i = 0; i < window; i++) {
+		entries[i].put = put;
+		release_entry(&entries[i]);
+	}
+}
+
+void
+put_fail(struct put *put, uint64_t line, int code, const char *why)
+{
+	if (put->failed_line != 0 && put->failed_line < line)
+		return;
+	put->failed_line = line;
+	put->code = code;
+	put->status = SLIPRING_OK;
+	snprintf(put->why, sizeof put->why, "%s", why);
+}
+
+static void
+on_stored(void *context, const struct slipring_result *result)
+{
+	struct put_entry *entry = context;
+	struct put *put = entry->put;
+	const char *why = slipring_error(put->cli->cache);
+	enum slipring_status status = result->status;
+
+	if (status == SLIPRING_OK) {
+		put->stored++;
+	} else if (status == SLIPRING_NOT_STORED && put->cli->add) {
+		put->skipped++;
+	} else if ((status == SLIPRING_OUT_OF_MEMORY || status == SLIPRING_TOO_LARGE) && put->skips_refused) {
+		put->refused++;
+	} else {
+		put_fail(put, entry->line, exit_code_of(status), why[0] ? why : slipring_status_text(status));
+		if (put->failed_line == entry->line)
+			put->status = status;
+	}
+	release_entry(entry);
+}
+
+static void
+store_long_key(struct put *put, struct put_entry *entry)
+{
+	char why[EXPLAIN_SIZE];
+	bool has_no_room;
+	int code = long_key_set(put->cli, &entry->record, &has_no_room, why);
+
+	if (code == EXIT_OK)
+		put->stored++;
+	else if (code == EXIT_NO)
+		put->skipped++;
+	else if (has_no_room && put->skips_refused)
+		put->refused++;
+	else
+		put_fail(put, entry->line, code, why);
+	release_entry(entry);
+}
+
+static void
+store_short_key(struct put *put, struct put_entry *entry)
+{
+	const struct record *record = &entry->record;
+	const struct slipring_request request = { .op = SLIPRING_OP_SET,
+		.mode = put->cli->add ? SLIPRING_ADD : SLIPRING_PLAIN, .key = record->key, .key_len = record->key_len,
+		.value = record->value, .value_len = record->value_len, .flags = record->flags,
+		.ttl_ms = record->ttl_ms, .done = on_stored, .context = entry };
+	enum slipring_status status;
+
+	while ((status = slipring_submit(put->cli->cache, &request)) == SLIPRING_WINDOW_FULL)
+		slipring_poll(put->cli->cache, POLL_US);
+	if (status != SLIPRING_OK)
+		on_stored(entry, &(struct slipring_result){ .status = status });
+}
+
+struct record *
+put_vacant(struct put *put)
+{
+	while (!put->vacant || put->bytes > BYTES_MAX)
+		slipring_poll(put->cli->cache, POLL_US);
+	return put->failed_line ? NULL : &put->vacant->record;
+}
+
+void
+put_submit(struct put *put, uint64_t line)
+{
+	struct put_entry *entry = put->vacant;
+
+	put->vacant = entry->next;
+	entry->line = line;
+	put->bytes += entry->record.value_len;
+	if (!record_apply_date(&entry->record, clock_date_ms())) {
+		put->expired++;
+		release_entry(entry);
+	} else if (entry->record.key_len > SLIPRING_KEY_MAX) {
+		store_long_key(put, entry);
+	} else {
+		store_short_key(put, entry);
+	}
+}
+
+void
+put_set_counts(const struct put *put, json_t *object)
+{
+	json_set_number(object, "stored", put->stored);
+	json_set_number(object, "skipped", put->skipped);
+	json_set_number(object, "expired", put->expired);
+}
+
+void
+put_print_counts(const struct put *put)
+{
+	printf("%llu stored", (unsigned long long)put->stored);
+	if (put->cli->add)
+		printf(", %llu already existed", (unsigned long long)put->skipped);
+	if (put->expired > 0)
+		printf(", %llu had expired", (unsigned long long)put->expired);
+}

@@ -1,0 +1,189 @@
+#include "watch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "clock.h"
+#include "control.h"
+#include "ring/table.h"
+
+static uint64_t
+number_of(const json_t *object, const char *name)
+{
+	return (uint64_t)json_integer_value(json_object_get(object, name));
+}
+
+/* --- restarts and losses ---------------------------------------------------------------------- */
+
+static int
+get_json(struct cli *cli, const char *path, json_t **json)
+{
+	struct control_answer answer;
+	int code = control_ask(cli, "GET", path, NULL, &answer);
+
+	*json = code == EXIT_OK ? json_incref(answer.json) : NULL;
+	if (code == EXIT_OK)
+		control_free(&answer);
+	return code;
+}
+
+int
+watch_begin(struct cli *cli, struct watch *watch)
+{
+	json_t *stats = NULL;
+	int code;
+
+	*watch = (struct watch){ .asked_ns = clock_ns() };
+	code = get_json(cli, "/cluster/status", &watch->status);
+	if (code == EXIT_OK && !json_object_get(watch->status, "epoch"))
+		code = cli_fail(cli, EXIT_REFUSED, "%s is not a Slipring control plane", control_place(cli));
+	if (code == EXIT_OK)
+		code = get_json(cli, "/cluster/members", &watch->members);
+	if (code == EXIT_OK)
+		code = get_json(cli, "/stats", &stats);
+	watch->uptime_s = number_of(stats, "uptime_seconds");
+	watch->answered_ns = clock_ns();
+	json_decref(stats);
+	return code;
+}
+
+void
+watch_end(struct watch *watch)
+{
+	json_decref(watch->status);
+	json_decref(watch->members);
+	*watch = (struct watch){ 0 };
+}
+
+bool
+watch_is_replicated(const struct watch *watch)
+{
+	return strcmp(json_text(json_object_get(watch->status, "copies"), "state"), "kept") == 0;
+}
+
+static bool
+has_other_boot(const struct watch *before, const json_t *member)
+{
+	json_t *earlier;
+	size_t index;
+
+	json_array_foreach(json_object_get(before->members, "members"), index, earlier)
+		if (strcmp(json_text(earlier, "node_id"), json_text(member, "node_id")) == 0)
+			return strcmp(json_text(earlier, "boot"), json_text(member, "boot")) != 0;
+	return false;
+}
+
+/* A standalone node of an earlier release has no boot id. The margin allows for rounding, and for the two clocks. */
+static bool
+has_lost_uptime(const struct watch *before, const struct watch *now)
+{
+	uint64_t passed_s = (now->asked_ns - before->answered_ns) / NS_PER_SEC;
+
+	return now->uptime_s < before->uptime_s || now->uptime_s + 1 < before->uptime_s + passed_s - passed_s / 100;
+}
+
+/* The name of a node that has restarted, or NULL. The control plane's own node goes first. */
+static const char *
+find_restarted(const struct watch *before, const struct watch *now)
+{
+	const char *found = NULL;
+	json_t *member;
+	size_t index;
+
+	if (has_lost_uptime(before, now))
+		return json_text(now->status, "node_id");
+	json_array_foreach(json_object_get(now->members, "members"), index, member)
+		if (!json_is_true(json_object_get(member, "witness")) && has_other_boot(before, member) &&
+		    (!found || json_is_true(json_object_get(member, "self"))))
+			found = json_text(member, "node_id");
+	return found;
+}
+
+static int
+compare_watches(struct cli *cli, const struct watch *before, const struct watch *now, enum watch_change *change)
+{
+	const json_t *copies = json_object_get(now->status, "copies");
+	uint64_t emptied_before = number_of(json_object_get(before->status, "copies"), "slots_emptied");
+	const char *restarted = find_restarted(before, now);
+
+	*change = WATCH_LOSS;
+	/* The control plane's node counts the lost slots, but only since its own start. */
+	if (restarted && (!watch_is_replicated(before) || strcmp(restarted, json_text(now->status, "node_id")) == 0))
+		return cli_fail(cli, EXIT_REFUSED, "%s has restarted meanwhile, so keys may be missing", restarted);
+	if (number_of(copies, "slots_emptied") > emptied_before)
+		return cli_fail(cli, EXIT_REFUSED, "the cluster has lost the keys of %llu slots meanwhile",
+		    (unsigned long long)(number_of(copies, "slots_emptied") - emptied_before));
+	if (!copies && number_of(now->status, "epoch") != number_of(before->status, "epoch"))
+		return cli_fail(cli, EXIT_REFUSED, "the cluster has changed meanwhile, and its release moves no keys");
+	*change = restarted ? WATCH_RESTART : WATCH_NONE;
+	return EXIT_OK;
+}
+
+int
+watch_check(struct cli *cli, struct watch *watch, enum watch_change *change)
+{
+	struct slipring_cluster known;
+	struct watch now;
+	int code = watch_begin(cli, &now);
+
+	*change = WATCH_NONE;
+	slipring_cluster(cli->cache, &known);
+	if (code == EXIT_OK)
+		code = compare_watches(cli, watch, &now, change);
+	/* Other nodes may have answered by a table in which slots were lost. */
+	if (code == EXIT_OK && *change == WATCH_NONE && known.member_count > 0 &&
+	    number_of(now.status, "epoch") < known.epoch)
+		code = cli_fail(cli, EXIT_UNREACHABLE, "%s does not know the cluster's epoch %u", control_place(cli),
+		    known.epoch);
+	if (*change == WATCH_RESTART) {
+		watch_end(watch);
+		*watch = now;
+	} else {
+		watch_end(&now);
+	}
+	return code;
+}
+
+/* --- totals ----------------------------------------------------------------------------------- */
+
+static void
+add_figures(const struct cli *cli, const struct slipring_node *node, struct watch_totals *totals)
+{
+	struct cli one = { .options = cli->options };
+	enum slipring_status status;
+	json_t *store;
+
+	one.options.port = node->port;
+	one.cache = slipring_open(node->host, &one.options);
+	store = one.cache ? stats_object(&one, "store", &status) : NULL;
+	totals->is_partial |= !store;
+	totals->items += number_of(store, "items");
+	totals->evictions += number_of(store, "evictions");
+	json_decref(store);
+	slipring_close(one.cache);
+}
+
+void
+watch_take_totals(const struct cli *cli, struct watch_totals *totals)
+{
+	struct slipring_topology topology;
+	struct slipring_cluster cluster;
+	struct slipring_node *nodes;
+	size_t count;
+
+	*totals = (struct watch_totals){ .is_partial = slipring_topology(cli->cache, &topology) != SLIPRING_OK };
+	slipring_cluster(cli->cache, &cluster);
+	count = slipring_nodes(cli->cache, NULL, 0);
+	nodes = calloc(count + 1, sizeof *nodes);
+	if (!nodes || totals->is_partial)
+		count = 0;
+	totals->is_partial = count == 0;
+	slipring_nodes(cli->cache, nodes, count);
+	for (size_t i = 0; i < count; i++) {
+		bool is_member = nodes[i].state != 0 && nodes[i].state != RING_DEAD && nodes[i].state != RING_LEFT;
+
+		if (cluster.member_count > 0 ? is_member : i == 0)
+			add_figures(cli, &nodes[i], totals);
+	}
+	free(nodes);
+}

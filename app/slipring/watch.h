@@ -1,0 +1,40 @@
+/*
+ * watch.h - notices what happens to a cluster during a backup or restore: restarts, lost slots and evictions.
+ *
+ * Purpose: a node that has restarted accepts the cursor of a listing, although its keys are gone or have other
+ *   positions. So a walk counts only if no node has restarted between its first and its last page.
+ * Threads: one. Memory: a few words for each node.
+ */
+#ifndef SLIPRING_WATCH_H
+#define SLIPRING_WATCH_H
+
+#include "cli.h"
+
+/* The cluster as the control plane's node saw it. */
+struct watch {
+	json_t *status, *members; /* answers of /cluster/status and /cluster/members */
+	uint64_t uptime_s, asked_ns, answered_ns;
+};
+
+enum watch_change {
+	WATCH_NONE,
+	WATCH_RESTART, /* another node has restarted, and replicas have kept its keys */
+	WATCH_LOSS,    /* keys are lost, or that cannot be ruled out */
+};
+
+/* EXIT_OK, or what to exit with after complaining. It must be ended in any case. */
+int watch_begin(struct cli *cli, struct watch *watch);
+/* Asks again, and sets *change. Complains of a loss, and if there is no answer. Afterwards a restart is forgotten. */
+int watch_check(struct cli *cli, struct watch *watch, enum watch_change *change);
+void watch_end(struct watch *watch);
+bool watch_is_replicated(const struct watch *watch);
+
+/* The sum of all nodes' figures, from the native protocol. */
+struct watch_totals {
+	uint64_t items, evictions; /* with replicas */
+	bool is_partial;           /* a node that is not known to be dead has not answered */
+};
+
+void watch_take_totals(const struct cli *cli, struct watch_totals *totals);
+
+#endif
