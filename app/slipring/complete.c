@@ -1,7 +1,7 @@
 /*
  * slipring completion: scripts for bash and zsh, made from the tables of commands and
  * options, so that they know what this program knows. A command whose synopsis speaks
- * of a FILE gets file names.
+ * of a FILE gets file names, after its first word if it has a choice of words.
  */
 #include <ctype.h>
 #include <stdio.h>
@@ -120,6 +120,7 @@ bash(void)
 	for (const struct command *command = commands; command->name; command++)
 		bash_command(command);
 	printf("\tesac\n"
+	    "\t[[ $words && $before == \"$command\" ]] && files=\n"
 	    "\tif [[ $word == -* ]]; then\n"
 	    "\t\tmapfile -t COMPREPLY < <(compgen -W \"$options\" -- \"$word\")\n"
 	    "\telif [[ $files && $word == @* ]]; then\n"
@@ -168,7 +169,9 @@ zsh_command(const struct command *command)
 {
 	printf("\t%s)\n\t\t_arguments", command->name);
 	each_option(command, zsh_option);
-	if (words_of(command))
+	if (words_of(command) && takes_file(command->synopsis))
+		printf(" \\\n\t\t\t'1:word:(%s)' '*:file:_files'", words_of(command));
+	else if (words_of(command))
 		printf(" \\\n\t\t\t'*:word:(%s)'", words_of(command));
 	else if (command->run == command_help)
 		printf(" \\\n\t\t\t'*:command:->command'");

@@ -50,6 +50,8 @@ def test_bash_offers_what_an_argument_may_be(tmp_path):
     assert bash(tmp_path, "completion", "") == ["bash", "zsh"]
     assert bash(tmp_path, "help", "to") == ["touch", "top"]
     assert sorted(bash(tmp_path, "import", "k")) == ["keys one", "keys two"]
+    assert bash(tmp_path, "data", "v") == ["verify"]
+    assert bash(tmp_path, "data", "verify", "ot") == bash(tmp_path, "restore", "ot") == ["other"]
     assert bash(tmp_path, "set", "k", "@ot") == ["@other"]
     assert bash(tmp_path, "get", "k", "--key-file", "ot") == ["other"]
     assert bash(tmp_path, "get", "-K", "ot") == ["other"]
