@@ -1,7 +1,8 @@
 # The simulator: tests/sim, and the parts of lib that have deliberate bugs, compiled so that these can be switched on.
 
 SIM := $(BUILD)/sim
-SIM_OBJ := $(patsubst %.c,$(BUILD)/obj-sim/%.o,$(wildcard $(patsubst %,lib/%/*.c,cluster replication link forward serve node) tests/sim/*.c))
+SIM_OBJ := $(patsubst %.c,$(BUILD)/obj-sim/%.o,$(wildcard $(patsubst %,lib/%/*.c,cluster replication link forward serve node) \
+  $(filter-out lib/log/files.c,$(wildcard lib/log/*.c)) tests/sim/*.c))
 
 $(BUILD)/obj-sim/%.o: %.c
 	$(call say,CC,$<)

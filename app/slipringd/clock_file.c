@@ -12,7 +12,7 @@
 #include "base/version.h"
 #include "slipringd/clock.h"
 
-enum { PATH_SIZE = 256, BOOT_SIZE = 40, TEXT_SIZE = 96 };
+enum { PATH_SIZE = 256, TEXT_SIZE = 96 };
 
 /* Versions have 51 bits of microseconds. A time near the end of that range cannot come from a real clock. */
 #define LATEST_MS (VERSION_EPOCH_MS + (1ull << 51) / 1000 * 9 / 10)
@@ -36,18 +36,17 @@ read_text(const char *path, char *text, size_t size)
 	return len >= 0;
 }
 
-/* Reads the kernel's boot id, or "" if it is unavailable. */
-static void
-read_boot(char boot[BOOT_SIZE])
+void
+clock_file_boot_id(char boot[CLOCK_FILE_BOOT_SIZE])
 {
-	read_text("/proc/sys/kernel/random/boot_id", boot, BOOT_SIZE);
+	read_text("/proc/sys/kernel/random/boot_id", boot, CLOCK_FILE_BOOT_SIZE);
 	boot[strcspn(boot, "\n")] = '\0';
 }
 
 enum status
 clock_file_read(const char *path, uint64_t *least_ms, struct error *error)
 {
-	char text[TEXT_SIZE], boot[BOOT_SIZE], then[BOOT_SIZE] = "";
+	char text[TEXT_SIZE], boot[CLOCK_FILE_BOOT_SIZE], then[CLOCK_FILE_BOOT_SIZE] = "";
 	uint64_t wall_ms, since_ms, now_ms = clock_file_boot_ms();
 
 	*least_ms = 0;
@@ -56,7 +55,7 @@ clock_file_read(const char *path, uint64_t *least_ms, struct error *error)
 				       : error_set(error, STATUS_IO, "state_dir: %s: %s", path, strerror(errno));
 	if (sscanf(text, "%" SCNu64 " %" SCNu64 " %39s", &wall_ms, &since_ms, then) < 2 || wall_ms > LATEST_MS)
 		return error_set(error, STATUS_INVALID, "state_dir: %s does not hold a valid time", path);
-	read_boot(boot);
+	clock_file_boot_id(boot);
 	if (*boot && strcmp(boot, then) == 0 && now_ms >= since_ms)
 		*least_ms = wall_ms + (now_ms - since_ms);
 	else
@@ -67,11 +66,11 @@ clock_file_read(const char *path, uint64_t *least_ms, struct error *error)
 enum status
 clock_file_write(const char *path, uint64_t boot_ms, uint64_t wall_ms, struct error *error)
 {
-	char fresh[PATH_SIZE], text[TEXT_SIZE], boot[BOOT_SIZE];
+	char fresh[PATH_SIZE], text[TEXT_SIZE], boot[CLOCK_FILE_BOOT_SIZE];
 	bool good;
 	int fd;
 
-	read_boot(boot);
+	clock_file_boot_id(boot);
 	snprintf(fresh, sizeof fresh, "%s.new", path);
 	snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s\n", wall_ms, boot_ms, boot);
 	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);

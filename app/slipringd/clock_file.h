@@ -28,4 +28,9 @@ enum status clock_file_write(const char *path, uint64_t boot_ms, uint64_t wall_m
 /* The machine's uptime, including suspend. */
 uint64_t clock_file_boot_ms(void);
 
+enum { CLOCK_FILE_BOOT_SIZE = 40 };
+
+/* Reads the kernel's boot id, or "" if it is unavailable. */
+void clock_file_boot_id(char boot[CLOCK_FILE_BOOT_SIZE]);
+
 #endif

@@ -184,7 +184,7 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.unlinked = &node->unlinked;
 	if (node->core)
 		core_connect_worker(node->core, i, &config.serve);
-	if (node->config.persistence)
+	else if (node->config.persistence)
 		config.serve.commit = persistence_commit(node->config.persistence, i);
 	config.serve.protocols[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol;
 	config.serve.protocols[SERVICE_RESP] = &resp_stream_protocol;
@@ -234,6 +234,9 @@ node_launch(struct node *node, struct error *error)
 {
 	uint32_t count = node->config.io.worker_count;
 
+	if (node->core && node->config.persistence && persistence_start_votes(node->config.persistence,
+	    node->config.core.floor_file, peer_io_bell(node->peer_io), error) != STATUS_OK)
+		return error->status;
 	if ((node->config.persistence ? persistence_start(node->config.persistence, node->store, node->workers, error) :
 	    persistence_outdate(node->config.data_dir, error)) != STATUS_OK)
 		return error->status;
@@ -278,6 +281,7 @@ create_core(struct node *node, struct error *error)
 	config->link = &node->net_shared.link;
 	config->store = node->store;
 	config->relays = node->relays;
+	config->persistence = node->config.persistence;
 	config->boot = node->config.serve.boot;
 	config->cluster.clients.resp_port = node->config.serve.resp_port;
 	config->cluster.clients.resp_cluster_port = node->config.serve.resp_cluster_port;

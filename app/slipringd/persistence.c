@@ -16,6 +16,8 @@
 #include "slipringd/memory.h"
 #include "slipringd/notify.h"
 #include "slipringd/replay.h"
+#include "slipringd/tail_file.h"
+#include "slipringd/votes_writer.h"
 
 enum { PAGE_BYTES = 128 << 10, MAILBOX_SIZE = 2 * WORKER_MAX, PROGRESS_MS = 2000 };
 
@@ -29,6 +31,10 @@ struct persistence {
 	struct worker *const *workers;
 	struct mailbox *mailbox;
 	struct recorder *recorder;
+	/* in a cluster */
+	struct votes_writer votes;
+	struct tail_file tail;
+	struct mailbox *core;
 	pthread_t thread;
 	atomic_bool stop;
 	bool running, lost_data;
@@ -72,17 +78,38 @@ open_log(struct persistence *persistence, const char *path, struct error *error)
 	if (!persistence->disk)
 		return error->status;
 	CHECK(getrandom(&disk_id, sizeof disk_id, 0) == (ssize_t)sizeof disk_id);
-	if (log_startup_open(startup, persistence->disk, clock_now_ms(CLOCK_REALTIME), disk_id, error) != STATUS_OK) {
+	if (log_startup_open(startup, persistence->disk, clock_now_ms(CLOCK_REALTIME), disk_id,
+	    persistence->config.slots, error) != STATUS_OK) {
 		if (startup->damaged)
 			replay_advise(&startup->reader, error);
 		return error->status;
 	}
+	if (startup->damaged)
+		replay_report_discarded(error);
 	if (startup->was_outdated)
 		log_warn("persistence: the node has run without the data in %s, so it starts empty", path);
 	if (startup->downtime_unknown)
 		log_warn("persistence: the date has gone back or jumped since the data was written, so items with an "
 		    "expiry are dropped");
 	return STATUS_OK;
+}
+
+static enum status
+open_in_cluster(struct persistence *persistence, const struct config *config, const char *path, struct error *error)
+{
+	const struct log_manifest *manifest = &persistence->startup.reader.manifest;
+	struct journal *journal = aligned_alloc(_Alignof(struct journal), sizeof *journal);
+
+	persistence->state.journal = journal;
+	persistence->config.slots = calloc(1, sizeof *persistence->config.slots);
+	if (!journal || !persistence->config.slots)
+		return error_set(error, STATUS_NO_MEMORY, "no memory for persistence");
+	memset(journal, 0, sizeof *journal);
+	if (open_log(persistence, path, error) != STATUS_OK)
+		return error->status;
+	persistence->config.written =
+	    tail_file_open(&persistence->tail, config->run_dir, config->node_id, manifest->disk_id);
+	return votes_writer_open(&persistence->votes, persistence->disk, manifest->disk_id, error);
 }
 
 enum status
@@ -103,12 +130,14 @@ persistence_open(const struct config *config, struct persistence **result, struc
 		.sync_changes = config->persistence_sync_changes, .sync_ns = config->persistence_sync_interval,
 		.snapshot_ns = config->persistence_snapshot_interval,
 		.checkpoint_bytes = config->persistence_checkpoint_size, .page_bytes = PAGE_BYTES };
-	return open_log(persistence, path, error);
+	return config->cluster_enabled ? open_in_cluster(persistence, config, path, error) :
+	    open_log(persistence, path, error);
 }
 
 static void
 close_log(struct persistence *persistence)
 {
+	votes_writer_close(&persistence->votes);
 	log_reader_close(&persistence->startup.reader);
 	log_files_close(persistence->disk);
 	persistence->disk = NULL;
@@ -117,8 +146,12 @@ close_log(struct persistence *persistence)
 void
 persistence_close(struct persistence *persistence)
 {
-	if (persistence)
-		close_log(persistence);
+	if (!persistence)
+		return;
+	close_log(persistence);
+	tail_file_close(&persistence->tail, !persistence->running || persistence->lost_data);
+	free(persistence->state.journal);
+	free(persistence->config.slots);
 	free(persistence);
 }
 
@@ -140,6 +173,50 @@ persistence_commit(const struct persistence *persistence, uint32_t worker)
 	return &persistence->commits[worker];
 }
 
+/* --- in a cluster ----------------------------------------------------------------------------- */
+
+void
+persistence_connect_core(struct persistence *persistence, struct cluster_config *cluster,
+    struct node_logic_config *logic)
+{
+	cluster->disk = persistence->votes.file.disk_id;
+	cluster->starts = (uint32_t)persistence->votes.file.starts;
+	logic->persistence = &persistence->state;
+	logic->logged = persistence->commits;
+	logic->votes = &persistence->votes.shared;
+}
+
+enum status
+persistence_restore_votes(const struct persistence *persistence, struct cluster *cluster, struct error *error)
+{
+	const struct view votes = log_votes_body(&persistence->votes.file);
+
+	if (votes.len == 0 || cluster_votes_restore(cluster, votes))
+		return STATUS_OK;
+	return error_set(error, STATUS_INVALID, "%s/" LOG_VOTES_NAME " has a table that this node cannot use. Remove the "
+	    "file to join as a node with a new disk", persistence->disk->path);
+}
+
+enum status
+persistence_start_votes(struct persistence *persistence, const char *floor_file, struct mailbox *core,
+    struct error *error)
+{
+	persistence->core = core;
+	return votes_writer_start(&persistence->votes, floor_file, core, error);
+}
+
+void
+persistence_save_votes(struct persistence *persistence)
+{
+	votes_writer_wake(&persistence->votes);
+}
+
+void
+persistence_wake_log(struct persistence *persistence)
+{
+	mailbox_kick(persistence->mailbox);
+}
+
 /* --- the thread ------------------------------------------------------------------------------- */
 
 static void
@@ -147,7 +224,9 @@ report_error(struct persistence *persistence)
 {
 	const char *result = "the snapshot was abandoned, and an earlier one stays";
 
-	if (persistence->state.failed)
+	if (persistence->state.failed && persistence->core)
+		result = "the node leaves its slots to others, or refuses writes, until it has written a new log";
+	else if (persistence->state.failed)
 		result = "writes are refused until a new log has been written, which the node keeps trying";
 	else if (persistence_logs_changes(&persistence->state))
 		result = "the log keeps growing, and writes will be refused when the disk is full";
@@ -204,7 +283,10 @@ log_main(void *argument)
 				CHECK(mailbox_send(persistence->workers[w]->mailbox, recorder->shards[w].mail));
 			else if (recorder->waking >> w & 1)
 				mailbox_kick(persistence->workers[w]->mailbox);
+		if (recorder->wakes_core)
+			mailbox_kick(persistence->core);
 		recorder->sending = recorder->waking = 0;
+		recorder->wakes_core = false;
 		await_work(persistence);
 	}
 	return NULL;
@@ -231,6 +313,8 @@ persistence_start(struct persistence *persistence, struct store *store, struct w
 	persistence->mailbox = mailbox_create("log", MAILBOX_SIZE, error);
 	if (!persistence->mailbox || replay_log(&persistence->startup, store, workers, error) != STATUS_OK)
 		return error->status;
+	if (persistence->config.slots)
+		replay_grade(&persistence->startup, *persistence->config.written);
 	log_reader_close(reader);
 	log_files_on_sync(persistence->disk, wake_thread, persistence->mailbox);
 	io_now(&now);
@@ -239,7 +323,7 @@ persistence_start(struct persistence *persistence, struct store *store, struct w
 	if (!persistence->recorder)
 		return error->status;
 	for (uint32_t w = 0; w < persistence->worker_count; w++)
-		worker_connect_core(workers[w], NULL, NULL, persistence->mailbox);
+		worker_connect_log(workers[w], persistence->mailbox);
 	failure = pthread_create(&persistence->thread, NULL, log_main, persistence);
 	persistence->running = failure == 0;
 	return persistence->running ? STATUS_OK :

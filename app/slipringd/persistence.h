@@ -4,11 +4,12 @@
  * Order: persistence_open() before the node's clock starts, persistence_start() when the workers exist but do not run
  *   yet, persistence_stop() when they have ended, and then persistence_close().
  * Threads: main. It owns all shards while it loads, and during the last save. In between, the thread "log" runs the
- *   recorder (log/recorder.h). That takes the mailbox which the control core has in a cluster.
+ *   recorder (log/recorder.h). In a cluster, one more thread saves the votes (votes_writer.h).
  */
 #ifndef SLIPRINGD_PERSISTENCE_H
 #define SLIPRINGD_PERSISTENCE_H
 
+#include "node/logic.h"
 #include "slipringd/config/config.h"
 #include "slipringd/worker/worker.h"
 
@@ -31,6 +32,19 @@ uint64_t persistence_least_ms(const struct persistence *persistence);
 /* For struct serve_config. */
 struct persistence_state *persistence_state(struct persistence *persistence);
 const _Atomic uint64_t *persistence_commit(const struct persistence *persistence, uint32_t worker);
+
+/* In a cluster: gives the node its disk, and the core the means to use it. Call it before cluster_init(). */
+void persistence_connect_core(struct persistence *persistence, struct cluster_config *cluster,
+    struct node_logic_config *logic);
+/* Gives the cluster the votes that the last process has saved. */
+enum status persistence_restore_votes(const struct persistence *persistence, struct cluster *cluster,
+    struct error *error) MUST_USE;
+/* Starts to save the votes. `core` is woken whenever the disk has made progress. Call it before persistence_start(). */
+enum status persistence_start_votes(struct persistence *persistence, const char *floor_file, struct mailbox *core,
+    struct error *error) MUST_USE ON_MAIN;
+/* For NODE_SAVE_VOTES and NODE_WAKE_LOG. */
+void persistence_save_votes(struct persistence *persistence);
+void persistence_wake_log(struct persistence *persistence);
 
 /* Loads the log, and starts the thread. SIGTERM and SIGINT end the loading with an error. */
 enum status persistence_start(struct persistence *persistence, struct store *store, struct worker *const *workers,

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <time.h>
 
+#include "base/mutation.h"
 #include "proto/persistence.h"
 #include "serve/load.h"
 #include "serve/state.h"
@@ -19,6 +20,7 @@ enum {
 };
 
 struct replay {
+	const struct log_startup *startup;
 	struct log_reader *reader;
 	struct worker *const *workers;
 	uint32_t worker_count;
@@ -41,11 +43,12 @@ static ON_WORKER void
 load_block(struct replay *replay, uint32_t worker, const struct log_block *block)
 {
 	struct serve_load load = { .changes = block->body,
+		.cleared = replay->startup->has_cleared ? &replay->startup->cleared : NULL,
 		.expiries_passed = block->number < replay->reader->manifest.expired_below };
 	uint64_t stuck_ms = 0;
 
 	for (uint32_t left = load.changes.len; !serve_load(replay->workers[worker]->serve, &replay->now, &load);) {
-		if (stuck_ms == 0 || load.changes.len != left)
+		if (stuck_ms == 0 || load.changes.len != left || load.cleared)
 			stuck_ms = clock_ms();
 		left = load.changes.len;
 		load.impatient = clock_ms() - stuck_ms >= EVICTION_WAIT_MS;
@@ -77,23 +80,41 @@ report_progress(struct replay *replay)
 }
 
 static void
-report_result(const struct replay *replay, struct store *store)
+warn_of_crash(const struct log_reader *reader)
 {
-	const struct log_reader *reader = replay->reader;
 	time_t date = (time_t)((reader->stamp.wall_ms + (uint64_t)reader->stamp.stepped_ms) / MS_PER_SEC);
-	struct shard_stats stats;
 	char text[32] = "";
 	struct tm parts;
 
-	store_stats(store, &stats);
-	log_info("persistence: loaded %llu items from %.1f MB in %.2f s", (unsigned long long)stats.items,
-	    (double)replay->total_bytes / 1e6, (double)(clock_ms() - replay->begun_ms) / 1e3);
-	if (reader->manifest.flags & LOG_STOPPED)
-		return;
 	if (gmtime_r(&date, &parts))
 		strftime(text, sizeof text, "%FT%TZ", &parts);
 	log_warn("persistence: the node did not stop cleanly; its data is that of %s%s", text,
 	    reader->torn_bytes ? ", and an unfinished write at the end of the log was discarded" : "");
+}
+
+static void
+report_result(const struct replay *replay, struct store *store)
+{
+	struct shard_stats stats;
+
+	store_stats(store, &stats);
+	log_info("persistence: loaded %llu items from %.1f MB in %.2f s", (unsigned long long)stats.items,
+	    (double)replay->total_bytes / 1e6, (double)(clock_ms() - replay->begun_ms) / 1e3);
+	if (!replay->startup->slots && !(replay->reader->manifest.flags & LOG_STOPPED))
+		warn_of_crash(replay->reader);
+}
+
+void
+replay_grade(struct log_startup *startup, uint64_t written)
+{
+	if (!log_startup_grade(startup, written, MUTATION_NONE) && startup->reader.manifest.first.segment != 0)
+		warn_of_crash(&startup->reader);
+}
+
+void
+replay_report_discarded(const struct error *damage)
+{
+	log_error("persistence: %s. The log is discarded, and the node will be resynced from others", damage->text);
 }
 
 void
@@ -109,9 +130,10 @@ enum status
 replay_log(struct log_startup *startup, struct store *store, struct worker *const *workers, struct error *error)
 {
 	struct log_reader *reader = &startup->reader;
-	struct replay replay = { .reader = reader, .workers = workers, .worker_count = store_shard_count(store),
-		.total_bytes = log_size(reader->disk, &reader->manifest), .begun_ms = clock_ms(),
-		.report_ms = clock_ms() + PROGRESS_MS, .state = workers[0]->serve->config.persistence };
+	struct replay replay = { .startup = startup, .reader = reader, .workers = workers,
+		.worker_count = store_shard_count(store), .total_bytes = log_size(reader->disk, &reader->manifest),
+		.begun_ms = clock_ms(), .report_ms = clock_ms() + PROGRESS_MS,
+		.state = workers[0]->serve->config.persistence };
 	struct log_block block;
 	enum log_read found;
 
@@ -120,7 +142,7 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 	role_worker_begin();
 	io_now(&replay.now);
 	store_restore_flush(store, reader->stamp.flush);
-	while ((found = log_next(reader, &block, error)) == LOG_READ_BLOCK) {
+	while ((found = log_startup_next(startup, &block, error)) == LOG_READ_BLOCK) {
 		for (uint32_t w = 0; w < replay.worker_count; w++)
 			load_block(&replay, w, &block);
 		replay.bytes += LOG_HEADER_LEN + block.body.len;
@@ -137,6 +159,9 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 		replay_advise(reader, error);
 	if (found != LOG_READ_END)
 		return error->status;
-	report_result(&replay, store);
+	if (startup->damaged)
+		replay_report_discarded(error);
+	else
+		report_result(&replay, store);
 	return STATUS_OK;
 }

@@ -230,6 +230,7 @@ supervise_run(const struct supervision *supervision)
 	uint64_t step_ms = clock_ms() + WATCHDOG_STEP_MS; /* when the next one is due, however many signals come */
 	uint32_t duplicates = 0, unlinked = 0;
 	sigset_t set;
+	bool with_cluster;
 	int number;
 
 	stop_signals(&set);
@@ -261,13 +262,14 @@ supervise_run(const struct supervision *supervision)
 		}
 		if (node_core(node) && core_phase(node_core(node)) == CORE_REFUSED)
 			return SUPERVISE_REFUSED;
-	} while (number < 0 || number == SIGHUP);
+		with_cluster = node_core(node) && core_is_stopped(node_core(node));
+	} while ((number < 0 || number == SIGHUP) && !with_cluster);
 	sigdelset(&set, SIGHUP);
 	arm_press(&set);
 	atomic_store_explicit(&supervision->condition->stopping, true, memory_order_relaxed);
-	log_info("stopping: %s", strsignal(number));
+	log_info("stopping: %s", with_cluster ? "the operator has stopped the cluster" : strsignal(number));
 	notify_send("STOPPING=1");
-	return number;
+	return with_cluster ? SIGTERM : number;
 }
 
 const atomic_bool *

@@ -61,6 +61,8 @@ enum {
 	MAIL_HOME_LOCAL = WORKER_MAX,
 	/* Home of the mails in which the control core runs other nodes' operations. Treated like local mails. */
 	MAIL_HOME_CORE,
+	/* Home of the jobs with which the log's thread has workers read their shards. */
+	MAIL_HOME_LOG,
 	MAIL_HOMES,
 	/* Where mails with other nodes' keys are sent. */
 	MAIL_CORE = MAIL_HOME_CORE,
@@ -93,7 +95,7 @@ struct mail {
 	struct endpoint peer;
 	uint16_t payload_len;
 	uint8_t service;     /* enum service */
-	uint8_t home;        /* a worker, MAIL_HOME_LOCAL or MAIL_HOME_CORE */
+	uint8_t home;        /* a worker, or one of the MAIL_HOME_ constants */
 	bool proven;         /* cookie, tag and source were checked */
 	bool forwarded;      /* sent by another node: the frame is not forwarded again */
 	bool inner;          /* forwarded: the client speaks memcached (proto/native/native.h, inner flags) */

@@ -10,6 +10,8 @@
 
 #define URGENT_TICK_NS (5 * NS_PER_MS) /* requests wait for the next table */
 
+enum { ROUNDS_APART = 64 }; /* so many processes in a row with the same disk share no round */
+
 static int
 ballot_compare(struct authority_ballot a, struct authority_ballot b)
 {
@@ -193,6 +195,7 @@ adopt(struct authority *authority, const struct authority_table *table, struct a
 	authority->wanted_digest = 0;
 	authority->differs_ns = authority->voted_ns = 0;
 	authority->adopted_ns = authority->now_ns;
+	authority->changes += authority->config.disk != 0;
 	out->committed = true;
 }
 
@@ -248,6 +251,9 @@ acceptor_answer(struct authority *authority, const struct members *members, uint
 		answer.round = authority->promised.round;
 		return answer;
 	}
+	authority->changes += config->disk != 0 &&
+	    ballot_compare(number, asked->kind == PEER_PREPARE ? authority->promised : authority->accepted_ballot) != 0 &&
+	    (asked->kind == PEER_PREPARE || authority_content(authority, asked->epoch, asked->digest));
 	if (asked->kind == PEER_PREPARE) {
 		authority->promised = number;
 		answer.kind = PEER_PROMISE;
@@ -274,6 +280,19 @@ acceptor_answer(struct authority *authority, const struct members *members, uint
 	answer.kind = PEER_ACCEPTED;
 	answer.digest = asked->digest;
 	return answer;
+}
+
+/* A vote that is not on the disk yet waits for authority_saved(). Only the latest is kept; proposers ask again. */
+static bool
+holds_back(struct authority *authority, uint64_t to, const struct peer_ballot *answer)
+{
+	if (authority->saved == authority->changes || (answer->kind != PEER_PROMISE && answer->kind != PEER_ACCEPTED) ||
+	    MUTATED(&authority->config, VOTES_NOT_AWAITED))
+		return false;
+	authority->unsaved.answer = *answer;
+	authority->unsaved.to = to;
+	authority->unsaved.changes = authority->changes;
+	return true;
 }
 
 /* --- proposer ------------------------------------------------------------------------ */
@@ -338,7 +357,7 @@ proposer_send(struct authority *authority, const struct members *members, uint64
 		authority->asked = 0;
 	voters_ask(authority, members, AUTHORITY_OUT_MAX, out);
 	own = acceptor_answer(authority, members, now_ns, authority->config.id, &ballot, out);
-	if (own.kind)
+	if (own.kind && !holds_back(authority, authority->config.id, &own))
 		proposer_hear(authority, members, now_ns, authority->config.id, authority->config.boot, &own, out);
 }
 
@@ -362,6 +381,9 @@ proposer_start(struct authority *authority, const struct members *members, uint6
 {
 	uint32_t round = authority->round_seen > authority->promised.round ? authority->round_seen : authority->promised.round;
 
+	/* An earlier process may have used a round without saving its own promise. */
+	if (authority->config.disk != 0)
+		round += (authority->config.starts - round) % ROUNDS_APART;
 	authority->ballot = (struct authority_ballot){ round + 1, authority->config.id };
 	authority->round_seen = round + 1;
 	authority->best = (struct authority_ballot){ 0 };
@@ -399,7 +421,10 @@ proposer_promised(struct authority *authority, const struct members *members, ui
 		}
 		authority_table_copy(&authority->proposal, table);
 	} else if (is_outdated(authority)) {
-		sync_forget(&authority->proposal);
+		if (authority->committed.has_disks && authority->proposal.has_disks)
+			dormant_forget(authority, &authority->proposal);
+		else
+			sync_forget(&authority->proposal);
 	}
 	authority->phase = AUTHORITY_ACCEPTING;
 	votes_clear(authority);
@@ -463,7 +488,8 @@ acceptor_hear(struct authority *authority, const struct members *members, uint64
     const struct peer_ballot *asked, struct authority_out *out)
 {
 	struct peer_ballot answer = acceptor_answer(authority, members, now_ns, from, asked, out);
-	struct peer_ballot *sent = answer.kind ? out_add(out, from, AUTHORITY_BALLOT) : NULL;
+	struct peer_ballot *sent =
+	    answer.kind && !holds_back(authority, from, &answer) ? out_add(out, from, AUTHORITY_BALLOT) : NULL;
 
 	if (answer.kind == PEER_ACCEPTED || (answer.kind == PEER_PROMISE && authority->voted_ns == 0))
 		authority->voted_ns = now_ns;
@@ -480,6 +506,32 @@ authority_ballot(struct authority *authority, const struct members *members, uin
 		acceptor_hear(authority, members, now_ns, from, ballot, out);
 	else
 		proposer_hear(authority, members, now_ns, from, boot, ballot, out);
+}
+
+void
+authority_saved(struct authority *authority, const struct members *members, uint64_t now_ns, uint64_t changes,
+    struct authority_out *out)
+{
+	const struct peer_ballot answer = authority->unsaved.answer;
+	struct peer_ballot *sent;
+
+	authority->now_ns = now_ns;
+	authority->saved = changes;
+	if (answer.kind == 0 || changes < authority->unsaved.changes)
+		return;
+	authority->unsaved.answer.kind = 0;
+	if (authority->unsaved.to == authority->config.id)
+		proposer_hear(authority, members, now_ns, authority->config.id, authority->config.boot, &answer, out);
+	else if ((sent = out_add(out, authority->unsaved.to, AUTHORITY_BALLOT)) != NULL)
+		*sent = answer;
+}
+
+uint64_t
+authority_recovery_deadline(const struct authority *authority)
+{
+	uint64_t since_ns = authority->config.sync->dormant.since_ns;
+
+	return (since_ns > authority->alone_ns ? since_ns : authority->alone_ns) + authority->config.recovery_wait_ns;
 }
 
 /* A table has come in parts, and is whole. */

@@ -4,7 +4,7 @@
  * Purpose: a topology is numbered; this module decides what stands under each number.
  *   Everything else only asks for the table in force and passes messages on, so that
  *   another authority can take this one's place.
- * How: this one has no leader and no disk. Epoch n+1 is one decision by the members that
+ * How: this one has no leader. Epoch n+1 is one decision by the members that
  *   own slots in epoch n, each counting with the life (boot nonce) that epoch n names:
  *   two rounds of ballots, PREPARE / PROMISE and ACCEPT / ACCEPTED, as in Lamport's
  *   "Paxos made simple" (2001), a value being a table's digest. Two majorities of one
@@ -20,6 +20,8 @@
  *   least AUTHORITY_RECOVERY_SKIP further on, so that an epoch that the forgotten ones may have
  *   decided is not given twice. Numbers of recoveries depend on the table they start
  *   from (recovery_class): who votes on one number is of one electorate.
+ * Disks: a node with a disk saves its votes before it answers (votes.c). If a table names its disk, it keeps its vote
+ *   across restarts, so a power loss of all nodes needs no recovery.
  * Founding: epoch 0 has no voters; there the configured seeds and the node itself stand
  *   for them, and a majority of that list must be in view. Nodes vote only for lists
  *   equal to their own. Numbers start above every floor: the highest epoch that a voter
@@ -70,6 +72,10 @@ struct authority_config {
 	struct sync *sync;          /* NULL: this node keeps no copies, and takes no table with them */
 	uint64_t silence_ns;        /* who lives and is within reach has been heard after so long */
 	uint64_t lease_wait_ns;     /* no lease lasts longer (lease.h) */
+	uint64_t disk;              /* as in struct peer_record */
+	uint32_t starts;            /* of processes with this disk */
+	uint64_t recovery_wait_ns;  /* these three: dormant.h */
+	bool empties_on_rollback, never_empties;
 	uint32_t mutation;
 };
 
@@ -81,6 +87,10 @@ struct authority_table {
 	bool copied;                      /* several owners hold a slot's items; the rest is for this case */
 	uint64_t voters[RING_MEMBERS_MAX / 64]; /* who of those Alive votes, by position */
 	struct ring_in_sync *marks;         /* room of its own; NULL: this node keeps no copies */
+	bool has_disks;                   /* the table names disks, and then has copies; the rest is for this case */
+	bool stopped;                     /* the operator has stopped the processes that it names */
+	uint64_t rollbacks;               /* slots that were rolled back, by this table and all earlier ones */
+	uint64_t disks[RING_MEMBERS_MAX]; /* by position; 0: the process has none */
 };
 
 struct authority_ballot {
@@ -109,6 +119,8 @@ struct authority {
 	bool accepted_others;    /* and others after it, or for somebody who knows of a higher epoch than that in force */
 	struct peer_ballot waiting; /* an ACCEPT whose table is on its way here, and whose it is; digest 0: none */
 	uint64_t waiting_from;
+	uint64_t changes, saved; /* with a disk: of votes and tables; how many of them are on it */
+	struct { struct peer_ballot answer; uint64_t to, changes; } unsaved; /* a vote that waits; kind 0: none */
 	uint64_t adopted_ns;  /* the current table's arrival */
 	uint64_t accepted_ns; /* last vote for a table */
 	uint64_t voted_ns; /* since when another's round has its time; 0: nobody's since our own last one */
@@ -178,6 +190,13 @@ void authority_part(struct authority *authority, const struct members *members, 
 /* The same, of what a table says of owners in sync. */
 void authority_marks(struct authority *authority, const struct members *members, uint64_t now_ns, const struct peer_in_sync *part,
     bool committed, struct authority_out *out);
+
+/* What this node had after so many `changes` is on its disk. */
+void authority_saved(struct authority *authority, const struct members *members, uint64_t now_ns, uint64_t changes,
+    struct authority_out *out);
+
+/* When dormant slots stop waiting for missing candidates. The time counts only while a majority is in view. */
+uint64_t authority_recovery_deadline(const struct authority *authority);
 
 /* Something has happened that requests wait for: ticks at once. */
 void authority_hurry(struct authority *authority, uint64_t now_ns);

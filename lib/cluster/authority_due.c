@@ -78,6 +78,16 @@ other_round_is_running(const struct authority *authority, const struct members *
 	    proposer->record.state < PEER_SUSPECTED;
 }
 
+/* A node that has just started knows some members only from its disk. They are not absent before it has asked. */
+static bool
+is_uninformed(const struct authority *authority, const struct members *members, uint64_t now_ns)
+{
+	for (uint16_t i = 0; now_ns < authority->start_ns + authority->config.found_delay_ns && i < members->count; i++)
+		if (members_at(members, i)->record.boot == PEER_BOOT_RESTORED)
+			return true;
+	return false;
+}
+
 /* Whether sync_build_table() has to complete the proposal. */
 static bool
 needs_sync_build(const struct authority *authority)
@@ -133,6 +143,8 @@ is_our_turn(const struct authority *authority, const struct members *members, ui
 	if (now_ns < authority->changed_ns + settle_ns && now_ns < authority->differs_ns + 4 * settle_ns)
 		return false;
 	if (authority_is_early(authority, members, now_ns) || other_round_is_running(authority, members, now_ns))
+		return false;
+	if (authority->saved != authority->changes || is_uninformed(authority, members, now_ns))
 		return false;
 	rank = rank_of(authority, members);
 	return rank >= 0 && now_ns >= authority->retry_ns && authority->alone_ns < now_ns && /* a majority is in view */

@@ -26,6 +26,14 @@ void authority_members_copy(struct authority_table *to, const struct authority_t
 /* The table of this number and digest, whole, wherever it is. */
 const struct authority_table *authority_content(const struct authority *authority, uint64_t epoch, uint64_t digest);
 
+/* The members in one part of a table. */
+uint16_t authority_part_size(const struct authority_table *table);
+/* Whether the parts alone do not say who is in sync. */
+bool authority_sends_marks(const struct authority_table *table);
+/* These write one section each. They return false, and write nothing, if it does not fit. */
+bool authority_part_compose(struct writer *out, const struct authority_table *table, uint16_t first, bool committed);
+bool authority_marks_compose(struct writer *out, const struct authority_table *table, uint8_t range, bool committed);
+
 /* Takes in a part of a table on its way here. Returns whether authority->coming is whole, and what its digest says. */
 bool authority_take_part(struct authority *authority, const struct peer_part *part, struct reader *voters, bool committed);
 bool authority_take_marks(struct authority *authority, const struct peer_in_sync *part, bool committed);

@@ -1,4 +1,4 @@
-/* Computes the digests of tables, copies them, and reassembles a table that arrives in parts. */
+/* Computes the digests of tables, copies them, and splits them into parts and puts those together again. */
 #include <string.h>
 
 #include "base/check.h"
@@ -25,6 +25,13 @@ authority_table_seal(struct authority_table *table)
 			digest ^= digest >> 31;
 		}
 	}
+	if (table->has_disks) {
+		digest ^= (2 * table->rollbacks + table->stopped + 1) * 0x9e3779b97f4a7c15ull;
+		for (uint16_t i = 0; i < table->ring.count; i++) {
+			digest = (digest ^ table->disks[i]) * 0xbf58476d1ce4e5b9ull;
+			digest ^= digest >> 31;
+		}
+	}
 	table->digest = digest;
 }
 
@@ -35,7 +42,8 @@ authority_members_copy(struct authority_table *to, const struct authority_table 
 	    from->ring.count * sizeof from->ring.members[0]);
 	memcpy(to->boots, from->boots, from->ring.count * sizeof from->boots[0]);
 	to->digest = from->digest;
-	to->copied = false;
+	to->copied = to->has_disks = to->stopped = false;
+	to->rollbacks = 0;
 }
 
 void
@@ -49,6 +57,10 @@ authority_table_copy(struct authority_table *to, const struct authority_table *f
 		return;
 	memcpy(to->voters, from->voters, sizeof to->voters);
 	*to->marks = *from->marks;
+	to->has_disks = from->has_disks;
+	to->stopped = from->stopped;
+	to->rollbacks = from->rollbacks;
+	memcpy(to->disks, from->disks, from->has_disks ? from->ring.count * sizeof *from->disks : 0);
 }
 
 const struct authority_table *
@@ -62,6 +74,74 @@ authority_find(const struct authority *authority, uint64_t epoch, uint64_t diges
 			return tables[i];
 		}
 	return NULL;
+}
+
+/* --- sending a table ----------------------------------------------------------------------- */
+
+enum { PART_HEAD_LEN = 24, PART_SIZE = 46, PART_SIZE_WITH_DISKS = 35, DISK_LEN = 8 };
+
+_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + PART_HEAD_LEN + PEER_PART_END_LEN + PART_SIZE * PEER_VOTER_LEN <=
+    PEER_PAYLOAD_MAX && PART_SIZE_WITH_DISKS * (PEER_VOTER_LEN + DISK_LEN) <= PART_SIZE * PEER_VOTER_LEN,
+    "a part of a table fits a packet");
+
+uint16_t
+authority_part_size(const struct authority_table *table)
+{
+	return table->has_disks ? PART_SIZE_WITH_DISKS : PART_SIZE;
+}
+
+bool
+authority_sends_marks(const struct authority_table *table)
+{
+	return table->copied && !ring_in_sync_is_full(table->marks, ring_owner_count(&table->ring));
+}
+
+bool
+authority_part_compose(struct writer *out, const struct authority_table *table, uint16_t first, bool committed)
+{
+	struct peer_part part = { .epoch = table->ring.epoch, .digest = table->digest, .count = table->ring.count,
+		.first = first, .here = (uint16_t)(table->ring.count - first), .replication = table->ring.replication,
+		.stage = table->ring.stage, .has_disks = table->has_disks, .stopped = table->stopped,
+		.rollbacks = table->rollbacks };
+	uint32_t end_len;
+	uint8_t *section;
+
+	if (table->copied)
+		part.copies = authority_sends_marks(table) ? PEER_COPIES_MARKED : PEER_COPIES_FULL;
+	if (part.here > authority_part_size(table))
+		part.here = authority_part_size(table);
+	end_len = part.has_disks ? PEER_PART_END_LEN + part.here * (uint32_t)DISK_LEN : part.stage != 0;
+	if (writer_left(out) < PEER_SECTION_LEN + PART_HEAD_LEN + part.here * (uint32_t)PEER_VOTER_LEN + end_len)
+		return false;
+	section = peer_section_begin(out, PEER_TABLE_PART, committed ? PEER_COMMITTED : 0);
+	peer_part_compose(out, &part);
+	for (uint16_t i = first; i < first + part.here; i++) {
+		const struct ring_member *member = &table->ring.members[i];
+		struct peer_voter voter = { member->id, table->boots[i], member->rack, member->index, member->weight,
+			member->state, table->copied && authority_votes(table, i) };
+
+		peer_voter_compose(out, &voter);
+	}
+	peer_part_end(out, &part);
+	for (uint16_t i = first; part.has_disks && i < first + part.here; i++)
+		writer_le64(out, table->disks[i]);
+	peer_section_end(out, section);
+	return true;
+}
+
+bool
+authority_marks_compose(struct writer *out, const struct authority_table *table, uint8_t range, bool committed)
+{
+	const struct peer_in_sync part = { .epoch = table->ring.epoch, .digest = table->digest, .range = range,
+		.bits = peer_in_sync_bits(table->marks, range, ring_owner_count(&table->ring)) };
+	uint8_t *section;
+
+	if (writer_left(out) < PEER_SECTION_LEN + peer_in_sync_len(part.bits))
+		return false;
+	section = peer_section_begin(out, PEER_IN_SYNC, committed ? PEER_COMMITTED : 0);
+	peer_in_sync_compose(out, &part, table->marks);
+	peer_section_end(out, section);
+	return true;
 }
 
 /* --- receiving a table --------------------------------------------------------------------- */
@@ -120,7 +200,7 @@ begin_receiving(struct authority *authority, uint64_t epoch, uint64_t digest, bo
 	coming->ring.epoch = epoch;
 	coming->digest = digest;
 	coming->ring.count = 0;
-	coming->copied = false;
+	coming->copied = coming->has_disks = false;
 	return true;
 }
 
@@ -161,7 +241,7 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 
 	if (part->count > RING_MEMBERS_MAX || is_older_epoch(authority, part->epoch) ||
 	    part->copies > PEER_COPIES_MARKED || (part->copies && !authority->config.sync) ||
-	    (part->stage && !authority->config.knows_runs))
+	    ((part->stage || part->has_disks) && !authority->config.knows_runs) || (part->has_disks && !part->copies))
 		return false;
 	if (!begin_receiving(authority, part->epoch, part->digest, committed))
 		return false;
@@ -173,6 +253,9 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 		coming->ring.replication = part->replication;
 		coming->ring.stage = part->stage;
 		coming->copied = part->copies != PEER_COPIES_NONE;
+		coming->has_disks = part->has_disks;
+		coming->stopped = part->stopped;
+		coming->rollbacks = part->rollbacks;
 	}
 	for (uint16_t i = part->first; i < part->first + part->here && peer_voter_parse(voters, &voter); i++) {
 		if (authority->here[i / 64] >> i % 64 & 1)
@@ -180,6 +263,7 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 		coming->ring.members[i] = (struct ring_member){ .id = voter.id, .rack = voter.rack,
 			.index = voter.index, .weight = voter.weight, .state = voter.state };
 		coming->boots[i] = voter.boot;
+		coming->disks[i] = part->has_disks ? load_le64(part->disks.data + (size_t)DISK_LEN * (i - part->first)) : 0;
 		coming->voters[i / 64] |= (uint64_t)voter.votes << i % 64;
 		authority->here[i / 64] |= 1ull << i % 64;
 		authority->here_count++;

@@ -22,14 +22,26 @@ authority_majority(const struct authority *authority)
 	return MUTATED(&authority->config, HALF_IS_MAJORITY) ? (count + 1) / 2 : count / 2 + 1;
 }
 
-/* Whether a voter is assumed to remember its votes: it has not restarted, and has not been Dead for long. */
+/* Whether a member runs the process that the table names, or a later one with its disk. */
+static bool
+has_votes(const struct authority *authority, const struct member *member, uint16_t position)
+{
+	const struct authority_table *table = &authority->committed;
+
+	if (member->record.boot == table->boots[position])
+		return true;
+	return table->has_disks && table->disks[position] != 0 &&
+	    (member->record.disk == table->disks[position] || MUTATED(&authority->config, NEW_DISK_VOTES));
+}
+
+/* Whether a voter is assumed to remember its votes: it has them, and has not been Dead for long. */
 static bool
 remembers_votes(const struct authority *authority, const struct members *members, uint16_t position, uint64_t now_ns)
 {
 	const struct authority_table *table = &authority->committed;
 	const struct member *member = members_find(members, table->ring.members[position].id);
 
-	return !member || (member->record.boot == table->boots[position] && (member->record.state < PEER_DEAD ||
+	return !member || (has_votes(authority, member, position) && (member->record.state < PEER_DEAD ||
 	    now_ns < member->since_ns + authority->config.dead_delay_ns));
 }
 
@@ -100,7 +112,7 @@ authority_fits(const struct authority *authority, uint64_t epoch)
 
 /*
  * A restarted process, whose boot id the current table does not list, may have forgotten its vote on the next epoch. So
- * it votes only on recovery epochs.
+ * without its disk it votes only on recovery epochs.
  */
 uint16_t
 authority_voter(const struct authority *authority, const struct members *members, uint64_t id, uint64_t boot,
@@ -121,7 +133,7 @@ authority_voter(const struct authority *authority, const struct members *members
 	position = ring_find_id(&table->ring, id);
 	if (position == RING_NOBODY || !authority_votes(table, position))
 		return RING_NOBODY;
-	if (table->boots[position] == boot || MUTATED(&authority->config, RESTARTED_VOTES))
+	if (has_votes(authority, member, position) || MUTATED(&authority->config, RESTARTED_VOTES))
 		return position;
 	if ((epoch != table->ring.epoch + 1 || MUTATED(&authority->config, RECOVERY_VOTES_NEXT)) &&
 	    authority_recovers(authority, members))

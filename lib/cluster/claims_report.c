@@ -1,4 +1,7 @@
-/* Checks this node's own claims against the current table, and puts them into the list that lease requests carry. */
+/*
+ * Checks this node's own claims against the current table, and puts them into the list that lease requests carry.
+ * Also takes the reports that members make about their disks.
+ */
 #include <string.h>
 
 #include "base/check.h"
@@ -92,6 +95,25 @@ cluster_report(struct cluster *c, struct now now, const struct cluster_report *r
 		return;
 	authority_hurry(&c->authority, now.mono_ns);
 	c->lease.next_ns = now.mono_ns;
+	if (c->deadline_ns > now.mono_ns)
+		c->deadline_ns = now.mono_ns;
+}
+
+void
+cluster_take_report(struct cluster *c, struct now now, uint64_t id, uint64_t boot, const struct repl_record *report)
+{
+	const struct authority_table *table = &c->authority.committed;
+	struct sync *sync = c->authority.config.sync;
+	uint16_t position = lease_position(c, id, boot);
+
+	if (position == RING_NOBODY || !table->has_disks || report->epoch != table->ring.epoch)
+		return;
+	sync->dormant.orders |= report->flags & (REPL_STOP_CLUSTER | REPL_ACCEPT_LOSS);
+	if ((report->flags & REPL_HAS_STATES) && !sync_has(sync->seen, position)) {
+		c->counters.malformed += !dormant_take_report(&c->authority, position, report->body);
+		sync_add(sync->seen, position);
+	}
+	authority_hurry(&c->authority, now.mono_ns);
 	if (c->deadline_ns > now.mono_ns)
 		c->deadline_ns = now.mono_ns;
 }

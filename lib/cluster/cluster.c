@@ -7,10 +7,6 @@
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
 
-enum { VOTERS_PER_PART = 46 };
-_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + 25 + VOTERS_PER_PART * PEER_VOTER_LEN <= PEER_PAYLOAD_MAX,
-    "a part of a table fits a packet");
-
 static uint64_t
 at_most(uint64_t ns, uint64_t bound_ns)
 {
@@ -53,6 +49,7 @@ cluster_config_default(struct cluster_config *config)
 	config->tombstone_ns = 24 * 3600 * NS_PER_SEC;
 	config->link_bytes = LINK_BYTES_DEFAULT;
 	config->packet_max = UDP_PAYLOAD_MAX;
+	config->recovery_wait_ns = 300 * NS_PER_SEC;
 	config->lease_ns = 100 * NS_PER_MS;
 }
 
@@ -85,7 +82,9 @@ authority_config_of(const struct cluster *c, struct authority_config *out)
 		.settle_ns = config->settle_ns, .found_delay_ns = config->found_delay_ns,
 		.epoch_floor = config->epoch_floor,
 		.epoch_known = config->epoch_known ? config->epoch_known : config->epoch_floor, .mutation = config->mutation, .sync = c->sync,
-		.silence_ns = 2 * config->heartbeat_ns, .lease_wait_ns = cluster_lease_wait_ns(c), .witness = config->witness };
+		.silence_ns = 2 * config->heartbeat_ns, .lease_wait_ns = cluster_lease_wait_ns(c), .witness = config->witness,
+		.disk = config->disk, .starts = config->starts, .recovery_wait_ns = config->recovery_wait_ns,
+		.empties_on_rollback = config->empties_on_rollback, .never_empties = config->never_empties };
 	out->knows_runs = c->sync && config->runs != CLUSTER_RUNS_UNKNOWN;
 	out->founder_count = founders_of(config, out->founders);
 }
@@ -122,6 +121,8 @@ own_record(const struct cluster_config *config, uint8_t state)
 		.replication = config->replication, .abilities = abilities_of(config), .state = state };
 
 	record.clients = config->clients;
+	record.clients.known |= config->disk != 0; /* the disk follows them on the wire */
+	record.disk = config->disk;
 	if (config->clients.resp_cluster_port != 0)
 		record.abilities |= PEER_HAS_CLUSTER_PORT;
 	record.id_len = (uint8_t)strnlen(config->id, PEER_ID_MAX);
@@ -141,7 +142,7 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 	CHECK(config->id[0] && config->boot != 0 && config->address.port != 0 && config->weight > 0);
 	CHECK(config->workers > 0);
 	CHECK(config->seed_count <= CLUSTER_SEEDS_MAX && config->heartbeat_ns >= NS_PER_MS && config->watchers_max > 0);
-	CHECK(config->copies || !config->witness);
+	CHECK(config->copies || (!config->witness && config->disk == 0));
 	CHECK(!config->copies || (config->lease_ns >= NS_PER_MS && config->lease_ns <= CLUSTER_LEASE_MAX_NS));
 	memset(c, 0, sizeof *c);
 	c->config = *config;
@@ -180,6 +181,11 @@ begin(struct cluster *c)
 	c->begun = true;
 	c->deadline_ns = c->now_ns;
 	c->authority.start_ns = c->now_ns;
+	for (uint16_t i = 0; i < c->members.count; i++) /* loading the log does not count against them */
+		if (members_at(&c->members, i)->record.boot == PEER_BOOT_RESTORED)
+			members_at(&c->members, i)->since_ns = c->now_ns;
+	if (c->sync)
+		c->sync->dormant.since_ns = c->now_ns;
 }
 
 void
@@ -194,64 +200,26 @@ cluster_deinit(struct cluster *c)
 
 /* --- the authority's messages -------------------------------------------------------- */
 
-static enum peer_copies
-copies_of(const struct authority_table *table)
-{
-	if (!table->copied)
-		return PEER_COPIES_NONE;
-	return ring_in_sync_is_full(table->marks, ring_owner_count(&table->ring)) ? PEER_COPIES_FULL : PEER_COPIES_MARKED;
-}
-
+/* A part that does not fit will be asked for. */
 static void
 table_part(struct draft *draft, const struct authority_table *table, uint16_t first, bool committed)
 {
-	struct peer_part part = { .epoch = table->ring.epoch, .digest = table->digest, .count = table->ring.count,
-		.first = first, .here = (uint16_t)(table->ring.count - first), .replication = table->ring.replication,
-		.copies = (uint8_t)copies_of(table), .stage = table->ring.stage };
-	uint8_t *section;
-
-	if (!draft->packet)
-		return;
-	if (part.here > VOTERS_PER_PART)
-		part.here = VOTERS_PER_PART;
-	if (writer_left(&draft->out) < PEER_SECTION_LEN + 24u + (part.stage != 0) + part.here * PEER_VOTER_LEN)
-		return; /* it will be asked for */
-	section = peer_section_begin(&draft->out, PEER_TABLE_PART, committed ? PEER_COMMITTED : 0);
-	peer_part_compose(&draft->out, &part);
-	for (uint16_t i = first; i < first + part.here; i++) {
-		const struct ring_member *member = &table->ring.members[i];
-		struct peer_voter voter = { member->id, table->boots[i], member->rack, member->index, member->weight,
-			member->state, table->copied && authority_votes(table, i) };
-
-		peer_voter_compose(&draft->out, &voter);
-	}
-	peer_part_end(&draft->out, &part);
-	peer_section_end(&draft->out, section);
+	if (draft->packet)
+		authority_part_compose(&draft->out, table, first, committed);
 }
 
 /* Says who is in sync: ranges of slots, as many in a packet as fit. */
 static void
 marks_send(struct arrival *arrival, const struct authority_table *table, bool committed)
 {
-	uint16_t owner_count = ring_owner_count(&table->ring);
-
 	for (uint8_t range = 0; range < PEER_IN_SYNC_RANGES;) {
 		struct draft draft;
 
 		draft_open(&draft, arrival->c, &arrival->from, arrival->boot, NULL);
 		if (!draft.packet)
 			return;
-		for (; range < PEER_IN_SYNC_RANGES; range++) {
-			struct peer_in_sync part = { .epoch = table->ring.epoch, .digest = table->digest, .range = range,
-				.bits = peer_in_sync_bits(table->marks, range, owner_count) };
-			uint8_t *section;
-
-			if (writer_left(&draft.out) < PEER_SECTION_LEN + peer_in_sync_len(part.bits))
-				break;
-			section = peer_section_begin(&draft.out, PEER_IN_SYNC, committed ? PEER_COMMITTED : 0);
-			peer_in_sync_compose(&draft.out, &part, table->marks);
-			peer_section_end(&draft.out, section);
-		}
+		while (range < PEER_IN_SYNC_RANGES && authority_marks_compose(&draft.out, table, range, committed))
+			range++;
 		draft_send(&draft);
 	}
 }
@@ -265,14 +233,14 @@ table_send(struct arrival *arrival, struct view body)
 	bool committed = false;
 	const struct authority_table *table = authority_find(&c->authority, epoch, digest, &committed);
 
-	for (uint16_t first = 0; table && first < table->ring.count; first = (uint16_t)(first + VOTERS_PER_PART)) {
+	for (uint16_t first = 0; table && first < table->ring.count; first += authority_part_size(table)) {
 		struct draft draft;
 
 		draft_open(&draft, c, &arrival->from, arrival->boot, NULL);
 		table_part(&draft, table, first, committed);
 		draft_send(&draft);
 	}
-	if (table && copies_of(table) == PEER_COPIES_MARKED)
+	if (table && authority_sends_marks(table))
 		marks_send(arrival, table, committed);
 }
 
@@ -309,7 +277,8 @@ authority_send(struct cluster *c, const struct authority_out *out)
 			peer_section_end(&draft.out, section);
 		} else if (draft.packet) {
 			/* The table first, so that the ballot finds it there. */
-			if (out->list[i].kind == AUTHORITY_BALLOT_TABLE && c->authority.proposal.ring.count <= VOTERS_PER_PART / 2)
+			if (out->list[i].kind == AUTHORITY_BALLOT_TABLE &&
+			    c->authority.proposal.ring.count <= authority_part_size(&c->authority.proposal) / 2)
 				table_part(&draft, &c->authority.proposal, 0, false);
 			peer_ballot_compose(&draft.out, ballot);
 		}
@@ -346,6 +315,15 @@ authority_time(struct cluster *c)
 	struct authority_out out = { .count = 0 };
 
 	authority_tick(&c->authority, &c->members, c->now_ns, &out);
+	authority_send(c, &out);
+}
+
+static void
+votes_saved(struct cluster *c, uint64_t changes)
+{
+	struct authority_out out = { .count = 0 };
+
+	authority_saved(&c->authority, &c->members, c->now_ns, changes, &out);
 	authority_send(c, &out);
 }
 
@@ -648,6 +626,8 @@ command(struct cluster *c, const struct cluster_event *event)
 		probe_order(c, member);
 	else if (event->kind == CLUSTER_SEED)
 		seed_set(c, event);
+	else if (event->kind == CLUSTER_SAVED)
+		votes_saved(c, event->id);
 	else if ((event->kind == CLUSTER_DRAIN || event->kind == CLUSTER_LEAVE) && c->standing == PEER_ALIVE) {
 		c->standing = PEER_LEAVING;
 		gossip_self(c, PEER_LEAVING, c->self->record.incarnation);
@@ -756,6 +736,10 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 	view->lease_ns = cluster_lease_ns(c);
 	view->leases_expired = c->lease.expired;
 	view->slots_emptied = c->authority.slots_emptied;
+	view->has_disks = c->authority.committed.has_disks;
+	view->stopped = c->authority.committed.stopped;
+	view->rollbacks = c->authority.committed.rollbacks;
+	view->recovery_ns = view->has_disks ? authority_recovery_deadline(&c->authority) : 0;
 	view->count = c->members.count;
 	for (uint16_t i = 0; i < c->members.count; i++) {
 		const struct member *member = members_at(&c->members, i);
@@ -767,6 +751,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		out->api = member->record.api;
 		out->clients = member->record.clients;
 		out->witness = member_is_witness(member);
+		out->has_disk = member->record.disk != 0;
 		out->state = member_stays(member) ? PEER_ALIVE : member->record.state;
 		out->incarnation = member->record.incarnation;
 		out->boot = member->record.boot;

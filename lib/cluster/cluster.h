@@ -25,6 +25,7 @@
 
 #include "base/now.h"
 #include "base/prng.h"
+#include "base/status.h"
 #include "cluster/authority.h"
 #include "cluster/lease.h"
 #include "cluster/member.h"
@@ -32,6 +33,7 @@
 #include "link/envelope.h"
 #include "link/link.h"
 #include "proto/peer/peer.h"
+#include "proto/peer/repl_record.h"
 #include "ring/in_sync.h"
 #include "ring/presence.h"
 #include "ring/table.h"
@@ -43,6 +45,7 @@ enum {
 	CLUSTER_PACKETS_MAX = 64, /* a step */
 	CLUSTER_HEALTH_MAX = 8,
 	CLUSTER_MESSAGE_MAX = LINK_MESSAGE_MAX,
+	CLUSTER_VOTES_LEN_MAX = 512 << 10, /* two tables and the records of all members */
 };
 #define CLUSTER_LEASE_MAX_NS (500 * NS_PER_MS)
 
@@ -85,6 +88,10 @@ struct cluster_config {
 	uint64_t lease_ns;         /* of a leader; the same on all nodes */
 	uint64_t epoch_floor;
 	uint64_t epoch_known;      /* cluster_epoch_known() of the former life; 0: it was not kept, and epoch_floor stands for it */
+	uint64_t disk;             /* id of the disk that keeps this node's votes; 0: it has none */
+	uint32_t starts;           /* of processes with that disk */
+	uint64_t recovery_wait_ns; /* these three: dormant.h */
+	bool empties_on_rollback, never_empties;
 	uint8_t keys[ENVELOPE_KEYS_MAX][AEAD_CLUSTER_KEY_LEN];
 	uint8_t key_count;
 	uint8_t algorithm;         /* enum aead_algorithm; AEAD_NONE: the best */
@@ -104,6 +111,7 @@ enum cluster_event_kind {
 	CLUSTER_UNDRAIN,  /* take slots again; nothing once the node leaves */
 	CLUSTER_SEED,     /* id: position of a seed, from: where it is to be looked for now */
 	CLUSTER_PROBE,    /* id: ping this member now, directly and through others */
+	CLUSTER_SAVED,    /* id: what cluster_votes_compose() returned; those bytes are on the disk */
 };
 
 struct cluster_event {
@@ -219,6 +227,7 @@ struct cluster_member_view {
 	bool self, watched; /* watched: this node judges its heartbeats */
 	bool able;          /* it says that it can keep copies */
 	bool witness;       /* it votes and owns nothing */
+	bool has_disk;      /* it runs with persistence */
 };
 
 /* A plain snapshot for people and programs. */
@@ -233,6 +242,10 @@ struct cluster_view {
 	uint64_t lease_ns;      /* cluster_lease_ns() */
 	uint64_t leases_expired;/* times it ended before the next one was granted */
 	uint64_t slots_emptied; /* slots that lost their data, as all who had everything are gone */
+	bool has_disks;         /* the table names disks, so persistence is in effect; the rest is for this case */
+	bool stopped;           /* the operator has stopped the cluster */
+	uint64_t rollbacks;     /* slots that were rolled back since tables name disks */
+	uint64_t recovery_ns;   /* mono_ns at which dormant slots stop waiting for missing candidates */
 	uint16_t count;
 	struct cluster_member_view members[CLUSTER_MEMBERS_MAX];
 };
@@ -263,7 +276,14 @@ bool cluster_is_free(const struct cluster *cluster);
 /* Whether the table in force means this life of the node. If not, the node leads nothing, and has no part in copies. */
 bool cluster_is_named(const struct cluster *cluster);
 
-/* Fills ring->boots, for a snapshot of the current topology. */
+/* Whether the operator has stopped the cluster, and with it this process. */
+static inline bool
+cluster_is_stopped(const struct cluster *cluster)
+{
+	return cluster->authority.committed.stopped && cluster_is_named(cluster);
+}
+
+/* Fills ring->boots and ring->has_disks, for a snapshot of the current topology. */
 void cluster_boots(const struct cluster *cluster, struct ring_snapshot *ring);
 /* Finds out which of the processes that a snapshot names are still running. The snapshot may be of an older epoch. */
 void cluster_presence(const struct cluster *cluster, const struct ring_snapshot *ring, struct ring_presence *presence);
@@ -315,6 +335,10 @@ struct cluster_report {
  * out a slot that the replica needs from this node.
  */
 void cluster_report(struct cluster *cluster, struct now now, const struct cluster_report *reports, uint32_t count);
+
+/* Takes a REPL_REPORT from a member's process, which may be this one. Not during a step. */
+void cluster_take_report(struct cluster *cluster, struct now now, uint64_t id, uint64_t boot,
+    const struct repl_record *report);
 
 /*
  * Returns the slots that tables have declared empty since the last call. A caller that skips a table learns from this
@@ -376,6 +400,18 @@ uint64_t cluster_epoch_floor(const struct cluster *cluster);
  * have to take all its data for outdated.
  */
 uint64_t cluster_epoch_known(const struct cluster *cluster);
+
+/* With a disk: whether the votes have changed since CLUSTER_SAVED. No vote leaves before it is saved. */
+static inline bool
+cluster_has_unsaved_votes(const struct cluster *cluster)
+{
+	return cluster->authority.saved != cluster->authority.changes;
+}
+
+/* Writes at most CLUSTER_VOTES_LEN_MAX bytes. Returns the id for CLUSTER_SAVED. */
+uint64_t cluster_votes_compose(const struct cluster *cluster, struct writer *out);
+/* Takes those bytes back, before the first step. Returns false if they are malformed; the cluster is unusable then. */
+bool cluster_votes_restore(struct cluster *cluster, struct view bytes) MUST_USE;
 
 void cluster_view(const struct cluster *cluster, struct now now, struct cluster_view *view);
 

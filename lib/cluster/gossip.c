@@ -50,7 +50,7 @@ void
 gossip_state(struct cluster *c, struct member *member, const struct peer_record *record)
 {
 	uint8_t before = member->record.state;
-	bool restarted = member->record.boot != record->boot;
+	bool restarted = member->record.boot != record->boot && member->record.boot != PEER_BOOT_RESTORED;
 
 	members_set(&c->members, member, record, c->now_ns);
 	members_heat(&c->members, member, heat_of(c));
@@ -233,8 +233,8 @@ death_doubtful(const struct cluster *c, const struct member *member)
 }
 
 /*
- * Nodes of older releases pass records on without `clients`. It is constant for one boot, so any record of that boot
- * may supply it, even an outdated one.
+ * Nodes of older releases pass records on without `clients` and `disk`. These are constant for one boot, so any record
+ * of that boot may supply them, even an outdated one.
  */
 static void
 clients_merge(struct cluster *c, struct member *member, struct peer_record *record)
@@ -243,8 +243,10 @@ clients_merge(struct cluster *c, struct member *member, struct peer_record *reco
 		return;
 	if (!record->clients.known) {
 		record->clients = member->record.clients;
+		record->disk = member->record.disk;
 	} else if (!member->record.clients.known) {
 		member->record.clients = record->clients;
+		member->record.disk = record->disk;
 		c->clients_learned++;
 	}
 }

@@ -22,6 +22,13 @@ own_position(const struct cluster *c)
 	return lease_position(c, c->self->id, c->config.boot);
 }
 
+/* Such a member has seen a table only when its disk has (dormant.h). */
+static bool
+reports_disk(const struct authority_table *table, uint16_t position)
+{
+	return table->has_disks && table->disks[position] != 0;
+}
+
 /* Returns the index of a voter among the table's voters. */
 static uint32_t
 voter_rank(const struct authority_table *table, uint16_t position)
@@ -152,7 +159,8 @@ lease_tick(struct cluster *c)
 	c->lease.next_ns = c->now_ns + c->config.lease_ns / 4;
 	if (self == RING_NOBODY || c->config.witness) /* a witness leads nothing, and so needs no lease */
 		return;
-	c->authority.config.sync->seen[self / 64] |= 1ull << self % 64;
+	if (!reports_disk(table, self))
+		sync_add(c->authority.config.sync->seen, self);
 	for (uint16_t i = 0; i < table->ring.count; i++) {
 		struct member *voter = authority_votes(table, i) && i != self ?
 		    members_find(&c->members, table->ring.members[i].id) : NULL;
@@ -185,6 +193,8 @@ note_seen(struct cluster *c, uint16_t position)
 {
 	struct sync *sync = c->authority.config.sync;
 
+	if (reports_disk(&c->authority.committed, position) && !MUTATED(&c->config, SEEN_BEFORE_CLEARED))
+		return;
 	if (sync->has_empty_slots && !(sync->seen[position / 64] >> position % 64 & 1))
 		authority_hurry(&c->authority, c->now_ns);
 	sync->seen[position / 64] |= 1ull << position % 64;

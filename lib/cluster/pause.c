@@ -40,6 +40,8 @@ postpone_authority(struct cluster *c, uint64_t stopped_ns)
 	postpone_start(c, &authority->round_ns, stopped_ns);    /* votes in this node's own round */
 	postpone_start(c, &authority->differs_ns, stopped_ns);  /* the turns of proposers with lower ids */
 	postpone_start(c, &authority->changed_ns, stopped_ns);  /* membership settling down */
+	if (c->sync)
+		postpone_start(c, &c->sync->dormant.since_ns, stopped_ns); /* missing candidates */
 }
 
 void

@@ -44,5 +44,6 @@ cluster_boots(const struct cluster *c, struct ring_snapshot *ring)
 {
 	const struct authority_table *table = &c->authority.committed;
 
+	ring->has_disks = table->has_disks;
 	memcpy(ring->boots, table->boots, table->ring.count * sizeof table->boots[0]);
 }

@@ -45,10 +45,14 @@ sync_begin(struct authority *authority)
 	sync->key = sync->unchanged_key = 0;
 	memset(sync->resynced, 0, sizeof sync->resynced);
 	memset(sync->seen, 0, sizeof sync->seen);
-	sync->has_empty_slots = table->copied && memchr(table->marks->synced, 0, sizeof table->marks->synced) != NULL;
-	for (uint32_t slot = 0; sync->has_empty_slots && slot < SLOT_COUNT; slot++)
-		if (table->marks->synced[slot] == 0)
-			slot_set_add(&sync->emptied, slot);
+	sync->has_empty_slots = false;
+	if (table->copied && memchr(table->marks->synced, 0, sizeof table->marks->synced))
+		for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+			if (ring_in_sync_is_emptied(table->marks, slot)) {
+				slot_set_add(&sync->emptied, slot);
+				sync->has_empty_slots = true;
+			}
+	dormant_begin(authority);
 }
 
 uint32_t
@@ -57,7 +61,8 @@ sync_lost(const struct authority_table *from, const struct authority_table *to)
 	uint32_t count = 0;
 
 	for (uint32_t slot = 0; to->copied && from->ring.epoch > 0 && slot < SLOT_COUNT; slot++)
-		count += to->marks->synced[slot] == 0 && (!from->copied || from->marks->synced[slot] != 0);
+		count += ring_in_sync_is_emptied(to->marks, slot) &&
+		    !(from->copied && ring_in_sync_is_emptied(from->marks, slot));
 	return count;
 }
 
@@ -72,7 +77,7 @@ sync_restored(const struct authority_table *from, const struct authority_table *
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		uint8_t synced = to->marks->synced[slot];
 
-		count += synced != 0 && (synced & ~from->marks->eligible[slot]) == 0;
+		count += synced != 0 && from->marks->synced[slot] != 0 && (synced & ~from->marks->eligible[slot]) == 0;
 	}
 	return count;
 }
@@ -281,7 +286,7 @@ all_are_resynced(const struct authority *authority)
 	const struct sync *sync = authority->config.sync;
 	const struct ring_table *before = &sync->before;
 
-	if (sync->claims.count == 0 || sync->has_empty_slots)
+	if (sync->claims.count == 0 || sync->has_empty_slots || sync->dormant.any)
 		return false;
 	sync_owners(authority);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
@@ -312,22 +317,21 @@ mix_hash(uint64_t key, uint64_t word)
 
 /* Hashes everything that the next table depends on. Never returns 0. */
 static uint64_t
-hash_inputs(const struct authority *authority, const struct authority_table *wanted)
+hash_inputs(const struct authority *authority, const struct authority_table *wanted, uint64_t dormant_key)
 {
 	const struct authority_table *table = &authority->committed;
 	const struct sync *sync = authority->config.sync;
 	uint64_t key = mix_hash(table->digest, ring_topology_digest(&wanted->ring)) ^
 	    (uint64_t)(2 * sync->forced + wanted->copied);
 
-	key = mix_hash(key, sync->dead_voters);
-
+	key = mix_hash(mix_hash(key, sync->dead_voters), 2 * dormant_key + wanted->has_disks);
 	for (uint16_t i = 0; i < wanted->ring.count; i++)
 		key = mix_hash(key, wanted->boots[i]);
 	for (uint16_t i = 0; i < table->ring.count; i++)
 		key = mix_hash(key, 2u * sync->status[i] + sync_has(sync->suspect, i));
 	for (uint32_t i = 0; i < sync->claims.count; i++)
 		key = mix_hash(key, sync->claims.list[i]);
-	for (uint32_t i = 0; sync->has_empty_slots && i < RING_MEMBERS_MAX / 64; i++)
+	for (uint32_t i = 0; (sync->has_empty_slots || sync->dormant.any) && i < RING_MEMBERS_MAX / 64; i++)
 		key = mix_hash(key, sync->seen[i]);
 	return key ? key : 1;
 }
@@ -348,8 +352,10 @@ sync_needs_table(const struct authority *authority, const struct members *member
     struct authority_table *wanted, bool changed)
 {
 	struct sync *sync = authority->config.sync;
+	uint64_t dormant_key;
 
-	wanted->copied = wants_replication(authority, members, &wanted->ring);
+	changed |= dormant_name_disks(authority, members, wanted);
+	wanted->copied = wanted->has_disks || wants_replication(authority, members, &wanted->ring);
 	sync->urgent = sync->completes = sync->unclear = sync->forced = false;
 	sync->dead_voters = 0;
 	memset(sync->unheard, 0, sizeof sync->unheard);
@@ -359,12 +365,15 @@ sync_needs_table(const struct authority *authority, const struct members *member
 		return changed;
 	for (uint16_t i = 0; i < authority->committed.ring.count; i++)
 		assess_member(authority, members, now_ns, wanted, i);
-	sync->urgent |= is_silence_claimed(&sync->claims) || (sync->has_empty_slots && all_have_seen(authority));
+	sync->urgent |= is_silence_claimed(&sync->claims) ||
+	    ((sync->has_empty_slots || sync->dormant.any) && all_have_seen(authority));
 	sync->forced = is_stuck(authority, now_ns) ||
 	    (is_withdrawn(&sync->claims) && !MUTATED(&authority->config, WITHDRAWN_IGNORED));
-	if (!changed && !sync->forced && wanted->copied == authority->committed.copied && nothing_changed(authority))
+	dormant_key = dormant_assess(authority, members, now_ns, wanted);
+	if (!changed && !sync->forced && dormant_key == 0 && wanted->copied == authority->committed.copied &&
+	    nothing_changed(authority))
 		return false;
-	sync->key = hash_inputs(authority, wanted);
+	sync->key = hash_inputs(authority, wanted, dormant_key);
 	sync->urgent &= !sync->moves;
 	sync->completes = !changed && !sync->unclear && sync->key != sync->unchanged_key &&
 	    now_ns >= authority->adopted_ns + authority->config.settle_ns && all_are_resynced(authority);

@@ -13,6 +13,7 @@
  *   5. Replicas that leave a set become eligible if less than a majority stays in it (ring/in_sync.h). They return
  *      when the leader reports them, and they replace the set when its members are dead or gone.
  *   6. If a leader cannot reach a majority of a slot's owners, but the proposer can, the leader is removed instead.
+ *   With persistence, dormant.h comes before rule 4, and every table is replicated, even with one owner for each slot.
  * Why rule 4 takes two tables: an owner may have old data of the slot and miss an epoch. Suppose that a single table
  *   both emptied the slot and listed this owner as in sync. If the owner missed that table, it would conclude from the
  *   next one that it had been in sync all along, and serve its old data.
@@ -22,7 +23,7 @@
  * Early removal: a Suspected member that the proposer does not hear either leaves the in-sync sets at once. That is
  *   safe, because it is resynced when it returns. So requests wait for a dead node for about 200 ms, and not until it
  *   is declared Dead.
- * Threads: none. Memory: about 700 KiB, from sync_create().
+ * Threads: none. Memory: about 1.3 MiB, from sync_create().
  * Bounds: SYNC_VOTERS_MAX voters.
  */
 #ifndef CLUSTER_SYNC_H
@@ -30,6 +31,7 @@
 
 #include "cluster/authority.h"
 #include "cluster/claims.h"
+#include "cluster/dormant.h"
 #include "ring/in_sync.h"
 #include "ring/slot.h"
 
@@ -64,7 +66,7 @@ struct sync {
 	uint64_t unheard[RING_MEMBERS_MAX / 64]; /* members from which this node has had no packet lately */
 	uint64_t suspect[RING_MEMBERS_MAX / 64]; /* silent members that are not Dead and not asking to be removed */
 	struct slot_set emptied;                 /* declared empty since the last cluster_take_emptied() */
-	bool has_empty_slots;                    /* the current table has slots with an empty in-sync set */
+	bool has_empty_slots;                    /* the current table has slots that are declared empty */
 	bool urgent;                             /* requests wait for the next table */
 	bool completes;                          /* it only adds resynced owners, and all that are missing */
 	bool unclear;                            /* an owner is silent, but not yet suspected */
@@ -77,12 +79,19 @@ struct sync {
 	uint64_t key, unchanged_key;
 	uint32_t dead_voters;                    /* voters that are Dead, and should be replaced */
 	void *scratch;                           /* for ring_build() */
+	struct dormant dormant;
 };
 
 static inline bool
 sync_has(const uint64_t *bits, uint16_t i)
 {
 	return bits[i / 64] >> i % 64 & 1;
+}
+
+static inline void
+sync_add(uint64_t *bits, uint16_t i)
+{
+	bits[i / 64] |= 1ull << i % 64;
 }
 
 /* Position of a slot's leader in a table whose owners are at their ranks (ring_apply_in_sync), or RING_NOBODY. */

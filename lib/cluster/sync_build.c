@@ -73,6 +73,19 @@ best_data_holder(const struct sync *sync, uint16_t slot, bool beside)
 	return former == RING_NOBODY ? RING_NOBODY : sync->will_be[former];
 }
 
+/* The owners keep their ranks. A keeper that ranks after them stays only as a candidate. */
+static void
+set_dormant(const struct authority *authority, uint16_t slot, struct ring_in_sync *marks)
+{
+	const struct sync *sync = authority->config.sync;
+	const unsigned count = sync->before.owner_count, candidates = sync->dormant.next[slot] & RING_OWNER_BITS;
+	bool keeper_goes = ring_places(&sync->before, slot) > count && candidates >> count == 0;
+
+	marks->synced[slot] = 0;
+	marks->eligible[slot] = sync->dormant.next[slot];
+	marks->keeper[slot] = keeper_goes ? 0 : authority->committed.marks->keeper[slot];
+}
+
 /* Sets a slot's in-sync set in the next table. While a new owner lacks the data, a former owner stays as keeper. */
 static void
 set_in_sync_set(const struct authority *authority, uint16_t slot, struct authority_table *wanted)
@@ -84,6 +97,10 @@ set_in_sync_set(const struct authority *authority, uint16_t slot, struct authori
 	uint16_t keeper = RING_NOBODY;
 	unsigned synced = next_bits(sync, slot, sync->next_in_sync[slot]);
 
+	if (sync->dormant.next_count > 0 && sync->dormant.next[slot]) {
+		set_dormant(authority, slot, marks);
+		return;
+	}
 	if (MUTATED(&authority->config, OWNERS_IN_SYNC))
 		synced = all;
 	if (synced != all && (sync->has_keeper_place || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
@@ -290,9 +307,14 @@ sync_build_table(const struct authority *authority, const struct members *member
 	uint16_t missed = RING_NOBODY;
 
 	sync_owners(authority);
-	positions_map(authority, wanted);
+	sync->dormant.next_count = sync->dormant.rollbacks = 0;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		sync_slot_decide(authority, slot);
+	if (wanted->has_disks)
+		dormant_finish_table(authority, wanted);
+	else
+		sync->dormant.next_count = 0;
+	positions_map(authority, wanted);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
 	sync->has_keeper_place = sync->after.owner_count < RING_OWNERS_MAX &&
 	    sync_all_can(members, &wanted->ring, PEER_KEEPS_BESIDE);

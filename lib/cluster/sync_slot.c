@@ -114,4 +114,7 @@ sync_slot_decide(const struct authority *authority, uint16_t slot)
 	sync->next_eligible[slot] = (complete | eligible) & ~(next | sets.no_data | sets.leaving);
 	if (sets.unfreeze && next == before->synced[slot])
 		sync->next_eligible[slot] = 0;
+	if (authority->committed.has_disks)
+		dormant_decide(authority, slot, &(struct dormant_owners){ .gone = sets.gone, .absent = sets.absent,
+		    .holders = before->synced[slot] | before->eligible[slot] | sets.resynced });
 }

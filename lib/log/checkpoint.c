@@ -1,6 +1,7 @@
 /* Writes all items of the store to the log while the workers go on. recorder.h has the state machine. */
 #include "log/recorder_state.h"
 
+#include "base/check.h"
 #include "base/pkt.h"
 
 #define RETRY_MIN_NS NS_PER_SEC
@@ -13,8 +14,9 @@ send_job(struct recorder *recorder, uint32_t worker)
 
 	mail_reset(shard->mail);
 	shard->mail->service = SERVICE_COPY;
-	shard->mail->home = MAIL_HOME_CORE;
+	shard->mail->home = MAIL_HOME_LOG;
 	shard->mail->job = &shard->job;
+	shard->cursor = shard->job.cursor;
 	shard->away = true;
 	recorder->sending |= 1u << worker;
 }
@@ -37,7 +39,8 @@ estimate_bytes(const struct recorder *recorder)
 	struct shard_stats stats;
 
 	store_stats(recorder->config.store, &stats);
-	return stats.item_bytes + stats.items * (CHANGE_HEADER_LEN - ITEM_HEADER_LEN);
+	return stats.item_bytes + stats.items * (CHANGE_HEADER_LEN - ITEM_HEADER_LEN) +
+	    (recorder->config.slots ? SLOT_STATES_LEN_MAX : 0);
 }
 
 static bool
@@ -102,12 +105,29 @@ begin_meeting(struct recorder *recorder)
 	}
 }
 
+/* There is no log to continue, and the pages will show what the worker has done so far. */
+static void
+skip_work(struct recorder *recorder, uint32_t worker)
+{
+	if (!recorder->config.slots) {
+		recorder->shards[worker].logged.write = store_submitted(recorder->config.store, worker);
+		return;
+	}
+	CHECK(recorder_log_work(recorder, worker)); /* it writes nothing */
+	if (recorder->stopping)
+		jobs_give_up_group(recorder, worker);
+}
+
 static bool
 begin_walk(struct recorder *recorder)
 {
 	struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
 	const struct log_stamp stamp = recorder_stamp(recorder);
 
+	for (uint32_t w = 0; !recorder->writer.attached && w < recorder->worker_count; w++)
+		skip_work(recorder, w);
+	if (recorder->config.slots)
+		log_slots_begin_again(recorder->config.slots);
 	recorder->phase = RECORDER_WALKING;
 	if (log_writer_roll(&recorder->writer, &stamp, &recorder->error) != STATUS_OK)
 		return false;
@@ -117,8 +137,6 @@ begin_walk(struct recorder *recorder)
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		struct recorder_shard *shard = &recorder->shards[w];
 
-		if (!recorder->writer.attached) /* the pages will show these writes */
-			shard->logged = store_submitted(recorder->config.store, w);
 		shard->job = (struct repl_job){ .kind = REPL_JOB_READ, .slots = &recorder->slots, .items_only = true,
 			.out = shard->page + LOG_HEADER_LEN, .out_size = LOG_BODY_MAX,
 			.out_want = recorder->config.page_bytes };
@@ -142,6 +160,8 @@ checkpoint_prepare(struct recorder *recorder)
 	state->checkpointing = true;
 	if (recorder->writer.attached)
 		return !has_space(recorder) || begin_walk(recorder);
+	if (recorder->config.slots)
+		return begin_walk(recorder);
 	begin_meeting(recorder);
 	return true;
 }
@@ -152,12 +172,19 @@ bool
 checkpoint_log_page(struct recorder *recorder, uint32_t worker)
 {
 	struct recorder_shard *shard = &recorder->shards[worker];
+	uint64_t journaled;
 
 	if (!shard->has_page)
 		return true;
+	journaled = shard->job.journaled;
 	shard->has_page = false;
+	if (recorder->config.slots && jobs_last_whole(recorder, worker, journaled) < journaled) {
+		shard->job.cursor = shard->cursor; /* it shows half a group, and is read again */
+		return true;
+	}
 	recorder->checkpoint.page_bytes += shard->job.out_len;
-	return recorder_log_changes(recorder, worker, shard->job.written) && recorder_end_block(recorder) &&
+	return (!recorder->config.slots || jobs_log(recorder, worker, journaled)) &&
+	    recorder_log_writes(recorder, worker, shard->job.written) && recorder_end_block(recorder) &&
 	    (shard->job.out_len == 0 || recorder_append(recorder, shard->page, shard->job.out_len, false));
 }
 
@@ -190,6 +217,7 @@ finish(struct recorder *recorder)
 	state->log_bytes = recorder->writer.bytes - checkpoint->bytes_from;
 	state->saved_ms = recorder->writer.manifest.saved_ms;
 	state->checkpoints++;
+	recorder->wakes_core = recorder->config.slots != NULL;
 	state->failed = state->checkpointing = state->checkpoint_failed = false;
 	recorder_answer(recorder, &state->tickets[PERSISTENCE_CHECKPOINT].done, checkpoint->ticket);
 	if (recorder->stopping || !persistence_logs_changes(state))

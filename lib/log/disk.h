@@ -5,7 +5,7 @@
  *   was created, renamed or removed is certain only after sync_names(). A failed sync may have dropped written bytes,
  *   although a later one succeeds.
  * Errors: the text names the file. STATUS_UNAVAILABLE from open() means that the file does not exist.
- * Threads: one at a time.
+ * Threads: one at a time. Another one may replace a small file of its own meanwhile (manifest.h).
  */
 #ifndef LOG_DISK_H
 #define LOG_DISK_H

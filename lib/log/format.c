@@ -3,6 +3,9 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "base/check.h"
+#include "proto/slot_state.h"
+
 enum {
 	BLOCK_MAGIC = 0x474f4c53,    /* "SLOG" */
 	MANIFEST_MAGIC = 0x4e414d53, /* "SMAN" */
@@ -64,27 +67,68 @@ log_block_len(struct view bytes)
 	return body_len <= LOG_BODY_MAX ? LOG_HEADER_LEN + (uint32_t)body_len : 0;
 }
 
+bool
+log_record_next(struct reader *in, struct log_record *record)
+{
+	uint32_t len = reader_left(in) >= CHANGE_HEADER_LEN ? load_le32(in->at) : 0;
+	const uint8_t *at = len >= CHANGE_HEADER_LEN ? reader_take(in, len) : NULL;
+
+	in->failed |= at ? at[RECORD_DATABASE_AT] != 0 : reader_left(in) > 0;
+	if (!at || in->failed)
+		return false;
+	*record = (struct log_record){ at[RECORD_KIND_AT], view_of(at + CHANGE_HEADER_LEN, len - CHANGE_HEADER_LEN) };
+	return true;
+}
+
+uint8_t *
+log_record_begin(struct writer *out, enum log_record_kind kind)
+{
+	uint8_t *record = writer_take(out, CHANGE_HEADER_LEN);
+
+	CHECK(record);
+	memset(record, 0, CHANGE_HEADER_LEN);
+	record[RECORD_KIND_AT] = (uint8_t)kind;
+	return record;
+}
+
+void
+log_record_end(const struct writer *out, uint8_t *record)
+{
+	CHECK(!out->failed);
+	store_le32(record, (uint32_t)(out->at - record));
+}
+
+static bool
+is_known(const struct log_record *record, bool is_first)
+{
+	struct reader in = reader_of(record->body.data, record->body.len);
+	struct slot_state state = { 0 };
+	uint16_t slot;
+
+	if (record->kind == LOG_CLEAR)
+		return is_first && record->body.len == sizeof(struct slot_set);
+	if (record->kind != LOG_SLOT_STATES)
+		return record->kind == CHANGE_SET || record->kind == CHANGE_DELETE || record->kind == CHANGE_CAS ||
+		    change_names_slots(record->kind);
+	while (slot_state_next(&in, &slot, &state))
+		continue;
+	return !in.failed;
+}
+
 /* change_next() skips the kinds that it does not know, so these are checked first. */
 static bool
 has_known_records(struct view body)
 {
-	struct reader in = reader_of(body.data, body.len);
+	struct reader records = reader_of(body.data, body.len), changes = records;
+	struct log_record record;
 	struct change change;
 
-	for (uint32_t at = 0, len; at < body.len; at += len) {
-		const uint8_t *record = body.data + at;
-		uint8_t kind;
-
-		len = body.len - at >= CHANGE_HEADER_LEN ? load_le32(record) : 0;
-		if (len < CHANGE_HEADER_LEN || len > body.len - at || record[RECORD_DATABASE_AT] != 0)
+	for (bool is_first = true; log_record_next(&records, &record); is_first = false)
+		if (!is_known(&record, is_first))
 			return false;
-		kind = record[RECORD_KIND_AT];
-		if (kind != CHANGE_SET && kind != CHANGE_DELETE && kind != CHANGE_CAS)
-			return false;
-	}
-	while (change_next(&in, &change))
+	while (change_next(&changes, &change))
 		continue;
-	return !in.failed;
+	return !records.failed && !changes.failed;
 }
 
 enum log_parsed
@@ -111,13 +155,19 @@ log_block_parse(struct view bytes, uint64_t disk_id, struct log_block *block)
 
 /* --- the manifest ----------------------------------------------------------------------------- */
 
-void
-log_manifest_compose(const struct log_manifest *manifest, uint8_t bytes[LOG_MANIFEST_LEN])
+static uint32_t
+manifest_len(const struct log_manifest *manifest)
 {
-	struct writer out = writer_of(bytes + CHECKSUM_LEN, LOG_MANIFEST_LEN - CHECKSUM_LEN);
+	return manifest->of_cluster ? LOG_MANIFEST_CLUSTER_LEN : LOG_MANIFEST_LEN;
+}
+
+uint32_t
+log_manifest_compose(const struct log_manifest *manifest, uint8_t bytes[LOG_MANIFEST_CLUSTER_LEN])
+{
+	struct writer out = writer_of(bytes + CHECKSUM_LEN, LOG_MANIFEST_CLUSTER_LEN - CHECKSUM_LEN);
 
 	writer_le32(&out, MANIFEST_MAGIC);
-	writer_le16(&out, LOG_VERSION);
+	writer_le16(&out, manifest->of_cluster ? LOG_VERSION_CLUSTER : LOG_VERSION);
 	writer_le16(&out, manifest->flags);
 	writer_le64(&out, manifest->disk_id);
 	writer_le64(&out, manifest->first.segment);
@@ -128,7 +178,9 @@ log_manifest_compose(const struct log_manifest *manifest, uint8_t bytes[LOG_MANI
 	writer_le64(&out, manifest->expired_below);
 	writer_le64(&out, manifest->saved_ms);
 	put_stamp(&out, &manifest->stamp);
-	store_le64(bytes, checksum_of(bytes, LOG_MANIFEST_LEN, 0));
+	writer_bytes(&out, &manifest->cancelled, manifest_len(manifest) - LOG_MANIFEST_LEN);
+	store_le64(bytes, checksum_of(bytes, manifest_len(manifest), 0));
+	return manifest_len(manifest);
 }
 
 enum log_parsed
@@ -139,10 +191,11 @@ log_manifest_parse(struct view bytes, struct log_manifest *manifest)
 	uint32_t magic = reader_le32(&in);
 	uint16_t version = reader_le16(&in);
 
-	manifest->flags = reader_le16(&in);
+	*manifest = (struct log_manifest){ .flags = reader_le16(&in), .of_cluster = version == LOG_VERSION_CLUSTER };
 	if (in.failed || magic != MANIFEST_MAGIC || checksum != checksum_of(bytes.data, bytes.len, 0))
 		return LOG_GARBLED;
-	if (version != LOG_VERSION || bytes.len != LOG_MANIFEST_LEN || manifest->flags > (LOG_STOPPED | LOG_OUTDATED))
+	if ((version != LOG_VERSION && !manifest->of_cluster) || bytes.len != manifest_len(manifest) ||
+	    manifest->flags > (LOG_STOPPED | LOG_OUTDATED))
 		return LOG_UNKNOWN;
 	manifest->disk_id = reader_le64(&in);
 	manifest->first.segment = reader_le64(&in);
@@ -153,6 +206,7 @@ log_manifest_parse(struct view bytes, struct log_manifest *manifest)
 	manifest->expired_below = reader_le64(&in);
 	manifest->saved_ms = reader_le64(&in);
 	take_stamp(&in, &manifest->stamp);
+	memcpy(&manifest->cancelled, in.at, reader_left(&in));
 	if (manifest->first.segment > manifest->last_segment || manifest->first.segment > manifest->first.number)
 		return LOG_GARBLED;
 	return LOG_PARSED;

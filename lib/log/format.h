@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "proto/peer/change.h"
+#include "ring/slot.h"
 #include "store/flush.h"
 
 #define LOG_MANIFEST_NAME "manifest"
@@ -20,8 +21,10 @@
 
 enum {
 	LOG_VERSION = 1,
+	LOG_VERSION_CLUSTER = 2,   /* of the manifest; its blocks have more kinds of record */
 	LOG_HEADER_LEN = 72,
 	LOG_MANIFEST_LEN = 112,
+	LOG_MANIFEST_CLUSTER_LEN = LOG_MANIFEST_LEN + sizeof(struct slot_set),
 	LOG_PAGE_LEN = 4096,       /* the block after a sync starts a new page, so that no synced page is rewritten */
 	LOG_BODY_WANT = 256 << 10, /* a block ends with the record that reaches this length */
 	LOG_BODY_MAX = LOG_BODY_WANT + CHANGE_LEN_MAX,
@@ -45,6 +48,17 @@ struct log_block {
 	bool more; /* it counts only together with the next block */
 };
 
+/* Records that only the log of a cluster node has. They begin like changes, which skip them. */
+enum log_record_kind {
+	LOG_SLOT_STATES = 64, /* proto/slot_state.h */
+	LOG_CLEAR = 65,       /* a struct slot_set whose items, fences and deadlines are gone; first in its block */
+};
+
+struct log_record {
+	uint8_t kind;     /* enum change_kind or enum log_record_kind */
+	struct view body; /* what follows the header */
+};
+
 /* Where a block is, or would be. */
 struct log_place {
 	uint64_t segment, offset, number;
@@ -64,6 +78,8 @@ struct log_manifest {
 	uint64_t saved_ms;      /* date of the last checkpoint */
 	struct log_stamp stamp;
 	uint16_t flags;         /* enum log_manifest_flag */
+	bool of_cluster;        /* the node is a member of one */
+	struct slot_set cancelled; /* then: these slots of a snapshot are unusable, whatever it says */
 };
 
 enum log_parsed {
@@ -79,7 +95,14 @@ uint32_t log_block_len(struct view bytes);
 /* Checks the block at the start of `bytes`, with all its records. */
 enum log_parsed log_block_parse(struct view bytes, uint64_t disk_id, struct log_block *block);
 
-void log_manifest_compose(const struct log_manifest *manifest, uint8_t bytes[LOG_MANIFEST_LEN]);
+/* Returns the next record of a block's body. False: there is none, or it is malformed (in->failed). */
+bool log_record_next(struct reader *in, struct log_record *record);
+/* The record must fit. Write its body in between. */
+uint8_t *log_record_begin(struct writer *out, enum log_record_kind kind);
+void log_record_end(const struct writer *out, uint8_t *record);
+
+/* Returns the length. */
+uint32_t log_manifest_compose(const struct log_manifest *manifest, uint8_t bytes[LOG_MANIFEST_CLUSTER_LEN]);
 enum log_parsed log_manifest_parse(struct view bytes, struct log_manifest *manifest);
 
 /* "00000000000000000001.log". Returns `name`. */

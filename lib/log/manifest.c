@@ -1,24 +1,50 @@
 #include "log/manifest.h"
 
-#define FRESH_NAME LOG_MANIFEST_NAME ".new"
+#include <stdio.h>
+
 #define START_EMPTY "; without it the segments cannot be read. To start empty, remove the directory"
+
+enum status
+log_small_file_read(struct log_disk *disk, const char *name, uint8_t *bytes, uint32_t *len, struct error *error)
+{
+	struct log_file file;
+	enum status status = disk->open(disk, name, LOG_OPEN_READ, &file, error);
+
+	if (status != STATUS_OK)
+		return status;
+	*len = file.size < *len ? (uint32_t)file.size : *len;
+	status = disk->read(disk, &file, 0, bytes, *len, error);
+	disk->close(disk, &file);
+	return status;
+}
+
+enum status
+log_small_file_replace(struct log_disk *disk, const char *name, struct view bytes, struct error *error)
+{
+	char fresh[LOG_NAME_SIZE];
+	struct log_file file;
+	bool written;
+
+	snprintf(fresh, sizeof fresh, "%s.new", name);
+	if (disk->open(disk, fresh, LOG_OPEN_EMPTY, &file, error) != STATUS_OK)
+		return error->status;
+	written = disk->write(disk, &file, 0, bytes, error) == STATUS_OK && disk->sync(disk, &file, error) == STATUS_OK;
+	disk->close(disk, &file);
+	if (!written || disk->rename(disk, fresh, name, error) != STATUS_OK)
+		return error->status;
+	return disk->sync_names(disk, error);
+}
 
 enum status
 log_manifest_read(struct log_disk *disk, struct log_manifest *manifest, struct error *error)
 {
 	uint8_t bytes[LOG_PAGE_LEN]; /* a later release may write more */
+	uint32_t len = sizeof bytes;
+	enum status status = log_small_file_read(disk, LOG_MANIFEST_NAME, bytes, &len, error);
 	enum log_parsed parsed;
-	struct log_file file;
-	enum status status = disk->open(disk, LOG_MANIFEST_NAME, LOG_OPEN_READ, &file, error);
-	uint32_t len;
 
 	if (status == STATUS_UNAVAILABLE && disk->next_segment(disk, 0) != 0)
 		return error_set(error, STATUS_INVALID, "%s/" LOG_MANIFEST_NAME " is missing" START_EMPTY, disk->path);
-	if (status != STATUS_OK)
-		return status;
-	len = file.size < sizeof bytes ? (uint32_t)file.size : (uint32_t)sizeof bytes;
-	status = disk->read(disk, &file, 0, bytes, len, error);
-	disk->close(disk, &file);
 	if (status != STATUS_OK)
 		return status;
 	parsed = log_manifest_parse(view_of(bytes, len), manifest);
@@ -33,17 +59,8 @@ log_manifest_read(struct log_disk *disk, struct log_manifest *manifest, struct e
 enum status
 log_manifest_write(struct log_disk *disk, const struct log_manifest *manifest, struct error *error)
 {
-	uint8_t bytes[LOG_MANIFEST_LEN];
-	struct log_file file;
-	bool written;
+	uint8_t bytes[LOG_MANIFEST_CLUSTER_LEN];
 
-	log_manifest_compose(manifest, bytes);
-	if (disk->open(disk, FRESH_NAME, LOG_OPEN_EMPTY, &file, error) != STATUS_OK)
-		return error->status;
-	written = disk->write(disk, &file, 0, view_of(bytes, sizeof bytes), error) == STATUS_OK &&
-	    disk->sync(disk, &file, error) == STATUS_OK;
-	disk->close(disk, &file);
-	if (!written || disk->rename(disk, FRESH_NAME, LOG_MANIFEST_NAME, error) != STATUS_OK)
-		return error->status;
-	return disk->sync_names(disk, error);
+	return log_small_file_replace(disk, LOG_MANIFEST_NAME, view_of(bytes, log_manifest_compose(manifest, bytes)),
+	    error);
 }

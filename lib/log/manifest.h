@@ -17,4 +17,10 @@ enum status log_manifest_read(struct log_disk *disk, struct log_manifest *manife
 enum status log_manifest_write(struct log_disk *disk, const struct log_manifest *manifest,
     struct error *error) MUST_USE;
 
+/* The same for any small file. Reads its first *len bytes at most, and sets *len. */
+enum status log_small_file_read(struct log_disk *disk, const char *name, uint8_t *bytes, uint32_t *len,
+    struct error *error) MUST_USE;
+enum status log_small_file_replace(struct log_disk *disk, const char *name, struct view bytes,
+    struct error *error) MUST_USE;
+
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/mutation.h"
 #include "log/reader.h"
 #include "replication/staged_change.h"
 
@@ -24,16 +25,24 @@ recorder_answer(struct recorder *recorder, _Atomic uint64_t *counter, uint64_t t
 		return;
 	atomic_store(counter, ticket);
 	recorder->waking = (1u << recorder->worker_count) - 1;
+	recorder->wakes_core = recorder->config.slots != NULL;
 }
 
 uint64_t
 recorder_count_writes(const struct recorder *recorder)
 {
+	const struct journal *journal = recorder->config.state->journal;
 	uint64_t writes = 0;
 
 	for (uint32_t w = 0; w < recorder->worker_count; w++)
-		writes += store_submitted(recorder->config.store, w);
+		writes += store_submitted(recorder->config.store, w) + (journal ? journal->shards[w].count : 0);
 	return writes;
+}
+
+bool
+recorder_is_recording(const struct recorder *recorder)
+{
+	return recorder->writer.attached || recorder->phase == RECORDER_WALKING;
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -46,6 +55,8 @@ recorder_append(struct recorder *recorder, uint8_t *bytes, uint32_t body_len, bo
 	if (recorder->dirty.since_ns == 0)
 		recorder->dirty.since_ns = recorder->now.mono_ns;
 	recorder->seal_ns = recorder->now.mono_ns + SEAL_NS;
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		recorder->shards[w].sealable_job = recorder->shards[w].synced.job;
 	return log_writer_append(&recorder->writer, bytes, body_len, more, &stamp, &recorder->error) == STATUS_OK;
 }
 
@@ -55,51 +66,115 @@ write_block(struct recorder *recorder, bool more)
 	uint32_t body_len = recorder->body_len;
 
 	recorder->body_len = 0;
-	recorder->flushed = false;
+	recorder->flushed = more;
 	return recorder_append(recorder, recorder->block, body_len, more);
 }
 
 bool
+recorder_make_room(struct recorder *recorder, uint32_t len_max, struct writer *out)
+{
+	if (recorder->body_len >= len_max && !write_block(recorder, true))
+		return false;
+	*out = writer_of(recorder->block + LOG_HEADER_LEN + recorder->body_len, CHANGE_LEN_MAX);
+	return true;
+}
+
+void
+recorder_put(struct recorder *recorder, const struct writer *out)
+{
+	CHECK(!out->failed);
+	recorder->body_len = (uint32_t)(out->at - recorder->block) - LOG_HEADER_LEN;
+}
+
+bool
+recorder_put_change(struct recorder *recorder, const struct change *change)
+{
+	struct writer out;
+
+	if (!recorder_is_recording(recorder))
+		return true;
+	if (!recorder_make_room(recorder, LOG_BODY_WANT, &out))
+		return false;
+	change_compose(&out, change);
+	recorder_put(recorder, &out);
+	return true;
+}
+
+static bool
+log_slot_states(struct recorder *recorder)
+{
+	struct log_slots *slots = recorder->config.slots;
+	struct writer out;
+	bool has_fence = !MUTATED(&recorder->config, FENCES_NOT_LOGGED);
+
+	do {
+		if (!recorder_make_room(recorder, LOG_BODY_WANT, &out))
+			return false;
+		has_fence = has_fence && log_slots_compose_fence(slots, recorder->config.store, &out);
+		if (!has_fence)
+			log_slots_compose(slots, &out);
+		recorder_put(recorder, &out);
+	} while (has_fence);
+	return true;
+}
+
+/* A group of blocks must end with one that has no `more`, even if that is empty. */
+bool
 recorder_end_block(struct recorder *recorder)
 {
+	if (!recorder_is_recording(recorder))
+		return true;
+	if (recorder->config.slots && !log_slot_states(recorder))
+		return false;
 	return (recorder->body_len == 0 && !recorder->flushed) || write_block(recorder, false);
 }
 
 bool
-recorder_log_changes(struct recorder *recorder, uint32_t worker, uint64_t upto)
+recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto)
 {
+	const struct journal *journal = recorder->config.state->journal;
 	struct recorder_shard *shard = &recorder->shards[worker];
 
-	for (; shard->logged < upto; shard->logged++) {
+	for (; shard->logged.write < upto; shard->logged.write++) {
 		struct store_change write;
 		struct change change;
-		struct writer out;
 
-		store_change(recorder->config.store, worker, shard->logged + 1, &write);
+		store_change(recorder->config.store, worker, shard->logged.write + 1, &write);
 		recorder->dirty.changes++;
 		recorder->flushed |= write.kind == CHANGE_FLUSH_SLOTS;
-		if (write.kind != CHANGE_SET && write.kind != CHANGE_DELETE)
+		if (write.kind != CHANGE_SET && write.kind != CHANGE_DELETE && write.kind != CHANGE_FLUSH_LATER)
 			continue;
-		if (recorder->body_len >= LOG_BODY_WANT && !write_block(recorder, true))
-			return false;
 		change = staged_change_of(&write);
-		out = writer_of(recorder->block + LOG_HEADER_LEN + recorder->body_len, CHANGE_LEN_MAX);
-		change_compose(&out, &change);
-		CHECK(!out.failed);
-		recorder->body_len += change_len(&change);
+		if (!recorder_put_change(recorder, &change))
+			return false;
+		if (journal && write.kind != CHANGE_FLUSH_LATER)
+			log_slots_advance(recorder->config.slots, write.slot, (struct slot_position){
+			    journal->led_epochs[write.slot], upto, slot_leader_of(journal->boot) });
 	}
 	return true;
 }
 
-/* The writes of a worker that is reading a page wait, because some of them belong before that page. */
+/* The writes are counted first, so that no job is missed that came before one of them. */
+bool
+recorder_log_work(struct recorder *recorder, uint32_t worker)
+{
+	const struct journal *journal = recorder->config.state->journal;
+	uint64_t submitted = store_submitted(recorder->config.store, worker);
+	uint64_t count = journal ? journal->shards[worker].count : 0;
+
+	if (journal && !jobs_log(recorder, worker, jobs_last_whole(recorder, worker, count)))
+		return false;
+	return recorder->shards[worker].logged.job < count || recorder_log_writes(recorder, worker, submitted);
+}
+
+/* The work of a worker that is reading a page waits, because some of it belongs before that page. */
 static bool
 log_all_changes(struct recorder *recorder)
 {
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		if (recorder->phase == RECORDER_WALKING && recorder->shards[w].away)
 			continue;
-		if (!checkpoint_log_page(recorder, w) ||
-		    !recorder_log_changes(recorder, w, store_submitted(recorder->config.store, w)))
+		if (!checkpoint_log_page(recorder, w) || !recorder_log_work(recorder, w))
 			return false;
 	}
 	return recorder_end_block(recorder);
@@ -127,8 +202,10 @@ begin_batch(struct recorder *recorder)
 	recorder->syncing.block = recorder->writer.at.number - 1;
 	recorder->syncing_bytes = recorder->writer.bytes;
 	recorder->dirty = (struct recorder_batch){ .ticket = recorder->dirty.ticket };
-	for (uint32_t w = 0; w < recorder->worker_count; w++)
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		recorder->shards[w].syncing = recorder->shards[w].logged;
+		recorder->shards[w].sealing_job = recorder->shards[w].sealable_job;
+	}
 }
 
 static void
@@ -136,8 +213,11 @@ end_batch(struct recorder *recorder)
 {
 	struct persistence_state *state = recorder->config.state;
 
-	for (uint32_t w = 0; w < recorder->worker_count; w++)
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		recorder->shards[w].synced = recorder->shards[w].syncing;
+		if (recorder->writer.attached)
+			recorder->shards[w].sealed_job = recorder->shards[w].sealing_job;
+	}
 	if (recorder->writer.attached)
 		recorder_answer(recorder, &state->tickets[PERSISTENCE_SYNC].done, recorder->syncing.ticket);
 	state->syncs += recorder->syncing.since_ns != 0;
@@ -156,7 +236,7 @@ recorder_on_all_synced(struct recorder *recorder)
 static bool
 owes_sync(const struct recorder *recorder, uint32_t worker)
 {
-	return recorder->config.state->durable[worker] > recorder->shards[worker].synced;
+	return recorder->config.state->durable[worker] > recorder->shards[worker].synced.write;
 }
 
 static bool
@@ -169,12 +249,28 @@ is_sync_due(const struct recorder *recorder)
 		return true;
 	if (!recorder->writer.attached)
 		return false;
-	for (uint32_t w = 0; w < recorder->worker_count; w++)
-		if (owes_sync(recorder, w))
+	for (uint32_t w = 0; w < recorder->worker_count; w++) {
+		const struct recorder_shard *shard = &recorder->shards[w];
+
+		if (owes_sync(recorder, w) || shard->durable_job > shard->synced.job || shard->barrier_job > shard->sealed_job)
 			return true;
+	}
 	return config->state->mode == PERSISTENCE_ALWAYS || dirty->changes >= config->sync_changes ||
 	    dirty->ticket > config->state->tickets[PERSISTENCE_SYNC].done ||
 	    recorder->now.mono_ns >= dirty->since_ns + config->sync_ns;
+}
+
+/* Whether a barrier waits for a block that says what has been synced since the last one. */
+static bool
+is_seal_wanted(const struct recorder *recorder)
+{
+	for (uint32_t w = 0; recorder->writer.attached && w < recorder->worker_count; w++) {
+		const struct recorder_shard *shard = &recorder->shards[w];
+
+		if (shard->sealable_job < shard->barrier_job && shard->sealable_job < shard->synced.job)
+			return true;
+	}
+	return false;
 }
 
 static bool
@@ -188,9 +284,11 @@ follow_syncs(struct recorder *recorder)
 		return true;
 	if (recorder->syncing.block != 0)
 		end_batch(recorder);
-	if (recorder->dirty.since_ns == 0) {
+	if (recorder->dirty.since_ns == 0)
 		recorder_on_all_synced(recorder);
-	} else if (is_sync_due(recorder)) {
+	if (is_seal_wanted(recorder) && !write_block(recorder, false))
+		return false;
+	if (recorder->dirty.since_ns != 0 && is_sync_due(recorder)) {
 		begin_batch(recorder);
 		log_writer_begin_sync(writer);
 	}
@@ -212,12 +310,6 @@ seal_if_idle(struct recorder *recorder)
 /* --- commit points ---------------------------------------------------------------------------- */
 
 static bool
-is_recording(const struct recorder *recorder)
-{
-	return recorder->writer.attached || recorder->phase == RECORDER_WALKING;
-}
-
-static bool
 is_disk_behind(const struct recorder *recorder)
 {
 	uint64_t since_ns = recorder->syncing.since_ns ? recorder->syncing.since_ns : recorder->dirty.since_ns;
@@ -229,7 +321,22 @@ static void
 set_commit(struct recorder *recorder, uint32_t worker, uint64_t number)
 {
 	atomic_store_explicit(&recorder->config.commits[worker], number, memory_order_release);
-	recorder->waking |= 1u << worker;
+	if (recorder->config.slots)
+		recorder->wakes_core = true;
+	else
+		recorder->waking |= 1u << worker;
+}
+
+static void
+release_jobs(struct recorder *recorder, uint32_t worker, bool needs_sync)
+{
+	_Atomic uint64_t *safe = &recorder->config.state->journal->shards[worker].safe;
+	uint64_t upto = jobs_last_safe(recorder, worker, needs_sync);
+
+	if (upto <= *safe)
+		return;
+	*safe = upto;
+	recorder->wakes_core = true;
 }
 
 static void
@@ -238,14 +345,19 @@ advance_commits(struct recorder *recorder)
 	bool needs_sync = recorder->writer.attached &&
 	    (recorder->config.state->mode == PERSISTENCE_ALWAYS || is_disk_behind(recorder));
 
-	if (checkpoint_is_behind(recorder))
+	if (checkpoint_is_behind(recorder) || (recorder->config.slots && recorder->config.state->failed &&
+	    !MUTATED(&recorder->config, FAILED_DISK_ACKS)))
 		return;
+	if (recorder->config.written && recorder->writer.attached)
+		*recorder->config.written = recorder->writer.at.number;
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		bool waits = needs_sync || (recorder->writer.attached && owes_sync(recorder, w));
-		uint64_t upto = waits ? recorder->shards[w].synced : recorder->shards[w].logged;
+		uint64_t upto = waits ? recorder->shards[w].synced.write : recorder->shards[w].logged.write;
 
 		if (upto > atomic_load_explicit(&recorder->config.commits[w], memory_order_relaxed))
 			set_commit(recorder, w, upto);
+		if (recorder->config.slots)
+			release_jobs(recorder, w, is_disk_behind(recorder));
 	}
 }
 
@@ -253,7 +365,7 @@ void
 recorder_release_workers(struct recorder *recorder)
 {
 	log_writer_detach(&recorder->writer);
-	for (uint32_t w = 0; w < recorder->worker_count; w++)
+	for (uint32_t w = 0; !recorder->config.slots && w < recorder->worker_count; w++)
 		set_commit(recorder, w, UINT64_MAX);
 }
 
@@ -279,24 +391,56 @@ on_disk_error(struct recorder *recorder)
 		return;
 	}
 	state->failed = true;
+	recorder->wakes_core = recorder->config.slots != NULL;
+	if (recorder->config.written)
+		*recorder->config.written = UINT64_MAX;
 	recorder->waking = (1u << recorder->worker_count) - 1;
 	recorder->retry_ns = recorder->now.mono_ns;
 	log_writer_detach(&recorder->writer);
 }
 
+/* A failure leaves the barriers waiting, and spares a snapshot that is being written. */
+static void
+cancel_slots(struct recorder *recorder)
+{
+	struct log_writer *writer = &recorder->writer;
+
+	if (recorder->has_cancelled && recorder->now.mono_ns >= recorder->cancel_retry_ns) {
+		struct log_manifest manifest = writer->manifest;
+		bool may_have_snapshot = manifest.first.segment != 0 || recorder->config.state->errors > 0;
+
+		slot_set_add_all(&manifest.cancelled, &recorder->cancelled);
+		recorder->has_cancelled =
+		    may_have_snapshot && log_writer_set_manifest(writer, &manifest, &recorder->error) != STATUS_OK;
+		recorder->has_error |= recorder->has_cancelled;
+		recorder->cancel_retry_ns = recorder->has_cancelled ? recorder->now.mono_ns + NS_PER_SEC : 0;
+	}
+	if (recorder->has_cancelled)
+		return;
+	recorder->cancelled = (struct slot_set){ { 0 } };
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		recorder->shards[w].sealed_job = recorder->shards[w].logged.job;
+}
+
 static bool
 record(struct recorder *recorder)
 {
+	const struct persistence_state *state = recorder->config.state;
+	const bool follows_snapshots = recorder->config.slots && !persistence_logs_changes(state);
+
 	if (!checkpoint_prepare(recorder))
 		return false;
-	if (!is_recording(recorder))
+	if (!recorder_is_recording(recorder) && !follows_snapshots && !MUTATED(&recorder->config, FAILED_DISK_ACKS))
 		return true;
 	/* The ticket is read first, so that the writes before it are among those that are logged now. */
-	recorder->dirty.ticket = recorder->config.state->tickets[PERSISTENCE_SYNC].asked;
-	if (!log_all_changes(recorder) || !roll_if_long(recorder) ||
-	    (recorder->writer.attached && !seal_if_idle(recorder)) || !follow_syncs(recorder))
+	recorder->dirty.ticket = state->tickets[PERSISTENCE_SYNC].asked;
+	if (!log_all_changes(recorder))
 		return false;
-	if (!checkpoint_continue(recorder))
+	if (follows_snapshots)
+		cancel_slots(recorder);
+	if (recorder_is_recording(recorder) && (!roll_if_long(recorder) ||
+	    (recorder->writer.attached && !seal_if_idle(recorder)) || !follow_syncs(recorder) ||
+	    !checkpoint_continue(recorder)))
 		return false;
 	advance_commits(recorder);
 	return true;
@@ -419,6 +563,18 @@ take_over_snapshot(struct recorder *recorder, struct error *error)
 	return log_writer_set_manifest(&recorder->writer, &manifest, error);
 }
 
+/* The loader may have lowered grades. These must be on the disk before the log's tail is vouched for again. */
+static bool
+log_lowered_grades(struct recorder *recorder, const struct log_stamp *stamp)
+{
+	if (!recorder_end_block(recorder) ||
+	    log_writer_publish(&recorder->writer, 0, stamp, 0, &recorder->error) != STATUS_OK)
+		return false;
+	recorder_on_all_synced(recorder);
+	*recorder->config.written = recorder->writer.at.number;
+	return true;
+}
+
 static enum status
 take_over_log(struct recorder *recorder, struct error *error)
 {
@@ -435,6 +591,8 @@ take_over_log(struct recorder *recorder, struct error *error)
 	if ((persistence_logs_changes(state) ? log_writer_attach(writer, &stamp, error) :
 	    take_over_snapshot(recorder, error)) != STATUS_OK)
 		return error->status;
+	if (recorder->config.slots && writer->attached && !log_lowered_grades(recorder, &stamp))
+		return error_set(error, recorder->error.status, "%s", recorder->error.text);
 	state->saved_ms = writer->manifest.saved_ms;
 	state->log_bytes = log_size(writer->disk, &writer->manifest);
 	recorder->log_bytes_from = writer->bytes - state->log_bytes;
@@ -456,6 +614,8 @@ recorder_create(const struct recorder_config *config, struct log_disk *disk, con
 	recorder->worker_count = store_shard_count(config->store);
 	recorder->snapshot_due_ns = now.mono_ns + config->snapshot_ns;
 	recorder->seal_ns = UINT64_MAX;
+	if (config->written && (!persistence_logs_changes(config->state) || *config->written > end.number))
+		*config->written = UINT64_MAX;
 	memset(&recorder->slots, 0xff, sizeof recorder->slots);
 	log_writer_init(&recorder->writer, disk, manifest, end);
 	if (take_memory(recorder) && take_over_log(recorder, error) == STATUS_OK)

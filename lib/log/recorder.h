@@ -6,6 +6,10 @@
  *     batch     when the kernel has the block, so that it survives the process. A sync follows soon
  *     always    when the block is synced. All writes that arrive during one sync share the next one
  *     snapshot  at once, because changes are logged only during a checkpoint
+ * In a cluster: the control core reads the staged writes too, and takes the recorder's commit points as one more limit.
+ *   The recorder also logs the jobs of replication (jobs.c) and each slot's state (slots.h). It follows the workers
+ *   even while nothing is logged, so there is no MEETING. After a disk error it lets nothing be acknowledged until
+ *   there is a new log.
  * Checkpoints: the recorder begins a new segment, and has every worker read its shard page by page (proto/repl_job.h).
  *   Pages and live changes go into the log in the order in which they happened. When all shards are read, the manifest
  *   drops the older segments. A snapshot is a checkpoint that continues no log; it shows the state at its end.
@@ -33,7 +37,9 @@
 
 #include "base/mail.h"
 #include "base/now.h"
+#include "log/slots.h"
 #include "log/writer.h"
+#include "proto/journal.h"
 #include "proto/persistence.h"
 #include "proto/repl_job.h"
 #include "store/store.h"
@@ -50,6 +56,15 @@ struct recorder_config {
 	uint64_t snapshot_ns;            /* snapshot: the interval; 0: only when asked for, and at the stop */
 	uint64_t checkpoint_bytes;       /* a shorter log gets no checkpoint. A segment is half as long */
 	uint32_t page_bytes;             /* of items that a worker reads in one job; at most LOG_BODY_WANT */
+	/* In a cluster, else NULL. */
+	struct log_slots *slots;         /* as the loader has left them */
+	_Atomic uint64_t *written;       /* memory that outlives the process, but not the page cache (startup.h) */
+	uint32_t mutation;
+};
+
+/* A point in a worker's work: its writes and the jobs of its journal up to these. */
+struct recorder_point {
+	uint64_t write, job;
 };
 
 enum recorder_phase { RECORDER_IDLE, RECORDER_MEETING, RECORDER_WALKING };
@@ -59,9 +74,13 @@ struct recorder_shard {
 	struct mail *mail;
 	struct repl_job job;
 	uint8_t *page;    /* a block, into which the worker reads */
-	uint64_t logged;  /* the worker's last write that is in the log, or needs not be */
-	uint64_t syncing; /* `logged` when the running sync began */
-	uint64_t synced;
+	uint64_t cursor;  /* at which that page begins */
+	struct recorder_point logged;  /* it is in the log, or needs not be */
+	struct recorder_point syncing; /* `logged` when the running sync began */
+	struct recorder_point synced;
+	uint64_t durable_job, barrier_job; /* the last ones that wait for a sync, and for a seal */
+	/* A block says that the jobs up to this one are synced; that block is being synced; it is synced. */
+	uint64_t sealable_job, sealing_job, sealed_job;
 	bool away;        /* the worker has the mail */
 	bool has_page;    /* it has come back with a page that is not logged yet */
 };
@@ -83,9 +102,10 @@ struct recorder_checkpoint {
 };
 
 struct recorder {
-	/* results of a step; the caller clears `sending`, `waking` and `has_error` */
+	/* results of a step; the caller clears `sending`, `waking`, `wakes_core` and `has_error` */
 	uint32_t sending;     /* bit w: shards[w].mail is to be sent to worker w */
 	uint32_t waking;      /* bit w: worker w has news */
+	bool wakes_core;
 	uint64_t deadline_ns;
 	bool has_error;
 	struct error error;
@@ -99,6 +119,9 @@ struct recorder {
 	struct recorder_checkpoint checkpoint;
 	struct recorder_batch dirty, syncing;
 	struct slot_set slots; /* all */
+	struct slot_set cancelled; /* slots that the manifest must cancel in the snapshot */
+	bool has_cancelled;
+	uint64_t cancel_retry_ns;
 	uint8_t *block;        /* of changes */
 	uint32_t body_len;
 	bool flushed;          /* the next block must be written even if it is empty */

@@ -1,5 +1,5 @@
 /*
- * recorder_state.h - what recorder.c and checkpoint.c share; private to lib/log.
+ * recorder_state.h - what recorder.c, checkpoint.c and jobs.c share; private to lib/log.
  *
  * A function that does something to the log returns false if the disk has failed, and sets recorder->error.
  */
@@ -9,20 +9,38 @@
 #include "log/recorder.h"
 
 struct log_stamp recorder_stamp(const struct recorder *recorder);
+/* Whether there is a log or a snapshot to write to. Otherwise the functions that log only keep the slots' states. */
+bool recorder_is_recording(const struct recorder *recorder);
+/* Sets *out to room for one record. The open block is continued in another if it has `len_max` bytes. */
+bool recorder_make_room(struct recorder *recorder, uint32_t len_max, struct writer *out) MUST_USE;
+/* Adds what was written there to the open block. */
+void recorder_put(struct recorder *recorder, const struct writer *out);
+bool recorder_put_change(struct recorder *recorder, const struct change *change) MUST_USE;
 /* Logs a worker's writes up to `upto`, which must be the end of one of its rounds. They may stay in the open block. */
-bool recorder_log_changes(struct recorder *recorder, uint32_t worker, uint64_t upto) MUST_USE;
+bool recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto) MUST_USE;
+/* The same for all that the worker has done, as far as its groups are whole. */
+bool recorder_log_work(struct recorder *recorder, uint32_t worker) MUST_USE;
 /* Writes the open block, if it has anything. */
 bool recorder_end_block(struct recorder *recorder) MUST_USE;
 /* `bytes` as in log_writer_append(). */
 bool recorder_append(struct recorder *recorder, uint8_t *bytes, uint32_t body_len, bool more) MUST_USE;
 /* Everything that is logged has been synced. */
 void recorder_on_all_synced(struct recorder *recorder);
-/* Closes the log, and lets the workers commit by themselves. */
+/* Closes the log, and lets a single node's workers commit by themselves. */
 void recorder_release_workers(struct recorder *recorder);
 /* Raises a ticket's counter, and wakes the workers for it. */
 void recorder_answer(struct recorder *recorder, _Atomic uint64_t *counter, uint64_t ticket);
-/* The number of writes that all workers have staged. */
+/* The number of writes that all workers have staged, and of the jobs in their journals. */
 uint64_t recorder_count_writes(const struct recorder *recorder);
+
+/* The last job up to number `count` that ends a group, or else the last one that is logged. */
+uint64_t jobs_last_whole(const struct recorder *recorder, uint32_t worker, uint64_t count);
+/* Logs a worker's jobs up to this one, each behind the writes before it. */
+bool jobs_log(struct recorder *recorder, uint32_t worker, uint64_t upto) MUST_USE;
+/* For a worker that has stopped in the middle of a group. Its shard is no state of those slots, so they are unusable. */
+void jobs_give_up_group(struct recorder *recorder, uint32_t worker);
+/* The last job that is as safe as it asks to be. `needs_sync`: none is before it is synced. */
+uint64_t jobs_last_safe(const struct recorder *recorder, uint32_t worker, bool needs_sync);
 
 bool checkpoint_is_asked_for(const struct recorder *recorder);
 /* Begins a checkpoint if one is due, and moves on to the walk. */

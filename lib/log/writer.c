@@ -186,6 +186,7 @@ log_writer_publish(struct log_writer *writer, uint64_t first, const struct log_s
 		return error->status;
 	manifest = manifest_until_here(writer, stamp);
 	manifest.flags = flags;
+	manifest.cancelled = (struct slot_set){ { 0 } };
 	if (first != 0) {
 		manifest.first = (struct log_place){ .segment = first, .number = first };
 		manifest.saved_ms = stamp->wall_ms + (uint64_t)stamp->stepped_ms;

@@ -4,6 +4,15 @@
  */
 #include "node/state.h"
 
+#define SPREAD_NS (2 * NS_PER_SEC) /* at most, for all running nodes to get the table that stops them */
+
+/* Whether this node's next process can offer the keys of this one. */
+static bool
+counts_on_disk(const struct node_logic *logic)
+{
+	return logic->config.persistence && logic->config.cluster->authority.committed.has_disks;
+}
+
 static ON_CORE enum node_halt
 begin_halt(struct node_logic *logic, struct node_action *action)
 {
@@ -11,7 +20,8 @@ begin_halt(struct node_logic *logic, struct node_action *action)
 	const struct replication *repl = &logic->replication;
 
 	departure_begin(&logic->departure, &cluster->config, logic->now.mono_ns);
-	if (repl->ring && repl->replicated && repl->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE)
+	if (repl->ring && repl->replicated && (counts_on_disk(logic) ? cluster->standing <= PEER_ALIVE :
+	    repl->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE))
 		return HALT_RESYNCS;
 	if (node_logic_is_alone(logic))
 		return HALT_ALONE;
@@ -44,6 +54,15 @@ continue_drain(struct node_logic *logic)
 	return phase == DEPARTURE_DONE ? HALT_DRAINED : phase == DEPARTURE_EXPIRED ? HALT_DRAIN_EXPIRED : HALT_DRAINS;
 }
 
+/* Whether no other node can take over any of the slots that this node has, and none is being resynced from it. */
+static bool
+is_alone_in_sync(const struct node_logic *logic)
+{
+	const struct stake *stake = &logic->survey.stake;
+
+	return stake->held > 0 && stake->held == stake->sole && stake->resyncing == 0;
+}
+
 static ON_CORE enum node_halt
 continue_handover(struct node_logic *logic)
 {
@@ -56,7 +75,26 @@ continue_handover(struct node_logic *logic)
 
 	logic->replication.reports_due |= logic->replication.halts != withdraws;
 	logic->replication.halts = withdraws;
+	if (withdraws && phase != DEPARTURE_DONE && counts_on_disk(logic) &&
+	    (phase == DEPARTURE_EXPIRED || is_alone_in_sync(logic)))
+		return HALT_ON_DISK;
 	return halts[phase];
+}
+
+static enum node_halt
+stop_with_cluster(struct node_logic *logic)
+{
+	const struct cluster *cluster = logic->config.cluster;
+
+	logic->replication.halts = true;
+	for (uint16_t i = 0; i < cluster->members.count && logic->now.mono_ns < logic->stopped_ns + SPREAD_NS; i++) {
+		const struct member *member = members_at(&cluster->members, i);
+
+		if (member != cluster->self && member->record.state < PEER_SUSPECTED &&
+		    member->epoch < cluster_topology(cluster)->epoch)
+			return HALT_WITH_CLUSTER;
+	}
+	return HALT_ON_DISK;
 }
 
 void
@@ -64,8 +102,14 @@ halt_step(struct node_logic *logic, struct node_action *action)
 {
 	uint8_t halt = atomic_load_explicit(&logic->halt, memory_order_relaxed);
 
+	if (logic->stopped_ns == 0 && cluster_is_stopped(logic->config.cluster))
+		logic->stopped_ns = logic->now.mono_ns;
 	if (halt == HALT_NONE || halt >= HALT_DONE)
 		return;
+	if (logic->stopped_ns != 0) {
+		atomic_store(&logic->halt, stop_with_cluster(logic));
+		return;
+	}
 	if (halt == HALT_WANTED)
 		halt = begin_halt(logic, action);
 	if (halt == HALT_DRAINS)

@@ -1,6 +1,7 @@
 /* Setup and teardown, and the dispatch of events to the other parts. */
 #include "node/logic.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/state.h"
@@ -16,20 +17,22 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 	const struct replication_config replication = { .self = self, .worker_count = own->workers,
 		.peers_max = own->members_max, .store = config->store,
 		.silent_ns = SILENT_HEARTBEATS * own->heartbeat_ns, .memory = config->changes_bytes,
-		.backlog = config->backlog_bytes, .mutation = own->mutation };
+		.backlog = config->backlog_bytes, .persistence = config->persistence, .logged = config->logged,
+		.mutation = own->mutation };
 	const struct forward_config forward = { .self = self, .boot = own->boot, .worker_count = own->workers,
 		.mutation = own->mutation };
 
 	memset(logic, 0, sizeof *logic);
 	logic->config = *config;
 	atomic_init(&logic->published.condition, NODE_NOT_JOINED);
-	if (!tables_init(logic) || !replication_init(&logic->replication, &replication))
+	if (!tables_init(logic) || !disks_init(logic) || !replication_init(&logic->replication, &replication))
 		goto no_replication;
 	if (watch_init(&logic->watch, self, own->boot, config->relays) && forward_init(&logic->forward, &forward))
 		return true;
 	watch_deinit(&logic->watch);
 	replication_deinit(&logic->replication);
 no_replication:
+	free(logic->reports.bytes);
 	tables_deinit(logic);
 	return false;
 }
@@ -40,6 +43,7 @@ node_logic_deinit(struct node_logic *logic)
 	forward_deinit(&logic->forward);
 	watch_deinit(&logic->watch);
 	replication_deinit(&logic->replication);
+	free(logic->reports.bytes);
 	tables_deinit(logic);
 }
 
@@ -52,6 +56,7 @@ node_logic_connect(const struct node_logic *logic, uint32_t worker, struct serve
 	config->condition = &logic->published.condition;
 	config->commit = replicates ? &logic->published.commit[worker] : NULL;
 	config->lease_ns = replicates ? &logic->published.lease_ns : NULL;
+	config->persistence = logic->config.persistence;
 	config->replica = replicates ? &logic->replication.readable : NULL;
 }
 
@@ -77,7 +82,8 @@ dispatch_action(struct node_logic *logic, const struct cluster_action *action)
 	logic->table_dirty |= action->kind == CLUSTER_NEWS || action->kind == CLUSTER_TOPOLOGY;
 	if (action->kind == CLUSTER_NEWS)
 		logic->over |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_LEFT;
-	if (!tracking_on_action(logic, action) && !replication_on_action(logic, action))
+	if (!tracking_on_action(logic, action) && !disks_on_action(logic, action) &&
+	    !replication_on_action(logic, action))
 		forwarding_on_action(logic, action);
 }
 

@@ -41,6 +41,14 @@ enum {
 	NODE_MAILS_BURST = 128, /* mails in one action */
 };
 
+/* The votes on their way to the disk. The core fills it when `saved` equals `wanted`; another thread then saves it. */
+struct node_votes {
+	uint8_t *bytes;         /* room for CLUSTER_VOTES_LEN_MAX */
+	uint32_t len;
+	uint64_t floor;         /* cluster_epoch_floor(), which must be on the disk too */
+	_Atomic uint64_t wanted, saved;
+};
+
 struct node_logic_config {
 	struct cluster *cluster;         /* initialized; only node_logic_event() and rounds step it from now on */
 	struct cluster_actions *actions; /* receives the result of each step of the cluster */
@@ -52,6 +60,10 @@ struct node_logic_config {
 	bool hosted;                     /* worker 0 runs the rounds, so its mails need no mailbox */
 	uint64_t changes_bytes;          /* replication_config.memory */
 	uint32_t backlog_bytes;          /* replication_config.backlog */
+	/* With a log, else NULL. Its thread wakes the core when it raises a commit point or the journal's `safe`. */
+	struct persistence_state *persistence;
+	const _Atomic uint64_t *logged;  /* recorder_config.commits */
+	struct node_votes *votes;
 };
 
 enum node_action_kind {
@@ -65,6 +77,8 @@ enum node_action_kind {
 	NODE_SILENT,        /* this leader has reported that replica `member` acknowledges nothing */
 	NODE_FLUSH_PACKETS, /* the packets of this round must leave now, because the next step can take milliseconds */
 	NODE_PUBLISHED,     /* a table, commit point or lease was published: wake the workers in `wake` */
+	NODE_SAVE_VOTES,    /* wake the thread that saves config.votes, which wakes the core when it is done */
+	NODE_WAKE_LOG,
 };
 
 /* An action is valid until the next step. */
@@ -81,6 +95,7 @@ struct node_action {
 enum node_halt {
 	HALT_NONE = 0,
 	HALT_WANTED,        /* any thread stores this; rounds store all later states */
+	HALT_WITH_CLUSTER,  /* the operator has stopped the cluster, and other nodes may not know it yet */
 	HALT_RESYNCS,       /* it stays in the in-sync sets until a resync has finished */
 	HALT_UNDER_WAY,     /* other nodes are taking over the lead */
 	HALT_DRAINS,        /* other nodes are getting its slots */
@@ -89,6 +104,7 @@ enum node_halt {
 	HALT_DRAINED,
 	HALT_DRAIN_EXPIRED, /* nobody took its slots in time */
 	HALT_ALONE,         /* there is no other node */
+	HALT_ON_DISK,       /* it stays the owner of keys that no other node has, or the whole cluster stops */
 };
 
 /* The state that workers read (struct serve_config). Only publish.c writes it. */
@@ -103,6 +119,27 @@ struct node_table {
 	struct serve_ring *ring;
 	bool used;
 	uint64_t stamp; /* a table that was replaced is free once reclaim_completed() > stamp */
+};
+
+/* What this node tells the voters in the current epoch (disks.c). */
+struct node_reports {
+	uint8_t *bytes; /* the slot states */
+	uint32_t len;
+	uint32_t unsent; /* bit n: voter n could not be sent the report */
+	uint8_t flags;   /* enum repl_report_flag; 0: there is nothing to tell */
+	uint8_t orders;
+	uint64_t epoch, due_ns, pause_ns, orders_end_ns;
+};
+
+/* Syncs of all members' logs (cluster_sync.c). */
+struct cluster_sync {
+	uint64_t epoch;
+	uint64_t ticket, due_ns;  /* the one that is being served, or 0; when to ask the members again */
+	bool has_requests, wakes_log;
+	struct cluster_sync_member {
+		uint64_t run, own_ticket; /* its last request; this node's sync that answers it, or 0 */
+		bool is_awaited;
+	} members[RING_MEMBERS_MAX];
 };
 
 struct node_logic {
@@ -122,6 +159,9 @@ struct node_logic {
 	struct watch watch;
 	struct node_survey survey;       /* as of the last node_logic_survey() */
 	struct departure departure;      /* once the node is asked to stop */
+	uint64_t stopped_ns;             /* since when the table says that the operator stops this process; or 0 */
+	struct node_reports reports;
+	struct cluster_sync cluster_sync;
 	/* the round */
 	uint8_t step;                    /* the next one (round.c) */
 	uint32_t outgoing_homes;         /* bit i: outgoing[i] is not empty */
@@ -156,11 +196,14 @@ uint64_t node_logic_deadline(const struct node_logic *logic, struct now now) ON_
 
 /*
  * A packet or a command, when an action asks for them. If it returns true, the cluster has made a step, and the caller
- * stores cluster_epoch_floor() before it sends the packets in config.actions. It may also log the events there.
+ * sends the packets in config.actions. Without config.votes it stores cluster_epoch_floor() first. It may also log the
+ * events there.
  */
 bool node_logic_event(struct node_logic *logic, const struct cluster_event *event) ON_CORE;
 /* A mail for the core. Worker 0 calls this in place of mailing when it is the host, also between rounds. */
 void node_logic_take(struct node_logic *logic, struct now now, struct mail *mail) ON_CORE;
+/* With a log: passes REPL_STOP_CLUSTER or REPL_ACCEPT_LOSS on to the voters, until it has had its effect. */
+void node_logic_order(struct node_logic *logic, enum repl_report_flag order) ON_CORE;
 /* Changes config.write_level. */
 void node_logic_set_write_level(struct node_logic *logic, enum level level) ON_CORE;
 

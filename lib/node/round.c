@@ -18,6 +18,8 @@ enum step {
 	STEP_REPLICATE_JOBS,
 	STEP_REPLICATE,
 	STEP_REPLICATE_MAIL,
+	STEP_DISKS, /* these two only with a log */
+	STEP_CLUSTER_SYNC,
 	STEP_CLUSTER,
 	STEP_FLUSH,
 	STEP_PUBLISH,
@@ -84,6 +86,12 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 		replication_step(logic, action);
 		tracking_step(logic);
 		break;
+	case STEP_DISKS:
+		disks_step(logic, action);
+		break;
+	case STEP_CLUSTER_SYNC:
+		cluster_sync_step(logic, action);
+		break;
 	case STEP_CLUSTER:
 		tick_cluster(logic, action);
 		break;
@@ -97,6 +105,8 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 		return false;
 	}
 	logic->step += !again;
+	if (logic->step == STEP_DISKS && !logic->config.persistence)
+		logic->step = STEP_CLUSTER;
 	return true;
 }
 
@@ -107,6 +117,8 @@ node_logic_deadline(const struct node_logic *logic, struct now now)
 	    now_earlier(forward_deadline(&logic->forward), replication_deadline(&logic->replication, now));
 
 	deadline = now_earlier(deadline, watch_deadline(&logic->watch, now));
+	if (logic->config.persistence)
+		deadline = now_earlier(deadline, disks_deadline(logic));
 	if (tables_wait(logic))
 		deadline = now_earlier(deadline, now.mono_ns + TABLE_POLL_NS);
 	if (may_tick(logic))

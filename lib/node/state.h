@@ -6,6 +6,7 @@
  *   halt  departure                       handing over before the process ends; how long to wait for it
  *   logic                                 setup, and events
  *   forwarding  replication  tracking     the steps that drive lib/forward and lib/replication
+ *   disks  cluster_sync                   with a log: votes and reports; syncs of all members
  *   publish                               passes table, commit points and lease to the workers
  *   tables                                builds tables, and reuses them after a grace period
  *   survey                                complete copies and readiness, counting only running processes
@@ -43,6 +44,20 @@ void replication_step(struct node_logic *logic, struct node_action *action) ON_C
 /* True: the action was a message about keys that clients cache, and nobody else needs it. */
 bool tracking_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
 void tracking_step(struct node_logic *logic) ON_CORE;
+
+/* disks.c. The last two are only for a node with a log. */
+/* False: no memory. */
+bool disks_init(struct node_logic *logic);
+/* True: the action was a message about disks, and nobody else needs it. */
+bool disks_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
+void disks_step(struct node_logic *logic, struct node_action *action) ON_CORE;
+uint64_t disks_deadline(const struct node_logic *logic);
+
+/* cluster_sync.c */
+/* Handles REPL_SYNC and REPL_SYNCED. */
+void cluster_sync_on_record(struct node_logic *logic, uint64_t id, uint64_t boot, const struct repl_record *record);
+void cluster_sync_step(struct node_logic *logic, struct node_action *action);
+uint64_t cluster_sync_deadline(const struct node_logic *logic);
 
 /* publish.c */
 void publish_step(struct node_logic *logic, struct node_action *action) ON_CORE;

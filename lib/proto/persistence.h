@@ -19,8 +19,10 @@
 /* In the order of the setting's choices. */
 enum persistence_mode { PERSISTENCE_OFF, PERSISTENCE_SNAPSHOT, PERSISTENCE_BATCH, PERSISTENCE_ALWAYS };
 
-/* `handle` of OP_PERSIST. */
-enum persistence_task { PERSISTENCE_SYNC, PERSISTENCE_CHECKPOINT, PERSISTENCE_TASKS };
+/* `handle` of OP_PERSIST. In a cluster a client's SYNC becomes CLUSTER_SYNC, which the control core answers. */
+enum persistence_task { PERSISTENCE_SYNC, PERSISTENCE_CHECKPOINT, PERSISTENCE_CLUSTER_SYNC, PERSISTENCE_TASKS };
+
+struct journal; /* journal.h */
 
 struct persistence_tickets {
 	_Atomic uint64_t asked, done, refused;
@@ -28,6 +30,7 @@ struct persistence_tickets {
 
 struct persistence_state {
 	enum persistence_mode mode; /* set once, and not OFF */
+	struct journal *journal;    /* set once; NULL: the node is not in a cluster */
 	atomic_bool failed;         /* the log cannot be written, so writes are refused */
 	struct persistence_tickets tickets[PERSISTENCE_TASKS];
 	_Atomic uint64_t durable[WORKER_MAX]; /* each worker's last write that must be synced before its commit */

@@ -16,6 +16,7 @@
 #define PROTO_REPL_JOB_H
 
 #include "base/view.h"
+#include "proto/slot_state.h"
 #include "ring/slot.h"
 
 enum repl_job_kind {
@@ -51,6 +52,15 @@ enum repl_job_kind {
 	REPL_JOB_HOT_MARK,
 	/* Writes the items of the keys listed in `changes` as changes. `cursor` returns the list's bytes used. */
 	REPL_JOB_HOT_READ,
+	/* Only for the log (journal.h): `slots` are complete. Then it copies the worker's slots to `states`, if set. */
+	REPL_JOB_GRADE,
+};
+
+/* What the log must have done with a job before the core takes it back. */
+enum repl_job_safety {
+	REPL_JOB_WRITTEN = 0,
+	REPL_JOB_SYNCED,
+	REPL_JOB_SEALED, /* a barrier: a synced block says that it is synced, so damage to it cannot pass unnoticed */
 };
 
 #define REPL_JOB_END UINT64_MAX
@@ -69,9 +79,21 @@ struct repl_job {
 	uint32_t out_size, out_len;
 	uint32_t out_want;            /* the job stops when out_len has reached this */
 	uint32_t steps;               /* HOT_LIST: items to sweep */
-	bool items_only;              /* READ: without the outcomes and flushes that follow the items */
+	bool items_only;              /* READ: without the outcomes and the fence that follow the items */
 	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
+	/* for the log */
+	uint8_t safety;               /* enum repl_job_safety */
+	uint8_t grade;                /* CLEAR: enum slot_grade of the slots afterwards */
+	bool more;                    /* APPLY: this worker's next job belongs to the same group */
+	struct slot_position position; /* APPLY: of the changes. GRADE: with stream_count, the slots' new one, */
+	const uint64_t *reached;      /* whose number is that of the leader's worker */
+	uint32_t stream_count;
+	struct slot_state *states;
 	/* results */
+	bool is_journaled;            /* the log has to see it, as job number `journaled` */
+	bool has_cleared;             /* CLEAR: it has ended with the slots empty */
+	uint64_t journaled;           /* with a journal: the worker's last job in it when this one ended */
+	uint64_t ran_ms;              /* the worker's wall_ms */
 	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE, HOT_READ: keys in `out`;
 	                                 HOT_LIST: items that eviction had passed */
 	uint32_t positions;           /* READ: the cursor's value at the end of the items */

@@ -13,9 +13,12 @@ census_take(const struct ring_snapshot *ring, const struct ring_presence *presen
 
 		census->under_replicated += __builtin_popcount(synced) < ring->topology.replication;
 		census->moving += ring_places(table, slot) > table->owner_count;
-		census->vacant += table->synced[slot] == 0;
-		for (unsigned n = 0; n < ring_places(table, slot); n++)
+		census->vacant += ring_is_emptied(table, slot);
+		census->dormant += ring_is_dormant(table, slot);
+		for (unsigned n = 0; n < ring_places(table, slot); n++) {
 			(synced >> n & 1 ? census->synced : census->missing)[ring_owner(table, slot, n)]++;
+			census->candidate[ring_owner(table, slot, n)] += table->dormant[slot] >> n & 1;
+		}
 	}
 }
 

@@ -17,7 +17,9 @@ struct census {
 	uint32_t under_replicated;    /* slots with fewer owners in sync than the replication factor */
 	uint32_t moving;   /* slots that a former owner keeps until the new ones are in sync */
 	uint32_t vacant;   /* slots with no owner in sync: their data is lost, and they will begin empty */
-	uint16_t synced[RING_MEMBERS_MAX]; /* by position: slots in which a member is in sync */
+	uint32_t dormant;  /* slots that wait for their owners' disks */
+	uint16_t candidate[RING_MEMBERS_MAX]; /* by position: dormant slots in which a member is a candidate */
+	uint16_t synced[RING_MEMBERS_MAX]; /* slots in which it is in sync */
 	uint16_t missing[RING_MEMBERS_MAX]; /* slots in which it needs a resync */
 };
 

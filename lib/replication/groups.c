@@ -44,6 +44,7 @@ groups_tail_begin(struct replication *repl)
 	struct repl_tail *tail = &repl->tail;
 
 	tail->begun = true;
+	durable_note_leading(repl, &repl->pending);
 	tail->open = workers_staging(repl);
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		tail->from[w] = tail->upto[w] = store_submitted(repl->config.store, w);

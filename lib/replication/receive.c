@@ -17,7 +17,7 @@ repl_batch_take(struct replication *repl, const struct repl_record *record)
 	}
 	*batch = (struct repl_batch){ .message = record->message, .upto = record->upto, .leader_ms = record->wall_ms,
 		.len = record->body.len, .size = size, .more = record->flags & REPL_MORE,
-		.page = record->flags & REPL_PAGE };
+		.page = record->flags & REPL_PAGE, .durable = record->flags & REPL_DURABLE };
 	if (record->body.len > 0)
 		memcpy(batch->bytes, record->body.data, record->body.len);
 	return batch;
@@ -103,7 +103,7 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 /* --- to workers ------------------------------------------------------------------------------- */
 
 bool
-receive_start_batch(struct replication *repl, struct repl_batch *batch, enum repl_job_kind kind)
+receive_start_batch(struct replication *repl, struct repl_batch *batch, enum repl_job_kind kind, uint32_t later)
 {
 	while (batch->workers != 0) {
 		struct repl_mail *mail = repl_mail_take(repl, kind);
@@ -114,6 +114,9 @@ receive_start_batch(struct replication *repl, struct repl_batch *batch, enum rep
 		mail->job.changes = view_of(batch->bytes, batch->len);
 		mail->job.leader_ms = batch->leader_ms;
 		mail->job.slots = batch->flushed;
+		mail->job.safety = batch->durable ? REPL_JOB_SYNCED : REPL_JOB_WRITTEN;
+		mail->job.position = batch->log_position;
+		mail->job.more = later >> __builtin_ctz(batch->workers) & 1;
 		batch->out++;
 		repl_mail_send(repl, mail, (uint32_t)__builtin_ctz(batch->workers));
 		batch->workers &= batch->workers - 1;
@@ -141,6 +144,16 @@ acknowledge_applied(struct replication *repl, struct repl_peer *peer, uint32_t s
 	}
 }
 
+static uint32_t
+workers_after(const struct repl_batch *batch, const struct repl_batch *last)
+{
+	uint32_t workers = 0;
+
+	for (; batch != last; batch = batch->next)
+		workers |= batch->next->workers;
+	return workers;
+}
+
 static void
 dispatch_batches(struct replication *repl, struct repl_peer *peer, uint32_t stream)
 {
@@ -149,7 +162,7 @@ dispatch_batches(struct replication *repl, struct repl_peer *peer, uint32_t stre
 
 	while ((last = groups_last_batch(repl, batch)) != NULL) {
 		for (; batch != last->next; batch = batch->next)
-			CHECK(receive_start_batch(repl, batch, REPL_JOB_APPLY));
+			CHECK(receive_start_batch(repl, batch, REPL_JOB_APPLY, workers_after(batch, last)));
 		if (last->upto > inflow->reached)
 			inflow->reached = last->upto;
 	}
@@ -248,6 +261,11 @@ enqueue_batch(struct replication *repl, struct repl_peer *peer, struct repl_infl
 		batch->len = 0;
 		batch->workers = (1u << repl->config.worker_count) - 1;
 	}
+	if (repl->config.persistence) {
+		batch->log_position = (struct slot_position){ repl->epoch, batch->upto, slot_leader_of(peer->boot) };
+		/* The sync covers what other workers have got of the stream before. */
+		batch->workers |= batch->durable ? (1u << repl->config.worker_count) - 1 : 0;
+	}
 	if (batch->page && peer->resyncs_us) {
 		repl->counters.resync_pages_in++;
 		repl->counters.resync_bytes_in += batch->len;
@@ -299,7 +317,7 @@ take_message(struct replication *repl, struct repl_peer *peer, const struct repl
 static bool
 may_follow(const struct replication *repl, const struct repl_record *record)
 {
-	return repl->replicated && repl->named &&
+	return repl->replicated && repl->named && !repl->log_failed &&
 	    (record->epoch == repl->epoch || MUTATED(&repl->config, OLD_LEADER_FOLLOWED));
 }
 

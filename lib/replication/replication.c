@@ -22,7 +22,9 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	repl->encoded.bytes = calloc(1, LINK_MESSAGE_MAX);
 	repl->flushed_below = calloc(SLOT_COUNT, sizeof *repl->flushed_below);
 	repl->orphans_seen = calloc(1, sizeof *repl->orphans_seen);
-	if (repl->orphans_seen && blocks_init(&repl->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
+	repl->durable.states = config->persistence ? calloc(SLOT_COUNT, sizeof *repl->durable.states) : NULL;
+	if ((repl->durable.states || !config->persistence) && repl->orphans_seen &&
+	    blocks_init(&repl->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
 	    backlog_init(&repl->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
 	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) && repl->peers &&
 	    repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch &&
@@ -47,6 +49,7 @@ replication_deinit(struct replication *repl)
 	free(repl->encoded.bytes);
 	free(repl->flushed_below);
 	free(repl->orphans_seen);
+	free(repl->durable.states);
 }
 
 /* --- mails ------------------------------------------------------------------------------------ */
@@ -92,9 +95,14 @@ replication_next_mail(struct replication *repl)
 void
 replication_on_mail(struct replication *repl, struct mail *mail)
 {
-	struct repl_mail *returned = (struct repl_mail *)mail;
-
 	CHECK(mail->done && mail->service == SERVICE_COPY);
+	if (!repl->config.persistence || !durable_holds(repl, (struct repl_mail *)mail))
+		repl_on_job_done(repl, (struct repl_mail *)mail);
+}
+
+void
+repl_on_job_done(struct replication *repl, struct repl_mail *returned)
+{
 	switch ((enum repl_job_kind)returned->job.kind) {
 	case REPL_JOB_APPLY:
 		receive_on_applied(repl, returned);
@@ -108,6 +116,7 @@ replication_on_mail(struct replication *repl, struct mail *mail)
 		break;
 	case REPL_JOB_CLEAR:
 	case REPL_JOB_FORGET:
+	case REPL_JOB_GRADE:
 		resync_on_cleared(repl, returned);
 		break;
 	case REPL_JOB_COMPARE:
@@ -175,6 +184,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
 	memset(&peer->absence.slots, 0, sizeof peer->absence.slots);
 	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;
+	peer->sealing = peer->sealed = 0;
 	peer->acks_due = 0;
 }
 
@@ -245,16 +255,6 @@ peers_map(struct replication *repl, uint16_t self)
 
 /* --- tables ----------------------------------------------------------------------------------- */
 
-/* This node's rank among the owners of a slot, or RING_OWNERS_MAX if it is no owner. */
-static unsigned
-rank_of(const struct ring_table *table, uint16_t slot, uint16_t self)
-{
-	for (unsigned n = 0; n < ring_places(table, slot); n++)
-		if (table->owners[n][slot] == self)
-			return n;
-	return RING_OWNERS_MAX;
-}
-
 /* Whether the slot has the same leader as under the former table. */
 static bool
 is_leader_same(const struct replication *repl, uint16_t slot)
@@ -279,7 +279,7 @@ classify_slot_data(struct replication *repl, uint16_t slot, unsigned rank, bool 
 		/* A resync that has ended stays valid under the same leader, which keeps sending its writes. */
 		if (was_counted || rank == RING_OWNERS_MAX || !is_leader_same(repl, slot))
 			slot_set_remove(&repl->complete, slot);
-		slot_set_put(&repl->blank, slot, table->synced[slot] == 0);
+		slot_set_put(&repl->blank, slot, ring_is_emptied(table, slot));
 	}
 	if (!counted || slot_set_has(&repl->complete, slot)) {
 		slot_set_remove(&repl->no_data, slot);
@@ -302,7 +302,7 @@ static void
 classify_slot(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 {
 	const struct ring_table *table = &repl->ring->table;
-	unsigned rank = self == RING_NOBODY ? RING_OWNERS_MAX : rank_of(table, slot, self);
+	unsigned rank = self == RING_NOBODY ? RING_OWNERS_MAX : ring_rank(table, slot, self);
 	bool synced = rank < RING_OWNERS_MAX && repl->named && ring_is_synced(table, slot, rank);
 	bool eligible = rank < RING_OWNERS_MAX && repl->named && ring_is_eligible(table, slot, rank);
 	bool leads = synced && rank == 0, retakes = leads && had && eligible_must_retake(repl, slot);
@@ -469,6 +469,8 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	if (first)
 		/* An empty store is complete in every slot that is declared empty. */
 		memset(table->vacant ? &repl->complete : &repl->held, 0xff, sizeof repl->complete);
+	if (repl->config.persistence)
+		durable_before_table(repl, self, &table->emptied);
 	classify_slots(repl, self, table->follows);
 	reads_on_table(repl);
 	peers_sweep(repl);
@@ -482,6 +484,8 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	hot_on_table(repl);
 	lineage_on_table(repl, table->boots);
 	remember_leaders(repl);
+	if (repl->config.persistence)
+		durable_after_table(repl);
 	repl->reports_due = true;
 	repl->resyncs_claimed = false;
 	repl->first_resync_done_ns = 0;
@@ -632,6 +636,8 @@ replication_tick(struct replication *repl, struct now now)
 {
 	if (!repl->ring)
 		return;
+	if (repl->config.persistence)
+		durable_tick(repl);
 	if (repl->replicated) {
 		takeover_tick(repl, now);
 		for (uint16_t i = 0; i < repl->peer_count; i++) {
@@ -684,6 +690,8 @@ has_replica_out_of_sync(const struct replication *repl)
 uint64_t
 replication_deadline(const struct replication *repl, struct now now)
 {
+	if (repl->config.persistence && durable_is_busy(repl))
+		return now.mono_ns + TICK_NS;
 	if (!repl->replicated)
 		return UINT64_MAX;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)

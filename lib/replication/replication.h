@@ -34,6 +34,7 @@
  *   reads.c      replicas answer reads of level one if the value is known to be committed
  *   repair.c     read repair: a leader asks its replicas for a key that it may have evicted
  *   compare.c    anti-entropy: leader and replicas keep comparing their items, a few at a time
+ *   durable.c    with a log: changes are acknowledged when they are on disk, and a node reports what its disk has
  *   hot.h        owners report to each other which keys their clients read, so that all of them keep these keys
  *
  * Use: the module does no I/O. Tables, messages, finished mails and time go in through replication_on_*() and
@@ -58,9 +59,11 @@
 #include "base/mail.h"
 #include "base/now.h"
 #include "base/pkt.h"
+#include "proto/journal.h"
 #include "proto/peer/change.h"
 #include "proto/peer/link.h"
 #include "proto/peer/repl_record.h"
+#include "proto/persistence.h"
 #include "proto/replica.h"
 #include "replication/backlog.h"
 #include "replication/types.h"
@@ -80,6 +83,8 @@ struct replication_config {
 	uint64_t silent_ns; /* a replica that acknowledges nothing for this long is reported as silent */
 	uint64_t memory;    /* bytes for received changes; 0: REPL_RECEIVE_BYTES */
 	uint32_t backlog;   /* bytes for the backlog of partial resyncs; 0: REPL_BACKLOG_BYTES */
+	const struct persistence_state *persistence; /* with a journal; NULL: the node has no log */
+	const _Atomic uint64_t *logged;              /* by worker: the log lets it commit its writes up to this one */
 	uint32_t mutation;
 };
 
@@ -162,6 +167,11 @@ struct replication_claim {
 /* Lists this node's claims about its replicas and about itself. Returns their number, at most `max`. */
 uint32_t replication_claims(const struct replication *repl, struct replication_claim *claims, uint32_t max);
 
+/* With a log: whether the node has its report for a table with dormant or empty slots (cluster/dormant.h). */
+bool replication_has_report(const struct replication *repl);
+/* Writes the report's slot states: at most SLOT_STATES_LEN_MAX bytes. */
+void replication_compose_report(const struct replication *repl, struct writer *out);
+
 /* --- read repair ------------------------------------------------------------------------------ */
 
 /*
@@ -204,6 +214,7 @@ struct replication {
 	uint64_t epoch;
 	bool replicated, named; /* the table has replicas; it names this process */
 	bool halts;             /* set by the caller: this node is about to stop, so it must refuse resyncs */
+	bool log_failed;        /* this node must not stay in sync, because its log cannot be written */
 	bool paused;            /* set by the caller: resyncs send no items for now */
 	bool settled;           /* no worker is still in a round that began under an older table */
 	bool cleared;           /* no old items are left in `vacated` */
@@ -261,6 +272,7 @@ struct replication {
 	uint32_t repair_count;
 	uint64_t question;             /* number of the last REPL_WANT */
 	struct hot_node hot;
+	struct repl_durable durable;
 
 	/* partial resync */
 	struct backlog backlog;

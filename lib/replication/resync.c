@@ -239,9 +239,24 @@ find_missing_slots(const struct replication *repl, const struct repl_peer *peer,
 				slot_set_add(slots, slot);
 }
 
-/* Sends every worker a job to clear slots. Returns false if there is no memory or there are too few mails. */
-static bool
-start_clear_jobs(struct replication *repl, const struct repl_clearing *wanted)
+static void
+fill_job(const struct replication *repl, const struct repl_clearing *clearing, struct repl_job *job)
+{
+	const enum clearing_kind kind = clearing->kind;
+
+	job->kind = kind >= CLEARING_SEAL ? REPL_JOB_GRADE : kind == CLEARING_KEEP ? REPL_JOB_FORGET : REPL_JOB_CLEAR;
+	job->slots = &clearing->slots;
+	job->grade = kind == CLEARING_VACATE || kind == CLEARING_EMPTY ? SLOT_COMPLETE : SLOT_UNUSABLE;
+	if (kind == CLEARING_REPORT || (kind == CLEARING_SEAL && !MUTATED(&repl->config, RESYNC_WITHOUT_BARRIER)))
+		job->safety = REPL_JOB_SEALED;
+	job->position = clearing->position;
+	job->reached = clearing->reached;
+	job->stream_count = clearing->stream_count;
+	job->states = kind == CLEARING_REPORT ? repl->durable.states : NULL;
+}
+
+bool
+resync_start_jobs(struct replication *repl, const struct repl_clearing *wanted)
 {
 	struct repl_clearing *clearing;
 
@@ -253,11 +268,11 @@ start_clear_jobs(struct replication *repl, const struct repl_clearing *wanted)
 	*clearing = *wanted;
 	clearing->epoch = repl->epoch;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
-		struct repl_mail *mail = repl_mail_take(repl, wanted->keep ? REPL_JOB_FORGET : REPL_JOB_CLEAR);
+		struct repl_mail *mail = repl_mail_take(repl, REPL_JOB_CLEAR);
 
 		CHECK(mail);
 		mail->clearing = clearing;
-		mail->job.slots = &clearing->slots;
+		fill_job(repl, clearing, &mail->job);
 		clearing->out++;
 		repl_mail_send(repl, mail, w);
 	}
@@ -274,34 +289,48 @@ void_old_runs(struct replication *repl, struct repl_peer *peer, uint64_t upto)
 			receive_reset(repl, &peer->in[s], false);
 }
 
+/* The leader has sent everything. With a log, that counts only after a barrier. */
+static void
+end_resync(struct replication *repl, struct repl_peer *peer, uint64_t run)
+{
+	struct repl_clearing wanted = { .leader = peer->id, .run = run };
+
+	if (peer->cleared != run)
+		return;
+	find_missing_slots(repl, peer, &wanted.slots);
+	if (repl->config.persistence && peer->sealed != run) {
+		durable_seal_resync(repl, peer, &wanted);
+		return;
+	}
+	slot_set_add_all(&repl->complete, &wanted.slots);
+	peer->complete_run = run;
+}
+
 void
 resync_on_request(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_clearing wanted = { .leader = peer->id, .run = record->run };
 
-	if (!repl_is_drained(repl) || repl->halts)
+	if (!repl_is_drained(repl) || repl->halts || repl->log_failed)
 		return; /* the leader will ask again */
 	if (record->run < peer->clearing)
 		return; /* a late request of an earlier resync would remove the items of this one */
 	peer->resyncs_us = record->kind != REPL_COMPLETE;
 	if (record->kind == REPL_COMPLETE) {
-		if (peer->cleared != record->run)
-			return;
-		find_missing_slots(repl, peer, &wanted.slots);
-		slot_set_add_all(&repl->complete, &wanted.slots);
-		peer->complete_run = record->run;
+		end_resync(repl, peer, record->run);
 	} else if (peer->cleared == record->run || MUTATED(&repl->config, FILL_WITHOUT_CLEAR)) {
 		peer->cleared = record->run;
 		peer->clear_run = record->run;
 	} else if (peer->clearing != record->run) {
 		void_old_runs(repl, peer, record->upto);
 		find_missing_slots(repl, peer, &wanted.slots);
-		wanted.keep = (record->flags & REPL_KEEP) && partial_can_keep(repl, &wanted.slots, record->message);
-		if (!start_clear_jobs(repl, &wanted))
+		if ((record->flags & REPL_KEEP) && partial_can_keep(repl, &wanted.slots, record->message))
+			wanted.kind = CLEARING_KEEP;
+		if (!resync_start_jobs(repl, &wanted))
 			return;
-		if (!wanted.keep)
+		if (wanted.kind != CLEARING_KEEP)
 			partial_forget(repl, &wanted.slots);
-		peer->keeps_items = wanted.keep;
+		peer->keeps_items = wanted.kind == CLEARING_KEEP;
 		peer->clearing = record->run;
 		slot_set_remove_all(&repl->complete, &wanted.slots);
 	}
@@ -314,10 +343,10 @@ resync_start_clearing(struct replication *repl)
 	if (!repl->clears_due || !repl_is_drained(repl))
 		return;
 	if (!repl->cleared &&
-	    !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->vacated, .vacate = true }))
+	    !resync_start_jobs(repl, &(struct repl_clearing){ .slots = repl->vacated, .kind = CLEARING_VACATE }))
 		return;
 	repl->clears_due =
-	    slot_set_any(&repl->dropped) && !start_clear_jobs(repl, &(struct repl_clearing){ .slots = repl->dropped });
+	    slot_set_any(&repl->dropped) && !resync_start_jobs(repl, &(struct repl_clearing){ .slots = repl->dropped });
 }
 
 static void
@@ -325,9 +354,16 @@ finish_clearing(struct replication *repl, const struct repl_clearing *clearing)
 {
 	struct repl_peer *peer = clearing->leader ? repl_peer_of(repl, clearing->leader) : NULL;
 
+	if (repl->config.persistence)
+		durable_on_jobs_done(repl, clearing);
 	if (clearing->epoch != repl->epoch)
 		return; /* the new table decides again */
-	if (clearing->vacate) {
+	if (clearing->kind == CLEARING_SEAL && peer && peer->sealing == clearing->run) {
+		peer->sealed = clearing->run;
+		end_resync(repl, peer, clearing->run);
+	} else if (clearing->kind >= CLEARING_EMPTY) {
+		return;
+	} else if (clearing->kind == CLEARING_VACATE) {
 		slot_set_add_all(&repl->complete, &clearing->slots);
 		slot_set_add_all(&repl->synced, &clearing->slots);
 		slot_set_remove_all(&repl->synced, &repl->eligible);

@@ -56,7 +56,9 @@ void resync_on_page_read(struct replication *repl, struct repl_mail *mail);
 void resync_on_request(struct replication *repl, struct repl_peer *peer, const struct repl_record *record);
 /* Has workers clear the slots that the current table declares empty, and those that this node no longer owns. */
 void resync_start_clearing(struct replication *repl);
-/* A CLEAR or FORGET job has returned. */
+/* Sends every worker a job. Returns false if there is no memory or there are too few mails. */
+bool resync_start_jobs(struct replication *repl, const struct repl_clearing *wanted);
+/* Such a job has returned. */
 void resync_on_cleared(struct replication *repl, struct repl_mail *mail);
 
 /* Composes the request or answer that is due for a peer, in either role. Returns false if none is. */

@@ -126,6 +126,8 @@ send_advance_commit(struct replication *repl)
 		for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++)
 			if (commit_waits_for(repl, &repl->peers[i]) && repl->peers[i].out[w].safe < upto)
 				upto = repl->peers[i].out[w].safe;
+		if (repl->config.logged && repl->config.logged[w] < upto && !MUTATED(&repl->config, COMMIT_UNLOGGED))
+			upto = repl->config.logged[w];
 		if (repl->any_frozen)
 			upto = eligible_commit_limit(repl, w, upto);
 		if (upto <= commit)
@@ -274,7 +276,7 @@ post_message(struct replication *repl, struct now now, struct repl_peer *peer, u
 	const struct repl_stream *stream = &peer->out[worker];
 	struct repl_posting *posting = &repl->posting;
 	uint8_t flags = (uint8_t)((repl_is_ready(repl) ? REPL_READY : 0) | (posting->more ? REPL_MORE : 0) |
-	    (posting->page ? REPL_PAGE : 0));
+	    (posting->page ? REPL_PAGE : 0) | (posting->durable ? REPL_DURABLE : 0));
 	struct repl_record record = { .kind = REPL_CHANGES, .stream = (uint8_t)worker, .flags = flags,
 		.epoch = repl->epoch, .run = stream->run, .message = posting->numbered ? stream->message + 1 : 0,
 		.upto = posting->next - 1, .committed = visible_commit(repl, worker), .wall_ms = now.wall_ms,
@@ -363,9 +365,12 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 	if (send_is_due(repl, peer, worker)) {
 		struct view changes = is_page_next(stream) ? view_of(NULL, 0) : next_changes(repl, peer, worker);
 		uint64_t next = posting->next;
+		bool is_wanted = durable_is_wanted(repl, worker, stream->next);
 
-		if (changes.len > 0) {
+		/* A durable write also depends on earlier ones, so it needs a message even if it has no change. */
+		if (changes.len > 0 || (is_wanted && next > stream->next)) {
 			posting->numbered = true;
+			posting->durable = is_wanted || durable_is_always(repl);
 			post_message(repl, now, peer, worker, changes, post);
 			return true;
 		}
@@ -476,6 +481,8 @@ retry_timeout_ns(const struct replication *repl, const struct repl_stream *strea
 {
 	uint64_t transfer_ns = stream->behind ? 0 : (uint64_t)stream->bytes_out * PACE_BYTE_NS;
 
+	if (repl->ring->has_disks && !stream->behind) /* the replica may be waiting for its disk */
+		return stream->retry_ns + repl->config.silent_ns;
 	return stream->retry_ns + (transfer_ns < repl->config.silent_ns / 2 ? transfer_ns : repl->config.silent_ns / 2);
 }
 
@@ -493,7 +500,7 @@ static bool
 is_silent(const struct replication *repl, struct now now, const struct repl_peer *peer,
     const struct repl_stream *stream)
 {
-	uint64_t silent_ns = repl->config.silent_ns;
+	uint64_t silent_ns = repl->config.silent_ns * (repl->ring->has_disks ? REPL_DISK_FACTOR : 1);
 
 	return now.mono_ns >=
 	    wait_start_ns(peer, stream->waiting_since_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;

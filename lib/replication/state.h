@@ -13,6 +13,7 @@
  *   claims.c                      what this node reports to the cluster
  *   reads.c                       which slots a replica may answer reads in
  *   compare.c, repair.c, hot.c    anti-entropy, read repair, and reports of hot keys
+ *   durable.c                     everything that depends on a log
  *   lineage.c                     the leaders whose write outcomes this node remembers
  *   view.c                        a snapshot for status and metrics
  * Threads: the control core's. Memory: struct replication's.
@@ -87,6 +88,8 @@ bool repl_is_drained(const struct replication *repl);
 struct repl_mail *repl_mail_take(struct replication *repl, enum repl_job_kind kind);
 void repl_mail_send(struct replication *repl, struct repl_mail *mail, uint32_t worker);
 void repl_mail_give(struct replication *repl, struct repl_mail *mail);
+/* Goes on after a job that has returned, and that the log has if it needs it. */
+void repl_on_job_done(struct replication *repl, struct repl_mail *mail);
 
 /* resync.c: read buffers, which anti-entropy, read repair and hot keys use too */
 
@@ -153,8 +156,11 @@ void repl_batch_give(struct replication *repl, struct repl_batch *batch);
 void receive_reset(struct replication *repl, struct repl_inflow *inflow, bool all);
 /* Sets batch->workers. Returns false if the batch is malformed or there is no memory. */
 bool receive_assign_workers(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch);
-/* Sends these workers their jobs. Returns false if the mails ran out first. */
-bool receive_start_batch(struct replication *repl, struct repl_batch *batch, enum repl_job_kind kind);
+/*
+ * Sends these workers their jobs. `later`: the workers that get more of the same group. Returns false if the mails ran
+ * out first.
+ */
+bool receive_start_batch(struct replication *repl, struct repl_batch *batch, enum repl_job_kind kind, uint32_t later);
 
 /* reads.c */
 
@@ -247,6 +253,25 @@ void hot_on_marked(struct replication *repl, struct repl_mail *mail);
 void hot_on_read(struct replication *repl, struct repl_mail *mail);
 /* The peer has restarted or shares no slot with this node any more. */
 void hot_forget(struct replication *repl, struct repl_peer *peer);
+
+/* durable.c. The first three may be called without a log. */
+
+/* Whether replicas must sync a message that begins with this write: because a client asks for it, or always. */
+bool durable_is_wanted(const struct replication *repl, uint32_t worker, uint64_t number);
+bool durable_is_always(const struct replication *repl);
+/* Workers may stage writes in these slots from now on. */
+void durable_note_leading(struct replication *repl, const struct slot_set *slots);
+/* Keeps a returned mail until the log has its job. Returns false if that is not necessary. */
+bool durable_holds(struct replication *repl, struct repl_mail *mail);
+/* Starts the barrier at the end of the peer's resync of this node, unless it is running. */
+void durable_seal_resync(struct replication *repl, struct repl_peer *peer, struct repl_clearing *wanted);
+/* Call before the slots of a new table are classified, and when the table is in place. */
+void durable_before_table(struct replication *repl, uint16_t self, const struct slot_set *emptied);
+void durable_after_table(struct replication *repl);
+void durable_on_jobs_done(struct replication *repl, const struct repl_clearing *clearing);
+void durable_tick(struct replication *repl);
+/* Whether it has jobs to start. */
+bool durable_is_busy(const struct replication *repl);
 
 /* lineage.c */
 

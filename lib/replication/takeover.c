@@ -460,7 +460,7 @@ start_restaging(struct replication *repl)
 
 	repl->restage = (struct repl_list){ NULL, NULL };
 	while ((batch = repl_list_take(&all)) != NULL) {
-		receive_start_batch(repl, batch, REPL_JOB_RESTAGE);
+		receive_start_batch(repl, batch, REPL_JOB_RESTAGE, 0);
 		if (batch->workers == 0 && batch->out == 0)
 			repl_batch_give(repl, batch);
 		else

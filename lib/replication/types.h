@@ -32,6 +32,7 @@ enum {
 	REPL_PARTS_MAX = 64,           /* messages of a report of keys in doubt */
 	REPL_CLAIMS_MAX = 512,
 	REPL_BUSY_FACTOR = 4,          /* a replica whose link is busy is silent after this many times silent_ns */
+	REPL_DISK_FACTOR = 2,          /* the same for a replica that has to write its log first */
 	REPL_REPAIRS_MAX = 64,         /* read repairs at the same time */
 };
 
@@ -96,7 +97,7 @@ struct repl_posting {
 	uint8_t kind;           /* enum repl_kind */
 	uint8_t stream;
 	bool numbered, page;    /* CHANGES: it is more than a commit notice; it is a page */
-	bool more;              /* CHANGES: REPL_MORE */
+	bool more, durable;     /* CHANGES: REPL_MORE, REPL_DURABLE */
 	uint64_t next;          /* CHANGES: the stream continues with this change */
 	uint64_t committed;     /* CHANGES: the commit point in it */
 	uint32_t bytes, keys;
@@ -115,6 +116,8 @@ struct repl_batch {
 	uint32_t out;             /* jobs that are with workers */
 	uint32_t staging;         /* keys to be staged again: bit w, worker w has not finished them */
 	bool more, page;          /* REPL_MORE, REPL_PAGE */
+	bool durable;             /* REPL_DURABLE */
+	struct slot_position log_position;
 	bool doubted;             /* takeover_doubt_outcomes() */
 	bool compares;            /* it has only COMPARE records, which change nothing */
 	uint32_t differ;          /* compared keys that differ */
@@ -155,14 +158,41 @@ struct repl_absence {
 	uint64_t epoch, from; /* the last epoch in which it was in sync; the backlog's position at that time */
 };
 
-/* Slots that this node's workers are clearing. */
+enum clearing_kind {
+	CLEARING_DROP = 0, /* the items go, before a full resync or for good */
+	CLEARING_VACATE,   /* the same, in slots that begin empty with this node in sync */
+	CLEARING_KEEP,     /* a partial resync: the items stay, and only the outcomes of writes are forgotten */
+	/* with a log (durable.c) */
+	CLEARING_EMPTY,    /* the items go, in slots that the table declares empty */
+	CLEARING_SEAL,     /* a resync has ended */
+	CLEARING_GRADE,    /* this node's items have become the slots' state */
+	CLEARING_REPORT,   /* the log's slot states are read */
+};
+
+/* A job that all of this node's workers are running for some slots. */
 struct repl_clearing {
 	struct slot_set slots;
 	uint32_t out;         /* jobs that are with workers */
-	uint64_t leader, run; /* the resync that asked for it; 0: the slots are vacated or dropped */
+	uint64_t leader, run; /* the resync that asked for it, or 0 */
 	uint64_t epoch;
-	bool vacate;          /* an epoch has declared them empty */
-	bool keep;            /* a partial resync: the items stay, and only the outcomes of writes are forgotten */
+	uint8_t kind;         /* enum clearing_kind */
+	/* SEAL: as in struct repl_job */
+	struct slot_position position;
+	uint64_t reached[WORKER_MAX];
+	uint32_t stream_count;
+};
+
+/* --- with a log (durable.c) ------------------------------------------------------------------- */
+
+enum report_step { REPORT_NONE = 0, REPORT_TO_CLEAR, REPORT_TO_READ, REPORT_WAITING, REPORT_READY };
+
+struct repl_durable {
+	struct mail_line held[WORKER_MAX]; /* returned mails whose jobs are not safe yet */
+	struct slot_set offered;           /* dormant under the last table that named this process */
+	struct slot_set ungraded;          /* to be graded complete */
+	struct slot_state *states;         /* by slot, for the report */
+	uint8_t step;                      /* enum report_step, under the current table */
+	bool is_reading, grades_due;       /* `states` is with the log; `ungraded` is not empty */
 };
 
 /* --- anti-entropy (compare.c) and read repair (repair.c) -------------------------------------- */
@@ -240,6 +270,7 @@ struct repl_peer {
 
 	/* the peer resyncs this node */
 	uint64_t clearing, cleared;       /* the resync_run for which clearing has begun; for which it has finished */
+	uint64_t sealing, sealed;         /* with a log: the same for the barrier at its end */
 	bool resyncs_us;                  /* it has begun a resync of this node, and not ended it */
 	uint64_t clear_run, complete_run; /* REPL_CLEARED or REPL_COMPLETE_ACK is due for this run; 0: it is not */
 	uint64_t void_run;                /* changes of runs up to this one are dropped: the peer's aborted_run */
@@ -258,7 +289,7 @@ struct repl_mail {
 	struct repl_job job;
 	struct repl_batch *batch;       /* APPLY, RESTAGE, COMPARE */
 	uint64_t cursor;                /* RESTAGE: the job's cursor when it was sent */
-	struct repl_clearing *clearing; /* CLEAR, FORGET */
+	struct repl_clearing *clearing; /* CLEAR, FORGET, GRADE */
 	struct repl_stream *stream;     /* jobs that read a page; NULL: the page is no longer needed */
 	struct repl_compare *compare;   /* COMPARE at a replica; NULL: the result is no longer needed */
 	struct repl_repair *repair;     /* REPAIR */

@@ -372,6 +372,7 @@ build_version(struct scratch *s, bool runs, struct ring_table *table)
 	memset(table->synced, 0, sizeof table->synced);
 	memset(table->eligible, 0, sizeof table->eligible);
 	memset(table->returning, 0, sizeof table->returning);
+	memset(table->dormant, 0, sizeof table->dormant);
 	memset(table->owners, 0xff, sizeof table->owners);
 	if (table->owner_count == 0)
 		return;

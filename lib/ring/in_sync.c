@@ -33,13 +33,16 @@ ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *in_sync)
 	table->copied = true;
 	memcpy(table->synced, in_sync->synced, sizeof table->synced);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		table->eligible[slot] = in_sync->eligible[slot] & ~in_sync->synced[slot];
+		table->dormant[slot] = in_sync->eligible[slot] & RING_DORMANT ? in_sync->eligible[slot] : 0;
+		table->eligible[slot] = in_sync->eligible[slot] & ~in_sync->synced[slot] & ~table->dormant[slot];
 		table->returning[slot] = in_sync->eligible[slot] & in_sync->synced[slot];
 	}
 	for (uint32_t slot = 0; count > 0 && slot < SLOT_COUNT; slot++)
-		if (in_sync->keeper[slot])
-			table->owners[in_sync->synced[slot] >> count ? count : count - 1][slot] =
-			    (uint16_t)(in_sync->keeper[slot] - 1);
+		if (in_sync->keeper[slot]) {
+			unsigned listed = (in_sync->synced[slot] | table->dormant[slot]) & RING_OWNER_BITS;
+
+			table->owners[listed >> count ? count : count - 1][slot] = (uint16_t)(in_sync->keeper[slot] - 1);
+		}
 }
 
 void
@@ -88,10 +91,14 @@ ring_in_sync_check(const struct ring_in_sync *in_sync, const struct ring_topolog
 	uint32_t beyond = 0;
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		beyond |= (uint32_t)in_sync->synced[slot] >> (owner_count + (in_sync->keeper[slot] ? room : 0));
-		beyond |= (uint32_t)in_sync->eligible[slot] >> owner_count;
+		bool is_dormant = in_sync->eligible[slot] & RING_DORMANT;
+		uint32_t eligible = is_dormant ? 0 : in_sync->eligible[slot];
+		uint32_t listed = is_dormant ? in_sync->eligible[slot] ^ RING_DORMANT : in_sync->synced[slot];
+
+		beyond |= listed >> (owner_count + (in_sync->keeper[slot] ? room : 0)) | eligible >> owner_count;
+		beyond |= is_dormant && in_sync->synced[slot];
 		/* A slot with eligible replicas must have an owner that can lead. */
-		beyond |= in_sync->eligible[slot] && !(in_sync->synced[slot] & ~in_sync->eligible[slot]);
+		beyond |= eligible && !(in_sync->synced[slot] & ~eligible);
 		keeper = in_sync->keeper[slot] > keeper ? in_sync->keeper[slot] : keeper;
 	}
 	return beyond == 0 && keeper <= topology->count;

@@ -15,20 +15,25 @@
  *   acknowledged write and may lead later. Kafka's eligible leader replicas (KIP-966) follow the same idea.
  * Returning replicas: an eligible replica may lack unacknowledged writes that clients have read at the leader. So it
  *   returns in two epochs. In the first one it is in sync, but does not lead, and the leader sends it these keys.
+ * Dormant slots: with persistence, a slot that no running node has waits for its owners' disks (cluster/dormant.h). Its
+ *   in-sync set is empty, and the owners whose disks may be chosen are its candidates.
  * Threads: none of its own. Memory: the caller's. Pure.
- * Invariants: a slot with an empty in-sync set has lost its data. Nobody executes it until a later epoch names owners
- *   that begin with no items.
+ * Invariants: any other slot with an empty in-sync set has lost its data. Nobody executes it until a later epoch names
+ *   owners that begin with no items.
  */
 #ifndef RING_IN_SYNC_H
 #define RING_IN_SYNC_H
 
 #include "ring/table.h"
 
+enum { RING_DORMANT = 0x80, RING_OWNER_BITS = (1 << RING_OWNERS_MAX) - 1 };
+
 /* A keeper has bit owner_count of `synced` if it ranks after the owners, and else the bit of the owner it replaces. */
 struct ring_in_sync {
 	uint8_t synced[SLOT_COUNT];   /* bit n: owner n of the table that ring_build() makes */
 	uint16_t keeper[SLOT_COUNT];  /* position of the keeper plus one, or 0 if there is none */
-	uint8_t eligible[SLOT_COUNT]; /* bits as in `synced`; an owner with both bits is returning */
+	/* Bits as in `synced`; an owner with both bits is returning. With RING_DORMANT, they are the candidates. */
+	uint8_t eligible[SLOT_COUNT];
 };
 
 /* Adds the in-sync sets and the keepers to a table, and leaves each owner at its rank. */
@@ -68,6 +73,25 @@ static inline bool
 ring_is_frozen(const struct ring_table *table, uint16_t slot)
 {
 	return table->eligible[slot] != 0;
+}
+
+static inline bool
+ring_is_dormant(const struct ring_table *table, uint16_t slot)
+{
+	return table->dormant[slot] != 0;
+}
+
+/* Whether a slot of a replicated table is declared empty. */
+static inline bool
+ring_is_emptied(const struct ring_table *table, uint16_t slot)
+{
+	return table->synced[slot] == 0 && !ring_is_dormant(table, slot);
+}
+
+static inline bool
+ring_in_sync_is_emptied(const struct ring_in_sync *in_sync, uint32_t slot)
+{
+	return in_sync->synced[slot] == 0 && !(in_sync->eligible[slot] & RING_DORMANT);
 }
 
 /* Whether owner n has all data of a slot. Without replication only the first owner does. */

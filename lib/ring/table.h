@@ -76,6 +76,7 @@ struct ring_table {
 	uint8_t synced[SLOT_COUNT]; /* copied: bit n, owner n holds everything that was acknowledged */
 	uint8_t eligible[SLOT_COUNT]; /* copied: bit n, owner n is an eligible replica (ring/in_sync.h) */
 	uint8_t returning[SLOT_COUNT]; /* copied: bit n, owner n is in sync again, and must not lead yet */
+	uint8_t dormant[SLOT_COUNT]; /* copied: 0, or RING_DORMANT and bit n if owner n is a candidate (ring/in_sync.h) */
 };
 
 /* What workers read. */
@@ -83,6 +84,7 @@ struct ring_snapshot {
 	struct ring_topology topology;
 	struct ring_table table;
 	bool exact; /* with copies: all owners remember each other's writes, so that one that may have been executed can be asked for again at a new leader */
+	bool has_disks; /* the table names the members' disks, so persistence is in effect */
 	uint64_t boots[RING_MEMBERS_MAX]; /* by position: boot nonce of the process that this epoch names */
 	uint64_t leaders_epoch; /* no slot has changed its leader since this epoch, as far as this node knows */
 };
@@ -178,14 +180,21 @@ ring_executor(const struct ring_table *table, uint16_t slot)
 	return ring_owner(table, slot, 0);
 }
 
+/* The rank of the member at a position among a slot's owners, or RING_OWNERS_MAX if it is no owner. */
+static inline unsigned
+ring_rank(const struct ring_table *table, uint16_t slot, uint16_t position)
+{
+	for (unsigned n = 0; n < ring_places(table, slot); n++)
+		if (table->owners[n][slot] == position)
+			return n;
+	return RING_OWNERS_MAX;
+}
+
 /* Whether the member at a position is among a slot's owners. */
 static inline bool
 ring_owns(const struct ring_table *table, uint16_t slot, uint16_t position)
 {
-	for (unsigned n = 0; n < ring_places(table, slot); n++)
-		if (table->owners[n][slot] == position)
-			return true;
-	return false;
+	return ring_rank(table, slot, position) < RING_OWNERS_MAX;
 }
 
 /* Slots owned at any rank, and slots owned first, by each of the member_count members. Either may be NULL. */

@@ -74,6 +74,20 @@ apply_change(struct serve *serve, const struct now *now, const struct repl_job *
 		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);
 }
 
+bool
+apply_clear(struct serve *serve, const struct slot_set *slots, uint32_t *position, uint32_t steps)
+{
+	shard_clear(serve->shard, slots, position, &steps);
+	if (*position < shard_positions(serve->shard))
+		return false;
+	once_clear(serve->once, slots);
+	deadline_clear(serve->config.store, serve->config.worker, slots);
+	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+		if (slot_set_has(slots, (uint16_t)slot))
+			store_unfence(serve->config.store, (uint16_t)slot);
+	return true;
+}
+
 _Static_assert((int)APPLY_BATCH <= (int)LOOKUP_BATCH_MAX, "one lookup covers a batch");
 
 void

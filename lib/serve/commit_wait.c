@@ -121,6 +121,8 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 		static const struct slot_set none;
 
 		store_flush_as_whole(serve->config.store, now, serve->ring ? &serve->ring->own : &none);
+		if (serve->config.persistence)
+			return; /* but there is the log */
 		shard_submit(serve->shard);
 		shard_commit(serve->shard, shard_written(serve->shard));
 		shard_stage(serve->shard, false);
@@ -132,7 +134,8 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 		serve->commit_wait_spare = NULL;
 		serve->commit_wait->epoch = epoch_of(serve->ring);
 	}
-	shard_stage(serve->shard, true);
+	if (!serve->config.persistence) /* else it is on, and writes may be staged */
+		shard_stage(serve->shard, true);
 }
 
 /* Whether a frame touches a slot that this node does not lead in `ring`. */
@@ -310,7 +313,7 @@ static ON_WORKER bool
 hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame, struct waiter_queue *queue)
 {
 	struct commit_wait *wait = serve->commit_wait;
-	uint64_t wait_ms = serve->config.persistence ? COMMIT_WAIT_LOG_MS : COMMIT_WAIT_MS;
+	uint64_t wait_ms = serve->config.persistence && !serve->config.ring ? COMMIT_WAIT_LOG_MS : COMMIT_WAIT_MS;
 	struct waiter *waiter = blocks_take(&wait->blocks, sizeof *waiter);
 
 	if (!waiter)
@@ -466,6 +469,39 @@ resume_waiters(struct serve *serve, struct burst *burst)
 	}
 }
 
+/* --- tickets ---------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+hold_ticketed(struct serve *serve, struct burst *burst)
+{
+	uint32_t left = 0;
+
+	for (uint32_t i = 0; i < burst->frame_count; i++) {
+		const struct frame *frame = &burst->frames[i];
+		bool waits = frame->turn && frame->count == 1 && log_wait_is_wanted(&burst->requests[frame->first]);
+
+		if (!waits || !hold_or_time_out(serve, burst, frame, &serve->commit_wait->ticketed))
+			burst->frames[left++] = *frame;
+	}
+	burst->frame_count = left;
+	serve->awaits_log = false;
+}
+
+static ON_WORKER void
+follow_tickets(struct serve *serve, const struct now *now)
+{
+	struct commit_wait *wait = serve->commit_wait;
+	struct waiter_queue all = wait->ticketed;
+
+	wait->ticketed = (struct waiter_queue){ NULL, NULL };
+	while (all.first) {
+		struct waiter *waiter = queue_take(&all);
+		bool is_over = log_wait_is_over(serve, now, waiter->ask->requests, waiter->ask->responses);
+
+		queue_add(is_over || waiter->ask->abandoned ? &wait->ended : &wait->ticketed, waiter);
+	}
+}
+
 /* --- a burst -------------------------------------------------------------------------------------- */
 
 /* For tests: commits the writes that were made `delay` rounds ago. */
@@ -502,7 +538,8 @@ retire_if_idle(struct serve *serve)
 {
 	struct commit_wait *wait = serve->commit_wait;
 
-	if (serve->copied || wait->delay > 0 || wait->waiting.first || wait->ended.first || wait->composed)
+	if (serve_shares_writes(serve) || wait->delay > 0 || wait->waiting.first || wait->ended.first ||
+	    wait->composed)
 		return;
 	serve->commit_wait_spare = wait;
 	serve->commit_wait = NULL;
@@ -521,15 +558,19 @@ step_replicated(struct serve *serve, struct burst *burst)
 	/* Load the table last. The core publishes it before the commit point and lease that belong to it (serve.h). */
 	newest = atomic_load_explicit(serve->config.ring, memory_order_acquire);
 	reads_safe = lease_covers_read(serve, burst, newest) && !is_flushing(wait);
+	if (__builtin_expect(serve->awaits_log, 0))
+		hold_ticketed(serve, burst);
 	hold_frames(serve, burst, shard_committed(serve) == shard_written(serve->shard), reads_safe);
 	follow_topology(serve, newest);
 	if (!newest || !newest->copied)
 		wait->lease_ns = UINT64_MAX;
+	if (__builtin_expect(wait->ticketed.first != NULL, 0))
+		follow_tickets(serve, &burst->now);
 	resume_waiters(serve, burst);
 	retire_if_idle(serve);
 }
 
-/* --- with a log ------------------------------------------------------------------------------- */
+/* --- a single node with a log ------------------------------------------------------------------------ */
 
 /* The waiting writes may be lost, and so may any write whose result is remembered. */
 static ON_WORKER void
@@ -544,37 +585,6 @@ time_out_all(struct serve *serve)
 
 		ask_time_out(waiter->ask);
 		queue_add(&wait->ended, waiter);
-	}
-}
-
-static ON_WORKER void
-hold_ticketed(struct serve *serve, struct burst *burst)
-{
-	uint32_t left = 0;
-
-	for (uint32_t i = 0; i < burst->frame_count; i++) {
-		const struct frame *frame = &burst->frames[i];
-		bool waits = frame->turn && frame->count == 1 && log_wait_is_wanted(&burst->requests[frame->first]);
-
-		if (!waits || !hold_or_time_out(serve, burst, frame, &serve->commit_wait->ticketed))
-			burst->frames[left++] = *frame;
-	}
-	burst->frame_count = left;
-	serve->awaits_log = false;
-}
-
-static ON_WORKER void
-follow_tickets(struct serve *serve, const struct now *now)
-{
-	struct commit_wait *wait = serve->commit_wait;
-	struct waiter_queue all = wait->ticketed;
-
-	wait->ticketed = (struct waiter_queue){ NULL, NULL };
-	while (all.first) {
-		struct waiter *waiter = queue_take(&all);
-		bool is_over = log_wait_is_over(serve, now, waiter->ask->requests, waiter->ask->responses);
-
-		queue_add(is_over || waiter->ask->abandoned ? &wait->ended : &wait->ticketed, waiter);
 	}
 }
 
@@ -597,7 +607,7 @@ void
 commit_wait_burst(struct serve *serve, struct burst *burst)
 {
 	free_composed(serve);
-	if (serve->config.persistence) {
+	if (serve->config.persistence && !serve->config.ring) {
 		step_logged(serve, burst);
 		return;
 	}

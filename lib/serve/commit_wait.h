@@ -22,9 +22,10 @@
  *   such a slot are answered at once, as if they had timed out. Frames of connections are retried at the new leader
  *   instead (ask_repeat). If that leader may run an older release, the slot's entries in the deduplication table
  *   (once.h) become invalid, even if the slot returns.
- * With a log: a single node's recorder (log/recorder.h) takes the place of the control core. There is no lease and no
- *   topology. When the log fails, all waiting frames time out at once. Frames that wait for a ticket (log_wait.h) have
- *   a queue of their own, so that they delay no other.
+ * With a log: in a cluster the core's commit point waits for it too, under any table. A single node's recorder
+ *   (log/recorder.h) takes the place of the control core. It has no lease and no topology, and when its log fails, all
+ *   waiting frames time out at once. Frames that wait for a ticket (log_wait.h) have a queue of their own, so that they
+ *   delay no other.
  * Cost without replicas: one branch per burst.
  * Threads: the worker's lcore.
  * Memory: COMMIT_WAIT_BYTES for datagrams and mails. A connection's ask is in the connection's own memory.

@@ -9,7 +9,7 @@ flush_execute(struct serve *serve, const struct now *now, uint64_t when_ms, uint
 
 	if (serve->log_failed)
 		return OP_STATUS_DISK_FAILED;
-	if (serve->config.persistence)
+	if (serve->config.persistence && !serve->copied)
 		return store_flush_staged(store, serve->config.worker, now, when_ms) ? OP_STATUS_OK : OP_STATUS_BUSY;
 	if (__builtin_expect(!serve->copied, 1)) {
 		store_flush(store, now, when_ms);

@@ -2,6 +2,8 @@
 
 #include "serve/apply.h"
 
+enum { CLEAR_STEPS = 1024 };
+
 /* An item that is gone still replaces the key's earlier value. */
 static bool
 is_gone(const struct serve *serve, const struct now *now, const struct serve_load *load, const struct change *change)
@@ -45,11 +47,26 @@ load_changes(struct serve *serve, const struct now *now, struct serve_load *load
 	return true;
 }
 
+static ON_WORKER bool
+clear_slots(struct serve *serve, struct serve_load *load)
+{
+	bool has_any = false;
+
+	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+		has_any |= slot_set_has(load->cleared, (uint16_t)slot);
+	if (has_any && !apply_clear(serve, load->cleared, &load->clear_position, CLEAR_STEPS))
+		return false;
+	load->cleared = NULL;
+	return true;
+}
+
 bool
 serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
 {
 	bool done;
 
+	if (load->cleared && !clear_slots(serve, load))
+		return false;
 	shard_load(serve->shard, true);
 	done = load_changes(serve, now, load);
 	shard_load(serve->shard, false);

@@ -11,13 +11,15 @@
 /* The records of a log's block, on their way into one worker's shard. */
 struct serve_load {
 	struct view changes;  /* those that are left */
+	const struct slot_set *cleared; /* slots whose items are to be removed first; NULL: none, or it is done */
+	uint32_t clear_position;
 	bool expiries_passed; /* items with an expiry have expired */
 	bool impatient;       /* an item that finds no room is left out */
 };
 
 /*
  * Applies this worker's records, as a replica would. The store has the log's last flush already. Returns false if the
- * shard needs a grace period to make room for the rest.
+ * shard needs a grace period before it goes on.
  */
 bool serve_load(struct serve *serve, const struct now *now, struct serve_load *load) MUST_USE ON_WORKER;
 

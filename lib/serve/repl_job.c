@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
+#include "proto/journal.h"
 #include "proto/level.h"
 #include "proto/peer/change.h"
 #include "proto/peer/hot_key.h"
@@ -161,10 +162,26 @@ keep_previous(struct serve *serve, const struct now *now, const struct outcome *
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
 }
 
+/* The shard raises a version that its own fence would hide (shard_apply). The log must get that one. */
+static ON_WORKER void
+apply_for_log(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change,
+    uint64_t digest)
+{
+	const struct item *item;
+
+	apply_change(serve, now, job, change, digest);
+	if (change->version >= shard_hidden_below(serve->shard, now, change->slot) || !apply_is_own(serve, change))
+		return;
+	item = shard_now(serve->shard, now, change->key, digest);
+	if (item)
+		change_set_version(change, item->version);
+}
+
 static ON_WORKER void
 apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
+	const bool journals = serve_has_journal(serve);
 	struct outcome outcome = { 0 };
 	struct apply_batch batch;
 
@@ -175,7 +192,9 @@ apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 
 			keep_previous(serve, now, &outcome, change);
 			outcome = change->kind == CHANGE_OUTCOME ? change_outcome(change) : (struct outcome){ 0 };
-			if (change->kind != CHANGE_COMPARE)
+			if (journals && change->kind == CHANGE_SET)
+				apply_for_log(serve, now, job, change, batch.digests[i]);
+			else if (change->kind != CHANGE_COMPARE)
 				apply_change(serve, now, job, change, batch.digests[i]);
 			else if (apply_is_own(serve, change))
 				compare_key(serve, now, job, change);
@@ -281,8 +300,10 @@ read_for_resync(struct serve *serve, const struct now *now, struct repl_job *job
 	job->positions = shard_positions(serve->shard);
 	if (job->cursor < REPL_JOB_OUTCOMES)
 		read_items(serve, now, job, &out);
-	if (job->cursor >= REPL_JOB_OUTCOMES && (job->items_only || MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES)))
+	if (job->cursor >= REPL_JOB_OUTCOMES && MUTATED(&serve->config, FILL_WITHOUT_OUTCOMES))
 		job->cursor = REPL_JOB_END;
+	else if (job->cursor >= REPL_JOB_OUTCOMES && job->items_only)
+		job->cursor = compose_deadlines(serve, job, &out) ? REPL_JOB_END : job->cursor;
 	else if (job->cursor >= REPL_JOB_OUTCOMES)
 		read_outcomes(serve, job, &out);
 	job->out_len = job->out_size - writer_left(&out);
@@ -430,7 +451,7 @@ restage_all(struct serve *serve, const struct now *now, struct repl_job *job)
 /* --- REPAIR ------------------------------------------------------------------------------------ */
 
 static ON_WORKER void
-repair_key(struct serve *serve, const struct now *now, const struct repl_job *job)
+repair_key(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
 	struct change change;
@@ -440,7 +461,8 @@ repair_key(struct serve *serve, const struct now *now, const struct repl_job *jo
 	    !route_is_ours(serve, change.slot))
 		return;
 	copy = apply_copy_of(now, job, &change, store_digest(serve->config.store, change.key));
-	if (shard_repair(serve->shard, now, &copy, job->written))
+	job->keys = shard_repair(serve->shard, now, &copy, job->written);
+	if (job->keys)
 		serve_count(serve, COUNTER_READ_REPAIRS);
 }
 
@@ -449,7 +471,7 @@ repair_key(struct serve *serve, const struct now *now, const struct repl_job *jo
 static ON_WORKER void
 clear_slots(struct serve *serve, struct repl_job *job)
 {
-	uint32_t position = (uint32_t)job->cursor, steps = REPL_JOB_STEPS;
+	uint32_t position = (uint32_t)job->cursor;
 
 	/* Under a newer table these slots may have new items. The old ones are then fenced, or cleared by a new job. */
 	if (serve->ring && serve->ring->snapshot.topology.epoch > job->epoch &&
@@ -457,22 +479,44 @@ clear_slots(struct serve *serve, struct repl_job *job)
 		job->cursor = REPL_JOB_END;
 		return;
 	}
-	shard_clear(serve->shard, job->slots, &position, &steps);
-	job->cursor = position;
-	if (position < shard_positions(serve->shard))
+	job->has_cleared = apply_clear(serve, job->slots, &position, REPL_JOB_STEPS);
+	job->cursor = job->has_cleared ? REPL_JOB_END : position;
+}
+
+/* --- with a log ------------------------------------------------------------------------------- */
+
+/* Of a CLEAR the log needs the first part and the last one. */
+static bool
+concerns_log(const struct repl_job *job, bool is_first_part)
+{
+	if (job->kind == REPL_JOB_APPLY)
+		return job->changes.len == 0 || job->changes.data[4] != CHANGE_COMPARE;
+	if (job->kind == REPL_JOB_CLEAR)
+		return is_first_part || job->has_cleared;
+	return job->kind == REPL_JOB_FORGET || job->kind == REPL_JOB_GRADE || (job->kind == REPL_JOB_REPAIR && job->keys);
+}
+
+/* The recorder reads the writes up to job->written, so these are submitted first. */
+static ON_WORKER void
+note_in_journal(struct serve *serve, const struct now *now, struct repl_job *job, bool is_first_part)
+{
+	struct journal_shard *list = &serve->config.persistence->journal->shards[serve->config.worker];
+
+	shard_submit(serve->shard);
+	job->ran_ms = now->wall_ms;
+	job->is_journaled = false;
+	job->journaled = list->count;
+	if (!concerns_log(job, is_first_part))
 		return;
-	job->cursor = REPL_JOB_END;
-	once_clear(serve->once, job->slots);
-	deadline_clear(serve->config.store, serve->config.worker, job->slots);
-	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
-		if (slot_set_has(job->slots, (uint16_t)slot))
-			store_unfence(serve->config.store, (uint16_t)slot);
+	journal_add(list, job);
+	serve->log_tickets++;
 }
 
 void
 serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 {
 	struct repl_job *job = mail->job;
+	const bool is_first_part = job->cursor == 0;
 
 	if (serve->config.ring)
 		serve_see_table(serve, now);
@@ -511,8 +555,13 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		once_clear(serve->once, job->slots);
 		job->cursor = REPL_JOB_END;
 		break;
+	case REPL_JOB_GRADE:
+		job->cursor = REPL_JOB_END;
+		break;
 	}
 	job->requests = counter_read(serve->config.counters, COUNTER_CMD_GET) + shard_written(serve->shard);
 	job->written = shard_written(serve->shard);
+	if (serve_has_journal(serve))
+		note_in_journal(serve, now, job, is_first_part);
 	mail->done = true;
 }

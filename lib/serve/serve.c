@@ -18,7 +18,7 @@ check_config(const struct serve_config *config)
 	for (uint32_t i = 0; i < config->memcached_allow_count; i++)
 		CHECK(config->memcached_allow[i].bits <= 128);
 	CHECK(config->test_network_count <= SERVE_PREFIXES_MAX);
-	CHECK(!config->commit || (!config->ring != !config->persistence && config->commit_delay == 0));
+	CHECK(!config->commit || ((config->ring || config->persistence) && config->commit_delay == 0));
 	for (uint32_t i = 0; i < config->test_network_count; i++)
 		CHECK(config->test_networks[i].bits <= 128);
 }
@@ -62,7 +62,8 @@ serve_create(const struct serve_config *config, struct error *error)
 		goto no_exit;
 	if (((config->commit_delay > 0 || config->persistence) &&
 	    !(serve->commit_wait = commit_wait_create(config->commit_delay))) ||
-	    (config->commit && config->ring && !(serve->commit_wait_spare = commit_wait_create(0))))
+	    (config->commit && config->ring && !config->persistence &&
+	    !(serve->commit_wait_spare = commit_wait_create(0))))
 		goto no_exit;
 	serve->config = *config;
 	serve->epoch = config->epoch;

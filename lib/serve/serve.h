@@ -118,7 +118,7 @@ struct serve_config {
 	bool read_repair;                             /* a leader asks its replicas for keys that it may have evicted (repair.h) */
 	uint8_t read_level;                           /* enum level of reads that name none; LEVEL_DEFAULT is quorum */
 	const _Atomic uint64_t *lease_ns;             /* until then (mono_ns) what was read may be answered, in a table with copies; NULL: always */
-	struct persistence_state *persistence;        /* a single node's recorder sets `commit`; NULL: no log */
+	struct persistence_state *persistence;        /* NULL: no log. A single node's recorder sets `commit` */
 	uint32_t commit_delay;                        /* for tests: writes are committed so many rounds later (commit_wait.h); 0: at once. The store can stage */
 };
 

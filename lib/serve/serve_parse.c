@@ -151,7 +151,8 @@ serve_see_table(struct serve *serve, const struct now *now)
 {
 	serve->ring = atomic_load_explicit(serve->config.ring, memory_order_acquire);
 	serve->epoch = serve->ring ? serve->ring->epoch : 0;
-	serve->strict = serve->ring && serve->ring->strict;
+	serve->log_failed = serve->config.persistence && serve->config.persistence->failed;
+	serve->strict = serve->log_failed || (serve->ring && serve->ring->strict);
 	serve->refusal = (uint8_t)condition_refusal(serve);
 	serve->now = *now;
 	serve->repairs = repair_is_due(serve);

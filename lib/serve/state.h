@@ -62,7 +62,7 @@ struct serve {
 	bool log_failed;               /* in this burst, writes are refused because the log cannot be written */
 	bool ran_durable;              /* this burst has run a durable request (durable.h) */
 	bool awaits_log;               /* a request of this burst waits for its ticket (log_wait.h) */
-	uint64_t log_tickets;          /* that this worker has ever taken */
+	uint64_t log_tickets;          /* that this worker has ever taken, and its jobs in the journal */
 	uint64_t announced;            /* the last write that serve_news() has counted */
 	struct now now;                /* in a cluster: of this burst */
 	struct flush_checked flush_checked;
@@ -88,6 +88,13 @@ static inline bool
 serve_shares_writes(const struct serve *serve)
 {
 	return serve->copied || serve->config.persistence;
+}
+
+/* Whether the node is in a cluster and has a log. */
+static inline bool
+serve_has_journal(const struct serve *serve)
+{
+	return serve->config.persistence && serve->config.persistence->journal;
 }
 
 static inline void

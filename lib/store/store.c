@@ -335,6 +335,19 @@ store_highest_fence(const struct store *store)
 	return fence_newest(store->fence);
 }
 
+uint64_t
+store_fence_of(const struct store *store, uint16_t slot)
+{
+	return fence_since(store->fence, slot);
+}
+
+/* Readers may act on a fence as soon as `newest` has it, which is before it is counted. */
+uint64_t
+store_fence_stamp(const struct store *store)
+{
+	return fence_raised(store->fence) + fence_newest(store->fence);
+}
+
 void
 store_unfence(struct store *store, uint16_t slot)
 {

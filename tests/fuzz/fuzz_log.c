@@ -6,7 +6,9 @@
 #include "log/manifest.h"
 #include "log/repair.h"
 #include "log/startup.h"
-#include "tests/unit/sim_disk.h"
+#include "tests/support/sim_disk.h"
+
+static struct sim_disk disk;
 
 enum { DISK_ID = 7, BODY_MAX = 255, STEPS_MAX = 64 };
 
@@ -25,9 +27,9 @@ append(uint64_t segment, bool starts_page, struct view bytes)
 }
 
 static void
-build_directory(struct reader *in)
+build_directory(struct reader *in, bool of_cluster)
 {
-	struct log_manifest manifest = { .disk_id = DISK_ID };
+	struct log_manifest manifest = { .disk_id = DISK_ID, .of_cluster = of_cluster };
 	struct error error;
 
 	manifest.first.segment = reader_u8(in) % 8;
@@ -53,17 +55,17 @@ build_directory(struct reader *in)
 }
 
 static enum log_read
-read_all(void)
+read_all(struct log_slots *slots)
 {
 	struct log_startup startup;
 	struct log_block block;
 	struct error error;
 	enum log_read found = LOG_READ_BLOCK;
 
-	if (log_startup_open(&startup, &disk.ops, 1, DISK_ID, &error) != STATUS_OK)
+	if (log_startup_open(&startup, &disk.ops, 1, DISK_ID, slots, &error) != STATUS_OK)
 		found = startup.damaged ? LOG_READ_BAD : LOG_READ_FAILED;
 	while (found == LOG_READ_BLOCK)
-		found = log_next(&startup.reader, &block, &error);
+		found = log_startup_next(&startup, &block, &error);
 	log_reader_close(&startup.reader);
 	return found;
 }
@@ -91,9 +93,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	log_manifest_parse(view_of(data, (uint32_t)size), &manifest);
 	log_block_parse(view_of(data, (uint32_t)size), DISK_ID, &block);
-	disk_reset(1);
-	build_directory(&in);
-	if (read_all() == LOG_READ_BAD && repair(size % 2 ? LOG_KEEP_LATER : LOG_KEEP_EARLIER))
-		CHECK(read_all() == LOG_READ_END);
+	disk_reset(&disk, 1);
+	build_directory(&in, size % 4 == 3);
+	if (size % 4 == 3) { /* a node of a cluster goes on after any damage */
+		static struct log_slots slots;
+
+		CHECK(read_all(&slots) != LOG_READ_BAD);
+	} else if (read_all(NULL) == LOG_READ_BAD && repair(size % 2 ? LOG_KEEP_LATER : LOG_KEEP_EARLIER)) {
+		CHECK(read_all(NULL) == LOG_READ_END);
+	}
 	return 0;
 }

@@ -220,7 +220,6 @@ def test_old_files_go_as_fast_as_new_ones_come(machine, mode):
 
 
 def test_what_cannot_work_is_refused(machine):
-    assert "only a single node" in launch(machine, "batch", "--cluster.enabled").refused()
     assert "mode: snapshot" in launch(machine, "batch", "--persistence.snapshot-interval=1s").refused()
     assert "is no data directory" in machine.cli("data", "inspect", machine.dir).stderr
     start(machine, "batch")

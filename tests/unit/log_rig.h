@@ -10,7 +10,9 @@
 #include "log/startup.h"
 #include "serve/load.h"
 #include "serve/repl_job.h"
-#include "tests/unit/sim_disk.h"
+#include "tests/support/sim_disk.h"
+
+static struct sim_disk disk;
 
 enum { NODE_CLIENTS = 3 };
 
@@ -42,7 +44,7 @@ pass_ms(uint64_t ms)
 static inline void
 node_reset(uint64_t seed)
 {
-	disk_reset(seed);
+	disk_reset(&disk, seed);
 	node.date_ms = 1700000000000;
 }
 
@@ -97,8 +99,8 @@ node_start(enum persistence_mode mode, uint32_t workers, uint64_t snapshot_ms)
 		.sync_ns = 20 * NS_PER_MS, .snapshot_ns = snapshot_ms * NS_PER_MS, .checkpoint_bytes = 64 << 10,
 		.page_bytes = 200 };
 	struct log_reader *reader = &node.startup.reader;
-	bool loaded =
-	    log_startup_open(&node.startup, &disk.ops, node.date_ms, prng_next(&disk.prng), &node.error) == STATUS_OK;
+	bool loaded = log_startup_open(&node.startup, &disk.ops, node.date_ms, prng_next(&disk.prng), NULL,
+	    &node.error) == STATUS_OK;
 
 	memset(&node.state, 0, sizeof node.state);
 	memset(node.commits, 0, sizeof node.commits);

@@ -28,7 +28,7 @@ end_node(void **state)
 	(void)state;
 	if (node.recorder)
 		node_kill();
-	disk_reset(0);
+	disk_reset(&disk, 0);
 	return 0;
 }
 
@@ -36,7 +36,7 @@ static void
 lose_power(void)
 {
 	node_kill();
-	disk_lose_power();
+	disk_lose_power(&disk);
 	start(PERSISTENCE_BATCH);
 }
 

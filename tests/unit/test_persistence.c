@@ -26,7 +26,7 @@ end_node(void **state)
 	(void)state;
 	if (node.recorder)
 		node_kill();
-	disk_reset(0);
+	disk_reset(&disk, 0);
 	return 0;
 }
 
@@ -134,7 +134,7 @@ the_snapshot_of_a_stop_is_loaded_only_once(void **state)
 	start(PERSISTENCE_SNAPSHOT);
 	node_talk("GETDEL a\r\n", "$3\r\nold\r\n");
 	node_kill();
-	disk_lose_power();
+	disk_lose_power(&disk);
 	start(PERSISTENCE_SNAPSHOT);
 	node_talk("GET a\r\n", "$-1\r\n");
 }
@@ -226,7 +226,7 @@ a_failed_log_refuses_writes_until_a_new_one_is_written(void **state)
 	node_run(100);
 	node_talk("SET d 1\r\n", "+OK\r\n");
 	node_kill();
-	disk_lose_power();
+	disk_lose_power(&disk);
 	start(PERSISTENCE_ALWAYS);
 	node_talk("EXISTS a b d\r\nEXISTS c\r\n", ":3\r\n:0\r\n");
 #undef REFUSED
@@ -284,7 +284,7 @@ damage_log(void)
 	do
 		assert_int_equal(log_next(&reader, &block, &error), LOG_READ_BLOCK);
 	while (block.number < WRITES && prng_below(&disk.prng, WRITES / 2) != 0);
-	entry = disk_name_of(log_segment_name(reader.at.segment, name));
+	entry = disk_name_of(&disk, log_segment_name(reader.at.segment, name));
 	offset = reader.at.offset - 1 - prng_below(&disk.prng, LOG_HEADER_LEN + block.body.len);
 	if (kind == 0)
 		entry->file = entry->stored_file = DISK_NONE;

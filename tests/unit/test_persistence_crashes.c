@@ -221,7 +221,7 @@ end_life(void)
 	} else {
 		may_fail = disk.error_percent > 0 || disk.operations_left > 0;
 		if (node_stop()) {
-			disk_lose_power();
+			disk_lose_power(&disk);
 			return true;
 		}
 		assert_true(may_fail);
@@ -229,7 +229,7 @@ end_life(void)
 	}
 	if (chance(50))
 		return is_intact;
-	disk_lose_power();
+	disk_lose_power(&disk);
 	return false;
 }
 
@@ -297,7 +297,7 @@ run_seeds(enum persistence_mode mode)
 	seed = first ? strtoull(first, NULL, 10) : 1;
 	for (uint64_t i = 0; i < seeds; i++, seed++)
 		run_seed(mode);
-	disk_reset(0);
+	disk_reset(&disk, 0);
 	print_message("%llu checkpoints, %llu lives ended with a failed log, %llu rollbacks, %llu torn tails\n",
 	    (unsigned long long)seen.checkpoints, (unsigned long long)seen.failures, (unsigned long long)seen.rollbacks,
 	    (unsigned long long)seen.torn);

@@ -28,14 +28,14 @@ static void
 slot_adopt(struct rehearse_model *model, uint16_t node, const struct plan *before, unsigned i)
 {
 	struct node_state *node_state = &model->node_states[node];
-	struct slot_state *slot_state = &node_state->slots[i];
+	struct rehearse_slot_state *slot_state = &node_state->slots[i];
 	const struct cluster *cluster = &model->sim->nodes[node].cluster;
 	unsigned rank;
 	bool in_sync = is_in_sync(model, node_state->plan, i, node, &rank);
 	bool eligible = rank < node_state->plan->places[i] && node_state->plan->eligible[i] >> rank & 1;
 
 	if (in_sync && !slot_state->complete)
-		*slot_state = (struct slot_state){ .number = model->emptied[i] << 32 };
+		*slot_state = (struct rehearse_slot_state){ .number = model->emptied[i] << 32 };
 	slot_state->resumable =
 	    !in_sync && rank < node_state->plan->places[i] && before && (slot_state->complete || slot_state->resumable);
 	slot_state->complete = in_sync || (eligible && slot_state->complete);
@@ -127,7 +127,7 @@ replicate_write(struct rehearse_model *model, uint16_t node, unsigned i)
  * if its lease must have expired by now.
  */
 static bool
-old_leader_has_stopped(const struct rehearse_model *model, uint16_t node, const struct slot_state *slot_state)
+old_leader_has_stopped(const struct rehearse_model *model, uint16_t node, const struct rehearse_slot_state *slot_state)
 {
 	struct now now = sim_now(model->sim, node);
 
@@ -141,7 +141,7 @@ static void
 take_over(struct rehearse_model *model, uint16_t node, unsigned i)
 {
 	const struct plan *plan = model->node_states[node].plan;
-	struct slot_state *slot_state = &model->node_states[node].slots[i];
+	struct rehearse_slot_state *slot_state = &model->node_states[node].slots[i];
 	bool all = old_leader_has_stopped(model, node, slot_state);
 
 	for (unsigned rank = 1; rank < plan->places[i]; rank++) {
@@ -182,7 +182,7 @@ static void
 slot_work(struct rehearse_model *model, uint16_t node, unsigned i)
 {
 	const struct plan *plan = model->node_states[node].plan;
-	struct slot_state *slot_state = &model->node_states[node].slots[i];
+	struct rehearse_slot_state *slot_state = &model->node_states[node].slots[i];
 
 	if (!slot_state->complete || rehearse_owner_at(model, plan, i, 0) != node)
 		return;
@@ -213,7 +213,7 @@ slot_work(struct rehearse_model *model, uint16_t node, unsigned i)
 static bool
 is_ready(const struct rehearse_model *model, uint16_t node)
 {
-	const struct slot_state *slots = model->node_states[node].slots;
+	const struct rehearse_slot_state *slots = model->node_states[node].slots;
 
 	for (unsigned i = 0; i < SLOTS; i++)
 		if (slots[i].leads && !slots[i].serving)

@@ -31,7 +31,7 @@ struct plan {
 };
 
 /* One node's state for one slot. */
-struct slot_state {
+struct rehearse_slot_state {
 	uint64_t number, committed;
 	bool complete;        /* the node has all writes */
 	bool serving;         /* it leads the slot and has finished the takeover */
@@ -54,7 +54,7 @@ struct node_state {
 	const struct plan *plan, *reported;
 	bool halts;
 	bool unfreezes;              /* a write waits in a frozen slot */
-	struct slot_state slots[SLOTS];
+	struct rehearse_slot_state slots[SLOTS];
 	/* indexed by replica; missed_ns and claims are reset in each epoch */
 	uint64_t missed_ns[NODES];
 	uint8_t claims[NODES];

@@ -426,9 +426,6 @@ verify_persistence(const struct verify *verify)
 {
 	const struct config *config = verify->config;
 
-	if (config->persistence_mode != PERSISTENCE_OFF && (config->cluster_enabled || config->cluster_witness))
-		complain(verify, CONFIG_persistence_mode, "only a single node can keep its items on disk; in a "
-		    "cluster, set it to off and rely on cluster.replication_factor");
 	if (config->persistence_snapshot_interval != 0 && config->persistence_mode != PERSISTENCE_SNAPSHOT)
 		complain(verify, CONFIG_persistence_snapshot_interval, "it needs persistence.mode: snapshot");
 }

@@ -10,6 +10,7 @@
 #include "slipringd/core/seeds.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
+#include "slipringd/persistence.h"
 
 enum {
 	SLEEP_MAX_US = 100 * 1000, /* also the refresh interval of the view */
@@ -27,7 +28,10 @@ read_commands(struct core *core)
 	while (core_view_command(core, &command)) {
 		const struct cluster_event event = { .kind = command.kind, .from = command.address, .id = command.id };
 
-		if (command.order != CORE_STEP)
+		if (command.order == CORE_STOP_CLUSTER || command.order == CORE_ACCEPT_LOSS)
+			node_logic_order(&core->logic,
+			    command.order == CORE_STOP_CLUSTER ? REPL_STOP_CLUSTER : REPL_ACCEPT_LOSS);
+		else if (command.order != CORE_STEP)
 			core->logic.replication.paused = command.order == CORE_PAUSE;
 		else if (node_logic_event(&core->logic, &event))
 			core_apply_actions(core);
@@ -64,8 +68,11 @@ on_published(struct core *core, const struct node_action *action)
 	for (uint32_t wake = action->wake; wake != 0; wake &= wake - 1)
 		mailbox_kick(core->mailboxes[__builtin_ctz(wake)]);
 	core->view_dirty |= action->new_table;
-	if (action->new_epoch)
-		core_view_epoch(core);
+	if (!action->new_epoch)
+		return;
+	core_view_epoch(core);
+	if (cluster_is_stopped(&core->cluster))
+		core->cluster_stopped = true;
 }
 
 static ON_CORE void
@@ -102,6 +109,12 @@ execute_action(struct core *core, const struct node_action *action)
 		break;
 	case NODE_PUBLISHED:
 		on_published(core, action);
+		break;
+	case NODE_SAVE_VOTES:
+		persistence_save_votes(core->config.persistence);
+		break;
+	case NODE_WAKE_LOG:
+		persistence_wake_log(core->config.persistence);
 		break;
 	}
 }
@@ -213,7 +226,8 @@ static ON_MAIN bool
 init_core(struct core *core, const struct senders *senders, struct error *error)
 {
 	struct cluster_config *config = &core->config.cluster;
-	const struct node_logic_config logic = { .cluster = &core->cluster, .actions = &core->actions,
+	struct persistence *persistence = core->config.persistence;
+	struct node_logic_config logic = { .cluster = &core->cluster, .actions = &core->actions,
 		.store = core->config.store, .relays = core->config.relays, .counters = core->counters,
 		.write_level = core->config.write_level,
 		.cards_know_items = core->config.cards_know_items, .hosted = core->config.on_worker };
@@ -223,6 +237,8 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 		return false;
 	config->epoch_floor = core->floor;
 	config->boot = cluster_boot(seal_number(), core->config.boot);
+	if (persistence)
+		persistence_connect_core(persistence, config, &logic);
 	io_now(&core->now);
 	core->mailbox = mailbox_create("core_mailbox", MAILS_SIZE, error);
 	if (!core->mailbox)
@@ -231,7 +247,8 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 	error_set(error, STATUS_NO_MEMORY, "no memory for %u members", config->members_max);
 	if (!cluster_init(&core->cluster, config, core->now, seal_number()))
 		goto no_cluster;
-	if (!node_logic_init(&core->logic, &logic))
+	if ((persistence && persistence_restore_votes(persistence, &core->cluster, error) != STATUS_OK) ||
+	    !node_logic_init(&core->logic, &logic))
 		goto no_logic;
 	if (!start_threads(core, senders, error))
 		goto no_threads;
@@ -352,6 +369,12 @@ void
 core_connect_worker(const struct core *core, uint32_t worker, struct serve_config *config)
 {
 	node_logic_connect(&core->logic, worker, config);
+}
+
+bool
+core_is_stopped(const struct core *core)
+{
+	return core->cluster_stopped;
 }
 
 enum core_phase

@@ -52,7 +52,13 @@ struct core_event {
 };
 
 struct core_command {
-	enum { CORE_STEP = 0, CORE_PAUSE, CORE_RESUME } order; /* STEP: an event for the cluster, by kind. The others: filling of other nodes stops, or goes on */
+	enum {
+		CORE_STEP = 0,     /* an event for the cluster, by kind */
+		CORE_PAUSE,        /* resyncs of other nodes stop, */
+		CORE_RESUME,       /* or go on */
+		CORE_STOP_CLUSTER, /* these two only with persistence: node_logic_order() */
+		CORE_ACCEPT_LOSS,
+	} order;
 	enum cluster_event_kind kind; /* CLUSTER_JOIN, CLUSTER_LEAVE, CLUSTER_DRAIN, CLUSTER_UNDRAIN, CLUSTER_PROBE, CLUSTER_SEED */
 	struct peer_address address;  /* JOIN, SEED */
 	uint64_t id;                  /* PROBE: ring_member_id(); SEED: its position */

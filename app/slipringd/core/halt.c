@@ -71,6 +71,8 @@ core_hand_over(struct core *core, const atomic_bool *hurry)
 		log_info("cluster %s: other nodes have taken over", name);
 	else if (halt == HALT_DRAINED)
 		log_info("cluster %s: other nodes own the keys of this one now", name);
+	else if (halt == HALT_ON_DISK)
+		log_info("cluster %s: the keys of this node stay on its disk until it starts again", name);
 	else if (halt != HALT_ALONE)
 		log_warn("cluster %s: stopped before other nodes had taken over; keys that only this node had are lost",
 		    name);
@@ -80,7 +82,8 @@ core_hand_over(struct core *core, const atomic_bool *hurry)
 static bool
 remains_owner(uint8_t halt)
 {
-	return halt == HALT_RESYNCS || halt == HALT_UNDER_WAY || halt == HALT_DONE || halt == HALT_EXPIRED;
+	return halt == HALT_RESYNCS || halt == HALT_UNDER_WAY || halt == HALT_DONE || halt == HALT_EXPIRED ||
+	    halt == HALT_WITH_CLUSTER || halt == HALT_ON_DISK;
 }
 
 void

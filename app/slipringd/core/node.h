@@ -15,6 +15,8 @@
 #include "slipringd/core/replication_threads.h"
 #include "slipringd/core/resolver.h"
 
+struct persistence;
+
 struct core_config {
 	struct cluster_config cluster; /* the boot id is chosen by the node */
 	bool on_sockets;               /* the kernel routes to other nodes, so there is no neighbour table */
@@ -24,6 +26,7 @@ struct core_config {
 	struct replication_threads_config threads;
 	struct store *store;           /* the core adds and removes its slots */
 	struct relays *relays;         /* of the workers; NULL: no client caches */
+	struct persistence *persistence; /* NULL: it is off */
 	uint16_t port;                 /* UDP port of the peers */
 	/* default for writes; LEVEL_DEFAULT depends on the replication factor (serve/level.h) */
 	enum level write_level;
@@ -92,5 +95,7 @@ bool core_set(struct core *core, const struct core_settings *settings);
 
 /* Any thread. */
 enum core_phase core_phase(const struct core *core);
+/* Any thread. Whether the operator has stopped the cluster, so that this process must end. */
+bool core_is_stopped(const struct core *core);
 
 #endif

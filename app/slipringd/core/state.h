@@ -106,6 +106,7 @@ struct core {
 	_Atomic uint32_t phase; /* enum core_phase */
 	_Atomic uint32_t absent; /* bit i: no live member is at seed i's address */
 	atomic_bool stop;
+	atomic_bool cluster_stopped;
 	bool started; /* set once */
 	_Atomic uint32_t ticks; /* counts refreshes of the view, which shows that rounds are running */
 	struct core_settings *_Atomic settings; /* new settings for the core to apply, or NULL */

@@ -24,7 +24,8 @@ persist_floor(struct core *core)
 void
 core_apply_actions(struct core *core)
 {
-	persist_floor(core);
+	if (!core->config.persistence) /* else it is saved with the votes, which wait for that */
+		persist_floor(core);
 	core_net_send(core);
 	for (uint32_t i = 0; i < core->actions.count; i++)
 		if (core->actions.list[i].kind == CLUSTER_NEWS)

@@ -72,7 +72,10 @@ wake_core(struct worker *w)
 	if (__builtin_expect(news == w->news, 1))
 		return;
 	w->news = news;
-	mailbox_kick(w->mailboxes[MAIL_HOME_CORE]);
+	if (w->mailboxes[MAIL_HOME_CORE])
+		mailbox_kick(w->mailboxes[MAIL_HOME_CORE]);
+	if (w->mailboxes[MAIL_HOME_LOG])
+		mailbox_kick(w->mailboxes[MAIL_HOME_LOG]);
 }
 
 /* Sends the frames of threads that have no sender. Returns how many all threads have sent since the last round. */
@@ -373,6 +376,12 @@ worker_connect_core(struct worker *w, struct peer_io *io, struct senders *sender
 	w->peer_io = io;
 	w->senders = w->config.serve.worker == 0 ? senders : NULL;
 	w->mailboxes[MAIL_HOME_CORE] = slots;
+}
+
+void
+worker_connect_log(struct worker *w, struct mailbox *log)
+{
+	w->mailboxes[MAIL_HOME_LOG] = log;
 }
 
 void

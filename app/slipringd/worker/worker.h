@@ -59,7 +59,7 @@ struct worker {
 	struct worker_config config;
 	struct port *port;       /* NULL: there is no card */
 	struct mailbox *mailbox;
-	struct mailbox *mailboxes[MAIL_HOMES]; /* of every worker, this one's too; the process's own (local.h); the core's */
+	struct mailbox *mailboxes[MAIL_HOMES]; /* of every worker, this one's too; the process's own (local.h); the core's; the log's */
 	struct peer_io *peer_io; /* NULL: a single node */
 	struct senders *senders; /* of the node; only worker 0 has them */
 	struct frags *frags;
@@ -105,6 +105,8 @@ void worker_connect(struct worker *worker, struct worker *const *workers, uint32
 void worker_connect_local(struct worker *worker, struct mailbox *local);
 /* A node of a cluster: where packets and mails for other nodes go; before worker_main starts. */
 void worker_connect_core(struct worker *worker, struct peer_io *io, struct senders *senders, struct mailbox *slots);
+/* A node with persistence: the mailbox of the log's thread; before worker_main starts. */
+void worker_connect_log(struct worker *worker, struct mailbox *log);
 /* Before worker_main starts. */
 void worker_connect_guest(struct worker *worker, const struct worker_guest *guest);
 void worker_destroy(struct worker *worker) ON_MAIN;

@@ -76,6 +76,13 @@ change_set_differs(const struct change *change)
 	((uint8_t *)(uintptr_t)change->key.data)[5 - CHANGE_HEADER_LEN] = 1;
 }
 
+/* Replaces the version of a record with a key, likewise. */
+static inline void
+change_set_version(const struct change *change, uint64_t version)
+{
+	store_le64((uint8_t *)(uintptr_t)change->key.data + 8 - CHANGE_HEADER_LEN, version);
+}
+
 /* Convert an outcome to a record and back. */
 void change_outcome_compose(struct writer *out, uint16_t slot, const struct outcome *outcome);
 struct outcome change_outcome(const struct change *change);

@@ -48,7 +48,9 @@ peer_in_sync_compose(struct writer *out, const struct peer_in_sync *part, const 
 	writer_u8(out, part->bits);
 	writer_le16(out, 0);
 	for (uint32_t slot = first; slot < first + PEER_IN_SYNC_SLOTS; slot++) {
-		uint32_t word = in_sync->synced[slot] | (uint32_t)in_sync->eligible[slot] << eligible_shift(part->bits);
+		uint32_t no_candidate = in_sync->eligible[slot] == RING_DORMANT;
+		uint32_t eligible = (in_sync->eligible[slot] & RING_OWNER_BITS) | no_candidate;
+		uint32_t word = in_sync->synced[slot] | no_candidate | eligible << eligible_shift(part->bits);
 
 		if (part->bits >= WITH_KEEPERS)
 			word |= (uint32_t)in_sync->keeper[slot] << SYNCED_BITS;
@@ -90,6 +92,12 @@ peer_in_sync_read(const struct peer_in_sync *part, struct ring_in_sync *in_sync)
 		in_sync->synced[slot] = (uint8_t)(held & mask & ((1u << SYNCED_BITS) - 1));
 		in_sync->keeper[slot] = (uint16_t)((held & mask & ((1u << shift) - 1)) >> SYNCED_BITS);
 		in_sync->eligible[slot] = (uint8_t)((held & mask) >> shift);
+		if (in_sync->eligible[slot] == 1 && in_sync->synced[slot] == 1) {
+			in_sync->eligible[slot] = RING_DORMANT;
+			in_sync->synced[slot] = 0;
+		} else if (in_sync->eligible[slot] != 0 && in_sync->synced[slot] == 0) {
+			in_sync->eligible[slot] |= RING_DORMANT;
+		}
 		held >>= part->bits;
 		bits -= part->bits;
 	}

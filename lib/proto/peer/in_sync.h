@@ -6,6 +6,7 @@
  *    0 u64 epoch   8 u64 digest of the table   16 u8 range (slots from range * 512 on)   17 u8 bits a slot   18 u16 0
  *   20 the slots: `bits` bits each, lowest first. With 16 bits: 5 for the in-sync set, then 11 for the keeper.
  *   In a range with eligible replicas, 5 bits for these follow: a slot has 10 bits, or 21 with the keeper.
+ *   A dormant slot has its candidates in these bits, and an empty in-sync set. Without candidates, both fields are 1.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: readers never touch a byte outside the section.
  */

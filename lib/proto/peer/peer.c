@@ -178,6 +178,7 @@ record_body(struct reader *in, struct peer_record *record)
 	record->abilities = reader_left(in) ? reader_u8(in) : 0;
 	if (record->workers == 0 || !clients_parse(in, &record->clients))
 		return false;
+	record->disk = record->clients.known && reader_left(in) >= 8 ? reader_le64(in) : 0;
 	return memchr(record->id, 0, id.len) == NULL;
 }
 
@@ -217,6 +218,8 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 		writer_u8(out, record->abilities);
 	if (record->clients.known)
 		clients_compose(out, &record->clients);
+	if (record->clients.known && record->disk)
+		writer_le64(out, record->disk);
 }
 
 bool
@@ -362,6 +365,21 @@ peer_ballot_compose(struct writer *out, const struct peer_ballot *ballot)
 	peer_section_end(out, section);
 }
 
+static bool
+part_end_parse(struct reader in, struct peer_part *part)
+{
+	uint8_t flags;
+
+	reader_take(&in, (size_t)part->here * PEER_VOTER_LEN);
+	part->stage = reader_left(&in) > 0 ? reader_u8(&in) : 0;
+	flags = reader_left(&in) > 0 ? reader_u8(&in) : 0;
+	part->has_disks = flags & 1;
+	part->stopped = part->has_disks && (flags & 2);
+	part->rollbacks = part->has_disks ? reader_le64(&in) : 0;
+	part->disks = reader_view(&in, part->has_disks ? 8u * part->here : 0);
+	return !in.failed;
+}
+
 bool
 peer_part_parse(struct view body, struct peer_part *part, struct reader *voters)
 {
@@ -373,10 +391,8 @@ peer_part_parse(struct view body, struct peer_part *part, struct reader *voters)
 	part->here = reader_le16(voters);
 	part->replication = reader_u8(voters);
 	part->copies = reader_u8(voters);
-	part->stage = reader_left(voters) > (size_t)part->here * PEER_VOTER_LEN ?
-	    voters->at[(size_t)part->here * PEER_VOTER_LEN] : 0;
-	return !voters->failed && part->epoch > 0 && part->here > 0 && part->first + part->here <= part->count &&
-	    reader_left(voters) >= (size_t)part->here * PEER_VOTER_LEN;
+	return part_end_parse(*voters, part) && part->epoch > 0 && part->here > 0 &&
+	    part->first + part->here <= part->count;
 }
 
 void
@@ -394,8 +410,12 @@ peer_part_compose(struct writer *out, const struct peer_part *part)
 void
 peer_part_end(struct writer *out, const struct peer_part *part)
 {
-	if (part->stage)
+	if (part->stage || part->has_disks)
 		writer_u8(out, part->stage);
+	if (!part->has_disks)
+		return;
+	writer_u8(out, (uint8_t)(1 | part->stopped << 1));
+	writer_le64(out, part->rollbacks);
 }
 
 bool

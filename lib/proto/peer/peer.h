@@ -37,6 +37,8 @@ enum {
 	PEER_PAYLOAD_MAX = UDP_PAYLOAD_MAX - PEER_ENVELOPE_MAX,
 	PEER_RECORD_LEN_MIN = 73, /* with an id of one byte, its own length included */
 	PEER_VOTER_LEN = 28,
+	PEER_PART_END_LEN = 10, /* of a part with disks, without them */
+	PEER_BOOT_RESTORED = 1, /* in the record of a member that a node knows only from its own disk */
 };
 
 /*
@@ -66,7 +68,7 @@ enum peer_section_type {
 	PEER_CONFLICT = 11,  /* struct peer_conflict: another process tried to use your node id */
 	PEER_BALLOT = 12,    /* struct peer_ballot */
 	PEER_TABLE_WANT = 13,/* u64 epoch, u64 digest */
-	PEER_TABLE_PART = 14,/* struct peer_part, then voters, then u8 stage unless that is 0 */
+	PEER_TABLE_PART = 14,/* struct peer_part, then voters, then what peer_part_end() writes */
 	PEER_LINK = 15,      /* messages of one node to another (proto/peer/link.h); alone in a packet of the class for data */
 	PEER_IN_SYNC = 16,     /* owners in sync of some slots (proto/peer/in_sync.h) */
 	PEER_LEASE = 17,     /* struct peer_lease: a leader asks a voter; without a reply wanted, the voter grants */
@@ -86,6 +88,7 @@ enum peer_ability {
 	PEER_KEEPS_BESIDE = 8, /* it knows tables in which a former owner has a place beside a slot's owners (ring/in_sync.h) */
 	PEER_KNOWS_ELIGIBLE = 16, /* it knows tables with eligible replicas, and the claims that came with them */
 	PEER_KNOWS_RUNS = 32, /* it knows version 2 of the table, and the stages that lead there (ring/table.h) */
+	PEER_KNOWS_DISKS = PEER_KNOWS_RUNS, /* it knows tables that name disks, which came with the same release */
 	PEER_DECLINES_RUNS = 64, /* it is configured to keep the cluster at version 1 */
 	PEER_HAS_CLUSTER_PORT = 128, /* it serves RESP on resp.cluster_port too */
 };
@@ -145,6 +148,7 @@ struct peer_record {
 	uint8_t id_len;       /* 1..PEER_ID_MAX */
 	char id[PEER_ID_MAX + 1];
 	struct peer_clients clients; /* follows `abilities` on the wire, if it is known */
+	uint64_t disk;        /* random id of its data directory; 0: it has none. If not 0, it follows `clients` */
 };
 
 struct peer_digest {
@@ -198,7 +202,11 @@ struct peer_part {
 	uint16_t count, first, here; /* members of the table; position of the first one here; how many here */
 	uint8_t replication;
 	uint8_t copies; /* enum peer_copies */
-	uint8_t stage;  /* of the topology; behind the voters on the wire */
+	/* Behind the voters: u8 stage, unless that and all the rest is 0. With disks: u8 flags, u64 rollbacks, disks. */
+	uint8_t stage;     /* of the topology */
+	bool has_disks, stopped; /* flags 1 and 2 */
+	uint64_t rollbacks;
+	struct view disks; /* parsed: a u64 for each voter here */
 };
 
 struct peer_voter {
@@ -244,7 +252,7 @@ void peer_conflict_compose(struct writer *out, enum peer_section_type type, cons
 void peer_ballot_compose(struct writer *out, const struct peer_ballot *ballot);
 void peer_part_compose(struct writer *out, const struct peer_part *part);
 void peer_voter_compose(struct writer *out, const struct peer_voter *voter);
-/* Writes what follows the voters of a part. */
+/* Writes what follows the voters of a part, up to the disks. */
 void peer_part_end(struct writer *out, const struct peer_part *part);
 void peer_lease_compose(struct writer *out, const struct peer_lease *lease, uint8_t flags);
 
@@ -258,7 +266,7 @@ peer_record_len(const struct peer_record *record)
 	uint32_t len = PEER_RECORD_LEN_MIN - 1u + record->id_len;
 
 	if (record->clients.known)
-		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host);
+		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host) + (record->disk ? 8 : 0);
 	return len + (record->abilities != 0);
 }
 

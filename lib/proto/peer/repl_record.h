@@ -52,6 +52,10 @@ enum repl_kind {
 	REPL_HOT = 27,          /* owner to owner: keys that its clients read (hot_key.h). run numbers the report */
 	REPL_HOT_ACK = 28,      /* the answer: report `run` has arrived, so the next one may follow */
 	REPL_HOT_MISSING = 29,  /* replica to leader: reported keys that it lacks (hot_key.h) */
+	/* The following are for lib/node, under tables that name disks. */
+	REPL_REPORT = 30,       /* member to voter: see enum repl_report_flag. The body has slot states (slot_state.h) */
+	REPL_SYNC = 31,         /* member to member: sync the log. run numbers the request */
+	REPL_SYNCED = 32,       /* the answer */
 	REPL_KIND_END
 };
 
@@ -61,6 +65,13 @@ enum repl_flag {
 	REPL_BEHIND = 2, /* APPLIED: the replica does not have this epoch yet; retransmit soon */
 	REPL_MORE = 4,   /* CHANGES: the group continues, so wait for the next message. Earlier releases do not wait */
 	REPL_PAGE = 8,   /* CHANGES: items read from the shard, which may be newer than change `upto` */
+	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */
+};
+
+enum repl_report_flag {
+	REPL_HAS_STATES = 1,   /* the sender's disk follows this epoch, and the body has its usable dormant slots */
+	REPL_STOP_CLUSTER = 2, /* the operator asks for a table in which all slots are dormant */
+	REPL_ACCEPT_LOSS = 4,  /* the operator asks to wake the dormant slots with whatever has been reported */
 };
 
 struct repl_record {
@@ -73,6 +84,13 @@ struct repl_record {
 
 /* Whether a message is made of these records, and not of calls. */
 bool repl_is_message(struct view message);
+/* The kind of its first record, or 0. */
+static inline uint8_t
+repl_message_kind(struct view message)
+{
+	return repl_is_message(message) ? message.data[5] : 0;
+}
+
 /* Parses the next record. Returns false at the end, or if the input is malformed (in->failed). */
 bool repl_record_next(struct reader *in, struct repl_record *record);
 /* Writes the head of a record whose body of record->body.len bytes follows. */

@@ -4,8 +4,8 @@
  * A power loss keeps, loses or garbles each page that was written since its last sync, and keeps or undoes each change
  * of a name since sync_names(). A failed sync forgets which pages it has not written, as Linux does.
  */
-#ifndef TESTS_SIM_DISK_H
-#define TESTS_SIM_DISK_H
+#ifndef TESTS_SUPPORT_SIM_DISK_H
+#define TESTS_SUPPORT_SIM_DISK_H
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +29,7 @@ struct disk_name {
 	int file, stored_file;
 };
 
-static struct sim_disk {
+struct sim_disk {
 	struct log_disk ops;
 	struct prng prng;
 	struct disk_file files[DISK_FILES];
@@ -40,31 +40,38 @@ static struct sim_disk {
 	uint32_t operations_left; /* until the process or the machine dies; 0: never */
 	uint32_t error_percent;   /* of the operations that fail */
 	bool dead;                /* no operation has an effect any more */
-} disk;
+	bool is_slow;             /* the background sync does not end by itself */
+};
+
+static inline struct sim_disk *
+disk_of(struct log_disk *ops)
+{
+	return (struct sim_disk *)ops;
+}
 
 static inline bool
-disk_refuses(struct error *error)
+disk_refuses(struct sim_disk *disk, struct error *error)
 {
-	disk.dead |= disk.operations_left != 0 && --disk.operations_left == 0;
-	if (!disk.dead && prng_below(&disk.prng, 100) >= disk.error_percent)
+	disk->dead |= disk->operations_left != 0 && --disk->operations_left == 0;
+	if (!disk->dead && prng_below(&disk->prng, 100) >= disk->error_percent)
 		return false;
 	error_set(error, STATUS_IO, "simulated error");
 	return true;
 }
 
 static inline struct disk_name *
-disk_name_of(const char *name)
+disk_name_of(struct sim_disk *disk, const char *name)
 {
 	struct disk_name *unused = NULL;
 
-	for (uint32_t i = 0; i < disk.name_count; i++) {
-		if (strcmp(disk.names[i].name, name) == 0)
-			return &disk.names[i];
-		if (disk.names[i].file == DISK_NONE && disk.names[i].stored_file == DISK_NONE)
-			unused = &disk.names[i];
+	for (uint32_t i = 0; i < disk->name_count; i++) {
+		if (strcmp(disk->names[i].name, name) == 0)
+			return &disk->names[i];
+		if (disk->names[i].file == DISK_NONE && disk->names[i].stored_file == DISK_NONE)
+			unused = &disk->names[i];
 	}
-	CHECK(unused || disk.name_count < DISK_FILES);
-	unused = unused ? unused : &disk.names[disk.name_count++];
+	CHECK(unused || disk->name_count < DISK_FILES);
+	unused = unused ? unused : &disk->names[disk->name_count++];
 	*unused = (struct disk_name){ .file = DISK_NONE, .stored_file = DISK_NONE };
 	snprintf(unused->name, sizeof unused->name, "%s", name);
 	return unused;
@@ -93,17 +100,17 @@ disk_resize(struct disk_file *file, uint64_t size)
 }
 
 static inline void
-disk_free_unnamed(void)
+disk_free_unnamed(struct sim_disk *disk)
 {
 	bool named[DISK_FILES + 1] = { false };
 
-	for (uint32_t i = 0; i < disk.name_count; i++)
-		named[disk.names[i].file + 1] = named[disk.names[i].stored_file + 1] = true;
+	for (uint32_t i = 0; i < disk->name_count; i++)
+		named[disk->names[i].file + 1] = named[disk->names[i].stored_file + 1] = true;
 	for (int i = 0; i < DISK_FILES; i++)
-		if (!named[i + 1] && disk.files[i].cached) {
-			free(disk.files[i].cached);
-			free(disk.files[i].stored);
-			memset(&disk.files[i], 0, sizeof disk.files[i]);
+		if (!named[i + 1] && disk->files[i].cached) {
+			free(disk->files[i].cached);
+			free(disk->files[i].stored);
+			memset(&disk->files[i], 0, sizeof disk->files[i]);
 		}
 }
 
@@ -112,22 +119,22 @@ disk_free_unnamed(void)
 static inline enum status
 disk_open(struct log_disk *ops, const char *name, enum log_open_mode mode, struct log_file *file, struct error *error)
 {
-	struct disk_name *entry = disk_name_of(name);
+	struct sim_disk *disk = disk_of(ops);
+	struct disk_name *entry = disk_name_of(disk, name);
 
-	(void)ops;
 	file->handle = DISK_NONE;
 	snprintf(file->name, sizeof file->name, "%s", name);
-	if (mode != LOG_OPEN_READ && disk_refuses(error))
+	if (mode != LOG_OPEN_READ && disk_refuses(disk, error))
 		return error->status;
 	if (entry->file == DISK_NONE && mode != LOG_OPEN_EMPTY)
 		return error_set(error, STATUS_UNAVAILABLE, "%s does not exist", name);
 	for (int i = 0; entry->file == DISK_NONE && i < DISK_FILES; i++)
-		entry->file = disk.files[i].cached ? DISK_NONE : i;
+		entry->file = disk->files[i].cached ? DISK_NONE : i;
 	CHECK(entry->file != DISK_NONE);
 	if (mode == LOG_OPEN_EMPTY)
-		disk_resize(&disk.files[entry->file], 0);
+		disk_resize(&disk->files[entry->file], 0);
 	file->handle = entry->file;
-	file->size = disk.files[entry->file].size;
+	file->size = disk->files[entry->file].size;
 	return STATUS_OK;
 }
 
@@ -142,9 +149,11 @@ static inline enum status
 disk_read(struct log_disk *ops, const struct log_file *file, uint64_t offset, uint8_t *bytes, uint32_t len,
     struct error *error)
 {
-	(void)ops, (void)error;
-	CHECK(offset + len <= disk.files[file->handle].size);
-	memcpy(bytes, disk.files[file->handle].cached + offset, len);
+	struct sim_disk *disk = disk_of(ops);
+
+	(void)error;
+	CHECK(offset + len <= disk->files[file->handle].size);
+	memcpy(bytes, disk->files[file->handle].cached + offset, len);
 	return STATUS_OK;
 }
 
@@ -152,11 +161,11 @@ disk_read(struct log_disk *ops, const struct log_file *file, uint64_t offset, ui
 static inline enum status
 disk_write(struct log_disk *ops, const struct log_file *handle, uint64_t offset, struct view bytes, struct error *error)
 {
-	struct disk_file *file = &disk.files[handle->handle];
-	bool was_dead = disk.dead, fails = disk_refuses(error);
-	uint64_t len = was_dead ? 0 : fails ? prng_below(&disk.prng, bytes.len + 1) : bytes.len;
+	struct sim_disk *disk = disk_of(ops);
+	struct disk_file *file = &disk->files[handle->handle];
+	bool was_dead = disk->dead, fails = disk_refuses(disk, error);
+	uint64_t len = was_dead ? 0 : fails ? prng_below(&disk->prng, bytes.len + 1) : bytes.len;
 
-	(void)ops;
 	if (len > 0 && offset + len > file->size)
 		disk_resize(file, offset + len);
 	if (len > 0)
@@ -169,40 +178,42 @@ disk_write(struct log_disk *ops, const struct log_file *handle, uint64_t offset,
 static inline enum status
 disk_truncate(struct log_disk *ops, const struct log_file *file, uint64_t size, struct error *error)
 {
-	(void)ops;
-	if (disk_refuses(error))
+	struct sim_disk *disk = disk_of(ops);
+
+	if (disk_refuses(disk, error))
 		return error->status;
-	disk_resize(&disk.files[file->handle], size);
+	disk_resize(&disk->files[file->handle], size);
 	return STATUS_OK;
 }
 
 static inline void
 disk_begin_sync(struct log_disk *ops, const struct log_file *handle)
 {
-	struct disk_file *file = &disk.files[handle->handle];
+	struct sim_disk *disk = disk_of(ops);
+	struct disk_file *file = &disk->files[handle->handle];
 
-	(void)ops;
 	for (uint64_t page = 0; page * LOG_PAGE_LEN < file->size; page++)
 		file->pages[page] = file->pages[page] == PAGE_CLEAN ? PAGE_CLEAN : PAGE_SYNCING;
-	disk.syncing_size = file->size;
-	disk.polls_left = (uint32_t)prng_below(&disk.prng, 6);
+	disk->syncing_size = file->size;
+	disk->polls_left = (uint32_t)prng_below(&disk->prng, 6);
 }
 
 static inline bool
 disk_is_sync_done(struct log_disk *ops)
 {
-	(void)ops;
-	return disk.polls_left == 0 || --disk.polls_left == 0;
+	struct sim_disk *disk = disk_of(ops);
+
+	return !disk->is_slow && (disk->polls_left == 0 || --disk->polls_left == 0);
 }
 
 static inline enum status
 disk_end_sync(struct log_disk *ops, const struct log_file *handle, struct error *error)
 {
-	struct disk_file *file = &disk.files[handle->handle];
-	bool fails = disk_refuses(error);
+	struct sim_disk *disk = disk_of(ops);
+	struct disk_file *file = &disk->files[handle->handle];
+	bool fails = disk_refuses(disk, error);
 
-	(void)ops;
-	for (uint64_t page = 0; !disk.dead && page * LOG_PAGE_LEN < file->size; page++) {
+	for (uint64_t page = 0; !disk->dead && page * LOG_PAGE_LEN < file->size; page++) {
 		if (file->pages[page] != PAGE_SYNCING)
 			continue;
 		file->pages[page] = PAGE_CLEAN;
@@ -212,9 +223,9 @@ disk_end_sync(struct log_disk *ops, const struct log_file *handle, struct error 
 	}
 	if (fails)
 		return error->status;
-	if (disk.syncing_size < file->stored_size)
-		memset(file->stored + disk.syncing_size, 0, file->stored_size - disk.syncing_size);
-	file->stored_size = disk.syncing_size;
+	if (disk->syncing_size < file->stored_size)
+		memset(file->stored + disk->syncing_size, 0, file->stored_size - disk->syncing_size);
+	file->stored_size = disk->syncing_size;
 	return STATUS_OK;
 }
 
@@ -228,12 +239,12 @@ disk_sync(struct log_disk *ops, const struct log_file *file, struct error *error
 static inline enum status
 disk_rename(struct log_disk *ops, const char *from, const char *to, struct error *error)
 {
-	struct disk_name *source = disk_name_of(from);
+	struct sim_disk *disk = disk_of(ops);
+	struct disk_name *source = disk_name_of(disk, from);
 
-	(void)ops;
-	if (disk_refuses(error))
+	if (disk_refuses(disk, error))
 		return error->status;
-	disk_name_of(to)->file = source->file;
+	disk_name_of(disk, to)->file = source->file;
 	source->file = source->stored_file = DISK_NONE;
 	return STATUS_OK;
 }
@@ -241,22 +252,24 @@ disk_rename(struct log_disk *ops, const char *from, const char *to, struct error
 static inline enum status
 disk_remove(struct log_disk *ops, const char *name, struct error *error)
 {
-	(void)ops;
-	if (disk_refuses(error))
+	struct sim_disk *disk = disk_of(ops);
+
+	if (disk_refuses(disk, error))
 		return error->status;
-	disk_name_of(name)->file = DISK_NONE;
+	disk_name_of(disk, name)->file = DISK_NONE;
 	return STATUS_OK;
 }
 
 static inline enum status
 disk_sync_names(struct log_disk *ops, struct error *error)
 {
-	(void)ops;
-	if (disk_refuses(error))
+	struct sim_disk *disk = disk_of(ops);
+
+	if (disk_refuses(disk, error))
 		return error->status;
-	for (uint32_t i = 0; i < disk.name_count; i++)
-		disk.names[i].stored_file = disk.names[i].file;
-	disk_free_unnamed();
+	for (uint32_t i = 0; i < disk->name_count; i++)
+		disk->names[i].stored_file = disk->names[i].file;
+	disk_free_unnamed(disk);
 	return STATUS_OK;
 }
 
@@ -270,11 +283,11 @@ disk_free_bytes(struct log_disk *ops)
 static inline uint64_t
 disk_next_segment(struct log_disk *ops, uint64_t segment)
 {
+	struct sim_disk *disk = disk_of(ops);
 	uint64_t next = 0;
 
-	(void)ops;
-	for (uint32_t i = 0; i < disk.name_count; i++) {
-		uint64_t found = disk.names[i].file == DISK_NONE ? 0 : log_segment_of(disk.names[i].name);
+	for (uint32_t i = 0; i < disk->name_count; i++) {
+		uint64_t found = disk->names[i].file == DISK_NONE ? 0 : log_segment_of(disk->names[i].name);
 
 		if (found > segment && (next == 0 || found < next))
 			next = found;
@@ -285,14 +298,14 @@ disk_next_segment(struct log_disk *ops, uint64_t segment)
 /* --- for tests -------------------------------------------------------------------------------- */
 
 static inline void
-disk_reset(uint64_t seed)
+disk_reset(struct sim_disk *disk, uint64_t seed)
 {
-	disk.name_count = 0;
-	disk_free_unnamed();
-	disk.operations_left = disk.error_percent = 0;
-	disk.dead = false;
-	disk.prng.state = seed;
-	disk.ops = (struct log_disk){ .path = "disk", .open = disk_open, .close = disk_close, .read = disk_read,
+	disk->name_count = 0;
+	disk_free_unnamed(disk);
+	disk->operations_left = disk->error_percent = 0;
+	disk->dead = disk->is_slow = false;
+	disk->prng.state = seed;
+	disk->ops = (struct log_disk){ .path = "disk", .open = disk_open, .close = disk_close, .read = disk_read,
 		.write = disk_write, .truncate = disk_truncate, .sync = disk_sync, .sync_begin = disk_begin_sync,
 		.sync_is_done = disk_is_sync_done, .sync_end = disk_end_sync, .rename = disk_rename,
 		.remove = disk_remove, .sync_names = disk_sync_names, .next_segment = disk_next_segment,
@@ -300,37 +313,37 @@ disk_reset(uint64_t seed)
 }
 
 static inline void
-disk_lose_pages(struct disk_file *file)
+disk_lose_pages(struct sim_disk *disk, struct disk_file *file)
 {
 	uint64_t longest = file->size > file->stored_size ? file->size : file->stored_size;
 
 	for (uint64_t page = 0; page * LOG_PAGE_LEN < longest; page++) {
 		uint8_t *stored = file->stored + page * LOG_PAGE_LEN;
-		uint64_t fate = file->pages[page] == PAGE_CLEAN ? 0 : prng_below(&disk.prng, 4);
+		uint64_t fate = file->pages[page] == PAGE_CLEAN ? 0 : prng_below(&disk->prng, 4);
 
 		if (fate > 0)
 			memcpy(stored, file->cached + page * LOG_PAGE_LEN, LOG_PAGE_LEN);
 		if (fate == 1)
-			memset(stored + prng_below(&disk.prng, 8) * 512, 0xa5, 512);
+			memset(stored + prng_below(&disk->prng, 8) * 512, 0xa5, 512);
 	}
-	file->size = file->stored_size = prng_below(&disk.prng, 4) ? file->size : file->stored_size;
+	file->size = file->stored_size = prng_below(&disk->prng, 4) ? file->size : file->stored_size;
 	memset(file->stored + file->size, 0, file->room - file->size);
 	memcpy(file->cached, file->stored, file->room);
 	memset(file->pages, PAGE_CLEAN, sizeof file->pages);
 }
 
 static inline void
-disk_lose_power(void)
+disk_lose_power(struct sim_disk *disk)
 {
-	for (uint32_t i = 0; i < disk.name_count; i++) {
-		struct disk_name *entry = &disk.names[i];
+	for (uint32_t i = 0; i < disk->name_count; i++) {
+		struct disk_name *entry = &disk->names[i];
 
-		entry->file = entry->stored_file = prng_below(&disk.prng, 2) ? entry->file : entry->stored_file;
+		entry->file = entry->stored_file = prng_below(&disk->prng, 2) ? entry->file : entry->stored_file;
 	}
-	disk_free_unnamed();
+	disk_free_unnamed(disk);
 	for (int i = 0; i < DISK_FILES; i++)
-		if (disk.files[i].cached)
-			disk_lose_pages(&disk.files[i]);
+		if (disk->files[i].cached)
+			disk_lose_pages(disk, &disk->files[i]);
 }
 
 #endif

@@ -1,0 +1,131 @@
+#include "log/slots.h"
+
+_Static_assert((int)CHANGE_HEADER_LEN + SLOT_STATES_LEN_MAX <= CHANGE_LEN_MAX, "all states fit one record");
+
+static void
+note_change(struct log_slots *slots, uint16_t slot)
+{
+	if (slot_set_has(&slots->is_changed, slot))
+		return;
+	slot_set_add(&slots->is_changed, slot);
+	slots->changed[slots->changed_count++] = slot;
+}
+
+/* --- loading ---------------------------------------------------------------------------------- */
+
+void
+log_slots_load(struct log_slots *slots, const struct log_block *block)
+{
+	struct reader records = reader_of(block->body.data, block->body.len);
+	struct log_record record;
+
+	while (log_record_next(&records, &record)) {
+		struct reader in = reader_of(record.body.data, record.body.len);
+		struct slot_state state = { 0 };
+		uint16_t slot;
+
+		while (record.kind == LOG_SLOT_STATES && slot_state_next(&in, &slot, &state))
+			slots->states[slot] = state;
+	}
+}
+
+void
+log_slots_end_load(struct log_slots *slots, const struct log_manifest *manifest, bool has_tail)
+{
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		struct slot_state state = slots->states[slot];
+
+		if (slot_set_has(&manifest->cancelled, slot))
+			state.grade = SLOT_UNUSABLE;
+		else if (state.grade == SLOT_COMPLETE && !has_tail)
+			state.grade = SLOT_PREFIX;
+		if (state.grade != slots->states[slot].grade)
+			log_slots_set(slots, slot, state);
+	}
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+void
+log_slots_set(struct log_slots *slots, uint16_t slot, struct slot_state state)
+{
+	slots->states[slot] = state;
+	note_change(slots, slot);
+}
+
+/* A stream that restarts repeats changes, and an unusable slot gets its position at the end of its resync. */
+void
+log_slots_advance(struct log_slots *slots, uint16_t slot, struct slot_position position)
+{
+	struct slot_state *state = &slots->states[slot];
+
+	if (state->grade == SLOT_UNUSABLE ||
+	    (position.leader == state->position.leader && position.number <= state->position.number))
+		return;
+	state->position = position;
+	note_change(slots, slot);
+}
+
+void
+log_slots_unfence(struct log_slots *slots, uint16_t slot)
+{
+	slots->fences[slot] = slots->fences_seen = 0;
+}
+
+void
+log_slots_begin_again(struct log_slots *slots)
+{
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		log_slots_unfence(slots, slot);
+		note_change(slots, slot);
+	}
+}
+
+/* --- records ---------------------------------------------------------------------------------- */
+
+void
+log_slots_compose(struct log_slots *slots, struct writer *out)
+{
+	const struct slot_state *previous = NULL;
+	uint8_t *record;
+
+	if (slots->changed_count == 0)
+		return;
+	record = log_record_begin(out, LOG_SLOT_STATES);
+	for (uint32_t i = 0; i < slots->changed_count; i++) {
+		uint16_t slot = slots->changed[i];
+
+		slot_state_compose(out, slot, &slots->states[slot], previous);
+		previous = &slots->states[slot];
+		slot_set_remove(&slots->is_changed, slot);
+	}
+	log_record_end(out, record);
+	slots->changed_count = 0;
+}
+
+bool
+log_slots_compose_fence(struct log_slots *slots, const struct store *store, struct writer *out)
+{
+	const uint64_t stamp = store_fence_stamp(store) + 1;
+	struct change flush = { .kind = CHANGE_FLUSH_SLOTS };
+	struct slot_set fenced;
+
+	if (stamp == slots->fences_seen)
+		return false;
+	memset(&fenced, 0, sizeof fenced);
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		uint64_t fence = store_fence_of(store, slot);
+
+		if (fence <= slots->fences[slot] || (flush.version != 0 && fence != flush.version))
+			continue;
+		slots->fences[slot] = flush.version = fence;
+		slot_set_add(&fenced, slot);
+	}
+	if (flush.version == 0) {
+		slots->fences_seen = stamp;
+		return false;
+	}
+	flush.key = view_of(&fenced, sizeof fenced);
+	change_compose(out, &flush);
+	return true;
+}

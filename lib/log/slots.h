@@ -1,0 +1,44 @@
+/*
+ * slots.h - what the log of a cluster node knows of each slot besides its items: grade, position and fence.
+ *
+ * Purpose: the loader reads the states back, and the recorder keeps them current. Those that have changed are written
+ *   at the end of each group of blocks, so they are kept or lost together with the changes that they describe.
+ * Fences (store/fence.h) cross shards, so they are not logged as changes of one. They are compared with the store's
+ *   instead. A fence is raised before any write that has seen it, so it is never logged later than that write.
+ * Threads: the disk's user. Memory: by value, 600 KiB. Pure.
+ */
+#ifndef LOG_SLOTS_H
+#define LOG_SLOTS_H
+
+#include "log/format.h"
+#include "proto/slot_state.h"
+#include "store/store.h"
+
+struct log_slots {
+	struct slot_state states[SLOT_COUNT];
+	uint64_t fences[SLOT_COUNT];  /* as the log has them */
+	uint64_t fences_seen;         /* store_fence_stamp() of the last comparison, plus 1; 0: one is due */
+	uint16_t changed[SLOT_COUNT]; /* slots whose state is not logged yet, in the order of their first change */
+	uint32_t changed_count;
+	struct slot_set is_changed;
+};
+
+/* Takes the states that a block has. */
+void log_slots_load(struct log_slots *slots, const struct log_block *block);
+/* After the last block. `has_tail`: the log is known to have all that its writer had acknowledged. */
+void log_slots_end_load(struct log_slots *slots, const struct log_manifest *manifest, bool has_tail);
+
+void log_slots_set(struct log_slots *slots, uint16_t slot, struct slot_state state);
+/* A write at this position has been logged. */
+void log_slots_advance(struct log_slots *slots, uint16_t slot, struct slot_position position);
+/* A LOG_CLEAR record has removed the slot's fence. */
+void log_slots_unfence(struct log_slots *slots, uint16_t slot);
+/* A checkpoint begins, which needs all states and fences again. */
+void log_slots_begin_again(struct log_slots *slots);
+
+/* Writes the record of the changed states, if there are any. It takes at most CHANGE_LEN_MAX bytes. */
+void log_slots_compose(struct log_slots *slots, struct writer *out);
+/* Writes the record of one fence that the log lacks. Returns false if there is none. */
+bool log_slots_compose_fence(struct log_slots *slots, const struct store *store, struct writer *out);
+
+#endif
