@@ -114,13 +114,13 @@ else
 endif
 
 NODES ?= 5
-cluster: ## start a cluster of NODES (5) nodes with replication factor RF (3); LOG_LEVEL=debug logs more
+cluster: ## start a cluster of NODES (5) nodes with replication factor RF (3), with the data it had; LOG_LEVEL=debug logs more
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
 ifeq ($(ROOT),)
 	@scripts/local-nodes up $(NODES) $(or $(RF),3)
 else
-	@scripts/lab up --cluster --nodes $(NODES) --rf $(or $(RF),3)
+	@scripts/lab up --cluster --nodes $(NODES) --rf $(or $(RF),3) --persistence batch
 	@echo
 	@echo "Try:   TOKEN=dev-token"
 	@echo "       curl -H \"Authorization: Bearer \$$TOKEN\" -X PUT --data 'world' http://localhost:8081/v1/cache/greeting"
@@ -129,9 +129,10 @@ else
 	@echo "       scripts/lab exec slipring status"
 	@echo "       scripts/lab kill n3 -9; scripts/lab start n3; scripts/lab add n$$(($(NODES) + 1))"
 	@echo "Then:  scripts/lab logs -f n1, scripts/lab status, make stop; doc/TOUR.md shows more"
+	@echo "       make stop keeps the data, and scripts/lab down --wipe deletes it"
 endif
 
-stop: ## stop the nodes that `make run` or `make cluster` started
+stop: ## stop the nodes that `make run` or `make cluster` started; a cluster keeps its data
 	@$(if $(ROOT),scripts/lab,scripts/local-nodes) down
 
 # --- tests --------------------------------------------------------------------------

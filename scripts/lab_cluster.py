@@ -1,23 +1,39 @@
-"""What makes the nodes of a lab a cluster: key, seeds, and waiting until they agree."""
+"""What makes the nodes of a lab a cluster: key, seeds, data, and waiting until they agree."""
 import json
 import os
 import socket
 import time
 
-from lab_machine import LAB, NET, RUN, TIMEOUT, LabError, read_json, tail, write
+from lab_machine import DATA, LAB, NET, RUN, TIMEOUT, LabError, read_json, tail, write
 
 PORT = 7946
 SEEDS_MAX = 5  # nodes that found the cluster; the same list on every node
 
 
 def cluster_state():
-    """{"seeds": [...], "rf": N} of a lab whose nodes are a cluster, else None."""
+    """{"seeds": [...], "rf": N} of a lab whose nodes are a cluster, else None. With persistence also "mode" and "data"."""
     return read_json(f"{RUN}/lab.json", {}).get("cluster")
 
 
 def cluster_make(count, replication):
     """What lab.json keeps of a cluster that begins with so many nodes."""
     return {"seeds": [f"n{i}@{NET}.0.{i}:{PORT}" for i in range(1, min(count, SEEDS_MAX) + 1)], "rf": replication}
+
+
+def data_folder(count, replication):
+    """A cluster cannot start without most of its members, so each size has its own data."""
+    return f"{DATA}/{count}-nodes-rf{replication}"
+
+
+def added_nodes(state):
+    """{node: settings} of the nodes that `lab add` gave a cluster with persistence. They may have some of its keys."""
+    return read_json(f"{state['data']}/added.json", {}) if state and "data" in state else {}
+
+
+def remember_added(node, settings):
+    state = cluster_state()
+    if state and "data" in state:
+        write(f"{state['data']}/added.json", json.dumps({**added_nodes(state), node: settings}))
 
 
 def key_file():
@@ -34,9 +50,10 @@ def cluster_settings():
     state = cluster_state()
     if not state:
         return {}
+    on_disk = {"state_dir": state["data"], "persistence.mode": state["mode"]} if "data" in state else {}
     return {"state_dir": f"{RUN}/state", "cluster.enabled": "true", "cluster.name": LAB, "cluster.key_file": key_file(),
             "cluster.seed_nodes": "[" + ", ".join(f'"{seed}"' for seed in state["seeds"]) + "]",
-            "cluster.replication_factor": state["rf"],
+            "cluster.replication_factor": state["rf"], **on_disk,
             "cluster.lease_time": "200ms"}  # its nodes share their cores, and so they hear of each other later
 
 

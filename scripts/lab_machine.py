@@ -20,6 +20,7 @@ BUILD = os.path.realpath(os.environ.get("SLIPRING_BUILD") or os.path.join(ROOT, 
 TIMEOUT = float(os.environ.get("SLIPRING_LAB_TIMEOUT") or 30)
 LABS = "/run/slipring-lab"
 RUN = f"{LABS}/{LAB}"
+DATA = f"/var/lib/slipring-lab/{LAB}"  # of clusters with persistence; /run is usually a small tmpfs
 CLIENT = 254  # last octet of the client's addresses
 HUGE_COUNT = "/proc/sys/vm/nr_hugepages"
 

@@ -1,4 +1,5 @@
 # A development cluster of five nodes that keeps three copies of each key (doc/CONTAINERS.md).
+# `docker compose down` keeps the data in the nodes' volumes, and `down -v` deletes it.
 # Its token is public and its cache ports have no password, so all ports are published on 127.0.0.1 only.
 name: slipring
 
@@ -13,10 +14,12 @@ x-node: &node
   <<: *container
   depends_on:
     setup: {condition: service_completed_successfully}
+  # Enough for a handover that times out (20 s), and for the open connections after it (8 s).
   stop_grace_period: 30s
 
 x-settings: &settings
   SLIPRING_MEMORY: 128M
+  SLIPRING_PERSISTENCE__MODE: batch
   SLIPRING_SOCKETS__BIND: 0.0.0.0
   SLIPRING_SOCKETS__INSECURE: "true"
   SLIPRING_CONTROL__LISTEN: 0.0.0.0:7480

@@ -62,6 +62,7 @@ def test_compose_publishes_the_ports_that_its_nodes_listen_on(settings_of):
         environment = {name: re.sub(r"\$\{\w+-(.*)\}", r"\1", value) for name, value in service["environment"].items()}
         settings = settings_of("slipring-entrypoint", **environment)
         assert settings["node_id"] == settings["cluster"]["gossip_addr"] == service["hostname"] == f"n{i}"
+        assert settings["persistence"]["mode"] == "batch" and f"n{i}:/var/lib/slipring" in service["volumes"]
         http, resp = settings["control"]["listen"].split(":")[1], settings["resp"]
         assert service["ports"] == [f"{settings['cluster']['client_host']}:{pair}" for pair in (
             f"808{i}:{http}", f"908{i}:{http}", f"{resp['port']}:{resp['port']}",
@@ -97,6 +98,7 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
                    "PCIDEVICE_EXAMPLE_ORG_SRIOV_VFIO": "0000:03:02.1"}
     settings = settings_of(*pod_spec(objects)["containers"][0]["command"], **environment)
     assert settings["node_id"] == name and settings["sockets"]["bind"] == ["192.0.2.7", "127.0.0.1"]
+    assert settings["persistence"]["mode"] == ("batch" if variant == "durable" else "off")
     if variant == "sriov":
         assert (settings["ipv4"], settings["interfaces"]) == ("10.56.0.3/24", ["0000:03:02.1"])
         assert settings["cluster"]["seed_nodes"] == ["10.56.0.1", "10.56.0.2", "10.56.0.3"]
@@ -107,6 +109,7 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
     ({"http": {"enabled": True}}, "http.enabled needs http.tlsSecret"),
     ({"auth": {"password": "a", "existingSecret": "b"}}, "set only one"),
     ({**SRIOV, "replicas": 4}, "an address for each of the 4 replicas"),
+    ({"persistence": {"mode": "sometimes"}}, "mode"),
     ({"replicaCount": 5}, "replicaCount")])
 def test_the_chart_explains_wrong_values(values, message):
     done = helm("template", CHART, values=values, check=False)

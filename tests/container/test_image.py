@@ -101,4 +101,5 @@ def test_clients_on_the_host_reach_the_compose_cluster(sandbox):
         node.start()
     for node in nodes:
         node.wait_healthy()
+    assert redis.Redis("127.0.0.1", decode_responses=True).mget(keys) == keys
     assert redis.Redis("127.0.0.1").set("key", "value")

@@ -66,6 +66,13 @@ def test_make_run_and_make_cluster_without_root():
                      r"stopped 3 node.*Connection refused", output, re.S), output
 
 
+def test_make_cluster_without_root_keeps_its_data_until_it_is_wiped():
+    output = as_user("""{ local-nodes up 3 3; redis-cli set a b; local-nodes up; } >/dev/null; echo "single: $(redis-cli get a)"
+        local-nodes up 3 3 >/dev/null; echo "again: $(redis-cli get a)"
+        kill -9 $(cat build/local/*.pid); local-nodes down --wipe >/dev/null; ls build/local""")
+    assert output == "single: \nagain: b\nn1.log\nn2.log\nn3.log\n", output
+
+
 def test_make_cluster_stops_leftover_nodes_and_limits_the_replication_factor():
     output = as_user("""local-nodes up 2 3; first=$(cat build/local/n1.pid); kill -9 $first
         while kill -0 $first 2>/dev/null; do sleep 0.05; done; local-nodes up; redis-cli -p 6380 ping""")

@@ -39,12 +39,14 @@ http:
   insecure: false  # send tokens in clear text
   hostNames: []  # names by which clients call it, besides the Service's
 
-# The volume holds a node's election state, not its keys.
+# The volume holds a node's election state, and its keys unless the mode is "off".
 persistence:
-  size: 1Gi
+  mode: "off"  # or snapshot, batch, always: doc/PERSISTENCE.md
+  size: 1Gi  # with keys, 3.5 times `memory` plus 150 MiB: 2Gi for the default. It cannot be changed by an upgrade
   storageClass: ""  # empty: the cluster's default
 
-# With one copy of each key, a stopping node needs this time to send its keys to the others.
+# With one copy of each key, a stopping node needs this time to send its keys to the others. In mode snapshot it
+# also writes all its keys to the volume.
 terminationGracePeriodSeconds: 120
 podAnnotations: {}
 nodeSelector: {}

@@ -50,6 +50,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $name := include "slipring.name" . -}}
 workers: {{ .Values.workers }}
 memory: {{ .Values.memory | quote }}
+{{- if ne (.Values.persistence.mode | default "off") "off" }}
+persistence: {mode: {{ .Values.persistence.mode }}}
+{{- end }}
 cluster:
   enabled: true
   name: {{ $name }}

@@ -8,8 +8,8 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
-  # A cluster is founded by a majority of its seeds, so the first pod cannot become ready alone.
-  # Updates still replace one pod at a time.
+  # A cluster is founded by a majority of its seeds, so the first pod cannot become ready alone. After a full stop
+  # with persistence, any pod may have the only disk that counts for a slot. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
   selector:
