@@ -41,6 +41,12 @@ sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without da
 sim-stalls-many: $(SIM) ## N (1000) sim-stalls runs, starting at SEED
 	@scripts/keep sim-stalls-many $(N) $(SIM) stalls $(SEED) $(N)
 
+sim-power: $(SIM) ## whole nodes with disks that lose power, are killed and are stopped: SEED=
+	@$(SIM) power $(SEED) -v
+
+sim-power-many: $(SIM) ## N (1000) sim-power runs, starting at SEED
+	@scripts/keep sim-power-many $(N) $(SIM) power $(SEED) $(N)
+
 sim-versions: $(SIM) ## a cluster moves to version 2 of its topology table and back, without data loss: SEED=
 	@$(SIM) versions $(SEED) -v
 

@@ -158,7 +158,7 @@ vote_note(struct sim *sim, uint16_t node)
 {
 	const struct authority *authority = &sim->nodes[node].cluster.authority;
 	struct sim_vote vote = { .epoch = authority->instance, .digest = authority->accepted.digest,
-		.boot = sim->nodes[node].config.boot, .node = node };
+		.boot = sim->nodes[node].config.boot, .disk = sim->nodes[node].config.disk, .node = node };
 
 	if (authority->accepted_ballot.round == 0)
 		return;
@@ -176,10 +176,11 @@ vote_note(struct sim *sim, uint16_t node)
 }
 
 static bool
-voted_on(const struct sim *sim, const struct authority_table *table, uint16_t node, uint64_t boot)
+voted_on(const struct sim *sim, const struct authority_table *table, uint16_t node, uint64_t boot, uint64_t disk)
 {
 	for (size_t i = 0; i < sim->vote_count; i++)
-		if (sim->votes[i].node == node && (boot == 0 || sim->votes[i].boot == boot) &&
+		if (sim->votes[i].node == node &&
+		    (boot == 0 || sim->votes[i].boot == boot || (disk != 0 && sim->votes[i].disk == disk)) &&
 		    sim->votes[i].epoch == table->ring.epoch && sim->votes[i].digest == table->digest)
 			return true;
 	return false;
@@ -187,7 +188,7 @@ voted_on(const struct sim *sim, const struct authority_table *table, uint16_t no
 
 /*
  * A table in force has the votes of most owners of the one it follows, each given by the life that
- * stands there; by any life when its number says that it starts anew from those who are left.
+ * stands there or by one with its disk; by any life when its number says that it starts anew from those who are left.
  */
 static void
 quorum_check(struct sim *sim, const struct authority_table *table)
@@ -200,11 +201,11 @@ quorum_check(struct sim *sim, const struct authority_table *table)
 		if (base->voters[i / 64] >> i % 64 & 1) {
 			voters++;
 			votes += voted_on(sim, table, sim_find(sim, base->ring->members[i].id),
-			    base->epoch + 1 == table->ring.epoch ? base->boots[i] : 0);
+			    base->epoch + 1 == table->ring.epoch ? base->boots[i] : 0, base->disks[i]);
 		}
 	for (uint16_t i = 0; !base && i < sim->node_count; i++) { /* the first table: seeds vote */
 		voters += i < sim->nodes[0].config.seed_count;
-		votes += voted_on(sim, table, i, 0);
+		votes += voted_on(sim, table, i, 0, 0);
 	}
 	if (votes * 2 <= voters)
 		sim_fail(sim, "epoch %" PRIu64 " is in force with the votes of %u lives of %u", table->ring.epoch, votes, voters);
@@ -245,7 +246,10 @@ epoch_note(struct sim *sim, const struct authority_table *table)
 	*entry = (struct sim_epoch){ .epoch = ring->epoch, .digest = table->digest, .first_ns = sim->now_ns };
 	entry->ring = malloc(sizeof *ring);
 	entry->boots = malloc(ring->count * sizeof *entry->boots);
-	CHECK(entry->ring && entry->boots);
+	entry->disks = calloc(ring->count, sizeof *entry->disks);
+	CHECK(entry->ring && entry->boots && entry->disks);
+	if (table->has_disks)
+		memcpy(entry->disks, table->disks, ring->count * sizeof *entry->disks);
 	*entry->ring = *ring;
 	memcpy(entry->boots, table->boots, ring->count * sizeof *entry->boots);
 	for (uint16_t i = 0; i < ring->count; i++)

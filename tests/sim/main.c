@@ -34,7 +34,7 @@ static const struct kind {
 	{ "copies", "sim-copies", swarm_copies }, { "witness", "sim-witness", swarm_witness },
 	{ "traffic", "sim-traffic", swarm_traffic }, { "streams", "sim-streams", swarm_streams },
 	{ "replicas", "sim-replicas", swarm_replicas }, { "stalls", "sim-stalls", promise_run },
-	{ "versions", "sim-versions", versions_run },
+	{ "versions", "sim-versions", versions_run }, { "power", "sim-power", power_run },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -153,7 +153,7 @@ static const char *const mutation_texts[] = { "none",
 #undef MUTATION
 };
 
-enum { COPIES_TRIES = 12, STALLS_TRIES = 16 /* in each round */ };
+enum { COPIES_TRIES = 12, STALLS_TRIES = 16, POWER_TRIES = 20 /* in each round */ };
 
 static bool
 seed_shows(simulation *run, uint64_t seed, uint32_t mutation)
@@ -192,8 +192,12 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 		for (uint64_t k = 0; k < STALLS_TRIES; k++)
 			if (seed_shows(promise_run, first + round * STALLS_TRIES + k, mutation))
 				return true;
-		if (!mistakes_run(seed, mutation, failure, sizeof failure))
+		if (!mistakes_run(seed, mutation, failure, sizeof failure) ||
+		    !drills_power_run(seed, mutation, failure, sizeof failure))
 			return drill_shows(seed, failure);
+		for (uint64_t k = 0; k < POWER_TRIES; k++)
+			if (seed_shows(power_run, first + round * POWER_TRIES + k, mutation))
+				return true;
 		for (uint64_t k = round * tries / ROUNDS; k < (round + 1) * tries / ROUNDS; k++)
 			if (seed_shows(mixed(k), first + k, mutation))
 				return true;
@@ -323,13 +327,15 @@ main(int argc, char **argv)
 		return run_drills("drills with copies", drills_replication_run, seed, rounds, mutation);
 	if (strcmp(mode, "witness-drills") == 0)
 		return run_drills("drills with a witness", drills_witness_run, seed, rounds, mutation);
+	if (strcmp(mode, "power-drills") == 0)
+		return run_drills("scenarios with disks", drills_power_run, seed, rounds, mutation);
 	if (strcmp(mode, "mutants") == 0)
 		return run_mutants(seed, count, (int)mutation);
 	fprintf(stderr, "sim KIND FIRST COUNT [BUG] | KIND N -v [BUG] | seed N [-v [BUG]] | many FIRST COUNT [BUG] |\n"
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
-	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions or counts\n"
-	    "DRILLS: drills, copies-drills, witness-drills, mistakes or in-sync\n"
+	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power or counts\n"
+	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;
 }

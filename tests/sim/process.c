@@ -4,11 +4,13 @@
 
 #include "base/check.h"
 #include "tests/sim/calls.h"
+#include "tests/sim/storage.h"
 
 enum {
 	STAGED_MAX = 4096,
 	SMALL_ITEMS_MAX = 1024, SMALL_TABLES_BYTES = 1 << 20, BALLAST_LEN = 8000, /* for shards that must fill up */
 	PACKETS_MAX = 128, /* in one round of the core */
+	STORAGE_THREAD = WORKERS_MAX + 1, /* stands for the threads that write the disk; they never stall */
 	ROUNDS_MAX = 256,  /* rounds that a busy thread may run before simulated time must advance */
 };
 
@@ -82,6 +84,8 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	cluster->config.workers = (uint8_t)config->worker_count;
 	logic.store = create_store(process, cluster->config.copies);
 	logic.relays = serve.relays = config->connections ? relays_create(config->worker_count, PIPES_MAX) : NULL;
+	if (config->storage)
+		storage_connect(config->storage, &logic);
 	CHECK((logic.relays || !config->connections) && node_logic_init(&process->logic, &logic));
 	process->logic.linked = true;
 	node_logic_connect(&process->logic, 0, &serve);
@@ -91,6 +95,19 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	workers_start(&process->workers, &serve);
 	for (uint32_t i = 0; i < process_thread_count(process); i++)
 		process_thread(process, i)->skew_ns = prng_below(config->prng, THREAD_SKEW_NS);
+	if (!config->storage)
+		return;
+	running = process;
+	grace_enter(&process->workers.grace);
+	storage_load(config->storage, &process->workers, sim_now(sim, node));
+	grace_enter(NULL);
+}
+
+void
+process_save(struct process *process)
+{
+	running = process;
+	storage_save(process->config.storage, &process->workers, sim_now(process->sim, process->node));
 }
 
 void
@@ -98,6 +115,8 @@ process_stop(struct process *process)
 {
 	workers_stop(&process->workers);
 	node_logic_deinit(&process->logic);
+	if (process->config.storage)
+		storage_close(process->config.storage);
 	relays_destroy(process->logic.config.relays);
 	store_destroy(process->workers.store);
 }
@@ -163,6 +182,12 @@ execute_action(struct process *process, const struct node_action *action, struct
 		for (uint32_t i = 0; i < workers->count; i++)
 			workers->at[i]->woken |= action->wake >> i & 1;
 		break;
+	case NODE_SAVE_VOTES:
+		storage_save_votes(process->config.storage, now);
+		break;
+	case NODE_WAKE_LOG:
+		workers->log_woken = true;
+		break;
 	case NODE_NOTHING:
 	case NODE_SILENT:
 	case NODE_FLUSH_PACKETS:
@@ -214,6 +239,21 @@ is_in_round(const struct process *process, uint32_t index)
 	if (process->core_in_round && runs_core(process, index))
 		return true;
 	return index < process->workers.count && process->workers.at[index]->step != WORKER_BEGIN;
+}
+
+bool
+process_is_in_round(const struct process *process)
+{
+	for (uint32_t i = 0; i < process_thread_count(process); i++)
+		if (is_in_round(process, i))
+			return true;
+	return false;
+}
+
+static uint64_t
+storage_thread_ready_ns(const struct process *process)
+{
+	return process->config.storage ? storage_ready_ns(process->config.storage, &process->workers) : UINT64_MAX;
 }
 
 /* Returns the time at which a thread can make its next step, by the node's clock. */
@@ -341,7 +381,7 @@ process_run(struct process *process, const struct cluster_event *event)
 {
 	struct sim *sim = process->sim;
 	struct now now = sim_now(sim, process->node);
-	uint32_t ready[WORKERS_MAX + 1], count;
+	uint32_t ready[STORAGE_THREAD + 1], count;
 
 	if (event->kind != CLUSTER_TICK) {
 		CHECK(process->command_count < PROCESS_COMMANDS_MAX);
@@ -361,7 +401,13 @@ process_run(struct process *process, const struct cluster_event *event)
 		for (uint32_t i = 0; i < process_thread_count(process); i++)
 			if (ready_ns(process, i) <= now.mono_ns)
 				ready[count++] = i;
+		if (storage_thread_ready_ns(process) <= now.mono_ns)
+			ready[count++] = STORAGE_THREAD;
 		index = count > 0 ? ready[prng_below(process->config.prng, count)] : 0;
+		if (index == STORAGE_THREAD) {
+			storage_step(process->config.storage, &process->workers, now);
+			continue;
+		}
 		/* A thread usually finishes its round before another one runs. */
 		while (count > 0 && step_thread(process, index, now) && prng_below(process->config.prng, 16) > 0)
 			;
@@ -372,7 +418,7 @@ process_run(struct process *process, const struct cluster_event *event)
 uint64_t
 process_deadline(struct process *process)
 {
-	uint64_t deadline = UINT64_MAX;
+	uint64_t deadline = storage_thread_ready_ns(process);
 
 	for (uint32_t i = 0; i < process_thread_count(process) && !process->logic.config.cluster->left; i++) {
 		uint64_t at = ready_ns(process, i);

@@ -5,7 +5,7 @@
  *   ones. The core is a thread, or worker 0 hosts it. The seed decides which thread makes the next step, so rounds
  *   overlap as they do on several CPUs. An idle thread sleeps, and is woken only by the events that wake it in the
  *   daemon.
- * Not simulated: two threads inside one step (`make race` covers that), the log, and the disk.
+ * Not simulated: two threads inside one step (`make race` covers that).
  * Threads: none. Memory: from process_start() to process_stop().
  */
 #ifndef TESTS_SIM_PROCESS_H
@@ -21,6 +21,7 @@ enum { PROCESS_COMMANDS_MAX = 16 };
 #define PAUSE_SHORT_NS (20 * NS_PER_MS)
 
 struct process;
+struct storage;
 
 struct process_config {
 	uint32_t worker_count;
@@ -28,6 +29,7 @@ struct process_config {
 	bool connections;     /* clients connect, and may cache keys */
 	uint64_t shard_bytes; /* item memory per worker, or 0 for more than any run writes */
 	struct prng *prng;    /* decides the order of threads */
+	struct storage *storage; /* opened; NULL: persistence is off */
 	/* As in struct workers; the context is the struct sim. */
 	void (*on_reply)(void *context, uint32_t node, const struct reply *reply);
 	void (*on_home)(void *context, uint32_t node, struct mail *mail);
@@ -57,6 +59,10 @@ struct process {
 
 void process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config);
 void process_stop(struct process *process);
+/* Whether any thread has begun a round and not ended it. */
+bool process_is_in_round(const struct process *process);
+/* The last save of a process that stops cleanly. No thread may be in a round. */
+void process_save(struct process *process);
 
 /* Runs all threads until none is ready. The event is a command for the core, or CLUSTER_TICK. */
 void process_run(struct process *process, const struct cluster_event *event);

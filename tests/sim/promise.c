@@ -5,7 +5,6 @@
  */
 #include <stdio.h>
 
-#include "tests/sim/equal.h"
 #include "tests/sim/history.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
@@ -23,26 +22,10 @@ struct faults {
 	uint64_t end_ns, start_ns;        /* when its process ends at the latest, and when the next one starts */
 };
 
-/* Returns whether all nodes run and have the newest table, in which their current processes are all in sync. */
-static bool
-is_complete(const struct sim *sim)
-{
-	const struct serve_ring *newest = stack_ring(sim);
-
-	for (uint16_t i = 0; i < sim->node_count; i++) {
-		const struct process *process = stack_process(sim, i);
-		const struct serve_ring *ring = process ? node_logic_table(&process->logic) : NULL;
-
-		if (!ring || ring->epoch != newest->epoch || !process->logic.replication.named)
-			return false;
-	}
-	return newest->copied && equal_missing(&newest->snapshot.table) == 0;
-}
-
 static void
 await_complete(struct sim *sim)
 {
-	for (uint32_t ms = 0; !is_complete(sim) && !sim->failure[0]; ms += 50) {
+	for (uint32_t ms = 0; !stack_is_complete(sim) && !sim->failure[0]; ms += 50) {
 		if (ms >= COMPLETE_MS_MAX)
 			sim_fail(sim, "slots are still under-replicated after %u ms without faults", ms);
 		sim_run(sim, sim->now_ns + 50 * NS_PER_MS);
@@ -150,7 +133,7 @@ change_processes(struct sim *sim, struct faults *faults)
 	} else if (!process && sim->now_ns >= faults->start_ns) {
 		narrate(sim, faults->victim, "starts");
 		sim_start(sim, faults->victim);
-	} else if (faults->end_ns == 0 && is_complete(sim)) {
+	} else if (faults->end_ns == 0 && stack_is_complete(sim)) {
 		faults->victim = SIM_NOBODY;
 	}
 }

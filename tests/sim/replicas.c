@@ -13,7 +13,7 @@ enum { SLOTS = 24, NODES_MAX = 32, SLOT_STEP = SLOT_COUNT / SLOTS };
 #define SILENT_NS (250 * NS_PER_MS)
 
 /* The state of one slot on one node. */
-struct slot_state {
+struct replica_slot {
 	uint64_t number;    /* its last write: (epoch in which the slot started empty) << 32, plus the writes since */
 	uint64_t committed; /* on the leader: the last write that all replicas have */
 	bool complete;      /* the node believes that it has all data */
@@ -26,7 +26,7 @@ struct slot_state {
 struct node_state {
 	uint64_t boot, epoch, worked_ns;
 	uint32_t in_sync_removals;     /* how often this process instance was removed from in-sync sets */
-	struct slot_state slots[SLOTS];
+	struct replica_slot slots[SLOTS];
 	/* state about each other node, reset in every epoch */
 	uint64_t missed_ns[NODES_MAX]; /* since when it has been missing writes, or 0 */
 	uint64_t resync_ns[NODES_MAX]; /* when its resync will finish */
@@ -252,14 +252,14 @@ static void
 slot_adopt(struct sim *sim, uint16_t node, const struct sim_epoch *before, const struct sim_epoch *table, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	struct slot_state *held = &r->holders[node].slots[i];
+	struct replica_slot *held = &r->holders[node].slots[i];
 	unsigned rank = rank_of(sim, table, slot_at(i), node);
 	bool follows = before != NULL;
 	bool synced = rank < RING_OWNERS_MAX && ring_is_synced(table->table, slot_at(i), rank);
 	bool counted = rank < RING_OWNERS_MAX && has_data(table, slot_at(i), rank);
 
 	if (counted && !held->complete)
-		*held = (struct slot_state){ .number = r->emptied[i] << 32 };
+		*held = (struct replica_slot){ .number = r->emptied[i] << 32 };
 	held->complete = counted;
 	held->own = synced && rank == 0 && held->own && follows;
 	if (!held->led || !follows) {
@@ -373,7 +373,7 @@ static void
 take_over(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	struct slot_state *held = &r->holders[node].slots[i];
+	struct replica_slot *held = &r->holders[node].slots[i];
 	struct now now = sim_now(sim, node);
 	bool all = now.mono_ns >= held->ready_ns ||
 	    (held->former != SIM_NOBODY &&
@@ -400,7 +400,7 @@ static void
 check_read_safety(struct sim *sim, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	const struct slot_state *held = &r->holders[node].slots[i];
+	const struct replica_slot *held = &r->holders[node].slots[i];
 
 	if (held->committed < r->acknowledged[i])
 		sim_fail(sim, "n%u serves slot %u with write %" PRIx64 ", but write %" PRIx64 " was acknowledged",
@@ -416,7 +416,7 @@ static void
 slot_work(struct sim *sim, const struct sim_epoch *table, uint16_t node, unsigned i)
 {
 	struct replicas *r = sim->replicas;
-	struct slot_state *held = &r->holders[node].slots[i];
+	struct replica_slot *held = &r->holders[node].slots[i];
 	bool leased = sim_now(sim, node).mono_ns < cluster_lease_ns(&sim->nodes[node].cluster);
 
 	if (!held->complete || node_at(sim, table, slot_at(i), 0) != node)

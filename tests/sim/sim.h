@@ -13,6 +13,7 @@ struct sim_epoch {
 	uint64_t epoch, digest, first_ns;
 	struct ring_topology *ring;
 	uint64_t *boots; /* by position in the ring */
+	uint64_t *disks; /* likewise; 0: the table names none */
 	uint64_t voters[RING_MEMBERS_MAX / 64]; /* by position */
 	struct ring_table *table; /* owners, with copies each slot's leader first; NULL unless the simulation has replicas */
 };
@@ -34,7 +35,7 @@ struct sim_proposal {
 
 /* A vote of one life. */
 struct sim_vote {
-	uint64_t epoch, digest, boot, base_digest;
+	uint64_t epoch, digest, boot, disk, base_digest;
 	uint16_t node;
 };
 
@@ -74,6 +75,11 @@ bool swarm_replicas(struct sim *sim, uint64_t seed, uint32_t mutation, bool verb
 
 /* promise.c: whole nodes under the faults that must cost no acknowledged write. Odd seeds have full caches. */
 bool promise_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+
+/* power.c: whole nodes with disks lose power, are killed and are stopped. */
+bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* drill_power.c: what has cost other systems data after a restart; the first failure's text. */
+bool drills_power_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 
 /* versions.c: a cluster with stores and clients moves to version 2 of the table and back. */
 bool versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

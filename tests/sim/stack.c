@@ -48,6 +48,8 @@ struct stack {
 	struct load *load; /* NULL: caches do not fill up */
 	struct prng rounds; /* order of the workers' rounds, and their pauses */
 	struct emptied emptied;
+	struct storage *storages[64];
+	void (*on_table)(struct sim *sim, const struct authority_table *table);
 };
 
 static struct now
@@ -188,6 +190,18 @@ stack_quiet(struct sim *sim)
 	sim->stack->quiet = true;
 }
 
+void
+stack_set_storage(struct sim *sim, uint16_t node, struct storage *storage)
+{
+	sim->stack->storages[node] = storage;
+}
+
+void
+stack_watch_tables(struct sim *sim, void (*on_table)(struct sim *sim, const struct authority_table *table))
+{
+	sim->stack->on_table = on_table;
+}
+
 static void answered(struct sim *sim, uint32_t node, struct call *call, const struct native_result *result);
 
 static void
@@ -212,7 +226,8 @@ stack_start(struct sim *sim, uint16_t node)
 	uint64_t lives = sim->nodes[node].lives, drawn = prng_first(sim->seed ^ (lives << 32 | node));
 	struct process_config config = { .worker_count = (uint32_t)(1 + drawn % WORKERS_MAX), .hosted = drawn >> 32 & 1,
 		.connections = stack_has_clients(sim), .prng = &sim->stack->rounds, .on_reply = reply_came,
-		.on_home = mail_came_home, .on_published = published, .on_fence = fenced };
+		.on_home = mail_came_home, .on_published = published, .on_fence = fenced,
+		.storage = sim->stack->storages[node] };
 
 	CHECK(n && !sim->stack->nodes[node]);
 	memset(n, 0, sizeof *n);
@@ -374,6 +389,18 @@ answers_for(const struct sim *sim, uint16_t node)
 	    &ring->own : NULL;
 }
 
+uint16_t
+stack_leader(const struct sim *sim, uint16_t slot)
+{
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		const struct slot_set *own = answers_for(sim, i);
+
+		if (own && slot_set_has(own, slot))
+			return i;
+	}
+	return SIM_NOBODY;
+}
+
 /* With copies no two nodes may answer for a slot. To be called when what answers_for() says of a node has grown. */
 static void
 check_alone(struct sim *sim, uint16_t node)
@@ -467,6 +494,8 @@ stack_action(struct sim *sim, uint16_t node, const struct cluster_action *action
 	bool gone = action->kind == CLUSTER_NEWS && (action->news == CLUSTER_RESTARTED ||
 	    (action->news == CLUSTER_STATE && (action->state == PEER_DEAD || action->state == PEER_LEFT)));
 
+	if (action->kind == CLUSTER_TOPOLOGY && sim->stack->on_table)
+		sim->stack->on_table(sim, &sim->nodes[node].cluster.authority.committed);
 	if (gone && sim->stack->clients && !(ring && ring->copied)) /* keys that a dead node has alone are not found */
 		judge_bump(sim->stack->clients);
 }
@@ -541,9 +570,8 @@ stack_leak(const struct sim *sim, uint16_t node)
 	    forward->blocks.used != lent_bytes(forward) ? "a batch's block" : NULL;
 }
 
-/* What all readers see of a key at a node; NULL: nothing. */
-static const struct item *
-item_at(const struct sim *sim, uint16_t node, struct view key)
+const struct item *
+stack_item(const struct sim *sim, uint16_t node, struct view key)
 {
 	const struct stack_node *n = sim->stack->nodes[node];
 	struct lookup lookup = { .key = key, .digest = store_digest(n->process.workers.store, key),
@@ -562,7 +590,7 @@ stack_copy(const struct sim *sim, uint16_t node, const char *key)
 	const struct stack_node *n = sim->stack->nodes[node];
 
 	return n && slot_set_has(&n->process.logic.replication.synced, slot_of_key(view_text(key))) ?
-	    item_at(sim, node, view_text(key)) : NULL;
+	    stack_item(sim, node, view_text(key)) : NULL;
 }
 
 uint64_t
@@ -573,7 +601,7 @@ stack_number(struct sim *sim, const char *name, bool *whole)
 
 	*whole = !slot_set_has(&sim->stack->emptied.slots, slot_of_key(view_text(name)));
 	for (uint16_t i = 0; i < sim->node_count; i++) {
-		const struct item *item = sim->stack->nodes[i] ? item_at(sim, i, view_text(name)) : NULL;
+		const struct item *item = sim->stack->nodes[i] ? stack_item(sim, i, view_text(name)) : NULL;
 
 		if (!item || item->version < newest)
 			continue;
@@ -593,7 +621,7 @@ stack_print_key(struct sim *sim, const char *name)
 	for (uint16_t i = 0; i < sim->node_count; i++) {
 		struct stack_node *n = sim->stack->nodes[i];
 		const struct serve_ring *ring = n ? node_logic_table(&n->process.logic) : NULL;
-		const struct item *item = ring ? item_at(sim, i, key) : NULL;
+		const struct item *item = ring ? stack_item(sim, i, key) : NULL;
 
 		if (!ring)
 			continue;
@@ -613,7 +641,7 @@ stack_print_key(struct sim *sim, const char *name)
 static uint64_t
 version_at(const struct sim *sim, uint16_t node, struct view key)
 {
-	const struct item *item = item_at(sim, node, key);
+	const struct item *item = stack_item(sim, node, key);
 
 	return item ? item->version : 0;
 }
@@ -631,6 +659,21 @@ stack_ring(const struct sim *sim)
 			newest = ring;
 	}
 	return newest;
+}
+
+bool
+stack_is_complete(const struct sim *sim)
+{
+	const struct serve_ring *newest = stack_ring(sim);
+
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		const struct process *process = stack_process(sim, i);
+		const struct serve_ring *ring = process ? node_logic_table(&process->logic) : NULL;
+
+		if (!ring || ring->epoch != newest->epoch || !process->logic.replication.named)
+			return false;
+	}
+	return newest->copied && equal_missing(&newest->snapshot.table) == 0;
 }
 
 bool

@@ -16,6 +16,7 @@
 
 struct process;
 struct stack;
+struct storage;
 
 /* Gives all nodes started from now on a store, and calls for them every few milliseconds until stack_quiet(). */
 void stack_open(struct sim *sim);
@@ -41,6 +42,17 @@ uint32_t stack_damage(struct sim *sim, uint16_t node);
 
 /* NULL: the node is down. */
 struct process *stack_process(const struct sim *sim, uint16_t node);
+
+/* The node's next processes have this disk (storage.h); NULL: none. */
+void stack_set_storage(struct sim *sim, uint16_t node, struct storage *storage);
+/* Calls the function whenever a node adopts a table. */
+void stack_watch_tables(struct sim *sim, void (*on_table)(struct sim *sim, const struct authority_table *table));
+/* Whether all nodes run and have the newest table, in which their current processes are all in sync. */
+bool stack_is_complete(const struct sim *sim);
+/* With copies: the node that may answer for a slot now, or SIM_NOBODY. */
+uint16_t stack_leader(const struct sim *sim, uint16_t slot);
+/* What all readers see of a key at a running node; NULL: nothing. */
+const struct item *stack_item(const struct sim *sim, uint16_t node, struct view key);
 
 void stack_print_key(struct sim *sim, const char *name);
 

@@ -44,6 +44,7 @@ on_close(struct sim *sim)
 	for (size_t i = 0; i < sim->epoch_count; i++) {
 		free(sim->epochs[i].ring);
 		free(sim->epochs[i].boots);
+		free(sim->epochs[i].disks);
 		free(sim->epochs[i].table);
 	}
 	free(sim->epochs);

@@ -55,6 +55,8 @@ workers_send(struct workers *workers, struct mail *mail, uint32_t to)
 		workers->on_home(workers->context, workers->node, mail);
 	} else if (to == MAIL_CORE) {
 		inbox_add(&workers->core, mail);
+	} else if (to == MAIL_HOME_LOG) {
+		inbox_add(&workers->log, mail);
 	} else {
 		CHECK(to < workers->count);
 		inbox_add(&workers->at[to]->inbox, mail);
@@ -176,6 +178,7 @@ answer_burst(struct workers *workers, uint32_t worker)
 	w->frame_count -= w->frames_taken;
 	memmove(w->frames, w->frames + w->frames_taken, w->frame_count * sizeof *w->frames);
 	workers->core_woken |= serve_news(w->s.serve) != w->written;
+	workers->log_woken |= serve_news(w->s.serve) != w->written;
 	w->written = serve_news(w->s.serve);
 	w->unfinished = serve_tick(w->s.serve, &burst->now, w->busy ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
 	w->unfinished |= w->own_mails > 0;

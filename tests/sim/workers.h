@@ -53,7 +53,8 @@ struct workers {
 	struct worker_model *at[WORKERS_MAX];
 	uint32_t count;
 	struct inbox core;          /* mails for the control core */
-	bool core_woken;
+	struct inbox log;           /* and for the log's thread */
+	bool core_woken, log_woken;
 	struct node_logic *guest;   /* the core, if worker 0 hosts it */
 	struct grace grace;
 	struct prng *prng;

@@ -20,7 +20,7 @@ enum disk_page { PAGE_CLEAN, PAGE_DIRTY, PAGE_SYNCING };
 
 struct disk_file {
 	uint8_t *cached, *stored; /* what a process reads, and what survives for certain; NULL: the entry is free */
-	uint64_t size, stored_size, room;
+	uint64_t size, stored_size, syncing_size, room;
 	uint8_t pages[DISK_PAGES]; /* enum disk_page */
 };
 
@@ -35,7 +35,6 @@ struct sim_disk {
 	struct disk_file files[DISK_FILES];
 	struct disk_name names[DISK_FILES];
 	uint32_t name_count;
-	uint64_t syncing_size;
 	uint32_t polls_left;      /* until the background sync is done */
 	uint32_t operations_left; /* until the process or the machine dies; 0: never */
 	uint32_t error_percent;   /* of the operations that fail */
@@ -194,7 +193,7 @@ disk_begin_sync(struct log_disk *ops, const struct log_file *handle)
 
 	for (uint64_t page = 0; page * LOG_PAGE_LEN < file->size; page++)
 		file->pages[page] = file->pages[page] == PAGE_CLEAN ? PAGE_CLEAN : PAGE_SYNCING;
-	disk->syncing_size = file->size;
+	file->syncing_size = file->size;
 	disk->polls_left = (uint32_t)prng_below(&disk->prng, 6);
 }
 
@@ -223,9 +222,9 @@ disk_end_sync(struct log_disk *ops, const struct log_file *handle, struct error 
 	}
 	if (fails)
 		return error->status;
-	if (disk->syncing_size < file->stored_size)
-		memset(file->stored + disk->syncing_size, 0, file->stored_size - disk->syncing_size);
-	file->stored_size = disk->syncing_size;
+	if (file->syncing_size < file->stored_size)
+		memset(file->stored + file->syncing_size, 0, file->stored_size - file->syncing_size);
+	file->stored_size = file->syncing_size;
 	return STATUS_OK;
 }
 

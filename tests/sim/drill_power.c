@@ -1,0 +1,364 @@
+/* Restarts that have cost other systems data, each as a scenario with a known outcome. site.h does the checking. */
+#include <string.h>
+
+#include "tests/sim/process.h"
+#include "tests/sim/site.h"
+#include "tests/sim/stack.h"
+
+#define SLOW_NS (400 * NS_PER_MS) /* a sync that is slow, but costs no place in an in-sync set */
+
+static struct sim sim;
+
+static void
+run_ms(struct site *site, uint64_t ms)
+{
+	site_run(site, ms * NS_PER_MS);
+}
+
+static void
+for_all(struct site *site, void (*action)(struct site *site, uint16_t node))
+{
+	for (uint16_t i = 0; i < site->config.nodes; i++)
+		action(site, i);
+}
+
+static void
+await_end(struct site *site, uint16_t node)
+{
+	for (uint32_t steps = 0; sim.nodes[node].up && !sim.failure[0]; steps++) {
+		if (steps == 3000)
+			sim_fail(&sim, "n%u does not end", node + 1u);
+		site_run(site, SITE_STEP_NS);
+	}
+}
+
+static void
+stop(struct site *site, uint16_t node)
+{
+	site_stop(site, node);
+	await_end(site, node);
+}
+
+static void
+stop_cluster(struct site *site)
+{
+	site_order(site, 0, REPL_STOP_CLUSTER);
+	for_all(site, await_end);
+}
+
+/* Waits until the slots are served, and lets the clients write for a while. */
+static void
+write_for(struct site *site, uint64_t ms)
+{
+	site_settle(site);
+	site->audit.is_paused = false;
+	run_ms(site, ms);
+}
+
+static void
+expect_no_loss(struct site *site)
+{
+	site->may_roll_back = site->may_empty = false;
+}
+
+static void
+expect_loss(struct site *site)
+{
+	site_await_complete(site);
+	site_settle(site);
+	if (site->audit.discarded == 0)
+		sim_fail(&sim, "the scenario has lost no write, so it shows nothing");
+}
+
+/* --- lost tails ------------------------------------------------------------------------------- */
+
+static void
+leave_last_replica_unsynced(struct site *site)
+{
+	site_kill(site, 1);
+	write_for(site, 200);
+	site_slow_disk(site, 0, 2 * SLOW_NS);
+	site_slow_disk(site, 2, 2 * SLOW_NS);
+	run_ms(site, 600);
+	for_all(site, site_cut_power);
+	site_slow_disk(site, 0, 0);
+	site_slow_disk(site, 2, 0);
+}
+
+/* Kafka, KIP-966: the last replica in sync loses its tail, and leads again unnoticed. */
+static void
+last_replica(struct site *site)
+{
+	leave_last_replica_unsynced(site);
+	expect_loss(site);
+}
+
+/* A clean stop in between must not make that disk look complete. */
+static void
+clean_stop_after_power_loss(struct site *site)
+{
+	leave_last_replica_unsynced(site);
+	site_start(site, 0);
+	stop(site, 0);
+	site_start(site, 2);
+	stop(site, 2);
+	expect_loss(site);
+}
+
+/*
+ * Kafka, KIP-101 and KIP-279: logs of different leaders are compared by length. Only the disk of n2 has the last writes.
+ * It is a new leader with low numbers, and it returns last.
+ */
+static void
+different_leaders(struct site *site)
+{
+	run_ms(site, 1500);
+	site_settle(site);
+	stop(site, 1);
+	site_await_complete(site);
+	run_ms(site, 500);
+	site_slow_disk(site, 0, SLOW_NS);
+	site_slow_disk(site, 2, SLOW_NS);
+	write_for(site, 200);
+	site_settle(site);
+	run_ms(site, 60);
+	audit_make_durable(&site->audit, 0, sim.now_ns);
+	for_all(site, site_cut_power);
+	site_slow_disk(site, 0, 0);
+	site_slow_disk(site, 2, 0);
+	site_start(site, 0);
+	site_start(site, 2);
+	run_ms(site, 3000);
+	if (!site_is_dormant(site))
+		sim_fail(&sim, "slots were woken while a candidate was missing");
+}
+
+/* A durable write must outlive the disk of its leader. */
+static void
+durable_writes(struct site *site)
+{
+	site->audit.durable_percent = 100;
+	site_slow_disk(site, 1, SLOW_NS / 2);
+	site_slow_disk(site, 2, SLOW_NS / 2);
+	run_ms(site, 900);
+	for_all(site, site_cut_power);
+	site_slow_disk(site, 1, 0);
+	site_slow_disk(site, 2, 0);
+	site_swap_disk(site, 0);
+	site->may_empty = false;
+}
+
+/* The disks of restarted nodes do not matter while one owner keeps running. */
+static void
+running_owner(struct site *site)
+{
+	site_cut_power(site, 0);
+	site_cut_power(site, 1);
+	expect_no_loss(site);
+	site_await_complete(site);
+	if (site->was_dormant)
+		sim_fail(&sim, "slots became dormant although an owner in sync kept running");
+}
+
+/* After `slipring cluster stop`, any majority serves everything. */
+static void
+stopped_cluster(struct site *site)
+{
+	stop_cluster(site);
+	site_start(site, 1);
+	site_start(site, 2);
+	write_for(site, 200);
+}
+
+/* --- old values ------------------------------------------------------------------------------- */
+
+/* Aerospike: deleted records return at a cold start. Here n3 has them, on a disk that was stopped cleanly. */
+static void
+deleted_values(struct site *site)
+{
+	stop(site, 2);
+	write_for(site, 500);
+	site_settle(site);
+	run_ms(site, 200);
+	for_all(site, site_cut_power);
+	site_start(site, 2);
+	site_start(site, 1);
+	run_ms(site, 1000);
+}
+
+static void
+flushed_values(struct site *site)
+{
+	site_settle(site);
+	audit_flush(&sim, &site->audit);
+	write_for(site, 200);
+	for_all(site, site_kill);
+}
+
+/* n3 has keys that are deleted while it is down. It is resynced, and then it is the only disk that remains. */
+static void
+resynced_disk(struct site *site)
+{
+	site_kill(site, 2);
+	write_for(site, 600);
+	site_settle(site);
+	site_await_complete(site);
+	for_all(site, site_kill);
+	site_damage_disk(site, 0);
+	site_damage_disk(site, 1);
+	expect_no_loss(site);
+}
+
+/* memcached's warm restart: the date goes back while the server is down, and expired items live again. */
+static void
+clock_jump(struct site *site)
+{
+	struct request request = { .op = OP_SET, .key = view_text("brief"), .value = view_text("value"),
+		.expiry_ms = 2000 };
+
+	audit_execute(&sim, &site->audit, &request);
+	if (!audit_find(&sim, "brief"))
+		sim_fail(&sim, "the key expires too early");
+	stop_cluster(site);
+	run_ms(site, 3000);
+	for (uint16_t i = 0; i < site->config.nodes; i++)
+		site->machines[i].date_behind_ms = 3600 * MS_PER_SEC;
+	site_await_complete(site);
+	site_settle(site);
+	if (audit_find(&sim, "brief"))
+		sim_fail(&sim, "an expired key has returned");
+}
+
+/* A node runs without persistence, and then finds its old files. */
+static void
+persistence_off(struct site *site)
+{
+	stop(site, 0);
+	site->machines[0].runs_without_persistence = true;
+	site_start(site, 0);
+	run_ms(site, 1500);
+	write_for(site, 300);
+	site_kill(site, 0);
+	site->machines[0].runs_without_persistence = false;
+	expect_loss(site);
+}
+
+/* A node starts without its volume, and has it again at the next start. */
+static void
+missing_volume(struct site *site)
+{
+	stop(site, 0);
+	site_swap_disk(site, 0);
+	expect_loss(site);
+	write_for(site, 300);
+	stop(site, 0);
+	site_swap_disk(site, 0);
+}
+
+/* --- bad disks -------------------------------------------------------------------------------- */
+
+/* Protocol-Aware Recovery: a corrupt block is cut off as a torn tail, and the loss is replicated. */
+static void
+corrupt_block(struct site *site)
+{
+	for_all(site, site_kill);
+	site_damage_disk(site, 0);
+	site_damage_disk(site, 1);
+	expect_no_loss(site);
+}
+
+/* PostgreSQL: a second fsync succeeds after the first one has lost the data. */
+static void
+failed_sync(struct site *site)
+{
+	site_fail_disk(site, 0, 100);
+	run_ms(site, 400);
+	site_cut_power(site, 0);
+	site_await_complete(site);
+	site_fail_disk(site, 0, 20);
+	write_for(site, 400);
+	site_fail_disk(site, 0, 0);
+	run_ms(site, 2000);
+	site_cut_power(site, 0);
+}
+
+/* Redis rewrites its log in the background. The power fails at each operation of such a checkpoint in turn. */
+static void
+checkpoint_steps(struct site *site)
+{
+	for (uint32_t operations = 1; operations <= 40 && !sim.failure[0]; operations++) {
+		site->machines[0].storage->process.state.tickets[PERSISTENCE_CHECKPOINT].asked++;
+		stack_process(&sim, 0)->workers.log_woken = true;
+		site_cut_power_within(site, 0, operations);
+		await_end(site, 0);
+		site_await_complete(site);
+		write_for(site, 20);
+	}
+}
+
+/* All machines lose power at each millisecond of an election. Mode always must not even empty a slot. */
+static void
+ballots(struct site *site)
+{
+	for (uint64_t ms = 0; ms < 160 && !sim.failure[0]; ms += 1 + prng_below(&sim.prng, 8)) {
+		for_all(site, site_cut_power);
+		for (uint16_t i = 0; i < site->config.nodes; i++)
+			if (i != ms % site->config.nodes)
+				site_start(site, i);
+		for (uint64_t steps = 0, proposals = sim.proposal_count; sim.proposal_count == proposals && steps < 3000;
+		    steps++)
+			run_ms(site, 1);
+		run_ms(site, ms % 24);
+	}
+}
+
+bool
+drills_power_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
+{
+	static const struct {
+		const char *name;
+		void (*run)(struct site *site);
+		uint16_t nodes;
+		uint8_t replication;
+		enum persistence_mode mode;
+	} all[] = {
+		{ "last-replica", last_replica, 3, 2, PERSISTENCE_BATCH },
+		{ "clean-stop", clean_stop_after_power_loss, 3, 2, PERSISTENCE_BATCH },
+		{ "different-leaders", different_leaders, 3, 3, PERSISTENCE_BATCH },
+		{ "durable-writes", durable_writes, 3, 3, PERSISTENCE_BATCH },
+		{ "running-owner", running_owner, 3, 3, PERSISTENCE_BATCH },
+		{ "stopped-cluster", stopped_cluster, 3, 3, PERSISTENCE_SNAPSHOT },
+		{ "deleted-values", deleted_values, 3, 3, PERSISTENCE_BATCH },
+		{ "flushed-values", flushed_values, 3, 2, PERSISTENCE_BATCH },
+		{ "resynced-disk", resynced_disk, 3, 3, PERSISTENCE_BATCH },
+		{ "clock-jump", clock_jump, 3, 3, PERSISTENCE_BATCH },
+		{ "persistence-off", persistence_off, 3, 1, PERSISTENCE_BATCH },
+		{ "missing-volume", missing_volume, 3, 1, PERSISTENCE_BATCH },
+		{ "corrupt-block", corrupt_block, 3, 3, PERSISTENCE_BATCH },
+		{ "failed-sync", failed_sync, 3, 1, PERSISTENCE_ALWAYS },
+		{ "checkpoint-steps", checkpoint_steps, 1, 1, PERSISTENCE_ALWAYS },
+		{ "ballots", ballots, 3, 3, PERSISTENCE_ALWAYS },
+	};
+	const char *only = getenv("SCENARIO");
+	bool good = true;
+
+	for (size_t i = 0; i < sizeof all / sizeof all[0] && good; i++) {
+		const struct site_config config = { .nodes = all[i].nodes, .replication = all[i].replication,
+			.mode = all[i].mode, .mutation = mutation };
+		struct site *site;
+
+		if (only && strcmp(only, all[i].name) != 0)
+			continue;
+		sim.verbose = only && getenv("VERBOSE");
+		site = site_open(&sim, seed, &config);
+		run_ms(site, 400);
+		all[i].run(site);
+		site->audit.is_paused = false;
+		site_verify(site);
+		good = !sim.failure[0];
+		snprintf(failure, size, "%s: %s", all[i].name, sim.failure);
+		site_close(site);
+		sim_close(&sim);
+	}
+	return good;
+}

@@ -1,0 +1,174 @@
+/* Random runs of a cluster with disks. One, most or all of its machines lose power, are killed or are stopped. */
+#include "tests/sim/site.h"
+#include "tests/sim/stalls.h"
+
+struct plan {
+	struct site *site;
+	struct prng *prng;
+	bool loses_disks, has_disk_errors, has_slow_disks, cuts_links;
+};
+
+static bool
+chance(const struct plan *plan, uint32_t one_in)
+{
+	return prng_below(plan->prng, one_in) == 0;
+}
+
+static void
+wait_up_to(const struct plan *plan, uint64_t ms)
+{
+	site_run(plan->site, prng_below(plan->prng, ms * NS_PER_MS));
+}
+
+static uint16_t
+draw_node(const struct plan *plan)
+{
+	return (uint16_t)prng_below(plan->prng, plan->site->config.nodes);
+}
+
+/* --- faults ----------------------------------------------------------------------------------- */
+
+static void
+isolate(struct sim *sim, uint16_t node)
+{
+	for (uint16_t a = 0; a < sim->node_count; a++) {
+		for (uint16_t b = 0; b < sim->node_count; b++)
+			sim_pair(sim, a, b)->cut = a != b && (a == node || b == node);
+		sim_disturb(sim, a);
+	}
+}
+
+static void
+begin_lesser_faults(const struct plan *plan)
+{
+	if (plan->has_disk_errors && chance(plan, 2))
+		site_fail_disk(plan->site, draw_node(plan), chance(plan, 2) ? 100 : 5);
+	if (plan->has_slow_disks && chance(plan, 2))
+		site_slow_disk(plan->site, draw_node(plan), (10 + prng_below(plan->prng, 1500)) * NS_PER_MS);
+	if (plan->cuts_links && chance(plan, 2))
+		isolate(plan->site->sim, draw_node(plan));
+}
+
+static void
+end_lesser_faults(const struct plan *plan)
+{
+	for (uint16_t i = 0; i < plan->site->config.nodes; i++) {
+		site_fail_disk(plan->site, i, 0);
+		site_slow_disk(plan->site, i, 0);
+	}
+	if (plan->cuts_links)
+		isolate(plan->site->sim, SIM_NOBODY);
+}
+
+enum outage { OUTAGE_POWER, OUTAGE_POWER_IN_OPERATION, OUTAGE_KILL, OUTAGE_STOP, OUTAGE_MIXED, OUTAGE_CLUSTER_STOP };
+
+static void
+take_down(const struct plan *plan, uint16_t node, enum outage outage)
+{
+	if (outage == OUTAGE_MIXED)
+		outage = (enum outage)prng_below(plan->prng, OUTAGE_MIXED);
+	if (outage == OUTAGE_POWER)
+		site_cut_power(plan->site, node);
+	else if (outage == OUTAGE_POWER_IN_OPERATION)
+		site_cut_power_within(plan->site, node, 1 + (uint32_t)prng_below(plan->prng, 20));
+	else if (outage == OUTAGE_KILL)
+		site_kill(plan->site, node);
+	else
+		site_stop(plan->site, node);
+}
+
+static void
+begin_outage(const struct plan *plan)
+{
+	const uint16_t nodes = plan->site->config.nodes, first = draw_node(plan);
+	const uint16_t count = chance(plan, 2) ? nodes : chance(plan, 2) ? 1 : nodes / 2 + 1;
+	const enum outage outage =
+	    chance(plan, 3) ? OUTAGE_POWER : (enum outage)prng_below(plan->prng, OUTAGE_CLUSTER_STOP + 1);
+	const uint64_t spread_ms = chance(plan, 2) ? 1 : chance(plan, 2) ? 30 : 600;
+
+	if (outage == OUTAGE_CLUSTER_STOP)
+		site_order(plan->site, first, REPL_STOP_CLUSTER);
+	for (uint16_t i = 0; outage != OUTAGE_CLUSTER_STOP && i < count; i++) {
+		take_down(plan, (first + i) % nodes, outage);
+		wait_up_to(plan, spread_ms);
+	}
+}
+
+/* Some nodes stay down until a later outage ends. */
+static void
+end_outage(const struct plan *plan)
+{
+	const uint16_t nodes = plan->site->config.nodes, first = draw_node(plan);
+
+	for (uint16_t i = 0; i < nodes; i++) {
+		const uint16_t node = (first + i) % nodes;
+
+		if (plan->loses_disks && chance(plan, 5))
+			(chance(plan, 2) ? site_damage_disk : site_swap_disk)(plan->site, node);
+		if (!chance(plan, 8))
+			site_start(plan->site, node);
+		wait_up_to(plan, chance(plan, 4) ? 800 : 20);
+	}
+}
+
+/* --- a run ------------------------------------------------------------------------------------ */
+
+static struct site_config
+draw_config(uint64_t seed, uint32_t mutation)
+{
+	static const enum persistence_mode modes[] = { PERSISTENCE_BATCH, PERSISTENCE_ALWAYS, PERSISTENCE_BATCH,
+		PERSISTENCE_SNAPSHOT, PERSISTENCE_BATCH };
+	static const uint16_t node_counts[] = { 3, 3, 3, 3, 3, 4, 2, 1, 3, 5 };
+	struct prng prng = { seed ^ 0x90e7 };
+	struct site_config config = { .mode = modes[seed % 5], .mutation = mutation };
+
+	config.nodes = node_counts[prng_below(&prng, sizeof node_counts / sizeof *node_counts)];
+	config.replication = prng_below(&prng, 2) ? 3 : (uint8_t)(1 + prng_below(&prng, 2));
+	config.snapshot_ns = config.mode == PERSISTENCE_SNAPSHOT && prng_below(&prng, 3) ? 400 * NS_PER_MS : 0;
+	config.recovery_wait_ns = prng_below(&prng, 5) ? 0 : NS_PER_SEC;
+	config.checkpoint_bytes = prng_below(&prng, 2) ? 0 : 256 << 10;
+	config.empties_on_rollback = config.mode != PERSISTENCE_ALWAYS && prng_below(&prng, 6) == 0;
+	return config;
+}
+
+bool
+power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const struct site_config config = draw_config(seed, mutation);
+	struct plan plan = { .prng = &sim->prng };
+	struct site *site;
+
+	if (verbose)
+		printf("mode %u, %u copies, snapshots every %llu ms, recovery_wait %llu ms, on_rollback %s\n", config.mode,
+		    config.replication, (unsigned long long)(config.snapshot_ns / NS_PER_MS),
+		    (unsigned long long)(config.recovery_wait_ns / NS_PER_MS), config.empties_on_rollback ? "empty" : "keep");
+	sim->verbose = verbose;
+	plan.site = site = site_open(sim, seed, &config);
+	plan.loses_disks = chance(&plan, 4);
+	plan.has_disk_errors = chance(&plan, 5);
+	plan.has_slow_disks = chance(&plan, 4);
+	plan.cuts_links = chance(&plan, 4);
+	site->audit.durable_percent = config.mode == PERSISTENCE_BATCH && chance(&plan, 2) ? 10 : 0;
+	if (chance(&plan, 6)) {
+		wait_up_to(&plan, 200);
+		site_settle(site);
+		audit_flush(sim, &site->audit);
+		site->audit.is_paused = false;
+	}
+	site->stall_gap_ns = chance(&plan, 4) ? stalls_draw_gap(sim) : 0;
+	site_run(site, 100 * NS_PER_MS);
+	for (uint64_t outages = 1 + prng_below(plan.prng, 3); outages > 0 && !sim->failure[0]; outages--) {
+		begin_lesser_faults(&plan);
+		wait_up_to(&plan, 700);
+		begin_outage(&plan);
+		wait_up_to(&plan, chance(&plan, 12) ? 6000 : 400);
+		end_outage(&plan);
+		wait_up_to(&plan, chance(&plan, 2) ? 1500 : 300);
+		end_lesser_faults(&plan);
+	}
+	site->stall_gap_ns = 0;
+	stalls_end(sim);
+	site_verify(site);
+	site_close(site);
+	return !sim->failure[0];
+}

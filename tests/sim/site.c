@@ -1,0 +1,385 @@
+#include "tests/sim/site.h"
+
+#include "tests/sim/client.h"
+#include "tests/sim/equal.h"
+#include "tests/sim/process.h"
+#include "tests/sim/stack.h"
+#include "tests/sim/stalls.h"
+
+#define COMPLETE_NS_MAX (40 * NS_PER_SEC)
+#define CAUSES_LAPSE_NS (500 * NS_PER_MS)
+#define SYNC_MAX_NS (8 * NS_PER_MS)
+#define SYNCED_AFTER_NS (60 * NS_PER_MS) /* mode batch: the sync interval and two syncs, with a margin */
+
+static void
+narrate(const struct site *site, uint16_t node, const char *what)
+{
+	if (site->sim->verbose)
+		printf("%10.3f n%u %s\n", (double)site->sim->now_ns / 1e9, node + 1u, what);
+}
+
+/* --- tables ----------------------------------------------------------------------------------- */
+
+static void
+on_table(struct sim *sim, const struct authority_table *table)
+{
+	struct site *site = sim->watcher;
+	const bool has_rollbacks = table->rollbacks > site->rollbacks, accepts_loss = site->audit.accepts_loss;
+
+	if (table->ring.epoch <= site->epoch || !table->has_disks)
+		return;
+	site->epoch = table->ring.epoch;
+	site->rollbacks = table->rollbacks;
+	if (audit_table(&site->audit, table->marks, has_rollbacks) && site->audit.acknowledged > 0 && !accepts_loss &&
+	    (site->config.mode == PERSISTENCE_ALWAYS ||
+	    !(site->may_empty || (site->may_roll_back && site->config.empties_on_rollback))))
+		sim_fail(sim, "epoch %llu declares a slot empty without cause", (unsigned long long)site->epoch);
+	site->was_dormant |= site->audit.clients[0].is_dormant;
+	if (has_rollbacks && !accepts_loss && (!site->may_roll_back || site->config.empties_on_rollback))
+		sim_fail(sim, "epoch %llu declares a rollback without cause", (unsigned long long)site->epoch);
+}
+
+bool
+site_is_dormant(const struct site *site)
+{
+	const struct serve_ring *ring = stack_ring(site->sim);
+
+	for (uint16_t slot = 0; ring && slot < SLOT_COUNT; slot++)
+		if (ring_is_dormant(&ring->snapshot.table, slot))
+			return true;
+	return false;
+}
+
+static bool
+is_complete(const struct site *site)
+{
+	const struct sim *sim = site->sim;
+
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		const struct process *process = stack_process(sim, i);
+		const struct site_machine *machine = &site->machines[i];
+
+		if (!process || machine->is_stopping || !process->config.storage || machine->storage->process.state.failed ||
+		    machine->storage->disk.error_percent > 0 || process->logic.reports.orders & REPL_STOP_CLUSTER ||
+		    ring_find_id(cluster_topology(&sim->nodes[i].cluster), sim_id(sim, i)) == RING_NOBODY)
+			return false;
+	}
+	return stack_is_complete(sim) && stack_ring(sim)->epoch == site->epoch;
+}
+
+/* --- processes -------------------------------------------------------------------------------- */
+
+void
+site_start(struct site *site, uint16_t node)
+{
+	struct site_machine *machine = &site->machines[node];
+	struct sim *sim = site->sim;
+	struct sim_node *n = &sim->nodes[node];
+	const uint64_t date_ms = sim_now(sim, node).wall_ms - machine->date_behind_ms;
+	struct error error;
+	bool marked;
+
+	if (n->up)
+		return;
+	narrate(site, node, machine->runs_without_persistence ? "starts without persistence" : "starts");
+	n->config.disk = n->config.starts = 0;
+	if (machine->runs_without_persistence) {
+		CHECK(log_mark_outdated(&machine->storage->disk.ops, &marked, &error) == STATUS_OK);
+		site->may_empty = site->may_roll_back = true;
+	} else {
+		storage_open(machine->storage, date_ms, &n->config);
+		n->floor = machine->storage->floor;
+	}
+	if (machine->date_behind_ms > 0)
+		n->wall_offset_ms -= sim_now(sim, node).wall_ms - machine->storage->process.startup.least_ms;
+	machine->date_behind_ms = 0;
+	stack_set_storage(sim, node, machine->runs_without_persistence ? NULL : machine->storage);
+	sim_start(sim, node);
+	audit_node_started(sim, node);
+}
+
+/* Writes that healthy disks have had time to sync must survive whatever follows. */
+static void
+begin_trouble(struct site *site)
+{
+	const uint64_t now_ns = site->sim->now_ns;
+
+	for (uint16_t i = 0; i < site->config.nodes; i++) {
+		const struct storage *storage = site->machines[i].storage;
+
+		if (storage->sync_min_ns > SYNC_MAX_NS || storage->disk.error_percent > 0 || storage->disk.dead)
+			site->troubled_ns = now_ns + NS_PER_SEC;
+	}
+	if (site->config.mode == PERSISTENCE_BATCH && site->stall_gap_ns == 0 && now_ns > SYNCED_AFTER_NS)
+		audit_make_durable(&site->audit, site->troubled_ns, now_ns - SYNCED_AFTER_NS);
+	if (site->troubled_ns < now_ns)
+		site->troubled_ns = now_ns;
+	site->incomplete_ns = now_ns;
+}
+
+static void
+end_process(struct site *site, uint16_t node)
+{
+	if (!stack_process(site->sim, node)->config.storage)
+		site->machines[node].storage->floor = site->sim->nodes[node].floor;
+	site->machines[node].is_stopping = false;
+	audit_node_ends(&site->audit, node);
+	sim_crash(site->sim, node);
+}
+
+void
+site_kill(struct site *site, uint16_t node)
+{
+	if (!site->sim->nodes[node].up)
+		return;
+	narrate(site, node, "is killed");
+	begin_trouble(site);
+	if (site->config.mode == PERSISTENCE_SNAPSHOT)
+		site->may_empty = site->may_roll_back = true;
+	end_process(site, node);
+}
+
+void
+site_cut_power(struct site *site, uint16_t node)
+{
+	site_kill(site, node);
+	narrate(site, node, "loses power");
+	site->may_roll_back = true;
+	storage_lose_power(site->machines[node].storage);
+}
+
+void
+site_stop(struct site *site, uint16_t node)
+{
+	if (!site->sim->nodes[node].up || site->machines[node].is_stopping)
+		return;
+	narrate(site, node, "is asked to stop");
+	site->machines[node].is_stopping = true;
+	atomic_store(&stack_process(site->sim, node)->logic.halt, HALT_WANTED);
+}
+
+void
+site_order(struct site *site, uint16_t node, enum repl_report_flag order)
+{
+	struct process *process = stack_process(site->sim, node);
+
+	if (!process || !process->config.storage)
+		return;
+	narrate(site, node, order == REPL_STOP_CLUSTER ? "is told to stop the cluster" : "is told to accept the loss");
+	site->audit.accepts_loss |= order == REPL_ACCEPT_LOSS;
+	node_logic_order(&process->logic, order);
+}
+
+static void
+supervise(struct site *site, uint16_t node)
+{
+	struct process *process = stack_process(site->sim, node);
+
+	if (!process)
+		return;
+	if (site->machines[node].storage->disk.dead) {
+		site_cut_power(site, node);
+		return;
+	}
+	if (cluster_is_stopped(&site->sim->nodes[node].cluster))
+		site_stop(site, node);
+	if (atomic_load(&process->logic.halt) < HALT_DONE || process_is_in_round(process))
+		return;
+	narrate(site, node, "ends");
+	begin_trouble(site);
+	if (process->config.storage)
+		process_save(process);
+	end_process(site, node);
+}
+
+/* --- disks ------------------------------------------------------------------------------------ */
+
+static struct storage *
+create_storage(struct site *site)
+{
+	struct storage *storage = storage_create(prng_next(&site->sim->prng));
+
+	storage->mode = site->config.mode;
+	storage->sync_min_ns = 100 * NS_PER_US;
+	storage->sync_max_ns = SYNC_MAX_NS;
+	storage->config = (struct recorder_config){ .sync_changes = 100, .sync_ns = 20 * NS_PER_MS,
+		.snapshot_ns = site->config.snapshot_ns, .mutation = site->config.mutation,
+		.checkpoint_bytes = site->config.checkpoint_bytes ? site->config.checkpoint_bytes : 12 << 20 };
+	return storage;
+}
+
+void
+site_fail_disk(struct site *site, uint16_t node, uint32_t percent)
+{
+	if (!site->sim->nodes[node].up || site->machines[node].storage->disk.error_percent == percent)
+		return;
+	narrate(site, node, percent > 0 ? "has disk errors" : "has no more disk errors");
+	begin_trouble(site);
+	site->machines[node].storage->disk.error_percent = percent;
+	site->may_roll_back = true;
+	site->may_empty |= site->config.mode == PERSISTENCE_SNAPSHOT;
+}
+
+void
+site_cut_power_within(struct site *site, uint16_t node, uint32_t operations)
+{
+	if (site->sim->nodes[node].up)
+		site->machines[node].storage->disk.operations_left = operations;
+}
+
+void
+site_slow_disk(struct site *site, uint16_t node, uint64_t sync_ns)
+{
+	struct storage *storage = site->machines[node].storage;
+
+	if (sync_ns == 0 && storage->sync_max_ns == SYNC_MAX_NS)
+		return;
+	narrate(site, node, sync_ns > 0 ? "has a slow disk" : "has a fast disk again");
+	begin_trouble(site);
+	if (site->troubled_ns < site->sim->now_ns + storage->sync_max_ns)
+		site->troubled_ns = site->sim->now_ns + storage->sync_max_ns;
+	storage->sync_min_ns = sync_ns > 0 ? sync_ns : 100 * NS_PER_US;
+	storage->sync_max_ns = sync_ns > 0 ? sync_ns : SYNC_MAX_NS;
+}
+
+void
+site_damage_disk(struct site *site, uint16_t node)
+{
+	if (site->sim->nodes[node].up || !storage_damage(site->machines[node].storage))
+		return;
+	narrate(site, node, "has a flipped bit in its log");
+	site->may_empty = site->may_roll_back = true;
+}
+
+void
+site_swap_disk(struct site *site, uint16_t node)
+{
+	struct site_machine *machine = &site->machines[node];
+	struct storage *mounted = machine->storage;
+
+	if (site->sim->nodes[node].up)
+		return;
+	narrate(site, node, "gets another volume");
+	machine->storage = machine->unmounted ? machine->unmounted : create_storage(site);
+	machine->storage->floor = mounted->floor;
+	machine->storage->tail_id = 0;
+	machine->unmounted = mounted;
+	site->may_empty = site->may_roll_back = true;
+}
+
+/* --- runs ------------------------------------------------------------------------------------- */
+
+void
+site_run(struct site *site, uint64_t ns)
+{
+	struct sim *sim = site->sim;
+
+	for (uint64_t end_ns = sim->now_ns + ns; sim->now_ns < end_ns && !sim->failure[0];) {
+		audit_step(sim, &site->audit);
+		stalls_run(sim, now_earlier(end_ns, sim->now_ns + SITE_STEP_NS), site->stall_gap_ns);
+		for (uint16_t i = 0; i < sim->node_count; i++)
+			supervise(site, i);
+		if (!is_complete(site))
+			site->incomplete_ns = sim->now_ns;
+		if (sim->now_ns > site->incomplete_ns + CAUSES_LAPSE_NS && sim->now_ns > site->troubled_ns &&
+		    site->stall_gap_ns == 0)
+			site->may_roll_back = site->may_empty = site->audit.accepts_loss = false;
+		site->may_empty |= site->config.recovery_wait_ns != 0 && site->incomplete_ns == sim->now_ns;
+	}
+}
+
+void
+site_await_complete(struct site *site)
+{
+	struct sim *sim = site->sim;
+	const uint64_t begun_ns = sim->now_ns;
+
+	do {
+		for (uint16_t i = 0; i < sim->node_count; i++)
+			site_start(site, i);
+		if (site->may_empty && sim->now_ns > begun_ns + 4 * NS_PER_SEC && site_is_dormant(site))
+			site_order(site, 0, REPL_ACCEPT_LOSS);
+		site_run(site, 5 * SITE_STEP_NS);
+		if (sim->now_ns > begun_ns + COMPLETE_NS_MAX)
+			sim_fail(sim, "slots are still %s without faults", site_is_dormant(site) ? "dormant" : "incomplete");
+	} while (!is_complete(site) && !sim->failure[0]);
+}
+
+void
+site_settle(struct site *site)
+{
+	const uint64_t limit_ns = site->sim->now_ns + 10 * NS_PER_SEC;
+
+	site->audit.is_paused = true;
+	while (!audit_is_settled(site->sim, &site->audit) && !site->sim->failure[0]) {
+		site_run(site, SITE_STEP_NS);
+		if (site->sim->now_ns > limit_ns)
+			sim_fail(site->sim, "a slot is not served, or a write is not answered");
+	}
+	audit_step(site->sim, &site->audit);
+}
+
+struct site *
+site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
+{
+	struct site *site = calloc(1, sizeof *site);
+	struct cluster_config cluster;
+
+	CHECK(site && config->nodes <= SITE_NODES_MAX);
+	swarm_config(&cluster);
+	cluster.mutation = config->mutation;
+	cluster.copies = true;
+	cluster.replication = config->replication;
+	cluster.link_bytes = 8 << 20;
+	cluster.dead_delay_ns = 4 * NS_PER_SEC;
+	cluster.recovery_wait_ns = config->recovery_wait_ns ? config->recovery_wait_ns : 300 * NS_PER_SEC;
+	cluster.never_empties = config->mode == PERSISTENCE_ALWAYS;
+	cluster.empties_on_rollback = config->empties_on_rollback;
+	sim_open(sim, seed, config->nodes, &cluster);
+	sim->watcher = site;
+	site->sim = sim;
+	site->config = *config;
+	audit_open(&site->audit, seed);
+	site->audit.all_durable = config->mode == PERSISTENCE_ALWAYS;
+	site->audit.is_paused = true;
+	stack_open(sim);
+	stack_quiet(sim);
+	stack_watch_tables(sim, on_table);
+	for (uint16_t i = 0; i < config->nodes; i++)
+		site->machines[i].storage = create_storage(site);
+	site_await_complete(site);
+	site_settle(site);
+	site->audit.is_paused = false;
+	return site;
+}
+
+void
+site_verify(struct site *site)
+{
+	struct sim *sim = site->sim;
+
+	site_await_complete(site);
+	site_run(site, 10 * SITE_STEP_NS);
+	site_settle(site);
+	site_await_complete(site);
+	site_run(site, 10 * SITE_STEP_NS);
+	if (!sim->failure[0] && site->audit.acknowledged == 0)
+		sim_fail(sim, "no write was ever acknowledged");
+	if (sim->failure[0])
+		return;
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		equal_record(sim, i, &stack_process(sim, i)->workers, false);
+	equal_check(sim, &stack_ring(sim)->snapshot);
+}
+
+void
+site_close(struct site *site)
+{
+	stack_close(site->sim);
+	for (uint16_t i = 0; i < site->config.nodes; i++) {
+		storage_destroy(site->machines[i].storage);
+		storage_destroy(site->machines[i].unmounted);
+	}
+	site->sim->watcher = NULL;
+	free(site);
+}
