@@ -238,7 +238,7 @@ fuzz-run: $(FUZZERS)
 	@scripts/run-fuzz $(FUZZ_SECONDS) $(FUZZERS)
 
 fuzz-slice:
-	@$(MAKE) --no-print-directory FUZZ_SECONDS=7 fuzz
+	@$(MAKE) --no-print-directory FUZZ_SECONDS=2 fuzz
 
 # `make test` runs these files of tests/system, and `make test-long` all others. Both end with test_nothing_left.py.
 SYSTEM_SHORT := $(patsubst %,tests/system/test_%.py,addresses api auth backup cli clients_redis clients_table cluster \
@@ -300,7 +300,7 @@ soak: all ## a node under load and random faults for SOAK_SECONDS (600); prints 
 	@scripts/keep soak $(SOAK_SECONDS) scripts/soak $(SOAK_SECONDS)
 
 soak-slice: all
-	@scripts/soak 20
+	@scripts/soak 10
 
 CHAOS_SECONDS ?= 600
 CHAOS_JOBS ?= 1

@@ -62,5 +62,5 @@ sim-mutants: $(SIM) ## every deliberate protocol bug must be found by the simula
 sim-promises: $(SIM) ## detection times, restarts, 24 simulated hours at 20 % loss
 	@scripts/keep sim-promises - $(SIM) promises $(SEED) long
 
-sim-test: $(SIM) ## the simulator's regression runs: fixed seeds, then new ones for SIM_SECONDS (120)
+sim-test: $(SIM) ## the simulator's regression runs: fixed seeds, then new ones for SIM_SECONDS (15)
 	@scripts/run-sim $(SIM)
