@@ -1,11 +1,14 @@
 /* Restarts that have cost other systems data, each as a scenario with a known outcome. site.h does the checking. */
 #include <string.h>
 
+#include "ring/slot.h"
 #include "tests/sim/process.h"
 #include "tests/sim/site.h"
 #include "tests/sim/stack.h"
 
 #define SLOW_NS (400 * NS_PER_MS) /* a sync that is slow, but costs no place in an in-sync set */
+
+#define SITE(count, copies, how) .nodes = (count), .replication = (copies), .mode = PERSISTENCE_##how
 
 static struct sim sim;
 
@@ -55,6 +58,14 @@ write_for(struct site *site, uint64_t ms)
 	run_ms(site, ms);
 }
 
+/* The next power loss is sure to cost the node's last writes. */
+static void
+delay_syncs(struct site *site, uint16_t node)
+{
+	site_slow_disk(site, node, 2 * SLOW_NS);
+	site->machines[node].storage->disk.keeps_nothing = true;
+}
+
 static void
 expect_no_loss(struct site *site)
 {
@@ -77,8 +88,8 @@ leave_last_replica_unsynced(struct site *site)
 {
 	site_kill(site, 1);
 	write_for(site, 200);
-	site_slow_disk(site, 0, 2 * SLOW_NS);
-	site_slow_disk(site, 2, 2 * SLOW_NS);
+	delay_syncs(site, 0);
+	delay_syncs(site, 2);
 	run_ms(site, 600);
 	for_all(site, site_cut_power);
 	site_slow_disk(site, 0, 0);
@@ -209,6 +220,98 @@ resynced_disk(struct site *site)
 	expect_no_loss(site);
 }
 
+/* The slots are rolled back to n2's disk while n3, which has later writes, is away. */
+static void
+roll_back_without_newest_disk(struct site *site)
+{
+	for_all(site, site_cut_power);
+	site_slow_disk(site, 0, 0);
+	site_slow_disk(site, 1, 0);
+	site_start(site, 0);
+	site_start(site, 1);
+	site_settle(site);
+	if (site->audit.discarded == 0)
+		sim_fail(&sim, "the scenario has lost no write, so it shows nothing");
+}
+
+/* A latecomer's longer log must be gone from its disk before the node is in sync again. */
+static void
+latecomer(struct site *site)
+{
+	delay_syncs(site, 0);
+	delay_syncs(site, 1);
+	run_ms(site, 300);
+	roll_back_without_newest_disk(site);
+	delay_syncs(site, 2);
+	site_await_complete(site);
+	for_all(site, site_cut_power);
+	site_damage_disk(site, 0);
+	site_damage_disk(site, 1);
+	site_slow_disk(site, 2, 0);
+}
+
+static void
+save(struct site *site, uint16_t node)
+{
+	site->machines[node].storage->process.state.tickets[PERSISTENCE_CHECKPOINT].asked++;
+	stack_process(&sim, node)->workers.log_woken = true;
+	sim_command(&sim, node, CLUSTER_TICK);
+}
+
+static void
+old_snapshot(struct site *site)
+{
+	for_all(site, save);
+	run_ms(site, 400);
+	save(site, 2);
+	run_ms(site, 200);
+	roll_back_without_newest_disk(site);
+	site_await_complete(site);
+	for_all(site, site_kill);
+}
+
+/* Slots are declared empty while n3 has old items on a slow disk. The power fails as soon as they are served. */
+static void
+emptied_disk(struct site *site)
+{
+	stop(site, 2);
+	site_settle(site);
+	for_all(site, site_kill);
+	site_damage_disk(site, 0);
+	site_damage_disk(site, 1);
+	delay_syncs(site, 2);
+	expect_loss(site);
+	for_all(site, site_cut_power);
+	site_slow_disk(site, 2, 0);
+}
+
+/* A node is killed between the clearing of a slot and the first page of its resync. */
+static void
+half_resync(struct site *site)
+{
+	struct request request = { .op = OP_SET, .key = view_text("key"), .value = view_text("value") };
+	const uint16_t slot = slot_of_key(request.key);
+	const struct storage *storage = site->machines[2].storage;
+
+	audit_execute(&sim, &site->audit, &request);
+	site_kill(site, 2);
+	site_start(site, 2);
+	for (uint32_t steps = 0; stack_item(&sim, 2, request.key) && steps < 50000; steps++)
+		sim_run(&sim, sim.now_ns + 50 * NS_PER_US);
+	site_kill(site, 2);
+	site_start(site, 2);
+	if (stack_item(&sim, 2, request.key) || storage->config.slots->states[slot].grade != SLOT_UNUSABLE)
+		sim_fail(&sim, "a disk still counts for a slot whose resync has begun");
+}
+
+/* Applications that depend on invalidation prefer an empty slot to an old one. */
+static void
+rollback_empties(struct site *site)
+{
+	for_all(site, site_cut_power);
+	expect_loss(site);
+}
+
 /* memcached's warm restart: the date goes back while the server is down, and expired items live again. */
 static void
 clock_jump(struct site *site)
@@ -255,6 +358,17 @@ missing_volume(struct site *site)
 	site_swap_disk(site, 0);
 }
 
+/* A node with a new disk may have voted before, so it does not complete a majority for the next epoch. */
+static void
+new_disk(struct site *site)
+{
+	for_all(site, site_kill);
+	site_swap_disk(site, 0);
+	site_start(site, 0);
+	site_start(site, 1);
+	run_ms(site, 3000);
+}
+
 /* --- bad disks -------------------------------------------------------------------------------- */
 
 /* Protocol-Aware Recovery: a corrupt block is cut off as a torn tail, and the loss is replicated. */
@@ -287,9 +401,8 @@ static void
 checkpoint_steps(struct site *site)
 {
 	for (uint32_t operations = 1; operations <= 40 && !sim.failure[0]; operations++) {
-		site->machines[0].storage->process.state.tickets[PERSISTENCE_CHECKPOINT].asked++;
-		stack_process(&sim, 0)->workers.log_woken = true;
 		site_cut_power_within(site, 0, operations);
+		save(site, 0);
 		await_end(site, 0);
 		site_await_complete(site);
 		write_for(site, 20);
@@ -318,37 +431,43 @@ drills_power_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 	static const struct {
 		const char *name;
 		void (*run)(struct site *site);
-		uint16_t nodes;
-		uint8_t replication;
-		enum persistence_mode mode;
+		struct site_config config;
 	} all[] = {
-		{ "last-replica", last_replica, 3, 2, PERSISTENCE_BATCH },
-		{ "clean-stop", clean_stop_after_power_loss, 3, 2, PERSISTENCE_BATCH },
-		{ "different-leaders", different_leaders, 3, 3, PERSISTENCE_BATCH },
-		{ "durable-writes", durable_writes, 3, 3, PERSISTENCE_BATCH },
-		{ "running-owner", running_owner, 3, 3, PERSISTENCE_BATCH },
-		{ "stopped-cluster", stopped_cluster, 3, 3, PERSISTENCE_SNAPSHOT },
-		{ "deleted-values", deleted_values, 3, 3, PERSISTENCE_BATCH },
-		{ "flushed-values", flushed_values, 3, 2, PERSISTENCE_BATCH },
-		{ "resynced-disk", resynced_disk, 3, 3, PERSISTENCE_BATCH },
-		{ "clock-jump", clock_jump, 3, 3, PERSISTENCE_BATCH },
-		{ "persistence-off", persistence_off, 3, 1, PERSISTENCE_BATCH },
-		{ "missing-volume", missing_volume, 3, 1, PERSISTENCE_BATCH },
-		{ "corrupt-block", corrupt_block, 3, 3, PERSISTENCE_BATCH },
-		{ "failed-sync", failed_sync, 3, 1, PERSISTENCE_ALWAYS },
-		{ "checkpoint-steps", checkpoint_steps, 1, 1, PERSISTENCE_ALWAYS },
-		{ "ballots", ballots, 3, 3, PERSISTENCE_ALWAYS },
+		{ "last-replica", last_replica, { SITE(3, 2, BATCH) } },
+		{ "clean-stop", clean_stop_after_power_loss, { SITE(3, 2, BATCH) } },
+		{ "different-leaders", different_leaders, { SITE(3, 3, BATCH) } },
+		{ "durable-writes", durable_writes, { SITE(3, 3, BATCH) } },
+		{ "running-owner", running_owner, { SITE(3, 3, BATCH) } },
+		{ "stopped-cluster", stopped_cluster, { SITE(3, 3, SNAPSHOT) } },
+		{ "deleted-values", deleted_values, { SITE(3, 3, BATCH) } },
+		{ "flushed-values", flushed_values, { SITE(3, 2, BATCH) } },
+		{ "resynced-disk", resynced_disk, { SITE(3, 3, BATCH) } },
+		{ "latecomer", latecomer, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+		{ "old-snapshot", old_snapshot,
+			{ SITE(3, 3, SNAPSHOT), .recovery_wait_ns = NS_PER_SEC, .snapshot_ns = 60 * NS_PER_SEC } },
+		{ "emptied-disk", emptied_disk, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+		{ "half-resync", half_resync, { SITE(3, 3, BATCH) } },
+		{ "rollback-empties", rollback_empties, { SITE(3, 3, BATCH), .empties_on_rollback = true } },
+		{ "new-disk", new_disk, { SITE(3, 3, BATCH) } },
+		{ "missing-volume-always", missing_volume, { SITE(3, 1, ALWAYS) } },
+		{ "clock-jump", clock_jump, { SITE(3, 3, BATCH) } },
+		{ "persistence-off", persistence_off, { SITE(3, 1, BATCH) } },
+		{ "missing-volume", missing_volume, { SITE(3, 1, BATCH) } },
+		{ "corrupt-block", corrupt_block, { SITE(3, 3, BATCH) } },
+		{ "failed-sync", failed_sync, { SITE(3, 1, ALWAYS) } },
+		{ "checkpoint-steps", checkpoint_steps, { SITE(1, 1, ALWAYS) } },
+		{ "ballots", ballots, { SITE(3, 3, ALWAYS) } },
 	};
 	const char *only = getenv("SCENARIO");
 	bool good = true;
 
 	for (size_t i = 0; i < sizeof all / sizeof all[0] && good; i++) {
-		const struct site_config config = { .nodes = all[i].nodes, .replication = all[i].replication,
-			.mode = all[i].mode, .mutation = mutation };
+		struct site_config config = all[i].config;
 		struct site *site;
 
 		if (only && strcmp(only, all[i].name) != 0)
 			continue;
+		config.mutation = mutation;
 		sim.verbose = only && getenv("VERBOSE");
 		site = site_open(&sim, seed, &config);
 		run_ms(site, 400);

@@ -39,6 +39,7 @@ struct sim_disk {
 	uint32_t operations_left; /* until the process or the machine dies; 0: never */
 	uint32_t error_percent;   /* of the operations that fail */
 	bool dead;                /* no operation has an effect any more */
+	bool keeps_nothing;       /* a power loss loses every unsynced page */
 	bool is_slow;             /* the background sync does not end by itself */
 };
 
@@ -302,7 +303,7 @@ disk_reset(struct sim_disk *disk, uint64_t seed)
 	disk->name_count = 0;
 	disk_free_unnamed(disk);
 	disk->operations_left = disk->error_percent = 0;
-	disk->dead = disk->is_slow = false;
+	disk->dead = disk->is_slow = disk->keeps_nothing = false;
 	disk->prng.state = seed;
 	disk->ops = (struct log_disk){ .path = "disk", .open = disk_open, .close = disk_close, .read = disk_read,
 		.write = disk_write, .truncate = disk_truncate, .sync = disk_sync, .sync_begin = disk_begin_sync,
@@ -318,7 +319,7 @@ disk_lose_pages(struct sim_disk *disk, struct disk_file *file)
 
 	for (uint64_t page = 0; page * LOG_PAGE_LEN < longest; page++) {
 		uint8_t *stored = file->stored + page * LOG_PAGE_LEN;
-		uint64_t fate = file->pages[page] == PAGE_CLEAN ? 0 : prng_below(&disk->prng, 4);
+		uint64_t fate = file->pages[page] == PAGE_CLEAN || disk->keeps_nothing ? 0 : prng_below(&disk->prng, 4);
 
 		if (fate > 0)
 			memcpy(stored, file->cached + page * LOG_PAGE_LEN, LOG_PAGE_LEN);

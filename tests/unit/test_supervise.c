@@ -36,6 +36,13 @@ core_phase(const struct core *core)
 	return CORE_MEMBER;
 }
 
+bool
+core_is_stopped(const struct core *core)
+{
+	(void)core;
+	return false;
+}
+
 static int timer_runs;
 static const char *second_port_failure;
 
