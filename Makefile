@@ -243,7 +243,7 @@ fuzz-slice:
 # `make test` runs these files of tests/system, and `make test-long` all others. Both end with test_nothing_left.py.
 SYSTEM_SHORT := $(patsubst %,tests/system/test_%.py,addresses api auth backup cli clients_redis clients_table cluster \
   config consistency data_path durable footprint forward full_cache hashes library memcached \
-  passwords persistence secrets sockets sockets_start tcp thin tracking)
+  cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking)
 SYSTEM_PROGRAMS := all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL)
 
 system: $(SYSTEM_PROGRAMS) ## all tests with real nodes; those in the lab need root

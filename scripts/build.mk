@@ -24,7 +24,8 @@ SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print ke
   print profile) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
-  xdp_note config/keyfile config/compose_sockets core/resolver core/replication_status worker/receive_health worker/local
+  xdp_note config/keyfile config/compose_sockets core/resolver core/replication_status worker/receive_health \
+  worker/local core/persistence_status
 LIBSETTINGS := $(BUILD)/libsettings.a
 LIBPLAIN := $(BUILD)/libplain.a
 $(LIBSETTINGS): $(call obj,$(SETTINGS:%=app/slipringd/%.c) lib/control/listen.c lib/sock/address.c \

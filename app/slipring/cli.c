@@ -105,7 +105,8 @@ cli_fail_status(const struct cli *cli, enum slipring_status status)
 	if (cli->control)
 		return cli_fail(cli, cli->complaint->code, "%s", text);
 	if (!cli->json)
-		return cli_fail(cli, code, "%s", text);
+		return cli_fail(cli, code, "%s%s", text, status == SLIPRING_STALE_EPOCH ?
+		    ". If this lasts, the slot may be dormant: see `slipring recover`" : "");
 	object = json_object();
 	json_set_text(object, "status", "%s", slipring_status_name(status));
 	json_set_text(object, "error", "%s", text);

@@ -48,6 +48,7 @@ struct cli {
 	const char *control_at, *token_file, *ca_file, *cert_file, *cert_key_file;
 	const char *config;   /* doctor */
 	bool wait;            /* status */
+	bool accept_loss;     /* recover */
 	bool follow;          /* events */
 	uint64_t limit;       /* keys */
 	const char *host, *key_file, *pcap;
@@ -235,6 +236,8 @@ int command_undrain(struct cli *cli, int argc, char **argv);
 int command_pause(struct cli *cli, int argc, char **argv);
 int command_resume(struct cli *cli, int argc, char **argv);
 int command_probe(struct cli *cli, int argc, char **argv);
+int command_cluster(struct cli *cli, int argc, char **argv);
+int command_recover(struct cli *cli, int argc, char **argv);
 int command_rehearse(struct cli *cli, int argc, char **argv);
 int command_reload(struct cli *cli, int argc, char **argv);
 int command_keys(struct cli *cli, int argc, char **argv);

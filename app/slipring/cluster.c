@@ -115,6 +115,22 @@ print_copies(const json_t *copies)
 		printf("emptied            %lld slots, whose keys are lost\n", number_of(copies, "slots_emptied"));
 }
 
+/* Nothing is printed without persistence. */
+static void
+print_persistence(const json_t *disks)
+{
+	bool is_in_effect = json_is_true(json_object_get(disks, "in_effect"));
+
+	if (!disks || (!is_in_effect && strcmp(text_of(disks, "mode"), "off") == 0))
+		return;
+	printf("persistence        %s%s\n", text_of(disks, "mode"), !is_in_effect ? ", not in effect" :
+	    json_is_true(json_object_get(disks, "stopped")) ? ", the cluster was stopped" : "");
+	if (json_is_string(json_object_get(disks, "advice")))
+		printf("                   %s\n", text_of(disks, "advice"));
+	if (number_of(disks, "slots_rolled_back") > 0)
+		printf("rolled back        %lld slots so far\n", number_of(disks, "slots_rolled_back"));
+}
+
 static void
 print_progress(const json_t *status)
 {
@@ -137,6 +153,7 @@ print_status(const json_t *status)
 	    number_of(status, "epoch"), number_of(status, "replication_factor"), number_of(status, "ring_size"),
 	    json_is_true(json_object_get(status, "read_repair_enabled")) ? "on" : "off");
 	print_copies(json_object_get(status, "copies"));
+	print_persistence(json_object_get(status, "persistence"));
 	print_progress(status);
 	json_array_foreach(json_object_get(status, "warnings"), index, warning)
 		if (json_is_string(warning))

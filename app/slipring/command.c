@@ -97,6 +97,17 @@ const struct command commands[] = {
 	{ "resume", command_resume, 0, 0, WAY_CONTROL, "", "", "Resume a node's paused resyncs", "" },
 	{ "undrain", command_undrain, 0, 0, WAY_CONTROL, "", "", "Let a drained node own keys again", "" },
 	{ "probe", command_probe, 1, 1, WAY_CONTROL, "", "NODE", "Make a node ping another node now", "" },
+	{ "cluster", command_cluster, 1, 1, WAY_CONTROL, "", "stop", "Stop all nodes of a cluster, and keep its data",
+	  "It needs persistence on all nodes. The cluster agrees to stop serving, and then each node\n"
+	  "saves its data and exits with status 0. The command returns when the cluster has agreed.\n"
+	  "Start the nodes as usual: the keys are served again as soon as a majority runs.\n"
+	  "A witness keeps running." },
+	{ "recover", command_recover, 0, 0, WAY_CONTROL, "4", "", "Explain or end the wait of dormant slots",
+	  "A slot is dormant while no running node is known to have its last writes, as after a power\n"
+	  "loss. Without options it shows these slots, the nodes that they wait for, and for how long.\n"
+	  "Exit status 1: there are dormant slots.\n\n"
+	  "With --accept-loss each of them returns to the newest state on a running node's disk, or is\n"
+	  "emptied if there is none. This cannot be undone, so start the missing nodes if you can." },
 	{ "rehearse", command_rehearse, 1, 2, WAY_NOBODY, OPTIONS_CONTROL "SJX1", "OPERATION [NODE]",
 	  "Simulate what an operation would do to the cluster",
 	  "Reads the cluster's state from a node's control plane and runs the operation --seeds times in\n"
@@ -136,7 +147,9 @@ const struct command commands[] = {
 	  "  inspect   shows the format, the size, and whether the node stopped cleanly\n"
 	  "  verify    reads all blocks and checks them; exit status 1: there is damage\n"
 	  "  dump      prints every record in the order of the log; --json adds the values\n"
-	  "  repair    shows what can be kept of a damaged log, and with --yes gives up the rest" },
+	  "  repair    shows what can be kept of a damaged log, and with --yes gives up the rest\n\n"
+	  "For a node of a cluster they also show the slots' grades and positions, and its last table.\n"
+	  "Such a node needs no repair: it discards a damaged log when it starts, and is resynced." },
 	{ "doctor", command_doctor, 0, 0, WAY_NOBODY, "GHU", "", "Find what slows a node down on this machine",
 	  "Checks huge pages, the IOMMU, the workers' CPUs, the network cards and packet loss. For each\n"
 	  "problem it prints the commands that fix it, now and permanently. It changes nothing itself.\n"

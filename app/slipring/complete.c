@@ -13,7 +13,7 @@
 static const struct {
 	const char *command, *words;
 } choices[] = { { "stats", "drops store workers sockets memcached" }, { "completion", "bash zsh" }, { "nic", "use release apply" },
-	{ "data", "inspect verify dump repair" },
+	{ "data", "inspect verify dump repair" }, { "cluster", "stop" },
 	{ "rehearse", "drain kill join upgrade" } };
 
 static const char *

@@ -4,11 +4,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli.h"
+#include "data_cluster.h"
 #include "log/files.h"
 #include "log/repair.h"
 
 struct survey {
+	struct log_slots *slots; /* NULL, or gets their states */
+	const struct cli *dump;  /* NULL, or prints every record */
 	uint64_t blocks, sets, deletes;
 	enum log_read result;
 	struct error error;
@@ -64,30 +66,57 @@ print_record(const struct log_reader *reader, const struct log_block *block, con
 
 /* --- inspect and verify ----------------------------------------------------------------------- */
 
-/* Reads the log up to its end or its first damage. `print` is NULL, or gets every record. */
 static void
-survey_log(struct log_reader *reader, struct survey *survey,
-    void (*print)(const struct log_reader *, const struct log_block *, const struct change *))
+print_change(const struct cli *cli, const struct log_reader *reader, const struct log_block *block,
+    const struct change *change)
+{
+	if (change_names_slots(change->kind))
+		data_print_flush(cli, block->number, change, date_of(&reader->stamp, change->expiry_ms));
+	else if (cli->json)
+		print_record_json(reader, block, change);
+	else
+		print_record(reader, block, change);
+}
+
+static void
+survey_block(const struct log_reader *reader, const struct log_block *block, struct survey *survey)
+{
+	struct reader in = reader_of(block->body.data, block->body.len);
+	struct log_record record;
+	struct change change;
+
+	survey->blocks++;
+	if (survey->slots)
+		log_slots_load(survey->slots, block);
+	for (struct reader ahead = in; log_record_next(&ahead, &record); ahead = in) {
+		if (record.kind >= LOG_SLOT_STATES) {
+			in = ahead;
+			if (survey->dump)
+				data_print_record(survey->dump, block->number, &record);
+			continue;
+		}
+		if (!change_next(&in, &change))
+			return;
+		survey->sets += change.kind == CHANGE_SET;
+		survey->deletes += change.kind == CHANGE_DELETE;
+		if (survey->dump)
+			print_change(survey->dump, reader, block, &change);
+	}
+}
+
+/* Reads the log up to its end or its first damage. */
+static void
+survey_log(struct log_reader *reader, struct survey *survey)
 {
 	struct log_block block;
-	struct change change;
 
 	if (log_find_end(reader, &survey->error) == LOG_READ_FAILED) {
 		survey->result = LOG_READ_FAILED;
 		return;
 	}
 	reader->at = reader->manifest.first;
-	while ((survey->result = log_next(reader, &block, &survey->error)) == LOG_READ_BLOCK) {
-		struct reader in = reader_of(block.body.data, block.body.len);
-
-		survey->blocks++;
-		while (change_next(&in, &change)) {
-			survey->sets += change.kind == CHANGE_SET;
-			survey->deletes += change.kind == CHANGE_DELETE;
-			if (print)
-				print(reader, &block, &change);
-		}
-	}
+	while ((survey->result = log_next(reader, &block, &survey->error)) == LOG_READ_BLOCK)
+		survey_block(reader, &block, survey);
 }
 
 static int
@@ -95,6 +124,9 @@ report_damage(const struct cli *cli, const struct log_reader *reader, const stru
 {
 	if (survey->result == LOG_READ_FAILED)
 		return cli_fail(cli, EXIT_REFUSED, "%s", survey->error.text);
+	if (reader->manifest.of_cluster)
+		return cli_fail(cli, EXIT_NO, "%s; the node discards this log when it starts, and is resynced",
+		    survey->error.text);
 	return cli_fail(cli, EXIT_NO, "%s; `slipring data repair %s` shows what can be kept", survey->error.text,
 	    reader->disk->path);
 }
@@ -109,18 +141,34 @@ state_of(const struct log_manifest *manifest)
 	return manifest->flags & LOG_STOPPED ? "stopped" : "interrupted";
 }
 
+/* The grades are those of a start after kill -9. After a power loss, no slot of an interrupted log is complete. */
 static int
-inspect(const struct cli *cli, struct log_reader *reader)
+inspect_cluster(struct cli *cli, struct log_reader *reader, json_t *facts)
+{
+	struct survey survey = { .slots = cli_alloc(cli, sizeof *survey.slots) };
+
+	survey_log(reader, &survey);
+	if (survey.result != LOG_READ_END)
+		return report_damage(cli, reader, &survey);
+	log_slots_end_load(survey.slots, &reader->manifest, true);
+	data_add_grades(facts, survey.slots);
+	return data_add_votes(cli, facts, reader->disk, reader->manifest.disk_id);
+}
+
+static int
+inspect(struct cli *cli, struct log_reader *reader)
 {
 	const struct log_manifest *manifest = &reader->manifest;
 	char written[DATE_SIZE], saved[DATE_SIZE];
 	struct survey survey = { 0 };
 	json_t *facts;
+	int code;
 
 	survey.result = log_find_end(reader, &survey.error);
 	if (survey.result != LOG_READ_END)
 		return report_damage(cli, reader, &survey);
-	facts = json_pack("{s:i, s:s, s:s, s:s}", "format", LOG_VERSION, "state", state_of(manifest), "last_write",
+	facts = json_pack("{s:i, s:s, s:s, s:s}", "format", manifest->of_cluster ? LOG_VERSION_CLUSTER : LOG_VERSION,
+	    "state", state_of(manifest), "last_write",
 	    format_date(date_of(&reader->stamp, reader->stamp.wall_ms), written), "last_checkpoint",
 	    format_date(manifest->saved_ms, saved));
 	json_set_text(facts, "disk_id", "%016llx", (unsigned long long)manifest->disk_id);
@@ -128,17 +176,30 @@ inspect(const struct cli *cli, struct log_reader *reader)
 	json_set_number(facts, "first_block", manifest->first.number);
 	json_set_number(facts, "blocks", reader->end.number - manifest->first.number);
 	json_set_number(facts, "torn_bytes", reader->torn_bytes);
-	return print_facts(cli, facts);
+	code = manifest->of_cluster ? inspect_cluster(cli, reader, facts) : EXIT_OK;
+	if (code == EXIT_OK)
+		return print_facts(cli, facts);
+	json_decref(facts);
+	return code;
 }
 
 static int
-verify(const struct cli *cli, struct log_reader *reader)
+verify(struct cli *cli, struct log_reader *reader)
 {
 	struct survey survey = { 0 };
+	int code = EXIT_OK;
 
-	survey_log(reader, &survey, NULL);
+	survey_log(reader, &survey);
 	if (survey.result != LOG_READ_END)
 		return report_damage(cli, reader, &survey);
+	if (reader->manifest.of_cluster) {
+		json_t *table = json_object();
+
+		code = data_add_votes(cli, table, reader->disk, reader->manifest.disk_id);
+		json_decref(table);
+	}
+	if (code != EXIT_OK)
+		return code;
 	if (cli->json)
 		return json_print(json_pack("{s:s, s:I, s:I, s:I}", "state", state_of(&reader->manifest), "blocks",
 		    (json_int_t)survey.blocks, "sets", (json_int_t)survey.sets, "deletes", (json_int_t)survey.deletes));
@@ -149,11 +210,11 @@ verify(const struct cli *cli, struct log_reader *reader)
 }
 
 static int
-dump(const struct cli *cli, struct log_reader *reader)
+dump(struct cli *cli, struct log_reader *reader)
 {
-	struct survey survey = { 0 };
+	struct survey survey = { .dump = cli };
 
-	survey_log(reader, &survey, cli->json ? print_record_json : print_record);
+	survey_log(reader, &survey);
 	return survey.result == LOG_READ_END ? EXIT_OK : report_damage(cli, reader, &survey);
 }
 
@@ -173,11 +234,14 @@ explain_repair(const struct cli *cli, const struct log_repair *plan)
 }
 
 static int
-repair(const struct cli *cli, struct log_reader *reader)
+repair(struct cli *cli, struct log_reader *reader)
 {
 	struct log_repair plan;
 	struct error error;
 
+	if (reader->manifest.of_cluster)
+		return cli_fail(cli, EXIT_USAGE, "%s belongs to a node of a cluster, and cannot be repaired. The node "
+		    "discards a damaged log by itself when it starts, and is resynced", reader->disk->path);
 	if (log_repair_plan(reader, cli->rollback ? LOG_KEEP_EARLIER : LOG_KEEP_LATER, &plan, &error) != STATUS_OK ||
 	    (plan.damaged && cli->yes && log_repair_apply(reader->disk, &plan, &error) != STATUS_OK))
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
@@ -195,11 +259,11 @@ repair(const struct cli *cli, struct log_reader *reader)
 
 static const struct action {
 	const char *name;
-	int (*run)(const struct cli *cli, struct log_reader *reader);
+	int (*run)(struct cli *cli, struct log_reader *reader);
 } actions[] = { { "inspect", inspect }, { "verify", verify }, { "dump", dump }, { "repair", repair } };
 
 static int
-run_action(const struct cli *cli, const struct action *action, struct log_disk *disk)
+run_action(struct cli *cli, const struct action *action, struct log_disk *disk)
 {
 	struct log_reader reader;
 	struct error error;

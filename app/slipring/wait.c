@@ -93,6 +93,14 @@ check_copies(struct cli *cli, const json_t *copies)
 	return EXIT_OK;
 }
 
+static int
+check_dormant(struct cli *cli, const json_t *disks)
+{
+	if (integer_of(disks, "slots_dormant") > 0)
+		return cli_fail(cli, EXIT_NO, "%s", json_text(disks, "advice"));
+	return EXIT_OK;
+}
+
 /* On EXIT_OK the caller must free *status. */
 static int
 check_node(struct cli *cli, struct control_answer *status)
@@ -105,7 +113,8 @@ check_node(struct cli *cli, struct control_answer *status)
 		return code;
 	if (!json_object_get(status->json, "epoch"))
 		code = cli_fail(cli, EXIT_REFUSED, "%s is not a Slipring control plane", control_place(cli));
-	else if ((code = check_copies(cli, json_object_get(status->json, "copies"))) == EXIT_OK)
+	else if ((code = check_dormant(cli, json_object_get(status->json, "persistence"))) == EXIT_OK &&
+	    (code = check_copies(cli, json_object_get(status->json, "copies"))) == EXIT_OK)
 		code = check_peers(cli, status->json);
 	if (code != EXIT_OK)
 		control_free(status);

@@ -27,6 +27,12 @@ get_json(struct cli *cli, const char *path, json_t **json)
 	return code;
 }
 
+static uint64_t
+count_slots(const struct watch *watch, const char *name)
+{
+	return number_of(json_object_get(watch->status, "persistence"), name);
+}
+
 int
 watch_begin(struct cli *cli, struct watch *watch)
 {
@@ -37,6 +43,9 @@ watch_begin(struct cli *cli, struct watch *watch)
 	code = get_json(cli, "/cluster/status", &watch->status);
 	if (code == EXIT_OK && !json_object_get(watch->status, "epoch"))
 		code = cli_fail(cli, EXIT_REFUSED, "%s is not a Slipring control plane", control_place(cli));
+	if (code == EXIT_OK && count_slots(watch, "slots_dormant") > 0)
+		code = cli_fail(cli, EXIT_REFUSED, "%llu slots are dormant; see `slipring recover`",
+		    (unsigned long long)count_slots(watch, "slots_dormant"));
 	if (code == EXIT_OK)
 		code = get_json(cli, "/cluster/members", &watch->members);
 	if (code == EXIT_OK)
@@ -104,6 +113,8 @@ compare_watches(struct cli *cli, const struct watch *before, const struct watch 
 {
 	const json_t *copies = json_object_get(now->status, "copies");
 	uint64_t emptied_before = number_of(json_object_get(before->status, "copies"), "slots_emptied");
+	uint64_t rollbacks = count_slots(now, "slots_rolled_back");
+	uint64_t rollbacks_before = count_slots(before, "slots_rolled_back");
 	const char *restarted = find_restarted(before, now);
 
 	*change = WATCH_LOSS;
@@ -113,6 +124,9 @@ compare_watches(struct cli *cli, const struct watch *before, const struct watch 
 	if (number_of(copies, "slots_emptied") > emptied_before)
 		return cli_fail(cli, EXIT_REFUSED, "the cluster has lost the keys of %llu slots meanwhile",
 		    (unsigned long long)(number_of(copies, "slots_emptied") - emptied_before));
+	if (rollbacks > rollbacks_before)
+		return cli_fail(cli, EXIT_REFUSED, "the cluster has rolled %llu slots back meanwhile",
+		    (unsigned long long)(rollbacks - rollbacks_before));
 	if (!copies && number_of(now->status, "epoch") != number_of(before->status, "epoch"))
 		return cli_fail(cli, EXIT_REFUSED, "the cluster has changed meanwhile, and its release moves no keys");
 	*change = restarted ? WATCH_RESTART : WATCH_NONE;

@@ -124,3 +124,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write its data to disk."
           runbook: "RUNBOOK.md, row SlipringPersistenceFailed"
+
+      - alert: SlipringSlotsDormant
+        expr: max by (job, cluster) (slipring_cluster_dormant_slots) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some keys are not served, because their slots wait for a node's disk."
+          runbook: "RUNBOOK.md, row SlipringSlotsDormant"
+
+      # The count survives restarts. It is compared across the outage, which increase() would not span.
+      - alert: SlipringSlotsRolledBack
+        expr: >-
+          max by (job, cluster) (slipring_cluster_slots_rolled_back_total)
+          > max by (job, cluster) (last_over_time(slipring_cluster_slots_rolled_back_total[1d] offset 15m))
+        labels: {severity: critical}
+        annotations:
+          summary: "Slots returned to an earlier state. Their last writes may be lost, including deletes."
+          runbook: "RUNBOOK.md, row SlipringSlotsRolledBack"

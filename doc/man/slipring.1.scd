@@ -140,6 +140,19 @@ Invalid keys, values and times are refused before anything is sent.
 	Moves the node's keys to other nodes and removes it from the cluster. It joins again when it
 	is restarted.
 
+*cluster stop*
+	Stops all nodes of a cluster with _persistence.mode_, and keeps its data. The cluster agrees
+	to stop serving; then each node saves its data and exits with status 0, so systemd does not
+	restart it. A witness keeps running. The command returns when the cluster has agreed, and
+	names the nodes that did not answer. It is refused if a node runs without persistence, or
+	without a majority.
+
+*recover* [*--accept-loss*]
+	Shows the dormant slots, the nodes that they wait for, and for how long; the exit status is
+	1 if there are any. A slot is dormant while no running node is known to have its last writes.
+	With *-L*, *--accept-loss* each of them returns to the newest state on a running node's disk,
+	or is emptied if there is none, and the command reports both counts. This cannot be undone.
+
 *probe* _NODE_
 	Makes the node ping another node now; *events* shows the answer.
 
@@ -180,6 +193,13 @@ Invalid keys, values and times are refused before anything is sent.
 	*--yes* gives up the rest. It keeps what follows the last damage, so that no old value
 	returns; with *--rollback* it keeps what precedes the first damage. *inspect*, *verify* and
 	*dump* also read a _FILE_ of *backup*.
+
+	For a node of a cluster, *inspect* also shows its last table and counts the slots by grade:
+	_complete_ (all writes that the node acknowledged), _prefix_ (the last ones may be missing)
+	and _unusable_, which includes the slots of other nodes. If the state is _interrupted_ and the
+	machine has restarted since, the node takes complete slots for prefixes. *dump* also prints
+	flushes, cleared slots, and each change of a grade or position. *repair* refuses: such a node
+	discards a damaged log when it starts, and is resynced.
 
 *doctor*
 	Finds what slows a node down on this machine; see *THE DOCTOR*.
@@ -241,7 +261,7 @@ with *-*.
 
 ## Commands about the cluster
 
-*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *pause*, *resume*, *leave*, *probe*, *rehearse* and *reload* ask
+*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *pause*, *resume*, *leave*, *probe*, *cluster*, *recover*, *rehearse* and *reload* ask
 the control plane: *-H* then names a node by its _node_id_, whose socket is
 _HOST_.sock in *$SLIPRING_RUN_DIR*, or the host of a control plane over TCP, port 7480
 (a port after _HOST_ is for the native protocol and is ignored here). If there is only one socket,

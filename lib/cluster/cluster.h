@@ -412,6 +412,8 @@ cluster_has_unsaved_votes(const struct cluster *cluster)
 uint64_t cluster_votes_compose(const struct cluster *cluster, struct writer *out);
 /* Takes those bytes back, before the first step. Returns false if they are malformed; the cluster is unusable then. */
 bool cluster_votes_restore(struct cluster *cluster, struct view bytes) MUST_USE;
+/* For tools: finds the sections of the current table and of the members' records in those bytes. They may be empty. */
+void cluster_votes_split(struct view bytes, struct reader *table, struct reader *members);
 
 void cluster_view(const struct cluster *cluster, struct now now, struct cluster_view *view);
 

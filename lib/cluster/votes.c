@@ -94,6 +94,19 @@ take_list(struct reader *in)
 	return reader_of(list.data, list.len);
 }
 
+void
+cluster_votes_split(struct view bytes, struct reader *table, struct reader *members)
+{
+	struct reader in = reader_of(bytes.data, bytes.len);
+
+	reader_view(&in, 3 * sizeof(uint64_t));
+	take_ballot(&in);
+	take_ballot(&in);
+	*table = take_list(&in);
+	take_list(&in);
+	*members = take_list(&in);
+}
+
 /* The table is put together and checked as one that arrives from another node. */
 static bool
 take_table(struct authority *authority, struct reader list, struct authority_table *table)

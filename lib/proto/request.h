@@ -28,6 +28,7 @@ enum op_status {
 	/* Likewise, for a node that has left its cluster or has no majority (serve/condition.h). */
 	OP_STATUS_HAS_LEFT = 253,
 	OP_STATUS_NO_MAJORITY = 252,
+	OP_STATUS_DORMANT = 251, /* likewise, for a slot that waits for a disk (cluster/dormant.h) */
 	/* Only for what Redis clients ask: the key has a hash where a string is wanted, or the other way round. */
 	OP_STATUS_WRONG_TYPE = 254,
 };

@@ -33,6 +33,7 @@ struct readiness_report {
 	enum readiness readiness;
 	bool first_start;         /* this node has never been in a cluster */
 	uint32_t places, lacking; /* as in struct stake */
+	uint32_t dormant;         /* as in struct census */
 	uint64_t pages, bytes;    /* received by resyncs since the process started */
 };
 

@@ -1,5 +1,6 @@
 #include "serve/condition.h"
 
+#include "ring/in_sync.h"
 #include "serve/route.h"
 
 enum op_status
@@ -42,11 +43,28 @@ is_lease_expired(const struct serve *serve)
 	return serve->copied && serve->now.mono_ns >= serve->commit_wait->lease_ns;
 }
 
+static bool
+has_dormant_slots(const struct serve *serve)
+{
+	return serve->copied && serve->ring->dormant;
+}
+
+static bool
+needs_dormant_slot(const struct serve *serve, const struct request *request)
+{
+	if (!has_dormant_slots(serve))
+		return false;
+	if (request->op == OP_FLUSH || (request->op == OP_KEYS && !(request->options & REQUEST_IN_SLOT)))
+		return true;
+	return request->slot < SLOT_COUNT && ring_is_dormant(&serve->ring->snapshot.table, request->slot);
+}
+
 void
 condition_explain(const struct serve *serve, const struct request *requests, struct response *responses,
     uint32_t count)
 {
-	if (__builtin_expect(serve->refusal == OP_STATUS_OK && !is_lease_expired(serve), 1))
+	if (__builtin_expect(serve->refusal == OP_STATUS_OK && !is_lease_expired(serve), 1) &&
+	    !has_dormant_slots(serve))
 		return;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct request *request = &requests[i];
@@ -59,7 +77,10 @@ condition_explain(const struct serve *serve, const struct request *requests, str
 			continue;
 		if (serve->refusal != OP_STATUS_OK)
 			*status = serve->refusal;
-		else if (*status == OP_STATUS_BUSY && op_is_read(request->op) && route_is_ours(serve, request->slot))
+		else if (needs_dormant_slot(serve, request))
+			*status = OP_STATUS_DORMANT;
+		else if (*status == OP_STATUS_BUSY && op_is_read(request->op) && is_lease_expired(serve) &&
+		    route_is_ours(serve, request->slot))
 			*status = OP_STATUS_NO_MAJORITY;
 	}
 }

@@ -18,7 +18,7 @@ enum op_status condition_refusal(const struct serve *serve);
 /* Answers the data commands among `count` requests with serve->refusal. None of them has been routed yet. */
 void condition_refuse(const struct serve *serve, struct request *requests, struct response *responses, uint32_t count);
 
-/* Names the cause in refusals of requests that have waited, as the majority may have been lost meanwhile. */
+/* Names the cause in refusals of requests that have waited, such as a lost majority or a dormant slot. */
 void condition_explain(const struct serve *serve, const struct request *requests, struct response *responses,
     uint32_t count);
 

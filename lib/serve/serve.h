@@ -46,6 +46,7 @@ struct serve_ring {
 	uint32_t epoch; /* what native frames carry: low 32 bits of the topology's */
 	bool copied;    /* as in snapshot.table */
 	bool unfinished; /* this node leads slots, too, that are not in `own` yet */
+	bool dormant;   /* some slots are (ring/in_sync.h) */
 	bool strict;    /* there are slots in `scant` */
 	uint8_t write_level; /* enum level of writes that name none */
 	struct lineage lineage; /* whose writes this node remembers */
@@ -59,7 +60,7 @@ struct serve_ring {
 	uint8_t topology[TOPOLOGY_SIZE_MAX]; /* rule 2: what TOPOLOGY answers */
 };
 
-/* Whose table it is: sets `self`, `copied` and `own`, once the snapshot is whole. Any thread, before it is published. */
+/* Sets `self`, `copied`, `dormant` and `own` of a whole snapshot. Any thread, before it is published. */
 void serve_ring_own(struct serve_ring *ring, uint64_t id);
 /*
  * In which slots writes are refused that name no level (level.h). The core, before it publishes a table; `before`: the one in force, or NULL. write: the level

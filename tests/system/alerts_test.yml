@@ -185,6 +185,29 @@ tests:
         eval_time: 3m
         exp_samples: [{labels: '{alertname="SlipringPersistenceFailed", instance="bad"}', value: 1}]
 
+  - name: slots wait for a disk, and others wake at once
+    interval: 30s
+    input_series:
+      - {series: 'slipring_cluster_dormant_slots{instance="a", cluster="bad"}', values: 0 5000x10}
+      - {series: 'slipring_cluster_dormant_slots{instance="b", cluster="restart"}', values: 0 16384 0x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="SlipringSlotsDormant", cluster="bad"}', value: 1}]
+
+  - name: a long outage ends with a rollback, and another one without
+    interval: 30s
+    input_series:
+      - {series: 'slipring_cluster_slots_rolled_back_total{instance="a", cluster="bad"}', values: 7x3 _x56 90x70}
+      - {series: 'slipring_cluster_slots_rolled_back_total{instance="b", cluster="clean"}', values: 7x3 _x56 7x70}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m, exp_samples: []}
+      - expr: *firing
+        eval_time: 31m
+        exp_samples: [{labels: '{alertname="SlipringSlotsRolledBack", cluster="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 46m, exp_samples: []}
+
   - name: all nodes restart, and count the loss before they are scraped
     interval: 30s
     input_series:

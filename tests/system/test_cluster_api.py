@@ -15,7 +15,7 @@ from rack import wait_for
 
 NODES = ["n1", "n2", "n3"]
 FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor",
-          "read_repair_enabled", "copies", "warnings", "progress"}
+          "read_repair_enabled", "copies", "persistence", "warnings", "progress"}
 PEER = {"node_id", "api_addr", "phi", "status", "incarnation"}
 
 
@@ -385,7 +385,7 @@ def test_the_telemetry_socket_goes_with_its_node(start, netns, tmp_path):  # noq
 
 def test_a_node_by_itself_is_a_cluster_of_one(lab):
     status = get(lab, "n1", "/cluster/status")
-    assert status.pop("copies")["state"] == "none"
+    assert status.pop("copies")["state"] == "none" and status.pop("persistence")["mode"] == "off"
     assert status == {"node_id": "n1", "node_count": 1, "peers": [], "dead_nodes": [], "ring_size": 64, "epoch": 0,
                       "replication_factor": 1, "read_repair_enabled": False, "warnings": [], "progress": []}
     assert get(lab, "n1", "/cluster/ring")["members"][0]["share"] == 1

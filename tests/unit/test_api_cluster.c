@@ -18,6 +18,7 @@ the_status_is_what_people_expect(void **state)
 
 	(void)state;
 	assert_int_equal(json_object_del(body, "copies"), 0); /* below */
+	assert_int_equal(json_object_del(body, "persistence"), 0);
 	expect_json(body,
 	    "{\"node_id\": \"n1\", \"node_count\": 4, \"dead_nodes\": [\"n4\"], \"ring_size\": 256, \"epoch\": 7,"
 	    " \"replication_factor\": 2, \"read_repair_enabled\": false, \"warnings\": [], \"progress\": [],"
@@ -602,6 +603,33 @@ orders_are_for_nodes_that_can_follow_them(void **state)
 	core_is_busy = false;
 }
 
+static void
+the_orders_of_persistence_are_refused_unless_they_can_work(void **state)
+{
+	(void)state;
+	expect_command("/cluster/stop", "", 409, "no_persistence");
+	config.persistence_mode = PERSISTENCE_BATCH;
+	for (int i = 0; i < MEMBERS; i++)
+		fixed_view.cluster.members[i].has_disk = true;
+	expect_command("/cluster/stop", "", 409, "no_persistence");
+	fixed_view.cluster.has_disks = true;
+	fixed_view.cluster.members[1].has_disk = false;
+	expect_command("/cluster/stop", "", 409, "no_persistence");
+	fixed_view.cluster.members[1].has_disk = true;
+	expect_command("/cluster/stop", "", 202, NULL);
+	assert_int_equal(command_given.order, CORE_STOP_CLUSTER);
+	expect_command("/cluster/recover", "", 409, "not_dormant");
+	fixed_view.census.dormant = 1;
+	expect_command("/cluster/recover", "", 202, NULL);
+	assert_int_equal(command_given.order, CORE_ACCEPT_LOSS);
+	fixed_view.cluster.members[1].state = PEER_DEAD;
+	expect_command("/cluster/recover", "", 503, "no_topology");
+	config.persistence_mode = PERSISTENCE_OFF;
+	fixed_view.cluster.has_disks = false;
+	fixed_view.census.dormant = 0;
+	fill_members();
+}
+
 /* --- events ------------------------------------------------------------------------------ */
 
 static void
@@ -825,6 +853,7 @@ main(void)
 		cmocka_unit_test(probe_takes_a_member),
 		cmocka_unit_test(a_node_that_has_not_joined_says_so_of_keys),
 		cmocka_unit_test(orders_are_for_nodes_that_can_follow_them),
+		cmocka_unit_test(the_orders_of_persistence_are_refused_unless_they_can_work),
 		cmocka_unit_test(events_come_as_they_happen),
 		cmocka_unit_test(a_restart_is_told_to_a_listener_that_comes_back),
 		cmocka_unit_test(a_listener_that_comes_back_misses_nothing_or_is_told),

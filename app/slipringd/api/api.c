@@ -384,6 +384,8 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_CLUSTER_DRAIN] = post_command,
 	[ROUTE_CLUSTER_UNDRAIN] = post_command, [ROUTE_CLUSTER_PAUSE] = post_command, [ROUTE_CLUSTER_RESUME] = post_command,
 	[ROUTE_CLUSTER_PROBE] = post_command,
+	[ROUTE_CLUSTER_STOP] = post_command,
+	[ROUTE_CLUSTER_RECOVER] = post_command,
 	[ROUTE_OWNERS] = get_owners,
 	[ROUTE_DIST_METRICS] = get_dist_metrics,
 	[ROUTE_CACHE_GET] = get_cache,

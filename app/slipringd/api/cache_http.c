@@ -101,6 +101,8 @@ explain(const struct cache_op *op, char text[EXPLANATION_SIZE])
 {
 	const char *why = op_is_read(op->op) ? read_status_text(op->status) : status_text(op->status);
 
+	if (op->status == OP_STATUS_STALE_EPOCH)
+		why = refusals[REFUSAL_STALE_EPOCH].text; /* which also covers dormant slots */
 	snprintf(text, EXPLANATION_SIZE, "%s%s%s", why, op->missing[0] ? ". Missing: " : "", op->missing);
 }
 

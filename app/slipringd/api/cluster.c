@@ -4,6 +4,7 @@
 #include "replication/census.h"
 #include "link/envelope.h"
 #include "ring/slot.h"
+#include "slipringd/api/disks.h"
 #include "slipringd/api/replication.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/warnings.h"
@@ -120,12 +121,12 @@ api_cluster_status(struct api_view *view)
 		if (member->state == PEER_DEAD)
 			json_array_append_new(dead, json_string(member->id));
 	}
-	return json_pack("{s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:o, s:o}",
+	return json_pack("{s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:o, s:o, s:o}",
 	    "node_id", view->config->config->node_id, "node_count",
 	    count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
 	    view->config->config->cluster_read_repair_enabled, "copies",
-	    api_replication_status(view), "warnings", api_warnings(view));
+	    api_replication_status(view), "persistence", api_disks_status(view), "warnings", api_warnings(view));
 }
 
 /* --- members and heartbeat ------------------------------------------------------------- */

@@ -1,7 +1,8 @@
-/* POST /cluster/join, leave, drain, undrain, pause, resume, probe: asked of the control core, which acts later. */
+/* The POST routes under /cluster: orders for the control core, which acts later. */
 #include <string.h>
 
 #include "slipringd/api/cluster.h"
+#include "slipringd/api/disks.h"
 #include "slipringd/log.h"
 #include "slipringd/core/peer_text.h"
 
@@ -101,6 +102,12 @@ read_command(const struct api_view *view, const struct http_request *request, st
 	case ROUTE_CLUSTER_RESUME:
 		command->order = request->route == ROUTE_CLUSTER_PAUSE ? CORE_PAUSE : CORE_RESUME;
 		return true;
+	case ROUTE_CLUSTER_STOP:
+		command->order = CORE_STOP_CLUSTER;
+		return api_disks_may_stop(view, reply);
+	case ROUTE_CLUSTER_RECOVER:
+		command->order = CORE_ACCEPT_LOSS;
+		return api_disks_may_recover(view, reply);
 	case ROUTE_CLUSTER_LEAVE:
 		command->kind = CLUSTER_LEAVE;
 		return may_go(view, true, reply);

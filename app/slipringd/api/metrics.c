@@ -371,6 +371,12 @@ put_cluster(struct metrics *m, const struct api_view *view)
 	put_peers(m, cluster);
 	put_counters_of_cluster(m, &view->now.counters);
 	put_copies(m, view);
+	put_gauge(m, "slipring_cluster_persistent", cluster->has_disks,
+	    "1 while persistence is in effect for the cluster, otherwise 0");
+	put_gauge(m, "slipring_cluster_dormant_slots", view->now.census.dormant,
+	    "Hash slots that nobody serves, because they wait for a node's disk");
+	put_total(m, "slipring_cluster_slots_rolled_back_total", cluster->rollbacks,
+	    "Hash slots that returned to the newest state on a disk, and may have lost writes; kept across restarts");
 }
 
 char *

@@ -68,11 +68,8 @@ on_published(struct core *core, const struct node_action *action)
 	for (uint32_t wake = action->wake; wake != 0; wake &= wake - 1)
 		mailbox_kick(core->mailboxes[__builtin_ctz(wake)]);
 	core->view_dirty |= action->new_table;
-	if (!action->new_epoch)
-		return;
-	core_view_epoch(core);
-	if (cluster_is_stopped(&core->cluster))
-		core->cluster_stopped = true;
+	if (action->new_epoch)
+		core_view_epoch(core);
 }
 
 static ON_CORE void

@@ -20,6 +20,17 @@ replication_status_name(enum replication_status status)
 	return status <= REPLICATION_STATUS_WAITING ? names[status] : "unknown";
 }
 
+bool
+replication_status_awaits_disks(const struct cluster_view *cluster, const struct census *census)
+{
+	if (!cluster->has_disks || census->dormant > 0)
+		return cluster->has_disks;
+	for (uint16_t i = 0; i < RING_MEMBERS_MAX; i++)
+		if (census->synced[i] > 0)
+			return false;
+	return census->under_replicated > census->vacant;
+}
+
 /* Whether the member owns slots, or soon will again. */
 static bool
 is_owner(const struct cluster_member_view *member)
@@ -109,7 +120,10 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 	uint32_t owners;
 
 	find_unable(cluster, &owners);
-	if (owners < wanted)
+	if (replication_status_awaits_disks(cluster, census))
+		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u running copies, and wait for disks",
+		    census->under_replicated, wanted);
+	else if (owners < wanted)
 		snprintf(text, ADVICE_TEXT_SIZE,
 		    "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, "
 		    "or add nodes",
@@ -159,6 +173,9 @@ replication_status_unready(const struct readiness_report *report, char text[ADVI
 {
 	if (report->readiness == READINESS_JOINING)
 		snprintf(text, ADVICE_TEXT_SIZE, "joining: the cluster has not admitted this process yet");
+	else if (report->readiness == READINESS_RESYNCING && report->dormant > 0)
+		snprintf(text, ADVICE_TEXT_SIZE, "dormant: %u slots wait for a disk; see slipring recover",
+		    report->dormant);
 	else if (report->readiness == READINESS_RESYNCING)
 		snprintf(text, ADVICE_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received",
 		    report->lacking, report->places, (double)report->bytes / 1e6);

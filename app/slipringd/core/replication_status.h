@@ -24,6 +24,9 @@ enum { ADVICE_TEXT_SIZE = 384 };
 enum replication_status replication_status_of(const struct cluster_view *cluster);
 const char *replication_status_name(enum replication_status status); /* "none", "kept", "waiting" */
 
+/* Whether slots are dormant, or are about to be because all processes that the table names have ended. */
+bool replication_status_awaits_disks(const struct cluster_view *cluster, const struct census *census);
+
 /*
  * Writes a sentence that says what is missing and how to fix it. The text is empty if nothing is missing or replication
  * is off. Returns whether the operator must act.

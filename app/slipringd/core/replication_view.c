@@ -70,7 +70,7 @@ log_state(struct core *core, const struct cluster_view *cluster)
 
 	if (core->window.view.census_epoch != cluster->epoch)
 		return; /* this topology has not been published to the workers yet */
-	if (cluster->epoch == 0 || state == logged->state) {
+	if (cluster->epoch == 0 || state == logged->state || replication_status_awaits_disks(cluster, census)) {
 		logged->since_ns = now_ns;
 		return;
 	}
@@ -106,8 +106,8 @@ log_emptied(struct core *core, const struct cluster_view *cluster)
 	if (emptied == 0)
 		return;
 	core->replication_logged.emptied = cluster->slots_emptied;
-	log_warn("replication: %llu slots are empty now: all nodes that had their keys have died or restarted",
-	    (unsigned long long)emptied);
+	log_warn("replication: %llu slots are empty now: %s", (unsigned long long)emptied, cluster->has_disks ?
+	    "no disk is known to have their last writes" : "all nodes that had their keys have died or restarted");
 }
 
 static void
@@ -227,7 +227,7 @@ log_refused_writes(struct core *core)
 	const struct serve_ring *ring = node_logic_table(&core->logic);
 	char missing[256];
 
-	if (!ring || ring->strict == core->replication_logged.strict)
+	if (!ring || ring->dormant || ring->strict == core->replication_logged.strict)
 		return;
 	core->replication_logged.strict = ring->strict;
 	if (!ring->strict) {
@@ -281,6 +281,6 @@ core_replication_view(struct core *core, struct core_view *view)
 	view->census_epoch = survey->epoch;
 	view->readiness = (struct readiness_report){ .readiness = survey->readiness,
 		.first_start = core->cluster.config.epoch_floor == 0, .places = survey->stake.places,
-		.lacking = survey->stake.lacking, .pages = counters->resync_pages_in,
+		.lacking = survey->stake.lacking, .dormant = survey->census.dormant, .pages = counters->resync_pages_in,
 		.bytes = counters->resync_bytes_in };
 }

@@ -55,6 +55,14 @@ struct core_replication_logged {
 	bool moving;       /* slots are moving between nodes */
 };
 
+/* What was last logged of the cluster's disks (persistence_view.c). */
+struct core_persistence_logged {
+	uint64_t rollbacks;
+	uint64_t advice_hash, advice_ns; /* of the current advice; when to log it, or 0 */
+	uint32_t dormant;
+	bool has_table, has_disks, diskless;
+};
+
 /* A thread that packets between nodes pass (stalls.c). */
 struct core_helper {
 	const uint64_t *rounds;
@@ -100,6 +108,8 @@ struct core {
 	uint64_t floor;        /* on disk */
 	uint64_t partial_logged, partial_log_ns; /* partial flushes logged so far; earliest next line */
 	struct core_replication_logged replication_logged;
+	struct core_persistence_logged persistence_logged;
+	uint64_t stop_ns; /* with `stop_unseen`: when the process ends anyway; 0: the cluster has not stopped */
 	struct core_event pending_events[CORE_PENDING_EVENTS_MAX];
 	struct core_window window;
 	/* shared */
@@ -107,6 +117,7 @@ struct core {
 	_Atomic uint32_t absent; /* bit i: no live member is at seed i's address */
 	atomic_bool stop;
 	atomic_bool cluster_stopped;
+	atomic_bool stop_unseen; /* this node was ordered to stop the cluster, and no view has shown the outcome yet */
 	bool started; /* set once */
 	_Atomic uint32_t ticks; /* counts refreshes of the view, which shows that rounds are running */
 	struct core_settings *_Atomic settings; /* new settings for the core to apply, or NULL */
@@ -148,6 +159,9 @@ void core_replication_view(struct core *core, struct core_view *view) ON_CORE;
 void core_replication_log_silent(const struct core *core, uint64_t id) ON_CORE;
 /* Logs what has changed since the last call. */
 void core_replication_log(struct core *core) ON_CORE;
+
+/* persistence_view.c */
+void core_persistence_log(struct core *core) ON_CORE;
 
 /* forwarding_view.c */
 void core_forwarding_log(struct core *core) ON_CORE;

@@ -9,6 +9,7 @@
 #include "slipringd/log.h"
 
 #define VIEW_NS (100 * NS_PER_MS)
+#define STOP_UNSEEN_NS (3 * NS_PER_SEC)
 
 static const char *const phase_names[] = { "joining", "member", "draining", "leaving", "left", "refused" };
 
@@ -188,12 +189,23 @@ show(struct core *core)
 	core->pending_event_count = 0;
 }
 
+/* `slipring cluster stop` asks this node for the outcome, so the process stays until it has answered. */
+static void
+publish_stop(struct core *core)
+{
+	if (core->stop_ns == 0 && cluster_is_stopped(&core->cluster))
+		core->stop_ns = core->now.mono_ns + STOP_UNSEEN_NS;
+	if (core->stop_ns != 0 && (!core->stop_unseen || core->now.mono_ns >= core->stop_ns))
+		core->cluster_stopped = true;
+}
+
 void
 core_view_tick(struct core *core)
 {
 	if (!core->view_dirty && core->now.mono_ns < core->view_ns)
 		return;
 	counters_copy(core);
+	publish_stop(core);
 	atomic_store_explicit(&core->phase, phase_of(core), memory_order_relaxed);
 	atomic_fetch_add_explicit(&core->ticks, 1, memory_order_relaxed);
 	atomic_store_explicit(&core->absent, core->resolver ? seeds_absent(&core->cluster) : 0, memory_order_relaxed);
@@ -205,6 +217,7 @@ core_view_tick(struct core *core)
 	}
 	show(core);
 	pthread_mutex_unlock(&core->window.mutex);
+	core_persistence_log(core);
 	core_replication_log(core);
 	core_forwarding_log(core);
 	core->view_dirty = false;
@@ -222,6 +235,8 @@ core_view(struct core *core, struct core_view *view)
 	pthread_mutex_lock(&core->window.mutex);
 	memcpy(&view->cluster, &shown->cluster, head + shown->cluster.count * sizeof shown->cluster.members[0]);
 	view->counters = shown->counters;
+	if (shown->cluster.stopped)
+		core->stop_unseen = false;
 	view->phase = shown->phase;
 	view->mono_ns = shown->mono_ns;
 	view->census_epoch = shown->census_epoch;
@@ -279,6 +294,8 @@ core_command(struct core *core, const struct core_command *command)
 
 	pthread_mutex_lock(&window->mutex);
 	room = window->command_count < CORE_COMMANDS;
+	if (room && command->order == CORE_STOP_CLUSTER)
+		core->stop_unseen = true;
 	if (room)
 		window->commands[window->command_count++] = *command;
 	atomic_store_explicit(&window->waiting, window->command_count, memory_order_relaxed);

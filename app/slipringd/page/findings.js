@@ -16,6 +16,10 @@ const SYMPTOMS = [
     series: counters("cluster_slots_emptied")
   },
   {
+    ...bad("Slots were rolled back", "They have the newest state on a disk, which may lack the last writes."),
+    series: counters("cluster_slots_rolled_back")
+  },
+  {
     ...bad("Writes were refused", "This node had no memory for them, even after evicting."),
     series: counters("store_no_memory")
   },
@@ -77,7 +81,12 @@ function* ofMembers({ members, ring }) {
   }
 }
 
-function* ofReplication({ name, copies, ring }) {
+function* ofPersistence({ persistence: { advice, slots_dormant: dormant } }) {
+  if (advice) yield dormant ? bad("Slots are dormant", sentence(advice)) : warn("Persistence", sentence(advice));
+}
+
+function* ofReplication({ name, copies, persistence, ring }) {
+  if (persistence.slots_dormant) return;
   if (!ring.owners) return; // a node that has not joined knows nothing about replication
   const missing = copies.slots_short > 0 || copies.state === "waiting";
   if (copies.advice) yield warn(missing ? "Replicas are missing" : "No further node may fail", sentence(copies.advice));
@@ -99,6 +108,7 @@ function allWell({ name, clustered, members, copies, ring }) {
 
 // At least one finding, the worst one first.
 export function findings(state, rates) {
-  const found = [...ofThisNode(state), ...ofMembers(state), ...ofReplication(state), ...ofCounters(state, rates)];
+  const found = [...ofPersistence(state), ...ofThisNode(state), ...ofMembers(state), ...ofReplication(state),
+    ...ofCounters(state, rates)];
   return found.length ? found.sort((a, b) => (b.level === "bad") - (a.level === "bad")) : [allWell(state)];
 }

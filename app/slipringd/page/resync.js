@@ -4,7 +4,7 @@
 import { bar, byId, html, note, show } from "./dom.js";
 import { age, bytes, compareNames, count, counted, duration, percent } from "./format.js";
 
-function* ofCluster({ copies, ring }) {
+function* ofCluster({ copies, persistence, ring }) {
   const complete = ring.slot_count - copies.slots_short;
   if (!ring.owners) yield html("p", {}, "Not known until this node has joined.");
   else if (copies.state === "kept")
@@ -12,6 +12,10 @@ function* ofCluster({ copies, ring }) {
       `${count(complete)} of ${count(ring.slot_count)}`, complete / ring.slot_count);
   else yield html("p", {}, "Each key has one copy, so there are no replicas to resync.");
   if (copies.slots_moving) yield html("p", {}, `Moving to new owners: ${counted(copies.slots_moving, "slot")}`);
+  if (persistence.slots_dormant)
+    yield html("p", { class: "warn" }, `Dormant, waiting for a disk: ${counted(persistence.slots_dormant, "slot")}`);
+  if (persistence.slots_rolled_back)
+    yield html("p", {}, `Rolled back so far: ${counted(persistence.slots_rolled_back, "slot")}`);
   if (copies.slots_emptied)
     yield html("p", { class: "warn" }, `Keys lost since this node started: ${counted(copies.slots_emptied, "slot")}`);
 }

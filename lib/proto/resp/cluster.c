@@ -10,6 +10,7 @@
 #include "proto/resp/resp.h"
 #include "proto/resp/ring_text.h"
 #include "ring/slot.h"
+#include "ring/in_sync.h"
 
 void
 resp_id_of(const char *name, char id[RESP_ID_SIZE])
@@ -516,7 +517,8 @@ resp_compose_cluster_info(struct resp_compose *c, const struct resp_run *run)
 	(void)run;
 	for (uint32_t slot = 0; facts->condition == NODE_SERVING && slot < SLOT_COUNT; slot++) {
 		assigned += facts->ring ? ring_owner(&facts->ring->table, (uint16_t)slot, 0) != RING_NOBODY : 1;
-		served += owner(facts, (uint16_t)slot) != RING_NOBODY;
+		served += owner(facts, (uint16_t)slot) != RING_NOBODY &&
+		    !(facts->ring && ring_is_dormant(&facts->ring->table, (uint16_t)slot));
 	}
 	for (uint32_t i = 0; i < member_count(facts); i++) {
 		suspected += state_of(facts, i) == RING_SUSPECTED;

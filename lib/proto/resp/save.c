@@ -96,6 +96,10 @@ resp_compose_waitaof(struct resp_compose *c, const struct resp_run *run)
 	uint8_t status = run->responses->status;
 	bool asked = run->requests->expiry_ms != 0;
 
+	if (asked && status == OP_STATUS_DISK_FAILED && c->reply->facts->persistence->journal) {
+		resp_reply(c, RESP_REPLY_NOT_SYNCED);
+		return;
+	}
 	if (asked && status != OP_STATUS_OWNER_TIMEOUT && resp_failed(c, run->responses))
 		return;
 	resp_array(&c->out, 2);

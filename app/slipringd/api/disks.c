@@ -1,0 +1,111 @@
+#include "slipringd/api/disks.h"
+
+#include <stdio.h>
+
+#include "ring/in_sync.h"
+#include "slipringd/core/persistence_status.h"
+
+enum { RANGES_MAX = 16 };
+
+static enum persistence_mode
+mode_of(const struct api_view *view)
+{
+	return (enum persistence_mode)view->config->config->persistence_mode;
+}
+
+/* --- status ----------------------------------------------------------------------------------- */
+
+static json_t *
+dormant_ranges(const struct api_view *view)
+{
+	const struct ring_table *table = &view->snapshot.table;
+	json_t *ranges = json_array();
+
+	for (uint16_t slot = 0; view->now.census.dormant > 0 && slot < SLOT_COUNT; slot++) {
+		uint16_t first = slot;
+
+		while (slot < SLOT_COUNT && ring_is_dormant(table, slot))
+			slot++;
+		if (slot > first && json_array_size(ranges) < RANGES_MAX)
+			json_array_append_new(ranges, json_pack("[i, i]", first, slot - 1));
+	}
+	return ranges;
+}
+
+static json_t *
+awaited_list(const struct api_view *view)
+{
+	json_t *list = json_array();
+
+	for (uint16_t i = 0; i < view->snapshot.topology.count; i++) {
+		char name[PEER_ID_MAX + 1];
+
+		if (!persistence_status_is_awaited(&view->now, &view->snapshot.topology, i))
+			continue;
+		api_view_name(view, i, name);
+		json_array_append_new(list,
+		    json_pack("{s:s, s:i}", "node_id", name, "slots", view->now.census.candidate[i]));
+	}
+	return list;
+}
+
+json_t *
+api_disks_status(const struct api_view *view)
+{
+	static const char *const modes[] = { "off", "snapshot", "batch", "always" };
+	const struct cluster_view *cluster = &view->now.cluster;
+	json_t *awaited = awaited_list(view);
+	bool counts_down = json_array_size(awaited) > 0 && persistence_status_has_majority(cluster);
+	char advice[ADVICE_TEXT_SIZE] = "";
+
+	if (view->core && persistence_status_dormant(&view->now, &view->snapshot.topology, mode_of(view), advice) == 0)
+		persistence_status_diskless(cluster, mode_of(view), advice);
+	return json_pack("{s:s, s:b, s:s?, s:b, s:I, s:I, s:o, s:o, s:o}", "mode", modes[mode_of(view)],
+	    "in_effect", view->core ? cluster->has_disks : mode_of(view) != PERSISTENCE_OFF,
+	    "advice", advice[0] ? advice : NULL, "stopped", cluster->stopped,
+	    "slots_rolled_back", (json_int_t)cluster->rollbacks, "slots_dormant", (json_int_t)view->now.census.dormant,
+	    "dormant_ranges", dormant_ranges(view), "waiting_for", awaited,
+	    "wait_ms", counts_down ? json_integer((json_int_t)persistence_status_wait_ms(&view->now)) : json_null());
+}
+
+/* --- orders ----------------------------------------------------------------------------------- */
+
+static bool
+may_order(const struct api_view *view, struct http_reply *reply)
+{
+	if (mode_of(view) == PERSISTENCE_OFF)
+		http_refuse(reply, REFUSAL_NO_PERSISTENCE, "this node runs with persistence.mode off");
+	else if (!view->now.cluster.has_disks)
+		http_refuse(reply, REFUSAL_NO_PERSISTENCE,
+		    "persistence is not in effect for this cluster, so its keys are not kept; see /cluster/status");
+	else if (!persistence_status_has_majority(&view->now.cluster))
+		http_refuse(reply, REFUSAL_NO_TOPOLOGY,
+		    "this node cannot reach a majority of its cluster, which must agree; start the other nodes");
+	else
+		return true;
+	return false;
+}
+
+bool
+api_disks_may_stop(const struct api_view *view, struct http_reply *reply)
+{
+	const struct cluster_member_view *diskless = persistence_status_find_diskless(&view->now.cluster);
+	char text[ADVICE_TEXT_SIZE];
+
+	if (!diskless || diskless->self)
+		return may_order(view, reply);
+	snprintf(text, sizeof text, "%s runs without persistence, so keys would be lost; set persistence.mode there",
+	    diskless->id);
+	http_refuse(reply, REFUSAL_NO_PERSISTENCE, text);
+	return false;
+}
+
+bool
+api_disks_may_recover(const struct api_view *view, struct http_reply *reply)
+{
+	if (!may_order(view, reply))
+		return false;
+	if (view->now.census.dormant == 0)
+		http_refuse(reply, REFUSAL_NOT_DORMANT, "no slot is dormant, so there is nothing to recover");
+	return view->now.census.dormant > 0;
+}

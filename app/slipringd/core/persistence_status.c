@@ -1,0 +1,126 @@
+#include "slipringd/core/persistence_status.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <xxhash.h>
+
+enum { NAMES_SIZE = 128 };
+
+static const struct cluster_member_view *
+find_member(const struct cluster_view *cluster, uint64_t id)
+{
+	for (uint16_t i = 0; i < cluster->count; i++)
+		if (ring_member_id(cluster->members[i].id, strlen(cluster->members[i].id)) == id)
+			return &cluster->members[i];
+	return NULL;
+}
+
+static bool
+is_running(const struct cluster_member_view *member)
+{
+	return member && member->state != PEER_SUSPECTED && member->state != PEER_DEAD && member->state != PEER_LEFT;
+}
+
+bool
+persistence_status_is_awaited(const struct core_view *view, const struct ring_topology *topology, uint16_t position)
+{
+	return view->census_epoch == topology->epoch && view->census.candidate[position] > 0 &&
+	    !is_running(find_member(&view->cluster, topology->members[position].id));
+}
+
+uint64_t
+persistence_status_wait_ms(const struct core_view *view)
+{
+	return view->cluster.recovery_ns > view->mono_ns ? (view->cluster.recovery_ns - view->mono_ns) / NS_PER_MS : 0;
+}
+
+bool
+persistence_status_has_majority(const struct cluster_view *cluster)
+{
+	uint32_t running = 0, members = 0;
+
+	for (uint16_t i = 0; i < cluster->count; i++) {
+		running += is_running(&cluster->members[i]);
+		members += cluster->members[i].state != PEER_LEFT;
+	}
+	return 2 * running > members;
+}
+
+const struct cluster_member_view *
+persistence_status_find_diskless(const struct cluster_view *cluster)
+{
+	for (uint16_t i = 0; i < cluster->count; i++)
+		if (is_running(&cluster->members[i]) && !cluster->members[i].witness && !cluster->members[i].has_disk)
+			return &cluster->members[i];
+	return NULL;
+}
+
+/* "n2, n3". A list that does not fit ends with "...". */
+static void
+name_awaited(const struct core_view *view, const struct ring_topology *topology, char names[NAMES_SIZE])
+{
+	size_t len = 0;
+
+	names[0] = '\0';
+	for (uint16_t i = 0; i < topology->count && len < NAMES_SIZE; i++) {
+		const struct cluster_member_view *member;
+
+		if (!persistence_status_is_awaited(view, topology, i))
+			continue;
+		member = find_member(&view->cluster, topology->members[i].id);
+		len += (size_t)snprintf(names + len, NAMES_SIZE - len, "%s%s", len > 0 ? ", " : "",
+		    member ? member->id : "a forgotten node");
+	}
+	if (len >= NAMES_SIZE)
+		memcpy(names + NAMES_SIZE - sizeof "...", "...", sizeof "...");
+}
+
+uint64_t
+persistence_status_dormant(const struct core_view *view, const struct ring_topology *topology,
+    enum persistence_mode mode, char text[ADVICE_TEXT_SIZE])
+{
+	const unsigned long long wait_s = (persistence_status_wait_ms(view) + MS_PER_SEC - 1) / MS_PER_SEC;
+	const uint32_t dormant = view->census.dormant;
+	char names[NAMES_SIZE] = "";
+	uint64_t hash;
+	size_t len;
+
+	text[0] = '\0';
+	if (!replication_status_awaits_disks(&view->cluster, &view->census))
+		return 0;
+	if (!persistence_status_has_majority(&view->cluster)) {
+		snprintf(text, ADVICE_TEXT_SIZE, "the keys stay on the nodes' disks until a majority of the nodes "
+		    "runs. Start the others");
+	} else if (view->cluster.stopped || dormant == 0) {
+		snprintf(text, ADVICE_TEXT_SIZE, "the keys are on the nodes' disks while the cluster stops or starts");
+	} else {
+		name_awaited(view, topology, names);
+		if (names[0])
+			snprintf(text, ADVICE_TEXT_SIZE, "%u slots are dormant and wait for the disk of %s. Start what "
+			    "is missing, or give up its writes with `slipring recover --accept-loss`", dormant, names);
+		else
+			snprintf(text, ADVICE_TEXT_SIZE, "%u slots are dormant while the nodes compare their disks. "
+			    "If this lasts, no disk is known to have their last writes: see `slipring recover`", dormant);
+	}
+	len = strlen(text);
+	hash = XXH3_64bits(text, len);
+	if (names[0] && wait_s > 0)
+		snprintf(text + len, ADVICE_TEXT_SIZE - len, ". The wait ends in %llu s%s", wait_s,
+		    mode == PERSISTENCE_ALWAYS ? " for slots of which another node has a usable copy" : "");
+	return hash;
+}
+
+void
+persistence_status_diskless(const struct cluster_view *cluster, enum persistence_mode mode, char text[ADVICE_TEXT_SIZE])
+{
+	const struct cluster_member_view *diskless = persistence_status_find_diskless(cluster);
+
+	text[0] = '\0';
+	if (diskless && cluster->has_disks)
+		snprintf(text, ADVICE_TEXT_SIZE, "%s runs without persistence, so its copies do not survive a "
+		    "restart. Set the same persistence.mode on all nodes", diskless->id);
+	else if (diskless && mode != PERSISTENCE_OFF)
+		snprintf(text, ADVICE_TEXT_SIZE, "not in effect, as %s runs without it: a restart of all nodes loses "
+		    "the keys. Set the same persistence.mode on all nodes, and upgrade those of older releases",
+		    diskless->id);
+}

@@ -1,0 +1,29 @@
+/* The part of slots.h that reads the store. `slipring data` links the rest without one. */
+#include "log/slots.h"
+
+bool
+log_slots_compose_fence(struct log_slots *slots, const struct store *store, struct writer *out)
+{
+	const uint64_t stamp = store_fence_stamp(store) + 1;
+	struct change flush = { .kind = CHANGE_FLUSH_SLOTS };
+	struct slot_set fenced;
+
+	if (stamp == slots->fences_seen)
+		return false;
+	memset(&fenced, 0, sizeof fenced);
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		uint64_t fence = store_fence_of(store, slot);
+
+		if (fence <= slots->fences[slot] || (flush.version != 0 && fence != flush.version))
+			continue;
+		slots->fences[slot] = flush.version = fence;
+		slot_set_add(&fenced, slot);
+	}
+	if (flush.version == 0) {
+		slots->fences_seen = stamp;
+		return false;
+	}
+	flush.key = view_of(&fenced, sizeof fenced);
+	change_compose(out, &flush);
+	return true;
+}
