@@ -307,8 +307,13 @@ CHAOS_JOBS ?= 1
 chaos: all client ## a cluster under random faults for CHAOS_SECONDS (600), CHAOS_JOBS (1) pieces at a time; result kept
 	@scripts/keep chaos $(CHAOS_SECONDS) scripts/chaos --seconds $(CHAOS_SECONDS) --jobs $(CHAOS_JOBS)
 
+CHAOS_OUTAGES_SECONDS ?= 160
+chaos-outages: all client ## the same in each persistence.mode, with outages of all nodes; CHAOS_OUTAGES_SECONDS (160)
+	@scripts/keep chaos-outages $(CHAOS_OUTAGES_SECONDS) scripts/chaos --seconds $(CHAOS_OUTAGES_SECONDS) --pieces 4 \
+	  --jobs $(CHAOS_JOBS) --persistence off snapshot batch always
+
 chaos-slice: all client
-	@scripts/chaos --seconds 120 --pieces 2 --jobs 2 --transport card sockets
+	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch
 
 # --- the rest -----------------------------------------------------------------------
 

@@ -8,6 +8,8 @@ Two rules keep a copy of every acknowledged write alive:
 1. A node is ended only when the node that was restarted before it is in sync again. Every acknowledged write is on at
    least two nodes, so one of them keeps it. A rolling restart trusts /readyz for this, as an orchestrator does.
 2. The network is healed within half of cluster.dead_delay (10 s), so a node that is only cut off is never removed.
+
+An outage of all nodes (outages.py) counts as a restart under rule 1.
 """
 import random
 import signal
@@ -15,21 +17,33 @@ import threading
 import time
 from collections import Counter
 
+from outages import Outage, cause_outage
 from testbed import Testbed
 
 LONG_OUTAGE_S = 13  # longer than cluster.dead_delay, so the node's slots move
 
 
 class Nemesis:
-    def __init__(self, bed: Testbed, stop: threading.Event, counts: Counter[str]) -> None:
-        self.bed, self.stop, self.counts = bed, stop, counts
+    def __init__(self, bed: Testbed, stop: threading.Event, counts: Counter[str], outages: tuple[Outage, ...]) -> None:
+        self.bed, self.stop, self.counts, self.outages = bed, stop, counts, outages
+        self.nodes_are_free = threading.Event()  # the outages are over, so single nodes may restart
 
     def start(self, seed: str, kinds: list[str]) -> list[threading.Thread]:
         """The threads end after `stop` is set, with all nodes running and the network healed."""
         lanes = {"stalls": [self.single_stalls, self.stall_chains], "network": [self.network_faults],
                  "restarts": [self.restarts]}
         return [self.bed.start_thread(lane, random.Random(f"{seed} {lane.__name__}"))
-                for kind in kinds for lane in lanes[kind]]
+                for lane in (self.all_outages, *(lane for kind in kinds for lane in lanes[kind]))]
+
+    def all_outages(self, rng: random.Random) -> None:
+        """Each of them happens, even if the round's time is over."""
+        try:
+            for outage in rng.sample(self.outages, len(self.outages)):
+                self.stop.wait(rng.uniform(1, 3))
+                self.counts[outage.name] += 1
+                cause_outage(self.bed, outage, rng)
+        finally:
+            self.nodes_are_free.set()
 
     def single_stalls(self, rng: random.Random) -> None:
         while not self.stop.wait(rng.expovariate(1 / 0.5)):
@@ -72,6 +86,7 @@ class Nemesis:
         self.bed.note(" ".join(command))
 
     def restarts(self, rng: random.Random) -> None:
+        self.nodes_are_free.wait()
         while not self.stop.wait(rng.uniform(1, 6)):
             nodes, choice = rng.sample(self.bed.nodes, len(self.bed.nodes)), rng.random()
             outage_s = rng.choices((0, rng.uniform(0, 3), LONG_OUTAGE_S), (5, 4, 1))[0]
@@ -96,7 +111,7 @@ class Nemesis:
 
     def restart(self, node: str, number: signal.Signals, outage_s: float) -> int:
         """Returns the highest epoch that was known before the new process started."""
-        self.bed.end(node, number)
+        self.bed.end([node], number)
         self.stop.wait(outage_s)
         epoch = self.bed.highest_epoch()
         self.bed.start(node)

@@ -14,6 +14,7 @@ from check_replicas import why_replicas_differ
 from client import Client
 from history import READS, Kind, Op, Outcome, Violation, by_key
 from nemesis import Nemesis
+from outages import OUTAGES, Outage
 from proto_cluster import why_listings_differ
 from proto_resp import Resp
 from proto_tracking import Tracking
@@ -25,7 +26,7 @@ Loads = tuple[type[Load], ...]
 # The loads of each round, and its share of the time.
 CYCLE: tuple[tuple[Loads, float], ...] = ((ROOMY, 0.4), (LOADS, 0.4), ((Flushed,), 0.2))
 CYCLE_S = 50
-EXTRA_ROUNDS_MAX = 3  # with room, for a run in which every round has evicted
+EXTRA_ROUNDS_MAX = 3  # for a run in which every round has evicted, or a kind of client has had no success
 ANSWERED_PER_S_MIN = 50  # a small fraction of what the clients attempt
 EVICTIONS = ("evictions", "evictions_table_full", "refused_memory", "refused_retired")
 EMPTIED = "cluster_slots_emptied"
@@ -50,8 +51,10 @@ class Run:
     def __init__(self, bed: Testbed, plan: Plan) -> None:
         self.bed, self.plan = bed, plan
         self.loads: list[Load] = []  # of the current round
+        self.outages: tuple[Outage, ...] = ()  # of the current round
         self.faults: Counter[str] = Counter()
         self.answered: Counter[str] = Counter()  # during faults, by protocol and by load
+        self.round_of: dict[str, Loads] = {}  # for each name in `answered`, the first round that has it
         self.evicting_rounds = self.exact_rounds = 0  # with and without evictions; rounds of flushes are neither
 
     def run(self) -> None:
@@ -61,12 +64,12 @@ class Run:
         self.bed.wait_until(self.bed.why_not_all_in_sync)
         cycles = max(1, round(self.plan.seconds / CYCLE_S))
         count, cycle_s = cycles * len(CYCLE), self.plan.seconds / cycles
-        answered = sum(self.run_round(number, count, loads, cycle_s * share)
+        outages = OUTAGES.get(self.bed.shape.persistence, ((),) * len(CYCLE)) * cycles
+        answered = sum(self.run_round(number, count, loads, cycle_s * share, outages[number - 1])
                        for number, (loads, share) in enumerate(CYCLE * cycles, 1))
-        # A stall can fill a node with replaced items, so a round with room sometimes evicts too.
         for number in range(count + 1, count + 1 + EXTRA_ROUNDS_MAX):
-            if not self.exact_rounds:
-                self.run_round(number, number, ROOMY, cycle_s * CYCLE[0][1])
+            if loads := self.choose_extra_round():
+                self.run_round(number, number, loads, cycle_s * CYCLE[0][1], () if self.exact_rounds else outages[0])
         idle = [name for name, successes in self.answered.items() if not successes]
         if idle or answered < ANSWERED_PER_S_MIN * self.plan.seconds:
             raise self.bed.fail(Violation(f"too few operations succeeded to prove anything: {dict(self.answered)}"))
@@ -74,13 +77,21 @@ class Run:
             raise self.bed.fail(Violation(f"{self.evicting_rounds} rounds evicted and {self.exact_rounds} did not; "
                                           "a run needs both kinds"))
 
-    def run_round(self, number: int, count: int, loads: Loads, seconds: float) -> int:
+    def choose_extra_round(self) -> Loads:
+        """A stall can fill a node with replaced items, so a round with room sometimes evicts too. And in a short
+        round, faults can meet every one of a slow client's few operations."""
+        if not self.exact_rounds:
+            return ROOMY
+        return next((self.round_of[name] for name, successes in self.answered.items() if not successes), ())
+
+    def run_round(self, number: int, count: int, loads: Loads, seconds: float, outages: tuple[Outage, ...]) -> int:
         """Returns the number of operations that succeeded during the faults."""
         bed, seed = self.bed, f"{self.plan.seed} {number}"
         bed.note(f"round {number}")
         self.clear()
         before = bed.totals()
         self.loads = [load(number, len(bed.nodes)) for load in loads]
+        self.outages = outages
         for load in self.loads:
             Client(bed, load, (load.plain,), seed).execute_with_retries(load.prepare(random.Random(seed)))
         clients = [Client(bed, load, protocols, f"{seed} {load.name} {index}")
@@ -100,7 +111,8 @@ class Run:
         counted = bed.totals() - before
         evictions = count_evictions(counted)
         # A flush ends the eligibility of replicas, so a restart may then empty slots (doc/CLUSTER.md).
-        self.check(counted, evictions, Flushed in loads and counted[EMPTIED] > 0)
+        emptied = (Flushed in loads and counted[EMPTIED] > 0) or any(outage.empties for outage in self.outages)
+        self.check(counted, evictions, emptied)
         self.check_caches(clients, final, evictions > 0)
         if Flushed not in loads:
             self.evicting_rounds += evictions > 0
@@ -110,6 +122,7 @@ class Run:
             self.answered.update({**{p.name: 0 for p in client.protocols if not p.needs_healthy_cluster},
                                   **client.answered})
             self.answered[f"load {client.load.name}"] += client.answered.total()
+        self.round_of = {**dict.fromkeys(self.answered, loads), **self.round_of}
         answered = sum(client.answered.total() for client in clients)
         self.report(f"round {number} of {count}", answered, counted)
         return answered
@@ -127,7 +140,7 @@ class Run:
         self.bed.note("faults begin")
         stop = threading.Event()
         threads = [self.bed.start_thread(client.run, stop) for client in clients]
-        threads += Nemesis(self.bed, stop, self.faults).start(seed, self.plan.faults)
+        threads += Nemesis(self.bed, stop, self.faults, self.outages).start(seed, self.plan.faults)
         self.bed.failed.wait(seconds)
         stop.set()
         for thread in threads:
@@ -158,11 +171,12 @@ class Run:
         violations = [Violation(f"{name} rose by {counted[name]}") for name in MUST_STAY_ZERO
                       if counted[name] and not (emptied and name == EMPTIED)]
         for load in self.loads:
-            # An eligible replica has all acknowledged writes, but perhaps no others.
-            if counted["cluster_slots_restored"] or self.plan.allow_undo:
+            # An eligible replica has all acknowledged writes, but perhaps no others. Its disk may be the chosen one.
+            if counted["cluster_slots_restored"] or self.outages or self.plan.allow_undo:
                 load.forget_reads_in_doubt()
             violations += load.check(evicting=evictions > 0 or emptied)
-            violations += load.check_evictions()
+            if not self.outages:  # a disk does not tell which keys are hot
+                violations += load.check_evictions()
         if evictions:
             # Each key that is missing without a reason in its history needs an eviction of its own.
             vanished = sum(1 for load in self.loads for _ in load.check(evicting=False))

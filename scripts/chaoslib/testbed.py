@@ -21,6 +21,7 @@ from history import Violation
 COPIES = 3
 TRANSPORTS = ("card", "sockets", "mixed")
 MEMORY = 48 << 20  # of each node
+CHECKPOINT_SIZE = "16M"  # small, so that faults meet checkpoints
 RECOVERY_S = 120  # the bound on anything that must happen once all faults have ended
 OVERLOAD_FACTOR_MAX = 5  # by which that bound grows when more threads want to run than there are processors
 CLONE_NEWNET, PR_SET_CHILD_SUBREAPER = 0x40000000, 36
@@ -38,6 +39,7 @@ class Shape:
     core: str
     read_repair: bool
     transport: str
+    persistence: str = "none"  # a persistence.mode asks for outages of all nodes
 
     @staticmethod
     def draw(seed: int) -> "Shape":
@@ -53,7 +55,8 @@ class Shape:
 
     def __str__(self) -> str:
         return (f"{self.nodes} nodes, workers {self.workers}, cluster.core {self.core}, "
-                f"read repair {'on' if self.read_repair else 'off'}, transport {self.transport}")
+                f"read repair {'on' if self.read_repair else 'off'}, transport {self.transport}"
+                + f", persistence {self.persistence}" * (self.persistence != "none"))
 
 
 class Process:
@@ -139,7 +142,9 @@ class Testbed:
         settings = [f"memory={MEMORY >> 20}M", f"cluster.core={self.shape.core}", "tcp.stop_timeout=300ms",
                     f"cluster.read_repair_enabled={str(self.shape.read_repair).lower()}", "idle_polls=100"]
         sockets = [f"--sockets={','.join(nodes)}"] if (nodes := self.shape.socket_nodes()) else []
-        self.command("up", "--cluster", "--no-huge", "--nodes", self.shape.nodes, "--rf", COPIES, "--workers",
+        mode = [f"--persistence={self.shape.persistence}"] if self.shape.persistence not in ("none", "off") else []
+        settings += [f"persistence.checkpoint_size={CHECKPOINT_SIZE}"] if mode else []
+        self.command("up", "--cluster", "--no-huge", *mode, "--nodes", self.shape.nodes, "--rf", COPIES, "--workers",
                      self.shape.workers, *sockets, *(f"--set={setting}" for setting in settings + self.settings))
         for node in self.nodes:
             self.adopt(node)
@@ -151,18 +156,23 @@ class Testbed:
             process.ended.wait(RECOVERY_S)
         self.command("down", "--wipe", check=False)
 
-    def start(self, node: str) -> None:
-        self.note(f"start {node}")
-        self.command("start", node, "--no-wait")
-        self.adopt(node)
+    def start(self, *nodes: str) -> None:
+        self.note(f"start {' '.join(nodes)}")
+        self.command("start", *nodes, "--no-wait")
+        for node in nodes:
+            self.adopt(node)
 
-    def end(self, node: str, number: signal.Signals) -> None:
-        process = self.current[node]
-        self.read_counters(node, process, timeout=0.2)
-        self.note(f"{number.name} {node}")
-        process.end_signal = number
-        process.send(number)
-        self.wait_until(lambda: None if process.ended.wait(0.5) else f"{node} has not ended on {number.name}")
+    def end(self, nodes: list[str], number: signal.Signals) -> None:
+        """All get the signal at the same time."""
+        processes = {node: self.current[node] for node in nodes}
+        for node, process in processes.items():
+            self.read_counters(node, process, timeout=0.2)
+        self.note(f"{number.name} {' '.join(nodes)}")
+        for process in processes.values():
+            process.end_signal = number
+            process.send(number)
+        for node, process in processes.items():
+            self.wait_until(lambda: None if process.ended.wait(0.5) else f"{node} has not ended on {number.name}")
 
     def stall(self, node: str, seconds: float) -> None:
         """Stalls of one node may overlap; the last one to end resumes it."""
