@@ -1,7 +1,6 @@
-/* The round's step for persistence: saves the votes, and sends this node's report and the operator's orders. */
+/* Sends the voters this node's report of its disk and the operator's orders, and takes those of other nodes. */
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "cluster/authority_state.h"
 #include "node/state.h"
 
@@ -21,32 +20,6 @@ disks_init(struct node_logic *logic)
 	logic->table_dirty = cluster_topology(config->cluster)->epoch != 0; /* it has come from the disk */
 	logic->reports.bytes = malloc(SLOT_STATES_LEN_MAX);
 	return logic->reports.bytes != NULL;
-}
-
-/* --- votes ------------------------------------------------------------------------------------ */
-
-static ON_CORE void
-exchange_votes(struct node_logic *logic, struct node_action *action)
-{
-	struct node_votes *votes = logic->config.votes;
-	const struct cluster *cluster = logic->config.cluster;
-	const uint64_t saved = votes->saved;
-	struct writer out = writer_of(votes->bytes, CLUSTER_VOTES_LEN_MAX);
-	uint64_t id;
-
-	if (saved != votes->wanted || !cluster_has_unsaved_votes(cluster) || logic->over)
-		return;
-	if (saved != cluster->authority.saved) {
-		if (node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_SAVED, .id = saved }))
-			action->kind = NODE_STEPPED;
-		return;
-	}
-	id = cluster_votes_compose(cluster, &out);
-	CHECK(!out.failed);
-	votes->len = (uint32_t)(out.at - votes->bytes);
-	votes->floor = cluster_epoch_floor(cluster);
-	votes->wanted = id;
-	action->kind = NODE_SAVE_VOTES;
 }
 
 /* --- reports ---------------------------------------------------------------------------------- */
@@ -93,8 +66,8 @@ send_report(struct node_logic *logic, uint64_t id, const struct repl_record *rep
 	    cluster_post(cluster, logic->now, id, view_of(head, sizeof head), report->body, 0) == CLUSTER_POST_OK;
 }
 
-static ON_CORE void
-send_reports(struct node_logic *logic)
+void
+disks_send_reports(struct node_logic *logic)
 {
 	const struct authority_table *table = &logic->config.cluster->authority.committed;
 	struct node_reports *reports = &logic->reports;
@@ -129,7 +102,7 @@ send_reports(struct node_logic *logic)
 	logic->busy = true;
 }
 
-/* --- the step --------------------------------------------------------------------------------- */
+/* --- events ----------------------------------------------------------------------------------- */
 
 bool
 disks_on_action(struct node_logic *logic, const struct cluster_action *action)
@@ -146,13 +119,6 @@ disks_on_action(struct node_logic *logic, const struct cluster_action *action)
 	else if (logic->config.persistence)
 		cluster_sync_on_record(logic, action->id, action->boot, &record);
 	return true;
-}
-
-void
-disks_step(struct node_logic *logic, struct node_action *action)
-{
-	send_reports(logic);
-	exchange_votes(logic, action);
 }
 
 uint64_t

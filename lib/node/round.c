@@ -87,7 +87,8 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 		tracking_step(logic);
 		break;
 	case STEP_DISKS:
-		disks_step(logic, action);
+		disks_send_reports(logic);
+		votes_step(logic, action);
 		break;
 	case STEP_CLUSTER_SYNC:
 		cluster_sync_step(logic, action);

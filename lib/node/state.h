@@ -4,9 +4,10 @@
  * Who calls whom:
  *   round  host                           the steps in their order; how worker 0 hosts them
  *   halt  departure                       handing over before the process ends; how long to wait for it
+ *   votes                                 has them saved, with a log
  *   logic                                 setup, and events
  *   forwarding  replication  tracking     the steps that drive lib/forward and lib/replication
- *   disks  cluster_sync                   with a log: votes and reports; syncs of all members
+ *   disks  cluster_sync                   with a log: reports; syncs of all members
  *   publish                               passes table, commit points and lease to the workers
  *   tables                                builds tables, and reuses them after a grace period
  *   survey                                complete copies and readiness, counting only running processes
@@ -21,6 +22,9 @@
 /* halt.c */
 /* Advances logic->halt. */
 void halt_step(struct node_logic *logic, struct node_action *action) ON_CORE;
+
+/* votes.c */
+void votes_step(struct node_logic *logic, struct node_action *action) ON_CORE;
 
 /* logic.c */
 /* Whether no other node is left that could take this node's slots. */
@@ -50,7 +54,7 @@ void tracking_step(struct node_logic *logic) ON_CORE;
 bool disks_init(struct node_logic *logic);
 /* True: the action was a message about disks, and nobody else needs it. */
 bool disks_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
-void disks_step(struct node_logic *logic, struct node_action *action) ON_CORE;
+void disks_send_reports(struct node_logic *logic) ON_CORE;
 uint64_t disks_deadline(const struct node_logic *logic);
 
 /* cluster_sync.c */

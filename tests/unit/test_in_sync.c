@@ -162,6 +162,10 @@ in_sync_sets_survive_a_round_trip(void **state)
 			in_sync.synced[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
 			if (slot / PEER_IN_SYNC_SLOTS % 2)
 				in_sync.eligible[slot] = (uint8_t)prng_below(&prng, 1u << owner_count);
+			if (in_sync.eligible[slot] && !(in_sync.synced[slot] & ~in_sync.eligible[slot])) {
+				in_sync.synced[slot] = 0;
+				in_sync.eligible[slot] = (uint8_t)(RING_DORMANT | prng_below(&prng, 1u << owner_count));
+			}
 			in_sync.keeper[slot] = slot / PEER_IN_SYNC_SLOTS % 3 ? 0 :
 			    (uint16_t)prng_below(&prng, RING_MEMBERS_MAX + 1);
 		}
