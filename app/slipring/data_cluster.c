@@ -16,7 +16,7 @@ data_add_grades(json_t *facts, const struct log_slots *slots)
 	uint32_t counts[SLOT_COMPLETE + 1] = { 0 };
 	struct slot_position latest = { 0 };
 
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		const struct slot_state *state = &slots->states[slot];
 
 		counts[state->grade]++;

@@ -92,7 +92,8 @@ persistence_status_dormant(const struct core_view *view, const struct ring_topol
 		snprintf(text, ADVICE_TEXT_SIZE, "the keys stay on the nodes' disks until a majority of the nodes "
 		    "runs. Start the others");
 	} else if (view->cluster.stopped || dormant == 0) {
-		snprintf(text, ADVICE_TEXT_SIZE, "the keys are on the nodes' disks while the cluster stops or starts");
+		snprintf(text, ADVICE_TEXT_SIZE, "the keys are on the nodes' disks while the cluster stops or "
+		    "starts. If a node is missing and a witness has restarted, a start waits for cluster.dead_delay");
 	} else {
 		name_awaited(view, topology, names);
 		if (names[0])
@@ -100,7 +101,8 @@ persistence_status_dormant(const struct core_view *view, const struct ring_topol
 			    "is missing, or give up its writes with `slipring recover --accept-loss`", dormant, names);
 		else
 			snprintf(text, ADVICE_TEXT_SIZE, "%u slots are dormant while the nodes compare their disks. "
-			    "If this lasts, no disk is known to have their last writes: see `slipring recover`", dormant);
+			    "If this lasts, no disk is known to have their last writes, and only `slipring recover "
+			    "--accept-loss` wakes them at once", dormant);
 	}
 	len = strlen(text);
 	hash = XXH3_64bits(text, len);
