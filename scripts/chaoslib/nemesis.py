@@ -32,14 +32,18 @@ class Nemesis:
         """The threads end after `stop` is set, with all nodes running and the network healed."""
         lanes = {"stalls": [self.single_stalls, self.stall_chains], "network": [self.network_faults],
                  "restarts": [self.restarts]}
-        return [self.bed.start_thread(lane, random.Random(f"{seed} {lane.__name__}"))
-                for lane in (self.all_outages, *(lane for kind in kinds for lane in lanes[kind]))]
+        outages = self.bed.start_thread(self.all_outages, random.Random(f"{seed} outages"), "restarts" in kinds)
+        return [outages, *(self.bed.start_thread(lane, random.Random(f"{seed} {lane.__name__}"))
+                           for kind in kinds for lane in lanes[kind])]
 
-    def all_outages(self, rng: random.Random) -> None:
-        """Each of them happens, even if the round's time is over."""
+    def all_outages(self, rng: random.Random, restarts: bool) -> None:
+        """Each of them happens, even if the round's time is over. They can fill it, so one node restarts first."""
         try:
+            if restarts and self.outages:
+                self.stop.wait(rng.uniform(0.2, 1))
+                self.restart_and_resync(rng.choice(self.bed.nodes), rng.random() < 0.75, 0)
             for outage in rng.sample(self.outages, len(self.outages)):
-                self.stop.wait(rng.uniform(1, 3))
+                self.stop.wait(rng.uniform(0.5, 2))
                 self.counts[outage.name] += 1
                 cause_outage(self.bed, outage, rng)
         finally:
@@ -93,10 +97,13 @@ class Nemesis:
             if choice < 0.2:
                 self.rolling_restart(nodes)
                 continue
-            self.counts["kills" if choice < 0.75 else "graceful restarts"] += 1
-            epoch = self.restart(nodes[0], signal.SIGKILL if choice < 0.75 else signal.SIGTERM, outage_s)
-            self.bed.wait_until(lambda: self.bed.why_not_in_sync(nodes[0], epoch + 1))
-            self.bed.note(f"{nodes[0]} is in sync")
+            self.restart_and_resync(nodes[0], choice < 0.75, outage_s)
+
+    def restart_and_resync(self, node: str, kills: bool, outage_s: float) -> None:
+        self.counts["kills" if kills else "graceful restarts"] += 1
+        epoch = self.restart(node, signal.SIGKILL if kills else signal.SIGTERM, outage_s)
+        self.bed.wait_until(lambda: self.bed.why_not_in_sync(node, epoch + 1))
+        self.bed.note(f"{node} is in sync")
 
     def rolling_restart(self, nodes: list[str]) -> None:
         self.counts["rolling restarts"] += 1
