@@ -11,7 +11,7 @@ SEEDS_MAX = 5  # nodes that found the cluster; the same list on every node
 
 
 def cluster_state():
-    """{"seeds": [...], "rf": N} of a lab whose nodes are a cluster, else None. With persistence also "mode" and "data"."""
+    """{"seeds": [...], "rf": N} of a lab whose nodes are a cluster, else None. Persistence adds "mode" and "data"."""
     return read_json(f"{RUN}/lab.json", {}).get("cluster")
 
 

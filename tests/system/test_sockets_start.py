@@ -67,7 +67,8 @@ def test_make_run_and_make_cluster_without_root():
 
 
 def test_make_cluster_without_root_keeps_its_data_until_it_is_wiped():
-    output = as_user("""{ local-nodes up 3 3; redis-cli set a b; local-nodes up; } >/dev/null; echo "single: $(redis-cli get a)"
+    output = as_user("""{ local-nodes up 3 3; redis-cli set a b; local-nodes up; } >/dev/null
+        echo "single: $(redis-cli get a)"
         local-nodes up 3 3 >/dev/null; echo "again: $(redis-cli get a)"
         kill -9 $(cat build/local/*.pid); local-nodes down --wipe >/dev/null; ls build/local""")
     assert output == "single: \nagain: b\nn1.log\nn2.log\nn3.log\n", output
