@@ -193,8 +193,8 @@ persistence_restore_votes(const struct persistence *persistence, struct cluster 
 
 	if (votes.len == 0 || cluster_votes_restore(cluster, votes))
 		return STATUS_OK;
-	return error_set(error, STATUS_INVALID, "%s/" LOG_VOTES_NAME " has a table that this node cannot use. Remove the "
-	    "file to join as a node with a new disk", persistence->disk->path);
+	return error_set(error, STATUS_INVALID, "%s/" LOG_VOTES_NAME " has a table that this node cannot use. "
+	    "Remove the file to join as a node with a new disk", persistence->disk->path);
 }
 
 enum status

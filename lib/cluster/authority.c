@@ -252,7 +252,8 @@ acceptor_answer(struct authority *authority, const struct members *members, uint
 		return answer;
 	}
 	authority->changes += config->disk != 0 &&
-	    ballot_compare(number, asked->kind == PEER_PREPARE ? authority->promised : authority->accepted_ballot) != 0 &&
+	    ballot_compare(number,
+	    asked->kind == PEER_PREPARE ? authority->promised : authority->accepted_ballot) != 0 &&
 	    (asked->kind == PEER_PREPARE || authority_content(authority, asked->epoch, asked->digest));
 	if (asked->kind == PEER_PREPARE) {
 		authority->promised = number;

@@ -263,7 +263,8 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 		coming->ring.members[i] = (struct ring_member){ .id = voter.id, .rack = voter.rack,
 			.index = voter.index, .weight = voter.weight, .state = voter.state };
 		coming->boots[i] = voter.boot;
-		coming->disks[i] = part->has_disks ? load_le64(part->disks.data + (size_t)DISK_LEN * (i - part->first)) : 0;
+		coming->disks[i] = !part->has_disks ? 0 :
+		    load_le64(part->disks.data + (size_t)DISK_LEN * (i - part->first));
 		coming->voters[i / 64] |= (uint64_t)voter.votes << i % 64;
 		authority->here[i / 64] |= 1ull << i % 64;
 		authority->here_count++;

@@ -82,7 +82,8 @@ authority_config_of(const struct cluster *c, struct authority_config *out)
 		.settle_ns = config->settle_ns, .found_delay_ns = config->found_delay_ns,
 		.epoch_floor = config->epoch_floor,
 		.epoch_known = config->epoch_known ? config->epoch_known : config->epoch_floor, .mutation = config->mutation, .sync = c->sync,
-		.silence_ns = 2 * config->heartbeat_ns, .lease_wait_ns = cluster_lease_wait_ns(c), .witness = config->witness,
+		.silence_ns = 2 * config->heartbeat_ns, .lease_wait_ns = cluster_lease_wait_ns(c),
+		.witness = config->witness,
 		.disk = config->disk, .starts = config->starts, .recovery_wait_ns = config->recovery_wait_ns,
 		.empties_on_rollback = config->empties_on_rollback, .never_empties = config->never_empties };
 	out->knows_runs = c->sync && config->runs != CLUSTER_RUNS_UNKNOWN;

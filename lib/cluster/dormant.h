@@ -12,7 +12,7 @@
  *   5. Otherwise the candidate with the latest position does, when all have reported or after recovery_wait_ns. That is
  *      a *rollback*, and the table counts it.
  *   6. Without a usable candidate the slot is declared empty. If another owner has older data, that takes
- *      recovery_wait_ns. With `never_empties` it takes the operator's word, which also lets such an owner wake the slot.
+ *      recovery_wait_ns. With `never_empties` it takes the operator's word, which also lets such an owner wake it.
  *
  *                      no owner in sync is heard, or the operator stops the cluster
  *          in sync ----------------------------------------------------------------> dormant

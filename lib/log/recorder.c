@@ -252,7 +252,8 @@ is_sync_due(const struct recorder *recorder)
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		const struct recorder_shard *shard = &recorder->shards[w];
 
-		if (owes_sync(recorder, w) || shard->durable_job > shard->synced.job || shard->barrier_job > shard->sealed_job)
+		if (owes_sync(recorder, w) || shard->durable_job > shard->synced.job ||
+		    shard->barrier_job > shard->sealed_job)
 			return true;
 	}
 	return config->state->mode == PERSISTENCE_ALWAYS || dirty->changes >= config->sync_changes ||

@@ -37,7 +37,7 @@ uint64_t recorder_count_writes(const struct recorder *recorder);
 uint64_t jobs_last_whole(const struct recorder *recorder, uint32_t worker, uint64_t count);
 /* Logs a worker's jobs up to this one, each behind the writes before it. */
 bool jobs_log(struct recorder *recorder, uint32_t worker, uint64_t upto) MUST_USE;
-/* For a worker that has stopped in the middle of a group. Its shard is no state of those slots, so they are unusable. */
+/* A worker has stopped in the middle of a group. Its shard is no state of those slots, so they are unusable. */
 void jobs_give_up_group(struct recorder *recorder, uint32_t worker);
 /* The last job that is as safe as it asks to be. `needs_sync`: none is before it is synced. */
 uint64_t jobs_last_safe(const struct recorder *recorder, uint32_t worker, bool needs_sync);

@@ -20,7 +20,7 @@ enum { SLOT_STATE_LEN = 23, SLOT_STATES_LEN_MAX = SLOT_COUNT * SLOT_STATE_LEN };
 
 enum slot_grade {
 	SLOT_UNUSABLE = 0, /* no items, or only part of them */
-	SLOT_PREFIX,       /* a state that the slot has had; the last writes that the node acknowledged may be missing */
+	SLOT_PREFIX,       /* a state that the slot has had; the last acknowledged writes may be missing */
 	SLOT_COMPLETE,     /* every write that the node acknowledged */
 };
 

@@ -41,7 +41,8 @@ ring_apply_in_sync(struct ring_table *table, const struct ring_in_sync *in_sync)
 		if (in_sync->keeper[slot]) {
 			unsigned listed = (in_sync->synced[slot] | table->dormant[slot]) & RING_OWNER_BITS;
 
-			table->owners[listed >> count ? count : count - 1][slot] = (uint16_t)(in_sync->keeper[slot] - 1);
+			table->owners[listed >> count ? count : count - 1][slot] =
+			    (uint16_t)(in_sync->keeper[slot] - 1);
 		}
 }
 

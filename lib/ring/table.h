@@ -76,7 +76,7 @@ struct ring_table {
 	uint8_t synced[SLOT_COUNT]; /* copied: bit n, owner n holds everything that was acknowledged */
 	uint8_t eligible[SLOT_COUNT]; /* copied: bit n, owner n is an eligible replica (ring/in_sync.h) */
 	uint8_t returning[SLOT_COUNT]; /* copied: bit n, owner n is in sync again, and must not lead yet */
-	uint8_t dormant[SLOT_COUNT]; /* copied: 0, or RING_DORMANT and bit n if owner n is a candidate (ring/in_sync.h) */
+	uint8_t dormant[SLOT_COUNT]; /* copied: 0, or RING_DORMANT and bit n if owner n is a candidate */
 };
 
 /* What workers read. */

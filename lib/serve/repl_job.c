@@ -493,7 +493,8 @@ concerns_log(const struct repl_job *job, bool is_first_part)
 		return job->changes.len == 0 || job->changes.data[4] != CHANGE_COMPARE;
 	if (job->kind == REPL_JOB_CLEAR)
 		return is_first_part || job->has_cleared;
-	return job->kind == REPL_JOB_FORGET || job->kind == REPL_JOB_GRADE || (job->kind == REPL_JOB_REPAIR && job->keys);
+	return job->kind == REPL_JOB_FORGET || job->kind == REPL_JOB_GRADE ||
+	    (job->kind == REPL_JOB_REPAIR && job->keys);
 }
 
 /* The recorder reads the writes up to job->written, so these are submitted first. */

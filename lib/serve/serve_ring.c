@@ -43,7 +43,8 @@ serve_ring_level(const struct serve_ring *before, struct serve_ring *ring, enum 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		unsigned wants = level_wants((enum level)ring->write_level, replication);
 		const struct ring_table *table = &ring->snapshot.table;
-		unsigned complete = (table->synced[slot] | table->eligible[slot] | table->dormant[slot]) & RING_OWNER_BITS;
+		unsigned complete =
+		    (table->synced[slot] | table->eligible[slot] | table->dormant[slot]) & RING_OWNER_BITS;
 		bool reached = named || (unsigned)__builtin_popcount(complete) >= wants || (before && before->copied &&
 		    (slot_set_has(&before->scant, (uint16_t)slot) || level_synced(before, (uint16_t)slot) >= wants));
 

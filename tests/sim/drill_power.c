@@ -117,8 +117,8 @@ clean_stop_after_power_loss(struct site *site)
 }
 
 /*
- * Kafka, KIP-101 and KIP-279: logs of different leaders are compared by length. Only the disk of n2 has the last writes.
- * It is a new leader with low numbers, and it returns last.
+ * Kafka, KIP-101 and KIP-279: logs of different leaders are compared by length. Only the disk of n2 has the last
+ * writes. It is a new leader with low numbers, and it returns last.
  */
 static void
 different_leaders(struct site *site)
@@ -418,8 +418,7 @@ ballots(struct site *site)
 		for (uint16_t i = 0; i < site->config.nodes; i++)
 			if (i != ms % site->config.nodes)
 				site_start(site, i);
-		for (uint64_t steps = 0, proposals = sim.proposal_count; sim.proposal_count == proposals && steps < 3000;
-		    steps++)
+		for (uint64_t n = 0, known = sim.proposal_count; sim.proposal_count == known && n < 3000; n++)
 			run_ms(site, 1);
 		run_ms(site, ms % 24);
 	}

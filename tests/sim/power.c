@@ -139,9 +139,9 @@ power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	struct site *site;
 
 	if (verbose)
-		printf("mode %u, %u copies, snapshots every %llu ms, recovery_wait %llu ms, on_rollback %s\n", config.mode,
-		    config.replication, (unsigned long long)(config.snapshot_ns / NS_PER_MS),
-		    (unsigned long long)(config.recovery_wait_ns / NS_PER_MS), config.empties_on_rollback ? "empty" : "keep");
+		printf("mode %u, %u copies, snapshot_interval %.1f s, recovery_wait %.1f s, on_rollback %s\n",
+		    config.mode, config.replication, (double)config.snapshot_ns / 1e9,
+		    (double)config.recovery_wait_ns / 1e9, config.empties_on_rollback ? "empty" : "keep");
 	sim->verbose = verbose;
 	plan.site = site = site_open(sim, seed, &config);
 	plan.loses_disks = chance(&plan, 4);

@@ -59,8 +59,9 @@ is_complete(const struct site *site)
 		const struct process *process = stack_process(sim, i);
 		const struct site_machine *machine = &site->machines[i];
 
-		if (!process || machine->is_stopping || !process->config.storage || machine->storage->process.state.failed ||
-		    machine->storage->disk.error_percent > 0 || process->logic.reports.orders & REPL_STOP_CLUSTER ||
+		if (!process || machine->is_stopping || !process->config.storage ||
+		    machine->storage->process.state.failed || machine->storage->disk.error_percent > 0 ||
+		    process->logic.reports.orders & REPL_STOP_CLUSTER ||
 		    ring_find_id(cluster_topology(&sim->nodes[i].cluster), sim_id(sim, i)) == RING_NOBODY)
 			return false;
 	}
@@ -301,7 +302,8 @@ site_await_complete(struct site *site)
 			site_order(site, 0, REPL_ACCEPT_LOSS);
 		site_run(site, 5 * SITE_STEP_NS);
 		if (sim->now_ns > begun_ns + COMPLETE_NS_MAX)
-			sim_fail(sim, "slots are still %s without faults", site_is_dormant(site) ? "dormant" : "incomplete");
+			sim_fail(sim, "slots are still %s without faults",
+			    site_is_dormant(site) ? "dormant" : "incomplete");
 	} while (!is_complete(site) && !sim->failure[0]);
 }
 

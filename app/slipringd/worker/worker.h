@@ -59,7 +59,7 @@ struct worker {
 	struct worker_config config;
 	struct port *port;       /* NULL: there is no card */
 	struct mailbox *mailbox;
-	struct mailbox *mailboxes[MAIL_HOMES]; /* of every worker, this one's too; the process's own (local.h); the core's; the log's */
+	struct mailbox *mailboxes[MAIL_HOMES]; /* of all workers, the process (local.h), the core and the log */
 	struct peer_io *peer_io; /* NULL: a single node */
 	struct senders *senders; /* of the node; only worker 0 has them */
 	struct frags *frags;

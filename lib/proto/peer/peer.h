@@ -202,7 +202,7 @@ struct peer_part {
 	uint16_t count, first, here; /* members of the table; position of the first one here; how many here */
 	uint8_t replication;
 	uint8_t copies; /* enum peer_copies */
-	/* Behind the voters: u8 stage, unless that and all the rest is 0. With disks: u8 flags, u64 rollbacks, disks. */
+	/* After the voters: u8 stage, unless it and the rest are 0. With disks: u8 flags, u64 rollbacks, disks. */
 	uint8_t stage;     /* of the topology */
 	bool has_disks, stopped; /* flags 1 and 2 */
 	uint64_t rollbacks;

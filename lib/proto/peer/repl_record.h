@@ -53,7 +53,7 @@ enum repl_kind {
 	REPL_HOT_ACK = 28,      /* the answer: report `run` has arrived, so the next one may follow */
 	REPL_HOT_MISSING = 29,  /* replica to leader: reported keys that it lacks (hot_key.h) */
 	/* The following are for lib/node, under tables that name disks. */
-	REPL_REPORT = 30,       /* member to voter: see enum repl_report_flag. The body has slot states (slot_state.h) */
+	REPL_REPORT = 30,       /* member to voter, with enum repl_report_flag and slot states (slot_state.h) */
 	REPL_SYNC = 31,         /* member to member: sync the log. run numbers the request */
 	REPL_SYNCED = 32,       /* the answer */
 	REPL_KIND_END
