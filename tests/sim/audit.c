@@ -180,6 +180,7 @@ audit_table(struct audit *audit, const struct ring_in_sync *in_sync, bool has_ro
 		client->rolled_back |= rolled_back;
 		client->was_overtaken |= emptied || rolled_back;
 		client->is_dormant = is_dormant;
+		client->was_frozen |= !is_dormant && in_sync->eligible[client->slot] != 0;
 	}
 	return any_emptied;
 }
@@ -197,6 +198,10 @@ note_loss(struct sim *sim, struct audit_client *client, struct audit_write *writ
 {
 	struct audit *audit = sim->watcher;
 
+	if (write->done_ns == 0 && client->was_frozen) { /* it was read, but never acknowledged (ring/in_sync.h) */
+		write->fate = AUDIT_UNKNOWN;
+		return;
+	}
 	if (!client->rolled_back && !client->emptied)
 		sim_fail(sim, "the %s of %s is lost without a declared rollback", what, name);
 	if (!client->emptied && !audit->accepts_loss && write->durable)

@@ -37,7 +37,7 @@ struct audit_client {
 	uint16_t node;                 /* that has the pending write */
 	bool wants_durability;
 	bool was_overtaken;            /* by a rollback, so that its answer says nothing */
-	bool is_dormant;
+	bool is_dormant, was_frozen;
 	bool rolled_back, emptied;     /* by a table, since the slot was last checked */
 };
 

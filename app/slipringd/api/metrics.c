@@ -80,7 +80,8 @@ put_counters(struct metrics *m)
 static void
 put_drops(struct metrics *m)
 {
-	exposition_family(&m->e, "slipring_dropped_frames_total", "counter", "Frames dropped, by reason (doc/RUNBOOK.md explains each)");
+	exposition_family(&m->e, "slipring_dropped_frames_total", "counter",
+	    "Frames dropped, by reason (doc/RUNBOOK.md explains each)");
 	for (uint32_t i = 0; i < m->workers; i++)
 		for (int d = DROP_NONE + 1; d < DROP_COUNT; d++)
 			exposition_integer(&m->e, drop_read(counters_of(m, i), d),
@@ -95,7 +96,8 @@ put_busy(struct metrics *m)
 	exposition_family(&m->e, "slipring_worker_busy_seconds_total", "counter",
 	    "Seconds that the worker was busy, excluding idle polling");
 	for (uint32_t i = 0; i < m->workers; i++)
-		exposition_real(&m->e, (double)counter_read(counters_of(m, i), COUNTER_BUSY_CYCLES) / hz, WORKER_LABELS(m, i));
+		exposition_real(&m->e, (double)counter_read(counters_of(m, i), COUNTER_BUSY_CYCLES) / hz,
+		    WORKER_LABELS(m, i));
 	exposition_family(&m->e, "slipring_worker_round_duration_seconds", "histogram",
 	    "Seconds that a worker took for a burst of requests, from receiving them to sending the replies");
 	for (uint32_t i = 0; i < m->workers; i++)
@@ -104,14 +106,16 @@ put_busy(struct metrics *m)
 	    "Fraction of the last few seconds that the worker was busy, from 0 to 1");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_real(&m->e, api_busy_ratio(m->config, i), WORKER_LABELS(m, i));
-	exposition_family(&m->e, "slipring_worker_stalled", "gauge", "1 while the worker has stopped polling its card, otherwise 0");
+	exposition_family(&m->e, "slipring_worker_stalled", "gauge",
+	    "1 while the worker has stopped polling its card, otherwise 0");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_integer(&m->e, api_stalled(m->config) >> i & 1, WORKER_LABELS(m, i));
 	exposition_family(&m->e, "slipring_worker_deaf", "gauge",
 	    "1 while the worker's receive queue is stalled (its card gets frames, but it gets none), otherwise 0");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_integer(&m->e, api_deaf(m->config) >> i & 1, WORKER_LABELS(m, i));
-	exposition_family(&m->e, "slipring_port_link_up", "gauge", "1 while the worker's network card has a link, otherwise 0");
+	exposition_family(&m->e, "slipring_port_link_up", "gauge",
+	    "1 while the worker's network card has a link, otherwise 0");
 	for (uint32_t i = 0; i < m->workers; i++)
 		exposition_integer(&m->e, !(node_unlinked(m->config->node) >> i & 1), WORKER_LABELS(m, i));
 }
@@ -146,7 +150,8 @@ put_ports(struct metrics *m)
 	exposition_family(&m->e, "slipring_port_" metric, type, text); \
 	for (uint32_t i = 0; i < m->workers; i++) \
 		exposition_integer(&m->e, info[i].name, WORKER_LABELS(m, i));
-	FIGURE(rx_missed, "rx_missed_frames_total", "counter", "Frames that the card dropped because the worker was too slow to take them")
+	FIGURE(rx_missed, "rx_missed_frames_total", "counter",
+	    "Frames that the card dropped because the worker was too slow to take them")
 	FIGURE(rx_nombuf, "rx_nombuf_frames_total", "counter", "Frames dropped because there was no free packet buffer")
 	FIGURE(tx_errors, "tx_errors_total", "counter", "Frames that the card failed to send")
 	FIGURE(buffers, "buffers", "gauge", "Packet buffers in the worker's pool")
@@ -171,7 +176,8 @@ put_clients(struct metrics *m)
 
 	for (uint32_t i = 0; i < m->workers; i++)
 		all[i] = counters_of(m, i);
-	put_gauge(m, "slipring_connected_clients", counters_open(all, m->workers), "TCP connections of Redis and memcached clients that are open");
+	put_gauge(m, "slipring_connected_clients", counters_open(all, m->workers),
+	    "TCP connections of Redis and memcached clients that are open");
 	exposition_family(&m->e, "slipring_command_duration_seconds", "histogram",
 	    "Seconds from a request's arrival to its answer, including the wait for other nodes; sampled");
 	for (unsigned op = 0; op < OP_NUMBERS; op++) {
@@ -215,14 +221,17 @@ put_process(struct metrics *m)
 	struct process_figures p;
 
 	process_figures(&p);
-	exposition_family(&m->e, "process_cpu_seconds_total", "counter", "Seconds of CPU time that the process used, user and system");
+	exposition_family(&m->e, "process_cpu_seconds_total", "counter",
+	    "Seconds of CPU time that the process used, user and system");
 	exposition_real(&m->e, p.cpu_seconds, NULL);
-	put_gauge(m, "process_resident_memory_bytes", p.resident_bytes, "Bytes of physical memory that the process uses, without huge pages");
+	put_gauge(m, "process_resident_memory_bytes", p.resident_bytes,
+	    "Bytes of physical memory that the process uses, without huge pages");
 	put_gauge(m, "process_virtual_memory_bytes", p.virtual_bytes, "Bytes of virtual memory of the process");
 	put_gauge(m, "process_open_fds", p.open_fds, "File descriptors that are open");
 	put_gauge(m, "process_max_fds", p.max_fds, "File descriptors that the process may open");
 	put_gauge(m, "process_threads", p.threads, "Threads of the process");
-	put_gauge(m, "process_start_time_seconds", p.start_seconds, "Time when the process started, in seconds since 1970-01-01 UTC");
+	put_gauge(m, "process_start_time_seconds", p.start_seconds,
+	    "Time when the process started, in seconds since 1970-01-01 UTC");
 }
 
 static void
@@ -230,7 +239,8 @@ put_http(struct metrics *m, const struct http_figures *http)
 {
 	char status[LABEL_SIZE];
 
-	exposition_family(&m->e, "slipring_http_requests_total", "counter", "HTTP requests to the control plane, by status code");
+	exposition_family(&m->e, "slipring_http_requests_total", "counter",
+	    "HTTP requests to the control plane, by status code");
 	for (int i = 0; i < HTTP_STATUS_MAX; i++) {
 		if (http->by_status[i] == 0 && i != 200)
 			continue;
@@ -241,7 +251,8 @@ put_http(struct metrics *m, const struct http_figures *http)
 	    "HTTP connections closed because the client was too slow");
 	put_total(m, "slipring_http_crowded_out_connections_total", http->crowded_out,
 	    "Idle HTTP connections closed to make room for new ones");
-	exposition_family(&m->e, "slipring_http_request_duration_seconds", "histogram", "Seconds that an HTTP request took, from its header to the last byte of the reply");
+	exposition_family(&m->e, "slipring_http_request_duration_seconds", "histogram",
+	    "Seconds that an HTTP request took, from its header to the last byte of the reply");
 	exposition_durations(&m->e, &http->durations, NULL);
 	put_gauge(m, "slipring_http_connections", http->connections, "HTTP connections that are open");
 }
@@ -264,7 +275,8 @@ put_members(struct metrics *m, const struct cluster_view *cluster)
 
 	for (uint16_t i = 0; i < cluster->count; i++)
 		counts[cluster->members[i].state <= PEER_LEFT ? cluster->members[i].state : 0]++;
-	exposition_family(&m->e, "slipring_cluster_members", "gauge", "Nodes of the cluster by state, including this one");
+	exposition_family(&m->e, "slipring_cluster_members", "gauge",
+	    "Nodes of the cluster by state, including this one");
 	for (uint8_t s = PEER_JOINING; s <= PEER_LEFT; s++) {
 		state_label(s, state);
 		exposition_integer(&m->e, counts[s], (const char *const []){ "state", state, NULL });
@@ -280,8 +292,10 @@ put_peers(struct metrics *m, const struct cluster_view *cluster)
 	    "Failure detector's phi: a node is suspected above cluster.phi_threshold; 0 if others monitor it");
 	for (uint16_t i = 0; i < cluster->count; i++)
 		if (!cluster->members[i].self)
-			exposition_real(&m->e, cluster->members[i].phi, (const char *const []){ "peer", cluster->members[i].id, NULL });
-	exposition_family(&m->e, "slipring_peer_state", "gauge", "1 for the state that the node is in, 0 for the others");
+			exposition_real(&m->e, cluster->members[i].phi,
+			    (const char *const []){ "peer", cluster->members[i].id, NULL });
+	exposition_family(&m->e, "slipring_peer_state", "gauge",
+	    "1 for the state that the node is in, 0 for the others");
 	for (uint16_t i = 0; i < cluster->count; i++)
 		for (uint8_t s = PEER_JOINING; s <= PEER_LEFT && !cluster->members[i].self; s++) {
 			state_label(s, state);
@@ -301,9 +315,12 @@ put_directions(struct metrics *m, const char *name, const char *help, uint64_t i
 static void
 put_counters_of_cluster(struct metrics *m, const struct cluster_counters *counters)
 {
-	put_directions(m, "slipring_cluster_packets_total", "Packets exchanged with other nodes", counters->packets_in, counters->packets_out);
-	put_directions(m, "slipring_cluster_bytes_total", "Bytes exchanged with other nodes", counters->bytes_in, counters->bytes_out);
-	exposition_family(&m->e, "slipring_cluster_refused_packets_total", "counter", "Packets on the cluster's port that failed authentication, by reason");
+	put_directions(m, "slipring_cluster_packets_total", "Packets exchanged with other nodes",
+	    counters->packets_in, counters->packets_out);
+	put_directions(m, "slipring_cluster_bytes_total", "Bytes exchanged with other nodes", counters->bytes_in,
+	    counters->bytes_out);
+	exposition_family(&m->e, "slipring_cluster_refused_packets_total", "counter",
+	    "Packets on the cluster's port that failed authentication, by reason");
 	for (int v = ENVELOPE_OK + 1; v < ENVELOPE_VERDICT_COUNT; v++)
 		exposition_integer(&m->e, counters->refused[v],
 		    (const char *const []){ "reason", envelope_verdict_name((enum envelope_verdict)v), NULL });
@@ -327,10 +344,12 @@ put_replicas(struct metrics *m, const struct api_view *view)
 	    "Hash slots that this node leads and in which the replica is in sync")
 	PUT_REPLICAS(m, view, "slipring_replica_missing_slots", exposition_integer, replica->missing,
 	    "Hash slots that this node leads and in which the replica still needs a resync")
-	PUT_REPLICAS(m, view, "slipring_replica_lag_writes", exposition_integer, replica->lag, "Writes that the replica has not acknowledged")
+	PUT_REPLICAS(m, view, "slipring_replica_lag_writes", exposition_integer, replica->lag,
+	    "Writes that the replica has not acknowledged")
 	PUT_REPLICAS(m, view, "slipring_replica_lag_seconds", exposition_real, (double)replica->lag_ns / NS_PER_SEC,
 	    "Seconds since the replica's last acknowledgement while writes wait for it; 0 if none are waiting")
-	PUT_REPLICAS(m, view, "slipring_replica_fill_ratio", exposition_real, replica->missing ? (double)replica->permille / 1000 : 1,
+	PUT_REPLICAS(m, view, "slipring_replica_fill_ratio", exposition_real,
+	    replica->missing ? (double)replica->permille / 1000 : 1,
 	    "Progress of the replica's resync, from 0 to 1; 1 if it lacks no keys")
 }
 
@@ -362,8 +381,10 @@ put_cluster(struct metrics *m, const struct api_view *view)
 
 	put_gauge(m, "slipring_cluster_epoch", cluster->epoch,
 	    "Number of the current topology, which assigns keys to nodes; 0 if there is none yet");
-	put_gauge(m, "slipring_cluster_ring_size", cluster->ring_size, "Sum of the weights (virtual_nodes) of all nodes that own keys");
-	exposition_family(&m->e, "slipring_cluster_phase", "gauge", "1 for the phase that this node is in (joining, member, draining and so on), 0 for the others");
+	put_gauge(m, "slipring_cluster_ring_size", cluster->ring_size,
+	    "Sum of the weights (virtual_nodes) of all nodes that own keys");
+	exposition_family(&m->e, "slipring_cluster_phase", "gauge",
+	    "1 for the phase that this node is in (joining, member, draining and so on), 0 for the others");
 	for (int phase = CORE_JOINING; phase <= CORE_REFUSED; phase++)
 		exposition_integer(&m->e, view->now.phase == (enum core_phase)phase,
 		    (const char *const []){ "phase", core_phase_name((enum core_phase)phase), NULL });
@@ -391,7 +412,8 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	for (uint32_t i = 0; i < WORKER_MAX; i++)
 		snprintf(m.labels[i], sizeof m.labels[i], "%u", i);
 	exposition_family(&m.e, "slipring_build_info", "gauge", "Always 1; the labels name the release and the node");
-	exposition_integer(&m.e, 1, (const char *const []){ "version", SLIPRING_VERSION, "node", config->config->node_id, NULL });
+	exposition_integer(&m.e, 1,
+	    (const char *const []){ "version", SLIPRING_VERSION, "node", config->config->node_id, NULL });
 	put_counters(&m);
 	put_core(&m);
 	put_drops(&m);

@@ -21,7 +21,10 @@
 #include "slipringd/core/sender.h"
 #include "sock/sock.h"
 
-/* Who has no CPU of its own has its rounds between the worker's, one to each that is idle, or to a few: the control core (slipringd/core/node.h). */
+/*
+ * The control core, if it has no CPU of its own (slipringd/core/node.h). It runs one round after each idle round of the
+ * worker, or after a few busy ones.
+ */
 struct worker_guest {
 	bool (*round)(void *context);       /* whether there was anything to do; NULL: there is no guest */
 	uint32_t (*wait_us)(void *context); /* how long there is nothing to do unless mail comes */
@@ -113,8 +116,8 @@ void worker_destroy(struct worker *worker) ON_MAIN;
 int worker_main(void *argument); /* returns 0 after worker_stop */
 void worker_stop(struct worker *worker);
 /*
- * A node that stops ends its connections first: tcp_stop(), round by round. Any thread. False: the worker has not looked at them since; else *left
- * is how many are left.
+ * A node that stops ends its connections first: tcp_stop(), round by round. Any thread. False: the worker has not
+ * looked at them since; else *left is how many are left.
  */
 bool worker_close(struct worker *worker, enum tcp_stopping how, uint32_t *left);
 
