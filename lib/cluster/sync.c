@@ -47,7 +47,7 @@ sync_begin(struct authority *authority)
 	memset(sync->seen, 0, sizeof sync->seen);
 	sync->has_empty_slots = false;
 	if (table->copied && memchr(table->marks->synced, 0, sizeof table->marks->synced))
-		for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 			if (ring_in_sync_is_emptied(table->marks, slot)) {
 				slot_set_add(&sync->emptied, slot);
 				sync->has_empty_slots = true;

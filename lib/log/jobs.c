@@ -17,7 +17,7 @@ own_part(const struct recorder *recorder, uint32_t worker, const void *bytes)
 	struct slot_set slots;
 
 	memcpy(&slots, bytes, sizeof slots);
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		if (!is_own(recorder, worker, slot))
 			slot_set_remove(&slots, slot);
 	return slots;
@@ -67,7 +67,7 @@ cancel_in_snapshot(struct recorder *recorder, const struct slot_set *slots)
 static void
 set_states(struct recorder *recorder, const struct slot_set *slots, enum slot_grade grade)
 {
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_set_has(slots, slot))
 			log_slots_set(recorder->config.slots, slot, (struct slot_state){ .grade = (uint8_t)grade });
 }
@@ -79,7 +79,7 @@ log_cleared(struct recorder *recorder, const struct slot_set *slots)
 	struct writer out;
 	uint8_t *record;
 
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_set_has(slots, slot))
 			log_slots_unfence(recorder->config.slots, slot);
 	if (!recorder_is_recording(recorder) || MUTATED(&recorder->config, CLEAR_NOT_LOGGED))

@@ -32,7 +32,7 @@ log_slots_load(struct log_slots *slots, const struct log_block *block)
 void
 log_slots_end_load(struct log_slots *slots, const struct log_manifest *manifest, bool has_tail)
 {
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		struct slot_state state = slots->states[slot];
 
 		if (slot_set_has(&manifest->cancelled, slot))
@@ -75,7 +75,7 @@ log_slots_unfence(struct log_slots *slots, uint16_t slot)
 void
 log_slots_begin_again(struct log_slots *slots)
 {
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		log_slots_unfence(slots, slot);
 		note_change(slots, slot);
 	}

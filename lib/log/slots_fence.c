@@ -11,7 +11,7 @@ log_slots_compose_fence(struct log_slots *slots, const struct store *store, stru
 	if (stamp == slots->fences_seen)
 		return false;
 	memset(&fenced, 0, sizeof fenced);
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		uint64_t fence = store_fence_of(store, slot);
 
 		if (fence <= slots->fences[slot] || (flush.version != 0 && fence != flush.version))

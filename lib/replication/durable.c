@@ -180,7 +180,7 @@ replication_compose_report(const struct replication *repl, struct writer *out)
 {
 	const struct slot_state *states = repl->durable.states, *previous = NULL;
 
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (!slot_set_has(&repl->durable.offered, slot) || states[slot].grade == SLOT_UNUSABLE)
 			continue;
 		slot_state_compose(out, slot, &states[slot], previous);

@@ -89,7 +89,7 @@ struct repl_mail *repl_mail_take(struct replication *repl, enum repl_job_kind ki
 void repl_mail_send(struct replication *repl, struct repl_mail *mail, uint32_t worker);
 void repl_mail_give(struct replication *repl, struct repl_mail *mail);
 /* Goes on after a job that has returned, and that the log has if it needs it. */
-void repl_on_job_done(struct replication *repl, struct repl_mail *mail);
+void repl_on_job_done(struct replication *repl, struct repl_mail *returned);
 
 /* resync.c: read buffers, which anti-entropy, read repair and hot keys use too */
 

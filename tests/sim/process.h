@@ -41,13 +41,13 @@ struct process_config {
 
 struct process {
 	struct node_logic logic;
+	struct counters counters;
 	struct process_config config;
 	struct sim *sim;
-	uint16_t node;
 	struct workers workers;
-	struct counters counters;
 	struct thread core;        /* unless it is hosted */
 	struct host host;
+	uint16_t node;
 	bool core_in_round;
 	uint64_t core_due_ns;      /* by the node's clock */
 	struct cluster_event commands[PROCESS_COMMANDS_MAX];

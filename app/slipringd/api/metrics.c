@@ -142,7 +142,7 @@ put_store(struct metrics *m)
 static void
 put_ports(struct metrics *m)
 {
-	struct port_info info[WORKER_MAX];
+	struct port_info info[WORKER_MAX] = { 0 };
 
 	for (uint32_t i = 0; i < m->workers; i++)
 		node_port_info(m->config->node, i, &info[i]);
@@ -277,7 +277,7 @@ put_members(struct metrics *m, const struct cluster_view *cluster)
 		counts[cluster->members[i].state <= PEER_LEFT ? cluster->members[i].state : 0]++;
 	exposition_family(&m->e, "slipring_cluster_members", "gauge",
 	    "Nodes of the cluster by state, including this one");
-	for (uint8_t s = PEER_JOINING; s <= PEER_LEFT; s++) {
+	for (uint32_t s = PEER_JOINING; s <= PEER_LEFT; s++) {
 		state_label(s, state);
 		exposition_integer(&m->e, counts[s], (const char *const []){ "state", state, NULL });
 	}

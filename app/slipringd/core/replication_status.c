@@ -25,7 +25,7 @@ replication_status_awaits_disks(const struct cluster_view *cluster, const struct
 {
 	if (!cluster->has_disks || census->dormant > 0)
 		return cluster->has_disks;
-	for (uint16_t i = 0; i < RING_MEMBERS_MAX; i++)
+	for (uint32_t i = 0; i < RING_MEMBERS_MAX; i++)
 		if (census->synced[i] > 0)
 			return false;
 	return census->under_replicated > census->vacant;
