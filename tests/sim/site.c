@@ -18,7 +18,28 @@ narrate(const struct site *site, uint16_t node, const char *what)
 		printf("%10.3f n%u %s\n", (double)site->sim->now_ns / 1e9, node + 1u, what);
 }
 
+static void
+narrate_grades(const struct site *site, uint16_t node)
+{
+	uint32_t counts[SLOT_COMPLETE + 1] = { 0 };
+
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		counts[site->machines[node].storage->config.slots->states[slot].grade]++;
+	printf("%10.3f n%u has loaded %u complete slots, and a prefix of %u\n", (double)site->sim->now_ns / 1e9,
+	    node + 1u, counts[SLOT_COMPLETE], counts[SLOT_PREFIX]);
+}
+
 /* --- tables ----------------------------------------------------------------------------------- */
+
+/* If no node remembers a table, the nodes cannot know that they are not a new cluster. */
+static bool
+is_bootstrap(const struct sim *sim, const struct authority_table *table)
+{
+	for (size_t i = 0; i < sim->proposal_count; i++)
+		if (sim->proposals[i].digest == table->digest)
+			return sim->proposals[i].base == 0;
+	return false;
+}
 
 static void
 on_table(struct sim *sim, const struct authority_table *table)
@@ -31,7 +52,7 @@ on_table(struct sim *sim, const struct authority_table *table)
 	site->epoch = table->ring.epoch;
 	site->rollbacks = table->rollbacks;
 	if (audit_table(&site->audit, table->marks, has_rollbacks) && site->audit.acknowledged > 0 && !accepts_loss &&
-	    (site->config.mode == PERSISTENCE_ALWAYS ||
+	    ((site->config.mode == PERSISTENCE_ALWAYS && !is_bootstrap(sim, table)) ||
 	    !(site->may_empty || (site->may_roll_back && site->config.empties_on_rollback))))
 		sim_fail(sim, "epoch %llu declares a slot empty without cause", (unsigned long long)site->epoch);
 	site->was_dormant |= site->audit.clients[0].is_dormant;
@@ -97,6 +118,8 @@ site_start(struct site *site, uint16_t node)
 	stack_set_storage(sim, node, machine->runs_without_persistence ? NULL : machine->storage);
 	sim_start(sim, node);
 	audit_node_started(sim, node);
+	if (sim->verbose && !machine->runs_without_persistence)
+		narrate_grades(site, node);
 }
 
 /* Writes that healthy disks have had time to sync must survive whatever follows. */
@@ -190,7 +213,10 @@ supervise(struct site *site, uint16_t node)
 	begin_trouble(site);
 	if (process->config.storage)
 		process_save(process);
-	end_process(site, node);
+	if (site->machines[node].storage->disk.dead)
+		site_cut_power(site, node);
+	else
+		end_process(site, node);
 }
 
 /* --- disks ------------------------------------------------------------------------------------ */
@@ -360,6 +386,8 @@ site_verify(struct site *site)
 {
 	struct sim *sim = site->sim;
 
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		site_cut_power_within(site, i, 0);
 	site_await_complete(site);
 	site_run(site, 10 * SITE_STEP_NS);
 	site_settle(site);

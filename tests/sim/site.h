@@ -74,7 +74,7 @@ void site_stop(struct site *site, uint16_t node);
 void site_order(struct site *site, uint16_t node, enum repl_report_flag order);
 /* A running node's disk fails so many operations, until this is called with 0 or the process ends. */
 void site_fail_disk(struct site *site, uint16_t node, uint32_t percent);
-/* The power fails during one of the disk's next operations. */
+/* The power fails during this one of the disk's next operations; 0: it does not. */
 void site_cut_power_within(struct site *site, uint16_t node, uint32_t operations);
 /* A node's syncs take this long; 0: as usual. */
 void site_slow_disk(struct site *site, uint16_t node, uint64_t sync_ns);
