@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "cli.h"
 #include "proto/level.h"
@@ -63,7 +64,7 @@ static const struct option_spec specs[] = {
 	{ 'L', 'f', "follow", NULL, "keep printing new events until Ctrl-C" },
 	{ 'm', 'm', "limit", "N", "list at most N keys" },
 	{ 'O', 'O', "once", NULL, "print one table and exit" },
-	{ '9', 'O', "overwrite", NULL, "restore into a target that has keys, and replace their values" },
+	{ '5', 'O', "overwrite", NULL, "restore into a target that has keys, and replace their values" },
 	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` shows" },
 	{ 'W', 'w', "workers", "N", "workers of the node; default: as many as CPUs and device allow" },
 	{ 'Z', 'm', "memory", "SIZE", "the node's memory for items, used to reserve huge pages; default 256M" },
@@ -278,7 +279,7 @@ take_many(struct cli *cli, int letter, const char *text)
 	case 'w': return take_u32(cli, "window", text, 1, SLIPRING_WINDOW_MAX, &cli->window);
 	case 'i': return take_time(cli, "interval", text, 100, 3600000, &cli->interval_ms);
 	case 'O': return cli->once = true;
-	case '9': return cli->overwrite = true;
+	case '5': return cli->overwrite = true;
 	default: return take_bench(cli, letter, text);
 	}
 }
@@ -395,6 +396,8 @@ fill_getopt(const struct cli *cli, struct option *longs, char *shorts)
 		*shorts++ = '+';
 	*shorts++ = ':';
 	for (int i = 0; i < SPEC_COUNT; i++) {
+		for (int k = 0; k < i; k++)
+			CHECK(specs[k].letter != specs[i].letter); /* or one option would act as the other */
 		longs[i] = (struct option){ specs[i].name, specs[i].argument ? required_argument : no_argument, NULL,
 			LONG + i };
 		if (spec_of_flag(cli, specs[i].flag) != i)
