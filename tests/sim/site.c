@@ -49,6 +49,11 @@ on_table(struct sim *sim, const struct authority_table *table)
 
 	if (table->ring.epoch <= site->epoch || !table->has_disks)
 		return;
+	/* The volumes of the former cluster would bring that one back, which no node could tell from a restart. */
+	for (uint16_t i = 0; is_bootstrap(sim, table) && i < site->config.nodes; i++) {
+		storage_destroy(site->machines[i].unmounted);
+		site->machines[i].unmounted = NULL;
+	}
 	site->epoch = table->ring.epoch;
 	site->rollbacks = table->rollbacks;
 	if (audit_table(&site->audit, table->marks, has_rollbacks) && site->audit.acknowledged > 0 && !accepts_loss &&
