@@ -234,8 +234,8 @@ check_absent(struct sim *sim, struct audit_client *client, struct audit_key *key
 		return;
 	if (key->delete.fate == AUDIT_UNKNOWN && !client->rolled_back && !client->emptied)
 		key->delete = (struct audit_write){ .fate = AUDIT_DONE };
-	else if (key->delete.fate == AUDIT_UNKNOWN) /* the SET or the DELETE explains it */
-		key->set.fate = AUDIT_DISCARDED;
+	else if (key->delete.fate == AUDIT_UNKNOWN) /* the SET was lost, or the DELETE was executed */
+		key->set.fate = AUDIT_UNKNOWN;
 	else if (key->delete.fate != AUDIT_DONE)
 		note_loss(sim, client, &key->set, "SET", name);
 }

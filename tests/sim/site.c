@@ -9,6 +9,7 @@
 #define COMPLETE_NS_MAX (40 * NS_PER_SEC)
 #define CAUSES_LAPSE_NS (500 * NS_PER_MS)
 #define SYNC_MAX_NS (8 * NS_PER_MS)
+#define IN_FLIGHT_NS (20 * NS_PER_MS)    /* an acknowledgement may still be on its way when a replica fails */
 #define SYNCED_AFTER_NS (60 * NS_PER_MS) /* mode batch: the sync interval and two syncs, with a margin */
 
 static void
@@ -140,7 +141,7 @@ begin_trouble(struct site *site)
 			site->troubled_ns = now_ns + NS_PER_SEC;
 	}
 	if (site->config.mode == PERSISTENCE_BATCH && site->stall_gap_ns == 0 && now_ns > SYNCED_AFTER_NS)
-		audit_make_durable(&site->audit, site->troubled_ns, now_ns - SYNCED_AFTER_NS);
+		audit_make_durable(&site->audit, site->troubled_ns + IN_FLIGHT_NS, now_ns - SYNCED_AFTER_NS);
 	if (site->troubled_ns < now_ns)
 		site->troubled_ns = now_ns;
 	site->incomplete_ns = now_ns;
