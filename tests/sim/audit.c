@@ -27,13 +27,6 @@ audit_open(struct audit *audit, uint64_t seed)
 
 /* --- writes ----------------------------------------------------------------------------------- */
 
-static bool
-is_refusal(uint8_t status)
-{
-	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
-	    status == OP_STATUS_STALE_BOOT || status == OP_STATUS_NO_DURABILITY;
-}
-
 static void
 on_answer(struct sim *sim, uint32_t node, struct call *call, const struct native_result *result)
 {
@@ -59,10 +52,10 @@ on_answer(struct sim *sim, uint32_t node, struct call *call, const struct native
 		*write = (struct audit_write){ sim->now_ns, ++client->acknowledged, AUDIT_DONE,
 			client->wants_durability || audit->all_durable };
 		audit->acknowledged++;
-	} else if (is_refusal(result->status) && write->fate == AUDIT_DONE) {
+	} else if (calls_is_refusal(result->status) && write->fate == AUDIT_DONE) {
 		sim_fail(sim, "a write of client %u was executed, and answered %s", call->number,
 		    op_status_name(result->status));
-	} else if (is_refusal(result->status)) {
+	} else if (calls_is_refusal(result->status)) {
 		write->fate = AUDIT_REFUSED;
 	}
 }

@@ -137,12 +137,11 @@ drop_answer_and_retry(struct calls *calls, struct call *call)
 	return send_frame(calls, call);
 }
 
-/* Returns whether the status means that this attempt was not executed. */
-static bool
-is_refusal(uint8_t status)
+bool
+calls_is_refusal(uint8_t status)
 {
 	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
-	       status == OP_STATUS_STALE_BOOT;
+	       status == OP_STATUS_STALE_BOOT || status == OP_STATUS_NO_DURABILITY;
 }
 
 /* The reply carries a result, or a new cookie with which the request must be sent again. */
@@ -169,10 +168,10 @@ calls_reply(struct calls *calls, const struct reply *reply)
 		    header.sequence);
 	}
 	if (drop_answer_and_retry(calls, call)) {
-		call->in_doubt |= !is_refusal(result.status);
+		call->in_doubt |= !calls_is_refusal(result.status);
 		return;
 	}
-	if (call->in_doubt && is_refusal(result.status)) /* as libslipring does (lane_receive.c) */
+	if (call->in_doubt && calls_is_refusal(result.status)) /* as libslipring does (lane_receive.c) */
 		result.status = OP_STATUS_OUTCOME_UNKNOWN;
 	end_call(calls, call, &result);
 }

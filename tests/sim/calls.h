@@ -42,6 +42,9 @@ struct calls {
  */
 struct call *calls_send(struct calls *calls, struct now now, struct request *request, uint64_t client, uint64_t drawn);
 
+/* Returns whether the status means that this attempt was not executed. */
+bool calls_is_refusal(uint8_t status);
+
 /* Callbacks for the workers: a frame leaves for the client, or a mail returns to the process. */
 void calls_reply(struct calls *calls, const struct reply *reply);
 void calls_home(struct calls *calls, struct mail *mail);
