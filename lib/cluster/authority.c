@@ -10,7 +10,7 @@
 
 #define URGENT_TICK_NS (5 * NS_PER_MS) /* requests wait for the next table */
 
-enum { ROUNDS_APART = 64 }; /* so many processes in a row with the same disk share no round */
+enum { ROUNDS_APART = 64 }; /* the number of consecutive processes of a disk whose rounds differ */
 
 static int
 ballot_compare(struct authority_ballot a, struct authority_ballot b)

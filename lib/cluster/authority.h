@@ -191,7 +191,7 @@ void authority_part(struct authority *authority, const struct members *members, 
 void authority_marks(struct authority *authority, const struct members *members, uint64_t now_ns, const struct peer_in_sync *part,
     bool committed, struct authority_out *out);
 
-/* What this node had after so many `changes` is on its disk. */
+/* The votes are on this node's disk up to the given count of `changes`. */
 void authority_saved(struct authority *authority, const struct members *members, uint64_t now_ns, uint64_t changes,
     struct authority_out *out);
 

@@ -72,7 +72,7 @@ void site_cut_power(struct site *site, uint16_t node);
 void site_stop(struct site *site, uint16_t node);
 /* Gives the operator's order to a running node. */
 void site_order(struct site *site, uint16_t node, enum repl_report_flag order);
-/* A running node's disk fails so many operations, until this is called with 0 or the process ends. */
+/* A running node's disk fails `percent` of its operations, until this is called with 0 or the process ends. */
 void site_fail_disk(struct site *site, uint16_t node, uint32_t percent);
 /* The power fails during this one of the disk's next operations; 0: it does not. */
 void site_cut_power_within(struct site *site, uint16_t node, uint32_t operations);
