@@ -4,6 +4,10 @@ FLAVOUR ?= release
 # Builds for different CPUs need folders of their own.
 OUT := build
 BUILD := $(OUT)/$(FLAVOUR)
+FLAVOURS := release dev asan tsan fuzz cover profile train
+$(if $(filter $(FLAVOUR),$(FLAVOURS)),,$(error there is no FLAVOUR '$(FLAVOUR)'; use one of: $(FLAVOURS)))
+# Tests, the lab and the other scripts take their programs from here.
+export SLIPRING_BUILD := $(abspath $(BUILD))
 Q := $(if $(V),,@)
 # What is made, and a folder for it. Make does both itself: a process each for every file were a tenth of a build.
 say = $(if $(V),,$(info $()  $(1)	$(2)))
@@ -49,7 +53,8 @@ endif
 ifneq ($(filter release profile,$(FLAVOUR)),)
   LTO := -flto=auto -ffat-lto-objects
 endif
-ifeq ($(FLAVOUR),pure)
+# The development build: no profile and no link-time optimization, so that a change is rebuilt in seconds.
+ifeq ($(FLAVOUR),dev)
   OPT := -O1 -g1
   CFLAGS_tests_unit := -O0
 endif
@@ -76,7 +81,7 @@ include scripts/install.mk
 
 # What is not installed is named before a compiler stumbles over it. `make run` and `make test` install it.
 ifeq ($(MAKELEVEL),0)
-  GROUP := $(if $(filter check,$(MAKECMDGOALS)),test,$(if $(filter all install,$(MAKECMDGOALS)),build))
+  GROUP := $(if $(filter check t,$(MAKECMDGOALS)),test,$(if $(filter all install,$(MAKECMDGOALS)),build))
   LACKS := $(if $(GROUP),$(shell scripts/deps --lacks $(GROUP) $(if $(filter install,$(MAKECMDGOALS)),scdoc)))
   $(if $(LACKS),$(error $(LACKS). This installs all that is missing (as root): scripts/deps $(GROUP)))
 endif
@@ -84,7 +89,7 @@ endif
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' Makefile scripts/*.mk
 	@echo
-	@echo "  V=1 shows commands; FLAVOUR=asan|tsan|fuzz|cover builds into build/FLAVOUR"
+	@echo "  V=1 shows commands; FLAVOUR=dev|asan|tsan|fuzz|cover builds into build/FLAVOUR"
 
 # Only programs that have sources.
 PROGRAMS := $(foreach p,slipringd slipring,$(if $(wildcard app/$(p)/*.c),$(BUILD)/$(p)))
@@ -95,6 +100,7 @@ all: $(PROGRAMS) ## build the daemon and the CLI
 
 # Only root can make the lab. Other users get nodes on the kernel's sockets.
 ROOT := $(filter 0,$(shell id -u))
+NAME_BUILD := $(if $(filter-out build/release,$(BUILD)),echo "First: export SLIPRING_BUILD=$(SLIPRING_BUILD)")
 
 run: ## install what is missing, build, and start one node: on a virtual NIC as root, otherwise on loopback
 	@scripts/deps build
@@ -104,6 +110,7 @@ ifeq ($(ROOT),)
 else
 	@scripts/lab up
 	@echo
+	@$(NAME_BUILD)
 	@echo "Try:   scripts/lab exec slipring set greeting hello"
 	@echo "       scripts/lab exec slipring get greeting"
 	@echo "       scripts/lab exec slipring stats"
@@ -122,6 +129,7 @@ ifeq ($(ROOT),)
 else
 	@scripts/lab up --cluster --nodes $(NODES) --rf $(or $(RF),3) --persistence batch
 	@echo
+	@$(NAME_BUILD)
 	@echo "Try:   TOKEN=dev-token"
 	@echo "       curl -H \"Authorization: Bearer \$$TOKEN\" -X PUT --data 'world' http://localhost:8081/v1/cache/greeting"
 	@echo "       curl -H \"Authorization: Bearer \$$TOKEN\" http://localhost:808$(NODES)/v1/cache/greeting"
@@ -146,13 +154,14 @@ NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
 include scripts/sim.mk
 include scripts/tcp.mk
 include scripts/container.mk
+include scripts/needs.mk
 CHECKS := layers purity length headers docs words requirements lint
 PYTEST := /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
 
-# Its parts run side by side and print when they end. One build (pure, -O1) serves the purity
+# Its parts run side by side and print when they end. One build (dev) serves the purity
 # check and the unit tests; `make test` runs the latter again as released.
 check: ## the fast checks, about a minute: source rules, unit tests, thread roles
-	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=pure check-unit check-roles check-rules
+	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules
 
 check-rules: pure $(BUILD)/gen/pmds.def
 	@scripts/run-checks $(CHECKS) && $(PYTEST) tests/checks
@@ -180,21 +189,21 @@ unit: $(UNIT) ## unit tests, two programs at a time (TEST_JOBS)
 dpdk: $(DPDK_TESTS) ## tests of the code that uses DPDK: lib/io and the leaf files of lib/LAYERS
 	@scripts/run-tests $(DPDK_TESTS)
 
-differential: $(DIFFERENTIAL) $(LOOPBACK_NODE) ## replies compared with memcached's and Redis', byte for byte
-	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/differential
+differential: $(call needs,tests/differential/) ## replies compared with memcached's and Redis', byte for byte
+	@$(PYTEST) tests/differential
 
 LATE := $(patsubst %,$(BUILD)/tests/unit/test_%,conversation memcached_conversation serve stream stream_cluster)
 late-commits: export SLIPRING_TEST_COMMIT_DELAY := 3
 late-commits: $(LATE) $(DIFFERENTIAL) $(LOOPBACK_NODE) $(SIM) ## protocol and differential tests again, with commits delayed as by replication
 	@scripts/run-tests $(LATE)
 	@$(SIM) streams 200000 10
-	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/differential --conversations 20 -k 'three_workers and not long and not connections_end'
+	@$(PYTEST) tests/differential --conversations 20 -k 'three_workers and not long and not connections_end'
 
-python: $(BUILD)/slipring $(CLIENT_SO) $(LOOPBACK_NODE) ## tests of the Python package and of the command line client
-	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/python
+python: $(call needs,tests/python/) ## tests of the Python package and of the command line client
+	@$(PYTEST) tests/python
 
 python-cli: $(BUILD)/slipring $(LOOPBACK_NODE)
-	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/python -k 'test_cli or test_connections'
+	@$(PYTEST) tests/python -k 'test_cli or test_connections'
 
 asan: ## unit, DPDK and command line tests, and many connections, under address and undefined-behaviour sanitizers
 	@$(MAKE) --no-print-directory FLAVOUR=asan unit
@@ -244,24 +253,24 @@ fuzz-slice:
 SYSTEM_SHORT := $(patsubst %,tests/system/test_%.py,addresses api auth backup cli clients_redis clients_table cluster \
   config consistency data_path durable footprint forward full_cache hashes library memcached \
   cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking)
-SYSTEM_PROGRAMS := all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL)
+SYSTEM := $(sort $(wildcard tests/system/test_*.py))
 
-system: $(SYSTEM_PROGRAMS) ## all tests with real nodes; those in the lab need root
+system: $(call needs,$(SYSTEM)) ## all tests with real nodes; those in the lab need root
 	@$(PYTEST) tests/system
 
-system-short: $(SYSTEM_PROGRAMS)
+system-short: $(call needs,$(SYSTEM_SHORT))
 	@$(PYTEST) $(SYSTEM_SHORT) tests/system/test_nothing_left.py
 
-system-long: $(SYSTEM_PROGRAMS)
+system-long: $(call needs,$(SYSTEM))
 	@$(PYTEST) tests/system $(SYSTEM_SHORT:%=--ignore=%)
 
 test-cluster: all ## two scripts against a fresh cluster: its HTTP API, and recovery from a killed node
 	@scripts/tests/run
 
-drill: all ## fault drills on a cluster: kill, stop, partition, loss, attacks; NAME=kill runs one
+drill: all $(CLIENT_SO) ## fault drills on a cluster: kill, stop, partition, loss, attacks; NAME=kill runs one
 	@scripts/drill $(or $(NAME),all)
 
-drill-slice: all
+drill-slice: all $(CLIENT_SO)
 	@scripts/drill slice
 
 pure: $(call obj,$(pure_src))
@@ -280,7 +289,7 @@ cover: ## line coverage of the unit and DPDK tests
 
 profile: ## flame graph of a node under load: build/profile.svg
 	@$(MAKE) --no-print-directory -s FLAVOUR=profile all
-	@scripts/profile
+	@SLIPRING_BUILD=$(abspath $(OUT)/profile) scripts/profile
 
 drills: all ## real PCI drivers in an emulated machine, and every drill of a cluster; the result is kept in tests/results
 	@scripts/deps drills

@@ -7,7 +7,7 @@ CLIENT_PIC := $(patsubst %.c,$(BUILD)/$(if $(PIC),obj,pic)/%.o,$(CLIENT_SRC))
 LOOPBACK_NODE := $(BUILD)/tests/tools/loopback_node
 EXAMPLES := $(patsubst doc/examples/%.c,$(BUILD)/examples/%,$(wildcard doc/examples/*.c))
 
-ifeq ($(FLAVOUR),release)
+ifneq ($(filter release dev,$(FLAVOUR)),)
 # One relocatable object, so that the library's own calls stay resolved when all
 # other names become local; applications may then have a lane_open of their own.
 $(LIBCLIENT): scripts/client.mk
@@ -58,5 +58,3 @@ client: $(LIBCLIENT) $(CLIENT_SO) $(BUILD)/slipring.pc $(EXAMPLES) ## the client
 # Tests of the client start these.
 CLIENT_TESTS := $(patsubst tests/unit/%.c,$(BUILD)/tests/unit/%,$(wildcard tests/unit/test_client*.c tests/unit/test_cli*.c))
 $(CLIENT_TESTS): | $(LOOPBACK_NODE) $(CLIENT_SO) $(EXAMPLES) $(BUILD)/slipring
-
-system: $(EXAMPLES)

@@ -15,4 +15,4 @@ containers: ## build the image, run Compose file and chart from it, validate bot
 	@scripts/keep containers - scripts/container/check $(PROGRAMS_FROM)
 
 containers-slice: all
-	@SLIPRING_BUILD=$(BUILD) $(PYTEST) tests/container/test_files.py
+	@$(PYTEST) tests/container/test_files.py

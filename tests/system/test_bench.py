@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from clients import have
+from nodes import BUILD
 from rack import need_root
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -41,7 +42,8 @@ def rows(text):
 
 
 def test_the_next_build_uses_the_counts_of_a_new_training(programs):
-    plan = subprocess.run(["make", "-n", "-W", "build/train/done", "build/release/slipringd"], cwd=ROOT, text=True, capture_output=True)
+    plan = subprocess.run(["make", "-n", "-W", "build/train/done", "FLAVOUR=release", "build/release/slipringd"],
+                          cwd=ROOT, text=True, capture_output=True)
     assert re.search(r"-fprofile-use .*lib/serve/serve_run\.c", plan.stdout), plan.stderr
 
 
@@ -112,7 +114,7 @@ def test_a_node_with_and_without_its_cluster(programs):
 
 @pytest.mark.parametrize("part, loads", [("transport", ("echo service", "GET", "SET")), ("tcp", ("GET, RESP", "SET, RESP", "connection, GET, end"))])
 def test_two_builds_take_turns_in_slices(programs, tmp_path, part, loads):
-    (tmp_path / "slipringd").symlink_to(f"{ROOT}/build/release/slipringd")
+    (tmp_path / "slipringd").symlink_to(f"{BUILD}/slipringd")
     before = pages()
     table = rows(bench(part, "--beside", str(tmp_path)))
     for load in loads:
@@ -125,8 +127,8 @@ def test_two_builds_take_turns_in_slices(programs, tmp_path, part, loads):
 def test_failover_beside_another_build(programs, tmp_path):
     need_root()
     started = tmp_path / "started"
-    (tmp_path / "slipring").symlink_to(f"{ROOT}/build/release/slipring")
-    (tmp_path / "slipringd").write_text(f'#!/bin/sh\necho >>{started}\nexec {ROOT}/build/release/slipringd "$@"\n')
+    (tmp_path / "slipring").symlink_to(f"{BUILD}/slipring")
+    (tmp_path / "slipringd").write_text(f'#!/bin/sh\necho >>{started}\nexec {BUILD}/slipringd "$@"\n')
     (tmp_path / "slipringd").chmod(0o755)
     said = bench("replication", "--kills", "1", "--beside", str(tmp_path))
     ours, theirs = map(float, re.findall(r"were not acknowledged for +(\d+)", said))
@@ -157,7 +159,7 @@ def test_a_flame_graph_shows_the_workers_code(programs, tmp_path):
     need_root()
     have("perf")
     done = subprocess.run([f"{ROOT}/scripts/profile", "-s", "1", "-o", tmp_path / "profile.svg"], text=True, capture_output=True, timeout=120,
-                          env={**os.environ, "SLIPRING_BUILD": f"{ROOT}/build/release"})
+                          env={**os.environ, "SLIPRING_BUILD": BUILD})
     assert done.returncode == 0, done.stderr
     assert re.search(r"<title>(worker|serve|net)_[\w.]+: \d+ samples", (tmp_path / "profile.svg").read_text())
 

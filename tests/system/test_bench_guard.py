@@ -66,7 +66,6 @@ def test_only_the_measured_server_runs():
 
 def test_a_run_beside_other_work_fails_and_keeps_no_figures(tmp_path):
     need_root()
-    subprocess.run(["make", "-s", "bench-programs"], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
 
     def run(*arguments):
         return subprocess.run([f"{ROOT}/bench/run", "pingpong", "--seconds", "0.1", "--repeat", "1", *arguments],

@@ -7,10 +7,9 @@ import time
 
 import pytest
 
+from nodes import DAEMON
 from rack import need_root
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-DAEMON = os.path.join(ROOT, "build/release/slipringd")
 PREFIX = f"thin{os.getpid()}"
 
 
