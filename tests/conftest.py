@@ -1,11 +1,29 @@
-"""Adds what pytest counted to the tally of `make test` (scripts/run-all), and names what it skipped."""
+"""Makes pytest a suite of scripts/run-all: fixed seeds, timed tests, the tally, and the names of skipped tests."""
 import collections
 import os
+import random
 import signal
 
+import pytest
 
-def pytest_configure():
+os.environ["TEST_SEED"] = os.environ.get("TEST_SEED") or "1"
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "timed: fails if the machine stalls, so `make test` leaves it out")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # fixtures take away what they made, as after Ctrl-C
+
+
+def pytest_collection_modifyitems(config, items):
+    if os.environ.get("TEST_TIMED") == "no":
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("timed")])
+        items[:] = [item for item in items if not item.get_closest_marker("timed")]
+
+
+@pytest.fixture(autouse=True)
+def seeded_random(request):
+    """A test draws the same numbers whether it runs alone or after others."""
+    random.seed(f"{os.environ['TEST_SEED']} {request.node.name}")
 
 
 def report_skips(terminalreporter):

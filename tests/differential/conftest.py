@@ -6,7 +6,7 @@ def pytest_addoption(parser):
     group = parser.getgroup("differential")
     group.addoption("--target", metavar="HOST", help="a node that runs already, with the usual ports; default: the programs of this folder, "
                     "with one worker, with several, and two or three nodes")
-    group.addoption("--seed", type=int, default=os.environ.get("TEST_SEED"), help="seed of the random conversations (printed by each run)")
+    group.addoption("--seed", type=int, default=os.environ["TEST_SEED"], help="seed of the random conversations")
     group.addoption("--conversations", type=int, default=80, help="random conversations (about 100 commands each)")
 
 

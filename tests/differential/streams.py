@@ -1,6 +1,5 @@
 """The two ends of a comparison over TCP, and how to ask them in text and in packets."""
 import os
-import random
 import socket
 import struct
 import subprocess
@@ -173,7 +172,7 @@ def fixtures(end):
     @pytest.fixture(scope="module", params=((1, 100000), (1, 30), (3, 30), (2, 300, 3)),
                     ids=("one_worker", "small_portions", "three_workers", "three_nodes"))
     def pair(request):
-        seed = request.config.getoption("--seed") or random.SystemRandom().randrange(10**9)
+        seed = request.config.getoption("--seed")
         target = request.config.getoption("--target")
         if target and request.param != (1, 100000):
             pytest.skip("the target reads as it reads")

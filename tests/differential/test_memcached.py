@@ -41,7 +41,6 @@ def node(pair):
 
 def test_random_conversations(pair, request):
     seed = request.config.getoption("--seed")
-    seed = random.SystemRandom().randrange(10**9) if seed is None else seed
     count = request.config.getoption("--conversations")
     commands = 0
     for i in range(count):
@@ -139,6 +138,7 @@ def test_stats_are_names_and_values(node):
     assert f"STAT {hits} {count + 2}" in again
 
 
+@pytest.mark.timed
 def test_expiry_in_real_time(memcached, node):
     """memcached's clock ticks once a second: asked well before and well after."""
     both(memcached, node, b"flush_all\r\nset a 0 2 1\r\nx\r\nset b 0 100 1\r\ny\r\ntouch b 2\r\nset c 0 2 1\r\nz\r\n"
@@ -151,6 +151,7 @@ def test_expiry_in_real_time(memcached, node):
     assert both(memcached, node, b"get a b c d\r\nmg e v\r\n") == b"VALUE c 0 1\r\nz\r\nEND\r\nEN\r\n"
 
 
+@pytest.mark.timed
 def test_a_flush_with_a_delay(memcached, node):
     both(memcached, node, b"flush_all\r\nset a 0 0 1\r\nx\r\nflush_all 2\r\nget a\r\n")
     time.sleep(3.2)

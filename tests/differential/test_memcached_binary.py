@@ -154,7 +154,6 @@ pair, hasty = streams.fixtures(streams.BinaryEnd)
 
 def test_random_conversations(pair, request):
     seed = request.config.getoption("--seed")
-    seed = random.SystemRandom().randrange(10**9) if seed is None else seed
     count, packets = request.config.getoption("--conversations") // 2, 0
     for i in range(count):
         conversation = Talker(random.Random(f"{seed} {i}")).conversation()

@@ -44,7 +44,6 @@ def store(key, value):
 
 def test_random_datagrams(pair, request):
     seed = request.config.getoption("--seed")
-    seed = random.SystemRandom().randrange(10**9) if seed is None else seed
     print(f"seed {seed}")
     talker, comparison = Talker(random.Random(seed)), Comparison(pair)
     for _ in range(600):

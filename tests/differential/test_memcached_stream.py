@@ -98,7 +98,6 @@ def node(pair):
 
 def test_random_conversations(pair, request):
     seed = request.config.getoption("--seed")
-    seed = random.SystemRandom().randrange(10**9) if seed is None else seed
     count = request.config.getoption("--conversations") // 2
     commands = 0
     for i in range(count):

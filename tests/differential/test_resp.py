@@ -234,7 +234,6 @@ def run_stream(pair, seed, count, hashes=0):
 
 def test_random_streams(pair, request):
     seed = request.config.getoption("--seed")
-    seed = random.SystemRandom().randrange(10**9) if seed is None else seed
     for i in range(12):
         pair.renew()
         pair.both("FLUSHALL")

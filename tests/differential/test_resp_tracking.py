@@ -8,6 +8,7 @@ ones have arrived, and compare them as sets. A short wait checks that no others 
 import random
 import select
 import shlex
+import socket
 import time
 
 import pytest
@@ -15,7 +16,7 @@ import pytest
 import resp_ends
 
 CHANNEL = "__redis__:invalidate"
-WAIT_S = 0.05  # Redis has sent all invalidations by then
+WAIT_S = 0.05  # gives the node time to send an invalidation that Redis does not send
 ENDS = {"one_worker": ("--workers", "1"), "three_workers": ("--workers", "3")}
 
 
@@ -86,7 +87,9 @@ class Both:
         time.sleep(WAIT_S)
         keys = {}
         for name, (redis, node) in self.clients.items():
-            redis.listen(0)
+            # Redis broadcasts at the end of a turn of its event loop, which may be the turn of the first PING.
+            redis.ask("PING")
+            redis.ask("PING")
             node.listen(0)
             theirs, ours = redis.invalidated(), node.invalidated()
             broken = {redis.id: node.id for redis, node in self.clients.values()}
@@ -174,6 +177,7 @@ def test_keys_that_were_read(both):
         a <""")
 
 
+@pytest.mark.timed
 def test_keys_that_expire(both):
     both.run("b SET k 1 PX 30\na HELLO 3\na CLIENT TRACKING ON\na GET k")
     time.sleep(0.3)
@@ -278,12 +282,15 @@ def test_redirect_over_resp3(both):
         s < k
         a GET k""")
     for end in both.clients.pop("s"):
+        end.end.socket.shutdown(socket.SHUT_WR)
+        assert end.end.socket.recv(1) == b"", "the server closes the connection too"
         end.end.close()
     time.sleep(WAIT_S)
     for name in "b":
         both.ask(name, "SET", "k", "1")
     time.sleep(WAIT_S)
     for end in both.clients["a"]:
+        select.select([end.end.socket], [], [], 10)
         end.listen(0)
         assert len(end.notices) == 1 and b"tracking-redir-broken" in end.notices.pop()
         assert b"broken_redirect" in end.ask("CLIENT", "TRACKINGINFO")
@@ -301,7 +308,6 @@ def options(random_):
 
 def test_random_options(both, request):
     seed = request.config.getoption("--seed")
-    seed = random.SystemRandom().randrange(10**9) if seed is None else seed
     print(f"seed {seed}")
     random_ = random.Random(seed)
     for i in range(30):

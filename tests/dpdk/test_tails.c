@@ -433,7 +433,8 @@ an_item_stays_when_its_connection_is_reset(void **state)
 	open_connection();
 	set(6, VALUE_LEN);
 	transmit(SEG_ACK | SEG_PSH, "get key\r\n", 9);
-	while (receive(SETTLE_MS, true, &seg)) /* ten segments, and none is acknowledged */
+	/* ten segments, and none is acknowledged */
+	while (receive(t.held_count < 10 ? LOST_S * 1000 : SETTLE_MS, true, &seg))
 		;
 	assert_true(t.held_count >= 10);
 	reset_connection();

@@ -1,6 +1,7 @@
 """slipring.Cache against a node on loopback."""
 import gc
 import os
+import random
 import signal
 import subprocess
 import sys
@@ -41,7 +42,7 @@ def test_any_octets_are_a_key_and_a_value(cache):
 
 @pytest.mark.parametrize("size", [1399, 1400, 1401, 100_000, slipring.VALUE_MAX])
 def test_large_values(cache, size):
-    value = os.urandom(size)
+    value = random.randbytes(size)
     cache.set("py:large", value, flags=7)
     item = cache.get_item("py:large")
     assert item.value == value and item.flags == 7
@@ -157,7 +158,7 @@ def test_many_keys(cache):
 
 def test_many_large_values(cache):
     """More than the buffer of one round holds."""
-    values = {f"py:wide:{i}".encode(): os.urandom(size) for i, size in enumerate([1 << 20, 700_000] * 4 + [0, 1, 1500])}
+    values = {f"py:wide:{i}".encode(): random.randbytes(size) for i, size in enumerate([1 << 20, 700_000] * 4 + [0, 1, 1500])}
     cache.mset(values)
     assert cache.mget(values) == values
     for key in values:
@@ -304,7 +305,8 @@ def test_a_second_thread_is_refused_while_a_call_runs(node):
 
             thread = threading.Thread(target=wait)
             thread.start()
-            time.sleep(0.2)
+            while thread.is_alive() and not cache._turn.locked():
+                time.sleep(0.001)
             with pytest.raises(RuntimeError, match="one Cache per thread"):
                 cache.get("k")
             thread.join()

@@ -78,7 +78,7 @@ def test_the_python_json_of_an_export_is_the_values(node, cache, fill):
 
 def test_over_a_bad_link(start, tmp_path):
     port = start("--loss", 10, "--duplicate", 10, "--reorder", 10, "--workers", 2).port
-    values = {f"k{i}".encode(): os.urandom(i) for i in range(1000)} | {b"large": os.urandom(1 << 20)}
+    values = {f"k{i}".encode(): random.randbytes(i) for i in range(1000)} | {b"large": random.randbytes(1 << 20)}
     (tmp_path / "in").write_text("".join(record(k, v) for k, v in values.items()))
     assert run(port, "-t", "30s", "import", tmp_path / "in")[:2] == (OK, "1001 stored\n")
     (tmp_path / "keys").write_bytes(b"\n".join(values))
@@ -173,6 +173,7 @@ def test_a_line_that_cannot_be_read_is_named(node, cache, line, why):
     assert (status, out) == (OK, "3 stored\n") and set(cache.mget(keys)) == set(keys)
 
 
+@pytest.mark.timed
 def test_it_goes_on_where_a_node_was_lost(start, tmp_path):
     """The line told is honest: all lines before it are there."""
     node = start("--workers", 2)

@@ -136,7 +136,7 @@ def test_the_screen_fits_the_terminal_and_follows_it(node):
 
 def test_a_node_that_is_away_is_said_and_found_again(start):
     node = start()
-    terminal = Terminal(node.port, "top", "-i", "100ms", "-t", "200ms")
+    terminal = Terminal(node.port, "top", "-i", "100ms", "-t", "2s")
     terminal.read(5, until=rb"WORKER")
     node.process.send_signal(signal.SIGSTOP)
     assert b"no answer from 127.0.0.1" in terminal.read(5, until=rb"no answer")

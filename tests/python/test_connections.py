@@ -221,8 +221,8 @@ class Client:
                                             (2, ("--workers", 2, "--portions", 3000))),
                          ids=("one_worker", "three_workers", "two_nodes", "two_nodes_in_portions"))
 def test_many_clients_at_once(nodes, options):
-    seed = int(os.environ.get("SLIPRING_SEED") or os.environ.get("TEST_SEED") or random.SystemRandom().randrange(10**9))
-    print(f"SLIPRING_SEED={seed}")
+    seed = int(os.environ["TEST_SEED"])
+    print(f"TEST_SEED={seed}")
     rng, number, pipelines = random.Random(seed), 0, 0
     server, selector, clients = Server(nodes, *options, "--seed", seed), selectors.DefaultSelector(), []
     end = time.monotonic() + PATIENCE

@@ -1,19 +1,19 @@
 """A link that loses, doubles and reorders datagrams, from a seed that is printed."""
 import os
-import time
+import random
 
 import pytest
 
 import slipring
 from slipring import Cache
 
-SEED = int(os.environ.get("SLIPRING_SEED") or time.time())
+SEED = int(os.environ["TEST_SEED"])
 LINK = ["--loss", 20, "--duplicate", 20, "--reorder", 20, "--workers", 2, "--seed", SEED]
 
 
 @pytest.fixture
 def bad(start):
-    print(f"SLIPRING_SEED={SEED}")
+    print(f"TEST_SEED={SEED}")
     with Cache("127.0.0.1", start(*LINK).port, timeout=30, try_timeout=0.01) as cache:
         yield cache
 
@@ -40,10 +40,10 @@ def test_appends_are_executed_once_each(bad):
 
 
 def test_large_and_many_values(bad):
-    value = os.urandom(slipring.VALUE_MAX)
+    value = random.randbytes(slipring.VALUE_MAX)
     bad.set("large", value)
     assert bad.get("large") == value
-    values = {f"many:{i}": os.urandom(i) for i in range(500)}
+    values = {f"many:{i}": random.randbytes(i) for i in range(500)}
     bad.mset(values)
     assert bad.mget(values) == values
 
@@ -66,7 +66,7 @@ def test_an_answer_lost_for_good_is_an_outcome_unknown(start):
                     pass  # nothing was changed
             if unknown > 3 and known > 3:
                 break
-        assert known and unknown, f"SLIPRING_SEED={SEED}"
+        assert known and unknown, f"TEST_SEED={SEED}"
         assert known <= int(patient.get("n")) <= known + unknown
 
 

@@ -12,7 +12,7 @@ import slipring
 def test_slots_in_python_are_those_in_c():
     draw = random.Random(7)
     keys = [bytes(draw.choices(b"{}ab\0\xff", k=draw.randint(1, 20))) for _ in range(5000)]
-    keys += [os.urandom(draw.randint(1, slipring.KEY_MAX)) for _ in range(2000)]
+    keys += [draw.randbytes(draw.randint(1, slipring.KEY_MAX)) for _ in range(2000)]
     assert any(b"{" in key and b"}" in key for key in keys)
     for key in keys:
         assert ring.slot_of_key(key) == slipring.slot(key), key

@@ -1,5 +1,6 @@
 """A node that demands the shared key: who has it is served, who has not gets nothing at all."""
 import os
+import random
 
 import pytest
 
@@ -41,7 +42,7 @@ def test_an_optional_key(fresh, keys):
 def test_large_values_with_tags(fresh, keys, tmp_path):
     """A tag takes 16 bytes of each frame: ranges and chunks still meet."""
     lab = fresh(settings={"native.shared_key_file": keys["right"], "native.require_auth": "true"})
-    value = os.urandom(300_001)
+    value = random.randbytes(300_001)
     (tmp_path / "value").write_bytes(value)
     lab.cli("-K", keys["right"], "set", "large", f"@{tmp_path}/value")
     assert lab.cli("-K", keys["right"], "get", "large", text=False).stdout == value

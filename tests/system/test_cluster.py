@@ -1,6 +1,7 @@
 """Nodes that find each other through their own NICs, agree, and notice who is gone."""
 import contextlib
 import os
+import random
 import re
 import signal
 import socket
@@ -99,9 +100,10 @@ FLOODS = {
 
 
 @pytest.mark.parametrize("kind", FLOODS)
+@pytest.mark.timed
 def test_a_flood_of_the_clusters_port_costs_no_probe(three, kind):
     wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 5, "agreement")
-    noise = os.urandom(2048)
+    noise = random.randbytes(2048)
     frames = [FLOODS[kind](i, noise) for i in range(1024)]
     before = {n: three.counters(n) for n in ("n1", "n2", "n3")}
     marks = {n: len(three.log(n)) for n in before}
@@ -278,6 +280,7 @@ def test_the_core_has_a_thread_where_it_has_a_cpu(three, place):
     three("kill", place)
 
 
+@pytest.mark.timed
 def test_a_second_signal_ends_a_node_that_waits_for_others(three):
     wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 15, "agreement")
     three("partition", "n3", "n1,n2")  # nobody can acknowledge that it leaves
@@ -295,6 +298,7 @@ def log_without_stalls(lab, node):
     return [line for line in lab.log(node).splitlines() if "this process was stopped for" not in line]
 
 
+@pytest.mark.timed
 def test_nothing_moves_when_nothing_happens(three):
     wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 10, "agreement")
     time.sleep(1)  # the last lines about the return reach the logs

@@ -1,5 +1,5 @@
 """Frames in, frames out: ARP, ICMP, UDP of every length, over each kernel transport."""
-import os
+import random
 import socket
 import struct
 
@@ -48,7 +48,7 @@ def echo_all_lengths(lab):
     """Every UDP payload length comes back byte for byte, with good checksums (the kernel checks)."""
     s = lab.udp(ECHO)
     for n in range(0, 1473):
-        payload = os.urandom(n)
+        payload = random.randbytes(n)
         s.send(payload)
         assert s.recv(2048) == payload, f"length {n}"
 

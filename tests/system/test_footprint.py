@@ -20,6 +20,7 @@ def test_an_idle_node_is_resident_with_at_most_40_mb(count):
         assert max(node.megabytes() for node in nodes) <= 40
 
 
+@pytest.mark.timed
 def test_a_node_answers_soon_after_its_start():
     """The documented limit is 200 ms. Excluding run queue time, the best start must beat the 100 ms sleep of EAL."""
     times_ms = []

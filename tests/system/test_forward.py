@@ -1,6 +1,7 @@
 """Any node takes any operation: keys of other nodes go to their owners, in every protocol."""
 import json
 import os
+import random
 import signal
 import struct
 import time
@@ -41,7 +42,7 @@ def test_a_key_written_at_any_node_is_found_from_every_other(three):
     before = {node: forwarded(three, node) for node in NODES}
     for at in NODES:
         for i in range(20):
-            key, value = b"k-%s-%d" % (at.encode(), i), os.urandom(40)
+            key, value = b"k-%s-%d" % (at.encode(), i), random.randbytes(40)
             clients[at].set(key, value)
             for other in NODES:
                 assert clients[other].get(key) == value, (key, at, other)
@@ -97,7 +98,7 @@ def test_binary_memcached_over_udp_at_any_node(three):
 
 
 def test_a_large_value_through_nodes_that_do_not_own_it(three):
-    value = os.urandom(1 << 20)
+    value = random.randbytes(1 << 20)
     path = f"/tmp/{three.name}-large"
     with open(path, "wb") as f:
         f.write(value)

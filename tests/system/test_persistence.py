@@ -4,6 +4,7 @@ import fcntl
 import glob
 import json
 import os
+import random
 import shutil
 import socket
 import struct
@@ -65,7 +66,7 @@ def memcached(machine, line, lines=1):
 @pytest.mark.parametrize("mode", ["snapshot", "batch", "always"])
 def test_a_restart_with_other_workers_keeps_every_kind_of_item(machine, mode):
     node, client = start(machine, mode, "--workers", 2, "--float-lcores")
-    large = os.urandom(MIB)
+    large = random.randbytes(MIB)
     client.set("flushed", 1)
     client.flushall()
     fill(client, 3000)

@@ -1,5 +1,6 @@
 """A node on the kernel's sockets: every protocol, several workers, limits, and shutdown."""
 import os
+import random
 import resource
 import signal
 import socket
@@ -58,7 +59,7 @@ def unix(path):
 def test_all_protocols_and_workers_share_the_keys(machine):
     machine.start("--workers", 3, "--memcached.udp", "--memcached.allow", "127.0.0.0/8", "--echo.port", 7007,
                   "--resp.socket", f"{machine.dir}/resp", "--memcached.socket", f"{machine.dir}/memcached").ready()
-    values = {b"key%d" % i: os.urandom(size) for i, size in enumerate((0, 1, 1400, 5000, 70000, MIB))}
+    values = {b"key%d" % i: random.randbytes(size) for i, size in enumerate((0, 1, 1400, 5000, 70000, MIB))}
     for key, value in values.items():
         redis.Redis(machine.address).set(key, value)
     for key, value in values.items():
@@ -251,7 +252,7 @@ def test_a_cluster_on_one_address_keeps_its_keys_when_a_node_is_killed(machine):
     for name in ("n1", "n2", "n3"):
         assert machine.cli("-H", name, "status", "--wait").returncode == 0
     assert os.stat(f"{machine.dir}/cluster.key").st_mode & 0o777 == 0o600
-    values = {b"key%d" % i: os.urandom(MIB if i < 3 else 100) for i in range(200)}
+    values = {b"key%d" % i: random.randbytes(MIB if i < 3 else 100) for i in range(200)}
 
     def eventually(port, *words):
         def attempt():

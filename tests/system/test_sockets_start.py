@@ -1,6 +1,7 @@
 """How a node without a card starts: as any user, without settings, and on which addresses."""
 import contextlib
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -116,7 +117,7 @@ def test_a_card_and_sockets_at_once(fresh, tmp_path):
     lab("kill", "n1")
     lab("start", "n1", "--set", f"resp.socket={path}", "--wait")
     await_steady(lab, ("n1", "n2"))
-    values = {b"key%d" % i: os.urandom(3000 * i) for i in range(40)}
+    values = {b"key%d" % i: random.randbytes(3000 * i) for i in range(40)}
     client = redis.Redis(unix_socket_path=path)
     for key, value in values.items():
         client.set(key, value)

@@ -4,11 +4,11 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include <cmocka.h>
 
 #include "base/prng.h"
+#include "tests/support/seed.h"
 #include "tests/tcp/storm.h"
 
 static uint64_t first_seed;
@@ -34,7 +34,7 @@ storms(uint32_t offset, uint32_t count, uint32_t len)
 			data[5 + 7 * k] = 0;
 		}
 		if (!storm_run(data, len, failure, &sent))
-			fail_msg("SLIPRING_SEED=%llu: %s", (unsigned long long)(seed + i - offset), failure);
+			fail_msg("TEST_SEED=%llu: %s", (unsigned long long)(seed + i - offset), failure);
 	}
 	assert_true(sent > count);
 }
@@ -60,9 +60,7 @@ main(void)
 		cmocka_unit_test(short_storms_are_the_same_with_and_without_the_fast_path),
 		cmocka_unit_test(long_storms_are_the_same_with_and_without_the_fast_path),
 	};
-	const char *text = getenv("SLIPRING_SEED");
 
-	first_seed = text ? strtoull(text, NULL, 0) : (uint64_t)time(NULL);
-	printf("seed %llu\n", (unsigned long long)first_seed);
+	first_seed = test_seed(1);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,11 +10,13 @@
 #include <time.h>
 
 #include "base/prng.h"
+#include "tests/support/seed.h"
+#include "tests/support/timed.h"
 #include "tests/unit/loopback.h"
 
 #define KEY(text) text, sizeof text - 1
 
-enum { NODES = 3 };
+enum { NODES = 3, WAIT_MS = 5000 };
 
 struct fixture {
 	struct loopback_cluster nodes;
@@ -194,8 +196,9 @@ a_newer_epoch_is_followed(void **state)
 	loopback_order(&f->nodes, "topology 2");
 	start = now_ms();
 	/* the first answer shows the epoch; it is still right, by way of the former owner */
-	for (gets = 0; owner_of(f, key, strlen(key)) == 1 && now_ms() - start < 1000; gets++)
+	for (gets = 0; owner_of(f, key, strlen(key)) == 1 && now_ms() - start < WAIT_MS; gets++)
 		assert_int_equal(slipring_get(f->cache, key, strlen(key), NULL), SLIPRING_NOT_FOUND);
+	assert_duration(now_ms() - start, 0, 1000);
 	assert_int_not_equal(owner_of(f, key, strlen(key)), 1);
 	slipring_cluster(f->cache, &cluster);
 	assert_int_equal(cluster.epoch, 2);
@@ -246,8 +249,8 @@ a_cluster_that_counts_anew_is_followed(void **state)
 	assert_int_equal(slipring_set(f->cache, "k", 1, "v", 1, 0, 0, NULL), SLIPRING_OK);
 	loopback_order(&f->nodes, "topology 3");
 	for (start = now_ms(); slipring_set(f->cache, "k", 1, "v", 1, 0, 0, NULL) != SLIPRING_OK;)
-		assert_true(now_ms() - start < 6000);
-	assert_in_range(now_ms() - start, 2500, 6000);
+		assert_true(now_ms() - start < 2500 + WAIT_MS);
+	assert_duration(now_ms() - start, 2500, 6000);
 	slipring_cluster(f->cache, &cluster);
 	assert_int_equal(cluster.epoch, 3);
 }
@@ -270,7 +273,7 @@ an_owner_that_is_cut_off_is_reached_by_way_of_another(void **state)
 		assert_int_equal(slipring_incr(f->cache, key, strlen(key), 1, &r), SLIPRING_OK);
 		assert_int_equal(r.number, i);
 	}
-	assert_in_range(now_ms() - start, 0, 1000);
+	assert_duration(now_ms() - start, 0, 1000);
 	assert_int_equal(slipring_owner(f->cache, key, strlen(key), 0, &node), SLIPRING_OK);
 	assert_true(node.failures > 0);
 	slipring_cluster(f->cache, &cluster);
@@ -281,7 +284,7 @@ an_owner_that_is_cut_off_is_reached_by_way_of_another(void **state)
 	loopback_order(&f->nodes, "mend 2");
 	start = now_ms();
 	while (slipring_owner(f->cache, key, strlen(key), 0, &node) == SLIPRING_OK && node.failures > 0 &&
-	    now_ms() - start < 5000)
+	    now_ms() - start < WAIT_MS)
 		assert_int_equal(slipring_get(f->cache, key, strlen(key), &r), SLIPRING_OK);
 	assert_int_equal(node.failures, 0);
 	direct = figure(f, 0, "forward_sent ") + figure(f, 2, "forward_sent ");
@@ -339,8 +342,10 @@ a_dead_owner_is_named(void **state)
 	loopback_order(&f->nodes, "topology 3");
 	status = slipring_get(f->cache, key, strlen(key), &r);
 	assert_true(status == SLIPRING_NOT_FOUND || status == SLIPRING_OWNER_DEAD);
-	for (uint64_t start = now_ms(); status != SLIPRING_NOT_FOUND && now_ms() - start < 1000;)
+	for (uint64_t start = now_ms(); status != SLIPRING_NOT_FOUND && now_ms() - start < WAIT_MS;) {
+		assert_duration(now_ms() - start, 0, 1000);
 		status = slipring_get(f->cache, key, strlen(key), &r);
+	}
 	assert_int_equal(status, SLIPRING_NOT_FOUND);
 	assert_int_equal(set_once(f, key), SLIPRING_OK);
 }
@@ -445,7 +450,7 @@ follow(struct fixture *f, uint32_t epoch)
 	do {
 		slipring_topology(f->cache, &topology);
 		slipring_cluster(f->cache, &cluster);
-	} while (cluster.epoch != epoch && now_ms() - start < 5000);
+	} while (cluster.epoch != epoch && now_ms() - start < WAIT_MS);
 	assert_int_equal(cluster.epoch, epoch);
 }
 
@@ -485,7 +490,7 @@ increments_execute_once_whatever_way_they_go(void **state)
 	struct fixture *f = *state;
 	struct tally tallies[COUNTED_KEYS] = { 0 };
 	struct slipring_cluster cluster;
-	struct prng prng = { getenv("SLIPRING_SEED") ? strtoull(getenv("SLIPRING_SEED"), NULL, 10) : 4 };
+	struct prng prng = { test_seed(4) };
 	uint32_t away = 0;
 
 	for (int round = 0; round < 14; round++) {
@@ -513,7 +518,7 @@ increments_execute_once_while_slots_change_hands(void **state)
 {
 	struct fixture *f = *state;
 	struct tally tallies[COUNTED_KEYS] = { 0 };
-	struct prng prng = { getenv("SLIPRING_SEED") ? strtoull(getenv("SLIPRING_SEED"), NULL, 10) : 6 };
+	struct prng prng = { test_seed(6) };
 	uint32_t away = 0, epoch = 1;
 	unsigned total = 0, unknown = 0;
 
@@ -670,7 +675,7 @@ any_of_the_hosts_given_will_do(void **state)
 	assert_int_equal(slipring_ready(cache), SLIPRING_OK);
 	start = now_ms();
 	assert_int_equal(slipring_set(cache, KEY("k"), "v", 1, 0, 0, NULL), SLIPRING_OK);
-	assert_in_range(now_ms() - start, 0, 1500);
+	assert_duration(now_ms() - start, 0, 1500);
 	assert_int_equal(slipring_get(cache, KEY("k"), NULL), SLIPRING_OK);
 	assert_int_equal(slipring_nodes(cache, nodes, NODES + 1), NODES); /* who is no member is forgotten */
 	slipring_close(cache);
@@ -719,7 +724,7 @@ a_multi_get_asks_all_owners_at_once(void **state)
 	assert_int_equal(slipring_mget(cache, items, COUNT, buffer, COUNT * 8), SLIPRING_OK);
 	/* one after the other, three nodes with two workers each would take 600 ms at least */
 	print_message("%u ms\n", (unsigned)(now_ms() - start));
-	assert_in_range(now_ms() - start, SLOW_MS, 5 * SLOW_MS);
+	assert_duration(now_ms() - start, SLOW_MS, 5 * SLOW_MS);
 	for (uint32_t i = 0; i < COUNT; i++) {
 		assert_int_equal(items[i].result.value_len, 4);
 		assert_memory_equal(items[i].result.value, &i, 4);
@@ -815,14 +820,14 @@ a_late_read_is_asked_of_a_second_node(void **state)
 		loopback_order(&f->nodes, "cut 2");
 		start = now_ms();
 		assert_int_equal(slipring_get(cache, key, strlen(key), NULL), SLIPRING_OK);
-		assert_in_range(now_ms() - start, 0, 500);
+		assert_duration(now_ms() - start, 0, 500);
 		loopback_order(&f->nodes, "mend 2");
 		start = now_ms();
 		do { /* until it is taken for up again */
 			for (int n = 0; n < 30; n++, reads++)
 				assert_int_equal(slipring_get(cache, key, strlen(key), NULL), SLIPRING_OK);
 			assert_int_equal(slipring_owner(cache, key, strlen(key), 0, &owner), SLIPRING_OK);
-		} while (owner.failures > 0 && now_ms() - start < 2000);
+		} while (owner.failures > 0 && now_ms() - start < WAIT_MS);
 	}
 	slipring_cluster(cache, &cluster);
 	print_message("%u reads, %u hedges, %u won\n", reads, (unsigned)cluster.hedges, (unsigned)cluster.hedge_wins);

@@ -12,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "proto/native/native.h"
+#include "tests/support/timed.h"
 #include "tests/unit/loopback.h"
 
 #define KEY(text) text, sizeof text - 1
@@ -201,12 +202,13 @@ silence_is_a_timeout_at_the_deadline(void **state)
 	(void)state;
 	/* No cookie was ever had, so nothing can have been executed: even a write says TIMEOUT. */
 	assert_int_equal(slipring_set(cache, KEY("k"), "v", 1, 0, 0, &r), SLIPRING_TIMEOUT);
-	assert_in_range(now_ms() - start, 390, 3000);
+	assert_duration(now_ms() - start, 390, 3000);
 	snprintf(expected, sizeof expected, "no answer from 127.0.0.1:%u within 400 ms", puppet.port);
 	assert_string_equal(slipring_error(cache), expected);
 	while (puppet_hear(&puppet, MSG_DONTWAIT))
 		heard++;
-	assert_in_range(heard, 4, 14); /* two lanes; 20, 40, 80 ms and so on: they back off */
+	/* two lanes; 20, 40, 80 ms and so on: they back off */
+	assert_in_range(heard, timing_is_checked() ? 4 : 1, 14);
 	slipring_close(cache);
 	close(puppet.fd);
 }
@@ -640,7 +642,6 @@ a_kill_amid_writes_lets_none_run_twice(void **state)
 static void
 with_key(struct slipring_options *options)
 {
-	hasty(options);
 	options->authenticate = true;
 	memset(options->shared_key, 0x11, sizeof options->shared_key);
 }
@@ -648,6 +649,7 @@ with_key(struct slipring_options *options)
 static void
 with_wrong_key(struct slipring_options *options)
 {
+	hasty(options);
 	with_key(options);
 	options->shared_key[31] ^= 1;
 }

@@ -4,6 +4,7 @@
  */
 #include "api_rig.h"
 #include "control/http.h"
+#include "tests/support/timed.h"
 
 enum { SOON_MS = 1000, SILENT_MAX = HTTP_TCP_MAX + 20 };
 
@@ -25,7 +26,7 @@ expect_soon(int (*open_one)(void), const char *path_asked, int status)
 	snprintf(request, sizeof request, "GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n",
 	    path_asked);
 	assert_int_equal(send_raw(open_one(), request), status);
-	assert_in_range(now_ms() - start_ms, 0, SOON_MS);
+	assert_duration(now_ms() - start_ms, 0, SOON_MS);
 }
 
 static void

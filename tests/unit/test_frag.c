@@ -4,13 +4,13 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include <cmocka.h>
 
 #include "base/prng.h"
 #include "net/frag.h"
 #include "net/net.h"
+#include "tests/support/seed.h"
 #include "tests/unit/frames.h"
 
 static const uint8_t secret[16] = "fragments' test";
@@ -233,11 +233,10 @@ when_all_places_hold_whole_datagrams_fragments_are_dropped(void **state)
 static void
 random_cuts_in_random_order_give_the_same_bytes(void **state)
 {
-	struct prng prng = { getenv("SLIPRING_SEED") ? strtoull(getenv("SLIPRING_SEED"), NULL, 0) : (uint64_t)time(NULL) };
+	struct prng prng = { test_seed(1) };
 	uint32_t done = 0;
 
 	(void)state;
-	print_message("seed %llu\n", (unsigned long long)prng.state);
 	for (uint32_t id = 0; id < 3000; id++) {
 		uint16_t len = (uint16_t)(1 + prng_below(&prng, FRAGS_LEN_MAX)), at[FRAGS_PIECES + 1] = { 0 };
 		uint32_t pieces = 1 + (uint32_t)prng_below(&prng, FRAGS_PIECES), taken = 0;

@@ -141,7 +141,7 @@ a_long_line_is_cut_and_says_so(void **state)
 static void
 repeated_messages_are_told_once_with_their_number(void **state)
 {
-	struct log_limit limit = LOG_LIMIT(50);
+	struct log_limit limit = LOG_LIMIT(60000);
 
 	(void)state;
 	start(LOG_LEVEL_INFO, false);
@@ -149,7 +149,7 @@ repeated_messages_are_told_once_with_their_number(void **state)
 		log_limited(&limit, LOG_LEVEL_WARN, "full");
 	const char *first = strchr(written(), '\n');
 	assert_string_equal(first, "\n");
-	usleep(70000);
+	limit.next_ms -= limit.interval_ms; /* as if the interval had passed */
 	log_limited(&limit, LOG_LEVEL_WARN, "full");
 	assert_non_null(strstr(written(), "full (and 999 more like it)\n"));
 }

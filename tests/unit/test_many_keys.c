@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
+#include "tests/support/timed.h"
 
 enum { FEW = 30000, TIMES = 4, TRIES = 5 };
 
@@ -112,7 +113,7 @@ four_times_the_keys_take_about_four_times_as_long(void **state)
 
 		printf("  %s: %.2f ms for %d keys, %.2f ms for %d\n", commands[i].name, (double)few / 1e6, FEW,
 		    (double)many / 1e6, TIMES * FEW);
-		assert_true(many < 2 * TIMES * few);
+		assert_duration(many, 0, 2 * TIMES * few - 1);
 	}
 }
 

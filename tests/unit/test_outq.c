@@ -4,29 +4,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <cmocka.h>
 
 #include "base/outq.h"
 #include "base/prng.h"
-
-static uint64_t
-seed_of_run(void)
-{
-	const char *text = getenv("SLIPRING_SEED");
-	uint64_t seed = text ? strtoull(text, NULL, 0) : (uint64_t)time(NULL);
-
-	printf("seed %llu\n", (unsigned long long)seed);
-	return seed;
-}
+#include "tests/support/seed.h"
 
 static void
 test_blocks_random_takes_and_gives_leave_the_region_whole(void **state)
 {
 	enum { PIECES = 300, STEPS = 20000 };
 	static struct { uint8_t *at; uint32_t size; uint8_t mark; } pieces[PIECES];
-	struct prng prng = { seed_of_run() };
+	struct prng prng = { test_seed(1) };
 	struct blocks blocks;
 
 	(void)state;
@@ -96,7 +86,7 @@ test_outq_is_a_byte_array(void **state)
 {
 	enum { ROOM = 1 << 20 };
 	uint8_t *model = malloc(ROOM), *out = malloc(ROOM), *item = malloc(ROOM);
-	struct prng prng = { seed_of_run() };
+	struct prng prng = { test_seed(1) };
 	uint16_t pins = 0;
 	uint32_t len = 0, referred = 0;
 	struct blocks blocks;

@@ -4,6 +4,7 @@
  * they have had, and in none before the last one that the mode has promised.
  * TEST_SEED selects the first seed, and TEST_SEEDS their number.
  */
+#include "tests/support/seed.h"
 #include "tests/unit/log_rig.h"
 
 enum { KEYS = 8, STATES_MAX = 2048, LIVES = 5, LARGE_LEN = 270 << 10, NOTHING = 0 };
@@ -290,11 +291,11 @@ run_seed(enum persistence_mode mode)
 static void
 run_seeds(enum persistence_mode mode)
 {
-	const char *first = getenv("TEST_SEED"), *count = getenv("TEST_SEEDS");
+	const char *count = getenv("TEST_SEEDS");
 	uint64_t seeds = count ? strtoull(count, NULL, 10) : 10;
 
 	memset(&seen, 0, sizeof seen);
-	seed = first ? strtoull(first, NULL, 10) : 1;
+	seed = test_seed(1);
 	for (uint64_t i = 0; i < seeds; i++, seed++)
 		run_seed(mode);
 	disk_reset(&disk, 0);

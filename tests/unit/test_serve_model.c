@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "tests/support/seed.h"
 #include "tests/unit/serve_rig.h"
 
 enum { KEYS = 12, FRAMES = 40000, OPS_MAX = 6, LEN_MAX = 1300 };
@@ -350,11 +351,8 @@ a_random_frame(void)
 static void
 random_frames_do_what_a_dictionary_does(void **state)
 {
-	const char *seed = getenv("SEED");
-
 	(void)state;
-	prng.state = seed ? strtoull(seed, NULL, 0) : 20261120;
-	printf("seed %llu\n", (unsigned long long)prng.state);
+	prng.state = test_seed(20261120);
 	memset(dictionary, 0, sizeof dictionary);
 	rig_start(3, NULL);
 	rig_prove();

@@ -1,4 +1,5 @@
 /* Connections through serve: passes, their order, several in a burst, ends; with a small protocol (support/lines.h). */
+#include "tests/support/seed.h"
 #include "tests/unit/stream_rig.h"
 
 #include "base/prng.h"
@@ -816,20 +817,18 @@ run_model(uint32_t connections, bool flushes, uint64_t seed)
 static void
 random_commands_are_answered_as_by_a_model(void **state)
 {
-	uint64_t seed = getenv("SLIPRING_SEED") ? strtoull(getenv("SLIPRING_SEED"), NULL, 10) : 11;
+	uint64_t seed = test_seed(11);
 
 	(void)state;
-	print_message("SLIPRING_SEED=%llu\n", (unsigned long long)seed);
 	run_model(1, true, seed);
 }
 
 static void
 random_commands_of_several_connections_are_answered_as_by_a_model(void **state)
 {
-	uint64_t seed = getenv("SLIPRING_SEED") ? strtoull(getenv("SLIPRING_SEED"), NULL, 10) : 12;
+	uint64_t seed = test_seed(12);
 
 	(void)state;
-	print_message("SLIPRING_SEED=%llu\n", (unsigned long long)seed);
 	run_model(8, false, seed);
 }
 

@@ -1,4 +1,5 @@
 /* Connections to a node of a cluster: keys of other nodes, asked for in batches. */
+#include "tests/support/seed.h"
 #include "tests/unit/forward_rig.h"
 
 #include "base/prng.h"
@@ -567,13 +568,12 @@ a_connection_that_ends_while_nodes_are_asked_leaves_nothing(void **state)
 static void
 messages_that_are_lost_are_told_or_asked_again(void **state)
 {
-	uint64_t seed = getenv("SLIPRING_SEED") ? strtoull(getenv("SLIPRING_SEED"), NULL, 10) : 5;
+	uint64_t seed = test_seed(5);
 	struct prng prng = { seed };
 	unsigned timeouts = 0;
 	struct rig_stream *s = rig_connect(0, 0);
 
 	(void)state;
-	print_message("SLIPRING_SEED=%llu\n", (unsigned long long)seed);
 	fleet.prng.state = seed;
 	fleet.loss = 0.2;
 	for (uint32_t round = 0; round < 300; round++) {

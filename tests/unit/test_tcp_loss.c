@@ -3,8 +3,8 @@
  * seed. Every byte comes once and in order, both ways; nothing is left. Far simpler than tests/tcp's simulator, and
  * quick: it is the first thing to run after a change of loss recovery.
  */
-#include <time.h>
 
+#include "tests/support/seed.h"
 #include "tests/unit/tcp_rig.h"
 
 enum { BYTES = 300000, QUEUE = 4096, DELAY_US = 5000, PEER_RTO_US = 250000, PEER_WINDOW = 60000, MSS = 1448 };
@@ -275,11 +275,9 @@ static void
 every_byte_comes_once_and_in_order_at_any_loss(void **state)
 {
 	static const uint32_t losses[] = { 0, 1, 10, 50, 200 };
-	const char *text = getenv("SLIPRING_SEED");
-	uint64_t seed = text ? strtoull(text, NULL, 0) : (uint64_t)time(NULL);
+	uint64_t seed = test_seed(1);
 
 	(void)state;
-	printf("seed %llu\n", (unsigned long long)seed);
 	for (uint32_t i = 0; i < sizeof losses / sizeof *losses; i++)
 		for (int sack = 0; sack < 2; sack++) {
 			struct tcp_config config = rig_config();

@@ -1,19 +1,9 @@
 /* The parts of TCP-lite on their own: options, sequence numbers, timeouts, table, out-of-order queue, cookies. Seeds are printed. */
-#include <time.h>
 
 #include "net/stages.h"
 #include "net/tcp_frame.h"
+#include "tests/support/seed.h"
 #include "tests/unit/tcp_rig.h"
-
-static uint64_t
-seed_of_run(void)
-{
-	const char *text = getenv("SLIPRING_SEED");
-	uint64_t seed = text ? strtoull(text, NULL, 0) : (uint64_t)time(NULL);
-
-	printf("seed %llu\n", (unsigned long long)seed);
-	return seed;
-}
 
 static void
 sequence_numbers_wrap(void **state)
@@ -54,7 +44,7 @@ options_of_clients_are_read_and_nonsense_does_no_harm(void **state)
 static void
 any_options_are_read_within_their_bounds(void **state)
 {
-	struct prng prng = { seed_of_run() };
+	struct prng prng = { test_seed(1) };
 
 	(void)state;
 	for (uint32_t round = 0; round < 200000; round++) {
@@ -74,7 +64,7 @@ any_options_are_read_within_their_bounds(void **state)
 static void
 timeouts_follow_rfc_6298(void **state)
 {
-	struct prng prng = { seed_of_run() };
+	struct prng prng = { test_seed(1) };
 	struct tcp_conn conn = { 0 };
 	double srtt = 0, rttvar = 0;
 
@@ -116,7 +106,7 @@ static void
 the_table_finds_what_is_in_it_and_nothing_else(void **state)
 {
 	enum { PLACES = 100 };
-	struct prng prng = { seed_of_run() };
+	struct prng prng = { test_seed(1) };
 	bool in[PLACES] = { 0 };
 
 	(void)state;
@@ -145,7 +135,7 @@ static void
 segments_out_of_order_are_a_byte_array(void **state)
 {
 	enum { STREAM = 20000, WINDOW = 30000 };
-	struct prng prng = { seed_of_run() };
+	struct prng prng = { test_seed(1) };
 
 	(void)state;
 	for (uint32_t round = 0; round < 300; round++) {
@@ -352,7 +342,7 @@ every_address_is_counted_apart(void **state)
 {
 	enum { MAX = 3, ROUNDS = 100000 };
 	struct tcp_config config = rig_config();
-	struct prng prng = { seed_of_run() };
+	struct prng prng = { test_seed(1) };
 	uint32_t had[1000] = { 0 }, addresses, all = 0;
 	uint8_t ip[16];
 

@@ -2,6 +2,7 @@
  * Client-side caching over RESP: which invalidations clients get, and when. Redis 7.0 is the model;
  * differential/test_resp_tracking.py compares with it.
  */
+#include "tests/support/seed.h"
 #include "tests/unit/cacher.h"
 
 #include "serve/track_notice.h"
@@ -379,14 +380,12 @@ pass(uint32_t ms)
 static void
 client_caches_match_the_store(void **state)
 {
-	const char *seed = getenv("SLIPRING_SEED");
-	struct prng prng = { seed ? strtoull(seed, NULL, 10) : 1 };
+	struct prng prng = { test_seed(1) };
 	struct cacher cachers[CLIENTS] = { 0 };
 	struct rig_stream *verifier = connect_resp(0, CLIENTS, "HELLO 3\r\n");
 	uint32_t cached = 0;
 
 	(void)state;
-	print_message("SLIPRING_SEED=%llu\n", (unsigned long long)prng.state);
 	for (uint32_t i = 0; i < CLIENTS; i++)
 		cachers[i] = (struct cacher){ .mode = i % MODE_COUNT,
 			.stream = connect_resp(prng_below(&prng, rig.worker_count), i, hello_of(i % MODE_COUNT)) };

@@ -1,4 +1,5 @@
 /* Clients that cache keys of other nodes. */
+#include "tests/support/seed.h"
 #include "tests/unit/forward_rig.h"
 
 #include "tests/unit/cacher.h"
@@ -211,14 +212,12 @@ the_reply_to_a_forwarded_write_comes_before_its_invalidation(void **state)
 static void
 client_caches_match_the_store(void **state)
 {
-	const char *seed = getenv("SLIPRING_SEED");
-	struct prng prng = { seed ? strtoull(seed, NULL, 10) : 1 };
+	struct prng prng = { test_seed(1) };
 	struct cacher cachers[CLIENTS] = { 0 };
 	struct rig_stream *verifier = connect_resp(0, CLIENTS, "HELLO 3\r\n");
 	uint32_t cached = 0;
 
 	(void)state;
-	print_message("SLIPRING_SEED=%llu\n", (unsigned long long)prng.state);
 	for (uint32_t i = 0; i < CLIENTS; i++) {
 		cachers[i] = (struct cacher){ .mode = i % MODE_COUNT, .worker = prng_below(&prng, 2) };
 		cachers[i].stream = connect_resp(cachers[i].worker, i, hello_of(i % MODE_COUNT));

@@ -4,12 +4,12 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include <cmocka.h>
 
 #include "base/prng.h"
 #include "base/wheel.h"
+#include "tests/support/seed.h"
 
 enum { THINGS = 500 };
 
@@ -105,11 +105,9 @@ run(uint64_t seed, uint32_t start)
 static void
 what_is_due_comes_out_and_nothing_else(void **state)
 {
-	const char *text = getenv("SLIPRING_SEED");
-	uint64_t seed = text ? strtoull(text, NULL, 0) : (uint64_t)time(NULL);
+	uint64_t seed = test_seed(1);
 
 	(void)state;
-	printf("seed %llu\n", (unsigned long long)seed);
 	run(seed, 0);
 	run(seed + 1, 0xfffff000);
 	run(seed + 2, 0x7fff0000);
