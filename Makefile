@@ -145,23 +145,21 @@ stop: ## stop the nodes that `make run` or `make cluster` started; a cluster kee
 
 # --- tests --------------------------------------------------------------------------
 
-# Behind a +: what computes, beside suites that mostly wait. Unit tests with time limits would starve beside the long
-# system tests, which build packages.
-SUITES := programs check python+unit differential+dpdk system-short+tcp-sim-test containers-slice
-SUITES_LONG := programs fuzz-slice system-long+sanitized-programs+sim-test+race-workers sanitized-unit+asan-dpdk-cli \
-  soak-slice chaos-slice test-cluster+late-commits drill-slice+drills-pci-slice
-NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
+SYSTEM := $(sort $(wildcard tests/system/test_*.py))
 include scripts/sim.mk
 include scripts/tcp.mk
 include scripts/container.mk
 include scripts/needs.mk
+include scripts/suites.mk
 CHECKS := layers purity length headers docs words requirements lint
-PYTEST := /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
+PYTEST := env PYTHONHASHSEED=0 /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
 
-# Its parts run side by side and print when they end. One build (dev) serves the purity
-# check and the unit tests; `make test` runs the latter again as released.
+# Its parts run side by side and print when they end. The purity check reads the objects of the development build.
 check: ## the fast checks, about a minute: source rules, unit tests, thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules
+
+check-static:
+	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-roles check-rules
 
 check-rules: pure $(BUILD)/gen/pmds.def
 	@scripts/run-checks $(CHECKS) && $(PYTEST) tests/checks
@@ -170,17 +168,6 @@ check-roles: roles
 
 check-unit: $(UNIT)
 	@SUITE=unit TEST_JOBS=4 scripts/run-tests $(UNIT)
-
-test: ## install what is missing, then run the unit, differential and short system tests; about 20 minutes
-	@scripts/deps test
-	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES)
-
-test-long: ## the other tests: long system tests, the simulator, sanitizers, fuzzers, chaos and drills; about 45 minutes
-	@scripts/deps test
-	@NEED_ROOT='$(NEED_ROOT)' scripts/run-all $(SUITES_LONG)
-
-TEST_TOOLS := $(patsubst tests/tools/%.c,$(BUILD)/tests/tools/%,$(wildcard tests/tools/*.c)) $(FAILING_CARD)
-programs: all client bench-programs $(TEST_TOOLS) $(DIFFERENTIAL) $(UNIT) $(DPDK_TESTS) $(SIM) $(TCPSIM)
 
 unit: $(UNIT) ## unit tests, two programs at a time (TEST_JOBS)
 	@TEST_JOBS=$${TEST_JOBS:-2} scripts/run-tests $(UNIT)
@@ -206,13 +193,22 @@ python-cli: $(BUILD)/slipring $(LOOPBACK_NODE)
 	@$(PYTEST) tests/python -k 'test_cli or test_connections'
 
 asan: ## unit, DPDK and command line tests, and many connections, under address and undefined-behaviour sanitizers
-	@$(MAKE) --no-print-directory FLAVOUR=asan unit
+	@$(MAKE) --no-print-directory asan-unit
 	@$(MAKE) --no-print-directory asan-dpdk-cli
+
+asan-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=asan unit-programs
+
+asan-unit:
+	@$(MAKE) --no-print-directory FLAVOUR=asan unit
+
+asan-dpdk-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=asan dpdk-programs $(OUT)/asan/slipring
 
 asan-dpdk-cli:
 	@$(MAKE) --no-print-directory FLAVOUR=asan dpdk
-	@$(MAKE) --no-print-directory FLAVOUR=release build/release/libslipring.so.0
-	@SLIPRING_LIBRARY=build/release/libslipring.so.0 $(MAKE) --no-print-directory FLAVOUR=asan python-cli
+	@$(MAKE) --no-print-directory FLAVOUR=dev $(OUT)/dev/libslipring.so.0
+	@SLIPRING_LIBRARY=$(OUT)/dev/libslipring.so.0 $(MAKE) --no-print-directory FLAVOUR=asan python-cli
 
 # Of the unit tests those that start threads: in one thread there is no race to find.
 race: ## multi-threaded worker and unit tests, under the thread sanitizer
@@ -225,18 +221,15 @@ race-workers:
 race-unit:
 	@$(MAKE) --no-print-directory FLAVOUR=tsan unit UNIT="$$(scripts/threaded build/tsan)"
 
-sanitized-unit:
-	@$(MAKE) --no-print-directory FLAVOUR=asan unit
-	@$(MAKE) --no-print-directory race-unit
-
-sanitized-programs:
-	@$(MAKE) --no-print-directory FLAVOUR=asan unit-programs dpdk-programs build/asan/slipring
-	@$(MAKE) --no-print-directory FLAVOUR=tsan unit-programs UNIT="$$(scripts/threaded build/tsan)"
+race-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=tsan $(RACE_WORKERS:$(BUILD)/%=$(OUT)/tsan/%) \
+	  $$(scripts/threaded $(OUT)/tsan)
 
 unit-programs: $(UNIT) $(LOOPBACK_NODE)
 dpdk-programs: $(DPDK_TESTS)
 
-race-run: $(RACE) $(BUILD)/tests/dpdk/test_store_race
+RACE_WORKERS := $(RACE) $(BUILD)/tests/dpdk/test_store_race
+race-run: $(RACE_WORKERS)
 	@scripts/run-tests $^
 
 FUZZ_SECONDS ?= 60
@@ -246,23 +239,14 @@ fuzz: ## each fuzz target for FUZZ_SECONDS (60)
 fuzz-run: $(FUZZERS)
 	@scripts/run-fuzz $(FUZZ_SECONDS) $(FUZZERS)
 
+fuzz-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=fuzz $(FUZZERS:$(BUILD)/%=$(OUT)/fuzz/%)
+
 fuzz-slice:
 	@$(MAKE) --no-print-directory FUZZ_SECONDS=2 fuzz
 
-# `make test` runs these files of tests/system, and `make test-long` all others. Both end with test_nothing_left.py.
-SYSTEM_SHORT := $(patsubst %,tests/system/test_%.py,addresses api auth backup cli clients_redis clients_table cluster \
-  config consistency data_path durable footprint forward full_cache hashes library memcached \
-  cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking)
-SYSTEM := $(sort $(wildcard tests/system/test_*.py))
-
 system: $(call needs,$(SYSTEM)) ## all tests with real nodes; those in the lab need root
 	@$(PYTEST) tests/system
-
-system-short: $(call needs,$(SYSTEM_SHORT))
-	@$(PYTEST) $(SYSTEM_SHORT) tests/system/test_nothing_left.py
-
-system-long: $(call needs,$(SYSTEM))
-	@$(PYTEST) tests/system $(SYSTEM_SHORT:%=--ignore=%)
 
 test-cluster: all ## two scripts against a fresh cluster: its HTTP API, and recovery from a killed node
 	@scripts/tests/run

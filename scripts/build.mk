@@ -70,6 +70,10 @@ $(LIBPLAIN) $(BUILD)/slipringd: $(BUILD)/gen/page_files.o
 # What compares and wipes secrets is compiled by itself: nothing is to be known of its callers.
 CFLAGS_lib_seal = $(if $(LTO),-fno-lto)
 
+# Test programs are linked without link-time optimization, so their objects need no intermediate code.
+$(BUILD)/obj/tests/%.o: CFLAGS += $(if $(LTO),-fno-lto)
+$(BUILD)/obj-sim/%.o: CFLAGS += $(if $(LTO),-fno-lto)
+
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
 # in every release build, so that the tests meet the same.
 FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,machine rehearse) \

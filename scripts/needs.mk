@@ -21,7 +21,7 @@ t: ## build and run only the tests that match T=PATTERN, with the development bu
 	@FLAVOUR=$(if $(filter file,$(origin FLAVOUR)),dev,$(FLAVOUR)) scripts/run-matching "$$T"
 
 # scripts/run-matching sets MATCHING_FILES, and MATCHING_TESTS with one test on each line.
-matching/%: programs = $(call needs,$(filter tests/$*/%.c,$(MATCHING_FILES)))
-matching/%: $(call needs,$(MATCHING_FILES)) FORCE
+matching-%: programs = $(call needs,$(filter tests/$*/%.c,$(MATCHING_FILES)))
+matching-%: $(call needs,$(MATCHING_FILES)) FORCE
 	@$(if $(strip $(programs)),scripts/run-tests $(programs),\
 	  printenv MATCHING_TESTS | grep '^tests/$*/' | xargs -d '\n' $(PYTEST))

@@ -62,5 +62,10 @@ sim-mutants: $(SIM) ## every deliberate protocol bug must be found by the simula
 sim-promises: $(SIM) ## detection times, restarts, 24 simulated hours at 20 % loss
 	@scripts/keep sim-promises - $(SIM) promises $(SEED) long
 
-sim-test: $(SIM) ## the simulator's regression runs: fixed seeds, then new ones for SIM_SECONDS (15)
-	@scripts/run-sim $(SIM)
+sim-short: $(SIM) ## two minutes of fixed seeds with replicas, stalls and power loss, as in `make test`
+	@scripts/run-sim $(SIM) short
+
+sim-long: $(SIM)
+	@scripts/run-sim $(SIM) long
+
+sim-test: sim-short sim-long ## the simulator's regression runs: fixed seeds, then new ones for SIM_SECONDS (15)

@@ -43,7 +43,7 @@ tcp-sim-many: $(TCPSIM) ## N (1000) such runs, starting at SEED
 tcp-sim-table: $(TCPSIM) ## regenerate the table of goodput against loss, after an intended change
 	@$(TCPSIM) table >$(TCP_SIM_TABLE).new && mv $(TCP_SIM_TABLE).new $(TCP_SIM_TABLE) && cat $(TCP_SIM_TABLE)
 
-tcp-sim-test: $(TCPSIM) ## the TCP simulator's regression runs: fixed seeds, seeds that once failed, new seeds, the table
+tcp-sim-test: $(TCPSIM) ## the TCP simulator's regression runs: fixed seeds, seeds that once failed, the table
 	@scripts/run-tcp-sim $(TCPSIM) $(TCP_SIM_TABLE)
 
 $(BUILD)/tests/fuzz/fuzz_tcp $(BUILD)/tests/fuzz/fuzz_tcp_struct: $(TCP_RIG)

@@ -250,6 +250,7 @@ def test_tally_adds_up_and_is_honest(tmp_path):
     assert tally("good", "broken") == (1, "3 passed, 1 failed, 1 skipped")
     assert tally("broken", "good")[0] == 1
     assert tally("good+broken") == (1, "3 passed, 1 failed, 1 skipped")
+    assert tally("broken,good") == (1, "3 passed, 1 failed, 1 skipped")
 
 
 def test_what_failed_is_said_again_at_the_end(tmp_path):
@@ -258,9 +259,11 @@ def test_what_failed_is_said_again_at_the_end(tmp_path):
         "bad:\n\t@seq 1000; echo 'FAILED test_a.py::test_b - AssertionError'; seq 1000; echo '2 1 0 bad' >>$$SLIPRING_COUNTS; false\n"
         "good:\n\t@seq 1000; echo '3 0 0 good' >>$$SLIPRING_COUNTS\n")
     env = {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MAKELEVEL", "MAKE")}
-    done = subprocess.run([os.path.join(ROOT, "scripts/run-all"), "bad", "good"], cwd=tmp_path, env=env, text=True, capture_output=True)
+    done = subprocess.run([os.path.join(ROOT, "scripts/run-all"), "bad", "good"], cwd=tmp_path,
+                          env={**env, "TEST_SEED": "7"}, text=True, capture_output=True)
     end = "\n".join(done.stdout.splitlines()[-10:])
-    assert done.returncode == 1 and "== failed in bad\nFAILED test_a.py::test_b - AssertionError\n" in end, end
+    assert done.returncode == 1
+    assert "== failed in bad (TEST_SEED=7)\nFAILED test_a.py::test_b - AssertionError\n" in end, end
     assert "failed in good" not in done.stdout
 
 

@@ -1,0 +1,72 @@
+# Which suites `make test` and the parts of `make test-long` run, and in which order.
+#
+# The syntax is that of scripts/run-all: the targets behind a + get only the processor time that the others leave.
+# That suits compilers and simulators, but no test with a time limit.
+
+NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
+RUN_ALL := NEED_ROOT='$(NEED_ROOT)' scripts/run-all
+system_files = $(patsubst %,tests/system/test_%.py,$(1))
+SYSTEM_LAST := $(call system_files,nothing_left)
+
+# --- make test ----------------------------------------------------------------------
+
+SUITES := programs \
+  system-short,differential,python,dpdk+check-static+asan-programs+sim-short+tcp-sim-test+dev-programs \
+  unit asan-unit containers-slice
+SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster \
+  config consistency data_path durable footprint forward full_cache hashes library memcached \
+  cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking)
+
+test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
+	@scripts/deps test
+	@TEST_TIMED=no $(RUN_ALL) $(SUITES)
+
+programs: $(call needs,$(SYSTEM_SHORT) tests/differential/ tests/python/) $(UNIT) $(DPDK_TESTS) $(SIM) $(TCPSIM)
+
+# Only compiled, so that CI notices a change that breaks the development build or a benchmark.
+dev-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=dev all $(patsubst $(BUILD)/%,$(OUT)/dev/%,$(BENCHES) $(FAILING_CARD))
+
+system-short: $(call needs,$(SYSTEM_SHORT))
+	@$(PYTEST) $(SYSTEM_SHORT) $(SYSTEM_LAST)
+
+# --- make test-long -----------------------------------------------------------------
+
+SUITES_0 := system-0 soak-slice test-cluster
+SUITES_1 := system-1+sim-long+tcp-sim-test chaos-slice drill-slice+drills-pci-slice
+SUITES_2 := system-2+fuzz-programs+race-programs fuzz-slice race
+SUITES_3 := system-3+dev-unit-programs+asan-dpdk-programs system-timed new-seeds late-commits asan-dpdk-cli
+
+SYSTEM_0 := $(call system_files,packages install bench bench_guard bench_peers offload)
+SYSTEM_1 := $(call system_files,chaos clients_cluster clients_memcached clients_tcp oracles)
+SYSTEM_3 := $(call system_files,tour witness)
+# All others, so that no new file is left out.
+SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_LAST) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(SYSTEM))
+
+ALL_PARTS := 0 1 2 3
+PARTS := $(or $(PART),$(ALL_PARTS))
+
+test-long: ## the other tests, with new seeds; PART=0, 1, 2 or 3 runs a quarter of them
+	$(if $(filter-out $(ALL_PARTS),$(PARTS)),$(error there is no PART '$(PART)'; use one of: $(ALL_PARTS)))
+	@scripts/deps test
+	@TEST_SEED=$${TEST_SEED:-$$(shuf -n 1 -i 1-999999999)} \
+	  $(RUN_ALL) long-programs $(foreach part,$(PARTS),$(SUITES_$(part)))
+
+# Built first, because targets that run side by side must not build the same files.
+long-programs: $(call needs,$(foreach part,$(PARTS),$(SYSTEM_$(part))))
+
+$(foreach part,$(ALL_PARTS),$(eval system-$(part): $(call needs,$(SYSTEM_$(part)))))
+.PHONY: $(ALL_PARTS:%=system-%)
+$(ALL_PARTS:%=system-%): system-%:
+	@$(PYTEST) $(SYSTEM_$*) $(SYSTEM_LAST)
+
+# The next two run what `make test` leaves out of its suites: timed tests, and other seeds.
+system-timed: $(call needs,$(SYSTEM_SHORT))
+	@$(PYTEST) $(SYSTEM_SHORT) -m timed
+
+new-seeds:
+	@status=0; for suite in unit python differential; do \
+	  SUITE=$$suite $(MAKE) --no-print-directory FLAVOUR=dev $$suite || status=1; done; exit $$status
+
+dev-unit-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=dev unit-programs
