@@ -66,7 +66,7 @@ def test_a_wrong_choice_is_refused(arguments, message):
 def test_patterns_select_files_and_tests(tmp_path, pattern, tally):
     files = {
         "Makefile": f"BUILD := .\nPYTEST := {sys.executable} -m pytest\ninclude {ROOT}/scripts/needs.mk\n"
-                    "FORCE slipring:\n",
+                    "FORCE slipring:\ntests/unit/test_apple:\n",
         "tests/conftest.py": (ROOT / "tests/conftest.py").read_text(),
         "tests/unit/test_apple.c": '#include <stdio.h>\nvoid\nis_ripe(void **state)\n{}\n'
                                    'int main(void) { puts("[       OK ] is_ripe"); }\n',

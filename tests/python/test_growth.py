@@ -36,6 +36,7 @@ CALLS = {  # each with its smaller key count
 }
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("name", CALLS)
 def test_time_grows_with_the_number_of_keys(start, name):
     call, count = CALLS[name]

@@ -26,7 +26,7 @@ def programs():
 
 
 def bench(part, *arguments):
-    """A smoke run, because `make test-long` runs sanitizers on the same CPUs."""
+    """A smoke run, because `make test-long` may run other suites on the same CPUs."""
     done = subprocess.run([f"{ROOT}/bench/run", part, "--seconds", "0.2", "--repeat", "1", "--smoke", *arguments],
                           text=True, capture_output=True, timeout=240)
     if "more huge pages" in done.stderr or "free huge pages" in done.stderr:
