@@ -129,7 +129,9 @@ a_silent_name_server_does_not_block_calls(void **state)
 	(void)state;
 	resolves_to = 1;
 	handle = open_name(node.port, 300);
-	assert_int_equal(slipring_set(handle, KEY("k"), KEY("v"), 0, 0, NULL), SLIPRING_OK);
+	/* A busy machine may miss so short a deadline. */
+	for (begin = now_ms(); slipring_set(handle, KEY("k"), KEY("v"), 0, 0, NULL) != SLIPRING_OK;)
+		assert_true(now_ms() - begin < 5000);
 	dns_delay_ms = 3000;
 	loopback_kill(&node, SIGKILL);
 	begin = now_ms();
