@@ -32,14 +32,15 @@ system-short: $(call needs,$(SYSTEM_SHORT))
 
 # --- make test-long -----------------------------------------------------------------
 
-SUITES_0 := system-0 soak-slice test-cluster
-SUITES_1 := system-1+sim-long+tcp-sim-test chaos-slice drill-slice+drills-pci-slice
+SUITES_0 := system-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice
+SUITES_1 := system-1+sim-long+tcp-sim-test
 SUITES_2 := system-2+fuzz-programs+race-programs fuzz-slice race
 SUITES_3 := system-3+dev-unit-programs+asan-dpdk-programs system-timed new-seeds late-commits asan-dpdk-cli
 
-SYSTEM_0 := $(call system_files,packages install bench bench_guard bench_peers offload)
-SYSTEM_1 := $(call system_files,chaos clients_cluster clients_memcached clients_tcp oracles)
-SYSTEM_3 := $(call system_files,tour witness)
+SYSTEM_0 := $(call system_files,install packages)
+SYSTEM_1 := $(call system_files,bench bench_guard bench_peers chaos clients_cluster clients_memcached clients_tcp \
+  offload)
+SYSTEM_3 := $(call system_files,oracles tour upkeep witness)
 # All others, so that no new file is left out.
 SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_LAST) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(SYSTEM))
 

@@ -158,7 +158,8 @@ def test_many_keys(cache):
 
 def test_many_large_values(cache):
     """More than the buffer of one round holds."""
-    values = {f"py:wide:{i}".encode(): random.randbytes(size) for i, size in enumerate([1 << 20, 700_000] * 4 + [0, 1, 1500])}
+    values = {f"py:wide:{i}".encode(): random.randbytes(size)
+              for i, size in enumerate([1 << 20, 700_000] * 4 + [0, 1, 1500])}
     cache.mset(values)
     assert cache.mget(values) == values
     for key in values:
