@@ -153,6 +153,7 @@ def keys_of(lab, node, count):
     raise AssertionError("no keys")
 
 
+@pytest.mark.timed
 def test_a_dead_owner_is_said_and_then_its_keys_move(three):
     keys = keys_of(three, "n3", 3)
     client, memcached = three.client("n1"), At(three, "n1")
