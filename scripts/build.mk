@@ -77,7 +77,7 @@ $(BUILD)/obj-sim/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
 # in every release build, so that the tests meet the same.
 FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,machine rehearse) \
-  app/slipringd $(addprefix app/slipringd/,api config witness)
+  app/slipringd $(addprefix app/slipringd/,api config persistence witness)
 ifeq ($(FLAVOUR)$(findstring _FORTIFY_SOURCE,$(EXTRA_CFLAGS)),release)
 $(call obj,$(wildcard $(FORTIFIED:%=%/*.c))): CFLAGS += -D_FORTIFY_SOURCE=2
 endif
@@ -97,7 +97,7 @@ CFLAGS_bench_generator = $(DPDK_CFLAGS) -I.
 CFLAGS_app_slipring_machine = -Iapp
 CFLAGS_app_slipring_rehearse = -Iapp
 CFLAGS_app_slipringd = $(DPDK_CFLAGS) -Iapp
-$(foreach f,api config core witness worker,$(eval CFLAGS_app_slipringd_$(f) = $$(CFLAGS_app_slipringd)))
+$(foreach f,api config core persistence witness worker,$(eval CFLAGS_app_slipringd_$(f) = $$(CFLAGS_app_slipringd)))
 
 # DPDK, static: `pkg-config --static` does not link on Debian 12. Drivers register in constructors, so they are linked whole.
 DPDK_ARCHIVES = $(eval DPDK_ARCHIVES := $$(shell pkg-config --variable=libdir libdpdk))$(DPDK_ARCHIVES)

@@ -2,7 +2,7 @@
 
 SIM := $(BUILD)/sim
 SIM_OBJ := $(patsubst %.c,$(BUILD)/obj-sim/%.o,$(wildcard $(patsubst %,lib/%/*.c,cluster replication link forward serve node) \
-  $(filter-out lib/log/files.c,$(wildcard lib/log/*.c)) tests/sim/*.c))
+  $(filter-out lib/log/files.c lib/log/aside.c,$(wildcard lib/log/*.c)) tests/sim/*.c))
 
 $(BUILD)/obj-sim/%.o: %.c
 	$(call say,CC,$<)

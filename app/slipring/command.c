@@ -147,9 +147,10 @@ const struct command commands[] = {
 	  "  inspect   shows the format, the size, and whether the node stopped cleanly\n"
 	  "  verify    reads all blocks and checks them; exit status 1: there is damage\n"
 	  "  dump      prints every record in the order of the log; --json adds the values\n"
-	  "  repair    shows what can be kept of a damaged log, and with --yes gives up the rest\n\n"
+	  "  repair    shows what can be kept of a damaged log, and with --yes gives up the rest;\n"
+	  "            with --yes it also brings an outdated log back, even one that was set aside\n\n"
 	  "For a node of a cluster they also show the slots' grades and positions, and its last table.\n"
-	  "Such a node needs no repair: it discards a damaged log when it starts, and is resynced." },
+	  "Such a node needs no repair: it sets a damaged log aside when it starts, and is resynced." },
 	{ "doctor", command_doctor, 0, 0, WAY_NOBODY, "GHU", "", "Find what slows a node down on this machine",
 	  "Checks huge pages, the IOMMU, the workers' CPUs, the network cards and packet loss. For each\n"
 	  "problem it prints the commands that fix it, now and permanently. It changes nothing itself.\n"

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "data_cluster.h"
+#include "log/aside.h"
 #include "log/files.h"
 #include "log/repair.h"
 
@@ -125,7 +126,7 @@ report_damage(const struct cli *cli, const struct log_reader *reader, const stru
 	if (survey->result == LOG_READ_FAILED)
 		return cli_fail(cli, EXIT_REFUSED, "%s", survey->error.text);
 	if (reader->manifest.of_cluster)
-		return cli_fail(cli, EXIT_NO, "%s; the node discards this log when it starts, and is resynced",
+		return cli_fail(cli, EXIT_NO, "%s; the node sets this log aside when it starts, and is resynced",
 		    survey->error.text);
 	return cli_fail(cli, EXIT_NO, "%s; `slipring data repair %s` shows what can be kept", survey->error.text,
 	    reader->disk->path);
@@ -161,18 +162,21 @@ inspect(struct cli *cli, struct log_reader *reader)
 	const struct log_manifest *manifest = &reader->manifest;
 	char written[DATE_SIZE], saved[DATE_SIZE];
 	struct survey survey = { 0 };
+	uint64_t bytes;
 	json_t *facts;
 	int code;
 
 	survey.result = log_find_end(reader, &survey.error);
 	if (survey.result != LOG_READ_END)
 		return report_damage(cli, reader, &survey);
+	if (log_size(reader->disk, manifest, &bytes, &survey.error) != STATUS_OK)
+		return cli_fail(cli, EXIT_REFUSED, "%s", survey.error.text);
 	facts = json_pack("{s:i, s:s, s:s, s:s}", "format", manifest->of_cluster ? LOG_VERSION_CLUSTER : LOG_VERSION,
 	    "state", state_of(manifest), "last_write",
 	    format_date(date_of(&reader->stamp, reader->stamp.wall_ms), written), "last_checkpoint",
 	    format_date(manifest->saved_ms, saved));
 	json_set_text(facts, "disk_id", "%016llx", (unsigned long long)manifest->disk_id);
-	json_set_number(facts, "bytes", log_size(reader->disk, manifest));
+	json_set_number(facts, "bytes", bytes);
 	json_set_number(facts, "first_block", manifest->first.number);
 	json_set_number(facts, "blocks", reader->end.number - manifest->first.number);
 	json_set_number(facts, "torn_bytes", reader->torn_bytes);
@@ -234,14 +238,38 @@ explain_repair(const struct cli *cli, const struct log_repair *plan)
 }
 
 static int
+bring_back(struct cli *cli, struct log_reader *reader)
+{
+	char displaced[PATH_MAX] = "";
+	struct error error;
+
+	if (cli->yes && log_aside_bring_back(reader->disk, displaced, &error) != STATUS_OK)
+		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
+	if (cli->json)
+		return json_print(json_pack("{s:b, s:b, s:s?}", "outdated", 1, "repaired", cli->yes, "set_aside",
+		    displaced[0] ? displaced : NULL));
+	printf("%s\nIt lacks all later writes, so deleted and replaced values return.\n", cli->yes ?
+	    "The node will load this log at its next start." : "This log is outdated, and can be brought back.");
+	if (reader->manifest.of_cluster)
+		printf("Do the same on all nodes of its cluster before any of them starts.\n");
+	if (displaced[0])
+		printf("The node's later log is now in %s.\n", displaced);
+	if (!cli->yes)
+		printf("Add --yes to do it. A later log of the node is then set aside.\n");
+	return EXIT_OK;
+}
+
+static int
 repair(struct cli *cli, struct log_reader *reader)
 {
 	struct log_repair plan;
 	struct error error;
 
+	if (reader->manifest.flags & LOG_OUTDATED)
+		return bring_back(cli, reader);
 	if (reader->manifest.of_cluster)
 		return cli_fail(cli, EXIT_USAGE, "%s belongs to a node of a cluster, and cannot be repaired. The node "
-		    "discards a damaged log by itself when it starts, and is resynced", reader->disk->path);
+		    "sets a damaged log aside when it starts, and is resynced", reader->disk->path);
 	if (log_repair_plan(reader, cli->rollback ? LOG_KEEP_EARLIER : LOG_KEEP_LATER, &plan, &error) != STATUS_OK ||
 	    (plan.damaged && cli->yes && log_repair_apply(reader->disk, &plan, &error) != STATUS_OK))
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);

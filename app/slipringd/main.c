@@ -168,6 +168,8 @@ report_startup(struct daemon *d)
 
 	if (node_core(d->node))
 		core_readiness(node_core(d->node), &report);
+	if (d->persistence && report.is_in_sync)
+		persistence_on_in_sync(d->persistence, report.has_lost_slots);
 	startup_step(&d->startup, &report, clock_ms() * NS_PER_MS);
 }
 

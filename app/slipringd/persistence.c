@@ -1,5 +1,6 @@
 #include "slipringd/persistence.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,13 +9,16 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "log/aside.h"
 #include "log/files.h"
+#include "log/manifest.h"
 #include "log/recorder.h"
 #include "serve/repl_job.h"
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/memory.h"
 #include "slipringd/notify.h"
+#include "slipringd/persistence/unused.h"
 #include "slipringd/replay.h"
 #include "slipringd/tail_file.h"
 #include "slipringd/votes_writer.h"
@@ -35,6 +39,9 @@ struct persistence {
 	struct votes_writer votes;
 	struct tail_file tail;
 	struct mailbox *core;
+	char damaged[PATH_MAX]; /* where this start has put a damaged log; "": it has not */
+	pthread_t remover;      /* of that log */
+	bool was_in_sync, is_removing;
 	pthread_t thread;
 	atomic_bool stop;
 	bool running, lost_data;
@@ -55,7 +62,7 @@ persistence_outdate(const char *path, struct error *error)
 	struct error cause;
 	bool marked, done;
 
-	if (access(path, F_OK) != 0)
+	if (access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES))
 		return STATUS_OK;
 	disk = log_files_open(path, LOG_FILES_WRITE, &cause);
 	done = disk && log_mark_outdated(disk, &marked, &cause) == STATUS_OK;
@@ -64,18 +71,54 @@ persistence_outdate(const char *path, struct error *error)
 		return error_set(error, cause.status, "persistence.mode is off, but earlier data cannot be marked as "
 		    "outdated: %s", cause.text);
 	if (marked)
-		log_warn("persistence.mode is off, so the data in %s is outdated and will not be loaded again", path);
+		log_warn("persistence.mode is off, so the data in %s is outdated. It is kept, but is loaded again "
+		    "only after `slipring data repair`", path);
+	return STATUS_OK;
+}
+
+/* *error describes the damage. */
+static enum status
+set_damaged_aside(struct persistence *persistence, struct error *error)
+{
+	const struct error damage = *error;
+
+	if (!persistence->startup.damaged || persistence->damaged[0])
+		return STATUS_OK;
+	if (log_aside_move(persistence->disk, LOG_ASIDE_DAMAGED, persistence->damaged, error) != STATUS_OK)
+		return error->status;
+	log_error("persistence: %s. The log is kept in %s until other nodes have resynced this one", damage.text,
+	    persistence->damaged);
 	return STATUS_OK;
 }
 
 static enum status
-open_log(struct persistence *persistence, const char *path, struct error *error)
+open_directory(struct persistence *persistence, const struct config *config, const char *path, struct error *error)
+{
+	char outdated[PATH_MAX];
+
+	persistence->disk = log_files_open(path, LOG_FILES_CREATE, error);
+	if (!persistence->disk)
+		return error->status;
+	unused_warn_of_folders(path);
+	if (log_aside_move_outdated(persistence->disk, outdated, error) != STATUS_OK)
+		return error->status;
+	if (outdated[0]) {
+		log_warn("persistence: the node starts empty, because its data is outdated. To bring that back, stop "
+		    "the node and run `slipring data repair %s`", outdated);
+	} else if (log_file_is_missing(persistence->disk, LOG_MANIFEST_NAME)) {
+		log_info("persistence: %s has no data yet", path);
+		unused_warn_of_other_places(config, path);
+	}
+	return STATUS_OK;
+}
+
+static enum status
+open_log(struct persistence *persistence, const struct config *config, const char *path, struct error *error)
 {
 	struct log_startup *startup = &persistence->startup;
 	uint64_t disk_id;
 
-	persistence->disk = log_files_open(path, LOG_FILES_CREATE, error);
-	if (!persistence->disk)
+	if (open_directory(persistence, config, path, error) != STATUS_OK)
 		return error->status;
 	CHECK(getrandom(&disk_id, sizeof disk_id, 0) == (ssize_t)sizeof disk_id);
 	if (log_startup_open(startup, persistence->disk, clock_now_ms(CLOCK_REALTIME), disk_id,
@@ -84,14 +127,10 @@ open_log(struct persistence *persistence, const char *path, struct error *error)
 			replay_advise(&startup->reader, error);
 		return error->status;
 	}
-	if (startup->damaged)
-		replay_report_discarded(error);
-	if (startup->was_outdated)
-		log_warn("persistence: the node has run without the data in %s, so it starts empty", path);
 	if (startup->downtime_unknown)
 		log_warn("persistence: the date has gone back or jumped since the data was written, so items with an "
 		    "expiry are dropped");
-	return STATUS_OK;
+	return set_damaged_aside(persistence, error);
 }
 
 static enum status
@@ -105,7 +144,7 @@ open_in_cluster(struct persistence *persistence, const struct config *config, co
 	if (!journal || !persistence->config.slots)
 		return error_set(error, STATUS_NO_MEMORY, "no memory for persistence");
 	memset(journal, 0, sizeof *journal);
-	if (open_log(persistence, path, error) != STATUS_OK)
+	if (open_log(persistence, config, path, error) != STATUS_OK)
 		return error->status;
 	persistence->config.written =
 	    tail_file_open(&persistence->tail, config->run_dir, config->node_id, manifest->disk_id);
@@ -131,7 +170,7 @@ persistence_open(const struct config *config, struct persistence **result, struc
 		.snapshot_ns = config->persistence_snapshot_interval,
 		.checkpoint_bytes = config->persistence_checkpoint_size, .page_bytes = PAGE_BYTES };
 	return config->cluster_enabled ? open_in_cluster(persistence, config, path, error) :
-	    open_log(persistence, path, error);
+	    open_log(persistence, config, path, error);
 }
 
 static void
@@ -148,6 +187,8 @@ persistence_close(struct persistence *persistence)
 {
 	if (!persistence)
 		return;
+	if (persistence->is_removing)
+		pthread_join(persistence->remover, NULL);
 	close_log(persistence);
 	tail_file_close(&persistence->tail, !persistence->running || persistence->lost_data);
 	free(persistence->state.journal);
@@ -205,6 +246,32 @@ persistence_start_votes(struct persistence *persistence, const char *floor_file,
 	return votes_writer_start(&persistence->votes, floor_file, core, error);
 }
 
+static void *
+remove_folder(void *folder)
+{
+	struct error error;
+
+	if (log_aside_remove(folder, &error) == STATUS_OK)
+		log_info("persistence: the node is in sync again, and has removed its damaged log");
+	else
+		log_warn("persistence: %s", error.text);
+	return NULL;
+}
+
+void
+persistence_on_in_sync(struct persistence *persistence, bool has_lost_slots)
+{
+	if (!persistence->damaged[0] || persistence->was_in_sync)
+		return;
+	persistence->was_in_sync = true;
+	if (has_lost_slots)
+		log_warn("persistence: slots were emptied or rolled back, so the damaged log stays in %s",
+		    persistence->damaged);
+	else /* removing a long log would keep the caller from its watchdog */
+		persistence->is_removing =
+		    pthread_create(&persistence->remover, NULL, remove_folder, persistence->damaged) == 0;
+}
+
 void
 persistence_save_votes(struct persistence *persistence)
 {
@@ -230,6 +297,8 @@ report_error(struct persistence *persistence)
 		result = "writes are refused until a new log has been written, which the node keeps trying";
 	else if (persistence_logs_changes(&persistence->state))
 		result = "the log keeps growing, and writes will be refused when the disk is full";
+	else if (persistence->recorder->has_lost_files)
+		result = "the node keeps trying to write a new snapshot";
 	log_error("persistence: %s; %s", persistence->recorder->error.text, result);
 	persistence->recorder->has_error = false;
 }
@@ -311,7 +380,8 @@ persistence_start(struct persistence *persistence, struct store *store, struct w
 	persistence->workers = workers;
 	persistence->worker_count = store_shard_count(store);
 	persistence->mailbox = mailbox_create("log", MAILBOX_SIZE, error);
-	if (!persistence->mailbox || replay_log(&persistence->startup, store, workers, error) != STATUS_OK)
+	if (!persistence->mailbox || replay_log(&persistence->startup, store, workers, error) != STATUS_OK ||
+	    set_damaged_aside(persistence, error) != STATUS_OK)
 		return error->status;
 	if (persistence->config.slots)
 		replay_grade(&persistence->startup, *persistence->config.written);

@@ -42,6 +42,8 @@ enum status persistence_restore_votes(const struct persistence *persistence, str
 /* Starts to save the votes. `core` is woken whenever the disk has made progress. Call it before persistence_start(). */
 enum status persistence_start_votes(struct persistence *persistence, const char *floor_file, struct mailbox *core,
     struct error *error) MUST_USE ON_MAIN;
+/* Removes a damaged log that this start has set aside, unless it may have what the cluster has lost since. */
+void persistence_on_in_sync(struct persistence *persistence, bool has_lost_slots);
 /* For NODE_SAVE_VOTES and NODE_WAKE_LOG. */
 void persistence_save_votes(struct persistence *persistence);
 void persistence_wake_log(struct persistence *persistence);

@@ -100,6 +100,10 @@ report_result(const struct replay *replay, struct store *store)
 	store_stats(store, &stats);
 	log_info("persistence: loaded %llu items from %.1f MB in %.2f s", (unsigned long long)stats.items,
 	    (double)replay->total_bytes / 1e6, (double)(clock_ms() - replay->begun_ms) / 1e3);
+	if (stats.evictions + stats.refused_memory > 0)
+		log_warn("persistence: %llu items of the log did not fit into %.0f MB and were dropped; a higher "
+		    "`memory` keeps more", (unsigned long long)(stats.evictions + stats.refused_memory),
+		    (double)stats.budget_bytes / 1e6);
 	if (!replay->startup->slots && !(replay->reader->manifest.flags & LOG_STOPPED))
 		warn_of_crash(replay->reader);
 }
@@ -109,12 +113,6 @@ replay_grade(struct log_startup *startup, uint64_t written)
 {
 	if (!log_startup_grade(startup, written, MUTATION_NONE) && startup->reader.manifest.first.segment != 0)
 		warn_of_crash(&startup->reader);
-}
-
-void
-replay_report_discarded(const struct error *damage)
-{
-	log_error("persistence: %s. The log is discarded, and the node will be resynced from others", damage->text);
 }
 
 void
@@ -131,7 +129,7 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 {
 	struct log_reader *reader = &startup->reader;
 	struct replay replay = { .startup = startup, .reader = reader, .workers = workers,
-		.worker_count = store_shard_count(store), .total_bytes = log_size(reader->disk, &reader->manifest),
+		.worker_count = store_shard_count(store),
 		.begun_ms = clock_ms(), .report_ms = clock_ms() + PROGRESS_MS,
 		.state = workers[0]->serve->config.persistence };
 	struct log_block block;
@@ -139,6 +137,8 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 
 	if (reader->manifest.first.segment == 0)
 		return STATUS_OK;
+	if (log_size(reader->disk, &reader->manifest, &replay.total_bytes, error) != STATUS_OK)
+		return error->status;
 	role_worker_begin();
 	io_now(&replay.now);
 	store_restore_flush(store, reader->stamp.flush);
@@ -159,9 +159,7 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 		replay_advise(reader, error);
 	if (found != LOG_READ_END)
 		return error->status;
-	if (startup->damaged)
-		replay_report_discarded(error);
-	else
+	if (!startup->damaged)
 		report_result(&replay, store);
 	return STATUS_OK;
 }

@@ -9,12 +9,11 @@
 #include "log/startup.h"
 #include "slipringd/worker/worker.h"
 
+/* In a cluster, damage is no failure. It sets startup->damaged and *error. */
 enum status replay_log(struct log_startup *startup, struct store *store, struct worker *const *workers,
     struct error *error) MUST_USE ON_MAIN;
 /* Appends to the error of a damaged log what the operator can do. */
 void replay_advise(const struct log_reader *reader, struct error *error);
-/* Logs that a node of a cluster starts without its log, which has this damage. */
-void replay_report_discarded(const struct error *damage);
 /* In a cluster, after replay_log(): log_startup_grade(), with a warning if writes may be missing. */
 void replay_grade(struct log_startup *startup, uint64_t written);
 

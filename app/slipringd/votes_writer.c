@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "log/manifest.h"
 #include "slipringd/core/floor.h"
 #include "slipringd/log.h"
 
@@ -19,10 +20,10 @@ votes_writer_open(struct votes_writer *writer, struct log_disk *disk, uint64_t l
 	writer->disk = disk;
 	writer->file = (struct log_votes){ .log_id = log_id, .disk_id = drawn | 1,
 		.size = LOG_VOTES_HEADER_LEN + CLUSTER_VOTES_LEN_MAX };
-	writer->file.bytes = malloc(writer->file.size);
+	writer->file.bytes = malloc(writer->file.size + CLUSTER_VOTES_LEN_MAX);
 	if (!writer->file.bytes)
 		return error_set(error, STATUS_NO_MEMORY, "no memory for the votes");
-	writer->shared.bytes = writer->file.bytes + LOG_VOTES_HEADER_LEN;
+	writer->shared.bytes = writer->file.bytes + writer->file.size;
 	if (log_votes_read(disk, &writer->file, &was_damaged, error) != STATUS_OK)
 		return error->status;
 	if (was_damaged)
@@ -42,6 +43,7 @@ save(struct votes_writer *writer)
 	if (wanted == shared->saved)
 		return;
 	writer->file.body_len = shared->len;
+	memcpy(writer->file.bytes + LOG_VOTES_HEADER_LEN, shared->bytes, shared->len);
 	if ((shared->floor > writer->floor && floor_write(writer->floor_file, shared->floor, &error) != STATUS_OK) ||
 	    log_votes_write(writer->disk, &writer->file, &error) != STATUS_OK) {
 		log_limited(&limit, LOG_LEVEL_ERROR, "persistence: %s; this node cannot vote meanwhile", error.text);
@@ -50,6 +52,17 @@ save(struct votes_writer *writer)
 	writer->floor = shared->floor;
 	shared->saved = wanted;
 	mailbox_kick(writer->core);
+}
+
+/* The core may be composing new votes, so this uses the copy of the last ones. */
+static void
+replace_if_removed(struct votes_writer *writer)
+{
+	struct error error;
+
+	if (log_file_is_missing(writer->disk, LOG_VOTES_NAME) &&
+	    log_votes_write(writer->disk, &writer->file, &error) == STATUS_OK)
+		log_warn("persistence: %s/" LOG_VOTES_NAME " was removed, and is written again", writer->disk->path);
 }
 
 static void *
@@ -65,6 +78,7 @@ writer_main(void *argument)
 		until.tv_sec++;
 		sem_clockwait(&writer->wanted, CLOCK_MONOTONIC, &until);
 		save(writer);
+		replace_if_removed(writer);
 	}
 	return NULL;
 }

@@ -184,6 +184,7 @@ adopt(struct authority *authority, const struct authority_table *table, struct a
 	authority->accepted_others = false;
 	authority->slots_emptied += authority_count_lost(authority, table);
 	authority->slots_restored += sync_restored(&authority->committed, table);
+	authority->has_seen_loss |= authority->slots_emptied > 0 || table->rollbacks > authority->committed.rollbacks;
 	authority_table_copy(&authority->committed, table);
 	if (table->ring.epoch > authority->floor)
 		authority->floor = table->ring.epoch;

@@ -109,6 +109,7 @@ struct authority {
 	uint64_t known; /* highest epoch that was in force here, or has this node's vote, in this life or a former one */
 	uint64_t slots_emptied; /* slots that lost their data, as all who were in sync are gone */
 	uint64_t slots_restored; /* slots that eligible replicas took over from the last in-sync nodes */
+	bool has_seen_loss;      /* slots were emptied or rolled back since this process had its first table */
 	uint64_t alone_ns; /* last time without a majority in view */
 	bool alone;        /* no majority was in view at the last tick */
 	/* acceptor of epoch `instance` */

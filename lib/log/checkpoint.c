@@ -89,7 +89,8 @@ is_due(const struct recorder *recorder)
 		return false;
 	if (recorder->writer.attached)
 		return is_log_long(recorder);
-	return state->failed || (recorder->config.snapshot_ns != 0 && now_ns >= recorder->snapshot_due_ns &&
+	return state->failed || recorder->has_lost_files ||
+	    (recorder->config.snapshot_ns != 0 && now_ns >= recorder->snapshot_due_ns &&
 	    recorder_count_writes(recorder) != recorder->saved_writes);
 }
 
@@ -216,6 +217,7 @@ finish(struct recorder *recorder)
 	recorder->has_ended = recorder->stopping;
 	state->log_bytes = recorder->writer.bytes - checkpoint->bytes_from;
 	state->saved_ms = recorder->writer.manifest.saved_ms;
+	recorder->has_lost_files = false;
 	state->checkpoints++;
 	recorder->wakes_core = recorder->config.slots != NULL;
 	state->failed = state->checkpointing = state->checkpoint_failed = false;

@@ -4,7 +4,8 @@
  * Contract: after a power loss, a file has the bytes that were synced, and any part of those written later. A name that
  *   was created, renamed or removed is certain only after sync_names(). A failed sync may have dropped written bytes,
  *   although a later one succeeds.
- * Errors: the text names the file. STATUS_UNAVAILABLE from open() means that the file does not exist.
+ * Errors: the text names the file. STATUS_UNAVAILABLE from open() means that the file does not exist. No other
+ *   error says anything about the files, so it must not be taken for damage.
  * Threads: one at a time. Another one may replace a small file of its own meanwhile (manifest.h).
  */
 #ifndef LOG_DISK_H
@@ -44,8 +45,11 @@ struct log_disk {
 	enum status (*remove)(struct log_disk *disk, const char *name, struct error *error);
 	enum status (*sync_names)(struct log_disk *disk, struct error *error);
 	uint64_t (*free_bytes)(struct log_disk *disk); /* UINT64_MAX: not known */
-	/* The lowest number above `segment` that a segment file has; 0: there is none. */
-	uint64_t (*next_segment)(struct log_disk *disk, uint64_t segment);
+	/* Sets *next to the lowest number above `segment` that a segment file has; 0: there is none. */
+	enum status (*next_segment)(struct log_disk *disk, uint64_t segment, uint64_t *next, struct error *error);
+	/* Adds up the sizes of the segment files from `first` to `last`. */
+	enum status (*measure)(struct log_disk *disk, uint64_t first, uint64_t last, uint64_t *bytes,
+	    struct error *error);
 };
 
 #endif

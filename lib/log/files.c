@@ -43,6 +43,8 @@ fail(const struct log_disk *disk, const char *action, const char *name, struct e
 	return error_set(error, STATUS_IO, "cannot %s %s/%s: %s", action, disk->path, name, strerror(errno));
 }
 
+static enum status replace_removed_directory(struct files *files, struct error *error);
+
 /* --- files ------------------------------------------------------------------------------------ */
 
 static void
@@ -63,8 +65,13 @@ open_file(struct log_disk *disk, const char *name, enum log_open_mode mode, stru
 
 	snprintf(file->name, sizeof file->name, "%s", name);
 	file->handle = openat(files_of(disk)->directory, name, flags | O_CLOEXEC | O_NONBLOCK, 0600);
-	if (file->handle < 0 && errno == ENOENT && mode != LOG_OPEN_EMPTY)
-		return error_set(error, STATUS_UNAVAILABLE, "%s/%s does not exist", disk->path, name);
+	if (file->handle < 0 && errno == ENOENT) {
+		if (mode != LOG_OPEN_EMPTY)
+			return error_set(error, STATUS_UNAVAILABLE, "%s/%s does not exist", disk->path, name);
+		if (replace_removed_directory(files_of(disk), error) != STATUS_OK)
+			return error->status;
+		file->handle = openat(files_of(disk)->directory, name, flags | O_CLOEXEC | O_NONBLOCK, 0600);
+	}
 	if (file->handle < 0 || fstat(file->handle, &status) != 0) {
 		fail(disk, "open", name, error);
 		close_file(disk, file);
@@ -206,22 +213,59 @@ free_bytes(struct log_disk *disk)
 	return (uint64_t)figures.f_bavail * figures.f_frsize;
 }
 
-static uint64_t
-next_segment(struct log_disk *disk, uint64_t segment)
+/* Finds the lowest segment from `first` to `last`. With `bytes` it also adds up their sizes. */
+static enum status
+list_segments(struct log_disk *disk, uint64_t first, uint64_t last, uint64_t *lowest, uint64_t *bytes,
+    struct error *error)
 {
-	DIR *listing = opendir(disk->path);
+	int fd = openat(files_of(disk)->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *listing = fd >= 0 ? fdopendir(fd) : NULL;
 	const struct dirent *entry;
-	uint64_t next = 0;
+	enum status result;
+	struct stat status;
 
-	while (listing && (entry = readdir(listing)) != NULL) {
+	*lowest = 0;
+	while (listing && (errno = 0, entry = readdir(listing)) != NULL) {
 		uint64_t found = log_segment_of(entry->d_name);
 
-		if (found > segment && (next == 0 || found < next))
-			next = found;
+		if (found == 0 || found < first || found > last)
+			continue;
+		if (*lowest == 0 || found < *lowest)
+			*lowest = found;
+		if (bytes && fstatat(fd, entry->d_name, &status, 0) != 0)
+			break;
+		if (bytes)
+			*bytes += (uint64_t)status.st_size;
 	}
+	result = errno == 0 ? STATUS_OK : fail(disk, "list", "", error);
 	if (listing)
 		closedir(listing);
-	return next;
+	else if (fd >= 0)
+		close(fd);
+	return result;
+}
+
+static enum status
+next_segment(struct log_disk *disk, uint64_t segment, uint64_t *next, struct error *error)
+{
+	return list_segments(disk, segment + 1, segment == UINT64_MAX ? 0 : UINT64_MAX, next, NULL, error);
+}
+
+static enum status
+measure(struct log_disk *disk, uint64_t first, uint64_t last, uint64_t *bytes, struct error *error)
+{
+	uint64_t lowest;
+
+	*bytes = 0;
+	return list_segments(disk, first, last, &lowest, bytes, error);
+}
+
+enum status
+log_files_move(struct log_disk *from, struct log_disk *to, const char *name, struct error *error)
+{
+	if (renameat(files_of(from)->directory, name, files_of(to)->directory, name) == 0 || errno == ENOENT)
+		return STATUS_OK;
+	return fail(from, "move", name, error);
 }
 
 /* --- the directory ---------------------------------------------------------------------------- */
@@ -238,22 +282,37 @@ sync_parent(int directory)
 	return synced;
 }
 
+/* Sets *fd, also if it fails later. The parent is synced at each start, because an earlier attempt may have failed. */
 static enum status
-open_directory(struct files *files, enum log_files_access access, struct error *error)
+open_directory(const char *path, enum log_files_access access, int *fd, struct error *error)
 {
-	bool created = access == LOG_FILES_CREATE && mkdir(files->path, 0700) == 0;
+	bool created = access == LOG_FILES_CREATE && mkdir(path, 0700) == 0;
 
 	if (access == LOG_FILES_CREATE && !created && errno != EEXIST)
-		return error_set(error, STATUS_IO, "cannot create %s: %s", files->path, strerror(errno));
-	files->directory = open(files->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (files->directory < 0 || (created && !sync_parent(files->directory)))
-		return error_set(error, STATUS_IO, "cannot open %s: %s", files->path, strerror(errno));
-	if (flock(files->directory, (access == LOG_FILES_READ ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
+		return error_set(error, STATUS_IO, "cannot create %s: %s", path, strerror(errno));
+	*fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (*fd < 0 || (access == LOG_FILES_CREATE && !sync_parent(*fd) && (created || errno == EIO)))
+		return error_set(error, STATUS_IO, "cannot open %s: %s", path, strerror(errno));
+	if (flock(*fd, (access == LOG_FILES_READ ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
 		return STATUS_OK;
 	if (errno == EWOULDBLOCK)
 		return error_set(error, STATUS_UNAVAILABLE, "%s is in use by a running node or by `slipring data`",
-		    files->path);
-	return error_set(error, STATUS_IO, "cannot lock %s: %s", files->path, strerror(errno));
+		    path);
+	return error_set(error, STATUS_IO, "cannot lock %s: %s", path, strerror(errno));
+}
+
+/* The descriptor keeps its number, because another thread may be using it. */
+static enum status
+replace_removed_directory(struct files *files, struct error *error)
+{
+	int fd = -1;
+	enum status status = open_directory(files->path, LOG_FILES_CREATE, &fd, error);
+
+	if (status == STATUS_OK && dup3(fd, files->directory, O_CLOEXEC) < 0)
+		status = fail(&files->disk, "open", "", error);
+	if (fd >= 0)
+		close(fd);
+	return status;
 }
 
 struct log_disk *
@@ -268,12 +327,12 @@ log_files_open(const char *path, enum log_files_access access, struct error *err
 	files->disk = (struct log_disk){ .path = files->path, .open = open_file, .close = close_file, .read = read_file,
 		.write = write_file, .truncate = truncate_file, .sync = sync_file, .sync_begin = begin_sync,
 		.sync_is_done = is_sync_done, .sync_end = end_sync, .rename = rename_file, .remove = remove_file,
-		.sync_names = sync_names, .free_bytes = free_bytes, .next_segment = next_segment };
+		.sync_names = sync_names, .free_bytes = free_bytes, .next_segment = next_segment, .measure = measure };
 	files->directory = -1;
 	snprintf(files->path, sizeof files->path, "%s", path);
 	sem_init(&files->begun, 0, 0);
 	sem_init(&files->ended, 0, 0);
-	if (open_directory(files, access, error) == STATUS_OK)
+	if (open_directory(files->path, access, &files->directory, error) == STATUS_OK)
 		return &files->disk;
 	log_files_close(&files->disk);
 	return NULL;

@@ -14,6 +14,8 @@ enum log_files_access { LOG_FILES_READ, LOG_FILES_WRITE, LOG_FILES_CREATE /* als
 /* Returns NULL with *error, also if another process holds the lock. */
 struct log_disk *log_files_open(const char *path, enum log_files_access access, struct error *error) MUST_USE;
 void log_files_close(struct log_disk *disk);
+/* Moves a file to another directory of the same file system, if it exists. */
+enum status log_files_move(struct log_disk *from, struct log_disk *to, const char *name, struct error *error) MUST_USE;
 /* The sync thread calls wake(context) when a background sync is done. Call this before the first one. */
 void log_files_on_sync(struct log_disk *disk, void (*wake)(void *context), void *context);
 

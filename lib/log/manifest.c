@@ -4,6 +4,17 @@
 
 #define START_EMPTY "; without it the segments cannot be read. To start empty, remove the directory"
 
+bool
+log_file_is_missing(struct log_disk *disk, const char *name)
+{
+	struct log_file file;
+	struct error error;
+	enum status status = disk->open(disk, name, LOG_OPEN_READ, &file, &error);
+
+	disk->close(disk, &file);
+	return status == STATUS_UNAVAILABLE;
+}
+
 enum status
 log_small_file_read(struct log_disk *disk, const char *name, uint8_t *bytes, uint32_t *len, struct error *error)
 {
@@ -42,8 +53,11 @@ log_manifest_read(struct log_disk *disk, struct log_manifest *manifest, struct e
 	uint32_t len = sizeof bytes;
 	enum status status = log_small_file_read(disk, LOG_MANIFEST_NAME, bytes, &len, error);
 	enum log_parsed parsed;
+	uint64_t segment = 0;
 
-	if (status == STATUS_UNAVAILABLE && disk->next_segment(disk, 0) != 0)
+	if (status == STATUS_UNAVAILABLE && disk->next_segment(disk, 0, &segment, error) != STATUS_OK)
+		return error->status;
+	if (segment != 0)
 		return error_set(error, STATUS_INVALID, "%s/" LOG_MANIFEST_NAME " is missing" START_EMPTY, disk->path);
 	if (status != STATUS_OK)
 		return status;

@@ -22,5 +22,7 @@ enum status log_small_file_read(struct log_disk *disk, const char *name, uint8_t
     struct error *error) MUST_USE;
 enum status log_small_file_replace(struct log_disk *disk, const char *name, struct view bytes,
     struct error *error) MUST_USE;
+/* False also if the disk cannot tell. */
+bool log_file_is_missing(struct log_disk *disk, const char *name);
 
 #endif

@@ -114,6 +114,7 @@ static enum log_read
 reach_block(struct log_reader *reader, struct error *error)
 {
 	struct log_place *at = &reader->at;
+	char name[LOG_NAME_SIZE];
 
 	for (;;) {
 		enum status status = open_segment(reader, error);
@@ -128,7 +129,7 @@ reach_block(struct log_reader *reader, struct error *error)
 		if (at->segment == reader->manifest.last_segment || at->number == at->segment ||
 		    at->number > reader->manifest.last_segment)
 			return report_damage(reader, "is truncated", error);
-		if (reader->disk->next_segment(reader->disk, at->number - 1) != at->number)
+		if (log_file_is_missing(reader->disk, log_segment_name(at->number, name)))
 			return report_damage(reader, "is truncated, or the segment after it is missing", error);
 		*at = (struct log_place){ .segment = at->number, .number = at->number };
 	}
@@ -188,7 +189,8 @@ log_skip_damage(struct log_reader *reader, struct log_block *block, struct error
 			at->offset = offset + 1; /* an earlier block, which the disk has put into the wrong place */
 			continue;
 		}
-		at->segment = reader->disk->next_segment(reader->disk, at->segment);
+		if (reader->disk->next_segment(reader->disk, at->segment, &at->segment, error) != STATUS_OK)
+			return LOG_READ_FAILED;
 		at->offset = 0;
 	}
 	return LOG_READ_END;
@@ -242,21 +244,20 @@ log_find_end(struct log_reader *reader, struct error *error)
 	return LOG_READ_END;
 }
 
-uint64_t
-log_size(struct log_disk *disk, const struct log_manifest *manifest)
+enum status
+log_size(struct log_disk *disk, const struct log_manifest *manifest, uint64_t *bytes, struct error *error)
 {
-	uint64_t size = 0;
+	return disk->measure(disk, manifest->first.segment, manifest->last_segment, bytes, error);
+}
 
-	for (uint64_t segment = manifest->first.segment; segment != 0 && segment <= manifest->last_segment;
-	    segment = disk->next_segment(disk, segment)) {
-		char name[LOG_NAME_SIZE];
-		struct log_file file;
-		struct error ignored;
+bool
+log_has_lost_files(struct log_disk *disk, const struct log_manifest *manifest, uint64_t bytes)
+{
+	char last[LOG_NAME_SIZE]; /* it may be empty */
+	struct error ignored;
+	uint64_t found;
 
-		if (disk->open(disk, log_segment_name(segment, name), LOG_OPEN_READ, &file, &ignored) != STATUS_OK)
-			continue;
-		size += file.size;
-		disk->close(disk, &file);
-	}
-	return size;
+	return log_file_is_missing(disk, LOG_MANIFEST_NAME) ||
+	    log_file_is_missing(disk, log_segment_name(manifest->last_segment, last)) ||
+	    (log_size(disk, manifest, &found, &ignored) == STATUS_OK && found < bytes);
 }

@@ -50,6 +50,9 @@ enum log_read log_next(struct log_reader *reader, struct log_block *block, struc
 enum log_read log_skip_damage(struct log_reader *reader, struct log_block *block, struct error *error) MUST_USE;
 
 /* Adds up the sizes of the manifest's segments. */
-uint64_t log_size(struct log_disk *disk, const struct log_manifest *manifest);
+enum status log_size(struct log_disk *disk, const struct log_manifest *manifest, uint64_t *bytes,
+    struct error *error) MUST_USE;
+/* Whether a log that had this size is certain to lack files or their ends. */
+bool log_has_lost_files(struct log_disk *disk, const struct log_manifest *manifest, uint64_t bytes);
 
 #endif

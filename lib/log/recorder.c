@@ -9,6 +9,7 @@
 #include "replication/staged_change.h"
 
 #define IDLE_NS (250 * NS_PER_MS)
+#define CHECKED_BYTES_PER_SEC (8ull << 30)
 #define SEAL_NS (100 * NS_PER_MS) /* of quiet, after which an empty block records the last sync */
 
 struct log_stamp
@@ -423,6 +424,24 @@ cancel_slots(struct recorder *recorder)
 		recorder->shards[w].sealed_job = recorder->shards[w].logged.job;
 }
 
+/* Writes to a removed file succeed, so only its name tells. A long log takes longer to list, and waits longer. */
+static bool
+check_files(struct recorder *recorder)
+{
+	const struct log_writer *writer = &recorder->writer;
+	const struct persistence_state *state = recorder->config.state;
+
+	if (recorder->now.mono_ns < recorder->check_ns || writer->manifest.first.segment == 0 || state->failed ||
+	    recorder->has_lost_files || (!writer->attached && recorder->phase != RECORDER_IDLE))
+		return true;
+	recorder->check_ns = recorder->now.mono_ns + NS_PER_SEC * (1 + state->log_bytes / CHECKED_BYTES_PER_SEC);
+	recorder->has_lost_files = log_has_lost_files(writer->disk, &writer->manifest, state->log_bytes);
+	if (recorder->has_lost_files)
+		error_set(&recorder->error, STATUS_IO, "another program has removed or truncated files in %s",
+		    writer->disk->path);
+	return !recorder->has_lost_files;
+}
+
 static bool
 record(struct recorder *recorder)
 {
@@ -494,7 +513,8 @@ recorder_step(struct recorder *recorder, struct now now)
 	recorder->now = now;
 	if (recorder->writer.has_leftovers)
 		log_writer_trim(&recorder->writer); /* one in each step, so that writes go on in between */
-	if (!(recorder->stopping && recorder->writer.attached ? close_log(recorder) : record(recorder)))
+	if (!check_files(recorder) ||
+	    !(recorder->stopping && recorder->writer.attached ? close_log(recorder) : record(recorder)))
 		on_disk_error(recorder);
 	if (state->failed)
 		recorder_answer(recorder, &syncs->refused, syncs->asked);
@@ -527,6 +547,7 @@ recorder_stop(struct recorder *recorder)
 	recorder->phase = RECORDER_IDLE;
 	recorder->config.state->checkpointing = false;
 	recorder->sending = 0;
+	recorder->check_ns = 0;
 	recorder->stopping = true;
 }
 
@@ -582,6 +603,7 @@ take_over_log(struct recorder *recorder, struct error *error)
 	struct persistence_state *state = recorder->config.state;
 	struct log_writer *writer = &recorder->writer;
 	const struct log_stamp stamp = recorder_stamp(recorder);
+	uint64_t log_bytes;
 
 	/* Segments must never exist without a manifest, nor beside one that names others with their numbers. */
 	if (writer->manifest.first.segment == 0 &&
@@ -595,7 +617,9 @@ take_over_log(struct recorder *recorder, struct error *error)
 	if (recorder->config.slots && writer->attached && !log_lowered_grades(recorder, &stamp))
 		return error_set(error, recorder->error.status, "%s", recorder->error.text);
 	state->saved_ms = writer->manifest.saved_ms;
-	state->log_bytes = log_size(writer->disk, &writer->manifest);
+	if (log_size(writer->disk, &writer->manifest, &log_bytes, error) != STATUS_OK)
+		return error->status;
+	state->log_bytes = log_bytes;
 	recorder->log_bytes_from = writer->bytes - state->log_bytes;
 	return STATUS_OK;
 }

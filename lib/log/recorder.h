@@ -23,7 +23,8 @@
  *   While nothing is logged, workers commit by themselves. MEETING proves that they have stopped doing so.
  * Disk errors: a snapshot is abandoned. In the other modes writes are refused (persistence_state.failed), and the
  *   recorder keeps trying to write a new log from memory. The old log stays until that has succeeded. A checkpoint
- *   for which there is no space is put off, because its failure would be that of the log.
+ *   for which there is no space is put off, because its failure would be that of the log. Files that another program
+ *   has removed count as a disk error.
  * Use: call recorder_step() when a worker has staged writes or has asked for something, when a mail has come back, when
  *   a sync is done, and at `deadline_ns`. Then send the mails in `sending`, and wake the workers in `waking`.
  * Threads: one, which is no worker: it waits for the disk. Memory: a block for each worker and one more. Pure.
@@ -129,7 +130,8 @@ struct recorder {
 	uint64_t log_bytes_from;  /* what writer.bytes would have been at the log's beginning */
 	uint64_t synced_bytes, syncing_bytes; /* writer.bytes when the last finished sync began, and the running one */
 	uint64_t saved_writes;    /* checkpoint.writes of the last one that succeeded */
-	uint64_t snapshot_due_ns, retry_ns, retry_pause_ns, seal_ns;
+	uint64_t snapshot_due_ns, retry_ns, retry_pause_ns, seal_ns, check_ns;
+	bool has_lost_files;      /* the manifest's log; until a checkpoint has replaced it */
 };
 
 /*

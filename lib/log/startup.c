@@ -123,7 +123,8 @@ log_mark_outdated(struct log_disk *disk, bool *marked, struct error *error)
 	struct log_manifest manifest;
 	enum status status = log_manifest_read(disk, &manifest, error);
 
-	*marked = status == STATUS_OK && manifest.first.segment != 0 && !(manifest.flags & LOG_OUTDATED);
+	*marked = status == STATUS_OK && (manifest.first.segment != 0 || manifest.of_cluster) &&
+	    !(manifest.flags & LOG_OUTDATED);
 	if (!*marked)
 		return status == STATUS_IO ? status : STATUS_OK; /* a damaged manifest is never loaded either */
 	manifest.flags |= LOG_OUTDATED;

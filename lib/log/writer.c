@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "log/manifest.h"
+#include "log/tail.h"
 
 void
 log_writer_init(struct log_writer *writer, struct log_disk *disk, const struct log_manifest *manifest,
@@ -130,26 +131,14 @@ manifest_until_here(const struct log_writer *writer, const struct log_stamp *sta
 	return manifest;
 }
 
-/* A process that was killed may have left blocks that are readable but not synced. They will be served now. */
-static enum status
-cut_tail(struct log_writer *writer, struct error *error)
-{
-	struct log_disk *disk = writer->disk;
-	char name[LOG_NAME_SIZE];
-
-	if (disk->open(disk, log_segment_name(writer->at.segment, name), LOG_OPEN_WRITE, &writer->file, error) !=
-	    STATUS_OK || disk->truncate(disk, &writer->file, writer->at.offset, error) != STATUS_OK)
-		return error->status;
-	return disk->sync(disk, &writer->file, error);
-}
-
 enum status
 log_writer_attach(struct log_writer *writer, const struct log_stamp *stamp, struct error *error)
 {
 	bool is_new = writer->manifest.first.segment == 0;
 	struct log_manifest manifest;
 
-	if ((!is_new && cut_tail(writer, error) != STATUS_OK) || create_segment(writer, error) != STATUS_OK)
+	if ((!is_new && log_tail_secure(writer->disk, writer->at, error) != STATUS_OK) ||
+	    create_segment(writer, error) != STATUS_OK)
 		return error->status;
 	manifest = manifest_until_here(writer, stamp);
 	if (is_new)
@@ -209,14 +198,17 @@ void
 log_writer_trim(struct log_writer *writer)
 {
 	struct log_disk *disk = writer->disk;
-	uint64_t segment = disk->next_segment(disk, 0);
+	uint64_t segment = 0;
 	char name[LOG_NAME_SIZE];
 	struct error ignored;
 
-	while (segment != 0 && is_in_use(writer, segment))
-		segment = disk->next_segment(disk, segment >= writer->keep_from && segment < writer->keep_upto ?
-		    writer->keep_upto : segment);
-	/* A file that cannot be removed is tried again after the next checkpoint. */
+	do {
+		if (segment >= writer->keep_from && segment < writer->keep_upto)
+			segment = writer->keep_upto;
+		if (disk->next_segment(disk, segment, &segment, &ignored) != STATUS_OK)
+			segment = 0;
+	} while (segment != 0 && is_in_use(writer, segment));
+	/* A file that cannot be listed or removed is tried again after the next checkpoint. */
 	writer->has_leftovers =
 	    segment != 0 && disk->remove(disk, log_segment_name(segment, name), &ignored) == STATUS_OK;
 }

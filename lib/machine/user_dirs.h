@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 #define SYSTEM_RUN_DIR "/run/slipring"
+#define SYSTEM_STATE_DIR "/var/lib/slipring"
 
 enum { USER_DIR_SIZE = 81 }; /* the paths of Unix sockets are short */
 

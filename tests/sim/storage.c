@@ -38,6 +38,7 @@ storage_create(uint64_t seed)
 
 	CHECK(storage);
 	disk_reset(&storage->disk, seed);
+	storage->disk.keeps_failed_pages = seed % 2;
 	storage->disk.ops.sync_begin = begin_sync;
 	storage->disk.ops.sync_is_done = is_sync_done;
 	return storage;

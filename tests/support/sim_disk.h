@@ -38,6 +38,9 @@ struct sim_disk {
 	uint32_t polls_left;      /* until the background sync is done */
 	uint32_t operations_left; /* until the process or the machine dies; 0: never */
 	uint32_t error_percent;   /* of the operations that fail */
+	uint32_t reads_left;      /* until one operation that changes nothing fails; 0: never */
+	bool keeps_failed_pages;  /* after a failed sync they stay readable, until the power fails */
+	bool is_nearly_full;
 	bool dead;                /* no operation has an effect any more */
 	bool keeps_nothing;       /* a power loss loses every unsynced page */
 	bool is_slow;             /* the background sync does not end by itself */
@@ -54,6 +57,15 @@ disk_refuses(struct sim_disk *disk, struct error *error)
 {
 	disk->dead |= disk->operations_left != 0 && --disk->operations_left == 0;
 	if (!disk->dead && prng_below(&disk->prng, 100) >= disk->error_percent)
+		return false;
+	error_set(error, STATUS_IO, "simulated error");
+	return true;
+}
+
+static inline bool
+disk_refuses_read(struct sim_disk *disk, struct error *error)
+{
+	if (disk->reads_left == 0 || --disk->reads_left != 0)
 		return false;
 	error_set(error, STATUS_IO, "simulated error");
 	return true;
@@ -124,7 +136,7 @@ disk_open(struct log_disk *ops, const char *name, enum log_open_mode mode, struc
 
 	file->handle = DISK_NONE;
 	snprintf(file->name, sizeof file->name, "%s", name);
-	if (mode != LOG_OPEN_READ && disk_refuses(disk, error))
+	if (mode == LOG_OPEN_READ ? disk_refuses_read(disk, error) : disk_refuses(disk, error))
 		return error->status;
 	if (entry->file == DISK_NONE && mode != LOG_OPEN_EMPTY)
 		return error_set(error, STATUS_UNAVAILABLE, "%s does not exist", name);
@@ -151,7 +163,8 @@ disk_read(struct log_disk *ops, const struct log_file *file, uint64_t offset, ui
 {
 	struct sim_disk *disk = disk_of(ops);
 
-	(void)error;
+	if (disk_refuses_read(disk, error))
+		return error->status;
 	CHECK(offset + len <= disk->files[file->handle].size);
 	memcpy(bytes, disk->files[file->handle].cached + offset, len);
 	return STATUS_OK;
@@ -217,6 +230,8 @@ disk_end_sync(struct log_disk *ops, const struct log_file *handle, struct error 
 		if (file->pages[page] != PAGE_SYNCING)
 			continue;
 		file->pages[page] = PAGE_CLEAN;
+		if (fails && disk->keeps_failed_pages)
+			continue;
 		/* After a failure the page is read from the disk again, which never got it. */
 		memcpy((fails ? file->cached : file->stored) + page * LOG_PAGE_LEN,
 		    (fails ? file->stored : file->cached) + page * LOG_PAGE_LEN, LOG_PAGE_LEN);
@@ -276,23 +291,47 @@ disk_sync_names(struct log_disk *ops, struct error *error)
 static inline uint64_t
 disk_free_bytes(struct log_disk *ops)
 {
-	(void)ops;
-	return UINT64_MAX;
+	return disk_of(ops)->is_nearly_full ? 0 : UINT64_MAX;
 }
 
 static inline uint64_t
-disk_next_segment(struct log_disk *ops, uint64_t segment)
+disk_segment_of(const struct disk_name *entry)
+{
+	return entry->file == DISK_NONE ? 0 : log_segment_of(entry->name);
+}
+
+static inline enum status
+disk_next_segment(struct log_disk *ops, uint64_t segment, uint64_t *next, struct error *error)
 {
 	struct sim_disk *disk = disk_of(ops);
-	uint64_t next = 0;
 
+	*next = 0;
+	if (disk_refuses_read(disk, error))
+		return error->status;
 	for (uint32_t i = 0; i < disk->name_count; i++) {
-		uint64_t found = disk->names[i].file == DISK_NONE ? 0 : log_segment_of(disk->names[i].name);
+		uint64_t found = disk_segment_of(&disk->names[i]);
 
-		if (found > segment && (next == 0 || found < next))
-			next = found;
+		if (found > segment && (*next == 0 || found < *next))
+			*next = found;
 	}
-	return next;
+	return STATUS_OK;
+}
+
+static inline enum status
+disk_measure(struct log_disk *ops, uint64_t first, uint64_t last, uint64_t *bytes, struct error *error)
+{
+	struct sim_disk *disk = disk_of(ops);
+
+	*bytes = 0;
+	if (disk_refuses_read(disk, error))
+		return error->status;
+	for (uint32_t i = 0; i < disk->name_count; i++) {
+		uint64_t found = disk_segment_of(&disk->names[i]);
+
+		if (found != 0 && found >= first && found <= last)
+			*bytes += disk->files[disk->names[i].file].size;
+	}
+	return STATUS_OK;
 }
 
 /* --- for tests -------------------------------------------------------------------------------- */
@@ -302,14 +341,14 @@ disk_reset(struct sim_disk *disk, uint64_t seed)
 {
 	disk->name_count = 0;
 	disk_free_unnamed(disk);
-	disk->operations_left = disk->error_percent = 0;
-	disk->dead = disk->is_slow = disk->keeps_nothing = false;
+	disk->operations_left = disk->error_percent = disk->reads_left = 0;
+	disk->dead = disk->is_slow = disk->keeps_nothing = disk->keeps_failed_pages = disk->is_nearly_full = false;
 	disk->prng.state = seed;
 	disk->ops = (struct log_disk){ .path = "disk", .open = disk_open, .close = disk_close, .read = disk_read,
 		.write = disk_write, .truncate = disk_truncate, .sync = disk_sync, .sync_begin = disk_begin_sync,
 		.sync_is_done = disk_is_sync_done, .sync_end = disk_end_sync, .rename = disk_rename,
 		.remove = disk_remove, .sync_names = disk_sync_names, .next_segment = disk_next_segment,
-		.free_bytes = disk_free_bytes };
+		.free_bytes = disk_free_bytes, .measure = disk_measure };
 }
 
 static inline void

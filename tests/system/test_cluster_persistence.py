@@ -210,7 +210,7 @@ def slots_wait_for_a_missing_disk_until_the_loss_is_accepted(cluster: Cluster) -
     cluster.check_items()
 
 
-def a_damaged_log_is_discarded_and_its_node_resynced(cluster: Cluster) -> None:
+def a_damaged_log_is_kept_until_its_node_is_resynced(cluster: Cluster) -> None:
     cluster.found()
     cluster.ask("SET", "middle", 1)
     cluster.stop()
@@ -225,6 +225,27 @@ def a_damaged_log_is_discarded_and_its_node_resynced(cluster: Cluster) -> None:
     assert "is damaged" in cluster.nodes[2].log() and cluster.losses() == (0, 0)
     assert cluster.cli("get", "--local", "middle", node=2).stdout == "1"
     cluster.check_items(2)
+    wait_for(lambda: "has removed its damaged log" in cluster.nodes[2].log(), PATIENCE, "the removal")
+    assert not glob.glob(f"{cluster.machine.dir}/n2.data/damaged-*")
+
+
+def the_only_log_is_written_again_if_removed_and_kept_if_damaged(cluster: Cluster) -> None:
+    directory = f"{cluster.machine.dir}/n1.data"
+    cluster.settings["cluster.replication-factor"] = 1
+    cluster.start(1)
+    cluster.ask("SET", "first", 1)
+    for path in glob.glob(f"{directory}/*"):
+        os.unlink(path)
+    wait_for(lambda: "a new log has been written" in cluster.nodes[1].log(), PATIENCE, "a new log")
+    cluster.terminate(1)
+    cluster.start(1)
+    assert cluster.ask("GET", "first") == b"1" and cluster.ask("SET", "middle", 1)
+    cluster.terminate(1)
+    flip_bit(max(glob.glob(f"{directory}/*.log")))
+    cluster.start(1)
+    wait_for(lambda: "the damaged log stays" in cluster.nodes[1].log(), PATIENCE, "the warning")
+    folder, = glob.glob(f"{directory}/damaged-*")
+    assert "\tset\tfirst\t" in cluster.machine.cli("data", "dump", folder).stdout and cluster.losses() == (0, SLOTS)
 
 
 def a_node_with_a_full_disk_leaves_its_slots_to_the_others(cluster: Cluster) -> None:
@@ -296,7 +317,8 @@ SCENARIOS: dict[str, Callable[[Cluster], None]] = {
     "missing-disk": slots_wait_for_a_missing_disk_until_the_loss_is_accepted,
     "kill-in-batch": partial(killing_all_nodes_under_load_loses_nothing, mode="batch"),
     "kill-in-always": partial(killing_all_nodes_under_load_loses_nothing, mode="always"),
-    "damaged-log": a_damaged_log_is_discarded_and_its_node_resynced,
+    "damaged-log": a_damaged_log_is_kept_until_its_node_is_resynced,
+    "only-log": the_only_log_is_written_again_if_removed_and_kept_if_damaged,
     "full-disk": a_node_with_a_full_disk_leaves_its_slots_to_the_others,
     "single-node": the_directory_of_a_single_node_is_refused,
     "format-2": the_files_of_format_2_are_shown_and_loaded,

@@ -147,7 +147,8 @@ def test_a_full_cache_is_loaded_into_less_memory_without_an_old_value(machine):
     for generation in (b"1", b"2"):
         fill(client, 20000, generation * 4000)
     node.kill()
-    _, client = start(machine, "batch", "--memory", "32M")
+    node, client = start(machine, "batch", "--memory", "32M")
+    assert "items of the log did not fit" in node.log()
     values = [value for first in range(0, 20000, 1000)
               for value in client.mget(f"key{i}" for i in range(first, first + 1000))]
     assert set(values) == {None, b"2" * 4000} and values.count(None) < 17000
@@ -206,6 +207,64 @@ def test_mode_off_refuses_to_save_and_outdates_earlier_data(machine):
     os.unlink(f"{machine.dir}/n1.data/manifest")
     assert "manifest is missing" in launch(machine, "batch").refused()
     start(machine, "off")
+
+
+def test_outdated_data_is_set_aside_and_comes_back_on_request(machine):
+    def run(mode, key):
+        node, client = start(machine, mode)
+        keys = sorted(client.keys())
+        client.set(key, 1)
+        client.close()
+        stop(node)
+        return keys, node.log()
+
+    run("batch", "a")
+    run("off", "lost")
+    assert data(machine, "repair", "--yes").returncode == 0 and run("batch", "b")[0] == [b"a"]
+    run("off", "lost")
+    keys, messages = run("batch", "later")
+    folder, = glob.glob(f"{machine.dir}/n1.data/outdated-*")
+    assert keys == [] and f"slipring data repair {folder}" in messages
+    assert "Add --yes" in machine.cli("data", "repair", folder).stdout
+    node, _ = start(machine, "batch")
+    assert folder in node.log() and "in use" in machine.cli("data", "repair", "--yes", folder).stderr
+    node.kill()
+    displaced = json.loads(machine.cli("data", "repair", "--yes", "--json", f"{folder}/").stdout)["set_aside"]
+    assert run("batch", "c")[0] == [b"a", b"b"] and not os.path.exists(folder)
+    assert "\tset\tlater\t" in machine.cli("data", "dump", displaced).stdout
+
+
+def test_a_node_with_another_id_names_the_data_that_it_does_not_load(machine):
+    stop(start(machine, "batch")[0])
+    node, _ = start(machine, "batch", "--node-id", "cache")
+    assert f"does not load {machine.dir}/n1.data" in node.log()
+
+
+REMOVALS = {
+    "oldest segment": lambda machine: os.unlink(segments(machine)[0]),
+    "newest segment": lambda machine: os.unlink(segments(machine)[-1]),
+    "end of a segment": lambda machine: os.truncate(segments(machine)[0], 10),
+    "manifest": lambda machine: os.unlink(f"{machine.dir}/n1.data/manifest"),
+    "directory": lambda machine: shutil.rmtree(f"{machine.dir}/n1.data", ignore_errors=True),
+}
+
+
+@pytest.mark.parametrize("mode, what, stops", [*(("always", what, True) for what in REMOVALS),
+                                               ("batch", "oldest segment", False), ("snapshot", "directory", False)])
+def test_files_that_are_removed_under_a_node_are_written_again(machine, mode, what, stops):
+    node, client = start(machine, mode)
+    fill(client, 100)
+    client.save()
+    node.kill()
+    node, client = start(machine, mode)
+    REMOVALS[what](machine)
+    if stops:
+        stop(node)
+    else:
+        wait_for(lambda: client.info("persistence")["rdb_saves"] == 1, 60, "a new log")
+        node.kill()
+    assert "removed or truncated" in node.log()
+    assert start(machine, mode)[1].dbsize() == 100
 
 
 @pytest.mark.parametrize("mode", ["snapshot", "batch"])
@@ -276,9 +335,9 @@ def test_the_files_of_format_1_are_loaded(machine):
 # --- real file systems ---
 
 @contextlib.contextmanager
-def mounted(machine, *arguments):
+def mounted(machine, *arguments, name="disk"):
     need_root("a file system of its own")
-    folder = f"{machine.dir}/disk"
+    folder = f"{machine.dir}/{name}"
     os.makedirs(folder, exist_ok=True)
     result = subprocess.run(["mount", *arguments, folder], capture_output=True, text=True)
     if result.returncode:
@@ -288,7 +347,7 @@ def mounted(machine, *arguments):
     finally:
         for node in machine.nodes:
             node.kill()
-        subprocess.run(["umount", folder], check=True)
+        subprocess.run(["umount", "--lazy", folder], check=True)
 
 
 def test_a_full_disk_refuses_writes_serves_reads_and_recovers(machine):
@@ -362,3 +421,26 @@ def test_a_file_system_that_drops_unsynced_writes_keeps_the_promised_ones(machin
         _, client = start(machine, mode, "--state-dir", folder)
         promised = acknowledged if mode == "always" else promised
         assert all(found >= told for found, told in zip(numbers(client), promised))
+
+
+def test_writes_after_a_failed_sync_and_a_restart_survive_a_remount(machine):
+    """The file system lies in a sparse file that cannot grow for a while, so only the sync notices."""
+    if not shutil.which("mkfs.ext4"):
+        pytest.skip("needs mkfs.ext4")
+    with mounted(machine, "-t", "tmpfs", "-o", "size=24M", "tmpfs", name="backing") as backing:
+        image = f"{backing}/image"
+        subprocess.run(["mkfs.ext4", "-q", "-b4096", "-O^has_journal", image, "64M"], check=True, capture_output=True)
+        subprocess.run(["fallocate", "-l", "12M", image], check=True)
+        with mounted(machine, "-o", "loop,errors=continue", image) as folder:
+            node, client = start(machine, "always", "--state-dir", folder)
+            stored = 0
+            with pytest.raises(redis.ResponseError):
+                for stored in range(200):
+                    client.set(f"key{stored}", bytes(200000))
+            wait_for(lambda: "cannot sync" in node.log(), 10, "the message")
+            node.kill()
+            subprocess.run(["mount", "-o", "remount,size=80M", backing], check=True)
+            start(machine, "always", "--state-dir", folder)[1].set("later", 1)
+        with mounted(machine, "-o", "loop", image) as folder:
+            _, client = start(machine, "always", "--state-dir", folder)
+            assert client.exists("later", *(f"key{i}" for i in range(stored))) == stored + 1

@@ -232,6 +232,31 @@ a_failed_log_refuses_writes_until_a_new_one_is_written(void **state)
 #undef REFUSED
 }
 
+static void
+blocks_whose_sync_has_failed_are_written_again_at_the_next_start(void **state)
+{
+	(void)state;
+	for (int is_nearly_full = 0; is_nearly_full <= 1; is_nearly_full++) {
+		node_reset(1);
+		disk.keeps_failed_pages = disk.is_slow = true;
+		disk.is_nearly_full = is_nearly_full;
+		start(PERSISTENCE_ALWAYS);
+		node_talk("SET a 1\r\n", "");
+		disk.error_percent = 100;
+		disk.is_slow = false;
+		node_run(20);
+		assert_true(node.state.failed);
+		node_kill();
+		start(PERSISTENCE_ALWAYS);
+		node_talk("GET a\r\nSET b 1\r\n", "$1\r\n1\r\n+OK\r\n");
+		node_kill();
+		disk_lose_power(&disk);
+		start(PERSISTENCE_ALWAYS);
+		node_talk("EXISTS a b\r\n", ":2\r\n");
+		node_kill();
+	}
+}
+
 /* --- damage ----------------------------------------------------------------------------------- */
 
 /* Write i gives key i % KEYS the value i. They take several segments, and the node is idle before it is killed. */
@@ -307,6 +332,27 @@ repair(enum log_keep keep)
 	log_reader_close(&reader);
 	assert_true(plan.damaged);
 	assert_int_equal(log_repair_apply(&disk.ops, &plan, &error), STATUS_OK);
+}
+
+static void
+no_failed_read_of_a_start_is_taken_for_damage(void **state)
+{
+	uint32_t refusals = 0;
+
+	(void)state;
+	write_and_crash(1);
+	for (uint32_t reads = 1; disk.reads_left == 0; reads++) {
+		disk.reads_left = reads;
+		if (!node_start(PERSISTENCE_ALWAYS, 1, 0)) {
+			assert_int_equal(node.error.status, STATUS_IO);
+			refusals++;
+			continue;
+		}
+		for (uint32_t key = 0; key < KEYS; key++)
+			assert_int_equal(value_of(key), WRITES - KEYS + key);
+		node_kill();
+	}
+	assert_true(refusals > 10);
 }
 
 static void
@@ -392,6 +438,8 @@ main(void)
 		TEST(a_kill_at_any_step_of_a_checkpoint_leaves_whole_transactions),
 		TEST(writes_wait_for_a_sync_that_is_a_second_late_and_reads_do_not),
 		TEST(a_failed_log_refuses_writes_until_a_new_one_is_written),
+		TEST(blocks_whose_sync_has_failed_are_written_again_at_the_next_start),
+		TEST(no_failed_read_of_a_start_is_taken_for_damage),
 		TEST(damage_stops_the_start_and_a_repair_leaves_no_old_value),
 		TEST(a_rollback_leaves_the_state_after_some_write),
 		TEST(a_record_of_a_later_release_is_refused_and_not_skipped),

@@ -266,6 +266,7 @@ run_seed(enum persistence_mode mode)
 
 	prng.state = prng_first(seed);
 	node_reset(seed);
+	disk.keeps_failed_pages = seed % 2;
 	snapshot_ms = mode == PERSISTENCE_SNAPSHOT && chance(60) ? 100 : 0;
 	may_be_empty = false;
 	for (uint32_t c = 0; c < NODE_CLIENTS; c++) {
