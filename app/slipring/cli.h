@@ -48,6 +48,7 @@ struct cli {
 	const char *control_at, *token_file, *ca_file, *cert_file, *cert_key_file;
 	const char *config;   /* doctor */
 	bool wait;            /* status */
+	const char *keep;     /* recover */
 	bool accept_loss;     /* recover */
 	bool follow;          /* events */
 	uint64_t limit;       /* keys */

@@ -102,12 +102,14 @@ const struct command commands[] = {
 	  "saves its data and exits with status 0. The command returns when the cluster has agreed.\n"
 	  "Start the nodes as usual: the keys are served again as soon as a majority runs.\n"
 	  "A witness keeps running." },
-	{ "recover", command_recover, 0, 0, WAY_CONTROL, "4", "", "Explain or end the wait of dormant slots",
+	{ "recover", command_recover, 0, 0, WAY_CONTROL, "46", "", "Explain or end the wait for a disk or a choice",
 	  "A slot is dormant while no running node is known to have its last writes, as after a power\n"
 	  "loss. Without options it shows these slots, the nodes that they wait for, and for how long.\n"
-	  "Exit status 1: there are dormant slots.\n\n"
+	  "Exit status 1: there are dormant slots, or two histories.\n\n"
 	  "With --accept-loss each of them returns to the newest state on a running node's disk, or is\n"
-	  "emptied if there is none. This cannot be undone, so start the missing nodes if you can." },
+	  "emptied if there is none. This cannot be undone, so start the missing nodes if you can.\n\n"
+	  "Nodes that start with empty disks may begin a second history of the cluster. This command\n"
+	  "then lists both. With --keep the nodes of the other one set their data aside, and join." },
 	{ "rehearse", command_rehearse, 1, 2, WAY_NOBODY, OPTIONS_CONTROL "SJX1", "OPERATION [NODE]",
 	  "Simulate what an operation would do to the cluster",
 	  "Reads the cluster's state from a node's control plane and runs the operation --seeds times in\n"

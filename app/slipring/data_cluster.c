@@ -89,13 +89,14 @@ add_table(const struct cli *cli, json_t *facts, const struct log_votes *votes)
 	json_t *members = json_array();
 	struct peer_section section;
 	struct peer_part part;
+	const uint32_t history = cluster_votes_split(log_votes_body(votes), &table, &records);
 
-	cluster_votes_split(log_votes_body(votes), &table, &records);
 	json_set_text(facts, "table", "none");
 	while (peer_section_next(&table, &section)) {
 		if (section.type != PEER_TABLE_PART || !peer_part_parse(section.body, &part, &voters))
 			continue;
 		json_set_text(facts, "table", "%s", part.stopped ? "stopped" : "running");
+		json_set_text(facts, "history", "%08x", history);
 		json_set_number(facts, "epoch", part.epoch);
 		json_set_number(facts, "replication", part.replication);
 		json_set_number(facts, "rollbacks", part.rollbacks);

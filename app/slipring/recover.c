@@ -36,11 +36,12 @@ read_status(struct cli *cli, struct control_answer *status)
 
 /* Gives the order, and polls until `is_done`. With EXIT_OK the caller must free *status. */
 static int
-order_and_wait(struct cli *cli, const char *path, bool (*is_done)(const json_t *disks), struct control_answer *status)
+order_and_wait(struct cli *cli, const char *path, json_t *body, bool (*is_done)(const json_t *disks),
+    struct control_answer *status)
 {
 	const uint64_t end_ns = clock_ns() + OUTCOME_MS * NS_PER_MS;
 	struct complaint last = { .hold = true };
-	int code = control_ask(cli, "POST", path, NULL, status);
+	int code = control_ask(cli, "POST", path, body, status);
 
 	if (code != EXIT_OK)
 		return code;
@@ -112,7 +113,7 @@ command_cluster(struct cli *cli, int argc, char **argv)
 		return code;
 	unreached = list_unreached(status.json);
 	control_free(&status);
-	if ((code = order_and_wait(cli, "/cluster/stop", has_stopped, &status)) == EXIT_OK) {
+	if ((code = order_and_wait(cli, "/cluster/stop", NULL, has_stopped, &status)) == EXIT_OK) {
 		report_stop(cli, number_of(status.json, "epoch"), unreached);
 		control_free(&status);
 	}
@@ -184,7 +185,7 @@ accept_loss(struct cli *cli, const struct control_answer *before)
 	const long long dormant = number_of(disks_of(before), "slots_dormant");
 	struct control_answer after;
 	long long rolled_back, emptied;
-	int code = order_and_wait(cli, "/cluster/recover", is_awake, &after);
+	int code = order_and_wait(cli, "/cluster/recover", NULL, is_awake, &after);
 
 	if (code != EXIT_OK)
 		return code;
@@ -198,17 +199,74 @@ accept_loss(struct cli *cli, const struct control_answer *before)
 	return EXIT_OK;
 }
 
+/* --- two histories ---------------------------------------------------------------------------- */
+
+static bool
+is_disputed(const json_t *disks)
+{
+	return json_is_true(json_object_get(disks, "disputed")) || json_array_size(json_object_get(disks, "histories"));
+}
+
+static int
+explain_histories(const struct cli *cli, const json_t *disks)
+{
+	json_t *node;
+	size_t index;
+
+	if (cli->json) {
+		json_print(json_deep_copy(disks));
+		return EXIT_NO;
+	}
+	printf("%s.\n\n%-10s %8s %14s  %s\n", json_text(disks, "advice"), "HISTORY", "EPOCH", "NODES RUNNING", "NODE");
+	json_array_foreach(json_object_get(disks, "histories"), index, node)
+		printf("%-10s %8lld %14lld  %s\n", json_text(node, "history"), number_of(node, "epoch"),
+		    number_of(node, "nodes_running"), json_text(node, "node_id"));
+	printf("\n`slipring stats` on these nodes shows how many items each has. If a volume was not mounted, stop\n"
+	    "its node and mount it. Otherwise choose with --keep HISTORY. The nodes of the other history then\n"
+	    "set their data aside and join, so its writes are no longer served.\n");
+	return EXIT_NO;
+}
+
+static bool
+has_one_history(const json_t *disks)
+{
+	return !is_disputed(disks) && json_text(disks, "history")[0];
+}
+
+static int
+keep_history(struct cli *cli)
+{
+	json_t *body = json_pack("{s:s}", "history", cli->keep);
+	struct control_answer after;
+	int code = order_and_wait(cli, "/cluster/keep", body, has_one_history, &after);
+
+	if (code != EXIT_OK)
+		return code;
+	control_free(&after);
+	if (cli->json)
+		return json_print(json_pack("{s:s}", "kept", cli->keep));
+	printf("History %s is kept. `slipring status --wait` returns when the other nodes are resynced.\n", cli->keep);
+	return EXIT_OK;
+}
+
 int
 command_recover(struct cli *cli, int argc, char **argv)
 {
 	struct control_answer status;
-	int code = read_status(cli, &status);
+	int code;
 
 	(void)argc;
 	(void)argv;
-	if (code != EXIT_OK)
+	if (cli->keep && cli->accept_loss)
+		return cli_fail(cli, EXIT_USAGE, "use --keep first, and --accept-loss only if slots stay dormant");
+	if (cli->keep)
+		return keep_history(cli);
+	if ((code = read_status(cli, &status)) != EXIT_OK)
 		return code;
-	code = cli->accept_loss ? accept_loss(cli, &status) : explain_dormant(cli, disks_of(&status));
+	if (cli->accept_loss)
+		code = accept_loss(cli, &status);
+	else
+		code = (is_disputed(disks_of(&status)) ? explain_histories : explain_dormant)(cli, disks_of(&status));
 	control_free(&status);
 	return code;
 }

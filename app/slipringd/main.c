@@ -11,6 +11,7 @@
 #include "slipringd/clock_file.h"
 #include "slipringd/config/compose.h"
 #include "slipringd/config/config.h"
+#include "slipringd/core/floor.h"
 #include "slipringd/graceful_close.h"
 #include "slipringd/foreign_log.h"
 #include "slipringd/log.h"
@@ -21,6 +22,7 @@
 #include "slipringd/config/profile.h"
 #include "slipringd/config/secrets.h"
 #include "slipringd/reload.h"
+#include "slipringd/restart.h"
 #include "slipringd/sockets.h"
 #include "slipringd/startup.h"
 #include "slipringd/supervise.h"
@@ -36,6 +38,7 @@ enum {
 	EXIT_REFUSED = 4,
 	EXIT_CARD_FAILED = 5,
 	EXIT_NOT_SAVED = 6,
+	START_AGAIN = -1, /* no exit */
 };
 
 struct daemon {
@@ -157,7 +160,6 @@ stop(struct daemon *d)
 	persistence_close(d->persistence);
 	preflight_release(&d->preflight);
 	security_free(d->security);
-	log_close();
 	return saved;
 }
 
@@ -242,6 +244,21 @@ part(struct daemon *d)
 	node_leave(d->node, hurry);
 }
 
+/* The node has yielded to another history, and has stopped. The epochs of its own mean nothing there. */
+static ON_MAIN int
+give_up_history(const struct daemon *d)
+{
+	struct error error;
+	bool marked;
+
+	log_warn("persistence: another history of the cluster is kept. This node starts again, and joins it");
+	if (floor_write(d->node_config.core.floor_file, 0, &error) == STATUS_OK &&
+	    persistence_mark_outdated(d->node_config.data_dir, &marked, &error) == STATUS_OK)
+		return START_AGAIN;
+	log_error("%s", error.text);
+	return EXIT_CANNOT_START;
+}
+
 static ON_MAIN int
 run(struct daemon *d)
 {
@@ -259,6 +276,8 @@ run(struct daemon *d)
 			status = EXIT_REFUSED;
 		else if (cause == SUPERVISE_CARD_FAILED) /* a handover would need the card */
 			status = EXIT_CARD_FAILED;
+		else if (cause == SUPERVISE_YIELDED)
+			status = START_AGAIN;
 		else
 			part(d);
 		keep_clock(d);
@@ -266,27 +285,43 @@ run(struct daemon *d)
 		log_error("%s", error.text);
 		status = EXIT_CANNOT_START;
 	}
-	return stop(d) || status != EXIT_STOPPED ? status : EXIT_NOT_SAVED;
+	if (!stop(d) && status == EXIT_STOPPED)
+		status = EXIT_NOT_SAVED;
+	if (status == START_AGAIN)
+		status = give_up_history(d);
+	log_close();
+	return status;
 }
 
 /* A witness has no node behind it: no card, no workers, no store. */
 static ON_MAIN int
 run_witness(const struct config *config, struct reload *reload)
 {
-	bool refused = false;
+	enum witness_end end = WITNESS_STOPPED;
 	struct error error;
 	int status;
 
 	supervise_block_signals();
 	if (log_open(config->node_id, (enum log_level)config->log_level, config->log_format == LOG_FORMAT_JSON, config->log_file,
-	    &error) == STATUS_OK && witness_run(config, reload, &refused, &error) == STATUS_OK) {
-		status = refused ? EXIT_REFUSED : EXIT_STOPPED;
+	    &error) == STATUS_OK && witness_run(config, reload, &end, &error) == STATUS_OK) {
+		status = end == WITNESS_REFUSED ? EXIT_REFUSED : end == WITNESS_YIELDED ? START_AGAIN : EXIT_STOPPED;
 	} else {
 		log_error("%s", error.text);
 		status = EXIT_CANNOT_START;
 	}
 	log_close();
 	return status;
+}
+
+static ON_MAIN int
+run_node_or_witness(struct daemon *d, char **argv)
+{
+	int status = d->config.cluster_witness ? run_witness(&d->config, &d->reload) : run(d);
+
+	if (status != START_AGAIN)
+		return status;
+	restart_now(argv);
+	return EXIT_CANNOT_START;
 }
 
 static void
@@ -341,6 +376,7 @@ main(int argc, char **argv)
 	enum config_action action;
 
 	role_main_begin();
+	restart_prepare();
 	daemon.reload.argc = argc;
 	daemon.reload.argv = argv;
 	config_load(&daemon.config, argc, argv, environ, &action, &problems);
@@ -368,6 +404,6 @@ main(int argc, char **argv)
 	else if (action == CONFIG_CHECK)
 		printf("the configuration is valid\n");
 	else
-		return daemon.config.cluster_witness ? run_witness(&daemon.config, &daemon.reload) : run(&daemon);
+		return run_node_or_witness(&daemon, argv);
 	return EXIT_STOPPED;
 }

@@ -56,18 +56,27 @@ persistence_path(const struct config *config, char path[PERSISTENCE_PATH_SIZE])
 }
 
 enum status
-persistence_outdate(const char *path, struct error *error)
+persistence_mark_outdated(const char *path, bool *marked, struct error *error)
 {
 	struct log_disk *disk;
-	struct error cause;
-	bool marked, done;
+	bool done;
 
+	*marked = false;
 	if (access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES))
 		return STATUS_OK;
-	disk = log_files_open(path, LOG_FILES_WRITE, &cause);
-	done = disk && log_mark_outdated(disk, &marked, &cause) == STATUS_OK;
+	disk = log_files_open(path, LOG_FILES_WRITE, error);
+	done = disk && log_mark_outdated(disk, marked, error) == STATUS_OK;
 	log_files_close(disk);
-	if (!done)
+	return done ? STATUS_OK : error->status;
+}
+
+enum status
+persistence_outdate(const char *path, struct error *error)
+{
+	struct error cause;
+	bool marked;
+
+	if (persistence_mark_outdated(path, &marked, &cause) != STATUS_OK)
 		return error_set(error, cause.status, "persistence.mode is off, but earlier data cannot be marked as "
 		    "outdated: %s", cause.text);
 	if (marked)
@@ -148,7 +157,13 @@ open_in_cluster(struct persistence *persistence, const struct config *config, co
 		return error->status;
 	persistence->config.written =
 	    tail_file_open(&persistence->tail, config->run_dir, config->node_id, manifest->disk_id);
-	return votes_writer_open(&persistence->votes, persistence->disk, manifest->disk_id, error);
+	if (votes_writer_open(&persistence->votes, persistence->disk, manifest->disk_id, error) != STATUS_OK)
+		return error->status;
+	if (persistence->votes.file.starts > 0 || manifest->first.segment == 0)
+		return STATUS_OK;
+	log_startup_discard(&persistence->startup); /* without them, nothing says of which history the log is */
+	error_set(error, STATUS_INVALID, "%s has a log without its votes", path);
+	return set_damaged_aside(persistence, error);
 }
 
 enum status

@@ -262,6 +262,8 @@ supervise_run(const struct supervision *supervision)
 		}
 		if (node_core(node) && core_phase(node_core(node)) == CORE_REFUSED)
 			return SUPERVISE_REFUSED;
+		if (node_core(node) && core_has_yielded(node_core(node)) && (number < 0 || number == SIGHUP))
+			return SUPERVISE_YIELDED;
 		with_cluster = node_core(node) && core_is_stopped(node_core(node));
 	} while ((number < 0 || number == SIGHUP) && !with_cluster);
 	sigdelset(&set, SIGHUP);

@@ -25,7 +25,7 @@ struct supervision {
 	void *context;
 };
 
-enum { SUPERVISE_REFUSED = 0, SUPERVISE_CARD_FAILED = -1 };
+enum { SUPERVISE_REFUSED = 0, SUPERVISE_CARD_FAILED = -1, SUPERVISE_YIELDED = -2 /* cluster_has_yielded() */ };
 
 /*
  * Returns SUPERVISE_REFUSED when the cluster does not let this node in, SUPERVISE_CARD_FAILED when a card has stopped

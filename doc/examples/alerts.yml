@@ -133,6 +133,14 @@ groups:
           summary: "Some keys are not served, because their slots wait for a node's disk."
           runbook: "RUNBOOK.md, row SlipringSlotsDormant"
 
+      - alert: SlipringTwoHistories
+        expr: max by (job, cluster) (slipring_cluster_rival_nodes) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Nodes have different histories of the cluster, and wait until one is chosen."
+          runbook: "RUNBOOK.md, row SlipringTwoHistories"
+
       # The count survives restarts. It is compared across the outage, which increase() would not span.
       - alert: SlipringSlotsRolledBack
         expr: >-

@@ -6,6 +6,8 @@
 #include "base/mutation.h"
 #include "base/now.h"
 #include "cluster/authority_state.h"
+#include "cluster/history.h"
+#include "cluster/recovery.h"
 #include "cluster/sync.h"
 
 #define URGENT_TICK_NS (5 * NS_PER_MS) /* requests wait for the next table */
@@ -45,6 +47,8 @@ authority_init(struct authority *authority, const struct authority_config *confi
 	authority->founding_digest = founders_digest(config);
 	authority->committed.ring.replication = config->replication;
 	authority->next_ns = now_ns + AUTHORITY_TICK_NS;
+	authority->history = (struct peer_history){ .is_known = config->knows_runs,
+		.flags = (config->disk != 0 ? PEER_HAS_DISK : 0) | (config->epoch_floor == 0 ? PEER_NO_FLOOR : 0) };
 	if (config->sync) {
 		authority->committed.marks = &config->sync->marks[0];
 		authority->accepted.marks = &config->sync->marks[1];
@@ -170,7 +174,7 @@ had_our_vote(const struct authority *authority, const struct authority_table *ta
 }
 
 static void
-adopt(struct authority *authority, const struct authority_table *table, struct authority_out *out)
+adopt(struct authority *authority, const struct authority_table *table, bool is_decided_here, struct authority_out *out)
 {
 	const struct ring_topology *now = &authority->committed.ring;
 
@@ -179,12 +183,16 @@ adopt(struct authority *authority, const struct authority_table *table, struct a
 	if (table->ring.epoch < now->epoch || (table->ring.epoch == now->epoch && table->digest <= authority->committed.digest))
 		if (!MUTATED(&authority->config, EPOCH_GOES_BACK) || table->digest == authority->committed.digest)
 			return;
+	if (!history_on_table(authority, table, is_decided_here))
+		return;
+	authority->doubt = (struct authority_doubt){ 0 };
 	authority->follows = table->ring.epoch <= now->epoch + 1 || had_our_vote(authority, table) ? now->epoch : 0;
 	authority->accepted_first = 0;
 	authority->accepted_others = false;
 	authority->slots_emptied += authority_count_lost(authority, table);
 	authority->slots_restored += sync_restored(&authority->committed, table);
-	authority->has_seen_loss |= authority->slots_emptied > 0 || table->rollbacks > authority->committed.rollbacks;
+	authority->has_seen_loss |= authority->slots_emptied > 0 ||
+	    (now->epoch == 0 ? table->ring.epoch == 1 : table->rollbacks > authority->committed.rollbacks);
 	authority_table_copy(&authority->committed, table);
 	if (table->ring.epoch > authority->floor)
 		authority->floor = table->ring.epoch;
@@ -212,7 +220,7 @@ authority_heard(struct authority *authority, uint64_t now_ns, uint64_t from, uin
 		return;
 	table = authority_content(authority, epoch, digest);
 	if (table)
-		adopt(authority, table, out);
+		adopt(authority, table, false, out);
 	else
 		ask(authority, now_ns, from, epoch, digest, out);
 }
@@ -422,11 +430,16 @@ proposer_promised(struct authority *authority, const struct members *members, ui
 			return;
 		}
 		authority_table_copy(&authority->proposal, table);
+	} else if (authority->committed.has_disks && authority->proposal.has_disks &&
+	    epoch != authority->committed.ring.epoch + 1) {
+		enum recovery_step step = recovery_on_promises(authority, members);
+
+		if (step == RECOVERY_WAIT)
+			proposer_give_up(authority, now_ns);
+		if (step != RECOVERY_PROPOSE)
+			return;
 	} else if (is_outdated(authority)) {
-		if (authority->committed.has_disks && authority->proposal.has_disks)
-			dormant_forget(authority, &authority->proposal);
-		else
-			sync_forget(&authority->proposal);
+		sync_forget(&authority->proposal);
 	}
 	authority->phase = AUTHORITY_ACCEPTING;
 	votes_clear(authority);
@@ -482,7 +495,7 @@ proposer_hear(struct authority *authority, const struct members *members, uint64
 	else if (asked == AUTHORITY_PREPARING)
 		proposer_promised(authority, members, now_ns, out);
 	else
-		adopt(authority, &authority->proposal, out);
+		adopt(authority, &authority->proposal, true, out);
 }
 
 static void
@@ -543,7 +556,7 @@ table_came(struct authority *authority, const struct members *members, uint64_t 
 	const struct authority_table *coming = &authority->coming;
 
 	if (committed)
-		adopt(authority, coming, out);
+		adopt(authority, coming, false, out);
 	else if (authority->phase == AUTHORITY_FETCHING && coming->digest == authority->best_digest)
 		proposer_promised(authority, members, now_ns, out);
 	else if (authority->waiting.digest == coming->digest) { /* an ACCEPT came before its table */
@@ -578,7 +591,7 @@ authority_tick(struct authority *authority, const struct members *members, uint6
 		return;
 	authority->next_ns = now_ns + AUTHORITY_TICK_NS;
 	authority->alone = !authority_sees_majority(authority, members);
-	if (authority->alone)
+	if (authority->alone || authority->is_disputed) /* it proposes nothing then, and its waits begin again */
 		authority->alone_ns = now_ns;
 	if (authority->phase != AUTHORITY_IDLE && now_ns > authority->round_ns + AUTHORITY_ROUND_NS)
 		proposer_give_up(authority, now_ns);

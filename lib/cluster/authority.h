@@ -21,7 +21,7 @@
  *   decided is not given twice. Numbers of recoveries depend on the table they start
  *   from (recovery_class): who votes on one number is of one electorate.
  * Disks: a node with a disk saves its votes before it answers (votes.c). If a table names its disk, it keeps its vote
- *   across restarts, so a power loss of all nodes needs no recovery.
+ *   across restarts, so a power loss of all nodes needs no recovery. See also recovery.h and history.h.
  * Founding: epoch 0 has no voters; there the configured seeds and the node itself stand
  *   for them, and a majority of that list must be in view. Nodes vote only for lists
  *   equal to their own. Numbers start above every floor: the highest epoch that a voter
@@ -100,6 +100,14 @@ struct authority_ballot {
 
 enum authority_phase { AUTHORITY_IDLE = 0, AUTHORITY_PREPARING, AUTHORITY_FETCHING, AUTHORITY_ACCEPTING };
 
+/* The current table may not be the last one (recovery.h). */
+struct authority_doubt {
+	uint64_t since_ns; /* 0: no ballot has shown that */
+	uint32_t vouching; /* voters, at the last ballot */
+	bool is_outdated;  /* a voter knows of a later epoch */
+	bool accepts_loss; /* the operator has ended the wait */
+};
+
 struct authority {
 	struct authority_config config;
 	struct prng prng;
@@ -112,6 +120,11 @@ struct authority {
 	bool has_seen_loss;      /* slots were emptied or rolled back since this process had its first table */
 	uint64_t alone_ns; /* last time without a majority in view */
 	bool alone;        /* no majority was in view at the last tick */
+	/* history.h */
+	struct peer_history history, sender_history; /* of `committed`; in the packet that is being read */
+	bool reads_data;   /* that is one of the link */
+	bool is_disputed;  /* dispute.h, rule 2 */
+	struct authority_doubt doubt;
 	/* acceptor of epoch `instance` */
 	uint64_t instance;
 	struct authority_ballot promised, accepted_ballot;

@@ -2,6 +2,7 @@
 #include "base/mutation.h"
 #include "base/now.h"
 #include "cluster/authority_state.h"
+#include "cluster/recovery.h"
 #include "cluster/sync.h"
 
 #define URGENT_SETTLE_NS (10 * NS_PER_MS) /* lets related failures, such as both ends of a link, be noticed together */
@@ -144,7 +145,8 @@ is_our_turn(const struct authority *authority, const struct members *members, ui
 		return false;
 	if (authority_is_early(authority, members, now_ns) || other_round_is_running(authority, members, now_ns))
 		return false;
-	if (authority->saved != authority->changes || is_uninformed(authority, members, now_ns))
+	if (authority->saved != authority->changes || is_uninformed(authority, members, now_ns) ||
+	    recovery_waits(authority, members, now_ns))
 		return false;
 	rank = rank_of(authority, members);
 	return rank >= 0 && now_ns >= authority->retry_ns && authority->alone_ns < now_ns && /* a majority is in view */

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
+#include "cluster/recovery.h"
 
 static uint64_t
 at_most(uint64_t ns, uint64_t bound_ns)
@@ -474,6 +475,10 @@ packet_read(struct arrival *arrival, struct reader *in)
 		arrival->member = NULL;
 	if (data_read(arrival, in))
 		return true;
+	if (!dispute_admit(arrival, *in)) {
+		sender_strange(arrival);
+		return false;
+	}
 	draft_open(&arrival->answer, c, &arrival->from, arrival->boot, arrival->member);
 	if (!arrival->answer.packet)
 		return false;
@@ -627,6 +632,8 @@ command(struct cluster *c, const struct cluster_event *event)
 		probe_order(c, member);
 	else if (event->kind == CLUSTER_SEED)
 		seed_set(c, event);
+	else if (event->kind == CLUSTER_KEEP)
+		dispute_keep(c, (uint32_t)event->id);
 	else if (event->kind == CLUSTER_SAVED)
 		votes_saved(c, event->id);
 	else if ((event->kind == CLUSTER_DRAIN || event->kind == CLUSTER_LEAVE) && c->standing == PEER_ALIVE) {
@@ -649,6 +656,7 @@ timers(struct cluster *c)
 		probe_watch(c);
 		c->watch_next_ns = c->now_ns;
 	}
+	dispute_tick(c);
 	probe_tick(c);
 	heartbeats(c);
 	gossip_tick(c);
@@ -741,6 +749,15 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 	view->stopped = c->authority.committed.stopped;
 	view->rollbacks = c->authority.committed.rollbacks;
 	view->recovery_ns = view->has_disks ? authority_recovery_deadline(&c->authority) : 0;
+	view->awaits_table = recovery_waits(&c->authority, &c->members, now.mono_ns);
+	if (view->awaits_table)
+		view->recovery_ns = recovery_deadline(&c->authority);
+	view->is_disputed = c->authority.is_disputed;
+	view->history = c->authority.history;
+	view->rival_count = 0;
+	for (uint32_t i = 0; i < c->dispute.count; i++)
+		if (rival_is_confirmed(&c->dispute.rivals[i]))
+			view->rivals[view->rival_count++] = c->dispute.rivals[i];
 	view->count = c->members.count;
 	for (uint16_t i = 0; i < c->members.count; i++) {
 		const struct member *member = members_at(&c->members, i);

@@ -27,6 +27,7 @@
 #include "base/prng.h"
 #include "base/status.h"
 #include "cluster/authority.h"
+#include "cluster/dispute.h"
 #include "cluster/lease.h"
 #include "cluster/member.h"
 #include "cluster/phi.h"
@@ -112,6 +113,7 @@ enum cluster_event_kind {
 	CLUSTER_SEED,     /* id: position of a seed, from: where it is to be looked for now */
 	CLUSTER_PROBE,    /* id: ping this member now, directly and through others */
 	CLUSTER_SAVED,    /* id: what cluster_votes_compose() returned; those bytes are on the disk */
+	CLUSTER_KEEP,     /* id: the history that the operator has chosen (dispute.h) */
 };
 
 struct cluster_event {
@@ -188,6 +190,7 @@ struct cluster {
 	struct authority authority;
 	struct sync *sync;     /* NULL: this node keeps no copies */
 	struct lease lease;
+	struct dispute dispute;
 	struct link link;
 	struct prng prng;
 	struct member *self;
@@ -246,6 +249,11 @@ struct cluster_view {
 	bool stopped;           /* the operator has stopped the cluster */
 	uint64_t rollbacks;     /* slots that were rolled back since tables name disks */
 	uint64_t recovery_ns;   /* mono_ns at which dormant slots stop waiting for missing candidates */
+	bool awaits_table;      /* a missing disk may have a later table (recovery.h); recovery_ns is for that wait */
+	bool is_disputed;       /* the node refuses requests because of rivals (dispute.h) */
+	struct peer_history history;
+	struct dispute_rival rivals[DISPUTE_RIVALS_MAX];
+	uint32_t rival_count;
 	uint16_t count;
 	struct cluster_member_view members[CLUSTER_MEMBERS_MAX];
 };
@@ -281,6 +289,13 @@ static inline bool
 cluster_is_stopped(const struct cluster *cluster)
 {
 	return cluster->authority.committed.stopped && cluster_is_named(cluster);
+}
+
+/* Whether this process must end, and the next one start without its data and its epoch floor (dispute.h). */
+static inline bool
+cluster_has_yielded(const struct cluster *cluster)
+{
+	return cluster->dispute.yield_ns != 0 && cluster->now_ns >= cluster->dispute.yield_ns;
 }
 
 /* Fills ring->boots and ring->has_disks, for a snapshot of the current topology. */
@@ -412,8 +427,11 @@ cluster_has_unsaved_votes(const struct cluster *cluster)
 uint64_t cluster_votes_compose(const struct cluster *cluster, struct writer *out);
 /* Takes those bytes back, before the first step. Returns false if they are malformed; the cluster is unusable then. */
 bool cluster_votes_restore(struct cluster *cluster, struct view bytes) MUST_USE;
-/* For tools: finds the sections of the current table and of the members' records in those bytes. They may be empty. */
-void cluster_votes_split(struct view bytes, struct reader *table, struct reader *members);
+/*
+ * For tools: finds the sections of the current table and of the members' records in those bytes. They may be empty.
+ * Returns the id of the history.
+ */
+uint32_t cluster_votes_split(struct view bytes, struct reader *table, struct reader *members);
 
 void cluster_view(const struct cluster *cluster, struct now now, struct cluster_view *view);
 

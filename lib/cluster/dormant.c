@@ -186,7 +186,9 @@ judge(const struct authority *authority, uint16_t slot, const struct dormant_own
 		return config->empties_on_rollback && !MUTATED(config, ROLLBACK_KEPT) ? EMPTY : ROLL_BACK;
 	if (config->never_empties && !MUTATED(config, EMPTIED_UNASKED))
 		return SLEEP;
-	return has_offer && !dormant->waited ? SLEEP : EMPTY;
+	if (!dormant->waited && (has_offer || (owners_among(sync, slot, dormant->same_disk) & ~reported)))
+		return SLEEP;
+	return has_offer && !config->empties_on_rollback && !MUTATED(config, OLDER_COPY_IGNORED) ? ROLL_BACK : EMPTY;
 }
 
 /* Rules 1 and 2, for a slot that has an in-sync set. */
@@ -257,16 +259,4 @@ dormant_finish_table(const struct authority *authority, struct authority_table *
 	wanted->rollbacks = authority->committed.rollbacks + dormant->rollbacks;
 	if (dormant->next_count > 0)
 		keep_members(authority, wanted);
-}
-
-/* Nobody knows the in-sync sets any more, so no disk is a candidate. */
-void
-dormant_forget(const struct authority *authority, struct authority_table *table)
-{
-	keep_members(authority, table);
-	memcpy(table->voters, authority->committed.voters, sizeof table->voters);
-	memset(table->marks, 0, sizeof *table->marks);
-	memset(table->marks->eligible, RING_DORMANT, sizeof table->marks->eligible);
-	table->rollbacks = authority->committed.rollbacks;
-	authority_table_seal(table);
 }

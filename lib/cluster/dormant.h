@@ -11,12 +11,12 @@
  *   4. A complete candidate *wakes* the slot at once, with an in-sync set of one.
  *   5. Otherwise the candidate with the latest position does, when all have reported or after recovery_wait_ns. That is
  *      a *rollback*, and the table counts it.
- *   6. Without a usable candidate the slot is declared empty. If another owner has older data, that takes
- *      recovery_wait_ns. With `never_empties` it takes the operator's word, which also lets such an owner wake it.
+ *   6. Without a usable candidate, the latest of the other owners does so after recovery_wait_ns. If no owner has the
+ *      slot, it is declared empty. With `never_empties` both take the operator's word.
  *
  *                      no owner in sync is heard, or the operator stops the cluster
  *          in sync ----------------------------------------------------------------> dormant
- *            ^  ^--------------------------- rules 4 and 5 ----------------------------|  |
+ *            ^  ^--------------------------- rules 4 to 6 -----------------------------|  |
  *            +--------- owners have cleared it --------- empty <-------- rule 6 ----------+
  *
  * Empty slots: an owner counts as having seen one only with its report, which follows the clearing of its disk.
@@ -72,7 +72,5 @@ struct dormant_owners {
 void dormant_decide(const struct authority *authority, uint16_t slot, const struct dormant_owners *owners);
 /* Completes *wanted after all slots are decided. While any is dormant, it gets the current table's owners back. */
 void dormant_finish_table(const struct authority *authority, struct authority_table *wanted);
-/* sync_forget() for a table that follows one with disks: all slots become dormant. */
-void dormant_forget(const struct authority *authority, struct authority_table *table);
 
 #endif

@@ -57,6 +57,7 @@ draft_open(struct draft *draft, struct cluster *c, const struct peer_address *to
 	struct peer_header header;
 
 	header_fill(&header, c, to_boot);
+	header.history = c->authority.history;
 	memset(draft, 0, sizeof *draft);
 	draft->c = c;
 	draft->to = *to;

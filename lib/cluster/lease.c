@@ -47,7 +47,8 @@ may_grant(const struct cluster *c)
 	const struct authority_table *table = &c->authority.committed;
 	uint16_t self = own_position(c);
 
-	return self != RING_NOBODY && authority_votes(table, self) && c->authority.known <= table->ring.epoch;
+	return self != RING_NOBODY && authority_votes(table, self) && c->authority.known <= table->ring.epoch &&
+	    !c->authority.is_disputed;
 }
 
 /* Hashes the boot ids of the table's voters. */

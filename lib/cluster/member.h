@@ -41,8 +41,10 @@ struct member {
 	uint64_t probe_ns;     /* when it left */
 	uint64_t rival_boot;   /* of the last process that claimed its id and host name from another address */
 	uint64_t rival_ns;     /* when that process did so first */
+	uint64_t related_boot; /* this process of it was last heard with a history that is related to ours */
 	uint64_t accusers[MEMBER_ACCUSERS_MAX];
 	uint32_t memory_mib;   /* as in its last heartbeat */
+	uint8_t history_flags; /* enum peer_history_flag, as in that packet */
 	uint8_t accuser_count;
 	uint8_t hot;           /* how often its record is still to be passed on */
 	bool used;

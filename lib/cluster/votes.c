@@ -4,11 +4,13 @@
  * Format, little-endian: u64 floor, u64 known, u64 instance, then the promised and the accepted ballot as u32 round and
  *   u64 proposer each. Then three lists of sections (proto/peer/peer.h), each after a u32 with its length: the current
  *   table, the accepted table, and the records of the members. All three are empty unless the table names disks.
+ *   Then the history, as in a packet's header. Earlier releases neither write nor read it.
  */
 #include <string.h>
 
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
+#include "cluster/history.h"
 
 static void
 put_ballot(struct writer *out, struct authority_ballot ballot)
@@ -81,6 +83,7 @@ cluster_votes_compose(const struct cluster *c, struct writer *out)
 	put_table(out, keeps_votes ? &authority->committed : NULL);
 	put_table(out, keeps_votes && authority->accepted_ballot.round != 0 ? &authority->accepted : NULL);
 	put_members(out, c);
+	peer_history_compose(out, &authority->history);
 	return authority->changes;
 }
 
@@ -94,7 +97,17 @@ take_list(struct reader *in)
 	return reader_of(list.data, list.len);
 }
 
-void
+static struct peer_history
+take_history(struct reader *in)
+{
+	struct peer_history history = { .id = HISTORY_UNNAMED };
+
+	if (reader_left(in) >= PEER_HISTORY_LEN)
+		peer_history_parse(in, &history);
+	return history;
+}
+
+uint32_t
 cluster_votes_split(struct view bytes, struct reader *table, struct reader *members)
 {
 	struct reader in = reader_of(bytes.data, bytes.len);
@@ -105,6 +118,7 @@ cluster_votes_split(struct view bytes, struct reader *table, struct reader *memb
 	*table = take_list(&in);
 	take_list(&in);
 	*members = take_list(&in);
+	return take_history(&in).id;
 }
 
 /* The table is put together and checked as one that arrives from another node. */
@@ -176,6 +190,7 @@ cluster_votes_restore(struct cluster *c, struct view bytes)
 	    (accepted.round != 0 && authority->accepted.ring.epoch != instance))
 		return false;
 	authority->known = known;
+	history_set(authority, take_history(&in));
 	sync_begin(authority);
 	if (MUTATED(&c->config, VOTES_NOT_RESTORED))
 		return true;

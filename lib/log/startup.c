@@ -23,8 +23,8 @@ continue_clock(struct log_startup *startup, uint64_t date_ms)
 }
 
 /* The disk keeps its id, and with it its votes. So the new blocks get numbers that no old one has. */
-static void
-discard_log(struct log_startup *startup)
+void
+log_startup_discard(struct log_startup *startup)
 {
 	struct log_reader *reader = &startup->reader;
 	struct log_manifest *manifest = &reader->manifest;
@@ -32,6 +32,7 @@ discard_log(struct log_startup *startup)
 	manifest->synced = manifest->last_segment + SEGMENT_BLOCKS_MAX;
 	manifest->first = reader->at = reader->end = (struct log_place){ 0 };
 	manifest->last_segment = manifest->expired_below = manifest->flags = 0;
+	startup->damaged = true;
 	memset(startup->slots, 0, sizeof *startup->slots);
 }
 
@@ -72,7 +73,7 @@ log_startup_open(struct log_startup *startup, struct log_disk *disk, uint64_t da
 	found = log_find_end(reader, error);
 	startup->damaged = found == LOG_READ_BAD;
 	if (startup->damaged && slots)
-		discard_log(startup);
+		log_startup_discard(startup);
 	else if (found != LOG_READ_END)
 		return error->status;
 	continue_clock(startup, date_ms);
@@ -91,7 +92,7 @@ log_startup_next(struct log_startup *startup, struct log_block *block, struct er
 	if (!startup->slots || found == LOG_READ_END || found == LOG_READ_FAILED)
 		return found;
 	if (found == LOG_READ_BAD) {
-		discard_log(startup);
+		log_startup_discard(startup);
 		return LOG_READ_END;
 	}
 	in = reader_of(block->body.data, block->body.len);

@@ -33,6 +33,8 @@ enum status log_startup_open(struct log_startup *startup, struct log_disk *disk,
     struct log_slots *slots, struct error *error) MUST_USE;
 /* Like log_next(). In a cluster, damage ends the log with `damaged` set. */
 enum log_read log_startup_next(struct log_startup *startup, struct log_block *block, struct error *error) MUST_USE;
+/* In a cluster: treats the log as damaged. The caller may set its files aside until the recorder is created. */
+void log_startup_discard(struct log_startup *startup);
 /*
  * Lowers the grades unless the log is known to have its tail. `written` is what the last process has stored in
  * recorder_config.written, or UINT64_MAX if that has not survived. Returns whether the log has its tail.

@@ -18,6 +18,7 @@ disks_init(struct node_logic *logic)
 		return true;
 	config->persistence->journal->boot = config->cluster->config.boot;
 	logic->table_dirty = cluster_topology(config->cluster)->epoch != 0; /* it has come from the disk */
+	config->cluster->dispute.is_unwritten = config->cluster->config.starts == 0;
 	logic->reports.bytes = malloc(SLOT_STATES_LEN_MAX);
 	return logic->reports.bytes != NULL;
 }
@@ -27,6 +28,10 @@ disks_init(struct node_logic *logic)
 void
 node_logic_order(struct node_logic *logic, enum repl_report_flag order)
 {
+	struct authority_doubt *doubt = &logic->config.cluster->authority.doubt;
+
+	/* No table names this process yet, so it cannot report. It proposes the recovery itself. */
+	doubt->accepts_loss |= order == REPL_ACCEPT_LOSS && doubt->since_ns != 0;
 	logic->reports.orders |= (uint8_t)order;
 	logic->reports.orders_end_ns = logic->now.mono_ns + ORDER_NS;
 	logic->busy = true;
@@ -38,9 +43,11 @@ find_flags(struct node_logic *logic)
 	const struct cluster *cluster = logic->config.cluster;
 	struct node_reports *reports = &logic->reports;
 
-	if (cluster->authority.committed.stopped || logic->now.mono_ns >= reports->orders_end_ns)
+	if (cluster_is_stopped(cluster) || logic->now.mono_ns >= reports->orders_end_ns)
 		reports->orders = 0;
-	if (!cluster->sync->dormant.any)
+	if (cluster->authority.committed.stopped)
+		reports->orders &= (uint8_t)~REPL_STOP_CLUSTER;
+	if (!cluster->sync->dormant.any && !cluster->authority.doubt.accepts_loss)
 		reports->orders &= (uint8_t)~REPL_ACCEPT_LOSS;
 	if (!node_logic_is_current(logic) || !cluster_is_named(cluster) || cluster->authority.committed.stopped)
 		return 0;
@@ -100,6 +107,15 @@ disks_send_reports(struct node_logic *logic)
 	if (!unsent)
 		reports->pause_ns = now_earlier(2 * reports->pause_ns, REPORT_REPEAT_MAX_NS);
 	logic->busy = true;
+}
+
+void
+disks_note_writes(struct node_logic *logic)
+{
+	struct cluster *cluster = logic->config.cluster;
+
+	for (uint32_t w = 0; cluster->dispute.is_unwritten && w < cluster->config.workers; w++)
+		cluster->dispute.is_unwritten = store_submitted(logic->config.store, w) == 0;
 }
 
 /* --- events ----------------------------------------------------------------------------------- */

@@ -106,6 +106,10 @@ halt_step(struct node_logic *logic, struct node_action *action)
 		logic->stopped_ns = logic->now.mono_ns;
 	if (halt == HALT_NONE || halt >= HALT_DONE)
 		return;
+	if (logic->config.cluster->authority.is_disputed && counts_on_disk(logic)) { /* no table would follow */
+		atomic_store(&logic->halt, HALT_ON_DISK);
+		return;
+	}
 	if (logic->stopped_ns != 0) {
 		atomic_store(&logic->halt, stop_with_cluster(logic));
 		return;

@@ -87,6 +87,7 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 		tracking_step(logic);
 		break;
 	case STEP_DISKS:
+		disks_note_writes(logic);
 		disks_send_reports(logic);
 		votes_step(logic, action);
 		break;

@@ -54,6 +54,7 @@ void tracking_step(struct node_logic *logic) ON_CORE;
 bool disks_init(struct node_logic *logic);
 /* True: the action was a message about disks, and nobody else needs it. */
 bool disks_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
+void disks_note_writes(struct node_logic *logic) ON_CORE;
 void disks_send_reports(struct node_logic *logic) ON_CORE;
 uint64_t disks_deadline(const struct node_logic *logic);
 

@@ -12,6 +12,7 @@ enum node_condition {
 	NODE_NOT_JOINED,  /* it has no table yet, or the cluster has refused it */
 	NODE_LEFT,        /* it has left the cluster, and its table is no longer updated */
 	NODE_NO_MAJORITY, /* it reaches no majority and holds no lease, so its table may be outdated */
+	NODE_DISPUTED,    /* nodes of another history claim the cluster (cluster/dispute.h) */
 };
 
 #endif

@@ -8,6 +8,7 @@ op_status_name(enum op_status status)
 #include "proto/op_status.def"
 #undef OP_STATUS
 	case OP_STATUS_WRONG_TYPE: return "wrong_type";
+	case OP_STATUS_DISPUTED:
 	case OP_STATUS_DORMANT:
 	case OP_STATUS_HAS_LEFT:
 	case OP_STATUS_NO_MAJORITY:
@@ -27,6 +28,7 @@ op_status_text(enum op_status status)
 	case OP_STATUS_NOT_JOINED: return "this node has not joined its cluster yet";
 	case OP_STATUS_HAS_LEFT: return "this node has left its cluster";
 	case OP_STATUS_NO_MAJORITY: return "this node cannot reach a majority of its cluster";
+	case OP_STATUS_DISPUTED: return "the nodes have two histories of the cluster; see slipring recover";
 	case OP_STATUS_DORMANT: return "the slot is dormant and waits for a node's disk; see slipring recover";
 	}
 	return "a status this version does not know";

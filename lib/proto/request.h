@@ -29,6 +29,7 @@ enum op_status {
 	OP_STATUS_HAS_LEFT = 253,
 	OP_STATUS_NO_MAJORITY = 252,
 	OP_STATUS_DORMANT = 251, /* likewise, for a slot that waits for a disk (cluster/dormant.h) */
+	OP_STATUS_DISPUTED = 250, /* likewise, until the operator chooses a history (cluster/dispute.h) */
 	/* Only for what Redis clients ask: the key has a hash where a string is wanted, or the other way round. */
 	OP_STATUS_WRONG_TYPE = 254,
 };

@@ -13,6 +13,8 @@ condition_refusal(const struct serve *serve)
 		return OP_STATUS_HAS_LEFT;
 	case NODE_NO_MAJORITY:
 		return serve->ring->copied ? OP_STATUS_NO_MAJORITY : OP_STATUS_OK;
+	case NODE_DISPUTED:
+		return OP_STATUS_DISPUTED;
 	case NODE_SERVING:
 		break;
 	}

@@ -196,6 +196,17 @@ tests:
         eval_time: 3m
         exp_samples: [{labels: '{alertname="SlipringSlotsDormant", cluster="bad"}', value: 1}]
 
+  - name: two histories meet, and elsewhere an empty node yields at once
+    interval: 30s
+    input_series:
+      - {series: 'slipring_cluster_rival_nodes{instance="a", cluster="bad"}', values: 0 2x10}
+      - {series: 'slipring_cluster_rival_nodes{instance="b", cluster="brief"}', values: 0 1 0x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="SlipringTwoHistories", cluster="bad"}', value: 1}]
+
   - name: a long outage ends with a rollback, and another one without
     interval: 30s
     input_series:

@@ -37,6 +37,13 @@ core_phase(const struct core *core)
 }
 
 bool
+core_has_yielded(const struct core *core)
+{
+	(void)core;
+	return false;
+}
+
+bool
 core_is_stopped(const struct core *core)
 {
 	(void)core;

@@ -20,7 +20,8 @@ read_member(const struct http_request *request, struct http_reply *reply, const 
 	if (text && json_object_size(*body) == 1)
 		return text;
 	http_refuse(reply, REFUSAL_BAD_REQUEST, strcmp(name, "address") == 0 ?
-	    "the body must be JSON, {\"address\": \"ADDRESS:PORT\"}" : "the body must be JSON, {\"node_id\": \"NAME\"}");
+	    "the body must be JSON, {\"address\": \"ADDRESS:PORT\"}" : strcmp(name, "history") == 0 ?
+	    "the body must be JSON, {\"history\": \"ID\"}" : "the body must be JSON, {\"node_id\": \"NAME\"}");
 	return NULL;
 }
 
@@ -60,6 +61,18 @@ read_probe(const struct api_view *view, const struct http_request *request, stru
 		command->id = ring_member_id(text, strlen(text));
 	json_decref(body);
 	return member && !member->self;
+}
+
+static bool
+read_keep(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
+    struct core_command *command)
+{
+	json_t *body;
+	const char *text = read_member(request, reply, "history", &body);
+	bool is_known = text && api_disks_may_keep(view, text, &command->id, reply);
+
+	json_decref(body);
+	return is_known;
 }
 
 /* A node that has left hears nobody any more: a join would be accepted, and nothing come of it. */
@@ -108,6 +121,9 @@ read_command(const struct api_view *view, const struct http_request *request, st
 	case ROUTE_CLUSTER_RECOVER:
 		command->order = CORE_ACCEPT_LOSS;
 		return api_disks_may_recover(view, reply);
+	case ROUTE_CLUSTER_KEEP:
+		command->kind = CLUSTER_KEEP;
+		return read_keep(view, request, reply, command);
 	case ROUTE_CLUSTER_LEAVE:
 		command->kind = CLUSTER_LEAVE;
 		return may_go(view, true, reply);

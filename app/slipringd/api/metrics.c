@@ -396,6 +396,8 @@ put_cluster(struct metrics *m, const struct api_view *view)
 	    "1 while persistence is in effect for the cluster, otherwise 0");
 	put_gauge(m, "slipring_cluster_dormant_slots", view->now.census.dormant,
 	    "Hash slots that nobody serves, because they wait for a node's disk");
+	put_gauge(m, "slipring_cluster_rival_nodes", cluster->rival_count,
+	    "Nodes that this one hears with another history of the cluster; at most 8 are counted");
 	put_total(m, "slipring_cluster_slots_rolled_back_total", cluster->rollbacks,
 	    "Hash slots that returned to the newest state on a disk, and may have lost writes; kept across restarts");
 }

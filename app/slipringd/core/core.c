@@ -374,6 +374,12 @@ core_is_stopped(const struct core *core)
 	return core->cluster_stopped;
 }
 
+bool
+core_has_yielded(const struct core *core)
+{
+	return core->has_yielded;
+}
+
 enum core_phase
 core_phase(const struct core *core)
 {

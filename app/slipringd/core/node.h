@@ -97,5 +97,7 @@ bool core_set(struct core *core, const struct core_settings *settings);
 enum core_phase core_phase(const struct core *core);
 /* Any thread. Whether the operator has stopped the cluster, so that this process must end. */
 bool core_is_stopped(const struct core *core);
+/* Any thread. As cluster_has_yielded(). */
+bool core_has_yielded(const struct core *core);
 
 #endif

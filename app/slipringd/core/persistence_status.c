@@ -24,13 +24,19 @@ is_running(const struct cluster_member_view *member)
 bool
 persistence_status_is_awaited(const struct core_view *view, const struct ring_topology *topology, uint16_t position)
 {
-	return view->census_epoch == topology->epoch && view->census.candidate[position] > 0 &&
-	    !is_running(find_member(&view->cluster, topology->members[position].id));
+	const struct cluster_member_view *member = find_member(&view->cluster, topology->members[position].id);
+
+	if (view->cluster.awaits_table)
+		return topology->members[position].state != RING_LEFT && member && member->has_disk &&
+		    !is_running(member);
+	return view->census_epoch == topology->epoch && view->census.candidate[position] > 0 && !is_running(member);
 }
 
 uint64_t
 persistence_status_wait_ms(const struct core_view *view)
 {
+	if (view->cluster.recovery_ns == UINT64_MAX)
+		return 0;
 	return view->cluster.recovery_ns > view->mono_ns ? (view->cluster.recovery_ns - view->mono_ns) / NS_PER_MS : 0;
 }
 
@@ -75,6 +81,16 @@ name_awaited(const struct core_view *view, const struct ring_topology *topology,
 		memcpy(names + NAMES_SIZE - sizeof "...", "...", sizeof "...");
 }
 
+static uint64_t
+advise_on_dispute(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
+{
+	snprintf(text, ADVICE_TEXT_SIZE, "%s has another history of the cluster, as after a start with empty disks. "
+	    "%s until you choose one with `slipring recover`. No data is overwritten meanwhile",
+	    cluster->rival_count > 0 ? cluster->rivals[0].name : "a node",
+	    cluster->is_disputed ? "This node refuses requests" : "It stays outside");
+	return XXH3_64bits(text, strlen(text));
+}
+
 uint64_t
 persistence_status_dormant(const struct core_view *view, const struct ring_topology *topology,
     enum persistence_mode mode, char text[ADVICE_TEXT_SIZE])
@@ -86,11 +102,18 @@ persistence_status_dormant(const struct core_view *view, const struct ring_topol
 	size_t len;
 
 	text[0] = '\0';
+	if (view->cluster.is_disputed || view->cluster.rival_count > 0)
+		return advise_on_dispute(&view->cluster, text);
 	if (!replication_status_awaits_disks(&view->cluster, &view->census))
 		return 0;
 	if (!persistence_status_has_majority(&view->cluster)) {
 		snprintf(text, ADVICE_TEXT_SIZE, "the keys stay on the nodes' disks until a majority of the nodes "
 		    "runs. Start the others");
+	} else if (view->cluster.awaits_table) {
+		name_awaited(view, topology, names);
+		snprintf(text, ADVICE_TEXT_SIZE, "the cluster may have gone on without the disks that are here, and "
+		    "waits for that of %s. Start what is missing, or run `slipring recover --accept-loss`",
+		    names[0] ? names : "a node that now has an empty one");
 	} else if (view->cluster.stopped || dormant == 0) {
 		snprintf(text, ADVICE_TEXT_SIZE, "the keys are on the nodes' disks while the cluster stops or "
 		    "starts. If a node is missing and a witness has restarted, a start waits for cluster.dead_delay");

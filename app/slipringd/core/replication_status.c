@@ -23,7 +23,7 @@ replication_status_name(enum replication_status status)
 bool
 replication_status_awaits_disks(const struct cluster_view *cluster, const struct census *census)
 {
-	if (!cluster->has_disks || census->dormant > 0)
+	if (!cluster->has_disks || census->dormant > 0 || cluster->awaits_table || cluster->is_disputed)
 		return cluster->has_disks;
 	for (uint32_t i = 0; i < RING_MEMBERS_MAX; i++)
 		if (census->synced[i] > 0)
@@ -171,7 +171,9 @@ replication_status_advice(const struct cluster_view *cluster, const struct censu
 bool
 replication_status_unready(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE])
 {
-	if (report->readiness == READINESS_JOINING)
+	if (report->is_disputed)
+		snprintf(text, ADVICE_TEXT_SIZE, "disputed: the nodes have two histories; see slipring recover");
+	else if (report->readiness == READINESS_JOINING)
 		snprintf(text, ADVICE_TEXT_SIZE, "joining: the cluster has not admitted this process yet");
 	else if (report->readiness == READINESS_RESYNCING && report->dormant > 0)
 		snprintf(text, ADVICE_TEXT_SIZE, "dormant: %u slots wait for a disk; see slipring recover",
@@ -179,5 +181,5 @@ replication_status_unready(const struct readiness_report *report, char text[ADVI
 	else if (report->readiness == READINESS_RESYNCING)
 		snprintf(text, ADVICE_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received",
 		    report->lacking, report->places, (double)report->bytes / 1e6);
-	return report->readiness != READINESS_READY;
+	return report->readiness != READINESS_READY || report->is_disputed;
 }

@@ -283,5 +283,6 @@ core_replication_view(struct core *core, struct core_view *view)
 		.first_start = core->cluster.config.epoch_floor == 0, .places = survey->stake.places,
 		.lacking = survey->stake.lacking, .dormant = survey->census.dormant, .pages = counters->resync_pages_in,
 		.bytes = counters->resync_bytes_in, .has_lost_slots = core->cluster.authority.has_seen_loss,
+		.is_disputed = core->cluster.authority.is_disputed,
 		.is_in_sync = survey->readiness == READINESS_READY && survey->stake.held == survey->stake.places };
 }

@@ -116,7 +116,7 @@ struct core {
 	_Atomic uint32_t phase; /* enum core_phase */
 	_Atomic uint32_t absent; /* bit i: no live member is at seed i's address */
 	atomic_bool stop;
-	atomic_bool cluster_stopped;
+	atomic_bool cluster_stopped, has_yielded;
 	atomic_bool stop_unseen; /* this node was ordered to stop the cluster, and no view has shown the outcome yet */
 	bool started; /* set once */
 	_Atomic uint32_t ticks; /* counts refreshes of the view, which shows that rounds are running */

@@ -178,6 +178,8 @@ show(struct core *core)
 	window->view.phase = phase_of(core);
 	window->view.mono_ns = core->now.mono_ns;
 	core_replication_view(core, &window->view);
+	if (window->view.cluster.awaits_table) /* to the operator this is the same wait */
+		window->view.census.dormant = SLOT_COUNT;
 	window->ring = core->logic.pinned = node_logic_table(&core->logic);
 	window->presence = core->logic.survey.presence;
 	for (uint32_t i = 0; i < core->pending_event_count; i++) {
@@ -206,6 +208,7 @@ core_view_tick(struct core *core)
 		return;
 	counters_copy(core);
 	publish_stop(core);
+	core->has_yielded = cluster_has_yielded(&core->cluster);
 	atomic_store_explicit(&core->phase, phase_of(core), memory_order_relaxed);
 	atomic_fetch_add_explicit(&core->ticks, 1, memory_order_relaxed);
 	atomic_store_explicit(&core->absent, core->resolver ? seeds_absent(&core->cluster) : 0, memory_order_relaxed);

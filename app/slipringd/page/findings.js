@@ -81,8 +81,9 @@ function* ofMembers({ members, ring }) {
   }
 }
 
-function* ofPersistence({ persistence: { advice, slots_dormant: dormant } }) {
-  if (advice) yield dormant ? bad("Slots are dormant", sentence(advice)) : warn("Persistence", sentence(advice));
+function* ofPersistence({ persistence: { advice, disputed, slots_dormant: dormant } }) {
+  if (disputed) yield bad("Two histories", sentence(advice));
+  else if (advice) yield dormant ? bad("Slots are dormant", sentence(advice)) : warn("Persistence", sentence(advice));
 }
 
 function* ofReplication({ name, copies, persistence, ring }) {

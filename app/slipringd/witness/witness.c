@@ -240,10 +240,10 @@ run_loop(struct witness *w)
 
 	for (uint32_t i = 0; i < listeners->count; i++)
 		waits[2 + i] = (struct pollfd){ listeners->list[i].fd, POLLIN, 0 };
-	while (!w->over) {
+	while (!w->over && !cluster_has_yielded(&w->cluster)) {
 		clock_read(w);
 		if (poll(waits, 2 + listeners->count, wait_ms(w)) < 0 && errno != EINTR)
-			break;
+			w->over = true;
 		clock_read(w);
 		for (uint32_t i = 0; i < listeners->count; i++)
 			if (waits[2 + i].revents)
@@ -330,7 +330,7 @@ start_witness(struct witness *w, const struct config *config, struct error *erro
 }
 
 enum status
-witness_run(const struct config *config, struct reload *reload, bool *refused, struct error *error)
+witness_run(const struct config *config, struct reload *reload, enum witness_end *end, struct error *error)
 {
 	static struct witness w; /* too large for a stack */
 	char address[PEER_TEXT_SIZE];
@@ -347,12 +347,16 @@ witness_run(const struct config *config, struct reload *reload, bool *refused, s
 	log_info("ready: witness of cluster %s, at %s", w.config.cluster.name, address);
 	notify_send("READY=1\nSTATUS=joining cluster %s", w.config.cluster.name);
 	run_loop(&w);
-	notify_send("STOPPING=1");
+	*end = w.refused ? WITNESS_REFUSED : w.over ? WITNESS_STOPPED : WITNESS_YIELDED;
+	if (*end != WITNESS_YIELDED)
+		notify_send("STOPPING=1");
 	if (w.leaving)
 		log_info("cluster %s: %s", w.config.cluster.name,
 		    w.cluster.left ? "left" : "stopped before the leave was confirmed");
 	resolver_stop(w.resolver);
 	cluster_deinit(&w.cluster);
-	*refused = w.refused;
-	return STATUS_OK;
+	if (*end != WITNESS_YIELDED)
+		return STATUS_OK;
+	log_warn("another history of the cluster is kept. This witness starts again, and joins it");
+	return floor_write(w.config.floor_file, 0, error);
 }

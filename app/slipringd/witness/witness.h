@@ -15,14 +15,19 @@
 #include "base/roles.h"
 #include "slipringd/reload.h"
 
+enum witness_end {
+	WITNESS_STOPPED,
+	WITNESS_REFUSED, /* another process has the node id, or the cluster is full */
+	WITNESS_YIELDED, /* cluster_has_yielded() */
+};
+
 /*
  * Runs until a signal ends it. Call supervise_block_signals() first.
  * - SIGTERM, SIGINT: the witness stops, and the cluster waits for its return.
  * - SIGUSR1: the witness leaves the cluster permanently, then stops.
  * - SIGHUP: reopens the log and reloads the configuration through `reload`, which this function initializes.
- * Sets *refused if another process has the node id or the cluster is full.
  */
-enum status witness_run(
-    const struct config *config, struct reload *reload, bool *refused, struct error *error) MUST_USE ON_MAIN;
+enum status witness_run(const struct config *config, struct reload *reload, enum witness_end *end,
+    struct error *error) MUST_USE ON_MAIN;
 
 #endif

@@ -10,7 +10,8 @@ enum {
 };
 
 _Static_assert(SYNCED_BITS + 11 == WITH_KEEPERS && RING_MEMBERS_MAX < 1 << 11, "in-sync set and keeper fit 16 bits");
-_Static_assert(PEER_HEADER_LEN + PEER_SECTION_LEN + PEER_IN_SYNC_LEN_MAX <= PEER_PAYLOAD_MAX, "a range fits a packet");
+_Static_assert(PEER_HEADER_LEN + PEER_HISTORY_LEN + PEER_SECTION_LEN + PEER_IN_SYNC_LEN_MAX <= PEER_PAYLOAD_MAX,
+    "a range fits a packet");
 
 uint8_t
 peer_in_sync_bits(const struct ring_in_sync *in_sync, uint8_t range, uint16_t owner_count)

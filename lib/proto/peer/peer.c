@@ -6,6 +6,27 @@ state_known(uint8_t state)
 	return state >= PEER_JOINING && state <= PEER_LEFT;
 }
 
+void
+peer_history_parse(struct reader *in, struct peer_history *history)
+{
+	history->id = reader_le32(in);
+	history->parent = reader_le32(in);
+	history->fork_epoch = reader_le32(in);
+	history->running = reader_le16(in);
+	history->flags = (uint8_t)reader_le16(in);
+	history->is_known = true;
+}
+
+void
+peer_history_compose(struct writer *out, const struct peer_history *history)
+{
+	writer_le32(out, history->id);
+	writer_le32(out, history->parent);
+	writer_le32(out, history->fork_epoch);
+	writer_le16(out, history->running);
+	writer_le16(out, history->flags);
+}
+
 bool
 peer_header_parse(struct reader *in, struct peer_header *header)
 {
@@ -25,7 +46,12 @@ peer_header_parse(struct reader *in, struct peer_header *header)
 	if (at[0] == 0 || header_len < PEER_HEADER_LEN || !state_known(header->state) || header->sender == 0 ||
 	    header->incarnation > PEER_INCARNATION_MAX)
 		return false;
-	return reader_take(in, header_len - (size_t)PEER_HEADER_LEN) != NULL;
+	header->history = (struct peer_history){ 0 };
+	if (header_len >= PEER_HEADER_LEN + PEER_HISTORY_LEN) {
+		peer_history_parse(in, &header->history);
+		header_len -= PEER_HISTORY_LEN;
+	}
+	return reader_take(in, header_len - (size_t)PEER_HEADER_LEN) != NULL && !in->failed;
 }
 
 void
@@ -37,13 +63,15 @@ peer_header_compose(struct writer *out, const struct peer_header *header)
 		return;
 	at[0] = PEER_VERSION;
 	at[1] = header->state;
-	store_le16(at + 2, PEER_HEADER_LEN);
+	store_le16(at + 2, PEER_HEADER_LEN + (header->history.is_known ? PEER_HISTORY_LEN : 0));
 	store_le32(at + 4, header->incarnation);
 	store_le64(at + 8, header->sender);
 	store_le64(at + 16, header->to_boot);
 	store_le64(at + 24, header->epoch);
 	store_le64(at + 32, header->epoch_digest);
 	store_le64(at + 40, header->table_digest);
+	if (header->history.is_known)
+		peer_history_compose(out, &header->history);
 }
 
 bool

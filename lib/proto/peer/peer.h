@@ -5,6 +5,7 @@
  * Format, little-endian:
  *   header, 48 bytes: 0 u8 version (1)  1 u8 state  2 u16 header_len  4 u32 incarnation
  *     8 u64 sender  16 u64 to_boot  24 u64 epoch  32 u64 epoch_digest  40 u64 table_digest
+ *   except before PEER_LINK, 16 more: 48 u32 history  52 u32 parent  56 u32 fork_epoch  60 u16 running  62 u8 flags
  *   then sections until the end: 0 u8 type  1 u8 flags  2 u16 len  4 body[len].
  *   So every packet is a heartbeat too: it says who speaks, in which state and
  *   incarnation, at which epoch, and (by one number) what it believes of all others.
@@ -28,6 +29,7 @@
 enum {
 	PEER_VERSION = 1,
 	PEER_HEADER_LEN = 48,
+	PEER_HISTORY_LEN = 16,
 	PEER_SECTION_LEN = 4,
 	PEER_ID_MAX = 63,
 	PEER_HOST_MAX = 127,
@@ -107,7 +109,29 @@ struct peer_address {
 	uint16_t port;
 };
 
+enum peer_history_flag {
+	PEER_HAS_DISK = 1,
+	PEER_NO_FLOOR = 2, /* the process has started without an epoch file */
+	PEER_SHARED = 4,   /* the history has had a node of a release that names none */
+	/* cluster/dispute.h */
+	PEER_CONTESTS = 8, /* the sender's table lists one of its rivals */
+	PEER_REFUSES = 16,
+	PEER_BLANK = 32,   /* it has nothing to lose */
+	PEER_CHOSEN = 64,
+	PEER_YIELDS = 128,
+};
+
+/* The line of tables that a node follows (cluster/history.h). */
+struct peer_history {
+	uint32_t id;
+	uint32_t parent, fork_epoch; /* it continues that history after this epoch; 0: none */
+	uint16_t running;            /* nodes that have it, if the sender has rivals; else 0 */
+	uint8_t flags;               /* enum peer_history_flag */
+	bool is_known;               /* false: the header ends before it */
+};
+
 struct peer_header {
+	struct peer_history history;
 	uint64_t sender, to_boot, epoch, epoch_digest, table_digest;
 	uint32_t incarnation;
 	uint8_t state; /* enum peer_state */
@@ -226,6 +250,7 @@ struct peer_lease {
 
 /* Reading. Each returns false for bytes that make no sense. */
 bool peer_header_parse(struct reader *in, struct peer_header *header);
+void peer_history_parse(struct reader *in, struct peer_history *history);
 /* The next section; false at the end and when the rest is cut (in->failed tells them apart). */
 bool peer_section_next(struct reader *in, struct peer_section *section);
 bool peer_record_parse(struct reader *in, struct peer_record *record);
@@ -241,6 +266,7 @@ bool peer_lease_parse(struct view body, struct peer_lease *lease);
 
 /* Writing; what does not fit sets out->failed. */
 void peer_header_compose(struct writer *out, const struct peer_header *header);
+void peer_history_compose(struct writer *out, const struct peer_history *history);
 /* Opens a section; NULL when it does not fit. peer_section_end() with what it returned sets the length. */
 uint8_t *peer_section_begin(struct writer *out, enum peer_section_type type, uint8_t flags);
 void peer_section_end(struct writer *out, uint8_t *section);

@@ -104,7 +104,7 @@ resp_elsewhere(const struct stream_facts *facts, uint16_t slot, bool replica_ans
 {
 	uint16_t owner;
 
-	if (!facts->ring || facts->condition == NODE_NO_MAJORITY)
+	if (!facts->ring || facts->condition == NODE_NO_MAJORITY || facts->condition == NODE_DISPUTED)
 		return NULL;
 	if (replica_answers && facts->self != RING_NOBODY && ring_owns(&facts->ring->table, slot, facts->self))
 		return NULL;

@@ -362,6 +362,8 @@ resp_error_of(uint8_t status)
 		return RESP_REPLY_HAS_LEFT;
 	case OP_STATUS_NO_MAJORITY:
 		return RESP_REPLY_NO_MAJORITY;
+	case OP_STATUS_DISPUTED:
+		return RESP_REPLY_DISPUTED;
 	case OP_STATUS_DORMANT:
 		return RESP_REPLY_DORMANT;
 	case OP_STATUS_OWNER_DEAD:

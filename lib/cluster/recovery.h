@@ -1,0 +1,34 @@
+/*
+ * recovery.h - recovery epochs (authority.h) under a table that names disks.
+ *
+ * Purpose: a recovery may start from a table that is not the last one. Its in-sync sets would then prefer an old disk
+ *   to one that comes late, and have that one resynced.
+ * Rules:
+ *   1. A voter *vouches* if it knows the highest epoch that it has voted for: it is the process or has the disk that
+ *      the table names, or it never had a disk and has kept its epoch file.
+ *   2. The table is *in doubt* if a voter knows of a later one, or if those that do not vouch are a majority.
+ *   3. Then the recovery waits for every member whose disk is absent, because that may bring the later table. It waits
+ *      for recovery_wait_ns, and with `never_empties` for the operator.
+ *   4. Then it goes on from the table that it has, and declares all slots rolled back, or empty. That forks the history
+ *      (history.h), so a disk with a later table keeps its keys when it returns.
+ * Threads: none. Memory: the authority's. Pure.
+ */
+#ifndef CLUSTER_RECOVERY_H
+#define CLUSTER_RECOVERY_H
+
+#include "cluster/authority.h"
+
+enum recovery_step {
+	RECOVERY_PROPOSE, /* authority->proposal, which may have been changed */
+	RECOVERY_LISTEN,  /* for more promises */
+	RECOVERY_WAIT,    /* until !recovery_waits() */
+};
+
+/* A majority has promised to vote on a recovery epoch. */
+enum recovery_step recovery_on_promises(struct authority *authority, const struct members *members);
+/* Rule 3. */
+bool recovery_waits(const struct authority *authority, const struct members *members, uint64_t now_ns);
+/* When that wait ends; UINT64_MAX: when the operator says so. */
+uint64_t recovery_deadline(const struct authority *authority);
+
+#endif
