@@ -44,6 +44,9 @@ sim-stalls-many: $(SIM) ## N (1000) sim-stalls runs, starting at SEED
 sim-power: $(SIM) ## whole nodes with disks that lose power, are killed and are stopped: SEED=
 	@$(SIM) power $(SEED) -v
 
+sim-volumes: $(SIM) ## whole nodes that come back late, or with empty or earlier volumes: SEED=
+	@$(SIM) volumes $(SEED) -v
+
 sim-power-many: $(SIM) ## N (1000) sim-power runs, starting at SEED
 	@scripts/keep sim-power-many $(N) $(SIM) power $(SEED) $(N)
 

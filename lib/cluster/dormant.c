@@ -3,9 +3,12 @@
 #include <string.h>
 
 #include "base/mutation.h"
+#include "base/now.h"
 #include "cluster/authority_state.h"
 #include "cluster/sync.h"
 #include "proto/peer/repl_record.h"
+
+#define GATHER_NS NS_PER_SEC /* a complete candidate waits no longer for the reports of other owners */
 
 /* --- disks in tables -------------------------------------------------------------------------- */
 
@@ -84,6 +87,19 @@ is_better(const struct authority *authority, const struct dormant_offer *a, cons
 	return slot_position_is_later(&ours, &theirs) || (!slot_position_is_later(&theirs, &ours) && a->rank < b->rank);
 }
 
+static void
+take_offer(const struct authority *authority, struct dormant_offer offer, struct dormant_offer *best)
+{
+	offer.equals = (uint8_t)(1u << offer.rank);
+	if ((slot_position_is_exact(&offer.state.position) &&
+	    slot_position_is_same(&offer.state.position, &best->state.position)) ||
+	    (MUTATED(&authority->config, INEXACT_LOGS_WAKE) &&
+	    offer.state.position.number == best->state.position.number))
+		offer.equals = best->equals |= offer.equals;
+	if (is_better(authority, &offer, best))
+		*best = offer;
+}
+
 bool
 dormant_take_report(const struct authority *authority, uint16_t position, struct view states)
 {
@@ -100,8 +116,7 @@ dormant_take_report(const struct authority *authority, uint16_t position, struct
 			continue;
 		offer.candidate = (sync->before.dormant[slot] >> offer.rank & 1) ||
 		    MUTATED(&authority->config, ANY_DISK_IS_CANDIDATE);
-		if (is_better(authority, &offer, &sync->dormant.offers[slot]))
-			sync->dormant.offers[slot] = offer;
+		take_offer(authority, offer, &sync->dormant.offers[slot]);
 		sync->dormant.has_offers = true;
 	}
 	return !in.failed;
@@ -140,6 +155,8 @@ dormant_assess(const struct authority *authority, const struct members *members,
 	dormant->stops = wanted->has_disks && table->has_disks &&
 	    ((dormant->orders & REPL_STOP_CLUSTER) || (table->stopped && !any_renamed));
 	dormant->waited = now_ns >= authority_recovery_deadline(authority);
+	dormant->gathered = now_ns >= authority->adopted_ns + GATHER_NS;
+	key = 2 * key + dormant->gathered;
 	if (!dormant->any && dormant->stops == table->stopped)
 		return 0;
 	return key << 6 | (uint64_t)dormant->orders << 3 | dormant->stops << 2 | dormant->waited << 1 | 1;
@@ -168,15 +185,15 @@ judge(const struct authority *authority, uint16_t slot, const struct dormant_own
 	const uint8_t all = (uint8_t)((1u << ring_places(&sync->before, slot)) - 1);
 	const uint8_t away = owners->gone | owners->absent, reported = owners_among(sync, slot, sync->seen);
 	const bool accepts_loss = dormant->orders & REPL_ACCEPT_LOSS, has_offer = best->state.grade != SLOT_UNUSABLE;
+	const bool expects_reports = (all & ~away & ~reported) || owners_among(sync, slot, dormant->returned);
 
 	if (dormant->stops || (reported & away))
 		return SLEEP;
 	if (best->candidate && best->state.grade == SLOT_COMPLETE)
-		return WAKE;
+		return expects_reports && !dormant->gathered ? SLEEP : WAKE;
 	if (MUTATED(config, FIRST_REPORT_WINS) && best->candidate)
 		return ROLL_BACK;
-	/* Whoever runs will report soon. */
-	if ((all & ~away & ~reported) || owners_among(sync, slot, dormant->returned))
+	if (expects_reports)
 		return SLEEP;
 	if ((candidates & ~reported) && !dormant->waited && !accepts_loss)
 		return SLEEP;
@@ -221,7 +238,7 @@ dormant_decide(const struct authority *authority, uint16_t slot, const struct do
 		return;
 	sync->next_in_sync[slot] = sync->next_eligible[slot] = sync->returning[slot] = 0;
 	if (verdict == WAKE || verdict == ROLL_BACK)
-		sync->next_in_sync[slot] = (uint8_t)(1u << dormant->offers[slot].rank);
+		sync->next_in_sync[slot] = dormant->offers[slot].equals;
 	if (verdict == WAKE && MUTATED(&authority->config, ALL_CANDIDATES_WAKE))
 		sync->next_in_sync[slot] |= candidates & owners_among(sync, slot, sync->seen);
 	dormant->rollbacks += verdict == ROLL_BACK && !MUTATED(&authority->config, ROLLBACK_UNDECLARED);

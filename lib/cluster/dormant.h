@@ -2,13 +2,14 @@
  * dormant.h - when a disk counts again: the rules for slots that no running node has. Part of sync.h.
  *
  * Purpose: a restarted node may have lost the end of its log, so its disk never counts by itself. An epoch chooses one
- *   disk for each slot, and all other owners are resynced from it. These rules apply to tables that name disks.
+ *   disk for each slot, and owners that differ are resynced from it. These rules apply to tables that name disks.
  * Rules:
  *   1. A restarted owner leaves the in-sync set as always, if the proposer hears an owner that stays in it.
  *   2. Otherwise the slot becomes *dormant*. Nobody executes it. The owners that had all acknowledged writes are its
  *      *candidates*, for as long as they keep their disks. No slot changes its owners while any is dormant.
  *   3. In each epoch, every owner reports to the voters what its disk has (proto/slot_state.h).
- *   4. A complete candidate *wakes* the slot at once, with an in-sync set of one.
+ *   4. A complete candidate *wakes* the slot as soon as the running owners have reported. Its in-sync set are
+ *      the owners whose logs end at the same exact position.
  *   5. Otherwise the candidate with the latest position does, when all have reported or after recovery_wait_ns. That is
  *      a *rollback*, and the table counts it.
  *   6. Without a usable candidate, the latest of the other owners does so after recovery_wait_ns. If no owner has the
@@ -33,6 +34,7 @@
 struct dormant_offer {
 	struct slot_state state;
 	uint8_t rank; /* of that owner */
+	uint8_t equals; /* bit n: owner n has the same exact position */
 	bool candidate;
 };
 
@@ -43,6 +45,7 @@ struct dormant {
 	uint64_t returned[RING_MEMBERS_MAX / 64];  /* members that run a process which the table does not name yet */
 	uint8_t orders;                            /* enum repl_report_flag: what the operator asks for in this epoch */
 	bool any, has_offers;
+	bool gathered;                             /* running owners have had the time to report */
 	bool waited;                               /* recovery_wait_ns has passed */
 	bool stops;                                /* the next table stops the cluster */
 	/* results of dormant_decide() */

@@ -2,33 +2,9 @@
 #include "log/recorder_state.h"
 
 #include "base/check.h"
-#include "base/pkt.h"
 
 #define RETRY_MIN_NS NS_PER_SEC
 #define RETRY_MAX_NS (32 * NS_PER_SEC)
-
-static void
-send_job(struct recorder *recorder, uint32_t worker)
-{
-	struct recorder_shard *shard = &recorder->shards[worker];
-
-	mail_reset(shard->mail);
-	shard->mail->service = SERVICE_COPY;
-	shard->mail->home = MAIL_HOME_LOG;
-	shard->mail->job = &shard->job;
-	shard->cursor = shard->job.cursor;
-	shard->away = true;
-	recorder->sending |= 1u << worker;
-}
-
-static bool
-is_any_away(const struct recorder *recorder)
-{
-	for (uint32_t w = 0; w < recorder->worker_count; w++)
-		if (recorder->shards[w].away)
-			return true;
-	return false;
-}
 
 /* --- the beginning ---------------------------------------------------------------------------- */
 
@@ -49,6 +25,20 @@ is_log_long(const struct recorder *recorder)
 	uint64_t log_bytes = recorder->writer.bytes - recorder->log_bytes_from;
 
 	return log_bytes >= recorder->config.checkpoint_bytes && log_bytes / 2 >= estimate_bytes(recorder);
+}
+
+/* A checkpoint drops the former states of slots (slots.h), so it waits for their resyncs while the disk allows. */
+static bool
+awaits_resyncs(const struct recorder *recorder)
+{
+	struct log_disk *disk = recorder->writer.disk;
+	struct shard_stats stats;
+
+	if (!recorder->config.slots || recorder->config.slots->former_count == 0)
+		return false;
+	store_stats(recorder->config.store, &stats);
+	return recorder->config.state->log_bytes < 4 * stats.budget_bytes + recorder->config.checkpoint_bytes &&
+	    disk->free_bytes(disk) / 2 > estimate_bytes(recorder) + RECORDER_SLACK;
 }
 
 /* Fails the checkpoint if the disk lacks the space for it. */
@@ -88,7 +78,7 @@ is_due(const struct recorder *recorder)
 	if (now_ns < recorder->retry_ns)
 		return false;
 	if (recorder->writer.attached)
-		return is_log_long(recorder);
+		return is_log_long(recorder) && !awaits_resyncs(recorder);
 	return state->failed || recorder->has_lost_files ||
 	    (recorder->config.snapshot_ns != 0 && now_ns >= recorder->snapshot_due_ns &&
 	    recorder_count_writes(recorder) != recorder->saved_writes);
@@ -102,7 +92,7 @@ begin_meeting(struct recorder *recorder)
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		atomic_store(&recorder->config.commits[w], store_committed(recorder->config.store, w));
 		recorder->shards[w].job = (struct repl_job){ .kind = REPL_JOB_APPLY };
-		send_job(recorder, w);
+		recorder_send_job(recorder, w);
 	}
 }
 
@@ -151,7 +141,7 @@ checkpoint_prepare(struct recorder *recorder)
 {
 	struct persistence_state *state = recorder->config.state;
 
-	if (recorder->phase == RECORDER_WALKING || is_any_away(recorder))
+	if (recorder->phase >= RECORDER_WALKING || recorder_is_any_away(recorder))
 		return true;
 	if (recorder->phase == RECORDER_MEETING)
 		return begin_walk(recorder);
@@ -205,6 +195,11 @@ finish(struct recorder *recorder)
 	const struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
 	const struct log_stamp stamp = recorder_stamp(recorder);
 
+	if (recorder->config.slots && recorder->config.slots->former_count > 0) {
+		log_slots_drop_formers(recorder->config.slots);
+		if (!recorder_end_block(recorder))
+			return false;
+	}
 	if (log_writer_publish(&recorder->writer, checkpoint->segment, &stamp, recorder->stopping ? LOG_STOPPED : 0,
 	    &recorder->error) != STATUS_OK)
 		return false;
@@ -242,7 +237,7 @@ checkpoint_continue(struct recorder *recorder)
 			continue;
 		is_complete = false;
 		if (!shard->away && !is_disk_busy)
-			send_job(recorder, w);
+			recorder_send_job(recorder, w);
 	}
 	return !is_complete || finish(recorder);
 }

@@ -2,6 +2,7 @@
 #include "log/recorder_state.h"
 
 #include "base/mutation.h"
+#include "proto/peer/write_numbers.h"
 #include "proto/request.h"
 
 static bool
@@ -10,9 +11,8 @@ is_own(const struct recorder *recorder, uint32_t worker, uint16_t slot)
 	return slot_worker(slot, recorder->worker_count) == worker;
 }
 
-/* The worker's part of a set of slots, which need not be aligned. */
-static struct slot_set
-own_part(const struct recorder *recorder, uint32_t worker, const void *bytes)
+struct slot_set
+jobs_own_part(const struct recorder *recorder, uint32_t worker, const void *bytes)
 {
 	struct slot_set slots;
 
@@ -25,19 +25,51 @@ own_part(const struct recorder *recorder, uint32_t worker, const void *bytes)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
+static void
+advance_position(struct recorder *recorder, const struct repl_job *job, uint16_t slot, uint32_t below)
+{
+	struct slot_position position = job->position;
+
+	position.number -= below;
+	log_slots_advance(recorder->config.slots, slot, position);
+	if (job->is_takeover)
+		log_slots_make_inexact(recorder->config.slots, slot);
+}
+
+/* `rest` follows the job's last change. Without numbers there, each write gets that of the last one. */
+static void
+advance_positions(struct recorder *recorder, uint32_t worker, const struct repl_job *job, struct reader rest)
+{
+	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct change change;
+	uint32_t below;
+	uint16_t slot;
+
+	if (write_numbers_open(&rest)) {
+		while (write_numbers_next(&rest, &slot, &below))
+			if (is_own(recorder, worker, slot))
+				advance_position(recorder, job, slot, below);
+		return;
+	}
+	while (change_next(&in, &change))
+		if ((change.kind == CHANGE_SET || change.kind == CHANGE_DELETE) &&
+		    is_own(recorder, worker, change.slot))
+			advance_position(recorder, job, change.slot, 0);
+}
+
 /* Flushes need no record here, because log_slots_compose_fence() finds them. */
 static bool
 log_applied(struct recorder *recorder, uint32_t worker, const struct repl_job *job)
 {
-	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct reader in = reader_of(job->changes.data, job->changes.len), rest = in;
 	struct change change;
 
-	while (change_next(&in, &change)) {
+	for (; change_next(&in, &change); rest = in) {
 		bool has_key = change.kind == CHANGE_SET || change.kind == CHANGE_DELETE;
 		struct slot_set slots;
 
 		if (change.kind == CHANGE_FLUSH_LATER) {
-			slots = own_part(recorder, worker, change.key.data);
+			slots = jobs_own_part(recorder, worker, change.key.data);
 			change.key = view_of(&slots, sizeof slots);
 		} else if (!has_key || !is_own(recorder, worker, change.slot)) {
 			continue;
@@ -46,9 +78,9 @@ log_applied(struct recorder *recorder, uint32_t worker, const struct repl_job *j
 		recorder->dirty.changes++;
 		if (!recorder_put_change(recorder, &change))
 			return false;
-		if (has_key && job->position.leader != 0)
-			log_slots_advance(recorder->config.slots, change.slot, job->position);
 	}
+	if (job->position.leader != 0)
+		advance_positions(recorder, worker, job, rest);
 	return true;
 }
 
@@ -73,8 +105,8 @@ set_states(struct recorder *recorder, const struct slot_set *slots, enum slot_gr
 }
 
 /* The record is the first of its block, so that the loader can apply it before the block's changes. */
-static bool
-log_cleared(struct recorder *recorder, const struct slot_set *slots)
+bool
+jobs_log_cleared(struct recorder *recorder, const struct slot_set *slots)
 {
 	struct writer out;
 	uint8_t *record;
@@ -93,15 +125,34 @@ log_cleared(struct recorder *recorder, const struct slot_set *slots)
 	return true;
 }
 
+/* The former state must end with a group of blocks. */
+static bool
+keep_former_states(struct recorder *recorder, const struct slot_set *slots)
+{
+	if (!recorder_end_block(recorder))
+		return false;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (slot_set_has(slots, slot))
+			log_slots_begin_resync(recorder->config.slots, slot, recorder->writer.at.number);
+	return true;
+}
+
 /* A checkpoint may see a slot half cleared, so the first part of the job already takes its grade. */
 static bool
 log_clearing(struct recorder *recorder, uint32_t worker, const struct repl_job *job)
 {
-	const struct slot_set slots = own_part(recorder, worker, job->slots);
+	const struct slot_set slots = jobs_own_part(recorder, worker, job->slots);
+	const bool keeps_grade = job->grade == SLOT_UNUSABLE && MUTATED(&recorder->config, HALF_RESYNC_COUNTS);
+	const bool keeps_former = job->is_for_resync && recorder->writer.attached && !keeps_grade &&
+	    !MUTATED(&recorder->config, FORMER_STATE_DROPPED);
 
-	if (job->has_cleared && !log_cleared(recorder, &slots))
+	if (recorder->phase == RECORDER_RELOADING && job->epoch > recorder->config.state->journal->reload.epoch)
+		reload_end(recorder);
+	if (keeps_former && !keep_former_states(recorder, &slots))
 		return false;
-	if (job->grade == SLOT_UNUSABLE && MUTATED(&recorder->config, HALF_RESYNC_COUNTS))
+	if (job->has_cleared && !jobs_log_cleared(recorder, &slots))
+		return false;
+	if (keeps_grade || keeps_former)
 		return true;
 	if (job->has_cleared || job->grade == SLOT_UNUSABLE)
 		set_states(recorder, &slots, (enum slot_grade)job->grade);
@@ -128,8 +179,25 @@ log_grades(struct recorder *recorder, uint32_t worker, const struct repl_job *jo
 			}
 			log_slots_set(slots, (uint16_t)slot, state);
 		}
-	for (uint32_t slot = worker; job->states && slot < SLOT_COUNT; slot += recorder->worker_count)
+	for (uint32_t slot = worker; job->states && slot < SLOT_COUNT; slot += recorder->worker_count) {
+		log_slots_flush(slots, slot, store_fence_of(recorder->config.store, slot)); /* not logged yet */
 		job->states[slot] = slots->states[slot];
+	}
+}
+
+static void
+log_baseline(struct recorder *recorder, uint32_t worker, const struct repl_job *job)
+{
+	struct slot_position position = job->position;
+
+	for (uint32_t stream = 0; stream < job->stream_count; stream++)
+		for (uint32_t slot = worker; slot < SLOT_COUNT; slot += recorder->worker_count) {
+			if (!slot_set_has(job->slots, slot) || slot_worker(slot, job->stream_count) != stream)
+				continue;
+			position.number = job->reached[stream];
+			log_slots_flush(recorder->config.slots, slot, store_fence_of(recorder->config.store, slot));
+			log_slots_align(recorder->config.slots, slot, position, job->flushed_below);
+		}
 }
 
 /* --- a worker's list -------------------------------------------------------------------------- */
@@ -139,9 +207,9 @@ log_job(struct recorder *recorder, uint32_t worker, const struct repl_job *job)
 {
 	if (job->kind == REPL_JOB_CLEAR || job->kind == REPL_JOB_FORGET)
 		return log_clearing(recorder, worker, job);
-	if (job->kind != REPL_JOB_GRADE)
+	if (job->kind != REPL_JOB_GRADE && job->kind != REPL_JOB_BASELINE)
 		return log_applied(recorder, worker, job);
-	log_grades(recorder, worker, job);
+	(job->kind == REPL_JOB_GRADE ? log_grades : log_baseline)(recorder, worker, job);
 	return true;
 }
 

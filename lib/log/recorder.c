@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
-#include "log/reader.h"
+#include "base/pkt.h"
 #include "replication/staged_change.h"
 
 #define IDLE_NS (250 * NS_PER_MS)
@@ -44,6 +44,29 @@ bool
 recorder_is_recording(const struct recorder *recorder)
 {
 	return recorder->writer.attached || recorder->phase == RECORDER_WALKING;
+}
+
+void
+recorder_send_job(struct recorder *recorder, uint32_t worker)
+{
+	struct recorder_shard *shard = &recorder->shards[worker];
+
+	mail_reset(shard->mail);
+	shard->mail->service = SERVICE_COPY;
+	shard->mail->home = MAIL_HOME_LOG;
+	shard->mail->job = &shard->job;
+	shard->cursor = shard->job.cursor;
+	shard->away = true;
+	recorder->sending |= 1u << worker;
+}
+
+bool
+recorder_is_any_away(const struct recorder *recorder)
+{
+	for (uint32_t w = 0; w < recorder->worker_count; w++)
+		if (recorder->shards[w].away)
+			return true;
+	return false;
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -87,11 +110,24 @@ recorder_put(struct recorder *recorder, const struct writer *out)
 	recorder->body_len = (uint32_t)(out->at - recorder->block) - LOG_HEADER_LEN;
 }
 
+static void
+note_deadline(struct log_slots *slots, const struct change *deadline)
+{
+	struct slot_set named;
+
+	memcpy(&named, deadline->key.data, sizeof named);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (slot_set_has(&named, slot))
+			log_slots_flush(slots, slot, deadline->version);
+}
+
 bool
 recorder_put_change(struct recorder *recorder, const struct change *change)
 {
 	struct writer out;
 
+	if (change->kind == CHANGE_FLUSH_LATER && recorder->config.slots)
+		note_deadline(recorder->config.slots, change);
 	if (!recorder_is_recording(recorder))
 		return true;
 	if (!recorder_make_room(recorder, LOG_BODY_WANT, &out))
@@ -150,7 +186,7 @@ recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto)
 			return false;
 		if (journal && write.kind != CHANGE_FLUSH_LATER)
 			log_slots_advance(recorder->config.slots, write.slot, (struct slot_position){
-			    journal->led_epochs[write.slot], upto, slot_leader_of(journal->boot) });
+			    journal->led_epochs[write.slot], shard->logged.write + 1, slot_leader_of(journal->boot) });
 	}
 	return true;
 }
@@ -387,6 +423,7 @@ on_disk_error(struct recorder *recorder)
 	state->errors++;
 	recorder->body_len = 0;
 	recorder->dirty = recorder->syncing = (struct recorder_batch){ 0 };
+	reload_end(recorder);
 	checkpoint_abandon(recorder);
 	if (!was_logging) {
 		recorder_release_workers(recorder);
@@ -448,7 +485,7 @@ record(struct recorder *recorder)
 	const struct persistence_state *state = recorder->config.state;
 	const bool follows_snapshots = recorder->config.slots && !persistence_logs_changes(state);
 
-	if (!checkpoint_prepare(recorder))
+	if (!reload_continue(recorder) || !checkpoint_prepare(recorder))
 		return false;
 	if (!recorder_is_recording(recorder) && !follows_snapshots && !MUTATED(&recorder->config, FAILED_DISK_ACKS))
 		return true;
@@ -478,7 +515,8 @@ find_deadline(const struct recorder *recorder)
 		return now_ns;
 	if (is_waiting)
 		return deadline_ns;
-	if (recorder->phase == RECORDER_IDLE && checkpoint_is_asked_for(recorder))
+	if ((recorder->phase == RECORDER_IDLE && checkpoint_is_asked_for(recorder)) ||
+	    (recorder->phase == RECORDER_RELOADING && !recorder_is_any_away(recorder)))
 		return now_ns;
 	if (recorder->config.state->failed)
 		return now_earlier(deadline_ns, recorder->retry_ns);
@@ -544,6 +582,7 @@ recorder_stop(struct recorder *recorder)
 		recorder->shards[w].away = recorder->shards[w].has_page = false;
 	if (!recorder->writer.attached)
 		log_writer_detach(&recorder->writer);
+	reload_end(recorder);
 	recorder->phase = RECORDER_IDLE;
 	recorder->config.state->checkpointing = false;
 	recorder->sending = 0;
@@ -641,6 +680,8 @@ recorder_create(const struct recorder_config *config, struct log_disk *disk, con
 	recorder->seal_ns = UINT64_MAX;
 	if (config->written && (!persistence_logs_changes(config->state) || *config->written > end.number))
 		*config->written = UINT64_MAX;
+	for (uint32_t slot = 0; config->slots && slot < SLOT_COUNT; slot++)
+		config->slots->flushed[slot] = store_fence_of(config->store, slot);
 	memset(&recorder->slots, 0xff, sizeof recorder->slots);
 	log_writer_init(&recorder->writer, disk, manifest, end);
 	if (take_memory(recorder) && take_over_log(recorder, error) == STATUS_OK)
@@ -654,6 +695,7 @@ recorder_destroy(struct recorder *recorder)
 {
 	if (!recorder)
 		return;
+	log_reader_close(&recorder->reload.reader);
 	log_writer_detach(&recorder->writer);
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		free(recorder->shards[w].mail);

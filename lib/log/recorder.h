@@ -38,6 +38,7 @@
 
 #include "base/mail.h"
 #include "base/now.h"
+#include "log/reader.h"
 #include "log/slots.h"
 #include "log/writer.h"
 #include "proto/journal.h"
@@ -68,7 +69,7 @@ struct recorder_point {
 	uint64_t write, job;
 };
 
-enum recorder_phase { RECORDER_IDLE, RECORDER_MEETING, RECORDER_WALKING };
+enum recorder_phase { RECORDER_IDLE, RECORDER_MEETING, RECORDER_WALKING, RECORDER_RELOADING /* reload.c */ };
 
 /* The recorder's view of one worker. */
 struct recorder_shard {
@@ -102,6 +103,13 @@ struct recorder_checkpoint {
 	uint64_t page_bytes;
 };
 
+struct recorder_reload {
+	struct log_reader reader;
+	struct log_block block;
+	bool has_block;                 /* it is read, and begins the next pages */
+	struct slot_set slots, cleared; /* all that are reloaded; those that the current pages clear first */
+};
+
 struct recorder {
 	/* results of a step; the caller clears `sending`, `waking`, `wakes_core` and `has_error` */
 	uint32_t sending;     /* bit w: shards[w].mail is to be sent to worker w */
@@ -118,6 +126,7 @@ struct recorder {
 	uint32_t worker_count;
 	enum recorder_phase phase;
 	struct recorder_checkpoint checkpoint;
+	struct recorder_reload reload;
 	struct recorder_batch dirty, syncing;
 	struct slot_set slots; /* all */
 	struct slot_set cancelled; /* slots that the manifest must cancel in the snapshot */

@@ -1,5 +1,5 @@
 /*
- * recorder_state.h - what recorder.c, checkpoint.c and jobs.c share; private to lib/log.
+ * recorder_state.h - what recorder.c, checkpoint.c, jobs.c and reload.c share; private to lib/log.
  *
  * A function that does something to the log returns false if the disk has failed, and sets recorder->error.
  */
@@ -32,7 +32,14 @@ void recorder_release_workers(struct recorder *recorder);
 void recorder_answer(struct recorder *recorder, _Atomic uint64_t *counter, uint64_t ticket);
 /* The number of writes that all workers have staged, and of the jobs in their journals. */
 uint64_t recorder_count_writes(const struct recorder *recorder);
+/* Has the caller send a worker its shard's `job`. */
+void recorder_send_job(struct recorder *recorder, uint32_t worker);
+bool recorder_is_any_away(const struct recorder *recorder);
 
+/* The worker's part of a set of slots, which need not be aligned. */
+struct slot_set jobs_own_part(const struct recorder *recorder, uint32_t worker, const void *bytes);
+/* Logs that these slots have no items. */
+bool jobs_log_cleared(struct recorder *recorder, const struct slot_set *slots) MUST_USE;
 /* The last job up to number `count` that ends a group, or else the last one that is logged. */
 uint64_t jobs_last_whole(const struct recorder *recorder, uint32_t worker, uint64_t count);
 /* Logs a worker's jobs up to this one, each behind the writes before it. */
@@ -53,5 +60,10 @@ bool checkpoint_continue(struct recorder *recorder) MUST_USE;
 void checkpoint_abandon(struct recorder *recorder);
 /* Whether clients must wait, so that the checkpoint ends before the log has grown too long. */
 bool checkpoint_is_behind(const struct recorder *recorder);
+
+/* Begins a reload that the core has asked for, or takes its next step. */
+bool reload_continue(struct recorder *recorder) MUST_USE;
+/* Does nothing if none is running. */
+void reload_end(struct recorder *recorder);
 
 #endif

@@ -17,6 +17,7 @@ log_slots_compose_fence(struct log_slots *slots, const struct store *store, stru
 		if (fence <= slots->fences[slot] || (flush.version != 0 && fence != flush.version))
 			continue;
 		slots->fences[slot] = flush.version = fence;
+		log_slots_flush(slots, slot, fence);
 		slot_set_add(&fenced, slot);
 	}
 	if (flush.version == 0) {

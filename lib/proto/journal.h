@@ -30,6 +30,12 @@ struct journal {
 	/* The core, for the positions of staged writes (slot_state.h). */
 	uint64_t boot;
 	_Atomic uint64_t led_epochs[SLOT_COUNT]; /* an epoch of this node's latest time as the slot's leader */
+	/* The core asks for the former state of slots (log/reload.c). The recorder clears `is_asked` at the end. */
+	struct {
+		struct slot_set slots;
+		uint64_t epoch;
+		atomic_bool is_asked;
+	} reload;
 };
 
 /* The worker. */

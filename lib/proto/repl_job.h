@@ -54,6 +54,10 @@ enum repl_job_kind {
 	REPL_JOB_HOT_READ,
 	/* Only for the log (journal.h): `slots` are complete. Then it copies the worker's slots to `states`, if set. */
 	REPL_JOB_GRADE,
+	/* Only for the log: `slots` have all writes up to `reached`, and all flushes below `flushed_below`. */
+	REPL_JOB_BASELINE,
+	/* From the log: clears `slots`, if set, and loads `changes`. Void under a newer table than `epoch`. */
+	REPL_JOB_RELOAD,
 };
 
 /* What the log must have done with a job before the core takes it back. */
@@ -84,6 +88,9 @@ struct repl_job {
 	/* for the log */
 	uint8_t safety;               /* enum repl_job_safety */
 	uint8_t grade;                /* CLEAR: enum slot_grade of the slots afterwards */
+	bool is_for_resync;           /* CLEAR, FORGET */
+	bool is_takeover;             /* APPLY: the leader has not made all owners equal yet */
+	uint64_t flushed_below;       /* BASELINE */
 	bool more;                    /* APPLY: this worker's next job belongs to the same group */
 	struct slot_position position; /* APPLY: of the changes. GRADE: with stream_count, the slots' new one, */
 	const uint64_t *reached;      /* whose number is that of the leader's worker */
@@ -91,6 +98,7 @@ struct repl_job {
 	struct slot_state *states;
 	/* results */
 	bool is_journaled;            /* the log has to see it, as job number `journaled` */
+	bool is_void;                 /* RELOAD */
 	bool has_cleared;             /* CLEAR: it has ended with the slots empty */
 	uint64_t journaled;           /* with a journal: the worker's last job in it when this one ended */
 	uint64_t ran_ms;              /* the worker's wall_ms */

@@ -5,8 +5,7 @@ enum { SAME_STATE = 0x8000 };
 static bool
 is_same(const struct slot_state *a, const struct slot_state *b)
 {
-	return a->grade == b->grade && a->position.leader == b->position.leader &&
-	    a->position.epoch == b->position.epoch && a->position.number == b->position.number;
+	return a->grade == b->grade && slot_position_is_same(&a->position, &b->position);
 }
 
 void

@@ -115,6 +115,7 @@ durable_after_table(struct replication *repl)
 	struct repl_durable *durable = &repl->durable;
 	bool has_empty = false;
 
+	baseline_on_table(repl);
 	durable_note_leading(repl, &repl->own);
 	if (!repl->replicated)
 		durable->ungraded = repl->own;
@@ -149,12 +150,35 @@ prepare_report(struct replication *repl)
 
 	if (durable->is_reading) /* for an earlier table, into the same memory */
 		return;
+	if (journal_of(repl)->reload.is_asked)
+		return;
 	for (uint16_t slot = 0; wanted.kind == CLEARING_EMPTY && slot < SLOT_COUNT; slot++)
 		slot_set_put(&wanted.slots, slot, ring_is_emptied(&repl->ring->table, slot));
 	if (!resync_start_jobs(repl, &wanted))
 		return;
 	durable->is_reading = wanted.kind == CLEARING_REPORT;
 	durable->step = REPORT_WAITING;
+}
+
+/* A dormant slot's resync has lost its source, so what the log had before it counts again. Returns whether any has. */
+static bool
+ask_for_reload(struct replication *repl)
+{
+	struct repl_durable *durable = &repl->durable;
+	struct journal *journal = journal_of(repl);
+
+	if (durable->reloaded_epoch == repl->epoch)
+		return false;
+	CHECK(!journal->reload.is_asked);
+	durable->reloaded_epoch = journal->reload.epoch = repl->epoch;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		slot_set_put(&journal->reload.slots, slot, slot_set_has(&durable->offered, slot) &&
+		    durable->states[slot].grade == SLOT_UNUSABLE && durable->states[slot].position.leader != 0);
+	if (!slot_set_any(&journal->reload.slots))
+		return false;
+	partial_forget(repl, &journal->reload.slots);
+	journal->reload.is_asked = true;
+	return true;
 }
 
 void
@@ -166,7 +190,7 @@ durable_on_jobs_done(struct replication *repl, const struct repl_clearing *clear
 	if (clearing->kind == CLEARING_EMPTY)
 		repl->durable.step = REPORT_TO_READ;
 	else if (clearing->kind == CLEARING_REPORT)
-		repl->durable.step = REPORT_READY;
+		repl->durable.step = ask_for_reload(repl) ? REPORT_TO_READ : REPORT_READY;
 }
 
 bool

@@ -17,7 +17,8 @@ repl_batch_take(struct replication *repl, const struct repl_record *record)
 	}
 	*batch = (struct repl_batch){ .message = record->message, .upto = record->upto, .leader_ms = record->wall_ms,
 		.len = record->body.len, .size = size, .more = record->flags & REPL_MORE,
-		.page = record->flags & REPL_PAGE, .durable = record->flags & REPL_DURABLE };
+		.page = record->flags & REPL_PAGE, .durable = record->flags & REPL_DURABLE,
+		.is_takeover = !(record->flags & REPL_READY) };
 	if (record->body.len > 0)
 		memcpy(batch->bytes, record->body.data, record->body.len);
 	return batch;
@@ -115,7 +116,9 @@ receive_start_batch(struct replication *repl, struct repl_batch *batch, enum rep
 		mail->job.leader_ms = batch->leader_ms;
 		mail->job.slots = batch->flushed;
 		mail->job.safety = batch->durable ? REPL_JOB_SYNCED : REPL_JOB_WRITTEN;
-		mail->job.position = batch->log_position;
+		if (!batch->page)
+			mail->job.position = batch->log_position;
+		mail->job.is_takeover = batch->is_takeover;
 		mail->job.more = later >> __builtin_ctz(batch->workers) & 1;
 		batch->out++;
 		repl_mail_send(repl, mail, (uint32_t)__builtin_ctz(batch->workers));
@@ -356,4 +359,6 @@ receive_on_changes(struct replication *repl, struct repl_peer *peer, const struc
 	reads_on_commit(repl, peer, record->stream, record->committed);
 	if (record->message > 0)
 		take_message(repl, peer, record);
+	else if (repl->config.persistence)
+		baseline_on_notice(repl, peer, record->body);
 }

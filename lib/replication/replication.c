@@ -117,6 +117,7 @@ repl_on_job_done(struct replication *repl, struct repl_mail *returned)
 	case REPL_JOB_CLEAR:
 	case REPL_JOB_FORGET:
 	case REPL_JOB_GRADE:
+	case REPL_JOB_BASELINE:
 		resync_on_cleared(repl, returned);
 		break;
 	case REPL_JOB_COMPARE:
@@ -134,6 +135,8 @@ repl_on_job_done(struct replication *repl, struct repl_mail *returned)
 	case REPL_JOB_HOT_READ:
 		hot_on_read(repl, returned);
 		break;
+	case REPL_JOB_RELOAD:
+		CHECK(!"only the log sends this job");
 	}
 }
 
@@ -656,6 +659,8 @@ replication_tick(struct replication *repl, struct now now)
 		reads_update_ready(repl);
 	}
 	send_advance_commit(repl);
+	if (repl->config.persistence)
+		baseline_tick(repl);
 }
 
 /* Whether something is in progress that needs frequent ticks. */

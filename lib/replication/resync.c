@@ -245,6 +245,10 @@ fill_job(const struct replication *repl, const struct repl_clearing *clearing, s
 	const enum clearing_kind kind = clearing->kind;
 
 	job->kind = kind >= CLEARING_SEAL ? REPL_JOB_GRADE : kind == CLEARING_KEEP ? REPL_JOB_FORGET : REPL_JOB_CLEAR;
+	if (kind == CLEARING_BASELINE)
+		job->kind = REPL_JOB_BASELINE;
+	job->flushed_below = clearing->flushed_below;
+	job->is_for_resync = clearing->leader != 0;
 	job->slots = &clearing->slots;
 	job->grade = kind == CLEARING_VACATE || kind == CLEARING_EMPTY ? SLOT_COMPLETE : SLOT_UNUSABLE;
 	if (kind == CLEARING_REPORT || (kind == CLEARING_SEAL && !MUTATED(&repl->config, RESYNC_WITHOUT_BARRIER)))

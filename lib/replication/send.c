@@ -265,6 +265,8 @@ is_notice_due(const struct replication *repl, struct now now, struct repl_peer *
 
 	if (worker == 0 && ready && !peer->ready_sent && (peer->synced || peer->part_count > 0))
 		return true;
+	if (repl->durable.baseline.len > 0 && peer->synced && !peer->baseline_sent)
+		return true;
 	return peer->synced && stream->commit_sent < visible_commit(repl, worker) && now.mono_ns >= stream->notice_ns &&
 	    !has_in_flight(stream);
 }
@@ -344,6 +346,8 @@ next_changes(struct replication *repl, const struct repl_peer *peer, uint32_t wo
 		uint64_t next = compose_changes(repl, peer, worker, send_limit(repl, stream, worker), &out,
 		    &repl->posting.more);
 
+		if (repl->ring->has_disks && out.at > encoded->bytes)
+			baseline_number_writes(repl, peer, worker, next, &out);
 		*encoded = (struct repl_encoded){ .bytes = encoded->bytes, .from = stream->next, .next = next,
 			.worker = worker, .len = (uint32_t)(out.at - encoded->bytes),
 			.target_len = target_len(stream) };
@@ -388,7 +392,7 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 	}
 	if (!is_notice_due(repl, now, peer, worker))
 		return false;
-	post_message(repl, now, peer, worker, view_of(NULL, 0), post);
+	post_message(repl, now, peer, worker, view_of(repl->durable.baseline.bytes, repl->durable.baseline.len), post);
 	return true;
 }
 
@@ -425,8 +429,10 @@ send_on_posted(struct replication *repl, struct now now)
 	stream->commit_sent = posting->committed;
 	stream->notice_ns = now.mono_ns + REPL_COMMIT_NOTICE_NS;
 	peer->ready_sent |= repl_is_ready(repl);
+	peer->baseline_sent |= !posting->numbered;
 	if (!posting->numbered)
 		return;
+	repl->durable.baseline.is_due |= !repl_is_ready(repl);
 	if (!has_in_flight(stream)) {
 		stream->retry_since_ns = now.mono_ns;
 		stream->retry_ns =

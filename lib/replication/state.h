@@ -13,7 +13,7 @@
  *   claims.c                      what this node reports to the cluster
  *   reads.c                       which slots a replica may answer reads in
  *   compare.c, repair.c, hot.c    anti-entropy, read repair, and reports of hot keys
- *   durable.c                     everything that depends on a log
+ *   durable.c, baseline.c         everything that depends on a log
  *   lineage.c                     the leaders whose write outcomes this node remembers
  *   view.c                        a snapshot for status and metrics
  * Threads: the control core's. Memory: struct replication's.
@@ -253,6 +253,15 @@ void hot_on_marked(struct replication *repl, struct repl_mail *mail);
 void hot_on_read(struct replication *repl, struct repl_mail *mail);
 /* The peer has restarted or shares no slot with this node any more. */
 void hot_forget(struct replication *repl, struct repl_peer *peer);
+
+/* baseline.c, only with a log */
+
+/* Appends the numbers of the stream's writes before `next`, if they fit. */
+void baseline_number_writes(const struct replication *repl, const struct repl_peer *peer, uint32_t worker,
+    uint64_t next, struct writer *out);
+void baseline_on_notice(struct replication *repl, struct repl_peer *peer, struct view body);
+void baseline_on_table(struct replication *repl);
+void baseline_tick(struct replication *repl);
 
 /* durable.c. The first three may be called without a log. */
 

@@ -325,6 +325,7 @@ takeover_on_report(struct replication *repl, struct now now, struct repl_peer *p
 
 	if (record->message >= REPL_PARTS_MAX || record->upto > REPL_PARTS_MAX)
 		return;
+	peer->baseline_sent = false; /* it may have lacked the table so far */
 	if (peer->parts >> record->message & 1) {
 		peer->ready_sent = false; /* it repeats its report, so it has missed REPL_READY */
 		return;

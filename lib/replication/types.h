@@ -117,6 +117,7 @@ struct repl_batch {
 	uint32_t staging;         /* keys to be staged again: bit w, worker w has not finished them */
 	bool more, page;          /* REPL_MORE, REPL_PAGE */
 	bool durable;             /* REPL_DURABLE */
+	bool is_takeover;         /* no REPL_READY */
 	struct slot_position log_position;
 	bool doubted;             /* takeover_doubt_outcomes() */
 	bool compares;            /* it has only COMPARE records, which change nothing */
@@ -167,6 +168,7 @@ enum clearing_kind {
 	CLEARING_SEAL,     /* a resync has ended */
 	CLEARING_GRADE,    /* this node's items have become the slots' state */
 	CLEARING_REPORT,   /* the log's slot states are read */
+	CLEARING_BASELINE, /* baseline.c */
 };
 
 /* A job that all of this node's workers are running for some slots. */
@@ -176,9 +178,9 @@ struct repl_clearing {
 	uint64_t leader, run; /* the resync that asked for it, or 0 */
 	uint64_t epoch;
 	uint8_t kind;         /* enum clearing_kind */
-	/* SEAL: as in struct repl_job */
+	/* SEAL, BASELINE: as in struct repl_job */
 	struct slot_position position;
-	uint64_t reached[WORKER_MAX];
+	uint64_t reached[WORKER_MAX], flushed_below;
 	uint32_t stream_count;
 };
 
@@ -186,7 +188,21 @@ struct repl_clearing {
 
 enum report_step { REPORT_NONE = 0, REPORT_TO_CLEAR, REPORT_TO_READ, REPORT_WAITING, REPORT_READY };
 
+enum { REPL_BASELINE_HEAD_LEN = 9 };
+
+/* baseline.c */
+struct repl_baseline {
+	struct slot_set synced; /* where this node was in sync under the former table */
+	uint64_t flushes;       /* store_flushes_staged() when the last one was chosen */
+	uint32_t len;           /* 0: there is none to send */
+	uint8_t bytes[REPL_BASELINE_HEAD_LEN + 8 * WORKER_MAX];
+	uint8_t generation;
+	bool is_due;
+};
+
 struct repl_durable {
+	struct repl_baseline baseline;
+	uint64_t reloaded_epoch;           /* under which the log was last asked for former states */
 	struct mail_line held[WORKER_MAX]; /* returned mails whose jobs are not safe yet */
 	struct slot_set offered;           /* dormant under the last table that named this process */
 	struct slot_set ungraded;          /* to be graded complete */
@@ -275,6 +291,8 @@ struct repl_peer {
 	uint64_t clear_run, complete_run; /* REPL_CLEARED or REPL_COMPLETE_ACK is due for this run; 0: it is not */
 	uint64_t void_run;                /* changes of runs up to this one are dropped: the peer's aborted_run */
 
+	uint16_t baseline_taken; /* 1 plus the generation of its baseline under this table, or 0 */
+	bool baseline_sent;      /* this node's */
 	uint32_t acks_due;      /* bit s: stream s must be acknowledged */
 	struct repl_compare compare;
 	struct hot_peer hot;

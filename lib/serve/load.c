@@ -67,7 +67,7 @@ serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
 
 	if (load->cleared && !clear_slots(serve, load))
 		return false;
-	shard_load(serve->shard, true);
+	shard_load(serve->shard, !load->is_serving);
 	done = load_changes(serve, now, load);
 	shard_load(serve->shard, false);
 	return done;

@@ -1,5 +1,5 @@
 /*
- * load.h - loads the records of a log (log/reader.h) into a worker's shard, before the node serves.
+ * load.h - loads the records of a log (log/reader.h) into a worker's shard.
  *
  * Threads: the worker's lcore. Memory: the shard's.
  */
@@ -15,6 +15,7 @@ struct serve_load {
 	uint32_t clear_position;
 	bool expiries_passed; /* items with an expiry have expired */
 	bool impatient;       /* an item that finds no room is left out */
+	bool is_serving;      /* the worker has clients, so its table must not grow in one step */
 };
 
 /*

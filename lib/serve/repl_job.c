@@ -11,6 +11,7 @@
 #include "seal/digest.h"
 #include "serve/apply.h"
 #include "serve/hot_keys.h"
+#include "serve/load.h"
 #include "serve/route.h"
 #include "serve/state.h"
 #include "store/deadline.h"
@@ -485,6 +486,16 @@ clear_slots(struct serve *serve, struct repl_job *job)
 
 /* --- with a log ------------------------------------------------------------------------------- */
 
+static ON_WORKER void
+reload_page(struct serve *serve, const struct now *now, struct repl_job *job)
+{
+	struct serve_load load = { .changes = job->changes, .cleared = job->slots, .impatient = true,
+		.clear_position = (uint32_t)job->cursor, .is_serving = true };
+
+	job->is_void = serve->ring && serve->ring->snapshot.topology.epoch != job->epoch;
+	job->cursor = job->is_void || serve_load(serve, now, &load) ? REPL_JOB_END : load.clear_position;
+}
+
 /* Of a CLEAR the log needs the first part and the last one. */
 static bool
 concerns_log(const struct repl_job *job, bool is_first_part)
@@ -493,7 +504,7 @@ concerns_log(const struct repl_job *job, bool is_first_part)
 		return job->changes.len == 0 || job->changes.data[4] != CHANGE_COMPARE;
 	if (job->kind == REPL_JOB_CLEAR)
 		return is_first_part || job->has_cleared;
-	return job->kind == REPL_JOB_FORGET || job->kind == REPL_JOB_GRADE ||
+	return job->kind == REPL_JOB_FORGET || job->kind == REPL_JOB_GRADE || job->kind == REPL_JOB_BASELINE ||
 	    (job->kind == REPL_JOB_REPAIR && job->keys);
 }
 
@@ -556,6 +567,10 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		once_clear(serve->once, job->slots);
 		job->cursor = REPL_JOB_END;
 		break;
+	case REPL_JOB_RELOAD:
+		reload_page(serve, now, job);
+		break;
+	case REPL_JOB_BASELINE:
 	case REPL_JOB_GRADE:
 		job->cursor = REPL_JOB_END;
 		break;

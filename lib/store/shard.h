@@ -116,8 +116,6 @@ enum status shard_init(struct shard *shard, const struct store_config *config, c
     struct fence *fence, struct error *error) MUST_USE ON_MAIN;
 void shard_deinit(struct shard *shard) ON_MAIN;
 
-/* A version above every one that any shard gave, and above all fences. Any thread. */
-uint64_t store_next_fence(const struct store *store);
 struct deadlines *store_deadlines(const struct store *store);
 
 /* Versions below this are flushed at wall_ms. Any thread. */

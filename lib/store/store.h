@@ -294,6 +294,8 @@ bool store_flush_slots(struct store *store, uint32_t shard, const struct slot_se
 void store_fence_below(struct store *store, const struct slot_set *slots, uint64_t version);
 /* No slot hides this version or a higher one. 0: there has been no fence. */
 uint64_t store_highest_fence(const struct store *store);
+/* Any thread. A version above that of every item, fence and deadline. */
+uint64_t store_next_fence(const struct store *store);
 /* Any thread. A slot's fence, and a number that changes when any fence is raised. */
 uint64_t store_fence_of(const struct store *store, uint16_t slot);
 uint64_t store_fence_stamp(const struct store *store);

@@ -157,6 +157,19 @@ audit_make_durable(struct audit *audit, uint64_t from_ns, uint64_t until_ns)
 
 /* --- checks ----------------------------------------------------------------------------------- */
 
+static bool
+is_unbounded(const struct audit *audit, const struct audit_client *client)
+{
+	return audit->accepts_loss || client->is_from_older_disk;
+}
+
+void
+audit_fork(struct audit *audit)
+{
+	for (struct audit_client *client = audit->clients; client < audit->clients + AUDIT_CLIENTS; client++)
+		client->rolled_back = client->was_overtaken = client->is_from_older_disk = true;
+}
+
 bool
 audit_table(struct audit *audit, const struct ring_in_sync *in_sync, bool has_rollbacks)
 {
@@ -172,6 +185,9 @@ audit_table(struct audit *audit, const struct ring_in_sync *in_sync, bool has_ro
 		client->emptied |= emptied;
 		client->rolled_back |= rolled_back;
 		client->was_overtaken |= emptied || rolled_back;
+		client->is_from_older_disk |=
+		    rolled_back && audit->may_use_older_disk && !(in_sync->synced[client->slot] & client->candidates);
+		client->candidates = in_sync->eligible[client->slot] & RING_OWNER_BITS;
 		client->is_dormant = is_dormant;
 		client->was_frozen |= !is_dormant && in_sync->eligible[client->slot] != 0;
 	}
@@ -197,7 +213,7 @@ note_loss(struct sim *sim, struct audit_client *client, struct audit_write *writ
 	}
 	if (!client->rolled_back && !client->emptied)
 		sim_fail(sim, "the %s of %s is lost without a declared rollback", what, name);
-	if (!client->emptied && !audit->accepts_loss && write->durable)
+	if (!client->emptied && !is_unbounded(audit, client) && write->durable)
 		sim_fail(sim, "a rollback has lost the durable %s of %s", what, name);
 	write->fate = AUDIT_DISCARDED;
 	audit->discarded++;
@@ -209,10 +225,10 @@ check_present(struct sim *sim, struct audit_client *client, struct audit_key *ke
 	const struct audit *audit = sim->watcher;
 	const bool is_new = client->pending == &key->set || key->set.fate == AUDIT_UNKNOWN;
 
-	if (key->set.fate == AUDIT_REFUSED || (key->set.fate == AUDIT_DISCARDED && !audit->accepts_loss))
+	if (key->set.fate == AUDIT_REFUSED || (key->set.fate == AUDIT_DISCARDED && !is_unbounded(audit, client)))
 		sim_fail(sim, "%s exists, although its SET was %s", name,
 		    key->set.fate == AUDIT_REFUSED ? "refused" : "discarded");
-	if (client->emptied && !is_new && !audit->accepts_loss)
+	if (client->emptied && !is_new && !is_unbounded(audit, client))
 		sim_fail(sim, "%s has survived although its slot was declared empty", name);
 	if (key->set.fate != AUDIT_DONE)
 		key->set = (struct audit_write){ .fate = AUDIT_DONE };
@@ -271,9 +287,9 @@ check_slot(struct sim *sim, struct audit *audit, uint32_t number, uint16_t leade
 		if (audit->discarded != discarded && at_risk->order != 0 && at_risk->order < first_lost)
 			first_lost = at_risk->order;
 	}
-	if (first_lost != UINT32_MAX && !client->emptied && !audit->accepts_loss)
+	if (first_lost != UINT32_MAX && !client->emptied && !is_unbounded(audit, client))
 		check_prefix(sim, number, first_lost);
-	client->rolled_back = client->emptied = false;
+	client->rolled_back = client->emptied = client->is_from_older_disk = false;
 }
 
 void

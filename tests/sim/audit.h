@@ -38,6 +38,8 @@ struct audit_client {
 	bool wants_durability;
 	bool was_overtaken;            /* by a rollback, so that its answer says nothing */
 	bool is_dormant, was_frozen;
+	uint8_t candidates;            /* while it is dormant */
+	bool is_from_older_disk;       /* the rollback may lead to any earlier state */
 	bool rolled_back, emptied;     /* by a table, since the slot was last checked */
 };
 
@@ -48,6 +50,7 @@ struct audit {
 	bool is_paused;
 	bool all_durable;         /* mode always */
 	bool accepts_loss;        /* the operator has said so: a rollback may lead to any earlier state */
+	bool may_use_older_disk;  /* so may one to a disk that is no candidate */
 	uint32_t durable_percent; /* of the writes ask for durability */
 	/* results */
 	uint32_t acknowledged, discarded;
@@ -60,6 +63,9 @@ void audit_node_started(struct sim *sim, uint16_t node);
 void audit_node_ends(struct audit *audit, uint16_t node);
 /* A new table has come into force. Returns whether it declares one of the clients' slots empty. */
 bool audit_table(struct audit *audit, const struct ring_in_sync *in_sync, bool has_rollbacks);
+
+/* The next table is a recovery that goes on from an earlier one (cluster/recovery.h). */
+void audit_fork(struct audit *audit);
 
 /* Checks the slots that are served, and lets idle clients write. */
 void audit_step(struct sim *sim, struct audit *audit);

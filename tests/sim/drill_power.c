@@ -424,39 +424,137 @@ ballots(struct site *site)
 	}
 }
 
+/* --- the last copy ---------------------------------------------------------------------------- */
+
+static void
+expect_no_resync(struct site *site)
+{
+	site_await_complete(site);
+	for (uint16_t i = 0; i < site->config.nodes; i++)
+		if (stack_process(&sim, i)->logic.replication.counters.resyncs > 0)
+			sim_fail(&sim, "n%u resyncs an owner whose log was equal to its own", i + 1u);
+}
+
+/* Owners with the same writes wake together, also after a resync and a flush. */
+static void
+equal_logs(struct site *site)
+{
+	site_kill(site, 1);
+	site_await_complete(site);
+	site_settle(site);
+	audit_flush(&sim, &site->audit);
+	write_for(site, 300);
+	site_settle(site);
+	run_ms(site, 200);
+	for_all(site, site_cut_power);
+	expect_no_resync(site);
+	write_for(site, 300);
+	site_settle(site);
+	stop_cluster(site);
+	expect_no_resync(site);
+}
+
+/* n3 has the same last write of each slot as the others, but not their flush. */
+static void
+missed_flush(struct site *site)
+{
+	site_settle(site);
+	run_ms(site, 200);
+	delay_syncs(site, 2);
+	audit_flush(&sim, &site->audit);
+	run_ms(site, 100);
+	for_all(site, site_kill);
+	site_cut_power(site, 2);
+	site_slow_disk(site, 2, 0);
+	site_await_complete(site);
+	site_compare_copies(site);
+}
+
+/* A replica has cleared a slot for its resync, and then the only other disk fails. */
+static void
+lose_source_of_resync(struct site *site, bool restarts)
+{
+	struct request request = { .op = OP_SET, .key = view_text("{t}flushed"), .value = view_text("value") };
+	const uint16_t slot = slot_of_key(request.key), leader = stack_leader(&sim, slot);
+	uint16_t replica = 0;
+
+	site_settle(site);
+	audit_execute(&sim, &site->audit, &request);
+	audit_flush(&sim, &site->audit);
+	request.key = view_text("{t}kept");
+	audit_execute(&sim, &site->audit, &request);
+	while (replica < 2 && (replica == leader || !stack_item(&sim, replica, request.key)))
+		replica++;
+	site_kill(site, replica);
+	site_start(site, replica);
+	for (uint32_t steps = 0; stack_item(&sim, replica, request.key) && steps < 50000; steps++)
+		sim_run(&sim, sim.now_ns + 50 * NS_PER_US);
+	site_kill(site, leader);
+	site_damage_disk(site, leader);
+	run_ms(site, 20);
+	if (restarts)
+		site_kill(site, replica);
+	site_await_complete(site);
+	for_all(site, site_kill);
+	site_damage_disk(site, leader);
+	site_await_complete(site);
+	run_ms(site, 500);
+	if (!audit_find(&sim, "{t}kept") || audit_find(&sim, "{t}flushed"))
+		sim_fail(&sim, "a log does not count any more although its resync has never ended");
+}
+
+static void
+lost_source(struct site *site)
+{
+	lose_source_of_resync(site, false);
+}
+
+static void
+lost_source_and_restart(struct site *site)
+{
+	lose_source_of_resync(site, true);
+}
+
+static const struct {
+	const char *name;
+	void (*run)(struct site *site);
+	struct site_config config;
+} all[] = {
+	{ "last-replica", last_replica, { SITE(3, 2, BATCH) } },
+	{ "clean-stop", clean_stop_after_power_loss, { SITE(3, 2, BATCH) } },
+	{ "different-leaders", different_leaders, { SITE(3, 3, BATCH) } },
+	{ "durable-writes", durable_writes, { SITE(3, 3, BATCH) } },
+	{ "running-owner", running_owner, { SITE(3, 3, BATCH) } },
+	{ "stopped-cluster", stopped_cluster, { SITE(3, 3, SNAPSHOT) } },
+	{ "deleted-values", deleted_values, { SITE(3, 3, BATCH) } },
+	{ "flushed-values", flushed_values, { SITE(3, 2, BATCH) } },
+	{ "resynced-disk", resynced_disk, { SITE(3, 3, BATCH) } },
+	{ "latecomer", latecomer, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+	{ "old-snapshot", old_snapshot,
+		{ SITE(3, 3, SNAPSHOT), .recovery_wait_ns = NS_PER_SEC, .snapshot_ns = 60 * NS_PER_SEC } },
+	{ "emptied-disk", emptied_disk,
+		{ SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC, .empties_on_rollback = true } },
+	{ "half-resync", half_resync, { SITE(3, 3, BATCH) } },
+	{ "rollback-empties", rollback_empties, { SITE(3, 3, BATCH), .empties_on_rollback = true } },
+	{ "new-disk", new_disk, { SITE(3, 3, BATCH) } },
+	{ "missing-volume-always", missing_volume, { SITE(3, 1, ALWAYS) } },
+	{ "clock-jump", clock_jump, { SITE(3, 3, BATCH) } },
+	{ "persistence-off", persistence_off, { SITE(3, 1, BATCH) } },
+	{ "missing-volume", missing_volume, { SITE(3, 1, BATCH) } },
+	{ "corrupt-block", corrupt_block, { SITE(3, 3, BATCH) } },
+	{ "failed-sync", failed_sync, { SITE(3, 1, ALWAYS) } },
+	{ "checkpoint-steps", checkpoint_steps, { SITE(1, 1, ALWAYS) } },
+	{ "ballots", ballots, { SITE(3, 3, ALWAYS) } },
+	{ "equal-logs", equal_logs, { SITE(3, 3, BATCH) } },
+	{ "equal-logs-5", equal_logs, { SITE(5, 3, ALWAYS) } },
+	{ "missed-flush", missed_flush, { SITE(3, 3, BATCH) } },
+	{ "lost-source", lost_source, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+	{ "lost-source-restart", lost_source_and_restart, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+};
+
 bool
 drills_power_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
-	static const struct {
-		const char *name;
-		void (*run)(struct site *site);
-		struct site_config config;
-	} all[] = {
-		{ "last-replica", last_replica, { SITE(3, 2, BATCH) } },
-		{ "clean-stop", clean_stop_after_power_loss, { SITE(3, 2, BATCH) } },
-		{ "different-leaders", different_leaders, { SITE(3, 3, BATCH) } },
-		{ "durable-writes", durable_writes, { SITE(3, 3, BATCH) } },
-		{ "running-owner", running_owner, { SITE(3, 3, BATCH) } },
-		{ "stopped-cluster", stopped_cluster, { SITE(3, 3, SNAPSHOT) } },
-		{ "deleted-values", deleted_values, { SITE(3, 3, BATCH) } },
-		{ "flushed-values", flushed_values, { SITE(3, 2, BATCH) } },
-		{ "resynced-disk", resynced_disk, { SITE(3, 3, BATCH) } },
-		{ "latecomer", latecomer, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
-		{ "old-snapshot", old_snapshot,
-			{ SITE(3, 3, SNAPSHOT), .recovery_wait_ns = NS_PER_SEC, .snapshot_ns = 60 * NS_PER_SEC } },
-		{ "emptied-disk", emptied_disk, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
-		{ "half-resync", half_resync, { SITE(3, 3, BATCH) } },
-		{ "rollback-empties", rollback_empties, { SITE(3, 3, BATCH), .empties_on_rollback = true } },
-		{ "new-disk", new_disk, { SITE(3, 3, BATCH) } },
-		{ "missing-volume-always", missing_volume, { SITE(3, 1, ALWAYS) } },
-		{ "clock-jump", clock_jump, { SITE(3, 3, BATCH) } },
-		{ "persistence-off", persistence_off, { SITE(3, 1, BATCH) } },
-		{ "missing-volume", missing_volume, { SITE(3, 1, BATCH) } },
-		{ "corrupt-block", corrupt_block, { SITE(3, 3, BATCH) } },
-		{ "failed-sync", failed_sync, { SITE(3, 1, ALWAYS) } },
-		{ "checkpoint-steps", checkpoint_steps, { SITE(1, 1, ALWAYS) } },
-		{ "ballots", ballots, { SITE(3, 3, ALWAYS) } },
-	};
 	const char *only = getenv("SCENARIO");
 	bool good = true;
 

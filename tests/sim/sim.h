@@ -78,6 +78,8 @@ bool promise_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose
 
 /* power.c: whole nodes with disks lose power, are killed and are stopped. */
 bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* volumes.c: they come back late, or with other volumes. */
+bool volumes_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* drill_power.c: what has cost other systems data after a restart; the first failure's text. */
 bool drills_power_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 

@@ -1,6 +1,8 @@
 #include "tests/sim/site.h"
 
+#include "cluster/history.h"
 #include "tests/sim/client.h"
+#include "tests/sim/custody.h"
 #include "tests/sim/equal.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
@@ -42,19 +44,29 @@ is_bootstrap(const struct sim *sim, const struct authority_table *table)
 	return false;
 }
 
-static void
-on_table(struct sim *sim, const struct authority_table *table)
+/* Whether a client's slot may go on from a disk that was not in sync (cluster/dormant.h, rule 6). */
+static bool
+may_use_older_disk(const struct site *site)
 {
+	return site->config.recovery_wait_ns != 0 && site->config.mode != PERSISTENCE_ALWAYS &&
+	    !site->config.empties_on_rollback && site->may_empty;
+}
+
+static void
+on_table(struct sim *sim, const struct authority *authority)
+{
+	const struct authority_table *table = &authority->committed;
 	struct site *site = sim->watcher;
 	const bool has_rollbacks = table->rollbacks > site->rollbacks, accepts_loss = site->audit.accepts_loss;
 
-	if (table->ring.epoch <= site->epoch || !table->has_disks)
+	if (site->custody && table->has_disks)
+		custody_on_table(site, authority);
+	if (site->custody || table->ring.epoch <= site->epoch || !table->has_disks)
 		return;
-	/* The volumes of the former cluster would bring that one back, which no node could tell from a restart. */
-	for (uint16_t i = 0; is_bootstrap(sim, table) && i < site->config.nodes; i++) {
-		storage_destroy(site->machines[i].unmounted);
-		site->machines[i].unmounted = NULL;
-	}
+	if (has_rollbacks && authority->history.id != site->history.id)
+		audit_fork(&site->audit);
+	site->history = authority->history;
+	site->audit.may_use_older_disk = may_use_older_disk(site);
 	site->epoch = table->ring.epoch;
 	site->rollbacks = table->rollbacks;
 	if (audit_table(&site->audit, table->marks, has_rollbacks) && site->audit.acknowledged > 0 && !accepts_loss &&
@@ -86,13 +98,14 @@ is_complete(const struct site *site)
 		const struct process *process = stack_process(sim, i);
 		const struct site_machine *machine = &site->machines[i];
 
-		if (!process || machine->is_stopping || !process->config.storage ||
+		if (!process || machine->is_stopping || (!process->config.storage && !sim->nodes[i].config.witness) ||
+		    sim->nodes[i].cluster.authority.history.id != sim->nodes[0].cluster.authority.history.id ||
 		    machine->storage->process.state.failed || machine->storage->disk.error_percent > 0 ||
 		    process->logic.reports.orders & REPL_STOP_CLUSTER ||
 		    ring_find_id(cluster_topology(&sim->nodes[i].cluster), sim_id(sim, i)) == RING_NOBODY)
 			return false;
 	}
-	return stack_is_complete(sim) && stack_ring(sim)->epoch == site->epoch;
+	return stack_is_complete(sim) && (site->custody || stack_ring(sim)->epoch == site->epoch);
 }
 
 /* --- processes -------------------------------------------------------------------------------- */
@@ -200,6 +213,35 @@ site_order(struct site *site, uint16_t node, enum repl_report_flag order)
 	node_logic_order(&process->logic, order);
 }
 
+/* As the daemon does. The audit needs epochs that rise, so with it the node keeps its floor. */
+static void
+give_up_history(struct site *site, uint16_t node)
+{
+	struct storage *storage = site->machines[node].storage;
+	struct error error;
+	bool marked;
+
+	narrate(site, node, "gives up its history");
+	end_process(site, node);
+	CHECK(log_mark_outdated(&storage->disk.ops, &marked, &error) == STATUS_OK);
+	site->may_empty = site->may_roll_back = true;
+	if (site->custody)
+		storage->floor = site->sim->nodes[node].floor = 0;
+	if (site->has_chosen)
+		custody_release(site, node);
+	site_start(site, node);
+}
+
+/* The audit follows one history, so with it the operator keeps the newest one at once. */
+static bool
+must_yield(const struct site *site, uint16_t node)
+{
+	const struct cluster *cluster = &site->sim->nodes[node].cluster;
+
+	return cluster_has_yielded(cluster) || (!site->custody &&
+	    !history_may_follow(&cluster->authority.history, cluster_topology(cluster)->epoch, &site->history));
+}
+
 static void
 supervise(struct site *site, uint16_t node)
 {
@@ -209,6 +251,10 @@ supervise(struct site *site, uint16_t node)
 		return;
 	if (site->machines[node].storage->disk.dead) {
 		site_cut_power(site, node);
+		return;
+	}
+	if (must_yield(site, node)) {
+		give_up_history(site, node);
 		return;
 	}
 	if (cluster_is_stopped(&site->sim->nodes[node].cluster))
@@ -294,10 +340,27 @@ site_swap_disk(struct site *site, uint16_t node)
 		return;
 	narrate(site, node, "gets another volume");
 	machine->storage = machine->unmounted ? machine->unmounted : create_storage(site);
-	machine->storage->floor = mounted->floor;
+	if (site->custody)
+		custody_on_swap(site, node);
+	else
+		machine->storage->floor = mounted->floor;
 	machine->storage->tail_id = 0;
 	machine->unmounted = mounted;
 	site->may_empty = site->may_roll_back = true;
+}
+
+void
+site_replace_disk(struct site *site, uint16_t node)
+{
+	if (site->sim->nodes[node].up)
+		return;
+	narrate(site, node, "loses its volume");
+	storage_destroy(site->machines[node].storage);
+	site->machines[node].storage = create_storage(site);
+	site->sim->nodes[node].floor = 0;
+	site->may_empty = site->may_roll_back = true;
+	if (site->custody)
+		custody_release(site, node);
 }
 
 /* --- runs ------------------------------------------------------------------------------------- */
@@ -310,6 +373,8 @@ site_run(struct site *site, uint64_t ns)
 	for (uint64_t end_ns = sim->now_ns + ns; sim->now_ns < end_ns && !sim->failure[0];) {
 		audit_step(sim, &site->audit);
 		stalls_run(sim, now_earlier(end_ns, sim->now_ns + SITE_STEP_NS), site->stall_gap_ns);
+		if (site->custody)
+			custody_step(site);
 		for (uint16_t i = 0; i < sim->node_count; i++)
 			supervise(site, i);
 		if (!is_complete(site))
@@ -321,17 +386,36 @@ site_run(struct site *site, uint64_t ns)
 	}
 }
 
+/* What an operator does when all nodes run, and the cluster still waits. Returns whether it has chosen a history. */
+static bool
+intervene(struct site *site)
+{
+	const uint16_t node = (uint16_t)prng_below(&site->sim->prng, site->config.nodes - site->config.has_witness);
+	struct cluster *cluster = &site->sim->nodes[node].cluster;
+
+	if (site->custody && cluster->dispute.count > 0) {
+		narrate(site, node, "is told which history to keep");
+		dispute_keep(cluster, prng_below(&site->sim->prng, 2) ? cluster->authority.history.id :
+		    cluster->dispute.rivals[0].history.id);
+		return site->has_chosen = true;
+	}
+	if (site->may_empty && (cluster->sync->dormant.any || cluster->authority.doubt.since_ns != 0))
+		site_order(site, node, REPL_ACCEPT_LOSS);
+	return false;
+}
+
 void
 site_await_complete(struct site *site)
 {
 	struct sim *sim = site->sim;
 	const uint64_t begun_ns = sim->now_ns;
+	uint64_t quiet_ns = begun_ns;
 
 	do {
 		for (uint16_t i = 0; i < sim->node_count; i++)
 			site_start(site, i);
-		if (site->may_empty && sim->now_ns > begun_ns + 4 * NS_PER_SEC && site_is_dormant(site))
-			site_order(site, 0, REPL_ACCEPT_LOSS);
+		if (sim->now_ns > quiet_ns + 4 * NS_PER_SEC && intervene(site))
+			quiet_ns = sim->now_ns;
 		site_run(site, 5 * SITE_STEP_NS);
 		if (sim->now_ns > begun_ns + COMPLETE_NS_MAX)
 			sim_fail(sim, "slots are still %s without faults",
@@ -373,6 +457,10 @@ site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
 	sim->watcher = site;
 	site->sim = sim;
 	site->config = *config;
+	site->custody = config->custody;
+	sim->light = config->custody != NULL;
+	sim->nodes[config->nodes - 1].config.witness = config->has_witness;
+	site->machines[config->nodes - 1].runs_without_persistence = config->has_witness;
 	audit_open(&site->audit, seed);
 	site->audit.all_durable = config->mode == PERSISTENCE_ALWAYS;
 	site->audit.is_paused = true;
@@ -401,6 +489,14 @@ site_verify(struct site *site)
 	site_run(site, 10 * SITE_STEP_NS);
 	if (!sim->failure[0] && site->audit.acknowledged == 0)
 		sim_fail(sim, "no write was ever acknowledged");
+	site_compare_copies(site);
+}
+
+void
+site_compare_copies(struct site *site)
+{
+	struct sim *sim = site->sim;
+
 	if (sim->failure[0])
 		return;
 	for (uint16_t i = 0; i < sim->node_count; i++)

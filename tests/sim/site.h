@@ -17,6 +17,8 @@ enum { SITE_NODES_MAX = 5 };
 
 #define SITE_STEP_NS (10 * NS_PER_MS)
 
+struct custody;
+
 struct site_config {
 	uint16_t nodes;
 	uint8_t replication;
@@ -25,6 +27,8 @@ struct site_config {
 	uint64_t recovery_wait_ns; /* 0: longer than any run */
 	uint64_t checkpoint_bytes; /* 0: more than any run writes */
 	bool empties_on_rollback;
+	bool has_witness;          /* the last node is one */
+	struct custody *custody;   /* it replaces the checks that assume one history at a time; or NULL */
 	uint32_t mutation;
 };
 
@@ -42,10 +46,13 @@ struct site {
 	struct site_config config;
 	struct site_machine machines[SITE_NODES_MAX];
 	uint64_t stall_gap_ns; /* set by the caller (stalls.h) */
+	struct custody *custody;
+	struct peer_history history; /* of the newest table */
 	uint64_t epoch, rollbacks;
 	uint64_t incomplete_ns; /* when a copy was last missing */
 	uint64_t troubled_ns;   /* until then a disk may have been behind with its syncs */
 	bool may_roll_back, may_empty;
+	bool has_chosen;        /* the operator has chosen a history */
 	bool was_dormant;       /* any table has had the first client's slot dormant */
 };
 
@@ -53,6 +60,7 @@ struct site {
 struct site *site_open(struct sim *sim, uint64_t seed, const struct site_config *config);
 /* Starts the nodes that are down, waits for all copies, and compares them. */
 void site_verify(struct site *site);
+void site_compare_copies(struct site *site);
 /* Also closes the simulation's nodes. */
 void site_close(struct site *site);
 
@@ -78,8 +86,9 @@ void site_fail_disk(struct site *site, uint16_t node, uint32_t percent);
 void site_cut_power_within(struct site *site, uint16_t node, uint32_t operations);
 /* A node's syncs take this long; 0: as usual. */
 void site_slow_disk(struct site *site, uint16_t node, uint64_t sync_ns);
-/* These need a node that is down. The second one exchanges its volume with an empty one, or back. */
+/* These need a node that is down. A swap exchanges its volume with an empty one, or back. */
 void site_damage_disk(struct site *site, uint16_t node);
 void site_swap_disk(struct site *site, uint16_t node);
+void site_replace_disk(struct site *site, uint16_t node);
 
 #endif

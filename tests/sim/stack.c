@@ -49,7 +49,7 @@ struct stack {
 	struct prng rounds; /* order of the workers' rounds, and their pauses */
 	struct emptied emptied;
 	struct storage *storages[64];
-	void (*on_table)(struct sim *sim, const struct authority_table *table);
+	void (*on_table)(struct sim *sim, const struct authority *authority);
 };
 
 static struct now
@@ -197,7 +197,7 @@ stack_set_storage(struct sim *sim, uint16_t node, struct storage *storage)
 }
 
 void
-stack_watch_tables(struct sim *sim, void (*on_table)(struct sim *sim, const struct authority_table *table))
+stack_watch_tables(struct sim *sim, void (*on_table)(struct sim *sim, const struct authority *authority))
 {
 	sim->stack->on_table = on_table;
 }
@@ -406,10 +406,12 @@ static void
 check_alone(struct sim *sim, uint16_t node)
 {
 	const struct slot_set *own = answers_for(sim, node), *others;
+	const uint32_t history = sim->nodes[node].cluster.authority.history.id;
 
 	for (uint16_t i = 0; own && i < sim->node_count; i++)
 		for (uint32_t word = 0; i != node && (others = answers_for(sim, i)) && word < SLOT_COUNT / 64; word++)
-			if (own->bits[word] & others->bits[word]) {
+			if ((own->bits[word] & others->bits[word]) && (!sim->light ||
+			    sim->nodes[i].cluster.authority.history.id == history)) {
 				sim_fail(sim, "n%u and n%u both answer for slot %u", node + 1u, i + 1u,
 				    word * 64 + (uint32_t)__builtin_ctzll(own->bits[word] & others->bits[word]));
 				return;
@@ -495,7 +497,7 @@ stack_action(struct sim *sim, uint16_t node, const struct cluster_action *action
 	    (action->news == CLUSTER_STATE && (action->state == PEER_DEAD || action->state == PEER_LEFT)));
 
 	if (action->kind == CLUSTER_TOPOLOGY && sim->stack->on_table)
-		sim->stack->on_table(sim, &sim->nodes[node].cluster.authority.committed);
+		sim->stack->on_table(sim, &sim->nodes[node].cluster.authority);
 	if (gone && sim->stack->clients && !(ring && ring->copied)) /* keys that a dead node has alone are not found */
 		judge_bump(sim->stack->clients);
 }

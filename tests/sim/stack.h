@@ -46,7 +46,7 @@ struct process *stack_process(const struct sim *sim, uint16_t node);
 /* The node's next processes have this disk (storage.h); NULL: none. */
 void stack_set_storage(struct sim *sim, uint16_t node, struct storage *storage);
 /* Calls the function whenever a node adopts a table. */
-void stack_watch_tables(struct sim *sim, void (*on_table)(struct sim *sim, const struct authority_table *table));
+void stack_watch_tables(struct sim *sim, void (*on_table)(struct sim *sim, const struct authority *authority));
 /* Whether all nodes run and have the newest table, in which their current processes are all in sync. */
 bool stack_is_complete(const struct sim *sim);
 /* With copies: the node that may answer for a slot now, or SIM_NOBODY. */
