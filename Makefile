@@ -257,6 +257,9 @@ drill: all $(CLIENT_SO) ## fault drills on a cluster: kill, stop, partition, los
 drill-slice: all $(CLIENT_SO)
 	@scripts/drill slice
 
+drill-upgrade: all $(CLIENT_SO) ## a rolling upgrade under load from the latest release, or from RELEASE=commit
+	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade
+
 pure: $(call obj,$(pure_src))
 
 roles: ## check which thread calls which function, with clang's thread-safety analysis

@@ -3,7 +3,7 @@
 # The syntax is that of scripts/run-all: the targets behind a + get only the processor time that the others leave.
 # That suits compilers and simulators, but no test with a time limit.
 
-NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drills-pci-slice
+NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drill-upgrade drills-pci-slice
 RUN_ALL := NEED_ROOT='$(NEED_ROOT)' scripts/run-all
 system_files = $(patsubst %,tests/system/test_%.py,$(1))
 SYSTEM_LAST := $(call system_files,nothing_left)
@@ -15,7 +15,7 @@ SUITES := programs \
   unit asan-unit containers-slice
 SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster \
   config consistency data_path durable footprint forward full_cache hashes library memcached \
-  cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking)
+  cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
 	@scripts/deps test
@@ -32,7 +32,7 @@ system-short: $(call needs,$(SYSTEM_SHORT))
 
 # --- make test-long -----------------------------------------------------------------
 
-SUITES_0 := system-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice
+SUITES_0 := system-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade
 SUITES_1 := system-1+sim-long+tcp-sim-test
 SUITES_2 := system-2+fuzz-programs+race-programs fuzz-slice race
 SUITES_3 := system-3+dev-unit-programs+asan-dpdk-programs system-timed new-seeds late-commits asan-dpdk-cli

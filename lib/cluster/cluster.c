@@ -749,7 +749,8 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 	view->stopped = c->authority.committed.stopped;
 	view->rollbacks = c->authority.committed.rollbacks;
 	view->recovery_ns = view->has_disks ? authority_recovery_deadline(&c->authority) : 0;
-	view->awaits_table = recovery_waits(&c->authority, &c->members, now.mono_ns);
+	view->awaits_table = c->authority.doubt.accepts_loss ||
+	    recovery_waits(&c->authority, &c->members, now.mono_ns);
 	if (view->awaits_table)
 		view->recovery_ns = recovery_deadline(&c->authority);
 	view->is_disputed = c->authority.is_disputed;

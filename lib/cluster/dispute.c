@@ -5,6 +5,7 @@
 
 enum { SILENT_GREETINGS = 10 };
 
+#define RESTART_NS (60 * NS_PER_SEC)
 #define STRANGER_NS (600 * NS_PER_SEC) /* two separate clusters that a `join` has introduced forget each other */
 
 static struct dispute_rival *
@@ -173,16 +174,33 @@ assess(struct cluster *c)
 	return flags;
 }
 
+/* One that has yielded is greeted until it is back, because it may have no seed on this side. */
+static void
+forget_silent(struct cluster *c)
+{
+	struct dispute *dispute = &c->dispute;
+	bool hears_any = false;
+
+	for (uint32_t i = dispute->count; i-- > 0;) {
+		struct dispute_rival *rival = &dispute->rivals[i];
+
+		if (c->now_ns <= rival->heard_ns + SILENT_GREETINGS * c->config.join_ns)
+			hears_any = true;
+		else if ((rival->history.flags & PEER_YIELDS) && c->now_ns < rival->heard_ns + RESTART_NS)
+			rival->history.running = 0;
+		else
+			forget_rival(dispute, rival);
+	}
+	dispute->is_chosen &= hears_any;
+}
+
 void
 dispute_tick(struct cluster *c)
 {
 	struct peer_history *own = &c->authority.history;
 	struct dispute *dispute = &c->dispute;
 
-	for (uint32_t i = dispute->count; i-- > 0;)
-		if (c->now_ns > dispute->rivals[i].heard_ns + SILENT_GREETINGS * c->config.join_ns)
-			forget_rival(dispute, &dispute->rivals[i]);
-	dispute->is_chosen &= dispute->count > 0;
+	forget_silent(c);
 	own->running = dispute->count > 0 ? count_running(c) : 0;
 	own->flags = (own->flags & (PEER_HAS_DISK | PEER_NO_FLOOR | PEER_SHARED)) | assess(c);
 	own->flags |= (dispute->is_chosen ? PEER_CHOSEN : 0) | (dispute->yield_ns != 0 ? PEER_YIELDS : 0);

@@ -22,7 +22,7 @@ struct dispute_rival {
 	uint64_t id, boot, epoch;
 	uint64_t met_ns, heard_ns;
 	struct peer_address address;
-	struct peer_history history; /* `running` is 0 until it has greeted this process */
+	struct peer_history history; /* `running` is 0 unless it greets this process */
 	char name[PEER_ID_MAX + 1];
 };
 

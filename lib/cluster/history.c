@@ -71,6 +71,7 @@ derive(const struct authority *authority, const struct authority_table *table)
 	if (!base->has_disks)
 		return (struct peer_history){ .id = id };
 	if (table->ring.epoch == base->ring.epoch + 1 || MUTATED(&authority->config, RECOVERY_NOT_FORKED) ||
+	    MUTATED(&authority->config, LATE_DISK_NOT_AWAITED) ||
 	    (table->rollbacks == base->rollbacks && !ring_in_sync_is_emptied(table->marks, 0)))
 		return authority->history;
 	return (struct peer_history){ .id = id, .parent = authority->history.id,

@@ -25,24 +25,44 @@ write_blocks(struct log_reader *reader, const struct log_file *file, struct erro
 }
 
 static bool
-rewrite(struct log_reader *reader, struct error *error)
+is_synced(const struct log_reader *reader)
+{
+	return reader->end.number <= reader->manifest.synced + 1;
+}
+
+static bool
+write_segment(struct log_reader *reader, const char *name, enum log_open_mode mode, struct error *error)
 {
 	struct log_disk *disk = reader->disk;
-	const bool is_synced = reader->end.number <= reader->manifest.synced + 1;
-	const bool copies = !is_synced && disk->free_bytes(disk) >= reader->end.offset + SPARE_BYTES;
-	char name[LOG_NAME_SIZE];
 	struct log_file file;
 	bool written;
 
-	log_segment_name(reader->end.segment, name);
-	if (disk->open(disk, copies ? COPY_NAME : name, copies ? LOG_OPEN_EMPTY : LOG_OPEN_WRITE, &file, error) !=
-	    STATUS_OK)
+	reader->at = reader->manifest.first;
+	if (reader->at.segment != reader->end.segment)
+		reader->at = (struct log_place){ .segment = reader->end.segment, .number = reader->end.segment };
+	if (disk->open(disk, name, mode, &file, error) != STATUS_OK)
 		return false;
-	written = (is_synced || write_blocks(reader, &file, error)) &&
+	written = (is_synced(reader) || write_blocks(reader, &file, error)) &&
 	    disk->truncate(disk, &file, reader->end.offset, error) == STATUS_OK &&
 	    disk->sync(disk, &file, error) == STATUS_OK;
 	disk->close(disk, &file);
-	return written && (!copies || disk->rename(disk, COPY_NAME, name, error) == STATUS_OK);
+	return written;
+}
+
+/* The free space does not show a quota, so a copy that fails is no reason to give up. */
+static bool
+rewrite(struct log_reader *reader, struct error *error)
+{
+	struct log_disk *disk = reader->disk;
+	char name[LOG_NAME_SIZE];
+	struct error ignored;
+
+	log_segment_name(reader->end.segment, name);
+	if (!is_synced(reader) && disk->free_bytes(disk) >= reader->end.offset + SPARE_BYTES &&
+	    write_segment(reader, COPY_NAME, LOG_OPEN_EMPTY, &ignored))
+		return disk->rename(disk, COPY_NAME, name, error) == STATUS_OK;
+	disk->remove(disk, COPY_NAME, &ignored);
+	return write_segment(reader, name, LOG_OPEN_WRITE, error);
 }
 
 enum status
@@ -51,8 +71,6 @@ log_tail_secure(struct log_disk *disk, struct log_place end, struct error *error
 	struct log_reader reader;
 	bool done = log_reader_open(&reader, disk, error) == STATUS_OK;
 
-	if (reader.at.segment != end.segment)
-		reader.at = (struct log_place){ .segment = end.segment, .number = end.segment };
 	reader.end = end;
 	done = done && rewrite(&reader, error);
 	log_reader_close(&reader);

@@ -251,8 +251,9 @@ fill_job(const struct replication *repl, const struct repl_clearing *clearing, s
 	job->is_for_resync = clearing->leader != 0;
 	job->slots = &clearing->slots;
 	job->grade = kind == CLEARING_VACATE || kind == CLEARING_EMPTY ? SLOT_COMPLETE : SLOT_UNUSABLE;
-	if (kind == CLEARING_REPORT || (kind == CLEARING_SEAL && !MUTATED(&repl->config, RESYNC_WITHOUT_BARRIER)))
-		job->safety = REPL_JOB_SEALED;
+	if ((kind == CLEARING_REPORT && !MUTATED(&repl->config, REPORT_BEFORE_SYNC)) ||
+	    (kind == CLEARING_SEAL && !MUTATED(&repl->config, RESYNC_WITHOUT_BARRIER)))
+		job->safety = MUTATED(&repl->config, NO_SEAL) ? REPL_JOB_SYNCED : REPL_JOB_SEALED;
 	job->position = clearing->position;
 	job->reached = clearing->reached;
 	job->stream_count = clearing->stream_count;

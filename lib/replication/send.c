@@ -374,7 +374,8 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 		/* A durable write also depends on earlier ones, so it needs a message even if it has no change. */
 		if (changes.len > 0 || (is_wanted && next > stream->next)) {
 			posting->numbered = true;
-			posting->durable = is_wanted || durable_is_always(repl);
+			posting->durable = (is_wanted || durable_is_always(repl)) &&
+			    (peer->synced || !MUTATED(&repl->config, JOINER_NOT_AWAITED));
 			post_message(repl, now, peer, worker, changes, post);
 			return true;
 		}

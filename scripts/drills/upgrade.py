@@ -1,12 +1,14 @@
 """Rolling restarts under load, to a newer release or to a higher replication factor."""
 import os
+import subprocess
 import time
 
 from kit import Drill, drill  # must be first: it sets the import path
 import loads
-from replication import COPIES, Clients, await_replication
+from replication import COPIES, Clients, await_replication, compare
 
-LEASE = "cluster.lease_time"  # the lab sets it, and releases without replication do not know it
+LEASE, LEASE_TIME = "cluster.lease_time", "200ms"  # as the lab sets it; releases without replication do not know it
+MODE = "persistence.mode"
 BEFORE = os.environ.get("SLIPRING_BEFORE", "")
 
 
@@ -14,9 +16,12 @@ def lacks_release() -> str | None:
     """Returns the reason why no older release is available, or None."""
     if os.access(f"{BEFORE}/slipringd", os.X_OK):
         return None
-    return ("SLIPRING_BEFORE names no folder with the programs of an older release. To build one:\n"
-            "  git worktree add /tmp/before COMMIT && make -C /tmp/before all && "
-            "export SLIPRING_BEFORE=/tmp/before/build/release")
+    return "SLIPRING_BEFORE names no folder with the programs of an older release; `make drill-upgrade` builds one"
+
+
+def release_knows(setting: str) -> bool:
+    text = subprocess.run([f"{BEFORE}/slipringd", "--help"], capture_output=True, text=True, check=True).stdout
+    return setting.replace("_", "-") in text.replace("_", "-")
 
 
 def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
@@ -30,23 +35,37 @@ def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
     clients.keep()
 
 
-@drill("upgrade", "rolling upgrade from an older release without replication to this one", 90, copies=COPIES,
-       alone=True, lacks=lacks_release)
-def upgrade(d: Drill) -> None:
-    present = d.lab.env.get("SLIPRING_BUILD")
+def kill_all(d: Drill) -> None:
     for node in d.nodes:
         d.lab("kill", node, "-9")
+
+
+@drill("upgrade", "rolling upgrade from an older release, with its replication and persistence", 90, copies=COPIES,
+       alone=True, lacks=lacks_release)
+def upgrade(d: Drill) -> None:
+    replicates, persists = release_knows(LEASE), release_knows(MODE)
+    present = dict(d.lab.env)
+    kill_all(d)
     d.lab.env["SLIPRING_BUILD"] = BEFORE
-    d.lab("start", *d.nodes, "--set", f"{LEASE}=")
+    d.lab("start", *d.nodes, "--set", f"{LEASE}={LEASE_TIME if replicates else ''}",
+          "--set", f"{MODE}={'batch' if persists else ''}")
+    d.lab.env = present
     d.settles("the older release forms a cluster", 30)
-    clients = Clients(d, d.nodes, kept=False)
-    del d.lab.env["SLIPRING_BUILD"]
-    if present:
-        d.lab.env["SLIPRING_BUILD"] = present
+    d.tell("it replicates; it has persistence", f"{replicates}; {persists}")
+    if replicates:
+        await_replication(d)
+    clients = Clients(d, d.nodes, kept=replicates)
     try:
-        restart_all(d, clients, "--set", f"{LEASE}=200ms")
+        restart_all(d, clients, "--set", f"{LEASE}={LEASE_TIME}")
     finally:
         clients.end()
+    if persists:
+        kill_all(d)
+        d.lab("start", *d.nodes)
+        d.settles("the upgraded cluster starts from its disks", 60)
+        await_replication(d)
+        compare(d, COPIES, {key: values for client in clients.all for key, values in client.may_be.items()})
+        d.check("no slot was rolled back", d.lab.status("n1")["persistence"]["slots_rolled_back"] == 0)
 
 
 @drill("copies-grow", f"rolling restart that raises the replication factor from 1 to {COPIES}", 90, alone=True)

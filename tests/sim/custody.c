@@ -25,12 +25,18 @@ static void
 on_answer(struct sim *sim, uint32_t node, struct call *call, const struct native_result *result)
 {
 	const struct site *site = sim->watcher;
+	struct custody_key *key = &site->custody->keys[call->number];
 
 	if (sim->verbose)
 		printf("%10.3f n%u k%u: %s\n", (double)sim->now_ns / 1e9, node + 1u, call->number,
 		    op_status_name(result->status));
-	if (result->status == OP_STATUS_OK)
-		site->custody->keys[call->number].history = sim->nodes[node].cluster.authority.history.id;
+	if (result->status != OP_STATUS_OK)
+		return;
+	key->history = sim->nodes[node].cluster.authority.history.id;
+	key->epoch = sim->nodes[node].epoch;
+	for (const struct sim_node *other = sim->nodes; other < sim->nodes + sim->node_count; other++)
+		if (other->up && (other->epoch != key->epoch || cluster_has_unsaved_votes(&other->cluster)))
+			key->epoch = 0;
 }
 
 void
@@ -78,6 +84,7 @@ custody_on_table(struct site *site, const struct authority *authority)
 	const struct authority_table *table = &authority->committed;
 	struct custody *custody = site->custody;
 	struct custody_history *history = find_history(custody, authority->history.id);
+	const uint64_t base = site->sim->nodes[sim_find(site->sim, authority->config.id)].epoch; /* not updated yet */
 	uint16_t removed = 0;
 
 	if (!history) {
@@ -93,6 +100,7 @@ custody_on_table(struct site *site, const struct authority *authority)
 		if (!descends_from(custody, history->id, key->history))
 			continue;
 		key->overlooked |= removed;
+		key->is_bypassed |= base < key->epoch;
 		key->is_declared |=
 		    table->rollbacks > history->rollbacks || ring_in_sync_is_emptied(table->marks, key->slot);
 	}
@@ -146,10 +154,11 @@ custody_step(struct site *site)
 		key->holders = key->history != 0 ? find_holders(site, number) : 0;
 		if (before == 0 || key->holders != 0)
 			continue;
-		if (!key->is_declared || (site->config.recovery_wait_ns == 0 && (before & ~key->overlooked)))
+		if (!key->is_declared || key->is_bypassed ||
+		    (site->config.recovery_wait_ns == 0 && (before & ~key->overlooked)))
 			sim_fail(site->sim, "n%d gives up the last copy of k%u in slot %u, %s",
 			    __builtin_ctz(before) / 2 + 1, number, key->slot, key->is_declared ?
-			    "which the cluster could have waited for" : "and no table has declared a loss");
+			    "which the cluster could have kept" : "and no table has declared a loss");
 	}
 }
 

@@ -5,7 +5,8 @@
  * Checked: 1. The last volume that has a key gives it up only after a table has declared and counted the loss.
  *   2. If the cluster waits for disks without end, even that is no excuse, unless the volume was not mounted at some
  *      start, or its node had been removed.
- *   3. In the end every key of the remaining history is served, unless its loss was declared.
+ *   3. Neither is it if a recovery has gone on from an earlier table than the one that acknowledged the key.
+ *   4. In the end every key of the remaining history is served, unless its loss was declared.
  * Threads: none. Memory: the caller's.
  */
 #ifndef TESTS_SIM_CUSTODY_H
@@ -20,7 +21,8 @@ struct custody_key {
 	uint32_t history; /* that has acknowledged it; 0: none has */
 	uint16_t slot;
 	uint16_t holders, overlooked; /* these have it; the cluster could not count on these */
-	bool is_declared;
+	uint64_t epoch;               /* that all nodes had saved when it was acknowledged */
+	bool is_declared, is_bypassed;
 };
 
 struct custody_history {

@@ -250,6 +250,31 @@ latecomer(struct site *site)
 	site_slow_disk(site, 2, 0);
 }
 
+/* Damage to the block that has cleared it must not pass for a torn tail, or the longer log would count again. */
+static void
+unsealed_resync(struct site *site)
+{
+	latecomer(site);
+	if (!storage_damage(site->machines[2].storage, true))
+		sim_fail(&sim, "the resync has cleared nothing");
+}
+
+/* Durable writes go on between the end of n3's resync and the table that lists it. Only its disk remains. */
+static void
+joiner(struct site *site)
+{
+	site->audit.durable_percent = 100;
+	site_kill(site, 2);
+	write_for(site, 300);
+	site_slow_disk(site, 2, SLOW_NS / 2);
+	site->machines[2].storage->disk.keeps_nothing = true;
+	site_await_complete(site);
+	for_all(site, site_cut_power);
+	site_damage_disk(site, 0);
+	site_damage_disk(site, 1);
+	site_slow_disk(site, 2, 0);
+}
+
 static void
 save(struct site *site, uint16_t node)
 {
@@ -282,6 +307,8 @@ emptied_disk(struct site *site)
 	delay_syncs(site, 2);
 	expect_loss(site);
 	for_all(site, site_cut_power);
+	for (uint16_t i = 0; i < site->config.nodes; i++)
+		site->config.empties_on_rollback = sim.nodes[i].config.empties_on_rollback = false;
 	site_slow_disk(site, 2, 0);
 }
 
@@ -530,6 +557,8 @@ static const struct {
 	{ "flushed-values", flushed_values, { SITE(3, 2, BATCH) } },
 	{ "resynced-disk", resynced_disk, { SITE(3, 3, BATCH) } },
 	{ "latecomer", latecomer, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+	{ "unsealed-resync", unsealed_resync, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+	{ "joiner", joiner, { SITE(3, 3, BATCH) } },
 	{ "old-snapshot", old_snapshot,
 		{ SITE(3, 3, SNAPSHOT), .recovery_wait_ns = NS_PER_SEC, .snapshot_ns = 60 * NS_PER_SEC } },
 	{ "emptied-disk", emptied_disk,

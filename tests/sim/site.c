@@ -324,7 +324,7 @@ site_slow_disk(struct site *site, uint16_t node, uint64_t sync_ns)
 void
 site_damage_disk(struct site *site, uint16_t node)
 {
-	if (site->sim->nodes[node].up || !storage_damage(site->machines[node].storage))
+	if (site->sim->nodes[node].up || !storage_damage(site->machines[node].storage, false))
 		return;
 	narrate(site, node, "has a flipped bit in its log");
 	site->may_empty = site->may_roll_back = true;

@@ -59,20 +59,36 @@ storage_lose_power(struct storage *storage)
 	storage->tail_id = 0;
 }
 
-bool
-storage_damage(struct storage *storage)
+static bool
+is_clearing(const struct log_block *block)
 {
-	struct log_manifest manifest;
+	struct reader in = reader_of(block->body.data, block->body.len);
+	struct log_record first;
+
+	return log_record_next(&in, &first) && first.kind == LOG_CLEAR;
+}
+
+bool
+storage_damage(struct storage *storage, bool hits_clearing)
+{
+	struct log_reader reader;
+	struct log_block block;
 	struct disk_file *file;
 	char name[LOG_NAME_SIZE];
 	struct error error;
-	uint64_t at;
+	bool found = log_reader_open(&reader, &storage->disk.ops, &error) == STATUS_OK && reader.at.segment != 0;
+	uint64_t at = reader.at.offset;
 
-	if (log_manifest_read(&storage->disk.ops, &manifest, &error) != STATUS_OK || manifest.first.segment == 0)
+	while (hits_clearing && found && (found = log_next(&reader, &block, &error) == LOG_READ_BLOCK)) {
+		at = reader.at.offset - block.body.len - LOG_HEADER_LEN;
+		if (reader.at.segment == reader.manifest.last_segment && is_clearing(&block))
+			break;
+	}
+	log_reader_close(&reader);
+	if (!found)
 		return false;
-	log_segment_name(manifest.first.segment, name);
-	file = &storage->disk.files[disk_name_of(&storage->disk, name)->file];
-	at = manifest.first.offset + prng_below(&storage->disk.prng, LOG_HEADER_LEN);
+	file = &storage->disk.files[disk_name_of(&storage->disk, log_segment_name(reader.at.segment, name))->file];
+	at += prng_below(&storage->disk.prng, LOG_HEADER_LEN);
 	file->stored[at] = file->cached[at] ^= 4;
 	return true;
 }

@@ -59,7 +59,10 @@ void storage_close(struct storage *storage);
 
 /* These two need a closed storage. */
 void storage_lose_power(struct storage *storage);
-/* Flips a bit in the log's oldest block. Returns false if there is no log. */
-bool storage_damage(struct storage *storage);
+/*
+ * Flips a bit in the log's oldest block, or in the first one that its last segment has cleared slots with.
+ * Returns false if there is no such block.
+ */
+bool storage_damage(struct storage *storage, bool hits_clearing);
 
 #endif

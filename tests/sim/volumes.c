@@ -45,19 +45,30 @@ static void
 run_outage(struct site *site)
 {
 	const uint64_t all = (1u << site->config.nodes) - 1;
-	const uint64_t changed = draw(site, 3) ? draw(site, all + 1) : 0;
+	const uint64_t late = draw(site, 2) ? 1u << draw(site, site->config.nodes) : draw(site, all + 1);
+	const uint64_t changed = draw(site, site->config.has_witness ? 2 : 4) ? draw(site, all + 1) : 0;
 
-	if (draw(site, 2)) {
+	if (draw(site, 3)) {
 		take_down(site, 1u << draw(site, site->config.nodes));
 		write_for(site, draw(site, 2000));
 	}
 	take_down(site, draw(site, 4) ? all : draw(site, all + 1));
-	bring_up(site, draw(site, 3) ? draw(site, all + 1) : changed, changed);
+	bring_up(site, draw(site, 4) ? all & ~late : changed, changed);
 	write_for(site, draw(site, 2) ? 6500 : draw(site, 3000));
 	if (draw(site, 3)) {
 		bring_up(site, all, 0);
 		write_for(site, draw(site, 2500));
 	}
+}
+
+static void
+mount_earlier_volumes(struct site *site)
+{
+	for (uint16_t node = 0; node < site->config.nodes; node++)
+		if (site->machines[node].unmounted) {
+			site_kill(site, node);
+			site_swap_disk(site, node);
+		}
 }
 
 bool
@@ -80,6 +91,8 @@ volumes_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	write_for(site, 1500);
 	for (uint64_t outages = 1 + draw(site, 3); outages > 0 && !sim->failure[0]; outages--)
 		run_outage(site);
+	if (draw(site, 2))
+		mount_earlier_volumes(site);
 	site_await_complete(site);
 	site_run(site, 500 * NS_PER_MS);
 	site_await_complete(site);

@@ -30,12 +30,14 @@ class Cluster:
 
     def __init__(self, machine: local.Machine) -> None:
         self.machine, self.nodes = machine, dict[int, local.Node]()
+        self.seeds: tuple[int, ...] = (1,)
         self.settings: dict[str, Any] = {"persistence.mode": "batch", "cluster.replication-factor": 3}
 
     def start(self, *which: int, options: tuple[Any, ...] = ()) -> None:
         for n in which:
             self.nodes[n] = self.machine.start(
-                "--port-offset", n - 1, "--node-id", f"n{n}", "--join", f"{self.machine.address}:7946",
+                "--port-offset", n - 1, "--node-id", f"n{n}",
+                "--join", ",".join(f"{self.machine.address}:{7945 + seed}" for seed in self.seeds),
                 *(f"--{name}={value}" for name, value in self.settings.items()), *options)
         for n in which:
             self.nodes[n].ready()
@@ -85,10 +87,10 @@ class Cluster:
     def ask(self, *command: Any, node: int = 1) -> Any:
         return self.retry(lambda client: client.execute_command(*command), node)
 
-    def await_error(self, text: str, *command: Any) -> None:
+    def await_error(self, text: str, *command: Any, node: int = 1) -> None:
         """No attempt may succeed."""
         def fails_so() -> bool:
-            with pytest.raises(redis.ResponseError) as error, self.client() as client:
+            with pytest.raises(redis.ResponseError) as error, self.client(node) as client:
                 client.execute_command(*command)
             return text in str(error.value)
         wait_for(fails_so, PATIENCE, f"{text} for {command[0]}")
