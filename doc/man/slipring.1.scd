@@ -147,6 +147,11 @@ Invalid keys, values and times are refused before anything is sent.
 	names the nodes that did not answer. It is refused if a node runs without persistence, or
 	without a majority.
 
+*recover* *--keep* _HISTORY_
+	Nodes that start with empty disks may begin a second history of the cluster. *recover* then
+	lists both, and *-P*, *--keep* chooses one. The nodes of the other set their data aside, start
+	again and join.
+
 *recover* [*--accept-loss*]
 	Shows the dormant slots, the nodes that they wait for, and for how long; the exit status is
 	1 if there are any. A slot is dormant while no running node is known to have its last writes.
@@ -199,7 +204,8 @@ Invalid keys, values and times are refused before anything is sent.
 	and _unusable_, which includes the slots of other nodes. If the state is _interrupted_ and the
 	machine has restarted since, the node takes complete slots for prefixes. *dump* also prints
 	flushes, cleared slots, and each change of a grade or position. *repair* refuses: such a node
-	discards a damaged log when it starts, and is resynced.
+	sets a damaged log aside when it starts, and is resynced. With *--yes*, *repair* also brings
+	back an outdated log, even one that was set aside.
 
 *doctor*
 	Finds what slows a node down on this machine; see *THE DOCTOR*.
