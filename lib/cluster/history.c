@@ -70,9 +70,11 @@ derive(const struct authority *authority, const struct authority_table *table)
 
 	if (!base->has_disks)
 		return (struct peer_history){ .id = id };
-	if (table->ring.epoch == base->ring.epoch + 1 || MUTATED(&authority->config, RECOVERY_NOT_FORKED) ||
-	    MUTATED(&authority->config, LATE_DISK_NOT_AWAITED) ||
-	    (table->rollbacks == base->rollbacks && !ring_in_sync_is_emptied(table->marks, 0)))
+	if (table->ring.epoch == base->ring.epoch + 1 || MUTATED(&authority->config, RECOVERY_NOT_FORKED))
+		return authority->history;
+	/* A recovery in doubt rolls back or empties all slots, so any one of them tells. */
+	if ((table->rollbacks == base->rollbacks && !ring_in_sync_is_emptied(table->marks, 0)) ||
+	    MUTATED(&authority->config, LATE_DISK_NOT_AWAITED))
 		return authority->history;
 	return (struct peer_history){ .id = id, .parent = authority->history.id,
 		.fork_epoch = (uint32_t)base->ring.epoch };

@@ -7,6 +7,7 @@
  */
 #include "log/recorder_state.h"
 
+#include "base/check.h"
 #include "proto/request.h"
 
 void
@@ -53,6 +54,7 @@ distribute_block(struct recorder *recorder)
 	struct change change;
 
 	while (change_next(&in, &change)) {
+		CHECK(recorder->worker_count > 0);
 		if (change_names_slots(change.kind)) {
 			const struct slot_set selected = select_slots(recorder, change.key.data);
 

@@ -89,7 +89,10 @@ durable_seal_resync(struct replication *repl, struct repl_peer *peer, struct rep
 
 /* --- tables ----------------------------------------------------------------------------------- */
 
-/* A slot that was dormant here and has this node in sync was woken from this node's items. */
+/*
+ * A slot that was dormant here and has this node in sync was woken with this node's items. So was one in which it is
+ * eligible: it has missed the table that woke the slot, and has left the in-sync set since.
+ */
 void
 durable_before_table(struct replication *repl, uint16_t self, const struct slot_set *emptied)
 {
@@ -101,7 +104,7 @@ durable_before_table(struct replication *repl, uint16_t self, const struct slot_
 	for (uint16_t slot = 0; repl->replicated && repl->named && slot < SLOT_COUNT; slot++) {
 		unsigned rank = slot_set_has(&durable->offered, slot) ? ring_rank(table, slot, self) : RING_OWNERS_MAX;
 
-		if (rank < RING_OWNERS_MAX && ring_is_synced(table, slot, rank))
+		if (rank < RING_OWNERS_MAX && ((table->synced[slot] | table->eligible[slot]) >> rank & 1))
 			slot_set_add(&woken, slot);
 		slot_set_put(&durable->offered, slot, ring_is_dormant(table, slot));
 	}

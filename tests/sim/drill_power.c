@@ -126,10 +126,10 @@ different_leaders(struct site *site)
 	run_ms(site, 1500);
 	site_settle(site);
 	stop(site, 1);
-	site_await_complete(site);
 	run_ms(site, 500);
-	site_slow_disk(site, 0, SLOW_NS);
-	site_slow_disk(site, 2, SLOW_NS);
+	delay_syncs(site, 0);
+	delay_syncs(site, 2);
+	site_await_complete(site);
 	write_for(site, 200);
 	site_settle(site);
 	run_ms(site, 60);
