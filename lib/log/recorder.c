@@ -147,6 +147,8 @@ log_slot_states(struct recorder *recorder)
 	do {
 		if (!recorder_make_room(recorder, LOG_BODY_WANT, &out))
 			return false;
+		if (!MUTATED(&recorder->config, EVICTIONS_FORGOTTEN))
+			log_slots_compose_evicted(slots, recorder->config.store, &out);
 		has_fence = has_fence && log_slots_compose_fence(slots, recorder->config.store, &out);
 		if (!has_fence)
 			log_slots_compose(slots, &out);

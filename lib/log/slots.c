@@ -1,6 +1,7 @@
 #include "log/slots.h"
 
-_Static_assert((int)CHANGE_HEADER_LEN + SLOT_STATES_LEN_MAX <= CHANGE_LEN_MAX, "all states fit one record");
+_Static_assert(sizeof(struct slot_set) + CHANGE_HEADER_LEN + CHANGE_HEADER_LEN + SLOT_STATES_LEN_MAX <= CHANGE_LEN_MAX,
+    "the note of evictions and all states fit the room for one record");
 
 static void
 note_change(struct log_slots *slots, uint16_t slot)
@@ -150,6 +151,7 @@ log_slots_unfence(struct log_slots *slots, uint16_t slot)
 void
 log_slots_begin_again(struct log_slots *slots)
 {
+	slots->has_evicted = false;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		log_slots_unfence(slots, slot);
 		note_change(slots, slot);

@@ -22,6 +22,7 @@ struct log_slots {
 	uint64_t flushed[SLOT_COUNT]; /* the highest version of a flush or deadline that the slot has had */
 	uint64_t former_ends[SLOT_COUNT]; /* the blocks before this one have the slot's former state; 0: it has none */
 	uint32_t former_count;
+	bool has_evicted;             /* the log says that keys may be missing in it */
 	uint64_t group_begin;         /* loading: the first block of the group that is being read, or 0 */
 	uint64_t fences_seen;         /* store_fence_stamp() of the last comparison, plus 1; 0: one is due */
 	uint16_t changed[SLOT_COUNT]; /* slots whose state is not logged yet, in the order of their first change */
@@ -56,5 +57,10 @@ void log_slots_begin_again(struct log_slots *slots);
 void log_slots_compose(struct log_slots *slots, struct writer *out);
 /* Writes the record of one fence that the log lacks. Returns false if there is none. */
 bool log_slots_compose_fence(struct log_slots *slots, const struct store *store, struct writer *out);
+/*
+ * Says that the store has evicted keys, if it has and the log lacks that. Otherwise owners that wake together would
+ * take a key that only one of them has for a fault.
+ */
+void log_slots_compose_evicted(struct log_slots *slots, struct store *store, struct writer *out);
 
 #endif

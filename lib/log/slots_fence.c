@@ -28,3 +28,16 @@ log_slots_compose_fence(struct log_slots *slots, const struct store *store, stru
 	change_compose(out, &flush);
 	return true;
 }
+
+void
+log_slots_compose_evicted(struct log_slots *slots, struct store *store, struct writer *out)
+{
+	static const struct slot_set none;
+
+	for (uint32_t w = 0; !slots->has_evicted && w < store_shard_count(store); w++) {
+		slots->has_evicted = shard_has_lost(store_shard(store, w));
+		if (slots->has_evicted)
+			change_compose(out, &(struct change){ .kind = CHANGE_FLUSH_SLOTS,
+			    .state = CHANGE_SOURCE_EVICTED, .key = view_of(&none, sizeof none) });
+	}
+}

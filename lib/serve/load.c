@@ -67,6 +67,8 @@ serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
 
 	if (load->cleared && !clear_slots(serve, load))
 		return false;
+	if (load->expiries_passed) /* other owners may still have these items */
+		shard_inherit_evictions(serve->shard);
 	shard_load(serve->shard, !load->is_serving);
 	done = load_changes(serve, now, load);
 	shard_load(serve->shard, false);

@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "proto/peer/change.h"
+#include "proto/peer/write_numbers.h"
 #include "proto/peer/hot_key.h"
 #include "ring/slot.h"
 #include "serve/commit_wait.h"
@@ -70,6 +71,18 @@ is_same(const struct change *a, const struct change *b)
 }
 
 static void
+check_write_numbers(struct reader rest)
+{
+	uint32_t below;
+	uint16_t slot;
+
+	if (!write_numbers_open(&rest))
+		return;
+	while (write_numbers_next(&rest, &slot, &below))
+		CHECK(slot < SLOT_COUNT);
+}
+
+static void
 check_round_trip(struct view changes)
 {
 	static uint8_t bytes[INPUT_MAX];
@@ -84,6 +97,7 @@ check_round_trip(struct view changes)
 		CHECK(!out.failed && (uint32_t)(out.at - bytes) == change_len(&change));
 		back = reader_of(bytes, change_len(&change));
 		CHECK(change_next(&back, &again) && is_same(&change, &again) && reader_left(&back) == 0);
+		check_write_numbers(in);
 	}
 }
 

@@ -481,6 +481,27 @@ equal_logs(struct site *site)
 	expect_no_resync(site);
 }
 
+/* Owners evict different keys. When they have woken together, anti-entropy must not report that as a fault. */
+static void
+unequal_evictions(struct site *site)
+{
+	struct request request = { .op = OP_SET, .key = view_text("key"), .value = view_text("value") };
+	const struct workers *workers = &stack_process(&sim, 0)->workers;
+	const struct now now = sim_now(&sim, 0);
+
+	site_settle(site);
+	audit_flush(&sim, &site->audit);
+	audit_execute(&sim, &site->audit, &request);
+	run_ms(site, 100);
+	for (uint32_t w = 0; w < workers->count; w++)
+		while (shard_evict(store_shard(workers->store, w), &now, SHARD_EVICT_MAX) > 0)
+			continue;
+	stop_cluster(site);
+	expect_no_resync(site);
+	run_ms(site, 4000);
+	audit_flush(&sim, &site->audit);
+}
+
 /* n3 has the same last write of each slot as the others, but not their flush. */
 static void
 missed_flush(struct site *site)
@@ -576,6 +597,7 @@ static const struct {
 	{ "ballots", ballots, { SITE(3, 3, ALWAYS) } },
 	{ "equal-logs", equal_logs, { SITE(3, 3, BATCH) } },
 	{ "equal-logs-5", equal_logs, { SITE(5, 3, ALWAYS) } },
+	{ "unequal-evictions", unequal_evictions, { SITE(3, 3, SNAPSHOT) } },
 	{ "missed-flush", missed_flush, { SITE(3, 3, BATCH) } },
 	{ "lost-source", lost_source, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 	{ "lost-source-restart", lost_source_and_restart, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
