@@ -300,6 +300,13 @@ classify_slot_data(struct replication *repl, uint16_t slot, unsigned rank, bool 
 		slot_set_add(&repl->vacated, slot);
 }
 
+/* A former owner's items stay on its disk while the present owners may turn out to have lost theirs. */
+static bool
+may_be_last_copy(const struct replication *repl, uint16_t slot)
+{
+	return repl->ring->has_disks && (!repl->named || ring_is_dormant(&repl->ring->table, slot));
+}
+
 /* Puts a slot into the right sets. `had`: this node executed it under the former table, and no other node has since. */
 static void
 classify_slot(struct replication *repl, uint16_t slot, uint16_t self, bool had)
@@ -319,7 +326,7 @@ classify_slot(struct replication *repl, uint16_t slot, uint16_t self, bool had)
 	slot_set_put(&repl->frozen, slot, (synced || eligible) && ring_is_frozen(table, slot));
 	if (rank < RING_OWNERS_MAX)
 		slot_set_add(&repl->held, slot);
-	else if (slot_set_has(&repl->held, slot))
+	else if (slot_set_has(&repl->held, slot) && !may_be_last_copy(repl, slot))
 		slot_set_add(&repl->dropped, slot);
 }
 

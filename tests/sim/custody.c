@@ -85,21 +85,26 @@ custody_on_table(struct site *site, const struct authority *authority)
 	struct custody *custody = site->custody;
 	struct custody_history *history = find_history(custody, authority->history.id);
 	const uint64_t base = site->sim->nodes[sim_find(site->sim, authority->config.id)].epoch; /* not updated yet */
-	uint16_t removed = 0;
 
 	if (!history) {
 		CHECK(custody->history_count < CUSTODY_HISTORIES);
 		history = &custody->histories[custody->history_count++];
 		*history = (struct custody_history){ .id = authority->history.id, .parent = authority->history.parent };
 	}
+	if (site->sim->verbose)
+		printf("%10.3f n%u epoch %llu of history %08x, %llu rollbacks\n", (double)site->sim->now_ns / 1e9,
+		    sim_find(site->sim, authority->config.id) + 1u, (unsigned long long)table->ring.epoch, history->id,
+		    (unsigned long long)table->rollbacks);
 	if (table->ring.epoch <= history->epoch)
 		return;
-	for (uint16_t node = 0; node < site->config.nodes; node++)
-		removed |= ring_is_owner(&table->ring, sim_id(site->sim, node)) ? 0 : mounted_bit(node);
+	sync_owners(authority);
 	for (struct custody_key *key = custody->keys; key < custody->keys + custody->key_count; key++) {
 		if (!descends_from(custody, history->id, key->history))
 			continue;
-		key->overlooked |= removed;
+		for (uint16_t node = 0; node < site->config.nodes; node++)
+			if (!ring_owns(&authority->config.sync->before, key->slot,
+			    ring_find_id(&table->ring, sim_id(site->sim, node))))
+				key->overlooked |= key->holders & mounted_bit(node);
 		key->is_bypassed |= base < key->epoch;
 		key->is_declared |=
 		    table->rollbacks > history->rollbacks || ring_in_sync_is_emptied(table->marks, key->slot);

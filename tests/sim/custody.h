@@ -4,7 +4,7 @@
  * How: clients only add keys, so a later state of a slot has all keys of an earlier one.
  * Checked: 1. The last volume that has a key gives it up only after a table has declared and counted the loss.
  *   2. If the cluster waits for disks without end, even that is no excuse, unless the volume was not mounted at some
- *      start, or its node had been removed.
+ *      start, or its node had ceased to own the slot.
  *   3. Neither is it if a recovery has gone on from an earlier table than the one that acknowledged the key.
  *   4. In the end every key of the remaining history is served, unless its loss was declared.
  * Threads: none. Memory: the caller's.
