@@ -339,7 +339,8 @@ def test_what_is_given_out_is_taken_back(http_node):
     """A NUL is text in JSON: a batch with one was refused as a whole."""
     values = {b"a\0b": b"c\0", b"\0": b"\0\0", b"plain": b"", b"\xff": b"\xfe\0"}
     for key, value in values.items():
-        http_node("PUT", f"/v1/cache/{urllib.parse.quote(key)}", value, Slipring_Flags="7")
+        status, _, body = http_node("PUT", f"/v1/cache/{urllib.parse.quote(key)}", value, Slipring_Flags="7")
+        assert status == 200, body
     page, keys = http_node.json("GET", "/v1/cache/keys")[1], []
     while page["cursor"]:
         keys += page["keys"]

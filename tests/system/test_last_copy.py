@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 
 import pytest
 
@@ -71,6 +72,8 @@ def test_seeds_with_empty_disks_and_the_intact_nodes_refuse_until_one_history_is
     assert report.returncode == 1 and intact in report.stdout and history(cluster) in report.stdout
     assert "disputed" in cluster.cli("status", "--wait", "--timeout=1s").stderr
     assert re.search(r"^slipring_cluster_rival_nodes [123]$", cluster.cli("metrics").stdout, re.M)
+    get = ["curl", "-s", "--unix-socket", f"{cluster.machine.dir}/n3.sock", "http://localhost/v1/cache/key1"]
+    assert "two histories" in json.loads(subprocess.run(get, capture_output=True).stdout)["error"]
     assert "no node has this history" in cluster.cli("recover", "--keep", "1").stderr
 
     keep(cluster, intact, node=1)

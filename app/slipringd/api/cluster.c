@@ -58,6 +58,8 @@ api_cluster_refusal(const struct api_view *view)
 		return NULL;
 	if (view->now.phase == CORE_LEFT)
 		return "this node has left its cluster; ask another node";
+	if (view->now.cluster.is_disputed)
+		return "the nodes have two histories; see `slipring recover`";
 	if (!view->placed && view->now.phase == CORE_JOINING)
 		return "this node has not joined its cluster yet; see /readyz";
 	if (view->placed && is_cut_off(view))

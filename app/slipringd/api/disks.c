@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "ring/in_sync.h"
+#include "slipringd/api/cluster.h"
 #include "slipringd/core/persistence_status.h"
 
 enum { RANGES_MAX = 16 };
@@ -105,7 +106,7 @@ may_order(const struct api_view *view, struct http_reply *reply)
 	if (mode_of(view) == PERSISTENCE_OFF)
 		http_refuse(reply, REFUSAL_NO_PERSISTENCE, "this node runs with persistence.mode off");
 	else if (view->now.cluster.is_disputed)
-		http_refuse(reply, REFUSAL_NO_TOPOLOGY, "the nodes have two histories; see `slipring recover`");
+		http_refuse(reply, REFUSAL_NO_TOPOLOGY, api_cluster_refusal(view));
 	else if (!view->now.cluster.has_disks)
 		http_refuse(reply, REFUSAL_NO_PERSISTENCE,
 		    "persistence is not in effect for this cluster, so its keys are not kept; see /cluster/status");
