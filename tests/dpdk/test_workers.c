@@ -93,7 +93,7 @@ static struct guest {
 	struct mail mails[BURST_MAX];
 	uint8_t replies[BURST_MAX][NATIVE_FRAME_MAX + 2];
 	uint32_t spares_used;
-	uint32_t taken; /* mails that came back */
+	atomic_uint taken; /* mails that came back */
 	bool answers; /* a client of the worker's has asked what the first mail holds */
 } guest;
 
@@ -184,8 +184,6 @@ start(void **state)
 	for (uint32_t i = 0; i < WORKERS; i++)
 		worker_connect(t.workers[i], t.workers, WORKERS);
 	worker_connect_guest(t.workers[0], &(struct worker_guest){ guest_round, guest_wait_us, guest_take, NULL });
-	for (uint32_t i = 0; i < WORKERS; i++)
-		assert_int_equal(io_launch(i, worker_main, t.workers[i]), STATUS_OK);
 	for (uint32_t i = 0; i < KEYS; i++)
 		snprintf(t.keys[i], sizeof t.keys[i], "counter-%u", i);
 	t.prng.state = 20261120;
@@ -411,6 +409,23 @@ answer_of(uint32_t i)
 	assert_true(mail->reply_len > 2 + NATIVE_HEADER_LEN && load_le16(mail->reply) == mail->reply_len - 2);
 	assert_true(native_result_parse(&in, &result));
 	return result;
+}
+
+/* The reply needs a spare packet. This test launches the workers, for the others too. */
+static void
+a_mail_in_the_first_round_is_answered(void **state)
+{
+	struct request ping = an_operation(OP_PING, 0);
+
+	(void)state;
+	role_main_begin();
+	fill_slot(0, &ping);
+	assert_true(mailbox_send(t.workers[0]->mailbox, &guest.mails[0]));
+	for (uint32_t i = 0; i < WORKERS; i++)
+		assert_int_equal(io_launch(i, worker_main, t.workers[i]), STATUS_OK);
+	for (uint32_t ms = 0; guest.taken == 0 && ms < LOST_CYCLES_S * 1000; ms++)
+		usleep(1000);
+	assert_int_equal(answer_of(0).status, OP_STATUS_OK);
 }
 
 /* What the guest hands over is done when worker_run returns, in order, and no packet is lost over it. */
@@ -696,6 +711,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_mail_in_the_first_round_is_answered),
 		cmocka_unit_test(a_worker_challenges_and_another_takes_the_cookie),
 		cmocka_unit_test(repeated_increments_at_either_worker_count_once),
 		cmocka_unit_test(a_mailed_write_wakes_its_owner_soon),

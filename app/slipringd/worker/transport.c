@@ -264,6 +264,13 @@ transport_wait(struct worker *w, uint32_t timeout_us)
 }
 
 void
+transport_acquire(struct worker *w)
+{
+	if (w->port)
+		port_refill(w->port, &w->burst.spares);
+}
+
+void
 transport_release(struct worker *w)
 {
 	if (w->port)

@@ -28,6 +28,8 @@ void transport_send_replies(struct worker *w) ON_WORKER;
 uint64_t transport_deadline(const struct worker *w) ON_WORKER;
 /* Sleeps until something arrives, there is mail, or the time is over. */
 void transport_wait(struct worker *w, uint32_t timeout_us) ON_WORKER;
+/* Takes the spare packets for the replies of the first round. Each round refills them at its end. */
+void transport_acquire(struct worker *w) ON_WORKER;
 /* Returns the spare packets when the worker ends. */
 void transport_release(struct worker *w) ON_WORKER;
 

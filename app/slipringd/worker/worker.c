@@ -294,6 +294,7 @@ worker_main(void *argument)
 	role_worker_begin();
 	prctl(PR_SET_TIMERSLACK, 1); /* the default of 50 us would be added to every sleep */
 	reclaim_register();
+	transport_acquire(w);
 	while (!atomic_load_explicit(&w->stop, memory_order_relaxed)) {
 		uint64_t start = io_cycles();
 		enum round round = worker_poll(w);
