@@ -19,7 +19,7 @@ log_aside_is_folder(const char *name)
 {
 	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
 		if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
-			return true;
+			return strstr(name, ".data") == NULL; /* a node id may begin with the same word */
 	return false;
 }
 

@@ -209,6 +209,14 @@ def test_mode_off_refuses_to_save_and_outdates_earlier_data(machine):
     start(machine, "off")
 
 
+def test_a_data_directory_is_not_taken_for_a_folder_that_was_set_aside(machine):
+    for mode in "batch", "off":
+        stop(launch(machine, mode, "--node-id", "outdated-1").ready())
+    directory = f"{machine.dir}/outdated-1.data"
+    assert machine.cli("data", "repair", "--yes", directory).returncode == 0
+    assert "state: stopped" in machine.cli("data", "verify", directory).stdout
+
+
 def test_outdated_data_is_set_aside_and_comes_back_on_request(machine):
     def run(mode, key):
         node, client = start(machine, mode)
