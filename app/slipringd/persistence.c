@@ -62,6 +62,7 @@ persistence_mark_outdated(const char *path, bool *marked, struct error *error)
 	bool done;
 
 	*marked = false;
+	/* A node without persistence needs no access to state_dir, so EACCES must not stop its start. */
 	if (access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES))
 		return STATUS_OK;
 	disk = log_files_open(path, LOG_FILES_WRITE, error);
@@ -332,6 +333,10 @@ step(struct persistence *persistence)
 	recorder_step(recorder, now);
 	if (recorder->has_error)
 		report_error(persistence);
+	else if (recorder->has_reload_error)
+		log_error("persistence: %s; the former state of dormant slots was not loaded. %s", recorder->error.text,
+		    recorder->reload_failures > 0 ? "The node tries again" : "Restart the node to try again");
+	recorder->has_reload_error = false;
 	if (had_failed && !state->failed)
 		log_info("persistence: a new log has been written, and writes are accepted again");
 	else if (state->checkpoints != checkpoints)

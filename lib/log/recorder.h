@@ -111,12 +111,12 @@ struct recorder_reload {
 };
 
 struct recorder {
-	/* results of a step; the caller clears `sending`, `waking`, `wakes_core` and `has_error` */
+	/* results of a step; the caller clears `sending`, `waking`, `wakes_core` and the flags of errors */
 	uint32_t sending;     /* bit w: shards[w].mail is to be sent to worker w */
 	uint32_t waking;      /* bit w: worker w has news */
 	bool wakes_core;
 	uint64_t deadline_ns;
-	bool has_error;
+	bool has_error, has_reload_error;
 	struct error error;
 	struct recorder_shard shards[WORKER_MAX];
 
@@ -127,6 +127,8 @@ struct recorder {
 	enum recorder_phase phase;
 	struct recorder_checkpoint checkpoint;
 	struct recorder_reload reload;
+	uint32_t reload_failures;
+	uint64_t reload_retry_ns;
 	struct recorder_batch dirty, syncing;
 	struct slot_set slots; /* all */
 	struct slot_set cancelled; /* slots that the manifest must cancel in the snapshot */

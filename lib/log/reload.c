@@ -10,6 +10,8 @@
 #include "base/check.h"
 #include "proto/request.h"
 
+enum { ATTEMPTS_MAX = 4 }; /* a second apart; the node reports none of its slots meanwhile */
+
 void
 reload_end(struct recorder *recorder)
 {
@@ -18,7 +20,22 @@ reload_end(struct recorder *recorder)
 	log_reader_close(&recorder->reload.reader);
 	recorder->phase = RECORDER_IDLE;
 	recorder->config.state->journal->reload.is_asked = false;
+	recorder->reload_failures = 0;
 	recorder->wakes_core = true;
+}
+
+/* An I/O error may pass, so the request stays open for another attempt. */
+static void
+fail_attempt(struct recorder *recorder)
+{
+	recorder->has_reload_error = true;
+	if (++recorder->reload_failures == ATTEMPTS_MAX) {
+		reload_end(recorder);
+		return;
+	}
+	log_reader_close(&recorder->reload.reader);
+	recorder->phase = RECORDER_IDLE;
+	recorder->reload_retry_ns = recorder->now.mono_ns + NS_PER_SEC;
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -78,11 +95,10 @@ static enum log_read
 read_pages(struct recorder *recorder)
 {
 	struct recorder_reload *reload = &recorder->reload;
-	struct error ignored;
 
 	for (uint32_t bytes = 0;; reload->has_block = false) {
 		enum log_read found =
-		    reload->has_block ? LOG_READ_BLOCK : log_next(&reload->reader, &reload->block, &ignored);
+		    reload->has_block ? LOG_READ_BLOCK : log_next(&reload->reader, &reload->block, &recorder->error);
 		struct reader in = reader_of(reload->block.body.data, reload->block.body.len);
 		struct log_record first;
 		bool clears;
@@ -122,10 +138,13 @@ send_pages(struct recorder *recorder)
 		recorder->shards[w].job = (struct repl_job){ .kind = REPL_JOB_RELOAD,
 			.epoch = recorder->config.state->journal->reload.epoch };
 	found = read_pages(recorder);
-	if (found == LOG_READ_END)
+	if (found == LOG_READ_END) {
 		grade_slots(recorder);
-	if (found != LOG_READ_BLOCK) {
 		reload_end(recorder);
+		return;
+	}
+	if (found != LOG_READ_BLOCK) {
+		fail_attempt(recorder);
 		return;
 	}
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
@@ -142,7 +161,6 @@ begin(struct recorder *recorder)
 {
 	const uint64_t *ends = recorder->config.slots->former_ends;
 	struct recorder_reload *reload = &recorder->reload;
-	struct error ignored;
 	uint64_t end = 0;
 
 	recorder->phase = RECORDER_RELOADING;
@@ -152,9 +170,12 @@ begin(struct recorder *recorder)
 			slot_set_remove(&reload->slots, slot);
 		else if (slot_set_has(&reload->slots, slot) && ends[slot] > end)
 			end = ends[slot];
-	if (!recorder->writer.attached ||
-	    log_reader_open(&reload->reader, recorder->writer.disk, &ignored) != STATUS_OK) {
+	if (!recorder->writer.attached) {
 		reload_end(recorder);
+		return;
+	}
+	if (log_reader_open(&reload->reader, recorder->writer.disk, &recorder->error) != STATUS_OK) {
+		fail_attempt(recorder);
 		return;
 	}
 	reload->reader.end.number = end;
@@ -188,7 +209,8 @@ reload_continue(struct recorder *recorder)
 	if (!journal || !journal->reload.is_asked || recorder->stopping || recorder_is_any_away(recorder))
 		return true;
 	if (recorder->phase == RECORDER_IDLE) {
-		begin(recorder);
+		if (recorder->now.mono_ns >= recorder->reload_retry_ns)
+			begin(recorder);
 		return true;
 	}
 	for (uint32_t w = 0; recorder->phase == RECORDER_RELOADING && w < recorder->worker_count; w++)

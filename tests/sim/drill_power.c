@@ -518,9 +518,23 @@ missed_flush(struct site *site)
 	site_compare_copies(site);
 }
 
+/* The first read of each reload fails, for longer than the slot waits. */
+static void
+fail_reload(struct site *site, uint16_t node)
+{
+	const struct journal *journal = stack_process(&sim, node)->logic.config.persistence->journal;
+
+	for (uint32_t ms = 0; ms < 8000; ms++) {
+		if (!journal->reload.is_asked)
+			site->machines[node].storage->disk.reads_left = 1;
+		run_ms(site, 1);
+	}
+	site->machines[node].storage->disk.reads_left = 0;
+}
+
 /* A replica has cleared a slot for its resync, and then the only other disk fails. */
 static void
-lose_source_of_resync(struct site *site, bool restarts)
+lose_source_of_resync(struct site *site, void (*disturb)(struct site *site, uint16_t replica))
 {
 	struct request request = { .op = OP_SET, .key = view_text("{t}flushed"), .value = view_text("value") };
 	const uint16_t slot = slot_of_key(request.key), leader = stack_leader(&sim, slot);
@@ -540,8 +554,8 @@ lose_source_of_resync(struct site *site, bool restarts)
 	site_kill(site, leader);
 	site_damage_disk(site, leader);
 	run_ms(site, 20);
-	if (restarts)
-		site_kill(site, replica);
+	if (disturb)
+		disturb(site, replica);
 	site_await_complete(site);
 	for_all(site, site_kill);
 	site_damage_disk(site, leader);
@@ -554,13 +568,19 @@ lose_source_of_resync(struct site *site, bool restarts)
 static void
 lost_source(struct site *site)
 {
-	lose_source_of_resync(site, false);
+	lose_source_of_resync(site, NULL);
 }
 
 static void
 lost_source_and_restart(struct site *site)
 {
-	lose_source_of_resync(site, true);
+	lose_source_of_resync(site, site_kill);
+}
+
+static void
+lost_source_and_read_error(struct site *site)
+{
+	lose_source_of_resync(site, fail_reload);
 }
 
 static const struct {
@@ -600,6 +620,7 @@ static const struct {
 	{ "unequal-evictions", unequal_evictions, { SITE(3, 3, SNAPSHOT) } },
 	{ "missed-flush", missed_flush, { SITE(3, 3, BATCH) } },
 	{ "lost-source", lost_source, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
+	{ "lost-source-error", lost_source_and_read_error, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 	{ "lost-source-restart", lost_source_and_restart, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 };
 

@@ -250,7 +250,7 @@ storage_step(struct storage *storage, struct workers *workers, struct now now)
 	}
 	workers->core_woken |= recorder->wakes_core;
 	recorder->sending = recorder->waking = 0;
-	recorder->wakes_core = recorder->has_error = false;
+	recorder->wakes_core = recorder->has_error = recorder->has_reload_error = false;
 }
 
 /* --- the end ---------------------------------------------------------------------------------- */
