@@ -25,7 +25,7 @@ SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print ke
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
   xdp_note config/keyfile config/compose_sockets core/resolver core/replication_status worker/receive_health \
-  worker/local core/persistence_status
+  worker/local persistence/status
 LIBSETTINGS := $(BUILD)/libsettings.a
 LIBPLAIN := $(BUILD)/libplain.a
 $(LIBSETTINGS): $(call obj,$(SETTINGS:%=app/slipringd/%.c) lib/control/listen.c lib/sock/address.c \
@@ -76,7 +76,7 @@ $(BUILD)/obj-sim/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
 # in every release build, so that the tests meet the same.
-FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,machine rehearse) \
+FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,backup machine rehearse) \
   app/slipringd $(addprefix app/slipringd/,api config persistence witness)
 ifeq ($(FLAVOUR)$(findstring _FORTIFY_SOURCE,$(EXTRA_CFLAGS)),release)
 $(call obj,$(wildcard $(FORTIFIED:%=%/*.c))): CFLAGS += -D_FORTIFY_SOURCE=2
@@ -94,6 +94,7 @@ CFLAGS_tests_differential = -I.
 CFLAGS_tests_fuzz = -Wno-missing-prototypes -I. -Iapp
 CFLAGS_bench = $(DPDK_CFLAGS) -I.
 CFLAGS_bench_generator = $(DPDK_CFLAGS) -I.
+CFLAGS_app_slipring_backup = -Iapp
 CFLAGS_app_slipring_machine = -Iapp
 CFLAGS_app_slipring_rehearse = -Iapp
 CFLAGS_app_slipringd = $(DPDK_CFLAGS) -Iapp
@@ -142,7 +143,7 @@ $(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSET
 $(BUILD)/tests/unit/test_doctor: $(call obj,$(patsubst %,app/slipring/machine/doctor_%.c,checks memory cpu card facts))
 
 # The command line's archives.
-$(BUILD)/tests/unit/test_archive $(BUILD)/tests/fuzz/fuzz_archive: $(call obj,app/slipring/archive.c)
+$(BUILD)/tests/unit/test_archive $(BUILD)/tests/fuzz/fuzz_archive: $(call obj,app/slipring/backup/archive.c)
 $(BUILD)/tests/unit/test_archive $(BUILD)/tests/fuzz/fuzz_archive: CORE_LIBS += -lzstd
 
 # Programs that a test beside them compares with the real thing.

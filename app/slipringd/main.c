@@ -16,7 +16,7 @@
 #include "slipringd/foreign_log.h"
 #include "slipringd/log.h"
 #include "slipringd/memory.h"
-#include "slipringd/persistence.h"
+#include "slipringd/persistence/persistence.h"
 #include "slipringd/plan.h"
 #include "slipringd/preflight.h"
 #include "slipringd/config/profile.h"

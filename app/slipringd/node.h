@@ -13,7 +13,7 @@
 #include "tcp/tcp.h"
 #include "serve/serve.h"
 #include "slipringd/core/node.h"
-#include "slipringd/persistence.h"
+#include "slipringd/persistence/persistence.h"
 #include "slipringd/worker/local.h"
 #include "slipringd/worker/worker.h"
 #include "store/arena.h"

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "slipring/archive.h"
+#include "slipring/backup/archive.h"
 
 static struct archive archive;
 

@@ -1,7 +1,7 @@
 /*
  * storage.h - a simulated node's disk, and the threads of its process that write the log and the votes.
  *
- * Purpose: does with the daemon's own loader and recorder what app/slipringd/persistence.c does. Syncs take simulated
+ * Purpose: does with the daemon's own loader and recorder what app/slipringd/persistence does. Syncs take simulated
  *   time. The log's thread sleeps, and is woken only by the events that wake it in the daemon.
  * Order: storage_open() before the node starts; storage_connect(), storage_load(), any number of storage_step(),
  *   storage_save() for a clean stop, and storage_close().

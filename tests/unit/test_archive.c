@@ -9,7 +9,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
-#include "slipring/archive.h"
+#include "slipring/backup/archive.h"
 
 static struct archive archive;
 static struct error error;

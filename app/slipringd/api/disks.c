@@ -5,7 +5,7 @@
 
 #include "ring/in_sync.h"
 #include "slipringd/api/cluster.h"
-#include "slipringd/core/persistence_status.h"
+#include "slipringd/persistence/status.h"
 
 enum { RANGES_MAX = 16 };
 

@@ -10,7 +10,7 @@
 #include "slipringd/core/seeds.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
-#include "slipringd/persistence.h"
+#include "slipringd/persistence/persistence.h"
 
 enum {
 	SLEEP_MAX_US = 100 * 1000, /* also the refresh interval of the view */

@@ -1,7 +1,7 @@
 /* Logs what becomes of the slots that wait for disks, and whether persistence is in effect. */
-#include "slipringd/core/persistence_status.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
+#include "slipringd/persistence/status.h"
 
 #define SETTLE_NS (2 * NS_PER_SEC) /* nodes that start together pass through shorter waits, which are not logged */
 

@@ -8,13 +8,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "archive.h"
-#include "backup_file.h"
-#include "clock.h"
-#include "fetch.h"
-#include "listing.h"
-#include "task.h"
-#include "watch.h"
+#include "slipring/backup/archive.h"
+#include "slipring/backup/backup_file.h"
+#include "slipring/clock.h"
+#include "slipring/fetch.h"
+#include "slipring/listing.h"
+#include "slipring/task.h"
+#include "slipring/watch.h"
 
 enum {
 	PASSES_MAX = 10,

@@ -1,4 +1,4 @@
-#include "data_cluster.h"
+#include "slipring/backup/data_cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,10 +4,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "data_cluster.h"
 #include "log/aside.h"
 #include "log/files.h"
 #include "log/repair.h"
+#include "slipring/backup/data_cluster.h"
 
 struct survey {
 	struct log_slots *slots; /* NULL, or gets their states */

@@ -1,12 +1,12 @@
 /*
- * persistence_status.h - what an operator must know of a cluster's disks: dormant slots, and members without a disk.
+ * status.h - what an operator must know of a cluster's disks: dormant slots, and members without a disk.
  *
  * Purpose: the log, `slipring status`, `slipring recover` and the live page give the same answer. cluster/dormant.h has
  *   the rules that it describes.
  * Threads: any. Memory: the caller's.
  */
-#ifndef SLIPRINGD_CORE_PERSISTENCE_STATUS_H
-#define SLIPRINGD_CORE_PERSISTENCE_STATUS_H
+#ifndef SLIPRINGD_PERSISTENCE_STATUS_H
+#define SLIPRINGD_PERSISTENCE_STATUS_H
 
 #include "proto/persistence.h"
 #include "slipringd/core/core.h"

@@ -1,4 +1,4 @@
-#include "slipringd/core/persistence_status.h"
+#include "slipringd/persistence/status.h"
 
 #include <stdio.h>
 #include <string.h>

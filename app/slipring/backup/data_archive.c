@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "archive.h"
-#include "backup_file.h"
+#include "slipring/backup/archive.h"
+#include "slipring/backup/backup_file.h"
 
 static void
 print_item(const struct cli *cli, const struct archive *archive, const struct archive_item *item)

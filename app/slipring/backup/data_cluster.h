@@ -7,9 +7,9 @@
 #ifndef SLIPRING_DATA_CLUSTER_H
 #define SLIPRING_DATA_CLUSTER_H
 
-#include "cli.h"
 #include "log/slots.h"
 #include "log/votes.h"
+#include "slipring/cli.h"
 
 /* Adds how many slots have each grade, and the latest position. */
 void data_add_grades(json_t *facts, const struct log_slots *slots);

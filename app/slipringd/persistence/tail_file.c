@@ -1,4 +1,4 @@
-#include "slipringd/tail_file.h"
+#include "slipringd/persistence/tail_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

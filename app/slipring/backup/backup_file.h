@@ -12,7 +12,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-#include "cli.h"
+#include "slipring/cli.h"
 
 struct backup_file {
 	FILE *stream;

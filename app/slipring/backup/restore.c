@@ -4,12 +4,12 @@
  */
 #include <string.h>
 
-#include "archive.h"
-#include "backup_file.h"
-#include "listing.h"
-#include "put.h"
-#include "task.h"
-#include "watch.h"
+#include "slipring/backup/archive.h"
+#include "slipring/backup/backup_file.h"
+#include "slipring/listing.h"
+#include "slipring/put.h"
+#include "slipring/task.h"
+#include "slipring/watch.h"
 
 struct restore {
 	struct cli *cli;

@@ -1,4 +1,4 @@
-#include "slipringd/replay.h"
+#include "slipringd/persistence/replay.h"
 
 #include <signal.h>
 #include <time.h>

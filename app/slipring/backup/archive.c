@@ -1,4 +1,4 @@
-#include "archive.h"
+#include "slipring/backup/archive.h"
 
 #include <errno.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "slipringd/persistence.h"
+#include "slipringd/persistence/persistence.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -18,10 +18,10 @@
 #include "slipringd/log.h"
 #include "slipringd/memory.h"
 #include "slipringd/notify.h"
+#include "slipringd/persistence/replay.h"
+#include "slipringd/persistence/tail_file.h"
 #include "slipringd/persistence/unused.h"
-#include "slipringd/replay.h"
-#include "slipringd/tail_file.h"
-#include "slipringd/votes_writer.h"
+#include "slipringd/persistence/votes_writer.h"
 
 enum { PAGE_BYTES = 128 << 10, MAILBOX_SIZE = 2 * WORKER_MAX, PROGRESS_MS = 2000 };
 

@@ -1,4 +1,4 @@
-#include "slipringd/votes_writer.h"
+#include "slipringd/persistence/votes_writer.h"
 
 #include <stdlib.h>
 #include <string.h>
