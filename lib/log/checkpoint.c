@@ -78,7 +78,7 @@ is_due(const struct recorder *recorder)
 	if (now_ns < recorder->retry_ns)
 		return false;
 	if (recorder->writer.attached)
-		return is_log_long(recorder) && !awaits_resyncs(recorder);
+		return (is_log_long(recorder) || evictions_are_missing(recorder)) && !awaits_resyncs(recorder);
 	return state->failed || recorder->has_lost_files ||
 	    (recorder->config.snapshot_ns != 0 && now_ns >= recorder->snapshot_due_ns &&
 	    recorder_count_writes(recorder) != recorder->saved_writes);
@@ -102,6 +102,7 @@ skip_work(struct recorder *recorder, uint32_t worker)
 {
 	if (!recorder->config.slots) {
 		recorder->shards[worker].logged.write = store_submitted(recorder->config.store, worker);
+		CHECK(evictions_log_all(recorder, worker)); /* it writes nothing */
 		return;
 	}
 	CHECK(recorder_log_work(recorder, worker)); /* it writes nothing */
@@ -119,6 +120,7 @@ begin_walk(struct recorder *recorder)
 		skip_work(recorder, w);
 	if (recorder->config.slots)
 		log_slots_begin_again(recorder->config.slots);
+	evictions_on_checkpoint(recorder);
 	recorder->phase = RECORDER_WALKING;
 	if (log_writer_roll(&recorder->writer, &stamp, &recorder->error) != STATUS_OK)
 		return false;
@@ -175,6 +177,7 @@ checkpoint_log_page(struct recorder *recorder, uint32_t worker)
 	}
 	recorder->checkpoint.page_bytes += shard->job.out_len;
 	return (!recorder->config.slots || jobs_log(recorder, worker, journaled)) &&
+	    evictions_log(recorder, worker, shard->job.evicted) &&
 	    recorder_log_writes(recorder, worker, shard->job.written) && recorder_end_block(recorder) &&
 	    (shard->job.out_len == 0 || recorder_append(recorder, shard->page, shard->job.out_len, false));
 }

@@ -232,7 +232,8 @@ jobs_log(struct recorder *recorder, uint32_t worker, uint64_t upto)
 	while (shard->logged.job < upto) {
 		const struct repl_job *job = journal_job(list, shard->logged.job + 1);
 
-		if (!recorder_log_writes(recorder, worker, job->written) || !log_job(recorder, worker, job))
+		if (!evictions_log(recorder, worker, job->evicted) ||
+		    !recorder_log_writes(recorder, worker, job->written) || !log_job(recorder, worker, job))
 			return false;
 		shard->logged.job++;
 		if (job->safety >= REPL_JOB_SYNCED)

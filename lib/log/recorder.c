@@ -198,12 +198,16 @@ bool
 recorder_log_work(struct recorder *recorder, uint32_t worker)
 {
 	const struct journal *journal = recorder->config.state->journal;
+	const struct recorder_point *logged = &recorder->shards[worker].logged;
 	uint64_t submitted = store_submitted(recorder->config.store, worker);
 	uint64_t count = journal ? journal->shards[worker].count : 0;
 
 	if (journal && !jobs_log(recorder, worker, jobs_last_whole(recorder, worker, count)))
 		return false;
-	return recorder->shards[worker].logged.job < count || recorder_log_writes(recorder, worker, submitted);
+	if (logged->job < count || (logged->write >= submitted && !evictions_are_due(recorder, worker)))
+		return true;
+	return (MUTATED(&recorder->config, EVICTIONS_LOGGED_LATE) || evictions_log_all(recorder, worker)) &&
+	    recorder_log_writes(recorder, worker, submitted);
 }
 
 /* The work of a worker that is reading a page waits, because some of it belongs before that page. */
@@ -608,7 +612,7 @@ take_memory(struct recorder *recorder)
 		recorder->shards[w].page = malloc(LOG_BLOCK_MAX);
 		taken &= recorder->shards[w].mail && recorder->shards[w].page;
 	}
-	return taken;
+	return taken && evictions_begin(recorder);
 }
 
 /* From now on the node changes its items, and a snapshot is no longer that of a clean stop. */

@@ -28,7 +28,8 @@
  * Use: call recorder_step() when a worker has staged writes or has asked for something, when a mail has come back, when
  *   a sync is done, and at `deadline_ns`. Then send the mails in `sending`, and wake the workers in `waking`.
  * Threads: one, which is no worker: it waits for the disk. Memory: a block for each worker and one more. Pure.
- * Invariants: 1. Every prefix of the log that ends with a whole group is a state that each shard has had.
+ * Invariants: 1. Every prefix of the log that ends with a whole group is a state that each shard has had, apart
+ *   from evicted keys.
  *   2. A flush is in the stamp of every block that is written after it.
  * Bounds: clients write at most half as much as a running checkpoint, apart from RECORDER_SLACK bytes. In mode batch,
  *   writes wait while a block has been unsynced for RECORDER_LAG_NS.
@@ -77,6 +78,7 @@ struct recorder_shard {
 	struct repl_job job;
 	uint8_t *page;    /* a block, into which the worker reads */
 	uint64_t cursor;  /* at which that page begins */
+	uint64_t evicted; /* the mark (store/evicted.h) up to which evictions are logged */
 	struct recorder_point logged;  /* it is in the log, or needs not be */
 	struct recorder_point syncing; /* `logged` when the running sync began */
 	struct recorder_point synced;
@@ -141,6 +143,8 @@ struct recorder {
 	uint64_t log_bytes_from;  /* what writer.bytes would have been at the log's beginning */
 	uint64_t synced_bytes, syncing_bytes; /* writer.bytes when the last finished sync began, and the running one */
 	uint64_t saved_writes;    /* checkpoint.writes of the last one that succeeded */
+	uint64_t missed_evictions; /* evicted_missed() of all shards when the last checkpoint began */
+	uint64_t load_evictions;  /* items that the load has dropped, and the log still has */
 	uint64_t snapshot_due_ns, retry_ns, retry_pause_ns, seal_ns, check_ns;
 	bool has_lost_files;      /* the manifest's log; until a checkpoint has replaced it */
 };

@@ -1,5 +1,5 @@
 /*
- * recorder_state.h - what recorder.c, checkpoint.c, jobs.c and reload.c share; private to lib/log.
+ * recorder_state.h - what the files of the recorder share; private to lib/log.
  *
  * A function that does something to the log returns false if the disk has failed, and sets recorder->error.
  */
@@ -48,6 +48,17 @@ bool jobs_log(struct recorder *recorder, uint32_t worker, uint64_t upto) MUST_US
 void jobs_give_up_group(struct recorder *recorder, uint32_t worker);
 /* The last job that is as safe as it asks to be. `needs_sync`: none is before it is synced. */
 uint64_t jobs_last_safe(const struct recorder *recorder, uint32_t worker, bool needs_sync);
+
+/* Has the shards list their evictions. False: there is no memory. */
+bool evictions_begin(struct recorder *recorder) MUST_USE;
+/* Logs a worker's evictions below a mark, or all so far. Call it before the writes and jobs that may follow them. */
+bool evictions_log(struct recorder *recorder, uint32_t worker, uint64_t upto) MUST_USE;
+bool evictions_log_all(struct recorder *recorder, uint32_t worker) MUST_USE;
+/* Whether to log them although no write follows. */
+bool evictions_are_due(const struct recorder *recorder, uint32_t worker);
+/* Whether the log lacks so many that its items would not fit. A checkpoint cures that. */
+bool evictions_are_missing(const struct recorder *recorder);
+void evictions_on_checkpoint(struct recorder *recorder);
 
 bool checkpoint_is_asked_for(const struct recorder *recorder);
 /* Begins a checkpoint if one is due, and moves on to the walk. */

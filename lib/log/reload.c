@@ -194,6 +194,8 @@ log_pages(struct recorder *recorder)
 		struct reader in = reader_of(recorder->shards[w].page, recorder->shards[w].job.out_len);
 		struct change change;
 
+		if (!evictions_log(recorder, w, recorder->shards[w].job.evicted))
+			return false;
 		while (change_next(&in, &change))
 			if (change.kind != CHANGE_FLUSH_SLOTS && !recorder_put_change(recorder, &change))
 				return false;

@@ -5,7 +5,7 @@
  *   that clock: it starts no earlier than the log's newest stamp plus the downtime. The downtime is the difference of
  *   two dates. If the date has gone back, or forward by over a year, it is unknown, and all expiries count as passed.
  * In a cluster: damage does not stop the start. The node begins a new log, and is resynced.
- * Use: log_startup_open(), log_startup_next() until it returns no block, and in a cluster log_startup_grade().
+ * Use: log_startup_open(), the replay (replay.h), and in a cluster log_startup_grade().
  * Threads: the disk's user. Memory: the reader's. Pure.
  */
 #ifndef LOG_STARTUP_H

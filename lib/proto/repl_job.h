@@ -101,6 +101,7 @@ struct repl_job {
 	bool is_void;                 /* RELOAD */
 	bool has_cleared;             /* CLEAR: it has ended with the slots empty */
 	uint64_t journaled;           /* with a journal: the worker's last job in it when this one ended */
+	uint64_t evicted;             /* evicted_mark() when it ended */
 	uint64_t ran_ms;              /* the worker's wall_ms */
 	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE, HOT_READ: keys in `out`;
 	                                 HOT_LIST: items that eviction had passed */

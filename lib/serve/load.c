@@ -1,6 +1,7 @@
 #include "serve/load.h"
 
 #include "serve/apply.h"
+#include "store/load.h"
 
 enum { CLEAR_STEPS = 1024 };
 
@@ -12,17 +13,24 @@ is_gone(const struct serve *serve, const struct now *now, const struct serve_loa
 	    (change->expiry_ms != 0 && (load->expiries_passed || change->expiry_ms <= now->wall_ms));
 }
 
-static ON_WORKER bool
-has_room_for(struct serve *serve, const struct now *now, const struct change *change)
+/* For a change of this worker's. */
+static ON_WORKER void
+prepare_change(struct serve *serve, const struct now *now, const struct serve_load *load, struct change *change,
+    uint64_t digest)
 {
 	uint64_t bytes = item_size(change->key.len, change->value.len) + ITEM_EXTRA_SIZE;
 
-	bytes += bytes / 4; /* for size classes */
-	return shard_room(serve->shard) >= bytes || shard_make_room(serve->shard, now, bytes);
+	if (change->kind == CHANGE_SET && is_gone(serve, now, load, change))
+		change->kind = CHANGE_DELETE;
+	else if (!load->is_serving && change_is_eviction(change))
+		shard_load_eviction(serve->shard, &(struct eviction){ change->key, change->version, change->heat },
+		    digest);
+	if (!load->is_serving) /* size classes take up to a quarter more */
+		shard_load_room(serve->shard, now, change->kind == CHANGE_SET ? bytes + bytes / 4 : 0);
 }
 
-static ON_WORKER bool
-load_changes(struct serve *serve, const struct now *now, struct serve_load *load)
+static ON_WORKER void
+load_changes(struct serve *serve, const struct now *now, const struct serve_load *load)
 {
 	struct reader in = reader_of(load->changes.data, load->changes.len);
 	struct repl_job job = { .leader_ms = now->wall_ms };
@@ -31,20 +39,11 @@ load_changes(struct serve *serve, const struct now *now, struct serve_load *load
 	do {
 		apply_prefetch(serve, now, &in, &batch);
 		for (uint32_t i = 0; i < batch.count; i++) {
-			struct change *change = &batch.changes[i];
-			const uint8_t *end = change->value.data + change->value.len;
-
-			if (serve_owner(serve, change->slot) == serve->config.worker && change->kind == CHANGE_SET) {
-				if (is_gone(serve, now, load, change))
-					change->kind = CHANGE_DELETE;
-				else if (!has_room_for(serve, now, change) && !load->impatient)
-					return false;
-			}
-			apply_change(serve, now, &job, change, batch.digests[i]);
-			load->changes = view_of(end, (uint32_t)(in.end - end));
+			if (serve_owner(serve, batch.changes[i].slot) == serve->config.worker)
+				prepare_change(serve, now, load, &batch.changes[i], batch.digests[i]);
+			apply_change(serve, now, &job, &batch.changes[i], batch.digests[i]);
 		}
 	} while (batch.count == APPLY_BATCH);
-	return true;
 }
 
 static ON_WORKER bool
@@ -63,14 +62,11 @@ clear_slots(struct serve *serve, struct serve_load *load)
 bool
 serve_load(struct serve *serve, const struct now *now, struct serve_load *load)
 {
-	bool done;
-
 	if (load->cleared && !clear_slots(serve, load))
 		return false;
 	if (load->expiries_passed) /* other owners may still have these items */
 		shard_inherit_evictions(serve->shard);
-	shard_load(serve->shard, !load->is_serving);
-	done = load_changes(serve, now, load);
-	shard_load(serve->shard, false);
-	return done;
+	load_changes(serve, now, load);
+	shard_forget_demand(serve->shard);
+	return true;
 }

@@ -10,17 +10,16 @@
 
 /* The records of a log's block, on their way into one worker's shard. */
 struct serve_load {
-	struct view changes;  /* those that are left */
+	struct view changes;
 	const struct slot_set *cleared; /* slots whose items are to be removed first; NULL: none, or it is done */
 	uint32_t clear_position;
 	bool expiries_passed; /* items with an expiry have expired */
-	bool impatient;       /* an item that finds no room is left out */
-	bool is_serving;      /* the worker has clients, so its table must not grow in one step */
+	bool is_serving;      /* the worker has clients, so it cannot wait for room as in store/load.h */
 };
 
 /*
- * Applies this worker's records, as a replica would. The store has the log's last flush already. Returns false if the
- * shard needs a grace period before it goes on.
+ * Applies this worker's records, as a replica would. The store has the log's last flush already. Returns false if it
+ * has only cleared a part of the slots, and must be called again.
  */
 bool serve_load(struct serve *serve, const struct now *now, struct serve_load *load) MUST_USE ON_WORKER;
 

@@ -15,6 +15,7 @@
 #include "serve/route.h"
 #include "serve/state.h"
 #include "store/deadline.h"
+#include "store/evicted.h"
 #include "store/heat.h"
 
 enum {
@@ -489,7 +490,7 @@ clear_slots(struct serve *serve, struct repl_job *job)
 static ON_WORKER void
 reload_page(struct serve *serve, const struct now *now, struct repl_job *job)
 {
-	struct serve_load load = { .changes = job->changes, .cleared = job->slots, .impatient = true,
+	struct serve_load load = { .changes = job->changes, .cleared = job->slots,
 		.clear_position = (uint32_t)job->cursor, .is_serving = true };
 
 	job->is_void = serve->ring && serve->ring->snapshot.topology.epoch != job->epoch;
@@ -577,6 +578,7 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 	}
 	job->requests = counter_read(serve->config.counters, COUNTER_CMD_GET) + shard_written(serve->shard);
 	job->written = shard_written(serve->shard);
+	job->evicted = evicted_mark(serve->shard);
 	if (serve_has_journal(serve))
 		note_in_journal(serve, now, job, is_first_part);
 	mail->done = true;

@@ -6,6 +6,7 @@
 #include "proto/native/native.h"
 #include "seal/digest.h"
 #include "serve/state.h"
+#include "store/evicted.h"
 
 static void
 check_config(const struct serve_config *config)
@@ -142,7 +143,7 @@ serve_news(struct serve *serve)
 
 	if (!serve->config.persistence || written > store_committed(serve->config.store, serve->config.worker))
 		serve->announced = written;
-	return serve->announced + serve->log_tickets;
+	return serve->announced + serve->log_tickets + evicted_mark(serve->shard) / EVICTED_BATCH_LEN;
 }
 
 bool

@@ -4,19 +4,26 @@
 
 enum { FREE_PART = 16, LOSS_PART = 16 }; /* divisors of the arena's limit */
 
-void
-defrag_consider(struct shard *shard, bool lacks_pages)
+bool
+defrag_begin(struct shard *shard, uint64_t gain)
 {
 	struct defrag *defrag = &shard->defrag;
 	uint64_t free_bytes = arena_free_bytes(shard->arena);
 
 	if (free_bytes < defrag->left_bytes)
 		defrag->left_bytes = free_bytes;
-	if (!lacks_pages || free_bytes <= defrag->left_bytes + shard_arena_limit(shard) / FREE_PART)
-		return;
+	if (free_bytes - defrag->left_bytes <= gain)
+		return false;
 	arena_drain_begin(shard->arena);
 	*defrag = (struct defrag){ .stage = DEFRAG_MOVE, .first_bytes = shard->item_bytes,
 		.floor_bytes = shard->item_bytes };
+	return true;
+}
+
+void
+defrag_consider(struct shard *shard, bool lacks_pages)
+{
+	defrag_begin(shard, lacks_pages ? shard_arena_limit(shard) / FREE_PART : UINT64_MAX);
 }
 
 /* Readers may change the header's state and the time of the last read meanwhile, so these are loaded atomically. */

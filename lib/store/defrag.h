@@ -8,7 +8,7 @@
  *      there to free blocks elsewhere. A copy keeps the position and the version, so it is not a write.
  *   2. END: after the originals' grace period, the arena frees the drained slabs.
  *   Meanwhile eviction for free pages is paced by the walk. It takes a sixteenth of the arena, and what writes need.
- * Threads: the owner, in shard_tick() only. Elsewhere a caller may hold an item and compare its address later.
+ * Threads: the owner, in shard_tick() or a load. Elsewhere a caller may hold an item and compare its address later.
  * Bounds: staged items and uploads are not moved, and pinned originals stay until they are sent. Free blocks that a
  *   pass could not release do not count towards the next one.
  */
@@ -30,6 +30,8 @@ struct defrag {
 
 /* Begins a pass if that is worthwhile. Call it when no pass is running. */
 void defrag_consider(struct shard *shard, bool lacks_pages);
+/* The same if more than `gain` bytes of free blocks may be released. Returns whether a pass has begun. */
+bool defrag_begin(struct shard *shard, uint64_t gain);
 /* Continues the pass, for up to `steps` items. Returns true if more can be done at once. */
 bool defrag_tick(struct shard *shard, uint32_t steps);
 

@@ -1,4 +1,6 @@
 /* evict.c - which items go: expired ones, flushed and fenced ones, then by S3-FIFO. */
+#include "base/check.h"
+#include "store/evicted.h"
 #include "store/heat.h"
 #include "store/staged.h"
 
@@ -150,8 +152,28 @@ evict(struct shard *shard, const struct now *now)
 		return 0;
 	shard_unlink(shard, last_position, last, last_digest);
 	figure_add(&shard->evictions, 1);
+	evicted_put(shard, last);
 	shard->looks_owed -= shard->looks_owed < LOOKS_EARNED ? shard->looks_owed : LOOKS_EARNED;
 	return 1 + (looks - 1) / LOOKS_MAX;
+}
+
+/* An item that is older than the victim must have been read. The main queue is a circle, hence its limit. */
+void
+evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version)
+{
+	struct s3fifo_entry entry;
+
+	for (uint32_t looks = 0; (!in_main || looks < LOOKS_EARNED) && s3fifo_peek(&shard->queue, in_main, &entry);) {
+		struct item *item = resolve(shard, &entry);
+
+		if (item && item->version < version)
+			item->freq |= S3FIFO_FREQ_MAX;
+		if (item && (item->freq & ITEM_FREQ_MASK) == 0)
+			return;
+		s3fifo_drop(&shard->queue, in_main);
+		CHECK(!item || spared(shard, &entry, item, 0));
+		looks += item != NULL;
+	}
 }
 
 void

@@ -78,7 +78,7 @@ full_bytes(const struct shard *shard)
 	uint64_t bytes = shard->budget_bytes - shard->budget_bytes / 32;
 	uint64_t fixed = SLOTS_BYTES + (shard->staged ? staged_bytes(shard->staged) : 0);
 
-	return shard->growth.is_loading && fixed < bytes ? bytes - fixed : bytes;
+	return shard->is_loading && fixed < bytes ? bytes - fixed : bytes;
 }
 
 /* The size of the level before the last one. */
@@ -88,7 +88,7 @@ buckets_before(const struct shard *shard, uint64_t last, uint64_t item_cost)
 	uint64_t bytes = full_bytes(shard) - full_bytes(shard) / 16, last_bytes = last * BUCKET_COST;
 	uint64_t fitting = buckets_for(bytes > last_bytes ? bytes - last_bytes : 0, item_cost, SIZING_LOAD_MAX_PERCENT);
 
-	return shard->growth.is_loading && fitting < last * 2 / 3 ? fitting : last * 2 / 3;
+	return shard->is_loading && fitting < last * 2 / 3 ? fitting : last * 2 / 3;
 }
 
 /* Divides the size for a full budget by 3/2 as often as possible. */
@@ -295,7 +295,7 @@ growth_on_insert(struct shard *shard, const struct now *now)
 		growth->next_buckets = choose_buckets(shard);
 		growth->stage = GROWTH_PREPARE;
 	}
-	while (growth->is_loading && take_step(shard, now))
+	while (shard->is_loading && take_step(shard, now))
 		;
 	if (is_urgent(shard) || ++growth->insertions % INSERTIONS_PER_STEP == 0)
 		take_step(shard, now);

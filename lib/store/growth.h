@@ -9,7 +9,7 @@
  *   5. RELEASE: the old level's pages go back to the system, and only then to the budget.
  *   Levels grow by about half, and are chosen so that the last one fits a full budget of items of the present mean
  *   size. So the last growth happens while there is still room for two levels.
- * Loading (shard_load): a running node refills what a growth has evicted, but a load has no more items. So a load runs
+ * Loading (load.h): a running node refills what a growth has evicted, but a load has no more items. So a load runs
  *   all stages at once, and keeps the last level but one small enough for both to fit beside the items.
  * Threads: the owner.
  * Invariants: 1. A key only moves to a higher position, so a walk never misses it. It may see it twice, which
@@ -34,7 +34,6 @@ struct growth {
 	uint32_t cursor;        /* MOVE, RELEASE: a position; QUEUES: shard.queue_rounds at first; EXPIRY: a bucket */
 	uint32_t insertions;
 	uint8_t stage;          /* enum growth_stage */
-	bool is_loading;
 	uint64_t charged_bytes; /* PREPARE: what the next level costs so far */
 	uint64_t held_until_ns;
 };

@@ -54,6 +54,18 @@ wake(void)
 		syscall(SYS_futex, &grace.asleep, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
 }
 
+/* Periods of two threads may end in either order. The one that began later covers both. */
+void
+reclaim_wait(void)
+{
+	uint64_t period = atomic_fetch_add(&grace.begun, 1) + 1, seen = 0;
+
+	synchronize_rcu();
+	RACE_ACQUIRE(&grace);
+	while (seen < period && !atomic_compare_exchange_weak(&grace.completed, &seen, period))
+		;
+}
+
 static void *
 grace_main(void *unused)
 {
@@ -64,11 +76,7 @@ grace_main(void *unused)
 	while (!atomic_load(&grace.stop)) {
 		sleep_until_wanted();
 		while (!atomic_load(&grace.stop) && !nothing_to_do()) {
-			uint64_t period = atomic_fetch_add(&grace.begun, 1) + 1;
-
-			synchronize_rcu();
-			RACE_ACQUIRE(&grace);
-			atomic_store(&grace.completed, period);
+			reclaim_wait();
 			nanosleep(&pause, NULL);
 		}
 	}

@@ -30,5 +30,7 @@ void reclaim_online(void) ON_WORKER;     /* after it */
  */
 uint64_t reclaim_stamp(void);
 uint64_t reclaim_completed(void);
+/* Returns when all stamps so far have passed. The caller holds nothing. Without other readers that takes no time. */
+void reclaim_wait(void);
 
 #endif

@@ -116,19 +116,33 @@ s3fifo_entry_of(uint32_t record, bool in_main)
 }
 
 bool
+s3fifo_peek(struct s3fifo *queue, bool in_main, struct s3fifo_entry *entry)
+{
+	struct chain *chain = in_main ? &queue->main : &queue->small;
+
+	if (chain->count == 0)
+		return false;
+	*entry = s3fifo_entry_of(*chain_peek(&queue->pool, chain), in_main);
+	return true;
+}
+
+void
+s3fifo_drop(struct s3fifo *queue, bool in_main)
+{
+	chain_drop(&queue->pool, in_main ? &queue->main : &queue->small);
+}
+
+bool
 s3fifo_next(struct s3fifo *queue, struct s3fifo_entry *entry)
 {
 	uint64_t bytes = queue->small_bytes + queue->main_bytes;
 	bool in_main = queue->small_bytes * 100 < bytes * SMALL_PERCENT;
-	struct chain *chain;
 
 	if ((in_main ? &queue->main : &queue->small)->count == 0)
 		in_main = !in_main;
-	chain = in_main ? &queue->main : &queue->small;
-	if (chain->count == 0)
+	if (!s3fifo_peek(queue, in_main, entry))
 		return false;
-	*entry = s3fifo_entry_of(*chain_peek(&queue->pool, chain), in_main);
-	chain_drop(&queue->pool, chain);
+	s3fifo_drop(queue, in_main);
 	return true;
 }
 

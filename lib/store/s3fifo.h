@@ -69,6 +69,9 @@ void s3fifo_resize(struct s3fifo *queue, uint8_t mark, uint64_t old_bytes, uint6
 
 /* Takes the entry whose turn it is out of its queue; false when there is none. */
 bool s3fifo_next(struct s3fifo *queue, struct s3fifo_entry *entry);
+/* The first entry of one queue, which stays there until s3fifo_drop(); false when there is none. */
+bool s3fifo_peek(struct s3fifo *queue, bool in_main, struct s3fifo_entry *entry);
+void s3fifo_drop(struct s3fifo *queue, bool in_main);
 /*
  * Decides over the live item of an entry from s3fifo_next. True: evict it (the
  * caller then removes it). False: it stays, in the main queue, with *mark and *freq.

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "store/evicted.h"
 #include "store/flush.h"
 #include "store/heat.h"
 #include "store/reclaim.h"
@@ -116,6 +117,7 @@ shard_deinit(struct shard *shard)
 		keymap_destroy(shard->map);
 	staged_destroy(shard->staged);
 	free(shard->events);
+	free(shard->evicted);
 	slots_deinit(&shard->slots);
 	taken_deinit(&shard->spared);
 	taken_deinit(&shard->shown);
@@ -220,10 +222,15 @@ follow_demand(struct shard *shard, const struct now *now)
 	demand->period = completed;
 }
 
-void
-shard_load(struct shard *shard, bool begins)
+bool
+shard_is_overfull(const struct shard *shard)
 {
-	shard->growth.is_loading = begins;
+	return short_of(shard, 0);
+}
+
+void
+shard_forget_demand(struct shard *shard)
+{
 	shard->demand.from = shard->demand.taken;
 	shard->demand.large = 0;
 }
@@ -330,7 +337,8 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
 		retire_free(shard, SHARD_EVICT_MAX);
 	/* The reserve is a quarter at most (short_of): while more than that is free, there is room. */
 	if (arena_active(shard->arena) + rounded > limit - limit / 4) {
-		make_room(shard, now, rounded, SHARD_EVICT_MAX);
+		if (!shard->is_loading)
+			make_room(shard, now, rounded, SHARD_EVICT_MAX);
 		if (arena_active(shard->arena) + rounded > limit)
 			return refuse(shard, now, rounded);
 	}
@@ -665,16 +673,22 @@ shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot)
 	shard_prefetch_staged(shard, digest);
 }
 
+static ON_WORKER bool
+refuse_copy(struct shard *shard, const struct store_copy *copy)
+{
+	shard_apply_delete(shard, copy->key, copy->digest, copy->version);
+	evicted_count_missed(shard);
+	return false;
+}
+
 bool
 shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy)
 {
 	struct item *item;
 	uint32_t position;
 
-	if (take_for_copy(shard, now, copy, &item) != STORE_OK) {
-		shard_apply_delete(shard, copy->key, copy->digest, copy->version);
-		return false;
-	}
+	if (take_for_copy(shard, now, copy, &item) != STORE_OK)
+		return refuse_copy(shard, copy);
 	if (copy->value.len > 0)
 		memcpy(item_value_room(item), copy->value.data, copy->value.len);
 	item_set_client_flags(item, copy->client_flags);
@@ -683,12 +697,12 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 	item_set_state(item, copy->state & ITEM_STATES);
 	item->version = version_of(shard, now, copy);
 	shard_follow(shard, item->version);
-	make_place(shard, now);
 	forget_staged(shard, copy->key, copy->digest);
+	if (shard->items < shard->items_limit || !staged_find(shard, copy->digest, copy->key, &position))
+		make_place(shard, now);
 	if (!put_unstaged(shard, item, copy->digest, copy->heat, &position)) {
 		shard_give(shard, item);
-		shard_apply_delete(shard, copy->key, copy->digest, copy->version);
-		return false;
+		return refuse_copy(shard, copy);
 	}
 	if (copy->expiry_ms != 0)
 		expiry_put(&shard->expiry, position, copy->expiry_ms, now->wall_ms);

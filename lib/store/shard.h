@@ -62,6 +62,7 @@ struct shard {
 	bool extra_all;   /* as in store_config */
 	struct staged *staged; /* memory for staged writes, or NULL (staged.h) */
 	struct event_ring *events; /* keys that have changed */
+	struct evicted *evicted;   /* NULL: there is no log (evicted.h) */
 
 	/* owner */
 	struct version_clock clock __attribute__((aligned(64)));
@@ -101,6 +102,7 @@ struct shard {
 	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
 	uint32_t queue_rounds; /* how many sweeps of a whole queue have ended */
+	bool is_loading;       /* load.c makes the room */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
 
@@ -146,6 +148,10 @@ struct item *shard_take_name(struct shard *shard, struct view key);
 
 /* Evicts one item, an expired one first. Returns the work done, in ordinary evictions; 0 if there is no item. */
 uint32_t evict(struct shard *shard, const struct now *now);
+/* An item of this version was evicted from one of the queues. Spares those that eviction must have passed before. */
+void evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version);
+/* Whether the tick would evict. */
+bool shard_is_overfull(const struct shard *shard);
 /* Looks at up to `limit` positions whose time has come; returns how many items it took back. */
 uint32_t evict_expired(struct shard *shard, const struct now *now, uint32_t limit);
 /* Takes flushed and forgotten expired items back, `limit` positions a call, when there may be any. */

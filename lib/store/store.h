@@ -129,11 +129,8 @@ uint64_t shard_room(const struct shard *shard);
  * that can wait asks again in the next round.
  */
 bool shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes) MUST_USE ON_WORKER;
-/*
- * Owner. Begins or ends a part of a bulk load, during which nobody is served. The load waits for room, so its rate does
- * not raise the reserve that eviction keeps for SETs. The table grows at once, and early enough to evict nothing.
- */
-void shard_load(struct shard *shard, bool begins) ON_WORKER;
+/* Owner, after a part of a bulk load. Its rate is not to raise the reserve that eviction keeps for SETs. */
+void shard_forget_demand(struct shard *shard) ON_WORKER;
 /* Owner. Gives an unpublished item back. */
 void shard_give(struct shard *shard, struct item *item) ON_WORKER;
 

@@ -91,3 +91,13 @@ reclaim_completed(void)
 	}
 	return oldest;
 }
+
+void
+reclaim_wait(void)
+{
+	const uint64_t stamp = reclaim_stamp();
+
+	if (me >= 0)
+		reclaim_quiescent();
+	CHECK(reclaim_completed() > stamp); /* no test waits for another reader */
+}

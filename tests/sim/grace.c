@@ -2,13 +2,14 @@
 
 #include <stddef.h>
 
+#include "base/check.h"
 #include "base/now.h"
 #include "store/reclaim.h"
 
 #define LOOK_NS (200 * NS_PER_US)
 
 static uint64_t next_stamp = 1;
-static const struct grace *current;
+static struct grace *current;
 
 uint64_t
 reclaim_stamp(void)
@@ -23,7 +24,15 @@ reclaim_completed(void)
 }
 
 void
-grace_enter(const struct grace *grace)
+reclaim_wait(void)
+{
+	for (uint32_t i = 0; i < WORKER_MAX; i++)
+		CHECK(current->seen[i] == 0);
+	current->completed = next_stamp;
+}
+
+void
+grace_enter(struct grace *grace)
 {
 	current = grace;
 }

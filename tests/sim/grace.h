@@ -19,7 +19,7 @@ struct grace {
 };
 
 /* Selects the process that reclaim_completed() reports on. With NULL, no grace period ends. */
-void grace_enter(const struct grace *grace);
+void grace_enter(struct grace *grace);
 /* Records that the reader is awake and holds no references. */
 void grace_quiescent(struct grace *grace, uint32_t reader);
 /* Ends the grace periods that all readers have passed, if an update is due. */

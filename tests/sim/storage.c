@@ -1,10 +1,10 @@
 #include "tests/sim/storage.h"
 
 #include "log/manifest.h"
-#include "serve/load.h"
+#include "log/replay.h"
 #include "serve/repl_job.h"
 
-enum { TICK_STEPS = 64, STEPS_MAX = 100000, PAGE_BYTES = 2048 };
+enum { STEPS_MAX = 100000, PAGE_BYTES = 2048 };
 
 /* --- the disk --------------------------------------------------------------------------------- */
 
@@ -147,37 +147,19 @@ storage_connect(struct storage *storage, struct node_logic_config *logic)
 	logic->votes = &storage->process.votes;
 }
 
-static void
-load_block(const struct log_startup *startup, struct workers *workers, const struct log_block *block, struct now now)
-{
-	for (uint32_t w = 0; w < workers->count; w++) {
-		struct serve_load load = { .changes = block->body,
-			.cleared = startup->has_cleared ? &startup->cleared : NULL,
-			.expiries_passed = block->number < startup->reader.manifest.expired_below };
-
-		for (uint32_t steps = 0; !serve_load(workers->at[w]->s.serve, &now, &load); steps++) {
-			CHECK(steps < STEPS_MAX);
-			workers->grace.next_ns = 0;
-			grace_advance(&workers->grace, now.mono_ns);
-			serve_tick(workers->at[w]->s.serve, &now, TICK_STEPS);
-		}
-	}
-}
-
 void
 storage_load(struct storage *storage, struct workers *workers, struct now now)
 {
 	struct storage_process *process = &storage->process;
 	struct log_reader *reader = &process->startup.reader;
-	enum log_read found = LOG_READ_END;
-	struct log_block block;
+	struct log_replay replay = { .startup = &process->startup, .store = workers->store, .now = now };
+	enum log_read found;
 	struct error error;
 
-	if (reader->manifest.first.segment != 0) {
-		store_restore_flush(workers->store, reader->stamp.flush);
-		while ((found = log_startup_next(&process->startup, &block, &error)) == LOG_READ_BLOCK)
-			load_block(&process->startup, workers, &block, now);
-	}
+	for (uint32_t w = 0; w < workers->count; w++)
+		replay.serves[w] = workers->at[w]->s.serve;
+	while ((found = log_replay_step(&replay, &error)) == LOG_READ_BLOCK)
+		continue;
 	CHECK(found == LOG_READ_END);
 	log_startup_grade(&process->startup, storage->written, storage->config.mutation);
 	log_reader_close(reader);

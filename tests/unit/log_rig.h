@@ -7,8 +7,7 @@
 #include "tests/unit/stream_rig.h"
 
 #include "log/recorder.h"
-#include "log/startup.h"
-#include "serve/load.h"
+#include "log/replay.h"
 #include "serve/repl_job.h"
 #include "tests/support/sim_disk.h"
 
@@ -74,20 +73,13 @@ node_kill(void)
 static inline bool
 node_load(void)
 {
-	struct log_reader *reader = &node.startup.reader;
-	struct log_block block;
+	struct log_replay replay = { .startup = &node.startup, .store = rig.store, .now = rig.now };
 	enum log_read found;
 
-	store_restore_flush(rig.store, reader->stamp.flush);
-	while ((found = log_next(reader, &block, &node.error)) == LOG_READ_BLOCK)
-		for (uint32_t w = 0; w < rig.worker_count; w++) {
-			struct serve_load load = { .changes = block.body,
-				.expiries_passed = block.number < reader->manifest.expired_below };
-
-			while (!serve_load(rig.workers[w]->s.serve, &rig.now, &load))
-				rig_poll(w);
-			reclaim_quiescent();
-		}
+	for (uint32_t w = 0; w < rig.worker_count; w++)
+		replay.serves[w] = rig.workers[w]->s.serve;
+	while ((found = log_replay_step(&replay, &node.error)) == LOG_READ_BLOCK)
+		continue;
 	return found == LOG_READ_END;
 }
 

@@ -47,6 +47,8 @@ print_record_json(const struct log_reader *reader, const struct log_block *block
 		json_set_text(object, "version", "%llu", (unsigned long long)change->version);
 		json_set_number(object, "expires_ms", date_of(&reader->stamp, change->expiry_ms));
 		json_object_set_new(object, "flushed", json_boolean(is_flushed(reader, change)));
+	} else if (change_is_eviction(change)) {
+		json_object_set_new(object, "evicted", json_true());
 	}
 	json_print(object);
 }
@@ -61,7 +63,8 @@ print_record(const struct log_reader *reader, const struct log_block *block, con
 		    change->value.len, format_date(date_of(&reader->stamp, change->expiry_ms), date),
 		    is_flushed(reader, change) ? ", flushed" : "");
 	else
-		printf("%llu\tdelete\t%s\n", (unsigned long long)block->number, key);
+		printf("%llu\tdelete\t%s%s\n", (unsigned long long)block->number, key,
+		    change_is_eviction(change) ? "\tevicted" : "");
 	free(key);
 }
 

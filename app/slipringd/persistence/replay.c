@@ -4,58 +4,20 @@
 #include <time.h>
 
 #include "base/mutation.h"
+#include "log/replay.h"
 #include "proto/persistence.h"
-#include "serve/load.h"
 #include "serve/state.h"
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
 
-enum {
-	PROGRESS_MS = 2000,
-	ROOM_PAUSE_NS = 50 * 1000, /* evicted items are free after a grace period */
-	EVICTION_WAIT_MS = 1000,   /* an item is left out if eviction frees no memory for it in this time */
-	TICK_STEPS = 64,
-	TICK_BYTES = 64 << 10,     /* of records between two ticks */
-};
+enum { PROGRESS_MS = 2000 };
 
 struct replay {
-	const struct log_startup *startup;
-	struct log_reader *reader;
-	struct worker *const *workers;
-	uint32_t worker_count;
+	struct log_replay log;
 	struct persistence_state *state;
-	struct now now; /* wall_ms stands still, so that no delayed flush takes effect halfway */
-	uint64_t bytes, ticked_bytes, total_bytes, begun_ms, report_ms;
+	uint64_t total_bytes, begun_ms, report_ms;
 };
-
-static ON_WORKER void
-tick(struct replay *replay, uint32_t worker)
-{
-	struct now now;
-
-	io_now(&now);
-	replay->now.mono_ns = now.mono_ns;
-	serve_tick(replay->workers[worker]->serve, &replay->now, TICK_STEPS);
-}
-
-static ON_WORKER void
-load_block(struct replay *replay, uint32_t worker, const struct log_block *block)
-{
-	struct serve_load load = { .changes = block->body,
-		.cleared = replay->startup->has_cleared ? &replay->startup->cleared : NULL,
-		.expiries_passed = block->number < replay->reader->manifest.expired_below };
-	uint64_t stuck_ms = 0;
-
-	for (uint32_t left = load.changes.len; !serve_load(replay->workers[worker]->serve, &replay->now, &load);) {
-		if (stuck_ms == 0 || load.changes.len != left || load.cleared)
-			stuck_ms = clock_ms();
-		left = load.changes.len;
-		load.impatient = clock_ms() - stuck_ms >= EVICTION_WAIT_MS;
-		tick(replay, worker);
-		nanosleep(&(struct timespec){ .tv_nsec = ROOM_PAUSE_NS }, NULL);
-	}
-}
 
 static bool
 is_asked_to_stop(void)
@@ -68,10 +30,10 @@ is_asked_to_stop(void)
 static void
 report_progress(struct replay *replay)
 {
-	unsigned long long percent = replay->total_bytes ? 100 * replay->bytes / replay->total_bytes : 0;
+	unsigned long long percent = replay->total_bytes ? 100 * replay->log.bytes / replay->total_bytes : 0;
 
 	replay->state->load_bytes = replay->total_bytes;
-	replay->state->loaded_bytes = replay->bytes;
+	replay->state->loaded_bytes = replay->log.bytes;
 	if (clock_ms() < replay->report_ms)
 		return;
 	replay->report_ms = clock_ms() + PROGRESS_MS;
@@ -104,8 +66,8 @@ report_result(const struct replay *replay, struct store *store)
 		log_warn("persistence: %llu items of the log did not fit into %.0f MB and were dropped; a higher "
 		    "`memory` keeps more", (unsigned long long)(stats.evictions + stats.refused_memory),
 		    (double)stats.budget_bytes / 1e6);
-	if (!replay->startup->slots && !(replay->reader->manifest.flags & LOG_STOPPED))
-		warn_of_crash(replay->reader);
+	if (!replay->log.startup->slots && !(replay->log.startup->reader.manifest.flags & LOG_STOPPED))
+		warn_of_crash(&replay->log.startup->reader);
 }
 
 void
@@ -128,11 +90,8 @@ enum status
 replay_log(struct log_startup *startup, struct store *store, struct worker *const *workers, struct error *error)
 {
 	struct log_reader *reader = &startup->reader;
-	struct replay replay = { .startup = startup, .reader = reader, .workers = workers,
-		.worker_count = store_shard_count(store),
-		.begun_ms = clock_ms(), .report_ms = clock_ms() + PROGRESS_MS,
-		.state = workers[0]->serve->config.persistence };
-	struct log_block block;
+	struct replay replay = { .log = { .startup = startup, .store = store }, .begun_ms = clock_ms(),
+		.report_ms = clock_ms() + PROGRESS_MS, .state = workers[0]->serve->config.persistence };
 	enum log_read found;
 
 	if (reader->manifest.first.segment == 0)
@@ -140,17 +99,10 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 	if (log_size(reader->disk, &reader->manifest, &replay.total_bytes, error) != STATUS_OK)
 		return error->status;
 	role_worker_begin();
-	io_now(&replay.now);
-	store_restore_flush(store, reader->stamp.flush);
-	while ((found = log_startup_next(startup, &block, error)) == LOG_READ_BLOCK) {
-		for (uint32_t w = 0; w < replay.worker_count; w++)
-			load_block(&replay, w, &block);
-		replay.bytes += LOG_HEADER_LEN + block.body.len;
-		if (replay.bytes - replay.ticked_bytes < TICK_BYTES)
-			continue;
-		replay.ticked_bytes = replay.bytes;
-		for (uint32_t w = 0; w < replay.worker_count; w++)
-			tick(&replay, w);
+	io_now(&replay.log.now);
+	for (uint32_t w = 0; w < store_shard_count(store); w++)
+		replay.log.serves[w] = workers[w]->serve;
+	while ((found = log_replay_step(&replay.log, error)) == LOG_READ_BLOCK) {
 		report_progress(&replay);
 		if (is_asked_to_stop())
 			return error_set(error, STATUS_UNAVAILABLE, "stopped while loading; the data is unchanged");

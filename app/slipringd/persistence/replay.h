@@ -1,5 +1,5 @@
 /*
- * replay.h - loads a log into the shards of workers that do not run yet, and reports its progress.
+ * replay.h - runs the replay of the log (log/replay.h), and reports its progress and its result.
  *
  * Threads: main, as the owner of all shards. Nobody else reads them, so it is no RCU reader.
  */

@@ -11,6 +11,7 @@
  *   24 u32 client flags   28 u16 key length   30 u8 heat of the item (store/heat.h), 0 if unknown   31 u8 0
  *   32 key, then the value
  * Some kinds use the fields differently:
+ *   DELETE       In a log, state CHANGE_SOURCE_EVICTED marks an eviction. Version and heat are the item's.
  *   FLUSH        Items below `version` are removed in all slots that the sender leads.
  *   FLUSH_SLOTS  The same in a set of slots. The key is their bitmap of 2048 bytes. A record with no slots ends a
  *                resync; its state is CHANGE_SOURCE_EVICTED if the sender may lack keys that others have.
@@ -55,6 +56,12 @@ static inline bool
 change_is_flush(const struct change *change)
 {
 	return change->kind == CHANGE_FLUSH || change_names_slots(change->kind);
+}
+
+static inline bool
+change_is_eviction(const struct change *change)
+{
+	return change->kind == CHANGE_DELETE && change->state == CHANGE_SOURCE_EVICTED;
 }
 
 /* The encoded length of a change. */

@@ -1,0 +1,51 @@
+#include "log/replay.h"
+
+#include "serve/load.h"
+#include "store/load.h"
+
+enum { STEP_BYTES = 64 << 10 };
+
+static ON_WORKER void
+begin(struct log_replay *replay)
+{
+	store_restore_flush(replay->store, replay->startup->reader.stamp.flush);
+	for (uint32_t w = 0; w < store_shard_count(replay->store); w++)
+		shard_load_begin(store_shard(replay->store, w));
+}
+
+static ON_WORKER void
+load_block(struct log_replay *replay, const struct log_block *block)
+{
+	const struct log_startup *startup = replay->startup;
+
+	for (uint32_t w = 0; w < store_shard_count(replay->store); w++) {
+		struct serve_load load = { .changes = block->body,
+			.cleared = startup->has_cleared ? &startup->cleared : NULL,
+			.expiries_passed = block->number < startup->reader.manifest.expired_below };
+
+		while (!serve_load(replay->serves[w], &replay->now, &load))
+			shard_load_room(store_shard(replay->store, w), &replay->now, 0); /* frees what is cleared */
+	}
+	replay->bytes += LOG_HEADER_LEN + block->body.len;
+}
+
+enum log_read
+log_replay_step(struct log_replay *replay, struct error *error)
+{
+	const uint64_t until = replay->bytes + STEP_BYTES;
+	struct log_block block;
+	enum log_read found;
+
+	if (replay->startup->reader.manifest.first.segment == 0)
+		return LOG_READ_END;
+	if (replay->bytes == 0)
+		begin(replay);
+	while ((found = log_startup_next(replay->startup, &block, error)) == LOG_READ_BLOCK) {
+		load_block(replay, &block);
+		if (replay->bytes >= until)
+			return found;
+	}
+	for (uint32_t w = 0; w < store_shard_count(replay->store); w++)
+		shard_load_end(store_shard(replay->store, w), &replay->now);
+	return found;
+}

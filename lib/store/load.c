@@ -1,0 +1,126 @@
+#include "store/load.h"
+
+#include "store/heat.h"
+#include "store/reclaim.h"
+#include "store/staged.h"
+
+enum {
+	RETIRED_MAX = 1024,
+	/* divisors of the arena's limit */
+	BATCH_PART = 512,  /* so much is retired or evicted before it is freed */
+	GAIN_PART = 128,   /* so many free blocks are worth a pass of defragmentation */
+	GROWTH_PART = 128, /* the largest step of a table's growth */
+	RESERVE_PART = 64, /* a serving shard keeps this much shard_room() */
+};
+
+static void
+free_retired(struct shard *shard)
+{
+	retire_stamp(&shard->retired);
+	keymap_tick(shard->map, UINT32_MAX); /* it stamps the positions of removed keys */
+	reclaim_wait();
+	retire_free(shard, UINT32_MAX);
+	keymap_tick(shard->map, UINT32_MAX);
+	shard_count_tables(shard);
+}
+
+static void
+remove_flushed(struct shard *shard, const struct now *now)
+{
+	if (shard->swept.fence == fence_raised(shard->fence))
+		return;
+	do {
+		evict_swept(shard, now, RETIRED_MAX);
+		free_retired(shard);
+	} while (shard->sweep_position > 0);
+}
+
+/* Returns false if it is not worth trying. */
+static bool
+defragment(struct shard *shard)
+{
+	const uint64_t gain = shard_arena_limit(shard) / GAIN_PART, active = arena_active(shard->arena);
+
+	if (!defrag_begin(shard, gain))
+		return false;
+	while (shard->defrag.stage != DEFRAG_IDLE) {
+		defrag_tick(shard, RETIRED_MAX);
+		free_retired(shard);
+	}
+	if (arena_active(shard->arena) + gain / 2 < active)
+		shard->defrag.left_bytes = 0; /* the next pass drains other addresses, and may gain as much */
+	return true;
+}
+
+/* Returns false if there is no item. */
+static bool
+evict_batch(struct shard *shard, const struct now *now)
+{
+	const uint64_t items = shard->items;
+
+	while (shard->items > 0 && shard->retired.bytes <= shard_arena_limit(shard) / BATCH_PART &&
+	    shard->retired.chain.count < RETIRED_MAX)
+		evict(shard, now);
+	free_retired(shard);
+	return items > 0;
+}
+
+static void
+make_room(struct shard *shard, const struct now *now, uint64_t bytes)
+{
+	free_retired(shard);
+	remove_flushed(shard, now);
+	while (shard_room(shard) < bytes) {
+		const uint64_t limit = shard_arena_limit(shard);
+		const bool items_fit = shard->item_bytes + arena_overhead(shard->arena) <= limit - limit / 32;
+
+		arena_flush(shard->arena);
+		if (shard_room(shard) < bytes && !(items_fit && defragment(shard)) && !evict_batch(shard, now))
+			return;
+	}
+}
+
+void
+shard_load_begin(struct shard *shard)
+{
+	shard->is_loading = true;
+}
+
+void
+shard_load_room(struct shard *shard, const struct now *now, uint64_t bytes)
+{
+	const uint64_t limit = shard_arena_limit(shard);
+
+	if (shard->retired.chain.count >= RETIRED_MAX || shard->retired.bytes > limit / BATCH_PART)
+		free_retired(shard);
+	else if (shard->total_items % RETIRED_MAX == 0)
+		shard_count_tables(shard);
+	if (shard->items >= (shard->growth.due_at ? shard->growth.due_at : shard->items_limit))
+		remove_flushed(shard, now);
+	if (shard->growth.stage == GROWTH_PREPARE)
+		bytes += limit / GROWTH_PART;
+	if (shard_room(shard) < bytes && bytes < limit - limit / 32)
+		make_room(shard, now, bytes);
+}
+
+void
+shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64_t digest)
+{
+	uint32_t position;
+	const struct item *item = staged_find(shard, digest, eviction->key, &position);
+
+	evict_pass_survivors(shard, eviction->heat & HEAT_MAIN, eviction->version);
+	if (item && !(eviction->heat & HEAT_MAIN))
+		ghost_put(&shard->queue.ghost, digest, item_bytes(item));
+}
+
+void
+shard_load_end(struct shard *shard, const struct now *now)
+{
+	make_room(shard, now, shard_arena_limit(shard) / RESERVE_PART + 1);
+	shard_forget_demand(shard);
+	shard->is_loading = false;
+	while (shard->items > 0 && shard_is_overfull(shard))
+		evict(shard, now);
+	free_retired(shard);
+}

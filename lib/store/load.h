@@ -1,0 +1,21 @@
+/*
+ * load.h - fills a shard from a log before the node serves, so that what has fitted fits again.
+ *
+ * Purpose: a serving shard evicts early, because writes cannot wait. A load can wait, and nobody replaces what it
+ *   evicts. So it first frees retired and flushed items, and defragments. The table grows at once (growth.h).
+ * Threads: the owner. The store has no other reader.
+ */
+#ifndef STORE_LOAD_H
+#define STORE_LOAD_H
+
+#include "store/evicted.h"
+
+void shard_load_begin(struct shard *shard) ON_WORKER;
+/* Makes room for an item of this size, unless the shard is too small for it. */
+void shard_load_room(struct shard *shard, const struct now *now, uint64_t bytes) ON_WORKER;
+/* Gives the eviction queues the order that they had after this eviction. Call it before the key is removed. */
+void shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64_t digest) ON_WORKER;
+/* Leaves the reserve that a serving shard needs. */
+void shard_load_end(struct shard *shard, const struct now *now) ON_WORKER;
+
+#endif
