@@ -229,21 +229,45 @@ create_workers(struct node *node, struct error *error)
 	return STATUS_OK;
 }
 
+static ON_MAIN enum status
+launch_workers(struct node *node, int (*main)(void *worker), struct error *error)
+{
+	for (; node->launched < node->config.io.worker_count; node->launched++)
+		if (io_launch(node->launched, main, node->workers[node->launched]) != STATUS_OK)
+			return error_set(error, STATUS_UNAVAILABLE, "lcore of worker %u is busy", node->launched);
+	return STATUS_OK;
+}
+
+static ON_MAIN void
+join_workers(struct node *node)
+{
+	for (uint32_t i = 0; i < node->launched; i++)
+		worker_stop(node->workers[i]);
+	for (uint32_t i = 0; i < node->launched; i++)
+		io_join(i);
+	node->launched = 0;
+}
+
+/* Clients are refused meanwhile. A request that waited would be executed after its client has given up. */
+static ON_MAIN enum status
+load_data(struct node *node, struct error *error)
+{
+	if (node->core && persistence_start_votes(node->config.persistence, node->config.core.floor_file,
+	    peer_io_bell(node->peer_io), error) != STATUS_OK)
+		return error->status;
+	if ((io_has_card(&node->config.io) && launch_workers(node, worker_refuse, error) != STATUS_OK) ||
+	    persistence_start(node->config.persistence, node->store, node->workers, error) != STATUS_OK)
+		return error->status;
+	join_workers(node);
+	return sock_listeners_begin(&node->config.sockets, error);
+}
+
 enum status
 node_launch(struct node *node, struct error *error)
 {
-	uint32_t count = node->config.io.worker_count;
-
-	if (node->core && node->config.persistence && persistence_start_votes(node->config.persistence,
-	    node->config.core.floor_file, peer_io_bell(node->peer_io), error) != STATUS_OK)
+	if ((node->config.persistence ? load_data(node, error) : persistence_outdate(node->config.data_dir, error)) !=
+	    STATUS_OK || launch_workers(node, worker_main, error) != STATUS_OK)
 		return error->status;
-	if ((node->config.persistence ? persistence_start(node->config.persistence, node->store, node->workers, error) :
-	    persistence_outdate(node->config.data_dir, error)) != STATUS_OK)
-		return error->status;
-	for (; node->launched < count; node->launched++)
-		if (io_launch(node->launched, worker_main, node->workers[node->launched]) != STATUS_OK)
-			return error_set(error, STATUS_UNAVAILABLE, "lcore of worker %u is busy",
-			    node->launched);
 	return node->core ? core_start(node->core, error) : STATUS_OK;
 }
 
@@ -306,6 +330,7 @@ static ON_MAIN enum status
 start(struct node *node, struct error *error)
 {
 	if (node->config.sockets.count > 0) {
+		node->config.sockets.is_deferred = node->config.persistence != NULL;
 		node->sockets = sockets_open(&node->config.sockets, node->config.io.worker_count, error);
 		if (!node->sockets)
 			return error->status;
@@ -366,10 +391,7 @@ node_create(const struct node_config *config, struct error *error)
 static ON_MAIN void
 stop_workers(struct node *node)
 {
-	for (uint32_t i = 0; i < node->launched; i++)
-		worker_stop(node->workers[i]);
-	for (uint32_t i = 0; i < node->launched; i++)
-		io_join(i);
+	join_workers(node);
 	if (node->config.persistence)
 		persistence_stop(node->config.persistence);
 	for (uint32_t i = 0; i < WORKER_MAX; i++)

@@ -34,8 +34,14 @@ net_init(struct net *net, const struct net_config *config, struct counters *coun
 	net->counters = counters;
 	net->echo = pace_of(config->echoes_per_s, NET_ECHO_RATE, NET_ECHO_BURST);
 	net->unreachable = pace_of(config->unreachables_per_s, NET_UNREACHABLE_RATE, NET_UNREACHABLE_BURST);
-	for (uint32_t i = 0; i < config->port_count; i++)
-		net->services[config->ports[i].port] = config->ports[i].service;
+	net_open_ports(net, true);
+}
+
+void
+net_open_ports(struct net *net, bool are_open)
+{
+	for (uint32_t i = 0; i < net->config.port_count; i++)
+		net->services[net->config.ports[i].port] = are_open ? net->config.ports[i].service : SERVICE_NONE;
 }
 
 void

@@ -119,6 +119,8 @@ struct net {
 
 /* counters: the worker's; must outlive net. */
 void net_init(struct net *net, const struct net_config *config, struct counters *counters);
+/* Closes all UDP ports, or opens them again. */
+void net_open_ports(struct net *net, bool are_open);
 
 /* The link-local address of a MAC (RFC 4291 appendix A, RFC 4862 5.3). */
 void net_link_local(const uint8_t mac[6], uint8_t ip[16]);

@@ -35,17 +35,15 @@ set_udp_options(const struct sock_listener *listener)
 
 /* These return false with errno set. */
 static bool
-bind_ip(struct sock_listener *listener)
+create_socket(struct sock_listener *listener)
 {
-	bool udp = listener->kind == SOCK_KIND_UDP;
+	bool udp = listener->kind == SOCK_KIND_UDP, is_ipv4 = endpoint_is_mapped(listener->ip);
 	int type = (udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC;
-	union sock_address address;
-	socklen_t len = sock_address_make(listener->ip, listener->port, &address);
 
-	listener->fd = socket(address.any.sa_family, type, 0);
+	listener->fd = socket(is_ipv4 ? AF_INET : AF_INET6, type, 0);
 	if (listener->fd < 0)
 		return false;
-	if (address.any.sa_family == AF_INET6)
+	if (!is_ipv4)
 		set_option(listener->fd, IPPROTO_IPV6, IPV6_V6ONLY, 1);
 	if (udp) {
 		set_udp_options(listener);
@@ -53,7 +51,16 @@ bind_ip(struct sock_listener *listener)
 		set_option(listener->fd, SOL_SOCKET, SO_REUSEADDR, 1);
 		set_option(listener->fd, IPPROTO_TCP, TCP_NODELAY, 1); /* connections inherit it */
 	}
-	return bind(listener->fd, &address.any, len) == 0 && (udp || listen(listener->fd, BACKLOG) == 0);
+	return true;
+}
+
+static bool
+bind_ip(const struct sock_listener *listener)
+{
+	union sock_address address;
+	socklen_t len = sock_address_make(listener->ip, listener->port, &address);
+
+	return bind(listener->fd, &address.any, len) == 0;
 }
 
 static bool
@@ -71,7 +78,20 @@ bind_path(struct sock_listener *listener)
 	mask = umask(UNIX_UMASK);
 	bound = bind(listener->fd, (const struct sockaddr *)&address, sizeof address) == 0;
 	umask(mask);
-	return bound && listen(listener->fd, BACKLOG) == 0;
+	return bound;
+}
+
+static bool
+open_listener(struct sock_listener *listener, bool is_deferred)
+{
+	if (!(listener->kind == SOCK_KIND_UNIX ? bind_path(listener) : create_socket(listener) && bind_ip(listener)))
+		return false;
+	if (listener->kind != SOCK_KIND_UDP)
+		return is_deferred || listen(listener->fd, BACKLOG) == 0;
+	if (!is_deferred)
+		return true;
+	close(listener->fd); /* it would queue datagrams, and has only shown that the port is free */
+	return create_socket(listener);
 }
 
 static bool
@@ -111,7 +131,7 @@ sock_listeners_open(struct sock_listeners *listeners, struct error *error)
 		struct sock_listener listener = listeners->list[i];
 		int failure;
 
-		if (listener.kind == SOCK_KIND_UNIX ? bind_path(&listener) : bind_ip(&listener)) {
+		if (open_listener(&listener, listeners->is_deferred)) {
 			listeners->list[listeners->count++] = listener;
 			continue;
 		}
@@ -123,6 +143,15 @@ sock_listeners_open(struct sock_listeners *listeners, struct error *error)
 		sock_listeners_close(listeners);
 		return explain_bind_failure(&listener, failure, error);
 	}
+	return STATUS_OK;
+}
+
+enum status
+sock_listeners_begin(const struct sock_listeners *listeners, struct error *error)
+{
+	for (const struct sock_listener *at = listeners->list; at < listeners->list + listeners->count; at++)
+		if (!(at->kind == SOCK_KIND_UDP ? bind_ip(at) : listen(at->fd, BACKLOG) == 0))
+			return explain_bind_failure(at, errno, error);
 	return STATUS_OK;
 }
 

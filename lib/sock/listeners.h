@@ -43,6 +43,7 @@ struct sock_listener {
 struct sock_listeners {
 	struct sock_listener list[SOCK_LISTENERS_MAX];
 	uint32_t count;
+	bool is_deferred; /* the kernel refuses connections and datagrams until sock_listeners_begin() */
 	/* Addresses at which wildcard UDP sockets were reached; endpoint.local counts them from 1. Only appended to. */
 	uint8_t locals[SOCK_LOCALS_MAX][16];
 	_Atomic uint32_t local_count;
@@ -51,6 +52,8 @@ struct sock_listeners {
 
 /* Binds all sockets of the list. A Unix socket's path must be free. After an error none is open. */
 enum status sock_listeners_open(struct sock_listeners *listeners, struct error *error) MUST_USE;
+/* Lets clients reach deferred sockets. They stay open after an error. */
+enum status sock_listeners_begin(const struct sock_listeners *listeners, struct error *error) MUST_USE;
 /* Closes one socket, and removes its path. Does nothing if it is closed. */
 void sock_listener_close(struct sock_listener *listener);
 void sock_listeners_close(struct sock_listeners *listeners);

@@ -98,6 +98,35 @@ card_segments_out(struct worker *w)
 	return n;
 }
 
+void
+transport_open_card(struct worker *w, bool is_open)
+{
+	io_now(&w->burst.now);
+	net_open_ports(&w->net, is_open);
+	if (w->tcp)
+		tcp_stop(w->tcp, w->burst.now.mono_ns, is_open ? TCP_SERVING : TCP_REFUSING);
+}
+
+uint32_t
+transport_refuse(struct worker *w)
+{
+	struct burst *b = &w->burst;
+	const uint32_t frames = port_rx(w->port, w->pkts, BURST_MAX, w->counters);
+
+	io_now(&b->now);
+	net_input(&w->net, b->now.mono_ns, w->pkts, frames, b->datagrams);
+	net_timers(&w->net, b->now.mono_ns, &b->spares);
+	if (w->tcp) {
+		for (uint32_t i = 0; i < w->net.segment_count; i++)
+			w->net.segments[i].hops = w->config.tcp.hops_max; /* no other worker has a connection either */
+		tcp_input(w->tcp, b->now.mono_ns, w->net.segments, w->net.segment_count);
+		tcp_timers(w->tcp, b->now.mono_ns);
+		card_segments_out(w);
+	}
+	card_transmit(w, frames);
+	return frames;
+}
+
 /* --- sockets ------------------------------------------------------------------------------------- */
 
 /* Beside a card, sockets get at most half of the room, so that neither can starve the other. */

@@ -24,6 +24,11 @@ uint32_t transport_send(struct worker *w) ON_WORKER;
 /* Sends the replies of a burst that consisted of mails only. */
 void transport_send_replies(struct worker *w) ON_WORKER;
 
+/* Closes the card's TCP and UDP ports, or opens them again. */
+void transport_open_card(struct worker *w, bool is_open) ON_WORKER;
+/* A whole round of a closed card. Returns how many packets were received. */
+uint32_t transport_refuse(struct worker *w) ON_WORKER;
+
 /* When a connection needs the worker next, even if nothing arrives; UINT64_MAX: never. */
 uint64_t transport_deadline(const struct worker *w) ON_WORKER;
 /* Sleeps until something arrives, there is mail, or the time is over. */

@@ -316,6 +316,22 @@ worker_main(void *argument)
 	return 0;
 }
 
+int
+worker_refuse(void *argument)
+{
+	struct worker *w = argument;
+
+	role_worker_begin();
+	transport_acquire(w);
+	transport_open_card(w, false);
+	while (!atomic_exchange(&w->stop, false))
+		if (transport_refuse(w) == 0)
+			io_wait(NULL, w->mailbox, 1);
+	transport_open_card(w, true);
+	transport_release(w);
+	return 0;
+}
+
 static bool
 take_burst(struct burst *b)
 {

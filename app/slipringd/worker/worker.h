@@ -114,6 +114,8 @@ void worker_connect_log(struct worker *worker, struct mailbox *log);
 void worker_connect_guest(struct worker *worker, const struct worker_guest *guest);
 void worker_destroy(struct worker *worker) ON_MAIN;
 int worker_main(void *argument); /* returns 0 after worker_stop */
+/* May run before that, until worker_stop: the card refuses clients. It does not touch the store. */
+int worker_refuse(void *argument);
 void worker_stop(struct worker *worker);
 /*
  * A node that stops ends its connections first: tcp_stop(), round by round. Any thread. False: the worker has not
