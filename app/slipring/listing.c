@@ -4,7 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PATH_SIZE = 2048, STALL_PAUSE_US = 20000, STALL_PAGES_MAX = 500 };
+#include "clock.h"
+
+enum { PATH_SIZE = 2048, STALL_PAUSE_US = 20000, STALL_SECONDS = 10 };
 
 static int
 take_page(struct listing *listing, const json_t *page)
@@ -17,11 +19,14 @@ take_page(struct listing *listing, const json_t *page)
 	if (!json_is_array(listing->keys))
 		return cli_fail(listing->cli, EXIT_REFUSED, "%s does not answer with a list of keys",
 		    control_place(listing->cli));
-	listing->stalls = cursor[0] && strcmp(cursor, listing->cursor) == 0 ? listing->stalls + 1 : 0;
-	if (listing->stalls >= STALL_PAGES_MAX)
-		return cli_fail(listing->cli, EXIT_UNREACHABLE, "the listing is incomplete: a node stays busy or keeps "
-		    "taking over slots; see `slipring status`");
-	if (listing->stalls > 0)
+	if (!cursor[0] || strcmp(cursor, listing->cursor) != 0)
+		listing->stalled_ns = 0;
+	else if (listing->stalled_ns == 0)
+		listing->stalled_ns = clock_ns();
+	else if (listing->is_impatient || clock_ns() >= listing->stalled_ns + STALL_SECONDS * NS_PER_SEC)
+		return cli_fail(listing->cli, EXIT_UNREACHABLE, "the listing is incomplete: a node stays busy, keeps "
+		    "taking over slots or cannot write to its disk; see `slipring status` on each");
+	if (listing->stalled_ns != 0)
 		usleep(STALL_PAUSE_US); /* a node is busy, or is taking slots over */
 	memcpy(listing->previous_cursor, listing->cursor, sizeof listing->cursor);
 	snprintf(listing->cursor, sizeof listing->cursor, "%s", cursor);

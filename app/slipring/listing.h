@@ -22,7 +22,8 @@ struct listing {
 	bool ended;
 	/* private */
 	struct control_answer page;
-	uint32_t stalls;       /* pages in a row that did not move the cursor */
+	uint64_t stalled_ns; /* since when the cursor has not moved; 0: it has */
+	bool is_impatient;   /* set by a caller that repeats failed pages for a time of its own */
 	char cursor[LISTING_CURSOR_SIZE], previous_cursor[LISTING_CURSOR_SIZE];
 };
 

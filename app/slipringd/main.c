@@ -214,7 +214,7 @@ step(void *context)
 	preflight_answer(&d->preflight);
 	if (!atomic_load(&d->condition.stopping))
 		report_startup(d);
-	if (clock_ms() >= d->clock_due_ms)
+	if ((!d->persistence || persistence_watch(d->persistence)) && clock_ms() >= d->clock_due_ms)
 		keep_clock(d);
 }
 

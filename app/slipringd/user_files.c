@@ -63,7 +63,7 @@ user_files_prepare(const struct config *config, struct error *error)
 		return error_set(error, STATUS_UNAVAILABLE, "run_dir: %s is not a directory of this user's; remove it, "
 		    "or set run_dir", config->run_dir);
 	if (config_has_state(config) &&
-	    (config->state_dir_is_users || config->generates_key || !config->cluster_enabled) &&
+	    (config->state_dir_is_users || config->generates_key || config->persistence_mode != PERSISTENCE_OFF) &&
 	    make_directory("state_dir", config->state_dir, error) != STATUS_OK)
 		return error->status;
 	if (config->generates_key && access(config->cluster_key_file, F_OK) != 0)

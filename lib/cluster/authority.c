@@ -13,6 +13,7 @@
 #define URGENT_TICK_NS (5 * NS_PER_MS) /* requests wait for the next table */
 
 enum { ROUNDS_APART = 64 }; /* the number of consecutive processes of a disk whose rounds differ */
+enum { TIMEOUTS_MAX = 5 };
 
 static int
 ballot_compare(struct authority_ballot a, struct authority_ballot b)
@@ -203,6 +204,7 @@ adopt(struct authority *authority, const struct authority_table *table, bool is_
 	authority->phase = AUTHORITY_IDLE;
 	authority->wanted_digest = 0;
 	authority->differs_ns = authority->voted_ns = 0;
+	authority->timeouts -= authority->timeouts > 0;
 	authority->adopted_ns = authority->now_ns;
 	authority->changes += authority->config.disk != 0;
 	out->committed = true;
@@ -299,6 +301,8 @@ holds_back(struct authority *authority, uint64_t to, const struct peer_ballot *a
 	if (authority->saved == authority->changes || (answer->kind != PEER_PROMISE && answer->kind != PEER_ACCEPTED) ||
 	    MUTATED(&authority->config, VOTES_NOT_AWAITED))
 		return false;
+	if (authority->unsaved.answer.kind == 0)
+		authority->unsaved.since_ns = authority->now_ns;
 	authority->unsaved.answer = *answer;
 	authority->unsaved.to = to;
 	authority->unsaved.changes = authority->changes;
@@ -384,6 +388,16 @@ proposer_give_up(struct authority *authority, uint64_t now_ns)
 {
 	authority->phase = AUTHORITY_IDLE;
 	authority->retry_ns = now_ns + 100 * NS_PER_MS + prng_below(&authority->prng, 300 * NS_PER_MS);
+}
+
+/* A vote takes several syncs, and each new ballot needs new votes. With a fixed time, none might ever succeed. */
+static void
+proposer_time_out(struct authority *authority, uint64_t now_ns)
+{
+	if ((authority->config.disk != 0 || authority->committed.has_disks) && !authority->alone &&
+	    authority->timeouts < TIMEOUTS_MAX && !MUTATED(&authority->config, BALLOT_TIME_FIXED))
+		authority->timeouts++;
+	proposer_give_up(authority, now_ns);
 }
 
 static void
@@ -535,6 +549,8 @@ authority_saved(struct authority *authority, const struct members *members, uint
 	if (answer.kind == 0 || changes < authority->unsaved.changes)
 		return;
 	authority->unsaved.answer.kind = 0;
+	if (authority->voted_ns != 0 && now_ns >= authority->unsaved.since_ns + AUTHORITY_ROUND_NS / 2)
+		authority->voted_ns = now_ns; /* this disk has used up the other proposer's time */
 	if (authority->unsaved.to == authority->config.id)
 		proposer_hear(authority, members, now_ns, authority->config.id, authority->config.boot, &answer, out);
 	else if ((sent = out_add(out, authority->unsaved.to, AUTHORITY_BALLOT)) != NULL)
@@ -593,8 +609,8 @@ authority_tick(struct authority *authority, const struct members *members, uint6
 	authority->alone = !authority_sees_majority(authority, members);
 	if (authority->alone || authority->is_disputed) /* it proposes nothing then, and its waits begin again */
 		authority->alone_ns = now_ns;
-	if (authority->phase != AUTHORITY_IDLE && now_ns > authority->round_ns + AUTHORITY_ROUND_NS)
-		proposer_give_up(authority, now_ns);
+	if (authority->phase != AUTHORITY_IDLE && now_ns > authority->round_ns + authority_round_ns(authority))
+		proposer_time_out(authority, now_ns);
 	if (authority->phase == AUTHORITY_IDLE) {
 		if (authority_due(authority, members, now_ns))
 			proposer_start(authority, members, now_ns, out);

@@ -134,7 +134,8 @@ struct authority {
 	struct peer_ballot waiting; /* an ACCEPT whose table is on its way here, and whose it is; digest 0: none */
 	uint64_t waiting_from;
 	uint64_t changes, saved; /* with a disk: of votes and tables; how many of them are on it */
-	struct { struct peer_ballot answer; uint64_t to, changes; } unsaved; /* a vote that waits; kind 0: none */
+	struct { struct peer_ballot answer; uint64_t to, changes, since_ns; } unsaved; /* a waiting vote, or kind 0 */
+	uint8_t timeouts;     /* recent ballots that disks were too slow for; each doubles a round's time */
 	uint64_t adopted_ns;  /* the current table's arrival */
 	uint64_t accepted_ns; /* last vote for a table */
 	uint64_t voted_ns; /* since when another's round has its time; 0: nobody's since our own last one */

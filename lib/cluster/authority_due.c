@@ -66,7 +66,7 @@ authority_sees_majority(const struct authority *authority, const struct members 
 }
 
 /*
- * Whether to leave another proposer's Paxos round undisturbed. The proposer that we voted for gets AUTHORITY_ROUND_NS.
+ * Whether to leave another proposer's Paxos round undisturbed. The proposer that we voted for gets a round's time.
  * Otherwise slow rounds would preempt each other forever. It gets that time again when an ACCEPT shows that it reached
  * a majority. Repeated PREPAREs extend nothing, because their sender may reach only this node.
  */
@@ -75,7 +75,7 @@ other_round_is_running(const struct authority *authority, const struct members *
 {
 	const struct member *proposer = members_find(members, authority->promised.proposer);
 
-	return authority->voted_ns && now_ns < authority->voted_ns + AUTHORITY_ROUND_NS && proposer &&
+	return authority->voted_ns && now_ns < authority->voted_ns + authority_round_ns(authority) && proposer &&
 	    proposer->record.state < PEER_SUSPECTED;
 }
 

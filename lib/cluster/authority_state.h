@@ -8,6 +8,7 @@
 #ifndef CLUSTER_AUTHORITY_STATE_H
 #define CLUSTER_AUTHORITY_STATE_H
 
+#include "base/now.h"
 #include "cluster/authority.h"
 
 /* Time between ticks, and from a question to the same question again. */
@@ -90,5 +91,12 @@ uint8_t authority_stage_wanted(const struct authority *authority, const struct m
 
 /* Slots that lose their keys when `next` replaces the current table. authority->follows must be set for `next`. */
 uint32_t authority_count_lost(const struct authority *authority, const struct authority_table *next);
+
+/* How long a ballot may go without a new vote. */
+static inline uint64_t
+authority_round_ns(const struct authority *authority)
+{
+	return authority->alone ? AUTHORITY_ROUND_NS : AUTHORITY_ROUND_NS << authority->timeouts;
+}
 
 #endif

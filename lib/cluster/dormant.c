@@ -197,6 +197,9 @@ judge(const struct authority *authority, uint16_t slot, const struct dormant_own
 		return SLEEP;
 	if ((candidates & ~reported) && !dormant->waited && !accepts_loss)
 		return SLEEP;
+	/* In mode always a candidate has every acknowledged write, and only the operator lets another disk count. */
+	if (config->never_empties && (best->candidate || (accepts_loss && config->empties_on_rollback)))
+		return best->candidate ? ROLL_BACK : EMPTY;
 	if (accepts_loss)
 		return has_offer ? ROLL_BACK : EMPTY;
 	if (best->candidate)

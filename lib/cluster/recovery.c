@@ -93,7 +93,7 @@ recovery_on_promises(struct authority *authority, const struct members *members)
 	doubt->vouching = turnout.vouching;
 	if (recovery_waits(authority, members, authority->now_ns))
 		return RECOVERY_WAIT;
-	if (authority->config.empties_on_rollback && !doubt->accepts_loss) {
+	if (authority->config.empties_on_rollback && (!doubt->accepts_loss || authority->config.never_empties)) {
 		sync_forget(&authority->proposal);
 		return RECOVERY_PROPOSE;
 	}

@@ -7,12 +7,13 @@
 #include <unistd.h>
 
 #include "base/now.h"
-#include "log/files.h"
+#include "log/directory.h"
 #include "log/manifest.h"
 #include "log/startup.h"
 #include "log/votes.h"
 
-static const char *const prefixes[] = { [LOG_ASIDE_OUTDATED] = "outdated-", [LOG_ASIDE_DAMAGED] = "damaged-" };
+static const char *const prefixes[] = { [LOG_ASIDE_OUTDATED] = "outdated-", [LOG_ASIDE_DAMAGED] = "damaged-",
+	[LOG_ASIDE_UNREADABLE] = "damaged-" };
 
 bool
 log_aside_is_folder(const char *name)
@@ -51,6 +52,12 @@ move_file(struct log_disk *from, struct log_disk *to, const char *name, struct e
 	return log_files_move(from, to, name, error) == STATUS_OK && sync_both(from, to, error);
 }
 
+static bool
+remove_file(struct log_disk *disk, const char *name, struct error *error)
+{
+	return log_file_is_missing(disk, name) || disk->remove(disk, name, error) == STATUS_OK;
+}
+
 /* Without `to` they are removed. */
 static bool
 move_segments(struct log_disk *from, struct log_disk *to, struct error *error)
@@ -74,7 +81,9 @@ log_aside_move(struct log_disk *disk, enum log_aside_kind kind, char folder[PATH
 	struct log_disk *aside;
 	bool moved;
 
-	if (log_manifest_read(disk, &manifest, error) != STATUS_OK)
+	if (kind == LOG_ASIDE_UNREADABLE)
+		manifest = (struct log_manifest){ .stamp.wall_ms = (uint64_t)time(NULL) * MS_PER_SEC };
+	else if (log_manifest_read(disk, &manifest, error) != STATUS_OK)
 		return error->status;
 	name_folder(disk, kind, &manifest, folder);
 	aside = log_files_open(folder, LOG_FILES_CREATE, error);
@@ -82,9 +91,13 @@ log_aside_move(struct log_disk *disk, enum log_aside_kind kind, char folder[PATH
 		return error->status;
 	if (kind == LOG_ASIDE_DAMAGED)
 		moved = log_manifest_write(aside, &manifest, error) == STATUS_OK && move_segments(disk, aside, error);
+	else if (kind == LOG_ASIDE_UNREADABLE) /* after a crash, the votes show that the rest is a cluster's */
+		moved = move_segments(disk, aside, error) && move_file(disk, aside, LOG_MANIFEST_NAME, error) &&
+		    move_file(disk, aside, LOG_VOTES_NAME, error);
 	else
 		moved = move_segments(disk, aside, error) && move_file(disk, aside, LOG_VOTES_NAME, error) &&
 		    move_file(disk, aside, LOG_MANIFEST_NAME, error);
+	moved = moved && remove_file(aside, LOG_LOCK_NAME, error); /* no node runs there */
 	log_files_close(aside);
 	return moved ? STATUS_OK : error->status;
 }
@@ -153,8 +166,8 @@ enum status
 log_aside_remove(const char *folder, struct error *error)
 {
 	struct log_disk *aside = log_files_open(folder, LOG_FILES_WRITE, error);
-	bool is_empty = aside && move_segments(aside, NULL, error) &&
-	    aside->remove(aside, LOG_MANIFEST_NAME, error) == STATUS_OK;
+	bool is_empty = aside && move_segments(aside, NULL, error) && remove_file(aside, LOG_VOTES_NAME, error) &&
+	    remove_file(aside, LOG_MANIFEST_NAME, error);
 
 	log_files_close(aside);
 	if (!is_empty)

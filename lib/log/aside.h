@@ -16,6 +16,7 @@
 enum log_aside_kind {
 	LOG_ASIDE_OUTDATED, /* the directory is empty afterwards */
 	LOG_ASIDE_DAMAGED,  /* the manifest and the votes also stay, so the disk keeps its id */
+	LOG_ASIDE_UNREADABLE, /* the manifest is damaged or missing; the directory is empty afterwards */
 };
 
 /* Sets `folder` to the path of the log's new place. */

@@ -6,6 +6,8 @@
 #define RETRY_MIN_NS NS_PER_SEC
 #define RETRY_MAX_NS (32 * NS_PER_SEC)
 
+enum { SPACE_STEP_BYTES = 128 << 10 };
+
 /* --- the beginning ---------------------------------------------------------------------------- */
 
 /* A little more than the pages of a checkpoint would take. */
@@ -25,6 +27,27 @@ is_log_long(const struct recorder *recorder)
 	uint64_t log_bytes = recorder->writer.bytes - recorder->log_bytes_from;
 
 	return log_bytes >= recorder->config.checkpoint_bytes && log_bytes / 2 >= estimate_bytes(recorder);
+}
+
+/*
+ * Whether the room for a checkpoint is running out. On a small disk, obsolete records may take half of the space that
+ * two copies of the items leave. They must amount to a part of the items, or checkpoints would never pause.
+ */
+static bool
+is_space_short(struct recorder *recorder)
+{
+	const struct log_writer *writer = &recorder->writer;
+	uint64_t log_bytes = writer->bytes - recorder->log_bytes_from, needed, available;
+
+	if (writer->bytes < recorder->space_bytes && recorder->now.mono_ns < recorder->space_ns)
+		return false;
+	recorder->space_bytes = writer->bytes + SPACE_STEP_BYTES;
+	recorder->space_ns = recorder->now.mono_ns + NS_PER_SEC;
+	needed = estimate_bytes(recorder);
+	if (log_bytes < needed + needed / 8 + SPACE_STEP_BYTES)
+		return false;
+	available = writer->disk->free_bytes(writer->disk);
+	return available <= log_bytes && available < 2 * needed + 4ull * RECORDER_SLACK;
 }
 
 /* A checkpoint drops the former states of slots (slots.h), so it waits for their resyncs while the disk allows. */
@@ -48,6 +71,7 @@ has_space(struct recorder *recorder)
 	struct log_disk *disk = recorder->writer.disk;
 	uint64_t needed = estimate_bytes(recorder), available = disk->free_bytes(disk);
 
+	recorder->checkpoint.spare_bytes = available - needed;
 	if (needed <= available)
 		return true;
 	error_set(&recorder->error, STATUS_IO, "a checkpoint needs %.1f MB in %s, and %.1f MB are free",
@@ -64,7 +88,7 @@ checkpoint_is_asked_for(const struct recorder *recorder)
 }
 
 static bool
-is_due(const struct recorder *recorder)
+is_due(struct recorder *recorder)
 {
 	const struct persistence_state *state = recorder->config.state;
 	uint64_t now_ns = recorder->now.mono_ns;
@@ -78,7 +102,8 @@ is_due(const struct recorder *recorder)
 	if (now_ns < recorder->retry_ns)
 		return false;
 	if (recorder->writer.attached)
-		return (is_log_long(recorder) || evictions_are_missing(recorder)) && !awaits_resyncs(recorder);
+		return is_space_short(recorder) ||
+		    ((is_log_long(recorder) || evictions_are_missing(recorder)) && !awaits_resyncs(recorder));
 	return state->failed || recorder->has_lost_files ||
 	    (recorder->config.snapshot_ns != 0 && now_ns >= recorder->snapshot_due_ns &&
 	    recorder_count_writes(recorder) != recorder->saved_writes);
@@ -149,7 +174,8 @@ checkpoint_prepare(struct recorder *recorder)
 		return begin_walk(recorder);
 	if (!is_due(recorder))
 		return true;
-	recorder->checkpoint = (struct recorder_checkpoint){ .ticket = state->tickets[PERSISTENCE_CHECKPOINT].asked };
+	recorder->checkpoint = (struct recorder_checkpoint){ .ticket = state->tickets[PERSISTENCE_CHECKPOINT].asked,
+		.spare_bytes = UINT64_MAX };
 	state->checkpointing = true;
 	if (recorder->writer.attached)
 		return !has_space(recorder) || begin_walk(recorder);
@@ -188,7 +214,8 @@ checkpoint_is_behind(const struct recorder *recorder)
 	const struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
 	uint64_t change_bytes = recorder->writer.bytes - checkpoint->bytes_from - checkpoint->page_bytes;
 
-	return recorder->phase == RECORDER_WALKING && change_bytes > checkpoint->page_bytes / 2 + RECORDER_SLACK;
+	return recorder->phase == RECORDER_WALKING &&
+	    (change_bytes > checkpoint->page_bytes / 2 + RECORDER_SLACK || change_bytes > checkpoint->spare_bytes / 2);
 }
 
 static bool

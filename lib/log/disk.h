@@ -44,7 +44,9 @@ struct log_disk {
 	enum status (*rename)(struct log_disk *disk, const char *from, const char *to, struct error *error);
 	enum status (*remove)(struct log_disk *disk, const char *name, struct error *error);
 	enum status (*sync_names)(struct log_disk *disk, struct error *error);
-	uint64_t (*free_bytes)(struct log_disk *disk); /* UINT64_MAX: not known */
+	uint64_t (*free_bytes)(struct log_disk *disk); /* with the reserve; UINT64_MAX: not known */
+	/* Sets space aside for the writes that find the disk full. False: it lacks some. Cheap while it has all. */
+	bool (*keep_reserve)(struct log_disk *disk);
 	/* Sets *next to the lowest number above `segment` that a segment file has; 0: there is none. */
 	enum status (*next_segment)(struct log_disk *disk, uint64_t segment, uint64_t *next, struct error *error);
 	/* Adds up the sizes of the segment files from `first` to `last`. */

@@ -9,16 +9,18 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "log/directory.h"
 #include "log/format.h"
+#include "log/reserve.h"
 
 struct files {
 	struct log_disk disk;
-	int directory;
+	struct log_directory directory;
+	struct log_reserve reserve;
 	char path[PATH_MAX];
 	/* the background sync */
 	pthread_t thread;
@@ -43,8 +45,6 @@ fail(const struct log_disk *disk, const char *action, const char *name, struct e
 	return error_set(error, STATUS_IO, "cannot %s %s/%s: %s", action, disk->path, name, strerror(errno));
 }
 
-static enum status replace_removed_directory(struct files *files, struct error *error);
-
 /* --- files ------------------------------------------------------------------------------------ */
 
 static void
@@ -56,21 +56,24 @@ close_file(struct log_disk *disk, struct log_file *file)
 	file->handle = -1;
 }
 
-/* O_NONBLOCK has no effect on a regular file, and keeps a FIFO of the same name from blocking. */
 static enum status
 open_file(struct log_disk *disk, const char *name, enum log_open_mode mode, struct log_file *file, struct error *error)
 {
 	int flags = mode == LOG_OPEN_READ ? O_RDONLY : mode == LOG_OPEN_WRITE ? O_WRONLY : O_WRONLY | O_CREAT | O_TRUNC;
+	struct files *files = files_of(disk);
 	struct stat status;
 
 	snprintf(file->name, sizeof file->name, "%s", name);
-	file->handle = openat(files_of(disk)->directory, name, flags | O_CLOEXEC | O_NONBLOCK, 0600);
+	do
+		file->handle = log_directory_open_file(&files->directory, name, flags);
+	while (file->handle < 0 && log_reserve_release(&files->reserve, 0, false));
 	if (file->handle < 0 && errno == ENOENT) {
 		if (mode != LOG_OPEN_EMPTY)
 			return error_set(error, STATUS_UNAVAILABLE, "%s/%s does not exist", disk->path, name);
-		if (replace_removed_directory(files_of(disk), error) != STATUS_OK)
+		if (log_directory_replace(&files->directory, disk->path, error) != STATUS_OK)
 			return error->status;
-		file->handle = openat(files_of(disk)->directory, name, flags | O_CLOEXEC | O_NONBLOCK, 0600);
+		log_files_use_reserve(disk); /* only a node outlives its directory */
+		file->handle = log_directory_open_file(&files->directory, name, flags);
 	}
 	if (file->handle < 0 || fstat(file->handle, &status) != 0) {
 		fail(disk, "open", name, error);
@@ -103,7 +106,8 @@ write_file(struct log_disk *disk, const struct log_file *file, uint64_t offset, 
 	for (uint32_t done = 0; done < bytes.len;) {
 		ssize_t put = pwrite(file->handle, bytes.data + done, bytes.len - done, (off_t)(offset + done));
 
-		if (put < 0 && errno != EINTR)
+		if (put < 0 && errno != EINTR &&
+		    !log_reserve_release(&files_of(disk)->reserve, bytes.len - done, log_segment_of(file->name) != 0))
 			return fail(disk, "write", file->name, error);
 		done += put > 0 ? (uint32_t)put : 0;
 	}
@@ -186,7 +190,7 @@ end_sync(struct log_disk *disk, const struct log_file *file, struct error *error
 static enum status
 rename_file(struct log_disk *disk, const char *from, const char *to, struct error *error)
 {
-	int directory = files_of(disk)->directory;
+	int directory = files_of(disk)->directory.fd;
 
 	return renameat(directory, from, directory, to) == 0 ? STATUS_OK : fail(disk, "replace", to, error);
 }
@@ -194,13 +198,13 @@ rename_file(struct log_disk *disk, const char *from, const char *to, struct erro
 static enum status
 remove_file(struct log_disk *disk, const char *name, struct error *error)
 {
-	return unlinkat(files_of(disk)->directory, name, 0) == 0 ? STATUS_OK : fail(disk, "remove", name, error);
+	return unlinkat(files_of(disk)->directory.fd, name, 0) == 0 ? STATUS_OK : fail(disk, "remove", name, error);
 }
 
 static enum status
 sync_names(struct log_disk *disk, struct error *error)
 {
-	return fsync(files_of(disk)->directory) == 0 ? STATUS_OK : fail(disk, "sync", ".", error);
+	return fsync(files_of(disk)->directory.fd) == 0 ? STATUS_OK : fail(disk, "sync", ".", error);
 }
 
 static uint64_t
@@ -208,9 +212,15 @@ free_bytes(struct log_disk *disk)
 {
 	struct statvfs figures;
 
-	if (fstatvfs(files_of(disk)->directory, &figures) != 0 || figures.f_blocks == 0)
+	if (fstatvfs(files_of(disk)->directory.fd, &figures) != 0 || figures.f_blocks == 0)
 		return UINT64_MAX;
-	return (uint64_t)figures.f_bavail * figures.f_frsize;
+	return (uint64_t)figures.f_bavail * figures.f_frsize + log_reserve_available(&files_of(disk)->reserve);
+}
+
+static bool
+keep_reserve(struct log_disk *disk)
+{
+	return log_reserve_refill(&files_of(disk)->reserve);
 }
 
 /* Finds the lowest segment from `first` to `last`. With `bytes` it also adds up their sizes. */
@@ -218,7 +228,7 @@ static enum status
 list_segments(struct log_disk *disk, uint64_t first, uint64_t last, uint64_t *lowest, uint64_t *bytes,
     struct error *error)
 {
-	int fd = openat(files_of(disk)->directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd = openat(files_of(disk)->directory.fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	DIR *listing = fd >= 0 ? fdopendir(fd) : NULL;
 	const struct dirent *entry;
 	enum status result;
@@ -263,57 +273,12 @@ measure(struct log_disk *disk, uint64_t first, uint64_t last, uint64_t *bytes, s
 enum status
 log_files_move(struct log_disk *from, struct log_disk *to, const char *name, struct error *error)
 {
-	if (renameat(files_of(from)->directory, name, files_of(to)->directory, name) == 0 || errno == ENOENT)
+	if (renameat(files_of(from)->directory.fd, name, files_of(to)->directory.fd, name) == 0 || errno == ENOENT)
 		return STATUS_OK;
 	return fail(from, "move", name, error);
 }
 
 /* --- the directory ---------------------------------------------------------------------------- */
-
-/* The directory's own name must be on the disk before anything in it counts. */
-static bool
-sync_parent(int directory)
-{
-	int parent = openat(directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	bool synced = parent >= 0 && fsync(parent) == 0;
-
-	if (parent >= 0)
-		close(parent);
-	return synced;
-}
-
-/* Sets *fd, also if it fails later. The parent is synced at each start, because an earlier attempt may have failed. */
-static enum status
-open_directory(const char *path, enum log_files_access access, int *fd, struct error *error)
-{
-	bool created = access == LOG_FILES_CREATE && mkdir(path, 0700) == 0;
-
-	if (access == LOG_FILES_CREATE && !created && errno != EEXIST)
-		return error_set(error, STATUS_IO, "cannot create %s: %s", path, strerror(errno));
-	*fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (*fd < 0 || (access == LOG_FILES_CREATE && !sync_parent(*fd) && (created || errno == EIO)))
-		return error_set(error, STATUS_IO, "cannot open %s: %s", path, strerror(errno));
-	if (flock(*fd, (access == LOG_FILES_READ ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0)
-		return STATUS_OK;
-	if (errno == EWOULDBLOCK)
-		return error_set(error, STATUS_UNAVAILABLE, "%s is in use by a running node or by `slipring data`",
-		    path);
-	return error_set(error, STATUS_IO, "cannot lock %s: %s", path, strerror(errno));
-}
-
-/* The descriptor keeps its number, because another thread may be using it. */
-static enum status
-replace_removed_directory(struct files *files, struct error *error)
-{
-	int fd = -1;
-	enum status status = open_directory(files->path, LOG_FILES_CREATE, &fd, error);
-
-	if (status == STATUS_OK && dup3(fd, files->directory, O_CLOEXEC) < 0)
-		status = fail(&files->disk, "open", "", error);
-	if (fd >= 0)
-		close(fd);
-	return status;
-}
 
 struct log_disk *
 log_files_open(const char *path, enum log_files_access access, struct error *error)
@@ -327,12 +292,13 @@ log_files_open(const char *path, enum log_files_access access, struct error *err
 	files->disk = (struct log_disk){ .path = files->path, .open = open_file, .close = close_file, .read = read_file,
 		.write = write_file, .truncate = truncate_file, .sync = sync_file, .sync_begin = begin_sync,
 		.sync_is_done = is_sync_done, .sync_end = end_sync, .rename = rename_file, .remove = remove_file,
-		.sync_names = sync_names, .free_bytes = free_bytes, .next_segment = next_segment, .measure = measure };
-	files->directory = -1;
+		.sync_names = sync_names, .free_bytes = free_bytes, .keep_reserve = keep_reserve,
+		.next_segment = next_segment, .measure = measure };
+	log_reserve_init(&files->reserve);
 	snprintf(files->path, sizeof files->path, "%s", path);
 	sem_init(&files->begun, 0, 0);
 	sem_init(&files->ended, 0, 0);
-	if (open_directory(files->path, access, &files->directory, error) == STATUS_OK)
+	if (log_directory_open(&files->directory, files->path, access, error) == STATUS_OK)
 		return &files->disk;
 	log_files_close(&files->disk);
 	return NULL;
@@ -350,8 +316,8 @@ log_files_close(struct log_disk *disk)
 		sem_post(&files->begun);
 		pthread_join(files->thread, NULL);
 	}
-	if (files->directory >= 0)
-		close(files->directory);
+	log_reserve_set_file(&files->reserve, -1);
+	log_directory_close(&files->directory);
 	sem_destroy(&files->begun);
 	sem_destroy(&files->ended);
 	free(files);
@@ -362,4 +328,19 @@ log_files_on_sync(struct log_disk *disk, void (*wake)(void *context), void *cont
 {
 	files_of(disk)->wake = wake;
 	files_of(disk)->wake_context = context;
+}
+
+void
+log_files_use_reserve(struct log_disk *disk)
+{
+	struct files *files = files_of(disk);
+	const int fd = log_directory_open_file(&files->directory, LOG_RESERVE_NAME, O_RDWR | O_CREAT);
+
+	log_reserve_set_file(&files->reserve, fd);
+}
+
+bool
+log_files_keep_owner(struct log_disk *disk)
+{
+	return geteuid() == 0 || geteuid() == files_of(disk)->directory.user;
 }

@@ -548,11 +548,25 @@ close_log(struct recorder *recorder)
 	return true;
 }
 
+static void
+follow_reserve(struct recorder *recorder)
+{
+	struct persistence_state *state = recorder->config.state;
+	const bool is_full = !recorder->writer.disk->keep_reserve(recorder->writer.disk) &&
+	    persistence_logs_changes(state);
+
+	if (is_full == state->full)
+		return;
+	state->full = is_full;
+	recorder->wakes_core = recorder->config.slots != NULL;
+}
+
 void
 recorder_step(struct recorder *recorder, struct now now)
 {
 	struct persistence_state *state = recorder->config.state;
 	struct persistence_tickets *syncs = &state->tickets[PERSISTENCE_SYNC];
+	const uint64_t syncing = recorder->writer.syncing;
 
 	recorder->now = now;
 	if (recorder->writer.has_leftovers)
@@ -562,6 +576,8 @@ recorder_step(struct recorder *recorder, struct now now)
 		on_disk_error(recorder);
 	if (state->failed)
 		recorder_answer(recorder, &syncs->refused, syncs->asked);
+	state->beats += syncing == 0 || syncing != recorder->writer.syncing;
+	follow_reserve(recorder);
 	state->unsaved = recorder_count_writes(recorder) - recorder->saved_writes;
 	state->written_bytes = recorder->writer.bytes;
 	if (recorder->writer.attached)
@@ -621,7 +637,7 @@ take_over_snapshot(struct recorder *recorder, struct error *error)
 {
 	struct log_manifest manifest = recorder->writer.manifest;
 
-	if ((manifest.flags & LOG_STOPPED) && recorder->config.snapshot_ns == 0) {
+	if (recorder->config.snapshot_ns == 0) {
 		manifest.first = (struct log_place){ 0 };
 		manifest.last_segment = 0;
 	}
@@ -669,6 +685,21 @@ take_over_log(struct recorder *recorder, struct error *error)
 	return STATUS_OK;
 }
 
+/* Without any space, a single node with a log still serves reads. Any other node must first note its start. */
+static bool
+begin_failed(struct recorder *recorder, const struct error *cause)
+{
+	struct log_writer *writer = &recorder->writer;
+
+	if (recorder->config.slots || !persistence_logs_changes(recorder->config.state) ||
+	    writer->manifest.first.segment == 0 || writer->disk->free_bytes(writer->disk) >= LOG_BODY_WANT)
+		return false;
+	recorder->error = *cause;
+	writer->attached = true; /* so it counts as the log's error, and not as a snapshot's */
+	on_disk_error(recorder);
+	return true;
+}
+
 struct recorder *
 recorder_create(const struct recorder_config *config, struct log_disk *disk, const struct log_manifest *manifest,
     struct log_place end, struct now now, struct error *error)
@@ -690,8 +721,10 @@ recorder_create(const struct recorder_config *config, struct log_disk *disk, con
 		config->slots->flushed[slot] = store_fence_of(config->store, slot);
 	memset(&recorder->slots, 0xff, sizeof recorder->slots);
 	log_writer_init(&recorder->writer, disk, manifest, end);
-	if (take_memory(recorder) && take_over_log(recorder, error) == STATUS_OK)
+	if (take_memory(recorder) && (take_over_log(recorder, error) == STATUS_OK || begin_failed(recorder, error))) {
+		follow_reserve(recorder);
 		return recorder;
+	}
 	recorder_destroy(recorder);
 	return NULL;
 }

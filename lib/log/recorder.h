@@ -25,6 +25,7 @@
  *   recorder keeps trying to write a new log from memory. The old log stays until that has succeeded. A checkpoint
  *   for which there is no space is put off, because its failure would be that of the log. Files that another program
  *   has removed count as a disk error.
+ * A full disk: while the disk's reserve is short (reserve.h), the log goes on, but the workers only accept flushes.
  * Use: call recorder_step() when a worker has staged writes or has asked for something, when a mail has come back, when
  *   a sync is done, and at `deadline_ns`. Then send the mails in `sending`, and wake the workers in `waking`.
  * Threads: one, which is no worker: it waits for the disk. Memory: a block for each worker and one more. Pure.
@@ -103,6 +104,7 @@ struct recorder_checkpoint {
 	uint64_t writes;     /* of all workers when it began */
 	uint64_t bytes_from; /* writer.bytes at that time */
 	uint64_t page_bytes;
+	uint64_t spare_bytes; /* the free space beyond what its pages need */
 };
 
 struct recorder_reload {
@@ -145,14 +147,15 @@ struct recorder {
 	uint64_t saved_writes;    /* checkpoint.writes of the last one that succeeded */
 	uint64_t missed_evictions; /* evicted_missed() of all shards when the last checkpoint began */
 	uint64_t load_evictions;  /* items that the load has dropped, and the log still has */
+	uint64_t space_bytes, space_ns; /* the free space is checked again at this writer.bytes, or this time */
 	uint64_t snapshot_due_ns, retry_ns, retry_pause_ns, seal_ns, check_ns;
 	bool has_lost_files;      /* the manifest's log; until a checkpoint has replaced it */
 };
 
 /*
  * Takes over the log that has been loaded into the store: `manifest` and `end` are the reader's. Call it before any
- * worker runs. In mode snapshot without an interval, it retires the snapshot of a clean stop, so that a crash cannot
- * bring that state back. Returns NULL with *error.
+ * worker runs. In mode snapshot without an interval, it retires the snapshot, so that a crash cannot bring back the
+ * state of an earlier run. Returns NULL with *error.
  */
 struct recorder *recorder_create(const struct recorder_config *config, struct log_disk *disk,
     const struct log_manifest *manifest, struct log_place end, struct now now, struct error *error) MUST_USE;

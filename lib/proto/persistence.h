@@ -32,6 +32,9 @@ struct persistence_state {
 	enum persistence_mode mode; /* set once, and not OFF */
 	struct journal *journal;    /* set once; NULL: the node is not in a cluster */
 	atomic_bool failed;         /* the log cannot be written, so writes are refused */
+	atomic_bool full;           /* the log has only the disk's reserve left, so all but flushes are refused */
+	atomic_bool hung;           /* the disk does not answer, so writes wait. Set by log/hang.h */
+	_Atomic uint64_t beats;     /* rises while the recorder runs and its syncs end */
 	struct persistence_tickets tickets[PERSISTENCE_TASKS];
 	_Atomic uint64_t durable[WORKER_MAX]; /* each worker's last write that must be synced before its commit */
 	/* figures */
@@ -48,6 +51,13 @@ static inline bool
 persistence_logs_changes(const struct persistence_state *state)
 {
 	return state && state->mode >= PERSISTENCE_BATCH;
+}
+
+/* Whether the node cannot take writes because of its disk. */
+static inline bool
+persistence_is_unwritable(const struct persistence_state *state)
+{
+	return state->failed || state->full || state->hung;
 }
 
 #endif

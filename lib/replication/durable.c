@@ -4,7 +4,7 @@
  * - A job's mail is held until the log has the job. So changes are acknowledged, and slots count as cleared, only then.
  * - In sync implies on disk: a resync ends with a barrier, which also grades its slots complete.
  * - Under a table with dormant or empty slots, the empty ones are cleared, and after a barrier the node has its report.
- * - A node whose log has failed follows no leader, and asks to leave the in-sync sets, until it has a new log.
+ * - A node whose disk fails, hangs or is full follows no leader, and asks to leave the in-sync sets.
  */
 #include "replication/state.h"
 
@@ -199,7 +199,7 @@ durable_on_jobs_done(struct replication *repl, const struct repl_clearing *clear
 bool
 replication_has_report(const struct replication *repl)
 {
-	return repl->durable.step == REPORT_READY && !repl->halts && !repl->log_failed;
+	return repl->durable.step == REPORT_READY && !repl->halts && !repl->config.persistence->failed;
 }
 
 void
@@ -228,7 +228,9 @@ durable_is_busy(const struct replication *repl)
 void
 durable_tick(struct replication *repl)
 {
-	bool failed = repl->config.persistence->failed && !MUTATED(&repl->config, FAILED_DISK_ACKS);
+	bool failed = persistence_is_unwritable(repl->config.persistence) &&
+	    !MUTATED(&repl->config, FAILED_DISK_ACKS) &&
+	    !(repl->config.persistence->hung && MUTATED(&repl->config, HUNG_DISK_LEADS));
 
 	repl->reports_due |= failed != repl->log_failed;
 	repl->log_failed = failed;

@@ -68,9 +68,9 @@ level_refuses(struct serve *serve, const struct now *now, const struct frame *fr
 
 	if (!needs_level_check(request))
 		return false;
-	if (serve->log_failed || !durable_admit(serve, request)) {
+	if (serve->refuses_writes || !durable_admit(serve, request)) {
 		release_value(serve, now, frame, request);
-		respond(response, serve->log_failed ? OP_STATUS_DISK_FAILED : OP_STATUS_NO_DURABILITY);
+		respond(response, serve->refuses_writes ? OP_STATUS_DISK_FAILED : OP_STATUS_NO_DURABILITY);
 		return true;
 	}
 	if (!ring)

@@ -146,13 +146,21 @@ parse(struct serve *serve, struct burst *burst, struct frame *frame)
 	return false; /* another stage answers it */
 }
 
+/* Returns whether writes are refused. */
+static bool
+see_disk(struct serve *serve)
+{
+	serve->log_failed = serve->config.persistence->failed;
+	serve->refuses_writes = serve->log_failed || serve->config.persistence->full;
+	return serve->refuses_writes;
+}
+
 void
 serve_see_table(struct serve *serve, const struct now *now)
 {
 	serve->ring = atomic_load_explicit(serve->config.ring, memory_order_acquire);
 	serve->epoch = serve->ring ? serve->ring->epoch : 0;
-	serve->log_failed = serve->config.persistence && serve->config.persistence->failed;
-	serve->strict = serve->log_failed || (serve->ring && serve->ring->strict);
+	serve->strict = (serve->config.persistence && see_disk(serve)) || (serve->ring && serve->ring->strict);
 	serve->refusal = (uint8_t)condition_refusal(serve);
 	serve->now = *now;
 	serve->repairs = repair_is_due(serve);
@@ -198,7 +206,7 @@ serve_parse(struct serve *serve, struct burst *burst)
 	if (__builtin_expect(serve->config.ring != NULL, 0))
 		serve_see_table(serve, &burst->now);
 	else if (__builtin_expect(serve->config.persistence != NULL, 0))
-		serve->strict = serve->log_failed = serve->config.persistence->failed;
+		serve->strict = see_disk(serve);
 	if (__builtin_expect(serve->copied, 0))
 		flush_if_due(serve, &burst->now);
 	if (__builtin_expect(somebody_caches(serve), 0))

@@ -59,6 +59,7 @@ struct serve {
 	uint8_t refusal;               /* enum op_status of data commands in this burst (condition.h); OK: none */
 	bool repairs;                  /* reads that find nothing ask the replicas (repair.h) */
 	bool strict;                   /* by this table some writes are refused that name no level (level.h) */
+	bool refuses_writes;           /* log_failed, or the disk has room only for flushes */
 	bool log_failed;               /* in this burst, writes are refused because the log cannot be written */
 	bool ran_durable;              /* this burst has run a durable request (durable.h) */
 	bool awaits_log;               /* a request of this burst waits for its ticket (log_wait.h) */

@@ -294,6 +294,12 @@ disk_free_bytes(struct log_disk *ops)
 	return disk_of(ops)->is_nearly_full ? 0 : UINT64_MAX;
 }
 
+static inline bool
+disk_keep_reserve(struct log_disk *ops)
+{
+	return !disk_of(ops)->is_nearly_full;
+}
+
 static inline uint64_t
 disk_segment_of(const struct disk_name *entry)
 {
@@ -348,7 +354,7 @@ disk_reset(struct sim_disk *disk, uint64_t seed)
 		.write = disk_write, .truncate = disk_truncate, .sync = disk_sync, .sync_begin = disk_begin_sync,
 		.sync_is_done = disk_is_sync_done, .sync_end = disk_end_sync, .rename = disk_rename,
 		.remove = disk_remove, .sync_names = disk_sync_names, .next_segment = disk_next_segment,
-		.free_bytes = disk_free_bytes, .measure = disk_measure };
+		.free_bytes = disk_free_bytes, .keep_reserve = disk_keep_reserve, .measure = disk_measure };
 }
 
 static inline void

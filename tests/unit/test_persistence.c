@@ -239,7 +239,6 @@ blocks_whose_sync_has_failed_are_written_again_at_the_next_start(void **state)
 	for (int is_nearly_full = 0; is_nearly_full <= 1; is_nearly_full++) {
 		node_reset(1);
 		disk.keeps_failed_pages = disk.is_slow = true;
-		disk.is_nearly_full = is_nearly_full;
 		start(PERSISTENCE_ALWAYS);
 		node_talk("SET a 1\r\n", "");
 		disk.error_percent = 100;
@@ -247,7 +246,10 @@ blocks_whose_sync_has_failed_are_written_again_at_the_next_start(void **state)
 		node_run(20);
 		assert_true(node.state.failed);
 		node_kill();
+		disk.is_nearly_full = is_nearly_full;
 		start(PERSISTENCE_ALWAYS);
+		disk.is_nearly_full = false;
+		node_record();
 		node_talk("GET a\r\nSET b 1\r\n", "$1\r\n1\r\n+OK\r\n");
 		node_kill();
 		disk_lose_power(&disk);

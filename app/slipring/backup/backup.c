@@ -202,7 +202,7 @@ run_pass(struct backup *backup)
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
 	backup->passes++;
 	backup->missing = 0;
-	backup->listing = (struct listing){ .cli = cli };
+	backup->listing = (struct listing){ .cli = cli, .is_impatient = true };
 	task_step(&backup->task, "backup", "saved");
 	while (code == EXIT_OK && !backup->listing.ended) {
 		show_progress(backup);

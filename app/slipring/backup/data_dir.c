@@ -268,6 +268,9 @@ repair(struct cli *cli, struct log_reader *reader)
 	struct log_repair plan;
 	struct error error;
 
+	if (cli->yes && !log_files_keep_owner(reader->disk))
+		return cli_fail(cli, EXIT_USAGE, "the log in %s belongs to another user, who could not open it after "
+		    "the repair. Run this as that user, or as root", reader->disk->path);
 	if (reader->manifest.flags & LOG_OUTDATED)
 		return bring_back(cli, reader);
 	if (reader->manifest.of_cluster)

@@ -200,8 +200,9 @@ put_total(struct metrics *m, const char *name, uint64_t value, const char *help)
 static void
 put_persistence(struct metrics *m, const struct persistence_state *state)
 {
-	put_gauge(m, "slipring_persistence_failed", state && (state->failed || state->checkpoint_failed),
-	    "1 while the log cannot be written or the last checkpoint or snapshot has failed, otherwise 0");
+	put_gauge(m, "slipring_persistence_failed",
+	    state && (persistence_is_unwritable(state) || state->checkpoint_failed),
+	    "1 while the disk fails, hangs or is full, or the last checkpoint or snapshot has failed, otherwise 0");
 	if (!state)
 		return;
 	put_gauge(m, "slipring_persistence_log_bytes", state->log_bytes, "Bytes of the log or of the last snapshot");

@@ -43,7 +43,13 @@ api_warnings(const struct api_view *view)
 	json_t *warnings = json_array();
 	uint32_t slots[RING_MEMBERS_MAX], owners = 0;
 
-	if (persistence && persistence->failed)
+	if (persistence && persistence->hung)
+		json_array_append_new(warnings, json_string("The disk does not answer, so this node cannot log writes. "
+		    "It recovers by itself when the disk does."));
+	else if (persistence && persistence->full && !persistence->failed)
+		json_array_append_new(warnings, json_string("The disk is full, so writes are refused. Free disk space, "
+		    "enlarge the volume or flush the cache; the node then recovers by itself."));
+	else if (persistence && persistence->failed)
 		json_array_append_new(warnings, json_string("The log cannot be written, so writes are refused. "
 		    "Free disk space or repair the disk; the node then recovers by itself."));
 	else if (persistence && persistence->checkpoint_failed)

@@ -17,6 +17,7 @@
 #include "slipringd/log.h"
 #include "machine/cpus.h"
 #include "slipringd/memory.h"
+#include "slipringd/persistence/volume.h"
 #include "slipringd/preflight.h"
 #include "slipringd/config/secrets.h"
 #include "slipringd/sockets.h"
@@ -391,6 +392,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	limits_warn(&limits, config, &problems);
 	memory_start_lock();
 	choose_memory(config, (struct memory_held){ 0 }, &node->store, &node->io, &problems);
+	volume_warn(config, node->store.memory_bytes, &problems);
 	if (config->table == TABLE_AUTO && config_has_card(config) && !node->store.table)
 		log_info("using the compact table: rte_hash needs more huge pages, or over a third of `memory`");
 	if (preflight_verdict(&problems, error) != STATUS_OK)
@@ -416,6 +418,7 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	if (compose_io(config, profile, &io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
 	choose_memory(config, memory_held_by(self), &store, &io, problems);
+	volume_warn(config, store.memory_bytes, problems);
 	if (io_check_pages(&io, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
 	compose_sockets(config, &sockets);

@@ -428,6 +428,8 @@ verify_persistence(const struct verify *verify)
 
 	if (config->persistence_snapshot_interval != 0 && config->persistence_mode != PERSISTENCE_SNAPSHOT)
 		complain(verify, CONFIG_persistence_snapshot_interval, "it needs persistence.mode: snapshot");
+	if (config->persistence_on_rollback == ROLLBACK_EMPTY && !config->cluster_enabled)
+		problems_add(verify->problems, true, "persistence.on_rollback has no effect without a cluster");
 }
 
 /* The control socket's name follows from run_dir and node_id unless it is given. */

@@ -40,13 +40,13 @@ export async function readState() {
   const { text, date } = await request("metrics");
   const metrics = new Metrics(text, performance.now() / 1000);
   const { node_id: name, members } = await json("cluster/members");
-  const { copies, persistence = {}, progress = [] } = await json("cluster/status");
+  const { copies, persistence = {}, progress = [], warnings = [] } = await json("cluster/status");
   const heartbeat = await json("cluster/heartbeat");
   const ring = await json("cluster/ring");
   const { reasons: unready } = await json("readyz", { statuses: [200, 503] });
   const uptime = date / 1000 - metrics.started; // both by the node's clock
   return {
-    name, metrics, members, copies, persistence, progress, heartbeat, ring, unready, uptime,
+    name, metrics, members, copies, persistence, progress, warnings, heartbeat, ring, unready, uptime,
     clustered: heartbeat.interval_ms > 0, readAt: Date.now()
   };
 }

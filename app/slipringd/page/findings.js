@@ -81,7 +81,8 @@ function* ofMembers({ members, ring }) {
   }
 }
 
-function* ofPersistence({ persistence: { advice, disputed, slots_dormant: dormant } }) {
+function* ofPersistence({ metrics, warnings, persistence: { advice, disputed, slots_dormant: dormant } }) {
+  if (metrics.sum("persistence_failed") > 0) yield bad("The disk cannot be written", warnings[0] ?? "");
   if (disputed) yield bad("Two histories", sentence(advice));
   else if (advice) yield dormant ? bad("Slots are dormant", sentence(advice)) : warn("Persistence", sentence(advice));
 }

@@ -23,11 +23,11 @@ const rates = new Rates();
 let shown = null; // the state that is on the screen
 let stale = false;
 
-function showHeader({ name, metrics, uptime, readAt }) {
+function showHeader({ name, metrics, persistence, uptime, readAt }) {
   for (const element of document.querySelectorAll(".node-name")) show(element, name);
   const clients = counted(metrics.sum("connected_clients"), "TCP client");
-  show(byId("about"),
-    `${metrics.values("build_info", "version")[0]} · up ${age(uptime)} · ${clients} · updated ${clock(readAt)}`);
+  show(byId("about"), [metrics.values("build_info", "version")[0], `up ${age(uptime)}`, clients,
+    `persistence: ${persistence.mode}`, `updated ${clock(readAt)}`].join(" · "));
 }
 
 async function showState(state) {

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "log/aside.h"
 #include "log/files.h"
+#include "log/hang.h"
 #include "log/manifest.h"
 #include "log/recorder.h"
 #include "serve/repl_job.h"
@@ -35,6 +36,8 @@ struct persistence {
 	struct worker *const *workers;
 	struct mailbox *mailbox;
 	struct recorder *recorder;
+	struct log_hang hang;
+	bool was_full;          /* as last reported */
 	/* in a cluster */
 	struct votes_writer votes;
 	struct tail_file tail;
@@ -88,17 +91,33 @@ persistence_outdate(const char *path, struct error *error)
 
 /* *error describes the damage. */
 static enum status
-set_damaged_aside(struct persistence *persistence, struct error *error)
+set_aside(struct persistence *persistence, enum log_aside_kind kind, struct error *error)
 {
 	const struct error damage = *error;
 
-	if (!persistence->startup.damaged || persistence->damaged[0])
-		return STATUS_OK;
-	if (log_aside_move(persistence->disk, LOG_ASIDE_DAMAGED, persistence->damaged, error) != STATUS_OK)
+	if (log_aside_move(persistence->disk, kind, persistence->damaged, error) != STATUS_OK)
 		return error->status;
 	log_error("persistence: %s. The log is kept in %s until other nodes have resynced this one", damage.text,
 	    persistence->damaged);
 	return STATUS_OK;
+}
+
+static enum status
+set_damaged_aside(struct persistence *persistence, struct error *error)
+{
+	return persistence->startup.damaged && !persistence->damaged[0] ?
+	    set_aside(persistence, LOG_ASIDE_DAMAGED, error) : STATUS_OK;
+}
+
+/* Only the directory of a cluster node has votes. A single node's log may be the only copy. */
+static bool
+has_lost_cluster_manifest(const struct persistence *persistence)
+{
+	struct log_manifest manifest;
+	struct error error;
+
+	return persistence->config.slots && log_manifest_read(persistence->disk, &manifest, &error) == STATUS_INVALID &&
+	    !log_file_is_missing(persistence->disk, LOG_VOTES_NAME);
 }
 
 static enum status
@@ -109,7 +128,12 @@ open_directory(struct persistence *persistence, const struct config *config, con
 	persistence->disk = log_files_open(path, LOG_FILES_CREATE, error);
 	if (!persistence->disk)
 		return error->status;
+	log_files_use_reserve(persistence->disk);
 	unused_warn_of_folders(path);
+	if (has_lost_cluster_manifest(persistence)) {
+		error_set(error, STATUS_INVALID, "%s/" LOG_MANIFEST_NAME " is damaged or missing", path);
+		return set_aside(persistence, LOG_ASIDE_UNREADABLE, error);
+	}
 	if (log_aside_move_outdated(persistence->disk, outdated, error) != STATUS_OK)
 		return error->status;
 	if (outdated[0]) {
@@ -319,6 +343,34 @@ report_error(struct persistence *persistence)
 	persistence->recorder->has_error = false;
 }
 
+static void
+report_space(struct persistence *persistence)
+{
+	if (persistence->state.full == persistence->was_full)
+		return;
+	persistence->was_full = persistence->state.full;
+	if (persistence->was_full)
+		log_error("persistence: %s: %s; %swrites are refused until space is freed or the cache is flushed",
+		    persistence->disk->path, strerror(ENOSPC),
+		    persistence->core ? "the node leaves its slots to others, or " : "");
+	else
+		log_info("persistence: the disk has space again");
+}
+
+bool
+persistence_watch(struct persistence *persistence)
+{
+	const bool has_changed = log_hang_look(&persistence->hang, &persistence->state, clock_ms());
+
+	if (has_changed && persistence->state.hung)
+		log_error("persistence: the disk of %s has not answered for %d s; %swrites wait, and so would a stop",
+		    persistence->disk->path, LOG_HANG_LOOKS * LOG_HANG_LOOK_MS / 1000,
+		    persistence->core ? "the node leaves its slots to others, or " : "");
+	else if (has_changed)
+		log_info("persistence: the disk answers again");
+	return !persistence->state.hung;
+}
+
 /* Runs the recorder once, and logs what has happened. */
 static void
 step(struct persistence *persistence)
@@ -337,6 +389,7 @@ step(struct persistence *persistence)
 		log_error("persistence: %s; the former state of dormant slots was not loaded. %s", recorder->error.text,
 		    recorder->reload_failures > 0 ? "The node tries again" : "Restart the node to try again");
 	recorder->has_reload_error = false;
+	report_space(persistence);
 	if (had_failed && !state->failed)
 		log_info("persistence: a new log has been written, and writes are accepted again");
 	else if (state->checkpoints != checkpoints)
@@ -450,7 +503,7 @@ save_at_stop(struct persistence *persistence)
 			run_jobs(persistence);
 		else
 			await_work(persistence);
-		if (clock_ms() < report_ms)
+		if (clock_ms() < report_ms || !persistence_watch(persistence)) /* a hung disk gets no more time */
 			continue;
 		report_ms = clock_ms() + PROGRESS_MS;
 		log_info("persistence: saving, %.0f MB so far", megabytes);

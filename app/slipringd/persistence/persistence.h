@@ -53,6 +53,8 @@ void persistence_wake_log(struct persistence *persistence);
 /* Loads the log, and starts the thread. SIGTERM and SIGINT end the loading with an error. */
 enum status persistence_start(struct persistence *persistence, struct store *store, struct worker *const *workers,
     struct error *error) MUST_USE ON_MAIN;
+/* Returns whether the disk answers (log/hang.h). Call it at least every LOG_HANG_LOOK_MS. */
+bool persistence_watch(struct persistence *persistence);
 /* Ends the thread, and writes what is missing on the disk. Does nothing if the start has failed. */
 void persistence_stop(struct persistence *persistence) ON_MAIN;
 /* Whether persistence_stop() could not write the data. */

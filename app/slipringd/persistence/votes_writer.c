@@ -44,8 +44,9 @@ save(struct votes_writer *writer)
 		return;
 	writer->file.body_len = shared->len;
 	memcpy(writer->file.bytes + LOG_VOTES_HEADER_LEN, shared->bytes, shared->len);
-	if ((shared->floor > writer->floor && floor_write(writer->floor_file, shared->floor, &error) != STATUS_OK) ||
-	    log_votes_write(writer->disk, &writer->file, &error) != STATUS_OK) {
+	/* On a full disk the votes use the reserve, and their former file leaves room for the floor. */
+	if (log_votes_write(writer->disk, &writer->file, &error) != STATUS_OK ||
+	    (shared->floor > writer->floor && floor_write(writer->floor_file, shared->floor, &error) != STATUS_OK)) {
 		log_limited(&limit, LOG_LEVEL_ERROR, "persistence: %s; this node cannot vote meanwhile", error.text);
 		return;
 	}
