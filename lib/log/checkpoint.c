@@ -47,6 +47,8 @@ is_space_short(struct recorder *recorder)
 	if (log_bytes < needed + needed / 8 + SPACE_STEP_BYTES)
 		return false;
 	available = writer->disk->free_bytes(writer->disk);
+	if (available < needed)
+		return recorder->now.mono_ns >= recorder->retry_ns; /* it fails, which warns the operator */
 	return available <= log_bytes && available < 2 * needed + 4ull * RECORDER_SLACK;
 }
 
@@ -97,13 +99,12 @@ is_due(struct recorder *recorder)
 		return false; /* their space may be needed */
 	if (recorder->stopping)
 		return !recorder->has_ended;
-	if (checkpoint_is_asked_for(recorder))
+	if (checkpoint_is_asked_for(recorder) || (recorder->writer.attached && is_space_short(recorder)))
 		return true;
 	if (now_ns < recorder->retry_ns)
 		return false;
 	if (recorder->writer.attached)
-		return is_space_short(recorder) ||
-		    ((is_log_long(recorder) || evictions_are_missing(recorder)) && !awaits_resyncs(recorder));
+		return (is_log_long(recorder) || evictions_are_missing(recorder)) && !awaits_resyncs(recorder);
 	return state->failed || recorder->has_lost_files ||
 	    (recorder->config.snapshot_ns != 0 && now_ns >= recorder->snapshot_due_ns &&
 	    recorder_count_writes(recorder) != recorder->saved_writes);

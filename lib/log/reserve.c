@@ -6,7 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-enum { WHOLE_MIN = 1 << 20, WHOLE_MAX = 16 << 20, KEPT_PART = 4, EXTRA_BYTES = 16 << 10 /* for whole blocks */ };
+enum { WHOLE_MIN = 2 << 20, WHOLE_MAX = 16 << 20, KEPT_PART = 4, EXTRA_BYTES = 16 << 10 /* for whole blocks */ };
 
 static uint64_t
 choose_size(uint64_t volume_bytes)

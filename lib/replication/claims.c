@@ -45,7 +45,7 @@ replication_claims(const struct replication *repl, struct replication_claim *cla
 
 	if (repl->any_no_data)
 		add_claim(repl, &list, NULL, REPL_CLAIM_NO_DATA);
-	if (repl->log_failed)
+	if (repl->withdraws)
 		add_claim(repl, &list, NULL, REPL_CLAIM_SILENT);
 	if (repl->unfreezes)
 		add_claim(repl, &list, NULL, REPL_CLAIM_UNFREEZE);

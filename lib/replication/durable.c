@@ -4,7 +4,8 @@
  * - A job's mail is held until the log has the job. So changes are acknowledged, and slots count as cleared, only then.
  * - In sync implies on disk: a resync ends with a barrier, which also grades its slots complete.
  * - Under a table with dormant or empty slots, the empty ones are cleared, and after a barrier the node has its report.
- * - A node whose disk fails, hangs or is full follows no leader, and asks to leave the in-sync sets.
+ * - A node whose disk fails, hangs or is full asks to leave the in-sync sets. Only with a full one does it follow its
+ *   leaders meanwhile, so that a flush reaches it if all disks are full.
  */
 #include "replication/state.h"
 
@@ -199,7 +200,7 @@ durable_on_jobs_done(struct replication *repl, const struct repl_clearing *clear
 bool
 replication_has_report(const struct replication *repl)
 {
-	return repl->durable.step == REPORT_READY && !repl->halts && !repl->config.persistence->failed;
+	return repl->durable.step == REPORT_READY && !repl->halts && !repl->log_failed;
 }
 
 void
@@ -228,12 +229,15 @@ durable_is_busy(const struct replication *repl)
 void
 durable_tick(struct replication *repl)
 {
-	bool failed = persistence_is_unwritable(repl->config.persistence) &&
-	    !MUTATED(&repl->config, FAILED_DISK_ACKS) &&
-	    !(repl->config.persistence->hung && MUTATED(&repl->config, HUNG_DISK_LEADS));
+	const struct persistence_state *state = repl->config.persistence;
+	const bool failed = (state->failed && !MUTATED(&repl->config, FAILED_DISK_ACKS)) ||
+	    (state->hung && !MUTATED(&repl->config, HUNG_DISK_LEADS));
+	/* Dormant slots do not wake with a node that asks to leave, and all their owners may have full disks. */
+	const bool withdraws = failed || (state->full && repl->durable.step == REPORT_NONE);
 
-	repl->reports_due |= failed != repl->log_failed;
+	repl->reports_due |= withdraws != repl->withdraws;
 	repl->log_failed = failed;
+	repl->withdraws = withdraws;
 	release_mails(repl);
 	if (!durable_is_busy(repl) || !repl->settled)
 		return;

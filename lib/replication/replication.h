@@ -214,7 +214,8 @@ struct replication {
 	uint64_t epoch;
 	bool replicated, named; /* the table has replicas; it names this process */
 	bool halts;             /* set by the caller: this node is about to stop, so it must refuse resyncs */
-	bool log_failed;        /* this node must not stay in sync, because its log cannot be written */
+	bool log_failed;        /* its log cannot be written */
+	bool withdraws;         /* this node must not stay in sync, because of its disk */
 	bool paused;            /* set by the caller: resyncs send no items for now */
 	bool settled;           /* no worker is still in a round that began under an older table */
 	bool cleared;           /* no old items are left in `vacated` */

@@ -316,7 +316,7 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 {
 	struct repl_clearing wanted = { .leader = peer->id, .run = record->run };
 
-	if (!repl_is_drained(repl) || repl->halts || repl->log_failed)
+	if (!repl_is_drained(repl) || repl->halts || repl->withdraws)
 		return; /* the leader will ask again */
 	if (record->run < peer->clearing)
 		return; /* a late request of an earlier resync would remove the items of this one */

@@ -123,6 +123,14 @@ open_level(struct shard *shard)
 	fit_to_level(shard);
 }
 
+uint64_t
+growth_charge(const struct shard *shard)
+{
+	const uint64_t loan = shard->is_loading ? shard->budget_bytes / 8 : 0;
+
+	return shard->growth.charged_bytes > loan ? shard->growth.charged_bytes - loan : 0;
+}
+
 /* Returns false if the step must wait for evictions. It takes at most a quarter of the shard's reserve. */
 static bool
 prepare_level(struct shard *shard)

@@ -10,7 +10,8 @@
  *   Levels grow by about half, and are chosen so that the last one fits a full budget of items of the present mean
  *   size. So the last growth happens while there is still room for two levels.
  * Loading (load.h): a running node refills what a growth has evicted, but a load has no more items. So a load runs
- *   all stages at once, and keeps the last level but one small enough for both to fit beside the items.
+ *   all stages at once, and keeps the last level but one small enough for both to fit beside the items. If the
+ *   items get smaller later in the log, it exceeds the budget by up to an eighth during the growth.
  * Threads: the owner.
  * Invariants: 1. A key only moves to a higher position, so a walk never misses it. It may see it twice, which
  *   shard_hold_positions() avoids. 2. Insertions drive the stages, and no stage waits for another thread. So the table
@@ -41,6 +42,8 @@ struct growth {
 void growth_init(struct shard *shard, const struct sizing *size);
 /* Call before a new key is stored, if due_at or stage is not 0. Keys may move. */
 void growth_on_insert(struct shard *shard, const struct now *now);
+/* What the next level takes from the budget so far. */
+uint64_t growth_charge(const struct shard *shard);
 /* Background work. Returns true if more can be done at once. */
 bool growth_tick(struct shard *shard, const struct now *now, uint32_t steps);
 

@@ -109,8 +109,10 @@ shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64
 	uint32_t position;
 	const struct item *item = staged_find(shard, digest, eviction->key, &position);
 
-	evict_pass_survivors(shard, eviction->heat & HEAT_MAIN, eviction->version);
-	if (item && !(eviction->heat & HEAT_MAIN))
+	evict_pass_survivors(shard, false, eviction->version);
+	if (eviction->heat & HEAT_MAIN)
+		evict_pass_survivors(shard, true, eviction->version);
+	else if (item)
 		ghost_put(&shard->queue.ghost, digest, item_bytes(item));
 }
 

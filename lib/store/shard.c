@@ -36,7 +36,7 @@ shard_count_tables(struct shard *shard)
 {
 	uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&shard->taken);
 
-	figure_set(&shard->table_bytes, shard->map_bytes + shard->growth.charged_bytes + bitmaps + SLOTS_BYTES +
+	figure_set(&shard->table_bytes, shard->map_bytes + growth_charge(shard) + bitmaps + SLOTS_BYTES +
 	    s3fifo_bytes(&shard->queue) + expiry_bytes(&shard->expiry) + chain_pool_bytes(&shard->retired.pool));
 }
 

@@ -184,6 +184,8 @@ core_replication_log_silent(const struct core *core, uint64_t id)
 {
 	static struct log_limit limit = LOG_LIMIT(5000);
 
+	if (id == core->cluster.self->id)
+		return; /* its disk is the cause, and has its own message */
 	log_limited(&limit, LOG_LEVEL_WARN,
 	    "replication: %s has acknowledged no writes for %.1f s; asking the cluster to remove it from the in-sync "
 	    "set",
