@@ -2,7 +2,7 @@
 
 SIM := $(BUILD)/sim
 SIM_OBJ := $(patsubst %.c,$(BUILD)/obj-sim/%.o,$(wildcard $(patsubst %,lib/%/*.c,cluster replication link forward serve node) \
-  $(filter-out lib/log/files.c lib/log/aside.c,$(wildcard lib/log/*.c)) tests/sim/*.c))
+  $(filter-out $(patsubst %,lib/log/%.c,aside directory files reserve),$(wildcard lib/log/*.c)) tests/sim/*.c))
 
 $(BUILD)/obj-sim/%.o: %.c
 	$(call say,CC,$<)
@@ -12,7 +12,8 @@ $(BUILD)/obj-sim/%.o: %.c
 # These parts are taken from SIM_OBJ, not from the archive: everything in them is defined there.
 $(SIM): $(SIM_OBJ) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build,--wrap=store_fence -o $@ $(SIM_OBJ) $(LIBCORE) $(LIBMODEL) $(LIBCORE) $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build,--wrap=store_fence,--wrap=evicted_put,--wrap=shard_apply \
+	  -o $@ $(SIM_OBJ) $(LIBCORE) $(LIBMODEL) $(LIBCORE) $(CORE_LIBS)
 
 # The unit test of what judges histories.
 $(BUILD)/tests/unit/test_linear: $(BUILD)/obj-sim/tests/sim/linear.o
@@ -41,7 +42,7 @@ sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without da
 sim-stalls-many: $(SIM) ## N (1000) sim-stalls runs, starting at SEED
 	@scripts/keep sim-stalls-many $(N) $(SIM) stalls $(SEED) $(N)
 
-sim-power: $(SIM) ## whole nodes with disks that lose power, are killed and are stopped: SEED=
+sim-power: $(SIM) ## whole nodes with disks that lose power, are killed and are stopped; odd seeds fill the caches: SEED=
 	@$(SIM) power $(SEED) -v
 
 sim-volumes: $(SIM) ## whole nodes that come back late, or with empty or earlier volumes: SEED=

@@ -166,8 +166,7 @@ enum status
 log_aside_remove(const char *folder, struct error *error)
 {
 	struct log_disk *aside = log_files_open(folder, LOG_FILES_WRITE, error);
-	bool is_empty = aside && move_segments(aside, NULL, error) && remove_file(aside, LOG_VOTES_NAME, error) &&
-	    remove_file(aside, LOG_MANIFEST_NAME, error);
+	bool is_empty = aside && move_segments(aside, NULL, error) && remove_file(aside, LOG_MANIFEST_NAME, error);
 
 	log_files_close(aside);
 	if (!is_empty)

@@ -206,8 +206,9 @@ recorder_log_work(struct recorder *recorder, uint32_t worker)
 		return false;
 	if (logged->job < count || (logged->write >= submitted && !evictions_are_due(recorder, worker)))
 		return true;
-	return (MUTATED(&recorder->config, EVICTIONS_LOGGED_LATE) || evictions_log_all(recorder, worker)) &&
-	    recorder_log_writes(recorder, worker, submitted);
+	if (MUTATED(&recorder->config, EVICTIONS_LOGGED_LATE) && !recorder_log_writes(recorder, worker, submitted))
+		return false;
+	return evictions_log_all(recorder, worker) && recorder_log_writes(recorder, worker, submitted);
 }
 
 /* The work of a worker that is reading a page waits, because some of it belongs before that page. */

@@ -122,7 +122,9 @@ shard_load_end(struct shard *shard, const struct now *now)
 	make_room(shard, now, shard_arena_limit(shard) / RESERVE_PART + 1);
 	shard_forget_demand(shard);
 	shard->is_loading = false;
-	while (shard->items > 0 && shard_is_overfull(shard))
+	while (shard->items > 0 && shard_is_overfull(shard)) {
 		evict(shard, now);
-	free_retired(shard);
+		if (shard->retired.chain.count >= RETIRED_MAX || !shard_is_overfull(shard))
+			free_retired(shard);
+	}
 }

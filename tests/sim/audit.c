@@ -1,6 +1,7 @@
 #include "tests/sim/audit.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "ring/slot.h"
 #include "tests/sim/client.h"
@@ -155,6 +156,35 @@ audit_make_durable(struct audit *audit, uint64_t from_ns, uint64_t until_ns)
 		}
 }
 
+bool
+audit_note_eviction(struct audit *audit, struct view key)
+{
+	char name[NAME_SIZE];
+
+	snprintf(name, sizeof name, "%.*s", (int)key.len, (const char *)key.data);
+	if (name[0] == '{')
+		audit->clients[name[2] - '0'].keys[strtoul(name + 4, NULL, 10)].was_evicted = true;
+	return name[0] == '{';
+}
+
+void
+audit_keep_hot(const struct sim *sim, const struct audit *audit)
+{
+	char name[NAME_SIZE];
+
+	for (uint32_t i = 0; i < AUDIT_CLIENTS; i++)
+		for (uint32_t k = 0; k < audit->clients[i].key_count; k++) {
+			const struct view key = view_text(name_of(name, i, k));
+
+			for (uint16_t node = 0; node < sim->node_count; node++) {
+				const struct item *item = sim->nodes[node].up ? stack_item(sim, node, key) : NULL;
+
+				if (item)
+					item_read(item);
+			}
+		}
+}
+
 /* --- checks ----------------------------------------------------------------------------------- */
 
 static bool
@@ -239,7 +269,7 @@ check_present(struct sim *sim, struct audit_client *client, struct audit_key *ke
 static void
 check_absent(struct sim *sim, struct audit_client *client, struct audit_key *key, const char *name)
 {
-	if (key->set.fate != AUDIT_DONE)
+	if (key->set.fate != AUDIT_DONE || key->was_evicted)
 		return;
 	if (key->delete.fate == AUDIT_UNKNOWN && !client->rolled_back && !client->emptied)
 		key->delete = (struct audit_write){ .fate = AUDIT_DONE };
@@ -261,7 +291,7 @@ check_prefix(struct sim *sim, uint32_t number, uint32_t first_lost)
 		const struct audit_key *key = &client->keys[k];
 		bool is_present = audit_find(sim, name_of(name, number, k)) != NULL;
 		bool was_deleted = key->set.fate == AUDIT_DONE && key->set.order != 0 && key->set.order < last_kept &&
-		    key->delete.fate == AUDIT_DONE && key->delete.order > first_lost;
+		    key->delete.fate == AUDIT_DONE && key->delete.order > first_lost && !key->was_evicted;
 
 		if (is_present ? key->set.order > first_lost : was_deleted)
 			sim_fail(sim, "a rollback keeps a write of %s, but not an earlier one of the slot", name);

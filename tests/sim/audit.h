@@ -27,6 +27,7 @@ struct audit_write {
 
 struct audit_key {
 	struct audit_write set, delete;
+	bool was_evicted; /* at some node, so that its absence says nothing */
 };
 
 struct audit_client {
@@ -66,6 +67,11 @@ bool audit_table(struct audit *audit, const struct ring_in_sync *in_sync, bool h
 
 /* The next table is a recovery that goes on from an earlier one (cluster/recovery.h). */
 void audit_fork(struct audit *audit);
+
+/* Returns whether the key is one of the clients'. */
+bool audit_note_eviction(struct audit *audit, struct view key);
+/* Counts a read of each key at each node, so that full caches keep most of them. */
+void audit_keep_hot(const struct sim *sim, const struct audit *audit);
 
 /* Checks the slots that are served, and lets idle clients write. */
 void audit_step(struct sim *sim, struct audit *audit);

@@ -423,6 +423,55 @@ failed_sync(struct site *site)
 	site_cut_power(site, 0);
 }
 
+/* The others take over the slots of a node whose syncs do not end. It comes back when they do. */
+static void
+hung_disk(struct site *site)
+{
+	site_slow_disk(site, 2, SITE_HUNG_NS);
+	run_ms(site, 9000);
+	for (uint32_t i = 0; i < AUDIT_CLIENTS; i++)
+		if (stack_leader(&sim, site->audit.clients[i].slot) >= 2)
+			sim_fail(&sim, "a slot has no leader with a working disk");
+	site_slow_disk(site, 2, 0);
+}
+
+/* A failover needs the vote of a node that takes seconds to save it. Each node has that part once. */
+static void
+slow_votes(struct site *site)
+{
+	for (uint16_t slow = 0; slow < 3; slow++) {
+		site->machines[slow].storage->votes_ns = (1100 + prng_below(&sim.prng, 1900)) * NS_PER_MS;
+		site->audit.is_paused = true;
+		site_kill(site, (slow + 1) % 3);
+		for (uint32_t seconds = 0; seconds < 30 && !audit_is_settled(&sim, &site->audit); seconds++)
+			run_ms(site, 1000);
+		write_for(site, 100);
+		site->machines[slow].storage->votes_ns = 0;
+		site_await_complete(site);
+	}
+}
+
+/* In mode always a power loss costs no write, and empties nothing. An older disk would bring deleted keys back. */
+static void
+always_empties(struct site *site)
+{
+	for_all(site, site_cut_power);
+	site_await_complete(site);
+	write_for(site, 200);
+	stop(site, 2);
+	site_settle(site);
+	for_all(site, site_kill);
+	site_damage_disk(site, 0);
+	site_damage_disk(site, 1);
+	site_await_complete(site);
+	for (uint16_t i = 0; i < site->config.nodes; i++) {
+		const struct now now = sim_now(&sim, i);
+
+		if (store_count_keys(stack_process(&sim, i)->workers.store, &now, NULL).keys > 0)
+			sim_fail(&sim, "n%u has gone on from an older disk", i + 1u);
+	}
+}
+
 /* Redis rewrites its log in the background. The power fails at each operation of such a checkpoint in turn. */
 static void
 checkpoint_steps(struct site *site)
@@ -500,6 +549,17 @@ unequal_evictions(struct site *site)
 	expect_no_resync(site);
 	run_ms(site, 4000);
 	audit_flush(&sim, &site->audit);
+}
+
+/* Full caches are killed again and again. mirror.h compares what they load. */
+static void
+warm_restarts(struct site *site)
+{
+	for (uint32_t round = 0; round < 6 && !sim.failure[0]; round++) {
+		write_for(site, 800);
+		for_all(site, site_kill);
+		site_await_complete(site);
+	}
 }
 
 /* n3 has the same last write of each slot as the others, but not their flush. */
@@ -613,11 +673,15 @@ static const struct {
 	{ "missing-volume", missing_volume, { SITE(3, 1, BATCH) } },
 	{ "corrupt-block", corrupt_block, { SITE(3, 3, BATCH) } },
 	{ "failed-sync", failed_sync, { SITE(3, 1, ALWAYS) } },
+	{ "hung-disk", hung_disk, { SITE(3, 3, BATCH) } },
+	{ "slow-votes", slow_votes, { SITE(3, 3, BATCH) } },
+	{ "always-empties", always_empties, { SITE(3, 3, ALWAYS), .empties_on_rollback = true } },
 	{ "checkpoint-steps", checkpoint_steps, { SITE(1, 1, ALWAYS) } },
 	{ "ballots", ballots, { SITE(3, 3, ALWAYS) } },
 	{ "equal-logs", equal_logs, { SITE(3, 3, BATCH) } },
 	{ "equal-logs-5", equal_logs, { SITE(5, 3, ALWAYS) } },
 	{ "unequal-evictions", unequal_evictions, { SITE(3, 3, SNAPSHOT) } },
+	{ "warm-restarts", warm_restarts, { SITE(2, 1, BATCH), .is_full = true } },
 	{ "missed-flush", missed_flush, { SITE(3, 3, BATCH) } },
 	{ "lost-source", lost_source, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 	{ "lost-source-error", lost_source_and_read_error, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },

@@ -47,6 +47,12 @@ begin_lesser_faults(const struct plan *plan)
 		site_slow_disk(plan->site, draw_node(plan), (10 + prng_below(plan->prng, 1500)) * NS_PER_MS);
 	if (plan->cuts_links && chance(plan, 2))
 		isolate(plan->site->sim, draw_node(plan));
+	for (uint16_t i = 0; plan->site->config.is_full && plan->has_disk_errors && i < plan->site->config.nodes; i++)
+		plan->site->machines[i].storage->disk.is_nearly_full = chance(plan, 2);
+	if (plan->site->config.is_full && plan->has_slow_disks && chance(plan, 3)) {
+		site_slow_disk(plan->site, draw_node(plan), SITE_HUNG_NS);
+		site_run(plan->site, 6 * NS_PER_SEC);
+	}
 }
 
 static void
@@ -55,6 +61,7 @@ end_lesser_faults(const struct plan *plan)
 	for (uint16_t i = 0; i < plan->site->config.nodes; i++) {
 		site_fail_disk(plan->site, i, 0);
 		site_slow_disk(plan->site, i, 0);
+		plan->site->machines[i].storage->disk.is_nearly_full = false;
 	}
 	if (plan->cuts_links)
 		isolate(plan->site->sim, SIM_NOBODY);
@@ -120,7 +127,7 @@ draw_config(uint64_t seed, uint32_t mutation)
 		PERSISTENCE_SNAPSHOT, PERSISTENCE_BATCH };
 	static const uint16_t node_counts[] = { 3, 3, 3, 3, 3, 4, 2, 1, 3, 5 };
 	struct prng prng = { seed ^ 0x90e7 };
-	struct site_config config = { .mode = modes[seed % 5], .mutation = mutation };
+	struct site_config config = { .mode = modes[seed % 5], .is_full = seed % 2, .mutation = mutation };
 
 	config.nodes = node_counts[prng_below(&prng, sizeof node_counts / sizeof *node_counts)];
 	config.replication = prng_below(&prng, 2) ? 3 : (uint8_t)(1 + prng_below(&prng, 2));
@@ -129,6 +136,16 @@ draw_config(uint64_t seed, uint32_t mutation)
 	config.checkpoint_bytes = prng_below(&prng, 2) ? 0 : 256 << 10;
 	config.empties_on_rollback = config.mode != PERSISTENCE_ALWAYS && prng_below(&prng, 6) == 0;
 	return config;
+}
+
+static void
+fill_caches(struct site *site)
+{
+	for (uint32_t steps = 0; site->filler.evictions < 100 && !site->sim->failure[0]; steps++) {
+		if (steps == 3000)
+			sim_fail(site->sim, "the caches do not fill up");
+		site_run(site, SITE_STEP_NS);
+	}
 }
 
 bool
@@ -155,6 +172,8 @@ power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 		audit_flush(sim, &site->audit);
 		site->audit.is_paused = false;
 	}
+	if (config.is_full)
+		fill_caches(site);
 	site->stall_gap_ns = chance(&plan, 4) ? stalls_draw_gap(sim) : 0;
 	site_run(site, 100 * NS_PER_MS);
 	for (uint64_t outages = 1 + prng_below(plan.prng, 3); outages > 0 && !sim->failure[0]; outages--) {

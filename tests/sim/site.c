@@ -58,6 +58,7 @@ on_table(struct sim *sim, const struct authority *authority)
 	const struct authority_table *table = &authority->committed;
 	struct site *site = sim->watcher;
 	const bool has_rollbacks = table->rollbacks > site->rollbacks, accepts_loss = site->audit.accepts_loss;
+	const bool empties_on_rollback = site->config.empties_on_rollback && site->config.mode != PERSISTENCE_ALWAYS;
 
 	if (site->custody && table->has_disks)
 		custody_on_table(site, authority);
@@ -71,10 +72,10 @@ on_table(struct sim *sim, const struct authority *authority)
 	site->rollbacks = table->rollbacks;
 	if (audit_table(&site->audit, table->marks, has_rollbacks) && site->audit.acknowledged > 0 && !accepts_loss &&
 	    ((site->config.mode == PERSISTENCE_ALWAYS && !is_bootstrap(sim, table)) ||
-	    !(site->may_empty || (site->may_roll_back && site->config.empties_on_rollback))))
+	    !(site->may_empty || (site->may_roll_back && empties_on_rollback))))
 		sim_fail(sim, "epoch %llu declares a slot empty without cause", (unsigned long long)site->epoch);
 	site->was_dormant |= site->audit.clients[0].is_dormant;
-	if (has_rollbacks && !accepts_loss && (!site->may_roll_back || site->config.empties_on_rollback))
+	if (has_rollbacks && !accepts_loss && (!site->may_roll_back || empties_on_rollback))
 		sim_fail(sim, "epoch %llu declares a rollback without cause", (unsigned long long)site->epoch);
 }
 
@@ -100,7 +101,8 @@ is_complete(const struct site *site)
 
 		if (!process || machine->is_stopping || (!process->config.storage && !sim->nodes[i].config.witness) ||
 		    sim->nodes[i].cluster.authority.history.id != sim->nodes[0].cluster.authority.history.id ||
-		    machine->storage->process.state.failed || machine->storage->disk.error_percent > 0 ||
+		    persistence_is_unwritable(&machine->storage->process.state) ||
+		    machine->storage->disk.error_percent > 0 ||
 		    process->logic.reports.orders & REPL_STOP_CLUSTER ||
 		    ring_find_id(cluster_topology(&sim->nodes[i].cluster), sim_id(sim, i)) == RING_NOBODY)
 			return false;
@@ -137,6 +139,7 @@ site_start(struct site *site, uint16_t node)
 	stack_set_storage(sim, node, machine->runs_without_persistence ? NULL : machine->storage);
 	sim_start(sim, node);
 	audit_node_started(sim, node);
+	mirror_check(sim, node, &machine->mirror);
 	if (sim->verbose && !machine->runs_without_persistence)
 		narrate_grades(site, node);
 }
@@ -166,6 +169,7 @@ end_process(struct site *site, uint16_t node)
 	if (!stack_process(site->sim, node)->config.storage)
 		site->machines[node].storage->floor = site->sim->nodes[node].floor;
 	site->machines[node].is_stopping = false;
+	mirror_record(site->sim, node, &site->machines[node].mirror);
 	audit_node_ends(&site->audit, node);
 	sim_crash(site->sim, node);
 }
@@ -187,6 +191,7 @@ site_cut_power(struct site *site, uint16_t node)
 {
 	site_kill(site, node);
 	narrate(site, node, "loses power");
+	site->machines[node].mirror.count = 0;
 	site->may_roll_back = true;
 	storage_lose_power(site->machines[node].storage);
 }
@@ -223,6 +228,7 @@ give_up_history(struct site *site, uint16_t node)
 
 	narrate(site, node, "gives up its history");
 	end_process(site, node);
+	site->machines[node].mirror.count = 0;
 	CHECK(log_mark_outdated(&storage->disk.ops, &marked, &error) == STATUS_OK);
 	site->may_empty = site->may_roll_back = true;
 	if (site->custody)
@@ -317,6 +323,8 @@ site_slow_disk(struct site *site, uint16_t node, uint64_t sync_ns)
 	begin_trouble(site);
 	if (site->troubled_ns < site->sim->now_ns + storage->sync_max_ns)
 		site->troubled_ns = site->sim->now_ns + storage->sync_max_ns;
+	if (storage->sync_max_ns == SITE_HUNG_NS)
+		storage->process.sync_end_ns = 0;
 	storage->sync_min_ns = sync_ns > 0 ? sync_ns : 100 * NS_PER_US;
 	storage->sync_max_ns = sync_ns > 0 ? sync_ns : SYNC_MAX_NS;
 }
@@ -327,6 +335,7 @@ site_damage_disk(struct site *site, uint16_t node)
 	if (site->sim->nodes[node].up || !storage_damage(site->machines[node].storage, false))
 		return;
 	narrate(site, node, "has a flipped bit in its log");
+	site->machines[node].mirror.count = 0;
 	site->may_empty = site->may_roll_back = true;
 }
 
@@ -339,6 +348,7 @@ site_swap_disk(struct site *site, uint16_t node)
 	if (site->sim->nodes[node].up)
 		return;
 	narrate(site, node, "gets another volume");
+	site->machines[node].mirror.count = 0;
 	machine->storage = machine->unmounted ? machine->unmounted : create_storage(site);
 	if (site->custody)
 		custody_on_swap(site, node);
@@ -355,6 +365,7 @@ site_replace_disk(struct site *site, uint16_t node)
 	if (site->sim->nodes[node].up)
 		return;
 	narrate(site, node, "loses its volume");
+	site->machines[node].mirror.count = 0;
 	storage_destroy(site->machines[node].storage);
 	site->machines[node].storage = create_storage(site);
 	site->sim->nodes[node].floor = 0;
@@ -372,6 +383,10 @@ site_run(struct site *site, uint64_t ns)
 
 	for (uint64_t end_ns = sim->now_ns + ns; sim->now_ns < end_ns && !sim->failure[0];) {
 		audit_step(sim, &site->audit);
+		if (site->config.is_full) {
+			filler_step(sim, &site->filler);
+			audit_keep_hot(sim, &site->audit);
+		}
 		stalls_run(sim, now_earlier(end_ns, sim->now_ns + SITE_STEP_NS), site->stall_gap_ns);
 		if (site->custody)
 			custody_step(site);
@@ -429,7 +444,8 @@ site_settle(struct site *site)
 	const uint64_t limit_ns = site->sim->now_ns + 10 * NS_PER_SEC;
 
 	site->audit.is_paused = true;
-	while (!audit_is_settled(site->sim, &site->audit) && !site->sim->failure[0]) {
+	while (!(audit_is_settled(site->sim, &site->audit) && filler_is_settled(&site->filler)) &&
+	    !site->sim->failure[0]) {
 		site_run(site, SITE_STEP_NS);
 		if (site->sim->now_ns > limit_ns)
 			sim_fail(site->sim, "a slot is not served, or a write is not answered");
@@ -466,6 +482,8 @@ site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
 	site->audit.is_paused = true;
 	stack_open(sim);
 	stack_quiet(sim);
+	if (config->is_full)
+		filler_open(sim, &site->filler, &site->audit);
 	stack_watch_tables(sim, on_table);
 	for (uint16_t i = 0; i < config->nodes; i++)
 		site->machines[i].storage = create_storage(site);
@@ -499,6 +517,10 @@ site_compare_copies(struct site *site)
 
 	if (sim->failure[0])
 		return;
+	if (site->config.is_full) {
+		filler_compare_copies(sim);
+		return;
+	}
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		equal_record(sim, i, &stack_process(sim, i)->workers, false);
 	equal_check(sim, &stack_ring(sim)->snapshot);
@@ -507,6 +529,7 @@ site_compare_copies(struct site *site)
 void
 site_close(struct site *site)
 {
+	filler_close();
 	stack_close(site->sim);
 	for (uint16_t i = 0; i < site->config.nodes; i++) {
 		storage_destroy(site->machines[i].storage);

@@ -10,12 +10,14 @@
 #ifndef TESTS_SIM_SITE_H
 #define TESTS_SIM_SITE_H
 
-#include "tests/sim/audit.h"
+#include "tests/sim/filler.h"
+#include "tests/sim/mirror.h"
 #include "tests/sim/storage.h"
 
 enum { SITE_NODES_MAX = 5 };
 
 #define SITE_STEP_NS (10 * NS_PER_MS)
+#define SITE_HUNG_NS (60 * NS_PER_SEC) /* a sync this slow ends as soon as the disk is fast again */
 
 struct custody;
 
@@ -27,6 +29,7 @@ struct site_config {
 	uint64_t recovery_wait_ns; /* 0: longer than any run */
 	uint64_t checkpoint_bytes; /* 0: more than any run writes */
 	bool empties_on_rollback;
+	bool is_full;              /* filler.h */
 	bool has_witness;          /* the last node is one */
 	struct custody *custody;   /* it replaces the checks that assume one history at a time; or NULL */
 	uint32_t mutation;
@@ -35,6 +38,7 @@ struct site_config {
 struct site_machine {
 	struct storage *storage;
 	struct storage *unmounted; /* its volume, while it runs without it */
+	struct mirror mirror;
 	bool is_stopping;
 	bool runs_without_persistence; /* set by the caller, for the next start */
 	uint64_t date_behind_ms;       /* likewise: its date has gone back by this much */
@@ -42,6 +46,7 @@ struct site_machine {
 
 struct site {
 	struct audit audit; /* first, as sim->watcher points to both */
+	struct filler filler;
 	struct sim *sim;
 	struct site_config config;
 	struct site_machine machines[SITE_NODES_MAX];

@@ -15,6 +15,7 @@
 #include "tests/sim/damage.h"
 #include "tests/sim/emptied.h"
 #include "tests/sim/equal.h"
+#include "tests/sim/filler.h"
 #include "tests/sim/history.h"
 #include "tests/sim/load.h"
 #include "tests/sim/process.h"
@@ -49,6 +50,7 @@ struct stack {
 	struct prng rounds; /* order of the workers' rounds, and their pauses */
 	struct emptied emptied;
 	struct storage *storages[64];
+	uint64_t shard_bytes;
 	void (*on_table)(struct sim *sim, const struct authority *authority);
 };
 
@@ -106,6 +108,8 @@ stack_open_load(struct sim *sim)
 uint64_t
 stack_load_packets_per_s(const struct sim *sim)
 {
+	if (sim->stack && sim->stack->shard_bytes > 0)
+		return FILLER_PACKETS_PER_S;
 	return sim->stack && sim->stack->load ? load_bytes_per_s_max(sim->stack->load) / UDP_PAYLOAD_MAX : 0;
 }
 
@@ -191,6 +195,12 @@ stack_quiet(struct sim *sim)
 }
 
 void
+stack_set_small(struct sim *sim, uint64_t shard_bytes)
+{
+	sim->stack->shard_bytes = shard_bytes;
+}
+
+void
 stack_set_storage(struct sim *sim, uint16_t node, struct storage *storage)
 {
 	sim->stack->storages[node] = storage;
@@ -225,7 +235,8 @@ stack_start(struct sim *sim, uint16_t node)
 	struct stack_node *n = aligned_alloc(_Alignof(struct stack_node), sizeof *n);
 	uint64_t lives = sim->nodes[node].lives, drawn = prng_first(sim->seed ^ (lives << 32 | node));
 	struct process_config config = { .worker_count = (uint32_t)(1 + drawn % WORKERS_MAX), .hosted = drawn >> 32 & 1,
-		.connections = stack_has_clients(sim), .prng = &sim->stack->rounds, .on_reply = reply_came,
+		.connections = stack_has_clients(sim) || sim->stack->shard_bytes > 0,
+		.shard_bytes = sim->stack->shard_bytes, .prng = &sim->stack->rounds, .on_reply = reply_came,
 		.on_home = mail_came_home, .on_published = published, .on_fence = fenced,
 		.storage = sim->stack->storages[node] };
 

@@ -43,6 +43,8 @@ uint32_t stack_damage(struct sim *sim, uint16_t node);
 /* NULL: the node is down. */
 struct process *stack_process(const struct sim *sim, uint16_t node);
 
+/* The next processes have this much memory for each worker, and accept connections. */
+void stack_set_small(struct sim *sim, uint64_t shard_bytes);
 /* The node's next processes have this disk (storage.h); NULL: none. */
 void stack_set_storage(struct sim *sim, uint16_t node, struct storage *storage);
 /* Calls the function whenever a node adopts a table. */

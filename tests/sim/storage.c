@@ -179,7 +179,8 @@ storage_load(struct storage *storage, struct workers *workers, struct now now)
 void
 storage_save_votes(struct storage *storage, struct now now)
 {
-	storage->process.votes_due_ns = now.mono_ns + now_earlier(draw_sync_ns(storage), 20 * NS_PER_MS);
+	storage->process.votes_due_ns =
+	    now.mono_ns + storage->votes_ns + now_earlier(draw_sync_ns(storage), 20 * NS_PER_MS);
 }
 
 static void
@@ -217,6 +218,7 @@ storage_step(struct storage *storage, struct workers *workers, struct now now)
 	struct recorder *recorder = process->recorder;
 
 	process->now_ns = now.mono_ns;
+	log_hang_look(&process->hang, &process->state, now.mono_ns / NS_PER_MS);
 	if (process->votes_due_ns != 0 && now.mono_ns >= process->votes_due_ns) {
 		write_votes(storage, workers);
 		return;

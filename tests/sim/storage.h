@@ -10,6 +10,7 @@
 #ifndef TESTS_SIM_STORAGE_H
 #define TESTS_SIM_STORAGE_H
 
+#include "log/hang.h"
 #include "log/recorder.h"
 #include "log/startup.h"
 #include "log/votes.h"
@@ -23,6 +24,7 @@ struct storage_process {
 	struct log_startup startup;
 	struct log_votes votes_file;
 	struct node_votes votes;
+	struct log_hang hang;
 	struct recorder *recorder;
 	uint64_t now_ns, sync_end_ns, votes_due_ns; /* by the node's clock; 0: nothing is being synced, or saved */
 };
@@ -32,6 +34,7 @@ struct storage {
 	struct recorder_config config; /* the caller sets the intervals, sizes and the mutation */
 	enum persistence_mode mode;
 	uint64_t sync_min_ns, sync_max_ns; /* how long a sync takes */
+	uint64_t votes_ns;                 /* how much longer than usual it takes to save the votes */
 	uint64_t floor;                    /* the epoch file */
 	uint64_t tail_id;                  /* the tail file: the id of its log, or 0 if there is none */
 	_Atomic uint64_t written;

@@ -27,6 +27,7 @@ class Node:
         self.command = [f"{BUILD}/slipringd", "--config", "/dev/null", "--run-dir", machine.dir, "--state-dir",
                         machine.dir, "--memory", "64M", *map(str, arguments)]
         environment = {k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")}
+        environment.update(how.pop("variables", {}))
         with open(self.log_path, "w") as log:
             self.process = subprocess.Popen(self.command, stderr=log, env=environment, **how)
         self.pid = self.process.pid
@@ -89,3 +90,11 @@ def machine():
         yield made
     finally:
         made.end()
+
+
+def preloading(name, folder, **variables):
+    """Compiles a library of this folder, and returns the environment variables that load it into a node."""
+    library = f"{folder}/{name}.so"
+    subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, f"{ROOT}/tests/system/{name}.c"], check=True)
+    return {"LD_PRELOAD": library, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0",
+            **{key: str(value) for key, value in variables.items()}}

@@ -18,7 +18,7 @@ import redis
 
 import local
 from rack import ROOT, wait_for
-from test_persistence import flip_bit, memcached, mounted, numbers, writers
+from test_persistence import fill_volume, flip_bit, memcached, mounted, numbers, writers
 
 SLOTS, PATIENCE = 16384, 90
 ALL = (1, 2, 3)
@@ -33,12 +33,12 @@ class Cluster:
         self.seeds: tuple[int, ...] = (1,)
         self.settings: dict[str, Any] = {"persistence.mode": "batch", "cluster.replication-factor": 3}
 
-    def start(self, *which: int, options: tuple[Any, ...] = ()) -> None:
+    def start(self, *which: int, options: tuple[Any, ...] = (), **how: Any) -> None:
         for n in which:
             self.nodes[n] = self.machine.start(
                 "--port-offset", n - 1, "--node-id", f"n{n}",
                 "--join", ",".join(f"{self.machine.address}:{7945 + seed}" for seed in self.seeds),
-                *(f"--{name}={value}" for name, value in self.settings.items()), *options)
+                *(f"--{name}={value}" for name, value in self.settings.items()), *options, **how)
         for n in which:
             self.nodes[n].ready()
 
@@ -256,9 +256,7 @@ def a_node_with_a_full_disk_leaves_its_slots_to_the_others(cluster: Cluster) -> 
         shutil.copy(f"{cluster.machine.dir}/cluster.key", folder)
         cluster.start(3, options=("--state-dir", folder))
         cluster.settle()
-        with contextlib.suppress(OSError), open(f"{folder}/other", "wb", buffering=0) as other:
-            while True:
-                other.write(bytes(1 << 16))
+        fill_volume(folder)
         for i in range(20):
             cluster.ask("SET", f"key{i}", bytes(50000))
         wait_for(lambda: "No space left on device" in cluster.nodes[3].log(), PATIENCE, "the message")

@@ -281,3 +281,16 @@ def test_five_nodes_of_which_one_is_killed(tmp_path):
         tab.screenshot("cut-off")
         assert not tab.errors()
         check_metric_names(lab, tab)
+
+
+@needs_chromium
+def test_the_mode_of_persistence_and_a_failed_disk_are_shown(tmp_path):
+    with lab_with_ports("disk", "--set=persistence.mode=batch", f"--set=state_dir={tmp_path}") as lab, \
+            chromium(f"{lab.name}-n1", tmp_path) as tab:
+        tab.open(URL)
+        log_in(tab)
+        tab.sees("#about", "persistence: batch")
+        (tmp_path / "n1.data/manifest.new").mkdir()
+        (tmp_path / "n1.data/manifest").unlink()
+        tab.sees("#verdict", "The disk cannot be written.*writes are refused")
+        check_phone(tab, "disk-phone")

@@ -264,7 +264,7 @@ def test_files_that_are_removed_under_a_node_are_written_again(machine, mode, wh
     fill(client, 100)
     client.save()
     node.kill()
-    node, client = start(machine, mode)
+    node, client = start(machine, mode, *["--persistence.snapshot-interval=1h"] * (mode == "snapshot"))
     REMOVALS[what](machine)
     if stops:
         stop(node)
@@ -356,6 +356,12 @@ def mounted(machine, *arguments, name="disk"):
         for node in machine.nodes:
             node.kill()
         subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+def fill_volume(folder):
+    with pytest.raises(OSError), open(f"{folder}/other", "ab", buffering=0) as other:
+        for _ in range(1000):
+            other.write(bytes(MIB))
 
 
 def test_a_full_disk_refuses_writes_serves_reads_and_recovers(machine):

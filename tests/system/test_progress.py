@@ -1,14 +1,13 @@
 """A node reports that it loads its data, and shows the progress that backups and restores report to it."""
 import contextlib
 import json
-import os
 import re
-import subprocess
 
 import redis
 
+import local
 import loopback
-from rack import ROOT, wait_for
+from rack import wait_for
 
 
 def reason(lab):
@@ -18,20 +17,16 @@ def reason(lab):
     return ""
 
 
-def test_a_node_answers_while_it_loads(tmp_path, monkeypatch):
-    library, hold = tmp_path / "slow_loading.so", tmp_path / "hold"
-    subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, f"{ROOT}/tests/system/slow_loading.c"], check=True)
+def test_a_node_answers_while_it_loads(tmp_path):
+    hold = tmp_path / "hold"
     with loopback.nodes(1, {"persistence.mode": "batch"}) as lab:
         machine, client = lab.machine, redis.Redis(lab.address(), socket_timeout=60)
         for i in range(4):
             client.set(f"key{i}", bytes(1 << 20))
         lab.kill("n1")
         hold.touch()
-        with monkeypatch.context() as patch:
-            patch.setenv("LD_PRELOAD", str(library))
-            patch.setenv("HOLD_LOADING", str(hold))
-            patch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
-            node = machine.start("--persistence.mode", "batch", bind=lab.address())
+        node = machine.start("--persistence.mode", "batch", bind=lab.address(),
+                             variables=local.preloading("slow_loading", tmp_path, HOLD_LOADING=hold))
         wait_for(lambda: re.fullmatch(r"loading its data: 2\d % of 4\.\d MB", reason(lab)), 30, "the first item")
         assert [lab.http("n1", "GET", path)[0] for path in ("/healthz", "/", "/v1/cache/key0")] == [200, 200, 503]
         shown = machine.cli("status")

@@ -2,6 +2,7 @@
 #include "tests/unit/log_rig.h"
 
 #include "log/repair.h"
+#include "store/evicted.h"
 
 enum { WRITES = 60, KEYS = 10 };
 
@@ -137,6 +138,43 @@ the_snapshot_of_a_stop_is_loaded_only_once(void **state)
 	disk_lose_power(&disk);
 	start(PERSISTENCE_SNAPSHOT);
 	node_talk("GET a\r\n", "$-1\r\n");
+}
+
+static void
+a_save_does_not_outlive_the_next_run(void **state)
+{
+	(void)state;
+	start(PERSISTENCE_SNAPSHOT);
+	node_talk("SET a old\r\nSAVE\r\n", "+OK\r\n+OK\r\n");
+	node_kill();
+	start(PERSISTENCE_SNAPSHOT);
+	node_talk("GETDEL a\r\n", "$3\r\nold\r\n");
+	node_kill();
+	start(PERSISTENCE_SNAPSHOT);
+	node_talk("GET a\r\n", "$-1\r\n");
+}
+
+/* The keys are so long that their evictions overflow the ring in each round, at another place. */
+static void
+a_checkpoint_makes_up_for_evictions_that_the_log_has_missed(void **state)
+{
+	static char command[RESP_KEY_LEN_MAX];
+
+	(void)state;
+	assert_true(node_start(PERSISTENCE_BATCH, 1, 0));
+	node.recorder->config.checkpoint_bytes = 8 << 20;
+	for (uint64_t round = 1; round <= 2; round++) {
+		for (int key = 0; key < EVICTED_RING_LEN / 7000; key++) {
+			snprintf(command, sizeof command, "SET %08000d v\r\n", key);
+			node_talk(command, "+OK\r\n");
+		}
+		while (shard_evict(store_shard(rig.store, 0), &rig.now, SHARD_EVICT_MAX) > 0)
+			continue;
+		node_talk(command, "+OK\r\n");
+		assert_int_equal(node.state.checkpoints, round);
+	}
+	restart_after(10);
+	node_talk("DBSIZE\r\n", ":1\r\n");
 }
 
 /* --- transactions ----------------------------------------------------------------------------- */
@@ -437,6 +475,8 @@ main(void)
 		TEST(a_write_that_missed_an_evicted_key_keeps_it_from_returning),
 		TEST(a_log_that_the_node_has_served_without_is_not_loaded),
 		TEST(the_snapshot_of_a_stop_is_loaded_only_once),
+		TEST(a_save_does_not_outlive_the_next_run),
+		TEST(a_checkpoint_makes_up_for_evictions_that_the_log_has_missed),
 		TEST(a_kill_at_any_step_of_a_checkpoint_leaves_whole_transactions),
 		TEST(writes_wait_for_a_sync_that_is_a_second_late_and_reads_do_not),
 		TEST(a_failed_log_refuses_writes_until_a_new_one_is_written),

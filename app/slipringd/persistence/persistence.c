@@ -44,6 +44,7 @@ struct persistence {
 	struct mailbox *core;
 	char damaged[PATH_MAX]; /* where this start has put a damaged log; "": it has not */
 	pthread_t remover;      /* of that log */
+	bool has_lost_votes;    /* with that log, so the cluster that resyncs the node may be a new one */
 	bool was_in_sync, is_removing;
 	pthread_t thread;
 	atomic_bool stop;
@@ -97,8 +98,8 @@ set_aside(struct persistence *persistence, enum log_aside_kind kind, struct erro
 
 	if (log_aside_move(persistence->disk, kind, persistence->damaged, error) != STATUS_OK)
 		return error->status;
-	log_error("persistence: %s. The log is kept in %s until other nodes have resynced this one", damage.text,
-	    persistence->damaged);
+	log_error("persistence: %s. The log is kept in %s until %s", damage.text, persistence->damaged,
+	    persistence->has_lost_votes ? "you remove it" : "other nodes have resynced this one");
 	return STATUS_OK;
 }
 
@@ -132,6 +133,7 @@ open_directory(struct persistence *persistence, const struct config *config, con
 	unused_warn_of_folders(path);
 	if (has_lost_cluster_manifest(persistence)) {
 		error_set(error, STATUS_INVALID, "%s/" LOG_MANIFEST_NAME " is damaged or missing", path);
+		persistence->has_lost_votes = true;
 		return set_aside(persistence, LOG_ASIDE_UNREADABLE, error);
 	}
 	if (log_aside_move_outdated(persistence->disk, outdated, error) != STATUS_OK)
@@ -184,7 +186,8 @@ open_in_cluster(struct persistence *persistence, const struct config *config, co
 	    tail_file_open(&persistence->tail, config->run_dir, config->node_id, manifest->disk_id);
 	if (votes_writer_open(&persistence->votes, persistence->disk, manifest->disk_id, error) != STATUS_OK)
 		return error->status;
-	if (persistence->votes.file.starts > 0 || manifest->first.segment == 0)
+	persistence->has_lost_votes = persistence->votes.file.starts == 0;
+	if (!persistence->has_lost_votes || manifest->first.segment == 0)
 		return STATUS_OK;
 	log_startup_discard(&persistence->startup); /* without them, nothing says of which history the log is */
 	error_set(error, STATUS_INVALID, "%s has a log without its votes", path);
@@ -301,7 +304,7 @@ remove_folder(void *folder)
 void
 persistence_on_in_sync(struct persistence *persistence, bool has_lost_slots)
 {
-	if (!persistence->damaged[0] || persistence->was_in_sync)
+	if (!persistence->damaged[0] || persistence->has_lost_votes || persistence->was_in_sync)
 		return;
 	persistence->was_in_sync = true;
 	if (has_lost_slots)

@@ -158,7 +158,7 @@ persistence(struct info *info)
 	if (!logs)
 		return;
 	line_text(info, "aof_last_bgrewrite_status", checkpoint_status);
-	line_text(info, "aof_last_write_status", state->failed ? "err" : "ok");
+	line_text(info, "aof_last_write_status", persistence_is_unwritable(state) ? "err" : "ok");
 	line(info, "aof_current_size", state->log_bytes);
 }
 
