@@ -29,6 +29,9 @@ route is refused, because taking it would cut the machine off (see *take_nic* in
 its hash table, and _tcp.mtu_ and _cluster.mtu_ set the largest packets to TCP clients and to other
 nodes. The card's offloads are keys of the driver profile that _profile_ names.
 
+With _persistence.mode_ the node keeps its items in _state_dir_ and loads them when it starts. It
+refuses clients until then. Without it a node starts empty.
+
 # OPTIONS
 
 *-c*, *--config* _FILE_
@@ -42,8 +45,8 @@ nodes. The card's offloads are keys of the driver profile that _profile_ names.
 
 *--check-machine*
 	Like *--check-config*, and also run the startup checks of this machine: permissions,
-	interfaces, cards and their drivers, MTU, CPUs, huge pages, memory. All problems are
-	reported at once, with their fixes; nothing is changed. It can run while the node is
+	interfaces, cards and their drivers, MTU, CPUs, huge pages, memory, disk space. All problems
+	are reported at once, with their fixes; nothing is changed. It can run while the node is
 	running, and exits with 0, 2 (configuration) or 3 (machine).
 
 *--print-config*
@@ -107,6 +110,7 @@ SIGTERM, SIGINT
 	longer while keys that would otherwise be under-replicated are still being copied. Then the
 	node refuses new TCP connections, and serves the open ones until their clients close them or
 	_tcp.stop_timeout_ expires. It sends the last answers, closes the remaining connections,
+	saves its items if it has persistence,
 	releases the interface and exits with 0. After a second signal, at least a second later, it
 	does not wait for other nodes, and waits at most a second for clients. A third signal, at
 	least a second after that, makes it exit at once.
@@ -162,7 +166,7 @@ GET /healthz
 GET /readyz
 	200 while the node is ready for traffic. 503 if a worker is stalled, a link is down, or the
 	node has not joined its cluster yet or is leaving it. After a start it is 503 until the node
-	is in sync.
+	has loaded its data and is in sync.
 
 GET /metrics
 	All metrics, in the Prometheus text format.
@@ -214,6 +218,7 @@ _/run/slipring/_
 
 _/var/lib/slipring/_
 	A cluster node's highest epoch, and the high-water mark of its version clock (_state_dir_).
+	With persistence, the items are in the directory _node_id_.data there.
 
 _/usr/libexec/slipring/_
 	In the Debian package: the daemon, built for x86-64-v2 and for x86-64-v3. The command

@@ -9,16 +9,13 @@
 #ifndef LOG_DIRECTORY_H
 #define LOG_DIRECTORY_H
 
-#include <sys/types.h>
-
 #include "log/files.h"
 
 #define LOG_LOCK_NAME "lock"
 
 struct log_directory {
 	int fd, lock; /* -1: closed */
-	uid_t user;
-	gid_t group;
+	uint32_t user, group;
 };
 
 /* The directory must be closed in any case. */

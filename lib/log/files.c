@@ -20,7 +20,7 @@
 struct files {
 	struct log_disk disk;
 	struct log_directory directory;
-	struct log_reserve reserve;
+	struct log_reserve *reserve;
 	char path[PATH_MAX];
 	/* the background sync */
 	pthread_t thread;
@@ -66,7 +66,7 @@ open_file(struct log_disk *disk, const char *name, enum log_open_mode mode, stru
 	snprintf(file->name, sizeof file->name, "%s", name);
 	do
 		file->handle = log_directory_open_file(&files->directory, name, flags);
-	while (file->handle < 0 && log_reserve_release(&files->reserve, 0, false));
+	while (file->handle < 0 && log_reserve_release(files->reserve, 0, false));
 	if (file->handle < 0 && errno == ENOENT) {
 		if (mode != LOG_OPEN_EMPTY)
 			return error_set(error, STATUS_UNAVAILABLE, "%s/%s does not exist", disk->path, name);
@@ -107,7 +107,7 @@ write_file(struct log_disk *disk, const struct log_file *file, uint64_t offset, 
 		ssize_t put = pwrite(file->handle, bytes.data + done, bytes.len - done, (off_t)(offset + done));
 
 		if (put < 0 && errno != EINTR &&
-		    !log_reserve_release(&files_of(disk)->reserve, bytes.len - done, log_segment_of(file->name) != 0))
+		    !log_reserve_release(files_of(disk)->reserve, bytes.len - done, log_segment_of(file->name) != 0))
 			return fail(disk, "write", file->name, error);
 		done += put > 0 ? (uint32_t)put : 0;
 	}
@@ -214,13 +214,13 @@ free_bytes(struct log_disk *disk)
 
 	if (fstatvfs(files_of(disk)->directory.fd, &figures) != 0 || figures.f_blocks == 0)
 		return UINT64_MAX;
-	return (uint64_t)figures.f_bavail * figures.f_frsize + log_reserve_available(&files_of(disk)->reserve);
+	return (uint64_t)figures.f_bavail * figures.f_frsize + log_reserve_available(files_of(disk)->reserve);
 }
 
 static bool
 keep_reserve(struct log_disk *disk)
 {
-	return log_reserve_refill(&files_of(disk)->reserve);
+	return log_reserve_refill(files_of(disk)->reserve);
 }
 
 /* Finds the lowest segment from `first` to `last`. With `bytes` it also adds up their sizes. */
@@ -285,7 +285,8 @@ log_files_open(const char *path, enum log_files_access access, struct error *err
 {
 	struct files *files = calloc(1, sizeof *files);
 
-	if (!files) {
+	if (!files || !(files->reserve = log_reserve_create())) {
+		free(files);
 		error_set(error, STATUS_NO_MEMORY, "no memory to open %s", path);
 		return NULL;
 	}
@@ -294,7 +295,6 @@ log_files_open(const char *path, enum log_files_access access, struct error *err
 		.sync_is_done = is_sync_done, .sync_end = end_sync, .rename = rename_file, .remove = remove_file,
 		.sync_names = sync_names, .free_bytes = free_bytes, .keep_reserve = keep_reserve,
 		.next_segment = next_segment, .measure = measure };
-	log_reserve_init(&files->reserve);
 	snprintf(files->path, sizeof files->path, "%s", path);
 	sem_init(&files->begun, 0, 0);
 	sem_init(&files->ended, 0, 0);
@@ -316,7 +316,7 @@ log_files_close(struct log_disk *disk)
 		sem_post(&files->begun);
 		pthread_join(files->thread, NULL);
 	}
-	log_reserve_set_file(&files->reserve, -1);
+	log_reserve_destroy(files->reserve);
 	log_directory_close(&files->directory);
 	sem_destroy(&files->begun);
 	sem_destroy(&files->ended);
@@ -336,7 +336,7 @@ log_files_use_reserve(struct log_disk *disk)
 	struct files *files = files_of(disk);
 	const int fd = log_directory_open_file(&files->directory, LOG_RESERVE_NAME, O_RDWR | O_CREAT);
 
-	log_reserve_set_file(&files->reserve, fd);
+	log_reserve_set_file(files->reserve, fd);
 }
 
 bool

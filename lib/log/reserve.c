@@ -2,11 +2,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 enum { WHOLE_MIN = 2 << 20, WHOLE_MAX = 16 << 20, KEPT_PART = 4, EXTRA_BYTES = 16 << 10 /* for whole blocks */ };
+
+struct log_reserve {
+	pthread_mutex_t lock;
+	int fd; /* -1: there is no file */
+	uint64_t size, whole_size, kept_size; /* segments leave kept_size */
+};
 
 static uint64_t
 choose_size(uint64_t volume_bytes)
@@ -22,10 +30,21 @@ means_full(int failure)
 	return failure == ENOSPC || failure == EDQUOT;
 }
 
-void
-log_reserve_init(struct log_reserve *reserve)
+struct log_reserve *
+log_reserve_create(void)
 {
-	*reserve = (struct log_reserve){ .lock = PTHREAD_MUTEX_INITIALIZER, .fd = -1 };
+	struct log_reserve *reserve = malloc(sizeof *reserve);
+
+	if (reserve)
+		*reserve = (struct log_reserve){ .lock = PTHREAD_MUTEX_INITIALIZER, .fd = -1 };
+	return reserve;
+}
+
+void
+log_reserve_destroy(struct log_reserve *reserve)
+{
+	log_reserve_set_file(reserve, -1);
+	free(reserve);
 }
 
 void
@@ -63,8 +82,8 @@ grow(struct log_reserve *reserve)
 	if (failure == 0) {
 		reserve->size = reserve->whole_size;
 		reserve->kept_size = reserve->size / KEPT_PART;
-	} else if (!means_full(failure)) { /* the log may still be writable, and will tell if it is not */
-		reserve->whole_size = reserve->size;
+	} else if (ftruncate(reserve->fd, (off_t)reserve->size) != 0 || !means_full(failure)) {
+		reserve->whole_size = reserve->size; /* the log may still be writable, and will tell if it is not */
 	}
 }
 

@@ -3,25 +3,22 @@
  *
  * Purpose: a node on a full disk must finish the writes that are under way, vote, take a flush, stop and start again.
  * How: such a write shrinks the file, and is repeated. Segments leave a part for the small files and the next start.
- * Threads: any. Memory: by value.
+ * Threads: any. Memory: from log_reserve_create() on.
  * Bounds: a file system that does not preallocate, such as ZFS, gains no space from it.
  */
 #ifndef LOG_RESERVE_H
 #define LOG_RESERVE_H
 
-#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #define LOG_RESERVE_NAME "reserve"
 
-struct log_reserve {
-	pthread_mutex_t lock;
-	int fd; /* -1: there is none */
-	uint64_t size, whole_size, kept_size; /* segments leave kept_size */
-};
+struct log_reserve;
 
-void log_reserve_init(struct log_reserve *reserve);
+/* It has no file yet. NULL: there is no memory. */
+struct log_reserve *log_reserve_create(void);
+void log_reserve_destroy(struct log_reserve *reserve);
 /* Takes over an open file, and closes the one before. -1: there is no reserve any more. */
 void log_reserve_set_file(struct log_reserve *reserve, int fd);
 /* Makes it whole if the disk has room for that and some more. Returns whether it is whole. */

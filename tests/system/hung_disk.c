@@ -4,11 +4,11 @@
 #include <unistd.h>
 
 ssize_t
-pwrite(int fd, const void *bytes, size_t len, off_t offset)
+pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
 	const char *path = getenv("HANG_DISK");
 
 	while (path && access(path, F_OK) == 0)
 		usleep(10000);
-	return syscall(SYS_pwrite64, fd, bytes, len, offset);
+	return syscall(SYS_pwrite64, fd, buf, n, offset);
 }
