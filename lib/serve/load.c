@@ -25,8 +25,8 @@ prepare_change(struct serve *serve, const struct now *now, const struct serve_lo
 	else if (!load->is_serving && change_is_eviction(change))
 		shard_load_eviction(serve->shard, &(struct eviction){ change->key, change->version, change->heat },
 		    digest);
-	if (!load->is_serving) /* size classes take up to a quarter more */
-		shard_load_room(serve->shard, now, change->kind == CHANGE_SET ? bytes + bytes / 4 : 0);
+	if (!load->is_serving)
+		shard_load_room(serve->shard, now, change->kind == CHANGE_SET ? bytes : 0);
 }
 
 static ON_WORKER void

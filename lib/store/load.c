@@ -87,9 +87,10 @@ shard_load_begin(struct shard *shard)
 }
 
 void
-shard_load_room(struct shard *shard, const struct now *now, uint64_t bytes)
+shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 {
 	const uint64_t limit = shard_arena_limit(shard);
+	uint64_t bytes = arena_rounded(size);
 
 	if (shard->retired.chain.count >= RETIRED_MAX || shard->retired.bytes > limit / BATCH_PART)
 		free_retired(shard);

@@ -12,7 +12,7 @@
 
 void shard_load_begin(struct shard *shard) ON_WORKER;
 /* Makes room for an item of this size, unless the shard is too small for it. */
-void shard_load_room(struct shard *shard, const struct now *now, uint64_t bytes) ON_WORKER;
+void shard_load_room(struct shard *shard, const struct now *now, uint64_t size) ON_WORKER;
 /* Gives the eviction queues the order that they had after this eviction. Call it before the key is removed. */
 void shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64_t digest) ON_WORKER;
 /* Leaves the reserve that a serving shard needs. */
