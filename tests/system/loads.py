@@ -70,7 +70,7 @@ class NativeLoad(Load):
         self.may_be[key] = before | {value} | self.lost
         try:
             status = self.client.call(*call, **how).status
-        except TimeoutError:
+        except (TimeoutError, ConnectionRefusedError):  # a node refuses while it loads its data
             self.client.sequence += 1  # never to be said again
             status = native.OUTCOME_UNKNOWN
         if status in (native.OK, native.NOT_FOUND):
@@ -94,7 +94,7 @@ class NativeLoad(Load):
         else:
             try:
                 found = self.client.get(key)
-            except (TimeoutError, AssertionError):
+            except (TimeoutError, ConnectionRefusedError, AssertionError):
                 return  # unreachable for now
             self.check(key, found)
 

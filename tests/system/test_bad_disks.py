@@ -24,8 +24,8 @@ def machine():
         print("\n".join(node.log() for node in made.nodes))
 
 
-def volume(machine, megabytes):
-    return mounted(machine, "-t", "tmpfs", "-o", f"size={megabytes}M", "tmpfs")
+def volume(machine, megabytes, name="disk"):
+    return mounted(machine, "-t", "tmpfs", "-o", f"size={megabytes}M", "tmpfs", name=name)
 
 
 def write_until_refused(client):
@@ -92,18 +92,24 @@ def test_a_node_starts_on_a_disk_that_another_program_has_filled(machine, mode):
 
 def test_a_cluster_with_full_disks_restarts_is_backed_up_and_takes_a_flush(machine):
     cluster = Cluster(machine)
-    with volume(machine, 32) as folder:
-        cluster.settings.update({"state-dir": folder, "cluster.lease-time": "500ms"})
+    with contextlib.ExitStack() as mounts:
+        folders = [mounts.enter_context(volume(machine, 16, f"n{n}.data")) for n in ALL]
+        cluster.settings["cluster.lease-time"] = "500ms"
         cluster.found()
         cluster.retry(lambda client: fill(client, 30, bytes(100000), "large"))
         cluster.stop()
-        fill_volume(folder)
+        for folder in folders:
+            fill_volume(folder)
         cluster.start(*ALL)
         cluster.check_items()
         wait_for(lambda: all(FAILED in cluster.cli("metrics", node=n).stdout for n in ALL), PATIENCE, "the alerts")
         cluster.await_error("MISCONF", "SET", "refused", 1)
         assert cluster.cli("backup", f"{machine.dir}/archive").stdout.startswith(f"{len(ITEMS) + 30} items")
-        assert cluster.ask("FLUSHALL") and cluster.ask("SET", "again", 1) and cluster.losses() == (0, 0)
+        assert cluster.ask("FLUSHALL")
+        if cluster.status()["copies"]["slots_short"]:  # a node has withdrawn before the others, and missed the flush
+            for folder in folders:
+                os.unlink(f"{folder}/other")
+        assert cluster.ask("SET", "again", 1) and cluster.losses() == (0, 0)
 
 
 def test_a_leader_with_a_hung_disk_hands_its_slots_over(machine, tmp_path):
