@@ -20,10 +20,10 @@ struct listing {
 	json_t *absent;        /* names of the nodes whose keys it lacks */
 	bool restarted;        /* leaders have changed, so it is the first page of a new walk */
 	bool ended;
+	bool is_impatient;   /* set by a caller that repeats failed pages for a time of its own */
 	/* private */
 	struct control_answer page;
 	uint64_t stalled_ns; /* since when the cursor has not moved; 0: it has */
-	bool is_impatient;   /* set by a caller that repeats failed pages for a time of its own */
 	char cursor[LISTING_CURSOR_SIZE], previous_cursor[LISTING_CURSOR_SIZE];
 };
 

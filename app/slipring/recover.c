@@ -163,7 +163,8 @@ explain_dormant(const struct cli *cli, const json_t *disks)
 		    json_text(node, "node_id"), number_of(node, "slots"));
 	printf("advice             %s\n\n"
 	    "With --accept-loss each slot returns to the newest state on a running node's disk, or is emptied if\n"
-	    "there is none. Later writes are lost, even if a node that has them comes back.\n", advice);
+	    "there is none. Later writes are lost, even if a node that has them comes back.\n"
+	    "In mode always with on_rollback: empty, only a disk that was in sync counts.\n", advice);
 	return EXIT_NO;
 }
 

@@ -157,6 +157,7 @@ Invalid keys, values and times are refused before anything is sent.
 	1 if there are any. A slot is dormant while no running node is known to have its last writes.
 	With *-L*, *--accept-loss* each of them returns to the newest state on a running node's disk,
 	or is emptied if there is none, and the command reports both counts. This cannot be undone.
+	In mode always with _persistence.on_rollback_ empty, only a disk that was in sync counts.
 
 *probe* _NODE_
 	Makes the node ping another node now; *events* shows the answer.

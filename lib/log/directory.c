@@ -63,12 +63,13 @@ take_locks(struct log_directory *directory, enum log_files_access access)
 	static const int flags[] = { [LOG_FILES_READ] = O_RDONLY, [LOG_FILES_WRITE] = O_RDWR,
 		[LOG_FILES_CREATE] = O_RDWR | O_CREAT };
 	const int how = (access == LOG_FILES_READ ? LOCK_SH : LOCK_EX) | LOCK_NB;
+	const bool has_directory = flock(directory->fd, how) == 0;
 
-	if (flock(directory->fd, how) != 0 && errno == EWOULDBLOCK)
+	if (!has_directory && errno == EWOULDBLOCK)
 		return false;
 	directory->lock = log_directory_open_file(directory, LOG_LOCK_NAME, flags[access]);
 	if (directory->lock < 0)
-		return errno == ENOENT || errno == ENOSPC || errno == EDQUOT;
+		return has_directory && (errno == ENOENT || errno == ENOSPC || errno == EDQUOT);
 	return flock(directory->lock, how) == 0;
 }
 

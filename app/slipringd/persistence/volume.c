@@ -8,6 +8,7 @@
 
 #include "slipringd/persistence/persistence.h"
 
+/* UINT64_MAX: the directory cannot be listed, as by another user. */
 static uint64_t
 measure_files(const char *path)
 {
@@ -17,7 +18,7 @@ measure_files(const char *path)
 	uint64_t bytes = 0;
 
 	if (!listing)
-		return 0;
+		return errno == ENOENT ? 0 : UINT64_MAX;
 	while ((entry = readdir(listing)) != NULL)
 		if (fstatat(dirfd(listing), entry->d_name, &status, 0) == 0 && S_ISREG(status.st_mode))
 			bytes += (uint64_t)status.st_size;
@@ -37,6 +38,8 @@ volume_warn(const struct config *config, uint64_t memory_bytes, struct problems 
 		return;
 	persistence_path(config, path);
 	room = measure_files(path);
+	if (room >= needed)
+		return;
 	for (char *folder = path; statvfs(folder, &volume) != 0; folder = dirname(folder))
 		if (errno != ENOENT || !folder[1])
 			return;
