@@ -142,6 +142,27 @@ print_progress(const json_t *status)
 		    number_of(task, "items"));
 }
 
+/* A node that reports no level has level 0. */
+static void
+print_feature_level(const json_t *status)
+{
+	long long level = number_of(status, "feature_level"), own = number_of(status, "node_feature_level");
+	bool has_listed = false;
+	json_t *peer;
+	size_t index;
+
+	printf("feature level      %lld", level);
+	json_array_foreach(json_object_get(status, "peers"), index, peer) {
+		if (level >= own || number_of(peer, "feature_level") >= own || !strcmp(text_of(peer, "status"), "Left"))
+			continue;
+		if (!has_listed)
+			printf("; for level %lld, upgrade", own);
+		printf("%s %s", has_listed ? "," : "", text_of(peer, "node_id"));
+		has_listed = true;
+	}
+	putchar('\n');
+}
+
 static void
 print_status(const json_t *status)
 {
@@ -152,6 +173,7 @@ print_status(const json_t *status)
 	    "ring size          %lld\nread repair        %s\n", text_of(status, "node_id"), number_of(status, "node_count"),
 	    number_of(status, "epoch"), number_of(status, "replication_factor"), number_of(status, "ring_size"),
 	    json_is_true(json_object_get(status, "read_repair_enabled")) ? "on" : "off");
+	print_feature_level(status);
 	print_copies(json_object_get(status, "copies"));
 	print_persistence(json_object_get(status, "persistence"));
 	print_progress(status);

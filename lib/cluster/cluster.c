@@ -40,6 +40,7 @@ cluster_config_default(struct cluster_config *config)
 	cluster_config_interval(config, 50 * NS_PER_MS);
 	config->replication = 3;
 	config->runs = CLUSTER_RUNS_WANTED;
+	config->feature_level = FEATURE_LATEST;
 	config->weight = RING_WEIGHT_DEFAULT;
 	config->workers = 1;
 	config->members_max = CLUSTER_MEMBERS_MAX;
@@ -123,7 +124,8 @@ own_record(const struct cluster_config *config, uint8_t state)
 		.replication = config->replication, .abilities = abilities_of(config), .state = state };
 
 	record.clients = config->clients;
-	record.clients.known |= config->disk != 0; /* the disk follows them on the wire */
+	record.clients.known |= config->disk != 0 || config->feature_level != 0; /* these follow them on the wire */
+	record.feature_level = config->feature_level;
 	record.disk = config->disk;
 	if (config->clients.resp_cluster_port != 0)
 		record.abilities |= PEER_HAS_CLUSTER_PORT;
@@ -770,6 +772,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		out->api = member->record.api;
 		out->clients = member->record.clients;
 		out->witness = member_is_witness(member);
+		out->feature_level = member->record.feature_level;
 		out->has_disk = member->record.disk != 0;
 		out->state = member_stays(member) ? PEER_ALIVE : member->record.state;
 		out->incarnation = member->record.incarnation;

@@ -85,6 +85,7 @@ struct cluster_config {
 	bool copies;               /* this node can keep copies (lib/replication); tables have them only when all owners can */
 	bool witness;              /* this node votes and grants leases, and never owns slots; wants `copies`, too */
 	uint8_t runs;              /* enum cluster_runs; without `copies` a node knows only version 1 */
+	uint8_t feature_level;     /* that this node announces; tests lower it to act as an earlier release */
 	uint32_t memory_mib;       /* of the cache, for others to compare; 0: none. May change between two steps */
 	uint64_t lease_ns;         /* of a leader; the same on all nodes */
 	uint64_t epoch_floor;
@@ -206,7 +207,7 @@ struct cluster {
 	uint64_t heard_ns;     /* last packet of any member; 0: none yet */
 	uint64_t former_ns;    /* last asked whether a former life of this node lives */
 	uint64_t peers_digest; /* members.digest when the link was last told who can be reached */
-	uint64_t clients_learned; /* times that a known member's record got its `clients`; no action reports that */
+	uint64_t clients_learned; /* times that a known member got its `clients` or feature level; no action reports that */
 	uint64_t digest_from;  /* id where the next comparison of tables begins */
 	uint16_t hot_from;     /* position where passing on goes on */
 	uint16_t recent;       /* place of the member that was asked for last */
@@ -227,6 +228,7 @@ struct cluster_member_view {
 	uint64_t heard_ns; /* mono_ns of the last packet from it; 0: none yet */
 	uint32_t memory_mib; /* of its cache; 0: not known */
 	uint16_t weight;
+	uint8_t feature_level;
 	bool self, watched; /* watched: this node judges its heartbeats */
 	bool able;          /* it says that it can keep copies */
 	bool witness;       /* it votes and owns nothing */
@@ -298,6 +300,8 @@ cluster_has_yielded(const struct cluster *cluster)
 	return cluster->dispute.yield_ns != 0 && cluster->now_ns >= cluster->dispute.yield_ns;
 }
 
+/* The lowest feature level (proto/peer/feature.h) of the members that run or own slots. */
+uint8_t cluster_feature_level(const struct cluster *cluster);
 /* Fills ring->boots and ring->has_disks, for a snapshot of the current topology. */
 void cluster_boots(const struct cluster *cluster, struct ring_snapshot *ring);
 /* Finds out which of the processes that a snapshot names are still running. The snapshot may be of an older epoch. */

@@ -52,6 +52,7 @@ gossip_state(struct cluster *c, struct member *member, const struct peer_record 
 	uint8_t before = member->record.state;
 	bool restarted = member->record.boot != record->boot && member->record.boot != PEER_BOOT_RESTORED;
 
+	c->clients_learned += record->feature_level != member->record.feature_level; /* a restored record has no news */
 	members_set(&c->members, member, record, c->now_ns);
 	members_heat(&c->members, member, heat_of(c));
 	c->watch_dirty = true;
@@ -233,8 +234,8 @@ death_doubtful(const struct cluster *c, const struct member *member)
 }
 
 /*
- * Nodes of older releases pass records on without `clients` and `disk`. These are constant for one boot, so any record
- * of that boot may supply them, even an outdated one.
+ * Nodes of older releases pass records on without `clients`, `disk` and `feature_level`. These are constant for one
+ * boot, so any record of that boot may supply them, even an outdated one.
  */
 static void
 clients_merge(struct cluster *c, struct member *member, struct peer_record *record)
@@ -249,6 +250,11 @@ clients_merge(struct cluster *c, struct member *member, struct peer_record *reco
 		member->record.disk = record->disk;
 		c->clients_learned++;
 	}
+	if (record->feature_level > member->record.feature_level) {
+		member->record.feature_level = record->feature_level;
+		c->clients_learned++;
+	}
+	record->feature_level = member->record.feature_level;
 }
 
 void
@@ -473,7 +479,8 @@ abilities_ask(struct cluster *c)
 
 	for (uint16_t i = 0; i < c->members.count; i++) {
 		struct member *member = members_at(&c->members, i);
-		bool incomplete = !(member->record.abilities & expected) ||
+		bool incomplete = (c->config.copies && !(member->record.abilities & expected)) ||
+		    (c->config.feature_level != FEATURE_NONE && member->record.feature_level == FEATURE_NONE) ||
 		    (c->config.clients.known && !member->record.clients.known);
 
 		if ((member->record.state == PEER_ALIVE || member->record.state == PEER_LEAVING) && incomplete &&
@@ -503,8 +510,7 @@ gossip_tick(struct cluster *c)
 	c->gossip_next_ns = c->now_ns + c->config.gossip_ns - prng_below(&c->prng, c->config.gossip_ns / 8);
 	if (c->standing == PEER_JOINING)
 		return;
-	if (c->config.copies)
-		abilities_ask(c);
+	abilities_ask(c);
 	member = partner(c);
 	if (!member || (member->table_digest == c->members.digest && member->watching))
 		return; /* heartbeats tell it the same */

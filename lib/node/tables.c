@@ -85,6 +85,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 			ring_lead(&ring->snapshot.table, cluster_marks(cluster));
 	}
 	ring->epoch = (uint32_t)topology->epoch;
+	ring->snapshot.feature_level = cluster_feature_level(cluster);
 	serve_ring_own(ring, cluster->self->id);
 	topology_describe(logic, ring);
 }
@@ -94,6 +95,7 @@ static bool
 is_same(const struct serve_ring *a, const struct serve_ring *b)
 {
 	return a && a->epoch == b->epoch && a->snapshot.exact == b->snapshot.exact &&
+	    a->snapshot.feature_level == b->snapshot.feature_level &&
 	    a->topology_len == b->topology_len && a->write_level == b->write_level && topology_has_same_nodes(a, b) &&
 	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0;
 }

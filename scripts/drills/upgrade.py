@@ -5,6 +5,7 @@ import time
 
 from kit import Drill, drill  # must be first: it sets the import path
 import loads
+from rack import wait_for
 from replication import COPIES, Clients, await_replication, compare
 
 LEASE, LEASE_TIME = "cluster.lease_time", "200ms"  # as the lab sets it; releases without replication do not know it
@@ -24,12 +25,19 @@ def release_knows(setting: str) -> bool:
     return setting.replace("_", "-") in text.replace("_", "-")
 
 
+def check_feature_level(d: Drill, asked: str) -> None:
+    lowest = min(d.lab.status(node).get("node_feature_level", 0) for node in d.nodes)
+    wait_for(lambda: d.lab.status(asked)["feature_level"] == lowest, 10, f"feature level {lowest} at {asked}")
+    d.tell(f"feature level after {asked}", lowest)
+
+
 def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
     """Restarts each node in turn, waiting for the cluster to settle in between. Afterwards no write may be lost."""
     for node in d.nodes:
         d.lab("kill", node)
         d.lab("start", node, *settings)
         d.settles(f"{node} is back", 30)
+        check_feature_level(d, node)
     await_replication(d)
     time.sleep(loads.TCP_TIMEOUT)  # a client waits this long for the replies of a stopped node
     clients.keep()

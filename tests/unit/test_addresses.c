@@ -15,6 +15,7 @@ start_at(int place, int who, uint64_t boot, const char *host)
 	config.boot = boot;
 	config.address.port = (uint16_t)(place + 1);
 	config.clients = (struct peer_clients){ .known = host != NULL, .resp_port = host ? (uint16_t)(6379 + who) : 0 };
+	config.feature_level = host ? FEATURE_LATEST : FEATURE_NONE;
 	snprintf(config.clients.host, sizeof config.clients.host, "%s", host ? host : "");
 	for (int i = 0; i < FEW; i++)
 		config.seeds[config.seed_count++].port = (uint16_t)(i + 1);

@@ -22,11 +22,15 @@ the_status_is_what_people_expect(void **state)
 	expect_json(body,
 	    "{\"node_id\": \"n1\", \"node_count\": 4, \"dead_nodes\": [\"n4\"], \"ring_size\": 256, \"epoch\": 7,"
 	    " \"replication_factor\": 2, \"read_repair_enabled\": false, \"warnings\": [], \"progress\": [],"
-	    " \"peers\": ["
-	    "{\"node_id\": \"n2\", \"api_addr\": \"10.9.0.2:7411\", \"phi\": 0.25, \"status\": \"Alive\", \"incarnation\": 2},"
-	    "{\"node_id\": \"n3\", \"api_addr\": \"10.9.0.3:7411\", \"phi\": 9.5, \"status\": \"Suspected\", \"incarnation\": 3},"
-	    "{\"node_id\": \"n4\", \"api_addr\": \"10.9.0.4:7411\", \"phi\": 300.0, \"status\": \"Dead\", \"incarnation\": 4},"
-	    "{\"node_id\": \"n5\", \"api_addr\": \"10.9.0.5:7411\", \"phi\": 0.0, \"status\": \"Joining\", \"incarnation\": 5}]}");
+	    " \"feature_level\": 0, \"node_feature_level\": 1, \"peers\": ["
+	    "{\"node_id\": \"n2\", \"api_addr\": \"10.9.0.2:7411\", \"phi\": 0.25, \"status\": \"Alive\","
+	    " \"incarnation\": 2, \"feature_level\": 0},"
+	    "{\"node_id\": \"n3\", \"api_addr\": \"10.9.0.3:7411\", \"phi\": 9.5, \"status\": \"Suspected\","
+	    " \"incarnation\": 3, \"feature_level\": 0},"
+	    "{\"node_id\": \"n4\", \"api_addr\": \"10.9.0.4:7411\", \"phi\": 300.0, \"status\": \"Dead\","
+	    " \"incarnation\": 4, \"feature_level\": 0},"
+	    "{\"node_id\": \"n5\", \"api_addr\": \"10.9.0.5:7411\", \"phi\": 0.0, \"status\": \"Joining\","
+	    " \"incarnation\": 5, \"feature_level\": 0}]}");
 }
 
 /* n1 and n2 are up and own about as many slots. */

@@ -102,8 +102,9 @@ api_addr_json(const struct cluster_member_view *member)
 static json_t *
 peer_object(const struct cluster_member_view *peer)
 {
-	return with_witness(json_pack("{s:s, s:o, s:f, s:s, s:I}", "node_id", peer->id, "api_addr", api_addr_json(peer), "phi",
-	    peer->phi, "status", member_state_name(peer->state), "incarnation", (json_int_t)peer->incarnation), peer);
+	return with_witness(json_pack("{s:s, s:o, s:f, s:s, s:I, s:i}", "node_id", peer->id, "api_addr",
+	    api_addr_json(peer), "phi", peer->phi, "status", member_state_name(peer->state), "incarnation",
+	    (json_int_t)peer->incarnation, "feature_level", (int)peer->feature_level), peer);
 }
 
 json_t *
@@ -123,11 +124,13 @@ api_cluster_status(struct api_view *view)
 		if (member->state == PEER_DEAD)
 			json_array_append_new(dead, json_string(member->id));
 	}
-	return json_pack("{s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:o, s:o, s:o}",
+	return json_pack("{s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:o, s:o, s:o}",
 	    "node_id", view->config->config->node_id, "node_count",
 	    count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
-	    view->config->config->cluster_read_repair_enabled, "copies",
+	    view->config->config->cluster_read_repair_enabled,
+	    "feature_level", view->placed ? view->snapshot.feature_level : FEATURE_NONE,
+	    "node_feature_level", FEATURE_LATEST, "copies",
 	    api_replication_status(view), "persistence", api_disks_status(view), "warnings", api_warnings(view));
 }
 

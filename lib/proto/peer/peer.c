@@ -184,6 +184,7 @@ static bool
 record_body(struct reader *in, struct peer_record *record)
 {
 	struct view id;
+	bool has_disk;
 
 	record->state = reader_u8(in);
 	record->id_len = reader_u8(in);
@@ -206,7 +207,9 @@ record_body(struct reader *in, struct peer_record *record)
 	record->abilities = reader_left(in) ? reader_u8(in) : 0;
 	if (record->workers == 0 || !clients_parse(in, &record->clients))
 		return false;
-	record->disk = record->clients.known && reader_left(in) >= 8 ? reader_le64(in) : 0;
+	has_disk = record->clients.known && reader_left(in) >= 8;
+	record->disk = has_disk ? reader_le64(in) : 0;
+	record->feature_level = has_disk && reader_left(in) ? reader_u8(in) : FEATURE_NONE;
 	return memchr(record->id, 0, id.len) == NULL;
 }
 
@@ -244,10 +247,13 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 	writer_u8(out, record->replication);
 	if (record->abilities || record->clients.known)
 		writer_u8(out, record->abilities);
-	if (record->clients.known)
-		clients_compose(out, &record->clients);
-	if (record->clients.known && record->disk)
+	if (!record->clients.known)
+		return;
+	clients_compose(out, &record->clients);
+	if (record->disk || record->feature_level)
 		writer_le64(out, record->disk);
+	if (record->feature_level)
+		writer_u8(out, record->feature_level);
 }
 
 bool

@@ -25,6 +25,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "proto/peer/feature.h"
 
 enum {
 	PEER_VERSION = 1,
@@ -173,6 +174,7 @@ struct peer_record {
 	char id[PEER_ID_MAX + 1];
 	struct peer_clients clients; /* follows `abilities` on the wire, if it is known */
 	uint64_t disk;        /* random id of its data directory; 0: it has none. If not 0, it follows `clients` */
+	uint8_t feature_level; /* enum feature_level. If not 0, it follows `disk`, which is then always sent */
 };
 
 struct peer_digest {
@@ -290,9 +292,10 @@ static inline uint32_t
 peer_record_len(const struct peer_record *record)
 {
 	uint32_t len = PEER_RECORD_LEN_MIN - 1u + record->id_len;
+	uint32_t end_len = record->feature_level ? 9 : record->disk ? 8 : 0;
 
 	if (record->clients.known)
-		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host) + (record->disk ? 8 : 0);
+		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host) + end_len;
 	return len + (record->abilities != 0);
 }
 

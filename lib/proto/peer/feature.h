@@ -1,0 +1,17 @@
+/*
+ * feature.h - feature levels: what all members of a cluster must understand before any of them uses it.
+ *
+ * Purpose: older nodes refuse unknown operations and skip unknown records. So each member announces its level in its
+ *   record, and a new format waits until ring_snapshot.feature_level, the lowest of them, has reached the format's.
+ *   That level falls again if an older node joins. A level includes all lower ones, and its number never changes.
+ */
+#ifndef PROTO_PEER_FEATURE_H
+#define PROTO_PEER_FEATURE_H
+
+enum feature_level {
+	FEATURE_NONE = 0,  /* the member announces no level */
+	FEATURE_STEPS = 1, /* it marks and isolates steps (proto/step.h) */
+	FEATURE_LATEST = FEATURE_STEPS,
+};
+
+#endif

@@ -1,0 +1,97 @@
+/* The feature level (proto/peer/feature.h): in a member's record, and of the cluster. */
+#include "tests/unit/gossip_rig.h"
+
+#include "seal/seal.h"
+
+static void
+restart(int node, uint8_t level)
+{
+	uint64_t boot = nodes[node].config.boot + 100;
+
+	cluster_deinit(&nodes[node]);
+	common.feature_level = level;
+	start(node, boot);
+	pass(3000);
+}
+
+static void
+expect_level(uint8_t level)
+{
+	for (int i = 0; i < count; i++)
+		assert_int_equal(cluster_feature_level(&nodes[i]), level);
+}
+
+static void
+the_lowest_level_counts(void **state)
+{
+	(void)state;
+	expect_level(FEATURE_LATEST);
+	for (int i = 0; i < count; i++) {
+		restart(i, FEATURE_LATEST + 1);
+		expect_level(FEATURE_LATEST + (i == count - 1));
+	}
+	restart(1, FEATURE_NONE);
+	expect_level(FEATURE_NONE);
+}
+
+static void
+a_dead_member_counts_until_its_slots_have_moved(void **state)
+{
+	(void)state;
+	restart(2, FEATURE_NONE);
+	isolated[2] = true;
+	for (int ms = 0; ms < 10000 && state_of(0, 2) != PEER_DEAD; ms++)
+		pass(1);
+	assert_int_equal(state_of(0, 2), PEER_DEAD);
+	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_NONE);
+	pass(5000);
+	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_LATEST);
+}
+
+static void
+a_level_that_an_older_node_has_dropped_is_fetched(void **state)
+{
+	(void)state;
+	members_find(&nodes[0].members, nodes[1].self->id)->record.feature_level = FEATURE_NONE;
+	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_NONE);
+	pass(400);
+	expect_level(FEATURE_LATEST);
+}
+
+static void
+the_level_follows_the_disk(void **state)
+{
+	struct peer_record record = nodes[0].self->record, read;
+	uint8_t bytes[300];
+
+	(void)state;
+	for (record.disk = 0; record.disk < 2; record.disk++) {
+		struct writer out = writer_of(bytes, sizeof bytes);
+		struct reader in = reader_of(bytes, sizeof bytes);
+
+		peer_record_compose(&out, &record);
+		assert_int_equal(out.at - bytes, peer_record_len(&record));
+		assert_true(peer_record_parse(&in, &read) && read.feature_level == FEATURE_LATEST);
+		store_le16(bytes, load_le16(bytes) - 1); /* what an older release reads */
+		in = reader_of(bytes, sizeof bytes);
+		assert_true(peer_record_parse(&in, &read) && read.feature_level == FEATURE_NONE);
+		assert_int_equal(read.disk, record.disk);
+	}
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(the_lowest_level_counts),
+		TEST(a_dead_member_counts_until_its_slots_have_moved),
+		TEST(a_level_that_an_older_node_has_dropped_is_fetched),
+		TEST(the_level_follows_the_disk),
+	};
+
+	assert_true(seal_start());
+	aead_start();
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
