@@ -187,7 +187,7 @@ tell_ready(struct daemon *d)
 	else
 		sock_ip_print(node_config(d->node)->address, 0, address);
 	log_info("ready: %s, native port %u, %u worker%s", address, c->native_port, c->workers,
-	    c->workers == 1 ? "" : "s");
+	    c->workers == 1 ? "" : node_config(d->node)->store.one_writer ? "s, one writer" : "s");
 	startup_begin(&d->startup, address, c->workers, clock_ms() * NS_PER_MS);
 	report_startup(d);
 }

@@ -544,10 +544,10 @@ node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
 }
 
 void
-node_set_read_level(struct node *node, enum level level)
+node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic)
 {
 	for (uint32_t i = 0; i < node->config.io.worker_count; i++)
-		serve_set_read_level(node->workers[i]->serve, level);
+		serve_reload(node->workers[i]->serve, read_level, non_atomic);
 }
 
 void

@@ -86,8 +86,8 @@ void node_hand_over(struct node *node, const atomic_bool *hurry) ON_MAIN;
 void node_leave(struct node *node, const atomic_bool *hurry) ON_MAIN;
 /* worker_close() for all workers: how many connections are left. False: not all have looked yet. */
 bool node_close(struct node *node, enum tcp_stopping how, uint32_t *left) ON_MAIN;
-/* serve_set_read_level() for all workers. Any thread. */
-void node_set_read_level(struct node *node, enum level level);
+/* serve_reload() for all workers. Any thread. */
+void node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic);
 /* Mails a mail that local_take gave to a worker. Any thread. */
 void node_mail(const struct node *node, uint32_t worker, struct mail *mail);
 

@@ -89,7 +89,7 @@ apply_to_node(const struct reload *reload, struct config *next, struct core_sett
 		config_defer(changes, CONFIG_memory);
 	}
 	core->memory_mib = (uint32_t)(next->memory >> 20);
-	node_set_read_level(reload->node, compose_read_level(next));
+	node_reload(reload->node, compose_read_level(next), next->resp_non_atomic);
 	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
 		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
 }

@@ -6,6 +6,7 @@
 #include "base/outq.h"
 #include "base/pkt.h"
 #include "forward/state.h"
+#include "proto/step.h"
 
 enum { BODY_MAX = LINK_MESSAGE_MAX - CALL_RECORD_LEN - BATCH_HEAD_LEN };
 
@@ -123,6 +124,19 @@ size_of(const struct ask *ask, uint64_t ops)
 	return size;
 }
 
+/* The first of `ops` with all that must be in its message: its step if that fits into one, else what it guards. */
+static uint64_t
+first_unit(const struct ask *ask, uint64_t ops)
+{
+	uint32_t i = (uint32_t)__builtin_ctzll(ops);
+	uint64_t group = group_at(ask, i, ops), step;
+
+	if (!(ask->requests[i].options & REQUEST_JOINS_NEXT))
+		return group;
+	step = step_extend(ask->requests, ask->count, group) & ops;
+	return size_of(ask, step) <= BODY_MAX ? step : group;
+}
+
 /*
  * As many as a message holds. Messages may overtake each other on the link, so the next one is asked for when this one
  * has been answered.
@@ -134,7 +148,7 @@ forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t me
 	struct forward_call *call;
 
 	while (left != 0) {
-		uint64_t group = group_at(job->ask, (uint32_t)__builtin_ctzll(left), left);
+		uint64_t group = first_unit(job->ask, left);
 		uint64_t more = size_of(job->ask, group);
 
 		if (more > BODY_MAX) { /* what must stay together is too long */

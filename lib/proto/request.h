@@ -156,6 +156,13 @@ request_is_durable(const struct request *request)
 	return (request->flags & REQUEST_DURABLE) && op_may_be_durable(request->op);
 }
 
+/* Whether `slot` only selects one of a node's workers, which need not own that slot. */
+static inline bool
+request_names_worker(const struct request *request)
+{
+	return op_is_shard_job(request->op) && !(request->options & REQUEST_IN_SLOT);
+}
+
 /* 0: none. It stands in two fields that no such write needs otherwise. */
 static inline uint64_t
 request_new_cas(const struct request *request)
@@ -189,7 +196,7 @@ struct response {
 	uint32_t offset;      /* where value starts in the whole value; KEYS: bytes of each key's details, or for a
 	                       * wide page without details, a number that changes when keys move */
 	uint32_t total_len;   /* of the whole value; STATS: number of lines; KEYS, EVICT, EXPIRE: items */
-	uint32_t client_flags; /* KEYS, EVICT, EXPIRE: shards of the node */
+	uint32_t client_flags; /* KEYS, EVICT, EXPIRE: shards of the node that hold keys */
 	uint8_t status;       /* enum op_status */
 	bool has_item;        /* version, expiry, flags, total_len and key are set */
 	uint8_t state;        /* enum response_state, of what asked for it */
@@ -210,6 +217,7 @@ struct frame {
 	bool authenticated;   /* native: carries a tag */
 	bool travels;         /* memcached: goes on at worker `travel_to` from request `travel_from` */
 	bool uncommitted;     /* it wrote to this worker's shard, or read what is staged there (serve/commit_wait.h) */
+	bool rereads;         /* streams: its reads with REQUEST_FOREIGN must go to their owners (serve/isolation.h) */
 	uint8_t travel_to;
 	uint16_t travel_from;
 	uint64_t stamp;       /* of a request that is timed (serve/timing.h); 0: none is */

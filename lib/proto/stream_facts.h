@@ -60,6 +60,9 @@ struct stream_usage {
 	_Atomic uint64_t machine_bytes;
 };
 
+/* Which commands may run although they cannot be atomic; in the order of the setting resp.non_atomic. */
+enum non_atomic { NON_ATOMIC_PLAIN = 0, NON_ATOMIC_ALL, NON_ATOMIC_NONE };
+
 struct stream_facts {
 	/* the node; set once */
 	const char *version;    /* of the release */
@@ -70,6 +73,8 @@ struct stream_facts {
 	uint16_t boot;          /* boot id */
 	uint64_t memory_bytes;  /* the store's budget */
 	uint32_t worker, worker_count;
+	bool clustered;         /* also before it has a table */
+	bool one_writer;        /* one worker owns all keys that exist */
 	uint32_t connections_max;    /* of the node */
 	uint16_t resp_port, memcached_port; /* 0: not served */
 	uint8_t ip[16];         /* of the node, as clients reach it */
@@ -80,6 +85,9 @@ struct stream_facts {
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct script_cache *scripts; /* of the node */
+	/* settings that any thread may change */
+	_Atomic uint8_t non_atomic;  /* enum non_atomic */
+	_Atomic bool reads_replicas; /* reads that name no level have level one */
 	/* what moves */
 	uint32_t connections;        /* of the node */
 	uint64_t connections_total;  /* ever accepted */

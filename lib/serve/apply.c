@@ -82,7 +82,7 @@ apply_clear(struct serve *serve, const struct slot_set *slots, uint32_t *positio
 		return false;
 	once_clear(serve->once, slots);
 	deadline_clear(serve->config.store, serve->config.worker, slots);
-	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		if (slot_set_has(slots, (uint16_t)slot))
 			store_unfence(serve->config.store, (uint16_t)slot);
 	return true;

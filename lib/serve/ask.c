@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
+#include "proto/step.h"
 #include "serve/ask_plan.h"
 #include "serve/body.h"
 #include "serve/flush.h"
@@ -129,7 +130,7 @@ plan_next(struct serve *serve, const struct now *now, struct ask *ask, struct pl
 	uint64_t stage;
 	bool alone;
 
-	while ((stage = stage_of(ask, &alone)) != 0) {
+	while (!serve_has_one_writer(serve) && (stage = stage_of(ask, &alone)) != 0) {
 		if (plan_make(serve, ask->requests, ask->count, stage, true, plan))
 			return true;
 		CHECK(alone); /* of anything else somebody is asked */
@@ -410,7 +411,7 @@ ask_home(struct serve *serve, struct burst *burst, struct mail *mail)
 	for (uint64_t left = ops; left != 0; left &= left - 1) {
 		uint32_t i = (uint32_t)__builtin_ctzll(left);
 
-		if (ask->requests[i].op == OP_FLUSH)
+		if (ask->requests[i].op == OP_FLUSH && !serve_has_one_writer(serve))
 			flush(serve, &burst->now, ask, left & -left, ask->responses[i].status);
 	}
 	ask->answered |= ops;
@@ -432,6 +433,7 @@ static void
 wait_again(struct ask_line *line, struct ask *ask)
 {
 	ask_return_loan(ask);
+	ask->ops = 0;
 	ask->ready = false;
 	ask_line_add(line, ask);
 }
@@ -556,6 +558,24 @@ find_lost(const struct serve *serve, struct ask *ask)
 	return again;
 }
 
+/* Large answers arrive in parts. If one is lost, the other reads of its step are repeated with it. */
+static uint64_t
+drop_joined_reads(struct ask *ask, uint64_t again)
+{
+	uint64_t joined = step_extend(ask->requests, ask->count, again) & ask->answered & ~again, dropped = 0;
+
+	for (; joined != 0; joined &= joined - 1) {
+		uint32_t i = (uint32_t)__builtin_ctzll(joined);
+
+		if (!op_is_read(ask->requests[i].op) || is_followed(ask, i, 0))
+			continue;
+		drop_value(ask, i);
+		respond(&ask->responses[i], OP_STATUS_BUSY);
+		dropped |= 1ull << i;
+	}
+	return dropped;
+}
+
 bool
 ask_repeat(struct serve *serve, struct ask *ask)
 {
@@ -568,8 +588,7 @@ ask_repeat(struct serve *serve, struct ask *ask)
 	if (again == 0)
 		return false;
 	ask->repeats++;
-	ask->answered &= ~again;
-	ask->ops = 0;
+	ask->answered &= ~(again | drop_joined_reads(ask, again));
 	wait_again(&serve->asks.foreign, ask);
 	return true;
 }

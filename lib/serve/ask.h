@@ -6,6 +6,7 @@
  *   A worker that gets such a mail runs its requests as one more frame of its burst.
  * Rounds: most passes need one round of mails, and another one when a leader dies (ask_repeat). A flush needs more: first everything before it is executed, also in this
  *   worker's own shard, then the flush, then the rest. Another round follows if slots have moved to other nodes before the rest is run.
+ *   On a node with one writer, that worker executes a flush like any other write.
  *   If writes of this worker's shard have to wait for room (room.h), it sends the mail to itself.
  * Threads: the worker's lcore; see proto/ask.h. Memory: the connection's blocks.
  * Bounds: no block: BUSY. No mail: it waits; mails for other nodes are MAIL_FOREIGN_MAX at most.

@@ -1,6 +1,7 @@
 #include "serve/ask_plan.h"
 
 #include "base/mutation.h"
+#include "proto/step.h"
 #include "serve/repair.h"
 #include "serve/route.h"
 
@@ -37,7 +38,28 @@ add_reads(const struct serve *serve, struct plan *plan, const struct request *re
 		uint32_t i = (uint32_t)__builtin_ctzll(left), worker = serve_owner(serve, requests[i].slot);
 
 		if (all || (plan->workers >> worker & 1))
-			plan_add(plan, i, (struct route){ .to = ROUTE_WORKER, .worker = (uint8_t)worker });
+			plan_add(plan, i, route_to_worker(worker));
+	}
+}
+
+/* Reads that need read repair, with the rest of their steps. */
+static ON_WORKER uint64_t
+find_repairs(const struct serve *serve, struct request *requests, uint32_t count)
+{
+	uint64_t missing = repair_misses(serve, requests, count, false);
+
+	return missing != 0 ? step_extend(requests, count, missing) : 0;
+}
+
+/* A read of another shard may have to be repeated (isolation.h), which would be too late after a flush. */
+static void
+add_reads_before_flush(const struct serve *serve, struct plan *plan, const struct request *requests)
+{
+	for (uint64_t left = plan->reads; left != 0; left &= left - 1) {
+		uint32_t i = (uint32_t)__builtin_ctzll(left), worker = serve_owner(serve, requests[i].slot);
+
+		if (worker != serve->config.worker)
+			plan_add(plan, i, route_to_worker(worker));
 	}
 }
 
@@ -45,8 +67,7 @@ bool
 plan_make(const struct serve *serve, struct request *requests, uint32_t count, uint64_t ops, bool all,
     struct plan *plan)
 {
-	/* Reads that need read repair. */
-	uint64_t missing = serve->repairs ? repair_misses(serve, requests, count, false) : 0;
+	uint64_t missing = serve->repairs ? find_repairs(serve, requests, count) : 0;
 	struct route route = { .to = ROUTE_ANY };
 	uint32_t guarded = 0;
 
@@ -62,6 +83,8 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 				route = (struct route){ .to = ROUTE_NODE };
 			if (route.to == ROUTE_ANY && op_is_read(request->op))
 				plan->reads |= 1ull << i;
+			else if (request->op == OP_FLUSH)
+				add_reads_before_flush(serve, plan, requests);
 		}
 		if (request->op == OP_GUARD && i + 1 + request->length > guarded)
 			guarded = i + 1 + request->length;

@@ -162,7 +162,7 @@ note_lost_slots(struct serve *serve, const struct serve_ring *ring, bool missed)
 {
 	uint64_t stamp = once_stamp(serve->once);
 
-	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		if (missed || !slot_set_has(&ring->own, (uint16_t)slot))
 			serve->commit_wait->lost[slot] = stamp;
 }

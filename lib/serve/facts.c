@@ -22,6 +22,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->resp_port = config->resp_port;
 	f->memcached_port = config->memcached_port;
 	f->standalone = config->resp_standalone;
+	f->clustered = config->ring != NULL;
 	f->boot = config->boot;
 	f->database = config->resp_database;
 	f->usage = config->usage;

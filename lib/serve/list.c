@@ -21,7 +21,7 @@ answer(struct serve *serve, struct response *response, uint32_t position, uint32
 	response->number = end ? 0 : position;
 	response->version = serve->ring ? serve->ring->snapshot.topology.epoch : 0;
 	response->total_len = items;
-	response->client_flags = serve->config.worker_count;
+	response->client_flags = serve->writer_count;
 }
 
 /* Whether some items in the shard are copies that another node tells of. */
@@ -62,7 +62,7 @@ tally(struct serve *serve, const struct now *now, const struct request *request)
 		    shard_live_in(serve->shard, now, request->slot);
 	if (!has_copies(serve, request))
 		return shard_live(serve->shard, now);
-	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		if (slot_set_has(&serve->ring->own, (uint16_t)slot))
 			count += shard_live_in(serve->shard, now, (uint16_t)slot);
 	return count;

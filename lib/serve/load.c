@@ -51,7 +51,7 @@ clear_slots(struct serve *serve, struct serve_load *load)
 {
 	bool has_any = false;
 
-	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		has_any |= slot_set_has(load->cleared, (uint16_t)slot);
 	if (has_any && !apply_clear(serve, load->cleared, &load->clear_position, CLEAR_STEPS))
 		return false;

@@ -74,11 +74,26 @@ read_for_memcached(const struct now *now, const struct request *request, const s
 		read_note(now, item);
 }
 
+static bool
+counts_as_get(const struct request *request)
+{
+	return request->op == OP_GET && !((request->flags & REQUEST_RANGE) && request->offset > 0);
+}
+
+void
+read_uncount(struct read_tally *tally, const struct request *request, const struct response *response)
+{
+	if (!counts_as_get(request))
+		return;
+	tally->gets--;
+	tally->hits -= response->status == OP_STATUS_OK;
+}
+
 void
 read_other(struct read_tally *tally, const struct now *now, const struct request *request, const struct item *item,
     struct response *response)
 {
-	if (request->op == OP_GET && !((request->flags & REQUEST_RANGE) && request->offset > 0))
+	if (counts_as_get(request))
 		tally->gets++;
 	if (!item) {
 		respond(response, OP_STATUS_NOT_FOUND);

@@ -53,6 +53,9 @@ void read_for_memcached(const struct now *now, const struct request *request, co
 void read_other(struct read_tally *tally, const struct now *now, const struct request *request, const struct item *item,
     struct response *response) ON_WORKER;
 
+/* Takes a read out of the tally, because another worker repeats it. */
+void read_uncount(struct read_tally *tally, const struct request *request, const struct response *response);
+
 /*
  * The key's node is dead. A cache whose node is dead has nothing, so a get is a miss; `response` keeps the status of anything else. With copies it keeps
  * this one, too: who is taken for dead may come back with the only copy.

@@ -236,7 +236,7 @@ compose_deadlines(const struct serve *serve, const struct repl_job *job, struct 
 	struct slot_set slots = { { 0 } };
 	struct deadline deadline;
 
-	for (uint32_t slot = serve->config.worker; slot < SLOT_COUNT; slot += serve->config.worker_count)
+	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		if (slot_set_has(job->slots, (uint16_t)slot))
 			slot_set_add(&slots, (uint16_t)slot);
 	while (!MUTATED(&serve->config, RESYNC_WITHOUT_DEADLINE) &&

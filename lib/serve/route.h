@@ -102,6 +102,12 @@ route_nobody(enum op_status status)
 	return (struct route){ .to = ROUTE_NOBODY, .status = (uint8_t)status };
 }
 
+static inline struct route
+route_to_worker(uint32_t worker)
+{
+	return (struct route){ .to = ROUTE_WORKER, .worker = (uint8_t)worker };
+}
+
 /* Who asks in a mail. */
 enum route_asker route_mail_asker(const struct serve *serve, const struct mail *mail);
 
@@ -165,7 +171,9 @@ route_worker(const struct serve *serve, const struct request *request)
 		return (struct route){ .to = ROUTE_ANY };
 	if ((request->flags & REQUEST_TRUST_SLOT) && op_has_key(request->op) && slot_of_key(request->key) != request->slot)
 		return route_nobody(OP_STATUS_WRONG_SLOT);
-	return (struct route){ .to = ROUTE_WORKER, .worker = (uint8_t)serve_owner(serve, request->slot) };
+	if (request_names_worker(request))
+		return route_to_worker(slot_worker(request->slot, serve->config.worker_count));
+	return route_to_worker(serve_owner(serve, request->slot));
 }
 
 /* Who executes a request. */
@@ -178,6 +186,8 @@ route_of(const struct serve *serve, enum route_asker asker, struct request *requ
 		route = route_node(serve, asker, request);
 	else if (op_has_key(request->op))
 		route_find_slot(request);
+	else if (request->op == OP_FLUSH && serve_has_one_writer(serve))
+		return route_to_worker(0); /* so that it cannot fall into a transaction */
 	return route.to == ROUTE_ANY ? route_worker(serve, request) : route;
 }
 

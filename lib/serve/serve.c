@@ -14,6 +14,8 @@ check_config(const struct serve_config *config)
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX);
 	CHECK(config->worker < config->worker_count);
 	CHECK(store_shard_count(config->store) == config->worker_count);
+	/* Replication and forwarding map slots to workers by worker_count. */
+	CHECK(!config->ring || store_writer_count(config->store) == config->worker_count);
 	CHECK(config->boot != 0 && config->boot != NATIVE_BOOT_NOBODY);
 	CHECK(config->memcached_allow_count <= SERVE_PREFIXES_MAX);
 	for (uint32_t i = 0; i < config->memcached_allow_count; i++)
@@ -69,6 +71,11 @@ serve_create(const struct serve_config *config, struct error *error)
 	serve->config = *config;
 	serve->epoch = config->epoch;
 	serve->shard = store_shard(config->store, config->worker);
+	serve->writer_count = store_writer_count(config->store);
+	serve->first_slot = store_first_slot(config->store, config->worker);
+	serve->reads_others = serve->writer_count > 1 || config->worker > 0;
+	serve->facts.facts.one_writer = serve_has_one_writer(serve);
+	serve_reload(serve, config->read_level, config->resp_non_atomic);
 	if (serve->commit_wait)
 		stage(serve);
 	seal_tag_key(&serve->tag_key, config->shared_key);
@@ -130,9 +137,11 @@ serve_mail(struct serve *serve, const struct datagram *datagram)
 }
 
 void
-serve_set_read_level(struct serve *serve, enum level level)
+serve_reload(struct serve *serve, enum level read_level, enum non_atomic non_atomic)
 {
-	__atomic_store_n(&serve->config.read_level, (uint8_t)level, __ATOMIC_RELAXED);
+	__atomic_store_n(&serve->config.read_level, (uint8_t)read_level, __ATOMIC_RELAXED);
+	serve->facts.facts.reads_replicas = read_level == LEVEL_ONE;
+	serve->facts.facts.non_atomic = (uint8_t)non_atomic;
 }
 
 /* Between two snapshots a worker commits by itself, which is no news. */

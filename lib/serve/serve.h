@@ -98,6 +98,7 @@ struct serve_config {
 	bool resp_redirect;                           /* another node's key is answered with MOVED */
 	bool sockets_forward;                         /* clients of sockets beside a card get no MOVED */
 	bool resp_standalone;                         /* resp.cluster: off */
+	uint8_t resp_non_atomic;                      /* enum non_atomic */
 	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
 	uint32_t resp_database;                       /* the one number that SELECT accepts */
 	const struct stream_usage *usage;             /* of the process; NULL: not known */
@@ -187,8 +188,8 @@ void serve_compose(struct serve *serve, struct burst *burst) ON_WORKER;
 void serve_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_WORKER;
 /* A mail with a copy of a datagram, for the worker's own mail; NULL: none is free. It comes home as all do. */
 struct mail *serve_mail(struct serve *serve, const struct datagram *datagram) ON_WORKER;
-/* Another read_level of struct serve_config. Any thread. */
-void serve_set_read_level(struct serve *serve, enum level level);
+/* Changes these settings of struct serve_config. Any thread. */
+void serve_reload(struct serve *serve, enum level read_level, enum non_atomic non_atomic);
 /* A number that changes when the control core, or the recorder of a log, has something to do for this worker. */
 uint64_t serve_news(struct serve *serve) ON_WORKER;
 /* Whether writes or answers wait to be committed (commit_wait.h), or for their turn (budget.h). */

@@ -1,9 +1,11 @@
 #include "base/check.h"
+#include "proto/step.h"
 #include "ring/slot.h"
 #include "serve/ask.h"
 #include "serve/durable.h"
 #include "serve/flush.h"
 #include "serve/hand_over.h"
+#include "serve/isolation.h"
 #include "serve/level.h"
 #include "serve/list.h"
 #include "serve/log_wait.h"
@@ -33,7 +35,9 @@ struct run {
 	bool tight;           /* the burst's datagrams may want more than is free */
 	bool watched;         /* somebody is told which keys change, and by whom */
 	bool rare;            /* tight, watched or copied: every frame needs begin_rare_frame() */
-	uint64_t careful;     /* 1: all reads take read_again(), as writes of this worker's shard are not committed yet, or reads are noted */
+	bool in_step;         /* between shard_begin_step() and shard_end_step() */
+	uint32_t overlapped;  /* shards whose lookups have overlapped a step; their reads go to the owner */
+	uint64_t careful;     /* not 0: all reads take read_again(), for `overlapped`, staged writes or noted reads */
 	uint32_t wait_from;   /* writes from this request on wait for room or budget, in a mail to this worker itself */
 	uint32_t planned_end; /* the budget was planned for the requests before this one */
 	uint32_t barred;      /* requests before this one are not run: their guard has failed, */
@@ -104,9 +108,19 @@ prefetch_value(const struct item *item)
 	__builtin_prefetch(head + (size < 192 ? size - 1 : 128));
 }
 
+static inline void
+note_overlaps(struct run *run, uint32_t shards)
+{
+	if (__builtin_expect(shards == 0, 1))
+		return;
+	run->overlapped |= shards & ~(1u << run->serve->config.worker);
+	run->careful |= run->overlapped;
+}
+
 static ON_WORKER void
 look_up(struct run *run, struct request *requests, uint32_t n, struct batch *batch)
 {
+	const struct store *store = run->serve->config.store;
 	uint64_t expired = 0;
 	uint32_t wanted = 0;
 
@@ -121,7 +135,7 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 	}
 	if (wanted == 0)
 		return;
-	store_find(run->serve->config.store, run->now, batch->lookups, wanted, batch->found, &expired);
+	note_overlaps(run, store_find(store, run->now, batch->lookups, wanted, batch->found, &expired));
 	for (uint32_t i = 0; i < wanted; i++) {
 		const struct item *item = batch->found[i];
 
@@ -152,7 +166,7 @@ find_one(struct run *run, const struct request *request)
 		run->frame->uncommitted = true;
 		return shard_find(run->serve->shard, run->now, request->key, request->digest);
 	}
-	store_find(run->serve->config.store, run->now, &lookup, 1, &item, &expired);
+	note_overlaps(run, store_find(run->serve->config.store, run->now, &lookup, 1, &item, &expired));
 	return item;
 }
 
@@ -232,6 +246,18 @@ postpone_write(struct run *run, struct request *request, struct response *respon
 		mail->budget = MAIL_PAUSED;
 }
 
+/* A step that does not end with a write stays open until the next write, or the end of the burst. */
+static ON_WORKER void __attribute__((noinline))
+write_in_step(struct run *run, const struct request *request, struct response *response)
+{
+	if (!run->in_step)
+		shard_begin_step(run->serve->shard);
+	owner_execute(run->serve, run->now, run->frame, request, response);
+	run->in_step = request->options & REQUEST_JOINS_NEXT;
+	if (!run->in_step)
+		shard_end_step(run->serve->shard);
+}
+
 /* A write, or a job for a whole shard: only the slot's worker executes it. */
 static ON_WORKER void
 run_owned(struct run *run, struct request *request, uint32_t place, struct response *response)
@@ -254,7 +280,10 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		list_execute(serve, run->now, request, response);
 	} else {
 		run->written |= doubts(request);
-		owner_execute(serve, run->now, run->frame, request, response);
+		if (__builtin_expect(run->in_step || (request->options & REQUEST_JOINS_NEXT), 0))
+			write_in_step(run, request, response);
+		else
+			owner_execute(serve, run->now, run->frame, request, response);
 		/* Refusals tell nothing of the key. */
 		run->frame->uncommitted |= response->status != OP_STATUS_BUSY &&
 		    response->status != OP_STATUS_DISK_FAILED && !level_has_refused(response->status);
@@ -301,6 +330,31 @@ is_plain_get(const struct request *request)
 	return request->op == OP_GET && !(request->flags & (REQUEST_RANGE | REQUEST_NO_VALUE | REQUEST_STATE | REQUEST_MEMCACHED));
 }
 
+/* Leaves a read to its owner if the lookup has overlapped a step there (isolation.h). */
+static ON_WORKER bool __attribute__((noinline))
+read_at_owner(struct run *run, struct request *request, struct response *response)
+{
+	uint32_t owner = serve_owner(run->serve, request->slot);
+
+	if (!(run->overlapped >> owner & 1))
+		return false;
+	if (run->frame->turn) {
+		isolation_defer(run->serve, run->frame, request, response);
+	} else {
+		serve_count(run->serve, COUNTER_READS_REPEATED);
+		run_elsewhere(run, request, owner, response);
+	}
+	return true;
+}
+
+/* A key of another shard is looked up again only if all are, or a later read could return an older state. */
+static inline bool
+may_be_written(const struct run *run, const struct request *request)
+{
+	return (run->written & bit_of(request->digest)) &&
+	    (run->written == UINT64_MAX || serve_owner(run->serve, request->slot) == run->serve->config.worker);
+}
+
 /* The rare turns of a read. False: it was mailed, or is answered. */
 static ON_WORKER bool
 read_again(struct run *run, struct request *request, const struct item **item, struct response *response)
@@ -319,7 +373,7 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 		if (run->over.workers & 1u << to) /* the read follows the write */
 			return hand_over(run->serve, &run->over, run->frame, request, to) != OP_STATUS_OK;
 	}
-	if ((run->written & bit_of(request->digest)) || is_staged(run, request))
+	if (may_be_written(run, request) || is_staged(run, request))
 		*item = find_one(run, request);
 	if (!*item && (request->flags & REQUEST_TRUST_SLOT)) {
 		*item = find_by_key(run, request);
@@ -328,6 +382,8 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 			return false;
 		}
 	}
+	if (run->overlapped != 0 && read_at_owner(run, request, response))
+		return false;
 	if (run->serve->config.notes_reads && *item && is_plain_get(request) && !(request->flags & REQUEST_NO_BUMP))
 		read_note(run->now, *item);
 	return true;
@@ -520,7 +576,8 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 	struct batch batch;
 
 	run->written = 0;
-	run->careful = run->serve->config.notes_reads | (__builtin_expect(run->serve->commit_wait != NULL, 0) && serve_waits(run->serve));
+	run->careful = run->overlapped | run->serve->config.notes_reads |
+	    (__builtin_expect(run->serve->commit_wait != NULL, 0) && serve_waits(run->serve));
 	look_up(run, requests, n, &batch);
 	for (uint32_t i = 0; i < n; i++) {
 		uint32_t place = first + i;
@@ -571,6 +628,10 @@ run_all(struct serve *serve, struct burst *burst)
 
 		run_batch(&run, first, left < LOOKUP_BATCH_MAX ? left : LOOKUP_BATCH_MAX);
 	}
+	if (__builtin_expect(run.in_step, 0))
+		shard_end_step(serve->shard);
+	if (run.mis_steered > 0)
+		isolation_validate(serve, burst, &run.tally);
 	if (__builtin_expect(run.watched, 0))
 		track_author(serve, NULL);
 	if (__builtin_expect(serve_shares_writes(serve), 0))

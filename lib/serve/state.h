@@ -38,6 +38,8 @@ struct serve {
 	/* set once */
 	struct serve_config config;
 	struct shard *shard; /* this worker's */
+	uint32_t writer_count, first_slot; /* store_writer_count(), and store_first_slot() of this worker */
+	bool reads_others;   /* other workers own keys too */
 	struct seal_key tag_key;
 	/* owner lcore */
 	struct admit admit;
@@ -81,7 +83,14 @@ struct serve {
 static inline uint32_t
 serve_owner(const struct serve *serve, uint16_t slot)
 {
-	return slot_worker(slot, serve->config.worker_count);
+	return slot_worker(slot, serve->writer_count);
+}
+
+/* Whether one worker owns all keys that exist. */
+static inline bool
+serve_has_one_writer(const struct serve *serve)
+{
+	return serve->writer_count == 1 && !serve->config.ring;
 }
 
 /* Whether another thread reads this worker's staged writes: for replicas, or for a log. */

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "serve/ask.h"
 #include "serve/condition.h"
+#include "serve/isolation.h"
 #include "serve/state.h"
 
 /* A turn at work. */
@@ -193,7 +194,6 @@ take_pass(struct visit *v)
 	pass.close = pass.more = pass.settle = pass.body = false;
 	v->protocol->parse(&pass);
 	CHECK(pass.consumed <= input.len && pass.count <= FRAME_OPS_MAX);
-	pass.settle |= v->serve->commit_wait != NULL; /* its answers may have to wait */
 	turn->consumed += pass.consumed;
 	turn->wanted = pass.wanted;
 	if (body && pass.consumed + pass.count > 0)
@@ -211,8 +211,9 @@ take_pass(struct visit *v)
 		turn->again = !turn->close && (pass.more || (stream->body && stream->body->parsed)) && pass.count + pass.consumed > 0;
 		return false;
 	}
-	turn->again = pass.settle;
-	return !pass.settle;
+	/* Its answers may have to wait for a commit, or for reads that are repeated. */
+	turn->again = pass.settle || v->serve->commit_wait || v->serve->reads_others;
+	return !turn->again;
 }
 
 static ON_WORKER void
@@ -361,16 +362,19 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 	struct turn *turn = frame->turn;
 	struct stream *stream = &serve->streams.table[turn->id.index];
 	struct ask *ask = ask_take(turn->blocks, frame->input, burst->requests + frame->first, frame->count);
+	uint64_t deferred;
 
 	if (!ask)
 		return NULL;
+	deferred = frame->rereads ? isolation_take_deferred(ask->requests, ask->count) : 0;
+	ask->waits = deferred != 0; /* this sends reads to their owners */
 	ask->id = turn->id;
 	ask->service = frame->service;
 	ask->stamp = frame->stamp;
 	ask->since = stream->ask ? stream->ask->since : serve->tracks.round;
 	for (uint32_t i = 0; i < ask->count; i++)
 		ask->requests[i].index = (uint8_t)i;
-	ask_keep(ask, burst->responses + frame->first, UINT64_MAX >> (64 - frame->count));
+	ask_keep(ask, burst->responses + frame->first, UINT64_MAX >> (64 - frame->count) & ~deferred);
 	if (stream->ask) { /* others have answered a part of the pass */
 		restore_ops(ask->requests, stream->ask);
 		ask->unsure = stream->ask->unsure;
@@ -382,6 +386,22 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 	stream->ask = ask;
 	pause_turn(turn, stream);
 	return ask;
+}
+
+/* The connection's next turn asks for the deferred reads (ask_restore). False: there is no memory to wait in. */
+static ON_WORKER bool __attribute__((noinline))
+defer_reads(struct serve *serve, struct burst *burst, struct frame *frame)
+{
+	struct ask *ask = stream_keep(serve, burst, frame);
+
+	frame->rereads = false;
+	if (!ask)
+		return false;
+	ask->ready = true;
+	frame->turn->pause = false;
+	frame->turn->again = true;
+	frame->stamp = 0; /* the ask has it */
+	return true;
 }
 
 /* The rest of the reply waits for its turn (budget.h). False: there is no memory to wait in. */
@@ -430,6 +450,8 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 		.responses = burst->responses + frame->first, .count = frame->count, .now = &burst->now,
 		.state = &stream->state, .blocks = turn->blocks, .out = turn->out, .facts = facts_visit(serve, turn, &burst->now) };
 
+	if (__builtin_expect(frame->rereads, 0) && defer_reads(serve, burst, frame))
+		return;
 	reply.work_max = WORK_SLICE;
 	if (__builtin_expect(serve->budget.active, 0) && !(asked && stream->ask->granted))
 		reply.work_max = budget_reply_limit(serve);

@@ -123,7 +123,7 @@ deadline_apply(struct store *store, uint32_t shard, const struct deadline *deadl
 	struct deadlines *all = lock_deadlines(store);
 
 	shard_follow(store_shard(store, shard), deadline->version);
-	put_deadline(all, deadline, shard, store_shard_count(store));
+	put_deadline(all, deadline, store_first_slot(store, shard), store_writer_count(store));
 	unlock_deadlines(all);
 }
 
@@ -131,8 +131,9 @@ void
 deadline_clear(struct store *store, uint32_t shard, const struct slot_set *slots)
 {
 	struct deadlines *all = lock_deadlines(store);
+	uint32_t step = store_writer_count(store);
 
-	for (uint32_t slot = shard; all->used && slot < SLOT_COUNT; slot += store_shard_count(store))
+	for (uint32_t slot = store_first_slot(store, shard); all->used && slot < SLOT_COUNT; slot += step)
 		if (slot_set_has(slots, (uint16_t)slot))
 			all->slots[slot] = (struct slot_deadline){ 0 };
 	unlock_deadlines(all);

@@ -90,7 +90,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->extra_all = config->extra_all;
 	shard->entries = size.positions;
 	shard->items_limit = size.items_limit;
-	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / config->shard_count;
+	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / sizing_writers(config);
 	shard->map_bytes = size.bytes;
 	if (store_check_config(config, error) != STATUS_OK ||
 	    init_bookkeeping(shard, config, &size, error) != STATUS_OK)
@@ -817,6 +817,10 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 void
 shard_stats(const struct shard *shard, struct shard_stats *stats)
 {
+	if (!shard->has_slots) {
+		*stats = (struct shard_stats){ 0 };
+		return;
+	}
 	*stats = (struct shard_stats){
 		.items = figure_read(&shard->items),
 		.item_bytes = figure_read(&shard->item_bytes),

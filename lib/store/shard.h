@@ -21,6 +21,7 @@
 #include "store/growth.h"
 #include "store/keymap.h"
 #include "store/s3fifo.h"
+#include "store/sequence.h"
 #include "store/slots.h"
 #include "store/store.h"
 #include "store/taken.h"
@@ -60,9 +61,11 @@ struct shard {
 	uint64_t floor; /* atomic: versions below were flushed */
 	uint32_t watched; /* atomic: how many workers read `events`; 0: nothing is written there. On the cache line that every write reads */
 	bool extra_all;   /* as in store_config */
+	bool has_slots;   /* false: it stays empty (store_config.one_writer) */
 	struct staged *staged; /* memory for staged writes, or NULL (staged.h) */
 	struct event_ring *events; /* keys that have changed */
 	struct evicted *evicted;   /* NULL: there is no log (evicted.h) */
+	struct sequence steps;     /* odd while a step is being published; every lookup reads it */
 
 	/* owner */
 	struct version_clock clock __attribute__((aligned(64)));
@@ -101,6 +104,7 @@ struct shard {
 	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
 	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
+	uint64_t last_step;    /* the last staged write that belongs to a step */
 	uint32_t queue_rounds; /* how many sweeps of a whole queue have ended */
 	bool is_loading;       /* load.c makes the room */
 	bool sweep_main;       /* which queue is thinned out next */

@@ -12,6 +12,22 @@ enum {
 	TOTAL_PER_LARGEST = 5,    /* each level is at least 5/4 of the one before */
 };
 
+/* An empty shard only stages flushes and barriers. Pages that it does not touch cost nothing. */
+enum { EMPTY_BUDGET_BYTES = 8 << 20, EMPTY_STAGED_MAX = 4096 };
+
+uint32_t
+sizing_writers(const struct store_config *config)
+{
+	return config->one_writer ? 1 : config->shard_count;
+}
+
+struct store_config
+sizing_empty_shard(const struct store_config *config)
+{
+	return (struct store_config){ .shard_count = 1, .memory_bytes = EMPTY_BUDGET_BYTES, .grows = true,
+		.node = config->node, .staged_max = config->staged_max > 0 ? EMPTY_STAGED_MAX : 0 };
+}
+
 uint32_t
 sizing_items(uint32_t buckets, uint32_t percent)
 {
@@ -32,11 +48,11 @@ expected_item_bytes(const struct store_config *config)
 static uint32_t
 expected_buckets(const struct store_config *config)
 {
-	uint64_t items = config->items_max;
+	uint64_t items = config->items_max, writers = sizing_writers(config);
 
 	if (items == 0)
 		items = config->memory_bytes / expected_item_bytes(config) * (100 + SPARE_PERCENT) / 100;
-	return keymap_buckets((items + config->shard_count - 1) / config->shard_count * 100 / SIZING_LOAD_PERCENT);
+	return keymap_buckets((items + writers - 1) / writers * 100 / SIZING_LOAD_PERCENT);
 }
 
 uint32_t
@@ -50,7 +66,7 @@ size_rte_hash(const struct store_config *config)
 {
 	uint32_t entries = config->items_max > 0 ?
 	    table_entries_for(sizing_items(expected_buckets(config), SIZING_LOAD_MAX_PERCENT)) :
-	    table_entries_for_budget(config->memory_bytes / config->shard_count, expected_item_bytes(config));
+	    table_entries_for_budget(config->memory_bytes / sizing_writers(config), expected_item_bytes(config));
 	uint32_t positions = table_power_above(entries);
 
 	return (struct sizing){ .entries = entries, .positions = positions, .positions_max = positions,
@@ -96,7 +112,7 @@ sizing_of(const struct store_config *config)
 		return size_rte_hash(config);
 	/* Every level uses up positions. A table that is expected to need most of them starts at its full size. */
 	if (config->grows && config->items_max == 0 && expected_buckets(config) <= KEYMAP_BUCKETS_MAX / 2)
-		return size_growing(config->memory_bytes / config->shard_count);
+		return size_growing(config->memory_bytes / sizing_writers(config));
 	return size_compact(expected_buckets(config));
 }
 
@@ -104,7 +120,7 @@ enum status
 store_check_config(const struct store_config *config, struct error *error)
 {
 	struct sizing size = sizing_of(config);
-	uint64_t budget_bytes = config->memory_bytes / config->shard_count;
+	uint64_t budget_bytes = config->memory_bytes / sizing_writers(config);
 
 	if (size.bytes <= budget_bytes / 2)
 		return STATUS_OK;
@@ -120,5 +136,5 @@ store_table_bytes(const struct store_config *config)
 {
 	struct sizing size = sizing_of(config);
 
-	return size.buckets_max > 0 ? 0 : config->shard_count * size.bytes;
+	return size.buckets_max > 0 ? 0 : sizing_writers(config) * size.bytes;
 }

@@ -26,6 +26,10 @@ struct sizing {
 	uint64_t bytes;           /* at the start */
 };
 
+/* How many shards share the budget. */
+uint32_t sizing_writers(const struct store_config *config);
+/* The configuration of a shard that has no slots. Its memory is not part of the budget. */
+struct store_config sizing_empty_shard(const struct store_config *config);
 struct sizing sizing_of(const struct store_config *config);
 /* How many items fill a compact table to a percentage. */
 uint32_t sizing_items(uint32_t buckets, uint32_t percent);

@@ -386,7 +386,7 @@ void
 shard_commit(struct shard *shard, uint64_t number)
 {
 	struct staged *staged = shard->staging;
-	bool watched;
+	bool watched, has_step;
 
 	if (!staged || number <= staged->gone)
 		return;
@@ -394,6 +394,9 @@ shard_commit(struct shard *shard, uint64_t number)
 	watched = shard_is_watched(shard);
 	if (watched)
 		event_ring_group(shard->events, true);
+	has_step = staged->gone < shard->last_step;
+	if (has_step)
+		sequence_write_begin(&shard->steps);
 	for (uint64_t prefetched = staged->gone; staged->gone < number; staged->gone++) {
 		const struct staged_write *write = write_at(staged, staged->gone + 1);
 
@@ -410,6 +413,8 @@ shard_commit(struct shard *shard, uint64_t number)
 			retire_put(&shard->retired, write->item);
 		}
 	}
+	if (has_step)
+		sequence_write_end(&shard->steps);
 	if (watched)
 		event_ring_group(shard->events, false);
 	__atomic_store_n(&staged->committed, number, __ATOMIC_RELEASE);
@@ -429,6 +434,22 @@ shard_group(struct shard *shard, bool begins)
 {
 	if (shard->staging)
 		shard->staging->group_from = begins ? shard->staging->put : UINT64_MAX;
+}
+
+void
+shard_begin_step(struct shard *shard)
+{
+	if (!shard->staging)
+		sequence_write_begin(&shard->steps);
+}
+
+void
+shard_end_step(struct shard *shard)
+{
+	if (shard->staging)
+		shard->last_step = shard->staging->put;
+	else
+		sequence_write_end(&shard->steps);
 }
 
 uint64_t

@@ -12,7 +12,7 @@
 
 struct store {
 	uint8_t secret[16];
-	uint32_t shard_count;
+	uint32_t shard_count, writer_count;
 	struct flush flush;
 	struct fence *fence;
 	struct deadlines *deadlines;
@@ -23,6 +23,7 @@ struct store *
 store_create(const struct store_config *config, struct error *error)
 {
 	size_t size = sizeof(struct store) + config->shard_count * sizeof(struct shard);
+	const struct store_config empty = sizing_empty_shard(config);
 	struct store *store;
 
 	CHECK(config->shard_count >= 1 && config->shard_count <= WORKER_MAX);
@@ -33,13 +34,17 @@ store_create(const struct store_config *config, struct error *error)
 	}
 	memset(store, 0, size);
 	store->shard_count = config->shard_count;
+	store->writer_count = sizing_writers(config);
 	memcpy(store->secret, config->secret, sizeof store->secret);
 	store->fence = calloc(1, sizeof *store->fence);
 	store->deadlines = deadlines_create();
 	error_set(error, STATUS_NO_MEMORY, "store: no memory for the fences and deadlines of slots");
 	for (uint32_t i = 0; i < config->shard_count; i++) {
+		const struct store_config *own = i < store->writer_count ? config : &empty;
+
+		store->shards[i].has_slots = own == config;
 		if (!store->fence || !store->deadlines ||
-		    shard_init(&store->shards[i], config, &store->flush, store->fence, error) != STATUS_OK) {
+		    shard_init(&store->shards[i], own, &store->flush, store->fence, error) != STATUS_OK) {
 			store_destroy(store);
 			return NULL;
 		}
@@ -68,6 +73,18 @@ uint32_t
 store_shard_count(const struct store *store)
 {
 	return store->shard_count;
+}
+
+uint32_t
+store_writer_count(const struct store *store)
+{
+	return store->writer_count;
+}
+
+uint32_t
+store_first_slot(const struct store *store, uint32_t shard)
+{
+	return shard < store->writer_count ? shard : SLOT_COUNT;
 }
 
 void
@@ -199,21 +216,27 @@ gather(const struct lookup *lookups, uint64_t *waiting, struct group *group)
 	return shard;
 }
 
-void
+uint32_t
 store_find(const struct store *store, const struct now *now, const struct lookup *lookups,
     uint32_t n, const struct item **items, uint64_t *expired)
 {
 	uint64_t waiting = (1ull << n) - 1;
+	uint32_t overlapped = 0;
 	struct group group;
 
 	CHECK(n <= LOOKUP_BATCH_MAX);
 	*expired = 0;
 	while (waiting != 0) {
 		uint32_t shard = gather(lookups, &waiting, &group);
+		uint64_t begun;
 
 		CHECK(shard < store->shard_count);
+		begun = sequence_read_begin(&store->shards[shard].steps);
 		find_group(&store->shards[shard], now, lookups, &group, items, expired);
+		if (__builtin_expect(sequence_read_overlaps(&store->shards[shard].steps, begun), 0))
+			overlapped |= 1u << shard;
 	}
+	return overlapped;
 }
 
 void
@@ -413,12 +436,12 @@ is_valid_budget(const struct shard *shard, uint64_t bytes)
 bool
 store_resize(struct store *store, uint64_t memory_bytes)
 {
-	uint64_t bytes = memory_bytes / store->shard_count;
+	uint64_t bytes = memory_bytes / store->writer_count;
 
-	for (uint32_t i = 0; i < store->shard_count; i++)
+	for (uint32_t i = 0; i < store->writer_count; i++)
 		if (!is_valid_budget(&store->shards[i], bytes))
 			return false;
-	for (uint32_t i = 0; i < store->shard_count; i++)
+	for (uint32_t i = 0; i < store->writer_count; i++)
 		figure_set(&store->shards[i].budget_goal, bytes);
 	return true;
 }

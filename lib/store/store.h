@@ -29,6 +29,7 @@ struct keymap_ops;
 struct store_config {
 	const struct keymap_ops *table; /* &keymap_rte_hash, or NULL for the compact table */
 	uint32_t shard_count;        /* 1..WORKER_MAX */
+	bool one_writer;             /* shard 0 has all slots and the whole budget, and the others stay empty */
 	uint64_t memory_bytes;       /* budget of all shards together */
 	uint64_t items_max;          /* all shards; 0: from memory and expected_item_size */
 	uint32_t expected_item_size; /* bytes of key + value, for sizing tables */
@@ -60,6 +61,10 @@ struct store *store_create(const struct store_config *config, struct error *erro
 void store_destroy(struct store *store) ON_MAIN;
 struct shard *store_shard(struct store *store, uint32_t index);
 uint32_t store_shard_count(const struct store *store);
+/* How many shards hold keys: all, or only the first. */
+uint32_t store_writer_count(const struct store *store);
+/* The lowest slot of a shard, or SLOT_COUNT if it has none. Its slots are store_writer_count() apart. */
+uint32_t store_first_slot(const struct store *store, uint32_t shard);
 
 /* Bytes of DPDK memory that store_create needs for its tables, to size EAL's with. */
 uint64_t store_table_bytes(const struct store_config *config);
@@ -67,7 +72,7 @@ uint64_t store_table_bytes(const struct store_config *config);
 /* Keyed digest of a key (SipHash-1-3 under the secret). Any thread. */
 uint64_t store_digest(const struct store *store, struct view key);
 
-/* A key to look up; shard = slot mod shard_count. */
+/* A key to look up; shard = slot mod store_writer_count(). */
 struct lookup {
 	struct view key;
 	uint64_t digest;
@@ -78,8 +83,9 @@ struct lookup {
  * Reader. Looks up n <= LOOKUP_BATCH_MAX keys at once with prefetching;
  * items[i] is the live item (full key compared, not expired at now, neither
  * flushed nor fenced) or NULL; *expired gets bit i when a miss was an expired item.
+ * Returns bit s if the lookups in shard s may have seen a part of a step (shard_begin_step).
  */
-void store_find(const struct store *store, const struct now *now, const struct lookup *lookups,
+uint32_t store_find(const struct store *store, const struct now *now, const struct lookup *lookups,
     uint32_t n, const struct item **items, uint64_t *expired) ON_WORKER;
 
 /* Reader. Counts a read for eviction: one relaxed store below saturation, else nothing. */
@@ -144,6 +150,13 @@ enum store_result shard_publish(struct shard *shard, const struct now *now, stru
 
 /* Owner. Removes and retires an item found by shard_find. While writes are staged: only if shard_can_write(). */
 void shard_remove(struct shard *shard, struct item *item, uint64_t digest) ON_WORKER;
+
+/*
+ * Owner. The writes between these calls are one step: store_find() reports lookups that overlap their publication.
+ * If they are staged, they must be committed together.
+ */
+void shard_begin_step(struct shard *shard) ON_WORKER;
+void shard_end_step(struct shard *shard) ON_WORKER;
 
 /*
  * Staging: with replicas a write may be read only when all of them have it. Until then it is staged.

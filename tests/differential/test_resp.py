@@ -182,6 +182,7 @@ def check(args, theirs, ours, context=()):
 
 ENDS = {"whole": (resp_ends.start_node,), "portions_of_7": (resp_ends.start_node, "-s", "7"),
         "three_workers": (resp_ends.start_workers, "--workers", "3"),
+        "one_writer": (resp_ends.start_workers, "--workers", "3", "--one-writer"),
         "two_nodes": (resp_ends.start_workers, "--workers", "2", "--nodes", "2")}
 
 

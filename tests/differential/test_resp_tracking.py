@@ -17,7 +17,8 @@ import resp_ends
 
 CHANNEL = "__redis__:invalidate"
 WAIT_S = 0.05  # gives the node time to send an invalidation that Redis does not send
-ENDS = {"one_worker": ("--workers", "1"), "three_workers": ("--workers", "3")}
+ENDS = {"one_worker": ("--workers", "1"), "three_workers": ("--workers", "3"),
+        "one_writer": ("--workers", "3", "--one-writer")}
 
 
 class Client:

@@ -53,6 +53,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	begin(whole);
 	begin(parts);
+	whole->facts.non_atomic = parts->facts.non_atomic = data[0] % 3;
+	whole->facts.one_writer = parts->facts.one_writer = data[0] % 2 == 0;
 	random = (struct prng){ data[0] };
 	resp_conn_feed(whole, &whole->conns[0], data + 1, (uint32_t)size - 1);
 	for (size_t at = 1, part; at < size; at += part) {

@@ -4,7 +4,7 @@
  * Purpose: the real lib/sock, lib/serve, lib/store and lib/node, on model leaves, without DPDK,
  *   root or a lab; every worker takes its turn in one thread. A shim
  *   between socket and serve loses, doubles and reorders datagrams both ways.
- * Usage: loopback_node [--port N] [--workers N] [--memory-mb N] [--key-file FILE]
+ * Usage: loopback_node [--port N] [--workers N] [--one-writer] [--memory-mb N] [--key-file FILE]
  *   [--loss PERCENT] [--duplicate PERCENT] [--reorder PERCENT] [--seed N] [--nodes N]
  *   [--memcached PORT] [--resp PORT] [--memcached-password TEXT] [--portions BYTES]
  *   Prints "ready PORT..." (of each node) when it answers; ends with its parent or on SIGTERM.
@@ -38,6 +38,7 @@
 #include "tests/tools/loopback_sockets.h"
 
 struct settings {
+	bool one_writer;
 	uint32_t nodes, workers, memory_mb, port, memcached, resp, host;
 	double loss, duplicate, reorder;
 	uint64_t seed;
@@ -268,7 +269,7 @@ start_store(uint32_t index, struct error *error)
 {
 	struct store_config config = { .shard_count = settings.workers, .expected_item_size = 256,
 		.memory_bytes = (uint64_t)settings.memory_mb << 20, .items_max = settings.nodes > 1 ? 20000 : 200000, .node = (uint16_t)index,
-		.staged_max = serving_staged_max() };
+		.staged_max = serving_staged_max(), .one_writer = settings.one_writer };
 
 	seal_random(config.secret, sizeof config.secret);
 	return store_create(&config, error);
@@ -296,6 +297,7 @@ start_node(struct node *node, struct error *error)
 {
 	struct serve_config config = { .worker_count = settings.workers, .start_wall_ms = now_read().wall_ms,
 		.native_port = node->first_port, .epoch = 1, .require_auth = settings.authenticate,
+		.resp_non_atomic = NON_ATOMIC_ALL, /* for comparisons with Redis, which has no slots */
 		.version = SLIPRING_VERSION, .process_id = (uint64_t)getpid(), .connections_max = CONNECTIONS_MAX,
 		.protocols = { [SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol,
 			[SERVICE_RESP] = &resp_stream_protocol },
@@ -477,6 +479,7 @@ static void
 parse_arguments(int argc, char **argv)
 {
 	static const struct option options[] = { { "port", 1, NULL, 'p' }, { "host", 1, NULL, 'h' }, { "workers", 1, NULL, 'w' },
+		{ "one-writer", 0, NULL, '1' },
 		{ "memory-mb", 1, NULL, 'm' }, { "loss", 1, NULL, 'l' }, { "duplicate", 1, NULL, 'd' },
 		{ "reorder", 1, NULL, 'r' }, { "seed", 1, NULL, 's' }, { "key-file", 1, NULL, 'k' },
 		{ "nodes", 1, NULL, 'n' }, { "memcached", 1, NULL, 'M' }, { "resp", 1, NULL, 'R' },
@@ -487,6 +490,7 @@ parse_arguments(int argc, char **argv)
 		switch (option) {
 		case 'p': settings.port = (uint32_t)atoi(optarg); break;
 		case 'h': settings.host = (uint32_t)atoi(optarg); break;
+		case '1': settings.one_writer = true; break;
 		case 'w': settings.workers = (uint32_t)atoi(optarg); break;
 		case 'm': settings.memory_mb = (uint32_t)atoi(optarg); break;
 		case 'l': settings.loss = atof(optarg) / 100; break;

@@ -82,6 +82,7 @@ struct serve_rig {
 #endif
 static struct serve_rig rigs[RIG_NODES];
 static unsigned rig_node;
+static bool rig_one_writer; /* for the next rig_start() */
 #define rig (rigs[rig_node])
 
 static inline void
@@ -89,7 +90,7 @@ rig_start(uint32_t worker_count, void (*configure)(struct serve_config *))
 {
 	struct store_config store_config = { .shard_count = worker_count, .memory_bytes = RIG_MEMORY,
 		.items_max = 8192, .expected_item_size = 256, .node = (uint16_t)(3 + rig_node), .secret = "store's secret..",
-		.staged_max = RIG_STAGED_MAX };
+		.staged_max = RIG_STAGED_MAX, .one_writer = rig_one_writer };
 	struct serving *servings[RIG_WORKERS];
 	struct error error;
 

@@ -49,8 +49,9 @@ core_set(struct core *core, const struct core_settings *settings)
 }
 
 void
-node_set_read_level(struct node *node, enum level level)
+node_reload(struct node *node, enum level level, enum non_atomic non_atomic)
 {
+	(void)non_atomic;
 	(void)node;
 	reads = level;
 }

@@ -215,6 +215,7 @@ test_a_transaction_of_many_blocks(void **state)
 	resp_conn_reset(node, conn);
 	assert_int_equal(node->blocks.used, 0);
 
+	node->facts.non_atomic = NON_ATOMIC_ALL;
 	expect("WATCH k\r\nDEL k\r\n", "+OK\r\n:1\r\n");
 	queue_large(5);
 	expect("EXEC\r\nMULTI\r\nEXEC\r\nEXISTS k\r\n", "*-1\r\n+OK\r\n*0\r\n:0\r\n");

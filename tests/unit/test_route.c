@@ -24,7 +24,7 @@ set_up_node(enum place place, uint32_t workers)
 {
 	memset(&serve, 0, sizeof serve);
 	memset(&ring, 0, sizeof ring);
-	serve.config.worker_count = workers;
+	serve.config.worker_count = serve.writer_count = workers;
 	serve.config.ring = place == ALONE ? NULL : &published;
 	serve.ring = place == OURS || place == ANOTHERS ? &ring : NULL;
 	ring.epoch = 7;

@@ -397,6 +397,7 @@ an_exec_whose_guards_nobody_answered_is_not_nil(void **state)
 
 	(void)state;
 	s->service = SERVICE_RESP;
+	serve_reload(rig.workers[0]->s.serve, LEVEL_DEFAULT, NON_ATOMIC_ALL);
 	for (unsigned other = 1; other < 3; other++) { /* the queue's key is where the guard is, or elsewhere */
 		rig_write(s, keyed("SET %s 1\r\n", 1));
 		rig_write(s, keyed("WATCH %s\r\nMULTI\r\n", 1));

@@ -65,6 +65,7 @@ msetnx_does_not_take_a_failure_for_a_key_that_exists(void **state)
 
 	(void)state;
 	fleet.dead[2] = true;
+	serve_reload(rig.workers[0]->s.serve, LEVEL_DEFAULT, NON_ATOMIC_ALL);
 	resp_expect(s, REFUSED, "MSETNX %s 1 %s 1", key(1), key(2));
 	resp_expect(s, OK, "SET %s 1", key(1));
 	resp_expect(s, ":0\r\n", "MSETNX %s 1 %s 1", key(1), key(2));

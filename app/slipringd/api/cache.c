@@ -279,6 +279,14 @@ compose(struct cache *cache, const struct request *request, struct mail *mail)
 	mail->payload_len = (uint16_t)(out.at - mail->payload);
 }
 
+static uint32_t
+worker_of(const struct node_config *config, const struct request *request)
+{
+	if (config->store.one_writer && !request_names_worker(request))
+		return 0;
+	return slot_worker(request->slot, config->io.worker_count);
+}
+
 static void
 depart(struct cache *cache, struct cache_job *job, struct cache_op *op, const struct now *now)
 {
@@ -303,7 +311,7 @@ depart(struct cache *cache, struct cache_job *job, struct cache_op *op, const st
 	op->way.asked = true;
 	if (op->way.step == STEP_BYTES)
 		op->way.at += request.length;
-	node_mail(cache->node, slot_worker(request.slot, node_config(cache->node)->io.worker_count), mail);
+	node_mail(cache->node, worker_of(node_config(cache->node), &request), mail);
 }
 
 /* The one result of the one frame that came home in the mail. */

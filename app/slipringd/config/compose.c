@@ -102,10 +102,27 @@ fill_telemetry(const struct config *config, struct io_config *io)
 /* With table: auto, rte_hash may take this fraction of the budget. */
 enum { RTE_HASH_BUDGET_PART = 3 };
 
+/* One shard's table holds this many keys, and this much memory cannot hold more. */
+enum { ONE_WRITER_ITEMS_MAX = 180000000, ONE_WRITER_GIB_MAX = 8 };
+
+/* `auto` never lowers the number of keys that a node can hold, or a log might not load whole. */
+static bool
+has_one_writer(const struct config *config)
+{
+	bool fits = config->memory <= (uint64_t)ONE_WRITER_GIB_MAX << 30 ||
+	    (config->items_max > 0 && config->items_max <= ONE_WRITER_ITEMS_MAX);
+
+	if (config->writers != WRITERS_AUTO)
+		return config->writers == WRITERS_ONE;
+	return fits && !config_has_card(config) && !config->cluster_enabled && config->resp_enabled &&
+	    config->resp_cluster != RESP_REDIRECT;
+}
+
 static void
 fill_store(const struct config *config, struct store_config *store)
 {
 	store->shard_count = config->workers;
+	store->one_writer = has_one_writer(config);
 	store->memory_bytes = config->memory;
 	store->extra_all = config->memcached_last_access;
 	store->items_max = config->items_max;
@@ -227,6 +244,7 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.require_auth = config->native_require_auth;
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_database = config->resp_database;
+	node->serve.resp_non_atomic = (uint8_t)config->resp_non_atomic;
 	node->serve.resp_redirect = config->resp_cluster == RESP_REDIRECT;
 	node->serve.resp_standalone = config->resp_cluster == RESP_OFF;
 	node->serve.resp_cluster_port = compose_resp_cluster_port(config);

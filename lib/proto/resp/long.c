@@ -8,6 +8,7 @@
  * A bad key ends it: what stood before has been done. An MSET with a value that is too large comes here, too, however
  * short it is otherwise. It deletes all keys that it has not stored yet, so none keeps its old value (oversized.c).
  */
+#include "proto/resp/atomic.h"
 #include "proto/resp/resp.h"
 
 /* Number of arguments of an item. */
@@ -30,6 +31,8 @@ resp_long_begin(struct resp_parse *p, const struct resp_hole *hole)
 	    p->command->parse != resp_parse_each || p->command->verb == RESP_MGET || (args->count - 1) % (uint32_t)p->command->step != 0)
 		return false;
 	if (oversized && (p->command->verb != RESP_MSET || hole->arg % 2 != 0))
+		return false;
+	if (!oversized && resp_span_refusal(p, SPAN_PASSES, KIND_PLAIN) != RESP_REPLY_COMPOSED)
 		return false;
 	if (p->pass->count > 0) { /* what stands before it has a pass of its own */
 		p->retry = true;

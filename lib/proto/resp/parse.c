@@ -170,17 +170,6 @@ resp_room(struct resp_parse *p, uint32_t n)
 	return !p->retry;
 }
 
-bool
-resp_same_place(const struct resp_parse *p, struct view a, struct view b)
-{
-	const struct stream_facts *facts = p->pass->facts;
-	uint16_t slot_a = slot_of_key(a), slot_b = slot_of_key(b);
-
-	if (slot_a == slot_b)
-		return true;
-	return !facts->ring && slot_worker(slot_a, facts->worker_count) == slot_worker(slot_b, facts->worker_count);
-}
-
 /* A command as a client would send it, however it came. */
 static bool
 add_command(struct resp_parse *p, struct resp_piece *piece)
@@ -388,7 +377,7 @@ set_level(const struct resp_parse *p, uint32_t first)
 	if (!(p->state->mode & RESP_MODE_READONLY) || !(p->command->flags & RESP_FLAG_READ) || p->replayed)
 		return;
 	for (uint32_t i = first; i < pass->count; i++)
-		if (op_is_read(pass->requests[i].op))
+		if (op_is_read(pass->requests[i].op) && request_level(&pass->requests[i]) == LEVEL_DEFAULT)
 			pass->requests[i].flags |= level_flags(LEVEL_ONE);
 }
 

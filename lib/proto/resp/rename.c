@@ -18,6 +18,7 @@
  * answered before the destination is stored, and its next write to that key would be overwritten.
  * A read is not replicated. So if it finds no item, a guard confirms the miss, which removes the key on replicas too.
  */
+#include "proto/resp/atomic.h"
 #include "proto/resp/resp.h"
 
 enum { READING, CLAIMING, STORING, DELETING, CONFIRMING_MISS, UNDOING };
@@ -41,6 +42,12 @@ static const struct found *
 found_in(const struct resp_piece *piece)
 {
 	return (const void *)piece->bytes;
+}
+
+static enum resp_span
+span_of(const struct resp_parse *p)
+{
+	return resp_span_of_keys(p, 1, 1, 2);
 }
 
 static void
@@ -72,7 +79,7 @@ static void
 ask_read(struct resp_parse *p, const struct resp_memory *memory)
 {
 	resp_key_request(p, OP_GET, p->args.at[1])->flags = REQUEST_NO_BUMP;
-	if (memory->rename.stored_version == 0 && !resp_same_place(p, p->args.at[1], p->args.at[2]))
+	if (memory->rename.stored_version == 0 && !resp_has_one_owner(span_of(p)))
 		resp_key_request(p, OP_GET, p->args.at[2])->flags = REQUEST_NO_BUMP;
 }
 
@@ -107,6 +114,7 @@ ask_guarded_move(struct resp_parse *p, const struct resp_piece *made)
 	guard->length = GUARDED_REQUESTS - 1;
 	ask_set(p, made);
 	ask_delete(p, p->args.at[1], guard->version);
+	resp_join(p, p->pass->count - GUARDED_REQUESTS);
 }
 
 static void
@@ -126,7 +134,7 @@ resp_parse_rename(struct resp_parse *p)
 	if (!resp_goes_on(p)) {
 		if (resp_has_bad_key(p))
 			resp_refuse(p, RESP_REPLY_BAD_KEY);
-		else if (resp_go_on(p))
+		else if (!resp_refuse_span(p, span_of(p), KIND_PLAIN) && resp_go_on(p))
 			p->state->memory->rename = (struct resp_rename){ 0 };
 		return;
 	}
@@ -139,7 +147,7 @@ resp_parse_rename(struct resp_parse *p)
 		resp_key_request(p, OP_GUARD, p->args.at[1]);
 	else if (memory->phase == CLAIMING)
 		ask_claim(p, &memory->made);
-	else if (memory->phase == STORING && resp_same_place(p, p->args.at[1], p->args.at[2]))
+	else if (memory->phase == STORING && resp_has_one_owner(span_of(p)))
 		ask_guarded_move(p, &memory->made);
 	else if (memory->phase == STORING)
 		ask_store(p, memory);

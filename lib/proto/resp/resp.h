@@ -340,8 +340,6 @@ bool resp_goes_on(const struct resp_parse *p);
 bool resp_is_over(struct resp_parse *p);
 /* The last part of a command that goes on has been asked for. */
 void resp_went_on(struct resp_parse *p);
-/* Requests with these keys run on one worker of one node. */
-bool resp_same_place(const struct resp_parse *p, struct view a, struct view b);
 /* Why the command at hand is not even queued, or COMPOSED; finds it by its name. */
 enum resp_reply_code resp_objection(struct resp_parse *p);
 /* The command at hand has a value that is too large. False: just refuse it. */

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "proto/resp/atomic.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/script_cache.h"
 
@@ -149,15 +150,6 @@ keys_are_good(struct resp_parse *p, uint32_t keys)
 	return true;
 }
 
-static bool
-in_one_place(const struct resp_parse *p, uint32_t keys)
-{
-	for (uint32_t i = 1; i < keys; i++)
-		if (!resp_same_place(p, p->args.at[3], p->args.at[3 + i]))
-			return false;
-	return true;
-}
-
 /* That every key is missing, or ours. */
 static void
 ask_guards(struct resp_parse *p, uint32_t keys, bool ours, const struct view *argv, uint8_t part)
@@ -209,6 +201,7 @@ ask_all_apart(struct resp_parse *p, uint32_t keys, bool ours, const struct view 
 static void
 ask_all(struct resp_parse *p, uint32_t keys, bool ours, const struct view *argv)
 {
+	enum resp_span span = resp_span_of_keys(p, 3, 1, keys);
 	uint32_t first = p->pass->count;
 	uint64_t expiry_ms;
 
@@ -219,13 +212,17 @@ ask_all(struct resp_parse *p, uint32_t keys, bool ours, const struct view *argv)
 	} else if (keys_are_good(p, keys) && ttl_argument(p, argv[1], false, true, &expiry_ms)) {
 		if (p->replayed && p->state->memory->going != RESP_NONE) {
 			ask_all_apart(p, keys, ours, argv, expiry_ms);
-		} else if (!in_one_place(p, keys)) {
+		} else if (resp_refuse_span(p, span, KIND_CONDITIONAL)) {
+			return;
+		} else if (!resp_has_one_owner(span)) {
 			resp_go_on(p);
 		} else if (resp_room(p, 2 * keys)) {
 			ask_guards(p, keys, ours, argv, 0);
 			ask_sets(p, keys, argv, expiry_ms, 0);
 			for (uint32_t i = 0; i < keys; i++)
 				p->pass->requests[first + i].length = 2 * keys - i - 1;
+			if (keys > 1)
+				resp_join(p, first);
 		}
 	}
 }
@@ -248,11 +245,13 @@ ask_swap(struct resp_parse *p, enum resp_action action, const struct view *argv)
 static void
 ask_deletes(struct resp_parse *p, uint32_t keys, const struct view *argv)
 {
+	enum resp_span span = resp_span_of_keys(p, 3, 1, keys);
+
 	if (keys == 0) {
 		resp_refuse(p, RESP_REPLY_ZERO);
 		return;
 	}
-	if (!resp_room(p, keys))
+	if (resp_refuse_span(p, span, KIND_PLAIN) || !resp_room(p, keys))
 		return;
 	for (uint32_t i = 0; i < keys; i++) {
 		struct request *request = resp_request(p, OP_DELETE);
@@ -261,6 +260,8 @@ ask_deletes(struct resp_parse *p, uint32_t keys, const struct view *argv)
 		request->options = REQUEST_COMPARE;
 		request->value = argv[0];
 	}
+	if (span == SPAN_ATOMIC)
+		resp_join(p, p->pass->count - keys);
 }
 
 /* INCRBY, or INCRBY of a key that is there. */

@@ -1,4 +1,5 @@
 /* string.c - commands on values: GET, SET and their kin, counters, ranges, several keys at once. */
+#include "proto/resp/atomic.h"
 #include "proto/resp/resp.h"
 
 /* --- expiries ----------------------------------------------------------------------- */
@@ -463,6 +464,23 @@ resp_has_bad_key(struct resp_parse *p)
 	return false;
 }
 
+static void
+begin_each(struct resp_parse *p, uint32_t step, uint32_t n)
+{
+	enum resp_span span = n > FRAME_OPS_MAX ? SPAN_PASSES : resp_span_of_keys(p, 1, step, n);
+	struct resp_walk walk = resp_walk_from(&p->args, 1);
+
+	if (n > 1 && resp_refuse_span(p, resp_exceeds_message(p, p->args.text.len) ? SPAN_PASSES : span, KIND_PLAIN))
+		return;
+	if (n > FRAME_OPS_MAX) {
+		resp_go_on(p);
+	} else if (resp_room(p, n)) {
+		ask_keys(p, &walk, 0);
+		if (span == SPAN_ATOMIC)
+			resp_join(p, p->pass->count - n);
+	}
+}
+
 /* DEL, UNLINK, EXISTS, TOUCH, MGET, MSET: one request a key. */
 void
 resp_parse_each(struct resp_parse *p)
@@ -485,11 +503,8 @@ resp_parse_each(struct resp_parse *p)
 		resp_refuse(p, RESP_REPLY_ARITY);
 	} else if (resp_has_bad_key(p)) {
 		resp_refuse(p, RESP_REPLY_BAD_KEY);
-	} else if (n > FRAME_OPS_MAX) {
-		resp_go_on(p);
-	} else if (resp_room(p, n)) {
-		walk = resp_walk_from(&p->args, 1);
-		ask_keys(p, &walk, 0);
+	} else {
+		begin_each(p, step, n);
 	}
 }
 
@@ -578,26 +593,32 @@ ask_pairs(struct resp_parse *p, enum op op, uint8_t part)
 	}
 }
 
-static bool
-in_one_place(struct resp_parse *p)
+/* Guards, then SETs. If they cannot be one step, the guards get a pass of their own, and others may come between. */
+static void
+begin_msetnx(struct resp_parse *p, uint32_t pairs)
 {
-	struct resp_walk walk = resp_walk_from(&p->args, 1);
-	struct view key, value;
+	enum resp_span span = 2 * pairs > FRAME_OPS_MAX ? SPAN_PASSES : resp_span_of_keys(p, 1, 2, pairs);
+	uint32_t first = p->pass->count;
 
-	while (resp_walk_next(&walk, &key) && resp_walk_next(&walk, &value))
-		if (!resp_same_place(p, p->args.at[1], key))
-			return false;
-	return true;
+	if (resp_refuse_span(p, span, KIND_CONDITIONAL))
+		return;
+	if (pairs > FRAME_OPS_MAX) {
+		resp_refuse(p, RESP_REPLY_MSETNX_MANY);
+	} else if (!resp_has_one_owner(span)) {
+		resp_go_on(p);
+	} else if (resp_room(p, 2 * pairs)) {
+		ask_pairs(p, OP_GUARD, 0);
+		ask_pairs(p, OP_SET, 0);
+		for (uint32_t i = 0; i < pairs; i++)
+			p->pass->requests[first + i].length = 2 * pairs - i - 1;
+		resp_join(p, first);
+	}
 }
 
-/*
- * Guards, then SETs. Keys of one worker: in one pass, so that nobody comes between. Otherwise the guards are a pass of
- * their own, and somebody may.
- */
 void
 resp_parse_msetnx(struct resp_parse *p)
 {
-	uint32_t pairs = (p->args.count - 1) / 2, first = p->pass->count;
+	uint32_t pairs = (p->args.count - 1) / 2;
 	struct resp_memory *memory = p->state->memory;
 
 	if (p->replayed && memory->going != RESP_NONE) {
@@ -617,15 +638,8 @@ resp_parse_msetnx(struct resp_parse *p)
 		resp_refuse(p, RESP_REPLY_ARITY);
 	} else if (resp_has_bad_key(p)) {
 		resp_refuse(p, RESP_REPLY_BAD_KEY);
-	} else if (pairs > FRAME_OPS_MAX) {
-		resp_refuse(p, RESP_REPLY_MSETNX_MANY);
-	} else if (2 * pairs > FRAME_OPS_MAX || !in_one_place(p)) {
-		resp_go_on(p);
-	} else if (resp_room(p, 2 * pairs)) {
-		ask_pairs(p, OP_GUARD, 0);
-		ask_pairs(p, OP_SET, 0);
-		for (uint32_t i = 0; i < pairs; i++)
-			p->pass->requests[first + i].length = 2 * pairs - i - 1;
+	} else {
+		begin_msetnx(p, pairs);
 	}
 }
 

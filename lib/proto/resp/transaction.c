@@ -3,10 +3,11 @@
  *
  * MULTI queues commands as they came, in blocks; EXEC makes them the connection's text and runs it. WATCH asks for the
  * versions of its keys; EXEC asks by guards whether they are the same still.
- * What is atomic: commands whose requests are one pass and run on this worker, and with guards those of one worker's keys.
- * Else EXEC runs in several passes, the guards in one of their own, and others' commands may come between. Commands
- * are always run in order, and all of them or, when a guard fails, none.
+ * A transaction that can be atomic (atomic.h) is one step. Any other is refused, or if resp.non_atomic allows it, runs
+ * in several passes, the guards in one of their own, and others' commands may come between. Commands are always run in
+ * order, and all of them or, when a guard fails, none.
  */
+#include "proto/resp/atomic.h"
 #include "proto/resp/resp.h"
 
 #include "base/bytes.h"
@@ -147,21 +148,17 @@ ask_guards(struct resp_parse *p, uint32_t count)
 	}
 }
 
-/* All of the pass's requests behind the guards run where the guards do. */
-static bool
-is_guarded(const struct resp_parse *p)
+/* EXEC gets this reply, and none of its commands runs. */
+static void
+discard_queue(struct resp_parse *p, enum resp_reply_code code)
 {
-	const struct stream_pass *pass = p->pass;
+	struct resp_memory *memory = p->state->memory;
 
-	for (uint32_t i = 1; i < pass->count; i++) {
-		const struct request *request = &pass->requests[i];
-
-		if (request->op == OP_NONE)
-			continue;
-		if (!op_has_key(request->op) || !resp_same_place(p, pass->requests[0].key, request->key))
-			return false;
-	}
-	return true;
+	memory->going = RESP_NONE;
+	memory->text_at = memory->text.len;
+	resp_forget_queue(memory, p->pass->blocks);
+	resp_refuse(p, code);
+	p->stop = true;
 }
 
 /* Behind guards in a pass of their own. */
@@ -172,36 +169,34 @@ exec_guarded(struct resp_parse *p)
 
 	memory->going = RESP_NONE;
 	p->stay = true;
-	if (memory->failed) {
-		memory->text_at = memory->text.len;
-		resp_forget_queue(memory, p->pass->blocks);
-		resp_refuse(p, memory->refused);
-		p->stop = true;
-	} else {
+	if (memory->failed)
+		discard_queue(p, memory->refused);
+	else
 		resp_refuse(p, RESP_REPLY_COMPOSED);
-	}
 }
 
-/* The queue becomes the text; its commands are asked for as far as they have room, behind EXEC's own requests. */
-static void
-run_queue(struct resp_parse *p, uint32_t guards)
+/* Parses as many queued commands as have room behind EXEC's own requests. */
+static enum resp_span
+parse_queue(struct resp_parse *p)
 {
-	struct resp_memory *memory = p->state->memory;
 	const struct resp_command *exec = p->command;
 	struct view text = p->args.text;
+	uint32_t text_at = p->text_at;
 
 	resp_parse_text(p);
 	p->args.text = text;
+	p->text_at = text_at;
 	p->command = exec;
 	p->retry = p->stay = false;
-	if (guards == 0 || memory->text.len == 0) /* without a queue, guards of whatever places are all there is to ask */
-		return;
-	if (!resp_text_left(memory) && is_guarded(p)) {
-		for (uint32_t i = 0; i < guards; i++)
-			p->pass->requests[i].length = p->pass->count - i - 1;
-		return;
-	}
-	/* Not in one pass and place: the guards by themselves, and the queue from its beginning. */
+	return resp_span_max(resp_span_of_pass(p), resp_text_left(p->state->memory) ? SPAN_PASSES : SPAN_ATOMIC);
+}
+
+/* Keeps only the guards in this pass. The queue is parsed again if they hold. */
+static void
+ask_guards_first(struct resp_parse *p, uint32_t guards)
+{
+	struct resp_memory *memory = p->state->memory;
+
 	p->pass->count = guards;
 	for (uint32_t i = 0; i < guards; i++)
 		p->pass->requests[i].initial = RESP_PART;
@@ -210,6 +205,39 @@ run_queue(struct resp_parse *p, uint32_t guards)
 	memory->going = RESP_EXEC;
 	memory->failed = false;
 	memory->total = memory->done = 0;
+}
+
+static enum resp_reply_code
+find_refusal(const struct resp_parse *p, enum resp_span span, uint32_t guards)
+{
+	if (guards > 0) /* forwarding never splits what is guarded */
+		return resp_span_refusal(p, span, KIND_CONDITIONAL);
+	return resp_span_refusal(p, resp_exceeds_message(p, p->state->memory->text.len) ? SPAN_PASSES : span,
+	    KIND_PLAIN);
+}
+
+static void
+run_queue(struct resp_parse *p, uint32_t guards)
+{
+	uint8_t mode = p->state->mode; /* parsers of commands such as READONLY change it */
+	enum resp_span span = parse_queue(p);
+	enum resp_reply_code refusal = find_refusal(p, span, guards);
+
+	if (p->state->memory->text.len == 0) /* without a queue, guards of whatever slots are all there is to ask */
+		return;
+	if (refusal != RESP_REPLY_COMPOSED) {
+		p->state->mode = mode;
+		p->pass->count = 0;
+		p->pass->close = false;
+		discard_queue(p, refusal);
+	} else if (resp_has_one_owner(span)) {
+		for (uint32_t i = 0; i < guards; i++)
+			p->pass->requests[i].length = p->pass->count - i - 1;
+		resp_join(p, 0);
+	} else if (guards > 0) {
+		p->state->mode = mode;
+		ask_guards_first(p, guards);
+	}
 }
 
 void

@@ -1,0 +1,132 @@
+"""Transactions on nodes with several workers, and the settings writers and resp.non_atomic."""
+import json
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import redis
+
+import local
+from cluster import UnixConnection
+from rack import wait_for
+from test_cluster_persistence import Cluster
+from test_persistence import connect, fill, start
+
+TWO = ("--workers=2", "--float-lcores")
+APART, TAGGED = [f"account:{i}" for i in range(30)], [f"{{bank}}:{i}" for i in range(30)]
+CLIENTS, ROUNDS = 4, 100
+
+
+@pytest.fixture
+def machine():
+    with local.machine() as made:
+        yield made
+
+
+def count(client, keys, may_fail=False):
+    """Only the first key is watched, and the sum is read from the last. Returns how many rounds ended with an error."""
+    def add_one(pipe):
+        value = int(pipe.get(keys[-1]) or 0)
+        pipe.multi()
+        pipe.delete(keys[-1])
+        pipe.mset(dict.fromkeys(keys, value + 1))
+    errors = 0
+    for _ in range(ROUNDS):
+        try:
+            client.transaction(add_one, keys[0])
+            assert len(set(client.mget(keys))) == 1
+        except redis.ResponseError:
+            if not may_fail:
+                raise
+            errors += 1
+    return errors
+
+
+def expect_exact_count(clients, keys, may_fail=False):
+    """On a slow machine a cluster may lose a lease, which leaves transactions in doubt."""
+    with ThreadPoolExecutor(CLIENTS) as pool:
+        in_doubt = sum(pool.map(lambda client: count(client, keys, may_fail), clients))
+    [total] = {int(value) for value in clients[0].mget(keys)}
+    assert 0 < CLIENTS * ROUNDS - in_doubt <= total <= CLIENTS * ROUNDS
+
+
+@pytest.mark.parametrize("mode", ["off", "batch"])
+def test_by_default_transactions_span_slots_in_a_full_cache(machine, mode):
+    _, client = start(machine, mode, *TWO, "--memory=24M")
+    fill(client, 30000, bytes(1000))
+    expect_exact_count([connect(machine) for _ in range(CLIENTS)], APART)
+
+
+def test_several_writers_need_a_hash_tag_until_the_setting_is_reloaded(machine):
+    path = f"{machine.dir}/node.yaml"
+    with open(path, "w") as config:
+        config.write("writers: all\n")
+    node, client = start(machine, "off", *TWO, "--config", path)
+    with pytest.raises(redis.ResponseError, match="hash tag.*writers: one"):
+        count(client, APART)
+    assert client.dbsize() == 0
+    expect_exact_count([connect(machine) for _ in range(CLIENTS)], TAGGED)
+    with open(path, "a") as config:
+        config.write("resp:\n  non_atomic: all\n")
+    node.process.send_signal(signal.SIGHUP)
+    wait_for(lambda: "resp.non_atomic" in node.log(), 30, "the reload")
+    assert client.msetnx(dict.fromkeys(APART, 1))
+
+
+@pytest.mark.parametrize("option", ["--resp.cluster=redirect", "--resp.enabled=false"])
+def test_other_nodes_keep_all_writers(machine, option):
+    assert "2 workers\n" in machine.start(*TWO, option).ready().log()
+
+
+def test_one_writer_has_all_memory(machine):
+    items = []
+    for workers in 1, 4:
+        node, client = start(machine, "off", f"--workers={workers}", "--float-lcores", "--memory=24M")
+        fill(client, 30000, bytes(1000), "{one slot}")
+        assert client.info()["maxmemory"] == 24 << 20
+        items.append(client.dbsize())
+        node.kill()
+    assert items[1] > 0.9 * items[0] > 12000
+
+
+def test_a_log_loads_with_the_other_setting(machine):
+    expected = {}
+    for turn, writers in enumerate(["one", "all", "one", "all"]):
+        node, client = start(machine, "batch", *TWO, f"--writers={writers}")
+        assert {key.decode(): client.get(key) for key in client.scan_iter()} == expected
+        if turn == 0:
+            fill(client, 100, prefix="flushed")
+            client.flushall()
+        for part in "checkpoint", "log":
+            client.save()
+            expected.update({f"{part}{i}": b"%d" % turn for i in range(50 * turn, 50 * turn + 100)})
+            client.mset(expected if part == "checkpoint" else {k: v for k, v in expected.items() if part in k})
+        client.delete(expected.popitem()[0])
+        node.kill()
+
+
+def test_tools_reach_the_keys_of_one_writer(machine):
+    _, client = start(machine, "off", *TWO)
+    for way, size in ((), 5000), (("-H", machine.address), 6000):
+        for key in "a", "b":  # they would have different workers
+            assert machine.cli(*way, "set", key, "v" * size).returncode == 0
+            assert machine.cli(*way, "get", key).stdout.strip() == client.get(key).decode() == "v" * size
+    fill(client, 98)
+    assert len(machine.cli("keys").stdout.split()) == 100
+    control = UnixConnection(f"{machine.dir}/n1.sock", 30)
+    control.request("POST", "/v1/cache/evict?count=40")
+    assert control.getresponse().status == 200 and client.dbsize() == 60
+    others = [connect(machine) for _ in range(5)]
+    assert {other.client_id() for other in others} < {int(line["id"]) for line in client.client_list()}
+
+
+def test_a_cluster_has_transactions_within_a_slot_and_a_feature_level(machine):
+    assert "only for a node without a cluster" in machine.start("--writers=one", "--join", machine.address).refused()
+    cluster = Cluster(machine)
+    cluster.settings = {"workers": 2, "cluster.replication-factor": 3, "cluster.lease-time": "500ms"}
+    cluster.found()
+    assert "\nfeature level      1\n" in cluster.cli("status").stdout
+    assert [peer["feature_level"] for peer in json.loads(cluster.cli("status", "--json").stdout)["peers"]] == [1, 1]
+    with pytest.raises(redis.ResponseError, match="hash tag"):
+        cluster.client().msetnx(dict.fromkeys(APART, 1))
+    expect_exact_count([cluster.client(1 + i % 3) for i in range(CLIENTS)], TAGGED, may_fail=True)

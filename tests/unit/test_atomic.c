@@ -1,0 +1,212 @@
+/* Which Redis commands are refused because they cannot be atomic (proto/resp/atomic.h). */
+#include "tests/unit/resp_fleet_rig.h"
+
+#define LOCK_ALL "EVAL \"for i, key in ipairs(KEYS) do if redis.call('exists', key) == 1 then return 0 end end " \
+	"for i, key in ipairs(KEYS) do redis.call('set', key, ARGV[1], 'PX', ARGV[2]) end return #KEYS\""
+#define CROSS_SLOT "-CROSSSLOT "
+#define TOO_LONG "-ERR this request cannot be atomic; "
+
+static const enum non_atomic settings[] = { NON_ATOMIC_PLAIN, NON_ATOMIC_ALL, NON_ATOMIC_NONE };
+
+/* '@' and '&' stand for two keys. */
+static const struct {
+	const char *text;
+	bool is_conditional;
+} commands[] = {
+	{ "WATCH @\nMULTI\nSET @ 1\nSET & 1\nEXEC\n", true },
+	{ "WATCH @\nMULTI\nSET & 1\nEXEC\n", true },
+	{ "WATCH @ &\nMULTI\nSET @ 1\nEXEC\n", true },
+	{ "WATCH @\nMULTI\nSET @ 1\nGET &\nEXEC\n", true },
+	{ "WATCH @\nMULTI\nSET @ 1\nMSETNX @ 1 & 1\nEXEC\n", true },
+	{ "MSETNX @ 1 & 1\n", true },
+	{ LOCK_ALL " 2 @ & mine 9000\n", true },
+	{ "MULTI\nSET @ 1\nSET & 1\nEXEC\n", false },
+	{ "MULTI\nSET @ 1\nMSET @ 1 & 1\nEXEC\n", false },
+	{ "MSET @ 1 & 1\n", false },
+	{ "MGET @ &\n", false },
+	{ "DEL @ &\n", false },
+	{ "EXISTS @ &\n", false },
+	{ "SET @ 1\nRENAME @ &\nDEL @\n", false },
+};
+
+static bool is_clustered;
+
+static const char *
+replies(struct rig_stream *s)
+{
+	if (is_clustered)
+		return resp_replies(s);
+	rig_settle();
+	return rig_read(s);
+}
+
+static bool
+forbids(struct rig_stream *s, enum non_atomic setting, bool is_conditional)
+{
+	serve_reload(rig.workers[s->worker]->s.serve, LEVEL_DEFAULT, setting);
+	return setting == NON_ATOMIC_NONE || (setting == NON_ATOMIC_PLAIN && is_conditional);
+}
+
+/* `error` NULL: there is none. A refusal is no element of an array, changes nothing and ends the transaction. */
+static void
+expect_outcome(struct rig_stream *s, const char *error)
+{
+	const char *reply = replies(s), *found = reply[0] == '-' ? reply : strstr(reply, "\n-");
+
+	if (error ? !strstr(reply, error) || strchr(reply, '*') : found || !reply[0] || strstr(reply, "*-1"))
+		fail_msg("expected %s, but got %s", error ? error : "success", reply);
+	if (strstr(reply, CROSS_SLOT)) {
+		assert_non_null(strstr(reply, "hash tag"));
+		assert_int_equal(strstr(reply, "writers: one") == NULL, is_clustered);
+	}
+	rig_write(s, error ? "DBSIZE\nMULTI\nEXEC\n" : "FLUSHALL\n");
+	assert_string_equal(replies(s), error ? ":0\r\n+OK\r\n*0\r\n" : "+OK\r\n");
+}
+
+static void
+expect_scope(struct rig_stream *s, const char *a, const char *b, bool is_within)
+{
+	for (size_t i = 0; i < sizeof commands / sizeof *commands * 3; i++) {
+		bool is_forbidden = forbids(s, settings[i % 3], commands[i / 3].is_conditional);
+
+		for (const char *at = commands[i / 3].text; *at; at++)
+			rig_write(s, *at == '@' ? a : *at == '&' ? b : (char[]){ *at, 0 });
+		expect_outcome(s, is_forbidden && !is_within ? CROSS_SLOT : NULL);
+	}
+}
+
+static struct rig_stream *
+start_alone(uint32_t workers, bool one_writer)
+{
+	struct rig_stream *s;
+
+	is_clustered = false;
+	rig_one_writer = one_writer;
+	rig_streams_start(workers);
+	rig_one_writer = false;
+	s = rig_connect(workers - 1, 0);
+	s->service = SERVICE_RESP;
+	return s;
+}
+
+static void
+with_one_writer_the_scope_is_the_node(void **state)
+{
+	(void)state;
+	for (uint32_t workers = 1; workers <= 2; workers++) {
+		struct rig_stream *s = start_alone(workers, workers > 1);
+
+		expect_scope(s, rig_key_of(0, 0), rig_key_of(workers - 1, 1), true);
+		rig_talk(s, "SET a 1\nWATCH a\nMULTI\nFLUSHALL\nSET b 2\nEXEC\nMGET a b\n",
+		    "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n*2\r\n$-1\r\n$1\r\n2\r\n");
+		rig_talk(s, "WATCH b\nINCR b\nMULTI\nFLUSHALL\nEXEC\nDBSIZE\n",
+		    "+OK\r\n:3\r\n+OK\r\n+QUEUED\r\n*-1\r\n:1\r\n");
+		rig_streams_stop();
+	}
+}
+
+static void
+with_several_writers_the_scope_is_a_slot(void **state)
+{
+	struct rig_stream *s = start_alone(2, false);
+
+	(void)state;
+	expect_scope(s, "{t}a", "{t}b", true);
+	expect_scope(s, rig_key_of(0, 0), rig_key_of(1, 0), false);
+	expect_scope(s, rig_key_of(0, 0), rig_key_of(0, 1), false);
+	rig_streams_stop();
+}
+
+static void
+in_a_cluster_the_scope_is_a_slot(void **state)
+{
+	struct rig_stream *s = resp_connect(0);
+
+	(void)state;
+	is_clustered = true;
+	expect_scope(s, "{t}a", "{t}b", true);
+	for (unsigned node = 0; node < 2; node++)
+		expect_scope(s, fleet_key_of(node, 0), fleet_key_of(node, 1), false);
+	assert_true(forbids(s, NON_ATOMIC_NONE, false));
+	resp_send(s, "MSET {t}a #600000 {t}b #600000");
+	expect_outcome(s, TOO_LONG);
+}
+
+static void
+send_pairs(struct rig_stream *s, const char *command, uint32_t count)
+{
+	char pairs[1024], *at = pairs;
+
+	for (uint32_t i = 0; i < count; i++)
+		at += sprintf(at, " k%u 1", i);
+	resp_send(s, "%s%s", command, pairs);
+}
+
+static void
+send_transaction(struct rig_stream *s, bool watches, const char *command, uint32_t count)
+{
+	rig_write(s, watches ? "WATCH a\nMULTI\nSET a 1\n" : "MULTI\nSET a 1\n");
+	for (uint32_t i = 0; i < count; i++)
+		resp_send(s, "%s", command);
+	rig_write(s, "EXEC\n");
+}
+
+static void
+what_needs_several_passes_is_refused(void **state)
+{
+	struct rig_stream *s = start_alone(2, true);
+
+	(void)state;
+	for (uint32_t i = 0; i < 6; i++) {
+		bool is_conditional = i % 2;
+		const char *error = forbids(s, settings[i / 2], is_conditional) ? TOO_LONG : NULL;
+
+		for (uint32_t more = 0; more <= 1; more++) {
+			send_pairs(s, is_conditional ? "MSETNX" : "MSET", (is_conditional ? 32 : 64) + more);
+			expect_outcome(s, more ? error : NULL);
+			send_transaction(s, is_conditional, "INCR a", 62 + more);
+			expect_outcome(s, more ? error : NULL);
+		}
+		send_transaction(s, is_conditional, "RENAME a b", 1);
+		expect_outcome(s, error);
+		send_transaction(s, is_conditional, "DBSIZE", 1);
+		expect_outcome(s, error);
+		send_transaction(s, is_conditional, "SET a #900000", 3);
+		expect_outcome(s, error);
+	}
+	resp_send(s, "MSET a #900000 b #900000 c #900000");
+	expect_outcome(s, "-ERR command is too large");
+	rig_streams_stop();
+}
+
+/* The pass needs two messages, and the first would have room for half of the second MSET. */
+static void
+forwarding_does_not_split_a_command(void **state)
+{
+	struct rig_stream *s = resp_connect(0);
+	const char *tag = fleet_key_of(1, 0);
+	struct shard_stats stats;
+
+	(void)state;
+	resp_send(s, "MSET {%s}a #300000 {%s}b #300000", tag, tag);
+	resp_send(s, "MSET {%s}c #300000 {%s}d #300000", tag, tag);
+	while (fleet_deliver_oldest() > 0) {
+		store_stats(rigs[1].store, &stats);
+		assert_int_equal(stats.items % 2, 0);
+	}
+	assert_string_equal(resp_replies(s), "+OK\r\n+OK\r\n");
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(with_one_writer_the_scope_is_the_node),
+		cmocka_unit_test(with_several_writers_the_scope_is_a_slot),
+		cmocka_unit_test(what_needs_several_passes_is_refused),
+		RESP_FLEET_TEST(in_a_cluster_the_scope_is_a_slot),
+		RESP_FLEET_TEST(forwarding_does_not_split_a_command),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
