@@ -78,6 +78,13 @@ def test_other_nodes_keep_all_writers(machine, option):
     assert "2 workers\n" in machine.start(*TWO, option).ready().log()
 
 
+@pytest.mark.parametrize("writers", ["auto", "one"])
+def test_a_node_too_large_for_one_shard_has_one_writer_only_on_request(machine, writers):
+    node = machine.start(*TWO, "--memory=9G", f"--writers={writers}", "--check-config")
+    assert node.process.wait(30) == 0, node.log()
+    assert ("180 million keys" in node.log()) == (writers == "one"), node.log()
+
+
 def test_one_writer_has_all_memory(machine):
     items = []
     for workers in 1, 4:

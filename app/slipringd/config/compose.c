@@ -105,17 +105,21 @@ enum { RTE_HASH_BUDGET_PART = 3 };
 /* One shard's table holds this many keys, and this much memory cannot hold more. */
 enum { ONE_WRITER_ITEMS_MAX = 180000000, ONE_WRITER_GIB_MAX = 8 };
 
+static bool
+fits_one_shard(const struct config *config)
+{
+	return config->memory <= (uint64_t)ONE_WRITER_GIB_MAX << 30 ||
+	    (config->items_max > 0 && config->items_max <= ONE_WRITER_ITEMS_MAX);
+}
+
 /* `auto` never lowers the number of keys that a node can hold, or a log might not load whole. */
 static bool
 has_one_writer(const struct config *config)
 {
-	bool fits = config->memory <= (uint64_t)ONE_WRITER_GIB_MAX << 30 ||
-	    (config->items_max > 0 && config->items_max <= ONE_WRITER_ITEMS_MAX);
-
 	if (config->writers != WRITERS_AUTO)
 		return config->writers == WRITERS_ONE;
-	return fits && !config_has_card(config) && !config->cluster_enabled && config->resp_enabled &&
-	    config->resp_cluster != RESP_REDIRECT;
+	return !config_has_card(config) && !config->cluster_enabled && config->resp_enabled &&
+	    config->resp_cluster != RESP_REDIRECT && fits_one_shard(config);
 }
 
 static void
@@ -144,6 +148,9 @@ compose_check_tables(const struct config *config, struct problems *problems)
 	fill_store(config, &store);
 	if (store_check_config(&store, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
+	if (store.one_writer && !fits_one_shard(config))
+		problems_add(problems, true, "writers: one holds at most about %d million keys, and evicts beyond "
+		    "that; for more keys set writers: all", ONE_WRITER_ITEMS_MAX / 1000000);
 }
 
 /*
