@@ -155,6 +155,7 @@ start(void **state)
 	cluster_config_default(&config);
 	memcpy(config.id, "n1", 3);
 	config.boot = 1;
+	config.feature_level = FEATURE_NONE; /* so the record has no ports, and config.clients names them */
 	config.address.port = 7946;
 	config.api.port = 7411;
 	config.members_max = 8;
