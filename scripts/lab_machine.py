@@ -177,7 +177,7 @@ def wait_gone(pid, started, seconds):
     end = time.monotonic() + seconds
     while started is not None and started_at(pid) == started:
         stat = read(f"/proc/{pid}/stat").rpartition(")")[2].split()
-        if stat and stat[0] == "Z":
+        if stat and stat[0] == "Z" and int(stat[17]) <= 1:  # its other threads keep its sockets and locks
             return True
         if time.monotonic() > end:
             return False
