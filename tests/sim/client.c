@@ -11,6 +11,8 @@
 #include "base/check.h"
 #include "forward/forward.h"
 #include "serve/ask.h"
+#include "tests/sim/process.h"
+#include "tests/sim/stack.h"
 
 /* A pass waits for other nodes no longer, and clocks go up to a fifth slow; the rest of a get that has failed is silent, a transaction
  * has passes of its own, a flush stages. */
@@ -145,6 +147,21 @@ clients_act(struct sim *sim)
 		sim_command(sim, node, CLUSTER_TICK);
 }
 
+/* Each answer that arrives for a forwarded pass, or ahead of it, restarts its deadline (forward/flow.h). */
+static void
+note_extension(struct sim *sim, struct client *client)
+{
+	const struct forward *forward = &stack_process(sim, client->node)->logic.forward;
+
+	for (const struct forward_job *job = forward->first_job; job; job = job->after) {
+		uint64_t extended_ns = job->deadline_ns - FORWARD_PATIENCE_NS - job->start_ns;
+
+		if (job->ask && job->ask->blocks == &stack_pipes(sim, &client->socket)->blocks &&
+		    job->ask->id.index == client->socket.id.index && extended_ns > client->extended_ns)
+			client->extended_ns = extended_ns;
+	}
+}
+
 /* How long the first answer took. */
 static void
 check_late(struct sim *sim, struct client *client)
@@ -159,7 +176,8 @@ check_late(struct sim *sim, struct client *client)
 		if ((kind == EXEC || kind == FLUSH) && rounds < LATE_ROUNDS)
 			rounds = LATE_ROUNDS;
 	}
-	if (client->count > 0 && took > rounds * LATE_NS && sim->nodes[client->node].disturbed_ns + 2 * NS_PER_SEC < client->progress_ns &&
+	if (client->count > 0 && took > rounds * LATE_NS + client->extended_ns &&
+	    sim->nodes[client->node].disturbed_ns + 2 * NS_PER_SEC < client->progress_ns &&
 	    !stack_stood(sim, client->node, took))
 		sim_fail(sim, "client %ld waited %" PRIu64 " ms for its command of kind %u at n%u", (long)(client - stack_clients(sim)->at),
 		    (uint64_t)(took / NS_PER_MS), command->kind, client->node + 1u);
@@ -176,12 +194,15 @@ read_client(struct sim *sim, struct client *client)
 		sim_fail(sim, "client %ld: n%u broke the connection", (long)(client - stack_clients(sim)->at), client->node + 1u);
 		return;
 	}
+	note_extension(sim, client);
 	while ((part = pipe_read(pipes, pipe, client->in + client->in_len, IN_MAX - client->in_len)) > 0) {
 		check_late(sim, client);
 		sim->trace = XXH3_64bits_withSeed(client->in + client->in_len, part, sim->trace ^ sim->now_ns);
 		client->in_len += part;
-		while (judge_answer(sim, client))
+		while (judge_answer(sim, client)) {
 			client->progress_ns = sim->now_ns;
+			client->extended_ns = 0;
+		}
 	}
 	if (!pipe->closing || pipes->in_round)
 		return;

@@ -62,6 +62,7 @@ struct client {
 	struct command queued[2 * COMMANDS_MAX]; /* of transactions, by EXEC: a ring */
 	uint32_t queued_at;
 	uint64_t progress_ns;    /* last answer, or last bytes written */
+	uint64_t extended_ns;    /* by how much forwarding has extended the next answer's deadline */
 	uint16_t keys[CLIENT_KEYS]; /* its own: the first half registers, the others counters */
 	/* compare and set: */
 	uint16_t watched;        /* key, NOBODY none */
