@@ -207,7 +207,7 @@ struct cluster {
 	uint64_t heard_ns;     /* last packet of any member; 0: none yet */
 	uint64_t former_ns;    /* last asked whether a former life of this node lives */
 	uint64_t peers_digest; /* members.digest when the link was last told who can be reached */
-	uint64_t clients_learned; /* times that a known member got its `clients` or feature level; no action reports that */
+	uint64_t clients_learned; /* times that a known member got its `clients` or level; no action reports that */
 	uint64_t digest_from;  /* id where the next comparison of tables begins */
 	uint16_t hot_from;     /* position where passing on goes on */
 	uint16_t recent;       /* place of the member that was asked for last */

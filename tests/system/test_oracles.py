@@ -4,6 +4,8 @@ import pytest
 import loopback
 import rack
 
+AS_REDIS = {"resp.non_atomic": "all"}  # Redis refuses no transaction for its keys or size
+
 
 def compare(lab):
     """Runs the differential tests where the lab's clients are."""
@@ -15,10 +17,10 @@ def compare(lab):
 @pytest.mark.parametrize("workers", (1, 3))
 def test_a_node_answers_as_memcached_and_redis(fresh, workers):
     """With three workers, writes travel."""
-    compare(fresh(workers=workers))
+    compare(fresh(workers=workers, settings=AS_REDIS))
 
 
 def test_a_node_on_sockets_answers_as_memcached_and_redis():
     """The comparison expects the answers to CLUSTER that a node with a card gives by default."""
-    with loopback.nodes(settings={"workers": 3, "resp.cluster": "forward"}) as group:
+    with loopback.nodes(settings={"workers": 3, "resp.cluster": "forward", **AS_REDIS}) as group:
         compare(group)
