@@ -37,7 +37,7 @@ struct ask {
 	uint32_t out;              /* mails not home yet */
 	uint32_t size, bytes_len;  /* of the blocks */
 	bool ready;                /* nothing is left to be asked for */
-	bool waits;                /* its writes find no room yet: this worker is asked like another one */
+	bool waits;                /* all its requests go to their owners by mail, this worker included */
 	bool granted;              /* its unfinished reply has its turn (serve/budget.h) */
 	bool flushed;              /* a flush was run here, which is to be committed before the pass is answered */
 	uint64_t flushed_epoch;    /* of the table under which it was run */

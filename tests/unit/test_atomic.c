@@ -127,6 +127,8 @@ in_a_cluster_the_scope_is_a_slot(void **state)
 	expect_scope(s, "{t}a", "{t}b", true);
 	for (unsigned node = 0; node < 2; node++)
 		expect_scope(s, fleet_key_of(node, 0), fleet_key_of(node, 1), false);
+	rig_write(s, "WATCH a\nMULTI\nFLUSHALL\nEXEC\n");
+	expect_outcome(s, TOO_LONG);
 	assert_true(forbids(s, NON_ATOMIC_NONE, false));
 	resp_send(s, "MSET {t}a #600000 {t}b #600000");
 	expect_outcome(s, TOO_LONG);

@@ -49,7 +49,7 @@ span_of_request(const struct stream_facts *facts, uint16_t *first_slot, const st
 		return SPAN_WORKERS;
 	if (request->op == OP_NONE)
 		return request->local == RESP_REPLY_NOT_ATOMIC ? SPAN_PASSES : SPAN_ATOMIC;
-	if (request->op == OP_FLUSH)
+	if (request->op == OP_FLUSH && !facts->clustered) /* no hash tag would help there */
 		return facts->one_writer ? SPAN_ATOMIC : SPAN_WORKERS;
 	if (!op_has_key(request->op))
 		return SPAN_PASSES;
