@@ -2,7 +2,7 @@
 # A lib folder becomes one archive; leaves (LAYERS) go into libleaf.a, their C11
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
-LIBS := sim node log forward replication cluster link serve net tcp proto store ring wire seal base
+LIBS := sim node log forward replication cluster link serve script net tcp proto store ring wire seal base
 LEAVES := lib/store/hugemem.c lib/store/keymap_rte.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)
 
@@ -118,8 +118,9 @@ DPDK_LIBS = -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_freq \
   -Wl,--start-group $(DPDK_GROUP:%=-l:librte_%.a) -Wl,--end-group $(if $(call installed,net_mana),-lmana) \
   -lmlx5 -lmlx4 -libverbs -lxdp -lbpf -lelf -lz -lnuma -lfdt -lbsd -lcrypto -ljansson -lm -ldl -lpthread -latomic -lIPSec_MB -lpcap
 LEAF_LIBS := -lurcu-qsbr -lurcu-common -ljemalloc
-# Packets between nodes are sealed by the last one; what has no such packets is not made to load it.
-CORE_LIBS := -lsodium -lxxhash -lpthread -lm -Wl,--push-state,--as-needed -lIPSec_MB -Wl,--pop-state
+# The last ones seal packets between nodes and run scripts; a program that does neither is not made to load them.
+CORE_LIBS := -lsodium -lxxhash -lpthread -lm \
+  -Wl,--push-state,--as-needed -lIPSec_MB -llua5.1-cjson -llua5.1-bitop -llua5.1 -Wl,--pop-state
 CONTROL_LIBS := -lmicrohttpd -lgnutls -ljansson
 
 # Programs. tests/unit and tests/fuzz link the pure core with the model leaves and no DPDK;

@@ -39,7 +39,7 @@ struct node {
 	struct senders *senders;
 	struct core *core;
 	struct net_shared net_shared;        /* of all workers */
-	struct script_cache scripts;         /* likewise */
+	struct script_cache *scripts;        /* likewise */
 	struct relays *relays;               /* likewise */
 	struct stream_usage usage;           /* likewise */
 	_Atomic uint32_t unlinked;           /* bit i: worker i's port has no link */
@@ -178,7 +178,8 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.worker_count = node->config.io.worker_count;
 	config.serve.store = node->store;
 	config.serve.usage = &node->usage;
-	config.serve.scripts = &node->scripts;
+	config.serve.scripts = node->scripts;
+	config.serve.times_scripts = true;
 	config.serve.relays = node->relays;
 	config.serve.counters = &node->counters[i];
 	config.serve.unlinked = &node->unlinked;
@@ -354,7 +355,8 @@ start(struct node *node, struct error *error)
 	if (!node->store)
 		return error->status;
 	node->relays = relays_create(node->config.io.worker_count, node->config.serve.connections_max);
-	if (!node->relays)
+	node->scripts = script_cache_create();
+	if (!node->relays || !node->scripts)
 		return error_set(error, STATUS_NO_MEMORY, "no memory for the workers' shared connection state");
 	if (io_has_card(&node->config.io) && open_ports(node, error) != STATUS_OK)
 		return error->status;
@@ -428,6 +430,7 @@ node_stop(struct node *node)
 		reclaim_stop();
 	if (node->io_started)
 		io_stop();
+	script_cache_destroy(node->scripts);
 	free(node);
 }
 

@@ -86,6 +86,7 @@ struct stream_facts {
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct script_cache *scripts; /* of the node */
+	bool scripts_off;       /* no Lua runs here */
 	/* settings that any thread may change */
 	_Atomic uint8_t non_atomic;  /* enum non_atomic */
 	_Atomic bool reads_replicas; /* reads that name no level have level one */

@@ -30,6 +30,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->persistence = config->persistence;
 	f->own_counters = config->counters;
 	f->scripts = config->scripts;
+	f->scripts_off = config->resp_scripts_off;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;
 	f->self = RING_NOBODY;
 	memcpy(f->ip, config->ip, sizeof f->ip);

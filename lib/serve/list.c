@@ -100,12 +100,14 @@ put_details(struct writer *out, const struct now *now, const struct item *item)
 	writer_u8(out, (item_state(item) & ITEM_FETCHED) != 0);
 }
 
-static ON_WORKER void
-keys(struct serve *serve, const struct now *now, const struct request *request, uint32_t steps,
+/* Returns how many items it has looked at. */
+static ON_WORKER uint32_t
+keys(struct serve *serve, const struct now *now, const struct request *request, uint8_t *page,
     struct response *response)
 {
 	bool wide = request->options & REQUEST_WIDE;
-	struct writer out = writer_of(serve->scratch + serve->scratch_used, page_size(request));
+	struct writer out = writer_of(page, page_size(request));
+	uint32_t steps = LIST_POSITIONS;
 	uint32_t position = (uint32_t)request->handle, count = 0, details = request->options & REQUEST_DETAILS ? KEYS_DETAILS_LEN : 0;
 	const struct item *item;
 
@@ -131,9 +133,8 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 	}
 	answer(serve, response, shard_walk_from(serve->shard, position), count);
 	response->offset = wide && !details ? shard_moved_below(serve->shard) : details;
-	response->value = view_of(serve->scratch + serve->scratch_used,
-	    (uint32_t)(out.at - (serve->scratch + serve->scratch_used)));
-	serve->scratch_used += response->value.len;
+	response->value = view_of(page, (uint32_t)(out.at - page));
+	return LIST_POSITIONS - steps;
 }
 
 /* RANDOM_NEAR: keys behind a random position, of which one is chosen when few positions hold any. */
@@ -194,8 +195,9 @@ choose_near(struct serve *serve, const struct now *now, const struct request *re
 }
 
 /* Some key: what stands at the first of several random positions where something does. In a table that is nearly empty, one that is near. */
-static ON_WORKER void
-random_key(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+static ON_WORKER uint32_t
+random_key(struct serve *serve, const struct now *now, const struct request *request, uint8_t *page,
+    struct response *response)
 {
 	struct request found = *request;
 	uint32_t position;
@@ -204,7 +206,7 @@ random_key(struct serve *serve, const struct now *now, const struct request *req
 	if (request->offset != 0 || !probe(serve, now, request, &position))
 		position = choose_near(serve, now, request);
 	found.handle = position;
-	keys(serve, now, &found, LIST_POSITIONS, response);
+	return RANDOM_PROBES + keys(serve, now, &found, page, response);
 }
 
 static ON_WORKER void
@@ -225,12 +227,11 @@ evict(struct serve *serve, const struct now *now, const struct request *request,
 	answer(serve, response, shard_positions(serve->shard), shard_evict(serve->shard, now, count));
 }
 
-void
-list_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+/* Answers a request that looks at no items. Returns false if this one does. */
+static ON_WORKER bool
+answer_at_once(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	if (request->op == OP_CLIENTS)
-		facts_list_clients(serve, now, request, response);
-	else if (request->op == OP_KEYS && request->length == 0)
+	if (request->op == OP_KEYS && request->length == 0)
 		respond(response, OP_STATUS_BAD_REQUEST); /* it would not get anywhere */
 	else if (lacks_slots(serve, request))
 		respond(response, OP_STATUS_BUSY);
@@ -240,15 +241,35 @@ list_execute(struct serve *serve, const struct now *now, const struct request *r
 		response->status = OP_STATUS_BAD_RANGE;
 	} else if (request->op == OP_KEYS && (request->options & REQUEST_TALLY))
 		answer(serve, response, 0, (uint32_t)tally(serve, now, request));
+	else
+		return false;
+	return true;
+}
+
+uint32_t
+list_page(struct serve *serve, const struct now *now, const struct request *request, uint8_t *page,
+    struct response *response)
+{
+	if (answer_at_once(serve, now, request, response))
+		return 0;
+	return (request->options & REQUEST_RANDOM ? random_key : keys)(serve, now, request, page, response);
+}
+
+void
+list_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	if (request->op == OP_CLIENTS)
+		facts_list_clients(serve, now, request, response);
+	else if (answer_at_once(serve, now, request, response))
+		return;
 	else if (serve->list_left < LIST_POSITIONS || SCRATCH_SIZE - serve->scratch_used < page_size(request))
 		respond(response, OP_STATUS_BUSY);
 	else {
 		serve->list_left -= LIST_POSITIONS;
-		if (request->op == OP_KEYS && (request->options & REQUEST_RANDOM))
-			random_key(serve, now, request, response);
-		else if (request->op == OP_KEYS)
-			keys(serve, now, request, LIST_POSITIONS, response);
-		else if (request->op == OP_EXPIRE)
+		if (request->op == OP_KEYS) {
+			list_page(serve, now, request, serve->scratch + serve->scratch_used, response);
+			serve->scratch_used += response->value.len;
+		} else if (request->op == OP_EXPIRE)
 			expire(serve, now, request, LIST_POSITIONS, response);
 		else if (request->op == OP_EVICT)
 			evict(serve, now, request, response);

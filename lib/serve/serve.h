@@ -103,6 +103,8 @@ struct serve_config {
 	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
 	uint32_t resp_database;                       /* the one number that SELECT accepts */
 	uint64_t resp_work_limit_ns;                  /* of one transaction; 0: the default (command/command.h) */
+	bool resp_scripts_off;                        /* no Lua runs here */
+	bool times_scripts;                           /* their CPU time counts as work; not in simulators */
 	const struct stream_usage *usage;             /* of the process; NULL: not known */
 	struct script_cache *scripts;                 /* of the node, for RESP; NULL: none are kept */
 	struct relays *relays;                        /* of the node (relay.h); NULL: no client is told when keys change that it has cached */

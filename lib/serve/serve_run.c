@@ -46,6 +46,7 @@ struct run {
 	uint8_t why;          /* with this status */
 	uint64_t mailed;      /* digests of this frame's mailed writes, likewise */
 	struct hand_over over; /* their mails */
+	struct command_turn commands;
 	struct read_tally tally;
 	uint64_t mis_steered, mail_run;
 };
@@ -455,7 +456,7 @@ pause_mail(struct run *run, struct mail *mail, uint32_t end)
 	mail->budget = MAIL_PAUSED;
 }
 
-/* A transaction or a large command. If it must wait, it does so as a mail in the budget's queue. */
+/* A transaction, a script or a large command. If it must wait, it does so as a mail in the budget's queue. */
 static ON_WORKER void __attribute__((noinline))
 run_delegated(struct run *run, struct request *request, uint32_t place, struct response *response)
 {
@@ -470,15 +471,19 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 	if (run->in_step)
 		shard_end_step(serve->shard);
 	run->in_step = false;
-	if (command_run(serve, run->now, frame, request, mail && run->has_turn, response)) {
+	if (run->commands.frame != frame)
+		run->commands = (struct command_turn){ .frame = frame, .granted = mail && run->has_turn };
+	else
+		shard_group(serve->shard, serve_shares_writes(serve)); /* each script may fill a group */
+	if (!frame->rereads && command_run(serve, run->now, frame, request, &run->commands, response)) {
 		run->written = UINT64_MAX;
 		run->tight = room_is_tight(serve);
 		run->rare |= run->tight;
 	} else if (mail) {
 		pause_mail(run, mail, place);
 	} else {
-		CHECK(place + 1 == run->frame_end);
-		frame->rereads = true; /* stream_keep() leaves it unanswered, like a deferred read */
+		respond(response, OP_STATUS_BUSY);
+		frame->rereads = true; /* stream_keep() leaves it unanswered like a deferred read, and so all behind it */
 		request->flags |= REQUEST_FOREIGN;
 	}
 }

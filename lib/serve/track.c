@@ -557,9 +557,12 @@ accesses_next(struct accesses *accesses, struct view *key)
 		accesses->done = !accesses->done;
 		return accesses->done;
 	}
-	while (resp_text_keys_next(&accesses->delegated, key))
-		if (accesses->reads == ((accesses->delegated.command->flags & RESP_FLAG_READ) != 0))
+	while (resp_text_keys_next(&accesses->delegated, key)) {
+		const struct resp_command *command = accesses->delegated.command;
+
+		if (accesses->reads == ((command->flags & RESP_FLAG_READ) || resp_is_read_only_script(command)))
 			return true;
+	}
 	return false;
 }
 

@@ -442,7 +442,7 @@ shard_live(struct shard *shard, const struct now *now)
 {
 	shard_see_flush(shard, now);
 	CHECK(shard->stale <= shard->items);
-	return shard->items - shard->stale;
+	return shard->items - shard->stale + (uint64_t)(shard->write_set ? write_set_growth(shard->write_set) : 0);
 }
 
 uint32_t

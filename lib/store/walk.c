@@ -3,17 +3,18 @@
 
 #include "base/check.h"
 #include "store/staged.h"
+#include "store/write_set.h"
 
 uint32_t
 shard_positions(const struct shard *shard)
 {
-	return shard->entries;
+	return shard->entries + (shard->write_set ? write_set_count(shard->write_set) : 0);
 }
 
 uint32_t
 shard_walk_from(const struct shard *shard, uint32_t position)
 {
-	return taken_next(&shard->shown, position);
+	return shard->write_set && position >= shard->entries ? position : taken_next(&shard->shown, position);
 }
 
 enum { PREFETCH_STEPS = 16 };
@@ -46,12 +47,33 @@ next_item(const struct shard *shard, const struct taken *taken, uint32_t *positi
 	return NULL;
 }
 
+static ON_WORKER const struct item *
+walk_with_write_set(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
+{
+	while (*steps > 0 && *position < shard_positions(shard)) {
+		struct item *item;
+
+		if (*position < shard->entries) {
+			item = next_item(shard, &shard->shown, position, steps);
+			item = item ? write_set_newest(shard->write_set, item) : NULL;
+		} else {
+			item = write_set_added(shard->write_set, (*position)++ - shard->entries);
+			--*steps;
+		}
+		if (item && !shard_gone(shard, item, now->wall_ms))
+			return item;
+	}
+	return NULL;
+}
+
 const struct item *
 shard_walk(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
 {
 	struct item *item;
 
 	shard_see_flush(shard, now);
+	if (shard->write_set)
+		return walk_with_write_set(shard, now, position, steps);
 	while ((item = next_item(shard, &shard->shown, position, steps)))
 		if (!shard_gone(shard, item, now->wall_ms))
 			return item;

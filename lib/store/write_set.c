@@ -73,6 +73,12 @@ write_set_usage(const struct write_set *set)
 	return &set->usage;
 }
 
+uint32_t
+write_set_count(const struct write_set *set)
+{
+	return set->count;
+}
+
 /* --- recording -------------------------------------------------------------------------------- */
 
 static void
@@ -229,6 +235,45 @@ write_set_free_replaced(struct write_set *set)
 	while (set->replaced_count > 0)
 		shard_give(set->shard, set->replaced[--set->replaced_count]);
 	set->usage.replaced_bytes = 0;
+}
+
+/* --- listing ---------------------------------------------------------------------------------- */
+
+struct item *
+write_set_newest(const struct write_set *set, struct item *item)
+{
+	if (set->count > 0)
+		write_set_find(set, item_key(item), keymap_digest_of(set->shard->map, item), &item);
+	return item;
+}
+
+/* Walks and counts leave out flushed items, and only those. */
+static bool
+is_listed(const struct write_set *set, const struct entry *entry)
+{
+	uint32_t position;
+
+	return staged_find(set->shard, entry->digest, item_key(entry->item), &position) &&
+	    taken_next(&set->shard->shown, position) == position;
+}
+
+struct item *
+write_set_added(const struct write_set *set, uint32_t index)
+{
+	const struct entry *entry = &set->entries[index];
+
+	CHECK(index < set->count);
+	return entry->action == ACTION_STORE && !is_listed(set, entry) ? entry->item : NULL;
+}
+
+int64_t
+write_set_growth(const struct write_set *set)
+{
+	int64_t growth = 0;
+
+	for (const struct entry *entry = set->entries; entry < set->entries + set->count; entry++)
+		growth += (entry->action != ACTION_REMOVE) - is_listed(set, entry);
+	return growth;
 }
 
 /* --- preparing -------------------------------------------------------------------------------- */

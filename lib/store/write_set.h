@@ -3,8 +3,8 @@
  *
  * Purpose: a transaction runs the ordinary code of its commands, and can still be aborted (serve/command/command.h).
  * How: while a set is open, shard_publish(), shard_remove(), shard_remove_absent() and shard_restage() only record the
- *   key's newest state in it, and shard_find() looks there first. Nothing is evicted, so reads are repeatable. Walks
- *   and counts do not see the set.
+ *   key's newest state in it, and shard_find() looks there first. Nothing is evicted, so reads are repeatable.
+ *   shard_live() and walks see the set too. Its new keys have the positions behind the table's.
  *   write_set_prepare() checks all that a write needs, so write_set_commit() cannot fail. All items get one version:
  *   a flush by another worker hides all of them or none.
  *   Rejected: publishing at once, with an undo log. Other workers would read what may be undone.
@@ -46,6 +46,8 @@ void write_set_destroy(struct write_set *set);
 void write_set_open(struct write_set *set, struct shard *shard, const struct now *now, uint16_t slot) ON_WORKER;
 /* Once the state is not OK, the set can only be aborted. */
 const struct write_set_usage *write_set_usage(const struct write_set *set);
+/* How many keys it has written. */
+uint32_t write_set_count(const struct write_set *set);
 /* Responses may refer to private items that were replaced since. Call this after FRAME_OPS_MAX writes at most. */
 void write_set_free_replaced(struct write_set *set) ON_WORKER;
 /* Checks that the set can be committed, with room for one more staged write. No write may follow. */
@@ -63,6 +65,12 @@ enum store_result write_set_publish(struct write_set *set, const struct now *now
 void write_set_remove(struct write_set *set, struct item *item, uint64_t digest);
 bool write_set_remove_absent(struct write_set *set, struct view key, uint64_t digest) ON_WORKER;
 bool write_set_restage(struct write_set *set, struct item *item, uint64_t digest);
+/* The set's version of an item of the table; NULL if it has removed the key. */
+struct item *write_set_newest(const struct write_set *set, struct item *item);
+/* The item of the key that was written as number `index`, if a walk through the table does not come to that key. */
+struct item *write_set_added(const struct write_set *set, uint32_t index);
+/* By how much the set changes shard_live(). */
+int64_t write_set_growth(const struct write_set *set);
 /* The shard had no memory for an item of this size. */
 enum store_result write_set_refuse(struct write_set *set, uint64_t bytes);
 

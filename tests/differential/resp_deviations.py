@@ -2,6 +2,7 @@
 
 doc/COMPATIBILITY.md explains each; a test compares the names. Replies are regular expressions, matched in full.
 """
+import hashlib
 from dataclasses import dataclass
 
 
@@ -15,8 +16,6 @@ class Deviation:
 
 
 UNKNOWN, UNKNOWN_SUB = rb"-ERR unknown command .*", rb"-ERR unknown subcommand '.*"
-RENEW = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) else return 0 end"
-COUNT = "return redis.call('incrby', KEYS[1], ARGV[1])"
 
 DEVIATIONS = [
     Deviation("version", ("INFO", "server"), rb".*redis_version:7\.0\.15\r\n.*",
@@ -34,12 +33,10 @@ DEVIATIONS = [
     Deviation("memory-usage", ("MEMORY", "USAGE", "a"), rb":\d+\r\n", rb":58\r\n", (("SET", "a", "x"),)),
     Deviation("freq-0-to-3", ("OBJECT", "FREQ", "a"), rb":[1-9]\d*\r\n", rb":[0-3]\r\n", (("SET", "a", "x"),)),
     Deviation("watch-64", ("WATCH", *[f"m{i}" for i in range(65)]), rb"\+OK\r\n", rb"-ERR too many keys watched: 64 at most\r\n"),
-    Deviation("scripts", ("EVAL", "return 1", "0"), rb":1\r\n", rb"-ERR unknown script; .*"),
-    Deviation("script-errors", ("EVAL", COUNT, "1", "a", "1"), rb"-ERR value is not an integer or out of range script: .*",
-              rb"-ERR value is not an integer or out of range\r\n", (("SET", "a", "x"),)),
-    Deviation("script-ttl", ("EVAL", RENEW, "1", "a", "mine", "soon"), rb":0\r\n", rb"-ERR value is not an integer or out of range\r\n"),
-    Deviation("script-numbers", ("EVAL", COUNT, "1", "a", "1"), rb":9007199254740992\r\n", rb":9007199254740993\r\n",
-              (("SET", "a", "9007199254740992"),)),
+    Deviation("script-limits", ("EVAL", "return #string.rep('x', 2e7)", "0"), rb":20000000\r\n", rb"-ERR script exceeded its memory limit.*"),
+    Deviation("script-names", ("EVAL", "return loadstring('return 1')()", "0"), rb":1\r\n", rb"-ERR .* nonexistent global variable 'loadstring'.*"),
+    Deviation("script-commands", ("EVAL", "return redis.call('flushall')", "0"), rb"\+OK\r\n", rb"-ERR This Redis command is not allowed from script.*"),
+    Deviation("script-exists", ("SCRIPT", "EXISTS", hashlib.sha1(b"?").hexdigest()), rb"\*1\r\n:0\r\n", rb"\*1\r\n:1\r\n", (("EVAL", "?", "0"),)),
     Deviation("inline-of-65", b"DEL" + b" a" * 65, rb":0\r\n\+OK\r\n", rb"-ERR too many words in an inline request: 65 at most\r\n\+OK\r\n"),
     Deviation("hash-of-1-mib", ("HSET", "h", "g", "v" * 600000), rb":1\r\n", rb"-ERR a hash has 1048576 bytes at most.*", (("HSET", "h", "f", "v" * 600000),)),
     Deviation("ifeq", ("SET", "a", "y", "IFEQ", "x"), rb"-ERR syntax error\r\n", rb"\+OK\r\n", (("SET", "a", "x"),)),

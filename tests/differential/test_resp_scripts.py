@@ -1,6 +1,6 @@
-"""Scripts of locks and counters: Redis runs them, a node knows what they do.
+"""Scripts of locks and counters, run by Lua and by the recognizer that replaces it in a cluster with older members.
 
-The libraries are those that doc/COMPATIBILITY.md names; their scripts stand here as what they do, not as they are spelt.
+The libraries are those that doc/SCRIPTS.md names; their scripts stand here as what they do, not as they are spelt.
 """
 import re
 
@@ -57,6 +57,7 @@ SPELLINGS = {
     "delete": [
         f"if {GET}==ARGV[1] then return redis.call(\"DEL\",KEYS[1]) end return 0;",
         f"if({GET} == ARGV[1]) then return {DEL} end return 0",
+        f"--[==[ ours? ]] ]==] if {GET} == ARGV[1] then --[[ yes ]] return {DEL} end return 0",
         f"-- ours?\nif {GET} == ARGV[1] then {DEL} return 1 else return 0 end",
         f"#!lua\nif ARGV[1] == {GET} then redis.pcall('unlink', KEYS[1]) return 1 end return 0",
         "local key = KEYS[1]; local value = ARGV[1]; if redis.call('get', key) == value then return redis.call('del', key); else return 0; end",
@@ -134,6 +135,14 @@ NOT_KNOWN = [
     f"if {GET} == ARGV[1] or true then return {DEL} end return 0", f"if {GET} == ARGV[1] then {DEL} end return 0",
     f"local ttl = ARGV[2] ttl = 5 if {GET} == ARGV[1] then return {PEXPIRE} else return 0 end", f"return {DEL}",
     f"local v = ARGV[1] or 1 if {GET} == v then return {DEL} end return 0", f"local v = ARGV[1] v = ARGV[2] if {GET} == v then return {DEL} end return 0",
+    f"local made = redis.call('setnx', KEYS[1], ARGV[1]) if {GET} == ARGV[1] then return {PEXPIRE} end return 0",
+    f"{INCR}\n--[=[\n{EXPIRE}\n--]=]\nreturn n", f"{INCR} --[==[ ]] ]=] {EXPIRE} --]==]\nreturn n",
+    f"{INCR} -- a line ends here\rn = 5\n{EXPIRE} return n",
+    "redis.call('HSET', KEYS[1], 'AbsExp', ARGV[1], 'SldExp', ARGV[2], 'Data', ARGV[4]) "
+    "if ARGV[3] ~= '-1' then redis.call('EXPIRE', KEYS[1], ARGV[3]) end return 1",
+    LIBRARIES["redlock-rb"]["lock"].replace("yes", "YES"),
+    f"redis.call('set', KEYS[1], 0, 'EX', ARGV[2], 'NX') {ADD} local left = {PTTL} "
+    f"if left == -1 then {PEXPIRE} left = tonumber(ARGV[2]) end return {{n, left}}",
 ]
 SINGLE = [pytest.param(script, id=f"{library}: {name}") for library, scripts in LIBRARIES.items() for name, script in scripts.items() if "ipairs" not in script]
 SINGLE += [pytest.param(script, id=f"{name} {i}") for name, scripts in SPELLINGS.items() for i, script in enumerate(scripts)]
@@ -141,13 +150,18 @@ MANY = {name: script for name, script in LIBRARIES["node-redlock"].items() if "i
 ALL = [script for scripts in [*LIBRARIES.values(), COUNTERS] for script in scripts.values()]
 
 
-@pytest.fixture(scope="module", params=("one_worker", "three_workers", "two_nodes"))
+ENDS = {"one_worker": (), "three_workers": ("--workers", "3"), "two_nodes": ("--workers", "2", "--nodes", "2"),
+        "two_nodes_without_lua": ("--workers", "2", "--nodes", "2", "--no-lua")}
+
+
+@pytest.fixture(scope="module", params=ENDS)
 def pair(request):
-    options = {"one_worker": (), "three_workers": ("--workers", "3"), "two_nodes": ("--workers", "2", "--nodes", "2")}[request.param]
+    options = ENDS[request.param]
     target = request.config.getoption("--target")
     if target and options:
         pytest.skip("the target is one node")
     pair = resp_ends.Pair(node_options=options, start=resp_ends.start_workers if options else resp_ends.start_node, target=target)
+    pair.runs_lua = "--no-lua" not in options
     yield pair
     pair.close()
 
@@ -160,10 +174,10 @@ def fresh(pair):
 
 
 def alike(theirs, ours):
-    """But for the times in them. Of errors, Redis tells the script's line besides: script-errors in resp_deviations.py."""
+    """But for the times in them. The recognizer's errors lack the script's line."""
     times = re.compile(rb":(\d\d\d+)\r\n")
     a, b = times.findall(theirs), times.findall(ours)
-    same = times.sub(b"", theirs).split(b" script: ")[0].rstrip() == times.sub(b"", ours).rstrip() and len(a) == len(b)
+    same = times.sub(b"", theirs).split(b" script: ")[0].rstrip() == times.sub(b"", ours).split(b" script: ")[0].rstrip() and len(a) == len(b)
     return same and all(abs(int(x) - int(y)) < 1500 for x, y in zip(a, b))
 
 
@@ -177,12 +191,12 @@ def both_same(pair, *args):
 def test_scripts_of_locks(pair, script):
     sets = "'set" in script.lower()
     for value, expiry in ((None, None), ("mine", None), ("mine", "50000"), ("another's", None), ("another's", "50000")):
-        for args in (["mine", "100000", "0"], ["mine", "100000", "1"], ["mine", "100000", "yes"], ["mine", "-5", "1"]):
+        for args in (["mine", "100000", "0"], ["mine", "100000", "1"], ["mine", "100000", "yes"], ["mine", "100000", "YES"], ["mine", "-5", "1"]):
             both_same(pair, "DEL", "lock")
             if value:
                 both_same(pair, "SET", "lock", value, *(["PX", expiry] if expiry else []))
-            if args[1] == "-5" and sets:
-                continue  # script-ttl
+            if args[1] == "-5" and sets and not pair.runs_lua:
+                continue  # the recognizer checks a time even if the script does not use it
             both_same(pair, "EVAL", script, "1", "lock", *args)
             both_same(pair, "GET", "lock")
             both_same(pair, "PTTL", "lock")
@@ -195,9 +209,9 @@ def test_scripts_that_replace_for_some_time(pair, script):
             pair.both("DEL", "k")
             if value:
                 both_same(pair, "SET", "k", value, "PX", "50000")
-            if ttl == "90000":
+            if ttl == "90000" or pair.runs_lua:
                 both_same(pair, "EVAL", script, "1", "k", "mine", "new", ttl)
-            elif value == "mine":  # else script-ttl
+            elif value == "mine":
                 assert all(reply.startswith(b"-ERR ") for reply in pair.both("EVAL", script, "1", "k", "mine", "new", ttl))
             both_same(pair, "GET", "k")
             both_same(pair, "PTTL", "k")
@@ -228,7 +242,9 @@ def test_scripts_of_counters(pair, name):
             if value is None and delta in ("word", "9223372036854775808") and "there" in name:
                 continue  # Redis looks for the key first; a node reads the number first
             theirs, ours = pair.both("EVAL", script, "1", "n", delta)
-            if ours.startswith(b":") and abs(int(ours[1:])) > 1 << 53:  # script-numbers
+            if pair.runs_lua:
+                assert theirs == ours, (value, delta)
+            elif ours.startswith(b":") and abs(int(ours[1:])) > 1 << 53:  # the recognizer does not round
                 assert theirs.startswith(b":") and ours[1:] == pair.node.ask("GET", "n").split(b"\r\n", 1)[1], (value, delta, theirs, ours)
             else:
                 assert theirs.split(b" script: ")[0].rstrip() == ours.rstrip(), (value, delta, theirs, ours)
@@ -247,7 +263,7 @@ def test_scripts_of_rate_limiters(pair, name):
                 both_same(pair, "SET", "n", *before)
             for _ in range(2):
                 theirs, ours = pair.both("EVAL", LIMITERS[name], "1", "n", *args)
-                if "word" in args:  # script-ttl: Redis has counted by then
+                if "word" in args and not pair.runs_lua:  # Redis has counted by then
                     assert ours.startswith((b"-ERR value is not an integer", b":", b"*")), (before, args, ours)
                     break
                 assert alike(theirs, ours), (before, args, theirs, ours)
@@ -275,9 +291,14 @@ def test_scripts_of_locks_leave_a_hash_alone(pair, script):
     both_same(pair, "HGETALL", "lock")
 
 
-def test_other_scripts_are_refused(pair):
+def test_similar_scripts_are_not_taken_for_known_ones(pair):
     for script in NOT_KNOWN:
-        assert pair.node.ask("SCRIPT", "LOAD", script).startswith(b"-ERR unknown script"), script
+        if not pair.runs_lua:
+            assert pair.node.ask("SCRIPT", "LOAD", script).startswith(b"-ERR unknown script"), script
+            continue
+        pair.both("DEL", "n")
+        both_same(pair, "EVAL", script, "1", "n", "50000", "90000", "-1", "data")
+        both_same(pair, "PTTL", "n")
 
 
 def test_scripts_that_only_read(pair):
@@ -315,6 +336,6 @@ def test_a_script_is_answered_after_it_was_forgotten(pair):
 
 
 def test_the_document_names_these_libraries():
-    with open(f"{resp_ends.ROOT}/doc/COMPATIBILITY.md") as file:
+    with open(f"{resp_ends.ROOT}/doc/SCRIPTS.md") as file:
         listed = re.findall(r"^\| scripts: `([\w.-]+)` \|", file.read(), re.M)
     assert sorted(listed) == sorted([*LIBRARIES, "django-redis", "aspnetcore", *(name for name in LIMITERS if re.fullmatch("rate-[a-z-]+|limits", name))])

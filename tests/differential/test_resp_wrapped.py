@@ -63,6 +63,7 @@ def pair(request):
     if target and request.param != "alone":
         pytest.skip("the target is one node")
     made = WrappingPair(node_options=ENDS[request.param], start=resp_ends.start_workers, target=target)
+    made.runs_lua = True
     made.nodes = 1 if request.param == "alone" else 2
     made.node_address = (made.node_address[0], made.node_address[1] + (request.param == "second_node"))
     yield made

@@ -42,7 +42,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		.client_flags = data[0] >> 1 & 3 };
 	for (resp_text_keys_begin(&keys, resp_delegated_text(&request)); resp_text_keys_next(&keys, &key);)
 		CHECK(key.len > 0 && key.data > data && key.data + key.len < data + size);
-	command_run(node->serve, &node->now, &frame, &request, true, &response);
+	command_run(node->serve, &node->now, &frame, &request, &(struct command_turn){ .granted = true }, &response);
 	if (response.status != OP_STATUS_OK || request.op == OP_QUERY)
 		CHECK(shard_live(node->serve->shard, &node->now) == 0);
 	clear_node();

@@ -47,7 +47,7 @@ struct resp_node {
 	struct stream_facts facts;
 	uint64_t ids[RESP_END_CONNECTIONS_MAX];
 	const uint64_t *all_ids[1];
-	struct script_cache scripts;
+	struct script_cache *scripts;
 	struct burst burst;
 	struct turn turn;
 	struct request requests[BURST_REQUESTS_MAX];
@@ -102,7 +102,7 @@ resp_node_create(const char *password)
 	config.store = node->store = store_create(&store_config, &error);
 	CHECK(node->store && blocks_init(&node->blocks, RESP_END_BLOCKS));
 	config.counters = &node->counters;
-	config.scripts = &node->scripts;
+	config.scripts = node->scripts = script_cache_create();
 	config.all_counters[0] = &node->counters;
 	node->serve = serve_create(&config, &error);
 	CHECK(node->serve);
@@ -110,7 +110,7 @@ resp_node_create(const char *password)
 		.start_wall_ms = node->now.wall_ms, .process_id = 1, .memory_bytes = 256 << 20, .worker_count = 1,
 		.clients_max = RESP_END_CONNECTIONS_MAX,
 		.connections_max = RESP_END_CONNECTIONS_MAX, .resp_port = 6379, .ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .counters = { &node->counters },
-		.scripts = &node->scripts, .one_writer = true,
+		.scripts = node->scripts, .one_writer = true,
 		.connections = 1, .connections_total = 1, .self = RING_NOBODY };
 	node->facts.ids = node->all_ids;
 	node->all_ids[0] = node->ids;
@@ -149,6 +149,7 @@ resp_node_destroy(struct resp_node *node)
 	CHECK(node->blocks.used == 0);
 	blocks_check(&node->blocks);
 	serve_destroy(node->serve);
+	script_cache_destroy(node->scripts);
 	store_destroy(node->store);
 	blocks_deinit(&node->blocks);
 	free(node);

@@ -62,7 +62,7 @@ struct node {
 	struct sock_listeners listeners;
 	struct sock_group *group;
 	struct store *store;
-	struct script_cache scripts;
+	struct script_cache *scripts;
 	struct relays *relays;
 	struct worker workers[WORKER_MAX];
 	uint32_t worker_count;

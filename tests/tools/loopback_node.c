@@ -4,7 +4,7 @@
  * Purpose: the real lib/sock, lib/serve, lib/store and lib/node, on model leaves, without DPDK,
  *   root or a lab; every worker takes its turn in one thread. A shim
  *   between socket and serve loses, doubles and reorders datagrams both ways.
- * Usage: loopback_node [--port N] [--workers N] [--one-writer] [--memory-mb N] [--key-file FILE]
+ * Usage: loopback_node [--port N] [--workers N] [--one-writer] [--no-lua] [--memory-mb N] [--key-file FILE]
  *   [--loss PERCENT] [--duplicate PERCENT] [--reorder PERCENT] [--seed N] [--nodes N]
  *   [--memcached PORT] [--resp PORT] [--memcached-password TEXT] [--portions BYTES]
  *   Prints "ready PORT..." (of each node) when it answers; ends with its parent or on SIGTERM.
@@ -38,7 +38,7 @@
 #include "tests/tools/loopback_sockets.h"
 
 struct settings {
-	bool one_writer;
+	bool one_writer, no_lua;
 	uint32_t nodes, workers, memory_mb, port, memcached, resp, host;
 	double loss, duplicate, reorder;
 	uint64_t seed;
@@ -301,10 +301,10 @@ start_node(struct node *node, struct error *error)
 		.version = SLIPRING_VERSION, .process_id = (uint64_t)getpid(), .connections_max = CONNECTIONS_MAX,
 		.protocols = { [SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol,
 			[SERVICE_RESP] = &resp_stream_protocol },
-		.scripts = &node->scripts, .commit_delay = serving_commit_delay() };
+		.resp_scripts_off = settings.no_lua, .commit_delay = serving_commit_delay() };
 
 	snprintf(config.memcached_password, sizeof config.memcached_password, "%s", settings.memcached_password);
-	script_cache_clear(&node->scripts);
+	config.scripts = node->scripts = script_cache_create();
 	config.relays = node->relays = relays_create(settings.workers, CONNECTIONS_MAX);
 	if (!node->relays)
 		return false;
@@ -349,6 +349,7 @@ stop_node(struct node *node)
 	sock_group_destroy(node->group);
 	sock_listeners_close(&node->listeners);
 	store_destroy(node->store);
+	script_cache_destroy(node->scripts);
 	relays_destroy(node->relays);
 	node->running = false;
 }
@@ -479,7 +480,7 @@ static void
 parse_arguments(int argc, char **argv)
 {
 	static const struct option options[] = { { "port", 1, NULL, 'p' }, { "host", 1, NULL, 'h' }, { "workers", 1, NULL, 'w' },
-		{ "one-writer", 0, NULL, '1' },
+		{ "one-writer", 0, NULL, '1' }, { "no-lua", 0, NULL, 'L' },
 		{ "memory-mb", 1, NULL, 'm' }, { "loss", 1, NULL, 'l' }, { "duplicate", 1, NULL, 'd' },
 		{ "reorder", 1, NULL, 'r' }, { "seed", 1, NULL, 's' }, { "key-file", 1, NULL, 'k' },
 		{ "nodes", 1, NULL, 'n' }, { "memcached", 1, NULL, 'M' }, { "resp", 1, NULL, 'R' },
@@ -491,6 +492,7 @@ parse_arguments(int argc, char **argv)
 		case 'p': settings.port = (uint32_t)atoi(optarg); break;
 		case 'h': settings.host = (uint32_t)atoi(optarg); break;
 		case '1': settings.one_writer = true; break;
+		case 'L': settings.no_lua = true; break;
 		case 'w': settings.workers = (uint32_t)atoi(optarg); break;
 		case 'm': settings.memory_mb = (uint32_t)atoi(optarg); break;
 		case 'l': settings.loss = atof(optarg) / 100; break;

@@ -13,7 +13,8 @@ enum feature_level {
 	FEATURE_STEPS = 1, /* it marks and isolates steps (proto/step.h) */
 	FEATURE_LEASE_TIMES = 2, /* it announces its lease time, and waits for the longest (cluster/lease.h) */
 	FEATURE_COMMANDS = 3,    /* it runs OP_COMMAND and OP_QUERY, and keeps their replies */
-	FEATURE_LATEST = FEATURE_COMMANDS,
+	FEATURE_SCRIPTS = 4,     /* these may contain Lua scripts (proto/resp/eval.h) */
+	FEATURE_LATEST = FEATURE_SCRIPTS,
 };
 
 #endif

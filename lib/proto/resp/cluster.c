@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "proto/resp/resp.h"
+#include "proto/resp/eval.h"
 #include "proto/resp/ring_text.h"
 #include "ring/slot.h"
 #include "ring/in_sync.h"
@@ -18,8 +19,8 @@ resp_id_of(const char *name, char id[RESP_ID_SIZE])
 	uint8_t digest[RESP_SHA1_LEN];
 
 	resp_sha1(view_text(name), digest);
-	for (uint32_t i = 0; i < RESP_SHA1_LEN; i++)
-		snprintf(id + 2 * i, 3, "%02x", digest[i]);
+	resp_digest_text(digest, id);
+	id[RESP_DIGEST_LEN] = 0;
 }
 
 /* The longest run of two or more zero groups, or the first of several, is written as "::" (RFC 5952 4.2). */

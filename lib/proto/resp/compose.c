@@ -4,7 +4,7 @@
 #include <limits.h>
 
 #include "base/check.h"
-#include "proto/resp/delegate.h"
+#include "proto/resp/eval.h"
 #include "ring/slot.h"
 
 void
@@ -110,6 +110,8 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 		run->command->compose(c, run);
 	else if (run->requests->local == RESP_REPLY_DELEGATED)
 		resp_compose_delegated(c, run);
+	else if (run->requests->local == RESP_REPLY_SCRIPT)
+		resp_compose_script(c, run);
 	else
 		resp_compose_reply(c, run);
 	if (memory)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
+#include "proto/resp/eval.h"
 #include "proto/resp/keys.h"
 #include "ring/slot.h"
 
@@ -10,9 +11,9 @@ resp_may_delegate(const struct resp_command *command, const struct stream_facts 
 {
 	enum resp_verb verb = command->verb;
 
-	if ((command->flags & RESP_FLAG_NUMKEYS) || verb == RESP_SELECT)
-		return !facts->clustered; /* another node may have other scripts, and another resp.database */
-	if (command->first > 0)
+	if (verb == RESP_SELECT)
+		return !facts->clustered; /* another node may have another resp.database */
+	if (command->first > 0 || (command->flags & RESP_FLAG_NUMKEYS))
 		return verb != RESP_WATCH;
 	return verb == RESP_PING || verb == RESP_ECHO || verb == RESP_TIME || verb == RESP_UNWATCH;
 }
@@ -35,7 +36,9 @@ resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 	struct resp_keys keys = resp_keys_of(p->command, &p->args);
 	struct view key;
 
-	survey->writes |= (p->command->flags & (RESP_FLAG_WRITE | RESP_FLAG_NUMKEYS)) != 0;
+	survey->has_scripts |= (p->command->flags & RESP_FLAG_NUMKEYS) != 0;
+	survey->writes |= (p->command->flags & (RESP_FLAG_WRITE | RESP_FLAG_NUMKEYS)) &&
+	    !resp_is_read_only_script(p->command);
 	survey->must_stay |= !resp_may_delegate(p->command, p->pass->facts);
 	while (!survey->crosses_slots && resp_keys_next(&keys, &key))
 		resp_survey_key(survey, p->pass->facts, key);
@@ -49,7 +52,9 @@ resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, 
 	/* A node that has no table yet delegates too, so that it refuses the transaction as a whole. */
 	if (ring && ring->feature_level < FEATURE_COMMANDS)
 		return false;
-	return survey->keys > 0 && !survey->crosses_slots && !survey->must_stay && len <= VALUE_LEN_MAX;
+	if (survey->has_scripts ? !resp_runs_lua(p->pass->facts) : survey->keys == 0)
+		return false;
+	return !survey->crosses_slots && !survey->must_stay && len <= VALUE_LEN_MAX;
 }
 
 bool
@@ -71,26 +76,53 @@ resp_watched_next(struct reader *in, struct view *key, uint64_t *version)
 	return !in->failed;
 }
 
+/* Commands without keys can run anywhere, so this looks for a key of a slot that this node leads. */
+static struct view
+make_up_key(const struct stream_facts *facts)
+{
+	static const char letters[] = "0123456789abcdefghijklmnopqrstuvwxyz";
+	const uint32_t count = sizeof letters - 1;
+
+	for (uint32_t len = 1; facts->ring && len <= count; len++)
+		for (uint32_t at = 0; at + len <= count; at++)
+			if (ring_executor(&facts->ring->table, slot_of_key(view_of(letters + at, len))) == facts->self)
+				return view_of(letters + at, len);
+	return view_of(letters, 1);
+}
+
+struct request *
+resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view value, uint32_t watched_len)
+{
+	/* With several writers, a script without keys may touch none. */
+	bool writes = survey->writes && (survey->keys > 0 || p->pass->facts->one_writer);
+	struct request *request = resp_request(p, writes ? OP_COMMAND : OP_QUERY);
+	struct reader in = reader_of(value.data + value.len - watched_len, watched_len);
+	struct resp_text_keys keys;
+	uint64_t version;
+
+	request->local = RESP_REPLY_DELEGATED;
+	request->value = value;
+	request->offset = value.len - watched_len;
+	request->length = survey->keys;
+	request->client_flags = p->state->shown & RESP_SHOWN_3 ? 3 : 2;
+	resp_text_keys_begin(&keys, resp_delegated_text(request));
+	if (survey->keys == 0)
+		request->key = make_up_key(p->pass->facts);
+	else
+		CHECK(resp_watched_next(&in, &request->key, &version) || resp_text_keys_next(&keys, &request->key));
+	p->stop = true;
+	return request;
+}
+
 void
 resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched)
 {
-	const struct resp_piece *text = &p->state->memory->text;
-	struct request *request = resp_request(p, survey->writes ? OP_COMMAND : OP_QUERY);
-	struct reader in = reader_of(text->bytes + text->len, watched.len);
-	struct resp_text_keys keys;
-	uint64_t version;
+	const struct resp_piece *text = survey->has_scripts ? &p->state->memory->expanded : &p->state->memory->text;
 
 	CHECK(text->len + watched.len <= text->size);
 	if (watched.len > 0)
 		memcpy(text->bytes + text->len, watched.data, watched.len);
-	request->local = RESP_REPLY_DELEGATED;
-	request->value = view_of(text->bytes, text->len + watched.len);
-	request->offset = text->len;
-	request->length = survey->keys;
-	request->client_flags = p->state->shown & RESP_SHOWN_3 ? 3 : 2;
-	resp_text_keys_begin(&keys, resp_delegated_text(request));
-	CHECK(resp_watched_next(&in, &request->key, &version) || resp_text_keys_next(&keys, &request->key));
-	p->stop = true;
+	resp_delegate(p, survey, view_of(text->bytes, text->len + watched.len), watched.len);
 }
 
 bool

@@ -3,23 +3,34 @@
  *
  * Purpose: the owner runs the commands as one step (serve/command/command.h), and the connection copies its reply.
  * Request, OP_COMMAND or OP_QUERY:
- *   key           any one of the keys; it selects the owner
+ *   key           any one of the keys; it selects the owner. Scripts without keys get a made-up one
  *   value         `offset` bytes of commands as RESP arrays. Then for each watched key, little-endian: u64 version
  *                 (0: missing), u32 length, the key
  *   length        how many keys the commands name
  *   client_flags  the RESP version of the replies
- * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT, or an
- *   error of the whole.
+ * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
+ *   an enum step_limit as its number, or an error of the whole.
  * Falling back: the commands stay in the connection's text until the response is there. After OVER_LIMIT they are
  *   parsed from there as if they could not be delegated, so resp.non_atomic decides (atomic.h).
  * Threads: the connection's worker. Memory: the connection's text.
- * Invariants: 1. No other request of the pass is executed. 2. Nothing falls back after an attempt in doubt (ask_doubt).
+ * Invariants: 1. The pass executes no other request, or only scripts (eval.h).
+ *   2. Nothing falls back after an attempt in doubt (ask_doubt).
  * Bounds: value and reply have at most VALUE_LEN_MAX bytes, which one message between nodes holds.
  */
 #ifndef PROTO_RESP_DELEGATE_H
 #define PROTO_RESP_DELEGATE_H
 
 #include "proto/resp/resp.h"
+
+/* These numbers travel between nodes. */
+enum step_limit {
+	STEP_WITHIN_LIMITS = 0,
+	STEP_LIMIT_WRITES = 1,
+	STEP_LIMIT_WORK = 2,
+	STEP_LIMIT_MEMORY = 3, /* of a script */
+	STEP_LIMIT_DEPTH = 4,  /* likewise */
+	STEP_LIMIT_REPLY = 5,
+};
 
 /* Whether a command needs nothing of its connection, and nothing of the node but its own keys. */
 bool resp_may_delegate(const struct resp_command *command, const struct stream_facts *facts);
@@ -32,7 +43,10 @@ void resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 bool resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, uint32_t len);
 /* Whether the pass may get a delegated request. If not, the command at hand is left to the next pass. */
 bool resp_delegation_has_room(struct resp_parse *p);
-/* Delegates the connection's text, whose piece must have room for `watched`. */
+/* Makes the request, and ends the pass. The value's last `watched_len` bytes are watched keys. */
+struct request *resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view value,
+    uint32_t watched_len);
+/* Delegates the connection's text, expanded if it has scripts. That piece must have room for `watched`. */
 void resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched);
 /* Delegates the command at hand, now or in the next pass. Returns false if that is not possible. */
 bool resp_delegate_command(struct resp_parse *p);

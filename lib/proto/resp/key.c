@@ -521,7 +521,7 @@ scan_goes_on(const struct resp_compose *c, const struct resp_scan *scan)
 {
 	const struct resp_memory *memory = c->state->memory;
 
-	if (memory->gathered_count == 0)
+	if (memory->gathered_count == 0 && !(c->state->mode & RESP_MODE_SCRIPT)) /* a script's time stands still */
 		return c->reply->now->mono_ns - memory->sum < SCAN_EMPTY_NS;
 	return memory->gathered_count < (uint64_t)scan->count && memory->next < SCAN_ROUNDS;
 }

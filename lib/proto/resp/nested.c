@@ -2,13 +2,15 @@
 
 #include "base/check.h"
 #include "proto/resp/delegate.h"
+#include "proto/resp/keys.h"
+#include "ring/slot.h"
 
 void
 resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, struct blocks *blocks)
 {
 	nested->blocks = blocks;
 	nested->facts = (struct stream_facts){ .worker_count = 1, .one_writer = true, .non_atomic = NON_ATOMIC_ALL,
-		.database = node->database, .scripts = node->scripts };
+		.database = node->database, .scripts_off = node->scripts_off };
 }
 
 void
@@ -22,6 +24,61 @@ resp_nested_open(struct resp_nested *nested, const struct now *now, const struct
 		.shown = delegated->client_flags == 3 ? RESP_SHOWN_3 : 0 };
 	CHECK(resp_memory(state, nested->blocks));
 	state->memory->text = (struct resp_piece){ .bytes = (uint8_t *)(uintptr_t)text.data, .len = text.len };
+}
+
+void
+resp_nested_open_script(struct resp_nested *nested, const struct now *now)
+{
+	resp_nested_open(nested, now, &(struct request){ 0 });
+	resp_state(&nested->state)->mode |= RESP_MODE_SCRIPT;
+}
+
+static bool
+is_listing(enum resp_verb verb)
+{
+	return verb == RESP_SCAN || verb == RESP_KEYS || verb == RESP_DBSIZE || verb == RESP_RANDOMKEY;
+}
+
+/* All keys are checked first, so that no command is executed in part. */
+static enum resp_reply_code
+find_refusal(const struct resp_nested *nested, const struct resp_args *args, const struct resp_call_rules *rules)
+{
+	const struct resp_command *container, *command = resp_command_find(args->at, args->held, &container);
+	struct resp_keys keys;
+	struct view key;
+
+	if (!command)
+		return RESP_REPLY_CALL_UNKNOWN;
+	if (!resp_command_arity(command, args->count))
+		return RESP_REPLY_CALL_ARITY;
+	if (is_listing(command->verb))
+		return rules->all_keys ? RESP_REPLY_COMPOSED : RESP_REPLY_CALL_LISTING;
+	if (!resp_may_delegate(command, &nested->facts) || (command->flags & RESP_FLAG_NUMKEYS) ||
+	    command->verb == RESP_UNWATCH)
+		return RESP_REPLY_CALL_FORBIDDEN;
+	if (rules->read_only && (command->flags & RESP_FLAG_WRITE))
+		return RESP_REPLY_SCRIPT_READONLY;
+	if (rules->all_keys)
+		return RESP_REPLY_COMPOSED;
+	for (keys = resp_keys_of(command, args); resp_keys_next(&keys, &key);)
+		if (slot_of_key(key) != rules->slot)
+			return RESP_REPLY_CALL_CROSS_SLOT;
+	return RESP_REPLY_COMPOSED;
+}
+
+enum resp_reply_code
+resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules)
+{
+	struct resp_state *state = resp_state(&nested->state);
+	struct resp_hole hole;
+	struct resp_args args;
+	enum resp_found found = resp_read(text, true, NULL, &args, &hole);
+
+	CHECK(found == RESP_WHOLE || found == RESP_REFUSED);
+	state->memory->text = (struct resp_piece){ .bytes = (uint8_t *)(uintptr_t)text.data, .len = text.len };
+	state->memory->text_at = 0;
+	state->shown = rules->resp3 ? RESP_SHOWN_3 : 0;
+	return found == RESP_WHOLE ? find_refusal(nested, &args, rules) : hole.error;
 }
 
 bool

@@ -2,7 +2,7 @@
  * nested.h - a private RESP connection, on which an owner parses delegated commands and composes their replies.
  *
  * Purpose: delegated commands (delegate.h) use the parsers and composers of all others. The connection is that of a
- *   single node with one writer, on which commands may take any number of passes.
+ *   single node with one writer, on which commands may take any number of passes. A script has a second one.
  * Use: call resp_nested_parse() until it gives no requests. Execute and compose each pass before the next one.
  * Threads: the owner. Memory: the caller's blocks; the text is borrowed.
  */
@@ -22,8 +22,19 @@ struct resp_nested {
 	uint32_t count;
 };
 
+/* What a script may do. */
+struct resp_call_rules {
+	bool resp3, read_only;
+	bool all_keys; /* it may use and list all keys, */
+	uint16_t slot; /* or else use those of this slot; SLOT_COUNT: none */
+};
+
 void resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, struct blocks *blocks);
 void resp_nested_open(struct resp_nested *nested, const struct now *now, const struct request *delegated);
+/* Opens it without commands. resp_nested_call() gives it one at a time. */
+void resp_nested_open_script(struct resp_nested *nested, const struct now *now);
+/* Makes a script's command the text. Returns RESP_REPLY_COMPOSED, or else why it is refused. */
+enum resp_reply_code resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules);
 /* Sets `requests` and `count`. Returns false if the text is malformed, or has a command that may not be delegated. */
 bool resp_nested_parse(struct resp_nested *nested);
 /* Whether a pass can be composed up to this request, without it. */

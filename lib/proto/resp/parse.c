@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "proto/level.h"
-#include "proto/resp/delegate.h"
+#include "proto/resp/eval.h"
 #include "ring/slot.h"
 
 /* --- memory ------------------------------------------------------------------------- */
@@ -119,6 +119,7 @@ release(struct stream_state *stream_state, struct blocks *blocks)
 	if (state->memory) {
 		forget_text(state->memory, blocks);
 		outq_clear(blocks, &state->memory->gathered);
+		resp_piece_give(&state->memory->expanded, blocks);
 		resp_piece_give(&state->memory->words, blocks);
 		resp_piece_give(&state->memory->made, blocks);
 		resp_piece_give(&state->memory->replaced, blocks);
@@ -435,12 +436,20 @@ run_command(struct resp_parse *p)
 
 /* --- the connection's text ---------------------------------------------------------- */
 
+/* resp_nested_call() has checked a script's command. */
+static bool
+may_run_nested(const struct resp_parse *p)
+{
+	return (p->state->mode & RESP_MODE_SCRIPT) || p->command->verb == RESP_SCRIPT_LOAD ||
+	    resp_may_delegate(p->command, p->pass->facts);
+}
+
 /* The text may come from another node, so it is checked here. */
 static void
 run_nested(struct resp_parse *p, enum resp_found found)
 {
 	if (found != RESP_WHOLE || p->args.is_inline || p->args.count == 0 ||
-	    resp_objection(p) != RESP_REPLY_COMPOSED || !resp_may_delegate(p->command, p->pass->facts))
+	    resp_objection(p) != RESP_REPLY_COMPOSED || !may_run_nested(p))
 		p->pass->close = p->retry = true;
 	else
 		p->command->parse(p);
@@ -764,7 +773,7 @@ parse_input(struct resp_parse *p)
 		}
 		if (pass->consumed == pass->input.len)
 			break;
-		if (pass->count == FRAME_OPS_MAX || p->stop) {
+		if (pass->count == FRAME_OPS_MAX || (p->stop && !resp_script_follows(p))) {
 			pass->more = !pass->close;
 			break;
 		}
@@ -802,6 +811,8 @@ parse(struct stream_pass *pass)
 	pass->close = pass->more = pass->settle = pass->body = false;
 	if (!p.state->opened)
 		open_connection(p.state, pass->facts);
+	if (memory && memory->expanded.bytes) /* its pass has been answered */
+		resp_piece_give(&memory->expanded, pass->blocks);
 	while (memory && resp_text_left(memory)) {
 		if (memory->text_exec) /* it has fallen back */
 			resp_exec_in_passes(&p);

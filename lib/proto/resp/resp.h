@@ -28,6 +28,7 @@
 
 /* What HELLO and INFO say: some clients ask for no more than this version knows. */
 #define RESP_REDIS_VERSION "7.4.0" /* redis-py caches only with this version or a later one */
+#define RESP_REDIS_VERSION_NUMBER 0x070400
 
 enum {
 	RESP_ARGS_HELD = 65, /* a name, and a key for each request of a pass */
@@ -86,6 +87,7 @@ enum resp_mode {
 	RESP_MODE_READONLY = 16, /* any replica in sync may answer reads (proto/level.h) */
 	RESP_MODE_SUBSCRIBED = 32, /* over RESP2, little else can be asked then */
 	RESP_MODE_NESTED = 64,   /* the connection of nested.h */
+	RESP_MODE_SCRIPT = 128,  /* ... on which a script runs its commands */
 };
 
 /* The composer's. */
@@ -153,6 +155,7 @@ struct resp_survey {
 	uint16_t slot;
 	bool writes : 1;
 	bool crosses_slots : 1; /* the keys are beyond the node's scope */
+	bool has_scripts : 1;
 	bool must_stay : 1;     /* one of the commands may not be delegated */
 };
 
@@ -160,6 +163,7 @@ struct resp_memory {
 	/* text, and where parsing is in it */
 	struct resp_piece text;
 	struct resp_piece spent;      /* what requests still refer to until they are answered */
+	struct resp_piece expanded;   /* delegated scripts (eval.h), likewise */
 	uint32_t text_at, text_count; /* commands */
 	bool text_exec;               /* EXEC has delegated it */
 	/* the command that goes on */
@@ -561,7 +565,13 @@ const struct stream_node *resp_elsewhere(const struct stream_facts *facts, uint1
 
 void resp_sha1(struct view bytes, uint8_t digest[RESP_SHA1_LEN]);
 
-/* What the executor does for a script. Keys are the script's, arguments 1 and 2 mostly a value and a time to live. */
+static inline bool
+resp_is_read_only_script(const struct resp_command *command)
+{
+	return command->verb == RESP_EVAL_RO || command->verb == RESP_EVALSHA_RO;
+}
+
+/* What the executor does for a known script. Keys are the script's, arguments 1 and 2 mostly a value and a time to live. */
 enum resp_action {
 	RESP_SCRIPT_UNKNOWN,
 	RESP_SCRIPT_DELETE, RESP_SCRIPT_DELETE_TELL, RESP_SCRIPT_DELETE_ALL,
@@ -597,6 +607,8 @@ uint8_t resp_script_of(struct view text);
 const struct resp_script *resp_script(uint8_t number);
 /* ... of a script that counts, by its tokens. */
 uint8_t resp_script_count_of(struct view tokens);
+/* Makes the requests for the command at hand, which names a known script and so many keys. */
+void resp_run_known_script(struct resp_parse *p, uint8_t number, uint32_t keys);
 
 /* --- parsers and composers of commands ---------------------------------------------- */
 

@@ -1,79 +1,6 @@
-/* script.c - EVAL and its kin: no scripts are run, but those of locks and counters are known by sight and done by the executor. */
-#include <ctype.h>
-#include <stdio.h>
-
+/* script.c - executes known scripts of locks and counters without Lua, where that cannot run them (eval.h). */
 #include "proto/resp/atomic.h"
 #include "proto/resp/resp.h"
-#include "proto/resp/script_cache.h"
-
-static void
-sha1_text(const uint8_t sha1[RESP_SHA1_LEN], char text[2 * RESP_SHA1_LEN + 1])
-{
-	for (uint32_t i = 0; i < RESP_SHA1_LEN; i++)
-		snprintf(text + 2 * i, 3, "%02x", sha1[i]);
-}
-
-static bool
-sha1_parse(struct view text, uint8_t sha1[RESP_SHA1_LEN])
-{
-	if (text.len != 2 * RESP_SHA1_LEN)
-		return false;
-	for (uint32_t i = 0; i < text.len; i++) {
-		int c = text.data[i], digit = isdigit(c) ? c - '0' : (c | 32) - 'a' + 10;
-
-		if (!isxdigit(c))
-			return false;
-		sha1[i / 2] = (uint8_t)(i % 2 == 0 ? digit << 4 : sha1[i / 2] | digit);
-	}
-	return true;
-}
-
-/* A script by its SHA-1: one that some connection has sent; 0: there is none. */
-static uint8_t
-script_by_sha1(const struct stream_facts *facts, struct view arg)
-{
-	uint8_t sha1[RESP_SHA1_LEN];
-
-	return sha1_parse(arg, sha1) ? script_cache_find(facts->scripts, sha1) : 0;
-}
-
-/* ... by its text, which is kept in mind. */
-static uint8_t
-script_by_text(const struct stream_facts *facts, struct view text)
-{
-	uint8_t sha1[RESP_SHA1_LEN], script;
-
-	if (text.len > RESP_SCRIPT_LEN_MAX)
-		return 0;
-	resp_sha1(text, sha1);
-	script = script_cache_find(facts->scripts, sha1);
-	if (script == 0) {
-		script = resp_script_of(text);
-		if (script != 0)
-			script_cache_put(facts->scripts, sha1, script);
-	}
-	return script;
-}
-
-/* --- EVAL --------------------------------------------------------------------------- */
-
-static bool
-is_by_sha1(enum resp_verb verb)
-{
-	return verb == RESP_EVALSHA || verb == RESP_EVALSHA_RO;
-}
-
-/* The script of the command at hand. One that goes on has been found: it may have been forgotten since. */
-static uint8_t
-script_at_hand(const struct resp_parse *p)
-{
-	const struct resp_memory *memory = p->state->memory;
-
-	if (p->replayed && memory->going != RESP_NONE)
-		return memory->script;
-	return is_by_sha1(p->command->verb) ? script_by_sha1(p->pass->facts, p->args.at[1]) :
-	    script_by_text(p->pass->facts, p->args.at[1]);
-}
 
 /* A time to live from an argument, as an expiry; SET refuses one that has passed. */
 static bool
@@ -363,7 +290,7 @@ ask(struct resp_parse *p, uint8_t number, uint32_t keys, const struct view *argv
 		ask_set(p, false, argv, 0, REQUEST_COMPARE);
 		break;
 	case RESP_SCRIPT_LOCK:
-		ask_set(p, false, argv, resp_is(argv[2], "yes") ? 0 : REQUEST_REPLACE, REQUEST_COMPARE);
+		ask_set(p, false, argv, view_equal(argv[2], view_text("yes")) ? 0 : REQUEST_REPLACE, REQUEST_COMPARE);
 		break;
 	case RESP_SCRIPT_TELL:
 		resp_key_request(p, OP_GET, p->args.at[3]);
@@ -389,46 +316,25 @@ ask(struct resp_parse *p, uint8_t number, uint32_t keys, const struct view *argv
 	}
 }
 
-/* Asks for what a script does. Its number goes with the requests, as it may be forgotten before they are answered. */
-static void
-run_script(struct resp_parse *p, uint8_t number, uint32_t keys)
+void
+resp_run_known_script(struct resp_parse *p, uint8_t number, uint32_t keys)
 {
+	const struct resp_script *script = resp_script(number);
+	const struct resp_args *args = &p->args;
 	uint32_t first = p->pass->count;
 
-	ask(p, number, keys, p->args.at + 3 + keys);
+	if (script->action != RESP_SCRIPT_TELL && resp_is_read_only_script(p->command))
+		resp_refuse(p, RESP_REPLY_SCRIPT_READONLY);
+	else if (args->count > args->held || (script->keys > 0 && keys != script->keys) ||
+	    args->count - 3 - keys < script->args)
+		resp_refuse(p, RESP_REPLY_SCRIPT_ARGS);
+	else
+		ask(p, number, keys, args->at + 3 + keys);
+	/* The number goes with the requests, because the cache may lose the script before they are answered. */
 	for (uint32_t i = first; i < p->pass->count; i++)
 		p->pass->requests[i].handle = number;
 	if (p->state->memory)
 		p->state->memory->script = number;
-}
-
-void
-resp_parse_eval(struct resp_parse *p)
-{
-	const struct resp_args *args = &p->args;
-	enum resp_verb verb = p->command->verb;
-	const struct resp_script *script;
-	uint8_t number;
-	int64_t keys;
-
-	if (is_by_sha1(verb) && args->at[1].len != 2 * RESP_SHA1_LEN) {
-		resp_refuse(p, RESP_REPLY_NO_SCRIPT);
-	} else if (!resp_number(args->at[2], &keys)) {
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-	} else if (keys > (int64_t)args->count - 3) {
-		resp_refuse(p, RESP_REPLY_BAD_NUMKEYS);
-	} else if (keys < 0) {
-		resp_refuse(p, RESP_REPLY_NEGATIVE_NUMKEYS);
-	} else if ((number = script_at_hand(p)) == 0) {
-		resp_refuse(p, is_by_sha1(verb) ? RESP_REPLY_NO_SCRIPT : RESP_REPLY_UNKNOWN_SCRIPT);
-	} else if ((script = resp_script(number))->action != RESP_SCRIPT_TELL && (verb == RESP_EVAL_RO || verb == RESP_EVALSHA_RO)) {
-		resp_refuse(p, RESP_REPLY_SCRIPT_READONLY);
-	} else if (args->count > args->held || (script->keys > 0 && keys != script->keys) ||
-	    args->count - 3 - (uint32_t)keys < script->args) {
-		resp_refuse(p, RESP_REPLY_SCRIPT_ARGS);
-	} else {
-		run_script(p, number, (uint32_t)keys);
-	}
 }
 
 /* The time that a key has left. */
@@ -517,55 +423,4 @@ resp_compose_eval(struct resp_compose *c, const struct resp_run *run)
 		resp_reply(c, done ? script->done : script->otherwise);
 		break;
 	}
-}
-
-/* --- SCRIPT ------------------------------------------------------------------------- */
-
-void
-resp_parse_script_load(struct resp_parse *p)
-{
-	resp_refuse(p, script_by_text(p->pass->facts, p->args.at[2]) == 0 ? RESP_REPLY_UNKNOWN_SCRIPT : RESP_REPLY_COMPOSED);
-}
-
-void
-resp_compose_script_load(struct resp_compose *c, const struct resp_run *run)
-{
-	uint8_t sha1[RESP_SHA1_LEN];
-	char text[2 * RESP_SHA1_LEN + 1];
-	struct resp_args args;
-
-	resp_args_of(c, run, &args);
-	resp_sha1(args.at[2], sha1);
-	sha1_text(sha1, text);
-	resp_bulk_text(&c->out, text);
-}
-
-void
-resp_compose_script_exists(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_args args;
-	struct resp_walk walk;
-	struct view arg;
-
-	resp_args_of(c, run, &args);
-	resp_array(&c->out, args.count - 2);
-	for (walk = resp_walk_from(&args, 2); resp_walk_next(&walk, &arg);)
-		resp_integer(&c->out, script_by_sha1(c->reply->facts, arg) != 0);
-}
-
-void
-resp_parse_script_flush(struct resp_parse *p)
-{
-	const struct resp_args *args = &p->args;
-	bool good = args->count == 2 || (args->count == 3 && (resp_is(args->at[2], "sync") || resp_is(args->at[2], "async")));
-
-	if (good)
-		script_cache_clear(p->pass->facts->scripts);
-	resp_refuse(p, good ? RESP_REPLY_OK : RESP_REPLY_BAD_SCRIPT_FLUSH);
-}
-
-void
-resp_parse_script_kill(struct resp_parse *p)
-{
-	resp_refuse(p, RESP_REPLY_NOT_BUSY);
 }

@@ -1,30 +1,38 @@
 /*
- * script_cache.h - scripts that clients have sent, by their SHA-1: EVALSHA finds what any connection of the node has loaded.
+ * script_cache.h - the texts of the scripts that clients have sent, by their SHA-1, for EVALSHA on any connection.
  *
- * Purpose: Redis keeps scripts for the whole server, and programs with a pool of connections load them on one of these.
- * How: an entry is three words that hold the script's number and its SHA-1, some of whose bytes stand there twice. It is in one of
- *   the few places that the SHA-1 leads to.
- * Threads: any worker's, without locks. Words are read and written one by one; of an entry that is being replaced some may be
- *   another script's, and then it is neither's.
- * Memory: the node's; all zero at first. NULL: nothing is kept.
- * Bounds: SCRIPT_CACHE_SETS * SCRIPT_CACHE_WAYS entries. A new one may take the place of another, which is NOSCRIPT from then on,
- *   and clients send its text again.
+ * How: a ring of words in which new scripts overwrite the oldest, and a set-associative index of their positions. A
+ *   script that is used in the older half of the ring is stored again, so one-off scripts do not displace it.
+ * Threads: any worker. Writers take a spin lock. Readers take none: they copy, and then check that no writer has reached
+ *   their part of the ring.
+ * Memory: SCRIPT_CACHE_BYTES, mapped on first use. A cache that is NULL keeps nothing.
+ * Bounds: SCRIPT_CACHE_SETS * SCRIPT_CACHE_WAYS scripts of up to VALUE_LEN_MAX bytes.
  */
 #ifndef PROTO_RESP_SCRIPT_CACHE_H
 #define PROTO_RESP_SCRIPT_CACHE_H
 
-#include <stdatomic.h>
-#include <stdint.h>
+#include "base/view.h"
 
-enum { SCRIPT_CACHE_SETS = 64, SCRIPT_CACHE_WAYS = 4, SCRIPT_CACHE_WORDS = 3 };
+enum { SCRIPT_CACHE_BYTES = 8 << 20, SCRIPT_CACHE_SETS = 2048, SCRIPT_CACHE_WAYS = 8, SCRIPT_SHA1_LEN = 20 };
 
-struct script_cache {
-	_Atomic uint64_t words[SCRIPT_CACHE_SETS][SCRIPT_CACHE_WAYS][SCRIPT_CACHE_WORDS];
+struct cached_script {
+	uint8_t sha1[SCRIPT_SHA1_LEN];
+	uint8_t known;     /* resp_script_of() */
+	uint32_t len;
+	uint64_t position; /* the cache's own */
 };
 
-/* The number that was put with this SHA-1 (20 bytes); 0: none. */
-uint8_t script_cache_find(struct script_cache *cache, const uint8_t *sha1);
-void script_cache_put(struct script_cache *cache, const uint8_t *sha1, uint8_t script);
+struct script_cache;
+
+/* Returns NULL if memory is short. */
+struct script_cache *script_cache_create(void);
+void script_cache_destroy(struct script_cache *cache);
+
+/* Completes *script from its `sha1`. Returns false if it is not kept. */
+bool script_cache_find(struct script_cache *cache, struct cached_script *script);
+/* Copies the text of a script that was found. Returns false if it has been overwritten since. */
+bool script_cache_read(struct script_cache *cache, const struct cached_script *script, uint8_t *text);
+void script_cache_put(struct script_cache *cache, const struct cached_script *script, const uint8_t *text);
 void script_cache_clear(struct script_cache *cache);
 
 #endif

@@ -1,7 +1,7 @@
 /*
  * script_text.c - which script a text is, however it is written.
  *
- * A text becomes its tokens: without comments and needless blanks, strings in single quotes and lower case, pcall as call,
+ * A text becomes its tokens: without comments and needless blanks, strings in single quotes, commands and options in lower case, pcall as call,
  * variables as v1, v2... in the order they are declared. What has several common spellings is given one of them (`rules`,
  * `simple`, brackets round a condition). The outcome is looked up in script.def.
  */
@@ -15,7 +15,8 @@
 #define DELETED "redis.call('del',KEYS[1])return 1"
 #define SWAPPED "redis.call('set',KEYS[1],ARGV[2]"
 #define RENEWED "redis.call('pexpire',KEYS[1],ARGV[2])return 1"
-#define RENEWED_S "redis.call('expire',KEYS[1],ARGV[2])return 1"
+#define EXPIRE "redis.call('expire',KEYS[1],ARGV[2])"
+#define RENEWED_S EXPIRE "return 1"
 
 static const struct resp_script scripts[] = {
 	{ .action = RESP_SCRIPT_UNKNOWN },
@@ -55,8 +56,8 @@ static const struct {
 	{ "v1<=0", "v1<0" }, /* a time left: what has none left is gone */
 	{ "v2<=0", "v2<0" },
 	/* A counter is made with its time, or gets it afterwards. */
-	{ "redis.call('set',KEYS[1],0,'nx','ex',ARGV[2])local v1=redis.call('incrby',KEYS[1],ARGV[1])local v2=" PTTL "if v2==-1 then",
-	    "local v1=redis.call('incrby',KEYS[1],ARGV[1])local v2=" PTTL "if v2==-1 then" },
+	{ "redis.call('set',KEYS[1],0,'nx','ex',ARGV[2])local v1=redis.call('incrby',KEYS[1],ARGV[1])local v2=" PTTL "if v2==-1 then " EXPIRE,
+	    "local v1=redis.call('incrby',KEYS[1],ARGV[1])local v2=" PTTL "if v2==-1 then " EXPIRE },
 	{ "'px',ARGV[2],'nx'", "'nx','px',ARGV[2]" },
 	{ "'ex',ARGV[2],'nx'", "'nx','ex',ARGV[2]" },
 	{ "ARGV[1]==" GET, GET "==ARGV[1]" },
@@ -87,6 +88,7 @@ struct name {
 	struct view name;
 	const char *value; /* what it stands for; NULL: it is a variable */
 	uint32_t number;
+	uint32_t uses;     /* of `value` */
 };
 
 /* A script being written down as its tokens. */
@@ -126,13 +128,33 @@ put_text(struct tokens *t, const char *text)
 	put(t, text, (uint32_t)strlen(text));
 }
 
+/* The length of a comment like --[[ ]] or --[==[ ]==], or 0 if this is another. An unfinished one fails. */
+static uint32_t
+measure_long_comment(struct tokens *t, const char *at, uint32_t left)
+{
+	uint32_t level = 0, signs = 0;
+	bool closing = false;
+
+	while (3 + level < left && at[3 + level] == '=')
+		level++;
+	if (3 + level >= left || at[2] != '[' || at[3 + level] != '[')
+		return 0;
+	for (uint32_t i = 4 + level; i < left; i++) {
+		if (at[i] == ']' && closing && signs == level)
+			return i + 1;
+		closing = at[i] == ']' || (closing && at[i] == '=');
+		signs = at[i] == '=' ? signs + 1 : 0;
+	}
+	t->failed = true;
+	return left;
+}
+
 /* Comments and blanks: nothing. */
 static bool
 skip_blank(struct tokens *t)
 {
 	const char *at = (const char *)t->text.data + t->at;
-	uint32_t left = t->text.len - t->at;
-	const char *end;
+	uint32_t left = t->text.len - t->at, len;
 
 	if (isspace((uint8_t)*at) || *at == ';') {
 		t->at++;
@@ -140,28 +162,40 @@ skip_blank(struct tokens *t)
 	}
 	if (left < 2 || at[0] != '-' || at[1] != '-')
 		return false;
-	if (left >= 4 && at[2] == '[' && at[3] == '[') {
-		end = memmem(at, left, "]]", 2);
-		t->at += end ? (uint32_t)(end - at) + 2 : left;
-	} else {
-		end = memchr(at, '\n', left);
-		t->at += end ? (uint32_t)(end - at) : left;
-	}
+	len = measure_long_comment(t, at, left);
+	if (len == 0)
+		while (len < left && at[len] != '\n' && at[len] != '\r')
+			len++;
+	t->at += len;
 	return true;
+}
+
+/* Whether the string that begins at out[start] names a command or an option. Any other is data, whose case matters. */
+static bool
+is_syntax(const struct tokens *t, uint32_t start)
+{
+	const struct view call = view_text("redis.call('"), word = view_of(t->out + start, t->len - start);
+
+	return (start >= call.len && memcmp(t->out + start - call.len, call.data, call.len) == 0) ||
+	    resp_is(word, "nx") || resp_is(word, "px") || resp_is(word, "ex");
 }
 
 static void
 put_string(struct tokens *t)
 {
 	uint8_t quote = t->text.data[t->at++];
+	uint32_t start;
 
 	put(t, "'", 1);
+	start = t->len;
 	while (t->at < t->text.len && t->text.data[t->at] != quote) {
-		char c = (char)tolower(t->text.data[t->at++]);
+		char c = (char)t->text.data[t->at++];
 
 		t->failed |= c == '\\' || c == '\n' || c == '\'';
 		put(t, &c, 1);
 	}
+	for (uint32_t i = is_syntax(t, start) ? start : t->len; i < t->len; i++)
+		t->out[i] = (char)tolower((uint8_t)t->out[i]);
 	t->failed |= t->at == t->text.len;
 	t->at++;
 	put(t, "'", 1);
@@ -253,6 +287,15 @@ put_variable(struct tokens *t, const struct name *name)
 	put(t, text, sizeof text);
 }
 
+/* A command whose declaration was left out must appear elsewhere, and a write exactly once. */
+static bool
+has_lost_effect(const struct name *name)
+{
+	if (!name->value || strncmp(name->value, "redis.", strlen("redis.")) != 0)
+		return false;
+	return name->uses == 0 || (name->uses > 1 && strcmp(name->value, SETNX) == 0);
+}
+
 /* A name that has been declared, or is now. */
 static bool
 put_name(struct tokens *t, struct view word)
@@ -268,9 +311,11 @@ put_name(struct tokens *t, struct view word)
 		t->name_count++;
 		t->declared = name;
 	} else if (name->value && is_assigned(t)) {
+		t->failed |= has_lost_effect(name);
 		name->value = NULL;
 		name->number = ++t->variable_count;
 	}
+	name->uses += name->value != NULL;
 	if (name->value)
 		put_text(t, name->value);
 	else
@@ -336,6 +381,8 @@ resp_script_of(struct view text)
 		}
 		rewrite(&t);
 	}
+	for (uint32_t i = 0; i < t.name_count; i++)
+		t.failed |= has_lost_effect(&t.names[i]);
 	if (t.len > 3 && memcmp(t.out + t.len - 3, "end", 3) == 0)
 		put_text(&t, " return false"); /* what returns nothing returns nil */
 	for (uint8_t i = 1; i < sizeof scripts / sizeof scripts[0] && !t.failed; i++)

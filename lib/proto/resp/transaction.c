@@ -9,7 +9,7 @@
  * or, when a guard fails, none.
  */
 #include "proto/resp/atomic.h"
-#include "proto/resp/delegate.h"
+#include "proto/resp/eval.h"
 
 #include "base/bytes.h"
 
@@ -294,8 +294,13 @@ resp_parse_exec(struct resp_parse *p)
 		return;
 	}
 	delegates = memory && prepare_delegation(p, &survey);
+	if (delegates && !resp_delegation_has_room(p))
+		return;
+	if (delegates && survey.has_scripts)
+		delegates = resp_expand_scripts(p, view_of(memory->queue[0].bytes, memory->queue[0].len),
+		    memory->watched.len);
 	/* Otherwise a pass of its own, so that as much as possible is in one. */
-	if (delegates ? !resp_delegation_has_room(p) : p->pass->count > 0) {
+	if (!delegates && p->pass->count > 0) {
 		p->retry = true;
 		return;
 	}

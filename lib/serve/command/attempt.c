@@ -1,11 +1,15 @@
 #include "serve/command/attempt.h"
 
-#include "proto/resp/delegate.h"
+#include "serve/command/run_script.h"
 #include "serve/level.h"
+#include "serve/list.h"
 #include "serve/write.h"
 #include "serve/write_text.h"
 
-enum { REPLACED_BYTES_MAX = 256 << 10 }; /* with more, replies are composed before the pass ends */
+enum {
+	REPLACED_BYTES_MAX = 256 << 10, /* with more, replies are composed before the pass ends */
+	WORK_PER_LISTED = 32,           /* for each item that a listing looks at */
+};
 
 /* The counters that write_execute() uses. */
 enum { COUNTED_FIRST = COUNTER_CMD_SET, COUNTED_END = COUNTER_NO_MEMORY };
@@ -94,6 +98,19 @@ execute_write(struct attempt *attempt, const struct request *delegated, const st
 		attempt->work_left -= estimate_float(response->value);
 }
 
+/* Only scripts list keys, and only on a node with one writer. */
+static ON_WORKER void
+execute_listing(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	struct serve *serve = attempt->serve;
+	uint32_t items = list_page(serve, attempt->nested.now, request, attempt->page, response);
+
+	if (request->options & (REQUEST_TALLY | REQUEST_RANDOM))
+		items += write_set_count(attempt->writes);
+	attempt->work_left -= (int64_t)items * WORK_PER_LISTED;
+	attempt->read_staged |= serve->commit_wait != NULL;
+}
+
 /* Returns OK unless the attempt must end. A command's own error, such as a wrong type, does not end it. */
 static ON_WORKER enum op_status
 execute_request(struct attempt *attempt, const struct request *delegated, const struct request *request,
@@ -109,6 +126,8 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 	attempt->read_staged |= shard_is_staged(attempt->serve->shard, request->digest);
 	if (op_is_read(request->op))
 		execute_read(attempt, request, response);
+	else if (request->op == OP_KEYS)
+		execute_listing(attempt, request, response);
 	else
 		execute_write(attempt, delegated, request, response);
 	if (attempt->work_left < 0)
@@ -143,10 +162,9 @@ check_watched(struct attempt *attempt, const struct request *delegated)
 
 /* Also looks the keys up in batches, so that their cache misses overlap. */
 static ON_WORKER bool
-admit_pass(struct attempt *attempt, const struct request *delegated)
+admit_pass(struct attempt *attempt, struct resp_nested *nested)
 {
 	const struct serve *serve = attempt->serve;
-	struct resp_nested *nested = &attempt->nested;
 	const struct item *items[LOOKUP_BATCH_MAX];
 	struct lookup lookups[LOOKUP_BATCH_MAX];
 
@@ -157,9 +175,9 @@ admit_pass(struct attempt *attempt, const struct request *delegated)
 		for (; i < nested->count && n < LOOKUP_BATCH_MAX; i++) {
 			struct request *request = &nested->requests[i];
 
-			if (request->op == OP_NONE)
+			if (request->op == OP_NONE || request->op == OP_KEYS)
 				continue;
-			if (!admit_request(serve, delegated, request))
+			if (!admit_request(serve, attempt->delegated, request))
 				return false;
 			gets |= (uint64_t)(request->op == OP_GET) << n;
 			lookups[n++] = (struct lookup){ request->key, request->digest, serve->config.worker };
@@ -173,34 +191,34 @@ admit_pass(struct attempt *attempt, const struct request *delegated)
 
 /* Returns false beyond a limit. The replies are copied at once, because they may refer to replaced items. */
 static ON_WORKER bool
-compose_replies(struct attempt *attempt, uint32_t from, uint32_t end)
+compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t end, struct writer *out)
 {
-	struct outq *out = &attempt->nested.out;
+	struct outq *replies = &nested->out;
+	uint8_t *to = resp_nested_compose(nested, from, end, &attempt->work_left) ? writer_take(out, replies->len) : NULL;
 
-	if (!resp_nested_compose(&attempt->nested, from, end, &attempt->work_left) ||
-	    out->len > VALUE_LEN_MAX - attempt->reply_len)
+	if (!to) {
+		attempt->limit = STEP_LIMIT_REPLY;
 		return false;
-	attempt->work_left -= out->len;
+	}
+	attempt->work_left -= replies->len;
 	if (attempt->work_left < 0)
 		return false;
-	if (out->len > 0)
-		outq_read(out, 0, attempt->reply + attempt->reply_len, out->len);
-	attempt->reply_len += out->len;
-	outq_clear(&attempt->blocks, out);
+	if (replies->len > 0)
+		outq_read(replies, 0, to, replies->len);
+	outq_clear(&attempt->blocks, replies);
 	write_set_free_replaced(attempt->writes);
 	return true;
 }
 
 static ON_WORKER enum op_status
-execute_pass(struct attempt *attempt, const struct request *delegated)
+execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
 {
 	const struct write_set_usage *usage = write_set_usage(attempt->writes);
-	struct resp_nested *nested = &attempt->nested;
 
 	for (uint32_t composed = 0, end = 0; end < nested->count;) {
 		const struct request *request = &nested->requests[end];
 		struct response *response = &nested->responses[end++];
-		enum op_status status = execute_request(attempt, delegated, request, response);
+		enum op_status status = execute_request(attempt, attempt->delegated, request, response);
 
 		if (status != OP_STATUS_OK)
 			return status;
@@ -211,11 +229,27 @@ execute_pass(struct attempt *attempt, const struct request *delegated)
 		if (end < nested->count &&
 		    (usage->replaced_bytes <= REPLACED_BYTES_MAX || !resp_nested_is_boundary(nested, end)))
 			continue;
-		if (!compose_replies(attempt, composed, end))
+		if (!compose_replies(attempt, nested, composed, end, out))
 			return OP_STATUS_OVER_LIMIT;
 		composed = end;
 	}
 	return OP_STATUS_OK;
+}
+
+enum op_status
+attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+{
+	enum op_status status = OP_STATUS_OK;
+
+	while (status == OP_STATUS_OK && resp_text_left(resp_state(&nested->state)->memory)) {
+		if (!resp_nested_parse(nested))
+			return OP_STATUS_BAD_REQUEST;
+		if (nested->count == 1 && nested->requests->op == OP_COMMAND)
+			status = run_script(attempt, nested->requests);
+		else
+			status = admit_pass(attempt, nested) ? execute_pass(attempt, nested, out) : OP_STATUS_BAD_REQUEST;
+	}
+	return status;
 }
 
 enum op_status
@@ -224,19 +258,15 @@ attempt_run(struct attempt *attempt, const struct now *now, const struct request
 	struct resp_nested *nested = &attempt->nested;
 	enum op_status status;
 
-	attempt->reply_len = 0;
+	attempt->delegated = delegated;
+	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
+	attempt->scripts = 0;
 	attempt->tally = (struct read_tally){ 0 };
 	memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
 	resp_nested_open(nested, now, delegated);
 	status = delegated->value.len > delegated->offset ? check_watched(attempt, delegated) : OP_STATUS_OK;
-	while (status == OP_STATUS_OK) {
-		if (!resp_nested_parse(nested) || !admit_pass(attempt, delegated))
-			status = OP_STATUS_BAD_REQUEST;
-		else if (nested->count > 0)
-			status = execute_pass(attempt, delegated);
-		else
-			break;
-	}
+	if (status == OP_STATUS_OK)
+		status = attempt_execute(attempt, nested, &attempt->out);
 	resp_nested_close(nested);
 	CHECK(attempt->blocks.used == 0);
 	return status;
@@ -251,4 +281,5 @@ attempt_count(const struct attempt *attempt)
 	for (uint32_t counter = COUNTED_FIRST; counter < COUNTED_END; counter++)
 		counter_add(counters, (enum counter)counter, attempt->counters->values[counter]);
 	counter_add(counters, COUNTER_DELEGATED_RUN, 1);
+	counter_add(counters, COUNTER_SCRIPTS_RUN, attempt->scripts);
 }

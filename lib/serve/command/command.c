@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
+#include "script/script.h"
 #include "serve/command/attempt.h"
 #include "serve/owner.h"
 #include "serve/room.h"
@@ -10,6 +11,7 @@
 enum {
 	BLOCKS_BYTES = 3 * BLOCK_MAX, /* a pass's replies, and the value that RENAME moves */
 	SHORT_REPLY_LEN = 1024,       /* needs no item, and so no room in the shard */
+	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further scripts wait for their turn */
 };
 
 bool
@@ -21,10 +23,11 @@ command_init(struct serve *serve)
 		return false;
 	attempt->serve = serve;
 	attempt->writes = write_set_create();
-	attempt->reply = malloc(VALUE_LEN_MAX);
+	attempt->out.at = attempt->reply = malloc(VALUE_LEN_MAX);
 	attempt->counters = aligned_alloc(_Alignof(struct counters), sizeof(struct counters));
 	serve->replies = replies_create();
 	resp_nested_init(&attempt->nested, &serve->facts.facts, &attempt->blocks);
+	resp_nested_init(&attempt->calls, &serve->facts.facts, &attempt->blocks);
 	return attempt->writes && attempt->reply && attempt->counters && serve->replies &&
 	    blocks_init(&attempt->blocks, BLOCKS_BYTES);
 }
@@ -36,6 +39,7 @@ command_deinit(struct serve *serve)
 
 	if (!attempt)
 		return;
+	script_destroy(attempt->vm);
 	replies_destroy(serve->replies);
 	blocks_deinit(&attempt->blocks);
 	write_set_destroy(attempt->writes);
@@ -107,8 +111,8 @@ command_replay(struct serve *serve, const struct now *now, const struct request 
 	if (MUTATED(&serve->config, RETRY_RUNS_AGAIN))
 		command_execute(serve, now, &(struct request){ .op = OP_COMMAND, .key = request->key,
 		    .slot = request->slot, .value = request->value, .offset = request->offset }, response);
-	if (MUTATED(&serve->config, RETRY_GETS_LAST_REPLY) && serve->attempt->reply_len > 0)
-		reply = view_of(serve->attempt->reply, serve->attempt->reply_len);
+	if (MUTATED(&serve->config, RETRY_GETS_LAST_REPLY) && attempt_reply(serve->attempt).len > 0)
+		reply = attempt_reply(serve->attempt);
 	return reply.data && place_reply(serve, now, request->key, reply, response) == OP_STATUS_OK;
 }
 
@@ -126,7 +130,7 @@ prepare(struct attempt *attempt, const struct now *now)
 {
 	const struct serve *serve = attempt->serve;
 	enum op_status status = attempt_status_of(write_set_prepare(attempt->writes, now));
-	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + attempt->reply_len;
+	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + attempt_reply(attempt).len;
 
 	if (status == OP_STATUS_OK && attempt->may_wait && bytes > WORK_LIGHT &&
 	    shard_room(serve->shard) < serve->room_kept + margin_for(bytes))
@@ -139,7 +143,7 @@ static ON_WORKER enum op_status
 commit(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
-	struct view reply = view_of(attempt->reply, attempt->reply_len);
+	struct view reply = attempt_reply(attempt);
 	bool is_kept = (request->flags & REQUEST_ONCE) && reply.len > 0 && reply.len <= REPLY_LEN_MAX;
 	enum op_status status = prepare(attempt, now);
 	struct item *for_replicas = NULL;
@@ -185,6 +189,20 @@ judge_abort(struct serve *serve, const struct request *request, enum op_status s
 	return status;
 }
 
+static void
+respond_abort(struct serve *serve, const struct request *request, enum op_status status, struct response *response)
+{
+	const struct attempt *attempt = serve->attempt;
+
+	respond(response, judge_abort(serve, request, status));
+	if (response->status != OP_STATUS_OVER_LIMIT)
+		return;
+	if (attempt->work_left < 0 && attempt->limit != STEP_LIMIT_MEMORY && attempt->limit != STEP_LIMIT_DEPTH)
+		response->number = STEP_LIMIT_WORK;
+	else
+		response->number = attempt->limit != STEP_WITHIN_LIMITS ? attempt->limit : STEP_LIMIT_WRITES;
+}
+
 static int64_t
 work_limit(const struct serve *serve)
 {
@@ -200,11 +218,12 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	const int64_t allowed = attempt->has_turn ? work_limit(serve) : WORK_LIGHT;
 	enum op_status status;
 
+	attempt->limit = STEP_WITHIN_LIMITS;
 	/* The number of keys alone may show that an attempt would be wasted. */
 	attempt->work_left = allowed - (int64_t)request->length * WORK_PER_REQUEST;
 	if (attempt->work_left < 0 ||
 	    (MUTATED(&serve->config, LONG_EXEC_IN_PASSES) && request->length > FRAME_OPS_MAX)) {
-		respond(response, judge_abort(serve, request, OP_STATUS_OVER_LIMIT));
+		respond_abort(serve, request, OP_STATUS_OVER_LIMIT, response);
 		return;
 	}
 	attempt->work_left = allowed;
@@ -220,9 +239,10 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 		if (MUTATED(&serve->config, ABORT_KEEPS_WRITES) && prepare(attempt, now) == OP_STATUS_OK)
 			write_set_commit(attempt->writes, now);
 		write_set_abort(attempt->writes);
-		respond(response, judge_abort(serve, request, status));
+		respond_abort(serve, request, status, response);
 	}
-	budget_charge_reply(serve, (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left)));
+	attempt->work = (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
+	budget_charge_reply(serve, attempt->work);
 }
 
 /* --- waiting ---------------------------------------------------------------------------------- */
@@ -231,30 +251,35 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 static uint64_t
 room_for_next(const struct attempt *attempt)
 {
-	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + attempt->reply_len;
+	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + attempt_reply(attempt).len;
 
 	return bytes + bytes / 4 + margin_for(bytes);
 }
 
 bool
 command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
-    bool has_turn, struct response *response)
+    struct command_turn *turn, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
 	struct mail *mail = frame->datagram->mail;
 	bool is_query = request->op == OP_QUERY;
 
 	attempt->may_wait = !mail || mail->room_since_ns == 0 || room_waits(now, mail);
-	attempt->has_turn = has_turn || (is_query ? budget_reply_limit(serve) : budget_write_limit(serve)) > WORK_LIGHT;
+	attempt->has_turn = (turn->granted && turn->work <= WORK_LIGHT) ||
+	    (is_query ? budget_reply_limit(serve) : budget_write_limit(serve)) > WORK_LIGHT;
+	attempt->work = 0;
 	attempt->wait = WAIT_NONE;
 	attempt->read_staged = false;
 	respond(response, OP_STATUS_BUSY);
+	if (turn->work >= (turn->granted ? WORK_SLICE : FRAME_WORK_MAX))
+		return false;
 	if (mail && mail->room_wanted > 0 && attempt->may_wait && !room_has(serve, now, mail->room_wanted))
 		return false;
 	if (is_query)
 		command_execute(serve, now, request, response);
 	else
 		owner_execute(serve, now, frame, request, response);
+	turn->work += attempt->work;
 	if (attempt->wait == WAIT_NONE) {
 		frame->uncommitted |= is_query ? attempt->read_staged : owner_tells_of_key(response);
 		return true;

@@ -24,12 +24,16 @@ void command_deinit(struct serve *serve);
 /* Frees the items of replies that have been sent. Call it between bursts while serve->lent_replies is not 0. */
 void command_tick(struct serve *serve) ON_WORKER;
 
-/*
- * Runs a delegated request of a frame. Returns false if it must come again in a mail; the response is BUSY then.
- * `has_turn`: the frame has just left the budget's queue.
- */
+/* What a frame may do in this round. It has several delegated requests only if they are scripts. */
+struct command_turn {
+	const struct frame *frame;
+	bool granted;  /* it has just left the budget's queue */
+	uint64_t work; /* of its requests so far */
+};
+
+/* Runs a delegated request of a frame. Returns false if it must come again in a mail; the response is BUSY then. */
 bool command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
-    bool has_turn, struct response *response) ON_WORKER;
+    struct command_turn *turn, struct response *response) ON_WORKER;
 
 /* For owner_execute(), which command_run() calls: one attempt. */
 void command_execute(struct serve *serve, const struct now *now, const struct request *request,

@@ -1,0 +1,478 @@
+#include "proto/resp/eval.h"
+
+#include <ctype.h>
+
+#include "base/check.h"
+#include "proto/peer/feature.h"
+#include "proto/resp/script_cache.h"
+
+enum {
+	KEYS_ARG = 3,
+	SCRIPTS_PER_PASS = 16,
+	JOINED_BYTES_MAX = 64 << 10, /* of the scripts of one pass */
+	HEAD_LEN_MAX = 16,           /* of an array or an argument, with the line end behind that */
+};
+
+/* --- finding a script ------------------------------------------------------------------------- */
+
+struct source {
+	struct cached_script script;
+	const uint8_t *text; /* NULL: it is in the cache */
+};
+
+void
+resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST_LEN])
+{
+	for (uint32_t i = 0; i < RESP_DIGEST_LEN; i++)
+		digest[i] = "0123456789abcdef"[sha1[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
+}
+
+static bool
+find_by_digest(const struct stream_facts *facts, struct view digest, struct source *source)
+{
+	uint8_t *sha1 = source->script.sha1;
+
+	if (digest.len != RESP_DIGEST_LEN)
+		return false;
+	for (uint32_t i = 0; i < digest.len; i++) {
+		int c = digest.data[i], digit = c <= '9' ? c - '0' : (c | 32) - 'a' + 10;
+
+		if (!isxdigit(c))
+			return false;
+		sha1[i / 2] = (uint8_t)(i % 2 == 0 ? digit << 4 : sha1[i / 2] | digit);
+	}
+	source->text = NULL;
+	return script_cache_find(facts->scripts, &source->script);
+}
+
+static void
+describe_text(const struct stream_facts *facts, struct view text, struct source *source)
+{
+	source->text = text.data;
+	resp_sha1(text, source->script.sha1);
+	if (!script_cache_find(facts->scripts, &source->script))
+		source->script.known = text.len <= RESP_SCRIPT_LEN_MAX ? resp_script_of(text) : 0;
+	source->script.len = text.len;
+}
+
+static bool
+is_by_digest(const struct resp_command *command)
+{
+	return command->verb == RESP_EVALSHA || command->verb == RESP_EVALSHA_RO;
+}
+
+static uint32_t
+script_argument(const struct resp_command *command)
+{
+	return command->verb == RESP_SCRIPT_LOAD ? 2 : 1;
+}
+
+static bool
+find_source(const struct stream_facts *facts, const struct resp_command *command, const struct resp_args *args,
+    struct source *source)
+{
+	if (is_by_digest(command))
+		return find_by_digest(facts, args->at[1], source);
+	describe_text(facts, args->at[script_argument(command)], source);
+	return true;
+}
+
+static void
+remember(const struct stream_facts *facts, const struct source *source)
+{
+	if (source->text && source->script.len <= VALUE_LEN_MAX)
+		script_cache_put(facts->scripts, &source->script, source->text);
+}
+
+/* --- expanding -------------------------------------------------------------------------------- */
+
+/* At least the length of the expanded command. */
+static uint64_t
+expanded_len(const struct resp_args *args, const struct source *source)
+{
+	return (uint64_t)args->text.len + (args->is_inline ? args->count + 1 : 1) * HEAD_LEN_MAX + RESP_DIGEST_LEN +
+	    (source && !source->text ? source->script.len : 0);
+}
+
+static void
+put_head(struct writer *out, char type, uint32_t number)
+{
+	char text[HEAD_LEN_MAX], *end = text + sizeof text, *at = end - 2;
+
+	memcpy(at, "\r\n", 2); /* NOLINT(bugprone-not-null-terminated-result) */
+	do
+		*--at = (char)('0' + number % 10);
+	while ((number /= 10) > 0);
+	*--at = type;
+	writer_bytes(out, at, (size_t)(end - at));
+}
+
+static void
+put_bulk(struct writer *out, struct view bytes)
+{
+	put_head(out, '$', bytes.len);
+	writer_bytes(out, bytes.data, bytes.len);
+	writer_text(out, "\r\n");
+}
+
+/* Returns false, and writes nothing, if the cache has just lost the script. */
+static bool
+put_source(struct writer *out, const struct stream_facts *facts, const struct source *source)
+{
+	struct writer to = *out;
+	uint8_t *digest;
+
+	put_head(&to, '$', RESP_DIGEST_LEN + source->script.len);
+	digest = writer_take(&to, RESP_DIGEST_LEN + source->script.len);
+	CHECK(digest);
+	resp_digest_text(source->script.sha1, (char *)digest);
+	if (source->text)
+		memcpy(digest + RESP_DIGEST_LEN, source->text, source->script.len);
+	else if (!script_cache_read(facts->scripts, &source->script, digest + RESP_DIGEST_LEN))
+		return false;
+	writer_text(&to, "\r\n");
+	*out = to;
+	return true;
+}
+
+/* The piece has room for expanded_len(). `source` is NULL for an unknown script. */
+static void
+expand(struct resp_piece *piece, const struct stream_facts *facts, const struct resp_command *command,
+    const struct resp_args *args, const struct source *source)
+{
+	struct writer out = writer_of(piece->bytes + piece->len, piece->size - piece->len);
+	struct resp_walk walk = resp_walk_from(args, 0);
+	struct view argument;
+
+	put_head(&out, '*', args->count);
+	for (uint32_t i = 0; i < script_argument(command) && resp_walk_next(&walk, &argument); i++)
+		put_bulk(&out, argument);
+	resp_walk_next(&walk, &argument);
+	if (!source || !put_source(&out, facts, source))
+		put_bulk(&out, view_text(argument.len == RESP_DIGEST_LEN ? "?" : ""));
+	if (!args->is_inline)
+		writer_bytes(&out, args->text.data + walk.at, args->text.len - walk.at);
+	while (args->is_inline && resp_walk_next(&walk, &argument))
+		put_bulk(&out, argument);
+	CHECK(!out.failed);
+	piece->len = (uint32_t)(out.at - piece->bytes);
+}
+
+static bool
+expand_queued(struct resp_parse *p, const struct resp_args *args)
+{
+	const struct resp_command *container, *command = resp_command_find(args->at, args->held, &container);
+	struct resp_piece *piece = &p->state->memory->expanded;
+	struct source source;
+	bool found;
+
+	if (!(command->flags & RESP_FLAG_NUMKEYS))
+		return resp_piece_add(piece, p->pass->blocks, args->text.data, args->text.len);
+	found = find_source(p->pass->facts, command, args, &source);
+	if (!resp_piece_reserve(piece, p->pass->blocks, piece->len + expanded_len(args, found ? &source : NULL)))
+		return false;
+	if (found)
+		remember(p->pass->facts, &source);
+	expand(piece, p->pass->facts, command, args, found ? &source : NULL);
+	return true;
+}
+
+bool
+resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len)
+{
+	struct resp_piece *piece = &p->state->memory->expanded;
+	bool fits = true;
+	struct resp_hole hole;
+	struct resp_args args;
+
+	CHECK(piece->len == 0);
+	for (uint32_t at = 0; fits && at < commands.len; at += args.text.len) {
+		CHECK(resp_read(view_of(commands.data + at, commands.len - at), true, NULL, &args, &hole) == RESP_WHOLE);
+		fits = expand_queued(p, &args) && piece->len + more_len <= VALUE_LEN_MAX;
+	}
+	if (fits && resp_piece_reserve(piece, p->pass->blocks, piece->len + more_len))
+		return true;
+	resp_piece_give(piece, p->pass->blocks);
+	return false;
+}
+
+/* --- delegating ------------------------------------------------------------------------------- */
+
+bool
+resp_runs_lua(const struct stream_facts *facts)
+{
+	return !facts->scripts_off && !(facts->ring && facts->ring->feature_level < FEATURE_SCRIPTS);
+}
+
+/* Why Lua cannot run the command at hand, or COMPOSED. */
+static enum resp_reply_code
+find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, const struct source *source)
+{
+	const struct stream_facts *facts = p->pass->facts;
+
+	if (!resp_runs_lua(facts))
+		return facts->scripts_off ? RESP_REPLY_SCRIPTS_OFF : RESP_REPLY_SCRIPTS_LATER;
+	if (survey->crosses_slots)
+		return facts->clustered ? RESP_REPLY_SCRIPT_CROSS_SLOT : RESP_REPLY_SCRIPT_CROSS_SHARD;
+	return expanded_len(&p->args, source) > VALUE_LEN_MAX ? RESP_REPLY_SCRIPT_TOO_LONG : RESP_REPLY_COMPOSED;
+}
+
+static bool
+ends_with_script(const struct stream_pass *pass)
+{
+	return pass->count > 0 && pass->requests[pass->count - 1].local == RESP_REPLY_SCRIPT;
+}
+
+bool
+resp_script_follows(const struct resp_parse *p)
+{
+	const struct stream_pass *pass = p->pass;
+	struct view rest = view_of(pass->input.data + pass->consumed, pass->input.len - pass->consumed);
+	const struct resp_command *command, *container;
+	struct resp_hole hole;
+	struct resp_args args;
+
+	if (!ends_with_script(pass) || pass->count >= SCRIPTS_PER_PASS || !(p->command->flags & RESP_FLAG_NUMKEYS) ||
+	    resp_read(rest, true, NULL, &args, &hole) != RESP_WHOLE || args.count == 0)
+		return false;
+	command = resp_command_find(args.at, args.held, &container);
+	return command && (command->flags & RESP_FLAG_NUMKEYS);
+}
+
+/* Whether the pass and the piece, which must not move under the pass's earlier scripts, have room for another one. */
+static bool
+has_room(struct resp_parse *p, uint64_t len)
+{
+	const struct resp_memory *memory = p->state->memory;
+
+	if (ends_with_script(p->pass))
+		p->retry = len > memory->expanded.size - memory->expanded.len;
+	else if (p->replayed) /* a transaction that was not delegated must not count as one step */
+		p->retry = p->pass->count > 0;
+	else
+		resp_delegation_has_room(p);
+	return !p->retry;
+}
+
+/* The first script of a pass makes room for those that may be behind it in the input. */
+static bool
+reserve(struct resp_parse *p, uint64_t len)
+{
+	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
+	bool is_followed = !p->replayed && p->at + p->args.text.len < p->pass->input.len;
+
+	if (ends_with_script(p->pass))
+		return true;
+	if (is_followed && len < JOINED_BYTES_MAX)
+		len = len * SCRIPTS_PER_PASS < JOINED_BYTES_MAX ? len * SCRIPTS_PER_PASS : JOINED_BYTES_MAX;
+	CHECK(!memory || memory->expanded.len == 0);
+	return memory && resp_piece_reserve(&memory->expanded, p->pass->blocks, len);
+}
+
+static void
+delegate_script(struct resp_parse *p, const struct resp_survey *survey, const struct source *source)
+{
+	uint64_t len = expanded_len(&p->args, source);
+	struct resp_piece *piece;
+	uint32_t start;
+
+	if (!has_room(p, len))
+		return;
+	if (!reserve(p, len)) {
+		resp_refuse(p, RESP_REPLY_NO_BLOCK);
+		return;
+	}
+	piece = &p->state->memory->expanded;
+	start = piece->len;
+	expand(piece, p->pass->facts, p->command, &p->args, source);
+	resp_delegate(p, survey, view_of(piece->bytes + start, piece->len - start), 0)->local = RESP_REPLY_SCRIPT;
+	p->pass->settle = p->pass->more = true; /* the next pass gives the piece back */
+}
+
+/* --- at the owner ----------------------------------------------------------------------------- */
+
+static void
+parse_nested(struct resp_parse *p)
+{
+	if (p->pass->facts->scripts_off) {
+		resp_refuse(p, RESP_REPLY_SCRIPTS_OFF);
+	} else if (p->args.at[script_argument(p->command)].len < RESP_DIGEST_LEN) {
+		resp_refuse(p, RESP_REPLY_NO_SCRIPT);
+	} else if (resp_room(p, FRAME_OPS_MAX)) { /* earlier replies are composed before the script writes */
+		resp_request(p, OP_COMMAND)->value = p->args.text;
+		p->stop = true;
+	}
+}
+
+void
+resp_eval_read(const struct request *request, struct resp_args *args, struct resp_eval *eval)
+{
+	const struct resp_command *command = resp_command(request->verb);
+	struct resp_hole hole;
+	struct view script;
+	int64_t keys;
+
+	CHECK(resp_read(request->value, true, NULL, args, &hole) == RESP_WHOLE);
+	script = args->at[script_argument(command)];
+	*eval = (struct resp_eval){ .digest = view_of(script.data, RESP_DIGEST_LEN),
+		.text = view_of(script.data + RESP_DIGEST_LEN, script.len - RESP_DIGEST_LEN),
+		.read_only = resp_is_read_only_script(command), .only_compiles = command->verb == RESP_SCRIPT_LOAD };
+	if (eval->only_compiles)
+		return;
+	CHECK(resp_number(args->at[KEYS_ARG - 1], &keys));
+	eval->arguments = resp_walk_from(args, KEYS_ARG);
+	eval->key_count = (uint32_t)keys;
+	eval->value_count = args->count - KEYS_ARG - eval->key_count;
+}
+
+/* --- EVAL ------------------------------------------------------------------------------------- */
+
+static enum resp_reply_code
+check_arguments(const struct resp_parse *p, int64_t *keys)
+{
+	uint32_t len = p->args.at[1].len;
+
+	if (is_by_digest(p->command) && (p->state->mode & RESP_MODE_NESTED ? len == 0 : len != RESP_DIGEST_LEN))
+		return RESP_REPLY_NO_SCRIPT;
+	if (!resp_number(p->args.at[KEYS_ARG - 1], keys))
+		return RESP_REPLY_NOT_INTEGER;
+	if (*keys > (int64_t)p->args.count - KEYS_ARG)
+		return RESP_REPLY_BAD_NUMKEYS;
+	return *keys < 0 ? RESP_REPLY_NEGATIVE_NUMKEYS : RESP_REPLY_COMPOSED;
+}
+
+static void
+send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
+{
+	struct resp_survey survey = { 0 };
+	enum resp_reply_code obstacle;
+
+	resp_survey_command(&survey, p);
+	obstacle = find_obstacle(p, &survey, source);
+	if (obstacle == RESP_REPLY_COMPOSED || source->script.known != 0)
+		remember(p->pass->facts, source);
+	if (obstacle == RESP_REPLY_COMPOSED)
+		delegate_script(p, &survey, source);
+	else if (source->script.known == 0)
+		resp_refuse(p, obstacle);
+	else if (ends_with_script(p->pass))
+		p->retry = true;
+	else
+		resp_run_known_script(p, source->script.known, keys);
+}
+
+void
+resp_parse_eval(struct resp_parse *p)
+{
+	int64_t keys = 0;
+	enum resp_reply_code refusal = check_arguments(p, &keys);
+	struct source source;
+
+	if (refusal != RESP_REPLY_COMPOSED)
+		resp_refuse(p, refusal);
+	else if (p->state->mode & RESP_MODE_NESTED)
+		parse_nested(p);
+	else if (resp_goes_on(p)) /* the cache may have lost it meanwhile */
+		resp_run_known_script(p, p->state->memory->script, (uint32_t)keys);
+	else if (find_source(p->pass->facts, p->command, &p->args, &source))
+		send_script(p, &source, (uint32_t)keys);
+	else
+		resp_refuse(p, RESP_REPLY_NO_SCRIPT);
+}
+
+static enum resp_reply_code
+describe_limit(uint64_t limit)
+{
+	static const uint8_t replies[] = { [STEP_LIMIT_WRITES] = RESP_REPLY_SCRIPT_WRITES,
+		[STEP_LIMIT_WORK] = RESP_REPLY_SCRIPT_WORK, [STEP_LIMIT_MEMORY] = RESP_REPLY_SCRIPT_MEMORY,
+		[STEP_LIMIT_DEPTH] = RESP_REPLY_SCRIPT_DEPTH, [STEP_LIMIT_REPLY] = RESP_REPLY_SCRIPT_REPLY };
+
+	return limit > 0 && limit < sizeof replies ? replies[limit] : RESP_REPLY_FAILED;
+}
+
+void
+resp_compose_script(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct response *response = run->responses;
+	bool has_compiled = response->status == OP_STATUS_OK && view_begins_with(response->value, view_text("$"));
+
+	if (response->status == OP_STATUS_OVER_LIMIT)
+		resp_reply(c, describe_limit(response->number));
+	/* Clients load scripts when they connect, so that works without a cluster. EVALSHA reports a syntax error then. */
+	else if (run->command->verb == RESP_SCRIPT_LOAD && (has_compiled || response->status != OP_STATUS_OK))
+		resp_compose_script_load(c, run);
+	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
+		resp_reply(c, RESP_REPLY_STALE);
+	else if (!resp_failed(c, response))
+		resp_put_value(&c->out, response);
+}
+
+/* --- SCRIPT ----------------------------------------------------------------------------------- */
+
+void
+resp_parse_script_load(struct resp_parse *p)
+{
+	const struct resp_survey survey = { 0 };
+	enum resp_reply_code obstacle;
+	struct source source;
+
+	if (p->state->mode & RESP_MODE_NESTED) {
+		parse_nested(p);
+		return;
+	}
+	describe_text(p->pass->facts, p->args.at[2], &source);
+	obstacle = find_obstacle(p, &survey, &source);
+	if (source.script.known != 0 && obstacle != RESP_REPLY_COMPOSED)
+		resp_parse_alone(p);
+	else if (obstacle != RESP_REPLY_COMPOSED)
+		resp_refuse(p, obstacle);
+	else
+		delegate_script(p, &survey, &source);
+}
+
+void
+resp_compose_script_load(struct resp_compose *c, const struct resp_run *run)
+{
+	char digest[RESP_DIGEST_LEN];
+	struct resp_args args;
+	struct source source;
+
+	resp_args_of(c, run, &args);
+	describe_text(c->reply->facts, args.at[2], &source);
+	remember(c->reply->facts, &source);
+	resp_digest_text(source.script.sha1, digest);
+	resp_bulk(&c->out, view_of(digest, sizeof digest));
+}
+
+void
+resp_compose_script_exists(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_args args;
+	struct resp_walk walk;
+	struct source source;
+	struct view digest;
+
+	resp_args_of(c, run, &args);
+	resp_array(&c->out, args.count - 2);
+	for (walk = resp_walk_from(&args, 2); resp_walk_next(&walk, &digest);)
+		resp_integer(&c->out, find_by_digest(c->reply->facts, digest, &source));
+}
+
+void
+resp_parse_script_flush(struct resp_parse *p)
+{
+	const struct resp_args *args = &p->args;
+	bool good = args->count == 2 ||
+	    (args->count == 3 && (resp_is(args->at[2], "sync") || resp_is(args->at[2], "async")));
+
+	if (good)
+		script_cache_clear(p->pass->facts->scripts);
+	resp_refuse(p, good ? RESP_REPLY_OK : RESP_REPLY_BAD_SCRIPT_FLUSH);
+}
+
+/* A script ends by itself at its limits, before its worker reads another command. */
+void
+resp_parse_script_kill(struct resp_parse *p)
+{
+	resp_refuse(p, RESP_REPLY_NOT_BUSY);
+}

@@ -1,0 +1,42 @@
+/*
+ * eval.h - EVAL, EVALSHA, their _RO forms and SCRIPT: sends scripts to the owner of their keys, which runs them.
+ *
+ * How: a script is a delegated command (delegate.h), and so is SCRIPT LOAD, which only compiles. The owner may not have
+ *   the script, so the argument that names it is *expanded* to its digest followed by its text. That of an unknown
+ *   script becomes "?", or empty if it is no digest. Consecutive scripts of a pipeline share a pass.
+ *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
+ *   resp.scripts off, for keys beyond the scope, and beyond the size of a message.
+ * Threads: the connection's worker; resp_eval_read() at the owner.
+ * Memory: the connection's piece `expanded`, until the pass is answered.
+ * Bounds: an expanded command has at most VALUE_LEN_MAX bytes.
+ */
+#ifndef PROTO_RESP_EVAL_H
+#define PROTO_RESP_EVAL_H
+
+#include "proto/resp/delegate.h"
+
+enum { RESP_DIGEST_LEN = 2 * RESP_SHA1_LEN };
+
+/* An expanded command. */
+struct resp_eval {
+	struct view digest, text;
+	struct resp_walk arguments; /* the keys, and then the values */
+	uint32_t key_count, value_count;
+	bool read_only, only_compiles;
+};
+
+/* The lower-case hexadecimal digits of a SHA-1, without a NUL. */
+void resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST_LEN]);
+
+/* Whether this node may delegate scripts now. */
+bool resp_runs_lua(const struct stream_facts *facts);
+/* Expands the scripts among consecutive commands into the connection's piece. False: no memory, or too long. */
+bool resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len);
+/* Whether the next command of the input may join the scripts at the end of the pass. */
+bool resp_script_follows(const struct resp_parse *p);
+void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
+
+/* Reads the value of a request that a nested connection has made for a script. *eval refers to *args. */
+void resp_eval_read(const struct request *request, struct resp_args *args, struct resp_eval *eval);
+
+#endif

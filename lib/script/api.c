@@ -1,0 +1,253 @@
+/* api.c - the table `redis`. Its errors are tables with a field `err`, in Redis 7.0's wording. */
+#include "script/vm.h"
+
+#include <math.h>
+#include <stdio.h>
+
+enum { WORK_PER_ARGUMENT = 32, WORK_PER_DOUBLE = 256, WORK_PER_HASHED_BYTE = 4 };
+enum { LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE, LOG_WARNING };
+enum { REPL_NONE, REPL_AOF, REPL_REPLICA, REPL_ALL };
+
+static int
+raise_error(lua_State *lua, const char *text)
+{
+	convert_push_error(lua, view_text(text));
+	return lua_error(lua);
+}
+
+/* --- commands --------------------------------------------------------------------------------- */
+
+/* All 17 digits, where tostring() gives 14. */
+static void
+put_number(lua_State *lua, struct writer *out, double number)
+{
+	uint8_t text[32];
+	struct writer digits = writer_of(text, sizeof text);
+
+	if (fabs(number) < 1e17 && number == floor(number) && (number != 0 || !signbit(number))) {
+		convert_put_head(&digits, ':', (int64_t)number);
+		convert_put_bulk(out, view_of(text + 1, (uint32_t)(digits.at - text) - 3));
+		return;
+	}
+	meter_charge(lua, WORK_PER_DOUBLE);
+	convert_put_bulk(out, view_of(text, (uint32_t)snprintf((char *)text, sizeof text, "%.17g", number)));
+}
+
+/* Writes the arguments as a command. Returns NULL or an error. */
+static const char *
+compose_command(lua_State *lua, struct view *text)
+{
+	struct script_vm *vm = vm_of(lua);
+	struct writer out = writer_of(vm->call_text, RESP_COMMAND_MAX);
+	int count = lua_gettop(lua);
+
+	if (count == 0)
+		return "ERR Please specify at least one argument for this redis lib call";
+	convert_put_head(&out, '*', count);
+	for (int i = 1; i <= count; i++) {
+		int type = lua_type(lua, i);
+
+		if (type == LUA_TNUMBER)
+			put_number(lua, &out, lua_tonumber(lua, i));
+		else if (type == LUA_TSTRING)
+			convert_put_bulk(&out, vm_string(lua, i));
+		else
+			return "ERR Lua redis lib command arguments must be strings or integers";
+	}
+	*text = view_of(vm->call_text, (uint32_t)(out.at - vm->call_text));
+	meter_charge(lua, count * WORK_PER_ARGUMENT + text->len / 8);
+	return out.failed ? "ERR command is too large: 2031616 bytes at most" : NULL;
+}
+
+/* Pushes the reply, and returns whether it is an error. */
+static bool
+execute_command(lua_State *lua)
+{
+	struct script_vm *vm = vm_of(lua);
+	struct script_call call = { .resp3 = vm->resp3, .read_only = vm->read_only,
+		.reply = writer_of(vm->call_reply, SCRIPT_CALL_REPLY_MAX) };
+	const char *error = compose_command(lua, &call.text);
+
+	lua_settop(lua, 0);
+	if (error) {
+		convert_push_error(lua, view_text(error));
+		return true;
+	}
+	if (!vm->run->execute(vm->run->context, &call))
+		meter_stop(lua, STEP_LIMIT_WRITES);
+	convert_from_reply(lua, view_of(vm->call_reply, (uint32_t)(call.reply.at - vm->call_reply)));
+	return vm->call_reply[0] == '-';
+}
+
+static int
+api_call(lua_State *lua)
+{
+	return execute_command(lua) ? lua_error(lua) : 1;
+}
+
+static int
+api_pcall(lua_State *lua)
+{
+	execute_command(lua);
+	return 1;
+}
+
+/* There is one user, who may do everything. */
+static int
+api_acl_check_cmd(lua_State *lua)
+{
+	struct view text, names[2] = { 0 };
+	const char *error = compose_command(lua, &text);
+	const struct resp_command *container;
+	uint32_t count = lua_gettop(lua) < 2 ? 1 : 2;
+
+	if (error)
+		return raise_error(lua, error);
+	for (uint32_t i = 0; i < count; i++)
+		names[i] = vm_string(lua, (int)i + 1);
+	if (!resp_command_find(names, count, &container))
+		return raise_error(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
+	lua_pushboolean(lua, true);
+	return 1;
+}
+
+static int
+api_setresp(lua_State *lua)
+{
+	double version = floor(lua_tonumber(lua, 1));
+
+	if (lua_gettop(lua) != 1)
+		return raise_error(lua, "ERR redis.setresp() requires one argument.");
+	if (version != 2 && version != 3)
+		return raise_error(lua, "ERR RESP version must be 2 or 3.");
+	vm_of(lua)->resp3 = version == 3;
+	return 0;
+}
+
+/* --- helpers ---------------------------------------------------------------------------------- */
+
+/* Otherwise it pushes an error, which the caller returns without raising it. */
+static bool
+has_one_string(lua_State *lua)
+{
+	if (lua_gettop(lua) == 1 && lua_type(lua, 1) == LUA_TSTRING)
+		return true;
+	convert_push_error(lua, view_text("ERR wrong number or type of arguments"));
+	return false;
+}
+
+static int
+api_error_reply(lua_State *lua)
+{
+	if (has_one_string(lua)) {
+		const char *text = lua_tostring(lua, 1);
+
+		convert_push_error(lua, view_text(text + (*text == '-')));
+	}
+	return 1;
+}
+
+static int
+api_status_reply(lua_State *lua)
+{
+	if (has_one_string(lua)) {
+		lua_createtable(lua, 0, 1);
+		lua_pushvalue(lua, 1);
+		lua_setfield(lua, -2, "ok");
+	}
+	return 1;
+}
+
+static int
+api_sha1hex(lua_State *lua)
+{
+	char digest[RESP_DIGEST_LEN];
+	uint8_t sha1[RESP_SHA1_LEN];
+	struct view text;
+
+	if (lua_gettop(lua) != 1)
+		return raise_error(lua, "ERR wrong number of arguments");
+	text = vm_string(lua, 1);
+	meter_charge(lua, (text.len + 64) * (int64_t)WORK_PER_HASHED_BYTE);
+	resp_sha1(text, sha1);
+	resp_digest_text(sha1, digest);
+	lua_pushlstring(lua, digest, sizeof digest);
+	return 1;
+}
+
+/* --- accepted without effect (doc/SCRIPTS.md) ------------------------------------------------- */
+
+static int
+api_log(lua_State *lua)
+{
+	double level = trunc(lua_tonumber(lua, 1));
+
+	if (lua_gettop(lua) < 2)
+		return raise_error(lua, "ERR redis.log() requires two arguments or more.");
+	if (!lua_isnumber(lua, 1))
+		return raise_error(lua, "ERR First argument must be a number (log level).");
+	return level >= LOG_DEBUG && level <= LOG_WARNING ? 0 : raise_error(lua, "ERR Invalid debug level.");
+}
+
+static int
+api_set_repl(lua_State *lua)
+{
+	double flags = trunc(lua_tonumber(lua, 1));
+
+	if (lua_gettop(lua) != 1)
+		return raise_error(lua, "ERR redis.set_repl() requires two arguments.");
+	if (flags >= REPL_NONE && flags <= REPL_ALL)
+		return 0;
+	return raise_error(lua, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+}
+
+static int
+api_replicate_commands(lua_State *lua)
+{
+	lua_pushboolean(lua, true);
+	return 1;
+}
+
+static int
+api_breakpoint(lua_State *lua)
+{
+	lua_pushboolean(lua, false);
+	return 1;
+}
+
+static int
+api_debug(lua_State *lua)
+{
+	(void)lua;
+	return 0;
+}
+
+int
+api_open(lua_State *lua)
+{
+	static const luaL_Reg functions[] = {
+		{ "acl_check_cmd", api_acl_check_cmd }, { "breakpoint", api_breakpoint }, { "call", api_call },
+		{ "debug", api_debug }, { "error_reply", api_error_reply }, { "log", api_log }, { "pcall", api_pcall },
+		{ "replicate_commands", api_replicate_commands }, { "set_repl", api_set_repl },
+		{ "setresp", api_setresp }, { "sha1hex", api_sha1hex }, { "status_reply", api_status_reply }, { 0 },
+	};
+	static const struct {
+		const char *name;
+		int value;
+	} constants[] = {
+		{ "LOG_DEBUG", LOG_DEBUG }, { "LOG_VERBOSE", LOG_VERBOSE }, { "LOG_NOTICE", LOG_NOTICE },
+		{ "LOG_WARNING", LOG_WARNING }, { "REPL_NONE", REPL_NONE }, { "REPL_AOF", REPL_AOF },
+		{ "REPL_REPLICA", REPL_REPLICA }, { "REPL_SLAVE", REPL_REPLICA }, { "REPL_ALL", REPL_ALL },
+		{ "REDIS_VERSION_NUM", RESP_REDIS_VERSION_NUMBER },
+	};
+
+	lua_newtable(lua);
+	luaL_register(lua, NULL, functions);
+	for (size_t i = 0; i < sizeof constants / sizeof *constants; i++) {
+		lua_pushinteger(lua, constants[i].value);
+		lua_setfield(lua, -2, constants[i].name);
+	}
+	lua_pushliteral(lua, RESP_REDIS_VERSION);
+	lua_setfield(lua, -2, "REDIS_VERSION");
+	return 1;
+}

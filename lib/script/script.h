@@ -1,0 +1,55 @@
+/*
+ * script.h - runs Redis clients' Lua 5.1 scripts in a sandbox, within limits of work, memory and depth.
+ *
+ * Purpose: the interpreter is Debian's, unchanged. This folder adds what makes it safe on a worker: an environment that
+ *   reaches no file and that no script can change (sandbox.c), and a meter (meter.c). The caller executes the commands
+ *   of redis.call(), and undoes them if the script exceeds a limit (serve/command/run_script.h).
+ * Threads: one worker. Memory: malloc. The interpreter keeps compiled scripts, and is replaced when it has grown.
+ * Invariants: 1. No Lua error passes through the caller's code. 2. A script cannot catch the end of its limits.
+ *   3. A script's result depends on no earlier script.
+ * Bounds: SCRIPT_MEMORY_MAX for a run, and a quarter of that between runs.
+ */
+#ifndef SCRIPT_SCRIPT_H
+#define SCRIPT_SCRIPT_H
+
+#include "base/bytes.h"
+#include "proto/resp/eval.h"
+
+enum {
+	SCRIPT_MEMORY_MAX = 16 << 20,
+	SCRIPT_CALL_REPLY_MAX = 4 << 20, /* the reply to one redis.call() */
+};
+
+/* A command of a script. */
+struct script_call {
+	struct view text; /* a RESP array */
+	bool resp3, read_only;
+	struct writer reply;
+};
+
+struct script_run {
+	struct resp_eval eval;
+	bool resp3;     /* of the client */
+	bool clustered;
+	bool timed;     /* CPU time counts as work too; without it a run is deterministic */
+	uint64_t seed;  /* of math.random() */
+	int64_t *work_left; /* in nanoseconds, as serve/command/attempt.h counts them */
+	struct writer *reply;
+	/* Executes a command and writes its reply. Returns false to end the script. */
+	bool (*execute)(void *context, struct script_call *call);
+	void *context;
+};
+
+struct script_vm;
+
+/* Returns NULL if memory is short. */
+struct script_vm *script_create(void);
+void script_destroy(struct script_vm *vm);
+
+/*
+ * Returns STEP_WITHIN_LIMITS once the reply is written, which may be the script's error. Otherwise the reply is void.
+ * The end of a script by `execute` counts as STEP_LIMIT_WRITES.
+ */
+enum step_limit script_run(struct script_vm *vm, const struct script_run *run);
+
+#endif
