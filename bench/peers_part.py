@@ -28,12 +28,15 @@ class Goal(NamedTuple):
 
 
 GOALS = {"get-1k": Goal(1, 1.5), "get-100k": Goal(0.9, 1.2), "get-1m": Goal(0.9, 1.2), "set-1m": Goal(0.9, 1.2),
+         "lock": Goal(1, 1.5), "lock-16": Goal(1, 1.5),
          "copies-64": Goal(1, 2), "copies-1k": Goal(0.8, 1.2), "copies-16k": Goal(0.8, 1.2), "resync": Goal(1, 3),
          "memory": Goal(1.15, 0.9, at_least=False), "hits": Goal(0, 2)}
 SINGLE_LOADS = {"get-1k": Load("GET/s of 1 kB, 16 deep", "GET", 1000, 16, 100000),
                 "get-100k": Load("GET/s of 100 kB", "GET", 100000, 1, 1500),
                 "get-1m": Load("GET/s of 1 MB", "GET", 1000000, 1, 160),
-                "set-1m": Load("SET/s of 1 MB", "SET", 1000000, 1, 160)}
+                "set-1m": Load("SET/s of 1 MB", "SET", 1000000, 1, 160),
+                "lock": Load("lock scripts/s", "EVALSHA", 16, 1, 40000),
+                "lock-16": Load("lock scripts/s, 16 deep", "EVALSHA", 16, 16, 200000)}
 REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 400000),
                     "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 100000),
                     "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 10000)}

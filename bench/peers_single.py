@@ -21,6 +21,11 @@ CACHE_MIB = 32
 REPLAY_BATCH = 200
 POLICIES = ("allkeys-lru", "allkeys-lfu")
 TEXT = ", memcached text"  # ends the label of a line
+# Takes a free lock, and releases its own. So every call reads and writes, in the same way for any number of clients.
+LOCK_SCRIPT = """
+if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end
+return redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])
+"""
 
 
 class Load(NamedTuple):
@@ -33,6 +38,11 @@ class Load(NamedTuple):
 
 def resp_rate(server: Server, load: Load, scale: float) -> float:
     count = int(load.requests * scale)
+    if load.op == "EVALSHA":
+        with server.resp() as client:
+            digest = client.call("SCRIPT", "LOAD", LOCK_SCRIPT).split()[1].decode()
+        return server.benchmark(count, load.depth, "-r", RATE_KEYS, "EVALSHA", digest, 1, "lock:__rand_int__",
+                                "t" * load.value_len, 30000)
     return server.benchmark(count, load.depth, "-t", load.op, "-d", load.value_len, "-r", RATE_KEYS)
 
 
@@ -57,8 +67,10 @@ def load_rates(servers: Sequence[Server], load: Load, scale: float, turns: int, 
         for server in servers:
             with server.client() as client:
                 client.store(RATE_KEYS, load.value_len)
-    for label, rate, products in ((load.label, resp_rate, [name for name in by_product if name != MEMCACHED]),
-                                  (load.label + TEXT, text_rate, [NODE, MEMCACHED])):
+    protocols = [(load.label, resp_rate, [name for name in by_product if name != MEMCACHED])]
+    if load.op != "EVALSHA":
+        protocols.append((load.label + TEXT, text_rate, [NODE, MEMCACHED]))
+    for label, rate, products in protocols:
         lines[label] = {product: [] for product in products}
         for turn in range(turns):
             for product in in_turn(products, turn):

@@ -15,6 +15,7 @@ from proto_http import Http
 from proto_memcached import Binary, Text
 from proto_native import Frames, Library
 from proto_resp import Resp
+from proto_script import Scripting
 from proto_tracking import Tracking
 from testbed import COPIES, MEMORY
 
@@ -239,6 +240,12 @@ class HashCounters(Counters):
     plain = Fields
 
 
+class ScriptCounters(Counters):
+    """Pipelines of scripts that count, beside plain increments."""
+
+    clients = ((Scripting,), (Scripting,), (Scripting, Resp))
+
+
 class Transfers(Counters):
     """Transactions of up to 600 commands that move amounts between accounts, and count themselves."""
 
@@ -342,4 +349,4 @@ class Flushed(Load):
 
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
 LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Pipelines, Large, Expiring, Counters, Tracked, LargeHash,
-                                 HashCounters, Transfers, ManyKeys, Listed, Renames)
+                                 HashCounters, ScriptCounters, Transfers, ManyKeys, Listed, Renames)

@@ -34,20 +34,35 @@ def check_feature_level(d: Drill, asked: str) -> None:
     d.tell(f"feature level after {asked}", lowest)
 
 
-def count_in_transaction(d: Drill, node: str, tag: str, count: int) -> bool:
-    commands = [f"DEL {tag}", "MULTI", *[f"INCR {tag}"] * count, "EXEC", f"DEL {tag}"]
-    expected = [f"*{count}", *(f":{n + 1}" for n in range(count)), ":1", "+OK"]
+def talk(d: Drill, node: str, commands: list[str]) -> list[str]:
+    """Returns the words of all replies, and last that of QUIT."""
     with d.lab.socket(kind=socket.SOCK_STREAM) as connection:
         connection.settimeout(30)
         connection.connect((d.lab.address(node), 6379))
         connection.sendall("\r\n".join([*commands, "QUIT", ""]).encode())
         with connection.makefile() as replies:
-            return bool(replies.read().split()[2 + count:] == expected)
+            return list(replies.read().split())
+
+
+def count_in_script(d: Drill, node: str, tag: str, runs_lua: bool) -> bool:
+    """A known script works throughout, and any other as soon as all nodes run Lua."""
+    known = f"""EVAL "return redis.call('incrby', KEYS[1], ARGV[1])" 1 {tag} 5"""
+    words = talk(d, node, [f"SET {tag} 1", known, f"""EVAL "return -redis.call('getdel', KEYS[1])" 1 {tag}""",
+                           f"DEL {tag}"])
+    return words[:3] == ["+OK", ":6", ":-6" if runs_lua else "-ERR"]
+
+
+def count_in_transaction(d: Drill, node: str, tag: str, count: int) -> bool:
+    commands = [f"DEL {tag}", "MULTI", *[f"INCR {tag}"] * count, "EXEC", f"DEL {tag}"]
+    expected = [f"*{count}", *(f":{n + 1}" for n in range(count)), ":1", "+OK"]
+    return talk(d, node, commands)[2 + count:] == expected
 
 
 def check_transactions(d: Drill) -> None:
     """Through every node to every leader, whatever their releases. A stall of the machine may fail an attempt."""
+    runs_lua = all(d.lab.status(node).get("node_feature_level", 0) >= 4 for node in d.nodes)
     for node, tag in itertools.product(d.nodes, range(20)):
+        wait_for(lambda: count_in_script(d, node, f"{{{tag}}}script", runs_lua), 5, f"EVAL at {node}")
         wait_for(lambda: count_in_transaction(d, node, f"{{{tag}}}", 100 if tag % 2 else 3), 5, f"EXEC at {node}")
 
 

@@ -164,12 +164,9 @@ def locks():
                     inside.pop()
         together(work, 8)
         assert seen == [1] * 40, seen
-    with checks("any other script is refused or run, and the connection stays"):
-        try:
-            r.eval("return 7", 0)
-        except ResponseError as error:
-            assert str(error), error
-        assert r.ping()
+    with checks("a script of its own"):
+        double = r.register_script("return 2 * redis.call('incrby', KEYS[1], ARGV[1])")
+        assert [double([k("doubled")], [3]) for _ in range(2)] == [6, 12]
     with checks("unknown sha"):
         raises(redis.exceptions.NoScriptError, r.evalsha, "f" * 40, 0)
 

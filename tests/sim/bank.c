@@ -17,6 +17,10 @@ enum {
 	DRAIN_STEPS = 500,
 };
 
+/* It replies as EXEC would to the commands in its argument. */
+#define RUN_EACH "local r = {} for command in ARGV[1]:gmatch('[^;]+') do local w = {} " \
+	"for word in command:gmatch('%S+') do w[#w + 1] = word end r[#r + 1] = redis.call(unpack(w)) end return r"
+
 enum task { TASK_IDLE, TASK_WATCH, TASK_AUDIT, TASK_TRANSFER, TASK_OVERSIZED };
 
 struct teller {
@@ -25,6 +29,7 @@ struct teller {
 	enum task task;
 	uint32_t bank, transfer, len;
 	bool watches;
+	bool in_script; /* its commands are being written as the argument of a script */
 	char text[TEXT_SIZE]; /* the commands, and then the replies */
 };
 
@@ -66,7 +71,7 @@ say(struct teller *teller, const char *format, ...)
 	CHECK(teller->len < TEXT_SIZE);
 	while ((line = strchr(line, '@')) != NULL)
 		*line = (char)('0' + teller->bank);
-	teller->text[teller->len++] = '\n';
+	teller->text[teller->len++] = teller->in_script ? ';' : '\n';
 }
 
 static void
@@ -89,9 +94,13 @@ compose_transfer(struct teller *teller)
 
 /* The first and the last number of every reply are the journal's length, and its strings are the accounts. */
 static void
-compose_transaction(struct teller *teller)
+compose_transaction(struct teller *teller, bool as_script)
 {
-	say(teller, "MULTI");
+	teller->in_script = as_script;
+	if (as_script)
+		say(teller, "%s \"%s\" 1 {@}journal \"", teller->task == TASK_AUDIT ? "EVAL_RO" : "EVAL", RUN_EACH);
+	else
+		say(teller, "MULTI");
 	if (teller->task != TASK_AUDIT)
 		compose_transfer(teller);
 	for (uint32_t account = 0; account < ACCOUNTS; account++) {
@@ -99,22 +108,27 @@ compose_transaction(struct teller *teller)
 		for (uint32_t i = teller->task == TASK_AUDIT ? draw(MANY_MOVES) : 0; i > 0; i--)
 			say(teller, "STRLEN {@}journal");
 	}
-	say(teller, "STRLEN {@}journal\nEXEC");
+	say(teller, "STRLEN {@}journal");
+	teller->in_script = false;
+	say(teller, as_script ? "\"" : "EXEC");
 }
 
 static void
 begin_task(struct sim *sim, struct teller *teller)
 {
 	static const enum task tasks[] = { TASK_WATCH, TASK_AUDIT, TASK_TRANSFER, TASK_TRANSFER };
+	bool as_script = sim->seed % 3 == 0 && !teller->watches && draw(4) != 0;
 
 	/* Without WATCH an oversized transaction would run in passes. */
 	teller->task = !teller->watches ? tasks[draw(4)] : draw(3) ? TASK_TRANSFER : TASK_OVERSIZED;
+	if (as_script && teller->task == TASK_TRANSFER && draw(8) == 0)
+		teller->task = TASK_OVERSIZED;
 	teller->bank = teller->watches ? teller->bank : draw(BANKS);
 	teller->len = 0;
 	if (teller->task == TASK_WATCH)
 		say(teller, "WATCH {@}%s", draw(2) ? "journal" : "quiet");
 	else
-		compose_transaction(teller);
+		compose_transaction(teller, as_script);
 	say(teller, "PING");
 	CHECK(pipe_write(stack_pipe(sim, &teller->socket), (uint8_t *)teller->text, teller->len) == teller->len);
 	teller->len = 0;
@@ -149,13 +163,13 @@ static void
 check_reply(struct sim *sim, const struct teller *teller)
 {
 	struct transfer transfer = { .fate = REFUSED };
-	const char *reply = teller->text;
+	const char *reply = teller->text, *limit = teller->watches ? "be atomic" : "reply limit";
 
 	while (reply[0] == '+')
 		reply = strchr(reply, '\n') + 1;
 	if (reply[0] == '*' && reply[1] != '-')
 		transfer = (struct transfer){ .fate = DONE, .told = check_elements(sim, reply) };
-	else if (reply[0] == '*' ? !teller->watches : teller->task != TASK_OVERSIZED || !strstr(reply, "be atomic"))
+	else if (reply[0] == '*' ? !teller->watches : teller->task != TASK_OVERSIZED || !strstr(reply, limit))
 		transfer.fate = judge_fate(view_text(reply));
 	if (transfer.fate == SENT)
 		sim_fail(sim, "unexpected reply to a transaction: %.80s", reply);

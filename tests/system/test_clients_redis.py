@@ -23,6 +23,8 @@ CLIENTS = {
     "perl-redis": ("perl_client.pl", ["redis"], ["/usr/share/doc/libredis-perl"]),
     "redigo": ("redigo.go", [], ["go", REDIGO]),
     "django-redis": ("django_cache.py", ["django-redis"], ["py:django", "py:django_redis"]),
+    "fastify-limiter": ("fastify_limiter.js", [], ["npm:fastify"]),
+    "laravel-limiters": ("laravel_limiters.php", [], ["php", "/usr/share/php/Illuminate/Redis"]),
     "first-words": ("connects.py", [], []),
     "aspnet-script": ("replay.py", ["aspnet-script.resp"], []),
     "aspnet": ("replay.py", ["aspnet.resp"], []),

@@ -135,6 +135,93 @@ a_reply_that_is_too_long_falls_back_through_another_node(void **state)
 	resp_expect(s, ":2\r\n", "INCR {%s}n", tag);
 }
 
+/* Each script returns its place in the order of all. */
+static void
+pipelined_scripts_take_turns_and_keep_their_order(void **state)
+{
+	enum { COUNT = 40 };
+	char expected[COUNT * 8];
+
+	(void)state;
+	for (uint32_t workers = 1; workers <= 2; workers++) {
+		struct rig_stream *s = start_alone(workers);
+		uint64_t run = 0;
+		size_t len = 0;
+
+		for (uint32_t i = 1; i <= COUNT; i++) {
+			resp_send(s, "EVAL for\ti=1,%u\tdo\tend\treturn\tredis.call('incr','n') 0", i % 4 ? 1 : 1000000);
+			len += (size_t)snprintf(expected + len, sizeof expected - len, ":%u\r\n", i);
+		}
+		for (uint32_t round = 0; round < 1000; round++, run = rig_counter(COUNTER_SCRIPTS_RUN)) {
+			poll_workers(1);
+			assert_in_range(rig_counter(COUNTER_SCRIPTS_RUN) - run, 0, 4); /* one heavy script */
+		}
+		assert_string_equal(rig_read(s), expected);
+		rig_streams_stop();
+	}
+}
+
+static void
+a_script_cannot_catch_a_lack_of_memory(void **state)
+{
+	static const char script[] = "EVAL \"local n = redis.call('incr', 'n') "
+	    "pcall(redis.pcall, 'setrange', 'a', 1e6, 'x') pcall(redis.pcall, 'setrange', 'b', 1e6, 'x') return n\" 0\n";
+	struct rig_stream *s = start_alone(2);
+
+	(void)state;
+	hold_memory(16);
+	rig_talk(s, script, "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
+	rig_write(s, script);
+	poll_workers(50);
+	hold_memory(HELD_MAX);
+	rig_talk(s, "EXISTS a b\n", ":1\r\n:2\r\n");
+	rig_streams_stop();
+}
+
+static void
+expect_part(struct rig_stream *s, const char *commands, const char *part)
+{
+	const char *reply;
+
+	rig_write(s, commands);
+	reply = resp_replies(s);
+	if (!strstr(reply, part))
+		fail_msg("%swas answered %s", commands, reply);
+}
+
+static void
+in_a_cluster_a_script_has_the_slot_of_its_keys(void **state)
+{
+	struct rig_stream *s = resp_connect(0);
+
+	(void)state;
+	expect_part(s, "EVAL \"return redis.call('incr', '{a}undeclared')\" 1 a\n", ":1\r\n");
+	expect_part(s, "EVAL \"return 1\" 2 a b\n", "-CROSSSLOT ");
+	expect_part(s, "EVAL \"return redis.pcall('mset', 'a', 1, 'b', 2)\" 1 a\n", "do not hash to the same slot");
+	expect_part(s, "EVAL \"return redis.call('get', '0')\" 0\n", "do not hash to the same slot");
+	expect_part(s, "EVAL \"#!lua flags=no-cluster\\nreturn 1\" 0\n", "'no-cluster' flag is set");
+	expect_part(s, "EVAL \"return 1\" 0\nDBSIZE\n", ":1\r\n:1\r\n");
+}
+
+static void
+beside_an_older_node_only_known_scripts_run(void **state)
+{
+	static const char known[] = "EVAL \"return redis.call('incrby', KEYS[1], ARGV[1])\" 1 n 1\n";
+	struct rig_stream *s = resp_connect(0);
+
+	(void)state;
+	fleet.rings[0][fleet.turns[0] % 2].snapshot.feature_level = FEATURE_SCRIPTS - 1;
+	expect_part(s, known, ":1\r\n");
+	rig_write(s, "WATCH n\nMULTI\n");
+	rig_write(s, known);
+	expect_part(s, "EXEC\n", "*1\r\n:2\r\n");
+	expect_part(s, "EVAL \"return 1\" 0\n", "until all nodes of the cluster are upgraded");
+	expect_part(s, "SCRIPT LOAD \"return 1\"\n", "until all nodes of the cluster are upgraded");
+	for (rig_node = 0; rig_node < fleet.node_count; rig_node++)
+		assert_int_equal(rig_counter(COUNTER_DELEGATED_RUN), 0);
+	rig_node = 0;
+}
+
 static void
 a_stored_reply_is_right_or_missing(void **state)
 {
@@ -166,6 +253,10 @@ main(void)
 		cmocka_unit_test(a_client_may_leave_while_its_transaction_waits),
 		cmocka_unit_test(heavy_transactions_take_turns_and_light_ones_pass),
 		RESP_FLEET_TEST(a_reply_that_is_too_long_falls_back_through_another_node),
+		cmocka_unit_test(pipelined_scripts_take_turns_and_keep_their_order),
+		cmocka_unit_test(a_script_cannot_catch_a_lack_of_memory),
+		RESP_FLEET_TEST(in_a_cluster_a_script_has_the_slot_of_its_keys),
+		RESP_FLEET_TEST(beside_an_older_node_only_known_scripts_run),
 		cmocka_unit_test(a_stored_reply_is_right_or_missing),
 	};
 

@@ -736,37 +736,6 @@ test_keys_of_a_slot(void **state)
 	expect("CLUSTER GETKEYSINSLOT 15891 0\r\nCLUSTER COUNTKEYSINSLOT 16384\r\n", "*0\r\n-ERR Invalid or out of range slot\r\n");
 }
 
-/* More scripts than are kept: the latest are known, and one that is forgotten is NOSCRIPT until its text comes again. */
-static void
-test_scripts_take_the_places_of_others(void **state)
-{
-	uint32_t known = 0, count = 4 * SCRIPT_CACHE_SETS * SCRIPT_CACHE_WAYS;
-	uint8_t sha1[RESP_SHA1_LEN];
-	char text[16];
-
-	(void)state;
-	for (uint32_t i = 0; i < count; i++) {
-		snprintf(text, sizeof text, "%u", i);
-		resp_sha1(view_text(text), sha1);
-		assert_int_equal(script_cache_find(&node->scripts, sha1), 0);
-		script_cache_put(&node->scripts, sha1, (uint8_t)(1 + i % 200));
-		assert_int_equal(script_cache_find(&node->scripts, sha1), 1 + i % 200);
-	}
-	for (uint32_t i = 0; i < count; i++) {
-		uint8_t found;
-
-		snprintf(text, sizeof text, "%u", i);
-		resp_sha1(view_text(text), sha1);
-		found = script_cache_find(&node->scripts, sha1);
-		assert_true(found == 0 || found == 1 + i % 200);
-		known += found != 0;
-	}
-	assert_in_range(known, SCRIPT_CACHE_SETS * SCRIPT_CACHE_WAYS * 9 / 10, SCRIPT_CACHE_SETS * SCRIPT_CACHE_WAYS);
-	expect("EVALSHA a9993e364706816aba3e25717850c26c9cd0d89d 1 l me\r\n", "-NOSCRIPT No matching script. Please use EVAL.\r\n");
-	expect("SCRIPT FLUSH\r\n", "+OK\r\n");
-	assert_int_equal(script_cache_find(&node->scripts, sha1), 0);
-}
-
 /* Dates are the wall clock's as it stands when they come; what is left of a lifetime is not touched when it is set. */
 static void
 test_dates_follow_the_wall_clock_and_lifetimes_do_not(void **state)
@@ -830,6 +799,7 @@ test_a_time_to_live_is_extended_as_far_as_an_item_can_tell(void **state)
 	char text[512], ttl[32];
 
 	(void)state;
+	node->facts.scripts_off = true; /* only the recognizer adds to an expiry */
 	snprintf(ttl, sizeof ttl, "$2\r\nme\r\n:%llu\r\n", (1ull << 48) - 1 - (unsigned long long)node->now.wall_ms);
 	for (uint32_t i = 0; i < 2; i++) {
 		expect("SET l me PX 1000\r\n", "+OK\r\n");
@@ -838,6 +808,7 @@ test_a_time_to_live_is_extended_as_far_as_an_item_can_tell(void **state)
 		expect(text, ":1\r\n");
 		expect("GET l\r\nPTTL l\r\n", ttl);
 	}
+	node->facts.scripts_off = false;
 }
 
 #define ONE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
@@ -857,7 +828,7 @@ main(void)
 		ONE(test_asking), ONE(test_cluster_slots), ONE(test_nodes_have_no_replicas), ONE(test_cluster_shards), ONE(test_every_reply_is_one_value), ONE(test_keys_of_a_slot),
 		ONE(test_answers_about_the_ring_are_composed_once), ONE(test_scan_finds_keys_behind_what_has_expired),
 		ONE(test_keys_that_do_not_fit_name_the_limit),
-		ONE(test_scripts_take_the_places_of_others), ONE(test_time), ONE(test_a_time_that_has_passed_is_past_for_every_worker),
+		ONE(test_time), ONE(test_a_time_that_has_passed_is_past_for_every_worker),
 		ONE(test_a_time_to_live_is_extended_as_far_as_an_item_can_tell),
 	};
 

@@ -1,0 +1,217 @@
+/* The sandbox of Lua scripts: limits, what a script can reach, and what it leaves behind (lib/script). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "tests/support/resp_eval.h"
+
+#define WORK "resp.work_limit"
+#define MEMORY "memory limit"
+#define DEPTH "depth limit"
+#define REPLY "reply limit"
+
+static struct resp_node *node;
+
+static int
+start_node(void **state)
+{
+	(void)state;
+	resp_end_start();
+	node = resp_node_create(NULL);
+	node->serve->config.resp_work_limit_ns = 20 * NS_PER_MS;
+	return 0;
+}
+
+static int
+stop_node(void **state)
+{
+	(void)state;
+	resp_node_destroy(node);
+	resp_end_stop();
+	return 0;
+}
+
+static void
+expect(const char *script, const char *part)
+{
+	char *reply = resp_eval(node, view_text(script));
+
+	if (!strstr(reply, part))
+		fail_msg("%.300s\nwas answered %.300s\nwithout %s", script, reply, part);
+	free(reply);
+}
+
+static const struct {
+	const char *script, *limit;
+} excesses[] = {
+	{ "while true do end", WORK },
+	{ "local function f() return f() end f()", WORK },
+	{ "while true do redis.call('incr', 'n') end", WORK },
+	{ "while true do redis.pcall('nosuch') end", WORK },
+	{ "while true do pcall(function() while true do end end) end", WORK },
+	{ "xpcall(function() while true do end end, function() while true do end end)", WORK },
+	{ "error(setmetatable({}, { __index = function() while true do end end }))", WORK },
+	{ "('a'):rep(40):find(('a*'):rep(40) .. 'b')", WORK },
+	{ "('a'):rep(1e5):match('.-.-.-b')", WORK },
+	{ "('('):rep(1e5):gsub('%b()', '')", WORK },
+	{ "for _ in ('a'):rep(1e5):gmatch('[' .. ('b'):rep(1e5) .. ']') do end", WORK },
+	{ "('a'):rep(1e5):gsub('()', ('%1'):rep(1e5))", WORK },
+	{ "table.insert({}, -2^31, 1)", WORK },
+	{ "local t = {} for i = 1, 1e5 do table.insert(t, 1, i) end", WORK },
+	{ "local t = {} for i = 1, 1e5 do t[i] = i end while true do table.remove(t, 1) t[#t + 1] = 1 end", WORK },
+	{ "local t = {} for i = 1, 1e5 do t[i] = i * 7919 % 1e5 end table.sort(t)", WORK },
+	{ "local t = {} for i = 1, 1e5 do t[i] = i end table.sort(t, rawequal)", WORK },
+	{ "local t = {} for i = 1, 1e5 do t[i] = 0.1 end return #table.concat(t)", WORK },
+	{ "local s = ('x'):rep(1e6) while true do redis.sha1hex(s) end", WORK },
+	{ "local t = { 1 } for i = 1, 60 do t = { t, t } end cjson.encode(t)", WORK },
+	{ "return #('x'):rep(2^31)", MEMORY },
+	{ "return #('xy'):rep(2^53)", MEMORY },
+	{ "local s = 'x' while true do s = s .. s end", MEMORY },
+	{ "local t = {} while true do pcall(function() t[#t + 1] = ('x'):rep(1e3):rep(1e3) .. #t end) end", NULL },
+	{ "local t = {} for i = 1, 1e9 do t[i] = {} end", NULL },
+	{ "local t, s = {}, ('x'):rep(1e5) for i = 1, 1e4 do t[i] = s end table.concat(t)", MEMORY },
+	{ "local t, s = {}, ('x'):rep(1e5) for i = 1, 1e4 do t[i] = s end cjson.encode(t)", MEMORY },
+	{ "pcall(cjson.decode, '[' .. ('{},'):rep(4e5) .. '1]')", NULL },
+	{ "local function f() return 1 + f() end f()", DEPTH },
+	{ "local function f() return 1 + f() end pcall(f)", DEPTH },
+	{ "local function f() pcall(f) end f()", DEPTH },
+	{ "local function f() ('x'):gsub('x', f) end f()", DEPTH },
+	{ "local t = setmetatable({}, { __index = function(t, k) return t[k + 1] + 1 end }) pcall(rawequal, t[1])", DEPTH },
+	{ "local function f() error('x') end xpcall(f, f)", DEPTH },
+	{ "local t = {} t[1] = t return t", DEPTH },
+	{ "return ('x'):rep(2^20)", REPLY },
+	{ "local t = { ('x'):rep(1e3) } for i = 1, 60 do t = { t, t } end return t", REPLY },
+	{ "error(('x'):rep(2^20))", REPLY },
+	{ "redis.call('setrange', 'v', 1e6, 'x') redis.pcall('mget', 'v', 'v', 'v', 'v', 'v')", REPLY },
+	{ "for i = 1, 9 do redis.pcall('setrange', i, 1e6, 'x') end", "write limit" },
+};
+
+/* NULL: which limit comes first does not matter. */
+static void
+a_script_beyond_a_limit_changes_nothing(void **state)
+{
+	char script[512];
+
+	(void)state;
+	expect("redis.call('set', 'old', 'kept') return 1", ":1");
+	for (size_t i = 0; i < sizeof excesses / sizeof *excesses; i++) {
+		snprintf(script, sizeof script, "redis.call('set', 'new', 1); redis.call('del', 'old'); %s",
+		    excesses[i].script);
+		expect(script, excesses[i].limit ? excesses[i].limit : "; nothing was changed");
+		expect("return { redis.call('dbsize'), redis.call('get', 'old') }", "*2\r\n:1\r\n$4\r\nkept\r\n");
+	}
+}
+
+/* The sanitizer's build also shows that the decoder's buffer does not leak. */
+static void
+without_a_limit_of_work_memory_still_ends_a_script(void **state)
+{
+	(void)state;
+	node->serve->config.resp_work_limit_ns = 2 * NS_PER_SEC;
+	expect("local t = {} for i = 1, 1e9 do t[i] = {} end", MEMORY);
+	expect("pcall(cjson.decode, '[' .. ('{},'):rep(4e5) .. '1]') return 1", MEMORY);
+	expect("for i = 1, 16385 do redis.call('set', i, 1) end", "write limit");
+}
+
+/* No estimate sees what these instructions cost. A slow machine only ends them sooner. */
+static void
+the_clock_ends_slow_instructions(void **state)
+{
+	static char chain[1000000] = "local a return a";
+
+	(void)state;
+	node->serve->config.times_scripts = true;
+	expect("local s = ('\\0'):rep(1e6) while true do local less = s < s end", WORK);
+	expect("local s = ('1'):rep(1e6) while true do local sum = s + 1 end", WORK);
+	expect("local t = {} for i = 1, 1e5 do t[i] = 1 end for i = 1, 1e5 do t[i] = nil end while 1 do next(t) end", WORK);
+	for (size_t at = strlen(chain); at + 7 < sizeof chain; at += 6)
+		strcpy(chain + at, " and a"); /* NOLINT(clang-analyzer-security.insecureAPI.strcpy) */
+	expect(chain, WORK);
+}
+
+static void
+garbage_does_not_count_as_memory(void **state)
+{
+	(void)state;
+	node->serve->config.resp_work_limit_ns = 2 * NS_PER_SEC;
+	expect("local kept, s = {}, ('x'):rep(1e6) for i = 1, 200 do kept[i % 7] = s .. i end return #kept", ":6\r\n");
+	for (uint32_t i = 0; i < 20000; i++) {
+		char script[64];
+
+		snprintf(script, sizeof script, "return 'number' .. %u", i);
+		expect(script, "number");
+	}
+}
+
+static void
+unusual_arguments_cost_nothing(void **state)
+{
+	(void)state;
+	expect("return #(''):rep(2^31 - 1)", ":0\r\n");
+	expect("return select('#', table.concat({ 'a' }, '', 1, 1), pcall(table.concat, {}, '', -2^31, 2^31 - 1))", ":3");
+	expect("return ('a'):rep(300):find(('a?'):rep(300))", "pattern too complex");
+	expect("return ('a'):rep(1e5):find(('a'):rep(5e4) .. 'b', 1, true)", "$-1");
+	expect("return redis.pcall('set', 'k', ('x'):rep(2^20 + 1))", "exceeds maximum allowed size");
+	expect("return redis.pcall('set', 'k', ('x'):rep(2^21))", "command is too large");
+	expect("error({})", "-ERR unknown error script: ");
+}
+
+static void
+a_script_reaches_only_the_listed_names(void **state)
+{
+	(void)state;
+	expect("local names = {} for name in pairs(_G) do names[#names + 1] = name end table.sort(names)"
+	    "return '<' .. table.concat(names, ' ') .. '>'",
+	    "<ARGV KEYS _G _VERSION assert bit cjson error getmetatable ipairs math next pairs pcall rawequal rawget "
+	    "rawset redis select setmetatable string table tonumber tostring type unpack xpcall>");
+	expect("return type(string.dump) .. type(('').dump) .. type(cjson.new) .. type(cjson.encode_max_depth)",
+	    "nilnilnilnil");
+	expect("return tostring({}) .. ' ' .. tostring(redis.call)", "table: 0x00000001 function: 0x00000002");
+	expect("\033Lua", "unexpected symbol");
+	expect("#!lua\n\033Lua", "unexpected symbol");
+}
+
+static void
+a_script_leaves_nothing_for_the_next(void **state)
+{
+	static const char vandal[] =
+	    "local seen = {} local function visit(t) if type(t) ~= 'table' or seen[t] then return end seen[t] = true "
+	    "  visit(getmetatable(t)) for k, v in pairs(t) do visit(v) visit(rawget(t, k)) end end "
+	    "visit(_G) visit(getmetatable('')) visit(select(2, pairs(_G))) "
+	    "for t in pairs(seen) do local k = next(t) or 1 "
+	    "  pcall(function() t.mark = 1 end) pcall(function() t[k] = nil end) pcall(rawset, t, 'mark', 1) "
+	    "  pcall(table.insert, t, 1) pcall(table.insert, t, 1, 1) pcall(table.remove, t) pcall(table.sort, t) "
+	    "  pcall(setmetatable, t, { __index = { mark = 1 } }) end "
+	    "redis.setresp(3) math.randomseed(1) return 'done' .. tostring({})";
+	char *before = resp_eval(node, view_text(RESP_EVAL_CENSUS)), *first, *second;
+
+	(void)state;
+	assert_non_null(strstr(before, "redis.sha1hex=function"));
+	expect(vandal, "done");
+	expect(RESP_EVAL_CENSUS, before);
+	free(before);
+	expect("math.randomseed(1) return 1", ":1");
+	first = resp_eval(node, view_text("return math.random(1e9)"));
+	expect("math.randomseed(1) return 1", ":1");
+	second = resp_eval(node, view_text("return math.random(1e9)"));
+	assert_string_not_equal(first, second);
+	free(first);
+	free(second);
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, start_node, stop_node)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_script_beyond_a_limit_changes_nothing), TEST(without_a_limit_of_work_memory_still_ends_a_script),
+		TEST(the_clock_ends_slow_instructions), TEST(garbage_does_not_count_as_memory),
+		TEST(unusual_arguments_cost_nothing), TEST(a_script_reaches_only_the_listed_names),
+		TEST(a_script_leaves_nothing_for_the_next),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
