@@ -3,6 +3,20 @@
 
 #include <math.h>
 
+enum { WORK_PER_CONVERTED_BYTE = 2 };
+
+/* Converting a string reads all of it, and thousands of arguments may be the same long string. */
+int
+arithmetic_convert_all(lua_State *lua)
+{
+	int64_t len = 0;
+
+	for (int i = lua_gettop(lua); i > 0; i--)
+		len += lua_type(lua, i) == LUA_TSTRING ? (int64_t)lua_objlen(lua, i) : 0;
+	meter_charge(lua, len * WORK_PER_CONVERTED_BYTE);
+	return sandbox_original(lua);
+}
+
 /* --- math.random ------------------------------------------------------------------------------ */
 
 /* The original shares libc's state with all threads. This is POSIX's lrand48(), so a seed gives Redis' numbers. */
@@ -48,7 +62,10 @@ math_randomseed(lua_State *lua)
 void
 arithmetic_guard_math(lua_State *lua)
 {
-	static const luaL_Reg replacements[] = { { "random", math_random }, { "randomseed", math_randomseed }, { 0 } };
+	static const luaL_Reg replacements[] = {
+		{ "max", arithmetic_convert_all }, { "min", arithmetic_convert_all }, { "random", math_random },
+		{ "randomseed", math_randomseed }, { 0 },
+	};
 
 	sandbox_replace(lua, replacements);
 }
@@ -73,7 +90,10 @@ bit_tohex(lua_State *lua)
 void
 arithmetic_guard_bit(lua_State *lua)
 {
-	static const luaL_Reg replacements[] = { { "tohex", bit_tohex }, { 0 } };
+	static const luaL_Reg replacements[] = {
+		{ "band", arithmetic_convert_all }, { "bor", arithmetic_convert_all },
+		{ "bxor", arithmetic_convert_all }, { "tohex", bit_tohex }, { 0 },
+	};
 
 	sandbox_replace(lua, replacements);
 }

@@ -3,7 +3,7 @@
 
 #include "script/pattern.h"
 
-enum { WORK_PER_STEP = 3, WORK_PER_MATCH = 32, WORK_PER_REPETITION = 4 };
+enum { WORK_PER_STEP = 5, WORK_PER_MATCH = 32, WORK_PER_REPETITION = 4 };
 
 static int
 string_rep(lua_State *lua)
@@ -260,6 +260,7 @@ void
 strings_guard(lua_State *lua)
 {
 	static const luaL_Reg replacements[] = {
+		{ "char", arithmetic_convert_all }, { "format", arithmetic_convert_all },
 		{ "find", string_find }, { "gfind", string_gmatch }, { "gmatch", string_gmatch },
 		{ "gsub", string_gsub }, { "match", string_match }, { "rep", string_rep }, { 0 },
 	};

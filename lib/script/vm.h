@@ -107,6 +107,8 @@ void json_guard(lua_State *lua);
 /* builtins.c: replaces the value at index 1 by its text, as tostring() gives it. */
 void builtins_to_text(lua_State *lua);
 /* arithmetic.c */
+/* Replaces a function that converts any number of arguments to numbers. */
+int arithmetic_convert_all(lua_State *lua);
 void arithmetic_seed(struct script_vm *vm, uint64_t seed);
 /* api.c: pushes the table `redis`. */
 int api_open(lua_State *lua);

@@ -11,6 +11,7 @@
 #define MEMORY "memory limit"
 #define DEPTH "depth limit"
 #define REPLY "reply limit"
+#define LONG_NUMBERS "local t, s = {}, ('0'):rep(1e6) for i = 1, 7000 do t[i] = s end "
 
 static struct resp_node *node;
 
@@ -66,6 +67,10 @@ static const struct {
 	{ "local t = {} for i = 1, 1e5 do t[i] = 0.1 end return #table.concat(t)", WORK },
 	{ "local s = ('x'):rep(1e6) while true do redis.sha1hex(s) end", WORK },
 	{ "local t = { 1 } for i = 1, 60 do t = { t, t } end cjson.encode(t)", WORK },
+	{ LONG_NUMBERS "math.max(unpack(t))", WORK },
+	{ LONG_NUMBERS "bit.bor(unpack(t))", WORK },
+	{ LONG_NUMBERS "string.char(unpack(t))", WORK },
+	{ LONG_NUMBERS "('%d'):rep(7000):format(unpack(t))", WORK },
 	{ "return #('x'):rep(2^31)", MEMORY },
 	{ "return #('xy'):rep(2^53)", MEMORY },
 	{ "local s = 'x' while true do s = s .. s end", MEMORY },
