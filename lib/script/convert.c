@@ -58,6 +58,7 @@ static void push_value(lua_State *lua, struct reader *in);
 static void
 push_aggregate(lua_State *lua, struct reader *in, uint8_t type, int count)
 {
+	meter_charge(lua, (int64_t)count * WORK_PER_VALUE);
 	luaL_checkstack(lua, 4, "nested replies");
 	lua_createtable(lua, type == '*' ? count : 0, type == '*' ? 0 : count);
 	for (int i = 1; i <= count; i++) {
@@ -88,7 +89,6 @@ push_value(lua_State *lua, struct reader *in)
 	CHECK(end);
 	line = reader_view(in, (uint32_t)(end - in->at));
 	reader_take(in, 2);
-	meter_charge(lua, WORK_PER_VALUE);
 	if (type == '+') {
 		push_view(lua, line);
 		wrap_in_table(lua, "ok");
@@ -119,6 +119,7 @@ convert_from_reply(lua_State *lua, struct view reply)
 {
 	struct reader in = reader_of(reply.data, reply.len);
 
+	meter_charge(lua, WORK_PER_VALUE);
 	push_value(lua, &in);
 	CHECK(!in.failed && reader_left(&in) == 0);
 }

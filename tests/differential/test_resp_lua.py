@@ -2,6 +2,7 @@
 
 Both nodes of a cluster are asked in turn, so every script is once sent through the node that does not lead its keys.
 """
+import contextlib
 import hashlib
 import random
 
@@ -118,6 +119,16 @@ def test_pipelines_keep_their_order(pair, seeded):
         assert pair.node.ask_all(commands) == pair.redis.ask_all(commands)
     commands = [("EVAL", large, 1, "n", 1000000)] * 20
     assert pair.node.ask_all(commands) == pair.redis.ask_all(commands)
+
+
+def test_watching_and_caching_clients_see_what_a_script_writes(pair):
+    for end, address in ((pair.redis, pair.redis_address), (pair.node, pair.node_address)):
+        end.ask_all([("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("WATCH", "{t}k")])
+        assert end.ask("EVAL_RO", "return redis.call('get', KEYS[1])", 1, "{t}k") == b"_\r\n"
+        with contextlib.closing(resp_ends.End(address)) as other:
+            other.ask("EVAL", "redis.call('set', KEYS[1] .. 'k', 1)", 1, "{t}")
+        assert end.reply() == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$4\r\n{t}k\r\n"
+        assert end.ask_all([("MULTI",), ("EVAL", "return 1", 0), ("EXEC",)])[-1] == b"_\r\n"
 
 
 def test_listings_see_the_writes_of_their_script(pair, seeded):

@@ -25,6 +25,15 @@ resp_command(enum resp_verb verb)
 	return verb == RESP_NONE ? NULL : &commands[verb];
 }
 
+/* As strcmp(), whose call costs more than the byte or two that mostly decide. */
+static int
+compare_names(const char *a, const char *b)
+{
+	for (; *a == *b && *a != 0; a++)
+		b++;
+	return (uint8_t)*a - (uint8_t)*b;
+}
+
 /* By its name in lower case. */
 static const struct resp_command *
 find(const char *name)
@@ -33,7 +42,7 @@ find(const char *name)
 
 	while (low < high) {
 		uint32_t middle = (low + high) / 2;
-		int order = strcmp(name, commands[middle].name);
+		int order = compare_names(name, commands[middle].name);
 
 		if (order == 0)
 			return &commands[middle];
@@ -48,10 +57,15 @@ find(const char *name)
 static bool
 lower(struct view text, char *name, uint32_t size)
 {
-	if (text.len >= size || memchr(text.data, 0, text.len) || memchr(text.data, '|', text.len))
+	if (text.len >= size)
 		return false;
-	for (uint32_t i = 0; i < text.len; i++)
-		name[i] = (char)tolower(text.data[i]);
+	for (uint32_t i = 0; i < text.len; i++) {
+		uint8_t c = text.data[i];
+
+		if (c == 0 || c == '|')
+			return false;
+		name[i] = (char)(c >= 'A' && c <= 'Z' ? c | 32 : c);
+	}
 	name[text.len] = 0;
 	return true;
 }

@@ -91,25 +91,18 @@ make_up_key(const struct stream_facts *facts)
 }
 
 struct request *
-resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view value, uint32_t watched_len)
+resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key, struct view commands)
 {
 	/* With several writers, a script without keys may touch none. */
 	bool writes = survey->writes && (survey->keys > 0 || p->pass->facts->one_writer);
 	struct request *request = resp_request(p, writes ? OP_COMMAND : OP_QUERY);
-	struct reader in = reader_of(value.data + value.len - watched_len, watched_len);
-	struct resp_text_keys keys;
-	uint64_t version;
 
 	request->local = RESP_REPLY_DELEGATED;
-	request->value = value;
-	request->offset = value.len - watched_len;
+	request->key = survey->keys > 0 ? key : make_up_key(p->pass->facts);
+	request->value = commands;
+	request->offset = commands.len;
 	request->length = survey->keys;
 	request->client_flags = p->state->shown & RESP_SHOWN_3 ? 3 : 2;
-	resp_text_keys_begin(&keys, resp_delegated_text(request));
-	if (survey->keys == 0)
-		request->key = make_up_key(p->pass->facts);
-	else
-		CHECK(resp_watched_next(&in, &request->key, &version) || resp_text_keys_next(&keys, &request->key));
 	p->stop = true;
 	return request;
 }
@@ -118,11 +111,17 @@ void
 resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched)
 {
 	const struct resp_piece *text = survey->has_scripts ? &p->state->memory->expanded : &p->state->memory->text;
+	struct view commands = view_of(text->bytes, text->len), key = view_of(NULL, 0);
+	struct reader in = reader_of(text->bytes + text->len, watched.len);
+	struct resp_text_keys keys;
+	uint64_t version;
 
 	CHECK(text->len + watched.len <= text->size);
 	if (watched.len > 0)
 		memcpy(text->bytes + text->len, watched.data, watched.len);
-	resp_delegate(p, survey, view_of(text->bytes, text->len + watched.len), watched.len);
+	resp_text_keys_begin(&keys, commands);
+	CHECK(survey->keys == 0 || resp_watched_next(&in, &key, &version) || resp_text_keys_next(&keys, &key));
+	resp_delegate(p, survey, key, commands)->value.len += watched.len;
 }
 
 bool

@@ -43,9 +43,9 @@ void resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 bool resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, uint32_t len);
 /* Whether the pass may get a delegated request. If not, the command at hand is left to the next pass. */
 bool resp_delegation_has_room(struct resp_parse *p);
-/* Makes the request, and ends the pass. The value's last `watched_len` bytes are watched keys. */
-struct request *resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view value,
-    uint32_t watched_len);
+/* Makes the request, and ends the pass. `key` is one of the commands' keys, if they have any. */
+struct request *resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key,
+    struct view commands);
 /* Delegates the connection's text, expanded if it has scripts. That piece must have room for `watched`. */
 void resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched);
 /* Delegates the command at hand, now or in the next pass. Returns false if that is not possible. */

@@ -1,9 +1,8 @@
 #include "proto/resp/eval.h"
 
-#include <ctype.h>
-
 #include "base/check.h"
 #include "proto/peer/feature.h"
+#include "proto/resp/keys.h"
 #include "proto/resp/script_cache.h"
 
 enum {
@@ -23,8 +22,21 @@ struct source {
 void
 resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST_LEN])
 {
-	for (uint32_t i = 0; i < RESP_DIGEST_LEN; i++)
-		digest[i] = "0123456789abcdef"[sha1[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
+	static const char digits[] = "0123456789abcdef";
+
+	for (uint32_t i = 0; i < RESP_SHA1_LEN; i++) {
+		digest[2 * i] = digits[sha1[i] >> 4];
+		digest[2 * i + 1] = digits[sha1[i] & 15];
+	}
+}
+
+/* Returns -1 for any other character. */
+static int
+hex_value(uint8_t c)
+{
+	uint8_t letter = (uint8_t)((c | 32) - 'a');
+
+	return c >= '0' && c <= '9' ? c - '0' : letter < 6 ? letter + 10 : -1;
 }
 
 static bool
@@ -34,12 +46,12 @@ find_by_digest(const struct stream_facts *facts, struct view digest, struct sour
 
 	if (digest.len != RESP_DIGEST_LEN)
 		return false;
-	for (uint32_t i = 0; i < digest.len; i++) {
-		int c = digest.data[i], digit = c <= '9' ? c - '0' : (c | 32) - 'a' + 10;
+	for (uint32_t i = 0; i < RESP_SHA1_LEN; i++) {
+		int high = hex_value(digest.data[2 * i]), low = hex_value(digest.data[2 * i + 1]);
 
-		if (!isxdigit(c))
+		if ((high | low) < 0)
 			return false;
-		sha1[i / 2] = (uint8_t)(i % 2 == 0 ? digit << 4 : sha1[i / 2] | digit);
+		sha1[i] = (uint8_t)(high << 4 | low);
 	}
 	source->text = NULL;
 	return script_cache_find(facts->scripts, &source->script);
@@ -223,20 +235,26 @@ ends_with_script(const struct stream_pass *pass)
 	return pass->count > 0 && pass->requests[pass->count - 1].local == RESP_REPLY_SCRIPT;
 }
 
-bool
-resp_script_follows(const struct resp_parse *p)
+static void
+skip_line(struct reader *in)
 {
-	const struct stream_pass *pass = p->pass;
-	struct view rest = view_of(pass->input.data + pass->consumed, pass->input.len - pass->consumed);
-	const struct resp_command *command, *container;
-	struct resp_hole hole;
-	struct resp_args args;
+	while (!in->failed && reader_u8(in) != '\r')
+		;
+	reader_u8(in);
+}
 
-	if (!ends_with_script(pass) || pass->count >= SCRIPTS_PER_PASS || !(p->command->flags & RESP_FLAG_NUMKEYS) ||
-	    resp_read(rest, true, NULL, &args, &hole) != RESP_WHOLE || args.count == 0)
+/* Only the name is looked at. If that begins with EVAL and is no script, it gets an error, which does no harm. */
+bool
+resp_script_follows(const struct stream_pass *pass, struct view text, uint32_t at)
+{
+	struct reader in = reader_of(text.data + at, text.len - at < 2 * HEAD_LEN_MAX ? text.len - at : 2 * HEAD_LEN_MAX);
+
+	if (!ends_with_script(pass) || pass->count >= SCRIPTS_PER_PASS ||
+	    pass->requests[pass->count - 1].verb == RESP_SCRIPT_LOAD || reader_u8(&in) != '*')
 		return false;
-	command = resp_command_find(args.at, args.held, &container);
-	return command && (command->flags & RESP_FLAG_NUMKEYS);
+	skip_line(&in);
+	skip_line(&in);
+	return reader_left(&in) >= 4 && resp_is(reader_view(&in, 4), "eval");
 }
 
 /* Whether the pass and the piece, which must not move under the pass's earlier scripts, have room for another one. */
@@ -254,12 +272,12 @@ has_room(struct resp_parse *p, uint64_t len)
 	return !p->retry;
 }
 
-/* The first script of a pass makes room for those that may be behind it in the input. */
+/* The first script of a pass makes room for those that may follow it. */
 static bool
 reserve(struct resp_parse *p, uint64_t len)
 {
 	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
-	bool is_followed = !p->replayed && p->at + p->args.text.len < p->pass->input.len;
+	bool is_followed = p->replayed || p->at + p->args.text.len < p->pass->input.len;
 
 	if (ends_with_script(p->pass))
 		return true;
@@ -273,7 +291,10 @@ static void
 delegate_script(struct resp_parse *p, const struct resp_survey *survey, const struct source *source)
 {
 	uint64_t len = expanded_len(&p->args, source);
+	struct resp_keys keys = resp_keys_of(p->command, &p->args);
+	struct view key = view_of(NULL, 0);
 	struct resp_piece *piece;
+	struct request *request;
 	uint32_t start;
 
 	if (!has_room(p, len))
@@ -285,7 +306,9 @@ delegate_script(struct resp_parse *p, const struct resp_survey *survey, const st
 	piece = &p->state->memory->expanded;
 	start = piece->len;
 	expand(piece, p->pass->facts, p->command, &p->args, source);
-	resp_delegate(p, survey, view_of(piece->bytes + start, piece->len - start), 0)->local = RESP_REPLY_SCRIPT;
+	CHECK(survey->keys == 0 || resp_keys_next(&keys, &key));
+	request = resp_delegate(p, survey, key, view_of(piece->bytes + start, piece->len - start));
+	request->local = RESP_REPLY_SCRIPT;
 	p->pass->settle = p->pass->more = true; /* the next pass gives the piece back */
 }
 
@@ -349,6 +372,9 @@ send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
 
 	resp_survey_command(&survey, p);
 	obstacle = find_obstacle(p, &survey, source);
+	/* A transaction with a command like INFO is one step only if no script ends its pass. */
+	if (source->script.known != 0 && p->replayed && p->state->memory->survey.must_stay)
+		obstacle = RESP_REPLY_NOT_ATOMIC;
 	if (obstacle == RESP_REPLY_COMPOSED || source->script.known != 0)
 		remember(p->pass->facts, source);
 	if (obstacle == RESP_REPLY_COMPOSED)

@@ -5,7 +5,7 @@
  *   the script, so the argument that names it is *expanded* to its digest followed by its text. That of an unknown
  *   script becomes "?", or empty if it is no digest. Consecutive scripts of a pipeline share a pass.
  *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
- *   resp.scripts off, for keys beyond the scope, and beyond the size of a message.
+ *   resp.scripts off, for keys beyond the scope, beyond the size of a message, and in a transaction that must stay.
  * Threads: the connection's worker; resp_eval_read() at the owner.
  * Memory: the connection's piece `expanded`, until the pass is answered.
  * Bounds: an expanded command has at most VALUE_LEN_MAX bytes.
@@ -32,8 +32,8 @@ void resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST
 bool resp_runs_lua(const struct stream_facts *facts);
 /* Expands the scripts among consecutive commands into the connection's piece. False: no memory, or too long. */
 bool resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len);
-/* Whether the next command of the input may join the scripts at the end of the pass. */
-bool resp_script_follows(const struct resp_parse *p);
+/* Whether the command at offset `at` of the text may join the scripts at the end of the pass. */
+bool resp_script_follows(const struct stream_pass *pass, struct view text, uint32_t at);
 void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
 
 /* Reads the value of a request that a nested connection has made for a script. *eval refers to *args. */

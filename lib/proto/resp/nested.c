@@ -41,44 +41,57 @@ is_listing(enum resp_verb verb)
 
 /* All keys are checked first, so that no command is executed in part. */
 static enum resp_reply_code
-find_refusal(const struct resp_nested *nested, const struct resp_args *args, const struct resp_call_rules *rules)
+find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 {
-	const struct resp_command *container, *command = resp_command_find(args->at, args->held, &container);
+	const struct resp_command *container, *command = resp_command_find(p->args.at, p->args.held, &container);
 	struct resp_keys keys;
 	struct view key;
 
+	p->command = command;
 	if (!command)
 		return RESP_REPLY_CALL_UNKNOWN;
-	if (!resp_command_arity(command, args->count))
+	if (!resp_command_arity(command, p->args.count))
 		return RESP_REPLY_CALL_ARITY;
 	if (is_listing(command->verb))
 		return rules->all_keys ? RESP_REPLY_COMPOSED : RESP_REPLY_CALL_LISTING;
-	if (!resp_may_delegate(command, &nested->facts) || (command->flags & RESP_FLAG_NUMKEYS) ||
+	if (!resp_may_delegate(command, p->pass->facts) || (command->flags & RESP_FLAG_NUMKEYS) ||
 	    command->verb == RESP_UNWATCH)
 		return RESP_REPLY_CALL_FORBIDDEN;
 	if (rules->read_only && (command->flags & RESP_FLAG_WRITE))
 		return RESP_REPLY_SCRIPT_READONLY;
 	if (rules->all_keys)
 		return RESP_REPLY_COMPOSED;
-	for (keys = resp_keys_of(command, args); resp_keys_next(&keys, &key);)
+	for (keys = resp_keys_of(command, &p->args); resp_keys_next(&keys, &key);)
 		if (slot_of_key(key) != rules->slot)
 			return RESP_REPLY_CALL_CROSS_SLOT;
 	return RESP_REPLY_COMPOSED;
 }
 
-enum resp_reply_code
+void
 resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules)
 {
 	struct resp_state *state = resp_state(&nested->state);
-	struct resp_hole hole;
-	struct resp_args args;
-	enum resp_found found = resp_read(text, true, NULL, &args, &hole);
 
-	CHECK(found == RESP_WHOLE || found == RESP_REFUSED);
 	state->memory->text = (struct resp_piece){ .bytes = (uint8_t *)(uintptr_t)text.data, .len = text.len };
 	state->memory->text_at = 0;
 	state->shown = rules->resp3 ? RESP_SHOWN_3 : 0;
-	return found == RESP_WHOLE ? find_refusal(nested, &args, rules) : hole.error;
+	nested->rules = *rules;
+}
+
+void
+resp_nested_parse_call(struct resp_parse *p, enum resp_found found, const struct resp_hole *hole)
+{
+	const struct resp_nested *nested = (const void *)((char *)p->pass->state - offsetof(struct resp_nested, state));
+	enum resp_reply_code refusal = found == RESP_WHOLE ? find_refusal(p, &nested->rules) : hole->error;
+
+	CHECK(found == RESP_WHOLE || found == RESP_REFUSED);
+	if (refusal == RESP_REPLY_COMPOSED) {
+		p->command->parse(p);
+		return;
+	}
+	p->command = NULL;
+	p->args.text.len = p->state->memory->text.len;
+	resp_refuse(p, refusal);
 }
 
 bool

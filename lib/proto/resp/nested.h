@@ -11,17 +11,6 @@
 
 #include "proto/resp/resp.h"
 
-struct resp_nested {
-	struct stream_facts facts;
-	struct stream_state state;
-	struct blocks *blocks;
-	const struct now *now;
-	struct outq out; /* the replies */
-	struct request requests[FRAME_OPS_MAX];
-	struct response responses[FRAME_OPS_MAX];
-	uint32_t count;
-};
-
 /* What a script may do. */
 struct resp_call_rules {
 	bool resp3, read_only;
@@ -29,12 +18,26 @@ struct resp_call_rules {
 	uint16_t slot; /* or else use those of this slot; SLOT_COUNT: none */
 };
 
+struct resp_nested {
+	struct stream_facts facts;
+	struct stream_state state;
+	struct blocks *blocks;
+	const struct now *now;
+	struct resp_call_rules rules; /* on a script's connection */
+	struct outq out; /* the replies */
+	struct request requests[FRAME_OPS_MAX];
+	struct response responses[FRAME_OPS_MAX];
+	uint32_t count;
+};
+
 void resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, struct blocks *blocks);
 void resp_nested_open(struct resp_nested *nested, const struct now *now, const struct request *delegated);
 /* Opens it without commands. resp_nested_call() gives it one at a time. */
 void resp_nested_open_script(struct resp_nested *nested, const struct now *now);
-/* Makes a script's command the text. Returns RESP_REPLY_COMPOSED, or else why it is refused. */
-enum resp_reply_code resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules);
+/* Makes a script's command the text. If the rules forbid it, its reply is an error. */
+void resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules);
+/* For resp_parse_text(), which has read that command. */
+void resp_nested_parse_call(struct resp_parse *p, enum resp_found found, const struct resp_hole *hole);
 /* Sets `requests` and `count`. Returns false if the text is malformed, or has a command that may not be delegated. */
 bool resp_nested_parse(struct resp_nested *nested);
 /* Whether a pass can be composed up to this request, without it. */

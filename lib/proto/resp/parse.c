@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "proto/level.h"
 #include "proto/resp/eval.h"
+#include "proto/resp/nested.h"
 #include "ring/slot.h"
 
 /* --- memory ------------------------------------------------------------------------- */
@@ -436,20 +437,13 @@ run_command(struct resp_parse *p)
 
 /* --- the connection's text ---------------------------------------------------------- */
 
-/* resp_nested_call() has checked a script's command. */
-static bool
-may_run_nested(const struct resp_parse *p)
-{
-	return (p->state->mode & RESP_MODE_SCRIPT) || p->command->verb == RESP_SCRIPT_LOAD ||
-	    resp_may_delegate(p->command, p->pass->facts);
-}
-
 /* The text may come from another node, so it is checked here. */
 static void
 run_nested(struct resp_parse *p, enum resp_found found)
 {
 	if (found != RESP_WHOLE || p->args.is_inline || p->args.count == 0 ||
-	    resp_objection(p) != RESP_REPLY_COMPOSED || !may_run_nested(p))
+	    resp_objection(p) != RESP_REPLY_COMPOSED ||
+	    (!resp_may_delegate(p->command, p->pass->facts) && p->command->verb != RESP_SCRIPT_LOAD))
 		p->pass->close = p->retry = true;
 	else
 		p->command->parse(p);
@@ -470,6 +464,8 @@ replay_command(struct resp_parse *p)
 		p->command = resp_command(memory->going);
 		p->stay = true;
 		p->command->parse(p);
+	} else if (p->state->mode & RESP_MODE_SCRIPT) {
+		resp_nested_parse_call(p, found, &hole);
 	} else if (p->state->mode & RESP_MODE_NESTED) {
 		run_nested(p, found);
 	} else if (p->args.is_inline) {
@@ -493,7 +489,10 @@ resp_parse_text(struct resp_parse *p)
 		memory->text_at = 0;
 	}
 	p->replayed = true;
-	while (memory->text_at < memory->text.len && (!p->stop || p->pass->count == 0) && p->pass->count < FRAME_OPS_MAX) {
+	while (memory->text_at < memory->text.len && p->pass->count < FRAME_OPS_MAX) {
+		if (p->stop && p->pass->count > 0 &&
+		    !resp_script_follows(p->pass, view_of(memory->text.bytes, memory->text.len), memory->text_at))
+			break;
 		p->text_at = RESP_IN_TEXT | memory->text_at;
 		p->retry = p->stay = false;
 		if (memory->long_left > 0)
@@ -773,7 +772,8 @@ parse_input(struct resp_parse *p)
 		}
 		if (pass->consumed == pass->input.len)
 			break;
-		if (pass->count == FRAME_OPS_MAX || (p->stop && !resp_script_follows(p))) {
+		if (pass->count == FRAME_OPS_MAX ||
+		    (p->stop && !resp_script_follows(pass, pass->input, pass->consumed))) {
 			pass->more = !pass->close;
 			break;
 		}

@@ -17,15 +17,9 @@ execute_call(void *context, struct script_call *call)
 	const struct resp_call_rules rules = { .resp3 = call->resp3, .read_only = call->read_only,
 		.all_keys = serve_has_one_writer(attempt->serve),
 		.slot = delegated->length > 0 ? delegated->slot : SLOT_COUNT };
-	enum resp_reply_code refusal = resp_nested_call(&attempt->calls, call->text, &rules);
 
-	if (refusal == RESP_REPLY_COMPOSED) {
-		host->status = attempt_execute(attempt, &attempt->calls, &call->reply);
-	} else {
-		writer_text(&call->reply, resp_reply_text(refusal));
-		writer_text(&call->reply, "\r\n");
-		attempt->work_left -= WORK_PER_REQUEST;
-	}
+	resp_nested_call(&attempt->calls, call->text, &rules);
+	host->status = attempt_execute(attempt, &attempt->calls, &call->reply);
 	return host->status == OP_STATUS_OK;
 }
 
