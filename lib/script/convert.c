@@ -44,7 +44,7 @@ trim_line_ends(struct view text)
 void
 convert_push_error(lua_State *lua, struct view text)
 {
-	const uint8_t *blank = memchr(text.data, ' ', text.len);
+	const uint8_t *blank = text.data ? memchr(text.data, ' ', text.len) : NULL;
 	uint32_t code_len = blank ? (uint32_t)(blank - text.data) + 1 : 0;
 
 	push_view(lua, blank ? view_of(text.data, code_len) : view_text("ERR "));
@@ -82,7 +82,7 @@ static void
 push_value(lua_State *lua, struct reader *in)
 {
 	uint8_t type = reader_u8(in);
-	const uint8_t *end = memchr(in->at, '\r', reader_left(in));
+	const uint8_t *end = in->at ? memchr(in->at, '\r', reader_left(in)) : NULL;
 	struct view line;
 	int64_t number;
 

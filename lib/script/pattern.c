@@ -42,16 +42,23 @@ fail_with(struct matcher *m, const char *error)
 static bool
 class_has(uint8_t name, uint8_t c)
 {
-	static const char names[] = "acdlpsuwxz";
-	static int (*const tests[])(int) = { isalpha, iscntrl, isdigit, islower, ispunct, isspace, isupper, isalnum,
-		isxdigit, NULL };
-	const char *found = isalpha(name) ? strchr(names, tolower(name)) : NULL;
+	uint8_t letter = name | 32;
 	bool has;
 
-	if (!found)
-		return name == c;
-	has = *found == 'z' ? c == 0 : tests[found - names](c) != 0;
-	return has == (name == (uint8_t)*found);
+	switch (isalpha(name) ? letter : 0) {
+	case 'a': has = isalpha(c); break;
+	case 'c': has = iscntrl(c); break;
+	case 'd': has = isdigit(c); break;
+	case 'l': has = islower(c); break;
+	case 'p': has = ispunct(c); break;
+	case 's': has = isspace(c); break;
+	case 'u': has = isupper(c); break;
+	case 'w': has = isalnum(c); break;
+	case 'x': has = isxdigit(c); break;
+	case 'z': has = c == 0; break;
+	default: return name == c;
+	}
+	return has == (name == letter); /* a capital letter names the complement */
 }
 
 static bool
@@ -233,7 +240,8 @@ match_frontier(struct matcher *m)
 	if (!take_single(m, &set))
 		return false;
 	m->search->steps_left -= 2 * (set.end - set.start);
-	return !set_has(set, at > 0 ? subject.data[at - 1] : 0) && set_has(set, at < subject.len ? subject.data[at] : 0);
+	return !set_has(set, at > 0 ? subject.data[at - 1] : 0) &&
+	    set_has(set, at < subject.len ? subject.data[at] : 0);
 }
 
 static bool

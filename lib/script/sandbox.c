@@ -29,7 +29,8 @@ static const struct library libraries[] = {
 	{ "math", luaopen_math, arithmetic_guard_math,
 	    "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp huge ldexp log log10 max min mod modf pi "
 	    "pow rad random randomseed sin sinh sqrt tan tanh " },
-	{ "bit", luaopen_bit, arithmetic_guard_bit, "arshift band bnot bor bswap bxor lshift rol ror rshift tobit tohex " },
+	{ "bit", luaopen_bit, arithmetic_guard_bit,
+	    "arshift band bnot bor bswap bxor lshift rol ror rshift tobit tohex " },
 	{ "cjson", luaopen_cjson, json_guard, "_NAME _VERSION decode encode null " },
 };
 

@@ -7,7 +7,7 @@ take_until(struct view *rest, const char *separators)
 	struct view part = view_of(rest->data, 0);
 	uint32_t taken;
 
-	while (part.len < rest->len && !memchr(separators, rest->data[part.len], strlen(separators)))
+	while (part.len < rest->len && (rest->data[part.len] == 0 || !strchr(separators, rest->data[part.len])))
 		part.len++;
 	taken = part.len + (part.len < rest->len);
 	*rest = view_of(rest->data + taken, rest->len - taken);

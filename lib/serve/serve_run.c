@@ -483,7 +483,7 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 		pause_mail(run, mail, place);
 	} else {
 		respond(response, OP_STATUS_BUSY);
-		frame->rereads = true; /* stream_keep() leaves it unanswered like a deferred read, and so all behind it */
+		frame->rereads = true; /* stream_keep() leaves it and all behind it unanswered, like deferred reads */
 		request->flags |= REQUEST_FOREIGN;
 	}
 }

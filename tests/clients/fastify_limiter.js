@@ -1,4 +1,4 @@
-// Fastify's rate limiter: fastify_limiter.js HOST PORT [PORT...]. There is one web server for each port, or two for one.
+// Fastify's rate limiter: fastify_limiter.js HOST PORT [PORT...]. Each port gets a web server, and a single one two.
 'use strict';
 const { load, version, host, port, options, run, sleep, assert } = require('./checks');
 const Redis = load('ioredis');

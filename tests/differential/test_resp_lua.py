@@ -72,9 +72,10 @@ def test_the_script_cache(pair):
     script = "return ARGV[1] .. redis.call('incr', KEYS[1])"
     sha = digest(script)
     commands = [
-        ("EVALSHA", sha, 1, "n", "a"), ("SCRIPT", "EXISTS", sha), ("SCRIPT", "LOAD", script), ("EVALSHA", sha, 1, "n", "b"),
-        ("EVALSHA", sha.upper(), 1, "n", "c"), ("EVALSHA_RO", sha, 1, "n", "d"), ("EVALSHA", sha, 2, "n"),
-        ("SCRIPT", "FLUSH"), ("EVALSHA", sha, 1, "n", "e"), ("EVAL", script, 1, "n", "f"), ("EVALSHA", sha, 1, "n", "g"),
+        ("EVALSHA", sha, 1, "n", "a"), ("SCRIPT", "EXISTS", sha), ("SCRIPT", "LOAD", script),
+        ("EVALSHA", sha, 1, "n", "b"), ("EVALSHA", sha.upper(), 1, "n", "c"), ("EVALSHA_RO", sha, 1, "n", "d"),
+        ("EVALSHA", sha, 2, "n"), ("SCRIPT", "FLUSH"), ("EVALSHA", sha, 1, "n", "e"), ("EVAL", script, 1, "n", "f"),
+        ("EVALSHA", sha, 1, "n", "g"),
         ("SCRIPT", "LOAD", "return +"), ("SCRIPT", "LOAD", "#!perl\n"), ("SCRIPT", "EXISTS", digest("return +"), sha),
         ("SCRIPT", "LOAD", ""), ("EVALSHA", digest(""), 0), ("EVALSHA", sha + script, 1, "n", "h"), ("SCRIPT", "KILL"),
         ("EVAL", sha + "return 1", 0), ("EVAL", "return #ARGV", 0, *range(300)), ("EVAL", "return 1", "0"),
@@ -88,13 +89,15 @@ def test_scripts_in_transactions(pair):
     script = "return redis.call('incrby', KEYS[1], ARGV[1])"
     sha = digest(script)
     for commands in (
-        [("EVALSHA", sha, 1, "{t}a", 1), ("EVAL", script, 1, "{t}a", 2), ("GET", "{t}a"), ("EVALSHA", sha, 1, "{t}b", 3)],
+        [("EVALSHA", sha, 1, "{t}a", 1), ("EVAL", script, 1, "{t}a", 2), ("GET", "{t}a"),
+         ("EVALSHA", sha, 1, "{t}b", 3)],
         [("SET", "{t}a", "word"), ("EVALSHA", sha, 1, "{t}a", 1), ("EVAL", "return +", 0), ("EVAL", "", 9), ("PING",)],
         [("EVAL", "return 1", 0), ("EVAL_RO", "return redis.call('del', KEYS[1])", 1, "{t}a"), ("DEL", "{t}a")],
         [("EVALSHA", sha, 1, f"{{t}}{i % 7}", i) for i in range(300)],
         # These cannot be one step in a cluster.
         [("EVALSHA", sha, 1, f"key{i % 7}", i) for i in range(100)],
-        [("SCRIPT", "FLUSH"), ("SCRIPT", "LOAD", script), ("EVALSHA", sha, 1, "n", 1), ("DBSIZE",), ("EVAL", "return 2", 0)],
+        [("SCRIPT", "FLUSH"), ("SCRIPT", "LOAD", script), ("EVALSHA", sha, 1, "n", 1), ("DBSIZE",),
+         ("EVAL", "return 2", 0)],
     ):
         for watches in (False, True):
             if watches:
@@ -145,9 +148,9 @@ def test_listings_see_the_writes_of_their_script(pair, seeded):
         local keys, any = redis.call('keys', 'k1*'), redis.call('randomkey')
         table.sort(keys) table.sort(scanned)
         return {redis.call('dbsize'), keys, scanned, any and redis.call('exists', any)}"""
+    kinds = ("redis.call('set', 'k%d', 1)", "redis.call('del', 'k%d')", "redis.pcall('hset', 'k%d', 1, 1)")
     for count in (1, 1, 3, 3, 3, 40, 40, 3000, 3000, 3000):
-        writes = [seeded.choice(("redis.call('set', 'k%d', 1)", "redis.call('del', 'k%d')", "redis.pcall('hset', 'k%d', 1, 1)"))
-                  % seeded.randrange(count) for _ in range(count)]
+        writes = [seeded.choice(kinds) % seeded.randrange(count) for _ in range(count)]
         same(pair, "EVAL", " ".join(writes) + listing, 0, seeded.choice((1, 10, 1000)))
         if seeded.random() < 0.2:
             same(pair, "FLUSHALL")
@@ -175,8 +178,8 @@ def test_random_commands_in_scripts(pair, seeded, proto):
 class Programs:
     """Random programs of the variables a, b and c. Many of them fail, and then the errors are compared."""
 
-    ITEMS = [*"ab1 .-]^$()", "%a", "%d", "%S", "%w", "%.", "%z", "[ab]", "[^a]", "[a-c%d]", "[]]", "%b()", "%f[%w]", "%1",
-             "()", "(.)", "(a*)", "%", "["]
+    ITEMS = [*"ab1 .-]^$()", "%a", "%d", "%S", "%w", "%.", "%z", "[ab]", "[^a]", "[a-c%d]", "[]]", "%b()", "%f[%w]",
+             "%1", "()", "(.)", "(a*)", "%", "["]
     FUNCTIONS = {
         "tonumber": 1, "type": 1, "math.floor": 1, "math.max": 2, "bit.bxor": 2, "bit.tohex": 2, "string.sub": 3,
         "string.upper": 1, "string.byte": 2, "string.find": 3, "table.concat": 2, "table.remove": 2,
@@ -208,7 +211,7 @@ class Programs:
             lambda: call(self.pick(list(self.FUNCTIONS))),
             lambda: f"{{pcall(function() return {some(2)} end)}}",
             lambda: f"{{pcall(cjson.encode, {some(1)})}}",
-            lambda: f"{{pcall(string.{self.pick(('find', 'match'))}, {self.text()}, {self.pattern()}, {self.value(0)})}}",
+            lambda: f"{{pcall(string.{self.pick(('find', 'match'))}, {self.text()}, {self.pattern()}, {some(1)})}}",
             lambda: f"{{pcall(string.gsub, {self.text()}, {self.pattern()}, {self.pick(('<%0>', '%1%2', ''))!r})}}",
             lambda: f"{{pcall(redis.call, {self.pick(('set', 'append', 'incrby', 'hget'))!r}, KEYS[1], {some(1)})}}",
             lambda: f"redis.call({self.pick(('get', 'incr', 'del', 'type', 'hgetall'))!r}, KEYS[{self.pick('12')}])",

@@ -22,7 +22,8 @@ static const char *const values[] = {
 	"a", "b", "c", "a", "b", "c", "nil", "true", "0", "1", "-1", "3", "1e5", "2^31-1", "-2^31", "2^63", "0/0", "''",
 	"'k'", "'(.)%1'", "'.-'", "'%s%s'", "'[{\"a\":1.5}]'", "'set'", "'get'", "'mget'", "'hset'", "'hgetall'",
 	"'scan'", "'keys'", "'rename'", "'randomkey'", "'append'", "{}", "{a,b,c}", "{err=a}", "{map=a}", "{set=b}",
-	"{double=c}", "{verbatim_string={format=a,string=b}}", "{__index=a,__newindex=b,__tostring=c,__lt=a,__mode='kv'}",
+	"{double=c}", "{verbatim_string={format=a,string=b}}",
+	"{__index=a,__newindex=b,__tostring=c,__lt=a,__mode='kv'}",
 	"_G", "redis", "string", "KEYS", "cjson.null", "function(...) return a(...) end", "function() return b end",
 };
 

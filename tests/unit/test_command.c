@@ -149,7 +149,8 @@ pipelined_scripts_take_turns_and_keep_their_order(void **state)
 		size_t len = 0;
 
 		for (uint32_t i = 1; i <= COUNT; i++) {
-			resp_send(s, "EVAL for\ti=1,%u\tdo\tend\treturn\tredis.call('incr','n') 0", i % 4 ? 1 : 1000000);
+			resp_send(s, "EVAL for\ti=1,%u\tdo\tend\treturn\tredis.call('incr','n') 0",
+			    i % 4 ? 1 : 1000000);
 			len += (size_t)snprintf(expected + len, sizeof expected - len, ":%u\r\n", i);
 		}
 		for (uint32_t round = 0; round < 1000; round++, run = rig_counter(COUNTER_SCRIPTS_RUN)) {
@@ -165,7 +166,8 @@ static void
 a_script_cannot_catch_a_lack_of_memory(void **state)
 {
 	static const char script[] = "EVAL \"local n = redis.call('incr', 'n') "
-	    "pcall(redis.pcall, 'setrange', 'a', 1e6, 'x') pcall(redis.pcall, 'setrange', 'b', 1e6, 'x') return n\" 0\n";
+	    "pcall(redis.pcall, 'setrange', 'a', 1e6, 'x') pcall(redis.pcall, 'setrange', 'b', 1e6, 'x') "
+	    "return n\" 0\n";
 	struct rig_stream *s = start_alone(2);
 
 	(void)state;

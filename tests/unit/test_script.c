@@ -83,7 +83,7 @@ static const struct {
 	{ "local function f() return 1 + f() end pcall(f)", DEPTH },
 	{ "local function f() pcall(f) end f()", DEPTH },
 	{ "local function f() ('x'):gsub('x', f) end f()", DEPTH },
-	{ "local t = setmetatable({}, { __index = function(t, k) return t[k + 1] + 1 end }) pcall(rawequal, t[1])", DEPTH },
+	{ "local t = setmetatable({}, { __index = function(t, k) return t[k + 1] + 1 end }) return t[1]", DEPTH },
 	{ "local function f() error('x') end xpcall(f, f)", DEPTH },
 	{ "local t = {} t[1] = t return t", DEPTH },
 	{ "return ('x'):rep(2^20)", REPLY },
@@ -130,7 +130,8 @@ the_clock_ends_slow_instructions(void **state)
 	node->serve->config.times_scripts = true;
 	expect("local s = ('\\0'):rep(1e6) while true do local less = s < s end", WORK);
 	expect("local s = ('1'):rep(1e6) while true do local sum = s + 1 end", WORK);
-	expect("local t = {} for i = 1, 1e5 do t[i] = 1 end for i = 1, 1e5 do t[i] = nil end while 1 do next(t) end", WORK);
+	expect("local t = {} for i = 1, 1e5 do t[i] = 1 end for i = 1, 1e5 do t[i] = nil end "
+	    "while true do next(t) end", WORK);
 	for (size_t at = strlen(chain); at + 7 < sizeof chain; at += 6)
 		strcpy(chain + at, " and a"); /* NOLINT(clang-analyzer-security.insecureAPI.strcpy) */
 	expect(chain, WORK);
@@ -155,7 +156,7 @@ unusual_arguments_cost_nothing(void **state)
 {
 	(void)state;
 	expect("return #(''):rep(2^31 - 1)", ":0\r\n");
-	expect("return select('#', table.concat({ 'a' }, '', 1, 1), pcall(table.concat, {}, '', -2^31, 2^31 - 1))", ":3");
+	expect("return table.concat({}, '', -2^31, 2^31 - 1)", "invalid value (nil) at index -2147483648");
 	expect("return ('a'):rep(300):find(('a?'):rep(300))", "pattern too complex");
 	expect("return ('a'):rep(1e5):find(('a'):rep(5e4) .. 'b', 1, true)", "$-1");
 	expect("return redis.pcall('set', 'k', ('x'):rep(2^20 + 1))", "exceeds maximum allowed size");

@@ -98,7 +98,7 @@ use_at_random(void *seed)
 }
 
 static void
-readers_never_see_a_part_of_another_script(void **state)
+readers_never_see_a_torn_script(void **state)
 {
 	pthread_t threads[3];
 
@@ -114,7 +114,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(new_scripts_displace_only_unused_ones, create_cache, destroy_cache),
-		cmocka_unit_test_setup_teardown(readers_never_see_a_part_of_another_script, create_cache, destroy_cache),
+		cmocka_unit_test_setup_teardown(readers_never_see_a_torn_script, create_cache, destroy_cache),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -199,7 +199,9 @@ resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_le
 
 	CHECK(piece->len == 0);
 	for (uint32_t at = 0; fits && at < commands.len; at += args.text.len) {
-		CHECK(resp_read(view_of(commands.data + at, commands.len - at), true, NULL, &args, &hole) == RESP_WHOLE);
+		struct view rest = view_of(commands.data + at, commands.len - at);
+
+		CHECK(resp_read(rest, true, NULL, &args, &hole) == RESP_WHOLE);
 		fits = expand_queued(p, &args) && piece->len + more_len <= VALUE_LEN_MAX;
 	}
 	if (fits && resp_piece_reserve(piece, p->pass->blocks, piece->len + more_len))
@@ -247,7 +249,8 @@ skip_line(struct reader *in)
 bool
 resp_script_follows(const struct stream_pass *pass, struct view text, uint32_t at)
 {
-	struct reader in = reader_of(text.data + at, text.len - at < 2 * HEAD_LEN_MAX ? text.len - at : 2 * HEAD_LEN_MAX);
+	uint32_t left = text.len - at;
+	struct reader in = reader_of(text.data + at, left < 2 * HEAD_LEN_MAX ? left : 2 * HEAD_LEN_MAX);
 
 	if (!ends_with_script(pass) || pass->count >= SCRIPTS_PER_PASS ||
 	    pass->requests[pass->count - 1].verb == RESP_SCRIPT_LOAD || reader_u8(&in) != '*')
@@ -424,7 +427,7 @@ resp_compose_script(struct resp_compose *c, const struct resp_run *run)
 
 	if (response->status == OP_STATUS_OVER_LIMIT)
 		resp_reply(c, describe_limit(response->number));
-	/* Clients load scripts when they connect, so that works without a cluster. EVALSHA reports a syntax error then. */
+	/* Clients load scripts when they connect, so a node that cannot serve keeps them unchecked. */
 	else if (run->command->verb == RESP_SCRIPT_LOAD && (has_compiled || response->status != OP_STATUS_OK))
 		resp_compose_script_load(c, run);
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */

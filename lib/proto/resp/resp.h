@@ -571,7 +571,7 @@ resp_is_read_only_script(const struct resp_command *command)
 	return command->verb == RESP_EVAL_RO || command->verb == RESP_EVALSHA_RO;
 }
 
-/* What the executor does for a known script. Keys are the script's, arguments 1 and 2 mostly a value and a time to live. */
+/* What the executor does for a known script. Its arguments 1 and 2 are mostly a value and a time to live. */
 enum resp_action {
 	RESP_SCRIPT_UNKNOWN,
 	RESP_SCRIPT_DELETE, RESP_SCRIPT_DELETE_TELL, RESP_SCRIPT_DELETE_ALL,

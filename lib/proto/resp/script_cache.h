@@ -3,8 +3,8 @@
  *
  * How: a ring of words in which new scripts overwrite the oldest, and a set-associative index of their positions. A
  *   script that is used in the older half of the ring is stored again, so one-off scripts do not displace it.
- * Threads: any worker. Writers take a spin lock. Readers take none: they copy, and then check that no writer has reached
- *   their part of the ring.
+ * Threads: any worker. Writers take a spin lock. Readers take none: they copy, and then check that no writer has
+ *   reached their part of the ring.
  * Memory: SCRIPT_CACHE_BYTES, mapped on first use. A cache that is NULL keeps nothing.
  * Bounds: SCRIPT_CACHE_SETS * SCRIPT_CACHE_WAYS scripts of up to VALUE_LEN_MAX bytes.
  */

@@ -1,9 +1,9 @@
 /*
  * script_text.c - which script a text is, however it is written.
  *
- * A text becomes its tokens: without comments and needless blanks, strings in single quotes, commands and options in lower case, pcall as call,
- * variables as v1, v2... in the order they are declared. What has several common spellings is given one of them (`rules`,
- * `simple`, brackets round a condition). The outcome is looked up in script.def.
+ * A text becomes its tokens: without comments and needless blanks, strings in single quotes, commands and options in
+ * lower case, pcall as call, variables as v1, v2... in the order they are declared. What has several common spellings
+ * is given one of them (`rules`, `simple`, brackets round a condition). The outcome is looked up in script.def.
  */
 #include <ctype.h>
 
@@ -56,7 +56,8 @@ static const struct {
 	{ "v1<=0", "v1<0" }, /* a time left: what has none left is gone */
 	{ "v2<=0", "v2<0" },
 	/* A counter is made with its time, or gets it afterwards. */
-	{ "redis.call('set',KEYS[1],0,'nx','ex',ARGV[2])local v1=redis.call('incrby',KEYS[1],ARGV[1])local v2=" PTTL "if v2==-1 then " EXPIRE,
+	{ "redis.call('set',KEYS[1],0,'nx','ex',ARGV[2])local v1=redis.call('incrby',KEYS[1],ARGV[1])local v2="
+	    PTTL "if v2==-1 then " EXPIRE,
 	    "local v1=redis.call('incrby',KEYS[1],ARGV[1])local v2=" PTTL "if v2==-1 then " EXPIRE },
 	{ "'px',ARGV[2],'nx'", "'nx','px',ARGV[2]" },
 	{ "'ex',ARGV[2],'nx'", "'nx','ex',ARGV[2]" },

@@ -194,7 +194,8 @@ static ON_WORKER bool
 compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t end, struct writer *out)
 {
 	struct outq *replies = &nested->out;
-	uint8_t *to = resp_nested_compose(nested, from, end, &attempt->work_left) ? writer_take(out, replies->len) : NULL;
+	bool is_composed = resp_nested_compose(nested, from, end, &attempt->work_left);
+	uint8_t *to = is_composed ? writer_take(out, replies->len) : NULL;
 
 	if (!to) {
 		attempt->limit = STEP_LIMIT_REPLY;
@@ -246,8 +247,10 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 			return OP_STATUS_BAD_REQUEST;
 		if (nested->count == 1 && nested->requests->op == OP_COMMAND)
 			status = run_script(attempt, nested->requests);
+		else if (admit_pass(attempt, nested))
+			status = execute_pass(attempt, nested, out);
 		else
-			status = admit_pass(attempt, nested) ? execute_pass(attempt, nested, out) : OP_STATUS_BAD_REQUEST;
+			status = OP_STATUS_BAD_REQUEST;
 	}
 	return status;
 }
