@@ -117,7 +117,7 @@ static void
 begin_task(struct sim *sim, struct teller *teller)
 {
 	static const enum task tasks[] = { TASK_WATCH, TASK_AUDIT, TASK_TRANSFER, TASK_TRANSFER };
-	bool as_script = sim->seed % 3 == 0 && !teller->watches && draw(4) != 0;
+	bool as_script = sim->seed % 4 == 3 && !teller->watches && draw(4) != 0;
 
 	/* Without WATCH an oversized transaction would run in passes. */
 	teller->task = !teller->watches ? tasks[draw(4)] : draw(3) ? TASK_TRANSFER : TASK_OVERSIZED;

@@ -1,7 +1,7 @@
 /*
  * bank.h - Redis clients that move amounts between accounts in transactions, through any node.
  *
- * With every third seed, most transactions are scripts.
+ * With every fourth seed, most transactions are scripts.
  * Each transfer also appends its number to a journal, so the journal's end state tells which transfers ran, and when.
  * Checked:
  *   1. One step: the accounts add up to 0 in every transaction, and at all times on every owner in sync.

@@ -194,6 +194,7 @@ static const char *const redis_writes[] = {
 	"setex " KEY " 9 v", "setnx " KEY " v", "setrange " KEY " 1 v", "unlink " KEY,
 	EVAL_IF_OURS("redis.call('del',KEYS[1])") KEY " 7",
 	EVAL_IF_OURS("redis.call('pexpire',KEYS[1],ARGV[2])") KEY " 7 100",
+	"eval \"return redis.call('hexists', KEYS[1] .. 'key', 'f')\" 1 {a}",
 };
 
 static const char *const memcached_writes[] = {
@@ -254,7 +255,7 @@ every_redis_write_reaches_the_replicas(void **state)
 
 		check_command(SERVICE_RESP, redis_writes[i]);
 		snprintf(transaction, sizeof transaction, "multi\r\n%s\r\nexec", redis_writes[i]);
-		if (!strstr(transaction, "eval") && !strstr(transaction, "{b}")) /* these are not delegated */
+		if (!strstr(transaction, "{b}")) /* that is not delegated */
 			check_command(SERVICE_RESP, transaction);
 	}
 }

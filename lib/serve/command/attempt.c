@@ -50,6 +50,9 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 			return;
 	}
 	read_other(&attempt->tally, now, request, item, response);
+	/* A script may act on a miss, as when it finds a lock free. So the key must not come back from a replica. */
+	if (!item && attempt->script_writes && serve->commit_wait)
+		write_replicate_miss(serve, now, request->key, request->digest, shard_written(serve->shard), response);
 }
 
 /* The C library converts a long double in quadratic time, and needs up to 16 us for a short one with an exponent. */

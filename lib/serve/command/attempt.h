@@ -39,6 +39,7 @@ struct attempt {
 	/* scripts */
 	struct script_vm *vm;
 	uint64_t seed;
+	bool script_writes; /* the command at hand is that of a script that may write */
 	struct resp_nested calls;
 	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
 };

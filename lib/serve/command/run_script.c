@@ -19,7 +19,9 @@ execute_call(void *context, struct script_call *call)
 		.slot = delegated->length > 0 ? delegated->slot : SLOT_COUNT };
 
 	resp_nested_call(&attempt->calls, call->text, &rules);
+	attempt->script_writes = delegated->op == OP_COMMAND && !call->read_only;
 	host->status = attempt_execute(attempt, &attempt->calls, &call->reply);
+	attempt->script_writes = false;
 	return host->status == OP_STATUS_OK;
 }
 
