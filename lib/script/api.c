@@ -25,12 +25,12 @@ put_number(lua_State *lua, struct writer *out, double number)
 	struct writer digits = writer_of(text, sizeof text);
 
 	if (fabs(number) < 1e17 && number == floor(number) && (number != 0 || !signbit(number))) {
-		convert_put_head(&digits, ':', (int64_t)number);
-		convert_put_bulk(out, view_of(text + 1, (uint32_t)(digits.at - text) - 3));
+		resp_write_head(&digits, ':', (int64_t)number);
+		resp_write_bulk(out, view_of(text + 1, (uint32_t)(digits.at - text) - 3));
 		return;
 	}
 	meter_charge(lua, WORK_PER_DOUBLE);
-	convert_put_bulk(out, view_of(text, (uint32_t)snprintf((char *)text, sizeof text, "%.17g", number)));
+	resp_write_bulk(out, view_of(text, (uint32_t)snprintf((char *)text, sizeof text, "%.17g", number)));
 }
 
 /* Writes the arguments as a command. Returns NULL or an error. */
@@ -43,14 +43,14 @@ compose_command(lua_State *lua, struct view *text)
 
 	if (count == 0)
 		return "ERR Please specify at least one argument for this redis lib call";
-	convert_put_head(&out, '*', count);
+	resp_write_head(&out, '*', count);
 	for (int i = 1; i <= count; i++) {
 		int type = lua_type(lua, i);
 
 		if (type == LUA_TNUMBER)
 			put_number(lua, &out, lua_tonumber(lua, i));
 		else if (type == LUA_TSTRING)
-			convert_put_bulk(&out, vm_string(lua, i));
+			resp_write_bulk(&out, vm_string(lua, i));
 		else
 			return "ERR Lua redis lib command arguments must be strings or integers";
 	}

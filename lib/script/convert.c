@@ -126,31 +126,6 @@ convert_from_reply(lua_State *lua, struct view reply)
 
 /* --- to RESP ---------------------------------------------------------------------------------- */
 
-void
-convert_put_head(struct writer *out, char type, int64_t number)
-{
-	uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
-	char text[24], *end = text + sizeof text, *at = end;
-
-	*--at = '\n';
-	*--at = '\r';
-	do
-		*--at = (char)('0' + rest % 10);
-	while ((rest /= 10) > 0);
-	if (number < 0)
-		*--at = '-';
-	*--at = type;
-	writer_bytes(out, at, (size_t)(end - at));
-}
-
-void
-convert_put_bulk(struct writer *out, struct view bytes)
-{
-	convert_put_head(out, '$', bytes.len);
-	writer_bytes(out, bytes.data, bytes.len);
-	writer_text(out, "\r\n");
-}
-
 static void
 put_without_line_ends(struct writer *out, struct view text)
 {
@@ -203,7 +178,7 @@ put_double(struct conversion *c)
 	if (c->resp3)
 		convert_put_line(c->out, ',', text);
 	else
-		convert_put_bulk(c->out, view_text(text));
+		resp_write_bulk(c->out, view_text(text));
 }
 
 static void
@@ -214,7 +189,7 @@ put_big_number(struct conversion *c)
 	if (c->resp3)
 		writer_u8(c->out, '(');
 	else
-		convert_put_head(c->out, '$', digits.len);
+		resp_write_head(c->out, '$', digits.len);
 	put_without_line_ends(c->out, digits);
 }
 
@@ -238,7 +213,7 @@ put_verbatim(struct conversion *c)
 		return false;
 	}
 	text = vm_string(lua, -1);
-	convert_put_head(c->out, c->resp3 ? '=' : '$', text.len + (c->resp3 ? strlen(format) : 0));
+	resp_write_head(c->out, c->resp3 ? '=' : '$', text.len + (c->resp3 ? strlen(format) : 0));
 	writer_text(c->out, c->resp3 ? format : "");
 	writer_bytes(c->out, text.data, text.len);
 	writer_text(c->out, "\r\n");
@@ -254,9 +229,9 @@ put_entries(struct conversion *c, bool with_values)
 	for (lua_pushnil(lua); lua_next(lua, -2); lua_pop(lua, 1))
 		count++;
 	if (c->resp3)
-		convert_put_head(c->out, with_values ? '%' : '~', count);
+		resp_write_head(c->out, with_values ? '%' : '~', count);
 	else
-		convert_put_head(c->out, '*', with_values ? 2 * count : count);
+		resp_write_head(c->out, '*', with_values ? 2 * count : count);
 	for (lua_pushnil(lua); lua_next(lua, -2);) {
 		lua_pushvalue(lua, -2);
 		put_value(c);
@@ -277,7 +252,7 @@ put_array(struct conversion *c)
 	for (lua_rawgeti(lua, -1, 1); !lua_isnil(lua, -1); lua_rawgeti(lua, -1, ++count + 1))
 		lua_pop(lua, 1);
 	lua_pop(lua, 1);
-	convert_put_head(c->out, '*', count);
+	resp_write_head(c->out, '*', count);
 	for (int i = 1; i <= count; i++) {
 		lua_rawgeti(lua, -1, i);
 		put_value(c);
@@ -328,15 +303,15 @@ put_value(struct conversion *c)
 	bool truth = lua_toboolean(lua, index);
 
 	if (type == LUA_TSTRING)
-		convert_put_bulk(c->out, vm_string(lua, index));
+		resp_write_bulk(c->out, vm_string(lua, index));
 	else if (type == LUA_TNUMBER)
-		convert_put_head(c->out, ':', truncated(lua_tonumber(lua, index)));
+		resp_write_head(c->out, ':', truncated(lua_tonumber(lua, index)));
 	else if (type == LUA_TTABLE)
 		put_table(c);
 	else if (type == LUA_TBOOLEAN && vm_of(lua)->resp3 && c->resp3)
 		writer_text(c->out, truth ? "#t\r\n" : "#f\r\n");
 	else if (type == LUA_TBOOLEAN && (truth || vm_of(lua)->resp3))
-		convert_put_head(c->out, ':', truth);
+		resp_write_head(c->out, ':', truth);
 	else
 		writer_text(c->out, c->resp3 ? "_\r\n" : "$-1\r\n");
 	lua_settop(lua, index - 1);

@@ -171,7 +171,7 @@ run_protected(lua_State *lua)
 	else if (!push_function(lua, &run->eval, &shebang))
 		return 0;
 	else if (run->eval.only_compiles)
-		convert_put_bulk(run->reply, run->eval.digest);
+		resp_write_bulk(run->reply, run->eval.digest);
 	else if (refusal)
 		convert_put_line(run->reply, '-', refusal);
 	else

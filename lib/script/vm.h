@@ -10,6 +10,7 @@
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lua.h>
 
+#include "proto/resp/writing.h"
 #include "script/script.h"
 
 enum {
@@ -119,8 +120,6 @@ void convert_from_reply(lua_State *lua, struct view reply);
 void convert_to_reply(lua_State *lua);
 /* Pushes { err = text }, with the code ERR if the text is a single word. */
 void convert_push_error(lua_State *lua, struct view text);
-void convert_put_bulk(struct writer *out, struct view bytes);
-void convert_put_head(struct writer *out, char type, int64_t number);
 /* Writes a status or an error, up to a NUL. Line ends become blanks. */
 void convert_put_line(struct writer *out, char type, const char *text);
 

@@ -4,6 +4,7 @@
 #include "proto/peer/feature.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/script_cache.h"
+#include "proto/resp/writing.h"
 
 enum {
 	KEYS_ARG = 3,
@@ -106,27 +107,6 @@ expanded_len(const struct resp_args *args, const struct source *source)
 	    (source && !source->text ? source->script.len : 0);
 }
 
-static void
-put_head(struct writer *out, char type, uint32_t number)
-{
-	char text[HEAD_LEN_MAX], *end = text + sizeof text, *at = end - 2;
-
-	memcpy(at, "\r\n", 2); /* NOLINT(bugprone-not-null-terminated-result) */
-	do
-		*--at = (char)('0' + number % 10);
-	while ((number /= 10) > 0);
-	*--at = type;
-	writer_bytes(out, at, (size_t)(end - at));
-}
-
-static void
-put_bulk(struct writer *out, struct view bytes)
-{
-	put_head(out, '$', bytes.len);
-	writer_bytes(out, bytes.data, bytes.len);
-	writer_text(out, "\r\n");
-}
-
 /* Returns false, and writes nothing, if the cache has just lost the script. */
 static bool
 put_source(struct writer *out, const struct stream_facts *facts, const struct source *source)
@@ -134,7 +114,7 @@ put_source(struct writer *out, const struct stream_facts *facts, const struct so
 	struct writer to = *out;
 	uint8_t *digest;
 
-	put_head(&to, '$', RESP_DIGEST_LEN + source->script.len);
+	resp_write_head(&to, '$', RESP_DIGEST_LEN + source->script.len);
 	digest = writer_take(&to, RESP_DIGEST_LEN + source->script.len);
 	CHECK(digest);
 	resp_digest_text(source->script.sha1, (char *)digest);
@@ -156,16 +136,16 @@ expand(struct resp_piece *piece, const struct stream_facts *facts, const struct 
 	struct resp_walk walk = resp_walk_from(args, 0);
 	struct view argument;
 
-	put_head(&out, '*', args->count);
+	resp_write_head(&out, '*', args->count);
 	for (uint32_t i = 0; i < script_argument(command) && resp_walk_next(&walk, &argument); i++)
-		put_bulk(&out, argument);
+		resp_write_bulk(&out, argument);
 	resp_walk_next(&walk, &argument);
 	if (!source || !put_source(&out, facts, source))
-		put_bulk(&out, view_text(argument.len == RESP_DIGEST_LEN ? "?" : ""));
+		resp_write_bulk(&out, view_text(argument.len == RESP_DIGEST_LEN ? "?" : ""));
 	if (!args->is_inline)
 		writer_bytes(&out, args->text.data + walk.at, args->text.len - walk.at);
 	while (args->is_inline && resp_walk_next(&walk, &argument))
-		put_bulk(&out, argument);
+		resp_write_bulk(&out, argument);
 	CHECK(!out.failed);
 	piece->len = (uint32_t)(out.at - piece->bytes);
 }
