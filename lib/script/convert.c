@@ -77,18 +77,26 @@ push_aggregate(lua_State *lua, struct reader *in, uint8_t type, int count)
 		wrap_in_table(lua, type == '%' ? "map" : "set");
 }
 
-/* The reply is this node's own, so it is well-formed. */
+/* Returns the line without its first byte, the type. The reply is this node's own, so it is well-formed. */
+static struct view
+take_line(struct reader *in)
+{
+	const uint8_t *start = in->at, *end;
+
+	CHECK(start);
+	end = memchr(start, '\r', reader_left(in));
+	CHECK(end && end > start);
+	reader_take(in, (size_t)(end - start) + 2);
+	return view_of(start + 1, (uint32_t)(end - start) - 1);
+}
+
 static void
 push_value(lua_State *lua, struct reader *in)
 {
-	uint8_t type = reader_u8(in);
-	const uint8_t *end = in->at ? memchr(in->at, '\r', reader_left(in)) : NULL;
-	struct view line;
+	struct view line = take_line(in);
+	uint8_t type = line.data[-1];
 	int64_t number;
 
-	CHECK(end);
-	line = reader_view(in, (uint32_t)(end - in->at));
-	reader_take(in, 2);
 	if (type == '+') {
 		push_view(lua, line);
 		wrap_in_table(lua, "ok");
