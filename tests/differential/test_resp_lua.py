@@ -14,6 +14,7 @@ from test_resp import check
 from test_resp_wrapped import ENDS, TaggedCommands, run_transaction
 
 ARGUMENTS = (2, "{t}a", "{t}b", "one", 2, "")
+DBSIZE = "return redis.call('dbsize')"  # works only with one writer
 
 
 @pytest.fixture(scope="module", params=ENDS)
@@ -22,7 +23,7 @@ def pair(request):
     if target and request.param != "alone":
         pytest.skip("the target is one node")
     made = resp_ends.Pair(node_options=ENDS[request.param], start=resp_ends.start_workers, target=target)
-    made.alone = request.param == "alone"
+    made.alone = request.param == "alone" and (not target or made.node.ask("EVAL", DBSIZE, 0).startswith(b":"))
     made.node_address = (made.node_address[0], made.node_address[1] + (request.param == "second_node"))
     yield made
     made.close()
@@ -136,7 +137,7 @@ def test_watching_and_caching_clients_see_what_a_script_writes(pair):
 
 def test_listings_see_the_writes_of_their_script(pair, seeded):
     if not pair.alone:
-        assert b"writers: one" in pair.node.ask("EVAL", "return redis.call('dbsize')", 1, "k")
+        assert b"writers: one" in pair.node.ask("EVAL", DBSIZE, 1, "k")
         return
     listing = """
         local cursor, seen, scanned = '0', {}, {}
@@ -172,7 +173,10 @@ def test_random_commands_in_scripts(pair, seeded, proto):
             assert end.line() == b"*%d" % len(commands)
             replies.append([end.reply() for _ in commands])
         for i, (args, theirs, ours) in enumerate(zip(commands, *replies)):
-            check(args, theirs, ours, commands[:i])
+            if theirs.startswith(b"%"):  # a Lua table has no order
+                assert sorted(ours.split(b"\r\n")) == sorted(theirs.split(b"\r\n")), args
+            else:
+                check(args, theirs, ours, commands[:i])
 
 
 class Programs:
