@@ -124,7 +124,8 @@ def test_a_node_that_is_cut_off_or_has_not_joined_lists_no_slots(lab):
     def check_failed():
         assert field(lab, "n3", "CLUSTER INFO", "cluster_state") == "fail"
         assert field(lab, "n3", "INFO", "redis_mode") == "cluster"
-        assert pipeline(lab, "n3", ["CLUSTER SLOTS", "CLUSTER SHARDS"]) == [[], []]
+        for command in ("CLUSTER SLOTS", "CLUSTER SHARDS"):
+            assert ask(lab, "n3", command).startswith("-CLUSTERDOWN ")
         assert counted(ask(lab, "n3", "INFO")) == (0, 0)
 
     run_id = field(lab, "n3", "INFO", "run_id")
@@ -160,7 +161,8 @@ def test_a_node_without_a_second_port_is_named_by_its_first(lab):
 def test_a_node_that_has_left_lists_no_slots(three):
     three.post("n3", "/cluster/leave")
     rack.wait_for(lambda: b"has left" in three.http("n3", "GET", "/readyz")[2], 30, "n3 has left")
-    assert field(three, "n3", "CLUSTER INFO", "cluster_state") == "fail" and ask(three, "n3", "CLUSTER SLOTS") == []
+    assert field(three, "n3", "CLUSTER INFO", "cluster_state") == "fail"
+    assert ask(three, "n3", "CLUSTER SLOTS").startswith("-CLUSTERDOWN this node has left")
 
 
 def test_redirect_names_replicas_by_the_second_port():
