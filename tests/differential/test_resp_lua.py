@@ -11,7 +11,7 @@ import pytest
 import resp_ends
 from lua_cases import GROUPS
 from test_resp import check
-from test_resp_wrapped import ENDS, TaggedCommands, run_transaction
+from test_resp_wrapped import ENDS, TaggedCommands, open_pair, run_transaction
 
 ARGUMENTS = (2, "{t}a", "{t}b", "one", 2, "")
 DBSIZE = "return redis.call('dbsize')"  # works only with one writer
@@ -19,12 +19,8 @@ DBSIZE = "return redis.call('dbsize')"  # works only with one writer
 
 @pytest.fixture(scope="module", params=ENDS)
 def pair(request):
-    target = request.config.getoption("--target")
-    if target and request.param != "alone":
-        pytest.skip("the target is one node")
-    made = resp_ends.Pair(node_options=ENDS[request.param], start=resp_ends.start_workers, target=target)
-    made.alone = request.param == "alone" and (not target or made.node.ask("EVAL", DBSIZE, 0).startswith(b":"))
-    made.node_address = (made.node_address[0], made.node_address[1] + (request.param == "second_node"))
+    made = open_pair(request, resp_ends.Pair)
+    made.alone = made.nodes == 1 and (made.node_process or made.node.ask("EVAL", DBSIZE, 0).startswith(b":"))
     yield made
     made.close()
 

@@ -57,15 +57,21 @@ class WrappingPair(resp_ends.Pair):
         self.node.__class__ = Wrapping
 
 
-@pytest.fixture(scope="module", params=ENDS)
-def pair(request):
+def open_pair(request, kind):
+    """The pair for a fixture whose parameter is one of ENDS."""
     target = request.config.getoption("--target")
     if target and request.param != "alone":
         pytest.skip("the target is one node")
-    made = WrappingPair(node_options=ENDS[request.param], start=resp_ends.start_workers, target=target)
+    made = kind(node_options=ENDS[request.param], start=resp_ends.start_workers, target=target)
     made.runs_lua = True
     made.nodes = 1 if request.param == "alone" else 2
     made.node_address = (made.node_address[0], made.node_address[1] + (request.param == "second_node"))
+    return made
+
+
+@pytest.fixture(scope="module", params=ENDS)
+def pair(request):
+    made = open_pair(request, WrappingPair)
     yield made
     made.close()
 

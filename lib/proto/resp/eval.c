@@ -31,15 +31,6 @@ resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST_LEN]
 	}
 }
 
-/* Returns -1 for any other character. */
-static int
-hex_value(uint8_t c)
-{
-	uint8_t letter = (uint8_t)((c | 32) - 'a');
-
-	return c >= '0' && c <= '9' ? c - '0' : letter < 6 ? letter + 10 : -1;
-}
-
 static bool
 find_by_digest(const struct stream_facts *facts, struct view digest, struct source *source)
 {
@@ -48,7 +39,7 @@ find_by_digest(const struct stream_facts *facts, struct view digest, struct sour
 	if (digest.len != RESP_DIGEST_LEN)
 		return false;
 	for (uint32_t i = 0; i < RESP_SHA1_LEN; i++) {
-		int high = hex_value(digest.data[2 * i]), low = hex_value(digest.data[2 * i + 1]);
+		int high = resp_hex_digit(digest.data[2 * i]), low = resp_hex_digit(digest.data[2 * i + 1]);
 
 		if ((high | low) < 0)
 			return false;

@@ -33,12 +33,6 @@ resp_is(struct view arg, const char *word)
 
 /* --- inline commands ---------------------------------------------------------------- */
 
-static int
-hex_of(int c)
-{
-	return c <= '9' ? c - '0' : (c | 32) - 'a' + 10;
-}
-
 /* The byte that a backslash in double quotes stands for; *i moves to its last one. */
 static uint8_t
 unescape(struct view line, uint32_t *i)
@@ -48,7 +42,7 @@ unescape(struct view line, uint32_t *i)
 
 	if (left >= 4 && at[1] == 'x' && isxdigit(at[2]) && isxdigit(at[3])) {
 		*i += 3;
-		return (uint8_t)(hex_of(at[2]) << 4 | hex_of(at[3]));
+		return (uint8_t)(resp_hex_digit(at[2]) << 4 | resp_hex_digit(at[3]));
 	}
 	++*i;
 	switch (at[1]) {

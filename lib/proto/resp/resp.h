@@ -270,6 +270,15 @@ bool resp_number(struct view text, int64_t *number);
 /* Whether an argument is this word (lower case), in any case. */
 bool resp_is(struct view arg, const char *word);
 
+/* Returns -1 for any other character. */
+static inline int
+resp_hex_digit(uint8_t c)
+{
+	uint8_t letter = (uint8_t)((c | 32) - 'a');
+
+	return c >= '0' && c <= '9' ? c - '0' : letter < 6 ? letter + 10 : -1;
+}
+
 /* A pattern in a form that matches in one step for each byte of a name (glob.c). */
 struct resp_automaton {
 	struct view pattern; /* data NULL: none was compiled */
