@@ -95,8 +95,8 @@ is_due(struct recorder *recorder)
 	const struct persistence_state *state = recorder->config.state;
 	uint64_t now_ns = recorder->now.mono_ns;
 
-	if (recorder->writer.has_leftovers)
-		return false; /* their space may be needed */
+	if (recorder->writer.has_leftovers || !log_writer_is_settled(&recorder->writer))
+		return false; /* the space of leftovers may be needed */
 	if (recorder->stopping)
 		return !recorder->has_ended;
 	if (checkpoint_is_asked_for(recorder) || (recorder->writer.attached && is_space_short(recorder)))
@@ -160,7 +160,8 @@ begin_walk(struct recorder *recorder)
 			.out = shard->page + LOG_HEADER_LEN, .out_size = LOG_BODY_MAX,
 			.out_want = recorder->config.page_bytes };
 	}
-	recorder_on_all_synced(recorder);
+	if (!recorder->writer.attached)
+		recorder_on_all_synced(recorder);
 	return true;
 }
 
@@ -215,32 +216,23 @@ checkpoint_is_behind(const struct recorder *recorder)
 	const struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
 	uint64_t change_bytes = recorder->writer.bytes - checkpoint->bytes_from - checkpoint->page_bytes;
 
-	return recorder->phase == RECORDER_WALKING &&
+	return (recorder->phase == RECORDER_WALKING || recorder->phase == RECORDER_PUBLISHING) &&
 	    (change_bytes > checkpoint->page_bytes / 2 + RECORDER_SLACK || change_bytes > checkpoint->spare_bytes / 2);
 }
 
-static bool
-finish(struct recorder *recorder)
+/* --- the end ---------------------------------------------------------------------------------- */
+
+static void
+on_published(struct recorder *recorder)
 {
 	struct persistence_state *state = recorder->config.state;
 	const struct recorder_checkpoint *checkpoint = &recorder->checkpoint;
-	const struct log_stamp stamp = recorder_stamp(recorder);
 
-	if (recorder->config.slots && recorder->config.slots->former_count > 0) {
-		log_slots_drop_formers(recorder->config.slots);
-		if (!recorder_end_block(recorder))
-			return false;
-	}
-	if (log_writer_publish(&recorder->writer, checkpoint->segment, &stamp, recorder->stopping ? LOG_STOPPED : 0,
-	    &recorder->error) != STATUS_OK)
-		return false;
-	recorder_on_all_synced(recorder);
 	recorder->phase = RECORDER_IDLE;
 	recorder->log_bytes_from = checkpoint->bytes_from;
 	recorder->saved_writes = checkpoint->writes;
 	recorder->snapshot_due_ns = recorder->now.mono_ns + recorder->config.snapshot_ns;
 	recorder->retry_ns = recorder->retry_pause_ns = 0;
-	recorder->has_ended = recorder->stopping;
 	state->log_bytes = recorder->writer.bytes - checkpoint->bytes_from;
 	state->saved_ms = recorder->writer.manifest.saved_ms;
 	recorder->has_lost_files = false;
@@ -248,8 +240,46 @@ finish(struct recorder *recorder)
 	recorder->wakes_core = recorder->config.slots != NULL;
 	state->failed = state->checkpointing = state->checkpoint_failed = false;
 	recorder_answer(recorder, &state->tickets[PERSISTENCE_CHECKPOINT].done, checkpoint->ticket);
-	if (recorder->stopping || !persistence_logs_changes(state))
+}
+
+static bool
+publish(struct recorder *recorder)
+{
+	struct log_writer *writer = &recorder->writer;
+	const uint64_t first = recorder->checkpoint.segment;
+	const uint16_t flags = recorder->stopping ? LOG_STOPPED : 0;
+	const struct log_stamp stamp = recorder_stamp(recorder);
+
+	if (writer->attached && !log_writer_is_settled(writer))
+		return true; /* the end of the running sync brings the next step */
+	if (recorder->config.slots && recorder->config.slots->former_count > 0) {
+		log_slots_drop_formers(recorder->config.slots);
+		if (!recorder_end_block(recorder))
+			return false;
+	}
+	if (writer->attached) {
+		log_writer_begin_publish(writer, first, &stamp);
+		recorder->phase = RECORDER_PUBLISHING;
+		return true;
+	}
+	if (log_writer_publish(writer, first, &stamp, flags, &recorder->error) != STATUS_OK)
+		return false;
+	recorder_on_all_synced(recorder);
+	on_published(recorder);
+	recorder->has_ended = recorder->stopping;
+	if (recorder->stopping || !persistence_logs_changes(recorder->config.state))
 		recorder_release_workers(recorder);
+	return true;
+}
+
+bool
+checkpoint_await_end(struct recorder *recorder)
+{
+	if (recorder->phase != RECORDER_PUBLISHING)
+		return true;
+	if (log_writer_sync(&recorder->writer, &recorder->error) != STATUS_OK)
+		return false;
+	on_published(recorder);
 	return true;
 }
 
@@ -259,6 +289,8 @@ checkpoint_continue(struct recorder *recorder)
 	/* Syncs of live changes must not wait behind many pages. */
 	bool is_disk_busy = recorder->writer.bytes - recorder->synced_bytes >= RECORDER_SLACK, is_complete = true;
 
+	if (recorder->phase == RECORDER_PUBLISHING && log_writer_is_settled(&recorder->writer))
+		on_published(recorder);
 	if (recorder->phase != RECORDER_WALKING)
 		return true;
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
@@ -270,7 +302,7 @@ checkpoint_continue(struct recorder *recorder)
 		if (!shard->away && !is_disk_busy)
 			recorder_send_job(recorder, w);
 	}
-	return !is_complete || finish(recorder);
+	return !is_complete || publish(recorder);
 }
 
 void

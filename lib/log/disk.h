@@ -6,7 +6,7 @@
  *   although a later one succeeds.
  * Errors: the text names the file. STATUS_UNAVAILABLE from open() means that the file does not exist. No other
  *   error says anything about the files, so it must not be taken for damage.
- * Threads: one at a time. Another one may replace a small file of its own meanwhile (manifest.h).
+ * Threads: one at a time for each open file. Others may work on names and on files of their own meanwhile.
  */
 #ifndef LOG_DISK_H
 #define LOG_DISK_H
@@ -24,6 +24,12 @@ struct log_file {
 	char name[32];
 };
 
+/* Work that follows a background sync which has succeeded, on the same thread. It may use the disk. */
+struct log_sequel {
+	enum status (*run)(const void *context, struct error *error);
+	const void *context;
+};
+
 struct log_disk {
 	const char *path; /* for messages */
 	enum status (*open)(struct log_disk *disk, const char *name, enum log_open_mode mode, struct log_file *file,
@@ -37,10 +43,10 @@ struct log_disk {
 	    struct error *error);
 	enum status (*truncate)(struct log_disk *disk, const struct log_file *file, uint64_t size, struct error *error);
 	enum status (*sync)(struct log_disk *disk, const struct log_file *file, struct error *error);
-	/* One sync at a time runs in the background. sync_end() waits for it, unless sync_is_done(). */
-	void (*sync_begin)(struct log_disk *disk, const struct log_file *file);
+	/* One sync at a time runs in the background. sync_end() waits for it and its sequel, unless sync_is_done(). */
+	void (*sync_begin)(struct log_disk *disk, const struct log_file *file, struct log_sequel sequel);
 	bool (*sync_is_done)(struct log_disk *disk);
-	enum status (*sync_end)(struct log_disk *disk, const struct log_file *file, struct error *error);
+	enum status (*sync_end)(struct log_disk *disk, struct error *error);
 	enum status (*rename)(struct log_disk *disk, const char *from, const char *to, struct error *error);
 	enum status (*remove)(struct log_disk *disk, const char *name, struct error *error);
 	enum status (*sync_names)(struct log_disk *disk, struct error *error);

@@ -26,8 +26,10 @@ struct files {
 	pthread_t thread;
 	bool has_thread;
 	sem_t begun, ended;
-	int sync_fd;    /* -1 ends the thread */
-	int sync_errno; /* 0: success */
+	struct log_file syncing; /* a closed one ends the thread */
+	struct log_sequel sequel;
+	struct error sync_error;
+	bool has_sync_failed;
 	atomic_bool sync_done;
 	void (*wake)(void *context);
 	void *wake_context;
@@ -138,7 +140,8 @@ await(sem_t *semaphore)
 static void
 run_sync(struct files *files)
 {
-	files->sync_errno = fdatasync(files->sync_fd) == 0 ? 0 : errno;
+	files->has_sync_failed = sync_file(&files->disk, &files->syncing, &files->sync_error) != STATUS_OK ||
+	    files->sequel.run(files->sequel.context, &files->sync_error) != STATUS_OK;
 	atomic_store(&files->sync_done, true);
 	sem_post(&files->ended);
 	if (files->wake)
@@ -151,17 +154,18 @@ sync_main(void *argument)
 	struct files *files = argument;
 
 	pthread_setname_np(pthread_self(), "log-sync");
-	for (await(&files->begun); files->sync_fd >= 0; await(&files->begun))
+	for (await(&files->begun); files->syncing.handle >= 0; await(&files->begun))
 		run_sync(files);
 	return NULL;
 }
 
 static void
-begin_sync(struct log_disk *disk, const struct log_file *file)
+begin_sync(struct log_disk *disk, const struct log_file *file, struct log_sequel sequel)
 {
 	struct files *files = files_of(disk);
 
-	files->sync_fd = file->handle;
+	files->syncing = *file;
+	files->sequel = sequel;
 	atomic_store(&files->sync_done, false);
 	if (!files->has_thread)
 		files->has_thread = pthread_create(&files->thread, NULL, sync_main, files) == 0;
@@ -178,11 +182,15 @@ is_sync_done(struct log_disk *disk)
 }
 
 static enum status
-end_sync(struct log_disk *disk, const struct log_file *file, struct error *error)
+end_sync(struct log_disk *disk, struct error *error)
 {
-	await(&files_of(disk)->ended);
-	errno = files_of(disk)->sync_errno;
-	return errno == 0 ? STATUS_OK : fail(disk, "sync", file->name, error);
+	struct files *files = files_of(disk);
+
+	await(&files->ended);
+	if (!files->has_sync_failed)
+		return STATUS_OK;
+	*error = files->sync_error;
+	return error->status;
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
@@ -312,7 +320,7 @@ log_files_close(struct log_disk *disk)
 	if (!files)
 		return;
 	if (files->has_thread) {
-		files->sync_fd = -1;
+		files->syncing.handle = -1;
 		sem_post(&files->begun);
 		pthread_join(files->thread, NULL);
 	}

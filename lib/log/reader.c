@@ -11,6 +11,7 @@ log_reader_open(struct log_reader *reader, struct log_disk *disk, struct error *
 	if (log_manifest_read(disk, &reader->manifest, error) != STATUS_OK)
 		return error->status;
 	reader->at = reader->manifest.first;
+	reader->last_segment = reader->manifest.last_segment;
 	reader->stamp = reader->manifest.stamp;
 	reader->window = malloc(LOG_WINDOW_LEN);
 	return reader->window ? STATUS_OK : error_set(error, STATUS_NO_MEMORY, "no memory to read %s", disk->path);
@@ -109,6 +110,29 @@ report_damage(const struct log_reader *reader, const char *what, struct error *e
 	return LOG_READ_BAD;
 }
 
+/* The last segment has ended. Goes on in the next one if the writer had begun that, and else stays. */
+static enum log_read
+reach_unnamed(struct log_reader *reader, struct error *error)
+{
+	const struct log_place end = reader->at;
+	enum log_read found = LOG_READ_END;
+	struct log_block block;
+	enum status status;
+
+	if (end.number == end.segment)
+		return LOG_READ_END;
+	reader->at = (struct log_place){ .segment = end.number, .number = end.number };
+	status = open_segment(reader, error);
+	if (status != STATUS_UNAVAILABLE)
+		found = status == STATUS_OK ? block_at(reader, 0, &block, error) : LOG_READ_FAILED;
+	if (found == LOG_READ_BLOCK && block.number == end.number) {
+		reader->last_segment = end.number;
+		return found;
+	}
+	reader->at = end;
+	return found == LOG_READ_FAILED || open_segment(reader, error) != STATUS_OK ? LOG_READ_FAILED : LOG_READ_END;
+}
+
 /* Opens the segment in which the next block must be. LOG_READ_BLOCK: it has bytes left. */
 static enum log_read
 reach_block(struct log_reader *reader, struct error *error)
@@ -124,10 +148,10 @@ reach_block(struct log_reader *reader, struct error *error)
 			    LOG_READ_FAILED;
 		if (at->offset < reader->file.size)
 			return LOG_READ_BLOCK;
-		if (at->segment == reader->manifest.last_segment && at->number > reader->manifest.synced)
-			return LOG_READ_END;
-		if (at->segment == reader->manifest.last_segment || at->number == at->segment ||
-		    at->number > reader->manifest.last_segment)
+		if (at->segment == reader->last_segment && at->number > reader->manifest.synced)
+			return reach_unnamed(reader, error);
+		if (at->segment == reader->last_segment || at->number == at->segment ||
+		    at->number > reader->last_segment)
 			return report_damage(reader, "is truncated", error);
 		if (log_file_is_missing(reader->disk, log_segment_name(at->number, name)))
 			return report_damage(reader, "is truncated, or the segment after it is missing", error);
@@ -172,7 +196,7 @@ log_skip_damage(struct log_reader *reader, struct log_block *block, struct error
 {
 	struct log_place *at = &reader->at;
 
-	while (at->segment != 0 && at->segment <= reader->manifest.last_segment) {
+	while (at->segment != 0 && at->segment <= reader->last_segment) {
 		enum status status = open_segment(reader, error);
 		enum log_read found = status == STATUS_UNAVAILABLE ? LOG_READ_END : LOG_READ_FAILED;
 		uint64_t offset = at->offset;
@@ -238,7 +262,8 @@ log_find_end(struct log_reader *reader, struct error *error)
 		found = judge_bad_tail(reader, error);
 	if (found != LOG_READ_END)
 		return found;
-	reader->torn_bytes = end.segment != 0 && reader->file.size > end.offset ? reader->file.size - end.offset : 0;
+	if (end.segment != 0 && end.segment == reader->file_segment && reader->file.size > end.offset)
+		reader->torn_bytes = reader->file.size - end.offset;
 	reader->end = end;
 	reader->at = manifest->first;
 	return LOG_READ_END;
@@ -251,13 +276,13 @@ log_size(struct log_disk *disk, const struct log_manifest *manifest, uint64_t *b
 }
 
 bool
-log_has_lost_files(struct log_disk *disk, const struct log_manifest *manifest, uint64_t bytes)
+log_has_lost_files(struct log_disk *disk, uint64_t first_segment, uint64_t last_segment, uint64_t bytes)
 {
 	char last[LOG_NAME_SIZE]; /* it may be empty */
 	struct error ignored;
 	uint64_t found;
 
 	return log_file_is_missing(disk, LOG_MANIFEST_NAME) ||
-	    log_file_is_missing(disk, log_segment_name(manifest->last_segment, last)) ||
-	    (log_size(disk, manifest, &found, &ignored) == STATUS_OK && found < bytes);
+	    log_file_is_missing(disk, log_segment_name(last_segment, last)) ||
+	    (disk->measure(disk, first_segment, last_segment, &found, &ignored) == STATUS_OK && found < bytes);
 }

@@ -4,6 +4,8 @@
  * Torn tail or damage? A crash can leave any part of the blocks that were not synced. So a bad or missing block ends
  *   the log, unless the manifest or a later block says that it had been synced. Then it is damage, and an error: the
  *   block may have held a delete. A tail that ends inside a group of blocks is cut before that group.
+ * The log may go on in a segment that the manifest does not name yet (writer.h). That one counts if it begins with the
+ *   very next block.
  * Use: log_reader_open(), log_find_end(), then log_next() until it returns LOG_READ_END.
  * Threads: the disk's user. Memory: a window of LOG_WINDOW_LEN bytes, taken when it is opened. Pure.
  */
@@ -31,7 +33,7 @@ struct log_reader {
 	uint64_t torn_bytes;    /* behind `end` */
 	/* private */
 	struct log_file file;
-	uint64_t file_segment;
+	uint64_t file_segment, last_segment;
 	uint8_t *window;
 	uint64_t window_offset;
 	uint32_t window_len;
@@ -53,6 +55,6 @@ enum log_read log_skip_damage(struct log_reader *reader, struct log_block *block
 enum status log_size(struct log_disk *disk, const struct log_manifest *manifest, uint64_t *bytes,
     struct error *error) MUST_USE;
 /* Whether a log that had this size is certain to lack files or their ends. */
-bool log_has_lost_files(struct log_disk *disk, const struct log_manifest *manifest, uint64_t bytes);
+bool log_has_lost_files(struct log_disk *disk, uint64_t first_segment, uint64_t last_segment, uint64_t bytes);
 
 #endif

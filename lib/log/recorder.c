@@ -229,12 +229,10 @@ roll_if_long(struct recorder *recorder)
 {
 	const struct log_stamp stamp = recorder_stamp(recorder);
 
-	if (recorder->writer.at.offset < recorder->config.checkpoint_bytes / 2)
+	if (recorder->writer.at.offset < recorder->config.checkpoint_bytes / 2 ||
+	    !log_writer_is_settled(&recorder->writer))
 		return true;
-	if (log_writer_roll(&recorder->writer, &stamp, &recorder->error) != STATUS_OK)
-		return false;
-	recorder_on_all_synced(recorder);
-	return true;
+	return log_writer_roll(&recorder->writer, &stamp, &recorder->error) == STATUS_OK;
 }
 
 /* --- syncs ------------------------------------------------------------------------------------ */
@@ -325,19 +323,25 @@ follow_syncs(struct recorder *recorder)
 
 	if (log_writer_poll_sync(writer, &recorder->error) != STATUS_OK)
 		return false;
-	if (writer->syncing != 0)
+	if (writer->is_syncing)
 		return true;
 	if (recorder->syncing.block != 0)
 		end_batch(recorder);
 	if (recorder->dirty.since_ns == 0)
 		recorder_on_all_synced(recorder);
-	if (is_seal_wanted(recorder) && !write_block(recorder, false))
-		return false;
-	if (recorder->dirty.since_ns != 0 && is_sync_due(recorder)) {
-		begin_batch(recorder);
-		log_writer_begin_sync(writer);
-	}
-	return true;
+	return !is_seal_wanted(recorder) || write_block(recorder, false);
+}
+
+static void
+sync_if_due(struct recorder *recorder)
+{
+	struct log_writer *writer = &recorder->writer;
+
+	if (writer->is_syncing ||
+	    !(log_writer_has_chores(writer) || (recorder->dirty.since_ns != 0 && is_sync_due(recorder))))
+		return;
+	begin_batch(recorder);
+	log_writer_begin_sync(writer);
 }
 
 /* Without a later block that says so, damage to the last synced block would look like a torn tail. */
@@ -479,7 +483,8 @@ check_files(struct recorder *recorder)
 	    recorder->has_lost_files || (!writer->attached && recorder->phase != RECORDER_IDLE))
 		return true;
 	recorder->check_ns = recorder->now.mono_ns + NS_PER_SEC * (1 + state->log_bytes / CHECKED_BYTES_PER_SEC);
-	recorder->has_lost_files = log_has_lost_files(writer->disk, &writer->manifest, state->log_bytes);
+	recorder->has_lost_files = log_has_lost_files(writer->disk, writer->manifest.first.segment,
+	    writer->unnamed != 0 ? writer->unnamed : writer->manifest.last_segment, state->log_bytes);
 	if (recorder->has_lost_files)
 		error_set(&recorder->error, STATUS_IO, "another program has removed or truncated files in %s",
 		    writer->disk->path);
@@ -506,6 +511,8 @@ record(struct recorder *recorder)
 	    (recorder->writer.attached && !seal_if_idle(recorder)) || !follow_syncs(recorder) ||
 	    !checkpoint_continue(recorder)))
 		return false;
+	if (recorder_is_recording(recorder))
+		sync_if_due(recorder);
 	advance_commits(recorder);
 	return true;
 }
@@ -514,11 +521,11 @@ static uint64_t
 find_deadline(const struct recorder *recorder)
 {
 	uint64_t now_ns = recorder->now.mono_ns, deadline_ns = now_ns + IDLE_NS;
-	bool is_waiting = recorder->writer.syncing != 0;
+	bool is_waiting = recorder->writer.is_syncing;
 
 	for (uint32_t w = 0; w < recorder->worker_count; w++)
 		is_waiting |= recorder->shards[w].away && !recorder->writer.attached;
-	if (recorder->writer.has_leftovers)
+	if (recorder->writer.has_leftovers && !(recorder->writer.attached && is_waiting))
 		return now_ns;
 	if (is_waiting)
 		return deadline_ns;
@@ -539,7 +546,7 @@ close_log(struct recorder *recorder)
 {
 	struct log_stamp stamp;
 
-	if (!log_all_changes(recorder))
+	if (!checkpoint_await_end(recorder) || !log_all_changes(recorder))
 		return false;
 	stamp = recorder_stamp(recorder);
 	if (log_writer_publish(&recorder->writer, 0, &stamp, LOG_STOPPED, &recorder->error) != STATUS_OK)
@@ -567,7 +574,8 @@ recorder_step(struct recorder *recorder, struct now now)
 {
 	struct persistence_state *state = recorder->config.state;
 	struct persistence_tickets *syncs = &state->tickets[PERSISTENCE_SYNC];
-	const uint64_t syncing = recorder->writer.syncing;
+	const uint64_t syncs_ended = recorder->writer.syncs_ended;
+	const bool was_syncing = recorder->writer.is_syncing;
 
 	recorder->now = now;
 	if (recorder->writer.has_leftovers)
@@ -577,7 +585,7 @@ recorder_step(struct recorder *recorder, struct now now)
 		on_disk_error(recorder);
 	if (state->failed)
 		recorder_answer(recorder, &syncs->refused, syncs->asked);
-	state->beats += syncing == 0 || syncing != recorder->writer.syncing;
+	state->beats += !was_syncing || !recorder->writer.is_syncing || syncs_ended != recorder->writer.syncs_ended;
 	follow_reserve(recorder);
 	state->unsaved = recorder_count_writes(recorder) - recorder->saved_writes;
 	state->written_bytes = recorder->writer.bytes;
@@ -606,8 +614,9 @@ recorder_stop(struct recorder *recorder)
 	if (!recorder->writer.attached)
 		log_writer_detach(&recorder->writer);
 	reload_end(recorder);
-	recorder->phase = RECORDER_IDLE;
-	recorder->config.state->checkpointing = false;
+	if (recorder->phase != RECORDER_PUBLISHING)
+		recorder->phase = RECORDER_IDLE;
+	recorder->config.state->checkpointing = recorder->phase == RECORDER_PUBLISHING;
 	recorder->sending = 0;
 	recorder->check_ns = 0;
 	recorder->stopping = true;

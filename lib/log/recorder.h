@@ -14,12 +14,13 @@
  *   Pages and live changes go into the log in the order in which they happened. When all shards are read, the manifest
  *   drops the older segments. A snapshot is a checkpoint that continues no log; it shows the state at its end.
  *
- *                  due, attached
- *         IDLE ------------------------------------------> WALKING --- all pages are synced ---> IDLE
+ *                  due, attached                                   all pages             the manifest
+ *         IDLE ------------------------------------------> WALKING ---------> PUBLISHING ------------> IDLE
  *           |                                                 ^
  *           +--- due, detached ---> MEETING --- all workers --+
  *                                               have answered
  *
+ *   Changes go on in PUBLISHING. A detached log skips it, and waits for its manifest.
  *   While nothing is logged, workers commit by themselves. MEETING proves that they have stopped doing so.
  * Disk errors: a snapshot is abandoned. In the other modes writes are refused (persistence_state.failed), and the
  *   recorder keeps trying to write a new log from memory. The old log stays until that has succeeded. A checkpoint
@@ -71,7 +72,8 @@ struct recorder_point {
 	uint64_t write, job;
 };
 
-enum recorder_phase { RECORDER_IDLE, RECORDER_MEETING, RECORDER_WALKING, RECORDER_RELOADING /* reload.c */ };
+enum recorder_phase { RECORDER_IDLE, RECORDER_MEETING, RECORDER_WALKING, RECORDER_PUBLISHING,
+	RECORDER_RELOADING /* reload.c */ };
 
 /* The recorder's view of one worker. */
 struct recorder_shard {

@@ -67,6 +67,8 @@ bool checkpoint_prepare(struct recorder *recorder) MUST_USE;
 bool checkpoint_log_page(struct recorder *recorder, uint32_t worker) MUST_USE;
 /* Asks for the next pages, or finishes. */
 bool checkpoint_continue(struct recorder *recorder) MUST_USE;
+/* Waits for the manifest of a checkpoint that is being published. */
+bool checkpoint_await_end(struct recorder *recorder) MUST_USE;
 /* After a disk error. */
 void checkpoint_abandon(struct recorder *recorder);
 /* Whether clients must wait, so that the checkpoint ends before the log has grown too long. */

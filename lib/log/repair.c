@@ -80,6 +80,16 @@ log_repair_plan(struct log_reader *reader, enum log_keep keep, struct log_repair
 	return STATUS_OK;
 }
 
+/* A reader would go on into the segment that is named by the next block. */
+static bool
+remove_sequel(struct log_disk *disk, struct log_place end, struct error *error)
+{
+	char name[LOG_NAME_SIZE];
+
+	return log_file_is_missing(disk, log_segment_name(end.number, name)) ||
+	    (disk->remove(disk, name, error) == STATUS_OK && disk->sync_names(disk, error) == STATUS_OK);
+}
+
 /* The file is cut first. Otherwise the blocks behind the new end would count again after a crash. */
 enum status
 log_repair_apply(struct log_disk *disk, const struct log_repair *repair, struct error *error)
@@ -95,7 +105,7 @@ log_repair_apply(struct log_disk *disk, const struct log_repair *repair, struct 
 		cut = disk->truncate(disk, &file, repair->end.offset, error) == STATUS_OK &&
 		    disk->sync(disk, &file, error) == STATUS_OK;
 		disk->close(disk, &file);
-		if (!cut)
+		if (!cut || !remove_sequel(disk, repair->end, error))
 			return error->status;
 	}
 	return log_manifest_write(disk, &repair->manifest, error);

@@ -65,11 +65,24 @@ rewrite(struct log_reader *reader, struct error *error)
 	return write_segment(reader, name, LOG_OPEN_WRITE, error);
 }
 
+/* A log that ends in a segment which the manifest does not name yet has an unsynced end in the one before, too. */
+static bool
+rewrite_former(struct log_reader *reader, struct log_place end, struct error *error)
+{
+	const uint64_t former = reader->manifest.last_segment;
+
+	if (end.segment <= former)
+		return true;
+	reader->end = (struct log_place){ .segment = former, .number = end.segment };
+	return reader->disk->measure(reader->disk, former, former, &reader->end.offset, error) == STATUS_OK &&
+	    rewrite(reader, error);
+}
+
 enum status
 log_tail_secure(struct log_disk *disk, struct log_place end, struct error *error)
 {
 	struct log_reader reader;
-	bool done = log_reader_open(&reader, disk, error) == STATUS_OK;
+	bool done = log_reader_open(&reader, disk, error) == STATUS_OK && rewrite_former(&reader, end, error);
 
 	reader.end = end;
 	done = done && rewrite(&reader, error);

@@ -15,11 +15,11 @@ draw_sync_ns(struct storage *storage)
 }
 
 static void
-begin_sync(struct log_disk *ops, const struct log_file *file)
+begin_sync(struct log_disk *ops, const struct log_file *file, struct log_sequel sequel)
 {
 	struct storage *storage = (struct storage *)ops;
 
-	disk_begin_sync(ops, file);
+	disk_begin_sync(ops, file, sequel);
 	storage->process.sync_end_ns = storage->process.now_ns + draw_sync_ns(storage);
 }
 
@@ -206,7 +206,7 @@ storage_ready_ns(const struct storage *storage, const struct workers *workers)
 	const struct storage_process *process = &storage->process;
 	uint64_t at = workers->log_woken || workers->log.count > 0 ? 0 : process->recorder->deadline_ns;
 
-	if (process->recorder->writer.syncing != 0)
+	if (process->recorder->writer.is_syncing)
 		at = now_earlier(at, process->sync_end_ns);
 	return process->votes_due_ns != 0 ? now_earlier(at, process->votes_due_ns) : at;
 }

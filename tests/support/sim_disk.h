@@ -35,6 +35,8 @@ struct sim_disk {
 	struct disk_file files[DISK_FILES];
 	struct disk_name names[DISK_FILES];
 	uint32_t name_count;
+	struct log_file syncing;  /* in the background */
+	struct log_sequel sequel;
 	uint32_t polls_left;      /* until the background sync is done */
 	uint32_t operations_left; /* until the process or the machine dies; 0: never */
 	uint32_t error_percent;   /* of the operations that fail */
@@ -200,14 +202,23 @@ disk_truncate(struct log_disk *ops, const struct log_file *file, uint64_t size, 
 }
 
 static inline void
-disk_begin_sync(struct log_disk *ops, const struct log_file *handle)
+disk_mark_syncing(struct sim_disk *disk, const struct log_file *handle)
 {
-	struct sim_disk *disk = disk_of(ops);
 	struct disk_file *file = &disk->files[handle->handle];
 
 	for (uint64_t page = 0; page * LOG_PAGE_LEN < file->size; page++)
 		file->pages[page] = file->pages[page] == PAGE_CLEAN ? PAGE_CLEAN : PAGE_SYNCING;
 	file->syncing_size = file->size;
+}
+
+static inline void
+disk_begin_sync(struct log_disk *ops, const struct log_file *file, struct log_sequel sequel)
+{
+	struct sim_disk *disk = disk_of(ops);
+
+	disk_mark_syncing(disk, file);
+	disk->syncing = *file;
+	disk->sequel = sequel;
 	disk->polls_left = (uint32_t)prng_below(&disk->prng, 6);
 }
 
@@ -220,9 +231,8 @@ disk_is_sync_done(struct log_disk *ops)
 }
 
 static inline enum status
-disk_end_sync(struct log_disk *ops, const struct log_file *handle, struct error *error)
+disk_store_pages(struct sim_disk *disk, const struct log_file *handle, struct error *error)
 {
-	struct sim_disk *disk = disk_of(ops);
 	struct disk_file *file = &disk->files[handle->handle];
 	bool fails = disk_refuses(disk, error);
 
@@ -245,10 +255,20 @@ disk_end_sync(struct log_disk *ops, const struct log_file *handle, struct error 
 }
 
 static inline enum status
+disk_end_sync(struct log_disk *ops, struct error *error)
+{
+	struct sim_disk *disk = disk_of(ops);
+
+	if (disk_store_pages(disk, &disk->syncing, error) != STATUS_OK)
+		return error->status;
+	return disk->sequel.run(disk->sequel.context, error);
+}
+
+static inline enum status
 disk_sync(struct log_disk *ops, const struct log_file *file, struct error *error)
 {
-	disk_begin_sync(ops, file);
-	return disk_end_sync(ops, file, error);
+	disk_mark_syncing(disk_of(ops), file);
+	return disk_store_pages(disk_of(ops), file, error);
 }
 
 static inline enum status

@@ -297,6 +297,86 @@ blocks_whose_sync_has_failed_are_written_again_at_the_next_start(void **state)
 	}
 }
 
+/* --- changing files --------------------------------------------------------------------------- */
+
+/* Leaves a = 1 unsynced in the manifest's last segment, and b = 1 in the one that a checkpoint has begun after it. */
+static void
+write_across_segments(uint64_t seed)
+{
+	node_reset(seed);
+	disk.keeps_failed_pages = true;
+	start(PERSISTENCE_BATCH);
+	disk.is_slow = true;
+	node_talk("SET a 1\r\n", "+OK\r\n");
+	node_talk("BGSAVE\r\n", "+Background saving started\r\n");
+	node_talk("SET b 1\r\n", "+OK\r\n");
+	assert_true(node.recorder->writer.at.segment > node.recorder->writer.manifest.last_segment);
+}
+
+static void
+no_write_waits_for_a_sync_at_either_end_of_a_checkpoint(void **state)
+{
+	(void)state;
+	write_across_segments(1);
+	disk.is_slow = false;
+	while (node.recorder->phase != RECORDER_PUBLISHING)
+		node_run(1);
+	disk.is_slow = true;
+	node_talk("SET c 1\r\n", "+OK\r\n");
+	assert_int_equal(node.state.checkpoints, 0);
+	assert_true(node_stop());
+	assert_int_equal(node.state.checkpoints, 1);
+	assert_int_equal(node.state.errors, 0);
+	start(PERSISTENCE_BATCH);
+	node_talk("EXISTS a b c\r\n", ":3\r\n");
+}
+
+static void
+a_segment_that_the_manifest_lacks_survives_a_kill_and_then_a_power_loss(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 0; seed < 8; seed++) {
+		write_across_segments(seed);
+		if (seed % 2) { /* the kernel counts the pages as written */
+			disk.error_percent = 100;
+			disk.is_slow = false;
+			node_run(20);
+		}
+		restart_after(10);
+		node_kill();
+		disk.keeps_nothing = true;
+		disk_lose_power(&disk);
+		start(PERSISTENCE_BATCH);
+		node_talk("EXISTS a b\r\n", ":2\r\n");
+		node_kill();
+	}
+}
+
+static void
+a_power_loss_while_files_change_leaves_a_prefix(void **state)
+{
+	uint32_t outcomes = 0;
+
+	(void)state;
+	for (uint64_t seed = 0; seed < 40; seed++) {
+		bool has_a, has_b;
+
+		write_across_segments(seed);
+		node_kill();
+		disk_lose_power(&disk);
+		start(PERSISTENCE_BATCH);
+		has_a = node_item("a") != NULL;
+		has_b = node_item("b") != NULL;
+		assert_true(has_a || !has_b);
+		outcomes |= 1u << (has_a + has_b);
+		node_talk("SET c 1\r\n", "+OK\r\n");
+		restart_after(10);
+		assert_true(node_item("c") && !node_item("a") == !has_a && !node_item("b") == !has_b);
+		node_kill();
+	}
+	assert_int_equal(outcomes, 7);
+}
+
 /* --- damage ----------------------------------------------------------------------------------- */
 
 /* Write i gives key i % KEYS the value i. They take several segments, and the node is idle before it is killed. */
@@ -481,6 +561,9 @@ main(void)
 		TEST(writes_wait_for_a_sync_that_is_a_second_late_and_reads_do_not),
 		TEST(a_failed_log_refuses_writes_until_a_new_one_is_written),
 		TEST(blocks_whose_sync_has_failed_are_written_again_at_the_next_start),
+		TEST(no_write_waits_for_a_sync_at_either_end_of_a_checkpoint),
+		TEST(a_segment_that_the_manifest_lacks_survives_a_kill_and_then_a_power_loss),
+		TEST(a_power_loss_while_files_change_leaves_a_prefix),
 		TEST(no_failed_read_of_a_start_is_taken_for_damage),
 		TEST(damage_stops_the_start_and_a_repair_leaves_no_old_value),
 		TEST(a_rollback_leaves_the_state_after_some_write),
