@@ -5,13 +5,6 @@
 
 #include "base/check.h"
 
-static uint32_t
-order_of(uint32_t bytes)
-{
-	CHECK(bytes > 0 && bytes <= BLOCK_MAX);
-	return (uint32_t)__builtin_ctz(blocks_rounded(bytes)) - BLOCK_MIN_SHIFT;
-}
-
 static uint64_t
 index_of(const struct blocks *blocks, const void *piece)
 {
@@ -62,9 +55,8 @@ blocks_deinit(struct blocks *blocks)
 	blocks->region = blocks->orders = NULL;
 }
 
-/* Joins a free piece with its other half, and what that makes with its own, as far as they are free. */
-static void
-join(struct blocks *blocks, uint8_t *piece, uint32_t order)
+void
+blocks_join(struct blocks *blocks, uint8_t *piece, uint32_t order)
 {
 	for (; order < BLOCK_ORDERS - 1; order++) {
 		uint64_t size = 1ull << (order + BLOCK_MIN_SHIFT);
@@ -87,7 +79,7 @@ empty_caches(struct blocks *blocks)
 
 		while ((link = blocks->cache[order]) != NULL) {
 			blocks->cache[order] = link->next;
-			join(blocks, (uint8_t *)link, order);
+			blocks_join(blocks, (uint8_t *)link, order);
 		}
 		blocks->cached[order] = 0;
 	}
@@ -112,45 +104,14 @@ cut(struct blocks *blocks, uint32_t order)
 }
 
 void *
-blocks_take(struct blocks *blocks, uint32_t bytes)
+blocks_cut(struct blocks *blocks, uint32_t order)
 {
-	uint32_t order = order_of(bytes);
-	struct block_link *piece = blocks->cache[order];
+	void *piece = cut(blocks, order);
 
-	if (piece) {
-		blocks->cache[order] = piece->next;
-		blocks->cached[order]--;
-	} else {
-		piece = cut(blocks, order);
-		if (!piece) {
-			empty_caches(blocks);
-			piece = cut(blocks, order);
-		}
-		if (!piece)
-			return NULL;
-	}
-	blocks->used += 1ull << (order + BLOCK_MIN_SHIFT);
-	if (blocks->used > blocks->peak)
-		blocks->peak = blocks->used;
-	return piece;
-}
-
-void
-blocks_give(struct blocks *blocks, void *piece, uint32_t bytes)
-{
-	uint32_t order = order_of(bytes);
-	struct block_link *link = piece;
-
-	CHECK((uint8_t *)piece >= blocks->region && (uint8_t *)piece < blocks->region + blocks->region_size);
-	CHECK((index_of(blocks, piece) & ((1ull << order) - 1)) == 0);
-	blocks->used -= 1ull << (order + BLOCK_MIN_SHIFT);
-	if (blocks->cached[order] < BLOCK_CACHE_MAX) {
-		link->next = blocks->cache[order];
-		blocks->cache[order] = link;
-		blocks->cached[order]++;
-	} else {
-		join(blocks, piece, order);
-	}
+	if (piece)
+		return piece;
+	empty_caches(blocks);
+	return cut(blocks, order);
 }
 
 void

@@ -16,7 +16,10 @@
 #define BASE_BLOCKS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
+
+#include "base/check.h"
 
 enum {
 	BLOCK_MIN_SHIFT = 6,
@@ -55,10 +58,54 @@ blocks_rounded(uint32_t bytes)
 	return 1u << shift;
 }
 
+/* The slow halves of the next two functions: cuts a free piece to size; joins a piece with its free neighbours. */
+void *blocks_cut(struct blocks *blocks, uint32_t order);
+void blocks_join(struct blocks *blocks, uint8_t *piece, uint32_t order);
+
+static inline uint32_t
+blocks_order_of(uint32_t bytes)
+{
+	CHECK(bytes > 0 && bytes <= BLOCK_MAX);
+	return (uint32_t)__builtin_ctz(blocks_rounded(bytes)) - BLOCK_MIN_SHIFT;
+}
+
 /* A piece of blocks_rounded(bytes), aligned to BLOCK_MIN; NULL: the region is used up. Its bytes are undefined. */
-void *blocks_take(struct blocks *blocks, uint32_t bytes);
+static inline void *
+blocks_take(struct blocks *blocks, uint32_t bytes)
+{
+	uint32_t order = blocks_order_of(bytes);
+	struct block_link *piece = blocks->cache[order];
+
+	if (piece) {
+		blocks->cache[order] = piece->next;
+		blocks->cached[order]--;
+	} else if (!(piece = blocks_cut(blocks, order))) {
+		return NULL;
+	}
+	blocks->used += blocks_rounded(bytes);
+	if (blocks->used > blocks->peak)
+		blocks->peak = blocks->used;
+	return piece;
+}
+
 /* Gives a piece back that was taken for `bytes`, or as many as round to the same. */
-void blocks_give(struct blocks *blocks, void *piece, uint32_t bytes);
+static inline void
+blocks_give(struct blocks *blocks, void *piece, uint32_t bytes)
+{
+	uint32_t order = blocks_order_of(bytes);
+	uintptr_t offset = (uintptr_t)piece - (uintptr_t)blocks->region;
+	struct block_link *link = piece;
+
+	CHECK(offset < blocks->region_size && offset % blocks_rounded(bytes) == 0);
+	blocks->used -= blocks_rounded(bytes);
+	if (blocks->cached[order] < BLOCK_CACHE_MAX) {
+		link->next = blocks->cache[order];
+		blocks->cache[order] = link;
+		blocks->cached[order]++;
+	} else {
+		blocks_join(blocks, piece, order);
+	}
+}
 
 void blocks_check(struct blocks *blocks);
 

@@ -265,6 +265,12 @@ void
 outq_drop(struct blocks *blocks, struct outq *q, uint32_t len)
 {
 	CHECK(len <= q->len);
+	if (len == q->len && q->held == RUN_MIN && q->first->block_size == RUN_MIN) { /* what put_first() has made */
+		blocks_give(blocks, q->first, RUN_MIN);
+		q->first = NULL;
+		q->len = q->held = 0;
+		return;
+	}
 	q->len -= len;
 	if (q->first && q->first->next && q->at)
 		q->at_offset -= len < q->at_offset ? len : q->at_offset;

@@ -55,12 +55,28 @@ slot_crc16(const void *data, uint32_t len)
 	return crc;
 }
 
+/* Not 0 if one of these eight bytes is a '{'. */
+static inline uint64_t
+find_brace(const uint8_t *at)
+{
+	const uint64_t ones = UINT64_MAX / 255, word = load_le64(at) ^ ones * '{';
+
+	return (word - ones) & ~word & ones << 7;
+}
+
+/* True only if the key has no tag. Up to this length, looking takes less than a call of memchr(). */
+static inline bool
+is_short_and_plain(struct view key)
+{
+	return key.len >= 8 && key.len <= 16 && !(find_brace(key.data) | find_brace(key.data + key.len - 8));
+}
+
 struct view
 slot_hashed_part(struct view key)
 {
 	const uint8_t *open, *close;
 
-	if (key.len == 0)
+	if (is_short_and_plain(key) || key.len == 0)
 		return key;
 	open = memchr(key.data, '{', key.len);
 	if (!open)

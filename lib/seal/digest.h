@@ -17,6 +17,11 @@
 
 #include "base/bytes.h"
 
+#define DIGEST_V0 0x736f6d6570736575ull
+#define DIGEST_V1 0x646f72616e646f6dull
+#define DIGEST_V2 0x6c7967656e657261ull
+#define DIGEST_V3 0x7465646279746573ull
+
 static inline uint64_t
 digest_rotate(uint64_t v, int bits)
 {
@@ -38,14 +43,16 @@ digest_round(uint64_t v[4])
 	v[2] = digest_rotate(v[2], 32);
 }
 
-/* The last len % 8 bytes and the length, as the final word. */
+/* The input's last len % 8 bytes and its length, as the final word. */
 static inline uint64_t
-digest_tail(const uint8_t *at, size_t len)
+digest_tail(const uint8_t *data, size_t len)
 {
 	uint64_t word = (uint64_t)len << 56;
 
-	for (size_t i = 0; i < (len & 7); i++)
-		word |= (uint64_t)at[i] << (8 * i);
+	if (len >= 8) /* in two shifts, because one by 64 is undefined */
+		return word | load_le64(data + len - 8) >> 8 >> 8 * (7 - len % 8);
+	for (size_t i = 0; i < len; i++)
+		word |= (uint64_t)data[i] << (8 * i);
 	return word;
 }
 
@@ -53,8 +60,7 @@ static inline __attribute__((always_inline)) uint64_t
 digest_sip(const uint8_t secret[16], const void *data, size_t len, int rounds, int last_rounds)
 {
 	uint64_t k0 = load_le64(secret), k1 = load_le64(secret + 8);
-	uint64_t v[4] = { k0 ^ 0x736f6d6570736575ull, k1 ^ 0x646f72616e646f6dull,
-		k0 ^ 0x6c7967656e657261ull, k1 ^ 0x7465646279746573ull };
+	uint64_t v[4] = { k0 ^ DIGEST_V0, k1 ^ DIGEST_V1, k0 ^ DIGEST_V2, k1 ^ DIGEST_V3 };
 	const uint8_t *at = data, *end = at + (len & ~(size_t)7);
 
 	for (; at < end; at += 8) {
@@ -63,7 +69,7 @@ digest_sip(const uint8_t secret[16], const void *data, size_t len, int rounds, i
 			digest_round(v);
 		v[0] ^= load_le64(at);
 	}
-	uint64_t tail = digest_tail(at, len);
+	uint64_t tail = digest_tail(data, len);
 
 	v[3] ^= tail;
 	for (int i = 0; i < rounds; i++)

@@ -136,6 +136,19 @@ tracking_of(const struct serve *serve, uint32_t index)
 	return serve->tracks.trackers ? &serve->tracks.trackers[index].tracking : NULL;
 }
 
+static void
+note_port(const struct serve_config *config, const struct turn *turn, struct facts_client *entry)
+{
+	const char *password = turn->service == SERVICE_RESP ? config->resp_password : config->memcached_password;
+	bool second = config->resp_cluster_port != 0 && turn->peer.local_port == config->resp_cluster_port;
+
+	entry->password = *password ? password : NULL;
+	entry->redirect = config->resp_redirect != second; /* one port redirects, and the other one forwards */
+	if (config->sockets_forward && turn->peer.socket != ENDPOINT_CARD)
+		entry->redirect = false;
+	entry->replicas_redirect = entry->redirect && second;
+}
+
 void
 facts_open(struct serve *serve, const struct turn *turn, const struct stream_state *state)
 {
@@ -144,6 +157,7 @@ facts_open(struct serve *serve, const struct turn *turn, const struct stream_sta
 
 	*entry = (struct facts_client){ .client = { .id = new_id(facts, turn->id.index), .opened_ns = turn->opened_ns, .heard_ns = turn->opened_ns,
 		.peer = turn->peer, .service = turn->service, .state = state, .tracking = tracking_of(serve, turn->id.index) } };
+	note_port(&serve->config, turn, entry);
 	if (turn->id.index >= facts->index_end)
 		facts->index_end = turn->id.index + 1;
 	note_id(serve, turn->id.index, entry->client.id);
@@ -176,17 +190,13 @@ const struct stream_facts *
 facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 {
 	struct stream_facts *f = &serve->facts.facts;
-	struct stream_client *client = &serve->facts.table[turn->id.index].client;
-	const char *password = turn->service == SERVICE_RESP ? serve->config.resp_password : serve->config.memcached_password;
-	bool second = serve->config.resp_cluster_port != 0 &&
-	    client->peer.local_port == serve->config.resp_cluster_port;
+	struct facts_client *entry = &serve->facts.table[turn->id.index];
+	struct stream_client *client = &entry->client;
 
-	f->password = *password ? password : NULL;
+	f->password = entry->password;
 	f->client = client;
-	f->redirect = serve->config.resp_redirect != second; /* one port redirects, and the other one forwards */
-	if (serve->config.sockets_forward && client->peer.socket != ENDPOINT_CARD)
-		f->redirect = false;
-	f->replicas_redirect = f->redirect && second;
+	f->redirect = entry->redirect;
+	f->replicas_redirect = entry->replicas_redirect;
 	f->tracking = tracking_of(serve, turn->id.index);
 	if (turn->input.len > 0)
 		client->heard_ns = now->mono_ns;

@@ -71,8 +71,36 @@ doubts(const struct request *request)
 	return op_has_key(request->op) ? bit_of(request->digest) : UINT64_MAX;
 }
 
+/* Sets the digests of the requests that have a key. */
+static inline void
+digest_keys(const struct store *store, struct request *requests, uint32_t n)
+{
+	for (struct request *at = requests, *end = requests + n; at < end;) {
+		uint64_t digests[4];
+
+		if (end - at >= 4 && op_has_key(at[0].op) && op_has_key(at[1].op) && op_has_key(at[2].op) &&
+		    op_has_key(at[3].op)) {
+			store_digest_four(store, (struct view[]){ at[0].key, at[1].key, at[2].key, at[3].key }, digests);
+			for (int i = 0; i < 4; i++)
+				at++->digest = digests[i];
+			continue;
+		}
+		if (op_has_key(at->op))
+			at->digest = store_digest(store, at->key);
+		at++;
+	}
+}
+
+/* Where one worker has all keys, only the write set of a delegated command depends on the slot. */
+static inline uint16_t
+slot_for(const struct serve *serve, const struct request *request)
+{
+	return serve_has_one_writer(serve) && (request->op == OP_GET || request->op == OP_SET) ? 0 :
+	    slot_of_key(request->key);
+}
+
 /*
- * Slot, shard and digest of the request's key; whether it is to be looked up. A write
+ * Slot and shard of the request's key; whether it is to be looked up. A write
  * run here is looked up for the sake of its cache lines: it then finds table and item near.
  */
 static inline bool
@@ -83,8 +111,7 @@ prepare(struct run *run, struct request *request)
 	if (!op_has_key(request->op))
 		return false;
 	if (!(request->flags & (REQUEST_TRUST_SLOT | REQUEST_SLOT_KNOWN)))
-		request->slot = slot_of_key(request->key);
-	request->digest = store_digest(run->serve->config.store, request->key);
+		request->slot = slot_for(run->serve, request);
 	owner = serve_owner(run->serve, request->slot);
 	run->mis_steered += owner != worker;
 	if (op_is_read(request->op))
@@ -127,6 +154,7 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 	uint64_t expired = 0;
 	uint32_t wanted = 0;
 
+	digest_keys(store, requests, n);
 	for (uint32_t i = 0; i < n; i++) {
 		struct request *request = &requests[i];
 

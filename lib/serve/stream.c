@@ -93,6 +93,14 @@ add_frame(struct visit *v, struct view input, uint32_t count, uint64_t stamp)
 	burst->request_count += count;
 }
 
+/* A single GET on a node of one worker and without a cluster needs no plan, no room and no budget. */
+static inline bool
+is_lone_get(const struct visit *v, const struct request *requests, uint32_t count)
+{
+	return count == 1 && requests->op == OP_GET && v->serve->config.worker_count == 1 &&
+	    !v->serve->config.ring && !v->stream->body;
+}
+
 /* The pass waits for others, or becomes a frame. */
 static ON_WORKER void
 go(struct visit *v, struct view input, uint32_t count)
@@ -104,6 +112,10 @@ go(struct visit *v, struct view input, uint32_t count)
 
 	if (timing_is_due(&v->serve->timing, burst->now.mono_ns, count))
 		stamp = timing_stamp_pass(&v->serve->timing, burst->now.mono_ns, burst->requests + burst->request_count, count);
+	if (is_lone_get(v, requests, count)) {
+		add_frame(v, input, count, stamp);
+		return;
+	}
 	if (__builtin_expect(v->serve->refusal != OP_STATUS_OK, 0))
 		condition_refuse(v->serve, burst->requests + burst->request_count,
 		    burst->responses + burst->request_count, count);

@@ -577,6 +577,12 @@ prefetch_block(const uint8_t *block, size_t size)
 		__builtin_prefetch(block + at, 1);
 }
 
+bool
+arena_has_waiting(const struct arena *arena, size_t size)
+{
+	return size < ARENA_LARGE_MIN && arena->waiting[class_of(size)].count > AHEAD;
+}
+
 void *
 arena_take(struct arena *arena, size_t size)
 {

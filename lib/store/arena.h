@@ -65,6 +65,8 @@ void arena_destroy(struct arena *arena);
 
 /* size bytes (aligned to 16 if more than 8), not cleared, or NULL when the system refuses. */
 void *arena_take(struct arena *arena, size_t size) MUST_USE;
+/* Whether blocks of this size wait for the next few takes. */
+bool arena_has_waiting(const struct arena *arena, size_t size);
 /* Gives back what arena_take(arena, size) returned. */
 void arena_give(struct arena *arena, void *memory, size_t size);
 

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/eight.h"
-#include "seal/digest.h"
+#include "seal/digest_four.h"
 #include "store/hugemem.h"
 
 enum { TAG_SHIFT = 48, ALL_WAYS = (1 << KEYMAP_WAYS) - 1, PASSED = KEYMAP_WAYS, PASSED_MAX = 15 };
@@ -148,12 +148,24 @@ keymap_destroy(struct keymap *map)
 	free(map);
 }
 
+static inline uint64_t
+with_tag(uint64_t digest)
+{
+	return digest | ((uint16_t)digest == 0);
+}
+
 uint64_t
 keymap_digest(const uint8_t secret[16], struct view key)
 {
-	uint64_t digest = digest_siphash13(secret, key.data, key.len);
+	return with_tag(digest_siphash13(secret, key.data, key.len));
+}
 
-	return digest | ((uint16_t)digest == 0);
+void
+keymap_digest_four(const uint8_t secret[16], const struct view keys[4], uint64_t digests[4])
+{
+	digest_siphash13_four(secret, keys, digests);
+	for (int i = 0; i < 4; i++)
+		digests[i] = with_tag(digests[i]);
 }
 
 static inline uint64_t

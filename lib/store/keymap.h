@@ -80,6 +80,7 @@ void keymap_destroy(struct keymap *map) ON_MAIN;
 
 /* Any thread. SipHash-1-3 of a key under the secret, but for a bit (invariant 2). */
 uint64_t keymap_digest(const uint8_t secret[16], struct view key);
+void keymap_digest_four(const uint8_t secret[16], const struct view keys[4], uint64_t digests[4]);
 
 /*
  * Reader. For 1 <= n <= LOOKUP_BATCH_MAX digests the first item with that tag, or NULL: there is none. The caller compares the key; when it is

@@ -340,14 +340,18 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
 	size_t size = item_size(key.len, value_len) - (has_options ? 0 : ITEM_OPTIONS_LEN) + extra_size;
 	uint64_t rounded = arena_rounded(size), limit = shard_arena_limit(shard);
 	uint8_t *memory;
+	bool is_roomy;
 
 	*item = NULL;
 	if (value_len > VALUE_LEN_MAX)
 		return STORE_TOO_LARGE;
-	if (retire_has_free(&shard->retired))
-		retire_free(shard, SHARD_EVICT_MAX);
 	/* The reserve is a quarter at most (short_of): while more than that is free, there is room. */
-	if (arena_active(shard->arena) + rounded > limit - limit / 4) {
+	is_roomy = arena_active(shard->arena) + rounded <= limit - limit / 4;
+	/* Freeing faster than SETs take would overflow the arena's lists, and send each block through jemalloc. */
+	if ((!is_roomy || !arena_has_waiting(shard->arena, size) || retire_is_long(&shard->retired)) &&
+	    retire_has_free(&shard->retired))
+		retire_free(shard, SHARD_EVICT_MAX);
+	if (!is_roomy && arena_active(shard->arena) + rounded > limit - limit / 4) {
 		if (!shard->is_loading && !shard->write_set)
 			make_room(shard, now, rounded, SHARD_EVICT_MAX);
 		if (arena_active(shard->arena) + rounded > limit)
@@ -822,6 +826,18 @@ defragment(struct shard *shard, uint32_t steps)
 	return defrag_tick(shard, DEFRAGS_PER_STEP * steps);
 }
 
+/* A flush retires many items at once. Those that writes have replaced are left for the next writes. */
+static uint32_t
+frees_of_tick(struct shard *shard, uint32_t steps)
+{
+	bool has_written = shard->demand.taken != shard->demand.at_tick;
+
+	shard->demand.at_tick = shard->demand.taken;
+	if (shard->retired.chain.count <= RETIRE_MANY || (has_written && shard->sweep_position == 0))
+		return steps;
+	return SWEEPS_PER_STEP * steps;
+}
+
 bool
 shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 {
@@ -833,7 +849,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	shard->retired.limit -= shard->retired.overdraft;
 	shard->retired.overdraft = 0;
 	retire_stamp(&shard->retired);
-	retire_free(shard, shard->retired.chain.count > RETIRE_MANY ? SWEEPS_PER_STEP * steps : steps);
+	retire_free(shard, frees_of_tick(shard, steps));
 	keymap_tick(shard->map, FREES_PER_STEP * steps);
 	follow_demand(shard, now);
 	evict_expired(shard, now, steps);

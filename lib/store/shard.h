@@ -82,6 +82,7 @@ struct shard {
 	struct expiry expiry;
 	struct demand {
 		uint64_t taken;        /* bytes of items ever taken */
+		uint64_t at_tick;      /* `taken` at the last tick */
 		uint64_t from, period; /* what `taken` was when this grace period was the last one over */
 		uint64_t reserve;      /* bytes to keep free: as many were lately taken while a grace period passed */
 		uint64_t large;        /* the part of taken - from that went to items outside slabs */
@@ -188,6 +189,12 @@ bool retire_has_free(struct retire_list *list);
 void retire_stamp(struct retire_list *list);
 /* Frees up to `limit` items whose grace period is over. */
 void retire_free(struct shard *shard, uint32_t limit);
+
+static inline bool
+retire_is_long(const struct retire_list *list)
+{
+	return list->chain.count > list->limit / 4;
+}
 
 static inline void
 figure_set(uint64_t *figure, uint64_t value)

@@ -147,6 +147,12 @@ store_digest(const struct store *store, struct view key)
 	return keymap_digest(store->secret, key);
 }
 
+void
+store_digest_four(const struct store *store, const struct view keys[4], uint64_t digests[4])
+{
+	keymap_digest_four(store->secret, keys, digests);
+}
+
 /* The lookups of one shard, as indexes into the caller's arrays. */
 struct group {
 	uint32_t count;

@@ -71,6 +71,8 @@ uint64_t store_table_bytes(const struct store_config *config);
 
 /* Keyed digest of a key (SipHash-1-3 under the secret). Any thread. */
 uint64_t store_digest(const struct store *store, struct view key);
+/* The same for four keys, which is faster than one by one. */
+void store_digest_four(const struct store *store, const struct view keys[4], uint64_t digests[4]);
 
 /* A key to look up; shard = slot mod store_writer_count(). */
 struct lookup {

@@ -621,11 +621,10 @@ burst(struct tcp *tcp, struct tcp_segment *segments, uint32_t count)
 	uint32_t n = 0, changes;
 
 	for (uint32_t i = 0; i < count; i++)
-		if (parse(tcp, &segments[i], &parsed[n])) {
-			parsed[n].hash = tcp_hash(tcp, &parsed[n].peer);
-			__builtin_prefetch(&tcp->table.entries[parsed[n].hash & tcp->table.mask]);
-			n++;
-		}
+		n += parse(tcp, &segments[i], &parsed[n]);
+	tcp_hash_all(tcp, parsed, n);
+	for (uint32_t i = 0; i < n; i++)
+		__builtin_prefetch(&tcp->table.entries[parsed[i].hash & tcp->table.mask]);
 	changes = tcp->table.changes;
 	for (uint32_t i = 0; i < n; i++)
 		prefetch_conn(tcp, parsed[i].hash);

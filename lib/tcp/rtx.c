@@ -12,6 +12,7 @@ enum {
 	RTO_MAX_US = 60000000,       /* RFC 6298 (2.5) */
 	RTT_MAX_US = 10000000,       /* measured; beyond it the clock has leapt */
 	CLOCK_US = 1000,             /* G: the wheel's tick */
+	FIRST_BLOCK_BYTES = 128,     /* of the records */
 	DUP_THRESH = 3,              /* RFC 5681 3.2 */
 	CARRIED_STEP = 64,           /* of conn->carried */
 	HOLE_TIMEOUTS = 2,           /* of a large segment, and it is thought that such vanish on this way */
@@ -58,7 +59,7 @@ reserve(struct tcp *tcp, struct tcp_conn *conn, uint32_t most_records)
 		return true;
 	if (rtx && rtx->size >= most_records)
 		return false;
-	bytes = rtx ? 2 * blocks_rounded(block_bytes(rtx->size)) : 128;
+	bytes = rtx ? 2 * blocks_rounded(block_bytes(rtx->size)) : FIRST_BLOCK_BYTES;
 	size = (bytes - (uint32_t)sizeof *rtx) / (uint32_t)sizeof(struct tcp_record);
 	larger = blocks_take(&tcp->blocks, bytes);
 	if (!larger)
@@ -482,10 +483,11 @@ ack_single_reply(struct tcp *tcp, struct tcp_conn *conn, const struct tcp_parsed
 
 	if (rtx->count != 1 || p->ack != conn->snd_nxt || record->flags || record->tries || rtx->tlp ||
 	    rtx->undo_cwnd || p->options.sack_count || rtt_us > RTT_MAX_US ||
-	    conn_is(conn, CONN_COLD | CONN_RECOVERY | CONN_LOSS))
+	    conn_is(conn, CONN_COLD | CONN_RECOVERY | CONN_LOSS) || block_bytes(rtx->size) > FIRST_BLOCK_BYTES)
 		return false;
 	carried(conn, record);
-	tcp_rtx_clear(tcp, conn);
+	blocks_give(&tcp->blocks, conn->rtx, FIRST_BLOCK_BYTES);
+	conn->rtx = NULL;
 	conn->snd_una = p->ack;
 	outq_drop(&tcp->blocks, &conn->out, len);
 	take_sample(conn, rtt_us);

@@ -433,6 +433,8 @@ bool tcp_bucket_take(struct tcp *tcp, struct tcp_bucket *bucket, uint32_t burst,
 /* table.c */
 bool tcp_table_init(struct tcp_table *table, uint64_t entries);
 uint32_t tcp_hash(const struct tcp *tcp, const struct endpoint *peer);
+/* Sets `hash` of each. */
+void tcp_hash_all(const struct tcp *tcp, struct tcp_parsed *parsed, uint32_t count);
 uint32_t tcp_table_find(const struct tcp *tcp, const struct endpoint *peer, uint32_t hash);
 void tcp_table_put(struct tcp *tcp, uint32_t hash, uint32_t ref);
 void tcp_table_remove(struct tcp *tcp, const struct endpoint *peer, uint32_t ref);

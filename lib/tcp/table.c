@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "tcp/state.h"
-#include "seal/digest.h"
+#include "seal/digest_four.h"
 
 bool
 tcp_table_init(struct tcp_table *table, uint64_t entries)
@@ -18,18 +18,48 @@ tcp_table_init(struct tcp_table *table, uint64_t entries)
 	return table->entries != NULL;
 }
 
+/* An IPv4 address is a mapped one. One word for the tuple saves two rounds. */
+static uint64_t
+ipv4_word(const struct endpoint *peer)
+{
+	return (uint64_t)load_le32(peer->ip + 12) << 32 | (uint64_t)peer->port << 16 | peer->local_port;
+}
+
 uint32_t
 tcp_hash(const struct tcp *tcp, const struct endpoint *peer)
 {
 	uint64_t words[3];
 
-	if (peer->local == ENDPOINT_IPV4) { /* the address is a mapped one; one word saves two rounds */
-		words[0] = (uint64_t)load_le32(peer->ip + 12) << 32 | (uint64_t)peer->port << 16 | peer->local_port;
+	if (peer->local == ENDPOINT_IPV4) {
+		words[0] = ipv4_word(peer);
 		return (uint32_t)digest_siphash13(tcp->config.secret, words, sizeof words[0]);
 	}
 	memcpy(words, peer->ip, 16);
 	words[2] = (uint64_t)peer->port << 32 | (uint64_t)peer->local_port << 16 | peer->local;
 	return (uint32_t)digest_siphash13(tcp->config.secret, words, sizeof words);
+}
+
+void
+tcp_hash_all(const struct tcp *tcp, struct tcp_parsed *parsed, uint32_t count)
+{
+	for (struct tcp_parsed *p = parsed, *end = parsed + count; p < end;) {
+		uint64_t words[4], hashes[4];
+		struct view inputs[4];
+
+		if (end - p < 4 || endpoint_is_ipv6(&p[0].peer) || endpoint_is_ipv6(&p[1].peer) ||
+		    endpoint_is_ipv6(&p[2].peer) || endpoint_is_ipv6(&p[3].peer)) {
+			p->hash = tcp_hash(tcp, &p->peer);
+			p++;
+			continue;
+		}
+		for (int i = 0; i < 4; i++) {
+			words[i] = ipv4_word(&p[i].peer);
+			inputs[i] = view_of(&words[i], sizeof words[i]);
+		}
+		digest_siphash13_four(tcp->config.secret, inputs, hashes);
+		for (int i = 0; i < 4; i++)
+			p++->hash = (uint32_t)hashes[i];
+	}
 }
 
 static const struct endpoint *

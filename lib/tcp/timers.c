@@ -106,6 +106,11 @@ tcp_timers_move(struct tcp *tcp, struct tcp_conn *conn, uint32_t due)
 	struct deadline deadline;
 
 	conn->rtx_due = due;
+#ifndef TCP_NO_FASTPATH
+	/* Any other deadline that the wheel does not know of has just begun, and is whole seconds away. */
+	if (conn->awake && seq_le(before, due) && seq_lt(before, tcp->now_ms + 1000) && !conn_is(conn, CONN_ZERO))
+		return;
+#endif
 	deadline = deadline_of(tcp, conn);
 	if (!conn->awake || seq_lt(deadline.due_ms, before))
 		arm(tcp, conn, &deadline);

@@ -51,6 +51,13 @@ arena_destroy(struct arena *arena)
 	free(arena);
 }
 
+bool
+arena_has_waiting(const struct arena *arena, size_t size)
+{
+	(void)arena, (void)size;
+	return false;
+}
+
 void *
 arena_take(struct arena *arena, size_t size)
 {

@@ -223,6 +223,8 @@ a_scan_of_one_node_fails_when_slots_have_moved(void **state)
 
 	(void)state;
 	rigs[0].workers[0]->s.serve->config.resp_redirect = true;
+	client = rig_connect(0, 1); /* a connection learns that when it opens */
+	client->service = SERVICE_RESP;
 	cursor = scan(0, 3);
 	publish(3, 2);
 	snprintf(text, sizeof text, "SCAN %llu\r\n", (unsigned long long)cursor);

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 #include <sodium.h>
 
-#include "seal/digest.h"
+#include "seal/digest_four.h"
 
 static void
 with_2_and_4_rounds_it_is_what_libsodium_computes(void **state)
@@ -85,12 +85,34 @@ with_1_and_3_rounds_every_kind_of_length_agrees_with_a_second_implementation(voi
 		assert_true(digest_siphash13(data, data, cases[i].len) == cases[i].digest);
 }
 
+static void
+four_at_once_are_the_same_as_one_by_one(void **state)
+{
+	enum { LENS = 26 };
+	uint8_t secret[16], data[LENS + 4];
+
+	(void)state;
+	for (uint8_t i = 0; i < sizeof data; i++)
+		secret[i % 16] = data[i] = (uint8_t)(i * 37 + 1);
+	for (uint32_t lens = 0; lens < LENS * LENS * LENS * LENS; lens += 7) {
+		struct view inputs[4];
+		uint64_t digests[4];
+
+		for (uint32_t i = 0, rest = lens; i < 4; i++, rest /= LENS)
+			inputs[i] = view_of(data + i, rest % LENS);
+		digest_siphash13_four(secret, inputs, digests);
+		for (int i = 0; i < 4; i++)
+			assert_true(digests[i] == digest_siphash13(secret, inputs[i].data, inputs[i].len));
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(with_2_and_4_rounds_it_is_what_libsodium_computes),
 		cmocka_unit_test(with_1_and_3_rounds_it_is_the_published_vector),
+		cmocka_unit_test(four_at_once_are_the_same_as_one_by_one),
 		cmocka_unit_test(with_1_and_3_rounds_it_agrees_with_python_under_a_zero_secret),
 		cmocka_unit_test(with_1_and_3_rounds_every_kind_of_length_agrees_with_a_second_implementation),
 	};

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "proto/resp/eval.h"
+#include "proto/resp/plain.h"
 #include "ring/slot.h"
 
 void
@@ -130,8 +131,13 @@ resp_compose_pass(struct stream_reply *reply)
 	resp_out_begin(&c.out, reply->blocks, reply->out);
 	i = reply->first = c.state->composed;
 	while (i < reply->count) {
-		struct resp_run run = run_from(reply, i);
+		struct resp_run run;
 
+		if (resp_plain_compose(&c, i)) {
+			i++;
+			continue;
+		}
+		run = run_from(reply, i);
 		if (__builtin_expect(resp_work_factors[run.requests->verb] != 0, 0) && !resp_work_admits(&c, &run))
 			break;
 		c.run = &run;

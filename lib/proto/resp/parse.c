@@ -7,6 +7,7 @@
 #include "proto/level.h"
 #include "proto/resp/eval.h"
 #include "proto/resp/nested.h"
+#include "proto/resp/plain.h"
 #include "ring/slot.h"
 
 /* --- memory ------------------------------------------------------------------------- */
@@ -800,15 +801,14 @@ open_connection(struct resp_state *state, const struct stream_facts *facts)
 		state->mode |= RESP_MODE_KNOWN;
 }
 
-static void
-parse(struct stream_pass *pass)
+/* Not inlined, so that plain commands save no registers for it. */
+static void __attribute__((noinline))
+parse_general(struct stream_pass *pass)
 {
 	struct resp_memory *memory = resp_state(pass->state)->memory;
 	struct resp_parse p;
 
 	resp_parse_begin(&p, pass);
-	pass->count = pass->consumed = pass->wanted = 0;
-	pass->close = pass->more = pass->settle = pass->body = false;
 	if (!p.state->opened)
 		open_connection(p.state, pass->facts);
 	if (memory && memory->expanded.bytes) /* its pass has been answered */
@@ -834,6 +834,15 @@ parse(struct stream_pass *pass)
 	}
 	/* Commands behind the value are the next pass's: when nothing more comes from the peer, they are still to be answered. */
 	pass->more = pass->consumed > 0 && pass->consumed < pass->input.len && !pass->close;
+}
+
+static void
+parse(struct stream_pass *pass)
+{
+	pass->count = pass->consumed = pass->wanted = 0;
+	pass->close = pass->more = pass->settle = pass->body = false;
+	if (!resp_plain_parse(pass))
+		parse_general(pass);
 }
 
 const struct stream_protocol resp_stream_protocol = {

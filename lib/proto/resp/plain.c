@@ -1,0 +1,142 @@
+#include "proto/resp/plain.h"
+
+/* "*2 $3 GET $" with its line ends. The shortest command has a key of one byte behind that. */
+enum { HEAD_LEN = 14, COMMAND_LEN_MIN = HEAD_LEN + 6, DIGITS_MAX = 4 };
+
+/* What a bulk string adds to a value that is copied. */
+enum { BULK_OVERHEAD = 1 + DIGITS_MAX + 2 + 2 };
+
+_Static_assert(OUTQ_PIN_MIN <= 10000, "the length of a value that is copied has four digits at most");
+
+/* --- commands --------------------------------------------------------------------------------- */
+
+static inline bool
+is_at_rest(const struct stream_pass *pass, const struct resp_state *state)
+{
+	const struct resp_memory *memory = state->memory;
+
+	if (state->mode != RESP_MODE_KNOWN || state->skip_bytes > 0 || state->skip_args > 0 || state->mark.arg > 0 ||
+	    pass->body_done || (pass->facts->ring && pass->facts->redirect))
+		return false;
+	return !memory || (!memory->text.bytes && !memory->spent.bytes && !memory->expanded.bytes &&
+	    memory->queue_at == 0 && memory->long_left == 0 && !memory->oversized);
+}
+
+/* `at` follows the '$' of an argument. Returns its end, or NULL if it is empty, cut or longer than a key may be. */
+static inline const uint8_t *
+read_argument(const uint8_t *at, const uint8_t *end, struct view *argument)
+{
+	uint32_t len, digits = 1;
+
+	if (end - at < DIGITS_MAX + 1 || *at < '1' || *at > '9')
+		return NULL;
+	for (len = *at - '0'; digits < DIGITS_MAX && at[digits] >= '0' && at[digits] <= '9'; digits++)
+		len = len * 10 + (at[digits] - '0');
+	if (at[digits] != '\r' || len > RESP_KEY_LEN_MAX || (size_t)(end - at) < digits + 2 + len + 2)
+		return NULL;
+	*argument = view_of(at + digits + 2, len);
+	return argument->data + len + 2;
+}
+
+/* `name` has the command's name in lower case, and the line end behind it. */
+static inline bool
+begins_with(const uint8_t *at, const char *count, const char *name)
+{
+	const uint32_t lower_case = 0x202020;
+
+	return load_le64(at) == load_le64(count) && (load_le32(at + 8) | lower_case) == load_le32(name) &&
+	    at[HEAD_LEN - 1] == '$';
+}
+
+/* Returns the command's end, or NULL if it is no plain one or not whole. */
+static inline const uint8_t *
+read_command(const uint8_t *at, const uint8_t *end, struct request *request)
+{
+	struct view key, value;
+
+	if (end - at < COMMAND_LEN_MIN)
+		return NULL;
+	if (begins_with(at, "*2\r\n$3\r\n", "get\r")) {
+		at = read_argument(at + HEAD_LEN, end, &key);
+		if (at)
+			*request = (struct request){ .key = key, .op = OP_GET, .verb = RESP_GET };
+		return at;
+	}
+	if (!begins_with(at, "*3\r\n$3\r\n", "set\r"))
+		return NULL;
+	at = read_argument(at + HEAD_LEN, end, &key);
+	at = at && at < end && *at == '$' ? read_argument(at + 1, end, &value) : NULL;
+	if (at)
+		*request = (struct request){ .key = key, .value = value, .op = OP_SET, .verb = RESP_SET };
+	return at;
+}
+
+bool
+resp_plain_parse(struct stream_pass *pass)
+{
+	const uint8_t *at = pass->input.data, *end, *next;
+	uint32_t count = 0;
+
+	if (pass->input.len == 0 || !is_at_rest(pass, resp_state(pass->state)))
+		return false;
+	end = at + pass->input.len;
+	for (; count < FRAME_OPS_MAX && (next = read_command(at, end, &pass->requests[count])) != NULL; at = next)
+		pass->requests[count++].text_at = (uint32_t)(at - pass->input.data);
+	pass->count = count;
+	pass->consumed = (uint32_t)(at - pass->input.data);
+	return at == end;
+}
+
+/* --- replies ---------------------------------------------------------------------------------- */
+
+static inline uint8_t *
+take_room(struct resp_out *out, uint32_t len)
+{
+	if (len > RESP_OUT_SIZE - out->used)
+		resp_flush(out);
+	return out->bytes + out->used;
+}
+
+static inline void
+put_value(struct resp_out *out, struct view value)
+{
+	uint8_t *at = take_room(out, value.len + BULK_OVERHEAD);
+
+	*at++ = '$';
+	if (value.len >= 1000)
+		*at++ = (uint8_t)('0' + value.len / 1000);
+	if (value.len >= 100)
+		*at++ = (uint8_t)('0' + value.len / 100 % 10);
+	if (value.len >= 10)
+		*at++ = (uint8_t)('0' + value.len / 10 % 10);
+	*at++ = (uint8_t)('0' + value.len % 10);
+	memcpy(at, "\r\n", 2);
+	memcpy(at + 2 + value.len, "\r\n", 2);
+	out->used = (uint32_t)(at + 4 + value.len - out->bytes);
+	memcpy(at + 2, value.data, value.len);
+}
+
+bool
+resp_plain_compose(struct resp_compose *c, uint32_t i)
+{
+	static const char stored[] = "+OK\r\n";
+	const struct request *request = &c->reply->requests[i];
+	const struct response *response = &c->reply->responses[i];
+	const struct resp_memory *memory = c->state->memory;
+
+	if (request->local != RESP_REPLY_COMPOSED || (request->text_at & RESP_IN_TEXT) ||
+	    response->status != OP_STATUS_OK || (c->state->shown & ~RESP_SHOWN_3) ||
+	    (memory && (memory->owed > 0 || memory->unfinished)))
+		return false;
+	if (request->verb == RESP_GET && response->value.len - 1 < OUTQ_PIN_MIN - 1 && !resp_is_hash(response)) {
+		put_value(&c->out, response->value);
+		return true;
+	}
+	/* A SET with IFEQ begins with another operation. In a cluster, WAIT needs a note of the write. */
+	if (request->verb != RESP_SET || request->op != OP_SET || (request->options & REQUEST_OLD) ||
+	    c->reply->facts->ring)
+		return false;
+	memcpy(take_room(&c->out, sizeof stored), stored, sizeof stored);
+	c->out.used += sizeof stored - 1;
+	return true;
+}
