@@ -103,7 +103,10 @@ huge_pages_are_used_where_there_is_room(void **state)
 	} cases[] = {
 		{ "memory: 64M\n", 0, ARENA_HUGE_NOTHING }, { "", 0, ARENA_HUGE_ITEMS },
 		{ "", 4096, ARENA_HUGE_NOTHING },
-		{ CARD, 0, ARENA_HUGE_ALL }, { CARD, 4096, ARENA_HUGE_ALL }, { CARD, 512, ARENA_HUGE_NOTHING },
+		{ CARD, 0, ARENA_HUGE_ITEMS }, { CARD, 4096, ARENA_HUGE_ITEMS }, { CARD, 512, ARENA_HUGE_NOTHING },
+		{ CARD "memory: 1G\n", 0, ARENA_HUGE_ALL }, { CARD "memory: 1G\n", 4096, ARENA_HUGE_ALL },
+		{ CARD "memory: 1G\n", 1400, ARENA_HUGE_NOTHING },
+		{ "ipv4: 10.9.0.1/24\ninterfaces: [e0, e1]\nworkers: 2\nmemory: 1G\n", 0, ARENA_HUGE_ITEMS },
 	};
 
 	(void)state;

@@ -10,6 +10,7 @@ enum {
 	SLACK_PART = 8,        /* divisor of `memory`: freed pages that are not yet given back */
 	TCP_MIB = 16,          /* the least that the default of tcp.memory is lowered to */
 	HUGE_HEAP_MIB = 384,   /* a worker's sparse tables on huge pages */
+	HUGE_ALL_MIB = 1024,   /* with a smaller budget per worker, those tables are too large a share of it */
 	HUGE_ITEMS_MIB = 128,  /* with a smaller budget, partly used huge pages are too large a share of it */
 };
 
@@ -146,5 +147,5 @@ limits_huge_pages(const struct cgroup_limits *limits, const struct config *confi
 		    ARENA_HUGE_NOTHING;
 	if (limits->memory_bytes && spare_mib(limits, mib(config->memory)) < (uint64_t)config->workers * HUGE_HEAP_MIB)
 		return ARENA_HUGE_NOTHING;
-	return ARENA_HUGE_ALL;
+	return mib(config->memory) >= (uint64_t)config->workers * HUGE_ALL_MIB ? ARENA_HUGE_ALL : ARENA_HUGE_ITEMS;
 }
