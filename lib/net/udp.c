@@ -4,17 +4,17 @@
 
 /*
  * A veth passes a run of another node's datagrams (io/tx_queue.h) on without completing their checksums. These are
- * accepted, because their envelopes are authenticated.
+ * accepted without reading the payload, because their envelopes are authenticated.
  */
 static inline bool
 checksum_is_right(const struct net *net, const struct wire_udp *udp, uint16_t len, uint64_t addresses)
 {
 	uint64_t pseudo = addresses + be16(len) + be16(WIRE_PROTOCOL_UDP);
 
-	if (__builtin_expect(checksum_finish(checksum_add(pseudo, udp, len)) == 0, 1))
+	if (net->services[be16(udp->destination_port)] == SERVICE_PEER &&
+	    checksum_finish(pseudo) + udp->checksum == UINT16_MAX)
 		return true;
-	return net->services[be16(udp->destination_port)] == SERVICE_PEER &&
-	    checksum_finish(pseudo) + udp->checksum == UINT16_MAX;
+	return checksum_finish(checksum_add(pseudo, udp, len)) == 0;
 }
 
 /* room: bytes of the IP packet behind its header. addresses: the sum of both. */

@@ -456,13 +456,21 @@ shard_live_in(struct shard *shard, const struct now *now, uint16_t slot)
 	return slots_count(&shard->slots, shard->fence, slot);
 }
 
+/* Every worker reads this cache line for every lookup. A store would take it from them, even of the same value. */
+static inline void
+set_floor(struct shard *shard, uint64_t below)
+{
+	if (below != figure_read(&shard->floor))
+		figure_set(&shard->floor, below);
+}
+
 /* Takes notice of a flush before something is stored. Items below the version that it returns were flushed. */
 static inline uint64_t
 settle_flush(struct shard *shard, const struct now *now)
 {
 	uint64_t below = shard_flushed_below(shard, now->wall_ms);
 
-	figure_set(&shard->floor, below);
+	set_floor(shard, below);
 	count_stale(shard, below);
 	return below;
 }
@@ -844,7 +852,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	bool due, moves, shrinks = follow_budget(shard);
 	bool grows = shard->growth.stage != GROWTH_IDLE && growth_tick(shard, now, steps);
 
-	figure_set(&shard->floor, shard_flushed_below(shard, now->wall_ms));
+	set_floor(shard, shard_flushed_below(shard, now->wall_ms));
 	shard_count_tables(shard);
 	shard->retired.limit -= shard->retired.overdraft;
 	shard->retired.overdraft = 0;
