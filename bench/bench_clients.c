@@ -8,6 +8,8 @@
  * With --wait, WAIT 1 follows each SET in the same segment, and the SET is complete when both are answered. This is how
  *   a Redis client learns that a replica has the write.
  * With --rate, requests start at fixed intervals, on any idle connection.
+ * With --spin, the client never sleeps. Requests at a --rate then arrive by a Poisson process, and a latency counts
+ *   from when its request was due.
  * With --pipeline N, a connection sends N requests of one kind in one segment and waits for all their replies.
  * With --memcached, the clients use memcached's text protocol.
  * With --pid, the CPU time of that process is reported.
@@ -53,7 +55,7 @@ struct template {
 
 struct bench {
 	uint32_t count, keys, reads, pipeline;
-	bool loaded, waits, memcached;
+	bool loaded, waits, memcached, spins;
 	uint16_t port;
 	pid_t pid;
 	struct template get, set;
@@ -223,13 +225,17 @@ record_latency(struct bench *b, const struct connection *c, uint64_t now_ns)
 static void
 send_due_requests(struct bench *b, uint64_t now_ns)
 {
-	for (; b->idle_count > 0 && now_ns >= b->due_ns; b->due_ns += (uint64_t)(1e9 / b->rate))
-		send_requests(b, &b->connections[b->idle[--b->idle_count]], now_ns);
+	while (b->idle_count > 0 && now_ns >= b->due_ns) {
+		send_requests(b, &b->connections[b->idle[--b->idle_count]], b->spins ? b->due_ns : now_ns);
+		b->due_ns += (uint64_t)(b->spins ? poisson_gap_ns(b->rate, &b->prng) : 1e9 / b->rate);
+	}
 }
 
 static int
 wait_ms(const struct bench *b, uint64_t now_ns)
 {
+	if (b->spins)
+		return 0;
 	if (b->rate <= 0 || b->idle_count == 0)
 		return 100;
 	return b->due_ns > now_ns ? (int)((b->due_ns - now_ns + NS_PER_MS - 1) / NS_PER_MS) : 0;
@@ -250,7 +256,7 @@ run_event_loop(struct bench *b, uint64_t end_ns)
 
 			if (!receive_replies(b, c))
 				continue;
-			record_latency(b, c, now_ns);
+			record_latency(b, c, b->spins && b->rate > 0 ? node_now_ns() : now_ns);
 			if (b->rate > 0)
 				b->idle[b->idle_count++] = events[i].data.u32;
 			else
@@ -344,7 +350,7 @@ parse_options(struct bench *b, int argc, char **argv)
 	static const struct option longs[] = { { "connections", 1, 0, 'c' }, { "reads", 1, 0, 'r' },
 		{ "keys", 1, 0, 'k' }, { "seconds", 1, 0, 't' }, { "rate", 1, 0, 'a' }, { "wait", 0, 0, 'w' },
 		{ "loaded", 0, 0, 'l' }, { "pipeline", 1, 0, 'P' }, { "memcached", 0, 0, 'm' }, { "port", 1, 0, 'p' },
-		{ "pid", 1, 0, 'i' }, { 0 } };
+		{ "pid", 1, 0, 'i' }, { "spin", 0, 0, 's' }, { 0 } };
 	bool wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -355,6 +361,7 @@ parse_options(struct bench *b, int argc, char **argv)
 		case 't': b->seconds = atof(optarg); break;
 		case 'a': b->rate = atof(optarg); break;
 		case 'w': b->waits = true; break;
+		case 's': b->spins = true; break;
 		case 'l': b->loaded = true; break;
 		case 'P': b->pipeline = (uint32_t)atoi(optarg); break;
 		case 'm': b->memcached = true; break;
@@ -369,7 +376,7 @@ parse_options(struct bench *b, int argc, char **argv)
 	if (wrong || b->server_count == 0 || b->count == 0 || b->count > CONNECTIONS_MAX || b->reads > 100 ||
 	    b->keys == 0 || b->seconds <= 0) {
 		fputs("usage: bench_clients [--connections N] [--reads PERCENT] [--keys N] [--seconds S] [--rate N]\n"
-		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded] IP...\n", stderr);
+		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded] [--spin] IP...\n", stderr);
 		exit(2);
 	}
 }

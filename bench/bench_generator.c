@@ -14,6 +14,7 @@
  * echo: the same frames against a server that only turns frames around
  *   (testpmd's macswap), to price the transport itself; or against a node's echo
  *   service (--echo-port), to price everything but parsing, lookup and composing.
+ *   With --rate its loop is open.
  * Server figures come from the server: counters by STATS before and after.
  */
 #include <getopt.h>
@@ -78,8 +79,9 @@ print_report(const struct generator *g, const struct result *r)
 	    o->ops, o->keys, o->value_len, o->theta, o->seed, o->set_percent == 100 ? g->set.len : g->get.len);
 	if (is_tcp(o))
 		printf("\"protocol\":\"%s\",\"connections\":%u,", o->memcached ? "memcached" : "resp", o->connections);
-	else if (o->mode == MODE_OPEN)
-		printf("\"offered_frames_per_s\":%.0f,\"overrun\":%lu,", o->rate, s->overrun);
+	else if (o->rate > 0)
+		printf("\"offered_frames_per_s\":%.0f,\"overrun\":%lu,\"longest_turn_us\":%.0f,", o->rate, s->overrun,
+		    (double)s->longest_turn_tsc * 1e6 / (double)g->tsc_hz);
 	else
 		printf("\"window\":%u,", o->window);
 	printf("\"seconds\":%.3f,\"frames_per_s\":%.0f,\"ops_per_s\":%.0f,\"results\":%lu,\"sent\":%lu,\"lost\":%lu,"
@@ -100,7 +102,7 @@ print_report(const struct generator *g, const struct result *r)
 
 static const char usage[] =
     "usage: bench_generator EAL-ARGUMENTS -- [options]\n"
-    "  --mode closed|open|echo   window, Poisson arrivals, or a window against macswap (closed)\n"
+    "  --mode closed|open|echo   window, Poisson arrivals, or either against macswap (closed)\n"
     "  --mode tcp|connect        TCP: on each connection --ops requests in flight; or one connection after the other\n"
     "  --connections N  TCP (256)                 --protocol resp|memcached\n"
     "  --foreign      TCP: the server is not a Slipring node (Redis, memcached)\n"
@@ -181,14 +183,18 @@ parse_options(int argc, char **argv)
 {
 	struct options o = { .mode = MODE_CLOSED, .keys = 1000000, .window = 256, .ops = 1, .value_len = 64,
 		.seed = 42, .connections = 256,
-		.rate = 100000, .seconds = 2, .warm_seconds = 0.5,
+		.seconds = 2, .warm_seconds = 0.5,
 		.link = { .peer_mac = { 2, 0, 0, 0, 0, 1 }, .ip = { 10, 9, 0, 2 }, .peer_ip = { 10, 9, 0, 1 },
 		    .port = 40000, .peer_port = 7411 } };
 
 	for (int c; (c = getopt_long(argc, argv, "", long_options, NULL)) != -1;)
 		parse_option(&o, c);
+	if (o.mode == MODE_OPEN && o.rate == 0)
+		o.rate = 100000;
+	if (o.rate != 0 && o.mode != MODE_OPEN && o.mode != MODE_ECHO)
+		bad_usage();
 	if (o.keys < 1024 || o.window < BURST_MAX || o.window > FLIGHTS / 2 || o.ops < 1
-	    || o.ops > FRAME_OPS_MAX || o.rate <= 0 || o.seconds <= 0 || o.set_percent > 100)
+	    || o.ops > FRAME_OPS_MAX || o.rate < 0 || o.seconds <= 0 || o.set_percent > 100)
 		bad_usage();
 	if (is_tcp(&o) && (o.connections < 1 || o.connections > PORTS_A_SOURCE || o.ops > 16 || o.keys % 16 != 0 ||
 	    o.value_len > 100 || o.set_percent % 100 != 0)) /* eight SETs, and sixteen GETs and their replies, fit a segment */

@@ -5,13 +5,15 @@ import argparse
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+import peers_cables
 import peers_replicated
 import peers_single
 import peers_traces
-from harness import median, output, table
+from beside import builds
+from harness import BenchError, median, output, table
 from peers_profile import Profiles
-from peers_servers import (MEMCACHED, NODE, PROGRAMS, REDIS, VALKEY, Figures, Lines, Servers, installed_peers,
-                           lab_of)
+from peers_servers import (BESIDE, MEMCACHED, NODE, PROGRAMS, REDIS, VALKEY, Figures, Lines, Servers,
+                           installed_peers, lab_of)
 from peers_single import Load
 from peers_vhost import VhostServers
 
@@ -75,6 +77,10 @@ def add_peers_options(parser: argparse.ArgumentParser) -> None:
                        help="a setting for every Slipring node; may be repeated")
     group.add_argument("--vhost", action="store_true",
                        help="put the single node on a vhost port, and the other single servers behind an equal relay")
+    group.add_argument("--sockets", action="store_true",
+                       help="in the rows with three copies, run the nodes on kernel sockets instead of AF_XDP")
+    group.add_argument("--cable", choices=peers_cables.CABLES, default=peers_cables.PLAIN,
+                       help="for those rows, with --sockets: carry frames of 9000 bytes, or pass large ones uncut")
     group.add_argument("--profile", action="store_true",
                        help="after each rate, run one more turn under perf and print who used the CPUs")
 
@@ -87,12 +93,16 @@ def measure(args: argparse.Namespace, peers: list[str], profiles: Profiles | Non
     traces = [peers_traces.from_file(argument, size) for argument in args.trace]  # a bad file fails before the rest
     single = {row: load for row, load in SINGLE_LOADS.items() if row in args.rows}
     replicated = {row: load for row, load in REPLICATED_LOADS.items() if row in args.rows}
+    if args.cable != peers_cables.PLAIN and (not args.sockets or set(args.rows) - {*replicated, "resync"}):
+        raise BenchError(f"--cable {args.cable} needs --sockets, and --rows of {', '.join(REPLICATED_LOADS)}, resync")
     with lab_of("peers", "--empty", 4) as lab:
-        servers = (VhostServers if args.vhost else Servers)(lab, peers, dict(args.set))
+        peers_cables.fit(lab, 4, args.cable)
+        servers = (VhostServers if args.vhost else Servers)(lab, peers, dict(args.set), builds(args))
         if single:
             yield from peers_single.rates(servers, single, length, turns, profiles).items()
         if replicated or "resync" in args.rows:
-            with peers_replicated.three_copies(servers, SMOKE_SETTINGS if args.smoke else {}) as groups:
+            settings = SMOKE_SETTINGS if args.smoke else {}
+            with peers_replicated.three_copies(servers, settings, args.cable, args.sockets) as groups:
                 for row, load in replicated.items():
                     yield row, peers_replicated.set_rates(groups, load, length, turns, profiles)
                 if "resync" in args.rows:
@@ -141,9 +151,10 @@ def part_peers(args: argparse.Namespace, judge: Callable[..., None]) -> dict[str
             results[row] = lines
     finally:  # a row that fails does not hide those before it
         if results:
-            show(results, peers, judge)
+            show(results, [*[BESIDE] * bool(args.beside), *peers], judge)
         if profiles:
             profiles.show()
-    return {"rows": results, "settings": dict(args.set), "vhost": args.vhost,
+    return {"rows": results, "settings": dict(args.set), "vhost": args.vhost, "sockets": args.sockets,
+            "cable": args.cable,
             **({"profiles": profiles.shares} if profiles else {}),
             "versions": {peer: output(PROGRAMS[peer], "-V" if peer == MEMCACHED else "--version") for peer in peers}}

@@ -16,12 +16,13 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import peers_cables
 from beside import in_turn
 from cpu_guard import undisturbed
 from harness import BenchError, wait_for
 from peers_client import KEY, RespClient
 from peers_profile import Profiles
-from peers_servers import NODE, RESP_PORT, TIMEOUT_S, Lines, Server, Servers, lab_of, set_flags
+from peers_servers import RESP_PORT, TIMEOUT_S, Lines, Server, Servers, lab_of, set_flags
 from peers_single import Load
 from replication_part import await_replication, leaders
 
@@ -39,9 +40,9 @@ REDIS_OPTIONS = ("--repl-diskless-sync-delay", 0, "--repl-diskless-load", "swapd
 class SlipringCopies:
     """Three nodes. Clients use n1, and n3 is the one that is resynchronized."""
 
-    def __init__(self, lab: Any) -> None:
+    def __init__(self, product: str, lab: Any) -> None:
         self.lab = lab
-        self.entry = Server(NODE, lab, lab.address("n1"), RESP_PORT, lab.pid("n1"))
+        self.entry = Server(product, lab, lab.address("n1"), RESP_PORT, lab.pid("n1"))
 
     def pids(self) -> list[int]:
         return [self.lab.pid(node) for node in self.lab.nodes()]
@@ -97,12 +98,17 @@ Copies = SlipringCopies | RedisCopies
 
 
 @contextlib.contextmanager
-def three_copies(servers: Servers, settings: dict[str, str]) -> Iterator[dict[str, Copies]]:
-    settings = {"memory": "512M", "cluster.dead_node_removal_enabled": "false", **settings, **servers.settings}
+def three_copies(servers: Servers, settings: dict[str, str], cable: str,
+                 on_sockets: bool) -> Iterator[dict[str, Copies]]:
+    settings = {"memory": "512M", "cluster.dead_node_removal_enabled": "false", **peers_cables.node_settings(cable),
+                **settings, **servers.settings}
+    options = ["--cluster", "--nodes=3", "--rf=3", "--no-huge", *set_flags(settings), *["--sockets"] * on_sockets]
     with contextlib.ExitStack() as stack:
-        lab = stack.enter_context(lab_of("copies", "--cluster", "--nodes=3", "--rf=3", "--no-huge",
-                                         *set_flags(settings)))
-        groups: dict[str, Copies] = {NODE: SlipringCopies(lab)}
+        groups: dict[str, Copies] = {}
+        for product, build in servers.builds.items():
+            lab = stack.enter_context(lab_of(f"c{len(groups)}", *options, build=build))
+            peers_cables.fit(lab, 3, cable)
+            groups[product] = SlipringCopies(product, lab)
         for product in servers.like_redis:
             start = functools.partial(servers.peer, product, *REDIS_OPTIONS, pinned=False)
             primary = stack.enter_context(start())

@@ -17,7 +17,7 @@ import tempfile
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from harness import ROOT, BenchError, end, output, program, read, redis_figures, running, start, wait_for
+from harness import BUILD, ROOT, BenchError, end, output, read, redis_figures, running, start, wait_for
 from peers_client import Client, RespClient, TextClient
 from places import CLIENT_CPU, SERVER_CPU
 
@@ -26,6 +26,7 @@ import cluster  # noqa: E402
 import rack  # noqa: E402
 
 NODE, VALKEY, REDIS, MEMCACHED = "slipring", "valkey", "redis", "memcached"
+BESIDE = "beside"  # a node of another build
 PROGRAMS = {VALKEY: "valkey-server", REDIS: "redis-server", MEMCACHED: "memcached"}
 RESP_PORT, TEXT_PORT = 6379, 11211
 CONNECTIONS = 20
@@ -64,7 +65,7 @@ class Server(NamedTuple):
         return RespClient(self.product, self.connect())
 
     def text(self) -> TextClient:
-        return TextClient(self.product, self.connect(TEXT_PORT if self.product == NODE else self.port))
+        return TextClient(self.product, self.connect(TEXT_PORT if self.product in (NODE, BESIDE) else self.port))
 
     def client(self) -> Client:
         return self.text() if self.product == MEMCACHED else self.resp()
@@ -92,23 +93,16 @@ def installed_peers() -> list[str]:
     return [product for product, name in PROGRAMS.items() if shutil.which(name)]
 
 
-def compact_table() -> dict[str, str]:
-    """The setting that selects the compact table. An earlier build (SLIPRING_BUILD) may have no such choice."""
-    if re.search(r"^table:", output(program("slipringd"), "--config", "/dev/null", "--print-config"), re.M):
-        return {"table": "compact"}
-    print("  this build has no setting `table`, so its only table is measured")
-    return {}
-
-
 def set_flags(settings: dict[str, str]) -> list[str]:
     return [f"--set={key}={value}" for key, value in settings.items()]
 
 
 @contextlib.contextmanager
-def lab_of(suffix: str, *arguments: object) -> Iterator[cluster.Cluster]:
+def lab_of(suffix: str, *arguments: object, build: str = BUILD) -> Iterator[cluster.Cluster]:
     if os.geteuid() != 0:
         raise BenchError("needs root for the lab's network namespaces")
     lab = cluster.Cluster(f"t{os.getpid()}{suffix}")
+    lab.env["SLIPRING_BUILD"] = build
     try:
         lab("up", *arguments)
         yield lab
@@ -123,8 +117,9 @@ def lab_of(suffix: str, *arguments: object) -> Iterator[cluster.Cluster]:
 class Servers:
     """Starts servers in the first lab. `settings` are the user's, which override those of a row."""
 
-    def __init__(self, lab: rack.Lab, peers: Sequence[str], settings: dict[str, str]) -> None:
+    def __init__(self, lab: rack.Lab, peers: Sequence[str], settings: dict[str, str], builds: Sequence[str]) -> None:
         self.lab, self.settings = lab, settings
+        self.builds = dict(zip((NODE, BESIDE), builds))
         self.like_redis = [product for product in peers if product != MEMCACHED]
         self.ports = itertools.count(7000)
         self.former: dict[str, str] = {}  # the settings of the node's last start
@@ -132,12 +127,13 @@ class Servers:
             output("ip", "-n", f"{lab.name}-{node}", "addr", "add", f"{lab.address(node)}/24", "dev", "e0")
 
     @contextlib.contextmanager
-    def node(self, settings: dict[str, str]) -> Iterator[Server]:
+    def node(self, settings: dict[str, str], product: str = NODE) -> Iterator[Server]:
+        self.lab.env["SLIPRING_BUILD"] = self.builds[product]
         settings = {**PINNED, **settings, **self.settings}
         self.lab("start", "n1", "--no-huge", *set_flags({**dict.fromkeys(self.former, ""), **settings}))
         self.former = settings
         try:
-            yield Server(NODE, self.lab, self.lab.address("n1"), RESP_PORT, self.lab.pid("n1"))
+            yield Server(product, self.lab, self.lab.address("n1"), RESP_PORT, self.lab.pid("n1"))
         finally:
             self.lab("kill", "n1", "-9", check=False)
 

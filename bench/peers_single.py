@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import time
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -11,12 +12,13 @@ from cpu_guard import avoiding, stopped, undisturbed
 from harness import BenchError
 from peers_client import KEY, Exchange, repeat_exchanges
 from peers_profile import Profiles
-from peers_servers import CONNECTIONS, MEMCACHED, NODE, TIMEOUT_S, Figures, Lines, Server, Servers, compact_table
+from peers_servers import CONNECTIONS, MEMCACHED, NODE, TIMEOUT_S, Figures, Lines, Server, Servers
 from peers_traces import Trace
 from places import SERVER_CPU
 
 RATE_KEYS = 100
 ITEMS, ITEM_VALUE_LEN = 2000000, 32
+IDLE_S = 0.3
 CACHE_MIB = 32
 REPLAY_BATCH = 200
 POLICIES = ("allkeys-lru", "allkeys-lfu")
@@ -92,19 +94,34 @@ def rates(servers: Servers, loads: dict[str, Load], scale: float, turns: int,
         return {row: load_rates(started, load, scale, turns, profiles) for row, load in loads.items()}
 
 
+def resident_mib(server: Server, count: int) -> tuple[float, float]:
+    """Of the whole process: when it is idle, and when it holds so many items."""
+    time.sleep(IDLE_S)
+    idle = server.resident_mib()
+    with server.client() as client:
+        client.store(count, ITEM_VALUE_LEN)
+        if (held := client.item_count()) != count:
+            raise BenchError(f"{server.product} holds only {held} of {count} items")
+    return idle, server.resident_mib()
+
+
 def memory(servers: Servers, scale: float) -> Lines:
-    """Resident memory of the whole process, which must still hold every item."""
+    """The peers stand beside both tables."""
     count = max(1, int(ITEMS * scale))
-    settings = {"memory": "256M", "expected_item_size": str(len(KEY % 0) + ITEM_VALUE_LEN), **compact_table()}
-    figures: Figures = {}
-    with servers.one_of_each(settings, 1024) as started:
-        for server in started:
-            with server.client() as client:
-                client.store(count, ITEM_VALUE_LEN)
-                if (held := client.item_count()) != count:
-                    raise BenchError(f"{server.product} holds only {held} of {count} items")
-            figures[server.product] = [server.resident_mib()]
-    return {f"MiB resident with {count} items of 16 + {ITEM_VALUE_LEN} B": figures}
+    settings = {"memory": "256M", "expected_item_size": str(len(KEY % 0) + ITEM_VALUE_LEN)}
+    peers = {}
+    for product in (*servers.like_redis, MEMCACHED):
+        with servers.peer(product, *("-m", 1024) * (product == MEMCACHED)) as server:
+            peers[product] = resident_mib(server, count)
+    lines: Lines = {}
+    for table, sizing in (("compact", {}), ("rte_hash", {"items_max": str(ITEMS)})):  # rte_hash does not grow
+        sizes = dict(peers)
+        for product in servers.builds:
+            with servers.node({**settings, **sizing, "table": table}, product) as server:
+                sizes[product] = resident_mib(server, count)
+        for i, when in ((1, f"with {count} items of 16 + {ITEM_VALUE_LEN} B"), (0, "when idle")):
+            lines[f"MiB resident {when}, {table}"] = {product: [both[i]] for product, both in sizes.items()}
+    return lines
 
 
 def replay(servers: Sequence[Server], trace: Trace) -> list[float]:
@@ -130,10 +147,9 @@ def replay(servers: Sequence[Server], trace: Trace) -> list[float]:
 def hits(servers: Servers, traces: Sequence[Trace]) -> Lines:
     """Every trace starts with new servers. For Valkey and Redis the better of LRU and LFU counts."""
     variants = [("--maxmemory", f"{CACHE_MIB}mb", "--maxmemory-policy", policy) for policy in POLICIES]
-    table = compact_table()
     lines: Lines = {}
     for trace in traces:
-        settings = {"memory": f"{CACHE_MIB}M", "expected_item_size": str(16 + trace.value_len), **table}
+        settings = {"memory": f"{CACHE_MIB}M", "expected_item_size": str(16 + trace.value_len), "table": "compact"}
         best: Figures = {}
         with servers.one_of_each(settings, CACHE_MIB, *variants) as started:
             for server, percent in zip(started, replay(started, trace)):

@@ -48,19 +48,19 @@ class VhostServers(Servers):
                 yield [each if each.product == NODE else each._replace(relay=relay) for each in started]
 
     @contextlib.contextmanager
-    def node(self, settings: dict[str, str]) -> Iterator[Server]:
+    def node(self, settings: dict[str, str], product: str = NODE) -> Iterator[Server]:
         net, client = f"{self.lab.net}.2", f"{self.lab.name}-client"
         with contextlib.ExitStack() as stack:
             folder = stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp"))  # a socket's path must be short
             chosen = {**PINNED, "profile": "vhost", "interfaces": f"{folder}/port", "ipv4": f"{net}.1/24",
                       "idle": "busy", "huge_pages": "no", "run_dir": folder, **settings, **self.settings}
             flags = [f"--{key.replace('_', '-')}={value.strip('[]')}" for key, value in chosen.items()]
-            pid = stack.enter_context(running_until(
-                " ready: ", [program("slipringd"), "--config", "/dev/null", *flags], f"{folder}/node.log"))
+            command: list[object] = [program("slipringd", self.builds[product]), "--config", "/dev/null", *flags]
+            pid = stack.enter_context(running_until(" ready: ", command, f"{folder}/node.log"))
             stack.enter_context(running_until("relaying", [
                 "ip", "netns", "exec", client, program("bench/bench_tap"), "--lcores", f"0@{CLIENT_CPU}", "--no-huge",
                 "-m", 96, "--no-pci", "--no-shconf", "--no-telemetry", "--iova-mode=va", "--vdev",
                 f"net_virtio_user0,path={folder}/port,queue_size=1024", "--", TAP], f"{folder}/relay.log"))
             output("ip", "-n", client, "addr", "add", f"{net}.254/24", "dev", TAP)
             output("ip", "-n", client, "link", "set", TAP, "up")
-            yield Server(NODE, self.lab, f"{net}.1", RESP_PORT, pid)
+            yield Server(product, self.lab, f"{net}.1", RESP_PORT, pid)

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from beside import in_turn
+from beside import builds, in_turn
 from harness import BenchError, end, median, output, program, read, redis_figures, run_json, start, table, wait_for
 from peers_client import RespClient
 from sockets_part import HOST, free_ports, listens
@@ -28,17 +28,24 @@ LOAD_KEYS = (200000, 2000000)
 LATENCY_KEYS, LATENCY_RATE, LATENCY_CONNECTIONS, LATENCY_SECONDS = 1000000, 10000, 500, 4
 REDIS = {"off": ["--appendonly", "no"], "batch": ["--appendonly", "yes", "--appendfsync", "everysec"],
          "always": ["--appendonly", "yes", "--appendfsync", "always"], "snapshot": ["--appendonly", "no"]}
+MODES = {"slipring": ("off", "snapshot", "batch", "always"), "redis": ("off", "batch", "always")}
 # By label: the command, the depth of its pipelines, and the requests of a turn of one second.
 LOADS = {"GET, 16 deep": ("get", 16, 400000), "GET": ("get", 1, 30000), "SET, 16 deep": ("set", 16, 200000),
          "SET": ("set", 1, 30000)}
 
 
 def command_of(product: str, mode: str, folder: str, port: int) -> list[object]:
+    """`product` is slipring, redis, or the folder of another build."""
     if product == "redis":
         return ["redis-server", "--bind", HOST, "--port", port, "--dir", folder, "--save", "", *REDIS[mode]]
-    return [program("slipringd"), "--config", "/dev/null", "--run-dir", folder, "--state-dir", folder, "--bind", HOST,
+    daemon = program("slipringd") if product == "slipring" else program("slipringd", product)
+    return [daemon, "--config", "/dev/null", "--run-dir", folder, "--state-dir", folder, "--bind", HOST,
             "--memory", MEMORY, "--float-lcores", "--resp.port", port, "--no-memcached.tcp",
             "--native.port", port, "--persistence.mode", mode]
+
+
+def products(args: Namespace) -> list[str]:
+    return ["slipring", "redis", *builds(args)[1:]]
 
 
 def connect(port: int) -> RespClient:
@@ -78,8 +85,7 @@ def measure_rates(args: Namespace) -> dict[str, dict[str, float]]:
     with contextlib.ExitStack() as stack:
         ports = {f"{product} {mode}": stack.enter_context(
                      serving(product, mode, stack.enter_context(tempfile.TemporaryDirectory())))
-                 for product in ("slipring", "redis") for mode in ("off", "snapshot", "batch", "always")
-                 if (product, mode) != ("redis", "snapshot")}
+                 for product in products(args) for mode in MODES.get(product, ("off", "batch"))}
         for port in ports.values():
             with connect(port) as client:
                 client.store(int(KEYS * min(1, args.seconds)), VALUE_LEN)
@@ -153,7 +159,7 @@ def part_persistence(args: Namespace, judge: Callable[..., None]) -> dict[str, A
              for product in ("slipring", "redis")}
     table([["seconds to start with a snapshot of", *(f"{keys} keys" for keys in sizes)]] +
           [[product, *(f"{seconds:.2f}" for seconds in times)] for product, times in loads.items()])
-    tails = {product: measure_checkpoints(product, args) for product in ("slipring", "redis")}
+    tails = {product: measure_checkpoints(product, args) for product in products(args)}
     table([["p99.9 in ms, and checkpoints", *tails["slipring"]]] +
           [[f"{product} batch", *(f"{value:.0f}" if name == "checkpoints" else f"{value:.2f}"
                                   for name, value in figures.items())] for product, figures in tails.items()])

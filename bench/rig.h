@@ -3,7 +3,7 @@
  *
  * Purpose: the daemon's own stages without threads and without a NIC; buffers are reused as a port's
  *   pool reuses them.
- * Threads: one. Memory: until the process ends.
+ * Threads: one for each rig. Memory: until the process ends.
  */
 #ifndef BENCH_RIG_H
 #define BENCH_RIG_H
@@ -107,36 +107,57 @@ rig_start_burst(struct rig *rig)
 	rig->burst.spares = (struct spares){ rig->spares, SPARE_MAX, 0 };
 }
 
-/* Room for `keys` items; what rig->config says beyond a single node's needs is kept. */
-static inline void
-rig_start(struct rig *rig, const char *name, bool huge, uint32_t keys, uint32_t value_len)
+/* One shard with room for `keys` items. */
+static inline struct store_config
+rig_store_config(uint32_t keys, uint32_t value_len)
+{
+	return (struct store_config){ .shard_count = 1, .memory_bytes = 1ull << 30, .items_max = keys + keys / 8,
+		.expected_item_size = WORKLOAD_KEY_LEN + value_len, .secret = "bench pipeline!" };
+}
+
+static inline struct store *
+rig_start_store(const struct store_config *config)
 {
 	struct error error;
-	struct store_config store = { .shard_count = 1, .memory_bytes = 1ull << 30, .items_max = keys + keys / 8,
-		.expected_item_size = WORKLOAD_KEY_LEN + value_len, .secret = "bench pipeline!" };
-	struct serve_config *config = &rig->config;
+	struct store *store = reclaim_start(&error) == STATUS_OK ? store_create(config, &error) : NULL;
 
-	rig_start_eal(name, huge);
+	if (!store)
+		rig_fail(error.text);
+	return store;
+}
+
+/* What rig->config says beyond a single node's needs is kept. */
+static inline void
+rig_start_serve(struct rig *rig, struct store *store)
+{
+	struct serve_config *config = &rig->config;
+	struct error error;
+
 	rig_start_burst(rig);
-	if (reclaim_start(&error) != STATUS_OK)
-		rig_fail(error.text);
-	reclaim_register();
-	rig->store = store_create(&store, &error);
-	if (!rig->store)
-		rig_fail(error.text);
 	rig_now(&rig->burst.now);
-	config->worker_count = 1;
+	config->worker_count = store_shard_count(store);
 	config->counters = &rig->counters;
-	config->all_counters[0] = &rig->counters;
+	config->all_counters[config->worker] = &rig->counters;
 	config->native_port = 7411;
 	config->epoch = config->boot = 1;
 	memcpy(config->cookie_secret, "bench pipeline?", 16);
 	config->version = "bench";
-	config->store = rig->store;
+	config->store = rig->store = store;
 	config->start_wall_ms = rig->burst.now.wall_ms;
 	rig->serve = serve_create(config, &error);
 	if (!rig->serve)
 		rig_fail(error.text);
+}
+
+/* All of the above for one worker, which is the calling thread. */
+static inline void
+rig_start(struct rig *rig, const char *name, bool huge, uint32_t keys, uint32_t value_len)
+{
+	const struct store_config store = rig_store_config(keys, value_len);
+
+	rig_start_eal(name, huge);
+	rig_start_serve(rig, rig_start_store(&store));
+	reclaim_register();
 }
 
 #endif

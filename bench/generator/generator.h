@@ -39,7 +39,8 @@ struct options {
 	uint32_t keys, window, set_percent;
 	uint64_t seed; /* of keys and arrivals */
 	uint16_t ops, value_len;
-	double theta, rate, seconds, warm_seconds;
+	double theta, seconds, warm_seconds;
+	double rate; /* of Poisson arrivals; 0: the loop is closed */
 	bool checksums, skip_preload, memcached;
 	bool foreign; /* the server is not ours: no cookie, no counters */
 	uint32_t connections;
@@ -71,6 +72,7 @@ struct stream {
 struct stats {
 	uint64_t sent, answered, results, lost, wrong, not_found, refused, overrun, tx_full;
 	uint64_t rx_bursts, rx_frames;
+	uint64_t longest_turn_tsc; /* of the open loop: the generator's own stalls */
 };
 
 struct generator {

@@ -52,11 +52,13 @@ static void
 open_loop(struct generator *g, uint64_t end)
 {
 	double gap_tsc = (double)g->tsc_hz / 1e9, due = (double)rte_rdtsc();
-	uint64_t dues[BURST_MAX], now;
+	uint64_t dues[BURST_MAX], now, before = rte_rdtsc();
 
 	while ((now = rte_rdtsc()) < end) {
 		uint16_t n = 0;
 
+		g->stats.longest_turn_tsc = RTE_MAX(g->stats.longest_turn_tsc, now - before);
+		before = now;
 		while (n < BURST_MAX && (uint64_t)due <= now) {
 			dues[n++] = (uint64_t)due;
 			due += poisson_gap_ns(g->options.rate, &g->prng) * gap_tsc;
@@ -77,7 +79,7 @@ phases_run_for(struct generator *g, double seconds)
 
 	if (is_tcp(&g->options))
 		streams_run_until(g, end);
-	else if (g->options.mode == MODE_OPEN)
+	else if (g->options.rate > 0)
 		open_loop(g, end);
 	else
 		closed_loop(g, end);

@@ -79,6 +79,9 @@ def test_transport_answers_every_load_with_right_values(programs):
     wrong = table["over vhost, window closed"].index("wrong")
     for load in ("GET", "GET, Zipf 0.99", "GET, 16 a frame", "SET", "10 % SET, Zipf 0.99"):
         assert float(table[load][0]) > 0 and table[load][wrong] == "0"
+    node, macswap = table["node, 10% of closed"], table["macswap, 10% of closed"]
+    assert node[0] == macswap[0], "both get the same rate"
+    assert float(macswap[1]) > 0 and float(macswap[-1]) > 0 and 0 < float(node[-1]) < float("inf")
     assert pages() == before
 
 
@@ -167,8 +170,27 @@ def test_a_flame_graph_shows_the_workers_code(programs, tmp_path):
 def test_round_trips_over_the_lab(programs):
     need_root()
     table = rows(bench("pingpong"))
-    for trip in ("bare, spinning", "GET, spinning", "bare, blocking", "GET, blocking"):
-        assert float(table[trip][0].split()[0]) > 0
+    for trip in ("bare", "GET", "slipring, RESP", "memcached 1.6, TCP"):
+        for waiting in ("spinning", "blocking"):
+            p50, p99, p999 = (float(cell.split()[0]) for cell in table[f"{trip}, {waiting}"][:3])
+            assert 0 < p50 <= p99 + 0.05 and p99 <= p999
+
+
+def test_open_loops_keep_their_rate_over_udp_and_tcp(programs):
+    need_root()
+    table = rows(bench("openloop", "--seconds", "1"))
+    for server in ("slipring, native", "slipring, RESP", "memcached 1.6, UDP", "memcached 1.6, TCP"):
+        offered, done, p50 = map(float, table[server][:3])
+        assert 0 < done < 1.5 * offered and p50 > 0, server
+
+
+def test_two_workers_are_compared_with_one(programs):
+    before = pages()
+    table = rows(bench("workers"))
+    for load in ("GET", "SET", "10 % SET", "GET of one key"):
+        for name in ("rte_hash", "compact"):
+            assert len(table[f"{load}, {name}"]) == 4 and all(float(cell) > 0 for cell in table[f"{load}, {name}"])
+    assert pages() == before
 
 
 def test_a_run_is_remembered_with_its_machine(programs, tmp_path):

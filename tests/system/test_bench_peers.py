@@ -9,6 +9,7 @@ import sys
 
 import pytest
 
+from nodes import BUILD
 from rack import ROOT, need_root
 
 PEERS = [*["valkey"] * bool(shutil.which("valkey-server")), "redis", "memcached"]
@@ -39,7 +40,7 @@ def test_every_row_is_measured_beside_every_peer(tmp_path):
     for label, percent in (("arc, 100 B", 60), ("scarab, 400 B", 75)):
         line = lines.pop(f"% hits in 32 MiB, {label}")
         assert [line[name] for name in ("slipring", *PEERS)] == [percent] * (1 + len(PEERS)), label
-    assert len(lines) == 2 * 4 + 2 + 3 + 4 + 1  # single servers in two protocols, scripts, three copies, resync, memory
+    assert len(lines) == 2 * 4 + 2 + 3 + 4 + 4  # single servers in two protocols, scripts, three copies, resync, memory
     for label, line in lines.items():
         compared = PEERS if "resident" in label else PEERS[-1:] if "memcached text" in label else PEERS[:-1]
         assert [name for name in PEERS if name in line] == compared, label
@@ -79,6 +80,20 @@ def test_a_profile_needs_perf():
     done = subprocess.run([sys.executable, "-B", "-c", "import peers_profile; peers_profile.Profiles()"],
                           cwd=f"{ROOT}/bench", env={"PATH": "/nonexistent"}, text=True, capture_output=True)
     assert "BenchError: --profile needs perf on PATH: install Debian's linux-perf" in done.stderr
+
+
+@pytest.mark.parametrize("cable", ["jumbo", "offload"])
+def test_copies_can_use_other_cables_beside_another_build(cable):
+    need_root()
+    status, out, err = peers("--rows", "copies-16k", "--sockets", "--cable", cable, "--beside", BUILD)
+    assert status == 0, err
+    (line,) = lines_of(out).values()
+    assert min(line["slipring"], line["beside"], line["redis"]) > 0
+
+
+def test_another_cable_needs_sockets():
+    status, _, err = peers("--rows", "copies-16k", "--cable", "jumbo")
+    assert status == 1 and "--cable jumbo needs --sockets" in err
 
 
 def test_an_unknown_row_is_refused():

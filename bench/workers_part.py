@@ -1,0 +1,50 @@
+"""bench/run workers: one worker against two, without a NIC (bench/bench_workers.c).
+
+Two processes of one worker each share nothing. So their sum shows what this machine's second CPU can add at most.
+"""
+from __future__ import annotations
+
+import subprocess
+from argparse import Namespace
+from collections.abc import Callable
+from typing import Any
+
+from beside import in_turn
+from harness import json_of, median, program, start, table, take_huge_pages
+from places import HUGE_PAGES, KEYS
+
+ONE, APART, ALL, SINGLE = "one worker", "two processes", "two, writers: all", "two, writers: one"
+SETUPS = {ONE: [[]], APART: [[], ["--first-cpu", "1"]], ALL: [["--workers", "2"]],
+          SINGLE: [["--workers", "2", "--one-writer"]]}  # the options of each process
+TABLES = {"rte_hash": ["--rte-hash"], "compact": []}
+
+
+def measure(processes: list[list[str]], options: list[str], args: Namespace) -> dict[str, float]:
+    """Operations per second of all processes together, by load."""
+    take_huge_pages(HUGE_PAGES)
+    common = ["--huge", "--keys", KEYS // 100 if args.smoke else KEYS, "--seconds", args.seconds / 2, *options]
+    running = [start([program("bench/bench_workers"), *common, *own], limit=120, stdin=subprocess.DEVNULL)
+               for own in processes]
+    rates = [json_of(process)[0]["ops_per_s"] for process in running]
+    return {load: sum(each[load] for each in rates) for load in rates[0]}
+
+
+def part_workers(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+    runs: dict[str, dict[str, list[dict[str, float]]]] = {name: {setup: [] for setup in SETUPS} for name in TABLES}
+    for turn in range(args.repeat):
+        for name, options in TABLES.items():
+            for setup in in_turn(list(SETUPS), turn):
+                runs[name][setup].append(measure(SETUPS[setup], options, args))
+    rows = [["million operations/s, and ratios to that", *SETUPS]]
+    verdicts = []
+    for name, by_setup in runs.items():
+        for load in by_setup[ONE][0]:
+            ratios = {setup: median([two[load] / one[load] for one, two in zip(by_setup[ONE], turns)])
+                      for setup, turns in by_setup.items() if setup != ONE}
+            rows.append([f"{load}, {name}", f"{median([one[load] for one in by_setup[ONE]]) / 1e6:.2f}",
+                         *(f"{ratio:.2f}" for ratio in ratios.values())])
+            verdicts.append((f"{load}, {name}: two workers relative to one", ratios[ALL]))
+    table(rows)
+    for what, ratio in verdicts:
+        judge(what, ratio, 1.9, at_least=True)
+    return {"runs": runs}
