@@ -71,6 +71,7 @@ def serving(product: str, mode: str, folder: str) -> Iterator[int]:
         yield port
     finally:
         end(process, signal.SIGKILL)
+        wait_for(lambda: not listens(port), 30, f"the end of {product}")  # a large process takes a while to die
 
 
 def benchmark(port: int, command: str, depth: int, count: int) -> float:
@@ -145,6 +146,7 @@ def load_seconds(product: str, keys: int, turns: int) -> float:
                 times.append(time.monotonic() - begun)
                 if client.item_count() != keys:
                     raise BenchError(f"{product} has loaded {client.item_count()} of {keys} keys")
+                client.call("SAVE")  # a node loads a snapshot only once
     return float(median(times))
 
 

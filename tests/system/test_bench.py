@@ -67,7 +67,7 @@ def test_footprint_tells_start_time_and_memory(programs):
 def test_persistence_measures_every_mode_and_loads_all_keys(programs):
     if not shutil.which("redis-benchmark") or not shutil.which("redis-server"):
         pytest.skip("needs redis-server and redis-benchmark")
-    table = rows(bench("persistence", "--seconds", "0.01", "--repeat", "1"))
+    table = rows(bench("persistence", "--seconds", "0.01", "--repeat", "2"))
     assert len(table["SET"]) == 7 and all(float(rate) > 0 for rate in table["SET"] + table["GET"])
     assert len(table["slipring batch"]) == len(table["redis batch"]) == 5
     assert all(float(seconds) > 0 for seconds in table["slipring"])
