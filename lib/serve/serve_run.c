@@ -116,11 +116,12 @@ prepare(struct run *run, struct request *request)
 	run->mis_steered += owner != worker;
 	if (op_is_read(request->op))
 		return true;
-	if (owner == worker && (request->flags & REQUEST_ONCE)) {
+	if (owner != worker)
+		return false;
+	if (request->flags & REQUEST_ONCE)
 		once_prefetch(run->serve->once, request->client, request->sequence);
-		shard_prefetch_staged(run->serve->shard, request->digest);
-	}
-	return owner == worker;
+	shard_prefetch_staged(run->serve->shard, request->digest);
+	return true;
 }
 
 /*
