@@ -10,7 +10,8 @@
  *   connect - on each of so many ports a connection, which is opened, asks once, and is closed: set-up rate; a latency
  *             counts from the SYN to the server's FIN.
  *   Every value that comes back is compared byte by byte with what its key implies.
- *   A request unanswered for 500 ms is lost; losses are reported, never removed.
+ *   A request unanswered for 500 ms, or while 65 000 later ones were sent, is lost;
+ *   losses are reported, never removed.
  * echo: the same frames against a server that only turns frames around
  *   (testpmd's macswap), to price the transport itself; or against a node's echo
  *   service (--echo-port), to price everything but parsing, lookup and composing.
@@ -39,6 +40,13 @@ has_counters(const struct options *o)
 	return (o->mode != MODE_ECHO || o->echo_port) && !o->foreign;
 }
 
+static void
+run_around(const struct options *o)
+{
+	if (o->around && system(o->around) != 0)
+		generator_fail("the command of --around has failed");
+}
+
 static struct result
 measure(struct generator *g)
 {
@@ -52,6 +60,7 @@ measure(struct generator *g)
 	phases_drain(g);
 	if (server)
 		before = node_counters(g);
+	run_around(&g->options);
 	phases_begin(g, g->trace, TRACE_LEN, g->options.ops, true);
 	start = rte_rdtsc();
 	phases_run_for(g, g->options.seconds);
@@ -59,6 +68,7 @@ measure(struct generator *g)
 	result.answered = g->stats.answered;
 	result.results = g->stats.results;
 	phases_drain(g);
+	run_around(&g->options);
 	if (server)
 		after = node_counters(g);
 	result.server = (struct server_counters){ after.rx_frames - before.rx_frames,
@@ -80,7 +90,7 @@ print_report(const struct generator *g, const struct result *r)
 	if (is_tcp(o))
 		printf("\"protocol\":\"%s\",\"connections\":%u,", o->memcached ? "memcached" : "resp", o->connections);
 	else if (o->rate > 0)
-		printf("\"offered_frames_per_s\":%.0f,\"overrun\":%lu,\"longest_turn_us\":%.0f,", o->rate, s->overrun,
+		printf("\"offered_frames_per_s\":%.0f,\"longest_turn_us\":%.0f,", o->rate,
 		    (double)s->longest_turn_tsc * 1e6 / (double)g->tsc_hz);
 	else
 		printf("\"window\":%u,", o->window);
@@ -114,6 +124,7 @@ static const char usage[] =
     "  --checksums    write UDP checksums         --server IP    (10.9.0.1)\n"
     "  --client IP    (10.9.0.2)                  --port N       (7411)\n"
     "  --echo-port N  echo against this service of a node, not against macswap\n"
+    "  --around CMD   a shell command to run just before and after the measured interval\n"
     "  --seed N       of keys and arrivals (42)\n"
     "One line of JSON on stdout.\n";
 
@@ -121,7 +132,7 @@ static const struct option long_options[] = { { "mode", 1, 0, 'm' }, { "window",
 	{ "rate", 1, 0, 'r' }, { "set", 1, 0, 's' }, { "ops", 1, 0, 'n' }, { "keys", 1, 0, 'k' },
 	{ "value", 1, 0, 'v' }, { "zipf", 1, 0, 'z' }, { "seconds", 1, 0, 't' }, { "warm", 1, 0, 'W' },
 	{ "loaded", 0, 0, 'L' }, { "checksums", 0, 0, 'C' }, { "server", 1, 0, 'S' }, { "client", 1, 0, 'c' },
-	{ "port", 1, 0, 'p' }, { "echo-port", 1, 0, 'e' }, { "seed", 1, 0, 'd' },
+	{ "port", 1, 0, 'p' }, { "echo-port", 1, 0, 'e' }, { "seed", 1, 0, 'd' }, { "around", 1, 0, 'a' },
 	{ "connections", 1, 0, 'i' }, { "protocol", 1, 0, 'o' }, { "foreign", 0, 0, 'f' }, { 0 } };
 
 static void
@@ -173,6 +184,7 @@ parse_option(struct options *o, int c)
 	case 'e': o->echo_port = (uint16_t)atoi(optarg); break;
 	case 'i': o->connections = (uint32_t)atoi(optarg); break;
 	case 'o': o->memcached = strcmp(optarg, "memcached") == 0; break;
+	case 'a': o->around = optarg; break;
 	case 'f': o->foreign = true; break;
 	default: bad_usage();
 	}

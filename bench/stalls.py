@@ -5,10 +5,11 @@ macswap gets the same arrivals as the node, and does next to nothing. So its tai
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Callable
 from typing import Any
 
-from harness import end, output, program, table
+from harness import end, program, read, table
 from latency_part import latency_cells
 from places import Vhost, start_slipring
 
@@ -18,9 +19,8 @@ SHARES = (0.1, 0.3, 0.5, 0.7, 0.9)  # of the closed loop's rate
 BUCKET = re.compile(r'^slipring_worker_round_duration_seconds_bucket\{.*le="([^"]+)"\} (\d+)$', re.M)
 
 
-def rounds_up_to(vhost: Vhost) -> dict[float, int]:
+def rounds_up_to(metrics: str) -> dict[float, int]:
     """How many of the worker's rounds took at most so many seconds."""
-    metrics = output(program("slipring"), "--control", f"{vhost.folder}/bench.sock", "metrics")
     return {float(bound): int(count) for bound, count in BUCKET.findall(metrics)}
 
 
@@ -31,14 +31,17 @@ def longest_round_us(before: dict[float, int], after: dict[float, int]) -> float
 
 
 def node_curve(vhost: Vhost, rates: list[int], seconds: float) -> list[Run]:
-    process, runs = start_slipring(vhost), []
+    # The generator saves the metrics, because the rounds in which it attaches to the port take milliseconds.
+    save = (f"cd {shlex.quote(vhost.folder)} && touch after && mv after before && "
+            f"{shlex.quote(program('slipring'))} --control ./bench.sock metrics >after")
+    process = start_slipring(vhost)
+    runs: list[Run] = []
     try:
-        vhost.generate("--checksums", "--warm", 0, "--seconds", 0.01)  # stores the keys
         for rate in rates:
-            before = rounds_up_to(vhost)
-            run = vhost.measure(process, "--mode", "open", "--checksums", "--loaded", "--rate", rate,
-                                "--seconds", seconds)
-            runs.append({**run, "longest_round_us": longest_round_us(before, rounds_up_to(vhost))})
+            run = vhost.measure(process, "--mode", "open", "--checksums", "--rate", rate, "--seconds", seconds,
+                                "--around", save, *["--loaded"] * bool(runs))
+            before, after = (rounds_up_to(read(f"{vhost.folder}/{name}")) for name in ("before", "after"))
+            runs.append({**run, "longest_round_us": longest_round_us(before, after)})
     finally:
         end(process)
     return runs
@@ -54,7 +57,7 @@ def open_curves(vhost: Vhost, peak: float, seconds: float, macswap: Callable[[in
         for name, curve in curves.items():
             run = curve[i]
             rows.append([f"{name}, {share:.0%} of closed", f"{rates[i]:.3g}", *latency_cells(run["latency_us"]),
-                         run["lost"] + run["overrun"], run["longest_turn_us"],
+                         run["lost"], run["longest_turn_us"],
                          f"{run['longest_round_us']:.0f}" if name == "node" else ""])
     table(rows)
     return curves

@@ -46,6 +46,7 @@ struct options {
 	uint32_t connections;
 	uint16_t echo_port; /* of a node's echo service; 0: the other end turns every frame around */
 	struct link link;
+	const char *around; /* a shell command to run just before and after the measured interval, or NULL */
 };
 
 /* One frame on its way: which keys, since when, how many results are to come. */
@@ -70,7 +71,7 @@ struct stream {
 };
 
 struct stats {
-	uint64_t sent, answered, results, lost, wrong, not_found, refused, overrun, tx_full;
+	uint64_t sent, answered, results, lost, wrong, not_found, refused, tx_full;
 	uint64_t rx_bursts, rx_frames;
 	uint64_t longest_turn_tsc; /* of the open loop: the generator's own stalls */
 };

@@ -47,7 +47,7 @@ closed_loop(struct generator *g, uint64_t end)
 	}
 }
 
-/* Until `end` with Poisson arrivals; what cannot be remembered is an overrun, and counted. */
+/* Until `end` with Poisson arrivals. */
 static void
 open_loop(struct generator *g, uint64_t end)
 {
@@ -63,10 +63,8 @@ open_loop(struct generator *g, uint64_t end)
 			dues[n++] = (uint64_t)due;
 			due += poisson_gap_ns(g->options.rate, &g->prng) * gap_tsc;
 		}
-		if (n && g->next - g->oldest < FLIGHTS - BURST_MAX)
+		if (n)
 			requests_send(g, dues, n);
-		else
-			g->stats.overrun += n;
 		replies_receive(g);
 		replies_expire(g);
 	}

@@ -119,7 +119,8 @@ replies_expire(struct generator *g)
 	for (; g->oldest < g->next; g->oldest++) {
 		struct flight *flight = &g->flights[g->oldest % FLIGHTS];
 
-		if (flight->left && now - flight->due_tsc < g->loss_tsc)
+		/* Otherwise one lost frame would keep an open loop from sending until LOSS_MS have passed. */
+		if (flight->left && now - flight->due_tsc < g->loss_tsc && g->next - g->oldest <= FLIGHTS - BURST_MAX)
 			return;
 		if (flight->left) {
 			flight->left = 0;
