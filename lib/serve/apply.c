@@ -59,7 +59,7 @@ apply_change(struct serve *serve, const struct now *now, const struct repl_job *
 		apply_flush(serve, job, change);
 		return;
 	}
-	if (!apply_is_own(serve, change))
+	if (!apply_is_own(serve, change) && !change_is_floor(change))
 		return;
 	if (change->kind == CHANGE_OUTCOME) {
 		const struct outcome outcome = change_outcome(change);

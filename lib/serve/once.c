@@ -11,7 +11,8 @@ struct client {
 	uint64_t floor;
 	uint64_t seen_ms;    /* monotonic, plus 1; 0: never used */
 	uint16_t generation; /* counts the clients this entry has held; 0 only when never used */
-	uint8_t pad[6];
+	bool has_history;    /* writes below its floor may have been executed in this table's slots */
+	uint8_t pad[5];
 };
 
 /* What tells results apart, eight to a cache line: most writes touch no more than this. */
@@ -113,6 +114,7 @@ client_of(struct once *once, uint64_t id, uint64_t first, uint64_t now_ms)
 
 		if (entry->seen_ms != 0 && entry->id == id) {
 			entry->seen_ms = now_ms;
+			entry->has_history = true;
 			return entry;
 		}
 		if (!idle && (entry->seen_ms == 0 || entry->seen_ms + ONCE_IDLE_MS < now_ms))
@@ -219,6 +221,7 @@ make_room(struct once *once, uint32_t set)
 	entry = &once->clients[once->tags[oldest].client];
 	if (once->results[oldest].sequence >= entry->floor)
 		entry->floor = once->results[oldest].sequence + 1;
+	entry->has_history = true;
 	return oldest;
 }
 
@@ -273,12 +276,14 @@ once_learn(struct once *once, const struct now *now, uint16_t slot, const struct
 	struct client *entry = client_of(once, outcome->client, hash, now->mono_ns / NS_PER_MS + 1);
 	uint32_t set = set_of(hash, outcome->sequence);
 	const struct result *known = entry ? find_result(once, entry, set, outcome->sequence) : NULL;
+	const bool is_floor = outcome->floor > outcome->sequence;
 
 	if (!entry)
 		return; /* more clients than there is room for: once.h */
 	if (known)
 		forget(once, known);
-	raise_floor(entry, outcome->sequence, outcome->floor);
+	entry->has_history |= is_floor;
+	raise_floor(entry, is_floor ? outcome->floor : outcome->sequence, outcome->floor);
 	if (outcome->kind == OUTCOME_VOID || outcome->sequence < entry->floor)
 		return;
 	once->asked = (uint32_t)(entry - once->clients);
@@ -294,6 +299,14 @@ fill_outcome(const struct client *entry, const struct result *known, struct outc
 		.number = known->number, .status = (uint8_t)known->stamp, .kind = OUTCOME_DONE };
 }
 
+/* Says of a write below the floor that nobody may run it. */
+static void
+fill_forgotten(const struct client *entry, uint64_t sequence, struct outcome *outcome)
+{
+	*outcome = (struct outcome){ .client = entry->id, .sequence = sequence, .floor = entry->floor,
+		.status = OP_STATUS_OUTCOME_UNKNOWN, .kind = OUTCOME_DONE };
+}
+
 void
 once_recall(const struct once *once, uint64_t client, uint64_t sequence, struct outcome *outcome)
 {
@@ -305,7 +318,7 @@ once_recall(const struct once *once, uint64_t client, uint64_t sequence, struct 
 	if (known)
 		fill_outcome(entry, known, outcome);
 	else if (entry && sequence < entry->floor)
-		*outcome = (struct outcome){ .client = client, .sequence = sequence, .floor = entry->floor, .status = OP_STATUS_OUTCOME_UNKNOWN, .kind = OUTCOME_DONE };
+		fill_forgotten(entry, sequence, outcome);
 }
 
 void
@@ -327,6 +340,20 @@ once_next(const struct once *once, const struct slot_set *slots, uint32_t *at, u
 			continue;
 		*slot = once->slots[i];
 		fill_outcome(entry, &once->results[i], outcome);
+		return true;
+	}
+	return false;
+}
+
+bool
+once_next_floor(const struct once *once, const struct now *now, uint32_t *at, struct outcome *outcome)
+{
+	while (*at < ONCE_CLIENTS) {
+		const struct client *entry = &once->clients[(*at)++];
+
+		if (!entry->has_history || entry->floor == 0 || entry->seen_ms + ONCE_IDLE_MS <= now->mono_ns / NS_PER_MS)
+			continue;
+		fill_forgotten(entry, entry->floor - 1, outcome);
 		return true;
 	}
 	return false;

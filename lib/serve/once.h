@@ -98,5 +98,10 @@ void once_recall(const struct once *once, uint64_t client, uint64_t sequence, st
 void once_clear(struct once *once, const struct slot_set *slots);
 /* The next result of some slots, among those from *at, 0 at first, to `end`, at most ONCE_RESULTS; false: there is none, and *at is `end`. */
 bool once_next(const struct once *once, const struct slot_set *slots, uint32_t *at, uint32_t end, uint16_t *slot, struct outcome *outcome);
+/*
+ * Likewise the next client's floor, from *at to ONCE_CLIENTS. once_next() omits settled results, and a late copy of
+ * such a write must not run at a node that has never seen it.
+ */
+bool once_next_floor(const struct once *once, const struct now *now, uint32_t *at, struct outcome *outcome);
 
 #endif

@@ -251,20 +251,48 @@ compose_deadlines(const struct serve *serve, const struct repl_job *job, struct 
 	return true;
 }
 
-/* After the items, a resync sends this worker's deduplication entries for the slots. */
+static bool
+wants_outcome(const struct repl_job *job, const struct writer *out)
+{
+	return writer_left(out) >= CHANGE_OUTCOME_LEN && job->out_size - writer_left(out) < job->out_want;
+}
+
+/* Continues at client `at`, and returns where to go on. Each record needs some slot of the resync. */
+static ON_WORKER uint32_t
+compose_floors(const struct serve *serve, const struct now *now, const struct repl_job *job, uint32_t at,
+    struct writer *out)
+{
+	uint32_t slot = serve->first_slot;
+	struct outcome outcome;
+
+	while (slot < SLOT_COUNT && !slot_set_has(job->slots, (uint16_t)slot))
+		slot += serve->writer_count;
+	if (slot >= SLOT_COUNT)
+		return ONCE_CLIENTS;
+	while (wants_outcome(job, out) && once_next_floor(serve->once, now, &at, &outcome))
+		change_outcome_compose(out, (uint16_t)slot, &outcome);
+	return at;
+}
+
+/*
+ * After the items, a resync sends this worker's deduplication entries for the slots. The floors come last, so they also
+ * cover the results that are settled meanwhile.
+ */
 static ON_WORKER void
-read_outcomes(const struct serve *serve, struct repl_job *job, struct writer *out)
+read_outcomes(const struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
 	uint32_t at = (uint32_t)(job->cursor - REPL_JOB_OUTCOMES);
 	uint32_t end = at + OUTCOME_STEPS < ONCE_RESULTS ? at + OUTCOME_STEPS : ONCE_RESULTS;
 	struct outcome outcome;
 	uint16_t slot;
 
-	while (writer_left(out) >= CHANGE_OUTCOME_LEN && job->out_size - writer_left(out) < job->out_want &&
+	while (wants_outcome(job, out) &&
 	    once_next(serve->once, job->outcome_slots ? job->outcome_slots : job->slots, &at, end, &slot, &outcome))
 		if (slot_set_has(job->slots, slot) || level_has_refused(outcome.status))
 			change_outcome_compose(out, slot, &outcome);
-	if (at == ONCE_RESULTS && compose_fence(serve, out) && compose_deadlines(serve, job, out))
+	if (at >= ONCE_RESULTS)
+		at = ONCE_RESULTS + compose_floors(serve, now, job, at - ONCE_RESULTS, out);
+	if (at == ONCE_RESULTS + ONCE_CLIENTS && compose_fence(serve, out) && compose_deadlines(serve, job, out))
 		job->cursor = REPL_JOB_END;
 	else
 		job->cursor = REPL_JOB_OUTCOMES + at;
@@ -307,7 +335,7 @@ read_for_resync(struct serve *serve, const struct now *now, struct repl_job *job
 	else if (job->cursor >= REPL_JOB_OUTCOMES && job->items_only)
 		job->cursor = compose_deadlines(serve, job, &out) ? REPL_JOB_END : job->cursor;
 	else if (job->cursor >= REPL_JOB_OUTCOMES)
-		read_outcomes(serve, job, &out);
+		read_outcomes(serve, now, job, &out);
 	job->out_len = job->out_size - writer_left(&out);
 }
 

@@ -173,7 +173,7 @@ a_resync_includes_the_outcomes(void **state)
 		assert_true(++parts < 3 * MANY);
 		in = reader_of(out, job.out_len);
 		while (change_next(&in, &change))
-			if (change.kind == CHANGE_OUTCOME) {
+			if (change.kind == CHANGE_OUTCOME && !change_is_floor(&change)) {
 				assert_true(change_outcome(&change).sequence >= 10);
 				found++;
 			}
@@ -183,6 +183,79 @@ a_resync_includes_the_outcomes(void **state)
 	while (job.cursor != REPL_JOB_END)
 		do_job(0, &job);
 	assert_int_equal(retry_increment(key, CLIENT, 10, 0).number, 1); /* cleared: it runs again */
+}
+
+/* Reads the pages that a resync of the key's slot would send from `worker`. */
+static struct view
+read_resync(uint32_t worker, const char *key)
+{
+	static uint8_t out[CHANGE_LEN_MAX];
+	struct slot_set slots = { 0 };
+	struct repl_job job = { .kind = REPL_JOB_READ, .slots = &slots, .out = out, .out_size = sizeof out,
+		.out_want = 100 };
+	struct writer pages = writer_of(bytes, sizeof bytes);
+
+	slot_set_add(&slots, slot_of_key(view_text(key)));
+	while (job.cursor != REPL_JOB_END) {
+		do_job(worker, &job);
+		writer_bytes(&pages, out, job.out_len);
+	}
+	assert_false(pages.failed);
+	return view_of(bytes, (uint32_t)(pages.at - bytes));
+}
+
+/* A forwarded write may arrive after its retry was answered, at a node that was resynced in between. */
+static void
+a_resynced_node_does_not_run_a_settled_write(void **state)
+{
+	struct repl_job job = { .kind = REPL_JOB_APPLY };
+	char key[64];
+
+	snprintf(key, sizeof key, "%s", rig_key_of(0, 0));
+	assert_int_equal(retry_increment(key, CLIENT, 10, 0).number, 1);
+	/* The client's next write settles that one, and is in a slot that is not resynced. */
+	once_ask(serve_of(0)->once, &rig.now, CLIENT, 11, 11, &(struct once_result){ 0 });
+	job.changes = read_resync(0, key);
+	once_destroy(serve_of(0)->once);
+	serve_of(0)->once = once_create(1);
+	job.leader_ms = rig.now.wall_ms;
+	do_job(0, &job);
+	assert_int_equal(retry_increment(key, CLIENT, 10, 0).status, OP_STATUS_OUTCOME_UNKNOWN);
+	assert_int_equal(retry_increment(key, CLIENT, 11, 0).number, 2);
+
+	do_job(1, &job); /* with another number of workers than the leader, any worker may have the write's slot */
+	assert_int_equal(once_ask(serve_of(1)->once, &rig.now, CLIENT, 10, 0, &(struct once_result){ 0 }),
+	    ONCE_UNKNOWN);
+	(void)state;
+}
+
+static uint32_t
+count_floors(struct view pages)
+{
+	struct reader in = reader_of(pages.data, pages.len);
+	struct change change;
+	uint32_t count = 0;
+
+	while (change_next(&in, &change))
+		count += change_is_floor(&change);
+	return count;
+}
+
+static void
+a_resync_omits_floors_that_protect_nothing(void **state)
+{
+	const char *key = rig_key_of(0, 0);
+	struct once *once = serve_of(0)->once;
+	struct once_result result;
+
+	(void)state;
+	once_ask(once, &rig.now, CLIENT, 10, 10, &result);
+	assert_int_equal(count_floors(read_resync(0, key)), 0); /* its only write is not settled */
+	once_ask(once, &rig.now, CLIENT, 11, 11, &result);
+	assert_int_equal(count_floors(read_resync(0, key)), 1);
+	assert_int_equal(count_floors(read_resync(1, key)), 0); /* that worker has none of the slots */
+	rig.now.mono_ns += (ONCE_IDLE_MS + 2) * NS_PER_MS;
+	assert_int_equal(count_floors(read_resync(0, key)), 0);
 }
 
 /* --- connections ------------------------------------------------------------------------------ */
@@ -627,6 +700,8 @@ main(void)
 		outcome_test(the_boot_ids_of_earlier_leaders_are_accepted),
 		outcome_test(a_new_leader_replicates_the_final_outcome),
 		outcome_test(a_resync_includes_the_outcomes),
+		outcome_test(a_resynced_node_does_not_run_a_settled_write),
+		outcome_test(a_resync_omits_floors_that_protect_nothing),
 		outcome_test(a_write_whose_slot_moves_is_retried_at_the_new_leader),
 		outcome_test(a_streamed_write_whose_slot_moves_is_retried_too),
 		outcome_test(a_retried_write_is_not_reported_as_refused),

@@ -95,6 +95,13 @@ change_set_version(const struct change *change, uint64_t version)
 void change_outcome_compose(struct writer *out, uint16_t slot, const struct outcome *outcome);
 struct outcome change_outcome(const struct change *change);
 
+/* An outcome that only tells a client's floor (base/outcome.h). It concerns all slots. */
+static inline bool
+change_is_floor(const struct change *change)
+{
+	return change->kind == CHANGE_OUTCOME && load_le64(change->key.data + 16) > load_le64(change->key.data + 8);
+}
+
 enum { CHANGE_OUTCOME_NAME_WORDS = 3 };
 
 /*
