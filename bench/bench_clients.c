@@ -376,7 +376,8 @@ parse_options(struct bench *b, int argc, char **argv)
 	if (wrong || b->server_count == 0 || b->count == 0 || b->count > CONNECTIONS_MAX || b->reads > 100 ||
 	    b->keys == 0 || b->seconds <= 0) {
 		fputs("usage: bench_clients [--connections N] [--reads PERCENT] [--keys N] [--seconds S] [--rate N]\n"
-		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded] [--spin] IP...\n", stderr);
+		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded] [--spin] IP...\n",
+		    stderr);
 		exit(2);
 	}
 }

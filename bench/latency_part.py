@@ -1,4 +1,4 @@
-"""bench/run pingpong and openloop: how long a GET takes over veth, alone and under load, beside memcached and Valkey."""
+"""bench/run pingpong and openloop: a GET's latency over veth, alone and under load, beside memcached and Valkey."""
 from __future__ import annotations
 
 import contextlib
@@ -31,6 +31,7 @@ OVER_TCP = {
     "memcached 1.6, TCP": ("memcached", ["--memcached", "--port", "11211", PEERS]),
     "Valkey": ("valkey-server", [PEERS]),
 }
+WAITING: dict[str, list[str]] = {"spinning": ["--spin"], "blocking": []}  # options of bench_clients
 
 
 def latency_cells(latency_us: dict[str, float]) -> list[str]:
@@ -66,7 +67,7 @@ def part_pingpong(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]
     with all_servers() as lab:
         for turn in range(args.repeat):
             runs.append(measure(lab, "slipring", "bench_pingpong", "--server", NODE, "--seconds", args.seconds))
-            for waiting, option in (("spinning", ["--spin"]), ("blocking", [])):
+            for waiting, option in WAITING.items():
                 for label in in_turn(tcp_labels(lab), turn):
                     times = tcp_gets(lab, label, "--seconds", args.seconds / 4, *option)["get"]["latency_us"]
                     runs[-1]["round_trips_us"][f"{label}, {waiting}"] = {**times, "beside": f"bare, {waiting}"}
@@ -90,10 +91,14 @@ def under_load(lab: Lab, label: str, rate: int, seconds: float, is_loaded: bool)
     return {"offered_per_s": rate, "achieved_per_s": run["ops_per_s"], "latency_us": run["get"]["latency_us"]}
 
 
+def p99_of(run: Run) -> float:
+    return float(run["latency_us"]["p99"])
+
+
 def middle_runs(runs: list[Run]) -> list[Run]:
     """For each rate, the turn with the median p99."""
     by_rate = [[run for run in runs if run["offered_per_s"] == rate] for rate in RATES]
-    return [sorted(same, key=lambda run: run["latency_us"]["p99"])[len(same) // 2] for same in by_rate if same]
+    return [sorted(same, key=p99_of)[len(same) // 2] for same in by_rate if same]
 
 
 def kept_up(run: Run) -> bool:

@@ -114,7 +114,8 @@ def memory(servers: Servers, scale: float) -> Lines:
         with servers.peer(product, *("-m", 1024) * (product == MEMCACHED)) as server:
             peers[product] = resident_mib(server, count)
     lines: Lines = {}
-    for table, sizing in (("compact", {}), ("rte_hash", {"items_max": str(ITEMS)})):  # rte_hash does not grow
+    sizings: dict[str, dict[str, str]] = {"compact": {}, "rte_hash": {"items_max": str(ITEMS)}}  # that does not grow
+    for table, sizing in sizings.items():
         sizes = dict(peers)
         for product in servers.builds:
             with servers.node({**settings, **sizing, "table": table}, product) as server:

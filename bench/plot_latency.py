@@ -10,6 +10,7 @@ from latency_part import Run, kept_up, middle_runs  # noqa: E402
 from plot_membership import block  # noqa: E402
 
 SHOWN = ("slipring, native", "slipring, RESP", "memcached 1.6, UDP", "memcached 1.6, TCP", "Valkey")
+COLOURS = (1, 2, 3, 4, 7)  # gnuplot's fifth is a pale yellow
 PERCENTILES = ("p50", "p99", "p99.9")
 
 
@@ -19,17 +20,18 @@ def draw(runs: dict[str, list[Run]], path: str) -> None:
                                          for run in middle_runs(runs[label]) if kept_up(run)])
                      for i, label in enumerate(labels))
     script += f"""
-set terminal svg size 1050,400 font 'sans,11' background rgb 'white'
+set terminal svg size 1050,440 font 'sans,11' background rgb 'white'
 set output '{path}'
 set multiplot layout 1,3
-set key outside top center vertical maxrows 3 samplen 2
+set key outside top center vertical maxrows 5 samplen 2
 set grid
 set logscale y
 set xlabel 'thousand GETs per second'
 """
     for column, percentile in enumerate(PERCENTILES, 2):
         script += f"set ylabel '{percentile}, microseconds'\nplot " + ", ".join(
-            f"$curve{i} using 1:{column} with linespoints title '{label}'" for i, label in enumerate(labels)) + "\n"
+            f"$curve{i} using 1:{column} with linespoints linecolor {COLOURS[i]} title '{label}'"
+            for i, label in enumerate(labels)) + "\n"
     subprocess.run(["gnuplot"], input=script, text=True, check=True)
 
 

@@ -14,9 +14,10 @@ from harness import json_of, median, program, start, table, take_huge_pages
 from places import HUGE_PAGES, KEYS
 
 ONE, APART, ALL, SINGLE = "one worker", "two processes", "two, writers: all", "two, writers: one"
-SETUPS = {ONE: [[]], APART: [[], ["--first-cpu", "1"]], ALL: [["--workers", "2"]],
-          SINGLE: [["--workers", "2", "--one-writer"]]}  # the options of each process
-TABLES = {"rte_hash": ["--rte-hash"], "compact": []}
+SETUPS: dict[str, list[list[str]]] = {  # the options of each process
+    ONE: [[]], APART: [[], ["--first-cpu", "1"]], ALL: [["--workers", "2"]],
+    SINGLE: [["--workers", "2", "--one-writer"]]}
+TABLES: dict[str, list[str]] = {"rte_hash": ["--rte-hash"], "compact": []}
 
 
 def measure(processes: list[list[str]], options: list[str], args: Namespace) -> dict[str, float]:

@@ -91,7 +91,7 @@ trace_create(uint32_t keys, double theta, uint64_t seed)
 {
 	uint32_t *trace = malloc(TRACE_LEN * sizeof *trace), stride = 0x9e3779b1u % keys | 1;
 	struct prng prng = { seed };
-	struct zipf zipf;
+	struct zipf zipf = { 0 };
 
 	CHECK(trace && keys > 2);
 	while (common_divisor(stride, keys) != 1)

@@ -271,7 +271,7 @@ log_writer_roll(struct log_writer *writer, const struct log_stamp *stamp, struct
 {
 	CHECK(log_writer_is_settled(writer));
 	if (writer->file.handle < 0) {
-		/* A number is left out, because a reader would go on into a segment that has the next one as its name. */
+		/* A number is left out, because a reader would go on into a segment that the next one names. */
 		writer->detached_from = ++writer->at.number;
 		return create_first_segment(writer, error);
 	}

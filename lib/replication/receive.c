@@ -89,9 +89,9 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
 		if (!change_is_flush(&change) && !batch->compares && batch->position != 0)
 			notes_add(repl, &notes, change.slot, batch->position);
-		if (batch->page && change_is_floor(&change)) /* the leader may divide the slots among fewer workers */
+		if (batch->page && change_is_floor(&change)) /* the leader may have another number of workers */
 			batch->workers = (1u << repl->config.worker_count) - 1;
-		else if (!change_is_flush(&change))
+		if (!change_is_flush(&change))
 			batch->workers |= 1u << slot_worker(change.slot, repl->config.worker_count);
 		else if ((peer && change_names_slots(change.kind)) || attach_flushed_slots(repl, peer, batch))
 			batch->workers = (1u << repl->config.worker_count) - 1;

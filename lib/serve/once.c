@@ -351,7 +351,8 @@ once_next_floor(const struct once *once, const struct now *now, uint32_t *at, st
 	while (*at < ONCE_CLIENTS) {
 		const struct client *entry = &once->clients[(*at)++];
 
-		if (!entry->has_history || entry->floor == 0 || entry->seen_ms + ONCE_IDLE_MS <= now->mono_ns / NS_PER_MS)
+		if (!entry->has_history || entry->floor == 0 ||
+		    entry->seen_ms + ONCE_IDLE_MS <= now->mono_ns / NS_PER_MS)
 			continue;
 		fill_forgotten(entry, entry->floor - 1, outcome);
 		return true;

@@ -80,7 +80,8 @@ digest_keys(const struct store *store, struct request *requests, uint32_t n)
 
 		if (end - at >= 4 && op_has_key(at[0].op) && op_has_key(at[1].op) && op_has_key(at[2].op) &&
 		    op_has_key(at[3].op)) {
-			store_digest_four(store, (struct view[]){ at[0].key, at[1].key, at[2].key, at[3].key }, digests);
+			store_digest_four(store, (struct view[]){ at[0].key, at[1].key, at[2].key, at[3].key },
+			    digests);
 			for (int i = 0; i < 4; i++)
 				at++->digest = digests[i];
 			continue;

@@ -110,8 +110,8 @@ put_value(struct resp_out *out, struct view value)
 	if (value.len >= 10)
 		*at++ = (uint8_t)('0' + value.len / 10 % 10);
 	*at++ = (uint8_t)('0' + value.len % 10);
-	memcpy(at, "\r\n", 2);
-	memcpy(at + 2 + value.len, "\r\n", 2);
+	store_be16(at, '\r' << 8 | '\n');
+	store_be16(at + 2 + value.len, '\r' << 8 | '\n');
 	out->used = (uint32_t)(at + 4 + value.len - out->bytes);
 	memcpy(at + 2, value.data, value.len);
 }
