@@ -216,7 +216,8 @@ start_worker(struct worker *w, struct store *store)
 	const struct link link = { .mac = { 2, 0, 0, 0, 0, 2 }, .peer_mac = { 2, 0, 0, 0, 0, 1 }, .ip = { 10, 9, 0, 2 },
 		.peer_ip = { 10, 9, 0, 1 }, .port = 40000, .peer_port = PORT };
 	const struct net_config net = { .mac = { 2, 0, 0, 0, 0, 1 }, .ipv4 = { 10, 9, 0, 1 },
-		.tx_checksum_offload = true, .port_count = 1, .ports = { { .port = PORT, .service = SERVICE_NATIVE } } };
+		.tx_checksum_offload = true, .port_count = 1,
+		.ports = { { .port = PORT, .service = SERVICE_NATIVE } } };
 	struct error error;
 
 	w->index = (uint32_t)(w - workers);
