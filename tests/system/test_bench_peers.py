@@ -83,9 +83,11 @@ def test_a_profile_needs_perf():
 
 
 @pytest.mark.parametrize("cable", ["jumbo", "offload"])
-def test_copies_can_use_other_cables_beside_another_build(cable):
+def test_copies_can_use_other_cables_beside_another_build(cable, tmp_path):
     need_root()
-    status, out, err = peers("--rows", "copies-16k", "--sockets", "--cable", cable, "--beside", BUILD)
+    for name in ("slipringd", "slipring"):
+        (tmp_path / name).symlink_to(f"{BUILD}/{name}")
+    status, out, err = peers("--rows", "copies-16k", "--sockets", "--cable", cable, "--beside", tmp_path)
     assert status == 0, err
     (line,) = lines_of(out).values()
     assert min(line["slipring"], line["beside"], line["redis"]) > 0
