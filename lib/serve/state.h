@@ -7,7 +7,7 @@
 #define SERVE_STATE_H
 
 #include "seal/seal.h"
-#include "proto/hash.h"
+#include "collection/hash.h"
 #include "base/seen.h"
 #include "serve/admit.h"
 #include "serve/ask.h"

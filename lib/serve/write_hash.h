@@ -1,5 +1,5 @@
 /*
- * write_hash.h - writes that change fields of a hash (proto/hash.h).
+ * write_hash.h - writes that change fields of a hash (collection/hash.h).
  *
  * Purpose: HSET, HDEL and HINCR. Like all writes, each creates a new item. A hash without fields is removed. A write
  *   that fails leaves the hash unchanged.

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "proto/hash.h"
+#include "collection/hash.h"
 
 static void
 write_and_read(struct view string)

@@ -1,7 +1,7 @@
 /*
  * hash.c - commands on hashes.
  *
- * Writes are operations of their own. Reads get the whole hash (proto/hash.h), and pick their fields from it here.
+ * Writes are operations of their own. Reads get the whole hash (collection/hash.h), and pick their fields from it here.
  */
 #include "proto/resp/resp.h"
 

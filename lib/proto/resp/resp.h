@@ -21,7 +21,7 @@
 #include "base/blocks.h"
 #include "base/limits.h"
 #include "base/outq.h"
-#include "proto/hash.h"
+#include "collection/hash.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
 #include "proto/walk.h"

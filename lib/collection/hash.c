@@ -1,4 +1,4 @@
-#include "proto/hash.h"
+#include "collection/hash.h"
 
 #include "base/check.h"
 #include "base/prng.h"

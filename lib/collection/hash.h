@@ -13,8 +13,8 @@
  *   read outside the value.
  * Bounds: VALUE_LEN_MAX bytes. A command reads the whole hash once or twice, however many fields it names.
  */
-#ifndef PROTO_HASH_H
-#define PROTO_HASH_H
+#ifndef COLLECTION_HASH_H
+#define COLLECTION_HASH_H
 
 #include "base/bytes.h"
 #include "base/limits.h"
