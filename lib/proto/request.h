@@ -30,7 +30,7 @@ enum op_status {
 	OP_STATUS_NO_MAJORITY = 252,
 	OP_STATUS_DORMANT = 251, /* likewise, for a slot that waits for a disk (cluster/dormant.h) */
 	OP_STATUS_DISPUTED = 250, /* likewise, until the operator chooses a history (cluster/dispute.h) */
-	/* Only for what Redis clients ask: the key has a hash where a string is wanted, or the other way round. */
+	/* Only for what Redis clients ask: the key has another type than the command needs. */
 	OP_STATUS_WRONG_TYPE = 254,
 	OP_STATUS_OVER_LIMIT = 249, /* likewise: too much for one step, so nothing was executed */
 };
@@ -94,7 +94,8 @@ enum request_option {
 	REQUEST_FIRST = 1 << 26,   /* SIGNED INCR: the expiry is set only when the sum is `delta` */
 	REQUEST_ANEW = 1 << 27,    /* SIGNED INCR: what has no expiry counts as missing */
 	REQUEST_HASHES = 1 << 29,  /* KEYS: only those of hashes */
-	REQUEST_STRINGS = 1 << 30, /* KEYS: only the others */
+	REQUEST_STRINGS = 1 << 30, /* KEYS: only those of strings */
+	REQUEST_TYPED = 3 << 29,   /* KEYS: only those of enum value_type `client_flags`; older nodes list none */
 	/* serve */
 	REQUEST_MAY_PAUSE = 1 << 18, /* writes: other clients' requests may run before this one (serve/budget.h) */
 	REQUEST_HELD = 1 << 28,    /* KEYS: also copies of what other nodes lead */
@@ -186,6 +187,7 @@ enum response_state {
 	RESPONSE_TOKEN_SENT = 4, /* another reader was told to refill it */
 	RESPONSE_WON = 8,        /* this one is */
 	RESPONSE_MADE = 16,      /* INCR, DECR: it was not there. Nodes of earlier releases look at it */
+	RESPONSE_COLLECTION = 32, /* META: it is no string for Redis clients (collection/type.h) */
 };
 
 struct response {

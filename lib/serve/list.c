@@ -68,13 +68,21 @@ tally(struct serve *serve, const struct now *now, const struct request *request)
 	return count;
 }
 
+static uint32_t
+wanted_type(const struct request *request)
+{
+	if ((request->options & REQUEST_TYPED) == REQUEST_TYPED)
+		return request->client_flags;
+	return request->options & REQUEST_HASHES ? TYPE_HASH : TYPE_STRING;
+}
+
 /* Keys that are too long for a protocol's pages are left out of them. */
 static bool
 is_wanted(const struct request *request, const struct item *item)
 {
 	struct view key = item_key(item);
 
-	if (request->options & (item_client_flags(item) == HASH_FLAGS ? REQUEST_STRINGS : REQUEST_HASHES))
+	if ((request->options & REQUEST_TYPED) && serve_type_of(item) != wanted_type(request))
 		return false;
 	if (!(request->options & REQUEST_WIDE) && key.len > KEY_LEN_MAX)
 		return false;

@@ -101,6 +101,7 @@ read_other(struct read_tally *tally, const struct now *now, const struct request
 		respond_item(response, item);
 		response->number = __atomic_load_n(&item->freq, __ATOMIC_RELAXED) & ITEM_FREQ_MASK;
 		response->state = item_state(item) & ITEM_FETCHED ? RESPONSE_FETCHED : 0;
+		response->state |= serve_type_of(item) != TYPE_STRING ? RESPONSE_COLLECTION : 0;
 	} else if (request->flags & REQUEST_RANGE) {
 		get_range(tally, request, item, response);
 	} else {

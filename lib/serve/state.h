@@ -7,8 +7,8 @@
 #define SERVE_STATE_H
 
 #include "seal/seal.h"
-#include "collection/hash.h"
 #include "base/seen.h"
+#include "collection/type.h"
 #include "serve/admit.h"
 #include "serve/ask.h"
 #include "serve/budget.h"
@@ -149,6 +149,12 @@ static inline void
 respond(struct response *response, enum op_status status)
 {
 	*response = (struct response){ .status = (uint8_t)status };
+}
+
+static inline enum value_type
+serve_type_of(const struct item *item)
+{
+	return type_of(item_client_flags(item), item_value(item));
 }
 
 /* An answer about an item; the value is left out. Views live as long as the burst. */

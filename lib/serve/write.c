@@ -34,9 +34,9 @@ write_allowed(struct serve *serve, const struct request *request, const struct i
 }
 
 bool
-write_meets_hash(const struct item *present, struct response *response)
+write_meets_collection(const struct item *present, struct response *response)
 {
-	if (!present || item_client_flags(present) != HASH_FLAGS)
+	if (!present || serve_type_of(present) == TYPE_STRING)
 		return false;
 	respond(response, OP_STATUS_WRONG_TYPE);
 	return true;
@@ -180,7 +180,7 @@ guard(struct serve *serve, const struct now *now, const struct request *request,
 
 	if (same && item && (request->flags & REQUEST_ADD))
 		respond(response, item_claim(item) ? OP_STATUS_OK : OP_STATUS_NOT_STORED);
-	else if (!(request->options & REQUEST_COMPARE) || !write_meets_hash(item, response))
+	else if (!(request->options & REQUEST_COMPARE) || !write_meets_collection(item, response))
 		respond(response, same ? OP_STATUS_OK : OP_STATUS_CHANGED);
 }
 
@@ -369,7 +369,7 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 		write_value(serve, now, request, request->expiry_ms, response);
 		return;
 	}
-	if (!old || item_client_flags(old) == HASH_FLAGS) {
+	if (!old || serve_type_of(old) != TYPE_STRING) {
 		respond(response, OP_STATUS_NOT_STORED);
 		return;
 	}

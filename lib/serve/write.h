@@ -23,8 +23,8 @@ void write_execute_staged(struct serve *serve, const struct now *now, const stru
 /* What ADD, REPLACE and CAS of a request say about the present item (NULL: none); counts. */
 enum op_status write_allowed(struct serve *serve, const struct request *request, const struct item *present);
 
-/* Whether the present item (NULL: none) is a hash, for a Redis client that wants a string. The response then says so. */
-bool write_meets_hash(const struct item *present, struct response *response);
+/* Whether the present item (NULL: none) is no string, for a Redis client that wants one. The response says so. */
+bool write_meets_collection(const struct item *present, struct response *response);
 
 /* Takes an item, or says in the response why not. */
 struct item *write_take(struct serve *serve, const struct now *now, struct view key, uint32_t value_len,

@@ -194,7 +194,7 @@ write_hash(struct serve *serve, const struct now *now, const struct request *req
 	struct item *old = shard_find(serve->shard, now, request->key, request->digest);
 	struct merge merge = { .request = request, .old = old ? item_value(old) : view_of(NULL, 0) };
 
-	if (old && item_client_flags(old) != HASH_FLAGS) {
+	if (old && serve_type_of(old) != TYPE_HASH) {
 		respond(response, OP_STATUS_WRONG_TYPE);
 	} else if (request->op == OP_HINCR) {
 		merge.filter = filter_bit(request->value);

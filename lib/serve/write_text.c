@@ -1,12 +1,10 @@
 /* write_text.c - writes whose value is a text that Redis gives a meaning: signed and decimal numbers, parts of a value. */
-#include <errno.h>
 #include <math.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "serve/write_text.h"
 
 #include "serve/decimal.h"
+#include "serve/floats.h"
 #include "serve/write.h"
 
 /* A value like the present one's, or a first one. */
@@ -64,7 +62,7 @@ write_signed(struct serve *serve, const struct now *now, const struct request *r
 	}
 	if (old && (request->options & REQUEST_ANEW) && item_expiry_ms(old) == 0)
 		old = NULL;
-	if (write_meets_hash(old, response))
+	if (write_meets_collection(old, response))
 		return;
 	if (old && !decimal_parse_signed(item_value(old), &number)) {
 		respond(response, OP_STATUS_NOT_A_NUMBER);
@@ -80,45 +78,6 @@ write_signed(struct serve *serve, const struct now *now, const struct request *r
 
 /* --- INCRBYFLOAT -------------------------------------------------------------------- */
 
-/* As Redis' string2ld: all of the text, by strtold. */
-static bool
-float_parse(struct view text, long double *number)
-{
-	char room[FLOAT_LEN_MAX];
-	char *end;
-
-	if (text.len == 0 || text.len >= sizeof room)
-		return false;
-	memcpy(room, text.data, text.len);
-	room[text.len] = 0;
-	if (room[0] == ' ' || (room[0] >= '\t' && room[0] <= '\r'))
-		return false;
-	errno = 0;
-	*number = strtold(room, &end);
-	if (end != room + text.len || isnan(*number))
-		return false;
-	return errno != ERANGE || (*number != (long double)HUGE_VAL && *number != -(long double)HUGE_VAL && *number != 0);
-}
-
-/* As Redis' ld2string for people: 17 digits behind the point, without trailing zeros. */
-static uint32_t
-float_compose(long double number, char text[FLOAT_LEN_MAX])
-{
-	uint32_t len = (uint32_t)snprintf(text, FLOAT_LEN_MAX, "%.17Lf", number);
-
-	if (memchr(text, '.', len)) {
-		while (text[len - 1] == '0')
-			len--;
-		if (text[len - 1] == '.')
-			len--;
-	}
-	if (len == 2 && text[0] == '-' && text[1] == '0') {
-		text[0] = '0';
-		len = 1;
-	}
-	return len;
-}
-
 void
 write_float(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
@@ -127,7 +86,7 @@ write_float(struct serve *serve, const struct now *now, const struct request *re
 	char text[FLOAT_LEN_MAX];
 
 	serve_count(serve, old ? COUNTER_INCR_HITS : COUNTER_INCR_MISSES);
-	if (write_meets_hash(old, response))
+	if (write_meets_collection(old, response))
 		return;
 	if ((old && !float_parse(item_value(old), &number)) || !float_parse(request->value, &delta)) {
 		respond(response, OP_STATUS_NOT_A_NUMBER);
@@ -152,7 +111,7 @@ write_range(struct serve *serve, const struct now *now, const struct request *re
 	uint8_t *room;
 
 	serve_count(serve, COUNTER_CMD_SET);
-	if (write_meets_hash(old, response))
+	if (write_meets_collection(old, response))
 		return;
 	if (end > VALUE_LEN_MAX) {
 		respond(response, OP_STATUS_TOO_LARGE);
@@ -177,7 +136,7 @@ write_range(struct serve *serve, const struct now *now, const struct request *re
 static enum op_status
 set_objection(const struct request *request, const struct item *old)
 {
-	if ((request->options & (REQUEST_OLD | REQUEST_COMPARE)) && old && item_client_flags(old) == HASH_FLAGS)
+	if ((request->options & (REQUEST_OLD | REQUEST_COMPARE)) && old && serve_type_of(old) != TYPE_STRING)
 		return OP_STATUS_WRONG_TYPE;
 	if ((request->flags & REQUEST_ADD) && old)
 		return OP_STATUS_NOT_STORED;
@@ -227,7 +186,7 @@ write_delete_old(struct serve *serve, const struct now *now, const struct reques
 	struct item *old = shard_find(serve->shard, now, request->key, request->digest);
 
 	serve_count(serve, COUNTER_CMD_DELETE);
-	if (write_meets_hash(old, response))
+	if (write_meets_collection(old, response))
 		return;
 	if (!old) {
 		serve_count(serve, COUNTER_DELETE_MISSES);
@@ -272,7 +231,7 @@ write_touch_if(struct serve *serve, const struct now *now, const struct request 
 	uint64_t present = old ? item_expiry_ms(old) : 0, expiry = request->expiry_ms;
 
 	serve_count(serve, COUNTER_CMD_TOUCH);
-	if ((request->op == OP_GAT || (request->options & REQUEST_COMPARE)) && write_meets_hash(old, response))
+	if ((request->op == OP_GAT || (request->options & REQUEST_COMPARE)) && write_meets_collection(old, response))
 		return;
 	if (request->options & REQUEST_TTL_ADD)
 		expiry = extended(present, (int64_t)expiry);

@@ -9,9 +9,6 @@
 
 #include "serve/state.h"
 
-/* Redis: MAX_LONG_DOUBLE_CHARS; the longest that %.17Lf writes has 4951 characters. */
-enum { FLOAT_LEN_MAX = 5 * 1024 };
-
 /* INCR with REQUEST_SIGNED. NOT_FOUND: with REPLACE; NOT_A_NUMBER: the value is none; BAD_RANGE: the sum is none of 64 bits. */
 void write_signed(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;

@@ -37,8 +37,7 @@ struct item {
 struct item_options {
 	uint32_t expiry_low;      /* absolute wall ms, 48 bits; 0: never */
 	uint16_t expiry_high;
-	uint8_t key_len_high : 4; /* the key's length / ITEM_LONG_KEY */
-	uint8_t type : 4;         /* reserved, 0 */
+	uint8_t key_len_high;     /* the key's length / ITEM_LONG_KEY */
 	uint8_t database;         /* reserved, 0 */
 	uint32_t client_flags;
 };

@@ -55,7 +55,7 @@ class End:
         self.socket.close()
 
     def more(self):
-        data = self.socket.recv(1 << 20)
+        data = self.socket.recv(1 << 15)  # each line that is taken copies what is left
         if not data:
             raise Closed(f"closed behind {self.left[-200:]!r}")
         self.left += data

@@ -106,6 +106,9 @@ STARTS = [None, "0", "10.5", "5.0e3", "1e300", "-0", "abc", "", " 1", "1.7976931
 OF_A_NODE = ("CLUSTER", "cluster-enabled", "MULTI")
 # Commands that take less here, or refuse all; COMMAND GETKEYS' own are not told there.
 NARROWER = {"client|kill", "client|tracking", "command|getkeys", "config|set"}
+# These have another option, or tell their arguments by other names.
+WIDER = {"zrank", "zrevrank"}
+RENAMED = {"bitfield", "bitfield_ro", "zadd"}
 
 
 @pytest.fixture(scope="module", params=("one_worker", "two_nodes"))
@@ -173,7 +176,7 @@ def test_command_tells_what_redis_tells(pair):
     for ours in subcommands(resp_ends.tree(pair.node.ask("COMMAND"))[0]):
         theirs = resp_ends.tree(pair.redis.ask("COMMAND", "INFO", ours[0]))[0][0]
         names.add(ours[0])
-        if theirs is None or ours[0] in ("eval_ro", "evalsha_ro", "readonly", "readwrite", "asking"):
+        if theirs is None or ours[0] in ("eval_ro", "evalsha_ro", "readonly", "readwrite", "asking", *WIDER):
             continue  # came later, or refuses, or is no cluster's business there
         assert (ours[1], set(ours[2]) & kept, ours[3:6]) == (theirs[1], set(theirs[2]) & kept, theirs[3:6]), ours[0]
         if ours[0] not in ("dbsize", "wait", "flushall", "flushdb") and ours[0].partition("|")[0] not in ("client", "command", "object", "script"):
@@ -202,6 +205,6 @@ def test_command_docs_tell_the_arguments(pair, proto):
     pair.both("HELLO", proto)
     theirs, ours = (dict(described(resp_ends.tree(end.ask("COMMAND", "DOCS"))[0])) for end in (pair.redis, pair.node))
     for name, docs in ours.items():
-        if name in theirs and name not in NARROWER:
+        if name in theirs and name not in NARROWER | WIDER | RENAMED:
             assert arguments_of(docs.get("arguments", [])) == arguments_of(theirs[name].get("arguments", [])), name
     assert len(ours) > 100 and "arguments" in ours["client|setinfo"]

@@ -136,6 +136,34 @@ def both(pair):
     both.close()
 
 
+def test_collections(both):
+    both.run("""
+        a HELLO 3
+        a CLIENT TRACKING ON
+        a SMEMBERS {t}s
+        a ZCARD {t}z
+        b SADD {t}s m
+        a < {t}s
+        a SISMEMBER {t}s m
+        b SADD {t}s m
+        b SREM {t}s other
+        b ZPOPMIN {t}z
+        a <
+        b ZUNIONSTORE {t}z 1 {t}s
+        a < {t}z
+        a ZINTER 2 {t}z {t}other
+        b SMOVE {t}s {t}other m
+        a < {t}s {t}other
+        a ZINCRBY {t}z 1 m
+        a < {t}z
+        a GETBIT {t}b 1
+        a ZSCORE {t}z m
+        b SETBIT {t}b 1 1
+        b EVAL "redis.call('zrem', KEYS[1], 'm')" 1 {t}z
+        a < {t}b {t}z
+    """)
+
+
 def test_keys_that_were_read(both):
     both.run("""
         a HELLO 3

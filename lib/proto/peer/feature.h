@@ -14,7 +14,8 @@ enum feature_level {
 	FEATURE_LEASE_TIMES = 2, /* it announces its lease time, and waits for the longest (cluster/lease.h) */
 	FEATURE_COMMANDS = 3,    /* it runs OP_COMMAND and OP_QUERY, and keeps their replies */
 	FEATURE_SCRIPTS = 4,     /* these may contain Lua scripts (proto/resp/eval.h) */
-	FEATURE_LATEST = FEATURE_SCRIPTS,
+	FEATURE_HANDLERS = 5,    /* ... and commands on sets, sorted sets and bits (serve/handler/call.h) */
+	FEATURE_LATEST = FEATURE_HANDLERS,
 };
 
 #endif

@@ -1,11 +1,13 @@
 /* command.c - the table of commands: look-up, arity, key positions, and COMMAND, which tells of it. */
 #include <ctype.h>
 
-#include "proto/resp/resp.h"
+#include "proto/resp/keys.h"
 
 enum {
 	SLOW = RESP_FLAG_SLOW, WRITE = RESP_FLAG_WRITE, READ = RESP_FLAG_READ, FAST = RESP_FLAG_FAST, NO_AUTH = RESP_FLAG_NO_AUTH,
-	IN_MULTI = RESP_FLAG_IN_MULTI, CONTAINER = RESP_FLAG_CONTAINER, NUMKEYS = RESP_FLAG_NUMKEYS, ALWAYS_OK = RESP_FLAG_ALWAYS_OK,
+	IN_MULTI = RESP_FLAG_IN_MULTI, CONTAINER = RESP_FLAG_CONTAINER, ALWAYS_OK = RESP_FLAG_ALWAYS_OK,
+	SCRIPT = RESP_FLAG_SCRIPT, HANDLED = RESP_FLAG_HANDLED,
+	NUMKEYS_1 = RESP_FLAG_NUMKEYS_1, NUMKEYS_2 = RESP_FLAG_NUMKEYS_2,
 };
 
 static const struct resp_command commands[RESP_VERB_COUNT] = {
@@ -157,7 +159,8 @@ put_flags(struct resp_compose *c, const struct resp_command *command)
 		const char *name;
 	} names[] = {
 		{ RESP_FLAG_WRITE, "write" }, { RESP_FLAG_READ, "readonly" }, { RESP_FLAG_FAST, "fast" },
-		{ RESP_FLAG_NO_AUTH, "no_auth" }, { RESP_FLAG_IN_MULTI, "allow_busy" }, { RESP_FLAG_NUMKEYS, "movablekeys" },
+		{ RESP_FLAG_NO_AUTH, "no_auth" }, { RESP_FLAG_IN_MULTI, "allow_busy" },
+		{ RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2, "movablekeys" },
 	};
 	uint32_t count = 0;
 
@@ -174,7 +177,7 @@ static const char *
 category_of(const struct resp_command *command)
 {
 	static const char *const names[][2] = { { "generic", "keyspace" }, { "transactions", "transaction" }, { "server", NULL },
-		{ "cluster", NULL } };
+		{ "cluster", NULL }, { "sorted-set", "sortedset" } };
 
 	for (uint32_t i = 0; i < sizeof names / sizeof names[0]; i++)
 		if (strcmp(command->group, names[i][0]) == 0)
@@ -383,8 +386,8 @@ resp_compose_command_getkeys(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 	struct resp_walk walk;
 	struct view arg;
-	uint32_t first, last, step, count, i;
-	int64_t keys = 0;
+	struct resp_key_places places;
+	uint32_t count = 0;
 
 	resp_args_of(c, run, &args);
 	command = resp_command_find(args.at + 2, args.held - 2, &container);
@@ -396,28 +399,17 @@ resp_compose_command_getkeys(struct resp_compose *c, const struct resp_run *run)
 		resp_reply(c, RESP_REPLY_BAD_ARGUMENTS);
 		return;
 	}
-	first = 2 + (uint32_t)command->first;
-	step = command->step > 0 ? (uint32_t)command->step : 1;
-	last = command->last >= 0 ? 2 + (uint32_t)command->last : args.count - (uint32_t)-command->last;
-	if (command->flags & RESP_FLAG_NUMKEYS) {
-		if (!resp_number(args.at[4], &keys) || keys < 0 || keys > args.count - 5) {
-			resp_reply(c, RESP_REPLY_BAD_ARGUMENTS);
-			return;
-		}
-		first = 5;
-		last = 4 + (uint32_t)keys;
-	} else if (command->first == 0) {
-		last = first - 1;
-	}
-	count = last >= first ? (last - first) / step + 1 : 0;
+	places = resp_key_places(command, args.at + 2, args.count - 2);
+	for (uint32_t i = places.first; i < places.end; i += places.step)
+		count += i != places.numkeys;
 	if (count == 0) {
-		resp_reply(c, RESP_REPLY_NO_KEYS);
+		resp_reply(c, places.is_malformed ? RESP_REPLY_BAD_KEY_COUNT : RESP_REPLY_NO_KEYS);
 		return;
 	}
 	resp_array(&c->out, count);
-	walk = resp_walk_from(&args, 0);
-	for (i = 0; resp_walk_next(&walk, &arg); i++)
-		if (i >= first && i <= last && (i - first) % step == 0)
+	walk = resp_walk_from(&args, 2);
+	for (uint32_t i = 0; i < places.end && resp_walk_next(&walk, &arg); i++)
+		if (i >= places.first && i != places.numkeys && (i - places.first) % places.step == 0)
 			resp_bulk(&c->out, arg);
 }
 

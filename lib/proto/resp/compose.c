@@ -111,8 +111,8 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 		run->command->compose(c, run);
 	else if (run->requests->local == RESP_REPLY_DELEGATED)
 		resp_compose_delegated(c, run);
-	else if (run->requests->local == RESP_REPLY_SCRIPT)
-		resp_compose_script(c, run);
+	else if (run->command && run->requests->local == RESP_REPLY_SINGLE)
+		(run->command->flags & RESP_FLAG_HANDLED ? resp_compose_handled : resp_compose_script)(c, run);
 	else
 		resp_compose_reply(c, run);
 	if (memory)

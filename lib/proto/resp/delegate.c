@@ -13,7 +13,7 @@ resp_may_delegate(const struct resp_command *command, const struct stream_facts 
 
 	if (verb == RESP_SELECT)
 		return !facts->clustered; /* another node may have another resp.database */
-	if (command->first > 0 || (command->flags & RESP_FLAG_NUMKEYS))
+	if (command->first > 0 || resp_numkeys_at(command) > 0)
 		return verb != RESP_WATCH;
 	return verb == RESP_PING || verb == RESP_ECHO || verb == RESP_TIME || verb == RESP_UNWATCH;
 }
@@ -36,8 +36,8 @@ resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 	struct resp_keys keys = resp_keys_of(p->command, &p->args);
 	struct view key;
 
-	survey->has_scripts |= (p->command->flags & RESP_FLAG_NUMKEYS) != 0;
-	survey->writes |= (p->command->flags & (RESP_FLAG_WRITE | RESP_FLAG_NUMKEYS)) &&
+	survey->has_scripts |= (p->command->flags & RESP_FLAG_SCRIPT) != 0;
+	survey->writes |= (p->command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) &&
 	    !resp_is_read_only_script(p->command);
 	survey->must_stay |= !resp_may_delegate(p->command, p->pass->facts);
 	while (!survey->crosses_slots && resp_keys_next(&keys, &key))

@@ -13,7 +13,7 @@
  * Falling back: the commands stay in the connection's text until the response is there. After OVER_LIMIT they are
  *   parsed from there as if they could not be delegated, so resp.non_atomic decides (atomic.h).
  * Threads: the connection's worker. Memory: the connection's text.
- * Invariants: 1. The pass executes no other request, or only scripts (eval.h).
+ * Invariants: 1. The pass executes no other request, or only those of single.h.
  *   2. Nothing falls back after an attempt in doubt (ask_doubt).
  * Bounds: value and reply have at most VALUE_LEN_MAX bytes, which one message between nodes holds.
  */

@@ -2,16 +2,11 @@
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
-#include "proto/resp/keys.h"
 #include "proto/resp/script_cache.h"
+#include "proto/resp/single.h"
 #include "proto/resp/writing.h"
 
-enum {
-	KEYS_ARG = 3,
-	SCRIPTS_PER_PASS = 16,
-	JOINED_BYTES_MAX = 64 << 10, /* of the scripts of one pass */
-	HEAD_LEN_MAX = 16,           /* of an array or an argument, with the line end behind that */
-};
+enum { KEYS_ARG = 3 };
 
 /* --- finding a script ------------------------------------------------------------------------- */
 
@@ -94,8 +89,7 @@ remember(const struct stream_facts *facts, const struct source *source)
 static uint64_t
 expanded_len(const struct resp_args *args, const struct source *source)
 {
-	return (uint64_t)args->text.len + (args->is_inline ? args->count + 1 : 1) * HEAD_LEN_MAX + RESP_DIGEST_LEN +
-	    (source && !source->text ? source->script.len : 0);
+	return resp_single_len(args) + RESP_DIGEST_LEN + (source && !source->text ? source->script.len : 0);
 }
 
 /* Returns false, and writes nothing, if the cache has just lost the script. */
@@ -149,7 +143,7 @@ expand_queued(struct resp_parse *p, const struct resp_args *args)
 	struct source source;
 	bool found;
 
-	if (!(command->flags & RESP_FLAG_NUMKEYS))
+	if (!(command->flags & RESP_FLAG_SCRIPT))
 		return resp_piece_add(piece, p->pass->blocks, args->text.data, args->text.len);
 	found = find_source(p->pass->facts, command, args, &source);
 	if (!resp_piece_reserve(piece, p->pass->blocks, piece->len + expanded_len(args, found ? &source : NULL)))
@@ -202,88 +196,18 @@ find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, cons
 	return expanded_len(&p->args, source) > VALUE_LEN_MAX ? RESP_REPLY_SCRIPT_TOO_LONG : RESP_REPLY_COMPOSED;
 }
 
-static bool
-ends_with_script(const struct stream_pass *pass)
-{
-	return pass->count > 0 && pass->requests[pass->count - 1].local == RESP_REPLY_SCRIPT;
-}
-
-static void
-skip_line(struct reader *in)
-{
-	while (!in->failed && reader_u8(in) != '\r')
-		;
-	reader_u8(in);
-}
-
-/* Only the name is looked at. If that begins with EVAL and is no script, it gets an error, which does no harm. */
-bool
-resp_script_follows(const struct stream_pass *pass, struct view text, uint32_t at)
-{
-	uint32_t left = text.len - at;
-	struct reader in = reader_of(text.data + at, left < 2 * HEAD_LEN_MAX ? left : 2 * HEAD_LEN_MAX);
-
-	if (!ends_with_script(pass) || pass->count >= SCRIPTS_PER_PASS ||
-	    pass->requests[pass->count - 1].verb == RESP_SCRIPT_LOAD || reader_u8(&in) != '*')
-		return false;
-	skip_line(&in);
-	skip_line(&in);
-	return reader_left(&in) >= 4 && resp_is(reader_view(&in, 4), "eval");
-}
-
-/* Whether the pass and the piece, which must not move under the pass's earlier scripts, have room for another one. */
-static bool
-has_room(struct resp_parse *p, uint64_t len)
-{
-	const struct resp_memory *memory = p->state->memory;
-
-	if (ends_with_script(p->pass))
-		p->retry = len > memory->expanded.size - memory->expanded.len;
-	else if (p->replayed) /* a transaction that was not delegated must not count as one step */
-		p->retry = p->pass->count > 0;
-	else
-		resp_delegation_has_room(p);
-	return !p->retry;
-}
-
-/* The first script of a pass makes room for those that may follow it. */
-static bool
-reserve(struct resp_parse *p, uint64_t len)
-{
-	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
-	bool is_followed = p->replayed || p->at + p->args.text.len < p->pass->input.len;
-
-	if (ends_with_script(p->pass))
-		return true;
-	if (is_followed && len < JOINED_BYTES_MAX)
-		len = len * SCRIPTS_PER_PASS < JOINED_BYTES_MAX ? len * SCRIPTS_PER_PASS : JOINED_BYTES_MAX;
-	CHECK(!memory || memory->expanded.len == 0);
-	return memory && resp_piece_reserve(&memory->expanded, p->pass->blocks, len);
-}
-
 static void
 delegate_script(struct resp_parse *p, const struct resp_survey *survey, const struct source *source)
 {
-	uint64_t len = expanded_len(&p->args, source);
-	struct resp_keys keys = resp_keys_of(p->command, &p->args);
-	struct view key = view_of(NULL, 0);
 	struct resp_piece *piece;
-	struct request *request;
 	uint32_t start;
 
-	if (!has_room(p, len))
+	if (!resp_single_admit(p, expanded_len(&p->args, source)))
 		return;
-	if (!reserve(p, len)) {
-		resp_refuse(p, RESP_REPLY_NO_BLOCK);
-		return;
-	}
 	piece = &p->state->memory->expanded;
 	start = piece->len;
 	expand(piece, p->pass->facts, p->command, &p->args, source);
-	CHECK(survey->keys == 0 || resp_keys_next(&keys, &key));
-	request = resp_delegate(p, survey, key, view_of(piece->bytes + start, piece->len - start));
-	request->local = RESP_REPLY_SCRIPT;
-	p->pass->settle = p->pass->more = true; /* the next pass gives the piece back */
+	resp_delegate_single(p, survey, view_of(piece->bytes + start, piece->len - start));
 }
 
 /* --- at the owner ----------------------------------------------------------------------------- */
@@ -291,14 +215,12 @@ delegate_script(struct resp_parse *p, const struct resp_survey *survey, const st
 static void
 parse_nested(struct resp_parse *p)
 {
-	if (p->pass->facts->scripts_off) {
+	if (p->pass->facts->scripts_off)
 		resp_refuse(p, RESP_REPLY_SCRIPTS_OFF);
-	} else if (p->args.at[script_argument(p->command)].len < RESP_DIGEST_LEN) {
+	else if (p->args.at[script_argument(p->command)].len < RESP_DIGEST_LEN)
 		resp_refuse(p, RESP_REPLY_NO_SCRIPT);
-	} else if (resp_room(p, FRAME_OPS_MAX)) { /* earlier replies are composed before the script writes */
-		resp_request(p, OP_COMMAND)->value = p->args.text;
-		p->stop = true;
-	}
+	else
+		resp_parse_nested_single(p);
 }
 
 void
@@ -355,7 +277,7 @@ send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
 		delegate_script(p, &survey, source);
 	else if (source->script.known == 0)
 		resp_refuse(p, obstacle);
-	else if (ends_with_script(p->pass))
+	else if (resp_ends_with_single(p->pass))
 		p->retry = true;
 	else
 		resp_run_known_script(p, source->script.known, keys);

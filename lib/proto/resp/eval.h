@@ -1,9 +1,9 @@
 /*
  * eval.h - EVAL, EVALSHA, their _RO forms and SCRIPT: sends scripts to the owner of their keys, which runs them.
  *
- * How: a script is a delegated command (delegate.h), and so is SCRIPT LOAD, which only compiles. The owner may not have
+ * How: a script is a delegated command (single.h), and so is SCRIPT LOAD, which only compiles. The owner may not have
  *   the script, so the argument that names it is *expanded* to its digest followed by its text. That of an unknown
- *   script becomes "?", or empty if it is no digest. Consecutive scripts of a pipeline share a pass.
+ *   script becomes "?", or empty if it is no digest.
  *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
  *   resp.scripts off, for keys beyond the scope, beyond the size of a message, and in a transaction that must stay.
  * Threads: the connection's worker; resp_eval_read() at the owner.
@@ -32,8 +32,6 @@ void resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST
 bool resp_runs_lua(const struct stream_facts *facts);
 /* Expands the scripts among consecutive commands into the connection's piece. False: no memory, or too long. */
 bool resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len);
-/* Whether the command at offset `at` of the text may join the scripts at the end of the pass. */
-bool resp_script_follows(const struct stream_pass *pass, struct view text, uint32_t at);
 void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
 
 /* Reads the value of a request that a nested connection has made for a script. *eval refers to *args. */

@@ -95,7 +95,7 @@ resp_compose_hash_write(struct resp_compose *c, const struct resp_run *run)
 		resp_reply(c, RESP_REPLY_FIELD_NOT_INTEGER);
 	else if (status == OP_STATUS_OK && run->command->verb == RESP_HMSET)
 		resp_reply(c, RESP_REPLY_OK);
-	else if (status == OP_STATUS_OK && (run->command->flags & RESP_FLAG_NUMKEYS))
+	else if (status == OP_STATUS_OK && (run->command->flags & RESP_FLAG_SCRIPT))
 		resp_reply(c, RESP_REPLY_ONE);
 	else
 		resp_compose_number(c, run);
@@ -108,9 +108,10 @@ static bool
 read_hash(struct resp_compose *c, const struct resp_run *run, struct view *hash)
 {
 	const struct response *response = run->responses;
+	const bool is_hash = resp_type_of(response) == TYPE_HASH;
 
-	*hash = resp_is_hash(response) ? response->value : view_of(NULL, 0);
-	if (response->status != OP_STATUS_OK || resp_is_hash(response))
+	*hash = is_hash ? response->value : view_of(NULL, 0);
+	if (response->status != OP_STATUS_OK || is_hash)
 		return !resp_failed(c, response);
 	resp_reply(c, RESP_REPLY_WRONG_TYPE);
 	return false;

@@ -19,7 +19,8 @@ void
 resp_compose_type(struct resp_compose *c, const struct resp_run *run)
 {
 	if (!resp_failed(c, run->responses))
-		resp_simple(&c->out, resp_is_hash(run->responses) ? "hash" : run->responses->status == OP_STATUS_OK ? "string" : "none");
+		resp_simple(&c->out,
+		    run->responses->status == OP_STATUS_OK ? type_name(resp_type_of(run->responses)) : "none");
 }
 
 /* TTL, PTTL, EXPIRETIME, PEXPIRETIME. */
@@ -65,16 +66,43 @@ resp_parse_object(struct resp_parse *p)
 		request->flags = REQUEST_NO_BUMP;
 }
 
-/* What Redis would choose for this value when it is SET: it says what kind of value it is. */
+/* Redis keeps a collection of more members, or a longer one, in its general form. */
+enum { INTSET_COUNT_MAX = 512, LISTPACK_COUNT_MAX = 128, LISTPACK_MEMBER_MAX = 64, EMBEDDED_LEN_MAX = 44 };
+
+static bool
+is_compact(struct view value, enum value_type type)
+{
+	struct workspace space = { 0 };
+	struct packed packed = packed_open(&space, value, type == TYPE_SORTED_SET);
+	bool fits = packed.count <= (type == TYPE_SET ? INTSET_COUNT_MAX : LISTPACK_COUNT_MAX);
+	int64_t number;
+
+	for (uint32_t rank = 0; fits && rank < packed.count; rank++) {
+		struct view member = packed_at(&packed, rank).member;
+
+		fits = type == TYPE_SET ? resp_number(member, &number) : member.len <= LISTPACK_MEMBER_MAX;
+	}
+	return fits;
+}
+
+/* What Redis would choose if it were given this value at once. */
+static const char *
+encoding_of(struct view value, enum value_type type)
+{
+	int64_t number;
+
+	if (type == TYPE_SET)
+		return is_compact(value, type) ? "intset" : "hashtable";
+	if (type != TYPE_STRING)
+		return type == TYPE_HASH || is_compact(value, type) ? "listpack" : "skiplist";
+	return resp_number(value, &number) ? "int" : value.len <= EMBEDDED_LEN_MAX ? "embstr" : "raw";
+}
+
 void
 resp_compose_object_encoding(struct resp_compose *c, const struct resp_run *run)
 {
-	struct view value = run->responses->value;
-	int64_t number;
-
-	if (is_missing(c, run->responses))
-		return;
-	resp_bulk_text(&c->out, resp_is_hash(run->responses) ? "listpack" : resp_number(value, &number) ? "int" : value.len <= 44 ? "embstr" : "raw");
+	if (!is_missing(c, run->responses))
+		resp_bulk_text(&c->out, encoding_of(run->responses->value, resp_type_of(run->responses)));
 }
 
 void
@@ -457,6 +485,17 @@ cursor_parse(struct view text, uint64_t *cursor)
 	return true;
 }
 
+static void
+choose_type(struct resp_scan *scan, struct view name)
+{
+	static const uint32_t options[TYPE_COUNT + 1] = { REQUEST_STRINGS, REQUEST_HASHES, REQUEST_TYPED, REQUEST_TYPED };
+
+	for (scan->type = 0; scan->type < TYPE_COUNT && !resp_is(name, type_name(scan->type));)
+		scan->type++;
+	scan->only = options[scan->type];
+	scan->nothing = scan->only == 0;
+}
+
 enum resp_reply_code
 resp_scan_options(const struct resp_args *args, uint32_t at, struct resp_scan *scan)
 {
@@ -475,8 +514,7 @@ resp_scan_options(const struct resp_args *args, uint32_t at, struct resp_scan *s
 			scan->pattern = args->at[i + 1];
 			scan->has_pattern = true;
 		} else if (more && at == 1 && resp_is(args->at[i], "type")) {
-			scan->only = resp_is(args->at[i + 1], "string") ? REQUEST_STRINGS : resp_is(args->at[i + 1], "hash") ? REQUEST_HASHES : 0;
-			scan->nothing = scan->only == 0;
+			choose_type(scan, args->at[i + 1]);
 		} else if (at == 2 && resp_is(args->at[i], "novalues")) {
 			scan->no_values = true;
 			i--; /* it has no argument */
@@ -492,6 +530,7 @@ resp_parse_scan(struct resp_parse *p)
 {
 	struct resp_memory *memory = p->state->memory;
 	enum resp_reply_code code;
+	struct request *request;
 	struct resp_scan scan;
 	uint64_t left;
 
@@ -511,8 +550,9 @@ resp_parse_scan(struct resp_parse *p)
 	if (memory->sum == 0) /* the first page, or the first one after a restart */
 		memory->sum = p->pass->now->mono_ns;
 	left = (uint64_t)scan.count - (memory->gathered_count < (uint64_t)scan.count ? memory->gathered_count : 0);
-	ask_there(p, scan.only, left < UINT32_MAX ? (uint32_t)left : UINT32_MAX)->key =
-	    scan.has_pattern ? prefix_of(scan.pattern) : view_of(NULL, 0);
+	request = ask_there(p, scan.only, left < UINT32_MAX ? (uint32_t)left : UINT32_MAX);
+	request->key = scan.has_pattern ? prefix_of(scan.pattern) : view_of(NULL, 0);
+	request->client_flags = scan.type;
 }
 
 /* Whether a call asks for another page, when there is one. */

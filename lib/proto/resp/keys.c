@@ -1,24 +1,36 @@
 #include "proto/resp/keys.h"
 
-enum { NUMKEYS_ARG = 2 };
+struct resp_key_places
+resp_key_places(const struct resp_command *command, const struct view *args, uint32_t count)
+{
+	const uint32_t first = (uint32_t)command->first, numkeys = resp_numkeys_at(command);
+	int64_t keys;
+
+	if (numkeys == 0)
+		return (struct resp_key_places){ .first = first, .step = (uint32_t)command->step,
+			.end = first == 0 ? 0 : command->last < 0 ? count : (uint32_t)command->last + 1 };
+	if (numkeys >= count || !resp_number(args[numkeys], &keys) || keys < 0 || keys >= count - numkeys)
+		return (struct resp_key_places){ .is_malformed = true };
+	return (struct resp_key_places){ .first = first > 0 ? first : numkeys + 1, .step = 1,
+		.end = numkeys + 1 + (uint32_t)keys, .numkeys = numkeys };
+}
+
+uint32_t
+resp_first_key(const struct resp_command *command, const struct resp_args *args)
+{
+	struct resp_key_places places = resp_key_places(command, args->at, args->count);
+
+	return places.first < places.end && places.first < args->held ? places.first : 0;
+}
 
 struct resp_keys
 resp_keys_of(const struct resp_command *command, const struct resp_args *args)
 {
-	uint32_t first = (uint32_t)command->first;
-	struct resp_keys keys = { .end = command->last < 0 ? args->count : (uint32_t)command->last + 1,
-		.step = (uint32_t)command->step };
-	int64_t count;
+	struct resp_key_places places = resp_key_places(command, args->at, args->count);
 
-	if ((command->flags & RESP_FLAG_NUMKEYS) && args->held > NUMKEYS_ARG &&
-	    resp_number(args->at[NUMKEYS_ARG], &count) && count > 0 && count < args->count) {
-		first = NUMKEYS_ARG + 1;
-		keys = (struct resp_keys){ .end = first + (uint32_t)count, .step = 1 };
-	}
-	if (first == 0 || first >= args->held)
+	if (places.first >= places.end || places.first >= args->held)
 		return (struct resp_keys){ 0 };
-	keys.walk = resp_walk_from(args, first);
-	return keys;
+	return (struct resp_keys){ resp_walk_from(args, places.first), places };
 }
 
 bool
@@ -26,8 +38,10 @@ resp_keys_next(struct resp_keys *keys, struct view *key)
 {
 	struct view value;
 
-	while (keys->walk.index < keys->end && resp_walk_next(&keys->walk, key)) {
-		for (uint32_t i = 1; i < keys->step; i++)
+	while (keys->walk.index < keys->places.end && resp_walk_next(&keys->walk, key)) {
+		if (keys->walk.index - 1 == keys->places.numkeys)
+			continue;
+		for (uint32_t i = 1; i < keys->places.step; i++)
 			resp_walk_next(&keys->walk, &value);
 		if (key->len > 0 && key->len <= RESP_KEY_LEN_MAX)
 			return true;

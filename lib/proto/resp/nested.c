@@ -54,7 +54,7 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 		return RESP_REPLY_CALL_ARITY;
 	if (is_listing(command->verb))
 		return rules->all_keys ? RESP_REPLY_COMPOSED : RESP_REPLY_CALL_LISTING;
-	if (!resp_may_delegate(command, p->pass->facts) || (command->flags & RESP_FLAG_NUMKEYS) ||
+	if (!resp_may_delegate(command, p->pass->facts) || (command->flags & RESP_FLAG_SCRIPT) ||
 	    command->verb == RESP_UNWATCH)
 		return RESP_REPLY_CALL_FORBIDDEN;
 	if (rules->read_only && (command->flags & RESP_FLAG_WRITE))

@@ -5,9 +5,11 @@
 
 #include "base/check.h"
 #include "proto/level.h"
-#include "proto/resp/eval.h"
+#include "proto/peer/feature.h"
+#include "proto/resp/keys.h"
 #include "proto/resp/nested.h"
 #include "proto/resp/plain.h"
+#include "proto/resp/single.h"
 #include "ring/slot.h"
 
 /* --- memory ------------------------------------------------------------------------- */
@@ -174,9 +176,8 @@ resp_room(struct resp_parse *p, uint32_t n)
 	return !p->retry;
 }
 
-/* A command as a client would send it, however it came. */
-static bool
-add_command(struct resp_parse *p, struct resp_piece *piece)
+bool
+resp_add_command(struct resp_parse *p, struct resp_piece *piece)
 {
 	struct blocks *blocks = p->pass->blocks;
 	uint32_t len = piece->len;
@@ -203,7 +204,7 @@ resp_move_to_text(struct resp_parse *p)
 {
 	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
 
-	if (!memory || !add_command(p, &memory->text)) {
+	if (!memory || !resp_add_command(p, &memory->text)) {
 		resp_refuse(p, RESP_REPLY_NO_BLOCK);
 		return false;
 	}
@@ -279,13 +280,13 @@ add_to_queue(struct resp_parse *p)
 
 	if (!memory)
 		return RESP_REPLY_NO_BLOCK;
-	if (pieces > 0 && add_command(p, &memory->queue[pieces - 1]))
+	if (pieces > 0 && resp_add_command(p, &memory->queue[pieces - 1]))
 		return RESP_REPLY_QUEUED;
 	if (pieces > 0 && !has_share(memory, p->pass->blocks))
 		return RESP_REPLY_EXEC_TOO_LONG;
 	memory->queue[pieces] = (struct resp_piece){ 0 };
 	memory->queue_pieces++;
-	return add_command(p, &memory->queue[pieces]) ? RESP_REPLY_QUEUED : RESP_REPLY_NO_BLOCK;
+	return resp_add_command(p, &memory->queue[pieces]) ? RESP_REPLY_QUEUED : RESP_REPLY_NO_BLOCK;
 }
 
 enum resp_reply_code
@@ -343,17 +344,22 @@ replica_answers(const struct resp_parse *p)
 static bool
 is_elsewhere(const struct resp_parse *p)
 {
-	const struct resp_command *command = p->command;
 	const struct stream_facts *facts = p->pass->facts;
-	uint32_t first = (uint32_t)command->first;
-	int64_t keys;
+	uint32_t first;
 
 	if (!facts->ring || !facts->redirect || (p->state->mode & RESP_MODE_ASKING))
 		return false;
-	if ((command->flags & RESP_FLAG_NUMKEYS) && p->args.held > 3 && resp_number(p->args.at[2], &keys) && keys > 0)
-		first = 3;
-	return first > 0 && first < p->args.held &&
-	    resp_elsewhere(facts, slot_of_key(p->args.at[first]), replica_answers(p));
+	first = resp_first_key(p->command, &p->args);
+	return first > 0 && resp_elsewhere(facts, slot_of_key(p->args.at[first]), replica_answers(p));
+}
+
+/* An older owner would refuse the whole batch. */
+static bool
+is_too_new(const struct resp_parse *p)
+{
+	const struct ring_snapshot *ring = p->pass->facts->ring;
+
+	return (p->command->flags & RESP_FLAG_HANDLED) && ring && ring->feature_level < FEATURE_HANDLERS;
 }
 
 /* Over RESP2, what a subscribed connection receives could not be told from replies. */
@@ -380,6 +386,8 @@ resp_objection(struct resp_parse *p)
 		return RESP_REPLY_ARITY;
 	if (!(p->state->mode & RESP_MODE_KNOWN) && !(p->command->flags & RESP_FLAG_NO_AUTH))
 		return RESP_REPLY_NO_AUTH;
+	if (is_too_new(p))
+		return RESP_REPLY_HANDLED_LATER;
 	if (is_elsewhere(p))
 		return RESP_REPLY_MOVED;
 	return is_silent(p) ? RESP_REPLY_SILENT : RESP_REPLY_COMPOSED;
@@ -492,7 +500,7 @@ resp_parse_text(struct resp_parse *p)
 	p->replayed = true;
 	while (memory->text_at < memory->text.len && p->pass->count < FRAME_OPS_MAX) {
 		if (p->stop && p->pass->count > 0 &&
-		    !resp_script_follows(p->pass, view_of(memory->text.bytes, memory->text.len), memory->text_at))
+		    !resp_single_follows(p->pass, view_of(memory->text.bytes, memory->text.len), memory->text_at))
 			break;
 		p->text_at = RESP_IN_TEXT | memory->text_at;
 		p->retry = p->stay = false;
@@ -774,7 +782,7 @@ parse_input(struct resp_parse *p)
 		if (pass->consumed == pass->input.len)
 			break;
 		if (pass->count == FRAME_OPS_MAX ||
-		    (p->stop && !resp_script_follows(pass, pass->input, pass->consumed))) {
+		    (p->stop && !resp_single_follows(pass, pass->input, pass->consumed))) {
 			pass->more = !pass->close;
 			break;
 		}

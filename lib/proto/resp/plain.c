@@ -128,7 +128,7 @@ resp_plain_compose(struct resp_compose *c, uint32_t i)
 	    response->status != OP_STATUS_OK || (c->state->shown & ~RESP_SHOWN_3) ||
 	    (memory && (memory->owed > 0 || memory->unfinished)))
 		return false;
-	if (request->verb == RESP_GET && response->value.len - 1 < OUTQ_PIN_MIN - 1 && !resp_is_hash(response)) {
+	if (request->verb == RESP_GET && response->value.len - 1 < OUTQ_PIN_MIN - 1 && response->client_flags == 0) {
 		put_value(&c->out, response->value);
 		return true;
 	}

@@ -2,7 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "proto/resp/resp.h"
+#include "proto/resp/keys.h"
 #include "ring/slot.h"
 
 void
@@ -225,8 +225,8 @@ static void
 moved(struct resp_compose *c, const struct resp_args *args, const struct resp_command *command)
 {
 	const struct stream_facts *facts = c->reply->facts;
-	uint32_t first = command->flags & RESP_FLAG_NUMKEYS ? 3 : (uint32_t)command->first;
-	uint16_t slot = first < args->held ? slot_of_key(args->at[first]) : 0;
+	uint32_t first = resp_first_key(command, args);
+	uint16_t slot = first > 0 ? slot_of_key(args->at[first]) : 0;
 	const struct stream_node *node = resp_elsewhere(facts, slot, false);
 	char host[RESP_HOST_SIZE];
 
@@ -400,7 +400,7 @@ resp_failed(struct resp_compose *c, const struct response *response)
 bool
 resp_string_failed(struct resp_compose *c, const struct response *response)
 {
-	if (!resp_is_hash(response))
+	if (!resp_is_collection(response))
 		return resp_failed(c, response);
 	resp_reply(c, RESP_REPLY_WRONG_TYPE);
 	return true;

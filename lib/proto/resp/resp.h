@@ -1,8 +1,8 @@
 /*
  * resp.h - what the files of RESP share: a connection's state, the commands, a pass being parsed, a reply being composed.
  *
- * Purpose: Redis' protocol, versions 2 and 3, over a stream (proto/stream.h): strings, hashes and keys, and what clients
- *   send besides. Wording and grammar are Redis 7.0's; doc/COMPATIBILITY.md lists what differs.
+ * Purpose: Redis' protocol, versions 2 and 3, over a stream (proto/stream.h): strings, collections and keys, and what
+ *   clients send besides. Wording and grammar are Redis 7.0's; doc/COMPATIBILITY.md lists what differs.
  * How: read.c finds a command's arguments; parse.c looks it up in command.def and has its parser make
  *   requests. Composers run when the requests have: in order, a run of requests (those of one command) at a time, and
  *   read the command's arguments again where they need them.
@@ -21,7 +21,7 @@
 #include "base/blocks.h"
 #include "base/limits.h"
 #include "base/outq.h"
-#include "collection/hash.h"
+#include "collection/type.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
 #include "proto/walk.h"
@@ -50,6 +50,7 @@ enum resp_verb {
 #undef RESP_COMMAND
 	RESP_VERB_COUNT
 };
+_Static_assert(RESP_VERB_COUNT <= UINT8_MAX + 1, "a request has one byte for its verb");
 
 /* Replies by their code: `local` of requests without an operation. 0: the command's composer knows. */
 enum resp_reply_code {
@@ -74,8 +75,11 @@ enum resp_flag {
 	RESP_FLAG_NO_AUTH = 8,     /* runs before AUTH */
 	RESP_FLAG_IN_MULTI = 16,   /* is not queued by MULTI */
 	RESP_FLAG_CONTAINER = 32,
-	RESP_FLAG_NUMKEYS = 64,    /* argument 2 is the number of keys, which follow */
+	RESP_FLAG_SCRIPT = 64,     /* runs one */
 	RESP_FLAG_ALWAYS_OK = 128, /* needs no memory and no key */
+	RESP_FLAG_NUMKEYS_1 = 256, /* argument 1 is the number of keys that follow it */
+	RESP_FLAG_NUMKEYS_2 = 512, /* argument 2 is */
+	RESP_FLAG_HANDLED = 1024,  /* has a handler (single.h) */
 };
 
 /* The parser's part of the state. */
@@ -163,7 +167,7 @@ struct resp_memory {
 	/* text, and where parsing is in it */
 	struct resp_piece text;
 	struct resp_piece spent;      /* what requests still refer to until they are answered */
-	struct resp_piece expanded;   /* delegated scripts (eval.h), likewise */
+	struct resp_piece expanded;   /* commands that were rewritten for their owner (single.h), likewise */
 	uint32_t text_at, text_count; /* commands */
 	bool text_exec;               /* EXEC has delegated it */
 	/* the command that goes on */
@@ -318,6 +322,14 @@ const struct resp_command *resp_command(enum resp_verb verb);
 /* By name, in any case; for a container, args[1] is looked at, too. NULL: unknown; *container tells which one knows no such subcommand. */
 const struct resp_command *resp_command_find(const struct view *args, uint32_t count, const struct resp_command **container);
 bool resp_command_arity(const struct resp_command *command, uint32_t count);
+
+/* The argument that has the number of keys, or 0. */
+static inline uint32_t
+resp_numkeys_at(const struct resp_command *command)
+{
+	return command->flags & RESP_FLAG_NUMKEYS_1 ? 1 : command->flags & RESP_FLAG_NUMKEYS_2 ? 2 : 0;
+}
+
 /* Whether a command's arguments can be told, and an array of what COMMAND DOCS says of them. */
 bool resp_has_syntax(enum resp_verb verb);
 void resp_put_syntax(struct resp_compose *c, enum resp_verb verb);
@@ -364,6 +376,8 @@ bool resp_has_bad_key(struct resp_parse *p);
 void resp_refuse(struct resp_parse *p, enum resp_reply_code code);
 /* Whether n requests have room; if not now then in the next pass (retry). n <= FRAME_OPS_MAX. */
 bool resp_room(struct resp_parse *p, uint32_t n);
+/* Appends the command at hand as a RESP array, however it came. False: no memory. */
+bool resp_add_command(struct resp_parse *p, struct resp_piece *piece);
 /* Makes the command at hand the connection's text. False: refused. */
 bool resp_move_to_text(struct resp_parse *p);
 /* The command will take more than one pass: it is moved to the text, and its parser is called again. False: refused. */
@@ -427,12 +441,13 @@ void resp_set_if_equal(struct resp_parse *p, struct view equal);
 /* A write to a hash, with these names, or names and values. NULL: refused. */
 struct request *resp_hash_request(struct resp_parse *p, enum op op, struct view key, const struct view *strings, uint32_t count);
 
-/* Arguments of SCAN and HSCAN, from the cursor on, which is argument `at`. */
+/* Arguments of SCAN and its kin, from the cursor on, which is argument `at`. */
 struct resp_scan {
 	uint64_t cursor;
 	int64_t count;
 	struct view pattern;
-	uint32_t only;             /* enum request_option, for TYPE */
+	uint32_t only;             /* for TYPE: enum request_option, */
+	enum value_type type;      /* and the type itself */
 	bool has_pattern, nothing; /* nothing: a type that no key has */
 	bool no_values;            /* HSCAN returns only the names of fields */
 };
@@ -505,12 +520,22 @@ void resp_out_begin(struct resp_out *out, struct blocks *blocks, struct outq *qu
 void resp_reply(struct resp_compose *c, enum resp_reply_code code);
 /* The error a status comes to; false: it is none. */
 bool resp_failed(struct resp_compose *c, const struct response *response);
-static inline bool
-resp_is_hash(const struct response *response)
+/* The type of the value that a GET or META has found, or a write has returned; TYPE_STRING if there is none. */
+static inline enum value_type
+resp_type_of(const struct response *response)
 {
-	return response->status == OP_STATUS_OK && response->client_flags == HASH_FLAGS;
+	if (response->status != OP_STATUS_OK || response->client_flags == 0)
+		return TYPE_STRING;
+	if (response->value.len < response->total_len && (response->state & RESPONSE_COLLECTION))
+		return type_of_flags(response->client_flags);
+	return type_of(response->client_flags, response->value);
 }
-/* As resp_failed, for who has read a string: a hash is an error, too. */
+static inline bool
+resp_is_collection(const struct response *response)
+{
+	return resp_type_of(response) != TYPE_STRING;
+}
+/* As resp_failed, for who has read a string: a collection is an error, too. */
 bool resp_string_failed(struct resp_compose *c, const struct response *response);
 /* The error that a status is; RESP_REPLY_COUNT: it is none. */
 enum resp_reply_code resp_error_of(uint8_t status);

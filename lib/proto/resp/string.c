@@ -173,7 +173,7 @@ resp_compose_value(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct response *response = run->responses;
 
-	if (response->status == OP_STATUS_OK && !resp_is_hash(response))
+	if (response->status == OP_STATUS_OK && !resp_is_collection(response))
 		resp_value(c, response);
 	else if (!resp_string_failed(c, response))
 		resp_null(c);
@@ -185,7 +185,7 @@ resp_compose_getex(struct resp_compose *c, const struct resp_run *run)
 	struct request complaint = { .op = OP_NONE, .local = (uint8_t)run->requests->length, .text_at = run->requests->text_at };
 	struct resp_run alone = { .command = run->command, .requests = &complaint, .responses = run->responses, .count = 1 };
 
-	if (run->requests->length != 0 && run->responses->status == OP_STATUS_OK && !resp_is_hash(run->responses))
+	if (run->requests->length != 0 && run->responses->status == OP_STATUS_OK && !resp_is_collection(run->responses))
 		resp_compose_reply(c, &alone);
 	else
 		resp_compose_value(c, run);
@@ -347,7 +347,7 @@ resp_compose_getrange(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 	int64_t from, to, len = part.value.len;
 
-	if (part.status != OP_STATUS_OK || resp_is_hash(&part)) {
+	if (part.status != OP_STATUS_OK || resp_is_collection(&part)) {
 		if (!resp_string_failed(c, &part))
 			resp_bulk_text(&c->out, "");
 		return;
@@ -561,7 +561,7 @@ resp_compose_mget(struct resp_compose *c, const struct resp_run *run)
 	if (run->first)
 		resp_array(&c->out, run->part ? c->state->memory->total : run->count);
 	for (uint32_t i = 0; i < run->count; i++) {
-		if (run->responses[i].status == OP_STATUS_OK && !resp_is_hash(&run->responses[i]))
+		if (run->responses[i].status == OP_STATUS_OK && !resp_is_collection(&run->responses[i]))
 			resp_value(c, &run->responses[i]);
 		else
 			resp_null(c);

@@ -1,10 +1,12 @@
 #include "serve/command/attempt.h"
 
+#include "base/prng.h"
 #include "serve/command/run_script.h"
+#include "serve/floats.h"
+#include "serve/handler/run.h"
 #include "serve/level.h"
 #include "serve/list.h"
 #include "serve/write.h"
-#include "serve/write_text.h"
 
 enum {
 	REPLACED_BYTES_MAX = 256 << 10, /* with more, replies are composed before the pass ends */
@@ -51,20 +53,8 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 	}
 	read_other(&attempt->tally, now, request, item, response);
 	/* A script may act on a miss, as when it finds a lock free. So the key must not come back from a replica. */
-	if (!item && attempt->script_writes && serve->commit_wait)
+	if (!item && attempt->acts_on_misses && serve->commit_wait)
 		write_replicate_miss(serve, now, request->key, request->digest, shard_written(serve->shard), response);
-}
-
-/* The C library converts a long double in quadratic time, and needs up to 16 us for a short one with an exponent. */
-static int64_t
-estimate_float(struct view text)
-{
-	int64_t len = text.len < FLOAT_LEN_MAX ? text.len : 0, work = 16 * len + len * len / 32;
-
-	for (int64_t i = 0; i < len; i++)
-		if (text.data[i] > '9')
-			return work + 16000;
-	return work;
 }
 
 /* A rewrite may read the whole item even if it changes nothing. */
@@ -77,7 +67,7 @@ estimate_write(const struct attempt *attempt, const struct request *request)
 	if (is_float || (request->op != OP_DELETE && budget_may_rewrite(1ull << request->op)))
 		item = shard_find(attempt->serve->shard, attempt->nested.now, request->key, request->digest);
 	if (is_float)
-		return estimate_float(request->value) + (item ? estimate_float(item_value(item)) : 0);
+		return float_work(request->value) + (item ? float_work(item_value(item)) : 0);
 	return (int64_t)request->value.len + request->offset + (item ? item->value_len : 0);
 }
 
@@ -98,7 +88,7 @@ execute_write(struct attempt *attempt, const struct request *delegated, const st
 		write_execute(serve, attempt->nested.now, request, response);
 	serve->config.counters = counters;
 	if (request->options & REQUEST_FLOAT)
-		attempt->work_left -= estimate_float(response->value);
+		attempt->work_left -= float_work(response->value);
 }
 
 /* Only scripts list keys, and only on a node with one writer. */
@@ -143,6 +133,20 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 	return OP_STATUS_OK;
 }
 
+enum op_status
+attempt_request(struct attempt *attempt, struct request *request, struct response *response)
+{
+	if (!admit_request(attempt->serve, attempt->delegated, request))
+		return OP_STATUS_BAD_REQUEST;
+	return execute_request(attempt, attempt->delegated, request, response);
+}
+
+uint64_t
+attempt_draw_seed(struct attempt *attempt)
+{
+	return attempt->seed = prng_first(attempt->seed ^ attempt->nested.now->mono_ns ^ attempt->serve->config.worker);
+}
+
 static ON_WORKER enum op_status
 check_watched(struct attempt *attempt, const struct request *delegated)
 {
@@ -152,8 +156,7 @@ check_watched(struct attempt *attempt, const struct request *delegated)
 	struct response response = { 0 };
 
 	while (response.status == OP_STATUS_OK && resp_watched_next(&in, &guard.key, &guard.version)) {
-		enum op_status status = admit_request(attempt->serve, delegated, &guard) ?
-		    execute_request(attempt, delegated, &guard, &response) : OP_STATUS_BAD_REQUEST;
+		enum op_status status = attempt_request(attempt, &guard, &response);
 
 		if (status != OP_STATUS_OK)
 			return status;
@@ -249,7 +252,8 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 		if (!resp_nested_parse(nested))
 			return OP_STATUS_BAD_REQUEST;
 		if (nested->count == 1 && nested->requests->op == OP_COMMAND)
-			status = run_script(attempt, nested->requests);
+			status = resp_command(nested->requests->verb)->flags & RESP_FLAG_HANDLED ?
+			    handler_run(attempt, nested, out) : run_script(attempt, nested->requests);
 		else if (admit_pass(attempt, nested))
 			status = execute_pass(attempt, nested, out);
 		else

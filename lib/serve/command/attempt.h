@@ -1,5 +1,5 @@
 /*
- * attempt.h - executes a delegated request's commands under an open write set; private to this folder.
+ * attempt.h - executes a delegated request's commands under an open write set; for this folder and handlers.
  *
  * Work is counted as in serve/budget.h, with WORK_PER_REQUEST for each request. A unit is about a nanosecond.
  * Threads: the owner. Memory: mapped on first use.
@@ -36,10 +36,11 @@ struct attempt {
 	struct counters *counters; /* what the writes have counted */
 	struct blocks blocks;
 	struct resp_nested nested;
-	/* scripts */
-	struct script_vm *vm;
+	/* scripts and handlers */
 	uint64_t seed;
-	bool script_writes; /* the command at hand is that of a script that may write */
+	bool acts_on_misses; /* the script or handler that reads may write */
+	uint8_t *workspace;  /* of handlers */
+	struct script_vm *vm;
 	struct resp_nested calls;
 	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
 };
@@ -54,6 +55,10 @@ attempt_reply(const struct attempt *attempt)
 enum op_status attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated) ON_WORKER;
 /* Executes the rest of a connection's text, and writes the replies. Returns OK, or the reason to abort. */
 enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;
+/* Executes one request of a handler. Returns OK, or the reason to abort. */
+enum op_status attempt_request(struct attempt *attempt, struct request *request, struct response *response) ON_WORKER;
+/* Another random number for each script or handler. */
+uint64_t attempt_draw_seed(struct attempt *attempt);
 /* Adds an attempt that was not aborted to the worker's counters. */
 void attempt_count(const struct attempt *attempt);
 enum op_status attempt_status_of(enum write_set_state state);

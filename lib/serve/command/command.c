@@ -5,13 +5,14 @@
 #include "base/mutation.h"
 #include "script/script.h"
 #include "serve/command/attempt.h"
+#include "serve/handler/run.h"
 #include "serve/owner.h"
 #include "serve/room.h"
 
 enum {
 	BLOCKS_BYTES = 3 * BLOCK_MAX, /* a pass's replies, and the value that RENAME moves */
 	SHORT_REPLY_LEN = 1024,       /* needs no item, and so no room in the shard */
-	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further scripts wait for their turn */
+	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further commands wait for their turn */
 };
 
 bool
@@ -24,11 +25,12 @@ command_init(struct serve *serve)
 	attempt->serve = serve;
 	attempt->writes = write_set_create();
 	attempt->out.at = attempt->reply = malloc(VALUE_LEN_MAX);
+	attempt->workspace = malloc(HANDLER_MEMORY);
 	attempt->counters = aligned_alloc(_Alignof(struct counters), sizeof(struct counters));
 	serve->replies = replies_create();
 	resp_nested_init(&attempt->nested, &serve->facts.facts, &attempt->blocks);
 	resp_nested_init(&attempt->calls, &serve->facts.facts, &attempt->blocks);
-	return attempt->writes && attempt->reply && attempt->counters && serve->replies &&
+	return attempt->writes && attempt->reply && attempt->workspace && attempt->counters && serve->replies &&
 	    blocks_init(&attempt->blocks, BLOCKS_BYTES);
 }
 
@@ -44,6 +46,7 @@ command_deinit(struct serve *serve)
 	blocks_deinit(&attempt->blocks);
 	write_set_destroy(attempt->writes);
 	free(attempt->counters);
+	free(attempt->workspace);
 	free(attempt->reply);
 	free(attempt);
 }

@@ -1,6 +1,5 @@
 #include "serve/command/run_script.h"
 
-#include "base/prng.h"
 #include "script/script.h"
 
 struct script_host {
@@ -19,9 +18,9 @@ execute_call(void *context, struct script_call *call)
 		.slot = delegated->length > 0 ? delegated->slot : SLOT_COUNT };
 
 	resp_nested_call(&attempt->calls, call->text, &rules);
-	attempt->script_writes = delegated->op == OP_COMMAND && !call->read_only;
+	attempt->acts_on_misses = delegated->op == OP_COMMAND && !call->read_only;
 	host->status = attempt_execute(attempt, &attempt->calls, &call->reply);
-	attempt->script_writes = false;
+	attempt->acts_on_misses = false;
 	return host->status == OP_STATUS_OK;
 }
 
@@ -40,7 +39,7 @@ run_script(struct attempt *attempt, const struct request *script)
 	if (!attempt->vm && !(attempt->vm = script_create()))
 		return OP_STATUS_OUT_OF_MEMORY;
 	resp_eval_read(script, &args, &run.eval);
-	run.seed = attempt->seed = prng_first(attempt->seed ^ now->mono_ns ^ config->worker);
+	run.seed = attempt_draw_seed(attempt);
 	resp_nested_open_script(&attempt->calls, now);
 	limit = script_run(attempt->vm, &run);
 	resp_nested_close(&attempt->calls);

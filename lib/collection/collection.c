@@ -1,0 +1,217 @@
+#include "collection/collection.h"
+
+#include <xxhash.h>
+
+#include "base/check.h"
+#include "collection/merge.h"
+
+enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, EDIT_PLACES_MIN = 4 };
+
+/* A member's newest state. */
+struct edit {
+	struct element element;
+	uint32_t old_rank; /* or PACKED_NO_RANK */
+	bool is_present;
+};
+
+static uint32_t
+member_overhead(const struct collection *collection)
+{
+	return collection->packed.has_scores ? SORTED_SET_MEMBER_OVERHEAD : SET_MEMBER_OVERHEAD;
+}
+
+struct collection
+collection_open(struct workspace *space, enum value_type type, struct view value)
+{
+	struct collection collection = { .value = value, .packed = packed_open(space, value, type == TYPE_SORTED_SET) };
+
+	CHECK(type == TYPE_SET || type == TYPE_SORTED_SET);
+	collection.count = collection.packed.count;
+	collection.size =
+	    COLLECTION_OVERHEAD + collection.packed.members.len + collection.count * member_overhead(&collection);
+	return collection;
+}
+
+/* --- edits ------------------------------------------------------------------------------------ */
+
+/* The member's place in the table, or the free one that it would get. */
+static struct edit **
+place_of(const struct collection *collection, struct view member)
+{
+	const uint32_t mask = collection->edit_places - 1;
+	uint32_t i = (uint32_t)XXH3_64bits_withSeed(member.data, member.len, collection->packed.space->seed) & mask;
+
+	while (collection->edits[i] && !view_equal(collection->edits[i]->element.member, member))
+		i = (i + 1) & mask;
+	return &collection->edits[i];
+}
+
+static bool
+grow_table(struct collection *collection)
+{
+	const uint32_t old_places = collection->edit_places, places = old_places > 0 ? 2 * old_places : EDIT_PLACES_MIN;
+	struct edit **old = collection->edits;
+	struct edit **edits = workspace_take(collection->packed.space, places, sizeof(struct edit *));
+
+	if (!edits)
+		return false;
+	memset(edits, 0, places * sizeof(struct edit *));
+	collection->edits = edits;
+	collection->edit_places = places;
+	for (uint32_t i = 0; i < old_places; i++)
+		if (old[i])
+			*place_of(collection, old[i]->element.member) = old[i];
+	return true;
+}
+
+/* Sets *state, whether or not the member was edited. Returns false after a fault. */
+static bool
+look_up(const struct collection *collection, struct view member, struct edit *state)
+{
+	const struct packed *packed = &collection->packed;
+	const struct edit *edit;
+
+	if (!workspace_charge(packed->space, WORK_PER_SEARCH + member.len))
+		return false;
+	edit = collection->edit_count > 0 ? *place_of(collection, member) : NULL;
+	if (edit) {
+		*state = *edit;
+		return true;
+	}
+	*state = (struct edit){ .element.member = member, .old_rank = packed_find(packed, member) };
+	state->is_present = state->old_rank != PACKED_NO_RANK;
+	if (state->is_present)
+		state->element.score = packed_at(packed, state->old_rank).score;
+	return true;
+}
+
+static bool
+note_edit(struct collection *collection, const struct edit *state)
+{
+	struct edit **place;
+
+	if (collection->edit_count >= collection->edit_places / 4 * 3 && !grow_table(collection))
+		return false;
+	place = place_of(collection, state->element.member);
+	if (!*place) {
+		*place = workspace_take(collection->packed.space, 1, sizeof(struct edit));
+		if (!*place)
+			return false;
+		collection->edit_count++;
+	}
+	**place = *state;
+	collection->has_changed = true;
+	return true;
+}
+
+void
+collection_apply(struct collection *collection)
+{
+	struct workspace *space = collection->packed.space;
+	struct changes changes = { .removals = workspace_take(space, collection->edit_count, sizeof(uint32_t)),
+		.additions = workspace_take(space, collection->edit_count, sizeof(struct addition)) };
+
+	if (collection->edit_count == 0 || !changes.additions)
+		return;
+	for (uint32_t i = 0; i < collection->edit_places; i++) {
+		const struct edit *edit = collection->edits[i];
+
+		if (edit && edit->old_rank != PACKED_NO_RANK)
+			changes.removals[changes.removal_count++] = edit->old_rank;
+		if (edit && edit->is_present)
+			changes.additions[changes.addition_count++].element = edit->element;
+	}
+	*collection = collection_open(space, collection->packed.has_scores ? TYPE_SORTED_SET : TYPE_SET,
+	    merge_packed(&collection->packed, &changes));
+	collection->has_changed = true;
+}
+
+/* --- the five operations ---------------------------------------------------------------------- */
+
+bool
+collection_find(struct collection *collection, struct view member, double *score)
+{
+	struct edit state;
+
+	if (!look_up(collection, member, &state) || !state.is_present)
+		return false;
+	if (score)
+		*score = state.element.score;
+	return true;
+}
+
+/* Unlike ==, this tells -0 from 0. */
+static bool
+is_same_score(double a, double b)
+{
+	return a == b && __builtin_signbit(a) == __builtin_signbit(b);
+}
+
+bool
+collection_put(struct collection *collection, struct view member, double score)
+{
+	const uint32_t size = member.len + member_overhead(collection);
+	struct edit state;
+	bool is_new;
+
+	if (!collection->packed.has_scores)
+		score = 1;
+	CHECK(score == score);
+	if (!look_up(collection, member, &state) || (state.is_present && is_same_score(state.element.score, score)))
+		return false;
+	is_new = !state.is_present;
+	if (is_new && collection->size + size > COLLECTION_SIZE_MAX) {
+		workspace_fail(collection->packed.space, FAULT_TOO_LARGE);
+		return false;
+	}
+	state.element.score = score;
+	state.is_present = true;
+	if (!note_edit(collection, &state) || !is_new)
+		return false;
+	collection->count++;
+	collection->size += size;
+	return true;
+}
+
+bool
+collection_remove(struct collection *collection, struct view member)
+{
+	struct edit state;
+
+	if (!look_up(collection, member, &state) || !state.is_present)
+		return false;
+	state.is_present = false;
+	if (!note_edit(collection, &state))
+		return false;
+	collection->count--;
+	collection->size -= member.len + member_overhead(collection);
+	return true;
+}
+
+uint32_t
+collection_rank(struct collection *collection, const struct bound *bound)
+{
+	if (!workspace_charge(collection->packed.space, WORK_PER_SEARCH + bound->at.member.len))
+		return 0;
+	return packed_rank(&collection->packed, bound);
+}
+
+struct collection_iterator
+collection_iterate(struct collection *collection, struct ranks ranks, bool backwards)
+{
+	CHECK(ranks.from <= ranks.to &&
+	    (ranks.to <= collection->packed.count || collection->packed.space->fault != FAULT_NONE));
+	return (struct collection_iterator){ collection, ranks, backwards };
+}
+
+bool
+collection_next(struct collection_iterator *iterator, struct element *element)
+{
+	const struct packed *packed = &iterator->collection->packed;
+	struct ranks *left = &iterator->left;
+
+	if (left->from == left->to || !workspace_charge(packed->space, WORK_PER_STEP))
+		return false;
+	*element = packed_at(packed, iterator->backwards ? --left->to : left->from++);
+	return true;
+}

@@ -1,0 +1,227 @@
+#include "collection/merge.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+
+enum { REMOVED = UINT16_MAX, WORK_PER_CHANGE = 48 };
+
+struct merge {
+	const struct packed *old;
+	const uint32_t *removal, *removals_end; /* those that are still to come */
+	uint32_t next;                          /* the first old rank that is neither copied nor skipped */
+	uint8_t *ends, *scores, *by_member, *members;
+	uint32_t count, members_len;            /* written so far */
+	uint16_t *new_ranks;                    /* of a sorted set, by old rank */
+};
+
+static uint32_t
+start_of(const struct packed *packed, uint32_t rank)
+{
+	return rank > 0 ? load_le32(packed->ends + 4 * (rank - 1)) : 0;
+}
+
+/* Whether the tables are safe to copy: the ends ascend, and the index names each rank once. */
+static bool
+has_sound_tables(const struct packed *old, uint16_t *seen)
+{
+	uint32_t faults = 0;
+
+	for (size_t i = 1; i < old->count; i++)
+		faults |= load_le32(old->ends + 4 * i) < load_le32(old->ends + 4 * (i - 1));
+	if (!old->has_scores)
+		return faults == 0;
+	memset(seen, 0, old->count * sizeof *seen);
+	for (size_t i = 0; i < old->count; i++) {
+		uint16_t rank = load_le16(old->by_member + 2 * i);
+
+		if (rank >= old->count)
+			return false;
+		seen[rank] = 1;
+	}
+	for (size_t i = 0; i < old->count; i++)
+		faults |= seen[i] == 0;
+	return faults == 0;
+}
+
+/* --- the elements, by rank -------------------------------------------------------------------- */
+
+static void
+copy_run(struct merge *merge, uint32_t end)
+{
+	const struct packed *old = merge->old;
+	const uint32_t from = merge->next, count = end - from, first = merge->count;
+	const uint32_t start = start_of(old, from), len = start_of(old, end) - start, shift = merge->members_len - start;
+	const uint8_t *old_ends = old->ends + 4 * from;
+	uint8_t *ends = merge->ends + 4 * first;
+
+	for (size_t i = 0; i < count; i++)
+		store_le32(ends + 4 * i, load_le32(old_ends + 4 * i) + shift);
+	memcpy(merge->members + merge->members_len, old->members.data + start, len);
+	if (old->has_scores) {
+		uint16_t *new_ranks = merge->new_ranks + from;
+
+		memcpy(merge->scores + 8 * first, old->scores + 8 * from, 8 * (size_t)count);
+		for (size_t i = 0; i < count; i++)
+			new_ranks[i] = (uint16_t)(first + i);
+	}
+	merge->count += count;
+	merge->members_len += len;
+	merge->next = end;
+}
+
+/* Copies the old elements in front of rank `end`, without those that are removed. */
+static void
+copy_until(struct merge *merge, uint32_t end)
+{
+	while (merge->next < end) {
+		uint32_t removal = merge->removal < merge->removals_end ? *merge->removal : end;
+
+		if (removal > merge->next) {
+			copy_run(merge, removal < end ? removal : end);
+			continue;
+		}
+		if (merge->old->has_scores)
+			merge->new_ranks[removal] = REMOVED;
+		merge->removal++;
+		merge->next++;
+	}
+}
+
+static void
+append(struct merge *merge, struct addition *addition)
+{
+	const struct element *element = &addition->element;
+
+	memcpy(merge->members + merge->members_len, element->member.data, element->member.len);
+	merge->members_len += element->member.len;
+	store_le32(merge->ends + 4 * merge->count, merge->members_len);
+	if (merge->old->has_scores)
+		memcpy(merge->scores + 8 * merge->count, &element->score, 8);
+	addition->rank = merge->count++;
+}
+
+static int
+compare_ranks(const void *a, const void *b)
+{
+	return (int)*(const uint32_t *)a - (int)*(const uint32_t *)b;
+}
+
+static int
+compare_members(const void *a, const void *b)
+{
+	const struct addition *one = a, *other = b;
+
+	return packed_member_order(one->element.member, other->element.member);
+}
+
+static int
+compare_scores(const void *a, const void *b)
+{
+	const struct addition *one = a, *other = b;
+
+	return packed_score_order(&one->element, &other->element);
+}
+
+static void
+merge_elements(struct merge *merge, const struct changes *changes)
+{
+	const struct packed *old = merge->old;
+	struct addition *additions = changes->additions;
+
+	qsort(changes->removals, changes->removal_count, sizeof *changes->removals, compare_ranks);
+	qsort(additions, changes->addition_count, sizeof *additions, old->has_scores ? compare_scores : compare_members);
+	for (uint32_t i = 0; i < changes->addition_count; i++) {
+		copy_until(merge, packed_rank(old, &(struct bound){ .by = BOUND_ELEMENT, .at = additions[i].element }));
+		append(merge, &additions[i]);
+	}
+	copy_until(merge, old->count);
+}
+
+/* --- the index of a sorted set, by member ----------------------------------------------------- */
+
+static uint8_t *
+copy_index(const struct merge *merge, uint8_t *to, uint32_t from, uint32_t end)
+{
+	const uint8_t *old_index = merge->old->by_member;
+	const uint16_t *new_ranks = merge->new_ranks;
+
+	for (size_t place = from; place < end; place++) {
+		uint16_t rank = new_ranks[load_le16(old_index + 2 * place)];
+
+		if (rank == REMOVED)
+			continue;
+		store_le16(to, rank);
+		to += 2;
+	}
+	return to;
+}
+
+static void
+merge_index(struct merge *merge, const struct changes *changes)
+{
+	struct addition *additions = changes->additions;
+	uint8_t *to = merge->by_member;
+	uint32_t copied = 0;
+
+	qsort(additions, changes->addition_count, sizeof *additions, compare_members);
+	for (uint32_t i = 0; i < changes->addition_count; i++) {
+		uint32_t place = packed_member_place(merge->old, additions[i].element.member);
+
+		to = copy_index(merge, to, copied, place);
+		copied = place > copied ? place : copied; /* a forged index need not be sorted */
+		store_le16(to, (uint16_t)additions[i].rank);
+		to += 2;
+	}
+	CHECK(copy_index(merge, to, copied, merge->old->count) == merge->members);
+}
+
+/* --- the whole -------------------------------------------------------------------------------- */
+
+static uint32_t
+members_len_after(const struct packed *old, const struct changes *changes)
+{
+	uint32_t len = old->members.len;
+
+	for (uint32_t i = 0; i < changes->removal_count; i++)
+		len -= start_of(old, changes->removals[i] + 1) - start_of(old, changes->removals[i]);
+	for (uint32_t i = 0; i < changes->addition_count; i++)
+		len += changes->additions[i].element.member.len;
+	return len;
+}
+
+struct view
+merge_packed(const struct packed *old, const struct changes *changes)
+{
+	const uint32_t count = old->count - changes->removal_count + changes->addition_count;
+	const uint32_t tables_end = (uint32_t)packed_tables_end(count, old->has_scores);
+	const uint64_t work = packed_tables_end(old->count, old->has_scores) + old->members.len +
+	    (uint64_t)(changes->removal_count + changes->addition_count) * WORK_PER_CHANGE;
+	struct merge merge = { .old = old, .removal = changes->removals,
+		.removals_end = changes->removals + changes->removal_count,
+		.new_ranks = workspace_take(old->space, old->has_scores ? old->count : 0, sizeof(uint16_t)) };
+	uint32_t len;
+	uint8_t *value;
+
+	if (count == 0 || !workspace_charge(old->space, work))
+		return view_of(NULL, 0);
+	if (!has_sound_tables(old, merge.new_ranks))
+		workspace_fail(old->space, FAULT_DAMAGED);
+	len = tables_end + members_len_after(old, changes);
+	value = workspace_take(old->space, len, 1);
+	if (!value)
+		return view_of(NULL, 0);
+	CHECK(!old->has_scores || count <= REMOVED);
+	store_le32(value, PACKED_MAGIC);
+	store_le32(value + 4, count);
+	merge.ends = value + PACKED_HEADER_LEN;
+	merge.scores = merge.ends + 4 * count;
+	merge.members = value + tables_end;
+	merge_elements(&merge, changes);
+	CHECK(merge.count == count && tables_end + merge.members_len == len);
+	if (old->has_scores) {
+		merge.by_member = merge.scores + 8 * count;
+		merge_index(&merge, changes);
+	}
+	return view_of(value, len);
+}

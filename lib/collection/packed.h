@@ -1,0 +1,75 @@
+/*
+ * packed.h - how a set or a sorted set is stored in an item's value. Commands use collection.h instead.
+ *
+ * Format, little-endian and without padding. Logs, backups and export files contain it, so it never changes; a new
+ * format would get other flags.
+ *   u32 magic
+ *   u32 count             at least 1
+ *   u32 ends[count]       by rank, where each member ends in `members`
+ *   f64 scores[count]     sorted sets only; by rank
+ *   u16 by_member[count]  sorted sets only; the ranks in member order
+ *   members
+ * Member order is by length and then by bytes, so that numbers ascend. A set is ranked in member order, and a sorted
+ * set by score and then by bytes.
+ * Threads: any. Memory: borrowed. Pure.
+ * Invariants: any protocol can store any bytes under these flags, and packed_is_valid() looks only at the ends of the
+ *   value. Readers never leave the value, and report FAULT_DAMAGED if a table points outside it.
+ * Bounds: a search takes logarithmic time. A merge copies the value once, however many members change.
+ */
+#ifndef COLLECTION_PACKED_H
+#define COLLECTION_PACKED_H
+
+#include "collection/workspace.h"
+
+#define SET_FLAGS 0x53455431u        /* "SET1" */
+#define SORTED_SET_FLAGS 0x5a535431u /* "ZST1" */
+#define PACKED_MAGIC 0x4b4350f5u     /* 0xf5, which no UTF-8 text has, and "PCK" */
+
+enum { PACKED_HEADER_LEN = 8, PACKED_NO_RANK = UINT32_MAX };
+
+/* The members of a set have the score 1. */
+struct element {
+	struct view member;
+	double score;
+};
+
+/* A place between elements. */
+struct bound {
+	enum { BOUND_SCORE, BOUND_MEMBER, BOUND_ELEMENT, BOUND_FIRST, BOUND_LAST } by;
+	bool is_behind; /* the elements that equal `at`, and not in front of them */
+	struct element at;
+};
+
+struct packed {
+	struct workspace *space;
+	const uint8_t *ends, *scores, *by_member;
+	struct view members;
+	uint32_t count;
+	bool has_scores;
+};
+
+/* Where `members` begins. */
+static inline uint64_t
+packed_tables_end(uint32_t count, bool has_scores)
+{
+	return PACKED_HEADER_LEN + (uint64_t)count * (has_scores ? 4 + 8 + 2 : 4);
+}
+
+/* Takes constant time. */
+bool packed_is_valid(struct view value, bool has_scores);
+/* `value` is valid, or empty. */
+struct packed packed_open(struct workspace *space, struct view value, bool has_scores);
+
+struct element packed_at(const struct packed *packed, uint32_t rank);
+/* How many elements are in front of a bound. Of a set, only BOUND_ELEMENT may be asked. */
+uint32_t packed_rank(const struct packed *packed, const struct bound *bound);
+/* How many members are in front of this one in member order. */
+uint32_t packed_member_place(const struct packed *packed, struct view member);
+/* The member's rank, or PACKED_NO_RANK. */
+uint32_t packed_find(const struct packed *packed, struct view member);
+
+/* Comparisons, with results as memcmp()'s. */
+int packed_member_order(struct view a, struct view b);
+int packed_score_order(const struct element *a, const struct element *b);
+
+#endif

@@ -1,0 +1,56 @@
+/*
+ * workspace.h - the memory and time of one command on collections.
+ *
+ * Purpose: a fault is sticky. After it every operation of collection.h does nothing, so a command needs no checks
+ *   between its steps, and its loops end early. The caller discards the command's result then.
+ * Threads: one worker. Memory: the caller's region. Nothing is freed before the command ends.
+ */
+#ifndef COLLECTION_WORKSPACE_H
+#define COLLECTION_WORKSPACE_H
+
+#include "base/bytes.h"
+
+enum workspace_fault {
+	FAULT_NONE,
+	FAULT_WORK,      /* *work_left is negative */
+	FAULT_MEMORY,    /* the region is used up */
+	FAULT_TOO_LARGE, /* a collection would exceed COLLECTION_SIZE_MAX */
+	FAULT_DAMAGED,   /* a value has a collection's header, but not its contents */
+	FAULT_CALLER,    /* the caller knows the reason */
+};
+
+struct workspace {
+	struct writer region; /* aligned for any type */
+	int64_t *work_left;   /* about nanoseconds */
+	uint64_t seed;        /* keeps clients from choosing members that all collide */
+	enum workspace_fault fault;
+};
+
+static inline void
+workspace_fail(struct workspace *space, enum workspace_fault fault)
+{
+	if (space->fault == FAULT_NONE)
+		space->fault = fault;
+}
+
+/* Pays for work before it is done. Returns false after any fault. */
+static inline bool
+workspace_charge(struct workspace *space, uint64_t work)
+{
+	if (space->fault == FAULT_NONE && (*space->work_left -= (int64_t)work) < 0)
+		space->fault = FAULT_WORK;
+	return space->fault == FAULT_NONE;
+}
+
+/* An array with undefined contents. Returns NULL after any fault. */
+static inline void *
+workspace_take(struct workspace *space, uint32_t count, uint32_t size)
+{
+	uint8_t *array = writer_take(&space->region, ((uint64_t)count * size + 7) & ~7ull);
+
+	if (!array)
+		workspace_fail(space, FAULT_MEMORY);
+	return space->fault == FAULT_NONE ? array : NULL;
+}
+
+#endif

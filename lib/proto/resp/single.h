@@ -1,0 +1,32 @@
+/*
+ * single.h - commands that only the owner of their keys can run: scripts (eval.h), and those that have a handler
+ *   (serve/handler/call.h).
+ *
+ * How: outside a delegated transaction, each is a delegated request of its own (delegate.h), and never falls back.
+ *   Consecutive ones share a pass, whatever their owners. At the owner, each is the only request of a nested pass.
+ * Threads: the connection's worker, and the owner.
+ * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
+ * Bounds: a command has at most VALUE_LEN_MAX bytes.
+ */
+#ifndef PROTO_RESP_SINGLE_H
+#define PROTO_RESP_SINGLE_H
+
+#include "proto/resp/delegate.h"
+
+bool resp_ends_with_single(const struct stream_pass *pass);
+/* Whether the command at offset `at` of the text may join those at the end of the pass. */
+bool resp_single_follows(const struct stream_pass *pass, struct view text, uint32_t at);
+
+/* At least the length of a command as a RESP array. */
+uint64_t resp_single_len(const struct resp_args *args);
+/*
+ * Makes room for the command at hand in the pass, and for `len` bytes in `expanded`. Otherwise returns false, and the
+ * command is refused or left to the next pass.
+ */
+bool resp_single_admit(struct resp_parse *p, uint64_t len);
+/* Makes the request for an admitted command. */
+void resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, struct view text);
+/* Makes the request on a nested connection: an OP_COMMAND whose value is the command. */
+void resp_parse_nested_single(struct resp_parse *p);
+
+#endif

@@ -1,0 +1,200 @@
+#include "serve/handler/call.h"
+
+#include "serve/command/attempt.h"
+#include "serve/floats.h"
+
+void
+call_fail(struct call *call, const char *error)
+{
+	if (!call_has_failed(call))
+		call->error = error;
+	workspace_fail(&call->space, FAULT_CALLER);
+}
+
+void
+call_refuse(struct call *call, enum resp_reply_code code)
+{
+	call_fail(call, resp_reply_text(code));
+}
+
+/* --- arguments -------------------------------------------------------------------------------- */
+
+static struct view
+argument(const struct call *call, uint32_t arg)
+{
+	CHECK(arg < call->count);
+	return call->args[arg];
+}
+
+bool
+call_is(const struct call *call, uint32_t arg, const char *word)
+{
+	return arg < call->count && resp_is(call->args[arg], word);
+}
+
+int64_t
+call_at_least(struct call *call, uint32_t arg, int64_t least, const char *error)
+{
+	int64_t number;
+
+	if (resp_number(argument(call, arg), &number) && number >= least)
+		return number;
+	call_fail(call, error);
+	return least;
+}
+
+int64_t
+call_integer(struct call *call, uint32_t arg)
+{
+	int64_t number = call_at_least(call, arg, INT64_MIN, resp_reply_text(RESP_REPLY_NOT_INTEGER));
+
+	return call_has_failed(call) ? 0 : number;
+}
+
+int64_t
+call_count(struct call *call, uint32_t arg)
+{
+	return call_at_least(call, arg, 0, "-ERR value is out of range, must be positive");
+}
+
+double
+call_score(struct call *call, uint32_t arg, const char *error)
+{
+	struct view text = argument(call, arg);
+	double score;
+
+	if (workspace_charge(&call->space, (uint64_t)score_work(text)) && score_parse(text, &score))
+		return score;
+	call_fail(call, error ? error : resp_reply_text(RESP_REPLY_NOT_FLOAT));
+	return 0;
+}
+
+/* --- keys ------------------------------------------------------------------------------------- */
+
+/* Returns false after a failure. */
+static ON_WORKER bool
+execute(struct call *call, struct request *request, struct response *response)
+{
+	if (request->key.len == 0 || request->key.len > RESP_KEY_LEN_MAX)
+		call_refuse(call, RESP_REPLY_BAD_KEY);
+	if (call_has_failed(call))
+		return false;
+	call->status = attempt_request(call->attempt, request, response);
+	if (call->status != OP_STATUS_OK)
+		workspace_fail(&call->space, FAULT_CALLER);
+	return call->status == OP_STATUS_OK;
+}
+
+struct found
+call_find(struct call *call, uint32_t arg)
+{
+	struct request request = { .op = OP_GET, .key = argument(call, arg) };
+	struct response response;
+
+	if (!execute(call, &request, &response) || response.status != OP_STATUS_OK)
+		return (struct found){ .value = view_text("") };
+	return (struct found){ .exists = true, .type = type_of(response.client_flags, response.value),
+		.client_flags = response.client_flags, .expiry_ms = response.expiry_ms, .value = response.value };
+}
+
+struct found
+call_find_typed(struct call *call, uint32_t arg, enum value_type type)
+{
+	struct found found = call_find(call, arg);
+
+	if (!found.exists || found.type == type)
+		return found;
+	call_refuse(call, RESP_REPLY_WRONG_TYPE);
+	return (struct found){ .value = view_text("") };
+}
+
+enum op_status
+call_write(struct call *call, uint32_t arg, struct request request)
+{
+	struct response response;
+
+	request.key = argument(call, arg);
+	return execute(call, &request, &response) ? response.status : OP_STATUS_BAD_REQUEST;
+}
+
+/* --- collections ------------------------------------------------------------------------------ */
+
+/* Without `key`, the collection is never stored. */
+static struct collection *
+open_found(struct call *call, const struct view *key, enum value_type type, const struct found *found)
+{
+	struct opened *opened = workspace_take(&call->space, 1, sizeof *opened);
+
+	if (!opened) {
+		call->nothing = collection_open(&call->space, type, view_of(NULL, 0));
+		return &call->nothing;
+	}
+	opened->collection = collection_open(&call->space, type, found->value);
+	if (key) {
+		opened->key = *key;
+		opened->expiry_ms = found->expiry_ms;
+		opened->type = type;
+		opened->next = call->opened;
+		call->opened = opened;
+	}
+	return &opened->collection;
+}
+
+struct collection *
+call_open(struct call *call, uint32_t arg, enum value_type type)
+{
+	struct found found = call_find_typed(call, arg, type);
+
+	return open_found(call, &call->args[arg], type, &found);
+}
+
+struct collection *
+call_open_either(struct call *call, uint32_t arg)
+{
+	struct found found = call_find(call, arg);
+
+	if (found.exists && found.type != TYPE_SET && found.type != TYPE_SORTED_SET)
+		call_refuse(call, RESP_REPLY_WRONG_TYPE);
+	return open_found(call, NULL, found.type == TYPE_SET ? TYPE_SET : TYPE_SORTED_SET, &found);
+}
+
+struct collection *
+call_replace(struct call *call, uint32_t arg, enum value_type type)
+{
+	struct view key = argument(call, arg);
+	struct collection *collection = open_found(call, &key, type, &(struct found){ 0 });
+
+	collection->has_changed = true;
+	return collection;
+}
+
+struct collection *
+call_temporary(struct call *call, enum value_type type)
+{
+	return open_found(call, NULL, type, &(struct found){ 0 });
+}
+
+void
+call_store(struct call *call)
+{
+	for (struct opened *opened = call->opened; opened; opened = opened->next)
+		collection_apply(&opened->collection);
+	for (const struct opened *opened = call->opened; opened; opened = opened->next) {
+		struct request request = { .op = OP_DELETE, .key = opened->key };
+		struct response response;
+
+		if (!opened->collection.has_changed)
+			continue;
+		if (opened->collection.count > 0) {
+			request.op = OP_SET;
+			request.value = opened->collection.value;
+			request.client_flags = opened->type == TYPE_SET ? SET_FLAGS : SORTED_SET_FLAGS;
+			request.expiry_ms = opened->expiry_ms;
+		}
+		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
+		if (execute(call, &request, &response) && response.status == OP_STATUS_TOO_LARGE) {
+			call->status = OP_STATUS_OVER_LIMIT;
+			workspace_fail(&call->space, FAULT_CALLER);
+		}
+	}
+}

@@ -1,0 +1,56 @@
+/* key.c - COPY and RENAMENX, which take values of any type. */
+#include "serve/handler/reply.h"
+
+/* Stores an item under the second key. Returns false if that exists and must stay. */
+static bool
+store_copy(struct call *call, const struct found *source, bool replaces)
+{
+	return call_write(call, 2, (struct request){ .op = OP_SET, .flags = replaces ? 0 : REQUEST_ADD,
+	    .value = source->value, .client_flags = source->client_flags, .expiry_ms = source->expiry_ms }) ==
+	    OP_STATUS_OK;
+}
+
+static void
+check_database(struct call *call, uint32_t arg)
+{
+	int64_t database = call_integer(call, arg);
+
+	if (database < INT32_MIN || database > INT32_MAX)
+		call_fail(call, "-ERR value is out of range, value must between -2147483648 and 2147483647");
+	if (database != call->facts->database)
+		call_refuse(call, RESP_REPLY_BAD_DB);
+}
+
+void
+handle_copy(struct call *call)
+{
+	bool replaces = false;
+	struct found source;
+
+	for (uint32_t i = 3; i < call->count; i++) {
+		if (call_is(call, i, "replace"))
+			replaces = true;
+		else if (call_is(call, i, "db") && i + 1 < call->count)
+			check_database(call, ++i);
+		else
+			call_refuse(call, RESP_REPLY_SYNTAX);
+	}
+	if (view_equal(call->args[1], call->args[2]))
+		call_fail(call, "-ERR source and destination objects are the same");
+	source = call_find(call, 1);
+	reply_integer(call, source.exists && store_copy(call, &source, replaces));
+}
+
+void
+handle_renamenx(struct call *call)
+{
+	const struct found source = call_find(call, 1);
+	bool is_stored;
+
+	if (!source.exists)
+		call_refuse(call, RESP_REPLY_NO_SUCH_KEY);
+	is_stored = store_copy(call, &source, false);
+	if (is_stored)
+		call_write(call, 1, (struct request){ .op = OP_DELETE });
+	reply_integer(call, is_stored);
+}

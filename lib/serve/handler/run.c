@@ -1,0 +1,110 @@
+#include "serve/handler/run.h"
+
+#include "proto/peer/feature.h"
+#include "serve/handler/call.h"
+
+enum { WORK_PER_ARGUMENT = 8 };
+
+static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
+#define RESP_COMMAND(...)
+#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, summary, handler) \
+	[RESP_##verb] = handle_##handler,
+#include "proto/resp/command.def"
+#undef RESP_COMMAND
+};
+
+static void
+list_arguments(struct call *call, const struct resp_args *args)
+{
+	struct resp_walk walk;
+	struct view *all;
+
+	call->parsed = args;
+	call->count = args->count;
+	call->args = args->at;
+	if (args->count == args->held || !workspace_charge(&call->space, (uint64_t)args->count * WORK_PER_ARGUMENT))
+		return;
+	call->args = all = workspace_take(&call->space, args->count, sizeof *all);
+	walk = resp_walk_from(args, 0);
+	for (uint32_t i = 0; all && i < args->count; i++)
+		CHECK(resp_walk_next(&walk, &all[i]));
+}
+
+static void
+execute(struct call *call)
+{
+	struct attempt *attempt = call->attempt;
+	const struct serve *serve = attempt->serve;
+	const bool is_write = resp_command(call->verb)->flags & RESP_FLAG_WRITE, acted_on_misses = attempt->acts_on_misses;
+	const struct read_tally tally = attempt->tally;
+
+	/* The sender has checked this too, but not for the commands of a script. */
+	if (serve->ring && serve->ring->snapshot.feature_level < FEATURE_HANDLERS)
+		call_refuse(call, RESP_REPLY_HANDLED_LATER);
+	if (call_has_failed(call))
+		return;
+	attempt->acts_on_misses |= is_write && attempt->delegated->op == OP_COMMAND;
+	handlers[call->verb](call);
+	if (!call->out.failed)
+		call_store(call);
+	attempt->acts_on_misses = acted_on_misses;
+	if (is_write) /* its look-ups are neither hits nor misses */
+		attempt->tally = tally;
+}
+
+static const char *
+describe_fault(const struct call *call)
+{
+	switch (call->space.fault) {
+	case FAULT_MEMORY:
+		return "-ERR command needs more than 16 MiB of working memory; name fewer keys";
+	case FAULT_TOO_LARGE:
+		return "-ERR a set or sorted set has at most 1 MiB (1048576 bytes), counting 12 more bytes for each "
+		    "member of a set, and 44 for a sorted set; nothing was changed";
+	case FAULT_DAMAGED:
+		return "-ERR the value is damaged: it has the flags and header of a set or sorted set, but not its "
+		    "format; delete the key";
+	default:
+		return call->error;
+	}
+}
+
+static enum op_status
+finish(struct call *call, struct writer *out)
+{
+	const char *error = describe_fault(call);
+
+	if (call->status != OP_STATUS_OK)
+		return call->status;
+	if (call->space.fault == FAULT_WORK)
+		return OP_STATUS_OVER_LIMIT;
+	if (error) {
+		writer_text(out, error);
+		writer_text(out, "\r\n");
+	} else {
+		*out = call->out;
+	}
+	if (!out->failed)
+		return OP_STATUS_OK;
+	call->attempt->limit = STEP_LIMIT_REPLY;
+	return OP_STATUS_OVER_LIMIT;
+}
+
+enum op_status
+handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+{
+	const struct request *request = nested->requests;
+	const uint64_t seed = attempt_draw_seed(attempt);
+	struct call call = { .attempt = attempt, .verb = request->verb, .out = *out, .random = { prng_first(seed) },
+		.resp3 = resp_state(&nested->state)->shown & RESP_SHOWN_3, .facts = &nested->facts,
+		.space = { .region = writer_of(attempt->workspace, HANDLER_MEMORY), .work_left = &attempt->work_left,
+		    .seed = seed ^ attempt->delegated->digest } };
+	struct resp_args args;
+	struct resp_hole hole;
+
+	CHECK(resp_read(request->value, true, NULL, &args, &hole) == RESP_WHOLE);
+	list_arguments(&call, &args);
+	execute(&call);
+	write_set_free_replaced(attempt->writes);
+	return finish(&call, out);
+}

@@ -1,0 +1,229 @@
+"""Compares sets, sorted sets and bits with Redis 7.0: on a node, and at both nodes of a cluster in turn."""
+import collections
+import random
+import re
+
+import pytest
+
+import resp_ends
+from collection_commands import ALL_KEYS, LEX, CollectionCommands, comparable, split_array
+from test_resp import scan
+from test_resp_wrapped import ENDS, open_pair, run_transaction
+
+CALL = "if ARGV[1] == '3' then redis.setresp(3) end return redis.pcall(unpack(ARGV, 2))"
+MIB = 1 << 20
+TOO_LARGE = b"-ERR a set or sorted set has at most 1 MiB (1048576 bytes)"
+
+
+@pytest.fixture(scope="module", params=ENDS)
+def pair(request):
+    made = open_pair(request, resp_ends.Pair)
+    # See minus-zero in resp_deviations.py.
+    made.redis.ask("CONFIG", "SET", "zset-max-listpack-value", "100")
+    yield made
+    made.close()
+
+
+@pytest.fixture(autouse=True)
+def fresh(pair):
+    pair.renew()
+    pair.both("FLUSHALL")
+
+
+def compare(commands, theirs, ours):
+    for i, args in enumerate(commands):
+        assert comparable(args, ours[i]) == comparable(args, theirs[i]), (args[:12], commands[max(0, i - 8):i][:99])
+
+
+def same(pair, *commands):
+    commands = [[str(word) for word in args] for args in commands]
+    ours = pair.node.ask_all(commands)
+    compare(commands, pair.redis.ask_all(commands), ours)
+    return ours
+
+
+def compare_contents(pair):
+    reads = (["TYPE"], ["EXPIRETIME"], ["SMEMBERS"], ["ZRANGE", 0, -1, "WITHSCORES"], ["GET"], ["HGETALL"])
+    same(pair, *[[name, "{t}" + key, *args] for key in ALL_KEYS + LEX for name, *args in reads])
+
+
+def source_of(request, *words):
+    return CollectionCommands(random.Random(f"{request.config.getoption('--seed')} {request.node.name} {words}"))
+
+
+def is_queued(pair, args):
+    arity = resp_ends.tree(pair.redis.ask("COMMAND", "INFO", args[0]))[0][0][1]
+    return len(args) == arity or 0 < -arity <= len(args)
+
+
+@pytest.mark.parametrize("proto", ("2", "3"))
+def test_random_pipelines(pair, request, proto):
+    source, replies = source_of(request), collections.defaultdict(set)
+    pair.both("HELLO", proto)
+    for _ in range(request.config.getoption("--conversations")):
+        commands = [source.make() for _ in range(source.pick((1, 20, 200)))]
+        for args, reply in zip(commands, same(pair, *commands)):
+            replies[args[0]].add(reply[:1])
+        compare_contents(pair)
+    with open(f"{resp_ends.ROOT}/lib/proto/resp/command.def") as table:
+        handled = re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M)
+    assert len(handled) >= 59 and [name for name in handled if not replies[name] - {b"-"}] == []
+
+
+@pytest.mark.parametrize("proto", ("2", "3"))
+def test_random_transactions(pair, request, proto):
+    source = source_of(request)
+    pair.both("HELLO", proto)
+    for _ in range(15):
+        commands = [source.make() for _ in range(source.pick((2, 20, 150)))]
+        commands = [args for args in commands if is_queued(pair, args)]
+        if source.random.random() < 0.3:  # in a cluster, this makes it run in passes
+            commands += [["SADD", f"other{i}", "m"] for i in range(3)]
+        compare(commands, run_transaction(pair.redis, commands), run_transaction(pair.node, commands))
+        compare_contents(pair)
+
+
+@pytest.mark.parametrize("proto", ("2", "3"))
+def test_random_calls_of_scripts(pair, request, proto):
+    source = source_of(request)
+    pair.both("HELLO", proto)
+    for _ in range(8):
+        commands = [source.make() for _ in range(100)]
+        calls = [["EVAL", CALL, 1, "{t}", proto, *args] for args in commands]
+        compare(commands, pair.redis.ask_all(calls), pair.node.ask_all(calls))
+        compare_contents(pair)
+
+
+def test_large_collections_in_random_order(pair, request):
+    pick = source_of(request).random
+    for _ in range(12):
+        members = [f"m{pick.randrange(4000)}" for _ in range(pick.choice((1, 70, 3000)))]
+        pairs = [word for member in members for word in (pick.randrange(1, 900) / 4, member)]
+        low = pick.randrange(200)
+        same(pair, ["ZADD", "{t}z", "CH", *pairs], ["SADD", "{t}s", *members],
+             ["ZMSCORE", "{t}z", *members[:99]], ["ZRANK", "{t}z", members[0]], ["ZPOPMAX", "{t}z", 70],
+             ["ZREMRANGEBYSCORE", "{t}z", low, low + 9], ["ZREM", "{t}z", *members[::3]],
+             ["SREM", "{t}s", *members[::2]], ["ZINTERSTORE", "{t}i", 2, "{t}z", "{t}s", "WEIGHTS", 0.1, 0.7],
+             ["ZUNION", 2, "{t}i", "{t}z", "WITHSCORES"], ["SMEMBERS", "{t}s"])
+
+
+def test_commands_of_many_keys(pair):
+    keys = [f"{{t}}{i}" for i in range(300)]
+    same(pair, *[["SADD", key, "all", key] for key in keys], ["SUNION", *keys], ["SINTERSTORE", "{t}d", *keys],
+         ["ZUNION", 300, *keys, "WEIGHTS", *range(300), "WITHSCORES"], ["SINTERCARD", 300, *keys, "LIMIT", 9])
+
+
+def test_typed_commands(pair):
+    text = (b'SADD s 1 2\r\nSADD s 3\r\nZADD z 1 "with blank" 2 \'\'\r\nZRANGE z 0 -1\r\nMULTI\r\nSREM s 2\r\n'
+            b'SMEMBERS s\r\nEXEC\r\nCLIENT REPLY SKIP\r\nSADD s 4\r\nCLIENT REPLY SKIP\r\nHELLO 3\r\nSMEMBERS s\r\n')
+    assert pair.node.talk(text) == pair.redis.talk(text)
+
+
+def test_keys_tell_their_types(pair):
+    same(pair, ["SET", "string", 1], ["HSET", "hash", "f", 1], ["SADD", "numbers", 1, 2], ["SADD", "words", "a"],
+         ["ZADD", "small", 1, "a"], ["ZADD", "large", *[i // 2 for i in range(400)]], ["SETBIT", "bits", 400, 1])
+    for key in ("string", "hash", "numbers", "words", "small", "large", "bits"):
+        same(pair, ["TYPE", key], ["OBJECT", "ENCODING", key])
+    for name in ("string", "hash", "set", "ZSET", "list"):
+        assert scan(pair.node, "TYPE", name)[0] == scan(pair.redis, "TYPE", name)[0]
+
+
+def test_getkeys(pair):
+    lines = ("zunionstore d 2 a b weights 1 2", "zunion 2 a b withscores", "zmpop 1 a min", "sintercard 2 a b",
+             "zdiff 3 a b", "zinter x a", "bitop and d a b", "smove a b m", "copy a b replace")
+    same(pair, *[["COMMAND", "GETKEYS", *line.split()] for line in lines])
+
+
+@pytest.mark.parametrize("name, fill", [("SRANDMEMBER", ["SADD", "k", *"abcdef"]),
+                                        ("ZRANDMEMBER", ["ZADD", "k", *"1a2b3c4d5e6f"]),
+                                        ("HRANDFIELD", ["HSET", "k", *"a1b2c3d4e5f6"])])
+def test_samples_are_random_and_have_the_right_size(pair, name, fill):
+    def sample(*args):
+        return resp_ends.tree(pair.node.ask(name, "k", *args))[0]
+
+    same(pair, [name, "k"], [name, "k", -3], fill)
+    assert {sample() for _ in range(150)} == set("abcdef")
+    assert len({frozenset(sample(3)) for _ in range(100)}) > 15
+    assert all(len(set(sample(count))) == count for count in range(7) for _ in range(9))
+    counts = collections.Counter(sample(-6000))
+    assert set(counts) == set("abcdef") and all(800 < count < 1200 for count in counts.values())
+    if name != "SRANDMEMBER":
+        flat = sample(-20, "WITHSCORES" if name == "ZRANDMEMBER" else "WITHVALUES")
+        assert len(flat) == 40 and set(zip(flat[::2], flat[1::2])) <= set(zip("abcdef", "123456"))
+    assert pair.node.ask(name, "k", -(1 << 61)).startswith(b"-ERR command exceeded its reply limit of 1 MiB")
+
+
+def test_spop_returns_each_member_once(pair):
+    members = [str(i) for i in range(200)]
+    same(pair, ["SPOP", "k"], ["SPOP", "k", 2], ["SPOP", "k", -1], ["SADD", "k", *members])
+    popped = [resp_ends.tree(reply)[0] for reply in pair.node.ask_all([["SPOP", "k"], ["SPOP", "k", 9]] * 20)]
+    popped = popped[::2] + [member for some in popped[1::2] for member in some]
+    assert popped != members and sorted(popped) == sorted(members) and pair.node.ask("EXISTS", "k") == b":0\r\n"
+
+
+@pytest.mark.parametrize("add, score, overhead", [("SADD", [], 12), ("ZADD", ["-1.2345678901234567e-100"], 44)])
+def test_a_full_collection_refuses_more_and_can_be_read_whole(pair, add, score, overhead):
+    count, rest = divmod(MIB - 64, 100 + overhead)
+    members = [f"{i:0100}" for i in range(count - 1)] + ["x" * (100 + rest)]
+    for part in (members[:5000], members[5000:]):
+        same(pair, [add, "{t}k", *[word for member in part for word in (*score, member)]])
+    pair.node.ask("SADD", "{t}source", "m")
+    for args in ([add, "{t}k", *score, members[0], *score, ""], ["ZUNIONSTORE", "{t}k", 2, "{t}k", "{t}source"],
+                 *[["SMOVE", "{t}source", "{t}k", "m"]][:add == "SADD"]):
+        assert pair.node.ask(*args).startswith(TOO_LARGE), args[0]
+    assert pair.node.ask("SCARD", "{t}source") == b":1\r\n"
+    for proto in ("2", "3"):
+        pair.both("HELLO", proto)
+        same(pair, ["SMEMBERS", "{t}k"], ["ZRANGE", "{t}k", 0, -1, "WITHSCORES"])
+    page = split_array(pair.node.ask(add[0] + "SCAN", "{t}k", 0))[1][1]
+    assert page.startswith(b"*%d\r\n" % (count * (1 + len(score))))
+    same(pair, [add[0] + "REM", "{t}k", *members[:5000]], [add, "{t}k", *score, ""], [add[0] + "CARD", "{t}k"])
+
+
+def test_the_most_members_stay_within_the_work_limit(pair):
+    members = [i.to_bytes(3, "big") for i in range((MIB - 64) // 15)]
+    count = b":%d\r\n" % len(members)
+    assert pair.node.ask_all([["SADD", "{t}k", *members], ["SUNIONSTORE", "{t}j", "{t}k"],
+                              ["SREM", "{t}k", *members]]) == [count] * 3
+    pair.node.socket.sendall(resp_ends.command("SPOP", "{t}j", len(members) - 1))
+    assert pair.node.line() == b"*%d" % (len(members) - 1)
+
+
+def test_other_limits_are_named(pair):
+    for args, error in ((["SADD", "k", "a" * 600000, "b" * 600000], b"-ERR this command may have at most 1 MiB"),
+                        (["SETBIT", "k", 8 * MIB, 1], b"-ERR bit offset is out of range: a string has at most 1 MiB"),
+                        (["BITFIELD", "k", "SET", "u2", 8 * MIB - 1, 1], b"-ERR bit offset is out of range: a string"),
+                        (["SADD", "", "m"], b"-ERR key is empty"), (["SUNION", "k", "k" * 8193], b"-ERR key is empty"),
+                        (["RENAMENX", "{t}a", ""], b"-ERR key is empty")):
+        pair.node.ask("SET", "{t}a", "v")
+        assert pair.node.ask(*args).startswith(error), args[0]
+        assert pair.node.ask("EXISTS", "k", "{t}a") == b":1\r\n"
+    same(pair, ["SETBIT", "k", 8 * MIB - 1, 1], ["BITPOS", "k", 1], ["BITCOUNT", "k"], ["STRLEN", "k"])
+    assert pair.node.ask("HSET", "h", "f", "v" * (MIB - 30)) == b":1\r\n"
+    assert pair.node.ask("HINCRBYFLOAT", "h", "g", "1.25").startswith(b"-ERR a hash has 1048576 bytes at most")
+
+
+def test_keys_of_several_slots(pair):
+    commands = [["SUNION", "a", "b"], ["ZUNIONSTORE", "a", 1, "b"], ["ZMPOP", 2, "a", "b", "MIN"], ["COPY", "a", "b"],
+                ["SMOVE", "a", "b", "m"], ["BITOP", "NOT", "a", "b"], ["RENAMENX", "a", "b"]]
+    if pair.nodes == 1:
+        same(pair, *commands)
+    else:
+        assert all(re.match(rb"-CROSSSLOT .* hash tag", reply) for reply in pair.node.ask_all(commands))
+
+
+CHANGES = """SADD s new; SADD s a; SREM s a; SREM s none; SPOP s 9; SPOP s 0; SMOVE s d a; SMOVE s d none; SMOVE s s a
+SUNIONSTORE d s; SINTERSTORE s s none; ZADD z 1 a; ZADD z 2 a; ZADD z NX 2 a; ZINCRBY z 0 a; ZINCRBY z 1 a; ZREM z a
+ZREM z none; ZPOPMIN z; ZPOPMIN z 0; ZMPOP 1 z MAX; ZREMRANGEBYSCORE z 5 6; ZREMRANGEBYRANK z 0 0; SMEMBERS s
+ZUNIONSTORE z 1 s; ZRANGESTORE d z 0 -1; SETBIT b 1 1; SETBIT b 0 1; SETBIT b 99 0; BITFIELD b SET u8 0 97
+BITFIELD b INCRBY u8 0 1; BITOP NOT b b; HINCRBYFLOAT h f 1; COPY s d; COPY s d REPLACE; RENAMENX s d; RENAMENX s n"""
+
+
+def test_watch_sees_exactly_the_changes(pair):
+    def tagged(line):
+        return [f"{{t}}{word}" if word in "sdzbhn" or word == "none" else word for word in line.split()]
+
+    fill = [tagged(line) for line in ("DEL s d z b h n", "SADD s a", "SADD d x", "ZADD z 1 a", "SET b a", "HSET h f 1")]
+    for line in re.split(r"[;\n]", CHANGES):
+        for key in "sdzbh":
+            same(pair, *fill, tagged(f"WATCH {key}"), tagged(line), ["MULTI"], ["SCARD", "{t}n"], ["EXEC"])
