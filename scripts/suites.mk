@@ -13,7 +13,7 @@ SYSTEM_LAST := $(call system_files,nothing_left)
 SUITES := programs \
   system-short,differential,python,dpdk+check-static+asan-programs+sim-short+tcp-sim-test+dev-programs \
   unit asan-unit containers-slice
-SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster \
+SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
   scripts transactions writers)

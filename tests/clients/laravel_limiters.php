@@ -1,17 +1,11 @@
 <?php
 // Laravel's Redis::throttle() and Redis::funnel() on php-redis: laravel_limiters.php HOST PORT
 require 'Illuminate/Redis/autoload.php';
+require __DIR__ . '/checks.php';
 
 [, $host, $port] = $argv;
 $name = '{laravel-' . getmypid() . '}';
 $redis = (new Illuminate\Redis\Connectors\PhpRedisConnector)->connect(['host' => $host, 'port' => (int)$port], []);
-$failed = 0;
-
-function report($check, $found, $expected) {
-	global $failed;
-	$failed += $found !== $expected;
-	echo $found === $expected ? "ok $check\n" : "not ok $check: " . json_encode($found) . "\n";
-}
 
 $throttled = fn () =>
 	$redis->throttle("{$name}throttle")->allow(3)->every(600)->block(0)->then(fn () => 'ran', fn () => 'refused');
@@ -22,4 +16,4 @@ $funneled = function () use ($redis, $name, &$funneled) {
 	return $redis->funnel("{$name}funnel")->limit(3)->block(0)->then(fn () => 1 + $funneled(), fn () => 0);
 };
 report('funnel', [$funneled(), $funneled()], [3, 3]);
-exit($failed ? 1 : 0);
+finish();

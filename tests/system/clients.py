@@ -18,6 +18,7 @@ PATH = os.environ["PATH"] + ":/usr/sbin:/usr/bin:/usr/local/bin"
 RUNNERS = {".py": ["/usr/bin/python3", "-B"], ".js": ["node"], ".rb": ["ruby"], ".php": ["php"], ".pl": ["perl"]}
 BUILT = os.path.join(rack.ROOT, "build/clients")
 REDIS_PY = os.path.join(BUILT, "redis-py")  # a newer one than Debian has
+DJANGO_REDIS = os.path.join(BUILT, "django-redis")  # likewise, with its Django
 GOPATH = "/usr/share/gocode"
 GOMEMCACHE, REDIGO = (f"{GOPATH}/src/github.com/{name}" for name in ("bradfitz/gomemcache", "gomodule/redigo"))
 SPYMEMCACHED = "/usr/share/java/spymemcached.jar"

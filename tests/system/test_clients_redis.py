@@ -7,7 +7,7 @@ import pytest
 
 import clients
 import rack
-from clients import MODULES, PROGRAMS, REDIGO, REDIS_PY, have, have_current_redis_py
+from clients import DJANGO_REDIS, MODULES, PROGRAMS, REDIGO, REDIS_PY, have, have_current_redis_py
 
 HIREDIS = "/usr/include/hiredis/hiredis.h"
 
@@ -23,6 +23,9 @@ CLIENTS = {
     "perl-redis": ("perl_client.pl", ["redis"], ["/usr/share/doc/libredis-perl"]),
     "redigo": ("redigo.go", [], ["go", REDIGO]),
     "django-redis": ("django_cache.py", ["django-redis"], ["py:django", "py:django_redis"]),
+    "django-sets": ("django_sets.py", [DJANGO_REDIS], ["py:redis", f"{DJANGO_REDIS}/django_redis"]),
+    "symfony-lock": ("symfony_lock.php", [], ["php", "/usr/share/php/Symfony/Component/Lock"]),
+    "laravel-tags": ("laravel_tags.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
     "fastify-limiter": ("fastify_limiter.js", [], ["npm:fastify"]),
     "laravel-limiters": ("laravel_limiters.php", [], ["php", "/usr/share/php/Illuminate/Redis"]),
     "first-words": ("connects.py", [], []),

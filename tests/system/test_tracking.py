@@ -84,6 +84,18 @@ def test_keys_of_all_nodes_are_cached(lab):
     assert not reader.notices(), "the client got an invalidation although nothing changed"
 
 
+def test_tracking_and_watch_see_collections_change_through_other_nodes(lab):
+    reader, writer = Client(lab, "n1"), Client(lab, "n2")
+    keys = [f"sorted-{i}" for i in range(12)]
+    assert reader.ask("CLIENT", "TRACKING", "ON") == "OK"
+    wait_for("some keys cannot be cached", lambda: read_all(reader))
+    for key in keys:
+        assert reader.ask("ZCARD", key) == "0" and reader.ask("WATCH", key) == "OK" and not reader.notices()
+        assert writer.ask("ZADD", key, "1", "m") == "1"
+        wait_for(f"{key} is not invalidated", lambda: reader.notices() == {key})
+        assert [reader.ask(*words) for words in (["MULTI"], ["ZREM", key, "m"], ["EXEC"])] == ["OK", "QUEUED", None]
+
+
 def test_a_flush_is_not_echoed_between_nodes_with_tracking_clients(lab):
     readers = [Client(lab, "n1"), Client(lab, "n2")]
     for reader in readers:

@@ -229,6 +229,21 @@ beside_an_older_node_only_known_scripts_run(void **state)
 }
 
 static void
+beside_an_older_node_no_command_makes_a_set(void **state)
+{
+	static const char *const commands[] = { "SADD s m\n", "MULTI\nZADD z 1 m\nEXEC\n",
+		"EVAL \"return redis.call('sadd', KEYS[1], 'm')\" 1 s\n" };
+	struct rig_stream *s = resp_connect(0);
+
+	(void)state;
+	for (uint32_t node = 0; node < fleet.node_count; node++)
+		fleet.rings[node][fleet.turns[node] % 2].snapshot.feature_level = FEATURE_HANDLERS - 1;
+	for (uint32_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
+		expect_part(s, commands[i], "needs feature level 5; upgrade all nodes");
+	expect_part(s, "EXISTS s z\n", ":0\r\n");
+}
+
+static void
 a_stored_reply_is_right_or_missing(void **state)
 {
 	enum { COUNT = 2000, KEPT = REPLIES_BYTES / REPLY_LEN_MAX - 2 };
@@ -263,6 +278,7 @@ main(void)
 		cmocka_unit_test(a_script_cannot_catch_a_lack_of_memory),
 		RESP_FLEET_TEST(in_a_cluster_a_script_has_the_slot_of_its_keys),
 		RESP_FLEET_TEST(beside_an_older_node_only_known_scripts_run),
+		RESP_FLEET_TEST(beside_an_older_node_no_command_makes_a_set),
 		cmocka_unit_test(a_stored_reply_is_right_or_missing),
 	};
 

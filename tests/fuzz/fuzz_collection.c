@@ -1,0 +1,58 @@
+/*
+ * Treats arbitrary bytes as a set or a sorted set, since any protocol can store them. No operation may leave the value,
+ * and a change either reports a fault or gives a valid value with the right count.
+ *
+ * The first byte chooses the type, and the second which members are removed, changed and added.
+ */
+#include "base/check.h"
+#include "collection/collection.h"
+
+enum { REGION_LEN = 16 << 20 };
+
+static void
+read_and_change(struct collection *collection, uint8_t choice)
+{
+	struct collection_iterator all = collection_iterate_all(collection);
+	struct bound bound = { .by = choice % 3, .is_behind = choice & 4 };
+
+	for (uint32_t i = 0; collection_next(&all, &bound.at); i++) {
+		struct view member = bound.at.member;
+
+		if (collection->packed.has_scores)
+			CHECK(collection_rank(collection, &bound) <= collection->packed.count);
+		if (choice >> i % 8 & 1)
+			collection_remove(collection, member);
+		else
+			collection_put(collection, view_of(member.data, member.len / (1 + i % 2)), -bound.at.score);
+	}
+	collection_put(collection, view_of(&"0123456789"[choice % 10], 1), choice);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	static uint64_t region[REGION_LEN / 8];
+	struct workspace space = { writer_of(region, sizeof region), &(int64_t){ 1 << 26 }, size, FAULT_NONE };
+	struct collection collection;
+	enum value_type type;
+	struct view value;
+	uint32_t flags, count;
+
+	if (size < 2 || size > VALUE_LEN_MAX)
+		return 0;
+	flags = data[0] & 1 ? SORTED_SET_FLAGS : SET_FLAGS;
+	value = view_of(data + 2, (uint32_t)size - 2);
+	type = type_of(flags, value);
+	if (type == TYPE_STRING)
+		return 0;
+	collection = collection_open(&space, type, value);
+	read_and_change(&collection, data[1]);
+	count = collection.count;
+	collection_apply(&collection);
+	if (space.fault != FAULT_NONE)
+		return 0;
+	CHECK(collection.count == count && type_of(flags, collection.value) == type);
+	read_and_change(&collection, data[0]);
+	collection_apply(&collection);
+	return 0;
+}

@@ -1,0 +1,224 @@
+/* The five operations of sets and sorted sets against a model, and what faults leave (collection/collection.h). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/prng.h"
+#include "collection/collection.h"
+#include "tests/support/seed.h"
+
+enum { MEMBERS = 300, NAME_SIZE = 8, REGION_LEN = 1 << 20, WORK = 1 << 24 };
+
+static char names[MEMBERS][NAME_SIZE];
+static struct {
+	bool is_present;
+	double score;
+} model[MEMBERS];
+
+static uint64_t region[REGION_LEN / 8];
+static int64_t work_left;
+static struct workspace space;
+static uint8_t *stored; /* exactly as long as the value, for the sanitizer */
+static uint32_t stored_len;
+
+static struct collection
+open_stored(enum value_type type)
+{
+	work_left = WORK;
+	space = (struct workspace){ .region = writer_of(region, sizeof region), .work_left = &work_left };
+	return collection_open(&space, type, view_of(stored, stored_len));
+}
+
+static void
+store(struct collection *collection)
+{
+	uint8_t *copy;
+
+	collection_apply(collection);
+	assert_int_equal(space.fault, FAULT_NONE);
+	stored_len = collection->value.len;
+	copy = stored_len > 0 ? memcpy(malloc(stored_len), collection->value.data, stored_len) : NULL;
+	free(stored);
+	stored = copy;
+}
+
+static int
+clear(void **state)
+{
+	(void)state;
+	free(stored);
+	stored = NULL;
+	stored_len = 0;
+	memset(model, 0, sizeof model);
+	for (uint32_t i = 1; i < MEMBERS; i++) /* the first is empty */
+		(void)snprintf(names[i], NAME_SIZE, "%u", i);
+	return 0;
+}
+
+static void
+change_at_random(struct collection *collection, struct prng *prng, uint32_t removals_in_8)
+{
+	const uint32_t i = (uint32_t)prng_below(prng, MEMBERS);
+	const struct view member = view_text(names[i]);
+	double score = 0;
+
+	assert_int_equal(collection_find(collection, member, &score), model[i].is_present);
+	assert_true(!model[i].is_present || score == model[i].score);
+	if (prng_below(prng, 8) < removals_in_8) {
+		assert_int_equal(collection_remove(collection, member), model[i].is_present);
+		model[i].is_present = false;
+		return;
+	}
+	score = (double)prng_below(prng, 40) / 4 - 5;
+	assert_int_equal(collection_put(collection, member, score), !model[i].is_present);
+	model[i].is_present = true;
+	model[i].score = collection->packed.has_scores ? score : 1;
+}
+
+/* Numbers ascend in a set. */
+static uint32_t
+model_rank(uint32_t of, enum value_type type)
+{
+	uint32_t rank = 0;
+
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		rank += model[i].is_present && (type == TYPE_SET ? i < of : model[i].score < model[of].score ||
+		    (model[i].score == model[of].score && strcmp(names[i], names[of]) < 0));
+	return rank;
+}
+
+static void
+compare_with_model(enum value_type type)
+{
+	struct collection collection = open_stored(type);
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < MEMBERS; i++) {
+		struct bound bound = { .by = BOUND_ELEMENT, .at = { view_text(names[i]), model[i].score } };
+		struct collection_iterator one;
+		struct element element;
+		uint32_t rank;
+
+		assert_int_equal(collection_find(&collection, bound.at.member, NULL), model[i].is_present);
+		if (!model[i].is_present)
+			continue;
+		count++;
+		rank = model_rank(i, type);
+		assert_int_equal(collection_rank(&collection, &bound), rank);
+		one = collection_iterate(&collection, (struct ranks){ 0, rank + 1 }, true);
+		assert_true(collection_next(&one, &element));
+		assert_true(view_equal(element.member, bound.at.member) && element.score == model[i].score);
+	}
+	assert_int_equal(collection.count, count);
+	assert_int_equal(stored_len == 0, count == 0);
+}
+
+static void
+random_changes_agree_with_a_model(void **state)
+{
+	struct prng prng = { test_seed(1) };
+
+	for (enum value_type type = TYPE_SET; type <= TYPE_SORTED_SET; type++) {
+		clear(state);
+		for (uint32_t round = 0; round < 200; round++) {
+			struct collection collection = open_stored(type);
+			uint32_t removals_in_8 = (uint32_t)prng_below(&prng, 9), size;
+
+			for (uint64_t left = 1ull << prng_below(&prng, 12); left > 0; left--)
+				change_at_random(&collection, &prng, removals_in_8);
+			size = collection.size;
+			store(&collection);
+			assert_int_equal(open_stored(type).size, size);
+			compare_with_model(type);
+		}
+	}
+}
+
+static void
+store_numbers(uint32_t count)
+{
+	struct collection collection = open_stored(TYPE_SORTED_SET);
+
+	for (uint32_t i = 1; i <= count; i++)
+		collection_put(&collection, view_text(names[i]), count - i);
+	store(&collection);
+}
+
+static void
+the_format_is_as_documented(void **state)
+{
+	static const char expected[] = "\xf5PCK" "\2\0\0\0" "\1\0\0\0" "\2\0\0\0" "\0\0\0\0\0\0\0\0" "\0\0\0\0\0\0\xf0?"
+	    "\1\0" "\0\0" "21";
+
+	(void)state;
+	store_numbers(2);
+	assert_int_equal(stored_len, sizeof expected - 1);
+	assert_memory_equal(stored, expected, stored_len);
+	assert_int_equal(type_of(SORTED_SET_FLAGS, view_of(stored, stored_len)), TYPE_SORTED_SET);
+	assert_int_equal(type_of(SET_FLAGS, view_of(stored, stored_len)), TYPE_STRING);
+	for (uint32_t len = 0; len < stored_len; len++)
+		assert_int_equal(type_of(SORTED_SET_FLAGS, view_of(stored, len)), TYPE_STRING);
+}
+
+/* Each bit in front of the members is flipped in turn. */
+static void
+a_damaged_index_is_never_copied(void **state)
+{
+	enum { COUNT = 12, INDEX_AT = PACKED_HEADER_LEN + 12 * COUNT };
+
+	(void)state;
+	store_numbers(COUNT);
+	for (uint32_t bit = 0; bit < 8 * (INDEX_AT + 2 * COUNT); bit++) {
+		stored[bit / 8] ^= (uint8_t)(1 << bit % 8);
+		if (type_of(SORTED_SET_FLAGS, view_of(stored, stored_len)) == TYPE_SORTED_SET) {
+			struct collection collection = open_stored(TYPE_SORTED_SET);
+
+			collection_remove(&collection, view_text("3"));
+			collection_put(&collection, view_text("new"), 5);
+			collection_apply(&collection);
+			assert_true(space.fault == FAULT_DAMAGED ||
+			    (bit / 8 < INDEX_AT && packed_is_valid(collection.value, true)));
+		}
+		stored[bit / 8] ^= (uint8_t)(1 << bit % 8);
+	}
+}
+
+static void
+a_lack_of_work_or_memory_at_any_point_is_a_fault(void **state)
+{
+	(void)state;
+	store_numbers(20);
+	for (uint32_t limit = 0; limit < 2 * 4000; limit++) {
+		struct collection collection = open_stored(TYPE_SORTED_SET);
+
+		if (limit % 2)
+			work_left = limit / 2;
+		else
+			space.region = writer_of(region, limit / 2);
+		for (uint32_t i = 15; i < 25; i++)
+			collection_put(&collection, view_text(names[i]), -1);
+		collection_apply(&collection);
+		if (space.fault == FAULT_NONE)
+			assert_int_equal(collection.packed.count, 24);
+		else
+			assert_true(limit < 2 * 3000 && space.fault == (limit % 2 ? FAULT_WORK : FAULT_MEMORY));
+	}
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, clear, clear)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(random_changes_agree_with_a_model),
+		TEST(the_format_is_as_documented),
+		TEST(a_damaged_index_is_never_copied),
+		TEST(a_lack_of_work_or_memory_at_any_point_is_a_fault),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
