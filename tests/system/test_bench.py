@@ -73,6 +73,13 @@ def test_persistence_measures_every_mode_and_loads_all_keys(programs):
     assert all(float(seconds) > 0 for seconds in table["slipring"])
 
 
+def test_collections_measures_every_size(programs):
+    if not shutil.which("redis-benchmark") or not shutil.which("redis-server"):
+        pytest.skip("needs redis-server and redis-benchmark")
+    table = rows(bench("collections", "--seconds", "0.01", "--repeat", "1"))
+    assert all(float(table[f"{name}, {size} members"][0]) > 0 for name in ("ZSCORE", "ZINCRBY") for size in (10, 10000))
+
+
 def test_transport_answers_every_load_with_right_values(programs):
     before = pages()
     table = rows(bench("transport"))
