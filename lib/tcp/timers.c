@@ -84,9 +84,11 @@ static void
 arm(struct tcp *tcp, struct tcp_conn *conn, const struct deadline *deadline)
 {
 	uint32_t index = conn_index(tcp, conn);
+	/* A deadline that has passed is due now. forgive() would take an earlier time for a leap of the clock. */
+	uint32_t due_ms = seq_lt(deadline->due_ms, tcp->now_ms) ? tcp->now_ms : deadline->due_ms;
 
-	if (deadline->is_set && (!wheel_armed(&tcp->wheel, index) || seq_lt(deadline->due_ms, conn->node.due)))
-		wheel_put(&tcp->wheel, index, deadline->due_ms);
+	if (deadline->is_set && (!wheel_armed(&tcp->wheel, index) || seq_lt(due_ms, conn->node.due)))
+		wheel_put(&tcp->wheel, index, due_ms);
 	if (conn_is(conn, CONN_TIMER))
 		conn->awake = true;
 }
