@@ -463,6 +463,8 @@ action_line(struct script *script, const char *verb)
 		script_connect(script);
 	} else if (strcmp(verb, "wait") == 0) {
 		rig_wait(&script->rig, script->rig.now_ns + script_time(script, script->words[1]));
+	} else if (strcmp(verb, "sleep") == 0) {
+		script->rig.now_ns += script_time(script, script->words[1]);
 	} else if (strcmp(verb, "leap") == 0) { /* the clock does, and no deadline was looked at meanwhile */
 		script->rig.now_ns += script_time(script, script->words[1]);
 		rig_round(&script->rig);

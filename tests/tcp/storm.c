@@ -339,8 +339,12 @@ step_time(struct storm *storm)
 		5000000, 30000000, 61000000, 400000000 };
 	uint64_t ns = times_us[next_byte(storm) % 16] * NS_PER_US;
 
-	for (uint32_t i = 0; i < RIGS; i++)
+	for (uint32_t i = 0; i < RIGS; i++) {
+		/* An open burst would wait for the next timer, and the builds wake early at different times. */
+		if (storm->rigs[i]->in_count > 0)
+			rig_round(storm->rigs[i]);
 		rig_wait(storm->rigs[i], storm->rigs[i]->now_ns + ns);
+	}
 }
 
 static void

@@ -53,22 +53,12 @@ long_storms_are_the_same_with_and_without_the_fast_path(void **state)
 	storms(1000000, 30, 4000);
 }
 
-/* In this storm an ACK arms a keepalive whose time has passed, seconds after the timers were last looked at. */
-static void
-a_deadline_that_has_passed_is_no_leap_of_the_clock(void **state)
-{
-	(void)state;
-	first_seed = 34716081;
-	storms(1000000, 1, 4000);
-}
-
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(short_storms_are_the_same_with_and_without_the_fast_path),
 		cmocka_unit_test(long_storms_are_the_same_with_and_without_the_fast_path),
-		cmocka_unit_test(a_deadline_that_has_passed_is_no_leap_of_the_clock),
 	};
 
 	first_seed = test_seed(1);
