@@ -12,6 +12,7 @@ struct edit {
 	struct element element;
 	uint32_t old_rank; /* or PACKED_NO_RANK */
 	bool is_present;
+	struct edit *older;
 };
 
 static uint32_t
@@ -49,8 +50,7 @@ place_of(const struct collection *collection, struct view member)
 static bool
 grow_table(struct collection *collection)
 {
-	const uint32_t old_places = collection->edit_places, places = old_places > 0 ? 2 * old_places : EDIT_PLACES_MIN;
-	struct edit **old = collection->edits;
+	const uint32_t places = collection->edit_places > 0 ? 4 * collection->edit_places : EDIT_PLACES_MIN;
 	struct edit **edits = workspace_take(collection->packed.space, places, sizeof(struct edit *));
 
 	if (!edits)
@@ -58,15 +58,30 @@ grow_table(struct collection *collection)
 	memset(edits, 0, places * sizeof(struct edit *));
 	collection->edits = edits;
 	collection->edit_places = places;
-	for (uint32_t i = 0; i < old_places; i++)
-		if (old[i])
-			*place_of(collection, old[i]->element.member) = old[i];
+	for (struct edit *edit = collection->newest; edit; edit = edit->older)
+		*place_of(collection, edit->element.member) = edit;
 	return true;
+}
+
+/* Commands often ask for the element that they have just iterated over, or for one after the other. */
+static uint32_t
+find_rank(struct collection *collection, struct view member)
+{
+	const struct packed *packed = &collection->packed;
+	uint32_t rank = collection->last_rank;
+
+	for (; rank < collection->last_rank + 2 && rank < packed->count; rank++)
+		if (packed_member_order(packed_at(packed, rank).member, member) == 0)
+			return collection->last_rank = rank;
+	rank = packed_find(packed, member);
+	if (rank != PACKED_NO_RANK)
+		collection->last_rank = rank;
+	return rank;
 }
 
 /* Sets *state, whether or not the member was edited. Returns false after a fault. */
 static bool
-look_up(const struct collection *collection, struct view member, struct edit *state)
+look_up(struct collection *collection, struct view member, struct edit *state)
 {
 	const struct packed *packed = &collection->packed;
 	const struct edit *edit;
@@ -78,7 +93,8 @@ look_up(const struct collection *collection, struct view member, struct edit *st
 		*state = *edit;
 		return true;
 	}
-	*state = (struct edit){ .element.member = member, .old_rank = packed_find(packed, member) };
+	*state = (struct edit){ .element.member = member, .old_rank = find_rank(collection, member),
+		.older = collection->newest };
 	state->is_present = state->old_rank != PACKED_NO_RANK;
 	if (state->is_present)
 		state->element.score = packed_at(packed, state->old_rank).score;
@@ -98,6 +114,7 @@ note_edit(struct collection *collection, const struct edit *state)
 		if (!*place)
 			return false;
 		collection->edit_count++;
+		collection->newest = *place;
 	}
 	**place = *state;
 	collection->has_changed = true;
@@ -108,18 +125,27 @@ void
 collection_apply(struct collection *collection)
 {
 	struct workspace *space = collection->packed.space;
-	struct changes changes = { .removals = workspace_take(space, collection->edit_count, sizeof(uint32_t)),
-		.additions = workspace_take(space, collection->edit_count, sizeof(struct addition)) };
+	const uint32_t words = collection->packed.count / 64 + 1;
+	struct changes changes = { 0 };
+	struct addition *room;
 
-	if (collection->edit_count == 0 || !changes.additions)
+	if (collection->edit_count == 0)
 		return;
-	for (uint32_t i = 0; i < collection->edit_places; i++) {
-		const struct edit *edit = collection->edits[i];
-
-		if (edit && edit->old_rank != PACKED_NO_RANK)
-			changes.removals[changes.removal_count++] = edit->old_rank;
-		if (edit && edit->is_present)
-			changes.additions[changes.addition_count++].element = edit->element;
+	changes.removals = workspace_take(space, words, sizeof *changes.removals);
+	room = workspace_take(space, collection->edit_count, sizeof *room);
+	if (!changes.removals || !room)
+		return;
+	memset(changes.removals, 0, words * sizeof *changes.removals);
+	changes.additions = room + collection->edit_count; /* filled backwards, to keep the order of the puts */
+	for (const struct edit *edit = collection->newest; edit; edit = edit->older) {
+		if (edit->old_rank != PACKED_NO_RANK) {
+			changes.removals[edit->old_rank / 64] |= 1ull << edit->old_rank % 64;
+			changes.removal_count++;
+		}
+		if (edit->is_present) {
+			(--changes.additions)->element = edit->element;
+			changes.addition_count++;
+		}
 	}
 	*collection = collection_open(space, collection->packed.has_scores ? TYPE_SORTED_SET : TYPE_SET,
 	    merge_packed(&collection->packed, &changes));
@@ -212,6 +238,7 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 
 	if (left->from == left->to || !workspace_charge(packed->space, WORK_PER_STEP))
 		return false;
-	*element = packed_at(packed, iterator->backwards ? --left->to : left->from++);
+	iterator->collection->last_rank = iterator->backwards ? --left->to : left->from++;
+	*element = packed_at(packed, iterator->collection->last_rank);
 	return true;
 }

@@ -31,7 +31,9 @@ struct collection {
 	uint32_t count;
 	uint32_t size;
 	bool has_changed;  /* since it was opened */
+	uint32_t last_rank; /* that was found or iterated over */
 	struct edit **edits; /* a hash table by member, with linear probing */
+	struct edit *newest; /* the same as a list */
 	uint32_t edit_count, edit_places;
 };
 

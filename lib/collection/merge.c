@@ -8,11 +8,11 @@ enum { REMOVED = UINT16_MAX, WORK_PER_CHANGE = 48 };
 
 struct merge {
 	const struct packed *old;
-	const uint32_t *removal, *removals_end; /* those that are still to come */
-	uint32_t next;                          /* the first old rank that is neither copied nor skipped */
+	const uint64_t *removals;
+	uint32_t next;               /* the first old rank that is neither copied nor skipped */
 	uint8_t *ends, *scores, *by_member, *members;
-	uint32_t count, members_len;            /* written so far */
-	uint16_t *new_ranks;                    /* of a sorted set, by old rank */
+	uint32_t count, members_len; /* written so far */
+	uint16_t *new_ranks;         /* of a sorted set, by old rank */
 };
 
 static uint32_t
@@ -21,27 +21,33 @@ start_of(const struct packed *packed, uint32_t rank)
 	return rank > 0 ? load_le32(packed->ends + 4 * (rank - 1)) : 0;
 }
 
-/* Whether the tables are safe to copy: the ends ascend, and the index names each rank once. */
+/* Whether the tables are safe to copy: the ends ascend, and the index has only ranks, whose sum is right. */
 static bool
-has_sound_tables(const struct packed *old, uint16_t *seen)
+has_sound_tables(const struct packed *old)
 {
-	uint32_t faults = 0;
+	const uint32_t count = old->count;
+	uint32_t faults = 0, sum = 0;
 
-	for (size_t i = 1; i < old->count; i++)
+	for (size_t i = 1; i < count; i++)
 		faults |= load_le32(old->ends + 4 * i) < load_le32(old->ends + 4 * (i - 1));
 	if (!old->has_scores)
 		return faults == 0;
-	memset(seen, 0, old->count * sizeof *seen);
-	for (size_t i = 0; i < old->count; i++) {
-		uint16_t rank = load_le16(old->by_member + 2 * i);
-
-		if (rank >= old->count)
-			return false;
-		seen[rank] = 1;
+	for (size_t i = 0; i < count; i++) {
+		faults |= load_le16(old->by_member + 2 * i) >= count;
+		sum += load_le16(old->by_member + 2 * i);
 	}
-	for (size_t i = 0; i < old->count; i++)
-		faults |= seen[i] == 0;
-	return faults == 0;
+	return faults == 0 && sum == count * (count - 1) / 2;
+}
+
+/* The first removed rank from `from` on, or `end` if none is in front of that. */
+static uint32_t
+next_removal(const uint64_t *removals, uint32_t from, uint32_t end)
+{
+	while (from < end && removals[from / 64] >> from % 64 == 0)
+		from += 64 - from % 64;
+	if (from < end)
+		from += (uint32_t)__builtin_ctzll(removals[from / 64] >> from % 64);
+	return from < end ? from : end;
 }
 
 /* --- the elements, by rank -------------------------------------------------------------------- */
@@ -75,15 +81,14 @@ static void
 copy_until(struct merge *merge, uint32_t end)
 {
 	while (merge->next < end) {
-		uint32_t removal = merge->removal < merge->removals_end ? *merge->removal : end;
+		uint32_t removal = next_removal(merge->removals, merge->next, end);
 
 		if (removal > merge->next) {
-			copy_run(merge, removal < end ? removal : end);
+			copy_run(merge, removal);
 			continue;
 		}
 		if (merge->old->has_scores)
 			merge->new_ranks[removal] = REMOVED;
-		merge->removal++;
 		merge->next++;
 	}
 }
@@ -102,12 +107,6 @@ append(struct merge *merge, struct addition *addition)
 }
 
 static int
-compare_ranks(const void *a, const void *b)
-{
-	return (int)*(const uint32_t *)a - (int)*(const uint32_t *)b;
-}
-
-static int
 compare_members(const void *a, const void *b)
 {
 	const struct addition *one = a, *other = b;
@@ -123,14 +122,26 @@ compare_scores(const void *a, const void *b)
 	return packed_score_order(&one->element, &other->element);
 }
 
+/* Additions that come from another collection are mostly in order already. */
+static void
+sort_additions(const struct changes *changes, int (*compare)(const void *, const void *))
+{
+	uint32_t sorted = 1;
+
+	while (sorted < changes->addition_count &&
+	    compare(&changes->additions[sorted - 1], &changes->additions[sorted]) < 0)
+		sorted++;
+	if (sorted < changes->addition_count)
+		qsort(changes->additions, changes->addition_count, sizeof *changes->additions, compare);
+}
+
 static void
 merge_elements(struct merge *merge, const struct changes *changes)
 {
 	const struct packed *old = merge->old;
 	struct addition *additions = changes->additions;
 
-	qsort(changes->removals, changes->removal_count, sizeof *changes->removals, compare_ranks);
-	qsort(additions, changes->addition_count, sizeof *additions, old->has_scores ? compare_scores : compare_members);
+	sort_additions(changes, old->has_scores ? compare_scores : compare_members);
 	for (uint32_t i = 0; i < changes->addition_count; i++) {
 		copy_until(merge, packed_rank(old, &(struct bound){ .by = BOUND_ELEMENT, .at = additions[i].element }));
 		append(merge, &additions[i]);
@@ -164,7 +175,7 @@ merge_index(struct merge *merge, const struct changes *changes)
 	uint8_t *to = merge->by_member;
 	uint32_t copied = 0;
 
-	qsort(additions, changes->addition_count, sizeof *additions, compare_members);
+	sort_additions(changes, compare_members);
 	for (uint32_t i = 0; i < changes->addition_count; i++) {
 		uint32_t place = packed_member_place(merge->old, additions[i].element.member);
 
@@ -173,7 +184,9 @@ merge_index(struct merge *merge, const struct changes *changes)
 		store_le16(to, (uint16_t)additions[i].rank);
 		to += 2;
 	}
-	CHECK(copy_index(merge, to, copied, merge->old->count) == merge->members);
+	/* A forged index may repeat ranks. It then ends too early, or up to one entry for each removal too late. */
+	if (copy_index(merge, to, copied, merge->old->count) != merge->members)
+		workspace_fail(merge->old->space, FAULT_DAMAGED);
 }
 
 /* --- the whole -------------------------------------------------------------------------------- */
@@ -183,8 +196,8 @@ members_len_after(const struct packed *old, const struct changes *changes)
 {
 	uint32_t len = old->members.len;
 
-	for (uint32_t i = 0; i < changes->removal_count; i++)
-		len -= start_of(old, changes->removals[i] + 1) - start_of(old, changes->removals[i]);
+	for (uint32_t rank = 0; (rank = next_removal(changes->removals, rank, old->count)) < old->count; rank++)
+		len -= start_of(old, rank + 1) - start_of(old, rank);
 	for (uint32_t i = 0; i < changes->addition_count; i++)
 		len += changes->additions[i].element.member.len;
 	return len;
@@ -197,18 +210,17 @@ merge_packed(const struct packed *old, const struct changes *changes)
 	const uint32_t tables_end = (uint32_t)packed_tables_end(count, old->has_scores);
 	const uint64_t work = packed_tables_end(old->count, old->has_scores) + old->members.len +
 	    (uint64_t)(changes->removal_count + changes->addition_count) * WORK_PER_CHANGE;
-	struct merge merge = { .old = old, .removal = changes->removals,
-		.removals_end = changes->removals + changes->removal_count,
+	struct merge merge = { .old = old, .removals = changes->removals,
 		.new_ranks = workspace_take(old->space, old->has_scores ? old->count : 0, sizeof(uint16_t)) };
 	uint32_t len;
 	uint8_t *value;
 
 	if (count == 0 || !workspace_charge(old->space, work))
 		return view_of(NULL, 0);
-	if (!has_sound_tables(old, merge.new_ranks))
+	if (!has_sound_tables(old))
 		workspace_fail(old->space, FAULT_DAMAGED);
 	len = tables_end + members_len_after(old, changes);
-	value = workspace_take(old->space, len, 1);
+	value = workspace_take(old->space, len + 2 * changes->removal_count, 1); /* see merge_index() */
 	if (!value)
 		return view_of(NULL, 0);
 	CHECK(!old->has_scores || count <= REMOVED);
@@ -223,5 +235,5 @@ merge_packed(const struct packed *old, const struct changes *changes)
 		merge.by_member = merge.scores + 8 * count;
 		merge_index(&merge, changes);
 	}
-	return view_of(value, len);
+	return view_of(value, old->space->fault == FAULT_NONE ? len : 0);
 }

@@ -13,10 +13,10 @@ struct addition {
 	uint32_t rank; /* merge_packed() sets it */
 };
 
-/* In any order; merge_packed() sorts them. A new score is a removal and an addition. */
+/* A new score is a removal and an addition. */
 struct changes {
-	uint32_t *removals; /* distinct ranks of the old value */
-	struct addition *additions;
+	uint64_t *removals;         /* one bit for each rank of the old value */
+	struct addition *additions; /* in any order; merge_packed() sorts them */
 	uint32_t removal_count, addition_count;
 };
 

@@ -65,14 +65,6 @@ packed_at(const struct packed *packed, uint32_t rank)
 
 /* --- orders ----------------------------------------------------------------------------------- */
 
-int
-packed_member_order(struct view a, struct view b)
-{
-	if (a.len != b.len)
-		return a.len < b.len ? -1 : 1;
-	return memcmp(a.data, b.data, a.len);
-}
-
 static int
 byte_order(struct view a, struct view b)
 {

@@ -69,7 +69,25 @@ uint32_t packed_member_place(const struct packed *packed, struct view member);
 uint32_t packed_find(const struct packed *packed, struct view member);
 
 /* Comparisons, with results as memcmp()'s. */
-int packed_member_order(struct view a, struct view b);
 int packed_score_order(const struct element *a, const struct element *b);
+
+/* For the usual short members, a call of memcmp() would be most of a search or a sort. */
+static inline int
+packed_member_order(struct view a, struct view b)
+{
+	uint32_t at = 0;
+
+	if (a.len != b.len)
+		return a.len < b.len ? -1 : 1;
+	if (a.len > 64)
+		return memcmp(a.data, b.data, a.len);
+	for (; at + 8 <= a.len; at += 8)
+		if (load_le64(a.data + at) != load_le64(b.data + at))
+			return load_be64(a.data + at) < load_be64(b.data + at) ? -1 : 1;
+	for (; at < a.len; at++)
+		if (a.data[at] != b.data[at])
+			return a.data[at] - b.data[at];
+	return 0;
+}
 
 #endif

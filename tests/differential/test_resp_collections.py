@@ -113,6 +113,14 @@ def test_commands_of_many_keys(pair):
          ["ZUNION", 300, *keys, "WEIGHTS", *range(300), "WITHSCORES"], ["SINTERCARD", 300, *keys, "LIMIT", 9])
 
 
+def test_pipelines_that_alternate_with_expire(pair):
+    options = ([900], [2000, "GT"], [100, "NX"], [0], [-1, "XX"], ["x"], [900, "none"], [900, "NX", "XX"], [])
+    commands = [args for i in range(90) for args in (
+        ["SADD", f"k{i % 20}", i], ["EXPIRE", f"k{i % 20}", *options[i % 9]],
+        ["PEXPIREAT", f"k{i % 7}", 4000000000000 + i, "GT"])]
+    same(pair, *commands, *[[name, f"k{i}"] for i in range(20) for name in ("SMEMBERS", "PERSIST")])
+
+
 def test_typed_commands(pair):
     text = (b'SADD s 1 2\r\nSADD s 3\r\nZADD z 1 "with blank" 2 \'\'\r\nZRANGE z 0 -1\r\nMULTI\r\nSREM s 2\r\n'
             b'SMEMBERS s\r\nEXEC\r\nCLIENT REPLY SKIP\r\nSADD s 4\r\nCLIENT REPLY SKIP\r\nHELLO 3\r\nSMEMBERS s\r\n')

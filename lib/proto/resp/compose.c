@@ -81,6 +81,15 @@ note_unfinished(struct resp_compose *c, const struct resp_run *run, uint32_t owe
 }
 
 static void
+compose_single(struct resp_compose *c, const struct resp_run *run)
+{
+	if ((run->command->flags & RESP_FLAG_SCRIPT) || run->command->verb == RESP_SCRIPT_LOAD)
+		resp_compose_script(c, run);
+	else
+		resp_compose_handled(c, run);
+}
+
+static void
 compose_run(struct resp_compose *c, struct resp_run *run)
 {
 	const struct ring_snapshot *ring = c->reply->facts->ring;
@@ -112,7 +121,7 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 	else if (run->requests->local == RESP_REPLY_DELEGATED)
 		resp_compose_delegated(c, run);
 	else if (run->command && run->requests->local == RESP_REPLY_SINGLE)
-		(run->command->flags & RESP_FLAG_HANDLED ? resp_compose_handled : resp_compose_script)(c, run);
+		compose_single(c, run);
 	else
 		resp_compose_reply(c, run);
 	if (memory)

@@ -44,7 +44,8 @@ resp_single_follows(const struct stream_pass *pass, struct view text, uint32_t a
 	read_line(&in);
 	name = read_line(&in);
 	command = in.failed ? NULL : resp_command_find(&name, 1, &container);
-	return command && (command->flags & (RESP_FLAG_SCRIPT | RESP_FLAG_HANDLED));
+	return command &&
+	    ((command->flags & (RESP_FLAG_SCRIPT | RESP_FLAG_HANDLED)) || command->parse == resp_parse_expire);
 }
 
 uint64_t

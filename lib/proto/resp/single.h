@@ -4,6 +4,7 @@
  *
  * How: outside a delegated transaction, each is a delegated request of its own (delegate.h), and never falls back.
  *   Consecutive ones share a pass, whatever their owners. At the owner, each is the only request of a nested pass.
+ *   An EXPIRE behind one is delegated in the same way. Pipelines often alternate them, and each pass is a round trip.
  * Threads: the connection's worker, and the owner.
  * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
  * Bounds: a command has at most VALUE_LEN_MAX bytes.

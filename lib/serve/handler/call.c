@@ -177,8 +177,15 @@ call_temporary(struct call *call, enum value_type type)
 void
 call_store(struct call *call)
 {
-	for (struct opened *opened = call->opened; opened; opened = opened->next)
-		collection_apply(&opened->collection);
+	for (struct opened *opened = call->opened; opened; opened = opened->next) {
+		struct collection *collection = &opened->collection;
+		const int64_t work = collection->has_changed ? 2 * (int64_t)collection->value.len : 0;
+
+		/* The merge and the store each pay for the value. If only the first could, it would be wasted. */
+		if (work > *call->space.work_left)
+			workspace_charge(&call->space, (uint64_t)work);
+		collection_apply(collection);
+	}
 	for (const struct opened *opened = call->opened; opened; opened = opened->next) {
 		struct request request = { .op = OP_DELETE, .key = opened->key };
 		struct response response;
