@@ -57,7 +57,8 @@ copy_run(struct merge *merge, uint32_t end)
 {
 	const struct packed *old = merge->old;
 	const uint32_t from = merge->next, count = end - from, first = merge->count;
-	const uint32_t start = start_of(old, from), len = start_of(old, end) - start, shift = merge->members_len - start;
+	const uint32_t start = start_of(old, from), len = start_of(old, end) - start;
+	const uint32_t shift = merge->members_len - start;
 	const uint8_t *old_ends = old->ends + 4 * from;
 	uint8_t *ends = merge->ends + 4 * first;
 

@@ -211,7 +211,9 @@ def test_other_limits_are_named(pair):
     assert pair.node.ask("HINCRBYFLOAT", "h", "g", "1.25").startswith(b"-ERR a hash has 1048576 bytes at most")
 
 
-def test_keys_of_several_slots(pair):
+def test_keys_of_several_slots(pair, request):
+    if request.config.getoption("--target"):
+        pytest.skip("the target may have one writer or several")
     commands = [["SUNION", "a", "b"], ["ZUNIONSTORE", "a", 1, "b"], ["ZMPOP", 2, "a", "b", "MIN"], ["COPY", "a", "b"],
                 ["SMOVE", "a", "b", "m"], ["BITOP", "NOT", "a", "b"], ["RENAMENX", "a", "b"]]
     if pair.nodes == 1:

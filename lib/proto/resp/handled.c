@@ -25,7 +25,8 @@ resp_parse_handled(struct resp_parse *p)
 	}
 	resp_survey_command(&survey, p);
 	if (survey.crosses_slots)
-		resp_refuse(p, p->pass->facts->clustered ? RESP_REPLY_HANDLED_CROSS_SLOT : RESP_REPLY_HANDLED_CROSS_SHARD);
+		resp_refuse(p,
+		    p->pass->facts->clustered ? RESP_REPLY_HANDLED_CROSS_SLOT : RESP_REPLY_HANDLED_CROSS_SHARD);
 	else if (p->args.text.len > VALUE_LEN_MAX)
 		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
 	else if (resp_single_admit(p, p->args.is_inline ? resp_single_len(&p->args) : 0))

@@ -62,7 +62,7 @@ parse_keys(struct call *call, struct algebra *algebra)
 		algebra->count = (uint32_t)count;
 }
 
-static void
+static ON_WORKER void
 open_sources(struct call *call, struct algebra *algebra)
 {
 	algebra->sources = workspace_take(&call->space, algebra->count, sizeof *algebra->sources);
@@ -224,7 +224,7 @@ combine(struct call *call, struct algebra *algebra)
 		    algebra->with_scores ? reply_paired_form(call) : FORM_MEMBERS);
 }
 
-static void
+static ON_WORKER void
 run_algebra(struct call *call, enum operation operation)
 {
 	const struct resp_command *command = resp_command(call->verb);

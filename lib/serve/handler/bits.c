@@ -75,8 +75,8 @@ handle_setbit(struct call *call)
 	check_writable(call, offset);
 	change_bit(&byte, offset, bit);
 	if (bit != old || offset / 8 >= string.len)
-		call_write(call, 1,
-		    (struct request){ .op = OP_SETRANGE, .offset = (uint32_t)(offset / 8), .value = view_of(&byte, 1) });
+		call_write(call, 1, (struct request){ .op = OP_SETRANGE, .offset = (uint32_t)(offset / 8),
+		    .value = view_of(&byte, 1) });
 	reply_integer(call, old);
 }
 
@@ -313,6 +313,7 @@ wrap(const struct field *field, uint64_t number)
 {
 	const uint32_t spare = 64 - field->width;
 
+	CHECK(spare < 64);
 	return field->is_signed ? (int64_t)(number << spare) >> spare : (int64_t)(number << spare >> spare);
 }
 

@@ -13,6 +13,7 @@
 #define SERVE_HANDLER_CALL_H
 
 #include "base/prng.h"
+#include "base/roles.h"
 #include "collection/collection.h"
 #include "proto/resp/resp.h"
 
@@ -47,7 +48,7 @@ struct call {
 
 #define RESP_COMMAND(...)
 #define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, summary, handler) \
-	void handle_##handler(struct call *call);
+	void handle_##handler(struct call *call) ON_WORKER;
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
 
@@ -83,25 +84,25 @@ struct found {
 	struct view value;
 };
 
-struct found call_find(struct call *call, uint32_t arg);
+struct found call_find(struct call *call, uint32_t arg) ON_WORKER;
 /* Fails if the key has another type. */
-struct found call_find_typed(struct call *call, uint32_t arg, enum value_type type);
+struct found call_find_typed(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
 /*
  * Executes a write at once, and returns its status; BAD_REQUEST after a failure. A later error does not undo it, so
  * writes come last.
  */
-enum op_status call_write(struct call *call, uint32_t arg, struct request request);
+enum op_status call_write(struct call *call, uint32_t arg, struct request request) ON_WORKER;
 
 /* These never return NULL. A missing key is an empty collection, and an empty collection is deleted. */
-struct collection *call_open(struct call *call, uint32_t arg, enum value_type type);
+struct collection *call_open(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
 /* A set or a sorted set, which the handler does not change. */
-struct collection *call_open_either(struct call *call, uint32_t arg);
+struct collection *call_open_either(struct call *call, uint32_t arg) ON_WORKER;
 /* An empty collection that replaces whatever the key has, with its expiry. */
 struct collection *call_replace(struct call *call, uint32_t arg, enum value_type type);
 /* An empty collection that is not stored. */
 struct collection *call_temporary(struct call *call, enum value_type type);
 
 /* For run.c: stores the collections that have changed, all or none. */
-void call_store(struct call *call);
+void call_store(struct call *call) ON_WORKER;
 
 #endif

@@ -15,7 +15,7 @@ parse_number(struct call *call, struct view text, const char *error)
 	return 0;
 }
 
-static void
+static ON_WORKER void
 set_field(struct call *call, struct view name, struct view value)
 {
 	const uint32_t len = hash_string_size(name) + hash_string_size(value);

@@ -2,7 +2,7 @@
 #include "serve/handler/reply.h"
 
 /* Stores an item under the second key. Returns false if that exists and must stay. */
-static bool
+static ON_WORKER bool
 store_copy(struct call *call, const struct found *source, bool replaces)
 {
 	return call_write(call, 2, (struct request){ .op = OP_SET, .flags = replaces ? 0 : REQUEST_ADD,

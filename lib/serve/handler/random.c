@@ -92,7 +92,8 @@ handle_random_members(struct call *call)
 	uint32_t rank;
 
 	while (draw(&sample, &rank)) {
-		struct collection_iterator one = collection_iterate(collection, (struct ranks){ rank, rank + 1 }, false);
+		const struct ranks ranks = { rank, rank + 1 };
+		struct collection_iterator one = collection_iterate(collection, ranks, false);
 
 		if (!collection_next(&one, &element))
 			return;

@@ -30,12 +30,13 @@ list_arguments(struct call *call, const struct resp_args *args)
 		CHECK(resp_walk_next(&walk, &all[i]));
 }
 
-static void
+static ON_WORKER void
 execute(struct call *call)
 {
 	struct attempt *attempt = call->attempt;
 	const struct serve *serve = attempt->serve;
-	const bool is_write = resp_command(call->verb)->flags & RESP_FLAG_WRITE, acted_on_misses = attempt->acts_on_misses;
+	const bool is_write = resp_command(call->verb)->flags & RESP_FLAG_WRITE;
+	const bool acted_on_misses = attempt->acts_on_misses;
 	const struct read_tally tally = attempt->tally;
 
 	/* The sender has checked this too, but not for the commands of a script. */

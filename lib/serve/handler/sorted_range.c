@@ -117,7 +117,7 @@ iterate_range(struct collection *zset, const struct range *range)
 }
 
 /* Parses the arguments from the key on, and opens it. */
-static struct collection_iterator
+static ON_WORKER struct collection_iterator
 open_range(struct call *call, uint32_t key, struct range *range)
 {
 	*range = range_of_verb(call->verb);
