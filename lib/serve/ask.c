@@ -188,7 +188,7 @@ asks_start(struct serve *serve, struct burst *burst)
 static struct view
 moved(struct view view, struct view from, const uint8_t *to)
 {
-	if (view.len == 0 || view.data < from.data || view.data >= from.data + from.len)
+	if (view.len == 0 || (uintptr_t)view.data - (uintptr_t)from.data >= from.len)
 		return view;
 	return view_of(to + (view.data - from.data), view.len);
 }

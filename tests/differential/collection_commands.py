@@ -211,7 +211,7 @@ class CollectionCommands:
 NO_STRAYS = {"SUNION", "SINTER", "SDIFF", "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE", "BITOP", "DEL", "EXISTS",
              "MGET", "ZRANK", "ZREVRANK"}
 SAMPLES = {"SPOP", "SRANDMEMBER", "ZRANDMEMBER", "HRANDFIELD"}
-UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", *SAMPLES}
+UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", *SAMPLES}
 
 
 def split_array(reply: bytes) -> tuple[bytes, list[bytes]]:
@@ -234,8 +234,8 @@ def split_array(reply: bytes) -> tuple[bytes, list[bytes]]:
 
 
 def comparable(args: Command, reply: bytes) -> object:
-    """A reply without what Redis leaves unspecified: the order of a set, and how ZSCAN writes a score."""
-    if reply[:1] not in b"*~":
+    """A reply without what Redis leaves unspecified: the order of a set or map, and how ZSCAN writes a score."""
+    if reply[:1] not in b"*~%":
         return reply
     if args[0] in ("SSCAN", "ZSCAN"):
         cursor, page = split_array(reply)[1]
@@ -246,5 +246,6 @@ def comparable(args: Command, reply: bytes) -> object:
     if args[0] not in UNORDERED:
         return reply
     head, elements = split_array(reply)
-    is_flat = len(args) == 4 and args[0] in ("ZRANDMEMBER", "HRANDFIELD") and elements and elements[0][:1] == b"$"
+    has_values = args[0] == "HGETALL" or (len(args) == 4 and args[0] in ("ZRANDMEMBER", "HRANDFIELD"))
+    is_flat = has_values and elements and elements[0][:1] == b"$"
     return head, sorted(map(bytes.__add__, elements[::2], elements[1::2]) if is_flat else elements)
