@@ -133,7 +133,8 @@ FUZZERS := $(patsubst tests/fuzz/%.c,$(BUILD)/tests/fuzz/%,$(wildcard tests/fuzz
 BENCHES := $(patsubst bench/%.c,$(BUILD)/bench/%,$(wildcard bench/bench_*.c))
 
 # What clients share with nodes; nothing of the cluster's packets.
-CLIENT_PURE := $(filter-out lib/seal/aead.c lib/seal/gcm.c,$(foreach l,proto ring seal base,$(call in,lib/$(l))))
+CLIENT_PURE := $(filter-out lib/seal/aead.c lib/seal/gcm.c, \
+  $(foreach l,proto collection ring seal base,$(call in,lib/$(l))))
 LIBCLIENT := $(BUILD)/libslipring.a
 $(LIBCLIENT): $(call obj,$(wildcard lib/client/*.c)) $(call obj,$(CLIENT_PURE))
 
