@@ -4,6 +4,7 @@ import glob
 import json
 import os
 import subprocess
+import time
 
 import pytest
 from conftest import BUILD, ROOT
@@ -29,6 +30,8 @@ def test_an_export_is_imported_with_the_same_items(start, path):
         for line in lines:
             key = bytes_of(line, "key")
             assert cache.get(key) == bytes_of(line, "value")
+            if "expires_at_ms" in line:  # the date counts, not the time that was left at the export
+                line["ttl_ms"] = line["expires_at_ms"] - time.time() * 1000 + 1000
             meta = cache.meta(key)
             assert meta.flags == line.get("flags", 0)
             assert meta.ttl is None if "ttl_ms" not in line \
