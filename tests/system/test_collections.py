@@ -160,17 +160,26 @@ class Load:
         return True
 
 
-def test_a_cluster_keeps_collections_and_runs_each_command_once(machine):
-    have("php", "/usr/share/php/Symfony/Component/Lock", "/usr/share/php/Illuminate/Cache",
-         f"{DJANGO_REDIS}/django_redis")
+def found_cluster(machine):
     cluster = Cluster(machine)
     cluster.settings.update({"workers": 2, "cluster.lease-time": "500ms"})
     cluster.found()
+    return cluster
+
+
+def test_libraries_in_a_cluster(machine):
+    have("php", "/usr/share/php/Symfony/Component/Lock", "/usr/share/php/Illuminate/Cache",
+         f"{DJANGO_REDIS}/django_redis")
+    found_cluster(machine)
     for program, *arguments in (("django_sets.py", 6379, DJANGO_REDIS), ("symfony_lock.php", 6380),
                                 ("laravel_tags.php", 6381)):
         done = subprocess.run([*runner(program), machine.address, *map(str, arguments)], text=True,
                               capture_output=True, timeout=PATIENCE)
         assert done.returncode == 0 and "ok " in done.stdout, done.stdout + done.stderr
+
+
+def test_a_cluster_keeps_collections_and_runs_each_command_once(machine):
+    cluster = found_cluster(machine)
     cluster.retry(store_samples)
     load = Load(cluster)
     with ThreadPoolExecutor(2) as pool:

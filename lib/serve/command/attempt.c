@@ -52,7 +52,7 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 			return;
 	}
 	read_other(&attempt->tally, now, request, item, response);
-	/* A script may act on a miss, as when it finds a lock free. So the key must not come back from a replica. */
+	/* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
 	if (!item && attempt->acts_on_misses && serve->commit_wait)
 		write_replicate_miss(serve, now, request->key, request->digest, shard_written(serve->shard), response);
 }

@@ -91,8 +91,9 @@ call_find(struct call *call, uint32_t arg)
 	struct request request = { .op = OP_GET, .key = argument(call, arg) };
 	struct response response;
 
-	if (!execute(call, &request, &response) || response.status != OP_STATUS_OK)
+	if (!execute(call, &request, &response) || response.status == OP_STATUS_NOT_FOUND)
 		return (struct found){ .value = view_text("") };
+	CHECK(response.status == OP_STATUS_OK); /* a read that is refused aborts the step, and is no miss */
 	return (struct found){ .exists = true, .type = type_of(response.client_flags, response.value),
 		.client_flags = response.client_flags, .expiry_ms = response.expiry_ms, .value = response.value };
 }
