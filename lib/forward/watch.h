@@ -1,15 +1,15 @@
 /*
  * watch.h - invalidations between nodes, for clients that cache keys of another node.
  *
- * Purpose: a leader learns which of its keys other nodes have read for their clients (serve/track.h), and reports to
- *   them when such a key changes.
+ * Purpose: a leader learns which of its keys other nodes have read for their clients (serve/notify/track.h), and
+ *   reports to them when such a key changes.
  * On the caching node: while it has such clients, it subscribes by sending WANTED to every member four times a second.
  *   A member that answers BEGUN becomes a *source*. From then on its keys may be cached here, and the changes that it
  *   reports go to all workers.
  * On the leader: `relays->remote_watch` makes the workers track the keys that other nodes read. When all workers do,
  *   the node sends BEGUN. It sends the changed keys to all subscribers, in one message a round.
  * A *run* is a sequence of reports without a gap, and has a number. Changes can be missed in the following ways, after
- *   which the workers invalidate every cached key (serve/track.h):
+ *   which the workers invalidate every cached key (serve/notify/track.h):
  *   - A message with changes is lost or refused by the link. The next BEGUN has a new run, which reveals the gap.
  *   - A WANTED is lost. The member is no longer a source, because it may be partitioned from this node.
  *   - No WANTED arrives for WATCH_LAPSE_NS. The leader stops reporting, and the next WANTED begins a new run.

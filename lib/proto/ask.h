@@ -42,7 +42,7 @@ struct ask {
 	bool flushed;              /* a flush was run here, which is to be committed before the pass is answered */
 	uint64_t flushed_epoch;    /* of the table under which it was run */
 	uint64_t flush_epoch;      /* as in base/mail.h */
-	uint64_t since;            /* the round in which the pass was parsed (serve/track.h) */
+	uint64_t since;            /* the round in which the pass was parsed (serve/notify/track.h) */
 	uint64_t stamp;            /* as in its frame */
 	uint64_t unsure;           /* writes that were asked for again: an earlier try may have been executed */
 	uint8_t repeats;           /* how often that was done */

@@ -1,8 +1,8 @@
 /*
  * tracking.h - a connection's CLIENT TRACKING options.
  *
- * Purpose: the protocol knows what the client has requested, and the worker knows which keys change (serve/track.h).
- *   Both use this struct.
+ * Purpose: the protocol knows what the client has requested, and the worker knows which keys change
+ *   (serve/notify/track.h). Both use this struct.
  * Threads: the connection's worker. Memory: the caller's, and one block for the prefixes.
  * Invariants: 1. Prefixes are sorted and unique. 2. Without TRACKING_BCAST there are none.
  * Bounds: TRACKING_PREFIXES_MAX.

@@ -22,7 +22,7 @@
 #include "serve/serve.h"
 #include "serve/stream.h"
 #include "serve/timing.h"
-#include "serve/track.h"
+#include "serve/notify/track.h"
 #include "serve/upload.h"
 
 /* Text of one burst's STATS: several pages of everything, or one of 16 workers' counters. */

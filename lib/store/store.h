@@ -247,7 +247,7 @@ uint64_t store_submitted(const struct store *store, uint32_t shard);
 void store_change(const struct store *store, uint32_t shard, uint64_t number, struct store_change *change);
 
 /*
- * Changes, for workers whose clients cache values (serve/track.h).
+ * Changes, for workers whose clients cache values (serve/notify/track.h).
  *   - Each key that readers find changed is an entry of its shard's event ring: stored, removed, expired, evicted, or told by another node. `about` is the
  *     key's digest, `by` the author. It is written when readers see the change, so who reads the entry and then the key has the new value, or a newer one.
  *   - Flushes and fences name no keys. They change store_flush_stamp() or store_move_stamp(), unless they

@@ -61,7 +61,7 @@ static void
 test_glob_of_many_stars(void **state)
 {
 	char pattern[201], text[2001];
-	struct resp_effort effort = { 0 };
+	struct glob_effort effort = { 0 };
 
 	(void)state;
 	for (uint32_t i = 0; i < 200; i++)
@@ -69,9 +69,9 @@ test_glob_of_many_stars(void **state)
 	pattern[200] = 0;
 	memset(text, 'a', 2000);
 	text[2000] = 0;
-	assert_true(resp_glob(view_text(pattern), view_text(text), false, &effort));
+	assert_true(glob_matches(view_text(pattern), view_text(text), false, &effort));
 	text[1999] = 'b';
-	assert_false(resp_glob(view_text(pattern), view_text(text), false, &effort));
+	assert_false(glob_matches(view_text(pattern), view_text(text), false, &effort));
 	assert_false(effort.too_much);
 }
 
@@ -79,17 +79,17 @@ static void
 test_glob_gives_up_for_good(void **state)
 {
 	static uint8_t pattern[1 << 19], text[1 << 20];
-	struct resp_effort effort = { 0 };
+	struct glob_effort effort = { 0 };
 
 	(void)state;
 	memset(pattern, 'a', sizeof pattern);
 	memset(text, 'a', sizeof text);
-	assert_true(resp_glob(view_of(pattern, sizeof pattern), view_of(text, sizeof pattern), false, &effort));
+	assert_true(glob_matches(view_of(pattern, sizeof pattern), view_of(text, sizeof pattern), false, &effort));
 	pattern[0] = '*';
-	assert_false(resp_glob(view_of(pattern, sizeof pattern), view_of(text, sizeof text), false, &effort));
+	assert_false(glob_matches(view_of(pattern, sizeof pattern), view_of(text, sizeof text), false, &effort));
 	assert_true(effort.too_much);
 	assert_in_range(effort.steps, 4 * sizeof text, 9 * sizeof text);
-	assert_false(resp_glob(view_text("*"), view_text("a"), false, &effort));
+	assert_false(glob_matches(view_text("*"), view_text("a"), false, &effort));
 }
 
 /* Backtracking takes 33 steps for each byte of this name. */
@@ -98,13 +98,13 @@ test_glob_of_a_short_pattern_takes_linear_time(void **state)
 {
 	static uint8_t text[1 << 20];
 	struct view pattern = view_text("*aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab");
-	struct resp_effort effort = { 0 };
+	struct glob_effort effort = { 0 };
 
 	(void)state;
 	memset(text, 'a', sizeof text);
-	assert_false(resp_glob(pattern, view_of(text, sizeof text), false, &effort));
+	assert_false(glob_matches(pattern, view_of(text, sizeof text), false, &effort));
 	text[sizeof text - 1] = 'b';
-	assert_true(resp_glob(pattern, view_of(text, sizeof text), false, &effort));
+	assert_true(glob_matches(pattern, view_of(text, sizeof text), false, &effort));
 	assert_in_range(effort.steps, 1, sizeof text / 10);
 }
 
@@ -119,7 +119,7 @@ random_text(struct prng *prng, uint8_t *room, uint32_t len, const char *alphabet
 static void
 test_glob_matches_the_same_with_an_automaton(void **state)
 {
-	static struct resp_effort backtracking, compiled;
+	static struct glob_effort backtracking, compiled;
 	uint8_t pattern_room[8], text_room[5];
 	struct prng prng = { 1 };
 
@@ -127,13 +127,13 @@ test_glob_matches_the_same_with_an_automaton(void **state)
 	for (uint32_t i = 0; i < 2000; i++) {
 		struct view pattern = random_text(&prng, pattern_room, 1 + i % 7, "aAb***??[]-^\\");
 
-		compiled = (struct resp_effort){ .steps = 1 << 20 };
+		compiled = (struct glob_effort){ .steps = 1 << 20 };
 		for (uint32_t k = 0; k < 50; k++) {
 			struct view text = random_text(&prng, text_room, (k + 1) % 6, "aabB-]^\\");
 
 			backtracking.steps = 0;
-			assert_int_equal(resp_glob(pattern, text, i % 2, &compiled),
-			    resp_glob(pattern, text, i % 2, &backtracking));
+			assert_int_equal(glob_matches(pattern, text, i % 2, &compiled),
+			    glob_matches(pattern, text, i % 2, &backtracking));
 		}
 		assert_true(compiled.automaton.pattern.data && !backtracking.compile_tried);
 	}

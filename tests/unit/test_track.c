@@ -5,7 +5,7 @@
 #include "tests/support/seed.h"
 #include "tests/unit/cacher.h"
 
-#include "serve/track_notice.h"
+#include "serve/notify/track_notice.h"
 
 #define INVALIDATE(len, key) ">2\r\n$10\r\ninvalidate\r\n*1\r\n$" #len "\r\n" key "\r\n"
 #define FORGET_ALL ">2\r\n$10\r\ninvalidate\r\n_\r\n"

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "serve/track_table.h"
+#include "serve/notify/track_table.h"
 
 static struct view
 key_of(uint32_t number, char text[128])

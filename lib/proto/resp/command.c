@@ -332,12 +332,12 @@ resp_compose_command_docs(struct resp_compose *c, const struct resp_run *run)
 
 /* Whether COMMAND LIST's filter takes a command. */
 static bool
-listed(const struct resp_command *command, const struct resp_args *args, struct resp_effort *effort)
+listed(const struct resp_command *command, const struct resp_args *args, struct glob_effort *effort)
 {
 	if (args->count == 2)
 		return true;
 	if (resp_is(args->at[3], "pattern"))
-		return resp_glob(args->at[4], view_text(command->name), true, effort);
+		return glob_matches(args->at[4], view_text(command->name), true, effort);
 	if (resp_is(args->at[3], "aclcat"))
 		return (category_of(command) && resp_is(args->at[4], category_of(command))) ||
 		    resp_is(args->at[4], command->flags & RESP_FLAG_WRITE ? "write" :
@@ -360,7 +360,7 @@ void
 resp_compose_command_list(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_args args;
-	struct resp_effort counting = { 0 }, writing = { 0 };
+	struct glob_effort counting = { 0 }, writing = { 0 };
 	uint32_t count = 0;
 
 	resp_args_of(c, run, &args);

@@ -219,12 +219,12 @@ resp_parse_hscan(struct resp_parse *p)
 }
 
 static bool
-next_match(struct view *rest, const struct resp_scan *scan, struct resp_effort *effort, struct view *name,
+next_match(struct view *rest, const struct resp_scan *scan, struct glob_effort *effort, struct view *name,
     struct view *value)
 {
 	while (hash_next(rest, name, value))
 		if (!scan->has_pattern || view_equal(scan->pattern, view_text("*")) ||
-		    resp_glob(scan->pattern, *name, false, effort))
+		    glob_matches(scan->pattern, *name, false, effort))
 			return true;
 	return false;
 }
@@ -237,7 +237,7 @@ resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 	enum resp_reply_code code;
 	struct resp_args args;
 	struct resp_scan scan;
-	struct resp_effort counting = { 0 }, writing = { 0 };
+	struct glob_effort counting = { 0 }, writing = { 0 };
 	uint64_t count = 0;
 
 	if (!read_hash(c, run, &hash))

@@ -369,7 +369,7 @@ take_page(struct resp_compose *c, enum walk_step step, const struct response *re
 {
 	struct resp_memory *memory = c->state->memory;
 	struct reader in = reader_of(response->value.data, response->value.len);
-	struct resp_effort effort = { 0 };
+	struct glob_effort effort = { 0 };
 	struct resp_out out;
 
 	if (!accept_page(c, step, response))
@@ -378,7 +378,7 @@ take_page(struct resp_compose *c, enum walk_step step, const struct response *re
 	while (reader_left(&in) > 0) {
 		struct view key = reader_view(&in, reader_le16(&in));
 
-		if (in.failed || (pattern && !resp_glob(*pattern, key, false, &effort)))
+		if (in.failed || (pattern && !glob_matches(*pattern, key, false, &effort)))
 			continue;
 		resp_bulk(&out, key);
 		memory->gathered_count++;

@@ -19,6 +19,7 @@
 #define PROTO_RESP_RESP_H
 
 #include "base/blocks.h"
+#include "base/glob.h"
 #include "base/limits.h"
 #include "base/outq.h"
 #include "collection/type.h"
@@ -282,24 +283,6 @@ resp_hex_digit(uint8_t c)
 
 	return c >= '0' && c <= '9' ? c - '0' : letter < 6 ? letter + 10 : -1;
 }
-
-/* A pattern in a form that matches in one step for each byte of a name (glob.c). */
-struct resp_automaton {
-	struct view pattern; /* data NULL: none was compiled */
-	__uint128_t stars, accepting;
-	__uint128_t matching[UINT8_MAX + 1]; /* by byte: the elements that match it */
-};
-
-/* What matching has cost in one go of a command; begins as zeros. */
-struct resp_effort {
-	uint64_t steps, bytes;
-	bool too_much; /* nothing matches any more, and the command is to reply RESP_REPLY_PATTERN_TOO_SLOW */
-	bool compile_tried;
-	struct resp_automaton automaton;
-};
-
-/* Redis' stringmatchlen: * ? [set] and backslash. */
-bool resp_glob(struct view pattern, struct view text, bool ignore_case, struct resp_effort *effort);
 
 /* --- commands ----------------------------------------------------------------------- */
 

@@ -327,13 +327,13 @@ enum { SETTINGS = sizeof settings / sizeof settings[0] };
 
 /* *name: as it was asked for, or the setting's own where that was a pattern. */
 static bool
-is_asked(const struct setting *setting, const struct resp_args *args, struct resp_effort *effort, struct view *name)
+is_asked(const struct setting *setting, const struct resp_args *args, struct glob_effort *effort, struct view *name)
 {
 	struct resp_walk walk = resp_walk_from(args, 2);
 	struct view pattern;
 
 	while (resp_walk_next(&walk, &pattern)) {
-		if (!resp_glob(pattern, view_text(setting->name), true, effort))
+		if (!glob_matches(pattern, view_text(setting->name), true, effort))
 			continue;
 		*name = resp_is(pattern, setting->name) ? pattern : view_text(setting->name);
 		return true;
@@ -345,7 +345,7 @@ void
 resp_compose_config_get(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_args args;
-	struct resp_effort counting = { 0 }, writing = { 0 };
+	struct glob_effort counting = { 0 }, writing = { 0 };
 	struct view name;
 	uint32_t count = 0;
 

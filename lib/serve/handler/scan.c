@@ -4,11 +4,11 @@
 enum { WORK_PER_MATCH_STEP = 4 };
 
 static bool
-matches(struct call *call, const struct resp_scan *scan, struct resp_effort *effort, struct view member)
+matches(struct call *call, const struct resp_scan *scan, struct glob_effort *effort, struct view member)
 {
 	uint64_t steps = effort->steps;
 	bool is_match = !scan->has_pattern || view_equal(scan->pattern, view_text("*")) ||
-	    resp_glob(scan->pattern, member, false, effort);
+	    glob_matches(scan->pattern, member, false, effort);
 
 	workspace_charge(&call->space, (effort->steps - steps) * WORK_PER_MATCH_STEP + member.len);
 	if (effort->too_much)
@@ -23,7 +23,7 @@ handle_scan(struct call *call)
 	const bool has_scores = call->verb == RESP_ZSCAN;
 	struct resp_scan scan;
 	enum resp_reply_code refusal = resp_scan_options(call->parsed, 2, &scan);
-	struct resp_effort effort = { 0 };
+	struct glob_effort effort = { 0 };
 	struct collection *collection;
 	struct collection_iterator all;
 	struct element *found;

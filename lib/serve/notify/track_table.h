@@ -12,8 +12,8 @@
  * Bounds: TRACK_ENTRIES and TRACK_NAMES_SIZE. When either is used up, the oldest entries are evicted, and the caller
  *   has to invalidate them.
  */
-#ifndef SERVE_TRACK_TABLE_H
-#define SERVE_TRACK_TABLE_H
+#ifndef SERVE_NOTIFY_TRACK_TABLE_H
+#define SERVE_NOTIFY_TRACK_TABLE_H
 
 #include <stdbool.h>
 #include <stdint.h>

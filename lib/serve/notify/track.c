@@ -1,4 +1,4 @@
-#include "serve/track.h"
+#include "serve/notify/track.h"
 
 #include <stdlib.h>
 
@@ -7,7 +7,7 @@
 #include "proto/resp/keys.h"
 #include "serve/route.h"
 #include "serve/state.h"
-#include "serve/track_notice.h"
+#include "serve/notify/track_notice.h"
 #include "store/reclaim.h"
 
 bool

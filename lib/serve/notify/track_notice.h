@@ -1,5 +1,5 @@
 /*
- * track_notice.h - carries invalidations to the connection that receives them (serve/track.h decides which to send).
+ * track_notice.h - carries invalidations to the connection that receives them (track.h decides which to send).
  *
  * Purpose: a notice waits in the tracker's `pending` queue until the connection has a turn and no reply is half
  *   composed. With REDIRECT, the receiver may belong to another worker, which gets the notice through proto/relay.h.
@@ -12,10 +12,10 @@
  * Bounds: a connection may queue TRACK_QUEUE_MIN bytes. It may queue up to TRACK_QUEUE_MAX as long as all queues
  *   together take less than a quarter of the worker's tcp.memory.
  */
-#ifndef SERVE_TRACK_NOTICE_H
-#define SERVE_TRACK_NOTICE_H
+#ifndef SERVE_NOTIFY_TRACK_NOTICE_H
+#define SERVE_NOTIFY_TRACK_NOTICE_H
 
-#include "serve/track.h"
+#include "serve/notify/track.h"
 
 enum {
 	TRACK_QUEUE_MIN = 16 << 10,

@@ -1,4 +1,4 @@
-#include "serve/track_notice.h"
+#include "serve/notify/track_notice.h"
 
 #include "proto/ask.h"
 #include "serve/state.h"

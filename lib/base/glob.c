@@ -1,7 +1,6 @@
-/* glob.c - glob patterns of KEYS, SCAN and similar commands, with a limit on the matching time. */
-#include <ctype.h>
+#include "base/glob.h"
 
-#include "proto/resp/resp.h"
+#include <ctype.h>
 
 /*
  * A step reads one byte of a pattern. Ordinary patterns take a few steps per byte of text. A long pattern on a long
@@ -67,7 +66,7 @@ glob_one(struct view pattern, uint32_t *at, int c, bool ignore_case)
 
 /* Counts steps. Returns false if the limit is exceeded. */
 static bool
-spend_steps(struct resp_effort *effort, uint32_t steps)
+spend_steps(struct glob_effort *effort, uint32_t steps)
 {
 	effort->steps += steps;
 	effort->too_much |= effort->steps > STEPS_FREE + effort->bytes * STEPS_A_BYTE;
@@ -79,7 +78,7 @@ spend_steps(struct resp_effort *effort, uint32_t steps)
  * of the state says that the first i elements have matched. A star lets the bit before it stay set.
  */
 static bool
-compile_pattern(struct view pattern, bool ignore_case, struct resp_automaton *automaton)
+compile_pattern(struct view pattern, bool ignore_case, struct glob_automaton *automaton)
 {
 	__uint128_t bit = 1;
 
@@ -103,7 +102,7 @@ compile_pattern(struct view pattern, bool ignore_case, struct resp_automaton *au
 }
 
 static bool
-run_automaton(const struct resp_automaton *automaton, struct view text)
+run_automaton(const struct glob_automaton *automaton, struct view text)
 {
 	__uint128_t state = 1, stars = automaton->stars;
 
@@ -114,7 +113,7 @@ run_automaton(const struct resp_automaton *automaton, struct view text)
 
 /* Compiles at most one pattern for each effort. */
 static bool
-try_compile(struct view pattern, bool ignore_case, struct resp_effort *effort)
+try_compile(struct view pattern, bool ignore_case, struct glob_effort *effort)
 {
 	if (effort->steps < COMPILE_AFTER_STEPS || effort->compile_tried)
 		return false;
@@ -127,7 +126,7 @@ try_compile(struct view pattern, bool ignore_case, struct resp_effort *effort)
  * extend the last one. The worst case takes the product of the two lengths in steps.
  */
 bool
-resp_glob(struct view pattern, struct view text, bool ignore_case, struct resp_effort *effort)
+glob_matches(struct view pattern, struct view text, bool ignore_case, struct glob_effort *effort)
 {
 	uint32_t p = 0, t = 0, star = UINT32_MAX, star_text = 0;
 

@@ -31,14 +31,14 @@
  *   connections a round. Each change costs a comparison for each prefix of each BCAST client. While no client of the
  *   node tracks, a write costs a branch.
  */
-#ifndef SERVE_TRACK_H
-#define SERVE_TRACK_H
+#ifndef SERVE_NOTIFY_TRACK_H
+#define SERVE_NOTIFY_TRACK_H
 
 #include "base/outq.h"
 #include "proto/tracking.h"
 #include "proto/relay.h"
 #include "serve/serve.h"
-#include "serve/track_table.h"
+#include "serve/notify/track_table.h"
 
 enum {
 	TRACK_EVENTS_MAX = 1024,

@@ -1,4 +1,4 @@
-#include "serve/track_table.h"
+#include "serve/notify/track_table.h"
 
 #include <stdlib.h>
 
