@@ -2,7 +2,7 @@
 # A lib folder becomes one archive; leaves (LAYERS) go into libleaf.a, their C11
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
-LIBS := sim node log forward replication cluster link serve script net tcp proto collection store ring wire seal base
+LIBS := sim node log forward replication cluster link serve script net tcp proto pubsub collection store ring wire seal base
 LEAVES := lib/store/hugemem.c lib/store/keymap_rte.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)
 
@@ -134,7 +134,7 @@ BENCHES := $(patsubst bench/%.c,$(BUILD)/bench/%,$(wildcard bench/bench_*.c))
 
 # What clients share with nodes; nothing of the cluster's packets.
 CLIENT_PURE := $(filter-out lib/seal/aead.c lib/seal/gcm.c, \
-  $(foreach l,proto collection ring seal base,$(call in,lib/$(l))))
+  $(foreach l,proto pubsub collection ring seal base,$(call in,lib/$(l))))
 LIBCLIENT := $(BUILD)/libslipring.a
 $(LIBCLIENT): $(call obj,$(wildcard lib/client/*.c)) $(call obj,$(CLIENT_PURE))
 

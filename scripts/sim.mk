@@ -40,6 +40,9 @@ sim-replicas: $(SIM) ## one run with replication, stores and clients: SEED=; for
 sim-transactions: $(SIM) ## transfers between accounts under the faults of sim-stalls: SEED=
 	@$(SIM) transactions $(SEED) -v
 
+sim-pubsub: $(SIM) ## publishers, subscribers and expiring keys under the faults of sim-stalls: SEED=
+	@$(SIM) pubsub $(SEED) -v
+
 sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without data loss; odd seeds fill the caches: SEED=
 	@$(SIM) stalls $(SEED) -v
 

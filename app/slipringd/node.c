@@ -180,7 +180,6 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.usage = &node->usage;
 	config.serve.scripts = node->scripts;
 	config.serve.times_scripts = true;
-	config.serve.relays = node->relays;
 	config.serve.counters = &node->counters[i];
 	config.serve.unlinked = &node->unlinked;
 	if (node->core)
@@ -355,6 +354,7 @@ start(struct node *node, struct error *error)
 	if (!node->store)
 		return error->status;
 	node->relays = relays_create(node->config.io.worker_count, node->config.serve.connections_max);
+	node->config.serve.relays = node->relays;
 	node->scripts = script_cache_create();
 	if (!node->relays || !node->scripts)
 		return error_set(error, STATUS_NO_MEMORY, "no memory for the workers' shared connection state");
@@ -551,10 +551,12 @@ node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
 }
 
 void
-node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic)
+node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic, uint32_t keyspace_events)
 {
-	for (uint32_t i = 0; i < node->config.io.worker_count; i++)
+	for (uint32_t i = 0; i < node->config.io.worker_count; i++) {
 		serve_reload(node->workers[i]->serve, read_level, non_atomic);
+		serve_reload_keyspace(node->workers[i]->serve, keyspace_events);
+	}
 }
 
 void

@@ -87,7 +87,7 @@ void node_leave(struct node *node, const atomic_bool *hurry) ON_MAIN;
 /* worker_close() for all workers: how many connections are left. False: not all have looked yet. */
 bool node_close(struct node *node, enum tcp_stopping how, uint32_t *left) ON_MAIN;
 /* serve_reload() for all workers. Any thread. */
-void node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic);
+void node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic, uint32_t keyspace_events);
 /* Mails a mail that local_take gave to a worker. Any thread. */
 void node_mail(const struct node *node, uint32_t worker, struct mail *mail);
 

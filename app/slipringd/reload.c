@@ -91,7 +91,7 @@ apply_to_node(const struct reload *reload, struct config *next, struct core_sett
 	}
 	core->memory_mib = (uint32_t)(next->memory >> 20);
 	core->compared = compared_settings(next);
-	node_reload(reload->node, compose_read_level(next), next->resp_non_atomic);
+	node_reload(reload->node, compose_read_level(next), next->resp_non_atomic, config_keyspace_events(next));
 	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
 		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
 }

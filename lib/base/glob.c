@@ -73,6 +73,16 @@ spend_steps(struct glob_effort *effort, uint32_t steps)
 	return !effort->too_much;
 }
 
+bool
+glob_recover(struct glob_effort *effort)
+{
+	if (!effort->too_much)
+		return false;
+	effort->steps = STEPS_FREE + effort->bytes * STEPS_A_BYTE;
+	effort->too_much = false;
+	return true;
+}
+
 /*
  * The shift-and algorithm of Baeza-Yates and Gonnet. An element is anything in a pattern that matches one byte. Bit i
  * of the state says that the first i elements have matched. A star lets the bit before it stay set.

@@ -26,5 +26,7 @@ struct glob_effort {
 };
 
 bool glob_matches(struct view pattern, struct view text, bool ignore_case, struct glob_effort *effort);
+/* Returns whether the limit was exceeded. If so, later texts can be matched again, within the steps that they earn. */
+bool glob_recover(struct glob_effort *effort);
 
 #endif

@@ -172,18 +172,38 @@ outq_put(struct blocks *blocks, struct outq *q, const void *data, uint32_t len)
 	return put_behind(blocks, q, data, len);
 }
 
-bool
-outq_put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins)
+/* A pinned run has no bytes of its own, so the first one says whether a card may read those that it refers to. */
+static bool
+is_in_item(const struct outq_run *run)
 {
-	struct outq_run *run = take_run(blocks, sizeof *run);
+	return run->pins && run->bytes[0];
+}
+
+static bool
+put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins, bool in_item)
+{
+	struct outq_run *run = take_run(blocks, sizeof *run + 1);
 
 	if (!run)
 		return false;
 	run->data = bytes.data;
 	run->len = bytes.len;
 	run->pins = pins;
+	run->bytes[0] = in_item;
 	append(q, run);
 	return true;
+}
+
+bool
+outq_put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins)
+{
+	return put_pinned(blocks, q, bytes, pins, true);
+}
+
+bool
+outq_put_shared(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins)
+{
+	return put_pinned(blocks, q, bytes, pins, false);
 }
 
 /* Finds the run that `offset` is in, from where the last read was. */
@@ -243,7 +263,7 @@ outq_refer(struct outq *q, uint32_t offset, uint16_t len, uint16_t min, struct p
 		return 0;
 	for (run = seek(q, offset, &start); left > run->len - start; run = run->next, start = 0)
 		left -= run->len - start;
-	if (!run->pins || left < min || !outq_pin(run->pins))
+	if (!is_in_item(run) || left < min || !outq_pin(run->pins))
 		return 0;
 	*tail = (struct pkt_tail){ .data = run->data + start, .pins = run->pins, .len = (uint16_t)left };
 	return (uint16_t)left;
@@ -257,7 +277,7 @@ outq_piece(struct outq *q, uint32_t offset, uint16_t len)
 
 	CHECK(len > 0 && offset <= q->len && len <= q->len - offset);
 	run = seek(q, offset, &start);
-	return (struct pkt_tail){ .data = run->data + start, .pins = run->pins,
+	return (struct pkt_tail){ .data = run->data + start, .pins = is_in_item(run) ? run->pins : NULL,
 		.len = run->len - start < len ? (uint16_t)(run->len - start) : len };
 }
 

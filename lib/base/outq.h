@@ -46,6 +46,8 @@ bool outq_put(struct blocks *blocks, struct outq *q, const void *data, uint32_t 
  * False: no block; the pin is the caller's again.
  */
 bool outq_put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins);
+/* The same for bytes that are in no item. A card cannot reach them, so frames get copies. */
+bool outq_put_shared(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins);
 /* Counts a pin; false: there are as many as can be counted, so copy. */
 bool outq_pin(uint16_t *pins);
 void outq_unpin(uint16_t *pins);
@@ -57,7 +59,7 @@ void outq_read(struct outq *q, uint32_t offset, uint8_t *out, uint32_t len);
  * counted: they become *tail, which holds that pin. Returns how many; 0: read them.
  */
 uint16_t outq_refer(struct outq *q, uint32_t offset, uint16_t len, uint16_t min, struct pkt_tail *tail);
-/* The contiguous bytes at `offset`, at most `len` > 0 of them. Takes no pin; `pins` is NULL for copied bytes. */
+/* The contiguous bytes at `offset`, at most `len` > 0 of them. Takes no pin; `pins` is NULL outside items. */
 struct pkt_tail outq_piece(struct outq *q, uint32_t offset, uint16_t len);
 /* The first `len` bytes are not needed any more. */
 void outq_drop(struct blocks *blocks, struct outq *q, uint32_t len);

@@ -27,8 +27,11 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 	atomic_init(&logic->published.condition, NODE_NOT_JOINED);
 	if (!tables_init(logic) || !disks_init(logic) || !replication_init(&logic->replication, &replication))
 		goto no_replication;
-	if (watch_init(&logic->watch, self, own->boot, config->relays) && forward_init(&logic->forward, &forward))
+	if (watch_init(&logic->watch, self, own->boot, config->relays) &&
+	    broadcast_init(&logic->broadcast, config->relays ? config->relays->broker : NULL, own->boot, own->mutation) &&
+	    forward_init(&logic->forward, &forward))
 		return true;
+	broadcast_deinit(&logic->broadcast);
 	watch_deinit(&logic->watch);
 	replication_deinit(&logic->replication);
 no_replication:
@@ -41,6 +44,7 @@ void
 node_logic_deinit(struct node_logic *logic)
 {
 	forward_deinit(&logic->forward);
+	broadcast_deinit(&logic->broadcast);
 	watch_deinit(&logic->watch);
 	replication_deinit(&logic->replication);
 	free(logic->reports.bytes);
@@ -82,8 +86,8 @@ dispatch_action(struct node_logic *logic, const struct cluster_action *action)
 	logic->table_dirty |= action->kind == CLUSTER_NEWS || action->kind == CLUSTER_TOPOLOGY;
 	if (action->kind == CLUSTER_NEWS)
 		logic->over |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_LEFT;
-	if (!tracking_on_action(logic, action) && !disks_on_action(logic, action) &&
-	    !replication_on_action(logic, action))
+	if (!tracking_on_action(logic, action) && !broadcasting_on_action(logic, action) &&
+	    !disks_on_action(logic, action) && !replication_on_action(logic, action))
 		forwarding_on_action(logic, action);
 }
 

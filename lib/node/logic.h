@@ -1,7 +1,7 @@
 /*
  * logic.h - a node's logic above the libraries: the round of the control core.
  *
- * Purpose: joins membership (lib/cluster), replication (lib/replication), forwarding and client tracking (lib/forward).
+ * Purpose: joins membership (lib/cluster), replication (lib/replication), forwarding, tracking and pub/sub (lib/forward).
  *   It publishes their results to the workers: the table, the commit points and the lease. The daemon, the simulator
  *   and the loopback node all run this code. They differ only in how they carry out its actions.
  * How: packets, commands and mails are events that go in. A round is a sequence of steps (round.c), and each step
@@ -29,6 +29,7 @@
 
 #include "cluster/cluster.h"
 #include "replication/replication.h"
+#include "forward/broadcast.h"
 #include "forward/forward.h"
 #include "forward/watch.h"
 #include "node/departure.h"
@@ -53,7 +54,7 @@ struct node_logic_config {
 	struct cluster *cluster;         /* initialized; only node_logic_event() and rounds step it from now on */
 	struct cluster_actions *actions; /* receives the result of each step of the cluster */
 	struct store *store;
-	struct relays *relays;           /* of the workers; NULL: no client caches keys */
+	struct relays *relays;           /* of the workers; NULL: there is neither tracking nor pub/sub */
 	struct counters *counters;       /* the core's own */
 	enum level write_level;          /* of writes that name none; LEVEL_DEFAULT: by the replication factor */
 	bool cards_know_items;           /* network cards read large values by DMA (store_config.share) */
@@ -76,7 +77,7 @@ enum node_action_kind {
 	NODE_RUN_MAIL,      /* have worker 0 run `mails` now (host_run) */
 	NODE_SILENT,        /* this leader has reported that replica `member` acknowledges nothing */
 	NODE_FLUSH_PACKETS, /* the packets of this round must leave now, because the next step can take milliseconds */
-	NODE_PUBLISHED,     /* a table, commit point or lease was published: wake the workers in `wake` */
+	NODE_PUBLISHED,     /* a table, commit point, lease or message was published: wake the workers in `wake` */
 	NODE_SAVE_VOTES,    /* wake the thread that saves config.votes, which wakes the core when it is done */
 	NODE_WAKE_LOG,
 };
@@ -158,6 +159,7 @@ struct node_logic {
 	struct forward forward;
 	struct replication replication;
 	struct watch watch;
+	struct broadcast broadcast;
 	struct node_survey survey;       /* as of the last node_logic_survey() */
 	struct departure departure;      /* once the node is asked to stop */
 	uint64_t stopped_ns;             /* since when the table says that the operator stops this process; or 0 */

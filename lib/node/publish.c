@@ -22,6 +22,7 @@ publish_table(struct node_logic *logic, struct node_action *action)
 	if (!table)
 		return;
 	snapshot = &table->ring->snapshot;
+	broadcasting_on_table(logic, &snapshot->topology); /* workers publish as soon as they have a table */
 	atomic_store_explicit(&logic->published.table, table->ring, memory_order_release);
 	table->used = true;
 	logic->current = table;
@@ -101,6 +102,8 @@ publish_step(struct node_logic *logic, struct node_action *action)
 	publish_commits(logic, action);
 	publish_lease(logic, action);
 	publish_condition(logic);
+	action->wake |= logic->broadcast.wake;
+	logic->broadcast.wake = 0;
 	if (!action->new_table && action->wake == 0)
 		return;
 	action->kind = NODE_PUBLISHED;

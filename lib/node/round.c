@@ -85,6 +85,7 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 	case STEP_REPLICATE:
 		replication_step(logic, action);
 		tracking_step(logic);
+		broadcasting_step(logic);
 		break;
 	case STEP_DISKS:
 		disks_note_writes(logic);
@@ -119,6 +120,7 @@ node_logic_deadline(const struct node_logic *logic, struct now now)
 	    now_earlier(forward_deadline(&logic->forward), replication_deadline(&logic->replication, now));
 
 	deadline = now_earlier(deadline, watch_deadline(&logic->watch, now));
+	deadline = now_earlier(deadline, logic->broadcast.due_ns);
 	if (logic->config.persistence)
 		deadline = now_earlier(deadline, disks_deadline(logic));
 	if (tables_wait(logic))

@@ -7,6 +7,7 @@
  *   votes                                 has them saved, with a log
  *   logic                                 setup, and events
  *   forwarding  replication  tracking     the steps that drive lib/forward and lib/replication
+ *   broadcasting                          likewise, for pub/sub
  *   disks  cluster_sync                   with a log: reports; syncs of all members
  *   publish                               passes table, commit points and lease to the workers
  *   tables                                builds tables, and reuses them after a grace period
@@ -48,6 +49,12 @@ void replication_step(struct node_logic *logic, struct node_action *action) ON_C
 /* True: the action was a message about keys that clients cache, and nobody else needs it. */
 bool tracking_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
 void tracking_step(struct node_logic *logic) ON_CORE;
+
+/* broadcasting.c */
+/* True: the action was about published messages, and nobody else needs it. */
+bool broadcasting_on_action(struct node_logic *logic, const struct cluster_action *action) ON_CORE;
+void broadcasting_on_table(struct node_logic *logic, const struct ring_topology *topology) ON_CORE;
+void broadcasting_step(struct node_logic *logic) ON_CORE;
 
 /* disks.c. The last two are only for a node with a log. */
 /* False: no memory. */

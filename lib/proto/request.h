@@ -158,6 +158,13 @@ request_is_durable(const struct request *request)
 	return (request->flags & REQUEST_DURABLE) && op_may_be_durable(request->op);
 }
 
+/* Whether `delta` is the id of the member that is to run it. */
+static inline bool
+request_names_member(const struct request *request)
+{
+	return (request->op == OP_KEYS || request->op == OP_SUBSCRIBERS) && request->delta != 0;
+}
+
 /* Whether `slot` only selects one of a node's workers, which need not own that slot. */
 static inline bool
 request_names_worker(const struct request *request)

@@ -78,7 +78,7 @@ struct stream_reply {
 	uint64_t work;               /* that this call has done */
 	/* out: for a client that caches (proto/tracking.h) */
 	uint64_t cached;             /* bit i: it may keep what request i has read */
-	bool tracks;                 /* it has changed what it wants to be told */
+	bool tracks;                 /* it has changed what it wants to be told, or its subscriptions */
 };
 
 /* Whether a reply needs led_keys of the facts. A parser says so in the last request of its pass. */
@@ -127,6 +127,8 @@ struct stream_protocol {
 	bool (*compose)(struct stream_reply *reply);
 	/* Whether a request must run atomically with the one before it in its pass. NULL: none must. */
 	bool (*is_joined)(const struct request *request);
+	/* The connection has gone before this reply was composed, so `out` is NULL. NULL: that leaves nothing to do. */
+	void (*abandon)(const struct stream_reply *reply);
 	/* Gives back what the state holds. */
 	void (*release)(struct stream_state *state, struct blocks *blocks);
 	/*

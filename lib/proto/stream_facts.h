@@ -17,10 +17,13 @@
 #include "proto/persistence.h"
 #include "ring/table.h"
 
+struct pubsub;
 struct ring_text;
 struct script_cache;
 struct stream_state;
+struct subscriber;
 struct tracking;
+struct writer;
 
 /* A connection, as CLIENT LIST tells of it. */
 struct stream_client {
@@ -32,6 +35,7 @@ struct stream_client {
 	uint8_t service;                  /* enum service */
 	const struct stream_state *state; /* its protocol's */
 	const struct tracking *tracking;  /* what it wants to be told; NULL: nobody can be told anything */
+	const struct subscriber *subscriber; /* its subscriptions; NULL without pub/sub */
 	uint32_t input_len, output_len;   /* unread bytes; bytes not acknowledged */
 };
 
@@ -87,9 +91,12 @@ struct stream_facts {
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct script_cache *scripts; /* of the node */
 	bool scripts_off;       /* no Lua runs here */
+	struct pubsub *pubsub;  /* of this worker; NULL: there is none */
+	struct writer *collected; /* on a nested connection: takes its messages (resp/pubsub.h); NULL: nobody would */
 	/* settings that any thread may change */
 	_Atomic uint8_t non_atomic;  /* enum non_atomic */
 	_Atomic bool reads_replicas; /* reads that name no level have level one */
+	_Atomic uint32_t keyspace_events; /* enum keyspace_flag */
 	/* what moves */
 	uint32_t connections;        /* of the node */
 	uint64_t connections_total;  /* ever accepted */

@@ -648,6 +648,8 @@ ask_release(struct serve *serve, struct ask *ask)
 	struct blocks *blocks = ask->blocks;
 
 	CHECK(ask->out == 0);
+	if (ask->abandoned)
+		stream_abandon(serve, ask);
 	for (uint32_t i = 0; i < ask->count; i++)
 		drop_value(ask, i);
 	end_loan(ask);

@@ -46,6 +46,7 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 	uint64_t digest = upload->digest, written = shard_written(serve->shard);
 	uint8_t key_bytes[KEY_LEN_MAX]; /* a write that fails gives the item back, and the key with it */
 	struct view key = view_of(key_bytes, item_key_len(upload->item));
+	struct request set = { .op = OP_SET, .key = key, .digest = digest };
 	struct item *item, *present;
 	enum op_status status;
 
@@ -57,6 +58,9 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 	item = upload_end(&serve->uploads, upload);
 	CHECK(key.len <= sizeof key_bytes);
 	memcpy(key_bytes, item_key(item).data, key.len);
+	set.expiry_ms = item_expiry_ms(item);
+	if (serve->keyspace.flags != 0)
+		keyspace_before(serve, now, &set);
 	present = shard_find(serve->shard, now, key, digest);
 	status = write_allowed(serve, request, present);
 	if (status == OP_STATUS_OK) {
@@ -67,6 +71,8 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 		shard_give(serve->shard, item);
 		respond(response, status);
 	}
+	if (serve->keyspace.flags != 0)
+		keyspace_after(serve, now, &set, present, response->status);
 	write_replicate_miss(serve, now, key, digest, written, response);
 }
 

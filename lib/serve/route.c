@@ -22,7 +22,7 @@ route_mail_asker(const struct serve *serve, const struct mail *mail)
 struct route
 route_without_key(const struct serve *serve, enum route_asker asker, const struct request *request)
 {
-	bool all = op_has_trait(request->op, OP_TRAIT_ALL), names_member = request->op == OP_KEYS && request->delta != 0;
+	bool all = op_has_trait(request->op, OP_TRAIT_ALL), names_member = request_names_member(request);
 
 	if (asker == ASKER_ROUTED || !(all || names_member))
 		return (struct route){ .to = ROUTE_ANY };

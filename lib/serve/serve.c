@@ -6,7 +6,7 @@
 #include "proto/native/native.h"
 #include "seal/digest.h"
 #include "serve/command/command.h"
-#include "serve/state.h"
+#include "serve/notify/notify.h"
 #include "store/evicted.h"
 
 static void
@@ -36,6 +36,13 @@ seed_of(const struct serve_config *config, uint8_t use)
 	return digest_siphash13(config->cookie_secret, text, sizeof text);
 }
 
+/* The same for all workers. */
+static uint64_t
+seed_of_channels(const struct serve_config *config)
+{
+	return digest_siphash13(config->cookie_secret, (const uint8_t *)"channels", 8);
+}
+
 /* Main is the shard's owner until the worker starts. */
 static void
 stage(struct serve *serve)
@@ -62,7 +69,7 @@ serve_create(const struct serve_config *config, struct error *error)
 		goto no_streams;
 	if (!facts_init(&serve->facts, config))
 		goto no_facts;
-	if (!track_init(&serve->tracks, config) || !command_init(serve))
+	if (!notify_init(serve, config, seed_of_channels(config)) || !command_init(serve))
 		goto no_exit;
 	if (((config->commit_delay > 0 || config->persistence) &&
 	    !(serve->commit_wait = commit_wait_create(config->commit_delay))) ||
@@ -77,6 +84,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	serve->reads_others = serve->writer_count > 1 || config->worker > 0;
 	serve->facts.facts.one_writer = serve_has_one_writer(serve);
 	serve_reload(serve, config->read_level, config->resp_non_atomic);
+	serve_reload_keyspace(serve, config->keyspace_events);
 	if (serve->commit_wait)
 		stage(serve);
 	seal_tag_key(&serve->tag_key, config->shared_key);
@@ -86,8 +94,9 @@ serve_create(const struct serve_config *config, struct error *error)
 	return serve;
 
 no_exit:
+	role_worker_begin();
 	command_deinit(serve);
-	track_deinit(&serve->tracks);
+	notify_deinit(serve);
 	facts_deinit(&serve->facts);
 no_facts:
 	free(serve->streams.table);
@@ -110,7 +119,7 @@ serve_destroy(struct serve *serve)
 	budget_deinit(serve);
 	streams_deinit(serve);
 	command_deinit(serve);
-	track_deinit(&serve->tracks);
+	notify_deinit(serve);
 	facts_deinit(&serve->facts);
 	uploads_deinit(&serve->uploads);
 	once_destroy(serve->once);
@@ -147,6 +156,22 @@ serve_reload(struct serve *serve, enum level read_level, enum non_atomic non_ato
 	serve->facts.facts.non_atomic = (uint8_t)non_atomic;
 }
 
+void
+serve_reload_keyspace(struct serve *serve, uint32_t flags)
+{
+	serve->facts.facts.keyspace_events = flags;
+}
+
+uint32_t
+serve_take_wakes(struct serve *serve)
+{
+	const uint32_t wake = serve->pubsub.wake;
+
+	if (__builtin_expect(wake != 0, 0))
+		serve->pubsub.wake = 0;
+	return wake;
+}
+
 /* Between two snapshots a worker commits by itself, which is no news. */
 uint64_t
 serve_news(struct serve *serve)
@@ -176,10 +201,13 @@ serve_is_watching(const struct serve *serve)
 bool
 serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 {
+	bool is_due;
+
 	uploads_tick(&serve->uploads, now);
 	if (__builtin_expect(serve->lent_replies > 0, 0))
 		command_tick(serve);
-	if (shard_tick(serve->shard, now, steps) || (serve->budget.active && budget_is_due(serve)))
-		return true;
-	return commit_wait_is_due(serve) || serve->tracks.first_scheduled || serve->tracks.behind;
+	is_due = shard_tick(serve->shard, now, steps);
+	if (__builtin_expect(serve->notifies, 0))
+		is_due |= notify_tick(serve, now);
+	return is_due || (serve->budget.active && budget_is_due(serve)) || commit_wait_is_due(serve);
 }

@@ -104,10 +104,11 @@ struct serve_config {
 	uint32_t resp_database;                       /* the one number that SELECT accepts */
 	uint64_t resp_work_limit_ns;                  /* of one transaction; 0: the default (command/command.h) */
 	bool resp_scripts_off;                        /* no Lua runs here */
+	uint32_t keyspace_events;                     /* enum keyspace_flag */
 	bool times_scripts;                           /* their CPU time counts as work; not in simulators */
 	const struct stream_usage *usage;             /* of the process; NULL: not known */
 	struct script_cache *scripts;                 /* of the node, for RESP; NULL: none are kept */
-	struct relays *relays;                        /* of the node (relay.h); NULL: no client is told when keys change that it has cached */
+	struct relays *relays;                        /* of the node (relay.h); NULL: there is neither tracking nor pub/sub */
 	char resp_password[128];                      /* "": nobody must give one */
 	char memcached_password[128];                 /* USER:PASSWORD; "": likewise */
 	const struct stream_protocol *protocols[SERVICE_ASK]; /* what is spoken over streams, by service; NULL: nothing */
@@ -144,6 +145,8 @@ struct burst {
 	uint32_t turn_count;
 	struct connection resumed[4 * BURST_MAX]; /* those that are to have a turn again (tcp_resume); the caller empties it */
 	uint32_t resumed_count;
+	struct connection resets[BURST_MAX];      /* those that are to be reset (tcp_abort); likewise */
+	uint32_t reset_count;
 	struct datagram passes[BURST_PASSES_MAX]; /* stand for a pass where a frame names its datagram; without pkt */
 	uint32_t pass_count;
 	struct frame frames[BURST_MAX + BURST_PASSES_MAX];
@@ -194,6 +197,9 @@ void serve_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_
 struct mail *serve_mail(struct serve *serve, const struct datagram *datagram) ON_WORKER;
 /* Changes these settings of struct serve_config. Any thread. */
 void serve_reload(struct serve *serve, enum level read_level, enum non_atomic non_atomic);
+void serve_reload_keyspace(struct serve *serve, uint32_t flags);
+/* The threads that have new messages to read, a bit for each reader of pubsub/message_ring.h. The caller wakes them. */
+uint32_t serve_take_wakes(struct serve *serve) ON_WORKER;
 /* A number that changes when the control core, or the recorder of a log, has something to do for this worker. */
 uint64_t serve_news(struct serve *serve) ON_WORKER;
 /* Whether writes or answers wait to be committed (commit_wait.h), or for their turn (budget.h). */

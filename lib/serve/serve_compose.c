@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
-#include "serve/state.h"
+#include "serve/notify/notify.h"
 
 /* The tag covers all that stands before it, so it comes last. */
 static void
@@ -187,6 +187,8 @@ serve_compose(struct serve *serve, struct burst *burst)
 	/* A connection's flush may have been staged just now. The core must see it before this round counts as over. */
 	if (__builtin_expect(serve_shares_writes(serve), 0))
 		shard_submit(serve->shard);
+	if (__builtin_expect(serve->notifies, 0))
+		notify_end_burst(serve, burst);
 	for (uint32_t i = 0; i < burst->answered_count; i++)
 		send_answered(serve, burst, burst->answered[i]);
 	burst->answered_count = 0;

@@ -3,6 +3,7 @@
 #include "proto/native/native.h"
 #include "serve/condition.h"
 #include "serve/flush.h"
+#include "serve/notify/notify.h"
 #include "serve/repair.h"
 #include "serve/state.h"
 
@@ -168,13 +169,6 @@ serve_see_table(struct serve *serve, const struct now *now)
 		commit_wait_switch(serve, now);
 }
 
-/* Over RESP, and is to be told of changes: clients of this worker, of others, or of other nodes. */
-static inline bool
-somebody_caches(const struct serve *serve)
-{
-	return serve->caches || shard_is_watched(serve->shard) || (serve->config.ring && track_remote_watch_changed(&serve->tracks));
-}
-
 static ON_WORKER void
 parse_datagrams(struct serve *serve, struct burst *burst)
 {
@@ -209,8 +203,8 @@ serve_parse(struct serve *serve, struct burst *burst)
 		serve->strict = see_disk(serve);
 	if (__builtin_expect(serve->copied, 0))
 		flush_if_due(serve, &burst->now);
-	if (__builtin_expect(somebody_caches(serve), 0))
-		track_round(serve, burst);
+	if (__builtin_expect(notify_is_due(serve), 0))
+		notify_begin_burst(serve, burst);
 	burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
 	serve->room_kept = 0;
 	if (__builtin_expect(serve->budget.active, 0))

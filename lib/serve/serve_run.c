@@ -10,6 +10,7 @@
 #include "serve/level.h"
 #include "serve/list.h"
 #include "serve/log_wait.h"
+#include "serve/notify/notify.h"
 #include "serve/owner.h"
 #include "serve/read.h"
 #include "serve/room.h"
@@ -539,6 +540,9 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 		break;
 	case OP_PERSIST:
 		log_wait_begin(run->serve, request, response);
+		break;
+	case OP_SUBSCRIBERS:
+		notify_count_subscribers(run->serve, request, response);
 		break;
 	case OP_STATS:
 		stats_execute(run->serve, run->now, request, response);

@@ -9,6 +9,7 @@
 #include "seal/seal.h"
 #include "base/seen.h"
 #include "collection/type.h"
+#include "pubsub/pubsub.h"
 #include "serve/admit.h"
 #include "serve/ask.h"
 #include "serve/budget.h"
@@ -16,13 +17,16 @@
 #include "serve/commit_wait.h"
 #include "serve/mails.h"
 #include "serve/facts.h"
+#include "serve/notify/keyspace.h"
+#include "serve/notify/messages.h"
+#include "serve/notify/notices.h"
+#include "serve/notify/track.h"
 #include "serve/number.h"
 #include "serve/previous.h"
 #include "serve/once.h"
 #include "serve/serve.h"
 #include "serve/stream.h"
 #include "serve/timing.h"
-#include "serve/notify/track.h"
 #include "serve/upload.h"
 
 /* Text of one burst's STATS: several pages of everything, or one of 16 workers' counters. */
@@ -55,7 +59,7 @@ struct serve {
 	struct timing timing;
 	struct commit_wait *commit_wait;             /* NULL: answers do not wait */
 	struct commit_wait *commit_wait_spare;       /* ... under this table: it is here until there are copies */
-	bool caches;                   /* some connection has to do with clients that cache (track.h) */
+	bool notifies;                 /* tracking, pub/sub or keyspace notifications are in use (notify/notify.h) */
 	bool copied;                   /* other nodes hold copies of what this one stores, by the table in this burst */
 	const struct serve_ring *ring; /* in this burst; NULL: single node, or no topology yet */
 	uint32_t epoch;                /* what frames of this burst carry */
@@ -76,6 +80,10 @@ struct serve {
 	uint32_t lent_replies; /* items in attempt->lent */
 	struct attempt *attempt; /* command/attempt.h */
 	struct replies *replies;
+	struct keyspace keyspace;
+	struct pubsub pubsub;
+	struct notices notices;
+	struct messages messages;
 	struct tracks tracks;          /* large: what every burst looks at stands before it */
 	uint8_t scratch[SCRATCH_SIZE];
 	struct previous_cache previous;

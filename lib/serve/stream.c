@@ -6,7 +6,7 @@
 #include "serve/ask.h"
 #include "serve/condition.h"
 #include "serve/isolation.h"
-#include "serve/state.h"
+#include "serve/notify/notify.h"
 
 /* A turn at work. */
 struct visit {
@@ -41,6 +41,16 @@ stream_leave(struct serve *serve, uint8_t service, struct stream_state *state, s
 		body_release(serve, serve->streams.blocks, body);
 }
 
+void
+stream_abandon(struct serve *serve, struct ask *ask)
+{
+	const struct stream_protocol *protocol = protocol_of(serve, ask->service);
+
+	if (protocol->abandon)
+		protocol->abandon(&(struct stream_reply){ .requests = ask->requests, .responses = ask->responses,
+		    .count = ask->count, .state = &ask->state, .facts = &serve->facts.facts });
+}
+
 /* The connection is gone. What its ask may still refer to stays until that is home. */
 static ON_WORKER void
 end(struct serve *serve, struct stream *stream)
@@ -49,8 +59,8 @@ end(struct serve *serve, struct stream *stream)
 
 	if (stream->service == 0)
 		return;
-	if (serve->caches)
-		track_close(serve, (uint32_t)(stream - serve->streams.table));
+	if (serve->notifies)
+		notify_close(serve, (uint32_t)(stream - serve->streams.table));
 	facts_close(serve, (uint32_t)(stream - serve->streams.table));
 	if (ask) {
 		ask->abandoned = true;
@@ -313,7 +323,7 @@ take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 		begin(&v);
 	if (v.stream->service == 0 || v.stream->generation != turn->id.generation)
 		return; /* it ended before it had a turn */
-	if (__builtin_expect(serve->caches, 0) && !turn->closed && !track_begin_turn(serve, turn, v.stream))
+	if (__builtin_expect(serve->notifies, 0) && !turn->closed && !notify_begin_turn(serve, turn, v.stream))
 		return;
 	if (turn->closed)
 		end(serve, v.stream);
@@ -478,12 +488,12 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 		turn->abort = true;
 	if (__builtin_expect(reply.work != 0 || reply.unfinished, 0))
 		account_reply(serve, burst, frame, &reply);
-	if (__builtin_expect(serve->caches || reply.tracks, 0))
+	if (__builtin_expect(serve->notifies || reply.tracks, 0))
 		track_reply(serve, &reply, turn->id.index, asked ? stream->ask->since : serve->tracks.round);
 	if (serve->numbers.floor != serve->numbers.next)
 		numbers_settle(&serve->numbers, burst->requests + frame->first, frame->count);
 	if (asked ? !reply.unfinished : !stream->ask && stream->body)
 		settle(serve, turn, stream);
-	if (__builtin_expect(serve->caches, 0))
-		track_deliver(serve, turn, stream);
+	if (__builtin_expect(serve->notifies || reply.tracks, 0))
+		notify_end_pass(serve, turn, stream);
 }

@@ -64,6 +64,8 @@ void stream_compose(struct serve *serve, struct burst *burst, struct frame *fram
  */
 struct ask *stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame) ON_WORKER;
 
+/* The ask of a connection that has ended is home, and its reply will not be composed. */
+void stream_abandon(struct serve *serve, struct ask *ask) ON_WORKER;
 /* What a connection that ended has left: its protocol's state, and a body or NULL. */
 void stream_leave(struct serve *serve, uint8_t service, struct stream_state *state, struct stream_body *body) ON_WORKER;
 

@@ -130,13 +130,24 @@ write_publish_as(struct serve *serve, const struct now *now, struct item *item, 
 	return response->status == OP_STATUS_OK ? item : NULL;
 }
 
-void
-write_forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest)
+static ON_WORKER const struct item *
+forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest)
 {
 	struct item *item = shard_find(serve->shard, now, key, digest);
 
 	if (item)
 		shard_remove(serve->shard, item, digest);
+	return item;
+}
+
+void
+write_forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest)
+{
+	const struct item *before = forget(serve, now, key, digest);
+
+	if (serve->keyspace.flags != 0)
+		keyspace_after(serve, now, &(struct request){ .op = OP_DELETE, .key = key, .digest = digest }, before,
+		    OP_STATUS_OK);
 }
 
 void
@@ -161,7 +172,7 @@ write_value(struct serve *serve, const struct now *now, const struct request *re
 		write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	}
 	if (response->status != OP_STATUS_OK)
-		write_forget(serve, now, request->key, request->digest);
+		forget(serve, now, request->key, request->digest);
 }
 
 static ON_WORKER struct item *
@@ -386,9 +397,8 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 }
 
-void
-write_execute(struct serve *serve, const struct now *now, const struct request *request,
-    struct response *response)
+static ON_WORKER void
+dispatch(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	switch (request->op) {
 	case OP_SET:
@@ -445,6 +455,25 @@ write_execute(struct serve *serve, const struct now *now, const struct request *
 	default:
 		CHECK(!"a write that nobody wrote the code for");
 	}
+}
+
+static ON_WORKER void __attribute__((noinline))
+dispatch_with_events(struct serve *serve, const struct now *now, const struct request *request,
+    struct response *response)
+{
+	const struct item *before = keyspace_before(serve, now, request);
+
+	dispatch(serve, now, request, response);
+	keyspace_after(serve, now, request, before, response->status);
+}
+
+void
+write_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	if (__builtin_expect(serve->keyspace.flags != 0, 0) && request->op != OP_COMMAND)
+		dispatch_with_events(serve, now, request, response);
+	else
+		dispatch(serve, now, request, response);
 }
 
 void __attribute__((noinline))

@@ -94,7 +94,7 @@ tick(struct sock *sock, struct sock_conn *conn)
 	} else if (exceeds(conn->blocked_s, limits->zero_window_s) ||
 	    (conn->partial && exceeds(conn->partial_s, limits->partial_s))) {
 		sock_end(sock, conn, TCP_LIMIT);
-	} else if (conn->state == SOCK_OPEN && exceeds(conn->idle_s, limits->idle_timeout_s)) {
+	} else if (conn->state == SOCK_OPEN && !conn->listens && exceeds(conn->idle_s, limits->idle_timeout_s)) {
 		sock_end(sock, conn, TCP_IDLE);
 	} else if (conn->blocked_s > 1 && !outq_copy_out(sock->blocks, &conn->out)) {
 		sock_end(sock, conn, TCP_NO_MEMORY); /* a peer that reads nothing may not keep items from being freed */

@@ -60,8 +60,9 @@ uint32_t sock_reply(struct sock *sock, struct reply *replies, uint32_t count);
 uint32_t sock_turns(struct sock *sock, uint64_t now_ns, struct turn *turns, uint32_t max);
 /* As tcp_apply(), and sends what the application has written. */
 void sock_apply(struct sock *sock, const struct turn *turns, uint32_t count);
-/* As tcp_resume(). Does nothing for a connection on the NIC. */
+/* As tcp_resume() and tcp_abort(). They do nothing for a connection on the NIC. */
 void sock_resume(struct sock *sock, struct connection id);
+void sock_abort(struct sock *sock, struct connection id);
 /* As tcp_stop(). */
 uint32_t sock_stop(struct sock *sock, uint64_t now_ns, enum tcp_stopping how);
 

@@ -46,6 +46,7 @@ struct sock_conn {
 	bool forced;        /* it gets a turn even without new input */
 	bool paused;        /* until sock_resume() */
 	bool backlogged;    /* too much output waits, so nothing more is executed */
+	bool listens;       /* as in its last turn */
 	bool partial;       /* it waits for the rest of a request */
 
 	struct view input;  /* unread bytes: in `buffer`, or during a turn in the round's scratch */

@@ -102,6 +102,7 @@ apply_turn(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
 		sock_clear_input(sock, conn);
 	} else {
 		conn->paused = turn->pause;
+		conn->listens = turn->listens;
 		conn->forced |= turn->again;
 		sock_consume(sock, conn, turn);
 	}
@@ -128,13 +129,32 @@ sock_apply(struct sock *sock, const struct turn *turns, uint32_t count)
 	}
 }
 
-void
-sock_resume(struct sock *sock, struct connection id)
+/* Returns NULL if the connection has ended, or is not one of the sockets. */
+static struct sock_conn *
+find_conn(struct sock *sock, struct connection id)
 {
 	uint32_t index = id.index - sock->first_index; /* a connection on the NIC wraps to a large number */
 	struct sock_conn *conn = index < sock->conn_end ? &sock->conns[index] : NULL;
 
-	if (!conn || conn->generation != id.generation || conn->state != SOCK_OPEN)
+	return conn && conn->generation == id.generation && conn->state != SOCK_FREE && conn->state != SOCK_GONE ? conn :
+	    NULL;
+}
+
+void
+sock_abort(struct sock *sock, struct connection id)
+{
+	struct sock_conn *conn = find_conn(sock, id);
+
+	if (conn)
+		sock_end(sock, conn, TCP_ABORTED);
+}
+
+void
+sock_resume(struct sock *sock, struct connection id)
+{
+	struct sock_conn *conn = find_conn(sock, id);
+
+	if (!conn || conn->state != SOCK_OPEN)
 		return;
 	conn->paused = false;
 	conn->forced = true;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/spin.h"
 #include "store/flush.h"
 #include "store/staged.h"
 
@@ -14,7 +15,7 @@ struct slot_deadline {
 struct deadlines {
 	uint64_t next_ms;     /* atomic: no deadline that is still to come is earlier; 0: there is none */
 	uint64_t expirations; /* atomic */
-	bool locked;          /* atomic: guards all that follows, and writes to the two words above */
+	struct spin lock;     /* guards all that follows, and writes to the two words above */
 	bool used;            /* some slot has had a deadline */
 	uint64_t node_ms;     /* the node's deadline; 0: none */
 	struct slot_deadline slots[SLOT_COUNT];
@@ -31,15 +32,14 @@ lock_deadlines(struct store *store)
 {
 	struct deadlines *all = store_deadlines(store);
 
-	while (__atomic_test_and_set(&all->locked, __ATOMIC_ACQUIRE))
-		;
+	spin_lock(&all->lock);
 	return all;
 }
 
 static void
 unlock_deadlines(struct deadlines *all)
 {
-	__atomic_clear(&all->locked, __ATOMIC_RELEASE);
+	spin_unlock(&all->lock);
 }
 
 static struct fence *

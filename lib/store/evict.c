@@ -1,5 +1,6 @@
 /* evict.c - which items go: expired ones, flushed and fenced ones, then by S3-FIFO. */
 #include "base/check.h"
+#include "store/departures.h"
 #include "store/evicted.h"
 #include "store/heat.h"
 #include "store/staged.h"
@@ -23,9 +24,10 @@ enum {
 	STALE_MAX = 32768,
 };
 
-static void
-take_back(struct shard *shard, struct item *item, uint32_t position)
+void
+evict_gone(struct shard *shard, const struct now *now, struct item *item, uint32_t position)
 {
+	departures_note(shard, now, item, DEPARTURE_EXPIRED);
 	shard_unlink(shard, position, item, keymap_digest_of(shard->map, item));
 	figure_add(&shard->expired_reclaimed, 1);
 }
@@ -40,8 +42,8 @@ evict_expired(struct shard *shard, const struct now *now, uint32_t limit)
 
 		if (!item || item_expiry_ms(item) == 0)
 			continue;
-		if (shard_gone(shard, item, now->wall_ms)) {
-			take_back(shard, item, position);
+		if (shard_gone(shard, item, now->wall_ms) && !departures_keep(shard, now, item)) {
+			evict_gone(shard, now, item, position);
 			taken++;
 		} else {
 			expiry_put(&shard->expiry, position, item_expiry_ms(item), now->wall_ms);
@@ -136,7 +138,7 @@ evict(struct shard *shard, const struct now *now)
 		}
 		looks++;
 		if (shard_gone(shard, item, now->wall_ms)) {
-			take_back(shard, item, entry.position);
+			evict_gone(shard, now, item, entry.position);
 			return 1 + looks / LOOKS_MAX;
 		}
 		digest = keymap_digest_of(shard->map, item);
@@ -150,6 +152,7 @@ evict(struct shard *shard, const struct now *now)
 	}
 	if (!last)
 		return 0;
+	departures_note(shard, now, last, DEPARTURE_EVICTED);
 	shard_unlink(shard, last_position, last, last_digest);
 	figure_add(&shard->evictions, 1);
 	evicted_put(shard, last);
@@ -218,8 +221,8 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 		item = position < shard->entries ? staged_at(shard, position) : NULL;
 		if (!item)
 			continue;
-		if (shard_gone(shard, item, now->wall_ms))
-			take_back(shard, item, position);
+		if (shard_gone(shard, item, now->wall_ms) && !departures_keep(shard, now, item))
+			evict_gone(shard, now, item, position);
 		else if (item_expiry_ms(item) != 0)
 			expiry_put(&shard->expiry, position, item_expiry_ms(item), now->wall_ms);
 	}

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "store/departures.h"
 #include "store/evicted.h"
 #include "store/flush.h"
 #include "store/heat.h"
@@ -860,7 +861,8 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	retire_free(shard, frees_of_tick(shard, steps));
 	keymap_tick(shard->map, FREES_PER_STEP * steps);
 	follow_demand(shard, now);
-	evict_expired(shard, now, steps);
+	if (!shard->departures || !shard->departures->is_paused)
+		evict_expired(shard, now, steps);
 	if (now->wall_ms > shard->wanted_until_ms)
 		shard->wanted_bytes = 0;
 	moves = defragment(shard, steps);

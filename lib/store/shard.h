@@ -50,6 +50,7 @@ struct retire_list {
 	struct retire_stamp stamps[RETIRE_STAMPS]; /* a ring, oldest first */
 };
 
+struct departures;
 struct staged;
 struct write_set;
 
@@ -108,6 +109,7 @@ struct shard {
 	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
 	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
+	struct departures *departures; /* NULL: nobody wants to know them (departures.h) */
 	uint64_t last_step;    /* the last staged write that belongs to a step */
 	uint32_t queue_rounds; /* how many sweeps of a whole queue have ended */
 	bool is_loading;       /* load.c makes the room */
@@ -166,6 +168,8 @@ uint32_t evict(struct shard *shard, const struct now *now);
 void evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version);
 /* Whether the tick would evict. */
 bool shard_is_overfull(const struct shard *shard);
+/* Takes back an item that has expired or is hidden. */
+void evict_gone(struct shard *shard, const struct now *now, struct item *item, uint32_t position);
 /* Looks at up to `limit` positions whose time has come; returns how many items it took back. */
 uint32_t evict_expired(struct shard *shard, const struct now *now, uint32_t limit);
 /* Takes flushed and forgotten expired items back, `limit` positions a call, when there may be any. */

@@ -139,8 +139,7 @@ shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uin
 			return taken;
 		if (!shard_gone(shard, item, now->wall_ms))
 			continue;
-		shard_unlink(shard, *position - 1, item, keymap_digest_of(shard->map, item));
-		figure_add(&shard->expired_reclaimed, 1);
+		evict_gone(shard, now, item, *position - 1);
 		taken++;
 	}
 }

@@ -94,6 +94,7 @@ enum {
 	CONN_REORDERED = 1 << 29,  /* segments have arrived out of order (RFC 8985 6.2 step 3) */
 	CONN_COLD = 1 << 30,       /* something on the cold lines of struct tcp_conn is to be looked at */
 };
+#define CONN_LISTENS (1u << 31) /* as in its last turn; an enum has no room for this bit */
 
 /* A segment in flight. */
 enum { RECORD_SACKED = 1, RECORD_LOST = 2, RECORD_RETRANSMITTED = 4, /* since it was lost */ RECORD_FIN = 8 };

@@ -400,7 +400,8 @@ apply_turn(struct tcp *tcp, struct tcp_conn *conn, const struct turn *turn)
 		apply_close(tcp, conn);
 	} else if (!turn->close) {
 		tcp_in_consume(tcp, conn, turn->consumed);
-		conn->flags = turn->pause ? conn->flags | CONN_PAUSED : conn->flags & ~CONN_PAUSED;
+		conn->flags = (conn->flags & ~(CONN_PAUSED | CONN_LISTENS)) | (turn->pause ? CONN_PAUSED : 0) |
+		    (turn->listens ? CONN_LISTENS : 0);
 		if (!keep_input(tcp, conn, turn)) {
 			tcp_close_reset(tcp, conn, TCP_NO_MEMORY);
 			return;

@@ -65,7 +65,7 @@ deadline_of(const struct tcp *tcp, const struct tcp_conn *conn)
 		earlier(&deadline, conn->rtx_due);
 	if (has_keepalive(tcp, conn))
 		earlier(&deadline, keepalive_due(tcp, conn));
-	if (config->idle_timeout_s && !conn_is(conn, CONN_CLOSE))
+	if (config->idle_timeout_s && !conn_is(conn, CONN_CLOSE | CONN_LISTENS))
 		earlier(&deadline, conn_last_data_ms(conn) + config->idle_timeout_s * 1000);
 	if (conn->state == TCP_FIN_WAIT_2)
 		earlier(&deadline, conn->state_ms + FIN_WAIT_2_MS);
@@ -172,7 +172,8 @@ expire(struct tcp *tcp, struct tcp_conn *conn)
 		tcp_close_reset(tcp, conn, TCP_LIMIT);
 	} else if (conn_is(conn, CONN_PARTIAL) && is_over(tcp, conn->state_ms, config->partial_s)) {
 		tcp_close_reset(tcp, conn, TCP_LIMIT);
-	} else if (!conn_is(conn, CONN_CLOSE) && is_over(tcp, conn_last_data_ms(conn), config->idle_timeout_s)) {
+	} else if (!conn_is(conn, CONN_CLOSE | CONN_LISTENS) &&
+	    is_over(tcp, conn_last_data_ms(conn), config->idle_timeout_s)) {
 		tcp_close_reset(tcp, conn, TCP_IDLE);
 	} else if (has_keepalive(tcp, conn) && seq_le(keepalive_due(tcp, conn), tcp->now_ms)) {
 		keepalive(tcp, conn);

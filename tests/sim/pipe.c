@@ -132,7 +132,13 @@ pipes_after(struct pipes *pipes, struct burst *burst)
 		pipe->paused = false;
 		pipe->again = true;
 	}
-	burst->resumed_count = burst->turn_count = 0;
+	for (uint32_t i = 0; i < burst->reset_count; i++) {
+		struct pipe *pipe = &pipes->at[burst->resets[i].index];
+
+		if (pipe->open && pipe->id.generation == burst->resets[i].generation)
+			pipe->aborted = pipe->dead = true;
+	}
+	burst->resumed_count = burst->reset_count = burst->turn_count = 0;
 	pipes->in_round = false;
 }
 

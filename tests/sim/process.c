@@ -18,6 +18,7 @@ enum {
 #define IDLE_ROUND_NS (5 * NS_PER_MS)
 
 static struct process *running;
+static uint32_t keyspace_events;
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names (scripts/sim.mk)
 void __real_store_fence(struct store *store, const struct slot_set *slots);
@@ -74,6 +75,7 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	struct serve_config serve = { .native_port = NATIVE_PORT, .boot = (uint16_t)cluster->config.boot,
 		.start_wall_ms = sim_now(sim, node).wall_ms, .cookie_secret = "cookie's secret", .version = "simulated",
 		.mutation = cluster->config.mutation, .read_repair = cluster->config.copies,
+		.keyspace_events = keyspace_events,
 		.connections_max = config->connections ? PIPES_MAX : 0,
 		.protocols = { [SERVICE_RESP] = &resp_stream_protocol,
 			[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol } };
@@ -101,6 +103,12 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	grace_enter(&process->workers.grace);
 	storage_load(config->storage, &process->workers, sim_now(sim, node));
 	grace_enter(NULL);
+}
+
+void
+process_set_keyspace_events(uint32_t flags)
+{
+	keyspace_events = flags;
 }
 
 void

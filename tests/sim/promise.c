@@ -8,6 +8,7 @@
 #include "tests/sim/bank.h"
 #include "tests/sim/history.h"
 #include "tests/sim/process.h"
+#include "tests/sim/pubsub.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/stalls.h"
 
@@ -237,5 +238,34 @@ promise_run_transactions(struct sim *sim, uint64_t seed, uint32_t mutation, bool
 		bank_close(sim);
 	if (!sim->failure[0])
 		stack_verify(sim);
+	return !sim->failure[0];
+}
+
+bool
+promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open_clients(sim);
+	stack_quiet(sim);
+	pubsub_clients_open(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	if (seed % 8 == 3) {
+		set_links(sim, 0, UINT64_MAX, 3);
+		pubsub_clients_flood(sim, 0);
+		set_links(sim, 0, 0, 0);
+		await_complete(sim);
+	}
+	if (seed % 2 == 0)
+		sim->network.delay_max_ns = 10 * NS_PER_MS;
+	run_faults(sim, pubsub_clients_step);
+	sim->network.delay_max_ns = NS_PER_MS;
+	await_complete(sim);
+	if (!sim->failure[0])
+		pubsub_clients_close(sim);
+	if (!sim->failure[0])
+		stack_verify(sim);
+	process_set_keyspace_events(0);
 	return !sim->failure[0];
 }

@@ -77,6 +77,8 @@ bool swarm_replicas(struct sim *sim, uint64_t seed, uint32_t mutation, bool verb
 bool promise_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* The same faults, with the clients of bank.h. */
 bool promise_run_transactions(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* ... and with those of pubsub.h. */
+bool promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* power.c: whole nodes with disks lose power, are killed and are stopped. */
 bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

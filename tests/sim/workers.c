@@ -150,6 +150,11 @@ send_burst(struct workers *workers, uint32_t worker)
 		else
 			workers_send(workers, mail, to);
 	}
+	for (uint32_t left = serve_take_wakes(w->s.serve); left != 0; left &= left - 1) {
+		uint32_t reader = (uint32_t)__builtin_ctz(left);
+
+		*(reader == MESSAGE_READER_CORE ? &workers->core_woken : &workers->at[reader]->woken) = true;
+	}
 }
 
 static void

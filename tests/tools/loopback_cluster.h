@@ -50,6 +50,7 @@ struct worker {
 	struct shim in, out;
 	struct late *late; /* LATE_MAX, when it has been slow */
 	uint32_t late_first, late_count;
+	bool unfinished;   /* serve_tick() wants another round */
 };
 
 struct node {
@@ -74,8 +75,8 @@ struct node {
 	uint32_t core_count;
 };
 
-struct message {
-	struct message *next;
+struct link_message {
+	struct link_message *next;
 	uint32_t to;
 	uint64_t from;
 	uint32_t len;
@@ -87,7 +88,7 @@ struct cluster_of_nodes {
 	uint32_t node_count;
 	uint8_t replication; /* of the topologies to come; 0 stands for 1 */
 	uint64_t epoch;
-	struct message *first, **last;
+	struct link_message *first, **last;
 	struct cluster_actions actions;
 	/* one burst at a time */
 	struct burst burst;
@@ -135,14 +136,14 @@ __wrap_cluster_post(struct cluster *cluster, struct now now, uint64_t id, struct
     uint64_t tag)
 {
 	struct node *to = node_of_id(id);
-	struct message *message;
+	struct link_message *message;
 
 	(void)now, (void)tag;
 	if (to->state == RING_DEAD || to->state == RING_LEFT)
 		return CLUSTER_POST_UNREACHABLE;
 	message = malloc(sizeof *message + head.len + body.len);
 	CHECK(message);
-	*message = (struct message){ .to = to->number - 1, .from = cluster->self->id, .len = head.len + body.len };
+	*message = (struct link_message){ .to = to->number - 1, .from = cluster->self->id, .len = head.len + body.len };
 	memcpy(message->bytes, head.data, head.len);
 	if (body.len)
 		memcpy(message->bytes + head.len, body.data, body.len);
@@ -174,10 +175,10 @@ cluster_says(struct node *node, struct cluster_action action)
 static inline bool
 link_deliver(void)
 {
-	struct message *message = all.first, *kept = NULL, **kept_last = &kept;
+	struct link_message *message = all.first, *kept = NULL, **kept_last = &kept;
 	bool some = false;
 
-	for (struct message *next; message; message = next) {
+	for (struct link_message *next; message; message = next) {
 		struct node *to = &all.nodes[message->to];
 
 		next = message->next;

@@ -5,7 +5,7 @@
  *   root or a lab; every worker takes its turn in one thread. A shim
  *   between socket and serve loses, doubles and reorders datagrams both ways.
  * Usage: loopback_node [--port N] [--workers N] [--one-writer] [--no-lua] [--memory-mb N] [--key-file FILE]
- *   [--loss PERCENT] [--duplicate PERCENT] [--reorder PERCENT] [--seed N] [--nodes N]
+ *   [--loss PERCENT] [--duplicate PERCENT] [--reorder PERCENT] [--seed N] [--nodes N] [--events LETTERS]
  *   [--memcached PORT] [--resp PORT] [--memcached-password TEXT] [--portions BYTES]
  *   Prints "ready PORT..." (of each node) when it answers; ends with its parent or on SIGTERM.
  *   Binds 127.0.0.1, or 127.0.0.N with --host N; port 0 (the default) takes free ones, one after another.
@@ -31,6 +31,7 @@
 #include <unistd.h>
 
 #include "proto/native/native.h"
+#include "pubsub/keyspace.h"
 #include "seal/seal.h"
 #include "store/reclaim.h"
 #include "tests/support/serving.h"
@@ -39,6 +40,7 @@
 
 struct settings {
 	bool one_writer, no_lua;
+	uint32_t keyspace_events;
 	uint32_t nodes, workers, memory_mb, port, memcached, resp, host;
 	double loss, duplicate, reorder;
 	uint64_t seed;
@@ -208,7 +210,7 @@ run_worker(struct worker *worker)
 	if (burst->datagram_count == 0)
 		shim_release(worker, &worker->out, pass_out, true);
 	send_mail(worker->node);
-	serve_tick(worker->serve, &burst->now, 64);
+	worker->unfinished = serve_tick(worker->serve, &burst->now, 64);
 	reclaim_quiescent();
 }
 
@@ -225,7 +227,8 @@ run_all(void)
 			run_worker(&node->workers[i]);
 			some |= all.burst.datagram_count > 0 || node->workers[i].mail_count > 0 || all.burst.reply_count > 0 ||
 			    all.burst.turn_count > 0 || sock_deadline(node->workers[i].sock) == 0 ||
-			    serve_waits(node->workers[i].serve);
+			    serve_waits(node->workers[i].serve) || serve_take_wakes(node->workers[i].serve) != 0 ||
+			    node->workers[i].unfinished;
 		}
 		if (all.node_count > 1 && node->running && !node->paused)
 			some |= core_run(node);
@@ -301,7 +304,8 @@ start_node(struct node *node, struct error *error)
 		.version = SLIPRING_VERSION, .process_id = (uint64_t)getpid(), .connections_max = CONNECTIONS_MAX,
 		.protocols = { [SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol,
 			[SERVICE_RESP] = &resp_stream_protocol },
-		.resp_scripts_off = settings.no_lua, .commit_delay = serving_commit_delay() };
+		.keyspace_events = settings.keyspace_events, .resp_scripts_off = settings.no_lua,
+		.commit_delay = serving_commit_delay() };
 
 	snprintf(config.memcached_password, sizeof config.memcached_password, "%s", settings.memcached_password);
 	config.scripts = node->scripts = script_cache_create();
@@ -480,7 +484,7 @@ static void
 parse_arguments(int argc, char **argv)
 {
 	static const struct option options[] = { { "port", 1, NULL, 'p' }, { "host", 1, NULL, 'h' }, { "workers", 1, NULL, 'w' },
-		{ "one-writer", 0, NULL, '1' }, { "no-lua", 0, NULL, 'L' },
+		{ "one-writer", 0, NULL, '1' }, { "no-lua", 0, NULL, 'L' }, { "events", 1, NULL, 'E' },
 		{ "memory-mb", 1, NULL, 'm' }, { "loss", 1, NULL, 'l' }, { "duplicate", 1, NULL, 'd' },
 		{ "reorder", 1, NULL, 'r' }, { "seed", 1, NULL, 's' }, { "key-file", 1, NULL, 'k' },
 		{ "nodes", 1, NULL, 'n' }, { "memcached", 1, NULL, 'M' }, { "resp", 1, NULL, 'R' },
@@ -493,6 +497,7 @@ parse_arguments(int argc, char **argv)
 		case 'h': settings.host = (uint32_t)atoi(optarg); break;
 		case '1': settings.one_writer = true; break;
 		case 'L': settings.no_lua = true; break;
+		case 'E': CHECK(keyspace_flags_parse(view_text(optarg), &settings.keyspace_events)); break;
 		case 'w': settings.workers = (uint32_t)atoi(optarg); break;
 		case 'm': settings.memory_mb = (uint32_t)atoi(optarg); break;
 		case 'l': settings.loss = atof(optarg) / 100; break;
@@ -553,7 +558,7 @@ start_all(struct error *error)
 static void
 free_all(void)
 {
-	for (struct message *next; all.first; all.first = next) {
+	for (struct link_message *next; all.first; all.first = next) {
 		next = all.first->next;
 		free(all.first);
 	}

@@ -71,7 +71,9 @@ sockets_resume(struct worker *worker, struct burst *burst)
 {
 	for (uint32_t i = 0; i < burst->resumed_count; i++)
 		sock_resume(worker->sock, burst->resumed[i]);
-	burst->resumed_count = 0;
+	for (uint32_t i = 0; i < burst->reset_count; i++)
+		sock_abort(worker->sock, burst->resets[i]);
+	burst->resumed_count = burst->reset_count = 0;
 }
 
 #endif

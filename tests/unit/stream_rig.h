@@ -103,7 +103,12 @@ rig_streams_before(uint32_t worker)
 				rig_resumed++;
 			}
 		}
-	burst->resumed_count = 0;
+	for (uint32_t i = 0; i < burst->reset_count; i++)
+		for (struct rig_stream *s = rig_streams; s < rig_streams + RIG_STREAMS; s++)
+			if (s->open && s->worker == worker && s->id.index == burst->resets[i].index &&
+			    s->id.generation == burst->resets[i].generation)
+				s->aborted = s->dead = true;
+	burst->resumed_count = burst->reset_count = 0;
 	burst->turns = rig_turns[worker];
 	burst->turn_count = 0;
 	for (uint32_t k = 0; k < RIG_STREAMS && burst->turn_count < RIG_TURNS; k++)
@@ -153,7 +158,8 @@ rig_streams_after(uint32_t worker)
 				break;
 			}
 	burst->turn_count = 0;
-	return burst->resumed_count > 0 || (serve->asks.local.first && serve->mails.out + RIG_WORKERS < MAILS_MAX &&
+	return burst->resumed_count + burst->reset_count > 0 ||
+	    (serve->asks.local.first && serve->mails.out + RIG_WORKERS < MAILS_MAX &&
 	    !(serve->commit_wait && serve->asks.near >= ASKS_NEAR_MAX));
 }
 

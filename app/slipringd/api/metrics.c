@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "control/exposition.h"
+#include "proto/relay.h"
 #include "proto/operation.h"
 #include "slipringd/api/body.h"
 #include "slipringd/api/replication.h"
@@ -188,6 +189,17 @@ put_clients(struct metrics *m)
 		if (op == OP_GET || op == OP_SET || durations_count(&sum) > 0)
 			exposition_durations(&m->e, &sum, (const char *const []){ "command", op_name(op), NULL });
 	}
+}
+
+static void
+put_subscriptions(struct metrics *m, const struct broker *broker)
+{
+	static const char *const kinds[CHANNEL_KINDS] = { "channel", "pattern", "sharded" };
+
+	put_gauge(m, "slipring_pubsub_subscribers", broker->subscribers, "Connections that have a subscription");
+	exposition_family(&m->e, "slipring_pubsub_channels", "gauge", "Different names that have subscribers here");
+	for (uint32_t kind = 0; kind < CHANNEL_KINDS; kind++)
+		exposition_integer(&m->e, broker->names[kind], (const char *const []){ "kind", kinds[kind], NULL });
 }
 
 static void
@@ -422,6 +434,8 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_drops(&m);
 	put_busy(&m);
 	put_clients(&m);
+	if (node_config(config->node)->serve.relays)
+		put_subscriptions(&m, node_config(config->node)->serve.relays->broker);
 	put_store(&m);
 	put_ports(&m);
 	put_persistence(&m, node_config(config->node)->serve.persistence);

@@ -1,7 +1,10 @@
 #include "slipringd/config/compared.h"
 
+#include <stdio.h>
+
 #include "base/check.h"
 #include "base/now.h"
+#include "pubsub/keyspace.h"
 
 /* The order is part of the wire format, so append only. A witness uses only the first two. */
 static const enum config_key compared[] = {
@@ -16,6 +19,7 @@ static const enum config_key compared[] = {
 	CONFIG_persistence_recovery_wait,
 	CONFIG_resp_cluster,
 	CONFIG_resp_non_atomic,
+	CONFIG_resp_notify_keyspace_events, /* the only text */
 };
 enum { WITNESS_COUNT = 2, COUNT = sizeof compared / sizeof compared[0] };
 _Static_assert((int)COUNT <= (int)PEER_SETTINGS_MAX, "a heartbeat has room for them");
@@ -35,8 +39,19 @@ encode(const struct key *key, const struct config *config)
 		return (uint32_t)(*(const uint64_t *)field / NS_PER_MS);
 	if (key->kind == KIND_BOOL)
 		return *(const bool *)field;
+	if (key->kind == KIND_TEXT)
+		return config_keyspace_events(config);
 	CHECK(key->kind == KIND_CHOICE);
 	return *(const uint32_t *)field;
+}
+
+static void
+print_keyspace_events(uint32_t flags, char *text, size_t size)
+{
+	char letters[KEYSPACE_TEXT_SIZE];
+
+	keyspace_flags_print(flags, letters);
+	snprintf(text, size, "\"%s\"", letters);
 }
 
 static void
@@ -47,6 +62,8 @@ print(const struct key *key, uint32_t value, char *text, size_t size)
 	alone.offset = 0;
 	if (key->kind == KIND_DURATION)
 		value_duration_print(value * NS_PER_MS, text, size);
+	else if (key->kind == KIND_TEXT)
+		print_keyspace_events(value, text, size);
 	else if (key->kind == KIND_BOOL)
 		schema_print_value(&alone, &(bool){ value != 0 }, text, size);
 	else

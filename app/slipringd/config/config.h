@@ -93,6 +93,8 @@ config_has_state(const struct config *config)
 }
 /* Whether no address of sockets.bind can be reached from other machines. */
 bool config_is_loopback(const struct config *config);
+/* resp.notify_keyspace_events as enum keyspace_flag. */
+uint32_t config_keyspace_events(const struct config *config);
 
 /* Rules between keys; called by config_load. The port counts, sockets and lists fit together. */
 void config_verify(const struct schema *schema, struct config *config, struct problems *problems);

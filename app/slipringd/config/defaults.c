@@ -6,6 +6,7 @@
 
 #include "machine/user_dirs.h"
 #include "slipringd/core/peer_text.h"
+#include "pubsub/keyspace.h"
 #include "sock/address.h"
 
 enum {
@@ -24,6 +25,14 @@ config_has_card(const struct config *config)
 {
 	return !config->cluster_witness &&
 	    (config->interfaces.count > 0 || config->ipv4.len > 0 || !is_default(config, CONFIG_profile));
+}
+
+uint32_t
+config_keyspace_events(const struct config *config)
+{
+	uint32_t flags;
+
+	return keyspace_flags_parse(view_text(config->resp_notify_keyspace_events), &flags) ? flags : 0;
 }
 
 bool

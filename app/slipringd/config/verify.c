@@ -8,6 +8,7 @@
 #include "net/neighbour.h"
 #include "net/net.h"
 #include "slipringd/core/peer_text.h"
+#include "pubsub/keyspace.h"
 #include "serve/admit.h"
 #include "sock/listeners.h"
 
@@ -230,6 +231,20 @@ verify_sockets(const struct verify *verify)
 		complain(verify, CONFIG_ipv6,
 		    "this setting is for a network card, but interfaces is empty; list the kernel's addresses in "
 		    "sockets.bind");
+}
+
+static void
+verify_keyspace_events(const struct verify *verify)
+{
+	const uint32_t channels = KEYSPACE_BY_KEY | KEYSPACE_BY_EVENT;
+	uint32_t flags;
+
+	if (!keyspace_flags_parse(view_text(verify->config->resp_notify_keyspace_events), &flags))
+		complain(verify, CONFIG_resp_notify_keyspace_events,
+		    "the letters are K, E, A, g, $, l, s, h, z, x, e, t, d and n; misses (m) are not published");
+	else if (flags != 0 && (!(flags & channels) || !(flags & ~channels)))
+		complain(verify, CONFIG_resp_notify_keyspace_events,
+		    "this would publish nothing; give K or E for the channels, and a class of events, as in Ex or KEA");
 }
 
 /* Whoever can reach the control plane can change the node: no way in without a token, none in clear text. */
@@ -462,6 +477,7 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_interfaces(&verify);
 	verify_access(&verify);
 	verify_sockets(&verify);
+	verify_keyspace_events(&verify);
 	verify_test_networks(&verify);
 	verify_control(&verify);
 	verify_cpus(&verify);

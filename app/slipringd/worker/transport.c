@@ -78,6 +78,8 @@ card_segments_in(struct worker *w, uint64_t now_ns)
 	tcp_timers(w->tcp, now_ns);
 	for (uint32_t i = 0; i < b->resumed_count; i++)
 		tcp_resume(w->tcp, b->resumed[i]);
+	for (uint32_t i = 0; i < b->reset_count; i++)
+		tcp_abort(w->tcp, b->resets[i]);
 }
 
 static ON_WORKER uint32_t
@@ -153,6 +155,8 @@ sockets_turns(struct worker *w, uint64_t now_ns)
 
 	for (uint32_t i = 0; i < b->resumed_count; i++)
 		sock_resume(w->sock, b->resumed[i]);
+	for (uint32_t i = 0; i < b->reset_count; i++)
+		sock_abort(w->sock, b->resets[i]);
 	return sock_turns(w->sock, now_ns, w->turns, w->tcp ? WORKER_TURNS_MAX / 2 : WORKER_TURNS_MAX);
 }
 
@@ -233,7 +237,7 @@ transport_turns(struct worker *w)
 		count = w->socket_turns = sockets_turns(w, now_ns);
 	if (w->tcp)
 		count += tcp_turns(w->tcp, now_ns, w->turns + count, WORKER_TURNS_MAX - count);
-	b->resumed_count = 0;
+	b->resumed_count = b->reset_count = 0;
 	b->turn_count = count;
 	return count;
 }

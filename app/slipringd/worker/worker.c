@@ -6,6 +6,7 @@
 #include <sys/prctl.h>
 
 #include "base/check.h"
+#include "pubsub/message_ring.h"
 #include "serve/timing.h"
 #include "slipringd/worker/stray.h"
 #include "slipringd/worker/transport.h"
@@ -76,6 +77,17 @@ wake_core(struct worker *w)
 		mailbox_kick(w->mailboxes[MAIL_HOME_CORE]);
 	if (w->mailboxes[MAIL_HOME_LOG])
 		mailbox_kick(w->mailboxes[MAIL_HOME_LOG]);
+}
+
+/* Other threads have messages to read, and may sleep. */
+static ON_WORKER void
+wake_readers(struct worker *w)
+{
+	for (uint32_t left = serve_take_wakes(w->serve); left != 0; left &= left - 1) {
+		uint32_t reader = (uint32_t)__builtin_ctz(left);
+
+		mailbox_kick(w->mailboxes[reader == MESSAGE_READER_CORE ? MAIL_HOME_CORE : reader]);
+	}
 }
 
 /* Sends the frames of threads that have no sender. Returns how many all threads have sent since the last round. */
@@ -156,6 +168,7 @@ worker_poll(struct worker *w)
 	streams += transport_send(w);
 	mailbox_post(w);
 	wake_core(w);
+	wake_readers(w);
 	note_answered(w);
 	w->unfinished = serve_tick(w->serve, &b->now, frames ? TICK_STEPS_BUSY : TICK_STEPS_IDLE);
 	reclaim_quiescent();
@@ -198,6 +211,7 @@ worker_run(void *worker, struct now now, struct mail *const *mails, uint32_t n)
 		take_back(&b->spares, used);
 	}
 	mailbox_post(w);
+	wake_readers(w);
 	note_answered(w);
 }
 

@@ -160,7 +160,7 @@ next_record(struct batch_reader *batch, uint32_t fixed, uint32_t key_at, uint32_
 static bool
 makes_sense(const struct request *request)
 {
-	if (request->op == OP_FLUSH)
+	if (request->op == OP_FLUSH || request->op == OP_SUBSCRIBERS)
 		return request->key.len == 0;
 	if (request->op == OP_KEYS) /* of this node: a prefix */
 		return request->key.len <= RESP_KEY_LEN_MAX;

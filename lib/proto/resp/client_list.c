@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "proto/resp/resp.h"
+#include "proto/resp/pubsub.h"
 #include "proto/tracking.h"
 
 /* --- one connection ----------------------------------------------------------------- */
@@ -65,6 +65,8 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
     char line[STREAM_LINE_SIZE])
 {
 	static const struct resp_memory nothing;
+	static const struct subscriber nobody;
+	const struct subscriber *subscriber = client->subscriber ? client->subscriber : &nobody;
 	const struct resp_state *state = (const struct resp_state *)client->state->bytes;
 	const struct resp_memory *memory = state->memory ? state->memory : &nothing;
 	const struct tracking *tracking = state->shown & RESP_SHOWN_TRACKS ? client->tracking : NULL;
@@ -72,14 +74,15 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	uint32_t queued = queued_bytes(memory);
 
 	snprintf(line, STREAM_LINE_SIZE,
-	    "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%u sub=%d psub=0 ssub=0 multi=%lld "
+	    "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u ssub=%u multi=%lld "
 	    "qbuf=%u qbuf-free=0 argv-mem=0 multi-mem=%u obl=%u oll=0 omem=%u tot-mem=%u "
 	    "user=default redir=%lld resp=%d lib-name=%s lib-ver=%s\n",
 	    (unsigned long long)client->id, address_of(client->peer.ip, client->peer.port, peer),
 	    address_of(client->ip, client->peer.local_port, own), memory->name,
 	    (unsigned long long)((now->mono_ns - client->opened_ns) / NS_PER_SEC),
 	    (unsigned long long)(now->mono_ns > client->heard_ns ? (now->mono_ns - client->heard_ns) / NS_PER_SEC : 0),
-	    client_flags(state, tracking, flags), facts->database, (state->shown & RESP_SHOWN_LISTENS) != 0,
+	    client_flags(state, tracking, flags), facts->database, subscriber->counts[CHANNEL_PLAIN],
+	    subscriber->counts[CHANNEL_PATTERN], subscriber->counts[CHANNEL_SHARDED],
 	    state->mode & RESP_MODE_MULTI ? (long long)memory->queue_count : -1LL, client->input_len, queued,
 	    client->output_len, client->output_len, client->input_len + queued + client->output_len,
 	    tracking ? (long long)tracking->redirect : -1LL, state->shown & RESP_SHOWN_3 ? 3 : 2, memory->lib_name,
@@ -139,7 +142,7 @@ resp_parse_client_list(struct resp_parse *p)
 	}
 }
 
-/* Names have no blanks, so " sub=1 " can only be that field. */
+/* Names have no blanks, so " flags=P" can only be that field. */
 static bool
 is_listed(struct view line, const struct resp_args *args)
 {
@@ -148,7 +151,7 @@ is_listed(struct view line, const struct resp_args *args)
 	if (args->count == 2)
 		return true;
 	if (resp_is(args->at[2], "type"))
-		return resp_is(args->at[3], memmem(line.data, line.len, " sub=1 ", 7) ? "pubsub" : "normal");
+		return resp_is(args->at[3], memmem(line.data, line.len, " flags=P", 8) ? "pubsub" : "normal");
 	for (uint32_t i = 3; i < args->held; i++)
 		if (view_equal(args->at[i], id))
 			return true;

@@ -1,6 +1,6 @@
 /*
- * client_tracking.c - client-side caching: CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR, the only channel
- * that can be subscribed to, and the invalidation messages (proto/tracking.h).
+ * client_tracking.c - client-side caching: CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR, and the invalidation
+ * messages (proto/tracking.h).
  */
 #include "proto/resp/resp.h"
 #include "proto/tracking.h"
@@ -328,92 +328,6 @@ resp_note_cached(struct resp_compose *c, const struct resp_run *run)
 			c->reply->cached |= (uint64_t)(run->requests[i].key.len > 0) << (first + i);
 }
 
-/* --- SUBSCRIBE ------------------------------------------------------------------------ */
-
-void
-resp_parse_subscribe(struct resp_parse *p)
-{
-	struct resp_walk walk = resp_walk_from(&p->args, 1);
-	struct view channel;
-
-	p->stop = p->pass->settle = true;
-	while (resp_walk_next(&walk, &channel)) {
-		if (!view_equal(channel, view_text(CHANNEL)) || !p->pass->facts->tracking) {
-			resp_refuse(p, RESP_REPLY_NO_CHANNEL);
-			return;
-		}
-	}
-	p->state->mode |= RESP_MODE_SUBSCRIBED;
-	resp_refuse(p, RESP_REPLY_COMPOSED);
-}
-
-void
-resp_parse_unsubscribe(struct resp_parse *p)
-{
-	struct resp_walk walk = resp_walk_from(&p->args, 1);
-	struct view channel;
-
-	p->stop = p->pass->settle = true;
-	if (p->args.count == 1)
-		p->state->mode &= (uint8_t)~RESP_MODE_SUBSCRIBED;
-	while (resp_walk_next(&walk, &channel))
-		if (view_equal(channel, view_text(CHANNEL)))
-			p->state->mode &= (uint8_t)~RESP_MODE_SUBSCRIBED;
-	resp_refuse(p, RESP_REPLY_COMPOSED);
-}
-
-/* Begins a push message with `count` elements. RESP2 has no push type and uses an array. */
-static void
-put_push(struct resp_out *out, bool resp3, uint32_t count, const char *kind)
-{
-	resp_format(out, "%c%u\r\n", resp3 ? '>' : '*', count);
-	resp_bulk_text(out, kind);
-}
-
-static void
-put_subscription(struct resp_compose *c, const char *kind, const struct view *channel)
-{
-	put_push(&c->out, c->resp3, 3, kind);
-	if (channel)
-		resp_bulk(&c->out, *channel);
-	else
-		resp_null(c);
-	resp_integer(&c->out, (c->state->shown & RESP_SHOWN_LISTENS) != 0);
-}
-
-void
-resp_compose_subscribe(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_args args;
-	struct resp_walk walk;
-	struct view channel;
-
-	resp_args_of(c, run, &args);
-	c->state->shown |= RESP_SHOWN_LISTENS;
-	for (walk = resp_walk_from(&args, 1); resp_walk_next(&walk, &channel);)
-		put_subscription(c, "subscribe", &channel);
-}
-
-void
-resp_compose_unsubscribe(struct resp_compose *c, const struct resp_run *run)
-{
-	struct view channel = view_text(CHANNEL);
-	bool listens = c->state->shown & RESP_SHOWN_LISTENS;
-	struct resp_args args;
-	struct resp_walk walk;
-
-	resp_args_of(c, run, &args);
-	if (args.count == 1) {
-		c->state->shown &= (uint8_t)~RESP_SHOWN_LISTENS;
-		put_subscription(c, "unsubscribe", listens ? &channel : NULL);
-	}
-	for (walk = resp_walk_from(&args, 1); resp_walk_next(&walk, &channel);) {
-		if (view_equal(channel, view_text(CHANNEL)))
-			c->state->shown &= (uint8_t)~RESP_SHOWN_LISTENS;
-		put_subscription(c, "unsubscribe", &channel);
-	}
-}
-
 /* --- notices -------------------------------------------------------------------------- */
 
 static void
@@ -443,10 +357,10 @@ resp_notify(const struct stream_state *stream_state, const struct stream_notice 
 		return false;
 	resp_out_begin(&out, blocks, queue);
 	if (notice->kind == NOTICE_BROKEN) {
-		put_push(&out, resp3, 2, "tracking-redir-broken");
+		resp_push(&out, resp3, 2, "tracking-redir-broken");
 		resp_integer(&out, (int64_t)notice->redirect);
 	} else {
-		put_push(&out, resp3, resp3 ? 2 : 3, resp3 ? "invalidate" : "message");
+		resp_push(&out, resp3, resp3 ? 2 : 3, resp3 ? "invalidate" : "message");
 		if (!resp3)
 			resp_bulk_text(&out, CHANNEL);
 		if (notice->kind == NOTICE_FLUSH)

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "proto/resp/eval.h"
 #include "proto/resp/plain.h"
+#include "proto/resp/pubsub.h"
 #include "ring/slot.h"
 
 void
@@ -148,6 +149,8 @@ resp_compose_pass(struct stream_reply *reply)
 		}
 		run = run_from(reply, i);
 		if (__builtin_expect(resp_work_factors[run.requests->verb] != 0, 0) && !resp_work_admits(&c, &run))
+			break;
+		if (__builtin_expect(resp_may_publish(&run), 0) && !resp_publish(&c, &run))
 			break;
 		c.run = &run;
 		compose_run(&c, &run);

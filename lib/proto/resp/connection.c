@@ -1,7 +1,7 @@
 /* connection.c - commands about the connection itself: HELLO, AUTH, CLIENT, PING, SELECT, RESET, QUIT. */
 #include <stdio.h>
 
-#include "proto/resp/resp.h"
+#include "proto/resp/pubsub.h"
 
 /* Answered by its composer alone. */
 void
@@ -119,6 +119,7 @@ resp_compose_reset(struct resp_compose *c, const struct resp_run *run)
 {
 	(void)run;
 	resp_stop_tracking(c);
+	resp_stop_listening(c);
 	c->state->shown = 0;
 	c->resp3 = false;
 	c->out.muted = false;

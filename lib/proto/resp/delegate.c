@@ -4,6 +4,7 @@
 #include "proto/peer/feature.h"
 #include "proto/resp/eval.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/pubsub.h"
 #include "ring/slot.h"
 
 bool
@@ -13,6 +14,8 @@ resp_may_delegate(const struct resp_command *command, const struct stream_facts 
 
 	if (verb == RESP_SELECT)
 		return !facts->clustered; /* another node may have another resp.database */
+	if (command->flags & (RESP_FLAG_PUBLISH | RESP_FLAG_SHARDED))
+		return command->flags & RESP_FLAG_PUBLISH;
 	if (command->first > 0 || resp_numkeys_at(command) > 0)
 		return verb != RESP_WATCH;
 	return verb == RESP_PING || verb == RESP_ECHO || verb == RESP_TIME || verb == RESP_UNWATCH;
@@ -103,6 +106,7 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	request->offset = commands.len;
 	request->length = survey->keys;
 	request->client_flags = p->state->shown & RESP_SHOWN_3 ? 3 : 2;
+	request->delta = p->pass->facts->pubsub != NULL;
 	p->stop = true;
 	return request;
 }
@@ -158,6 +162,6 @@ resp_compose_delegated(struct resp_compose *c, const struct resp_run *run)
 	} else if (!resp_failed(c, response)) {
 		if (run->command->verb == RESP_EXEC)
 			resp_array(&c->out, memory->text_count);
-		resp_put_value(&c->out, response);
+		resp_put_delegated(c, response);
 	}
 }

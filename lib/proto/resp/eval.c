@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/script_cache.h"
+#include "proto/resp/pubsub.h"
 #include "proto/resp/single.h"
 #include "proto/resp/writing.h"
 
@@ -326,7 +327,7 @@ resp_compose_script(struct resp_compose *c, const struct resp_run *run)
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
 		resp_reply(c, RESP_REPLY_STALE);
 	else if (!resp_failed(c, response))
-		resp_put_value(&c->out, response);
+		resp_put_delegated(c, response);
 }
 
 /* --- SCRIPT ----------------------------------------------------------------------------------- */

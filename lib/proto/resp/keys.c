@@ -6,6 +6,8 @@ resp_key_places(const struct resp_command *command, const struct view *args, uin
 	const uint32_t first = (uint32_t)command->first, numkeys = resp_numkeys_at(command);
 	int64_t keys;
 
+	if (command->flags & RESP_FLAG_SHARDED) /* every node has all messages, so nothing is routed by them */
+		return (struct resp_key_places){ 0 };
 	if (numkeys == 0)
 		return (struct resp_key_places){ .first = first, .step = (uint32_t)command->step,
 			.end = first == 0 ? 0 : command->last < 0 ? count : (uint32_t)command->last + 1 };

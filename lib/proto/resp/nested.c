@@ -10,7 +10,7 @@ resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, st
 {
 	nested->blocks = blocks;
 	nested->facts = (struct stream_facts){ .worker_count = 1, .one_writer = true, .non_atomic = NON_ATOMIC_ALL,
-		.database = node->database, .scripts_off = node->scripts_off };
+		.database = node->database, .scripts_off = node->scripts_off, .pubsub = node->pubsub };
 }
 
 void
@@ -57,7 +57,7 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 	if (!resp_may_delegate(command, p->pass->facts) || (command->flags & RESP_FLAG_SCRIPT) ||
 	    command->verb == RESP_UNWATCH)
 		return RESP_REPLY_CALL_FORBIDDEN;
-	if (rules->read_only && (command->flags & RESP_FLAG_WRITE))
+	if (rules->read_only && (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_PUBLISH)))
 		return RESP_REPLY_SCRIPT_READONLY;
 	if (rules->all_keys)
 		return RESP_REPLY_COMPOSED;

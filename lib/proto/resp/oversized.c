@@ -58,6 +58,10 @@ resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole)
 	if (objection != RESP_REPLY_COMPOSED && objection != RESP_REPLY_MOVED) /* the client is not redirected */
 		return false;
 	verb = p->command->verb;
+	if ((p->command->flags & RESP_FLAG_PUBLISH) && hole->arg == 2) {
+		resp_refuse(p, RESP_REPLY_MESSAGE_TOO_LARGE);
+		return true;
+	}
 	options.get = verb == RESP_GETSET;
 	if ((verb == RESP_SET || verb == RESP_GETSET) && hole->arg == 2) {
 		if (hole->skip_args > 0)

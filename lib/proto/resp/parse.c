@@ -9,6 +9,7 @@
 #include "proto/resp/keys.h"
 #include "proto/resp/nested.h"
 #include "proto/resp/plain.h"
+#include "proto/resp/pubsub.h"
 #include "proto/resp/single.h"
 #include "ring/slot.h"
 
@@ -368,8 +369,9 @@ is_silent(const struct resp_parse *p)
 {
 	enum resp_verb verb = p->command->verb;
 
-	return (p->state->mode & RESP_MODE_SUBSCRIBED) && !(p->state->shown & RESP_SHOWN_3) && !p->replayed && verb != RESP_PING && verb != RESP_QUIT &&
-	    verb != RESP_RESET && verb != RESP_SUBSCRIBE && verb != RESP_UNSUBSCRIBE;
+	if (!(p->state->mode & RESP_MODE_SUBSCRIBED) || (p->state->shown & RESP_SHOWN_3) || p->replayed)
+		return false;
+	return verb != RESP_PING && verb != RESP_QUIT && verb != RESP_RESET && p->command->parse != resp_parse_subscribe;
 }
 
 enum resp_reply_code
@@ -855,5 +857,5 @@ parse(struct stream_pass *pass)
 
 const struct stream_protocol resp_stream_protocol = {
 	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = release, .notify = resp_notify,
-	.is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined,
+	.is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined, .abandon = resp_abandon,
 };

@@ -111,6 +111,13 @@ resp_array(struct resp_out *out, uint64_t count)
 }
 
 void
+resp_push(struct resp_out *out, bool resp3, uint32_t count, const char *kind)
+{
+	head(out, resp3 ? '>' : '*', count, false);
+	resp_bulk_text(out, kind);
+}
+
+void
 resp_map(struct resp_compose *c, uint64_t pairs)
 {
 	head(&c->out, c->resp3 ? '%' : '*', c->resp3 ? pairs : 2 * pairs, false);

@@ -81,6 +81,8 @@ enum resp_flag {
 	RESP_FLAG_NUMKEYS_1 = 256, /* argument 1 is the number of keys that follow it */
 	RESP_FLAG_NUMKEYS_2 = 512, /* argument 2 is */
 	RESP_FLAG_HANDLED = 1024,  /* has a handler (single.h) */
+	RESP_FLAG_PUBLISH = 2048,  /* publishes a message (pubsub.h) */
+	RESP_FLAG_SHARDED = 4096,  /* what stands in the places of keys are channels */
 };
 
 /* The parser's part of the state. */
@@ -102,7 +104,7 @@ enum resp_shown {
 	RESP_SHOWN_SKIP = 4,     /* CLIENT REPLY SKIP: the next command's reply */
 	RESP_SHOWN_VOID = 8,     /* a guard failed: what EXEC would have run is not answered */
 	RESP_SHOWN_TRACKS = 16,  /* CLIENT TRACKING ON */
-	RESP_SHOWN_LISTENS = 32, /* subscribed to what other connections have cached */
+	RESP_SHOWN_LISTENS = 32, /* subscribed to anything */
 };
 
 struct resp_memory;
@@ -454,6 +456,7 @@ struct resp_compose {
 	struct resp_state *state;
 	const struct resp_run *run; /* that is being composed */
 	bool resp3;
+	int64_t receivers;          /* of its message (pubsub.h); -1: it was not published */
 	struct resp_out out;
 };
 
@@ -479,6 +482,8 @@ void resp_upper(struct resp_out *out, const char *name);   /* a command's name o
 void resp_bulk(struct resp_out *out, struct view bytes);
 void resp_bulk_text(struct resp_out *out, const char *text);
 void resp_array(struct resp_out *out, uint64_t count);
+/* Begins a push message of `count` elements with its kind. RESP2 has no push type and uses an array. */
+void resp_push(struct resp_out *out, bool resp3, uint32_t count, const char *kind);
 void resp_map(struct resp_compose *c, uint64_t pairs);
 void resp_set(struct resp_compose *c, uint64_t count);
 void resp_null(struct resp_compose *c);

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/spin.h"
 
 /* An entry has the SHA-1 and 32 bits for length and `known`, and then the text. Positions count words, from 1. */
 enum { RING_WORDS = SCRIPT_CACHE_BYTES / 8, HEAD_WORDS = 3, HEAD_LEN = 8 * HEAD_WORDS };
@@ -13,7 +14,7 @@ enum { RING_WORDS = SCRIPT_CACHE_BYTES / 8, HEAD_WORDS = 3, HEAD_LEN = 8 * HEAD_
 struct script_cache {
 	_Atomic uint64_t last;    /* the last position that a writer has claimed */
 	_Atomic uint64_t cleared; /* `last` at the latest SCRIPT FLUSH */
-	bool locked;              /* atomic */
+	struct spin lock;
 	_Atomic uint64_t index[SCRIPT_CACHE_SETS][SCRIPT_CACHE_WAYS];
 	_Atomic uint64_t ring[RING_WORDS];
 };
@@ -137,11 +138,10 @@ script_cache_put(struct script_cache *cache, const struct cached_script *script,
 	if (!cache || (script_cache_find(cache, &kept) && !is_aging(cache, &kept)))
 		return;
 	set = set_of(cache, script->sha1);
-	while (__atomic_test_and_set(&cache->locked, __ATOMIC_ACQUIRE))
-		__builtin_ia32_pause();
+	spin_lock(&cache->lock);
 	way = find_way(cache, &kept);
 	append(cache, &set[way < SCRIPT_CACHE_WAYS ? way : find_oldest_way(set)], script, text);
-	__atomic_clear(&cache->locked, __ATOMIC_RELEASE);
+	spin_unlock(&cache->lock);
 }
 
 void
@@ -149,10 +149,9 @@ script_cache_clear(struct script_cache *cache)
 {
 	if (!cache)
 		return;
-	while (__atomic_test_and_set(&cache->locked, __ATOMIC_ACQUIRE))
-		__builtin_ia32_pause();
+	spin_lock(&cache->lock);
 	cache->cleared = cache->last;
-	__atomic_clear(&cache->locked, __ATOMIC_RELEASE);
+	spin_unlock(&cache->lock);
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */

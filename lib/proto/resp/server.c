@@ -1,7 +1,8 @@
 /* server.c - commands about the node: INFO, CONFIG, TIME, and the diagnostics that tools ask for. */
 #include <stdio.h>
 
-#include "proto/resp/resp.h"
+#include "proto/resp/pubsub.h"
+#include "pubsub/keyspace.h"
 
 /* --- INFO --------------------------------------------------------------------------- */
 
@@ -168,6 +169,12 @@ operations(const struct stream_facts *facts)
 	return counters_operations(facts->counters, facts->worker_count);
 }
 
+static uint32_t
+subscribed_names(const struct stream_facts *facts, enum channel_kind kind)
+{
+	return facts->pubsub ? facts->pubsub->broker->names[kind] : 0;
+}
+
 static void
 stats(struct info *info)
 {
@@ -183,8 +190,9 @@ stats(struct info *info)
 	line(info, "evicted_keys", facts->store.evictions);
 	line(info, "keyspace_hits", sum(facts, COUNTER_GET_HITS));
 	line(info, "keyspace_misses", sum(facts, COUNTER_GET_MISSES));
-	line(info, "pubsub_channels", 0);
-	line(info, "pubsub_patterns", 0);
+	line(info, "pubsub_channels", subscribed_names(facts, CHANNEL_PLAIN));
+	line(info, "pubsub_patterns", subscribed_names(facts, CHANNEL_PATTERN));
+	line(info, "pubsubshard_channels", subscribed_names(facts, CHANNEL_SHARDED));
 	line(info, "latest_fork_usec", 0);
 }
 
@@ -288,7 +296,8 @@ struct setting {
 	const char *name;
 	const char *text;                                                    /* or */
 	uint64_t (*number)(const struct stream_facts *facts);                /* or */
-	const char *(*word)(const struct stream_facts *facts);
+	const char *(*word)(const struct stream_facts *facts);               /* or */
+	void (*print)(const struct stream_facts *facts, char *text);
 };
 
 static uint64_t maxmemory(const struct stream_facts *facts) { return facts->memory_bytes; }
@@ -303,6 +312,12 @@ appendonly(const struct stream_facts *facts)
 	return persistence_logs_changes(facts->persistence) ? "yes" : "no";
 }
 
+static void
+print_keyspace_events(const struct stream_facts *facts, char *text)
+{
+	keyspace_flags_print(facts->keyspace_events, text);
+}
+
 /* What clients and tools ask for, by name; nothing that has no counterpart here. */
 static const struct setting settings[] = {
 	{ "appendonly", .word = appendonly },
@@ -314,7 +329,7 @@ static const struct setting settings[] = {
 	{ "maxclients", .number = maxclients },
 	{ "maxmemory", .number = maxmemory },
 	{ "maxmemory-policy", .text = "allkeys-lfu" },
-	{ "notify-keyspace-events", .text = "" },
+	{ "notify-keyspace-events", .print = print_keyspace_events },
 	{ "port", .number = port },
 	{ "proto-max-bulk-len", .text = "1048576" },
 	{ "save", .text = "" },
@@ -368,13 +383,32 @@ resp_compose_config_get(struct resp_compose *c, const struct resp_run *run)
 			snprintf(number, sizeof number, "%llu", (unsigned long long)settings[i].number(c->reply->facts));
 		else if (settings[i].word)
 			text = settings[i].word(c->reply->facts);
+		else if (settings[i].print)
+			settings[i].print(c->reply->facts, number);
 		resp_bulk_text(&c->out, text);
 	}
+}
+
+/* Programs ask for their keyspace events when they start. That succeeds if the node publishes these already. */
+static enum resp_reply_code
+judge_keyspace_events(const struct stream_facts *facts, struct view letters)
+{
+	const uint32_t published = facts->keyspace_events;
+	uint32_t wanted;
+
+	if (!keyspace_flags_parse(letters, &wanted) || (wanted & ~published) || (wanted == 0 && published != 0))
+		return RESP_REPLY_KEYSPACE_REFUSED;
+	return RESP_REPLY_OK;
 }
 
 void
 resp_parse_config_refused(struct resp_parse *p)
 {
+	if (p->command->verb == RESP_CONFIG_SET && p->args.count == 4 &&
+	    resp_is(p->args.at[2], "notify-keyspace-events")) {
+		resp_refuse(p, judge_keyspace_events(p->pass->facts, p->args.at[3]));
+		return;
+	}
 	resp_refuse(p, p->command->verb == RESP_CONFIG_RESETSTAT ? RESP_REPLY_RESET_REFUSED : RESP_REPLY_CONFIG_REFUSED);
 }
 

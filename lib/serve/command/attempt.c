@@ -1,12 +1,14 @@
 #include "serve/command/attempt.h"
 
 #include "base/prng.h"
+#include "proto/resp/pubsub.h"
 #include "serve/command/run_script.h"
 #include "serve/floats.h"
 #include "serve/handler/run.h"
 #include "serve/level.h"
 #include "serve/list.h"
 #include "serve/write.h"
+#include "store/departures.h"
 
 enum {
 	REPLACED_BYTES_MAX = 256 << 10, /* with more, replies are composed before the pass ends */
@@ -53,8 +55,10 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 	}
 	read_other(&attempt->tally, now, request, item, response);
 	/* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
-	if (!item && attempt->acts_on_misses && serve->commit_wait)
-		write_replicate_miss(serve, now, request->key, request->digest, shard_written(serve->shard), response);
+	if (item || !attempt->acts_on_misses || !serve->commit_wait)
+		return;
+	shard_take_expired(serve->shard, now, request->key, request->digest); /* the removal would hide its expiry */
+	write_replicate_miss(serve, now, request->key, request->digest, shard_written(serve->shard), response);
 }
 
 /* A rewrite may read the whole item even if it changes nothing. */
@@ -262,6 +266,17 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 	return status;
 }
 
+static enum op_status
+add_messages(struct attempt *attempt)
+{
+	resp_prepend_messages(&attempt->out, attempt->reply,
+	    view_of(attempt->messages, (uint32_t)(attempt->collected.at - attempt->messages)));
+	if (!attempt->out.failed)
+		return OP_STATUS_OK;
+	attempt->limit = STEP_LIMIT_REPLY;
+	return OP_STATUS_OVER_LIMIT;
+}
+
 enum op_status
 attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated)
 {
@@ -270,6 +285,8 @@ attempt_run(struct attempt *attempt, const struct now *now, const struct request
 
 	attempt->delegated = delegated;
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
+	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
+	nested->facts.collected = attempt->calls.facts.collected = delegated->delta == 1 ? &attempt->collected : NULL;
 	attempt->scripts = 0;
 	attempt->tally = (struct read_tally){ 0 };
 	memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
@@ -279,7 +296,7 @@ attempt_run(struct attempt *attempt, const struct now *now, const struct request
 		status = attempt_execute(attempt, nested, &attempt->out);
 	resp_nested_close(nested);
 	CHECK(attempt->blocks.used == 0);
-	return status;
+	return status == OP_STATUS_OK ? add_messages(attempt) : status;
 }
 
 void

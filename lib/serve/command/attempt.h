@@ -32,6 +32,8 @@ struct attempt {
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply` */
+	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
+	struct writer collected;
 	struct read_tally tally;
 	struct counters *counters; /* what the writes have counted */
 	struct blocks blocks;

@@ -25,13 +25,14 @@ command_init(struct serve *serve)
 	attempt->serve = serve;
 	attempt->writes = write_set_create();
 	attempt->out.at = attempt->reply = malloc(VALUE_LEN_MAX);
+	attempt->messages = malloc(VALUE_LEN_MAX);
 	attempt->workspace = malloc(HANDLER_MEMORY);
 	attempt->counters = aligned_alloc(_Alignof(struct counters), sizeof(struct counters));
 	serve->replies = replies_create();
 	resp_nested_init(&attempt->nested, &serve->facts.facts, &attempt->blocks);
 	resp_nested_init(&attempt->calls, &serve->facts.facts, &attempt->blocks);
-	return attempt->writes && attempt->reply && attempt->workspace && attempt->counters && serve->replies &&
-	    blocks_init(&attempt->blocks, BLOCKS_BYTES);
+	return attempt->writes && attempt->reply && attempt->messages && attempt->workspace && attempt->counters &&
+	    serve->replies && blocks_init(&attempt->blocks, BLOCKS_BYTES);
 }
 
 void
@@ -47,6 +48,7 @@ command_deinit(struct serve *serve)
 	write_set_destroy(attempt->writes);
 	free(attempt->counters);
 	free(attempt->workspace);
+	free(attempt->messages);
 	free(attempt->reply);
 	free(attempt);
 }
@@ -231,6 +233,8 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	}
 	attempt->work_left = allowed;
 	write_set_open(attempt->writes, serve->shard, now, request->slot);
+	if (serve->keyspace.flags != 0)
+		keyspace_begin_step(serve);
 	status = attempt_run(attempt, now, request);
 	respond(response, status);
 	/* A watched key that is missing here is removed on replicas too (write_replicate_miss). */
@@ -244,6 +248,8 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 		write_set_abort(attempt->writes);
 		respond_abort(serve, request, status, response);
 	}
+	if (serve->keyspace.flags != 0)
+		keyspace_end_step(serve, status == OP_STATUS_OK);
 	attempt->work = (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
 	budget_charge_reply(serve, attempt->work);
 }

@@ -73,13 +73,18 @@ call_score(struct call *call, uint32_t arg, const char *error)
 
 /* Returns false after a failure. */
 static ON_WORKER bool
-execute(struct call *call, struct request *request, struct response *response)
+execute(struct call *call, struct request *request, enum keyspace_event event, struct response *response)
 {
+	struct keyspace *keyspace = &call->attempt->serve->keyspace;
+
 	if (request->key.len == 0 || request->key.len > RESP_KEY_LEN_MAX)
 		call_refuse(call, RESP_REPLY_BAD_KEY);
 	if (call_has_failed(call))
 		return false;
+	request->verb = (uint8_t)call->verb;
+	keyspace->named = event;
 	call->status = attempt_request(call->attempt, request, response);
+	keyspace->named = KEY_EVENT_NONE;
 	if (call->status != OP_STATUS_OK)
 		workspace_fail(&call->space, FAULT_CALLER);
 	return call->status == OP_STATUS_OK;
@@ -91,7 +96,7 @@ call_find(struct call *call, uint32_t arg)
 	struct request request = { .op = OP_GET, .key = argument(call, arg) };
 	struct response response;
 
-	if (!execute(call, &request, &response) || response.status == OP_STATUS_NOT_FOUND)
+	if (!execute(call, &request, KEY_EVENT_NONE, &response) || response.status == OP_STATUS_NOT_FOUND)
 		return (struct found){ .value = view_text("") };
 	CHECK(response.status == OP_STATUS_OK); /* a read that is refused aborts the step, and is no miss */
 	return (struct found){ .exists = true, .type = type_of(response.client_flags, response.value),
@@ -115,7 +120,7 @@ call_write(struct call *call, uint32_t arg, struct request request)
 	struct response response;
 
 	request.key = argument(call, arg);
-	return execute(call, &request, &response) ? response.status : OP_STATUS_BAD_REQUEST;
+	return execute(call, &request, call->event, &response) ? response.status : OP_STATUS_BAD_REQUEST;
 }
 
 /* --- collections ------------------------------------------------------------------------------ */
@@ -135,8 +140,11 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 		opened->key = *key;
 		opened->expiry_ms = found->expiry_ms;
 		opened->type = type;
-		opened->next = call->opened;
-		call->opened = opened;
+		opened->event = call->event;
+		opened->replaces = false;
+		opened->next = NULL;
+		*(call->opened ? &call->last_opened->next : &call->opened) = opened;
+		call->last_opened = opened;
 	}
 	return &opened->collection;
 }
@@ -166,6 +174,8 @@ call_replace(struct call *call, uint32_t arg, enum value_type type)
 	struct collection *collection = open_found(call, &key, type, &(struct found){ 0 });
 
 	collection->has_changed = true;
+	if (collection != &call->nothing)
+		call->last_opened->replaces = true;
 	return collection;
 }
 
@@ -189,6 +199,9 @@ call_store(struct call *call)
 	}
 	for (const struct opened *opened = call->opened; opened; opened = opened->next) {
 		struct request request = { .op = OP_DELETE, .key = opened->key };
+		/* An empty result is only a deletion, but a removal is reported before the deletion that it causes. */
+		const enum keyspace_event event =
+		    opened->replaces && opened->collection.count == 0 ? KEY_EVENT_NONE : opened->event;
 		struct response response;
 
 		if (!opened->collection.has_changed)
@@ -200,7 +213,7 @@ call_store(struct call *call)
 			request.expiry_ms = opened->expiry_ms;
 		}
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
-		if (execute(call, &request, &response) && response.status == OP_STATUS_TOO_LARGE) {
+		if (execute(call, &request, event, &response) && response.status == OP_STATUS_TOO_LARGE) {
 			call->status = OP_STATUS_OVER_LIMIT;
 			workspace_fail(&call->space, FAULT_CALLER);
 		}

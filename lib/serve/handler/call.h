@@ -16,6 +16,7 @@
 #include "base/roles.h"
 #include "collection/collection.h"
 #include "proto/resp/resp.h"
+#include "pubsub/keyspace.h"
 
 struct attempt;
 
@@ -25,6 +26,8 @@ struct opened {
 	struct view key;
 	uint64_t expiry_ms;
 	enum value_type type;
+	enum keyspace_event event;
+	bool replaces;
 	struct opened *next;
 };
 
@@ -37,12 +40,13 @@ struct call {
 	const struct stream_facts *facts;
 	struct workspace space;
 	struct prng random;
+	enum keyspace_event event; /* of its writes, and of collections that it opens; from run.c's table at first */
 	/* private to this folder's call.c, reply.c and run.c */
 	struct attempt *attempt;
 	struct writer out;
 	const char *error;
 	enum op_status status; /* not OK: the whole step is aborted */
-	struct opened *opened;
+	struct opened *opened, *last_opened;
 	struct collection nothing;
 };
 

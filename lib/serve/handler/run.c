@@ -13,6 +13,21 @@ static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
 #undef RESP_COMMAND
 };
 
+/* Without an entry, the keyspace event is that of the operation, such as "set". */
+static const uint8_t events[RESP_VERB_COUNT] = {
+	[RESP_BITFIELD] = KEY_EVENT_SETBIT, [RESP_COPY] = KEY_EVENT_COPY_TO,
+	[RESP_HINCRBYFLOAT] = KEY_EVENT_HINCRBYFLOAT, [RESP_SADD] = KEY_EVENT_SADD,
+	[RESP_SDIFFSTORE] = KEY_EVENT_SDIFFSTORE, [RESP_SETBIT] = KEY_EVENT_SETBIT,
+	[RESP_SINTERSTORE] = KEY_EVENT_SINTERSTORE, [RESP_SMOVE] = KEY_EVENT_SREM, [RESP_SPOP] = KEY_EVENT_SPOP,
+	[RESP_SREM] = KEY_EVENT_SREM, [RESP_SUNIONSTORE] = KEY_EVENT_SUNIONSTORE, [RESP_ZADD] = KEY_EVENT_ZADD,
+	[RESP_ZDIFFSTORE] = KEY_EVENT_ZDIFFSTORE, [RESP_ZINCRBY] = KEY_EVENT_ZINCR,
+	[RESP_ZINTERSTORE] = KEY_EVENT_ZINTERSTORE,
+	[RESP_ZPOPMAX] = KEY_EVENT_ZPOPMAX, [RESP_ZPOPMIN] = KEY_EVENT_ZPOPMIN,
+	[RESP_ZRANGESTORE] = KEY_EVENT_ZRANGESTORE, [RESP_ZREM] = KEY_EVENT_ZREM,
+	[RESP_ZREMRANGEBYLEX] = KEY_EVENT_ZREMRANGEBYLEX, [RESP_ZREMRANGEBYRANK] = KEY_EVENT_ZREMRANGEBYRANK,
+	[RESP_ZREMRANGEBYSCORE] = KEY_EVENT_ZREMRANGEBYSCORE, [RESP_ZUNIONSTORE] = KEY_EVENT_ZUNIONSTORE,
+};
+
 static void
 list_arguments(struct call *call, const struct resp_args *args)
 {
@@ -98,6 +113,7 @@ handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *
 	const uint64_t seed = attempt_draw_seed(attempt);
 	struct call call = { .attempt = attempt, .verb = request->verb, .out = *out, .random = { prng_first(seed) },
 		.resp3 = resp_state(&nested->state)->shown & RESP_SHOWN_3, .facts = &nested->facts,
+		.event = events[request->verb],
 		.space = { .region = writer_of(attempt->workspace, HANDLER_MEMORY), .work_left = &attempt->work_left,
 		    .seed = seed ^ attempt->delegated->digest } };
 	struct resp_args args;

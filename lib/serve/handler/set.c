@@ -58,6 +58,7 @@ handle_smove(struct call *call)
 
 	/* Without a source, the destination's type does not matter. */
 	if (source->count > 0 && !view_equal(call->args[1], call->args[2])) {
+		call->event = KEY_EVENT_SADD;
 		destination = call_open(call, 2, TYPE_SET);
 		if (collection_remove(source, member))
 			collection_put(destination, member, 0);

@@ -81,6 +81,7 @@ handle_zadd(struct call *call)
 		return;
 	for (uint32_t i = 0; i < pairs; i++)
 		scores[i] = call_score(call, zadd.first + 2 * i, NULL);
+	call->event = zadd.incr ? KEY_EVENT_ZINCR : KEY_EVENT_ZADD;
 	zset = call_open(call, 1, TYPE_SORTED_SET);
 	for (uint32_t i = 0; i < pairs; i++)
 		outcomes[add_member(call, &zadd, zset, call->args[zadd.first + 2 * i + 1], &scores[i])]++;
@@ -177,6 +178,7 @@ handle_zmpop(struct call *call)
 		count = call_at_least(call, end + 2, 1, "-ERR count should be greater than 0");
 	if (call->count != end + (has_count ? 3 : 1))
 		call_refuse(call, RESP_REPLY_SYNTAX);
+	call->event = highest ? KEY_EVENT_ZPOPMAX : KEY_EVENT_ZPOPMIN;
 	for (uint32_t key = 2; key < end && !call_has_failed(call); key++) {
 		struct collection *zset = call_open(call, key, TYPE_SORTED_SET);
 

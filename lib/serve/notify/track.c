@@ -377,11 +377,14 @@ read_changes(struct serve *serve, const struct now *now)
 }
 
 static void
-resume_paused(struct tracks *tracks, struct tracker *list)
+resume_paused(struct serve *serve, struct tracker *list)
 {
-	for (struct tracker *tracker = list; tracker; tracker = tracker->next)
-		if (tracker->paused)
-			track_notice_schedule(tracks, tracker);
+	for (struct tracker *tracker = list; tracker; tracker = tracker->next) {
+		struct notice_queue *queue = &serve->notices.queues[track_index(&serve->tracks, tracker)];
+
+		if (queue->is_paused)
+			notices_schedule(&serve->notices, queue);
+	}
 }
 
 /* After the grace period every worker reports its changes. */
@@ -392,8 +395,8 @@ check_settled(struct serve *serve)
 
 	if (!tracks->settled && reclaim_completed() > tracks->stamp) {
 		tracks->settled = true;
-		resume_paused(tracks, tracks->by_key);
-		resume_paused(tracks, tracks->by_prefix);
+		resume_paused(serve, tracks->by_key);
+		resume_paused(serve, tracks->by_prefix);
 	}
 	tracks->behind |= !tracks->settled;
 	if (tracks->settled)
@@ -421,7 +424,7 @@ read_subscriptions(struct tracks *tracks)
 }
 
 void
-track_round(struct serve *serve, struct burst *burst)
+track_round(struct serve *serve, const struct now *now)
 {
 	struct tracks *tracks = &serve->tracks;
 	bool wanted;
@@ -433,29 +436,18 @@ track_round(struct serve *serve, struct burst *burst)
 	read_subscriptions(tracks);
 	wanted = tracks->count > 0 || tracks->remote_watch != 0;
 	if (tracks->watching != wanted)
-		set_watching(serve, &burst->now, wanted);
+		set_watching(serve, now, wanted);
 	if (tracks->watching) {
-		read_changes(serve, &burst->now);
+		read_changes(serve, now);
 		check_settled(serve);
 	}
 	track_notice_receive(serve);
-	track_notice_wake(serve, burst);
-	serve->caches =
-	    tracks->count + tracks->waiting + tracks->watching > 0 || tracks->behind || tracks->first_scheduled;
 }
 
 bool
-track_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream)
+track_must_wait(const struct serve *serve, uint32_t connection)
 {
-	struct tracker *tracker = &serve->tracks.trackers[turn->id.index];
-
-	track_deliver(serve, turn, stream);
-	if (turn->abort)
-		return false;
-	if (serve->tracks.settled || !tracker->at || stream->ask)
-		return true;
-	turn->pause = tracker->paused = true;
-	return false;
+	return !serve->tracks.settled && serve->tracks.trackers[connection].at;
 }
 
 /* --- replies --------------------------------------------------------------------------- */
@@ -654,7 +646,6 @@ track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t conn
 	if (!reply->tracks)
 		return;
 	update_tracker(serve, tracker);
-	serve->caches = true; /* the next round computes the exact value */
 	/* A BCAST client expects every change from the moment that it has this reply. */
 	if (tracks->count > 0 && !tracks->watching)
 		set_watching(serve, reply->now, true);
@@ -666,7 +657,6 @@ track_close(struct serve *serve, uint32_t connection)
 	struct tracks *tracks = &serve->tracks;
 	struct tracker *tracker = &tracks->trackers[connection];
 
-	track_notice_discard(serve, tracker);
 	tracking_clear(&tracker->tracking, serve->streams.blocks);
 	update_tracker(serve, tracker);
 }

@@ -27,14 +27,13 @@
  * Memory: allocated at creation, touched when clients track. Notices are stored in the connections' blocks.
  * Invariants: 1. No events are read between reading a value and adding its key to the table.
  *   2. A tracker that is in no list has cache_id 0.
- * Bounds: track_table.h and track_notice.h; TRACK_EVENTS_MAX changes, TRACK_SWEEP_MAX swept keys and TRACK_WAKES
- *   connections a round. Each change costs a comparison for each prefix of each BCAST client. While no client of the
+ * Bounds: track_table.h and track_notice.h; TRACK_EVENTS_MAX changes and TRACK_SWEEP_MAX swept keys a round.
+ *   Each change costs a comparison for each prefix of each BCAST client. While no client of the
  *   node tracks, a write costs a branch.
  */
 #ifndef SERVE_NOTIFY_TRACK_H
 #define SERVE_NOTIFY_TRACK_H
 
-#include "base/outq.h"
 #include "proto/tracking.h"
 #include "proto/relay.h"
 #include "serve/serve.h"
@@ -42,7 +41,6 @@
 
 enum {
 	TRACK_EVENTS_MAX = 1024,
-	TRACK_WAKES = BURST_MAX / 2,
 	TRACK_SWEEP_MAX = 256,
 	TRACK_BATCH_SIZE = 32 << 10,
 	TRACK_RECENT = 4096, /* buckets of `recent`; a key counts as changed if any key in its bucket has changed */
@@ -50,19 +48,11 @@ enum {
 
 #define TRACK_REMOTE UINT32_MAX /* a connection index that stands for all other nodes */
 
-struct stream;
-
 /* The tracking state of a connection. All zero if the connection takes no part in caching. */
 struct tracker {
 	struct tracking tracking;      /* must be first; the protocol writes it */
 	struct tracker *next, **at;    /* links in by_key or by_prefix; `at` is NULL if it is in neither */
-	struct tracker *next_scheduled;
-	struct outq pending;           /* notices that have not been sent yet */
-	struct outq deferred;          /* notices that wait for the reply to the connection's own write */
 	uint32_t cache_id;             /* identifies the client's current cache (track_table.h) */
-	bool scheduled;                /* it is in the queue of connections that need a turn */
-	bool lost;                     /* a notice could not be queued, so the connection is reset */
-	bool paused;                   /* its next command waits until `settled` */
 };
 
 struct tracks {
@@ -71,13 +61,12 @@ struct tracks {
 	struct relays *relays;
 	/* owner lcore */
 	struct tracker *by_key, *by_prefix; /* lists of tracking clients: default mode, and BCAST */
-	struct tracker *first_scheduled, *last_scheduled;
-	uint32_t count, waiting, last_cache_id;
+	uint32_t count, last_cache_id;
 	bool watching;                 /* this worker reads the events */
 	bool settled;                  /* all other workers know that, and report their changes */
 	bool leased, behind;
 	uint64_t stamp;                /* the grace period after which `settled` is set */
-	uint64_t round, queued_bytes;
+	uint64_t round;
 	uint64_t flush_stamp, move_stamp, epoch, leaders_digest; /* as they were at the beginning of the round */
 	uint64_t reset_round;          /* last round that found a flush, or that changes may have been missed */
 	uint32_t sweep_at, sweep_left; /* the last entry that the sweep has visited; entries still to visit */
@@ -114,12 +103,10 @@ track_remote_watch_changed(const struct tracks *tracks)
 	    __atomic_load_n(&tracks->relays->remote_watch, __ATOMIC_ACQUIRE) != tracks->remote_watch;
 }
 
-/* Call once a burst, before its turns. Reads the events, and adds connections with notices to burst->resumed. */
-void track_round(struct serve *serve, struct burst *burst) ON_WORKER;
-/* Delivers notices at the beginning of a connection's turn. False: nothing more may happen in this turn. */
-bool track_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
-/* Moves queued notices to the connection's output, unless a reply is half composed. */
-void track_deliver(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
+/* Call once a burst, before its turns. Reads the events, and queues notices. */
+void track_round(struct serve *serve, const struct now *now) ON_WORKER;
+/* Whether the connection's next command must wait until `settled`. It is resumed then if its queue says is_paused. */
+bool track_must_wait(const struct serve *serve, uint32_t connection);
 /* Tracks the keys of a reply that was just composed. Its values were read in round `since` or later. */
 void track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t connection, uint64_t since) ON_WORKER;
 /* Tracks the keys that another node's requests read. Call it before they run. */

@@ -3,66 +3,6 @@
 #include "proto/ask.h"
 #include "serve/state.h"
 
-static uint32_t
-queued_len(const struct tracker *tracker)
-{
-	return tracker->pending.len + tracker->deferred.len;
-}
-
-static bool
-is_waiting(const struct tracker *tracker)
-{
-	return queued_len(tracker) > 0 || tracker->lost;
-}
-
-/* These two enclose every change of a tracker's queues, to keep the invariants. */
-static void
-begin_change(struct tracks *tracks, const struct tracker *tracker)
-{
-	tracks->waiting -= is_waiting(tracker);
-	tracks->queued_bytes -= queued_len(tracker);
-}
-
-static void
-end_change(struct tracks *tracks, const struct tracker *tracker)
-{
-	tracks->waiting += is_waiting(tracker);
-	tracks->queued_bytes += queued_len(tracker);
-}
-
-void
-track_notice_schedule(struct tracks *tracks, struct tracker *tracker)
-{
-	if (tracker->scheduled)
-		return;
-	tracker->scheduled = true;
-	tracker->next_scheduled = NULL;
-	if (tracks->first_scheduled)
-		tracks->last_scheduled->next_scheduled = tracker;
-	else
-		tracks->first_scheduled = tracker;
-	tracks->last_scheduled = tracker;
-}
-
-void
-track_notice_wake(struct serve *serve, struct burst *burst)
-{
-	struct tracks *tracks = &serve->tracks;
-
-	for (uint32_t i = 0; i < TRACK_WAKES && tracks->first_scheduled && burst->resumed_count < BURST_MAX; i++) {
-		struct tracker *tracker = tracks->first_scheduled;
-		uint32_t index = track_index(tracks, tracker);
-
-		tracks->first_scheduled = tracker->next_scheduled;
-		if (is_waiting(tracker) || tracker->paused)
-			burst->resumed[burst->resumed_count++] =
-			    (struct connection){ index, serve->streams.table[index].generation };
-		tracker->scheduled = tracker->paused = false;
-	}
-}
-
-/* --- queues ---------------------------------------------------------------------------- */
-
 /* Whether the notice may be the result of a write among the requests that the connection waits for. */
 static bool
 follows_own_write(const struct ask *ask, const struct stream_notice *notice)
@@ -80,69 +20,27 @@ follows_own_write(const struct ask *ask, const struct stream_notice *notice)
 	return false;
 }
 
-/* The tracker's own bytes are not in queued_bytes here. */
-static bool
-is_over_limit(const struct serve *serve, const struct tracker *tracker)
-{
-	uint32_t len = queued_len(tracker);
-
-	return len > TRACK_QUEUE_MAX ||
-	    (len > TRACK_QUEUE_MIN && serve->tracks.queued_bytes + len > serve->streams.blocks->region_size / 4);
-}
-
-static void
-clear_queues(struct serve *serve, struct tracker *tracker)
-{
-	outq_clear(serve->streams.blocks, &tracker->pending);
-	outq_clear(serve->streams.blocks, &tracker->deferred);
-}
-
 /* `tracker` is the receiver, a connection of this worker. */
-static void
+static ON_WORKER void
 enqueue(struct serve *serve, struct tracker *tracker, const struct stream_notice *notice)
 {
-	struct tracks *tracks = &serve->tracks;
-	const struct stream *stream = &serve->streams.table[track_index(tracks, tracker)];
+	const uint32_t index = track_index(&serve->tracks, tracker);
+	const struct stream *stream = &serve->streams.table[index];
 	const struct stream_protocol *protocol = stream->service ? serve->config.protocols[stream->service] : NULL;
-	struct outq *queue;
+	const struct subscriber *subscriber = &serve->pubsub.subscribers[index];
+	/* A channel beside that of the invalidations may fill the queue too. */
+	const bool gets_messages = subscriber->counts[CHANNEL_PLAIN] > notice->redirected ||
+	    subscriber->counts[CHANNEL_PATTERN] + subscriber->counts[CHANNEL_SHARDED] > 0;
+	struct notice_queue *queue = &serve->notices.queues[index];
+	bool is_queued;
 
-	if (!protocol || !protocol->notify || tracker->lost)
+	if (!protocol || !protocol->notify || queue->is_lost)
 		return;
-	queue = follows_own_write(stream->ask, notice) ? &tracker->deferred : &tracker->pending;
-	begin_change(tracks, tracker);
-	if (!protocol->notify(&stream->state, notice, serve->streams.blocks, queue) || is_over_limit(serve, tracker)) {
-		clear_queues(serve, tracker);
-		tracker->lost = true;
-		serve_count(serve, COUNTER_TRACKING_CLOSED);
-	}
-	end_change(tracks, tracker);
-	if (tracker->pending.len > 0 || tracker->lost)
-		track_notice_schedule(tracks, tracker);
-}
-
-void
-track_deliver(struct serve *serve, struct turn *turn, const struct stream *stream)
-{
-	struct tracks *tracks = &serve->tracks;
-	struct tracker *tracker = &tracks->trackers[turn->id.index];
-
-	turn->abort |= tracker->lost;
-	if (queued_len(tracker) == 0 || !serve->config.protocols[stream->service]->is_between(&stream->state))
-		return;
-	begin_change(tracks, tracker);
-	if (tracker->pending.len > 0)
-		outq_splice(turn->out, &tracker->pending);
-	if (tracker->deferred.len > 0 && !stream->ask)
-		outq_splice(turn->out, &tracker->deferred);
-	end_change(tracks, tracker);
-}
-
-void
-track_notice_discard(struct serve *serve, struct tracker *tracker)
-{
-	begin_change(&serve->tracks, tracker);
-	clear_queues(serve, tracker);
-	tracker->lost = tracker->paused = false;
+	notices_begin(&serve->notices, queue);
+	is_queued = protocol->notify(&stream->state, notice, serve->streams.blocks,
+	    follows_own_write(stream->ask, notice) ? &queue->deferred : &queue->pending);
+	notices_end(serve, queue, COUNTER_TRACKING_CLOSED, !is_queued,
+	    gets_messages ? MESSAGES_QUEUE_MAX : TRACK_QUEUE_MAX);
 }
 
 /* --- REDIRECT -------------------------------------------------------------------------- */
@@ -170,7 +68,7 @@ track_notice_send(struct serve *serve, struct tracker *tracker, struct stream_no
 	}
 }
 
-static void
+static ON_WORKER void
 receive_notice(struct serve *serve, const struct event_entry *entry)
 {
 	const struct stream_facts *facts = &serve->facts.facts;
@@ -184,7 +82,7 @@ receive_notice(struct serve *serve, const struct event_entry *entry)
 }
 
 /* Notices were overwritten before this worker read them. They can only have been for connections in `receivers`. */
-static void
+static ON_WORKER void
 close_receivers(struct serve *serve)
 {
 	const uint64_t *receivers = serve->tracks.relays->receivers[serve->config.worker];

@@ -1,0 +1,222 @@
+/*
+ * introspect.c - the subcommands of PUBSUB.
+ *
+ * They describe this node, as in Redis Cluster. But on a port that forwards, NUMSUB and SHARDNUMSUB add up all nodes:
+ * its clients take the cluster for one server, and socket.io learns from NUMSUB how many servers will answer it.
+ */
+#include "proto/resp/pubsub.h"
+
+enum { WORK_PER_NAME = 128 };
+
+static enum channel_kind
+kind_of(enum resp_verb verb)
+{
+	return verb == RESP_PUBSUB_SHARDCHANNELS || verb == RESP_PUBSUB_SHARDNUMSUB ? CHANNEL_SHARDED : CHANNEL_PLAIN;
+}
+
+void
+resp_parse_pubsub(struct resp_parse *p)
+{
+	if (!p->pass->facts->pubsub)
+		resp_refuse(p, RESP_REPLY_NO_PUBSUB);
+	else
+		resp_refuse(p, p->args.count > 3 ? RESP_REPLY_SUB_ARITY : RESP_REPLY_COMPOSED);
+}
+
+void
+resp_compose_pubsub_numpat(struct resp_compose *c, const struct resp_run *run)
+{
+	(void)run;
+	resp_integer(&c->out, c->reply->facts->pubsub->broker->names[CHANNEL_PATTERN]);
+}
+
+/* Replies with an array whose elements were written to `elements`. */
+static void
+put_gathered(struct resp_compose *c, struct resp_out *elements, uint64_t count)
+{
+	resp_flush(elements);
+	if (elements->failed) {
+		resp_reply(c, RESP_REPLY_NO_BLOCK);
+	} else if (!c->out.muted) {
+		resp_array(&c->out, count);
+		resp_flush(&c->out);
+		outq_splice(c->out.queue, elements->queue);
+	}
+	outq_clear(elements->blocks, elements->queue);
+}
+
+/* In Redis not even a star matches the empty name. */
+static bool
+matches(struct view pattern, struct view name, struct glob_effort *effort)
+{
+	return name.len == 0 ? pattern.len == 0 : glob_matches(pattern, name, false, effort);
+}
+
+void
+resp_compose_pubsub_channels(struct resp_compose *c, const struct resp_run *run)
+{
+	struct glob_effort effort = { 0 };
+	struct outq queue = { 0 };
+	struct broker_walk walk;
+	struct resp_args args;
+	struct resp_out names;
+	uint64_t count = 0;
+	struct view name;
+
+	resp_args_of(c, run, &args);
+	resp_out_begin(&names, c->reply->blocks, &queue);
+	walk = broker_walk_begin(c->reply->facts->pubsub->broker, kind_of(run->command->verb));
+	while (broker_walk_next(&walk, &name)) {
+		c->reply->work += WORK_PER_NAME + name.len;
+		if (args.count == 3 && !matches(args.at[2], name, &effort))
+			continue;
+		resp_bulk(&names, name);
+		count++;
+	}
+	if (!effort.too_much) {
+		put_gathered(c, &names, count);
+		return;
+	}
+	outq_clear(c->reply->blocks, &queue);
+	resp_reply(c, RESP_REPLY_PATTERN_TOO_SLOW);
+}
+
+/* --- NUMSUB, SHARDNUMSUB ---------------------------------------------------------------------- */
+
+/*
+ * For the whole cluster, each pass asks some members about one channel. Its first request is for this node, and has the
+ * channel as its value and one of these as its `length`.
+ */
+enum count_step { COUNT_HERE, COUNT_GOES_ON, COUNT_ENDS_CHANNEL };
+
+/* A witness is a member that owns nothing and has no port. */
+static bool
+may_have_subscribers(const struct stream_facts *facts, uint16_t position)
+{
+	const uint8_t state = facts->ring->topology.members[position].state;
+
+	if (position == facts->self || state == RING_DEAD || state == RING_LEFT)
+		return false;
+	return ring_state_owns(state) || facts->nodes[position].port != 0;
+}
+
+/* Members are sorted by their ids, and `cursor` is the last one that was asked. Returns whether none is left. */
+static bool
+ask_members(struct resp_parse *p, struct view channel)
+{
+	const struct stream_facts *facts = p->pass->facts;
+	struct resp_memory *memory = p->state->memory;
+
+	for (uint16_t position = 0; facts->ring && position < facts->ring->topology.count; position++) {
+		const uint64_t id = facts->ring->topology.members[position].id;
+		struct request *request;
+
+		if (id <= memory->cursor || !may_have_subscribers(facts, position))
+			continue;
+		if (p->pass->count == FRAME_OPS_MAX)
+			return false;
+		request = resp_request(p, OP_SUBSCRIBERS);
+		request->delta = memory->cursor = id;
+		request->value = channel;
+		request->client_flags = kind_of(p->command->verb) == CHANNEL_SHARDED;
+	}
+	return true;
+}
+
+static void
+ask_cluster(struct resp_parse *p)
+{
+	struct resp_memory *memory = p->state->memory;
+	struct resp_walk walk = resp_walk_from(&p->args, 2);
+	struct request *first = resp_request(p, OP_NONE);
+
+	if (memory->next != 0) {
+		walk.index = memory->next;
+		walk.at = memory->next_at;
+	}
+	CHECK(resp_walk_next(&walk, &first->value));
+	memory->total = p->args.count - 2;
+	first->length = ask_members(p, first->value) ? COUNT_ENDS_CHANNEL : COUNT_GOES_ON;
+	if (first->length == COUNT_ENDS_CHANNEL) {
+		memory->next = walk.index;
+		memory->next_at = walk.at;
+		memory->cursor = 0;
+	}
+	p->stop = true;
+}
+
+void
+resp_parse_pubsub_numsub(struct resp_parse *p)
+{
+	const struct stream_facts *facts = p->pass->facts;
+
+	if (resp_goes_on(p)) {
+		/* A pass of its own, because an older node refuses the whole batch. */
+		if (!resp_is_over(p) && resp_room(p, FRAME_OPS_MAX))
+			ask_cluster(p);
+	} else if (facts->pubsub && facts->ring && !facts->redirect && p->args.count > 2) {
+		resp_go_on(p);
+	} else {
+		resp_refuse(p, facts->pubsub ? RESP_REPLY_COMPOSED : RESP_REPLY_NO_PUBSUB);
+	}
+}
+
+static void
+put_count(struct resp_compose *c, struct resp_out *out, struct view channel, uint64_t elsewhere)
+{
+	struct pubsub *pubsub = c->reply->facts->pubsub;
+	const struct channel_name name = pubsub_name(pubsub, kind_of(c->run->command->verb), channel);
+
+	resp_bulk(out, channel);
+	resp_integer(out, (int64_t)(elsewhere + broker_subscribers(pubsub->broker, &name)));
+}
+
+/* A dead node has no subscribers, and neither has an older one, which does not know the operation. */
+static bool
+is_answer(uint8_t status)
+{
+	return status == OP_STATUS_OK || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_BAD_REQUEST ||
+	    status == OP_STATUS_UNKNOWN_OP;
+}
+
+static void
+add_answers(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_memory *memory = c->state->memory;
+	struct resp_out counts;
+
+	for (uint32_t i = 1; i < run->count; i++) {
+		memory->failed |= !is_answer(run->responses[i].status);
+		memory->sum += run->responses[i].status == OP_STATUS_OK ? run->responses[i].number : 0;
+	}
+	resp_out_begin(&counts, c->reply->blocks, &memory->gathered);
+	if (run->requests->length == COUNT_ENDS_CHANNEL) {
+		put_count(c, &counts, run->requests->value, memory->sum);
+		resp_flush(&counts);
+		memory->sum = 0;
+		memory->done++;
+	}
+	memory->finished = memory->failed || counts.failed || memory->done == memory->total;
+	if (memory->failed) {
+		outq_clear(c->reply->blocks, &memory->gathered);
+		resp_reply(c, RESP_REPLY_SUBSCRIBERS_UNKNOWN);
+	} else if (memory->finished) {
+		put_gathered(c, &counts, 2ull * memory->total);
+	}
+}
+
+void
+resp_compose_pubsub_numsub(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_args args;
+	struct view channel;
+
+	if (run->requests->length != COUNT_HERE) {
+		add_answers(c, run);
+		return;
+	}
+	resp_args_of(c, run, &args);
+	resp_array(&c->out, 2ull * (args.count - 2));
+	for (struct resp_walk walk = resp_walk_from(&args, 2); resp_walk_next(&walk, &channel);)
+		put_count(c, &c->out, channel, 0);
+}

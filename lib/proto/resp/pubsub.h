@@ -1,0 +1,53 @@
+/*
+ * pubsub.h - pub/sub in RESP: subscribe.c, publish.c and introspect.c.
+ *
+ * Publishing: a message is published when its command's reply is composed. So it follows the commit of the writes
+ *   before it, and all messages of a connection enter one ring in their order. While that ring is full, the reply is
+ *   left unfinished (stream_reply), which pauses the connection.
+ * Transactions and scripts: the owner of their keys only collects the messages, and returns them in front of its reply:
+ *   a byte 0, u32 length, records (pubsub/message.h). The client's node publishes them. So an abort publishes nothing,
+ *   and a retry that gets the stored reply publishes once, even after a failover.
+ *   Rejected: publishing at the owner. The client's next message could overtake these, and a leader that loses its slot
+ *   does not know whether to publish.
+ * Threads: the connection's worker. Memory: pubsub/pubsub.h.
+ */
+#ifndef PROTO_RESP_PUBSUB_H
+#define PROTO_RESP_PUBSUB_H
+
+#include "proto/resp/resp.h"
+#include "pubsub/pubsub.h"
+
+enum {
+	RESP_MESSAGES_HEAD_LEN = 5,
+	RESP_MESSAGE_SIZE = MESSAGE_RECORD_MAX + CHANNEL_LEN_MAX + 64, /* with a pattern */
+};
+
+static inline bool
+resp_may_publish(const struct resp_run *run)
+{
+	return op_is_delegated(run->requests->op) || (run->command && (run->command->flags & RESP_FLAG_PUBLISH));
+}
+
+/* Publishes the messages of such a run, before its reply is composed. False: the run must wait for a later round. */
+bool resp_publish(struct resp_compose *c, const struct resp_run *run);
+/* As stream_protocol says. */
+void resp_abandon(const struct stream_reply *reply);
+
+/* At the owner: puts records in front of the reply that begins at `reply` and ends at out->at. */
+void resp_prepend_messages(struct writer *out, uint8_t *reply, struct view records);
+/* Appends the reply of a delegated request that has succeeded, without its messages. */
+void resp_put_delegated(struct resp_compose *c, const struct response *response);
+
+/* Ends the connection's subscriptions without a reply. */
+void resp_stop_listening(struct resp_compose *c);
+
+/* Writes a message as the subscribers of a channel or pattern get it, but for the first byte. */
+void resp_message_write(struct writer *out, const struct channel *to, const struct message *message);
+
+static inline uint8_t
+resp_message_first_byte(const struct stream_state *state)
+{
+	return ((const struct resp_state *)state->bytes)->shown & RESP_SHOWN_3 ? '>' : '*';
+}
+
+#endif

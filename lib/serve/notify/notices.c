@@ -1,0 +1,161 @@
+#include "serve/notify/notices.h"
+
+#include "serve/state.h"
+
+static uint32_t
+index_of(const struct notices *notices, const struct notice_queue *queue)
+{
+	return (uint32_t)(queue - notices->queues);
+}
+
+static uint32_t
+queued_len(const struct notice_queue *queue)
+{
+	return queue->pending.len + queue->deferred.len;
+}
+
+static bool
+is_waiting(const struct notice_queue *queue)
+{
+	return queued_len(queue) > 0 || queue->is_lost;
+}
+
+/* --- turns ------------------------------------------------------------------------------------ */
+
+void
+notices_schedule(struct notices *notices, struct notice_queue *queue)
+{
+	if (queue->is_scheduled)
+		return;
+	queue->is_scheduled = true;
+	queue->next_scheduled = NULL;
+	if (notices->first_scheduled)
+		notices->last_scheduled->next_scheduled = queue;
+	else
+		notices->first_scheduled = queue;
+	notices->last_scheduled = queue;
+}
+
+void
+notices_wake(struct serve *serve, struct burst *burst)
+{
+	struct notices *notices = &serve->notices;
+
+	for (uint32_t i = 0; i < NOTICES_WAKES && notices->first_scheduled; i++) {
+		struct notice_queue *queue = notices->first_scheduled;
+		const uint32_t index = index_of(notices, queue);
+		const struct connection id = { index, serve->streams.table[index].generation };
+
+		if (burst->resumed_count >= BURST_MAX || burst->reset_count == BURST_MAX)
+			return;
+		notices->first_scheduled = queue->next_scheduled;
+		if (queue->is_lost)
+			burst->resets[burst->reset_count++] = id;
+		else if (is_waiting(queue) || queue->is_paused)
+			burst->resumed[burst->resumed_count++] = id;
+		queue->is_scheduled = queue->is_paused = false;
+	}
+}
+
+/* --- queues ----------------------------------------------------------------------------------- */
+
+static void
+set_slow(struct notices *notices, struct notice_queue *queue, bool is_slow)
+{
+	queue->is_slow = is_slow;
+	if (is_slow) {
+		queue->slower = notices->newest_slow;
+		queue->faster = NULL;
+	}
+	*(queue->slower ? &queue->slower->faster : &notices->slowest) = is_slow ? queue : queue->faster;
+	*(queue->faster ? &queue->faster->slower : &notices->newest_slow) = is_slow ? queue : queue->slower;
+}
+
+void
+notices_begin(struct notices *notices, const struct notice_queue *queue)
+{
+	notices->waiting -= is_waiting(queue);
+	notices->held -= queue->pending.held + queue->deferred.held;
+}
+
+/* Restores the invariants after notices_begin() and a change. */
+static void
+end_change(struct notices *notices, struct notice_queue *queue)
+{
+	notices->waiting += is_waiting(queue);
+	notices->held += queue->pending.held + queue->deferred.held;
+	if (queue->is_slow != (queued_len(queue) > NOTICES_FEW))
+		set_slow(notices, queue, !queue->is_slow);
+}
+
+static void
+clear(struct serve *serve, struct notice_queue *queue, bool is_lost)
+{
+	notices_begin(&serve->notices, queue);
+	outq_clear(serve->streams.blocks, &queue->pending);
+	outq_clear(serve->streams.blocks, &queue->deferred);
+	queue->is_lost = is_lost;
+	end_change(&serve->notices, queue);
+}
+
+void
+notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reason)
+{
+	if (queue->is_lost)
+		return;
+	clear(serve, queue, true);
+	notices_schedule(&serve->notices, queue);
+	serve_count(serve, reason);
+}
+
+bool
+notices_lose_slowest(struct serve *serve)
+{
+	struct notice_queue *queue = serve->notices.slowest;
+	bool listens;
+
+	if (!queue)
+		return false;
+	listens = subscriber_listens(&serve->pubsub.subscribers[index_of(&serve->notices, queue)]);
+	notices_lose(serve, queue, listens ? COUNTER_PUBSUB_CLOSED_SLOW : COUNTER_TRACKING_CLOSED);
+	return true;
+}
+
+void
+notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed, uint32_t len_max)
+{
+	struct notices *notices = &serve->notices;
+
+	end_change(notices, queue);
+	if (has_failed || queued_len(queue) > len_max)
+		notices_lose(serve, queue, reason);
+	else if (queue->pending.len > 0)
+		notices_schedule(notices, queue);
+	while (notices->held > notices_memory_max(serve->streams.blocks) && notices_lose_slowest(serve))
+		;
+}
+
+void
+notices_deliver(struct serve *serve, struct turn *turn, const struct stream *stream)
+{
+	struct notice_queue *queue = &serve->notices.queues[turn->id.index];
+
+	turn->abort |= queue->is_lost;
+	if (queued_len(queue) == 0 || !serve->config.protocols[stream->service]->is_between(&stream->state))
+		return;
+	notices_begin(&serve->notices, queue);
+	outq_splice(turn->out, &queue->pending);
+	if (!stream->ask)
+		outq_splice(turn->out, &queue->deferred);
+	end_change(&serve->notices, queue);
+}
+
+void
+notices_discard(struct serve *serve, uint32_t connection)
+{
+	struct notice_queue *queue = &serve->notices.queues[connection];
+
+	clear(serve, queue, false);
+	queue->is_paused = false;
+	queue->barrier = 0;
+}

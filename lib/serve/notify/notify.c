@@ -1,0 +1,130 @@
+#include "serve/notify/notify.h"
+
+#include <stdlib.h>
+
+#include "proto/resp/pubsub.h"
+
+bool
+notify_init(struct serve *serve, const struct serve_config *config, uint64_t seed)
+{
+	if (!track_init(&serve->tracks, config))
+		return false;
+	if (!config->relays)
+		return true;
+	serve->pubsub = (struct pubsub){ .broker = config->relays->broker, .counters = config->counters, .seed = seed,
+		.worker = config->worker };
+	serve->facts.facts.pubsub = &serve->pubsub;
+	serve->pubsub.subscribers = calloc(config->connections_max + 1, sizeof(struct subscriber));
+	serve->notices.queues = calloc(config->connections_max + 1, sizeof(struct notice_queue));
+	serve->messages.text = malloc(RESP_MESSAGE_SIZE);
+	return serve->pubsub.subscribers && serve->notices.queues && serve->messages.text;
+}
+
+void
+notify_deinit(struct serve *serve)
+{
+	messages_sweep(serve, true);
+	keyspace_deinit(serve);
+	free(serve->messages.text);
+	free(serve->notices.queues);
+	free(serve->pubsub.subscribers);
+	track_deinit(&serve->tracks);
+}
+
+static bool
+is_in_use(const struct serve *serve)
+{
+	const struct tracks *tracks = &serve->tracks;
+
+	return tracks->count > 0 || tracks->watching || tracks->behind || serve->notices.waiting > 0 ||
+	    serve->notices.first_scheduled || serve->pubsub.bytes > 0 || serve->messages.first_shared ||
+	    serve->keyspace.flags != 0;
+}
+
+void
+notify_begin_burst(struct serve *serve, struct burst *burst)
+{
+	if (!serve->pubsub.broker)
+		return;
+	keyspace_begin_burst(serve);
+	track_round(serve, &burst->now);
+	messages_sweep(serve, false);
+	messages_read(serve);
+	notices_wake(serve, burst);
+	serve->notifies = is_in_use(serve);
+}
+
+static bool
+listens(const struct serve *serve, const struct turn *turn)
+{
+	return subscriber_listens(&serve->pubsub.subscribers[turn->id.index]);
+}
+
+bool
+notify_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream)
+{
+	notices_deliver(serve, turn, stream);
+	turn->listens = listens(serve, turn);
+	if (turn->abort)
+		return false;
+	if (stream->ask)
+		return true;
+	if (turn->listens && turn->input.len > 0 && !stream->body && !messages_have_passed(serve, turn->id.index)) {
+		turn->again = true;
+		return false;
+	}
+	if (!track_must_wait(serve, turn->id.index))
+		return true;
+	turn->pause = serve->notices.queues[turn->id.index].is_paused = true;
+	return false;
+}
+
+void
+notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *stream)
+{
+	serve->notifies = true; /* the next round computes the exact value */
+	turn->listens = listens(serve, turn);
+	notices_deliver(serve, turn, stream);
+}
+
+/* This worker's subscribers get their turns in the next round already, for what it has published in this one. */
+void
+notify_end_burst(struct serve *serve, struct burst *burst)
+{
+	const uint32_t own = 1u << serve->config.worker;
+
+	keyspace_end_burst(serve, &burst->now);
+	if (!(serve->pubsub.wake & own))
+		return;
+	serve->pubsub.wake &= ~own;
+	serve->messages.is_behind |= serve->notices.first_scheduled != NULL;
+	if (serve->messages.is_behind) /* this round has done its share */
+		return;
+	messages_read(serve);
+	notices_wake(serve, burst);
+}
+
+bool
+notify_tick(struct serve *serve, const struct now *now)
+{
+	return keyspace_tick(serve, now) || serve->notices.first_scheduled || serve->tracks.behind ||
+	    serve->messages.is_behind;
+}
+
+void
+notify_close(struct serve *serve, uint32_t connection)
+{
+	pubsub_unsubscribe_all(&serve->pubsub, serve->streams.blocks, connection);
+	notices_discard(serve, connection);
+	track_close(serve, connection);
+}
+
+void
+notify_count_subscribers(struct serve *serve, const struct request *request, struct response *response)
+{
+	const struct channel_name name =
+	    pubsub_name(&serve->pubsub, request->client_flags == 1 ? CHANNEL_SHARDED : CHANNEL_PLAIN, request->value);
+
+	respond(response, OP_STATUS_OK);
+	response->number = serve->pubsub.broker ? broker_subscribers(serve->pubsub.broker, &name) : 0;
+}

@@ -1,0 +1,44 @@
+/*
+ * notify.h - the places in a round at which connections get what they have not asked for.
+ *
+ * Parts: track.h finds invalidations, messages.h published messages, and notices.h queues both. keyspace.h publishes
+ *   the events of this worker's keys.
+ * Cost: while serve->notifies is false, which notify_is_due() checks in each round, no other function needs a call.
+ * Threads: the worker's lcore. Memory: allocated at creation, and mapped on first use.
+ */
+#ifndef SERVE_NOTIFY_NOTIFY_H
+#define SERVE_NOTIFY_NOTIFY_H
+
+#include "serve/state.h"
+
+/* Nothing of this is available without config->relays. Returns false if memory is short. */
+bool notify_init(struct serve *serve, const struct serve_config *config, uint64_t seed);
+/* After all connections have ended. */
+void notify_deinit(struct serve *serve) ON_WORKER;
+
+/* Whether a connection of this worker, of another one or of another node is to be told something. */
+static inline bool
+notify_is_due(const struct serve *serve)
+{
+	return serve->notifies || shard_is_watched(serve->shard) ||
+	    atomic_load_explicit(&serve->facts.facts.keyspace_events, memory_order_relaxed) != 0 ||
+	    (serve->config.ring && track_remote_watch_changed(&serve->tracks));
+}
+
+/* Before a burst's turns, if notify_is_due(). */
+void notify_begin_burst(struct serve *serve, struct burst *burst) ON_WORKER;
+/* Returns false if nothing more may happen in this turn. */
+bool notify_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
+/* When a pass has been composed and settled. */
+void notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *stream) ON_WORKER;
+/* When the burst has been composed. */
+void notify_end_burst(struct serve *serve, struct burst *burst) ON_WORKER;
+/* After the shard's background work. Returns whether the next round has work here. */
+bool notify_tick(struct serve *serve, const struct now *now) ON_WORKER;
+/* When a connection has ended. */
+void notify_close(struct serve *serve, uint32_t connection) ON_WORKER;
+
+/* Executes OP_SUBSCRIBERS. */
+void notify_count_subscribers(struct serve *serve, const struct request *request, struct response *response) ON_WORKER;
+
+#endif

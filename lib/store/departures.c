@@ -1,0 +1,41 @@
+#include "store/departures.h"
+
+#include "store/staged.h"
+
+void
+shard_report_departures(struct shard *shard, struct departures *departures)
+{
+	shard->departures = departures;
+}
+
+static bool
+is_hidden(const struct shard *shard, const struct now *now, const struct item *item)
+{
+	return shard_hides(shard, item, shard_flushed_below(shard, now->wall_ms));
+}
+
+void
+departures_note(struct shard *shard, const struct now *now, const struct item *item, enum departure_cause cause)
+{
+	if (shard->departures && !is_hidden(shard, now, item) &&
+	    slot_set_has(&shard->departures->led, slot_of_key(item_key(item))))
+		event_ring_put(&shard->departures->keys, 0, cause, item_key(item));
+}
+
+bool
+departures_keep(const struct shard *shard, const struct now *now, const struct item *item)
+{
+	return shard->departures && !is_hidden(shard, now, item) &&
+	    now->wall_ms < item_expiry_ms(item) + DEPARTURE_WAIT_MS &&
+	    slot_set_has(&shard->departures->waiting, slot_of_key(item_key(item)));
+}
+
+void
+shard_take_expired(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
+{
+	uint32_t position;
+	struct item *item = shard->departures ? staged_find(shard, digest, key, &position) : NULL;
+
+	if (item && item_expired(item, now->wall_ms))
+		evict_gone(shard, now, item, position);
+}
