@@ -83,6 +83,7 @@ struct repl_job {
 	uint32_t out_size, out_len;
 	uint32_t out_want;            /* the job stops when out_len has reached this */
 	uint32_t steps;               /* HOT_LIST: items to sweep */
+	bool with_unreported;         /* READ, READ_KEYS: also expired keys that await their notification */
 	bool items_only;              /* READ: without the outcomes and the fence that follow the items */
 	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
 	/* for the log */

@@ -122,6 +122,7 @@ start_page_read(struct replication *repl, struct now now, struct repl_peer *peer
 	if (!mail)
 		return true;
 	mail->slots = peer->resync_slots;
+	mail->job.with_unreported = !MUTATED(&repl->config, RESYNC_WITHOUT_EXPIRED);
 	if (slot_set_any(&peer->eligible)) {
 		mail->outcome_slots = peer->resync_slots;
 		slot_set_add_all(&mail->outcome_slots, &peer->eligible);

@@ -23,11 +23,26 @@ departures_note(struct shard *shard, const struct now *now, const struct item *i
 }
 
 bool
-departures_keep(const struct shard *shard, const struct now *now, const struct item *item)
+departures_is_unreported(const struct shard *shard, const struct now *now, const struct item *item)
 {
 	return shard->departures && !is_hidden(shard, now, item) &&
-	    now->wall_ms < item_expiry_ms(item) + DEPARTURE_WAIT_MS &&
+	    now->wall_ms < item_expiry_ms(item) + DEPARTURE_WAIT_MS;
+}
+
+bool
+departures_keep(const struct shard *shard, const struct now *now, const struct item *item)
+{
+	return departures_is_unreported(shard, now, item) &&
 	    slot_set_has(&shard->departures->waiting, slot_of_key(item_key(item)));
+}
+
+const struct item *
+shard_now_unreported(const struct shard *shard, const struct now *now, struct view key, uint64_t digest)
+{
+	uint32_t position;
+	const struct item *item = staged_find(shard, digest, key, &position);
+
+	return item && (!shard_gone(shard, item, now->wall_ms) || departures_is_unreported(shard, now, item)) ? item : NULL;
 }
 
 void

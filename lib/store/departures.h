@@ -27,11 +27,17 @@ struct departures {
 void shard_report_departures(struct shard *shard, struct departures *departures) ON_WORKER;
 /* Reclaims a key's item if it has expired and departures are reported. A write would replace it unnoticed. */
 void shard_take_expired(struct shard *shard, const struct now *now, struct view key, uint64_t digest) ON_WORKER;
+/* shard_now and shard_walk for a resync: with expired keys that are not reported yet, as the receiver may lead next. */
+const struct item *shard_now_unreported(const struct shard *shard, const struct now *now, struct view key,
+    uint64_t digest) ON_WORKER;
+const struct item *shard_walk_unreported(struct shard *shard, const struct now *now, uint32_t *position,
+    uint32_t *steps) ON_WORKER;
 
 /* For lib/store. */
 
 void departures_note(struct shard *shard, const struct now *now, const struct item *item, enum departure_cause cause);
-/* Whether an item that is gone should stay for now. */
+/* For an item that is gone: whether its expiry may still be reported, and whether it should stay for that. */
+bool departures_is_unreported(const struct shard *shard, const struct now *now, const struct item *item);
 bool departures_keep(const struct shard *shard, const struct now *now, const struct item *item);
 
 #endif

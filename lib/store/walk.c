@@ -2,6 +2,7 @@
 #include "store/shard.h"
 
 #include "base/check.h"
+#include "store/departures.h"
 #include "store/staged.h"
 #include "store/write_set.h"
 
@@ -76,6 +77,19 @@ shard_walk(struct shard *shard, const struct now *now, uint32_t *position, uint3
 		return walk_with_write_set(shard, now, position, steps);
 	while ((item = next_item(shard, &shard->shown, position, steps)))
 		if (!shard_gone(shard, item, now->wall_ms))
+			return item;
+	return NULL;
+}
+
+const struct item *
+shard_walk_unreported(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
+{
+	struct item *item;
+
+	CHECK(!shard->write_set);
+	shard_see_flush(shard, now);
+	while ((item = next_item(shard, &shard->shown, position, steps)))
+		if (!shard_gone(shard, item, now->wall_ms) || departures_is_unreported(shard, now, item))
 			return item;
 	return NULL;
 }

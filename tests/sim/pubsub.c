@@ -291,7 +291,7 @@ subscribe(struct sim *sim, struct end *end, uint16_t node)
 {
 	const bool wants_events = (end - state.listeners) % 2;
 	const char *text = wants_events ? "PSUBSCRIBE __keyevent@0__:*\nSSUBSCRIBE unused\n" :
-	    draw(2) ? "SUBSCRIBE c\nSSUBSCRIBE c\n" : "PSUBSCRIBE [a-d]\nSSUBSCRIBE c\n";
+	    draw(2) ? "SUBSCRIBE c\nSSUBSCRIBE c\n" : "PSUBSCRIBE c*\nSSUBSCRIBE c\n";
 
 	if (!connect_to(sim, end, node))
 		return;

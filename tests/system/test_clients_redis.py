@@ -27,6 +27,7 @@ CLIENTS = {
     "symfony-lock": ("symfony_lock.php", [], ["php", "/usr/share/php/Symfony/Component/Lock"]),
     "laravel-tags": ("laravel_tags.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
     "fastify-limiter": ("fastify_limiter.js", [], ["npm:fastify"]),
+    "socket-io": ("socket_io.js", [], ["npm:socket.io"]),
     "laravel-limiters": ("laravel_limiters.php", [], ["php", "/usr/share/php/Illuminate/Redis"]),
     "first-words": ("connects.py", [], []),
     "aspnet-script": ("replay.py", ["aspnet-script.resp"], []),

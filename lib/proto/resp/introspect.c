@@ -3,6 +3,7 @@
  *
  * They describe this node, as in Redis Cluster. But on a port that forwards, NUMSUB and SHARDNUMSUB add up all nodes:
  * its clients take the cluster for one server, and socket.io learns from NUMSUB how many servers will answer it.
+ * A cluster-aware client adds up all addresses of the slot map, so a node counts at only one of its two (cluster.c).
  */
 #include "proto/resp/pubsub.h"
 
@@ -87,7 +88,7 @@ resp_compose_pubsub_channels(struct resp_compose *c, const struct resp_run *run)
  * For the whole cluster, each pass asks some members about one channel. Its first request is for this node, and has the
  * channel as its value and one of these as its `length`.
  */
-enum count_step { COUNT_HERE, COUNT_GOES_ON, COUNT_ENDS_CHANNEL };
+enum count_step { COUNT_HERE, COUNT_NOWHERE, COUNT_GOES_ON, COUNT_ENDS_CHANNEL };
 
 /* A witness is a member that owns nothing and has no port. */
 static bool
@@ -145,6 +146,16 @@ ask_cluster(struct resp_parse *p)
 	p->stop = true;
 }
 
+/* Clients send READONLY to the addresses that are listed as replicas. */
+static bool
+is_asked_as_replica(const struct resp_parse *p)
+{
+	const struct stream_facts *facts = p->pass->facts;
+
+	return facts->ring && !facts->redirect && (p->state->mode & RESP_MODE_READONLY) &&
+	    facts->self != RING_NOBODY && facts->nodes[facts->self].replica_port != 0;
+}
+
 void
 resp_parse_pubsub_numsub(struct resp_parse *p)
 {
@@ -154,6 +165,8 @@ resp_parse_pubsub_numsub(struct resp_parse *p)
 		/* A pass of its own, because an older node refuses the whole batch. */
 		if (!resp_is_over(p) && resp_room(p, FRAME_OPS_MAX))
 			ask_cluster(p);
+	} else if (facts->pubsub && is_asked_as_replica(p)) {
+		resp_request(p, OP_NONE)->length = COUNT_NOWHERE;
 	} else if (facts->pubsub && facts->ring && !facts->redirect && p->args.count > 2) {
 		resp_go_on(p);
 	} else {
@@ -161,14 +174,13 @@ resp_parse_pubsub_numsub(struct resp_parse *p)
 	}
 }
 
-static void
-put_count(struct resp_compose *c, struct resp_out *out, struct view channel, uint64_t elsewhere)
+static uint32_t
+count_here(const struct resp_compose *c, struct view channel)
 {
 	struct pubsub *pubsub = c->reply->facts->pubsub;
 	const struct channel_name name = pubsub_name(pubsub, kind_of(c->run->command->verb), channel);
 
-	resp_bulk(out, channel);
-	resp_integer(out, (int64_t)(elsewhere + broker_subscribers(pubsub->broker, &name)));
+	return broker_subscribers(pubsub->broker, &name);
 }
 
 /* A dead node has no subscribers, and neither has an older one, which does not know the operation. */
@@ -191,7 +203,8 @@ add_answers(struct resp_compose *c, const struct resp_run *run)
 	}
 	resp_out_begin(&counts, c->reply->blocks, &memory->gathered);
 	if (run->requests->length == COUNT_ENDS_CHANNEL) {
-		put_count(c, &counts, run->requests->value, memory->sum);
+		resp_bulk(&counts, run->requests->value);
+		resp_integer(&counts, (int64_t)(memory->sum + count_here(c, run->requests->value)));
 		resp_flush(&counts);
 		memory->sum = 0;
 		memory->done++;
@@ -211,12 +224,14 @@ resp_compose_pubsub_numsub(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 	struct view channel;
 
-	if (run->requests->length != COUNT_HERE) {
+	if (run->requests->length >= COUNT_GOES_ON) {
 		add_answers(c, run);
 		return;
 	}
 	resp_args_of(c, run, &args);
 	resp_array(&c->out, 2ull * (args.count - 2));
-	for (struct resp_walk walk = resp_walk_from(&args, 2); resp_walk_next(&walk, &channel);)
-		put_count(c, &c->out, channel, 0);
+	for (struct resp_walk walk = resp_walk_from(&args, 2); resp_walk_next(&walk, &channel);) {
+		resp_bulk(&c->out, channel);
+		resp_integer(&c->out, run->requests->length == COUNT_HERE ? count_here(c, channel) : 0);
+	}
 }
