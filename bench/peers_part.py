@@ -6,12 +6,14 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import peers_cables
+import peers_pubsub
 import peers_replicated
 import peers_single
 import peers_traces
 from beside import builds
 from harness import BenchError, median, output, table
 from peers_profile import Profiles
+from peers_pubsub import Audience
 from peers_servers import (BESIDE, MEMCACHED, NODE, PROGRAMS, REDIS, VALKEY, Figures, Lines, Servers,
                            installed_peers, lab_of)
 from peers_single import Load
@@ -30,7 +32,7 @@ class Goal(NamedTuple):
 
 
 GOALS = {"get-1k": Goal(1, 1.5), "get-100k": Goal(0.9, 1.2), "get-1m": Goal(0.9, 1.2), "set-1m": Goal(0.9, 1.2),
-         "lock": Goal(1, 1.5), "lock-16": Goal(1, 1.5),
+         "lock": Goal(1, 1.5), "lock-16": Goal(1, 1.5), "fanout": Goal(1, 1.5), "channels": Goal(1, 1.5),
          "copies-64": Goal(1, 2), "copies-1k": Goal(0.8, 1.2), "copies-16k": Goal(0.8, 1.2), "resync": Goal(1, 3),
          "memory": Goal(1.15, 0.9, at_least=False), "hits": Goal(0, 2)}
 SINGLE_LOADS = {"get-1k": Load("GET/s of 1 kB, 16 deep", "GET", 1000, 16, 100000),
@@ -39,6 +41,10 @@ SINGLE_LOADS = {"get-1k": Load("GET/s of 1 kB, 16 deep", "GET", 1000, 16, 100000
                 "set-1m": Load("SET/s of 1 MB", "SET", 1000000, 1, 160),
                 "lock": Load("lock scripts/s", "EVALSHA", 16, 1, 40000),
                 "lock-16": Load("lock scripts/s, 16 deep", "EVALSHA", 16, 16, 200000)}
+AUDIENCES = {"fanout": [Audience("PUBLISH/s to 100 subscribers, 16 deep", 100, 0, 16, 10000),
+                        Audience("PUBLISH/s to 100 subscribers", 100, 0, 1, 600)],
+             "channels": [Audience("PUBLISH/s to one, 256 deep, 100 000 other channels", 1, 100000, 256, 500000),
+                          Audience("PUBLISH/s to one, 256 deep", 1, 0, 256, 500000)]}
 REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 400000),
                     "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 100000),
                     "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 10000)}
@@ -100,6 +106,8 @@ def measure(args: argparse.Namespace, peers: list[str], profiles: Profiles | Non
         servers = (VhostServers if args.vhost else Servers)(lab, peers, dict(args.set), builds(args))
         if single:
             yield from peers_single.rates(servers, single, length, turns, profiles).items()
+        if audiences := {row: lines for row, lines in AUDIENCES.items() if row in args.rows}:
+            yield from peers_pubsub.rates(servers, audiences, length, turns).items()
         if replicated or "resync" in args.rows:
             settings = SMOKE_SETTINGS if args.smoke else {}
             with peers_replicated.three_copies(servers, settings, args.cable, args.sockets) as groups:

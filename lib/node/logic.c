@@ -28,7 +28,8 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 	if (!tables_init(logic) || !disks_init(logic) || !replication_init(&logic->replication, &replication))
 		goto no_replication;
 	if (watch_init(&logic->watch, self, own->boot, config->relays) &&
-	    broadcast_init(&logic->broadcast, config->relays ? config->relays->broker : NULL, own->boot, own->mutation) &&
+	    broadcast_init(&logic->broadcast, config->relays ? config->relays->broker : NULL, own->boot,
+	    own->mutation) &&
 	    forward_init(&logic->forward, &forward))
 		return true;
 	broadcast_deinit(&logic->broadcast);

@@ -1,9 +1,9 @@
 /*
  * logic.h - a node's logic above the libraries: the round of the control core.
  *
- * Purpose: joins membership (lib/cluster), replication (lib/replication), forwarding, tracking and pub/sub (lib/forward).
- *   It publishes their results to the workers: the table, the commit points and the lease. The daemon, the simulator
- *   and the loopback node all run this code. They differ only in how they carry out its actions.
+ * Purpose: joins membership (lib/cluster), replication (lib/replication), and forwarding, tracking and pub/sub
+ *   (lib/forward). It publishes their results to the workers: the table, the commit points and the lease. The daemon,
+ *   the simulator and the loopback node all run this code. They differ only in how they carry out its actions.
  * How: packets, commands and mails are events that go in. A round is a sequence of steps (round.c), and each step
  *   returns one action. The caller has the clock, the network, the mailboxes, the disk and the log:
  *

@@ -7,9 +7,9 @@
  *   votes                                 has them saved, with a log
  *   logic                                 setup, and events
  *   forwarding  replication  tracking     the steps that drive lib/forward and lib/replication
- *   broadcasting                          likewise, for pub/sub
  *   disks  cluster_sync                   with a log: reports; syncs of all members
  *   publish                               passes table, commit points and lease to the workers
+ *   broadcasting                          sends published messages to the members of the table
  *   tables                                builds tables, and reuses them after a grace period
  *   survey                                complete copies and readiness, counting only running processes
  *   texts  topology  outgoing             how a table is described to clients; mails that wait to be sent

@@ -35,7 +35,7 @@ struct pubsub {
 	uint64_t seed;                  /* of the hash; secret, and the same for all workers */
 	uint32_t worker;
 	/* owner lcore */
-	uint32_t wake;                  /* the readers of the local ring that have something new; the caller clears it */
+	uint32_t wake;                  /* readers of the local ring that have something new; the caller clears it */
 	uint32_t losses[ORIGINS][LOSS_KINDS]; /* of the rings, as far as this worker has dealt with them */
 	uint64_t bytes;                 /* of blocks; 0: the worker has no subscribers */
 };

@@ -306,7 +306,8 @@ read_items(struct serve *serve, const struct now *now, struct repl_job *job, str
 	const struct item *item;
 
 	while (job->out_size - writer_left(out) < job->out_want &&
-	    (item = (job->with_unreported ? shard_walk_unreported : shard_walk)(serve->shard, now, &position, &steps))) {
+	    (item = job->with_unreported ? shard_walk_unreported(serve->shard, now, &position, &steps) :
+	    shard_walk(serve->shard, now, &position, &steps))) {
 		uint16_t slot = slot_of_key(item_key(item));
 		struct change change = change_of(item, slot);
 
@@ -355,8 +356,8 @@ read_named(struct serve *serve, const struct now *now, struct repl_job *job)
 
 		if (!apply_is_own(serve, &name))
 			continue;
-		item = (job->with_unreported ? shard_now_unreported : shard_now)(serve->shard, now, name.key,
-		    store_digest(serve->config.store, name.key));
+		item = !job->with_unreported ? find_item(serve, now, name.key) :
+		    shard_now_unreported(serve->shard, now, name.key, store_digest(serve->config.store, name.key));
 		if (item)
 			change = change_of(item, name.slot);
 		if (job->out_size - writer_left(&out) >= job->out_want || change_len(&change) > writer_left(&out)) {

@@ -136,8 +136,9 @@ find_conn(struct sock *sock, struct connection id)
 	uint32_t index = id.index - sock->first_index; /* a connection on the NIC wraps to a large number */
 	struct sock_conn *conn = index < sock->conn_end ? &sock->conns[index] : NULL;
 
-	return conn && conn->generation == id.generation && conn->state != SOCK_FREE && conn->state != SOCK_GONE ? conn :
-	    NULL;
+	if (!conn || conn->generation != id.generation)
+		return NULL;
+	return conn->state != SOCK_FREE && conn->state != SOCK_GONE ? conn : NULL;
 }
 
 void

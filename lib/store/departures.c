@@ -42,7 +42,9 @@ shard_now_unreported(const struct shard *shard, const struct now *now, struct vi
 	uint32_t position;
 	const struct item *item = staged_find(shard, digest, key, &position);
 
-	return item && (!shard_gone(shard, item, now->wall_ms) || departures_is_unreported(shard, now, item)) ? item : NULL;
+	if (item && shard_gone(shard, item, now->wall_ms) && !departures_is_unreported(shard, now, item))
+		return NULL;
+	return item;
 }
 
 void

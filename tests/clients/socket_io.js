@@ -25,7 +25,8 @@ async function startServer(number, index) {
 		connectRedis(number, index));
 	const [publisher, subscriber] = [await connect(), await connect()];
 	const web = http.createServer();
-	const adapter = options.includes('sharded') ? createShardedAdapter(publisher, subscriber, { channelPrefix: key }) :
+	const adapter = options.includes('sharded') ?
+		createShardedAdapter(publisher, subscriber, { channelPrefix: key }) :
 		createAdapter(publisher, subscriber, { key });
 	const server = new (load('socket.io').Server)(web, { adapter });
 
@@ -33,7 +34,8 @@ async function startServer(number, index) {
 	server.on('which', (reply) => reply(index));
 	server.on('connection', (socket) => socket.join(index === 0 ? 'first' : 'others'));
 	await once(web.listen(0, '127.0.0.1'), 'listening');
-	const visitor = load('socket.io-client').io(`http://127.0.0.1:${web.address().port}`, { transports: ['websocket'] });
+	const visitor = load('socket.io-client').io(`http://127.0.0.1:${web.address().port}`,
+		{ transports: ['websocket'] });
 	visitor.on('question', (reply) => reply(index));
 	await once(visitor, 'connect');
 	servers[index] = server;
@@ -72,12 +74,14 @@ run('@socket.io/redis-adapter', version('@socket.io/redis-adapter'), [
 		const received = visitors.map((visitor, index) => collect(visitor, index === 0 ? 1 : 0));
 		servers[1].to('first').emit('news', body(300000));
 		servers[1].emit('end');
-		assert.deepEqual(await Promise.all(received), indexes.map((index) => (index === 0 ? [body(300000)] : [])));
+		assert.deepEqual(await Promise.all(received),
+			indexes.map((index) => (index === 0 ? [body(300000)] : [])));
 	}],
 	['servers list each other\'s sockets', async () => {
 		for (const server of servers) {
 			const sockets = await server.fetchSockets();
-			assert.deepEqual(sockets.map((socket) => socket.id).sort(), visitors.map((visitor) => visitor.id).sort());
+			assert.deepEqual(sockets.map((socket) => socket.id).sort(),
+				visitors.map((visitor) => visitor.id).sort());
 		}
 	}],
 	['servers and visitors answer a question to all', async () => {

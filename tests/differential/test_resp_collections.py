@@ -58,16 +58,19 @@ def is_queued(pair, args):
 
 @pytest.mark.parametrize("proto", ("2", "3"))
 def test_random_pipelines(pair, request, proto):
-    source, replies = source_of(request), collections.defaultdict(set)
+    source = source_of(request)
     pair.both("HELLO", proto)
-    for _ in range(request.config.getoption("--conversations")):
-        commands = [source.make() for _ in range(source.pick((1, 20, 200)))]
-        for args, reply in zip(commands, same(pair, *commands)):
-            replies[args[0]].add(reply[:1])
-        compare_contents(pair)
     with open(f"{resp_ends.ROOT}/lib/proto/resp/command.def") as table:
-        handled = re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M)
-    assert len(handled) >= 59 and [name for name in handled if not replies[name] - {b"-"}] == []
+        untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M))
+    assert len(untested) >= 59
+    wanted = request.config.getoption("--conversations")
+    for done in range(wanted + 300):
+        if done >= wanted and not untested:
+            break
+        commands = [source.make() for _ in range(source.pick((1, 20, 200)))]
+        untested -= {args[0] for args, reply in zip(commands, same(pair, *commands)) if reply[:1] != b"-"}
+        compare_contents(pair)
+    assert not untested
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))

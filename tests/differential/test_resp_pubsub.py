@@ -82,9 +82,12 @@ class Clients:
 
 
 def open_pair(request, *events):
+    target = request.config.getoption("--target")
+    if target and request.param != "one_worker":
+        pytest.skip("the target is one node, without notifications")
     made = resp_ends.Pair(redis_options=[word for letters in events for word in ("--notify-keyspace-events", letters)],
                           node_options=[*ENDS[request.param], *(f"--events={letters}" for letters in events)],
-                          start=resp_ends.start_workers)
+                          start=resp_ends.start_workers, target=target)
     made.nodes = 2 if request.param == "two_nodes" else 1
     return made
 
@@ -118,7 +121,8 @@ def random_command(source, in_cluster):
         ["UNSUBSCRIBE", *names(CHANNELS, 0)], ["PUNSUBSCRIBE", *names(PATTERNS, 0)],
         ["SUNSUBSCRIBE", *names(CHANNELS, 0)], ["PUBSUB", "NUMSUB", *names(CHANNELS, 0)],
         ["PUBSUB", "SHARDNUMSUB", *names(CHANNELS, 0)], ["PING"], ["GET", "missing"], ["ECHO", "x"],
-        ["PING", "x"] if in_cluster else ["PUBSUB", "NUMPAT"], source.choice([["RESET"], ["PUBLISH", "a"], ["PUBSUB"]])])
+        ["PING", "x"] if in_cluster else ["PUBSUB", "NUMPAT"],
+        source.choice([["RESET"], ["PUBLISH", "a"], ["PUBSUB"]])])
 
 
 def test_random_commands(clients, request):
@@ -134,11 +138,13 @@ def test_random_commands(clients, request):
 
 def test_lists_of_channels(clients):
     for index in (0, 2, 4):  # on one node, and on several of its workers
-        clients.run(index, ["SUBSCRIBE", *CHANNELS[index:]], ["SSUBSCRIBE", *CHANNELS[:index + 1]], ["PSUBSCRIBE", "a*"])
+        clients.run(index, ["SUBSCRIBE", *CHANNELS[index:]], ["SSUBSCRIBE", *CHANNELS[:index + 1]],
+                    ["PSUBSCRIBE", "a*"])
     clients.send(0, ["RESET"])
     for command in ("CHANNELS", "SHARDCHANNELS"):
         for pattern in [[]] + [[pattern] for pattern in PATTERNS]:
-            theirs, ours = (sorted(resp_ends.tree(side[0])[0]) for side in clients.send(0, ["PUBSUB", command, *pattern]))
+            sides = clients.send(0, ["PUBSUB", command, *pattern])
+            theirs, ours = (sorted(resp_ends.tree(side[0])[0]) for side in sides)
             assert ours == theirs, (command, pattern)
         clients.run(0, ["PUBSUB", command, "a", "b"])
     theirs, ours = (re.findall(rb"pubsub\w*:\d+", side[0]) for side in clients.send(0, ["INFO", "stats"]))
@@ -184,7 +190,8 @@ def test_messages_of_one_connection_keep_their_order(clients, request):
     [["MULTI"], ["SUBSCRIBE", "b"], ["PING"], ["GET", "k"], ["UNSUBSCRIBE"], ["SSUBSCRIBE", "b"], ["EXEC"]],
     [["EVAL", "redis.call('PUBLISH', 'a', 'x') return redis.error_reply('ERR later')", 0]],
     [["EVAL", "for i = 1, 500 do redis.call('PUBLISH', 'a', i) end", 1, "k"]],
-    [["EVAL_RO", CALL, 0, "PUBLISH", "a", "x"], ["EVAL", CALL, 0, "SUBSCRIBE", "a"], ["EVAL", CALL, 0, "SSUBSCRIBE", "a"]],
+    [["EVAL_RO", CALL, 0, "PUBLISH", "a", "x"], ["EVAL", CALL, 0, "SUBSCRIBE", "a"],
+     ["EVAL", CALL, 0, "SSUBSCRIBE", "a"]],
     [["CLIENT", "REPLY", "OFF"], ["PUBLISH", "a", "x"], ["SUBSCRIBE", "b"], ["UNSUBSCRIBE"], ["CLIENT", "REPLY", "ON"]],
     [["PUBLISH", "b", "before"], ["SUBSCRIBE", "b"], ["PING"], ["RESET"], ["PING"]],
     [["COMMAND", "GETKEYS", "SPUBLISH", "a", "x"], ["PUBSUB", "NUMPAT", "x"], ["PUBSUB", "NOTHING"]],

@@ -203,8 +203,12 @@ read_replies(struct sim *sim, struct end *end)
 		for (uint32_t queued = post->form == FORM_TRANSACTION ? 3 : 0; queued > 0; queued--)
 			line = next_line(line);
 		post->fate = line[0] == '-' ? judge_fate(view_text(line)) : DONE;
-		if (line[0] == '*') /* the PUBLISH of a transaction that could not be delegated may fail by itself */
-			post->fate = (line = next_line(line))[0] == ':' && (line = next_line(line))[0] == '+' ? DONE : SENT;
+		if (line[0] == '*') {
+			const char *published = next_line(line);
+
+			line = next_line(published);
+			post->fate = published[0] == ':' && line[0] == '+' ? DONE : SENT;
+		}
 		if (post->fate == SENT)
 			sim_fail(sim, "unexpected reply to a publisher: %.80s", line);
 		line = next_line(line);
@@ -252,15 +256,17 @@ read_push(struct sim *sim, struct session *session, const char *at, const char *
 	const long count = strtol(at + 1, NULL, 10);
 	char channel[32];
 
-	for (long i = -1; i < count; i++) {
+	if (!memchr(at, '\n', (size_t)(end - at)))
+		return NULL;
+	CHECK(at[0] == '*' && count >= 3 && count <= 4);
+	at = next_line(at);
+	for (long i = 0; i < count; i++) {
 		const char *line_end = memchr(at, '\n', (size_t)(end - at));
 		const long len = line_end && at[0] == '$' ? strtol(at + 1, NULL, 10) + 2 : 0;
 
 		if (!line_end || end - (line_end + 1) < len)
 			return NULL;
-		CHECK(i < 4 && (i >= 0 || at[0] == '*'));
-		if (i >= 0)
-			elements[i] = len > 0 ? line_end + 1 : at;
+		elements[i] = len > 0 ? line_end + 1 : at;
 		at = line_end + 1 + len;
 	}
 	if (elements[count - 1][0] != ':') {
@@ -412,7 +418,9 @@ pubsub_clients_close(struct sim *sim)
 	}
 	for (uint32_t step = 0; step < (LIFETIME_MS_MAX + 3000) / STEP_MS; step++)
 		wait_a_step(sim);
-	for (const struct session *session = state.sessions; session < state.sessions + state.session_count; session++) {
+	for (uint32_t i = 0; i < state.session_count; i++) {
+		const struct session *session = &state.sessions[i];
+
 		check_session(sim, session, heard);
 		closed += session->was_closed;
 		if (session->is_open)

@@ -17,7 +17,7 @@
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
 #include "proto/tracking.h"
-#include "serve/serve.h"
+#include "serve/state.h"
 #include "store/reclaim.h"
 #include "store/store.h"
 #include "tests/support/aligned.h"
@@ -45,6 +45,8 @@ struct resp_node {
 	struct counters counters;
 	struct blocks blocks;
 	struct stream_facts facts;
+	struct pubsub pubsub; /* no message is delivered */
+	struct subscriber subscribers[RESP_END_CONNECTIONS];
 	uint64_t ids[RESP_END_CONNECTIONS_MAX];
 	const uint64_t *all_ids[1];
 	struct script_cache *scripts;
@@ -112,6 +114,9 @@ resp_node_create(const char *password)
 		.connections_max = RESP_END_CONNECTIONS_MAX, .resp_port = 6379, .ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .counters = { &node->counters },
 		.scripts = node->scripts, .one_writer = true,
 		.connections = 1, .connections_total = 1, .self = RING_NOBODY };
+	node->pubsub = (struct pubsub){ broker_create(1), node->subscribers, .counters = &node->counters };
+	CHECK(node->pubsub.broker);
+	node->facts.pubsub = node->serve->facts.facts.pubsub = &node->pubsub;
 	node->facts.ids = node->all_ids;
 	node->all_ids[0] = node->ids;
 	for (uint32_t i = 0; i < RESP_END_CONNECTIONS; i++) {
@@ -119,6 +124,7 @@ resp_node_create(const char *password)
 		node->conns[i].client = (struct stream_client){ .next = i > 0 ? &node->conns[i - 1].client : NULL, .id = i + 1,
 			.opened_ns = node->now.mono_ns, .heard_ns = node->now.mono_ns, .service = SERVICE_RESP,
 			.ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .state = &node->conns[i].state, .tracking = &node->conns[i].tracking };
+		node->conns[i].client.subscriber = &node->subscribers[i];
 		memcpy(node->conns[i].client.peer.ip, node->conns[i].client.ip, 16);
 	}
 	node->facts.clients = &node->conns[RESP_END_CONNECTIONS - 1].client;
@@ -130,6 +136,7 @@ resp_conn_reset(struct resp_node *node, struct resp_conn *conn)
 {
 	resp_stream_protocol.release(&conn->state, &node->blocks);
 	tracking_clear(&conn->tracking, &node->blocks);
+	pubsub_unsubscribe_all(&node->pubsub, &node->blocks, (uint32_t)(conn - node->conns));
 	outq_clear(&node->blocks, &conn->out);
 	free(conn->body);
 	free(conn->body_key);
@@ -149,6 +156,7 @@ resp_node_destroy(struct resp_node *node)
 	CHECK(node->blocks.used == 0);
 	blocks_check(&node->blocks);
 	serve_destroy(node->serve);
+	broker_destroy(node->pubsub.broker);
 	script_cache_destroy(node->scripts);
 	store_destroy(node->store);
 	blocks_deinit(&node->blocks);

@@ -40,14 +40,15 @@ def test_every_row_is_measured_beside_every_peer(tmp_path):
     for label, percent in (("arc, 100 B", 60), ("scarab, 400 B", 75)):
         line = lines.pop(f"% hits in 32 MiB, {label}")
         assert [line[name] for name in ("slipring", *PEERS)] == [percent] * (1 + len(PEERS)), label
-    assert len(lines) == 2 * 4 + 2 + 3 + 4 + 4  # single servers in two protocols, scripts, three copies, resync, memory
+    # single servers in two protocols, scripts, pub/sub, three copies, resync, memory
+    assert len(lines) == 2 * 4 + 2 + 4 + 3 + 4 + 4
     for label, line in lines.items():
         compared = PEERS if "resident" in label else PEERS[-1:] if "memcached text" in label else PEERS[:-1]
         assert [name for name in PEERS if name in line] == compared, label
         for name in compared:
             if min(line["slipring"], line[name]) >= 50:  # smaller figures are rounded too much
                 assert line[f"to {name}"] == pytest.approx(line["slipring"] / line[name], rel=0.03, abs=0.01), label
-    assert len(re.findall(r"\((?:meets|MISSES) at ", out)) == 4 + 2 + 3 + 1 + 1 + 2
+    assert len(re.findall(r"\((?:meets|MISSES) at ", out)) == 4 + 2 + 2 + 3 + 1 + 1 + 2
 
 
 @pytest.mark.parametrize("content, suffix, message", [

@@ -49,9 +49,10 @@ core_set(struct core *core, const struct core_settings *settings)
 }
 
 void
-node_reload(struct node *node, enum level level, enum non_atomic non_atomic)
+node_reload(struct node *node, enum level level, enum non_atomic non_atomic, uint32_t keyspace_events)
 {
 	(void)non_atomic;
+	(void)keyspace_events;
 	(void)node;
 	reads = level;
 }

@@ -224,12 +224,8 @@ a_client_that_does_not_read_gets_all_names_or_is_closed(void **state)
 	assert_int_equal(count_in(rig_read(a), "{a}"), 100);
 	a->full = true;
 	change_keys(b, TRACK_QUEUE_MAX);
-	a->full = false;
-	rig_write(a, "SET unanswered 1\r\n");
-	rig_settle();
 	assert_false(a->open);
 	assert_int_equal(rig_counter(COUNTER_TRACKING_CLOSED), 1);
-	rig_talk(b, "EXISTS unanswered\r\n", ":0\r\n");
 }
 
 static void

@@ -180,6 +180,8 @@ category_of(const struct resp_command *command)
 	static const char *const names[][2] = { { "generic", "keyspace" }, { "transactions", "transaction" }, { "server", NULL },
 		{ "cluster", NULL }, { "sorted-set", "sortedset" } };
 
+	if (command->verb == RESP_PUBSUB || command->verb == RESP_PUBSUB_HELP) /* as in Redis */
+		return NULL;
 	for (uint32_t i = 0; i < sizeof names / sizeof names[0]; i++)
 		if (strcmp(command->group, names[i][0]) == 0)
 			return names[i][1];

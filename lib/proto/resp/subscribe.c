@@ -1,8 +1,8 @@
 /*
  * subscribe.c - SUBSCRIBE, UNSUBSCRIBE and their kin for patterns and sharded channels.
  *
- * The composer changes the subscriptions, so a confirmation precedes the channel's messages. Each command ends its pass,
- * because the parser must know whether the connection is subscribed.
+ * The composer changes the subscriptions, so a confirmation precedes the channel's messages. Each command ends its
+ * pass, because the parser must know whether the connection is subscribed.
  */
 #include "proto/resp/pubsub.h"
 

@@ -83,7 +83,7 @@ follow_table(struct serve *serve)
 		return;
 	queues->led_epoch = epoch;
 	departures->led = departures->waiting = (struct slot_set){ .bits = { 0 } };
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint16_t slot = 0; slot < (uint16_t)SLOT_COUNT; slot++) {
 		if (route_is_ours(serve, slot))
 			slot_set_add(&departures->led, slot);
 		if (waits && (!route_is_ours(serve, slot) || level_is_frozen(serve, slot)) &&
@@ -185,7 +185,8 @@ keyspace_end_step(struct serve *serve, bool is_committed)
 
 	queues->is_collecting = false;
 	take_departures(serve);
-	while (is_committed && (found = event_ring_next(&queues->collected, &queues->collected_at, &entry)) != EVENT_NONE)
+	while (is_committed &&
+	    (found = event_ring_next(&queues->collected, &queues->collected_at, &entry)) != EVENT_NONE)
 		if (found == EVENT_LOST)
 			pubsub_lose(&serve->pubsub, LOSS_KEYSPACE);
 		else
@@ -278,7 +279,7 @@ publish_held(struct serve *serve)
 {
 	struct keyspace_queues *queues = serve->keyspace.queues;
 
-	/* The commit point passes the writes of a slot that has moved, so the table is loaded after it (commit_wait.c). */
+	/* The commit point passes a moved slot's writes, so the table is loaded after it (commit_wait.c). */
 	if (serve->config.ring && is_in_doubt(queues, *serve->config.ring))
 		lose_held(serve);
 	queues->epoch = epoch_of(serve->ring);

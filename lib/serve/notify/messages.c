@@ -178,7 +178,8 @@ deliver_to(struct serve *serve, struct reading *reading, const struct channel *c
 	delivery.copies[0].count = delivery.copies[1].count = 0;
 	delivery.shares =
 	    is_worth_sharing(delivery.text.len, channel->subscribers) && make_shared_room(serve, delivery.text.len);
-	for (const struct subscription *subscription = channel->first; subscription; subscription = subscription->next) {
+	for (const struct subscription *subscription = channel->first; subscription;
+	    subscription = subscription->next) {
 		if (!is_wanted(serve, reading, subscription))
 			continue;
 		enqueue(serve, &delivery, subscription->connection);

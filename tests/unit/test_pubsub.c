@@ -1,0 +1,117 @@
+/*
+ * Pub/sub among several workers, of which one may stall. differential/test_resp_pubsub.py compares the replies with
+ * Redis, and the simulator tests clusters.
+ */
+#include "tests/unit/stream_rig.h"
+
+#include "pubsub/message_ring.h"
+
+#define MESSAGE(payload) "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n" payload "\r\n"
+
+static int
+start(void **state)
+{
+	(void)state;
+	rig_streams_start(4);
+	return 0;
+}
+
+static int
+stop(void **state)
+{
+	(void)state;
+	rig_streams_stop();
+	return 0;
+}
+
+static struct rig_stream *
+connect_resp(uint32_t worker, uint32_t k, const char *commands)
+{
+	struct rig_stream *s = rig_connect(worker, k);
+
+	s->service = SERVICE_RESP;
+	rig_write(s, commands);
+	rig_settle();
+	rig_read(s);
+	return s;
+}
+
+static void
+poll_often(uint32_t worker)
+{
+	for (uint32_t i = 0; i < 100; i++)
+		rig_poll(worker);
+}
+
+static void
+a_subscription_that_was_counted_gets_the_message_before_it_ends(void **state)
+{
+	struct rig_stream *publisher = connect_resp(0, 0, ""), *early = connect_resp(1, 1, "SUBSCRIBE c\r\n");
+	struct rig_stream *late = connect_resp(1, 2, "");
+
+	(void)state;
+	rig_write(publisher, "PUBLISH c 1\r\n");
+	poll_often(0);
+	assert_string_equal(rig_read(publisher), ":1\r\n");
+	rig_write(late, "SUBSCRIBE c\r\n");
+	rig_talk(early, "UNSUBSCRIBE\r\n", MESSAGE("1") "*3\r\n$11\r\nunsubscribe\r\n$1\r\nc\r\n:0\r\n");
+	assert_string_equal(rig_read(late), "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
+}
+
+/* The script has written its key, so its message is due. */
+static void
+a_script_publishes_although_its_client_has_gone(void **state)
+{
+	const uint32_t owner = serve_owner(rig.workers[0]->s.serve, slot_of_key(view_text("k")));
+	const uint32_t other = (owner + 1) % rig.worker_count;
+	struct rig_stream *client = connect_resp(other, 0, ""), *listener = connect_resp(owner, 1, "SUBSCRIBE c\r\n");
+
+	(void)state;
+	rig_write(client, "EVAL \"redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'c', 1)\" 1 k\r\n");
+	poll_often(other);
+	assert_int_equal(client->out.len, 0);
+	client->dead = true;
+	poll_often(other);
+	rig_settle();
+	assert_string_equal(rig_read(listener), MESSAGE("1"));
+	rig_talk(connect_resp(owner, 2, ""), "GET k\r\n", "$1\r\n1\r\n");
+}
+
+static void
+publishers_wait_for_a_stalled_worker_and_nothing_is_lost(void **state)
+{
+	enum { LEN = 50000, COUNT = 2 * MESSAGE_RING_SIZE / LEN };
+	struct rig_stream *publisher = connect_resp(0, 0, ""), *listener = connect_resp(1, 1, "SUBSCRIBE c\r\n");
+	static char command[LEN + 64];
+	uint32_t sent = 0, received = 0;
+
+	(void)state;
+	while (sent < COUNT) {
+		const uint32_t first = sent;
+
+		do {
+			snprintf(command, sizeof command, "*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$%d\r\n#%-*u\r\n", LEN,
+			    LEN - 1, sent++);
+			rig_write(publisher, command);
+			poll_often(0);
+		} while (*rig_read(publisher) == ':' && sent < 2 * COUNT);
+		assert_in_range(sent - first, MESSAGE_BACKLOG_PAUSE / LEN, MESSAGE_BACKLOG_PAUSE / LEN + 2);
+		rig_talk(publisher, "", ":1\r\n");
+		for (const char *at = rig_read(listener); (at = strchr(at, '#')); at++)
+			assert_int_equal(strtoul(at + 1, NULL, 10), received++);
+		assert_int_equal(received, sent);
+	}
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_subscription_that_was_counted_gets_the_message_before_it_ends, start,
+		    stop),
+		cmocka_unit_test_setup_teardown(a_script_publishes_although_its_client_has_gone, start, stop),
+		cmocka_unit_test_setup_teardown(publishers_wait_for_a_stalled_worker_and_nothing_is_lost, start, stop),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
