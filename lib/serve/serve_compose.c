@@ -50,6 +50,7 @@ compose(struct serve *serve, struct burst *burst, struct frame *frame)
 static void
 settle_packet(struct pkt *pkt, const struct reply *replies, uint32_t n)
 {
+#pragma GCC unroll 1 /* nearly always it is the first reply, and entering an unrolled loop costs more than that */
 	for (uint32_t i = 0; i < n; i++)
 		if (replies[i].pkt == pkt)
 			return;

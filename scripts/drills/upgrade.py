@@ -1,4 +1,5 @@
 """Rolling restarts under load, to a newer release or to a higher replication factor."""
+import contextlib
 import itertools
 import json
 import os
@@ -66,6 +67,27 @@ def check_transactions(d: Drill) -> None:
         wait_for(lambda: count_in_transaction(d, node, f"{{{tag}}}", 100 if tag % 2 else 3), 5, f"EXEC at {node}")
 
 
+def check_pubsub(d: Drill) -> None:
+    """Nodes with pub/sub exchange more messages than their rings hold, whatever the others' releases."""
+    nodes = [node for node in d.nodes if talk(d, node, ["PUBSUB NUMPAT"])[0] != "-ERR"]
+    payloads = [b"%-50000d" % number for number in range(200)]
+    with contextlib.ExitStack() as stack:
+        publisher, listener = (stack.enter_context(d.lab.socket(kind=socket.SOCK_STREAM)) for _ in range(2))
+        for connection, node in ((publisher, nodes[0]), (listener, nodes[-1])):
+            connection.settimeout(30)
+            connection.connect((d.lab.address(node), 6379))
+        replies, messages = (stack.enter_context(each.makefile("rb")) for each in (publisher, listener))
+        listener.sendall(b"SUBSCRIBE news\r\n")
+        confirmation = [messages.readline() for _ in range(6)]
+        counted = confirmation[-1] == b":1\r\n" and talk(d, nodes[0], ["PUBSUB NUMSUB news"])[3] == ":1"
+        received = []
+        for payload in payloads:
+            publisher.sendall(b"*3\r\n$7\r\nPUBLISH\r\n$4\r\nnews\r\n$50000\r\n%s\r\n" % payload)
+            replies.readline()
+            received.append([messages.readline() for _ in range(7)][-1][:-2])
+    d.check(f"{len(nodes)} of {len(d.nodes)} nodes have pub/sub, and it works", counted and received == payloads)
+
+
 def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
     """Restarts each node in turn, waiting for the cluster to settle in between. Afterwards no write may be lost."""
     for node in d.nodes:
@@ -74,6 +96,7 @@ def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
         d.settles(f"{node} is back", 30)
         check_feature_level(d, node)
         check_transactions(d)
+        check_pubsub(d)
     await_replication(d)
     time.sleep(loads.TCP_TIMEOUT)  # a client waits this long for the replies of a stopped node
     clients.keep()
