@@ -7,6 +7,7 @@
 #include "forward/broadcast.h"
 
 static const uint64_t PEER = 2;
+static struct broker *broker;
 
 static void
 check_posts(struct broadcast *broadcast, struct now now)
@@ -24,11 +25,13 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	const struct message own = { MESSAGE_PLAIN, view_text("c"), view_text("hi") };
 	struct reader in = reader_of(data, size);
 	struct now now = { .mono_ns = NS_PER_SEC };
-	struct broker *broker = broker_create(1);
 	struct broadcast broadcast;
 	struct message_ring *remote;
 
-	CHECK(broker && broadcast_init(&broadcast, broker, 1, 0));
+	CHECK(broker || (broker = broker_create(1)));
+	for (uint32_t origin = 0; origin < ORIGINS; origin++) /* new rings would take longer than the input */
+		memset(broker->rings[origin], 0, offsetof(struct message_ring, bytes));
+	CHECK(broadcast_init(&broadcast, broker, 1, 0));
 	remote = broker->rings[ORIGIN_REMOTE];
 	message_ring_join(remote, 0);
 	broadcast_members(&broadcast, &PEER, 1);
@@ -45,6 +48,5 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_posts(&broadcast, now);
 	CHECK(message_records_are_valid(view_of(remote->bytes, (uint32_t)message_ring_end(remote))));
 	broadcast_deinit(&broadcast);
-	broker_destroy(broker);
 	return 0;
 }
