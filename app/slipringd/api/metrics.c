@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "control/exposition.h"
-#include "proto/relay.h"
 #include "proto/operation.h"
+#include "proto/relay.h"
 #include "slipringd/api/body.h"
 #include "slipringd/api/replication.h"
 #include "slipringd/api/process.h"
@@ -192,9 +192,11 @@ put_clients(struct metrics *m)
 }
 
 static void
-put_subscriptions(struct metrics *m, const struct broker *broker)
+put_subscriptions(struct metrics *m, const struct relays *relays)
 {
 	static const char *const kinds[CHANNEL_KINDS] = { "channel", "pattern", "sharded" };
+	static const struct broker unused;
+	const struct broker *broker = relays ? relays->broker : &unused;
 
 	put_gauge(m, "slipring_pubsub_subscribers", broker->subscribers, "Connections that have a subscription");
 	exposition_family(&m->e, "slipring_pubsub_channels", "gauge", "Different names that have subscribers here");
@@ -434,8 +436,7 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_drops(&m);
 	put_busy(&m);
 	put_clients(&m);
-	if (node_config(config->node)->serve.relays)
-		put_subscriptions(&m, node_config(config->node)->serve.relays->broker);
+	put_subscriptions(&m, node_config(config->node)->serve.relays);
 	put_store(&m);
 	put_ports(&m);
 	put_persistence(&m, node_config(config->node)->serve.persistence);
