@@ -56,3 +56,17 @@ shard_take_expired(struct shard *shard, const struct now *now, struct view key, 
 	if (item && item_expired(item, now->wall_ms))
 		evict_gone(shard, now, item, position);
 }
+
+struct item *
+departures_before_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
+{
+	uint32_t position;
+	struct item *item = staged_find(shard, digest, key, &position);
+
+	if (!item || !item_expired(item, now->wall_ms) || !departures_is_unreported(shard, now, item))
+		return NULL;
+	if (!shard->write_set && !slot_set_has(&shard->departures->led, slot_of_key(key)))
+		return item;
+	evict_gone(shard, now, item, position);
+	return NULL;
+}

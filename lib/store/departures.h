@@ -36,6 +36,11 @@ const struct item *shard_walk_unreported(struct shard *shard, const struct now *
 /* For lib/store. */
 
 void departures_note(struct shard *shard, const struct now *now, const struct item *item, enum departure_cause cause);
+/*
+ * A key that seems missing may have expired unreported, and the replicas must not lose it before someone reports it.
+ * A leader reports it now. Any other owner, such as one in a takeover, gets the item to stage again. Otherwise NULL.
+ */
+struct item *departures_before_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest);
 /* For an item that is gone: whether its expiry may still be reported, and whether it should stay for that. */
 bool departures_is_unreported(const struct shard *shard, const struct now *now, const struct item *item);
 bool departures_keep(const struct shard *shard, const struct now *now, const struct item *item);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "store/departures.h"
 #include "store/write_set.h"
 
 enum {
@@ -535,6 +536,8 @@ shard_restage(struct shard *shard, const struct now *now, struct view key, uint6
 	if (!shard_can_write(shard))
 		return false;
 	item = shard_find(shard, now, key, digest);
+	if (!item && shard->departures)
+		item = departures_before_restage(shard, now, key, digest);
 	if (!item)
 		return shard_remove_absent(shard, key, digest);
 	if (shard->write_set)
