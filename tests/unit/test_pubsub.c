@@ -5,6 +5,7 @@
 #include "tests/unit/stream_rig.h"
 
 #include "pubsub/message_ring.h"
+#include "store/departures.h"
 
 #define MESSAGE(payload) "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n" payload "\r\n"
 
@@ -103,6 +104,31 @@ publishers_wait_for_a_stalled_worker_and_nothing_is_lost(void **state)
 	}
 }
 
+static uint32_t
+expire_after(struct shard *shard, uint64_t ms)
+{
+	const struct now now = { .mono_ns = rig.now.mono_ns, .wall_ms = rig.now.wall_ms + ms };
+	uint32_t position = 0, steps = UINT32_MAX;
+
+	return shard_expire(shard, &now, &position, &steps);
+}
+
+/* The replica may have to report it, if its leader dies first. */
+static void
+an_operator_frees_no_expired_key_that_a_replica_keeps(void **state)
+{
+	const uint16_t slot = slot_of_key(view_text("k"));
+	struct shard *shard = rig.workers[serve_owner(rig.workers[0]->s.serve, slot)]->s.serve->shard;
+	static struct departures departures;
+
+	(void)state;
+	rig_talk(connect_resp(0, 0, ""), "SET k 1 PX 100\r\n", "+OK\r\n");
+	slot_set_add(&departures.waiting, slot);
+	shard_report_departures(shard, &departures);
+	assert_int_equal(expire_after(shard, 5000), 0);
+	assert_int_equal(expire_after(shard, 5000 + DEPARTURE_WAIT_MS), 1);
+}
+
 int
 main(void)
 {
@@ -111,6 +137,7 @@ main(void)
 		    stop),
 		cmocka_unit_test_setup_teardown(a_script_publishes_although_its_client_has_gone, start, stop),
 		cmocka_unit_test_setup_teardown(publishers_wait_for_a_stalled_worker_and_nothing_is_lost, start, stop),
+		cmocka_unit_test_setup_teardown(an_operator_frees_no_expired_key_that_a_replica_keeps, start, stop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
