@@ -23,6 +23,7 @@ struct turn {
 	uint8_t service;          /* enum service, of the port it came to */
 	bool opened;              /* its first turn */
 	bool finished;            /* the peer sends no more after `input` */
+	bool has_fin;             /* it has stopped sending, though `input` may lack its last bytes */
 	bool closed;              /* it is gone; its last turn, and nothing below is looked at */
 	uint8_t reason;           /* closed: enum tcp_reason */
 	struct view input;        /* unread bytes, in order, in one piece */
@@ -43,7 +44,7 @@ struct turn {
 	bool pause;               /* no turn for input until it is resumed (an answer is due from elsewhere) */
 	bool again;               /* there is more that could be done with the input at once: next round */
 	bool close;               /* FIN behind what is in `out`; what still comes in is discarded */
-	bool listens;             /* it waits for messages, so the idle timeout does not apply */
+	bool listens;             /* it waits for messages, so the idle timeout does not apply, and a FIN ends a pause */
 	bool abort;               /* RST */
 };
 

@@ -7,10 +7,11 @@
 
 enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, EDIT_PLACES_MIN = 4 };
 
-/* A member's newest state. */
+/* A member's newest state, or one insertion or removal in a list. */
 struct edit {
 	struct element element;
 	uint32_t old_rank; /* or PACKED_NO_RANK */
+	uint32_t before;   /* the rank of an insertion */
 	bool is_present;
 	struct edit *older;
 };
@@ -24,9 +25,10 @@ member_overhead(const struct collection *collection)
 struct collection
 collection_open(struct workspace *space, enum value_type type, struct view value)
 {
-	struct collection collection = { .value = value, .packed = packed_open(space, value, type == TYPE_SORTED_SET) };
+	struct collection collection = { .value = value, .type = type,
+		.packed = packed_open(space, value, type == TYPE_SORTED_SET) };
 
-	CHECK(type == TYPE_SET || type == TYPE_SORTED_SET);
+	CHECK(type == TYPE_SET || type == TYPE_SORTED_SET || type == TYPE_LIST);
 	collection.count = collection.packed.count;
 	collection.size =
 	    COLLECTION_OVERHEAD + collection.packed.members.len + collection.count * member_overhead(&collection);
@@ -126,7 +128,7 @@ collection_apply(struct collection *collection)
 {
 	struct workspace *space = collection->packed.space;
 	const uint32_t words = collection->packed.count / 64 + 1;
-	struct changes changes = { 0 };
+	struct changes changes = { .is_list = collection->type == TYPE_LIST };
 	struct addition *room;
 
 	if (collection->edit_count == 0)
@@ -143,12 +145,11 @@ collection_apply(struct collection *collection)
 			changes.removal_count++;
 		}
 		if (edit->is_present) {
-			(--changes.additions)->element = edit->element;
+			*--changes.additions = (struct addition){ edit->element, edit->before };
 			changes.addition_count++;
 		}
 	}
-	*collection = collection_open(space, collection->packed.has_scores ? TYPE_SORTED_SET : TYPE_SET,
-	    merge_packed(&collection->packed, &changes));
+	*collection = collection_open(space, collection->type, merge_packed(&collection->packed, &changes));
 	collection->has_changed = true;
 }
 
@@ -164,6 +165,14 @@ collection_find(struct collection *collection, struct view member, double *score
 	if (score)
 		*score = state.element.score;
 	return true;
+}
+
+static bool
+has_room(const struct collection *collection, uint32_t size)
+{
+	if (collection->size + size > COLLECTION_SIZE_MAX)
+		workspace_fail(collection->packed.space, FAULT_TOO_LARGE);
+	return collection->packed.space->fault == FAULT_NONE;
 }
 
 /* Unlike ==, this tells -0 from 0. */
@@ -186,10 +195,8 @@ collection_put(struct collection *collection, struct view member, double score)
 	if (!look_up(collection, member, &state) || (state.is_present && is_same_score(state.element.score, score)))
 		return false;
 	is_new = !state.is_present;
-	if (is_new && collection->size + size > COLLECTION_SIZE_MAX) {
-		workspace_fail(collection->packed.space, FAULT_TOO_LARGE);
+	if (is_new && !has_room(collection, size))
 		return false;
-	}
 	state.element.score = score;
 	state.is_present = true;
 	if (!note_edit(collection, &state) || !is_new)
@@ -222,6 +229,21 @@ collection_rank(struct collection *collection, const struct bound *bound)
 	return packed_rank(&collection->packed, bound);
 }
 
+static int64_t
+clamp(int64_t number, int64_t least, int64_t most)
+{
+	return number < least ? least : number > most ? most : number;
+}
+
+struct ranks
+ranks_between(int64_t start, int64_t stop, uint32_t count)
+{
+	const int64_t from = clamp(start < 0 ? start + count : start, 0, count);
+	const int64_t last = clamp(stop < 0 ? stop + count : stop, from - 1, (int64_t)count - 1);
+
+	return (struct ranks){ (uint32_t)from, (uint32_t)(last + 1) };
+}
+
 struct collection_iterator
 collection_iterate(struct collection *collection, struct ranks ranks, bool backwards)
 {
@@ -241,4 +263,44 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 	iterator->collection->last_rank = iterator->backwards ? --left->to : left->from++;
 	*element = packed_at(packed, iterator->collection->last_rank);
 	return true;
+}
+
+/* --- lists ------------------------------------------------------------------------------------ */
+
+static bool
+append_edit(struct collection *list, struct edit state)
+{
+	struct edit *edit = workspace_take(list->packed.space, 1, sizeof *edit);
+
+	CHECK(list->type == TYPE_LIST);
+	if (!edit || !workspace_charge(list->packed.space, WORK_PER_STEP))
+		return false;
+	*edit = state;
+	edit->older = list->newest;
+	list->newest = edit;
+	list->edit_count++;
+	list->has_changed = true;
+	return true;
+}
+
+void
+collection_insert(struct collection *list, uint32_t rank, struct view member)
+{
+	const struct edit state = { .element = { member, 1 }, .old_rank = PACKED_NO_RANK, .before = rank,
+		.is_present = true };
+
+	if (!has_room(list, member.len + SET_MEMBER_OVERHEAD) || !append_edit(list, state))
+		return;
+	CHECK(rank <= list->packed.count);
+	list->count++;
+	list->size += member.len + SET_MEMBER_OVERHEAD;
+}
+
+void
+collection_remove_at(struct collection *list, uint32_t rank)
+{
+	if (!append_edit(list, (struct edit){ .old_rank = rank }))
+		return;
+	list->count--;
+	list->size -= packed_at(&list->packed, rank).member.len + SET_MEMBER_OVERHEAD;
 }

@@ -1,9 +1,10 @@
 /*
- * collection.h - a set or a sorted set during one command: find, put, remove, rank and iterate.
+ * collection.h - a set, a sorted set or a list during one command: find, put, remove, rank and iterate.
  *
  * Purpose: commands know only these five operations and the count, so the storage behind them can change.
  * How: put and remove only note the change. Find and the count see such notes at once. Rank and iterate see them after
  *   collection_apply(), which merges all of them in one copy. So a command may remove what it iterates over.
+ *   A list has no find and no rank. Its elements are inserted and removed at ranks, which are those of the last merge.
  * Threads: one worker. Memory: the workspace (workspace.h). The value and all members are borrowed for the command.
  * Bounds: COLLECTION_SIZE_MAX. A put that would exceed it is FAULT_TOO_LARGE.
  */
@@ -19,7 +20,7 @@
 enum {
 	COLLECTION_SIZE_MAX = VALUE_LEN_MAX,
 	COLLECTION_OVERHEAD = 64,
-	SET_MEMBER_OVERHEAD = 12,
+	SET_MEMBER_OVERHEAD = 12, /* and of a list's element */
 	SORTED_SET_MEMBER_OVERHEAD = 44,
 };
 
@@ -28,6 +29,7 @@ struct edit;
 struct collection {
 	struct view value; /* as opened or last applied; empty if there is no element */
 	struct packed packed;
+	enum value_type type;
 	uint32_t count;
 	uint32_t size;
 	bool has_changed;  /* since it was opened */
@@ -49,6 +51,11 @@ bool collection_remove(struct collection *collection, struct view member);
 /* How many elements of a sorted set are in front of a bound. */
 uint32_t collection_rank(struct collection *collection, const struct bound *bound);
 
+/* Inserts in front of a list's rank, and behind what was inserted there before. The ranks of calls must not fall. */
+void collection_insert(struct collection *list, uint32_t rank, struct view member);
+/* Removes a list's element, which must not have been removed yet. */
+void collection_remove_at(struct collection *list, uint32_t rank);
+
 /* The ranks from `from` up to, but without, `to`. */
 struct ranks {
 	uint32_t from, to;
@@ -60,7 +67,11 @@ struct collection_iterator {
 	bool backwards;
 };
 
+/* The ranks from `start` to `stop` among `count`, as commands give them: with `stop`, and from the end if negative. */
+struct ranks ranks_between(int64_t start, int64_t stop, uint32_t count);
+
 struct collection_iterator collection_iterate(struct collection *collection, struct ranks ranks, bool backwards);
+/* The element's rank is the collection's last_rank then. */
 bool collection_next(struct collection_iterator *iterator, struct element *element);
 
 static inline struct collection_iterator

@@ -142,9 +142,11 @@ merge_elements(struct merge *merge, const struct changes *changes)
 	const struct packed *old = merge->old;
 	struct addition *additions = changes->additions;
 
-	sort_additions(changes, old->has_scores ? compare_scores : compare_members);
+	if (!changes->is_list)
+		sort_additions(changes, old->has_scores ? compare_scores : compare_members);
 	for (uint32_t i = 0; i < changes->addition_count; i++) {
-		copy_until(merge, packed_rank(old, &(struct bound){ .by = BOUND_ELEMENT, .at = additions[i].element }));
+		copy_until(merge, changes->is_list ? additions[i].rank :
+		    packed_rank(old, &(struct bound){ .by = BOUND_ELEMENT, .at = additions[i].element }));
 		append(merge, &additions[i]);
 	}
 	copy_until(merge, old->count);

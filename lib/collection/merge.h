@@ -10,14 +10,15 @@
 
 struct addition {
 	struct element element;
-	uint32_t rank; /* merge_packed() sets it */
+	uint32_t rank; /* in a list, the old rank that it goes in front of; merge_packed() sets the new one */
 };
 
 /* A new score is a removal and an addition. */
 struct changes {
 	uint64_t *removals;         /* one bit for each rank of the old value */
-	struct addition *additions; /* in any order; merge_packed() sorts them */
+	struct addition *additions; /* of a list in their order; merge_packed() sorts the others */
 	uint32_t removal_count, addition_count;
+	bool is_list;
 };
 
 /* Returns the new value, which is empty if no element remains, or after a fault. */

@@ -1,5 +1,5 @@
 /*
- * packed.h - how a set or a sorted set is stored in an item's value. Commands use collection.h instead.
+ * packed.h - how a set, a sorted set or a list is stored in an item's value. Commands use collection.h instead.
  *
  * Format, little-endian and without padding. Logs, backups and export files contain it, so it never changes; a new
  * format would get other flags.
@@ -9,8 +9,8 @@
  *   f64 scores[count]     sorted sets only; by rank
  *   u16 by_member[count]  sorted sets only; the ranks in member order
  *   members
- * Member order is by length and then by bytes, so that numbers ascend. A set is ranked in member order, and a sorted
- * set by score and then by bytes.
+ * Member order is by length and then by bytes, so that numbers ascend. A set is ranked in member order, a sorted
+ * set by score and then by bytes, and a list from its left end.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: any protocol can store any bytes under these flags, and packed_is_valid() looks only at the ends of the
  *   value. Readers never leave the value, and report FAULT_DAMAGED if a table points outside it.
@@ -23,11 +23,12 @@
 
 #define SET_FLAGS 0x53455431u        /* "SET1" */
 #define SORTED_SET_FLAGS 0x5a535431u /* "ZST1" */
+#define LIST_FLAGS 0x4c535431u       /* "LST1" */
 #define PACKED_MAGIC 0x4b4350f5u     /* 0xf5, which no UTF-8 text has, and "PCK" */
 
 enum { PACKED_HEADER_LEN = 8, PACKED_NO_RANK = UINT32_MAX };
 
-/* The members of a set have the score 1. */
+/* The members of a set or a list have the score 1. */
 struct element {
 	struct view member;
 	double score;

@@ -12,7 +12,7 @@
 #include "collection/packed.h"
 
 /* These numbers travel between nodes. */
-enum value_type { TYPE_STRING = 0, TYPE_HASH = 1, TYPE_SET = 2, TYPE_SORTED_SET = 3, TYPE_COUNT };
+enum value_type { TYPE_STRING = 0, TYPE_HASH = 1, TYPE_SET = 2, TYPE_SORTED_SET = 3, TYPE_LIST = 4, TYPE_COUNT };
 
 /* The type that these flags stand for, if the value agrees. */
 static inline enum value_type
@@ -22,7 +22,17 @@ type_of_flags(uint32_t client_flags)
 		return TYPE_HASH;
 	if (client_flags == SET_FLAGS)
 		return TYPE_SET;
+	if (client_flags == LIST_FLAGS)
+		return TYPE_LIST;
 	return client_flags == SORTED_SET_FLAGS ? TYPE_SORTED_SET : TYPE_STRING;
+}
+
+static inline uint32_t
+type_flags(enum value_type type)
+{
+	static const uint32_t flags[TYPE_COUNT] = { 0, HASH_FLAGS, SET_FLAGS, SORTED_SET_FLAGS, LIST_FLAGS };
+
+	return flags[type];
 }
 
 static inline enum value_type
@@ -37,7 +47,7 @@ type_of(uint32_t client_flags, struct view value)
 static inline const char *
 type_name(enum value_type type)
 {
-	static const char *const names[TYPE_COUNT] = { "string", "hash", "set", "zset" };
+	static const char *const names[TYPE_COUNT] = { "string", "hash", "set", "zset", "list" };
 
 	return names[type];
 }

@@ -132,8 +132,7 @@ struct request {
 	uint16_t flags;       /* enum request_flag */
 	uint8_t op;           /* enum op */
 	uint8_t index;        /* position in its frame */
-	uint8_t local;        /* OP_NONE: the protocol's own reply code */
-	uint8_t verb;         /* the protocol's own command code, for its composer */
+	uint16_t verb;        /* the protocol's own command code, for its composer */
 	/* Only for operations other than a plain GET: */
 	struct view value;    /* SET, APPEND, PREPEND, UPLOAD_CHUNK */
 	uint64_t version;     /* CAS, RANGE */
@@ -149,6 +148,7 @@ struct request {
 	uint32_t length;      /* RANGE: most bytes wanted; UPLOAD_BEGIN: total length; KEYS, EVICT: most items */
 	uint32_t text_at;     /* memcached, RESP: where in the datagram or pass the command starts */
 	uint32_t options;     /* enum request_option */
+	uint8_t local;        /* OP_NONE: the protocol's own reply code */
 	struct item *item;    /* REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what it found in this burst */
 };
 

@@ -23,6 +23,8 @@ struct script_cache;
 struct stream_state;
 struct subscriber;
 struct tracking;
+struct waiter;
+struct waiters;
 struct writer;
 
 /* A connection, as CLIENT LIST tells of it. */
@@ -36,6 +38,7 @@ struct stream_client {
 	const struct stream_state *state; /* its protocol's */
 	const struct tracking *tracking;  /* what it wants to be told; NULL: nobody can be told anything */
 	const struct subscriber *subscriber; /* its subscriptions; NULL without pub/sub */
+	struct waiter *waiter;            /* its blocking pop; NULL without pub/sub */
 	uint32_t input_len, output_len;   /* unread bytes; bytes not acknowledged */
 };
 
@@ -92,6 +95,7 @@ struct stream_facts {
 	struct script_cache *scripts; /* of the node */
 	bool scripts_off;       /* no Lua runs here */
 	struct pubsub *pubsub;  /* of this worker; NULL: there is none */
+	struct waiters *waiters; /* likewise */
 	struct writer *collected; /* on a nested connection: takes its messages (resp/pubsub.h); NULL: nobody would */
 	/* settings that any thread may change */
 	_Atomic uint8_t non_atomic;  /* enum non_atomic */

@@ -7,13 +7,15 @@
  *   one ring for both, two nodes whose rings are full would wait for each other.
  * Threads: a worker changes only its own table, under the lock, and reads it without. Others read it under the lock.
  * Memory: allocated by broker_create, and mapped on first use. The tables' entries are their workers'.
- * Invariants: a worker reads the rings exactly while its table has entries.
+ * Invariants: a worker reads the rings exactly while it has subscribers or waiters.
  */
 #ifndef PUBSUB_BROKER_H
 #define PUBSUB_BROKER_H
 
 #include "pubsub/channels.h"
 #include "pubsub/message_ring.h"
+
+enum { WANTED_BUCKETS = 1 << 14 };
 
 enum message_origin { ORIGIN_LOCAL, ORIGIN_REMOTE, ORIGINS };
 
@@ -22,8 +24,10 @@ struct broker {
 	struct spin lock;
 	_Atomic uint32_t names[CHANNEL_KINDS]; /* different ones, of all workers together */
 	_Atomic uint32_t subscribers;          /* connections */
+	_Atomic uint32_t blocked;              /* connections in a blocking pop */
 	struct message_ring *rings[ORIGINS];
 	struct channels *tables[WORKER_MAX];
+	_Atomic uint32_t wanted[WANTED_BUCKETS]; /* by hash of a key: until when a waiter wants it (waiters.h) */
 };
 
 /* Returns NULL if memory is short. */

@@ -22,6 +22,7 @@ enum message_kind {
 	MESSAGE_PLAIN = 0,
 	MESSAGE_SHARDED = 1,
 	MESSAGE_KEYSPACE = 2, /* a plain one that a node has published about one of its keys */
+	MESSAGE_READY = 3,    /* for waiters.h: the channel is a key, and the payload its new type in one byte */
 };
 
 struct message {
@@ -59,7 +60,7 @@ message_read(struct reader *in, struct message *message)
 	message->kind = (enum message_kind)kind;
 	message->channel = reader_view(in, channel_len);
 	message->payload = reader_view(in, payload_len);
-	in->failed |= payload_len > VALUE_LEN_MAX || channel_len > CHANNEL_LEN_MAX || kind > MESSAGE_KEYSPACE;
+	in->failed |= payload_len > VALUE_LEN_MAX || channel_len > CHANNEL_LEN_MAX || kind > MESSAGE_READY;
 	return !in->failed;
 }
 

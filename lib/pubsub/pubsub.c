@@ -32,8 +32,8 @@ join_rings(struct pubsub *pubsub)
 	}
 }
 
-static void *
-take(struct pubsub *pubsub, struct blocks *blocks, uint32_t size)
+void *
+pubsub_take(struct pubsub *pubsub, struct blocks *blocks, uint32_t size)
 {
 	const uint32_t bytes = blocks_rounded(size);
 	void *memory = pubsub->bytes + bytes <= blocks->region_size / 2 ? blocks_take(blocks, size) : NULL;
@@ -46,8 +46,8 @@ take(struct pubsub *pubsub, struct blocks *blocks, uint32_t size)
 	return memory;
 }
 
-static void
-give(struct pubsub *pubsub, struct blocks *blocks, void *memory, uint32_t size)
+void
+pubsub_give(struct pubsub *pubsub, struct blocks *blocks, void *memory, uint32_t size)
 {
 	blocks_give(blocks, memory, size);
 	pubsub->bytes -= blocks_rounded(size);
@@ -113,12 +113,12 @@ pubsub_subscribe(struct pubsub *pubsub, struct blocks *blocks, uint32_t connecti
 
 	if (known && find(pubsub, connection, known))
 		return true;
-	subscription = take(pubsub, blocks, sizeof *subscription);
+	subscription = pubsub_take(pubsub, blocks, sizeof *subscription);
 	if (!subscription)
 		return false;
-	channel = known ? known : take(pubsub, blocks, channel_size(name->text.len));
+	channel = known ? known : pubsub_take(pubsub, blocks, channel_size(name->text.len));
 	if (!channel) {
-		give(pubsub, blocks, subscription, sizeof *subscription);
+		pubsub_give(pubsub, blocks, subscription, sizeof *subscription);
 		return false;
 	}
 	/* `since` comes first, so a publisher that counts this subscription appends its message behind it. */
@@ -147,8 +147,8 @@ pubsub_unsubscribe(struct pubsub *pubsub, struct blocks *blocks, struct subscrip
 		*oldest = subscription->newer;
 	pubsub->broker->subscribers -= !subscriber_listens(subscriber);
 	if (broker_remove(pubsub->broker, pubsub->worker, channel))
-		give(pubsub, blocks, channel, channel_size(channel->len));
-	give(pubsub, blocks, subscription, sizeof *subscription);
+		pubsub_give(pubsub, blocks, channel, channel_size(channel->len));
+	pubsub_give(pubsub, blocks, subscription, sizeof *subscription);
 }
 
 void

@@ -4,7 +4,7 @@
  * How: a subscription is in two lists, its channel's and its connection's.
  * Threads: the worker's lcore. Memory: subscriptions and channels are in the connections' blocks.
  * Invariants: a subscription gets every message that has counted it, and no local one that was published before it.
- * Bounds: subscriptions take at most half of the blocks.
+ * Bounds: subscriptions and waiters take at most half of the blocks.
  */
 #ifndef PUBSUB_PUBSUB_H
 #define PUBSUB_PUBSUB_H
@@ -37,7 +37,7 @@ struct pubsub {
 	/* owner lcore */
 	uint32_t wake;                  /* readers of the local ring that have something new; the caller clears it */
 	uint32_t losses[ORIGINS][LOSS_KINDS]; /* of the rings, as far as this worker has dealt with them */
-	uint64_t bytes;                 /* of blocks; 0: the worker has no subscribers */
+	uint64_t bytes;                 /* of blocks; 0: the worker has neither subscribers nor waiters */
 };
 
 static inline bool
@@ -49,6 +49,10 @@ subscriber_listens(const struct subscriber *subscriber)
 
 struct channel_name pubsub_name(const struct pubsub *pubsub, enum channel_kind kind, struct view text);
 struct channel_name pubsub_name_of(const struct pubsub *pubsub, const struct message *message);
+
+/* Memory for a subscription or a waiter. The worker reads the rings while it has any. NULL: it is short. */
+void *pubsub_take(struct pubsub *pubsub, struct blocks *blocks, uint32_t size);
+void pubsub_give(struct pubsub *pubsub, struct blocks *blocks, void *memory, uint32_t size);
 
 /* Does nothing if the connection has this subscription. Returns false if memory is short. */
 bool pubsub_subscribe(struct pubsub *pubsub, struct blocks *blocks, uint32_t connection,

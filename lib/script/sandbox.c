@@ -32,6 +32,8 @@ static const struct library libraries[] = {
 	{ "bit", luaopen_bit, arithmetic_guard_bit,
 	    "arshift band bnot bor bswap bxor lshift rol ror rshift tobit tohex " },
 	{ "cjson", luaopen_cjson, json_guard, "_NAME _VERSION decode encode null " },
+	{ "struct", struct_open, NULL, "pack size unpack " },
+	{ "cmsgpack", msgpack_open, NULL, "pack unpack unpack_limit unpack_one " },
 };
 
 static const struct library builtins = { "_G", luaopen_base, builtins_guard,
@@ -126,7 +128,8 @@ open_library(lua_State *lua, const struct library *library)
 {
 	lua_pushcfunction(lua, library->open);
 	lua_call(lua, 0, 1);
-	library->guard(lua);
+	if (library->guard)
+		library->guard(lua);
 	lua_newtable(lua);
 	for (const char *name = library->allowed; *name; name = strchr(name, ' ') + 1) {
 		lua_pushlstring(lua, name, strcspn(name, " "));

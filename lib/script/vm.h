@@ -14,8 +14,8 @@
 #include "script/script.h"
 
 enum {
-	READ_ONLY_TABLES_MAX = 8,
-	NESTING_MAX = 1000, /* of tables in a reply or in JSON */
+	READ_ONLY_TABLES_MAX = 10,
+	NESTING_MAX = 1000, /* of tables in a reply, in JSON or in MessagePack */
 };
 
 /* Numbers in the registry. Its strings are the digests of compiled scripts. */
@@ -104,6 +104,10 @@ void tables_guard(lua_State *lua);
 void arithmetic_guard_math(lua_State *lua);
 void arithmetic_guard_bit(lua_State *lua);
 void json_guard(lua_State *lua);
+
+/* struct.c, msgpack.c: each pushes its library, which meters itself. */
+int struct_open(lua_State *lua);
+int msgpack_open(lua_State *lua);
 
 /* builtins.c: replaces the value at index 1 by its text, as tostring() gives it. */
 void builtins_to_text(lua_State *lua);

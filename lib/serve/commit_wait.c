@@ -16,8 +16,8 @@ shard_committed(const struct serve *serve)
 }
 
 /* A frame whose answers wait. */
-struct waiter {
-	struct waiter *next;
+struct commit_waiter {
+	struct commit_waiter *next;
 	struct ask *ask;          /* its requests and responses */
 	uint64_t number;          /* the shard's write that must be committed */
 	uint64_t flush;           /* the node's flush that must be committed (struct flush_commits); 0: none */
@@ -42,7 +42,7 @@ commit_wait_create(uint32_t commit_delay)
 }
 
 static ON_WORKER void
-release_waiter(struct serve *serve, struct waiter *waiter)
+release_waiter(struct serve *serve, struct commit_waiter *waiter)
 {
 	if (waiter->frame.turn && !waiter->ask->abandoned)
 		waiter->ask->ready = true; /* it is released with its connection */
@@ -51,10 +51,10 @@ release_waiter(struct serve *serve, struct waiter *waiter)
 	blocks_give(&serve->commit_wait->blocks, waiter, sizeof *waiter);
 }
 
-static struct waiter *
+static struct commit_waiter *
 queue_take(struct waiter_queue *queue)
 {
-	struct waiter *waiter = queue->first;
+	struct commit_waiter *waiter = queue->first;
 
 	queue->first = waiter->next;
 	if (!queue->first)
@@ -63,7 +63,7 @@ queue_take(struct waiter_queue *queue)
 }
 
 static void
-queue_add(struct waiter_queue *queue, struct waiter *waiter)
+queue_add(struct waiter_queue *queue, struct commit_waiter *waiter)
 {
 	waiter->next = NULL;
 	if (queue->last)
@@ -79,7 +79,7 @@ free_composed(struct serve *serve)
 	struct commit_wait *wait = serve->commit_wait;
 
 	while (wait->composed) {
-		struct waiter *waiter = wait->composed;
+		struct commit_waiter *waiter = wait->composed;
 
 		wait->composed = waiter->next;
 		release_waiter(serve, waiter);
@@ -140,7 +140,7 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 
 /* Whether a frame touches a slot that this node does not lead in `ring`. */
 static bool
-has_lost_slot(const struct waiter *waiter, const struct serve_ring *ring)
+has_lost_slot(const struct commit_waiter *waiter, const struct serve_ring *ring)
 {
 	for (uint64_t left = waiter->ask->ops; left != 0; left &= left - 1) {
 		const struct request *request = &waiter->ask->requests[__builtin_ctzll(left)];
@@ -175,7 +175,7 @@ commit_wait_is_in_doubt(const struct serve *serve, uint16_t slot, uint64_t stamp
 
 /* The frame's writes are in doubt. Returns true if they are retried elsewhere; the waiter is then freed. */
 static ON_WORKER bool
-time_out_waiter(struct serve *serve, struct waiter *waiter)
+time_out_waiter(struct serve *serve, struct commit_waiter *waiter)
 {
 	ask_time_out(waiter->ask);
 	if (!waiter->frame.turn || !ask_repeat(serve, waiter->ask))
@@ -202,7 +202,7 @@ follow_topology(struct serve *serve, const struct serve_ring *ring)
 		note_lost_slots(serve, ring, missed);
 	wait->waiting = (struct waiter_queue){ NULL, NULL };
 	while (all.first) {
-		struct waiter *waiter = queue_take(&all);
+		struct commit_waiter *waiter = queue_take(&all);
 		bool lost = missed || has_lost_slot(waiter, ring);
 
 		if (!lost || !time_out_waiter(serve, waiter))
@@ -314,11 +314,11 @@ hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame, 
 {
 	struct commit_wait *wait = serve->commit_wait;
 	uint64_t wait_ms = serve->config.persistence && !serve->config.ring ? COMMIT_WAIT_LOG_MS : COMMIT_WAIT_MS;
-	struct waiter *waiter = blocks_take(&wait->blocks, sizeof *waiter);
+	struct commit_waiter *waiter = blocks_take(&wait->blocks, sizeof *waiter);
 
 	if (!waiter)
 		return false;
-	*waiter = (struct waiter){ .number = shard_written(serve->shard), .frame = *frame,
+	*waiter = (struct commit_waiter){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
 		.until_ns = burst->now.mono_ns + wait_ms * NS_PER_MS };
 	waiter->ask =
@@ -396,7 +396,7 @@ hold_frames(struct serve *serve, struct burst *burst, bool committed, bool reads
 
 /* Appends the frame to the burst. Returns false if there is no room, or no packet for the answer. */
 static bool
-rejoin_burst(struct burst *burst, struct waiter *waiter)
+rejoin_burst(struct burst *burst, struct commit_waiter *waiter)
 {
 	struct ask *ask = waiter->ask;
 	struct frame *frame = &burst->frames[burst->frame_count];
@@ -424,7 +424,7 @@ static ON_WORKER bool
 resume_first(struct serve *serve, struct burst *burst, struct waiter_queue *queue)
 {
 	struct commit_wait *wait = serve->commit_wait;
-	struct waiter *waiter = queue->first;
+	struct commit_waiter *waiter = queue->first;
 
 	CHECK(waiter);
 	if (!(waiter->frame.turn ? burst->resumed_count < BURST_MAX : rejoin_burst(burst, waiter)))
@@ -449,7 +449,7 @@ resume_waiters(struct serve *serve, struct burst *burst)
 	wait->more = true;
 	for (uint32_t n = 0; n < BURST_MAX; n++) {
 		struct waiter_queue *queue = wait->ended.first ? &wait->ended : &wait->waiting;
-		struct waiter *waiter = queue->first;
+		struct commit_waiter *waiter = queue->first;
 		bool late = queue == &wait->waiting && waiter && (waiter->number > committed ||
 		    waiter->flush > wait->flushes.committed || !is_lease_valid(wait, burst));
 
@@ -495,7 +495,7 @@ follow_tickets(struct serve *serve, const struct now *now)
 
 	wait->ticketed = (struct waiter_queue){ NULL, NULL };
 	while (all.first) {
-		struct waiter *waiter = queue_take(&all);
+		struct commit_waiter *waiter = queue_take(&all);
 		bool is_over = log_wait_is_over(serve, now, waiter->ask->requests, waiter->ask->responses);
 
 		queue_add(is_over || waiter->ask->abandoned ? &wait->ended : &wait->ticketed, waiter);
@@ -581,7 +581,7 @@ time_out_all(struct serve *serve)
 	if (shard_committed(serve) < shard_written(serve->shard))
 		note_lost_slots(serve, NULL, true);
 	while (wait->waiting.first) {
-		struct waiter *waiter = queue_take(&wait->waiting);
+		struct commit_waiter *waiter = queue_take(&wait->waiting);
 
 		ask_time_out(waiter->ask);
 		queue_add(&wait->ended, waiter);

@@ -49,7 +49,7 @@ enum {
 	COMMIT_DELAY_MAX = 64,
 };
 
-struct waiter;
+struct commit_waiter;
 
 /* Follows the commits of flushes in all shards. Flushes are counted as by store_flushes_staged(). */
 struct flush_commits {
@@ -62,10 +62,10 @@ struct flush_commits {
 struct commit_wait {
 	struct blocks blocks;
 	struct waiter_queue {
-		struct waiter *first, *last; /* oldest first */
+		struct commit_waiter *first, *last; /* oldest first */
 	} waiting, ended;          /* ended: timed out; they leave as soon as a burst has room */
 	struct waiter_queue ticketed; /* wait for a sync or a checkpoint */
-	struct waiter *composed;     /* resumed in this burst; freed in the next one */
+	struct commit_waiter *composed;     /* resumed in this burst; freed in the next one */
 	uint64_t epoch;            /* the epoch against which waiting frames were last checked */
 	uint64_t lost[SLOT_COUNT]; /* once_stamp() when another node last led the slot */
 	uint64_t lease_ns;         /* end of the lease, as read in this burst; UINT64_MAX: no lease is needed */

@@ -157,8 +157,10 @@ facts_open(struct serve *serve, const struct turn *turn, const struct stream_sta
 
 	*entry = (struct facts_client){ .client = { .id = new_id(facts, turn->id.index), .opened_ns = turn->opened_ns, .heard_ns = turn->opened_ns,
 		.peer = turn->peer, .service = turn->service, .state = state, .tracking = tracking_of(serve, turn->id.index) } };
-	if (serve->pubsub.subscribers)
+	if (serve->pubsub.subscribers) {
 		entry->client.subscriber = &serve->pubsub.subscribers[turn->id.index];
+		entry->client.waiter = &serve->waiters.table[turn->id.index];
+	}
 	note_port(&serve->config, turn, entry);
 	if (turn->id.index >= facts->index_end)
 		facts->index_end = turn->id.index + 1;

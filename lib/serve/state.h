@@ -9,7 +9,7 @@
 #include "seal/seal.h"
 #include "base/seen.h"
 #include "collection/type.h"
-#include "pubsub/pubsub.h"
+#include "pubsub/waiters.h"
 #include "serve/admit.h"
 #include "serve/ask.h"
 #include "serve/budget.h"
@@ -59,7 +59,7 @@ struct serve {
 	struct timing timing;
 	struct commit_wait *commit_wait;             /* NULL: answers do not wait */
 	struct commit_wait *commit_wait_spare;       /* ... under this table: it is here until there are copies */
-	bool notifies;                 /* tracking, pub/sub or keyspace notifications are in use (notify/notify.h) */
+	bool notifies;                 /* some connection waits for what others do (notify/notify.h) */
 	bool copied;                   /* other nodes hold copies of what this one stores, by the table in this burst */
 	const struct serve_ring *ring; /* in this burst; NULL: single node, or no topology yet */
 	uint32_t epoch;                /* what frames of this burst carry */
@@ -82,6 +82,7 @@ struct serve {
 	struct replies *replies;
 	struct keyspace keyspace;
 	struct pubsub pubsub;
+	struct waiters waiters;
 	struct notices notices;
 	struct messages messages;
 	struct tracks tracks;          /* large: what every burst looks at stands before it */

@@ -7,6 +7,7 @@
 #include "serve/command/command.h"
 #include "serve/decimal.h"
 #include "serve/level.h"
+#include "serve/notify/blocked.h"
 #include "serve/read.h"
 #include "serve/write_hash.h"
 #include "serve/write_text.h"
@@ -167,6 +168,8 @@ write_value(struct serve *serve, const struct now *now, const struct request *re
 	struct item *item = write_take_value(serve, now, request, expiry_ms, response);
 
 	if (item) {
+		if (__builtin_expect(request->client_flags != 0, 0))
+			blocked_before_store(serve, now, request);
 		item_set_client_flags(item, request->client_flags);
 		item_set_expiry_ms(item, expiry_ms);
 		write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);

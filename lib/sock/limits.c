@@ -11,16 +11,24 @@
 enum { TICK_MS = 1000 };
 
 bool
+sock_has_fin(const struct sock *sock, const struct sock_conn *conn)
+{
+	return conn->eof || (sock->stopping >= TCP_ENDING && !conn->partial);
+}
+
+bool
 sock_is_finished(const struct sock *sock, const struct sock_conn *conn)
 {
-	return (conn->eof || (sock->stopping >= TCP_ENDING && !conn->partial)) && conn->early.len == 0;
+	return sock_has_fin(sock, conn) && conn->early.len == 0;
 }
 
 bool
 sock_is_due(const struct sock *sock, const struct sock_conn *conn)
 {
-	if (conn->state != SOCK_OPEN || sock_must_wait(conn))
+	if (conn->state != SOCK_OPEN)
 		return false;
+	if (sock_must_wait(conn))
+		return conn->listens && !conn->backlogged && conn->fresh && sock_has_fin(sock, conn);
 	if (conn->forced)
 		return true;
 	return conn->fresh &&

@@ -20,6 +20,7 @@ fill_turn(struct sock *sock, struct sock_conn *conn, struct turn *turn)
 		.service = conn->service,
 		.opened = !conn->opened,
 		.finished = sock_is_finished(sock, conn),
+		.has_fin = sock_has_fin(sock, conn),
 		.closed = conn->state == SOCK_GONE,
 		.reason = conn->reason,
 		.input = conn->input,

@@ -274,6 +274,12 @@ tcp_list_output(struct tcp *tcp, struct tcp_conn *conn)
 	line_up(tcp, &tcp->outputs, conn);
 }
 
+static bool
+has_fin(const struct tcp *tcp, const struct tcp_conn *conn)
+{
+	return conn_is(conn, CONN_FIN_IN) || tcp_stop_finished(tcp, conn);
+}
+
 /* May the application be given what there is? */
 static bool
 is_due(const struct tcp *tcp, const struct tcp_conn *conn)
@@ -283,7 +289,8 @@ is_due(const struct tcp *tcp, const struct tcp_conn *conn)
 	if (conn->state == TCP_GONE)
 		return true;
 	if (conn_is(conn, CONN_CLOSE | CONN_PAUSED | CONN_OVER))
-		return false;
+		return (conn->flags & (CONN_CLOSE | CONN_OVER | CONN_LISTENS | CONN_NEWS)) ==
+		    (CONN_LISTENS | CONN_NEWS) && has_fin(tcp, conn);
 	if (conn_is(conn, CONN_FORCE))
 		return true;
 	if (!conn_is(conn, CONN_NEWS))
@@ -312,7 +319,8 @@ fill_turn(struct tcp *tcp, struct tcp_conn *conn, struct turn *turn)
 		.id = { conn_index(tcp, conn), conn->generation },
 		.service = tcp_open_service(tcp, conn->peer.local_port),
 		.opened = !conn_is(conn, CONN_OPENED),
-		.finished = (conn_is(conn, CONN_FIN_IN) || tcp_stop_finished(tcp, conn)) && tcp_in_rest(conn) == 0,
+		.finished = has_fin(tcp, conn) && tcp_in_rest(conn) == 0,
+		.has_fin = has_fin(tcp, conn),
 		.closed = conn->state == TCP_GONE,
 		.reason = conn->state == TCP_GONE ? conn->reason : 0,
 		.out = &conn->out,

@@ -1,4 +1,4 @@
-"""Random commands on sets, sorted sets and bits, and the comparison of their replies with Redis'."""
+"""Random commands on sets, sorted sets, lists and bits, and the comparison of their replies with Redis'."""
 import random
 from collections.abc import Callable, Sequence
 from typing import TypeVar
@@ -22,22 +22,27 @@ BIT_OFFSETS = ["0", "1", "7", "8", "9", "15", "63", "64", "100", "1000"]
 NO_BIT_OFFSETS = ["-1", "4294967296", "a", "#", "#-1", "1.0"]
 BIT_TYPES = ["u1", "i1", "u4", "i5", "u8", "i8", "u16", "i32", "u63", "i63", "i64"]
 OPERANDS = ["0", "1", "-1", "7", "100", "-100", "255", "256", "-129", "4611686018427387904", "-4611686018427387904"]
+NO_TIMEOUTS = ["-1", "-0.5", "a", "", "nan", "1 "]
 STRAYS = ["extra", "WITHSCORES", "LIMIT", "REV", "BYLEX", "COUNT", "WEIGHTS", "AGGREGATE", "BIT", "REPLACE", "GET"]
 
 # Each kind of command mostly gets keys of its own type. Those in LEX have equal scores, as ranges of strings need.
-KEYS = {"set": ["s1", "s2", "s3"], "zset": ["z1", "z2", "z3"], "string": ["b1", "b2", "b3"], "hash": ["h1"]}
+KEYS = {"set": ["s1", "s2", "s3"], "zset": ["z1", "z2", "z3"], "string": ["b1", "b2", "b3"], "hash": ["h1"],
+        "list": ["q1", "q2", "q3"]}
 LEX = ["l1", "l2"]
 ALL_KEYS = [key for keys in KEYS.values() for key in keys]
 
 
 class CollectionCommands:
-    """Most commands are well formed. All keys have the same slot."""
+    """Most commands are well formed. All keys have the same slot.
+
+    Blocking pops have a timeout of 1 ms, which Redis notices sooner with a high `hz`.
+    """
 
     def __init__(self, source: random.Random) -> None:
         self.random = source
         self.makers: list[Callable[[], Command]] = [
             getattr(self, name) for name in dir(self) if name.startswith("make_")]
-        self.makers += [self.make_sadd, self.make_zadd, self.make_zadd, self.make_zrange]
+        self.makers += [self.make_sadd, self.make_zadd, self.make_zadd, self.make_zrange, self.make_push]
 
     def pick(self, things: Sequence[T]) -> T:
         return self.random.choice(things)
@@ -158,6 +163,46 @@ class CollectionCommands:
                           [name + "STORE", self.key("zset"), *self.counted(keys), *options],
                           ["ZINTERCARD", *self.counted(keys), *self.maybe("LIMIT", self.integer(COUNTS))]])
 
+    # Lists and blocking pops
+
+    def element(self) -> str:
+        return self.pick(MEMBERS[:self.pick([3, len(MEMBERS)])])
+
+    def side(self) -> str:
+        return self.mostly(["LEFT", "right"], ["x", "MIN"])
+
+    def make_push(self) -> Command:
+        name = self.pick(["LPUSH", "RPUSH"]) + self.pick(["", "", "X"])
+        return [name, self.key("list"), *self.several(lambda: [self.element()], most=6)]
+
+    def make_list_index(self) -> Command:
+        key, index, other = self.key("list"), self.integer(INDEXES), self.integer(INDEXES)
+        return self.pick([["LLEN", key], ["LINDEX", key, index], ["LSET", key, index, self.element()],
+                          ["LRANGE", key, index, other], ["LTRIM", key, index, other]])
+
+    def make_list_value(self) -> Command:
+        key, element = self.key("list"), self.element()
+        options = self.several(lambda: self.pick([["RANK", self.integer(INDEXES[:-1])], ["count", self.integer(COUNTS)],
+                                                  ["MAXLEN", self.integer(COUNTS)]]), 0, 3)
+        return self.pick([["LPOS", key, element, *options], ["LREM", key, self.integer(INDEXES), element],
+                          ["LINSERT", key, self.mostly(["BEFORE", "after"], ["x"]), element, self.element()]])
+
+    def make_list_pop(self) -> Command:
+        keys, count = self.several(lambda: [self.key("list")], 2, 3), self.integer(COUNTS[:4] * 3 + COUNTS)
+        return self.pick([[self.pick(["LPOP", "RPOP"]), keys[0], *self.maybe(count)], ["RPOPLPUSH", *keys[:2]],
+                          ["LMOVE", *keys[:2], self.side(), self.side()],
+                          ["LMPOP", *self.counted(keys), self.side(), *self.maybe("COUNT", count)]])
+
+    def make_blocking_pop(self) -> Command:
+        lists, zsets = (self.several(lambda kind=kind: [self.key(kind)], most=3) for kind in ("list", "zset"))
+        timeout, count = self.mostly(["0.001", "1e-4"], NO_TIMEOUTS), self.maybe("COUNT", self.integer(COUNTS))
+        return self.pick([[self.pick(["BLPOP", "BRPOP"]), *lists, timeout],
+                          [self.pick(["BZPOPMIN", "BZPOPMAX"]), *zsets, timeout],
+                          ["BRPOPLPUSH", lists[0], self.key("list"), timeout],
+                          ["BLMOVE", lists[0], self.key("list"), self.side(), self.side(), timeout],
+                          ["BLMPOP", timeout, *self.counted(lists), self.side(), *count],
+                          ["BZMPOP", timeout, *self.counted(zsets), self.mostly(["MIN", "max"], ["x"]), *count]])
+
     # Bits, hashes and keys
 
     def make_bit(self) -> Command:
@@ -203,13 +248,15 @@ class CollectionCommands:
                                  ["GETEX", "PERSIST"], ["GETRANGE", "0", "3"], ["SETRANGE", "1", "x"], ["GETSET", "x"],
                                  ["SETRANGE", "1", ""], ["SET", "x", "XX", "GET"], ["MGET"], ["HGET", "a"], ["HLEN"],
                                  ["HSET", "a", "1"], ["HDEL", "a"], ["HINCRBY", "a", "1"], ["HSCAN", "0"]])
-        key = "{t}" + self.pick(KEYS["set"] + KEYS["zset"])
+        key = "{t}" + self.pick(KEYS["set"] + KEYS["zset"] + KEYS["list"])
         return [name, key, *args] if self.random.random() < 0.7 else ["DEL", key]
 
 
 # A further word would be a key of another slot, or an option of a later Redis.
 NO_STRAYS = {"SUNION", "SINTER", "SDIFF", "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE", "BITOP", "DEL", "EXISTS",
-             "MGET", "ZRANK", "ZREVRANK"}
+             "MGET", "ZRANK", "ZREVRANK", "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX"}
+# See blocking-in-script in resp_deviations.py.
+NOT_IN_SCRIPTS = {"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX"}
 SAMPLES = {"SPOP", "SRANDMEMBER", "ZRANDMEMBER", "HRANDFIELD"}
 UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", *SAMPLES}
 

@@ -228,6 +228,59 @@ local t = {} for i = 1, 999 do t = {t} end return #cjson.encode(t)
 return {pcall(cjson.decode, "[1,")}
 """
 
+BINARY = r"""
+return {struct.pack("dLc0", 1.5, 3, "abc"), struct.unpack("dLc0", struct.pack("dLc0", 1.5, 3, "abc"))}
+return {struct.pack(">!4 b i h s x f", -1, 2^31, 258, "z", 0.1), struct.size("!b d"), struct.size("!2 b l c3 i3")}
+return {struct.pack("L", 2^64), struct.pack("L", 2^63), struct.pack("l", -2^70), struct.pack(">i16", -2)}
+return {struct.pack("l", 0/0), struct.pack("I", 1/0), struct.pack("i0", 1), struct.pack("b", "7"), struct.pack("")}
+return {struct.unpack("b", "abc", 3)}
+return {struct.unpack("", "abc", 9)}
+return {struct.unpack("sc0", "2\0abc")}
+return struct.unpack("b", "abc", 0)
+return struct.unpack("b", "abc", -1)
+return struct.unpack("c0", "abc")
+return struct.unpack("bc0", "\255abc")
+return struct.unpack("s", "abc")
+return struct.unpack("b")
+return struct.pack("c5", "abc")
+return struct.pack("bb", 1)
+return struct.pack("i33", 1)
+return struct.pack("!3b", 1)
+return struct.pack("c99999999999", "")
+return struct.pack("q", 1)
+return struct.size("s")
+return struct.size("c0")
+return struct.size("q5")
+return struct.pack()
+return #struct.pack(("c0"):rep(9), unpack{("x"):rep(9000), 1, 2, 3, 4, 5, 6, 7, 8, 9})
+struct.pack = nil
+return cmsgpack.pack(nil, true, false, type, "", {}, {1, 2}, {a = {}}, {[2] = 1}, {[1.5] = 1}, {[0] = 1}, 0.5, 0.1)
+return cmsgpack.pack(1/0, -1/0, 2^63, -2^63, 2^64, -0.0, 1e300, -32, -33, -128, -129, 127, 128)
+local t = {} t[1] = t return cmsgpack.pack(t)
+local t = {} t.a = t return cmsgpack.pack(t)
+local t = {} for i = 1, 70000 do t[i] = i end return redis.sha1hex(cmsgpack.pack(t, cmsgpack.unpack(cmsgpack.pack(t))))
+local t = {} for i = 1, 70000 do t[-i] = i end return {cmsgpack.pack(t):sub(1, 5), #cmsgpack.pack(t)}
+return cmsgpack.pack(setmetatable({}, {__index = function() return 1 end}))
+return {cmsgpack.unpack("")}
+return {cmsgpack.unpack_one("\1\2\3"), cmsgpack.unpack_one("\1\2\3", 2)}
+return {cmsgpack.unpack_one("\1", 1)}
+return {cmsgpack.unpack_limit("\1\2\3", 0)}
+return {cmsgpack.unpack_limit("\1\2\3", 0, 1)}
+return {cmsgpack.unpack_limit("\1\2\3", 2)}
+return tostring(cmsgpack.unpack("\207\255\0\0\0\0\0\0\0"))
+return cmsgpack.unpack_one("\1", 2)
+return cmsgpack.unpack_limit("\1", -1)
+return cmsgpack.unpack_limit("\1")
+return cmsgpack.unpack("\221\255\255\255\255\1")
+return cmsgpack.unpack("\219\255\255\255\255")
+return cmsgpack.unpack("\196\1a")
+return cmsgpack.unpack("\129\192\1")
+return cmsgpack.unpack(("\1"):rep(9000))
+return type(cmsgpack.unpack(("\145"):rep(999) .. "\144"))
+return cmsgpack.unpack()
+return cmsgpack.pack()
+"""
+
 SEVERAL_LINES = [
     "", "\n", "\x1bLua\x51\0\1\4\x08\4\x08\0", "local a = 1\n\nreturn a.b",
     "local function f()\n  return redis.call('nosuch')\nend\nf()", "--[==[\nreturn 1\n]==]\r\nreturn 2",
@@ -238,5 +291,6 @@ SEVERAL_LINES = [
 ]
 
 GROUPS = {name: text.strip().splitlines() for name, text in
-          {"to_replies": TO_REPLIES, "from_replies": FROM_REPLIES, "errors": ERRORS, "libraries": LIBRARIES}.items()}
+          {"to_replies": TO_REPLIES, "from_replies": FROM_REPLIES, "errors": ERRORS, "libraries": LIBRARIES,
+           "binary": BINARY}.items()}
 GROUPS["several_lines"] = SEVERAL_LINES

@@ -111,7 +111,7 @@ def start_redis(*options):
         port = free_port()
         process = subprocess.Popen([program, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
                                     "--maxmemory-policy", "allkeys-lfu", "--databases", "1", "--dir", "/tmp",
-                                    "--slowlog-log-slower-than", "-1",
+                                    "--slowlog-log-slower-than", "-1", "--hz", "500",
                                     # So Redis keeps the fields of any hash in their order, as a node does.
                                     "--hash-max-listpack-entries", "100000", "--hash-max-listpack-value", "2000000", *options],
                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

@@ -568,7 +568,7 @@ def test_client_list_tells_of_all_workers_and_of_silent_connections(pair):
         connection.close()
 
 
-FAMILIES = {"@list", "@blocking", "@stream", "@geo", "@hyperloglog"}  # "and its kin"
+FAMILIES = {"@stream", "@geo", "@hyperloglog"}  # "and its kin"
 
 
 @of_a_node

@@ -1,4 +1,4 @@
-"""Compares sets, sorted sets and bits with Redis 7.0: on a node, and at both nodes of a cluster in turn."""
+"""Compares sets, sorted sets, lists and bits with Redis 7.0: on a node, and at both nodes of a cluster in turn."""
 import collections
 import random
 import re
@@ -6,13 +6,13 @@ import re
 import pytest
 
 import resp_ends
-from collection_commands import ALL_KEYS, LEX, CollectionCommands, comparable, split_array
+from collection_commands import ALL_KEYS, LEX, NOT_IN_SCRIPTS, CollectionCommands, comparable, split_array
 from test_resp import scan
 from test_resp_wrapped import ENDS, open_pair, run_transaction
 
 CALL = "if ARGV[1] == '3' then redis.setresp(3) end return redis.pcall(unpack(ARGV, 2))"
 MIB = 1 << 20
-TOO_LARGE = b"-ERR a set or sorted set has at most 1 MiB (1048576 bytes)"
+TOO_LARGE = b"-ERR a list, set or sorted set has at most 1 MiB (1048576 bytes)"
 
 
 @pytest.fixture(scope="module", params=ENDS)
@@ -43,7 +43,8 @@ def same(pair, *commands):
 
 
 def compare_contents(pair):
-    reads = (["TYPE"], ["EXPIRETIME"], ["SMEMBERS"], ["ZRANGE", 0, -1, "WITHSCORES"], ["GET"], ["HGETALL"])
+    reads = (["TYPE"], ["EXPIRETIME"], ["SMEMBERS"], ["ZRANGE", 0, -1, "WITHSCORES"], ["GET"], ["HGETALL"],
+             ["LRANGE", 0, -1])
     same(pair, *[[name, "{t}" + key, *args] for key in ALL_KEYS + LEX for name, *args in reads])
 
 
@@ -62,7 +63,7 @@ def test_random_pipelines(pair, request, proto):
     pair.both("HELLO", proto)
     with open(f"{resp_ends.ROOT}/lib/proto/resp/command.def") as table:
         untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M))
-    assert len(untested) >= 59
+    assert len(untested) >= 84
     wanted = request.config.getoption("--conversations")
     for done in range(wanted + 300):
         if done >= wanted and not untested:
@@ -91,7 +92,7 @@ def test_random_calls_of_scripts(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
     for _ in range(8):
-        commands = [source.make() for _ in range(100)]
+        commands = [args for args in (source.make() for _ in range(100)) if args[0] not in NOT_IN_SCRIPTS]
         calls = [["EVAL", CALL, 1, "{t}", proto, *args] for args in commands]
         compare(commands, pair.redis.ask_all(calls), pair.node.ask_all(calls))
         compare_contents(pair)
@@ -132,16 +133,18 @@ def test_typed_commands(pair):
 
 def test_keys_tell_their_types(pair):
     same(pair, ["SET", "string", 1], ["HSET", "hash", "f", 1], ["SADD", "numbers", 1, 2], ["SADD", "words", "a"],
-         ["ZADD", "small", 1, "a"], ["ZADD", "large", *[i // 2 for i in range(400)]], ["SETBIT", "bits", 400, 1])
-    for key in ("string", "hash", "numbers", "words", "small", "large", "bits"):
+         ["ZADD", "small", 1, "a"], ["ZADD", "large", *[i // 2 for i in range(400)]], ["SETBIT", "bits", 400, 1],
+         ["RPUSH", "list", "a"])
+    for key in ("string", "hash", "numbers", "words", "small", "large", "bits", "list"):
         same(pair, ["TYPE", key], ["OBJECT", "ENCODING", key])
-    for name in ("string", "hash", "set", "ZSET", "list"):
+    for name in ("string", "hash", "set", "ZSET", "list", "stream"):
         assert scan(pair.node, "TYPE", name)[0] == scan(pair.redis, "TYPE", name)[0]
 
 
 def test_getkeys(pair):
     lines = ("zunionstore d 2 a b weights 1 2", "zunion 2 a b withscores", "zmpop 1 a min", "sintercard 2 a b",
-             "zdiff 3 a b", "zinter x a", "bitop and d a b", "smove a b m", "copy a b replace")
+             "zdiff 3 a b", "zinter x a", "bitop and d a b", "smove a b m", "copy a b replace",
+             "blpop a b 0", "bzpopmin a 1", "blmpop 0 2 a b left", "lmpop 1 a left", "blmove a b left left 0")
     same(pair, *[["COMMAND", "GETKEYS", *line.split()] for line in lines])
 
 
@@ -191,6 +194,25 @@ def test_a_full_collection_refuses_more_and_can_be_read_whole(pair, add, score, 
     same(pair, [add[0] + "REM", "{t}k", *members[:5000]], [add, "{t}k", *score, ""], [add[0] + "CARD", "{t}k"])
 
 
+def test_a_full_list_refuses_more_and_can_be_read_whole(pair):
+    count, rest = divmod(MIB - 64, 100 + 12)
+    elements = [f"{i:0100}" for i in range(count - 1)] + ["x" * (100 + rest)]
+    same(pair, ["RPUSH", "{t}k", *elements[:5000]], ["RPUSH", "{t}k", *elements[5000:]], ["RPUSH", "{t}source", ""])
+    for args in (["LPUSH", "{t}k", ""], ["LSET", "{t}k", 0, "y" * 101], ["RPOPLPUSH", "{t}source", "{t}k"],
+                 ["LINSERT", "{t}k", "AFTER", elements[9], ""], ["BRPOPLPUSH", "{t}source", "{t}k", 0]):
+        assert pair.node.ask(*args).startswith(TOO_LARGE), args[0]
+    same(pair, ["LSET", "{t}k", 0, "y" * 100], ["RPOPLPUSH", "{t}k", "{t}k"], ["LRANGE", "{t}k", 0, -1],
+         ["LLEN", "{t}source"], ["LPOP", "{t}k", count])
+
+
+def test_the_most_elements_stay_within_the_work_limit(pair):
+    count = (MIB - 64) // 12
+    fill = ["RPUSH", "k", *[""] * count]
+    for args, length in ((["LREM", "k", 0, ""], 0), (["LTRIM", "k", 1, 1], 1), (["LINSERT", "k", "AFTER", "a", ""], count)):
+        replies = pair.node.ask_all([["DEL", "k"], fill, args, ["LLEN", "k"]])
+        assert replies[1] == b":%d\r\n" % count and replies[2][:1] != b"-" and replies[3] == b":%d\r\n" % length
+
+
 def test_the_most_members_stay_within_the_work_limit(pair):
     members = [i.to_bytes(3, "big") for i in range((MIB - 64) // 15)]
     count = b":%d\r\n" % len(members)
@@ -218,7 +240,8 @@ def test_keys_of_several_slots(pair, request):
     if request.config.getoption("--target"):
         pytest.skip("the target may have one writer or several")
     commands = [["SUNION", "a", "b"], ["ZUNIONSTORE", "a", 1, "b"], ["ZMPOP", 2, "a", "b", "MIN"], ["COPY", "a", "b"],
-                ["SMOVE", "a", "b", "m"], ["BITOP", "NOT", "a", "b"], ["RENAMENX", "a", "b"]]
+                ["SMOVE", "a", "b", "m"], ["BITOP", "NOT", "a", "b"], ["RENAMENX", "a", "b"],
+                ["BLPOP", "a", "b", 0.001], ["RPOPLPUSH", "a", "b"]]
     if pair.nodes == 1:
         same(pair, *commands)
     else:
@@ -229,14 +252,17 @@ CHANGES = """SADD s new; SADD s a; SREM s a; SREM s none; SPOP s 9; SPOP s 0; SM
 SUNIONSTORE d s; SINTERSTORE s s none; ZADD z 1 a; ZADD z 2 a; ZADD z NX 2 a; ZINCRBY z 0 a; ZINCRBY z 1 a; ZREM z a
 ZREM z none; ZPOPMIN z; ZPOPMIN z 0; ZMPOP 1 z MAX; ZREMRANGEBYSCORE z 5 6; ZREMRANGEBYRANK z 0 0; SMEMBERS s
 ZUNIONSTORE z 1 s; ZRANGESTORE d z 0 -1; SETBIT b 1 1; SETBIT b 0 1; SETBIT b 99 0; BITFIELD b SET u8 0 97
-BITFIELD b INCRBY u8 0 1; BITOP NOT b b; HINCRBYFLOAT h f 1; COPY s d; COPY s d REPLACE; RENAMENX s d; RENAMENX s n"""
+BITFIELD b INCRBY u8 0 1; BITOP NOT b b; HINCRBYFLOAT h f 1; COPY s d; COPY s d REPLACE; RENAMENX s d; RENAMENX s n
+LPUSH q x; LPUSHX n x; LPOP q 0; LPOP q; LREM q 0 x; LREM q 0 a; LTRIM q 0 -1; LSET q 0 a; LINSERT q AFTER x a
+RPOPLPUSH q q; RPOPLPUSH none q; BLPOP none q 0; BZPOPMIN z 0"""
 
 
 def test_watch_sees_exactly_the_changes(pair):
     def tagged(line):
-        return [f"{{t}}{word}" if word in "sdzbhn" or word == "none" else word for word in line.split()]
+        return [f"{{t}}{word}" if word in "sdzbhnq" or word == "none" else word for word in line.split()]
 
-    fill = [tagged(line) for line in ("DEL s d z b h n", "SADD s a", "SADD d x", "ZADD z 1 a", "SET b a", "HSET h f 1")]
+    fill = [tagged(line) for line in ("DEL s d z b h n q", "SADD s a", "SADD d x", "ZADD z 1 a", "SET b a", "HSET h f 1",
+                                      "RPUSH q a")]
     for line in re.split(r"[;\n]", CHANGES):
-        for key in "sdzbh":
+        for key in "sdzbhq":
             same(pair, *fill, tagged(f"WATCH {key}"), tagged(line), ["MULTI"], ["SCARD", "{t}n"], ["EXEC"])

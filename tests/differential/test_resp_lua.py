@@ -242,3 +242,43 @@ def test_random_programs(pair, seeded):
         failed += ours.startswith(b"-")
     assert 50 < failed < 1000
     same(pair, "MGET", "{t}a", "{t}b")
+
+
+SHOW = """local function show(v) if type(v) ~= 'table' then return type(v) .. ' ' .. (type(v) == 'number' and
+  ('%.17g'):format(v) or tostring(v)) end
+  local t = {} for k, x in pairs(v) do t[#t + 1] = show(k) .. '=' .. show(x) end table.sort(t)
+  return '{' .. table.concat(t, ',') .. '}' end
+"""
+EDGES = [sign * (2 ** bits + step) for bits in (0, 5, 7, 8, 15, 16, 31, 32, 52) for step in (-1, 0, 1) for sign in (1, -1)]
+
+
+def test_random_records(pair, seeded):
+    fields = [*"bBhHlLTiIfdxcs<>! ", "!2", "!4", "i1", "I2", "i3", "I5", "i8", "I12", "c0", "c3", "Bc0", "?"]
+    succeeded = 0
+    for _ in range(600):
+        form = "".join(seeded.choices(fields, k=seeded.randrange(6)))
+        values = ", ".join(str(seeded.choice([*EDGES, 1.5, -0.1])) for _ in range(seeded.choice((1, 6, 10))))
+        data = bytes(seeded.choices(b"\0\1\2a\x7f\x80\xf0", k=seeded.randrange(40)))
+        script = (f"{SHOW} return show{{{{pcall(struct.pack, ARGV[1], {values})}}, {{pcall(struct.size, ARGV[1])}},"
+                  f" {{pcall(struct.unpack, ARGV[1], ARGV[2], {seeded.randint(1, 3)})}}}}")
+        succeeded += same(pair, "EVAL", script, 0, form, data).count(b"boolean true")
+    assert 900 < succeeded < 1700
+
+
+def test_random_message_packs(pair, seeded):
+    def value(depth):
+        def some():
+            return [value(depth - 1) for _ in range(seeded.choice((0, 1, 3, 15, 16) if depth == 1 else (1, 2)))]
+        makers = [lambda: str(seeded.choice([*EDGES, 0.25, 1e-3, 1e40])), lambda: seeded.choice(("true", "false")),
+                  lambda: f"('x'):rep({seeded.choice((0, 1, 31, 32, 255, 256, 65535, 65536)[:8 - 2 * (depth < 3)])})",
+                  lambda: "{" + ", ".join(some()) + "}",
+                  lambda: "{" + ", ".join(f"[{-i}] = {text}" for i, text in enumerate(some())) + "}"]
+        return seeded.choice(makers if depth > 0 else makers[:3])()
+
+    for _ in range(400):
+        reply = same(pair, "EVAL", f"return cmsgpack.pack({value(3)}, {value(2)})", 0)
+        packed = bytearray(reply.partition(b"\r\n")[2][:-2])
+        for _ in range(seeded.choice((0, 0, 1, 3))):
+            packed[seeded.randrange(len(packed))] = seeded.choice((seeded.randrange(256), seeded.randrange(192, 224)))
+        call = seeded.choice(("unpack, ARGV[1]", "unpack_one, ARGV[1], 1", "unpack_limit, ARGV[1], 1"))
+        same(pair, "EVAL", f"{SHOW} return show{{pcall(cmsgpack.{call})}}", 0, bytes(packed))

@@ -1,6 +1,6 @@
 /*
- * Treats arbitrary bytes as a set or a sorted set, since any protocol can store them. No operation may leave the value,
- * and a change either reports a fault or gives a valid value with the right count.
+ * Treats arbitrary bytes as a set, a sorted set or a list, since any protocol can store them. No operation may leave
+ * the value, and a change either reports a fault or gives a valid value with the right count.
  *
  * The first byte chooses the type, and the second which members are removed, changed and added.
  */
@@ -10,11 +10,30 @@
 enum { REGION_LEN = 16 << 20 };
 
 static void
+change_list(struct collection *list, uint8_t choice)
+{
+	struct collection_iterator all = collection_iterate_all(list);
+	struct element element;
+
+	for (uint32_t i = 0; collection_next(&all, &element); i++) {
+		if (choice >> i % 8 & 1)
+			collection_remove_at(list, i);
+		if (choice >> (i + 3) % 8 & 1)
+			collection_insert(list, i + 1, view_of(element.member.data, element.member.len / (1 + i % 2)));
+	}
+	collection_insert(list, list->packed.count, view_text("last"));
+}
+
+static void
 read_and_change(struct collection *collection, uint8_t choice)
 {
 	struct collection_iterator all = collection_iterate_all(collection);
 	struct bound bound = { .by = choice % 3, .is_behind = choice & 4 };
 
+	if (collection->type == TYPE_LIST) {
+		change_list(collection, choice);
+		return;
+	}
 	for (uint32_t i = 0; collection_next(&all, &bound.at); i++) {
 		struct view member = bound.at.member;
 
@@ -40,7 +59,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size < 2 || size > VALUE_LEN_MAX)
 		return 0;
-	flags = data[0] & 1 ? SORTED_SET_FLAGS : SET_FLAGS;
+	flags = data[0] & 1 ? SORTED_SET_FLAGS : data[0] & 2 ? LIST_FLAGS : SET_FLAGS;
 	value = view_of(data + 2, (uint32_t)size - 2);
 	type = type_of(flags, value);
 	if (type == TYPE_STRING)

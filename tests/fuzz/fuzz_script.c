@@ -15,7 +15,8 @@ static const char *const functions[] = {
 	"string.format", "string.sub", "string.byte", "table.concat", "table.foreach", "table.foreachi", "table.insert",
 	"table.maxn", "table.remove", "table.sort", "math.random", "math.randomseed", "bit.tohex", "cjson.encode",
 	"cjson.decode", "redis.call", "redis.pcall", "redis.error_reply", "redis.status_reply", "redis.sha1hex",
-	"redis.setresp", "redis.log", "redis.set_repl", "redis.acl_check_cmd", "a", "b",
+	"redis.setresp", "redis.log", "redis.set_repl", "redis.acl_check_cmd", "a", "b", "struct.pack",
+	"struct.unpack", "cmsgpack.pack", "cmsgpack.unpack",
 };
 
 static const char *const values[] = {

@@ -48,8 +48,10 @@ ready(struct pipe *pipe)
 		return false;
 	if (pipe->dead)
 		return true;
-	if (pipe->paused || pipe->closing)
+	if (pipe->closing)
 		return false;
+	if (pipe->paused)
+		return pipe->listens && pipe->finished && !pipe->told;
 	fill(pipe);
 	if (pipe->room && pipe->room_used < pipe->room_len)
 		return pipe->finished && !pipe->told;
@@ -71,6 +73,7 @@ static struct turn
 turn_of(struct pipes *pipes, struct pipe *pipe)
 {
 	struct turn turn = { .id = pipe->id, .service = pipe->service, .opened = !pipe->opened, .finished = pipe->finished,
+		.has_fin = pipe->finished,
 		.closed = pipe->dead, .input = view_of(pipe->input, pipe->input_len), .filled = pipe->room_used, .out = &pipe->out,
 		.blocks = &pipes->blocks, .opened_ns = pipe->opened_ns };
 
@@ -113,6 +116,7 @@ apply(struct pipes *pipes, struct pipe *pipe, const struct turn *turn)
 		pipe->room_used = 0;
 	}
 	pipe->paused = turn->pause;
+	pipe->listens = turn->listens;
 	pipe->again |= turn->again;
 	pipe->closing |= turn->close;
 	pipe->aborted |= turn->abort;

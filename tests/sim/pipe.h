@@ -15,7 +15,7 @@ enum { PIPES_MAX = 16, PIPE_INPUT_MAX = 512 << 10, PIPE_MEMORY = 16 << 20 };
 struct pipe {
 	struct connection id;
 	uint8_t service;
-	bool open, opened, finished, told, paused, again, closing, dead;
+	bool open, opened, finished, told, paused, listens, again, closing, dead;
 	bool aborted; /* the node sent RST */
 	uint8_t *input; /* from the first unread byte on */
 	uint32_t input_len, wanted, seen;

@@ -15,7 +15,7 @@ struct rig_stream {
 	struct connection id;
 	uint32_t worker;
 	uint8_t service;
-	bool open, opened, finished, paused, again, told, closing, aborted, dead;
+	bool open, opened, finished, paused, listens, again, told, closing, aborted, dead;
 	bool full; /* its client does not read: no turns until it does */
 	uint8_t *input;      /* RIG_INPUT, from the first unread byte on */
 	uint32_t input_len, wanted, seen;
@@ -62,8 +62,10 @@ rig_stream_ready(struct rig_stream *s)
 		return false;
 	if (s->dead)
 		return true;
-	if (s->paused || s->closing || s->aborted || s->full)
+	if (s->closing || s->aborted || s->full)
 		return false;
+	if (s->paused)
+		return s->listens && s->finished && !s->told;
 	rig_fill(s);
 	if (s->room && s->room_used < s->room_len)
 		return s->finished && !s->told;
@@ -76,6 +78,7 @@ static inline struct turn
 rig_turn_of(struct rig_stream *s)
 {
 	struct turn turn = { .id = s->id, .service = s->service, .opened = !s->opened, .finished = s->finished,
+		.has_fin = s->finished,
 		.closed = s->dead, .input = view_of(s->input, s->input_len), .filled = s->room_used, .out = &s->out,
 		.blocks = &rig_blocks[s->worker], .peer = rig.peer, .opened_ns = rig.now.mono_ns };
 
@@ -139,6 +142,7 @@ rig_apply(struct rig_stream *s, const struct turn *turn)
 		s->room_used = 0;
 	}
 	s->paused = turn->pause;
+	s->listens = turn->listens;
 	s->again |= turn->again;
 	s->closing |= turn->close;
 	s->aborted |= turn->abort;

@@ -199,6 +199,12 @@ static const char *const redis_writes[] = {
 	"zinterstore {a}new 1 " KEY, "zmpop 2 {a}none " KEY " min", "zpopmax " KEY, "zpopmin " KEY " 0",
 	"zrangestore {a}new " KEY " 0 -1", "zrem " KEY " m", "zremrangebylex " KEY " - +",
 	"zremrangebyrank " KEY " 0 1", "zremrangebyscore " KEY " 0 1", "zunionstore {a}new 1 " KEY,
+	"lpush " KEY " v", "rpush " KEY " v", "lpushx " KEY " v", "rpushx " KEY " v", "lpop " KEY, "rpop " KEY " 2",
+	"linsert " KEY " after a b", "lrem " KEY " 0 v", "lset " KEY " 0 v", "ltrim " KEY " 0 1",
+	"lmove " KEY " {a}new left left", "rpoplpush " KEY " {a}new", "lmpop 1 " KEY " left",
+	"blpop " KEY " 0.001", "brpop " KEY " 0.001", "blmove " KEY " {a}new left left 0.001",
+	"brpoplpush " KEY " {a}new 0.001", "blmpop 0.001 1 " KEY " left", "bzpopmin " KEY " 0.001",
+	"bzpopmax " KEY " 0.001", "bzmpop 0.001 1 " KEY " min",
 	"eval \"return redis.call('scard', KEYS[1] .. 'key')\" 1 {a}",
 	EVAL_IF_OURS("redis.call('del',KEYS[1])") KEY " 7",
 	EVAL_IF_OURS("redis.call('pexpire',KEYS[1],ARGV[2])") KEY " 7 100",
@@ -230,6 +236,7 @@ check_command(uint8_t service, const char *command)
 		early = rig_read(s);
 		if (strcmp(early, "+OK\r\n+QUEUED\r\n") != 0) /* a quoted command ends its pass */
 			assert_string_equal(early, "");
+		rig.now.mono_ns += NS_PER_MS; /* the timeout of a blocking pop */
 		settle();
 		assert_string_not_equal(rig_read(s), "");
 		rig_hang_up(s);

@@ -199,6 +199,7 @@ put_subscriptions(struct metrics *m, const struct relays *relays)
 	const struct broker *broker = relays ? relays->broker : &unused;
 
 	put_gauge(m, "slipring_pubsub_subscribers", broker->subscribers, "Connections that have a subscription");
+	put_gauge(m, "slipring_blocked_clients", broker->blocked, "Connections in a blocking pop");
 	exposition_family(&m->e, "slipring_pubsub_channels", "gauge", "Different names that have subscribers here");
 	for (uint32_t kind = 0; kind < CHANNEL_KINDS; kind++)
 		exposition_integer(&m->e, broker->names[kind], (const char *const []){ "kind", kinds[kind], NULL });

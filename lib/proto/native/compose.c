@@ -174,10 +174,12 @@ extras_len_of(enum native_answer answer)
 static struct result
 result_of(const struct request *request, const struct response *response)
 {
-	struct result result = { .op = request->verb, .status = request->local, .index = request->index };
+	struct result result = { .op = (uint8_t)request->verb, .index = request->index };
 
-	if (request->op == OP_NONE)
+	if (request->op == OP_NONE) {
+		result.status = request->local;
 		return result;
+	}
 	result.op = request->op;
 	result.status = response->status;
 	result.version = response->has_item ? response->version : 0;

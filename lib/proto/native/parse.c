@@ -57,7 +57,6 @@ read_plain_get(const uint8_t *op, uint32_t index, struct request *request)
 	request->flags = REQUEST_TRUST_SLOT;
 	request->op = request->verb = OP_GET;
 	request->index = (uint8_t)index;
-	request->local = 0;
 }
 
 /* Whether the frame holds exactly one such GET and has no header flag. */

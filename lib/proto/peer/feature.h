@@ -15,7 +15,8 @@ enum feature_level {
 	FEATURE_COMMANDS = 3,    /* it runs OP_COMMAND and OP_QUERY, and keeps their replies */
 	FEATURE_SCRIPTS = 4,     /* these may contain Lua scripts (proto/resp/eval.h) */
 	FEATURE_HANDLERS = 5,    /* ... and commands on sets, sorted sets and bits (serve/handler/call.h) */
-	FEATURE_LATEST = FEATURE_HANDLERS,
+	FEATURE_LISTS = 6,       /* ... and commands on lists, and blocking pops (proto/resp/blocking.h) */
+	FEATURE_LATEST = FEATURE_LISTS,
 };
 
 #endif

@@ -34,6 +34,9 @@ client_flags(const struct resp_state *state, const struct tracking *tracking, ch
 		*at++ = 'P';
 	if (state->mode & RESP_MODE_MULTI)
 		*at++ = 'x';
+	if (state->memory && state->memory->going != RESP_NONE && !state->memory->finished &&
+	    (resp_command(state->memory->going)->flags & RESP_FLAG_BLOCKING))
+		*at++ = 'b';
 	if (tracking)
 		*at++ = 't';
 	if (tracking && (tracking->mode & TRACKING_BROKEN))

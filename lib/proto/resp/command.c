@@ -7,7 +7,7 @@ enum {
 	SLOW = RESP_FLAG_SLOW, WRITE = RESP_FLAG_WRITE, READ = RESP_FLAG_READ, FAST = RESP_FLAG_FAST, NO_AUTH = RESP_FLAG_NO_AUTH,
 	IN_MULTI = RESP_FLAG_IN_MULTI, CONTAINER = RESP_FLAG_CONTAINER, ALWAYS_OK = RESP_FLAG_ALWAYS_OK,
 	SCRIPT = RESP_FLAG_SCRIPT, HANDLED = RESP_FLAG_HANDLED, PUBLISH = RESP_FLAG_PUBLISH,
-	SHARDED = RESP_FLAG_SHARDED,
+	SHARDED = RESP_FLAG_SHARDED, LISTS = RESP_FLAG_LEVEL_6, BLOCKING = RESP_FLAG_BLOCKING | RESP_FLAG_LEVEL_6,
 	NUMKEYS_1 = RESP_FLAG_NUMKEYS_1, NUMKEYS_2 = RESP_FLAG_NUMKEYS_2,
 };
 
@@ -159,7 +159,8 @@ put_flags(struct resp_compose *c, const struct resp_command *command)
 		uint16_t flag;
 		const char *name;
 	} names[] = {
-		{ RESP_FLAG_WRITE, "write" }, { RESP_FLAG_READ, "readonly" }, { RESP_FLAG_FAST, "fast" },
+		{ RESP_FLAG_WRITE, "write" }, { RESP_FLAG_READ, "readonly" },
+		{ RESP_FLAG_BLOCKING, "blocking" }, { RESP_FLAG_FAST, "fast" },
 		{ RESP_FLAG_NO_AUTH, "no_auth" }, { RESP_FLAG_IN_MULTI, "allow_busy" },
 		{ RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2, "movablekeys" },
 	};
@@ -192,8 +193,9 @@ static void
 put_categories(struct resp_compose *c, const struct resp_command *command)
 {
 	const char *category = category_of(command);
+	const bool blocks = command->flags & RESP_FLAG_BLOCKING;
 
-	resp_set(c, 1 + (category != NULL) + ((command->flags & (RESP_FLAG_WRITE | RESP_FLAG_READ)) != 0));
+	resp_set(c, 1 + (category != NULL) + ((command->flags & (RESP_FLAG_WRITE | RESP_FLAG_READ)) != 0) + blocks);
 	if (command->flags & RESP_FLAG_WRITE)
 		resp_simple(&c->out, "@write");
 	else if (command->flags & RESP_FLAG_READ)
@@ -201,6 +203,8 @@ put_categories(struct resp_compose *c, const struct resp_command *command)
 	if (category)
 		resp_format(&c->out, "+@%s\r\n", category);
 	resp_simple(&c->out, command->flags & RESP_FLAG_FAST ? "@fast" : "@slow");
+	if (blocks)
+		resp_simple(&c->out, "@blocking");
 }
 
 /* Ten elements; tips and key specifications are left empty, as key positions say all there is. */
@@ -345,6 +349,7 @@ listed(const struct resp_command *command, const struct resp_args *args, struct 
 		return (category_of(command) && resp_is(args->at[4], category_of(command))) ||
 		    resp_is(args->at[4], command->flags & RESP_FLAG_WRITE ? "write" :
 		    command->flags & RESP_FLAG_READ ? "read" : "") ||
+		    ((command->flags & RESP_FLAG_BLOCKING) && resp_is(args->at[4], "blocking")) ||
 		    resp_is(args->at[4], command->flags & RESP_FLAG_FAST ? "fast" : "slow");
 	return false; /* of a module: there is none */
 }

@@ -9,6 +9,7 @@
  *   length        how many keys the commands name
  *   client_flags  the RESP version of the replies
  *   delta         1: the response may carry messages (pubsub.h). Earlier releases send 0
+ *   version       of a blocking pop that may wait: enum waiter_try (blocking.h); else 0
  * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
  *   an enum step_limit as its number, or an error of the whole.
  * Falling back: the commands stay in the connection's text until the response is there. After OVER_LIMIT they are

@@ -2,6 +2,8 @@
 #include "proto/resp/single.h"
 
 #include "base/check.h"
+#include "proto/peer/feature.h"
+#include "proto/resp/blocking.h"
 
 /* The owner takes only RESP arrays. */
 static struct view
@@ -14,23 +16,43 @@ rewrite_inline(struct resp_parse *p)
 	return view_of(piece->bytes + start, piece->len - start);
 }
 
+enum resp_reply_code
+resp_handler_refusal(const struct resp_command *command, const struct ring_snapshot *ring)
+{
+	if (command->flags & RESP_FLAG_LEVEL_6)
+		return ring && ring->feature_level < FEATURE_LISTS ? RESP_REPLY_LISTS_LATER : RESP_REPLY_COMPOSED;
+	return ring && ring->feature_level < FEATURE_HANDLERS ? RESP_REPLY_HANDLED_LATER : RESP_REPLY_COMPOSED;
+}
+
+struct request *
+resp_delegate_handled(struct resp_parse *p)
+{
+	const bool is_inline = p->args.is_inline;
+	struct resp_survey survey = { 0 };
+
+	resp_survey_command(&survey, p);
+	if (survey.crosses_slots) {
+		resp_refuse(p,
+		    p->pass->facts->clustered ? RESP_REPLY_HANDLED_CROSS_SLOT : RESP_REPLY_HANDLED_CROSS_SHARD);
+	} else if (p->args.text.len > VALUE_LEN_MAX) {
+		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
+	} else if (resp_single_admit(p, is_inline ? resp_single_len(&p->args) : 0)) {
+		resp_delegate_single(p, &survey, is_inline ? rewrite_inline(p) : p->args.text);
+		return &p->pass->requests[p->pass->count - 1];
+	}
+	return NULL;
+}
+
 void
 resp_parse_handled(struct resp_parse *p)
 {
-	struct resp_survey survey = { 0 };
-
-	if (p->state->mode & RESP_MODE_NESTED) {
+	if (p->state->mode & RESP_MODE_NESTED)
 		resp_parse_nested_single(p);
-		return;
-	}
-	resp_survey_command(&survey, p);
-	if (survey.crosses_slots)
-		resp_refuse(p,
-		    p->pass->facts->clustered ? RESP_REPLY_HANDLED_CROSS_SLOT : RESP_REPLY_HANDLED_CROSS_SHARD);
-	else if (p->args.text.len > VALUE_LEN_MAX)
-		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
-	else if (resp_single_admit(p, p->args.is_inline ? resp_single_len(&p->args) : 0))
-		resp_delegate_single(p, &survey, p->args.is_inline ? rewrite_inline(p) : p->args.text);
+	else if ((p->command->flags & RESP_FLAG_BLOCKING) && p->pass->facts->waiters &&
+	    (!p->replayed || resp_goes_on(p)))
+		resp_parse_blocking(p);
+	else
+		resp_delegate_handled(p);
 }
 
 void
@@ -38,11 +60,14 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct response *response = run->responses;
 
+	if (resp_try_of(run->requests) != TRY_NONE && resp_goes_on_blocking(c, run))
+		return;
 	if (response->status == OP_STATUS_OVER_LIMIT)
 		resp_reply(c, response->number == STEP_LIMIT_WORK ? RESP_REPLY_HANDLED_WORK :
 		    response->number == STEP_LIMIT_REPLY ? RESP_REPLY_HANDLED_REPLY : RESP_REPLY_HANDLED_MEMORY);
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
-		resp_reply(c, RESP_REPLY_HANDLED_LATER);
+		resp_reply(c, run->command->flags & RESP_FLAG_LEVEL_6 ? RESP_REPLY_LISTS_LATER :
+		    RESP_REPLY_HANDLED_LATER);
 	else if (!resp_failed(c, response))
 		resp_put_value(&c->out, response);
 }

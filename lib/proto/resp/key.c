@@ -91,6 +91,8 @@ encoding_of(struct view value, enum value_type type)
 {
 	int64_t number;
 
+	if (type == TYPE_LIST)
+		return "quicklist";
 	if (type == TYPE_SET)
 		return is_compact(value, type) ? "intset" : "hashtable";
 	if (type != TYPE_STRING)
@@ -492,7 +494,8 @@ cursor_parse(struct view text, uint64_t *cursor)
 static void
 choose_type(struct resp_scan *scan, struct view name)
 {
-	static const uint32_t options[TYPE_COUNT + 1] = { REQUEST_STRINGS, REQUEST_HASHES, REQUEST_TYPED, REQUEST_TYPED };
+	static const uint32_t options[TYPE_COUNT + 1] = { REQUEST_STRINGS, REQUEST_HASHES, REQUEST_TYPED, REQUEST_TYPED,
+		REQUEST_TYPED };
 
 	for (scan->type = 0; scan->type < TYPE_COUNT && !resp_is(name, type_name(scan->type));)
 		scan->type++;

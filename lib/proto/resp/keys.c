@@ -10,7 +10,7 @@ resp_key_places(const struct resp_command *command, const struct view *args, uin
 		return (struct resp_key_places){ 0 };
 	if (numkeys == 0)
 		return (struct resp_key_places){ .first = first, .step = (uint32_t)command->step,
-			.end = first == 0 ? 0 : command->last < 0 ? count : (uint32_t)command->last + 1 };
+			.end = first == 0 ? 0 : (uint32_t)command->last + 1 + (command->last < 0 ? count : 0) };
 	if (numkeys >= count || !resp_number(args[numkeys], &keys) || keys < 0 || keys >= count - numkeys)
 		return (struct resp_key_places){ .is_malformed = true };
 	return (struct resp_key_places){ .first = first > 0 ? first : numkeys + 1, .step = 1,

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "proto/level.h"
-#include "proto/peer/feature.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/nested.h"
 #include "proto/resp/plain.h"
@@ -321,7 +320,7 @@ spans_slots(const struct resp_parse *p)
 {
 	const struct resp_command *command = p->command;
 	uint32_t first = (uint32_t)command->first, step = (uint32_t)command->step;
-	uint32_t last = command->last < 0 ? p->args.held : (uint32_t)command->last;
+	uint32_t last = (uint32_t)command->last + (command->last < 0 ? p->args.count : 0);
 
 	for (uint32_t i = first + step; step > 0 && i <= last && i < p->args.held; i += step)
 		if (slot_of_key(p->args.at[i]) != slot_of_key(p->args.at[first]))
@@ -354,15 +353,6 @@ is_elsewhere(const struct resp_parse *p)
 	return first > 0 && resp_elsewhere(facts, slot_of_key(p->args.at[first]), replica_answers(p));
 }
 
-/* An older owner would refuse the whole batch. */
-static bool
-is_too_new(const struct resp_parse *p)
-{
-	const struct ring_snapshot *ring = p->pass->facts->ring;
-
-	return (p->command->flags & RESP_FLAG_HANDLED) && ring && ring->feature_level < FEATURE_HANDLERS;
-}
-
 /* Over RESP2, what a subscribed connection receives could not be told from replies. */
 static bool
 is_silent(const struct resp_parse *p)
@@ -388,8 +378,12 @@ resp_objection(struct resp_parse *p)
 		return RESP_REPLY_ARITY;
 	if (!(p->state->mode & RESP_MODE_KNOWN) && !(p->command->flags & RESP_FLAG_NO_AUTH))
 		return RESP_REPLY_NO_AUTH;
-	if (is_too_new(p))
-		return RESP_REPLY_HANDLED_LATER;
+	if (p->command->flags & RESP_FLAG_HANDLED) {
+		enum resp_reply_code refusal = resp_handler_refusal(p->command, p->pass->facts->ring);
+
+		if (refusal != RESP_REPLY_COMPOSED)
+			return refusal;
+	}
 	if (is_elsewhere(p))
 		return RESP_REPLY_MOVED;
 	return is_silent(p) ? RESP_REPLY_SILENT : RESP_REPLY_COMPOSED;

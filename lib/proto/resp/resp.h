@@ -51,7 +51,6 @@ enum resp_verb {
 #undef RESP_COMMAND
 	RESP_VERB_COUNT
 };
-_Static_assert(RESP_VERB_COUNT <= UINT8_MAX + 1, "a request has one byte for its verb");
 
 /* Replies by their code: `local` of requests without an operation. 0: the command's composer knows. */
 enum resp_reply_code {
@@ -83,6 +82,8 @@ enum resp_flag {
 	RESP_FLAG_HANDLED = 1024,  /* has a handler (single.h) */
 	RESP_FLAG_PUBLISH = 2048,  /* publishes a message (pubsub.h) */
 	RESP_FLAG_SHARDED = 4096,  /* what stands in the places of keys are channels */
+	RESP_FLAG_BLOCKING = 8192, /* may wait for an element (blocking.h) */
+	RESP_FLAG_LEVEL_6 = 16384, /* a handler that needs FEATURE_LISTS */
 };
 
 /* The parser's part of the state. */
@@ -120,7 +121,7 @@ struct resp_state {
 	uint32_t skip_args;         /* ... and arguments behind it */
 	struct resp_mark mark;      /* of the command that the input begins with */
 	uint32_t body_args;         /* arguments behind a large value that was asked for */
-	uint8_t body_verb;
+	uint16_t body_verb;
 	uint8_t mode;               /* enum resp_mode */
 	uint8_t shown;              /* enum resp_shown */
 	bool opened;
@@ -174,7 +175,7 @@ struct resp_memory {
 	uint32_t text_at, text_count; /* commands */
 	bool text_exec;               /* EXEC has delegated it */
 	/* the command that goes on */
-	uint8_t going;                /* its verb, or RESP_NONE */
+	uint16_t going;               /* its verb, or RESP_NONE */
 	uint8_t phase;                /* how far it is, where that is more than a number */
 	uint8_t script;               /* ... and the number of its script */
 	bool failed;                  /* composer: a guard failed */
@@ -204,7 +205,7 @@ struct resp_memory {
 	struct resp_survey survey;    /* of the queue */
 	/* a command that is taken as it comes (long.c): items still to come */
 	uint32_t long_left;
-	uint8_t long_verb;
+	uint16_t long_verb;
 	bool long_deletes; /* MSET had a value that is too large: the remaining keys are deleted instead */
 	bool oversized;    /* a SET's value is too large, its key is in `made`, and its options are still to come */
 	/* words of an inline command that was quoted */
@@ -297,7 +298,7 @@ struct resp_command {
 	int16_t arity;
 	uint16_t flags;
 	int8_t first, last, step;
-	uint8_t verb;
+	uint16_t verb;
 	const char *group, *since, *summary;
 	void (*parse)(struct resp_parse *p);
 	void (*compose)(struct resp_compose *c, const struct resp_run *run);
@@ -528,7 +529,7 @@ bool resp_string_failed(struct resp_compose *c, const struct response *response)
 /* The error that a status is; RESP_REPLY_COUNT: it is none. */
 enum resp_reply_code resp_error_of(uint8_t status);
 /* By verb. Not 0 for commands whose replies can take much more work than their requests; such a pass must settle. */
-extern const uint8_t resp_work_factors[UINT8_MAX + 1];
+extern const uint8_t resp_work_factors[RESP_VERB_COUNT];
 /* Charges the run of such a command to the reply. False: the run must wait for a later round. */
 bool resp_work_admits(struct resp_compose *c, const struct resp_run *run);
 /* See stream_protocol. */

@@ -89,7 +89,7 @@ clients(struct info *info)
 {
 	line(info, "connected_clients", info->facts->connections);
 	line(info, "maxclients", info->facts->clients_max);
-	line(info, "blocked_clients", 0);
+	line(info, "blocked_clients", info->facts->pubsub ? info->facts->pubsub->broker->blocked : 0);
 	line(info, "tracking_clients", info->facts->tracking_clients);
 }
 

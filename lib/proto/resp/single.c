@@ -28,6 +28,12 @@ read_line(struct reader *in)
 	return view_of(start, len);
 }
 
+static bool
+may_be_followed(const struct resp_command *command)
+{
+	return command->verb != RESP_SCRIPT_LOAD && !(command->flags & RESP_FLAG_BLOCKING);
+}
+
 /* Only the name is looked at. If the command turns out to be malformed, it gets an error, which does no harm. */
 bool
 resp_single_follows(const struct stream_pass *pass, struct view text, uint32_t at)
@@ -38,13 +44,13 @@ resp_single_follows(const struct stream_pass *pass, struct view text, uint32_t a
 	struct view name;
 
 	if (!resp_ends_with_single(pass) || pass->count >= SINGLES_PER_PASS ||
-	    pass->requests[pass->count - 1].verb == RESP_SCRIPT_LOAD || reader_u8(&in) != '*')
+	    !may_be_followed(resp_command(pass->requests[pass->count - 1].verb)) || reader_u8(&in) != '*')
 		return false;
 	read_line(&in);
 	read_line(&in);
 	name = read_line(&in);
 	command = in.failed ? NULL : resp_command_find(&name, 1, &container);
-	return command &&
+	return command && !(command->flags & RESP_FLAG_BLOCKING) &&
 	    ((command->flags & (RESP_FLAG_SCRIPT | RESP_FLAG_HANDLED)) || command->parse == resp_parse_expire);
 }
 

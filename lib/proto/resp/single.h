@@ -14,6 +14,11 @@
 
 #include "proto/resp/delegate.h"
 
+/* The error of a command whose handler an owner may lack, or else RESP_REPLY_COMPOSED. `ring` may be NULL. */
+enum resp_reply_code resp_handler_refusal(const struct resp_command *command, const struct ring_snapshot *ring);
+/* Makes the request for the command at hand, which has a handler. Returns NULL if it is refused, or must wait. */
+struct request *resp_delegate_handled(struct resp_parse *p);
+
 bool resp_ends_with_single(const struct stream_pass *pass);
 /* Whether the command at offset `at` of the text may join those at the end of the pass. */
 bool resp_single_follows(const struct stream_pass *pass, struct view text, uint32_t at);

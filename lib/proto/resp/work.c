@@ -9,7 +9,7 @@ enum {
 };
 
 /* How often a composer goes through its bytes. Writing a field to the reply counts as three passes. */
-const uint8_t resp_work_factors[UINT8_MAX + 1] = {
+const uint8_t resp_work_factors[RESP_VERB_COUNT] = {
 	[RESP_HGET] = 1, [RESP_HEXISTS] = 1, [RESP_HSTRLEN] = 1, [RESP_HLEN] = 1,
 	[RESP_HMGET] = 4, [RESP_HGETALL] = 4, [RESP_HKEYS] = 4, [RESP_HVALS] = 4, [RESP_HSCAN] = 4,
 	[RESP_KEYS] = 1, [RESP_SCAN] = 1,

@@ -81,7 +81,7 @@ execute(struct call *call, struct request *request, enum keyspace_event event, s
 		call_refuse(call, RESP_REPLY_BAD_KEY);
 	if (call_has_failed(call))
 		return false;
-	request->verb = (uint8_t)call->verb;
+	request->verb = (uint16_t)call->verb;
 	keyspace->named = event;
 	call->status = attempt_request(call->attempt, request, response);
 	keyspace->named = KEY_EVENT_NONE;
@@ -141,6 +141,7 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 		opened->expiry_ms = found->expiry_ms;
 		opened->type = type;
 		opened->event = call->event;
+		opened->next_event = KEY_EVENT_NONE;
 		opened->replaces = false;
 		opened->next = NULL;
 		*(call->opened ? &call->last_opened->next : &call->opened) = opened;
@@ -179,6 +180,13 @@ call_replace(struct call *call, uint32_t arg, enum value_type type)
 	return collection;
 }
 
+void
+call_add_event(struct call *call, enum keyspace_event event)
+{
+	if (!call_has_failed(call))
+		call->last_opened->next_event = event;
+}
+
 struct collection *
 call_temporary(struct call *call, enum value_type type)
 {
@@ -209,7 +217,7 @@ call_store(struct call *call)
 		if (opened->collection.count > 0) {
 			request.op = OP_SET;
 			request.value = opened->collection.value;
-			request.client_flags = opened->type == TYPE_SET ? SET_FLAGS : SORTED_SET_FLAGS;
+			request.client_flags = type_flags(opened->type);
 			request.expiry_ms = opened->expiry_ms;
 		}
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
@@ -217,5 +225,7 @@ call_store(struct call *call)
 			call->status = OP_STATUS_OVER_LIMIT;
 			workspace_fail(&call->space, FAULT_CALLER);
 		}
+		if (opened->next_event != KEY_EVENT_NONE && !call_has_failed(call))
+			keyspace_add(call->attempt->serve, opened->next_event, opened->key);
 	}
 }

@@ -26,7 +26,7 @@ struct opened {
 	struct view key;
 	uint64_t expiry_ms;
 	enum value_type type;
-	enum keyspace_event event;
+	enum keyspace_event event, next_event;
 	bool replaces;
 	struct opened *next;
 };
@@ -103,6 +103,8 @@ struct collection *call_open(struct call *call, uint32_t arg, enum value_type ty
 struct collection *call_open_either(struct call *call, uint32_t arg) ON_WORKER;
 /* An empty collection that replaces whatever the key has, with its expiry. */
 struct collection *call_replace(struct call *call, uint32_t arg, enum value_type type);
+/* The collection that was opened last reports this event behind its own. */
+void call_add_event(struct call *call, enum keyspace_event event);
 /* An empty collection that is not stored. */
 struct collection *call_temporary(struct call *call, enum value_type type);
 

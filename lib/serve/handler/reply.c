@@ -20,6 +20,13 @@ put_head(struct call *call, char type, int64_t number)
 }
 
 void
+reply_ok(struct call *call)
+{
+	if (admit(call, 0))
+		writer_text(&call->out, "+OK\r\n");
+}
+
+void
 reply_integer(struct call *call, int64_t number)
 {
 	put_head(call, ':', number);

@@ -8,6 +8,7 @@
 
 #include "serve/handler/call.h"
 
+void reply_ok(struct call *call);
 void reply_integer(struct call *call, int64_t number);
 void reply_bulk(struct call *call, struct view bytes);
 void reply_score(struct call *call, double score);

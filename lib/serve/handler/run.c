@@ -1,6 +1,6 @@
 #include "serve/handler/run.h"
 
-#include "proto/peer/feature.h"
+#include "proto/resp/single.h"
 #include "serve/handler/call.h"
 
 enum { WORK_PER_ARGUMENT = 8 };
@@ -16,7 +16,8 @@ static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
 /* Without an entry, the keyspace event is that of the operation, such as "set". */
 static const uint8_t events[RESP_VERB_COUNT] = {
 	[RESP_BITFIELD] = KEY_EVENT_SETBIT, [RESP_COPY] = KEY_EVENT_COPY_TO,
-	[RESP_HINCRBYFLOAT] = KEY_EVENT_HINCRBYFLOAT, [RESP_SADD] = KEY_EVENT_SADD,
+	[RESP_LINSERT] = KEY_EVENT_LINSERT, [RESP_LREM] = KEY_EVENT_LREM, [RESP_LSET] = KEY_EVENT_LSET,
+	[RESP_LTRIM] = KEY_EVENT_LTRIM, [RESP_HINCRBYFLOAT] = KEY_EVENT_HINCRBYFLOAT, [RESP_SADD] = KEY_EVENT_SADD,
 	[RESP_SDIFFSTORE] = KEY_EVENT_SDIFFSTORE, [RESP_SETBIT] = KEY_EVENT_SETBIT,
 	[RESP_SINTERSTORE] = KEY_EVENT_SINTERSTORE, [RESP_SMOVE] = KEY_EVENT_SREM, [RESP_SPOP] = KEY_EVENT_SPOP,
 	[RESP_SREM] = KEY_EVENT_SREM, [RESP_SUNIONSTORE] = KEY_EVENT_SUNIONSTORE, [RESP_ZADD] = KEY_EVENT_ZADD,
@@ -50,13 +51,15 @@ execute(struct call *call)
 {
 	struct attempt *attempt = call->attempt;
 	const struct serve *serve = attempt->serve;
-	const bool is_write = resp_command(call->verb)->flags & RESP_FLAG_WRITE;
+	const struct resp_command *command = resp_command(call->verb);
+	const enum resp_reply_code refusal = resp_handler_refusal(command, serve->ring ? &serve->ring->snapshot : NULL);
+	const bool is_write = command->flags & RESP_FLAG_WRITE;
 	const bool acted_on_misses = attempt->acts_on_misses;
 	const struct read_tally tally = attempt->tally;
 
 	/* The sender has checked this too, but not for the commands of a script. */
-	if (serve->ring && serve->ring->snapshot.feature_level < FEATURE_HANDLERS)
-		call_refuse(call, RESP_REPLY_HANDLED_LATER);
+	if (refusal != RESP_REPLY_COMPOSED)
+		call_refuse(call, refusal);
 	if (call_has_failed(call))
 		return;
 	attempt->acts_on_misses |= is_write && attempt->delegated->op == OP_COMMAND;
@@ -75,11 +78,11 @@ describe_fault(const struct call *call)
 	case FAULT_MEMORY:
 		return "-ERR command needs more than 16 MiB of working memory; name fewer keys";
 	case FAULT_TOO_LARGE:
-		return "-ERR a set or sorted set has at most 1 MiB (1048576 bytes), counting 12 more bytes for each "
-		    "member of a set, and 44 for a sorted set; nothing was changed";
+		return "-ERR a list, set or sorted set has at most 1 MiB (1048576 bytes), counting 12 more bytes for "
+		    "each element, and 44 in a sorted set; nothing was changed";
 	case FAULT_DAMAGED:
-		return "-ERR the value is damaged: it has the flags and header of a set or sorted set, but not its "
-		    "format; delete the key";
+		return "-ERR the value is damaged: it has the flags and header of a list, set or sorted set, but not "
+		    "its format; delete the key";
 	default:
 		return call->error;
 	}

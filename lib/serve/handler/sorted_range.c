@@ -104,8 +104,10 @@ iterate_range(struct collection *zset, const struct range *range)
 	int64_t from = 0, to = zset->count, skipped, count;
 
 	if (range->kind == BY_RANK) {
-		skipped = clamp(range->start < 0 ? range->start + to : range->start, 0, to);
-		count = clamp(range->stop < 0 ? range->stop + to : range->stop, skipped - 1, to - 1) + 1 - skipped;
+		const struct ranks ranks = ranks_between(range->start, range->stop, zset->count);
+
+		skipped = ranks.from;
+		count = ranks.to - ranks.from;
 	} else {
 		from = collection_rank(zset, &range->min);
 		to = clamp(collection_rank(zset, &range->max), from, to);

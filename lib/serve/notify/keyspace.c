@@ -107,8 +107,8 @@ keyspace_begin_burst(struct serve *serve)
 
 /* --- events ----------------------------------------------------------------------------------- */
 
-static void
-add_event(struct serve *serve, enum keyspace_event event, struct view key)
+void
+keyspace_add(struct serve *serve, enum keyspace_event event, struct view key)
 {
 	struct keyspace_queues *queues = serve->keyspace.queues;
 
@@ -129,7 +129,7 @@ take_departures(struct serve *serve)
 		if (found == EVENT_LOST)
 			pubsub_lose(&serve->pubsub, LOSS_KEYSPACE);
 		else
-			add_event(serve, entry.by == DEPARTURE_EXPIRED ? KEY_EVENT_EXPIRED : KEY_EVENT_EVICTED,
+			keyspace_add(serve, entry.by == DEPARTURE_EXPIRED ? KEY_EVENT_EXPIRED : KEY_EVENT_EVICTED,
 			    event_name(&entry));
 	}
 }
@@ -164,9 +164,9 @@ keyspace_after(struct serve *serve, const struct now *now, const struct request 
 		if (events[i] == KEY_EVENT_RENAME_TO) /* it is stored first, but Redis reports it last */
 			queues->renamed_to = request->key;
 		else
-			add_event(serve, events[i], request->key);
+			keyspace_add(serve, events[i], request->key);
 		if (events[i] == KEY_EVENT_RENAME_FROM)
-			add_event(serve, KEY_EVENT_RENAME_TO, queues->renamed_to);
+			keyspace_add(serve, KEY_EVENT_RENAME_TO, queues->renamed_to);
 	}
 }
 
@@ -190,7 +190,7 @@ keyspace_end_step(struct serve *serve, bool is_committed)
 		if (found == EVENT_LOST)
 			pubsub_lose(&serve->pubsub, LOSS_KEYSPACE);
 		else
-			add_event(serve, (enum keyspace_event)entry.by, event_name(&entry));
+			keyspace_add(serve, (enum keyspace_event)entry.by, event_name(&entry));
 	queues->collected_at = event_ring_end(&queues->collected);
 }
 

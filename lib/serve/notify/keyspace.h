@@ -39,6 +39,9 @@ const struct item *keyspace_before(struct serve *serve, const struct now *now, c
 void keyspace_after(struct serve *serve, const struct now *now, const struct request *request,
     const struct item *before, enum op_status status) ON_WORKER;
 
+/* One more event of the last write. */
+void keyspace_add(struct serve *serve, enum keyspace_event event, struct view key);
+
 /* These two enclose the life of a write set. */
 void keyspace_begin_step(struct serve *serve);
 void keyspace_end_step(struct serve *serve, bool is_committed) ON_WORKER;

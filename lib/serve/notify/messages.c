@@ -207,6 +207,12 @@ deliver(struct serve *serve, struct reading *reading)
 	const struct channel_name name = pubsub_name_of(pubsub, &reading->message);
 	struct channel_match match;
 
+	reading->work += WORK_PER_COPY + name.text.len;
+	if (reading->message.kind == MESSAGE_READY) {
+		waiters_hear(&serve->waiters, &reading->message);
+		return;
+	}
+
 	channel_match_begin(&match, pubsub->broker->tables[pubsub->worker], &name);
 	for (const struct channel *channel; (channel = channel_match_next(&match)) != NULL;) {
 		if (match.is_undecided)
@@ -214,7 +220,7 @@ deliver(struct serve *serve, struct reading *reading)
 		else
 			deliver_to(serve, reading, channel);
 	}
-	reading->work += WORK_PER_COPY + name.text.len + match.work;
+	reading->work += match.work;
 }
 
 /* --- gaps ------------------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/resp/pubsub.h"
+#include "serve/notify/blocked.h"
 
 bool
 notify_init(struct serve *serve, const struct serve_config *config, uint64_t seed)
@@ -17,7 +18,9 @@ notify_init(struct serve *serve, const struct serve_config *config, uint64_t see
 	serve->pubsub.subscribers = calloc(config->connections_max + 1, sizeof(struct subscriber));
 	serve->notices.queues = calloc(config->connections_max + 1, sizeof(struct notice_queue));
 	serve->messages.text = malloc(RESP_MESSAGE_SIZE);
-	return serve->pubsub.subscribers && serve->notices.queues && serve->messages.text;
+	serve->facts.facts.waiters = &serve->waiters;
+	return serve->pubsub.subscribers && serve->notices.queues && serve->messages.text &&
+	    waiters_init(&serve->waiters, &serve->pubsub, config->connections_max, &serve->notifies);
 }
 
 void
@@ -25,6 +28,7 @@ notify_deinit(struct serve *serve)
 {
 	messages_sweep(serve, true);
 	keyspace_deinit(serve);
+	waiters_deinit(&serve->waiters);
 	free(serve->messages.text);
 	free(serve->notices.queues);
 	free(serve->pubsub.subscribers);
@@ -50,6 +54,7 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 	track_round(serve, &burst->now);
 	messages_sweep(serve, false);
 	messages_read(serve);
+	blocked_round(serve, &burst->now);
 	notices_wake(serve, burst);
 	serve->notifies = is_in_use(serve);
 }
@@ -69,6 +74,8 @@ notify_begin_turn(struct serve *serve, struct turn *turn, const struct stream *s
 		return false;
 	if (stream->ask)
 		return true;
+	if (!blocked_may_go_on(serve, turn))
+		return false;
 	if (turn->listens && turn->input.len > 0 && !stream->body && !messages_have_passed(serve, turn->id.index)) {
 		turn->again = true;
 		return false;
@@ -85,6 +92,9 @@ notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *str
 	serve->notifies = true; /* the next round computes the exact value */
 	turn->listens = listens(serve, turn);
 	notices_deliver(serve, turn, stream);
+	if (!stream->ask)
+		blocked_may_go_on(serve, turn);
+	blocked_schedule(serve);
 }
 
 /* This worker's subscribers get their turns in the next round already, for what it has published in this one. */
@@ -101,6 +111,7 @@ notify_end_burst(struct serve *serve, struct burst *burst)
 	if (serve->messages.is_behind) /* this round has done its share */
 		return;
 	messages_read(serve);
+	blocked_schedule(serve);
 	notices_wake(serve, burst);
 }
 
@@ -116,6 +127,8 @@ notify_close(struct serve *serve, uint32_t connection)
 {
 	pubsub_unsubscribe_all(&serve->pubsub, serve->streams.blocks, connection);
 	notices_discard(serve, connection);
+	waiter_leave(&serve->waiters, serve->streams.blocks, &serve->waiters.table[connection]);
+	blocked_schedule(serve);
 	track_close(serve, connection);
 }
 

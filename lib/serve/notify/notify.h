@@ -2,7 +2,7 @@
  * notify.h - the places in a round at which connections get what they have not asked for.
  *
  * Parts: track.h finds invalidations, messages.h published messages, and notices.h queues both. keyspace.h publishes
- *   the events of this worker's keys.
+ *   the events of this worker's keys, and blocked.h wakes the connections that wait for an element.
  * Cost: while serve->notifies is false, which notify_is_due() checks in each round, no other function needs a call.
  * Threads: the worker's lcore. Memory: allocated at creation, and mapped on first use.
  */

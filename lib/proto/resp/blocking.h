@@ -1,0 +1,30 @@
+/*
+ * blocking.h - a blocking pop on its connection. Within a transaction or a script it never waits, and is not here.
+ *
+ * How: the command stays in the connection's text, and goes to the owner of its keys (single.h) for each try that
+ *   pubsub/waiters.h asks for. Nothing behind it is parsed meanwhile.
+ * Reply of a try that has taken nothing: an integer, which no pop replies. It is the command's timeout in milliseconds,
+ *   0 for none, or TRY_HAS_SEEN if a TRY_LOOK has found an element. So only the owner parses the arguments.
+ * Timeout: the null reply follows a try that has found all keys empty. A look that fails is repeated until then.
+ * Threads: the connection's worker. Memory: the connection's text, which has the keys of its waiter.
+ */
+#ifndef PROTO_RESP_BLOCKING_H
+#define PROTO_RESP_BLOCKING_H
+
+#include "proto/resp/resp.h"
+#include "pubsub/waiters.h"
+
+enum { TRY_HAS_SEEN = -1 };
+
+/* Of a delegated request. */
+static inline enum waiter_try
+resp_try_of(const struct request *request)
+{
+	return request->version <= TRY_LOOK ? (enum waiter_try)request->version : TRY_NONE;
+}
+
+void resp_parse_blocking(struct resp_parse *p);
+/* For the response to a try. Returns false if that is the command's reply, which the caller composes. */
+bool resp_goes_on_blocking(struct resp_compose *c, const struct resp_run *run);
+
+#endif

@@ -1,0 +1,86 @@
+#include "serve/notify/blocked.h"
+
+#include "base/mutation.h"
+#include "serve/read.h"
+#include "serve/route.h"
+
+/* What a waiter should do about one of its keys; TRY_NONE: sleep on. */
+static ON_WORKER enum waiter_try
+poll_key(struct serve *serve, const struct now *now, const struct wait *wait)
+{
+	const uint16_t slot = slot_of_key(wait->key);
+	const struct lookup lookup = { wait->key, store_digest(serve->config.store, wait->key),
+		serve_owner(serve, slot) };
+	const struct item *item;
+	uint64_t expired;
+
+	if (serve->refusal != OP_STATUS_OK || !route_is_ours(serve, slot))
+		return TRY_LOOK;
+	waiters_want(&serve->waiters, now, wait->key);
+	store_find(serve->config.store, now, &lookup, 1, &item, &expired);
+	return item && serve_type_of(item) == wait->waiter->type ? TRY_AGAIN : TRY_NONE;
+}
+
+void
+blocked_round(struct serve *serve, const struct now *now)
+{
+	for (struct waiter *waiter; (waiter = waiters_next_due(&serve->waiters, now)) != NULL;) {
+		enum waiter_try next_try = TRY_NONE;
+
+		for (uint32_t i = 0; i < waiter->count && next_try == TRY_NONE; i++)
+			next_try = poll_key(serve, now, &waiter->waits[i]);
+		if (next_try == TRY_NONE || MUTATED(&serve->config, WAITERS_NEVER_POLL))
+			waiter_sleep(&serve->waiters, waiter);
+		else
+			waiter_wake(&serve->waiters, waiter, next_try);
+	}
+	blocked_schedule(serve);
+}
+
+void
+blocked_schedule(struct serve *serve)
+{
+	for (const struct waiter *waiter; (waiter = waiters_next_woken(&serve->waiters)) != NULL;) {
+		struct notice_queue *queue = &serve->notices.queues[waiter - serve->waiters.table];
+
+		if (waiter->state != WAITER_WOKEN) /* it has had a turn for another reason */
+			continue;
+		queue->is_paused = true;
+		notices_schedule(&serve->notices, queue);
+	}
+}
+
+bool
+blocked_may_go_on(struct serve *serve, struct turn *turn)
+{
+	struct waiter *waiter = &serve->waiters.table[turn->id.index];
+
+	if (waiter->state == WAITER_NONE)
+		return true;
+	if (turn->has_fin && !MUTATED(&serve->config, CLOSED_WAITER_POPS)) {
+		waiter_leave(&serve->waiters, turn->blocks, waiter);
+		blocked_schedule(serve);
+		turn->close = true;
+	} else if (waiter->state == WAITER_ASLEEP) {
+		turn->pause = turn->listens = true;
+	} else {
+		return true;
+	}
+	turn->again = false;
+	return false;
+}
+
+/* The message may leave before the commit, because a pop sees staged writes, and its reply waits for them. */
+void
+blocked_before_store(struct serve *serve, const struct now *now, const struct request *request)
+{
+	const enum value_type type = type_of_flags(request->client_flags);
+	const struct item *old;
+
+	if ((type != TYPE_LIST && type != TYPE_SORTED_SET) || !serve->waiters.table ||
+	    !waiters_is_wanted(&serve->waiters, now, request->key))
+		return;
+	old = shard_find(serve->shard, now, request->key, request->digest);
+	if (!old || serve_type_of(old) != type)
+		waiters_announce(&serve->waiters, request->key, (uint8_t)type);
+}

@@ -1,0 +1,22 @@
+/*
+ * blocked.h - gives turns to the connections that are in a blocking pop (pubsub/waiters.h), and announces new keys.
+ *
+ * How: a waiter's connection is paused while it sleeps. It is closed as soon as its client's FIN is there, and before
+ *   any further try. A poll of keys that this node leads needs no turn, because every worker may read every shard.
+ * Threads: the worker's lcore. Memory: none of its own.
+ */
+#ifndef SERVE_NOTIFY_BLOCKED_H
+#define SERVE_NOTIFY_BLOCKED_H
+
+#include "serve/state.h"
+
+/* Once a burst: polls, and ends waits at their deadlines. */
+void blocked_round(struct serve *serve, const struct now *now) ON_WORKER;
+/* Schedules the connections of waiters that were woken. */
+void blocked_schedule(struct serve *serve);
+/* For a turn without a pass in flight. Returns false if it has paused or closed the connection. */
+bool blocked_may_go_on(struct serve *serve, struct turn *turn);
+/* At the owner, before a value with client flags is stored. */
+void blocked_before_store(struct serve *serve, const struct now *now, const struct request *request) ON_WORKER;
+
+#endif
