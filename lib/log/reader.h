@@ -21,7 +21,7 @@ enum log_read {
 	LOG_READ_BLOCK,
 	LOG_READ_END,
 	LOG_READ_BAD,    /* the block at reader->at is garbled or missing; *error says where */
-	LOG_READ_FAILED, /* the disk cannot be read, or a later release has written the block */
+	LOG_READ_FAILED, /* the disk cannot be read, a later release has written the block, or it does not fit */
 };
 
 struct log_reader {

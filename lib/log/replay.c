@@ -29,6 +29,19 @@ load_block(struct log_replay *replay, const struct log_block *block)
 	replay->bytes += LOG_HEADER_LEN + block->body.len;
 }
 
+static bool
+overflows(const struct log_replay *replay, struct error *error)
+{
+	for (uint32_t w = 0; w < store_shard_count(replay->store); w++) {
+		if (!shard_load_overflows(store_shard(replay->store, w)))
+			continue;
+		error_set(error, STATUS_NO_MEMORY, "persistence: the keys that `eviction` protects do not fit into "
+		    "this node; raise `memory` (and `items_max`, if it is set). The data is unchanged");
+		return true;
+	}
+	return false;
+}
+
 enum log_read
 log_replay_step(struct log_replay *replay, struct error *error)
 {
@@ -42,10 +55,12 @@ log_replay_step(struct log_replay *replay, struct error *error)
 		begin(replay);
 	while ((found = log_startup_next(replay->startup, &block, error)) == LOG_READ_BLOCK) {
 		load_block(replay, &block);
+		if (overflows(replay, error))
+			return LOG_READ_FAILED;
 		if (replay->bytes >= until)
 			return found;
 	}
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++)
 		shard_load_end(store_shard(replay->store, w), &replay->now);
-	return found;
+	return found == LOG_READ_END && overflows(replay, error) ? LOG_READ_FAILED : found;
 }

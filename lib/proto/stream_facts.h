@@ -12,6 +12,7 @@
 
 #include "base/counters.h"
 #include "base/endpoint.h"
+#include "base/eviction_policy.h"
 #include "base/limits.h"
 #include "proto/condition.h"
 #include "proto/persistence.h"
@@ -79,6 +80,7 @@ struct stream_facts {
 	uint64_t process_id;
 	uint16_t boot;          /* boot id */
 	uint64_t memory_bytes;  /* the store's budget */
+	enum eviction_policy eviction;
 	uint32_t worker, worker_count;
 	bool clustered;         /* also before it has a table */
 	bool one_writer;        /* one worker owns all keys that exist */
@@ -127,6 +129,13 @@ stream_count(const struct stream_facts *facts, enum counter counter)
 {
 	if (facts && facts->own_counters)
 		counter_add(facts->own_counters, counter, 1);
+}
+
+/* Whether a SET that is refused for its size deletes the value that it would have replaced. */
+static inline bool
+stream_refusal_deletes(const struct stream_facts *facts)
+{
+	return !facts || facts->eviction == EVICTION_ALL;
 }
 
 /* Where the connection with an id is, if there is one: ids are given so that they tell. */

@@ -29,8 +29,9 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 		const struct repl_inflow *inflow = &peer->in[stream];
 
 		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream,
-			.flags = inflow->behind ? REPL_BEHIND : 0, .epoch = repl->epoch, .run = inflow->run,
-			.message = inflow->applied, .upto = inflow->next - 1 }, at);
+			.flags = (inflow->behind ? REPL_BEHIND : 0) | fullness_ack_flags(repl, inflow),
+			.epoch = repl->epoch, .run = inflow->run, .message = inflow->applied,
+			.upto = inflow->next - 1 }, at);
 	}
 	*post = (struct replication_post){ .member = peer->id,
 		.head = view_of(repl->scratch, (uint32_t)(at - repl->scratch)) };

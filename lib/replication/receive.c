@@ -86,6 +86,7 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 			flushes_restrict(&change, &peer->led);
 		if (repl->recording)
 			partial_record_change(repl, &change);
+		batch->has_items |= change.kind == CHANGE_SET;
 		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
 		if (!change_is_flush(&change) && !batch->compares && batch->position != 0)
 			notes_add(repl, &notes, change.slot, batch->position);
@@ -123,6 +124,7 @@ receive_start_batch(struct replication *repl, struct repl_batch *batch, enum rep
 		mail->job.is_takeover = batch->is_takeover;
 		mail->job.more = later >> __builtin_ctz(batch->workers) & 1;
 		batch->out++;
+		repl->fullness.applying[__builtin_ctz(batch->workers)] += kind == REPL_JOB_APPLY ? batch->len : 0;
 		repl_mail_send(repl, mail, (uint32_t)__builtin_ctz(batch->workers));
 		batch->workers &= batch->workers - 1;
 	}
@@ -165,7 +167,7 @@ dispatch_batches(struct replication *repl, struct repl_peer *peer, uint32_t stre
 	struct repl_inflow *inflow = &peer->in[stream];
 	struct repl_batch *batch = inflow->line.first, *last;
 
-	while ((last = groups_last_batch(repl, batch)) != NULL) {
+	while ((last = groups_last_batch(repl, batch)) != NULL && fullness_admits(repl, peer, stream, batch)) {
 		for (; batch != last->next; batch = batch->next)
 			CHECK(receive_start_batch(repl, batch, REPL_JOB_APPLY, workers_after(batch, last)));
 		if (last->upto > inflow->reached)
@@ -186,6 +188,7 @@ void
 receive_on_applied(struct replication *repl, struct repl_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
+	repl->fullness.applying[mail->mail.to] -= mail->job.changes.len;
 	mail->batch->differ += mail->job.keys;
 	mail->batch->out--; /* the next tick acknowledges it */
 	repl_mail_give(repl, mail);

@@ -172,7 +172,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 		receive_reset(repl, &peer->in[s], true);
 		repl_stream_drop_read(repl, &peer->out[s]);
 		memset(&peer->out[s], 0, sizeof peer->out[s]);
-		peer->in[s].run = peer->in[s].applied = peer->in[s].reached = 0;
+		peer->in[s].run = peer->in[s].applied = peer->in[s].reached = peer->in[s].refused_run = 0;
 	}
 	reads_forget(repl, peer);
 	compare_forget(repl, peer);
@@ -180,7 +180,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	hot_forget(repl, peer);
 	repl->sent_before_ready |= peer->sent_before_ready;
 	peer->sent_before_ready = false;
-	peer->boot = peer->busy_ns = 0;
+	peer->boot = peer->busy_ns = peer->full_until_ns = 0;
 	peer->resync = RESYNC_NONE;
 	peer->summary = peer->last_summary = (struct resync_summary){ 0 };
 	peer->silent = peer->ready = peer->ready_sent = peer->partial = peer->keeps_items = false;
@@ -540,6 +540,7 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 		return;
 	}
 	if (record->kind == REPL_APPLIED) { /* its run identifies the epoch */
+		fullness_on_ack(repl, now, peer, record);
 		send_on_ack(repl, now, peer, record);
 		return;
 	}
@@ -648,6 +649,7 @@ replication_tick(struct replication *repl, struct now now)
 		return;
 	if (repl->config.persistence)
 		durable_tick(repl);
+	fullness_tick(repl, now);
 	if (repl->replicated) {
 		takeover_tick(repl, now);
 		for (uint16_t i = 0; i < repl->peer_count; i++) {
@@ -675,7 +677,7 @@ static bool
 is_busy(const struct replication *repl)
 {
 	if (!repl->settled || repl->any_pending || repl->repair_count > 0 || repl->orphans.first || !repl->cleared ||
-	    repl->clears_due)
+	    repl->clears_due || repl->fullness.holds_changes)
 		return true;
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
@@ -713,8 +715,8 @@ replication_deadline(const struct replication *repl, struct now now)
 				return now.mono_ns;
 	if (is_busy(repl))
 		return now.mono_ns + TICK_NS;
-	return hot_deadline(repl, now,
-	    has_replica_out_of_sync(repl) ? now.mono_ns + RESYNC_TICK_NS : compare_deadline(repl));
+	return hot_deadline(repl, now, has_replica_out_of_sync(repl) || repl->fullness.is_full ||
+	    repl->fullness.has_full_peer ? now.mono_ns + RESYNC_TICK_NS : compare_deadline(repl));
 }
 
 bool

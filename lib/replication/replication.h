@@ -79,7 +79,7 @@ struct replication_config {
 	uint64_t self;      /* this node's member id */
 	uint32_t worker_count;
 	uint16_t peers_max;
-	const struct store *store;
+	struct store *store;
 	uint64_t silent_ns; /* a replica that acknowledges nothing for this long is reported as silent */
 	uint64_t memory;    /* bytes for received changes; 0: REPL_RECEIVE_BYTES */
 	uint32_t backlog;   /* bytes for the backlog of partial resyncs; 0: REPL_BACKLOG_BYTES */
@@ -201,6 +201,7 @@ struct replication_counters {
 	uint64_t compared, differences;    /* keys of replicas */
 	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
 	uint64_t resyncs_partial;          /* those of resyncs_done that were partial */
+	uint64_t resyncs_refused;          /* runs of resyncs of this node that found no room */
 	uint64_t resync_pages_out;         /* pages of resyncs that replicas have acknowledged */
 	uint64_t resync_pages_in, resync_bytes_in;
 	uint64_t slots_without_data;       /* tables counted on this node for them, and it did not have their data */
@@ -253,6 +254,7 @@ struct replication {
 	uint64_t lost_upto[WORKER_MAX];      /* writes up to this number may be in slots that another node leads now */
 	uint64_t needed[WORKER_MAX];         /* the takeover waits until writes up to this number are committed */
 	struct repl_tail tail;
+	struct repl_fullness fullness;
 
 	uint64_t run;                  /* the last run number that was used */
 	struct repl_peer *peers;

@@ -294,4 +294,13 @@ void view_note_under_replicated(struct replication *repl);
 /* Counts the under-replicated ones among a worker's writes after `commit`, up to `upto`, before they are committed. */
 void view_count_under_replicated(struct replication *repl, uint32_t worker, uint64_t commit, uint64_t upto);
 
+/* --- fullness.c ------------------------------------------------------------------------------- */
+
+/* Whether the workers have room for the whole group that begins with this batch. */
+bool fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t stream, const struct repl_batch *first);
+uint8_t fullness_ack_flags(const struct replication *repl, const struct repl_inflow *inflow);
+void fullness_on_ack(struct replication *repl, struct now now, struct repl_peer *peer,
+    const struct repl_record *record);
+void fullness_tick(struct replication *repl, struct now now);
+
 #endif

@@ -121,6 +121,7 @@ struct repl_batch {
 	struct slot_position log_position;
 	bool doubted;             /* takeover_doubt_outcomes() */
 	bool compares;            /* it has only COMPARE records, which change nothing */
+	bool has_items;           /* it has a SET */
 	uint32_t differ;          /* compared keys that differ */
 	uint32_t len, size;       /* of `bytes`; of the whole block */
 	struct slot_set *flushed; /* the slots that a CHANGE_FLUSH in it applies to */
@@ -129,8 +130,17 @@ struct repl_batch {
 
 struct repl_list { struct repl_batch *first, *last; };
 
+struct repl_fullness {
+	uint64_t applying[WORKER_MAX]; /* bytes of the batches that each worker has not returned */
+	uint64_t repeat_ns;
+	bool is_full, holds_changes;   /* this node */
+	bool has_full_peer;
+	struct slot_set slots;         /* in which such a peer is in sync */
+};
+
 /* The receiving end of a stream: the changes of one of the leader's workers. */
 struct repl_inflow {
+	uint64_t refused_run; /* its resync has found no room here */
 	uint64_t run, next;        /* next: number of the message that is expected next */
 	uint64_t applied;          /* messages up to this one have been applied */
 	uint64_t reached;          /* workers have got the changes up to this one, in any run */
@@ -248,6 +258,7 @@ struct repl_peer {
 	uint64_t id, boot;      /* id 0: the entry is free; boot 0: not known yet */
 	uint64_t busy_ns;       /* the link has refused a message, and is not tried again before this time */
 	uint64_t bulk_ns;       /* set by the caller: when the link last made progress with queued data of the peer */
+	uint64_t full_until_ns; /* it has said that it is full (fullness.c); 0: it has not */
 	bool synced;            /* it is in sync in some slots that this node leads */
 	bool leads;             /* it leads slots in which this node is complete or was the leader */
 	bool needs_resync;      /* it is out of sync, or returning, in some slots that this node leads */

@@ -20,7 +20,7 @@ is_word(struct view text, const char *word)
 	return view_equal(text, view_text(word));
 }
 
-/* The flags that allow more have no effect: a full cache evicts, and a script runs at the leader of one slot. */
+/* The flags that allow more have no effect: memory is judged by the result, and a script runs at one leader. */
 static void
 parse_flags(struct shebang *shebang, struct view flags)
 {

@@ -4,6 +4,7 @@
 
 #include "serve/condition.h"
 #include "serve/state.h"
+#include "store/protection.h"
 
 bool
 facts_init(struct facts *facts, const struct serve_config *config)
@@ -25,6 +26,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->standalone = config->resp_standalone;
 	f->clustered = config->ring != NULL;
 	f->boot = config->boot;
+	f->eviction = store_eviction(config->store);
 	f->database = config->resp_database;
 	f->usage = config->usage;
 	f->persistence = config->persistence;

@@ -18,6 +18,7 @@
 #include "store/departures.h"
 #include "store/evicted.h"
 #include "store/heat.h"
+#include "store/protection.h"
 
 enum {
 	OUTCOME_STEPS = ONCE_RESULTS / 8, /* entries of the deduplication table per job */
@@ -607,6 +608,7 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		job->cursor = REPL_JOB_END;
 		break;
 	}
+	protection_publish(serve->shard, now);
 	job->requests = counter_read(serve->config.counters, COUNTER_CMD_GET) + shard_written(serve->shard);
 	job->written = shard_written(serve->shard);
 	job->evicted = evicted_mark(serve->shard);

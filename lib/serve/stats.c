@@ -205,7 +205,7 @@ memcached_settings_group(const struct serve *serve, struct writer *out)
 	line(out, "maxbytes", sum.budget_bytes);
 	line(out, "maxconns", serve->facts.facts.clients_max);
 	line(out, "tcpport", serve->config.memcached_port);
-	line_text(out, "evictions", "on");
+	line_text(out, "evictions", serve->facts.facts.eviction == EVICTION_NONE ? "off" : "on");
 	line(out, "num_threads", serve->config.worker_count);
 	line_text(out, "cas_enabled", "yes");
 	line_text(out, "auth_enabled_sasl", serve->config.memcached_password[0] ? "yes" : "no");

@@ -131,10 +131,11 @@ write_publish_as(struct serve *serve, const struct now *now, struct item *item, 
 	return response->status == OP_STATUS_OK ? item : NULL;
 }
 
+/* Where keys are protected, a refused write keeps the old value. */
 static ON_WORKER const struct item *
 forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest)
 {
-	struct item *item = shard_find(serve->shard, now, key, digest);
+	struct item *item = serve->facts.facts.eviction == EVICTION_ALL ? shard_find(serve->shard, now, key, digest) : NULL;
 
 	if (item)
 		shard_remove(serve->shard, item, digest);
@@ -146,7 +147,7 @@ write_forget(struct serve *serve, const struct now *now, struct view key, uint64
 {
 	const struct item *before = forget(serve, now, key, digest);
 
-	if (serve->keyspace.flags != 0)
+	if (before && serve->keyspace.flags != 0)
 		keyspace_after(serve, now, &(struct request){ .op = OP_DELETE, .key = key, .digest = digest }, before,
 		    OP_STATUS_OK);
 }

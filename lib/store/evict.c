@@ -61,7 +61,7 @@ resolve(const struct shard *shard, struct s3fifo_entry *entry)
 	if (__builtin_expect(entry->position < shard->growth.first, 0))
 		entry->position = keymap_moved_to(shard->map, entry->position);
 	item = taken_has(&shard->taken, entry->position) ? staged_at(shard, entry->position) : NULL;
-	return item && item_queue(item) == entry->mark ? item : NULL;
+	return item && item_queue(item) == entry->mark && !shard_protects(shard, item_expiry_ms(item)) ? item : NULL;
 }
 
 static bool

@@ -71,6 +71,13 @@ buckets_for(uint64_t bytes, uint64_t item_cost, uint32_t load_percent)
 	return bytes / item_cost * 100 / load_percent / KEYMAP_WAYS;
 }
 
+/* Then the old and the new level must fit beside all items. */
+static bool
+must_not_evict(const struct shard *shard)
+{
+	return shard->is_loading || shard->eviction != EVICTION_ALL;
+}
+
 /* Bytes for the items and the table of a full shard. A load counts more exactly, so that its table is not too large. */
 static uint64_t
 full_bytes(const struct shard *shard)
@@ -78,17 +85,18 @@ full_bytes(const struct shard *shard)
 	uint64_t bytes = shard->budget_bytes - shard->budget_bytes / 32;
 	uint64_t fixed = SLOTS_BYTES + (shard->staged ? staged_bytes(shard->staged) : 0);
 
-	return shard->is_loading && fixed < bytes ? bytes - fixed : bytes;
+	return must_not_evict(shard) && fixed < bytes ? bytes - fixed : bytes;
 }
 
 /* The size of the level before the last one. */
 static uint64_t
 buckets_before(const struct shard *shard, uint64_t last, uint64_t item_cost)
 {
-	uint64_t bytes = full_bytes(shard) - full_bytes(shard) / 16, last_bytes = last * BUCKET_COST;
+	uint64_t bytes = shard->eviction == EVICTION_ALL ? full_bytes(shard) - full_bytes(shard) / 16 :
+	    protection_bytes_max(full_bytes(shard)), last_bytes = last * BUCKET_COST;
 	uint64_t fitting = buckets_for(bytes > last_bytes ? bytes - last_bytes : 0, item_cost, SIZING_LOAD_MAX_PERCENT);
 
-	return shard->is_loading && fitting < last * 2 / 3 ? fitting : last * 2 / 3;
+	return must_not_evict(shard) && fitting < last * 2 / 3 ? fitting : last * 2 / 3;
 }
 
 /* Divides the size for a full budget by 3/2 as often as possible. */
@@ -131,15 +139,26 @@ growth_charge(const struct shard *shard)
 	return shard->growth.charged_bytes > loan ? shard->growth.charged_bytes - loan : 0;
 }
 
+bool
+growth_is_blocked(const struct shard *shard)
+{
+	const struct growth *growth = &shard->growth;
+
+	return shard->eviction != EVICTION_ALL && growth->stage == GROWTH_PREPARE && !shard->is_loading &&
+	    !protection_lets_grow(shard, (int64_t)growth->next_buckets * BUCKET_COST - (int64_t)growth->charged_bytes);
+}
+
 /* Returns false if the step must wait for evictions. It takes at most a quarter of the shard's reserve. */
 static bool
-prepare_level(struct shard *shard)
+prepare_level(struct shard *shard, bool is_forced)
 {
 	struct growth *growth = &shard->growth;
 	uint64_t table_bytes = (uint64_t)growth->next_buckets * KEYMAP_BUCKET_BYTES, from = growth->charged_bytes;
 	uint64_t limit = shard_arena_limit(shard), step = limit / 128 < STEP_BYTES ? limit / 128 : STEP_BYTES;
 
-	if (step == 0 || arena_active(shard->arena) + step > limit - limit / 64)
+	if (is_forced)
+		step = STEP_BYTES;
+	else if (step == 0 || arena_active(shard->arena) + step > limit - limit / 64 || growth_is_blocked(shard))
 		return false;
 	if (from < table_bytes)
 		keymap_touch_next(shard->map, from, from + step < table_bytes ? from + step : table_bytes);
@@ -272,7 +291,7 @@ take_step(struct shard *shard, const struct now *now)
 {
 	switch (shard->growth.stage) {
 	case GROWTH_PREPARE:
-		return prepare_level(shard);
+		return prepare_level(shard, false);
 	case GROWTH_MOVE:
 		if (now->mono_ns < shard->growth.held_until_ns && !is_urgent(shard))
 			return false;
@@ -307,6 +326,21 @@ growth_on_insert(struct shard *shard, const struct now *now)
 		;
 	if (is_urgent(shard) || ++growth->insertions % INSERTIONS_PER_STEP == 0)
 		take_step(shard, now);
+}
+
+void
+growth_force(struct shard *shard, const struct now *now)
+{
+	struct growth *growth = &shard->growth;
+
+	while (growth->due_at != 0 && shard->items >= shard->items_limit) {
+		if (growth->stage == GROWTH_IDLE) {
+			growth->next_buckets = choose_buckets(shard);
+			growth->stage = GROWTH_PREPARE;
+		}
+		growth->held_until_ns = 0;
+		CHECK(growth->stage == GROWTH_PREPARE ? prepare_level(shard, true) : take_step(shard, now));
+	}
 }
 
 bool

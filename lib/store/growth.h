@@ -42,6 +42,10 @@ struct growth {
 void growth_init(struct shard *shard, const struct sizing *size);
 /* Call before a new key is stored, if due_at or stage is not 0. Keys may move. */
 void growth_on_insert(struct shard *shard, const struct now *now);
+/* Whether protected items leave no memory for the next level. */
+bool growth_is_blocked(const struct shard *shard);
+/* For a table at its limit whose keys may not be evicted. It grows at once if it can, even beyond the budget. */
+void growth_force(struct shard *shard, const struct now *now);
 /* What the next level takes from the budget so far. */
 uint64_t growth_charge(const struct shard *shard);
 /* Background work. Returns true if more can be done at once. */

@@ -52,13 +52,13 @@ defragment(struct shard *shard)
 	return true;
 }
 
-/* Returns false if there is no item. */
+/* Returns false if no item may go. */
 static bool
 evict_batch(struct shard *shard, const struct now *now)
 {
-	const uint64_t items = shard->items;
+	const uint64_t items = shard->queue.items;
 
-	while (shard->items > 0 && shard->retired.bytes <= shard_arena_limit(shard) / BATCH_PART &&
+	while (shard->queue.items > 0 && shard->retired.bytes <= shard_arena_limit(shard) / BATCH_PART &&
 	    shard->retired.chain.count < RETIRED_MAX)
 		evict(shard, now);
 	free_retired(shard);
@@ -100,8 +100,19 @@ shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 		remove_flushed(shard, now);
 	if (shard->growth.stage == GROWTH_PREPARE)
 		bytes += limit / GROWTH_PART;
-	if (shard_room(shard) < bytes && bytes < limit - limit / 32)
+	/* When protected items alone lack room, each attempt would wait for a grace period in vain. */
+	if (shard->protection.bytes + bytes > limit - limit / 32 && shard->protection.bytes > 0 && shard->queue.items == 0)
+		remove_flushed(shard, now);
+	else if (shard_room(shard) < bytes && bytes < limit - limit / 32)
 		make_room(shard, now, bytes);
+}
+
+bool
+shard_load_overflows(const struct shard *shard)
+{
+	const uint64_t limit = shard_arena_limit(shard);
+
+	return shard->protection.has_lost || shard->protection.bytes > limit + (shard->is_loading ? limit / 4 : 0);
 }
 
 void
@@ -123,7 +134,7 @@ shard_load_end(struct shard *shard, const struct now *now)
 	make_room(shard, now, shard_arena_limit(shard) / RESERVE_PART + 1);
 	shard_forget_demand(shard);
 	shard->is_loading = false;
-	while (shard->items > 0 && shard_is_overfull(shard)) {
+	while (shard->queue.items > 0 && shard_is_overfull(shard)) {
 		evict(shard, now);
 		if (shard->retired.chain.count >= RETIRED_MAX || !shard_is_overfull(shard))
 			free_retired(shard);

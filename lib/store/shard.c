@@ -1,8 +1,6 @@
 /* shard.c - what the owner of a shard does to it. */
 #include "store/shard.h"
 
-#include <stdlib.h>
-
 #include "base/check.h"
 #include "store/departures.h"
 #include "store/evicted.h"
@@ -11,12 +9,6 @@
 #include "store/reclaim.h"
 #include "store/staged.h"
 #include "store/write_set.h"
-
-/*
- * Of an arena that is shared with devices, beside twice the budget: small items and large ones may each have had all of it
- * in their time, and such pages do not change sides.
- */
-enum { SHARED_EXTRA = 64 << 20 };
 
 /* For each step of the tick so many positions are swept, and items freed, after a flush: a worker at work does 16 a round. */
 enum { SWEEPS_PER_STEP = 4, RETIRE_MANY = 1024 };
@@ -32,102 +24,6 @@ enum { SHRINK_PART = 64 };
 
 /* The reserve for SETs falls by an eighth so often: to half in 1.3 s. */
 #define RESERVE_EASE_NS (250 * NS_PER_MS)
-
-void
-shard_count_tables(struct shard *shard)
-{
-	uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&shard->taken);
-
-	figure_set(&shard->table_bytes, shard->map_bytes + growth_charge(shard) + bitmaps + SLOTS_BYTES +
-	    s3fifo_bytes(&shard->queue) + expiry_bytes(&shard->expiry) + chain_pool_bytes(&shard->retired.pool));
-}
-
-/* Everything that is indexed by position is allocated for the largest table. Untouched pages cost nothing. */
-static enum status
-init_bookkeeping(struct shard *shard, const struct store_config *config, const struct sizing *size,
-    struct error *error)
-{
-	bool grows = size->buckets_max > 0;
-	uint32_t all = size->positions_total, most = size->positions_max, expected = sizing_expected_positions(config);
-	uint32_t items_max = grows ? most : size->items_limit;
-
-	if (retire_init(&shard->retired, expected, most, config->staged_max, error) != STATUS_OK ||
-	    s3fifo_init(&shard->queue, most, items_max, shard->budget_bytes, error) != STATUS_OK ||
-	    expiry_init(&shard->expiry, all, grows ? 2 * most : most, error) != STATUS_OK ||
-	    taken_init(&shard->taken, all, error) != STATUS_OK || taken_init(&shard->shown, all, error) != STATUS_OK ||
-	    slots_init(&shard->slots, error) != STATUS_OK)
-		return error->status;
-	if (config->staged_max > 0) {
-		shard->staged = staged_create(config->staged_max, error);
-		if (!shard->staged || taken_init(&shard->spared, all, error) != STATUS_OK)
-			return error->status;
-		shard->map_bytes += staged_bytes(shard->staged);
-	}
-	if (grows)
-		growth_init(shard, size);
-	return STATUS_OK;
-}
-
-static ON_MAIN struct keymap *
-create_map(const struct store_config *config, const struct sizing *size, struct error *error)
-{
-	if (config->table)
-		return keymap_create_other(config->table, size->entries, config->secret, error);
-	if (size->buckets_max == 0)
-		return keymap_create(size->buckets, config->secret, error);
-	return keymap_create_growing(size->buckets, size->buckets_total, config->grows_on_huge_pages, config->secret,
-	    error);
-}
-
-enum status
-shard_init(struct shard *shard, const struct store_config *config, const struct flush *flush,
-    struct fence *fence, struct error *error)
-{
-	struct sizing size = sizing_of(config);
-	struct arena_pages pages;
-
-	shard->clock.node = config->node;
-	shard->flush = flush;
-	shard->fence = fence;
-	shard->extra_all = config->extra_all;
-	shard->entries = size.positions;
-	shard->items_limit = size.items_limit;
-	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / sizing_writers(config);
-	shard->map_bytes = size.bytes;
-	if (store_check_config(config, error) != STATUS_OK ||
-	    init_bookkeeping(shard, config, &size, error) != STATUS_OK)
-		return error->status;
-	shard->events = calloc(1, sizeof *shard->events);
-	if (!shard->events)
-		return error_set(error, STATUS_NO_MEMORY, "store: no memory for tracking key changes");
-	shard_count_tables(shard);
-	shard->map = create_map(config, &size, error);
-	if (!shard->map)
-		return error->status;
-	pages = (struct arena_pages){ config->share, 2 * shard->budget_bytes + SHARED_EXTRA };
-	shard->arena = arena_create(config->share ? &pages : NULL, error);
-	return shard->arena ? STATUS_OK : error->status;
-}
-
-/* Also of a shard whose init failed half-way. */
-void
-shard_deinit(struct shard *shard)
-{
-	if (shard->arena)
-		arena_destroy(shard->arena);
-	if (shard->map)
-		keymap_destroy(shard->map);
-	staged_destroy(shard->staged);
-	free(shard->events);
-	free(shard->evicted);
-	slots_deinit(&shard->slots);
-	taken_deinit(&shard->spared);
-	taken_deinit(&shard->shown);
-	taken_deinit(&shard->taken);
-	expiry_deinit(&shard->expiry);
-	s3fifo_deinit(&shard->queue);
-	chain_pool_deinit(&shard->retired.pool);
-}
 
 uint64_t
 shard_flushed_below(const struct shard *shard, uint64_t wall_ms)
@@ -355,7 +251,7 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
 	if (!is_roomy && arena_active(shard->arena) + rounded > limit - limit / 4) {
 		if (!shard->is_loading && !shard->write_set)
 			make_room(shard, now, rounded, SHARD_EVICT_MAX);
-		if (arena_active(shard->arena) + rounded > limit)
+		if (arena_active(shard->arena) + rounded > limit && !shard->protection.overdraws)
 			return refuse(shard, now, rounded);
 	}
 	memory = arena_take(shard->arena, size);
@@ -519,9 +415,15 @@ replace(struct shard *shard, uint32_t position, struct item *old, struct item *i
 	/* A write is a use of the key like a read. */
 	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
 	item->mark = (uint8_t)((item->mark & ITEM_MARK_OWN) | item_queue(old));
+	/* An item that loses its protection needs a place in the queue. */
+	if (__builtin_expect(shard->eviction == EVICTION_VOLATILE, 0) && s3fifo_sweep_due(&shard->queue))
+		evict_sweep_queue(shard);
 	if (!staged_replace(shard, position, old, item, digest, keeps))
 		return false;
-	if (!same_size) {
+	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0)) {
+		protection_replace(shard, position, old, item, digest);
+		count_items(shard, 0, (int64_t)item_bytes(item) - (int64_t)item_bytes(old));
+	} else if (!same_size) {
 		uint64_t old_bytes = item_bytes(old), bytes = item_bytes(item);
 
 		s3fifo_resize(&shard->queue, item_queue(item), old_bytes, bytes);
@@ -541,8 +443,12 @@ make_place(struct shard *shard, const struct now *now)
 {
 	if (shard->growth.due_at != 0 || shard->growth.stage != GROWTH_IDLE)
 		growth_on_insert(shard, now);
-	if (shard->items >= shard->items_limit && evict(shard, now))
-		figure_add(&shard->evictions_table_full, 1);
+	if (shard->items >= shard->items_limit) {
+		if (evict(shard, now))
+			figure_add(&shard->evictions_table_full, 1);
+		else if (shard->eviction != EVICTION_ALL)
+			growth_force(shard, now);
+	}
 	if (s3fifo_sweep_due(&shard->queue))
 		evict_sweep_queue(shard);
 }
@@ -558,8 +464,11 @@ insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, u
 	taken_add(&shard->taken, *position);
 	taken_add(&shard->shown, *position);
 	slots_add(&shard->slots, shard->fence, item);
-	item_set_queue(item, heat_is_popular(heat) ? s3fifo_insert_main(&shard->queue, *position, bytes) :
-	    s3fifo_insert(&shard->queue, *position, digest, bytes));
+	if (shard_protects(shard, item_expiry_ms(item)))
+		protection_add(shard, item, 1);
+	else
+		item_set_queue(item, heat_is_popular(heat) ? s3fifo_insert_main(&shard->queue, *position, bytes) :
+		    s3fifo_insert(&shard->queue, *position, digest, bytes));
 	count_items(shard, 1, (int64_t)bytes);
 	return true;
 }
@@ -598,7 +507,11 @@ shard_publish(struct shard *shard, const struct now *now, struct item *item, uin
 
 	if (__builtin_expect(shard->write_set != NULL, 0))
 		return write_set_publish(shard->write_set, now, item, digest);
-	item->version = fresh_version(shard, now);
+	item->version = fresh_version(shard, now); /* first, as it takes notice of a flush */
+	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0) && !protection_admits_item(shard, now, item, digest)) {
+		shard_give(shard, item);
+		return STORE_NO_MEMORY;
+	}
 	if (put(shard, now, item, digest, keeps))
 		return STORE_OK;
 	/* No room on the retire list. */
@@ -613,7 +526,10 @@ count_out(struct shard *shard, uint32_t position, const struct item *item)
 {
 	uint64_t bytes = item_bytes(item);
 
-	s3fifo_remove(&shard->queue, item_queue(item), bytes);
+	if (shard_protects(shard, item_expiry_ms(item)))
+		protection_add(shard, item, -1);
+	else
+		s3fifo_remove(&shard->queue, item_queue(item), bytes);
 	taken_remove(&shard->taken, position);
 	taken_remove(&shard->shown, position);
 	slots_remove(&shard->slots, shard->fence, item);
@@ -702,11 +618,17 @@ version_of(struct shard *shard, const struct now *now, const struct store_copy *
 static ON_WORKER enum store_result
 take_for_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, struct item **item)
 {
+	enum store_result result;
+
+	shard->protection.overdraws = shard_protects(shard, copy->expiry_ms);
 	if (copy->cas != 0)
-		return shard_take_extra(shard, now, copy->key, copy->value.len, copy->cas, item);
-	if (copy->expiry_ms != 0 || copy->client_flags != 0)
-		return shard_take(shard, now, copy->key, copy->value.len, item);
-	return shard_take_plain(shard, now, copy->key, copy->value.len, item);
+		result = shard_take_extra(shard, now, copy->key, copy->value.len, copy->cas, item);
+	else if (copy->expiry_ms != 0 || copy->client_flags != 0)
+		result = shard_take(shard, now, copy->key, copy->value.len, item);
+	else
+		result = shard_take_plain(shard, now, copy->key, copy->value.len, item);
+	shard->protection.overdraws = false;
+	return result;
 }
 
 void
@@ -722,6 +644,8 @@ shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot)
 static ON_WORKER bool
 refuse_copy(struct shard *shard, const struct store_copy *copy)
 {
+	shard->protection.has_lost |= shard_protects(shard, copy->expiry_ms);
+	CHECK(!shard->protection.has_lost || shard->is_loading); /* a replica would acknowledge the write */
 	shard_apply_delete(shard, copy->key, copy->digest, copy->version);
 	evicted_count_missed(shard);
 	return false;
@@ -872,28 +796,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 		evict_sweep_queue(shard);
 	evict_swept(shard, now, SWEEPS_PER_STEP * steps);
 	flush_cache(shard);
+	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0))
+		protection_publish(shard, now);
 	return due || moves || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired);
-}
-
-void
-shard_stats(const struct shard *shard, struct shard_stats *stats)
-{
-	if (!shard->has_slots) {
-		*stats = (struct shard_stats){ 0 };
-		return;
-	}
-	*stats = (struct shard_stats){
-		.items = figure_read(&shard->items),
-		.item_bytes = figure_read(&shard->item_bytes),
-		.active_bytes = arena_active(shard->arena),
-		.table_bytes = figure_read(&shard->table_bytes),
-		.budget_bytes = figure_read(&shard->budget_bytes),
-		.retired = figure_read(&shard->retired_count),
-		.evictions = figure_read(&shard->evictions),
-		.evictions_table_full = figure_read(&shard->evictions_table_full),
-		.expired_reclaimed = figure_read(&shard->expired_reclaimed),
-		.total_items = figure_read(&shard->total_items),
-		.refused_memory = figure_read(&shard->refused_memory),
-		.refused_retired = figure_read(&shard->refused_retired),
-	};
 }

@@ -6,7 +6,7 @@
  * Invariants: 1. every item in `map` came from `arena` and is in no other table.
  *   2. an item leaves `map` before it is retired, and `arena` gets it back only
  *   after a grace period with pins == 0. 3. arena_active + table_bytes <=
- *   budget_bytes. 4. items <= items_limit. 5. items and retired items together are at most retired.capacity, but for what is staged.
+ *   budget_bytes, but for protected copies. 4. items <= items_limit. 5. items and retired items together are at most retired.capacity, but for what is staged.
  */
 #ifndef STORE_SHARD_H
 #define STORE_SHARD_H
@@ -20,6 +20,7 @@
 #include "store/fence.h"
 #include "store/growth.h"
 #include "store/keymap.h"
+#include "store/protection.h"
 #include "store/s3fifo.h"
 #include "store/sequence.h"
 #include "store/slots.h"
@@ -64,6 +65,7 @@ struct shard {
 	uint64_t floor; /* atomic: versions below were flushed */
 	uint32_t watched; /* atomic: how many workers read `events`; 0: nothing is written there. On the cache line that every write reads */
 	bool extra_all;   /* as in store_config */
+	uint8_t eviction; /* enum eviction_policy */
 	bool has_slots;   /* false: it stays empty (store_config.one_writer) */
 	struct staged *staged; /* memory for staged writes, or NULL (staged.h) */
 	struct event_ring *events; /* keys that have changed */
@@ -122,6 +124,7 @@ struct shard {
 	uint64_t evictions, evictions_table_full, expired_reclaimed, total_items;
 	uint64_t refused_memory, refused_retired;
 	uint64_t evictions_inherited; /* 1 after a resync from a node that had evicted keys */
+	struct protection protection;
 } __attribute__((aligned(64)));
 
 enum status shard_init(struct shard *shard, const struct store_config *config, const struct flush *flush,
@@ -162,7 +165,7 @@ void shard_evict_ahead(struct shard *shard, const struct now *now);
 /* An item that only has a key, and will be in no table. NULL: there is no room. */
 struct item *shard_take_name(struct shard *shard, struct view key);
 
-/* Evicts one item, an expired one first. Returns the work done, in ordinary evictions; 0 if there is no item. */
+/* Evicts one item, an expired one first. Returns the work done, in ordinary evictions; 0 if none may go. */
 uint32_t evict(struct shard *shard, const struct now *now);
 /* An item of this version was evicted from one of the queues. Spares those that eviction must have passed before. */
 void evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version);
@@ -248,6 +251,13 @@ static inline bool
 shard_has_place(const struct shard *shard)
 {
 	return shard->items + shard->retired.chain.count < shard->retired.capacity;
+}
+
+/* Whether an item with this expiry is never evicted. */
+static inline bool
+shard_protects(const struct shard *shard, uint64_t expiry_ms)
+{
+	return __builtin_expect(shard->eviction != EVICTION_ALL, 0) && (shard->eviction == EVICTION_NONE || expiry_ms == 0);
 }
 
 static inline bool

@@ -3,6 +3,7 @@
 #include "base/table_size.h"
 #include "store/arena.h"
 #include "store/keymap.h"
+#include "store/protection.h"
 
 enum {
 	SPARE_PERCENT = 25,       /* more items than expected, for a table that follows from the budget */
@@ -61,17 +62,25 @@ sizing_expected_positions(const struct store_config *config)
 	return expected_buckets(config) * KEYMAP_BUCKET_POSITIONS;
 }
 
+/* Room beyond the limit of a fixed table, for a replica that may not evict. */
+static uint32_t
+spare_keys(const struct store_config *config)
+{
+	return config->eviction != EVICTION_ALL && config->staged_max > 0 ? PROTECTION_SPARE_KEYS : 0;
+}
+
 static struct sizing
 size_rte_hash(const struct store_config *config)
 {
 	uint32_t entries = config->items_max > 0 ?
 	    table_entries_for(sizing_items(expected_buckets(config), SIZING_LOAD_MAX_PERCENT)) :
 	    table_entries_for_budget(config->memory_bytes / sizing_writers(config), expected_item_bytes(config));
-	uint32_t positions = table_power_above(entries);
+	uint32_t all = entries < TABLE_ENTRIES_MAX - spare_keys(config) ? entries + spare_keys(config) : entries;
+	uint32_t positions = table_power_above(all);
 
-	return (struct sizing){ .entries = entries, .positions = positions, .positions_max = positions,
+	return (struct sizing){ .entries = all, .positions = positions, .positions_max = positions,
 		.positions_total = positions, .items_limit = table_items_in(entries),
-		.bytes = table_bytes_of(entries) };
+		.bytes = table_bytes_of(all) };
 }
 
 static struct sizing
@@ -89,6 +98,17 @@ static uint32_t
 at_most_buckets(uint64_t buckets)
 {
 	return buckets < KEYMAP_BUCKETS_MAX ? (uint32_t)buckets : KEYMAP_BUCKETS_MAX;
+}
+
+static struct sizing
+size_fixed(const struct store_config *config)
+{
+	const uint32_t buckets = expected_buckets(config);
+	struct sizing size = size_compact(spare_keys(config) == 0 ? buckets :
+	    keymap_buckets((uint64_t)buckets * KEYMAP_WAYS + spare_keys(config)));
+
+	size.items_limit = sizing_items(buckets, SIZING_LOAD_MAX_PERCENT);
+	return size;
 }
 
 static struct sizing
@@ -113,7 +133,7 @@ sizing_of(const struct store_config *config)
 	/* Every level uses up positions. A table that is expected to need most of them starts at its full size. */
 	if (config->grows && config->items_max == 0 && expected_buckets(config) <= KEYMAP_BUCKETS_MAX / 2)
 		return size_growing(config->memory_bytes / sizing_writers(config));
-	return size_compact(expected_buckets(config));
+	return size_fixed(config);
 }
 
 enum status

@@ -434,9 +434,12 @@ store_flush_as_whole(struct store *store, const struct now *now, const struct sl
 static bool
 is_valid_budget(const struct shard *shard, uint64_t bytes)
 {
+	const uint64_t tables = figure_read(&shard->table_bytes);
+
 	if (bytes > shard->budget_max || bytes / 2 < figure_read(&shard->map_bytes))
 		return false;
-	return bytes >= figure_read(&shard->budget_goal) || figure_read(&shard->table_bytes) <= bytes - bytes / 4;
+	return bytes >= figure_read(&shard->budget_goal) || (tables <= bytes - bytes / 4 &&
+	    figure_read(&shard->protection.bytes) <= protection_bytes_max(bytes - tables));
 }
 
 bool

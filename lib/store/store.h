@@ -16,6 +16,7 @@
 
 #include "base/limits.h"
 #include "base/event_ring.h"
+#include "base/eviction_policy.h"
 #include "base/now.h"
 #include "base/outcome.h"
 #include "base/roles.h"
@@ -35,6 +36,7 @@ struct store_config {
 	uint32_t expected_item_size; /* bytes of key + value, for sizing tables */
 	bool grows;                  /* a compact table without items_max starts small and grows (growth.h) */
 	bool grows_on_huge_pages;    /* transparent ones */
+	enum eviction_policy eviction;
 	uint16_t node;               /* node index in versions, 0..1023 */
 	uint8_t secret[16];          /* of the keyed hash; random per process */
 	bool extra_all;              /* every item has a struct item_extra, so that its reads can be noted */
@@ -147,7 +149,7 @@ bool shard_retire(struct shard *shard, struct item *item) MUST_USE ON_WORKER;
 /*
  * Owner. Publishes an item under its key, replacing and retiring the present one, with a
  * fresh version (returned in item->version). A full table evicts first and counts it.
- * Fails only with STORE_NO_MEMORY; the item is then given back.
+ * Fails only with STORE_NO_MEMORY, also if the shard is full (protection.h); the item is then given back.
  */
 enum store_result shard_publish(struct shard *shard, const struct now *now, struct item *item,
     uint64_t digest) MUST_USE ON_WORKER;
@@ -284,6 +286,7 @@ struct store_copy {
 /*
  * Owner. Stores an item under the leader's version; later versions of this shard are above it. If something that was flushed here hides that
  * version, the item gets the lowest that is seen. False: there is no room, and the key is gone, with its old value.
+ * A protected item always has room (protection.h).
  */
 bool shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy) ON_WORKER;
 /* Owner. Starts to load what shard_apply() reads for a key, except for the table. */
@@ -370,7 +373,8 @@ bool shard_tick(struct shard *shard, const struct now *now, uint32_t steps) ON_W
 
 /*
  * Sets the budget of all shards together. Returns false and changes nothing if it is more than the store was created
- * with, less than twice its tables, or a reduction that leaves less than a quarter of it for items. Shards follow in
+ * with, less than twice its tables, or a reduction that leaves less than a quarter of it for items or too little for
+ * the protected ones. Shards follow in
  * their ticks; for a smaller budget they evict items, while writes go on. Any thread.
  */
 bool store_resize(struct store *store, uint64_t memory_bytes);

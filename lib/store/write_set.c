@@ -317,12 +317,36 @@ require_entries(struct write_set *set)
 		    shard->items_limit - (int64_t)shard->items + TABLE_SPARE_MIN / 2 + shard->items_limit / 64);
 }
 
+/* While flushed items still take room, the set waits for the sweep. */
+static void
+require_admission(struct write_set *set, const struct now *now)
+{
+	struct shard *shard = set->shard;
+	const int64_t staged = shard->staging ? (int64_t)(shard->staging->put - shard->staging->gone) : 0;
+	const int64_t evictable = (int64_t)shard->queue.items > staged ? (int64_t)shard->queue.items - staged : 0;
+	struct gain gain = { 0 };
+	uint32_t position;
+
+	for (const struct entry *entry = set->entries; entry < set->entries + set->count; entry++) {
+		gain_add(&gain, shard, entry->action == ACTION_REMOVE ? NULL : entry->item, 1);
+		gain_add(&gain, shard, staged_find(shard, entry->digest, item_key(entry->item), &position), -1);
+	}
+	if (!protection_admits(shard, &gain, set->slot))
+		fail(set, evict_has_swept(shard, now) ? WRITE_SET_FULL : WRITE_SET_BUSY);
+	else if (shard->growth.due_at == 0 && gain.keys > 0 &&
+	    (int64_t)shard->items + gain.keys - evictable > shard->items_limit)
+		fail(set, WRITE_SET_BUSY); /* the keys that must leave the table are staged */
+	figure_add(&shard->protection.refused, set->usage.state == WRITE_SET_FULL);
+}
+
 enum write_set_state
 write_set_prepare(struct write_set *set, const struct now *now)
 {
 	if (set->count > 0 && set->usage.state == WRITE_SET_OK) {
 		note_demand(set, 0);
 		require_entries(set);
+		if (set->shard->eviction != EVICTION_ALL)
+			require_admission(set, now);
 		set->version = shard_fresh_version(set->shard, now);
 	}
 	/* After the version is taken, so that a later flush hides what was computed from flushed items. */
@@ -357,6 +381,7 @@ commit_store(struct write_set *set, const struct now *now, const struct entry *e
 	shard_count_demand(shard, item_bytes(entry->item));
 	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps))
 		return;
+	CHECK(!shard_protects(shard, item_expiry_ms(entry->item)));
 	/* The table is full and no other key can leave it, so the new one is evicted at once. */
 	figure_add(&shard->evictions, 1);
 	figure_add(&shard->evictions_table_full, 1);

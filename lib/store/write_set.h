@@ -27,6 +27,7 @@ enum write_set_state {
 	WRITE_SET_TOO_LARGE,
 	WRITE_SET_NO_MEMORY, /* eviction will help */
 	WRITE_SET_BUSY,      /* a commit or a grace period will help, or a flush has come between */
+	WRITE_SET_FULL,      /* it would add data, and protected items fill the shard (protection.h) */
 };
 
 struct write_set_usage {

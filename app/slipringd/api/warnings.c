@@ -1,6 +1,7 @@
 #include "slipringd/api/warnings.h"
 
 #include "slipringd/config/compared.h"
+#include "store/protection.h"
 
 /* Equal nodes differ a little: in their shares of the slots, and in `memory` if it is a percentage of the machine's. */
 #define MEMORY_TOLERANCE 0.9
@@ -54,10 +55,22 @@ warn_of_settings(const struct cluster_view *cluster, const struct cluster_member
 		}
 }
 
+static void
+warn_of_fullness(struct store *store, json_t *warnings)
+{
+	if (store_fullness(store) == FULLNESS_NO_RESYNC)
+		json_array_append_new(warnings, json_string("Protected keys fill this node, so it cannot hold all its "
+		    "replicas, and writes that add data are refused. Delete keys, or raise its memory setting."));
+	else if (store_fullness(store) != FULLNESS_NONE)
+		json_array_append_new(warnings, json_string("Protected keys fill this node, or nearly so. It refuses "
+		    "writes that add data then. Delete keys, or raise its memory setting."));
+}
+
 json_t *
 api_warnings(const struct api_view *view)
 {
 	const struct persistence_state *persistence = node_config(view->config->node)->serve.persistence;
+	struct store *store = node_store(view->config->node);
 	json_t *warnings = json_array();
 	uint32_t slots[RING_MEMBERS_MAX], owners = 0;
 
@@ -73,6 +86,7 @@ api_warnings(const struct api_view *view)
 	else if (persistence && persistence->checkpoint_failed)
 		json_array_append_new(warnings, json_string("The last snapshot or checkpoint has failed. "
 		    "Free disk space or repair the disk, and run SAVE."));
+	warn_of_fullness(store, warnings);
 	for (uint16_t i = 0; i < view->now.cluster.count; i++)
 		if (view->now.cluster.members[i].self)
 			warn_of_settings(&view->now.cluster, &view->now.cluster.members[i], warnings);
@@ -90,8 +104,9 @@ api_warnings(const struct api_view *view)
 			continue;
 		peer = api_view_member(view, larger);
 		json_array_append_new(warnings, json_sprintf("%s has less memory than %s (%u MiB for %u slots, against "
-		    "%u MiB for %u), so it evicts keys earlier. Raise its memory setting%s.", member->id, peer->id,
+		    "%u MiB for %u), so it %s earlier. Raise its memory setting%s.", member->id, peer->id,
 		    member->memory_mib, slots[i], peer->memory_mib, slots[larger],
+		    store_eviction(store) == EVICTION_ALL ? "evicts keys" : "is full",
 		    weight_helps ? ", or lower its cluster.virtual_nodes" : ""));
 	}
 	return warnings;

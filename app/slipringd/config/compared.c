@@ -20,6 +20,7 @@ static const enum config_key compared[] = {
 	CONFIG_resp_cluster,
 	CONFIG_resp_non_atomic,
 	CONFIG_resp_notify_keyspace_events, /* the only text */
+	CONFIG_eviction,
 };
 enum { WITNESS_COUNT = 2, COUNT = sizeof compared / sizeof compared[0] };
 _Static_assert((int)COUNT <= (int)PEER_SETTINGS_MAX, "a heartbeat has room for them");

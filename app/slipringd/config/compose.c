@@ -129,6 +129,7 @@ fill_store(const struct config *config, struct store_config *store)
 	store->one_writer = has_one_writer(config);
 	store->memory_bytes = config->memory;
 	store->extra_all = config->memcached_last_access;
+	store->eviction = (enum eviction_policy)config->eviction;
 	store->items_max = config->items_max;
 	store->expected_item_size = config->expected_item_size;
 	store->grows = config->table == TABLE_COMPACT || (config->table == TABLE_AUTO && !config_has_card(config));

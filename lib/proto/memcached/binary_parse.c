@@ -151,7 +151,8 @@ parse_store(struct parser *p)
 		skip_value(p);
 		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
 		/* A set leaves no stale value behind. */
-		add(p, h->opcode == BINARY_SET ? OP_DELETE : OP_NONE)->local = BINARY_TOO_LARGE;
+		add(p, h->opcode == BINARY_SET && stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_NONE)->local =
+		    BINARY_TOO_LARGE;
 		return true;
 	}
 	if (!whole && (p->value_len < STREAM_BODY_MIN || p->count > 0)) {

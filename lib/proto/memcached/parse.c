@@ -209,7 +209,7 @@ void
 memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet)
 {
 	stream_count(p->facts, COUNTER_TOO_LARGE);
-	if (set)
+	if (set && stream_refusal_deletes(p->facts))
 		add_keyed(p, OP_DELETE, VERB_TOO_LARGE | quiet, key);
 	else
 		memcached_parser_line(p, LINE_TOO_LARGE, quiet);

@@ -64,6 +64,8 @@ enum repl_flag {
 	REPL_KEEP = 1,   /* CLEAR, CLEARED: the resync is partial */
 	REPL_BEHIND = 2, /* APPLIED: the replica does not have this epoch yet; retransmit soon */
 	REPL_MORE = 4,   /* CHANGES: the group continues, so wait for the next message. Earlier releases do not wait */
+	REPL_FULL = 4,   /* APPLIED: the replica is full of protected keys (store/protection.h) */
+	REPL_NO_ROOM = 8, /* APPLIED: so full that it takes no more pages of this run's resync */
 	REPL_PAGE = 8,   /* CHANGES: items read from the shard, which may be newer than change `upto` */
 	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */
 };

@@ -124,7 +124,7 @@ ask_item(struct resp_parse *p, struct view value)
 
 	resp_each_request(p, p->args.at[0], memory->long_deletes ? view_of(NULL, 0) : value, RESP_PART);
 	if (memory->long_deletes)
-		p->pass->requests[p->pass->count - 1].op = OP_DELETE;
+		p->pass->requests[p->pass->count - 1].op = stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_META;
 	memory->long_left--;
 }
 

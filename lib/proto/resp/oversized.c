@@ -4,7 +4,7 @@
  * Many cache libraries ignore a failed store, and would read the old value from then on. So the refused command
  * deletes the value that it would have replaced, as memcached does. Its conditions still hold: NX deletes nothing, and
  * IFEQ only the value that it names. A command that is wrong in another way, too, deletes nothing. Neither does one in
- * MULTI, as its transaction is discarded. MSET does the same in long.c.
+ * MULTI, as its transaction is discarded. MSET does the same in long.c. Where keys are protected, the old value stays.
  *
  * The options of SET follow the value. So its key waits in `made` while the value is skipped.
  */
@@ -13,7 +13,7 @@
 static void
 delete_old_value(struct resp_parse *p, struct view key, const struct resp_set_options *options)
 {
-	struct request *request = resp_request(p, OP_DELETE);
+	struct request *request = resp_request(p, stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_NONE);
 
 	request->key = key;
 	request->local = RESP_REPLY_TOO_LARGE;

@@ -101,6 +101,14 @@ usage_of(const struct info *info)
 	return info->facts->usage ? info->facts->usage : &unknown;
 }
 
+static const char *
+maxmemory_policy(const struct stream_facts *facts)
+{
+	static const char *const names[] = { "allkeys-lfu", "volatile-lfu", "noeviction" };
+
+	return names[facts->eviction];
+}
+
 static void
 memory(struct info *info)
 {
@@ -116,7 +124,7 @@ memory(struct info *info)
 	line_bytes(info, "total_system_memory", usage_of(info)->machine_bytes);
 	line_bytes(info, "used_memory_lua", 0);
 	line_bytes(info, "maxmemory", info->facts->memory_bytes);
-	line_text(info, "maxmemory_policy", "allkeys-lfu");
+	line_text(info, "maxmemory_policy", maxmemory_policy(info->facts));
 	/* Of the allocator's pages. The process also has packet buffers, which are no waste. */
 	resp_format(&info->out, "mem_fragmentation_ratio:%.2f\r\n", needed > 0 && used > needed ? (double)used / (double)needed : 1.0);
 	line(info, "mem_fragmentation_bytes", used > needed ? used - needed : 0);
@@ -328,7 +336,7 @@ static const struct setting settings[] = {
 	{ "lfu-log-factor", .text = "0" },
 	{ "maxclients", .number = maxclients },
 	{ "maxmemory", .number = maxmemory },
-	{ "maxmemory-policy", .text = "allkeys-lfu" },
+	{ "maxmemory-policy", .word = maxmemory_policy },
 	{ "notify-keyspace-events", .print = print_keyspace_events },
 	{ "port", .number = port },
 	{ "proto-max-bulk-len", .text = "1048576" },

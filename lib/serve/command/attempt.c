@@ -22,7 +22,8 @@ enum op_status
 attempt_status_of(enum write_set_state state)
 {
 	static const uint8_t statuses[] = { [WRITE_SET_OK] = OP_STATUS_OK, [WRITE_SET_TOO_LARGE] = OP_STATUS_OVER_LIMIT,
-		[WRITE_SET_NO_MEMORY] = OP_STATUS_OUT_OF_MEMORY, [WRITE_SET_BUSY] = OP_STATUS_BUSY };
+		[WRITE_SET_NO_MEMORY] = OP_STATUS_OUT_OF_MEMORY, [WRITE_SET_BUSY] = OP_STATUS_BUSY,
+		[WRITE_SET_FULL] = OP_STATUS_OUT_OF_MEMORY };
 
 	return statuses[state];
 }

@@ -181,7 +181,9 @@ judge_abort(struct serve *serve, const struct request *request, enum op_status s
 	struct attempt *attempt = serve->attempt;
 	bool lacks_room = status == OP_STATUS_OUT_OF_MEMORY || status == OP_STATUS_BUSY;
 
-	if (attempt->work_left < 0 && !attempt->has_turn)
+	if (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL)
+		attempt->wait = WAIT_NONE; /* no wait would help */
+	else if (attempt->work_left < 0 && !attempt->has_turn)
 		attempt->wait = WAIT_TURN;
 	else if (lacks_room && attempt->may_wait)
 		attempt->wait = status == OP_STATUS_BUSY ? WAIT_ENTRIES : WAIT_MEMORY;

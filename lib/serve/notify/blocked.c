@@ -81,6 +81,6 @@ blocked_before_store(struct serve *serve, const struct now *now, const struct re
 	    !waiters_is_wanted(&serve->waiters, now, request->key))
 		return;
 	old = shard_find(serve->shard, now, request->key, request->digest);
-	if (!old || serve_type_of(old) != type)
+	if ((!old || serve_type_of(old) != type) && !MUTATED(&serve->config, NEW_KEY_NOT_ANNOUNCED))
 		waiters_announce(&serve->waiters, request->key, (uint8_t)type);
 }

@@ -1,0 +1,131 @@
+/*
+ * Replicas whose protected keys fill them (store/protection.h).
+ *
+ * A full replica says so in its acknowledgements, and repeats that. Its leaders then refuse writes that would add data
+ * to its slots, so a cluster is full when one of its owners is. Changes that do not fit are neither applied nor
+ * acknowledged. A resync that does not fit is aborted, and tried again after a pause.
+ */
+#include "replication/state.h"
+
+#include <string.h>
+
+#include "store/protection.h"
+
+#define REPEAT_NS (100 * NS_PER_MS)
+#define LAPSE_NS (10 * REPEAT_NS) /* the acknowledgement that ends the state may be lost */
+#define RESYNC_PAUSE_NS (5 * NS_PER_SEC)
+
+static bool
+protects(const struct replication *repl)
+{
+	return store_eviction(repl->config.store) != EVICTION_ALL;
+}
+
+/* --- the replica ------------------------------------------------------------------------------ */
+
+static bool
+has_room(const struct replication *repl, const struct repl_peer *peer, const struct repl_batch *batch)
+{
+	for (uint32_t left = batch->has_items ? batch->workers : 0; left != 0; left &= left - 1) {
+		const uint32_t worker = (uint32_t)__builtin_ctz(left);
+
+		if ((int64_t)repl->fullness.applying[worker] >
+		    store_copy_room(repl->config.store, worker, batch->page && peer->resyncs_us))
+			return false;
+	}
+	return true;
+}
+
+bool
+fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t stream, const struct repl_batch *first)
+{
+	struct repl_inflow *inflow = &peer->in[stream];
+	const struct repl_batch *batch = first;
+
+	if (!protects(repl) || MUTATED(&repl->config, FULL_REPLICA_APPLIES))
+		return true;
+	while (has_room(repl, peer, batch)) {
+		if (!batch->more)
+			return true;
+		batch = batch->next;
+	}
+	repl->fullness.holds_changes = true;
+	if (batch->page && peer->resyncs_us && inflow->refused_run != inflow->run &&
+	    store_fullness(repl->config.store) == FULLNESS_NO_RESYNC) {
+		inflow->refused_run = inflow->run;
+		peer->acks_due |= 1u << stream;
+		repl->counters.resyncs_refused++;
+	}
+	return false;
+}
+
+uint8_t
+fullness_ack_flags(const struct replication *repl, const struct repl_inflow *inflow)
+{
+	return (uint8_t)((repl->fullness.is_full ? REPL_FULL : 0) |
+	    (inflow->run != 0 && inflow->refused_run == inflow->run ? REPL_NO_ROOM : 0));
+}
+
+static void
+tell_leaders(struct replication *repl, struct now now)
+{
+	struct repl_fullness *fullness = &repl->fullness;
+	const bool is_full = store_fullness(repl->config.store) >= FULLNESS_FULL;
+
+	if (is_full == fullness->is_full && (!is_full || now.mono_ns < fullness->repeat_ns))
+		return;
+	fullness->is_full = is_full;
+	fullness->repeat_ns = now.mono_ns + REPEAT_NS;
+	for (uint16_t i = 0; i < repl->peer_count; i++)
+		repl->peers[i].acks_due |= repl->peers[i].id != 0 && repl->peers[i].leads;
+}
+
+/* --- the leader ------------------------------------------------------------------------------- */
+
+static void
+publish_full_slots(struct replication *repl, struct now now)
+{
+	struct slot_set slots = { { 0 } };
+
+	repl->fullness.has_full_peer = false;
+	for (uint16_t i = 0; i < repl->peer_count; i++) {
+		const struct repl_peer *peer = &repl->peers[i];
+
+		if (peer->id == 0 || peer->full_until_ns <= now.mono_ns)
+			continue;
+		slot_set_add_all(&slots, &peer->synced_slots);
+		repl->fullness.has_full_peer = true;
+	}
+	if (memcmp(&slots, &repl->fullness.slots, sizeof slots) == 0)
+		return;
+	repl->fullness.slots = slots;
+	store_set_full_slots(repl->config.store, &slots);
+}
+
+void
+fullness_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
+{
+	if ((record->flags & REPL_FULL) || peer->full_until_ns != 0) {
+		peer->full_until_ns = record->flags & REPL_FULL ? now.mono_ns + LAPSE_NS : 0;
+		publish_full_slots(repl, now);
+	}
+	if (!(record->flags & REPL_NO_ROOM) || peer->resync != RESYNC_READING ||
+	    record->run != peer->out[record->stream].run)
+		return;
+	resync_abort(repl, now, peer);
+	peer->resync_due_ns = now.mono_ns + RESYNC_PAUSE_NS;
+	/* A partial resync would not remove what the replica has too much of. */
+	memset(&peer->absence.slots, 0, sizeof peer->absence.slots);
+}
+
+/* --- both ------------------------------------------------------------------------------------- */
+
+void
+fullness_tick(struct replication *repl, struct now now)
+{
+	repl->fullness.holds_changes = false; /* until receive_resume() finds some again */
+	if (protects(repl))
+		tell_leaders(repl, now);
+	if (repl->fullness.has_full_peer)
+		publish_full_slots(repl, now);
+}

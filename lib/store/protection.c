@@ -1,0 +1,228 @@
+#include "store/protection.h"
+
+#include <stdatomic.h>
+
+#include "store/staged.h"
+
+enum {
+	RESERVE_PART = 12,            /* of the arena's limit, */
+	RESERVE_FOR_POPS = 4 << 20,   /* and this: a collection's copy and a reply, twice */
+	RESERVE_PART_OF_KEYS = 16,
+	RETIRED_BYTES_MIN = 16 << 20, /* a replica waits for a grace period beyond this, or a quarter of its limit */
+	CHANGE_LEN_MIN = 32,          /* and an item takes less than twice the length of its change */
+	SWEEP_STEP = 256, SWEEP_MAX = 1 << 16,
+};
+
+/* Quarters of the reserve. */
+enum mark { MARK_NEARLY = -1, MARK_FULL = 0, MARK_RESYNC = 2, MARK_CHANGES = 3 };
+
+/* --- room ------------------------------------------------------------------------------------- */
+
+uint64_t
+protection_bytes_max(uint64_t limit)
+{
+	return limit - limit / RESERVE_PART - (limit / 4 < RESERVE_FOR_POPS ? limit / 4 : RESERVE_FOR_POPS);
+}
+
+/* A smaller budget holds at once, although the shard follows it only as evictions allow. */
+static int64_t
+bytes_below(const struct shard *shard, enum mark mark)
+{
+	const uint64_t goal = figure_read(&shard->budget_goal);
+	const uint64_t limit = goal > shard->table_bytes ? goal - shard->table_bytes : 0;
+	const uint64_t most = protection_bytes_max(limit);
+
+	return (int64_t)most + (int64_t)(limit - most) / 4 * mark - (int64_t)shard->protection.bytes;
+}
+
+static int64_t
+keys_in_table_below(const struct shard *shard, enum mark mark)
+{
+	const int64_t reserve = shard->items_limit / RESERVE_PART_OF_KEYS;
+
+	return shard->items_limit - reserve + reserve * mark / 4 - (int64_t)shard->protection.items;
+}
+
+static int64_t
+keys_below(const struct shard *shard, enum mark mark)
+{
+	return shard->growth.due_at != 0 && !growth_is_blocked(shard) ? INT32_MAX : keys_in_table_below(shard, mark);
+}
+
+static bool
+is_beyond(const struct shard *shard, enum mark mark)
+{
+	return bytes_below(shard, mark) < 0 || keys_below(shard, mark) < 0;
+}
+
+/* Only a replica has keys beyond the first mark. Its leader holds them, perhaps in a table of another size. */
+bool
+protection_lets_grow(const struct shard *shard, int64_t bytes)
+{
+	return bytes <= bytes_below(shard, keys_in_table_below(shard, MARK_FULL) < 0 ? MARK_CHANGES : MARK_FULL);
+}
+
+/* --- writes ----------------------------------------------------------------------------------- */
+
+void
+gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign)
+{
+	const int64_t bytes = item ? sign * (int64_t)item_bytes(item) : 0;
+	const int64_t data = item ? sign * (int64_t)item_len(item) : 0;
+
+	gain->keys += item ? sign : 0;
+	gain->bytes += bytes;
+	gain->data += data;
+	if (item && shard_protects(shard, item_expiry_ms(item))) {
+		gain->protected_bytes += bytes;
+		gain->protected_data += data;
+	}
+}
+
+static bool
+has_full_replica(const struct protection *protection, uint16_t slot)
+{
+	return atomic_load_explicit(&protection->has_full_slots, memory_order_relaxed) &&
+	    (__atomic_load_n(&protection->full_slots.bits[slot / 64], __ATOMIC_RELAXED) >> slot % 64 & 1);
+}
+
+/* A full shard also refuses new items that it may evict, because it would do so at once. */
+bool
+protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot)
+{
+	const int64_t bytes = gain->bytes > gain->protected_bytes ? gain->bytes : gain->protected_bytes;
+
+	if (gain->keys <= 0 && gain->data <= 0 && gain->protected_data <= 0)
+		return gain->protected_bytes <= 0 || gain->protected_bytes <= bytes_below(shard, MARK_RESYNC);
+	return bytes <= bytes_below(shard, MARK_FULL) && gain->keys <= keys_below(shard, MARK_FULL) &&
+	    !has_full_replica(&shard->protection, slot);
+}
+
+bool
+protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest)
+{
+	const uint16_t slot = shard->protection.has_full_slots ? slot_of_key(item_key(item)) : 0;
+
+	for (uint32_t swept = 0;; swept += SWEEP_STEP) {
+		struct gain gain = { 0 };
+		uint32_t position;
+
+		gain_add(&gain, shard, item, 1);
+		gain_add(&gain, shard, staged_find(shard, digest, item_key(item), &position), -1);
+		if (protection_admits(shard, &gain, slot))
+			return true;
+		if (swept == SWEEP_MAX || evict_has_swept(shard, now))
+			break;
+		evict_swept(shard, now, SWEEP_STEP);
+	}
+	figure_add(&shard->protection.refused, 1);
+	return false;
+}
+
+/* --- bookkeeping ------------------------------------------------------------------------------ */
+
+void
+protection_add(struct shard *shard, const struct item *item, int sign)
+{
+	figure_add(&shard->protection.items, (uint64_t)sign);
+	figure_add(&shard->protection.bytes, (uint64_t)sign * item_bytes(item));
+}
+
+void
+protection_replace(struct shard *shard, uint32_t position, const struct item *old, struct item *item, uint64_t digest)
+{
+	const bool was_protected = shard_protects(shard, item_expiry_ms(old));
+	const bool is_protected = shard_protects(shard, item_expiry_ms(item));
+
+	if (!was_protected && !is_protected) {
+		s3fifo_resize(&shard->queue, item_queue(item), item_bytes(old), item_bytes(item));
+		return;
+	}
+	if (was_protected)
+		protection_add(shard, old, -1);
+	else
+		s3fifo_remove(&shard->queue, item_queue(item), item_bytes(old));
+	if (is_protected) {
+		protection_add(shard, item, 1);
+		item_set_queue(item, 0);
+		return;
+	}
+	item_set_queue(item, s3fifo_insert(&shard->queue, position, digest, item_bytes(item)));
+}
+
+/* --- the control core ------------------------------------------------------------------------- */
+
+static int64_t
+least(int64_t a, int64_t b)
+{
+	return a < b ? a : b;
+}
+
+/* Removed items keep their memory and their places for a grace period. */
+static int64_t
+copy_room(const struct shard *shard, enum mark mark)
+{
+	const struct retire_list *retired = &shard->retired;
+	const uint64_t quarter = shard_arena_limit(shard) / 4;
+	const int64_t unretired = (int64_t)(quarter > RETIRED_BYTES_MIN ? quarter : RETIRED_BYTES_MIN) -
+	    (int64_t)retired->bytes;
+	int64_t places = least(keymap_room(shard->map), (int64_t)(retired->capacity - shard->items - retired->chain.count));
+
+	if (retired->chain.count > 0 && places < PROTECTION_SPARE_KEYS)
+		return -1;
+	places = least(keys_below(shard, mark), places > PROTECTION_SPARE_KEYS ? places - PROTECTION_SPARE_KEYS : 0);
+	return least(least(bytes_below(shard, mark), unretired) >> 1, places * CHANGE_LEN_MIN);
+}
+
+void
+protection_publish(struct shard *shard, const struct now *now)
+{
+	struct protection *protection = &shard->protection;
+	enum fullness fullness = FULLNESS_NONE;
+
+	if (shard->eviction == EVICTION_ALL)
+		return;
+	if (is_beyond(shard, MARK_NEARLY) && evict_has_swept(shard, now))
+		fullness = is_beyond(shard, MARK_RESYNC) ? FULLNESS_NO_RESYNC :
+		    is_beyond(shard, MARK_FULL) ? FULLNESS_FULL : FULLNESS_NEARLY;
+	atomic_store_explicit(&protection->fullness, (uint8_t)fullness, memory_order_relaxed);
+	atomic_store_explicit(&protection->room[0], copy_room(shard, MARK_CHANGES), memory_order_relaxed);
+	atomic_store_explicit(&protection->room[1], copy_room(shard, MARK_RESYNC), memory_order_relaxed);
+}
+
+enum eviction_policy
+store_eviction(struct store *store)
+{
+	return store_shard(store, 0)->eviction;
+}
+
+enum fullness
+store_fullness(struct store *store)
+{
+	uint8_t most = FULLNESS_NONE;
+
+	for (uint32_t i = 0; i < store_writer_count(store); i++) {
+		const uint8_t fullness = store_shard(store, i)->protection.fullness;
+
+		most = fullness > most ? fullness : most;
+	}
+	return (enum fullness)most;
+}
+
+int64_t
+store_copy_room(struct store *store, uint32_t shard, bool is_resync)
+{
+	return store_shard(store, shard)->protection.room[is_resync];
+}
+
+void
+store_set_full_slots(struct store *store, const struct slot_set *slots)
+{
+	for (uint32_t i = 0; i < store_writer_count(store); i++) {
+		struct protection *protection = &store_shard(store, i)->protection;
+
+		for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
+			__atomic_store_n(&protection->full_slots.bits[word], slots->bits[word], __ATOMIC_RELAXED);
+		protection->has_full_slots = slot_set_any(slots);
+	}
+}

@@ -1,0 +1,70 @@
+/*
+ * protection.h - keys that are never evicted, and what a shard does when they fill it.
+ *
+ * Purpose: under EVICTION_VOLATILE the items without an expiry are *protected*, and under EVICTION_NONE all. They are
+ *   in no eviction queue. They may take the shard's memory and table except for a *reserve*, which is used in steps:
+ *     none of it       beyond this the shard is *full*. It refuses writes that add data, and says so to leaders
+ *     half             the end of a resync, and of writes that add only an expiry
+ *     three quarters   the end of a leader's changes, which were on their way when it learned that
+ *   The rest is for pops, which copy their item, and for replies.
+ * Replicas: a protected copy is never refused, and may exceed the budget. Instead the control core holds changes back
+ *   while store_copy_room() has no room for them (replication/fullness.c), so they are not acknowledged.
+ * Threads: the shard's owner, except where noted. Memory: part of the shard.
+ * Invariants: 1. A table has room for PROTECTION_SPARE_KEYS more than its limit, or can grow. That is one group of
+ *   changes. 2. If a protected copy still cannot be stored, the process ends; a load fails instead.
+ */
+#ifndef STORE_PROTECTION_H
+#define STORE_PROTECTION_H
+
+#include "store/store.h"
+
+enum { PROTECTION_SPARE_KEYS = 20 << 10 };
+
+enum fullness { FULLNESS_NONE, FULLNESS_NEARLY, FULLNESS_FULL, FULLNESS_NO_RESYNC };
+
+struct protection {
+	uint64_t items, bytes;         /* figures */
+	uint64_t refused;              /* figure: writes */
+	bool has_lost;                 /* a load could not store a protected item */
+	bool overdraws;                /* the item that is being taken may exceed the budget */
+	/* for the control core, as of protection_publish() */
+	_Atomic int64_t room[2];       /* for changes, and for pages of a resync */
+	_Atomic uint8_t fullness;
+	/* from it */
+	_Atomic bool has_full_slots;
+	struct slot_set full_slots;    /* atomic words */
+};
+
+/* What some writes would add. */
+struct gain {
+	int64_t keys, bytes, data;     /* data: the lengths of keys and values */
+	int64_t protected_bytes, protected_data;
+};
+
+/* `sign` is 1 for a new item, and -1 for one that is replaced or removed. `item` may be NULL. */
+void gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign);
+bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
+/* The same for one item. It may first reclaim what was flushed, and counts a refusal. */
+bool protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest);
+/* The most that protected items may take before the shard is full, under this limit of the arena. */
+uint64_t protection_bytes_max(uint64_t limit);
+/* Whether the table may take so much more memory. */
+bool protection_lets_grow(const struct shard *shard, int64_t bytes);
+
+/* These three keep the queues and the figures. A replacement has taken the old item's mark. */
+void protection_add(struct shard *shard, const struct item *item, int sign);
+void protection_replace(struct shard *shard, uint32_t position, const struct item *old, struct item *item,
+    uint64_t digest);
+void protection_publish(struct shard *shard, const struct now *now);
+
+/* --- any thread ------------------------------------------------------------------------------- */
+
+enum eviction_policy store_eviction(struct store *store);
+/* Of the fullest shard. One that is still reclaiming flushed items does not count. */
+enum fullness store_fullness(struct store *store);
+/* How many bytes of changes may be on their way to a shard when it gets one more group. Negative: it takes none. */
+int64_t store_copy_room(struct store *store, uint32_t shard, bool is_resync);
+/* One thread. The slots that have a full replica; writes that add data to them are refused. */
+void store_set_full_slots(struct store *store, const struct slot_set *slots);
+
+#endif
