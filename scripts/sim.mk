@@ -43,6 +43,9 @@ sim-transactions: $(SIM) ## transfers between accounts under the faults of sim-s
 sim-pubsub: $(SIM) ## publishers, subscribers and expiring keys under the faults of sim-stalls: SEED=
 	@$(SIM) pubsub $(SEED) -v
 
+sim-queues: $(SIM) ## producers, blocking pops and full nodes under the faults of sim-stalls: SEED=
+	@$(SIM) queues $(SEED) -v
+
 sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without data loss; odd seeds fill the caches: SEED=
 	@$(SIM) stalls $(SEED) -v
 

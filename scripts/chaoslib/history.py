@@ -26,6 +26,9 @@ class Kind(enum.Enum):
     COUNT = enum.auto()  # reads a counter
     FLUSH = enum.auto()  # deletes all keys
     RENAME = enum.auto()  # moves the value to `target`; a hit if it succeeded
+    PUSH = enum.auto()  # appends to a list
+    POP = enum.auto()  # waits a while for a list's first element
+    LIST = enum.auto()  # reads a list
 
 
 STORES = frozenset({Kind.SET, Kind.ADD, Kind.REPLACE})
@@ -60,6 +63,7 @@ class Op:
     error: str = ""  # the reply, if it was an error
     result: int | None = None  # the serial of the value that was read, or a counter's value
     balance: int = 0  # the sum of the accounts that a transaction has read
+    elements: tuple[int, ...] = ()  # that a POP or a LIST has returned
 
     def value(self) -> bytes:
         return b"0" if self.kind is Kind.RESET else compose_value(self.key, self.serial, self.size)

@@ -14,6 +14,7 @@ from proto_compound import Fields, FieldScan, Flushing, MultiKey, Racing, Scan
 from proto_http import Http
 from proto_memcached import Binary, Text
 from proto_native import Frames, Library
+from proto_queue import Queueing, check_queue
 from proto_resp import Resp
 from proto_script import Scripting
 from proto_tracking import Tracking
@@ -328,6 +329,24 @@ class Renames(Load):
         return filter(None, (check_rename(ops, evicting) for ops in self.histories()))
 
 
+class Queues(Load):
+    """Clients that push to a few lists, and wait in blocking pops."""
+
+    clients = ((Queueing,),) * 5
+    key_count = 3
+    read_kind = Kind.LIST
+    plain = Queueing
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {rng.choice((Kind.PUSH, Kind.POP)): 1}, rng.choice((1, 1, 4)), ())
+
+    def forget_reads_in_doubt(self) -> None:
+        """A pop is a write, and nothing is read before the cluster has recovered."""
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        return filter(None, (check_queue(ops, evicting) for ops in self.histories()))
+
+
 class Flushed(Load):
     """One client sends FLUSHALL about once a second, while the others write keys and look for older values."""
 
@@ -349,4 +368,4 @@ class Flushed(Load):
 
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
 LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Pipelines, Large, Expiring, Counters, Tracked, LargeHash,
-                                 HashCounters, ScriptCounters, Transfers, ManyKeys, Listed, Renames)
+                                 HashCounters, ScriptCounters, Transfers, ManyKeys, Listed, Renames, Queues)

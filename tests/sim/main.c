@@ -36,7 +36,7 @@ static const struct kind {
 	{ "replicas", "sim-replicas", swarm_replicas }, { "stalls", "sim-stalls", promise_run },
 	{ "versions", "sim-versions", versions_run }, { "power", "sim-power", power_run },
 	{ "volumes", "sim-volumes", volumes_run }, { "transactions", "sim-transactions", promise_run_transactions },
-	{ "pubsub", "sim-pubsub", promise_run_pubsub },
+	{ "pubsub", "sim-pubsub", promise_run_pubsub }, { "queues", "sim-queues", promise_run_queues },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -194,7 +194,8 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 		for (uint64_t k = 0; k < STALLS_TRIES; k++)
 			if (seed_shows(promise_run, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_transactions, first + round * STALLS_TRIES + k, mutation) ||
-			    seed_shows(promise_run_pubsub, first + round * STALLS_TRIES + k, mutation))
+			    seed_shows(promise_run_pubsub, first + round * STALLS_TRIES + k, mutation) ||
+			    seed_shows(promise_run_queues, first + round * STALLS_TRIES + k, mutation))
 				return true;
 		if (!mistakes_run(seed, mutation, failure, sizeof failure) ||
 		    !drills_power_run(seed, mutation, failure, sizeof failure))
@@ -339,8 +340,8 @@ main(int argc, char **argv)
 	fprintf(stderr, "sim KIND FIRST COUNT [BUG] | KIND N -v [BUG] | seed N [-v [BUG]] | many FIRST COUNT [BUG] |\n"
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
-	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions, pubsub\n"
-	    "      or counts\n"
+	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions, pubsub,\n"
+	    "      queues or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;

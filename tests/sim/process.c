@@ -19,6 +19,7 @@ enum {
 
 static struct process *running;
 static uint32_t keyspace_events;
+static uint32_t protected_keys_max[SIM_NODES_MAX];
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names (scripts/sim.mk)
 void __real_store_fence(struct store *store, const struct slot_set *slots);
@@ -58,6 +59,10 @@ create_store(const struct process *process, bool copies)
 		items.memory_bytes = config->worker_count * (config->shard_bytes + SMALL_TABLES_BYTES);
 		items.items_max = config->worker_count * (uint64_t)SMALL_ITEMS_MAX;
 		items.staged_max = SMALL_ITEMS_MAX;
+	}
+	if (protected_keys_max[process->node] > 0) {
+		items.eviction = EVICTION_NONE;
+		items.items_max = config->worker_count * (uint64_t)protected_keys_max[process->node];
 	}
 	store = store_create(&items, &error);
 	CHECK(store);
@@ -109,6 +114,12 @@ void
 process_set_keyspace_events(uint32_t flags)
 {
 	keyspace_events = flags;
+}
+
+void
+process_protect_keys(uint16_t node, uint32_t keys_max)
+{
+	protected_keys_max[node] = keys_max;
 }
 
 void

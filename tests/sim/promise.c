@@ -9,6 +9,7 @@
 #include "tests/sim/history.h"
 #include "tests/sim/process.h"
 #include "tests/sim/pubsub.h"
+#include "tests/sim/queues.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/stalls.h"
 
@@ -267,5 +268,30 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	if (!sim->failure[0])
 		stack_verify(sim);
 	process_set_keyspace_events(0);
+	return !sim->failure[0];
+}
+
+bool
+promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open_clients(sim);
+	stack_quiet(sim);
+	queues_open(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	if (seed % 2 == 0)
+		sim->network.delay_max_ns = 10 * NS_PER_MS;
+	run_faults(sim, queues_step);
+	sim->network.delay_max_ns = NS_PER_MS;
+	queues_make_room(sim);
+	await_complete(sim);
+	if (!sim->failure[0])
+		queues_close(sim);
+	if (!sim->failure[0])
+		stack_verify(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		process_protect_keys(i, 0);
 	return !sim->failure[0];
 }

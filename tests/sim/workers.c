@@ -277,3 +277,15 @@ workers_leak(const struct workers *workers)
 	}
 	return NULL;
 }
+
+bool
+workers_is_waiting(const struct workers *workers, const struct pipes *pipes, struct connection id)
+{
+	for (uint32_t i = 0; !pipes->in_round && i < workers->count; i++) {
+		const uint8_t state = workers->at[i]->s.serve->waiters.table[id.index].state;
+
+		if (&workers->at[i]->pipes == pipes)
+			return state == WAITER_ASLEEP || state == WAITER_WOKEN;
+	}
+	return false;
+}

@@ -91,5 +91,7 @@ void workers_host(struct workers *workers, const struct node_action *action, str
 void workers_print(const struct workers *workers);
 /* Call when no request is pending. Returns the name of a resource that a worker still holds, or NULL. */
 const char *workers_leak(const struct workers *workers);
+/* Whether a connection is in a blocking pop, of which no try is under way or about to be. */
+bool workers_is_waiting(const struct workers *workers, const struct pipes *pipes, struct connection id);
 
 #endif

@@ -80,6 +80,14 @@ def test_collections_measures_every_size(programs):
     assert all(float(table[f"{name}, {size} members"][0]) > 0 for name in ("ZSCORE", "ZINCRBY") for size in (10, 10000))
 
 
+def test_blocking_measures_a_node_and_a_cluster(programs):
+    if not shutil.which("redis-server"):
+        pytest.skip("needs redis-server")
+    table = rows(bench("blocking", "--seconds", "0.02", "--repeat", "1"))
+    assert len(table["% of a core, 1000 clients on a key each"]) == 3
+    assert all(float(time) > 0 for time in table["us from a push to its waiter"])
+
+
 def test_transport_answers_every_load_with_right_values(programs):
     before = pages()
     table = rows(bench("transport"))

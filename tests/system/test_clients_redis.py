@@ -25,6 +25,8 @@ CLIENTS = {
     "django-redis": ("django_cache.py", ["django-redis"], ["py:django", "py:django_redis"]),
     "django-sets": ("django_sets.py", [DJANGO_REDIS], ["py:redis", f"{DJANGO_REDIS}/django_redis"]),
     "symfony-lock": ("symfony_lock.php", [], ["php", "/usr/share/php/Symfony/Component/Lock"]),
+    "celery": ("celery_jobs.py", [], ["py:celery", "py:redis"]),
+    "sidekiq": ("sidekiq_jobs.rb", [], ["ruby", "/usr/share/doc/ruby-sidekiq"]),
     "laravel-tags": ("laravel_tags.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
     "fastify-limiter": ("fastify_limiter.js", [], ["npm:fastify"]),
     "socket-io": ("socket_io.js", [], ["npm:socket.io"]),

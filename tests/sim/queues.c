@@ -1,0 +1,438 @@
+#include "tests/sim/queues.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "replication/types.h"
+#include "store/shard.h"
+#include "tests/sim/client.h"
+#include "tests/sim/process.h"
+#include "tests/sim/stack.h"
+
+enum {
+	QUEUES = 4, PRODUCERS = 2, CONSUMERS = 7, ELEMENTS_MAX = 2048,
+	HOARD_MAX = 1500, HOARD_BATCH = 16, HOARD_LEN = 500, SMALL_NODE_KEYS = 300, LARGE_NODE_KEYS = 6000,
+	STEP_MS = 20, WAIT_MS_MAX = 500, WAKE_MS_MAX = 60, PATIENCE_STEPS = 1500, TEXT_SIZE = 16384,
+};
+
+/* A connection with at most one request in flight, which ends with a PING. */
+struct caller {
+	struct client_socket socket;
+	uint64_t boot;         /* of its node; 0: it is not connected */
+	bool is_busy;
+	bool must_take_nothing;
+	uint32_t queue;        /* of a consumer */
+	uint32_t first, count; /* the elements or keys of the request */
+	uint32_t len;
+	char text[TEXT_SIZE];
+};
+
+struct job {
+	enum fate fate;
+	uint8_t queue;
+	bool is_delivered;
+};
+
+static struct {
+	struct prng prng;
+	struct caller producers[PRODUCERS], consumers[CONSUMERS], hoarder;
+	struct job elements[ELEMENTS_MAX];
+	enum fate hoard[HOARD_MAX];
+	uint32_t element_count, hoard_count, hoard_max;
+	uint32_t doubts[QUEUES]; /* pops */
+	uint32_t closed_asleep, out_of_memory;
+} state;
+
+void
+queues_open(const struct sim *sim)
+{
+	memset(&state, 0, sizeof state);
+	state.prng.state = sim->seed;
+	state.hoard_max = sim->seed / 2 % 2 ? HOARD_MAX : 0;
+	for (uint16_t node = 0; node < sim->node_count; node++)
+		process_protect_keys(node, node == 0 ? SMALL_NODE_KEYS : LARGE_NODE_KEYS);
+}
+
+static uint32_t
+draw(uint32_t below)
+{
+	return (uint32_t)prng_below(&state.prng, below);
+}
+
+/* --- connections ------------------------------------------------------------------------------ */
+
+static struct pipe *
+pipe_of(const struct sim *sim, const struct caller *caller)
+{
+	const struct sim_node *node = &sim->nodes[caller->socket.node];
+
+	return caller->boot != 0 && node->up && node->cluster.config.boot == caller->boot ?
+	    stack_pipe(sim, &caller->socket) : NULL;
+}
+
+/* Returns false while the caller is busy, or if the node that it has drawn is down. */
+static bool
+is_ready(struct sim *sim, struct caller *caller)
+{
+	const uint16_t node = (uint16_t)draw(sim->node_count);
+
+	if (caller->boot == 0 && stack_process(sim, node) &&
+	    stack_connect(sim, node, SERVICE_RESP, (uint16_t)(1 + draw(60000)), &caller->socket))
+		caller->boot = sim->nodes[node].cluster.config.boot;
+	return pipe_of(sim, caller) && !caller->is_busy;
+}
+
+static void __attribute__((format(printf, 2, 3)))
+say(struct caller *caller, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	caller->len += (uint32_t)vsnprintf(caller->text + caller->len, TEXT_SIZE - caller->len, format, args);
+	va_end(args);
+	CHECK(caller->len < TEXT_SIZE);
+}
+
+static void
+send_request(struct sim *sim, struct caller *caller)
+{
+	say(caller, "PING\n");
+	CHECK(pipe_write(pipe_of(sim, caller), (const uint8_t *)caller->text, caller->len) == caller->len);
+	caller->len = 0;
+	caller->is_busy = true;
+	sim_command(sim, caller->socket.node, CLUSTER_TICK);
+}
+
+/* Returns true when a request is over. `text` has its replies then, or those that came before the connection ended. */
+static bool
+receive(struct sim *sim, struct caller *caller)
+{
+	struct pipe *pipe = pipe_of(sim, caller);
+	const bool was_busy = caller->is_busy;
+
+	if (pipe && !pipe->dead)
+		caller->len += pipe_read(stack_pipes(sim, &caller->socket), pipe, (uint8_t *)caller->text + caller->len,
+		    TEXT_SIZE - 1 - caller->len);
+	caller->text[caller->len] = 0;
+	if (!pipe || pipe->dead || (pipe->closing && !stack_pipes(sim, &caller->socket)->in_round && !pipe->out.len)) {
+		if (pipe)
+			pipe->dead = true;
+		caller->boot = 0;
+	} else if (pipe->finished || !strstr(caller->text, "+PONG\r\n")) {
+		return false;
+	}
+	caller->is_busy = false;
+	caller->len = 0;
+	return was_busy;
+}
+
+static enum fate
+fate_of(struct sim *sim, const char *line)
+{
+	const bool is_full = strncmp(line, "-OOM", 4) == 0;
+	const enum fate fate = line[0] == 0 ? UNKNOWN : line[0] != '-' ? DONE : is_full ? REFUSED :
+	    judge_fate(view_text(line));
+
+	state.out_of_memory += is_full;
+	if (fate == SENT || (is_full && state.hoard_max == 0))
+		sim_fail(sim, "unexpected reply to a client of a queue: %.80s", line);
+	return fate;
+}
+
+static const char *
+next_line(const char *line)
+{
+	return strchr(line, '\n') ? strchr(line, '\n') + 1 : "";
+}
+
+/* --- queues ----------------------------------------------------------------------------------- */
+
+static bool
+is_sorted(uint32_t queue)
+{
+	return queue == QUEUES - 1;
+}
+
+static void
+push(struct sim *sim, struct caller *caller, uint32_t queue, uint32_t count)
+{
+	caller->first = state.element_count;
+	caller->count = count;
+	say(caller, "%s {%u}", is_sorted(queue) ? "ZADD" : "RPUSH", queue);
+	for (; count > 0; count--) {
+		CHECK(state.element_count < ELEMENTS_MAX);
+		state.elements[state.element_count] = (struct job){ .fate = SENT, .queue = (uint8_t)queue };
+		say(caller, " %se%u", is_sorted(queue) ? "0 " : "", state.element_count++);
+	}
+	say(caller, "\n");
+	send_request(sim, caller);
+}
+
+static void
+pop(struct sim *sim, struct caller *caller, uint32_t queue, const char *timeout)
+{
+	caller->queue = queue;
+	caller->must_take_nothing = false;
+	if (is_sorted(queue))
+		say(caller, "BZPOPMIN {%u} %s\n", queue, timeout);
+	else if (draw(2))
+		say(caller, "BLPOP {%u}none {%u} %s\n", queue, queue, timeout);
+	else
+		say(caller, "BLMOVE {%u} {%u}taken RIGHT LEFT %s\n", queue, queue, timeout);
+	send_request(sim, caller);
+}
+
+static void
+note_pop(struct sim *sim, const struct caller *caller)
+{
+	const char *name = strstr(caller->text, "\r\ne");
+	struct job *element = name && caller->text[0] != '-' ? &state.elements[atoi(name + 3)] : NULL;
+
+	if (!element) {
+		state.doubts[caller->queue] += fate_of(sim, caller->text) == UNKNOWN && !caller->must_take_nothing;
+		return;
+	}
+	if (element->is_delivered || element->queue != caller->queue)
+		sim_fail(sim, "element %d was delivered twice, or from another queue", atoi(name + 3));
+	if (caller->must_take_nothing)
+		sim_fail(sim, "a client of n%u took an element after it had closed", caller->socket.node + 1u);
+	element->is_delivered = true;
+}
+
+/* Whether the caller's pop waits, and no try is under way. */
+static bool
+is_waiting(const struct sim *sim, const struct caller *caller)
+{
+	const struct pipes *pipes = pipe_of(sim, caller) ? stack_pipes(sim, &caller->socket) : NULL;
+
+	return pipes && workers_is_waiting(&stack_process(sim, caller->socket.node)->workers, pipes, caller->socket.id);
+}
+
+/* It goes on reading, so that an element cannot vanish unseen. */
+static void
+hang_up(struct sim *sim, struct caller *caller)
+{
+	caller->must_take_nothing = is_waiting(sim, caller);
+	state.closed_asleep += caller->must_take_nothing;
+	pipe_of(sim, caller)->finished = true;
+	sim_command(sim, caller->socket.node, CLUSTER_TICK);
+}
+
+/* --- protected keys --------------------------------------------------------------------------- */
+
+static void
+hoard(struct sim *sim, struct caller *caller)
+{
+	caller->first = state.hoard_count;
+	for (caller->count = 0; caller->count < HOARD_BATCH && state.hoard_count < state.hoard_max; caller->count++)
+		say(caller, "SET k%u %0*d\n", state.hoard_count++, HOARD_LEN, 0);
+	send_request(sim, caller);
+}
+
+static void
+check_overshoot(struct sim *sim)
+{
+	const struct process *process = stack_process(sim, 0);
+
+	for (uint32_t i = 0; process && i < process->workers.count; i++) {
+		const struct shard *shard = store_shard(process->workers.store, i);
+
+		if (shard->items > shard->items_limit + REPL_MESSAGE_LEN / HOARD_LEN + 2 * QUEUES)
+			sim_fail(sim, "a shard of n1 for %u keys has taken %u", shard->items_limit, (unsigned)shard->items);
+	}
+}
+
+/* --- steps ------------------------------------------------------------------------------------ */
+
+static void
+read_queues(struct sim *sim)
+{
+	for (struct caller *caller = state.producers; caller < state.producers + PRODUCERS; caller++)
+		for (uint32_t i = receive(sim, caller) ? caller->count : 0; i-- > 0;)
+			state.elements[caller->first + i].fate = fate_of(sim, caller->text);
+	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
+		if (receive(sim, caller))
+			note_pop(sim, caller);
+}
+
+static void
+read_hoarder(struct sim *sim)
+{
+	const char *line = state.hoarder.text;
+
+	if (!receive(sim, &state.hoarder))
+		return;
+	for (uint32_t i = 0; i < state.hoarder.count; i++, line = next_line(line))
+		state.hoard[state.hoarder.first + i] = fate_of(sim, line);
+}
+
+void
+queues_step(struct sim *sim)
+{
+	static const char *const timeouts[] = { "0", "0", "0.03", "0.7" };
+
+	read_queues(sim);
+	read_hoarder(sim);
+	check_overshoot(sim);
+	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
+		if (is_ready(sim, caller))
+			pop(sim, caller, draw(QUEUES), timeouts[draw(4)]);
+		else if (pipe_of(sim, caller) && !pipe_of(sim, caller)->finished && draw(25) == 0)
+			hang_up(sim, caller);
+	for (struct caller *caller = state.producers; caller < state.producers + PRODUCERS; caller++)
+		if (is_ready(sim, caller) && draw(3) == 0)
+			push(sim, caller, draw(QUEUES), 1 + draw(3));
+	if (state.hoard_count < state.hoard_max && is_ready(sim, &state.hoarder))
+		hoard(sim, &state.hoarder);
+}
+
+/* Returns false once the run has failed. */
+static bool
+wait_a_step(struct sim *sim, uint32_t *steps, const char *for_what)
+{
+	if (++*steps == PATIENCE_STEPS)
+		sim_fail(sim, "without faults, %s takes too long", for_what);
+	sim_run(sim, sim->now_ns + STEP_MS * NS_PER_MS);
+	read_queues(sim);
+	return !sim->failure[0];
+}
+
+/* --- the end ---------------------------------------------------------------------------------- */
+
+/* Returns the number of keys that are not settled yet. */
+static uint32_t
+note_deletions(struct sim *sim, const struct caller *caller)
+{
+	const char *line = caller->text;
+	uint32_t left = 0;
+
+	for (uint32_t key = caller->first; key < caller->first + caller->count; key++, line = next_line(line)) {
+		const enum fate fate = fate_of(sim, line), stored = state.hoard[key];
+
+		if (fate == DONE && stored == (line[1] == '0' ? DONE : REFUSED))
+			sim_fail(sim, "protected key k%u %s", key, stored == DONE ? "has vanished" : "was refused, but stored");
+		if (fate != REFUSED)
+			state.hoard[key] = fate == DONE ? REFUSED : UNKNOWN;
+		left += fate != DONE;
+	}
+	return left;
+}
+
+void
+queues_make_room(struct sim *sim)
+{
+	struct caller *caller = &state.hoarder;
+	uint32_t steps = 0;
+
+	while (caller->is_busy && wait_a_step(sim, &steps, "a SET"))
+		read_hoarder(sim);
+	for (caller->first = 0; caller->first < state.hoard_count && wait_a_step(sim, &steps, "deleting keys");) {
+		if (receive(sim, caller) && note_deletions(sim, caller) == 0)
+			caller->first += caller->count;
+		if (caller->first == state.hoard_count || !is_ready(sim, caller))
+			continue;
+		for (caller->count = 0; caller->count < 100 && caller->first + caller->count < state.hoard_count;)
+			say(caller, "DEL k%u\n", caller->first + caller->count++);
+		send_request(sim, caller);
+	}
+}
+
+static bool
+has_elements(const struct sim *sim, uint32_t queue)
+{
+	const char name[] = { '{', (char)('0' + queue), '}' };
+	const uint16_t leader = stack_leader(sim, slot_of_key(view_of(name, sizeof name)));
+
+	return leader != SIM_NOBODY && stack_item(sim, leader, view_of(name, sizeof name));
+}
+
+/* Lets time pass without new pops, until those that are left wait for good. */
+static void
+check_waiters(struct sim *sim)
+{
+	uint32_t beside_ms[CONSUMERS] = { 0 }, steps = 0;
+
+	while (steps < 4 * WAIT_MS_MAX / STEP_MS && wait_a_step(sim, &steps, "a wait"))
+		for (uint32_t i = 0; i < CONSUMERS; i++) {
+			const struct caller *caller = &state.consumers[i];
+
+			beside_ms[i] = is_waiting(sim, caller) && has_elements(sim, caller->queue) ? beside_ms[i] + STEP_MS : 0;
+			if (beside_ms[i] > WAIT_MS_MAX)
+				sim_fail(sim, "a client of n%u sleeps beside an element", caller->socket.node + 1u);
+		}
+}
+
+static void
+check_wake(struct sim *sim, const struct caller *consumer)
+{
+	const uint32_t number = state.element_count;
+	uint32_t steps = 0;
+
+	if (!is_waiting(sim, consumer) || has_elements(sim, consumer->queue) || !is_ready(sim, state.producers))
+		return;
+	push(sim, state.producers, consumer->queue, 1);
+	while (steps < WAKE_MS_MAX / STEP_MS)
+		wait_a_step(sim, &steps, "a push");
+	if (state.elements[number].fate == DONE && !state.elements[number].is_delivered)
+		sim_fail(sim, "a push has not woken a waiter within %d ms", WAKE_MS_MAX);
+}
+
+static void
+close_all(struct sim *sim)
+{
+	uint32_t steps = 0;
+
+	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
+		if (pipe_of(sim, caller) && !pipe_of(sim, caller)->finished)
+			hang_up(sim, caller);
+	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
+		while (caller->boot != 0 && wait_a_step(sim, &steps, "closing a waiter"))
+			;
+	for (struct caller *caller = state.producers; caller < state.producers + PRODUCERS; caller++)
+		while (caller->is_busy && wait_a_step(sim, &steps, "a push"))
+			;
+}
+
+static void
+drain(struct sim *sim, uint32_t queue)
+{
+	struct caller *caller = state.consumers;
+	uint32_t steps = 0, missing = 0;
+
+	while ((has_elements(sim, queue) || caller->is_busy) && wait_a_step(sim, &steps, "emptying a queue"))
+		if (has_elements(sim, queue) && is_ready(sim, caller))
+			pop(sim, caller, queue, "0.001");
+	for (uint32_t n = 0; n < state.element_count; n++) {
+		const struct job *element = &state.elements[n];
+
+		missing += element->queue == queue && element->fate == DONE && !element->is_delivered;
+		if (element->fate == REFUSED && element->is_delivered)
+			sim_fail(sim, "element %u was delivered, although its push was refused", n);
+	}
+	if (missing > state.doubts[queue])
+		sim_fail(sim, "queue %u has lost %u elements, and only %u pops are in doubt", queue, missing,
+		    state.doubts[queue]);
+}
+
+void
+queues_close(struct sim *sim)
+{
+	struct caller *const left[] = { &state.producers[0], &state.producers[1], &state.consumers[0], &state.hoarder };
+
+	check_waiters(sim);
+	for (uint32_t i = 0; i < CONSUMERS; i++)
+		check_wake(sim, &state.consumers[i]);
+	close_all(sim);
+	for (uint32_t queue = 0; queue < QUEUES; queue++)
+		drain(sim, queue);
+	for (uint32_t i = 0; i < sizeof left / sizeof left[0]; i++)
+		if (pipe_of(sim, left[i]))
+			pipe_of(sim, left[i])->dead = true;
+	if (sim->verbose)
+		printf("%u elements, %u pops in doubt, %u waiters closed, %u keys, %u replies OOM\n", state.element_count,
+		    state.doubts[0] + state.doubts[1] + state.doubts[2] + state.doubts[3], state.closed_asleep,
+		    state.hoard_count, state.out_of_memory);
+}
