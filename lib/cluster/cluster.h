@@ -304,6 +304,11 @@ cluster_has_yielded(const struct cluster *cluster)
 
 /* The lowest feature level (proto/peer/feature.h) of the members that run or own slots. */
 uint8_t cluster_feature_level(const struct cluster *cluster);
+/*
+ * The same without the owners whose records have not arrived yet, as just after a start. Clients are served by this
+ * level: should such an owner be older, it refuses what it does not know, like one that has just joined.
+ */
+uint8_t cluster_known_feature_level(const struct cluster *cluster);
 /* Fills ring->boots and ring->has_disks, for a snapshot of the current topology. */
 void cluster_boots(const struct cluster *cluster, struct ring_snapshot *ring);
 /* Finds out which of the processes that a snapshot names are still running. The snapshot may be of an older epoch. */

@@ -85,7 +85,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 			ring_lead(&ring->snapshot.table, cluster_marks(cluster));
 	}
 	ring->epoch = (uint32_t)topology->epoch;
-	ring->snapshot.feature_level = cluster_feature_level(cluster);
+	ring->snapshot.feature_level = cluster_known_feature_level(cluster);
 	serve_ring_own(ring, cluster->self->id);
 	topology_describe(logic, ring);
 }

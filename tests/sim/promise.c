@@ -271,6 +271,20 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	return !sim->failure[0];
 }
 
+/* n1, which has the least memory, is away while the others take more protected keys than it can hold. */
+static void
+outgrow_first_node(struct sim *sim)
+{
+	const uint64_t end_ns = sim->now_ns + 4 * NS_PER_SEC;
+
+	sim_crash(sim, 0);
+	while (sim->now_ns < end_ns && !sim->failure[0]) {
+		queues_step(sim);
+		sim_run(sim, sim->now_ns + STEP_NS);
+	}
+	sim_start(sim, 0);
+}
+
 bool
 promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
@@ -283,6 +297,8 @@ promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	await_complete(sim);
 	if (seed % 2 == 0)
 		sim->network.delay_max_ns = 10 * NS_PER_MS;
+	if (seed % 4 == 3)
+		outgrow_first_node(sim);
 	run_faults(sim, queues_step);
 	sim->network.delay_max_ns = NS_PER_MS;
 	queues_make_room(sim);

@@ -14,7 +14,7 @@
 
 enum {
 	QUEUES = 4, PRODUCERS = 2, CONSUMERS = 7, ELEMENTS_MAX = 2048,
-	HOARD_MAX = 1500, HOARD_BATCH = 16, HOARD_LEN = 500, SMALL_NODE_KEYS = 300, LARGE_NODE_KEYS = 6000,
+	HOARD_MAX = 1500, HOARD_BATCH = 16, HOARD_LEN = 500, SMALL_NODE_KEYS = 100, LARGE_NODE_KEYS = 6000,
 	STEP_MS = 20, WAIT_MS_MAX = 500, WAKE_MS_MAX = 60, PATIENCE_STEPS = 1500, TEXT_SIZE = 16384,
 };
 
@@ -24,6 +24,7 @@ struct caller {
 	uint64_t boot;         /* of its node; 0: it is not connected */
 	bool is_busy;
 	bool must_take_nothing;
+	bool ended_in_order;   /* it hung up, and then the node closed */
 	uint32_t queue;        /* of a consumer */
 	uint32_t first, count; /* the elements or keys of the request */
 	uint32_t len;
@@ -41,7 +42,7 @@ static struct {
 	struct caller producers[PRODUCERS], consumers[CONSUMERS], hoarder;
 	struct job elements[ELEMENTS_MAX];
 	enum fate hoard[HOARD_MAX];
-	uint32_t element_count, hoard_count, hoard_max;
+	uint32_t element_count, hoard_max;
 	uint32_t doubts[QUEUES]; /* pops */
 	uint32_t closed_asleep, out_of_memory;
 } state;
@@ -52,6 +53,8 @@ queues_open(const struct sim *sim)
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed;
 	state.hoard_max = sim->seed / 2 % 2 ? HOARD_MAX : 0;
+	for (uint32_t key = 0; key < state.hoard_max; key++)
+		state.hoard[key] = REFUSED;
 	for (uint16_t node = 0; node < sim->node_count; node++)
 		process_protect_keys(node, node == 0 ? SMALL_NODE_KEYS : LARGE_NODE_KEYS);
 }
@@ -118,6 +121,7 @@ receive(struct sim *sim, struct caller *caller)
 		    TEXT_SIZE - 1 - caller->len);
 	caller->text[caller->len] = 0;
 	if (!pipe || pipe->dead || (pipe->closing && !stack_pipes(sim, &caller->socket)->in_round && !pipe->out.len)) {
+		caller->ended_in_order = pipe && !pipe->dead && pipe->finished;
 		if (pipe)
 			pipe->dead = true;
 		caller->boot = 0;
@@ -175,7 +179,7 @@ static void
 pop(struct sim *sim, struct caller *caller, uint32_t queue, const char *timeout)
 {
 	caller->queue = queue;
-	caller->must_take_nothing = false;
+	caller->must_take_nothing = caller->ended_in_order = false;
 	if (is_sorted(queue))
 		say(caller, "BZPOPMIN {%u} %s\n", queue, timeout);
 	else if (draw(2))
@@ -192,7 +196,9 @@ note_pop(struct sim *sim, const struct caller *caller)
 	struct job *element = name && caller->text[0] != '-' ? &state.elements[atoi(name + 3)] : NULL;
 
 	if (!element) {
-		state.doubts[caller->queue] += fate_of(sim, caller->text) == UNKNOWN && !caller->must_take_nothing;
+		const bool took_nothing = caller->must_take_nothing || (caller->ended_in_order && !caller->text[0]);
+
+		state.doubts[caller->queue] += fate_of(sim, caller->text) == UNKNOWN && !took_nothing;
 		return;
 	}
 	if (element->is_delivered || element->queue != caller->queue)
@@ -223,13 +229,20 @@ hang_up(struct sim *sim, struct caller *caller)
 
 /* --- protected keys --------------------------------------------------------------------------- */
 
+/* Refused keys are tried again and again, so that the others outgrow n1 while it is away. */
 static void
 hoard(struct sim *sim, struct caller *caller)
 {
-	caller->first = state.hoard_count;
-	for (caller->count = 0; caller->count < HOARD_BATCH && state.hoard_count < state.hoard_max; caller->count++)
-		say(caller, "SET k%u %0*d\n", state.hoard_count++, HOARD_LEN, 0);
-	send_request(sim, caller);
+	uint32_t key = caller->first + caller->count;
+
+	while (key < state.hoard_max && state.hoard[key] != REFUSED)
+		key++;
+	caller->first = key % state.hoard_max;
+	for (caller->count = 0; caller->count < HOARD_BATCH && key < state.hoard_max && state.hoard[key] == REFUSED;
+	    caller->count++)
+		say(caller, "SET k%u %0*d\n", key++, HOARD_LEN, 0);
+	if (caller->count > 0)
+		send_request(sim, caller);
 }
 
 static void
@@ -285,7 +298,7 @@ queues_step(struct sim *sim)
 	for (struct caller *caller = state.producers; caller < state.producers + PRODUCERS; caller++)
 		if (is_ready(sim, caller) && draw(3) == 0)
 			push(sim, caller, draw(QUEUES), 1 + draw(3));
-	if (state.hoard_count < state.hoard_max && is_ready(sim, &state.hoarder))
+	if (state.hoard_max > 0 && is_ready(sim, &state.hoarder))
 		hoard(sim, &state.hoarder);
 }
 
@@ -329,12 +342,12 @@ queues_make_room(struct sim *sim)
 
 	while (caller->is_busy && wait_a_step(sim, &steps, "a SET"))
 		read_hoarder(sim);
-	for (caller->first = 0; caller->first < state.hoard_count && wait_a_step(sim, &steps, "deleting keys");) {
+	for (caller->first = 0; caller->first < state.hoard_max && wait_a_step(sim, &steps, "deleting keys");) {
 		if (receive(sim, caller) && note_deletions(sim, caller) == 0)
 			caller->first += caller->count;
-		if (caller->first == state.hoard_count || !is_ready(sim, caller))
+		if (caller->first == state.hoard_max || !is_ready(sim, caller))
 			continue;
-		for (caller->count = 0; caller->count < 100 && caller->first + caller->count < state.hoard_count;)
+		for (caller->count = 0; caller->count < 100 && caller->first + caller->count < state.hoard_max;)
 			say(caller, "DEL k%u\n", caller->first + caller->count++);
 		send_request(sim, caller);
 	}
@@ -434,5 +447,5 @@ queues_close(struct sim *sim)
 	if (sim->verbose)
 		printf("%u elements, %u pops in doubt, %u waiters closed, %u keys, %u replies OOM\n", state.element_count,
 		    state.doubts[0] + state.doubts[1] + state.doubts[2] + state.doubts[3], state.closed_asleep,
-		    state.hoard_count, state.out_of_memory);
+		    state.hoard_max, state.out_of_memory);
 }

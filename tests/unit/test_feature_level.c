@@ -59,6 +59,17 @@ a_level_that_an_older_node_has_dropped_is_fetched(void **state)
 }
 
 static void
+an_owner_without_a_record_lowers_only_the_certain_level(void **state)
+{
+	(void)state;
+	members_remove(&nodes[0].members, members_find(&nodes[0].members, nodes[1].self->id));
+	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_NONE);
+	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_LATEST);
+	members_find(&nodes[0].members, nodes[2].self->id)->record.feature_level = FEATURE_SCRIPTS;
+	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_SCRIPTS);
+}
+
+static void
 the_level_follows_the_disk(void **state)
 {
 	struct peer_record record = nodes[0].self->record, read;
@@ -92,6 +103,7 @@ main(void)
 		TEST(the_lowest_level_counts),
 		TEST(a_dead_member_counts_until_its_slots_have_moved),
 		TEST(a_level_that_an_older_node_has_dropped_is_fetched),
+		TEST(an_owner_without_a_record_lowers_only_the_certain_level),
 		TEST(the_level_follows_the_disk),
 	};
 

@@ -28,8 +28,9 @@ blocked_round(struct serve *serve, const struct now *now)
 		enum waiter_try next_try = TRY_NONE;
 
 		for (uint32_t i = 0; i < waiter->count && next_try == TRY_NONE; i++)
-			next_try = poll_key(serve, now, &waiter->waits[i]);
-		if (next_try == TRY_NONE || MUTATED(&serve->config, WAITERS_NEVER_POLL))
+			if (!MUTATED(&serve->config, WAITERS_NEVER_POLL))
+				next_try = poll_key(serve, now, &waiter->waits[i]);
+		if (next_try == TRY_NONE)
 			waiter_sleep(&serve->waiters, waiter);
 		else
 			waiter_wake(&serve->waiters, waiter, next_try);
