@@ -131,7 +131,7 @@ stream_count(const struct stream_facts *facts, enum counter counter)
 		counter_add(facts->own_counters, counter, 1);
 }
 
-/* Whether a SET that is refused for its size deletes the value that it would have replaced. */
+/* Whether a SET that is refused for its size, or for memory, deletes the value that it would have replaced. */
 static inline bool
 stream_refusal_deletes(const struct stream_facts *facts)
 {

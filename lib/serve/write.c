@@ -131,12 +131,13 @@ write_publish_as(struct serve *serve, const struct now *now, struct item *item, 
 	return response->status == OP_STATUS_OK ? item : NULL;
 }
 
-/* Where keys are protected, a refused write keeps the old value. */
 static ON_WORKER const struct item *
 forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest)
 {
-	struct item *item = serve->facts.facts.eviction == EVICTION_ALL ? shard_find(serve->shard, now, key, digest) : NULL;
+	struct item *item = NULL;
 
+	if (stream_refusal_deletes(&serve->facts.facts))
+		item = shard_find(serve->shard, now, key, digest);
 	if (item)
 		shard_remove(serve->shard, item, digest);
 	return item;

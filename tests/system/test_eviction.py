@@ -73,15 +73,18 @@ def test_a_full_node_refuses_more_and_keeps_what_it_has(machine, policy, mode, o
     large = bytes(200_000)
     for command in (("SET", "{a}lock", large), ("SET", "{a}lock", large, "EX", 99), ("APPEND", "{a}lock", large),
                     ("GETSET", "{a}lock", large), ("MSET", "{a}lock", large, "{a}new", 1), ("SET", "{a}new", large),
+                    ("MSETNX", "{a}new", 1, "{a}next", large),
                     ("HSET", "{a}hash", "c", large), ("ZADD", "{a}sorted", 3, large), ("COPY", "{a}queue", "{a}new"),
                     ("EVAL", "redis.call('del', KEYS[1]) redis.call('rpush', KEYS[2], ARGV[1])", 2, "{a}lock",
                      "{a}new", large)):
         assert is_full(client.pipeline(transaction=False).execute_command(*command).execute(False)[0]), command[0]
+        assert client.get("{a}lock") == b"owner" and not client.exists("{a}new"), command[0]
     assert b"out of memory" in memcached(machine, b"set {a}lock 0 0 200000\r\n%s\r\n" % large)
     assert b"too large" in memcached(machine, b"set {a}lock 0 0 2000000\r\n%s\r\n" % bytes(2_000_000))
     for command in (("SET", "{a}lock", bytes(2 * MIB)), ("MSET", "{a}lock", bytes(2 * MIB), "{a}sorted", 1)):
         with pytest.raises(redis.ResponseError):
             client.execute_command(*command)
+        assert client.get("{a}lock") == b"owner", command[0]
     with open(f"{machine.dir}/value", "wb") as file:
         file.write(large)
     with open(file.name, "rb") as value:

@@ -464,13 +464,21 @@ resp_has_bad_key(struct resp_parse *p)
 	return false;
 }
 
+/* Only a delegated write is rolled back. That takes longer, and is worth it where a full node is no exception. */
+static bool
+wants_rollback(const struct resp_parse *p, uint32_t pairs)
+{
+	return pairs > 1 && p->pass->facts->eviction != EVICTION_ALL;
+}
+
 static void
 begin_each(struct resp_parse *p, uint32_t step, uint32_t n)
 {
 	struct resp_walk walk = resp_walk_from(&p->args, 1);
 	enum resp_span span;
 
-	if (n > FRAME_OPS_MAX && !resp_reads_at_replicas(p) && resp_delegate_command(p))
+	if ((n > FRAME_OPS_MAX || (step == 2 && wants_rollback(p, n))) && !resp_reads_at_replicas(p) &&
+	    resp_delegate_command(p))
 		return;
 	span = resp_span_max(resp_span_of_keys(p, 1, step, n), n > FRAME_OPS_MAX ? SPAN_PASSES : SPAN_ATOMIC);
 	if (n > 1 && resp_refuse_span(p, resp_exceeds_message(p, p->args.text.len) ? SPAN_PASSES : span, KIND_PLAIN))
@@ -604,7 +612,8 @@ begin_msetnx(struct resp_parse *p, uint32_t pairs)
 	struct resp_walk guards = resp_walk_from(&p->args, 1), sets = guards;
 	uint32_t first = p->pass->count;
 
-	if ((span == SPAN_PASSES && resp_delegate_command(p)) || resp_refuse_span(p, span, KIND_CONDITIONAL))
+	if (((span == SPAN_PASSES || wants_rollback(p, pairs)) && resp_delegate_command(p)) ||
+	    resp_refuse_span(p, span, KIND_CONDITIONAL))
 		return;
 	if (!resp_has_one_owner(span)) {
 		resp_go_on(p);
