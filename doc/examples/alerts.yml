@@ -110,7 +110,10 @@ groups:
           runbook: "RUNBOOK.md, row SlipringMemoryFull"
 
       - alert: SlipringWritesRefused
-        expr: sum without (worker) (rate(slipring_store_refused_memory_total[2m]) + rate(slipring_store_refused_retired_total[2m])) > 0
+        expr: >-
+          sum without (worker) (rate(slipring_store_refused_memory_total[2m])
+          + rate(slipring_store_refused_retired_total[2m])) > 0
+          or sum without (worker) (rate(slipring_store_refused_full_total[2m])) > 0
         for: 3m
         labels: {severity: critical}
         annotations:

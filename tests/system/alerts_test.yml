@@ -166,13 +166,16 @@ tests:
     input_series:
       - {series: 'slipring_store_refused_memory_total{instance="bad", worker="0"}', values: 0+9x12}
       - {series: 'slipring_store_refused_retired_total{instance="bad", worker="0"}', values: 0x12}
+      - {series: 'slipring_store_refused_full_total{instance="full", worker="0"}', values: 0+9x12}
       - {series: 'slipring_store_refused_memory_total{instance="once", worker="0"}', values: 0 0 5x10}
       - {series: 'slipring_store_refused_retired_total{instance="once", worker="0"}', values: 0x12}
     promql_expr_test:
       - {expr: *firing, eval_time: 2m, exp_samples: []}
       - expr: *firing
         eval_time: 4m
-        exp_samples: [{labels: '{alertname="SlipringWritesRefused", instance="bad"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="SlipringWritesRefused", instance="bad"}', value: 1}
+          - {labels: '{alertname="SlipringWritesRefused", instance="full"}', value: 1}
 
   - name: a disk stays full, and another one recovers
     interval: 30s
