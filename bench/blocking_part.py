@@ -17,7 +17,7 @@ from beside import builds, in_turn
 from cpu_guard import run_seconds, stopped
 from harness import BenchError, median, output, program, table, wait_for
 from peers_client import RespClient, command
-from places import CLIENT_CPU
+from places import SERVER_CPU
 from sockets_part import HOST, NODE, Server, node, redis, serving
 
 WAITERS, WAKES, IDLE_S, SETTLE_S = 1000, 1000, 3, 0.0002
@@ -57,7 +57,10 @@ def idle_percent(address: Address, pids: list[int], waiters: int, keys: int, sec
 
 
 def wake_us(address: Address, count: int) -> float:
-    """The median time from sending a push until the waiter has its element."""
+    """The median time from sending a push until the waiter has its element.
+
+    Client and servers must share one CPU: a virtual machine can take a millisecond to wake an idle one.
+    """
     times = []
     with connect(address) as pusher, connect(address) as waiter:
         for number in range(count):
@@ -106,20 +109,24 @@ def part_blocking(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]
         stack.callback(os.sched_setaffinity, 0, os.sched_getaffinity(0))
         servers: dict[str, Server] = {NODE: stack.enter_context(node(builds(args)[0])),
                                       peer: stack.enter_context(redis(peer))}
-        os.sched_setaffinity(0, {CLIENT_CPU})
+        os.sched_setaffinity(0, {SERVER_CPU})
         for turn, name in ((turn, name) for turn in range(args.repeat) for name in in_turn(list(servers), turn)):
             address = HOST, servers[name].ports["RESP"]
             with stopped([other.pid for other in servers.values() if other is not servers[name]]):
                 wake[name].append(wake_us(address, wakes))
                 for label, load in IDLE.items() if turn == 0 else ():
                     idle[label][name] = idle_percent(address, [servers[name].pid], *load, seconds)
-    with cluster(builds(args)[0]) as (address, pids):
+    with cluster(builds(args)[0]) as (address, pids), contextlib.ExitStack() as stack:
         for label, load in IDLE.items():
             idle[label][CLUSTER] = idle_percent(address, pids, *load, seconds)
+        stack.callback(os.sched_setaffinity, 0, os.sched_getaffinity(0))
+        for task in ["0", *(task for pid in pids for task in os.listdir(f"/proc/{pid}/task"))]:
+            os.sched_setaffinity(int(task), {SERVER_CPU})
         wake[CLUSTER] = [wake_us(address, wakes // 4)]
     table([["", NODE, peer, CLUSTER],
            *([f"% of a core, {label}", *(f"{percent[name]:.2f}" for name in wake)] for label, percent in idle.items()),
            ["us from a push to its waiter", *(f"{median(times):.0f}" for times in wake.values())]])
-    judge(f"% of a core with {WAITERS} blocked clients", max(percent[NODE] for percent in idle.values()), 5)
+    judge(f"% of a core with {WAITERS} blocked clients",
+          max(percent[name] for percent in idle.values() for name in (NODE, CLUSTER)), 5)
     print(f"  time to wake relative to {peer}: {median(wake[NODE]) / median(wake[peer]):.2f} (aim 1)")
     return {"idle_percent": idle, "wake_us": wake, "versions": {peer: output(peer, "--version")}}

@@ -20,7 +20,7 @@
 #include "base/wheel.h"
 #include "pubsub/pubsub.h"
 
-enum { WAITER_POLL_MS = 250, WANTED_MS = 4 * WAITER_POLL_MS, WAITER_BUCKETS = 1 << 14 };
+enum { WAITER_POLL_MS = 500, WANTED_MS = 4 * WAITER_POLL_MS, WAITER_BUCKETS = 1 << 14 };
 
 enum waiter_state { WAITER_NONE, WAITER_TRYING, WAITER_ASLEEP, WAITER_WOKEN };
 

@@ -207,6 +207,25 @@ the_budget_changes_while_writes_go_on(void **state)
 }
 
 static void
+the_budget_stays_above_the_protected_items(void **state)
+{
+	enum { MIB = 1 << 20 };
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 * MIB,
+	    .items_max = 40000, .eviction = EVICTION_NONE });
+	static uint8_t value[1000];
+	char key[16];
+
+	(void)state;
+	for (uint32_t number = 0; number < 12000; number++) {
+		snprintf(key, sizeof key, "k%u", number);
+		assert_int_equal(set(store, at_ms(0), key, view_of(value, sizeof value), 0), STORE_OK);
+	}
+	assert_false(store_resize(store, 16 * MIB));
+	assert_true(store_resize(store, 28 * MIB));
+	store_destroy(store);
+}
+
+static void
 a_plain_item_is_smaller_and_keys_of_any_length_are_found(void **state)
 {
 	static const uint32_t lengths[] = { 16, 1023, 1024, 1025, 2048, RESP_KEY_LEN_MAX };
@@ -239,6 +258,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_plain_item_is_smaller_and_keys_of_any_length_are_found),
 		cmocka_unit_test(the_budget_changes_while_writes_go_on),
+		cmocka_unit_test(the_budget_stays_above_the_protected_items),
 		cmocka_unit_test(tables_too_large_for_the_budget_are_refused_with_a_hint),
 		cmocka_unit_test(tables_follow_from_memory_and_the_expected_size),
 		cmocka_unit_test(churn_leaves_no_more_queue_entries_than_positions),
