@@ -53,7 +53,8 @@ def idle_percent(address: Address, pids: list[int], waiters: int, keys: int, sec
         time.sleep(seconds / 4)
         before, begun = list(map(cpu_seconds, pids)), time.monotonic()
         time.sleep(seconds)
-        return 100 * max(cpu_seconds(pid) - used for pid, used in zip(pids, before)) / (time.monotonic() - begun)
+        most, passed = max(cpu_seconds(pid) - used for pid, used in zip(pids, before)), time.monotonic() - begun
+    return 100 * most / passed
 
 
 def wake_us(address: Address, count: int) -> float:

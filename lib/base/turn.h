@@ -44,7 +44,7 @@ struct turn {
 	bool pause;               /* no turn for input until it is resumed (an answer is due from elsewhere) */
 	bool again;               /* there is more that could be done with the input at once: next round */
 	bool close;               /* FIN behind what is in `out`; what still comes in is discarded */
-	bool listens;             /* it waits for messages, so the idle timeout does not apply, and a FIN ends a pause */
+	bool listens;             /* it waits for messages: the idle timeout does not apply, and a FIN ends a pause */
 	bool abort;               /* RST */
 };
 

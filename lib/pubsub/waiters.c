@@ -158,7 +158,8 @@ must_poll(const struct waiters *waiters, const struct waiter *waiter)
 	for (const struct wait *wait = waiter->waits; wait < waiter->waits + waiter->count; wait++) {
 		const struct waiter *first = (*queue_of(waiters, wait))->waiter;
 
-		if (first == waiter || (first->state != WAITER_ASLEEP && first->awake_ns + POLL_NS / 2 < waiters->now_ns))
+		if (first == waiter ||
+		    (first->state != WAITER_ASLEEP && first->awake_ns + POLL_NS / 2 < waiters->now_ns))
 			return true;
 	}
 	return false;
@@ -211,8 +212,23 @@ waiter_begin_try(struct waiter *waiter)
 {
 	CHECK(waiter->state == WAITER_WOKEN);
 	waiter->state = WAITER_TRYING;
-	waiter->is_called = false;
+	if (waiter->next_key == 0) /* a later call may be for a key that this try has passed */
+		waiter->is_called = false;
 	return (enum waiter_try)waiter->next_try;
+}
+
+bool
+waiter_skip_key(struct waiters *waiters, struct waiter *waiter)
+{
+	const bool must_pass_on = waiter->must_pass_on;
+
+	CHECK(waiter->state == WAITER_TRYING);
+	if (!waiter->goes_by_key || waiter->next_key + 1 == waiter->count)
+		return false;
+	waiter->next_key++;
+	waiter_wake(waiters, waiter, (enum waiter_try)waiter->next_try);
+	waiter->must_pass_on = must_pass_on;
+	return true;
 }
 
 void
@@ -221,6 +237,7 @@ waiter_end_try(struct waiters *waiters, struct waiter *waiter, const struct now 
 	CHECK(waiter->state == WAITER_TRYING);
 	waiters->now_ns = now->mono_ns;
 	waiter->must_pass_on = false;
+	waiter->next_key = 0;
 	if (has_seen || waiter->is_called)
 		waiter_wake(waiters, waiter, TRY_AGAIN);
 	else

@@ -50,9 +50,11 @@ struct waiter {
 	uint64_t awake_ns;        /* when its present try was due */
 	struct wheel_node timer;
 	uint32_t count, size;     /* of `waits` */
+	uint32_t next_key;        /* of `waits`, if it goes by key; else 0 */
 	uint8_t state;            /* enum waiter_state */
 	uint8_t next_try;         /* enum waiter_try */
 	uint8_t type;             /* enum value_type */
+	bool goes_by_key;         /* a try has a request for each key */
 	bool is_called;           /* a key may have got elements since its present try began */
 	bool must_pass_on;        /* it was called, and has not found all keys empty since */
 	bool is_listed;           /* among the woken */
@@ -81,6 +83,8 @@ bool waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter 
     uint8_t type, uint32_t keys);
 void waiter_add_key(struct waiters *waiters, struct waiter *waiter, struct view key);
 enum waiter_try waiter_begin_try(struct waiter *waiter);
+/* Goes on with the try after an empty key. Returns false if that was the last one. */
+bool waiter_skip_key(struct waiters *waiters, struct waiter *waiter);
 /* The try has taken nothing. With `has_seen` there is an element to try for. */
 void waiter_end_try(struct waiters *waiters, struct waiter *waiter, const struct now *now, bool has_seen);
 /* Does nothing for a connection that does not wait. */

@@ -6,6 +6,8 @@
  */
 #include "script/vm.h"
 
+#include "base/check.h"
+
 enum {
 	PACKED_DEPTH_MAX = 16, /* a table below so many others is encoded as nil, which also ends a cycle */
 	WORK_PER_VALUE = 32,
@@ -221,6 +223,7 @@ take_float(lua_State *lua, struct reader *in, uint32_t width)
 static int64_t
 take_signed(lua_State *lua, struct reader *in, uint32_t width)
 {
+	CHECK(width >= 1 && width <= sizeof(int64_t));
 	return (int64_t)(take_number(lua, in, width) << (64 - 8 * width)) >> (64 - 8 * width);
 }
 

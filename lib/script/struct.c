@@ -265,7 +265,8 @@ struct_size(lua_State *lua)
 	for (; next_field(&format); offset += format.len) {
 		offset += gap_at(&format, offset);
 		luaL_argcheck(lua, format.kind != FIELD_STRING, 1, "option 's' has no fixed size");
-		luaL_argcheck(lua, format.kind != FIELD_CHARACTERS || format.len > 0, 1, "option 'c0' has no fixed size");
+		luaL_argcheck(lua, format.kind != FIELD_CHARACTERS || format.len > 0, 1,
+		    "option 'c0' has no fixed size");
 		if (!isalnum((uint8_t)format.letter)) /* Redis skips other letters here */
 			apply_option(&format);
 	}

@@ -101,7 +101,8 @@ shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 	if (shard->growth.stage == GROWTH_PREPARE)
 		bytes += limit / GROWTH_PART;
 	/* When protected items alone lack room, each attempt would wait for a grace period in vain. */
-	if (shard->protection.bytes + bytes > limit - limit / 32 && shard->protection.bytes > 0 && shard->queue.items == 0)
+	if (shard->protection.bytes + bytes > limit - limit / 32 && shard->protection.bytes > 0 &&
+	    shard->queue.items == 0)
 		remove_flushed(shard, now);
 	else if (shard_room(shard) < bytes && bytes < limit - limit / 32)
 		make_room(shard, now, bytes);

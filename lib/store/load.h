@@ -17,7 +17,7 @@ void shard_load_room(struct shard *shard, const struct now *now, uint64_t size) 
 void shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64_t digest) ON_WORKER;
 /* Leaves the reserve that a serving shard needs. */
 void shard_load_end(struct shard *shard, const struct now *now) ON_WORKER;
-/* Whether the protected items do not fit. Until the end they may exceed the budget, as later records may delete some. */
+/* Whether the protected items do not fit. Until the end they may exceed the budget: later records may delete some. */
 bool shard_load_overflows(const struct shard *shard);
 
 #endif

@@ -166,7 +166,8 @@ copy_room(const struct shard *shard, enum mark mark)
 	const uint64_t quarter = shard_arena_limit(shard) / 4;
 	const int64_t unretired = (int64_t)(quarter > RETIRED_BYTES_MIN ? quarter : RETIRED_BYTES_MIN) -
 	    (int64_t)retired->bytes;
-	int64_t places = least(keymap_room(shard->map), (int64_t)(retired->capacity - shard->items - retired->chain.count));
+	int64_t places = least(keymap_room(shard->map),
+	    (int64_t)(retired->capacity - shard->items - retired->chain.count));
 
 	if (retired->chain.count > 0 && places < PROTECTION_SPARE_KEYS)
 		return -1;

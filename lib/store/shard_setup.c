@@ -6,8 +6,8 @@
 #include "store/staged.h"
 
 /*
- * Of an arena that is shared with devices, beside twice the budget: small items and large ones may each have had all of it
- * in their time, and such pages do not change sides.
+ * Of an arena that is shared with devices, beside twice the budget: small items and large ones may each have had all
+ * of it in their time, and such pages do not change sides.
  */
 enum { SHARED_EXTRA = 64 << 20 };
 

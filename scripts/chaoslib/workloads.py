@@ -4,6 +4,7 @@ import random
 from collections.abc import Iterable, Iterator
 
 from check_counter import check_counter
+from check_queue import check_queue
 from check_register import check_register
 from check_rename import check_rename
 from connection import Connection
@@ -14,7 +15,7 @@ from proto_compound import Fields, FieldScan, Flushing, MultiKey, Racing, Scan
 from proto_http import Http
 from proto_memcached import Binary, Text
 from proto_native import Frames, Library
-from proto_queue import Queueing, check_queue
+from proto_queue import Queueing
 from proto_resp import Resp
 from proto_script import Scripting
 from proto_tracking import Tracking

@@ -8,6 +8,7 @@ import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../scripts/chaoslib"))
 from check_counter import check_counter  # noqa: E402
+from check_queue import check_queue  # noqa: E402
 from check_register import check_register  # noqa: E402
 from check_rename import check_rename  # noqa: E402
 from history import (REMOVALS, STORES, VALUE_MAX, BadReply, Kind, Op, Outcome, compose_value, parse_value,  # noqa: E402
@@ -191,3 +192,18 @@ def test_a_correct_counter_raises_no_alarm():
     for seed in range(100):
         count = 0
         assert not check_counter(run_correctly(seed, [Kind.INCR, Kind.COUNT], apply), evicting=False), seed
+
+
+@pytest.mark.parametrize("text, complaint", [
+    ("push 1, push 2, pop 1, list 2", None), ("push 1 ?, pop miss", None), ("push 1, pop ?", None),
+    ("push 1, pop 1, list 1", "2 times"), ("push 1 refused, pop 1", "never pushed"), ("pop 1", "never pushed"),
+    ("push 1, pop refused", "lost"), ("push 1, push 2, pop ?", "lost")])
+def test_a_queue_accounts_for_each_element(text, complaint):
+    ops = history(text)
+    for op in ops:
+        if op.kind is Kind.PUSH:
+            op.serial = op.result
+        elif op.hit:
+            op.elements = (op.result,)
+    violation = check_queue(ops, evicting=False)
+    assert complaint in repr(violation) if complaint else violation is None

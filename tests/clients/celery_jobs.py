@@ -1,5 +1,4 @@
 """A Celery worker with its broker and its results at the server: celery_jobs.py HOST PORT"""
-import os
 import sys
 
 import celery
@@ -10,8 +9,6 @@ from checks import Checks
 host, port = sys.argv[1:3]
 checks = Checks("celery", celery.__version__)
 app = celery.Celery("jobs", broker=f"redis://{host}:{port}/0", backend=f"redis://{host}:{port}/0")
-# The hash tag keeps all keys in one slot, which BRPOP on several queues needs in a cluster.
-app.conf.broker_transport_options = {"global_keyprefix": f"{{celery-{os.getpid()}}}"}
 
 
 @app.task(name="add")

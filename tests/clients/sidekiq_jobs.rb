@@ -7,7 +7,7 @@ require "timeout"
 
 Redis.silence_deprecations = true
 Sidekiq.logger.level = Logger::ERROR
-Sidekiq.redis = {url: "redis://#{ARGV[0]}:#{ARGV[1]}/0", size: 10}
+Sidekiq.redis = {url: "redis://#{ARGV[0]}:#{ARGV[1]}/0", size: 12}
 Sidekiq.options.merge!(concurrency: 3, queues: %w[urgent default], strict: true, timeout: 5, poll_interval_average: 0.1)
 DONE = Queue.new
 $failed = 0

@@ -9,7 +9,8 @@ $cache = new Symfony\Component\Cache\Adapter\RedisTagAwareAdapter($redis, 'tags'
 $tags = ['a' => ['red'], 'b' => ['red', 'round'], 'c' => ['round'], 'd' => []];
 $present = fn () => implode(array_filter(array_keys($tags), fn ($key) => $cache->getItem($key)->isHit()));
 
-$saved = array_map(fn ($key) => $cache->save($cache->getItem($key)->set("of $key")->tag($tags[$key])), array_keys($tags));
+$saved = array_map(fn ($key) => $cache->save($cache->getItem($key)->set("of $key")->tag($tags[$key])),
+    array_keys($tags));
 report('save', [$saved, $cache->getItem('b')->get(), $present()], [[true, true, true, true], 'of b', 'abcd']);
 report('invalidate', [$cache->invalidateTags(['red']), $present()], [true, 'cd']);
 report('delete', [$cache->deleteItem('c'), $present()], [true, 'd']);

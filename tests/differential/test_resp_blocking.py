@@ -75,7 +75,8 @@ def tagged(line):
     return [f"{{t}}{word}" if word in ("a", "b", "c") else word for word in line.split()]
 
 
-LIST_POPS = ["BLPOP a 0", "BRPOP b a a 0", "BLMOVE a b LEFT RIGHT 0", "BRPOPLPUSH a a 9", "BLMPOP 0 2 b a RIGHT COUNT 2"]
+LIST_POPS = ["BLPOP a 0", "BRPOP b a a 0", "BLMOVE a b LEFT RIGHT 0", "BRPOPLPUSH a a 9",
+             "BLMPOP 0 2 b a RIGHT COUNT 2"]
 SORTED_POPS = ["BZPOPMIN a 0", "BZPOPMAX b a 1e9", "BZMPOP 0 1 a MAX COUNT 5"]
 CREATIONS = [*[(pop, "RPUSH a x y z") for pop in LIST_POPS], *[(pop, "ZADD a 1 x 2.5 y") for pop in SORTED_POPS],
              ("BLPOP a 0", "RPUSH c x y; RENAME c a"), ("BLPOP a 0", "RPUSH c x y; COPY c a"),
@@ -100,6 +101,24 @@ def test_keys_of_all_workers_and_nodes(compare):
         waiters = [server.block(["BLPOP", f"k{i}", 0], others=i) for i in range(12)]
         server.pusher.ask_all([["RPUSH", f"k{i}", i] for i in range(12)])
         return [waiter.reply() for waiter in waiters]
+    compare(scenario)
+
+
+def test_one_command_waits_for_keys_of_many_slots(compare):
+    keys = [f"k{i}" for i in range(70)]
+
+    def scenario(server):
+        end, replies = server.connect(), []
+        for pop, push in (("BLPOP", ["RPUSH", "x"]), ("BRPOP", ["RPUSH", "x"]), ("BZPOPMAX", ["ZADD", 1, "x"])):
+            for key in ("k0", "k7", "k69"):
+                waiter = server.block([pop, *keys, 0], ["ECHO", "next"])
+                server.pusher.ask(push[0], key, *push[1:])
+                replies += [waiter.reply(), waiter.reply()]
+            server.pusher.ask_all([[push[0], key, *push[1:]] for key in ("k40", "k3", "k9")])
+            replies += end.ask_all([[pop, *keys, 0.01]] * 4)
+        server.pusher.ask_all([["SET", "k5", "text"], ["RPUSH", "k2", "x"]])
+        end.socket.sendall(b"BLPOP k1 k2 k5 0\r\nBLPOP k1 k2 k5 0\r\nBLPOP k1 k2 never\r\n")
+        return replies + [end.reply() for _ in range(3)]
     compare(scenario)
 
 

@@ -208,7 +208,8 @@ def test_a_full_list_refuses_more_and_can_be_read_whole(pair):
 def test_the_most_elements_stay_within_the_work_limit(pair):
     count = (MIB - 64) // 12
     fill = ["RPUSH", "k", *[""] * count]
-    for args, length in ((["LREM", "k", 0, ""], 0), (["LTRIM", "k", 1, 1], 1), (["LINSERT", "k", "AFTER", "a", ""], count)):
+    for args, length in ((["LREM", "k", 0, ""], 0), (["LTRIM", "k", 1, 1], 1),
+                         (["LINSERT", "k", "AFTER", "a", ""], count)):
         replies = pair.node.ask_all([["DEL", "k"], fill, args, ["LLEN", "k"]])
         assert replies[1] == b":%d\r\n" % count and replies[2][:1] != b"-" and replies[3] == b":%d\r\n" % length
 
@@ -261,8 +262,8 @@ def test_watch_sees_exactly_the_changes(pair):
     def tagged(line):
         return [f"{{t}}{word}" if word in "sdzbhnq" or word == "none" else word for word in line.split()]
 
-    fill = [tagged(line) for line in ("DEL s d z b h n q", "SADD s a", "SADD d x", "ZADD z 1 a", "SET b a", "HSET h f 1",
-                                      "RPUSH q a")]
+    fill = [tagged(line) for line in ("DEL s d z b h n q", "SADD s a", "SADD d x", "ZADD z 1 a", "SET b a",
+                                      "HSET h f 1", "RPUSH q a")]
     for line in re.split(r"[;\n]", CHANGES):
         for key in "sdzbhq":
             same(pair, *fill, tagged(f"WATCH {key}"), tagged(line), ["MULTI"], ["SCARD", "{t}n"], ["EXEC"])

@@ -249,7 +249,8 @@ SHOW = """local function show(v) if type(v) ~= 'table' then return type(v) .. ' 
   local t = {} for k, x in pairs(v) do t[#t + 1] = show(k) .. '=' .. show(x) end table.sort(t)
   return '{' .. table.concat(t, ',') .. '}' end
 """
-EDGES = [sign * (2 ** bits + step) for bits in (0, 5, 7, 8, 15, 16, 31, 32, 52) for step in (-1, 0, 1) for sign in (1, -1)]
+EDGES = [sign * (2 ** bits + step) for bits in (0, 5, 7, 8, 15, 16, 31, 32, 52)
+         for step in (-1, 0, 1) for sign in (1, -1)]
 
 
 def test_random_records(pair, seeded):

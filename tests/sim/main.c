@@ -340,8 +340,8 @@ main(int argc, char **argv)
 	fprintf(stderr, "sim KIND FIRST COUNT [BUG] | KIND N -v [BUG] | seed N [-v [BUG]] | many FIRST COUNT [BUG] |\n"
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
-	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions, pubsub,\n"
-	    "      queues or counts\n"
+	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
+	    "      pubsub, queues or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;

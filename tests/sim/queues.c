@@ -182,8 +182,8 @@ pop(struct sim *sim, struct caller *caller, uint32_t queue, const char *timeout)
 	caller->must_take_nothing = caller->ended_in_order = false;
 	if (is_sorted(queue))
 		say(caller, "BZPOPMIN {%u} %s\n", queue, timeout);
-	else if (draw(2))
-		say(caller, "BLPOP {%u}none {%u} %s\n", queue, queue, timeout);
+	else if (draw(3)) /* with keys of one slot, or of two */
+		say(caller, "BLPOP {%u}none {%u} %s\n", queue + draw(2), queue, timeout);
 	else
 		say(caller, "BLMOVE {%u} {%u}taken RIGHT LEFT %s\n", queue, queue, timeout);
 	send_request(sim, caller);
@@ -254,7 +254,8 @@ check_overshoot(struct sim *sim)
 		const struct shard *shard = store_shard(process->workers.store, i);
 
 		if (shard->items > shard->items_limit + REPL_MESSAGE_LEN / HOARD_LEN + 2 * QUEUES)
-			sim_fail(sim, "a shard of n1 for %u keys has taken %u", shard->items_limit, (unsigned)shard->items);
+			sim_fail(sim, "a shard of n1 for %u keys has taken %u", shard->items_limit,
+			    (unsigned)shard->items);
 	}
 }
 
@@ -326,7 +327,8 @@ note_deletions(struct sim *sim, const struct caller *caller)
 		const enum fate fate = fate_of(sim, line), stored = state.hoard[key];
 
 		if (fate == DONE && stored == (line[1] == '0' ? DONE : REFUSED))
-			sim_fail(sim, "protected key k%u %s", key, stored == DONE ? "has vanished" : "was refused, but stored");
+			sim_fail(sim, "protected key k%u %s", key,
+			    stored == DONE ? "has vanished" : "was refused, but stored");
 		if (fate != REFUSED)
 			state.hoard[key] = fate == DONE ? REFUSED : UNKNOWN;
 		left += fate != DONE;
@@ -372,7 +374,8 @@ check_waiters(struct sim *sim)
 		for (uint32_t i = 0; i < CONSUMERS; i++) {
 			const struct caller *caller = &state.consumers[i];
 
-			beside_ms[i] = is_waiting(sim, caller) && has_elements(sim, caller->queue) ? beside_ms[i] + STEP_MS : 0;
+			beside_ms[i] = is_waiting(sim, caller) && has_elements(sim, caller->queue) ?
+			    beside_ms[i] + STEP_MS : 0;
 			if (beside_ms[i] > WAIT_MS_MAX)
 				sim_fail(sim, "a client of n%u sleeps beside an element", caller->socket.node + 1u);
 		}
@@ -445,7 +448,7 @@ queues_close(struct sim *sim)
 		if (pipe_of(sim, left[i]))
 			pipe_of(sim, left[i])->dead = true;
 	if (sim->verbose)
-		printf("%u elements, %u pops in doubt, %u waiters closed, %u keys, %u replies OOM\n", state.element_count,
-		    state.doubts[0] + state.doubts[1] + state.doubts[2] + state.doubts[3], state.closed_asleep,
-		    state.hoard_max, state.out_of_memory);
+		printf("%u elements, %u pops in doubt, %u waiters closed, %u keys, %u replies OOM\n",
+		    state.element_count, state.doubts[0] + state.doubts[1] + state.doubts[2] + state.doubts[3],
+		    state.closed_asleep, state.hoard_max, state.out_of_memory);
 }

@@ -4,6 +4,7 @@ import socket
 import subprocess
 
 import pytest
+import redis
 
 import clients
 import local
@@ -85,6 +86,17 @@ def test_waiters_that_close_take_nothing(node_end):
     assert pusher.ask("LPOP", "closing", 9) == [b"4", b"5"]
 
 
+@pytest.mark.parametrize("allowed, keys_max", (("plain", 256), ("none", 1)))
+def test_a_pop_waits_for_keys_of_several_slots_within_limits(machine, allowed, keys_max):
+    _, client = start(machine, "off", *TWO, "--writers=all", f"--resp.non-atomic={allowed}")
+    keys = [f"queue{i}" for i in range(keys_max)]
+    client.rpush(keys[-1], "job")
+    for refused in ([*keys, "more"], [keys[0], "more", ""]):
+        with pytest.raises(redis.ResponseError, match="same slot"):
+            client.blpop(refused)
+    assert client.blpop(keys) == (keys[-1].encode(), b"job")
+
+
 @pytest.mark.parametrize("policy", ("volatile", "none"))
 def test_symfony_invalidates_by_tag(machine, policy):
     clients.have("php", "/usr/share/php/Symfony/Component/Cache")
@@ -97,7 +109,7 @@ def test_waiters_and_celery_in_a_cluster(machine):
     cluster = found_cluster(machine)
     run_client(machine, "celery_jobs.py", 6380)
     keys = [f"queue{i}" for i in range(12)]
-    waiters = [block((machine.address, 6380), "BLPOP", key, 0) for key in keys]
+    waiters = [block((machine.address, 6380), "BLPOP", f"empty-{key}", key, 0) for key in keys]
     await_blocked(cluster.client(2), len(keys))
     cluster.ask("DEL", *keys, node=2)  # behind their first tries
     cluster.nodes[1].kill()

@@ -3,6 +3,68 @@
 #include "base/check.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/single.h"
+#include "proto/resp/writing.h"
+
+enum { SEPARATE_KEYS_MAX = 256 }; /* the command is parsed again for each */
+
+/* --- keys of several slots -------------------------------------------------------------------- */
+
+/* Job queues wait for all their queues in one command, and do not need it to be atomic. */
+static bool
+may_go_by_key(const struct resp_parse *p)
+{
+	const enum resp_verb verb = p->command->verb;
+	struct resp_survey survey = { 0 };
+	struct view key;
+
+	if (verb != RESP_BLPOP && verb != RESP_BRPOP && verb != RESP_BZPOPMIN && verb != RESP_BZPOPMAX)
+		return false;
+	for (struct resp_keys keys = resp_keys_of(p->command, &p->args); resp_keys_next(&keys, &key);)
+		resp_survey_key(&survey, p->pass->facts, key);
+	if (survey.keys != p->args.count - 2) /* a bad key was skipped */
+		return false;
+	return survey.crosses_slots && survey.keys <= SEPARATE_KEYS_MAX && p->args.text.len <= VALUE_LEN_MAX &&
+	    p->pass->facts->non_atomic != NON_ATOMIC_NONE;
+}
+
+static struct view
+argument_at(const struct resp_args *args, uint32_t index)
+{
+	struct resp_walk walk = resp_walk_from(args, 0);
+	struct view argument = { 0 };
+
+	while (walk.index <= index)
+		CHECK(resp_walk_next(&walk, &argument));
+	return argument;
+}
+
+/* Like resp_delegate_handled(), but without the other keys. */
+static struct request *
+delegate_for_key(struct resp_parse *p, uint32_t index)
+{
+	const struct view key = argument_at(&p->args, 1 + index);
+	struct resp_survey survey = { .writes = true };
+	struct resp_piece *piece;
+	struct request *request;
+	struct writer out;
+
+	if (!resp_single_admit(p, resp_single_len(&p->args)))
+		return NULL;
+	piece = &p->state->memory->expanded;
+	CHECK(piece->len == 0); /* a blocking pop joins no other command */
+	out = writer_of(piece->bytes, piece->size);
+	resp_write_head(&out, '*', 3);
+	resp_write_bulk(&out, p->args.at[0]);
+	resp_write_bulk(&out, key);
+	resp_write_bulk(&out, argument_at(&p->args, p->args.count - 1));
+	CHECK(!out.failed);
+	piece->len = (uint32_t)(out.at - piece->bytes);
+	resp_survey_key(&survey, p->pass->facts, key);
+	request = resp_delegate(p, &survey, key, view_of(piece->bytes, piece->len));
+	request->local = RESP_REPLY_SINGLE;
+	p->pass->settle = true;
+	return request;
+}
 
 /* --- parsing ---------------------------------------------------------------------------------- */
 
@@ -38,12 +100,15 @@ begin_try(struct resp_parse *p, struct request *request)
 static void
 parse_first(struct resp_parse *p)
 {
-	/* resp_go_on() may add a refusal. */
-	struct request *request = resp_room(p, 2) ? resp_delegate_handled(p) : NULL;
+	const bool goes_by_key = may_go_by_key(p);
+	struct request *request = NULL;
 
+	if (resp_room(p, 2)) /* resp_go_on() may add a refusal */
+		request = goes_by_key ? delegate_for_key(p, 0) : resp_delegate_handled(p);
 	if (!request)
 		return;
 	if (resp_go_on(p) && enter(p)) {
+		p->pass->facts->client->waiter->goes_by_key = goes_by_key;
 		begin_try(p, request);
 		return;
 	}
@@ -57,6 +122,7 @@ void
 resp_parse_blocking(struct resp_parse *p)
 {
 	const struct stream_facts *facts = p->pass->facts;
+	struct waiter *waiter = facts->client->waiter;
 	struct request *request = NULL;
 	enum resp_reply_code refusal;
 
@@ -68,7 +134,7 @@ resp_parse_blocking(struct resp_parse *p)
 		return;
 	refusal = resp_objection(p); /* the slot may have moved */
 	if (refusal == RESP_REPLY_COMPOSED)
-		request = resp_delegate_handled(p);
+		request = waiter->goes_by_key ? delegate_for_key(p, waiter->next_key) : resp_delegate_handled(p);
 	else
 		resp_refuse(p, refusal);
 	CHECK(!p->retry); /* it is alone in its pass */
@@ -76,7 +142,7 @@ resp_parse_blocking(struct resp_parse *p)
 		begin_try(p, request);
 		return;
 	}
-	waiter_leave(facts->waiters, p->pass->blocks, facts->client->waiter);
+	waiter_leave(facts->waiters, p->pass->blocks, waiter);
 	resp_went_on(p);
 }
 
@@ -102,6 +168,13 @@ is_passing_failure(const struct request *request, uint8_t status)
 	    (status == OP_STATUS_OWNER_TIMEOUT && resp_try_of(request) == TRY_LOOK);
 }
 
+static bool
+postpone_reply(struct resp_compose *c)
+{
+	c->state->shown |= c->out.muted ? RESP_SHOWN_SKIP : 0; /* CLIENT REPLY SKIP means the last try */
+	return true;
+}
+
 bool
 resp_goes_on_blocking(struct resp_compose *c, const struct resp_run *run)
 {
@@ -112,11 +185,12 @@ resp_goes_on_blocking(struct resp_compose *c, const struct resp_run *run)
 
 	if (is_empty && outcome > 0 && (uint64_t)outcome < (UINT64_MAX - waiter->began_ns) / NS_PER_MS)
 		waiter->deadline_ns = waiter->began_ns + (uint64_t)outcome * NS_PER_MS;
+	if (is_empty && outcome != TRY_HAS_SEEN && waiter_skip_key(reply->facts->waiters, waiter))
+		return postpone_reply(c);
 	if ((is_empty && outcome == TRY_HAS_SEEN) || (reply->now->mono_ns < waiter->deadline_ns &&
 	    (is_empty || is_passing_failure(run->requests, run->responses->status)))) {
 		waiter_end_try(reply->facts->waiters, waiter, reply->now, outcome == TRY_HAS_SEEN);
-		c->state->shown |= c->out.muted ? RESP_SHOWN_SKIP : 0; /* CLIENT REPLY SKIP means the last try */
-		return true;
+		return postpone_reply(c);
 	}
 	waiter_leave(reply->facts->waiters, reply->blocks, waiter);
 	c->state->memory->finished = true;

@@ -3,6 +3,7 @@
  *
  * How: the command stays in the connection's text, and goes to the owner of its keys (single.h) for each try that
  *   pubsub/waiters.h asks for. Nothing behind it is parsed meanwhile.
+ * Keys of several slots: a try sends the command once for each key, in their order, until one has an element.
  * Reply of a try that has taken nothing: an integer, which no pop replies. It is the command's timeout in milliseconds,
  *   0 for none, or TRY_HAS_SEEN if a TRY_LOOK has found an element. So only the owner parses the arguments.
  * Timeout: the null reply follows a try that has found all keys empty. A look that fails is repeated until then.
