@@ -30,6 +30,7 @@
 #include "control/openapi.h"
 #include "control/percent.h"
 #include "control/route.h"
+#include "store/protection.h"
 #include "app/slipringd/api/api.h"
 #include "app/slipringd/api/cache.h"
 #include "app/slipringd/clock.h"
@@ -128,6 +129,20 @@ store_stats(struct store *store, struct shard_stats *sum)
 {
 	(void)store;
 	*sum = (struct shard_stats){ .items = 20, .item_bytes = 1ull << 34, .refused_memory = 3, .refused_retired = 4 };
+}
+
+enum eviction_policy
+store_eviction(struct store *store)
+{
+	(void)store;
+	return EVICTION_ALL;
+}
+
+enum fullness
+store_fullness(struct store *store)
+{
+	(void)store;
+	return FULLNESS_NONE;
 }
 
 uint32_t
