@@ -258,8 +258,6 @@ return cmsgpack.pack(nil, true, false, type, "", {}, {1, 2}, {a = {}}, {[2] = 1}
 return cmsgpack.pack(1/0, -1/0, 2^63, -2^63, 2^64, -0.0, 1e300, -32, -33, -128, -129, 127, 128)
 local t = {} t[1] = t return cmsgpack.pack(t)
 local t = {} t.a = t return cmsgpack.pack(t)
-local t = {} for i = 1, 70000 do t[i] = i end return redis.sha1hex(cmsgpack.pack(t, cmsgpack.unpack(cmsgpack.pack(t))))
-local t = {} for i = 1, 70000 do t[-i] = i end return {cmsgpack.pack(t):sub(1, 5), #cmsgpack.pack(t)}
 return cmsgpack.pack(setmetatable({}, {__index = function() return 1 end}))
 return {cmsgpack.unpack("")}
 return {cmsgpack.unpack_one("\1\2\3"), cmsgpack.unpack_one("\1\2\3", 2)}

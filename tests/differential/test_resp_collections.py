@@ -242,7 +242,7 @@ def test_keys_of_several_slots(pair, request):
         pytest.skip("the target may have one writer or several")
     commands = [["SUNION", "a", "b"], ["ZUNIONSTORE", "a", 1, "b"], ["ZMPOP", 2, "a", "b", "MIN"], ["COPY", "a", "b"],
                 ["SMOVE", "a", "b", "m"], ["BITOP", "NOT", "a", "b"], ["RENAMENX", "a", "b"],
-                ["BLPOP", "a", "b", 0.001], ["RPOPLPUSH", "a", "b"]]
+                ["BLMPOP", 0.001, 2, "a", "b", "LEFT"], ["RPOPLPUSH", "a", "b"]]
     if pair.nodes == 1:
         same(pair, *commands)
     else:

@@ -102,7 +102,7 @@ class Node:
 
 @pytest.fixture(scope="module", params=clients.TRANSPORTS)
 def node(request):
-    with clients.node(request.param, "c") as end, clients.surviving(end):
+    with clients.node(request.param, "ps") as end, clients.surviving(end):
         yield Node(end)
 
 

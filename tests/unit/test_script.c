@@ -170,8 +170,9 @@ a_script_reaches_only_the_listed_names(void **state)
 	(void)state;
 	expect("local names = {} for name in pairs(_G) do names[#names + 1] = name end table.sort(names)"
 	    "return '<' .. table.concat(names, ' ') .. '>'",
-	    "<ARGV KEYS _G _VERSION assert bit cjson error getmetatable ipairs math next pairs pcall rawequal rawget "
-	    "rawset redis select setmetatable string table tonumber tostring type unpack xpcall>");
+	    "<ARGV KEYS _G _VERSION assert bit cjson cmsgpack error getmetatable ipairs math next pairs pcall "
+	    "rawequal rawget rawset redis select setmetatable string struct table tonumber tostring type unpack "
+	    "xpcall>");
 	expect("return type(string.dump) .. type(('').dump) .. type(cjson.new) .. type(cjson.encode_max_depth)",
 	    "nilnilnilnil");
 	expect("return tostring({}) .. ' ' .. tostring(redis.call)", "table: 0x00000001 function: 0x00000002");
