@@ -271,18 +271,23 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	return !sim->failure[0];
 }
 
+static void
+run_queues_calmly(struct sim *sim, uint64_t span_ns)
+{
+	for (const uint64_t end_ns = sim->now_ns + span_ns; sim->now_ns < end_ns && !sim->failure[0];) {
+		queues_step(sim);
+		sim_run(sim, sim->now_ns + STEP_NS);
+	}
+}
+
 /* n1, which has the least memory, is away while the others take more protected keys than it can hold. */
 static void
 outgrow_first_node(struct sim *sim)
 {
-	const uint64_t end_ns = sim->now_ns + 4 * NS_PER_SEC;
-
 	sim_crash(sim, 0);
-	while (sim->now_ns < end_ns && !sim->failure[0]) {
-		queues_step(sim);
-		sim_run(sim, sim->now_ns + STEP_NS);
-	}
+	run_queues_calmly(sim, 4 * NS_PER_SEC);
 	sim_start(sim, 0);
+	run_queues_calmly(sim, NS_PER_SEC); /* it must vote again before another node may end */
 }
 
 bool

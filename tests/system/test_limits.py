@@ -51,7 +51,7 @@ def advised_huge_mib(node):
 
 @pytest.mark.skipif(not os.path.exists("/sys/kernel/mm/transparent_hugepage"), reason="needs transparent huge pages")
 def test_a_node_with_a_card_uses_transparent_huge_pages_if_the_limit_has_room(limited, start):
-    node = start("--interfaces", "e0", wrap=limited(4096)).ready()
+    node = start("--interfaces", "e0", "--memory", "1G", wrap=limited(4096)).ready()
     assert advised_huge_mib(node) >= 64  # tcp.memory alone
     assert node.stop() == 0
     assert advised_huge_mib(start("--interfaces", "e0", wrap=limited(200)).ready()) == 0
