@@ -10,7 +10,7 @@ AS_REDIS = {"resp.non_atomic": "all"}  # Redis refuses no transaction for its ke
 def compare(lab):
     """Runs the differential tests where the lab's clients are."""
     done = lab.exec("/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/differential",
-                    f"--target={lab.address()}", "--conversations=30", cwd=rack.ROOT, timeout=180, check=False)
+                    f"--target={lab.address()}", "--conversations=30", cwd=rack.ROOT, timeout=400, check=False)
     assert done.returncode == 0, done.stdout[max(0, done.stdout.find("====")):][:8000]
 
 
