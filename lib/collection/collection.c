@@ -229,12 +229,6 @@ collection_rank(struct collection *collection, const struct bound *bound)
 	return packed_rank(&collection->packed, bound);
 }
 
-static int64_t
-clamp(int64_t number, int64_t least, int64_t most)
-{
-	return number < least ? least : number > most ? most : number;
-}
-
 struct ranks
 ranks_between(int64_t start, int64_t stop, uint32_t count)
 {

@@ -67,6 +67,12 @@ struct collection_iterator {
 	bool backwards;
 };
 
+static inline int64_t
+clamp(int64_t number, int64_t least, int64_t most)
+{
+	return number < least ? least : number > most ? most : number;
+}
+
 /* The ranks from `start` to `stop` among `count`, as commands give them: with `stop`, and from the end if negative. */
 struct ranks ranks_between(int64_t start, int64_t stop, uint32_t count);
 

@@ -173,8 +173,9 @@ void sock_send(struct sock *sock, struct sock_conn *conn);
 void sock_settle(struct sock *sock, struct sock_conn *conn);
 /* Whether the application should get a turn with the current input. */
 bool sock_is_due(const struct sock *sock, const struct sock_conn *conn);
-/* Whether no input will follow conn->input. */
+/* Whether the peer sends no more. What it has sent may still wait behind conn->input. */
 bool sock_has_fin(const struct sock *sock, const struct sock_conn *conn);
+/* Whether no input will follow conn->input. */
 bool sock_is_finished(const struct sock *sock, const struct sock_conn *conn);
 void sock_timers(struct sock *sock);
 void sock_relieve(struct sock *sock);

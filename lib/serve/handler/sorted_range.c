@@ -92,12 +92,6 @@ parse_ends(struct call *call, uint32_t key, struct range *range)
 	}
 }
 
-static int64_t
-clamp(int64_t number, int64_t least, int64_t most)
-{
-	return number < least ? least : number > most ? most : number;
-}
-
 static struct collection_iterator
 iterate_range(struct collection *zset, const struct range *range)
 {
