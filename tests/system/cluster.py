@@ -2,7 +2,6 @@
 import contextlib
 import http.client
 import json
-import os
 import socket
 import threading
 import time
@@ -256,7 +255,7 @@ class Watch:
 @contextlib.contextmanager
 def cluster(suffix="", nodes=5, settings=None, arguments=(), build=None):
     """A cluster of its own name, down again whatever happens. `build` is the folder of another build's programs."""
-    it = Cluster(f"t{os.getpid()}{suffix}")
+    it = Cluster(rack.unused_name(suffix))
     if build:
         it.env["SLIPRING_BUILD"] = build
     try:

@@ -143,10 +143,18 @@ class Lab:
         return [found[i] for i in sorted(found)]
 
 
+def unused_name(suffix):
+    """A lab that shared its name with one that is up would take that one down."""
+    name = f"t{os.getpid()}{suffix}"
+    while os.path.exists(f"/run/slipring-lab/{name}"):
+        name += "x"
+    return name
+
+
 @contextlib.contextmanager
 def lab(suffix="", **up):
     """A lab with one node, or as up(**up) says: nodes, workers, profile, settings {key: value}."""
-    it = Lab(f"t{os.getpid()}{suffix}")
+    it = Lab(unused_name(suffix))
     settings = up.pop("settings", {})
     arguments = [f"--{k.replace('_', '-')}" + ("" if v is True else f"={v}") for k, v in up.items()]
     arguments += [f"--set={k}={v}" for k, v in settings.items()]
