@@ -17,15 +17,16 @@ LIBMODEL := $(BUILD)/libmodel.a
 LIBIO := $(BUILD)/libio.a
 LIBMACHINE := $(BUILD)/libmachine.a
 LIBSOCK := $(BUILD)/libsock.a
+LIBTLS := $(BUILD)/libtls.a
 LIBCONTROL := $(BUILD)/libcontrol.a
 
 # Parts of the daemon that need neither DPDK nor a network: unit tests link them, a fuzzer those that read settings.
 SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print keys config defaults limits verify \
-  print profile compared) $(addprefix core/,peer_text floor)
+  print profile compared ports) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
   xdp_note config/keyfile config/compose_sockets core/resolver core/replication_status worker/receive_health \
-  worker/local persistence/status
+  worker/local persistence/status client_tls
 LIBSETTINGS := $(BUILD)/libsettings.a
 LIBPLAIN := $(BUILD)/libplain.a
 $(LIBSETTINGS): $(call obj,$(SETTINGS:%=app/slipringd/%.c) lib/control/listen.c lib/sock/address.c \
@@ -38,6 +39,7 @@ $(LIBLEAF): $(call obj,$(if $(filter asan,$(FLAVOUR)),$(LEAVES:lib/store/arena.c
 $(LIBMODEL): $(call obj,$(MODELS))
 $(LIBIO): $(call obj,$(wildcard lib/io/*.c))
 $(LIBSOCK): $(call obj,$(wildcard lib/sock/*.c))
+$(LIBTLS): $(call obj,$(wildcard lib/tls/*.c))
 $(LIBMACHINE): $(call obj,$(wildcard lib/machine/*.c))
 $(LIBCONTROL): $(call obj,$(wildcard lib/control/*.c))
 
@@ -139,7 +141,7 @@ LIBCLIENT := $(BUILD)/libslipring.a
 $(LIBCLIENT): $(call obj,$(wildcard lib/client/*.c)) $(call obj,$(CLIENT_PURE))
 
 $(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSETTINGS) $(LIBMACHINE) \
-  $(LIBCONTROL) $(LIBCLIENT) $(LIBSOCK) $(LIBCORE) $(LIBMODEL)
+  $(LIBCONTROL) $(LIBCLIENT) $(LIBSOCK) $(LIBTLS) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(filter %.a,$^) $(LIBCORE) -lcmocka -lyaml $(CONTROL_LIBS) $(CORE_LIBS)
@@ -168,7 +170,8 @@ $(RACE): $(BUILD)/tests/race/%: $(BUILD)/obj/tests/race/%.o $(LIBCORE) $(LIBMODE
 # The daemon's poll loop, run on two lcores.
 POLL_LOOP := $(call obj,$(patsubst %,app/slipringd/%.c,worker/worker worker/transport worker/stray core/peer_io \
   core/sender) \
-  $(wildcard lib/sock/*.c))
+  $(wildcard lib/sock/*.c lib/tls/*.c))
+$(BUILD)/tests/dpdk/test_workers $(BUILD)/tests/dpdk/test_tails: CORE_LIBS += -lgnutls
 $(BUILD)/tests/dpdk/test_workers: $(POLL_LOOP)
 $(BUILD)/tests/dpdk/test_tails: $(POLL_LOOP) $(call obj,tests/tcp/segment.c)
 $(BUILD)/tests/dpdk/test_peer_io: $(call obj,app/slipringd/core/peer_io.c)
@@ -195,9 +198,9 @@ $(BENCHES): $(BUILD)/bench/%: $(BUILD)/obj/bench/%.o $(LIBCLIENT) $(LIBCORE) $(L
 	$(Q)$(CC) $(LDFLAGS_WHOLE) -o $@ $(filter-out %.a,$^) $(LIBIO) $(LIBCLIENT) $(LIBCORE) $(LIBLEAF) $(LIBCORE) $(LEAF_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
 
 DAEMON_PARTS := $(call obj,$(call in,app/slipringd)) $(LIBCONTROL) $(LIBCORE) $(LIBLEAF) $(LIBIO) $(LIBSOCK) \
-  $(LIBMACHINE)
-DAEMON_LIBS = $(LIBCONTROL) $(LIBIO) $(LIBSOCK) $(LIBMACHINE) $(LIBCORE) $(LIBLEAF) $(LIBCORE) $(LEAF_LIBS) -lyaml \
-  $(CONTROL_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
+  $(LIBTLS) $(LIBMACHINE)
+DAEMON_LIBS = $(LIBCONTROL) $(LIBIO) $(LIBSOCK) $(LIBTLS) $(LIBMACHINE) $(LIBCORE) $(LIBLEAF) $(LIBCORE) \
+  $(LEAF_LIBS) -lyaml $(CONTROL_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
 $(BUILD)/slipringd: $(DAEMON_PARTS)
 	$(call say,LD,$@)
 	$(folder)

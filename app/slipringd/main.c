@@ -107,6 +107,7 @@ start(struct daemon *d, struct error *error)
 	if (!d->node)
 		return error->status;
 	preflight_remember(&d->preflight, &d->config);
+	d->reload.handshakers = node_config(d->node)->tls.filter.handshakers;
 	reload_init(&d->reload, &d->config, d->node, d->security);
 	d->api_reload = (struct api_reload){ run_reload, show_config, &d->reload };
 	const struct api_config api = { &d->config, d->node, &d->condition, d->security, &d->api_reload };

@@ -162,7 +162,8 @@ static ON_MAIN enum status
 create_worker(struct node *node, uint32_t i, struct error *error)
 {
 	struct worker_config config = { .idle = node->config.idle, .idle_polls = node->config.idle_polls,
-		.idle_sleep_ms = node->config.idle_sleep_ms, .serve = node->config.serve, .tcp = node->config.tcp };
+		.idle_sleep_ms = node->config.idle_sleep_ms, .serve = node->config.serve, .tcp = node->config.tcp,
+		.tls = node->config.tls.filter };
 	struct port_info info;
 
 	/* Other nodes want this CPU, too, and the work there is may wait for one of them. */
@@ -309,6 +310,8 @@ create_core(struct node *node, struct error *error)
 	config->boot = node->config.serve.boot;
 	config->cluster.clients.resp_port = node->config.serve.resp_port;
 	config->cluster.clients.resp_cluster_port = node->config.serve.resp_cluster_port;
+	config->cluster.clients.resp_tls_port = node->config.serve.resp_tls_port;
+	config->cluster.clients.resp_tls_cluster_port = node->config.serve.resp_tls_cluster_port;
 	config->cluster.clients.resp_redirects = node->config.serve.resp_redirect;
 	config->cards_know_items = node->config.store.share != NULL;
 	config->net.vlan = node->config.vlan;
@@ -323,6 +326,16 @@ create_core(struct node *node, struct error *error)
 	node->core = core_create(config, node->peer_io, node->senders, &node->core_counters, error);
 	explicit_bzero(config->cluster.keys, sizeof config->cluster.keys);
 	return node->core ? STATUS_OK : error->status;
+}
+
+static ON_MAIN enum status
+start_handshakers(struct node_tls *tls, struct error *error)
+{
+	if (!tls->credentials)
+		return STATUS_OK;
+	tls->filter.handshakers = tls_handshakers_create(tls->credentials, &tls->cpus, tls->thread_count, error);
+	tls->credentials = NULL;
+	return tls->filter.handshakers ? STATUS_OK : error->status;
 }
 
 /* The ladder up; node_stop is the same ladder down, from wherever this got to. */
@@ -364,7 +377,7 @@ start(struct node *node, struct error *error)
 	compose_facts(node);
 	node_look_at_links(node);
 	node->local = local_create(error);
-	if (!node->local)
+	if (!node->local || start_handshakers(&node->config.tls, error) != STATUS_OK)
 		return error->status;
 	return create_core(node, error) == STATUS_OK ? create_workers(node, error) : error->status;
 }
@@ -398,6 +411,8 @@ static ON_MAIN void
 stop_workers(struct node *node)
 {
 	join_workers(node);
+	tls_handshakers_destroy(node->config.tls.filter.handshakers);
+	tls_credentials_release(node->config.tls.credentials);
 	if (node->config.persistence)
 		persistence_stop(node->config.persistence);
 	for (uint32_t i = 0; i < WORKER_MAX; i++)

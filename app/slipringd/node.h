@@ -19,6 +19,14 @@
 #include "store/arena.h"
 #include "store/store.h"
 
+/* TLS for Redis and memcached clients. */
+struct node_tls {
+	struct tls_credentials *credentials; /* NULL: it is off. node_create() takes them over */
+	struct tls_filter_config filter;     /* `handshakers` and each worker's part are filled in */
+	cpu_set_t cpus;                      /* of the handshake threads */
+	uint32_t thread_count;
+};
+
 struct node_config {
 	char name[SERVE_NAME_SIZE]; /* node id */
 	uint64_t started_ms;        /* clock_ms() */
@@ -42,6 +50,7 @@ struct node_config {
 	uint16_t memcached_port;   /* 0: off */
 	uint16_t echo_port;        /* 0: off */
 	struct tcp_config tcp;     /* each worker's; listen_count 0: no TCP on the card. The secret is drawn */
+	struct node_tls tls;
 	char data_dir[PERSISTENCE_PATH_SIZE];
 	struct persistence *persistence; /* opened by the caller (persistence.h); NULL: it is off */
 	bool cluster;              /* core below counts */

@@ -2,9 +2,11 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "slipringd/api/api.h"
+#include "slipringd/client_tls.h"
 #include "slipringd/config/compared.h"
 #include "slipringd/config/compose.h"
 #include "slipringd/config/secrets.h"
@@ -52,10 +54,33 @@ merge_live_settings(const struct reload *reload, const struct config *read, stru
 		config_defer(changes, CONFIG_control_tls_cert);
 		config_defer(changes, CONFIG_control_tls_key);
 	}
+	if (!*next->tls_cert != !*read->tls_cert) {
+		config_defer(changes, CONFIG_tls_cert);
+		config_defer(changes, CONFIG_tls_key);
+	}
+	/* The authorities may be all that guards a port which the start has bound to a public address. */
+	if (!*next->tls_client_ca != !*read->tls_client_ca)
+		config_defer(changes, CONFIG_tls_client_ca);
 	for (uint32_t i = 0; i < changes->live.count; i++)
 		config_take(next, read, (enum config_key)changes->live.keys[i]);
 	config_verify(&schema, next, problems);
 	return problems->errors == 0;
+}
+
+/* A certificate that clients would reject does not replace one that they accept. */
+static enum status
+read_client_tls(const struct reload *reload, const struct config *next, const struct core_settings *core,
+    struct tls_credentials **credentials, struct error *error)
+{
+	char text[CLIENT_TLS_TEXT_SIZE];
+
+	*credentials = client_tls_load(next, core->key_count ? core->keys[0] : NULL, error);
+	if (!*credentials)
+		return error->status;
+	if (client_tls_judge(tls_handshakers_validity(reload->handshakers), time(NULL), text) != CERTIFICATE_INVALID &&
+	    client_tls_judge(tls_credentials_validity(*credentials), time(NULL), text) == CERTIFICATE_INVALID)
+		return error_set(error, STATUS_INVALID, "tls.cert %s: %s", next->tls_cert, text);
+	return STATUS_OK;
 }
 
 /* Secret files are read even if their paths are unchanged, because their contents may have changed. */
@@ -64,6 +89,7 @@ read_secrets(
     const struct reload *reload, const struct config *next, struct core_settings *core, struct problems *problems)
 {
 	struct cluster_config cluster = { .key_count = 0 };
+	struct tls_credentials *credentials = NULL;
 	struct error error;
 	enum status status = STATUS_OK;
 
@@ -73,9 +99,16 @@ read_secrets(
 	core->key_count = cluster.key_count;
 	memcpy(core->keys, cluster.keys, sizeof core->keys);
 	explicit_bzero(&cluster, sizeof cluster);
+	if (status == STATUS_OK && reload->handshakers)
+		status = read_client_tls(reload, next, core, &credentials, &error);
 	/* This is the last step that can fail, and it changes nothing if it does. */
 	if (status == STATUS_OK)
 		status = api_reload(next, reload->security, &error);
+	if (status == STATUS_OK && credentials) {
+		client_tls_log(tls_credentials_validity(credentials));
+		tls_handshakers_renew(reload->handshakers, tls_credentials_hold(credentials));
+	}
+	tls_credentials_release(credentials);
 	return status == STATUS_OK || add_error(problems, &error);
 }
 

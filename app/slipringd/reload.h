@@ -24,6 +24,7 @@ struct reload {
 	char *const *argv;
 	struct node *node;         /* NULL: a witness */
 	struct security *security; /* NULL without control.listen */
+	struct tls_handshakers *handshakers; /* NULL without tls.cert */
 	void (*rekey)(void *context, const struct core_settings *settings); /* witness only: applies new keys */
 	void *context;
 	/* under the mutex */
@@ -31,7 +32,7 @@ struct reload {
 	struct config config;      /* the current configuration */
 };
 
-/* Set argc and argv first. */
+/* Set argc, argv and handshakers first. */
 void reload_init(struct reload *reload, const struct config *config, struct node *node, struct security *security);
 /* Logs the result. On failure returns false, *problems describes the errors, and nothing has changed. */
 bool reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems);

@@ -28,6 +28,7 @@ struct turn {
 	uint8_t reason;           /* closed: enum tcp_reason */
 	struct view input;        /* unread bytes, in order, in one piece */
 	uint32_t filled;          /* bytes in the room given earlier (below) */
+	uint32_t passed_on;       /* output that has left `out` for a filter's transport, and still waits there */
 	struct outq *out;         /* replies are appended here */
 	struct blocks *blocks;    /* memory for them, and for whatever else the connection needs */
 	struct endpoint peer;
@@ -46,6 +47,43 @@ struct turn {
 	bool close;               /* FIN behind what is in `out`; what still comes in is discarded */
 	bool listens;             /* it waits for messages: the idle timeout does not apply, and a FIN ends a pause */
 	bool abort;               /* RST */
+	/* By a filter (tls/filter.h). It consumes the parts of a request as they come, which completes nothing. */
+	bool filtered, progress;
 };
+
+/* Whether a request was completed, so that the time limit of an incomplete one starts again. */
+static inline bool
+turn_has_progress(const struct turn *turn)
+{
+	return turn->filtered ? turn->progress : turn->consumed > 0;
+}
+
+/* The replies that the peer has not taken yet. */
+static inline uint32_t
+turn_output_len(const struct turn *turn)
+{
+	return (turn->out ? turn->out->len : 0) + turn->passed_on;
+}
+
+/*
+ * What a filter keeps for a connection. The transport applies its memory limits to this as to its own queues.
+ * The functions take a table by connection index, or NULL if there is no filter.
+ */
+struct turn_store {
+	struct outq output;
+	uint32_t input_bytes;
+};
+
+static inline uint64_t
+turn_store_held(const struct turn_store *stores, uint32_t index)
+{
+	return stores ? (uint64_t)stores[index].output.held + stores[index].input_bytes : 0;
+}
+
+static inline bool
+turn_store_copy_out(struct blocks *blocks, struct turn_store *stores, uint32_t index)
+{
+	return !stores || outq_copy_out(blocks, &stores[index].output);
+}
 
 #endif

@@ -29,6 +29,13 @@ view_of(const void *data, uint32_t len)
 	return (struct view){ data, len };
 }
 
+/* Without its first `len` bytes. An empty view may have no pointer, to which C lets nobody add, not even 0. */
+static inline struct view
+view_after(struct view view, uint32_t len)
+{
+	return (struct view){ len ? view.data + len : view.data, view.len - len };
+}
+
 static inline bool
 view_equal(struct view a, struct view b)
 {

@@ -243,7 +243,6 @@ clients_merge(struct cluster *c, struct member *member, struct peer_record *reco
 	if (record->boot != member->record.boot)
 		return;
 	if (!record->clients.known) {
-		record->clients = member->record.clients;
 		record->disk = member->record.disk;
 	} else if (!member->record.clients.known) {
 		member->record.clients = record->clients;
@@ -255,6 +254,11 @@ clients_merge(struct cluster *c, struct member *member, struct peer_record *reco
 		member->record.lease_us = record->lease_us;
 		c->clients_learned++;
 	}
+	if (record->clients.resp_tls_port != 0 && member->record.clients.resp_tls_port == 0) {
+		member->record.clients = record->clients;
+		c->clients_learned++;
+	}
+	record->clients = member->record.clients;
 	record->feature_level = member->record.feature_level;
 	record->lease_us = member->record.lease_us;
 }
@@ -483,7 +487,9 @@ abilities_ask(struct cluster *c)
 		struct member *member = members_at(&c->members, i);
 		bool incomplete = (c->config.copies && !(member->record.abilities & expected)) ||
 		    member->record.feature_level < c->config.feature_level ||
-		    (c->config.clients.known && !member->record.clients.known);
+		    (c->config.clients.known && !member->record.clients.known) ||
+		    (c->config.clients.resp_tls_port != 0 && member->record.clients.resp_tls_port == 0 &&
+		    !member_is_witness(member));
 
 		if ((member->record.state == PEER_ALIVE || member->record.state == PEER_LEAVING) && incomplete &&
 		    prng_below(&c->prng, ++count) == 0)

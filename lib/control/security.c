@@ -48,11 +48,11 @@ read_tls(struct security *security, const struct security_files *files, struct e
 	    read_optional("control.tls_client_ca", files->client_ca, false, &security->client_ca, error);
 }
 
-static struct tls_credentials *
+static struct https_credentials *
 load_tls(const struct security_files *files, struct error *error)
 {
 	struct security texts = { .cert = NULL };
-	struct tls_credentials *tls = read_tls(&texts, files, error) ? tls_load(&texts, error) : NULL;
+	struct https_credentials *tls = read_tls(&texts, files, error) ? tls_load(&texts, error) : NULL;
 
 	secret_file_free(texts.cert);
 	secret_file_free(texts.key);
@@ -64,7 +64,7 @@ enum status
 security_reload(struct security *security, const struct security_files *files, struct error *error)
 {
 	struct tokens *tokens = load_tokens(files, error);
-	struct tls_credentials *tls = tokens && security->cert ? load_tls(files, error) : NULL;
+	struct https_credentials *tls = tokens && security->cert ? load_tls(files, error) : NULL;
 
 	if (!tokens || (security->cert && !tls)) {
 		tokens_free(tokens);

@@ -16,8 +16,8 @@ struct security {
 	struct tokens *tokens;               /* the server's thread's */
 	struct tokens *_Atomic tokens_next;  /* to be taken; NULL: none */
 	char *cert, *key, *client_ca; /* PEM, or NULL; of the start */
-	struct tls_credentials *tls;  /* the server's thread's: of the last reload; NULL: there was none */
-	struct tls_credentials *_Atomic tls_next; /* to be taken; NULL: none */
+	struct https_credentials *tls;  /* the server's thread's: of the last reload; NULL: there was none */
+	struct https_credentials *_Atomic tls_next; /* to be taken; NULL: none */
 };
 
 /* Names of files; "" for none. cert and key come together; client_ca only with them. */

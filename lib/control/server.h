@@ -22,7 +22,7 @@ struct http_connection {
 	uint8_t address[16]; /* of the other end, with tcp */
 	uint64_t since_ms; /* of its start, of the end of its last request, or of a stream's last bytes */
 	struct long_reply *reply; /* it goes on; NULL */
-	struct tls_credentials *tls; /* read after the start; NULL */
+	struct https_credentials *tls; /* read after the start; NULL */
 };
 
 enum { HTTP_CONNECTIONS_MAX = HTTP_UNIX_MAX + HTTP_TCP_MAX + 2 * HTTP_SPARE };
@@ -79,11 +79,11 @@ struct verdict guard_length(struct MHD_Connection *connection, uint32_t body_max
 
 /* tls.c */
 /* Certificate, key and authority for new connections; NULL and *error when they do not fit together. */
-struct tls_credentials *tls_load(const struct security *security, struct error *error);
-void tls_free(struct tls_credentials *tls); /* NULL is nothing; no connection has them */
+struct https_credentials *tls_load(const struct security *security, struct error *error);
+void tls_free(struct https_credentials *tls); /* NULL is nothing; no connection has them */
 /* A connection has just come: it gets what was read since the start, if anything was. Returns what tls_leave() gives back at its end; NULL: nothing. */
-struct tls_credentials *tls_renew(struct security *security, struct MHD_Connection *connection);
-void tls_leave(const struct security *security, struct tls_credentials *tls);
+struct https_credentials *tls_renew(struct security *security, struct MHD_Connection *connection);
+void tls_leave(const struct security *security, struct https_credentials *tls);
 /* Whether certificate, key and authority fit together. */
 enum status tls_check(const struct security *security, struct error *error);
 /* The common name of a verified client certificate; false without one. */

@@ -31,13 +31,13 @@ load(gnutls_certificate_credentials_t credentials, const struct security *securi
 	return STATUS_OK;
 }
 
-struct tls_credentials {
+struct https_credentials {
 	gnutls_certificate_credentials_t credentials;
 	uint32_t users; /* connections that have them */
 };
 
 void
-tls_free(struct tls_credentials *tls)
+tls_free(struct https_credentials *tls)
 {
 	if (!tls)
 		return;
@@ -45,10 +45,10 @@ tls_free(struct tls_credentials *tls)
 	free(tls);
 }
 
-struct tls_credentials *
+struct https_credentials *
 tls_load(const struct security *security, struct error *error)
 {
-	struct tls_credentials *tls = calloc(1, sizeof *tls);
+	struct https_credentials *tls = calloc(1, sizeof *tls);
 
 	if (!tls || gnutls_certificate_allocate_credentials(&tls->credentials) < 0) {
 		error_set(error, STATUS_NO_MEMORY, "no memory for TLS");
@@ -64,17 +64,17 @@ tls_load(const struct security *security, struct error *error)
 enum status
 tls_check(const struct security *security, struct error *error)
 {
-	struct tls_credentials *tls = tls_load(security, error);
+	struct https_credentials *tls = tls_load(security, error);
 
 	tls_free(tls);
 	return tls ? STATUS_OK : error->status;
 }
 
 /* libmicrohttpd gives each connection what it was started with, and has no call to change that; but the handshake has not begun yet. */
-struct tls_credentials *
+struct https_credentials *
 tls_renew(struct security *security, struct MHD_Connection *connection)
 {
-	struct tls_credentials *next = atomic_exchange(&security->tls_next, NULL);
+	struct https_credentials *next = atomic_exchange(&security->tls_next, NULL);
 	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
 
 	if (next) {
@@ -90,7 +90,7 @@ tls_renew(struct security *security, struct MHD_Connection *connection)
 }
 
 void
-tls_leave(const struct security *security, struct tls_credentials *tls)
+tls_leave(const struct security *security, struct https_credentials *tls)
 {
 	if (tls && --tls->users == 0 && tls != security->tls)
 		tls_free(tls);

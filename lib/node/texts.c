@@ -49,11 +49,13 @@ has_same_text(const struct serve_ring *a, const struct serve_ring *b)
 void
 texts_give(struct node_logic *logic, const struct serve_ring *before, struct serve_ring *ring)
 {
-	const struct stream_facts facts = { .ring = &ring->snapshot, .nodes = ring->nodes, .self = ring->self };
+	const struct peer_clients *own = &logic->config.cluster->config.clients;
+	const struct stream_facts facts = { .ring = &ring->snapshot, .nodes = ring->nodes, .self = ring->self,
+		.resp_tls_port = own->resp_tls_port };
 	uint32_t free = 0;
 
 	ring->ring_text = NULL;
-	if (logic->config.cluster->config.clients.resp_port == 0)
+	if (own->resp_port == 0 && own->resp_tls_port == 0)
 		return;
 	if (before && before->ring_text && has_same_text(before, ring)) {
 		ring->ring_text = before->ring_text;

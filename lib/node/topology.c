@@ -77,16 +77,14 @@ topology_bytes(const struct cluster *cluster, const struct ring_topology *topolo
  * A member with only one port is not named as a replica.
  */
 static void
-name_ports(const struct peer_clients *clients, bool has_cluster_port, struct stream_node *node)
+name_ports(bool first_redirects, uint16_t first, uint16_t second, uint16_t *leader, uint16_t *replica)
 {
-	node->port = clients->resp_port;
-	if (clients->resp_cluster_port == 0 || !has_cluster_port)
-		return;
-	node->port = clients->resp_redirects ? clients->resp_port : clients->resp_cluster_port;
-	node->replica_port = clients->resp_redirects ? clients->resp_cluster_port : clients->resp_port;
+	*leader = first_redirects || second == 0 ? first : second;
+	if (second != 0)
+		*replica = first_redirects ? second : first;
 }
 
-/* A member of an older release announces no ports; it is assumed to have this node's. */
+/* A member of an older release announces no ports; it is assumed to have this node's, but none for TLS. */
 static void
 name_node(const struct node_logic *logic, struct serve_ring *ring, uint16_t position)
 {
@@ -107,14 +105,20 @@ name_node(const struct node_logic *logic, struct serve_ring *ring, uint16_t posi
 	clients = &known->record.clients;
 	if (*clients->host)
 		node->host = memcpy(ring->hosts[position], clients->host, sizeof ring->hosts[position]);
-	name_ports(clients->known ? clients : &logic->config.cluster->config.clients,
-	    known->record.abilities & PEER_HAS_CLUSTER_PORT, node);
+	name_ports(clients->resp_redirects, clients->resp_tls_port, clients->resp_tls_cluster_port, &node->tls_port,
+	    &node->tls_replica_port);
+	if (!clients->known)
+		clients = &logic->config.cluster->config.clients;
+	name_ports(clients->resp_redirects, clients->resp_port,
+	    known->record.abilities & PEER_HAS_CLUSTER_PORT ? clients->resp_cluster_port : 0, &node->port,
+	    &node->replica_port);
 }
 
 static bool
 is_same_node(const struct stream_node *a, const struct stream_node *b)
 {
-	return a->port == b->port && a->replica_port == b->replica_port && memcmp(a->ip, b->ip, sizeof a->ip) == 0 &&
+	return a->port == b->port && a->replica_port == b->replica_port && a->tls_port == b->tls_port &&
+	    a->tls_replica_port == b->tls_replica_port && memcmp(a->ip, b->ip, sizeof a->ip) == 0 &&
 	    strcmp(a->name, b->name) == 0 && strcmp(a->host ? a->host : "", b->host ? b->host : "") == 0;
 }
 

@@ -52,6 +52,7 @@ struct stream_node {
 	uint8_t ip[16];   /* all zero: not known */
 	uint16_t port;    /* 0: it does not serve RESP, or that is not known */
 	uint16_t replica_port; /* where it is listed as a replica (proto/resp/cluster.c); 0: it is not listed as one */
+	uint16_t tls_port, tls_replica_port; /* the same for clients that use TLS */
 };
 
 /* Figures of all shards together (store/figure.def). */
@@ -87,6 +88,7 @@ struct stream_facts {
 	uint32_t connections_max;    /* of the node */
 	uint32_t clients_max;        /* as many of these as the limit of open files allows */
 	uint16_t resp_port, memcached_port; /* 0: not served */
+	uint16_t resp_tls_port; /* likewise */
 	uint8_t ip[16];         /* of the node, as clients reach it */
 	uint32_t database;      /* the one number that SELECT accepts */
 	const struct stream_usage *usage; /* NULL: not known */
@@ -119,10 +121,24 @@ struct stream_facts {
 	/* this pass's connection */
 	bool redirect;    /* another node's key is answered with MOVED, and listings cover only this node's slots */
 	bool replicas_redirect; /* with `redirect`: so is a key of which this node is a replica */
+	bool tls;         /* a Redis client that uses TLS, and so is directed to TLS ports */
 	const struct stream_client *client;
 	const struct stream_client *clients; /* list of this worker's */
 	struct tracking *tracking;           /* as in client */
 };
+
+/* The port of a member to which this connection's client is directed; 0: it has none for this client. */
+static inline uint16_t
+stream_port(const struct stream_facts *facts, const struct stream_node *node)
+{
+	return facts->tls ? node->tls_port : node->port;
+}
+
+static inline uint16_t
+stream_replica_port(const struct stream_facts *facts, const struct stream_node *node)
+{
+	return facts->tls ? node->tls_replica_port : node->replica_port;
+}
 
 static inline void
 stream_count(const struct stream_facts *facts, enum counter counter)

@@ -22,6 +22,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->connections_max = config->connections_max * config->worker_count;
 	f->clients_max = f->connections_max - config->descriptors_lacking;
 	f->resp_port = config->resp_port;
+	f->resp_tls_port = config->resp_tls_port;
 	f->memcached_port = config->memcached_port;
 	f->standalone = config->resp_standalone;
 	f->clustered = config->ring != NULL;
@@ -142,8 +143,10 @@ static void
 note_port(const struct serve_config *config, const struct turn *turn, struct facts_client *entry)
 {
 	const char *password = turn->service == SERVICE_RESP ? config->resp_password : config->memcached_password;
-	bool second = config->resp_cluster_port != 0 && turn->peer.local_port == config->resp_cluster_port;
+	const uint16_t port = turn->peer.local_port; /* 0: a Unix socket of a node without clear-text ports */
+	bool second = port != 0 && (port == config->resp_cluster_port || port == config->resp_tls_cluster_port);
 
+	entry->tls = port != 0 && (port == config->resp_tls_port || port == config->resp_tls_cluster_port);
 	entry->password = *password ? password : NULL;
 	entry->redirect = config->resp_redirect != second; /* one port redirects, and the other one forwards */
 	if (config->sockets_forward && turn->peer.socket != ENDPOINT_CARD)
@@ -203,11 +206,12 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 	f->client = client;
 	f->redirect = entry->redirect;
 	f->replicas_redirect = entry->replicas_redirect;
+	f->tls = entry->tls;
 	f->tracking = tracking_of(serve, turn->id.index);
 	if (turn->input.len > 0)
 		client->heard_ns = now->mono_ns;
 	client->input_len = turn->input.len;
-	client->output_len = turn->out ? turn->out->len : 0;
+	client->output_len = turn_output_len(turn);
 	return f;
 }
 

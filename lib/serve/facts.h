@@ -21,7 +21,7 @@ struct facts_client {
 	struct facts_client *before;
 	/* as in stream_facts; these depend on the port that it came to */
 	const char *password;
-	bool redirect, replicas_redirect;
+	bool redirect, replicas_redirect, tls;
 };
 
 struct facts {

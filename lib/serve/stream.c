@@ -194,9 +194,7 @@ take_pass(struct visit *v)
 {
 	struct turn *turn = v->turn;
 	struct stream *stream = v->stream;
-	/* What has no input has no pointer either, to which C lets nobody add, not even 0. */
-	const uint8_t *from = turn->consumed ? turn->input.data + turn->consumed : turn->input.data;
-	struct view input = view_of(from, turn->input.len - turn->consumed);
+	struct view input = view_after(turn->input, turn->consumed);
 	struct stream_pass pass;
 	bool body = stream->body != NULL;
 
@@ -437,7 +435,7 @@ defer_reply(struct serve *serve, struct burst *burst, struct frame *frame, struc
 	ask_keep(ask, burst->responses + frame->first, (UINT64_MAX >> (64 - frame->count)) & ~ask->answered);
 	ask->ops = 0;
 	/* The client may be slow to read this much, and all connections share the control core's memory. */
-	if (frame->turn->out->len > STREAM_LOAN_OUTPUT_MAX)
+	if (turn_output_len(frame->turn) > STREAM_LOAN_OUTPUT_MAX)
 		ask_return_loan(ask);
 	pause_turn(frame->turn, stream);
 	budget_queue_reply(serve, ask);

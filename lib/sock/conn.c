@@ -63,11 +63,8 @@ sock_list_take(struct sock *sock)
 void
 sock_clear_input(struct sock *sock, struct sock_conn *conn)
 {
-	if (conn->buffer)
-		blocks_give(sock->blocks, conn->buffer, conn->buffer_size);
+	intake_clear(sock->blocks, &conn->in);
 	outq_clear(sock->blocks, &conn->early);
-	conn->input = view_of(NULL, 0);
-	conn->buffer = conn->room = NULL;
 	conn->partial = false;
 }
 

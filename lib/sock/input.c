@@ -38,7 +38,7 @@ sock_takes_input(const struct sock *sock, const struct sock_conn *conn)
 		return conn->early.len < sock->limits.input_max ||
 		    (conn->backlogged && relief_allows_input(sock->blocks, conn->early.held));
 	/* An application that asked for another turn first processes the input that it has. */
-	return conn->forced ? conn->input.len < sock->limits.input_max / 2 : conn->input.len < BLOCK_MAX;
+	return conn->forced ? conn->in.input.len < sock->limits.input_max / 2 : conn->in.input.len < BLOCK_MAX;
 }
 
 /* Returns 0 if there is nothing now, at the end of the input, and if the connection has failed. */
@@ -80,32 +80,6 @@ read_next(struct sock *sock, struct sock_conn *conn, uint8_t *to, uint32_t max)
 	return len;
 }
 
-/* Puts the unread input into the connection's buffer, with room for `more` bytes behind it. False: no memory. */
-static bool
-reserve(struct sock *sock, struct sock_conn *conn, uint32_t more)
-{
-	uint32_t need = conn->input.len + more;
-	uint8_t *buffer = conn->buffer;
-
-	if (buffer && (uint32_t)(conn->input.data - buffer) + need <= conn->buffer_size)
-		return true;
-	if (!buffer || need > conn->buffer_size)
-		buffer = blocks_take(sock->blocks, need);
-	if (!buffer) {
-		sock_end(sock, conn, TCP_NO_MEMORY);
-		return false;
-	}
-	memmove(buffer, conn->input.data, conn->input.len);
-	if (buffer != conn->buffer) {
-		if (conn->buffer)
-			blocks_give(sock->blocks, conn->buffer, conn->buffer_size);
-		conn->buffer = buffer;
-		conn->buffer_size = blocks_rounded(need);
-	}
-	conn->input.data = buffer;
-	return true;
-}
-
 /* Returns the part of the scratch buffer for bytes that are copied elsewhere at once. */
 static uint8_t *
 staging(const struct sock *sock)
@@ -118,22 +92,21 @@ receive_for_turn(struct sock *sock, struct sock_conn *conn)
 {
 	uint32_t len;
 
-	if (sock_is_filling(conn)) {
-		conn->filled += read_next(sock, conn, conn->room + conn->filled, conn->room_len - conn->filled);
-		if (conn->state != SOCK_OPEN || sock_is_filling(conn))
+	if (intake_is_filling(&conn->in)) {
+		len = read_next(sock, conn, conn->in.room + conn->in.filled, conn->in.room_len - conn->in.filled);
+		conn->in.filled += len;
+		if (conn->state != SOCK_OPEN || intake_is_filling(&conn->in))
 			return;
 	}
-	if (!conn->buffer) {
+	if (!conn->in.buffer) {
 		uint8_t *to = sock->scratch + sock->scratch_used;
 
-		conn->input = view_of(to, read_next(sock, conn, to, SOCK_READ_MAX));
+		conn->in.input = view_of(to, read_next(sock, conn, to, SOCK_READ_MAX));
 		return;
 	}
-	len = read_next(sock, conn, staging(sock), least(SOCK_READ_MAX, BLOCK_MAX - conn->input.len));
-	if (len == 0 || !reserve(sock, conn, len))
-		return;
-	memcpy(conn->buffer + (conn->input.data - conn->buffer) + conn->input.len, staging(sock), len);
-	conn->input.len += len;
+	len = read_next(sock, conn, staging(sock), least(SOCK_READ_MAX, BLOCK_MAX - conn->in.input.len));
+	if (!intake_append(sock->blocks, &conn->in, view_of(staging(sock), len)))
+		sock_end(sock, conn, TCP_NO_MEMORY);
 }
 
 void
@@ -159,38 +132,6 @@ sock_receive(struct sock *sock, struct sock_conn *conn)
 void
 sock_keep_input(struct sock *sock, struct sock_conn *conn)
 {
-	if (conn->input.len > 0) {
-		reserve(sock, conn, 0);
-		return;
-	}
-	if (conn->buffer)
-		blocks_give(sock->blocks, conn->buffer, conn->buffer_size);
-	conn->buffer = NULL;
-	conn->input = view_of(NULL, 0);
-}
-
-static void
-drop_input(struct sock_conn *conn, uint32_t len)
-{
-	if (len > 0)
-		conn->input = view_of(conn->input.data + len, conn->input.len - len);
-}
-
-void
-sock_consume(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
-{
-	drop_input(conn, turn->consumed);
-	conn->wanted = least(turn->wanted, BLOCK_MAX);
-	if (turn->room) {
-		conn->room = turn->room;
-		conn->room_len = turn->room_len;
-		conn->filled = least(conn->input.len, conn->room_len);
-		if (conn->filled > 0)
-			memcpy(conn->room, conn->input.data, conn->filled);
-		drop_input(conn, conn->filled);
-		conn->fresh |= !sock_is_filling(conn);
-	} else if (!sock_is_filling(conn)) {
-		conn->room = NULL;
-	}
-	sock_keep_input(sock, conn);
+	if (!intake_keep(sock->blocks, &conn->in))
+		sock_end(sock, conn, TCP_NO_MEMORY);
 }

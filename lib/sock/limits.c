@@ -31,8 +31,7 @@ sock_is_due(const struct sock *sock, const struct sock_conn *conn)
 		return conn->listens && !conn->backlogged && conn->fresh && sock_has_fin(sock, conn);
 	if (conn->forced)
 		return true;
-	return conn->fresh &&
-	    (sock_is_finished(sock, conn) || (!sock_is_filling(conn) && conn->wanted <= conn->input.len));
+	return conn->fresh && (sock_is_finished(sock, conn) || intake_is_satisfied(&conn->in));
 }
 
 static bool
@@ -80,6 +79,13 @@ is_stuck(const struct sock *sock, const struct sock_conn *conn)
 	    exceeds(conn->idle_s, TCP_STUCK_S);
 }
 
+static bool
+unpin_output(struct sock *sock, struct sock_conn *conn)
+{
+	return outq_copy_out(sock->blocks, &conn->out) &&
+	    turn_store_copy_out(sock->blocks, sock->limits.stores, sock->first_index + sock_index(sock, conn));
+}
+
 static void
 tick(struct sock *sock, struct sock_conn *conn)
 {
@@ -104,7 +110,7 @@ tick(struct sock *sock, struct sock_conn *conn)
 		sock_end(sock, conn, TCP_LIMIT);
 	} else if (conn->state == SOCK_OPEN && !conn->listens && exceeds(conn->idle_s, limits->idle_timeout_s)) {
 		sock_end(sock, conn, TCP_IDLE);
-	} else if (conn->blocked_s > 1 && !outq_copy_out(sock->blocks, &conn->out)) {
+	} else if (conn->blocked_s > 1 && !unpin_output(sock, conn)) {
 		sock_end(sock, conn, TCP_NO_MEMORY); /* a peer that reads nothing may not keep items from being freed */
 	}
 }
@@ -126,8 +132,8 @@ cost_of(const struct sock *sock, const struct sock_conn *conn)
 	bool waits = conn->out.len > 0 || conn->partial;
 
 	return (struct relief_cost){
-		.bytes = (uint64_t)conn->out.held + conn->early.held + (conn->buffer ? conn->buffer_size : 0) +
-		    (conn->room ? conn->room_len : 0),
+		.bytes = (uint64_t)conn->out.held + conn->early.held + intake_held(&conn->in) +
+		    turn_store_held(sock->limits.stores, sock->first_index + sock_index(sock, conn)),
 		.waited_ms = waits ? sock->now_ms - conn->holding_ms : 0,
 	};
 }

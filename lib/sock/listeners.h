@@ -18,8 +18,8 @@
 
 enum {
 	SOCK_BIND_MAX = 8,
-	/* On each address: native ports, memcached over UDP, echo, peers and three TCP ports. And two Unix sockets. */
-	SOCK_LISTENERS_MAX = SOCK_BIND_MAX * (WORKER_MAX + 6) + 2,
+	/* On each address: native ports, memcached over UDP, echo, peers and six TCP ports. And two Unix sockets. */
+	SOCK_LISTENERS_MAX = SOCK_BIND_MAX * (WORKER_MAX + 9) + 2,
 	SOCK_PATH_SIZE = 108,
 	SOCK_LOCALS_MAX = UINT8_MAX,
 };

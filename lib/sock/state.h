@@ -15,6 +15,7 @@
 
 #include <sys/epoll.h>
 
+#include "base/intake.h"
 #include "base/now.h"
 #include "base/wheel.h"
 #include "sock/sock.h"
@@ -49,12 +50,7 @@ struct sock_conn {
 	bool listens;       /* as in its last turn */
 	bool partial;       /* it waits for the rest of a request */
 
-	struct view input;  /* unread bytes: in `buffer`, or during a turn in the round's scratch */
-	uint8_t *buffer;    /* a block, or NULL */
-	uint32_t buffer_size;
-	uint32_t wanted;    /* as in struct turn */
-	uint8_t *room;      /* likewise; NULL: none is being filled */
-	uint32_t room_len, filled;
+	struct intake in;
 	struct outq out;
 	struct outq early;  /* input that was received while the connection could not have a turn */
 
@@ -121,12 +117,6 @@ sock_index(const struct sock *sock, const struct sock_conn *conn)
 	return (uint32_t)(conn - sock->conns);
 }
 
-static inline bool
-sock_is_filling(const struct sock_conn *conn)
-{
-	return conn->room && conn->filled < conn->room_len;
-}
-
 /* Whether the connection may get no turn, whatever its input. */
 static inline bool
 sock_must_wait(const struct sock_conn *conn)
@@ -154,7 +144,7 @@ void sock_end(struct sock *sock, struct sock_conn *conn, enum tcp_reason reason)
 void sock_fail(struct sock *sock, struct sock_conn *conn, int failure);
 
 /* input.c. Each of these may end the connection. */
-/* Whether there may be bytes, or the end of the input, that have not reached conn->input. */
+/* Whether there may be bytes, or the end of the input, that have not reached conn->in.input. */
 bool sock_has_more(const struct sock_conn *conn);
 /* Whether sock_receive() would take any. */
 bool sock_takes_input(const struct sock *sock, const struct sock_conn *conn);
@@ -162,8 +152,6 @@ bool sock_takes_input(const struct sock *sock, const struct sock_conn *conn);
 void sock_receive(struct sock *sock, struct sock_conn *conn);
 /* Copies unread input out of the scratch, and frees a buffer that is empty. */
 void sock_keep_input(struct sock *sock, struct sock_conn *conn);
-/* Drops what a turn has consumed, begins to fill its room, and keeps the rest. */
-void sock_consume(struct sock *sock, struct sock_conn *conn, const struct turn *turn);
 
 /* output.c: sends as much as the kernel takes. It may end the connection. */
 void sock_send(struct sock *sock, struct sock_conn *conn);
@@ -173,9 +161,9 @@ void sock_send(struct sock *sock, struct sock_conn *conn);
 void sock_settle(struct sock *sock, struct sock_conn *conn);
 /* Whether the application should get a turn with the current input. */
 bool sock_is_due(const struct sock *sock, const struct sock_conn *conn);
-/* Whether the peer sends no more. What it has sent may still wait behind conn->input. */
+/* Whether the peer sends no more. What it has sent may still wait behind conn->in.input. */
 bool sock_has_fin(const struct sock *sock, const struct sock_conn *conn);
-/* Whether no input will follow conn->input. */
+/* Whether no input will follow conn->in.input. */
 bool sock_is_finished(const struct sock *sock, const struct sock_conn *conn);
 void sock_timers(struct sock *sock);
 void sock_relieve(struct sock *sock);

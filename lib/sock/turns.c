@@ -23,8 +23,8 @@ fill_turn(struct sock *sock, struct sock_conn *conn, struct turn *turn)
 		.has_fin = sock_has_fin(sock, conn),
 		.closed = conn->state == SOCK_GONE,
 		.reason = conn->reason,
-		.input = conn->input,
-		.filled = conn->room ? conn->filled : 0,
+		.input = conn->in.input,
+		.filled = conn->in.room ? conn->in.filled : 0,
 		.out = &conn->out,
 		.blocks = sock->blocks,
 		.peer = conn->peer,
@@ -33,8 +33,8 @@ fill_turn(struct sock *sock, struct sock_conn *conn, struct turn *turn)
 	};
 	conn->opened = true;
 	conn->fresh = conn->forced = false;
-	if (!conn->buffer)
-		sock->scratch_used += conn->input.len;
+	if (!conn->in.buffer)
+		sock->scratch_used += conn->in.input.len;
 }
 
 /* Reads a listed connection. True: it has a turn now. */
@@ -77,7 +77,7 @@ sock_turns(struct sock *sock, uint64_t now_ns, struct turn *turns, uint32_t max)
 static void
 note_partial(struct sock *sock, struct sock_conn *conn, bool progress)
 {
-	bool partial = (conn->buffer || conn->room || conn->wanted > 0) && !sock_must_wait(conn);
+	bool partial = intake_is_partial(&conn->in) && !sock_must_wait(conn);
 
 	if (!partial || !conn->partial || progress)
 		conn->partial_s = 0;
@@ -89,7 +89,7 @@ note_partial(struct sock *sock, struct sock_conn *conn, bool progress)
 static void
 apply_turn(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
 {
-	bool progress = turn->consumed > 0 || (conn->room && !sock_is_filling(conn));
+	bool progress = turn_has_progress(turn) || (conn->in.room && !intake_is_filling(&conn->in));
 	bool silent = conn->out.len == 0;
 
 	CHECK(turn->consumed <= turn->input.len);
@@ -105,7 +105,8 @@ apply_turn(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
 		conn->paused = turn->pause;
 		conn->listens = turn->listens;
 		conn->forced |= turn->again;
-		sock_consume(sock, conn, turn);
+		conn->fresh |= intake_consume(&conn->in, turn);
+		sock_keep_input(sock, conn);
 	}
 	if (conn->state != SOCK_GONE)
 		sock_send(sock, conn);

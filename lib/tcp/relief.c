@@ -27,7 +27,8 @@ cost_of(const struct tcp *tcp, const struct tcp_conn *conn)
 		since = conn->state_ms;
 	if (conn->ooo && seq_lt(conn_last_data_ms(conn), since))
 		since = conn_last_data_ms(conn);
-	return (struct relief_cost){ held(conn), tcp->now_ms - since };
+	return (struct relief_cost){ held(conn) + turn_store_held(tcp->config.stores, conn_index(tcp, conn)),
+		tcp->now_ms - since };
 }
 
 bool

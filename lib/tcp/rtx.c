@@ -690,7 +690,8 @@ tcp_rtx_timeout(struct tcp *tcp, struct tcp_conn *conn)
 		conn->backoff++;
 	conn->flags |= CONN_COLD;
 	/* A peer that does not answer, or takes nothing, holds no item. */
-	if (!outq_copy_out(&tcp->blocks, &conn->out)) {
+	if (!outq_copy_out(&tcp->blocks, &conn->out) ||
+	    !turn_store_copy_out(&tcp->blocks, tcp->config.stores, conn_index(tcp, conn))) {
 		tcp_close_reset(tcp, conn, TCP_NO_MEMORY);
 		return;
 	}

@@ -418,7 +418,7 @@ apply_turn(struct tcp *tcp, struct tcp_conn *conn, const struct turn *turn)
 			conn->flags |= CONN_FORCE;
 		if (tcp_is_backlogged(tcp, conn))
 			conn->flags |= CONN_OVER;
-		apply_partial(tcp, conn, turn->consumed > 0 || room_over);
+		apply_partial(tcp, conn, turn_has_progress(turn) || room_over);
 	}
 	if (is_due(tcp, conn))
 		tcp_list_turn(tcp, conn);

@@ -68,6 +68,7 @@ struct tcp_config {
 	struct tcp_peer *peers;       /* connections_max zeroed records that outlive a crash (orphans.h), or NULL */
 	struct tcp_peer *orphans;     /* connections of a former process, sorted by tcp_peer_compare() */
 	uint32_t orphan_count;
+	struct turn_store *stores;    /* of a filter above the transport, by connection index; NULL: there is none */
 };
 
 /* A segment as net_input delivers it: L2 and L3 are checked, TCP's header is not read yet. */

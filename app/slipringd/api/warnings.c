@@ -1,5 +1,8 @@
 #include "slipringd/api/warnings.h"
 
+#include <time.h>
+
+#include "slipringd/client_tls.h"
 #include "slipringd/config/compared.h"
 #include "store/protection.h"
 
@@ -66,6 +69,28 @@ warn_of_fullness(struct store *store, json_t *warnings)
 		    "writes that add data then. Delete keys, or raise its memory setting."));
 }
 
+static void
+warn_of_tls(const struct api_view *view, json_t *warnings)
+{
+	const struct node_config *node = node_config(view->config->node);
+	struct tls_handshakers *handshakers = node->tls.filter.handshakers;
+	char text[CLIENT_TLS_TEXT_SIZE];
+
+	if (!handshakers)
+		return;
+	if (client_tls_judge(tls_handshakers_validity(handshakers), time(NULL), text) != CERTIFICATE_VALID)
+		json_array_append_new(warnings, json_string(text));
+	for (uint16_t i = 0; node->serve.resp_tls_port != 0 && i < view->now.cluster.count; i++) {
+		const struct cluster_member_view *member = &view->now.cluster.members[i];
+
+		if (!member->self && member->state == PEER_ALIVE && member->clients.resp_tls_port == 0) {
+			json_array_append_new(warnings, json_sprintf("%s has no TLS port, so its slots are missing from "
+			    "the slot map of TLS clients. Set tls.cert on all nodes.", member->id));
+			break;
+		}
+	}
+}
+
 json_t *
 api_warnings(const struct api_view *view)
 {
@@ -87,6 +112,7 @@ api_warnings(const struct api_view *view)
 		json_array_append_new(warnings, json_string("The last snapshot or checkpoint has failed. "
 		    "Free disk space or repair the disk, and run SAVE."));
 	warn_of_fullness(store, warnings);
+	warn_of_tls(view, warnings);
 	for (uint16_t i = 0; i < view->now.cluster.count; i++)
 		if (view->now.cluster.members[i].self)
 			warn_of_settings(&view->now.cluster, &view->now.cluster.members[i], warnings);

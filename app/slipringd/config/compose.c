@@ -13,7 +13,9 @@
 #include "slipringd/config/compose_addresses.h"
 #include "slipringd/config/compose_cluster.h"
 #include "slipringd/config/compose_sockets.h"
+#include "slipringd/config/compose_tls.h"
 #include "slipringd/config/limits.h"
+#include "slipringd/config/ports.h"
 #include "slipringd/log.h"
 #include "machine/cpus.h"
 #include "slipringd/memory.h"
@@ -188,10 +190,12 @@ choose_memory(const struct config *config, struct memory_held held, struct store
 }
 
 static void
-listen_on(struct tcp_config *tcp, uint32_t port, enum service service)
+listen_on(struct tcp_config *tcp, uint16_t port, enum service service, bool announces)
 {
-	tcp->listen[tcp->listen_count].port = (uint16_t)port;
-	tcp->listen[tcp->listen_count].announces = service == SERVICE_RESP; /* for CLIENT LIST */
+	if (port == 0)
+		return;
+	tcp->listen[tcp->listen_count].port = port;
+	tcp->listen[tcp->listen_count].announces = announces;
 	tcp->listen[tcp->listen_count++].service = (uint8_t)service;
 }
 
@@ -202,23 +206,23 @@ whole_seconds(uint64_t ns)
 	return (uint32_t)((ns + NS_PER_SEC - 1) / NS_PER_SEC);
 }
 
+/* CLIENT LIST shows silent connections, and a handshake's time limit begins before its first byte. */
 static void
-listen_on_card(const struct config *config, struct tcp_config *tcp)
+listen_on_card(struct tcp_config *tcp, struct client_ports ports, bool tls)
 {
-	if (config->memcached_tcp)
-		listen_on(tcp, config->memcached_port, SERVICE_MEMCACHED_STREAM);
-	if (config->resp_enabled)
-		listen_on(tcp, config->resp_port, SERVICE_RESP);
-	if (compose_resp_cluster_port(config) != 0)
-		listen_on(tcp, compose_resp_cluster_port(config), SERVICE_RESP);
+	listen_on(tcp, ports.memcached, SERVICE_MEMCACHED_STREAM, tls);
+	listen_on(tcp, ports.resp, SERVICE_RESP, true);
+	listen_on(tcp, ports.resp_cluster, SERVICE_RESP, true);
 }
 
 static void
 fill_tcp(const struct config *config, struct tcp_config *tcp)
 {
 	tcp_defaults(tcp);
-	if (config_has_card(config))
-		listen_on_card(config, tcp);
+	if (config_has_card(config)) {
+		listen_on_card(tcp, ports_plain(config), false);
+		listen_on_card(tcp, ports_tls(config), true);
+	}
 	tcp->zero_window_s = whole_seconds(config->tcp_zero_window);
 	tcp->partial_s = whole_seconds(config->tcp_partial);
 	tcp->connections_max = config->tcp_connections;
@@ -248,6 +252,8 @@ fill_prefixes(const struct prefixes *from, struct serve_prefix *to)
 static void
 fill_services(const struct config *config, struct node_config *node)
 {
+	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
+
 	node->serve.native_port = (uint16_t)config->native_port;
 	node->serve.require_auth = config->native_require_auth;
 	node->serve.notes_reads = config->memcached_last_access;
@@ -258,11 +264,13 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.resp_non_atomic = (uint8_t)config->resp_non_atomic;
 	node->serve.resp_redirect = config->resp_cluster == RESP_REDIRECT;
 	node->serve.resp_standalone = config->resp_cluster == RESP_OFF;
-	node->serve.resp_cluster_port = compose_resp_cluster_port(config);
+	node->serve.resp_cluster_port = plain.resp_cluster;
+	node->serve.resp_tls_cluster_port = tls.resp_cluster;
 	node->serve.read_repair = config->cluster_read_repair_enabled;
 	node->serve.read_level = (uint8_t)compose_read_level(config);
-	node->serve.resp_port = config->resp_enabled ? (uint16_t)config->resp_port : 0;
-	node->serve.memcached_port = config->memcached_tcp ? (uint16_t)config->memcached_port : 0;
+	node->serve.resp_port = plain.resp;
+	node->serve.resp_tls_port = tls.resp;
+	node->serve.memcached_port = plain.memcached ? plain.memcached : tls.memcached;
 	node->serve.process_id = (uint64_t)getpid();
 	node->echo_port = (uint16_t)config->echo_port;
 	fill_tcp(config, &node->tcp);
@@ -429,7 +437,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	if (!node->io.no_huge || (config->huge_pages == HUGE_PAGES_NO && config_has_card(config)))
 		log_info("%s huge pages: %u MiB for packets and tables", node->io.no_huge ? "no" : "using",
 		    node->io.memory_mb);
-	return STATUS_OK;
+	return compose_tls(config, node, error);
 }
 
 void
@@ -440,11 +448,13 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	static struct core_config core;
 	static struct io_config io;
 	struct store_config store = { 0 };
+	struct node_tls tls;
 	struct error error;
 
 	limits_warn(&limits, config, problems);
 	memset(&io, 0, sizeof io);
-	if (compose_io(config, profile, &io, &error) != STATUS_OK)
+	if (compose_io(config, profile, &io, &error) != STATUS_OK ||
+	    (config_has_tls(config) && compose_tls_cpus(config, &io, &tls, &error) != STATUS_OK))
 		problems_add(problems, false, "%s", error.text);
 	choose_memory(config, memory_held_by(self), &store, &io, problems);
 	volume_warn(config, store.memory_bytes, problems);

@@ -4,19 +4,7 @@
 
 #include "base/check.h"
 #include "base/pkt.h"
-
-/* The default yields to memcached.port, so that every older configuration stays valid. */
-uint16_t
-compose_resp_cluster_port(const struct config *config)
-{
-	uint32_t port = config->resp_cluster_port ? config->resp_cluster_port : config->resp_port + 1;
-
-	if (!config->cluster_enabled || !config->resp_enabled || config->resp_cluster == RESP_OFF)
-		return 0;
-	if (port == config->resp_port || port > UINT16_MAX || (config->memcached_tcp && port == config->memcached_port))
-		return 0;
-	return (uint16_t)port;
-}
+#include "slipringd/config/ports.h"
 
 struct offer {
 	const char *setting;
@@ -69,16 +57,24 @@ add_path(struct sock_listeners *listeners, const char *path, struct offer offer)
 
 /* With a network card, peers and cluster-aware clients connect through the card. */
 static void
+add_tcp_ports(const struct config *config, struct sock_listeners *listeners, bool tls)
+{
+	const struct client_ports ports = tls ? ports_tls(config) : ports_plain(config);
+	const bool certified = tls && *config->tls_client_ca, resp_guarded = certified || *config->resp_password_file;
+
+	add_port(config, listeners, (struct offer){ tls ? "resp.tls_port" : "resp.port", SOCK_KIND_TCP, SERVICE_RESP,
+	    ports.resp, resp_guarded, 0 });
+	add_port(config, listeners, (struct offer){ tls ? "resp.tls_cluster_port" : "resp.cluster_port", SOCK_KIND_TCP,
+	    SERVICE_RESP, config_has_card(config) ? 0 : ports.resp_cluster, resp_guarded, 0 });
+	add_port(config, listeners, (struct offer){ tls ? "memcached.tls_port" : "memcached.port", SOCK_KIND_TCP,
+	    SERVICE_MEMCACHED_STREAM, ports.memcached, certified || *config->memcached_password_file, 0 });
+}
+
+static void
 add_client_ports(const struct config *config, struct sock_listeners *listeners)
 {
-	bool resp_guarded = *config->resp_password_file;
-
-	add_port(config, listeners, (struct offer){ "resp.port", SOCK_KIND_TCP, SERVICE_RESP,
-	    config->resp_enabled ? config->resp_port : 0, resp_guarded, 0 });
-	add_port(config, listeners, (struct offer){ "resp.cluster_port", SOCK_KIND_TCP, SERVICE_RESP,
-	    config_has_card(config) ? 0 : compose_resp_cluster_port(config), resp_guarded, 0 });
-	add_port(config, listeners, (struct offer){ "memcached.port", SOCK_KIND_TCP, SERVICE_MEMCACHED_STREAM,
-	    config->memcached_tcp ? config->memcached_port : 0, *config->memcached_password_file, 0 });
+	add_tcp_ports(config, listeners, true);
+	add_tcp_ports(config, listeners, false);
 	add_port(config, listeners, (struct offer){ "memcached.port", SOCK_KIND_UDP, SERVICE_MEMCACHED,
 	    config->memcached_udp ? config->memcached_port : 0, true, 0 });
 	for (uint32_t i = 0; i < config->workers; i++)
@@ -86,10 +82,11 @@ add_client_ports(const struct config *config, struct sock_listeners *listeners)
 		    config->native_port + i, config->native_require_auth, i });
 	add_port(config, listeners,
 	    (struct offer){ "echo.port", SOCK_KIND_UDP, SERVICE_ECHO, config->echo_port, true, 0 });
+	/* The number of a closed port may belong to TLS, which Unix sockets do not use. */
 	add_path(listeners, config->resp_socket, (struct offer){ "resp.socket", SOCK_KIND_UNIX, SERVICE_RESP,
-	    config->resp_port, true, 0 });
+	    config->tls_only ? 0 : config->resp_port, true, 0 });
 	add_path(listeners, config->memcached_socket, (struct offer){ "memcached.socket", SOCK_KIND_UNIX,
-	    SERVICE_MEMCACHED_STREAM, config->memcached_port, true, 0 });
+	    SERVICE_MEMCACHED_STREAM, config->tls_only ? 0 : config->memcached_port, true, 0 });
 }
 
 void
@@ -106,12 +103,16 @@ compose_sockets(const struct config *config, struct sock_listeners *listeners)
 void
 compose_sockets_warn(const struct config *config, struct problems *problems)
 {
+	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
+	const bool open_tls = !*config->tls_client_ca, resp = plain.resp || (tls.resp && open_tls);
+	const bool memcached = plain.memcached || (tls.memcached && open_tls);
 	const struct {
 		const char *protocol, *setting;
 		bool unguarded;
 	} protocols[] = {
-		{ "Redis", "resp.password_file", config->resp_enabled && !*config->resp_password_file },
-		{ "memcached", "memcached.password_file", config->memcached_tcp && !*config->memcached_password_file },
+		{ open_tls ? "Redis" : "clear-text Redis", "resp.password_file", resp && !*config->resp_password_file },
+		{ open_tls ? "memcached" : "clear-text memcached", "memcached.password_file",
+		    memcached && !*config->memcached_password_file },
 		{ "native", "native.require_auth", !config->native_require_auth },
 	};
 

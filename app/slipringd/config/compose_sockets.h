@@ -15,7 +15,5 @@
 void compose_sockets(const struct config *config, struct sock_listeners *listeners);
 /* Adds a warning for each protocol that is kept to loopback although other addresses are bound. */
 void compose_sockets_warn(const struct config *config, struct problems *problems);
-/* The second TCP port for Redis clients, or 0 if there is none. */
-uint16_t compose_resp_cluster_port(const struct config *config);
 
 #endif

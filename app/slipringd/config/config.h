@@ -72,6 +72,13 @@ enum config_action {
 	CONFIG_HTTP,     /* --dump-http-md: doc/HTTP.md */
 };
 
+/* Whether Redis and memcached clients can use TLS. A witness may share the nodes' configuration. */
+static inline bool
+config_has_tls(const struct config *config)
+{
+	return *config->tls_cert && !config->cluster_witness;
+}
+
 /* The table; percentages are of ram_bytes. */
 struct schema config_schema(uint64_t ram_bytes);
 

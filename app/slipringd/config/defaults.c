@@ -104,6 +104,10 @@ shift_ports(struct config *config, struct problems *problems)
 	config->memcached_port = shifted("memcached.port", config->memcached_port, offset, problems);
 	config->resp_port = shifted("resp.port", config->resp_port, offset, problems);
 	config->resp_cluster_port = shifted("resp.cluster_port", config->resp_cluster_port, offset, problems);
+	config->memcached_tls_port = shifted("memcached.tls_port", config->memcached_tls_port, offset, problems);
+	config->resp_tls_port = shifted("resp.tls_port", config->resp_tls_port, offset, problems);
+	config->resp_tls_cluster_port =
+	    shifted("resp.tls_cluster_port", config->resp_tls_cluster_port, offset, problems);
 	config->echo_port = shifted("echo.port", config->echo_port, offset, problems);
 	config->cluster_port = shifted("cluster.port", config->cluster_port, offset, problems);
 	shift_control_listen(config, problems);
@@ -129,12 +133,20 @@ derive_directories(struct config *config)
 	}
 }
 
+static uint32_t
+second_port(uint32_t first)
+{
+	return first + CLUSTER_PORT_DISTANCE <= UINT16_MAX ? first + CLUSTER_PORT_DISTANCE :
+	    first - CLUSTER_PORT_DISTANCE;
+}
+
 static void
 derive_cluster(struct config *config)
 {
 	if (config->resp_cluster_port == 0)
-		config->resp_cluster_port = config->resp_port + CLUSTER_PORT_DISTANCE <= UINT16_MAX ?
-		    config->resp_port + CLUSTER_PORT_DISTANCE : config->resp_port - CLUSTER_PORT_DISTANCE;
+		config->resp_cluster_port = second_port(config->resp_port);
+	if (config->resp_tls_cluster_port == 0 && config->resp_tls_port != 0)
+		config->resp_tls_cluster_port = second_port(config->resp_tls_port);
 	if (!*config->cluster_key_file && !config->cluster_insecure && config_is_loopback(config)) {
 		snprintf(config->cluster_key_file, sizeof config->cluster_key_file, "%.80s/cluster.key",
 		    config->state_dir);

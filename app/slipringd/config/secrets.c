@@ -2,10 +2,12 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "control/secret_file.h"
 #include "slipringd/api/api.h"
+#include "slipringd/client_tls.h"
 #include "slipringd/config/keyfile.h"
 
 enum status
@@ -123,6 +125,20 @@ check_cluster(const struct config *config, struct problems *problems)
 	explicit_bzero(&cluster, sizeof cluster);
 }
 
+static void
+check_client_tls(const struct config *config, struct problems *problems)
+{
+	char text[CLIENT_TLS_TEXT_SIZE];
+	struct error error;
+	struct tls_credentials *credentials = client_tls_load(config, NULL, &error);
+
+	if (!credentials)
+		problems_add(problems, false, "%s", error.text);
+	else if (client_tls_judge(tls_credentials_validity(credentials), time(NULL), text) != CERTIFICATE_VALID)
+		problems_add(problems, true, "%s", text);
+	tls_credentials_release(credentials);
+}
+
 void
 secrets_check(const struct config *config, struct problems *problems)
 {
@@ -136,4 +152,6 @@ secrets_check(const struct config *config, struct problems *problems)
 	if (config->cluster_enabled && !(config->generates_key && access(config->cluster_key_file, F_OK) != 0))
 		check_cluster(config, problems);
 	check_control(config, problems);
+	if (config_has_tls(config))
+		check_client_tls(config, problems);
 }

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 
 #include "slipringd/config/config.h"
+#include "slipringd/config/ports.h"
 #include "control/listen.h"
 #include "net/neighbour.h"
 #include "net/net.h"
@@ -111,6 +112,50 @@ verify_ports(const struct verify *verify)
 }
 
 static void
+verify_tls_ports(const struct verify *verify)
+{
+	const struct client_ports plain = ports_plain(verify->config), tls = ports_tls(verify->config);
+	const struct {
+		enum config_key key;
+		uint16_t port;
+	} ports[] = {
+		{ CONFIG_resp_tls_port, tls.resp }, { CONFIG_resp_tls_cluster_port, tls.resp_cluster },
+		{ CONFIG_memcached_tls_port, tls.memcached }, { CONFIG_resp_port, plain.resp },
+		{ CONFIG_resp_cluster_port, plain.resp_cluster }, { CONFIG_memcached_port, plain.memcached },
+	};
+	const size_t count = sizeof ports / sizeof *ports, tls_count = count / 2;
+
+	for (size_t i = 0; i < tls_count; i++)
+		for (size_t k = i + 1; k < count; k++)
+			if (ports[i].port != 0 && ports[i].port == ports[k].port)
+				complain(verify, ports[i].key, "%u is also %s; choose another port%s", ports[i].port,
+				    verify->schema->keys[ports[k].key].path,
+				    k < tls_count ? "" : ", or close the clear-text ones with tls.only: true");
+}
+
+static void
+verify_tls(const struct verify *verify)
+{
+	const struct config *config = verify->config;
+
+	if (*config->tls_cert && !*config->tls_key)
+		complain(verify, CONFIG_tls_cert, "tls.key is empty; a certificate needs its key");
+	if (*config->tls_key && !*config->tls_cert)
+		complain(verify, CONFIG_tls_key, "tls.cert is empty; a key needs its certificate");
+	if (*config->tls_client_ca && !*config->tls_cert)
+		complain(verify, CONFIG_tls_client_ca, "tls.cert is empty; client certificates need TLS");
+	if (config->tls_only && !*config->tls_cert)
+		complain(verify, CONFIG_tls_only, "tls.cert is empty, so no Redis or memcached client could connect");
+	if (config->tls_only && config->memcached_udp)
+		complain(verify, CONFIG_memcached_udp, "these datagrams are clear text, and tls.only is set");
+	if (config->tls_only && config_has_tls(config) && !config->native_require_auth &&
+	    (config_has_card(config) || (config->sockets_insecure && !config_is_loopback(config))))
+		problems_add(verify->problems, true, "tls.only does not close native.port, where anyone can read and "
+		    "write all keys in clear text; set native.require_auth");
+	verify_tls_ports(verify);
+}
+
+static void
 verify_memory(const struct verify *verify)
 {
 	char memory[32], ram[32];
@@ -215,7 +260,8 @@ verify_sockets(const struct verify *verify)
 {
 	const struct config *c = verify->config;
 	bool guarded = (c->resp_enabled && *c->resp_password_file) ||
-	    (c->memcached_tcp && *c->memcached_password_file) || c->native_require_auth || c->memcached_udp;
+	    (c->memcached_tcp && *c->memcached_password_file) || c->native_require_auth || c->memcached_udp ||
+	    *c->tls_client_ca;
 
 	if (!verify_bind(verify) || c->cluster_witness)
 		return;
@@ -485,6 +531,7 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_memory(&verify);
 	verify_tcp(&verify);
 	verify_ports(&verify);
+	verify_tls(&verify);
 	verify_cluster(&verify);
 	verify_persistence(&verify);
 }

@@ -88,7 +88,7 @@ card_segments_out(struct worker *w)
 	struct burst *b = &w->burst;
 	uint32_t n;
 
-	tcp_apply(w->tcp, b->now.mono_ns, w->turns + w->socket_turns, b->turn_count - w->socket_turns);
+	tcp_apply(w->tcp, b->now.mono_ns, w->turns + w->socket_turns, w->turn_count - w->socket_turns);
 	if (!port_drain(w->port, b->now.mono_ns, w->counters))
 		return 0;
 	tcp_set_offload(w->tcp, port_can_segment(w->port));
@@ -196,6 +196,47 @@ count_as_frames(struct counters *counters)
 	counters_set(counters, frames, 2);
 }
 
+/* --- TLS ----------------------------------------------------------------------------------------- */
+
+static void
+wake_worker(void *mailbox)
+{
+	mailbox_kick(mailbox);
+}
+
+/* Before the transports' turns. The bound keeps a wave of timeouts from stalling the worker. */
+static ON_WORKER void __attribute__((noinline))
+follow_tls_orders(struct worker *w, uint64_t now_ns)
+{
+	const struct burst *b = &w->burst;
+	struct connection id;
+	enum tls_order order;
+
+	for (uint32_t i = 0; i < b->resumed_count; i++)
+		tls_filter_resume(w->tls, b->resumed[i]);
+	for (uint32_t i = 0; i < BURST_MAX && (order = tls_filter_next_order(w->tls, now_ns, &id)); i++) {
+		if (w->tcp)
+			(order == TLS_ORDER_RESUME ? tcp_resume : tcp_abort)(w->tcp, id);
+		if (w->sock)
+			(order == TLS_ORDER_RESUME ? sock_resume : sock_abort)(w->sock, id);
+	}
+}
+
+static bool
+create_tls(struct worker *w)
+{
+	struct tls_filter_config *config = &w->config.tls;
+
+	config->connections_max = w->config.serve.connections_max;
+	config->counters = w->counters;
+	config->wake = wake_worker;
+	config->context = w->mailbox;
+	w->tls = tls_filter_create(config);
+	if (w->tls)
+		w->config.tcp.stores = tls_filter_stores(w->tls);
+	return w->tls != NULL;
+}
+
 /* --- either or both ------------------------------------------------------------------------------ */
 
 uint32_t
@@ -233,12 +274,16 @@ transport_turns(struct worker *w)
 		card_segments_in(w, now_ns);
 	if (__builtin_expect(closing != TCP_SERVING, 0))
 		close_connections(w, now_ns, (enum tcp_stopping)closing);
+	if (w->tls)
+		follow_tls_orders(w, now_ns);
 	if (w->sock)
 		count = w->socket_turns = sockets_turns(w, now_ns);
 	if (w->tcp)
 		count += tcp_turns(w->tcp, now_ns, w->turns + count, WORKER_TURNS_MAX - count);
 	b->resumed_count = b->reset_count = 0;
-	b->turn_count = count;
+	b->turn_count = w->turn_count = count;
+	if (w->tls)
+		b->turns = tls_filter_open(w->tls, now_ns, w->turns, &b->turn_count);
 	return count;
 }
 
@@ -248,6 +293,8 @@ transport_send(struct worker *w)
 	struct burst *b = &w->burst;
 	uint32_t replies = b->reply_count, segments = 0;
 
+	if (w->tls)
+		tls_filter_seal(w->tls, w->turns, w->turn_count);
 	if (w->sock) {
 		replies = sock_reply(w->sock, b->replies, replies);
 		sock_apply(w->sock, w->turns, w->socket_turns);
@@ -284,9 +331,13 @@ transport_send_replies(struct worker *w)
 uint64_t
 transport_deadline(const struct worker *w)
 {
+	uint64_t deadline = w->tls ? tls_filter_deadline(w->tls) : UINT64_MAX;
+
 	if (w->port && port_has_backlog(w->port)) /* nothing signals that the device has room again */
 		return 0;
-	return now_earlier(w->tcp ? tcp_deadline(w->tcp) : UINT64_MAX, w->sock ? sock_deadline(w->sock) : UINT64_MAX);
+	if (w->tcp)
+		deadline = now_earlier(deadline, tcp_deadline(w->tcp));
+	return w->sock ? now_earlier(deadline, sock_deadline(w->sock)) : deadline;
 }
 
 void
@@ -362,6 +413,8 @@ transport_create(struct worker *w, struct error *error)
 	error_set(error, STATUS_NO_MEMORY, "no memory for the packets and connections of worker %u",
 	    w->config.serve.worker);
 	w->burst.turns = w->turns;
+	if (w->config.tls.handshakers && !create_tls(w))
+		return error->status;
 	if (!(w->port ? create_card(w, now.mono_ns, error) : create_packets(w)))
 		return error->status;
 	return !w->config.sockets || create_sockets(w, now.mono_ns, error) ? STATUS_OK : error->status;
@@ -370,6 +423,7 @@ transport_create(struct worker *w, struct error *error)
 void
 transport_destroy(struct worker *w)
 {
+	tls_filter_destroy(w->tls);
 	sock_destroy(w->sock);
 	tcp_destroy(w->tcp);
 	blocks_deinit(&w->blocks);

@@ -4,6 +4,7 @@
  * Purpose: the one interface between a worker's round and either transport. The card is lib/io, lib/net and lib/tcp;
  *   sockets are lib/sock. Both deliver datagrams and turns into the same burst, so lib/serve cannot tell them apart.
  *   With both, connections share the card's blocks, and a reply goes the way that its endpoint names.
+ *   With TLS, the turns of both pass through lib/tls.
  * Threads: created and destroyed on the main thread; the rest on the worker's lcore.
  */
 #ifndef SLIPRINGD_WORKER_TRANSPORT_H

@@ -20,6 +20,7 @@
 #include "node/host.h"
 #include "slipringd/core/sender.h"
 #include "sock/sock.h"
+#include "tls/filter.h"
 
 /*
  * The control core, if it has no CPU of its own (slipringd/core/node.h). It runs one round after each idle round of the
@@ -55,6 +56,7 @@ struct worker_config {
 	struct serve_config serve; /* names the worker: serve.worker of serve.worker_count */
 	struct tcp_config tcp;     /* listen_count 0: no TCP on the card. The limits also hold for sockets */
 	struct sock_group *sockets; /* NULL: the node has none */
+	struct tls_filter_config tls; /* without handshakers there is no TLS. The worker fills in its own part */
 };
 
 struct worker {
@@ -70,6 +72,7 @@ struct worker {
 	struct serve *serve;
 	struct tcp *tcp;         /* NULL: the card serves none */
 	struct sock *sock;       /* NULL: there are no sockets */
+	struct tls_filter *tls;  /* NULL: there is no TLS */
 	uint8_t *packets;        /* the spares' memory when there is no card */
 	/* owner lcore */
 	uint32_t idle_rounds;
@@ -80,6 +83,7 @@ struct worker {
 	struct net net;
 	struct pkt pkts[BURST_MAX];
 	uint32_t frame_count;        /* of pkts in this round */
+	uint32_t turn_count;         /* of the transports; behind a filter the burst may have fewer */
 	uint32_t socket_turns;       /* the first turns of the round are those of sockets */
 	uint32_t stray_count;        /* of pkts, from the first on: frames that other workers handed over */
 	uint8_t stray_hops[BURST_MAX];

@@ -213,6 +213,10 @@ record_body(struct reader *in, struct peer_record *record)
 	if (record->feature_level >= FEATURE_LEASE_TIMES && reader_left(in) < 4)
 		record->feature_level = FEATURE_STEPS; /* a node of that level has passed it on without its end */
 	record->lease_us = record->feature_level >= FEATURE_LEASE_TIMES ? reader_le32(in) : 0;
+	if (record->feature_level >= FEATURE_LEASE_TIMES && reader_left(in) >= 4) {
+		record->clients.resp_tls_port = reader_le16(in);
+		record->clients.resp_tls_cluster_port = reader_le16(in);
+	}
 	return memchr(record->id, 0, id.len) == NULL;
 }
 
@@ -257,8 +261,13 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 		writer_le64(out, record->disk);
 	if (record->feature_level)
 		writer_u8(out, record->feature_level);
-	if (record->feature_level >= FEATURE_LEASE_TIMES)
-		writer_le32(out, record->lease_us);
+	if (record->feature_level < FEATURE_LEASE_TIMES)
+		return;
+	writer_le32(out, record->lease_us);
+	if (record->clients.resp_tls_port == 0)
+		return;
+	writer_le16(out, record->clients.resp_tls_port);
+	writer_le16(out, record->clients.resp_tls_cluster_port);
 }
 
 bool

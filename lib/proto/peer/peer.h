@@ -156,6 +156,7 @@ struct peer_clients {
 	uint16_t resp_port;         /* 0: it does not serve RESP */
 	uint16_t resp_cluster_port; /* 0: it has none */
 	char host[PEER_HOST_MAX + 1]; /* a name or an address; "": clients use the address of `api` */
+	uint16_t resp_tls_port, resp_tls_cluster_port; /* for TLS. Unless the first is 0, they follow `lease_us` */
 };
 
 /* What is told of a member. */
@@ -304,7 +305,7 @@ peer_record_len(const struct peer_record *record)
 	uint32_t end_len = record->feature_level ? 9 : record->disk ? 8 : 0;
 
 	if (record->feature_level >= FEATURE_LEASE_TIMES)
-		end_len += 4;
+		end_len += record->clients.resp_tls_port ? 8 : 4;
 	if (record->clients.known)
 		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host) + end_len;
 	return len + (record->abilities != 0);

@@ -112,7 +112,7 @@ resp_elsewhere(const struct stream_facts *facts, uint16_t slot, bool replica_ans
 	owner = owner_of(facts->ring, slot);
 	if (owner == RING_NOBODY || owner == facts->self)
 		return NULL;
-	return facts->nodes[owner].port != 0 ? &facts->nodes[owner] : NULL;
+	return stream_port(facts, &facts->nodes[owner]) != 0 ? &facts->nodes[owner] : NULL;
 }
 
 bool
@@ -142,7 +142,8 @@ member_count(const struct stream_facts *facts)
 static struct stream_node
 member(const struct stream_facts *facts, uint32_t position)
 {
-	struct stream_node node = { .name = facts->node_name, .port = facts->resp_port };
+	struct stream_node node = { .name = facts->node_name, .port = facts->resp_port,
+		.tls_port = facts->resp_tls_port };
 
 	if (facts->ring)
 		return facts->nodes[position];
@@ -183,7 +184,9 @@ epoch_of(const struct stream_facts *facts)
 static bool
 is_shown(const struct stream_facts *facts, uint32_t position)
 {
-	return state_of(facts, position) != RING_LEFT && member(facts, position).port != 0;
+	const struct stream_node node = member(facts, position);
+
+	return state_of(facts, position) != RING_LEFT && stream_port(facts, &node) != 0;
 }
 
 /* --- ranges of slots ---------------------------------------------------------------- */
@@ -209,7 +212,7 @@ replicas_of(const struct stream_facts *facts, uint16_t slot, uint16_t leader)
 
 		if (position == RING_NOBODY || position == leader || !(facts->ring->table.synced[slot] >> n & 1))
 			continue;
-		if (facts->nodes[position].replica_port == 0 || state_of(facts, position) == RING_DEAD ||
+		if (stream_replica_port(facts, &facts->nodes[position]) == 0 || state_of(facts, position) == RING_DEAD ||
 		    state_of(facts, position) == RING_LEFT)
 			continue;
 		for (i = replicas.count++; i > 0 && replicas.at[i - 1] > position; i--)
@@ -298,7 +301,7 @@ put_ready(struct resp_compose *c, enum ring_text_part part)
 
 	if (!text || c->reply->facts->condition != NODE_SERVING)
 		return false;
-	bytes = text->parts[part + c->resp3];
+	bytes = text->parts[(c->reply->facts->tls ? RING_TEXT_TLS : 0) + part + c->resp3];
 	if (text->must_copy || !resp_refer(&c->out, bytes, &text->pins))
 		resp_put(&c->out, bytes.data, bytes.len);
 	return true;
@@ -315,7 +318,7 @@ put_node_of_slots(struct resp_compose *c, struct ranges *ranges, uint32_t positi
 	uint16_t *len = &ranges->node_len[position][role];
 
 	if (*len == 0) {
-		uint16_t port = role == ROLE_MASTER ? node.port : node.replica_port;
+		uint16_t port = (role == ROLE_MASTER ? stream_port : stream_replica_port)(c->reply->facts, &node);
 		bool named = hostname_of(&node) != NULL;
 		char ip[RESP_HOST_SIZE], id[RESP_ID_SIZE];
 		size_t at = 0;
@@ -394,13 +397,21 @@ put_node_of_shard(struct resp_compose *c, const struct ranges *ranges, uint32_t 
 	const struct stream_facts *facts = c->reply->facts;
 	struct stream_node node = member(facts, position);
 	const char *hostname = hostname_of(&node);
+	const uint16_t port = role == ROLE_MASTER ? node.port : node.replica_port;
+	const uint16_t tls_port = role == ROLE_MASTER ? node.tls_port : node.tls_replica_port;
 	char buffer[RESP_HOST_SIZE];
 
-	resp_map(c, hostname ? 8 : 7);
+	resp_map(c, 6u + (hostname != NULL) + (port != 0) + (tls_port != 0));
 	resp_bulk_text(&c->out, "id");
 	resp_bulk_text(&c->out, ranges->ids[position]);
-	resp_bulk_text(&c->out, "port");
-	resp_integer(&c->out, role == ROLE_MASTER ? node.port : node.replica_port);
+	if (port != 0) {
+		resp_bulk_text(&c->out, "port");
+		resp_integer(&c->out, port);
+	}
+	if (tls_port != 0) {
+		resp_bulk_text(&c->out, "tls-port");
+		resp_integer(&c->out, tls_port);
+	}
 	resp_bulk_text(&c->out, "ip");
 	resp_bulk_text(&c->out, ip_of(&node, buffer));
 	resp_bulk_text(&c->out, "endpoint");
@@ -491,8 +502,8 @@ put_node_line(struct resp_out *out, const struct stream_facts *facts, const stru
 	const char *id = ranges->ids[position], *hostname = hostname_of(&node);
 	char buffer[RESP_HOST_SIZE];
 
-	resp_format(out, "%s %s:%u@%u%s%s %smaster%s - 0 0 %llu %s", id, ip_of(&node, buffer), node.port,
-	    node.port + 10000u, hostname ? "," : "", hostname ? hostname : "",
+	resp_format(out, "%s %s:%u@%u%s%s %smaster%s - 0 0 %llu %s", id, ip_of(&node, buffer), stream_port(facts, &node),
+	    stream_port(facts, &node) + 10000u, hostname ? "," : "", hostname ? hostname : "",
 	    is_self(facts, position) ? "myself," : "",
 	    state == RING_DEAD ? ",fail" : state == RING_SUSPECTED ? ",fail?" : "",
 	    epoch_of(facts), state == RING_DEAD ? "disconnected" : "connected");

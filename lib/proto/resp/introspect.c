@@ -98,7 +98,7 @@ may_have_subscribers(const struct stream_facts *facts, uint16_t position)
 
 	if (position == facts->self || state == RING_DEAD || state == RING_LEFT)
 		return false;
-	return ring_state_owns(state) || facts->nodes[position].port != 0;
+	return ring_state_owns(state) || facts->nodes[position].port != 0 || facts->nodes[position].tls_port != 0;
 }
 
 /* Members are sorted by their ids, and `cursor` is the last one that was asked. Returns whether none is left. */
@@ -153,7 +153,7 @@ is_asked_as_replica(const struct resp_parse *p)
 	const struct stream_facts *facts = p->pass->facts;
 
 	return facts->ring && !facts->redirect && (p->state->mode & RESP_MODE_READONLY) &&
-	    facts->self != RING_NOBODY && facts->nodes[facts->self].replica_port != 0;
+	    facts->self != RING_NOBODY && stream_replica_port(facts, &facts->nodes[facts->self]) != 0;
 }
 
 void

@@ -241,7 +241,7 @@ moved(struct resp_compose *c, const struct resp_args *args, const struct resp_co
 		resp_reply(c, RESP_REPLY_STALE); /* the ring has moved between parsing and now */
 		return;
 	}
-	resp_format(&c->out, "-MOVED %u %s:%u\r\n", slot, resp_endpoint(node, host), node->port);
+	resp_format(&c->out, "-MOVED %u %s:%u\r\n", slot, resp_endpoint(node, host), stream_port(facts, node));
 }
 
 /* Replies that name what was sent. */

@@ -19,15 +19,19 @@ compose_part(struct ring_text *text, const struct stream_facts *facts, struct bl
     uint32_t *len)
 {
 	struct outq queue = { 0 };
-	struct stream_reply reply = { .facts = facts, .blocks = blocks, .out = &queue };
+	struct stream_facts client = *facts;
+	struct stream_reply reply = { .facts = &client, .blocks = blocks, .out = &queue };
 	struct resp_compose c;
 	uint8_t *bytes;
 
+	client.tls = part >= RING_TEXT_TLS;
+	if (client.tls && facts->resp_tls_port == 0)
+		return true;
 	c.reply = &reply;
 	c.state = NULL;
 	c.resp3 = part % 2;
 	resp_out_begin(&c.out, blocks, &queue);
-	composers[part / 2](&c, NULL);
+	composers[part % RING_TEXT_TLS / 2](&c, NULL);
 	resp_flush(&c.out);
 	bytes = c.out.failed ? NULL : realloc(text->bytes, *len + queue.len);
 	if (bytes) {

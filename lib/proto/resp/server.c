@@ -77,7 +77,7 @@ server(struct info *info)
 	line(info, "arch_bits", 64);
 	line(info, "process_id", info->facts->process_id);
 	line_run_id(info);
-	line(info, "tcp_port", info->facts->resp_port);
+	line(info, "tcp_port", info->facts->resp_port ? info->facts->resp_port : info->facts->resp_tls_port);
 	line(info, "server_time_usec", now_date_of(info->now, info->now->wall_ms) * 1000);
 	line(info, "uptime_in_seconds", uptime_s(info));
 	line(info, "uptime_in_days", uptime_s(info) / 86400);
@@ -312,6 +312,7 @@ static uint64_t maxmemory(const struct stream_facts *facts) { return facts->memo
 static uint64_t maxclients(const struct stream_facts *facts) { return facts->clients_max; }
 static uint64_t databases(const struct stream_facts *facts) { return facts->database + 1ull; }
 static uint64_t port(const struct stream_facts *facts) { return facts->resp_port; }
+static uint64_t tls_port(const struct stream_facts *facts) { return facts->resp_tls_port; }
 static const char *cluster_enabled(const struct stream_facts *facts) { return resp_is_cluster(facts) ? "yes" : "no"; }
 
 static const char *
@@ -344,6 +345,7 @@ static const struct setting settings[] = {
 	{ "slowlog-log-slower-than", .text = "-1" },
 	{ "slowlog-max-len", .text = "0" },
 	{ "timeout", .text = "0" },
+	{ "tls-port", .number = tls_port },
 };
 
 enum { SETTINGS = sizeof settings / sizeof settings[0] };

@@ -1,0 +1,31 @@
+#include "slipringd/config/ports.h"
+
+/* The default yields to the port of memcached, so that every older configuration stays valid. */
+static struct client_ports
+ports_of(const struct config *config, uint32_t resp, uint32_t resp_cluster, uint32_t memcached)
+{
+	struct client_ports ports = { .resp = config->resp_enabled ? (uint16_t)resp : 0,
+		.memcached = config->memcached_tcp ? (uint16_t)memcached : 0 };
+	uint32_t second = resp_cluster ? resp_cluster : resp + 1;
+
+	if (config->cluster_enabled && ports.resp != 0 && config->resp_cluster != RESP_OFF && second != resp &&
+	    second <= UINT16_MAX && second != ports.memcached)
+		ports.resp_cluster = (uint16_t)second;
+	return ports;
+}
+
+struct client_ports
+ports_plain(const struct config *config)
+{
+	if (config->tls_only)
+		return (struct client_ports){ 0 };
+	return ports_of(config, config->resp_port, config->resp_cluster_port, config->memcached_port);
+}
+
+struct client_ports
+ports_tls(const struct config *config)
+{
+	if (!config_has_tls(config))
+		return (struct client_ports){ 0 };
+	return ports_of(config, config->resp_tls_port, config->resp_tls_cluster_port, config->memcached_tls_port);
+}
